@@ -17,8 +17,10 @@ const (
 	// SecurityLevel brought users that log in with passwords, ACLs, delegation tokens and API keys, quotas, tenants, and several listeners:
 	// AlterUser, AlterACLs, PutToken, RemoveTokens, AlterQuotas, PutTenant, RemoveTenant, SetEndpoints, and SetConfig for groups of tenants.
 	SecurityLevel = 2
+	// TransactionLevel brought transactions, and groups of the consumer protocol (KIP-848).
+	TransactionLevel = 3
 	// newestLevel is the last that this release knows. Whoever adds a level says here what came with it.
-	newestLevel = SecurityLevel
+	newestLevel = TransactionLevel
 )
 
 // SupportedLevels are those that this release knows.
