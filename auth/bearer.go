@@ -17,6 +17,9 @@ type Tokens struct {
 	Claim    string        // has the name of the user
 	Skew     time.Duration // by which clocks may differ
 
+	// TenantClaim, unless it is "", has the tenant, and has to be in every token. The user is then called TENANT/NAME.
+	TenantClaim string
+
 	// Keys are the issuer's with an id, or all if that is "". An error is one that passes.
 	Keys func(ctx context.Context, id string) ([]jose.JSONWebKey, error)
 	Now  func() time.Time
@@ -50,7 +53,7 @@ func (x *bearerExchange) Step(ctx context.Context, message []byte) (answer []byt
 	if x.name, x.until, err = x.tokens.check(ctx, token); err != nil {
 		return nil, false, err
 	}
-	if as != "" && as != x.name {
+	if _, bare, _ := strings.Cut(x.name, "/"); as != "" && as != x.name && as != bare {
 		return nil, false, ErrFailed
 	}
 	return []byte{}, true, nil
@@ -99,6 +102,13 @@ func (t *Tokens) check(ctx context.Context, token string) (name string, until ti
 	}
 	if name, _ = all[t.Claim].(string); CheckName(name) != nil {
 		return "", until, ErrFailed
+	}
+	if t.TenantClaim != "" {
+		tenant, _ := all[t.TenantClaim].(string)
+		if CheckName(tenant) != nil {
+			return "", until, ErrFailed
+		}
+		name = tenant + "/" + name
 	}
 	return name, claims.Expiry.Time().Add(t.Skew), nil
 }

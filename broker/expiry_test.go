@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/sasl"
 	"github.com/twmb/franz-go/pkg/sasl/oauth"
 )
 
@@ -86,8 +87,8 @@ func TestLoginsExpire(t *testing.T) {
 	}
 }
 
-// TestTokensLogIn is OAUTHBEARER with a stock client and keys in a file.
-func TestTokensLogIn(t *testing.T) {
+// issuer returns the configs of a node that trusts it by a file of keys, and a way to log in with a token for alice that has more claims.
+func issuer(t *testing.T) (config map[string]string, issue func(more map[string]any) sasl.Mechanism) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		t.Fatal(err)
@@ -100,20 +101,29 @@ func TestTokensLogIn(t *testing.T) {
 	if err := os.WriteFile(path, set, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	n := startNode(t, map[string]string{
+	config = map[string]string{
 		"sasl.oauthbearer.jwks.endpoint.url": "file://" + path, "sasl.oauthbearer.expected.issuer": "https://id", "sasl.oauthbearer.expected.audience": "chronik",
-	})
+	}
 	signer, err := jose.NewSigner(jose.SigningKey{Algorithm: jose.ES256, Key: key}, (&jose.SignerOptions{}).WithHeader("kid", "k"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	for audience, good := range map[string]bool{"chronik": true, "mail": false} {
-		claims := jwt.Claims{Issuer: "https://id", Audience: jwt.Audience{audience}, Subject: "alice", Expiry: jwt.NewNumericDate(time.Now().Add(time.Minute))}
-		token, err := jwt.Signed(signer).Claims(claims).Serialize()
+	return config, func(more map[string]any) sasl.Mechanism {
+		claims := jwt.Claims{Issuer: "https://id", Audience: jwt.Audience{"chronik"}, Subject: "alice", Expiry: jwt.NewNumericDate(time.Now().Add(time.Hour))}
+		token, err := jwt.Signed(signer).Claims(claims).Claims(more).Serialize()
 		if err != nil {
 			t.Fatal(err)
 		}
-		err = n.ping(oauth.Auth{Token: token}.AsMechanism())
+		return oauth.Auth{Token: token}.AsMechanism()
+	}
+}
+
+// TestTokensLogIn is OAUTHBEARER with a stock client and keys in a file.
+func TestTokensLogIn(t *testing.T) {
+	config, issue := issuer(t)
+	n := startNode(t, config)
+	for audience, good := range map[string]bool{"chronik": true, "mail": false} {
+		err := n.ping(issue(map[string]any{"aud": audience}))
 		if (err == nil) != good || !good && !errors.Is(err, kerr.SaslAuthenticationFailed) {
 			t.Errorf("a token for %s: %v", audience, err)
 		}

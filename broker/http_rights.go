@@ -101,7 +101,7 @@ func (b *Broker) admitWeb(r *http.Request, of httpapi.Scope) (tenant string, sta
 	switch {
 	case err != nil:
 		return "", http.StatusUnauthorized, err.Error()
-	case of != httpapi.OfTenant && who.Tenant != "" && !rights.Operates(who.Principal):
+	case of != httpapi.OfTenant && who.Tenant != "":
 		return "", http.StatusForbidden, "this is about the whole cluster, which a tenant does not see"
 	case of == httpapi.OfTenants && may.Super():
 		return "", 0, ""

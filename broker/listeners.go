@@ -28,6 +28,14 @@ type Listener struct {
 	AdvertisePort int
 	// Security is that of this listener. Files that it does not name are those of Options.Security.
 	Security Security
+	// Mechanisms are the only ones of SASL that it offers; none means all.
+	Mechanisms []string
+	// Tenant, unless it is "", is the only one that its clients can log in to, which they must. Their certificates count only if Security has a
+	// ClientCAFile of its own.
+	Tenant string
+	// TenantDomain lets clients choose their tenant by the name that they ask TLS for: acme.DOMAIN. AdvertiseHost then begins with "{tenant}.",
+	// so that they go on doing so; names below the rest of it choose a tenant, too.
+	TenantDomain string
 }
 
 var listenerName = regexp.MustCompile(`^[A-Z0-9_-]{1,64}$`)
@@ -47,7 +55,7 @@ func (o *Options) checkListeners() error {
 		}
 		seen[l.Name] = true
 		secured := l.Security.within(&o.Security)
-		if err := secured.Check(); err != nil {
+		if err := errors.Join(secured.Check(), l.checkTerms(&secured)); err != nil {
 			return fmt.Errorf("listener %s: %w", l.Name, err)
 		}
 	}
@@ -75,11 +83,12 @@ type clientPort struct {
 	host     string // where clients are told to connect
 	port     int32
 	security Security
+	terms    portTerms
 	tls      *tlsport.Port // nil if it speaks plainly
 }
 
 func newPort(l *Listener, security Security) *clientPort {
-	p := &clientPort{name: l.Name, listener: l.Port, host: l.AdvertiseHost, port: int32(l.AdvertisePort), security: security}
+	p := &clientPort{name: l.Name, listener: l.Port, host: l.AdvertiseHost, port: int32(l.AdvertisePort), security: security, terms: l.terms()}
 	if addr, ok := l.Port.Addr().(*net.TCPAddr); ok {
 		p.host, p.port = cmp.Or(p.host, addr.IP.String()), cmp.Or(p.port, int32(addr.Port))
 	}
@@ -102,7 +111,7 @@ func (p *clientPort) protocol() string {
 	if p.security.usesTLS() && p.security.KafkaTLS == "required" {
 		protocol = "SSL"
 	}
-	if p.security.KafkaAuth == "required" && p.security.ClientCert != "required" {
+	if (p.security.KafkaAuth == "required" || p.terms.Tenant != "") && (p.security.ClientCert != "required" || p.terms.certifies != p.terms.Tenant) {
 		protocol = "SASL_" + protocol
 	}
 	return protocol
@@ -167,5 +176,6 @@ func (b *Broker) serveBeside(ctx context.Context, p *clientPort) error {
 }
 
 func (b *Broker) wirePort(p *clientPort) wire.Port {
-	return wire.Port{Listener: p.name, Secure: p.secure, LoginFirst: p.security.KafkaAuth == "required"}
+	secure := func(ctx context.Context, nc net.Conn) (net.Conn, wire.Peer, error) { return b.meet(ctx, p, nc) }
+	return wire.Port{Listener: p.name, Secure: secure, LoginFirst: p.security.KafkaAuth == "required"}
 }

@@ -75,6 +75,9 @@ func TestListeners(t *testing.T) {
 			t.Errorf("by %s one hears of %v, want %s", address, heard, want)
 		}
 	}
+	if want := `chronik_wire_connections{listener="INSIDE"} 1`; !strings.Contains(n.askWeb("GET", "/metrics", "").Body.String(), want+"\n") {
+		t.Errorf("the metrics do not have %s", want)
+	}
 	configs := n.raw().ask(plausible(n, int16(kmsg.DescribeConfigs), 4), 4).(*kmsg.DescribeConfigsResponse)
 	found := map[string]string{}
 	for _, c := range configs.Resources[1].Configs {
@@ -209,6 +212,12 @@ func TestOddListeners(t *testing.T) {
 	for text, l := range map[string]Listener{
 		"capitals": {Name: "public", Port: port}, "taken": {Name: "PLAINTEXT", Port: port}, "no port": {Name: "PUBLIC"},
 		"--tls-cert": {Name: "PUBLIC", Port: port, Security: Security{KafkaTLS: "required"}}, "optional or required": {Name: "PUBLIC", Port: port, Security: Security{KafkaAuth: "yes"}},
+		"is none of":                 {Name: "PUBLIC", Port: port, Mechanisms: []string{"GSSAPI"}},
+		"1 to 63":                    {Name: "PUBLIC", Port: port, Tenant: "a/b"},
+		"exclude":                    {Name: "PUBLIC", Port: port, Tenant: "a", TenantDomain: "test"},
+		"demands logins":             {Name: "PUBLIC", Port: port, Tenant: "a", Security: Security{KafkaAuth: "optional"}},
+		"go together":                {Name: "PUBLIC", Port: port, TenantDomain: "test"},
+		"needs TLS":                  {Name: "PUBLIC", Port: port, TenantDomain: "test", AdvertiseHost: "{tenant}.test"},
 		"client-cert=required needs": {Name: "PUBLIC", Port: port, Security: Security{ClientCert: "required"}},
 	} {
 		o := Options{Listeners: []Listener{l}}

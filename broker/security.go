@@ -8,11 +8,11 @@ import (
 	"net"
 	"path/filepath"
 
-	"github.com/chronik-stream/chronik/auth"
 	"github.com/chronik-stream/chronik/internal/localsocket"
 	"github.com/chronik-stream/chronik/internal/tlsport"
 	"github.com/chronik-stream/chronik/internal/vfs"
 	"github.com/chronik-stream/chronik/rights"
+	"github.com/chronik-stream/chronik/wire"
 )
 
 // Security says how clients reach this node, and whether those of Kafka must say who they are. The zero value is plain TCP for everybody.
@@ -117,34 +117,30 @@ func (b *Broker) listenLocally(ctx context.Context) net.Listener {
 }
 
 // secure meets a new connection to the main port, or to the local socket.
-func (b *Broker) secure(ctx context.Context, nc net.Conn) (secured net.Conn, principal string, err error) {
+func (b *Broker) secure(ctx context.Context, nc net.Conn) (net.Conn, wire.Peer, error) {
 	if _, local := nc.(*net.UnixConn); local {
-		return nc, rights.Local, b.serveLocally(ctx, nc)
+		return nc, wire.Peer{Principal: rights.Local}, b.serveLocally(ctx, nc)
 	}
-	return b.ports[0].secure(ctx, nc)
+	return b.meet(ctx, b.ports[0], nc)
 }
 
-// secure meets a new connection of a Kafka client. A certificate that one of the authorities of clients has signed is a login.
-func (p *clientPort) secure(ctx context.Context, nc net.Conn) (secured net.Conn, principal string, err error) {
-	if p.tls == nil {
-		return nc, "", nil
-	}
-	secured, err = p.tls.Secure(ctx, nc)
-	if err != nil {
-		return nil, "", err
-	}
-	conn, ok := secured.(*tls.Conn)
-	if !ok {
-		return secured, "", nil
-	}
-	if chains := conn.ConnectionState().VerifiedChains; len(chains) > 0 {
-		name, err := auth.DistinguishedName(chains[0][0].RawSubject)
-		if err != nil {
-			return nil, "", err
+// meet meets a new connection of a Kafka client.
+func (b *Broker) meet(ctx context.Context, p *clientPort, nc net.Conn) (secured net.Conn, peer wire.Peer, err error) {
+	if p.tls != nil {
+		if nc, err = p.tls.Secure(ctx, nc); err != nil {
+			return nil, peer, err
 		}
-		principal = "User:" + name
 	}
-	return secured, principal, nil
+	var shown tls.ConnectionState
+	if conn, ok := nc.(*tls.Conn); ok {
+		shown = conn.ConnectionState()
+	}
+	terms, principal, err := p.terms.of(&shown)
+	if err != nil {
+		return nil, peer, err
+	}
+	peer, err = b.api.Receive(terms, principal)
+	return nc, peer, err
 }
 
 // runTLS looks after the certificates until ctx ends.

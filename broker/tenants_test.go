@@ -301,6 +301,9 @@ func TestTenantLimits(t *testing.T) {
 	}
 	change(http.MethodDelete, "/none", "", http.StatusNotFound)
 	change(http.MethodDelete, "/acme", "", http.StatusAccepted)
+	if code, _ := n.dial().plainLogin("acme/root", "right"); code != kerr.SaslAuthenticationFailed.Code {
+		t.Errorf("a login to a tenant that is being deleted: code %d", code)
+	}
 	change(http.MethodPatch, "/acme", `{"state":"active"}`, http.StatusConflict)
 	until(t, "the tenant does not go", func() bool { return n.askWeb(http.MethodGet, "/v1/tenants/acme", "").Code == http.StatusNotFound })
 }

@@ -44,7 +44,7 @@ func (a *API) metadata(r *wire.Request) {
 	topics := a.metadataTopics(r, who, req)
 	img := a.meta.Image() // after any creation
 	for broker := range img.Brokers() {
-		broker, reached := seenFrom(r.Session.Listener, broker)
+		broker, reached := seenFrom(r.Session, broker)
 		if !reached || broker.State != raftmeta.Active {
 			continue
 		}
@@ -75,7 +75,7 @@ func (a *API) metadata(r *wire.Request) {
 func controllerFor(listener string, img *raftmeta.Image, leader, self int32) int32 {
 	id := int32(-1)
 	for broker := range img.Brokers() {
-		switch _, reached := seenFrom(listener, broker); {
+		switch _, reached := atListener(listener, broker); {
 		case !reached || broker.State != raftmeta.Active:
 		case broker.ID == leader:
 			return leader

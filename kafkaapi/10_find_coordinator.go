@@ -51,7 +51,7 @@ func (a *API) coordinatorOf(r *wire.Request, who caller, key string, kind int8) 
 		img := a.meta.Image()
 		owner, registered := img.Broker(img.Shard(raftmeta.ShardOf(who.tenant, key)).Owner)
 		if registered {
-			owner, registered = seenFrom(r.Session.Listener, owner)
+			owner, registered = seenFrom(r.Session, owner)
 		}
 		if !registered || owner.State != raftmeta.Active {
 			err = refuse(kerr.CoordinatorNotAvailable, "no active broker coordinates this group at the moment")

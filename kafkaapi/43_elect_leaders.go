@@ -43,7 +43,7 @@ func (a *API) electLeaders(r *wire.Request) {
 		partitions := make([]kmsg.ElectLeadersResponseTopicPartition, len(rt.Partitions))
 		for i, number := range rt.Partitions {
 			work.Go(func() error {
-				err := a.retryPlan(ctx, func() error { return a.electLeader(ctx, r.Session.Tenant, rt.Topic, number, req) })
+				err := a.retryPlan(ctx, func() error { return a.electLeader(ctx, a.caller(r), rt.Topic, number, req) })
 				partitions[i] = kmsg.ElectLeadersResponseTopicPartition{Partition: number, ErrorCode: a.codeOf(err), ErrorMessage: messageOf(err)}
 				return nil
 			})
@@ -94,11 +94,11 @@ func withoutNeedless(topics []kmsg.ElectLeadersResponseTopic) []kmsg.ElectLeader
 	return kept
 }
 
-func (a *API) electLeader(ctx context.Context, tenant, name string, number int32, req *kmsg.ElectLeadersRequest) error {
+func (a *API) electLeader(ctx context.Context, who caller, name string, number int32, req *kmsg.ElectLeadersRequest) error {
 	if name == MetadataLog {
 		return a.electController(ctx, number, req)
 	}
-	topic, err := a.find(a.meta.Image(), tenant, topicRef{name: name})
+	topic, err := a.findAnywhere(a.meta.Image(), who, name)
 	if err != nil {
 		return err
 	}

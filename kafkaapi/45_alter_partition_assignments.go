@@ -29,7 +29,7 @@ func (a *API) alterPartitionAssignments(r *wire.Request) {
 		for i, rp := range rt.Partitions {
 			work.Go(func() error {
 				err := a.retryPlan(ctx, func() error {
-					return a.reassign(ctx, r.Session.Tenant, rt.Topic, rp, req.AllowReplicationFactorChange)
+					return a.reassign(ctx, a.caller(r), rt.Topic, rp, req.AllowReplicationFactorChange)
 				})
 				partitions[i] = kmsg.AlterPartitionAssignmentsResponseTopicPartition{
 					Partition: rp.Partition, ErrorCode: a.codeOf(err), ErrorMessage: messageOf(err),
@@ -44,9 +44,9 @@ func (a *API) alterPartitionAssignments(r *wire.Request) {
 	r.Reply(&resp)
 }
 
-func (a *API) reassign(ctx context.Context, tenant, name string, rp kmsg.AlterPartitionAssignmentsRequestTopicPartition, otherFactor bool) error {
+func (a *API) reassign(ctx context.Context, who caller, name string, rp kmsg.AlterPartitionAssignmentsRequestTopicPartition, otherFactor bool) error {
 	img := a.meta.Image()
-	topic, err := a.find(img, tenant, topicRef{name: name})
+	topic, err := a.findAnywhere(img, who, name)
 	if err != nil {
 		return err
 	}

@@ -34,7 +34,7 @@ func (a *API) describeCluster(r *wire.Request) {
 	resp.ControllerID = controllerFor(r.Session.Listener, img, a.cluster.Controller(), a.nodeID)
 	resp.ClusterID = img.ClusterIDOf(r.Session.Tenant).String()
 	for broker := range img.Brokers() {
-		broker, reached := seenFrom(r.Session.Listener, broker)
+		broker, reached := seenFrom(r.Session, broker)
 		if !reached {
 			continue
 		}

@@ -94,7 +94,7 @@ type Right struct {
 type need struct {
 	first *Right  // is asked before the handler begins
 	each  []Right // the handler asks for, for each thing that the request names
-	whole bool    // it is about the whole cluster: users of a tenant may not
+	whole bool    // it is about the whole cluster: nobody in a tenant may
 }
 
 // anybody may ask, also who has not logged in.
@@ -143,7 +143,7 @@ func (a *API) guard(g guarded) wire.API {
 // refuse tells why a request is not done, as far as that does not depend on what the handler finds in it.
 func (a *API) refuse(r *wire.Request, n need) error {
 	switch {
-	case n.whole && r.Session.Tenant != "" && !rights.Operates(r.Session.Principal):
+	case n.whole && r.Session.Tenant != "":
 		return errClusterForbidden
 	case n.first == nil:
 		return nil

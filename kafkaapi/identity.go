@@ -30,12 +30,16 @@ func identify(name string) identity {
 	return identity{tenant, operator, operates}
 }
 
-// identityOf is whom an exchange is for: names of owners of tokens can hold any letter, and say nothing of a tenant.
-func identityOf(x auth.Exchange) identity {
-	if token := x.Token(); token != "" {
-		return identity{tenant: identify(token).tenant, user: x.User()}
+// identity is whom the exchange is for.
+func (l *login) identity() identity {
+	switch x := l.exchange; {
+	case x.Token() != "": // names of owners can hold any letter, and say nothing of a tenant
+		return identity{tenant: identify(l.terms.qualify(x.Token())).tenant, user: x.User()}
+	case l.mechanism == auth.Bearer: // one issuer serves all tenants, so only its word counts
+		return identify(x.User())
+	default:
+		return identify(l.terms.qualify(x.User()))
 	}
-	return identify(x.User())
 }
 
 // home is the tenant whose user it is.
@@ -65,7 +69,7 @@ func (a *API) admit(c rights.Caller, id identity) error {
 	}
 	t, ok := a.meta.Image().Tenant(c.Tenant)
 	switch {
-	case !ok || id.operates && !a.rights.Of(c).Super():
+	case !ok, id.operates && !a.rights.Of(c).Super(), !id.operates && t.State == raftmeta.TenantDeleting:
 		return auth.ErrFailed
 	case t.State != raftmeta.TenantActive && !id.operates:
 		return errSuspended
@@ -75,7 +79,7 @@ func (a *API) admit(c rights.Caller, id identity) error {
 
 // enter counts a connection that has logged in, until it ends.
 func (a *API) enter(r *wire.Request, tenant string) error {
-	if tenant == "" {
+	if tenant == r.Session.Tenant { // the default one, or a certificate or an earlier login has counted it
 		return nil
 	}
 	leave, err := a.tenants.Enter(tenant)
@@ -137,3 +141,12 @@ func (x *localExchange) Step(ctx context.Context, token []byte) (answer []byte, 
 
 // isLocal tells whether a connection came by the local socket, and has not logged in as somebody else.
 func isLocal(s *wire.Session) bool { return s.Principal == rights.Local }
+
+// findAnywhere finds a topic for the APIs about the whole cluster, which are not served in tenants: super users name one of a tenant as
+// acme/orders. No topic has such a name.
+func (a *API) findAnywhere(img *raftmeta.Image, who caller, name string) (*raftmeta.Topic, error) {
+	if tenant, topic, ok := strings.Cut(name, "/"); ok && tenant != "" && who.Super() {
+		return a.find(img, tenant, topicRef{name: topic})
+	}
+	return a.find(img, who.tenant, topicRef{name: name})
+}

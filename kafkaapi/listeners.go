@@ -1,6 +1,8 @@
 package kafkaapi
 
 import (
+	"strings"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/chronik-stream/chronik/raftmeta"
@@ -10,8 +12,24 @@ import (
 // MainListener is Kafka's name for the port of clients that every broker has, whatever it speaks.
 const MainListener = "PLAINTEXT"
 
+// TenantLabel begins the advertised host of a listener whose clients choose their tenant by the name that they connect to.
+const TenantLabel = "{tenant}."
+
 // seenFrom is a broker with the address of the listener by which a client came. It is not ok for a client that cannot reach the broker.
-func seenFrom(listener string, b *raftmeta.Broker) (seen *raftmeta.Broker, ok bool) {
+func seenFrom(s *wire.Session, b *raftmeta.Broker) (seen *raftmeta.Broker, ok bool) {
+	if seen, ok = atListener(s.Listener, b); !ok || !strings.HasPrefix(seen.KafkaHost, TenantLabel) {
+		return seen, ok
+	}
+	named := *seen
+	named.KafkaHost = strings.TrimPrefix(seen.KafkaHost, TenantLabel)
+	if tenant := termsOf(s).Tenant; tenant != "" {
+		named.KafkaHost = tenant + "." + named.KafkaHost
+	}
+	return &named, true
+}
+
+// atListener is a broker with the address of one of its listeners, as it has advertised it.
+func atListener(listener string, b *raftmeta.Broker) (seen *raftmeta.Broker, ok bool) {
 	if isMain(listener) {
 		return b, true
 	}
@@ -27,7 +45,7 @@ func (a *API) leaderSeen(r *wire.Request, id int32) *raftmeta.Broker {
 	if !ok {
 		return nil
 	}
-	leader, _ = seenFrom(r.Session.Listener, leader)
+	leader, _ = seenFrom(r.Session, leader)
 	return leader
 }
 
@@ -35,7 +53,7 @@ func (a *API) leaderSeen(r *wire.Request, id int32) *raftmeta.Broker {
 func reachable(listener string, img *raftmeta.Image, id int32) bool {
 	b, ok := img.Broker(id)
 	if ok {
-		_, ok = seenFrom(listener, b)
+		_, ok = atListener(listener, b)
 	}
 	return ok
 }

@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/netip"
 	"runtime"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -35,6 +36,7 @@ type logins struct {
 // login is how far a connection is. It belongs to the reader of the connection.
 type login struct {
 	mechanism auth.Mechanism
+	terms     Terms
 	seen      uint64         // the index of the metadata by which it is judged
 	exchange  auth.Exchange  // nil once it is over
 	token     string         // the id of the delegation token that it was by
@@ -64,7 +66,7 @@ func newTokens(now func() time.Time, logger *slog.Logger, c config.TokenConfig) 
 		return nil
 	}
 	keys := jwks.New(c.Keys, nil, now, logger)
-	return &auth.Tokens{Issuer: c.Issuer, Audience: c.Audience, Claim: c.Claim, Skew: c.Skew, Keys: keys.Keys, Now: now}
+	return &auth.Tokens{Issuer: c.Issuer, Audience: c.Audience, Claim: c.Claim, TenantClaim: c.TenantClaim, Skew: c.Skew, Keys: keys.Keys, Now: now}
 }
 
 // scramNumbers are the mechanisms of credentials in the metadata log.
@@ -75,10 +77,11 @@ type knownUsers struct {
 	img    *raftmeta.Image
 	decoys []byte // if the cluster has no key: then it has no users, and there is nobody to hide
 	now    time.Time
+	terms  Terms
 }
 
 func (u knownUsers) Verifier(name string, m auth.Mechanism) (v auth.Verifier, ok bool) {
-	id := identify(name)
+	id := identify(u.terms.qualify(name))
 	user, ok := u.img.User(id.home(), id.user)
 	if !ok || id.operates && id.user == localUser {
 		return v, false
@@ -94,7 +97,7 @@ func (u knownUsers) Verifier(name string, m auth.Mechanism) (v auth.Verifier, ok
 
 // Token finds a token by the name with which it logs in: ID, or acme/ID.
 func (u knownUsers) Token(name string, m auth.Mechanism) (t auth.Token, ok bool) {
-	id := identify(name)
+	id := identify(u.terms.qualify(name))
 	if id.operates {
 		return t, false
 	}
@@ -113,6 +116,7 @@ func verifierOf(c raftmeta.Credential) auth.Verifier {
 
 // Canonical: acme/@alice has the salt of alice, so it has to have it, too, if there is none of them.
 func (u knownUsers) Canonical(name string) string {
+	name = u.terms.qualify(name)
 	if id := identify(name); id.operates && id.user != localUser {
 		return id.user
 	}
@@ -136,6 +140,9 @@ func (l *logins) offered(s *wire.Session) []auth.Mechanism {
 			offered = append(offered, auth.Bearer)
 		}
 	}
+	if only := termsOf(s).Mechanisms; len(only) > 0 {
+		offered = slices.DeleteFunc(offered, func(m auth.Mechanism) bool { return !slices.Contains(only, m) })
+	}
 	return offered
 }
 
@@ -153,11 +160,11 @@ func addressOf(a net.Addr) netip.Addr {
 }
 
 func (a *API) beginLogin(r *wire.Request, m auth.Mechanism) {
-	img := a.meta.Image()
+	img, terms := a.meta.Image(), termsOf(r.Session)
 	means := auth.Means{
-		Users: knownUsers{img, a.logins.decoys, a.now()}, Nonce: rand.Text, Passwords: a.logins.passwords, Tokens: a.logins.tokens,
+		Users: knownUsers{img, a.logins.decoys, a.now(), terms}, Nonce: rand.Text, Passwords: a.logins.passwords, Tokens: a.logins.tokens,
 	}
-	l := &login{mechanism: m, seen: img.Index(), exchange: auth.Begin(m, means)}
+	l := &login{mechanism: m, terms: terms, seen: img.Index(), exchange: auth.Begin(m, means)}
 	switch {
 	case r.Session.Login != nil:
 		l.again = &rights.Caller{Tenant: r.Session.Tenant, Principal: r.Session.Principal}
@@ -175,14 +182,16 @@ func (a *API) takeToken(r *wire.Request, token []byte, answer func(token []byte,
 	defer cancel()
 	said, done, err := l.exchange.Step(ctx, token)
 	clear(token)
-	id, from := identityOf(l.exchange), addressOf(r.Session.RemoteAddr)
+	id, from := l.identity(), addressOf(r.Session.RemoteAddr)
 	who := rights.Caller{Tenant: id.tenant, Principal: id.principal()}
 	switch {
 	case !done:
+	case l.terms.Tenant != "" && l.terms.Tenant != who.Tenant:
+		err = auth.ErrFailed
 	case l.again != nil && *l.again != who:
 		err = auth.ErrFailed // what was asked for before belongs to another
 	default:
-		if err = a.admit(who, id); err == nil && l.again == nil && !id.operates {
+		if err = a.admit(who, id); err == nil && !id.operates {
 			err = a.enter(r, who.Tenant)
 		}
 	}
@@ -191,7 +200,7 @@ func (a *API) takeToken(r *wire.Request, token []byte, answer func(token []byte,
 		a.logins.done.WithLabelValues(string(l.mechanism), "failed").Inc()
 		delay := a.logins.brake.Failed(from, a.now())
 		a.reportFailure(audit.Entry{
-			Principal: l.exchange.User(), Address: from, Client: r.ClientID, Resource: string(l.mechanism),
+			Principal: l.terms.qualify(l.exchange.User()), Address: from, Client: r.ClientID, Resource: string(l.mechanism),
 		})
 		l.exchange = nil
 		r.Last(err)
@@ -241,7 +250,7 @@ func (a *API) endOf(l *login, id identity) func() bool {
 		user, there := img.User(id.home(), id.user)
 		there = there && user.LoginsEnded <= l.seen
 		if l.token != "" {
-			_, there = img.Token(token.tenant, token.user)
+			_, there = img.Token(id.tenant, token.user)
 		}
 		if there {
 			seen = now

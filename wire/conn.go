@@ -26,7 +26,7 @@ const (
 // writing, and writes until nothing is ready.
 type conn struct {
 	srv  *Server
-	port *Port // by which it came
+	port *servedPort // by which it came
 	nc   net.Conn
 	ip   string
 	id   uint64 // Session.ConnID
@@ -67,7 +67,7 @@ type conn struct {
 	lastWrite   time.Time
 }
 
-func newConn(s *Server, nc net.Conn, ip string, id uint64, p *Port) *conn {
+func newConn(s *Server, nc net.Conn, ip string, id uint64, p *servedPort) *conn {
 	c := &conn{
 		srv: s, port: p, nc: nc, ip: ip, id: id,
 		session: &Session{
@@ -112,8 +112,8 @@ func (c *conn) run() {
 		<-writerDone
 	}
 	c.in.close()
-	c.srv.metrics.inFlight.Sub(float64(c.count)) // nobody else is left
-	c.srv.metrics.closed[end.reason].Inc()
+	c.port.metrics.inFlight.Sub(float64(c.count)) // nobody else is left
+	c.port.metrics.closed[end.reason].Inc()
 }
 
 func (c *conn) readLoop() *closeError {
@@ -187,7 +187,7 @@ func (c *conn) request(frame []byte) (end *closeError) {
 			end = c.panicked(r, p)
 		}
 	}()
-	c.srv.metrics.requestBytes.Add(float64(lengthSize + len(frame)))
+	c.port.metrics.requestBytes.Add(float64(lengthSize + len(frame)))
 	if expires := c.session.Expires; !expires.IsZero() && c.lastRead.After(expires) && !beforeLogin(h.key) {
 		return closing(closedNoLogin, "%s came after the login had expired", kmsg.NameForKey(h.key))
 	}
@@ -265,7 +265,7 @@ func (c *conn) unserved(r *Request, api *servedAPI, frame []byte) *closeError {
 	clientID, _, _ := header{key: r.Key, version: r.Version}.readRest(frame)
 	c.named(r, clientID)
 	resp := unservedResponse(r.Key, r.Version, api)
-	c.srv.metrics.unsupported.Inc()
+	c.port.metrics.unsupported.Inc()
 	if resp == nil {
 		return closing(closedUnsupported, "api key %d (%s) version %d from client %q is not served",
 			r.Key, kmsg.NameForKey(r.Key), r.Version, r.ClientID)
@@ -284,7 +284,7 @@ func (c *conn) panicked(r *Request, p any) *closeError {
 	if v, ok := p.(violation); ok {
 		panic(v)
 	}
-	c.srv.metrics.panics.Inc()
+	c.port.metrics.panics.Inc()
 	c.srv.o.Logger.Error("panic in a handler", "api", kmsg.NameForKey(r.Key), "version", r.Version,
 		"client", r.ClientID, "remote", c.session.RemoteAddr, "panic", p, "stack", string(debug.Stack()))
 	end := closing(closedByPanic, "panic in the handler of %s: %v", kmsg.NameForKey(r.Key), p)

@@ -10,7 +10,7 @@ func (c *conn) enqueue(r *Request) *closeError {
 	if c.stop != nil {
 		return c.stop
 	}
-	c.srv.metrics.inFlight.Inc()
+	c.port.metrics.inFlight.Inc()
 	if c.tail == nil {
 		c.head = r
 	} else {
@@ -89,7 +89,7 @@ func (c *conn) flush() {
 		dropAll(cut)
 		n, err := c.out.write(batch)
 		now := time.Now()
-		c.srv.metrics.responseBytes.Add(float64(n))
+		c.port.metrics.responseBytes.Add(float64(n))
 		c.mu.Lock()
 		c.forgetWrittenLocked(batch, now)
 		c.mu.Unlock()
@@ -130,7 +130,7 @@ func (c *conn) cutLocked() (answered *Request) {
 		r.next = nil
 		r.dropped = true
 		c.count--
-		c.srv.metrics.inFlight.Dec()
+		c.port.metrics.inFlight.Dec()
 		c.bytes -= int64(r.Size)
 		if r.ready {
 			c.readyBytes -= r.wireBytes
@@ -148,7 +148,7 @@ func (c *conn) cutLocked() (answered *Request) {
 func (c *conn) forgetWrittenLocked(batch *Request, now time.Time) {
 	for r := batch; r != nil; r = r.next {
 		c.count--
-		c.srv.metrics.inFlight.Dec()
+		c.port.metrics.inFlight.Dec()
 		c.bytes -= int64(r.Size + r.heapBytes)
 		if r.api != nil {
 			r.api.metrics.observe(r, now)

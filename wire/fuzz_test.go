@@ -116,7 +116,7 @@ func FuzzConn(f *testing.F) {
 	f.Fuzz(func(t *testing.T, stream []byte) {
 		s := newTestServer(t, Options{Strict: true}, errorAPIs(everything(), func(int32) bool { return false })...)
 		ours, theirs := net.Pipe()
-		c := newConn(s, theirs, "", 0, &Port{})
+		c := newConn(s, theirs, "", 0, &servedPort{metrics: s.metrics})
 		if refused := s.addConn(c); refused != "" {
 			t.Fatal(refused)
 		}

@@ -25,45 +25,45 @@ func beforeLogin(key int16) bool {
 
 // greet does what comes before the first frame.
 func (c *conn) greet() *closeError {
-	if end := c.secure(); end != nil {
-		return end
+	peer, end := c.secure()
+	if end == nil && peer.Principal == "" && (c.port.LoginFirst || peer.LoginFirst) {
+		c.receiveGuest()
 	}
-	c.receiveGuest()
-	return nil
+	return end
 }
 
 // secure lets Options.Secure meet the peer.
-func (c *conn) secure() *closeError {
+func (c *conn) secure() (Peer, *closeError) {
 	if c.port.Secure == nil {
-		return nil
+		return Peer{}, nil
 	}
 	ctx, cancel := context.WithTimeout(c.readCtx, handshakeTimeout)
 	defer cancel()
-	nc, principal, err := c.port.Secure(ctx, c.nc)
+	nc, peer, err := c.port.Secure(ctx, c.nc)
 	if err != nil {
 		if end := c.stoppedOr(err); end.reason != closedError {
-			return end
+			return peer, end
 		}
-		return &closeError{closedHandshake, err}
+		return peer, &closeError{closedHandshake, err}
+	}
+	if peer.Gone != nil {
+		context.AfterFunc(c.ctx, peer.Gone)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.lastRead = time.Now(); c.stop != nil {
-		return c.stop
+		return peer, c.stop
 	}
 	s := *c.session
-	s.Principal, s.Encrypted = principal, nc != c.nc
+	s.Tenant, s.Principal, s.Terms, s.Encrypted = peer.Tenant, peer.Principal, peer.Terms, nc != c.nc
 	if c.session = &s; s.Encrypted {
 		c.useLocked(nc)
 	}
-	return nil
+	return peer, nil
 }
 
 // receiveGuest narrows the limits of a connection that must log in first.
 func (c *conn) receiveGuest() {
-	if !c.port.LoginFirst || c.session.Principal != "" {
-		return
-	}
 	c.in.limit = min(c.in.limit, loginBytes)
 	c.in.most = c.in.limit
 	c.guest = time.AfterFunc(loginTimeout, func() {
@@ -147,7 +147,7 @@ func (c *conn) token(frame []byte) (end *closeError) {
 			end = c.panicked(r, p)
 		}
 	}()
-	c.srv.metrics.requestBytes.Add(float64(lengthSize + len(frame)))
+	c.port.metrics.requestBytes.Add(float64(lengthSize + len(frame)))
 	if end := c.enqueue(r); end != nil {
 		return end
 	}

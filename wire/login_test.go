@@ -117,21 +117,21 @@ func TestLastAnswer(t *testing.T) {
 }
 
 func TestSecureMeetsAConnectionFirst(t *testing.T) {
-	s := startGuarded(t, Options{Secure: func(ctx context.Context, nc net.Conn) (net.Conn, string, error) {
+	s := startGuarded(t, Options{Secure: func(ctx context.Context, nc net.Conn) (net.Conn, Peer, error) {
 		var first [1]byte
 		if _, err := io.ReadFull(nc, first[:]); err != nil {
-			return nil, "", err
+			return nil, Peer{}, err
 		}
 		switch first[0] {
 		case 'a':
-			return nc, "User:alice", nil
+			return nc, Peer{Principal: "User:alice"}, nil
 		case 'w':
-			return struct{ net.Conn }{nc}, "User:alice", nil // as TLS has it: no descriptor to read from
+			return struct{ net.Conn }{nc}, Peer{Principal: "User:alice"}, nil // as TLS has it: no descriptor to read from
 		case 's':
 			<-ctx.Done()
-			return nil, "", ctx.Err()
+			return nil, Peer{}, ctx.Err()
 		}
-		return nil, "", errors.New("nobody")
+		return nil, Peer{}, errors.New("nobody")
 	}})
 	for _, first := range []string{"a", "w"} {
 		c := s.dial()

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// metrics of one server. What is counted per request is resolved to its labels when the server is
+// metrics of one listener. What is counted per request is resolved to its labels when the server is
 // made: a label look-up for each request would show in the profile.
 type metrics struct {
 	connections   prometheus.Gauge
@@ -31,7 +31,7 @@ type apiMetrics struct {
 	queue, handle, reply prometheus.Observer
 }
 
-func newMetrics(reg prometheus.Registerer, listener string, mem *budget) *metrics {
+func newMetrics(reg prometheus.Registerer, listener string) *metrics {
 	f := promauto.With(labelled(reg, listener))
 	counter := func(name, help string) prometheus.Counter {
 		return f.NewCounter(prometheus.CounterOpts{Name: name, Help: help})
@@ -62,11 +62,15 @@ func newMetrics(reg prometheus.Registerer, listener string, mem *budget) *metric
 	for r := range closeReasons {
 		m.closed[r] = closed.WithLabelValues(r.String())
 	}
-	f.NewGaugeFunc(prometheus.GaugeOpts{
+	return m
+}
+
+// watchMemory shows the budget that all listeners of a server share.
+func watchMemory(reg prometheus.Registerer, listener string, mem *budget) {
+	promauto.With(labelled(reg, listener)).NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "chronik_wire_request_memory_bytes",
 		Help: "Memory of request buffers in use. Near its limit, connections wait and are closed.",
 	}, func() float64 { return float64(mem.used.Load()) })
-	return m
 }
 
 // newAPIMetrics makes the metrics of each API, in the order of apis.

@@ -25,8 +25,8 @@ type Options struct {
 	Admit func(remote net.Addr) (refused string)
 
 	// Secure, if it is set, meets each new connection first, on a goroutine of that connection. It returns what to go on
-	// with, and who the peer has proved to be, "" if it has not. It must end soon after ctx.
-	Secure func(ctx context.Context, nc net.Conn) (secured net.Conn, principal string, err error)
+	// with, and what it has learned of the peer. It must end soon after ctx.
+	Secure func(ctx context.Context, nc net.Conn) (secured net.Conn, peer Peer, err error)
 	// LoginFirst serves nothing but ApiVersions, SaslHandshake and SaslAuthenticate, in small frames and for half a minute, until
 	// a handler has set Session.Principal.
 	LoginFirst bool
@@ -66,10 +66,18 @@ type Options struct {
 	Strict bool
 }
 
+// Peer is what Options.Secure has learned of a client. The zero value is nothing.
+type Peer struct {
+	Tenant, Principal string // whom it has proved to be
+	Terms             any    // for Session.Terms
+	LoginFirst        bool   // as Options.LoginFirst, for this connection
+	Gone              func() // is called when the connection has ended; it may be nil
+}
+
 // Port is what Options say of their one listener, for a server that has several.
 type Port struct {
 	Listener   string
-	Secure     func(ctx context.Context, nc net.Conn) (secured net.Conn, principal string, err error)
+	Secure     func(ctx context.Context, nc net.Conn) (secured net.Conn, peer Peer, err error)
 	LoginFirst bool
 }
 

@@ -26,7 +26,7 @@ type Server struct {
 	o        Options
 	apis     [kmsg.MaxKey + 1]*servedAPI
 	budget   *budget
-	metrics  *metrics
+	metrics  *metrics        // of Options.Listener
 	ctx      context.Context // of all connections
 	cancel   context.CancelFunc
 	stopping chan struct{} // closed by Shutdown
@@ -64,7 +64,8 @@ func NewServer(o Options) *Server {
 		perIP:     map[string]int{},
 		guests:    map[*conn]struct{}{},
 	}
-	s.metrics = newMetrics(o.Registerer, o.Listener, s.budget)
+	s.metrics = newMetrics(o.Registerer, o.Listener)
+	watchMemory(o.Registerer, o.Listener, s.budget)
 	perAPI := newAPIMetrics(o.Registerer, o.Listener, o.Registry.apis)
 	for i, a := range o.Registry.apis {
 		s.apis[a.Key] = &servedAPI{API: a, metrics: perAPI[i]}
@@ -84,11 +85,22 @@ func (s *Server) lookup(key int16) *servedAPI {
 // closes ln. It returns nil after the first two. The connections live on until Shutdown, which must
 // be called even after ctx ended. An accept that fails otherwise is tried again after a while.
 func (s *Server) Serve(ctx context.Context, ln net.Listener) error {
-	return s.ServePort(ctx, ln, Port{s.o.Listener, s.o.Secure, s.o.LoginFirst})
+	return s.serve(ctx, ln, &servedPort{Port{s.o.Listener, s.o.Secure, s.o.LoginFirst}, s.metrics})
 }
 
-// ServePort is Serve for a listener with a name and rules of its own. Limits and metrics are those of the server.
+// ServePort is Serve for a listener with a name and rules of its own, once for each name. Its connections and bytes are counted under that
+// name. Limits, and the metrics of APIs and of memory, are those of the server.
 func (s *Server) ServePort(ctx context.Context, ln net.Listener, p Port) error {
+	return s.serve(ctx, ln, &servedPort{p, newMetrics(s.o.Registerer, p.Listener)})
+}
+
+// servedPort is a Port with what is counted of it.
+type servedPort struct {
+	Port
+	metrics *metrics
+}
+
+func (s *Server) serve(ctx context.Context, ln net.Listener, p *servedPort) error {
 	defer ln.Close()
 	if !s.addListener(ln) {
 		return nil
@@ -102,13 +114,13 @@ func (s *Server) ServePort(ctx context.Context, ln net.Listener, p Port) error {
 		switch {
 		case err == nil:
 			backoff = minAcceptBackoff
-			s.accept(nc, &p)
+			s.accept(nc, p)
 		case ctx.Err() != nil || s.isStopped():
 			return nil
 		case errors.Is(err, net.ErrClosed):
 			return err
 		default:
-			s.metrics.acceptErrors.Inc()
+			p.metrics.acceptErrors.Inc()
 			s.logs.accept.warn(s.o.Logger, "accept failed", "listener", p.Listener, "err", err, "retry_in", backoff)
 			s.pause(ctx, backoff)
 			backoff = min(2*backoff, maxAcceptBackoff)
@@ -151,7 +163,7 @@ func (s *Server) isStopped() bool {
 }
 
 // accept starts a connection, or closes it if it is one too many.
-func (s *Server) accept(nc net.Conn, p *Port) {
+func (s *Server) accept(nc net.Conn, p *servedPort) {
 	ip := ipOf(nc.RemoteAddr())
 	c := newConn(s, nc, ip, connIDs.Add(1), p)
 	refused := ""
@@ -164,12 +176,12 @@ func (s *Server) accept(nc net.Conn, p *Port) {
 	if refused != "" {
 		c.cancel()
 		nc.Close()
-		s.metrics.refused.WithLabelValues(refused).Inc()
+		p.metrics.refused.WithLabelValues(refused).Inc()
 		s.logs.refused.warn(s.o.Logger, "connection refused", "listener", p.Listener, "remote", nc.RemoteAddr(), "reason", refused)
 		return
 	}
-	s.metrics.accepted.Inc()
-	s.metrics.connections.Inc()
+	p.metrics.accepted.Inc()
+	p.metrics.connections.Inc()
 	go func() {
 		defer s.removeConn(c)
 		c.run()
@@ -195,7 +207,7 @@ func (s *Server) addConn(c *conn) (refused string) {
 }
 
 func (s *Server) removeConn(c *conn) {
-	s.metrics.connections.Dec()
+	c.port.metrics.connections.Dec()
 	s.mu.Lock()
 	delete(s.conns, c)
 	if s.perIP[c.ip]--; s.perIP[c.ip] == 0 {

@@ -29,6 +29,8 @@ type Session struct {
 	// From ApiVersions v3+, "" if the client did not say.
 	ClientSoftwareName, ClientSoftwareVersion string
 
+	// Terms are those on which the client may log in, as Options.Secure has set them for the handlers.
+	Terms any
 	// Login is how far a login is. It belongs to the handlers that log in.
 	Login any
 	// Expires is until when the login counts. From then on only another one is served. The zero value: it counts as long as the connection.

@@ -29,7 +29,7 @@ func (r *Request) ThrottleMillis() int32 {
 func (c *conn) rest() {
 	until := c.muted
 	c.muted = time.Time{}
-	c.srv.metrics.throttles.Inc()
+	c.port.metrics.throttles.Inc()
 	if raw := rawConn(innermost(c.nc)); raw != nil {
 		c.setReadDeadline(until)
 		_ = raw.Read(hungUp) // it ends at the deadline, or with the connection, which the next read sees

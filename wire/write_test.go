@@ -201,7 +201,7 @@ func TestRepliesAreCoalesced(t *testing.T) {
 	counting := &countingConn{Conn: theirs}
 	c := newClient(t, ours)
 	s.running.Add(1)
-	conn := newConn(s, counting, "", 0, &Port{})
+	conn := newConn(s, counting, "", 0, &servedPort{metrics: s.metrics})
 	done := make(chan struct{})
 	go func() {
 		defer close(done)

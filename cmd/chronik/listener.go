@@ -28,10 +28,11 @@ func parseListener(text string) (l listenerFlag, err error) {
 		return bad("it begins with NAME=HOST:PORT, such as PUBLIC=0.0.0.0:9094")
 	}
 	l.Name, l.address = name, address
-	security := &l.Security
+	security, mechanisms := &l.Security, ""
 	values := map[string]*string{
 		"tls": &security.KafkaTLS, "auth": &security.KafkaAuth, "client-cert": &security.ClientCert,
 		"cert": &security.CertFile, "key": &security.KeyFile, "client-ca": &security.ClientCAFile,
+		"mechanisms": &mechanisms, "tenant": &l.Tenant, "tenant-domain": &l.TenantDomain,
 	}
 	var seen []string
 	for _, word := range words[1:] {
@@ -39,7 +40,7 @@ func parseListener(text string) (l listenerFlag, err error) {
 		to := values[key]
 		switch {
 		case !found || value == "" || to == nil && key != "advertise":
-			return bad("%q is not one of advertise=, tls=, auth=, client-cert=, cert=, key=, client-ca=", word)
+			return bad("%q is not one of advertise=, tls=, auth=, client-cert=, cert=, key=, client-ca=, mechanisms=, tenant=, tenant-domain=", word)
 		case slices.Contains(seen, key):
 			return bad("%s= is there twice", key)
 		case to != nil:
@@ -50,6 +51,9 @@ func parseListener(text string) (l listenerFlag, err error) {
 			}
 		}
 		seen = append(seen, key)
+	}
+	if mechanisms != "" {
+		l.Mechanisms = strings.Split(strings.ToUpper(mechanisms), ",")
 	}
 	return l, nil
 }

@@ -10,8 +10,8 @@ import (
 )
 
 func TestParseListener(t *testing.T) {
-	l, err := parseListener("PUBLIC=0.0.0.0:9094 advertise=b1.example.org:443 tls=required auth=optional client-cert=required cert=a key=b client-ca=c")
-	want := broker.Listener{Name: "PUBLIC", AdvertiseHost: "b1.example.org", AdvertisePort: 443, Security: broker.Security{
+	l, err := parseListener("PUBLIC=0.0.0.0:9094 advertise=b1.example.org:443 tls=required auth=optional client-cert=required cert=a key=b client-ca=c tenant=d tenant-domain=e mechanisms=plain,SCRAM-SHA-512")
+	want := broker.Listener{Name: "PUBLIC", AdvertiseHost: "b1.example.org", AdvertisePort: 443, Tenant: "d", TenantDomain: "e", Mechanisms: []string{"PLAIN", "SCRAM-SHA-512"}, Security: broker.Security{
 		KafkaTLS: "required", KafkaAuth: "optional", ClientCert: "required", CertFile: "a", KeyFile: "b", ClientCAFile: "c",
 	}}
 	if diff := cmp.Diff(want, l.Listener); err != nil || l.address != "0.0.0.0:9094" || diff != "" {

@@ -198,6 +198,7 @@ func securityKeys() []*Key {
 		nullable(tokenIssuer, TypeString, "Who has to have made a token: its claim iss.", readOnly),
 		key(tokenAudience, TypeList, "", "For one of whom a token has to be: its claim aud.", readOnly),
 		key("sasl.oauthbearer.sub.claim.name", TypeString, "sub", "The claim of a token that has the name of the user.", readOnly),
+		nullable("sasl.oauthbearer.tenant.claim.name", TypeString, "The claim of a token that has the tenant of the user. With it, a token that names none does not log in.", readOnly),
 		key("sasl.oauthbearer.clock.skew.seconds", TypeInt, "30", "By how much the clock of who makes tokens may differ, in seconds.", between(0, 3600), readOnly),
 	}
 }

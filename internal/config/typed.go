@@ -118,11 +118,12 @@ func (c TopicConfig) CompressionLevel() int {
 
 // TokenConfig says which tokens log in by OAUTHBEARER.
 type TokenConfig struct {
-	Keys     string // an address; "": none do
-	Issuer   string
-	Audience []string
-	Claim    string
-	Skew     time.Duration
+	Keys        string // an address; "": none do
+	Issuer      string
+	Audience    []string
+	Claim       string
+	TenantClaim string
+	Skew        time.Duration
 }
 
 // DelegationConfig bounds the life of delegation tokens.
@@ -226,8 +227,8 @@ func (r *Resolved) Broker() BrokerConfig {
 		},
 		Tokens: TokenConfig{
 			Keys: r.value(TokenKeys).text, Issuer: r.value(tokenIssuer).text, Audience: r.value(tokenAudience).list,
-			Claim: r.value("sasl.oauthbearer.sub.claim.name").text,
-			Skew:  time.Duration(r.value("sasl.oauthbearer.clock.skew.seconds").i) * time.Second,
+			Claim: r.value("sasl.oauthbearer.sub.claim.name").text, TenantClaim: r.value("sasl.oauthbearer.tenant.claim.name").text,
+			Skew: time.Duration(r.value("sasl.oauthbearer.clock.skew.seconds").i) * time.Second,
 		},
 		Security:        r.value(Security).text,
 		EveryoneIfNoACL: r.value(EveryoneIfNoACL).b,

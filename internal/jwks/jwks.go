@@ -13,11 +13,12 @@ import (
 	"log/slog"
 	"net/http"
 	"net/url"
-	"os"
 	"sync"
 	"time"
 
 	"github.com/go-jose/go-jose/v4"
+
+	"github.com/chronik-stream/chronik/internal/regular"
 )
 
 const (
@@ -117,7 +118,7 @@ func (s *Source) fetch(ctx context.Context) (set jose.JSONWebKeySet, err error) 
 	}
 	var from io.ReadCloser
 	if u.Scheme == "file" {
-		from, err = os.Open(u.Path)
+		from, err = regular.Open(u.Path)
 	} else {
 		from, err = s.get(ctx)
 	}

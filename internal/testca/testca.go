@@ -33,11 +33,11 @@ func Authority(t T, name string) *Certificate {
 	return newCertificate(t, nil, &x509.Certificate{Subject: pkix.Name{CommonName: name}, NotAfter: inAnHour(), IsCA: true, KeyUsage: x509.KeyUsageCertSign})
 }
 
-// Issue signs a certificate for either end of a connection to 127.0.0.1, .2 or .3.
-func (a *Certificate) Issue(t T, subject pkix.Name, until time.Time) *Certificate {
+// Issue signs a certificate for either end of a connection to 127.0.0.1, .2 or .3, or to some names.
+func (a *Certificate) Issue(t T, subject pkix.Name, until time.Time, names ...string) *Certificate {
 	t.Helper()
 	return newCertificate(t, a, &x509.Certificate{
-		Subject: subject, NotAfter: until, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1), net.IPv4(127, 0, 0, 2), net.IPv4(127, 0, 0, 3)}, KeyUsage: x509.KeyUsageDigitalSignature,
+		Subject: subject, NotAfter: until, DNSNames: names, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1), net.IPv4(127, 0, 0, 2), net.IPv4(127, 0, 0, 3)}, KeyUsage: x509.KeyUsageDigitalSignature,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 	})
 }

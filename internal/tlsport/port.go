@@ -12,12 +12,13 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
+
+	"github.com/chronik-stream/chronik/internal/regular"
 )
 
 // LookEvery is how often the files are read again.
@@ -138,7 +139,7 @@ func (p *Port) read() (f finding, err error) {
 		if file == "" {
 			continue
 		}
-		if all[i], err = os.ReadFile(file); err != nil {
+		if all[i], err = regular.ReadFile(file); err != nil {
 			return f, fmt.Errorf("read the certificate: %w", err)
 		}
 	}

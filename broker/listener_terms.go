@@ -1,0 +1,74 @@
+package broker
+
+import (
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/chronik-stream/chronik/auth"
+	"github.com/chronik-stream/chronik/kafkaapi"
+	"github.com/chronik-stream/chronik/raftmeta"
+)
+
+// portTerms say to which tenant and by what the clients of a port may log in.
+type portTerms struct {
+	kafkaapi.Terms
+	domains   []string // a server name of one more label chooses the tenant
+	certifies string   // the tenant in which the certificates of clients count
+}
+
+// checkTerms says what is wrong with them. secured is the Security that the listener is served with.
+func (l *Listener) checkTerms(secured *Security) error {
+	for _, m := range l.Mechanisms {
+		if known := []auth.Mechanism{auth.SCRAM256, auth.SCRAM512, auth.Plain, auth.Bearer}; !slices.Contains(known, auth.Mechanism(m)) {
+			return fmt.Errorf("mechanisms: %q is none of %v", m, known)
+		}
+	}
+	host, labelled := strings.CutPrefix(l.AdvertiseHost, kafkaapi.TenantLabel)
+	switch {
+	case l.Tenant != "" && !raftmeta.ValidTenantName(l.Tenant):
+		return fmt.Errorf("tenant %q: a name has 1 to 63 of a-z, 0-9 and -", l.Tenant)
+	case l.Tenant != "" && l.TenantDomain != "":
+		return errors.New("tenant= and tenant-domain= exclude each other")
+	case l.Tenant != "" && l.Security.KafkaAuth == "optional":
+		return errors.New("tenant= demands logins: leave out auth=optional")
+	case labelled != (l.TenantDomain != ""), labelled && host == "", strings.Contains(host, "{"):
+		return errors.New("tenant-domain= and advertise={tenant}.HOST:PORT go together: clients have to name their tenant to each broker")
+	case labelled && !secured.usesTLS():
+		return errors.New("tenant-domain= needs TLS, by which clients say the name")
+	}
+	return nil
+}
+
+func (l *Listener) terms() portTerms {
+	t := portTerms{Terms: kafkaapi.Terms{Tenant: l.Tenant}}
+	for _, m := range l.Mechanisms {
+		t.Mechanisms = append(t.Mechanisms, auth.Mechanism(m))
+	}
+	if l.TenantDomain != "" {
+		t.domains = []string{strings.ToLower(l.TenantDomain), strings.ToLower(strings.TrimPrefix(l.AdvertiseHost, kafkaapi.TenantLabel))}
+	}
+	if l.Security.ClientCAFile != "" { // the node's authorities vouch for the default tenant alone
+		t.certifies = l.Tenant
+	}
+	return t
+}
+
+// of returns the terms of a client by what it has shown to TLS, and whom its certificate proves it to be: "" if it has none that counts.
+func (p *portTerms) of(shown *tls.ConnectionState) (t kafkaapi.Terms, principal string, err error) {
+	t = p.Terms
+	server := strings.ToLower(shown.ServerName)
+	if label, domain, _ := strings.Cut(server, "."); slices.Contains(p.domains, domain) && !slices.Contains(p.domains, server) {
+		if !raftmeta.ValidTenantName(label) {
+			return t, "", fmt.Errorf("the client asks for the server %.100q, which does not begin with the name of a tenant", server)
+		}
+		t.Tenant = label
+	}
+	if len(shown.VerifiedChains) == 0 || t.Tenant != p.certifies {
+		return t, "", nil
+	}
+	name, err := auth.DistinguishedName(shown.VerifiedChains[0][0].RawSubject)
+	return t, "User:" + name, err
+}

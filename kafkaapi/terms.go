@@ -1,0 +1,46 @@
+package kafkaapi
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/chronik-stream/chronik/auth"
+	"github.com/chronik-stream/chronik/raftmeta"
+	"github.com/chronik-stream/chronik/wire"
+)
+
+// Terms are those on which a connection may log in. The zero value allows everything.
+type Terms struct {
+	// Tenant is the only one to log in to, as the listener or the server name of TLS has chosen it. That proves nothing, so nothing is served
+	// before a login. With "" the login chooses.
+	Tenant string
+	// Mechanisms are the only ones to log in by; none means all.
+	Mechanisms []auth.Mechanism
+}
+
+func termsOf(s *wire.Session) Terms {
+	t, _ := s.Terms.(Terms)
+	return t
+}
+
+// qualify puts the chosen tenant in front of the name of a user or a delegation token that has none.
+func (t Terms) qualify(name string) string {
+	if t.Tenant == "" || strings.Contains(name, "/") {
+		return name
+	}
+	return t.Tenant + "/" + name
+}
+
+// Receive takes a new connection on some terms. principal is whom its certificate proves it to be in their tenant, or "". An error ends it.
+func (a *API) Receive(t Terms, principal string) (peer wire.Peer, err error) {
+	peer = wire.Peer{Principal: principal, Terms: t, LoginFirst: t.Tenant != ""}
+	if t.Tenant == "" || principal == "" {
+		return peer, nil
+	}
+	if tenant, ok := a.meta.Image().Tenant(t.Tenant); !ok || tenant.State != raftmeta.TenantActive {
+		return peer, fmt.Errorf("%s: %w", t.Tenant, errSuspended)
+	}
+	peer.Tenant = t.Tenant
+	peer.Gone, err = a.tenants.Enter(t.Tenant)
+	return peer, err
+}
