@@ -34,6 +34,7 @@ var now = time.Date(2026, 1, 15, 12, 0, 0, 0, time.UTC)
 type world struct {
 	t     testing.TB
 	nodes map[int32]*node
+	pack  func(batch []byte) []byte // compresses what is appended; nil: nothing does
 
 	mu     sync.Mutex // guards the fields below
 	topics []*Topic
@@ -214,6 +215,9 @@ func (w *world) append(topic *Topic, p int32, records ...schema.Record) {
 		raw, err := batch.Build(nil)
 		if err != nil {
 			w.t.Fatal(err)
+		}
+		if w.pack != nil {
+			raw = w.pack(raw)
 		}
 		done := make(ack, 1)
 		if _, err := w.nodes[id].replicas[follow.ID{Topic: topic.ID, Partition: p}].Append(raw, partition.AcksAll, done); err != nil {

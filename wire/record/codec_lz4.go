@@ -61,30 +61,39 @@ func parseLZ4Frame(src []byte) (f lz4Frame, rest []byte, ok bool) {
 	}, src[size:], true
 }
 
+// nextBlock cuts one of the frame's blocks off src; nil is the mark of their end.
+func (f lz4Frame) nextBlock(src []byte) (block []byte, raw bool, rest []byte, err error) {
+	if len(src) < 4 {
+		return nil, false, nil, malformed(LZ4, "frame is cut off")
+	}
+	n := binary.LittleEndian.Uint32(src)
+	if src = src[4:]; n == 0 {
+		return nil, false, src, nil
+	}
+	size := int(n &^ lz4RawBlock)
+	need := size
+	if f.blockSum {
+		need += 4
+	}
+	if size > f.blockMax || need > len(src) {
+		return nil, false, nil, malformed(LZ4, "length of a block")
+	}
+	return src[:size], n&lz4RawBlock != 0, src[need:], nil
+}
+
 // eachBlock calls fn with the frame's blocks and returns what follows the frame.
 func (f lz4Frame) eachBlock(src []byte, fn func(block []byte, raw bool) error) (rest []byte, err error) {
 	for {
-		if len(src) < 4 {
-			return nil, malformed(LZ4, "frame is cut off")
-		}
-		n := binary.LittleEndian.Uint32(src)
-		src = src[4:]
-		if n == 0 {
-			break
-		}
-		raw := n&lz4RawBlock != 0
-		size := int(n &^ lz4RawBlock)
-		need := size
-		if f.blockSum {
-			need += 4
-		}
-		if size > f.blockMax || need > len(src) {
-			return nil, malformed(LZ4, "length of a block")
-		}
-		if err := fn(src[:size], raw); err != nil {
+		block, raw, rest, err := f.nextBlock(src)
+		if err != nil {
 			return nil, err
 		}
-		src = src[need:]
+		if src = rest; block == nil {
+			break
+		}
+		if err := fn(block, raw); err != nil {
+			return nil, err
+		}
 	}
 	if !f.sum {
 		return src, nil

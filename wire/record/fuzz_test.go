@@ -74,6 +74,7 @@ func FuzzBatchCheck(f *testing.F) {
 			oneOf(t, err, ErrCorrupt, ErrTooLarge, ErrUnsupported)
 		}
 		records, err := tryCollect(func(fn func(*Record) error) error { return b.Each(Limits{MaxBytes: 1 << 20}, fn) })
+		findEach(t, b, records, err == nil)
 		if err != nil {
 			oneOf(t, err, ErrCorrupt, ErrTooLarge, ErrUnsupported)
 			return

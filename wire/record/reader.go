@@ -2,29 +2,34 @@ package record
 
 import "fmt"
 
-// Reader finds records of one batch by their offsets. What lies behind the last one that was asked for is not looked at, so damage
-// there does not show. One goroutine uses it.
+// Reader finds records of one batch by their offsets. Of those before one it reads little more than the length, and what lies behind it is
+// not looked at, and with lz4 mostly not unpacked: damage there may not show. One goroutine uses it.
 type Reader struct {
-	o       *opener
-	payload []byte
-	count   int32
-	lim     Limits
-	line    timeline
+	o     *opener
+	batch Batch
+	count int32
+	dense bool // each offset of the batch has a record
+	lim   Limits
+	line  timeline
 
-	rest cursor // behind the record that o.rec holds
-	read int32  // records before rest
+	payload []byte   // as far as it is unpacked
+	front   lz4Front // unpacks more of it
+	whole   bool
+
+	at   int   // in payload, behind the record that o.rec holds
+	read int32 // records before that
 }
 
-// Open opens b, which must stay as it is until Close. The errors are those of Each, which believes the header, too.
+// Open opens b, which must stay as it is until Close. The errors, which may also come with Find, are those of Each, which believes the header, too.
 func (b Batch) Open(lim Limits) (*Reader, error) {
-	r := &Reader{o: openers.Get().(*opener), count: b.Count(), lim: lim, line: b.timeline()}
-	if r.count > 0 {
-		payload, err := r.o.open(b.Codec(), b.Payload(), lim)
-		if err != nil {
+	r := &Reader{o: openers.Get().(*opener), batch: b, count: b.Count(), dense: b.Count()-1 == b.LastOffsetDelta(), lim: lim, line: b.timeline()}
+	if b.Codec() == LZ4 {
+		r.front, r.payload = newLZ4Front(b.Payload()), r.o.buf[:0:min(cap(r.o.buf), lim.allowance(len(b.Payload())))]
+	} else if r.count > 0 {
+		if err := r.unpackMore(); err != nil {
 			r.o.release()
 			return nil, err
 		}
-		r.payload = payload
 	}
 	r.rewind()
 	return r, nil
@@ -34,7 +39,7 @@ func (b Batch) Open(lim Limits) (*Reader, error) {
 func (r *Reader) Close() { r.o.release() }
 
 func (r *Reader) rewind() {
-	r.rest, r.read = newCursor(r.payload, r.lim), 0
+	r.at, r.read = 0, 0
 	r.o.rec.Offset = r.line.baseOffset - 1
 }
 
@@ -45,24 +50,73 @@ func (r *Reader) Find(offset int64) (*Record, error) {
 	if rec.Offset > offset {
 		r.rewind()
 	}
+	if len(r.payload) == 0 && offset-r.line.baseOffset > int64(r.line.lastDelta)*2/3 {
+		r.front = lz4Front{} // all at once is faster than most of it in pieces
+	}
 	for rec.Offset < offset {
-		if r.read == r.count {
+		if r.read >= r.count {
 			return nil, nil
 		}
-		before := rec.Offset
-		err := r.rest.next(int(r.read), r.count, rec, r.line)
-		if err == nil && rec.Offset <= before {
-			err = fmt.Errorf("%w: record %d has offset %d after %d", ErrCorrupt, r.read, rec.Offset, before)
-		}
-		if err != nil {
+		if err := r.advance(offset); err != nil {
 			r.count = r.read
 			r.rewind()
 			return nil, err
 		}
-		r.read++
 	}
 	if rec.Offset != offset || r.read == 0 {
 		return nil, nil
 	}
 	return rec, nil
+}
+
+// advance reads the next record that may be the one at offset. In a dense batch a record's offset says which one it is.
+func (r *Reader) advance(offset int64) error {
+	wanted := r.read
+	if r.dense {
+		wanted = int32(min(offset-r.line.baseOffset, int64(r.count-1)))
+	}
+	if err := r.passTo(wanted); err != nil {
+		return err
+	}
+	rec, rest := &r.o.rec, newCursor(r.payload[r.at:], r.lim)
+	before := rec.Offset
+	if err := rest.next(int(r.read), r.count, rec, r.line); err != nil {
+		return err
+	}
+	if rec.Offset <= before {
+		return fmt.Errorf("%w: record %d has offset %d after %d", ErrCorrupt, r.read, rec.Offset, before)
+	}
+	r.at, r.read = len(r.payload)-len(rest.b), r.read+1
+	return nil
+}
+
+// passTo goes from length to length up to the record of a number, and sees to it that this one is unpacked. It stops at one whose length is wrong.
+func (r *Reader) passTo(number int32) error {
+	for {
+		length, size := varint(r.payload[r.at:])
+		switch there := size > 0 && length >= 0 && length <= int64(len(r.payload)-r.at-size); {
+		case there && r.read < number:
+			r.at, r.read = r.at+size+int(length), r.read+1
+		case there || r.whole:
+			return nil
+		default:
+			if err := r.unpackMore(); err != nil {
+				return err
+			}
+		}
+	}
+}
+
+// unpackMore unpacks the next piece of the payload or, where that cannot be done, all of it.
+func (r *Reader) unpackMore() error {
+	if more, ok := r.front.more(r.payload); ok {
+		r.payload = more
+		return nil
+	}
+	var err error
+	r.payload, err = r.o.open(r.batch.Codec(), r.batch.Payload(), r.lim)
+	if r.whole = true; err != nil {
+		r.rewind() // the pieces are overwritten
+	}
+	return err
 }

@@ -60,3 +60,30 @@ func TestRecordsBeforeDamage(t *testing.T) {
 		}
 	}
 }
+
+// findEach holds a Reader to the records of a sound batch. Of a damaged one it may say anything but another error.
+func findEach(t *testing.T, b Batch, records []Record, sound bool) {
+	judge := func(err error) {
+		if err != nil && sound {
+			t.Fatal(err)
+		} else if err != nil {
+			oneOf(t, err, ErrCorrupt, ErrTooLarge, ErrUnsupported)
+		}
+	}
+	r, err := b.Open(Limits{MaxBytes: 1 << 20})
+	if judge(err); err != nil {
+		return
+	}
+	defer r.Close()
+	for _, offset := range []int64{b.BaseOffset() + 1, b.LastOffset(), b.BaseOffset()} {
+		_, err := r.Find(offset)
+		judge(err)
+	}
+	for i := 0; sound && i < len(records); i++ {
+		got, err := r.Find(records[i].Offset)
+		if judge(err); got == nil {
+			t.Fatalf("offset %d is not found", records[i].Offset)
+		}
+		mustEqual(t, "record", got.clone(), records[i])
+	}
+}
