@@ -17,7 +17,7 @@ TEST := $(GO) test -vet=off
 SEQUENTIAL := index/dsl index/exec index/schema partition/core
 LONG := ^(TestVirtual(Random|Retention|Restarts|Stall|Blackout|Return|Ready|RecoveryByHand|PowerModeOS)|TestCleaner(Crash|AgainstModel)|TestCrashOfTheJournal|TestBombsStayInTheirCap)$$
 
-.PHONY: help build run cluster demo compose-test test test-short lint integration aside benchmarks hours clients sim mutants fuzz chaos virtual bench bench-quick failover-bench bench-search image tools clean
+.PHONY: help build run cluster demo compose-test test test-short lint integration aside benchmarks hours clients sim mutants fuzz chaos virtual bench bench-quick bench-security failover-bench bench-search image tools clean
 
 help: ## List the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-12s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -89,6 +89,9 @@ bench: build ## Measure the broker beside Apache Kafka, which Maven fetches: som
 
 bench-quick: build ## The main ratios to Apache Kafka in some minutes
 	$(GO) run ./bench --kafka --quick $(BENCHFLAGS)
+
+bench-security: build ## What rights, quotas and TLS cost the broker, beside the bars: some 3 minutes
+	$(GO) run ./bench --security $(BENCHFLAGS)
 
 failover-bench: build ## Measure what a producer notices of FAILOVERS faults of each kind, and 1,000 partitions on three nodes
 	$(GO) run ./bench/failover -samples $(FAILOVERS) -fewer $(OTHER_FAULTS) -modes kill,both,pause,cut,restart,partitions $(FAILOVERFLAGS)

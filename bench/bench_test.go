@@ -42,6 +42,7 @@ func TestSmoke(t *testing.T) {
 	t.Run("against itself", func(t *testing.T) { smokeMatch(t, bin) })
 	t.Run("three brokers", func(t *testing.T) { smokeCluster(t, bin) })
 	t.Run("groups join", func(t *testing.T) { smokeRebalance(t, bin) })
+	t.Run("security", func(t *testing.T) { smokeSecurity(t, bin) })
 }
 
 // smokeRebalance does not wait for latecomers before the first generation, so that there will be some.

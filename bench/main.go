@@ -15,20 +15,21 @@ import (
 
 // options are the flags. Durations and sizes that a flag leaves at zero depend on Quick.
 type options struct {
-	Bin    string
-	Broker string
-	PID    int
-	Dir    string
-	JSON   string
-	Draw   string
-	Quick  bool
-	List   bool
-	Pin    bool
-	Kafka  bool
-	Try    []string // broker configs and environment variables, KEY=VALUE
-	Only   []string
-	Case   string // part of the names of cases
-	Modes  []flushMode
+	Bin      string
+	Broker   string
+	PID      int
+	Dir      string
+	JSON     string
+	Draw     string
+	Quick    bool
+	List     bool
+	Pin      bool
+	Kafka    bool
+	Security bool
+	Try      []string // broker configs and environment variables, KEY=VALUE
+	Only     []string
+	Case     string // part of the names of cases
+	Modes    []flushMode
 
 	Attempts     int           // of an experiment that others disturb
 	Pairs        int           // of experiments with both brokers
@@ -72,6 +73,8 @@ func bench(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	}
 	r := report{Machine: host.Describe(o.ownBin(), o.Dir, placement)}
 	switch {
+	case o.Security:
+		return measureSecurity(ctx, o, r.Machine, stdout, stderr)
 	case o.Kafka:
 		if err := fetchKafka(ctx, stderr); err != nil {
 			return err
@@ -152,6 +155,7 @@ func parse(args []string, stderr io.Writer) (options, error) {
 	f.BoolVar(&o.List, "list", false, "list the experiments that would run")
 	f.BoolVar(&o.Pin, "pin", false, "broker on the first core, bench on the others")
 	f.BoolVar(&o.Kafka, "kafka", false, "measure Apache Kafka "+kafkaVersion+" too, which Maven fetches, and print the ratios")
+	f.BoolVar(&o.Security, "security", false, "measure only what rights, quotas and TLS cost, in some 3 minutes; --pairs, --window and --only narrow it down")
 	f.StringVar(&try, "try", "", "compare Chronik with these broker configs, and environment variables in capitals, to Chronik without,\nfor example `log.segment.bytes=134217728,GOGC=100`.\nWith CHRONIK_TLS_CERT and CHRONIK_TLS_KEY the load speaks TLS, too")
 	f.IntVar(&o.Pairs, "pairs", 0, "with --kafka or --try, how often both are measured one after the other; default 5, 2 with --quick")
 	f.StringVar(&only, "only", "", "run these workloads only, for example `P1,L1`; with all their cases")
@@ -231,6 +235,9 @@ func (o *options) validate(rest []string) error {
 	}
 	if o.Broker != "" && o.paired() {
 		errs = append(errs, errors.New("--kafka and --try are for a broker that bench starts"))
+	}
+	if o.Security && (o.paired() || o.Broker != "" || o.JSON != "" || o.Pairs < 2) {
+		errs = append(errs, errors.New("--security needs 2 pairs at least, and goes without --kafka, --try, --broker and --json"))
 	}
 	if o.Kafka && len(o.Try) > 0 {
 		errs = append(errs, errors.New("--kafka and --try exclude each other"))

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"strconv"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -77,4 +78,11 @@ func pinSelf() error {
 	}
 	runtime.GOMAXPROCS(n - 1)
 	return nil
+}
+
+// exactCPU is the CPU time of a process to the nanosecond. /proc has it in hundredths of a second.
+func exactCPU(pid int) (time.Duration, error) {
+	var t unix.Timespec
+	err := unix.ClockGettime(int32(^pid<<3|2), &t) // the id that clock_getcpuclockid(3) gives
+	return time.Duration(t.Nano()), err
 }

@@ -30,6 +30,7 @@ type run struct {
 
 	stop   atomic.Bool
 	window atomic.Bool
+	paused atomic.Pointer[chan struct{}] // closed when the pause ends
 }
 
 func (r *run) init(ctx context.Context) { r.ctx, r.cancel = context.WithCancelCause(ctx) }
@@ -48,7 +49,30 @@ func (r *run) settle(err error) {
 	}
 }
 
-func (r *run) stopping() bool  { return r.stop.Load() || r.ctx.Err() != nil }
+// Pause has no more requests sent until Resume, or the end.
+func (r *run) Pause() {
+	over := make(chan struct{})
+	r.paused.CompareAndSwap(nil, &over)
+}
+
+// Resume ends a pause, if there is one.
+func (r *run) Resume() {
+	if over := r.paused.Swap(nil); over != nil {
+		close(*over)
+	}
+}
+
+// stopping is asked before each request, and answers when a pause is over.
+func (r *run) stopping() bool {
+	if over := r.paused.Load(); over != nil {
+		select {
+		case <-*over:
+		case <-r.ctx.Done():
+		}
+	}
+	return r.stop.Load() || r.ctx.Err() != nil
+}
+
 func (r *run) measuring() bool { return r.window.Load() }
 
 // Measure opens or closes the window in which latencies count.
@@ -64,6 +88,7 @@ func (r *run) finish() error {
 }
 
 func (r *run) wait() error {
+	r.Resume()
 	r.wg.Wait()
 	err := context.Cause(r.ctx)
 	return errors.Join(err, r.abandon())
