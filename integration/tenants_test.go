@@ -98,6 +98,12 @@ func TestTwoTenantsAtOnce(t *testing.T) {
 			})
 		}
 	})
+	if out := run(t, "", chronik, "cluster", "elect", "orders:3", "--tenant", "acme", "-b", socket); !strings.Contains(out, "acme/orders") {
+		t.Errorf("an election in a tenant: %q", out)
+	}
+	if out := run(t, "", chronik, "cluster", "reassign", "orders", "--replicas", "1", "--wait", "--tenant", "acme", "-b", socket); !strings.Contains(out, "started: 4") {
+		t.Errorf("moves in a tenant: %q", out)
+	}
 	logs := func(tenant string) []string { // but for those that were renamed, and are removed a little later
 		found, err := filepath.Glob(filepath.Join(b.dataDir(), "log", "@"+tenant, "orders-?"))
 		if err != nil {

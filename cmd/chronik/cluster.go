@@ -122,6 +122,9 @@ func (c *clusterElectCmd) Run(a *app) error {
 	if c.Unclean && len(c.Partitions) == 0 {
 		return wrongUse("--unclean loses records: name the topics or partitions")
 	}
+	if c.Tenant != "" && len(c.Partitions) == 0 {
+		return wrongUse("with --tenant, name the topics or partitions")
+	}
 	how := kadm.ElectPreferredReplica
 	if c.Unclean {
 		how = kadm.ElectLiveReplica
@@ -135,11 +138,13 @@ func (c *clusterElectCmd) Run(a *app) error {
 			}
 			set = named
 		}
-		results, err := adm.ElectLeaders(ctx, how, set)
-		if err != nil {
-			return err
-		}
-		return printElected(a, results)
+		return c.overall(ctx, a, adm, func(ctx context.Context, adm *kadm.Client) error {
+			results, err := adm.ElectLeaders(ctx, how, fromOutside(c.Tenant, set))
+			if err != nil {
+				return err
+			}
+			return printElected(a, results)
+		})
 	})
 }
 

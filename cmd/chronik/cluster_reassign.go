@@ -50,7 +50,10 @@ func (c *clusterReassignCmd) Run(a *app) error {
 		if err != nil {
 			return err
 		}
-		if err := c.send(ctx, a, adm, req); err != nil || !c.Wait {
+		send := func(ctx context.Context, adm *kadm.Client) error {
+			return c.send(ctx, a, adm, fromOutside(c.Tenant, req))
+		}
+		if err := c.overall(ctx, a, adm, send); err != nil || !c.Wait {
 			return err
 		}
 		set, asked := kadm.TopicsSet{}, 0

@@ -1,0 +1,30 @@
+package main
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+)
+
+// overall has do ask for elections or moves. With --tenant adm is in that tenant, where nobody may: then do gets a client of the same operator
+// in the default tenant.
+func (f *clientFlags) overall(ctx context.Context, a *app, adm *kadm.Client, do func(context.Context, *kadm.Client) error) error {
+	if f.Tenant == "" {
+		return do(ctx, adm)
+	}
+	outside := *f
+	outside.Tenant = ""
+	return outside.admin(a, do)
+}
+
+// fromOutside gives the topics of a tenant the names that overall's client knows them by: acme/orders.
+func fromOutside[M ~map[string]V, V any](tenant string, topics M) M {
+	if tenant == "" {
+		return topics
+	}
+	named := make(M, len(topics))
+	for topic, v := range topics {
+		named[tenant+"/"+topic] = v
+	}
+	return named
+}
