@@ -13,7 +13,7 @@ import (
 )
 
 // TestVirtualSharedQuota: with quota.scope=cluster a client that could take much more gets the limit over all brokers together, whoever
-// leads its partitions, also after one of them is gone.
+// leads its partitions, and never more while one of them is cut off or dies.
 func TestVirtualSharedQuota(t *testing.T) {
 	const limit = 500_000
 	inBubble(t, func(t *testing.T) {
@@ -36,8 +36,13 @@ func TestVirtualSharedQuota(t *testing.T) {
 		}
 		load := c.startLoad(topics)
 		measure("three brokers", load, 0.95, 1.02)
-		c.node(2).crash()
-		time.Sleep(12 * time.Second) // so long it might serve, cut off
+		c.cutOff(c.node(2), true, true)
+		measure("one is cut off", load, 0.6, 1.02)
+		c.cutOff(c.node(2), false, false)
+		time.Sleep(10 * time.Second)
+		measure("it is back", load, 0.95, 1.02)
+		c.node(c.running()[0].cluster.Controller()).crash()
+		measure("the controller has died", load, 0.6, 1.02)
 		measure("two brokers", load, 0.95, 1.02)
 		load.end()
 		load = c.startLoad(topics[5:])

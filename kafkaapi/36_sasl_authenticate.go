@@ -1,6 +1,8 @@
 package kafkaapi
 
 import (
+	"time"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -22,8 +24,15 @@ func (a *API) saslAuthenticate(r *wire.Request) {
 		if err != nil {
 			resp.ErrorCode, resp.ErrorMessage = kerr.SaslAuthenticationFailed.Code, messageOf(err)
 		} else if expires := r.Session.Expires; r.Session.Login.(*login).exchange == nil && !expires.IsZero() {
-			resp.SessionLifetimeMillis = expires.Sub(r.Received).Milliseconds()
+			resp.SessionLifetimeMillis = comeBack(expires.Sub(r.Received), r.Session).Milliseconds()
 		}
 		r.Reply(&resp)
 	})
+}
+
+// comeBack is the time within which a client is told to log in again: up to a tenth before its login expires, in whole seconds and for each
+// connection another one. After a restart all clients log in at once, and not every one of them draws lots for the next time.
+func comeBack(life time.Duration, s *wire.Session) time.Duration {
+	const steps, stride = 1024, 633 // the golden section: neighbours lie far apart
+	return life - (life / 10 / steps * time.Duration(s.ConnID*stride%steps)).Truncate(time.Second)
 }
