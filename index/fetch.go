@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -99,11 +100,13 @@ func (s *Searcher) fetch(ctx context.Context, targets []*target, places []place,
 		for _, t := range e.targets {
 			q.Parts = append(q.Parts, offsets{t.id, wanted[t.id]})
 		}
+		began := time.Now()
 		err := s.readParts(ctx, e.node, q, func(p place, r *schema.Record) error {
 			mu.Lock()
 			defer mu.Unlock()
 			return take(p, r)
 		})
+		s.o.Allowance.Spend(e.targets[0].topic.Tenant, time.Since(began))
 		return &reply{parts: make([]finished, len(e.targets)), keep: func() {}}, err
 	})
 	for _, source := range sources {

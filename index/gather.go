@@ -24,6 +24,7 @@ const (
 // gathering is a search that this node answers for all.
 type gathering struct {
 	s        *Searcher
+	tenant   string
 	settings Settings
 	raw      dsl.Raw
 	search   *dsl.Search
@@ -38,7 +39,7 @@ type gathering struct {
 
 // newGathering reads a request, and finds out which nodes may answer it.
 func (s *Searcher) newGathering(ctx context.Context, r Request) (*gathering, error) {
-	g := &gathering{s: s, settings: s.settings(), raw: r.Raw}
+	g := &gathering{s: s, tenant: r.Who.Tenant, settings: s.settings(), raw: r.Raw}
 	var err error
 	if g.search, err = r.Raw.Parse(g.settings.Request, s.o.Now()); err != nil {
 		return nil, err
@@ -285,7 +286,7 @@ func (g *gathering) question(e *errand, deadline time.Time, counting bool, stati
 
 // ask has a node search its targets.
 func (g *gathering) ask(ctx context.Context, e *errand, q *question) (*finding, error) {
-	f, err := ask[finding](ctx, g.s, e.node, q)
+	f, err := g.s.askFor(ctx, g.tenant, e.node, q)
 	if err != nil {
 		return nil, err
 	}

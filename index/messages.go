@@ -69,6 +69,8 @@ type finding struct {
 	Parts    []finished // one for each partition that was asked for, in that order
 	Found    []byte     // a Partial, or Statistics, as package exec writes them, of all partitions that are not Absent
 	TimedOut bool
+
+	work time.Duration // in chunks; it travels in a billedFinding only
 }
 
 // finished is how a partition was searched.

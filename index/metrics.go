@@ -64,6 +64,7 @@ func (m *metrics) searched(form dsl.Form, took time.Duration, a *Answer, err err
 		op = "count"
 	}
 	var refusal *dsl.Error
+	var limited *LimitError
 	code := "ok"
 	switch {
 	case errors.As(err, &refusal):
@@ -71,6 +72,9 @@ func (m *metrics) searched(form dsl.Form, took time.Duration, a *Answer, err err
 		if limit := limitOf(refusal); limit != "" {
 			m.rejected.WithLabelValues(limit).Inc()
 		}
+	case errors.As(err, &limited):
+		code = "refused"
+		m.rejected.WithLabelValues("search_ms").Inc()
 	case errors.Is(err, ErrBusy):
 		code = "busy"
 	case err != nil:

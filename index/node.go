@@ -42,7 +42,7 @@ func (s *Searcher) searchHere(ctx context.Context, q *question) (*finding, error
 	if v.refusal != nil {
 		return nil, v.refusal
 	}
-	f.Parts, f.TimedOut = v.parts, v.timedOut
+	f.Parts, f.TimedOut, f.work = v.parts, v.timedOut, time.Duration(v.work.Load())
 	return f, err
 }
 

@@ -54,6 +54,7 @@ type Cluster interface {
 type Options struct {
 	Cluster    Cluster
 	Keeper     *follow.Keeper
+	Allowance  follow.Allowance // for searches; nil is follow.Unlimited
 	Settings   func() Settings
 	Now        func() time.Time
 	Logger     *slog.Logger
@@ -79,6 +80,9 @@ type Searcher struct {
 
 // New makes a Searcher.
 func New(o Options) *Searcher {
+	if o.Allowance == nil {
+		o.Allowance = follow.Unlimited{}
+	}
 	s := &Searcher{o: o, gate: newGate(runtime.NumCPU()), metrics: newMetrics(o.Registerer)}
 	s.peers = newPeers(func(ctx context.Context, node int32) (*report, error) { return ask[report](ctx, s, node, &asking{}) })
 	return s
@@ -117,7 +121,7 @@ type Request struct {
 	Raw    dsl.Raw
 }
 
-// Search answers a search or a count. An error is a *dsl.Error for what the client did wrong, ErrBusy, or a *PartialError
+// Search answers a search or a count. An error is a *dsl.Error for what the client did wrong, ErrBusy, a *LimitError, or a *PartialError
 // where the request forbids partial answers.
 func (s *Searcher) Search(ctx context.Context, r Request) (*Answer, error) {
 	started := time.Now()
@@ -134,6 +138,9 @@ func (s *Searcher) Search(ctx context.Context, r Request) (*Answer, error) {
 }
 
 func (s *Searcher) search(ctx context.Context, r Request) (*Answer, error) {
+	if err := s.admit(r.Who); err != nil {
+		return nil, err
+	}
 	g, err := s.newGathering(ctx, r)
 	if err != nil {
 		return nil, err

@@ -28,6 +28,7 @@ var questions = []askable{
 	}),
 	6: asked[offering]((*Searcher).offerHere),
 	7: asked[copying]((*Searcher).copyHere),
+	8: asked[billedQuestion]((*Searcher).billHere),
 }
 
 // askable is how a node reads a question and answers it.

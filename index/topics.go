@@ -139,6 +139,9 @@ func (s *Searcher) Document(ctx context.Context, who Principal, topic string, pa
 	if err != nil || partition < 0 || int(partition) >= len(t.Partitions) || offset < 0 {
 		return nil, err
 	}
+	if err := s.admit(who); err != nil {
+		return nil, err
+	}
 	from := &target{topic: t, id: follow.ID{Topic: t.ID, Partition: partition}}
 	for _, node := range s.readers(t, partition, offset) {
 		from.replicas = append(from.replicas, replica{node: node})

@@ -9,6 +9,8 @@ import (
 	"runtime/debug"
 	"slices"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/chronik-stream/chronik/index/chunk"
 	"github.com/chronik-stream/chronik/index/dsl"
@@ -26,6 +28,7 @@ type visit struct {
 	views   []*chunk.View
 	nothing []*exec.Partial // what no chunk at all has to say, by topic
 	pieces  []piece         // in the order in which to look at them
+	work    atomic.Int64    // nanoseconds in chunks
 
 	mu       sync.Mutex // guards the fields below
 	parts    []finished
@@ -166,6 +169,8 @@ func (v *visit) each(ctx context.Context, skip func(*piece) bool, look func(cont
 		}
 		running.Go(func() {
 			defer v.s.gate.give()
+			began := time.Now()
+			defer func() { v.work.Add(int64(time.Since(began))) }()
 			v.s.metrics.visited.Inc()
 			if err := withChunk(ctx, p, look); err != nil {
 				if v.noteFailure(p, err) {

@@ -30,6 +30,7 @@ func messages() []message {
 			Topics: []topicPart{{ID: id.Topic, Name: "t", Learned: fields, Partitions: []int32{0, 3}}}, Counting: true, Statistics: []byte{1}, Spare: true,
 		},
 		&finding{Parts: []finished{{Absent: true, Failure: "x", Skipped: true, End: 1, IndexedTo: 2, HighWatermark: 3, Lag: 4}}, Found: []byte{}, TimedOut: true},
+		&billedFinding{finding{Parts: []finished{{End: 1}}, Found: []byte{}, work: 5}},
 		&report{
 			Shards: []shardReport{{id, follow.Status{
 				From: 1, IndexedTo: 2, HighWatermark: -3, Lag: 4, Active: true, Missing: []chunk.Range{{From: 5, End: 6}}, Chunks: 7, Docs: 8, IndexBytes: 9, InputBytes: 10,
@@ -59,7 +60,7 @@ func TestMessagesArriveAsTheyWereSent(t *testing.T) {
 
 // TestQuestionsKeepTheirNumbers: nodes of different releases ask each other.
 func TestQuestionsKeepTheirNumbers(t *testing.T) {
-	for i, q := range []message{&asking{}, &waiting{}, &question{}, &reading{}, &rebuilding{}, &offering{}, &copying{}} {
+	for i, q := range []message{&asking{}, &waiting{}, &question{}, &reading{}, &rebuilding{}, &offering{}, &copying{}, &billedQuestion{}} {
 		if want := byte(i + 1); kindOf(q) != want || reflect.TypeOf(questions[want].empty()) != reflect.TypeOf(q) {
 			t.Errorf("%T has the number %d, not %d", q, kindOf(q), want)
 		}

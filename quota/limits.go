@@ -44,13 +44,17 @@ const longest = 24 * time.Hour
 // Take counts n of something, and returns how long the client has to wait until all that it took has come due.
 func (l *Limits) Take(key raftmeta.QuotaKey, n float64, now time.Time) (wait time.Duration) {
 	for i := range l.on(key) {
-		limit, clock := &l.of[key][i], l.keeper.clock(now)
-		cost := min(n/limit.part.of(limit.rate), longest.Seconds())
-		ahead := limit.take(time.Duration(cost*float64(time.Second)), savedOf(key), clock)
-		limit.part.note(n/limit.rate, ahead > 0)
-		wait = max(wait, ahead)
+		wait = max(wait, l.of[key][i].charge(n, savedOf(key), l.keeper.clock(now)))
 	}
 	return wait
+}
+
+// charge takes n, and returns how far that is ahead of the rate.
+func (l *limit) charge(n float64, saved time.Duration, clock int64) time.Duration {
+	cost := min(n/l.part.of(l.rate), longest.Seconds())
+	ahead := l.take(time.Duration(cost*float64(time.Second)), saved, clock)
+	l.part.note(n/l.rate, ahead > 0)
+	return ahead
 }
 
 func (l *Limits) on(key raftmeta.QuotaKey) []limit {

@@ -29,7 +29,7 @@ const (
 	more = 1.1
 )
 
-// part is this broker's part of a limit for the whole cluster. It lives as long as a connection that it binds.
+// part is this broker's part of a limit for the whole cluster. It lives as long as a connection or a Work that it binds.
 type part struct {
 	id     uint64 // the same on all brokers
 	bucket *bucket
@@ -71,10 +71,10 @@ func fair(others []float64) float64 {
 	return left / sharers
 }
 
-// partOf finds or makes the part of a limit.
-func (k *Keeper) partOf(s share, b *bucket) *part {
+// partOf finds or makes the part of the limit that all brokers know by some names.
+func (k *Keeper) partOf(b *bucket, names ...string) *part {
 	h := fnv.New64a()
-	for _, name := range []string{s.key.String(), s.who.Tenant, s.who.User.Name, s.who.Client.Name} {
+	for _, name := range names {
 		_, _ = h.Write(append(binary.AppendUvarint(nil, uint64(len(name))), name...))
 	}
 	id := h.Sum64()
@@ -106,6 +106,8 @@ func (k *Keeper) Run(ctx context.Context) error {
 			return nil
 		case <-tick.C:
 		}
+		k.Searching.forget()
+		k.Indexing.forget()
 		now := time.Now()
 		if parts := k.measure(now, now.Sub(last)); len(parts) > 0 {
 			k.ask(ctx, heard)

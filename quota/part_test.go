@@ -66,6 +66,7 @@ func startThree(ctx context.Context, t *testing.T) *cluster {
 		c.nodes[id] = self
 	}
 	w.set("alice", "-", raftmeta.ProducerByteRate, wholeLimit)
+	w.apply(&raftmeta.PutTenant{Tenant: raftmeta.Tenant{Name: "acme", Limits: map[string]int64{raftmeta.LimitSearchMS: 300}}})
 	c.image = w.image
 	for _, k := range c.nodes {
 		c.work.Go(func() { _ = k.Run(ctx) })
@@ -129,6 +130,35 @@ func TestBrokersShareALimit(t *testing.T) {
 			end()
 		}
 		check("load that moves every 5 s", sum/12, 0.95, 1.02)
+		cancel()
+		c.work.Wait()
+	})
+}
+
+// TestBrokersShareWork: a tenant that wants a core on each broker that it asks gets its limit on all together.
+func TestBrokersShareWork(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithCancel(t.Context())
+		c := startThree(ctx, t)
+		const search = 10 * time.Millisecond
+		for _, asked := range [][]int32{{1}, {1, 2, 3}, {2, 3}} {
+			during := func(d time.Duration) (cores float64) {
+				for range d / search {
+					for _, node := range asked {
+						if w := c.nodes[node].Searching; w.Debt("acme") == 0 {
+							w.Spend("acme", search)
+							cores += float64(search) / float64(d)
+						}
+					}
+					time.Sleep(search)
+				}
+				return cores
+			}
+			during(2 * savedWork)
+			if part := during(time.Minute) / 0.3; part < 0.95 || part > 1.02 {
+				t.Errorf("on %v: %.3f of the limit", asked, part)
+			}
+		}
 		cancel()
 		c.work.Wait()
 	})

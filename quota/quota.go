@@ -37,6 +37,9 @@ type Options struct {
 
 // Keeper knows how much was taken on this node. Its methods may be called from any goroutine.
 type Keeper struct {
+	// Searching and Indexing hold tenants to their limits search_ms and index_ms.
+	Searching, Indexing *Work
+
 	o         Options
 	began     time.Time
 	throttled *throttled
@@ -72,7 +75,14 @@ const (
 // New makes a Keeper.
 func New(o Options) *Keeper {
 	began := time.Now().Add(-savedCount) // who comes first has saved, too
-	return &Keeper{o: o, began: began, throttled: newThrottled(o.Registerer), most: maxBuckets, buckets: map[share]*bucket{}, parts: map[uint64]weak.Pointer[part]{}}
+	k := &Keeper{o: o, began: began, throttled: newThrottled(o.Registerer), most: maxBuckets, buckets: map[share]*bucket{}, parts: map[uint64]weak.Pointer[part]{}}
+	k.Searching = k.newWork(raftmeta.LimitSearchMS, prometheus.CounterOpts{
+		Name: "chronik_tenant_search_seconds_total", Help: "Work of all nodes on the searches that a tenant has sent to this one. Its rate over all nodes meets the limit search_ms.",
+	})
+	k.Indexing = k.newWork(raftmeta.LimitIndexMS, prometheus.CounterOpts{
+		Name: "chronik_tenant_index_seconds_total", Help: "Work of this node on the indexes of a tenant. Its rate over all nodes meets the limit index_ms.",
+	})
+	return k
 }
 
 func (k *Keeper) clock(now time.Time) int64 { return int64(now.Sub(k.began)) }
@@ -146,7 +156,7 @@ func named(e raftmeta.QuotaEntity, c Client) raftmeta.QuotaEntity {
 func (k *Keeper) limit(key raftmeta.QuotaKey, rate float64, who raftmeta.QuotaEntity, shared bool) limit {
 	l := limit{bucket: k.bucket(share{who, key}), rate: rate, who: who}
 	if shared {
-		l.part = k.partOf(share{who, key}, l.bucket)
+		l.part = k.partOf(l.bucket, key.String(), who.Tenant, who.User.Name, who.Client.Name)
 	}
 	return l
 }

@@ -33,6 +33,8 @@ const (
 	LimitStorageBytes = "storage_bytes"
 	LimitPartitions   = "partitions"
 	LimitConnections  = "connections"
+	LimitSearchMS     = "search_ms" // of work a second: 1000 is one core
+	LimitIndexMS      = "index_ms"  // the same
 )
 
 // tenantBatch is how many objects of a deleted tenant go with one command.

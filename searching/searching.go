@@ -44,6 +44,8 @@ type Options struct {
 	Account  func(*http.Request) (search.Account, error)                            // an error is no login, or a wrong one
 	Rights   *rights.Judge
 
+	Searching, Indexing follow.Allowance // of tenants
+
 	Now        func() time.Time
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer
@@ -78,14 +80,14 @@ func New(life context.Context, o Options) (*Node, error) {
 	waits := new(schedulerWaits)
 	keeper, err := follow.New(follow.Options{
 		Dir: o.Dir, Settings: func() follow.Settings { return n.settings.now().indexing },
-		Now: o.Now, Logger: o.Logger, Registerer: o.Registerer, Waiting: waits.p99,
+		Now: o.Now, Logger: o.Logger, Registerer: o.Registerer, Waiting: waits.p99, Allowance: o.Indexing,
 	})
 	if err != nil {
 		return nil, err
 	}
 	n.keeper = keeper
 	n.searcher = index.New(index.Options{
-		Cluster: others{n}, Keeper: keeper, Settings: func() index.Settings { return n.settings.now().searching },
+		Cluster: others{n}, Keeper: keeper, Allowance: o.Searching, Settings: func() index.Settings { return n.settings.now().searching },
 		Now: o.Now, Logger: o.Logger, Registerer: o.Registerer,
 	})
 	n.api = search.New(search.Options{

@@ -111,7 +111,7 @@ func (c *tenantCreateCmd) Run(a *app) error {
 type tenantLimitCmd struct {
 	tenantFlags
 	Name   string   `arg:"" help:"Name of the tenant."`
-	Limits []string `arg:"" help:"produce_bytes and fetch_bytes a second, storage_bytes, partitions, connections. An empty number lifts the limit." placeholder:"LIMIT=NUMBER"`
+	Limits []string `arg:"" help:"produce_bytes, fetch_bytes, search_ms and index_ms a second, storage_bytes, partitions, connections. An empty number lifts the limit." placeholder:"LIMIT=NUMBER"`
 }
 
 func (c *tenantLimitCmd) Run(a *app) error {

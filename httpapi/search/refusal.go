@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"time"
 
 	"github.com/chronik-stream/chronik/index"
 	"github.com/chronik-stream/chronik/index/dsl"
@@ -23,6 +24,7 @@ type refusal struct {
 	line, col    int           // in the body, from 1; 0: nowhere
 	shards       []index.Shard // what was missing, if that is the reason
 	allow        string        // the header, with 405
+	wait         time.Duration // the header Retry-After, with 429
 }
 
 func (r *refusal) Error() string { return r.kind + ": " + r.reason }
@@ -36,6 +38,7 @@ func refuse(kind, format string, args ...any) error {
 func refusalOf(err error) (r *refusal, ok bool) {
 	var refused *dsl.Error
 	var partial *index.PartialError
+	var limited *index.LimitError
 	switch {
 	case errors.As(err, &r):
 		return r, true
@@ -50,6 +53,8 @@ func refusalOf(err error) (r *refusal, ok bool) {
 		return &refusal{status: status, kind: refused.Type, reason: refused.Reason, line: refused.Line, col: refused.Col}, true
 	case errors.As(err, &partial):
 		return &refusal{status: http.StatusServiceUnavailable, kind: searchPhaseExecution, reason: err.Error(), shards: partial.Answer.Shards}, true
+	case errors.As(err, &limited):
+		return &refusal{status: http.StatusTooManyRequests, kind: circuitBreaking, reason: err.Error(), wait: limited.Wait}, true
 	case errors.Is(err, index.ErrBusy):
 		return &refusal{status: http.StatusTooManyRequests, kind: circuitBreaking, reason: err.Error()}, true
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
@@ -66,7 +71,7 @@ func (h *handler) refusal(what string, err error) reply {
 	}
 	w := &writer{}
 	w.refusal(refused)
-	return reply{status: refused.status, body: w.buf, allow: refused.allow}
+	return reply{status: refused.status, body: w.buf, allow: refused.allow, wait: refused.wait}
 }
 
 func (w *writer) refusal(r *refusal) {

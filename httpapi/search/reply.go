@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/klauspost/compress/gzip"
 
@@ -20,7 +21,8 @@ type reply struct {
 	status int
 	body   []byte
 	text   bool
-	allow  string // the header, if any
+	allow  string        // the header, if any
+	wait   time.Duration // the header Retry-After, if any
 }
 
 // form is how the client wants any answer written. Whether pretty has a proper value package dsl says.
@@ -92,6 +94,9 @@ func (h *handler) send(w http.ResponseWriter, r *http.Request, f form, answer re
 	}
 	if answer.allow != "" {
 		header.Set("Allow", answer.allow)
+	}
+	if answer.wait > 0 {
+		header.Set("Retry-After", strconv.Itoa(int((answer.wait+time.Second-1)/time.Second)))
 	}
 	if len(body) >= worthCompressing && acceptsGzip(r.Header.Get("Accept-Encoding")) {
 		header.Set("Content-Encoding", "gzip")

@@ -47,6 +47,8 @@ type Options struct {
 	// Waiting tells how long requests of the broker waited of late before somebody served them. It is asked once a
 	// second. nil: they never wait.
 	Waiting func() time.Duration
+	// Allowance is for indexing: the indexes of a tenant in debt fall behind. nil is Unlimited.
+	Allowance Allowance
 
 	upkeepEvery time.Duration        // default 1 s
 	copyFrom    int64                // an index that lacks more records looks for copies; default batchDocs
@@ -120,6 +122,9 @@ func New(o Options) (*Keeper, error) {
 	}
 	if o.Waiting == nil {
 		o.Waiting = func() time.Duration { return 0 }
+	}
+	if o.Allowance == nil {
+		o.Allowance = Unlimited{}
 	}
 	if o.upkeepEvery == 0 {
 		o.upkeepEvery = time.Second

@@ -1,6 +1,8 @@
 package follow
 
 import (
+	"path"
+
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
@@ -127,8 +129,9 @@ func (c levels) Collect(ch chan<- prometheus.Metric) {
 	for _, s := range c.keeper.Shards() {
 		p, records, age := s.lag()
 		if p.Active {
-			was := topics[p.Topic]
-			topics[p.Topic] = lag{was.records + float64(records), max(was.seconds, age.Seconds())}
+			name := path.Join(p.Tenant, p.Topic)
+			was := topics[name]
+			topics[name] = lag{was.records + float64(records), max(was.seconds, age.Seconds())}
 		}
 		s.mu.Lock()
 		all.Chunks += s.counted.Chunks

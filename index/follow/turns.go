@@ -22,6 +22,8 @@ const (
 
 	retryAfter = time.Second           // after a turn that failed
 	passAfter  = 20 * time.Millisecond // after a turn that came too early: somebody else changes the index, or it is not on disk yet
+	// debtAfter follows a turn of a tenant in debt. It is the same for all its partitions, so that they keep their order and none starves.
+	debtAfter = 250 * time.Millisecond
 )
 
 // alarm is the waker of a shard: its partition has news.
@@ -58,10 +60,14 @@ func (k *Keeper) takeTurns(ctx context.Context) {
 		if s.life.Err() != nil {
 			continue
 		}
-		used := k.meter()
-		s.turn(f, used)
+		used, tenant := k.meter(), s.Partition().Tenant
+		inDebt := k.opt.Allowance.Debt(tenant) > 0
+		s.turn(f, used, inDebt)
 		cost := time.Duration(float64(used()) * (1 + background))
 		k.metrics.cpu.Add(cost.Seconds())
+		if !inDebt {
+			k.opt.Allowance.Spend(tenant, cost)
+		}
 		_ = deadline.Sleep(ctx, k.budget.account.pay(k.opt.Now(), cost, k.budget.cores()))
 	}
 }
@@ -81,8 +87,9 @@ func (k *Keeper) await(ctx context.Context, wait time.Duration) {
 	}
 }
 
-// turn indexes one batch, and arranges for the next turn. used measures what it costs.
-func (s *Shard) turn(f *feed, used func() time.Duration) {
+// turn indexes one batch, and arranges for the next turn. used measures what it costs. For a tenant in debt it indexes nothing, but
+// the index still loses what the log has lost.
+func (s *Shard) turn(f *feed, used func() time.Duration, inDebt bool) {
 	k := s.keeper
 	if !s.busy.TryLock() {
 		k.queue.Add(s, k.opt.Now().Add(passAfter))
@@ -94,6 +101,8 @@ func (s *Shard) turn(f *feed, used func() time.Duration) {
 		return
 	}
 	began, seen := k.opt.Now(), p.Replica.Offsets().HighWatermark
+	held := p.Active && inDebt
+	p.Active = p.Active && !held
 	more, err := s.advance(set, p, f)
 	s.account(set)
 	s.progressed()
@@ -102,6 +111,8 @@ func (s *Shard) turn(f *feed, used func() time.Duration) {
 	case s.life.Err() != nil:
 	case err != nil:
 		k.queue.Add(s, k.opt.Now().Add(retryAfter))
+	case held:
+		k.queue.Add(s, k.opt.Now().Add(debtAfter))
 	case f.early:
 		k.queue.Add(s, k.opt.Now().Add(passAfter))
 	case more:
