@@ -41,7 +41,7 @@ type price struct {
 }
 
 var prices = []price{
-	{id: "P2", name: "rights and quotas, one record per request", most: 1.03, pairs: 3, window: 2 * time.Second,
+	{id: "P2", name: "rights and quotas, one record per request", most: 1.03, pairs: 5, window: 1500 * time.Millisecond,
 		load: produceCase{valueBytes: 100, acks: 1, partitions: 12, connections: 4, inFlight: 5}},
 	{id: "C1", name: "rights and quotas, fetch", load: fillCase, fetch: true, most: 1.03, pairs: 2, window: time.Second},
 	{id: "P1", name: "TLS, produce in 16 KiB batches", load: fillCase, tls: true, most: 1.7, pairs: 1, window: 400 * time.Millisecond},

@@ -18,7 +18,8 @@ type caller struct {
 
 func (a *API) caller(r *wire.Request) caller {
 	s := r.Session
-	return caller{s.Tenant, a.rights.Of(rights.Caller{Tenant: s.Tenant, Principal: s.Principal, Address: addressOf(s.RemoteAddr)})}
+	memo, _ := s.Rights.(*rights.Memo)
+	return caller{s.Tenant, a.rights.Recall(rights.Caller{Tenant: s.Tenant, Principal: s.Principal, Address: addressOf(s.RemoteAddr)}, memo)}
 }
 
 // What is refused. Rights come before existence: who may not know of a topic hears the same whether there is one or not.
@@ -127,6 +128,9 @@ type guarded struct {
 func (a *API) guard(g guarded) wire.API {
 	handle := g.Handle
 	g.Handle = func(r *wire.Request) {
+		if r.Session.Rights == nil {
+			r.UpdateSession(func(s *wire.Session) { s.Rights = new(rights.Memo) })
+		}
 		if err := a.checkTenant(r.Session); err != nil {
 			r.Reset(err)
 			return

@@ -27,11 +27,11 @@ func (a *API) meter(api wire.API) wire.API {
 			handle(r)
 			return
 		}
-		began := time.Now()
+		began := r.Started()
 		a.hold(r, limits, raftmeta.RequestPercentage, limits.Debt(raftmeta.RequestPercentage, began))
 		handle(r)
-		now := time.Now()
-		took := now.Sub(began)
+		took := time.Since(began)
+		now := began.Add(took) // time.Now would read two clocks
 		if api.Waits {
 			took = min(took, workOfWaiting)
 		}
@@ -47,6 +47,9 @@ const workOfWaiting = time.Millisecond
 func (a *API) limits(r *wire.Request) *quota.Limits {
 	s := r.Session
 	if !a.quotas.Any(s.Tenant) || s.Principal == rights.Local {
+		if s.Limits != nil {
+			r.UpdateSession(func(s *wire.Session) { s.Limits = nil })
+		}
 		return nil
 	}
 	found, _ := s.Limits.(*quota.Limits)
@@ -68,8 +71,10 @@ func (a *API) hold(r *wire.Request, limits *quota.Limits, key raftmeta.QuotaKey,
 
 // take counts n of something that is done, and has the caller wait until it has come due.
 func (a *API) take(r *wire.Request, key raftmeta.QuotaKey, n int) {
-	if limits := a.limits(r); limits != nil {
-		a.hold(r, limits, key, limits.Take(key, float64(n), time.Now()))
+	if limits, _ := r.Session.Limits.(*quota.Limits); limits != nil { // as meter has found them
+		if wait := limits.Take(key, float64(n), r.Started()); wait > 0 {
+			a.hold(r, limits, key, wait-time.Since(r.Started()))
+		}
 	}
 }
 

@@ -2,6 +2,7 @@ package quota
 
 import (
 	"math"
+	"sync/atomic"
 	"time"
 
 	"github.com/chronik-stream/chronik/raftmeta"
@@ -13,6 +14,7 @@ type Limits struct {
 	client Client
 	basis  basis
 	of     [raftmeta.QuotaKeys][]limit
+	paid   [raftmeta.QuotaKeys]atomic.Int64 // in advance, in millionths
 }
 
 // limit is one of them.
@@ -41,8 +43,27 @@ func savedOf(key raftmeta.QuotaKey) time.Duration {
 // longest is what one request can cost. It keeps the sums within their range.
 const longest = 24 * time.Hour
 
+// The cores would pass a bucket back and forth with each small request. So who owes nothing pays for so many at once, if that costs no more
+// than mostAdvance of any limit. It is the most that a connection loses when it ends.
+const (
+	inAdvance   = 16
+	mostAdvance = 250 * time.Microsecond
+)
+
 // Take counts n of something, and returns how long the client has to wait until all that it took has come due.
 func (l *Limits) Take(key raftmeta.QuotaKey, n float64, now time.Time) (wait time.Duration) {
+	if len(l.on(key)) == 0 {
+		return 0
+	}
+	paid, amount := &l.paid[key], int64(min(n, math.MaxInt32)*1e6)+1
+	if paid.Load() >= amount {
+		paid.Add(-amount) // below zero if another goroutine was faster, and then owed
+		return l.Debt(key, now)
+	}
+	if inAdvance*n <= l.rate(key)*mostAdvance.Seconds() && l.Debt(key, now) == 0 {
+		paid.Add((inAdvance - 1) * amount)
+		n *= inAdvance
+	}
 	for i := range l.on(key) {
 		wait = max(wait, l.of[key][i].charge(n, savedOf(key), l.keeper.clock(now)))
 	}
@@ -66,8 +87,8 @@ func (l *Limits) on(key raftmeta.QuotaKey) []limit {
 
 // Debt is how long the client has to wait until all that it took has come due.
 func (l *Limits) Debt(key raftmeta.QuotaKey, now time.Time) (wait time.Duration) {
-	for _, limit := range l.on(key) {
-		wait = max(wait, limit.debt(l.keeper.clock(now)))
+	for i := range l.on(key) {
+		wait = max(wait, l.of[key][i].debt(l.keeper.clock(now)))
 	}
 	return wait
 }
@@ -82,12 +103,15 @@ func (l *Limits) Spend(key raftmeta.QuotaKey, n float64, now time.Time) bool {
 }
 
 // AtOnce is how much a client should take at once: what comes due in a second.
-func (l *Limits) AtOnce(key raftmeta.QuotaKey) int {
+func (l *Limits) AtOnce(key raftmeta.QuotaKey) int { return int(max(l.rate(key), 1)) }
+
+// rate is the lowest that this broker allows the client, and no more than an int32 holds.
+func (l *Limits) rate(key raftmeta.QuotaKey) float64 {
 	most := float64(math.MaxInt32)
 	for _, limit := range l.on(key) {
 		most = min(most, limit.part.of(limit.rate))
 	}
-	return int(max(most, 1))
+	return most
 }
 
 // Held counts how long a client was held back.

@@ -229,3 +229,23 @@ func BenchmarkTake(b *testing.B) {
 		l.Take(raftmeta.ProducerByteRate, 100, now)
 	}
 }
+
+// TestSmallRequestsPayInAdvance: they get the rate, and new connections get no more by it.
+func TestSmallRequestsPayInAdvance(t *testing.T) {
+	const key, limit, size = raftmeta.ProducerByteRate, 1e7, 100
+	for perConnection, least := range map[int]float64{1 << 30: 0.99, 3: 0.1} {
+		w := newWorld(t)
+		w.set("alice", "-", key, limit)
+		var limits *Limits
+		taken := 0
+		for end := w.now.Add(time.Second - savedFlow); w.now.Before(end); taken++ {
+			if taken%perConnection == 0 {
+				limits = w.Of(Client{User: "alice"}, nil)
+			}
+			w.now = w.now.Add(limits.Take(key, size, w.now))
+		}
+		if part := float64(taken*size) / limit; part < least || part > 1.001 {
+			t.Errorf("with %d requests a connection: %.4f of the limit", perConnection, part)
+		}
+	}
+}

@@ -10,6 +10,7 @@ import (
 	"net/netip"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -94,7 +95,20 @@ func New(o Options) *Judge {
 }
 
 // Of tells what a caller may do now.
-func (j *Judge) Of(c Caller) Rights {
+func (j *Judge) Of(c Caller) Rights { return j.Recall(c, nil) }
+
+// Memo keeps the last judgement of a connection, whose requests then take no lock that others take, too. The zero value is empty. It may be
+// used from any goroutine.
+type Memo struct{ last atomic.Pointer[judgement] }
+
+type judgement struct {
+	basis  basis
+	caller Caller
+	access *auth.Access
+}
+
+// Recall is Of with a Memo, which may be nil.
+func (j *Judge) Recall(c Caller, m *Memo) Rights {
 	mode := j.o.Settings.Broker().Security
 	switch {
 	case c.Tenant != "":
@@ -105,11 +119,23 @@ func (j *Judge) Of(c Caller) Rights {
 	if c.Principal == "" {
 		c.Principal = Anonymous
 	}
-	return Rights{judge: j, caller: c, access: j.access(c), observing: mode == config.SecurityObserving}
+	return Rights{judge: j, caller: c, access: j.recall(&c, m), observing: mode == config.SecurityObserving}
 }
 
-func (j *Judge) access(c Caller) *auth.Access {
+func (j *Judge) recall(c *Caller, m *Memo) *auth.Access {
 	now := basis{j.o.Image().ACLs(), j.o.Settings.Resolved()}
+	if m == nil {
+		return j.access(*c, now)
+	}
+	last := m.last.Load()
+	if last == nil || last.basis != now || last.caller != *c {
+		last = &judgement{now, *c, j.access(*c, now)}
+		m.last.Store(last)
+	}
+	return last.access
+}
+
+func (j *Judge) access(c Caller, now basis) *auth.Access {
 	j.mu.RLock()
 	access, known := j.of[c]
 	current := j.basis == now

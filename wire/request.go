@@ -69,6 +69,9 @@ func (p *Part) size() int64 {
 	return int64(len(p.Bytes))
 }
 
+// Started is when Handle was called.
+func (r *Request) Started() time.Time { return r.started }
+
 // Context ends when the connection goes, or when Shutdown gives up waiting for replies.
 func (r *Request) Context() context.Context { return r.conn.ctx }
 

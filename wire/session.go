@@ -40,6 +40,8 @@ type Session struct {
 	// never does.
 	Ended func() bool
 
+	// Rights is what the client was found to be allowed. It belongs to the handlers that judge.
+	Rights any
 	// Limits is what the client is held to. It belongs to the handlers that count.
 	Limits any
 	// MaxThrottle is the longest time for which the connection may be left unread because of that. The zero value: as long as it takes.
