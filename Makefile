@@ -17,7 +17,7 @@ TEST := $(GO) test -vet=off
 SEQUENTIAL := index/dsl index/exec index/schema partition/core
 LONG := ^(TestVirtual(Random|Retention|Restarts|Stall|Blackout|Return|Ready|RecoveryByHand|PowerModeOS)|TestCleaner(Crash|AgainstModel)|TestCrashOfTheJournal|TestBombsStayInTheirCap)$$
 
-.PHONY: help build run cluster demo compose-test test test-short lint integration aside benchmarks hours clients sim mutants fuzz chaos virtual bench bench-quick bench-security failover-bench bench-search image tools clean
+.PHONY: help build run cluster demo compose-test test test-short lint integration aside benchmarks hours clients sim mutants fuzz chaos security-matrix virtual bench bench-quick bench-security failover-bench bench-search image tools clean
 
 help: ## List the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-12s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -79,6 +79,9 @@ fuzz: ## Run every fuzz target for FUZZTIME
 
 chaos: ## Break three nodes CYCLES times under load (needs root); CHRONIK_SEED replays
 	CHRONIK_CHAOS_CYCLES=$(CYCLES) $(GO) test -count=1 -v -timeout 0 -run '^(TestChaos|TestAdminIsLinearizable|TestWhatIsTakenStaysTaken)$$' ./integration/chaos
+
+security-matrix: clients ## All stock clients in two tenants at once, and on a node that observes
+	CHRONIK_ALL_CLIENTS=1 $(GO) test -count=1 -v -timeout 20m -run '^TestMatrix(InTwoTenants|WhileObserving)$$' ./integration
 
 virtual: SEEDS = 100
 virtual: ## Three brokers in virtual time under SEEDS random schedules; CHRONIK_SEED replays

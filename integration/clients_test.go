@@ -97,12 +97,17 @@ func TestClients(t *testing.T) {
 // they take turns.
 func runMatrix(t *testing.T, addrs []string, replicas int) *matrix {
 	run := strconv.FormatInt(time.Now().UnixMilli()%1e9, 36) // a broker that already ran may hold another run's topics
-	e := env{addr: addrs[0], replicas: replicas, t0: time.Now().Add(-10*time.Minute).UnixMilli() / 1000 * 1000, fixture: "fixture-" + run}
+	return runRows(t, rows(t), addrs, replicas, run, 10*time.Minute)
+}
+
+// runRows is runMatrix for some clients. run is part of the names of all topics and groups, and age is that of the first record.
+func runRows(t *testing.T, clients []clientRow, addrs []string, replicas int, run string, age time.Duration) *matrix {
+	e := env{addr: addrs[0], replicas: replicas, t0: time.Now().Add(-age).UnixMilli() / 1000 * 1000, fixture: "fixture-" + run}
 	writeFixtures(t, e)
 
 	m := &matrix{}
 	t.Run("rows", func(t *testing.T) {
-		for i, c := range rows(t) {
+		for i, c := range clients {
 			r := m.row(c.name, fmt.Sprintf("row-%s-%d", run, i))
 			if testing.Short() && !c.inGo {
 				continue

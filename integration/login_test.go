@@ -48,19 +48,8 @@ func loginAt(addr string) *login {
 // than logins come without one: there are ACLs for them, too.
 func startSecuredCluster(t *testing.T, settings ...string) *fleet.Fleet {
 	t.Helper()
-	dir := t.TempDir()
-	file := func(name string) string { return filepath.Join(dir, name) }
-	ca := testca.Authority(t, "ca")
-	ca.Write(t, file("ca.pem"), "")
-	ca.Node(t).Write(t, file("node.pem"), file("node.key"))
-	f := startClusterWith(t, []string{"--tls-cert", file("node.pem"), "--tls-key", file("node.key")}, settings...)
-
-	l := &login{User: "alice", Password: "a long=one", CA: file("ca.pem"), file: file("client.properties"), tls: &tls.Config{RootCAs: ca.Pool()}}
-	l.properties = fmt.Sprintf("security.protocol=SASL_SSL\nssl.truststore.type=PEM\nssl.truststore.location=%s\nsasl.mechanism=SCRAM-SHA-512\n"+
-		"sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username=%q password=%q;\n", l.CA, l.User, l.Password)
-	if err := os.WriteFile(l.file, []byte(l.properties), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	l, flags := newLogin(t)
+	f := startClusterWith(t, flags, settings...)
 	addUser(t, f.Bootstrap()[0], l)
 	owner := []string{"-b", filepath.Join(f.Node(1).DataDir, "admin.sock")}
 	for _, command := range []string{
@@ -76,6 +65,25 @@ func startSecuredCluster(t *testing.T, settings ...string) *fleet.Fleet {
 		t.Cleanup(func() { logins.Delete(addr) })
 	}
 	return f
+}
+
+// newLogin makes the files of a login, and of nodes that it trusts once they have these flags.
+func newLogin(t *testing.T) (l *login, flags []string) {
+	t.Helper()
+	dir := t.TempDir()
+	file := func(name string) string { return filepath.Join(dir, name) }
+	ca := testca.Authority(t, "ca")
+	ca.Write(t, file("ca.pem"), "")
+	ca.Node(t).Write(t, file("node.pem"), file("node.key"))
+	flags = []string{"--tls-cert", file("node.pem"), "--tls-key", file("node.key")}
+
+	l = &login{User: "alice", Password: "a long=one", CA: file("ca.pem"), file: file("client.properties"), tls: &tls.Config{RootCAs: ca.Pool()}}
+	l.properties = fmt.Sprintf("security.protocol=SASL_SSL\nssl.truststore.type=PEM\nssl.truststore.location=%s\nsasl.mechanism=SCRAM-SHA-512\n"+
+		"sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username=%q password=%q;\n", l.CA, l.User, l.Password)
+	if err := os.WriteFile(l.file, []byte(l.properties), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return l, flags
 }
 
 // addUser makes a user whose password is derived in as few steps as may be: each process of Kafka's tools derives it anew for each broker.

@@ -1,0 +1,70 @@
+package integration
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/chronik-stream/chronik/integration/fleet"
+)
+
+// securedRows are the clients for the tests of this file: franz-go alone, and all with `make security-matrix`, which takes minutes.
+func securedRows(t *testing.T) []clientRow {
+	if isReference() {
+		t.Skip("the reference neither observes nor has tenants")
+	}
+	if os.Getenv("CHRONIK_ALL_CLIENTS") == "" {
+		return rows(t)[:1]
+	}
+	return rows(t)
+}
+
+// TestMatrixWhileObserving: nothing changes for clients that have no login and no rights.
+func TestMatrixWhileObserving(t *testing.T) {
+	clients, b := securedRows(t), startBroker(t, cleansAtOnce)
+	chronikCLI(t, "", "security", "observe", "-b", filepath.Join(b.dataDir(), "admin.sock"))
+	runRows(t, clients, []string{b.kafka}, 1, "observed", 10*time.Minute)
+	b.alive(t)
+}
+
+// TestMatrixInTwoTenants runs the clients that can log in twice at the same time, with the same names of users, topics and groups, each tenant by a
+// listener of its own. Their records differ in their times, so a client that met one of the other's would fail.
+func TestMatrixInTwoTenants(t *testing.T) {
+	clients := slices.DeleteFunc(securedRows(t), func(c clientRow) bool {
+		return c.name == "kcat pinned to 0.9.0" || c.name == "raw requests of the 0.8 era" // older than logins
+	})
+	l, flags := newLogin(t)
+	b := startBroker(t, cleansAtOnce)
+	socket, password := filepath.Join(b.dataDir(), "admin.sock"), filepath.Join(b.dir, "password")
+	if err := os.WriteFile(password, []byte(l.Password), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	tenants, addrs := []string{"acme", "beta"}, []string{}
+	for _, tenant := range tenants {
+		chronikCLI(t, "", "tenant", "create", tenant, "-b", socket)
+		chronikCLI(t, "", "user", "create", l.User, "--super", "--tenant", tenant, "--new-password-file", password, "-b", socket)
+		addr, err := fleet.FreeAddress("127.0.0.1")
+		if err != nil {
+			t.Fatal(err)
+		}
+		logins.Store(addr, l)
+		t.Cleanup(func() { logins.Delete(addr) })
+		addrs, flags = append(addrs, addr), append(flags, "--listener", strings.ToUpper(tenant)+"="+addr+" tls=required tenant="+tenant)
+	}
+	b.stop(t)
+	b.args = append(b.args, flags...)
+	b.start(t)
+	t.Run("both", func(t *testing.T) {
+		for i, tenant := range tenants {
+			t.Run(tenant, func(t *testing.T) {
+				t.Parallel()
+				addUser(t, addrs[i], l) // anew, with the password that is cheap to derive
+				runRows(t, clients, addrs[i:i+1], 1, "same", time.Duration(i+1)*10*time.Minute)
+			})
+		}
+	})
+	b.alive(t)
+}
