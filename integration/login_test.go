@@ -29,6 +29,7 @@ type login struct {
 	properties     string // for Java
 	file           string // with the properties
 	tls            *tls.Config
+	instead        []kgo.Opt // how franz-go logs in, if not with the password
 }
 
 // logins are those of the brokers that want one, by address. The clients of the matrix look theirs up, so that a row is the same with and
@@ -107,7 +108,9 @@ func addUser(t *testing.T, addr string, l *login) {
 // franzSeeds are the options with which franz-go finds a broker.
 func franzSeeds(addr string) []kgo.Opt {
 	opts := []kgo.Opt{kgo.SeedBrokers(addr)}
-	if l := loginAt(addr); l != nil {
+	if l := loginAt(addr); l != nil && l.instead != nil {
+		opts = append(opts, l.instead...)
+	} else if l != nil {
 		opts = append(opts, kgo.DialTLSConfig(l.tls), kgo.SASL(scram.Auth{User: l.User, Pass: l.Password}.AsSha512Mechanism()))
 	}
 	return opts

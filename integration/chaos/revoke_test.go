@@ -138,7 +138,7 @@ func (o *office) check(ctx context.Context, there ...string) {
 	}
 }
 
-// checkGone has somebody try until the answer is that there is nobody of that name. Until the last of a tenant is gone its users are disconnected.
+// checkGone has somebody try until the answer is that there is nobody of that name.
 func (o *office) checkGone(ctx context.Context, n *fleet.Node, user string) {
 	o.Helper()
 	if err := fleet.Eventually(ctx, func() error {
