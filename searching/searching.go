@@ -19,6 +19,7 @@ import (
 	"github.com/chronik-stream/chronik/httpapi/search"
 	"github.com/chronik-stream/chronik/index"
 	"github.com/chronik-stream/chronik/index/follow"
+	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/tasks"
 	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/rights"
@@ -37,6 +38,7 @@ type Options struct {
 	Meta     *raftmeta.Node
 	Settings *settings.Settings
 	Host     *hosting.Host
+	Isolated func() bool                                                            // this node has not heard of changes for too long
 	Ready    func() error                                                           // nil while clients are served
 	Call     func(ctx context.Context, address string, body []byte) ([]byte, error) // has another node's Serve answer
 	Tasks    *tasks.Group                                                           // of the searches
@@ -106,6 +108,9 @@ func (n *Node) identity(tenant string) search.Identity {
 // who is who sends a search.
 func (n *Node) who(r *http.Request) (index.Principal, error) {
 	c, err := n.o.Who(r)
+	if judged := c.Tenant != "" || n.o.Settings.Broker().Security == config.SecurityEnforcing; judged && c.Principal != rights.Local && n.o.Isolated() {
+		err = search.ErrOutOfTouch
+	}
 	return index.Principal{Tenant: c.Tenant, Name: c.Principal, Address: c.Address}, err
 }
 

@@ -128,7 +128,9 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request, e endpoint, to t
 	}
 	var err error
 	if h.Who != nil {
-		if q.who, err = h.Who(r); err != nil {
+		if q.who, err = h.Who(r); errors.Is(err, ErrOutOfTouch) {
+			return reply{}, &refusal{status: http.StatusServiceUnavailable, kind: "cluster_block_exception", reason: err.Error()}
+		} else if err != nil {
 			return reply{}, &refusal{status: http.StatusUnauthorized, kind: index.Forbidden, reason: err.Error()}
 		}
 	}

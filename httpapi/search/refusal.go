@@ -17,6 +17,9 @@ const (
 	searchPhaseExecution = "search_phase_execution_exception"
 )
 
+// ErrOutOfTouch is what Options.Who says where rights count and the node cannot know them: status 503.
+var ErrOutOfTouch = errors.New("this node has no contact with the cluster, and cannot know whose rights have ended: ask another one")
+
 // refusal is an error as the client sees it.
 type refusal struct {
 	status       int
