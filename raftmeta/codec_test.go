@@ -58,6 +58,7 @@ func exampleCommands() []Command {
 		&AlterPartition{testID(4), 1, 1, 300, 5, 6, []ISRMember{{1, 300}, {2, 301}}, true},
 		&ElectLeader{testID(4), 1, true},
 		&PutGroup{7, exampleGroup()},
+		exampleConsumerChange(),
 		&DeleteGroup{7, "tenant", "group", true},
 		&CommitOffsets{7, "tenant", "group", "member", 3, []CommittedOffset{exampleOffset()}},
 		&DeleteOffsets{7, "tenant", "group", true, []OffsetKey{{testID(4), 1, 99}}},

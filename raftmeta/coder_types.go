@@ -111,11 +111,13 @@ func memberFields(c *coder, m *GroupMember) {
 	c.name(&m.ClientHost)
 	c.int32(&m.SessionTimeout)
 	c.int32(&m.RebalanceTimeout)
-	list(c, &m.Protocols, 2, func(c *coder, p *GroupProtocol) {
-		c.name(&p.Name)
-		c.bytes(&p.Metadata)
-	})
+	list(c, &m.Protocols, 2, protocolFields)
 	c.bytes(&m.Assignment)
+}
+
+func protocolFields(c *coder, p *GroupProtocol) {
+	c.name(&p.Name)
+	c.bytes(&p.Metadata)
 }
 
 func offsetFields(c *coder, o *CommittedOffset) {

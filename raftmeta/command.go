@@ -71,6 +71,7 @@ const (
 	kindPutTenant
 	kindRemoveTenant
 	kindSetEndpoints
+	kindAlterConsumerGroup
 )
 
 // newestVersion is that of the encodings of a kind that this release reads.
@@ -166,6 +167,8 @@ func newCommand(k kind) Command {
 		return &RemoveTenant{}
 	case kindSetEndpoints:
 		return &SetEndpoints{}
+	case kindAlterConsumerGroup:
+		return &AlterConsumerGroup{}
 	}
 	return nil
 }

@@ -22,7 +22,7 @@ func (e *edit) checkCoordinator(tenant, group string, epoch int32) error {
 	return nil
 }
 
-// PutGroup stores a group as a completed rebalance left it (replication.md 18.2). Its generation may
+// PutGroup stores a classic group as a completed rebalance left it (replication.md 18.2). Its generation may
 // not be lower than the stored one (I44).
 type PutGroup struct {
 	CoordEpoch int32
@@ -78,7 +78,7 @@ func (x *DeleteGroup) apply(e *edit) (Result, error) {
 	switch {
 	case !ok:
 		return Result{}, ErrUnknownGroup
-	case len(g.Members) > 0:
+	case g.HasMembers():
 		return Result{}, ErrNonEmptyGroup
 	}
 	if x.IfNoOffsets {
@@ -153,13 +153,16 @@ func (x *CommitOffsets) apply(e *edit) (Result, error) {
 
 func (x *CommitOffsets) checkMember(g *Group, exists bool) error {
 	if x.Generation < 0 {
-		if exists && len(g.Members) > 0 {
+		if exists && g.HasMembers() {
 			return ErrUnknownMember
 		}
 		return nil
 	}
 	if !exists {
 		return ErrIllegalGeneration
+	}
+	if g.Consumer != nil {
+		return g.Consumer.checkCommit(x)
 	}
 	if !slices.ContainsFunc(g.Members, func(m GroupMember) bool { return m.ID == x.MemberID }) {
 		return ErrUnknownMember
@@ -206,7 +209,7 @@ func (x *DeleteOffsets) apply(e *edit) (Result, error) {
 	if err := e.checkCoordinator(x.Tenant, x.Group, x.CoordEpoch); err != nil {
 		return Result{}, err
 	}
-	if g, ok := e.group(x.Tenant, x.Group); x.IfEmpty && ok && len(g.Members) > 0 {
+	if g, ok := e.group(x.Tenant, x.Group); x.IfEmpty && ok && g.HasMembers() {
 		return Result{}, ErrNonEmptyGroup
 	}
 	for _, k := range x.Offsets {

@@ -295,20 +295,23 @@ func (e *edit) group(tenant, id string) (*Group, bool) {
 }
 
 func (e *edit) encodedGroup(g *Group) []byte {
-	return e.encoded(recordGroup, func(c *coder) { groupFields(c, g) })
+	return e.encoded(recordGroup, func(c *coder) { groupHeadFields(c, g) })
 }
 
 func (e *edit) putGroup(g *Group) {
-	if old, ok := e.groups.set(appendNameKey(nil, g.Tenant, g.ID), g); ok {
+	old, ok := e.groups.set(appendNameKey(nil, g.Tenant, g.ID), g)
+	if ok {
 		e.base.sum.subtract(e.encodedGroup(old))
 	}
 	e.base.sum.add(e.encodedGroup(g))
+	e.sumConsumers(old, g)
 	e.dirty.group(GroupKey{g.Tenant, g.ID})
 }
 
 func (e *edit) removeGroup(g *Group) {
 	e.groups.remove(appendNameKey(nil, g.Tenant, g.ID))
 	e.base.sum.subtract(e.encodedGroup(g))
+	e.sumConsumers(g, nil)
 	e.dirty.group(GroupKey{g.Tenant, g.ID})
 }
 

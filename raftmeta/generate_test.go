@@ -1,6 +1,7 @@
 package raftmeta
 
 import (
+	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -45,6 +46,7 @@ var commandOrder = []kind{
 	kindReassign, kindRecoverLeader, kindSetDraining, kindRemoveBroker, kindReassign, kindAlterPartition, kindSetTopicConfig,
 	kindRaiseFeatureLevel,
 	kindReportDamage,
+	kindAlterConsumerGroup, kindAlterConsumerGroup,
 	kindAlterUser,
 	kindAlterACLs,
 	kindPutToken,
@@ -174,6 +176,7 @@ var commandGenerators = map[kind]func(t *rapid.T, im *Image) Command{
 		g := drawGroup(t)
 		return &PutGroup{drawCoordEpoch(t, im, GroupKey{g.Tenant, g.ID}), g}
 	},
+	kindAlterConsumerGroup: drawConsumerChange,
 	kindDeleteGroup: func(t *rapid.T, im *Image) Command {
 		g := drawGroupKey(t)
 		return &DeleteGroup{drawCoordEpoch(t, im, g), g.Tenant, g.ID, rapid.Bool().Draw(t, "ifNoOffsets")}
@@ -453,7 +456,13 @@ func describe(im *Image) string {
 		line("decoy key %x", key)
 	}
 	for x := range im.AllGroups() {
-		line("group %+v", *x)
+		head := *x
+		head.Consumer = nil // an address says nothing
+		line("group %+v", head)
+		if x.Consumer != nil {
+			consumers, _ := json.Marshal(x.Consumer)
+			line("  consumers %s", consumers)
+		}
 		for o := range im.Offsets(x.Tenant, x.ID) {
 			line("  offset %+v", o)
 		}

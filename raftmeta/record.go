@@ -16,4 +16,5 @@ const (
 	recordToken
 	recordQuota
 	recordTenant
+	recordConsumer // only in the state sum: a snapshot has the members in the record of their group
 )

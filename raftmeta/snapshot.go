@@ -139,7 +139,7 @@ func writeSnapshot(w io.Writer, im *Image) error {
 		s.record(recordTombstone, func(c *coder) { tombstoneFields(c, t) })
 	}
 	for g := range im.AllGroups() {
-		s.record(recordGroup, func(c *coder) { groupFields(c, g) })
+		s.record(recordGroup, func(c *coder) { storedGroupFields(c, g) })
 		s.groupOffsets(im, g)
 	}
 	for u := range values(im.users.Root(), nil) {
@@ -324,7 +324,7 @@ func (e *edit) load(kind byte, body []byte) error {
 			func() bool { _, ok := e.tombstones.get(t.ID[:]); return ok }, func() { e.putTombstone(t) })
 	case recordGroup:
 		g := &Group{}
-		return loadObject(body, func(c *coder) { groupFields(c, g) },
+		return loadObject(body, func(c *coder) { storedGroupFields(c, g) },
 			func() bool { _, ok := e.group(g.Tenant, g.ID); return ok || !validTenant(g.Tenant) }, func() { e.putGroup(g) })
 	case recordOffsets:
 		return e.loadOffsets(body)

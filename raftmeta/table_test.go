@@ -276,6 +276,8 @@ func (w *twin) followGroup(cmd Command, result Result) {
 	switch x := cmd.(type) {
 	case *PutGroup:
 		w.groups[GroupKey{x.Group.Tenant, x.Group.ID}] = x.Group
+	case *AlterConsumerGroup:
+		w.followConsumers(x)
 	case *DeleteGroup:
 		delete(w.groups, GroupKey{x.Tenant, x.ID})
 		delete(w.offsets, GroupKey{x.Tenant, x.ID})

@@ -82,7 +82,7 @@ const (
 	GroupResource  ResourceType = 32
 )
 
-// Group is the durable part of a classic consumer group: what a coordinator needs to go on serving its
+// Group is the durable part of a group: what a coordinator needs to go on serving its
 // members after a restart without a rebalance (replication.md 18.2). Timers are not in it.
 type Group struct {
 	Tenant       string
@@ -95,6 +95,7 @@ type Group struct {
 	// EmptySince is the time in ms since the epoch when the last member left, as the proposer saw it;
 	// 0 while there are members. Offsets expire from then on.
 	EmptySince int64
+	Consumer   *ConsumerGroup // nil for a classic group; PutGroup does not store it
 }
 
 // GroupMember is one member of a completed generation.

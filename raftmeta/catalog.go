@@ -1,0 +1,38 @@
+package raftmeta
+
+import (
+	"iter"
+
+	iradix "github.com/hashicorp/go-immutable-radix/v2"
+
+	"github.com/chronik-stream/chronik/internal/uuid"
+)
+
+// Catalog is the topics of one tenant in one image. Keeping it does not keep the rest of the image in memory, and two
+// that are == hold the same topics.
+type Catalog struct {
+	tenant       string
+	byName, byID *iradix.Tree[*Topic]
+}
+
+// Catalog returns the topics of a tenant.
+func (im *Image) Catalog(tenant string) Catalog { return Catalog{tenant, im.topics, im.topicIDs} }
+
+// Topic finds a topic by its name.
+func (c Catalog) Topic(name string) (*Topic, bool) {
+	var buf [keyBuffer]byte
+	return c.byName.Root().Get(appendNameKey(buf[:0], c.tenant, name))
+}
+
+// Name finds the name of a topic.
+func (c Catalog) Name(id uuid.ID) (string, bool) {
+	if t, ok := c.byID.Root().Get(id[:]); ok && t.Tenant == c.tenant {
+		return t.Name, true
+	}
+	return "", false
+}
+
+// All iterates over the topics by name.
+func (c Catalog) All() iter.Seq[*Topic] {
+	return values(c.byName.Root(), appendNameKey(nil, c.tenant, ""))
+}
