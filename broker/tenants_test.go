@@ -157,6 +157,9 @@ func TestTwoTenants(t *testing.T) {
 				if !renamed(reflect.ValueOf(req), acme.topicID("there"), name, id) {
 					return nil, false
 				}
+				if join, ok := req.(*kmsg.ConsumerGroupHeartbeatRequest); ok {
+					join.Group += fmt.Sprintf("-%x", id) // in one group each probe would raise the epoch
+				}
 				return bytes.ReplaceAll(acme.raw().ask(req, v).AppendTo(nil), id[:], make([]byte, 16)), true
 			}
 			none, asked := probe(nowhere, [16]byte{9})

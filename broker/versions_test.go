@@ -75,6 +75,13 @@ func plausible(n *testNode, key, version int16) kmsg.Request {
 		} else if version == 4 {
 			req.Group = "" // see expected
 		}
+	case *kmsg.ConsumerGroupHeartbeatRequest:
+		req.Group, req.MemberID, req.RebalanceTimeoutMillis = "beat-"+unique, member, 30_000
+		req.SubscribedTopicNames, req.Topics = []string{"there"}, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
+	case *kmsg.ConsumerGroupDescribeRequest:
+		join := plausible(n, int16(kmsg.ConsumerGroupHeartbeat), 1).(*kmsg.ConsumerGroupHeartbeatRequest)
+		n.raw().ask(join, 1)
+		req.Groups = []string{join.Group}
 	case *kmsg.DescribeACLsRequest:
 		req.ResourceType, req.ResourcePatternType, req.Operation, req.PermissionType = 1, 1, 1, 1 // any
 	case *kmsg.CreateACLsRequest:

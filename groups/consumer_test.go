@@ -1,9 +1,10 @@
 package groups
 
 import (
-	"context"
-	"encoding/json"
+	"errors"
+	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -11,249 +12,285 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/chronik-stream/chronik/internal/uuid"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// rig is the coordinator of one broker on a store, inside a synctest bubble.
-type rig struct {
-	t      *testing.T
-	broker int32
-	store  *memStore
-	config Config
-	route  func() *Coordinator // where requests go, instead of c, if set
-
-	mu     sync.Mutex
-	c      *Coordinator
-	stop   context.CancelFunc
-	served chan struct{}
+// beater is a member of the consumer protocol that a test moves by hand.
+type beater struct {
+	r *rig
+	ConsumerHeartbeatRequest
+	told []partition
 }
 
-// newRig starts a coordinator; the test's end stops it.
-func newRig(t *testing.T, store *memStore, change ...func(*Config)) *rig {
-	return newBroker(t, store, 1, change...)
+func (r *rig) beater(id string) *beater {
+	return &beater{r: r, ConsumerHeartbeatRequest: ConsumerHeartbeatRequest{
+		Group: "g", Version: 1, MemberID: id, RebalanceTimeout: 20_000, Topics: []string{"logs"}, Owned: []partition{}, Sees: func(string) bool { return true },
+	}}
 }
 
-// newBroker is newRig for one of several brokers.
-func newBroker(t *testing.T, store *memStore, id int32, change ...func(*Config)) *rig {
-	r := &rig{t: t, broker: id, store: store, config: DefaultConfig()}
-	for _, f := range change {
-		f(&r.config)
+// beat sends a heartbeat, and does not act on the assignment.
+func (b *beater) beat() error {
+	done := make(chan ConsumerHeartbeatReply, 1)
+	b.r.coordinator().ConsumerHeartbeat(b.ConsumerHeartbeatRequest, func(r ConsumerHeartbeatReply) { done <- r })
+	r := <-done
+	if r.Err == nil {
+		b.Epoch, b.told = r.Epoch, r.Assignment
 	}
-	r.start()
-	t.Cleanup(r.halt)
-	return r
+	return r.Err
 }
 
-func (r *rig) start() {
-	c, err := New(Options{Store: r.store, TopicName: topicName, Config: func() Config { return r.config }})
-	if err != nil {
-		r.t.Fatal(err)
-	}
-	ctx, cancel := context.WithCancel(context.Background())
-	served := make(chan struct{})
-	go func() {
-		defer close(served)
-		if err := c.Run(ctx); err != nil {
-			r.t.Errorf("Run: %v", err)
-		}
-	}()
-	r.mu.Lock()
-	r.c, r.stop, r.served = c, cancel, served
-	r.mu.Unlock() // before the wait: a consumer blocked on a mutex would hold up the bubble
-	r.catchUp()
-	synctest.Wait()
+func (b *beater) at(epoch int32) *beater {
+	other := *b
+	other.Epoch = epoch
+	return &other
 }
 
-// catchUp tells the coordinator which shards its broker owns in what it has applied.
-func (r *rig) catchUp() { r.c.SetShards(ownedBy(r.store.view(), r.broker)) }
-
-func (r *rig) halt() {
-	r.stop()
-	<-r.served
+func (b *beater) commit(version int16, p partition) error {
+	offsets := []raftmeta.CommittedOffset{{TopicID: p.TopicID, Partition: p.Partition}}
+	return b.r.coordinator().Commit(b.r.t.Context(), CommitRequest{Group: "g", Version: version, MemberID: b.MemberID, Generation: b.Epoch, Retention: -1, Offsets: offsets}).Errs[0]
 }
 
-func (r *rig) coordinator() *Coordinator {
-	if r.route != nil {
-		return r.route()
-	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.c
-}
-
-func (r *rig) join(req JoinRequest) JoinReply {
-	done := make(chan JoinReply, 1)
-	r.coordinator().Join(req, func(reply JoinReply) { done <- reply })
-	return <-done
-}
-
-func (r *rig) sync(req SyncRequest) SyncReply {
-	done := make(chan SyncReply, 1)
-	r.coordinator().Sync(req, func(reply SyncReply) { done <- reply })
-	return <-done
-}
-
-const (
-	testPartitions = 12
-	testSession    = 10 * time.Second
-	testHeartbeat  = 3 * time.Second
-)
-
-// consumer behaves as clients do: it joins, assigns if it leads, heartbeats, and joins again when told.
-type consumer struct {
-	r        *rig
-	name     string
-	instance string
-	cancel   context.CancelFunc
-	done     chan struct{}
-
-	mu         sync.Mutex // for other goroutines; c's own reads what it wrote
-	id         string
-	generation int32
-	partitions []int32 // assigned; nil while it has no assignment
-	rounds     int     // assignments it got
-
-	work func(*consumer) bool // after each heartbeat, if set; false to join again
-}
-
-func (r *rig) consume(name, instance string) *consumer { return r.consumeAnd(name, instance, nil) }
-
-// consumeAnd is consume with something to do while the consumer has an assignment.
-func (r *rig) consumeAnd(name, instance string, work func(*consumer) bool) *consumer {
-	ctx, cancel := context.WithCancel(r.t.Context())
-	c := &consumer{r: r, name: name, instance: instance, cancel: cancel, done: make(chan struct{}), generation: -1, work: work}
-	go func() {
-		defer close(c.done)
-		for ctx.Err() == nil {
-			c.session(ctx)
-		}
-	}()
-	r.t.Cleanup(c.kill)
-	return c
-}
-
-// kill ends the consumer without a word to its group.
-func (c *consumer) kill() {
-	c.cancel()
-	<-c.done
-}
-
-// session joins once and heartbeats until the group says otherwise.
-func (c *consumer) session(ctx context.Context) {
-	if !c.rejoin() {
-		time.Sleep(100 * time.Millisecond)
-		return
-	}
-	ticker := time.NewTicker(testHeartbeat)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.C:
-		}
-		err := c.r.coordinator().Heartbeat(HeartbeatRequest{Group: "g", MemberID: c.id, InstanceID: c.instance, Generation: c.generation})
-		if err == kerr.CoordinatorNotAvailable || err == kerr.NotCoordinator {
-			continue // the next heartbeat goes to whoever coordinates then
-		}
-		if err != nil {
-			c.failed(err)
-			return
-		}
-		if c.work != nil && !c.work(c) {
-			return
-		}
-	}
-}
-
-func (c *consumer) rejoin() bool {
-	j := c.r.join(JoinRequest{
-		Group: "g", Version: 9, MemberID: c.id, InstanceID: c.instance, ClientID: c.name,
-		SessionTimeout: int32(testSession.Milliseconds()), RebalanceTimeout: 60_000,
-		ProtocolType: "consumer", Protocols: []raftmeta.GroupProtocol{{Name: "range", Metadata: subscriptionOf("logs")}},
-	})
-	if j.Err == kerr.MemberIDRequired {
-		c.become(j.MemberID, -1)
-		return c.rejoin()
-	}
-	if j.Err != nil {
-		c.failed(j.Err)
-		return false
-	}
-	c.become(j.MemberID, j.Generation)
-	req := SyncRequest{
-		Group: "g", Version: 5, MemberID: c.id, InstanceID: c.instance, Generation: j.Generation,
-		ProtocolType: j.ProtocolType, Protocol: j.Protocol,
-	}
-	if j.Leader == c.id && !j.SkipAssignment {
-		req.Assignments = share(j.Members)
-	}
-	s := c.r.sync(req)
-	if s.Err != nil {
-		c.failed(s.Err)
-		return false
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.rounds++
-	c.partitions = nil
-	return json.Unmarshal(s.Assignment, &c.partitions) == nil
-}
-
-func (c *consumer) become(id string, generation int32) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.id, c.generation = id, generation
-}
-
-// member is what the consumer would commit as.
-func (c *consumer) member() (id string, generation int32) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.id, c.generation
-}
-
-func (c *consumer) failed(err error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	switch err {
-	case kerr.UnknownMemberID, kerr.IllegalGeneration, raftmeta.ErrUnknownMember, raftmeta.ErrIllegalGeneration:
-		c.id, c.generation, c.partitions = "", -1, nil
-	}
-}
-
-// share deals the partitions out to the members.
-func share(members []JoinMember) []MemberAssignment {
-	parts := make([][]int32, len(members))
-	for p := range int32(testPartitions) {
-		parts[int(p)%len(members)] = append(parts[int(p)%len(members)], p)
-	}
-	var list []MemberAssignment
-	for i, m := range members {
-		raw, _ := json.Marshal(parts[i])
-		list = append(list, MemberAssignment{m.MemberID, raw})
-	}
-	return list
-}
-
-func (c *consumer) assigned() []int32 {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return slices.Clone(c.partitions)
-}
-
-// owners checks that the consumers own each partition once, and returns how many each has.
-func owners(t *testing.T, consumers ...*consumer) []int {
+// follow lets members do as they are told for four seconds, and wants them to end up with so many partitions each.
+func follow(t *testing.T, each int, members ...*beater) {
 	t.Helper()
-	var all []int32
-	var counts []int
-	for _, c := range consumers {
-		all = append(all, c.assigned()...)
-		counts = append(counts, len(c.assigned()))
+	for range 4 {
+		time.Sleep(time.Second)
+		for _, b := range members {
+			wantErr(t, b.MemberID, b.beat(), nil)
+			b.Owned = b.told
+		}
 	}
-	slices.Sort(all)
-	if len(all) != testPartitions || len(slices.Compact(all)) != testPartitions {
-		t.Errorf("partitions owned: %v, want each of %d once", counts, testPartitions)
+	for _, b := range members {
+		if len(b.Owned) != each {
+			t.Fatalf("%s has %d partitions, want %d", b.MemberID, len(b.Owned), each)
+		}
 	}
-	return counts
+}
+
+func wantErr(t *testing.T, what string, got, want error) {
+	t.Helper()
+	if !errors.Is(got, want) {
+		t.Fatalf("%s: %v, want %v", what, got, want)
+	}
+}
+
+func inRig(t *testing.T, test func(*testing.T, *rig), change ...func(*Config)) {
+	synctest.Test(t, func(t *testing.T) { test(t, newRig(t, newMemStore(), change...)) })
+}
+
+func TestHeartbeatsThatAreRefused(t *testing.T) {
+	inRig(t, func(t *testing.T, r *rig) {
+		follow(t, 12, r.beater("a"))
+		index := r.store.latest().Index()
+		for want, changes := range map[error][]func(*beater){
+			kerr.InvalidRequest: {
+				func(b *beater) { b.Group = "" }, func(b *beater) { b.MemberID = "" }, func(b *beater) { b.Owned = nil }, func(b *beater) { b.Topics = nil },
+				func(b *beater) { b.Epoch = -2 }, func(b *beater) { b.Epoch = -3 }, func(b *beater) { b.Rack = new(strings.Repeat("r", 1<<15)) },
+				func(b *beater) { b.Topics = slices.Repeat([]string{"logs"}, 300_000) },
+			},
+			kerr.InvalidRegularExpression: {func(b *beater) { b.Regex = new("a)|(b") }, func(b *beater) { b.Regex = new(strings.Repeat(".{999}", 50)) }},
+			kerr.UnsupportedAssignor:      {func(b *beater) { b.Assignor = new("mine") }},
+			kerr.GroupIDNotFound:          {func(b *beater) { b.Group, b.Epoch = "other", 1 }},
+			kerr.UnknownMemberID:          {func(b *beater) { b.MemberID, b.Epoch = "b", 1 }},
+			kerr.FencedMemberEpoch:        {func(b *beater) { b.Epoch = 9 }},
+			kerr.GroupMaxSizeReached:      {func(b *beater) { b.MemberID = "b" }},
+		} {
+			for i, change := range changes {
+				b := r.beater("a")
+				change(b)
+				wantErr(t, fmt.Sprint("case ", i), b.beat(), want)
+			}
+		}
+		if r.store.latest().Index() != index {
+			t.Error("a refusal has changed the group")
+		}
+	}, func(c *Config) { c.Consumer.MaxSize = 1 })
+}
+
+// TestARevocationOutlivesItsReason: partitions are being taken from a, go back to its target, then to c, which must wait for a.
+func TestARevocationOutlivesItsReason(t *testing.T) {
+	inRig(t, func(t *testing.T, r *rig) {
+		a, b, c := r.beater("a"), r.beater("b"), r.beater("c")
+		follow(t, 12, a)
+		follow(t, 0, b)
+		wantErr(t, "a is told to revoke, b leaves, a has not revoked", errors.Join(a.beat(), b.at(leaveEpoch).beat(), a.beat()), nil)
+		follow(t, 0, c)
+		time.Sleep(17 * time.Second)
+		wantErr(t, "after its rebalance timeout", a.beat(), kerr.UnknownMemberID)
+		follow(t, 12, c)
+	})
+}
+
+func TestOffsetsGoByMemberEpoch(t *testing.T) {
+	inRig(t, func(t *testing.T, r *rig) {
+		a, b, c := r.beater("a"), r.beater("b"), r.coordinator()
+		follow(t, 12, a)
+		old := a.at(a.Epoch)
+		follow(t, 6, a, b)
+		kept, lost := a.Owned[0], b.Owned[0]
+		wantErr(t, "an old epoch, for what it kept", old.commit(9, kept), nil)
+		wantErr(t, "an old epoch, for what it lost", old.commit(9, lost), kerr.StaleMemberEpoch)
+		wantErr(t, "an epoch to come", a.at(99).commit(9, kept), kerr.StaleMemberEpoch)
+		wantErr(t, "version 8", a.commit(8, kept), kerr.UnsupportedVersion)
+		wantErr(t, "from outside", r.beater("").at(-1).commit(9, kept), kerr.UnknownMemberID)
+		wantErr(t, "an old epoch that claims what it lost", old.beat(), kerr.FencedMemberEpoch)
+		wantErr(t, "fetch in an old epoch", c.Fetch(FetchRequest{Group: "g", MemberID: "a", MemberEpoch: old.Epoch}).Err, kerr.StaleMemberEpoch)
+		wantErr(t, "fetch", c.Fetch(FetchRequest{Group: "g", MemberID: "a", MemberEpoch: a.Epoch}).Err, nil)
+		wantErr(t, "delete", c.Delete(t.Context(), "", "g"), kerr.NonEmptyGroup)
+		errs, _ := c.DeleteOffsets(t.Context(), "", "g", []DeleteOffset{{"logs", logsTopic, 0}, {"news", newsTopic, 0}})
+		if !slices.Equal(errs, []error{kerr.GroupSubscribedToTopic, nil}) {
+			t.Errorf("deleting offsets: %v", errs)
+		}
+		wantErr(t, "b leaves", b.at(leaveEpoch).beat(), nil)
+		follow(t, 12, a)
+		wantErr(t, "an old epoch, for what it lost and got back", old.commit(9, lost), kerr.StaleMemberEpoch)
+
+		time.Sleep(time.Hour)
+		if got := c.List("", ListFilter{Types: []string{"Consumer"}}); !slices.Equal(got, []Listing{{"g", "consumer", Empty, ConsumerType}}) {
+			t.Errorf("after the last session: %+v", got)
+		}
+		wantErr(t, "from outside, when it is empty", r.beater("").at(-1).commit(8, kept), nil)
+		time.Sleep(r.config.OffsetsRetention + time.Hour)
+		if got := c.List("", ListFilter{}); len(got) != 0 {
+			t.Errorf("after the retention of its offsets: %+v", got)
+		}
+	})
+}
+
+func TestAStaticConsumerIsWaitedFor(t *testing.T) {
+	inRig(t, func(t *testing.T, r *rig) {
+		a, next, b := r.beater("a"), r.beater("next"), r.beater("b")
+		a.InstanceID, next.InstanceID = new("i"), new("i")
+		follow(t, 6, a, b)
+		wantErr(t, "the instance is in use", next.beat(), kerr.UnreleasedInstanceID)
+		wantErr(t, "a leaves for a while", a.at(awayEpoch).beat(), nil)
+		follow(t, 6, b)
+		if follow(t, 6, next, b); !slices.Equal(next.Owned, a.Owned) || b.Epoch != a.Epoch {
+			t.Errorf("the successor has %v in epoch %d, want %v in %d", next.Owned, b.Epoch, a.Owned, a.Epoch)
+		}
+		wantErr(t, "its former self", a.beat(), kerr.FencedInstanceID)
+		r.coordinator().Leave(t.Context(), LeaveRequest{Group: "g", Version: 3, Members: []LeaveMember{{InstanceID: "i"}}})
+		follow(t, 12, b)
+	})
+}
+
+func TestAnExpressionFollowsTheTopics(t *testing.T) {
+	inRig(t, func(t *testing.T, r *rig) {
+		a := r.beater("a")
+		a.Topics, a.Regex, a.Sees = nil, new("log.*|new"), func(topic string) bool { return topic != "log-secret" }
+		follow(t, 12, a)
+		for i, name := range []string{"log-more", "log-secret", "blog"} {
+			r.store.must(&raftmeta.CreateTopic{ID: uuid.ID{10, byte(i)}, Name: name, Assignments: [][]int32{{1}}})
+		}
+		follow(t, 13, a)
+		index := r.store.latest().Index()
+		r.halt()
+		r.start()
+		a.Topics, a.Regex = []string{}, nil
+		if follow(t, 13, a); r.store.latest().Index() != index {
+			t.Error("the next coordinator has changed the group")
+		}
+		r.store.must(&raftmeta.DeleteTopic{ID: logsTopic})
+		follow(t, 1, a)
+		a.Regex = new("")
+		follow(t, 0, a)
+	})
+}
+
+func TestAGroupHasConfigsAndAnAssignorOfItsOwn(t *testing.T) {
+	inRig(t, func(t *testing.T, r *rig) {
+		a := r.beater("a")
+		follow(t, 12, a)
+		r.store.must(&raftmeta.SetConfig{Type: raftmeta.GroupResource, Name: "g", Change: raftmeta.ConfigChange{Ops: []raftmeta.ConfigOp{{Key: "consumer.session.timeout.ms", Value: "7000"}}}})
+		a.Assignor = new("range")
+		follow(t, 12, a)
+		if d := r.coordinator().Describe(DescribeRequest{Group: "g"}); d.Protocol != "range" {
+			t.Errorf("the assignor is %s", d.Protocol)
+		}
+		time.Sleep(8 * time.Second)
+		wantErr(t, "after the group's session timeout", a.beat(), kerr.UnknownMemberID)
+	})
+}
+
+func TestAGroupThatCannotMigrateStaysAsItIs(t *testing.T) {
+	for want, allowed := range map[string]bool{"migration.policy": false, "malformed": true} { // these members assign in JSON
+		inRig(t, func(t *testing.T, r *rig) {
+			old := r.consume("old", "")
+			time.Sleep(10 * time.Second)
+			if err := r.beater("a").beat(); !errors.Is(err, kerr.GroupIDNotFound) || !strings.Contains(err.Error(), want) {
+				t.Errorf("%v, want %s", err, want)
+			}
+			time.Sleep(10 * time.Second)
+			if _, generation := old.member(); generation != 1 {
+				t.Errorf("the classic member is in generation %d", generation)
+			}
+		}, func(c *Config) { c.Consumer.Upgrade = allowed })
+	}
+}
+
+func TestNobodyHearsOfAFailedWrite(t *testing.T) {
+	for _, failure := range []error{errLost, raftmeta.ErrOutcomeUnknown, raftmeta.ErrNotLeader} {
+		inRig(t, func(t *testing.T, r *rig) {
+			a, b := r.beater("a"), r.beater("b")
+			follow(t, 12, a)
+			r.store.fail = func(raftmeta.Command) error { return failure }
+			wantErr(t, failure.Error(), b.beat(), kerr.CoordinatorNotAvailable)
+			r.store.fail = nil
+			follow(t, 6, a, b)
+		})
+	}
+}
+
+// TestOnlyChangesAreWritten: 100 members read 400 partitions.
+func TestOnlyChangesAreWritten(t *testing.T) {
+	inRig(t, func(t *testing.T, r *rig) {
+		r.store.must(&raftmeta.CreatePartitions{ID: logsTopic, ExpectedCount: testPartitions, Assignments: slices.Repeat([][]int32{{1}}, 400-testPartitions)})
+		commands, changes := 0, 0
+		r.store.delay = 4 * time.Millisecond
+		r.store.applied = func(cmd raftmeta.Command, _ *raftmeta.Image, _ error) {
+			commands, changes = commands+1, changes+len(cmd.(*raftmeta.AlterConsumerGroup).Put)
+		}
+		costs := func(what string, mostCommands, mostChanges int) {
+			t.Logf("%s: %d commands with %d changes of members", what, commands, changes)
+			if commands > mostCommands || changes > mostChanges {
+				t.Errorf("want at most %d with %d", mostCommands, mostChanges)
+			}
+			commands, changes = 0, 0
+		}
+		all := make([]*beater, 100)
+		var joins sync.WaitGroup
+		for i := range all {
+			all[i] = r.beater(fmt.Sprint("m", i))
+			joins.Go(func() { _ = all[i].beat() }) // follow tells
+		}
+		joins.Wait()
+		costs("all join at once", 2, 100)
+		follow(t, 4, all...)
+		costs("they get their partitions", 102, 202)
+		follow(t, 4, all...)
+		costs("they stay", 0, 0)
+		wantErr(t, "leave", all[0].at(leaveEpoch).beat(), nil)
+		for _, b := range all[1:] {
+			wantErr(t, "the others take over", b.beat(), nil)
+			b.Owned = b.told
+		}
+		all[0] = r.beater("again")
+		follow(t, 4, all...)
+		costs("one restarts", 16, 22)
+	})
+}
+
+// FuzzClassicMember: whatever a classic member and its leader have said, an upgrade reads it or refuses it.
+func FuzzClassicMember(f *testing.F) {
+	f.Add(subscriptionOf("logs"), encodeAssignment([]TopicPartitions{{Topic: "logs", Partitions: []int32{1, 1, 0}}}))
+	around := surroundings{newTable().latest().Catalog(""), DefaultConfig().Consumer}
+	f.Fuzz(func(t *testing.T, subscription, assignment []byte) {
+		g := restoreGroup(&raftmeta.Group{Generation: 1, ProtocolType: "consumer", Protocol: "mine", Members: []raftmeta.GroupMember{
+			{ID: "m", Protocols: []raftmeta.GroupProtocol{{Name: "mine", Metadata: subscription}}, Assignment: assignment},
+		}}, time.Time{})
+		if err := g.upgrade(time.Time{}, around, &effects{}); (err == nil) != (g.consumers != nil) || g.size() != 1 {
+			t.Fatalf("%v, and the group is %+v", err, g.describe())
+		}
+	})
 }

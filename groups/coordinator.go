@@ -19,7 +19,7 @@ var errClosed = errors.New("group coordinator has stopped")
 
 // Coordinator serves the groups that this node coordinates. Its methods may be called by many goroutines at once.
 //
-// Join, Sync and Heartbeat never wait for anything but a lock held for microseconds, so a connection's
+// Join, Sync and both heartbeats never wait for anything but a lock held for microseconds, so a connection's
 // reader may call them. The methods with a context may wait for the Store. Replies are called without
 // a lock, from whatever goroutine brought the answer about; they must not block. A reply to a
 // connection that is gone must be harmless: a member stays until its session ends, connection or not.
@@ -126,6 +126,7 @@ func (c *Coordinator) lock(key groupKey, create bool) (*entry, error) {
 		}
 		e.mu.Lock()
 		if !e.gone {
+			c.refreshLocked(e)
 			return e, nil
 		}
 		e.mu.Unlock()
@@ -146,10 +147,11 @@ func (c *Coordinator) unlock(e *entry, before State, fx *effects) {
 	default:
 		c.schedule(e, g)
 	}
-	state, generation, members := g.state, g.generation, len(g.members)
+	state, generation, members := g.state, g.generation, g.size()
 	e.mu.Unlock()
 
 	c.metrics.rebalances.Add(float64(fx.rebalances))
+	c.metrics.migrations.Add(float64(fx.migrations))
 	c.metrics.expiredMembers.Add(float64(fx.expired))
 	for i := range fx.begun {
 		fx.begun[i].log(c.opts.Logger, e.key)
@@ -255,13 +257,17 @@ func (c *Coordinator) Sync(req SyncRequest, reply func(SyncReply)) {
 	}
 }
 
-// Heartbeat renews a member's session. It allocates nothing.
+// Heartbeat renews a member's session. In a classic group it allocates nothing.
 func (c *Coordinator) Heartbeat(req HeartbeatRequest) error {
 	if req.Group == "" {
 		return kerr.InvalidGroupID
 	}
 	e, err := c.lock(groupKey{req.Tenant, req.Group}, false)
 	switch {
+	case e != nil && e.g.consumers != nil:
+		var fx effects
+		defer c.unlock(e, e.g.state, &fx)
+		return e.g.classicBeat(c.opts.Now(), req, &fx)
 	case e != nil:
 		defer e.mu.Unlock()
 		return e.g.heartbeat(c.opts.Now(), req.MemberID, req.InstanceID, req.Generation)

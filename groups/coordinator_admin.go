@@ -24,11 +24,12 @@ func (c *Coordinator) Describe(req DescribeRequest) Description {
 		e.mu.Lock()
 		defer e.mu.Unlock()
 		if e.g.state != Dead {
+			c.refreshLocked(e)
 			return e.g.describe()
 		}
 	}
 	if saved, ok := c.opts.Store.Group(key.tenant, key.id); ok {
-		return restoreGroup(saved, c.opts.Now()).describe() // only looked at, so not kept
+		return DescribeSaved(c.opts.Store.Image(), saved) // only looked at, so not kept
 	}
 	d := Description{State: Dead}
 	if req.Version >= 6 {
@@ -40,7 +41,16 @@ func (c *Coordinator) Describe(req DescribeRequest) Description {
 
 // DescribeSaved is what any broker can tell of a group from what the Store has: its last completed
 // generation. Its coordinator knows better.
-func DescribeSaved(g *raftmeta.Group) Description { return restoreGroup(g, time.Time{}).describe() }
+func DescribeSaved(img *raftmeta.Image, saved *raftmeta.Group) Description {
+	g := restoreGroup(saved, time.Time{})
+	if g.consumers != nil {
+		g.consumers.topics = img.Catalog(saved.Tenant)
+	}
+	return g.describe()
+}
+
+// ListSaved is the same for a line of a list.
+func ListSaved(saved *raftmeta.Group) Listing { return restoreGroup(saved, time.Time{}).listing() }
 
 func (c *Coordinator) inMemory(key groupKey) *entry {
 	s := c.shard(key)
@@ -52,28 +62,28 @@ func (c *Coordinator) inMemory(key groupKey) *entry {
 // List returns the groups of a tenant that are coordinated here and pass the filter, ordered by id: a
 // client asks every broker and merges. It is nil after Run ended.
 func (c *Coordinator) List(tenant string, filter ListFilter) []Listing {
-	if c.closed.Load() || !selects(filter.Types, ClassicType) {
+	if c.closed.Load() {
 		return nil
 	}
 	var list []Listing
 	seen := map[string]struct{}{}
-	add := func(id, protocolType string, state State) {
-		if state != Dead && selects(filter.States, state.String()) {
-			list = append(list, Listing{Group: id, ProtocolType: protocolType, State: state, Type: ClassicType})
+	add := func(l Listing) {
+		if l.State != Dead && selects(filter.States, l.State.String()) && selects(filter.Types, l.Type) {
+			list = append(list, l)
 		}
 	}
 	// What is in memory is newer than what is saved.
 	for _, e := range c.loaded() {
 		if e.key.tenant == tenant {
 			e.mu.Lock()
-			add(e.g.id, e.g.protocolType, e.g.state)
+			add(e.g.listing())
 			e.mu.Unlock()
 			seen[e.key.id] = struct{}{}
 		}
 	}
 	for saved := range c.opts.Store.Groups(tenant) {
 		if _, ok := seen[saved.ID]; !ok && c.Owns(tenant, saved.ID) == nil {
-			add(saved.ID, saved.ProtocolType, restoredState(saved))
+			add(ListSaved(saved))
 		}
 	}
 	slices.SortFunc(list, func(a, b Listing) int { return cmp.Compare(a.Group, b.Group) })

@@ -15,7 +15,7 @@ import (
 // Store answers, whether they are is unknown. The empty group id is allowed, as in Kafka.
 func (c *Coordinator) Commit(ctx context.Context, req CommitRequest) CommitReply {
 	reply := CommitReply{Errs: make([]error, len(req.Offsets))}
-	ev := &commitEvent{memberID: req.MemberID, instanceID: req.InstanceID, generation: req.Generation}
+	ev := req.event()
 	e, err := c.beginCommit(ctx, req, ev)
 	if err != nil {
 		fill(reply.Errs, err)
@@ -29,6 +29,10 @@ func (c *Coordinator) Commit(ctx context.Context, req CommitRequest) CommitReply
 	c.unlock(e, before, &fx)
 	c.metrics.commits.Add(float64(stored))
 	return reply
+}
+
+func (req *CommitRequest) event() *commitEvent {
+	return &commitEvent{memberID: req.MemberID, instanceID: req.InstanceID, generation: req.Generation, offsets: req.Offsets, beforeEpochs: req.Version < 9}
 }
 
 func fill(errs []error, err error) {
@@ -154,8 +158,11 @@ func (c *Coordinator) refusal(e *entry, req CommitRequest, err error) error {
 	if e == nil {
 		return cmp.Or(refusal, clientError(err))
 	}
-	refusal = e.g.checkCommit(c.opts.Now(), req.MemberID, req.InstanceID, req.Generation)
+	refusal = e.g.checkCommit(c.opts.Now(), req.event())
 	behind := refusal == nil && e.g.op == nil && e.g.retryAt.IsZero()
+	if refusal == nil && e.g.consumers != nil { // its members know no generations, and try again upon this
+		refusal = kerr.CoordinatorNotAvailable
+	}
 	e.mu.Unlock()
 	if behind { // a save of unknown outcome came late
 		c.drop(e, errReadAgain)
@@ -179,6 +186,12 @@ func (c *Coordinator) Fetch(req FetchRequest) FetchReply {
 	if !c.opts.Leased() { // asked before anything is read: what is read then is as of now or later
 		c.metrics.unleased.Inc()
 		return FetchReply{Err: kerr.NotCoordinator}
+	}
+	if req.MemberID != "" && req.MemberEpoch >= 0 {
+		current := func(g *consumerGroup) error { return g.checkFetch(req.MemberID, req.MemberEpoch) }
+		if err := c.askConsumers(groupKey{req.Tenant, req.Group}, current); err != nil {
+			return FetchReply{Err: err}
+		}
 	}
 	var reply FetchReply
 	if req.All {

@@ -59,6 +59,7 @@ func (c *Coordinator) tick(e *entry) {
 	}
 	var fx effects
 	before := e.g.state
+	c.refreshLocked(e)
 	e.g.tick(c.opts.Now(), &fx)
 	c.unlock(e, before, &fx)
 }

@@ -33,6 +33,9 @@ func (c *Coordinator) persist(ctx context.Context, j job) {
 		c.fence(e.shard, e.tenure)
 	case j.op.leavesDoubt(err):
 		c.drop(e, errReadAgain)
+		if j.op.kind == opAlter && !errors.Is(err, raftmeta.ErrUnknownTenant) {
+			c.find(e.key, false) // sessions must end although nobody asks
+		}
 	default:
 		c.endOperation(e, err)
 	}
@@ -47,7 +50,12 @@ func deposed(err error) bool {
 func (c *Coordinator) write(ctx context.Context, e *entry, op *operation) error {
 	key, epoch := e.key, e.tenure.epoch
 	switch op.kind {
-	case opSave:
+	case opAlter:
+		change := *op.change
+		change.CoordEpoch = epoch
+		c.metrics.consumerWrites.Inc()
+		return c.opts.Store.AlterGroup(ctx, change)
+	case opSave, opDowngrade:
 		return c.opts.Store.SaveGroup(ctx, raftmeta.PutGroup{CoordEpoch: epoch, Group: *op.group})
 	case opDeleteGroup:
 		err := c.opts.Store.DeleteGroup(ctx, raftmeta.DeleteGroup{

@@ -1,7 +1,8 @@
-// Package groups coordinates classic consumer groups: who is a member, which generation the members
+// Package groups coordinates consumer groups: who is a member, which generation the members
 // are in, what the group's leader assigned to each, and how far the group has read. It speaks the
 // semantics of JoinGroup, SyncGroup, Heartbeat, LeaveGroup, OffsetCommit, OffsetFetch, OffsetDelete,
-// DescribeGroups, ListGroups and DeleteGroups; the wire layout of their versions is the caller's.
+// ConsumerGroupHeartbeat, ConsumerGroupDescribe, DescribeGroups, ListGroups and DeleteGroups;
+// the wire layout of their versions is the caller's.
 //
 // What must always be true:
 //
@@ -28,6 +29,11 @@
 //
 // If the Store cannot say what became of a write, the group leaves memory and is read again when
 // somebody asks for it, and what it saves from then on is of a higher generation than what may yet arrive.
+//
+// A group of the consumer protocol (KIP-848; type consumerGroup, files consumer*.go) has no rounds and no leader: the
+// coordinator assigns, and no partition is given to a member while another holds it. All of it is durable
+// but its clocks. It changes in memory first, writes only the difference, and answers after the write; heartbeats that
+// come meanwhile wait, and share the next one. After a failed write it is read again.
 //
 // Lock order: entry.mu, then shard.mu, then that of the timers or persister.mu. None is held across a write to
 // the Store.

@@ -29,7 +29,8 @@ type effects struct {
 
 	begun      []rebalance // rounds that began, for the log
 	expired    int         // members removed because their session ended or they never synced
-	rebalances int         // rounds completed
+	rebalances int         // rounds completed, and runs of an assignor
+	migrations int         // changes of the protocol of a group with members
 }
 
 func (fx *effects) join(to func(JoinReply), r JoinReply) {
@@ -57,15 +58,18 @@ const (
 	opSave opKind = iota
 	opDeleteGroup
 	opDeleteOffsets
+	opAlter     // saves changes of a group of the consumer protocol
+	opDowngrade // saves such a group as a classic one
 )
 
 // operation is one write to the Store on behalf of a group, and what follows from its outcome.
 type operation struct {
 	kind        opKind
-	group       *raftmeta.Group      // for opSave
-	repeats     bool                 // for opSave: after a failure finish has the same saved again
-	keys        []raftmeta.OffsetKey // for opDeleteOffsets
-	ifNoOffsets bool                 // for opDeleteGroup: refuse if it has offsets after all
+	group       *raftmeta.Group              // for opSave and opDowngrade
+	change      *raftmeta.AlterConsumerGroup // for opAlter
+	repeats     bool                         // for opSave: after a failure finish has the same saved again
+	keys        []raftmeta.OffsetKey         // for opDeleteOffsets
+	ifNoOffsets bool                         // for opDeleteGroup: refuse if it has offsets after all
 	// finish turns the outcome into state and replies. It starts no other operation.
 	finish func(now time.Time, err error, fx *effects)
 }
@@ -77,6 +81,8 @@ func (op *operation) leavesDoubt(err error) bool {
 	switch op.kind {
 	case opSave:
 		return errors.Is(err, raftmeta.ErrIllegalGeneration) || !op.repeats && errors.Is(err, raftmeta.ErrOutcomeUnknown)
+	case opAlter, opDowngrade:
+		return err != nil
 	case opDeleteGroup:
 		return errors.Is(err, raftmeta.ErrOutcomeUnknown)
 	}
@@ -90,6 +96,7 @@ func (g *group) handle(now time.Time, ev event, fx *effects) {
 		ev.refuse(kerr.CoordinatorNotAvailable, fx)
 	case g.op == nil:
 		ev.apply(g, now, fx)
+		g.saveConsumers(now, fx)
 	case len(g.queued) >= maxQueued:
 		ev.refuse(kerr.CoordinatorLoadInProgress, fx)
 	default:
@@ -111,9 +118,19 @@ func (g *group) endOperation(now time.Time, err error, fx *effects) {
 	op.finish(now, err, fx)
 	for g.op == nil && len(g.queued) > 0 {
 		ev := g.queued[0]
+		shares := g.sharesWrite(ev)
+		if !shares {
+			if g.saveConsumers(now, fx); g.op != nil {
+				break
+			}
+		}
 		g.queued[0] = nil
 		g.queued = g.queued[1:]
-		g.handle(now, ev, fx)
+		if shares {
+			ev.apply(g, now, fx)
+		} else {
+			g.handle(now, ev, fx)
+		}
 	}
 	if len(g.queued) == 0 {
 		g.queued = nil
@@ -151,6 +168,13 @@ func (g *group) tick(now time.Time, fx *effects) {
 		if !now.Before(lapses) {
 			delete(g.pending, id)
 		}
+	}
+	if c := g.consumers; c != nil {
+		c.expire(now, fx)
+		if g.saveConsumers(now, fx); g.op == nil && c.mayDowngrade() {
+			g.downgrade(nil, fx)
+		}
+		return
 	}
 	g.expire(now, "a member's session ended", func(m *member) bool { return m.expirable() && !now.Before(m.expires) }, fx)
 	if !g.syncBy.IsZero() && !now.Before(g.syncBy) {
@@ -202,6 +226,9 @@ func (g *group) deadline() time.Time {
 	}
 	if g.state == PreparingRebalance {
 		earliest(g.round.deadline)
+	}
+	if g.consumers != nil {
+		earliest(g.consumers.due)
 	}
 	earliest(g.syncBy)
 	earliest(g.retryAt)

@@ -41,6 +41,10 @@ type group struct {
 	pending  map[string]time.Time // member ids given out for KIP-394 -> when they lapse
 	awaiting int                  // members with a join to answer
 
+	// consumers is set while the group is of the consumer protocol. Then it has no classic members above, generation is the
+	// group epoch, and state says no more than whether anybody is there: Empty or Stable.
+	consumers *consumerGroup
+
 	round  round     // while PreparingRebalance
 	syncBy time.Time // when members that did not sync are removed; zero if all did
 
@@ -112,7 +116,11 @@ func (m *member) metadata(protocol string) []byte {
 
 // offers reports whether m would say nothing new with these protocols.
 func (m *member) offers(protocols []raftmeta.GroupProtocol) bool {
-	return slices.EqualFunc(m.protocols, protocols, func(a, b raftmeta.GroupProtocol) bool {
+	return sameProtocols(m.protocols, protocols)
+}
+
+func sameProtocols(these, those []raftmeta.GroupProtocol) bool {
+	return slices.EqualFunc(these, those, func(a, b raftmeta.GroupProtocol) bool {
 		return a.Name == b.Name && bytes.Equal(a.Metadata, b.Metadata)
 	})
 }
@@ -321,10 +329,29 @@ func (g *group) joinMembers() []JoinMember {
 	return list
 }
 
+func (g *group) listing() Listing {
+	l := Listing{Group: g.id, ProtocolType: g.protocolType, State: g.state, Type: ClassicType}
+	if g.consumers != nil && g.state != Dead {
+		l.State, l.Type = g.consumers.state(), ConsumerType
+	}
+	return l
+}
+
+// size is the number of members.
+func (g *group) size() int {
+	if g.consumers != nil {
+		return len(g.consumers.members)
+	}
+	return len(g.members)
+}
+
 // describe shows the group as DescribeGroups does: what only makes sense together, protocol,
 // metadata and assignments, is there only in Stable.
 func (g *group) describe() Description {
-	d := Description{State: g.state, ProtocolType: g.protocolType, Members: make([]MemberDescription, 0, len(g.order))}
+	if g.consumers != nil {
+		return g.consumers.describe()
+	}
+	d := Description{Type: ClassicType, State: g.state, ProtocolType: g.protocolType, Members: make([]MemberDescription, 0, len(g.order))}
 	if g.state == Stable {
 		d.Protocol = g.protocol
 	}

@@ -13,7 +13,7 @@ import (
 // Store still has its last members, which costs no more than their sessions after a restart.
 const emptySaveRetry = time.Second
 
-// restoreGroup makes a group of what the Store has. With members it is Stable, as nothing else is
+// restoreGroup makes a group of what the Store has. With members it is Stable, as no round is
 // ever saved, and each member gets a full session (replication.md 18.2): it may have sent heartbeats
 // all along while there was no coordinator to hear them. The Store knows nothing of a round that did not
 // end in a save, so its members are refused and join again.
@@ -35,15 +35,17 @@ func restoreGroup(s *raftmeta.Group, now time.Time) *group {
 			synced:     true,
 		})
 	}
-	g.state = restoredState(s)
-	return g
-}
-
-func restoredState(s *raftmeta.Group) State {
-	if len(s.Members) > 0 {
-		return Stable
+	switch {
+	case s.Consumer != nil:
+		g.consumers, g.protocol = restoreConsumers(s, now), ""
+	case len(g.order) > 0 && s.Protocol == "": // see downgrade
+		g.state, g.leader, g.round = PreparingRebalance, g.order[0].id, round{deadline: now.Add(g.rebalanceTimeout())}
+		return g
 	}
-	return Empty
+	if s.HasMembers() {
+		g.state = Stable
+	}
+	return g
 }
 
 // noteSaved remembers what the Store has.
@@ -106,8 +108,12 @@ func (g *group) saveEmpty(fx *effects) {
 // inDoubt is the highest generation that a save may still write to the Store after g has left memory; 0 if no
 // save can.
 func (g *group) inDoubt() int32 {
-	if g.op != nil && g.op.kind == opSave {
+	switch {
+	case g.op == nil:
+	case g.op.group != nil:
 		return max(g.floor, g.op.group.Generation)
+	case g.op.change != nil:
+		return max(g.floor, g.op.change.Epoch)
 	}
 	return g.floor
 }

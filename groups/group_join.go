@@ -32,6 +32,8 @@ func (e *joinEvent) refuse(err error, fx *effects) { fx.join(e.reply, joinError(
 
 func (e *joinEvent) apply(g *group, now time.Time, fx *effects) {
 	switch {
+	case g.consumers != nil:
+		g.joinConsumers(now, e, fx)
 	case !g.admits(e.MemberID, e.maxSize):
 		delete(g.pending, e.MemberID)
 		if m := g.members[e.MemberID]; m != nil {
@@ -70,15 +72,21 @@ func (g *group) joinNew(now time.Time, e *joinEvent, fx *effects) {
 		g.replaceStatic(now, e, old, fx)
 	case e.InstanceID != "" || e.Version < 4:
 		g.addMember(now, e, e.newID, fx)
-	case len(g.pending) >= maxPending:
-		e.refuse(kerr.CoordinatorLoadInProgress, fx)
 	default:
-		if g.pending == nil {
-			g.pending = map[string]time.Time{}
-		}
-		g.pending[e.newID] = now.Add(e.session())
-		fx.join(e.reply, joinError(kerr.MemberIDRequired, e.newID))
+		g.requireMemberID(now, e, fx)
 	}
+}
+
+func (g *group) requireMemberID(now time.Time, e *joinEvent, fx *effects) {
+	if len(g.pending) >= maxPending {
+		e.refuse(kerr.CoordinatorLoadInProgress, fx)
+		return
+	}
+	if g.pending == nil {
+		g.pending = map[string]time.Time{}
+	}
+	g.pending[e.newID] = now.Add(e.session())
+	fx.join(e.reply, joinError(kerr.MemberIDRequired, e.newID))
 }
 
 // joinKnown handles a member that says which one it is.

@@ -18,6 +18,10 @@ func (e *leaveEvent) refuse(err error, fx *effects) {
 
 func (e *leaveEvent) apply(g *group, now time.Time, fx *effects) {
 	r := leaveReply(e.LeaveRequest, func(m LeaveMember) error { return g.leave(now, m, fx) })
+	if g.consumers != nil {
+		g.consumers.answerOnceSaved(e, func() { e.reply(r) })
+		return
+	}
 	fx.replies = append(fx.replies, func() { e.reply(r) })
 }
 
@@ -42,6 +46,9 @@ func (g *group) leave(now time.Time, who LeaveMember, fx *effects) error {
 		delete(g.pending, who.MemberID)
 		g.advanceRound(now, fx)
 		return nil
+	}
+	if g.consumers != nil {
+		return g.consumers.leave(who, fx)
 	}
 	what := "a member left"
 	if who.MemberID == "" && who.InstanceID != "" {

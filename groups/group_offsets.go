@@ -12,11 +12,13 @@ import (
 // commitEvent asks whether offsets may be committed. Whoever gets nil must call endCommit when the
 // Store has answered.
 type commitEvent struct {
-	memberID   string
-	instanceID string
-	generation int32
-	abandoned  bool // nobody waits for the answer any more
-	granted    bool // the answer was nil
+	memberID     string
+	instanceID   string
+	generation   int32
+	offsets      []raftmeta.CommittedOffset
+	beforeEpochs bool // the request is of a version that knows no member epochs
+	abandoned    bool // nobody waits for the answer any more
+	granted      bool // the answer was nil
 
 	asMember     string // and asGeneration: under which the Store takes it, once granted; see standing
 	asGeneration int32
@@ -34,11 +36,13 @@ func (e *commitEvent) apply(g *group, now time.Time, fx *effects) {
 
 // commitWaits reports whether a commit must go through handle: what removes offsets or the group must
 // neither overtake it nor be overtaken. All other commits need only beginCommit.
-func (g *group) commitWaits() bool { return g.op != nil && g.op.kind != opSave }
+func (g *group) commitWaits() bool {
+	return g.op != nil && (g.op.kind == opDeleteGroup || g.op.kind == opDeleteOffsets)
+}
 
 // beginCommit is checkCommit that counts the commit if it may go ahead.
 func (g *group) beginCommit(now time.Time, e *commitEvent) error {
-	err := g.checkCommit(now, e.memberID, e.instanceID, e.generation)
+	err := g.checkCommit(now, e)
 	if err == nil {
 		e.granted = true
 		e.asMember, e.asGeneration = g.standing(e)
@@ -52,6 +56,8 @@ func (g *group) beginCommit(now time.Time, e *commitEvent) error {
 // what it had, and has read on: such a commit goes in the name of a member that the Store knows.
 func (g *group) standing(e *commitEvent) (memberID string, generation int32) {
 	switch {
+	case e.generation >= 0 && g.consumers != nil:
+		return e.memberID, e.generation
 	case e.generation < 0 || g.witness == "": // nobody is a member, or nobody was yet when the group was saved
 		return "", -1
 	case e.generation == g.saved:
@@ -65,7 +71,8 @@ func (g *group) standing(e *commitEvent) (memberID string, generation int32) {
 //
 // During PreparingRebalance members may still commit what they processed, also in a generation that never became
 // Stable: cooperative consumers keep what they own through it.
-func (g *group) checkCommit(now time.Time, memberID, instanceID string, generation int32) error {
+func (g *group) checkCommit(now time.Time, e *commitEvent) error {
+	memberID, instanceID, generation := e.memberID, e.instanceID, e.generation
 	if g.state == Dead {
 		return kerr.CoordinatorNotAvailable
 	}
@@ -74,6 +81,9 @@ func (g *group) checkCommit(now time.Time, memberID, instanceID string, generati
 	}
 	if generation < 0 && memberID == "" && instanceID == "" {
 		return kerr.UnknownMemberID
+	}
+	if g.consumers != nil {
+		return g.consumers.checkCommit(e)
 	}
 	if err := g.checkGeneration(memberID, instanceID, generation); err != nil {
 		return err

@@ -21,6 +21,10 @@ func (e *syncEvent) refuse(err error, fx *effects) {
 }
 
 func (e *syncEvent) apply(g *group, now time.Time, fx *effects) {
+	if g.consumers != nil {
+		fx.sync(e.reply, g.consumers.sync(now, e))
+		return
+	}
 	if err := g.checkSync(e); err != nil {
 		e.refuse(err, fx)
 		return

@@ -11,6 +11,9 @@ import (
 // MetadataStore keeps groups and offsets in the metadata log. What it is asked for it finds there.
 type MetadataStore struct{ Meta *raftmeta.Node }
 
+// Image implements Store.
+func (s MetadataStore) Image() *raftmeta.Image { return s.Meta.Image() }
+
 // Group implements Store.
 func (s MetadataStore) Group(tenant, id string) (*raftmeta.Group, bool) {
 	return s.Meta.Image().Group(tenant, id)
@@ -36,6 +39,11 @@ func (s MetadataStore) Offsets(tenant, group string) iter.Seq[raftmeta.Committed
 
 // SaveGroup implements Store.
 func (s MetadataStore) SaveGroup(ctx context.Context, cmd raftmeta.PutGroup) error {
+	return s.propose(ctx, &cmd)
+}
+
+// AlterGroup implements Store.
+func (s MetadataStore) AlterGroup(ctx context.Context, cmd raftmeta.AlterConsumerGroup) error {
 	return s.propose(ctx, &cmd)
 }
 

@@ -7,6 +7,8 @@ import (
 
 type metrics struct {
 	rebalances     prometheus.Counter
+	migrations     prometheus.Counter
+	consumerWrites prometheus.Counter
 	expiredMembers prometheus.Counter
 	saveFailures   prometheus.Counter
 	commits        prometheus.Counter
@@ -24,6 +26,10 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 	return &metrics{
 		rebalances: counter("chronik_group_rebalances_total",
 			"Completed rebalances of all groups. Rising without deployments: members miss heartbeats or poll too slowly."),
+		migrations: counter("chronik_group_migrations_total",
+			"Groups with members that changed between the classic and the consumer protocol. Rising without deployments: one group has clients of both."),
+		consumerWrites: counter("chronik_group_consumer_writes_total",
+			"Writes to the metadata log for groups of the consumer protocol, offsets aside. It stands still while members and topics do."),
 		expiredMembers: counter("chronik_group_expired_members_total",
 			"Members removed because they fell silent. Rising: consumers crash, hang, or cannot reach this broker."),
 		saveFailures: counter("chronik_group_save_failures_total",

@@ -4,10 +4,12 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/uuid"
 )
 
@@ -31,7 +33,11 @@ type Config struct {
 	OffsetsRetentionCheckInterval time.Duration
 	// OffsetMetadataMaxBytes bounds the text a client may attach to an offset (offset.metadata.max.bytes).
 	OffsetMetadataMaxBytes int
+	// Consumer is for groups of the consumer protocol, unless their own configs say otherwise (group.consumer.*).
+	Consumer config.ConsumerGroup
 }
+
+var defaultConsumer = sync.OnceValue(func() config.ConsumerGroup { return config.ResolveBroker(config.Layers{}).Broker().ConsumerGroup })
 
 // DefaultConfig returns Kafka's defaults.
 func DefaultConfig() Config {
@@ -43,6 +49,7 @@ func DefaultConfig() Config {
 		OffsetsRetention:              7 * 24 * time.Hour,
 		OffsetsRetentionCheckInterval: 10 * time.Minute,
 		OffsetMetadataMaxBytes:        4096,
+		Consumer:                      defaultConsumer(),
 	}
 }
 

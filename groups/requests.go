@@ -136,6 +136,9 @@ type FetchRequest struct {
 	Group  string
 	All    bool        // everything the group committed; Keys is ignored (KIP-88)
 	Keys   []OffsetKey // otherwise these
+	// A member of the consumer protocol says who it is.
+	MemberID    string
+	MemberEpoch int32
 }
 
 // FetchReply answers a FetchRequest. Without All the offsets are aligned with the request's keys, and
@@ -152,7 +155,7 @@ type DescribeRequest struct {
 	Version int16 // 6 and up are told GROUP_ID_NOT_FOUND (KIP-1043); before, an unknown group is Dead
 }
 
-// Description answers a DescribeRequest. Protocol, Metadata and Assignment are there only in Stable.
+// Description answers a DescribeRequest. A classic group has Protocol, Metadata and Assignment only in Stable.
 // Byte slices are shared and must not be modified.
 type Description struct {
 	Err          error
@@ -161,6 +164,9 @@ type Description struct {
 	ProtocolType string
 	Protocol     string
 	Members      []MemberDescription
+	Type         string
+	// Epoch and TargetEpoch are those of a group of ConsumerType, whose Protocol is its assignor.
+	Epoch, TargetEpoch int32
 }
 
 // MemberDescription is one member of a Description.
@@ -171,6 +177,7 @@ type MemberDescription struct {
 	ClientHost string
 	Metadata   []byte
 	Assignment []byte
+	Consumer   *ConsumerDescription // nil in a classic group
 }
 
 // ListFilter selects groups by state (KIP-518) and type (KIP-848), ignoring case. An empty list
@@ -180,8 +187,11 @@ type ListFilter struct {
 	Types  []string
 }
 
-// ClassicType is the type of every group here, as in ListGroups.
-const ClassicType = "classic"
+// The types of groups, as in ListGroups.
+const (
+	ClassicType  = "classic"
+	ConsumerType = "consumer"
+)
 
 // Listing is one group of a ListGroups.
 type Listing struct {
@@ -202,7 +212,7 @@ type DeleteOffset struct {
 // State is the state of a group, as named on the wire.
 type State uint8
 
-// The states of a classic group.
+// The states of a group. One of the consumer protocol has the last two in place of those of a rebalance.
 const (
 	// Empty has no members, and perhaps offsets.
 	Empty State = iota
@@ -214,8 +224,23 @@ const (
 	Stable
 	// Dead is a group that does not exist.
 	Dead
+	// Assigning waits for the assignor.
+	Assigning
+	// Reconciling waits for members to give up and take partitions.
+	Reconciling
 )
 
+// Classic is the nearest state that a classic group can be in.
+func (s State) Classic() State {
+	switch s {
+	case Assigning:
+		return PreparingRebalance
+	case Reconciling:
+		return CompletingRebalance
+	}
+	return s
+}
+
 func (s State) String() string {
-	return [...]string{"Empty", "PreparingRebalance", "CompletingRebalance", "Stable", "Dead"}[s]
+	return [...]string{"Empty", "PreparingRebalance", "CompletingRebalance", "Stable", "Dead", "Assigning", "Reconciling"}[s]
 }

@@ -183,7 +183,7 @@ func (c *Coordinator) load(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
-		if len(g.Members) > 0 {
+		if g.HasMembers() {
 			c.find(groupKey{g.Tenant, g.ID}, false)
 		}
 	}

@@ -18,6 +18,8 @@ import (
 // or it wraps raftmeta.ErrOutcomeUnknown, and the write may take effect now, later or never; or it is any
 // other, and the write does not take effect.
 type Store interface {
+	// Image returns all that is applied, for topics, configs and the feature level.
+	Image() *raftmeta.Image
 	// Group returns the group as last saved.
 	Group(tenant, id string) (*raftmeta.Group, bool)
 	// Groups yields the saved groups of one tenant, in any order.
@@ -31,6 +33,8 @@ type Store interface {
 
 	// SaveGroup replaces or creates a group.
 	SaveGroup(ctx context.Context, cmd raftmeta.PutGroup) error
+	// AlterGroup changes or creates a group of the consumer protocol.
+	AlterGroup(ctx context.Context, cmd raftmeta.AlterConsumerGroup) error
 	// DeleteGroup removes a group and every offset that it committed.
 	DeleteGroup(ctx context.Context, cmd raftmeta.DeleteGroup) error
 	// CommitOffsets stores offsets. The second result is for the whole request. The first is aligned with

@@ -28,8 +28,10 @@ const testBrokers = 3
 
 func newTable() *table {
 	t := &table{image: raftmeta.NewImage(), saves: map[groupKey]int{}}
+	t.must(&raftmeta.InitCluster{ClusterID: uuid.ID{9}})
+	t.must(&raftmeta.RaiseFeatureLevel{Level: raftmeta.TransactionLevel})
 	for id := range int32(testBrokers) {
-		registered := t.must(&raftmeta.RegisterBroker{ID: id + 1, Incarnation: uuid.ID{byte(id + 1)}, StorageIDs: []uuid.ID{{byte(id + 1)}}})
+		registered := t.must(&raftmeta.RegisterBroker{ID: id + 1, Incarnation: uuid.ID{byte(id + 1)}, StorageIDs: []uuid.ID{{byte(id + 1)}}, Levels: raftmeta.SupportedLevels})
 		t.must(&raftmeta.ActivateBroker{ID: id + 1, Epoch: registered.BrokerEpoch})
 	}
 	for id, name := range topicNames {
@@ -131,6 +133,13 @@ func (s *memStore) Offsets(tenant, group string) iter.Seq[raftmeta.CommittedOffs
 }
 
 func (s *memStore) SaveGroup(ctx context.Context, cmd raftmeta.PutGroup) error {
+	_, err := s.write(ctx, &cmd)
+	return err
+}
+
+func (s *memStore) Image() *raftmeta.Image { return s.view() }
+
+func (s *memStore) AlterGroup(ctx context.Context, cmd raftmeta.AlterConsumerGroup) error {
 	_, err := s.write(ctx, &cmd)
 	return err
 }

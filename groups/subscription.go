@@ -3,10 +3,12 @@ package groups
 import (
 	"encoding/binary"
 	"errors"
+
+	"github.com/chronik-stream/chronik/raftmeta"
 )
 
 // consumerProtocolType is the protocol type whose subscriptions can be read.
-const consumerProtocolType = "consumer"
+const consumerProtocolType = raftmeta.ConsumerProtocolType
 
 var errSubscription = errors.New("malformed consumer subscription")
 
@@ -42,6 +44,9 @@ func decodeSubscription(b []byte) ([]string, error) {
 // subscription returns the topics that members of a consumer group read, and whether that is known.
 // It is not if any member's subscription cannot be read, or no protocol was chosen yet.
 func (g *group) subscription() (topics map[string]struct{}, known bool) {
+	if g.consumers != nil {
+		return g.consumers.subscription(), true
+	}
 	if len(g.members) == 0 {
 		return nil, true
 	}

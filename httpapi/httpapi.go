@@ -129,6 +129,7 @@ type Group struct {
 type GroupDetail struct {
 	Group
 	Protocol string        `json:"protocol"`
+	Epoch    int32         `json:"epoch,omitempty"` // of a group of the consumer protocol
 	Members  []GroupMember `json:"members"`
 	Offsets  []GroupOffset `json:"offsets"`
 }
@@ -139,6 +140,11 @@ type GroupMember struct {
 	InstanceID string `json:"instance_id,omitempty"`
 	ClientID   string `json:"client_id"`
 	ClientHost string `json:"client_host"`
+	// In a group of the consumer protocol: which protocol it speaks, its epoch, and by topic the partitions that it has and is to have.
+	Type     string             `json:"type,omitempty"`
+	Epoch    int32              `json:"epoch,omitempty"`
+	Assigned map[string][]int32 `json:"assigned,omitempty"`
+	Target   map[string][]int32 `json:"target,omitempty"`
 }
 
 // GroupOffset is a committed offset. Lag is the high watermark less the offset, -1 if that is unknown.

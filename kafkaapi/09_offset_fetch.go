@@ -63,8 +63,9 @@ type offsetReader struct {
 
 func (a *API) fetchGroupOffsets(who caller, asked *kmsg.OffsetFetchRequestGroup, version int16) kmsg.OffsetFetchResponseGroup {
 	img, forbidden := a.meta.Image(), who.onGroup(auth.Describe, asked.Group)
+	fetch := groups.FetchRequest{Tenant: who.tenant, Group: asked.Group, MemberID: deref(asked.MemberID), MemberEpoch: asked.MemberEpoch}
 	if forbidden == nil && asked.Topics == nil && version >= 2 {
-		return a.fetchAllOffsets(img, who, asked.Group)
+		return a.fetchAllOffsets(img, who, fetch)
 	}
 	reader := offsetReader{out: kmsg.NewOffsetFetchResponseGroup()}
 	reader.out.Group = asked.Group
@@ -90,7 +91,8 @@ func (a *API) fetchGroupOffsets(who caller, asked *kmsg.OffsetFetchRequestGroup,
 		reader.fail(a.codeOf(forbidden), version)
 		return reader.out
 	}
-	reply := a.groups.Fetch(groups.FetchRequest{Tenant: who.tenant, Group: asked.Group, Keys: reader.keys})
+	fetch.Keys = reader.keys
+	reply := a.groups.Fetch(fetch)
 	if reply.Err != nil {
 		reader.fail(a.codeOf(reply.Err), version)
 		return reader.out
@@ -115,10 +117,10 @@ func (o *offsetReader) fail(code int16, version int16) {
 	}
 }
 
-func (a *API) fetchAllOffsets(img *raftmeta.Image, who caller, group string) kmsg.OffsetFetchResponseGroup {
+func (a *API) fetchAllOffsets(img *raftmeta.Image, who caller, fetch groups.FetchRequest) kmsg.OffsetFetchResponseGroup {
 	out := kmsg.NewOffsetFetchResponseGroup()
-	out.Group = group
-	reply := a.groups.Fetch(groups.FetchRequest{Tenant: who.tenant, Group: group, All: true})
+	out.Group, fetch.All = fetch.Group, true
+	reply := a.groups.Fetch(fetch)
 	if out.ErrorCode = a.codeOf(reply.Err); reply.Err != nil {
 		return out
 	}

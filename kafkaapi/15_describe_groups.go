@@ -9,6 +9,8 @@ import (
 )
 
 // DescribeGroups (15), v0-v6. KIP-345, 430, 1043.
+//
+// A group of the consumer protocol is shown as if it were classic. Kafka says that there is none, which blinds older tools.
 func (a *API) describeGroups(r *wire.Request) {
 	req := r.Body.(*kmsg.DescribeGroupsRequest)
 	resp, who := kmsg.NewDescribeGroupsResponse(), a.caller(r)
@@ -21,9 +23,12 @@ func (a *API) describeGroups(r *wire.Request) {
 			continue
 		}
 		d := a.groups.Describe(groups.DescribeRequest{Tenant: r.Session.Tenant, Group: name, Version: req.Version})
+		if err := who.onAssignedTopics(d); err != nil {
+			d = groups.Description{Err: err, Message: err.Error(), State: groups.Dead}
+		}
 		g := kmsg.NewDescribeGroupsResponseGroup()
 		g.Group, g.ErrorCode, g.ErrorMessage = name, a.codeOf(d.Err), nullable(d.Message)
-		g.State, g.ProtocolType, g.Protocol = d.State.String(), d.ProtocolType, d.Protocol
+		g.State, g.ProtocolType, g.Protocol = d.State.Classic().String(), d.ProtocolType, d.Protocol
 		g.AuthorizedOperations = notAsked
 		if req.IncludeAuthorizedOperations && d.Err == nil {
 			g.AuthorizedOperations = who.Operations(auth.Group, name, groupOperations)

@@ -147,8 +147,12 @@ func (a *API) planConfig(who caller, target configTarget, change raftmeta.Config
 		if target.name == "" {
 			return nil, errNamelessGroup
 		}
-		if err := judgeChange(config.Group, img.ConfigOf(groupConfigs(who.tenant, target.name)), change); err != nil {
+		old := img.ConfigOf(groupConfigs(who.tenant, target.name))
+		if err := judgeChange(config.Group, old, change); err != nil {
 			return nil, err
+		}
+		if err := config.CheckGroup(change.Applied(old), a.settings.Layers()); err != nil {
+			return nil, refuse(kerr.InvalidConfig, err.Error())
 		}
 		return &raftmeta.SetConfig{Type: raftmeta.GroupResource, Name: target.name, Change: change, Tenant: who.tenant}, nil
 	}

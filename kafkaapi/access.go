@@ -166,6 +166,8 @@ func groupOf(req kmsg.Request) string {
 		return req.Group
 	case *kmsg.HeartbeatRequest:
 		return req.Group
+	case *kmsg.ConsumerGroupHeartbeatRequest:
+		return req.Group
 	case *kmsg.LeaveGroupRequest:
 		return req.Group
 	case *kmsg.SyncGroupRequest:

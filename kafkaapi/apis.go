@@ -75,6 +75,8 @@ func (a *API) all() []guarded {
 		{answers(kmsg.DescribeCluster, 2, a.describeCluster), anybody},
 		{answers(kmsg.DescribeProducers, 0, a.describeProducers), onEach(auth.Read, auth.Topic)},
 		{waits(kmsg.UnregisterBroker, 0, a.unregisterBroker), onCluster(auth.Alter).ofAllTenants()},
+		{answers(kmsg.ConsumerGroupHeartbeat, 1, a.consumerGroupHeartbeat), onGroup(auth.Read).andEach(auth.Describe, auth.Topic)},
+		{answers(kmsg.ConsumerGroupDescribe, 1, a.consumerGroupDescribe), onEach(auth.Describe, auth.Group).andEach(auth.Describe, auth.Topic)},
 		{answers(kmsg.ListConfigResources, 1, a.listConfigResources), onCluster(auth.DescribeConfigs)},
 		{answers(kmsg.DescribeTopicPartitions, 0, a.describeTopicPartitions), onEach(auth.Describe, auth.Topic)},
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,24 +25,41 @@ func (c *groupListCmd) Run(a *app) error {
 		if err != nil {
 			return err
 		}
+		consumers, err := consumerGroups(ctx, adm)
+		if err != nil {
+			return err
+		}
 		type line struct {
 			Group    string `json:"group"`
 			State    string `json:"state"`
 			Protocol string `json:"protocol_type"`
+			Type     string `json:"type"`
 		}
 		lines := []line{}
 		for _, g := range groups.Sorted() {
-			lines = append(lines, line{g.Group, g.State, g.ProtocolType})
+			lines = append(lines, line{g.Group, g.State, g.ProtocolType, groupType(consumers, g.Group)})
 		}
 		if a.json {
 			return a.printJSON(lines)
 		}
-		t := newTable("GROUP", "STATE", "PROTOCOL")
+		t := newTable("GROUP", "STATE", "PROTOCOL", "TYPE")
 		for _, l := range lines {
-			t.add(l.Group, l.State, l.Protocol)
+			t.add(l.Group, l.State, l.Protocol, l.Type)
 		}
 		return a.printTable(t)
 	})
+}
+
+// consumerGroups lists the groups of the consumer protocol.
+func consumerGroups(ctx context.Context, adm *kadm.Client) (kadm.ListedGroups, error) {
+	return adm.ListGroupsByType(ctx, []string{"consumer"})
+}
+
+func groupType(consumers kadm.ListedGroups, name string) string {
+	if _, ok := consumers[name]; ok {
+		return "consumer"
+	}
+	return "classic"
 }
 
 type groupDescribeCmd struct {
@@ -72,6 +90,9 @@ func (c *groupDescribeCmd) Run(a *app) error {
 		if group.State == "Dead" {
 			return fmt.Errorf("group %s does not exist", c.Name)
 		}
+		consumers, _ := consumerGroups(ctx, adm) // the group's coordinator has just answered; other brokers need not
+		kind := groupType(consumers, c.Name)
+		group.State = cmp.Or(consumers[c.Name].State, group.State)
 		positions := []groupPosition{}
 		for _, l := range group.Lag.Sorted() {
 			p := groupPosition{Topic: l.Topic, Partition: l.Partition, Offset: l.Commit.At, End: l.End.Offset, Lag: l.Lag}
@@ -81,9 +102,9 @@ func (c *groupDescribeCmd) Run(a *app) error {
 			positions = append(positions, p)
 		}
 		if a.json {
-			return a.printJSON(map[string]any{"group": c.Name, "state": group.State, "protocol": group.Protocol, "members": len(group.Members), "offsets": positions})
+			return a.printJSON(map[string]any{"group": c.Name, "type": kind, "state": group.State, "protocol": group.Protocol, "members": len(group.Members), "offsets": positions})
 		}
-		fmt.Fprintf(a.stdout, "Group:     %s\nState:     %s\nProtocol:  %s\nMembers:   %d\n\n", c.Name, group.State, group.Protocol, len(group.Members))
+		fmt.Fprintf(a.stdout, "Group:     %s\nState:     %s\nProtocol:  %s\nMembers:   %d\nType:      %s\n\n", c.Name, group.State, group.Protocol, len(group.Members), kind)
 		t := newTable("TOPIC", "PARTITION", "OFFSET", "END", "LAG", "MEMBER", "HOST")
 		for _, p := range positions {
 			t.add(p.Topic, p.Partition, p.Offset, p.End, p.Lag, p.Member, p.Host)

@@ -16,23 +16,22 @@ func (s *Node) Groups() []httpapi.Group {
 	var list []httpapi.Group
 	here := map[string]bool{}
 	for _, g := range s.groups.List(s.tenant, groups.ListFilter{}) {
-		list = append(list, s.groupLine(img, g.Group, g.State, g.ProtocolType))
+		list = append(list, s.groupLine(img, g))
 		here[g.Group] = true
 	}
 	for saved := range img.Groups(s.tenant) {
 		if !here[saved.ID] {
-			d := groups.DescribeSaved(saved)
-			list = append(list, s.groupLine(img, saved.ID, d.State, d.ProtocolType))
+			list = append(list, s.groupLine(img, groups.ListSaved(saved)))
 		}
 	}
 	slices.SortFunc(list, func(a, b httpapi.Group) int { return cmp.Compare(a.Name, b.Name) })
 	return list
 }
 
-func (s *Node) groupLine(img *raftmeta.Image, name string, state groups.State, protocolType string) httpapi.Group {
+func (s *Node) groupLine(img *raftmeta.Image, g groups.Listing) httpapi.Group {
 	return httpapi.Group{
-		Name: name, State: state.String(), Type: groups.ClassicType, ProtocolType: protocolType,
-		Coordinator: img.Shard(raftmeta.ShardOf(s.tenant, name)).Owner,
+		Name: g.Group, State: g.State.String(), Type: g.Type, ProtocolType: g.ProtocolType,
+		Coordinator: img.Shard(raftmeta.ShardOf(s.tenant, g.Group)).Owner,
 	}
 }
 
@@ -47,14 +46,14 @@ func (s *Node) Group(name string) (httpapi.GroupDetail, bool) {
 		if !ok {
 			return httpapi.GroupDetail{}, false
 		}
-		d = groups.DescribeSaved(saved)
+		d = groups.DescribeSaved(img, saved)
 	}
 	out := httpapi.GroupDetail{
-		Group:    s.groupLine(img, name, d.State, d.ProtocolType),
-		Protocol: d.Protocol, Members: []httpapi.GroupMember{}, Offsets: []httpapi.GroupOffset{},
+		Group:    s.groupLine(img, groups.Listing{Group: name, State: d.State, Type: d.Type, ProtocolType: d.ProtocolType}),
+		Protocol: d.Protocol, Epoch: d.Epoch, Members: []httpapi.GroupMember{}, Offsets: []httpapi.GroupOffset{},
 	}
 	for _, m := range d.Members {
-		out.Members = append(out.Members, httpapi.GroupMember{ID: m.MemberID, InstanceID: m.InstanceID, ClientID: m.ClientID, ClientHost: m.ClientHost})
+		out.Members = append(out.Members, groupMember(m))
 	}
 	for o := range img.Offsets(s.tenant, name) {
 		t, ok := img.TopicByID(o.TopicID)
@@ -68,4 +67,24 @@ func (s *Node) Group(name string) (httpapi.GroupDetail, bool) {
 		out.Offsets = append(out.Offsets, httpapi.GroupOffset{Topic: t.Name, Partition: o.Partition, Offset: o.Offset, Lag: lag, Metadata: o.Metadata})
 	}
 	return out, true
+}
+
+func groupMember(m groups.MemberDescription) httpapi.GroupMember {
+	out := httpapi.GroupMember{ID: m.MemberID, InstanceID: m.InstanceID, ClientID: m.ClientID, ClientHost: m.ClientHost}
+	if x := m.Consumer; x != nil {
+		out.Epoch, out.Assigned, out.Target = x.Epoch, partitionsByTopic(x.Assigned), partitionsByTopic(x.Target)
+		out.Type = groups.ConsumerType
+		if x.Classic {
+			out.Type = groups.ClassicType
+		}
+	}
+	return out
+}
+
+func partitionsByTopic(topics []groups.TopicPartitions) map[string][]int32 {
+	out := map[string][]int32{}
+	for _, t := range topics {
+		out[t.Topic] = t.Partitions
+	}
+	return out
 }

@@ -18,7 +18,6 @@ const (
 	oneDirectory   = "a broker has one log directory"
 	oneVersion     = "all brokers of a cluster speak one protocol version"
 	bothRoles      = "every node is a broker and can be a controller"
-	noNewGroups    = "the consumer group protocol of KIP-848 is not part of this broker"
 )
 
 // brokerKeys is what Kafka's tools read of a broker, what Chronik's own parts are tuned by, and the
@@ -29,6 +28,7 @@ func brokerKeys(topic *Schema) []*Key {
 	keys = append(keys, requestKeys()...)
 	keys = append(keys, replicationKeys()...)
 	keys = append(keys, groupCoordinatorKeys()...)
+	keys = append(keys, consumerGroupKeys()...)
 	keys = append(keys, searchBrokerKeys()...)
 	keys = append(keys, securityKeys()...)
 	keys = append(keys, identityKeys()...)
@@ -239,17 +239,5 @@ func absentFeatureKeys() []*Key {
 		key("authorizer.class.name", TypeString, "", "What decides over access.", only(ownRights), readOnly),
 		key("num.network.threads", TypeInt, "3", "Threads that read and write connections.", only(ownThreads)),
 		key("num.io.threads", TypeInt, "8", "Threads that serve requests.", only(ownThreads)),
-		key("group.consumer.session.timeout.ms", TypeInt, "45000", "Default of the group config consumer.session.timeout.ms.", only(noNewGroups), readOnly),
-		key("group.consumer.heartbeat.interval.ms", TypeInt, "5000", "Default of the group config consumer.heartbeat.interval.ms.", only(noNewGroups), readOnly),
-	}
-}
-
-// groupKeys are the configs of a group; Kafka has them for groups of the KIP-848 protocol only.
-func groupKeys() []*Key {
-	return []*Key{
-		key("consumer.session.timeout.ms", TypeInt, "45000", "How long a silent member stays in the group, in ms.",
-			only(noNewGroups), from("group.consumer.session.timeout.ms")),
-		key("consumer.heartbeat.interval.ms", TypeInt, "5000", "How often members call, in ms.",
-			only(noNewGroups), from("group.consumer.heartbeat.interval.ms")),
 	}
 }

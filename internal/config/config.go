@@ -132,7 +132,7 @@ var (
 	Topic  = newSchema("topic", topicKeys(), compactionLags("min.compaction.lag.ms", "max.compaction.lag.ms"))
 	Broker = newSchema("broker", brokerKeys(Topic),
 		compactionLags("log.cleaner.min.compaction.lag.ms", "log.cleaner.max.compaction.lag.ms"),
-		sessionTimeouts, searchTimeouts, sameNodeID, tokensForUs)
+		sessionTimeouts, consumerTimesFit, searchTimeouts, sameNodeID, tokensForUs)
 	Group = newSchema("group", groupKeys())
 )
 

@@ -169,6 +169,7 @@ type BrokerConfig struct {
 	GroupInitialRebalanceDelay    time.Duration
 	GroupMinSessionTimeout        time.Duration
 	GroupMaxSessionTimeout        time.Duration
+	ConsumerGroup                 ConsumerGroup
 	GroupMaxSize                  int
 	OffsetMetadataMaxBytes        int
 	OffsetsRetention              time.Duration
@@ -216,6 +217,7 @@ func (r *Resolved) Broker() BrokerConfig {
 		GroupInitialRebalanceDelay:    r.Millis("group.initial.rebalance.delay.ms"),
 		GroupMinSessionTimeout:        r.Millis("group.min.session.timeout.ms"),
 		GroupMaxSessionTimeout:        r.Millis("group.max.session.timeout.ms"),
+		ConsumerGroup:                 r.consumerGroup(),
 		GroupMaxSize:                  r.Int("group.max.size"),
 		OffsetMetadataMaxBytes:        r.Int("offset.metadata.max.bytes"),
 		OffsetsRetention:              millis(r.value("offsets.retention.minutes").i * time.Minute.Milliseconds()),

@@ -1,0 +1,177 @@
+package groups
+
+import (
+	"cmp"
+	"container/heap"
+	"encoding/binary"
+	"slices"
+
+	"github.com/chronik-stream/chronik/internal/uuid"
+	"github.com/chronik-stream/chronik/raftmeta"
+)
+
+type partition = raftmeta.TopicPartition
+
+// wantedTopic is a topic to hand out.
+type wantedTopic struct {
+	id          uuid.ID
+	partitions  int32
+	subscribers []int // indexes of members, ascending; at least one
+}
+
+// assignor gives each partition to one of its topic's subscribers. former has each member's last target; the
+// result has the next one, in any order.
+type assignor func(topics []wantedTopic, former [][]partition) [][]partition
+
+var assignors = map[string]assignor{"range": assignRanges, "uniform": assignUniformly}
+
+// assignRanges cuts each topic into one range for each subscriber, so that topics of one size are cut alike and can
+// be joined. The first subscribers get what does not divide.
+func assignRanges(topics []wantedTopic, former [][]partition) [][]partition {
+	targets := make([][]partition, len(former))
+	for _, t := range topics {
+		next := int32(0)
+		for i, m := range t.subscribers {
+			left := int32(len(t.subscribers) - i)
+			for range (t.partitions - next + left - 1) / left {
+				targets[m] = append(targets[m], partition{TopicID: t.id, Partition: next})
+				next++
+			}
+		}
+	}
+	return targets
+}
+
+// maxLevellingRounds bounds the search for balance among members with different subscriptions.
+const maxLevellingRounds = 16
+
+// assignUniformly gives all members about as many partitions, and moves as few as that takes. With equal
+// subscriptions there is one pool, and both are exact. Otherwise the pools are levelled in turns, each against what the
+// members have of the others, until none changes.
+func assignUniformly(topics []wantedTopic, former [][]partition) [][]partition {
+	pools, load := poolsOf(topics, former), make([]int, len(former))
+	for _, p := range pools {
+		for _, s := range p.seats {
+			load[s.member] += s.quota
+		}
+	}
+	for round, moved := 0, true; moved && round < maxLevellingRounds; round++ {
+		moved = false
+		for _, p := range pools {
+			moved = p.level(load) || moved
+		}
+	}
+	targets := make([][]partition, len(former))
+	for _, p := range pools {
+		p.deal(targets)
+	}
+	return targets
+}
+
+// pool is the partitions of all topics that have the same subscribers: for balance any of them is as good as another.
+type pool struct {
+	size  int
+	free  []partition
+	seats []*seat
+}
+
+// seat is a member's part in a pool.
+type seat struct {
+	member int
+	kept   []partition // of its former target
+	quota  int         // how many it is to have
+
+	load, given int // while the pool is levelled: of all pools, and of this one
+}
+
+// poolsOf returns the pools, those first that leave the least choice.
+func poolsOf(topics []wantedTopic, former [][]partition) []*pool {
+	had := map[partition]int{}
+	for m, target := range former {
+		for _, p := range target {
+			had[p] = m
+		}
+	}
+	var pools []*pool
+	bySubscribers := map[string]*pool{}
+	for _, t := range topics {
+		var key []byte
+		for _, m := range t.subscribers {
+			key = binary.AppendUvarint(key, uint64(m))
+		}
+		p := bySubscribers[string(key)]
+		if p == nil {
+			p = &pool{}
+			for _, m := range t.subscribers {
+				p.seats = append(p.seats, &seat{member: m})
+			}
+			bySubscribers[string(key)], pools = p, append(pools, p)
+		}
+		p.add(t, had)
+	}
+	slices.SortStableFunc(pools, func(a, b *pool) int { return len(a.seats) - len(b.seats) })
+	return pools
+}
+
+func (p *pool) add(t wantedTopic, had map[partition]int) {
+	p.size += int(t.partitions)
+	for number := range t.partitions {
+		one := partition{TopicID: t.id, Partition: number}
+		m, taken := had[one]
+		if i, subscribed := slices.BinarySearch(t.subscribers, m); taken && subscribed {
+			p.seats[i].kept = append(p.seats[i].kept, one)
+			p.seats[i].quota++
+		} else {
+			p.free = append(p.free, one)
+		}
+	}
+}
+
+// level sets the quotas by giving one partition after the other to the member that has fewest. It reports whether
+// a quota changed.
+func (p *pool) level(load []int) (moved bool) {
+	for _, s := range p.seats {
+		s.load, s.given = load[s.member]-s.quota, 0
+	}
+	queue := seatQueue(slices.Clone(p.seats))
+	heap.Init(&queue)
+	for range p.size {
+		queue[0].load++
+		queue[0].given++
+		heap.Fix(&queue, 0)
+	}
+	for _, s := range p.seats {
+		moved = moved || s.quota != s.given
+		s.quota, load[s.member] = s.given, s.load
+	}
+	return moved
+}
+
+// deal fills the quotas. Partitions go by number and not by topic, so that a busy topic is spread over the members.
+func (p *pool) deal(targets [][]partition) {
+	byNumber := func(a, b partition) int { return cmp.Or(cmp.Compare(a.Partition, b.Partition), a.Compare(b)) }
+	for _, s := range p.seats {
+		if len(s.kept) > s.quota {
+			slices.SortFunc(s.kept, byNumber)
+			s.kept, p.free = s.kept[:s.quota], append(p.free, s.kept[s.quota:]...)
+		}
+	}
+	slices.SortFunc(p.free, byNumber)
+	for _, s := range p.seats {
+		lacks := s.quota - len(s.kept)
+		targets[s.member] = append(append(targets[s.member], s.kept...), p.free[:lacks]...)
+		p.free = p.free[lacks:]
+	}
+}
+
+// seatQueue is a heap with the least loaded seat on top; among equals one that would else lose a partition.
+type seatQueue []*seat
+
+func (q seatQueue) Less(i, j int) bool {
+	a, b := q[i], q[j]
+	return cmp.Or(a.load-b.load, (a.given-a.quota)-(b.given-b.quota), a.member-b.member) < 0
+}
+func (q seatQueue) Len() int      { return len(q) }
+func (q seatQueue) Swap(i, j int) { q[i], q[j] = q[j], q[i] }
+func (q seatQueue) Push(any)      { panic("the seats of a pool are fixed") }
+func (q seatQueue) Pop() any      { panic("the seats of a pool are fixed") }

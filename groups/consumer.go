@@ -1,0 +1,291 @@
+package groups
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/raftmeta"
+)
+
+// surroundings is what a group of the consumer protocol has to know of the cluster.
+type surroundings struct {
+	topics raftmeta.Catalog
+	config config.ConsumerGroup
+}
+
+// consumerGroup is the state machine of a group while it is of the consumer protocol (KIP-848). Three epochs order it:
+//
+//	a member's epoch <= targetEpoch <= epoch
+//
+// epoch rises when members, subscriptions or topics change; targetEpoch follows when the assignor has run; and each
+// member follows, by its own heartbeats, once it has given up what is no longer its target.
+//
+// It changes in memory first, and holds back its answers until the Store has the change: see saveConsumers.
+type consumerGroup struct {
+	surroundings
+
+	epoch, targetEpoch int32
+	assignor           string // that computed the targets
+	topicsHash         uint64
+	hashed             bool      // topicsHash is that of the topics and subscriptions of now
+	assignedAt         time.Time // zero if the next assignment need not wait
+
+	members  map[string]*reader
+	statics  map[string]*reader     // those with an instance id, by it
+	classics int                    // members that speak the classic protocol
+	patterns map[string]*pattern    // that members subscribe to, by expression
+	held     map[partition]struct{} // by any member
+
+	due     time.Time // no member is overdue before this; zero for never
+	unsaved unsaved
+}
+
+// reader is a member of a consumerGroup. The slices of its durable part are shared: they are replaced, never modified.
+type reader struct {
+	raftmeta.Consumer
+	unsaved raftmeta.ConsumerParts
+
+	heard time.Time // when its session was last renewed
+	owes  time.Time // when it is removed unless it has given up partitions, or joined or synced; zero if it owes nothing
+	told  bool      // this coordinator has sent it the partitions that it has now
+}
+
+func newConsumerGroup() *consumerGroup {
+	return &consumerGroup{
+		members: map[string]*reader{}, statics: map[string]*reader{}, patterns: map[string]*pattern{}, held: map[partition]struct{}{},
+	}
+}
+
+// see tells the group how things are now. It comes before every step.
+func (c *consumerGroup) see(now time.Time, s surroundings) {
+	if s.config.SessionTimeout < c.config.SessionTimeout {
+		c.lookBy(now)
+	}
+	c.hashed = c.hashed && s.topics == c.topics
+	c.surroundings = s
+}
+
+// insert adds a member whose id, instance id and partitions nobody else has.
+func (c *consumerGroup) insert(now time.Time, d raftmeta.Consumer) *reader {
+	m := &reader{Consumer: d, heard: now}
+	c.members[m.ID] = m
+	if m.InstanceID != "" {
+		c.statics[m.InstanceID] = m
+	}
+	c.count(&m.ConsumerProfile, +1)
+	for _, h := range m.Held {
+		c.held[h.TopicPartition] = struct{}{}
+	}
+	if m.revoking() {
+		c.demand(now, m)
+	}
+	c.lookBy(c.sessionEnd(m))
+	c.changed(m, raftmeta.AllParts)
+	return m
+}
+
+// forget takes m out of every table, which frees its partitions.
+func (c *consumerGroup) forget(m *reader) {
+	delete(c.members, m.ID)
+	delete(c.statics, m.InstanceID)
+	c.count(&m.ConsumerProfile, -1)
+	for _, h := range m.Held {
+		delete(c.held, h.TopicPartition)
+	}
+	c.unsaved.removed = append(c.unsaved.removed, m.ID)
+}
+
+// count adds a profile to what the group knows of all members, or takes it away.
+func (c *consumerGroup) count(p *raftmeta.ConsumerProfile, delta int) {
+	if p.Classic() {
+		c.classics += delta
+	}
+	if p.Regex != "" {
+		if c.patterns[p.Regex] == nil {
+			c.patterns[p.Regex] = &pattern{}
+		}
+		c.patterns[p.Regex].subscribers += delta
+	}
+}
+
+// admit lets a member in under an id: the one that has the id already, the successor of a static one, which inherits
+// its partitions without anybody noticing, or a new one.
+func (c *consumerGroup) admit(now time.Time, id string, p raftmeta.ConsumerProfile, fx *effects) (*reader, error) {
+	m, former := c.members[id], c.statics[p.InstanceID]
+	switch {
+	case m != nil && m.InstanceID != p.InstanceID:
+		return nil, refuse(kerr.FencedInstanceID, "the member has joined with another instance id")
+	case m != nil:
+	case former != nil:
+		c.forget(former)
+		inherited := former.Consumer
+		inherited.ID = id
+		m = c.insert(now, inherited)
+	case len(c.members) >= c.config.MaxSize:
+		return nil, refuse(kerr.GroupMaxSizeReached, "the group has %d members, as many as group.consumer.max.size allows", len(c.members))
+	default:
+		m = c.insert(now, raftmeta.Consumer{ID: id, ConsumerProfile: p})
+		c.nextEpoch(m.because("a new member joined", ""), fx)
+	}
+	c.setProfile(m, p, fx)
+	return m, nil
+}
+
+// setProfile takes over what a member says about itself. Another address alone is not worth a write.
+func (c *consumerGroup) setProfile(m *reader, p raftmeta.ConsumerProfile, fx *effects) {
+	m.ClientID, m.ClientHost = p.ClientID, p.ClientHost
+	sameWishes := slices.Equal(m.Topics, p.Topics) && m.Regex == p.Regex
+	if sameWishes && m.Assignor == p.Assignor && m.Rack == p.Rack && m.RebalanceTimeout == p.RebalanceTimeout &&
+		m.SessionTimeout == p.SessionTimeout && sameProtocols(m.Protocols, p.Protocols) {
+		return
+	}
+	c.count(&m.ConsumerProfile, -1)
+	m.ConsumerProfile = p
+	c.count(&m.ConsumerProfile, +1)
+	c.changed(m, raftmeta.ProfilePart)
+	c.lookBy(c.sessionEnd(m))
+	switch {
+	case !sameWishes:
+		c.nextEpoch(m.because("a member subscribes to other topics", ""), fx)
+		c.assignedAt = time.Time{} // clients refuse partitions of topics that they do not want
+	case c.epoch == c.targetEpoch && c.vote() != c.assignor:
+		c.nextEpoch(m.because("most members want another assignor", ""), fx)
+	}
+}
+
+// remove takes m out of the group, and the others get its partitions.
+func (c *consumerGroup) remove(m *reader, why cause, fx *effects) {
+	c.nextEpoch(why, fx)
+	c.forget(m)
+	if len(c.members) == 0 {
+		c.targetEpoch, c.assignedAt = c.epoch, time.Time{}
+	}
+}
+
+// nextEpoch notes that the targets are outdated. The first cause of each assignment is logged.
+func (c *consumerGroup) nextEpoch(why cause, fx *effects) {
+	if c.epoch == c.targetEpoch {
+		fx.begun = append(fx.begun, rebalance{cause: why, from: c.state(), generation: c.epoch})
+	}
+	c.epoch++
+	c.hashed, c.unsaved.head = false, true
+}
+
+// find returns the member that speaks, or why it may not.
+func (c *consumerGroup) find(memberID, instanceID string) (*reader, error) {
+	m := c.members[memberID]
+	if instanceID != "" {
+		if m = c.statics[instanceID]; m != nil && m.ID != memberID {
+			return nil, kerr.FencedInstanceID
+		}
+	}
+	if m == nil {
+		return nil, kerr.UnknownMemberID
+	}
+	return m, nil
+}
+
+// sorted returns the static members by instance id, then the others by id: an order that restarts disturb least.
+func (c *consumerGroup) sorted() []*reader {
+	return slices.SortedFunc(maps.Values(c.members), func(a, b *reader) int {
+		if (a.InstanceID == "") != (b.InstanceID == "") {
+			return cmp.Compare(b.InstanceID, a.InstanceID)
+		}
+		return cmp.Or(cmp.Compare(a.InstanceID, b.InstanceID), cmp.Compare(a.ID, b.ID))
+	})
+}
+
+func (c *consumerGroup) state() State {
+	switch {
+	case len(c.members) == 0:
+		return Empty
+	case c.epoch > c.targetEpoch:
+		return Assigning
+	}
+	for _, m := range c.members {
+		if m.Away || !m.hasTarget() {
+			return Reconciling
+		}
+	}
+	return Stable
+}
+
+func (c *consumerGroup) sessionEnd(m *reader) time.Time {
+	if m.Classic() {
+		return m.heard.Add(time.Duration(m.SessionTimeout) * time.Millisecond)
+	}
+	return m.heard.Add(c.config.SessionTimeout)
+}
+
+// demand starts the rebalance timeout of m, unless it runs.
+func (c *consumerGroup) demand(now time.Time, m *reader) {
+	if m.owes.IsZero() {
+		m.owes = now.Add(max(time.Duration(m.RebalanceTimeout)*time.Millisecond, minRoundExtension))
+		c.lookBy(m.owes)
+	}
+}
+
+func (c *consumerGroup) lookBy(t time.Time) {
+	if !t.IsZero() && (c.due.IsZero() || t.Before(c.due)) {
+		c.due = t
+	}
+}
+
+// expire removes the members that are overdue.
+func (c *consumerGroup) expire(now time.Time, fx *effects) {
+	if c.due.IsZero() || now.Before(c.due) {
+		return
+	}
+	c.due = time.Time{}
+	for _, m := range c.sorted() {
+		switch {
+		case !now.Before(c.sessionEnd(m)):
+			fx.expired++
+			c.remove(m, m.because("a member's session ended", ""), fx)
+		case !m.owes.IsZero() && !now.Before(m.owes):
+			fx.expired++
+			c.remove(m, m.because("a member did not follow a new assignment within its rebalance timeout", ""), fx)
+		default:
+			c.lookBy(c.sessionEnd(m))
+			c.lookBy(m.owes)
+		}
+	}
+}
+
+func (m *reader) because(what, reason string) cause {
+	return cause{what: what, memberID: m.ID, instanceID: m.InstanceID, clientID: m.ClientID, clientHost: m.ClientHost, reason: reason}
+}
+
+// checkCommit tells whether a member may commit. The Store asks the same of what it has.
+func (c *consumerGroup) checkCommit(e *commitEvent) error {
+	m, err := c.find(e.memberID, e.instanceID)
+	switch {
+	case err != nil:
+		return err
+	case !m.Classic() && e.beforeEpochs:
+		return kerr.UnsupportedVersion
+	case e.generation >= 0 && m.MayCommit(e.generation, e.offsets, c.targetEpoch):
+		return nil
+	case m.Classic():
+		return kerr.IllegalGeneration
+	}
+	return kerr.StaleMemberEpoch
+}
+
+// checkFetch tells whether a member that asks for offsets knows which partitions it has.
+func (c *consumerGroup) checkFetch(memberID string, epoch int32) error {
+	m, err := c.find(memberID, "")
+	if err == nil && !m.Classic() && !c.isCurrent(m, epoch) {
+		return kerr.StaleMemberEpoch
+	}
+	return err
+}
+
+func (c *consumerGroup) isCurrent(m *reader, epoch int32) bool {
+	return !m.Away && m.Epoch <= epoch && epoch <= c.targetEpoch
+}

@@ -1,0 +1,151 @@
+package groups
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/chronik-stream/chronik/raftmeta"
+)
+
+// A member of the classic protocol in a group of the consumer protocol is a follower whose leader is the coordinator.
+// Its generation is its member epoch. A heartbeat tells it when to join; the join says what it owns, moves it
+// towards its target and is answered without waiting for others; the sync fetches the partitions.
+
+// joinConsumers handles a JoinGroup.
+func (g *group) joinConsumers(now time.Time, e *joinEvent, fx *effects) {
+	c := g.consumers
+	if len(c.members) == 0 && e.MemberID == "" {
+		g.downgrade(e, fx)
+		return
+	}
+	_, pending := g.pending[e.MemberID]
+	p, owned, err := c.checkJoin(e, pending)
+	if err != nil {
+		e.refuse(err, fx)
+		return
+	}
+	if e.MemberID == "" && e.InstanceID == "" && e.Version >= 4 {
+		g.requireMemberID(now, e, fx)
+		return
+	}
+	delete(g.pending, e.MemberID)
+	m, err := c.admit(now, cmp.Or(e.MemberID, e.newID), p, fx)
+	if err != nil {
+		e.refuse(err, fx)
+		return
+	}
+	c.retarget(now, fx)
+	c.reconcile(now, m, joinEpoch, owned)
+	m.heard = now
+	if !m.revoking() {
+		c.demand(now, m) // its sync
+	}
+	r := JoinReply{Generation: m.Epoch, ProtocolType: consumerProtocolType, Protocol: p.Protocols[0].Name, MemberID: m.ID}
+	c.answerOnceSaved(e, func() { e.reply(r) })
+}
+
+// checkJoin reads what a member says in its join. The classic members need a protocol in common, for the day when they are alone.
+func (c *consumerGroup) checkJoin(e *joinEvent, pending bool) (p raftmeta.ConsumerProfile, owned claim, err error) {
+	if e.MemberID != "" && (!pending || e.InstanceID != "") {
+		if _, err := c.findClassic(e.MemberID, e.InstanceID); err != nil {
+			return p, nil, err
+		}
+	} else if !c.config.Upgrade && !c.config.Downgrade {
+		return p, nil, kerr.InconsistentGroupProtocol
+	}
+	if e.ProtocolType != consumerProtocolType || !slices.ContainsFunc(e.Protocols, c.allOffer) {
+		return p, nil, kerr.InconsistentGroupProtocol
+	}
+	p, owned, err = c.classicProfile(&member{
+		instanceID: e.InstanceID, clientID: e.ClientID, clientHost: e.ClientHost, session: e.session(), rebalance: e.rebalance(), protocols: e.Protocols,
+	})
+	if err != nil {
+		return p, nil, kerr.InconsistentGroupProtocol
+	}
+	return p, owned, nil
+}
+
+func (c *consumerGroup) allOffer(p raftmeta.GroupProtocol) bool {
+	for _, m := range c.members {
+		if m.Classic() && !m.offers(p.Name) {
+			return false
+		}
+	}
+	return true
+}
+
+func (m *reader) offers(protocol string) bool {
+	return slices.ContainsFunc(m.Protocols, func(p raftmeta.GroupProtocol) bool { return p.Name == protocol })
+}
+
+func (c *consumerGroup) findClassic(memberID, instanceID string) (*reader, error) {
+	m, err := c.find(memberID, instanceID)
+	if err == nil && !m.Classic() {
+		return nil, kerr.UnknownMemberID
+	}
+	return m, err
+}
+
+// hearClassic renews the session of a classic member that is in its generation.
+func (c *consumerGroup) hearClassic(now time.Time, memberID, instanceID string, generation int32) (*reader, error) {
+	m, err := c.findClassic(memberID, instanceID)
+	switch {
+	case err != nil:
+		return nil, err
+	case generation > m.Epoch:
+		return nil, kerr.IllegalGeneration
+	case generation < m.Epoch: // it has missed the answer to its join, and need not drop its partitions for that
+		return nil, kerr.RebalanceInProgress
+	}
+	m.heard = now
+	return m, nil
+}
+
+// sync handles a SyncGroup.
+func (c *consumerGroup) sync(now time.Time, e *syncEvent) SyncReply {
+	m, err := c.hearClassic(now, e.MemberID, e.InstanceID, e.Generation)
+	switch {
+	case err != nil:
+		return SyncReply{Err: err}
+	case e.Version >= 5 && (e.ProtocolType != consumerProtocolType || !m.offers(e.Protocol)):
+		return SyncReply{Err: kerr.InconsistentGroupProtocol}
+	}
+	if !m.revoking() {
+		m.owes = time.Time{}
+	}
+	return SyncReply{ProtocolType: consumerProtocolType, Protocol: e.Protocol, Assignment: encodeAssignment(c.named(m.assigned()))}
+}
+
+// classicBeat handles a Heartbeat. A member is called to join only if that changes something for it.
+func (g *group) classicBeat(now time.Time, req HeartbeatRequest, fx *effects) error {
+	c := g.consumers
+	m, err := c.hearClassic(now, req.MemberID, req.InstanceID, req.Generation)
+	if err != nil {
+		return err
+	}
+	if g.op == nil {
+		c.retarget(now, fx)
+		g.saveConsumers(now, fx)
+	}
+	loses := slices.ContainsFunc(m.Held, func(h raftmeta.HeldPartition) bool { return h.Revoking || !has(m.Target, h.TopicPartition) })
+	if loses || slices.ContainsFunc(m.Target, c.isFree) || c.onlyClassics() && m.Epoch < c.targetEpoch {
+		c.demand(now, m)
+		return kerr.RebalanceInProgress
+	}
+	return nil
+}
+
+// leave handles one member of a LeaveGroup, by which administrators remove members of either protocol.
+func (c *consumerGroup) leave(who LeaveMember, fx *effects) error {
+	if m := c.statics[who.InstanceID]; m != nil && who.MemberID == "" {
+		who.MemberID = m.ID
+	}
+	m, err := c.find(who.MemberID, who.InstanceID)
+	if err == nil {
+		c.remove(m, m.because("a member left", who.Reason), fx)
+	}
+	return err
+}

@@ -1,0 +1,74 @@
+package groups
+
+import (
+	"cmp"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-stream/chronik/internal/uuid"
+	"github.com/chronik-stream/chronik/raftmeta"
+)
+
+// ConsumerDescription is what only a member of a group of the consumer protocol has. Slices are shared.
+type ConsumerDescription struct {
+	Classic          bool // it speaks the classic protocol
+	Epoch            int32
+	Rack             string
+	Topics           []string
+	Regex            string
+	Assigned, Target []TopicPartitions
+}
+
+// TopicPartitions are some partitions of one topic.
+type TopicPartitions struct {
+	TopicID    uuid.ID
+	Topic      string
+	Partitions []int32
+}
+
+// ByTopic bundles ascending partitions. It does not know the topics' names.
+func ByTopic(partitions []raftmeta.TopicPartition) (topics []TopicPartitions) {
+	for i, p := range partitions {
+		if i == 0 || p.TopicID != partitions[i-1].TopicID {
+			topics = append(topics, TopicPartitions{TopicID: p.TopicID})
+		}
+		t := &topics[len(topics)-1]
+		t.Partitions = append(t.Partitions, p.Partition)
+	}
+	return topics
+}
+
+// named is ByTopic with names, and without deleted topics.
+func (c *consumerGroup) named(partitions []partition) (topics []TopicPartitions) {
+	for _, t := range ByTopic(partitions) {
+		if name, ok := c.topics.Name(t.TopicID); ok {
+			t.Topic = name
+			topics = append(topics, t)
+		}
+	}
+	return topics
+}
+
+// describe shows each member in the classic form too, for tools that know no other.
+func (c *consumerGroup) describe() Description {
+	d := Description{
+		Type: ConsumerType, State: c.state(), ProtocolType: consumerProtocolType, Protocol: cmp.Or(c.assignor, "uniform"), Epoch: c.epoch, TargetEpoch: c.targetEpoch,
+	}
+	for _, m := range c.sorted() {
+		x := &ConsumerDescription{
+			Classic: m.Classic(), Epoch: m.Epoch, Rack: m.Rack, Topics: m.Topics, Regex: m.Regex, Assigned: c.named(m.assigned()), Target: c.named(m.Target),
+		}
+		switch {
+		case m.Away:
+			x.Epoch = awayEpoch
+		case m.hasTarget() && !m.Classic():
+			x.Epoch = c.targetEpoch
+		}
+		subscription := kmsg.ConsumerMemberMetadata{Topics: c.topicsOf(m)}
+		d.Members = append(d.Members, MemberDescription{
+			MemberID: m.ID, InstanceID: m.InstanceID, ClientID: m.ClientID, ClientHost: m.ClientHost,
+			Metadata: subscription.AppendTo(nil), Assignment: encodeAssignment(x.Assigned), Consumer: x,
+		})
+	}
+	return d
+}

@@ -1,0 +1,144 @@
+package groups
+
+import (
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/chronik-stream/chronik/raftmeta"
+)
+
+// Member epochs with a meaning of their own.
+const (
+	joinEpoch  = 0
+	leaveEpoch = -1
+	awayEpoch  = -2 // a static member leaves and will come back
+)
+
+// waitingInterval is how soon a member calls again that waits for partitions. At the usual interval those would lie
+// unread for seconds after their last owner let go.
+const waitingInterval = 500 * time.Millisecond
+
+var errNoConsumerGroup = refuse(kerr.GroupIDNotFound, "there is no such group of the consumer protocol")
+
+// beatEvent is a well-formed ConsumerGroupHeartbeat with a member id. Its lists are its own, and ascending.
+type beatEvent struct {
+	ConsumerHeartbeatRequest
+	around surroundings // for a group that is classic so far
+	match  *match       // of the member's expression, if one was due
+	reply  func(ConsumerHeartbeatReply)
+}
+
+func (e *beatEvent) refuse(err error, fx *effects) {
+	fx.replies = append(fx.replies, func() { e.reply(ConsumerHeartbeatReply{Err: err}) })
+}
+
+func (e *beatEvent) apply(g *group, now time.Time, fx *effects) {
+	if g.consumers == nil {
+		// The group may have gone back to the classic protocol because this member was silent. It joins anew
+		// upon UNKNOWN_MEMBER_ID, whereas GROUP_ID_NOT_FOUND would end its application.
+		var err error = kerr.UnknownMemberID
+		if e.Epoch == joinEpoch {
+			err = g.upgrade(now, e.around, fx)
+		}
+		if err != nil {
+			e.refuse(err, fx)
+			return
+		}
+	}
+	r := g.consumers.beat(now, e, fx)
+	g.consumers.answerOnceSaved(e, func() { e.reply(r) })
+}
+
+func (c *consumerGroup) beat(now time.Time, e *beatEvent, fx *effects) ConsumerHeartbeatReply {
+	m, err := c.sender(now, e, fx)
+	if err != nil {
+		return ConsumerHeartbeatReply{Err: err}
+	}
+	m.heard = now
+	r := ConsumerHeartbeatReply{MemberID: m.ID, Epoch: e.Epoch}
+	switch e.Epoch {
+	case leaveEpoch:
+		c.remove(m, m.because("a member left", ""), fx)
+		return r
+	case awayEpoch:
+		next := m.ConsumerState
+		next.Away, next.Held, m.owes = true, slices.DeleteFunc(slices.Clone(m.Held), isRevoking), time.Time{}
+		c.setState(m, next)
+		return r
+	}
+	c.setProfile(m, e.profile(m.ConsumerProfile), fx)
+	c.noteMatch(now, m, e.match, fx)
+	c.retarget(now, fx)
+	c.reconcile(now, m, e.Epoch, e.Owned)
+
+	r.Epoch, r.Interval = c.targetEpoch, c.config.HeartbeatInterval
+	if m.revoking() {
+		r.Epoch = max(e.Epoch, m.Epoch)
+	} else if c.epoch > c.targetEpoch || !m.hasTarget() {
+		r.Interval = min(r.Interval, waitingInterval)
+	}
+	if !m.told || e.Epoch < m.Epoch || e.full() {
+		r.Assignment, m.told = m.assigned(), true
+	}
+	return r
+}
+
+// sender returns the member that a heartbeat is from, if that may speak under its epoch. One that joins is admitted.
+func (c *consumerGroup) sender(now time.Time, e *beatEvent, fx *effects) (*reader, error) {
+	var instanceID string
+	setIfSaid(&instanceID, e.InstanceID)
+	if e.Epoch == joinEpoch {
+		// A static member of the classic protocol never says that it leaves.
+		if former := c.statics[instanceID]; former != nil && former.ID != e.MemberID && !former.Away && !former.Classic() {
+			return nil, refuse(kerr.UnreleasedInstanceID, "another member has this instance id: close it, or wait for the end of its session")
+		}
+		return c.admit(now, e.MemberID, e.profile(raftmeta.ConsumerProfile{InstanceID: instanceID}), fx)
+	}
+	m, err := c.find(e.MemberID, instanceID)
+	switch {
+	case err != nil:
+		return nil, err
+	case m.Classic():
+		return nil, kerr.UnknownMemberID
+	case e.Epoch < joinEpoch || c.isCurrent(m, e.Epoch) || m.missedAnswer(e):
+		return m, nil
+	}
+	return nil, refuse(kerr.FencedMemberEpoch, "the member is not in epoch %d: it must give up its partitions and join again", e.Epoch)
+}
+
+// missedAnswer tells whether the member merely has not heard of its new epoch, and reads nothing that is not its own.
+func (m *reader) missedAnswer(e *beatEvent) bool {
+	return !m.Away && e.Epoch == m.PreviousEpoch && e.Owned != nil && !slices.ContainsFunc(e.Owned, func(p partition) bool {
+		_, held := m.Holds(p)
+		return !held
+	})
+}
+
+// profile returns p with what the heartbeat says.
+func (e *beatEvent) profile(p raftmeta.ConsumerProfile) raftmeta.ConsumerProfile {
+	p.ClientID, p.ClientHost = e.ClientID, e.ClientHost
+	setIfSaid(&p.Rack, e.Rack)
+	setIfSaid(&p.Regex, e.Regex)
+	setIfSaid(&p.Assignor, e.Assignor)
+	if e.RebalanceTimeout >= 0 {
+		p.RebalanceTimeout = e.RebalanceTimeout
+	}
+	if e.Topics != nil {
+		p.Topics = e.Topics
+	}
+	return p
+}
+
+// full tells whether the request says everything, as a client does when it joins and after any error.
+func (r *ConsumerHeartbeatRequest) full() bool {
+	return r.RebalanceTimeout >= 0 && (r.Topics != nil || r.Regex != nil) && r.Owned != nil
+}
+
+// setIfSaid sets a field unless the request has left it null.
+func setIfSaid(field, said *string) {
+	if said != nil {
+		*field = *said
+	}
+}

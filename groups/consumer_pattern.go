@@ -1,0 +1,109 @@
+package groups
+
+import (
+	"regexp"
+	"regexp/syntax"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/chronik-stream/chronik/raftmeta"
+)
+
+const (
+	// patternRefresh is how often an expression is matched although no topic has changed: rights may have.
+	patternRefresh = time.Minute
+	// maxPatternSize bounds the instructions of a compiled expression, and with them the time of a match.
+	maxPatternSize = 1 << 15
+)
+
+// pattern is a regular expression that members subscribe to.
+type pattern struct {
+	subscribers int
+	topics      []string // ascending; none until it was matched
+
+	// One member's rights decide for as long as it subscribes: were it whoever calls, topics that only some may
+	// see would come and go for ever.
+	matchedBy string
+	matchedAt time.Time
+	matchedIn raftmeta.Catalog
+}
+
+// match is what an expression stands for, to one member.
+type match struct {
+	regex  string
+	topics []string
+	in     raftmeta.Catalog
+}
+
+// matchTopics finds the topics whose whole name fits. That may take a while, so it runs under no lock.
+func matchTopics(regex string, in raftmeta.Catalog, sees func(topic string) bool) (*match, error) {
+	re, err := compilePattern(regex)
+	if err != nil {
+		return nil, refuse(kerr.InvalidRegularExpression, "the subscription is no usable regular expression (RE2): %s", logText(err.Error()))
+	}
+	found := &match{regex: regex, in: in}
+	for t := range in.All() {
+		if re.MatchString(t.Name) && sees(t.Name) {
+			found.topics = append(found.topics, t.Name)
+		}
+	}
+	return found, nil
+}
+
+func compilePattern(regex string) (*regexp.Regexp, error) {
+	parsed, err := syntax.Parse(regex, syntax.Perl)
+	if err != nil {
+		return nil, err
+	}
+	if patternSize(parsed) > maxPatternSize {
+		return nil, &syntax.Error{Code: syntax.ErrLarge, Expr: regex}
+	}
+	return regexp.Compile(`\A(?:` + parsed.String() + `)\z`)
+}
+
+// patternSize estimates the instructions of an expression without making them.
+func patternSize(re *syntax.Regexp) int {
+	size := 1
+	if re.Op == syntax.OpLiteral {
+		size = len(re.Rune)
+	}
+	for _, sub := range re.Sub {
+		size += patternSize(sub)
+	}
+	return size * max(re.Min, re.Max, 1)
+}
+
+// patternDue returns the expression that has to be matched for a heartbeat, "" for none. named is the heartbeat's.
+func (c *consumerGroup) patternDue(now time.Time, memberID string, named *string) (regex string) {
+	if m := c.members[memberID]; m != nil {
+		regex = m.Regex
+	}
+	setIfSaid(&regex, named)
+	p := c.patterns[regex]
+	if p == nil {
+		return regex
+	}
+	if by := c.members[p.matchedBy]; by == nil || by.Away || by.Regex != regex {
+		return regex
+	}
+	age := now.Sub(p.matchedAt)
+	if p.matchedBy == memberID && (age >= patternRefresh || p.matchedIn != c.topics && age >= c.config.HeartbeatInterval/2) {
+		return regex
+	}
+	return ""
+}
+
+// noteMatch takes over what m has found its expression to stand for.
+func (c *consumerGroup) noteMatch(now time.Time, m *reader, found *match, fx *effects) {
+	if found == nil || found.regex != m.Regex {
+		return
+	}
+	p := c.patterns[m.Regex]
+	p.matchedBy, p.matchedAt, p.matchedIn = m.ID, now, found.in
+	if !slices.Equal(p.topics, found.topics) {
+		p.topics, c.unsaved.patterns = found.topics, true
+		c.nextEpoch(m.because("a regular expression matches other topics", ""), fx)
+	}
+}

@@ -1,0 +1,190 @@
+package groups
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/chronik-stream/chronik/raftmeta"
+)
+
+// retarget notices topics that have changed, and runs the assignor if the targets are outdated: at most once in an
+// assignment interval, so that a fleet which starts together is not dealt partitions anew for each member.
+func (c *consumerGroup) retarget(now time.Time, fx *effects) {
+	if c.epoch == c.targetEpoch && !c.hashed {
+		if c.hashed = c.hashTopics() == c.topicsHash; !c.hashed {
+			c.nextEpoch(cause{what: "a subscribed topic was created, deleted or given more partitions"}, fx)
+		}
+	}
+	if c.epoch == c.targetEpoch || now.Before(c.assignedAt.Add(c.config.AssignmentInterval)) {
+		return
+	}
+	members := c.sorted()
+	former := make([][]partition, len(members))
+	for i, m := range members {
+		former[i] = m.Target
+	}
+	c.assignor = c.vote()
+	for i, target := range assignors[c.assignor](c.wanted(members), former) {
+		if slices.SortFunc(target, partition.Compare); !slices.Equal(target, former[i]) {
+			members[i].Target = target
+			c.changed(members[i], raftmeta.TargetPart)
+		}
+	}
+	c.targetEpoch, c.assignedAt, c.unsaved.head = c.epoch, now, true
+	c.topicsHash, c.hashed = c.hashTopics(), true
+	fx.rebalances++
+}
+
+// vote returns the assignor that most members name; among equals the one that the config names first.
+func (c *consumerGroup) vote() string {
+	votes := map[string]int{}
+	for _, m := range c.members {
+		votes[m.Assignor]++
+	}
+	return slices.MaxFunc(c.config.Assignors, func(a, b string) int { return votes[a] - votes[b] })
+}
+
+// topicsOf returns the names that m subscribes to, one way or the other, ascending.
+func (c *consumerGroup) topicsOf(m *reader) []string {
+	switch {
+	case m.Regex == "":
+		return m.Topics
+	case len(m.Topics) == 0:
+		return c.patterns[m.Regex].topics
+	}
+	return nameSet(slices.Concat(m.Topics, c.patterns[m.Regex].topics))
+}
+
+// subscription returns the names that any member subscribes to.
+func (c *consumerGroup) subscription() map[string]struct{} {
+	names := map[string]struct{}{}
+	for _, m := range c.members {
+		for _, name := range c.topicsOf(m) {
+			names[name] = struct{}{}
+		}
+	}
+	return names
+}
+
+// wanted returns the topics that exist and have subscribers, by name.
+func (c *consumerGroup) wanted(members []*reader) (topics []wantedTopic) {
+	subscribers := map[string][]int{}
+	for i, m := range members {
+		for _, name := range c.topicsOf(m) {
+			subscribers[name] = append(subscribers[name], i)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(subscribers)) {
+		if t, ok := c.topics.Topic(name); ok {
+			topics = append(topics, wantedTopic{t.ID, int32(len(t.Partitions)), subscribers[name]})
+		}
+	}
+	return topics
+}
+
+// hashTopics stands for all that an assignor looks at in the subscribed topics. It is saved with the targets, so the
+// next coordinator can tell whether they still hold.
+func (c *consumerGroup) hashTopics() (sum uint64) {
+	for name := range c.subscription() {
+		if t, ok := c.topics.Topic(name); ok {
+			digest := sha256.Sum256(binary.BigEndian.AppendUint32(t.ID[:], uint32(len(t.Partitions))))
+			sum += binary.BigEndian.Uint64(digest[:])
+		}
+	}
+	return sum
+}
+
+// claim is what a member says that it has: ascending, or nil if it does not say.
+type claim []partition
+
+// mayOwn tells whether the member may still read p.
+func (owned claim) mayOwn(p partition) bool { return owned == nil || has(owned, p) }
+
+func has(set []partition, p partition) bool {
+	_, ok := slices.BinarySearchFunc(set, p, partition.Compare)
+	return ok
+}
+
+// reconcile takes m as far towards its target as it can go. It gives up partitions before it gets any, and gets only what
+// nobody holds. A revocation is never taken back, not even if the target returns the partition: the member may be
+// in the middle of it. believed is the epoch that the member has spoken under.
+func (c *consumerGroup) reconcile(now time.Time, m *reader, believed int32, owned claim) {
+	// The epoch of a member that joins is written whatever it gets: it ends those under which the member spoke before.
+	if m.hasTarget() && believed > 0 ||
+		slices.ContainsFunc(m.Held, func(h raftmeta.HeldPartition) bool { return h.Revoking && owned.mayOwn(h.TopicPartition) }) {
+		return
+	}
+	next, waits := m.ConsumerState, false
+	next.Held, next.Away, m.owes = nil, false, time.Time{}
+	for _, h := range m.Held {
+		h.Revoking = !has(m.Target, h.TopicPartition)
+		waits = waits || h.Revoking && owned.mayOwn(h.TopicPartition)
+		next.Held = append(next.Held, h)
+	}
+	if waits {
+		c.demand(now, m)
+		c.setState(m, next)
+		return
+	}
+	next.Held = slices.DeleteFunc(next.Held, isRevoking)
+	for _, p := range m.Target {
+		if c.isFree(p) {
+			next.Held = append(next.Held, raftmeta.HeldPartition{TopicPartition: p, Since: c.targetEpoch})
+		}
+	}
+	slices.SortFunc(next.Held, byPartition)
+	if next.Epoch != c.targetEpoch && (believed == 0 || !slices.Equal(next.Held, m.Held)) {
+		next.Epoch, next.PreviousEpoch = c.targetEpoch, believed
+	}
+	c.setState(m, next)
+}
+
+func (c *consumerGroup) setState(m *reader, next raftmeta.ConsumerState) {
+	if next.Epoch == m.Epoch && next.Away == m.Away && slices.Equal(next.Held, m.Held) {
+		return
+	}
+	for _, h := range m.Held {
+		delete(c.held, h.TopicPartition)
+	}
+	for _, h := range next.Held {
+		c.held[h.TopicPartition] = struct{}{}
+	}
+	m.ConsumerState, m.told = next, false
+	c.changed(m, raftmeta.StatePart)
+}
+
+func (c *consumerGroup) isFree(p partition) bool {
+	_, held := c.held[p]
+	return !held
+}
+
+func isRevoking(h raftmeta.HeldPartition) bool    { return h.Revoking }
+func byPartition(a, b raftmeta.HeldPartition) int { return a.Compare(b.TopicPartition) }
+
+func (m *reader) revoking() bool { return slices.ContainsFunc(m.Held, isRevoking) }
+
+// hasTarget tells whether m has all that it is to have, and nothing else.
+func (m *reader) hasTarget() bool {
+	return slices.EqualFunc(m.Held, m.Target, func(h raftmeta.HeldPartition, p partition) bool { return !h.Revoking && h.TopicPartition == p })
+}
+
+// assigned returns what m is told to read. It is not nil.
+func (m *reader) assigned() []partition {
+	list := make([]partition, 0, len(m.Held))
+	for _, h := range m.Held {
+		if !h.Revoking {
+			list = append(list, h.TopicPartition)
+		}
+	}
+	return list
+}
+
+// nameSet returns a copy of names, ascending and each once; nil only for nil.
+func nameSet(names []string) []string {
+	names = slices.Clone(names)
+	slices.Sort(names)
+	return slices.Compact(names)
+}

@@ -1,0 +1,154 @@
+package groups
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/chronik-stream/chronik/raftmeta"
+)
+
+// What one member may have the Store keep.
+const (
+	maxTextBytes         = 1<<15 - 1
+	maxSubscriptionBytes = 1 << 20
+)
+
+// ConsumerHeartbeatRequest is one ConsumerGroupHeartbeat. What is nil or negative is as the member last said it.
+type ConsumerHeartbeatRequest struct {
+	Tenant     string
+	Group      string
+	Version    int16 // from 1 on a member makes its own id (KIP-1082)
+	MemberID   string
+	Epoch      int32 // 0 joins, -1 leaves, -2 leaves for a while as a static member
+	ClientID   string
+	ClientHost string
+
+	InstanceID       *string
+	Rack             *string
+	RebalanceTimeout int32 // ms
+	Topics           []string
+	Regex            *string // "" for none
+	Assignor         *string
+	Owned            []raftmeta.TopicPartition
+
+	// Sees tells which topics a regular expression may match for this caller. It is used during the call only.
+	Sees func(topic string) bool
+}
+
+// ConsumerHeartbeatReply answers a ConsumerHeartbeatRequest.
+type ConsumerHeartbeatReply struct {
+	Err        error // its text is for the client
+	MemberID   string
+	Epoch      int32
+	Interval   time.Duration             // until the next heartbeat
+	Assignment []raftmeta.TopicPartition // ascending; nil if the member knows it
+}
+
+// ConsumerHeartbeat handles a ConsumerGroupHeartbeat. Reply is called exactly once: now, or when what has changed in the
+// group is durable.
+func (c *Coordinator) ConsumerHeartbeat(req ConsumerHeartbeatRequest, reply func(ConsumerHeartbeatReply)) {
+	key := groupKey{req.Tenant, req.Group}
+	ev := &beatEvent{ConsumerHeartbeatRequest: req, around: c.surroundings(key), reply: reply}
+	if err := c.prepareBeat(key, ev); err != nil {
+		reply(ConsumerHeartbeatReply{Err: err})
+	} else if !c.submit(key, req.Epoch == joinEpoch, ev) {
+		reply(ConsumerHeartbeatReply{Err: errNoConsumerGroup})
+	}
+}
+
+// prepareBeat does all for a heartbeat that needs no lock.
+func (c *Coordinator) prepareBeat(key groupKey, ev *beatEvent) error {
+	if level := c.opts.Store.Image().FeatureLevel(); level < raftmeta.TransactionLevel {
+		return refuse(kerr.UnsupportedVersion, "group.protocol=consumer needs feature level %d, and the cluster is at %d: raise it once all brokers are upgraded, or use group.protocol=classic",
+			raftmeta.TransactionLevel, level)
+	}
+	if err := ev.check(ev.around.config.Assignors); err != nil {
+		return err
+	}
+	// A broker that is cut off would tell members that all is well, while its successor gives their partitions away.
+	if !c.opts.Leased() {
+		return kerr.NotCoordinator
+	}
+	if ev.MemberID == "" {
+		ev.MemberID = c.opts.NewMemberID("member")
+	}
+	ev.Topics, ev.Owned = nameSet(ev.Topics), slices.Clone(ev.Owned)
+	slices.SortFunc(ev.Owned, partition.Compare)
+	var regex string
+	setIfSaid(&regex, ev.Regex)
+	err := c.askConsumers(key, func(g *consumerGroup) error {
+		regex = g.patternDue(c.opts.Now(), ev.MemberID, ev.Regex)
+		return nil
+	})
+	if err == nil && regex != "" && ev.Epoch >= joinEpoch {
+		ev.match, err = matchTopics(regex, ev.around.topics, ev.Sees)
+	}
+	return err
+}
+
+// check refuses a request that is wrong whatever the state of its group.
+func (r *ConsumerHeartbeatRequest) check(assignors []string) error {
+	blank := func(s *string) bool { return s != nil && strings.TrimSpace(*s) == "" }
+	long := func(s *string) bool { return s != nil && len(*s) > maxTextBytes }
+	switch {
+	case slices.ContainsFunc([]*string{&r.Group, r.InstanceID, r.Rack}, blank):
+		return refuse(kerr.InvalidRequest, "group id, instance id and rack cannot be empty")
+	case blank(&r.MemberID) && (r.Version >= 1 || r.Epoch != joinEpoch):
+		return refuse(kerr.InvalidRequest, "the member id cannot be empty")
+	case r.Epoch < awayEpoch:
+		return refuse(kerr.InvalidRequest, "%d is no member epoch", r.Epoch)
+	case r.Epoch == awayEpoch && r.InstanceID == nil:
+		return refuse(kerr.InvalidRequest, "only a member with an instance id can leave for a while")
+	case r.Epoch == joinEpoch && (!r.full() || len(r.Owned) > 0):
+		return refuse(kerr.InvalidRequest, "a member joins with a rebalance timeout, a subscription and an empty list of partitions")
+	case slices.ContainsFunc([]*string{&r.Group, &r.MemberID, r.InstanceID, r.Rack, r.Regex}, long),
+		slices.ContainsFunc(r.Topics, func(name string) bool { return len(name) > maxTextBytes }), bytesOf(r.Topics...) > maxSubscriptionBytes:
+		return refuse(kerr.InvalidRequest, "an id, name or expression has more than %d bytes, or the subscription more than %d", maxTextBytes, maxSubscriptionBytes)
+	case r.Assignor != nil && !slices.Contains(assignors, *r.Assignor):
+		return refuse(kerr.UnsupportedAssignor, "there is no assignor %q: choose from %s", logText(*r.Assignor), strings.Join(assignors, ", "))
+	}
+	return nil
+}
+
+// askConsumers puts a question to a group if it is of the consumer protocol.
+func (c *Coordinator) askConsumers(key groupKey, ask func(*consumerGroup) error) error {
+	e, err := c.lock(key, false)
+	if e == nil {
+		return err
+	}
+	defer e.mu.Unlock()
+	if e.g.consumers == nil {
+		return nil
+	}
+	return ask(e.g.consumers)
+}
+
+func (c *Coordinator) surroundings(key groupKey) surroundings {
+	img := c.opts.Store.Image()
+	overrides := img.ConfigOf(raftmeta.ConfigKey{Type: raftmeta.GroupResource, Tenant: key.tenant, Name: key.id})
+	return surroundings{img.Catalog(key.tenant), c.opts.Config().Consumer.With(overrides)}
+}
+
+// refreshLocked tells a group of the consumer protocol its surroundings. Under its lock they only get newer.
+func (c *Coordinator) refreshLocked(e *entry) {
+	if g := e.g.consumers; g != nil {
+		g.see(c.opts.Now(), c.surroundings(e.key))
+	}
+}
+
+// refusal is a Kafka code with the sentence that tells a person what to do about it.
+type refusal struct {
+	code *kerr.Error
+	text string
+}
+
+func (r *refusal) Error() string { return r.text }
+func (r *refusal) Unwrap() error { return r.code }
+
+func refuse(code *kerr.Error, format string, args ...any) error {
+	return &refusal{code, fmt.Sprintf(format, args...)}
+}

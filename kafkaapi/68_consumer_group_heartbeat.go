@@ -1,0 +1,65 @@
+package kafkaapi
+
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-stream/chronik/auth"
+	"github.com/chronik-stream/chronik/groups"
+	"github.com/chronik-stream/chronik/raftmeta"
+	"github.com/chronik-stream/chronik/wire"
+)
+
+// ConsumerGroupHeartbeat (68), v0-v1. KIP-848, 1082.
+func (a *API) consumerGroupHeartbeat(r *wire.Request) {
+	req, who := r.Body.(*kmsg.ConsumerGroupHeartbeatRequest), a.caller(r)
+	answer := func(reply groups.ConsumerHeartbeatReply) { r.Reply(a.consumerHeartbeatResponse(reply)) }
+	if slices.ContainsFunc(req.SubscribedTopicNames, func(name string) bool { return !who.May(auth.Describe, auth.Topic, name) }) {
+		answer(groups.ConsumerHeartbeatReply{Err: errTopicForbidden})
+		return
+	}
+	keepsGroup(r, a.settings.Broker().ConsumerGroup.With(a.meta.Image().ConfigOf(groupConfigs(who.tenant, req.Group))).SessionTimeout)
+	a.owners.AwaitOwner(who.tenant, req.Group)
+	a.groups.ConsumerHeartbeat(groups.ConsumerHeartbeatRequest{
+		Tenant: who.tenant, Group: req.Group, Version: req.Version, MemberID: req.MemberID, Epoch: req.MemberEpoch,
+		ClientID: r.ClientID, ClientHost: clientHost(r.Session.RemoteAddr),
+		InstanceID: req.InstanceID, Rack: req.RackID, RebalanceTimeout: req.RebalanceTimeoutMillis,
+		Topics: req.SubscribedTopicNames, Regex: req.SubscribedTopicRegex, Assignor: req.ServerAssignor, Owned: ownedPartitions(req.Topics),
+		Sees: func(topic string) bool { return who.Sees(auth.Topic, topic) },
+	}, answer)
+}
+
+// ownedPartitions keeps null, which says nothing, apart from the empty list.
+func ownedPartitions(topics []kmsg.ConsumerGroupHeartbeatRequestTopic) []raftmeta.TopicPartition {
+	if topics == nil {
+		return nil
+	}
+	owned := []raftmeta.TopicPartition{}
+	for _, t := range topics {
+		for _, number := range t.Partitions {
+			owned = append(owned, raftmeta.TopicPartition{TopicID: t.TopicID, Partition: number})
+		}
+	}
+	return owned
+}
+
+func (a *API) consumerHeartbeatResponse(reply groups.ConsumerHeartbeatReply) *kmsg.ConsumerGroupHeartbeatResponse {
+	resp := &kmsg.ConsumerGroupHeartbeatResponse{
+		ErrorCode: a.codeOf(reply.Err), ErrorMessage: messageOf(reply.Err),
+		MemberID: nullable(reply.MemberID), MemberEpoch: reply.Epoch, HeartbeatIntervalMillis: int32(reply.Interval.Milliseconds()),
+	}
+	if reply.Assignment != nil {
+		resp.Assignment = &kmsg.ConsumerGroupHeartbeatResponseAssignment{}
+		for _, t := range groups.ByTopic(reply.Assignment) {
+			resp.Assignment.Topics = append(resp.Assignment.Topics, kmsg.ConsumerGroupHeartbeatResponseAssignmentTopic{TopicID: t.TopicID, Partitions: t.Partitions})
+		}
+	}
+	return resp
+}
+
+// withholds tells whether ApiVersions is silent about an API of the consumer protocol, as it is until all brokers serve them. A
+// client that saw them on one broker would try them on a coordinator of an older release, instead of using the classic protocol.
+func (a *API) withholds(key kmsg.Key) bool {
+	return (key == kmsg.ConsumerGroupHeartbeat || key == kmsg.ConsumerGroupDescribe) && a.meta.Image().FeatureLevel() < raftmeta.TransactionLevel
+}
