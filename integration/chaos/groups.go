@@ -37,11 +37,12 @@ func (w *Workload) startGroups(ctx, _ context.Context) error {
 	return nil
 }
 
-// beMembers is one member after another, so that the group rebalances without a fault as well.
+// beMembers is one member after another, so that the group rebalances without a fault as well. Each speaks either protocol, so
+// that the group is classic, mixed and of the consumer protocol in turns.
 func (w *Workload) beMembers(ctx context.Context, t Topic, rng *rand.Rand) error {
 	for ctx.Err() == nil {
 		life, end := context.WithTimeout(ctx, memberLeaves/2+time.Duration(rng.Int64N(int64(memberLeaves))))
-		err := w.beMember(life, t)
+		err := w.beMember(life, t, rng.IntN(2) == 0)
 		end()
 		if err != nil {
 			return err
@@ -50,9 +51,13 @@ func (w *Workload) beMembers(ctx context.Context, t Topic, rng *rand.Rand) error
 	return nil
 }
 
-func (w *Workload) beMember(ctx context.Context, t Topic) error {
+func (w *Workload) beMember(ctx context.Context, t Topic, classic bool) error {
 	m := &member{w: w, topic: t, group: groupOf(t.Name), next: map[Partition]int64{}, given: map[Partition]time.Duration{}}
-	cl, err := kgo.NewClient(append(clientOptions(w.seeds), kgo.ConsumerGroup(m.group), kgo.ConsumeTopics(t.Name),
+	options := clientOptions(w.seeds)
+	if !classic {
+		options = append(options, kgo.ServerSideBalancer())
+	}
+	cl, err := kgo.NewClient(append(options, kgo.ConsumerGroup(m.group), kgo.ConsumeTopics(t.Name),
 		kgo.DisableAutoCommit(), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.Balancers(kgo.RangeBalancer()),
 		kgo.BlockRebalanceOnPoll(), kgo.SessionTimeout(6*time.Second), kgo.HeartbeatInterval(200*time.Millisecond),
 		kgo.FetchMaxWait(200*time.Millisecond), kgo.OnPartitionsAssigned(m.assigned), kgo.OnPartitionsRevoked(m.revoked),
@@ -164,7 +169,8 @@ func commitOutcome(err error) Outcome {
 	switch {
 	case err == nil:
 		return Acked
-	case errors.Is(err, kerr.IllegalGeneration), errors.Is(err, kerr.UnknownMemberID), errors.Is(err, kerr.RebalanceInProgress):
+	case errors.Is(err, kerr.IllegalGeneration), errors.Is(err, kerr.UnknownMemberID), errors.Is(err, kerr.RebalanceInProgress),
+		errors.Is(err, kerr.StaleMemberEpoch):
 		return Refused
 	}
 	return Unknown

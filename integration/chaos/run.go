@@ -71,7 +71,10 @@ func Run(ctx context.Context, c Config) (_ *Report, err error) {
 // settings of every node. Topics are made by the load alone: one that a client's question brought back to life would look
 // like a deletion that was lost.
 func settings() []string {
-	return []string{"group.initial.rebalance.delay.ms=0", "auto.create.topics.enable=false", "log.segment.delete.delay.ms=1000"}
+	return []string{
+		"group.initial.rebalance.delay.ms=0", "auto.create.topics.enable=false", "log.segment.delete.delay.ms=1000",
+		"group.consumer.session.timeout.ms=6000", "group.consumer.heartbeat.interval.ms=200", "group.consumer.assignment.interval.ms=200",
+	}
 }
 
 func (r *run) mount() error {

@@ -22,6 +22,7 @@ func askAboutGroups(s *session) {
 	askToJoin(s, topic)
 	askAboutMembers(s)
 	askToForget(s, topic)
+	askAboutConsumers(s, topic)
 	askForProducerIDs(s)
 }
 
