@@ -279,6 +279,7 @@ func (r *reconciler) replace(img *raftmeta.Image, t *raftmeta.Topic, damaged *Pa
 func (r *reconciler) role(img *raftmeta.Image, t *raftmeta.Topic, h *Partition) error {
 	p := &t.Partitions[h.Key.Number]
 	h.became(p.Leader == r.id, r.now())
+	h.Replica.Log().SetAllInSync(len(p.ISR) == len(p.Replicas))
 	switch p.Leader {
 	case r.id:
 		r.fetchers.unassign(h.Replica)

@@ -289,7 +289,7 @@ func (op *fetchOp) read(img *raftmeta.Image, who caller, f *fetchedPartition, bu
 		f.result, f.err = f.host.Replica.Read(partition.ReadRequest{
 			From: f.want.Offset, MaxBytes: size, AtLeastOne: budget.empty,
 			CurrentEpoch: f.want.CurrentEpoch, LastFetchedEpoch: f.want.LastFetchedEpoch,
-			Isolation: partition.Isolation(op.req.IsolationLevel), FromFollower: op.req.Version >= firstFetchFromFollower,
+			Isolation: op.isolation(), FromFollower: op.req.Version >= firstFetchFromFollower,
 			Markers: op.req.Version >= firstFetchWithMarkers,
 		})
 	}
@@ -303,6 +303,14 @@ func (op *fetchOp) read(img *raftmeta.Image, who caller, f *fetchedPartition, bu
 		budget.bytes -= n
 		budget.empty = false
 	}
+}
+
+// isolation is how far a consumer may see. Those that know nothing of transactions get what is committed, and no more.
+func (op *fetchOp) isolation() partition.Isolation {
+	if op.req.Version < firstFetchWithMarkers {
+		return partition.ReadCommitted
+	}
+	return partition.Isolation(op.req.IsolationLevel)
 }
 
 // isAhead tells of a consumer that would be sent back, because it has read further than this log goes or in a history that
@@ -426,6 +434,9 @@ func (op *fetchOp) downConvert(f *fetchedPartition) ([]byte, error) {
 		return nil, refuse(kerr.UnsupportedVersion, "message.downconversion.enable is false for this topic")
 	}
 	batches, err := f.result.View.Bytes(nil)
+	if err == nil {
+		batches, err = log.SetOf(f.result.View.Aborted()).Remove(batches)
+	}
 	if err != nil {
 		return nil, err
 	}

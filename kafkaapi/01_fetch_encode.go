@@ -136,7 +136,13 @@ func (e *fetchEncoder) partition(o *fetchOutcome) {
 		b = kbin.AppendInt64(b, o.offsets.Start)
 	}
 	if e.version >= 4 {
-		b = e.arrayLen(b, 0) // no transactions, so none that was aborted
+		b = e.arrayLen(b, len(o.view.Aborted()))
+		for _, t := range o.view.Aborted() {
+			b = kbin.AppendInt64(kbin.AppendInt64(b, t.ProducerID), t.First)
+			if e.flexible() {
+				b = append(b, 0) // no tags
+			}
+		}
 	}
 	if e.version >= 11 {
 		b = kbin.AppendInt32(b, o.preferred)

@@ -47,9 +47,10 @@ func (r *Replica) Read(req ReadRequest) (ReadResult, error) {
 	if req.From >= visible {
 		return result, nil
 	}
+	by := log.Reader{Markers: req.Markers, Committed: req.Isolation == ReadCommitted}
 	for result.Next = req.From; ; {
 		from := result.Next
-		result.View, result.Next, err = r.log.ReadRecords(from, visible, req.MaxBytes, req.AtLeastOne, req.Markers)
+		result.View, result.Next, err = r.log.ReadRecords(from, visible, req.MaxBytes, req.AtLeastOne, by)
 		if err != nil || req.Markers || result.View.Size() > 0 || result.Next == from || result.Next >= visible {
 			return result, err
 		} // nothing tells this reader to go on behind a long stretch without records

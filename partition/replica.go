@@ -220,12 +220,26 @@ func (r *Replica) stepDown(reason error, closing bool) {
 // acknowledged or can no longer be in this epoch; that may be before Append returns. A duplicate of a
 // remembered batch is not written again, and is acknowledged like the original (replication.md 16).
 func (r *Replica) Append(batch []byte, acks Acks, waiter AckWaiter) (log.Appended, error) {
+	return r.AppendIf(batch, acks, waiter, nil)
+}
+
+// Guard judges an append at the moment at which it is made, with no other in between, and says how the log is to take it. It must not block.
+type Guard func(leaderEpoch int32) (log.AppendOptions, error)
+
+// AppendIf is Append unless guard, which may be nil, returns an error.
+func (r *Replica) AppendIf(batch []byte, acks Acks, waiter AckWaiter, guard Guard) (log.Appended, error) {
 	r.mu.Lock()
-	if err := r.core.MayAppend(acks == AcksAll); err != nil {
+	var options log.AppendOptions
+	err := r.core.MayAppend(acks == AcksAll)
+	if err == nil && guard != nil {
+		options, err = guard(int32(r.core.Epoch()))
+	}
+	if err != nil {
 		r.mu.Unlock()
 		return log.Appended{}, err
 	}
-	appended, err := r.log.Append(batch, log.AppendOptions{LeaderEpoch: int32(r.core.Epoch())})
+	options.LeaderEpoch = int32(r.core.Epoch())
+	appended, err := r.log.Append(batch, options)
 	if err != nil {
 		r.mu.Unlock()
 		return log.Appended{}, err

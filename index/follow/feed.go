@@ -14,8 +14,9 @@ import (
 type feed struct {
 	maxDocs, maxBytes int // of one batch of the index
 
-	raw     []byte // batches as they lie in the log
-	arena   []byte // what records point to
+	raw     []byte         // batches as they lie in the log
+	aborted log.AbortedSet // among them
+	arena   []byte         // what records point to
 	headers []schema.Header
 	records []schema.Record
 
@@ -80,12 +81,13 @@ func (f *feed) run(s *Shard, set *chunk.Set, p Partition, r chunk.Range, visible
 // because compaction removed them.
 func (f *feed) read(l *log.Log) (gone bool, err error) {
 	f.raw, f.borders = f.raw[:0], l.SegmentOffsets()
-	view, err := l.Read(f.from, f.visible, f.maxBytes, true)
+	view, err := l.ReadCommitted(f.from, f.visible, f.maxBytes)
 	if err != nil {
 		return false, err
 	}
 	defer view.Release()
 	if view.Size() > 0 {
+		f.aborted = log.SetOf(view.Aborted())
 		f.raw, err = view.Bytes(f.raw)
 		return false, err
 	}
@@ -127,7 +129,7 @@ func (f *feed) isBorder(offset int64) bool {
 	return found
 }
 
-// take adds the records of one batch of the log. Markers are not for readers. What cannot be opened is left out: a
+// take adds the records of one batch of the log. Markers and aborted records are not for readers. What cannot be opened is left out: a
 // producer may have sent anything.
 func (f *feed) take(b record.Batch, end int64) error {
 	if b.LeaderEpoch() != f.epoch { // what is indexed at once is of one epoch
@@ -136,7 +138,7 @@ func (f *feed) take(b record.Batch, end int64) error {
 		}
 		f.epoch = b.LeaderEpoch()
 	}
-	if !b.IsControl() {
+	if !b.IsControl() && !f.aborted.Has(b) {
 		var failed error
 		read := 0
 		err := b.Each(record.Limits{}, func(r *record.Record) error {

@@ -113,10 +113,11 @@ type compaction struct {
 	budget     *ioBudget
 	now        time.Time
 	newest     map[int64]int64 // see batchFilter
+	txns       txnFilter
 
 	// replace swaps the segments of group for the .cleaned files of the first one's base offset. It
-	// writes the manifest first; if it fails before, the .cleaned files are removed here.
-	replace func(group []sealedSegment) error
+	// writes the manifest first; if it fails before, the .cleaned files are removed here. No aborted record is left below cleanedTo.
+	replace func(group []sealedSegment, cleanedTo int64) error
 
 	scanner batchScanner
 	out     []byte
@@ -151,6 +152,7 @@ func (c *compaction) run(ctx context.Context, segments []sealedSegment, d dirtin
 		now:             c.now,
 		deleteRetention: c.cfg.deleteRetention,
 		newest:          c.newest,
+		txns:            c.txns,
 		builder:         record.NewBuilder(record.Spec{}),
 		stats:           &c.stats,
 	}
@@ -163,9 +165,8 @@ func (c *compaction) run(ctx context.Context, segments []sealedSegment, d dirtin
 	return c.stats, nil
 }
 
-// mapKeys fills keys from [d.from, d.to) and returns how far it came: it stops when the map is full,
-// and at a transactional batch, since without the index of aborted transactions nobody can tell
-// whether its records may replace others.
+// mapKeys fills keys from [d.from, d.to) and returns how far it came: it stops when the map is full. An aborted record
+// replaces no other.
 func (c *compaction) mapKeys(ctx context.Context, keys *offsetMap, segments []sealedSegment, d dirtiness) (mappedTo int64, err error) {
 	mappedTo = d.from
 	for _, s := range segments {
@@ -176,12 +177,8 @@ func (c *compaction) mapKeys(ctx context.Context, keys *offsetMap, segments []se
 			break
 		}
 		err := c.scan(ctx, s, func(b record.Batch) error {
-			if b.LastOffset() < d.from || b.IsControl() {
+			if b.LastOffset() < d.from || b.IsControl() || c.txns.aborted.Has(b) {
 				return nil
-			}
-			if b.IsTransactional() {
-				mappedTo = max(d.from, b.BaseOffset())
-				return errStop
 			}
 			return b.Each(cleanerLimits, func(r *record.Record) error {
 				if r.Key == nil || r.Offset < d.from || keys.put(hashKey(r.Key), r.Offset) {
@@ -263,7 +260,7 @@ func (c *compaction) cleanGroup(ctx context.Context, group []sealedSegment, filt
 	if err := out.finish(ctx, c.budget); err != nil {
 		return err
 	}
-	if err := c.replace(group); err != nil {
+	if err := c.replace(group, filter.mappedTo); err != nil {
 		return err
 	}
 	swapped = true

@@ -156,6 +156,10 @@ func (c *cleaner) compact(ctx context.Context, l *Log) (CleanStats, error) {
 	if err != nil || d.to <= d.from {
 		return CleanStats{DirtyFrom: d.from, CleanedTo: d.from}, err
 	}
+	txns, err := l.txnFilterBelow(d.to)
+	if err != nil {
+		return CleanStats{}, fmt.Errorf("compact %s: %w", l.id, err)
+	}
 	run := &compaction{
 		fs:         c.dir.fs,
 		dir:        l.path,
@@ -164,6 +168,7 @@ func (c *cleaner) compact(ctx context.Context, l *Log) (CleanStats, error) {
 		budget:     c.budget,
 		now:        c.dir.retentionClock(),
 		newest:     newest,
+		txns:       txns,
 		replace:    l.replaceSegments,
 	}
 	started := c.dir.now()

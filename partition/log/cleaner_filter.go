@@ -10,7 +10,7 @@ import (
 
 // batchFilter decides which records of the log survive a compaction.
 //
-// A record goes if the log has a later one of its key, or if it is a tombstone whose time has come.
+// A record goes if it was aborted, if the log has a later one of its key, or if it is a tombstone whose time has come.
 // Offsets, sequence numbers and leader epochs of what stays do not change: a batch keeps its base
 // offset and its end, however many records it loses. A batch that loses none is copied byte for byte.
 type batchFilter struct {
@@ -23,6 +23,7 @@ type batchFilter struct {
 	// newest has, for each live producer, the last offset of its newest batch. Such a batch stays, empty
 	// if need be: with it would go the last sequence number, and recognition of repeats.
 	newest map[int64]int64
+	txns   txnFilter
 
 	builder *record.Builder
 	keep    []bool // scratch: what becomes of each record of a batch
@@ -33,10 +34,40 @@ type batchFilter struct {
 // stays even if empty.
 func (f *batchFilter) apply(dst []byte, b record.Batch, hold bool) ([]byte, error) {
 	f.stats.RecordsRead += int64(b.Count())
-	if b.IsControl() || b.BaseOffset() >= f.mappedTo {
+	if b.BaseOffset() >= f.mappedTo {
 		f.stats.RecordsKept += int64(b.Count())
 		return append(dst, b...), nil
 	}
+	if b.IsControl() {
+		return f.applyToMarker(dst, b, hold)
+	}
+	out, err := f.applyToRecords(dst, b, hold)
+	if len(out) > len(dst) && b.IsTransactional() {
+		f.txns.kept(b)
+	}
+	return out, err
+}
+
+// applyToMarker lets a marker go like a tombstone, once no batch of its transaction is left: readers who have seen one get deleteRetention
+// to learn how it ended.
+func (f *batchFilter) applyToMarker(dst []byte, b record.Batch, hold bool) ([]byte, error) {
+	needed := f.txns.needs(b) || b.Count() != 1
+	if !needed && !hold && f.txns.allInSync && f.expired(b) {
+		return dst, nil
+	}
+	f.stats.RecordsKept += int64(b.Count())
+	if needed || b.HasDeleteHorizon() {
+		return append(dst, b...), nil
+	}
+	f.keep = append(f.keep[:0], true)
+	return f.rebuild(dst, b, true)
+}
+
+func (f *batchFilter) expired(b record.Batch) bool {
+	return b.HasDeleteHorizon() && b.BaseTimestamp() <= f.now.UnixMilli()
+}
+
+func (f *batchFilter) applyToRecords(dst []byte, b record.Batch, hold bool) ([]byte, error) {
 	kept, freshTombstone, err := f.judge(b)
 	if err != nil {
 		return dst, err
@@ -61,8 +92,11 @@ func (f *batchFilter) apply(dst []byte, b record.Batch, hold bool) ([]byte, erro
 // judge fills f.keep and counts the records that stay. freshTombstone says that a tombstone among them
 // has no time set yet.
 func (f *batchFilter) judge(b record.Batch) (kept int, freshTombstone bool, err error) {
+	if f.txns.aborted.Has(b) {
+		return 0, false, nil
+	}
 	f.keep = f.keep[:0]
-	expired := b.HasDeleteHorizon() && b.BaseTimestamp() <= f.now.UnixMilli()
+	expired := f.expired(b)
 	err = b.Each(cleanerLimits, func(r *record.Record) error {
 		keep := f.keepRecord(r, expired)
 		f.keep = append(f.keep, keep)

@@ -106,30 +106,6 @@ func TestCleanerWithASmallMapNeedsMoreRuns(t *testing.T) {
 	}
 }
 
-func TestCleanerStopsAtTransactions(t *testing.T) {
-	w := newCleanerWorld(t)
-	var data []byte
-	for i, transactional := range []bool{false, false, true, false} {
-		builder := record.NewBuilder(record.Spec{BaseOffset: int64(i), Transactional: transactional, Producer: &record.Producer{ID: 9, Sequence: int32(i)}})
-		r := record.Record{Offset: int64(i), Timestamp: 1, Key: []byte("k"), Value: []byte("v"), Headers: []record.Header{}}
-		must(t, builder.Add(&r))
-		b, err := builder.Build(nil)
-		must(t, err)
-		w.remember(b)
-		w.written[int64(i)] = r
-		data = append(data, b...)
-	}
-	w.end = 4
-	must(t, vfs.WriteFileAtomic(w.m, segmentPath(w.dir, 0, ".log"), data))
-	if stats := w.clean(t); stats.CleanedTo != 2 || stats.RecordsKept != 3 {
-		t.Errorf("%+v", stats)
-	}
-	w.check(t)
-	if stats := w.clean(t); stats.CleanedTo != 2 || stats.SegmentsRead != 0 {
-		t.Errorf("again: %+v", stats)
-	}
-}
-
 // Damage stops a cleaning before anything is replaced.
 func TestCleanerLeavesDamageAlone(t *testing.T) {
 	w := newCleanerWorld(t)

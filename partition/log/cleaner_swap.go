@@ -104,6 +104,11 @@ func finishSwap(fsys vfs.FS, dir string, bases []int64) error {
 }
 
 func swapNames(fsys vfs.FS, dir string, bases []int64) error {
+	for _, base := range bases { // made anew afterwards, or by the next start: see abortedCheckpoint
+		if err := removeIfThere(fsys, segmentPath(dir, base, txnIndexSuffix)); err != nil {
+			return fmt.Errorf("remove compacted segment: %w", err)
+		}
+	}
 	for _, base := range bases[1:] {
 		for _, suffix := range segmentSuffixes {
 			if err := removeIfThere(fsys, segmentPath(dir, base, suffix)); err != nil {

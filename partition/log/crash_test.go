@@ -56,6 +56,7 @@ func TestCrashAtEveryOperation(t *testing.T) {
 			cfg.FlushMode = mode
 			w, err := newLogWorld(cfg)
 			must(t, err)
+			w.txns = true
 			var failed error
 			mostStart := int64(0)
 			w.m.OnOp(func(op vfs.Op) error {

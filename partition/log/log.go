@@ -52,6 +52,8 @@ type Log struct {
 	suspect    atomic.Bool
 	damaged    atomic.Bool // a segment is, or was
 	unstable   atomic.Bool // producers has transactions that may hold back the last stable offset
+	hasAborted atomic.Bool // a segment has aborted transactions, or had; or there are files about some
+	allInSync  atomic.Bool // see SetAllInSync
 	cleaned    atomic.Int64
 
 	// What the opening found out; it does not change later.
@@ -78,7 +80,8 @@ type Log struct {
 	snapshots   []int64          // offsets of the producer snapshots on disk
 	pending     map[int64][]byte // snapshots taken when segments were closed, not on disk yet
 
-	commit commitState // guarded by the committer
+	commit       commitState // guarded by the committer
+	abortedSaved []byte      // what abortedCheckpoint holds, if that is known; guarded by structure
 }
 
 // Ident returns the log's name.
@@ -100,6 +103,10 @@ func (l *Log) SetConfig(cfg Config) {
 // Cleaned counts how often compaction has put new segments in the place of old ones since the log was opened, for those
 // who remember what the log held. compacts says that it may have happened before, too.
 func (l *Log) Cleaned() (swaps int64, compacts bool) { return l.cleaned.Load(), l.config().Compact }
+
+// SetAllInSync tells the log whether all replicas of its partition are in sync. Only then compaction removes markers: a replica that has a
+// transaction's records, and never gets its marker, would end it with the producer's next one.
+func (l *Log) SetAllInSync(all bool) { l.allInSync.Store(all) }
 
 // StartOffset is the first offset of the log.
 func (l *Log) StartOffset() int64 { return l.start.Load() }
@@ -314,7 +321,7 @@ func (l *Log) Producers() []ProducerInfo {
 }
 
 // FirstUnstableOffset is the first offset of the oldest transaction that is open, or whose marker is
-// not below the high watermark; the end of the log if there is none.
+// not below the high watermark; the end of the log if there is none. Retention waits for no transaction, so it is the start at least.
 func (l *Log) FirstUnstableOffset() int64 {
 	if !l.unstable.Load() {
 		return l.end.Load()
@@ -322,8 +329,8 @@ func (l *Log) FirstUnstableOffset() int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if offset, ok := l.producers.firstUnstable(l.hw.Load()); ok {
-		return offset
+		return max(offset, l.start.Load())
 	}
-	l.unstable.Store(len(l.producers.txns) > 0)
+	l.unstable.Store(false)
 	return l.end.Load()
 }

@@ -16,6 +16,11 @@ type AppendOptions struct {
 	// Replicated batches come from a leader: their offsets and epochs stay as they are, the producer
 	// rules were applied there, and a full disk is no reason to refuse them before it really is full.
 	Replicated bool
+	// Decided says that the caller knows a marker to end the producer's current transaction. Readers wait for it, so neither epochs nor
+	// a disk that is nearly full stand in its way.
+	Decided bool
+	// FromZero says that the producer begins each transaction with a new epoch (KIP-890): one that is unknown here has to send sequence 0.
+	FromZero bool
 }
 
 // Appended says where batches are: at the offsets [Base, Next).
@@ -77,7 +82,7 @@ func (l *Log) writableLocked(o AppendOptions) error {
 		return ErrClosed
 	case l.truncating:
 		return fmt.Errorf("%w: the log is being truncated", ErrUnexpectedOffset)
-	case !o.Replicated && l.dir.full.Load():
+	case !o.Replicated && !o.Decided && l.dir.full.Load():
 		return fmt.Errorf("%w: free space is below the limit", ErrDiskFull)
 	}
 	return nil
@@ -104,7 +109,7 @@ func (l *Log) examineLocked(data []byte, o AppendOptions) (set appendSet, dup *s
 				_, _, err = parseMarker(b)
 			}
 		} else {
-			dup, err = l.checkProducerLocked(b, data[:len(data)-len(rest)])
+			dup, err = l.checkProducerLocked(b, data[:len(data)-len(rest)], o)
 		}
 		if err != nil || dup != nil {
 			return set, dup, err
@@ -135,9 +140,13 @@ func checkReplicated(b record.Batch, next int64, latest int32) (int32, error) {
 
 // checkProducerLocked applies the producer rules to one batch of a set. A producer that has several
 // batches in the set must number them on; before holds the bytes of those that came before b.
-func (l *Log) checkProducerLocked(b record.Batch, before []byte) (*seenBatch, error) {
+func (l *Log) checkProducerLocked(b record.Batch, before []byte, o AppendOptions) (*seenBatch, error) {
 	if b.ProducerID() == record.NoProducer {
 		return nil, nil
+	}
+	if b.IsControl() && o.Decided {
+		_, _, err := parseMarker(b)
+		return nil, err
 	}
 	if b.IsControl() {
 		return nil, l.producers.checkMarker(b)
@@ -151,6 +160,9 @@ func (l *Log) checkProducerLocked(b record.Batch, before []byte) (*seenBatch, er
 		}
 	}
 	if earlier == nil {
+		if o.FromZero && b.BaseSequence() != 0 && l.producers.producers[b.ProducerID()] == nil {
+			return nil, fmt.Errorf("%w: producer %d begins with sequence %d", ErrOutOfOrderSequence, b.ProducerID(), b.BaseSequence())
+		}
 		return l.producers.check(b)
 	}
 	if earlier.ProducerEpoch() != b.ProducerEpoch() || record.AddSequence(earlier.LastSequence(), 1) != b.BaseSequence() {
@@ -205,7 +217,7 @@ func (l *Log) addWrittenLocked(set *appendSet) {
 			l.dir.logger.Warn("an index entry could not be written; lookups take longer", "log", l.id.String(), "err", err)
 		}
 		if set.tracked {
-			err := l.producers.update(b, now)
+			err := l.follow(&l.producers, s, b, now)
 			invariant.Check(err == nil, "a marker that was checked cannot be read: %v", err)
 		}
 		if l.epochs.assign(b.LeaderEpoch(), b.BaseOffset()) {
@@ -214,7 +226,8 @@ func (l *Log) addWrittenLocked(set *appendSet) {
 		pos += int64(len(b))
 		rest = after
 	}
-	if len(l.producers.txns) > 0 {
+	if l.producers.txns.any() {
+		l.producers.txns.settle(l.hw.Load())
 		l.unstable.Store(true)
 	}
 	if s.base > set.base || set.next-1-s.base > math.MaxInt32 { // asked here, since passing the numbers on costs an allocation each

@@ -52,7 +52,7 @@ func (s *segment) firstBatchTime() (int64, error) {
 // replaceSegments puts the compacted segment whose files are there under .cleaned names, and are synced,
 // in the place of a run of sealed segments. After an error the log has the old ones; once the manifest
 // is written, what fails is the directory, and recovery finishes the swap.
-func (l *Log) replaceSegments(group []sealedSegment) error {
+func (l *Log) replaceSegments(group []sealedSegment, cleanedTo int64) error {
 	l.structure.Lock()
 	defer l.structure.Unlock()
 	if err := l.Failed(); err != nil {
@@ -81,15 +81,15 @@ func (l *Log) replaceSegments(group []sealedSegment) error {
 	if err := writeManifest(l.dir.fs, l.path, bases); err != nil {
 		return l.dir.stateError(err)
 	}
-	if err := l.swapIn(at, bases); err != nil {
+	if err := l.swapIn(at, bases, cleanedTo); err != nil {
 		return l.dir.fail(fmt.Errorf("swap in compacted segment %d of %s: %w", bases[0], l.id, err))
 	}
-	return nil
+	return l.dir.stateError(l.saveAborted())
 }
 
 // swapIn carries out a manifest that is on disk. Readers wait: for the few syncs that it takes, the
 // names of the files and what the log knows of them do not agree.
-func (l *Log) swapIn(at int, bases []int64) error {
+func (l *Log) swapIn(at int, bases []int64, cleanedTo int64) error {
 	l.layout.Lock()
 	defer l.layout.Unlock()
 	old := l.list()[at : at+len(bases)]
@@ -115,6 +115,9 @@ func (l *Log) swapIn(at int, bases []int64) error {
 		return err
 	}
 	s.sealed.Store(true)
+	for _, o := range old { // a reader who is told of a transaction whose marker is gone would drop the producer's next ones
+		s.aborted.add(o.aborted.from(cleanedTo)...)
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	s.syncedSize = s.size.Load()

@@ -1,6 +1,7 @@
 package log
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -23,6 +24,7 @@ type View struct{ v *view }
 type view struct {
 	ranges   [1]Range
 	file     *handle
+	aborted  []Aborted
 	released atomic.Bool
 }
 
@@ -40,6 +42,14 @@ func (v View) Ranges() []Range {
 		return nil
 	}
 	return v.v.ranges[:]
+}
+
+// Aborted lists, for a reader of committed records, the aborted transactions that may have records in the view, by first offset.
+func (v View) Aborted() []Aborted {
+	if v.v == nil {
+		return nil
+	}
+	return v.v.aborted
 }
 
 // Bytes appends the batches to dst and returns the result.
@@ -72,14 +82,20 @@ func (l *Log) Read(from, limit int64, maxBytes int, atLeastOne bool) (View, erro
 	return l.read(&search{from: from, limit: limit, maxBytes: int64(maxBytes), atLeastOne: atLeastOne})
 }
 
+// ReadCommitted is Read, of at least one batch, for those who leave out what View.Aborted names. limit is not above the last stable offset.
+func (l *Log) ReadCommitted(from, limit int64, maxBytes int) (View, error) {
+	return l.read(&search{from: from, limit: limit, maxBytes: int64(maxBytes), atLeastOne: true, Reader: Reader{Committed: true}})
+}
+
 // search is what a read looks for.
 type search struct {
 	from, limit int64 // half-open; from moves on behind what the search has passed over
 	maxBytes    int64
 	atLeastOne  bool
-	records     bool // pass over batches without records, and without control over markers of transactions
-	control     bool
-	mayPass     int // batches that it may still pass over
+	records     bool // pass over batches that have nothing for the Reader
+	Reader
+	judged  []*segment // whose aborted transactions matter to it; nil if there are none
+	mayPass int        // batches that it may still pass over
 }
 
 func (l *Log) read(q *search) (View, error) {
@@ -92,11 +108,15 @@ func (l *Log) read(q *search) (View, error) {
 	if start := l.start.Load(); q.from < start || q.from > end {
 		return View{}, fmt.Errorf("%w: %d is not in [%d, %d]", ErrOffsetOutOfRange, q.from, start, end)
 	}
+	list := l.list()
+	if q.Committed && l.hasAborted.Load() {
+		list, end = l.stableSegments()
+		q.judged = list
+	}
 	q.limit = min(q.limit, end)
 	if q.from >= q.limit {
 		return View{}, nil
 	}
-	list := l.list()
 	for i := max(0, floorIndex(list, q.from)); i < len(list) && list[i].base < q.limit; i++ {
 		v, found, err := list[i].read(q)
 		if err != nil {
@@ -155,7 +175,26 @@ func (s *segment) read(q *search) (_ View, found bool, err error) {
 		}
 	}
 	keep = true
-	return View{&view{ranges: [1]Range{{File: f, Off: pos, Len: next - pos}}, file: s.file}}, true, nil
+	return View{&view{ranges: [1]Range{{File: f, Off: pos, Len: next - pos}}, file: s.file, aborted: q.abortedBefore(w, next)}}, true, nil
+}
+
+// abortedBefore is View.Aborted for the batches from q.from up to a border in the segment of w.
+func (q *search) abortedBefore(w *batchWalker, border int64) []Aborted {
+	if q.judged == nil {
+		return nil
+	}
+	end := q.limit // naming too many does no harm
+	if after := floorIndex(q.judged, w.seg.base) + 1; after < len(q.judged) {
+		end = min(end, q.judged[after].base)
+	}
+	if border < w.seg.soundUntil(border, w.end) {
+		if b, err := w.at(border); err == nil {
+			end = min(end, b.header.BaseOffset())
+		}
+	}
+	found := abortedIn(q.judged, q.from, end)
+	slices.SortFunc(found, func(a, b Aborted) int { return cmp.Compare(a.First, b.First) }) // kafkajs relies on it
+	return found
 }
 
 // extend returns the largest border of a batch in [pos, most] that has no batch of limit or above before

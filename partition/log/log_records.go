@@ -9,13 +9,21 @@ import "github.com/chronik-stream/chronik/wire/record"
 // maxPassed is how many batches without records one read passes over: it holds up those who replace segments.
 const maxPassed = 100_000
 
-// ReadRecords is Read for those who want records: the view begins with a batch that has one at or behind from. With
-// control, batches that only mark the end of a transaction count as well, since the reader knows what they mean.
+// Reader says what somebody makes of transactions.
+type Reader struct {
+	// Markers says that it knows what they mean: they count as records.
+	Markers bool
+	// Committed says that it leaves out what View.Aborted names, and that its limit is not above the last stable offset. Without Markers
+	// aborted records do not count.
+	Committed bool
+}
+
+// ReadRecords is Read for those who want records: the view begins with a batch that has one at or behind from.
 //
 // There is no record in [from, next). A reader that gets an empty view goes on at next; that is from itself if the
 // first batch exceeds maxBytes or reaches limit.
-func (l *Log) ReadRecords(from, limit int64, maxBytes int, atLeastOne, control bool) (v View, next int64, err error) {
-	q := search{from: from, limit: limit, maxBytes: int64(maxBytes), atLeastOne: atLeastOne, records: true, control: control, mayPass: maxPassed}
+func (l *Log) ReadRecords(from, limit int64, maxBytes int, atLeastOne bool, by Reader) (v View, next int64, err error) {
+	q := search{from: from, limit: limit, maxBytes: int64(maxBytes), atLeastOne: atLeastOne, records: true, Reader: by, mayPass: maxPassed}
 	v, err = l.read(&q)
 	return v, q.from, err
 }
@@ -44,7 +52,9 @@ func (s *segment) passEmpty(w *batchWalker, b batchAt, q *search) (_ batchAt, ok
 func (s *segment) hasRecord(w *batchWalker, b batchAt, q *search) (bool, error) {
 	h := b.header
 	switch {
-	case h.Count() == 0, h.IsControl() && !q.control:
+	case h.Count() == 0, h.IsControl() && !q.Markers:
+		return false, nil
+	case !q.Markers && h.IsTransactional() && SetOf(abortedIn(q.judged, h.BaseOffset(), h.NextOffset())).Has(h):
 		return false, nil
 	case q.from <= h.BaseOffset(), h.Count() > h.LastOffsetDelta():
 		return true, nil

@@ -55,6 +55,7 @@ func (l *Log) planAdvance(all bool) (p advancePlan, due bool) {
 		p.target = l.end.Load()
 	}
 	due = p.target > l.recovery.Load() || len(l.pending) > 0 || l.namesDirty > l.namesSynced
+	due = due || l.hasAborted.Load() && slices.ContainsFunc(list, func(s *segment) bool { return s.aborted.stale })
 	// The segment that ends at the recovery point may have been closed since, and got its last time entry.
 	for _, s := range list[max(0, floorIndex(list, l.recovery.Load()-1)):] {
 		if s.base < p.target {
@@ -78,6 +79,9 @@ func (l *Log) planAdvance(all bool) (p advancePlan, due bool) {
 func (l *Log) syncBelow(p advancePlan) error {
 	if err := l.syncData(); err != nil {
 		return err
+	}
+	if err := l.saveAborted(); err != nil {
+		return l.dir.stateError(err)
 	}
 	newNames := false
 	for _, s := range p.segments {

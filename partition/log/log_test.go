@@ -19,6 +19,7 @@ func TestLogAgainstModel(t *testing.T) {
 		cfg.Preallocate = rapid.Bool().Draw(t, "preallocate")
 		w, err := newLogWorld(cfg)
 		must(t, err)
+		w.txns = rapid.Bool().Draw(t, "transactions")
 		rng := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 0))
 		weights := []string{"append", "append", "append", "append", "append", "append", "sync", "roll", "epoch", "delete before", "retain", "truncate", "advance", "checkpoint", "reopen", "crash", "scrub", "check"}
 		for range rapid.IntRange(1, 120).Draw(t, "steps") {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/chronik-stream/chronik/internal/invariant"
+	"github.com/chronik-stream/chronik/internal/mutant"
 )
 
 // DeleteBefore raises the start of the log to offset, durably, before it returns. The records below are
@@ -197,6 +198,9 @@ func (l *Log) applyCut(cut logCut) error {
 	l.mu.Unlock()
 
 	l.layout.Lock()
+	if !mutant.On(mutant.TruncationKeepsAborted) {
+		s.aborted.cut(cut.end)
+	}
 	err := l.cutFiles(s, cut, gone)
 	l.layout.Unlock()
 	if err != nil {
@@ -267,7 +271,7 @@ func (l *Log) reopenTail(s *segment, size int64) error {
 	s.syncedSize = size
 	s.useTail(tail)
 	l.producers = producers
-	l.unstable.Store(len(producers.txns) > 0)
+	l.unstable.Store(producers.txns.any())
 	return nil
 }
 

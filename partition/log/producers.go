@@ -1,7 +1,6 @@
 package log
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -73,20 +72,14 @@ func (s *producerState) remember(b seenBatch) {
 	s.seen++
 }
 
-// txnSpan is a transaction in the log that readers of committed data may have to wait for.
-type txnSpan struct {
-	producerID int64
-	first      int64
-	marker     int64 // offset of the marker that ended it; -1 while it is open
-}
-
 // producerStates is what a log knows of its producers, derived from its batches alone, so that every
 // replica and every later leader has the same. The zero value is empty and ready, and a log that
 // no idempotent producer writes to never allocates more. Memory is bounded by the producer ids seen
 // within producer.id.expiration.ms. It has no lock: the log's guards it.
 type producerStates struct {
 	producers map[int64]*producerState
-	txns      []txnSpan // by first offset
+	txns      unstableTxns
+	awaited   map[int64]record.Producer // the leader's own; see Log.AwaitAgain
 }
 
 // check applies replication.md 16 to a batch that a client wants appended. If the batch is in the log
@@ -102,6 +95,9 @@ func (p *producerStates) check(b record.Batch) (dup *seenBatch, err error) {
 	}
 	s := p.producers[id]
 	if s == nil {
+		if p.overtakes(b) {
+			return nil, fmt.Errorf("%w: producer %d sent sequence %d, expected %d", ErrOutOfOrderSequence, id, b.BaseSequence(), p.awaited[id].Sequence)
+		}
 		return nil, nil // new, expired, or gone with the log's start: any sequence may be its first
 	}
 	first, last := b.BaseSequence(), b.LastSequence()
@@ -148,7 +144,7 @@ func (p *producerStates) update(b record.Batch, now time.Time) error {
 	s.lastTimestamp = b.MaxTimestamp()
 	if b.IsTransactional() && s.txnFirst < 0 {
 		s.txnFirst = b.BaseOffset()
-		p.txns = append(p.txns, txnSpan{producerID: id, first: s.txnFirst, marker: -1})
+		p.txns.open = append(p.txns.open, s.txnFirst)
 	}
 	return nil
 }
@@ -162,76 +158,13 @@ func (p *producerStates) enter(id int64, epoch int16, now time.Time) *producerSt
 		}
 		s = &producerState{epoch: epoch, coordinatorEpoch: -1, txnFirst: -1, lastTimestamp: record.NoTimestamp}
 		p.producers[id] = s
+		delete(p.awaited, id)
 	}
 	if s.epoch != epoch {
 		s.epoch, s.seen, s.window = epoch, 0, [rememberedBatches]seenBatch{}
 	}
 	s.lastActive = now
 	return s
-}
-
-// updateMarker ends the producer's transaction. The marker also counts as its activity (KAFKA-9144).
-func (p *producerStates) updateMarker(b record.Batch, now time.Time) error {
-	marker, ok, err := parseMarker(b)
-	if err != nil || !ok {
-		return err
-	}
-	s := p.enter(b.ProducerID(), b.ProducerEpoch(), now)
-	s.lastTimestamp = b.MaxTimestamp()
-	s.coordinatorEpoch = marker.CoordinatorEpoch
-	if s.txnFirst < 0 {
-		return nil // repeated, or of a transaction without records here
-	}
-	for i := range p.txns {
-		if t := &p.txns[i]; t.producerID == b.ProducerID() && t.marker < 0 {
-			t.marker = b.LastOffset()
-		}
-	}
-	s.txnFirst = -1
-	return nil
-}
-
-// checkMarker tells whether a coordinator may write the marker b: neither of an older producer epoch
-// nor of an older coordinator (replication.md 17.6).
-func (p *producerStates) checkMarker(b record.Batch) error {
-	s := p.producers[b.ProducerID()]
-	marker, ok, err := parseMarker(b)
-	if err != nil || !ok || s == nil {
-		return err
-	}
-	if b.ProducerEpoch() < s.epoch {
-		return fmt.Errorf("%w: producer %d is at epoch %d, marker has %d", ErrInvalidProducerEpoch, b.ProducerID(), s.epoch, b.ProducerEpoch())
-	}
-	if marker.CoordinatorEpoch < s.coordinatorEpoch {
-		return fmt.Errorf("%w: coordinator epoch %d, marker has %d", ErrCoordinatorFenced, s.coordinatorEpoch, marker.CoordinatorEpoch)
-	}
-	return nil
-}
-
-// parseMarker reads the marker in a control batch. A batch that compaction has emptied holds none.
-func parseMarker(b record.Batch) (m record.Marker, ok bool, err error) {
-	if b.Count() == 0 {
-		return m, false, nil
-	}
-	if m, ok, err = b.Marker(); err != nil {
-		return m, false, fmt.Errorf("control batch at offset %d: %w", b.BaseOffset(), err)
-	}
-	return m, ok, nil
-}
-
-// firstUnstable returns the first offset that readers of committed data may not pass: that of the
-// oldest transaction which is open, or whose marker is not below hw (replication.md 8.5). ok is false
-// if there is none. hw must not fall between calls.
-func (p *producerStates) firstUnstable(hw int64) (offset int64, ok bool) {
-	if len(p.txns) == 0 {
-		return 0, false
-	}
-	p.txns = slices.DeleteFunc(p.txns, func(t txnSpan) bool { return t.marker >= 0 && t.marker < hw })
-	if len(p.txns) == 0 {
-		p.txns = nil
-		return 0, false
-	}
-	return p.txns[0].first, true
 }
 
 // expire forgets the producers without an open transaction from which this process saw nothing for
@@ -264,17 +197,15 @@ func (p *producerStates) ids() []int64 {
 func (p *producerStates) list() []ProducerInfo {
 	infos := make([]ProducerInfo, 0, len(p.producers))
 	for _, id := range p.ids() {
-		s := p.producers[id]
-		infos = append(infos, ProducerInfo{
-			ID:               id,
-			Epoch:            s.epoch,
-			LastSequence:     s.lastSeq(),
-			LastTimestamp:    s.lastTimestamp,
-			CoordinatorEpoch: s.coordinatorEpoch,
-			TxnStartOffset:   s.txnFirst,
-		})
+		infos = append(infos, p.producers[id].info(id))
 	}
 	return infos
+}
+
+func (s *producerState) info(id int64) ProducerInfo {
+	return ProducerInfo{
+		ID: id, Epoch: s.epoch, LastSequence: s.lastSeq(), LastTimestamp: s.lastTimestamp, CoordinatorEpoch: s.coordinatorEpoch, TxnStartOffset: s.txnFirst,
+	}
 }
 
 // lastOffsets returns for each producer the last offset of its newest batch. Compaction keeps the
@@ -287,9 +218,4 @@ func (p *producerStates) lastOffsets() map[int64]int64 {
 		}
 	}
 	return last
-}
-
-// sortTxns restores the order of txns after they were collected from a map.
-func (p *producerStates) sortTxns() {
-	slices.SortFunc(p.txns, func(a, b txnSpan) int { return cmp.Compare(a.first, b.first) })
 }

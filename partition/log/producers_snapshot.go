@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"hash/crc32"
 	"path/filepath"
+	"slices"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/mutant"
 	"github.com/chronik-stream/chronik/internal/vfs"
 	"github.com/chronik-stream/chronik/wire/record"
 )
@@ -111,12 +113,12 @@ func decodeSnapshot(data []byte, end int64, now time.Time) (producerStates, erro
 			return producerStates{}, err
 		}
 	}
-	for id, s := range p.producers {
-		if s.txnFirst >= 0 {
-			p.txns = append(p.txns, txnSpan{producerID: id, first: s.txnFirst, marker: -1})
+	for _, s := range p.producers {
+		if s.txnFirst >= 0 && !mutant.On(mutant.SnapshotLacksOpen) {
+			p.txns.open = append(p.txns.open, s.txnFirst)
 		}
 	}
-	p.sortTxns()
+	slices.Sort(p.txns.open)
 	return p, nil
 }
 

@@ -111,7 +111,7 @@ func TestProducersAgainstModel(t *testing.T) {
 			"restart": func(t *rapid.T) {
 				again, err := decodeSnapshot(p.encodeSnapshot(), offset, testNow)
 				must(t, err)
-				if diff := cmp.Diff(p, again, cmp.AllowUnexported(producerStates{}, producerState{}, seenBatch{}, txnSpan{})); diff != "" {
+				if diff := cmp.Diff(p, again, cmp.AllowUnexported(producerStates{}, producerState{}, seenBatch{}, unstableTxns{}, endedTxn{})); diff != "" {
 					t.Fatal(diff)
 				}
 				p = again

@@ -53,7 +53,7 @@ func TestReadRecordsOfCompactedLogs(t *testing.T) {
 			if i, _ := slices.BinarySearch(kept, from); i < len(kept) {
 				want = kept[i]
 			}
-			v, got, err := c.log.ReadRecords(from, c.log.EndOffset(), 1, true, true)
+			v, got, err := c.log.ReadRecords(from, c.log.EndOffset(), 1, true, Reader{Markers: true})
 			must(t, err)
 			if first := recordOffsets(t, v); len(first) > 0 {
 				i, _ := slices.BinarySearch(first, from)
@@ -108,7 +108,7 @@ func TestReadRecordsPassesOver(t *testing.T) {
 		{from: 5, limit: 7, control: true, next: 7},
 		{from: 6, limit: 6, next: 6},
 	} {
-		v, next, err := c.log.ReadRecords(test.from, test.limit, 1, true, test.control)
+		v, next, err := c.log.ReadRecords(test.from, test.limit, 1, true, Reader{Markers: test.control})
 		must(t, err)
 		if got := recordOffsets(t, v); !slices.Equal(got, test.want) || len(got) == 0 && next != test.next {
 			t.Errorf("%+v: got %v and next %d", test, got, next)

@@ -73,6 +73,9 @@ func (r *recovery) run() error {
 		return err
 	}
 	l.setSegmentsLocked(list) // all of them, for close
+	if err := l.recoverAborted(r.recovery); err != nil {
+		return err
+	}
 	list, gone := r.scan(list)
 	if gone.err != nil {
 		return gone.err
@@ -121,6 +124,9 @@ func (r *recovery) openSegments() ([]*segment, error) {
 	}
 	var list []*segment
 	for _, name := range names {
+		if name == abortedCheckpoint || strings.HasSuffix(name, txnIndexSuffix) {
+			l.hasAborted.Store(true)
+		}
 		base, ok := parseBase(name, logSuffix)
 		if !ok {
 			continue
@@ -129,6 +135,7 @@ func (r *recovery) openSegments() ([]*segment, error) {
 		if err != nil {
 			return nil, err
 		}
+		_, s.aborted.stale = slices.BinarySearch(names, strings.TrimSuffix(name, logSuffix)+txnIndexSuffix) // until it is read
 		list = append(list, s)
 	}
 	for len(list) > 1 && list[1].base <= r.start { // a retention that was not finished

@@ -2,11 +2,9 @@ package log
 
 import (
 	"errors"
-	"fmt"
 	"io/fs"
 	"math"
 	"slices"
-	"time"
 
 	"github.com/chronik-stream/chronik/internal/vfs"
 	"github.com/chronik-stream/chronik/wire/record"
@@ -350,7 +348,11 @@ func (r *recovery) followProducers(w *batchWalker, b batchAt) error {
 	if err := r.loadProducers(b.header.BaseOffset()); err != nil {
 		return err
 	}
-	return r.producers.updateFrom(w, b, r.log.dir.now())
+	batch, err := w.withMarker(b)
+	if err != nil {
+		return err
+	}
+	return r.log.follow(r.producers, w.seg, batch, r.log.dir.now())
 }
 
 // loadProducers gives r the producers at offset, unless it has some already.
@@ -379,7 +381,7 @@ func (r *recovery) recoverProducers() error {
 		return err
 	}
 	l.producers = *r.producers
-	l.unstable.Store(len(l.producers.txns) > 0)
+	l.unstable.Store(l.producers.txns.any())
 	return nil
 }
 
@@ -411,22 +413,19 @@ func (l *Log) producersAt(offset int64) (producerStates, error) {
 		if b.header.BaseOffset() < from {
 			return nil
 		}
-		return p.updateFrom(w, b, now)
+		batch, err := w.withMarker(b)
+		if err != nil {
+			return err
+		}
+		return p.update(batch, now)
 	})
 	return p, err
 }
 
-// updateFrom is update for the batch that w is at.
-func (p *producerStates) updateFrom(w *batchWalker, b batchAt, now time.Time) error {
-	batch := b.header
-	if b.header.IsControl() {
-		var err error
-		if batch, err = w.whole(b, nil, maxMarkerBytes); err != nil {
-			return err
-		}
+// withMarker returns as much of b as says something about its producer: the header, or all of a control batch.
+func (w *batchWalker) withMarker(b batchAt) (record.Batch, error) {
+	if !b.header.IsControl() {
+		return b.header, nil
 	}
-	if err := p.update(batch, now); err != nil {
-		return fmt.Errorf("producers at offset %d: %w", batch.BaseOffset(), err)
-	}
-	return nil
+	return w.whole(b, nil, maxMarkerBytes)
 }

@@ -36,6 +36,7 @@ type segment struct {
 	file    *handle
 	offsets *offsetIndex
 	times   *timeIndex
+	aborted abortList
 	// size counts the bytes of whole batches in the file; readers go no further. It is changed under
 	// Log.mu, and read by anybody.
 	size atomic.Int64

@@ -58,7 +58,7 @@ func (h *history) cut(end int64) {
 	}
 	h.next = map[int64]int32{}
 	for _, b := range h.batches {
-		if b.data.ProducerID() != record.NoProducer {
+		if b.data.ProducerID() != record.NoProducer && !b.data.IsControl() {
 			h.next[b.data.ProducerID()] = record.AddSequence(b.data.LastSequence(), 1)
 		}
 	}
@@ -84,6 +84,7 @@ type logWorld struct {
 	cfg     Config
 	now     time.Time
 	options DirOptions
+	txns    bool // transactions are among what is appended
 	history
 }
 
@@ -129,7 +130,7 @@ func (w *logWorld) openDir() (*Dir, error) {
 	return OpenDir(o)
 }
 
-// makeBatch draws a batch of one to five records. Some are of idempotent producers, some compressed.
+// makeBatch draws a batch of one to five records. Some are of idempotent producers, some compressed, some of transactions or their markers.
 func (w *logWorld) makeBatch(rng *rand.Rand) (record.Batch, error) {
 	spec := record.Spec{}
 	if rng.IntN(4) == 0 {
@@ -138,6 +139,15 @@ func (w *logWorld) makeBatch(rng *rand.Rand) (record.Batch, error) {
 	count := 1 + rng.IntN(5)
 	if id := int64(rng.IntN(6)); id < 3 {
 		spec.Producer = &record.Producer{ID: id, Epoch: 1, Sequence: w.history.next[id]}
+	}
+	if w.txns && rng.IntN(5) < 2 {
+		id := 10 + rng.Int64N(3)
+		spec.Producer, spec.Transactional = &record.Producer{ID: id, Epoch: 1, Sequence: w.history.next[id]}, true
+		if s := w.l.producers.producers[id]; s != nil && s.txnFirst >= 0 && rng.IntN(3) > 0 {
+			return record.AppendMarker(nil, *spec.Producer, record.Marker{Commit: rng.IntN(3) == 0}, w.now.UnixMilli()+w.end())
+		} else if s != nil { // a log that began anew may know it by a marker alone
+			spec.Producer.Sequence = record.AddSequence(s.lastSeq(), 1)
+		}
 	}
 	builder := record.NewBuilder(spec)
 	for i := range count {
@@ -178,7 +188,7 @@ func (w *logWorld) remember(b record.Batch) {
 	stored := slices.Clone(b)
 	stored.Stamp(w.end(), w.epoch)
 	w.batches = append(w.batches, storedBatch{stored.BaseOffset(), stored.NextOffset(), stored.MaxTimestamp(), stored})
-	if stored.ProducerID() != record.NoProducer {
+	if stored.ProducerID() != record.NoProducer && !stored.IsControl() {
 		w.history.next[stored.ProducerID()] = record.AddSequence(stored.LastSequence(), 1)
 	}
 }
@@ -345,7 +355,7 @@ func checkContent(l *Log, h *history, size int) error {
 	if want := h.bytes(start, l.EndOffset()); !bytes.Equal(got, want) {
 		return fmt.Errorf("log [%d, %d) has %d bytes that differ from the %d of the model", start, l.EndOffset(), len(got), len(want))
 	}
-	return nil
+	return checkCommitted(l, got, size)
 }
 
 // checkDerived compares indexes, leader epochs and producers with what the batches say (I30).
@@ -476,7 +486,8 @@ func checkProducers(l *Log) error {
 	}
 	for id, want := range rebuilt.producers {
 		got := l.producers.producers[id]
-		if got == nil || got.epoch != want.epoch || got.lastSeq() != want.lastSeq() || !slices.Equal(tailOf(got, int(want.seen)), want.window[:want.seen]) {
+		markerAlone := want.seen == 0 && l.list()[0].base > 0 // is left of it
+		if got == nil || got.epoch != want.epoch || got.lastSeq() != want.lastSeq() && !markerAlone || !slices.EqualFunc(tailOf(got, int(want.seen)), want.window[:want.seen], got.same) {
 			return fmt.Errorf("producer %d is %+v, the batches say %+v", id, got, want)
 		}
 	}
@@ -488,4 +499,12 @@ func checkProducers(l *Log) error {
 
 func tailOf(s *producerState, n int) []seenBatch {
 	return s.window[max(0, int(s.seen)-n):s.seen]
+}
+
+// same compares remembered batches. A snapshot has one time for a batch and the marker behind it, as Kafka's.
+func (s *producerState) same(a, b seenBatch) bool {
+	if s.coordinatorEpoch >= 0 {
+		a.timestamp = b.timestamp
+	}
+	return a == b
 }

@@ -1,0 +1,171 @@
+package log
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/mutant"
+	"github.com/chronik-stream/chronik/wire/record"
+)
+
+// unstableTxns are the transactions that readers of committed records may have to wait for (replication.md 8.5).
+type unstableTxns struct {
+	open []int64 // their first offsets, ascending
+	// ended have a marker that may not be committed yet. Both offsets ascend: one that began later than another, and ended sooner, holds
+	// nobody back by itself.
+	ended []endedTxn
+}
+
+type endedTxn struct{ first, marker int64 }
+
+func (u *unstableTxns) any() bool { return len(u.open)+len(u.ended) > 0 }
+
+// oldestOpen is the first offset of the oldest open one, or otherwise.
+func (u *unstableTxns) oldestOpen(otherwise int64) int64 {
+	if len(u.open) == 0 {
+		return otherwise
+	}
+	return u.open[0]
+}
+
+func (u *unstableTxns) end(t endedTxn) {
+	if i, found := slices.BinarySearch(u.open, t.first); found {
+		u.open = slices.Delete(u.open, i, i+1)
+	}
+	for len(u.ended) > 0 && u.ended[len(u.ended)-1].first > t.first {
+		u.ended = u.ended[:len(u.ended)-1]
+	}
+	u.ended = append(u.ended, t)
+}
+
+// settle forgets those whose marker is below hw.
+func (u *unstableTxns) settle(hw int64) {
+	for len(u.ended) > 0 && u.ended[0].marker < hw {
+		u.ended = u.ended[1:]
+	}
+}
+
+// firstUnstable returns the first offset that readers of committed records may not pass: that of the oldest transaction which is open, or
+// whose marker is not below hw. ok is false if there is none. hw must not fall between calls.
+func (p *producerStates) firstUnstable(hw int64) (offset int64, ok bool) {
+	u := &p.txns
+	if u.settle(hw); len(u.ended) > 0 {
+		return min(u.ended[0].first, u.oldestOpen(u.ended[0].first)), true
+	}
+	if len(u.open) > 0 && mutant.On(mutant.StableFromNewest) {
+		return u.open[len(u.open)-1], true
+	}
+	return u.oldestOpen(0), len(u.open) > 0
+}
+
+// aborts tells whether b, which update is about to take in, is a marker that aborts records of this log.
+func (p *producerStates) aborts(b record.Batch) (Aborted, bool) {
+	if !b.IsControl() {
+		return Aborted{}, false
+	}
+	s := p.producers[b.ProducerID()]
+	if marker, ok, _ := parseMarker(b); !ok || marker.Commit || s == nil || s.txnFirst < 0 {
+		return Aborted{}, false
+	}
+	t := Aborted{ProducerID: b.ProducerID(), First: s.txnFirst, Marker: b.LastOffset(), Stable: b.NextOffset()}
+	if i := slices.IndexFunc(p.txns.open, func(first int64) bool { return first != t.First }); i >= 0 {
+		t.Stable = p.txns.open[i]
+	}
+	return t, true
+}
+
+// updateMarker ends the producer's transaction. The marker also counts as its activity (KAFKA-9144).
+func (p *producerStates) updateMarker(b record.Batch, now time.Time) error {
+	marker, ok, err := parseMarker(b)
+	if err != nil || !ok {
+		return err
+	}
+	s := p.enter(b.ProducerID(), b.ProducerEpoch(), now)
+	s.lastTimestamp = b.MaxTimestamp()
+	s.coordinatorEpoch = marker.CoordinatorEpoch
+	if s.txnFirst >= 0 { // or else it is repeated, or of a transaction without records here
+		p.txns.end(endedTxn{s.txnFirst, b.LastOffset()})
+		s.txnFirst = -1
+	}
+	return nil
+}
+
+// checkMarker tells whether a marker that nobody vouches for may be written: it is neither of an older producer epoch
+// nor of an older coordinator (replication.md 17.6).
+func (p *producerStates) checkMarker(b record.Batch) error {
+	s := p.producers[b.ProducerID()]
+	marker, ok, err := parseMarker(b)
+	if err != nil || !ok || s == nil {
+		return err
+	}
+	if b.ProducerEpoch() < s.epoch {
+		return fmt.Errorf("%w: producer %d is at epoch %d, marker has %d", ErrInvalidProducerEpoch, b.ProducerID(), s.epoch, b.ProducerEpoch())
+	}
+	if marker.CoordinatorEpoch < s.coordinatorEpoch {
+		return fmt.Errorf("%w: coordinator epoch %d, marker has %d", ErrCoordinatorFenced, s.coordinatorEpoch, marker.CoordinatorEpoch)
+	}
+	return nil
+}
+
+// parseMarker reads the marker in a control batch. A batch that compaction has emptied holds none.
+func parseMarker(b record.Batch) (m record.Marker, ok bool, err error) {
+	if b.Count() == 0 {
+		return m, false, nil
+	}
+	if m, ok, err = b.Marker(); err != nil {
+		return m, false, fmt.Errorf("control batch at offset %d: %w", b.BaseOffset(), err)
+	}
+	return m, ok, nil
+}
+
+// markedEpochs returns the epoch of each producer that has written nothing in it. Compaction keeps the markers that say so: the producer's
+// earlier epochs would not be fenced without them.
+func (p *producerStates) markedEpochs() map[int64]int16 {
+	epochs := map[int64]int16{}
+	for id, s := range p.producers {
+		if s.seen == 0 {
+			epochs[id] = s.epoch
+		}
+	}
+	return epochs
+}
+
+// OpenTransactions describes the producers that have a transaction open here, in any order.
+func (l *Log) OpenTransactions() (open []ProducerInfo) {
+	if !l.unstable.Load() {
+		return nil
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for id, s := range l.producers.producers {
+		if s.txnFirst >= 0 {
+			open = append(open, s.info(id))
+		}
+	}
+	return open
+}
+
+// maxAwaited bounds the producers of one log that AwaitAgain remembers.
+const maxAwaited = 10_000
+
+// AwaitAgain notes that b was refused for now. If the log knows nothing of its producer, it would take any sequence number for the first,
+// also that of the next batch on its way, and b could never follow.
+func (l *Log) AwaitAgain(b record.Batch) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	p := &l.producers
+	if p.producers[b.ProducerID()] != nil || p.overtakes(b) {
+		return
+	}
+	if p.awaited == nil || len(p.awaited) >= maxAwaited {
+		p.awaited = map[int64]record.Producer{}
+	}
+	p.awaited[b.ProducerID()] = record.Producer{Epoch: b.ProducerEpoch(), Sequence: b.BaseSequence()}
+}
+
+// overtakes tells whether an earlier batch than b is awaited.
+func (p *producerStates) overtakes(b record.Batch) bool {
+	first, ok := p.awaited[b.ProducerID()]
+	return ok && first.Epoch == b.ProducerEpoch() && first.Sequence < b.BaseSequence()
+}
