@@ -14,7 +14,7 @@ TEST := $(GO) test -vet=off
 
 # The race detector makes tests several times as long. It has nothing to find in packages without goroutines, which lint checks, and of
 # the longest tests elsewhere it watches the shorter siblings.
-SEQUENTIAL := index/dsl index/exec index/schema partition/core
+SEQUENTIAL := index/dsl index/exec index/schema partition/core txn/sim
 LONG := ^(TestVirtual(Random|Retention|Restarts|Stall|Blackout|Return|Ready|RecoveryByHand|PowerModeOS)|TestCleaner(Crash|AgainstModel)|TestCrashOfTheJournal|TestBombsStayInTheirCap)$$
 
 .PHONY: help build run cluster demo compose-test test test-short lint integration aside benchmarks hours clients sim mutants fuzz chaos security-matrix virtual bench bench-quick bench-security failover-bench bench-search image tools clean
@@ -68,11 +68,11 @@ hours: # the crash tests in full, and what LONG names: the race detector runs a 
 clients: # that the integration tests use
 	./integration/setup.sh
 
-sim: ## Play SEEDS seeds of the replication simulator
-	CHRONIK_SIM_SEEDS=$(SEEDS) $(TEST) -count=1 -timeout 0 -v -run TestSeeds ./partition/sim
+sim: ## Play SEEDS seeds of the replication simulator, and a tenth as many of that of transactions
+	CHRONIK_SIM_SEEDS=$(SEEDS) $(TEST) -count=1 -timeout 0 -v -run TestSeeds ./partition/sim ./txn/sim
 
 mutants: ## Let the simulator catch every seeded bug
-	$(GO) test -count=1 -tags mutant -run TestMutants ./partition/sim
+	$(GO) test -count=1 -tags mutant -run TestMutants ./partition/sim ./txn/sim
 
 fuzz: ## Run every fuzz target for FUZZTIME
 	FUZZTIME=$(FUZZTIME) ./internal/house/fuzz.sh

@@ -67,7 +67,7 @@ func (n *testNode) finalized() int16 {
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.ClientSoftwareName, req.ClientSoftwareVersion = "test", "1"
 	resp := n.raw().ask(req, 3).(*kmsg.ApiVersionsResponse)
-	if len(resp.SupportedFeatures) != 1 || len(resp.FinalizedFeatures) != 1 || resp.FinalizedFeaturesEpoch <= 0 {
+	if len(resp.SupportedFeatures) == 0 || len(resp.FinalizedFeatures) == 0 || resp.FinalizedFeaturesEpoch <= 0 {
 		n.t.Fatalf("features: %+v", resp)
 	}
 	supported, finalized := resp.SupportedFeatures[0], resp.FinalizedFeatures[0]

@@ -62,7 +62,7 @@ func (n *testNode) allow(list ...kafkaapi.Right) {
 	n.propose(change)
 }
 
-var forbidden = []int16{kerr.TopicAuthorizationFailed.Code, kerr.GroupAuthorizationFailed.Code, kerr.ClusterAuthorizationFailed.Code}
+var forbidden = []int16{kerr.TopicAuthorizationFailed.Code, kerr.GroupAuthorizationFailed.Code, kerr.ClusterAuthorizationFailed.Code, kerr.TransactionalIDAuthorizationFailed.Code}
 
 // refuses tells whether an answer says that a right is missing.
 func refuses(resp kmsg.Response) bool {
@@ -83,6 +83,9 @@ func TestAccessMatrix(t *testing.T) {
 		key, wanted := r.Key, needs[r.Key]
 		for v := r.Min; v <= r.Max; v++ {
 			name := fmt.Sprintf("%s-v%d", kmsg.NameForKey(key), v)
+			if key == int16(kmsg.AddPartitionsToTxn) && v >= 4 {
+				wanted = []kafkaapi.Right{{Operation: auth.ClusterAction, Kind: auth.Cluster}}
+			}
 			req := plausible(n, key, v)
 			ask := func(rights ...kafkaapi.Right) kmsg.Response {
 				n.allow(rights...)
@@ -91,7 +94,7 @@ func TestAccessMatrix(t *testing.T) {
 				}
 				return n.login("alice").ask(req, v)
 			}
-			asked := len(wanted) > 0 && !silent[name] && key != int16(kmsg.ListGroups) // see TestListsShowWhatOneMaySee
+			asked := len(wanted) > 0 && !silent[name] && key != int16(kmsg.ListGroups) && key != int16(kmsg.ListTransactions) // see TestListsShowWhatOneMaySee, TestRightsOnTransactionalIDs
 			if asked && !refuses(ask()) {
 				t.Errorf("%s is done without any right", name)
 			}

@@ -54,7 +54,10 @@ func apisTable(t *testing.T) string {
 			absent = append(absent, fmt.Sprintf("%s (%d)", kmsg.NameForKey(key), key))
 		}
 	}
-	fmt.Fprintf(&out, "\n%d APIs. Client-facing APIs of Kafka 2.8 that are not served: %s.\n", len(registry.Ranges()), strings.Join(absent, ", "))
+	if len(absent) > 0 {
+		t.Errorf("client-facing APIs of Kafka 2.8 that are not served: %v", absent)
+	}
+	fmt.Fprintf(&out, "\n%d APIs, among them all that Kafka 2.8 serves to clients.\n", len(registry.Ranges()))
 	return out.String()
 }
 

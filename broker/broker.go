@@ -35,6 +35,7 @@ import (
 	"github.com/chronik-stream/chronik/searching"
 	"github.com/chronik-stream/chronik/settings"
 	"github.com/chronik-stream/chronik/tenants"
+	"github.com/chronik-stream/chronik/txn"
 	"github.com/chronik-stream/chronik/wire"
 )
 
@@ -124,6 +125,7 @@ type Broker struct {
 	quotas    *quota.Keeper
 	host      *hosting.Host
 	groups    *groups.Coordinator
+	txns      *txn.Coordinator
 	owners    *groups.Ownership
 	searching *searching.Node
 	api       *kafkaapi.API
@@ -213,6 +215,11 @@ func (b *Broker) openRooms(background, requests context.Context) (err error) {
 		return err
 	}
 	b.owners = groups.NewOwnership(b.groups, b.meta, b.nodeID, b.brokerEpoch.Load)
+	b.txns = txn.New(requests, txn.Options{
+		NodeID: b.nodeID, Meta: b.meta, Host: b.host, Call: b.cluster.Call, Tasks: &b.tasks,
+		Config: func() config.TransactionConfig { return b.settings.Broker().Transactions },
+		Now:    b.now, Logger: b.logger, Registerer: b.options.Registry,
+	})
 	b.rights = rights.New(rights.Options{Image: b.meta.Image, Settings: b.settings, Now: b.now, Logger: b.logger, Audit: b.audit, Registerer: b.options.Registry})
 	apiKeys := keys.New(keys.Options{
 		Meta: b.meta, Login: b.webUser, Rights: b.rights, IsSuper: func(principal string) bool { return rights.SuperUsers(b.settings.Layers())[principal] },
@@ -238,11 +245,12 @@ func (b *Broker) openRooms(background, requests context.Context) (err error) {
 	})
 	b.api = kafkaapi.New(requests, kafkaapi.Options{
 		NodeID: b.nodeID, Epoch: b.brokerEpoch.Load, Rack: b.options.Rack, Levels: b.options.levels, Settings: b.settings, Rights: b.rights, Quotas: b.quotas, Tenants: b.tenants,
-		Meta: b.meta, Cluster: b.cluster, Host: b.host, LogDir: b.logDirPath, Logs: b.logs, Groups: b.groups, Owners: b.owners,
+		Meta: b.meta, Cluster: b.cluster, Host: b.host, LogDir: b.logDirPath, Logs: b.logs, Groups: b.groups, Owners: b.owners, Txns: b.txns,
 		Deadlines: b.deadlines, Tasks: &b.tasks, Now: b.now, Logger: b.logger, Audit: b.audit, Registerer: b.options.Registry,
 	})
 	b.status = status.New(status.Options{
-		NodeID: b.nodeID, Meta: b.meta, Cluster: b.cluster, Host: b.host, Groups: b.groups, Index: b.searching.IndexOf, Registerer: b.options.Registry,
+		NodeID: b.nodeID, Meta: b.meta, Cluster: b.cluster, Host: b.host, Groups: b.groups, Txns: b.txns, Index: b.searching.IndexOf,
+		Now: b.now, Registerer: b.options.Registry,
 	})
 	close(b.open)
 	return nil
@@ -273,7 +281,7 @@ func (b *Broker) startServices(background context.Context) (*errgroup.Group, err
 	}
 	work := new(errgroup.Group)
 	for _, run := range []func(context.Context) error{
-		b.cluster.Run, b.logs.Run, b.deadlines.Run, b.host.Run, b.owners.Run, b.searching.Run, b.api.Run, b.tenants.Run, b.quotas.Run, b.watchDisk, b.runTLS, b.audit.Run,
+		b.cluster.Run, b.logs.Run, b.deadlines.Run, b.host.Run, b.owners.Run, b.txns.Run, b.searching.Run, b.api.Run, b.tenants.Run, b.quotas.Run, b.watchDisk, b.runTLS, b.audit.Run,
 	} {
 		work.Go(func() error { return run(background) })
 	}

@@ -28,7 +28,10 @@ func (b *Broker) answerNodes() {
 		}
 	}
 	b.cluster.Register(cluster.MethodLogEnd, onceOpen(func() cluster.Handler { return b.host.LogEnd }))
+	b.cluster.Register(cluster.MethodEnrol, onceOpen(func() cluster.Handler { return b.txns.ServeEnrol }))
+	b.cluster.Register(cluster.MethodMarkers, onceOpen(func() cluster.Handler { return b.txns.ServeMarkers }))
 	b.cluster.Register(status.MethodIncomplete, onceOpen(func() cluster.Handler { return b.status.PeerIncomplete }))
+	b.cluster.Register(status.MethodHolds, onceOpen(func() cluster.Handler { return b.status.PeerHolds }))
 	b.cluster.Register(tenants.MethodUsage, onceOpen(func() cluster.Handler { return b.tenants.ServeUsage }))
 	b.cluster.Register(methodWants, onceOpen(func() cluster.Handler { return b.quotas.Wants }))
 	b.cluster.Register(methodSearch, func(ctx context.Context, body []byte) ([]byte, error) {

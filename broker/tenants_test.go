@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -62,6 +63,8 @@ func (n *testNode) furnish() {
 		n.raw().produce(9, -1, topic, 0, testBatch(n.t, nil, "a", "b", "c", n.canary()))
 	}
 	n.addUser(n.canary(), "right")
+	open := n.transactor(n.canary(), 10*time.Minute)
+	open.want(nil, open.write(12, n.canary(), n.canary()))
 	commit := plausible(n, int16(kmsg.OffsetCommit), 9).(*kmsg.OffsetCommitRequest)
 	said := n.canary()
 	commit.Topics[0].Partitions[0].Metadata = &said
@@ -103,7 +106,7 @@ func renamed(v reflect.Value, id [16]byte, name string, nameID [16]byte) (found 
 		}
 	case reflect.String:
 		s := v.String()
-		if found = s == "there" || s == "simple" || strings.HasPrefix(s, "gone-") || strings.HasPrefix(s, "wider-"); found {
+		if found = s == "there" || s == "simple" || strings.HasPrefix(s, "txn-") || strings.HasPrefix(s, "gone-") || strings.HasPrefix(s, "wider-"); found {
 			v.SetString(name)
 		}
 	}
@@ -215,7 +218,7 @@ func testWebOfTenant(t *testing.T, who *testNode, foreign func(who *testNode, wh
 			continue // that it is refused is tested with the rest of its kind
 		}
 		fill := func(name string) string {
-			return strings.NewReplacer("{topics}", name, "{topic}", name, "{group}", name, "{tenant}", name, "{id}", "0-0").Replace(path)
+			return strings.NewReplacer("{topics}", name, "{topic}", name, "{group}", name, "{transaction}", name, "{tenant}", name, "{id}", "0-0").Replace(path)
 		}
 		for _, name := range []string{"there", "*", "simple", who.canary()} {
 			w := who.askWeb(method, fill(name), "")

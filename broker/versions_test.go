@@ -39,6 +39,9 @@ func plausible(n *testNode, key, version int16) kmsg.Request {
 	req := kmsg.RequestForKey(key)
 	id := n.topicID("there")
 	unique := fmt.Sprintf("%d-%d", key, version)
+	if req := plausibleInTransaction(n, kmsg.Key(key), "txn-"+unique); req != nil {
+		return req
+	}
 	member := "member"
 	switch req := req.(type) {
 	case *kmsg.ProduceRequest:

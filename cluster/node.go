@@ -32,7 +32,7 @@ type Node struct {
 	pledges  *pledges
 	refused  atomic.Pointer[error]
 
-	calls, brokerCalls lane
+	calls, brokerCalls, enrolments, markers lane
 
 	meta       atomic.Pointer[raftmeta.Node]
 	broker     brokerState
@@ -70,6 +70,8 @@ func Open(o Options) (*Node, error) {
 	}
 	n.peers.SetClusterID(o.ClusterID)
 	n.calls = newLane(n.peers, linksPerPeer, callTimeout)
+	n.enrolments = newLane(n.peers, txnLinksPerPeer, callTimeout)
+	n.markers = newLane(n.peers, txnLinksPerPeer, callTimeout)
 	n.brokerCalls = newLane(n.peers, brokerLinksPerPeer, brokerCallTimeout)
 	if err := n.openGossip(); err != nil {
 		n.end()
@@ -257,6 +259,8 @@ func (n *Node) Close() error {
 		n.end()
 		n.calls.close()
 		n.brokerCalls.close()
+		n.enrolments.close()
+		n.markers.close()
 		n.running.Wait()
 		err = errors.Join(n.gossip.close(), n.peers.Close())
 		if errors.Is(err, net.ErrClosed) {

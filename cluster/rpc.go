@@ -27,6 +27,8 @@ const (
 	// lost something (replication.md 11.4). The broker serves it. Body: topic id [16], partition int32.
 	// Answer: epoch of the last batch int32, -1 for none, log end offset int64. Integers are big-endian.
 	MethodLogEnd
+	MethodEnrol   // asks the coordinator of a transaction to enrol partitions; see package txn
+	MethodMarkers // asks the leader of partitions for the markers that end one
 	// MethodOfBroker is the first of those that the broker numbers itself, up to 255.
 	MethodOfBroker Method = 64
 )
@@ -45,6 +47,10 @@ func (m Method) String() string {
 		return "health"
 	case MethodLogEnd:
 		return "log_end"
+	case MethodEnrol:
+		return "enrol"
+	case MethodMarkers:
+		return "markers"
 	}
 	return "broker"
 }

@@ -2,8 +2,8 @@ package cluster
 
 import "time"
 
-// lane is what calls of one kind share, on both ends. There are two: what the broker asks of others may take as long
-// as a search, and must not be in the way of what the metadata wait for.
+// lane is what calls of one kind share, on both ends. No call may be in the way of one that it waits for: an enrolment waits for
+// markers, and both for the metadata. What else the broker asks of others may take as long as a search.
 type lane struct {
 	links   *linkPool
 	serving *gate
@@ -14,6 +14,7 @@ const (
 	// linksPerPeer is how many calls to one node can be on their way at once; more wait for their turn.
 	linksPerPeer       = 4
 	brokerLinksPerPeer = 32
+	txnLinksPerPeer    = 64
 	// maxServing bounds the calls that are handled at once; more are told to come again.
 	maxServing = 256
 	// callTimeout is longer than an election and a commit, so that an answer is worth waiting for.
@@ -33,8 +34,13 @@ func (l *lane) close() {
 
 // lane is the one that a method uses.
 func (n *Node) lane(m Method) *lane {
-	if m >= MethodOfBroker {
+	switch {
+	case m >= MethodOfBroker:
 		return &n.brokerCalls
+	case m == MethodEnrol:
+		return &n.enrolments
+	case m == MethodMarkers:
+		return &n.markers
 	}
 	return &n.calls
 }

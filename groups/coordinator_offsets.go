@@ -32,7 +32,10 @@ func (c *Coordinator) Commit(ctx context.Context, req CommitRequest) CommitReply
 }
 
 func (req *CommitRequest) event() *commitEvent {
-	return &commitEvent{memberID: req.MemberID, instanceID: req.InstanceID, generation: req.Generation, offsets: req.Offsets, beforeEpochs: req.Version < 9}
+	return &commitEvent{
+		memberID: req.MemberID, instanceID: req.InstanceID, generation: req.Generation, offsets: req.Offsets,
+		beforeEpochs: req.Version < 9 && req.Stage == nil, staged: req.Stage != nil,
+	}
 }
 
 func fill(errs []error, err error) {
@@ -108,7 +111,11 @@ func (c *Coordinator) storeOffsets(ctx context.Context, e *entry, req CommitRequ
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(e.tenure.ctx, cancel)() // who loses the shard does not keep its clients
-	refused, err := c.opts.Store.CommitOffsets(ctx, commit)
+	store := c.opts.Store.CommitOffsets
+	if req.Stage != nil {
+		store = req.Stage
+	}
+	refused, err := store(ctx, commit)
 	if err != nil {
 		c.metrics.commitFailures.Inc()
 		refusal := c.refusal(e, req, err)
@@ -151,6 +158,9 @@ func (c *Coordinator) refusal(e *entry, req CommitRequest, err error) error {
 	case e.tenure.over():
 		return kerr.NotCoordinator
 	case !errors.Is(err, raftmeta.ErrUnknownMember) && !errors.Is(err, raftmeta.ErrIllegalGeneration):
+		if req.Stage != nil && errors.As(err, new(raftmeta.Rejection)) {
+			return err
+		}
 		c.opts.Logger.Warn("cannot commit offsets", "tenant", req.Tenant, "group", req.Group, "err", err)
 		return clientError(err)
 	}

@@ -17,6 +17,7 @@ type commitEvent struct {
 	generation   int32
 	offsets      []raftmeta.CommittedOffset
 	beforeEpochs bool // the request is of a version that knows no member epochs
+	staged       bool // within a transaction
 	abandoned    bool // nobody waits for the answer any more
 	granted      bool // the answer was nil
 
@@ -80,6 +81,9 @@ func (g *group) checkCommit(now time.Time, e *commitEvent) error {
 		return nil
 	}
 	if generation < 0 && memberID == "" && instanceID == "" {
+		if e.staged { // by a producer that does not know its consumer, as all before KIP-447
+			return nil
+		}
 		return kerr.UnknownMemberID
 	}
 	if g.consumers != nil {
@@ -89,7 +93,7 @@ func (g *group) checkCommit(now time.Time, e *commitEvent) error {
 		return err
 	}
 	g.members[memberID].renew(now)
-	if g.state == CompletingRebalance {
+	if g.state == CompletingRebalance && !e.staged { // no producer would know what to do
 		return kerr.RebalanceInProgress
 	}
 	return nil

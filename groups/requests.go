@@ -1,6 +1,8 @@
 package groups
 
 import (
+	"context"
+
 	"github.com/chronik-stream/chronik/internal/uuid"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
@@ -123,6 +125,8 @@ type CommitRequest struct {
 	Retention int64
 	// Offsets are what to commit. CommittedAt and ExpiresAt are set by the coordinator.
 	Offsets []raftmeta.CommittedOffset
+	// Stage, if set, takes the place of Store.CommitOffsets: the offsets are a part of a transaction. What it rejects, the client hears.
+	Stage func(context.Context, raftmeta.CommitOffsets) ([]error, error)
 }
 
 // CommitReply answers a CommitRequest: an error or nil for each of its offsets, in order.

@@ -1,5 +1,5 @@
 // Package httpapi is the node's HTTP face: health for orchestrators, metrics for Prometheus, and the
-// state of Raft, the cluster, topics and groups for people and scripts. It only reads, and only what Source tells; but operators change tenants.
+// state of Raft, the cluster, topics, groups and transactions for people and scripts. It only reads, and only what Source tells; but operators change tenants.
 // Every other path is the search API's.
 //
 // Answers are JSON with fields in snake case; an error is {"error": "what is wrong"} with a fitting status.
@@ -32,6 +32,9 @@ type Source interface {
 	Groups() []Group
 	// Group tells of one group, with its members and offsets.
 	Group(name string) (GroupDetail, bool)
+	// Transactions lists those that hold readers back, the hanging ones first.
+	Transactions() []Transaction
+	Transaction(id string) (Transaction, bool)
 }
 
 // Raft is the state of the metadata log on this node.
@@ -205,6 +208,12 @@ var routes = []route{
 	}},
 	{"GET /v1/groups/{group}", OfTenant, false, func(s *server, w http.ResponseWriter, r *http.Request, tenant string) {
 		found(w, "group", r.PathValue("group"), s.Source(tenant).Group)
+	}},
+	{"GET /v1/transactions", OfTenant, false, func(s *server, w http.ResponseWriter, _ *http.Request, tenant string) {
+		write(w, http.StatusOK, map[string]any{"transactions": orEmpty(s.Source(tenant).Transactions())})
+	}},
+	{"GET /v1/transactions/{transaction}", OfTenant, false, func(s *server, w http.ResponseWriter, r *http.Request, tenant string) {
+		found(w, "transactional id", r.PathValue("transaction"), s.Source(tenant).Transaction)
 	}},
 	{"GET /v1/tenants", OfTenants, false, (*server).listTenants},
 	{"POST /v1/tenants", OfTenants, false, (*server).createTenant},

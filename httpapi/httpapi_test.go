@@ -22,8 +22,10 @@ func (s *state) Topics() []Topic  { return nil }
 func (s *state) Topic(name string) (TopicDetail, bool) {
 	return TopicDetail{Topic: Topic{Name: name}}, name == "a.b"
 }
-func (s *state) Groups() []Group                       { return []Group{{Name: "g"}} }
-func (s *state) Group(name string) (GroupDetail, bool) { return GroupDetail{}, false }
+func (s *state) Groups() []Group                        { return []Group{{Name: "g"}} }
+func (s *state) Group(name string) (GroupDetail, bool)  { return GroupDetail{}, false }
+func (s *state) Transactions() []Transaction            { return nil }
+func (s *state) Transaction(string) (Transaction, bool) { return Transaction{}, false }
 
 func TestEndpoints(t *testing.T) {
 	node := &state{}

@@ -20,12 +20,11 @@ import (
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
-// Produce (0), v0-v13. KIP-98, 110, 467, 516, 951.
+// Produce (0), v0-v13. KIP-98, 110, 467, 516, 890, 951.
 //
 // The handler appends every partition before it returns, so that the requests of one connection reach
 // the log in their order; the answer follows when the acknowledgements are in. Sets of magic 0 and 1
-// (below v3) are converted to a batch of magic 2. Transactional batches are refused: no coordinator
-// exists yet that could enrol them.
+// (below v3) are converted to a batch of magic 2. What transactions add is in 00_produce_txn.go.
 //
 // Request and answer are taken apart and put together by hand (00_produce_codec.go), and what a request needs is used
 // again: small requests are many, and this is half of what they cost.
@@ -51,6 +50,7 @@ type produceOp struct {
 	acks    int16
 	timeout time.Duration
 	topics  []producedTopic
+	txn     producedTxn
 
 	mu      sync.Mutex // guards the fields below
 	parts   []producedPart
@@ -163,13 +163,16 @@ func (op *produceOp) appendOne(p *producedPart) error {
 		p.Acked(log.Appended{Base: h.Replica.Offsets().End}, nil)
 		return nil
 	}
+	var guard partition.Guard
 	if valid.Batch.IsTransactional() {
-		return refuse(kerr.InvalidTxnState, "transactional batches are not supported by this server")
+		if guard, err = op.guardOf(h, valid.Batch); err != nil {
+			return err
+		}
 	}
 	p.appendTime = valid.AppendTime
-	appended, err := h.Replica.Append(valid.Batch, acks, p)
+	appended, err := h.Replica.AppendIf(valid.Batch, acks, p, guard)
 	if errors.Is(err, partition.ErrNotLeader) && op.api.host.ComesToLead(op.r.Context(), key, op.r.Received.Add(earlyWait)) {
-		appended, err = h.Replica.Append(valid.Batch, acks, p)
+		appended, err = h.Replica.AppendIf(valid.Batch, acks, p, guard)
 	}
 	if err != nil {
 		return err
@@ -183,7 +186,7 @@ func (op *produceOp) appendOne(p *producedPart) error {
 
 // refuse answers a partition with err.
 func (op *produceOp) refuse(p *producedPart, err error) {
-	p.code, p.appendTime = op.api.codeOf(err), record.NoTimestamp
+	p.code, p.appendTime = op.api.codeOf(inTermsOf(op.r, err)), record.NoTimestamp
 	p.refused = &producedError{message: err.Error()}
 	var invalid *record.ProduceError
 	if errors.As(err, &invalid) {
@@ -240,7 +243,7 @@ func (op *produceOp) free() {
 	clear(op.topics)
 	clear(op.parts)
 	clear(op.brokers)
-	op.api, op.r, op.timer, op.sent = nil, nil, nil, false
+	op.api, op.r, op.timer, op.sent, op.txn = nil, nil, nil, false, producedTxn{}
 	op.topics, op.parts, op.brokers = op.topics[:0], op.parts[:0], op.brokers[:0]
 	produceOps.Put(op)
 }

@@ -25,7 +25,7 @@ const (
 func (op *produceOp) read(raw []byte) {
 	d := wire.Dec{B: raw, Flexible: op.r.Version >= produceFlexible}
 	if op.r.Version >= 3 {
-		d.StringBytes() // the transactional id, which the batches have to say, too
+		op.txn.id = d.StringBytes()
 	}
 	op.acks = d.Int16()
 	op.timeout = time.Duration(d.Int32()) * time.Millisecond

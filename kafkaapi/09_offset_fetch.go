@@ -3,6 +3,7 @@ package kafkaapi
 import (
 	"errors"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/auth"
@@ -27,6 +28,9 @@ func (a *API) offsetFetch(r *wire.Request) {
 		a.owners.AwaitOwner(r.Session.Tenant, names...)
 		for i := range req.Groups {
 			resp.Groups = append(resp.Groups, a.fetchGroupOffsets(who, &req.Groups[i], req.Version))
+			if req.RequireStable {
+				a.withholdStaged(who.tenant, &resp.Groups[i])
+			}
 		}
 		r.Reply(&resp)
 		return
@@ -40,6 +44,9 @@ func (a *API) offsetFetch(r *wire.Request) {
 		asked.Topics = append(asked.Topics, kmsg.OffsetFetchRequestGroupTopic{Topic: t.Topic, Partitions: t.Partitions})
 	}
 	found := a.fetchGroupOffsets(who, &asked, req.Version)
+	if req.RequireStable {
+		a.withholdStaged(who.tenant, &found)
+	}
 	resp.ErrorCode = found.ErrorCode
 	for _, t := range found.Topics {
 		rt := kmsg.NewOffsetFetchResponseTopic()
@@ -52,6 +59,27 @@ func (a *API) offsetFetch(r *wire.Request) {
 		resp.Topics = append(resp.Topics, rt)
 	}
 	r.Reply(&resp)
+}
+
+// withholdStaged has the client ask again for offsets that an open transaction may yet change (KIP-447). It reads the others again from the same
+// table: one may have been committed by a transaction just now.
+func (a *API) withholdStaged(tenant string, group *kmsg.OffsetFetchResponseGroup) {
+	img := a.meta.Image()
+	for _, t := range group.Topics {
+		topic, err := a.find(img, tenant, topicRef{name: t.Topic, id: t.TopicID})
+		for i := range t.Partitions {
+			p := &t.Partitions[i]
+			if err != nil || p.ErrorCode != 0 {
+				continue
+			}
+			if img.OffsetIsStaged(tenant, group.Group, topic.ID, p.Partition) {
+				*p = noOffset(p.Partition)
+				p.ErrorCode = kerr.UnstableOffsetCommit.Code
+			} else if o, ok := img.Offset(tenant, group.Group, topic.ID, p.Partition); ok {
+				setOffset(p, o)
+			}
+		}
+	}
 }
 
 // offsetReader collects the offsets of one group in the order of the request.

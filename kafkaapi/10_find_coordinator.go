@@ -21,8 +21,7 @@ const (
 //
 // A group's coordinator is the owner of its shard in what this node has applied. That may lag: the broker
 // it names then knows better, and sends the client back here. If that one lags, it catches up before it
-// answers anything (AwaitOwner). Transactions have no coordinator yet, and the answer says so in a
-// code that a client does not retry.
+// answers anything (AwaitOwner). Transactional ids lie in the same shards.
 func (a *API) findCoordinator(r *wire.Request) {
 	req := r.Body.(*kmsg.FindCoordinatorRequest)
 	resp, who := kmsg.NewFindCoordinatorResponse(), a.caller(r)
@@ -42,27 +41,31 @@ func (a *API) findCoordinator(r *wire.Request) {
 func (a *API) coordinatorOf(r *wire.Request, who caller, key string, kind int8) kmsg.FindCoordinatorResponseCoordinator {
 	c := kmsg.NewFindCoordinatorResponseCoordinator()
 	c.Key, c.NodeID, c.Port = key, -1, -1
-	var err error
-	switch kind {
-	case groupCoordinator:
-		if err = who.onGroup(auth.Describe, key); err != nil {
-			break
-		}
-		img := a.meta.Image()
-		owner, registered := img.Broker(img.Shard(raftmeta.ShardOf(who.tenant, key)).Owner)
-		if registered {
-			owner, registered = seenFrom(r.Session, owner)
-		}
-		if !registered || owner.State != raftmeta.Active {
-			err = refuse(kerr.CoordinatorNotAvailable, "no active broker coordinates this group at the moment")
-			break
-		}
-		c.NodeID, c.Host, c.Port = owner.ID, owner.KafkaHost, owner.KafkaPort
-	case transactionCoordinator:
-		err = refuse(kerr.UnsupportedVersion, "transactions are not supported by this server")
-	default:
-		err = refuse(kerr.InvalidRequest, fmt.Sprintf("coordinator type %d is not known", kind))
+	img := a.meta.Image()
+	if err := mayFind(img, who, key, kind); err != nil {
+		c.ErrorCode, c.ErrorMessage = a.codeOf(err), messageOf(err)
+		return c
 	}
-	c.ErrorCode, c.ErrorMessage = a.codeOf(err), messageOf(err)
+	owner, registered := img.Broker(img.Shard(raftmeta.ShardOf(who.tenant, key)).Owner)
+	if registered {
+		owner, registered = seenFrom(r.Session, owner)
+	}
+	if !registered || owner.State != raftmeta.Active {
+		c.ErrorCode, c.ErrorMessage = kerr.CoordinatorNotAvailable.Code, nullable("no active broker coordinates this at the moment")
+		return c
+	}
+	c.NodeID, c.Host, c.Port = owner.ID, owner.KafkaHost, owner.KafkaPort
 	return c
+}
+
+func mayFind(img *raftmeta.Image, who caller, key string, kind int8) error {
+	switch {
+	case kind == groupCoordinator:
+		return who.onGroup(auth.Describe, key)
+	case kind != transactionCoordinator:
+		return refuse(kerr.InvalidRequest, fmt.Sprintf("coordinator type %d is not known", kind))
+	case img.FeatureLevel() < raftmeta.TransactionLevel:
+		return errNoTransactions
+	}
+	return who.onTxn(auth.Describe, key)
 }

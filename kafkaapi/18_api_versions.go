@@ -16,8 +16,6 @@ var softwareName = regexp.MustCompile(`^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9]
 
 // ApiVersions (18), v0-v5. KIP-35, 511, 584, 1242. Requests of a newer version never come here: the
 // connection answers them in the layout of v0.
-//
-// The only feature is FeatureLevel: a client that saw transaction.version would begin to rely on it.
 func (a *API) apiVersions(r *wire.Request) { answerVersions(r, a.served, a.levels, a) }
 
 // answerVersions does without an API while the node has no metadata, which other brokers do not wait for.
@@ -27,7 +25,7 @@ func answerVersions(r *wire.Request, served []wire.Range, levels raftmeta.Levels
 	resp.FinalizedFeaturesEpoch = -1
 	resp.ErrorCode = checkHandshake(req, r.Session, a)
 	if resp.ErrorCode == 0 {
-		addFeatures(&resp, levels, a)
+		addFeatures(&resp, req.Version, levels, a)
 		for _, one := range served {
 			if a != nil && a.withholds(kmsg.Key(one.Key)) {
 				continue
@@ -43,21 +41,6 @@ func answerVersions(r *wire.Request, served []wire.Range, levels raftmeta.Levels
 		}
 	}
 	r.Reply(&resp)
-}
-
-// addFeatures tells which feature levels this release knows and, once there are metadata, at which the cluster
-// is. The epoch is the position in their log: clients keep the answer of the largest.
-func addFeatures(resp *kmsg.ApiVersionsResponse, levels raftmeta.Levels, a *API) {
-	resp.SupportedFeatures = []kmsg.ApiVersionsResponseSupportedFeature{{
-		Name: FeatureLevel, MinVersion: int16(levels.Min), MaxVersion: int16(levels.Max),
-	}}
-	if a == nil {
-		return
-	}
-	img := a.meta.Image()
-	level := int16(img.FeatureLevel())
-	resp.FinalizedFeaturesEpoch = int64(img.Index())
-	resp.FinalizedFeatures = []kmsg.ApiVersionsResponseFinalizedFeature{{Name: FeatureLevel, MinVersionLevel: level, MaxVersionLevel: level}}
 }
 
 // checkHandshake returns the code for what a client says of itself and of whom it means to talk to.

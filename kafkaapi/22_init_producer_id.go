@@ -2,6 +2,7 @@ package kafkaapi
 
 import (
 	"context"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -13,36 +14,42 @@ import (
 
 // InitProducerId (22), v0-v5. KIP-98, 360, 588, 890.
 //
-// Every call gets a new producer id with epoch 0; only transactions would let a producer take over the
-// id of another, and those have no coordinator yet.
+// Without a transactional id every call gets a new producer id with epoch 0. With one it fences whoever had that before.
 func (a *API) initProducerID(r *wire.Request) {
 	req := r.Body.(*kmsg.InitProducerIDRequest)
 	resp := kmsg.NewInitProducerIDResponse()
-	resp.ProducerID, resp.ProducerEpoch = -1, -1
-	id, err := a.newProducerID(r, req)
-	if resp.ErrorCode = a.codeOf(err); err == nil {
-		resp.ProducerID, resp.ProducerEpoch = id, 0
+	ctx, cancel := a.bounded(r, 0)
+	defer cancel()
+	p, err := a.initProducer(ctx, a.caller(r), req)
+	if err != nil {
+		p = raftmeta.NoProducer
 	}
+	resp.ErrorCode, resp.ProducerID, resp.ProducerEpoch = a.codeOf(inTermsOf(r, err)), p.ID, p.Epoch
 	r.Reply(&resp)
 }
 
-func (a *API) newProducerID(r *wire.Request, req *kmsg.InitProducerIDRequest) (int64, error) {
-	switch {
-	case req.TransactionalID != nil && *req.TransactionalID == "":
-		return 0, refuse(kerr.InvalidRequest, "the transactional id is empty")
-	case req.TransactionalID != nil:
-		return 0, refuse(kerr.UnsupportedVersion, "transactions are not supported by this server")
-	case req.Version >= 3 && (req.ProducerID == -1) != (req.ProducerEpoch == -1):
-		return 0, refuse(kerr.InvalidRequest, "producer id and epoch go together")
+func (a *API) initProducer(ctx context.Context, who caller, req *kmsg.InitProducerIDRequest) (p raftmeta.Producer, err error) {
+	if (req.ProducerID == -1) != (req.ProducerEpoch == -1) {
+		return p, refuse(kerr.InvalidRequest, "producer id and epoch go together")
 	}
-	if who := a.caller(r); !who.HasSome(auth.Write, auth.Topic) {
+	if req.TransactionalID != nil {
+		w, err := a.writer(who, *req.TransactionalID, raftmeta.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch})
+		if err != nil {
+			return p, err
+		}
+		timeout := time.Duration(req.TransactionTimeoutMillis) * time.Millisecond
+		if timeout <= 0 || timeout > a.settings.Broker().Transactions.MaxTimeout {
+			return p, kerr.InvalidTransactionTimeout
+		}
+		return a.txns.Init(ctx, w.Key, w.Producer, timeout)
+	}
+	if !who.HasSome(auth.Write, auth.Topic) {
 		if err := who.onCluster(auth.IdempotentWrite); err != nil {
-			return 0, err
+			return p, err
 		}
 	}
-	ctx, cancel := a.bounded(r, 0)
-	defer cancel()
-	return a.producerIDs.next(ctx)
+	p.ID, err = a.producerIDs.next(ctx)
+	return p, err
 }
 
 // producerIDs hands out ids from a block that the metadata log reserved for this broker. What is left of

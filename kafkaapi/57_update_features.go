@@ -1,6 +1,7 @@
 package kafkaapi
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -18,7 +19,7 @@ const FeatureLevel = "chronik.metadata.version"
 // upgradeOnly is the type of an update that is no downgrade, since v1.
 const upgradeOnly int8 = 1
 
-// UpdateFeatures (57), v0-v2. KIP-584, 778. All updates of a request are made or none. There is one feature to raise,
+// UpdateFeatures (57), v0-v2. KIP-584, 778. All updates of a request are made or none. There is one level to raise,
 // and none to lower: what was written at a level cannot be undone, so both kinds of downgrade are refused.
 func (a *API) updateFeatures(r *wire.Request) {
 	req := r.Body.(*kmsg.UpdateFeaturesRequest)
@@ -40,10 +41,11 @@ func (a *API) raiseFeatures(ctx context.Context, req *kmsg.UpdateFeaturesRequest
 	wanted := img.FeatureLevel()
 	for _, update := range req.FeatureUpdates {
 		upgrade := update.UpgradeType == upgradeOnly || req.Version == 0 && !update.AllowDowngrade
-		if why := refusedUpdate(img, update.Feature, update.MaxVersionLevel, upgrade); why != "" {
+		level, why := levelFor(img, update.Feature, update.MaxVersionLevel)
+		if why = cmp.Or(why, refusedUpdate(img, level, upgrade)); why != "" {
 			return refuse(kerr.InvalidUpdateVersion, fmt.Sprintf("feature %s cannot be set to %d: %s", update.Feature, update.MaxVersionLevel, why))
 		}
-		wanted = max(wanted, uint16(update.MaxVersionLevel))
+		wanted = max(wanted, uint16(level))
 	}
 	if req.ValidateOnly || wanted == img.FeatureLevel() {
 		return nil
@@ -55,13 +57,28 @@ func (a *API) raiseFeatures(ctx context.Context, req *kmsg.UpdateFeaturesRequest
 	return err
 }
 
-// refusedUpdate says why a feature cannot be set to a level, nothing if it can. The table judges again; but nodes of
+// levelFor is the feature level at which a feature has a version, or why there is none.
+func levelFor(img *raftmeta.Image, feature string, version int16) (level int16, why string) {
+	if feature == FeatureLevel {
+		return version, ""
+	}
+	for _, f := range kafkaFeatures {
+		switch {
+		case f.name != feature:
+		case f.version == version:
+			return int16(max(f.level, img.FeatureLevel())), ""
+		default:
+			return 0, fmt.Sprintf("it can only be raised to %d", f.version)
+		}
+	}
+	return 0, "there is no such feature, only " + FeatureLevel + " and those that come with it"
+}
+
+// refusedUpdate says why the feature level cannot be set, nothing if it can. The table judges again; but nodes of
 // before there were feature levels would stop at the question.
-func refusedUpdate(img *raftmeta.Image, feature string, level int16, upgrade bool) string {
+func refusedUpdate(img *raftmeta.Image, level int16, upgrade bool) string {
 	current := int16(img.FeatureLevel())
 	switch {
-	case feature != FeatureLevel:
-		return "there is no such feature, only " + FeatureLevel
 	case level < current:
 		return fmt.Sprintf("it is %d and never falls, because nothing that was written since can be undone", current)
 	case level > current && !upgrade:

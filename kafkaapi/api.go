@@ -32,6 +32,7 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/rights"
 	"github.com/chronik-stream/chronik/settings"
+	"github.com/chronik-stream/chronik/txn"
 	"github.com/chronik-stream/chronik/wire"
 )
 
@@ -53,6 +54,7 @@ type Options struct {
 	Logs    *log.Dir
 	Groups  *groups.Coordinator
 	Owners  *groups.Ownership // tells whether Groups coordinates a group
+	Txns    *txn.Coordinator
 
 	Deadlines *deadline.Queue // of requests that wait, other than fetches
 	Tasks     *tasks.Group
@@ -90,6 +92,7 @@ type API struct {
 	logs    *log.Dir
 	groups  *groups.Coordinator
 	owners  *groups.Ownership
+	txns    *txn.Coordinator
 
 	sessions     *fetchSessions
 	peerSessions *fetchSessions
@@ -118,7 +121,7 @@ const (
 func New(life context.Context, o Options) *API {
 	a := &API{
 		nodeID: o.NodeID, epoch: o.Epoch, rack: o.Rack, levels: o.Levels, served: advertised(), settings: o.Settings, rights: o.Rights, quotas: o.Quotas, tenants: o.Tenants,
-		meta: o.Meta, cluster: o.Cluster, host: o.Host, logDir: o.LogDir, logs: o.Logs, groups: o.Groups, owners: o.Owners,
+		meta: o.Meta, cluster: o.Cluster, host: o.Host, logDir: o.LogDir, logs: o.Logs, groups: o.Groups, owners: o.Owners, txns: o.Txns,
 		polls: deadline.New(), deadlines: o.Deadlines, tasks: o.Tasks, now: o.Now, logger: o.Logger, audit: o.Audit,
 	}
 	a.sessions = newFetchSessions(a.now, func() int { return a.settings.Broker().FetchSessionSlots })

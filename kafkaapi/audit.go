@@ -122,6 +122,14 @@ func changesOf(req kmsg.Request, resp kmsg.Response) []changed {
 				add(p.ErrorCode, "replicas of %s-%d", t.Topic, p.Partition)
 			}
 		}
+	case *kmsg.WriteTxnMarkersResponse:
+		for _, m := range resp.Markers {
+			for _, t := range m.Topics {
+				for _, p := range t.Partitions {
+					add(p.ErrorCode, "transaction of producer %d in %s-%d", m.ProducerID, t.Topic, p.Partition)
+				}
+			}
+		}
 	case *kmsg.ElectLeadersResponse:
 		add(resp.ErrorCode, "leaders")
 	case *kmsg.UpdateFeaturesResponse:

@@ -10,6 +10,7 @@ import (
 	"github.com/chronik-stream/chronik/partition"
 	"github.com/chronik-stream/chronik/partition/log"
 	"github.com/chronik-stream/chronik/raftmeta"
+	"github.com/chronik-stream/chronik/txn"
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
@@ -38,6 +39,9 @@ var codes = []struct {
 	{log.ErrClosed, kerr.NotLeaderForPartition},
 	{log.ErrStaleEpoch, kerr.NotLeaderForPartition},
 	{log.ErrInvalidTxnState, kerr.InvalidTxnState},
+	{log.ErrCoordinatorFenced, kerr.TransactionCoordinatorFenced},
+
+	{txn.ErrUnavailable, kerr.CoordinatorNotAvailable},
 
 	{record.ErrTooLarge, kerr.MessageTooLarge},
 	{record.ErrTimestamp, kerr.InvalidTimestamp},
@@ -78,6 +82,13 @@ var codes = []struct {
 	{raftmeta.ErrUnknownTenant, kerr.RequestTimedOut}, // it goes: its connections end with their next request
 	{raftmeta.ErrTenantFull, kerr.PolicyViolation},
 	{raftmeta.ErrDerivedOtherwise, kerr.UnacceptableCredential},
+	{raftmeta.ErrUnknownProducer, kerr.InvalidProducerIDMapping},
+	{raftmeta.ErrProducerFenced, kerr.ProducerFenced},    // older versions: see inTermsOf
+	{raftmeta.ErrNotEnrolled, kerr.TransactionAbortable}, // the same
+	{raftmeta.ErrTxnEnding, kerr.ConcurrentTransactions},
+	{raftmeta.ErrTxnState, kerr.InvalidTxnState},
+	{raftmeta.ErrTxnTooLarge, kerr.PolicyViolation},
+	{raftmeta.ErrTooManyTxns, kerr.PolicyViolation},
 	{raftmeta.ErrTooLarge, kerr.InvalidRequest},
 	{raftmeta.ErrTopicIDUsed, kerr.RequestTimedOut}, // 128 random bits met twice: the client tries again
 	{raftmeta.ErrOutcomeUnknown, kerr.RequestTimedOut},

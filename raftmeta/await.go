@@ -26,3 +26,30 @@ func (n *Node) Await(ctx context.Context, until time.Time, wanted func(*Image) b
 	}
 	return true
 }
+
+// reachPoll is how often Reach looks whether an entry has come.
+const reachPoll = 500 * time.Microsecond
+
+// Reach returns once this node has applied an entry that another has. It does not wait for the leader to say that the entry is committed; see tell.
+func (n *Node) Reach(ctx context.Context, entry Committed) error {
+	for told, pause := false, reachPoll; ; pause = min(pause+pause/4, leaderPoll) {
+		moved := n.outcomes.next()
+		if n.Image().Index() >= entry.Index {
+			return nil
+		}
+		if !told && n.raft.CurrentTerm() == entry.Term && n.raft.LastIndex() >= entry.Index {
+			if leader, known := n.Leader(); known && leader.ID != string(n.id) { // of that term or a later one, which makes the message void
+				n.tellSoon(committedBy{leader, entry})
+				told = true
+			}
+		}
+		select {
+		case <-moved:
+		case <-time.After(pause):
+		case <-n.closed:
+			return ErrClosed
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}

@@ -41,7 +41,7 @@ func golden(t *testing.T, name, got string) {
 // exampleCommands has one of every kind with every field set.
 func exampleCommands() []Command {
 	change := ConfigChange{Replace: true, Ops: []ConfigOp{{Kind: ConfigAppend, Key: "k", Value: "v", Base: "b"}}}
-	return []Command{
+	return append([]Command{
 		&InitCluster{testID(1)},
 		&RegisterBroker{1, testID(2), []uuid.ID{testID(3)}, "host", 9092, "peer:9093", "rack", true, []TopicPartition{{testID(4), 1}}, 299, Levels{}},
 		&RegisterBroker{ID: 1, Incarnation: testID(2), Levels: Levels{1, 2}},
@@ -78,7 +78,7 @@ func exampleCommands() []Command {
 		&AlterQuotas{[]Quota{exampleQuota(1e6), {}}},
 		&PutTenant{exampleTenant()},
 		&RemoveTenant{"tenant"},
-	}
+	}, exampleTxnCommands()...)
 }
 
 func exampleGroup() Group {

@@ -25,7 +25,9 @@ type Result struct {
 	Topic        *Topic          // CreateTopic, CreatePartitions, SetTopicConfig: as committed, shared, read-only
 	Partition    *Partition      // AlterPartition, ElectLeader, RecoverLeader, ReportDamage, Reassign: as committed, shared, read-only
 	ProducerIDs  ProducerIDBlock // AllocateProducerIDs
-	OffsetErrors []error         // CommitOffsets: nil if all were stored, else one per offset, nil or a Rejection
+	OffsetErrors []error         // CommitOffsets, StageOffsets: nil if all were stored, else one per offset, nil or a Rejection
+	Txn          *Transaction    // InitTxn, EnrolTxn, EndTxn: as committed, shared, read-only
+	Aborted      int             // TendTxns
 }
 
 // ProducerIDBlock is the half-open range [First, First+Count) of producer ids.
@@ -72,6 +74,11 @@ const (
 	kindRemoveTenant
 	kindSetEndpoints
 	kindAlterConsumerGroup
+	kindInitTxn
+	kindEnrolTxn
+	kindEndTxn
+	kindTendTxns
+	kindStageOffsets
 )
 
 // newestVersion is that of the encodings of a kind that this release reads.
@@ -169,6 +176,16 @@ func newCommand(k kind) Command {
 		return &SetEndpoints{}
 	case kindAlterConsumerGroup:
 		return &AlterConsumerGroup{}
+	case kindInitTxn:
+		return &InitTxn{}
+	case kindEnrolTxn:
+		return &EnrolTxn{}
+	case kindEndTxn:
+		return &EndTxn{}
+	case kindTendTxns:
+		return &TendTxns{}
+	case kindStageOffsets:
+		return &StageOffsets{}
 	}
 	return nil
 }

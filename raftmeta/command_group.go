@@ -81,10 +81,8 @@ func (x *DeleteGroup) apply(e *edit) (Result, error) {
 	case g.HasMembers():
 		return Result{}, ErrNonEmptyGroup
 	}
-	if x.IfNoOffsets {
-		for range values(e.offsets.root(), appendOffsetPrefix(nil, x.Tenant, x.ID)) {
-			return Result{}, ErrGroupHasOffsets
-		}
+	if prefix := appendOffsetPrefix(nil, x.Tenant, x.ID); x.IfNoOffsets && (hasPrefix(e.offsets.root(), prefix) || hasPrefix(e.staged.root(), prefix)) {
+		return Result{}, ErrGroupHasOffsets
 	}
 	e.deleteGroup(g)
 	return Result{}, nil
@@ -128,12 +126,26 @@ func (x *CommitOffsets) apply(e *edit) (Result, error) {
 	if err := e.checkTenant(x.Tenant); err != nil {
 		return Result{}, err
 	}
-	g, exists := e.group(x.Tenant, x.Group)
-	if err := x.checkMember(g, exists); err != nil {
+	if err := x.checkMember(e.group(x.Tenant, x.Group)); err != nil {
 		return Result{}, err
 	}
-	var result Result
-	stored, last := false, int64(0)
+	return x.store(e, e.base.index), nil
+}
+
+// store commits the offsets, which were sent at an index of the log.
+func (x *CommitOffsets) store(e *edit, sent uint64) Result {
+	offsets, result := x.known(e)
+	for _, o := range offsets {
+		e.putOffset(x.Tenant, x.Group, o)
+	}
+	e.keepGroup(x.Tenant, x.Group, offsets)
+	e.overtakeStaged(x.Tenant, x.Group, offsets, sent)
+	return result
+}
+
+// known returns the offsets whose partitions exist, and what is wrong with the others.
+func (x *CommitOffsets) known(e *edit) (offsets []CommittedOffset, result Result) {
+	offsets = make([]CommittedOffset, 0, len(x.Offsets))
 	for i, o := range x.Offsets {
 		if _, _, err := e.partition(o.TopicID, o.Partition); err != nil {
 			if result.OffsetErrors == nil {
@@ -142,13 +154,21 @@ func (x *CommitOffsets) apply(e *edit) (Result, error) {
 			result.OffsetErrors[i] = err
 			continue
 		}
-		e.putOffset(x.Tenant, x.Group, o)
-		stored, last = true, max(last, o.CommittedAt)
+		offsets = append(offsets, o)
 	}
-	if stored && !exists {
-		e.putGroup(&Group{Tenant: x.Tenant, ID: x.Group, EmptySince: last})
+	return offsets, result
+}
+
+// keepGroup creates a group that has nothing but these offsets.
+func (e *edit) keepGroup(tenant, id string, offsets []CommittedOffset) {
+	if _, exists := e.group(tenant, id); exists || len(offsets) == 0 {
+		return
 	}
-	return result, nil
+	g := &Group{Tenant: tenant, ID: id}
+	for _, o := range offsets {
+		g.EmptySince = max(g.EmptySince, o.CommittedAt)
+	}
+	e.putGroup(g)
 }
 
 func (x *CommitOffsets) checkMember(g *Group, exists bool) error {

@@ -32,6 +32,9 @@ type edit struct {
 	tokens       table[*Token]
 	quotas       table[*Quota]
 	tenants      table[*Tenant]
+	txns         table[*Transaction]
+	unfinished   table[*Transaction]
+	staged       table[string]
 	offsetGroups table[int]
 
 	partitionCounts table[int64]
@@ -91,6 +94,9 @@ func newEdit(im *Image) *edit {
 		tokens:       table[*Token]{tree: im.tokens},
 		quotas:       table[*Quota]{tree: im.quotas},
 		tenants:      table[*Tenant]{tree: im.tenants},
+		txns:         table[*Transaction]{tree: im.txns},
+		unfinished:   table[*Transaction]{tree: im.unfinished},
+		staged:       table[string]{tree: im.staged},
 		offsetGroups: table[int]{tree: im.offsetGroups},
 
 		partitionCounts: table[int64]{tree: im.partitionCounts},
@@ -125,6 +131,9 @@ func (e *edit) done() *Image {
 	im.tokens = e.tokens.commit()
 	im.quotas = e.quotas.commit()
 	im.tenants = e.tenants.commit()
+	im.txns = e.txns.commit()
+	im.unfinished = e.unfinished.commit()
+	im.staged = e.staged.commit()
 	im.offsetGroups = e.offsetGroups.commit()
 	im.partitionCounts = e.partitionCounts.commit()
 	return &im

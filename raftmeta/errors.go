@@ -58,6 +58,13 @@ const (
 	ErrTenantFull                                // POLICY_VIOLATION
 	ErrTenantHasFiles                            // who deletes the tenant waits
 	ErrDerivedOtherwise                          // UNACCEPTABLE_CREDENTIAL
+	ErrUnknownProducer                           // INVALID_PRODUCER_ID_MAPPING
+	ErrProducerFenced                            // PRODUCER_FENCED or INVALID_PRODUCER_EPOCH
+	ErrTxnEnding                                 // CONCURRENT_TRANSACTIONS
+	ErrTxnState                                  // INVALID_TXN_STATE
+	ErrNotEnrolled                               // TRANSACTION_ABORTABLE or INVALID_TXN_STATE
+	ErrTxnTooLarge                               // POLICY_VIOLATION
+	ErrTooManyTxns                               // POLICY_VIOLATION
 	rejectionEnd
 )
 
@@ -108,6 +115,13 @@ var rejectionText = [rejectionEnd]string{
 	ErrTenantFull:           "the tenant would have more partitions than it may",
 	ErrTenantHasFiles:       "brokers still hold files of the tenant",
 	ErrDerivedOtherwise:     "somebody else has changed the password meanwhile: try again",
+	ErrUnknownProducer:      "the transactional id has expired, or belongs to another producer id",
+	ErrProducerFenced:       "the transaction has timed out, or a newer producer has the transactional id",
+	ErrTxnEnding:            "the last transaction has not ended in all its partitions yet",
+	ErrTxnState:             "the transaction is not in a state to end this way",
+	ErrNotEnrolled:          "this is no part of an open transaction",
+	ErrTxnTooLarge:          fmt.Sprintf("a transaction has at most %d partitions, %d groups and %d MiB of offsets", maxTxnPartitions, maxTxnGroups, maxStagedBytes>>20),
+	ErrTooManyTxns:          fmt.Sprintf("there would be more than %d transactional ids: use them again, or lower transactional.id.expiration.ms", MaxTransactions),
 }
 
 // Error says what was wrong, without the object's name: the caller knows that.

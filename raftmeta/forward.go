@@ -113,16 +113,20 @@ func (n *Node) commitOnce(entry []byte) (any, error) {
 
 // appliedHere waits until this node has applied an entry, and returns what its fsm made of it.
 func (n *Node) appliedHere(by committedBy) (any, error) {
-	select {
-	case n.committed <- by:
-	default: // the leader will say it
-	}
+	n.tellSoon(by)
 	ctx, cancel := context.WithTimeout(n.life, forwardWait)
 	defer cancel()
 	return n.outcomes.wait(ctx, by.entry.Index)
 }
 
-// tellAll tells what appliedHere waits for. It is a goroutine of its own, as a server may not reach the address that others
+func (n *Node) tellSoon(by committedBy) {
+	select {
+	case n.committed <- by:
+	default: // the leader will say it
+	}
+}
+
+// tellAll tells what appliedHere and Reach wait for. It is a goroutine of its own, as a server may not reach the address that others
 // know it by, and then what it sends itself is under way until transportTimeout.
 func (n *Node) tellAll() {
 	for {
@@ -140,7 +144,7 @@ func (n *Node) tellAll() {
 // entry there, or none yet, knows to ignore it, and waits for the leader's.
 //
 // The library also takes it for a sign of life of the leader, which LastContact tells and cluster.Node's Isolated and
-// OutOfTouch go by. That is true: the leader has answered this node a moment ago.
+// OutOfTouch go by. That is true: the leader has answered this node, or sent it the entry, a moment ago.
 func (n *Node) tell(by committedBy) {
 	behind := n.raft.LastIndex()+farBehind < by.entry.Index // it would only warn of that
 	if by.entry.Term == 0 || behind || n.raft.CommitIndex() >= by.entry.Index {
@@ -195,6 +199,16 @@ func (o *outcomes) note(entries []entryOutcome, last uint64) {
 	o.last = max(o.last, last)
 	close(o.moved)
 	o.moved = make(chan struct{})
+}
+
+// next is closed when more is applied. Without outcomes it never is.
+func (o *outcomes) next() <-chan struct{} {
+	if o == nil {
+		return nil
+	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.moved
 }
 
 // wait returns the outcomes of the entry at index once it is applied here.

@@ -20,6 +20,7 @@ type Image struct {
 	decoyKey       DecoyKey
 	aclCount       int
 	tokenCount     int
+	txnCount       int
 	quotaCount     int
 	shards         [GroupShards]Shard
 	audit          Audit
@@ -39,6 +40,9 @@ type Image struct {
 	tokens     *iradix.Tree[*Token]            // nameKey, by id
 	quotas     *iradix.Tree[*Quota]            // entityKey
 	tenants    *iradix.Tree[*Tenant]           // name
+	txns       *iradix.Tree[*Transaction]      // nameKey
+	unfinished *iradix.Tree[*Transaction]      // nameKey: some of the same
+	staged     *iradix.Tree[string]            // offsetKey and transactional id, for each StagedOffset: that id
 	// offsetGroups counts, per topicGroupKey, the partitions of a topic for which a group has an offset:
 	// it finds the offsets that vanish with a topic without a walk over those of all groups.
 	offsetGroups *iradix.Tree[int]
@@ -64,6 +68,9 @@ func newImage() *Image {
 		tokens:       iradix.New[*Token](),
 		quotas:       iradix.New[*Quota](),
 		tenants:      iradix.New[*Tenant](),
+		txns:         iradix.New[*Transaction](),
+		unfinished:   iradix.New[*Transaction](),
+		staged:       iradix.New[string](),
 		offsetGroups: iradix.New[int](),
 
 		partitionCounts: iradix.New[int64](),
@@ -75,6 +82,9 @@ func (im *Image) Index() uint64 { return im.index }
 
 // Term is the Raft term of the entry at Index.
 func (im *Image) Term() uint64 { return im.term }
+
+// Position names the entry at Index.
+func (im *Image) Position() Committed { return Committed{im.index, im.term} }
 
 // ClusterID is zero until InitCluster was applied.
 func (im *Image) ClusterID() uuid.ID { return im.clusterID }

@@ -17,4 +17,5 @@ const (
 	recordQuota
 	recordTenant
 	recordConsumer // only in the state sum: a snapshot has the members in the record of their group
+	recordTransaction
 )

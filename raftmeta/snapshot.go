@@ -154,6 +154,9 @@ func writeSnapshot(w io.Writer, im *Image) error {
 	for q := range values(im.quotas.Root(), nil) {
 		s.record(recordQuota, func(c *coder) { quotaFields(c, q) })
 	}
+	for t := range im.AllTransactions() {
+		s.record(recordTransaction, func(c *coder) { txnFields(c, t) })
+	}
 	s.write([]byte{recordEnd})
 	s.write(binary.LittleEndian.AppendUint32(nil, s.crc))
 	if s.err == nil {
@@ -347,6 +350,10 @@ func (e *edit) load(kind byte, body []byte) error {
 		x := &Token{}
 		return loadObject(body, func(c *coder) { tokenFields(c, x) },
 			func() bool { _, ok := e.token(x.Tenant, x.ID); return ok || !x.valid() }, func() { e.putToken(x) })
+	case recordTransaction:
+		t := &Transaction{}
+		return loadObject(body, func(c *coder) { txnFields(c, t) },
+			func() bool { return e.txn(t.Tenant, t.ID) != nil || !validTenant(t.Tenant) }, func() { e.putTxn(t) })
 	case recordQuota:
 		q := &Quota{}
 		return loadObject(body, func(c *coder) { quotaFields(c, q) },

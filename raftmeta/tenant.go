@@ -165,6 +165,7 @@ func (x *RemoveTenant) apply(e *edit) (Result, error) {
 func (e *edit) removeSomeOf(tenant string) bool {
 	prefix := appendNameKey(nil, tenant, "")
 	return removeSome(&e.topics, prefix, e.deleteTopic) ||
+		removeSome(&e.txns, prefix, e.removeTxn) ||
 		removeSome(&e.groups, prefix, e.deleteGroup) ||
 		removeSome(&e.tokens, prefix, e.removeToken) ||
 		removeSome(&e.users, prefix, e.removeUser) ||

@@ -29,6 +29,11 @@ func (t *Topic) ReplicationFactor() int {
 	return len(p.Replicas) - len(p.Removing)
 }
 
+// Has tells whether the topic has a partition of this number.
+func (t *Topic) Has(partition int32) bool {
+	return partition >= 0 && int(partition) < len(t.Partitions)
+}
+
 // Partition is who holds one partition, and who leads it. It holds no offsets of any kind.
 type Partition struct {
 	Replicas       []int32 // order is preference; during a reassignment those of before and those to come

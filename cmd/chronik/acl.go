@@ -22,9 +22,10 @@ type aclCmd struct {
 
 // aclResources are what an ACL is about.
 type aclResources struct {
-	Topic   []string `complete:"topic" help:"A topic; a name that ends with * is the beginning of names, * alone is all." placeholder:"NAME" env:"-"`
-	Group   []string `complete:"group" help:"A consumer group, in the same way." placeholder:"NAME" env:"-"`
-	Cluster bool     `help:"The cluster itself." env:"-"`
+	Topic           []string `complete:"topic" help:"A topic; a name that ends with * is the beginning of names, * alone is all." placeholder:"NAME" env:"-"`
+	Group           []string `complete:"group" help:"A consumer group, in the same way." placeholder:"NAME" env:"-"`
+	TransactionalID []string `name:"transactional-id" help:"A transactional id, in the same way." placeholder:"NAME" env:"-"`
+	Cluster         bool     `help:"The cluster itself." env:"-"`
 }
 
 // aclResource is one of them, in Kafka's terms.
@@ -46,6 +47,7 @@ func (r *aclResources) all() (list []aclResource) {
 	}
 	add(kmsg.ACLResourceTypeTopic, r.Topic)
 	add(kmsg.ACLResourceTypeGroup, r.Group)
+	add(kmsg.ACLResourceTypeTransactionalId, r.TransactionalID)
 	if r.Cluster {
 		list = append(list, aclResource{kmsg.ACLResourceTypeCluster, kmsg.ACLResourcePatternTypeLiteral, auth.TheCluster})
 	}
@@ -72,7 +74,7 @@ type aclCreateCmd struct {
 func (c *aclCreateCmd) Run(a *app) error {
 	resources := c.all()
 	if len(resources) == 0 {
-		return wrongUse("say what it is about: --topic, --group or --cluster")
+		return wrongUse("say what it is about: --topic, --group, --transactional-id or --cluster")
 	}
 	req := kmsg.NewPtrCreateACLsRequest()
 	for _, r := range resources {

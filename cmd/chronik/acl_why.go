@@ -22,6 +22,7 @@ type aclWhyCmd struct {
 	Operation string `arg:"" name:"operation" help:"What: see create."`
 	Topic     string `complete:"topic" help:"To this topic." placeholder:"NAME" env:"-" xor:"resource"`
 	Group     string `complete:"group" help:"To this consumer group." placeholder:"NAME" env:"-" xor:"resource"`
+	Txn       string `name:"transactional-id" help:"To this transactional id." placeholder:"NAME" env:"-" xor:"resource"`
 	Cluster   bool   `help:"To the cluster itself." env:"-" xor:"resource"`
 	Host      string `help:"From this address. Default: one that no ACL names." placeholder:"ADDRESS" env:"-"`
 }
@@ -50,8 +51,10 @@ func (c *aclWhyCmd) question() (*question, error) {
 		q.kind, q.name = auth.Topic, c.Topic
 	case c.Group != "":
 		q.kind, q.name = auth.Group, c.Group
+	case c.Txn != "":
+		q.kind, q.name = auth.TransactionalID, c.Txn
 	case !c.Cluster:
-		return nil, wrongUse("say what it is about: --topic, --group or --cluster")
+		return nil, wrongUse("say what it is about: --topic, --group, --transactional-id or --cluster")
 	}
 	if c.Host != "" {
 		if q.host, err = netip.ParseAddr(c.Host); err != nil {

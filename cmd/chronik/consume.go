@@ -25,6 +25,8 @@ type consumeCmd struct {
 	Follow    bool   `short:"f" help:"Wait for new records. Without it, stop at the end the topic has now." env:"-"`
 	Group     string `complete:"group" help:"Consume as a member of this group and commit what was printed." env:"-"`
 	KeyAndAll bool   `name:"verbose" short:"v" help:"Print partition, offset, time and key before each value." env:"-"`
+
+	Uncommitted bool `help:"Print the records of open and aborted transactions, too." env:"-"`
 }
 
 // printedRecord is a record in JSON. Bytes that are no UTF-8 are base64, and say so.
@@ -50,7 +52,10 @@ func (c *consumeCmd) Run(a *app) error {
 		return err
 	}
 	a.note("--from", from.note)
-	options := []kgo.Opt{kgo.ConsumeResetOffset(start)}
+	options := []kgo.Opt{kgo.ConsumeResetOffset(start), kgo.KeepControlRecords()} // a marker may be the last before the end
+	if !c.Uncommitted {
+		options = append(options, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	}
 	switch {
 	case c.Group != "":
 		options = append(options, kgo.ConsumerGroup(c.Group), kgo.ConsumeTopics(c.Topic), kgo.DisableAutoCommit())
@@ -122,7 +127,7 @@ func (c *consumeCmd) consume(a *app, client *kgo.Client, out *bufio.Writer, ends
 			return context.Cause(a.ctx)
 		}
 		if err := fetches.Err(); errors.Is(err, context.DeadlineExceeded) {
-			return nil // nothing more came: the rest was compacted away, deleted, or before --from
+			return nil // nothing more came: the rest was compacted away, deleted, before --from, or behind an open transaction
 		} else if err != nil {
 			return err
 		}
@@ -131,12 +136,15 @@ func (c *consumeCmd) consume(a *app, client *kgo.Client, out *bufio.Writer, ends
 			if end, bounded := ends[r.Partition]; ends != nil && (!bounded || r.Offset >= end) {
 				continue
 			}
-			if err := c.print(a, out, r); err != nil {
-				return err
-			}
 			last[r.Partition] = r
 			if end := ends[r.Partition]; ends != nil && r.Offset >= end-1 {
 				delete(ends, r.Partition)
+			}
+			if r.Attrs.IsControl() {
+				continue
+			}
+			if err := c.print(a, out, r); err != nil {
+				return err
 			}
 			if printed++; printed == c.Max {
 				return c.commit(a.ctx, client, out, last)

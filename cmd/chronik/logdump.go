@@ -34,6 +34,7 @@ type dumpedBatch struct {
 	ProducerEpoch int16          `json:"producer_epoch"`
 	BaseSequence  int32          `json:"base_sequence"`
 	CRC           string         `json:"crc"`
+	Transaction   string         `json:"transaction,omitempty"` // records, commit or abort
 	Records       []dumpedRecord `json:"records,omitempty"`
 }
 
@@ -104,9 +105,9 @@ func (c *logDumpCmd) print(a *app, pos int64, b record.Batch) error {
 	d := dumpedBatch{
 		Position: pos, BaseOffset: b.BaseOffset(), LastOffset: b.LastOffset(), Count: b.Count(), LeaderEpoch: b.LeaderEpoch(),
 		Size: b.Size(), Codec: b.Codec().String(), MaxTimestamp: b.MaxTimestamp(), ProducerID: b.ProducerID(),
-		ProducerEpoch: b.ProducerEpoch(), BaseSequence: b.BaseSequence(), CRC: fmt.Sprintf("%08x", b.CRC()),
+		ProducerEpoch: b.ProducerEpoch(), BaseSequence: b.BaseSequence(), CRC: fmt.Sprintf("%08x", b.CRC()), Transaction: partInTransaction(b),
 	}
-	if c.Records {
+	if c.Records && !b.IsControl() {
 		err := b.Each(dumpLimits, func(r *record.Record) error {
 			d.Records = append(d.Records, dumpedRecord{r.Offset, r.Timestamp, string(r.Key), string(r.Value)})
 			return nil
@@ -121,8 +122,24 @@ func (c *logDumpCmd) print(a *app, pos int64, b record.Batch) error {
 	fmt.Fprintf(a.stdout, "position %d: offsets %d-%d, %d records, %d bytes, %s, epoch %d, producer %d/%d sequence %d, newest %s, crc %s\n",
 		d.Position, d.BaseOffset, d.LastOffset, d.Count, d.Size, d.Codec, d.LeaderEpoch, d.ProducerID, d.ProducerEpoch, d.BaseSequence,
 		time.UnixMilli(d.MaxTimestamp).UTC().Format(time.RFC3339Nano), d.CRC)
+	if d.Transaction != "" {
+		fmt.Fprintln(a.stdout, "  transaction:", d.Transaction)
+	}
 	for _, r := range d.Records {
 		fmt.Fprintf(a.stdout, "  %d\t%s\t%s\n", r.Offset, r.Key, r.Value)
 	}
 	return nil
+}
+
+// partInTransaction is what a batch is to its transaction, "" if it has none.
+func partInTransaction(b record.Batch) string {
+	switch m, isMarker, _ := b.Marker(); {
+	case isMarker && m.Commit:
+		return "commit"
+	case isMarker:
+		return "abort"
+	case b.IsTransactional():
+		return "records"
+	}
+	return ""
 }

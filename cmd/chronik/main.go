@@ -32,6 +32,7 @@ type cli struct {
 	Consume    consumeCmd    `cmd:"" help:"Print the records of a topic."`
 	Search     searchCmd     `cmd:"" help:"Find records of a searchable topic by what they say."`
 	Group      groupCmd      `cmd:"" aliases:"groups" help:"List, describe, reset and delete consumer groups."`
+	Txn        txnCmd        `cmd:"" aliases:"txns,transaction,transactions" help:"List, describe and abort transactions."`
 	User       userCmd       `cmd:"" aliases:"users" help:"Create, list and delete those who log in with a password."`
 	Key        keyCmd        `cmd:"" aliases:"keys" help:"Create, list and delete API keys for the HTTP port."`
 	ACL        aclCmd        `cmd:"" name:"acl" aliases:"acls" help:"Allow or deny users what they may do."`

@@ -3,6 +3,8 @@
 package status
 
 import (
+	"time"
+
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/chronik-stream/chronik/cluster"
@@ -10,6 +12,7 @@ import (
 	"github.com/chronik-stream/chronik/hosting"
 	"github.com/chronik-stream/chronik/httpapi"
 	"github.com/chronik-stream/chronik/raftmeta"
+	"github.com/chronik-stream/chronik/txn"
 )
 
 // Options are what a Node looks at.
@@ -19,6 +22,8 @@ type Options struct {
 	Cluster    *cluster.Node
 	Host       *hosting.Host
 	Groups     *groups.Coordinator
+	Txns       *txn.Coordinator
+	Now        func() time.Time
 	Index      func(hosting.Key) *httpapi.Index // how far a partition's index is on this node; nil if there is none
 	Registerer prometheus.Registerer
 }
@@ -31,13 +36,15 @@ type Node struct {
 	cluster *cluster.Node
 	host    *hosting.Host
 	groups  *groups.Coordinator
+	txns    *txn.Coordinator
+	now     func() time.Time
 	index   func(hosting.Key) *httpapi.Index
 }
 
 // New makes the Node of o, and registers its metrics.
 func New(o Options) *Node {
 	o.Registerer.MustRegister(partitionMetrics{o.NodeID, o.Meta})
-	return &Node{nodeID: o.NodeID, meta: o.Meta, cluster: o.Cluster, host: o.Host, groups: o.Groups, index: o.Index}
+	return &Node{nodeID: o.NodeID, meta: o.Meta, cluster: o.Cluster, host: o.Host, groups: o.Groups, txns: o.Txns, now: o.Now, index: o.Index}
 }
 
 // In is the same node for a tenant.

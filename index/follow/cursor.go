@@ -47,7 +47,7 @@ func (c *Cursor) leave() {
 	c.batch, c.from, c.next = nil, 0, 0
 }
 
-// Record is the record at offset, which is committed; nil if it is gone, by retention or compaction. It is good until the next call.
+// Record is the record at offset, which is committed; nil if it is gone, by retention or compaction, or was aborted. It is good until the next call.
 func (c *Cursor) Record(ctx context.Context, offset int64) (*schema.Record, error) {
 	if offset < c.from || offset >= c.next {
 		if err := c.open(ctx, offset); err != nil {
@@ -79,7 +79,7 @@ func (c *Cursor) open(ctx context.Context, offset int64) error {
 		return err
 	}
 	l := c.shard.Partition().Replica.Log()
-	view, err := l.Read(offset, l.HighWatermark(), 0, true) // the first batch alone
+	view, err := l.ReadCommitted(offset, min(l.HighWatermark(), l.FirstUnstableOffset()), 0) // the first batch alone
 	if errors.Is(err, log.ErrOffsetOutOfRange) {
 		return nil
 	}
@@ -96,7 +96,7 @@ func (c *Cursor) open(ctx context.Context, offset int64) error {
 	}
 	b := record.Batch(*c.buffer)
 	c.from, c.next = min(offset, b.BaseOffset()), b.NextOffset()
-	if b.IsControl() {
+	if b.IsControl() || log.SetOf(view.Aborted()).Has(b) {
 		return nil
 	}
 	c.batch, err = b.Open(record.Limits{})

@@ -8,16 +8,16 @@ import (
 )
 
 const (
-	withRetention  = "silent producers are looked for with every check of retention"
-	oneCheckpoint  = "all checkpoints are written together, every replica.high.watermark.checkpoint.interval.ms"
-	ownThreads     = "the Go runtime schedules connections and requests itself"
-	noTransactions = "transactions are not part of this broker"
-	ownRights      = "chronik.security turns ACLs on"
-	ownSecurity    = "--kafka-tls and --kafka-auth say what the port speaks and demands"
-	metadataLog    = "group offsets are kept in the metadata log, not in a topic"
-	oneDirectory   = "a broker has one log directory"
-	oneVersion     = "all brokers of a cluster speak one protocol version"
-	bothRoles      = "every node is a broker and can be a controller"
+	withRetention = "silent producers are looked for with every check of retention"
+	oneCheckpoint = "all checkpoints are written together, every replica.high.watermark.checkpoint.interval.ms"
+	ownThreads    = "the Go runtime schedules connections and requests itself"
+	noTxnTopic    = "transactions are kept in the metadata log, not in a topic"
+	ownRights     = "chronik.security turns ACLs on"
+	ownSecurity   = "--kafka-tls and --kafka-auth say what the port speaks and demands"
+	metadataLog   = "group offsets are kept in the metadata log, not in a topic"
+	oneDirectory  = "a broker has one log directory"
+	oneVersion    = "all brokers of a cluster speak one protocol version"
+	bothRoles     = "every node is a broker and can be a controller"
 )
 
 // brokerKeys is what Kafka's tools read of a broker, what Chronik's own parts are tuned by, and the
@@ -88,6 +88,8 @@ func logKeys() []*Key {
 		key("log.flush.offset.checkpoint.interval.ms", TypeInt, "60000", "How often the recovery points are written to disk, in ms.", only(oneCheckpoint), readOnly),
 		key("log.flush.start.offset.checkpoint.interval.ms", TypeInt, "60000", "How often the log start offsets are written to disk, in ms.", only(oneCheckpoint), readOnly),
 		key("replica.high.watermark.checkpoint.interval.ms", TypeLong, "5000", "How often high watermarks, recovery points and log starts are written to disk, in ms.", atLeast(1), readOnly),
+		key("transaction.max.timeout.ms", TypeInt, "900000", "Longest transaction timeout a producer may ask for, in ms.", atLeast(1)),
+		key("transactional.id.expiration.ms", TypeInt, weekInMs, "How long a silent transactional id is remembered, in ms.", atLeast(1)),
 		key("producer.id.expiration.ms", TypeInt, "86400000", "How long a partition remembers a silent idempotent producer, in ms.", atLeast(1)),
 		key("producer.id.expiration.check.interval.ms", TypeInt, "600000", "How often silent producers are looked for, in ms.", only(withRetention), readOnly),
 	}
@@ -230,11 +232,9 @@ func absentFeatureKeys() []*Key {
 		key("log.message.format.version", TypeString, "3.0-IV1", "Kafka version whose record format is written.", only(oneVersion), readOnly),
 		key("offsets.topic.replication.factor", TypeShort, "1", "Replicas of the offsets topic.", only(metadataLog), readOnly),
 		key("offsets.topic.num.partitions", TypeInt, "50", "Partitions of the offsets topic.", only(metadataLog), readOnly),
-		key("transaction.state.log.replication.factor", TypeShort, "1", "Replicas of the transaction topic.", only(noTransactions), readOnly),
-		key("transaction.state.log.min.isr", TypeInt, "1", "In-sync replicas the transaction topic needs.", only(noTransactions), readOnly),
-		key("transaction.state.log.num.partitions", TypeInt, "50", "Partitions of the transaction topic.", only(noTransactions), readOnly),
-		key("transaction.max.timeout.ms", TypeInt, "900000", "Longest transaction timeout a producer may ask for, in ms.", only(noTransactions), readOnly),
-		key("transactional.id.expiration.ms", TypeInt, weekInMs, "How long a silent transactional id is remembered, in ms.", only(noTransactions), readOnly),
+		key("transaction.state.log.replication.factor", TypeShort, "1", "Replicas of the transaction topic.", only(noTxnTopic), readOnly),
+		key("transaction.state.log.min.isr", TypeInt, "1", "In-sync replicas the transaction topic needs.", only(noTxnTopic), readOnly),
+		key("transaction.state.log.num.partitions", TypeInt, "50", "Partitions of the transaction topic.", only(noTxnTopic), readOnly),
 		key("sasl.enabled.mechanisms", TypeList, "", "SASL mechanisms that clients may use.", only(ownSecurity), readOnly),
 		key("authorizer.class.name", TypeString, "", "What decides over access.", only(ownRights), readOnly),
 		key("num.network.threads", TypeInt, "3", "Threads that read and write connections.", only(ownThreads)),

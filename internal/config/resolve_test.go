@@ -199,7 +199,8 @@ func TestBrokerConfig(t *testing.T) {
 		ConsumerGroup: ConsumerGroup{45 * time.Second, 5 * time.Second, time.Second, []string{"uniform", "range"}, 1<<31 - 1, true, true},
 		GroupMaxSize:  math.MaxInt32, OffsetMetadataMaxBytes: 4096, OffsetsRetention: 7 * 24 * time.Hour, OffsetsRetentionCheckInterval: 10 * time.Minute,
 		Tokens: TokenConfig{Claim: "sub", Skew: 30 * time.Second}, Security: SecurityOpen,
-		Delegation: DelegationConfig{MaxLife: 7 * 24 * time.Hour, RenewLife: 24 * time.Hour, CheckInterval: time.Hour},
+		Delegation:   DelegationConfig{MaxLife: 7 * 24 * time.Hour, RenewLife: 24 * time.Hour, CheckInterval: time.Hour},
+		Transactions: TransactionConfig{MaxTimeout: 15 * time.Minute, IDExpiration: 7 * 24 * time.Hour},
 	}
 	if diff := cmp.Diff(want, ResolveBroker(Layers{}).Broker()); diff != "" {
 		t.Errorf("-want +got:\n%s", diff)

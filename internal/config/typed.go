@@ -116,6 +116,12 @@ func (c TopicConfig) CompressionLevel() int {
 	return 0
 }
 
+// TransactionConfig is what coordinators of transactions go by.
+type TransactionConfig struct {
+	MaxTimeout   time.Duration
+	IDExpiration time.Duration
+}
+
 // TokenConfig says which tokens log in by OAUTHBEARER.
 type TokenConfig struct {
 	Keys        string // an address; "": none do
@@ -180,6 +186,8 @@ type BrokerConfig struct {
 
 	Delegation DelegationConfig
 
+	Transactions TransactionConfig
+
 	Security        string // SecurityOpen, SecurityObserving or SecurityEnforcing
 	EveryoneIfNoACL bool
 	QuotasShared    bool // a quota of bytes is for all brokers together
@@ -227,6 +235,7 @@ func (r *Resolved) Broker() BrokerConfig {
 			MaxLife: r.Millis("delegation.token.max.lifetime.ms"), RenewLife: r.Millis("delegation.token.expiry.time.ms"),
 			CheckInterval: r.Millis("delegation.token.expiry.check.interval.ms"),
 		},
+		Transactions: TransactionConfig{MaxTimeout: r.Millis("transaction.max.timeout.ms"), IDExpiration: r.Millis("transactional.id.expiration.ms")},
 		Tokens: TokenConfig{
 			Keys: r.value(TokenKeys).text, Issuer: r.value(tokenIssuer).text, Audience: r.value(tokenAudience).list,
 			Claim: r.value("sasl.oauthbearer.sub.claim.name").text, TenantClaim: r.value("sasl.oauthbearer.tenant.claim.name").text,

@@ -35,17 +35,19 @@ var floors = map[string][]string{
 	"quota":          {"raftmeta", "internal"},
 	"rights":         {"auth", "settings", "raftmeta", "internal"},
 	"hosting":        {"settings", "cluster", "partition", "partition/core", "partition/log", "raftmeta", "internal"},
+	"txn":            {"hosting", "cluster", "partition", "partition/log", "raftmeta", "wire/record", "internal"},
+	"txn/sim":        {"txn", "partition", "partition/core", "partition/log", "raftmeta", "wire/record", "internal"},
 	"kafkaapi": {
-		"auth", "rights", "quota", "hosting", "groups", "index/schema", "settings", "cluster", "partition", "partition/core", "partition/log", "raftmeta", "wire", "wire/record", "internal",
+		"auth", "rights", "quota", "hosting", "groups", "txn", "index/schema", "settings", "cluster", "partition", "partition/core", "partition/log", "raftmeta", "wire", "wire/record", "internal",
 	},
 	"keys":    {"auth", "rights", "httpapi/search", "index", "index/dsl", "raftmeta", "internal"},
 	"tenants": {"httpapi", "hosting", "groups", "cluster", "raftmeta", "internal"},
 	"searching": {
 		"auth", "rights", "hosting", "httpapi", "httpapi/search", "index", "index/dsl", "index/exec", "index/follow", "index/schema", "settings", "raftmeta", "internal",
 	},
-	"httpapi/status": {"httpapi", "hosting", "groups", "cluster", "raftmeta", "internal"},
+	"httpapi/status": {"httpapi", "hosting", "groups", "txn", "cluster", "raftmeta", "internal"},
 	"broker": {
-		"auth", "rights", "quota", "kafkaapi", "keys", "searching", "tenants", "httpapi", "httpapi/status", "hosting", "groups", "settings", "cluster", "partition/log", "raftmeta", "wire", "internal",
+		"auth", "rights", "quota", "kafkaapi", "keys", "searching", "tenants", "httpapi", "httpapi/status", "hosting", "groups", "txn", "settings", "cluster", "partition/log", "raftmeta", "wire", "internal",
 	},
 	"httpapi":        {"internal"},
 	"httpapi/search": {"httpapi", "index", "index/chunk", "index/dsl", "index/exec", "index/follow", "index/schema", "internal"},

@@ -282,3 +282,18 @@ func TestFirstBatchIsNotOvertaken(t *testing.T) {
 		}
 	}
 }
+
+// TestLostMarkerIsNotMadeUpForByTheNext, be the next transaction with records here or without.
+func TestLostMarkerIsNotMadeUpForByTheNext(t *testing.T) {
+	for records := range 2 {
+		w := newTxnWorld(t)
+		w.put(t, 1, "aborted")
+		w.finish(t, 1, false)
+		must(t, w.l.TruncateTo(1))
+		for range records {
+			w.put(t, 1, "committed")
+		}
+		w.finish(t, 1, true)
+		must(t, w.check(w.l))
+	}
+}

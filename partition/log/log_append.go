@@ -54,6 +54,15 @@ func (l *Log) Append(batch []byte, o AppendOptions) (Appended, error) {
 	if err := l.writableLocked(o); err != nil {
 		return Appended{}, err
 	}
+	if l.unstable.Load() && !o.Replicated {
+		if err := l.abortOrphanLocked(batch, o.LeaderEpoch); err != nil {
+			return Appended{}, err
+		}
+	}
+	return l.appendLocked(batch, o)
+}
+
+func (l *Log) appendLocked(batch []byte, o AppendOptions) (Appended, error) {
 	set, dup, err := l.examineLocked(batch, o)
 	if err != nil {
 		return Appended{}, err

@@ -119,6 +119,29 @@ func parseMarker(b record.Batch) (m record.Marker, ok bool, err error) {
 	return m, ok, nil
 }
 
+// abortOrphanLocked ends the open transaction of a producer whose first batch in data belongs to a later one. The log has lost its marker
+// (replication.md 17.8), and the next would commit its records, also if they were aborted.
+func (l *Log) abortOrphanLocked(data []byte, leaderEpoch int32) error {
+	b, _, err := record.Next(data)
+	if err != nil || !b.IsTransactional() {
+		return nil
+	}
+	epoch := b.ProducerEpoch()
+	if b.IsControl() {
+		epoch-- // a marker may bear the next
+	}
+	s := l.producers.producers[b.ProducerID()]
+	if s == nil || s.txnFirst < 0 || epoch <= s.epoch {
+		return nil
+	}
+	l.dir.logger.Warn("aborting a transaction whose marker was lost: its producer has begun another", "log", l.id.String(), "producer", b.ProducerID(), "from", s.txnFirst)
+	marker, err := record.AppendMarker(nil, record.Producer{ID: b.ProducerID(), Epoch: s.epoch}, record.Marker{CoordinatorEpoch: s.coordinatorEpoch}, l.dir.now().UnixMilli())
+	if err == nil {
+		_, err = l.appendLocked(marker, AppendOptions{LeaderEpoch: leaderEpoch, Decided: true})
+	}
+	return err
+}
+
 // markedEpochs returns the epoch of each producer that has written nothing in it. Compaction keeps the markers that say so: the producer's
 // earlier epochs would not be fenced without them.
 func (p *producerStates) markedEpochs() map[int64]int16 {

@@ -1,0 +1,69 @@
+package kafkaapi
+
+import (
+	"errors"
+
+	"github.com/chronik-stream/chronik/auth"
+	"github.com/chronik-stream/chronik/hosting"
+	"github.com/chronik-stream/chronik/partition"
+	"github.com/chronik-stream/chronik/raftmeta"
+	"github.com/chronik-stream/chronik/txn"
+	"github.com/chronik-stream/chronik/wire/record"
+)
+
+// produceEnrols is the first version of Produce whose senders leave it to the leader to enrol its partitions (KIP-890).
+const produceEnrols = 12
+
+// producedTxn is what a Produce request has to do with a transaction.
+type producedTxn struct {
+	id     []byte                           // in the request; gone when the handler returns
+	joined map[raftmeta.TopicPartition]bool // the coordinator was asked about these
+	failed error                            // and said this
+}
+
+// guardOf returns what judges a transactional batch when it is appended. For the first one in a partition it waits for the coordinator, and
+// so does the connection: the producer's next batches must not pass this one.
+func (op *produceOp) guardOf(h *hosting.Partition, batch record.Batch) (partition.Guard, error) {
+	a, who := op.api, op.api.caller(op.r)
+	w := txn.Writer{
+		Key:      txn.Key{Tenant: who.tenant, ID: string(op.txn.id)},
+		Producer: raftmeta.Producer{ID: batch.ProducerID(), Epoch: batch.ProducerEpoch()}, Implicit: op.r.Version >= produceEnrols,
+	}
+	if w.ID == "" || who.onTxn(auth.Write, w.ID) != nil {
+		return nil, errTxnForbidden
+	}
+	p := raftmeta.TopicPartition{TopicID: h.Key.Topic, Partition: h.Key.Number}
+	if w.Admitted(a.meta.Image(), p) != nil {
+		if err := op.join(w, p, who); err != nil {
+			if errors.Is(err, txn.ErrUnavailable) || errors.Is(err, raftmeta.ErrTxnEnding) {
+				h.Replica.Log().AwaitAgain(batch)
+			}
+			return nil, err
+		}
+	}
+	return w.Guard(a.meta.Image, p), nil
+}
+
+// join asks the coordinator about p, and in the same breath about the other partitions of the request.
+func (op *produceOp) join(w txn.Writer, p raftmeta.TopicPartition, who caller) error {
+	if op.txn.failed != nil || op.txn.joined[p] {
+		return op.txn.failed
+	}
+	all := []raftmeta.TopicPartition{p}
+	op.txn.joined = map[raftmeta.TopicPartition]bool{p: true}
+	img, next := op.api.meta.Image(), 0
+	for _, t := range op.topics {
+		topic, err := op.api.resolve(img, who, auth.Write, t.topicRef)
+		for range t.parts {
+			number := op.parts[next].number
+			if next++; err != nil || !topic.Has(number) {
+				continue
+			}
+			if other := (raftmeta.TopicPartition{TopicID: topic.ID, Partition: number}); !op.txn.joined[other] {
+				all, op.txn.joined[other] = append(all, other), true
+			}
+		}
+	}
+	op.txn.failed = op.api.txns.Join(op.r.Context(), w, all)
+	return op.txn.failed
+}

@@ -1,0 +1,47 @@
+package kafkaapi
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-stream/chronik/raftmeta"
+)
+
+// kafkaFeature is one of Kafka's features, by which clients choose a protocol. It has no state of its own: it is at its version from a feature
+// level on, and at 0 below. To raise it raises that level.
+type kafkaFeature struct {
+	name    string
+	version int16
+	level   uint16
+}
+
+var kafkaFeatures = []kafkaFeature{
+	{"group.version", 1, raftmeta.TransactionLevel},
+	{"transaction.version", 2, raftmeta.TransactionLevel},
+}
+
+// addFeatures tells which feature levels this release knows and, once there are metadata, at which the cluster
+// is. The epoch is the position in their log: clients keep the answer of the largest.
+func addFeatures(resp *kmsg.ApiVersionsResponse, version int16, levels raftmeta.Levels, a *API) {
+	resp.SupportedFeatures = []kmsg.ApiVersionsResponseSupportedFeature{{
+		Name: FeatureLevel, MinVersion: int16(levels.Min), MaxVersion: int16(levels.Max),
+	}}
+	for _, f := range kafkaFeatures {
+		if f.level <= levels.Max && version >= 4 { // older Java clients die of a range that begins with 0 (KAFKA-17011)
+			resp.SupportedFeatures = append(resp.SupportedFeatures, kmsg.ApiVersionsResponseSupportedFeature{Name: f.name, MaxVersion: f.version})
+		}
+	}
+	if a == nil {
+		return
+	}
+	img := a.meta.Image()
+	finalize := func(name string, at int16) {
+		resp.FinalizedFeatures = append(resp.FinalizedFeatures, kmsg.ApiVersionsResponseFinalizedFeature{Name: name, MinVersionLevel: at, MaxVersionLevel: at})
+	}
+	resp.FinalizedFeaturesEpoch = int64(img.Index())
+	finalize(FeatureLevel, int16(img.FeatureLevel()))
+	for _, f := range kafkaFeatures {
+		if f.level <= img.FeatureLevel() {
+			finalize(f.name, f.version)
+		}
+	}
+}

@@ -1,0 +1,78 @@
+package kafkaapi
+
+import (
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-stream/chronik/auth"
+	"github.com/chronik-stream/chronik/raftmeta"
+	"github.com/chronik-stream/chronik/txn"
+	"github.com/chronik-stream/chronik/wire"
+)
+
+var (
+	errTxnForbidden   = refuse(kerr.TransactionalIDAuthorizationFailed, "this needs a right on the transactional id that you do not have")
+	errNamelessTxn    = refuse(kerr.InvalidRequest, "the transactional id is empty")
+	errNoTransactions = refuse(kerr.UnsupportedVersion, "transactions need a higher feature level: upgrade all nodes, then run chronik cluster upgrade")
+)
+
+func (c caller) onTxn(o auth.Operation, id string) error {
+	if !c.May(o, auth.TransactionalID, id) {
+		return errTxnForbidden
+	}
+	return nil
+}
+
+// writer is the producer that a request to its coordinator names, if the caller may be that.
+func (a *API) writer(who caller, id string, p raftmeta.Producer) (txn.Writer, error) {
+	w := txn.Writer{Key: txn.Key{Tenant: who.tenant, ID: id}, Producer: p}
+	if err := who.onTxn(auth.Write, id); err != nil {
+		return w, err
+	}
+	return w, a.awaitCoordinator(w.Key)
+}
+
+// awaitCoordinator returns when this node knows whether it coordinates an id. Ids lie in the same shards as groups.
+func (a *API) awaitCoordinator(key txn.Key) error {
+	if key.ID == "" {
+		return errNamelessTxn
+	}
+	a.owners.AwaitOwner(key.Tenant, key.ID)
+	if key.Shard(a.meta.Image()).Owner != a.nodeID {
+		return raftmeta.ErrStaleCoordinator
+	}
+	return nil
+}
+
+// The first versions that know PRODUCER_FENCED (KIP-588) and TRANSACTION_ABORTABLE (KIP-890). What is not named never does.
+var (
+	knowsFenced    = map[kmsg.Key]int16{kmsg.InitProducerID: 4, kmsg.AddPartitionsToTxn: 2, kmsg.AddOffsetsToTxn: 2, kmsg.EndTxn: 2}
+	knowsAbortable = map[kmsg.Key]int16{kmsg.Produce: 11, kmsg.AddPartitionsToTxn: 5, kmsg.TxnOffsetCommit: 4}
+)
+
+// inTermsOf gives an error about a transaction the code that the sender of r knows for it.
+func inTermsOf(r *wire.Request, err error) error {
+	key := kmsg.Key(r.Key)
+	knows := func(since map[kmsg.Key]int16) bool {
+		first, ever := since[key]
+		return ever && r.Version >= first
+	}
+	var code *kerr.Error
+	switch {
+	case errors.Is(err, raftmeta.ErrProducerFenced) && !knows(knowsFenced):
+		code = kerr.InvalidProducerEpoch
+	case errors.Is(err, raftmeta.ErrNotEnrolled) && !knows(knowsAbortable):
+		code = kerr.InvalidTxnState
+	case key == kmsg.Produce && errors.Is(err, txn.ErrUnavailable):
+		code = kerr.NotEnoughReplicas // upon which all producers send again, and look for no coordinator
+	case key == kmsg.TxnOffsetCommit && errors.Is(err, kerr.StaleMemberEpoch):
+		code = kerr.IllegalGeneration
+	case key == kmsg.TxnOffsetCommit && r.Version < 2 && errors.Is(err, kerr.CoordinatorLoadInProgress):
+		code = kerr.CoordinatorNotAvailable
+	default:
+		return err
+	}
+	return refuse(code, err.Error())
+}

@@ -1,0 +1,140 @@
+package txn
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/chronik-stream/chronik/cluster"
+	"github.com/chronik-stream/chronik/hosting"
+	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/tasks"
+	"github.com/chronik-stream/chronik/raftmeta"
+)
+
+// Options are what a Coordinator may touch.
+type Options struct {
+	NodeID int32
+	Meta   *raftmeta.Node
+	Host   *hosting.Host
+	Call   func(ctx context.Context, address string, method cluster.Method, body []byte) ([]byte, error)
+	Config func() config.TransactionConfig
+	Tasks  *tasks.Group
+
+	Now        func() time.Time
+	Logger     *slog.Logger
+	Registerer prometheus.Registerer
+}
+
+// Coordinator is this node's part in transactions. Its methods may be called from any goroutine. Their errors are a raftmeta.Rejection,
+// raftmeta.ErrLevelTooLow, or ErrUnavailable.
+type Coordinator struct {
+	o       Options
+	life    context.Context
+	metrics *metrics
+
+	mu      sync.Mutex // guards the fields below; nothing is called under it
+	endings map[Key]*ending
+	rounds  int // under way
+}
+
+// ErrUnavailable means that the metadata log or the coordinator has not answered. The request may take effect all the same, and is safe to repeat.
+var ErrUnavailable = errors.New("the coordinator of the transaction is not available")
+
+// New makes the coordinator of a node whose metadata log is open. No marker is sent after life.
+func New(life context.Context, o Options) *Coordinator {
+	c := &Coordinator{o: o, life: life, endings: map[Key]*ending{}}
+	c.metrics = newMetrics(o.Registerer, c)
+	return c
+}
+
+// Init gives an id to a new instance of a producer, which says raftmeta.NoProducer, or a new epoch to the one that has it. What was
+// open is aborted by then, in all partitions.
+func (c *Coordinator) Init(ctx context.Context, key Key, p raftmeta.Producer, timeout time.Duration) (raftmeta.Producer, error) {
+	for range 2 {
+		cmd := &raftmeta.InitTxn{Timeout: int32(timeout.Milliseconds())}
+		t, err := c.propose(ctx, key, p, &cmd.TxnRequest, cmd)
+		if err != nil {
+			return raftmeta.NoProducer, err
+		}
+		if !t.Decided() {
+			return t.Producer, nil
+		}
+	}
+	return raftmeta.NoProducer, raftmeta.ErrTxnEnding
+}
+
+// Enrol adds partitions and groups to a producer's transaction, and begins one if none is open.
+func (c *Coordinator) Enrol(ctx context.Context, key Key, p raftmeta.Producer, partitions []raftmeta.TopicPartition, groups []string) error {
+	cmd := &raftmeta.EnrolTxn{Partitions: partitions, Groups: groups}
+	_, err := c.propose(ctx, key, p, &cmd.TxnRequest, cmd)
+	return err
+}
+
+// End commits or aborts, and returns as whom the producer goes on. It returns with the decision; the markers follow.
+func (c *Coordinator) End(ctx context.Context, w Writer, commit bool) (raftmeta.Producer, error) {
+	cmd := &raftmeta.EndTxn{Commit: commit, NewEpoch: w.Implicit}
+	t, err := c.propose(ctx, w.Key, w.Producer, &cmd.TxnRequest, cmd)
+	if err != nil {
+		return raftmeta.NoProducer, err
+	}
+	return t.Producer, nil
+}
+
+// propose fills in head, which is a part of cmd, and has cmd applied. It waits for the markers of the transaction before: Kafka sends the
+// producer away instead, which then pauses for 20 ms or more.
+func (c *Coordinator) propose(ctx context.Context, key Key, p raftmeta.Producer, head *raftmeta.TxnRequest, cmd raftmeta.Command) (*raftmeta.Transaction, error) {
+	img := c.o.Meta.Image()
+	shard, before := key.Shard(img), img.Transaction(key.Tenant, key.ID)
+	if shard.Owner != c.o.NodeID {
+		return nil, raftmeta.ErrStaleCoordinator
+	}
+	*head = raftmeta.TxnRequest{CoordEpoch: shard.Epoch, Tenant: key.Tenant, ID: key.ID, Producer: p}
+	if before != nil && before.Decided() {
+		if !c.awaitMarkers(ctx, before) {
+			return nil, raftmeta.ErrTxnEnding
+		}
+		head.Marked = before.Begun
+	}
+	head.Now = c.o.Now().UnixMilli()
+	result, err := c.o.Meta.Propose(ctx, cmd)
+	if err != nil {
+		return nil, unlessRefused(err)
+	}
+	c.metrics.count(before, result.Txn)
+	if result.Txn.Decided() {
+		c.mark(result.Txn)
+	}
+	return result.Txn, nil
+}
+
+// unlessRefused makes ErrUnavailable of an error that says nothing about the request.
+func unlessRefused(err error) error {
+	var rejection raftmeta.Rejection
+	if err == nil || errors.Is(err, raftmeta.ErrLevelTooLow) || errors.Is(err, raftmeta.ErrTooLarge) || errors.As(err, &rejection) && rejection != raftmeta.ErrSuperseded {
+		return err
+	}
+	return fmt.Errorf("%w: %v", ErrUnavailable, err)
+}
+
+// Current is t as its coordinator knows it: complete as soon as its markers are, which the table learns a little later.
+func (c *Coordinator) Current(t *raftmeta.Transaction) *raftmeta.Transaction {
+	if t.Decided() && c.isMarked(t) {
+		return t.Completed(t.Begun)
+	}
+	return t
+}
+
+// call puts a question to another broker.
+func (c *Coordinator) call(ctx context.Context, broker int32, method cluster.Method, body []byte) ([]byte, error) {
+	to, ok := c.o.Meta.Image().Broker(broker)
+	if !ok {
+		return nil, errors.New("no broker is in charge at the moment")
+	}
+	return c.o.Call(ctx, to.PeerAddress, method, body)
+}

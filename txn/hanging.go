@@ -1,0 +1,102 @@
+package txn
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/chronik-stream/chronik/hosting"
+	"github.com/chronik-stream/chronik/partition"
+	"github.com/chronik-stream/chronik/partition/log"
+	"github.com/chronik-stream/chronik/raftmeta"
+	"github.com/chronik-stream/chronik/wire/record"
+)
+
+// Hold is a transaction that is open in a partition, where readers of committed records wait for it.
+type Hold struct {
+	Partition raftmeta.TopicPartition
+	Producer  raftmeta.Producer
+	From      int64         // offset of its first record
+	Records   int64         // committed ones from there on
+	Age       time.Duration // since it began; of a hanging one, since the time in its last batch
+	// Hanging says that no coordinator is going to end it. The partition has lost its marker after that was committed: by an unclean
+	// election, or a loss of power where nothing is synced (replication.md 17.8).
+	Hanging bool
+}
+
+// Holds lists those of the partitions that this node leads.
+func (c *Coordinator) Holds() (holds []Hold) {
+	before := map[*hosting.Partition][]log.ProducerInfo{}
+	for _, h := range c.o.Host.All() {
+		if open := h.Replica.Log().OpenTransactions(); len(open) > 0 {
+			before[h] = open
+		}
+	}
+	img := c.o.Meta.Image() // has all that are open before and after it is taken, unless they hang
+	known := byProducer(img)
+	since := func(ms int64) time.Duration { return max(c.o.Now().Sub(time.UnixMilli(ms)), 0) }
+	for h, open := range before {
+		p := raftmeta.TopicPartition{TopicID: h.Key.Topic, Partition: h.Key.Number}
+		offsets, err := h.Replica.LeaderOffsets(partition.AnyEpoch)
+		if err != nil || leads(img, p, offsets.LeaderEpoch) != nil {
+			continue
+		}
+		for _, one := range h.Replica.Log().OpenTransactions() {
+			if !slices.ContainsFunc(open, func(was log.ProducerInfo) bool { return was.TxnStartOffset == one.TxnStartOffset }) {
+				continue
+			}
+			hold := Hold{
+				Partition: p, Producer: raftmeta.Producer{ID: one.ID, Epoch: one.Epoch}, From: one.TxnStartOffset,
+				Records: max(offsets.HighWatermark-one.TxnStartOffset, 0), Age: since(one.LastTimestamp), Hanging: true,
+			}
+			if t := known[one.ID]; t != nil && t.Enrolled(p) {
+				hold.Age, hold.Hanging = since(t.BegunAt), false
+			}
+			holds = append(holds, hold)
+		}
+	}
+	return holds
+}
+
+// byProducer has the unfinished transactions by the producer id that their records bear.
+func byProducer(img *raftmeta.Image) map[int64]*raftmeta.Transaction {
+	found := map[int64]*raftmeta.Transaction{}
+	for t := range img.UnfinishedTransactions() {
+		found[t.Marker.ID] = t
+	}
+	return found
+}
+
+// Force ends a transaction for an operator, who names one of its partitions; this node leads it. A hanging one gets the marker. One that a
+// coordinator knows is aborted as a whole, for its producer could else commit the rest: any other wish about it is refused.
+func (c *Coordinator) Force(ctx context.Context, h *hosting.Partition, producer raftmeta.Producer, m record.Marker) error {
+	batch, err := record.AppendMarker(nil, record.Producer{ID: producer.ID, Epoch: producer.Epoch}, m, c.o.Now().UnixMilli())
+	if err != nil {
+		return err
+	}
+	p, outcome := raftmeta.TopicPartition{TopicID: h.Key.Topic, Partition: h.Key.Number}, make(chan error, 1)
+	var known *raftmeta.Transaction
+	_, err = h.Replica.AppendIf(batch, partition.AcksAll, acked(func(err error) { outcome <- err }), func(leaderEpoch int32) (log.AppendOptions, error) {
+		img := c.o.Meta.Image()
+		if t := byProducer(img)[producer.ID]; t != nil && t.Enrolled(p) {
+			known = t
+			return log.AppendOptions{}, raftmeta.ErrTxnState
+		}
+		return log.AppendOptions{}, leads(img, p, leaderEpoch)
+	})
+	switch {
+	case err == nil:
+		return await(ctx, outcome)
+	case known == nil, m.Commit, known.State == raftmeta.TxnPrepareCommit:
+		return err
+	case known.State == raftmeta.TxnPrepareAbort:
+		return nil
+	case known.Producer != producer:
+		return log.ErrInvalidProducerEpoch
+	}
+	aborted, err := c.proposeChores(ctx, known.Chore(raftmeta.AbortTxn))
+	if err == nil && aborted == 0 { // its producer was faster
+		return raftmeta.ErrTxnState
+	}
+	return err
+}

@@ -1,0 +1,163 @@
+package txn
+
+import (
+	"context"
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/chronik-stream/chronik/cluster"
+	"github.com/chronik-stream/chronik/hosting"
+	"github.com/chronik-stream/chronik/raftmeta"
+)
+
+const (
+	// markerWait is how long a leader waits for its followers before it says which markers are committed. It is longer than it takes to
+	// fence a dead one.
+	markerWait = 2 * time.Second
+	// requestWait is how long a producer's request waits for the markers of its last transaction.
+	requestWait = 500 * time.Millisecond
+	// maxRounds bounds the transactions whose markers are under way. Others have their turn when the coordinator tends them.
+	maxRounds = 4096
+)
+
+// ending is how far the markers of a decided transaction have come. They are sent in rounds, each to the leaders of that moment.
+type ending struct {
+	begun   uint64
+	missing []raftmeta.TopicPartition // replaced, never changed
+	round   chan struct{}             // closed when the round under way is over; nil between rounds
+}
+
+// mark begins a round for a decided transaction, and returns the one that is under way. It is nil if there is none.
+func (c *Coordinator) mark(t *raftmeta.Transaction) <-chan struct{} {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	e := c.endings[KeyOf(t)]
+	if e == nil || e.begun < t.Begun {
+		e = &ending{begun: t.Begun, missing: t.Partitions}
+		c.endings[KeyOf(t)] = e
+	}
+	if e.begun != t.Begun || e.round != nil || len(e.missing) == 0 || c.rounds >= maxRounds {
+		return e.round
+	}
+	e.round = make(chan struct{})
+	c.rounds++
+	partitions := e.missing
+	c.o.Tasks.Go(func() {
+		missing := c.sendMarkers(t, partitions)
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		close(e.round)
+		e.missing, e.round = missing, nil
+		c.rounds--
+	})
+	return e.round
+}
+
+func (c *Coordinator) isMarked(t *raftmeta.Transaction) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	e := c.endings[KeyOf(t)]
+	return e != nil && e.begun == t.Begun && len(e.missing) == 0
+}
+
+// awaitMarkers waits for one round at most, and reports whether t needs no further one.
+func (c *Coordinator) awaitMarkers(ctx context.Context, t *raftmeta.Transaction) bool {
+	if round := c.mark(t); round != nil {
+		patience := time.NewTimer(requestWait)
+		defer patience.Stop()
+		select {
+		case <-round:
+		case <-patience.C:
+		case <-ctx.Done():
+		}
+	}
+	return c.isMarked(t) || c.o.Meta.Image().Transaction(t.Tenant, t.ID).IsPast(t.Begun)
+}
+
+// forgetEndings drops what the table knows by now.
+func (c *Coordinator) forgetEndings() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	img := c.o.Meta.Image() // under the lock, so that it has every decision that has an ending
+	maps.DeleteFunc(c.endings, func(key Key, e *ending) bool { return img.Transaction(key.Tenant, key.ID).IsPast(e.begun) })
+}
+
+// sendMarkers is one round. It returns the partitions that need another.
+func (c *Coordinator) sendMarkers(t *raftmeta.Transaction, partitions []raftmeta.TopicPartition) (missing []raftmeta.TopicPartition) {
+	ctx, cancel := context.WithTimeout(c.life, markerWait+time.Second)
+	defer cancel()
+	img := c.o.Meta.Image()
+	order := Order{KeyOf(t), t.Begun, img.Position()}
+	var mu sync.Mutex // guards missing
+	var sending sync.WaitGroup
+	for leader, led := range ByLeader(img, partitions) {
+		sending.Go(func() {
+			left := c.orderMarkers(ctx, leader, order, led)
+			mu.Lock()
+			defer mu.Unlock()
+			missing = append(missing, left...)
+		})
+	}
+	sending.Wait()
+	return missing
+}
+
+func (c *Coordinator) orderMarkers(ctx context.Context, leader int32, order Order, partitions []raftmeta.TopicPartition) (missing []raftmeta.TopicPartition) {
+	if leader == c.o.NodeID {
+		return c.writeMarkers(ctx, order, partitions)
+	}
+	answer, err := c.call(ctx, leader, cluster.MethodMarkers, appendOrder(nil, order, partitions))
+	if err == nil {
+		missing, err = readMissing(answer)
+	}
+	if err != nil {
+		c.o.Logger.Debug("markers have to be sent again", "tenant", order.Tenant, "transaction", order.ID, "leader", leader, "err", err)
+		return partitions
+	}
+	return missing
+}
+
+// ServeMarkers answers cluster.MethodMarkers.
+func (c *Coordinator) ServeMarkers(ctx context.Context, body []byte) ([]byte, error) {
+	order, partitions, err := readOrder(body)
+	if err != nil {
+		return nil, err
+	}
+	return appendPartitions(nil, c.writeMarkers(ctx, order, partitions)), nil
+}
+
+// writeMarkers carries out an order, and returns the partitions whose marker is not known to be committed.
+func (c *Coordinator) writeMarkers(ctx context.Context, order Order, partitions []raftmeta.TopicPartition) (missing []raftmeta.TopicPartition) {
+	ctx, cancel := context.WithTimeout(ctx, markerWait)
+	defer cancel()
+	if c.o.Meta.Reach(ctx, order.Known) != nil {
+		return partitions
+	}
+	outcomes := make([]chan error, len(partitions))
+	for i, p := range partitions {
+		if h := c.o.Host.Get(hosting.Key{Topic: p.TopicID, Number: p.Partition}); h != nil {
+			outcomes[i] = make(chan error, 1)
+			order.Mark(c.o.Meta.Image, p, h.Replica, c.o.Now(), func(err error) { outcomes[i] <- err })
+		}
+	}
+	for i, outcome := range outcomes {
+		if outcome == nil || await(ctx, outcome) != nil {
+			missing = append(missing, partitions[i])
+		}
+	}
+	return missing
+}
+
+// await returns what has come, also if ctx has ended.
+func await(ctx context.Context, outcome <-chan error) error {
+	if len(outcome) > 0 {
+		return <-outcome
+	}
+	select {
+	case err := <-outcome:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}

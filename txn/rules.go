@@ -1,0 +1,187 @@
+package txn
+
+import (
+	"errors"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/mutant"
+	"github.com/chronik-stream/chronik/partition"
+	"github.com/chronik-stream/chronik/partition/log"
+	"github.com/chronik-stream/chronik/raftmeta"
+	"github.com/chronik-stream/chronik/wire/record"
+)
+
+// Key names a transactional id.
+type Key struct{ Tenant, ID string }
+
+// KeyOf is that of t.
+func KeyOf(t *raftmeta.Transaction) Key { return Key{t.Tenant, t.ID} }
+
+// Shard says who coordinates the id.
+func (k Key) Shard(img *raftmeta.Image) raftmeta.Shard {
+	return img.Shard(raftmeta.ShardOf(k.Tenant, k.ID))
+}
+
+// Writer is a producer that wants to write within its transaction.
+type Writer struct {
+	Key
+	Producer raftmeta.Producer
+	// Implicit is version 2 of the protocol (KIP-890): what it writes to is enrolled for it.
+	Implicit bool
+}
+
+// Admitted tells why the table does not let w write to a partition: raftmeta.ErrNotEnrolled, or what is wrong with the producer.
+func (w Writer) Admitted(img *raftmeta.Image, p raftmeta.TopicPartition) error {
+	t := img.Transaction(w.Tenant, w.ID)
+	if err := t.Check(w.Producer); err != nil && (t == nil || !mutant.On(mutant.BatchEpochUnchecked)) {
+		return err
+	}
+	open := t.State == raftmeta.TxnOngoing || mutant.On(mutant.VerificationReused)
+	if open && t.Enrolled(p) || !w.Implicit && mutant.On(mutant.NoVerification) {
+		return nil
+	}
+	return raftmeta.ErrNotEnrolled
+}
+
+// Guard lets a batch of w into a partition only if a marker will follow it (replication.md 17.4). The table may lag, but it is as new as the
+// last marker in the log: whoever wrote that had applied the decision, and was leader by that table, so any later leader has applied it too.
+func (w Writer) Guard(image func() *raftmeta.Image, p raftmeta.TopicPartition) partition.Guard {
+	return func(leaderEpoch int32) (log.AppendOptions, error) {
+		img := image()
+		if err := leads(img, p, leaderEpoch); err != nil {
+			return log.AppendOptions{}, err
+		}
+		return log.AppendOptions{FromZero: w.Implicit}, w.Admitted(img, p)
+	}
+}
+
+// leads refuses a replica whose role lags behind its table: it would write by what its successor need not know.
+func leads(img *raftmeta.Image, p raftmeta.TopicPartition, leaderEpoch int32) error {
+	if found := partitionOf(img, p); found == nil || found.LeaderEpoch != leaderEpoch {
+		return partition.ErrNotLeader
+	}
+	return nil
+}
+
+func partitionOf(img *raftmeta.Image, p raftmeta.TopicPartition) *raftmeta.Partition {
+	topic, ok := img.TopicByID(p.TopicID)
+	if !ok || !topic.Has(p.Partition) {
+		return nil
+	}
+	return &topic.Partitions[p.Partition]
+}
+
+// ByLeader sorts partitions by who leads them, raftmeta.NoLeader included. Those of deleted topics are left out.
+func ByLeader(img *raftmeta.Image, partitions []raftmeta.TopicPartition) map[int32][]raftmeta.TopicPartition {
+	led := map[int32][]raftmeta.TopicPartition{}
+	for _, p := range partitions {
+		if found := partitionOf(img, p); found != nil {
+			led[found.Leader] = append(led[found.Leader], p)
+		}
+	}
+	return led
+}
+
+// Order asks leaders for the markers of a decided transaction. It does not say how that has ended: their tables do.
+type Order struct {
+	Key
+	Begun uint64             // which transaction
+	Known raftmeta.Committed // a table has the decision from here on
+}
+
+var (
+	errBehind = errors.New("this node has not applied the decision yet")
+	errLate   = errors.New("the transaction is complete")
+)
+
+// decided finds the transaction if it still waits for markers.
+func (o Order) decided(img *raftmeta.Image) (*raftmeta.Transaction, error) {
+	t := img.Transaction(o.Tenant, o.ID)
+	switch {
+	case img.Index() < o.Known.Index && !mutant.On(mutant.MarkerBeforeDecision):
+		return nil, errBehind
+	case t == nil, t.IsPast(o.Begun) && !mutant.On(mutant.LateMarkerWritten):
+		return nil, errLate
+	}
+	return t, nil
+}
+
+// Mark appends the marker to r, the replica of p, and calls done once: with nil when the partition needs it no more. An order that comes
+// late writes nothing, so it cannot end the producer's next transaction, even if that has the same epoch (replication.md 17.6).
+func (o Order) Mark(image func() *raftmeta.Image, p raftmeta.TopicPartition, r *partition.Replica, now time.Time, done func(error)) {
+	acks := partition.AcksAll
+	if mutant.On(mutant.MarkerNotReplicated) {
+		acks = partition.AcksLeader
+	}
+	batch, err := o.marker(image(), now)
+	if err == nil {
+		_, err = r.AppendIf(batch, acks, acked(done), func(leaderEpoch int32) (log.AppendOptions, error) {
+			img := image()
+			_, err := o.decided(img)
+			if err == nil {
+				err = leads(img, p, leaderEpoch)
+			}
+			return log.AppendOptions{Decided: true}, err
+		})
+	}
+	switch {
+	case errors.Is(err, errLate):
+		done(nil)
+	case err != nil:
+		done(err)
+	}
+}
+
+func (o Order) marker(img *raftmeta.Image, now time.Time) ([]byte, error) {
+	t, err := o.decided(img)
+	if err != nil {
+		return nil, err
+	}
+	marker := record.Marker{Commit: t.State == raftmeta.TxnPrepareCommit, CoordinatorEpoch: o.Shard(img).Epoch}
+	return record.AppendMarker(nil, record.Producer{ID: t.Marker.ID, Epoch: t.Marker.Epoch}, marker, now.UnixMilli())
+}
+
+// acked is a partition.AckWaiter.
+type acked func(error)
+
+func (f acked) Acked(_ log.Appended, err error) { f(err) }
+
+// Duties is what the unfinished transactions of a coordinator need at a time, whoever coordinated them before (replication.md 17.7): chores,
+// and markers for those that marked does not know to have them all.
+func Duties(img *raftmeta.Image, self int32, now time.Time, marked func(*raftmeta.Transaction) bool) (chores []raftmeta.Chore, unmarked []*raftmeta.Transaction) {
+	for t := range img.UnfinishedTransactions() {
+		switch {
+		case KeyOf(t).Shard(img).Owner != self:
+		case !t.Decided():
+			if now.UnixMilli()-t.BegunAt > int64(t.Timeout) {
+				chores = append(chores, t.Chore(raftmeta.AbortTxn))
+			}
+		case !marked(t):
+			if !mutant.On(mutant.DecisionForgotten) {
+				unmarked = append(unmarked, t)
+			}
+		case now.Sub(time.UnixMilli(t.ChangedAt)).Abs() >= tendEvery: // a busy producer's next request does it
+			chores = append(chores, t.Chore(raftmeta.CompleteTxn))
+		}
+	}
+	return chores, unmarked
+}
+
+// Some producers take a new id for each transaction. Before they fill the table, ids expire sooner.
+const (
+	crowded           = raftmeta.MaxTransactions / 2
+	crowdedExpiration = time.Hour
+)
+
+// expired lists the ids of a coordinator with which nothing has happened for a while.
+func expired(img *raftmeta.Image, self int32, now time.Time, after time.Duration) (chores []raftmeta.Chore) {
+	if img.TransactionCount() > crowded {
+		after = min(after, crowdedExpiration)
+	}
+	for t := range img.AllTransactions() {
+		if !t.Unfinished() && now.Sub(time.UnixMilli(t.ChangedAt)) > after && KeyOf(t).Shard(img).Owner == self {
+			chores = append(chores, t.Chore(raftmeta.ForgetTxn))
+		}
+	}
+	return chores
+}

@@ -1,0 +1,26 @@
+//go:build mutant
+
+package sim
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/chronik-stream/chronik/internal/mutant"
+)
+
+// TestMutants plays with every seeded bug in force until an invariant fails (I49).
+func TestMutants(t *testing.T) {
+	defer mutant.Select("")
+	for _, bug := range mutant.OfTransactions {
+		mutant.Select(bug)
+		var caught error
+		seed := uint64(0)
+		for ; caught == nil && seed < 400; seed++ {
+			caught = Play(seed, &Stats{})
+		}
+		if t.Logf("%s, %d seeds: %v", bug, seed, caught); caught == nil || !strings.HasPrefix(caught.Error(), "I") {
+			t.Errorf("%s is caught by no invariant", bug)
+		}
+	}
+}

@@ -1,0 +1,74 @@
+package txn
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/chronik-stream/chronik/raftmeta"
+)
+
+const (
+	// tendEvery is how often the unfinished transactions are looked at: how late a timeout comes, and how soon markers are sent again.
+	tendEvery = 100 * time.Millisecond
+	// expireEvery is how often all ids are, unless they expire sooner than that.
+	expireEvery = time.Minute
+	// choresAtOnce fit into a command, however long their ids are.
+	choresAtOnce = 100
+	// expiriesAtOnce keeps timeouts from waiting behind them.
+	expiriesAtOnce = 10 * choresAtOnce
+	choreWait      = 5 * time.Second
+)
+
+// Run tends the transactions that this node coordinates, until ctx ends.
+func (c *Coordinator) Run(ctx context.Context) error {
+	tick := time.NewTicker(tendEvery)
+	defer tick.Stop()
+	var expiries []raftmeta.Chore
+	for looked := c.o.Now(); ; {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-tick.C:
+		}
+		c.forgetEndings()
+		img, now := c.o.Meta.Image(), c.o.Now()
+		if img.TransactionCount() == 0 {
+			continue
+		}
+		chores, unmarked := Duties(img, c.o.NodeID, now, c.isMarked)
+		for _, t := range unmarked {
+			c.mark(t)
+		}
+		if after := c.o.Config().IDExpiration; len(expiries) == 0 && now.Sub(looked) >= min(expireEvery, after) {
+			expiries, looked = expired(img, c.o.NodeID, now, after), now
+		}
+		some := min(len(expiries), expiriesAtOnce)
+		c.do(ctx, append(chores, expiries[:some]...))
+		expiries = expiries[some:]
+	}
+}
+
+// do proposes chores. What fails is found again.
+func (c *Coordinator) do(ctx context.Context, chores []raftmeta.Chore) {
+	for some := range slices.Chunk(chores, choresAtOnce) {
+		aborted, err := c.proposeChores(ctx, some...)
+		if err != nil {
+			c.o.Logger.Debug("transactions cannot be tended at the moment", "err", err)
+			return
+		}
+		if aborted > 0 {
+			one := some[slices.IndexFunc(some, func(chore raftmeta.Chore) bool { return chore.Act == raftmeta.AbortTxn })]
+			c.metrics.timedOut.Add(float64(aborted))
+			c.o.Logger.Info("aborted transactions that were open for longer than their transaction.timeout.ms", "count", aborted, "tenant", one.Tenant, "first", one.ID)
+		}
+	}
+}
+
+func (c *Coordinator) proposeChores(ctx context.Context, chores ...raftmeta.Chore) (aborted int, _ error) {
+	ctx, cancel := context.WithTimeout(ctx, choreWait)
+	defer cancel()
+	result, err := c.o.Meta.Propose(ctx, &raftmeta.TendTxns{Now: c.o.Now().UnixMilli(), Chores: chores})
+	c.metrics.aborted.Add(float64(result.Aborted))
+	return result.Aborted, unlessRefused(err)
+}
