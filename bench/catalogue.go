@@ -125,6 +125,11 @@ func catalogue() []workload {
 		Bars: map[string]bar.Bar{throughput: {Value: 2, AtLeast: true}}}, groupsCase{100, 0}, flushOS, flushSync)
 	add(workload{ID: "G1", Cluster: true, Case: "3 brokers: 1,000 groups commit once a second", Bars: map[string]bar.Bar{p50: {Value: 1}}}, groupsCase{1000, 1}, flushOS, flushSync)
 	add(workload{ID: "G1", Cluster: true, Case: "3 brokers: 100 groups of 10 members join at once"}, rebalanceCase{100, 10}, flushOS, flushSync)
+	for _, c := range []transactionsCase{{4, 1}, {4, 100}, {4, 10_000}} {
+		add(workload{ID: "X1", Cluster: true, Case: fmt.Sprintf("3 brokers, 3 replicas: %d producers, transactions of %d records", c.producers, c.records),
+			Bars: map[string]bar.Bar{p50: {Value: 0.5}, throughput: {Value: 2, AtLeast: true}}}, c, flushOS, flushSync)
+	}
+	add(workload{ID: "X1", Cluster: true, Case: "3 brokers, 3 replicas: 64 producers, transactions of 1 record"}, transactionsCase{64, 1}, flushOS)
 	for _, c := range []client{javaProducer, javaConsumer, kgoProducer{}, kcatProducer, kcatConsumer} {
 		_, ours := c.(kgoProducer) // in this process
 		add(workload{ID: "K1", Case: c.name() + ", 100 B, 12 partitions", Tools: !ours}, clientCase{10_000_000, c}, flushOS)

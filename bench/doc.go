@@ -25,5 +25,6 @@
 //	I1  partitions and consumers that wait
 //	P4  a cluster of three whose members are some milliseconds apart
 //	G1  consumer groups that commit, and whose members all join at once
+//	X1  transactions on a cluster of three, one after the other
 //	K1  real clients, which cost more than a broker does
 package main
