@@ -100,7 +100,7 @@ func (b *clusterTools) everybody(ctx context.Context) error {
 // features lets kafka-features see the cluster's level, leave it as it is, and fail to raise it to what no release knows.
 func (b *clusterTools) features(ctx context.Context) error {
 	err := errors.Join(
-		b.expect(ctx, []string{featureLevel, "SupportedMinVersion: 1", "FinalizedVersionLevel: 2"}, kafkaFeatures, "describe"),
+		b.expect(ctx, []string{featureLevel, "SupportedMinVersion: 1", "FinalizedVersionLevel: 3", "transaction.version"}, kafkaFeatures, "describe"),
 		b.expect(ctx, []string{featureLevel + " was upgraded to 2."}, kafkaFeatures, "upgrade", "--feature", featureLevel+"=2"),
 	)
 	out, failure := b.call(ctx, kafkaFeatures, "upgrade", "--feature", featureLevel+"=1000")
