@@ -18,7 +18,7 @@ const changesBetween = 15
 func TestAdminIsLinearizable(t *testing.T) {
 	w, ctx := newWorld(t, 3)
 	s := chance.Seed(t)
-	load, err := StartWorkload(ctx, w.Fleet.Bootstrap(), nil, w.Ledger, rand.New(rand.NewPCG(s, 0)))
+	load, err := StartWorkload(ctx, w.Fleet.Bootstrap(), nil, nil, w.Ledger, rand.New(rand.NewPCG(s, 0)))
 	if err != nil {
 		t.Fatal(err)
 	}

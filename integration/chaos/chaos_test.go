@@ -111,6 +111,9 @@ func TestChaos(t *testing.T) {
 	if missing := report.Missing(kinds); n >= len(kinds) && len(missing) > 0 && !t.Failed() {
 		t.Errorf("no cycle of these counted: %v", missing)
 	}
+	if n > 5 && min(report.txns[Acked], report.txns[Refused]) == 0 {
+		t.Error("no transaction was committed, or none aborted")
+	}
 	if t.Failed() {
 		t.Logf("the schedule:\n%s", describe(Schedule(report.Seed, kinds, n+5)))
 	}

@@ -15,13 +15,17 @@ import (
 type World struct {
 	Fleet  *fleet.Fleet
 	Topics []Topic
-	Ledger *Ledger
+	// Transacted are two more: the one that transactions write to, and the one that they copy to.
+	Transacted []Topic
+	Ledger     *Ledger
 	// SmallDisk is where the node with the small file system has it; Node is 0 if there is none.
 	SmallDisk struct {
 		Node int32
 		Dir  string
 	}
 }
+
+func (w *World) allTopics() []Topic { return slices.Concat(w.Topics, w.Transacted) }
 
 // Fault is one that is applied, lasts for a while, and is healed.
 type Fault struct {

@@ -169,7 +169,7 @@ func powerLoss(ctx context.Context, w *World, rng *rand.Rand) (*Fault, error) {
 		if err := t.node.Kill(); err != nil {
 			return err
 		}
-		for i, topic := range w.Topics {
+		for i, topic := range w.allTopics() {
 			for _, p := range topic.partitions() {
 				if flushMode(i) == "sync" {
 					continue

@@ -18,6 +18,10 @@ func (r *run) judge(ctx context.Context, load *Workload) error {
 	if err := load.Drain(draining); err != nil {
 		return r.broken(ctx, "I47", err)
 	}
+	transacted, err := load.txns.settle(ctx)
+	if err != nil {
+		return r.broken(ctx, "I40", err)
+	}
 	if err := errors.Join(w.AwaitWhole(ctx), w.AwaitApplied(ctx)); err != nil {
 		return r.broken(ctx, "I27", err)
 	}
@@ -35,6 +39,8 @@ func (r *run) judge(ctx context.Context, load *Workload) error {
 	h.Final = final
 	r.report.count(h)
 	r.report.Violations = append(r.report.Violations, h.Check()...)
+	r.report.countTransactions(load.txns.book)
+	r.report.Violations = append(r.report.Violations, load.txns.book.check(load.txns.source.Name, load.txns.copy.Name, transacted)...)
 	return r.judgeFiles(ctx, h)
 }
 
@@ -46,7 +52,7 @@ func (r *run) judgeFiles(ctx context.Context, h *History) error {
 	if err := w.Fleet.Stop(stopping); err != nil {
 		return r.broken(ctx, "I27", err)
 	}
-	for _, t := range w.Topics {
+	for _, t := range w.allTopics() {
 		for _, p := range t.partitions() {
 			replicas, err := readReplicas(w, p)
 			if err != nil {

@@ -210,7 +210,7 @@ func checkReplica(p Partition, r Replica) []Violation {
 				report("I22", "the leader epoch goes back", before.row(r.Node), b.row(r.Node))
 			}
 		}
-		if b.Producer < 0 {
+		if b.Producer < 0 || b.Sequence < 0 { // a marker has none
 			continue
 		}
 		key := producer{b.Producer, b.ProducerEpoch}

@@ -16,6 +16,8 @@ type Report struct {
 	bitten int
 	kinds  map[string]*kindReport
 	totals struct{ sent, acked, refused, unknown, reads, commits, admin int }
+	txns   map[Outcome]int
+	held   time.Duration // the longest that a last stable offset stayed behind
 }
 
 // kindReport is one line of the table.
@@ -25,7 +27,9 @@ type kindReport struct {
 	waited     time.Duration // the longest that an idempotent producer waited for an answer
 }
 
-func newReport(seed uint64) *Report { return &Report{Seed: seed, kinds: map[string]*kindReport{}} }
+func newReport(seed uint64) *Report {
+	return &Report{Seed: seed, kinds: map[string]*kindReport{}, txns: map[Outcome]int{}}
+}
 
 // add enters a cycle; toothless is why it does not count.
 func (r *Report) add(f *Fault, toothless error, wholeIn, waited time.Duration) {
@@ -66,6 +70,15 @@ func (r *Report) count(h *History) {
 	r.totals.admin += len(h.Admin)
 }
 
+func (r *Report) countTransactions(b *txnBook) {
+	for _, t := range b.txns {
+		r.txns[t.outcome]++
+	}
+	for _, held := range b.held {
+		r.held = max(r.held, held)
+	}
+}
+
 // Bitten counts the cycles whose fault bit.
 func (r *Report) Bitten() int { return r.bitten }
 
@@ -99,5 +112,7 @@ func (r *Report) String() string {
 	n := r.totals
 	fmt.Fprintf(&b, "records: %d sent, %d acknowledged, %d refused, %d without a clear answer; %d reads, %d commits, %d admin operations\n",
 		n.sent, n.acked, n.refused, n.unknown, n.reads, n.commits, n.admin)
+	fmt.Fprintf(&b, "transactions: %d committed, %d aborted, %d without a clear answer; a last stable offset stayed for %v at most\n",
+		r.txns[Acked], r.txns[Refused], r.txns[Unknown], r.held)
 	return b.String()
 }

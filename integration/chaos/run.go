@@ -27,7 +27,7 @@ type Config struct {
 	Logf      func(format string, args ...any)
 }
 
-// partitionsEach of the two topics of the load.
+// partitionsEach of the topics of the load.
 const partitionsEach = 3
 
 // run is a Run under way.
@@ -99,7 +99,7 @@ func (r *run) round(ctx context.Context, number int) error {
 	if err := startAll(ctx, w.Fleet); err != nil {
 		return err
 	}
-	w.Ledger, w.Topics = NewLedger(), nil
+	w.Ledger, w.Topics, w.Transacted = NewLedger(), nil, nil
 	if err := w.AwaitWhole(ctx); err != nil {
 		return fmt.Errorf("a cluster without topics is not whole: %w\n%s", err, w.state(ctx))
 	}
@@ -108,11 +108,12 @@ func (r *run) round(ctx context.Context, number int) error {
 	}
 	for _, mode := range []string{"sync", "os"} {
 		w.Topics = append(w.Topics, Topic{fmt.Sprintf("round-%d-%s", number, mode), partitionsEach})
+		w.Transacted = append(w.Transacted, Topic{fmt.Sprintf("round-%d-%s-transacted", number, mode), partitionsEach})
 	}
 	if err := w.CreateTopics(ctx); err != nil {
 		return err
 	}
-	load, err := StartWorkload(ctx, w.Fleet.Bootstrap(), w.Topics, w.Ledger, rand.New(rand.NewPCG(r.Seed, uint64(number))))
+	load, err := StartWorkload(ctx, w.Fleet.Bootstrap(), w.Topics, w.Transacted, w.Ledger, rand.New(rand.NewPCG(r.Seed, uint64(number))))
 	if err != nil {
 		return err
 	}

@@ -46,7 +46,7 @@ func (w *World) whole(ctx context.Context) error {
 			return fmt.Errorf("only nodes %v vote", voters)
 		}
 	}
-	for _, t := range w.Topics {
+	for _, t := range w.allTopics() {
 		known, err := w.Fleet.Topic(ctx, t.Name)
 		if err != nil {
 			return err
@@ -124,7 +124,7 @@ func flushMode(topic int) string { return []string{"sync", "os"}[topic%2] }
 // CreateTopics makes the topics of the load.
 func (w *World) CreateTopics(ctx context.Context) error {
 	return w.withAdmin(ctx, func(ctx context.Context, adm *kadm.Client) error {
-		for i, t := range w.Topics {
+		for i, t := range w.allTopics() {
 			mode := flushMode(i)
 			insync, segment, keep := fmt.Sprint(max(1, w.replicas()-1)), "1048576", "-1"
 			_, err := adm.CreateTopic(ctx, t.Partitions, int16(w.replicas()), map[string]*string{
@@ -166,7 +166,7 @@ func (w *World) state(ctx context.Context) string {
 	for _, n := range w.Fleet.Nodes() {
 		r, err := n.Raft(ctx)
 		fmt.Fprintf(&b, "node %d, running %v: %s in term %d, leader %q, applied %d, servers %v, %v\n", n.ID, n.Running(), r.State, r.Term, r.Leader, r.AppliedIndex, r.Servers, err)
-		for _, t := range w.Topics {
+		for _, t := range w.allTopics() {
 			known, err := n.Topic(ctx, t.Name)
 			for _, p := range known {
 				fmt.Fprintf(&b, "  %s-%d: leader %d epoch %d, replicas %v, isr %v, hw %d, end %d\n", t.Name, p.Partition, p.Leader, p.LeaderEpoch, p.Replicas, p.ISR, p.HighWatermark, p.LogEnd)

@@ -50,18 +50,22 @@ type Workload struct {
 	writers, readers errgroup.Group
 	closing          []func()
 	admin            *adminLoad
+	txns             *txnLoad
 
 	mu  sync.Mutex // guards rng
 	rng *rand.Rand // from which each client gets a source of chance of its own
 }
 
 // StartWorkload begins to write to, read from and administer the topics, which exist. It ends with Drain and Stop.
-func StartWorkload(ctx context.Context, seeds []string, topics []Topic, ledger *Ledger, rng *rand.Rand) (*Workload, error) {
+func StartWorkload(ctx context.Context, seeds []string, topics, transacted []Topic, ledger *Ledger, rng *rand.Rand) (*Workload, error) {
 	w := &Workload{ledger: ledger, seeds: seeds, topics: topics, rng: rng}
+	if len(transacted) > 0 {
+		w.txns = &txnLoad{Workload: w, source: transacted[0], copy: transacted[1], book: newTxnBook()}
+	}
 	reading, stop := context.WithCancel(ctx)
 	writing, drain := context.WithCancel(reading)
 	w.reading, w.writing = stop, drain
-	for _, start := range []func(ctx, writing context.Context) error{w.startWriters, w.startReaders, w.startGroups, w.startProbes, w.startAdmins} {
+	for _, start := range []func(ctx, writing context.Context) error{w.startWriters, w.startReaders, w.startGroups, w.startProbes, w.startAdmins, w.startTransactions} {
 		if err := start(reading, writing); err != nil {
 			w.Stop()
 			return nil, err
