@@ -53,6 +53,9 @@ type reader struct {
 	heard time.Time // when its session was last renewed
 	owes  time.Time // when it is removed unless it has given up partitions, or joined or synced; zero if it owes nothing
 	told  bool      // this coordinator has sent it the partitions that it has now
+
+	claimed claim     // what it last said that it has; nil if it has not to this coordinator
+	asked   time.Time // when it was last sent partitions, or asked for its own
 }
 
 func newConsumerGroup() *consumerGroup {

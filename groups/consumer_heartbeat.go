@@ -20,7 +20,10 @@ const (
 // unread for seconds after their last owner let go.
 const waitingInterval = 500 * time.Millisecond
 
-var errNoConsumerGroup = refuse(kerr.GroupIDNotFound, "there is no such group of the consumer protocol")
+var (
+	errNoConsumerGroup = refuse(kerr.GroupIDNotFound, "there is no such group of the consumer protocol")
+	errSayAll          = refuse(kerr.CoordinatorNotAvailable, "the coordinator has to know which partitions the member has: send a full heartbeat")
+)
 
 // beatEvent is a well-formed ConsumerGroupHeartbeat with a member id. Its lists are its own, and ascending.
 type beatEvent struct {
@@ -72,6 +75,12 @@ func (c *consumerGroup) beat(now time.Time, e *beatEvent, fx *effects) ConsumerH
 	c.noteMatch(now, m, e.match, fx)
 	c.retarget(now, fx)
 	c.reconcile(now, m, e.Epoch, e.Owned)
+	if e.Owned != nil {
+		m.claimed = e.Owned
+	} else if m.told && m.hasNothingToConfirm() && now.Sub(m.asked) >= max(2*c.config.HeartbeatInterval, time.Second) {
+		m.asked = now
+		return ConsumerHeartbeatReply{Err: errSayAll}
+	}
 
 	r.Epoch, r.Interval = c.targetEpoch, c.config.HeartbeatInterval
 	if m.revoking() {
@@ -80,9 +89,16 @@ func (c *consumerGroup) beat(now time.Time, e *beatEvent, fx *effects) ConsumerH
 		r.Interval = min(r.Interval, waitingInterval)
 	}
 	if !m.told || e.Epoch < m.Epoch || e.full() {
-		r.Assignment, m.told = m.assigned(), true
+		r.Assignment, m.told, m.asked = m.assigned(), true, now
 	}
 	return r
+}
+
+// hasNothingToConfirm tells whether m is to give up only partitions that it never said it had. Clients report changes, and to one that was
+// given a partition and lost it between two reports nothing has changed: it would be waited for until its rebalance timeout.
+// Its silence proves nothing, as it may be taking the partition up just now. But after errSayAll it says what it has.
+func (m *reader) hasNothingToConfirm() bool {
+	return m.revoking() && !slices.ContainsFunc(m.Held, func(h raftmeta.HeldPartition) bool { return h.Revoking && has(m.claimed, h.TopicPartition) })
 }
 
 // sender returns the member that a heartbeat is from, if that may speak under its epoch. One that joins is admitted.

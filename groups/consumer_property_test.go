@@ -22,7 +22,7 @@ import (
 // no member of the consumer protocol is turned away, and the Store has all that the group has. Left alone, the group settles and
 // writes nothing more.
 func TestMixedGroups(t *testing.T) {
-	fewerChecks(t, 60)
+	fewerChecks(t, 100)
 	rapid.Check(t, func(t *rapid.T) {
 		w := &mixedWorld{t: t, table: newTable(), now: time.Unix(1e9, 0), g: newGroup("", "g"), faults: true}
 		w.rng = rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 0))
@@ -80,6 +80,13 @@ func (w *mixedWorld) step(do func(fx *effects)) {
 	}
 	var fx effects
 	do(&fx)
+	if fx.op != nil && fx.op.kind == opDowngrade {
+		for _, m := range w.g.consumers.members {
+			if m.Epoch != fx.op.group.Generation {
+				w.t.Fatalf("the group becomes classic in generation %d, and leaves %s behind in %d", fx.op.group.Generation, m.ID, m.Epoch)
+			}
+		}
+	}
 	fx.deliver()
 }
 
@@ -203,7 +210,7 @@ func (w *mixedWorld) act(a *app) {
 	}
 }
 
-// beat is a client that takes partitions at once, and gives them up when it pleases.
+// beat is a client that takes partitions at once, and gives them up and reports changes when it pleases.
 func (w *mixedWorld) beat(a *app) {
 	if w.rng.IntN(2) == 0 {
 		a.reads = a.told
@@ -215,7 +222,7 @@ func (w *mixedWorld) beat(a *app) {
 	if a.reported == nil {
 		req.RebalanceTimeout, req.Topics = 60_000, a.topics
 	}
-	if a.reported == nil || !slices.Equal(a.reported, a.reads) {
+	if a.reported == nil || !slices.Equal(a.reported, a.reads) && w.rng.IntN(2) == 0 {
 		req.Owned = append([]partition{}, a.reads...)
 		a.reported = req.Owned
 	}
@@ -223,7 +230,7 @@ func (w *mixedWorld) beat(a *app) {
 	w.handle(&beatEvent{ConsumerHeartbeatRequest: req, around: w.around(), reply: func(r ConsumerHeartbeatReply) {
 		a.waits = false
 		switch {
-		case r.Err == kerr.CoordinatorNotAvailable, errors.Is(r.Err, kerr.UnreleasedInstanceID), w.faults && w.rng.IntN(8) == 0:
+		case errors.Is(r.Err, kerr.CoordinatorNotAvailable), errors.Is(r.Err, kerr.UnreleasedInstanceID), w.faults && w.rng.IntN(8) == 0:
 			a.reported = nil
 		case r.Err != nil || r.Epoch < max(a.epoch, 1):
 			w.t.Fatalf("%s in epoch %d heard %+v", a.id, a.epoch, r)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/integration/fleet"
 )
@@ -82,6 +83,38 @@ func TestConsumerProtocolWithAHundredMembers(t *testing.T) {
 	}
 }
 
+// TestConsumerProtocolWithAFickleMember: it comes and goes so fast that the others lose partitions before they have reported them.
+func TestConsumerProtocolWithAFickleMember(t *testing.T) {
+	if isReference() {
+		t.Skip("the reference takes no heartbeat interval below its bounds")
+	}
+	for name, client := range map[string]groupMember{"librdkafka": librdkafkaMember, "franz-go": franzGoMember} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			b := startBroker(t, "group.consumer.heartbeat.interval.ms=1", "group.consumer.assignment.interval.ms=0")
+			g := watchGroup(t, []string{b.kafka}, 6)
+			g.restart(0, client, "consumer")
+			g.settle("consumer")
+			for end := time.Now().Add(3 * time.Second); time.Now().Before(end); {
+				req := &kmsg.ConsumerGroupHeartbeatRequest{
+					Group: g.name, MemberID: "fickle", RebalanceTimeoutMillis: 60_000, SubscribedTopicNames: []string{g.name}, Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{},
+				}
+				g.await(func(ctx context.Context) error {
+					if resp, err := req.RequestWith(ctx, g.cl); err != nil || resp.Assignment == nil || len(resp.Assignment.Topics) == 0 {
+						return fmt.Errorf("the other member has not let go: %+v, %v", resp, err)
+					}
+					return nil
+				})
+				req.MemberEpoch = -1
+				if _, err := req.RequestWith(t.Context(), g.cl); err != nil {
+					t.Fatal(err)
+				}
+			}
+			g.settle("consumer")
+		})
+	}
+}
+
 // checkOwnTools wants the command line and every node's HTTP port to show 100 members with a partition each.
 func checkOwnTools(t *testing.T, f *fleet.Fleet, name string) {
 	for want, args := range map[string][]string{
@@ -110,6 +143,7 @@ type watchedGroup struct {
 	name        string
 	seeds       []string
 	partitions  int
+	cl          *kgo.Client
 	adm         *kadm.Client
 	stopWriting func()
 	stop        map[int]func() // by seat
@@ -127,10 +161,10 @@ func watchGroup(t *testing.T, seeds []string, partitions int) *watchedGroup {
 	}
 	t.Cleanup(cl.Close)
 	g := &watchedGroup{
-		t: t, name: "orders", seeds: seeds, partitions: partitions, adm: kadm.NewClient(cl),
+		t: t, name: "orders", seeds: seeds, partitions: partitions, cl: cl, adm: kadm.NewClient(cl),
 		stop: map[int]func(){}, has: map[int]map[int32]bool{}, reads: map[[2]int64]int{},
 	}
-	if _, err := g.adm.CreateTopic(t.Context(), int32(partitions), 3, nil, g.name); err != nil {
+	if _, err := g.adm.CreateTopic(t.Context(), int32(partitions), int16(len(seeds)), nil, g.name); err != nil {
 		t.Fatal(err)
 	}
 	pace := time.NewTicker(time.Duration(partitions) * 5 * time.Millisecond)
@@ -183,7 +217,10 @@ func (g *watchedGroup) await(cond func(context.Context) error) {
 	ctx, cancel := context.WithTimeout(g.t.Context(), 2*readyDeadline)
 	defer cancel()
 	if err := fleet.Eventually(ctx, func() error { return cond(ctx) }); err != nil {
-		g.t.Fatal(err)
+		d, _ := g.adm.DescribeConsumerGroups(g.t.Context(), g.name)
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		g.t.Fatalf("%v\nthe coordinator says %+v\nthe members say %v", err, d, g.has)
 	}
 }
 
