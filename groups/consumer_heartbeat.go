@@ -90,6 +90,8 @@ func (c *consumerGroup) beat(now time.Time, e *beatEvent, fx *effects) ConsumerH
 	}
 	if !m.told || e.Epoch < m.Epoch || e.full() {
 		r.Assignment, m.told, m.asked = m.assigned(), true, now
+	} else if !m.holdsJust(m.claimed) && now.Sub(m.asked) >= r.Interval/2 {
+		r.Assignment = m.assigned() // until it is confirmed: librdkafka does not say when it has missed an answer
 	}
 	return r
 }
@@ -125,8 +127,9 @@ func (c *consumerGroup) sender(now time.Time, e *beatEvent, fx *effects) (*reade
 }
 
 // missedAnswer tells whether the member merely has not heard of its new epoch, and reads nothing that is not its own.
+// One that does not say what it reads has confirmed every revocation already, or its epoch would not have risen.
 func (m *reader) missedAnswer(e *beatEvent) bool {
-	return !m.Away && e.Epoch == m.PreviousEpoch && e.Owned != nil && !slices.ContainsFunc(e.Owned, func(p partition) bool {
+	return !m.Away && e.Epoch == m.PreviousEpoch && !slices.ContainsFunc(e.Owned, func(p partition) bool {
 		_, held := m.Holds(p)
 		return !held
 	})

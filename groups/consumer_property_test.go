@@ -232,6 +232,7 @@ func (w *mixedWorld) beat(a *app) {
 		switch {
 		case errors.Is(r.Err, kerr.CoordinatorNotAvailable), errors.Is(r.Err, kerr.UnreleasedInstanceID), w.faults && w.rng.IntN(8) == 0:
 			a.reported = nil
+		case r.Err == nil && a.epoch > 0 && w.faults && w.rng.IntN(8) == 0: // lost, and it goes on as if nothing had been in it
 		case r.Err != nil || r.Epoch < max(a.epoch, 1):
 			w.t.Fatalf("%s in epoch %d heard %+v", a.id, a.epoch, r)
 		default:

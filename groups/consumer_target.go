@@ -167,8 +167,10 @@ func byPartition(a, b raftmeta.HeldPartition) int { return a.Compare(b.TopicPart
 func (m *reader) revoking() bool { return slices.ContainsFunc(m.Held, isRevoking) }
 
 // hasTarget tells whether m has all that it is to have, and nothing else.
-func (m *reader) hasTarget() bool {
-	return slices.EqualFunc(m.Held, m.Target, func(h raftmeta.HeldPartition, p partition) bool { return !h.Revoking && h.TopicPartition == p })
+func (m *reader) hasTarget() bool { return m.holdsJust(m.Target) }
+
+func (m *reader) holdsJust(these []partition) bool {
+	return slices.EqualFunc(m.Held, these, func(h raftmeta.HeldPartition, p partition) bool { return !h.Revoking && h.TopicPartition == p })
 }
 
 // assigned returns what m is told to read. It is not nil.

@@ -83,7 +83,7 @@ func TestConsumerProtocolWithAHundredMembers(t *testing.T) {
 	}
 }
 
-// TestConsumerProtocolWithAFickleMember: it comes and goes so fast that the others lose partitions before they have reported them.
+// TestConsumerProtocolWithAFickleMember: it comes and goes all the time, and heartbeats are so frequent that librdkafka gives up on answers.
 func TestConsumerProtocolWithAFickleMember(t *testing.T) {
 	if isReference() {
 		t.Skip("the reference takes no heartbeat interval below its bounds")
