@@ -7,6 +7,7 @@ FUZZTIME ?= 10s
 FAILOVERS ?= 100
 OTHER_FAULTS ?= $(FAILOVERS)
 CYCLES  ?= 1000
+CLUSTERS ?= 1
 SEEDS   ?= 10000
 
 # lint has vetted everything, and go test would again, for the race detector's builds too.
@@ -77,8 +78,8 @@ mutants: ## Let the simulator catch every seeded bug
 fuzz: ## Run every fuzz target for FUZZTIME
 	FUZZTIME=$(FUZZTIME) ./internal/house/fuzz.sh
 
-chaos: ## Break three nodes CYCLES times under load (needs root); CHRONIK_SEED replays
-	CHRONIK_CHAOS_CYCLES=$(CYCLES) $(GO) test -count=1 -v -timeout 0 -run '^(TestChaos|TestAdminIsLinearizable|TestWhatIsTakenStaysTaken)$$' ./integration/chaos
+chaos: ## Break three nodes CYCLES times under load (needs root), on CLUSTERS at once; CHRONIK_SEED replays
+	CHRONIK_CHAOS_CYCLES=$(CYCLES) CHRONIK_CHAOS_CLUSTERS=$(CLUSTERS) $(GO) test -count=1 -v -timeout 0 -run '^(TestChaos|TestAdminIsLinearizable|TestWhatIsTakenStaysTaken)$$' ./integration/chaos
 
 security-matrix: clients ## All stock clients in two tenants at once, and on a node that observes
 	CHRONIK_ALL_CLIENTS=1 $(GO) test -count=1 -v -timeout 20m -run '^TestMatrix(InTwoTenants|WhileObserving)$$' ./integration

@@ -51,16 +51,16 @@ func brokerBinary(t testing.TB) string {
 	return built.path
 }
 
-// cycles is CHRONIK_CHAOS_CYCLES, or one for each kind of fault.
-func cycles(t testing.TB, kinds []FaultKind) int {
+// countFrom is the number in an environment variable, if that is set.
+func countFrom(t testing.TB, variable string, otherwise int) int {
 	t.Helper()
-	text := os.Getenv("CHRONIK_CHAOS_CYCLES")
+	text := os.Getenv(variable)
 	if text == "" {
-		return len(kinds)
+		return otherwise
 	}
 	n, err := strconv.Atoi(text)
-	if err != nil {
-		t.Fatalf("CHRONIK_CHAOS_CYCLES: %v", err)
+	if err != nil || n < 1 {
+		t.Fatalf("%s is %q, and no count", variable, text)
 	}
 	return n
 }
@@ -85,7 +85,8 @@ func keptDir(t *testing.T) string {
 }
 
 // TestChaos applies every kind of fault at least once to three nodes under load. CHRONIK_SEED replays a schedule,
-// CHRONIK_CHAOS_CYCLES makes it longer, CHRONIK_CHAOS_ONLY takes some kinds alone ("torn tail,resets").
+// CHRONIK_CHAOS_CYCLES makes it longer, CHRONIK_CHAOS_ONLY takes some kinds alone ("torn tail,resets"). A run mostly waits, so
+// CHRONIK_CHAOS_CLUSTERS shares its cycles out to so many clusters at once, with seeds that follow one another.
 func TestChaos(t *testing.T) {
 	kinds := Kinds()
 	if text := os.Getenv("CHRONIK_CHAOS_ONLY"); text != "" {
@@ -95,8 +96,18 @@ func TestChaos(t *testing.T) {
 			t.Fatalf("CHRONIK_CHAOS_ONLY: not all of %q are faults", only)
 		}
 	}
-	n := cycles(t, kinds)
-	report, err := Run(t.Context(), Config{Binary: brokerBinary(t), Dir: keptDir(t), Seed: chance.Seed(t), Cycles: n, Kinds: kinds,
+	n, clusters, seed := countFrom(t, "CHRONIK_CHAOS_CYCLES", len(kinds)), countFrom(t, "CHRONIK_CHAOS_CLUSTERS", 1), chance.Seed(t)
+	var running sync.WaitGroup
+	for i := range clusters {
+		running.Go(func() {
+			t.Run(fmt.Sprint("cluster-", i+1), func(t *testing.T) { breakCluster(t, seed+uint64(i), (n+i)/clusters, kinds) })
+		})
+	}
+	running.Wait()
+}
+
+func breakCluster(t *testing.T, seed uint64, n int, kinds []FaultKind) {
+	report, err := Run(t.Context(), Config{Binary: brokerBinary(t), Dir: keptDir(t), Seed: seed, Cycles: n, Kinds: kinds,
 		SmallDisk: smallDisk, Logf: logf(t)})
 	if err != nil {
 		t.Error(err)
@@ -124,7 +135,7 @@ func logf(t *testing.T) func(format string, args ...any) {
 	return func(format string, args ...any) {
 		t.Helper()
 		if testing.Verbose() {
-			fmt.Printf("%s  %s\n", time.Now().UTC().Format("15:04:05.000"), fmt.Sprintf(format, args...))
+			fmt.Printf("%s  %s  %s\n", time.Now().UTC().Format("15:04:05.000"), filepath.Base(t.Name()), fmt.Sprintf(format, args...))
 		}
 	}
 }
