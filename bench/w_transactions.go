@@ -39,7 +39,7 @@ func (c transactionsCase) run(ctx context.Context, l *lab, t Target, w *workload
 			return nil, err
 		}
 		defer clients[i].Close()
-		if _, _, err := clients[i].ProducerID(ctx); err != nil {
+		if _, err := transact(ctx, clients[i], make([]kgo.Record, c.records), i); err != nil { // the first takes Kafka seconds
 			return nil, err
 		}
 	}
@@ -48,7 +48,7 @@ func (c transactionsCase) run(ctx context.Context, l *lab, t Target, w *workload
 		return nil, err
 	}
 	markers := min(c.records, txnPartitions)
-	return []Row{row}, errors.Join(awaitStable(ctx, kadm.NewClient(clients[0]), o.Topic, commits*int64(c.records+markers)), deleteTopic(ctx, t, o))
+	return []Row{row}, errors.Join(awaitStable(ctx, kadm.NewClient(clients[0]), o.Topic, (commits+int64(c.producers))*int64(c.records+markers)), deleteTopic(ctx, t, o))
 }
 
 func (c transactionsCase) measure(ctx context.Context, l *lab, t Target, w *workload, clients []*kgo.Client) (Row, int64, error) {
