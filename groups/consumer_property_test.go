@@ -248,10 +248,14 @@ func (w *mixedWorld) beat(a *app) {
 func (w *mixedWorld) codec() *consumerGroup { return &consumerGroup{surroundings: w.around()} }
 
 func (w *mixedWorld) refused(a *app, err error) bool {
-	if err == kerr.UnknownMemberID || err == kerr.FencedInstanceID {
+	switch err {
+	case nil, kerr.RebalanceInProgress, kerr.MemberIDRequired, kerr.CoordinatorNotAvailable:
+	case kerr.UnknownMemberID, kerr.FencedInstanceID:
 		a.id, a.reads = "", nil
-	} else if err == kerr.IllegalGeneration {
+	case kerr.IllegalGeneration:
 		a.reads = nil
+	default:
+		w.t.Fatalf("%s heard what ends an application: %v", a.id, err)
 	}
 	a.waits, a.member = false, a.member && err == nil
 	return err != nil
@@ -280,7 +284,10 @@ func (w *mixedWorld) join(a *app) {
 }
 
 func (w *mixedWorld) sync(a *app) {
-	req := SyncRequest{MemberID: a.id, InstanceID: a.instance, Generation: a.epoch, Assignments: w.lead(a.joined.Members)}
+	req := SyncRequest{
+		Version: 5, MemberID: a.id, InstanceID: a.instance, Generation: a.epoch,
+		ProtocolType: a.joined.ProtocolType, Protocol: a.joined.Protocol, Assignments: w.lead(a.joined.Members),
+	}
 	a.waits, a.joined = true, nil
 	w.handle(&syncEvent{req, func(r SyncReply) {
 		if !w.refused(a, r.Err) {

@@ -48,8 +48,9 @@ func (g *group) checkSync(e *syncEvent) error {
 	if err := g.checkGeneration(e.MemberID, e.InstanceID, e.Generation); err != nil {
 		return err
 	}
-	// KIP-559: a member must not take an assignment made by another protocol for its own.
-	if e.Version >= 5 && (e.ProtocolType != g.protocolType || e.Protocol != g.protocol) {
+	// KIP-559: a member must not take an assignment made by another protocol for its own. A group that has just
+	// returned from the consumer protocol has none until its round ends.
+	if e.Version >= 5 && g.protocol != "" && (e.ProtocolType != g.protocolType || e.Protocol != g.protocol) {
 		return kerr.InconsistentGroupProtocol
 	}
 	if g.state == PreparingRebalance {
