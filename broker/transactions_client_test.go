@@ -132,9 +132,11 @@ func plausibleInTransaction(n *testNode, key kmsg.Key, name string) kmsg.Request
 	}
 	p := n.transactor(name, 10*time.Minute)
 	p.want(nil, p.code(p.groupEnrolment("simple"), 0))
+	offsets := p.offsets("simple", 3)
+	offsets.Topics[0].TopicID = p.ask(&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new("there")}}}, 12).(*kmsg.MetadataResponse).Topics[0].TopicID
 	return map[kmsg.Key]kmsg.Request{
 		kmsg.AddPartitionsToTxn: p.enrolment("there"), kmsg.AddOffsetsToTxn: p.groupEnrolment("simple"), kmsg.EndTxn: p.ending(true),
-		kmsg.WriteTxnMarkers: p.marker("there", false), kmsg.TxnOffsetCommit: p.offsets("simple", 3),
+		kmsg.WriteTxnMarkers: p.marker("there", false), kmsg.TxnOffsetCommit: offsets,
 		kmsg.DescribeTransactions: &kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{name}},
 		kmsg.ListTransactions:     kmsg.NewPtrListTransactionsRequest(),
 	}[key]

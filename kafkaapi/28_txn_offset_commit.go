@@ -13,7 +13,7 @@ import (
 	"github.com/chronik-stream/chronik/wire"
 )
 
-// TxnOffsetCommit (28), v0-v5. KIP-98, 320, 447, 890.
+// TxnOffsetCommit (28), v0-v6. KIP-98, 320, 447, 890, 1319.
 //
 // It comes to the coordinator of the group, which judges the member. From v5 on it enrols the group.
 func (a *API) txnOffsetCommit(r *wire.Request) {
@@ -29,6 +29,7 @@ func (a *API) txnOffsetCommit(r *wire.Request) {
 	}
 	commit := groups.CommitRequest{
 		Tenant: who.tenant, Group: req.Group, MemberID: req.MemberID, InstanceID: deref(req.InstanceID), Generation: req.Generation, Retention: -1,
+		Version: 9, // of OffsetCommit, whose errors v6 has; inTermsOf translates them for older ones
 		Stage: func(ctx context.Context, judged raftmeta.CommitOffsets) ([]error, error) {
 			return a.txns.Stage(ctx, w, judged)
 		},
@@ -36,8 +37,8 @@ func (a *API) txnOffsetCommit(r *wire.Request) {
 	var codes []*int16 // aligned with commit.Offsets
 	img := a.meta.Image()
 	for _, rt := range req.Topics {
-		t := kmsg.TxnOffsetCommitResponseTopic{Topic: rt.Topic, Partitions: make([]kmsg.TxnOffsetCommitResponseTopicPartition, len(rt.Partitions))}
-		topic, err := a.resolve(img, who, auth.Read, topicRef{name: rt.Topic})
+		t := kmsg.TxnOffsetCommitResponseTopic{Topic: rt.Topic, TopicID: rt.TopicID, Partitions: make([]kmsg.TxnOffsetCommitResponseTopicPartition, len(rt.Partitions))}
+		topic, err := a.resolve(img, who, auth.Read, refOf(rt.Topic, rt.TopicID, req.Version >= 6))
 		for i, rp := range rt.Partitions {
 			p := &t.Partitions[i]
 			if p.Partition = rp.Partition; err != nil || !topic.Has(rp.Partition) {

@@ -51,7 +51,7 @@ func (a *API) all() []guarded {
 		{waits(kmsg.AddOffsetsToTxn, 4, a.addOffsetsToTxn), onEach(auth.Write, auth.TransactionalID).andEach(auth.Read, auth.Group)},
 		{waits(kmsg.EndTxn, 5, a.endTxn), onEach(auth.Write, auth.TransactionalID)},
 		{waits(kmsg.WriteTxnMarkers, 2, a.writeTxnMarkers), onEach(auth.Alter, auth.Cluster)},
-		{waits(kmsg.TxnOffsetCommit, 5, a.txnOffsetCommit), onEach(auth.Write, auth.TransactionalID).andEach(auth.Read, auth.Group).andEach(auth.Read, auth.Topic)},
+		{waits(kmsg.TxnOffsetCommit, 6, a.txnOffsetCommit), onEach(auth.Write, auth.TransactionalID).andEach(auth.Read, auth.Group).andEach(auth.Read, auth.Topic)},
 		{answers(kmsg.DescribeACLs, 3, a.describeACLs), onCluster(auth.Describe)},
 		{waits(kmsg.CreateACLs, 3, a.createACLs), onCluster(auth.Alter)},
 		{waits(kmsg.DeleteACLs, 3, a.deleteACLs), onCluster(auth.Alter)},

@@ -67,7 +67,7 @@ func inTermsOf(r *wire.Request, err error) error {
 		code = kerr.InvalidTxnState
 	case key == kmsg.Produce && errors.Is(err, txn.ErrUnavailable):
 		code = kerr.NotEnoughReplicas // upon which all producers send again, and look for no coordinator
-	case key == kmsg.TxnOffsetCommit && errors.Is(err, kerr.StaleMemberEpoch):
+	case key == kmsg.TxnOffsetCommit && r.Version < 6 && (errors.Is(err, kerr.StaleMemberEpoch) || errors.Is(err, kerr.GroupIDNotFound)):
 		code = kerr.IllegalGeneration
 	case key == kmsg.TxnOffsetCommit && r.Version < 2 && errors.Is(err, kerr.CoordinatorLoadInProgress):
 		code = kerr.CoordinatorNotAvailable
