@@ -21,12 +21,13 @@ var incomparable = map[string]bool{
 // drawn are fields whose value is drawn, or a time: it is compared whether there is one.
 var drawn = map[string]bool{
 	"TopicID": true, "MemberID": true, "LeaderID": true, "ProducerID": true, "LogAppendTime": true, "LastTimestamp": true,
-	"ReplicaDirectoryID": true, "SessionID": true, "LastFetchTimestamp": true, "LastCaughtUpTimestamp": true,
+	"ReplicaDirectoryID": true, "SessionID": true, "LastFetchTimestamp": true, "LastCaughtUpTimestamp": true, "StartTimestamp": true,
 }
 
 // identities name the elements of a list, so that its order does not matter: brokers take many from hash tables.
 var identities = []string{
 	"ApiKey", "Type", "ResourceType", "ResourceName", "Key", "Group", "Topic", "Partition", "Name", "Feature", "NodeID", "ReplicaID", "Entity",
+	"TransactionalID",
 }
 
 // difference is a field with two values.

@@ -19,7 +19,7 @@ var known = []knownDifference{
 	{`ApiVersions.*ApiKeys\[\d+\]: Kafka has it`, "docs/apis.md lists the APIs that are served"},
 	{`ApiKeys\[\d+\]\.MinVersion`, "Chronik serves clients that are older than Kafka 4 allows"},
 	{`ApiVersions.*(Supported|Finalized)Features(Epoch)?(\[|:)`, "the features of Kafka's metadata log are not those of this one"},
-	{`__consumer_offsets`, "offsets are kept in the metadata log"},
+	{`__consumer_offsets|__transaction_state`, "offsets and transactions are kept in the metadata log"},
 	{`Resources\[CLIENT_METRICS any\]`, "clients cannot send their metrics"},
 
 	// Defaults, and who has set them.
@@ -51,6 +51,16 @@ var known = []knownDifference{
 	{`DeleteTopics.*once by id, once by name: Topics\[`, "the answer calls a topic what the first of both questions calls it"},
 	{`ElectLeaders.*of a kind that is not there: Topics\[`, "Kafka repeats the question"},
 
+	// Transactions.
+	{`InitProducerID.*(while a transaction is open: ErrorCode: Kafka CONCURRENT_TRANSACTIONS, Chronik no error|a successor: ProducerEpoch: Kafka 2, Chronik 3)`,
+		"Chronik waits for the markers, so the first attempt gets an epoch"},
+	{`EndTxn v5: (after the timeout|aborted, and the answer lost): ErrorCode: Kafka INVALID_TXN_STATE, Chronik PRODUCER_FENCED`,
+		"a commit that loses against an abort is fenced: Kafka Streams recovers from that, and dies of the other"},
+	{`EndTxn.*after an operator's abort: ErrorCode: Kafka no error, Chronik (INVALID_PRODUCER_EPOCH|PRODUCER_FENCED)`, "the whole transaction is aborted, so that no half is committed"},
+	{`Produce.*: enrolled: .*LogAppendTime: Kafka \d+, Chronik -1`, "Kafka answers a repeated batch with its time, though the log has not stamped it"},
+	{`Produce.*after a gap: .*LogStartOffset: Kafka 0, Chronik -1`, "producers need it with UNKNOWN_PRODUCER_ID only"},
+	{`(transaction\.max\.timeout|transactional\.id\.expiration)\.ms(\]\.ReadOnly|=".*Kafka INVALID_REQUEST, Chronik no error)`, "Chronik needs no restart to change them"},
+
 	// Values that one takes and the other does not.
 	{`="[^"]*"( for all brokers)?: .*ErrorCode: Kafka INVALID_REQUEST, Chronik INVALID_CONFIG`, "Chronik calls a value that it refuses INVALID_CONFIG for brokers, too"},
 	{`: (inter\.broker\.protocol\.version|log\.message\.(format\.version|downconversion\.enable)|super\.users|sasl\.enabled\.mechanisms)="`,
@@ -62,4 +72,9 @@ var known = []knownDifference{
 	{`edges of (errors\.deadletterqueue|max\.decompressed)`, "share groups are not part of this broker, and batches are bounded for all topics"},
 	{`edges of message\.downconversion`, "Kafka 4 has no clients that need older record formats"},
 	{`DescribeQuorum.*\.(LeaderEpoch|HighWatermark|LogEndOffset|Listeners|ReplicaDirectoryID)`, "each has its own metadata log"},
+}
+
+// knownOfRights are those that only TestRights meets.
+var knownOfRights = []knownDifference{
+	{`Produce.*Kafka TRANSACTIONAL_ID_AUTHORIZATION_FAILED, Chronik TOPIC_AUTHORIZATION_FAILED`, "both rights are missing, and Chronik reads no batch before it has checked the topic"},
 }

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"testing"
 	"time"
 
@@ -20,7 +21,7 @@ func TestParity(t *testing.T) {
 	if filepath.Base(os.Getenv("CHRONIK_BIN")) == "reference.sh" {
 		t.Skip("Kafka has no differences to itself")
 	}
-	s := startBoth(t, nil, nil)
+	s := startBoth(t, []string{"--set", "transaction.abort.timed.out.transaction.cleanup.interval.ms=100"}, nil)
 	compareVersions(s)
 	for _, s.age = range []string{"oldest", "newest"} {
 		askAboutTopics(s)
@@ -30,6 +31,9 @@ func TestParity(t *testing.T) {
 		askAboutGroups(s)
 		askAboutCluster(s)
 		askAboutQuotas(s)
+	}
+	for _, s.age = range []string{"oldest", "newest"} { // after the others: Kafka has another topic from here on
+		askAboutTransactions(s)
 	}
 	askEveryConfig(s) // in the newest version alone
 	for i, row := range known {
@@ -53,8 +57,8 @@ type session struct {
 // startBoth starts Apache Kafka and Chronik, each with flags of its own.
 func startBoth(t *testing.T, toKafka, toChronik []string) *session {
 	t.Helper()
-	s := &session{t: t, needed: make([]bool, len(known))}
-	for _, row := range known {
+	s := &session{t: t, needed: make([]bool, len(known)+len(knownOfRights))}
+	for _, row := range slices.Concat(known, knownOfRights) {
 		s.known = append(s.known, regexp.MustCompile(row.where))
 	}
 	root, err := filepath.Abs(filepath.Join("..", ".."))

@@ -13,7 +13,11 @@ const written = 1_700_000_000_000
 
 // batch holds records with the given values, a second apart.
 func (s *session) batch(values ...string) []byte {
-	b := record.NewBuilder(record.Spec{LeaderEpoch: -1})
+	return s.batchOf(record.Spec{LeaderEpoch: -1}, values...)
+}
+
+func (s *session) batchOf(spec record.Spec, values ...string) []byte {
+	b := record.NewBuilder(spec)
 	for i, v := range values {
 		if err := b.Add(&record.Record{Offset: int64(i), Timestamp: written + int64(i)*1000, Key: []byte("k"), Value: []byte(v)}); err != nil {
 			s.t.Fatal(err)

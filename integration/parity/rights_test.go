@@ -84,6 +84,7 @@ func TestRights(t *testing.T) {
 	s.age = "newest"
 	s.create(newTopic("there"))
 	s.awaitCoordinator()
+	s.transaction("there", 10*aMinute).ask("for alice to look at", writer.enrol)
 	addAlice(t, s.chronik)
 	alice := &session{t: t, age: "newest", kafka: s.kafka.as("alice", forClients), chronik: s.chronik.as("alice", s.chronik.addr)}
 	t.Cleanup(alice.kafka.hangUp)
@@ -91,21 +92,24 @@ func TestRights(t *testing.T) {
 
 	questions := aliceAsks(alice)
 	for key := range s.chronik.ranges {
-		if _, both := s.kafka.ranges[key]; both && questions[key] == nil && !withoutRights[key] {
+		asks := func(q question) bool { return q.build(s.kafka).Key() == key }
+		if _, both := s.kafka.ranges[key]; both && !slices.ContainsFunc(questions, asks) && !withoutRights[key] {
 			t.Errorf("nobody asks %s", kmsg.NameForKey(key))
 		}
 	}
 	asked := 0
 	for _, rules := range ruleSets() {
 		s.rule(rules)
-		for _, key := range slices.Sorted(maps.Keys(questions)) {
+		for _, q := range questions {
+			key := q.build(s.kafka).Key()
+			version := min(q.version, alice.version(key))
 			if _, both := s.kafka.ranges[key]; !both {
 				continue
 			}
 			var answers [2]kmsg.Response
 			for i, p := range []*peer{alice.kafka, alice.chronik} {
-				req := questions[key](p)
-				req.SetVersion(alice.version(key))
+				req := q.build(p)
+				req.SetVersion(version)
 				if answers[i], err = p.ask(req); err != nil {
 					t.Fatalf("%s, %s with %v: %v", p.name, kmsg.NameForKey(key), rules, err)
 				}
@@ -114,7 +118,7 @@ func TestRights(t *testing.T) {
 				continue // what else is in them does not matter
 			}
 			for _, d := range compare(answers[0], answers[1]) {
-				if d.where = fmt.Sprintf("%s v%d: with %v: %s", kmsg.NameForKey(key), alice.version(key), rules, d.where); aboutRights(d) && !s.isKnown(d) {
+				if d.where = fmt.Sprintf("%s v%d: with %v: %s", kmsg.NameForKey(key), version, rules, d.where); aboutRights(d) && !s.isKnown(d) {
 					t.Error(d)
 				}
 			}
@@ -208,12 +212,20 @@ func (s *session) rule(rules []rule) {
 	}
 }
 
+// question is a request, and the highest version to ask it in.
+type question struct {
+	version int16
+	build   func(*peer) kmsg.Request
+}
+
+const newest = 1<<15 - 1
+
 // aliceAsks has a question for each API. None changes anything that another one is about.
-func aliceAsks(s *session) map[int16]func(p *peer) kmsg.Request {
+func aliceAsks(s *session) []question {
 	const topic, group = "there", "team"
 	same := func(req kmsg.Request) func(*peer) kmsg.Request { return func(*peer) kmsg.Request { return req } }
-	questions := map[int16]func(*peer) kmsg.Request{}
-	add := func(build func(*peer) kmsg.Request) { questions[build(s.kafka).Key()] = build }
+	questions := aliceAsksAboutTransactions(s, topic, group)
+	add := func(build func(*peer) kmsg.Request) { questions = append(questions, question{newest, build}) }
 
 	add(func(p *peer) kmsg.Request {
 		req := kmsg.NewPtrProduceRequest()
@@ -270,6 +282,8 @@ func aliceAsks(s *session) map[int16]func(p *peer) kmsg.Request {
 	groups := kmsg.NewPtrDescribeGroupsRequest()
 	groups.Groups, groups.IncludeAuthorizedOperations = []string{group}, true
 	add(same(groups))
+	add(same(&heartbeat{Group: unknownGroup, MemberID: "nobody", MemberEpoch: 1, RebalanceTimeoutMillis: -1, SubscribedTopicNames: []string{topic}}))
+	add(same(&kmsg.ConsumerGroupDescribeRequest{Groups: []string{unknownGroup}}))
 	add(same(kmsg.NewPtrListGroupsRequest()))
 	add(same(createTopics(true, newTopic("imagined"))))
 	remove := kmsg.NewPtrDeleteTopicsRequest()
