@@ -18,7 +18,7 @@ TEST := $(GO) test -vet=off
 SEQUENTIAL := index/dsl index/exec index/schema partition/core txn/sim
 LONG := ^(TestVirtual(Random|Retention|Restarts|Stall|Blackout|Return|Ready|RecoveryByHand|PowerModeOS)|TestCleaner(Crash|AgainstModel)|TestCrashOfTheJournal|TestBombsStayInTheirCap)$$
 
-.PHONY: help build run cluster demo compose-test test test-short lint integration aside benchmarks hours clients sim mutants fuzz chaos security-matrix virtual bench bench-quick bench-security failover-bench bench-search image tools clean
+.PHONY: help build run cluster demo compose-test test test-short lint integration aside benchmarks hours clients sim mutants fuzz chaos exactly-once security-matrix virtual bench bench-quick bench-security failover-bench bench-search image tools clean
 
 help: ## List the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-12s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -80,6 +80,9 @@ fuzz: ## Run every fuzz target for FUZZTIME
 
 chaos: ## Break three nodes CYCLES times under load (needs root), on CLUSTERS at once; CHRONIK_SEED replays
 	CHRONIK_CHAOS_CYCLES=$(CYCLES) CHRONIK_CHAOS_CLUSTERS=$(CLUSTERS) $(GO) test -count=1 -v -timeout 0 -run '^(TestChaos|TestAdminIsLinearizable|TestWhatIsTakenStaysTaken)$$' ./integration/chaos
+
+exactly-once: clients ## Transactions of all stock clients in every setting; Kafka Streams and Kafka Connect, killed while they work
+	CHRONIK_EXACTLY_ONCE=1 $(TEST) -count=1 -v -timeout 20m -run '^Test(Transaction|ExactlyOnce)' ./integration
 
 security-matrix: clients ## All stock clients in two tenants at once, and on a node that observes
 	CHRONIK_ALL_CLIENTS=1 $(GO) test -count=1 -v -timeout 20m -run '^TestMatrix(InTwoTenants|WhileObserving)$$' ./integration

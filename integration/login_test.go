@@ -56,6 +56,7 @@ func startSecuredCluster(t *testing.T, settings ...string) *fleet.Fleet {
 	for _, command := range []string{
 		"user create root --super",
 		"acl create alice all --topic *", "acl create alice all --group *", "acl create alice describe describe_configs --cluster",
+		"acl create alice write --transactional-id *",
 		"acl create ANONYMOUS all --topic *", "acl create ANONYMOUS all --group *", "acl create ANONYMOUS describe --cluster",
 		"security enforce",
 	} {

@@ -98,7 +98,7 @@ func (m *matrix) row(name, prefix string) *row {
 	return r
 }
 
-// markdown is docs/clients.md: the same bytes for the same outcome, so without times.
+// markdown is the beginning of docs/clients.md: the same bytes for the same outcome, so without times.
 func (m *matrix) markdown() string {
 	var b strings.Builder
 	b.WriteString("# Clients\n\n")
@@ -106,7 +106,7 @@ func (m *matrix) markdown() string {
 	b.WriteString("replicas of every topic, `min.insync.replicas=2`, where a client is told of a single node, another one from row to\n")
 	b.WriteString("row, and finds the leaders by itself (`TestClientsOnThreeNodes`). The three enforce ACLs, and clients log in to them over\n")
 	b.WriteString("TLS, but for the two that are older than logins. There is one table because both runs must come to it:\n")
-	b.WriteString("`go test ./integration -run TestClients -update` writes this file, and a run of either that differs from it fails. `–`\n")
+	b.WriteString("`go test ./integration -run TestClients -update` writes the table, and a run of either that differs from it fails. `–`\n")
 	b.WriteString("means that the client has no such operation (the notes say why).\n\n")
 	b.WriteString("| client |")
 	for _, op := range operations {
@@ -173,17 +173,14 @@ func (m *matrix) publish(t *testing.T, name string, chronik bool) {
 		return // not Chronik's matrix, or not all of it
 	}
 	doc := filepath.Join(repoRoot, "docs", "clients.md")
+	was, err := os.ReadFile(doc)
+	must(t, err)
+	const byHand = "\n## Transactions\n" // and all that follows
+	generated, rest, _ := strings.Cut(string(was), byHand)
 	if *update {
-		if err := os.MkdirAll(filepath.Dir(doc), 0o777); err != nil {
-			t.Fatal(err)
-		}
-		if err := os.WriteFile(doc, []byte(m.markdown()), 0o666); err != nil {
-			t.Fatal(err)
-		}
-		return
-	}
-	if was, err := os.ReadFile(doc); err != nil || string(was) != m.markdown() {
-		t.Errorf("docs/clients.md is not what this run saw (%v): go test ./integration -run TestClients -update", err)
+		must(t, os.WriteFile(doc, []byte(m.markdown()+byHand+rest), 0o666))
+	} else if generated != m.markdown() {
+		t.Error("docs/clients.md is not what this run saw: go test ./integration -run TestClients -update")
 	}
 }
 

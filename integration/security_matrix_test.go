@@ -36,13 +36,27 @@ func TestMatrixInTwoTenants(t *testing.T) {
 	clients := slices.DeleteFunc(securedRows(t), func(c clientRow) bool {
 		return c.name == "kcat pinned to 0.9.0" || c.name == "raw requests of the 0.8 era" // older than logins
 	})
+	tenants := []string{"acme", "beta"}
+	b, addrs := startTenants(t, tenants...)
+	t.Run("both", func(t *testing.T) {
+		for i, tenant := range tenants {
+			t.Run(tenant, func(t *testing.T) {
+				t.Parallel()
+				runRows(t, clients, addrs[i:i+1], 1, "same", time.Duration(i+1)*10*time.Minute)
+			})
+		}
+	})
+	b.alive(t)
+}
+
+// startTenants starts a broker with a listener for each tenant, where the clients of this package log in.
+func startTenants(t *testing.T, tenants ...string) (b *broker, addrs []string) {
 	l, flags := newLogin(t)
-	b := startBroker(t, cleansAtOnce)
+	b = startBroker(t, cleansAtOnce)
 	socket, password := filepath.Join(b.dataDir(), "admin.sock"), filepath.Join(b.dir, "password")
 	if err := os.WriteFile(password, []byte(l.Password), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	tenants, addrs := []string{"acme", "beta"}, []string{}
 	for _, tenant := range tenants {
 		chronikCLI(t, "", "tenant", "create", tenant, "-b", socket)
 		chronikCLI(t, "", "user", "create", l.User, "--super", "--tenant", tenant, "--new-password-file", password, "-b", socket)
@@ -57,14 +71,8 @@ func TestMatrixInTwoTenants(t *testing.T) {
 	b.stop(t)
 	b.args = append(b.args, flags...)
 	b.start(t)
-	t.Run("both", func(t *testing.T) {
-		for i, tenant := range tenants {
-			t.Run(tenant, func(t *testing.T) {
-				t.Parallel()
-				addUser(t, addrs[i], l) // anew, with the password that is cheap to derive
-				runRows(t, clients, addrs[i:i+1], 1, "same", time.Duration(i+1)*10*time.Minute)
-			})
-		}
-	})
-	b.alive(t)
+	for _, addr := range addrs {
+		addUser(t, addr, l) // anew, with the password that is cheap to derive
+	}
+	return b, addrs
 }

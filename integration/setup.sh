@@ -89,10 +89,16 @@ jars() {
   mvn -q -B -f "$here/clients/java/pom.xml" dependency:copy-dependencies -DincludeScope=runtime -DoutputDirectory="$cache/jars"
 }
 
+# other_jars are those that must not be on everybody's class path: older clients, and what only `make exactly-once` runs.
+other_jars() {
+  rm -rf "$cache/other-jars"
+  mvn -q -B -f "$here/clients/java/pom.xml" dependency:copy@others -DoutputDirectory="$cache/other-jars"
+}
+
 # classes compiles the driver that runs Kafka's tools in one JVM, and archives what such a JVM loads, which halves its start.
 classes() {
   rm -rf "$cache/classes" "$cache/driver.jsa"
-  javac --release 17 -cp "$cache/jars/*" -d "$cache/classes" "$here"/clients/java/src/*.java
+  javac --release 17 -cp "$cache/jars/*:$cache/other-jars/*" -d "$cache/classes" "$here"/clients/java/src/*.java
   local cp
   cp=$(printf '%s:' "$cache"/jars/*.jar)$cache/classes.jar
   (cd "$cache/classes" && jar -c -f "$cache/classes.jar" .)
@@ -111,4 +117,5 @@ part venv "$here/clients/python/requirements.txt" -- venv "$cache/venv" "$here/c
 part venv-legacy "$here/clients/python/requirements-legacy.txt" -- venv "$cache/venv-legacy" "$here/clients/python/requirements-legacy.txt"
 part node "$here/clients/node/package-lock.json" -- node_modules
 part jars "$here/clients/java/pom.xml" -- jars
+part other-jars "$here/clients/java/pom.xml" -- other_jars
 part classes "$here/clients/java/pom.xml" "$here"/clients/java/src/*.java -- classes
