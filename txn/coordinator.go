@@ -38,7 +38,7 @@ type Coordinator struct {
 	life    context.Context
 	metrics *metrics
 
-	mu      sync.Mutex // guards the fields below; nothing is called under it
+	mu      sync.Mutex // guards the fields below; nobody waits under it
 	endings map[Key]*ending
 	rounds  int // under way
 }

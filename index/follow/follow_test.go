@@ -92,6 +92,23 @@ func TestLagOfOldTimestamps(t *testing.T) {
 	}
 }
 
+// The time for which a transaction is open is no lag: else its commit would make answers count as incomplete.
+func TestAnOpenTransactionIsNoLag(t *testing.T) {
+	w := newWorld(t, log.Config{})
+	w.alone = true
+	s := w.run(Settings{})
+	w.wait(s, w.append(record.Spec{}, text("a")...))
+	s.call() // as its records do, which raise the high watermark and not the last stable offset
+	eventually(t, func() (any, error) {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if !s.behind.IsZero() {
+			return nil, fmt.Errorf("the index counts as behind from %v on", s.behind)
+		}
+		return nil, nil
+	})
+}
+
 // Records that come while a batch is indexed are found without others after them.
 func TestNobodyWaitsForTheNextRecord(t *testing.T) {
 	w := newWorld(t, log.Config{})

@@ -157,6 +157,9 @@ func (s *Shard) advance(set *chunk.Set, p Partition, f *feed) (more bool, err er
 		}
 	}
 	if r.From >= r.End {
+		if set.Next() >= visible {
+			s.visible(f, true) // records of an open transaction woke us: their time of waiting is not the index's
+		}
 		return false, nil
 	}
 	if err := s.makeRoom(set); err != nil {
