@@ -22,6 +22,8 @@ type transactionsCase struct{ producers, records int }
 const (
 	txnPartitions = 3
 	txnValueBytes = 100
+	// txnRetry is so short that the broker is measured, and not how long the client sleeps when Kafka tells it to come again.
+	txnRetry = 10 * time.Millisecond
 )
 
 func (c transactionsCase) run(ctx context.Context, l *lab, t Target, w *workload) ([]Row, error) {
@@ -34,6 +36,7 @@ func (c transactionsCase) run(ctx context.Context, l *lab, t Target, w *workload
 	clients := make([]*kgo.Client, c.producers)
 	for i := range clients {
 		clients[i], err = kgo.NewClient(kgo.SeedBrokers(o.Addr), kgo.DefaultProduceTopic(o.Topic), kgo.TransactionalID(fmt.Sprint(o.Topic, "-", i)),
+			kgo.MetadataMinAge(txnRetry), kgo.RetryBackoffFn(func(int) time.Duration { return txnRetry }),
 			kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ManualFlushing(), kgo.MaxBufferedRecords(c.records+1))
 		if err != nil {
 			return nil, err
