@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"path/filepath"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -20,6 +21,7 @@ import (
 	"github.com/chronik-stream/chronik/hosting"
 	"github.com/chronik-stream/chronik/httpapi/status"
 	"github.com/chronik-stream/chronik/internal/audit"
+	"github.com/chronik-stream/chronik/internal/bundle"
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/deadline"
 	"github.com/chronik-stream/chronik/internal/tasks"
@@ -74,6 +76,10 @@ type Options struct {
 	// AuditLog is a file for a JSON line about each login by a password or token, each change of the metadata that a client asks for, and
 	// what ACLs refuse; "stderr" is the standard error. Empty: nobody writes that down.
 	AuditLog string
+	// TurnWait is how long the node serves on after the end of Run's context, while the cluster cannot do without it. 0: it does not ask.
+	TurnWait time.Duration
+	// Hurry ends that wait when it is closed. It may be nil.
+	Hurry <-chan struct{}
 	// Rack is this node's failure domain.
 	Rack string
 	// Config holds Kafka broker configs by their Kafka names (--set).
@@ -144,6 +150,8 @@ type Broker struct {
 	deadlines    *deadline.Queue // of all that waits, other than fetches
 	tasks        tasks.Group     // the short-lived goroutines of requests
 	health       health
+	lastLines    bundle.Log // of the log
+	bundling     sync.Mutex // held while a debug bundle is gathered
 
 	brokerEpoch atomic.Int64      // of this run's registration, 0 before
 	founders    []raftmeta.Server // of the cluster, if this node forms it in this run
@@ -189,12 +197,13 @@ func newBroker(o Options) (*Broker, error) {
 		return nil, err
 	}
 	b := &Broker{
-		options: o, ports: o.ports(), logger: o.Logger, now: o.Now,
+		options: o, ports: o.ports(), now: o.Now,
 		logDirPath: filepath.Join(o.DataDir, "log"),
 		files:      shareFiles(processFiles()),
 		open:       make(chan struct{}),
 		deadlines:  deadline.New(),
 	}
+	b.logger = slog.New(slog.NewMultiHandler(o.Logger.Handler(), slog.NewTextHandler(&b.lastLines, nil)))
 	b.web = b.newWeb()
 	return b, nil
 }

@@ -3,17 +3,14 @@ package broker
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"net"
 	"net/http"
-	"sync/atomic"
 	"time"
 
 	"github.com/chronik-stream/chronik/httpapi"
 	"github.com/chronik-stream/chronik/internal/localsocket"
 	"github.com/chronik-stream/chronik/internal/tlsport"
-	"github.com/chronik-stream/chronik/partition/log"
 )
 
 // startHTTP serves health and metrics from the first moment on, so that an orchestrator can tell a node
@@ -45,7 +42,7 @@ func (b *Broker) startHTTP() (stop func() error) {
 // newWeb makes what answers HTTP. What is behind it is there once the node is ready.
 func (b *Broker) newWeb() http.Handler {
 	return httpapi.New(httpapi.Options{
-		Health: &b.health, Metrics: b.options.Registry, Admit: b.admitWeb,
+		Health: &b.health, Metrics: b.options.Registry, Admit: b.admitWeb, Bundle: b.bundleOfAll,
 		Source:  func(tenant string) httpapi.Source { return b.status.In(tenant) },
 		Tenants: func() httpapi.Tenants { return b.tenants },
 		Search:  http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { b.searching.ServeHTTP(w, r) }),
@@ -73,29 +70,4 @@ func (b *Broker) serveLocally(ctx context.Context, nc net.Conn) error {
 	defer stop()
 	_ = web.Serve(one) // it ends with the connection
 	return io.EOF
-}
-
-// health is what orchestrators ask for.
-type health struct {
-	serving atomic.Bool
-	logs    *log.Dir // there while it serves
-}
-
-// Alive implements httpapi.Health.
-func (h *health) Alive() error {
-	if !h.serving.Load() {
-		return nil // starting or stopping is being alive
-	}
-	if err := h.logs.Failed(); err != nil {
-		return fmt.Errorf("the data directory has failed, the node must be restarted: %w", err)
-	}
-	return nil
-}
-
-// Ready implements httpapi.Health.
-func (h *health) Ready() error {
-	if !h.serving.Load() {
-		return errors.New("the node is starting or stopping")
-	}
-	return h.Alive()
 }

@@ -110,7 +110,7 @@ func (b *Broker) admitWeb(r *http.Request, of httpapi.Scope) (tenant string, sta
 	case who.Principal == rights.Anonymous:
 		return "", http.StatusUnauthorized, errNoLogin.Error()
 	case of == httpapi.OfTenants:
-		return "", http.StatusForbidden, "only super users see and change tenants"
+		return "", http.StatusForbidden, "only super users see and change what is about all tenants"
 	}
 	return "", http.StatusForbidden, who.Principal + " may not describe the cluster"
 }

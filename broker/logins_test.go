@@ -1,7 +1,9 @@
 package broker
 
 import (
+	"archive/zip"
 	"bytes"
+	"compress/gzip"
 	"context"
 	"crypto/hmac"
 	"crypto/pbkdf2"
@@ -231,8 +233,31 @@ func TestUsersAreAlteredAsKafkaDoes(t *testing.T) {
 	}
 }
 
+// unpackedBundle is all files of a debug bundle in a row.
+func (n *testNode) unpackedBundle() string {
+	packed := n.askWeb("GET", "/v1/debug/bundle", "").Body.Bytes()
+	files, err := zip.NewReader(bytes.NewReader(packed), int64(len(packed)))
+	if err != nil {
+		n.t.Fatalf("%v: %s", err, packed)
+	}
+	var all strings.Builder
+	for _, f := range files.File {
+		in, err := f.Open()
+		if err == nil && strings.HasSuffix(f.Name, ".pprof") {
+			in, err = gzip.NewReader(in)
+		}
+		if err == nil {
+			_, err = io.Copy(&all, in)
+		}
+		if err != nil {
+			n.t.Fatalf("%s: %v", f.Name, err)
+		}
+	}
+	return all.String()
+}
+
 // TestNoSecretIsKept: passwords, delegation tokens, API keys, and what is as good as one of them, are nowhere in the data directory, the log, the
-// metrics, or the answers that list them.
+// metrics, the answers that list them, or a debug bundle.
 func TestNoSecretIsKept(t *testing.T) {
 	const canary, wrong = "canary-3f9a-right", "canary-3f9a-wrong"
 	var said bytes.Buffer
@@ -279,8 +304,14 @@ func TestNoSecretIsKept(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	n.createTopic("orders", 1, "search.enable", "true")
+	n.raw().produce(9, -1, "orders", 0, testBatch(t, nil, "canary-of-a-record"))
+	bundle := n.unpackedBundle()
+	if !strings.Contains(bundle, "login failed") || !strings.Contains(bundle, "orders") || strings.Contains(bundle, "canary-of-a-record") {
+		t.Error("the bundle lacks the log or the topic, or holds a record")
+	}
 	n.stop()
-	said.WriteString(lists)
+	said.WriteString(lists + bundle)
 	for _, f := range families {
 		said.WriteString(f.String())
 	}
@@ -295,7 +326,7 @@ func TestNoSecretIsKept(t *testing.T) {
 			held++
 		}
 	}
-	look("the log, a metric or a list", said.Bytes())
+	look("the log, a metric, a list or the bundle", said.Bytes())
 	err = filepath.WalkDir(n.dir, func(path string, entry fs.DirEntry, err error) error {
 		if err != nil || !entry.Type().IsRegular() {
 			return err

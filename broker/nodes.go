@@ -17,6 +17,9 @@ const methodSearch = cluster.MethodOfBroker
 // methodWants asks a node what its clients want of the limits for the whole cluster.
 const methodWants = cluster.MethodOfBroker + 3
 
+// methodBundle asks a node for its part of a debug bundle.
+const methodBundle = cluster.MethodOfBroker + 5
+
 // answerNodes says who answers the private requests of other nodes. They may come before the rooms are there.
 func (b *Broker) answerNodes() {
 	onceOpen := func(answer func() cluster.Handler) cluster.Handler {
@@ -34,6 +37,7 @@ func (b *Broker) answerNodes() {
 	b.cluster.Register(status.MethodHolds, onceOpen(func() cluster.Handler { return b.status.PeerHolds }))
 	b.cluster.Register(tenants.MethodUsage, onceOpen(func() cluster.Handler { return b.tenants.ServeUsage }))
 	b.cluster.Register(methodWants, onceOpen(func() cluster.Handler { return b.quotas.Wants }))
+	b.cluster.Register(methodBundle, onceOpen(func() cluster.Handler { return b.ownBundle }))
 	b.cluster.Register(methodSearch, func(ctx context.Context, body []byte) ([]byte, error) {
 		if !b.health.serving.Load() {
 			return nil, fmt.Errorf("%w: the node is starting or stopping", cluster.ErrBusy)

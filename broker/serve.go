@@ -104,6 +104,9 @@ func (b *Broker) watchDisk(ctx context.Context) error {
 // leave lets others take over what this node leads, while it still serves (replication.md 5.6).
 func (b *Broker) leave(ctx context.Context) {
 	b.logger.Info("stopping")
+	if b.options.TurnWait > 0 {
+		b.awaitTurn(context.WithoutCancel(ctx))
+	}
 	bounded, cancel := context.WithTimeout(context.WithoutCancel(ctx), leaveWait)
 	defer cancel()
 	b.tasks.Go(func() { b.giveUpAlone(bounded, cancel) })
@@ -112,6 +115,19 @@ func (b *Broker) leave(ctx context.Context) {
 	}
 	b.owners.CatchUp()
 	b.host.CatchUp()
+}
+
+func (b *Broker) awaitTurn(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, b.options.TurnWait)
+	defer cancel()
+	b.tasks.Go(func() {
+		select {
+		case <-b.options.Hurry:
+			cancel()
+		case <-ctx.Done():
+		}
+	})
+	b.cluster.AwaitTurn(ctx)
 }
 
 // giveUpAlone ends the wait for a hand-over when there has been no controller for longer than an election

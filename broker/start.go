@@ -83,6 +83,7 @@ func (b *Broker) run(ctx context.Context, ready func(*Broker)) (err error) {
 	}
 	b.logger.Info("node is ready", "node", b.nodeID, "cluster", identity.clusterID, "partitions", len(b.host.All()), "start", b.now().Sub(started))
 	b.health.logs = b.logs
+	work.Go(b.health.settle(background, b.nodeID, b.meta.Image))
 	b.health.serving.Store(true)
 	b.local = b.listenLocally(ctx)
 	if ready != nil {

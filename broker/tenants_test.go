@@ -217,6 +217,9 @@ func testWebOfTenant(t *testing.T, who *testNode, foreign func(who *testNode, wh
 		if method == http.MethodDelete {
 			continue // that it is refused is tested with the rest of its kind
 		}
+		if path == "/v1/debug/bundle" && who.tenant == "" {
+			continue // it tells operators of everything
+		}
 		fill := func(name string) string {
 			return strings.NewReplacer("{topics}", name, "{topic}", name, "{group}", name, "{transaction}", name, "{tenant}", name, "{id}", "0-0").Replace(path)
 		}
@@ -225,7 +228,7 @@ func testWebOfTenant(t *testing.T, who *testNode, foreign func(who *testNode, wh
 			if path != "/metrics" || who.tenant != "" { // which tell operators of everything
 				foreign(who, pattern, w.Body.Bytes())
 			}
-			if strings.HasPrefix(path, "/v1/tenants") && who.tenant != "" && w.Code != http.StatusForbidden {
+			if (strings.HasPrefix(path, "/v1/tenants") || path == "/v1/debug/bundle") && who.tenant != "" && w.Code != http.StatusForbidden {
 				t.Errorf("%s in %s: %d", pattern, who.tenant, w.Code)
 			}
 		}

@@ -52,6 +52,7 @@ type virtualCluster struct {
 	runs   []*virtualRun // all, also those that crashed
 	client *virtualMachine
 	config map[string]string
+	tune   []func(*Options)
 }
 
 // virtualNode is a machine with its disk, and the broker on it.
@@ -78,11 +79,11 @@ type virtualRun struct {
 }
 
 // startVirtual forms a cluster, and ends it with the test.
-func startVirtual(t *testing.T, seed uint64, config map[string]string) *virtualCluster {
+func startVirtual(t *testing.T, seed uint64, config map[string]string, tune ...func(*Options)) *virtualCluster {
 	t.Helper()
 	own := map[string]string{"log.journal.bytes": "131072"} // so little that it is filled and freed all the time
 	maps.Copy(own, config)
-	c := &virtualCluster{t: t, net: newVirtualNet(), rng: rand.New(rand.NewPCG(seed, 0)), config: own}
+	c := &virtualCluster{t: t, net: newVirtualNet(), rng: rand.New(rand.NewPCG(seed, 0)), config: own, tune: tune}
 	c.client = c.net.boot(clientIP)
 	t.Cleanup(c.end)
 	base := t.TempDir()
@@ -115,6 +116,9 @@ func (n *virtualNode) launch() {
 	}
 	for id := int32(1); id <= 3; id++ {
 		o.Join = append(o.Join, fmt.Sprintf("%s:%d", virtualIP(id), gossipPort))
+	}
+	for _, tune := range n.c.tune {
+		tune(&o)
 	}
 	n.virtualRun = run
 	n.c.runs = append(n.c.runs, run)

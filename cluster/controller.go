@@ -101,7 +101,9 @@ func (c *controller) step(im *raftmeta.Image) []action {
 	if audit := im.Audit(); audit.Index > 0 {
 		c.noteLocked(c.n.o.NodeID, audit, im)
 	}
-	return c.live.step(im, c.n.o.Now())
+	now := c.n.o.Now()
+	c.live.giveTurn(im, c.n.Votes, now)
+	return c.live.step(im, now)
 }
 
 // refused takes the word of a probe.
@@ -163,7 +165,7 @@ func (c *controller) heartbeat(req *kmsg.BrokerHeartbeatRequest) *kmsg.BrokerHea
 	}
 	j := c.live.hear(im, sound{
 		broker: req.BrokerID, epoch: req.BrokerEpoch, applied: req.CurrentMetadataOffset,
-		wantFence: req.WantFence, wantShutdown: req.WantShutdown,
+		wantFence: req.WantFence, wantShutdown: req.WantShutdown, patient: isPatient(req),
 	}, c.n.o.Now())
 	switch {
 	case j.unknown:

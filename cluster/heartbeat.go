@@ -27,6 +27,7 @@ type brokerState struct {
 	loaded   bool
 	unwell   string
 	leaving  bool
+	patient  bool          // it leaves when it is its turn
 	released chan struct{} // closed when the controller lets this broker stop
 	free     bool          // released is closed
 	kick     chan struct{} // holds a token when a heartbeat is due at once
@@ -70,10 +71,11 @@ func (n *Node) Unwell(reason string) {
 
 // auditTag is the tagged field of a heartbeat that carries the sender's last fingerprint: log index uint64,
 // hash [32]. divergedTag in the answer, with no content, says that the sender's state differs from what the
-// others agree on; indexTag carries the log index uint64 that the controller has applied. Kafka's own tags are
-// far below.
+// others agree on; indexTag carries the log index uint64 that the controller has applied. patientTag in a heartbeat,
+// with no content, says that its sender waits for its turn to shut down. Kafka's own tags are far below.
 const (
 	auditTag    = 10_000
+	patientTag  = 10_001
 	divergedTag = 10_000
 	indexTag    = 10_001
 )
@@ -92,10 +94,18 @@ func (n *Node) heartbeat(meta *raftmeta.Node) (*kmsg.BrokerHeartbeatRequest, boo
 	req.CurrentMetadataOffset = int64(image.Index())
 	req.WantFence = !b.loaded || b.unwell != ""
 	req.WantShutdown = b.leaving
+	if b.patient {
+		req.UnknownTags.Set(patientTag, []byte{})
+	}
 	if audit := image.Audit(); audit.Index > 0 {
 		req.UnknownTags.Set(auditTag, append(appendUint64(nil, audit.Index), audit.Hash[:]...))
 	}
 	return req, true
+}
+
+func isPatient(req *kmsg.BrokerHeartbeatRequest) (found bool) {
+	req.UnknownTags.Each(func(tag uint32, _ []byte) { found = found || tag == patientTag })
+	return found
 }
 
 // readAudit finds the fingerprint in a heartbeat.
@@ -257,7 +267,7 @@ func (n *Node) Leave(ctx context.Context) error {
 	n.broker.mu.Lock()
 	registered, released := n.broker.epoch >= 0, n.broker.released
 	n.broker.mu.Unlock()
-	n.broker.change(func() { n.broker.leaving = true })
+	n.broker.change(func() { n.broker.leaving, n.broker.patient = true, false })
 	var err error
 	if registered {
 		select {

@@ -13,6 +13,7 @@ type liveness struct {
 	timeout  time.Duration // SessionTimeout
 	sessions map[int32]*session
 	looked   time.Time // when step was called last
+	turned   time.Time // when giveTurn looked last
 }
 
 // session is what is known of one registered run of a broker.
@@ -23,6 +24,8 @@ type session struct {
 	applied      int64     // index of the metadata log that the broker has applied
 	wantFence    bool
 	wantShutdown bool
+	patient      bool // it waits for its turn to shut down
+	hasTurn      bool
 	refused      bool // its peer port refused a connection since the last heartbeat: the process is gone
 
 	stopping      time.Time // when it was first seen shutting down
@@ -43,6 +46,7 @@ type sound struct {
 	applied      int64
 	wantFence    bool
 	wantShutdown bool
+	patient      bool
 }
 
 // judgement is the answer to a heartbeat. Of stale and unknown at most one is set, and then nothing else.
@@ -96,7 +100,7 @@ func (l *liveness) hear(im *raftmeta.Image, in sound, now time.Time) judgement {
 	}
 	s := l.sessions[b.ID]
 	s.heard, s.beaten, s.refused = now, true, false
-	s.applied, s.wantFence, s.wantShutdown = in.applied, in.wantFence, in.wantShutdown
+	s.applied, s.wantFence, s.wantShutdown, s.patient = in.applied, in.wantFence, in.wantShutdown, in.patient
 	_, _, due := s.verdict(b, now, l.timeout)
 	return judgement{
 		fenced: b.State == raftmeta.Fenced, caughtUp: in.applied >= b.Epoch, due: due,
@@ -187,7 +191,7 @@ func (s *session) verdict(b *raftmeta.Broker, now time.Time, timeout time.Durati
 		return fence, "refused", true
 	case silent:
 		return fence, "silent", true
-	case b.State == raftmeta.Active && s.wantShutdown:
+	case b.State == raftmeta.Active && s.wantShutdown && (!s.patient || s.hasTurn):
 		return &raftmeta.BeginShutdown{ID: b.ID, Epoch: b.Epoch}, "stopping", true
 	case b.State == raftmeta.Active && s.beaten && s.wantFence:
 		return fence, "unwell", true

@@ -56,6 +56,7 @@ type Broker struct {
 	Leaders      int    `json:"leaders"`
 	Replicas     int    `json:"replicas"`
 	Coordinators int    `json:"coordinators"` // group coordinator shards
+	Needed       string `json:"needed"`       // why it must not stop now; empty if it may
 }
 
 // ClusterPartition is a partition that somebody should look at. A partition without a leader waits for one

@@ -6,6 +6,7 @@
 package httpapi
 
 import (
+	"context"
 	"encoding/json"
 	"net/http"
 	"strings"
@@ -20,6 +21,8 @@ type Health interface {
 	Alive() error
 	// Ready is nil while clients are served.
 	Ready() error
+	// Settled is as Ready once each replica of the node has been in sync.
+	Settled() error
 }
 
 // Source is the node as somebody of a tenant sees it, once it is ready. Its methods may be called from any goroutine.
@@ -165,7 +168,8 @@ type Options struct {
 	Source  func(tenant string) Source // called once the node is ready
 	Tenants func() Tenants             // as Source
 	Metrics prometheus.Gatherer
-	Search  http.Handler // has every path that is not this package's
+	Search  http.Handler                          // has every path that is not this package's
+	Bundle  func(context.Context) ([]byte, error) // a zip archive about all nodes
 	// Admit tells in which tenant whoever sends a request is, and whether they may see or do what it is about; if not, why, with a status.
 	Admit func(r *http.Request, of Scope) (tenant string, status int, why string)
 }
@@ -177,7 +181,7 @@ type Scope int
 const (
 	OfTenant  Scope = iota // what a tenant has
 	OfCluster              // what is shared by all tenants: for those of the default one
-	OfTenants              // tenants themselves: for operators
+	OfTenants              // tenants themselves, and what tells of all of them: for operators
 )
 
 // route is one of this package's.
@@ -215,6 +219,7 @@ var routes = []route{
 	{"GET /v1/transactions/{transaction}", OfTenant, false, func(s *server, w http.ResponseWriter, r *http.Request, tenant string) {
 		found(w, "transactional id", r.PathValue("transaction"), s.Source(tenant).Transaction)
 	}},
+	{"GET /v1/debug/bundle", OfTenants, false, (*server).bundle},
 	{"GET /v1/tenants", OfTenants, false, (*server).listTenants},
 	{"POST /v1/tenants", OfTenants, false, (*server).createTenant},
 	{"GET /v1/tenants/{tenant}", OfTenants, false, (*server).tenant},
@@ -232,7 +237,7 @@ func New(o Options) http.Handler {
 	s := &server{o, promhttp.HandlerFor(o.Metrics, promhttp.HandlerOpts{})}
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /healthz", check(o.Health.Alive))
-	mux.HandleFunc("GET /readyz", check(o.Health.Ready))
+	mux.HandleFunc("GET /readyz", s.ready)
 	for _, one := range routes {
 		serve := s.whenAdmitted(one)
 		if !one.early {
@@ -249,6 +254,25 @@ func New(o Options) http.Handler {
 		fail(w, http.StatusNotFound, "no such endpoint: "+r.Method+" "+r.URL.Path)
 	})
 	return mux
+}
+
+// ready takes any word but a plain no for the stricter question: a probe with a slip in it must not say yes too early.
+func (s *server) ready(w http.ResponseWriter, r *http.Request) {
+	state := s.Health.Ready
+	if query := r.URL.Query(); query.Has("settled") && query.Get("settled") != "false" {
+		state = s.Health.Settled
+	}
+	check(state)(w, r)
+}
+
+func (s *server) bundle(w http.ResponseWriter, r *http.Request, _ string) {
+	packed, err := s.Bundle(r.Context())
+	if err != nil {
+		fail(w, http.StatusServiceUnavailable, err.Error())
+		return
+	}
+	w.Header().Set("Content-Type", "application/zip")
+	_, _ = w.Write(packed) // the peer went away: there is nobody to tell
 }
 
 func check(state func() error) http.HandlerFunc {

@@ -16,6 +16,7 @@ type state struct{ alive, ready error }
 
 func (s *state) Alive() error     { return s.alive }
 func (s *state) Ready() error     { return errors.Join(s.alive, s.ready) }
+func (s *state) Settled() error   { return errors.New("not in sync") }
 func (s *state) Raft() Raft       { return Raft{State: "leader", Servers: []RaftServer{}} }
 func (s *state) Cluster() Cluster { return Cluster{Controller: 3, Brokers: []Broker{}} }
 func (s *state) Topics() []Topic  { return nil }
@@ -48,6 +49,9 @@ func TestEndpoints(t *testing.T) {
 		{"GET", "/healthz", dead, nil, 503, "the disk is gone"},
 		{"GET", "/readyz", nil, nil, 200, `"ok"`},
 		{"GET", "/readyz", nil, starting, 503, "the node is starting"},
+		{"GET", "/readyz?settled=true", nil, nil, 503, "not in sync"},
+		{"GET", "/readyz?settled", nil, nil, 503, "not in sync"},
+		{"GET", "/readyz?settled=false", nil, nil, 200, `"ok"`},
 		{"GET", "/metrics", nil, starting, 200, "chronik_test_total"},
 		{"GET", "/v1/raft", nil, nil, 200, `"state": "leader"`},
 		{"GET", "/v1/raft", nil, starting, 503, "the node is starting"},

@@ -1,9 +1,17 @@
 package integration
 
 import (
+	"bufio"
+	"bytes"
+	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
 	"syscall"
 	"testing"
 	"time"
@@ -45,4 +53,50 @@ func TestWatchdog(t *testing.T) {
 	<-b.proc.Done()
 	b.start(t)
 	b.stop(t) // in order, with exit code 0, and its watcher goes with it
+}
+
+// TestWatchdogOfProcessOne runs a node as the first process of a namespace, as a container does.
+func TestWatchdogOfProcessOne(t *testing.T) {
+	dir := t.TempDir()
+	for code, end := range map[int]func(first int) error{
+		0: func(first int) error { return syscall.Kill(first, syscall.SIGTERM) },
+		128 + int(syscall.SIGKILL): func(first int) error {
+			node, err := childOf(first)
+			if err != nil {
+				return err
+			}
+			return syscall.Kill(node, syscall.SIGSTOP)
+		},
+	} {
+		ctx, cancel := context.WithTimeout(t.Context(), readyDeadline)
+		defer cancel()
+		cmd := exec.CommandContext(ctx, brokerBinary(t), "serve", "--watchdog", "1s", "--data-dir", dir,
+			"--kafka-listen", "127.0.0.1:0", "--peer-listen", "127.0.0.1:0", "--gossip-listen", "127.0.0.1:0", "--http-listen", "127.0.0.1:0")
+		cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWPID}
+		out, err := cmd.StdoutPipe()
+		if err = errors.Join(err, cmd.Start()); errors.Is(err, syscall.EPERM) {
+			t.Skip("a namespace of processes needs root")
+		} else if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := bufio.NewReader(out).ReadString('\n'); err != nil {
+			t.Fatalf("no ready line: %v", errors.Join(err, cmd.Wait()))
+		}
+		if err := end(cmd.Process.Pid); err != nil {
+			t.Fatal(err)
+		}
+		if err := cmd.Wait(); cmd.ProcessState.ExitCode() != code {
+			t.Errorf("process 1 ended with %v, want exit code %d", err, code)
+		}
+	}
+}
+
+func childOf(parent int) (int, error) {
+	all, err := filepath.Glob("/proc/[0-9]*/status")
+	for _, name := range all {
+		if status, err := os.ReadFile(name); err == nil && bytes.Contains(status, fmt.Appendf(nil, "\nPPid:\t%d\n", parent)) {
+			return strconv.Atoi(filepath.Base(filepath.Dir(name)))
+		}
+	}
+	return 0, errors.Join(fmt.Errorf("process %d has no child", parent), err)
 }

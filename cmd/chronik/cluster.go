@@ -20,6 +20,7 @@ type clusterCmd struct {
 	Brokers            clusterBrokersCmd  `cmd:"" help:"Show the brokers and what they carry. The controller has a star."`
 	Reassign           clusterReassignCmd `cmd:"" help:"Move partitions to other brokers, cancel moves, list them."`
 	Elect              clusterElectCmd    `cmd:"" help:"Give partitions back to their preferred leaders, or elect uncleanly."`
+	MayStop            clusterMayStopCmd  `cmd:"" help:"Exit with 0 if the cluster can do without a broker now, else say what needs it."`
 	Drain              clusterDrainCmd    `cmd:"" help:"Empty a broker: leaders, coordinators and replicas go to others."`
 	Remove             clusterRemoveCmd   `cmd:"" help:"Forget a broker that is stopped and empty."`
 	TransferLeadership clusterTransferCmd `cmd:"" help:"Let another node be the controller."`

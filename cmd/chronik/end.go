@@ -19,22 +19,31 @@ type interruption struct{ signal syscall.Signal }
 
 func (i interruption) Error() string { return "interrupted: " + i.signal.String() }
 
-// interruptible returns a context that ends with the first SIGINT or SIGTERM.
+// interruptible returns a context that ends with the first SIGINT or SIGTERM, and knows of the second.
 func interruptible(parent context.Context) (ctx context.Context, stop func()) {
-	ctx, cancel := context.WithCancelCause(parent)
-	signals := make(chan os.Signal, 1)
+	signals, second := make(chan os.Signal, 2), make(chan struct{})
+	ctx, cancel := context.WithCancelCause(context.WithValue(parent, secondKey{}, second))
 	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM)
-	go func() { // ends with the context
-		select {
-		case s := <-signals:
+	go func() { // ends with stop
+		if s, ok := <-signals; ok {
 			cancel(interruption{s.(syscall.Signal)})
-		case <-ctx.Done():
 		}
+		<-signals
+		close(second)
 	}()
 	return ctx, func() {
 		signal.Stop(signals)
+		close(signals)
 		cancel(nil)
 	}
+}
+
+type secondKey struct{}
+
+// secondSignal is closed when an interruptible context is interrupted again. It is nil for other contexts.
+func secondSignal(ctx context.Context) <-chan struct{} {
+	second, _ := ctx.Value(secondKey{}).(chan struct{})
+	return second
 }
 
 // lastWords is how long a command that was interrupted may take to say how far it came.
@@ -73,6 +82,9 @@ func wrongUse(format string, args ...any) error { return usageError{fmt.Errorf(f
 func (a *app) end(err error) int {
 	if err == nil {
 		return 0
+	}
+	if told, ok := errors.AsType[exit](err); ok {
+		return told.code
 	}
 	var stopped interruption
 	if errors.As(context.Cause(a.ctx), &stopped) {

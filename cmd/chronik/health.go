@@ -12,13 +12,14 @@ import (
 // healthCmd is what a container's health check runs: an image without a shell has nothing else to ask with.
 type healthCmd struct {
 	HTTP    string        `name:"http" default:"http://127.0.0.1:6092" type:"node-url" help:"HTTP address of the node." placeholder:"URL"`
+	Settled bool          `help:"Also ask that each of its replicas has been in sync after its start."`
 	Timeout time.Duration `default:"2s" help:"How long to wait for an answer."`
 }
 
 func (c *healthCmd) Run(a *app) error {
 	ctx, cancel := context.WithTimeout(a.ctx, c.Timeout)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimSuffix(c.HTTP, "/")+"/readyz", nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, fmt.Sprint(strings.TrimSuffix(c.HTTP, "/"), "/readyz?settled=", c.Settled), nil)
 	if err != nil {
 		return err
 	}

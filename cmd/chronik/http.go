@@ -72,30 +72,39 @@ func (f *httpFlags) by(a *app, client *clientFlags) error {
 
 // get decodes what a node answers to a path.
 func (f *httpFlags) get(ctx context.Context, wait time.Duration, path string, into any) error {
-	ctx, cancel := context.WithTimeout(ctx, wait)
-	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimSuffix(f.HTTP, "/")+path, nil)
+	body, err := f.read(ctx, wait, path)
 	if err != nil {
 		return err
-	}
-	resp, err := f.do(req)
-	if err != nil {
-		return fmt.Errorf("%w\n%s", err, noHTTP)
-	}
-	defer func() { _ = resp.Body.Close() }() // read to its end, or given up
-	body, err := io.ReadAll(io.LimitReader(resp.Body, maxHTTP))
-	if err != nil {
-		return fmt.Errorf("%s: %w", f.HTTP, err)
-	}
-	if resp.StatusCode != http.StatusOK {
-		var said struct{ Error string }
-		_ = json.Unmarshal(body, &said) // if it is a node's answer
-		return fmt.Errorf("%s%s: %s: %s", f.HTTP, path, resp.Status, said.Error)
 	}
 	if err := json.Unmarshal(body, into); err != nil {
 		return fmt.Errorf("%s does not answer like a node: %w", f.HTTP, err)
 	}
 	return nil
+}
+
+// read returns it as it is.
+func (f *httpFlags) read(ctx context.Context, wait time.Duration, path string) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, wait)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimSuffix(f.HTTP, "/")+path, nil)
+	if err != nil {
+		return nil, err
+	}
+	resp, err := f.do(req)
+	if err != nil {
+		return nil, fmt.Errorf("%w\n%s", err, noHTTP)
+	}
+	defer func() { _ = resp.Body.Close() }() // read to its end, or given up
+	body, err := io.ReadAll(io.LimitReader(resp.Body, maxHTTP))
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", f.HTTP, err)
+	}
+	if resp.StatusCode != http.StatusOK {
+		var said struct{ Error string }
+		_ = json.Unmarshal(body, &said) // if it is a node's answer
+		return nil, fmt.Errorf("%s%s: %s: %s", f.HTTP, path, resp.Status, said.Error)
+	}
+	return body, nil
 }
 
 // clusterState is what the command line needs of GET /v1/cluster.
@@ -116,15 +125,16 @@ type clusterState struct {
 }
 
 type brokerState struct {
-	ID           int32  `json:"id"`
-	State        string `json:"state"`
-	Host         string `json:"host"`
-	Port         int32  `json:"port"`
-	Rack         string `json:"rack"`
-	Draining     bool   `json:"draining"`
-	Leaders      int    `json:"leaders"`
-	Replicas     int    `json:"replicas"`
-	Coordinators int    `json:"coordinators"`
+	ID           int32   `json:"id"`
+	State        string  `json:"state"`
+	Host         string  `json:"host"`
+	Port         int32   `json:"port"`
+	Rack         string  `json:"rack"`
+	Draining     bool    `json:"draining"`
+	Leaders      int     `json:"leaders"`
+	Replicas     int     `json:"replicas"`
+	Coordinators int     `json:"coordinators"`
+	Needed       *string `json:"needed,omitempty"` // nil from a node of an older release
 }
 
 func (f *httpFlags) cluster(ctx context.Context, wait time.Duration) (state clusterState, err error) {

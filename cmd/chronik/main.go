@@ -41,6 +41,7 @@ type cli struct {
 	Security   securityCmd   `cmd:"" help:"Turn ACLs on, in steps, and show whether they are."`
 	Cluster    clusterCmd    `cmd:"" help:"Show brokers, move partitions and leaders, drain and remove brokers."`
 	Log        logCmd        `cmd:"" help:"Look into files of a data directory."`
+	Debug      debugCmd      `cmd:"" help:"Gather what helps to find a fault."`
 	Version    versionCmd    `cmd:"" help:"Print the version."`
 	Watch      watchCmd      `cmd:"" hidden:"" help:"Kill the parent process when it stands still. Started by serve --watchdog."`
 	Completion completionCmd `cmd:"" help:"Print a completion script for a shell."`
@@ -64,8 +65,10 @@ func main() {
 	os.Exit(code)
 }
 
-// exit is how kong asks to end the process after --help.
+// exit asks to end the process when all has been said: by kong after --help, or by a child.
 type exit struct{ code int }
+
+func (e exit) Error() string { return fmt.Sprint("exit code ", e.code) }
 
 // run is main without the process.
 func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) (code int) {

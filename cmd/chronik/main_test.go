@@ -181,6 +181,7 @@ func TestWrongCommandLines(t *testing.T) {
 		{[]string{"serve", "--log-level", "loud"}, 2, "none of debug, info, warn and error"},
 		{[]string{"serve", "--set", "no.such=1"}, 2, `unknown config for a broker: "no.such"`},
 		{[]string{"serve", "--node-id", "one"}, 2, `"one" is not a whole number`},
+		{[]string{"serve", "--stop-wait", "20s"}, 2, "no time to wait"},
 		{[]string{"serve", "--watchdog", "30"}, 2, "write 30s or 30ms"},
 		{[]string{"serve", "--kafka-listen", "9092"}, 2, "want HOST:PORT"},
 		{[]string{"serve", "--kafka-listen", "SASL_SSL://127.0.0.1:0"}, 2, "have flags of their own, see --help; write 127.0.0.1:0"},

@@ -51,11 +51,18 @@ type serveCmd struct {
 	AuditLog        string            `help:"File for a JSON line about each login, each change of metadata and each refusal; stderr: standard error." placeholder:"FILE"`
 	Set             map[string]string `complete:"broker-config" help:"Kafka broker config by its Kafka name, repeatable." placeholder:"KEY=VALUE"`
 	Watchdog        time.Duration     `default:"0" help:"Kill this process when it has stood still for so long (a stopped process, a stuck kernel), so that clients notice and use the next leader. Something must start it again. 0: never. Try 1s." placeholder:"DURATION"`
+	StopWait        time.Duration     `default:"0" help:"How long a stop may take. The node serves on until the cluster can do without it, or only 30s are left. 0: stop without asking. Try 2m." placeholder:"DURATION"`
 	LogLevel        slog.Level        `default:"info" help:"debug, info, warn or error."`
 	LogFormat       string            `default:"text" enum:"text,json" help:"text or json."`
 }
 
+// stopReserve is the end of --stop-wait, which is for the hand-over, the answers that are owed, and the sync.
+const stopReserve = 30 * time.Second
+
 func (c *serveCmd) Run(a *app) error {
+	if c.Watchdog != 0 && os.Getpid() == 1 {
+		return beInit(a.ctx)
+	}
 	options, err := c.options(a)
 	if err != nil {
 		return err
@@ -100,6 +107,7 @@ func (c *serveCmd) options(a *app) (o broker.Options, err error) {
 		Gossip: c.GossipListen, GossipAdvertise: c.GossipAdvertise, Join: c.Join, BootstrapExpect: c.BootstrapExpect,
 		PeerAdvertise: c.PeerAdvertise, Logger: logger, Registry: registry, Version: version, AuditLog: c.AuditLog,
 	}
+	o.TurnWait, o.Hurry = max(0, c.StopWait-stopReserve), secondSignal(a.ctx)
 	o.Security = broker.Security{CertFile: c.TLSCert, KeyFile: c.TLSKey, ClientCAFile: c.TLSClientCA, KafkaTLS: c.KafkaTLS, KafkaAuth: c.KafkaAuth}
 	if err := o.Security.Check(); err != nil {
 		return o, wrongUse("%w", err)
@@ -139,8 +147,8 @@ func (c *serveCmd) check() error {
 		return wrongUse("--bootstrap-expect needs --join: the nodes must find each other")
 	case c.Watchdog != 0 && c.Watchdog < minWatchdog:
 		return wrongUse("--watchdog %v: at least %v, or a busy machine is taken for one that hangs", c.Watchdog, minWatchdog)
-	case c.Watchdog != 0 && os.Getpid() == 1:
-		return wrongUse("--watchdog: nobody in a container can kill its process 1; give it an init process (docker run --init, `init: true` in compose, shareProcessNamespace in Kubernetes)")
+	case c.StopWait != 0 && c.StopWait <= stopReserve:
+		return wrongUse("--stop-wait %v: the stop itself may take %v, which leaves no time to wait; give more, or 0", c.StopWait, stopReserve)
 	}
 	for _, given := range []struct{ flag, address string }{{"--peer-advertise", c.PeerAdvertise}, {"--gossip-advertise", c.GossipAdvertise}} {
 		if given.address == "" {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/chronik-stream/chronik/cluster"
 	"github.com/chronik-stream/chronik/hosting"
 	"github.com/chronik-stream/chronik/httpapi"
 	"github.com/chronik-stream/chronik/raftmeta"
@@ -19,10 +20,14 @@ func (s *Node) Cluster() httpapi.Cluster {
 		UnderMinISR: []httpapi.ClusterPartition{}, Reassignments: []httpapi.ClusterPartition{},
 		Votes: &httpapi.Votes{Up: shown(votes.Up), Away: shown(votes.Away), Waiting: shown(votes.Waiting), Wanted: votes.Wanted, Safe: votes.Safe()},
 	}
+	needed, stale := cluster.Needed(img, votes), ""
+	if v.out.Controller < 0 || s.cluster.OutOfTouch() {
+		stale = "the node that answers hears no controller, and cannot know who is in sync"
+	}
 	for broker := range img.Brokers() {
 		v.brokers[broker.ID] = &httpapi.Broker{
 			ID: broker.ID, State: stateNames[broker.State], Host: broker.KafkaHost, Port: broker.KafkaPort,
-			PeerAddress: broker.PeerAddress, Rack: broker.Rack, Epoch: broker.Epoch, Draining: broker.Draining,
+			PeerAddress: broker.PeerAddress, Rack: broker.Rack, Epoch: broker.Epoch, Draining: broker.Draining, Needed: cmp.Or(stale, needed[broker.ID]),
 		}
 	}
 	for t := range img.AllTopics() {

@@ -1,0 +1,56 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+)
+
+type clusterMayStopCmd struct {
+	httpFlags
+	loginFlags
+	waitFlags
+	ID      int32         `arg:"" help:"Id of the broker."`
+	Timeout time.Duration `default:"30s" help:"How long to wait for an answer."`
+}
+
+func (c *clusterMayStopCmd) Run(a *app) error {
+	if err := c.as(a, &c.loginFlags); err != nil {
+		return err
+	}
+	err := c.until(a, func(ctx context.Context) (string, bool, error) {
+		why, err := c.needed(ctx)
+		if err != nil || why == "" {
+			return "", true, err
+		}
+		if why = fmt.Sprintf("broker %d is needed: %s", c.ID, why); !c.Wait {
+			return "", false, errors.New(why)
+		}
+		return why, false, nil
+	})
+	if err != nil {
+		return err
+	}
+	if a.json {
+		return a.printJSON(map[string]int32{"may_stop": c.ID})
+	}
+	_, err = fmt.Fprintf(a.stdout, "Broker %d may stop.\n", c.ID)
+	return err
+}
+
+// needed says why the broker must not stop, nothing if it may.
+func (c *clusterMayStopCmd) needed(ctx context.Context) (string, error) {
+	state, err := c.cluster(ctx, c.Timeout)
+	if err != nil {
+		return "", err
+	}
+	switch b, ok := state.broker(c.ID); {
+	case !ok:
+		return "", fmt.Errorf("there is no broker %d: `chronik cluster brokers` lists them", c.ID)
+	case b.Needed == nil:
+		return "", fmt.Errorf("%s runs an older release, which cannot tell: ask another node, or use `chronik status --check`", c.HTTP)
+	default:
+		return *b.Needed, nil
+	}
+}
