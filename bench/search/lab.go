@@ -67,7 +67,13 @@ func (l *lab) close() error {
 	if l.kafka != nil {
 		l.kafka.Close()
 	}
-	err := l.fleet.Close()
+	var err error
+	for _, n := range l.fleet.Nodes() {
+		if n.Process() != nil && !n.Running() {
+			err = errors.Join(err, fmt.Errorf("node %d has died: %s", n.ID, n.LogTail(100)))
+		}
+	}
+	err = errors.Join(err, l.fleet.Close())
 	for _, n := range l.fleet.Nodes() {
 		err = errors.Join(err, os.RemoveAll(n.DataDir))
 	}

@@ -209,6 +209,9 @@ func (f lz4Frame) decodeBlock(block []byte, raw bool, before, room []byte) (int,
 	if f.chained {
 		window = before[max(0, len(before)-lz4Window):]
 	}
+	if room == nil {
+		room = []byte{} // the library's assembly subtracts from the address of the end, and takes address 0 for endless room
+	}
 	n, err := lz4.UncompressBlockWithDict(block, room, window)
 	if err != nil {
 		return 0, false

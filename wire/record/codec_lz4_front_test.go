@@ -61,6 +61,21 @@ func TestOnlyTheFrontIsUnpacked(t *testing.T) {
 	}
 }
 
+// TestNoBufferYet: a new reader has no buffer at all, and a block may begin with a sequence that the library copies without a look at the room.
+func TestNoBufferYet(t *testing.T) {
+	text := []byte("aaaaaaaaaaaaaaaa, and then enough words for a block that is longer than a wide step of the decoder, and then enough words")
+	for _, size := range []lz4.BlockSize{lz4.Block64Kb, lz4.Block4Mb} {
+		frame := lz4InBlocks(t, text, size)
+		front := newLZ4Front(frame)
+		if out, ok := front.more(nil); ok {
+			t.Errorf("blocks of %v: %q came without room", size, out)
+		}
+		if out, err := Decompress(LZ4, frame, nil, Limits{}); err != nil || !bytes.Equal(out, text) {
+			t.Errorf("blocks of %v: %q, %v", size, out, err)
+		}
+	}
+}
+
 // FuzzLZ4Front takes anything for a frame, and for the content of one. The pieces are the front of what Decompress gives.
 func FuzzLZ4Front(f *testing.F) {
 	rng := rand.New(rand.NewPCG(1, 1))
