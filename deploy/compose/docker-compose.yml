@@ -11,7 +11,6 @@ x-node: &node
   image: ${CHRONIK_IMAGE:-chronik:dev}
   command: ["serve"] # the image's own flags are for a node alone, and would win over the environment
   restart: unless-stopped
-  init: true # nobody in a container can kill its process 1, as CHRONIK_WATCHDOG may have to
   stop_grace_period: 30s
   networks: [cluster]
   healthcheck:
