@@ -92,7 +92,7 @@ func TestDelegationTokens(t *testing.T) {
 		}
 		for _, login := range tokenLogins(token) {
 			c := n.raw()
-			if code, life := c.saslLogin(login); code != 0 || life <= 59*time.Minute || life > time.Hour {
+			if code, life := c.saslLogin(login); code != 0 || life <= 59*time.Minute*9/10 || life > time.Hour { // told up to a tenth early
 				t.Fatalf("%s: code %d, for %v", login.Name(), code, life)
 			}
 			if topics := c.ask(kmsg.NewPtrMetadataRequest(), 9).(*kmsg.MetadataResponse).Topics; len(topics) != 1 {
