@@ -101,7 +101,7 @@ func (b *clusterTools) everybody(ctx context.Context) error {
 func (b *clusterTools) features(ctx context.Context) error {
 	err := errors.Join(
 		b.expect(ctx, []string{featureLevel, "SupportedMinVersion: 1", "FinalizedVersionLevel: 3", "transaction.version"}, kafkaFeatures, "describe"),
-		b.expect(ctx, []string{featureLevel + " was upgraded to 2."}, kafkaFeatures, "upgrade", "--feature", featureLevel+"=2"),
+		b.expect(ctx, []string{featureLevel + " was upgraded to 3."}, kafkaFeatures, "upgrade", "--feature", featureLevel+"=3"),
 	)
 	out, failure := b.call(ctx, kafkaFeatures, "upgrade", "--feature", featureLevel+"=1000")
 	if want := "Could not upgrade " + featureLevel + " to 1000."; failure == nil || !strings.Contains(out, want) {
