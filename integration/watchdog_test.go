@@ -75,7 +75,7 @@ func TestWatchdogOfProcessOne(t *testing.T) {
 		cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWPID}
 		out, err := cmd.StdoutPipe()
 		if err = errors.Join(err, cmd.Start()); errors.Is(err, syscall.EPERM) {
-			t.Skip("a namespace of processes needs root")
+			t.Fatalf("a namespace of processes needs root (CAP_SYS_ADMIN): %v", err)
 		} else if err != nil {
 			t.Fatal(err)
 		}
