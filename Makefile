@@ -55,7 +55,7 @@ lint: ## gofmt, vet, staticcheck
 	$(GO) tool staticcheck ./...
 
 integration: clients # one package at a time: they share two cores
-	$(TEST) -count=1 -p 1 -timeout 25m ./integration/...
+	$(TEST) -count=1 -p 1 -timeout 15m ./integration/...
 
 aside: # what minds no delay has the time that the integration tests leave
 	$$(chrt --idle 0 echo chrt --idle 0 || echo nice -n 19) $(MAKE) fuzz hours sim mutants
@@ -73,7 +73,7 @@ sim: ## Play SEEDS seeds of the replication simulator, and a tenth as many of th
 	CHRONIK_SIM_SEEDS=$(SEEDS) $(TEST) -count=1 -timeout 0 -v -run TestSeeds ./partition/sim ./txn/sim
 
 mutants: ## Let the simulator catch every seeded bug
-	$(GO) test -count=1 -timeout 30m -tags mutant -run TestMutants ./partition/sim ./txn/sim
+	$(GO) test -count=1 -tags mutant -run TestMutants ./partition/sim ./txn/sim
 
 fuzz: ## Run every fuzz target for FUZZTIME
 	FUZZTIME=$(FUZZTIME) ./internal/house/fuzz.sh
