@@ -1,0 +1,64 @@
+package rolling
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/chronik-stream/chronik/integration/fleet"
+)
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// TestRestartThatHurts shows that the measurement sees what it looks for.
+func TestRestartThatHurts(t *testing.T) {
+	binary, err := fleet.Build(t.Context(), "../..", t.TempDir())
+	must(t, err)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	f, err := fleet.New(fleet.Options{Binary: binary, Dir: t.TempDir(), Direct: true})
+	must(t, err)
+	defer f.Close()
+	must(t, f.Start(ctx))
+	client, err := kgo.NewClient(kgo.SeedBrokers(f.Node(1).Kafka), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	must(t, err)
+	defer client.Close()
+
+	must(t, create(ctx, f.Bootstrap(), "other"))
+	must(t, client.ProduceSync(ctx, &kgo.Record{Topic: "other", Value: []byte("a")}, &kgo.Record{Topic: "other", Value: []byte("b")}).FirstErr())
+	if lost, err := missing(ctx, f.Bootstrap(), "other", map[place]string{{0, 0}: "a", {0, 1}: "c"}); lost != 1 || err != nil {
+		t.Errorf("%d records count as lost, want 1: %v", lost, err)
+	}
+
+	r, err := Measure(ctx, f.Bootstrap(), 1, func(int) error {
+		err := errors.Join(f.Node(2).Stop(ctx), f.Node(3).Stop(ctx))
+		time.Sleep(2 * time.Second) // the outage
+		return errors.Join(err, f.Start(ctx))
+	}, kgo.MetadataMinAge(100*time.Millisecond))
+	must(t, err)
+	if r.Refusals == 0 || r.Gap(99) <= MaxGap || r.Lost != 0 || r.Acknowledged == 0 {
+		t.Errorf("with two of three nodes away: %v", r)
+	}
+}
+
+func TestBar(t *testing.T) {
+	must(t, Result{Gaps: append(make([]time.Duration, 98), MaxGap, time.Hour)}.Check())
+	for want, r := range map[string]Result{
+		"refused": {Refusals: 1, Gaps: []time.Duration{0}},
+		"lost":    {Lost: 1, Gaps: []time.Duration{0}},
+		"gaps":    {Gaps: append(make([]time.Duration, 98), MaxGap+1)},
+	} {
+		if err := r.Check(); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%v: got %v, want %q in it", r, err, want)
+		}
+	}
+}
