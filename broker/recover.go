@@ -49,6 +49,15 @@ func ExamineMetadata(dataDir string) (r Remains, err error) {
 	return r, err
 }
 
+// InCluster tells whether the node of a data directory has founded or joined a cluster. If the directory cannot be read, Run says why.
+func InCluster(dataDir string) bool {
+	if !hasIdentity(vfs.OS{}, dataDir) {
+		return false
+	}
+	id, err := loadIdentity(vfs.OS{}, dataDir, 0)
+	return err != nil || !id.clusterID.IsZero()
+}
+
 // RecoverMetadata lets the node of a data directory go on alone after most of the cluster is lost; see
 // raftmeta.Recover for what that costs. Of a damaged metadata log it keeps what can be read.
 func RecoverMetadata(dataDir string) error {

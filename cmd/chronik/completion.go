@@ -38,7 +38,11 @@ _chronik() {
     compadd -- $found
   fi
 }
-compdef _chronik chronik
+if [[ $funcstack[1] == _chronik ]]; then # loaded from $fpath by the first Tab
+  _chronik
+else
+  compdef _chronik chronik
+fi
 `,
 	"fish": `complete -c chronik -a '(chronik complete -- (commandline -opc)[2..] (commandline -ct) 2>/dev/null)'
 `,

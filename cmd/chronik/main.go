@@ -10,13 +10,21 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"runtime/debug"
 	"slices"
+	"strings"
 
 	"github.com/alecthomas/kong"
 )
 
-// version is set by the build (-ldflags "-X main.version=…").
+// version is set by the build (-ldflags "-X main.version=…"), or else by `go install …@version`.
 var version = "dev"
+
+func init() {
+	if built, ok := debug.ReadBuildInfo(); ok && version == "dev" && strings.HasPrefix(built.Main.Version, "v") {
+		version = built.Main.Version
+	}
+}
 
 // cli is the command line. Every flag has an environment variable, unless its help names none: CHRONIK_
 // and the name in upper snake case.
@@ -45,6 +53,7 @@ type cli struct {
 	Version    versionCmd    `cmd:"" help:"Print the version."`
 	Watch      watchCmd      `cmd:"" hidden:"" help:"Kill the parent process when it stands still. Started by serve --watchdog."`
 	Completion completionCmd `cmd:"" help:"Print a completion script for a shell."`
+	Man        manCmd        `cmd:"" help:"Print the manual page, for man -l -."`
 	Complete   completeCmd   `cmd:"" hidden:"" help:"Print what may come next. Called by completion scripts."`
 }
 
@@ -102,6 +111,7 @@ func newParser(c *cli, stdout, stderr io.Writer) *kong.Kong {
 		kong.Name("chronik"),
 		kong.Description("A Kafka-compatible streaming broker in one binary.\n\nStart one with `chronik serve`; any Kafka client can use it at 127.0.0.1:9092."),
 		kong.DefaultEnvars("CHRONIK"),
+		kong.Vars{"stop_wait": defaultStopWait()},
 		kong.Writers(stdout, stderr),
 		kong.WithHyphenPrefixedParameters(true), // --from -1h
 		kong.Exit(func(code int) { panic(exit{code}) }),

@@ -51,7 +51,7 @@ type serveCmd struct {
 	AuditLog        string            `help:"File for a JSON line about each login, each change of metadata and each refusal; stderr: standard error." placeholder:"FILE"`
 	Set             map[string]string `complete:"broker-config" help:"Kafka broker config by its Kafka name, repeatable." placeholder:"KEY=VALUE"`
 	Watchdog        time.Duration     `default:"0" help:"Kill this process when it has stood still for so long (a stopped process, a stuck kernel), so that clients notice and use the next leader. Something must start it again. 0: never. Try 1s." placeholder:"DURATION"`
-	StopWait        time.Duration     `default:"0" help:"How long a stop may take. The node serves on until the cluster can do without it, or only 30s are left. 0: stop without asking. Try 2m." placeholder:"DURATION"`
+	StopWait        time.Duration     `default:"${stop_wait}" help:"How long a stop may take. The node serves on until the cluster can do without it, or only 30s are left. 0: stop without asking. Default: 2m as a systemd service of Type=notify, else 0." placeholder:"DURATION"`
 	LogLevel        slog.Level        `default:"info" help:"debug, info, warn or error."`
 	LogFormat       string            `default:"text" enum:"text,json" help:"text or json."`
 }
@@ -75,7 +75,7 @@ func (c *serveCmd) Run(a *app) error {
 		defer stop()
 	}
 	return c.guarded(options.Logger, func() error {
-		return broker.Run(ctx, options, func(b *broker.Broker) {
+		return c.notifying(ctx, options, func(b *broker.Broker) {
 			// The one line that scripts wait for.
 			fmt.Fprintf(a.stdout, "chronik ready node=%d kafka=%s peer=%s gossip=%s http=%s\n",
 				b.NodeID(), options.Kafka.Addr(), options.Peer.Addr(), b.GossipAddress(), options.HTTP.Addr())

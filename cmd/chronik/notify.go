@@ -1,0 +1,64 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"net"
+	"os"
+	"time"
+
+	"github.com/chronik-stream/chronik/broker"
+)
+
+// notifySocket is the variable in which systemd tells a service of Type=notify where to report; see sd_notify(3).
+const notifySocket = "NOTIFY_SOCKET"
+
+// defaultStopWait lets a node wait for its turn where the service manager can be told to wait, too.
+func defaultStopWait() string {
+	if os.Getenv(notifySocket) != "" {
+		return "2m"
+	}
+	return "0"
+}
+
+// notifying is broker.Run, with reports to the service manager if there is one.
+func (c *serveCmd) notifying(ctx context.Context, o broker.Options, ready func(*broker.Broker)) error {
+	socket := os.Getenv(notifySocket)
+	if socket == "" {
+		return broker.Run(ctx, o, ready)
+	}
+	if c.BootstrapExpect > 1 && !broker.InCluster(c.DataDir) {
+		// Founders serve only once they have met, and whoever starts them one after the other would wait for the first forever.
+		notify(o.Logger, socket, "READY=1\nSTATUS=looking for the other nodes")
+	} else {
+		notify(o.Logger, socket, "STATUS=opening the data, and waiting for a majority of the cluster")
+	}
+	told := make(chan struct{})
+	forget := context.AfterFunc(ctx, func() {
+		defer close(told)
+		// One extension for the whole stop: a node that hangs in it is still killed.
+		notify(o.Logger, socket, fmt.Sprint("STOPPING=1\nSTATUS=stopping\nEXTEND_TIMEOUT_USEC=", (c.StopWait+stopReserve).Microseconds()))
+	})
+	err := broker.Run(ctx, o, func(b *broker.Broker) {
+		ready(b)
+		notify(o.Logger, socket, fmt.Sprint("READY=1\nSTATUS=serving as node ", b.NodeID()))
+	})
+	if !forget() {
+		<-told
+	}
+	return err
+}
+
+// notify sends one report. A service manager that does not listen is no reason to leave clients unserved.
+func notify(logger *slog.Logger, socket, report string) {
+	conn, err := net.DialUnix("unixgram", nil, &net.UnixAddr{Name: socket})
+	if err == nil {
+		defer conn.Close()
+		_ = conn.SetWriteDeadline(time.Now().Add(5 * time.Second)) // fails only on a closed connection
+		_, err = conn.Write([]byte(report))
+	}
+	if err != nil {
+		logger.Warn("the service manager cannot be reached at "+notifySocket, "report", report, "err", err)
+	}
+}
