@@ -26,6 +26,8 @@ const formPatience = 10 * time.Second
 // opening, so that a start which fails half-way leaves nothing behind.
 func (b *Broker) run(ctx context.Context, ready func(*Broker)) (err error) {
 	started := b.now()
+	letClientsWait := b.turnClientsAway()
+	defer letClientsWait()
 	if err := makeDurable(b.options.FS, b.options.DataDir, b.logDirPath); err != nil {
 		return fmt.Errorf("create data directory: %w", err)
 	}
@@ -77,7 +79,7 @@ func (b *Broker) run(ctx context.Context, ready func(*Broker)) (err error) {
 	if err != nil {
 		return err
 	}
-	if err := b.joinCluster(ctx, &identity); err != nil {
+	if err := b.joinCluster(ctx, &identity, letClientsWait); err != nil {
 		stop()
 		return errors.Join(err, work.Wait())
 	}
@@ -224,8 +226,8 @@ func (b *Broker) openMeta(ctx context.Context, identity *identity) error {
 }
 
 // joinCluster brings this node from an open metadata log to serving: it follows the log, opens what it
-// hosts, registers this run, takes its roles and is activated (replication.md 5.1 to 5.3).
-func (b *Broker) joinCluster(ctx context.Context, identity *identity) error {
+// hosts, registers this run, takes its roles and is activated (replication.md 5.1 to 5.3). It calls loaded before others may send clients here.
+func (b *Broker) joinCluster(ctx context.Context, identity *identity, loaded func()) error {
 	if err := b.cluster.Join(ctx); err != nil {
 		return fmt.Errorf("join the Raft group: %w", err)
 	}
@@ -250,6 +252,7 @@ func (b *Broker) joinCluster(ctx context.Context, identity *identity) error {
 	}
 	b.host.Registered()
 	b.cluster.AwaitSeat(ctx)
+	loaded()
 	b.cluster.SetLoaded()
 	if err := b.awaitActive(ctx); err != nil {
 		return fmt.Errorf("wait to be activated: %w", err)
