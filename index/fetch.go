@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime/debug"
 	"slices"
 	"sync"
 	"time"
@@ -30,7 +31,7 @@ func (s *Searcher) readHere(ctx context.Context, q *reading) (*reads, error) {
 			return nil, errors.New("the node has no log of it")
 		}
 		committed, _ := slices.BinarySearch(p.Offsets, shard.Status().HighWatermark)
-		err := shard.Records(ctx, p.Offsets[:committed], func(r *schema.Record) error {
+		err := s.readInTurn(ctx, shard, p.Offsets[:committed], func(r *schema.Record) error {
 			if !q.Values {
 				r.Value = nil
 			}
@@ -52,6 +53,22 @@ func (s *Searcher) readHere(ctx context.Context, q *reading) (*reads, error) {
 		}
 	}
 	return a, nil
+}
+
+// readInTurn reads records of one partition. If opening a batch panics, this read has failed, and nothing else.
+func (s *Searcher) readInTurn(ctx context.Context, shard *follow.Shard, offsets []int64, take func(*schema.Record) error) (err error) {
+	p := shard.Partition()
+	if err := s.gate.reads.Take(ctx, p.Tenant, 1); err != nil {
+		return err
+	}
+	defer s.gate.reads.Give(1)
+	defer func() {
+		if v := recover(); v != nil {
+			s.o.Logger.Error("reading hits panicked", "topic", p.Topic, "partition", p.Partition, "panic", v, "stack", string(debug.Stack()))
+			err = fmt.Errorf("panic: %v", v)
+		}
+	}()
+	return shard.Records(ctx, offsets, take)
 }
 
 func recordSize(r *schema.Record) int {
@@ -124,7 +141,7 @@ func (s *Searcher) readParts(ctx context.Context, node int32, q *reading, take f
 		return s.readFrom(ctx, node, q, take)
 	}
 	reads, ctx := errgroup.WithContext(ctx)
-	reads.SetLimit(cap(s.gate.slots))
+	reads.SetLimit(s.gate.cores)
 	for _, part := range q.Parts {
 		reads.Go(func() error {
 			return s.readFrom(ctx, node, &reading{Parts: []offsets{part}, Values: q.Values, here: true}, take)

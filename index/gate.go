@@ -1,41 +1,61 @@
 package index
 
 import (
-	"context"
-	"sync/atomic"
+	"sync"
+
+	"github.com/chronik-stream/chronik/index/follow"
+	"github.com/chronik-stream/chronik/internal/fair"
 )
 
-// gate lets as many chunks of a node be searched at once as it has cores, whoever asks, in the order of asking: more
-// would only make all of them slower. It bounds how many searches wait for that.
+// gate lets as many chunks of a node be searched at once as it has cores: more would only make all of them slower, and producers too.
+// It bounds how many searches wait for that.
 type gate struct {
-	slots    chan struct{}
-	searches atomic.Int64
+	cores  int
+	chunks *fair.Pool
+	reads  *fair.Pool // of hits. They do not wait for chunks: a search whose time is up still shows what it has found
+
+	mu       sync.Mutex // guards the fields below
+	searches int
+	of       map[string]int // by tenant
 }
 
-func newGate(cores int) *gate { return &gate{slots: make(chan struct{}, cores)} }
+func newGate(cores int) *gate {
+	return &gate{cores: cores, chunks: fair.NewPool(int64(cores)), reads: fair.NewPool(int64(cores)), of: map[string]int{}}
+}
 
-// enter admits a search, which leaves again, or says that too many wait.
-func (g *gate) enter(queue int) error {
-	if g.searches.Add(1) > int64(cap(g.slots)+queue) {
-		g.leave()
+// enter admits a search, which leaves again, or says that too many wait. Where other tenants have filled the queue, one is still let in up to
+// an equal part of it.
+func (g *gate) enter(tenant string, queue int) error {
+	g.mu.Lock()
+	g.searches++
+	g.of[tenant]++
+	places := g.cores + queue
+	full := g.searches > places && g.of[tenant] > places/len(g.of)
+	g.mu.Unlock()
+	if full {
+		g.leave(tenant)
 		return ErrBusy
 	}
 	return nil
 }
 
-func (g *gate) leave() { g.searches.Add(-1) }
-
-// take waits for a turn, which give ends.
-func (g *gate) take(ctx context.Context) error {
-	if err := ctx.Err(); err != nil {
-		return err
-	}
-	select {
-	case g.slots <- struct{}{}:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
+func (g *gate) leave(tenant string) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.searches--
+	if g.of[tenant]--; g.of[tenant] == 0 {
+		delete(g.of, tenant)
 	}
 }
 
-func (g *gate) give() { <-g.slots }
+// tenantOf is whose topics a question is about.
+func (s *Searcher) tenantOf(q *question) string {
+	for _, t := range q.Topics {
+		for _, partition := range t.Partitions {
+			if shard := s.o.Keeper.Shard(follow.ID{Topic: t.ID, Partition: partition}); shard != nil {
+				return shard.Partition().Tenant
+			}
+		}
+	}
+	return ""
+}

@@ -16,11 +16,12 @@ func (s *Searcher) searchHere(ctx context.Context, q *question) (*finding, error
 	if q.Spare {
 		settings.Queue = 0
 	}
-	if err := s.gate.enter(settings.Queue); err != nil {
+	tenant := s.tenantOf(q)
+	if err := s.gate.enter(tenant, settings.Queue); err != nil {
 		s.metrics.rejected.WithLabelValues("search.max.queue").Inc()
 		return nil, err
 	}
-	defer s.gate.leave()
+	defer s.gate.leave(tenant)
 	ctx, cancel := context.WithTimeout(ctx, min(q.Left, maxCall))
 	defer cancel()
 	search := q.search

@@ -142,8 +142,8 @@ func TestRefusalIsFinal(t *testing.T) {
 func TestSpareQuestions(t *testing.T) {
 	w := newWorld(t, 1)
 	s := w.nodes[1].searcher
-	for range cap(s.gate.slots) {
-		if err := s.gate.enter(0); err != nil {
+	for range s.gate.cores {
+		if err := s.gate.enter("", 0); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -281,17 +281,23 @@ func TestTooManySearches(t *testing.T) {
 	w.indexed()
 	gate := w.nodes[1].searcher.gate
 	admitted := 0
-	for gate.enter(128) == nil {
+	for gate.enter("", 128) == nil {
 		admitted++
 	}
-	if admitted != cap(gate.slots)+128 {
+	if admitted != gate.cores+128 {
 		t.Errorf("%d searches are let in", admitted)
 	}
 	if _, err := w.nodes[1].searcher.Search(t.Context(), request(`{}`)); !errors.Is(err, ErrBusy) {
 		t.Errorf("a search too many: %v", err)
 	}
-	gate.leave()
+	gate.leave("")
 	w.nodes[1].search(`{}`)
+	for admitted = 0; gate.enter("another", 128) == nil; {
+		admitted++
+	}
+	if admitted != (gate.cores+128)/2 {
+		t.Errorf("%d searches of another tenant are let in", admitted)
+	}
 }
 
 // TestTopics resolves names as a client writes them.

@@ -159,16 +159,16 @@ func (v *visit) each(ctx context.Context, skip func(*piece) bool, look func(cont
 	defer running.Wait()
 	for i := range v.pieces {
 		p := &v.pieces[i]
-		if err := v.s.gate.take(ctx); err != nil {
+		if err := v.s.gate.chunks.Take(ctx, p.from.Partition().Tenant, 1); err != nil {
 			v.noteFailure(p, err)
 			continue
 		}
 		if skip(p) {
-			v.s.gate.give()
+			v.s.gate.chunks.Give(1)
 			continue
 		}
 		running.Go(func() {
-			defer v.s.gate.give()
+			defer v.s.gate.chunks.Give(1)
 			began := time.Now()
 			defer func() { v.work.Add(int64(time.Since(began))) }()
 			v.s.metrics.visited.Inc()

@@ -30,8 +30,8 @@ func (a *API) meter(api wire.API) wire.API {
 		began := r.Started()
 		a.hold(r, limits, raftmeta.RequestPercentage, limits.Debt(raftmeta.RequestPercentage, began))
 		handle(r)
-		took := time.Since(began)
-		now := began.Add(took) // time.Now would read two clocks
+		took := r.Took()
+		now := began.Add(took) // reading the clock would cost more than the rest of this
 		if api.Waits {
 			took = min(took, workOfWaiting)
 		}

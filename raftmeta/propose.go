@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
-	"golang.org/x/sync/semaphore"
 
+	"github.com/chronik-stream/chronik/internal/fair"
 	"github.com/chronik-stream/chronik/internal/invariant"
 )
 
@@ -30,6 +30,7 @@ const (
 
 // proposal is one command on its way.
 type proposal struct {
+	tenant  string
 	command []byte
 	weight  int64
 	answer  chan answer // holds one
@@ -44,24 +45,24 @@ type answer struct {
 
 // proposals is the group commit: each of its senders takes all that has queued up, as far as it fits
 // into an entry, and waits until that is committed. An idle sender takes a proposal at once; while all
-// are busy the next entry collects.
+// are busy the next entry collects. Where more waits than fits, tenants take turns.
 type proposals struct {
 	image   func() *Image                   // says what may be proposed
 	commit  func(entry []byte) (any, error) // commits an entry and returns the fsm's response, or committedBy
 	applied func(committedBy) (any, error)  // waits for that response
 	metrics *metrics
-	room    *semaphore.Weighted // bytes
+	room    *fair.Pool // bytes
 	senders sync.WaitGroup
 
-	mu     sync.Mutex // guards the fields below
-	work   sync.Cond  // queue is not empty, or closed
-	queue  []*proposal
+	mu     sync.Mutex            // guards the fields below
+	work   sync.Cond             // queue is not empty, or closed
+	queue  fair.Queue[*proposal] // by the bytes of commands
 	closed bool
 	last   stamp // of the newest entry; zero while entries are not numbered
 }
 
 func newProposals(image func() *Image, commit func([]byte) (any, error), applied func(committedBy) (any, error), m *metrics, senders int) *proposals {
-	p := &proposals{image: image, commit: commit, applied: applied, metrics: m, room: semaphore.NewWeighted(maxQueuedBytes)}
+	p := &proposals{image: image, commit: commit, applied: applied, metrics: m, room: fair.NewPool(maxQueuedBytes)}
 	p.work.L = &p.mu
 	for range senders {
 		p.senders.Go(p.send)
@@ -74,12 +75,12 @@ func (p *proposals) propose(ctx context.Context, cmd Command) (Result, error) {
 	if err != nil {
 		return Result{}, p.notProposed(err)
 	}
-	one := &proposal{command: command, weight: int64(len(command) + proposalOverhead), answer: make(chan answer, 1)}
-	if err := p.room.Acquire(ctx, one.weight); err != nil {
+	one := &proposal{tenant: p.image().tenantOf(cmd), command: command, weight: int64(len(command) + proposalOverhead), answer: make(chan answer, 1)}
+	if err := p.room.Take(ctx, one.tenant, one.weight); err != nil {
 		return Result{}, p.notProposed(fmt.Errorf("wait for room in the proposal queue: %w", err))
 	}
 	if !p.enqueue(one) {
-		p.room.Release(one.weight)
+		p.room.Give(one.weight)
 		return Result{}, p.notProposed(ErrClosed)
 	}
 	select {
@@ -105,7 +106,7 @@ func (p *proposals) enqueue(one *proposal) bool {
 	if p.closed {
 		return false
 	}
-	p.queue = append(p.queue, one)
+	p.queue.Push(one.tenant, int64(len(one.command)), one)
 	p.metrics.queued.Add(float64(one.weight))
 	p.work.Signal()
 	return true
@@ -133,38 +134,27 @@ func (p *proposals) send() {
 func (p *proposals) next() ([]*proposal, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for len(p.queue) == 0 {
+	for p.queue.Len() == 0 {
 		if p.closed {
 			return nil, false
 		}
 		p.work.Wait()
 	}
-	n := p.fitLocked()
-	batch := p.queue[:n:n]
-	p.queue = p.queue[n:]
-	if len(p.queue) > 0 {
-		p.work.Signal() // for another sender
-	} else {
-		p.queue = nil
+	var batch []*proposal
+	for size := 0; p.queue.Len() > 0; batch = append(batch, p.queue.Pop()) {
+		if size += len(p.queue.First().command); size > maxEntryBytes && len(batch) > 0 {
+			p.work.Signal() // for another sender
+			break
+		}
 	}
 	return batch, true
-}
-
-// fitLocked is how many of the queue fit into one entry, at least one if there are any.
-func (p *proposals) fitLocked() int {
-	n, size := 0, 0
-	for n < len(p.queue) && (n == 0 || size+len(p.queue[n].command) <= maxEntryBytes) {
-		size += len(p.queue[n].command)
-		n++
-	}
-	return n
 }
 
 // ample tells whether more is queued than fits into one entry.
 func (p *proposals) ample() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.fitLocked() < len(p.queue)
+	return p.queue.Len() > 1 && p.queue.Cost() > maxEntryBytes
 }
 
 // sendBatch commits one entry and answers its proposers.
@@ -246,18 +236,18 @@ func (p *proposals) answerOne(one *proposal, a answer) {
 
 func (p *proposals) release(one *proposal) {
 	p.metrics.queued.Sub(float64(one.weight))
-	p.room.Release(one.weight)
+	p.room.Give(one.weight)
 }
 
 // close refuses what comes from now on and what no entry holds yet. What is in flight goes on.
 func (p *proposals) close() {
 	p.mu.Lock()
 	waiting := p.queue
-	p.queue, p.closed = nil, true
+	p.queue, p.closed = fair.Queue[*proposal]{}, true
 	p.work.Broadcast()
 	p.mu.Unlock()
-	for _, one := range waiting {
-		if one.taken.CompareAndSwap(false, true) {
+	for waiting.Len() > 0 {
+		if one := waiting.Pop(); one.taken.CompareAndSwap(false, true) {
 			p.answerOne(one, answer{err: fmt.Errorf("propose: %w", ErrClosed)})
 		} else {
 			p.release(one)

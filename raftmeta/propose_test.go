@@ -96,6 +96,32 @@ func TestIdlePipelineSendsAtOnceAndBusyOneCollects(t *testing.T) {
 	})
 }
 
+// TestTenantsTakeTurnsAtTheLog: one has filled the queue, and waits for room in it. The commits of another go with the next entry.
+func TestTenantsTakeTurnsAtTheLog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p, log := newFakeProposals(1)
+		ctx, leave := context.WithCancel(t.Context())
+		large := &CommitOffsets{Tenant: "loud", Offsets: []CommittedOffset{{Metadata: string(make([]byte, 600<<10))}}}
+		for range 120 {
+			proposeAsync(ctx, p, large)
+		}
+		entry := <-log.entries
+		synctest.Wait()
+		for range 10 {
+			proposeAsync(ctx, p, &CommitOffsets{Tenant: "quiet"})
+		}
+		synctest.Wait()
+		entry.commit(nil)
+		if entry = <-log.entries; len(entry.commands) != 11 {
+			t.Errorf("%d commands, want ten small ones and a large one", len(entry.commands))
+		}
+		leave()
+		p.close()
+		entry.commit(nil)
+		p.wait()
+	})
+}
+
 func TestEntriesAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, log := newFakeProposals(1)
@@ -166,7 +192,7 @@ func TestGivingUp(t *testing.T) {
 			t.Error(a.err)
 		}
 		// All room has come back.
-		if !p.room.TryAcquire(maxQueuedBytes) {
+		if !p.room.Try(maxQueuedBytes) {
 			t.Error("given-up proposals still hold room")
 		}
 	})

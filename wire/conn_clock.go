@@ -66,6 +66,8 @@ func (c *conn) memoryWait() (context.Context, context.CancelFunc) {
 	return context.WithTimeout(c.readCtx, c.srv.o.FrameTimeout)
 }
 
+func (c *conn) tenant() string { return c.session.Tenant }
+
 // setReadDeadline moves the deadline, unless the reader is to be stopped.
 func (c *conn) setReadDeadline(t time.Time) {
 	c.deadline = t

@@ -27,7 +27,7 @@ func (c *conn) enqueue(r *Request) *closeError {
 // reader is about to write it: that saves the hop to another goroutine for each request that is
 // answered inside its handler.
 func (c *conn) publish(r *Request) {
-	r.answeredAt = time.Now()
+	r.took.Store(int64(time.Since(r.started)))
 	c.mu.Lock()
 	if c.closed || r.dropped {
 		c.mu.Unlock()

@@ -10,6 +10,8 @@ import (
 	"syscall"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-stream/chronik/internal/fair"
 )
 
 const (
@@ -36,7 +38,7 @@ const (
 type frameReader struct {
 	nc     net.Conn
 	raw    syscall.RawConn // of a TCP connection, else nil
-	budget *budget
+	budget *fair.Pool
 	clock  readClock
 	strict bool
 
@@ -69,6 +71,8 @@ type readClock interface {
 	gotBytes()
 	// memoryWait bounds the wait for budget.
 	memoryWait() (context.Context, context.CancelFunc)
+	// tenant is in whose turn it waits.
+	tenant() string
 }
 
 type readResult uint8
@@ -80,7 +84,7 @@ const (
 	readFailed
 )
 
-func newFrameReader(nc net.Conn, budget *budget, clock readClock, limit, most int, strict bool) *frameReader {
+func newFrameReader(nc net.Conn, budget *fair.Pool, clock readClock, limit, most int, strict bool) *frameReader {
 	f := &frameReader{nc: nc, budget: budget, clock: clock, least: headerSize, limit: limit, most: max(limit, most), strict: strict}
 	f.raw = rawConn(nc)
 	f.tryReadCB = f.tryRead
@@ -305,7 +309,7 @@ func (f *frameReader) room() bool {
 
 // takeBudget takes n bytes into credit, from which moveTo takes them.
 func (f *frameReader) takeBudget(n int) bool {
-	if f.credit < n && !f.budget.try(n-f.credit) {
+	if f.credit < n && !f.budget.Try(int64(n-f.credit)) {
 		f.wantBytes = n
 		return false
 	}
@@ -318,7 +322,7 @@ func (f *frameReader) moveTo(n int) {
 	next := newChunk(n)
 	next.budget, next.poison = f.budget, f.strict
 	if f.credit -= len(next.b); f.credit > 0 {
-		f.budget.put(f.credit)
+		f.budget.Give(int64(f.credit))
 	}
 	f.credit = 0
 	w := 0
@@ -335,10 +339,9 @@ func (f *frameReader) waitForMemory() error {
 	ctx, cancel := f.clock.memoryWait()
 	defer cancel()
 	n := f.wantBytes - f.credit
-	if err := f.budget.sem.Acquire(ctx, int64(n)); err != nil {
+	if err := f.budget.Take(ctx, f.clock.tenant(), int64(n)); err != nil {
 		return closing(closedNoMemory, "no memory for %d bytes of requests", n)
 	}
-	f.budget.used.Add(int64(n))
 	f.credit += n
 	return nil
 }
@@ -355,7 +358,7 @@ func (f *frameReader) drop() {
 func (f *frameReader) close() {
 	f.drop()
 	if f.credit > 0 {
-		f.budget.put(f.credit)
+		f.budget.Give(int64(f.credit))
 		f.credit = 0
 	}
 }

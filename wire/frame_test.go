@@ -15,6 +15,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/chronik-stream/chronik/internal/chance"
+	"github.com/chronik-stream/chronik/internal/fair"
 )
 
 // scriptConn is a connection whose reads return given pieces, then io.EOF.
@@ -41,6 +42,7 @@ func (noClock) parking(bool)           {}
 func (noClock) mustWake(bool) bool     { return false }
 func (noClock) readTimeout(bool) error { return errors.New("timeout") }
 func (noClock) gotBytes()              {}
+func (noClock) tenant() string         { return "" }
 func (noClock) memoryWait() (context.Context, context.CancelFunc) {
 	return context.WithCancel(context.Background())
 }
@@ -63,7 +65,7 @@ func TestFramesOfAnyShape(t *testing.T) {
 			n := min(cut, len(rest))
 			sc.pieces, rest = append(sc.pieces, rest[:n]), rest[n:]
 		}
-		mem := newBudget(1 << 30)
+		mem := fair.NewPool(1 << 30)
 		f := newFrameReader(sc, mem, noClock{}, 1<<20, 1<<20, true)
 		var held []*chunk
 		var heldFrames [][]byte
@@ -91,7 +93,7 @@ func TestFramesOfAnyShape(t *testing.T) {
 			c.release()
 		}
 		f.close()
-		if n := mem.used.Load(); n != 0 {
+		if n := mem.Used(); n != 0 {
 			t.Fatalf("%d bytes are still in use", n)
 		}
 	})
@@ -99,7 +101,7 @@ func TestFramesOfAnyShape(t *testing.T) {
 
 // TestMemoryFollowsBytesThatCame: a frame that was only announced costs one read buffer.
 func TestMemoryFollowsBytesThatCame(t *testing.T) {
-	mem := newBudget(1 << 30)
+	mem := fair.NewPool(1 << 30)
 	announce := binary.BigEndian.AppendUint32(nil, 100<<20)
 	for _, came := range []int{0, 10, 100_000, 5 << 20} {
 		sc := &scriptConn{pieces: [][]byte{announce, make([]byte, came)}}
@@ -107,7 +109,7 @@ func TestMemoryFollowsBytesThatCame(t *testing.T) {
 		if _, err := f.next(); err == nil {
 			t.Fatal("no error for half a frame")
 		}
-		if used, bound := mem.used.Load(), int64(max(readSize, 4*came)); used > bound {
+		if used, bound := mem.Used(), int64(max(readSize, 4*came)); used > bound {
 			t.Errorf("%d bytes came, %d are used, want at most %d", came, used, bound)
 		}
 		f.close()
@@ -281,7 +283,7 @@ func TestAFirstProduceMayBeLarge(t *testing.T) {
 		raw = binary.BigEndian.AppendUint16(raw, uint16(c.key))
 		raw = binary.BigEndian.AppendUint16(raw, uint16(c.version))
 		raw = append(raw, make([]byte, c.size-4)...)
-		mem := newBudget(64 << 20)
+		mem := fair.NewPool(64 << 20)
 		// The header comes in two pieces, so that the decision has to wait for it.
 		f := newFrameReader(&scriptConn{pieces: [][]byte{raw[:6], raw[6:9], raw[9:]}}, mem, noClock{}, 1<<10, size, true)
 		frame, err := f.next()

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-stream/chronik/internal/fair"
 )
 
 // FuzzFrame cuts any stream into frames twice, in one read and in many, and compares.
@@ -36,13 +38,13 @@ func FuzzFrame(f *testing.F) {
 }
 
 func allFrames(t *testing.T, pieces [][]byte) (frames [][]byte, err error) {
-	mem := newBudget(64 << 20)
+	mem := fair.NewPool(64 << 20)
 	f := newFrameReader(&scriptConn{pieces: pieces}, mem, noClock{}, 1<<20, 1<<20, true)
 	for {
 		frame, err := f.next()
 		if err != nil {
 			f.close()
-			if n := mem.used.Load(); n != 0 {
+			if n := mem.Used(); n != 0 {
 				t.Errorf("%d bytes are still in use", n)
 			}
 			return frames, err
@@ -135,7 +137,7 @@ func FuzzConn(f *testing.F) {
 		ours.Close()
 		<-done
 		<-drained
-		if n := s.budget.used.Load(); n != 0 {
+		if n := s.budget.Used(); n != 0 {
 			t.Errorf("%d bytes are still in use", n)
 		}
 		s.cancel()

@@ -62,7 +62,7 @@ func (s *Server) serveUntilEnd(t testing.TB, ln net.Listener) {
 		if err := <-served; err != nil {
 			t.Errorf("Serve: %v", err)
 		}
-		if n := s.budget.used.Load(); n != 0 {
+		if n := s.budget.Used(); n != 0 {
 			t.Errorf("%d bytes of request memory were not given back", n)
 		}
 	})

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"golang.org/x/sync/semaphore"
+	"github.com/chronik-stream/chronik/internal/fair"
 )
 
 // Buffers come in classes of powers of two, from 512 B to 4 MiB. Larger ones are rare enough to be
@@ -22,8 +22,8 @@ var chunkPools [maxClass + 1]sync.Pool
 type chunk struct {
 	b      []byte
 	refs   atomic.Int32
-	budget *budget // what b's bytes are charged to until the last reference goes, or nil
-	poison bool    // overwrite b when the last reference goes (Options.Strict)
+	budget *fair.Pool // what b's bytes are charged to until the last reference goes, or nil
+	poison bool       // overwrite b when the last reference goes (Options.Strict)
 }
 
 // newChunk returns a chunk with one reference and at least n bytes of unspecified content.
@@ -64,7 +64,7 @@ func (c *chunk) release() {
 		c.poison = false
 	}
 	if c.budget != nil {
-		c.budget.put(len(c.b))
+		c.budget.Give(int64(len(c.b)))
 		c.budget = nil
 	}
 	// b may have been replaced by a longer slice of any capacity: file it under the class it can serve.
@@ -79,26 +79,4 @@ func poison(b []byte) {
 	for i := range b {
 		b[i] = 0xDB
 	}
-}
-
-// budget bounds the request bytes of all connections of a server.
-type budget struct {
-	sem  *semaphore.Weighted
-	used atomic.Int64 // for the gauge
-}
-
-func newBudget(limit int64) *budget { return &budget{sem: semaphore.NewWeighted(limit)} }
-
-// try takes n bytes if they are there and nobody waits for some.
-func (b *budget) try(n int) bool {
-	if !b.sem.TryAcquire(int64(n)) {
-		return false
-	}
-	b.used.Add(int64(n))
-	return true
-}
-
-func (b *budget) put(n int) {
-	b.used.Add(-int64(n))
-	b.sem.Release(int64(n))
 }

@@ -6,6 +6,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-stream/chronik/internal/fair"
 )
 
 // metrics of one listener. What is counted per request is resolved to its labels when the server is
@@ -66,11 +68,11 @@ func newMetrics(reg prometheus.Registerer, listener string) *metrics {
 }
 
 // watchMemory shows the budget that all listeners of a server share.
-func watchMemory(reg prometheus.Registerer, listener string, mem *budget) {
+func watchMemory(reg prometheus.Registerer, listener string, mem *fair.Pool) {
 	promauto.With(labelled(reg, listener)).NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "chronik_wire_request_memory_bytes",
 		Help: "Memory of request buffers in use. Near its limit, connections wait and are closed.",
-	}, func() float64 { return float64(mem.used.Load()) })
+	}, func() float64 { return float64(mem.Used()) })
 }
 
 // newAPIMetrics makes the metrics of each API, in the order of apis.
@@ -110,6 +112,7 @@ func labelled(reg prometheus.Registerer, listener string) prometheus.Registerer 
 func (m *apiMetrics) observe(r *Request, now time.Time) {
 	m.requests.Inc()
 	m.queue.Observe(r.started.Sub(r.Received).Seconds())
-	m.handle.Observe(r.answeredAt.Sub(r.started).Seconds())
-	m.reply.Observe(now.Sub(r.answeredAt).Seconds())
+	took := time.Duration(r.took.Load())
+	m.handle.Observe(took.Seconds())
+	m.reply.Observe((now.Sub(r.started) - took).Seconds())
 }

@@ -39,14 +39,14 @@ type Request struct {
 	throttle time.Duration       // see Throttle
 
 	// Set by the one who claimed the request, before it publishes it.
-	answeredAt time.Time
-	reply      *chunk // a whole frame
-	parts      []Part // or what follows the header of a frame
-	release    func() // of parts
-	wireBytes  int    // of the frame, with its length prefix; 0 for none
-	heapBytes  int    // of those what lies in memory
-	flexible   bool   // of parts
-	closing    *closeError
+	took      atomic.Int64 // ns from started
+	reply     *chunk       // a whole frame
+	parts     []Part       // or what follows the header of a frame
+	release   func()       // of parts
+	wireBytes int          // of the frame, with its length prefix; 0 for none
+	heapBytes int          // of those what lies in memory
+	flexible  bool         // of parts
+	closing   *closeError
 
 	// Guarded by conn.mu.
 	next    *Request
@@ -71,6 +71,14 @@ func (p *Part) size() int64 {
 
 // Started is when Handle was called.
 func (r *Request) Started() time.Time { return r.started }
+
+// Took is the time from Started to the answer, or to now if there is none yet.
+func (r *Request) Took() time.Duration {
+	if took := r.took.Load(); took > 0 {
+		return time.Duration(took)
+	}
+	return time.Since(r.started)
+}
 
 // Context ends when the connection goes, or when Shutdown gives up waiting for replies.
 func (r *Request) Context() context.Context { return r.conn.ctx }

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-stream/chronik/internal/fair"
 )
 
 // Backoff of failed accepts: out of descriptors is an error that only time and closed connections end.
@@ -25,7 +27,7 @@ var connIDs atomic.Uint64
 type Server struct {
 	o        Options
 	apis     [kmsg.MaxKey + 1]*servedAPI
-	budget   *budget
+	budget   *fair.Pool
 	metrics  *metrics        // of Options.Listener
 	ctx      context.Context // of all connections
 	cancel   context.CancelFunc
@@ -57,7 +59,7 @@ func NewServer(o Options) *Server {
 	o = o.withDefaults()
 	s := &Server{
 		o:         o,
-		budget:    newBudget(o.RequestMemory),
+		budget:    fair.NewPool(o.RequestMemory),
 		stopping:  make(chan struct{}),
 		listeners: map[net.Listener]struct{}{},
 		conns:     map[*conn]struct{}{},

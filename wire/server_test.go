@@ -185,7 +185,7 @@ func TestIdleConnectionsAreSmall(t *testing.T) {
 	if perConn > 8<<10 {
 		t.Errorf("an idle connection holds %d bytes, want at most 8 KiB", perConn)
 	}
-	if used := s.budget.used.Load(); used > 10*readSize {
+	if used := s.budget.Used(); used > 10*readSize {
 		t.Errorf("%d bytes of request memory are in use while all are idle", used)
 	}
 }

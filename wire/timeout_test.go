@@ -173,6 +173,36 @@ func TestMemoryRunsOut(t *testing.T) {
 	})
 }
 
+// TestTenantsTakeTurnsAtMemory: one holds all of it and waits for more, and another has its turn next or after that.
+func TestTenantsTakeTurnsAtMemory(t *testing.T) {
+	releases := make(chan func(), 20)
+	bubble(t, Options{MaxRequestBytes: 1000, RequestMemory: 1}, func(r *Request) {
+		if r.Key == 12 {
+			r.UpdateSession(func(s *Session) { s.Tenant = "quiet" })
+			echo(r)
+			return
+		}
+		releases <- r.Hold()
+		r.NoReply()
+	}, func(t *testing.T, b *bubbled) {
+		quiet := b.dial()
+		quiet.send(heartbeats(0, 1))
+		quiet.expectEcho(0, 1)
+		for range cap(releases) {
+			b.dial().send(frame(produce(9, []byte("records")), 0))
+		}
+		synctest.Wait()
+		quiet.send(heartbeats(0, 1))
+		synctest.Wait()
+		(<-releases)()
+		(<-releases)()
+		quiet.expectEcho(0, 1)
+		for range cap(releases) - 2 {
+			(<-releases)()
+		}
+	})
+}
+
 // TestUnansweredRequestDoesNotKeepABadConnection: earlier replies are waited for, but not for ever.
 func TestUnansweredRequestDoesNotKeepABadConnection(t *testing.T) {
 	bubble(t, Options{}, nil, func(t *testing.T, b *bubbled) {

@@ -32,7 +32,6 @@ import (
 
 	"github.com/chronik-stream/chronik/index/chunk"
 	"github.com/chronik-stream/chronik/index/schema"
-	"github.com/chronik-stream/chronik/internal/deadline"
 	"github.com/chronik-stream/chronik/internal/uuid"
 	"github.com/chronik-stream/chronik/partition"
 )
@@ -98,10 +97,10 @@ type Keeper struct {
 	pool    *chunk.Pool
 	metrics *metrics
 	budget  *budget
-	queue   *deadline.Agenda[*Shard] // whose turn it is: all that are behind take turns, however much some are
-	jobs    chan struct{}            // says that todo has grown, or that a job ended
-	memory  atomic.Int64             // of all chunks that are being built
-	sending chan struct{}            // held by who sends a piece of a chunk to another node
+	queue   *queue        // whose turn it is: all that are behind take turns, however much some are
+	jobs    chan struct{} // says that todo has grown, or that a job ended
+	memory  atomic.Int64  // of all chunks that are being built
+	sending chan struct{} // held by who sends a piece of a chunk to another node
 
 	mu     sync.Mutex // guards the fields below
 	shards map[ID]*Shard
@@ -139,7 +138,7 @@ func New(o Options) (*Keeper, error) {
 		return nil, err
 	}
 	k := &Keeper{
-		opt: o, pool: chunk.NewPool(o.Settings().MaxOpen), queue: deadline.NewAgenda[*Shard](),
+		opt: o, pool: chunk.NewPool(o.Settings().MaxOpen), queue: newQueue(),
 		jobs: make(chan struct{}, 1), sending: make(chan struct{}, 1), shards: map[ID]*Shard{}, busy: map[ID]bool{},
 	}
 	k.budget = newBudget(k.settings)

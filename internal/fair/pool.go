@@ -1,0 +1,89 @@
+package fair
+
+import (
+	"context"
+	"sync"
+)
+
+// Pool lends an amount of something. While nobody waits one tenant may have all of it; what comes back goes to the tenants that wait, in
+// equal parts. Its methods may be called from any goroutine.
+type Pool struct {
+	size int64
+
+	mu      sync.Mutex // guards the fields below, and those of the waiters
+	used    int64
+	waiting Queue[*waiter] // the first has not left, and wants more than there is
+}
+
+type waiter struct {
+	wants        int64
+	wake         chan struct{}
+	served, left bool
+}
+
+// NewPool makes one that has size to lend.
+func NewPool(size int64) *Pool { return &Pool{size: size} }
+
+// Try takes n if it is there and nobody waits.
+func (p *Pool) Try(n int64) bool {
+	p.mu.Lock()
+	ok := p.waiting.Len() == 0 && p.used+n <= p.size
+	if ok {
+		p.used += n
+	}
+	p.mu.Unlock()
+	return ok
+}
+
+// Take waits for n, which is from 1 to the size of the pool. With an error, which is that of ctx, it has taken nothing.
+func (p *Pool) Take(ctx context.Context, tenant string, n int64) error {
+	if err := ctx.Err(); err != nil || p.Try(n) {
+		return err
+	}
+	w := &waiter{wants: n, wake: make(chan struct{})}
+	p.mu.Lock()
+	p.waiting.Push(tenant, n, w)
+	p.serveLocked()
+	p.mu.Unlock()
+	select {
+	case <-w.wake:
+		return nil
+	case <-ctx.Done():
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if w.left = true; w.served {
+		p.used -= n
+	}
+	p.serveLocked()
+	return ctx.Err()
+}
+
+// Give gives n back.
+func (p *Pool) Give(n int64) {
+	p.mu.Lock()
+	p.used -= n
+	p.serveLocked()
+	p.mu.Unlock()
+}
+
+// Used is how much is lent.
+func (p *Pool) Used() int64 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.used
+}
+
+func (p *Pool) serveLocked() {
+	for ; p.waiting.Len() > 0; p.waiting.Pop() {
+		switch w := p.waiting.First(); {
+		case w.left:
+		case p.used+w.wants > p.size:
+			return
+		default:
+			p.used += w.wants
+			w.served = true
+			close(w.wake)
+		}
+	}
+}

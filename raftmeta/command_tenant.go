@@ -1,0 +1,61 @@
+package raftmeta
+
+import "github.com/chronik-stream/chronik/internal/uuid"
+
+// tenantOf is in whose turn a command goes into the log. What nodes ask for themselves is the default tenant's.
+func (im *Image) tenantOf(cmd Command) string {
+	switch c := cmd.(type) {
+	case *CommitOffsets:
+		return c.Tenant
+	case *StageOffsets:
+		return c.Tenant
+	case *DeleteOffsets:
+		return c.Tenant
+	case *PutGroup:
+		return c.Group.Tenant
+	case *AlterConsumerGroup:
+		return c.Tenant
+	case *DeleteGroup:
+		return c.Tenant
+	case *InitTxn:
+		return c.Tenant
+	case *EnrolTxn:
+		return c.Tenant
+	case *EndTxn:
+		return c.Tenant
+	case *CreateTopic:
+		return c.Tenant
+	case *CreatePartitions:
+		return im.tenantOfTopic(c.ID)
+	case *SetTopicConfig:
+		return im.tenantOfTopic(c.ID)
+	case *DeleteTopic:
+		return im.tenantOfTopic(c.ID)
+	case *SetConfig:
+		return c.Tenant
+	case *AlterUser:
+		return c.Tenant
+	case *PutToken:
+		return c.Token.Tenant
+	case *RemoveTokens:
+		return c.Tenant
+	case *AlterQuotas:
+		if len(c.Changes) > 0 {
+			return c.Changes[0].Entity.Tenant
+		}
+	case *AlterACLs:
+		for _, acls := range [][]ACL{c.Add, c.Remove} {
+			if len(acls) > 0 {
+				return acls[0].Tenant
+			}
+		}
+	}
+	return ""
+}
+
+func (im *Image) tenantOfTopic(id uuid.ID) string {
+	if t, ok := im.TopicByID(id); ok {
+		return t.Tenant
+	}
+	return ""
+}
