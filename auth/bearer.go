@@ -50,7 +50,7 @@ func (x *bearerExchange) Step(ctx context.Context, message []byte) (answer []byt
 		return nil, false, ErrFailed
 	}
 	x.over = true
-	if x.name, x.until, err = x.tokens.check(ctx, token); err != nil {
+	if x.name, x.until, err = x.tokens.Check(ctx, token); err != nil {
 		return nil, false, err
 	}
 	if _, bare, _ := strings.Cut(x.name, "/"); as != "" && as != x.name && as != bare {
@@ -73,15 +73,21 @@ func splitBearer(message string) (as, token string, ok bool) {
 	}
 	for _, pair := range parts[1:] {
 		if value, found := strings.CutPrefix(pair, "auth="); found {
-			scheme, token, _ := strings.Cut(value, " ")
-			return as, token, strings.EqualFold(scheme, "Bearer") && token != ""
+			token, ok = ParseBearer(value)
+			return as, token, ok
 		}
 	}
 	return "", "", false
 }
 
-// check says whom a token names, and until when it counts. An error is ErrFailed, or that of Keys.
-func (t *Tokens) check(ctx context.Context, token string) (name string, until time.Time, err error) {
+// ParseBearer finds the token in what follows "auth=", or in the header Authorization.
+func ParseBearer(credentials string) (token string, ok bool) {
+	scheme, token, _ := strings.Cut(credentials, " ")
+	return token, strings.EqualFold(scheme, "Bearer") && token != ""
+}
+
+// Check says whom a token names, and until when it counts. An error is ErrFailed, or that of Keys.
+func (t *Tokens) Check(ctx context.Context, token string) (name string, until time.Time, err error) {
 	parsed, err := jwt.ParseSigned(token, signatures)
 	if err != nil || len(parsed.Headers) != 1 {
 		return "", until, ErrFailed

@@ -24,6 +24,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/bundle"
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/deadline"
+	"github.com/chronik-stream/chronik/internal/principal"
 	"github.com/chronik-stream/chronik/internal/tasks"
 	"github.com/chronik-stream/chronik/internal/tlsport"
 	"github.com/chronik-stream/chronik/internal/uuid"
@@ -143,6 +144,7 @@ type Broker struct {
 	ports        []*clientPort   // for Kafka clients, the main one first
 	httpTLS      *tlsport.Port   // nil if its clients speak plainly
 	certificates []*tlsport.Port // of all ports for clients
+	principals   principal.Rules // for the certificates of clients
 	web          http.Handler    // of the HTTP port and the local socket
 	local        net.Listener    // in the data directory; nil if there can be none
 	server       *wire.Server

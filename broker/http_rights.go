@@ -17,7 +17,7 @@ import (
 	"github.com/chronik-stream/chronik/rights"
 )
 
-// webCaller is who sends a request to the HTTP port: a user with a password or an API key, or nobody in particular. Credentials count only
+// webCaller is who sends a request to the HTTP port: a user with a password, a token or an API key, or nobody in particular. Credentials count only
 // where rights do: programs send some to nodes that never asked for any.
 func (b *Broker) webCaller(r *http.Request) (rights.Caller, error) {
 	if r.Context().Value(localRequest{}) != nil {
@@ -25,7 +25,7 @@ func (b *Broker) webCaller(r *http.Request) (rights.Caller, error) {
 	}
 	nobody := rights.Caller{Principal: rights.Anonymous, Address: addressOf(r)}
 	mode := b.settings.Broker().Security
-	ofTenant := isOfTenant(r) // where rights always count
+	ofTenant := b.isOfTenant(r) // where rights always count
 	if mode == config.SecurityOpen && !ofTenant || r.Header.Get("Authorization") == "" {
 		return nobody, nil
 	}
@@ -62,6 +62,11 @@ func (b *Broker) webLogin(r *http.Request) (login keys.Login, wait time.Duration
 		}
 		return login, wait, err
 	}
+	if token, given := auth.ParseBearer(r.Header.Get("Authorization")); given {
+		login.Bearer = true
+		login.Caller, wait, err = b.api.CheckBearer(r.Context(), login.Address, auth.Secret(token))
+		return login, wait, err
+	}
 	user, password, given := r.BasicAuth()
 	if !given {
 		return login, 0, auth.ErrFailed
@@ -71,7 +76,10 @@ func (b *Broker) webLogin(r *http.Request) (login keys.Login, wait time.Duration
 }
 
 // isOfTenant tells whether credentials name a tenant: as acme/alice does.
-func isOfTenant(r *http.Request) bool {
+func (b *Broker) isOfTenant(r *http.Request) bool {
+	if _, given := auth.ParseBearer(r.Header.Get("Authorization")); given {
+		return b.settings.Broker().Tokens.TenantClaim != ""
+	}
 	name, _, _ := r.BasicAuth()
 	if id, _, given := auth.ParseKey(r.Header.Get("Authorization")); given {
 		name = id

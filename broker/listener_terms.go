@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/chronik-stream/chronik/auth"
+	"github.com/chronik-stream/chronik/internal/principal"
 	"github.com/chronik-stream/chronik/kafkaapi"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
@@ -57,7 +58,7 @@ func (l *Listener) terms() portTerms {
 }
 
 // of returns the terms of a client by what it has shown to TLS, and whom its certificate proves it to be: "" if it has none that counts.
-func (p *portTerms) of(shown *tls.ConnectionState) (t kafkaapi.Terms, principal string, err error) {
+func (p *portTerms) of(shown *tls.ConnectionState, rules principal.Rules) (t kafkaapi.Terms, who string, err error) {
 	t = p.Terms
 	server := strings.ToLower(shown.ServerName)
 	if label, domain, _ := strings.Cut(server, "."); slices.Contains(p.domains, domain) && !slices.Contains(p.domains, server) {
@@ -69,6 +70,13 @@ func (p *portTerms) of(shown *tls.ConnectionState) (t kafkaapi.Terms, principal 
 	if len(shown.VerifiedChains) == 0 || t.Tenant != p.certifies {
 		return t, "", nil
 	}
-	name, err := auth.DistinguishedName(shown.VerifiedChains[0][0].RawSubject)
-	return t, "User:" + name, err
+	subject, err := auth.DistinguishedName(shown.VerifiedChains[0][0].RawSubject)
+	if err != nil {
+		return t, "", err
+	}
+	name, ok := rules.Name(subject)
+	if !ok {
+		return t, "", fmt.Errorf("ssl.principal.mapping.rules make no name of a user from the certificate of %.200q", subject)
+	}
+	return t, "User:" + name, nil
 }

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 
 	"github.com/chronik-stream/chronik/internal/localsocket"
+	"github.com/chronik-stream/chronik/internal/principal"
 	"github.com/chronik-stream/chronik/internal/tlsport"
 	"github.com/chronik-stream/chronik/internal/vfs"
 	"github.com/chronik-stream/chronik/rights"
@@ -60,6 +61,9 @@ func (s *Security) usesTLS() bool { return s.CertFile != "" && s.KafkaTLS != "of
 
 // openTLS reads the certificates of the ports for clients, where there are to be any.
 func (b *Broker) openTLS() (err error) {
+	if b.principals, err = principal.Parse(b.settings.Broker().PrincipalRules); err != nil {
+		return err
+	}
 	if s := &b.options.Security; s.CertFile != "" {
 		if b.httpTLS, err = b.openPort(tlsport.Options{Cert: s.CertFile, Key: s.KeyFile, Plain: true, Listener: "HTTP"}); err != nil {
 			return err
@@ -135,11 +139,11 @@ func (b *Broker) meet(ctx context.Context, p *clientPort, nc net.Conn) (secured 
 	if conn, ok := nc.(*tls.Conn); ok {
 		shown = conn.ConnectionState()
 	}
-	terms, principal, err := p.terms.of(&shown)
+	terms, who, err := p.terms.of(&shown, b.principals)
 	if err != nil {
 		return nil, peer, err
 	}
-	peer, err = b.api.Receive(terms, principal)
+	peer, err = b.api.Receive(terms, who)
 	return nc, peer, err
 }
 

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -158,6 +159,70 @@ func TestTokensNameTheirTenant(t *testing.T) {
 		"one with a name in it": {n.addr, nil, of("acme/@boss"), failedLogin},
 		"an operator":           {n.addr, nil, issue(map[string]any{"org": "acme", "sub": "@local"}), failedLogin},
 	})
+}
+
+// TestTokensOnTheHTTPPort name a user and a tenant as they do for Kafka.
+func TestTokensOnTheHTTPPort(t *testing.T) {
+	config, issue := issuer(t)
+	_, forge := issuer(t)
+	config["sasl.oauthbearer.tenant.claim.name"] = "org"
+	n := startNode(t, config)
+	n.addUser("boss", "right")
+	n.createTopic("ours", 1, "search.enable", "true")
+	n.addTenant("acme", nil).createTopic("theirs", 1, "search.enable", "true")
+	root := map[string]any{"org": "acme", "sub": "root"}
+	for name, c := range map[string]struct {
+		token sasl.Mechanism
+		path  string
+		want  int
+	}{
+		"a topic of the tenant": {issue(root), "/theirs/_search", 200},
+		"one of the cluster":    {issue(root), "/ours/_search", 404},
+		"without the right":     {issue(map[string]any{"org": "acme"}), "/theirs/_search", 403},
+		"without a tenant":      {issue(nil), "/ours/_search", 401},
+		"expired":               {issue(map[string]any{"org": "acme", "sub": "root", "exp": 1}), "/theirs/_search", 401},
+		"signed by another":     {forge(root), "/theirs/_search", 401},
+		"for an API key":        {issue(root), "/_security/api_key", 400},
+	} {
+		_, message, err := c.token.Authenticate(t.Context(), "")
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, header, _ := strings.Cut(strings.TrimRight(string(message), "\x01"), "auth=")
+		body := map[string]string{"/_security/api_key": `{"name":"job"}`}[c.path]
+		if w := n.ask("POST", c.path, header, body); w.Code != c.want {
+			t.Errorf("%s: status %d, want %d: %s", name, w.Code, c.want, w.Body)
+		}
+	}
+}
+
+// TestRulesNameCertificates: only the name that the rules make has the rights, and who gets none is not served.
+func TestRulesNameCertificates(t *testing.T) {
+	ours, files, later := testca.Authority(t, "ours"), t.TempDir(), time.Now().Add(time.Hour)
+	s := Security{CertFile: filepath.Join(files, "node.pem"), KeyFile: filepath.Join(files, "node.key"), ClientCAFile: filepath.Join(files, "ours.pem")}
+	ours.Issue(t, pkix.Name{}, later).Write(t, s.CertFile, s.KeyFile)
+	ours.Write(t, s.ClientCAFile, "")
+	n := &testNode{t: t, dir: t.TempDir(), options: Options{Security: s, Config: map[string]string{
+		"ssl.principal.mapping.rules": "RULE:CN=(.*),O=Shop/$1/L", "chronik.security": "enforcing", "super.users": "User:root",
+	}}}
+	n.start()
+	const closed = -1
+	for who, want := range map[[2]string]int16{
+		{"Root", "Shop"}: 0, {"alice", "Shop"}: kerr.ClusterAuthorizationFailed.Code, {"root", "Other"}: closed, {"@local", "Shop"}: closed,
+	} {
+		shown := ours.Issue(t, pkix.Name{CommonName: who[0], Organization: who[1:]}, later).TLS()
+		client, err := kgo.NewClient(kgo.SeedBrokers(n.addr), kgo.DialTLSConfig(&tls.Config{RootCAs: ours.Pool(), Certificates: []tls.Certificate{shown}}))
+		if err != nil {
+			t.Fatal(err)
+		}
+		got := int16(closed)
+		if resp, err := kmsg.NewPtrDescribeClientQuotasRequest().RequestWith(t.Context(), client.SeedBrokers()[0]); err == nil {
+			got = resp.ErrorCode
+		}
+		if client.Close(); got != want {
+			t.Errorf("%v: %d, want %d", who, got, want)
+		}
+	}
 }
 
 // TestOperatorsInATenant cannot use what is about the cluster there. They do that from the default tenant, also to a tenant's partitions.

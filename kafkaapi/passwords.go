@@ -20,6 +20,22 @@ func (a *API) CheckPassword(ctx context.Context, from netip.Addr, user string, p
 	ctx, cancel := context.WithTimeout(ctx, loginWait)
 	defer cancel()
 	_, _, err = exchange.Step(ctx, []byte("\x00"+user+"\x00"+string(password)))
+	return a.concludeLogin(from, "basic", user, err)
+}
+
+// CheckBearer is CheckPassword for a token of OAUTHBEARER.
+func (a *API) CheckBearer(ctx context.Context, from netip.Addr, token auth.Secret) (who rights.Caller, wait time.Duration, err error) {
+	if a.logins.tokens == nil {
+		return who, 0, auth.ErrFailed
+	}
+	ctx, cancel := context.WithTimeout(ctx, loginWait)
+	defer cancel()
+	user, _, err := a.logins.tokens.Check(ctx, string(token))
+	return a.concludeLogin(from, "bearer", user, err)
+}
+
+// concludeLogin ends a login whose credentials were checked with the result err.
+func (a *API) concludeLogin(from netip.Addr, way, user string, err error) (who rights.Caller, wait time.Duration, _ error) {
 	id := identify(user)
 	who = rights.Caller{Tenant: id.tenant, Principal: id.principal(), Address: from}
 	if err == nil {
@@ -27,7 +43,7 @@ func (a *API) CheckPassword(ctx context.Context, from netip.Addr, user string, p
 	}
 	switch {
 	case err == auth.ErrFailed:
-		wait = a.failedLogin(audit.Entry{Principal: user, Address: from, Resource: "basic"})
+		wait = a.failedLogin(audit.Entry{Principal: user, Address: from, Resource: way})
 	case err == nil:
 		a.logins.brake.Succeeded(from)
 	}

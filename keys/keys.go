@@ -23,7 +23,8 @@ import (
 // Login is who sends a request, and by which key, nil without one.
 type Login struct {
 	rights.Caller
-	Key *raftmeta.Token
+	Key    *raftmeta.Token
+	Bearer bool // by a token of another service
 }
 
 // Options are what a Keeper needs.
@@ -83,6 +84,9 @@ func keyOf(t *raftmeta.Token) search.Key {
 func (a *account) CreateKey(ctx context.Context, name string, metadata []byte, life time.Duration) (search.Key, string, error) {
 	if a.login.Key != nil {
 		return search.Key{}, "", &dsl.Error{Type: dsl.IllegalArgument, Reason: "an API key makes no others: log in with a password"}
+	}
+	if a.login.Bearer {
+		return search.Key{}, "", &dsl.Error{Type: dsl.IllegalArgument, Reason: "an API key would outlive this token: log in with a password"}
 	}
 	id, err := uuid.New(nil)
 	if err != nil {

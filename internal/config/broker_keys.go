@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/jwks"
+	"github.com/chronik-stream/chronik/internal/principal"
 )
 
 const (
@@ -184,6 +185,8 @@ const (
 	scopeCluster = "cluster"
 )
 
+const principalRules = "ssl.principal.mapping.rules"
+
 func securityKeys() []*Key {
 	return []*Key{
 		key(Security, TypeString, SecurityOpen, "Whether super users and ACLs decide who may do what. open: everybody may do everything. observing: the same, and what they would refuse is logged. enforcing: they refuse it. `chronik security` changes it.",
@@ -196,6 +199,8 @@ func securityKeys() []*Key {
 		key("delegation.token.max.lifetime.ms", TypeLong, weekInMs, "How long a delegation token can be renewed, in ms, from when it was made.", atLeast(1), readOnly),
 		key("delegation.token.expiry.time.ms", TypeLong, "86400000", "How long a delegation token lives unless somebody renews it, in ms.", atLeast(1), readOnly),
 		key("delegation.token.expiry.check.interval.ms", TypeLong, "3600000", "How often expired delegation tokens and API keys are removed from the metadata, in ms. They do not count any more anyway.", atLeast(1), readOnly),
+		key(principalRules, TypeString, "DEFAULT", "How the subject of a client's certificate becomes the name of a user. The first rule that fits the whole subject counts; without one the client is disconnected.",
+			accepts("DEFAULT or RULE:PATTERN/NAME/[LU], with commas between them; patterns are RE2", func(v value) bool { _, err := principal.Parse(v.text); return err == nil }), readOnly),
 		nullable(TokenKeys, TypeString, "Where the public keys are that sign tokens for OAUTHBEARER, as a JSON Web Key Set: https://… or file:///….", accepts("https://… or file:///…", func(v value) bool { return jwks.Check(v.text) == nil }), readOnly),
 		nullable(tokenIssuer, TypeString, "Who has to have made a token: its claim iss.", readOnly),
 		key(tokenAudience, TypeList, "", "For one of whom a token has to be: its claim aud.", readOnly),

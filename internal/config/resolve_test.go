@@ -198,7 +198,7 @@ func TestBrokerConfig(t *testing.T) {
 		GroupInitialRebalanceDelay: 3 * time.Second, GroupMinSessionTimeout: 6 * time.Second, GroupMaxSessionTimeout: 30 * time.Minute,
 		ConsumerGroup: ConsumerGroup{45 * time.Second, 5 * time.Second, time.Second, []string{"uniform", "range"}, 1<<31 - 1, true, true},
 		GroupMaxSize:  math.MaxInt32, OffsetMetadataMaxBytes: 4096, OffsetsRetention: 7 * 24 * time.Hour, OffsetsRetentionCheckInterval: 10 * time.Minute,
-		Tokens: TokenConfig{Claim: "sub", Skew: 30 * time.Second}, Security: SecurityOpen,
+		Tokens: TokenConfig{Claim: "sub", Skew: 30 * time.Second}, Security: SecurityOpen, PrincipalRules: "DEFAULT",
 		Delegation:   DelegationConfig{MaxLife: 7 * 24 * time.Hour, RenewLife: 24 * time.Hour, CheckInterval: time.Hour},
 		Transactions: TransactionConfig{MaxTimeout: 15 * time.Minute, IDExpiration: 7 * 24 * time.Hour},
 	}

@@ -190,7 +190,8 @@ type BrokerConfig struct {
 
 	Security        string // SecurityOpen, SecurityObserving or SecurityEnforcing
 	EveryoneIfNoACL bool
-	QuotasShared    bool // a quota of bytes is for all brokers together
+	PrincipalRules  string // ssl.principal.mapping.rules
+	QuotasShared    bool   // a quota of bytes is for all brokers together
 }
 
 // Broker parses a result of ResolveBroker; on another it panics.
@@ -242,6 +243,7 @@ func (r *Resolved) Broker() BrokerConfig {
 			Skew: time.Duration(r.value("sasl.oauthbearer.clock.skew.seconds").i) * time.Second,
 		},
 		Security:        r.value(Security).text,
+		PrincipalRules:  r.value(principalRules).text,
 		EveryoneIfNoACL: r.value(EveryoneIfNoACL).b,
 		QuotasShared:    r.value(quotaScope).text == scopeCluster,
 	}

@@ -1,0 +1,88 @@
+// Package principal reads Kafka's ssl.principal.mapping.rules, which make the name of a user from the subject of a certificate.
+package principal
+
+import (
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+)
+
+// Rules are tried in their order.
+type Rules []rule
+
+type rule struct {
+	subject *regexp.Regexp // nil: every subject stays as it is
+	name    string         // as Regexp.Expand takes it
+	letters string         // L, U or nothing
+}
+
+// field is what stands between two slashes.
+const field = `((?:[^/\\]|\\.)*)`
+
+var (
+	firstRule = regexp.MustCompile(`^\s*(DEFAULT|RULE:` + field + `/` + field + `/([LU]?))\s*(?:,|$)`)
+	special   = regexp.MustCompile(`\\.|\$\{\w+\}|\$\d*`)
+)
+
+// Parse reads rules with commas between them. Each is DEFAULT, or RULE:PATTERN/NAME/ and perhaps L or U behind it.
+func Parse(text string) (rules Rules, err error) {
+	for len(rules) == 0 || strings.TrimSpace(text) != "" {
+		found := firstRule.FindStringSubmatch(text)
+		if found == nil {
+			return nil, fmt.Errorf("%q is neither DEFAULT nor RULE:PATTERN/NAME/", text)
+		}
+		var r rule
+		if found[1] != "DEFAULT" {
+			if _, err = regexp.Compile(found[2]); err != nil { // by itself: a)|(b would escape the brackets below
+				return nil, err
+			}
+			if r.subject, err = regexp.Compile(`^(?:` + found[2] + `)$`); err != nil {
+				return nil, err
+			}
+			r.name, r.letters = template(found[3], r.subject.NumSubexp()), found[4]
+		}
+		rules, text = append(rules, r), text[len(found[0]):]
+	}
+	return rules, nil
+}
+
+// template translates from Java, where $1x is the first group and an x, and $12 is the first group and a 2 unless there are twelve.
+func template(java string, groups int) string {
+	return special.ReplaceAllStringFunc(java, func(s string) string {
+		switch {
+		case s[0] == '\\':
+			return strings.ReplaceAll(s[1:], "$", "$$")
+		case strings.HasPrefix(s, "${"):
+			return s
+		}
+		for end := len(s); end > 1; end-- {
+			if n, err := strconv.Atoi(s[1:end]); err == nil && n <= groups {
+				return fmt.Sprintf("${%d}%s", n, s[end:])
+			}
+		}
+		return "$" + s
+	})
+}
+
+// Name is what the first rule that fits the whole subject makes of it. Without one, nobody is to be let in.
+func (rules Rules) Name(subject string) (name string, ok bool) {
+	for _, r := range rules {
+		if r.subject == nil {
+			return subject, true
+		}
+		found := r.subject.FindStringSubmatchIndex(subject)
+		if found == nil {
+			continue
+		}
+		name = string(r.subject.ExpandString(nil, r.name, subject, found))
+		switch r.letters {
+		case "L":
+			name = strings.ToLower(name)
+		case "U":
+			name = strings.ToUpper(name)
+		}
+		return name, name != "" && name[0] != '@' // such names are of operators, and of the owner of the data directory
+	}
+	return "", false
+}
