@@ -85,6 +85,7 @@ func logKeys() []*Key {
 		key("log.cleaner.backoff.ms", TypeLong, "15000", "How long the cleaner rests between two looks for logs that need it, in ms; at least 100.", atLeast(0)),
 		key("log.journal.bytes", TypeLong, "16777216", "Size of each of the two files of the commit journal, through which many partitions in mode sync become durable with one sync. They are made when they are first needed, if they take no more than a sixteenth of the free space. 0: none.", between(0, 1<<30), readOnly),
 		// 1 TB in a day and a half, and a laptop's 10 GB in 20 minutes a week.
+		key("metadata.snapshot.entries", TypeInt, "16384", "After how many entries of the metadata log a node writes a snapshot. Fewer make a start quicker, and cost more writing.", atLeast(1), readOnly),
 		key("log.scrub.bytes.per.second", TypeLong, "8388608", "How fast closed segments are read again to look for damage, in bytes a second. All are read once a week, if the rate allows it. 0: never.", atLeast(0), readOnly),
 		key("log.flush.offset.checkpoint.interval.ms", TypeInt, "60000", "How often the recovery points are written to disk, in ms.", only(oneCheckpoint), readOnly),
 		key("log.flush.start.offset.checkpoint.interval.ms", TypeInt, "60000", "How often the log start offsets are written to disk, in ms.", only(oneCheckpoint), readOnly),

@@ -167,6 +167,7 @@ type BrokerConfig struct {
 	RetentionCheckInterval time.Duration
 	CleanerEnable          bool
 	CleanerBackoff         time.Duration
+	SnapshotEntries        int64 // of the metadata log
 	ScrubBytesPerSecond    int64 // 0: closed segments are not scrubbed
 	JournalBytes           int64 // 0: there is no commit journal
 	CheckpointInterval     time.Duration
@@ -219,6 +220,7 @@ func (r *Resolved) Broker() BrokerConfig {
 		RetentionCheckInterval:        r.Millis("log.retention.check.interval.ms"),
 		CleanerEnable:                 r.value("log.cleaner.enable").b,
 		CleanerBackoff:                r.Millis("log.cleaner.backoff.ms"),
+		SnapshotEntries:               r.value("metadata.snapshot.entries").i,
 		ScrubBytesPerSecond:           r.value("log.scrub.bytes.per.second").i,
 		JournalBytes:                  r.value("log.journal.bytes").i,
 		CheckpointInterval:            r.Millis("replica.high.watermark.checkpoint.interval.ms"),

@@ -129,6 +129,7 @@ func (l *Log) swapIn(at int, bases []int64, cleanedTo int64) error {
 	l.setSegmentsLocked(append(replaced, list[at+len(bases):]...))
 	l.snapshots = slices.DeleteFunc(l.snapshots, func(offset int64) bool { return slices.Contains(bases[1:], offset) })
 	l.dir.unlinkLater(l.config().FileDeleteDelay, names...)
+	l.dir.metrics.compactions.Inc()
 	l.cleaned.Add(1) // readers get the new segments from here on
 	return nil
 }

@@ -18,6 +18,7 @@ type metrics struct {
 	journalFull prometheus.Counter
 	rolls       prometheus.Counter
 	deleted     prometheus.Counter
+	compactions prometheus.Counter
 	torn        prometheus.Counter
 	quarantined prometheus.Counter
 	scrubbed    prometheus.Counter
@@ -55,6 +56,7 @@ func newMetrics(reg prometheus.Registerer, d *Dir) *metrics {
 		journalFull: counter("chronik_log_journal_full_total", "Group commits that found no room in the journal and synced each partition by itself. Rising fast: the disk is slow, or log.journal.bytes too low."),
 		rolls:       counter("chronik_log_rolled_segments_total", "Segments closed."),
 		deleted:     counter("chronik_log_deleted_segments_total", "Segments removed by retention or record deletion."),
+		compactions: counter("chronik_log_compactions_total", "Segments written by compaction, each in place of one or more."),
 		torn:        counter("chronik_log_torn_bytes_total", "Bytes of unfinished writes that recovery cut off."),
 		quarantined: counter("chronik_log_quarantined_total", "Partitions found damaged below what was synced. Any: the disk loses data."),
 		scrubbed:    counter("chronik_log_scrubbed_bytes_total", "Bytes of closed segments that were read again to look for damage."),
