@@ -84,6 +84,15 @@ chaos: ## Break three nodes CYCLES times under load (needs root), on CLUSTERS at
 exactly-once: clients ## Transactions of all stock clients in every setting; Kafka Streams and Kafka Connect, killed while they work
 	CHRONIK_EXACTLY_ONCE=1 $(TEST) -count=1 -v -timeout 20m -run '^Test(Transaction|ExactlyOnce)' ./integration
 
+.PHONY: examples soak
+examples: export CHRONIK_ALL_EXAMPLES = 1
+examples: clients ## Type the README of each example, those with Java too (needs root)
+	$(TEST) -count=1 -v -timeout 20m -run '^Test(Examples|Demo)$$' ./integration
+
+soak: MINUTES = 80
+soak: ## Add MINUTES under load and faults to docs/soak.tsv, and say what its hours allow; RELEASE=TAG begins anew
+	$(GO) run ./bench/soak --minutes $(MINUTES) --release '$(RELEASE)'
+
 security-matrix: clients ## All stock clients in two tenants at once, and on a node that observes
 	CHRONIK_ALL_CLIENTS=1 $(GO) test -count=1 -v -timeout 20m -run '^TestMatrix(InTwoTenants|WhileObserving)$$' ./integration
 

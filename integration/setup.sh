@@ -41,6 +41,8 @@ apt_packages() {
   local missing=()
   command -v kcat >/dev/null || missing+=(kcat)
   command -v java >/dev/null && command -v javac >/dev/null || missing+=(default-jdk-headless)
+  compgen -G '/usr/lib/*/rsyslog/omkafka.so' >/dev/null || missing+=(rsyslog rsyslog-kafka)
+  [[ -z ${CHRONIK_ALL_EXAMPLES:-} ]] || compgen -G '/usr/lib/postgresql/*/bin/postgres' >/dev/null || missing+=(postgresql)
   command -v mvn >/dev/null || missing+=(maven)
   command -v node >/dev/null || missing+=(nodejs)
   command -v npm >/dev/null || missing+=(npm)

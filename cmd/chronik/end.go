@@ -52,7 +52,7 @@ const lastWords = time.Second
 // do runs the command. After an interruption nobody waits for it, whatever it waits for itself: a terminal, or a node that does not
 // answer. A node is different, it stops in order, and its watchdog stays until it has.
 func (a *app) do(parsed *kong.Context) error {
-	if name := parsed.Selected().Name; name == "serve" || name == "watch" {
+	if name := parsed.Selected().Name; name == "serve" || name == "demo" || name == "watch" {
 		return parsed.Run(a)
 	}
 	done := make(chan error, 1)

@@ -33,6 +33,7 @@ type cli struct {
 	VersionFlag versionFlag `name:"version" help:"Print the version." env:"-"`
 
 	Serve      serveCmd      `cmd:"" help:"Run a node."`
+	Demo       demoCmd       `cmd:"" help:"Try it out: a node in a temporary folder, a made-up shop, and a search."`
 	Status     statusCmd     `cmd:"" help:"Show how the cluster is doing."`
 	Health     healthCmd     `cmd:"" help:"Exit with 0 if a node serves clients: for health checks."`
 	Topic      topicCmd      `cmd:"" aliases:"topics" help:"Create, list, describe, alter and delete topics."`

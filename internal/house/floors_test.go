@@ -58,6 +58,7 @@ var floors = map[string][]string{
 	"index/exec":     {"index/dsl", "index/inverted", "index/schema", "internal"},
 	"index/dsl":      {"internal"},
 	"cmd":            {"auth", "broker", "partition/log", "wire/record", "internal"},
+	"examples":       {},
 	"integration":    {"integration", "internal"},
 	"bench":          {"bench", "integration", "internal"},
 

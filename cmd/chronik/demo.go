@@ -1,0 +1,112 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"os"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/chronik-stream/chronik/broker"
+	"github.com/chronik-stream/chronik/internal/deadline"
+)
+
+// demoCmd reads no variables: they may be meant for a real cluster.
+type demoCmd struct {
+	KafkaListen string `default:"127.0.0.1:9092" help:"Address for Kafka clients. Port 0 picks a free one. Default: ${default}." placeholder:"HOST:PORT" env:"-"`
+	HTTPListen  string `name:"http-listen" default:"127.0.0.1:6092" help:"Address for searches. Default: ${default}." placeholder:"HOST:PORT" env:"-"`
+}
+
+const (
+	demoQuery  = "status:failed AND timeout"
+	demoOrders = 2000 // that the shop has had before
+	demoPace   = 200 * time.Millisecond
+)
+
+const demoHints = `
+The shop goes on. In another terminal:
+
+  chronik search orders,payments '"order-1042"' --http %[2]s
+  chronik search payments status:failed --follow --http %[2]s
+  curl 'http://%[2]s/orders/_search?q=kettle&size=2&pretty'
+  chronik consume orders -n 3 -b %[1]s
+
+Any Kafka client can use %[1]s. Ctrl-C ends the demo and removes its data.
+`
+
+func (c *demoCmd) Run(a *app) (err error) {
+	o := broker.Options{Version: version, Logger: slog.New(slog.NewTextHandler(a.stderr, &slog.HandlerOptions{Level: slog.LevelError}))}
+	if o.DataDir, err = os.MkdirTemp("", "chronik-demo-"); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(o.DataDir)) }()
+	ports := serveCmd{KafkaListen: c.KafkaListen, HTTPListen: c.HTTPListen, PeerListen: "127.0.0.1:0"}
+	if err := ports.listen(a, &o); err != nil {
+		return err
+	}
+	running, ctx := errgroup.WithContext(a.ctx)
+	running.Go(func() error {
+		return broker.Run(ctx, o, func(*broker.Broker) {
+			running.Go(func() error { return showShop(ctx, a, o.Kafka.Addr().String(), o.HTTP.Addr().String()) })
+		})
+	})
+	if err := running.Wait(); a.ctx.Err() == nil {
+		return err
+	}
+	return nil
+}
+
+// showShop fills the topics, searches them, and goes on selling until ctx ends.
+func showShop(ctx context.Context, a *app, kafka, web string) error {
+	client, err := kgo.NewClient(kgo.SeedBrokers(kafka))
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	created, err := kadm.NewClient(client).CreateTopics(ctx, 1, 1, map[string]*string{"search.enable": new("true")}, "orders", "payments")
+	if err := errors.Join(err, created.Error()); err != nil {
+		return err
+	}
+	failed, chance := kgo.AbortingFirstErrPromise(client), rand.New(rand.NewPCG(1, 1))
+	for n := range demoOrders {
+		for _, r := range sale(n, time.Now().Add(time.Duration(n-demoOrders)*demoPace), chance) {
+			client.Produce(ctx, r, failed.Promise())
+		}
+	}
+	if err := failed.Err(); err != nil {
+		return err
+	}
+	fmt.Fprintf(a.stdout, "A made-up shop has written %d orders and their payments to Kafka topics. Some went wrong:\n\n$ chronik search payments '%s' -n 5\n", demoOrders, demoQuery)
+	search := searchCmd{Topic: "payments", Query: demoQuery, Max: 5, Timeout: 30 * time.Second}
+	search.HTTP = "http://" + web
+	if err := search.Run(a); err != nil {
+		return err
+	}
+	fmt.Fprintf(a.stdout, demoHints, kafka, web)
+	for n := demoOrders; deadline.Sleep(ctx, demoPace) == nil; n++ {
+		for _, r := range sale(n, time.Now(), chance) {
+			client.Produce(ctx, r, nil) // whoever deletes a topic to see what happens does not end the demo
+		}
+	}
+	return nil
+}
+
+// sale is an order and its payment.
+func sale(n int, at time.Time, chance *rand.Rand) []*kgo.Record {
+	oneOf := func(words ...string) string { return words[chance.IntN(len(words))] }
+	order, cents, status, why := fmt.Sprint("order-", n), 500+chance.IntN(9500), "paid", "accepted"
+	if chance.IntN(12) == 0 {
+		status, why = "failed", oneOf("timeout at the bank", "card has expired", "not enough funds")
+	}
+	item := oneOf("red", "blue", "steel", "small") + " " + oneOf("kettle", "lamp", "chair", "umbrella")
+	return []*kgo.Record{
+		{Topic: "orders", Timestamp: at, Value: fmt.Appendf(nil, `{"order":%q,"item":%q,"city":%q,"cents":%d}`, order, item, oneOf("Lisbon", "Osaka", "Nairobi"), cents)},
+		{Topic: "payments", Timestamp: at, Value: fmt.Appendf(nil, `{"order":%q,"status":%q,"why":%q}`, order, status, why)},
+	}
+}

@@ -1,0 +1,116 @@
+package integration
+
+import (
+	"context"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+)
+
+// TestExamples types the README of each example into one shell, in a network of its own. Those with Java take minutes: `make examples`.
+func TestExamples(t *testing.T) {
+	if isReference() {
+		t.Skip("the examples are about chronik")
+	}
+	pages, err := filepath.Glob(filepath.Join(repoRoot, "examples", "*", "README.md"))
+	if err != nil || len(pages) == 0 {
+		t.Fatalf("no examples: %v", err)
+	}
+	for _, page := range pages {
+		dir := filepath.Dir(page)
+		t.Run(filepath.Base(dir), func(t *testing.T) {
+			steps, commands := exampleSteps(t, page)
+			if strings.Count(commands, "\n") > 10 {
+				t.Errorf("more than ten commands:\n%s", commands)
+			}
+			if strings.Contains(commands, "mvn ") && os.Getenv("CHRONIK_ALL_EXAMPLES") == "" {
+				t.Skip("takes minutes: make examples")
+			}
+			if !strings.HasPrefix(commands, "go test") { // which needs the module around it, and leaves nothing
+				source := os.DirFS(dir)
+				dir = t.TempDir()
+				must(t, os.CopyFS(dir, source))
+			}
+			home := unpacked(t)
+			for _, download := range regexp.MustCompile(`(?m)^.*(venv work|pip install|mvn ).*\n`).FindAllString(commands, -1) {
+				home.typeIn(t, dir, []block{{text: download}}) // while there is a network; the second time all is there
+			}
+			ownNetwork(t)
+			node := home.start(t, "bin/chronik serve", "chronik ready")
+			home.typeIn(t, dir, steps)
+			node.interrupt(t)
+		})
+	}
+}
+
+// exampleSteps are the blocks of commands, one to a line, each with the text that the page shows below it.
+func exampleSteps(t *testing.T, page string) (steps []block, commands string) {
+	text, err := os.ReadFile(page)
+	must(t, err)
+	for _, found := range regexp.MustCompile("(?ms)^```(sh|text)\n(.*?)^```$").FindAllStringSubmatch(string(text), -1) {
+		if found[1] == "sh" {
+			steps, commands = append(steps, block{text: found[2]}), commands+found[2]
+		} else {
+			steps[len(steps)-1].prints = strings.TrimSpace(found[2])
+		}
+	}
+	if len(steps) == 0 || steps[len(steps)-1].prints == "" {
+		t.Fatalf("%s does not end with a result", page)
+	}
+	return steps, commands
+}
+
+// typeIn feeds steps to the standard input of a shell, so that a shell which one of them opens gets the rest.
+func (c checkout) typeIn(t *testing.T, dir string, steps []block) {
+	t.Helper()
+	const done = "-- step is done --"
+	var keys strings.Builder
+	for _, step := range steps {
+		for line := range strings.Lines(step.text) {
+			keys.WriteString("set -e\n" + line)
+		}
+		keys.WriteString("echo " + done + "\n")
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+	defer cancel()
+	shell := exec.CommandContext(ctx, "bash")
+	shell.Dir, shell.Stdin = dir, strings.NewReader(keys.String()+"wait\n")
+	shell.Env = append(os.Environ(), "PATH="+filepath.Join(string(c), "bin")+":"+os.Getenv("PATH"), "PIP_DISABLE_PIP_VERSION_CHECK=1")
+	shell.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWPID} // all that it starts ends with it, a database too
+	out, err := shell.CombinedOutput()
+	printed := strings.Split(string(out), done)
+	for i, step := range steps {
+		if i == len(printed)-1 || !strings.Contains(printed[i], step.prints) {
+			t.Fatalf("%v, want %q from\n%s\nIt printed\n%s", err, step.prints, step.text, tail(printed[i]))
+		}
+	}
+	must(t, err)
+}
+
+// TestDemo: ten seconds from the binary to the first hit, the commands that it suggests find something, and it leaves nothing.
+func TestDemo(t *testing.T) {
+	if isReference() {
+		t.Skip("the demo is chronik's")
+	}
+	home, temporary := unpacked(t), t.TempDir()
+	ownNetwork(t)
+	began := time.Now()
+	demo := home.start(t, "TMPDIR="+temporary+" bin/chronik demo", "Ctrl-C")
+	printed := string(demo.printed(t))
+	if took := time.Since(began); took > 10*time.Second || strings.Count(printed, "timeout at the bank") != 5 {
+		t.Errorf("after %v:\n%s", took, printed)
+	}
+	hints := regexp.MustCompile(`(?m)^  (chronik|curl) .*\n`).FindAllString(printed, -1)
+	for _, hint := range hints {
+		home.typeIn(t, string(home), []block{{text: strings.Replace(hint, " --follow", "", 1), prints: `"order-`}})
+	}
+	demo.interrupt(t)
+	if left, err := os.ReadDir(temporary); len(hints) == 0 || len(left) > 0 || err != nil || !demo.ProcessState.Success() {
+		t.Errorf("%d hints; it ends with %v and leaves %v (%v)", len(hints), demo.ProcessState, left, err)
+	}
+}
