@@ -333,6 +333,9 @@ func (r *reconciler) sweep(img *raftmeta.Image) {
 		}
 		r.removeMoved(t, Key{id.TopicID, id.Partition})
 	}
+	if err := r.logs.ForgetAbsent(); err != nil {
+		r.logger.Warn("the checkpoints still list partitions that this node does not have", "err", err)
+	}
 }
 
 // viewOf is what a partition's leader goes by.
@@ -359,14 +362,10 @@ func (r *reconciler) gone(img *raftmeta.Image, id uuid.ID) {
 		r.fetchers.unassign(h.Replica)
 		r.indexes.Drop(h.Key)
 		h.Replica.Close()
-		if err := r.logs.Remove(h.Replica.Log()); err != nil {
-			r.logger.Error("the files of a deleted partition could not be removed", "topic", tombstone.Name, "partition", number, "err", err)
-			return // not confirmed: tried again at the next start
-		}
 	}
 	if err := r.logs.RemoveTopic(id); err != nil {
 		r.logger.Error("the files of a deleted topic could not be removed", "topic", tombstone.Name, "err", err)
-		return
+		return // not confirmed: tried again at the next start
 	}
 	r.tasks.Go(func() { r.confirm(id) })
 }

@@ -184,10 +184,13 @@ func (f *Fleet) Topic(ctx context.Context, topic string) ([]Partition, error) {
 func Eventually(ctx context.Context, cond func() error) error {
 	tick := time.NewTicker(pollEvery)
 	defer tick.Stop()
+	var err error
 	for {
-		err := cond()
-		if err == nil {
+		switch said := cond(); {
+		case said == nil:
 			return nil
+		case err == nil || ctx.Err() == nil: // a try that was cut short says nothing
+			err = said
 		}
 		select {
 		case <-ctx.Done():

@@ -101,15 +101,18 @@ func (d *Dir) forgetSavedLocked(key checkpointKey) {
 	}
 }
 
-// forgetDurably makes sure that the files say nothing about key, before a new log takes that name: the
+// forgetDurably makes sure that the files say nothing about keys, before a new log takes such a name: the
 // offsets of its predecessor would make it look damaged.
-func (d *Dir) forgetDurably(key checkpointKey) error {
+func (d *Dir) forgetDurably(keys ...checkpointKey) error {
 	d.mu.Lock()
-	d.forgetSavedLocked(key)
+	for _, key := range keys {
+		d.forgetSavedLocked(key)
+	}
 	d.mu.Unlock()
 	for _, name := range checkpointFiles {
 		d.saved.writing.Lock()
-		_, there := d.saved.files[name].written[key]
+		written := d.saved.files[name].written
+		there := slices.ContainsFunc(keys, func(key checkpointKey) bool { _, there := written[key]; return there })
 		d.saved.writing.Unlock()
 		if !there {
 			continue
@@ -153,7 +156,7 @@ func (d *Dir) collect(c *checkpoint) map[checkpointKey]int64 {
 	offsets := make(map[checkpointKey]int64, len(d.logs)+len(c.closed))
 	maps.Copy(offsets, c.closed)
 	for key, l := range d.logs {
-		if l == nil {
+		if l == nil || l.doomed.Load() {
 			continue
 		}
 		if offset := c.value(l); offset > 0 || c.zeroes {

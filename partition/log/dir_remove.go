@@ -18,6 +18,7 @@ const maxNameBytes = 255
 // Remove takes a log out of service and deletes it: its directory is renamed at once, durably, and
 // unlinked after FileDeleteDelay, or at the next start. Views of the log stay readable until then.
 func (d *Dir) Remove(l *Log) error {
+	l.doomed.Store(true)
 	if err := l.close(false); err != nil {
 		return fmt.Errorf("remove log %s: %w", l.id, err)
 	}
@@ -75,12 +76,14 @@ func (d *Dir) removeAll(doomed func(Ident) bool) error {
 	var open []*Log
 	for _, l := range d.logs {
 		if l != nil && doomed(l.id) {
+			l.doomed.Store(true) // all first, so that the checkpoints are written once
 			open = append(open, l)
 		}
 	}
 	var closed []foundLog
 	for _, f := range d.found {
 		if f.known && doomed(f.ident) {
+			d.forgetSavedLocked(f.ident.key())
 			closed = append(closed, f)
 		}
 	}
@@ -95,15 +98,16 @@ func (d *Dir) removeAll(doomed func(Ident) bool) error {
 	return errors.Join(errs...)
 }
 
-// discard moves a directory out of the way to be unlinked later.
+// discard moves a directory out of the way to be unlinked later. The checkpoints forget it first: after a crash they would
+// report it lost to the next topic of that name.
 func (d *Dir) discard(key checkpointKey, path string, delay time.Duration) error {
 	d.mu.Lock()
 	delete(d.found, key)
-	d.forgetSavedLocked(key)
 	d.mu.Unlock()
 	for _, name := range checkpointFiles {
 		d.changed(name)
 	}
+	_ = d.forgetDurably(key) // on a full disk they follow later: to delete is what makes room
 	to, err := d.moveAway(path, deleteKind)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil

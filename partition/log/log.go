@@ -54,6 +54,7 @@ type Log struct {
 	unstable   atomic.Bool // producers has transactions that may hold back the last stable offset
 	hasAborted atomic.Bool // a segment has aborted transactions, or had; or there are files about some
 	allInSync  atomic.Bool // see SetAllInSync
+	doomed     atomic.Bool // it is being removed: checkpoints leave it out
 	cleaned    atomic.Int64
 
 	// What the opening found out; it does not change later.

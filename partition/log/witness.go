@@ -108,6 +108,21 @@ func (d *Dir) ForgetWitness() {
 	}
 }
 
+// ForgetAbsent drops what the checkpoints say of logs that have no directory. It is for when all that the node should have were opened.
+func (d *Dir) ForgetAbsent() error {
+	var absent []checkpointKey
+	d.mu.Lock()
+	for _, c := range d.saved.files {
+		for key := range c.closed {
+			if _, there := d.found[key]; !there {
+				absent = append(absent, key)
+			}
+		}
+	}
+	d.mu.Unlock()
+	return d.forgetDurably(absent...)
+}
+
 // checkpointPath is where a checkpoint is kept; empty for those of a witness that there is not.
 func (d *Dir) checkpointPath(name string) string {
 	switch {

@@ -173,3 +173,31 @@ func TestAnUntoldLackIsNotForgotten(t *testing.T) {
 		})
 	}
 }
+
+// TestWhatWasRemovedIsNotMissed: checkpoints know a log by its name, which another topic may have by the next start.
+func TestWhatWasRemovedIsNotMissed(t *testing.T) {
+	for name, remove := range map[string]func(w *logWorld) error{
+		"the log":       func(w *logWorld) error { return w.d.Remove(w.l) },
+		"the partition": func(w *logWorld) error { return w.d.RemovePartition(w.l.id.TopicID, w.l.id.Partition) },
+		"the topic":     func(w *logWorld) error { return w.d.RemoveTopic(w.l.id.TopicID) },
+		"one that was lost, and that nobody has asked for": func(w *logWorld) error {
+			must(t, w.d.Close())
+			must(t, w.m.RemoveAll(w.l.path))
+			d, err := OpenDir(w.d.options)
+			must(t, err)
+			must(t, d.Registered())
+			return d.ForgetAbsent()
+		},
+	} {
+		w, rng := newTestWorld(t, testConfig())
+		must(t, w.append(rng))
+		must(t, w.sync())
+		must(t, w.d.writeCheckpoints(checkpointFiles...))
+		must(t, remove(w))
+		w.m = w.m.CrashKeepAll()
+		must(t, w.open())
+		if lack := w.l.Lacks(); lack != nil {
+			t.Errorf("%s: false alarm: %s", name, lack.What)
+		}
+	}
+}
