@@ -10,8 +10,8 @@ import (
 
 const (
 	// earlyWait is how long a producer waits for a leader that does not know of it yet, or of the topic: about what the
-	// metadata log takes to reach every broker.
-	earlyWait = 30 * time.Millisecond
+	// metadata log takes to reach a busy broker. Raft alone takes up to 20 ms to tell of a commit, and a refusal costs franz-go up to 5 s.
+	earlyWait = 100 * time.Millisecond
 	// silentWait is how long it waits for a topic with acks=0. It cannot be told to try again: what is refused is lost.
 	silentWait = 2 * time.Second
 )

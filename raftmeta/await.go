@@ -19,7 +19,7 @@ func (n *Node) Await(ctx context.Context, until time.Time, wanted func(*Image) b
 		case <-changes.Changed():
 			changes.Take()
 		case <-timer.C:
-			return false
+			return wanted(n.Image()) // on a busy machine the change and the time may both have come
 		case <-ctx.Done():
 			return false
 		}
