@@ -62,6 +62,7 @@ var floors = map[string][]string{
 	"integration":    {"integration", "internal"},
 	"bench":          {"bench", "integration", "internal"},
 
+	"deploy/release":      {},
 	"bench/search/engine": {"index/chunk", "index/dsl", "index/exec", "index/schema", "integration"},
 }
 

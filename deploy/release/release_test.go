@@ -1,0 +1,93 @@
+package main
+
+import (
+	"bytes"
+	"fmt"
+	"maps"
+	"os"
+	"strings"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+var sample = release{root: "../..", version: "v1.2.3", commit: "0123456789abcdef", time: time.Date(2020, 1, 2, 3, 4, 5, 0, time.UTC)}
+
+func TestVersions(t *testing.T) {
+	for _, c := range []struct{ own, earlier, want string }{
+		{"", "", "v0.0.0-20200102030405-0123456789ab"},
+		{"nightly v2", "v1.9.0 v1.10.0 nightly v2", "v1.10.1-0.20200102030405-0123456789ab"},
+		{"v1.0.0 v1.0.0-rc.1", "v1.0.0 v1.0.0-rc.1", "v1.0.0"},
+	} {
+		if got := sample.versionByTags(c.own, c.earlier); got != c.want {
+			t.Errorf("%+v: got %s", c, got)
+		}
+	}
+	for _, wrong := range []string{"1.2.3", "v1.2", "v1.2.3 -X"} {
+		if _, err := newRelease(sample.root, wrong); err == nil || !strings.Contains(err.Error(), "semantic") {
+			t.Errorf("%q: %v", wrong, err)
+		}
+	}
+}
+
+func TestPackingDependsOnNoTimeFolderOrUmask(t *testing.T) {
+	files := []file{{name: "chronik", installed: "/usr/bin/chronik", program: true, data: []byte("a program")}}
+	packAll := func(t *testing.T, umask int) map[string][]byte {
+		defer syscall.Umask(syscall.Umask(umask))
+		results := map[string][]byte{"oci": sample.ociArchive([]image{sample.image("amd64", files)}), "cdx": sample.cycloneDX(nil, nil)}
+		for format := range packagers {
+			var err error
+			if results[format], err = sample.pack(format, "amd64", files, t.TempDir()); err != nil {
+				t.Fatal(err)
+			}
+		}
+		return results
+	}
+	today := packAll(t, 0o022)
+	synctest.Test(t, func(t *testing.T) { // in the year 2000
+		for format, data := range packAll(t, 0o077) {
+			if !bytes.Equal(data, today[format]) {
+				t.Errorf("%s differs", format)
+			}
+		}
+	})
+}
+
+func TestModuleWithoutLicence(t *testing.T) {
+	if _, err := termsIn(t.TempDir()); err == nil {
+		t.Error("it would be passed on")
+	}
+}
+
+func TestImageRunsAsTheDockerfileSays(t *testing.T) {
+	text, err := os.ReadFile("../../Dockerfile")
+	if err != nil {
+		t.Fatal(err)
+	}
+	c, says := sample.container(), map[string]string{}
+	for line := range strings.Lines(string(text)) {
+		word, rest, _ := strings.Cut(strings.TrimSpace(line), " ")
+		says[word] = rest
+	}
+	list := func(words []string) string { return `["` + strings.Join(words, `", "`) + `"]` }
+	h := c.Healthcheck
+	for word, ours := range map[string]string{
+		"USER": c.User, "ENTRYPOINT": list(c.Entrypoint), "CMD": list(c.Cmd), "ENV": strings.Join(c.Env, " "),
+		"HEALTHCHECK": fmt.Sprintf("--interval=%v --timeout=%v --start-period=%v CMD %s", h.Interval, h.Timeout, h.StartPeriod, list(h.Test[1:])),
+	} {
+		if says[word] != ours {
+			t.Errorf("%s is %s there, and %s here", word, says[word], ours)
+		}
+	}
+	ports := map[string]struct{}{}
+	for port := range strings.FieldsSeq(says["EXPOSE"]) {
+		if !strings.Contains(port, "/") {
+			port += "/tcp"
+		}
+		ports[port] = struct{}{}
+	}
+	if _, ok := c.Volumes[says["VOLUME"]]; !ok || !maps.Equal(ports, c.ExposedPorts) {
+		t.Errorf("%v and %s there, %v and %v here", ports, says["VOLUME"], c.ExposedPorts, c.Volumes)
+	}
+}
