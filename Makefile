@@ -45,6 +45,7 @@ test: tools lint ## Everything CI runs: unit tests with the race detector, fuzz 
 	$(TEST) -race -timeout 20m -skip '$(LONG)' $$($(GO) list ./... | grep -v -e /integration -e /bench $(SEQUENTIAL:%=-e %$$))
 	$(TEST) ./bench/... $(SEQUENTIAL:%=./%) # what bench measures runs in other processes
 	$(TEST) -run '^(TestAllocationsOnTheHotPath|TestSearchOn(OneNode|ThreeNodes))$$' ./broker # budgets that the race detector exceeds
+	cd deploy/release && $(TEST) .
 	$(MAKE) -j 3 -O integration aside FUZZTIME=20000x SEEDS=4000
 	$(MAKE) benchmarks
 
@@ -53,6 +54,8 @@ lint: ## gofmt, vet, staticcheck
 	@! git grep -nE '^\s*go \w|\.Go\b|"sync' -- $(SEQUENTIAL:%='%/*.go') || { echo 'these packages are tested without the race detector: see SEQUENTIAL'; exit 1; }
 	$(GO) vet ./...
 	$(GO) tool staticcheck ./...
+	$(GO) vet -tags deployed ./integration/deployed && $(GO) tool staticcheck -tags deployed ./integration/deployed
+	staticcheck=$$($(GO) tool -n staticcheck) && cd deploy/release && $(GO) vet . && "$$staticcheck" .
 
 integration: clients # one package at a time: they share two cores
 	$(TEST) -count=1 -p 1 -timeout 15m ./integration/...
@@ -121,6 +124,19 @@ image: build ## Container image from the static binary, without pulling anything
 
 compose-test: image ## Run the three-node compose cluster and use it; needs a running container engine
 	./deploy/compose/test.sh
+
+.PHONY: dist dist-test kube-test
+dist: ## Write archives, deb and rpm packages, images and checksums into dist: the same bytes for the same commit
+	rm -rf dist
+	GOTOOLCHAIN=go1.26.8 $(GO) run -C deploy/release .
+
+DEPLOYED = $(TEST) -count=1 -v -timeout 0 -tags deployed ./integration/deployed $(ROUNDS:%=-rounds %)
+
+dist-test: dist ## Make it again and compare; install it, and restart three nodes under systemd ROUNDS times (needs root)
+	$(DEPLOYED) -run '^TestDist$(ONLY)'
+
+kube-test: build ## Let Kubernetes' control plane check the manifests, and roll and drain real nodes ROUNDS times (needs root)
+	$(DEPLOYED) -run '^TestKube$(ONLY)'
 
 tools: ## Check that what the tests need is here
 	@command -v $(GO) >/dev/null || { echo 'Go 1.26 or newer is needed: https://go.dev/dl'; exit 1; }

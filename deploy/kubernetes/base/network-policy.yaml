@@ -1,0 +1,13 @@
+# Whoever reaches the peer port without TLS can speak as a node.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: chronik
+spec:
+  podSelector:
+    matchLabels: {app.kubernetes.io/name: chronik}
+  ingress:
+    - ports: [{port: 9092}, {port: 6092}]
+    - from:
+        - podSelector:
+            matchLabels: {app.kubernetes.io/name: chronik}

@@ -1,0 +1,170 @@
+//go:build deployed
+
+package deployed
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/chronik-stream/chronik/integration/rolling"
+)
+
+var rounds = flag.Int("rounds", 5, "rolling restarts of each kind")
+
+const (
+	checkout = "../.."
+	labIP    = "10.77.0.1" // of the test itself
+)
+
+// inLab runs prepare, and then test in a second process with namespaces of its own for the network, mounts, processes and cgroups. Both get the same
+// folder. Whatever test starts or mounts ends with that process.
+func inLab(t *testing.T, prepare, test func(dir string)) {
+	if dir := os.Getenv("TEST_LAB"); dir != "" && os.Getpid() == 1 {
+		sh(t, `mount -t tmpfs tmpfs /run; ip link set lo up
+			ip link add lab address 02:00:00:00:00:01 type bridge; ip address add $1/16 dev lab; ip link set lab up`, labIP)
+		test(dir)
+		return
+	}
+	if os.Geteuid() != 0 {
+		t.Fatal("this test makes namespaces: run it as root")
+	}
+	need(t, "apt-get install util-linux iproute2", "unshare", "nsenter", "ip")
+	dir := t.TempDir()
+	prepare(dir)
+	cmd := exec.Command("unshare", "--net", "--pid", "--cgroup", "--mount-proc", "--kill-child",
+		os.Args[0], "-test.v", "-test.run", "^"+t.Name()+"$", fmt.Sprint("-rounds=", *rounds))
+	cmd.Env = []string{"TEST_LAB=" + dir, "HOME=" + dir, "PATH=" + os.Getenv("PATH")}
+	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = t.Output(), t.Output(), &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	must(t, cmd.Run())
+}
+
+// host is a network namespace on the lab's bridge, by its number.
+type host int
+
+func (h host) name() string  { return fmt.Sprint("host", int(h)) }
+func (h host) ip() string    { return fmt.Sprintf("10.77.%d.%d", 1+h/200, 1+h%200) }
+func (h host) netns() string { return "/run/netns/" + h.name() }
+
+func (h host) plug() error {
+	_, err := try(`ip netns add $1; ip link add $1 master lab up type veth peer name eth0 netns $1
+		ip -n $1 address add $2/16 dev eth0; ip -n $1 link set eth0 up; ip -n $1 link set lo up`, h.name(), h.ip())
+	return err
+}
+
+// unplug leaves an address at which nothing answers, not even with a refusal.
+func (h host) unplug() error {
+	_, err := try(`ip netns delete $1`, h.name())
+	return err
+}
+
+// try runs a script of bash up to its first failure, and returns its standard output.
+func try(script string, args ...string) (string, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Minute)
+	defer cancel()
+	var stderr strings.Builder
+	cmd := exec.CommandContext(ctx, "bash", append([]string{"-euo", "pipefail", "-c", script, "bash"}, args...)...)
+	cmd.Stderr, cmd.WaitDelay = &stderr, 10*time.Second
+	out, err := cmd.Output()
+	if err != nil {
+		err = fmt.Errorf("%s %q: %w\n%s%s", script, args, err, out, &stderr)
+	}
+	return strings.TrimSpace(string(out)), err
+}
+
+// sh is try for what must succeed.
+func sh(t *testing.T, script string, args ...string) string {
+	t.Helper()
+	out, err := try(script, args...)
+	must(t, err)
+	return out
+}
+
+// await is sh for what must succeed within some minutes.
+func await(t *testing.T, script string, args ...string) string {
+	t.Helper()
+	for end := time.Now().Add(3 * time.Minute); time.Now().Before(end); time.Sleep(500 * time.Millisecond) {
+		if out, err := try(script, args...); err == nil {
+			return out
+		}
+	}
+	return sh(t, script, args...)
+}
+
+// start starts a process whose output is added to a file.
+func start(cmd *exec.Cmd, logPath string) error {
+	log, err := os.OpenFile(logPath, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
+	if err != nil {
+		return err
+	}
+	defer log.Close()
+	cmd.Stdout, cmd.Stderr = log, log
+	return cmd.Start()
+}
+
+// showLogs prints the ends of the logs in dir if the test has failed.
+func showLogs(t *testing.T, dir string) {
+	if t.Failed() {
+		t.Log(try(`tail -n 30 "$1"/*.log`, dir))
+	}
+}
+
+// holdToTheBar judges rolling restarts.
+func holdToTheBar(t *testing.T, what string, brokers []string, restart func()) {
+	t.Helper()
+	result, err := rolling.Measure(t.Context(), brokers, *rounds, func(int) error { restart(); return nil })
+	must(t, err)
+	t.Logf("%s: %v", what, result)
+	if err := result.Check(); err != nil {
+		t.Errorf("%s: %v", what, err)
+	}
+}
+
+// timeStopOfAll judges a stop of three nodes at once: two of them wait for a turn that never comes, until 30 s of stopWait are left.
+func timeStopOfAll(t *testing.T, stopWait time.Duration, stop func()) {
+	t.Helper()
+	began := time.Now()
+	stop()
+	took := time.Since(began)
+	t.Logf("all three stop at once in %v, with --stop-wait %v", took.Round(100*time.Millisecond), stopWait)
+	if took > stopWait || took < stopWait-30*time.Second {
+		t.Error("the stop should end in the last 30 s of --stop-wait")
+	}
+}
+
+func need(t *testing.T, remedy string, programs ...string) {
+	t.Helper()
+	for _, program := range programs {
+		if _, err := exec.LookPath(program); err != nil {
+			t.Fatalf("%s is missing: %s", program, remedy)
+		}
+	}
+}
+
+// inCheckout is the absolute path of something in the repository.
+func inCheckout(t *testing.T, name string) string {
+	path, err := filepath.Abs(filepath.Join(checkout, name))
+	must(t, err)
+	return path
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func same(t *testing.T, what, got, want string) {
+	t.Helper()
+	if got != want {
+		t.Errorf("%s: got %q, want %q", what, got, want)
+	}
+}
