@@ -3,18 +3,20 @@
 #   docker-compose -f deploy/compose/docker-compose.yml up -d
 #
 # Clients on this machine bootstrap from any of 127.0.0.1:19092, 127.0.0.1:29092 and 127.0.0.1:39092, and
-# are told those same addresses. Between each other the nodes use the compose network. `make compose-test`
-# starts it, uses it from outside, kills a node and takes it down again.
+# are told those same addresses. Between each other the nodes use the compose network.
+#
+# A node stops when the cluster can do without it, so `docker-compose restart` takes one after the other.
+# For the same reason a stop of all takes 90 s; `docker-compose down -t 1` kills them, which loses nothing.
 version: "3.7"
 
 x-node: &node
   image: ${CHRONIK_IMAGE:-chronik:dev}
   command: ["serve"] # the image's own flags are for a node alone, and would win over the environment
   restart: unless-stopped
-  stop_grace_period: 30s
+  stop_grace_period: 130s
   networks: [cluster]
   healthcheck:
-    test: ["CMD", "/chronik", "health", "--http", "http://127.0.0.1:6092"]
+    test: ["CMD", "/chronik", "health", "--settled", "--http", "http://127.0.0.1:6092"]
     interval: 2s
     timeout: 2s
     retries: 15
@@ -29,6 +31,7 @@ x-environment: &environment
   CHRONIK_JOIN: node1:7946,node2:7946,node3:7946
   CHRONIK_BOOTSTRAP_EXPECT: "3"
   CHRONIK_WATCHDOG: 1s
+  CHRONIK_STOP_WAIT: 2m
   CHRONIK_SET: default.replication.factor=3
   # Encrypts discovery on the compose network. Anything beyond this machine needs a key of its own:
   # head -c 32 /dev/urandom | base64
