@@ -24,6 +24,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/bundle"
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/deadline"
+	"github.com/chronik-stream/chronik/internal/loglevel"
 	"github.com/chronik-stream/chronik/internal/principal"
 	"github.com/chronik-stream/chronik/internal/tasks"
 	"github.com/chronik-stream/chronik/internal/tlsport"
@@ -92,7 +93,7 @@ type Options struct {
 	FS vfs.FS
 	// Now is the clock. Default time.Now.
 	Now func() time.Time
-	// Logger defaults to none.
+	// Logger defaults to none. It gets lines below its own level while an operator asks for them.
 	Logger *slog.Logger
 	// Registry gets the node's metrics, and is what /metrics serves. Default a new one.
 	Registry *prometheus.Registry
@@ -116,6 +117,7 @@ const (
 type Broker struct {
 	options    Options
 	logger     *slog.Logger
+	logLevels  *loglevel.Levels
 	now        func() time.Time
 	nodeID     int32
 	logDirPath string
@@ -203,9 +205,10 @@ func newBroker(o Options) (*Broker, error) {
 		logDirPath: filepath.Join(o.DataDir, "log"),
 		files:      shareFiles(processFiles()),
 		open:       make(chan struct{}),
+		logLevels:  loglevel.New(o.Logger.Handler(), o.Now),
 		deadlines:  deadline.New(),
 	}
-	b.logger = slog.New(slog.NewMultiHandler(o.Logger.Handler(), slog.NewTextHandler(&b.lastLines, nil)))
+	b.logger = slog.New(slog.NewMultiHandler(b.logLevels.Handler(), slog.NewTextHandler(&b.lastLines, nil)))
 	b.web = b.newWeb()
 	return b, nil
 }
@@ -257,11 +260,11 @@ func (b *Broker) openRooms(background, requests context.Context) (err error) {
 	b.api = kafkaapi.New(requests, kafkaapi.Options{
 		NodeID: b.nodeID, Epoch: b.brokerEpoch.Load, Rack: b.options.Rack, Levels: b.options.levels, Settings: b.settings, Rights: b.rights, Quotas: b.quotas, Tenants: b.tenants,
 		Meta: b.meta, Cluster: b.cluster, Host: b.host, LogDir: b.logDirPath, Logs: b.logs, Groups: b.groups, Owners: b.owners, Txns: b.txns,
-		Deadlines: b.deadlines, Tasks: &b.tasks, Now: b.now, Logger: b.logger, Audit: b.audit, Registerer: b.options.Registry,
+		Deadlines: b.deadlines, Tasks: &b.tasks, Now: b.now, Logger: b.logger, LogLevels: b.logLevels, Audit: b.audit, Registerer: b.options.Registry,
 	})
 	b.status = status.New(status.Options{
 		NodeID: b.nodeID, Meta: b.meta, Cluster: b.cluster, Host: b.host, Groups: b.groups, Txns: b.txns, Index: b.searching.IndexOf,
-		Now: b.now, Registerer: b.options.Registry,
+		MaxGroups: func() int { return b.settings.Broker().MetricsMaxGroups }, Now: b.now, Registerer: b.options.Registry,
 	})
 	close(b.open)
 	return nil
@@ -340,4 +343,5 @@ const (
 	SaltTag       = kafkaapi.SaltTag
 	KeepOldTag    = kafkaapi.KeepOldTag
 	EndLoginsTag  = kafkaapi.EndLoginsTag
+	LevelsForTag  = kafkaapi.LevelsForTag
 )

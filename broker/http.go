@@ -42,7 +42,7 @@ func (b *Broker) startHTTP() (stop func() error) {
 // newWeb makes what answers HTTP. What is behind it is there once the node is ready.
 func (b *Broker) newWeb() http.Handler {
 	return httpapi.New(httpapi.Options{
-		Health: &b.health, Metrics: b.options.Registry, Admit: b.admitWeb, Bundle: b.bundleOfAll,
+		Health: &b.health, Metrics: withTotals(b.options.Registry), Admit: b.admitWeb, Bundle: b.bundleOfAll,
 		Source:  func(tenant string) httpapi.Source { return b.status.In(tenant) },
 		Tenants: func() httpapi.Tenants { return b.tenants },
 		Search:  http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { b.searching.ServeHTTP(w, r) }),

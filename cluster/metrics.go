@@ -1,6 +1,8 @@
 package cluster
 
 import (
+	"math"
+
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
 )
@@ -45,4 +47,17 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		membershipMoves: counters("membership_changes_total",
 			"Changes of the Raft group that this node made as its leader: servers added, promoted and removed.", "change"),
 	}
+}
+
+// showContact makes a metric of the last contact with a Raft leader, which each turn of beat notes.
+func (n *Node) showContact() {
+	promauto.With(n.o.Registerer).NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "chronik_cluster_contact_age_seconds",
+		Help: "Time since this node heard from a controller, +Inf until it has found its cluster. Above some seconds: what it says of the cluster is out of date.",
+	}, func() float64 {
+		if last := n.broker.contact.Load(); last != nil {
+			return n.o.Now().Sub(*last).Seconds()
+		}
+		return math.Inf(1)
+	})
 }

@@ -58,6 +58,7 @@ func Open(o Options) (*Node, error) {
 		changing: make(chan struct{}, 1),
 	}
 	n.broker.init()
+	n.showContact()
 	n.controller.init(n)
 	var err error
 	if n.pledges, err = openPledges(&o); err != nil {

@@ -15,6 +15,10 @@ func (h *Host) register(registerer prometheus.Registerer) {
 		Name: "chronik_broker_incomplete_partitions",
 		Help: "Partitions on this node that lack records which no other replica has. GET /v1/cluster lists them.",
 	}, func() float64 { return float64(len(h.Lost())) })
+	factory.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "chronik_broker_damaged_partitions",
+		Help: "Replicas on this node that are damaged or cannot be opened. Above 0 for minutes: no other replica can replace them.",
+	}, func() float64 { return float64(h.replicas.damaged()) })
 	follows := func(of func(streams, partitions int) int) func() float64 {
 		return func() float64 { return float64(of(h.fetchers.count())) }
 	}

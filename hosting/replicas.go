@@ -123,6 +123,19 @@ func (s *replicaSet) unserved() []Key {
 	return list
 }
 
+// damaged counts the partitions that are not served, or served without some of their batches.
+func (s *replicaSet) damaged() int {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	n := len(s.failed)
+	for key, h := range s.byKey {
+		if s.failed[key] == nil && h.Replica.Log().Damaged() != nil {
+			n++
+		}
+	}
+	return n
+}
+
 // all returns the replicas of this moment, in no order.
 func (s *replicaSet) all() []*Partition {
 	s.mu.RLock()

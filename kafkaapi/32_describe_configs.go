@@ -78,7 +78,7 @@ func (a *API) resolveConfig(who caller, kind kmsg.ConfigResourceType, name strin
 		}
 		return config.ResolveGroup(img.ConfigOf(groupConfigs(who.tenant, name)), a.settings.Layers()).Values(), nil
 	case kmsg.ConfigResourceTypeBrokerLogger:
-		return nil, a.ownID(name) // the one logger has no levels by name
+		return a.resolveLoggers(who.tenant, name)
 	}
 	return nil, refuse(kerr.InvalidRequest, fmt.Sprintf("resource type %d has no configs here", kind))
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -51,6 +52,7 @@ func replacingChange(configs []kmsg.AlterConfigsRequestResourceConfig) (raftmeta
 type configEdit struct {
 	target configTarget
 	change raftmeta.ConfigChange
+	lasts  time.Duration // of log levels; see levelsFor
 	err    error
 }
 
@@ -75,6 +77,8 @@ func (a *API) alterConfigsOf(r *wire.Request, edits []configEdit, validateOnly b
 		case e.err != nil:
 		case named[e.target] > 1:
 			e.err = refuse(kerr.InvalidRequest, "the request names the resource more than once")
+		case e.target.kind == kmsg.ConfigResourceTypeBrokerLogger:
+			e.err = a.alterLoggers(who, e, validateOnly)
 		default:
 			e.err = a.alterConfig(ctx, who, e.target, e.change, validateOnly)
 		}

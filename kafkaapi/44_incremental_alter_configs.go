@@ -19,6 +19,7 @@ func (a *API) incrementalAlterConfigs(r *wire.Request) {
 		asked := &req.Resources[i]
 		edits[i].target = configTarget{asked.ResourceType, asked.ResourceName}
 		edits[i].change, edits[i].err = a.incrementalChange(asked)
+		edits[i].lasts = levelsFor(&asked.UnknownTags)
 	}
 	a.alterConfigsOf(r, edits, req.ValidateOnly)
 	resp := kmsg.NewIncrementalAlterConfigsResponse()

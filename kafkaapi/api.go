@@ -25,6 +25,7 @@ import (
 	"github.com/chronik-stream/chronik/hosting"
 	"github.com/chronik-stream/chronik/internal/audit"
 	"github.com/chronik-stream/chronik/internal/deadline"
+	"github.com/chronik-stream/chronik/internal/loglevel"
 	"github.com/chronik-stream/chronik/internal/pace"
 	"github.com/chronik-stream/chronik/internal/tasks"
 	"github.com/chronik-stream/chronik/partition/log"
@@ -61,6 +62,7 @@ type Options struct {
 
 	Now        func() time.Time
 	Logger     *slog.Logger
+	LogLevels  *loglevel.Levels
 	Audit      *audit.Log
 	Registerer prometheus.Registerer
 }
@@ -104,10 +106,11 @@ type API struct {
 	deadlines    *deadline.Queue
 	tasks        *tasks.Group
 
-	now     func() time.Time
-	logger  *slog.Logger
-	audit   *audit.Log
-	metrics *metrics
+	now       func() time.Time
+	logger    *slog.Logger
+	logLevels *loglevel.Levels
+	audit     *audit.Log
+	metrics   *metrics
 }
 
 const (
@@ -122,7 +125,7 @@ func New(life context.Context, o Options) *API {
 	a := &API{
 		nodeID: o.NodeID, epoch: o.Epoch, rack: o.Rack, levels: o.Levels, served: advertised(), settings: o.Settings, rights: o.Rights, quotas: o.Quotas, tenants: o.Tenants,
 		meta: o.Meta, cluster: o.Cluster, host: o.Host, logDir: o.LogDir, logs: o.Logs, groups: o.Groups, owners: o.Owners, txns: o.Txns,
-		polls: deadline.New(), deadlines: o.Deadlines, tasks: o.Tasks, now: o.Now, logger: o.Logger, audit: o.Audit,
+		polls: deadline.New(), deadlines: o.Deadlines, tasks: o.Tasks, now: o.Now, logger: o.Logger, logLevels: o.LogLevels, audit: o.Audit,
 	}
 	a.sessions = newFetchSessions(a.now, func() int { return a.settings.Broker().FetchSessionSlots })
 	a.peerSessions = newFetchSessions(a.now, func() int { return maxPeerSessions })

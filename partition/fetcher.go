@@ -68,6 +68,7 @@ func NewFetcher(source Source, logger *slog.Logger) *Fetcher {
 
 // Add begins or renews to copy a replica that follows; name is for people.
 func (f *Fetcher) Add(r *Replica, name string) {
+	f.logger.Debug("copying a partition from its leader", "log", name)
 	f.mu.Lock()
 	f.assigned[r] = &followed{name: name}
 	f.mu.Unlock()
@@ -107,6 +108,7 @@ func (f *Fetcher) Run(ctx context.Context) {
 		got, cut, err := f.fetch(ctx, wants, wait)
 		if err != nil {
 			if !cut {
+				f.logger.Debug("a fetch from a leader has failed", "partitions", len(wants), "err", err)
 				f.pause(ctx, retrySource)
 			}
 			continue
@@ -232,6 +234,7 @@ func (f *Fetcher) note(r *Replica, err error) {
 	}
 	if state.since.IsZero() {
 		state.since = now
+		f.logger.Debug("copying a partition has failed", "log", state.name, "err", err)
 	}
 	state.retryAt = now.Add(retryPartition)
 	lasts := now.Sub(state.since) >= reportAfter

@@ -13,7 +13,8 @@ import (
 )
 
 type logCmd struct {
-	Dump logDumpCmd `cmd:"" help:"Print the batches of a segment file, and what is wrong with them."`
+	Dump  logDumpCmd  `cmd:"" help:"Print the batches of a segment file, and what is wrong with them."`
+	Level logLevelCmd `cmd:"" help:"Show how much running nodes log, or change that for a while."`
 }
 
 type logDumpCmd struct {

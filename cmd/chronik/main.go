@@ -49,7 +49,7 @@ type cli struct {
 	Tenant     tenantCmd     `cmd:"" aliases:"tenants" help:"Create, limit, suspend and delete tenants: clusters within the cluster."`
 	Security   securityCmd   `cmd:"" help:"Turn ACLs on, in steps, and show whether they are."`
 	Cluster    clusterCmd    `cmd:"" help:"Show brokers, move partitions and leaders, drain and remove brokers."`
-	Log        logCmd        `cmd:"" help:"Look into files of a data directory."`
+	Log        logCmd        `cmd:"" help:"Look into files of a data directory; change how much nodes log."`
 	Debug      debugCmd      `cmd:"" help:"Gather what helps to find a fault."`
 	Version    versionCmd    `cmd:"" help:"Print the version."`
 	Watch      watchCmd      `cmd:"" hidden:"" help:"Kill the parent process when it stands still. Started by serve --watchdog."`

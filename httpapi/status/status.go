@@ -1,5 +1,5 @@
 // Package status tells operators of the node and its cluster: it is the source of httpapi, for one tenant at a time, and has the metrics
-// of the cluster's partitions. It only looks.
+// of the cluster's partitions and of the lag of groups. It only looks.
 package status
 
 import (
@@ -25,6 +25,7 @@ type Options struct {
 	Txns       *txn.Coordinator
 	Now        func() time.Time
 	Index      func(hosting.Key) *httpapi.Index // how far a partition's index is on this node; nil if there is none
+	MaxGroups  func() int                       // metrics.max.groups
 	Registerer prometheus.Registerer
 }
 
@@ -43,8 +44,9 @@ type Node struct {
 
 // New makes the Node of o, and registers its metrics.
 func New(o Options) *Node {
-	o.Registerer.MustRegister(partitionMetrics{o.NodeID, o.Meta})
-	return &Node{nodeID: o.NodeID, meta: o.Meta, cluster: o.Cluster, host: o.Host, groups: o.Groups, txns: o.Txns, now: o.Now, index: o.Index}
+	s := &Node{nodeID: o.NodeID, meta: o.Meta, cluster: o.Cluster, host: o.Host, groups: o.Groups, txns: o.Txns, now: o.Now, index: o.Index}
+	o.Registerer.MustRegister(partitionMetrics{o.NodeID, o.Meta}, lagMetrics{s, o.MaxGroups})
+	return s
 }
 
 // In is the same node for a tenant.

@@ -105,6 +105,7 @@ func requestKeys() []*Key {
 		key("delete.topic.enable", TypeBoolean, "true", "Whether topics can be deleted.", readOnly),
 		key("fetch.max.bytes", TypeInt, "57671680", "Most bytes one fetch response carries; a first batch larger than that is sent all the same.", atLeast(1024), readOnly),
 		key("max.incremental.fetch.session.cache.slots", TypeInt, "1000", "How many incremental fetch sessions are kept.", atLeast(0), readOnly),
+		key("metrics.max.groups", TypeInt, "1000", "How many pairs of group and topic a node names in its metrics of lag: those with most records behind. The rest are one sum. 0: no such metrics.", atLeast(0)),
 		key("socket.request.max.bytes", TypeInt, "104857600", "Largest request that is read, in bytes.", atLeast(1), readOnly),
 		key("queued.max.requests", TypeInt, "500", "How many requests may wait before connections are no longer read.", only(ownThreads), readOnly),
 		key("connections.max.idle.ms", TypeLong, "600000", "How long a silent connection stays open, in ms. -1: forever.", atLeast(-1), readOnly),

@@ -53,6 +53,7 @@ const (
 	SourceDynamicDefault Source = 3 // altered for all brokers
 	SourceStaticBroker   Source = 4 // flags and the config file
 	SourceDefault        Source = 5
+	SourceLogger         Source = 6
 	SourceGroup          Source = 8
 )
 

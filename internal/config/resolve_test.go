@@ -188,7 +188,7 @@ func TestTopicConfigFields(t *testing.T) {
 func TestBrokerConfig(t *testing.T) {
 	want := BrokerConfig{
 		NumPartitions: 1, DefaultReplicationFactor: 1, AutoCreateTopics: true, DeleteTopics: true,
-		FetchMaxBytes: 57671680, FetchSessionSlots: 1000, SocketRequestMaxBytes: 104857600,
+		FetchMaxBytes: 57671680, FetchSessionSlots: 1000, MetricsMaxGroups: 1000, SocketRequestMaxBytes: 104857600,
 		ConnectionsMaxIdle: 10 * time.Minute, MaxConnections: math.MaxInt32, MaxConnectionsPerIP: math.MaxInt32,
 		ReplicaLagTimeMax: 10 * time.Second, ReplicaFetchMaxBytes: 1 << 20, ReplicaFetchResponseMaxBytes: 10 << 20, ReplicaFetchWait: 500 * time.Millisecond, FollowerThrottle: math.MaxInt64, LeaderThrottle: math.MaxInt64,
 		LeaderRebalance: true, LeaderRebalanceInterval: 5 * time.Second,

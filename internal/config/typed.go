@@ -149,6 +149,7 @@ type BrokerConfig struct {
 
 	FetchMaxBytes         int
 	FetchSessionSlots     int // max.incremental.fetch.session.cache.slots
+	MetricsMaxGroups      int
 	SocketRequestMaxBytes int
 	ConnectionsMaxIdle    time.Duration // NoLimit: forever
 	MaxConnections        int
@@ -204,6 +205,7 @@ func (r *Resolved) Broker() BrokerConfig {
 		DeleteTopics:                  r.value("delete.topic.enable").b,
 		FetchMaxBytes:                 r.Int("fetch.max.bytes"),
 		FetchSessionSlots:             r.Int("max.incremental.fetch.session.cache.slots"),
+		MetricsMaxGroups:              r.Int("metrics.max.groups"),
 		SocketRequestMaxBytes:         r.Int("socket.request.max.bytes"),
 		ConnectionsMaxIdle:            r.Millis("connections.max.idle.ms"),
 		MaxConnections:                r.Int("max.connections"),

@@ -74,11 +74,16 @@ func Open(o Options) (*Port, error) {
 		Name: "chronik_tls_reload_errors_total", ConstLabels: labels,
 		Help: "How often the files of the certificate were of no use when they were looked at again. Rising: the certificate in use will expire.",
 	})
-	promauto.With(o.Registerer).NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "chronik_tls_expiry_seconds", ConstLabels: labels,
-		Help: "Time until the certificate in use expires. Below some days: replace its files.",
-	}, func() float64 { return p.Expires().Sub(o.Now()).Seconds() })
+	WatchExpiry(o.Registerer, o.Listener, func() time.Duration { return p.Expires().Sub(o.Now()) })
 	return p, nil
+}
+
+// WatchExpiry makes a metric of the time that the certificate of a listener has left.
+func WatchExpiry(reg prometheus.Registerer, listener string, left func() time.Duration) {
+	promauto.With(reg).NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "chronik_tls_expiry_seconds", ConstLabels: prometheus.Labels{"listener": listener},
+		Help: "Time until the certificate in use expires. Below some days: replace its files.",
+	}, func() float64 { return left().Seconds() })
 }
 
 // Expires is when the certificate in use does.

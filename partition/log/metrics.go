@@ -1,10 +1,13 @@
 package log
 
 import (
+	"math"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
+
+	"github.com/chronik-stream/chronik/internal/vfs"
 )
 
 // metrics are those of one data directory.
@@ -38,6 +41,17 @@ func newMetrics(reg prometheus.Registerer, d *Dir) *metrics {
 		func() float64 { return float64(boolToInt(d.Failed() != nil)) })
 	gauge("chronik_log_disk_full", "1 while free space is below the limit and producers are refused.",
 		func() float64 { return float64(boolToInt(d.full.Load())) })
+	disk := func(name, help string, of func(vfs.Usage) int64) {
+		gauge(name, help, func() float64 {
+			usage, err := d.Usage()
+			if err != nil {
+				return math.NaN()
+			}
+			return float64(of(usage))
+		})
+	}
+	disk("chronik_log_disk_free_bytes", "Free space of the file system that holds the logs.", func(u vfs.Usage) int64 { return u.Free })
+	disk("chronik_log_disk_size_bytes", "Size of the file system that holds the logs.", func(u vfs.Usage) int64 { return u.Total })
 	gauge("chronik_log_scrub_age_seconds", "Time since all closed segments had been scrubbed, or since the start. Rising beyond weeks: log.scrub.bytes.per.second is too low for the disk.",
 		func() float64 { return (d.elapsed() - time.Duration(d.scrubber.passed.Load())).Seconds() })
 	counter := func(name, help string) prometheus.Counter {

@@ -1,0 +1,49 @@
+package broker
+
+import (
+	"crypto/x509"
+	"slices"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+	dto "github.com/prometheus/client_model/go"
+
+	"github.com/chronik-stream/chronik/internal/tlsport"
+)
+
+// registerMetrics adds those that belong to no room.
+func (b *Broker) registerMetrics() {
+	probe := func(name, help string, ask func() error) {
+		promauto.With(b.options.Registry).NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, func() float64 {
+			if ask() != nil {
+				return 0
+			}
+			return 1
+		})
+	}
+	probe("chronik_ready", "1 while the node serves clients, as /readyz says.", b.health.Ready)
+	probe("chronik_settled", "1 while the node is ready and each of its replicas has been in sync after its start.", b.health.Settled)
+	if peer := b.options.PeerTLS; peer != nil && len(peer.Certificates) > 0 && len(peer.Certificates[0].Certificate) > 0 {
+		if leaf, err := x509.ParseCertificate(peer.Certificates[0].Certificate[0]); err == nil { // else each handshake says what is wrong
+			tlsport.WatchExpiry(b.options.Registry, peerListener, func() time.Duration { return leaf.NotAfter.Sub(b.now()) })
+		}
+	}
+}
+
+// misnamed are counters that were released without the _total that Prometheus wants.
+var misnamed = []string{"chronik_search_chunks_pruned", "chronik_search_chunks_visited"}
+
+// withTotals serves those under both names.
+func withTotals(g prometheus.Gatherer) prometheus.GathererFunc {
+	return func() (all []*dto.MetricFamily, _ error) {
+		families, err := g.Gather()
+		for _, f := range families {
+			all = append(all, f)
+			if slices.Contains(misnamed, f.GetName()) {
+				all = append(all, &dto.MetricFamily{Name: new(f.GetName() + "_total"), Help: f.Help, Type: f.Type, Metric: f.Metric})
+			}
+		}
+		return all, err
+	}
+}

@@ -1,0 +1,135 @@
+package status
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/chronik-stream/chronik/hosting"
+	"github.com/chronik-stream/chronik/raftmeta"
+)
+
+// lagMetrics tells how far groups are behind in the partitions that this node leads. It counts when it is asked, and asks no
+// other node: each has all committed offsets, and a leader has the log.
+//
+// Rejected: the whole lag of a group from its coordinator, which would have to ask all leaders all the time.
+type lagMetrics struct {
+	node *Node
+	most func() int // pairs of group and topic that are named
+}
+
+const (
+	// lagReading bounds how long one scrape reads timestamps. Then the smallest lags go without seconds.
+	lagReading = time.Second
+	// maxGroupLabel bounds a group's name in a label, in bytes: clients choose it.
+	maxGroupLabel = 255
+)
+
+var (
+	lagLabels  = []string{"tenant", "group", "topic"}
+	lagRecords = prometheus.NewDesc("chronik_group_lag_records",
+		"Records behind a group's committed offsets in the partitions that this node leads: sum over the nodes. Without a topic: all beyond metrics.max.groups.", lagLabels, nil)
+	lagSeconds = prometheus.NewDesc("chronik_group_lag_seconds",
+		"Age of the oldest record behind a group's committed offsets in the partitions that this node leads: take the largest of the nodes. Rising: its consumers are too slow, or gone.", lagLabels, nil)
+)
+
+type lagKey struct{ tenant, group, topic string }
+
+// lag is that of one group in one topic.
+type lag struct {
+	lagKey
+	records int64
+	unread  []stretch
+}
+
+// stretch is the offsets [from, limit) of a partition.
+type stretch struct {
+	of          *hosting.Partition
+	from, limit int64
+}
+
+// Describe implements prometheus.Collector.
+func (lagMetrics) Describe(out chan<- *prometheus.Desc) {
+	out <- lagRecords
+	out <- lagSeconds
+}
+
+// Collect implements prometheus.Collector.
+func (m lagMetrics) Collect(out chan<- prometheus.Metric) {
+	most := m.most()
+	if most == 0 || m.node.cluster.OutOfTouch() { // then others lead, and count, what this node believes that it leads
+		return
+	}
+	lags := m.largestFirst(m.node.meta.Image())
+	began, rest := m.node.now(), int64(0)
+	for i, l := range lags {
+		if i >= most {
+			rest += l.records
+			continue
+		}
+		out <- prometheus.MustNewConstMetric(lagRecords, prometheus.GaugeValue, float64(l.records), l.tenant, l.group, l.topic)
+		if age, known := m.age(l.unread, began); known {
+			out <- prometheus.MustNewConstMetric(lagSeconds, prometheus.GaugeValue, age.Seconds(), l.tenant, l.group, l.topic)
+		}
+	}
+	if len(lags) > most {
+		out <- prometheus.MustNewConstMetric(lagRecords, prometheus.GaugeValue, float64(rest), "", "", "")
+	}
+}
+
+func (m lagMetrics) largestFirst(img *raftmeta.Image) []*lag {
+	lags := map[lagKey]*lag{}
+	for g := range img.AllGroups() {
+		// A label that is no UTF-8, or is there twice, would fail the whole scrape. So groups that share a label are one.
+		label := strings.ToValidUTF8(g.ID[:min(len(g.ID), maxGroupLabel)], "\uFFFD")
+		for o := range img.Offsets(g.Tenant, g.ID) {
+			t, known := img.TopicByID(o.TopicID)
+			p := m.node.host.Get(hosting.Key{Topic: o.TopicID, Number: o.Partition})
+			if !known || p == nil || o.Offset < 0 {
+				continue
+			}
+			if _, leads := p.Replica.Leading(); !leads {
+				continue
+			}
+			key := lagKey{g.Tenant, label, t.Name}
+			if lags[key] == nil {
+				lags[key] = &lag{lagKey: key}
+			}
+			lags[key].add(p, o.Offset)
+		}
+	}
+	return slices.SortedFunc(maps.Values(lags), func(a, b *lag) int {
+		return cmp.Or(cmp.Compare(b.records, a.records), cmp.Compare(a.tenant, b.tenant), cmp.Compare(a.group, b.group), cmp.Compare(a.topic, b.topic))
+	})
+}
+
+// add counts what a partition still has behind a committed offset.
+func (l *lag) add(p *hosting.Partition, committed int64) {
+	has := p.Replica.Offsets()
+	from := max(committed, has.Start)
+	l.records += max(has.HighWatermark-from, 0)
+	if from < has.LastStable {
+		l.unread = append(l.unread, stretch{p, from, has.LastStable})
+	}
+}
+
+// age is that of the oldest first record of the stretches, when the scrape began.
+func (m lagMetrics) age(unread []stretch, began time.Time) (age time.Duration, known bool) {
+	for _, s := range unread {
+		if m.node.now().Sub(began) > lagReading {
+			return 0, false
+		}
+		ms, err := s.of.Replica.Log().NextTimestamp(s.from, s.limit)
+		if err != nil {
+			return 0, false // just deleted, or damaged, which the log reports itself
+		}
+		if ms >= 0 {
+			age = max(age, began.Sub(time.UnixMilli(ms)))
+		}
+	}
+	return age, true
+}
