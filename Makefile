@@ -18,7 +18,7 @@ TEST := $(GO) test -vet=off
 SEQUENTIAL := index/dsl index/exec index/schema partition/core txn/sim
 LONG := ^(TestVirtual(Random|Retention|Restarts|Stall|Blackout|Return|Ready|RecoveryByHand|PowerModeOS)|TestCleaner(Crash|AgainstModel)|TestCrashOfTheJournal|TestBombsStayInTheirCap)$$
 
-.PHONY: help build run cluster demo compose-test test test-short lint integration aside benchmarks hours clients sim mutants fuzz chaos exactly-once security-matrix virtual bench bench-quick bench-security failover-bench bench-search image tools clean
+.PHONY: help build run cluster demo compose-test test test-short lint integration aside benchmarks hours clients sim mutants fuzz chaos drills exactly-once security-matrix virtual bench bench-quick bench-security failover-bench bench-search image tools clean
 
 help: ## List the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-12s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -83,6 +83,10 @@ fuzz: ## Run every fuzz target for FUZZTIME
 
 chaos: ## Break three nodes CYCLES times under load (needs root), on CLUSTERS at once; CHRONIK_SEED replays
 	CHRONIK_CHAOS_CYCLES=$(CYCLES) CHRONIK_CHAOS_CLUSTERS=$(CLUSTERS) $(GO) test -count=1 -v -timeout 0 -run '^(TestChaos|TestAdminIsLinearizable|TestWhatIsTakenStaysTaken)$$' ./integration/chaos
+
+drills: clients ## Make the fault of each alert, see it fire in Prometheus, follow its runbook, see it end (needs root)
+	@hash curl jq openssl unshare
+	CHRONIK_DRILLS=1 $(TEST) -count=1 -v -timeout 30m -parallel 2 -exec 'unshare --mount' ./integration/drills
 
 exactly-once: clients ## Transactions of all stock clients in every setting; Kafka Streams and Kafka Connect, killed while they work
 	CHRONIK_EXACTLY_ONCE=1 $(TEST) -count=1 -v -timeout 20m -run '^Test(Transaction|ExactlyOnce)' ./integration

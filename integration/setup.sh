@@ -112,8 +112,24 @@ gosearch() {
   (cd "$here/clients/go" && go build -gcflags='github.com/elastic/...=-N -l' -o "$cache/gosearch" .)
 }
 
+# unpack_prometheus takes two programs out of Debian's packages. Installing those would start a server.
+unpack_prometheus() {
+  local sudo=()
+  ((EUID == 0)) || sudo=(sudo)
+  rm -rf "$cache/prometheus"
+  mkdir "$cache/prometheus"
+  cd "$cache/prometheus"
+  for program in prometheus promtool; do # one package in Debian 12, two in later ones
+    [[ -x usr/bin/$program ]] && continue
+    apt-get download -q "$program" || { "${sudo[@]}" apt-get update -q && apt-get download -q "$program"; } # old lists name what is gone
+    dpkg-deb -x "$program"_*.deb .
+    rm "$program"_*.deb
+  done
+}
+
 apt_packages
 package_lists
+hash prometheus promtool 2>/dev/null || part prometheus /etc/os-release -- unpack_prometheus
 part gosearch "$here"/clients/go/* -- gosearch
 part venv "$here/clients/python/requirements.txt" -- venv "$cache/venv" "$here/clients/python/requirements.txt"
 part venv-legacy "$here/clients/python/requirements-legacy.txt" -- venv "$cache/venv-legacy" "$here/clients/python/requirements-legacy.txt"

@@ -60,6 +60,7 @@ var floors = map[string][]string{
 	"cmd":            {"auth", "broker", "partition/log", "wire/record", "internal"},
 	"examples":       {},
 	"integration":    {"integration", "internal"},
+	"deploy/observe": {},
 	"bench":          {"bench", "integration", "internal"},
 
 	"deploy/release":      {},

@@ -1,0 +1,71 @@
+// Package observe is the one list of Chronik's alerts and dashboards. `go test ./deploy/observe -update` writes deploy/prometheus,
+// deploy/grafana and the table of docs/monitoring.md from it, and integration/drills tries it on live clusters.
+//
+// Queries tell clusters apart by the label job.
+package observe
+
+import "time"
+
+// Alert is a rule of Prometheus. Its runbook is the page of its name in docs/runbooks.
+type Alert struct {
+	Name     string
+	Severity string
+	// Expr is PromQL, in which seconds(4h) is a duration as a number. Ranges are 2m at least, for scrapes up to 30 s apart.
+	Expr string
+	For  time.Duration
+	// Summary has labels in capitals: INSTANCE.
+	Summary string
+}
+
+const (
+	page   = "page"   // somebody has to get up
+	ticket = "ticket" // it can wait for the morning
+)
+
+// ofCluster reads a metric in which each node tells of the whole cluster. It leaves out the nodes whose copy of the metadata
+// is out of date: those that are cut off, or still catch up.
+func ofCluster(metric string) string {
+	return `max by (job) (` + metric + ` and chronik_cluster_contact_age_seconds < 5 and chronik_ready == 1)`
+}
+
+// groupLag bridges the scrapes in which a partition is between two leaders.
+func groupLag(offset string) string {
+	return `max by (job, tenant, group, topic) (max_over_time(chronik_group_lag_seconds[2m]` + offset + `))`
+}
+
+// Alerts are all of them.
+var Alerts = []Alert{
+	{"ChronikNodeNotReady", page, `up{job=~".*chronik.*"} == 0 or chronik_ready == 0`, 2 * time.Minute,
+		"INSTANCE does not answer, or serves no clients"},
+	{"ChronikNoController", page, `min by (job) (chronik_cluster_contact_age_seconds) >= 5`, time.Minute,
+		"No node of JOB hears from a controller"},
+	{"ChronikPartitionsOffline", page, ofCluster("chronik_cluster_offline_partitions") + ` > 0`, time.Minute,
+		"Partitions of JOB have no leader"},
+	{"ChronikBelowMinISR", page, ofCluster("chronik_cluster_under_min_isr_partitions") + ` > 0`, 2 * time.Minute,
+		"Partitions of JOB refuse acks=all"},
+	{"ChronikDirectoryFailed", page, `chronik_log_dir_failed == 1`, 0,
+		"A write or sync has failed on INSTANCE"},
+	{"ChronikDiskFull", page, `chronik_log_disk_full == 1`, 0,
+		"INSTANCE refuses producers for want of space"},
+	{"ChronikDiskFillsUp", page,
+		`predict_linear(chronik_log_disk_free_bytes[1h], seconds(4h)) < 0 and chronik_log_disk_free_bytes / chronik_log_disk_size_bytes < 0.4`, 10 * time.Minute,
+		"The disk of INSTANCE has less than 40 % free, and is full within 4 hours at this rate"},
+	{"ChronikPartitionDamaged", page, `chronik_broker_damaged_partitions > 0 unless chronik_log_dir_failed == 1`, 2 * time.Minute,
+		"INSTANCE has a damaged replica that no other replaces"},
+	{"ChronikRecordsMissing", page, `chronik_broker_incomplete_partitions > 0`, 0,
+		"INSTANCE has lost records that no other replica has"},
+
+	{"ChronikUnderReplicated", ticket, ofCluster("chronik_cluster_under_replicated_partitions") + ` > 0`, 15 * time.Minute,
+		"Replicas of JOB are not in sync"},
+	{"ChronikNodeNotSettled", ticket, `chronik_settled == 0 and chronik_ready == 1`, 15 * time.Minute,
+		"INSTANCE has not caught up after its start"},
+	{"ChronikSearchBehind", ticket, `max by (job, topic) (chronik_search_lag_seconds) > 15`, 10 * time.Minute,
+		"An index of TOPIC is more than 15 s behind"},
+	{"ChronikGroupFallsBehind", ticket, groupLag("") + ` > seconds(1m) > ` + groupLag(" offset 5m"), 30 * time.Minute,
+		"GROUP is more than a minute behind in TOPIC, and that grows"},
+	{"ChronikCertificateEnds", ticket, `chronik_tls_expiry_seconds < 14 * 86400`, 5 * time.Minute,
+		"The certificate of LISTENER on INSTANCE ends within 14 days"},
+	{"ChronikHandlerBug", ticket,
+		`increase(chronik_wire_handler_panics_total[1h]) + increase(chronik_wire_handler_violations_total[1h]) > 0`, 0,
+		"A request to INSTANCE has met a bug in the last hour"},
+}

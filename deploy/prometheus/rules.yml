@@ -1,0 +1,139 @@
+# Written from deploy/observe. See docs/monitoring.md.
+groups:
+  - name: chronik
+    rules:
+      - alert: ChronikNodeNotReady
+        expr: >-
+          up{job=~".*chronik.*"} == 0 or chronik_ready == 0
+        for: 2m
+        labels:
+          severity: page
+        annotations:
+          summary: "{{ $labels.instance }} does not answer, or serves no clients"
+          runbook_url: https://github.com/chronik-stream/chronik/blob/main/docs/runbooks/ChronikNodeNotReady.md
+      - alert: ChronikNoController
+        expr: >-
+          min by (job) (chronik_cluster_contact_age_seconds) >= 5
+        for: 1m
+        labels:
+          severity: page
+        annotations:
+          summary: "No node of {{ $labels.job }} hears from a controller"
+          runbook_url: https://github.com/chronik-stream/chronik/blob/main/docs/runbooks/ChronikNoController.md
+      - alert: ChronikPartitionsOffline
+        expr: >-
+          max by (job) (chronik_cluster_offline_partitions and chronik_cluster_contact_age_seconds < 5 and chronik_ready == 1) > 0
+        for: 1m
+        labels:
+          severity: page
+        annotations:
+          summary: "Partitions of {{ $labels.job }} have no leader"
+          runbook_url: https://github.com/chronik-stream/chronik/blob/main/docs/runbooks/ChronikPartitionsOffline.md
+      - alert: ChronikBelowMinISR
+        expr: >-
+          max by (job) (chronik_cluster_under_min_isr_partitions and chronik_cluster_contact_age_seconds < 5 and chronik_ready == 1) > 0
+        for: 2m
+        labels:
+          severity: page
+        annotations:
+          summary: "Partitions of {{ $labels.job }} refuse acks=all"
+          runbook_url: https://github.com/chronik-stream/chronik/blob/main/docs/runbooks/ChronikBelowMinISR.md
+      - alert: ChronikDirectoryFailed
+        expr: >-
+          chronik_log_dir_failed == 1
+        for: 0s
+        labels:
+          severity: page
+        annotations:
+          summary: "A write or sync has failed on {{ $labels.instance }}"
+          runbook_url: https://github.com/chronik-stream/chronik/blob/main/docs/runbooks/ChronikDirectoryFailed.md
+      - alert: ChronikDiskFull
+        expr: >-
+          chronik_log_disk_full == 1
+        for: 0s
+        labels:
+          severity: page
+        annotations:
+          summary: "{{ $labels.instance }} refuses producers for want of space"
+          runbook_url: https://github.com/chronik-stream/chronik/blob/main/docs/runbooks/ChronikDiskFull.md
+      - alert: ChronikDiskFillsUp
+        expr: >-
+          predict_linear(chronik_log_disk_free_bytes[1h], 14400) < 0 and chronik_log_disk_free_bytes / chronik_log_disk_size_bytes < 0.4
+        for: 10m
+        labels:
+          severity: page
+        annotations:
+          summary: "The disk of {{ $labels.instance }} has less than 40 % free, and is full within 4 hours at this rate"
+          runbook_url: https://github.com/chronik-stream/chronik/blob/main/docs/runbooks/ChronikDiskFillsUp.md
+      - alert: ChronikPartitionDamaged
+        expr: >-
+          chronik_broker_damaged_partitions > 0 unless chronik_log_dir_failed == 1
+        for: 2m
+        labels:
+          severity: page
+        annotations:
+          summary: "{{ $labels.instance }} has a damaged replica that no other replaces"
+          runbook_url: https://github.com/chronik-stream/chronik/blob/main/docs/runbooks/ChronikPartitionDamaged.md
+      - alert: ChronikRecordsMissing
+        expr: >-
+          chronik_broker_incomplete_partitions > 0
+        for: 0s
+        labels:
+          severity: page
+        annotations:
+          summary: "{{ $labels.instance }} has lost records that no other replica has"
+          runbook_url: https://github.com/chronik-stream/chronik/blob/main/docs/runbooks/ChronikRecordsMissing.md
+      - alert: ChronikUnderReplicated
+        expr: >-
+          max by (job) (chronik_cluster_under_replicated_partitions and chronik_cluster_contact_age_seconds < 5 and chronik_ready == 1) > 0
+        for: 15m
+        labels:
+          severity: ticket
+        annotations:
+          summary: "Replicas of {{ $labels.job }} are not in sync"
+          runbook_url: https://github.com/chronik-stream/chronik/blob/main/docs/runbooks/ChronikUnderReplicated.md
+      - alert: ChronikNodeNotSettled
+        expr: >-
+          chronik_settled == 0 and chronik_ready == 1
+        for: 15m
+        labels:
+          severity: ticket
+        annotations:
+          summary: "{{ $labels.instance }} has not caught up after its start"
+          runbook_url: https://github.com/chronik-stream/chronik/blob/main/docs/runbooks/ChronikNodeNotSettled.md
+      - alert: ChronikSearchBehind
+        expr: >-
+          max by (job, topic) (chronik_search_lag_seconds) > 15
+        for: 10m
+        labels:
+          severity: ticket
+        annotations:
+          summary: "An index of {{ $labels.topic }} is more than 15 s behind"
+          runbook_url: https://github.com/chronik-stream/chronik/blob/main/docs/runbooks/ChronikSearchBehind.md
+      - alert: ChronikGroupFallsBehind
+        expr: >-
+          max by (job, tenant, group, topic) (max_over_time(chronik_group_lag_seconds[2m])) > 60 > max by (job, tenant, group, topic) (max_over_time(chronik_group_lag_seconds[2m] offset 5m))
+        for: 30m
+        labels:
+          severity: ticket
+        annotations:
+          summary: "{{ $labels.group }} is more than a minute behind in {{ $labels.topic }}, and that grows"
+          runbook_url: https://github.com/chronik-stream/chronik/blob/main/docs/runbooks/ChronikGroupFallsBehind.md
+      - alert: ChronikCertificateEnds
+        expr: >-
+          chronik_tls_expiry_seconds < 14 * 86400
+        for: 5m
+        labels:
+          severity: ticket
+        annotations:
+          summary: "The certificate of {{ $labels.listener }} on {{ $labels.instance }} ends within 14 days"
+          runbook_url: https://github.com/chronik-stream/chronik/blob/main/docs/runbooks/ChronikCertificateEnds.md
+      - alert: ChronikHandlerBug
+        expr: >-
+          increase(chronik_wire_handler_panics_total[1h]) + increase(chronik_wire_handler_violations_total[1h]) > 0
+        for: 0s
+        labels:
+          severity: ticket
+        annotations:
+          summary: "A request to {{ $labels.instance }} has met a bug in the last hour"
+          runbook_url: https://github.com/chronik-stream/chronik/blob/main/docs/runbooks/ChronikHandlerBug.md

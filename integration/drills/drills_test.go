@@ -1,0 +1,110 @@
+package drills
+
+import (
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/chronik-stream/chronik/deploy/observe"
+)
+
+// drill is what befalls a site so that an alert fires.
+type drill struct {
+	diskBytes int64       // of the victim, if not 0
+	fault     func(*site) // nil for unfired
+	shows     string      // a pattern for what the runbook prints under "Is it true"
+	byHand    func(*site) // what the runbook asks for under "Mend it" without a command, such as a repair; may be nil
+}
+
+// unfired is the one alert that no drill fires: that takes a bug, and the broker has no door for faults. Its runbook is run all the same.
+const unfired = "ChronikHandlerBug"
+
+func TestDrills(t *testing.T) {
+	if os.Getenv("CHRONIK_DRILLS") == "" {
+		t.Skip("needs root and some minutes: make drills")
+	}
+	for name, d := range drills {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			check, mend := runbook(t, name)
+			s := startSite(t, d.diskBytes)
+			s.prometheus.awaitSilence(t, name)
+			if name == unfired {
+				t.Log("NOT FIRED: only its runbook is run")
+				s.vars["INSTANCE"] = s.victim.HTTP
+			} else {
+				d.fault(s)
+				s.read(s.prometheus.awaitFiring(t, name))
+			}
+			if out := s.run(check...); !regexp.MustCompile(d.shows).MatchString(out) {
+				t.Errorf("the runbook does not show %q:\n%s", d.shows, out)
+			}
+			if name != unfired {
+				s.prometheus.awaitFiring(t, name) // still: it has not ended by itself
+			}
+			if d.byHand != nil {
+				d.byHand(s)
+			}
+			s.run(mend...)
+			s.prometheus.awaitSilence(t, name)
+			s.awaitWell()
+		})
+	}
+}
+
+// read takes the variables of a runbook from the labels of its alert.
+func (s *site) read(a alert) {
+	summary := a.Annotations["summary"]
+	if s.t.Log("fires:", summary); summary != strings.Join(strings.Fields(summary), " ") || strings.Contains(summary, "<") {
+		s.t.Error("the summary names a label that the alert lacks")
+	}
+	for label, value := range a.Labels {
+		s.vars[strings.ToUpper(label)] = value
+	}
+}
+
+var (
+	runbookForm = regexp.MustCompile(`(?s)^# \w+\n.*\n## What users notice\n.+\n## Is it true\n(.+)\n## Mend it\n(.+)\n## Why\n.+`)
+	shellBlock  = regexp.MustCompile("(?s)```sh\n(.*?)\n```")
+)
+
+// runbook returns the commands under "Is it true" and under "Mend it".
+func runbook(t *testing.T, name string) (check, mend []string) {
+	t.Helper()
+	text, err := os.ReadFile(root + "/docs/runbooks/" + name + ".md")
+	must(t, err)
+	parts := runbookForm.FindStringSubmatch(string(text))
+	if parts == nil {
+		t.Fatalf("the runbook of %s is not of the form %v", name, runbookForm)
+	}
+	commands := func(part string) (lines []string) {
+		for _, block := range shellBlock.FindAllStringSubmatch(part, -1) {
+			lines = append(lines, strings.Split(block[1], "\n")...)
+		}
+		return lines
+	}
+	return commands(parts[1]), commands(parts[2])
+}
+
+func TestEveryAlertIsCovered(t *testing.T) {
+	for _, a := range observe.Alerts {
+		if check, mend := runbook(t, a.Name); len(check) == 0 || len(mend) == 0 {
+			t.Errorf("the runbook of %s lacks commands", a.Name)
+		}
+		if d := drills[a.Name]; d.shows == "" || d.fault == nil && a.Name != unfired {
+			t.Errorf("%s lacks a drill", a.Name)
+		}
+		for _, firing := range []bool{true, false} {
+			if !slices.ContainsFunc(ruleCases[a.Name], func(c ruleCase) bool { return c.fires == firing }) {
+				t.Errorf("%s lacks a case for promtool in which fires is %v", a.Name, firing)
+			}
+		}
+	}
+	pages, err := os.ReadDir(root + "/docs/runbooks")
+	must(t, err)
+	if n := len(observe.Alerts); len(pages) != n || len(drills) != n || len(ruleCases) != n {
+		t.Errorf("%d alerts, but %d runbooks, %d drills, and cases of %d", n, len(pages), len(drills), len(ruleCases))
+	}
+}

@@ -1,0 +1,139 @@
+package drills
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"runtime"
+	"syscall"
+	"time"
+
+	"github.com/chronik-stream/chronik/integration/fleet"
+)
+
+const (
+	smallDisk    = 256 << 20
+	alterBrokers = "kafka-configs.sh --bootstrap-server $CHRONIK_BOOTSTRAP_SERVER --entity-type brokers --alter "
+)
+
+var drills = map[string]drill{
+	"ChronikNodeNotReady":      {fault: killWith("1,2,3"), shows: `(?s)connection refused.*\n3 .*fenced`},
+	"ChronikPartitionsOffline": {fault: killWith("3"), shows: `(?s)1 without a leader.*"orders"`},
+	"ChronikBelowMinISR":       {fault: killWith("1,3"), shows: `(?s)1 under min.insync.replicas.*"orders"`},
+	"ChronikNoController":      {fault: loseMajority, shows: `"controller":-1`},
+	"ChronikUnderReplicated":   {fault: cutOff, shows: `(?s)1 under-replicated.*"orders"`, byHand: func(s *site) { s.Links().Heal() }},
+	"ChronikDirectoryFailed":   {fault: turnReadOnly, shows: `read-only file system`, byHand: func(s *site) { must(s.t, fleet.Unmount(s.replica())) }},
+	"ChronikDiskFull":          {diskBytes: smallDisk, fault: fillDisk, shows: `(?s) (9\d|100)%.*orders-0`},
+	"ChronikDiskFillsUp":       {diskBytes: smallDisk, fault: fillSlowly, shows: `(?s) [6-9]\d%.*orders-0`},
+	"ChronikPartitionDamaged":  {fault: damageSegment, shows: `a segment is damaged.*orders-0`},
+	"ChronikRecordsMissing":    {fault: loseReplica, shows: `"topic": "orders"`},
+	"ChronikNodeNotSettled":    {fault: forgetThrottle, shows: `(?s)not in sync yet: 1.*throttled.rate=1000 `},
+	"ChronikSearchBehind":      {fault: starveIndex, shows: `search.cpu.percent=1 `},
+	"ChronikGroupFallsBehind":  {fault: stopConsumer, shows: `(?s)Members: +0.*orders +0 +10 +100 +90`},
+	"ChronikCertificateEnds":   {fault: shortCertificate, shows: `will expire`},
+	unfired:                    {shows: `chronik_wire_handler_panics_total`},
+}
+
+// replica is the victim's directory of the topic.
+func (s *site) replica() string { return s.victim.PartitionDir(topic, 0) }
+
+// killWith kills the victim while the topic has these replicas.
+func killWith(replicas string) func(*site) {
+	return func(s *site) {
+		s.create(replicas, "")
+		s.produce(10)
+		must(s.t, s.victim.Kill())
+	}
+}
+
+func loseMajority(s *site) {
+	for _, n := range s.Others(1) {
+		must(s.t, n.Kill())
+	}
+}
+
+// cutOff leaves the victim ready, and its own copy of the metadata says that all is well.
+func cutOff(s *site) {
+	s.create("1,2,3", "")
+	for _, n := range s.Others(s.victim.ID) {
+		s.Links().SetBoth(n.ID, s.victim.ID, fleet.Condition{Cut: true})
+	}
+}
+
+// turnReadOnly does to one directory what Linux does to a file system with errors. The next segment cannot be made.
+func turnReadOnly(s *site) {
+	s.create("3,1,2", "-c segment.bytes=100000")
+	must(s.t, syscall.Mount(s.replica(), s.replica(), "", syscall.MS_BIND, ""))
+	s.t.Cleanup(func() { _ = fleet.Unmount(s.replica()) }) // unless the drill has come that far
+	must(s.t, syscall.Mount("", s.replica(), "", syscall.MS_BIND|syscall.MS_REMOUNT|syscall.MS_RDONLY, ""))
+	s.load(100)
+}
+
+// fillTo produces until no more than a part of the victim's disk is free, and goes on at a rate.
+func (s *site) fillTo(free float64, perSecond int) {
+	s.create("3", "-c segment.bytes=2MB")
+	s.vars["SIZE"] = "20MB"
+	for {
+		var disk syscall.Statfs_t
+		if must(s.t, syscall.Statfs(s.victim.DataDir, &disk)); float64(disk.Bavail) <= free*float64(disk.Blocks) {
+			break
+		}
+		s.produce(1000)
+	}
+	s.load(perSecond)
+}
+
+func fillDisk(s *site)   { s.fillTo(0.08, 1000) }
+func fillSlowly(s *site) { s.fillTo(0.40, 500) }
+
+// damageSegment overwrites the first batch of the only replica, and lets a consumer come upon it.
+func damageSegment(s *site) {
+	s.create("3", "-c segment.bytes=1MB")
+	s.produce(3000)
+	segment, err := os.OpenFile(filepath.Join(s.replica(), "00000000000000000000.log"), os.O_WRONLY, 0)
+	must(s.t, err)
+	defer segment.Close()
+	_, err = segment.Write(make([]byte, 512))
+	must(s.t, err)
+	s.vars["LOG"], s.vars["GROUP"], s.vars["OFFSET"], s.vars["AGE"] = s.victim.Process().Log(), "billing", "1000", "1s"
+	s.client.AddConsumeTopics(topic)
+	s.repeat(time.Second, func(ctx context.Context) { s.client.PollFetches(ctx) })
+}
+
+func loseReplica(s *site) {
+	s.create("3", "")
+	s.produce(100)
+	must(s.t, s.victim.Stop(s.bounded()))
+	must(s.t, os.RemoveAll(s.replica()))
+	must(s.t, s.victim.Start(s.bounded()))
+}
+
+// forgetThrottle restarts the victim under the limit that a move has left behind.
+func forgetThrottle(s *site) {
+	s.create("1,2,3", "")
+	s.run(alterBrokers + "--entity-name $ID --add-config follower.replication.throttled.rate=1000")
+	must(s.t, s.victim.Stop(s.bounded()))
+	s.produce(30_000)
+	must(s.t, s.victim.Start(s.bounded()))
+}
+
+// starveIndex leaves indexing the smallest share that can be set. It does not yield on top of that, as it would on a busy machine:
+// a rest that begins at such a share lasts minutes, whatever the share becomes meanwhile.
+func starveIndex(s *site) {
+	s.create("3", "-c search.enable=true")
+	s.run(alterBrokers + "--entity-default --add-config search.cpu.percent=1,search.yield.ms=10000")
+	s.prometheus.await(s.t, "sum(changes(chronik_search_share[4s])) == 0")
+	s.produce(5000 * runtime.NumCPU()) // the share grows with the cores
+	s.load(100)
+}
+
+func stopConsumer(s *site) {
+	s.create("1,2,3", "")
+	s.produce(100)
+	s.run("chronik consume $TOPIC --group billing -n 10")
+}
+
+func shortCertificate(s *site) {
+	s.certificate("CERT", "KEY", 13*24*time.Hour)
+	s.certificate("NEW_CERT", "NEW_KEY", year)
+}

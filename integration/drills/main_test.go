@@ -1,0 +1,71 @@
+// Package drills tries the alerts, dashboards and runbooks of deploy/observe with a real Prometheus on live clusters.
+// The drills themselves need root and some minutes: `make drills`. All else here is part of `make test`.
+package drills
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/chronik-stream/chronik/integration/fleet"
+)
+
+const (
+	root  = "../.."
+	cache = root + "/.cache/integration"
+	// patience bounds each wait.
+	patience = 3 * time.Minute
+)
+
+// binary is the broker under test.
+var binary string
+
+func TestMain(m *testing.M) {
+	dir, err := os.MkdirTemp("", "chronik-drills")
+	if err == nil {
+		binary, err = fleet.Build(context.Background(), root, dir)
+	}
+	code := 1
+	if err == nil {
+		code = m.Run()
+	} else {
+		fmt.Fprintln(os.Stderr, err)
+	}
+	_ = os.RemoveAll(dir)
+	os.Exit(code)
+}
+
+// program finds prometheus or promtool.
+func program(t *testing.T, name string) string {
+	t.Helper()
+	for _, place := range []string{name, filepath.Join(cache, "prometheus/usr/bin", name)} {
+		if path, err := exec.LookPath(place); err == nil {
+			return path
+		}
+	}
+	t.Fatalf("%s is missing: run integration/setup.sh, or put it on PATH", name)
+	return ""
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// await asks until cond is nil, and not so often that the asking is a load.
+func await(t *testing.T, what string, cond func() error) {
+	t.Helper()
+	for began, tick := time.Now(), time.Tick(250*time.Millisecond); ; <-tick {
+		if err := cond(); err == nil {
+			return
+		} else if time.Since(began) > patience {
+			t.Fatalf("waiting for %s: %v", what, err)
+		}
+	}
+}

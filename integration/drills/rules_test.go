@@ -1,0 +1,119 @@
+package drills
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// ruleCase says whether an alert fires at a minute. A series is "NAME@INSTANCE VALUES", with a value a minute as promtool writes them.
+type ruleCase struct {
+	what   string
+	fires  bool
+	minute int
+	series []string
+}
+
+func fires(what string, minute int, series ...string) ruleCase {
+	return ruleCase{what, true, minute, series}
+}
+
+func silent(what string, minute int, series ...string) ruleCase {
+	return ruleCase{what, false, minute, series}
+}
+
+// above0 are the cases of a gauge that has to be above 0 for some minutes.
+func above0(metric string, minutes int, beside ...string) []ruleCase {
+	series := append(beside, metric+"@a 0x9 1x30")
+	return []ruleCase{fires("it lasts", 10+minutes, series...), silent("a minute earlier", 9+minutes, series...)}
+}
+
+// ofCluster adds those in which the node that says so cannot know.
+func ofCluster(metric string, minutes int) []ruleCase {
+	const inTouch, ready = "chronik_cluster_contact_age_seconds@a 0x40", "chronik_ready@a 1x40"
+	return append(above0(metric, minutes, inTouch, ready),
+		silent("the node is cut off", 30, metric+"@a 1x40", ready, "chronik_cluster_contact_age_seconds@a 0+60x40"),
+		silent("the node starts", 30, metric+"@a 1x40", inTouch, "chronik_ready@a 0x40"))
+}
+
+var ruleCases = map[string][]ruleCase{
+	"ChronikNodeNotReady": {
+		fires("down", 2, "up@a 0x5"),
+		fires("it crashes while it starts, again and again", 2, "up@a 0 1 0", "chronik_ready@a _ 0 stale"),
+		silent("a restart", 2, "up@a 0 1 1", "chronik_ready@a _ 0 1"),
+	},
+	"ChronikNoController": {
+		fires("nobody hears one", 2, "chronik_cluster_contact_age_seconds@a 0+60x5"),
+		silent("one node is cut off", 5, "chronik_cluster_contact_age_seconds@a 0+60x5", "chronik_cluster_contact_age_seconds@b 0x5"),
+	},
+	"ChronikPartitionsOffline": ofCluster("chronik_cluster_offline_partitions", 1),
+	"ChronikBelowMinISR":       ofCluster("chronik_cluster_under_min_isr_partitions", 2),
+	"ChronikUnderReplicated":   ofCluster("chronik_cluster_under_replicated_partitions", 15),
+	"ChronikDirectoryFailed":   above0("chronik_log_dir_failed", 0),
+	"ChronikDiskFull":          above0("chronik_log_disk_full", 0),
+	"ChronikRecordsMissing":    above0("chronik_broker_incomplete_partitions", 0),
+	"ChronikPartitionDamaged": append(above0("chronik_broker_damaged_partitions", 2, "chronik_log_dir_failed@a 0x40"),
+		silent("the whole directory has failed", 5, "chronik_broker_damaged_partitions@a 9x5", "chronik_log_dir_failed@a 1x5")),
+	"ChronikDiskFillsUp": {
+		fires("three hours left", 60, "chronik_log_disk_free_bytes@a 240-1x60", "chronik_log_disk_size_bytes@a 1000x60"),
+		silent("five hours left", 60, "chronik_log_disk_free_bytes@a 360-1x60", "chronik_log_disk_size_bytes@a 1000x60"),
+		silent("a burst on an empty disk", 30, "chronik_log_disk_free_bytes@a 1000-10x30", "chronik_log_disk_size_bytes@a 1000x30"),
+	},
+	"ChronikNodeNotSettled": {
+		fires("it serves and lags", 15, "chronik_settled@a 0x15", "chronik_ready@a 1x15"),
+		silent("a long start", 15, "chronik_settled@a 0x15", "chronik_ready@a 0x9 1x5"),
+	},
+	"ChronikSearchBehind": {
+		fires("it lasts", 10, "chronik_search_lag_seconds@a 20x10"),
+		silent("bursts", 10, "chronik_search_lag_seconds@a 60x4 1 60x4"),
+	},
+	"ChronikGroupFallsBehind": {
+		fires("it stands still", 35, "chronik_group_lag_seconds@a 0+60x60"),
+		fires("the leader changes meanwhile", 35, "chronik_group_lag_seconds@a 0+60x19 stale", "chronik_group_lag_seconds@b _x21 1260+60x30"),
+		silent("it catches up", 60, "chronik_group_lag_seconds@a 9000-60x60"),
+		silent("it keeps its distance", 60, "chronik_group_lag_seconds@a 600x60"),
+		silent("by seconds", 50, "chronik_group_lag_seconds@a 0+1x60"),
+	},
+	"ChronikCertificateEnds": {
+		fires("13 days", 5, "chronik_tls_expiry_seconds@a 1123200-60x5"),
+		silent("15 days", 5, "chronik_tls_expiry_seconds@a 1296000-60x5"),
+	},
+	"ChronikHandlerBug": {
+		fires("a panic", 30, "chronik_wire_handler_panics_total@a 0 1x70", "chronik_wire_handler_violations_total@a 0x70"),
+		fires("two answers", 30, "chronik_wire_handler_panics_total@a 0x70", "chronik_wire_handler_violations_total@a 0 1x70"),
+		silent("long ago", 70, "chronik_wire_handler_panics_total@a 0 1x70", "chronik_wire_handler_violations_total@a 0x70"),
+	},
+}
+
+// TestRules has promtool check the file that users get, with its true durations.
+func TestRules(t *testing.T) {
+	t.Parallel()
+	rules, err := filepath.Abs(root + "/deploy/prometheus/rules.yml")
+	must(t, err)
+	text := fmt.Appendf(nil, "rule_files: [%q]\ntests:\n", rules)
+	for name, cases := range ruleCases {
+		for _, c := range cases {
+			text = fmt.Appendf(text, "- name: %q\n  interval: 1m\n  input_series:\n", c.what)
+			for _, s := range c.series {
+				metric, rest, _ := strings.Cut(s, "@")
+				instance, values, _ := strings.Cut(rest, " ")
+				text = fmt.Appendf(text, "  - {series: '%s{job=\"chronik\", instance=%q}', values: %q}\n", metric, instance, values)
+			}
+			want := ""
+			if c.fires {
+				want = "{labels: '{}', value: 1}"
+			}
+			text = fmt.Appendf(text, "  promql_expr_test:\n  - {expr: 'count(ALERTS{alertname=%q, alertstate=\"firing\"})', eval_time: %dm, exp_samples: [%s]}\n", name, c.minute, want)
+		}
+	}
+	tests := filepath.Join(t.TempDir(), "tests.yml")
+	must(t, os.WriteFile(tests, text, 0o644))
+	for _, args := range [][]string{{"check", "rules", rules}, {"test", "rules", tests}} {
+		if out, err := exec.CommandContext(t.Context(), program(t, "promtool"), args...).CombinedOutput(); err != nil {
+			t.Errorf("promtool %v: %v\n%s", args, err, out)
+		}
+	}
+}
