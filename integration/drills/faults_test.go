@@ -120,11 +120,11 @@ func forgetThrottle(s *site) {
 // starveIndex leaves indexing the smallest share that can be set. It does not yield on top of that, as it would on a busy machine:
 // a rest that begins at such a share lasts minutes, whatever the share becomes meanwhile.
 func starveIndex(s *site) {
-	s.create("3", "-c search.enable=true")
+	s.create("3", "")
 	s.run(alterBrokers + "--entity-default --add-config search.cpu.percent=1,search.yield.ms=10000")
 	s.prometheus.await(s.t, "sum(changes(chronik_search_share[4s])) == 0")
-	s.produce(5000 * runtime.NumCPU()) // the share grows with the cores
-	s.load(100)
+	s.produce(2500 * runtime.NumCPU()) // the share grows with the cores
+	s.run("chronik topic alter $TOPIC --set search.enable=true")
 }
 
 func stopConsumer(s *site) {
