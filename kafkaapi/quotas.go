@@ -31,11 +31,10 @@ func (a *API) meter(api wire.API) wire.API {
 		a.hold(r, limits, raftmeta.RequestPercentage, limits.Debt(raftmeta.RequestPercentage, began))
 		handle(r)
 		took := r.Took()
-		now := began.Add(took) // reading the clock would cost more than the rest of this
 		if api.Waits {
 			took = min(took, workOfWaiting)
 		}
-		limits.Take(raftmeta.RequestPercentage, 100*took.Seconds(), now)
+		limits.Take(raftmeta.RequestPercentage, 100*took.Seconds(), began)
 	}
 	return api
 }
@@ -46,16 +45,16 @@ const workOfWaiting = time.Millisecond
 // limits finds what the caller is held to, nil if nobody has a quota. Only inside the handler.
 func (a *API) limits(r *wire.Request) *quota.Limits {
 	s := r.Session
-	if !a.quotas.Any(s.Tenant) || s.Principal == rights.Local {
-		if s.Limits != nil {
-			r.UpdateSession(func(s *wire.Session) { s.Limits = nil })
-		}
+	found, _ := s.Limits.(*quota.Limits)
+	if found == nil && !a.quotas.Any(s.Tenant) || s.Principal == rights.Local {
 		return nil
 	}
-	found, _ := s.Limits.(*quota.Limits)
 	user := strings.TrimPrefix(cmp.Or(s.Principal, rights.Anonymous), "User:")
 	limits := a.quotas.Of(quota.Client{Tenant: s.Tenant, User: user, ID: r.ClientID}, found)
 	if limits != found {
+		if !a.quotas.Any(s.Tenant) {
+			limits = nil
+		}
 		r.UpdateSession(func(s *wire.Session) { s.Limits = limits })
 	}
 	return limits

@@ -15,6 +15,7 @@ type Limits struct {
 	basis  basis
 	of     [raftmeta.QuotaKeys][]limit
 	paid   [raftmeta.QuotaKeys]atomic.Int64 // in advance, in millionths
+	behind [raftmeta.QuotaKeys]atomic.Bool  // the last payment was not due yet
 }
 
 // limit is one of them.
@@ -60,12 +61,15 @@ func (l *Limits) Take(key raftmeta.QuotaKey, n float64, now time.Time) (wait tim
 		paid.Add(-amount) // below zero if another goroutine was faster, and then owed
 		return l.Debt(key, now)
 	}
-	if inAdvance*n <= l.rate(key)*mostAdvance.Seconds() && l.Debt(key, now) == 0 {
+	if inAdvance*n <= l.rate(key)*mostAdvance.Seconds() && l.debt(key, now) == 0 {
 		paid.Add((inAdvance - 1) * amount)
 		n *= inAdvance
 	}
 	for i := range l.on(key) {
 		wait = max(wait, l.of[key][i].charge(n, savedOf(key), l.keeper.clock(now)))
+	}
+	if was := l.behind[key].Load(); was != (wait > 0) {
+		l.behind[key].Store(!was)
 	}
 	return wait
 }
@@ -85,8 +89,16 @@ func (l *Limits) on(key raftmeta.QuotaKey) []limit {
 	return l.of[key]
 }
 
-// Debt is how long the client has to wait until all that it took has come due.
-func (l *Limits) Debt(key raftmeta.QuotaKey, now time.Time) (wait time.Duration) {
+// Debt is how long the client has to wait until all that it took has come due. While it lives on an advance that was due when it paid,
+// it looks at no bucket.
+func (l *Limits) Debt(key raftmeta.QuotaKey, now time.Time) time.Duration {
+	if l == nil || l.paid[key].Load() > 0 && !l.behind[key].Load() {
+		return 0
+	}
+	return l.debt(key, now)
+}
+
+func (l *Limits) debt(key raftmeta.QuotaKey, now time.Time) (wait time.Duration) {
 	for i := range l.on(key) {
 		wait = max(wait, l.of[key][i].debt(l.keeper.clock(now)))
 	}
