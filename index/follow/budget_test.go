@@ -2,6 +2,7 @@ package follow
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -66,4 +67,20 @@ func TestCollectingEndsWithinLinger(t *testing.T) {
 			t.Errorf("%d records for %v: %v, want %v", c.docs, c.cost, got, c.want)
 		}
 	}
+}
+
+func TestALargerShareEndsARest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		k := &Keeper{opt: Options{Now: time.Now}, budget: newBudget(func() Settings {
+			if time.Since(began) < 3*time.Second {
+				return Settings{CPUPercent: 1}
+			}
+			return Settings{CPUPercent: 100}
+		})}
+		k.rest(t.Context(), time.Duration(k.budget.cores()*float64(200*time.Second)))
+		if took := time.Since(began); took < 3*time.Second || took > 5*time.Second {
+			t.Errorf("a rest of 200 s, of which all but three count a hundredfold, takes %v", took)
+		}
+	})
 }

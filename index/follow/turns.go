@@ -68,7 +68,17 @@ func (k *Keeper) takeTurns(ctx context.Context) {
 		if !inDebt {
 			k.opt.Allowance.Spend(tenant, cost)
 		}
-		_ = deadline.Sleep(ctx, k.budget.account.pay(k.opt.Now(), cost, k.budget.cores()))
+		k.rest(ctx, cost)
+	}
+}
+
+// rest pays for work. The share may change meanwhile, so a long rest is worked out anew each second.
+func (k *Keeper) rest(ctx context.Context, cost time.Duration) {
+	for ; ; cost = 0 {
+		left := k.budget.account.pay(k.opt.Now(), cost, k.budget.cores())
+		if deadline.Sleep(ctx, min(left, time.Second)) != nil || left <= time.Second {
+			return
+		}
 	}
 }
 
