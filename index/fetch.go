@@ -56,19 +56,23 @@ func (s *Searcher) readHere(ctx context.Context, q *reading) (*reads, error) {
 }
 
 // readInTurn reads records of one partition. If opening a batch panics, this read has failed, and nothing else.
-func (s *Searcher) readInTurn(ctx context.Context, shard *follow.Shard, offsets []int64, take func(*schema.Record) error) (err error) {
+func (s *Searcher) readInTurn(ctx context.Context, shard *follow.Shard, offsets []int64, take func(*schema.Record) error) error {
 	p := shard.Partition()
 	if err := s.gate.reads.Take(ctx, p.Tenant, 1); err != nil {
 		return err
 	}
-	defer s.gate.reads.Give(1)
-	defer func() {
-		if v := recover(); v != nil {
-			s.o.Logger.Error("reading hits panicked", "topic", p.Topic, "partition", p.Partition, "panic", v, "stack", string(debug.Stack()))
-			err = fmt.Errorf("panic: %v", v)
-		}
-	}()
-	return shard.Records(ctx, offsets, take)
+	done := make(chan error, 1)
+	s.gate.crew.Go(func() {
+		defer s.gate.reads.Give(1)
+		defer func() {
+			if v := recover(); v != nil {
+				s.o.Logger.Error("reading hits panicked", "topic", p.Topic, "partition", p.Partition, "panic", v, "stack", string(debug.Stack()))
+				done <- fmt.Errorf("panic: %v", v)
+			}
+		}()
+		done <- shard.Records(ctx, offsets, take)
+	})
+	return <-done
 }
 
 func recordSize(r *schema.Record) int {

@@ -5,14 +5,16 @@ import (
 
 	"github.com/chronik-stream/chronik/index/follow"
 	"github.com/chronik-stream/chronik/internal/fair"
+	"github.com/chronik-stream/chronik/internal/lowprio"
 )
 
-// gate lets as many chunks of a node be searched at once as it has cores: more would only make all of them slower, and producers too.
+// gate lets as many chunks of a node be searched at once as it has cores: more would only make all of them slower.
 // It bounds how many searches wait for that.
 type gate struct {
 	cores  int
 	chunks *fair.Pool
-	reads  *fair.Pool // of hits. They do not wait for chunks: a search whose time is up still shows what it has found
+	reads  *fair.Pool    // of hits. They do not wait for chunks: a search whose time is up still shows what it has found
+	crew   *lowprio.Crew // works for both, so that producers and consumers do not wait for searches
 
 	mu       sync.Mutex // guards the fields below
 	searches int
@@ -20,7 +22,7 @@ type gate struct {
 }
 
 func newGate(cores int) *gate {
-	return &gate{cores: cores, chunks: fair.NewPool(int64(cores)), reads: fair.NewPool(int64(cores)), of: map[string]int{}}
+	return &gate{cores: cores, chunks: fair.NewPool(int64(cores)), reads: fair.NewPool(int64(cores)), crew: lowprio.NewCrew(2 * cores), of: map[string]int{}}
 }
 
 // enter admits a search, which leaves again, or says that too many wait. Where other tenants have filled the queue, one is still let in up to

@@ -107,6 +107,7 @@ func (s *Searcher) settings() Settings {
 
 // Run keeps up with how far the other nodes are, and copies what their indexes have and those of this node lack, until ctx ends.
 func (s *Searcher) Run(ctx context.Context) error {
+	defer s.gate.crew.Close()
 	var copying sync.WaitGroup
 	defer copying.Wait()
 	copying.Go(func() { s.o.Keeper.Copy(ctx, s.copySources) })

@@ -167,7 +167,9 @@ func (v *visit) each(ctx context.Context, skip func(*piece) bool, look func(cont
 			v.s.gate.chunks.Give(1)
 			continue
 		}
-		running.Go(func() {
+		running.Add(1)
+		v.s.gate.crew.Go(func() {
+			defer running.Done()
 			defer v.s.gate.chunks.Give(1)
 			began := time.Now()
 			defer func() { v.work.Add(int64(time.Since(began))) }()

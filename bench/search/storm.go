@@ -10,6 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/chronik-stream/chronik/bench/bar"
 )
 
 const stormClients = 32
@@ -52,6 +54,7 @@ func (b *bench) produceInStorm(ctx context.Context, l *lab) error {
 	b.report.add(what+", p99 without searches", milliseconds(calm.latency.Quantile(0.99)), "ms", foreign, nil)
 	b.report.add(fmt.Sprintf("%s, p50 while %d clients search", what, stormClients), milliseconds(stormy.latency.Quantile(0.5)), "ms", foreign, nil)
 	b.report.add(fmt.Sprintf("%s, p99 while %d clients search", what, stormClients), milliseconds(stormy.latency.Quantile(0.99)), "ms", foreign, nil)
+	b.report.add(what+", p99 with searches to that without", float64(stormy.latency.Quantile(0.99))/float64(calm.latency.Quantile(0.99)), "", foreign, bar.AtMost(1.1)) // as commit bf47705 has it
 	b.report.add("searches answered meanwhile", float64(storm.answered.Load())/took.Seconds(), "a second", foreign, nil)
 	b.report.add("searches refused as too many", float64(storm.refused.Load())/took.Seconds(), "a second", foreign, nil)
 	return nil
