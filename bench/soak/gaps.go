@@ -1,0 +1,96 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/chronik-stream/chronik/integration/fleet"
+)
+
+const (
+	probePace = 100 * time.Millisecond
+	leastGap  = time.Second // a longer time between two successes of a probe counts, and then all of it
+	// machine is the probe that asks nothing of the cluster: it sleeps, and syncs a file.
+	machine    = "machine"
+	leastStall = 3 * probePace
+)
+
+type gap struct {
+	probe    string
+	from, to time.Time
+}
+
+func (g gap) length() time.Duration { return g.to.Sub(g.from) }
+
+func (g gap) String() string {
+	return fmt.Sprintf("%s for %.2f s from %s", g.probe, g.length().Seconds(), g.from.Format("15:04:05.000"))
+}
+
+// watch hears of each success of each probe. Its methods may be called from any goroutine.
+type watch struct {
+	mu   sync.Mutex // guards the fields below
+	last map[string]time.Time
+	gaps []gap
+}
+
+// add makes a probe known, and returns what it calls after each success.
+func (w *watch) add(probe string) (succeeded func()) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.last[probe] = time.Now()
+	return func() {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		g := gap{probe, w.last[probe], time.Now()}
+		if w.last[probe] = g.to; g.length() > leastGap || probe == machine && g.length() > leastStall {
+			w.gaps = append(w.gaps, g)
+		}
+	}
+}
+
+// take returns the gaps since the last call. It waits for a success of each probe first, so that none is left open.
+func (w *watch) take(ctx context.Context) (gaps []gap, err error) {
+	began := time.Now()
+	err = fleet.Eventually(ctx, func() error {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		for probe, last := range w.last {
+			if last.Before(began) || time.Since(last) > leastGap {
+				return fmt.Errorf("no success of %v", gap{probe, last, time.Now()})
+			}
+		}
+		gaps, w.gaps = w.gaps, nil
+		return nil
+	})
+	return gaps, err
+}
+
+// cost is the seconds of the probe that fared worst.
+func cost(gaps []gap) (worst float64) {
+	sums := map[string]float64{}
+	for _, g := range gaps {
+		if g.probe != machine {
+			sums[g.probe] += g.length().Seconds()
+			worst = max(worst, sums[g.probe])
+		}
+	}
+	return worst
+}
+
+// explained tells whether none of them would be a gap without the time in which the machine stood still.
+func explained(gaps []gap) bool {
+	for _, g := range gaps {
+		left := g.length()
+		for _, stall := range gaps {
+			if stall.probe == machine {
+				left -= max(0, min(g.length(), stall.length(), g.to.Sub(stall.from), stall.to.Sub(g.from)))
+			}
+		}
+		if left > leastGap {
+			return false
+		}
+	}
+	return true
+}

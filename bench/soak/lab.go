@@ -1,0 +1,123 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"sync"
+	"time"
+
+	"github.com/chronik-stream/chronik/integration/fleet"
+	"github.com/chronik-stream/chronik/internal/deadline"
+)
+
+const (
+	nodes    = 3
+	shortest = 20 * time.Minute
+	roundIn  = 10 * time.Minute // a slice has each fault once for so much of its length, or leastSamples times
+	warmUp   = 5                // minutes after the last start, in which a node may grow
+	patience = 2 * time.Minute  // for the cluster to be whole, and for each probe to succeed
+)
+
+// lab is a cluster with its clients.
+type lab struct {
+	dir         string
+	log         io.Writer
+	fleet       *fleet.Fleet
+	watch       watch
+	clients     sync.WaitGroup
+	stopClients func()
+}
+
+// openLab goes on with the data in dir, if there are any. It returns when each probe has had a success.
+func openLab(ctx context.Context, binary, dir string, log io.Writer) (*lab, error) {
+	f, err := fleet.New(fleet.Options{Binary: binary, Dir: dir, Nodes: nodes, Settings: hurried, Flags: []string{"--watchdog", "1s"}})
+	if err != nil {
+		return nil, err
+	}
+	life, stop := context.WithCancel(context.WithoutCancel(ctx))
+	l := &lab{dir: dir, log: log, fleet: f, watch: watch{last: map[string]time.Time{}}, stopClients: stop}
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	if err = makeWhole(ctx, f); err == nil {
+		err = l.createTopics(ctx)
+	}
+	if err == nil {
+		l.startClients(life)
+		_, err = l.settle(ctx)
+	}
+	if err != nil {
+		return nil, errors.Join(err, l.close())
+	}
+	return l, nil
+}
+
+func (l *lab) close() error {
+	l.stopClients()
+	l.clients.Wait()
+	return l.fleet.Close()
+}
+
+// settle waits until the cluster is as it should be, and returns the gaps up to then.
+func (l *lab) settle(ctx context.Context) ([]gap, error) {
+	if err := errors.Join(makeWhole(ctx, l.fleet), awaitLeaders(ctx, l.fleet), deadline.Sleep(ctx, leastGap)); err != nil {
+		return nil, err
+	}
+	return l.watch.take(ctx)
+}
+
+// soak fills in s. The faults come first, so that the nodes then run for long without a start, which would hide a leak. If ctx ends, what was
+// seen until then counts.
+func (l *lab) soak(ctx context.Context, length time.Duration, s *slice) (err error) {
+	defer func() {
+		if err != nil && ctx.Err() == nil {
+			s.unexplained++
+		}
+	}()
+	end := time.Now().Add(length)
+	for i := range max(leastSamples, int(length/roundIn)) * len(faults) {
+		if err := l.strike(ctx, i%len(faults), l.fleet.Nodes()[rand.IntN(nodes)], s); err != nil {
+			return err
+		}
+	}
+	var readings []reading
+	for time.Until(end) > time.Minute || len(readings) < 2*warmUp {
+		r, err := l.leaveAlone(ctx, time.Minute, s)
+		if err != nil {
+			return err
+		}
+		readings = append(readings, r)
+	}
+	return judgeAgeing(readings[warmUp:], l.log)
+}
+
+func (l *lab) strike(ctx context.Context, kind int, victim *fleet.Node, s *slice) error {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	struck := faults[kind].strike(ctx, l.fleet, victim)
+	gaps, err := l.settle(ctx)
+	if err := errors.Join(struck, err); err != nil {
+		return fmt.Errorf("%s: %w", faults[kind].name, err)
+	}
+	s.costs[kind] = append(s.costs[kind], cost(gaps))
+	fmt.Fprintf(l.log, "%s costs %.2f s %v\n", faults[kind].name, cost(gaps), gaps)
+	return nil
+}
+
+func (l *lab) leaveAlone(ctx context.Context, d time.Duration, s *slice) (reading, error) {
+	ctx, cancel := context.WithTimeout(ctx, d+patience)
+	defer cancel()
+	slept := deadline.Sleep(ctx, d)
+	gaps, err := l.watch.take(ctx)
+	if err := errors.Join(slept, err); err != nil {
+		return reading{}, err
+	}
+	if !explained(gaps) {
+		return reading{}, fmt.Errorf("nothing explains %v: see the logs in %s", gaps, l.dir)
+	}
+	s.hours, s.stalls = s.hours+d.Hours(), s.stalls+cost(gaps)
+	fmt.Fprintf(l.log, "%.2f hours %v\n", s.hours, gaps)
+	return read(ctx, l.fleet)
+}

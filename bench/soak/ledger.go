@@ -1,0 +1,84 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"strconv"
+	"strings"
+)
+
+// slice is one run, and a line of the ledger.
+type slice struct {
+	commit      string
+	hours       float64                // in which nothing was broken on purpose
+	stalls      float64                // seconds of gaps in those hours while the machine stood still
+	unexplained int                    // other gaps, and whatever else failed
+	costs       [len(faults)][]float64 // seconds of gaps of each fault, by its kind
+}
+
+func header() string {
+	text := "commit\thours\tstall_seconds\tunexplained"
+	for _, f := range faults {
+		text += "\t" + f.name + "_seconds"
+	}
+	return text
+}
+
+func (s slice) String() string {
+	text := fmt.Sprintf("%s\t%.3f\t%.2f\t%d", s.commit, s.hours, s.stalls, s.unexplained)
+	for _, costs := range s.costs {
+		var each []string
+		for _, c := range costs {
+			each = append(each, fmt.Sprintf("%.2f", c))
+		}
+		text += "\t" + cmp.Or(strings.Join(each, ","), "-")
+	}
+	return text
+}
+
+func parseSlice(line string) (s slice, err error) {
+	columns := strings.Fields(line)
+	if want := len(strings.Fields(header())); len(columns) != want {
+		return s, fmt.Errorf("%d columns, want %d", len(columns), want)
+	}
+	number := func(text string) float64 {
+		n, wrong := strconv.ParseFloat(text, 64)
+		err = cmp.Or(err, wrong)
+		return n
+	}
+	s = slice{commit: columns[0], hours: number(columns[1]), stalls: number(columns[2]), unexplained: int(number(columns[3]))}
+	for kind, column := range columns[4:] {
+		for text := range strings.SplitSeq(column, ",") {
+			if text != "-" {
+				s.costs[kind] = append(s.costs[kind], number(text))
+			}
+		}
+	}
+	return s, err
+}
+
+func readLedger(path string) (ledger []slice, err error) {
+	text, err := os.ReadFile(path)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	for i, line := range strings.Split(strings.TrimSpace(string(text)), "\n")[1:] {
+		s, err := parseSlice(line)
+		if err != nil {
+			return nil, fmt.Errorf("%s, line %d: %w", path, i+2, err)
+		}
+		ledger = append(ledger, s)
+	}
+	return ledger, nil
+}
+
+func writeLedger(path string, ledger []slice) error {
+	text := fmt.Appendln(nil, header())
+	for _, s := range ledger {
+		text = fmt.Appendln(text, s)
+	}
+	return os.WriteFile(path, text, 0o666)
+}

@@ -1,0 +1,113 @@
+package main
+
+import (
+	"io"
+	"os"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/chronik-stream/chronik/integration/fleet"
+)
+
+func sliceOf(commit string, hours, stalls float64, unexplained int) slice {
+	s := slice{commit: commit, hours: hours, stalls: stalls, unexplained: unexplained}
+	for kind := range s.costs {
+		s.costs[kind] = slices.Repeat([]float64{2}, 8) // 29 a week: 58 s
+	}
+	return s
+}
+
+func TestWhatSlicesAllow(t *testing.T) {
+	for want, ledger := range map[string][]slice{
+		"less than 833 s of gaps (99.86 %": {sliceOf("a", 5, 0, 0), sliceOf("b", 100, 0, 0), sliceOf("a", 3, 0, 0)},
+		"that takes 12 such hours":         {sliceOf("a", 11, 0, 0)},
+		"So 99.9 % holds":                  {sliceOf("a", 12, 0, 0)},
+		"and 1.0 real hours":               {sliceOf("a", 100, 0, 0), sliceOf("a", 5, 0, 1), sliceOf("a", 1, 0, 0)},
+		"it has no hours":                  {sliceOf("a", 100, 0, 1)},
+		"costs more than it allows":        {sliceOf("a", 168, 600, 0)},
+		`"kill" 0 times`:                   {{commit: "a", hours: 100}},
+	} {
+		path := filepath.Join(t.TempDir(), "soak.tsv")
+		if err := writeLedger(path, ledger); err != nil {
+			t.Fatal(err)
+		}
+		read, err := readLedger(path)
+		if got := weekOf(read, "a").String(); err != nil || !reflect.DeepEqual(read, ledger) || !strings.Contains(got, want) {
+			t.Errorf("%v is read as %v (%v) and says %q, want %q", ledger, read, err, got, want)
+		}
+	}
+}
+
+func TestThePageSaysWhatTheLedgerDoes(t *testing.T) {
+	var said strings.Builder
+	if err := run(t.Context(), []string{"--minutes", "0", "--ledger", "../../docs/soak.tsv"}, &said, io.Discard); err != nil {
+		t.Fatal(err)
+	}
+	if page, err := os.ReadFile("../../docs/uptime.md"); err != nil || !strings.Contains(string(page), said.String()) {
+		t.Errorf("docs/uptime.md (%v) has to say:\n%s", err, &said)
+	}
+}
+
+func TestStallsExplainTheirOwnTimeOnly(t *testing.T) {
+	of := func(probe string, from, to int64) gap { return gap{probe, time.Unix(from, 0), time.Unix(to, 0)} }
+	gaps := []gap{of("commit", 10, 15), of("search", 10, 12), of("search", 12, 14), of(machine, 0, 13)}
+	if cost(gaps) != 5 || explained(gaps) || !explained(gaps[1:]) {
+		t.Errorf("%v s; explained: %v, and without the first %v", cost(gaps), explained(gaps), explained(gaps[1:]))
+	}
+}
+
+// TestLab: the probes see the death of all nodes, the next slice goes on with the data, and the nodes have all that ageing is judged by.
+func TestLab(t *testing.T) {
+	dir := t.TempDir()
+	binary, err := fleet.Build(t.Context(), "../..", dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	inLab := func(do func(*lab)) {
+		l, err := openLab(t.Context(), binary, dir, t.Output())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer l.close()
+		do(l)
+	}
+	inLab(func(l *lab) {
+		const all = len(faults) - 1
+		var s slice
+		if err := l.strike(t.Context(), all, nil, &s); err != nil || s.costs[all][0] < restartAfter.Seconds() {
+			t.Fatalf("%v: %v", s, err)
+		}
+	})
+	inLab(func(l *lab) {
+		r, err := read(t.Context(), l.fleet)
+		for _, w := range wheels {
+			if _, ok := r.of[0][w.metric]; !ok {
+				t.Errorf("no %s: %v", w.metric, err)
+			}
+		}
+	})
+}
+
+func TestAgeing(t *testing.T) {
+	judge := func(turns, leak float64) error {
+		var readings []reading
+		for minute := range 10 {
+			hours, node := float64(minute)/60, map[string]float64{}
+			for _, w := range wheels {
+				node[w.metric] = turns * hours * w.weekly / nodes
+			}
+			for _, s := range stocks {
+				node[s.metric] = (0.5 + leak*hours) * s.most
+			}
+			readings = append(readings, reading{time.Unix(60*int64(minute), 0), [nodes]map[string]float64{node, node, node}})
+		}
+		return judgeAgeing(readings, io.Discard)
+	}
+	if good, slow, leaky := judge(1.1, 0.1), judge(0.9, 0), judge(1.1, 0.5); good != nil || slow == nil || leaky == nil {
+		t.Errorf("good: %v; slow wheels: %v; a leak: %v", good, slow, leaky)
+	}
+}
