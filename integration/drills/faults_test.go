@@ -117,8 +117,7 @@ func forgetThrottle(s *site) {
 	must(s.t, s.victim.Start(s.bounded()))
 }
 
-// starveIndex leaves indexing the smallest share that can be set. It does not yield on top of that, as it would on a busy machine:
-// a rest that begins at such a share lasts minutes, whatever the share becomes meanwhile.
+// starveIndex leaves indexing the smallest share that can be set. It does not yield on top of that, as it would on a busy machine.
 func starveIndex(s *site) {
 	s.create("3", "")
 	s.run(alterBrokers + "--entity-default --add-config search.cpu.percent=1,search.yield.ms=10000")
