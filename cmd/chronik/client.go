@@ -83,7 +83,10 @@ func (f *clientFlags) reach(a *app, seeds []string, opts []kgo.Opt) (*kgo.Client
 	defer cancel()
 	err = client.Ping(ctx)
 	for hungUp(err) && deadline.Sleep(ctx, pollPause) == nil {
-		err = client.Ping(ctx)
+		again := client.Ping(ctx)
+		if end, _ := ctx.Deadline(); again == nil || time.Now().Before(end) { // a try that was cut short says nothing about the node
+			err = again
+		}
 	}
 	switch {
 	case err == nil:
