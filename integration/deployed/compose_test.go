@@ -78,6 +78,8 @@ func startEngine(t *testing.T, dir string) {
 	engine := exec.Command("dockerd", "--data-root", filepath.Join(dir, "docker"), "--storage-driver", "vfs", "--iptables=false", "--bridge", "none",
 		"--exec-opt", "native.cgroupdriver=cgroupfs", "--cgroup-parent", "/"+group)
 	must(t, start(engine, filepath.Join(dir, "dockerd.log")))
-	t.Cleanup(func() { sh(t, `docker ps -aq | xargs -r docker rm -f; find /sys/fs/cgroup -maxdepth 2 -name $1 -delete`, group) })
+	t.Cleanup(func() {
+		sh(t, `docker ps -aq | xargs -r docker rm -f; find /sys/fs/cgroup -maxdepth 2 -name $1 -delete`, group)
+	})
 	await(t, `docker info`)
 }
