@@ -175,7 +175,7 @@ func commits(t *testing.T, on *Node, n int) time.Duration {
 }
 
 // TestProposerHearsOfTheCommitAtOnce: the leader says half a second late what is committed, but who asked knows. Only where the
-// entry itself comes after the answer does it wait for the leader.
+// entry itself comes long after the answer does it wait for the leader.
 func TestProposerHearsOfTheCommitAtOnce(t *testing.T) {
 	const late = 500 * time.Millisecond
 	_, followers := forwarding(t, func(o *Options) { o.commitTimeout = late })

@@ -28,6 +28,8 @@ const (
 	maxCommitted = 64
 	// farBehind is more entries than can be on their way into the log of a server that keeps up.
 	farBehind = 64
+	// entryWait is how long the leader takes at most to say by itself what is committed.
+	entryWait = 20 * time.Millisecond
 	// outcomesKept is how many entries back a forwarded one can be before what it came to is forgotten.
 	outcomesKept = 4096
 )
@@ -132,32 +134,47 @@ func (n *Node) tellAll() {
 	for {
 		select {
 		case by := <-n.committed:
-			n.tell(by)
+			if n.tell(by) && n.awaitEntry(by.entry.Index) {
+				n.tell(by)
+			}
 		case <-n.closed:
 			return
 		}
 	}
 }
 
+// awaitEntry waits for an entry that the news of its commit has overtaken, unless there is later news.
+func (n *Node) awaitEntry(index uint64) (there bool) {
+	for end := time.Now().Add(entryWait); n.raft.LastIndex() < index; time.Sleep(time.Millisecond) {
+		if len(n.committed) > 0 || time.Now().After(end) {
+			return false
+		}
+	}
+	return true
+}
+
 // tell lets the library of this server know what its leader would tell it 10 to 20 ms later (CommitTimeout): that an entry
 // is committed. The message is the leader's own, with the entry's true term, by which a server that holds another
-// entry there, or none yet, knows to ignore it, and waits for the leader's.
+// entry there, or none yet, knows to ignore it.
 //
 // The library also takes it for a sign of life of the leader, which LastContact tells and cluster.Node's Isolated and
 // OutOfTouch go by. That is true: the leader has answered this node, or sent it the entry, a moment ago.
-func (n *Node) tell(by committedBy) {
+func (n *Node) tell(by committedBy) (ignored bool) {
 	behind := n.raft.LastIndex()+farBehind < by.entry.Index // it would only warn of that
 	if by.entry.Term == 0 || behind || n.raft.CommitIndex() >= by.entry.Index {
-		return
+		return false
 	}
 	id, at := raft.ServerID(by.leader.ID), raft.ServerAddress(by.leader.Address)
 	request := &raft.AppendEntriesRequest{
 		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(id), Addr: n.transport.EncodePeer(id, at)},
 		Term:      by.entry.Term, PrevLogEntry: by.entry.Index, PrevLogTerm: by.entry.Term, LeaderCommitIndex: by.entry.Index,
 	}
-	if err := n.transport.AppendEntries(n.id, n.transport.LocalAddr(), request, &raft.AppendEntriesResponse{}); err != nil {
+	var response raft.AppendEntriesResponse
+	if err := n.transport.AppendEntries(n.id, n.transport.LocalAddr(), request, &response); err != nil {
 		n.log.Debug("the leader has to say itself what is committed", "err", err)
+		return false
 	}
+	return !response.Success
 }
 
 // applyHere commits an entry as the leader.
