@@ -129,6 +129,19 @@ image: build ## Container image from the static binary, without pulling anything
 compose-test: ## Run the compose file in a Docker engine of the test, and restart its nodes under load ROUNDS times (needs root)
 	$(DEPLOYED) -run '^TestCompose$$'
 
+.PHONY: dist dist-test kube-test
+dist: ## Write archives, deb and rpm packages, images and checksums into dist: the same bytes for the same commit
+	rm -rf dist
+	GOTOOLCHAIN=go1.26.8 $(GO) run -C deploy/release .
+
+DEPLOYED = $(TEST) -count=1 -v -timeout 0 -tags deployed ./integration/deployed $(ROUNDS:%=-rounds %)
+
+dist-test: dist ## Make it again and compare; install it, and restart three nodes under systemd ROUNDS times (needs root)
+	$(DEPLOYED) -run '^TestDist$(ONLY)'
+
+kube-test: build ## Let Kubernetes' control plane check the manifests, and roll and drain real nodes ROUNDS times (needs root)
+	$(DEPLOYED) -run '^TestKube$(ONLY)'
+
 tools: ## Check that what the tests need is here
 	@command -v $(GO) >/dev/null || { echo 'Go 1.26 or newer is needed: https://go.dev/dl'; exit 1; }
 
