@@ -1,10 +1,15 @@
 package main
 
 import (
+	"bufio"
+	"context"
+	"errors"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -125,5 +130,30 @@ func TestSignalsEndWhatWaits(t *testing.T) {
 			}
 			p.endsWith(t, 128+int(signal))
 		})
+	}
+}
+
+// TestANodeThatFailsInItsStopSaysSo: a service manager takes 143 for success, so that is only for a start that a signal has cut short.
+func TestANodeThatFailsInItsStopSaysSo(t *testing.T) {
+	dir := t.TempDir()
+	args := []string{"serve", "--data-dir", dir}
+	for _, port := range []string{"kafka", "peer", "gossip", "http"} {
+		args = append(args, "--"+port+"-listen", "127.0.0.1:0")
+	}
+	said, stdout := io.Pipe()
+	ctx, interrupt := context.WithCancelCause(t.Context())
+	code := make(chan int)
+	go func() {
+		ended := run(ctx, args, nil, stdout, t.Output())
+		stdout.Close()
+		code <- ended
+	}()
+	_, unready := bufio.NewReader(said).ReadString('\n')
+	if err := errors.Join(unready, os.Rename(filepath.Join(dir, "log"), filepath.Join(dir, "gone"))); err != nil {
+		t.Error(err)
+	}
+	interrupt(interruption{syscall.SIGTERM})
+	if got := <-code; got != 1 {
+		t.Errorf("exit code %d, want 1", got)
 	}
 }

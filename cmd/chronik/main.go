@@ -75,7 +75,7 @@ func main() {
 	os.Exit(code)
 }
 
-// exit asks to end the process when all has been said: by kong after --help, or by a child.
+// exit asks to end the process when all has been said: by kong after --help, by a child, or by a node.
 type exit struct{ code int }
 
 func (e exit) Error() string { return fmt.Sprint("exit code ", e.code) }

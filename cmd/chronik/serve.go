@@ -74,13 +74,20 @@ func (c *serveCmd) Run(a *app) error {
 		ctx, options.Reload, stop = hangups(a.ctx, a.stdin)
 		defer stop()
 	}
-	return c.guarded(options.Logger, func() error {
+	served := false
+	err = c.guarded(options.Logger, func() error {
 		return c.notifying(ctx, options, func(b *broker.Broker) {
+			served = true
 			// The one line that scripts wait for.
 			fmt.Fprintf(a.stdout, "chronik ready node=%d kafka=%s peer=%s gossip=%s http=%s\n",
 				b.NodeID(), options.Kafka.Addr(), options.Peer.Addr(), b.GossipAddress(), options.HTTP.Addr())
 		})
 	})
+	if err != nil && served { // a signal is how a node ends, so it excuses nothing
+		a.fail(err, "")
+		return exit{1}
+	}
+	return err
 }
 
 // options opens the listeners, so that a port in use is known before anything is touched.
