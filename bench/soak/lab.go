@@ -16,7 +16,7 @@ import (
 const (
 	nodes    = 3
 	shortest = 20 * time.Minute
-	roundIn  = 10 * time.Minute // a slice has each fault once for so much of its length, or leastSamples times
+	roundIn  = 30 * time.Minute // a slice has each fault once for so much of its length, or leastSamples times
 	warmUp   = 5                // minutes after the last start, in which a node may grow
 	patience = 2 * time.Minute  // for the cluster to be whole, and for each probe to succeed
 )
