@@ -161,7 +161,7 @@ func (n *Node) awaitEntry(index uint64) (there bool) {
 // The library also takes it for a sign of life of the leader, which LastContact tells and cluster.Node's Isolated and
 // OutOfTouch go by. That is true: the leader has answered this node, or sent it the entry, a moment ago.
 func (n *Node) tell(by committedBy) (ignored bool) {
-	behind := n.raft.LastIndex()+farBehind < by.entry.Index // it would only warn of that
+	behind := n.raft.LastIndex()+farBehind < by.entry.Index // it would ignore the message
 	if by.entry.Term == 0 || behind || n.raft.CommitIndex() >= by.entry.Index {
 		return false
 	}

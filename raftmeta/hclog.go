@@ -6,10 +6,12 @@ import (
 	"io"
 	"log"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
 )
 
 // raftLogger lets the Raft library log through slog. What the library calls informative is about its
@@ -57,9 +59,16 @@ func (r *repeats) again(msg string, args []any, now time.Time) bool {
 
 var _ hclog.Logger = (*raftLogger)(nil)
 
-// electionStart is how the library warns of every election, the first one of a fresh start too. It is no
-// trouble by itself; an election that fails has warnings of its own.
-const electionStart = "heartbeat timeout reached, starting election"
+// routine tells whether the library warns of what happens in a healthy cluster.
+func routine(msg string, args []any) bool {
+	switch msg {
+	case "heartbeat timeout reached, starting election": // also the first of a fresh start; one that fails has warnings of its own
+		return true
+	case "failed to get previous log": // Node.tell has overtaken its entry; if the leader's message was refused, the leader warns
+		return slices.Contains(args, any(raft.ErrLogNotFound))
+	}
+	return false
+}
 
 func slogLevel(level hclog.Level) slog.Level {
 	switch level {
@@ -76,7 +85,7 @@ func (l *raftLogger) Log(level hclog.Level, msg string, args ...any) {
 		return
 	}
 	at := slogLevel(level)
-	if msg == electionStart {
+	if routine(msg, args) {
 		at = slog.LevelDebug
 	}
 	if !l.to.Enabled(context.Background(), at) || at >= slog.LevelWarn && l.said.again(msg, args, time.Now()) {
