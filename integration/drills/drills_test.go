@@ -12,38 +12,34 @@ import (
 
 // drill is what befalls a site so that an alert fires.
 type drill struct {
-	diskBytes int64       // of the victim, if not 0
-	fault     func(*site) // nil for unfired
+	diskBytes int64 // of the victim, if not 0
+	buggy     bool  // the nodes run what buildWithBug makes
+	fault     func(*site)
 	shows     string      // a pattern for what the runbook prints under "Is it true"
 	byHand    func(*site) // what the runbook asks for under "Mend it" without a command, such as a repair; may be nil
 }
-
-// unfired is the one alert that no drill fires: that takes a bug, and the broker has no door for faults. Its runbook is run all the same.
-const unfired = "ChronikHandlerBug"
 
 func TestDrills(t *testing.T) {
 	if os.Getenv("CHRONIK_DRILLS") == "" {
 		t.Skip("needs root and some minutes: make drills")
 	}
+	buggy := buildWithBug(t) // now, or the compiler would take the machine from other drills
 	for name, d := range drills {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			check, mend := runbook(t, name)
-			s := startSite(t, d.diskBytes)
-			s.prometheus.awaitSilence(t, name)
-			if name == unfired {
-				t.Log("NOT FIRED: only its runbook is run")
-				s.vars["INSTANCE"] = s.victim.HTTP
-			} else {
-				d.fault(s)
-				s.read(s.prometheus.awaitFiring(t, name))
+			broker := binary
+			if d.buggy {
+				broker = buggy
 			}
+			s := startSite(t, broker, d.diskBytes)
+			s.prometheus.awaitSilence(t, name)
+			d.fault(s)
+			s.read(s.prometheus.awaitFiring(t, name))
 			if out := s.run(check...); !regexp.MustCompile(d.shows).MatchString(out) {
 				t.Errorf("the runbook does not show %q:\n%s", d.shows, out)
 			}
-			if name != unfired {
-				s.prometheus.awaitFiring(t, name) // still: it has not ended by itself
-			}
+			s.prometheus.awaitFiring(t, name) // still: it has not ended by itself
 			if d.byHand != nil {
 				d.byHand(s)
 			}
@@ -93,7 +89,7 @@ func TestEveryAlertIsCovered(t *testing.T) {
 		if check, mend := runbook(t, a.Name); len(check) == 0 || len(mend) == 0 {
 			t.Errorf("the runbook of %s lacks commands", a.Name)
 		}
-		if d := drills[a.Name]; d.shows == "" || d.fault == nil && a.Name != unfired {
+		if d := drills[a.Name]; d.shows == "" || d.fault == nil {
 			t.Errorf("%s lacks a drill", a.Name)
 		}
 		for _, firing := range []bool{true, false} {

@@ -31,7 +31,7 @@ var drills = map[string]drill{
 	"ChronikSearchBehind":      {fault: starveIndex, shows: `search.cpu.percent=1 `},
 	"ChronikGroupFallsBehind":  {fault: stopConsumer, shows: `(?s)Members: +0.*orders +0 +10 +100 +90`},
 	"ChronikCertificateEnds":   {fault: shortCertificate, shows: `will expire`},
-	unfired:                    {shows: `chronik_wire_handler_panics_total`},
+	"ChronikHandlerBug":        {buggy: true, fault: meetBug, shows: `panics_total\{listener="PLAINTEXT"\} [1-9]`},
 }
 
 // replica is the victim's directory of the topic.

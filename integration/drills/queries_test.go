@@ -15,7 +15,7 @@ import (
 // TestQueries puts every query to the Prometheus of a healthy cluster with a producer, a group and searches.
 func TestQueries(t *testing.T) {
 	t.Parallel()
-	s := startSite(t, 0)
+	s := startSite(t, binary, 0)
 	s.run("chronik topic create $TOPIC --partitions 3 --replication-factor 3 -c search.enable=true")
 	s.load(20)
 	s.repeat(time.Second, func(context.Context) {

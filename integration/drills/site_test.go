@@ -34,12 +34,12 @@ type site struct {
 const year = 365 * 24 * time.Hour
 
 // startSite gives the victim a disk of so many bytes, if they are not 0.
-func startSite(t *testing.T, diskBytes int64) *site {
+func startSite(t *testing.T, broker string, diskBytes int64) *site {
 	s := &site{t: t, dir: t.TempDir(), vars: map[string]string{}}
 	s.certificate("CERT", "KEY", year)
 	var err error
 	s.Fleet, err = fleet.New(fleet.Options{
-		Binary: binary, Dir: s.dir, Flags: []string{"--tls-cert", s.vars["CERT"], "--tls-key", s.vars["KEY"]},
+		Binary: broker, Dir: s.dir, Flags: []string{"--tls-cert", s.vars["CERT"], "--tls-key", s.vars["KEY"]},
 		Settings: []string{fmt.Sprint("log.retention.check.interval.ms=", 300_000/faster), fmt.Sprint("log.segment.delete.delay.ms=", 60_000/faster), "group.initial.rebalance.delay.ms=0"},
 	})
 	must(t, err)
