@@ -91,7 +91,7 @@ drills: clients ## Make the fault of each alert, see it fire in Prometheus, foll
 exactly-once: clients ## Transactions of all stock clients in every setting; Kafka Streams and Kafka Connect, killed while they work
 	CHRONIK_EXACTLY_ONCE=1 $(TEST) -count=1 -v -timeout 20m -run '^Test(Transaction|ExactlyOnce)' ./integration
 
-.PHONY: examples soak
+.PHONY: examples soak week
 examples: export CHRONIK_ALL_EXAMPLES = 1
 examples: clients ## Type the README of each example, those with Java too (needs root)
 	$(TEST) -count=1 -v -timeout 20m -run '^Test(Examples|Demo)$$' ./integration
@@ -99,6 +99,9 @@ examples: clients ## Type the README of each example, those with Java too (needs
 soak: MINUTES = 80
 soak: ## Add MINUTES under load and faults to docs/soak.tsv, and say what its hours allow; RELEASE=TAG begins anew
 	$(GO) run ./bench/soak --minutes $(MINUTES) --release '$(RELEASE)'
+
+week: ## One broker through seven days of virtual time, and a little more: 10 to 20 minutes
+	CHRONIK_VIRTUAL_TIME=171h $(TEST) -count=1 -v -timeout 0 -cpu 1 -run '^TestVirtualWeek$$' ./broker
 
 security-matrix: clients ## All stock clients in two tenants at once, and on a node that observes
 	CHRONIK_ALL_CLIENTS=1 $(GO) test -count=1 -v -timeout 20m -run '^TestMatrix(InTwoTenants|WhileObserving)$$' ./integration

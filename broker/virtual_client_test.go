@@ -99,7 +99,7 @@ func (c *virtualCluster) create(topic string, leader int32, configs ...string) {
 	c.eventually(10*time.Second, "all nodes know the topic and are in sync", func() bool {
 		return !slices.ContainsFunc(c.nodes, func(n *virtualNode) bool {
 			p := n.partition(topic, 0)
-			return p == nil || len(p.ISR) != 3 || n.hosted(topic) == nil
+			return p == nil || len(p.ISR) != len(c.nodes) || n.hosted(topic) == nil
 		})
 	})
 }

@@ -78,8 +78,13 @@ type virtualRun struct {
 	over    bool
 }
 
-// startVirtual forms a cluster, and ends it with the test.
+// startVirtual forms a cluster of three, and ends it with the test.
 func startVirtual(t *testing.T, seed uint64, config map[string]string, tune ...func(*Options)) *virtualCluster {
+	t.Helper()
+	return startVirtualOf(t, 3, seed, config, tune...)
+}
+
+func startVirtualOf(t *testing.T, nodes int32, seed uint64, config map[string]string, tune ...func(*Options)) *virtualCluster {
 	t.Helper()
 	own := map[string]string{"log.journal.bytes": "131072"} // so little that it is filled and freed all the time
 	maps.Copy(own, config)
@@ -87,7 +92,7 @@ func startVirtual(t *testing.T, seed uint64, config map[string]string, tune ...f
 	c.client = c.net.boot(clientIP)
 	t.Cleanup(c.end)
 	base := t.TempDir()
-	for id := int32(1); id <= 3; id++ {
+	for id := int32(1); id <= nodes; id++ {
 		n := &virtualNode{c: c, id: id, disk: vfs.NewMem(), dir: filepath.Join(base, fmt.Sprint("node-", id))}
 		c.nodes = append(c.nodes, n)
 		n.launch()
