@@ -142,8 +142,8 @@ DEPLOYED = $(TEST) -count=1 -v -timeout 0 -tags deployed ./integration/deployed 
 dist-test: dist ## Make it again and compare; install it, and restart three nodes under systemd ROUNDS times (needs root)
 	$(DEPLOYED) -run '^TestDist$(ONLY)'
 
-kube-test: build ## Let Kubernetes' control plane check the manifests, and roll and drain real nodes ROUNDS times (needs root)
-	$(DEPLOYED) -run '^TestKube$(ONLY)'
+kube-test: build ## Let Kubernetes' control plane check the manifests, and roll and drain real nodes ROUNDS times (needs root); KUBERNETES=1.35.12 builds that
+	$(DEPLOYED) -run '^TestKube$(ONLY)' $(KUBERNETES:%=-kubernetes %)
 
 tools: ## Check that what the tests need is here
 	@command -v $(GO) >/dev/null || { echo 'Go 1.26 or newer is needed: https://go.dev/dl'; exit 1; }

@@ -7,6 +7,7 @@ import (
 	"crypto/tls"
 	"crypto/x509/pkix"
 	"encoding/json"
+	"flag"
 	"fmt"
 	"io"
 	"net"
@@ -29,8 +30,17 @@ const (
 	core      = "/api/v1/namespaces/" + namespace
 )
 
+var kubernetes = flag.String("kubernetes", "", "release whose control plane is built from its source, such as 1.35.12")
+
 // findKubernetes takes the programs that are on PATH. If some are not, and micromamba is, it installs them in .cache.
 func findKubernetes(t *testing.T) {
+	if *kubernetes != "" {
+		built := inCheckout(t, ".cache/kube-"+*kubernetes)
+		build := exec.CommandContext(t.Context(), "./build-kubernetes.sh", *kubernetes, built)
+		build.Stderr = t.Output()
+		must(t, build.Run())
+		t.Setenv("PATH", built+"/bin:"+os.Getenv("PATH"))
+	}
 	programs, cache := []string{"etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubectl"}, inCheckout(t, ".cache/kube")
 	t.Setenv("PATH", os.Getenv("PATH")+":"+cache+"/bin")
 	if _, err := try(`type "$@"`, programs...); err != nil {
@@ -61,6 +71,7 @@ func startControlPlane(t *testing.T, dir string) *api {
 		--service-account-issuer lab --service-account-key-file kube.pem --service-account-signing-key-file kube.key
 		--disable-admission-plugins TaintNodesByCondition --feature-gates PodTopologyLabelsAdmission=true`)
 	await(t, `kubectl get --raw /readyz`)
+	t.Log(sh(t, `kubectl version | grep Server`))
 	const alone = ` --kubeconfig .kube/config --leader-elect=false --secure-port 0`
 	run(`kube-controller-manager --controllers statefulset,disruption,endpointslice,persistentvolume-binder,pvc-protection,serviceaccount,garbagecollector` + alone)
 	run(`kube-scheduler` + alone)
