@@ -68,12 +68,13 @@ func (l *lab) settle(ctx context.Context) ([]gap, error) {
 	return l.watch.take(ctx)
 }
 
-// soak fills in s. The faults come first, so that the nodes then run for long without a start, which would hide a leak. If ctx ends, what was
-// seen until then counts.
-func (l *lab) soak(ctx context.Context, length time.Duration, s *slice) (err error) {
+// soak fills in s. The faults come first, so that the nodes then run for long without a start, which would hide a leak. It calls keep after each
+// change of s, so that what was seen counts however the slice ends: with ctx, or with the machine.
+func (l *lab) soak(ctx context.Context, length time.Duration, s *slice, keep func() error) (err error) {
 	defer func() {
 		if err != nil && ctx.Err() == nil {
 			s.unexplained++
+			err = errors.Join(err, keep()) // a bad slice, too: nobody may choose which ones count
 		}
 	}()
 	end := time.Now().Add(length)
@@ -81,11 +82,17 @@ func (l *lab) soak(ctx context.Context, length time.Duration, s *slice) (err err
 		if err := l.strike(ctx, i%len(faults), l.fleet.Nodes()[rand.IntN(nodes)], s); err != nil {
 			return err
 		}
+		if err := keep(); err != nil {
+			return err
+		}
 	}
 	var readings []reading
 	for time.Until(end) > time.Minute || len(readings) < 2*warmUp {
 		r, err := l.leaveAlone(ctx, time.Minute, s)
 		if err != nil {
+			return err
+		}
+		if err := keep(); err != nil {
 			return err
 		}
 		readings = append(readings, r)

@@ -8,6 +8,8 @@ import (
 	"os"
 	"strconv"
 	"strings"
+
+	"github.com/chronik-stream/chronik/internal/vfs"
 )
 
 // slice is one run, and a line of the ledger.
@@ -80,5 +82,5 @@ func writeLedger(path string, ledger []slice) error {
 	for _, s := range ledger {
 		text = fmt.Appendln(text, s)
 	}
-	return os.WriteFile(path, text, 0o666)
+	return vfs.WriteFileAtomic(vfs.OS{}, path, text)
 }

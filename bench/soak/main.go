@@ -53,10 +53,9 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 		if err != nil {
 			return err
 		}
-		s := slice{commit: commit}
-		failed = errors.Join(l.soak(ctx, length, &s), l.close())
-		ledger = append(ledger, s)
-		failed = errors.Join(failed, writeLedger(*path, ledger)) // a bad slice, too: nobody may choose which ones count
+		ledger = append(ledger, slice{commit: commit})
+		keep := func() error { return writeLedger(*path, ledger) }
+		failed = errors.Join(l.soak(ctx, length, &ledger[len(ledger)-1], keep), l.close())
 	}
 	_, err = fmt.Fprintln(stdout, weekOf(ledger, commit))
 	return errors.Join(failed, err)

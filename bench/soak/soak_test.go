@@ -1,6 +1,8 @@
 package main
 
 import (
+	"context"
+	"errors"
 	"io"
 	"os"
 	"path/filepath"
@@ -60,7 +62,8 @@ func TestStallsExplainTheirOwnTimeOnly(t *testing.T) {
 	}
 }
 
-// TestLab: the probes see the death of all nodes, the next slice goes on with the data, and the nodes have all that ageing is judged by.
+// TestLab: the probes see the death of all nodes, the next slice goes on with the data, the nodes have all that ageing is judged by, and
+// a slice is kept before its end.
 func TestLab(t *testing.T) {
 	dir := t.TempDir()
 	binary, err := fleet.Build(t.Context(), "../..", dir)
@@ -88,6 +91,13 @@ func TestLab(t *testing.T) {
 			if _, ok := r.of[0][w.metric]; !ok {
 				t.Errorf("no %s: %v", w.metric, err)
 			}
+		}
+		ctx, interrupt := context.WithCancel(t.Context())
+		defer interrupt()
+		var s, kept slice
+		err = l.soak(ctx, shortest, &s, func() error { kept = s; interrupt(); return nil })
+		if !errors.Is(err, context.Canceled) || len(kept.costs[0]) != 1 || kept.unexplained != 0 {
+			t.Errorf("a slice that ends after its first fault keeps %v: %v", kept, err)
 		}
 	})
 }
