@@ -151,7 +151,7 @@ func (c *conn) forgetWrittenLocked(batch *Request, now time.Time) {
 		c.port.metrics.inFlight.Dec()
 		c.bytes -= int64(r.Size + r.heapBytes)
 		if r.api != nil {
-			r.api.metrics.observe(r, now)
+			c.port.metrics.apis[r.Key].observe(r, now)
 		}
 	}
 	c.lastWrite = now

@@ -401,7 +401,7 @@ func TestCountersBalance(t *testing.T) {
 		"in flight":     {metricValue(s.metrics.inFlight), 0},
 		"connections":   {metricValue(s.metrics.connections), 0},
 		"accepted":      {metricValue(s.metrics.accepted), 3},
-		"requests":      {metricValue(s.apis[12].metrics.requests), 30},
+		"requests":      {metricValue(s.metrics.apis[12].requests), 30},
 		"request bytes": {metricValue(s.metrics.requestBytes), float64(3 * len(heartbeats(0, 10)))},
 	} {
 		if want.got != want.want {

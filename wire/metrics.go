@@ -25,6 +25,7 @@ type metrics struct {
 	panics        prometheus.Counter
 	unsupported   prometheus.Counter
 	throttles     prometheus.Counter
+	apis          [kmsg.MaxKey + 1]apiMetrics // by key; only those that are served are set
 }
 
 // apiMetrics are those of one API key.
@@ -33,7 +34,7 @@ type apiMetrics struct {
 	queue, handle, reply prometheus.Observer
 }
 
-func newMetrics(reg prometheus.Registerer, listener string) *metrics {
+func newMetrics(reg prometheus.Registerer, listener string, apis []API) *metrics {
 	f := promauto.With(labelled(reg, listener))
 	counter := func(name, help string) prometheus.Counter {
 		return f.NewCounter(prometheus.CounterOpts{Name: name, Help: help})
@@ -64,6 +65,7 @@ func newMetrics(reg prometheus.Registerer, listener string) *metrics {
 	for r := range closeReasons {
 		m.closed[r] = closed.WithLabelValues(r.String())
 	}
+	m.addAPIs(f, apis)
 	return m
 }
 
@@ -75,9 +77,7 @@ func watchMemory(reg prometheus.Registerer, listener string, mem *fair.Pool) {
 	}, func() float64 { return float64(mem.Used()) })
 }
 
-// newAPIMetrics makes the metrics of each API, in the order of apis.
-func newAPIMetrics(reg prometheus.Registerer, listener string, apis []API) []apiMetrics {
-	f := promauto.With(labelled(reg, listener))
+func (m *metrics) addAPIs(f promauto.Factory, apis []API) {
 	requests := f.NewCounterVec(prometheus.CounterOpts{
 		Name: "chronik_wire_requests_total",
 		Help: "Requests handed to handlers, by API.",
@@ -88,17 +88,15 @@ func newAPIMetrics(reg prometheus.Registerer, listener string, apis []API) []api
 			"busy), handle until it is answered, reply until the answer is written (rising: earlier answers or the client are slow).",
 		Buckets: []float64{50e-6, 200e-6, 1e-3, 5e-3, 20e-3, 100e-3, 500e-3, 2, 10, 60},
 	}, []string{"api", "phase"})
-	all := make([]apiMetrics, len(apis))
-	for i, a := range apis {
+	for _, a := range apis {
 		name := kmsg.NameForKey(a.Key)
-		all[i] = apiMetrics{
+		m.apis[a.Key] = apiMetrics{
 			requests: requests.WithLabelValues(name),
 			queue:    seconds.WithLabelValues(name, "queue"),
 			handle:   seconds.WithLabelValues(name, "handle"),
 			reply:    seconds.WithLabelValues(name, "reply"),
 		}
 	}
-	return all
 }
 
 func labelled(reg prometheus.Registerer, listener string) prometheus.Registerer {

@@ -224,7 +224,7 @@ func (r *Request) claim(how string) bool {
 	if s.o.Strict {
 		panic(v)
 	}
-	s.metrics.violations.Inc()
+	r.conn.port.metrics.violations.Inc()
 	s.o.Logger.Error("a handler answered a request twice", "call", how, "api", kmsg.NameForKey(r.Key), "version", r.Version)
 	return false
 }

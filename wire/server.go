@@ -47,7 +47,6 @@ type Server struct {
 // servedAPI is an API with what is kept about it.
 type servedAPI struct {
 	API
-	metrics   apiMetrics
 	replySize atomic.Int32 // of the last kmsg reply, to choose the buffer of the next
 }
 
@@ -66,11 +65,10 @@ func NewServer(o Options) *Server {
 		perIP:     map[string]int{},
 		guests:    map[*conn]struct{}{},
 	}
-	s.metrics = newMetrics(o.Registerer, o.Listener)
+	s.metrics = newMetrics(o.Registerer, o.Listener, o.Registry.apis)
 	watchMemory(o.Registerer, o.Listener, s.budget)
-	perAPI := newAPIMetrics(o.Registerer, o.Listener, o.Registry.apis)
-	for i, a := range o.Registry.apis {
-		s.apis[a.Key] = &servedAPI{API: a, metrics: perAPI[i]}
+	for _, a := range o.Registry.apis {
+		s.apis[a.Key] = &servedAPI{API: a}
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return s
@@ -90,10 +88,10 @@ func (s *Server) Serve(ctx context.Context, ln net.Listener) error {
 	return s.serve(ctx, ln, &servedPort{Port{s.o.Listener, s.o.Secure, s.o.LoginFirst}, s.metrics})
 }
 
-// ServePort is Serve for a listener with a name and rules of its own, once for each name. Its connections and bytes are counted under that
-// name. Limits, and the metrics of APIs and of memory, are those of the server.
+// ServePort is Serve for a listener with a name and rules of its own, once for each name. What its clients do is counted under that
+// name. Limits, and the metric of memory, are those of the server.
 func (s *Server) ServePort(ctx context.Context, ln net.Listener, p Port) error {
-	return s.serve(ctx, ln, &servedPort{p, newMetrics(s.o.Registerer, p.Listener)})
+	return s.serve(ctx, ln, &servedPort{p, newMetrics(s.o.Registerer, p.Listener, s.o.Registry.apis)})
 }
 
 // servedPort is a Port with what is counted of it.
