@@ -25,7 +25,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	f.SetOutput(stderr)
 	minutes := f.Int("minutes", 80, "length of this slice; 0 only prints what the ledger says")
 	release := f.String("release", "", "tag or commit to run; default that of the last slice. Hours of one do not count for another")
-	path := f.String("ledger", "docs/soak.tsv", "where slices are kept")
+	path := f.String("ledger", "docs/soak.tsv", "where slices are kept; "+pageName+" beside it gets their statement")
 	dir := f.String("dir", ".cache/soak", "where binary, data and logs stay from one slice to the next")
 	if err := f.Parse(args); err != nil {
 		return err
@@ -54,7 +54,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 			return err
 		}
 		ledger = append(ledger, slice{commit: commit})
-		keep := func() error { return writeLedger(*path, ledger) }
+		keep := func() error { return publish(*path, ledger) }
 		failed = errors.Join(l.soak(ctx, length, &ledger[len(ledger)-1], keep), l.close())
 	}
 	_, err = fmt.Fprintln(stdout, weekOf(ledger, commit))

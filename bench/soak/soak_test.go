@@ -54,6 +54,24 @@ func TestThePageSaysWhatTheLedgerDoes(t *testing.T) {
 	}
 }
 
+func TestThePageFollowsTheLedger(t *testing.T) {
+	dir := t.TempDir()
+	path, page, ledger := filepath.Join(dir, "soak.tsv"), filepath.Join(dir, pageName), []slice{sliceOf("a", 100, 0, 0), sliceOf("b", 3, 0, 0)}
+	if err := publish(path, ledger); err != nil {
+		t.Fatalf("without a page: %v", err)
+	}
+	quoting := func(text string) string { return "# Title\n```text\n" + text + "\n```\nMore.\n```text\nother\n```\n" }
+	for before, want := range map[string]string{quoting("two\nlines"): quoting(weekOf(ledger, "b").String()), "no block": "no block"} {
+		if err := os.WriteFile(page, []byte(before), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		err := publish(path, ledger)
+		if got, _ := os.ReadFile(page); string(got) != want || (err != nil) != (before == want) {
+			t.Errorf("%q has become %q (%v), want %q", before, got, err, want)
+		}
+	}
+}
+
 func TestStallsExplainTheirOwnTimeOnly(t *testing.T) {
 	of := func(probe string, from, to int64) gap { return gap{probe, time.Unix(from, 0), time.Unix(to, 0)} }
 	gaps := []gap{of("commit", 10, 15), of("search", 10, 12), of("search", 12, 14), of(machine, 0, 13)}
