@@ -12,6 +12,8 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/chronik-stream/chronik/internal/textfile"
 )
 
 type plannedPartition struct {
@@ -27,7 +29,7 @@ const planForm = `want {"version":1,"partitions":[{"topic":"t","partition":0,"re
 // readPlan reads what Kafka's tool writes and takes. A plan says exactly one thing of each partition that it names, or it is refused as
 // a whole. Log directories, of which a broker has one here, are ignored.
 func readPlan(path string) (plan, error) {
-	text, err := readTextFile(path)
+	text, err := textfile.Read(path)
 	if err != nil {
 		return nil, err
 	}

@@ -10,6 +10,8 @@ import (
 
 	"github.com/alecthomas/kong"
 	"gopkg.in/yaml.v3"
+
+	"github.com/chronik-stream/chronik/internal/textfile"
 )
 
 // configFile is the --config flag: reading it gives a value to every flag that neither the command line
@@ -19,7 +21,7 @@ type configFile string
 // BeforeResolve is kong's hook between reading the command line and filling in what it left open.
 func (c configFile) BeforeResolve(k *kong.Kong, ctx *kong.Context, trace *kong.Path) error {
 	path, _ := ctx.FlagValue(trace.Flag).(configFile)
-	text, err := readTextFile(string(path))
+	text, err := textfile.Read(string(path))
 	if err != nil {
 		return err
 	}

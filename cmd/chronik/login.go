@@ -3,7 +3,6 @@ package main
 import (
 	"bufio"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"os"
@@ -15,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/chronik-stream/chronik/auth"
+	"github.com/chronik-stream/chronik/internal/textfile"
 )
 
 // passwordVariable holds the password of --user. There is no flag for it: others on the machine can read command lines.
@@ -103,16 +103,14 @@ func (f *loginFlags) options(a *app) (ways [][]kgo.Opt, err error) {
 func (f *loginFlags) tls() (*tls.Config, error) {
 	config := &tls.Config{MinVersion: tls.VersionTLS12}
 	if f.TLSCA != "system" {
-		pem, err := readTextFile(f.TLSCA)
+		authorities, err := readAuthorities(f.TLSCA)
 		if err != nil {
 			return nil, fmt.Errorf("--tls-ca: %w", err)
 		}
-		if config.RootCAs = x509.NewCertPool(); !config.RootCAs.AppendCertsFromPEM(pem) {
-			return nil, fmt.Errorf("--tls-ca: %s holds no certificate", f.TLSCA)
-		}
+		config.RootCAs = authorities
 	}
 	if f.TLSCert != "" {
-		pair, err := tls.LoadX509KeyPair(f.TLSCert, f.TLSKey)
+		pair, err := readKeyPair(f.TLSCert, f.TLSKey)
 		if err != nil {
 			return nil, fmt.Errorf("--tls-cert: %w", err)
 		}
@@ -139,13 +137,13 @@ func (a *app) readPassword(file, question string) (auth.Secret, error) {
 		show := hideInput(a.stdin)
 		defer show()
 		fmt.Fprint(a.stderr, question)
-		text, err := bufio.NewReader(a.stdin).ReadString('\n')
+		text, err := bufio.NewReader(textfile.NewReader(a.stdin)).ReadString('\n')
 		fmt.Fprintln(a.stderr)
 		if line = text; err != nil && line == "" {
 			return "", fmt.Errorf("read a password: %w", err)
 		}
 	} else {
-		text, err := os.ReadFile(file)
+		text, err := textfile.Read(file)
 		if err != nil {
 			return "", fmt.Errorf("read a password: %w", err)
 		}

@@ -11,6 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/chronik-stream/chronik/internal/textfile"
 )
 
 // maxLine bounds a record of standard input.
@@ -29,7 +31,7 @@ func readInput(r io.Reader, kind string) *input {
 	split := bufio.ScanLines // a carriage return in front of the line feed belongs to the end of the line
 	switch kind {
 	case "text":
-		r = newTextReader(r)
+		r = textfile.NewReader(r)
 	case "bytes":
 		split = scanBytes
 	case "whole":

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -208,17 +207,13 @@ func (c *serveCmd) peerTLS() (*tls.Config, error) {
 	case slices.Contains(given, ""):
 		return nil, wrongUse("--peer-tls-cert, --peer-tls-key and --peer-tls-ca go together")
 	}
-	cert, err := tls.LoadX509KeyPair(c.PeerTLSCert, c.PeerTLSKey)
+	cert, err := readKeyPair(c.PeerTLSCert, c.PeerTLSKey)
 	if err != nil {
 		return nil, fmt.Errorf("--peer-tls-cert: %w", err)
 	}
-	pem, err := readTextFile(c.PeerTLSCA)
+	authorities, err := readAuthorities(c.PeerTLSCA)
 	if err != nil {
 		return nil, fmt.Errorf("--peer-tls-ca: %w", err)
-	}
-	authorities := x509.NewCertPool()
-	if !authorities.AppendCertsFromPEM(pem) {
-		return nil, fmt.Errorf("--peer-tls-ca: %s holds no certificate", c.PeerTLSCA)
 	}
 	return &tls.Config{
 		Certificates: []tls.Certificate{cert}, RootCAs: authorities, ClientCAs: authorities,

@@ -13,6 +13,8 @@ import (
 	"unicode/utf16"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/chronik-stream/chronik/internal/textfile"
 )
 
 func inUTF16(order binary.AppendByteOrder, text string) string {
@@ -40,7 +42,7 @@ func TestTextAsItIsSaved(t *testing.T) {
 		}
 	}
 	for name, broken := range map[string]string{"half a unit": "\xff\xfea", "half a pair": "\xff\xfe\x3d\xd8", "a pair of two first halves": "\xff\xfe\x3d\xd8\x3d\xd8"} {
-		if got, err := allLines(strings.NewReader(broken), "text"); !errors.Is(err, errNotUTF16) {
+		if got, err := allLines(strings.NewReader(broken), "text"); !errors.Is(err, textfile.ErrNotUTF16) {
 			t.Errorf("%s: %q, %v", name, got, err)
 		}
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/broker"
+	"github.com/chronik-stream/chronik/internal/textfile"
 )
 
 type userImportCmd struct {
@@ -85,7 +86,7 @@ func (c *userImportCmd) Run(a *app) error {
 		defer file.Close()
 		dump = file
 	}
-	credentials, err := dumpedCredentials(dump)
+	credentials, err := dumpedCredentials(textfile.NewReader(dump))
 	if err != nil {
 		return fmt.Errorf("%s: %w", c.File, err)
 	}

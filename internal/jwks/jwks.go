@@ -19,6 +19,7 @@ import (
 	"github.com/go-jose/go-jose/v4"
 
 	"github.com/chronik-stream/chronik/internal/regular"
+	"github.com/chronik-stream/chronik/internal/textfile"
 )
 
 const (
@@ -126,7 +127,7 @@ func (s *Source) fetch(ctx context.Context) (set jose.JSONWebKeySet, err error) 
 		return set, err
 	}
 	defer from.Close()
-	text, err := io.ReadAll(io.LimitReader(from, maxSetSize+1))
+	text, err := io.ReadAll(io.LimitReader(textfile.NewReader(from), maxSetSize+1))
 	if err != nil {
 		return set, err
 	}

@@ -90,7 +90,7 @@ func TestKeysOfAnAddress(t *testing.T) {
 func TestKeysOfAFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "keys.json")
 	odd := strings.Replace(string(keySet(t, "a")), `{"keys":[`, `{"keys":[{"kty":"oct","k":"c2VjcmV0","kid":"shared"},{"kty":"new"},`, 1)
-	for text, want := range map[string]int{odd: 1, `{"keys":[]}`: -1, "{": -1, `{"keys":[{"kty":"oct","k":"c2VjcmV0"}]}`: -1, strings.Repeat(" ", maxSetSize+1): -1} {
+	for text, want := range map[string]int{odd: 1, "\ufeff" + odd: 1, `{"keys":[]}`: -1, "{": -1, `{"keys":[{"kty":"oct","k":"c2VjcmV0"}]}`: -1, strings.Repeat(" ", maxSetSize+1): -1} {
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}

@@ -4,7 +4,6 @@ package regular
 
 import (
 	"fmt"
-	"io"
 	"os"
 	"syscall"
 )
@@ -24,14 +23,4 @@ func Open(path string) (*os.File, error) {
 		return nil, err
 	}
 	return f, nil
-}
-
-// ReadFile is os.ReadFile for what Open takes.
-func ReadFile(path string) ([]byte, error) {
-	f, err := Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	return io.ReadAll(f)
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
 	"github.com/chronik-stream/chronik/internal/regular"
+	"github.com/chronik-stream/chronik/internal/textfile"
 )
 
 // LookEvery is how often the files are read again.
@@ -144,7 +145,7 @@ func (p *Port) read() (f finding, err error) {
 		if file == "" {
 			continue
 		}
-		if all[i], err = regular.ReadFile(file); err != nil {
+		if all[i], err = readPEM(file); err != nil {
 			return f, fmt.Errorf("read the certificate: %w", err)
 		}
 	}
@@ -154,6 +155,16 @@ func (p *Port) read() (f finding, err error) {
 		f.loaded.digest = f.digest
 	}
 	return f, nil
+}
+
+func readPEM(path string) ([]byte, error) {
+	file, err := regular.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	text, err := textfile.ReadAll(file)
+	return textfile.PEM(text), err
 }
 
 func (p *Port) load(cert, key, clientCA []byte) (*loaded, error) {

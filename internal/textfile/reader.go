@@ -1,18 +1,15 @@
-package main
+package textfile
 
 import (
 	"bufio"
 	"encoding/binary"
 	"errors"
 	"io"
-	"os"
 	"unicode/utf16"
 	"unicode/utf8"
 )
 
-// textReader reads a text as UTF-8, without the byte-order mark that Windows and spreadsheets put in front of it. A mark of UTF-16 says
-// that the rest is UTF-16. Bytes without a mark are passed on as they are.
-type textReader struct {
+type reader struct {
 	in     *bufio.Reader
 	begun  bool
 	utf16  binary.ByteOrder // nil: bytes are passed on
@@ -20,11 +17,14 @@ type textReader struct {
 	failed error
 }
 
-func newTextReader(r io.Reader) *textReader { return &textReader{in: bufio.NewReader(r)} }
+// NewReader reads a text as UTF-8, without the byte-order mark that Windows and spreadsheets put in front of it. A mark of UTF-16 says
+// that the rest is UTF-16. Bytes without a mark are passed on as they are.
+func NewReader(r io.Reader) io.Reader { return &reader{in: bufio.NewReader(r)} }
 
-var errNotUTF16 = errors.New("the text is marked as UTF-16, but is none: save it as UTF-8")
+// ErrNotUTF16 ends a text that breaks the promise of its mark.
+var ErrNotUTF16 = errors.New("the text is marked as UTF-16, but is none: save it as UTF-8")
 
-func (t *textReader) Read(p []byte) (int, error) {
+func (t *reader) Read(p []byte) (int, error) {
 	if !t.begun {
 		t.begun = true
 		if t.failed = t.readMark(); t.failed != nil {
@@ -46,7 +46,7 @@ func (t *textReader) Read(p []byte) (int, error) {
 }
 
 // readMark looks at no more bytes than it must: somebody may be typing them.
-func (t *textReader) readMark() error {
+func (t *reader) readMark() error {
 	for _, mark := range []struct {
 		bytes string
 		order binary.ByteOrder
@@ -68,7 +68,7 @@ func (t *textReader) readMark() error {
 }
 
 // decode reads at least one character, and all that are there already.
-func (t *textReader) decode() error {
+func (t *reader) decode() error {
 	t.out = t.out[:0]
 	for len(t.out) == 0 || t.in.Buffered() >= 4 && len(t.out) < 4096 {
 		first, err := t.unit()
@@ -79,12 +79,12 @@ func (t *textReader) decode() error {
 		if utf16.IsSurrogate(r) {
 			second, err := t.unit()
 			if errors.Is(err, io.EOF) {
-				return errNotUTF16
+				return ErrNotUTF16
 			} else if err != nil {
 				return err
 			}
 			if r = utf16.DecodeRune(r, rune(second)); r == utf8.RuneError {
-				return errNotUTF16
+				return ErrNotUTF16
 			}
 		}
 		t.out = utf8.AppendRune(t.out, r)
@@ -92,22 +92,12 @@ func (t *textReader) decode() error {
 	return nil
 }
 
-func (t *textReader) unit() (uint16, error) {
+func (t *reader) unit() (uint16, error) {
 	var unit [2]byte
 	if _, err := io.ReadFull(t.in, unit[:]); errors.Is(err, io.ErrUnexpectedEOF) {
-		return 0, errNotUTF16
+		return 0, ErrNotUTF16
 	} else if err != nil {
 		return 0, err
 	}
 	return t.utf16.Uint16(unit[:]), nil
-}
-
-// readTextFile reads a whole file that people write and save.
-func readTextFile(path string) ([]byte, error) {
-	file, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	text, err := io.ReadAll(newTextReader(file))
-	return text, errors.Join(err, file.Close())
 }

@@ -1,0 +1,34 @@
+package main
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+
+	"github.com/chronik-stream/chronik/internal/textfile"
+)
+
+// readKeyPair is tls.LoadX509KeyPair for files that people have saved.
+func readKeyPair(certFile, keyFile string) (tls.Certificate, error) {
+	cert, err := textfile.Read(certFile)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	key, err := textfile.Read(keyFile)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	return tls.X509KeyPair(textfile.PEM(cert), textfile.PEM(key))
+}
+
+func readAuthorities(file string) (*x509.CertPool, error) {
+	text, err := textfile.Read(file)
+	if err != nil {
+		return nil, err
+	}
+	pool := x509.NewCertPool()
+	if !pool.AppendCertsFromPEM(textfile.PEM(text)) {
+		return nil, fmt.Errorf("%s holds no certificate", file)
+	}
+	return pool, nil
+}

@@ -1,0 +1,33 @@
+// Package textfile reads what people write and save, however their editor or shell has encoded it. Every such input goes through it: to other
+// readers a byte-order mark is part of a password, or hides a certificate, and nothing says so.
+package textfile
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+)
+
+// Read reads a whole file as NewReader does.
+func Read(path string) ([]byte, error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	return ReadAll(file)
+}
+
+// ReadAll is Read for a file that is open.
+func ReadAll(file *os.File) ([]byte, error) {
+	text, err := io.ReadAll(NewReader(file))
+	if errors.Is(err, ErrNotUTF16) { // the others name the file
+		err = fmt.Errorf("%s: %w", file.Name(), err)
+	}
+	return text, err
+}
+
+// PEM takes the marks out of a text that was joined from several files, as chains of certificates are. Package pem skips a block behind one.
+func PEM(text []byte) []byte { return bytes.ReplaceAll(text, []byte("\ufeff"), nil) }
