@@ -101,11 +101,10 @@ func (l *liveness) hear(im *raftmeta.Image, in sound, now time.Time) judgement {
 	s := l.sessions[b.ID]
 	s.heard, s.beaten, s.refused = now, true, false
 	s.applied, s.wantFence, s.wantShutdown, s.patient = in.applied, in.wantFence, in.wantShutdown, in.patient
+	letGo := in.wantShutdown && l.mayStop(im, b, s, now)
+	s.hasTurn = s.hasTurn || letGo // a fenced broker goes at once, and an activation on its way must not make it count as one that stays
 	_, _, due := s.verdict(b, now, l.timeout)
-	return judgement{
-		fenced: b.State == raftmeta.Fenced, caughtUp: in.applied >= b.Epoch, due: due,
-		shouldShutdown: in.wantShutdown && l.mayStop(im, b, s, now),
-	}
+	return judgement{fenced: b.State == raftmeta.Fenced, caughtUp: in.applied >= b.Epoch, due: due, shouldShutdown: letGo}
 }
 
 // refuse notes that a broker's peer port refused a connection. It reports whether that is news.
