@@ -11,14 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-const (
-	// coalesceBytes of replies are written at once even if more requests wait in the buffer.
-	coalesceBytes = 32 << 10
-	// lingerTimeout and lingerBytes bound the reading after the last reply of an orderly end: closing a
-	// socket with unread bytes resets it, and some systems then discard replies the client had not read.
-	lingerTimeout = 100 * time.Millisecond
-	lingerBytes   = 1 << 20
-)
+// coalesceBytes of replies are written at once even if more requests wait in the buffer.
+const coalesceBytes = 32 << 10
 
 // conn is one connection. Its reader goroutine reads requests, calls the handlers, and writes the
 // replies that are ready when it would otherwise wait; its writer goroutine, started with the first
@@ -97,12 +91,17 @@ func (c *conn) run() {
 	if end == nil {
 		end = c.readLoop()
 	}
+	c.finish(end)
+}
+
+// finish is not part of run, whose frame lies on the stack of every idle connection.
+func (c *conn) finish(end *closeError) {
 	c.forgetGuest()
 	c.stopReading(end)
 	c.srv.logClosed(c, end) // before the peer sees the end, so that the lines of its connections keep their order
 	if end.reason.orderly() {
 		c.drain(end.reason == closedShutdown)
-		c.linger()
+		linger(c.nc, end.reason == closedShutdown)
 	}
 	c.abort(end)
 	c.mu.Lock()
@@ -324,23 +323,6 @@ func (c *conn) drain(byShutdown bool) {
 		case <-expired:
 			return
 		}
-	}
-}
-
-// linger says that no more replies come and reads on for a moment.
-func (c *conn) linger() {
-	tcp, ok := c.nc.(*net.TCPConn)
-	if !ok || tcp.CloseWrite() != nil || c.nc.SetReadDeadline(time.Now().Add(lingerTimeout)) != nil {
-		return
-	}
-	buf := newChunk(leastRead)
-	defer buf.release()
-	for total := 0; total < lingerBytes; {
-		n, err := c.nc.Read(buf.b)
-		if err != nil {
-			return
-		}
-		total += n
 	}
 }
 
