@@ -178,6 +178,9 @@ func (h *handle) apply(ctx context.Context, batch *index.Batch, durable bool, li
 	if err != nil || !durable {
 		return err
 	}
+	if err := ctx.Err(); err != nil { // or chance would decide, where the disk has been quick
+		return err
+	}
 	timer := time.NewTimer(limit)
 	defer timer.Stop()
 	select {
