@@ -117,8 +117,9 @@ func (c *consumeCmd) ends(a *app, from place) (map[int32]int64, error) {
 func (c *consumeCmd) consume(a *app, client *kgo.Client, out *bufio.Writer, ends map[int32]int64) error {
 	printed := 0
 	last := map[int32]*kgo.Record{} // printed of each partition, and not committed yet
+	answered := false               // the leaders have, after the last records came
 	for ends == nil || len(ends) > 0 {
-		ctx, cancel := c.pollContext(a.ctx)
+		ctx, cancel := c.pollContext(a.ctx, answered)
 		fetches := client.PollFetches(ctx)
 		cancel()
 		if a.ctx.Err() != nil && c.Follow {
@@ -126,11 +127,20 @@ func (c *consumeCmd) consume(a *app, client *kgo.Client, out *bufio.Writer, ends
 		} else if a.ctx.Err() != nil {
 			return context.Cause(a.ctx)
 		}
-		if err := fetches.Err(); errors.Is(err, context.DeadlineExceeded) {
+		switch err := fetches.Err(); {
+		case errors.Is(err, context.DeadlineExceeded) && answered:
 			return nil // nothing more came: the rest was compacted away, deleted, before --from, or behind an open transaction
-		} else if err != nil {
+		case errors.Is(err, context.DeadlineExceeded):
+			if err := c.awaitLeaders(a); err != nil {
+				return fmt.Errorf("topic %s was not read to its end: %w", c.Topic, err)
+			}
+			client.ForceMetadataRefresh() // they may be new ones
+			answered = true
+			continue
+		case err != nil:
 			return err
 		}
+		answered = false
 		for it := fetches.RecordIter(); !it.Done(); {
 			r := it.Next()
 			if end, bounded := ends[r.Partition]; ends != nil && (!bounded || r.Offset >= end) {
@@ -157,18 +167,31 @@ func (c *consumeCmd) consume(a *app, client *kgo.Client, out *bufio.Writer, ends
 	return nil
 }
 
-// quietEnd is how long a bounded read waits for the next record before it takes what came for all.
-const quietEnd = 3 * time.Second
+// awaitLeaders returns when each partition has a leader that answers: while one is away or changes, silence says nothing about the end.
+func (c *consumeCmd) awaitLeaders(a *app) error {
+	return c.admin(a, func(ctx context.Context, adm *kadm.Client) error {
+		listed, err := adm.ListEndOffsets(ctx, c.Topic)
+		return errors.Join(err, listed.Error())
+	})
+}
 
-func (c *consumeCmd) pollContext(ctx context.Context) (context.Context, context.CancelFunc) {
-	if c.Follow {
+// A bounded read that gets no record for quietDoubt asks whether the leaders are there. If they are, it waits quietEnd more before it takes
+// what came for all.
+const (
+	quietDoubt = time.Second
+	quietEnd   = 3 * time.Second
+)
+
+func (c *consumeCmd) pollContext(ctx context.Context, answered bool) (context.Context, context.CancelFunc) {
+	switch {
+	case c.Follow:
 		return context.WithCancel(ctx)
+	case !answered:
+		return context.WithTimeout(ctx, quietDoubt)
+	case c.Group != "":
+		return context.WithTimeout(ctx, max(quietEnd, c.Timeout)) // joining takes as long as the group's other members need
 	}
-	wait := quietEnd
-	if c.Group != "" {
-		wait = max(wait, c.Timeout) // joining takes as long as the group's other members need
-	}
-	return context.WithTimeout(ctx, wait)
+	return context.WithTimeout(ctx, quietEnd)
 }
 
 // commit makes what was printed the group's position, once it has left this process.
