@@ -46,16 +46,11 @@ func TestSecretsAsTheyAreSaved(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			p := start(t, nil, strings.Fields(`serve --data-dir data --kafka-listen `+address+`
+			start(t, nil, strings.Fields(`serve --data-dir data --kafka-listen `+address+`
 				--peer-listen 127.0.0.1:0 --gossip-listen 127.0.0.1:0 --http-listen 127.0.0.1:0
 				--kafka-tls required --tls-cert node.crt --tls-key node.key --tls-client-ca client.ca --kafka-auth required
 				--peer-tls-cert peer.crt --peer-tls-key peer.key --peer-tls-ca peer.ca`)...)
-			for end := time.Now().Add(promptBack); command(t, "", "topic", "list", "--bootstrap-server", local, "--timeout", "1s").code != 0; time.Sleep(20 * time.Millisecond) {
-				if time.Now().After(end) {
-					p.endsWith(t, 0) // says why it has ended
-					t.Fatal("the node does not serve")
-				}
-			}
+			eventually(t, "Created topic t with 2 partitions.\n", "topic", "create", "t", "--partitions", "2", "--bootstrap-server", local)
 			client := func(stdin, line string) string {
 				t.Helper()
 				return ok(t, stdin, strings.Fields(line+" --tls-ca node.ca --tls-cert client.crt --tls-key client.key --bootstrap-server "+address)...)
