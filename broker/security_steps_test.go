@@ -45,19 +45,23 @@ func (w *team) work(nodes []*testNode, user string) {
 	}
 	writer := opts(kgo.DefaultProduceTopic("orders"))
 	reader := opts(kgo.ConsumeTopics("orders"), kgo.ConsumerGroup("etl"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.DisableAutoCommit(), kgo.FetchMaxWait(50*time.Millisecond))
-	ctx, cancel := context.WithCancel(w.t.Context())
-	var both sync.WaitGroup
-	both.Go(func() {
-		for ctx.Err() == nil {
+	writing, stopWriting := context.WithCancel(w.t.Context())
+	reading, stopReading := context.WithCancel(w.t.Context())
+	var writes, reads sync.WaitGroup
+	writes.Go(func() {
+		for writing.Err() == nil {
 			if err := writer.ProduceSync(context.Background(), kgo.StringRecord(fmt.Sprint(w.written.Load()))).FirstErr(); err != nil {
 				w.t.Errorf("as %q: a writer saw %v", user, err)
 			}
 			w.written.Add(1)
 		}
 	})
-	both.Go(func() {
-		for ctx.Err() == nil || w.read.Load() < w.written.Load() {
-			fetches := reader.PollFetches(context.Background())
+	reads.Go(func() {
+		for {
+			fetches := reader.PollFetches(reading)
+			if errors.Is(fetches.Err0(), context.Canceled) {
+				return
+			}
 			for _, e := range fetches.Errors() {
 				w.t.Errorf("as %q: a reader of %s-%d saw %v", user, e.Topic, e.Partition, e.Err)
 			}
@@ -68,10 +72,13 @@ func (w *team) work(nodes []*testNode, user string) {
 		}
 	})
 	w.stop = func() {
-		cancel()
-		both.Wait()
-		writer.Close()
-		reader.Close()
+		defer writer.Close()
+		defer reader.Close()
+		defer reads.Wait()
+		defer stopReading()
+		stopWriting()
+		writes.Wait() // only now is it known how much there is to read
+		until(w.t, "not all that was written is read", func() bool { return w.read.Load() >= w.written.Load() })
 	}
 }
 
