@@ -120,16 +120,17 @@ func showLogs(t *testing.T, dir string) {
 func holdToTheBar(t *testing.T, what string, brokers []string, restart func()) {
 	t.Helper()
 	sh(t, `sync -f "$HOME"`) // or the kernel writes the roots and images of this test in the first round, and every sync of a node waits for that
-	var began []string
 	result, err := rolling.Measure(t.Context(), brokers, *rounds, func(int) error {
-		began = append(began, time.Now().Format(time.TimeOnly))
 		restart()
 		return nil
 	})
 	must(t, err)
 	t.Logf("%s: %v", what, result)
+	for _, line := range result.Trace {
+		t.Log(line)
+	}
 	if err := result.Check(); err != nil {
-		t.Errorf("%s: %v; the rounds began at %v", what, err, began)
+		t.Errorf("%s: %v", what, err)
 	}
 }
 

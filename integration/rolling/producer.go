@@ -5,12 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/integration/fleet"
@@ -18,14 +15,21 @@ import (
 
 // producer writes to all partitions at a fixed pace, and remembers what was acknowledged.
 type producer struct {
-	client   *kgo.Client
-	refusals refusals
+	client *kgo.Client
+	log    clientLog
 
 	mu      sync.Mutex // guards the fields below
 	ledger  map[place]string
 	lastAck [partitions]time.Time
-	gap     time.Duration // the longest since takeGap
-	failed  error         // the first failure
+	longest gap   // since takeGap
+	failed  error // the first failure
+}
+
+// gap is a time in which a partition acknowledged nothing.
+type gap struct {
+	partition int32
+	length    time.Duration
+	end       time.Time
 }
 
 type place struct {
@@ -36,7 +40,7 @@ type place struct {
 func newProducer(brokers []string, topic string, options []kgo.Opt) (p *producer, err error) {
 	p = &producer{ledger: map[place]string{}}
 	p.client, err = kgo.NewClient(append([]kgo.Opt{
-		kgo.SeedBrokers(brokers...), kgo.DefaultProduceTopic(topic), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.WithLogger(&p.refusals),
+		kgo.SeedBrokers(brokers...), kgo.DefaultProduceTopic(topic), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.WithLogger(&p.log),
 	}, options...)...)
 	return p, err
 }
@@ -66,13 +70,15 @@ func (p *producer) answered(r *kgo.Record, err error) {
 		p.failed = fmt.Errorf("offset %d of partition %d was acknowledged twice: the first record is lost", r.Offset, r.Partition)
 	default:
 		p.ledger[at] = string(r.Value)
-		p.gap = max(p.gap, now.Sub(p.lastAck[r.Partition]))
+		if length := now.Sub(p.lastAck[r.Partition]); length > p.longest.length {
+			p.longest = gap{r.Partition, length, now}
+		}
 		p.lastAck[r.Partition] = now
 	}
 }
 
 // takeGap returns the longest gap since the last call. It waits for an acknowledgement of each partition first, so that no gap is left open.
-func (p *producer) takeGap(ctx context.Context) (time.Duration, error) {
+func (p *producer) takeGap(ctx context.Context) (gap, error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	began := time.Now()
@@ -88,24 +94,13 @@ func (p *producer) takeGap(ctx context.Context) (time.Duration, error) {
 	})
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	gap := p.gap
-	p.gap = 0
-	return gap, errors.Join(err, p.failed)
+	longest := p.longest
+	p.longest = gap{}
+	return longest, errors.Join(err, p.failed)
 }
 
 func (p *producer) acknowledged() map[place]string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return maps.Clone(p.ledger)
-}
-
-// refusals is a kgo.Logger that counts them: franz-go tells nobody else of an error that it retries. TestRestartThatHurts fails if its words change.
-type refusals struct{ atomic.Int64 }
-
-func (*refusals) Level() kgo.LogLevel { return kgo.LogLevelDebug }
-
-func (r *refusals) Log(_ kgo.LogLevel, message string, fields ...any) {
-	if message == "produced" {
-		r.Add(int64(strings.Count(fmt.Sprint(fields...), kerr.NotEnoughReplicas.Message)))
-	}
 }

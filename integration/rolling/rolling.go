@@ -24,6 +24,7 @@ const (
 	partitions = 6                     // so that each of three nodes leads some
 	pace       = 20 * time.Millisecond // between two records of a partition
 	patience   = time.Minute           // for whatever the cluster is asked
+	clock      = "15:04:05.000"        // as fine as the logs of the nodes
 )
 
 // Result is what the producer has seen.
@@ -32,6 +33,7 @@ type Result struct {
 	Lost         int             // of those: not found at their offsets afterwards
 	Refusals     int             // answers NOT_ENOUGH_REPLICAS and NOT_ENOUGH_REPLICAS_AFTER_APPEND, which the producer has retried
 	Gaps         []time.Duration // for each round, the longest time that any partition went without an acknowledgement
+	Trace        []string        // of the rounds with a gap above MaxGap: when it was, and what the client went through
 }
 
 // Measure calls restart rounds times, while franz-go writes to a new topic of three replicas, with its defaults (acks=all, idempotent) and any
@@ -66,10 +68,14 @@ func Measure(ctx context.Context, brokers []string, rounds int, restart func(rou
 		if err != nil {
 			return r, fmt.Errorf("round %d: %w", round, err)
 		}
-		r.Gaps = append(r.Gaps, gap.Round(time.Millisecond))
+		r.Gaps = append(r.Gaps, gap.length.Round(time.Millisecond))
+		if trace := p.log.takeTrace(); gap.length > MaxGap {
+			r.Trace = append(r.Trace, fmt.Sprintf("round %d: partition %d waited %v, until %s", round, gap.partition, r.Gaps[round], gap.end.Format(clock)))
+			r.Trace = append(r.Trace, trace...)
+		}
 	}
 	ledger := p.acknowledged()
-	r.Acknowledged, r.Refusals = len(ledger), int(p.refusals.Load())
+	r.Acknowledged, r.Refusals = len(ledger), p.log.refused()
 	r.Lost, err = missing(ctx, brokers, topic, ledger)
 	return r, err
 }

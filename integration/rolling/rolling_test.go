@@ -48,6 +48,9 @@ func TestRestartThatHurts(t *testing.T) {
 	if r.Refusals == 0 || r.Gap(99) <= MaxGap || r.Lost != 0 || r.Acknowledged == 0 {
 		t.Errorf("with two of three nodes away: %v", r)
 	}
+	if trace := strings.Join(r.Trace, "\n"); !strings.HasPrefix(trace, "round 0: partition") || !strings.Contains(trace, "moving producing partition") {
+		t.Errorf("the trace does not tell of the gap and of new leaders:\n%s", trace)
+	}
 }
 
 func TestBar(t *testing.T) {

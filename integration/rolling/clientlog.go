@@ -1,0 +1,48 @@
+package rolling
+
+import (
+	"fmt"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// maxTrace is how many lines a round keeps.
+const maxTrace = 100
+
+// clientLog is a kgo.Logger: franz-go tells nobody else of an error that it retries. TestRestartThatHurts fails if its words change.
+type clientLog struct {
+	mu       sync.Mutex
+	refusals int
+	trace    []string // failed requests and changes of leaders, since takeTrace
+}
+
+func (*clientLog) Level() kgo.LogLevel { return kgo.LogLevelDebug }
+
+func (l *clientLog) Log(_ kgo.LogLevel, message string, fields ...any) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	switch {
+	case message == "produced":
+		l.refusals += strings.Count(fmt.Sprint(fields...), kerr.NotEnoughReplicas.Message)
+	case len(l.trace) < maxTrace && (strings.HasPrefix(message, "produce request failed") || strings.HasPrefix(message, "moving producing partition")):
+		l.trace = append(l.trace, fmt.Sprintf("%s %s %v", time.Now().Format(clock), message, fields))
+	}
+}
+
+func (l *clientLog) takeTrace() []string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	trace := l.trace
+	l.trace = nil
+	return trace
+}
+
+func (l *clientLog) refused() int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.refusals
+}
