@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/base64"
 	"encoding/json"
@@ -47,8 +48,8 @@ func (c *consumeCmd) Run(a *app) error {
 		return wrongUse("--from %w", err)
 	}
 	start := from.kgo()
-	ends, err := c.ends(a, from)
-	if err != nil {
+	rest := &unread{topic: c.Topic, group: c.Group, uncommitted: c.Uncommitted}
+	if err := c.admin(a, func(ctx context.Context, adm *kadm.Client) error { return rest.begin(ctx, adm, c.Partition, from) }); err != nil {
 		return err
 	}
 	a.note("--from", from.note)
@@ -56,100 +57,60 @@ func (c *consumeCmd) Run(a *app) error {
 	if !c.Uncommitted {
 		options = append(options, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	}
+	var mine share
 	switch {
 	case c.Group != "":
-		options = append(options, kgo.ConsumerGroup(c.Group), kgo.ConsumeTopics(c.Topic), kgo.DisableAutoCommit())
+		options = append(options, kgo.ConsumerGroup(c.Group), kgo.ConsumeTopics(c.Topic), kgo.DisableAutoCommit(),
+			kgo.OnPartitionsAssigned(mine.gain), kgo.OnPartitionsRevoked(mine.lose), kgo.OnPartitionsLost(mine.loseAll))
 	case c.Partition >= 0:
 		options = append(options, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{c.Topic: {c.Partition: start}}))
 	default:
 		options = append(options, kgo.ConsumeTopics(c.Topic))
 	}
-	client, err := c.connect(a, options...)
+	life, cut := context.WithCancel(context.Background())
+	defer cut()
+	client, err := c.connect(a, append(options, kgo.WithContext(life))...)
 	if err != nil {
 		return err
 	}
-	defer client.Close()
+	defer func() {
+		defer time.AfterFunc(c.Timeout, cut).Stop() // to leave a group, Close waits for the end of its rebalance
+		client.Close()
+	}()
 	out := bufio.NewWriter(a.stdout)
-	err = c.consume(a, client, out, ends)
+	err = c.consume(a, client, out, rest, &mine)
 	return errors.Join(err, out.Flush())
 }
 
-// ends are the offsets at which to stop, nil to go on for ever. It refuses to begin where no partition is yet.
-func (c *consumeCmd) ends(a *app, from place) (map[int32]int64, error) {
-	var ends map[int32]int64
-	err := c.admin(a, func(ctx context.Context, adm *kadm.Client) error {
-		listed, err := adm.ListEndOffsets(ctx, c.Topic)
-		if err != nil {
-			return err
-		}
-		if err := listed.Error(); err != nil {
-			return fmt.Errorf("topic %s: %w", c.Topic, err)
-		}
-		starts, err := adm.ListStartOffsets(ctx, c.Topic)
-		if err != nil {
-			return err
-		}
-		ends = map[int32]int64{}
-		furthest := int64(0)
-		listed.Each(func(o kadm.ListedOffset) {
-			if c.Partition >= 0 && c.Partition != o.Partition {
-				return
-			}
-			furthest = max(furthest, o.Offset)
-			if start, _ := starts.Lookup(c.Topic, o.Partition); o.Offset > max(start.Offset, from.offset) {
-				ends[o.Partition] = o.Offset
-			}
-		})
-		if _, ok := listed.Lookup(c.Topic, c.Partition); !ok && c.Partition >= 0 {
-			return fmt.Errorf("topic %s has no partition %d, only 0 to %d", c.Topic, c.Partition, len(listed[c.Topic])-1)
-		}
-		if from.offset > furthest {
-			return from.beyond("--from", c.Topic, furthest, time.Now())
-		}
-		return nil
-	})
-	if c.Follow {
-		return nil, err
-	}
-	return ends, err
-}
+// quiet is how long a read that has an end hears nothing before it asks whether anything is left.
+const quiet = time.Second
 
-func (c *consumeCmd) consume(a *app, client *kgo.Client, out *bufio.Writer, ends map[int32]int64) error {
+func (c *consumeCmd) consume(a *app, client *kgo.Client, out *bufio.Writer, rest *unread, mine *share) error {
 	printed := 0
-	last := map[int32]*kgo.Record{} // printed of each partition, and not committed yet
-	answered := false               // the leaders have, after the last records came
-	for ends == nil || len(ends) > 0 {
-		ctx, cancel := c.pollContext(a.ctx, answered)
-		fetches := client.PollFetches(ctx)
-		cancel()
+	last := map[int32]*kgo.Record{}   // printed of each partition, and not committed yet
+	heard, asked := time.Now(), false // asked: the leaders have answered in this silence
+	for c.Follow || len(rest.left) > 0 {
+		fetches := c.poll(a.ctx, client)
 		if a.ctx.Err() != nil && c.Follow {
 			return nil // there is no other end
 		} else if a.ctx.Err() != nil {
 			return context.Cause(a.ctx)
 		}
-		switch err := fetches.Err(); {
-		case errors.Is(err, context.DeadlineExceeded) && answered:
-			return nil // nothing more came: the rest was compacted away, deleted, before --from, or behind an open transaction
-		case errors.Is(err, context.DeadlineExceeded):
-			if err := c.awaitLeaders(a); err != nil {
-				return fmt.Errorf("topic %s was not read to its end: %w", c.Topic, err)
+		if err := fetches.Err(); errors.Is(err, context.DeadlineExceeded) {
+			if time.Since(heard) > c.Timeout {
+				return c.giveUp(a, rest, mine)
 			}
-			client.ForceMetadataRefresh() // they may be new ones
-			answered = true
+			asked = asked || c.dropEmpty(a, rest) == nil
+			client.ForceMetadataRefresh() // there may be new leaders
 			continue
-		case err != nil:
+		} else if err != nil {
 			return err
 		}
-		answered = false
-		for it := fetches.RecordIter(); !it.Done(); {
-			r := it.Next()
-			if end, bounded := ends[r.Partition]; ends != nil && (!bounded || r.Offset >= end) {
+		for r := range fetches.RecordsAll() {
+			if !c.Follow && !rest.take(r) {
 				continue
 			}
 			last[r.Partition] = r
-			if end := ends[r.Partition]; ends != nil && r.Offset >= end-1 {
-				delete(ends, r.Partition)
-			}
 			if r.Attrs.IsControl() {
 				continue
 			}
@@ -163,35 +124,39 @@ func (c *consumeCmd) consume(a *app, client *kgo.Client, out *bufio.Writer, ends
 		if err := c.commit(a.ctx, client, out, last); err != nil {
 			return err
 		}
+		heard, asked = time.Now(), false // only now: whoever takes the output may be slow
 	}
 	return nil
 }
 
-// awaitLeaders returns when each partition has a leader that answers: while one is away or changes, silence says nothing about the end.
-func (c *consumeCmd) awaitLeaders(a *app) error {
-	return c.admin(a, func(ctx context.Context, adm *kadm.Client) error {
-		listed, err := adm.ListEndOffsets(ctx, c.Topic)
-		return errors.Join(err, listed.Error())
-	})
+func (c *consumeCmd) poll(ctx context.Context, client *kgo.Client) kgo.Fetches {
+	if !c.Follow {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, quiet)
+		defer cancel()
+	}
+	return client.PollFetches(ctx)
 }
 
-// A bounded read that gets no record for quietDoubt asks whether the leaders are there. If they are, it waits quietEnd more before it takes
-// what came for all.
-const (
-	quietDoubt = time.Second
-	quietEnd   = 3 * time.Second
-)
-
-func (c *consumeCmd) pollContext(ctx context.Context, answered bool) (context.Context, context.CancelFunc) {
-	switch {
-	case c.Follow:
-		return context.WithCancel(ctx)
-	case !answered:
-		return context.WithTimeout(ctx, quietDoubt)
-	case c.Group != "":
-		return context.WithTimeout(ctx, max(quietEnd, c.Timeout)) // joining takes as long as the group's other members need
+// giveUp ends a silence that has outlasted --timeout: with an error, unless nothing is left for this reader.
+func (c *consumeCmd) giveUp(a *app, rest *unread, mine *share) error {
+	err := c.dropEmpty(a, rest)
+	if len(rest.left) == 0 || mine.hasNoneOf(maps.Keys(rest.left)) {
+		return nil
 	}
-	return context.WithTimeout(ctx, quietEnd)
+	return fmt.Errorf("topic %s was not read to its end: %w", c.Topic, cmp.Or(err, fmt.Errorf("no record came for %v. Try a longer --timeout", c.Timeout)))
+}
+
+// dropEmpty asks with a client of its own: the consumer's fetches wait for new records, and would hold up those behind them.
+func (c *consumeCmd) dropEmpty(a *app, rest *unread) error {
+	client, err := c.connect(a)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	ctx, cancel := context.WithTimeout(a.ctx, c.Timeout)
+	defer cancel()
+	return rest.dropEmpty(ctx, client)
 }
 
 // commit makes what was printed the group's position, once it has left this process.

@@ -1,12 +1,17 @@
 package main
 
 import (
+	"context"
 	"crypto/rand"
+	"errors"
 	"strings"
 	"sync"
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/integration/fleet"
 )
@@ -46,11 +51,93 @@ func TestSilenceIsNotTheEnd(t *testing.T) {
 
 	if code, whole, said := consume("30s", func() {
 		signal(syscall.SIGSTOP)
-		time.AfterFunc(quietEnd+2*time.Second, func() { signal(syscall.SIGCONT) })
+		time.AfterFunc(5*quiet, func() { signal(syscall.SIGCONT) })
 	}); code != 0 || !whole {
 		t.Errorf("the node comes back: exit %d, whole %v: %s", code, whole, said)
 	}
 	if code, whole, said := consume("5s", func() { signal(syscall.SIGKILL) }); code != 1 || whole || !strings.Contains(said, "not read to its end") {
 		t.Errorf("the node is gone: exit %d, whole %v: %s", code, whole, said)
+	}
+}
+
+// TestEndsWithoutRecords: the last offsets hold nothing to print. Nobody waits for --timeout, which is longer than the test may take.
+func TestEndsWithoutRecords(t *testing.T) {
+	_, flags := node(t)
+	with := func(args ...string) []string { return append(args, flags...) }
+	ok(t, "", with("topic", "create", "t", "--partitions", "1")...)
+	ok(t, "a\nb\n", with("produce", "t")...)
+	prints := func(when, want string, args ...string) {
+		t.Helper()
+		ctx, cancel := context.WithTimeout(t.Context(), 25*time.Second)
+		defer cancel()
+		var stdout, stderr strings.Builder
+		if code := run(ctx, with(append([]string{"consume", "t", "--timeout", "1h"}, args...)...), nil, &stdout, &stderr); code != 0 || stdout.String() != want {
+			t.Errorf("%s, %v: exit %d, printed %q, want %q: %s", when, args, code, &stdout, want, &stderr)
+		}
+	}
+	prints("from the end", "", "--from", "latest")
+	prints("from a later time", "", "--from", "2100-01-01")
+	prints("a new group", "a\nb\n", "--group", "g")
+	prints("a group that has read all", "", "--group", "g")
+
+	client, err := kgo.NewClient(kgo.SeedBrokers(flags[1]), kgo.TransactionalID("x"), kgo.DefaultProduceTopic("t"), kgo.TransactionTimeout(10*time.Minute))
+	must(t, err)
+	defer client.Close()
+	must(t, client.BeginTransaction())
+	must(t, client.ProduceSync(t.Context(), kgo.StringRecord("aborted")).FirstErr())
+	must(t, client.EndTransaction(t.Context(), kgo.TryAbort))
+	must(t, client.BeginTransaction())
+	must(t, client.ProduceSync(t.Context(), kgo.StringRecord("open")).FirstErr())
+	ok(t, "c\n", with("produce", "t")...)
+	prints("an open transaction", "a\nb\n")
+	prints("an open transaction", "", "--group", "g", "--from", "latest")
+	must(t, client.EndTransaction(t.Context(), kgo.TryAbort))
+	eventually(t, "a\nb\nc\n", with("consume", "t")...)
+	prints("a group goes on, whatever --from says", "c\n", "--group", "g", "--from", "latest")
+
+	// Records that are deleted after the reader has learnt the end.
+	admin, rest := kadm.NewClient(client), &unread{topic: "t"}
+	must(t, rest.begin(t.Context(), admin, -1, place{earliest: true, offset: -1}))
+	must(t, rest.dropEmpty(t.Context(), client))
+	if len(rest.left) != 1 {
+		t.Fatal("a partition with records counts as read")
+	}
+	var all kadm.Offsets
+	all.AddOffset("t", 0, rest.left[0].end, -1)
+	deleted, err := admin.DeleteRecords(t.Context(), all)
+	must(t, errors.Join(err, deleted.Error()))
+	if err := rest.dropEmpty(t.Context(), client); err != nil || len(rest.left) != 0 {
+		t.Errorf("all is deleted, and %v is left: %v", rest.left, err)
+	}
+}
+
+// TestMemberEndsWithItsShare: what another member holds is not this one's to read, but a group that lets nobody in is no end.
+func TestMemberEndsWithItsShare(t *testing.T) {
+	_, flags := node(t)
+	with := func(args ...string) []string { return append(args, flags...) }
+	ok(t, "", with("topic", "create", "t", "--partitions", "1")...)
+	ok(t, "a\n", with("produce", "t")...)
+	other, err := kgo.NewClient(kgo.SeedBrokers(flags[1]), kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"), kgo.DisableAutoCommit(),
+		kgo.HeartbeatInterval(100*time.Millisecond), kgo.BlockRebalanceOnPoll(), kgo.WithContext(t.Context()))
+	must(t, err)
+	t.Cleanup(other.CloseAllowingRebalance)
+	must(t, other.PollFetches(t.Context()).Err())
+	other.AllowRebalance()
+	consume := with("consume", "t", "--group", "g", "--timeout", "5s")
+	if r := command(t, "", consume...); r.code != 0 || r.stdout != "" {
+		t.Errorf("another member has the partition: %+v", r)
+	}
+
+	ok(t, "b\n", with("produce", "t")...)
+	must(t, other.PollFetches(t.Context()).Err())
+	if r := command(t, "", consume...); r.code != 1 || !strings.Contains(r.stderr, "not read to its end") {
+		t.Errorf("another member holds up the rebalance: %+v", r)
+	}
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
 	}
 }

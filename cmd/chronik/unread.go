@@ -1,0 +1,183 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// unread is what a reader of a topic has yet to get before it may stop.
+//
+// Its last offsets may hold no record: compacted away, deleted, aborted, or behind an open transaction. A consumer of franz-go is as silent about
+// that as about a leader that is away, so whoever hears nothing asks the leaders with dropEmpty.
+type unread struct {
+	topic       string
+	group       string // or ""
+	uncommitted bool
+	left        map[int32]stretch // by partition; none is empty
+}
+
+// stretch is the offsets from next up to end, without end.
+type stretch struct{ next, end int64 }
+
+// lookBytes is how much one look at a partition fetches.
+const lookBytes = 256 << 10
+
+// begin notes what there is from a place on, in one partition or, with -1, in all. A group goes on where it has stopped. It refuses to begin where
+// no partition is yet.
+func (u *unread) begin(ctx context.Context, adm *kadm.Client, only int32, from place) error {
+	ends, err := ofAll(adm.ListEndOffsets(ctx, u.topic))
+	if err != nil {
+		return fmt.Errorf("topic %s: %w", u.topic, err)
+	}
+	if _, ok := ends.Lookup(u.topic, only); !ok && only >= 0 {
+		return fmt.Errorf("topic %s has no partition %d, only 0 to %d", u.topic, only, len(ends[u.topic])-1)
+	}
+	starts, err := ofAll(adm.ListStartOffsets(ctx, u.topic))
+	firsts := starts
+	if from.latest {
+		firsts = ends
+	} else if err == nil && !from.at.IsZero() {
+		firsts, err = ofAll(adm.ListOffsetsAfterMilli(ctx, from.at.UnixMilli(), u.topic))
+	}
+	if err != nil {
+		return fmt.Errorf("topic %s: %w", u.topic, err)
+	}
+	committed, err := u.committed(ctx, adm)
+	if err != nil {
+		return err
+	}
+	u.left = map[int32]stretch{}
+	furthest := int64(0)
+	for p, end := range ends[u.topic] {
+		if only >= 0 && p != only {
+			continue
+		}
+		furthest = max(furthest, end.Offset)
+		next := max(firsts[u.topic][p].Offset, from.offset)
+		if c, ok := committed[p]; ok && starts[u.topic][p].Offset <= c.At && c.At <= end.Offset {
+			next = c.At
+		}
+		u.left[p] = stretch{end: end.Offset}
+		u.advance(p, next)
+	}
+	if from.offset > furthest {
+		return from.beyond("--from", u.topic, furthest, time.Now())
+	}
+	return nil
+}
+
+// ofAll makes the error of a partition that of the list.
+func ofAll(listed kadm.ListedOffsets, err error) (kadm.ListedOffsets, error) {
+	if err == nil {
+		err = listed.Error()
+	}
+	return listed, err
+}
+
+// committed is where the group stands, by partition.
+func (u *unread) committed(ctx context.Context, adm *kadm.Client) (map[int32]kadm.OffsetResponse, error) {
+	if u.group == "" {
+		return nil, nil
+	}
+	offsets, err := adm.FetchOffsets(ctx, u.group)
+	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
+		return nil, fmt.Errorf("group %s: %w", u.group, err)
+	}
+	return offsets[u.topic], nil
+}
+
+// take notes that a record has come, and reports whether it lies before the end.
+func (u *unread) take(r *kgo.Record) bool {
+	s, ok := u.left[r.Partition]
+	u.advance(r.Partition, r.Offset+1)
+	return ok && r.Offset < s.end
+}
+
+func (u *unread) advance(partition int32, next int64) {
+	if s, ok := u.left[partition]; ok && next < s.end {
+		u.left[partition] = stretch{max(s.next, next), s.end}
+	} else {
+		delete(u.left, partition)
+	}
+}
+
+// dropEmpty drops the partitions that have no record left for this reader. Those that it cannot ask stay, and the error says why.
+func (u *unread) dropEmpty(ctx context.Context, client *kgo.Client) error {
+	committed, failure := u.committed(ctx, kadm.NewClient(client))
+	for p, c := range committed {
+		u.advance(p, c.At) // another member has read that
+	}
+	req := kmsg.NewPtrMetadataRequest()
+	req.Topics = []kmsg.MetadataRequestTopic{{Topic: &u.topic}}
+	resp, err := req.RequestWith(ctx, client)
+	if err != nil {
+		return err
+	}
+	for _, topic := range resp.Topics {
+		failure = cmp.Or(failure, kerr.ErrorForCode(topic.ErrorCode))
+		for _, p := range topic.Partitions {
+			if err := u.skipEmpty(ctx, client, topic.TopicID, p); err != nil && failure == nil {
+				failure = fmt.Errorf("partition %d: %w", p.Partition, err)
+			}
+		}
+	}
+	return failure
+}
+
+// skipEmpty advances in one partition to its next record, or to the end.
+func (u *unread) skipEmpty(ctx context.Context, client *kgo.Client, topicID [16]byte, p kmsg.MetadataResponseTopicPartition) error {
+	for s, ok := u.left[p.Partition]; ok; s, ok = u.left[p.Partition] {
+		found, next, err := u.look(ctx, client, topicID, p, s.next)
+		switch {
+		case errors.Is(err, kerr.OffsetOutOfRange):
+			starts, _ := kadm.NewClient(client).ListStartOffsets(ctx, u.topic) // one that is missing counts as 0
+			if next = starts[u.topic][p.Partition].Offset; next <= s.next {
+				return err
+			}
+		case err != nil:
+			return err
+		case len(found.Records) > 0:
+			u.advance(p.Partition, found.Records[0].Offset)
+			return nil
+		case next > s.next: // past aborted records and markers
+		case found.HighWatermark < s.end:
+			return errors.New("its leader has not caught up")
+		default:
+			next = s.end
+		}
+		u.advance(p.Partition, next)
+	}
+	return nil
+}
+
+// look fetches once from the leader of p, without waiting. The next fetch would begin at next.
+func (u *unread) look(ctx context.Context, client *kgo.Client, topicID [16]byte, p kmsg.MetadataResponseTopicPartition, offset int64) (found kgo.FetchPartition, next int64, err error) {
+	if p.Leader < 0 {
+		return found, 0, kerr.LeaderNotAvailable
+	}
+	wanted := kmsg.NewFetchRequestTopicPartition()
+	wanted.Partition, wanted.FetchOffset, wanted.PartitionMaxBytes = p.Partition, offset, lookBytes
+	req := kmsg.NewPtrFetchRequest()
+	req.Topics = []kmsg.FetchRequestTopic{{Topic: u.topic, TopicID: topicID, Partitions: []kmsg.FetchRequestTopicPartition{wanted}}}
+	reading := kgo.ProcessFetchPartitionOpts{Offset: offset}
+	if !u.uncommitted {
+		req.IsolationLevel, reading.IsolationLevel = 1, kgo.ReadCommitted()
+	}
+	resp, err := req.RequestWith(ctx, client.Broker(int(p.Leader)))
+	if err != nil {
+		return found, 0, err
+	}
+	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 { // as for a client that is over its quota
+		return found, 0, cmp.Or(kerr.ErrorForCode(resp.ErrorCode), errors.New("its leader holds the answer back"))
+	}
+	found, next = kgo.ProcessFetchPartition(reading, &resp.Topics[0].Partitions[0], kgo.DefaultDecompressor(), nil)
+	return found, next, found.Err
+}
