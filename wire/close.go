@@ -59,10 +59,11 @@ type closeError struct {
 func (e *closeError) Error() string { return e.err.Error() }
 func (e *closeError) Unwrap() error { return e.err }
 
-// reset lets the peer see the end as a broken connection.
+// reset breaks the connection. That is how a node that cannot serve ends those which have had no answer yet: see Request.Reset.
 func reset(nc net.Conn) {
 	if tcp, ok := innermost(nc).(*net.TCPConn); ok {
 		_ = tcp.SetLinger(0) // without it the end is an orderly one
+		_ = tcp.Close()      // here, or TLS would announce an orderly one first
 	}
 }
 

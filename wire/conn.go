@@ -39,6 +39,7 @@ type conn struct {
 	deadline time.Time      // of reads, as last set by the reader
 	clientID string         // of the last request
 	good     bool           // a good request came
+	used     bool           // a request came that is no ApiVersions
 	guest    *time.Timer    // ends the connection unless it logs in; nil if it has, or need not
 	tokens   func(*Request) // takes the next frames, which are no requests; see Request.Tokens
 
@@ -99,7 +100,9 @@ func (c *conn) finish(end *closeError) {
 	c.forgetGuest()
 	c.stopReading(end)
 	c.srv.logClosed(c, end) // before the peer sees the end, so that the lines of its connections keep their order
-	if end.reason.orderly() {
+	if end.reason == closedShutdown && !c.used {
+		reset(c.nc)
+	} else if end.reason.orderly() {
 		c.drain(end.reason == closedShutdown)
 		linger(c.nc, end.reason == closedShutdown)
 	}
@@ -212,6 +215,7 @@ func (c *conn) request(frame []byte) (end *closeError) {
 	if !c.good {
 		c.welcome(r)
 	}
+	c.used = c.used || h.key != int16(kmsg.ApiVersions)
 	r.api = api
 	if end := c.enqueue(r); end != nil {
 		return end

@@ -8,6 +8,7 @@ import (
 	"net"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sys/unix"
 
 	"github.com/chronik-stream/chronik/internal/testca"
@@ -54,6 +55,32 @@ func TestWriteToAServerThatHasStoppedFailsAtOnce(t *testing.T) {
 		if _, err := c.nc.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
 			t.Errorf("a reader sees %v, want an orderly end", err)
 		}
+	})
+}
+
+// TestNewcomersAreReset: franz-go fails the records it holds if a connection ends in order before its first answer. ApiVersions does not count.
+func TestNewcomersAreReset(t *testing.T) {
+	expectReset := func(t *testing.T, c *client) {
+		t.Helper()
+		if _, err := c.next(); !errors.Is(err, unix.ECONNRESET) {
+			t.Errorf("the client sees %v, want a reset", err)
+		}
+	}
+	t.Run("by a stop", func(t *testing.T) {
+		plainAndTLS(t, echo, func(t *testing.T, s *testServer, c *client) {
+			c.send(frame(kmsg.NewPtrApiVersionsRequest(), 0))
+			if _, err := c.next(); err != nil {
+				t.Fatal(err)
+			}
+			s.finish()
+			expectReset(t, c)
+		})
+	})
+	t.Run("by a handler", func(t *testing.T) {
+		plainAndTLS(t, func(r *Request) { r.Reset(errors.New("cut off")) }, func(t *testing.T, _ *testServer, c *client) {
+			c.send(heartbeats(0, 1))
+			expectReset(t, c)
+		})
 	})
 }
 

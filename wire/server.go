@@ -175,6 +175,9 @@ func (s *Server) accept(nc net.Conn, p *servedPort) {
 	}
 	if refused != "" {
 		c.cancel()
+		if refused == "shutdown" {
+			reset(nc)
+		}
 		nc.Close()
 		p.metrics.refused.WithLabelValues(refused).Inc()
 		s.logs.refused.warn(s.o.Logger, "connection refused", "listener", p.Listener, "remote", nc.RemoteAddr(), "reason", refused)
