@@ -50,6 +50,7 @@ func (f *clientFlags) connect(a *app, opts ...kgo.Opt) (*kgo.Client, error) {
 	opts = append([]kgo.Opt{
 		kgo.SeedBrokers(seeds...), kgo.ClientID("chronik-cli"),
 		kgo.RetryTimeout(f.Timeout), kgo.DialTimeout(min(f.Timeout, 5*time.Second)),
+		kgo.AlwaysRetryEOF(), // a proxy, such as Docker's, takes connections for a node that is away and closes them; reach finds out about logins
 	}, opts...)
 	for i, way := range ways {
 		client, err := f.reach(a, seeds, append(opts[:len(opts):len(opts)], way...))

@@ -1,0 +1,74 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"net"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/chronik-stream/chronik/broker"
+)
+
+// forward does what Docker's proxy does: it takes every connection, and ends it in order, whatever has become of the node.
+func forward(port net.Listener, target func() string, running *sync.WaitGroup) {
+	for {
+		client, err := port.Accept()
+		if err != nil {
+			return
+		}
+		running.Go(func() {
+			defer client.Close()
+			node, err := net.Dial("tcp", target())
+			if err == nil {
+				defer node.Close()
+				running.Go(func() { _, _ = io.Copy(node, client); node.Close() })
+				_, _ = io.Copy(client, node)
+			}
+			_ = client.(*net.TCPConn).CloseWrite()
+			_, _ = io.Copy(io.Discard, client)
+		})
+	}
+}
+
+func TestProduceOutlastsARestartBehindAProxy(t *testing.T) {
+	port, err := net.Listen("tcp", "127.0.0.1:0")
+	must(t, err)
+	var running sync.WaitGroup
+	defer running.Wait()
+	defer port.Close()
+	var target atomic.Value
+	dir := t.TempDir()
+	up := func() (stop func()) {
+		flags, stop := nodeOn(t, dir, func(o *broker.Options) {
+			o.AdvertiseHost, o.AdvertisePort = "127.0.0.1", port.Addr().(*net.TCPAddr).Port
+		})
+		target.Store(flags[1])
+		return stop
+	}
+	stop := up()
+	running.Go(func() { forward(port, func() string { return target.Load().(string) }, &running) })
+	address := port.Addr().String()
+	ok(t, "", "topic", "create", "t", "--partitions", "1", "-b", address)
+
+	stdin, keyboard := io.Pipe()
+	defer keyboard.Close()
+	var stderr strings.Builder
+	code := make(chan int, 1)
+	running.Go(func() { code <- run(t.Context(), []string{"produce", "t", "-b", address}, stdin, io.Discard, &stderr) })
+	fmt.Fprintln(keyboard, "before")
+	eventually(t, "before\n", "consume", "t", "-b", address)
+	target.Store("") // its port may become another's
+	stop()
+	fmt.Fprintln(keyboard, "meanwhile")
+	time.Sleep(7 * time.Second) // the outage: franz-go asks for metadata within 5 s
+	up()
+	keyboard.Close()
+	if code := <-code; code != 0 {
+		t.Fatalf("exit %d: %s", code, &stderr)
+	}
+	eventually(t, "before\nmeanwhile\n", "consume", "t", "-b", address)
+}
