@@ -130,7 +130,7 @@ image: build ## Container image from the static binary, without pulling anything
 	docker build -t chronik:$(VERSION) -t chronik:dev .
 
 compose-test: ## Run the compose file in a Docker engine of the test, and restart its nodes under load ROUNDS times (needs root)
-	$(DEPLOYED) -run '^TestCompose$$'
+	$(DEPLOYED) -run '^TestCompose$(ONLY)'
 
 .PHONY: dist dist-test kube-test
 dist: ## Write archives, deb and rpm packages, images and checksums into dist: the same bytes for the same commit

@@ -14,6 +14,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/chronik-stream/chronik/integration/rolling"
 )
 
@@ -117,13 +119,13 @@ func showLogs(t *testing.T, dir string) {
 }
 
 // holdToTheBar judges rolling restarts.
-func holdToTheBar(t *testing.T, what string, brokers []string, restart func()) {
+func holdToTheBar(t *testing.T, what string, brokers []string, restart func(), options ...kgo.Opt) {
 	t.Helper()
 	sh(t, `sync -f "$HOME"`) // or the kernel writes the roots and images of this test in the first round, and every sync of a node waits for that
 	result, err := rolling.Measure(t.Context(), brokers, *rounds, func(int) error {
 		restart()
 		return nil
-	})
+	}, options...)
 	must(t, err)
 	t.Logf("%s: %v", what, result)
 	for _, line := range result.Trace {
