@@ -64,7 +64,7 @@ func newPeers(
 		listener: listener, advertise: advertise, security: security, logger: logger, self: self, locate: locate,
 		greeting: make(chan struct{}, maxGreeting), closed: make(chan struct{}),
 	}
-	p.connect = p.dialer().DialContext
+	p.connect = dialFrom(listener.Addr(), net.DefaultResolver)
 	p.raft, p.kafka = newAcceptQueue(listener.Addr(), p.closed), newAcceptQueue(listener.Addr(), p.closed)
 	p.SetClusterID(uuid.ID{})
 	p.running.Go(p.accept)
@@ -164,13 +164,19 @@ func (p *Peers) dial(ctx context.Context, kind byte, address string, to identity
 	return conn, met, nil
 }
 
-// dialer calls from the address that the node listens on, if it is a particular one: a host with several
+// dialFrom calls from the address that the node listens on, if it is a particular one: a host with several
 // addresses then shows the others the one by which they know this node.
-func (p *Peers) dialer() *net.Dialer {
-	if at, ok := p.listener.Addr().(*net.TCPAddr); ok && !at.IP.IsUnspecified() {
-		return &net.Dialer{LocalAddr: &net.TCPAddr{IP: at.IP, Zone: at.Zone}}
+//
+// Each call looks its name up by itself. A net.Resolver would let it wait for a look-up that is under way, and one that began while the
+// node's container was down has gone to a server outside, which may take seconds or never answer.
+func dialFrom(listening net.Addr, like *net.Resolver) func(ctx context.Context, network, address string) (net.Conn, error) {
+	return func(ctx context.Context, network, address string) (net.Conn, error) {
+		dialer := net.Dialer{Resolver: &net.Resolver{PreferGo: like.PreferGo, StrictErrors: like.StrictErrors, Dial: like.Dial}}
+		if at, ok := listening.(*net.TCPAddr); ok && !at.IP.IsUnspecified() {
+			dialer.LocalAddr = &net.TCPAddr{IP: at.IP, Zone: at.Zone}
+		}
+		return dialer.DialContext(ctx, network, address)
 	}
-	return &net.Dialer{}
 }
 
 // introduce asks who answers at an address. What is known of it is also returned with a refusal.
