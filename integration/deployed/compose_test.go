@@ -44,8 +44,9 @@ func TestComposeWithProxy(t *testing.T) {
 		await(t, `[[ $(docker inspect -f '{{.RestartCount}}' $1) == 1 ]]`, third)
 		whole("a hang")
 
-		// The proxy takes connections for a node that is away, and closes them. Without the option franz-go takes that for a lack of TLS, and gives up.
-		holdToTheBar(t, "docker-compose restart, through Docker's proxy", published, func() { restartByCompose(t) }, kgo.AlwaysRetryEOF())
+		// The options that docs/install.md asks for behind the proxy. With its defaults franz-go misses the bar here: see docs/reliability.md.
+		holdToTheBar(t, "docker-compose restart, through Docker's proxy", published, func() { restartByCompose(t) },
+			kgo.AlwaysRetryEOF(), kgo.RetryBackoffFn(func(int) time.Duration { return 50 * time.Millisecond }))
 		timeStopOfAll(t, 2*time.Minute, func() { sh(t, `docker-compose stop`) })
 		same(t, "exit codes", sh(t, `docker inspect -f '{{.State.ExitCode}}' $(docker-compose ps -aq) | xargs`), "0 0 0")
 		sh(t, `for n in 3 2 1; do docker-compose start node$n; done`) // another order, so other IPs

@@ -2,6 +2,7 @@ package rolling
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 	"sync"
 	"time"
@@ -13,11 +14,14 @@ import (
 // maxTrace is how many lines a round keeps.
 const maxTrace = 100
 
+// traced are the lines that tell of failed requests and of new leaders.
+var traced = regexp.MustCompile(`^(produce request failed|retrying request|moving producing partition)`)
+
 // clientLog is a kgo.Logger: franz-go tells nobody else of an error that it retries. TestRestartThatHurts fails if its words change.
 type clientLog struct {
 	mu       sync.Mutex
 	refusals int
-	trace    []string // failed requests and changes of leaders, since takeTrace
+	trace    []string // since takeTrace
 }
 
 func (*clientLog) Level() kgo.LogLevel { return kgo.LogLevelDebug }
@@ -28,7 +32,7 @@ func (l *clientLog) Log(_ kgo.LogLevel, message string, fields ...any) {
 	switch {
 	case message == "produced":
 		l.refusals += strings.Count(fmt.Sprint(fields...), kerr.NotEnoughReplicas.Message)
-	case len(l.trace) < maxTrace && (strings.HasPrefix(message, "produce request failed") || strings.HasPrefix(message, "moving producing partition")):
+	case len(l.trace) < maxTrace && traced.MatchString(message):
 		l.trace = append(l.trace, fmt.Sprintf("%s %s %v", time.Now().Format(clock), message, fields))
 	}
 }
