@@ -1,10 +1,17 @@
 package broker
 
 import (
+	"context"
+	"slices"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/chronik-stream/chronik/hosting"
+	"github.com/chronik-stream/chronik/raftmeta"
 )
 
 // TestAProducerThatComesEarlyWaits: a broker that is to lead by its metadata begins before it answers.
@@ -24,4 +31,44 @@ func TestAProducerThatComesEarlyWaits(t *testing.T) {
 	}
 	release()
 	<-done
+}
+
+// TestEveryRefusalNamesALeader while the lead goes to and fro. Without a name franz-go waits for metadata, up to 5 s.
+func TestEveryRefusalNamesALeader(t *testing.T) {
+	nodes := startCluster(t, 3, nil)
+	nodes[0].createReplicated("t", 1, 3)
+	id := nodes[0].topicID("t")
+	ctx, stop := context.WithCancel(t.Context())
+	var producers sync.WaitGroup
+	defer producers.Wait()
+	defer stop()
+	var refusals atomic.Int64
+	for _, n := range nodes {
+		until(t, "a node lacks the replica", func() bool { return n.b.host.Get(hosting.Key{Topic: id}) != nil })
+		for acks := range 2 {
+			c := n.raw()
+			producers.Go(func() {
+				for ctx.Err() == nil {
+					if p := c.produce(11, int16(1-2*acks), "t", 0, testBatch(t, nil, "a")); p.ErrorCode == kerr.NotLeaderForPartition.Code {
+						if refusals.Add(1); p.CurrentLeader.LeaderID < 0 {
+							t.Errorf("node %d names no leader: %s", n.b.nodeID, deref(p.ErrorMessage))
+						}
+					}
+				}
+			})
+		}
+	}
+	for range 60 {
+		replicas := nodes[0].partitionOn("t", 0).Replicas
+		next := slices.Concat(replicas[1:], replicas[:1])
+		until(t, "the lead does not move", func() bool {
+			// Either is refused once it is done, or while the replica lags.
+			_, _ = nodes[0].b.meta.Propose(ctx, &raftmeta.Reassign{TopicID: id, Replicas: next})
+			_, _ = nodes[0].b.meta.Propose(ctx, &raftmeta.ElectLeader{TopicID: id})
+			return nodes[0].partitionOn("t", 0).Leader == next[0]
+		})
+	}
+	if refusals.Load() == 0 {
+		t.Error("nobody was refused")
+	}
 }

@@ -202,7 +202,7 @@ func (op *produceOp) refuse(p *producedPart, err error) {
 
 // pointLocked tells the client who leads the partition by now, and where that is (KIP-951): it goes there at
 // once, and need not ask for metadata, which clients do at intervals of seconds. This node, which has just
-// refused, is no such answer.
+// refused, is no such answer, unless it has come to lead since the request came.
 func (op *produceOp) pointLocked(p *producedPart) {
 	img := op.api.meta.Image()
 	topic, ok := img.TopicByID(p.topic.ID)
@@ -211,7 +211,7 @@ func (op *produceOp) pointLocked(p *producedPart) {
 	}
 	now := &topic.Partitions[p.number]
 	leader := op.api.leaderSeen(op.r, now.Leader)
-	if leader == nil || leader.ID == op.api.nodeID {
+	if leader == nil || leader.ID == op.api.nodeID && now.LeaderEpoch == p.topic.Partitions[p.number].LeaderEpoch {
 		return
 	}
 	p.leader = now
