@@ -12,10 +12,10 @@ import (
 )
 
 // maxTrace is how many lines a round keeps.
-const maxTrace = 100
+const maxTrace = 200
 
-// traced are the lines that tell of failed requests and of new leaders.
-var traced = regexp.MustCompile(`^(produce request failed|retrying request|moving producing partition)`)
+// traced are the lines that tell of errors and of new leaders.
+var traced = regexp.MustCompile(`^(produce request failed|produced .*\([A-Z_]+:|retrying request|metadata update triggered|moving producing partition)`)
 
 // clientLog is a kgo.Logger: franz-go tells nobody else of an error that it retries. TestRestartThatHurts fails if its words change.
 type clientLog struct {
@@ -29,11 +29,12 @@ func (*clientLog) Level() kgo.LogLevel { return kgo.LogLevelDebug }
 func (l *clientLog) Log(_ kgo.LogLevel, message string, fields ...any) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	switch {
-	case message == "produced":
-		l.refusals += strings.Count(fmt.Sprint(fields...), kerr.NotEnoughReplicas.Message)
-	case len(l.trace) < maxTrace && traced.MatchString(message):
-		l.trace = append(l.trace, fmt.Sprintf("%s %s %v", time.Now().Format(clock), message, fields))
+	line := fmt.Sprint(message, " ", fields)
+	if message == "produced" {
+		l.refusals += strings.Count(line, kerr.NotEnoughReplicas.Message)
+	}
+	if len(l.trace) < maxTrace && traced.MatchString(line) {
+		l.trace = append(l.trace, time.Now().Format(clock)+" "+line)
 	}
 }
 
