@@ -96,21 +96,15 @@ func (c *consumeCmd) consume(a *app, client *kgo.Client, out *bufio.Writer, rest
 		} else if a.ctx.Err() != nil {
 			return context.Cause(a.ctx)
 		}
-		if err := fetches.Err(); errors.Is(err, context.DeadlineExceeded) {
-			if time.Since(heard) > c.Timeout {
-				return c.giveUp(a, rest, mine)
-			}
-			asked = asked || c.dropEmpty(a, rest) == nil
-			client.ForceMetadataRefresh() // there may be new leaders
-			continue
-		} else if err != nil {
+		if err := fetches.Err(); err != nil && !errors.Is(err, context.DeadlineExceeded) {
 			return err
 		}
+		took := false // records behind the end do not count: a busy partition says nothing of the others
 		for r := range fetches.RecordsAll() {
 			if !c.Follow && !rest.take(r) {
 				continue
 			}
-			last[r.Partition] = r
+			last[r.Partition], took = r, true
 			if r.Attrs.IsControl() {
 				continue
 			}
@@ -124,7 +118,16 @@ func (c *consumeCmd) consume(a *app, client *kgo.Client, out *bufio.Writer, rest
 		if err := c.commit(a.ctx, client, out, last); err != nil {
 			return err
 		}
-		heard, asked = time.Now(), false // only now: whoever takes the output may be slow
+		switch silence := time.Since(heard); {
+		case took || c.Follow:
+			heard, asked = time.Now(), false // only now: whoever takes the output may be slow
+		case silence < quiet:
+		case silence > c.Timeout:
+			return c.giveUp(a, rest, mine)
+		case !asked:
+			asked = c.dropEmpty(a, rest) == nil
+			client.ForceMetadataRefresh() // there may be new leaders
+		}
 	}
 	return nil
 }

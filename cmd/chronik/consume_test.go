@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/chronik-stream/chronik/broker"
 	"github.com/chronik-stream/chronik/integration/fleet"
 )
 
@@ -132,6 +133,48 @@ func TestMemberEndsWithItsShare(t *testing.T) {
 	must(t, other.PollFetches(t.Context()).Err())
 	if r := command(t, "", consume...); r.code != 1 || !strings.Contains(r.stderr, "not read to its end") {
 		t.Errorf("another member holds up the rebalance: %+v", r)
+	}
+}
+
+// TestABusyPartitionHidesNoEnd: records that came after the end are no sign that more will come before it.
+func TestABusyPartitionHidesNoEnd(t *testing.T) {
+	_, flags := node(t)
+	ok(t, "", append([]string{"topic", "create", "t", "--partitions", "2"}, flags...)...)
+	producer := func(more ...kgo.Opt) *kgo.Client {
+		client, err := kgo.NewClient(append(more, kgo.SeedBrokers(flags[1]), kgo.DefaultProduceTopic("t"), kgo.RecordPartitioner(kgo.ManualPartitioner()))...)
+		must(t, err)
+		t.Cleanup(client.Close)
+		return client
+	}
+	open, busy := producer(kgo.TransactionalID("x"), kgo.TransactionTimeout(10*time.Minute)), producer()
+	must(t, open.BeginTransaction())
+	must(t, open.ProduceSync(t.Context(), &kgo.Record{Partition: 1, Value: []byte("open")}).FirstErr())
+	var writing sync.WaitGroup
+	t.Cleanup(writing.Wait)
+	writing.Go(func() {
+		for t.Context().Err() == nil {
+			busy.ProduceSync(t.Context(), kgo.StringRecord("busy"))
+		}
+	})
+	if r := command(t, "", append([]string{"consume", "t"}, flags...)...); r.code != 0 || strings.Contains(r.stdout, "open") {
+		t.Errorf("exit %d: %s", r.code, r.stderr)
+	}
+}
+
+// TestAGroupBeyondTheEndBeginsAnew, also if it takes longer than quiet to let a member in.
+func TestAGroupBeyondTheEndBeginsAnew(t *testing.T) {
+	flags, _ := nodeOn(t, t.TempDir(), func(o *broker.Options) { o.Config["group.initial.rebalance.delay.ms"] = "3000" })
+	with := func(args ...string) []string { return append(args, flags...) }
+	ok(t, "", with("topic", "create", "t", "--partitions", "1")...)
+	ok(t, "a\n", with("produce", "t")...)
+	admin, err := kadm.NewOptClient(kgo.SeedBrokers(flags[1]))
+	must(t, err)
+	defer admin.Close()
+	var beyond kadm.Offsets
+	beyond.AddOffset("t", 0, 100, -1)
+	must(t, admin.CommitAllOffsets(t.Context(), "g", beyond))
+	if got := ok(t, "", with("consume", "t", "--group", "g")...); got != "a\n" {
+		t.Errorf("printed %q", got)
 	}
 }
 

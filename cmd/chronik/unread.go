@@ -21,7 +21,8 @@ type unread struct {
 	topic       string
 	group       string // or ""
 	uncommitted bool
-	left        map[int32]stretch // by partition; none is empty
+	left        map[int32]stretch             // by partition; none is empty
+	stood       map[int32]kadm.OffsetResponse // where the group did at the beginning
 }
 
 // stretch is the offsets from next up to end, without end.
@@ -32,7 +33,10 @@ const lookBytes = 256 << 10
 
 // begin notes what there is from a place on, in one partition or, with -1, in all. A group goes on where it has stopped. It refuses to begin where
 // no partition is yet.
-func (u *unread) begin(ctx context.Context, adm *kadm.Client, only int32, from place) error {
+func (u *unread) begin(ctx context.Context, adm *kadm.Client, only int32, from place) (err error) {
+	if u.stood, err = u.committed(ctx, adm); err != nil { // before the ends, which another member could pass meanwhile
+		return err
+	}
 	ends, err := ofAll(adm.ListEndOffsets(ctx, u.topic))
 	if err != nil {
 		return fmt.Errorf("topic %s: %w", u.topic, err)
@@ -50,10 +54,6 @@ func (u *unread) begin(ctx context.Context, adm *kadm.Client, only int32, from p
 	if err != nil {
 		return fmt.Errorf("topic %s: %w", u.topic, err)
 	}
-	committed, err := u.committed(ctx, adm)
-	if err != nil {
-		return err
-	}
 	u.left = map[int32]stretch{}
 	furthest := int64(0)
 	for p, end := range ends[u.topic] {
@@ -62,7 +62,7 @@ func (u *unread) begin(ctx context.Context, adm *kadm.Client, only int32, from p
 		}
 		furthest = max(furthest, end.Offset)
 		next := max(firsts[u.topic][p].Offset, from.offset)
-		if c, ok := committed[p]; ok && starts[u.topic][p].Offset <= c.At && c.At <= end.Offset {
+		if c, ok := u.stood[p]; ok && starts[u.topic][p].Offset <= c.At && c.At <= end.Offset {
 			next = c.At
 		}
 		u.left[p] = stretch{end: end.Offset}
@@ -88,6 +88,9 @@ func (u *unread) committed(ctx context.Context, adm *kadm.Client) (map[int32]kad
 		return nil, nil
 	}
 	offsets, err := adm.FetchOffsets(ctx, u.group)
+	if err == nil {
+		err = offsets.Error()
+	}
 	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
 		return nil, fmt.Errorf("group %s: %w", u.group, err)
 	}
@@ -113,7 +116,9 @@ func (u *unread) advance(partition int32, next int64) {
 func (u *unread) dropEmpty(ctx context.Context, client *kgo.Client) error {
 	committed, failure := u.committed(ctx, kadm.NewClient(client))
 	for p, c := range committed {
-		u.advance(p, c.At) // another member has read that
+		if was, ok := u.stood[p]; !ok || c.At != was.At { // an old one may lie beyond the log
+			u.advance(p, c.At) // another member has read that
+		}
 	}
 	req := kmsg.NewPtrMetadataRequest()
 	req.Topics = []kmsg.MetadataRequestTopic{{Topic: &u.topic}}
