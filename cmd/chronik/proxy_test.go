@@ -8,7 +8,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/chronik-stream/chronik/broker"
 )
@@ -50,7 +49,16 @@ func TestProduceOutlastsARestartBehindAProxy(t *testing.T) {
 		return stop
 	}
 	stop := up()
-	running.Go(func() { forward(port, func() string { return target.Load().(string) }, &running) })
+	var inVain atomic.Int32
+	persists := make(chan struct{})
+	node := func() string {
+		address := target.Load().(string)
+		if address == "" && inVain.Add(1) == 4 { // a client that gives up does so at its first request for metadata, the second try
+			close(persists)
+		}
+		return address
+	}
+	running.Go(func() { forward(port, node, &running) })
 	address := port.Addr().String()
 	ok(t, "", "topic", "create", "t", "--partitions", "1", "-b", address)
 
@@ -64,7 +72,11 @@ func TestProduceOutlastsARestartBehindAProxy(t *testing.T) {
 	target.Store("") // its port may become another's
 	stop()
 	fmt.Fprintln(keyboard, "meanwhile")
-	time.Sleep(7 * time.Second) // the outage: franz-go asks for metadata within 5 s
+	select {
+	case <-persists:
+	case code := <-code: // after --timeout at the latest
+		t.Fatalf("exit %d while the node is away: %s", code, &stderr)
+	}
 	up()
 	keyboard.Close()
 	if code := <-code; code != 0 {
