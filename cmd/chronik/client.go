@@ -108,14 +108,16 @@ func hungUp(err error) bool { return errors.Is(err, syscall.ECONNRESET) || error
 
 // admin calls do with an administrative client.
 func (f *clientFlags) admin(a *app, do func(context.Context, *kadm.Client) error) error {
-	client, err := f.connect(a)
-	if err != nil {
-		return err
-	}
-	defer client.Close()
-	ctx, cancel := context.WithTimeout(a.ctx, f.Timeout)
-	defer cancel()
-	return do(ctx, kadm.NewClient(client))
+	return f.inTime(a, func(ctx context.Context, client *kgo.Client) error { return do(ctx, kadm.NewClient(client)) })
+}
+
+// inTime calls do with a client of its own, and gives it --timeout.
+func (f *clientFlags) inTime(a *app, do func(context.Context, *kgo.Client) error) error {
+	return f.onCluster(a, func(ctx context.Context, client *kgo.Client) error {
+		ctx, cancel := context.WithTimeout(ctx, f.Timeout)
+		defer cancel()
+		return do(ctx, client)
+	})
 }
 
 // metadata asks a broker for the cluster as it is now, with or without topics; kadm's answer may be one from

@@ -152,14 +152,7 @@ func (c *consumeCmd) giveUp(a *app, rest *unread, mine *share) error {
 
 // dropEmpty asks with a client of its own: the consumer's fetches wait for new records, and would hold up those behind them.
 func (c *consumeCmd) dropEmpty(a *app, rest *unread) error {
-	client, err := c.connect(a)
-	if err != nil {
-		return err
-	}
-	defer client.Close()
-	ctx, cancel := context.WithTimeout(a.ctx, c.Timeout)
-	defer cancel()
-	return rest.dropEmpty(ctx, client)
+	return c.inTime(a, rest.dropEmpty)
 }
 
 // commit makes what was printed the group's position, once it has left this process.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -181,18 +182,13 @@ func (t txnLine) abort(ctx context.Context, adm *kadm.Client) error {
 
 // fence aborts a transaction that has nothing but offsets.
 func (c *txnAbortCmd) fence(a *app, t txnLine) error {
-	client, err := c.connect(a)
-	if err != nil {
-		return err
-	}
-	defer client.Close()
-	ctx, cancel := context.WithTimeout(a.ctx, c.Timeout)
-	defer cancel()
 	req := kmsg.NewPtrInitProducerIDRequest()
 	req.TransactionalID, req.TransactionTimeoutMillis, req.ProducerID, req.ProducerEpoch = &t.ID, t.TimeoutMS, t.ProducerID, t.ProducerEpoch
-	resp, err := req.RequestWith(ctx, client)
-	if err != nil {
-		return err
-	}
-	return kerr.ErrorForCode(resp.ErrorCode)
+	return c.inTime(a, func(ctx context.Context, client *kgo.Client) error {
+		resp, err := req.RequestWith(ctx, client)
+		if err != nil {
+			return err
+		}
+		return kerr.ErrorForCode(resp.ErrorCode)
+	})
 }
