@@ -2,10 +2,17 @@ package broker
 
 import (
 	"bytes"
+	"context"
+	"errors"
+	"net"
+	"strconv"
+	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/raftmeta"
@@ -189,10 +196,68 @@ func TestConnectionQuota(t *testing.T) {
 	for range 6 {
 		n.raw().ask(kmsg.NewPtrApiVersionsRequest(), 0)
 	}
-	if !n.raw().closed() {
-		t.Error("one more connection is served")
+	conn, err := net.DialTimeout("tcp", n.addr, time.Minute) // the reset may come before this returns
+	if err == nil {
+		defer conn.Close()
+		_ = conn.SetDeadline(time.Now().Add(time.Minute))
+		_, err = conn.Read(make([]byte, 1))
+	}
+	if !errors.Is(err, syscall.ECONNRESET) {
+		t.Errorf("one more connection sees %v, want a reset", err)
 	}
 	if n.metric("chronik_wire_connections_refused_total") != 1 {
 		t.Error("the refusal is not counted")
 	}
+}
+
+// TestProducerOutwaitsALimitOfConnections: it has lost its connections, and is refused new ones for a while. If one for metadata ends in
+// order, franz-go gives up the records that it has not sent yet.
+func TestProducerOutwaitsALimitOfConnections(t *testing.T) {
+	n := startNode(t, nil)
+	n.createTopic("there", 1) // its connection stays
+	allow := func(connections string) {
+		n.propose(&raftmeta.SetConfig{Type: raftmeta.BrokerResource, Change: raftmeta.ConfigChange{Ops: []raftmeta.ConfigOp{{Key: "max.connections", Value: connections}}}})
+		until(t, "the limit is not in force", func() bool { return strconv.Itoa(n.b.settings.Broker().MaxConnections) == connections })
+	}
+	network, cut := context.WithCancel(t.Context())
+	defer cut()
+	var redials atomic.Int32
+	client, err := kgo.NewClient(kgo.SeedBrokers(n.addr), kgo.DefaultProduceTopic("there"), kgo.ManualFlushing(),
+		kgo.Dialer(func(ctx context.Context, _, host string) (net.Conn, error) {
+			conn, err := new(net.Dialer).DialContext(ctx, "tcp", host)
+			if network.Err() != nil {
+				redials.Add(1)
+			} else if err == nil {
+				context.AfterFunc(network, func() { conn.Close() })
+			}
+			return conn, err
+		}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	done := make(chan error, 1)
+	produce := func() { client.Produce(t.Context(), &kgo.Record{}, func(_ *kgo.Record, err error) { done <- err }) }
+	flush := func() {
+		t.Helper()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		if err := client.Flush(ctx); err != nil {
+			t.Fatal(err)
+		}
+		if err := <-done; err != nil {
+			t.Fatal(err)
+		}
+	}
+	produce()
+	flush()
+
+	allow("1")
+	cut()
+	until(t, "the connections stay", func() bool { return n.metric("chronik_wire_connections") == 1 })
+	produce()
+	client.ForceMetadataRefresh()
+	until(t, "the client does not try again", func() bool { return len(done) > 0 || redials.Load() > 10 })
+	allow("100")
+	flush()
 }

@@ -162,7 +162,7 @@ func (s *Server) isStopped() bool {
 	return s.stopped
 }
 
-// accept starts a connection, or closes it if it is one too many.
+// accept starts a connection, or resets it if it is one too many.
 func (s *Server) accept(nc net.Conn, p *servedPort) {
 	ip := ipOf(nc.RemoteAddr())
 	c := newConn(s, nc, ip, connIDs.Add(1), p)
@@ -175,11 +175,9 @@ func (s *Server) accept(nc net.Conn, p *servedPort) {
 	}
 	if refused != "" {
 		c.cancel()
-		if refused == "shutdown" {
-			reset(nc)
-		}
-		nc.Close()
 		p.metrics.refused.WithLabelValues(refused).Inc()
+		reset(nc)
+		nc.Close()
 		s.logs.refused.warn(s.o.Logger, "connection refused", "listener", p.Listener, "remote", nc.RemoteAddr(), "reason", refused)
 		return
 	}

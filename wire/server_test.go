@@ -94,16 +94,24 @@ func TestConnectionLimits(t *testing.T) {
 				c.expectEcho(0, 1)
 				kept = append(kept, c)
 			}
-			s.dial().closed()
-			kept[0].nc.Close()
-			for { // the place becomes free when the server has seen the end
-				c := s.dial()
-				c.trySend(heartbeats(0, 1))
-				if _, err := c.tryReceive(heartbeat(), 0); err == nil {
-					break
+			another := func() error {
+				nc, err := net.Dial("tcp", s.addr) // the reset may come before this returns
+				if err != nil {
+					return err
 				}
-				c.nc.Close()
+				defer nc.Close()
+				_ = nc.SetDeadline(time.Now().Add(patience))
+				if _, err := nc.Write(heartbeats(0, 1)); err != nil {
+					return err
+				}
+				_, err = newClient(t, nc).tryReceive(heartbeat(), 0)
+				return err
 			}
+			if err := another(); !errors.Is(err, syscall.ECONNRESET) {
+				t.Errorf("a third connection sees %v, want a reset", err)
+			}
+			kept[0].nc.Close()
+			until(t, "the place does not become free", func() bool { return another() == nil })
 			kept[1].send(heartbeats(1, 2))
 			kept[1].expectEcho(1, 2)
 		})
