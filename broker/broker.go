@@ -21,6 +21,7 @@ import (
 	"github.com/chronik-stream/chronik/hosting"
 	"github.com/chronik-stream/chronik/httpapi/status"
 	"github.com/chronik-stream/chronik/internal/audit"
+	"github.com/chronik-stream/chronik/internal/budget"
 	"github.com/chronik-stream/chronik/internal/bundle"
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/deadline"
@@ -104,6 +105,7 @@ type Options struct {
 	gossip     cluster.GossipTransport                                              // see cluster.Options
 	bootID     string                                                               // default the kernel's
 	levels     raftmeta.Levels                                                      // default those of this release
+	process    budget.Process                                                       // default the limits of this process
 }
 
 const (
@@ -121,6 +123,7 @@ type Broker struct {
 	now        func() time.Time
 	nodeID     int32
 	logDirPath string
+	budget     *budget.Node
 	files      fileShares
 	settings   *settings.Settings
 
@@ -203,12 +206,13 @@ func newBroker(o Options) (*Broker, error) {
 	b := &Broker{
 		options: o, ports: o.ports(), now: o.Now,
 		logDirPath: filepath.Join(o.DataDir, "log"),
-		files:      shareFiles(processFiles()),
 		open:       make(chan struct{}),
 		logLevels:  loglevel.New(o.Logger.Handler(), o.Now),
 		deadlines:  deadline.New(),
 	}
 	b.logger = slog.New(slog.NewMultiHandler(b.logLevels.Handler(), slog.NewTextHandler(&b.lastLines, nil)))
+	b.budget = budget.New(budget.Options{Process: o.process, Now: o.Now, Logger: b.logger, Registerer: o.Registry})
+	b.files = shareFiles(b.budget.Process.Descriptors)
 	b.web = b.newWeb()
 	return b, nil
 }

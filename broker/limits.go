@@ -1,11 +1,8 @@
 package broker
 
 import (
-	"math"
 	"net"
 	"time"
-
-	"golang.org/x/sys/unix"
 
 	"github.com/chronik-stream/chronik/raftmeta"
 )
@@ -39,15 +36,6 @@ func shareFiles(limit int) fileShares {
 	s.chunks = max(rest/8/filesPerChunk, 4)
 	s.connections = max(rest-s.segments*filesPerSegment-min(s.chunks, 256)*filesPerChunk, leastConnections)
 	return s
-}
-
-// processFiles is how many descriptors this process may have. Go has raised the soft limit to the hard one.
-func processFiles() int {
-	var limit unix.Rlimit
-	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil || limit.Cur > math.MaxInt32 {
-		return math.MaxInt32
-	}
-	return int(limit.Cur)
 }
 
 // admit says whether an address has a quota that forbids another connection now. The local socket has none.

@@ -1,14 +1,11 @@
 package main
 
 import (
-	"bytes"
-	"math"
 	"os"
 	"runtime"
 	"runtime/debug"
-	"strconv"
 
-	"golang.org/x/sys/unix"
+	"github.com/chronik-stream/chronik/internal/budget"
 )
 
 // tuneRuntime sets what Go's runtime should be told of a broker, where the operator has not: GOMAXPROCS, GOGC and GOMEMLIMIT
@@ -26,23 +23,6 @@ func tuneRuntime() {
 		debug.SetGCPercent(400)
 	}
 	if os.Getenv("GOMEMLIMIT") == "" {
-		debug.SetMemoryLimit(memory() / 10 * 7)
+		debug.SetMemoryLimit(budget.OfProcess().HeapBytes())
 	}
-}
-
-// memory is how many bytes this process may use: those of its cgroup, or of the machine.
-func memory() int64 {
-	total := int64(math.MaxInt64)
-	var info unix.Sysinfo_t
-	if unix.Sysinfo(&info) == nil {
-		total = int64(info.Totalram) * int64(info.Unit)
-	}
-	limit, err := os.ReadFile("/sys/fs/cgroup/memory.max")
-	if err != nil {
-		return total
-	}
-	if own, err := strconv.ParseInt(string(bytes.TrimSpace(limit)), 10, 64); err == nil { // or it is "max"
-		total = min(total, own)
-	}
-	return total
 }
