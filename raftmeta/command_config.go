@@ -79,6 +79,17 @@ func (x *ConfigChange) Applied(old map[string]string) map[string]string {
 	return cloneStrings(next)
 }
 
+// encodable reports whether a config fits the limits of the encoding. Each command does, but appends add up. Releases
+// that lack this check stop at such a command, so no node has a state in which it took effect.
+func encodable(config map[string]string) bool {
+	for _, value := range config {
+		if len(value) > maxBlob {
+			return false
+		}
+	}
+	return len(config) <= maxItems
+}
+
 // SetTopicConfig changes the overrides of a topic. A change of min.insync.replicas judges the
 // eligible leaders anew in the same entry (replication.md 9.5), and one of
 // unclean.leader.election.enable the partitions without a leader.
@@ -101,7 +112,7 @@ func (x *SetTopicConfig) apply(e *edit) (Result, error) {
 	}
 	next := *t
 	next.Config = x.Change.Applied(t.Config)
-	if len(next.Config) > maxItems {
+	if !encodable(next.Config) {
 		return Result{}, ErrInvalidRequest
 	}
 	if maps.Equal(next.Config, t.Config) {
@@ -150,7 +161,7 @@ func (x *SetConfig) apply(e *edit) (Result, error) {
 	key := ConfigKey{x.Type, x.Name, x.Tenant}
 	old := e.config(key)
 	next := x.Change.Applied(old)
-	if len(next) > maxItems {
+	if !encodable(next) {
 		return Result{}, ErrInvalidRequest
 	}
 	if maps.Equal(old, next) {

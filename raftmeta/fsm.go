@@ -21,8 +21,9 @@ type fsm struct {
 	feed    *feed
 	metrics *metrics
 	fatal   func(error)
-	recent  *outcomes // for forwarded entries; nil in a cluster of one
-	halted  error     // set when the log cannot be applied any further
+	recent  *outcomes  // for forwarded entries; nil in a cluster of one
+	compact *compactor // nil while no log is written
+	halted  error      // set when the log cannot be applied any further
 }
 
 var _ raft.BatchingFSM = (*fsm)(nil)
@@ -58,6 +59,7 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 		applied = append(applied, entryOutcome{log.Index, outcomes})
 	}
 	f.feed.publish(e.done(), &e.dirty)
+	f.compact.applied(logs)
 	if f.recent != nil {
 		f.recent.note(applied, logs[len(logs)-1].Index)
 	}
@@ -89,7 +91,9 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 	if f.halted != nil {
 		return nil, f.halted // the library counts an entry as applied that the image does not hold
 	}
-	return &imageSnapshot{f.feed.image.Load(), f.metrics}, nil
+	im := f.feed.image.Load()
+	f.compact.snapshotBegins()
+	return &imageSnapshot{im, f.metrics}, nil
 }
 
 // Restore replaces the image and tells every reconciler to look at everything (replication.md 4.6).

@@ -104,7 +104,8 @@ func (n *Node) startRaft(o *Options) error {
 	if err := n.bootstrap(o, config, snapshots); err != nil {
 		return err
 	}
-	machine := &fsm{feed: n.feed, metrics: n.metrics, fatal: o.Fatal, recent: n.outcomes}
+	compact := newCompactor(o.logBytes, o.TrailingLogs)
+	machine := &fsm{feed: n.feed, metrics: n.metrics, fatal: o.Fatal, recent: n.outcomes, compact: compact}
 	err = contained(func() (err error) {
 		n.raft, err = raft.NewRaft(config, machine, n.store, n.store, snapshots, n.transport)
 		return err
@@ -112,6 +113,8 @@ func (n *Node) startRaft(o *Options) error {
 	if err != nil {
 		return damaged(o.Dir, err)
 	}
+	compact.raft.Store(n.raft)
+	n.waits.Go(func() { n.snapshotWhenDue(compact) })
 	n.standIfAlone(config)
 	return nil
 }

@@ -32,13 +32,13 @@ type Options struct {
 	// 400 ms and a lease of 250 ms. AloneTimeouts are those of a server that is its whole group.
 	Timeouts Timeouts
 	// SnapshotThreshold is how many entries make a snapshot due. Smaller ones make restarts faster and
-	// write more. Default 16384.
+	// write more. Large entries make one due sooner. Default 16384.
 	SnapshotThreshold uint64
 	// SnapshotInterval is how often that is looked at, randomly stretched up to twice. Default 5 s: the log of a node that
 	// never lived longer would grow without end.
 	SnapshotInterval time.Duration
 	// TrailingLogs is how many entries stay in the log behind a snapshot, for followers that lag a
-	// little. Default 10240.
+	// little. Fewer stay if they are large. Default 10240.
 	TrailingLogs uint64
 	// Fatal is called when this node's state cannot be trusted any further: a write or sync of the Raft
 	// store failed, or the log holds a command of a newer release. It must not return. Default: log and
@@ -51,6 +51,7 @@ type Options struct {
 
 	transport raft.Transport    // tests connect nodes in one process; takes the place of Stream
 	wrapStore func(store) store // tests make the store fail
+	logBytes  int64             // tests compact sooner; default defaultLogBytes
 	inFlight  int               // benchmarks compare; default maxInFlight
 
 	commitTimeout time.Duration // tests let the leader be slow to say what is committed; default 10 ms
@@ -124,6 +125,9 @@ func (o Options) withDefaults() Options {
 			logger.Error("metadata cannot be trusted any further, stopping", "err", err)
 			os.Exit(1)
 		}
+	}
+	if o.logBytes == 0 {
+		o.logBytes = defaultLogBytes
 	}
 	if o.inFlight == 0 {
 		o.inFlight = maxInFlight

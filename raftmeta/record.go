@@ -18,4 +18,5 @@ const (
 	recordTenant
 	recordConsumer // only in the state sum: a snapshot has the members in the record of their group
 	recordTransaction
+	recordTypes // their number
 )

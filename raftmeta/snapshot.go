@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"math"
 
 	"github.com/chronik-stream/chronik/internal/uuid"
 )
@@ -18,11 +19,12 @@ import (
 //
 // The header record comes first and says what the state sum of the whole must be, so a snapshot
 // that was decoded into anything else than what was captured is refused.
+//
+// A record has no size limit. Objects grow over many commands, and a limit that only the reader knows would turn a
+// large object into a node that cannot start. Sizes are limited before a command is proposed: see admission.
 const (
 	snapshotMagic   = "CHRNMETA"
 	snapshotVersion = 1
-	// maxRecordBytes bounds one record: a topic of the most partitions, or a group of the most members.
-	maxRecordBytes = 256 << 20
 	// offsetsPerRecord keeps the records of large groups small.
 	offsetsPerRecord = 512
 )
@@ -227,7 +229,7 @@ func (s *snapshotReader) record() (kind byte, body []byte, err error) {
 	if err != nil {
 		return 0, nil, err
 	}
-	if n > maxRecordBytes {
+	if n > math.MaxInt {
 		return 0, nil, fmt.Errorf("%w: record of %d bytes", ErrCorrupt, n)
 	}
 	body, err = s.read(int(n))

@@ -1,0 +1,97 @@
+package raftmeta
+
+import (
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/chronik-stream/chronik/internal/invariant"
+)
+
+const (
+	// defaultLogBytes of new entries make a snapshot due, and as many stay in the log after it. A node that starts
+	// holds the entries after its snapshot in memory.
+	defaultLogBytes = 16 << 20
+	// snapshotRest is the pause after a snapshot, as a multiple of the time that it took. It keeps large metadata from
+	// being written without a break.
+	snapshotRest = 2
+)
+
+// compactor bounds the Raft log by bytes. The library counts entries only, and 26,000 entries of 1 MiB fill a disk. A
+// nil compactor does nothing. Except for due and raft, its fields belong to the goroutine that applies the log.
+type compactor struct {
+	limit    int64
+	trailing uint64
+	due      chan struct{}             // holds a token when a snapshot is due
+	raft     atomic.Pointer[raft.Raft] // nil while the library starts
+
+	newBytes    int64 // applied since the last snapshot began
+	recent      []int // sizes of the entries that may stay after a snapshot, oldest first
+	recentBytes int64 // their sum, at most limit
+}
+
+func newCompactor(limit int64, trailing uint64) *compactor {
+	return &compactor{limit: limit, trailing: trailing, due: make(chan struct{}, 1)}
+}
+
+// applied counts entries that the state machine has applied.
+func (c *compactor) applied(logs []*raft.Log) {
+	if c == nil {
+		return
+	}
+	for _, log := range logs {
+		c.recent = append(c.recent, len(log.Data))
+		c.recentBytes += int64(len(log.Data))
+		c.newBytes += int64(len(log.Data))
+	}
+	for c.recentBytes > c.limit || uint64(len(c.recent)) > c.trailing {
+		c.recentBytes -= int64(c.recent[0])
+		c.recent = c.recent[1:]
+	}
+	if c.newBytes >= c.limit {
+		select {
+		case c.due <- struct{}{}:
+		default:
+		}
+	}
+}
+
+// snapshotBegins tells the library how many entries to keep after the snapshot. Entries from before the start of
+// this process are of unknown size, so none of them stays.
+func (c *compactor) snapshotBegins() {
+	if c == nil {
+		return
+	}
+	c.newBytes = 0
+	select {
+	case <-c.due:
+	default:
+	}
+	if r := c.raft.Load(); r != nil {
+		config := r.ReloadableConfig()
+		config.TrailingLogs = uint64(len(c.recent))
+		err := r.ReloadConfig(config)
+		invariant.Check(err == nil, "the Raft library rejects its own config: %v", err)
+	}
+}
+
+// snapshotWhenDue writes the snapshots that the compactor asks for, until the node closes.
+func (n *Node) snapshotWhenDue(c *compactor) {
+	for {
+		select {
+		case <-c.due:
+		case <-n.life.Done():
+			return
+		}
+		start := time.Now()
+		if err := n.Snapshot(n.life); err != nil && n.life.Err() == nil {
+			n.log.Warn("failed to compact the metadata log; will retry", "err", err)
+		}
+		select {
+		case <-time.After(snapshotRest * time.Since(start)):
+		case <-n.life.Done():
+			return
+		}
+	}
+}
