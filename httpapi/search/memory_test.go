@@ -18,6 +18,7 @@ import (
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/exec"
 	"github.com/chronik-stream/chronik/index/follow"
+	"github.com/chronik-stream/chronik/index/invert"
 	"github.com/chronik-stream/chronik/index/schema"
 	"github.com/chronik-stream/chronik/internal/uuid"
 )
@@ -66,7 +67,9 @@ func (m *memory) add(name, fields string, partitions int, values ...string) {
 }
 
 func (m *memory) chunk(topic *memoryTopic, partition int32) *exec.Chunk {
-	idx, err := bleve.NewUsing("", topic.mapping.IndexMapping(), scorch.Name, scorch.Name, nil)
+	idx, err := bleve.NewUsing("", topic.mapping.IndexMapping(), scorch.Name, scorch.Name, map[string]any{
+		"forceSegmentType": invert.Plugin{}.Type(), "forceSegmentVersion": int(invert.Plugin{}.Version()),
+	})
 	if err != nil {
 		m.t.Fatal(err)
 	}

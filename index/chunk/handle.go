@@ -17,6 +17,7 @@ import (
 	index "github.com/blevesearch/bleve_index_api"
 	segment "github.com/blevesearch/scorch_segment_api/v2"
 
+	"github.com/chronik-stream/chronik/index/invert"
 	"github.com/chronik-stream/chronik/internal/lowprio"
 )
 
@@ -120,6 +121,8 @@ func openHandle(o *Options, dir string, readOnly bool, onFailure func(*handle, e
 	}()
 	config := map[string]any{
 		"path": dir, "unsafe_batch": true, "bolt_timeout": "2s", "asyncErrorCallbackName": callbackName, "eventCallbackName": callbackName,
+		// These apply to a new index. An existing one keeps the format that its root.bolt names.
+		"forceSegmentType": invert.Plugin{}.Type(), "forceSegmentVersion": int(invert.Plugin{}.Version()),
 		"scorchPersisterOptions": map[string]any{"PersisterNapTimeMSec": o.PersistEvery.Milliseconds(), "PersisterNapUnderNumFiles": 1000},
 	}
 	if readOnly {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/exec/brute"
+	"github.com/chronik-stream/chronik/index/invert"
 	"github.com/chronik-stream/chronik/index/inverted"
 	"github.com/chronik-stream/chronik/index/schema"
 )
@@ -60,7 +61,9 @@ func openChunk(t cleanTB, m *schema.Mapping, info Info, records []*brute.Record,
 func openStored(t cleanTB, m *schema.Mapping, info Info, records []*brute.Record, deleted []int64, how storage) *Chunk {
 	t.Helper()
 	dir := ""
-	config := map[string]any{"unsafe_batch": true}
+	config := map[string]any{
+		"unsafe_batch": true, "forceSegmentType": invert.Plugin{}.Type(), "forceSegmentVersion": inverted.Version,
+	}
 	if how == foreign {
 		config["forceSegmentType"], config["forceSegmentVersion"] = "zap", zap.Version
 	}

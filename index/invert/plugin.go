@@ -19,7 +19,9 @@ type Plugin struct{}
 
 var _ scorch.SegmentPlugin = Plugin{}
 
-func init() { scorch.RegisterSegmentPlugin(Plugin{}, true) }
+// The format accepts only offsets as document IDs, so it must not become Bleve's default: a program that embeds a node
+// may use Bleve for indexes of its own. An index selects it with forceSegmentType and forceSegmentVersion.
+func init() { scorch.RegisterSegmentPlugin(Plugin{}, false) }
 
 func (Plugin) Type() string    { return "chronik" }
 func (Plugin) Version() uint32 { return inverted.Version }

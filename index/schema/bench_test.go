@@ -58,7 +58,7 @@ func BenchmarkBuild(b *testing.B) {
 }
 
 func benchmarkIndex(b *testing.B, m *Mapping, records []Record) {
-	idx, err := bleve.NewUsing("", m.IndexMapping(), scorch.Name, scorch.Name, nil)
+	idx, err := bleve.NewUsing("", m.IndexMapping(), scorch.Name, scorch.Name, ownFormat())
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -13,12 +13,14 @@ import (
 	"github.com/blevesearch/bleve/v2/search/query"
 	index "github.com/blevesearch/bleve_index_api"
 	"pgregory.net/rapid"
+
+	"github.com/chronik-stream/chronik/index/invert"
 )
 
 // openIndex indexes records, in memory, as a chunk would.
 func openIndex(t *testing.T, m *Mapping, records []Record) (bleve.Index, index.IndexReader) {
 	t.Helper()
-	idx, err := bleve.NewUsing("", m.IndexMapping(), scorch.Name, scorch.Name, nil)
+	idx, err := bleve.NewUsing("", m.IndexMapping(), scorch.Name, scorch.Name, ownFormat())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -229,7 +231,7 @@ func TestIndexMappingIsKeptByBleve(t *testing.T) {
 	}
 	m := newMapping(t, map[string]string{KeyFields: strings.Join(fields, ",") + ",text:keyword,n:long"})
 	dir := t.TempDir()
-	idx, err := bleve.NewUsing(dir+"/index", m.IndexMapping(), scorch.Name, scorch.Name, nil)
+	idx, err := bleve.NewUsing(dir+"/index", m.IndexMapping(), scorch.Name, scorch.Name, ownFormat())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -262,4 +264,9 @@ func TestIndexMappingIsKeptByBleve(t *testing.T) {
 	if got := fmt.Sprint(hits(t, idx, q)); got != "[3]" {
 		t.Error(got)
 	}
+}
+
+// ownFormat is the config of an index with the segment format of package invert.
+func ownFormat() map[string]any {
+	return map[string]any{"forceSegmentType": invert.Plugin{}.Type(), "forceSegmentVersion": int(invert.Plugin{}.Version())}
 }

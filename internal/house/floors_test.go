@@ -53,7 +53,7 @@ var floors = map[string][]string{
 	"httpapi/search": {"httpapi", "index", "index/chunk", "index/dsl", "index/exec", "index/follow", "index/schema", "internal"},
 	"index/invert":   {"index/inverted", "internal"},
 	"index/schema":   {"index/invert", "index/inverted", "internal"},
-	"index/chunk":    {"index/inverted", "index/schema", "internal"},
+	"index/chunk":    {"index/invert", "index/inverted", "index/schema", "internal"},
 	"index/inverted": {"internal"},
 	"index/exec":     {"index/dsl", "index/inverted", "index/schema", "internal"},
 	"index/dsl":      {"internal"},
