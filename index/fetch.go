@@ -30,8 +30,11 @@ func (s *Searcher) readHere(ctx context.Context, q *reading) (*reads, error) {
 		if shard == nil {
 			return nil, errors.New("the node has no log of it")
 		}
-		committed, _ := slices.BinarySearch(p.Offsets, shard.Status().HighWatermark)
-		err := s.readInTurn(ctx, shard, p.Offsets[:committed], func(r *schema.Record) error {
+		if err := checkCommitted(shard, p.Offsets); err != nil {
+			return nil, err
+		}
+		stable, _ := slices.BinarySearch(p.Offsets, shard.Status().HighWatermark)
+		err := s.readInTurn(ctx, shard, p.Offsets[:stable], func(r *schema.Record) error {
 			if !q.Values {
 				r.Value = nil
 			}

@@ -33,7 +33,7 @@ type gathering struct {
 	mappings map[string]*schema.Mapping // by topic, as plans
 	plans    map[string]*exec.Plan
 	targets  []*target           // by topic and partition
-	needs    map[follow.ID]int64 // what wait waits for; nil before: then aim finds it out
+	needs    map[follow.ID]int64 // what wait waits for; aim works out the missing ones
 	timedOut bool
 }
 
@@ -146,8 +146,13 @@ func (g *gathering) aim() (all bool) {
 			}
 			one := &target{topic: t, id: follow.ID{Topic: t.ID, Partition: partition}, node: nobody}
 			replicas := g.s.replicas(t, partition)
-			if one.need = g.needs[one.id]; g.needs == nil {
-				one.need = needed(g.search, t.Name, partition, replicas)
+			need, known := g.needs[one.id]
+			if !known {
+				need, known = needed(g.search, t.Name, partition, func() []follow.Commit { return g.s.commits(t, partition) })
+			}
+			one.need, one.unconfirmed = need, !known
+			for j := range replicas {
+				replicas[j].outdated = g.outdated(t, replicas[j].node)
 			}
 			c := choice{
 				self: g.s.o.Cluster.NodeID(), id: one.id, need: one.need, preference: g.search.Options.Preference,
@@ -160,6 +165,20 @@ func (g *gathering) aim() (all bool) {
 		}
 	}
 	return all
+}
+
+// outdated reports whether a node runs an earlier release that would silently miss records for this search. That
+// release reads the same topic config differently: it indexes only the fields that are named, unless it has been seen to
+// learn others, and it lacks what plans need of the current layout.
+func (g *gathering) outdated(t *Topic, node int32) bool {
+	k := g.s.peers.of(node)
+	if !k.earlier() {
+		return false
+	}
+	config := t.Config
+	config.Dynamic = config.Dynamic && !config.Headers && len(k.learned[t.ID]) > 0
+	plan := g.plans[t.Name]
+	return plan != nil && !plan.Reads(schema.EarlierMapping(config).With(k.learned[t.ID]))
 }
 
 // wanted says whether a search is about a partition.
@@ -294,8 +313,13 @@ func (g *gathering) ask(ctx context.Context, e *errand, q *question) (*finding, 
 		return nil, errMessage
 	}
 	for i, t := range e.targets {
-		if p := &f.Parts[i]; p.End < t.need {
+		switch p := &f.Parts[i]; {
+		case p.End < t.need:
 			p.fail("offsets from %d on are not indexed yet, and were waited for up to %d", p.End, t.need-1)
+		case t.unconfirmed:
+			p.fail("no leader has confirmed the high watermark, so records from offset %d on may be missing", p.End)
+		case p.End > 0 && g.outdated(t.topic, e.node):
+			p.fail("node %d runs an earlier release, whose index lacks what this search needs; upgrade it", e.node)
 		}
 	}
 	return f, nil

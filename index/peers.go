@@ -22,7 +22,7 @@ const (
 
 // peers is what this node knows of the indexes on others. Who needs a node has it polled for a while.
 type peers struct {
-	ask func(ctx context.Context, node int32) (*report, error)
+	ask func(ctx context.Context, node int32) (*commitReport, error)
 
 	mu     sync.Mutex // guards the fields below
 	known  map[int32]*knowledge
@@ -35,9 +35,10 @@ type knowledge struct {
 	asked   time.Time
 	shards  map[follow.ID]follow.Status // nil: it did not answer
 	learned map[uuid.ID][]schema.Field
+	commits map[follow.ID]follow.Commit
 }
 
-func newPeers(ask func(ctx context.Context, node int32) (*report, error)) *peers {
+func newPeers(ask func(ctx context.Context, node int32) (*commitReport, error)) *peers {
 	return &peers{ask: ask, known: map[int32]*knowledge{}, needed: map[int32]time.Time{}, hung: map[int32]time.Time{}}
 }
 
@@ -136,7 +137,11 @@ func (p *peers) poll(caller context.Context, nodes []int32) {
 	asking.Wait()
 }
 
-func (k *knowledge) take(r *report) {
+func (k *knowledge) take(r *commitReport) {
+	k.commits = make(map[follow.ID]follow.Commit, len(r.Commits))
+	for _, c := range r.Commits {
+		k.commits[c.ID] = c
+	}
 	k.shards = make(map[follow.ID]follow.Status, len(r.Shards))
 	for _, s := range r.Shards {
 		k.shards[s.ID] = s.Status
@@ -161,7 +166,7 @@ func (s *Searcher) report() *report {
 	for topic, fields := range learned {
 		r.Learned = append(r.Learned, learnedFields{topic, fields})
 	}
-	r.Learned = append(r.Learned, learnedFields{sureNode, []schema.Field{{Path: "yes"}}})
+	r.Learned = append(r.Learned, learnedFields{sureNode, []schema.Field{{Path: "yes"}, {Path: reportsCommits}}})
 	return r
 }
 
@@ -172,10 +177,12 @@ var sureNode uuid.ID
 // current says whether all nodes that may answer for topics are sureNodes.
 func (s *Searcher) current(topics []*Topic) bool {
 	return !slices.ContainsFunc(s.others(topics), func(node int32) bool {
-		k := s.peers.of(node)
-		return k != nil && k.shards != nil && k.learned[sureNode] == nil
+		return s.peers.of(node).earlier()
 	})
 }
+
+// earlier reports whether the node is known to run a release without sureNode. k may be nil.
+func (k *knowledge) earlier() bool { return k != nil && k.shards != nil && k.learned[sureNode] == nil }
 
 // taught is the fields that a shard has learned from records.
 func taught(shard *follow.Shard) []schema.Field {

@@ -21,6 +21,8 @@ type replica struct {
 	node  int32
 	known bool // the node said that it has one
 	slow  bool // the node has let a search wait lately
+
+	outdated bool // see gathering.outdated
 	follow.Status
 }
 
@@ -35,6 +37,7 @@ type choice struct {
 
 // order sorts replicas, best first, and drops those without an index. What decides is, in this order:
 //
+//	runs a release that can answer the search
 //	has all below need
 //	will have it: a leader that has stopped may be waited for in vain
 //	has no gaps, and not much to catch up with
@@ -49,6 +52,7 @@ func (c *choice) order(replicas []replica) []replica {
 	replicas = slices.DeleteFunc(replicas, func(r replica) bool { return !r.known })
 	slices.SortFunc(replicas, func(a, b replica) int {
 		by := cmp.Or(
+			trueFirst(!a.outdated, !b.outdated),
 			trueFirst(a.has(c.need), b.has(c.need)),
 			trueFirst(a.has(c.need) || a.Active, b.has(c.need) || b.Active),
 			trueFirst(a.whole(), b.whole()),

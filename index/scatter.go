@@ -28,6 +28,8 @@ type target struct {
 	node     int32     // who is asked; nobody, if there is none left
 	busy     bool      // the last that was asked has too many searches
 	unread   bool      // records of hits could not be read
+
+	unconfirmed bool // need may be too low: no leader has confirmed the high watermark
 	finished
 }
 

@@ -84,7 +84,7 @@ func New(o Options) *Searcher {
 		o.Allowance = follow.Unlimited{}
 	}
 	s := &Searcher{o: o, gate: newGate(runtime.NumCPU()), metrics: newMetrics(o.Registerer)}
-	s.peers = newPeers(func(ctx context.Context, node int32) (*report, error) { return ask[report](ctx, s, node, &asking{}) })
+	s.peers = newPeers(s.askReport)
 	return s
 }
 

@@ -29,6 +29,7 @@ var questions = []askable{
 	6: asked[offering]((*Searcher).offerHere),
 	7: asked[copying]((*Searcher).copyHere),
 	8: asked[billedQuestion]((*Searcher).billHere),
+	9: asked[askingCommits]((*Searcher).commitsHere),
 }
 
 // askable is how a node reads a question and answers it.

@@ -147,7 +147,8 @@ func (s *Searcher) Document(ctx context.Context, who Principal, topic string, pa
 		from.replicas = append(from.replicas, replica{node: node})
 	}
 	if !from.next() {
-		return nil, errors.New("no replica of the partition is up")
+		from.finished = finished{Absent: true, Failure: "no replica of the partition is up"}
+		return nil, &PartialError{&Answer{Shards: []Shard{from.shard()}}}
 	}
 	var found *Hit
 	err = s.fetch(ctx, []*target{from}, []place{{from.id, offset}}, !source.Disabled, func(_ place, r *schema.Record) error {
@@ -158,7 +159,7 @@ func (s *Searcher) Document(ctx context.Context, who Principal, topic string, pa
 		return nil
 	})
 	if err == nil && from.unread {
-		err = errors.New(from.Failure)
+		err = &PartialError{&Answer{Shards: []Shard{from.shard()}}}
 	}
 	return found, err
 }

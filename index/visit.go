@@ -123,6 +123,9 @@ func (v *visit) addShard(shard *follow.Shard, plan *exec.Plan, mapping *schema.M
 	if status.Lag > tolerableLag && matters(f.End, status.HighWatermark) {
 		f.fail("offsets from %d to %d are not indexed yet", f.End, status.HighWatermark-1)
 	}
+	if end := shard.Recovered(); matters(f.End, end) {
+		f.fail("offsets from %d to %d may have been acknowledged before a restart, and are not indexed yet", f.End, end-1)
+	}
 	return f
 }
 

@@ -2,6 +2,7 @@ package index
 
 import (
 	"context"
+	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -9,32 +10,35 @@ import (
 
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/follow"
+	"github.com/chronik-stream/chronik/internal/deadline"
 )
 
-// needed is the offset that an index must have reached for the search: after the record of min_offset, at the high watermark
-// that the leader knows, and where an earlier page saw the records up to max_offset.
-func needed(search *dsl.Search, topic string, partition int32, replicas []replica) (need int64) {
-	highWatermark := int64(0)
-	for _, r := range replicas {
-		highWatermark = max(highWatermark, r.HighWatermark)
-	}
-	if search.WaitHighWatermark {
-		need = highWatermark
-	}
+// needed returns the offset that an index must reach for the search: past the record of min_offset, the high watermark
+// for wait=hw, and max_offset, up to which an earlier page saw the records. The result is only a lower bound (known is
+// false) if it depends on a high watermark that no leader has confirmed.
+func needed(search *dsl.Search, topic string, partition int32, commits func() []follow.Commit) (need int64, known bool) {
 	of := func(p dsl.PartitionOffset) bool {
 		return p.Partition == partition && (p.Topic == "" || p.Topic == topic)
+	}
+	wanted := int64(0) // as far as it is committed
+	for _, p := range search.MaxOffset {
+		if of(p) {
+			wanted = max(wanted, p.Offset)
+		}
+	}
+	if search.WaitHighWatermark {
+		wanted = math.MaxInt64
+	}
+	if known = true; wanted > 0 {
+		offset, confirmed := committed(commits())
+		need, known = min(wanted, offset), confirmed || wanted <= offset
 	}
 	for _, p := range search.MinOffset {
 		if of(p) {
 			need = max(need, p.Offset+1)
 		}
 	}
-	for _, p := range search.MaxOffset {
-		if of(p) {
-			need = max(need, min(p.Offset, highWatermark))
-		}
-	}
-	return need
+	return need, known
 }
 
 // waitStep is how long one choice of replicas is waited for. Meanwhile a leader may stop indexing, because a follower does it, and
@@ -43,28 +47,40 @@ const waitStep = time.Second
 
 // wait gives the indexes time to reach what the search needs. How far they came shows in what they find.
 func (g *gathering) wait(ctx context.Context) {
-	if !slices.ContainsFunc(g.targets, func(t *target) bool { return t.need > 0 }) {
+	if !slices.ContainsFunc(g.targets, func(t *target) bool { return t.need > 0 || t.unconfirmed }) {
 		return
 	}
 	began := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, g.search.WaitTimeout)
 	defer cancel()
 	g.needs = map[follow.ID]int64{}
-	for _, t := range g.targets {
-		g.needs[t.id] = t.need
-	}
-	for !g.reached(ctx) && ctx.Err() == nil {
+	for !(g.settleNeeds(ctx) && g.reached(ctx)) && ctx.Err() == nil {
 		g.s.peers.need(ctx, g.s.others(g.topics), freshAge)
 		g.aim()
 	}
 	g.s.metrics.waited.Observe(time.Since(began).Seconds())
 }
 
+// settleNeeds fixes the needs that are known, so that records that arrive later do not move them. It reports whether
+// all are; if not, it pauses so that leaders can confirm their high watermarks.
+func (g *gathering) settleNeeds(ctx context.Context) (all bool) {
+	all = true
+	for _, t := range g.targets {
+		if all = all && !t.unconfirmed; !t.unconfirmed {
+			g.needs[t.id] = t.need
+		}
+	}
+	if !all {
+		_ = deadline.Sleep(ctx, freshAge) // the caller checks ctx
+	}
+	return all
+}
+
 // reached says whether the chosen replicas have what the search needs, now or within waitStep.
 func (g *gathering) reached(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, waitStep)
 	defer cancel()
-	deadline, _ := ctx.Deadline()
+	until, _ := ctx.Deadline()
 	byNode := map[int32][]partitionOffset{}
 	for _, t := range g.targets {
 		if t.need > 0 {
@@ -76,7 +92,7 @@ func (g *gathering) reached(ctx context.Context) bool {
 	for node, offsets := range byNode {
 		waits.Go(func() {
 			if node != nobody {
-				if w, err := ask[waited](ctx, g.s, node, &waiting{Left: time.Until(deadline), Offsets: offsets}); err == nil && w.All {
+				if w, err := ask[waited](ctx, g.s, node, &waiting{Left: time.Until(until), Offsets: offsets}); err == nil && w.All {
 					return
 				}
 			}

@@ -23,6 +23,7 @@ func messages() []message {
 	return []message{
 		&offering{id, 4}, &offered{[]byte("{}")}, &copied{[]byte{1}},
 		&copying{id, chunk.Piece{Base: 1, File: "a.zap", Bytes: 2, CRC32: 1 << 31, At: 3}},
+		&askingCommits{}, &commitReport{Commits: []follow.Commit{{ID: id, LeaderEpoch: 1, LastStable: 2, Confirmed: true}}},
 		&asking{}, &done{}, &rebuilding{Topic: id.Topic}, &waited{All: true},
 		&waiting{Left: time.Second, Offsets: []partitionOffset{{id, 7}}},
 		&question{
@@ -60,7 +61,7 @@ func TestMessagesArriveAsTheyWereSent(t *testing.T) {
 
 // TestQuestionsKeepTheirNumbers: nodes of different releases ask each other.
 func TestQuestionsKeepTheirNumbers(t *testing.T) {
-	for i, q := range []message{&asking{}, &waiting{}, &question{}, &reading{}, &rebuilding{}, &offering{}, &copying{}, &billedQuestion{}} {
+	for i, q := range []message{&asking{}, &waiting{}, &question{}, &reading{}, &rebuilding{}, &offering{}, &copying{}, &billedQuestion{}, &askingCommits{}} {
 		if want := byte(i + 1); kindOf(q) != want || reflect.TypeOf(questions[want].empty()) != reflect.TypeOf(q) {
 			t.Errorf("%T has the number %d, not %d", q, kindOf(q), want)
 		}

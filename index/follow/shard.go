@@ -19,6 +19,8 @@ type Shard struct {
 	end    context.CancelFunc
 	reads  gate // whoever reads the replica
 
+	recovered int64 // immutable; see Recovered
+
 	// busy is held by whoever changes the index, during I/O. A partition that is being tidied up misses its turn: the
 	// others do not wait for it.
 	busy    sync.Mutex
@@ -42,6 +44,9 @@ type Shard struct {
 
 func newShard(k *Keeper, p Partition) *Shard {
 	s := &Shard{keeper: k, id: p.ID, partition: p, purged: -1}
+	if o := p.Replica.Offsets(); o.HighWatermark < o.End {
+		s.recovered = o.End
+	}
 	s.life, s.end = context.WithCancel(context.Background())
 	return s
 }

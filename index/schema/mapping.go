@@ -48,6 +48,9 @@ func MadeMapping(config Config, made string) *Mapping {
 	return m
 }
 
+// EarlierMapping is the mapping by which the previous layout indexes config.
+func EarlierMapping(config Config) *Mapping { return MadeMapping(config, layoutPrefix(earlierLayout)) }
+
 func layoutPrefix(layout int) string { return fmt.Sprintf("layout=%d ", layout) }
 
 // Earlier says that the documents of m are as the release before made them.
