@@ -63,16 +63,7 @@ func New(o Options) *Node {
 
 // NewPool adds a pool to the node. The resource names it in errors, log lines and the label of its metrics.
 func (n *Node) NewPool(resource string, limit int64) *Pool {
-	p := &Pool{
-		resource: resource, limit: limit, tenants: map[string]int64{},
-		now: n.options.Now, logger: n.options.Logger, rejections: n.rejections.WithLabelValues(resource),
-	}
-	gauge := func(name, help string, value func() int64) {
-		promauto.With(n.options.Registerer).NewGaugeFunc(
-			prometheus.GaugeOpts{Name: name, Help: help, ConstLabels: prometheus.Labels{"resource": resource}},
-			func() float64 { return float64(value()) })
-	}
-	gauge("chronik_budget_limit", "Size of a budget of this node, in the unit of its resource.", p.Limit)
-	gauge("chronik_budget_used", "Reserved part of a budget of this node, in the unit of its resource.", p.Used)
+	p := &Pool{limit: limit, tenants: map[string]int64{}}
+	p.reporter = n.NewReporter(resource, p.Limit, p.Used)
 	return p
 }

@@ -3,16 +3,9 @@ package budget
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"slices"
 	"sync"
-	"time"
-
-	"github.com/prometheus/client_golang/prometheus"
 )
-
-// logInterval is the shortest time between two log lines about one pool.
-const logInterval = 10 * time.Second
 
 // ExceededError reports a rejected reservation.
 type ExceededError struct {
@@ -32,27 +25,23 @@ func (e *ExceededError) Error() string {
 }
 
 // Permanent reports whether the same reservation would also be rejected on an idle node.
-func (e *ExceededError) Permanent() bool { return e.Requested > share(e.Limit, 0) }
+func (e *ExceededError) Permanent() bool { return e.Requested > Share(e.Limit, 0) }
 
-// share is the most that a tenant may hold of a pool while all other tenants together hold others.
-func share(limit, others int64) int64 {
+// Share is the most that a tenant may hold of a pool while all other tenants together hold others.
+func Share(limit, others int64) int64 {
 	rest := max(limit-others, 0)
 	return rest - rest/4
 }
 
 // Pool is the budget of one resource. Its methods are safe for concurrent use. A nil Pool has no limit.
 type Pool struct {
-	resource   string
-	limit      int64
-	now        func() time.Time
-	logger     *slog.Logger
-	rejections prometheus.Counter
+	limit    int64
+	reporter *Reporter
 
-	mu       sync.Mutex // guards the fields below
-	used     int64
-	tenants  map[string]int64 // only tenants that hold something
-	waiters  []*waiter        // oldest first; each is a blocked goroutine, so the callers bound their number
-	loggedAt time.Time
+	mu      sync.Mutex // guards the fields below
+	used    int64
+	tenants map[string]int64 // only tenants that hold something
+	waiters []*waiter        // oldest first; each is a blocked goroutine, so the callers bound their number
 }
 
 type waiter struct {
@@ -65,7 +54,7 @@ type waiter struct {
 func (p *Pool) Limit() int64 { return p.limit }
 
 // Largest returns the most that one tenant can ever hold.
-func (p *Pool) Largest() int64 { return share(p.limit, 0) }
+func (p *Pool) Largest() int64 { return Share(p.limit, 0) }
 
 // Used returns the sum of all reservations.
 func (p *Pool) Used() int64 {
@@ -79,6 +68,19 @@ func (p *Pool) Reserve(tenant string, n int64) (Reservation, error) {
 	r := Reservation{pool: p, tenant: tenant}
 	err := r.Grow(n)
 	return r, err
+}
+
+// Try is Reserve for a caller that has an alternative: a failure is neither counted nor logged. It does not overtake
+// the waiters of its tenant.
+func (p *Pool) Try(tenant string, n int64) (r Reservation, ok bool) {
+	if p != nil && n > 0 {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		if slices.ContainsFunc(p.waiters, func(w *waiter) bool { return w.tenant == tenant }) || !p.takeLocked(tenant, n) {
+			return Reservation{pool: p, tenant: tenant}, false
+		}
+	}
+	return Reservation{pool: p, tenant: tenant, n: max(n, 0)}, true
 }
 
 // Wait is Reserve for work that can be delayed: it fails only if n can never fit, or when ctx ends. The waiters of
@@ -119,7 +121,7 @@ func (p *Pool) Wait(ctx context.Context, tenant string, n int64) (Reservation, e
 
 func (p *Pool) takeLocked(tenant string, n int64) bool {
 	held := p.tenants[tenant]
-	if n > share(p.limit, p.used-held)-held {
+	if n > Share(p.limit, p.used-held)-held {
 		return false
 	}
 	p.tenants[tenant] = held + n
@@ -145,22 +147,14 @@ func (p *Pool) grantLocked() {
 
 // reject counts and logs a rejection, and returns its error.
 func (p *Pool) reject(tenant string, n int64) error {
-	now := p.now()
 	p.mu.Lock()
 	held := p.tenants[tenant]
 	err := &ExceededError{
-		Resource: p.resource, Tenant: tenant, Requested: n, Held: held, Share: share(p.limit, p.used-held), Limit: p.limit,
-	}
-	due := p.loggedAt.IsZero() || now.Sub(p.loggedAt) >= logInterval
-	if due {
-		p.loggedAt = now
+		Resource: p.reporter.resource, Tenant: tenant,
+		Requested: n, Held: held, Share: Share(p.limit, p.used-held), Limit: p.limit,
 	}
 	p.mu.Unlock()
-	p.rejections.Inc()
-	if due {
-		p.logger.Warn("resource budget exceeded",
-			"resource", p.resource, "tenant", tenant, "requested", n, "held", held, "share", err.Share, "limit", p.limit)
-	}
+	p.reporter.Report(err)
 	return err
 }
 

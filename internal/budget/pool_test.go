@@ -84,3 +84,19 @@ func TestRejectionsSayWhetherARetryHelps(t *testing.T) {
 		}
 	})
 }
+
+func TestTryIsSilentAndDoesNotOvertake(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var log bytes.Buffer
+		p := New(Options{Logger: slog.New(slog.NewTextHandler(&log, nil))}).NewPool("things", 100)
+		first, _ := p.Try("a", 70)
+		go p.Wait(t.Context(), "a", 40)
+		synctest.Wait()
+		_, own := p.Try("a", 1)
+		_, other := p.Try("b", 1)
+		if own || !other || log.Len() > 0 || p.Used() != 71 {
+			t.Errorf("the waiter's tenant: %v, another: %v, %d used, log %q", own, other, p.Used(), &log)
+		}
+		first.Release()
+	})
+}
