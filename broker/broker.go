@@ -251,7 +251,8 @@ func (b *Broker) openRooms(background, requests context.Context) (err error) {
 	})
 	b.searching, err = searching.New(requests, searching.Options{
 		NodeID: b.nodeID, Version: b.options.Version, Dir: filepath.Join(b.options.DataDir, "index"), MaxOpen: b.files.chunks,
-		Epoch: b.brokerEpoch.Load, Meta: b.meta, Settings: b.settings, Host: b.host, Ready: b.health.Ready, Call: b.callSearch, Tasks: &b.tasks,
+		Budget: b.budget,
+		Epoch:  b.brokerEpoch.Load, Meta: b.meta, Settings: b.settings, Host: b.host, Ready: b.health.Ready, Call: b.callSearch, Tasks: &b.tasks,
 		Isolated: b.cluster.Isolated, Who: b.webCaller, Account: apiKeys.Account, Rights: b.rights, Searching: b.quotas.Searching, Indexing: b.quotas.Indexing,
 		Now: b.now, Logger: b.logger, Registerer: b.options.Registry,
 	})

@@ -81,7 +81,7 @@ func (g *gathering) confirmed(ctx context.Context, hits []exec.Hit, verifiers ma
 		if topic, asked := topics[p]; asked {
 			matches[p] = verifiers[topic].Matches(p.Partition, r)
 		}
-		return nil
+		return g.settings.Chunk.Memory.Err()
 	})
 	for i, h := range hits {
 		if matches[places[i]] || verifiers[h.Topic] == nil {

@@ -5,12 +5,15 @@ import (
 	"fmt"
 
 	"github.com/chronik-stream/chronik/index/dsl"
+	"github.com/chronik-stream/chronik/internal/budget"
 )
 
 // The types of a *dsl.Error that this package adds, as Elasticsearch calls them.
 const (
 	IndexNotFound = "index_not_found_exception" // a named topic is not there, or cannot be searched: status 404
 	Forbidden     = "security_exception"        // a named topic must not be read: status 403
+
+	CircuitBreaking = "circuit_breaking_exception" // the search does not fit into a node's memory budget: status 429
 )
 
 // ErrBusy says that too many searches wait on the nodes that are asked; a later one may be answered.
@@ -23,4 +26,14 @@ func (e *PartialError) Error() string { return "not all partitions could be sear
 
 func refusef(kind, format string, args ...any) error {
 	return &dsl.Error{Type: kind, Reason: fmt.Sprintf(format, args...)}
+}
+
+// breaker turns a rejection by the memory budget into a *dsl.Error, which ends the whole search and can be sent between
+// nodes. Other errors are returned as they are.
+func breaker(err error) error {
+	var exceeded *budget.ExceededError
+	if !errors.As(err, &exceeded) {
+		return err
+	}
+	return refusef(CircuitBreaking, "data too large: %v", exceeded)
 }

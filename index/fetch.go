@@ -128,7 +128,7 @@ func (s *Searcher) fetch(ctx context.Context, targets []*target, places []place,
 		err := s.readParts(ctx, e.node, q, func(p place, r *schema.Record) error {
 			mu.Lock()
 			defer mu.Unlock()
-			return take(p, r)
+			return breaker(take(p, r))
 		})
 		s.o.Allowance.Spend(e.targets[0].topic.Tenant, time.Since(began))
 		return &reply{parts: make([]finished, len(e.targets)), keep: func() {}}, err

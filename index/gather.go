@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/chronik-stream/chronik/index/dsl"
@@ -19,6 +20,10 @@ const (
 	answerGrace = 500 * time.Millisecond
 	// fetchGrace is how long after it the records of a page may take.
 	fetchGrace = 2 * time.Second
+
+	// partitionCost is the memory of a target with its replicas and its Shard, and fieldCost that of a field of a mapping.
+	partitionCost = 1024
+	fieldCost     = 400
 )
 
 // gathering is a search that this node answers for all.
@@ -40,7 +45,11 @@ type gathering struct {
 // newGathering reads a request, and finds out which nodes may answer it.
 func (s *Searcher) newGathering(ctx context.Context, r Request) (*gathering, error) {
 	g := &gathering{s: s, tenant: r.Who.Tenant, settings: s.settings(), raw: r.Raw}
-	var err error
+	g.settings.Chunk.Memory = r.Memory
+	err := r.Memory.Add(r.Raw.Cost())
+	if err != nil {
+		return nil, err
+	}
 	if g.search, err = r.Raw.Parse(g.settings.Request, s.o.Now()); err != nil {
 		return nil, err
 	}
@@ -54,13 +63,19 @@ func (s *Searcher) newGathering(ctx context.Context, r Request) (*gathering, err
 	if err := oneTopicWhereNoneIsNamed(g.search, g.topics); err != nil {
 		return nil, err
 	}
-	age := maxAge
+	for _, t := range g.topics {
+		if err := r.Memory.Add(partitionCost * int64(len(t.Partitions))); err != nil {
+			return nil, err
+		}
+	}
+	unplanned, age := r.Memory.Used(), maxAge
 	if g.search.WaitHighWatermark {
 		age = 0
 	}
 	s.peers.need(ctx, s.others(g.topics), age)
 	if err = g.plan(); err != nil || !g.aim() || len(g.unknown()) > 0 { // a field may have been learned just now, or an index opened
 		s.peers.need(ctx, s.others(g.topics), freshAge)
+		r.Memory.Rewind(unplanned)
 		err = g.plan()
 		g.aim()
 	}
@@ -99,8 +114,14 @@ func (g *gathering) plan() error {
 	var refusal error
 	for _, t := range g.topics {
 		g.learned[t] = g.s.learned(t)
+		if err := g.settings.Chunk.Memory.Add(fieldCost * int64(len(t.Config.Fields)+len(g.learned[t]))); err != nil {
+			return err
+		}
 		g.mappings[t.Name] = schema.NewMapping(t.Config).With(g.learned[t])
 		plan, err := exec.NewPlan(g.search, t.Name, g.mappings[t.Name], g.settings.Chunk)
+		if full := g.settings.Chunk.Memory.Err(); full != nil {
+			return full
+		}
 		if err != nil {
 			refusal = cmp.Or(refusal, err)
 			continue
@@ -239,6 +260,7 @@ func (g *gathering) gather(ctx context.Context, deadline time.Time) (*exec.Parti
 			return nil, err
 		}
 	}
+	var decoding sync.Mutex // guards the Meter
 	parts := make([]*exec.Partial, 0, len(g.plans))
 	for _, plan := range g.plans {
 		parts = append(parts, plan.Nothing())
@@ -248,8 +270,10 @@ func (g *gathering) gather(ctx context.Context, deadline time.Time) (*exec.Parti
 		if err != nil {
 			return nil, err
 		}
+		decoding.Lock()
+		defer decoding.Unlock()
 		one, err := exec.DecodePartial(g.search, g.settings.Chunk, f.Found)
-		return g.reply(f, func() { parts = append(parts, one) }), err
+		return g.reply(f, func() { parts = append(parts, one) }), breaker(err)
 	})
 	if err != nil {
 		return nil, err

@@ -24,15 +24,23 @@ func (s *Searcher) searchHere(ctx context.Context, q *question) (*finding, error
 	defer s.gate.leave(tenant)
 	ctx, cancel := context.WithTimeout(ctx, min(q.Left, maxCall))
 	defer cancel()
+	memory := s.memory.Meter(tenant)
+	defer memory.Release()
 	search := q.search
 	if search == nil {
-		var err error
+		err := memory.Add(q.Raw.Cost())
+		if err != nil {
+			return nil, err
+		}
 		if search, err = q.Raw.Parse(settings.Request, time.Unix(0, q.Now)); err != nil {
 			return nil, err
 		}
 	}
-	v := s.newVisit(q, search)
+	v := s.newVisit(q, search, memory)
 	defer v.release()
+	if err := memory.Err(); err != nil {
+		return nil, err
+	}
 	var err error
 	f := &finding{}
 	if q.Counting {
@@ -76,6 +84,7 @@ func (v *visit) find(ctx context.Context, statistics []byte, limits exec.Limits)
 	if err != nil {
 		return nil, err
 	}
+	counted := int64(0) // bytes of found
 	enough := func(p *piece) bool {
 		v.mu.Lock()
 		defer v.mu.Unlock()
@@ -100,8 +109,17 @@ func (v *visit) find(ctx context.Context, statistics []byte, limits exec.Limits)
 			return err
 		}
 		found = merged
-		return nil
+		c.Memory.Release() // what is left of the run is part of found now
+		v.memory.Sub(counted)
+		counted = found.Bytes()
+		return v.memory.Add(counted)
 	})
+	if v.refusal != nil {
+		return nil, v.refusal
+	}
+	if err := v.memory.Add(counted / 2); err != nil { // encoded
+		return nil, err
+	}
 	return found.Append(nil, v.search), nil
 }
 

@@ -9,11 +9,13 @@ import (
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/exec"
 	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/internal/budget"
 )
 
 // presenter shows records of one topic as hits of a search. One goroutine uses it.
 type presenter struct {
 	search      *dsl.Search
+	memory      *budget.Meter
 	mapping     *schema.Mapping
 	extractor   *schema.Extractor // nil: no fields are asked for
 	fields      []dsl.FieldFormat // without patterns
@@ -22,8 +24,9 @@ type presenter struct {
 	whole       *schema.Extractor // of all fields, to know what the index has left out
 }
 
-func newPresenter(search *dsl.Search, plan *exec.Plan, mapping *schema.Mapping) *presenter {
-	p := &presenter{search: search, mapping: mapping, highlighter: plan.NewHighlighter(), whole: wholeExtractor(mapping)}
+func newPresenter(search *dsl.Search, plan *exec.Plan, mapping *schema.Mapping, memory *budget.Meter) *presenter {
+	p := &presenter{search: search, memory: memory, mapping: mapping, highlighter: plan.NewHighlighter()}
+	p.whole = wholeExtractor(mapping).Within(memory)
 	var paths []string
 	for _, f := range slices.Concat(search.Fields, search.DocvalueFields) {
 		if f.IncludeUnmapped {
@@ -37,7 +40,7 @@ func newPresenter(search *dsl.Search, plan *exec.Plan, mapping *schema.Mapping) 
 		}
 	}
 	if len(paths) > 0 {
-		p.extractor = mapping.NewExtractor(paths...).Whole()
+		p.extractor = mapping.NewExtractor(paths...).Whole().Within(memory)
 	}
 	return p
 }
@@ -55,11 +58,37 @@ func named(mapping *schema.Mapping, pattern string) (paths []string) {
 	return paths
 }
 
-// hit shows a record, of which it keeps parts.
-func (p *presenter) hit(found *exec.Hit, r *schema.Record) *Hit {
+// What showing a record takes for a moment, and what a Hit keeps apart from its size.
+const (
+	sourceByteCost  = 12   // a control character becomes six bytes of JSON, which are copied
+	unmappedKeyCost = 1200 // its whole path
+	leafCost        = 96
+	shownCost       = 512
+	sortValueCost   = 48
+)
+
+// sourceCost returns what sourceOf takes.
+func sourceCost(r *schema.Record) int64 { return sourceByteCost * int64(len(r.Value)) }
+
+// hit shows a record, and counts what the Hit holds.
+func (p *presenter) hit(found *exec.Hit, r *schema.Record) (*Hit, error) {
+	scratch := sourceCost(r)
+	if len(p.unmapped) > 0 {
+		scratch += unmappedKeyCost*int64(bytes.Count(r.Value, []byte(":"))) + leafCost*int64(bytes.Count(r.Value, []byte(",")))
+	}
+	if err := p.memory.Add(scratch); err != nil {
+		return nil, err
+	}
+	h := p.present(found, r)
+	p.memory.Sub(scratch)
+	return h, p.memory.Add(int64(shownCost + h.size() + len(found.Key) + sortValueCost*len(p.search.Sort)))
+}
+
+func (p *presenter) present(found *exec.Hit, r *schema.Record) *Hit {
+	kept := cloneRecord(&schema.Record{Key: r.Key, Headers: r.Headers}) // or the Hit would hold a peer's whole message
 	h := &Hit{
 		Topic: found.Topic, Partition: found.Partition, Offset: found.Offset, Score: found.Score,
-		Timestamp: r.Timestamp, Key: r.Key, Headers: r.Headers, Source: sourceOf(p.mapping, r, p.search.Source),
+		Timestamp: r.Timestamp, Key: kept.Key, Headers: kept.Headers, Source: sourceOf(p.mapping, r, p.search.Source),
 	}
 	p.whole.Read(r)
 	h.Ignored = p.whole.Texts(schema.IgnoredField)
@@ -149,7 +178,8 @@ func (p *presenter) values(r *schema.Record, all map[string][]any) map[string][]
 func (h *Hit) size() int {
 	size := len(h.Key) + len(h.Source)
 	for _, header := range h.Headers {
-		size += len(header.Name) + len(header.Value)
+		const each = 48
+		size += each + len(header.Name) + len(header.Value)
 	}
 	for name, values := range h.Fields {
 		size += len(name)

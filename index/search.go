@@ -14,6 +14,7 @@ import (
 	"github.com/chronik-stream/chronik/index/exec"
 	"github.com/chronik-stream/chronik/index/follow"
 	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/internal/budget"
 	"github.com/chronik-stream/chronik/internal/uuid"
 )
 
@@ -55,6 +56,7 @@ type Options struct {
 	Cluster    Cluster
 	Keeper     *follow.Keeper
 	Allowance  follow.Allowance // for searches; nil is follow.Unlimited
+	Budget     *budget.Node     // gives searches their memory and their number of threads; nil is no limit, and all cores
 	Settings   func() Settings
 	Now        func() time.Time
 	Logger     *slog.Logger
@@ -73,6 +75,7 @@ type Settings struct {
 // Searcher answers searches on one node, and its part of those that other nodes were asked.
 type Searcher struct {
 	o       Options
+	memory  *budget.Pool
 	gate    *gate
 	peers   *peers
 	metrics *metrics
@@ -83,7 +86,11 @@ func New(o Options) *Searcher {
 	if o.Allowance == nil {
 		o.Allowance = follow.Unlimited{}
 	}
-	s := &Searcher{o: o, gate: newGate(runtime.NumCPU()), metrics: newMetrics(o.Registerer)}
+	s, cores := &Searcher{o: o, metrics: newMetrics(o.Registerer)}, runtime.NumCPU()
+	if o.Budget != nil {
+		s.memory, cores = o.Budget.Memory, o.Budget.Process.CPUs
+	}
+	s.gate = newGate(cores)
 	s.peers = newPeers(s.askReport)
 	return s
 }
@@ -120,13 +127,21 @@ type Request struct {
 	Who    Principal
 	Topics []string // of the URL: names, patterns with '*', exclusions with '-'. Empty, _all and * are all topics
 	Raw    dsl.Raw
+	// Memory counts what the search holds on this node, its Answer included; the caller releases it after using that.
+	// If it is nil, the count ends with the search.
+	Memory *budget.Meter
 }
 
 // Search answers a search or a count. An error is a *dsl.Error for what the client did wrong, ErrBusy, a *LimitError, or a *PartialError
 // where the request forbids partial answers.
 func (s *Searcher) Search(ctx context.Context, r Request) (*Answer, error) {
 	started := time.Now()
+	if r.Memory == nil {
+		r.Memory = s.memory.Meter(r.Who.Tenant)
+		defer r.Memory.Release()
+	}
 	a, err := s.search(ctx, r)
+	err = breaker(err)
 	s.metrics.searched(r.Raw.Form, time.Since(started), a, err)
 	if err != nil {
 		return nil, err

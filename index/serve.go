@@ -65,7 +65,7 @@ func ask[A any](ctx context.Context, s *Searcher, node int32, q message) (*A, er
 	if node == s.o.Cluster.NodeID() {
 		a, err := questions[kindOf(q)].answer(ctx, s, q)
 		if err != nil {
-			return nil, err
+			return nil, breaker(err)
 		}
 		return any(a).(*A), nil
 	}
@@ -123,7 +123,7 @@ func encodeAnswer(a message, err error) []byte {
 	switch {
 	case err == nil:
 		return encode(encode(nil, &o), a)
-	case errors.As(err, &refusal):
+	case errors.As(breaker(err), &refusal):
 		o.Type, o.Reason = refusal.Type, refusal.Reason
 	default:
 		o.Busy, o.Reason = errors.Is(err, ErrBusy), err.Error()

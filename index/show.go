@@ -89,7 +89,7 @@ func (g *gathering) page(ctx context.Context, hits []exec.Hit) (shown []Hit, gon
 	}
 	all, sizes, size := make([]*Hit, len(hits)), make([]int, len(hits)), 0
 	views := map[string]*presenter{}
-	s := g.search
+	s, memory := g.search, g.settings.Chunk.Memory
 	tied := g.tied()
 	values := !s.Source.Disabled || len(s.Fields)+len(s.DocvalueFields)+len(s.Highlight) > 0
 	err = g.s.fetch(ctx, g.targets, places, values, func(p place, r *schema.Record) error {
@@ -99,9 +99,12 @@ func (g *gathering) page(ctx context.Context, hits []exec.Hit) (shown []Hit, gon
 		}
 		h := &hits[i]
 		if views[h.Topic] == nil {
-			views[h.Topic] = newPresenter(s, g.plans[h.Topic], g.mappings[h.Topic])
+			views[h.Topic] = newPresenter(s, g.plans[h.Topic], g.mappings[h.Topic], memory)
 		}
-		all[i] = views[h.Topic].hit(h, r)
+		var err error
+		if all[i], err = views[h.Topic].hit(h, r); err != nil {
+			return err
+		}
 		size += all[i].size() - sizes[i]
 		if sizes[i] = all[i].size(); size > g.settings.AnswerBytes {
 			return refusef(dsl.IllegalArgument, "the hits take more than %d bytes [search.max.response.bytes]: ask for fewer (size), or for less of them (_source)", g.settings.AnswerBytes)
@@ -109,7 +112,6 @@ func (g *gathering) page(ctx context.Context, hits []exec.Hit) (shown []Hit, gon
 		if len(s.Sort) == 0 {
 			return nil
 		}
-		var err error
 		if all[i].Sort, err = exec.SortValues(s, h); tied {
 			all[i].Sort = append(all[i].Sort, dsl.Place{Topic: h.Topic, ID: dsl.ID{Partition: h.Partition, Offset: h.Offset}}.String())
 		}

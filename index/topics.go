@@ -150,8 +150,13 @@ func (s *Searcher) Document(ctx context.Context, who Principal, topic string, pa
 		from.finished = finished{Absent: true, Failure: "no replica of the partition is up"}
 		return nil, &PartialError{&Answer{Shards: []Shard{from.shard()}}}
 	}
+	memory := s.memory.Meter(who.Tenant)
+	defer memory.Release()
 	var found *Hit
 	err = s.fetch(ctx, []*target{from}, []place{{from.id, offset}}, !source.Disabled, func(_ place, r *schema.Record) error {
+		if err := memory.Add(sourceCost(r)); err != nil {
+			return err
+		}
 		found = &Hit{
 			Topic: t.Name, Partition: partition, Offset: r.Offset, Score: math.NaN(),
 			Timestamp: r.Timestamp, Key: r.Key, Headers: r.Headers, Source: sourceOf(schema.NewMapping(t.Config), r, source),

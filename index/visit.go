@@ -17,6 +17,7 @@ import (
 	"github.com/chronik-stream/chronik/index/exec"
 	"github.com/chronik-stream/chronik/index/follow"
 	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/internal/budget"
 )
 
 const timeIsUp = "the time was up"
@@ -30,7 +31,8 @@ type visit struct {
 	pieces  []piece         // in the order in which to look at them
 	work    atomic.Int64    // nanoseconds in chunks
 
-	mu       sync.Mutex // guards the fields below
+	mu       sync.Mutex    // guards the fields below
+	memory   *budget.Meter // of the plans and of what was found; each chunk has its own
 	parts    []finished
 	timedOut bool
 	refusal  *dsl.Error // the search passes a limit
@@ -46,9 +48,9 @@ type piece struct {
 }
 
 // newVisit finds the chunks that a question is about. The caller releases them.
-func (s *Searcher) newVisit(q *question, search *dsl.Search) *visit {
-	v := &visit{s: s, search: search}
-	for i := range q.Topics {
+func (s *Searcher) newVisit(q *question, search *dsl.Search, memory *budget.Meter) *visit {
+	v := &visit{s: s, search: search, memory: memory}
+	for i := 0; i < len(q.Topics) && memory.Err() == nil; i++ {
 		v.addTopic(&q.Topics[i])
 	}
 	v.order()
@@ -73,7 +75,9 @@ func (v *visit) addTopic(t *topicPart) {
 		if plan == nil { // all shards of a topic have one config, but for the moment in which it changes
 			mapping = schema.NewMapping(shard.Partition().Config).With(union(t.Learned, taught(shard)))
 			// Who asks has judged the search: what does not fit here fits another topic.
-			made, err := exec.NewPartPlan(v.search, t.Name, mapping, v.s.settings().Chunk)
+			limits := v.s.settings().Chunk
+			limits.Memory = v.memory
+			made, err := exec.NewPartPlan(v.search, t.Name, mapping, limits)
 			if err != nil { // the node that asks knows another config, for one of both is behind
 				v.parts = append(v.parts, finished{Absent: true, Failure: err.Error()})
 				continue
@@ -96,8 +100,11 @@ func (v *visit) addShard(shard *follow.Shard, plan *exec.Plan, mapping *schema.M
 	f := finished{Skipped: true, End: status.IndexedTo, IndexedTo: status.IndexedTo, HighWatermark: status.HighWatermark, Lag: status.Lag}
 	info.LogStart = shard.Partition().Replica.Offsets().Start
 	current := mapping.String()
+	var omitted []chunk.Range
 	for _, part := range view.Parts {
 		f.End = max(f.End, part.End)
+		omitted = append(omitted, part.Omitted)
+		_ = v.memory.Add(partitionCost + fieldCost*int64(len(part.Mapping.Learned()))) // searchHere checks the Meter
 		info.Base, info.End = part.Base, part.End
 		info.MinTimestamp, info.MaxTimestamp, info.Untimed = part.MinTimestamp, part.MaxTimestamp, part.Untimed
 		if plan.Prune(info) {
@@ -118,6 +125,12 @@ func (v *visit) addShard(shard *follow.Shard, plan *exec.Plan, mapping *schema.M
 	for _, gap := range view.Missing {
 		if f.End = max(f.End, gap.End); matters(gap.From, gap.End) {
 			f.fail("offsets %d to %d are being indexed again", gap.From, gap.End-1)
+		}
+	}
+	for _, r := range omitted {
+		if matters(r.From, r.End) {
+			f.fail("records among offsets %d to %d could not be indexed; if the node's log says that they are too "+
+				"large, give it more memory and rebuild the index", r.From, r.End-1)
 		}
 	}
 	if status.Lag > tolerableLag && matters(f.End, status.HighWatermark) {
@@ -177,7 +190,7 @@ func (v *visit) each(ctx context.Context, skip func(*piece) bool, look func(cont
 			began := time.Now()
 			defer func() { v.work.Add(int64(time.Since(began))) }()
 			v.s.metrics.visited.Inc()
-			if err := withChunk(ctx, p, look); err != nil {
+			if err := withChunk(ctx, p, v.s.memory, look); err != nil {
 				if v.noteFailure(p, err) {
 					cancel()
 				}
@@ -188,7 +201,7 @@ func (v *visit) each(ctx context.Context, skip func(*piece) bool, look func(cont
 
 // withChunk opens a chunk for look. Damage that nobody has found so far may make that panic, or fault in mapped memory:
 // then this chunk has failed, and nothing else.
-func withChunk(ctx context.Context, p *piece, look func(context.Context, *piece, *exec.Chunk) error) (err error) {
+func withChunk(ctx context.Context, p *piece, pool *budget.Pool, look func(context.Context, *piece, *exec.Chunk) error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		if v := recover(); v != nil {
@@ -200,11 +213,15 @@ func withChunk(ctx context.Context, p *piece, look func(context.Context, *piece,
 		return err
 	}
 	defer reader.Close()
+	p.info.End, p.info.Untimed = p.part.End, p.part.Untimed // a chunk that was closed may have grown
+	p.info.MinTimestamp, p.info.MaxTimestamp = p.part.MinTimestamp, p.part.MaxTimestamp
 	records := p.from.Cursor()
 	defer records.Close()
+	memory := pool.Meter(p.from.Partition().Tenant)
+	defer memory.Release()
 	return look(ctx, p, &exec.Chunk{
 		Info: p.info, Reader: reader.IndexReader, Numbers: reader.Numbers, Fields: p.part.Fields, Learned: p.part.Mapping.Learned(), Earlier: p.part.Mapping.Earlier(),
-		Record: records.Record,
+		Record: records.Record, Memory: memory,
 	})
 }
 
@@ -215,7 +232,7 @@ func (v *visit) noteFailure(p *piece, err error) (final bool) {
 	f := &v.parts[p.of]
 	var panicked *exec.PanicError
 	switch {
-	case errors.As(err, &v.refusal):
+	case errors.As(breaker(err), &v.refusal):
 		return true
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
 		v.timedOut = true

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/chronik-stream/chronik/hosting"
@@ -19,12 +20,12 @@ import (
 	"github.com/chronik-stream/chronik/httpapi/search"
 	"github.com/chronik-stream/chronik/index"
 	"github.com/chronik-stream/chronik/index/follow"
+	"github.com/chronik-stream/chronik/internal/budget"
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/tasks"
 	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/rights"
 	"github.com/chronik-stream/chronik/settings"
-	"github.com/prometheus/client_golang/prometheus"
 )
 
 // Options are what a Node needs of the node that it is part of.
@@ -33,6 +34,7 @@ type Options struct {
 	Version string       // of the program, for clients that ask
 	Dir     string       // of the indexes
 	MaxOpen int          // most chunks that the process has file descriptors for
+	Budget  *budget.Node // nil is no limit
 	Epoch   func() int64 // the broker epoch of this run, 0 before it is registered
 
 	Meta     *raftmeta.Node
@@ -76,24 +78,26 @@ const lookInterval = time.Second
 // New opens the indexes. Searches end with life.
 func New(life context.Context, o Options) (*Node, error) {
 	n := &Node{
-		o: o, settings: &inForce{settings: o.Settings, maxOpen: o.MaxOpen}, topics: newTopics(o.Meta),
+		o: o, settings: &inForce{settings: o.Settings, maxOpen: o.MaxOpen - o.MaxOpen/2}, topics: newTopics(o.Meta),
 		life: life, due: make(chan struct{}, 1), kept: map[hosting.Key]bool{},
 	}
 	waits := new(schedulerWaits)
 	keeper, err := follow.New(follow.Options{
 		Dir: o.Dir, Settings: func() follow.Settings { return n.settings.now().indexing },
 		Now: o.Now, Logger: o.Logger, Registerer: o.Registerer, Waiting: waits.p99, Allowance: o.Indexing,
+		Budget: o.Budget, MaxUnsealed: o.MaxOpen / 2,
 	})
 	if err != nil {
 		return nil, err
 	}
 	n.keeper = keeper
 	n.searcher = index.New(index.Options{
-		Cluster: others{n}, Keeper: keeper, Allowance: o.Searching, Settings: func() index.Settings { return n.settings.now().searching },
-		Now: o.Now, Logger: o.Logger, Registerer: o.Registerer,
+		Cluster: others{n}, Keeper: keeper, Allowance: o.Searching, Budget: o.Budget,
+		Settings: func() index.Settings { return n.settings.now().searching },
+		Now:      o.Now, Logger: o.Logger, Registerer: o.Registerer,
 	})
 	n.api = search.New(search.Options{
-		Searcher: n.searcher, Ready: o.Ready, Who: n.who, Account: o.Account, Identity: n.identity,
+		Searcher: n.searcher, Ready: o.Ready, Who: n.who, Account: o.Account, Identity: n.identity, Budget: o.Budget,
 		Settings: func() search.Settings { return n.settings.now().api },
 		Now:      o.Now, Logger: o.Logger, Registerer: o.Registerer,
 	})

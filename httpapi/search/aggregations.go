@@ -15,7 +15,7 @@ func (w *writer) aggregations(results []exec.AggResult, typed bool) {
 
 // inner writes aggregations as members of the object at hand: a bucket holds those inside it beside its own.
 func (w *writer) inner(results []exec.AggResult, typed bool) {
-	for i := range results {
+	for i := 0; i < len(results) && w.memory.Err() == nil; i++ {
 		r := &results[i]
 		name := r.Name
 		if typed {

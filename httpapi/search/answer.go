@@ -27,7 +27,7 @@ func (w *writer) answer(a *index.Answer, room *quota, status int) bool {
 	written := 0
 	for i := range a.Hits {
 		w.hit(&a.Hits[i], a.Search)
-		if !room.take(int64(len(w.buf) - written)) {
+		if w.memory.Err() != nil || !room.take(int64(len(w.buf)-written)) {
 			return false
 		}
 		written = len(w.buf)
@@ -43,7 +43,7 @@ func (w *writer) answer(a *index.Answer, room *quota, status int) bool {
 		w.key("status").int(int64(status))
 	}
 	w.close('}')
-	return room.take(int64(len(w.buf) - written))
+	return w.memory.Err() == nil && room.take(int64(len(w.buf)-written))
 }
 
 func (w *writer) total(a *index.Answer) {

@@ -14,6 +14,7 @@ import (
 	"github.com/klauspost/compress/gzip"
 
 	"github.com/chronik-stream/chronik/index/dsl"
+	"github.com/chronik-stream/chronik/internal/budget"
 )
 
 // transferTime is how long a client may take to send a request or to take an answer.
@@ -38,8 +39,8 @@ func (q *quota) take(n int64) bool {
 
 // readBody reads the body of r, which may be compressed, of at most limit bytes. Memory grows as bytes arrive,
 // whatever the request says of its length. release gives it back.
-func (h *handler) readBody(w http.ResponseWriter, r *http.Request, limit int64) (body []byte, release func(), err error) {
-	in := &limitedBody{in: r.Body, limit: limit, all: &h.bodies}
+func (h *handler) readBody(w http.ResponseWriter, r *http.Request, limit int64, memory *budget.Meter) (body []byte, release func(), err error) {
+	in := &limitedBody{in: r.Body, limit: limit, all: &h.bodies, memory: memory}
 	free := func() { h.bodies.left.Add(in.taken) }
 	if r.ContentLength == 0 {
 		return nil, free, nil
@@ -55,7 +56,7 @@ func (h *handler) readBody(w http.ResponseWriter, r *http.Request, limit int64) 
 		return body, free, nil
 	}
 	free()
-	if refused := (*refusal)(nil); errors.As(err, &refused) {
+	if refused := (*refusal)(nil); errors.As(err, &refused) || memory.Err() != nil {
 		return nil, nil, err
 	}
 	return nil, nil, refuse(dsl.IllegalArgument, "the body could not be read: %s", err)
@@ -66,6 +67,7 @@ type limitedBody struct {
 	in           io.Reader
 	taken, limit int64
 	all          *quota
+	memory       *budget.Meter
 }
 
 // open checks what the headers say of the body.
@@ -98,6 +100,9 @@ func (b *limitedBody) Read(p []byte) (int, error) {
 	}
 	if b.taken += int64(n); b.taken > b.limit {
 		return 0, tooLarge(b.limit)
+	}
+	if err := b.memory.Add(bodyByteCost * int64(n)); err != nil {
+		return 0, err
 	}
 	return n, err
 }

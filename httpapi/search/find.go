@@ -14,7 +14,7 @@ import (
 
 func (h *handler) search(ctx context.Context, q *request) (reply, error) {
 	room := newQuota(q.settings.ResponseBytes)
-	w := &writer{}
+	w := &writer{memory: q.memory}
 	if err := h.answer(ctx, q, dsl.Raw{Form: dsl.SearchForm, Values: q.values, Body: q.body}, w, room, 0); err != nil {
 		return reply{}, err
 	}
@@ -23,32 +23,34 @@ func (h *handler) search(ctx context.Context, q *request) (reply, error) {
 
 // answer writes what a search finds. With a status the answer tells it, too.
 func (h *handler) answer(ctx context.Context, q *request, raw dsl.Raw, w *writer, room *quota, status int) error {
-	found, err := h.Searcher.Search(ctx, index.Request{Who: q.who, Topics: q.topics, Raw: raw})
+	memory := w.memory.Fork()
+	defer memory.Release()
+	found, err := h.Searcher.Search(ctx, index.Request{Who: q.who, Topics: q.topics, Raw: raw, Memory: memory})
 	if err != nil {
 		return err
 	}
-	if !w.answer(found, room, status) {
+	if !w.answer(found, room, status) && w.memory.Err() == nil {
 		return &refusal{
 			status: http.StatusTooManyRequests, kind: circuitBreaking,
 			reason: "the answer is too large: ask for fewer hits, or for less of their _source [search.max.response.bytes]",
 		}
 	}
-	return nil
+	return w.memory.Err()
 }
 
 func (h *handler) count(ctx context.Context, q *request) (reply, error) {
 	raw := dsl.Raw{Form: dsl.CountForm, Values: q.values, Body: q.body}
-	found, err := h.Searcher.Search(ctx, index.Request{Who: q.who, Topics: q.topics, Raw: raw})
+	found, err := h.Searcher.Search(ctx, index.Request{Who: q.who, Topics: q.topics, Raw: raw, Memory: q.memory})
 	if err != nil {
 		return reply{}, err
 	}
-	w := &writer{}
+	w := &writer{memory: q.memory}
 	w.open('{')
 	w.key("count").int(found.Total)
 	w.shards(found.Shards)
 	w.chronik(found)
 	w.close('}')
-	return reply{status: http.StatusOK, body: w.buf}, nil
+	return reply{status: http.StatusOK, body: w.buf}, q.memory.Err()
 }
 
 // atOnce is how many searches of one _msearch run at a time, so that one client does not fill the queue.
@@ -68,18 +70,21 @@ func (h *handler) multiSearch(ctx context.Context, q *request) (reply, error) {
 	for i := range searches {
 		pair := firstLines(rest, 2)
 		rest = rest[len(pair):]
+		answers[i].memory = q.memory.Fork()
+		defer answers[i].memory.Release()
 		running.Go(func() error {
 			raw := dsl.Raw{Form: dsl.MultiForm, Values: q.values, Body: pair}
 			err := h.answer(ctx, q, raw, &answers[i], room, http.StatusOK)
 			if err != nil { // it is this search's alone
-				answers[i] = writer{buf: h.refusal("msearch", err).body}
+				answers[i].memory.Release()
+				answers[i].buf = h.refusal("msearch", err).body
 			}
 			return nil
 		})
 	}
 	_ = running.Wait() // they put their errors into their answers
 
-	w := &writer{}
+	w := &writer{memory: q.memory}
 	w.open('{')
 	w.key("took").int(h.Now().Sub(began).Milliseconds())
 	w.key("responses").open('[')
@@ -88,7 +93,7 @@ func (h *handler) multiSearch(ctx context.Context, q *request) (reply, error) {
 	}
 	w.close(']')
 	w.close('}')
-	return reply{status: http.StatusOK, body: w.buf}, nil
+	return reply{status: http.StatusOK, body: w.buf}, q.memory.Err()
 }
 
 // firstLines is the first n lines of text, with their ends.
@@ -115,7 +120,7 @@ func (h *handler) document(ctx context.Context, q *request) (reply, error) {
 			return reply{}, err
 		}
 	}
-	w, status := &writer{}, http.StatusOK
+	w, status := &writer{memory: q.memory}, http.StatusOK
 	w.open('{')
 	w.key("_index").string(topic)
 	w.key("_id").string(q.id)
@@ -128,7 +133,7 @@ func (h *handler) document(ctx context.Context, q *request) (reply, error) {
 		w.record(hit)
 	}
 	w.close('}')
-	return reply{status: status, body: w.buf}, nil
+	return reply{status: status, body: w.buf}, q.memory.Err()
 }
 
 // info tells clients what they speak to. They look at the number and adapt; some refuse below 8.

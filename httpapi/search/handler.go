@@ -14,6 +14,7 @@ import (
 
 	"github.com/chronik-stream/chronik/index"
 	"github.com/chronik-stream/chronik/index/dsl"
+	"github.com/chronik-stream/chronik/internal/budget"
 )
 
 // Searcher is what this package needs of an index.Searcher, whose methods say what they promise.
@@ -34,6 +35,7 @@ type Options struct {
 	// Account is who sends a request that only a user can. An error means that there are no credentials, or wrong ones: 401.
 	Account    func(*http.Request) (Account, error)
 	Identity   func(tenant string) Identity
+	Budget     *budget.Node // bounds bodies and answers together; nil is no limit
 	Settings   func() Settings
 	Now        func() time.Time
 	Logger     *slog.Logger
@@ -56,6 +58,7 @@ type Settings struct {
 type handler struct {
 	Options
 	bodies  quota // what the bodies of all requests may take together
+	memory  *budget.Pool
 	metrics metrics
 }
 
@@ -66,6 +69,9 @@ const allBodies = 128 << 20
 func New(o Options) http.Handler {
 	h := &handler{Options: o, metrics: newMetrics(o.Registerer)}
 	h.bodies.left.Store(allBodies)
+	if o.Budget != nil {
+		h.memory = o.Budget.Memory
+	}
 	return h
 }
 
@@ -88,6 +94,7 @@ type request struct {
 	accept   string // the header
 	method   string
 	account  func() (Account, error)
+	memory   *budget.Meter // of who's tenant, until the answer is sent; nil before that is known
 	target
 	body []byte
 }
@@ -96,14 +103,21 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	began := h.Now()
 	e, to, err := find(r)
 	form, formErr := formOf(to.values)
+	q := &request{settings: h.settings(), now: began, accept: r.Header.Get("Accept"), method: r.Method, target: to}
+	defer func() { q.memory.Release() }()
 	var answer reply
 	if err = cmp.Or(err, formErr); err == nil {
-		answer, err = h.serve(w, r, e, to)
+		answer, err = h.serve(w, r, e, q)
+	}
+	if err == nil {
+		q.memory.Rewind(0) // all that the request took is garbage now, except the answer
+		err = q.memory.Add(form.cost(answer, acceptsGzip(r.Header.Get("Accept-Encoding"))))
 	}
 	if err == nil {
 		answer, err = form.filter(answer)
 	}
 	if err != nil {
+		q.memory.Release()
 		answer = h.refusal(e.name, err)
 	}
 	h.send(w, r, form, answer)
@@ -111,11 +125,10 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.metrics.seconds.WithLabelValues(e.name).Observe(h.Now().Sub(began).Seconds())
 }
 
-func (h *handler) serve(w http.ResponseWriter, r *http.Request, e endpoint, to target) (reply, error) {
+func (h *handler) serve(w http.ResponseWriter, r *http.Request, e endpoint, q *request) (reply, error) {
 	if err := h.Ready(); err != nil {
 		return reply{}, &refusal{status: http.StatusServiceUnavailable, kind: "cluster_block_exception", reason: err.Error()}
 	}
-	q := &request{settings: h.settings(), now: h.Now(), accept: r.Header.Get("Accept"), method: r.Method, target: to}
 	q.account = func() (Account, error) {
 		if err := foreign.Check(r); err != nil {
 			return nil, &refusal{status: http.StatusForbidden, kind: index.Forbidden, reason: "a web page of another site has had the browser send this"}
@@ -134,11 +147,15 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request, e endpoint, to t
 			return reply{}, &refusal{status: http.StatusUnauthorized, kind: index.Forbidden, reason: err.Error()}
 		}
 	}
+	q.memory = h.memory.Meter(q.who.Tenant)
 	var release func()
-	if q.body, release, err = h.readBody(w, r, q.settings.RequestBytes); err != nil {
+	if q.body, release, err = h.readBody(w, r, q.settings.RequestBytes, q.memory); err != nil {
 		return reply{}, err
 	}
 	defer release()
+	if err := q.memory.Add(e.cost(q)); err != nil {
+		return reply{}, err
+	}
 
 	// A search has deadlines of its own, which answer with what there is; this one is for what they do not see.
 	limits := q.settings.Request

@@ -48,7 +48,11 @@ func (h *handler) topics(ctx context.Context, q *request, own ...string) ([]inde
 	}
 	ctx, cancel := context.WithTimeout(ctx, q.settings.Request.Timeout)
 	defer cancel()
-	return h.Searcher.Topics(ctx, q.who, q.topics, options.Options)
+	topics, err := h.Searcher.Topics(ctx, q.who, q.topics, options.Options)
+	if err != nil {
+		return nil, err
+	}
+	return topics, q.memory.Add(statusBytes(topics))
 }
 
 func (h *handler) exists(ctx context.Context, q *request) (reply, error) {

@@ -9,11 +9,12 @@ import (
 
 	"github.com/chronik-stream/chronik/index"
 	"github.com/chronik-stream/chronik/index/dsl"
+	"github.com/chronik-stream/chronik/internal/budget"
 )
 
 // More types of errors, beside those of package dsl, by Elasticsearch's names.
 const (
-	circuitBreaking      = "circuit_breaking_exception"
+	circuitBreaking      = index.CircuitBreaking
 	searchPhaseExecution = "search_phase_execution_exception"
 )
 
@@ -42,6 +43,7 @@ func refusalOf(err error) (r *refusal, ok bool) {
 	var refused *dsl.Error
 	var partial *index.PartialError
 	var limited *index.LimitError
+	var exceeded *budget.ExceededError
 	switch {
 	case errors.As(err, &r):
 		return r, true
@@ -52,12 +54,18 @@ func refusalOf(err error) (r *refusal, ok bool) {
 			status = http.StatusNotFound
 		case index.Forbidden:
 			status = http.StatusForbidden
+		case circuitBreaking:
+			status = http.StatusTooManyRequests
 		}
 		return &refusal{status: status, kind: refused.Type, reason: refused.Reason, line: refused.Line, col: refused.Col}, true
 	case errors.As(err, &partial):
 		return &refusal{status: http.StatusServiceUnavailable, kind: searchPhaseExecution, reason: err.Error(), shards: partial.Answer.Shards}, true
 	case errors.As(err, &limited):
 		return &refusal{status: http.StatusTooManyRequests, kind: circuitBreaking, reason: err.Error(), wait: limited.Wait}, true
+	case errors.As(err, &exceeded):
+		return &refusal{status: http.StatusTooManyRequests, kind: circuitBreaking, reason: "data too large: " + exceeded.Error()}, true
+	case errors.Is(err, budget.ErrDiskReserve):
+		return &refusal{status: http.StatusTooManyRequests, kind: "cluster_block_exception", reason: budget.ErrDiskReserve.Error()}, true
 	case errors.Is(err, index.ErrBusy):
 		return &refusal{status: http.StatusTooManyRequests, kind: circuitBreaking, reason: err.Error()}, true
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
@@ -99,7 +107,7 @@ func (w *writer) refusal(r *refusal) {
 
 func (w *writer) cause(r *refusal) {
 	w.key("type").string(r.kind)
-	w.key("reason").string(r.reason)
+	w.key("reason").string(r.reason[:min(len(r.reason), maxReason)])
 	if r.line > 0 {
 		w.key("line").int(int64(r.line))
 		w.key("col").int(int64(r.col))

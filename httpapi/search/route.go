@@ -17,6 +17,7 @@ type endpoint struct {
 	path    string // {topics}, {topic} and {id} are one segment each
 	methods string
 	serve   func(*handler, context.Context, *request) (reply, error)
+	cost    func(*request) int64 // memory to reserve before serve, which reserves for what it finds
 }
 
 const (
@@ -27,27 +28,27 @@ const (
 // endpoints is the whole API. The first path that fits wins, so names of Elasticsearch's come before topics:
 // a topic may be called _cat, and is then found under /_cat/_search.
 var endpoints = []endpoint{
-	{"info", "/", reads, (*handler).info},
-	{"search", "/_search", searches, (*handler).search},
-	{"count", "/_count", searches, (*handler).count},
-	{"msearch", "/_msearch", searches, (*handler).multiSearch},
-	{"mapping", "/_mapping", reads, (*handler).mapping},
-	{"field_caps", "/_field_caps", searches, (*handler).fieldCaps},
-	{"cat", "/_cat/indices", reads, (*handler).catIndices},
-	{"health", "/_cluster/health", reads, (*handler).health},
-	{"authenticate", "/_security/_authenticate", reads, (*handler).authenticate},
-	{"api_key", "/_security/api_key", "GET HEAD POST PUT DELETE", (*handler).apiKey},
-	{"search", "/{topics}/_search", searches, (*handler).search},
-	{"count", "/{topics}/_count", searches, (*handler).count},
-	{"msearch", "/{topics}/_msearch", searches, (*handler).multiSearch},
-	{"mapping", "/{topics}/_mapping", reads, (*handler).mapping},
-	{"field_caps", "/{topics}/_field_caps", searches, (*handler).fieldCaps},
-	{"cat", "/_cat/indices/{topics}", reads, (*handler).catIndices},
-	{"health", "/_cluster/health/{topics}", reads, (*handler).health},
-	{"doc", "/{topic}/_doc/{id}", reads, (*handler).document},
-	{"status", "/{topic}/_chronik/status", reads, (*handler).status},
-	{"rebuild", "/{topic}/_chronik/rebuild", "POST", (*handler).rebuild},
-	{"exists", "/{topics}", "HEAD", (*handler).exists},
+	{"info", "/", reads, (*handler).info, parsedHere},
+	{"search", "/_search", searches, (*handler).search, parsedLater},
+	{"count", "/_count", searches, (*handler).count, parsedLater},
+	{"msearch", "/_msearch", searches, (*handler).multiSearch, parsedHere},
+	{"mapping", "/_mapping", reads, (*handler).mapping, parsedHere},
+	{"field_caps", "/_field_caps", searches, (*handler).fieldCaps, parsedHere},
+	{"cat", "/_cat/indices", reads, (*handler).catIndices, parsedHere},
+	{"health", "/_cluster/health", reads, (*handler).health, parsedHere},
+	{"authenticate", "/_security/_authenticate", reads, (*handler).authenticate, parsedHere},
+	{"api_key", "/_security/api_key", "GET HEAD POST PUT DELETE", (*handler).apiKey, parsedHere},
+	{"search", "/{topics}/_search", searches, (*handler).search, parsedLater},
+	{"count", "/{topics}/_count", searches, (*handler).count, parsedLater},
+	{"msearch", "/{topics}/_msearch", searches, (*handler).multiSearch, parsedHere},
+	{"mapping", "/{topics}/_mapping", reads, (*handler).mapping, parsedHere},
+	{"field_caps", "/{topics}/_field_caps", searches, (*handler).fieldCaps, parsedHere},
+	{"cat", "/_cat/indices/{topics}", reads, (*handler).catIndices, parsedHere},
+	{"health", "/_cluster/health/{topics}", reads, (*handler).health, parsedHere},
+	{"doc", "/{topic}/_doc/{id}", reads, (*handler).document, parsedHere},
+	{"status", "/{topic}/_chronik/status", reads, (*handler).status, parsedHere},
+	{"rebuild", "/{topic}/_chronik/rebuild", "POST", (*handler).rebuild, parsedHere},
+	{"exists", "/{topics}", "HEAD", (*handler).exists, parsedHere},
 }
 
 // target is what a URL names.

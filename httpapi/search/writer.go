@@ -6,11 +6,31 @@ import (
 	"math"
 	"strconv"
 	"unicode/utf8"
+
+	"github.com/chronik-stream/chronik/internal/budget"
 )
 
 // writer appends JSON, without reflection: an answer may have 10,000 hits. It puts the commas itself: before
 // every key, and every value, that does not come first.
-type writer struct{ buf []byte }
+type writer struct {
+	buf []byte
+
+	memory  *budget.Meter // counts buf; after its error what is written is dropped
+	counted int           // the capacity of buf that is counted
+}
+
+// fits counts the memory for n more bytes, and reports whether there is enough.
+func (w *writer) fits(n int) bool {
+	if size := max(cap(w.buf), len(w.buf)+n); size > w.counted {
+		_ = w.memory.Add(answerByteCost * int64(size-w.counted))
+		w.counted = size
+	}
+	if w.memory.Err() != nil {
+		w.buf = w.buf[:0]
+		return false
+	}
+	return true
+}
 
 func (w *writer) comma() {
 	if len(w.buf) == 0 {
@@ -40,6 +60,9 @@ func (w *writer) key(name string) *writer {
 
 // raw writes a value that is JSON already.
 func (w *writer) raw(value []byte) {
+	if !w.fits(len(value)) {
+		return
+	}
 	w.comma()
 	w.buf = append(w.buf, value...)
 }
@@ -72,6 +95,9 @@ func (w *writer) float(v float64) {
 
 // string writes text; bytes that are not UTF-8 become U+FFFD.
 func (w *writer) string(text string) {
+	if !w.fits(len(text)) {
+		return
+	}
 	w.comma()
 	w.buf = append(w.buf, '"')
 	for from := 0; from < len(text); {

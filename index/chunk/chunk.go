@@ -35,21 +35,24 @@ type chunk struct {
 	builder  *schema.Builder // behind gate; nil until there is something to build
 	panics   int             // behind gate: how often goroutines of Bleve died over it
 	verified bool            // behind gate: its segments were read since it was sealed, or since the start
+	parked   bool            // behind gate: it was closed with everything on disk, so state is what it holds
 	careful  bool            // behind gate: Bleve failed to persist, so the next batch waits until it has
 
 	// The fields below are guarded by Set.mu.
-	dir     string
-	end     int64
-	state   state
-	files   map[string]fileSum // of a sealed chunk; nil of any other
-	handle  *handle            // nil while closed
-	old     *chunk             // sealed, over the same range: it answers until this one is sealed
-	refs    int                // of views and of work that reads the files
-	dropped bool               // not in the row any more
-	removed bool               // its directory goes with the last reference
-	sealing context.CancelFunc // ends the merge in progress; nil if there is none
-	stale   bool               // to be built again, though it answers well
-	seen    *decoded           // of the last view, if the chunk is being built
+	dir      string
+	end      int64
+	state    state
+	files    map[string]fileSum // of a sealed chunk; nil of any other
+	handle   *handle            // nil while closed
+	old      *chunk             // sealed, over the same range: it answers until this one is sealed
+	refs     int                // of views and of work that reads the files
+	dropped  bool               // not in the row any more
+	removed  bool               // its directory goes with the last reference
+	sealing  context.CancelFunc // ends the merge in progress; nil if there is none
+	stale    bool               // to be built again, though it answers well
+	usedAt   time.Time          // when it was last read or written
+	retained int64              // bytes that builder keeps
+	seen     *decoded           // of the last view, if the chunk is being built
 }
 
 // format is that of the segments of a chunk, as the manifest has it. Bleve goes on with the one that an index was begun with.
@@ -115,8 +118,12 @@ func (c *chunk) writable(ctx context.Context) (*handle, error) {
 	s.mu.Lock()
 	h, dir := c.handle, filepath.Join(c.dir, indexName)
 	s.mu.Unlock()
-	if h != nil {
+	if h != nil && !h.readOnly {
+		c.touch(h)
 		return h, nil
+	}
+	if c.parked || h != nil {
+		return c.unpark(false)
 	}
 	if !exists(filepath.Join(filepath.Dir(dir), manifestName)) { // there was no room for it before
 		if err := c.create(); err != nil {
@@ -136,7 +143,8 @@ func (c *chunk) writable(ctx context.Context) (*handle, error) {
 	s.mu.Lock()
 	c.state, c.handle = found.state, h
 	s.mu.Unlock()
-	c.builder = c.mapping.With(found.state.Learned).NewBuilder()
+	c.dropBuilder()
+	c.touch(h)
 	return h, nil
 }
 
@@ -146,7 +154,7 @@ func (c *chunk) writable(ctx context.Context) (*handle, error) {
 func (c *chunk) read(ctx context.Context) (*Reader, error) {
 	s := c.set
 	s.mu.Lock()
-	h, sealed := c.handle, c.sealedLocked()
+	h := c.handle
 	s.mu.Unlock()
 	var r index.IndexReader
 	err := errHandleClosed
@@ -154,20 +162,23 @@ func (c *chunk) read(ctx context.Context) (*Reader, error) {
 		r, err = h.reader()
 	}
 	if err == errHandleClosed {
-		h, r, sealed, err = c.reopen(ctx)
+		h, r, err = c.reopen(ctx)
 	}
 	if err != nil {
 		return nil, err
 	}
-	if sealed {
-		c.touch(h)
-	}
+	c.touch(h)
 	return &Reader{r, s.opt.Pool.numbers}, nil
 }
 
 // touch notes the use of h in the pool, and closes what has to make room for it.
 func (c *chunk) touch(h *handle) {
-	for _, other := range c.set.opt.Pool.touch(c) {
+	now := c.set.opt.Now()
+	c.set.mu.Lock()
+	c.usedAt = now
+	sealed := c.sealedLocked()
+	c.set.mu.Unlock()
+	for _, other := range c.set.opt.Pool.touch(c, sealed) {
 		other.closeIdle()
 	}
 	c.set.mu.Lock()
@@ -179,30 +190,33 @@ func (c *chunk) touch(h *handle) {
 }
 
 // reopen opens the chunk if it is closed.
-func (c *chunk) reopen(ctx context.Context) (h *handle, r index.IndexReader, sealed bool, err error) {
+func (c *chunk) reopen(ctx context.Context) (h *handle, r index.IndexReader, err error) {
 	if err := c.gate.enter(ctx); err != nil {
-		return nil, nil, false, err
+		return nil, nil, err
 	}
 	defer c.gate.leave()
 	s := c.set
 	s.mu.Lock()
-	h, sealed = c.handle, c.sealedLocked()
+	h, sealed := c.handle, c.sealedLocked()
 	closed, gone, bad := s.closed, c.removed && c.refs == 0, c.dropped && !c.removed
 	dir := c.dir
 	s.mu.Unlock()
 	switch {
 	case closed, gone:
-		return nil, nil, false, ErrClosed
+		return nil, nil, ErrClosed
 	case bad:
-		return nil, nil, false, damaged(dir, errors.New("quarantined"))
+		return nil, nil, damaged(dir, errors.New("quarantined"))
 	case h != nil: // by another, just now
 		if r, err = h.reader(); err != errHandleClosed {
-			return h, r, sealed, err
+			return h, r, err
 		}
 	}
-	if sealed {
+	switch {
+	case sealed:
 		h, err = c.openSealed(ctx)
-	} else {
+	case c.parked:
+		h, err = c.unpark(true)
+	default:
 		h, err = c.writable(ctx)
 	}
 	if isDamaged(err) {
@@ -211,7 +225,7 @@ func (c *chunk) reopen(ctx context.Context) (h *handle, r index.IndexReader, sea
 	if err == nil {
 		r, err = h.reader()
 	}
-	return h, r, sealed, err
+	return h, r, err
 }
 
 // openSealed opens the index to read. It is what it was when it was sealed, or damaged. All of it is read the
@@ -229,11 +243,7 @@ func (c *chunk) openSealed(ctx context.Context) (*handle, error) {
 	if err != nil {
 		return nil, err
 	}
-	found, err := h.content()
-	if err == nil && (found.none && want.Docs > 0 || !found.none && found.state.Checkpoint != want.Checkpoint) {
-		err = fmt.Errorf("it is at %d, not at %d", found.state.Next, want.Next)
-	}
-	if err != nil {
+	if err := h.holds(want); err != nil {
 		s.abandon(h.close(closeLimit))
 		return nil, damaged(dir, err)
 	}
@@ -241,24 +251,6 @@ func (c *chunk) openSealed(ctx context.Context) (*handle, error) {
 	c.handle = h
 	s.mu.Unlock()
 	return h, nil
-}
-
-// closeIdle closes a sealed chunk that others need the place of. Its readers do not mind. One whose gate is taken is
-// about to be used, or closed. Without the gate the next to open it could find it locked.
-func (c *chunk) closeIdle() {
-	if !c.gate.tryEnter() {
-		return
-	}
-	defer c.gate.leave()
-	c.set.mu.Lock()
-	h := c.handle
-	if h == nil || !c.sealedLocked() {
-		c.set.mu.Unlock()
-		return
-	}
-	c.handle = nil
-	c.set.mu.Unlock()
-	c.set.abandon(h.close(closeLimit))
 }
 
 // closeHandle closes the index, whoever reads it. The caller holds the gate.

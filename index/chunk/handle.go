@@ -58,8 +58,9 @@ var errHandleClosed = errors.New("handle is closed")
 // handle is one opened index. Its readers are snapshots and outlive it: what they map stays mapped until they
 // are closed, whatever becomes of handle and files.
 type handle struct {
-	scorch *scorch.Scorch
-	dir    string
+	scorch   *scorch.Scorch
+	dir      string
+	readOnly bool
 
 	failed    sync.Once
 	failure   error
@@ -123,6 +124,7 @@ func openHandle(o *Options, dir string, readOnly bool, onFailure func(*handle, e
 		"path": dir, "unsafe_batch": true, "bolt_timeout": "2s", "asyncErrorCallbackName": callbackName, "eventCallbackName": callbackName,
 		// These apply to a new index. An existing one keeps the format that its root.bolt names.
 		"forceSegmentType": invert.Plugin{}.Type(), "forceSegmentVersion": int(invert.Plugin{}.Version()),
+		"segmentConfig":          map[string]any{invert.AdmitKey: invert.Admit(o.Pool.admitMerge)},
 		"scorchPersisterOptions": map[string]any{"PersisterNapTimeMSec": o.PersistEvery.Milliseconds(), "PersisterNapUnderNumFiles": 1000},
 	}
 	if readOnly {
@@ -132,7 +134,7 @@ func openHandle(o *Options, dir string, readOnly bool, onFailure func(*handle, e
 	if err != nil {
 		return nil, err
 	}
-	h = &handle{scorch: opened.(*scorch.Scorch), dir: dir, dead: make(chan struct{}), onFailure: onFailure}
+	h = &handle{scorch: opened.(*scorch.Scorch), dir: dir, readOnly: readOnly, dead: make(chan struct{}), onFailure: onFailure}
 	handles.Store(dir, h)
 	return h, h.scorch.Open()
 }

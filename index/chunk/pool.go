@@ -1,24 +1,43 @@
 package chunk
 
 import (
+	"cmp"
 	"container/list"
+	"math"
 	"sync"
 
 	index "github.com/blevesearch/bleve_index_api"
 
 	"github.com/chronik-stream/chronik/index/inverted"
+	"github.com/chronik-stream/chronik/internal/budget"
 )
 
-// Pool is what the Sets of a node share: the sealed chunks that are open, of which the one not used for
-// longest is closed first, the memory for their times and numbers, and the goroutine on which Bleve analyses. A Pool outlives its Sets.
+// Pool is what the Sets of a node share: the limits on open chunks, of which the one not used for longest is closed
+// first, the memory for their times and numbers, the budgets of merges, and the goroutine on which Bleve analyses. A
+// Pool outlives its Sets.
 type Pool struct {
-	maxOpen  int
+	limits   Limits
 	analysis *index.AnalysisQueue
 	numbers  *inverted.Budget
 
-	mu   sync.Mutex // guards the fields below; taken last
-	used *list.List // of *chunk, the one used last in front
-	at   map[*chunk]*list.Element
+	mu               sync.Mutex // guards the fields below; taken last
+	sealed, unsealed list.List  // of *chunk, the one used last in front
+	at               map[*chunk]poolEntry
+}
+
+type poolEntry struct {
+	in *list.List
+	at *list.Element
+}
+
+// Limits bounds what the Sets of a Pool take together.
+type Limits struct {
+	Sealed      int   // open sealed chunks; default DefaultMaxOpen
+	Unsealed    int   // other open chunks, usually one for each partition in use; default no limit
+	NumberBytes int64 // cached times and numbers; default and at most 64 MiB
+
+	Memory *budget.Pool // for merges; nil is no limit
+	Disk   *budget.Disk // for merges and copies; nil is no limit
 }
 
 // DefaultMaxOpen is how many sealed chunks a node keeps open. One costs 2 descriptors, 20 to 60 KiB and a
@@ -29,16 +48,17 @@ const DefaultMaxOpen = 256
 // each time. It has room for those of 16 million documents and one field.
 const keptBytes = 64 << 20
 
-// NewPool makes a Pool that keeps maxOpen chunks open, DefaultMaxOpen if that is 0.
-func NewPool(maxOpen int) *Pool {
-	if maxOpen <= 0 {
-		maxOpen = DefaultMaxOpen
-	}
+// NewPool makes a Pool that keeps maxOpen sealed chunks open, DefaultMaxOpen if that is 0.
+func NewPool(maxOpen int) *Pool { return NewLimitedPool(Limits{Sealed: max(maxOpen, 0)}) }
+
+// NewLimitedPool makes a Pool with the given limits.
+func NewLimitedPool(limits Limits) *Pool {
+	limits.Sealed, limits.Unsealed = cmp.Or(limits.Sealed, DefaultMaxOpen), cmp.Or(limits.Unsealed, math.MaxInt)
 	return &Pool{
-		maxOpen:  maxOpen,
+		limits:   limits,
 		analysis: index.NewAnalysisQueue(1), // documents come analysed: it has next to nothing to do
-		numbers:  inverted.NewBudget(keptBytes),
-		used:     list.New(), at: make(map[*chunk]*list.Element),
+		numbers:  inverted.NewBudget(min(cmp.Or(limits.NumberBytes, keptBytes), keptBytes)),
+		at:       map[*chunk]poolEntry{},
 	}
 }
 
@@ -49,21 +69,26 @@ func (p *Pool) Close() { p.analysis.Close() }
 func (p *Pool) Open() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.used.Len()
+	return p.sealed.Len()
 }
 
 // touch notes that c, which is open, was used, and returns the chunks that are to be closed for it.
-func (p *Pool) touch(c *chunk) (evicted []*chunk) {
+func (p *Pool) touch(c *chunk, sealed bool) (evicted []*chunk) {
+	used, limit := &p.unsealed, p.limits.Unsealed
+	if sealed {
+		used, limit = &p.sealed, p.limits.Sealed
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if e := p.at[c]; e != nil {
-		p.used.MoveToFront(e)
+	if e := p.at[c]; e.in == used {
+		used.MoveToFront(e.at)
 		return nil
 	}
-	p.at[c] = p.used.PushFront(c)
-	for p.used.Len() > p.maxOpen {
-		last := p.used.Remove(p.used.Back()).(*chunk)
-		delete(p.at, last)
+	p.forgetLocked(c)
+	p.at[c] = poolEntry{used, used.PushFront(c)}
+	for used.Len() > limit {
+		last := used.Back().Value.(*chunk)
+		p.forgetLocked(last)
 		evicted = append(evicted, last)
 	}
 	return evicted
@@ -72,8 +97,12 @@ func (p *Pool) touch(c *chunk) (evicted []*chunk) {
 func (p *Pool) forget(c *chunk) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if e := p.at[c]; e != nil {
-		p.used.Remove(e)
+	p.forgetLocked(c)
+}
+
+func (p *Pool) forgetLocked(c *chunk) {
+	if e, ok := p.at[c]; ok {
+		e.in.Remove(e.at)
 		delete(p.at, c)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"math"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -23,6 +24,17 @@ var (
 // Range is the offsets in [From, End).
 type Range struct{ From, End int64 }
 
+// Cover returns the smallest Range with the offsets of both.
+func (r Range) Cover(other Range) Range {
+	switch {
+	case other.From >= other.End:
+		return r
+	case r.From >= r.End:
+		return other
+	}
+	return Range{min(r.From, other.From), max(r.End, other.End)}
+}
+
 // Options configures a Set. A zero field below Start means its default.
 type Options struct {
 	Dir     string // of this partition alone
@@ -39,6 +51,9 @@ type Options struct {
 	RollDocs  int64
 	RollBytes int64
 	MaxDocs   int64
+	// MaxBytes of input also end a chunk anywhere. That bounds the dictionaries, which a merge holds in memory. Default
+	// no limit.
+	MaxBytes int64
 
 	// RebuildShare is the part of a chunk's documents, in percent, above which those that compaction took
 	// make it worth building again. Default 30.
@@ -72,6 +87,7 @@ func (o *Options) setDefaults() {
 	setDefault(&o.RollDocs, 64<<10)
 	setDefault(&o.RollBytes, 64<<20)
 	setDefault(&o.MaxDocs, 1_000_000)
+	setDefault(&o.MaxBytes, math.MaxInt64)
 	setDefault(&o.RebuildShare, 30)
 	setDefault(&o.TrimDocs, 50_000)
 	setDefault(&o.PersistEvery, 250*time.Millisecond)
@@ -258,7 +274,7 @@ func (s *Set) Stats() Stats {
 			}
 		} else if c.handle != nil && !c.completeLocked() {
 			// Bleve subtracts counters that go on while it reads them, so the sum may be a little below zero.
-			st.MemoryBytes += max(0, int64(c.handle.scorch.MemoryUsed()))
+			st.MemoryBytes += max(0, int64(c.handle.scorch.MemoryUsed())) + c.retained
 		}
 	}
 	return st
@@ -351,6 +367,7 @@ func (s *Set) MakeRoom(ctx context.Context) error {
 	for _, c := range s.chunks(false) {
 		if c.gate.tryEnter() {
 			errs = errors.Join(errs, c.write(ctx))
+			c.dropBuilder()
 			c.gate.leave()
 		}
 	}

@@ -107,6 +107,11 @@ func (s *Set) roomLocked(o *Offer) (*chunk, error) {
 // pieces of its files, as Set.Read gives them there: what is not exactly what was sealed is refused. Until all is there and on
 // disk the row is as it was, and others may write to it, but not within o.
 func (s *Set) Copy(ctx context.Context, o *Offer, read func(context.Context, Piece) ([]byte, error)) error {
+	written, full := s.opt.Pool.limits.Disk.Reserve(o.Bytes)
+	if full != nil {
+		return full
+	}
+	defer written()
 	s.mu.Lock()
 	_, err := s.roomLocked(o)
 	if s.closed {

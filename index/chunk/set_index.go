@@ -9,6 +9,7 @@ import (
 	index "github.com/blevesearch/bleve_index_api"
 
 	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/internal/budget"
 )
 
 // Batch is what one call of Index adds: the records of [From, To) that are to be found, in order.
@@ -20,6 +21,13 @@ type Batch struct {
 	Epoch      int32 // leader epoch of all the records, or -1
 	LastStable int64
 	Border     bool // a segment of the log ends at To, so a chunk may
+
+	// Omitted covers records of [From, To) that the caller could not read within its memory budget. Searches that they
+	// could match are incomplete.
+	Omitted Range
+	// Memory counts what documents take until they are written. A record that can never fit is omitted; if one does not
+	// fit now, Index fails after committing those before it. nil is no limit.
+	Memory *budget.Meter
 }
 
 // Indexed says what became of a batch.
@@ -27,6 +35,7 @@ type Indexed struct {
 	Docs     int
 	Skipped  schema.Skipped
 	Poisoned int // records that could not be made documents at all
+	TooLarge int // records that were omitted because they can never fit into Batch.Memory
 }
 
 // Index adds a batch. It can be searched when Index returns, and is on disk some time after that. If Index
@@ -90,61 +99,50 @@ func (c *chunk) index(ctx context.Context, b Batch) (Indexed, error) {
 	if next != b.From || b.To > end {
 		return Indexed{}, fmt.Errorf("%w: [%d, %d) for [%d, %d)", ErrNotNext, b.From, b.To, next, end)
 	}
+	if err := c.makeBuilder(h); err != nil {
+		return Indexed{}, err
+	}
 	var done Indexed
-	for rest := true; rest; {
-		var piece Batch
-		piece, b, rest = b.cut()
-		if err := c.commit(ctx, h, piece, &done); err != nil {
-			return Indexed{}, err
+	for first := true; first || len(b.Records) > 0; first = false {
+		if b, err = c.commit(ctx, h, b, &done); err != nil {
+			return done, err
 		}
 	}
 	return done, nil
 }
 
-// A piece of a batch is what becomes documents at once: until those are written they take some 30 times the memory of their records.
+// A piece of a batch is what becomes documents at once. Until those are written they take some 30 times the memory of
+// ordinary records, and hundreds of times that of others.
 const (
 	pieceRecords = 2500
 	pieceBytes   = 2 << 20
+	pieceMemory  = 64 << 20
 )
 
-// cut takes a piece off b; more says that something is left.
-func (b Batch) cut() (piece, left Batch, more bool) {
-	n, bytes := 0, int64(0)
-	for n < min(len(b.Records), pieceRecords) && bytes < pieceBytes {
-		bytes += size(&b.Records[n])
-		n++
-	}
-	if n == len(b.Records) {
-		return b, b, false
-	}
-	piece, left = b, b
-	piece.Records, left.Records = b.Records[:n], b.Records[n:]
-	piece.To, left.From = left.Records[0].Offset, left.Records[0].Offset
-	return piece, left, true
-}
-
-// commit adds a piece, whose documents and checkpoint are written together.
-func (c *chunk) commit(ctx context.Context, h *handle, b Batch, done *Indexed) error {
+// commit adds the first piece of b, whose documents and checkpoint are written together, and returns the rest.
+func (c *chunk) commit(ctx context.Context, h *handle, b Batch, done *Indexed) (rest Batch, err error) {
 	s, began := c.set, c.set.opt.Now()
 	s.mu.Lock()
 	st := c.state.clone()
 	s.mu.Unlock()
+	defer b.Memory.Rewind(b.Memory.Used())
 	var piece Indexed
-	batch := index.NewBatch()
-	for i := range b.Records {
-		c.add(batch, &b.Records[i], &st, &piece)
+	batch, before := index.NewBatch(), st.InputBytes
+	n, err := c.fill(batch, &b, &st, &piece)
+	if err != nil {
+		return b, err
 	}
-	before := st.InputBytes
-	for i := range b.Records {
-		st.InputBytes += size(&b.Records[i])
+	rest = b
+	if rest.Records = b.Records[n:]; len(rest.Records) > 0 {
+		b.To, rest.From = rest.Records[0].Offset, rest.Records[0].Offset
 	}
 	st.Docs += int64(piece.Docs)
 	st.advance(&b)
-	if len(c.builder.Learned()) != len(st.Learned) {
-		st.Learned = c.builder.Learned()
+	if learned := c.builder.Learned(); len(learned) != len(st.Learned) {
+		st.Learned = learned
 	}
 	if err := c.apply(ctx, h, batch, st, c.careful); err != nil {
-		return err
+		return b, err
 	}
 	c.careful = false
 	skipped := 0
@@ -154,7 +152,10 @@ func (c *chunk) commit(ctx context.Context, h *handle, b Batch, done *Indexed) e
 	}
 	done.Docs += piece.Docs
 	done.Poisoned += piece.Poisoned
+	done.TooLarge += piece.TooLarge
+	retained := c.builder.Retained()
 	s.count(func(total *Stats) {
+		c.retained = retained
 		total.Batches++
 		total.Indexed += int64(piece.Docs)
 		total.Poisoned += int64(piece.Poisoned)
@@ -162,25 +163,52 @@ func (c *chunk) commit(ctx context.Context, h *handle, b Batch, done *Indexed) e
 		total.InputBytes += st.InputBytes - before
 		total.BatchTime += s.opt.Now().Sub(began)
 	})
-	return nil
+	return rest, nil
 }
 
-// add puts the document of r into batch. It is analysed here, not by Bleve's worker, where a panic over one
-// record would take the process with it, at every start anew; here it takes the record. So its terms are
-// known before the batch is committed, too.
-func (c *chunk) add(batch *index.Batch, r *schema.Record, st *state, done *Indexed) {
+// fill puts the documents of one piece into batch, and returns how many records that took: at least one, if b has any.
+// A record that does not fit into memory starts the next piece, where it has all of it.
+func (c *chunk) fill(batch *index.Batch, b *Batch, st *state, done *Indexed) (n int, err error) {
+	maxInput, maxMemory := st.InputBytes+pieceBytes, b.Memory.Used()+min(pieceMemory, b.Memory.Most()/2)
+	for ; n < min(len(b.Records), pieceRecords) && st.InputBytes < maxInput && b.Memory.Used() < maxMemory; n++ {
+		r, used := &b.Records[n], b.Memory.Used()
+		switch err := c.add(batch, r, b.Memory, st, done); {
+		case err == nil:
+			st.InputBytes += size(r)
+		case done.Docs > 0:
+			return n, nil
+		case budget.IsPermanent(err):
+			b.Memory.Rewind(used)
+			st.Omitted = st.Omitted.Cover(Range{r.Offset, r.Offset + 1})
+			done.TooLarge++
+		default:
+			return n, err
+		}
+	}
+	return n, nil
+}
+
+// add puts the document of r into batch, or returns the error of memory. It is analysed here, not by Bleve's worker,
+// where a panic over one record would take the process with it, at every start; here it takes the record. So its terms
+// are known before the batch is committed, too.
+func (c *chunk) add(batch *index.Batch, r *schema.Record, memory *budget.Meter, st *state, done *Indexed) error {
 	var doc *document.Document
 	var skipped schema.Skipped
-	err := guarded(func() error {
-		doc, skipped = c.builder.Build(r)
-		doc.VisitFields(func(f index.Field) { f.Analyze() })
-		return nil
+	err := guarded(func() (err error) {
+		if doc, skipped, err = c.builder.BuildWithin(r, memory); err == nil {
+			doc.VisitFields(func(f index.Field) { f.Analyze() })
+		}
+		return err
 	})
+	if memory.Err() != nil {
+		return memory.Err()
+	}
 	if err != nil {
 		c.set.opt.Logger.Error("record left out of the index", "dir", c.set.opt.Dir, "offset", r.Offset, "err", err)
 		c.builder = c.mapping.With(c.builder.Learned()).NewBuilder() // the old one stopped midway
+		st.Omitted = st.Omitted.Cover(Range{r.Offset, r.Offset + 1})
 		done.Poisoned++
-		return
+		return nil
 	}
 	batch.Update(doc)
 	st.addTimestamp(r.Timestamp)
@@ -192,6 +220,7 @@ func (c *chunk) add(batch *index.Batch, r *schema.Record, st *state, done *Index
 	for i, n := range skipped {
 		done.Skipped[i] += n
 	}
+	return nil
 }
 
 func size(r *schema.Record) int64 {
@@ -210,7 +239,7 @@ func (c *chunk) full(border bool) bool {
 	if c.old != nil || c.completeLocked() {
 		return false
 	}
-	return c.state.Docs >= s.opt.MaxDocs ||
+	return c.state.Docs >= s.opt.MaxDocs || c.state.InputBytes >= s.opt.MaxBytes ||
 		border && (c.state.Docs >= s.opt.RollDocs || c.state.InputBytes >= s.opt.RollBytes)
 }
 

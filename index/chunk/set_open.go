@@ -250,6 +250,9 @@ func (c *chunk) recover(ctx context.Context) error {
 	if err == nil {
 		err = c.trim(ctx, h)
 	}
+	if err == nil {
+		c.park() // most partitions of a large node are idle
+	}
 	if isDamaged(err) {
 		c.quarantine("open", err)
 		return nil

@@ -8,6 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+
+	"github.com/chronik-stream/chronik/internal/budget"
 )
 
 // Seal makes final what is complete, or has to be after SetConfig, one chunk after the other: one segment, known CRCs, opened to read only.
@@ -90,7 +92,7 @@ func (c *chunk) sealIfComplete(ctx context.Context) error {
 	}
 	s.count(func(st *Stats) {
 		st.SealTime += s.opt.Now().Sub(began)
-		if st.Seals++; err != nil {
+		if st.Seals++; err != nil && !errors.Is(err, budget.ErrDiskReserve) {
 			st.SealErrors++
 		}
 	})
@@ -126,6 +128,9 @@ func (c *chunk) seal(ctx context.Context, known map[string]fileSum) error {
 		}
 		if tries == 3 {
 			return fmt.Errorf("%d segments are left after merging", len(found.segments)+found.memory)
+		}
+		if err := c.set.opt.Pool.roomToMerge(h, found.segments); err != nil {
+			return err
 		}
 		if err := h.merge(ctx, c.set.opt.SealTimeout); err != nil {
 			return err
@@ -178,7 +183,8 @@ func (c *chunk) finish(ctx context.Context, known map[string]fileSum) error {
 	old := c.old
 	c.handle, c.old = h, nil
 	s.mu.Unlock()
-	c.builder, c.verified = nil, true
+	c.dropBuilder()
+	c.verified = true
 	c.touch(h)
 	if old != nil {
 		s.opt.AtStep("replace: sealed")

@@ -36,6 +36,7 @@ type state struct {
 	Deleted      int64          `json:"deleted"`           // by compaction: a measure of what space is lost
 	InputBytes   int64          `json:"input_bytes"`       // of keys, values and headers
 	Epochs       []EpochStart   `json:"epochs,omitempty"`  // below Next, ascending
+	Omitted      Range          `json:"omitted,omitzero"`  // covers the records that have no document
 	Learned      []schema.Field `json:"learned,omitempty"`
 
 	// Fields counts all documents that ever were here: scores do not change with a delete.
@@ -59,12 +60,14 @@ func (s *state) advance(b *Batch) {
 	if n := len(s.Epochs); b.To > b.From && b.Epoch >= 0 && (n == 0 || s.Epochs[n-1].Epoch != b.Epoch) {
 		s.Epochs = append(s.Epochs, EpochStart{b.Epoch, b.From})
 	}
+	s.Omitted = s.Omitted.Cover(Range{max(b.Omitted.From, b.From), min(b.Omitted.End, b.To)})
 	s.Checkpoint = Checkpoint{Next: b.To, Epoch: b.Epoch, LastStable: b.LastStable}
 }
 
 // cut notes that nothing is left from end on.
 func (s *state) cut(end int64) {
 	s.Next, s.Epoch = end, -1
+	s.Omitted = Range{}.Cover(Range{s.Omitted.From, min(s.Omitted.End, end)})
 	s.Epochs = slices.DeleteFunc(slices.Clone(s.Epochs), func(e EpochStart) bool { return e.From >= end })
 	if n := len(s.Epochs); n > 0 {
 		s.Epoch = s.Epochs[n-1].Epoch

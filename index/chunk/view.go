@@ -20,6 +20,7 @@ type Info struct {
 	Checkpoint Checkpoint
 	Docs       int64
 	InputBytes int64
+	Omitted    Range // covers the records that were left out of the index; see Batch.Omitted
 
 	// The timestamps of its documents in ms since 1970, both included; documents without one do not count.
 	// Min is above Max if there is none. Untimed says that one or more have none.
@@ -89,20 +90,27 @@ func (c *chunk) partLocked() *Part {
 		if r, err := c.handle.reader(); err == nil {
 			if found, err := contentOf(r, c.decodeLocked); err == nil && !found.none {
 				p.reader, st = r, found.state
+				c.usedAt = c.set.opt.Now()
 			} else {
 				r.Close()
 			}
 		}
 	}
+	p.describe(st, c.end, c.sealedLocked())
+	return p
+}
+
+func (p *Part) describe(st state, end int64, sealed bool) {
+	c := p.chunk
 	p.Info = Info{
-		Base: max(c.base, st.Low), End: min(st.Next, c.end), Sealed: c.sealedLocked(), Checkpoint: st.Checkpoint,
-		Docs: st.Docs, InputBytes: st.InputBytes, MinTimestamp: st.MinTimestamp, MaxTimestamp: st.MaxTimestamp, Untimed: st.Untimed,
+		Base: max(c.base, st.Low), End: min(st.Next, end), Sealed: sealed, Omitted: st.Omitted,
+		Checkpoint: st.Checkpoint,
+		Docs:       st.Docs, InputBytes: st.InputBytes, MinTimestamp: st.MinTimestamp, MaxTimestamp: st.MaxTimestamp, Untimed: st.Untimed,
 		Fields: st.Fields, Mapping: c.mapping,
 	}
 	if len(st.Learned) > 0 {
 		p.Mapping = c.mapping.With(st.Learned)
 	}
-	return p
 }
 
 // decodeLocked is decodeState for views: there are many between two batches.
@@ -148,7 +156,7 @@ func (p *Part) Open(ctx context.Context) (*Reader, error) {
 	return r, nil
 }
 
-// reaches closes r again if it has less than the part promises: the index failed, and went back to what was on
+// reaches makes Info describe r, which may have batches that came after the view was made. It closes r again if it has less than the part promises: the index failed, and went back to what was on
 // disk.
 func (p *Part) reaches(r index.IndexReader) error {
 	found, err := contentOf(r, decodeState)
@@ -157,8 +165,12 @@ func (p *Part) reaches(r index.IndexReader) error {
 	}
 	if err != nil {
 		r.Close()
+		return err
 	}
-	return err
+	if found.state.Next > p.Checkpoint.Next {
+		p.describe(found.state, found.state.Next, false)
+	}
+	return nil
 }
 
 // Release gives the chunks back. Readers that are still open stay good.

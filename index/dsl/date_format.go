@@ -88,6 +88,10 @@ func parseFormats(text, format string, zone *time.Location, up bool) (time.Time,
 
 func (p *parser) dateFormat(o option) string {
 	text := p.string(o)
+	if len(text) > maxFormatBytes {
+		p.bad(o, "a date format may be %d bytes long at most, found [%d]", maxFormatBytes, len(text))
+		return ""
+	}
 	if _, ok := parseDateFormat(text); !ok || text == "" {
 		p.unsupported(o, "date formats are strict_date_optional_time, date_optional_time, epoch_millis, epoch_second and patterns of "+datePatternLetters)
 	}
@@ -286,3 +290,6 @@ func (f epochFormat) parse(text string, _ *time.Location, up bool) (time.Time, b
 func (f epochFormat) format(t time.Time) string {
 	return strconv.FormatInt(t.UnixMilli()/int64(f.unit/time.Millisecond), 10)
 }
+
+// maxFormatBytes bounds a date format, which a response repeats for every bucket and value.
+const maxFormatBytes = 256

@@ -1,7 +1,9 @@
 package dsl
 
 import (
+	"bytes"
 	"net/url"
+	"strings"
 	"time"
 )
 
@@ -38,4 +40,29 @@ func (r Raw) Parse(limits Limits, now time.Time) (*Search, error) {
 		return searches[0], nil
 	}
 	return ParseRequest(r.Values, r.Body, limits, now)
+}
+
+// What parsing takes: a node for each JSON value, copies of all text, and the clauses of a query string.
+const (
+	valueCost      = 400
+	byteCost       = 6
+	stringByteCost = 64
+	stringBytes    = 256 << 10 // the default of Limits.MaxStringBytes
+)
+
+// Cost returns an upper estimate of the memory that parsing r takes.
+func (r Raw) Cost() int64 {
+	size, values := len(r.Body), 0
+	for _, sign := range []string{",", "[", "{"} {
+		values += bytes.Count(r.Body, []byte(sign))
+	}
+	if r.Form != MultiForm {
+		values = min(values, maxJSONValues)
+	}
+	for name, list := range r.Values {
+		for _, text := range list {
+			size, values = size+len(name)+len(text), values+1+strings.Count(text, ",")
+		}
+	}
+	return valueCost*int64(values) + byteCost*int64(size) + stringByteCost*int64(min(size, stringBytes))
 }

@@ -4,10 +4,10 @@ import (
 	"bytes"
 	"encoding/binary"
 	"math"
-	"slices"
 
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/internal/budget"
 )
 
 // collector brings documents into the states of one aggregation. Those of the same aggregation inside many buckets
@@ -49,15 +49,16 @@ func (r *run) collector(p *aggPlan) (collector, error) {
 	case dsl.MetricAgg:
 		return &figureCollector{values, p.field, a.Op == dsl.ValueCount}, nil
 	case dsl.CardinalityAgg:
-		return &sketchCollector{values, p.field}, nil
+		return &sketchCollector{values, p.field, r.limits.Memory}, nil
 	case dsl.PercentilesAgg:
-		return &digestCollector{values, p.field}, nil
+		return &digestCollector{values, p.field, r.limits.Memory}, nil
 	}
 	inner, err := r.collectors(p.subs)
 	if err != nil {
 		return nil, err
 	}
-	b := &bucketCollector{plan: p, inner: inner, left: &r.bucketsLeft, limits: r.limits}
+	b := &bucketCollector{plan: p, inner: inner, left: &r.bucketsLeft, limits: r.limits, bucketBytes: p.newBucketBytes()}
+	b.list.memory = r.limits.Memory
 	if b.keys, err = r.bucketKeys(p, values); err != nil {
 		return nil, err
 	}
@@ -145,30 +146,43 @@ func (c *figureCollector) collect(doc uint64, s *state) error {
 
 type sketchCollector struct {
 	fieldValues
-	field schema.Field
+	field  schema.Field
+	memory *budget.Meter
 }
 
 func (c *sketchCollector) collect(doc uint64, s *state) error {
 	terms, err := c.terms(doc)
+	if err != nil {
+		return err
+	}
+	hashes := len(s.sketch.hashes)
 	for _, term := range terms {
 		s.sketch.add(hashOf(byte(c.field.Kind), term))
 	}
-	return err
+	if len(s.sketch.hashes) == hashes && s.counted > 0 {
+		return nil
+	}
+	return s.grown(s.sketch.bytes(), c.memory)
 }
 
 type digestCollector struct {
 	fieldValues
-	field schema.Field
+	field  schema.Field
+	memory *budget.Meter
 }
 
 func (c *digestCollector) collect(doc uint64, s *state) error {
-	return c.each(doc, func(term []byte, times int64) {
+	err := c.each(doc, func(term []byte, times int64) {
 		if v, ok := c.field.Number(term); ok {
 			for range times { // one heavy cluster would stand in the middle of them
 				s.digest.add(v, 1)
 			}
 		}
 	})
+	if err != nil {
+		return err
+	}
+	return s.grown(s.digest.bytes(), c.memory)
 }
 
 // keyer lists the keys of the buckets that a document falls into, perhaps one of them more than once.
@@ -180,23 +194,48 @@ type keyer interface {
 type keyList struct {
 	buf  []byte
 	keys [][]byte
+
+	memory *budget.Meter
+	room   int // keys that are counted
 }
 
 func (l *keyList) reset() { l.buf, l.keys = l.buf[:0], l.keys[:0] }
 
+// fits reports whether there is memory for another key. A document has one for each value in each range.
+func (l *keyList) fits() bool {
+	if len(l.keys) < l.room {
+		return true
+	}
+	const step = 16
+	if l.memory.Add(step*keyCost) != nil {
+		return false
+	}
+	l.room += step
+	return true
+}
+
 func (l *keyList) add(kind byte, term []byte) {
+	if !l.fits() {
+		return
+	}
 	start := len(l.buf)
 	l.buf = append(append(l.buf, kind), term...)
 	l.keys = append(l.keys, l.buf[start:])
 }
 
 func (l *keyList) addBits(bits uint64) {
+	if !l.fits() {
+		return
+	}
 	start := len(l.buf)
 	l.buf = binary.BigEndian.AppendUint64(l.buf, bits)
 	l.keys = append(l.keys, l.buf[start:])
 }
 
 func (l *keyList) addNumber(n int) {
+	if !l.fits() {
+		return
+	}
 	start := len(l.buf)
 	l.buf = binary.BigEndian.AppendUint16(l.buf, uint16(n))
 	l.keys = append(l.keys, l.buf[start:])
@@ -209,21 +248,23 @@ type bucketCollector struct {
 	left   *int // buckets that the run may still make
 	limits Limits
 
+	bucketBytes int64  // see aggPlan.newBucketBytes
+	visit       uint64 // numbers the calls of begin; see bucket.visit
+
 	list keyList
 	of   []*bucket // the document's
 }
 
 func (c *bucketCollector) collect(doc uint64, s *state) error {
-	c.of = c.of[:0]
+	c.begin()
 	c.list.reset()
 	if err := c.keys.keys(doc, &c.list); err != nil {
 		return err
 	}
 	for _, key := range c.list.keys {
-		c.find(s, key)
-	}
-	if *c.left < 0 {
-		return tooManyBuckets(c.limits)
+		if err := c.find(s, key); err != nil {
+			return err
+		}
 	}
 	for _, b := range c.of {
 		b.docs++
@@ -236,16 +277,26 @@ func (c *bucketCollector) collect(doc uint64, s *state) error {
 	return nil
 }
 
-func (c *bucketCollector) find(s *state, key []byte) {
+// begin starts the list of buckets for another document.
+func (c *bucketCollector) begin() { c.of, c.visit = c.of[:0], c.visit+1 }
+
+// find lists the bucket of a key, once, and makes it if need be.
+func (c *bucketCollector) find(s *state, key []byte) error {
 	b := s.buckets[string(key)]
 	if b == nil {
+		if *c.left--; *c.left < 0 {
+			return tooManyBuckets(c.limits)
+		}
+		if err := c.limits.Memory.Add(c.bucketBytes + int64(len(key))); err != nil {
+			return err
+		}
 		b = &bucket{subs: newStates(c.plan.subs)}
 		s.buckets[string(key)] = b
-		*c.left--
 	}
-	if !slices.Contains(c.of, b) {
-		c.of = append(c.of, b)
+	if b.visit != c.visit {
+		b.visit, c.of = c.visit, append(c.of, b)
 	}
+	return nil
 }
 
 type termKeys struct {

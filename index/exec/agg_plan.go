@@ -31,6 +31,9 @@ func (c *compiler) aggs(named []dsl.NamedAgg) ([]aggPlan, error) {
 
 func (c *compiler) agg(n dsl.NamedAgg) (p aggPlan, err error) {
 	p.agg = n.Agg
+	if err := c.limits.Memory.Add(nodeCost + stateCost + mapCost); err != nil {
+		return p, err
+	}
 	switch a := n.Agg.(type) {
 	case dsl.TermsAgg:
 		err = c.aggField(&p, n.Name, a.Field, a.Missing, anyKind)

@@ -20,6 +20,7 @@ type state struct {
 	figures figures
 	sketch  *sketch
 	digest  *digest
+	counted int64 // bytes of sketch or digest that a run has counted
 }
 
 // bucket is one of a state's. Its key is made of bytes that sort like what they stand for:
@@ -32,6 +33,7 @@ type bucket struct {
 	docs   int64
 	missed int64 // how many more there may be, in parts that dropped this bucket
 	subs   []*state
+	visit  uint64 // the bucketCollector.visit that listed it last
 }
 
 // figures are what min, max, sum, avg, value_count and stats are made of.

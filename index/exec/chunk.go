@@ -7,6 +7,7 @@ import (
 
 	"github.com/chronik-stream/chronik/index/inverted"
 	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/internal/budget"
 )
 
 // Info is what is known of a chunk without opening it.
@@ -31,6 +32,7 @@ type Chunk struct {
 
 	Earlier bool // schema.Mapping.Earlier
 
+	Memory  *budget.Meter    // counts what a run allocates, its result included; nil is no limit
 	Numbers *inverted.Budget // has room for numbers of the chunk
 
 	// Record reads a record of the chunk, which is good until the next call; nil where it is gone. It is asked where the index alone

@@ -7,6 +7,7 @@ import (
 
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/internal/budget"
 )
 
 // version is the first byte of what goes to a peer. A peer that writes another one is not understood.
@@ -54,13 +55,16 @@ func appendString(dst []byte, s string) []byte {
 // DecodePartial reads what Append wrote for the same search. What data claims to hold is believed only as far as
 // data reaches, and no more buckets are made than one answer may hold.
 func DecodePartial(s *dsl.Search, limits Limits, data []byte) (*Partial, error) {
-	r := reader{rest: data, buckets: liveBuckets * limits.MaxBuckets}
+	r := reader{rest: data, buckets: liveBuckets * limits.MaxBuckets, memory: limits.Memory}
 	if r.byte() != version {
 		return nil, errEncoding
 	}
 	p := &Partial{size: int(min(r.uvarint(), math.MaxInt32)), Total: r.varint(), AtLeast: r.byte() != 0, MaxScore: r.float()}
 	const leastHit = 1 + 1 + 1 + 8 + 1
 	count := r.count(leastHit)
+	if err := limits.Memory.Add(int64(hitCost*count + len(data))); err != nil { // with all keys
+		return nil, err
+	}
 	p.Hits = make([]Hit, 0, count)
 	topic := ""
 	for range count {
@@ -74,6 +78,9 @@ func DecodePartial(s *dsl.Search, limits Limits, data []byte) (*Partial, error) 
 	p.kinds = unknownKinds(s.Aggs)
 	r.kinds(p.kinds)
 	p.aggs = r.states(s.Aggs)
+	if err := limits.Memory.Err(); err != nil {
+		return nil, err
+	}
 	if r.failed || len(r.rest) > 0 {
 		return nil, errEncoding
 	}
@@ -84,6 +91,7 @@ func DecodePartial(s *dsl.Search, limits Limits, data []byte) (*Partial, error) 
 type reader struct {
 	rest    []byte
 	buckets int // that may still be made
+	memory  *budget.Meter
 	failed  bool
 }
 

@@ -111,6 +111,9 @@ func (r *reader) state(named dsl.NamedAgg) *state {
 	default:
 		r.readBuckets(named, s)
 	}
+	if r.memory.Add(s.ownBytes()) != nil {
+		r.fail()
+	}
 	return s
 }
 
@@ -146,7 +149,7 @@ func (r *reader) digest(d *digest) {
 func (r *reader) readBuckets(named dsl.NamedAgg, s *state) {
 	s.other, s.missed, s.unsure = r.varint(), r.varint(), r.byte() != 0
 	count := r.count(3)
-	if r.buckets -= count; r.buckets < 0 {
+	if r.buckets -= count; r.buckets < 0 || r.memory.Add(bucketCost*int64(count)) != nil {
 		r.fail()
 		return
 	}

@@ -8,22 +8,25 @@ import (
 
 	"github.com/chronik-stream/chronik/index/inverted"
 	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/internal/budget"
 )
 
 // column reads the values of one field, document by document. All that need the field share it.
 type column struct {
-	field  schema.Field
-	direct *inverted.Column // nil: reader has the values
-	reader index.DocValueReader
-	doc    uint64
-	read   bool
-	id     [8]byte
-	buf    []byte
-	values [][]byte // each once
-	visit  index.DocValueVisitor
-	own    func(doc uint64) (term string, err error) // of what the index does not hold; nil: it does
-	record *decider                                  // has the values where the index does not (schema.LongValue); nil: it always does
-	asked  bool                                      // values are those of the record, equal ones as often as they are there
+	field   schema.Field
+	memory  *budget.Meter
+	counted int64            // of direct.Bytes
+	direct  *inverted.Column // nil: reader has the values
+	reader  index.DocValueReader
+	doc     uint64
+	read    bool
+	id      [8]byte
+	buf     []byte
+	values  [][]byte // each once
+	visit   index.DocValueVisitor
+	own     func(doc uint64) (term string, err error) // of what the index does not hold; nil: it does
+	record  *decider                                  // has the values where the index does not (schema.LongValue); nil: it always does
+	asked   bool                                      // values are those of the record, equal ones as often as they are there
 }
 
 // column is that of f.
@@ -31,7 +34,7 @@ func (o *opener) column(f schema.Field) (*column, error) {
 	if c := o.columns[f.Path]; c != nil {
 		return c, nil
 	}
-	c := &column{field: f, buf: make([]byte, 0, 64)} // never nil: an empty value is one
+	c := &column{field: f, memory: o.limits.Memory, buf: make([]byte, 0, 64)} // never nil: an empty value is one
 	var err error
 	if _, own := ownFields[f.Path]; own {
 		c.own = func(doc uint64) (string, error) {
@@ -79,6 +82,9 @@ func (c *column) terms(doc uint64) ([][]byte, error) {
 	var err error
 	if c.direct != nil {
 		c.values, err = c.direct.Terms(doc)
+		if bytes := c.direct.Bytes(); bytes > c.counted && err == nil {
+			err, c.counted = c.memory.Add(bytes-c.counted), bytes
+		}
 	} else {
 		err = c.reader.VisitDocValues(index.NewIndexInternalID(c.id[:], doc), c.visit)
 	}
@@ -108,13 +114,32 @@ func (o *opener) numbers(f schema.Field, reads uint64) (*inverted.Numbers, error
 	if _, own := ownFields[f.Path]; own || o.direct == nil {
 		return nil, nil
 	}
+	var parse inverted.Parse
 	switch f.Kind {
 	case schema.Long, schema.Date:
-		return o.chunk.Numbers.Numbers(o.direct, f.Path, reads, schema.LongOf)
+		parse = schema.LongOf
 	case schema.Timestamp:
-		return o.chunk.Numbers.Numbers(o.direct, f.Path, reads, schema.TimestampOf)
+		parse = schema.TimestampOf
+	default:
+		return nil, nil
 	}
-	return nil, nil
+	if known := o.numeric[f.Path]; known != nil {
+		return known, nil
+	}
+	bytes := 8 * int64(o.docs) // the cache may drop them while this search still has them
+	if err := o.limits.Memory.Add(bytes); err != nil {
+		return nil, err
+	}
+	numbers, err := o.chunk.Numbers.Numbers(o.direct, f.Path, reads, parse)
+	if numbers == nil {
+		o.limits.Memory.Sub(bytes)
+		return nil, err
+	}
+	if o.numeric == nil {
+		o.numeric = map[string]*inverted.Numbers{}
+	}
+	o.numeric[f.Path] = numbers
+	return numbers, nil
 }
 
 // least and greatest are the ends of values in the order of terms, nil if there are none.

@@ -35,6 +35,9 @@ func (c *compiler) query(q dsl.Query) (node, error) {
 }
 
 func (c *compiler) node(q dsl.Query) (node, error) {
+	if err := c.limits.Memory.Add(nodeCost); err != nil {
+		return nil, err
+	}
 	switch q := q.(type) {
 	case dsl.MatchAll:
 		return allNode{}, nil
@@ -200,6 +203,7 @@ func (c *compiler) absent() node {
 }
 
 func (c *compiler) ids(q dsl.IDs) node {
+	_ = c.limits.Memory.Add(hashCost * int64(len(q.Values))) // compile checks the Meter
 	n := idsNode{offsets: map[int32][]int64{}}
 	for _, id := range q.Values {
 		n.offsets[id.Partition] = append(n.offsets[id.Partition], id.Offset)
@@ -239,6 +243,9 @@ func (c *compiler) unknown(path string, q dsl.Leaf) (node, error) {
 
 // on is a query on f.
 func (c *compiler) on(f schema.Field, q dsl.Query) (node, error) {
+	if err := c.limits.Memory.Add(leafBytes(f, q)); err != nil {
+		return nil, err
+	}
 	if f.Words() {
 		if n, about, err := c.onWords(f, q); about {
 			return n, err
@@ -261,7 +268,7 @@ func (c *compiler) on(f schema.Field, q dsl.Query) (node, error) {
 		p, err := newWildcard(folded(f, q.Pattern, q.Folded), q.CaseInsensitive)
 		return spelled(f, p, err)
 	case dsl.Regexp:
-		p, err := newRegexp(folded(f, q.Pattern, q.Folded), q.CaseInsensitive)
+		p, err := newRegexp(folded(f, q.Pattern, q.Folded), q.CaseInsensitive, c.limits.Memory)
 		return spelled(f, p, err)
 	case dsl.Fuzzy:
 		return c.fuzzy(f, folded(f, q.Value, q.Folded), q.Fuzziness, q.PrefixLength)
@@ -351,6 +358,9 @@ func (c *compiler) terms(f schema.Field, q dsl.Terms) (node, error) {
 	any := anyTermNode{field: f}
 	var spans []node // what is no single term: networks, dates, long values
 	for _, v := range q.Values {
+		if err := c.limits.Memory.Add(textBytes(f, "", v.Text)); err != nil {
+			return nil, err
+		}
 		n, err := c.exact(f, v.Text)
 		if err != nil {
 			return nil, err

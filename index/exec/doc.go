@@ -10,6 +10,7 @@
 //   - A chunk may only be skipped (Prune, Done) where its records could not change the answer.
 //   - What a search would expand to is bounded before it is read, by Limits; passing one is a *dsl.Error
 //     that names it.
+//   - Memory that a request or the records can multiply is added to a Meter first; memory.go has the costs.
 //
 // Scores. Terms of text score by BM25 (k1 1.2, b 0.75), the length and number of documents being those that
 // have the field. Keywords and booleans have neither frequency nor length and score their idf. A phrase

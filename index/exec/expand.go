@@ -1,6 +1,7 @@
 package exec
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 
@@ -28,7 +29,7 @@ func (o *opener) anyTerm(field string, terms []string) (cursor, error) {
 	var count uint64
 	for part := range slices.Chunk(terms, joinAtOnce) {
 		for _, term := range part {
-			if err := o.leaf(); err != nil {
+			if err := cmp.Or(o.leaf(), o.limits.Memory.Add(leafCost)); err != nil {
 				return nil, err
 			}
 			reader, err := o.chunk.Reader.TermFieldReader(o.ctx, []byte(term), field, false, false, false)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/internal/budget"
 )
 
 // maxHighlighted is how many bytes of a value are looked at.
@@ -19,12 +20,14 @@ type marking struct {
 	field schema.Field
 	ask   dsl.Highlight
 	query node
+
+	memory *budget.Meter // counts the matches; set while it marks a record
 }
 
 // markings resolves the patterns of the highlights that a search asks for. Where several name a field the first
 // one counts.
 func (p *Plan) markings() ([]marking, error) {
-	c := &compiler{mapping: &lookup{mapping: p.mapping}, topic: p.topic, part: p.part, search: p.search, limits: p.limits}
+	c := p.newCompiler(p.mapping, p.part, p.limits.Memory)
 	var all []marking
 	seen := map[string]bool{}
 	for _, h := range p.search.Highlight {
@@ -39,7 +42,7 @@ func (p *Plan) markings() ([]marking, error) {
 			f, known := p.mapping.Field(path)
 			if known && hasSpelling(f) && !seen[path] {
 				seen[path] = true
-				all = append(all, marking{f, h, query})
+				all = append(all, marking{field: f, ask: h, query: query})
 			}
 		}
 	}
@@ -64,6 +67,7 @@ func (p *Plan) highlighted(pattern string) (paths []string) {
 type Highlighter struct {
 	markings []marking
 	record   recordReader
+	memory   *budget.Meter
 }
 
 // NewHighlighter makes a Highlighter, or nil if the search asks for none.
@@ -75,14 +79,17 @@ func (p *Plan) NewHighlighter() *Highlighter {
 	for _, m := range p.marks {
 		fields[m.field.Path] = m.field
 	}
-	return &Highlighter{p.marks, newRecordReader(p.topic, p.mapping, fields)}
+	return &Highlighter{p.marks, newRecordReader(p.topic, p.mapping, fields, p.limits.Memory), p.limits.Memory}
 }
 
-// Highlight gives the fragments of a hit, by field. Fields without any are left out.
+// Highlight gives the fragments of a hit, by field. Fields without any are left out. The result is void if
+// Limits.Memory has an error afterwards.
 func (h *Highlighter) Highlight(r *schema.Record) map[string][]string {
 	h.record.read(0, r)
 	all := map[string][]string{}
+	defer func(used int64) { h.memory.Sub(h.memory.Used() - used) }(h.memory.Used()) // the caller counts the result
 	for _, m := range h.markings {
+		m.memory = h.memory
 		if fragments := m.fragments(h.record.of(m.field)); len(fragments) > 0 {
 			all[m.field.Path] = fragments
 		}
@@ -145,8 +152,9 @@ func (f *fragment) worth() int {
 // matches are the parts of a value that the query looked for, in order, none inside another.
 func (m *marking) matches(v recordValue) []span {
 	var all []span
+	cost := int64(spanCost + 2*(len(m.ask.PreTags[0])+len(m.ask.PostTags[0])))
 	add := func(start, end int, term string) {
-		if 0 <= start && start < end && end <= min(len(v.text), maxHighlighted) {
+		if 0 <= start && start < end && end <= min(len(v.text), maxHighlighted) && m.memory.Add(cost) == nil {
 			all = append(all, span{start, end, term})
 		}
 	}
@@ -156,7 +164,10 @@ func (m *marking) matches(v recordValue) []span {
 			return
 		}
 		if phrase, is := n.(phraseNode); is {
-			for _, place := range phrase.occurrences(v.tokens) {
+			for place := range phrase.occurrences(v.tokens) {
+				if m.memory.Err() != nil {
+					return
+				}
 				for _, t := range place {
 					add(t.Start, t.End, string(t.Term))
 				}

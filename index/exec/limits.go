@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/chronik-stream/chronik/index/dsl"
+	"github.com/chronik-stream/chronik/internal/budget"
 )
 
 // Limits bounds what one search may cost a chunk. An error names the limit by its setting's name.
@@ -12,6 +13,10 @@ type Limits struct {
 	MaxLeaves     int // search.max.leaf.terms: terms read for all of a search, per chunk
 	MaxDictionary int // search.max.leading.wildcard.terms: a pattern without a fixed beginning looks at all of these
 	MaxBuckets    int // search.max.buckets: of one answer
+
+	// Memory counts what a plan, a decoded Partial, a highlight or a result allocates; nil is no limit. A run uses
+	// Chunk.Memory instead. Its error is returned as it is.
+	Memory *budget.Meter
 }
 
 // DefaultLimits are the documented ones.

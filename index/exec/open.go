@@ -1,6 +1,7 @@
 package exec
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -24,6 +25,7 @@ type opener struct {
 
 	sets    []string // the terms of FieldsField, once somebody has asked
 	columns map[string]*column
+	numeric map[string]*inverted.Numbers
 	closers []func() error
 	mapping *schema.Mapping
 	decide  *decider // of every phrase that the index cannot decide; nil: see certainty
@@ -53,7 +55,7 @@ const (
 
 // open opens the documents of n. Without scores, what the cursor says of them is meaningless.
 func (o *opener) open(n node, scores bool, how certainty) (cursor, error) {
-	if err := o.ctx.Err(); err != nil {
+	if err := cmp.Or(o.ctx.Err(), o.limits.Memory.Add(cursorCost)); err != nil {
 		return nil, err
 	}
 	switch n := n.(type) {
@@ -130,7 +132,7 @@ func (o *opener) leaf() error {
 }
 
 func (o *opener) term(n termNode, scores bool) (cursor, error) {
-	if err := o.leaf(); err != nil {
+	if err := cmp.Or(o.leaf(), o.limits.Memory.Add(leafCost)); err != nil {
 		return nil, err
 	}
 	var weigh *bm25
@@ -146,6 +148,9 @@ func (o *opener) term(n termNode, scores bool) (cursor, error) {
 
 // postings opens one term. Its frequencies are read for a scorer that has a use for them.
 func (o *opener) postings(field, term string, weigh *bm25, positions bool) (*postingsCursor, error) {
+	if err := o.limits.Memory.Add(leafCost); err != nil {
+		return nil, err
+	}
 	frequencies := weigh != nil && weigh.average > 0
 	reader, err := o.chunk.Reader.TermFieldReader(o.ctx, []byte(term), field, frequencies, frequencies, positions)
 	if err != nil {

@@ -10,6 +10,8 @@ import (
 	"github.com/chronik-stream/chronik/index/exec/brute"
 )
 
+func lucene(text string, fold bool) (pattern, error) { return newRegexp(text, fold, nil) }
+
 func TestPatternsMatchTerms(t *testing.T) {
 	for _, c := range []struct {
 		make    func(string, bool) (pattern, error)
@@ -23,12 +25,12 @@ func TestPatternsMatchTerms(t *testing.T) {
 		{newWildcard, "*ab*AB", true, []string{"abAB", "xABab", "ababab"}, []string{"ab", "abba"}},
 		{newWildcard, "k", true, []string{"K", "k"}, []string{"\u212a"}}, // the Kelvin sign is no ASCII letter
 		{newPrefix, "Er*", true, []string{"ER*", "er*or"}, []string{"error"}},
-		{newRegexp, "d.sk|full", false, []string{"disk", "full", "d\nsk"}, []string{"disks", "xfull"}},
-		{newRegexp, `a"b.c"+@`, false, []string{"ab.c", "ab.cb.cx"}, []string{"abxc"}},
-		{newRegexp, `\d{2,3}[^a-c\]]`, false, []string{"12x", "123d"}, []string{"1x", "12a", "12]"}},
-		{newRegexp, "^a$", false, []string{"^a$"}, []string{"a"}},
-		{newRegexp, "ab?", true, []string{"AB", "a"}, []string{"abb"}},
-		{newRegexp, "", false, []string{""}, []string{"a"}},
+		{lucene, "d.sk|full", false, []string{"disk", "full", "d\nsk"}, []string{"disks", "xfull"}},
+		{lucene, `a"b.c"+@`, false, []string{"ab.c", "ab.cb.cx"}, []string{"abxc"}},
+		{lucene, `\d{2,3}[^a-c\]]`, false, []string{"12x", "123d"}, []string{"1x", "12a", "12]"}},
+		{lucene, "^a$", false, []string{"^a$"}, []string{"a"}},
+		{lucene, "ab?", true, []string{"AB", "a"}, []string{"abb"}},
+		{lucene, "", false, []string{""}, []string{"a"}},
 	} {
 		p, err := c.make(c.text, c.fold)
 		if err != nil {
@@ -47,7 +49,7 @@ func TestPatternsMatchTerms(t *testing.T) {
 		}
 	}
 	for _, text := range []string{"(", "a)|(b", "a**", "[", "[]", "a{", "a{,2}", "a{2,1}", `a\`, `"a`, "#", "a~", "a&b", "<1-2>", "*"} {
-		if p, err := newRegexp(text, false); err == nil {
+		if p, err := newRegexp(text, false, nil); err == nil {
 			t.Errorf("%s is read as %v", text, p)
 		}
 	}

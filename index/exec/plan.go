@@ -1,11 +1,13 @@
 package exec
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/internal/budget"
 )
 
 // Plan is a search as it is run on the chunks of one topic.
@@ -55,16 +57,16 @@ func newPlan(p *Plan) (*Plan, error) {
 }
 
 func (p *Plan) resolve() (err error) {
-	if p.program, err = p.compile(p.mapping, p.part); err != nil {
+	if p.program, err = p.compile(p.mapping, p.part, p.limits.Memory); err != nil {
 		return err
 	}
 	p.marks, err = p.markings()
-	return err
+	return cmp.Or(p.limits.Memory.Err(), err)
 }
 
 // compile makes the program for the mapping of the topic, or of one chunk.
-func (p *Plan) compile(mapping *schema.Mapping, part bool) (*program, error) {
-	c := &compiler{mapping: &lookup{mapping: mapping}, topic: p.topic, search: p.search, limits: p.limits, part: part}
+func (p *Plan) compile(mapping *schema.Mapping, part bool, memory *budget.Meter) (*program, error) {
+	c := p.newCompiler(mapping, part, memory)
 	g := &program{mapping: mapping, asked: c.mapping}
 	var err error
 	if g.query, err = c.query(p.search.Query); err != nil {
@@ -85,7 +87,13 @@ func (p *Plan) compile(mapping *schema.Mapping, part bool) (*program, error) {
 	g.unsure = unsure(g.query) || g.post != nil && unsure(g.post) || unsureAggs(g.aggs)
 	s := p.search
 	g.all = g.unsure && (len(s.Aggs) > 0 || s.MinScore != nil || s.Size == 0 || !p.counted(0))
-	return g, err
+	return g, cmp.Or(memory.Err(), err)
+}
+
+func (p *Plan) newCompiler(mapping *schema.Mapping, part bool, memory *budget.Meter) *compiler {
+	c := &compiler{mapping: &lookup{mapping: mapping, memory: memory}, topic: p.topic, search: p.search, limits: p.limits, part: part}
+	c.limits.Memory = memory
+	return c
 }
 
 // programFor is the program for a chunk, which may have learned fields that the plan does not know, or not as it
@@ -98,7 +106,7 @@ func (p *Plan) programFor(c *Chunk) (*program, error) {
 	if c.Earlier {
 		mapping = mapping.AsEarlier()
 	}
-	return p.compile(mapping, true)
+	return p.compile(mapping, true, c.Memory)
 }
 
 // Unknown lists the fields that the search names and the topic does not have, sorted.

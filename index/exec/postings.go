@@ -122,6 +122,9 @@ type setCursor struct {
 
 // anyOf opens the documents that have any of the terms.
 func (o *opener) anyOf(field string, terms []string) (cursor, error) {
+	if err := o.limits.Memory.Add(int64(o.direct.Docs() / 8)); err != nil {
+		return nil, err
+	}
 	c := &setCursor{marks: make([]uint64, o.direct.Docs()/64+1)}
 	for _, term := range terms {
 		if err := o.leaf(); err != nil {

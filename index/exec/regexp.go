@@ -6,6 +6,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/chronik-stream/chronik/index/dsl"
+	"github.com/chronik-stream/chronik/internal/budget"
 )
 
 // newRegexp reads Lucene's regular expressions, which match whole terms and have no anchors:
@@ -14,7 +15,7 @@ import (
 //	@ "text" \d \w \s \x                any text; text as it is; classes; x as it is
 //
 // The operators # ~ & <1-9> (nothing, complement, intersection, numbers) are refused: nothing here has them.
-func newRegexp(text string, fold bool) (pattern, error) {
+func newRegexp(text string, fold bool, memory *budget.Meter) (pattern, error) {
 	if err := checkPattern(text); err != nil {
 		return nil, err
 	}
@@ -28,6 +29,9 @@ func newRegexp(text string, fold bool) (pattern, error) {
 	out := t.out.String()
 	if fold {
 		out = "(?i:" + out + ")"
+	}
+	if err := memory.Add(regexpBytes(out)); err != nil {
+		return nil, err
 	}
 	return newExpression(out)
 }

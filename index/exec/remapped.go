@@ -7,11 +7,13 @@ import (
 
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/internal/budget"
 )
 
 // lookup is a mapping that remembers what a plan asked it.
 type lookup struct {
 	mapping         *schema.Mapping
+	memory          *budget.Meter
 	names, patterns []string
 }
 
@@ -25,7 +27,11 @@ func (l *lookup) Field(path string) (schema.Field, bool) {
 
 func (l *lookup) Expand(pattern string) []string {
 	l.patterns = append(l.patterns, pattern)
-	return l.mapping.Expand(pattern)
+	paths := l.mapping.Expand(pattern)
+	if l.memory.Add(nodeCost*int64(len(paths))) != nil { // each becomes a clause
+		return nil
+	}
+	return paths
 }
 
 // Reads says whether a chunk whose documents were made by an earlier mapping of the topic answers the search as one made by

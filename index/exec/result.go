@@ -62,6 +62,9 @@ type Bucket struct {
 func Aggregations(s *dsl.Search, limits Limits, p *Partial) ([]AggResult, error) {
 	f := finisher{limits: limits, left: limits.MaxBuckets}
 	results := f.all(s.Aggs, p.aggs, p.kinds)
+	if err := limits.Memory.Err(); err != nil {
+		return nil, err
+	}
 	if f.left < 0 {
 		return nil, tooManyBuckets(limits)
 	}
@@ -75,18 +78,45 @@ type finisher struct {
 }
 
 func (f *finisher) all(aggs []dsl.NamedAgg, states []*state, kinds []shown) []AggResult {
-	if len(aggs) == 0 {
+	if len(aggs) == 0 || !f.fits(resultCost*len(aggs)) {
 		return nil
 	}
 	results := make([]AggResult, len(aggs))
 	for i, a := range aggs {
+		if f.left < 0 {
+			return nil // there will be no answer
+		}
 		s := newState(a.Agg)
 		if i < len(states) {
 			s = states[i]
 		}
 		results[i] = f.one(part{a, s, kinds[i]})
+		f.fits(results[i].textBytes())
 	}
 	return results
+}
+
+// fits counts memory, and reports whether there can still be an answer.
+func (f *finisher) fits(bytes int) bool {
+	if f.limits.Memory.Add(int64(bytes)) != nil {
+		f.left = -1
+	}
+	return f.left >= 0
+}
+
+// textBytes returns what the texts of r take, without those of the aggregations inside it.
+func (r *AggResult) textBytes() int {
+	bytes := len(r.Value.Text)
+	if s := r.Stats; s != nil {
+		bytes += len(s.Min.Text) + len(s.Max.Text) + len(s.Avg.Text) + len(s.Sum.Text)
+	}
+	for i := range r.Percentiles {
+		bytes += 64 + len(r.Percentiles[i].Text)
+	}
+	for i := range r.Buckets {
+		bytes += 3 * len(r.Buckets[i].KeyText) // a range has it in its bounds, too
+	}
+	return bytes
 }
 
 // part is an aggregation to be shown.
@@ -163,7 +193,7 @@ func (f *finisher) bucket(p part, b *bucket) Bucket {
 	if b == nil {
 		b = &bucket{}
 	}
-	if f.left < 0 {
+	if !f.fits(resultCost) {
 		return Bucket{DocCount: b.docs} // there will be no answer
 	}
 	return Bucket{DocCount: b.docs, Aggs: f.all(p.named.Aggs, b.subs, p.inside)}

@@ -1,6 +1,7 @@
 package exec
 
 import (
+	"cmp"
 	"container/heap"
 	"context"
 	"errors"
@@ -188,6 +189,7 @@ func (p *Plan) newRun(ctx context.Context, c *Chunk, direct *inverted.Snapshot) 
 	}
 	r := &run{plan: p, program: program, size: p.window(), bucketsLeft: liveBuckets * p.limits.MaxBuckets}
 	r.opener = opener{ctx: ctx, chunk: c, direct: direct, limits: p.limits, docs: docs, mapping: program.mapping}
+	r.limits.Memory = c.Memory
 	r.found = Partial{MaxScore: math.NaN(), size: r.size, kinds: shownKinds(program.aggs)}
 	r.states = newStates(program.aggs)
 	if program.unsure && c.Record != nil {
@@ -398,9 +400,17 @@ func (r *run) keep(doc uint64, score float64) error {
 	}
 	h := Hit{Topic: r.chunk.Topic, Partition: r.chunk.Partition, Offset: offset, Score: score, Key: r.key}
 	if !full {
+		if err := r.limits.Memory.Add(hitCost + int64(len(r.key))); err != nil {
+			return err
+		}
 		h.Key = slices.Clone(r.key)
 		heap.Push(&r.top, h)
 	} else if compareHits(&h, &r.top[0]) < 0 {
+		if more := len(r.key) - cap(r.top[0].Key); more > 0 {
+			if err := r.limits.Memory.Add(2 * int64(more)); err != nil {
+				return err
+			}
+		}
 		h.Key = append(r.top[0].Key[:0], r.key...)
 		r.top[0] = h
 		heap.Fix(&r.top, 0)
@@ -467,7 +477,7 @@ func (r *run) finish() (*Partial, error) {
 	slices.SortFunc(r.found.Hits, func(a, b Hit) int { return compareHits(&a, &b) })
 	r.found.aggs = r.states
 	err := truncateAggs(r.plan.search.Aggs, r.limits, r.states)
-	return &r.found, err
+	return &r.found, cmp.Or(r.limits.Memory.Err(), err)
 }
 
 // hitHeap has the last of the hits on top.

@@ -1,12 +1,14 @@
 package exec
 
 import (
+	"iter"
 	"slices"
 
 	"github.com/blevesearch/bleve/v2/analysis"
 
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/internal/budget"
 	"github.com/chronik-stream/chronik/internal/invariant"
 )
 
@@ -23,10 +25,11 @@ func (p *Plan) NewVerifier() *Verifier {
 	if p.program.post != nil {
 		nodes = append(nodes, p.program.post)
 	}
-	return &Verifier{p, newRecordReader(p.topic, p.mapping, fieldsOf(nodes))}
+	return &Verifier{p, newRecordReader(p.topic, p.mapping, fieldsOf(nodes), p.limits.Memory)}
 }
 
-// Matches says whether the record of a partition matches the query and the post filter.
+// Matches says whether the record of a partition matches the query and the post filter. The result is void
+// if Limits.Memory has an error afterwards.
 func (v *Verifier) Matches(partition int32, r *schema.Record) bool {
 	v.record.read(partition, r)
 	return v.record.matches(v.plan.program.query) && (v.plan.program.post == nil || v.record.matches(v.plan.program.post))
@@ -43,7 +46,7 @@ type decider struct {
 
 // newDecider makes one that can decide nodes, and what is inside them.
 func (o *opener) newDecider(nodes ...node) *decider {
-	return &decider{opener: o, record: newRecordReader(o.chunk.Topic, o.mapping, fieldsOf(nodes))}
+	return &decider{opener: o, record: newRecordReader(o.chunk.Topic, o.mapping, fieldsOf(nodes), o.limits.Memory)}
 }
 
 func filtersOf(aggs []aggPlan) (nodes []node) {
@@ -87,7 +90,7 @@ func (d *decider) readAt(offset int64) (there bool, err error) {
 	if d.offset, d.known, d.there = offset, true, r != nil; d.there {
 		d.record.read(d.opener.chunk.Partition, r)
 	}
-	return d.there, nil
+	return d.there, d.opener.limits.Memory.Err()
 }
 
 // fieldsOf are the fields that nodes ask for.
@@ -140,8 +143,9 @@ type recordValue struct {
 	tokens analysis.TokenStream
 }
 
-func newRecordReader(topic string, m *schema.Mapping, fields map[string]schema.Field) recordReader {
-	return recordReader{topic: topic, extractor: m.NewExtractor(sortedKeys(fields)...).Whole(), fields: fields, values: map[string][]recordValue{}}
+func newRecordReader(topic string, m *schema.Mapping, fields map[string]schema.Field, memory *budget.Meter) recordReader {
+	extractor := m.NewExtractor(sortedKeys(fields)...).Whole().Within(memory)
+	return recordReader{topic: topic, extractor: extractor, fields: fields, values: map[string][]recordValue{}}
 }
 
 func (x *recordReader) read(partition int32, r *schema.Record) {
@@ -222,7 +226,7 @@ func (n ownNode) matchedBy(x *recordReader) bool {
 }
 
 func (n phraseNode) matchedBy(x *recordReader) bool {
-	return slices.ContainsFunc(x.of(n.field), func(v recordValue) bool { return len(n.occurrences(v.tokens)) > 0 })
+	return slices.ContainsFunc(x.of(n.field), func(v recordValue) bool { return n.occurs(v.tokens) })
 }
 
 func (n longNode) matchedBy(x *recordReader) bool {
@@ -250,24 +254,34 @@ func (n boolNode) matchedBy(x *recordReader) bool {
 	return matched >= n.atLeast
 }
 
-// occurrences are the tokens of each place where the phrase stands.
-func (n phraseNode) occurrences(tokens analysis.TokenStream) (found [][]*analysis.Token) {
-	at := map[int][]*analysis.Token{}
-	for _, t := range tokens {
-		at[t.Position] = append(at[t.Position], t)
-	}
-	for _, first := range tokens {
-		start := first.Position - n.at
-		if len(n.terms) > 0 {
-			if start = first.Position - n.terms[0].at; string(first.Term) != n.terms[0].term {
-				continue
+// occurrences yields the tokens of each place where the phrase stands. They are not collected: a phrase of k equal words
+// stands at nearly all n places of a text of those words.
+func (n phraseNode) occurrences(tokens analysis.TokenStream) iter.Seq[[]*analysis.Token] {
+	return func(yield func([]*analysis.Token) bool) {
+		at := map[int][]*analysis.Token{}
+		for _, t := range tokens {
+			at[t.Position] = append(at[t.Position], t)
+		}
+		for _, first := range tokens {
+			start := first.Position - n.at
+			if len(n.terms) > 0 {
+				if start = first.Position - n.terms[0].at; string(first.Term) != n.terms[0].term {
+					continue
+				}
+			}
+			if phrase := n.from(start, at); phrase != nil && !yield(phrase) {
+				return
 			}
 		}
-		if phrase := n.from(start, at); phrase != nil {
-			found = append(found, phrase)
-		}
 	}
-	return found
+}
+
+// occurs reports whether the phrase stands anywhere.
+func (n phraseNode) occurs(tokens analysis.TokenStream) bool {
+	for range n.occurrences(tokens) {
+		return true
+	}
+	return false
 }
 
 // from is the tokens of the phrase that begins at a position, nil if it does not.

@@ -90,7 +90,7 @@ func (c *termCounter) collectWhole(s *state) (done bool, err error) {
 	named, keep := dsl.NamedAgg{Agg: c.agg}, keptTerms(c.agg)
 	byCount := c.agg.Order[0].Path[0] == "_count" && c.agg.Order[0].Desc
 	ascending := len(c.agg.Order) > 1 && c.agg.Order[1].Path[0] == "_key" && !c.agg.Order[1].Desc // as the terms come
-	seen, least := 0, int64(0)
+	seen, counted, least := 0, 0, int64(0)
 	err = direct.EachTerm(field.Path, func(term []byte, docs uint64) error {
 		if seen++; seen%checkEvery == 0 && c.run.ctx.Err() != nil {
 			return c.run.ctx.Err()
@@ -103,6 +103,12 @@ func (c *termCounter) collectWhole(s *state) (done bool, err error) {
 		if b := s.buckets[key]; b != nil {
 			b.docs += int64(docs)
 			return nil
+		}
+		if len(s.buckets) >= counted { // truncate makes room for others
+			counted++
+			if err := c.limits.Memory.Add(c.bucketBytes + int64(len(key))); err != nil {
+				return err
+			}
 		}
 		s.buckets[key] = &bucket{docs: int64(docs)}
 		switch {
@@ -165,12 +171,11 @@ func (c *dateCounter) turn(ms int64, s *state) error {
 	if outside(c.bounds, c.start) {
 		return nil
 	}
-	c.of = c.of[:0]
-	c.find(s, intKey(c.start))
-	c.bucket = c.of[0]
-	if *c.left < 0 {
-		return tooManyBuckets(c.limits)
+	c.begin()
+	if err := c.find(s, intKey(c.start)); err != nil {
+		return err
 	}
+	c.bucket = c.of[0]
 	return nil
 }
 

@@ -132,7 +132,7 @@ func (o *opener) hasWords(n phraseNode) (func(doc uint64) (bool, error), error) 
 		for _, term := range terms {
 			has, known := judged[string(term)]
 			if !known {
-				has = len(n.occurrences(n.field.Analyze(term))) > 0
+				has = n.occurs(n.field.Analyze(term))
 				if len(judged) < maxJudged {
 					judged[string(term)] = has
 				}

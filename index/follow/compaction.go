@@ -12,10 +12,10 @@ const purgeRecords = 1 << 20
 // purge takes out of the index what compaction has taken out of the log. It reads the log, and only if the cleaner has
 // worked since the last time, or may have before the start. A query meanwhile finds hits without a record.
 func (s *Shard) purge(set *chunk.Set, l *log.Log) error {
-	swaps, compacts := l.Cleaned()
-	if swaps == s.purged || swaps == 0 && !compacts {
+	if !s.needsPurge(l) {
 		return nil
 	}
+	swaps, _ := l.Cleaned()
 	// A turn that began before the swap may have read what is gone. It has ended once busy is ours, and below next.
 	s.busy.Lock()
 	next, cuts := set.Next(), s.cuts
@@ -40,12 +40,19 @@ func (s *Shard) purge(set *chunk.Set, l *log.Log) error {
 	return nil
 }
 
+func (s *Shard) needsPurge(l *log.Log) bool {
+	swaps, compacts := l.Cleaned()
+	return swaps != s.purged && (swaps > 0 || compacts)
+}
+
 // left lists the records that the log has from offset from on: up to end, and at most about purgeRecords.
 func (s *Shard) left(l *log.Log, from, end int64) (offsets []int64, to int64, err error) {
 	if !s.reads.enter() {
 		return nil, from, chunk.ErrClosed
 	}
 	defer s.reads.leave()
+	memory := s.keeper.limits.Memory.Meter(s.Partition().Tenant)
+	defer memory.Release()
 	var raw []byte
 	for from < end && len(offsets) < purgeRecords && s.life.Err() == nil {
 		view, err := l.Read(from, l.HighWatermark(), batchBytes, true)
@@ -60,15 +67,22 @@ func (s *Shard) left(l *log.Log, from, end int64) (offsets []int64, to int64, er
 		if len(raw) == 0 {
 			return offsets, end, nil
 		}
-		for rest := raw; len(rest) > 0; {
+		for rest := raw; len(rest) > 0 && len(offsets) < purgeRecords; {
 			b, after, err := record.Next(rest)
 			if err != nil {
 				return nil, from, err
 			}
-			_ = b.Each(record.Limits{}, func(r *record.Record) error { // what cannot be opened was never indexed
-				offsets = append(offsets, r.Offset)
-				return nil
+			known := len(offsets)
+			err = unpack(b, memory, func(limits record.Limits) error { // what cannot be opened was never indexed
+				offsets = offsets[:known]
+				return b.Each(limits, func(r *record.Record) error {
+					offsets = append(offsets, r.Offset)
+					return nil
+				})
 			})
+			if memory.Rewind(0); atLimit(err) {
+				return nil, from, err
+			}
 			from, rest = b.NextOffset(), after
 		}
 	}

@@ -105,7 +105,7 @@ func (s *Shard) lacks(set *chunk.Set, p Partition) (ranges []chunk.Range) {
 	}
 	all := append(set.Missing(), chunk.Range{From: set.Next(), End: p.Replica.Offsets().Visible(partition.ReadCommitted)})
 	for _, r := range all {
-		if r.End-r.From > s.keeper.opt.copyFrom || sizeOf(l, r) > batchBytes {
+		if r.From < r.End && (r.End-r.From > s.keeper.opt.copyFrom || sizeOf(l, r) > batchBytes) {
 			ranges = append(ranges, r)
 		}
 	}
@@ -206,7 +206,7 @@ func (s *Shard) copy(ctx context.Context, set *chunk.Set, peer Peer, o *chunk.Of
 // change; what is wrong with a peer or a disk is worth a line.
 func (s *Shard) refuse(err error) {
 	reason := chunk.Refusal("failed")
-	if !errors.As(err, &reason) {
+	if !errors.As(err, &reason) && !atLimit(err) {
 		s.keeper.opt.Logger.Warn("the index of a partition cannot be copied from another node", "partition", s.name(), "err", err)
 	}
 	s.keeper.metrics.copyRefused.WithLabelValues(string(reason)).Inc()
@@ -224,7 +224,7 @@ func (s *Shard) besideCopy(r chunk.Range) chunk.Range {
 
 // spread waits until n bytes since began are no more than the rate allows.
 func (k *Keeper) spread(ctx context.Context, began time.Time, n int) {
-	due := time.Duration(float64(n) / (copyRate * k.budget.left()) * float64(time.Second))
+	due := time.Duration(float64(n) / (copyRate * k.cpu.left()) * float64(time.Second))
 	_ = deadline.Sleep(ctx, due-k.opt.Now().Sub(began))
 }
 

@@ -3,10 +3,12 @@ package follow
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 
 	"github.com/chronik-stream/chronik/index/chunk"
 	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/internal/budget"
 	"github.com/chronik-stream/chronik/partition/log"
 	"github.com/chronik-stream/chronik/wire/record"
 )
@@ -15,8 +17,10 @@ import (
 // uses it.
 type Cursor struct {
 	shard      *Shard
+	memory     *budget.Meter  // counts the batch
 	buffer     *[]byte        // holds the batch
-	batch      *record.Reader // nil: there is no record in [from, next)
+	readable   bool           // false: there is no record in [from, next)
+	batch      *record.Reader // nil until a record is asked for
 	from, next int64
 	out        schema.Record
 }
@@ -28,7 +32,9 @@ var batches = sync.Pool{New: func() any { return new([]byte) }}
 const maxKept = 2 << 20
 
 // Cursor makes a Cursor, which the caller closes.
-func (s *Shard) Cursor() *Cursor { return &Cursor{shard: s} }
+func (s *Shard) Cursor() *Cursor {
+	return &Cursor{shard: s, memory: s.keeper.limits.Memory.Meter(s.Partition().Tenant)}
+}
 
 // Close ends the use of c, and of the last record.
 func (c *Cursor) Close() {
@@ -37,6 +43,7 @@ func (c *Cursor) Close() {
 		batches.Put(c.buffer)
 	}
 	c.buffer = nil
+	c.memory.Release()
 }
 
 // leave closes the batch.
@@ -44,7 +51,8 @@ func (c *Cursor) leave() {
 	if c.batch != nil {
 		c.batch.Close()
 	}
-	c.batch, c.from, c.next = nil, 0, 0
+	c.batch, c.readable, c.from, c.next = nil, false, 0, 0
+	c.memory.Rewind(0)
 }
 
 // Record is the record at offset, which is committed; nil if it is gone, by retention or compaction, or was aborted. It is good until the next call.
@@ -54,10 +62,10 @@ func (c *Cursor) Record(ctx context.Context, offset int64) (*schema.Record, erro
 			return nil, err
 		}
 	}
-	if c.batch == nil {
+	if !c.readable {
 		return nil, nil
 	}
-	r, err := c.batch.Find(offset)
+	r, err := c.find(offset)
 	if r == nil || err != nil {
 		return nil, unlessUnreadable(err)
 	}
@@ -86,6 +94,10 @@ func (c *Cursor) open(ctx context.Context, offset int64) error {
 	if err != nil {
 		return err
 	}
+	if err := c.memory.Add(int64(view.Size())); err != nil {
+		view.Release()
+		return err
+	}
 	if c.buffer == nil {
 		c.buffer = batches.Get().(*[]byte)
 	}
@@ -96,16 +108,37 @@ func (c *Cursor) open(ctx context.Context, offset int64) error {
 	}
 	b := record.Batch(*c.buffer)
 	c.from, c.next = min(offset, b.BaseOffset()), b.NextOffset()
-	if b.IsControl() || log.SetOf(view.Aborted()).Has(b) {
-		return nil
+	c.readable = !b.IsControl() && !log.SetOf(view.Aborted()).Has(b)
+	return nil
+}
+
+// find finds a record in the batch. Some codecs are unpacked only as far as needed, so any call can hit the limit.
+func (c *Cursor) find(offset int64) (r *record.Record, err error) {
+	if c.batch != nil {
+		if r, err = c.batch.Find(offset); !errors.Is(err, record.ErrTooLarge) {
+			return r, err
+		}
 	}
-	c.batch, err = b.Open(record.Limits{})
-	return unlessUnreadable(err)
+	b := record.Batch(*c.buffer)
+	c.memory.Rewind(int64(len(b)))
+	err = unpack(b, c.memory, func(limits record.Limits) (err error) {
+		if c.batch != nil {
+			c.batch.Close()
+		}
+		if c.batch, err = b.Open(limits); err == nil {
+			r, err = c.batch.Find(offset)
+		}
+		return err
+	})
+	if errors.Is(err, record.ErrTooLarge) {
+		err = fmt.Errorf("the batch at offset %d is too large for this node to open: %w", b.BaseOffset(), err)
+	}
+	return r, err
 }
 
 // unlessUnreadable is err, unless it says that nobody can open a batch: then that has no documents either.
 func unlessUnreadable(err error) error {
-	if errors.Is(err, record.ErrCorrupt) || errors.Is(err, record.ErrTooLarge) || errors.Is(err, record.ErrUnsupported) {
+	if errors.Is(err, record.ErrCorrupt) || errors.Is(err, record.ErrUnsupported) {
 		return nil
 	}
 	return err

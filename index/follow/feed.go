@@ -1,11 +1,13 @@
 package follow
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/chronik-stream/chronik/index/chunk"
 	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/internal/budget"
 	"github.com/chronik-stream/chronik/partition/log"
 	"github.com/chronik-stream/chronik/wire/record"
 )
@@ -23,6 +25,8 @@ type feed struct {
 	// The turn.
 	shard    *Shard
 	set      *chunk.Set
+	memory   *budget.Meter // of the partition's tenant
+	omitted  chunk.Range   // see chunk.Batch
 	visible  int64
 	from, at int64 // the index has all below from, and with records all below at
 	epoch    int32 // of what records come from
@@ -45,7 +49,9 @@ func (f *feed) size(r chunk.Range, crowded bool) {
 func (f *feed) run(s *Shard, set *chunk.Set, p Partition, r chunk.Range, visible int64) error {
 	f.shard, f.set, f.visible = s, set, visible
 	f.from, f.at, f.epoch, f.docs, f.newest = r.From, r.From, set.Checkpoint().Epoch, 0, 0
-	f.reset()
+	f.memory = s.keeper.limits.Memory.Meter(p.Tenant)
+	defer f.memory.Release()
+	defer f.reset()
 	if !s.reads.enter() {
 		return nil
 	}
@@ -87,6 +93,10 @@ func (f *feed) read(l *log.Log) (gone bool, err error) {
 	}
 	defer view.Release()
 	if view.Size() > 0 {
+		// The batch was in memory when it was produced, so it is read even if it is larger than the budget.
+		if err := f.memory.Add(min(int64(view.Size()), f.memory.Most()/4)); err != nil {
+			return false, err
+		}
 		f.aborted = log.SetOf(view.Aborted())
 		f.raw, err = view.Bytes(f.raw)
 		return false, err
@@ -139,29 +149,57 @@ func (f *feed) take(b record.Batch, end int64) error {
 		f.epoch = b.LeaderEpoch()
 	}
 	if !b.IsControl() && !f.aborted.Has(b) {
-		var failed error
-		read := 0
-		err := b.Each(record.Limits{}, func(r *record.Record) error {
-			read++
-			if r.Offset >= f.at && r.Offset < end {
-				failed = f.add(r)
-			}
-			return failed
-		})
-		if failed != nil {
-			return failed
-		}
-		if err != nil {
-			f.shard.leaveOut(b, int(b.Count())-read, err)
+		if err := f.takeRecords(b, end); err != nil {
+			return err
 		}
 	}
 	f.at, f.newest = min(b.NextOffset(), end), b.MaxTimestamp()
 	return nil
 }
 
+// takeRecords adds the records of b that lie below end.
+func (f *feed) takeRecords(b record.Batch, end int64) error {
+	defer f.memory.Rewind(f.memory.Used())
+	var failed error
+	next, read := max(f.at, b.BaseOffset()), 0
+	err := unpack(b, f.memory, func(limits record.Limits) error {
+		read = 0
+		return b.Each(limits, func(r *record.Record) error {
+			if read++; r.Offset >= next && r.Offset < end {
+				next, failed = r.Offset+1, f.add(r)
+			}
+			return failed
+		})
+	})
+	switch {
+	case failed != nil:
+		return failed
+	case errors.Is(err, record.ErrTooLarge), budget.IsPermanent(err): // consumers can read these, so they are missing
+		f.omitted = f.omitted.Cover(chunk.Range{From: next, End: min(b.NextOffset(), end)})
+		f.shard.leaveOut("too_large", next, int(b.Count())-read, err)
+	case atLimit(err):
+		return err
+	case err != nil:
+		f.shard.leaveOut("unreadable", next, int(b.Count())-read, err)
+	}
+	return nil
+}
+
+// headerBytes is the size of a schema.Header.
+const headerBytes = 48
+
 // add copies a record. One batch of the log may hold more than the index takes at once.
 func (f *feed) add(r *record.Record) error {
-	if len(f.records) >= 2*f.maxDocs || len(f.arena) >= 2*f.maxBytes {
+	size := len(r.Key) + len(r.Value)
+	for _, h := range r.Headers {
+		size += headerBytes + len(h.Key) + len(h.Value)
+	}
+	if int64(size) > f.memory.Most()/8 { // its document would take at least that many times more
+		f.omitted = f.omitted.Cover(chunk.Range{From: r.Offset, End: r.Offset + 1})
+		f.shard.leaveOut("too_large", r.Offset, 1, errTooLarge)
+		return nil
+	}
+	if len(f.records) >= 2*f.maxDocs || f.keptBytes() >= 2*f.maxBytes {
 		if err := f.commit(r.Offset); err != nil {
 			return err
 		}
@@ -175,6 +213,8 @@ func (f *feed) add(r *record.Record) error {
 	})
 	return nil
 }
+
+func (f *feed) keptBytes() int { return len(f.arena) + headerBytes*len(f.headers) }
 
 // keep copies p into the arena; null stays null.
 func (f *feed) keep(p []byte) []byte {
@@ -191,13 +231,26 @@ func (f *feed) commit(to int64) error {
 	if to == f.from && !f.isBorder(to) {
 		return nil
 	}
+	// The disk gets less than the input, but also what other batches have not persisted yet.
+	k := f.shard.keeper
+	if err := k.limits.Disk.Check(int64(f.keptBytes()) + k.memory.Load()); err != nil {
+		return err
+	}
+	defer f.memory.Rewind(f.memory.Used())
+	if err := f.memory.Add(min(int64(f.keptBytes()), f.memory.Most()/8)); err != nil {
+		return err
+	}
 	done, err := f.set.Index(f.shard.life, chunk.Batch{
 		From: f.from, To: to, Records: f.records, Epoch: f.epoch, LastStable: f.visible, Border: f.isBorder(to),
+		Omitted: f.omitted, Memory: f.memory,
 	})
+	k.metrics.indexed(done)
+	if done.TooLarge > 0 {
+		f.shard.leaveOut("too_large", f.from, done.TooLarge, errTooLarge)
+	}
 	if err != nil {
 		return err
 	}
-	f.shard.keeper.metrics.indexed(done)
 	f.docs += len(f.records)
 	f.from, f.at = to, max(f.at, to)
 	f.reset()
@@ -210,11 +263,12 @@ const maxIdle = 4 * catchUpBytes
 func (f *feed) reset() {
 	clear(f.records)
 	clear(f.headers)
+	f.omitted = chunk.Range{}
 	f.records, f.headers, f.arena = f.records[:0], f.headers[:0], f.arena[:0]
-	if cap(f.arena) > maxIdle {
-		f.arena = nil
+	if cap(f.arena)+headerBytes*cap(f.headers) > maxIdle {
+		f.arena, f.headers = nil, nil
 	}
-	if cap(f.raw) > maxIdle && f.docs == 0 {
-		f.raw = nil
+	if cap(f.raw) > maxIdle {
+		f.raw = nil // run keeps its own slice of it
 	}
 }

@@ -32,7 +32,9 @@ import (
 
 	"github.com/chronik-stream/chronik/index/chunk"
 	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/internal/budget"
 	"github.com/chronik-stream/chronik/internal/uuid"
+	"github.com/chronik-stream/chronik/internal/vfs"
 	"github.com/chronik-stream/chronik/partition"
 )
 
@@ -48,10 +50,15 @@ type Options struct {
 	Waiting func() time.Duration
 	// Allowance is for indexing: the indexes of a tenant in debt fall behind. nil is Unlimited.
 	Allowance Allowance
+	// Budget bounds the memory of indexing, and stops it at the disk reserve. nil is no limit.
+	Budget *budget.Node
+	// MaxUnsealed is the most unsealed chunks that the process has descriptors for. 0 is no limit.
+	MaxUnsealed int
 
-	upkeepEvery time.Duration        // default 1 s
-	copyFrom    int64                // an index that lacks more records looks for copies; default batchDocs
-	tune        func(*chunk.Options) // tests make chunks small
+	upkeepEvery time.Duration             // default 1 s
+	copyFrom    int64                     // an index that lacks more records looks for copies; default batchDocs
+	usage       func() (vfs.Usage, error) // of the disk; default that of Dir
+	tune        func(*chunk.Options)      // tests make chunks small
 }
 
 // Settings bounds what indexing may take of the node. They can change while it runs. A zero field means its
@@ -94,13 +101,16 @@ type Partition struct {
 // Keeper has the indexes of a node.
 type Keeper struct {
 	opt     Options
+	limits  limits
 	pool    *chunk.Pool
 	metrics *metrics
-	budget  *budget
+	cpu     *cpuShare
 	queue   *queue        // whose turn it is: all that are behind take turns, however much some are
 	jobs    chan struct{} // says that todo has grown, or that a job ended
 	memory  atomic.Int64  // of all chunks that are being built
 	sending chan struct{} // held by who sends a piece of a chunk to another node
+
+	leftOutAt time.Time // of takeTurns alone; see leaveOut
 
 	mu     sync.Mutex // guards the fields below
 	shards map[ID]*Shard
@@ -137,11 +147,15 @@ func New(o Options) (*Keeper, error) {
 	if err := os.MkdirAll(o.Dir, 0o750); err != nil {
 		return nil, err
 	}
+	limits := newLimits(&o)
 	k := &Keeper{
-		opt: o, pool: chunk.NewPool(o.Settings().MaxOpen), queue: newQueue(),
+		opt: o, limits: limits, pool: chunk.NewLimitedPool(limits.Limits), queue: newQueue(),
 		jobs: make(chan struct{}, 1), sending: make(chan struct{}, 1), shards: map[ID]*Shard{}, busy: map[ID]bool{},
 	}
-	k.budget = newBudget(k.settings)
+	k.cpu = newCPUShare(k.settings)
+	if o.Budget != nil {
+		k.cpu.cpus = o.Budget.Process.CPUs
+	}
 	k.metrics = newMetrics(o.Registerer, k)
 	return k, nil
 }

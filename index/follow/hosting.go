@@ -13,6 +13,7 @@ import (
 	"github.com/chronik-stream/chronik/index/chunk"
 	"github.com/chronik-stream/chronik/index/schema"
 	"github.com/chronik-stream/chronik/internal/uuid"
+	"github.com/chronik-stream/chronik/internal/vfs"
 )
 
 const (
@@ -95,7 +96,9 @@ func (k *Keeper) endAll() {
 
 func (k *Keeper) open(s *Shard) {
 	if err := s.open(); err != nil && s.life.Err() == nil {
-		k.opt.Logger.Error("the index of a partition cannot be opened, trying again", "partition", s.name(), "err", err)
+		if !atLimit(err) {
+			k.opt.Logger.Error("the index of a partition cannot be opened, trying again", "partition", s.name(), "err", err)
+		}
 		s.mu.Lock()
 		s.reopenAt = k.opt.Now().Add(reopenAfter)
 		s.mu.Unlock()
@@ -217,7 +220,12 @@ func (s *Shard) open() error {
 	}
 	options := chunk.Options{
 		Dir: k.dir(s.id), TopicID: s.id.Topic.String(), Config: p.Config, Pool: k.pool, Start: start,
-		Logger: k.opt.Logger, Now: k.opt.Now,
+		Logger: k.opt.Logger, Now: k.opt.Now, MaxBytes: k.limits.chunkBytes,
+	}
+	if vfs.Missing(vfs.OS{}, options.Dir) { // an index that exists must open, to be searched and to shrink
+		if err := k.limits.Disk.Check(0); err != nil {
+			return err
+		}
 	}
 	k.opt.tune(&options)
 	set, err := chunk.Open(s.life, options)

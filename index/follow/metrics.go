@@ -39,13 +39,13 @@ func newMetrics(reg prometheus.Registerer, k *Keeper) *metrics {
 	}
 	f.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "chronik_search_share", Help: "Cores that indexing may keep busy now. Below its usual value: producers had to wait, and indexing yields.",
-	}, k.budget.cores)
+	}, k.cpu.cores)
 	if reg != nil {
 		reg.MustRegister(levels{k})
 	}
 	return &metrics{
 		records: counter("indexed_records_total", "Records that were indexed, those of chunks that are built again too."),
-		skipped: counters("skipped_records_total", "Values, or with reason unreadable and poisoned whole records, that are not in the index.", "reason"),
+		skipped: counters("skipped_records_total", "Values, or with reason unreadable, too_large and poisoned whole records, that are not in the index.", "reason"),
 		input:   counter("input_bytes_total", "Bytes of keys, values and headers that were indexed."),
 		batches: f.NewHistogram(prometheus.HistogramOpts{
 			Name: "chronik_search_batch_seconds", Help: "Time to index one batch.", Buckets: prometheus.ExponentialBuckets(0.001, 2, 14),

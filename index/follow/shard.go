@@ -60,7 +60,7 @@ func (s *Shard) adopt(p Partition) bool {
 	if s.set == nil {
 		return false
 	}
-	remapped := schema.NewMapping(was.Config).String() != schema.NewMapping(p.Config).String()
+	remapped := !was.Config.Equal(p.Config) && schema.NewMapping(was.Config).String() != schema.NewMapping(p.Config).String()
 	if remapped {
 		s.set.SetConfig(p.Config)
 		s.keeper.opt.Logger.Info("the mapping of a partition has changed, its index is built again", "partition", s.nameLocked())
@@ -176,6 +176,9 @@ func (s *Shard) progressed() {
 
 // Rebuild has the whole index built again while the old one answers.
 func (s *Shard) Rebuild(ctx context.Context) error {
+	if err := s.keeper.limits.Disk.Check(0); err != nil {
+		return err
+	}
 	s.busy.Lock()
 	defer s.busy.Unlock()
 	set := s.index()

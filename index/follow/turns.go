@@ -2,13 +2,13 @@ package follow
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/chronik-stream/chronik/index/chunk"
 	"github.com/chronik-stream/chronik/internal/deadline"
 	"github.com/chronik-stream/chronik/internal/lowprio"
 	"github.com/chronik-stream/chronik/partition"
-	"github.com/chronik-stream/chronik/wire/record"
 )
 
 const (
@@ -75,7 +75,7 @@ func (k *Keeper) takeTurns(ctx context.Context) {
 // rest pays for work. The share may change meanwhile, so a long rest is worked out anew each second.
 func (k *Keeper) rest(ctx context.Context, cost time.Duration) {
 	for ; ; cost = 0 {
-		left := k.budget.account.pay(k.opt.Now(), cost, k.budget.cores())
+		left := k.cpu.account.pay(k.opt.Now(), cost, k.cpu.cores())
 		if deadline.Sleep(ctx, min(left, time.Second)) != nil || left <= time.Second {
 			return
 		}
@@ -129,7 +129,7 @@ func (s *Shard) turn(f *feed, used func() time.Duration, inDebt bool) {
 		k.queue.Add(s, k.opt.Now())
 	default:
 		s.mu.Lock()
-		s.rest = began.Add(collecting(p.Config.Linger, f.docs, used(), k.budget.cores()))
+		s.rest = began.Add(collecting(p.Config.Linger, f.docs, used(), k.cpu.cores()))
 		s.mu.Unlock()
 		s.await(p, seen)
 	}
@@ -173,6 +173,9 @@ func (s *Shard) advance(set *chunk.Set, p Partition, f *feed) (more bool, err er
 		return false, nil
 	}
 	if err := s.makeRoom(set); err != nil {
+		return false, err
+	}
+	if err := s.keeper.limits.Disk.Check(0); err != nil { // before the log is read in vain
 		return false, err
 	}
 	f.size(r, s.keeper.queue.Due(s.keeper.opt.Now()))
@@ -232,7 +235,7 @@ func (s *Shard) await(p Partition, seen int64) {
 // part first.
 func (s *Shard) makeRoom(set *chunk.Set) error {
 	k := s.keeper
-	if k.memory.Load() <= k.settings().MemoryBytes {
+	if k.memory.Load() <= min(k.settings().MemoryBytes, k.limits.unpersistedBytes) {
 		return nil
 	}
 	k.metrics.flushes.Inc()
@@ -243,7 +246,7 @@ func (s *Shard) makeRoom(set *chunk.Set) error {
 
 // note logs an error once, until all is well again.
 func (s *Shard) note(err error) {
-	if s.life.Err() != nil {
+	if s.life.Err() != nil || atLimit(err) {
 		return
 	}
 	text := ""
@@ -263,9 +266,18 @@ func (s *Shard) note(err error) {
 	}
 }
 
-// leaveOut says that records of a batch are not in the index, because nobody can open them.
-func (s *Shard) leaveOut(b record.Batch, records int, err error) {
-	s.keeper.metrics.skipped.WithLabelValues("unreadable").Add(float64(records))
-	s.keeper.opt.Logger.Warn("records left out of the index: their batch cannot be opened",
-		"partition", s.name(), "offset", b.BaseOffset(), "records", records, "err", err)
+// leaveOut counts and logs records that are not in the index. A producer can cause that at will, so the log has at most
+// one line in leaveOutLog. Only the goroutine that gives turns calls it.
+func (s *Shard) leaveOut(reason string, offset int64, records int, err error) {
+	k := s.keeper
+	k.metrics.skipped.WithLabelValues(reason).Add(float64(records))
+	if now := k.opt.Now(); now.Sub(k.leftOutAt) >= leaveOutLog {
+		k.leftOutAt = now
+		k.opt.Logger.Warn("records left out of the index",
+			"partition", s.name(), "offset", offset, "records", records, "reason", reason, "err", err)
+	}
 }
+
+const leaveOutLog = 10 * time.Second
+
+var errTooLarge = errors.New("too large to index within this node's memory budget")

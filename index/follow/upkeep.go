@@ -33,7 +33,7 @@ func (k *Keeper) tick(ctx context.Context, do func()) {
 
 // watch sees to what must not wait for upkeep, and does no I/O.
 func (k *Keeper) watch() {
-	if k.budget.adjust(k.opt.Waiting(), k.budget.collector.part()) {
+	if k.cpu.adjust(k.opt.Waiting(), k.cpu.collector.part()) {
 		k.metrics.yields.Inc()
 	}
 	for _, s := range k.all() {
@@ -63,17 +63,32 @@ func (k *Keeper) keepHouse(ctx context.Context) {
 	var rest time.Time // ends then
 	k.tick(ctx, func() {
 		for _, s := range k.Shards() {
-			used, set := k.meter(), s.index()
-			if err := s.tidy(set, !k.opt.Now().Before(rest)); err != nil && s.life.Err() == nil {
+			set := s.index()
+			if set.CloseIdle(k.opt.Now()) {
+				s.account(set)
+			}
+			if !s.untidy(set) {
+				continue
+			}
+			used := k.meter()
+			if err := s.tidy(set, !k.opt.Now().Before(rest)); err != nil && s.life.Err() == nil && !atLimit(err) {
 				k.opt.Logger.Warn("upkeep of an index", "partition", s.name(), "err", err)
 			}
 			if cost := used(); cost > 10*time.Millisecond {
 				k.metrics.cpu.Add(cost.Seconds())
 				s.account(set)
-				rest = k.opt.Now().Add(time.Duration(float64(cost) / k.budget.cores() / upkeepPart))
+				rest = k.opt.Now().Add(time.Duration(float64(cost) / k.cpu.cores() / upkeepPart))
 			}
 		}
 	})
+}
+
+// untidy reports whether tidy may have something to do. It makes no system call: it runs every second for every
+// partition, and most are idle.
+func (s *Shard) untidy(set *chunk.Set) bool {
+	p := s.Partition()
+	return p.Replica.Offsets().Start > set.Start() || s.needsPurge(p.Replica.Log()) || set.Unsealed() > 0 ||
+		p.Active && len(set.Stale()) > 0
 }
 
 // tidy follows the log's start and its compaction, seals what is complete if it may, and begins to build again what is
@@ -107,6 +122,9 @@ func (s *Shard) tidy(set *chunk.Set, maySeal bool) error {
 	stale := set.Stale()
 	if len(stale) == 0 {
 		return nil
+	}
+	if err := s.keeper.limits.Disk.Check(0); err != nil {
+		return err
 	}
 	s.keeper.metrics.rebuilds.WithLabelValues("stale").Inc()
 	s.busy.Lock()

@@ -23,6 +23,13 @@ var _ scorch.SegmentPlugin = Plugin{}
 // may use Bleve for indexes of its own. An index selects it with forceSegmentType and forceSegmentVersion.
 func init() { scorch.RegisterSegmentPlugin(Plugin{}, false) }
 
+// AdmitKey is the key of an Admit in the segmentConfig of an index.
+const AdmitKey = "chronik.admit"
+
+// Admit is called before a merge, and may block until it can go ahead. If closed is closed first, it returns
+// segment.ErrClosed. done is called when the merge has ended.
+type Admit func(segments []segment.Segment, closed <-chan struct{}) (done func(), err error)
+
 func (Plugin) Type() string    { return "chronik" }
 func (Plugin) Version() uint32 { return inverted.Version }
 
@@ -54,13 +61,20 @@ func (p Plugin) Merge(segments []segment.Segment, drops []*roaring.Bitmap, path 
 	return p.MergeUsing(segments, drops, path, closed, stats, nil)
 }
 
-func (Plugin) MergeUsing(segments []segment.Segment, drops []*roaring.Bitmap, path string, closed chan struct{}, _ segment.StatsReporter, _ map[string]any) (numbers [][]uint64, size uint64, err error) {
+func (Plugin) MergeUsing(segments []segment.Segment, drops []*roaring.Bitmap, path string, closed chan struct{}, _ segment.StatsReporter, config map[string]any) (numbers [][]uint64, size uint64, err error) {
 	insides := make([]*inverted.Segment, len(segments))
 	for i, s := range segments {
 		var ok bool
 		if insides[i], ok = inverted.Inside(s); !ok {
 			return nil, 0, fmt.Errorf("a %T cannot be merged", s)
 		}
+	}
+	if admit, set := config[AdmitKey].(Admit); set {
+		done, err := admit(segments, closed)
+		if err != nil {
+			return nil, 0, err
+		}
+		defer done()
 	}
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
 	if err != nil {

@@ -5,6 +5,7 @@ type Column struct {
 	parts  []columnPart
 	places []uint32
 	terms  [][]byte
+	bytes  int64 // of known
 }
 
 type columnPart struct {
@@ -34,7 +35,7 @@ func (c *Column) Terms(doc uint64) ([][]byte, error) {
 		}
 		c.places = p.Values(uint32(doc-p.first), c.places[:0])
 		for _, place := range c.places {
-			term, err := p.term(uint64(place) - 1)
+			term, err := p.term(uint64(place)-1, &c.bytes)
 			if err != nil {
 				return nil, err
 			}
@@ -45,18 +46,27 @@ func (c *Column) Terms(doc uint64) ([][]byte, error) {
 	return c.terms, nil
 }
 
+// Bytes returns how much memory c holds. It grows with the different terms that were read.
+func (c *Column) Bytes() int64 { return c.bytes + int64(sliceBytes*cap(c.terms)+4*cap(c.places)) }
+
+const sliceBytes = 24
+
 // term is the one at a place of the dictionary.
-func (p *columnPart) term(place uint64) ([]byte, error) {
+func (p *columnPart) term(place uint64, bytes *int64) ([]byte, error) {
 	if place >= p.Field.Terms {
 		return nil, ErrFormat
 	}
 	if p.known == nil {
 		p.known = make([][][]byte, len(p.blocks)/blockEntry)
+		*bytes += sliceBytes * int64(len(p.known))
 	}
 	block := place / BlockTerms
 	if p.known[block] == nil {
 		if err := p.read(block); err != nil {
 			return nil, err
+		}
+		for _, term := range p.known[block] {
+			*bytes += int64(sliceBytes + 2*len(term))
 		}
 	}
 	return p.known[block][place%BlockTerms], nil

@@ -8,6 +8,8 @@ import (
 	"github.com/blevesearch/bleve/v2/analysis"
 	"github.com/blevesearch/bleve/v2/document"
 	index "github.com/blevesearch/bleve_index_api"
+
+	"github.com/chronik-stream/chronik/internal/budget"
 )
 
 // NoTimestamp is the Timestamp of a record that has none.
@@ -67,6 +69,8 @@ type Builder struct {
 	ignored int // plan of IgnoredField
 
 	whole bool // nothing is cut: the values are to be shown, and not indexed
+
+	memory *budget.Meter // counts what is collected; after its error nothing more is
 
 	// One record's state, used again for the next.
 	buf     []byte  // what values point into
@@ -160,6 +164,9 @@ func (b *Builder) collect(r *Record) {
 	}
 	b.forgetIgnored()
 	b.buf, b.values, b.touched, b.skipped = b.buf[:0], b.values[:0], b.touched[:0], Skipped{}
+	if b.memory != nil && b.memory.Add(r.cost()) != nil {
+		return
+	}
 	if r.Timestamp != NoTimestamp {
 		b.addDate(b.time, r.Timestamp)
 	}
@@ -237,18 +244,27 @@ func (b *Builder) addValue(v []byte) {
 
 // addRange takes what was appended to buf from start on as a value. Only the leaves of ValueField have no
 // bound but the record's size.
-func (b *Builder) addRange(plan, start int) {
+func (b *Builder) addRange(plan, start int) (added bool) {
 	if p := &b.plans[plan]; p.short && !b.whole && !p.knows(b.buf[start:]) {
 		b.buf = append(b.buf[:start], LongValue...)
 	}
 	if b.count[plan] == maxValues && plan != b.value {
+		b.buf = b.buf[:start]
 		b.ignore(plan, TooManyValues)
-		return
+		return false
+	}
+	if p := &b.plans[plan]; b.memory != nil {
+		analyzed := p.analyzer != nil || b.whole && p.short && p.Kind == Keyword
+		if b.memory.Add(p.cost(b.buf[start:], analyzed)) != nil {
+			b.buf = b.buf[:start]
+			return false
+		}
 	}
 	if b.count[plan]++; b.count[plan] == 1 {
 		b.touched = append(b.touched, plan)
 	}
 	b.values = append(b.values, value{plan, start, len(b.buf)})
+	return true
 }
 
 // knows says whether documents have a value of a short field, or may have it from now on.
@@ -315,7 +331,9 @@ func (b *Builder) addDate(plan int, ms int64) {
 func (b *Builder) addDigits(plan int, u uint64, digits int) {
 	start := len(b.buf)
 	b.buf = appendHex(b.buf, u, digits)
-	b.addRange(plan, start)
+	if !b.addRange(plan, start) {
+		return
+	}
 	for _, drop := range b.plans[plan].levels {
 		b.buf = appendPrefix(b.buf, u>>(4*drop), digits-drop)
 	}

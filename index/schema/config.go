@@ -3,6 +3,7 @@ package schema
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -54,6 +55,12 @@ type Config struct {
 	MaxFields int  // that Dynamic and Headers may add together, per chunk
 	Linger    time.Duration
 	Start     Start
+}
+
+// Equal reports whether both configs are the same.
+func (c Config) Equal(o Config) bool {
+	return slices.Equal(c.Fields, o.Fields) && c.Format == o.Format && c.Headers == o.Headers && c.Key == o.Key &&
+		c.Dynamic == o.Dynamic && c.MaxFields == o.MaxFields && c.Linger == o.Linger && c.Start == o.Start
 }
 
 // DefaultConfig is the config of a topic that sets nothing.

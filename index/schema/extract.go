@@ -5,6 +5,7 @@ package schema
 type Extractor struct {
 	builder *Builder
 	fields  map[string]Field
+	counted int64 // bytes of the record read last; see Within
 }
 
 // NewExtractor makes an Extractor of the fields of m with those names. Names that are no field are ignored:
@@ -42,7 +43,13 @@ func (x *Extractor) Whole() *Extractor {
 }
 
 // Read reads r. What Texts and Values give is of the record read last.
-func (x *Extractor) Read(r *Record) { x.builder.collect(r) }
+func (x *Extractor) Read(r *Record) {
+	memory := x.builder.memory
+	memory.Sub(x.counted)
+	before := memory.Used()
+	x.builder.collect(r)
+	x.counted = memory.Used() - before
+}
 
 // Texts gives the values of the field path in the order of the record: of a Text what is analysed, one by one;
 // of the other kinds their terms.

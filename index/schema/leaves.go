@@ -22,6 +22,8 @@ func (b *Builder) addJSON(v []byte) bool {
 func (b *Builder) leaf(n *node, path []byte, kind leafKind, text []byte) {
 	plan := none
 	switch {
+	case b.memory.Err() != nil:
+		return
 	case n != nil && n.isPath:
 		plan = n.plan
 	case b.mapping.config.Dynamic && len(path) > 0:

@@ -28,7 +28,7 @@ func TestWorkIsPaidForByRest(t *testing.T) {
 }
 
 func TestShareHalvesWhileOthersWaitAndComesBackSlowly(t *testing.T) {
-	b := newBudget(func() Settings { return Settings{CPUPercent: 40, Yield: 5 * time.Millisecond} })
+	b := newCPUShare(func() Settings { return Settings{CPUPercent: 40, Yield: 5 * time.Millisecond} })
 	full := b.cores()
 	adjust := func(waited time.Duration, collecting float64, yields bool, want float64) {
 		t.Helper()
@@ -72,13 +72,13 @@ func TestCollectingEndsWithinLinger(t *testing.T) {
 func TestALargerShareEndsARest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
-		k := &Keeper{opt: Options{Now: time.Now}, budget: newBudget(func() Settings {
+		k := &Keeper{opt: Options{Now: time.Now}, cpu: newCPUShare(func() Settings {
 			if time.Since(began) < 3*time.Second {
 				return Settings{CPUPercent: 1}
 			}
 			return Settings{CPUPercent: 100}
 		})}
-		k.rest(t.Context(), time.Duration(k.budget.cores()*float64(200*time.Second)))
+		k.rest(t.Context(), time.Duration(k.cpu.cores()*float64(200*time.Second)))
 		if took := time.Since(began); took < 3*time.Second || took > 5*time.Second {
 			t.Errorf("a rest of 200 s, of which all but three count a hundredfold, takes %v", took)
 		}

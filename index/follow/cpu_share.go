@@ -1,6 +1,7 @@
 package follow
 
 import (
+	"cmp"
 	"runtime"
 	runtimemetrics "runtime/metrics"
 	"sync"
@@ -22,9 +23,10 @@ const (
 	saved = 250 * time.Millisecond
 )
 
-// budget keeps indexing to its share of the CPU: work that took more is followed by a rest.
-type budget struct {
+// cpuShare keeps indexing to its share of the CPU: work that took more is followed by a rest.
+type cpuShare struct {
 	settings  func() Settings
+	cpus      int       // of the process; 0 means those of the machine
 	account   account   // of Keeper.takeTurns alone
 	collector collector // of Keeper.watch alone
 
@@ -33,7 +35,7 @@ type budget struct {
 }
 
 // left is what part of the configured share there is now: less than all while producers have to wait.
-func (b *budget) left() float64 {
+func (b *cpuShare) left() float64 {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.factor
@@ -55,13 +57,13 @@ func (a *account) pay(now time.Time, used time.Duration, cores float64) (rest ti
 	return max(0, time.Duration(float64(-a.left)/cores))
 }
 
-func newBudget(settings func() Settings) *budget { return &budget{settings: settings, factor: 1} }
+func newCPUShare(settings func() Settings) *cpuShare { return &cpuShare{settings: settings, factor: 1} }
 
 // cores is how many cores indexing may keep busy now.
-func (b *budget) cores() float64 {
+func (b *cpuShare) cores() float64 {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.factor * float64(b.settings().CPUPercent) / 100 * max(1, float64(runtime.NumCPU())/2)
+	return b.factor * float64(b.settings().CPUPercent) / 100 * max(1, float64(cmp.Or(b.cpus, runtime.NumCPU()))/2)
 }
 
 // meter measures the CPU time that the work of one goroutine takes: as long as it lasts, but no more than what the
@@ -82,7 +84,7 @@ func cpuTime() time.Duration {
 
 // adjust is called once a second: the share halves while the broker's requests wait or the garbage collector takes a large
 // part of the CPU, and comes back slowly. It reports whether it had to yield.
-func (b *budget) adjust(waited time.Duration, collecting float64) (yields bool) {
+func (b *cpuShare) adjust(waited time.Duration, collecting float64) (yields bool) {
 	limit := b.settings().Yield
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -1,0 +1,101 @@
+package chunk
+
+import (
+	"fmt"
+	"path/filepath"
+	"time"
+)
+
+// A chunk that is open for writing costs three of Bleve's goroutines, two of them with a thread each. An idle partition
+// should cost none of that, so its last chunk is parked: flushed and closed, with its state still in memory. A search
+// opens it read-only, which needs no write to the disk; the next batch opens it for writing again.
+const (
+	parkWriterAfter = 10 * time.Second
+	parkReaderAfter = 5 * time.Minute
+)
+
+// CloseIdle closes the unsealed chunks that have not been used for a while, and reports whether there were any.
+func (s *Set) CloseIdle(now time.Time) (found bool) {
+	var idle []*chunk
+	s.mu.Lock()
+	for _, c := range s.row {
+		if c.handle == nil || c.sealedLocked() {
+			continue
+		}
+		limit := parkWriterAfter
+		if c.handle.readOnly {
+			limit = parkReaderAfter
+		}
+		if now.Sub(c.usedAt) >= limit {
+			idle = append(idle, c)
+		}
+	}
+	s.mu.Unlock()
+	for _, c := range idle {
+		c.closeIdle()
+	}
+	return len(idle) > 0
+}
+
+// closeIdle closes a chunk that is not in use. Its readers do not mind. One whose gate is taken is about to be used,
+// or closed. Without the gate the next to open it could find it locked.
+func (c *chunk) closeIdle() {
+	if c.gate.tryEnter() {
+		defer c.gate.leave()
+		c.park()
+	}
+}
+
+// park closes the index without losing a document. The caller holds the gate.
+func (c *chunk) park() {
+	s := c.set
+	if c.write(s.life) != nil {
+		return // heal or Close closes it
+	}
+	s.mu.Lock()
+	open, sealed := c.handle != nil, c.sealedLocked()
+	c.seen = nil
+	s.mu.Unlock()
+	if open {
+		c.parked = c.closeHandle() == nil && !sealed
+		c.dropBuilder()
+	}
+}
+
+// unpark opens a parked chunk. This process has checked or written its segments, so they are not read again. The
+// caller holds the gate.
+func (c *chunk) unpark(readOnly bool) (*handle, error) {
+	if err := c.closeHandle(); err != nil { // it may be open read-only
+		return nil, err
+	}
+	s := c.set
+	s.mu.Lock()
+	dir, want := filepath.Join(c.dir, indexName), c.state
+	s.mu.Unlock()
+	if _, err := checkBolt(dir); err != nil {
+		return nil, damaged(dir, err)
+	}
+	h, err := openHandle(&s.opt, dir, readOnly, c.failedAsync)
+	if err != nil {
+		return nil, err
+	}
+	if err := h.holds(want); err != nil {
+		s.abandon(h.close(closeLimit))
+		return nil, damaged(dir, err)
+	}
+	c.parked = readOnly
+	s.mu.Lock()
+	c.handle = h
+	s.mu.Unlock()
+	c.touch(h)
+	return h, nil
+}
+
+// holds fails unless the index is at the checkpoint of want.
+func (h *handle) holds(want state) error {
+	found, err := h.content()
+	if err == nil && (found.none && want.Docs > 0 || !found.none && found.state.Checkpoint != want.Checkpoint) {
+		err = fmt.Errorf("it is at %d, not at %d", found.state.Next, want.Next)
+	}
+	return err
+}

@@ -1,0 +1,143 @@
+package exec
+
+import (
+	"cmp"
+	"regexp/syntax"
+
+	"github.com/chronik-stream/chronik/index/dsl"
+	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/internal/budget"
+)
+
+// What the parts of a search cost, in bytes. These are upper estimates that include the growth of maps and slices;
+// TestEstimatesCoverTheHeap compares them with the heap.
+const (
+	nodeCost        = 320 // a node of a plan, which holds a schema.Field, and its name in lookup
+	patternByteCost = 16
+	regexpInstCost  = 256  // an instruction in two programs, and in the machine that runs them
+	cursorCost      = 256  // of a node
+	leafCost        = 2560 // the postings of a term, with a block of documents and one of counts
+	hitCost         = 160
+	stateCost       = 112
+	bucketCost      = 200 // with its place in the map, and its entry while buckets are ordered
+	mapCost         = 256 // a map with its first entry
+	hashCost        = 32
+	keyCost         = 64 // a key of a document in keyList
+	resultCost      = 400
+	spanCost        = 160 // a match of a highlight
+)
+
+// Bytes returns about how much memory p holds.
+func (p *Partial) Bytes() (bytes int64) {
+	for i := range p.Hits {
+		bytes += hitCost + int64(len(p.Hits[i].Key))
+	}
+	return bytes + statesBytes(p.aggs)
+}
+
+func statesBytes(states []*state) (bytes int64) {
+	for _, s := range states {
+		bytes += s.ownBytes()
+		for key, b := range s.buckets {
+			bytes += bucketCost + int64(len(key)) + statesBytes(b.subs)
+		}
+	}
+	return bytes
+}
+
+// ownBytes returns what s holds apart from its buckets.
+func (s *state) ownBytes() int64 {
+	switch {
+	case s.sketch != nil:
+		return stateCost + mapCost + s.sketch.bytes()
+	case s.digest != nil:
+		return 2*stateCost + s.digest.bytes()
+	case s.buckets != nil:
+		return stateCost + mapCost
+	}
+	return stateCost
+}
+
+// grown counts that the sketch or digest of s now holds bytes. One document adds at most the bound of either.
+func (s *state) grown(bytes int64, memory *budget.Meter) error {
+	if bytes <= s.counted {
+		return nil
+	}
+	more := bytes - s.counted
+	s.counted = bytes
+	return memory.Add(more)
+}
+
+// bytes spreads the registers over the hashes that lead to them. So merging two sketches never takes more than both
+// were counted for, however low the precision threshold is.
+func (s *sketch) bytes() int64 {
+	if s.hashes == nil {
+		return registers
+	}
+	return int64(len(s.hashes) * max(hashCost, registers/(s.exactly+1)))
+}
+
+func (d *digest) bytes() int64 { return 16 * int64(cap(d.clusters)) }
+
+// newBucketBytes returns what a new bucket of p costs, apart from its key.
+func (p *aggPlan) newBucketBytes() int64 {
+	bytes := bucketCost + statesBytes(newStates(p.subs))
+	if terms, is := p.agg.(dsl.TermsAgg); is {
+		bytes += 16 * int64(len(terms.Order)) // entry.sortBy
+	}
+	return bytes
+}
+
+// leafBytes returns what the nodes for a query on f cost. The values of dsl.Terms are counted one by one later.
+func leafBytes(f schema.Field, q dsl.Query) int64 {
+	switch q := q.(type) {
+	case dsl.Term:
+		return textBytes(f, "", q.Value.Text)
+	case dsl.Range:
+		return patternByteCost * int64(len(q.GT.Text)+len(q.GTE.Text)+len(q.LT.Text)+len(q.LTE.Text))
+	case dsl.Prefix:
+		return textBytes(f, "", q.Value)
+	case dsl.Wildcard:
+		return textBytes(f, "", q.Pattern)
+	case dsl.Regexp:
+		return textBytes(f, "", q.Pattern)
+	case dsl.Fuzzy:
+		return textBytes(f, "", q.Value)
+	case dsl.Match:
+		return textBytes(f, q.Analyzer, q.Text)
+	case dsl.MatchPhrase:
+		return textBytes(f, q.Analyzer, q.Text)
+	case dsl.MatchPhrasePrefix:
+		return textBytes(f, q.Analyzer, q.Text)
+	}
+	return 0
+}
+
+// textBytes returns what a text of a query costs on f. Where it is analyzed, each token may become a node.
+func textBytes(f schema.Field, analyzer, text string) int64 {
+	bytes := nodeCost + patternByteCost*int64(len(text))
+	if f.Kind == schema.Text || f.Short() {
+		bytes += 2 * schema.TextCost(cmp.Or(analyzer, f.Analyzer), text)
+	}
+	return bytes
+}
+
+// regexpBytes returns what a regular expression costs once it is compiled: a{1000} has a thousand instructions.
+func regexpBytes(text string) int64 {
+	re, err := syntax.Parse(text, syntax.Perl)
+	if err != nil {
+		return 0 // compiling it fails, too
+	}
+	return regexpInstCost * instructions(re)
+}
+
+func instructions(re *syntax.Regexp) int64 {
+	n := int64(1 + len(re.Rune))
+	for _, sub := range re.Sub {
+		n += instructions(sub)
+	}
+	if re.Op == syntax.OpRepeat {
+		n *= int64(max(re.Min, re.Max, 1))
+	}
+	return n
+}

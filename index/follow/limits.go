@@ -1,0 +1,75 @@
+package follow
+
+import (
+	"cmp"
+	"errors"
+	"math"
+
+	"github.com/chronik-stream/chronik/index/chunk"
+	"github.com/chronik-stream/chronik/internal/budget"
+	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/wire/record"
+)
+
+// limits is what indexing may take of the node. Batches and merges reserve from the memory pool. What stays in memory
+// between them has fixed parts of the process's memory.
+type limits struct {
+	chunk.Limits
+	unpersistedBytes int64 // the most that Settings.MemoryBytes can mean
+	chunkBytes       int64 // see chunk.Options.MaxBytes
+}
+
+const (
+	unpersistedPart = 16
+	numbersPart     = 32
+	// bytesPerOpenChunk of the process's memory allow one unsealed chunk to be open. It takes about a tenth of that.
+	bytesPerOpenChunk = 2 << 20
+)
+
+func newLimits(o *Options) limits {
+	l := limits{Limits: chunk.Limits{Sealed: o.Settings().MaxOpen, Unsealed: o.MaxUnsealed}, unpersistedBytes: math.MaxInt64}
+	if o.Budget == nil {
+		return l
+	}
+	usage, dir, memory := o.usage, o.Dir, o.Budget.Process.MemoryBytes
+	if usage == nil {
+		usage = func() (vfs.Usage, error) { return vfs.OS{}.Usage(dir) }
+	}
+	l.Memory, l.Disk = o.Budget.Memory, o.Budget.NewDisk("disk", usage)
+	l.Unsealed = min(cmp.Or(l.Unsealed, math.MaxInt), int(min(memory/bytesPerOpenChunk, math.MaxInt32))+1)
+	l.NumberBytes, l.unpersistedBytes, l.chunkBytes = memory/numbersPart, memory/unpersistedPart, l.Memory.Most()/2
+	return l
+}
+
+// atLimit reports whether err only says that a budget is used up. The budget has logged that, for all partitions.
+func atLimit(err error) bool {
+	var exceeded *budget.ExceededError
+	return errors.Is(err, budget.ErrDiskReserve) || errors.As(err, &exceeded)
+}
+
+// firstUnpack is the decompressed size that is tried first. Most batches stay below it.
+const firstUnpack = 1 << 20
+
+// unpack calls open with growing limits until the batch fits, each counted in memory first: how large a compressed
+// batch is shows only by decompressing it. It returns record.ErrTooLarge if the batch can never be opened on this node.
+// open must be safe to repeat after that error.
+func unpack(b record.Batch, memory *budget.Meter, open func(record.Limits) error) error {
+	if memory == nil {
+		return open(record.Limits{})
+	}
+	most := int(min(record.DefaultMaxDecompressed, memory.Most()/3))
+	first := firstUnpack
+	if b.Codec() != record.None {
+		first = max(first, 8*len(b))
+	}
+	for size, counted := min(first, most), 0; ; size = min(4*size, most) {
+		// The limit bounds the records, and again the parsed headers of one of them.
+		if err := memory.Add(2 * int64(size-counted)); err != nil {
+			return err
+		}
+		counted = size
+		if err := open(record.Limits{MaxBytes: size}); size == most || !errors.Is(err, record.ErrTooLarge) {
+			return err
+		}
+	}
+}

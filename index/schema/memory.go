@@ -1,0 +1,124 @@
+package schema
+
+import (
+	"unicode/utf8"
+
+	"github.com/blevesearch/bleve/v2/document"
+
+	"github.com/chronik-stream/chronik/internal/budget"
+)
+
+// What a record costs from the moment it is read until its segment is written. These are upper estimates that include
+// the growth of slices; TestEstimateCoversAllocations compares them with what is allocated.
+const (
+	recordByteCost = 8   // the scanner's copies; a byte that is not UTF-8 becomes three
+	valueCost      = 280 // the value, its term, and its entries in the segment builder
+	valueByteCost  = 5
+	prefixCost     = 180 // each level of a Ranged field
+	tokenCost      = 280
+	textByteCost   = 14 // the tokenizer allocates tokens by the length of the text
+)
+
+// maxIdleBytes is the size above which a Builder does not keep a buffer for the next record. There is one Builder for
+// each partition that is being indexed.
+const maxIdleBytes = 64 << 10
+
+// BuildWithin is Build for records of any size. It adds to memory what the document will take until its segment is
+// written, before allocating it. If that fails, it returns the Meter's error and no document.
+func (b *Builder) BuildWithin(r *Record, memory *budget.Meter) (*document.Document, Skipped, error) {
+	b.memory = memory
+	defer b.shed()
+	if b.collect(r); memory.Err() != nil {
+		return nil, Skipped{}, memory.Err()
+	}
+	return b.assemble(r.Offset), b.skipped, nil
+}
+
+// shed drops what a large record left behind.
+func (b *Builder) shed() {
+	b.memory = nil
+	if cap(b.buf)+cap(b.name)+cap(b.scanner.scratch)+cap(b.scanner.path)+24*cap(b.values) > maxIdleBytes {
+		b.buf, b.name, b.scanner.scratch, b.scanner.path, b.values = nil, nil, nil, nil, nil
+	}
+}
+
+// Within makes x count in memory what it holds of the record that it read last, analysis included. If the Meter has an
+// error after Read, values are missing.
+func (x *Extractor) Within(memory *budget.Meter) *Extractor {
+	x.builder.memory = memory
+	return x
+}
+
+func (r *Record) cost() int64 {
+	n := len(r.Key) + len(r.Value)
+	for _, h := range r.Headers {
+		n += len(h.Name) + len(h.Value)
+	}
+	return recordByteCost * int64(n)
+}
+
+// cost returns what one value of the plan takes. analyzed is true if it is also split into words.
+func (p *plan) cost(value []byte, analyzed bool) int64 {
+	n := int64(valueCost + valueByteCost*len(value) + prefixCost*len(p.levels))
+	if analyzed {
+		n += TextCost(p.Analyzer, value)
+	}
+	return n
+}
+
+// TextCost returns an upper estimate of the memory that the analysis of a text takes.
+func TextCost[T string | []byte](analyzer string, text T) int64 {
+	if analyzer == "simple" { // it also splits at digits, and starts every stream with room for 1,024 tokens
+		return int64((textByteCost+tokenCost/2)*len(text) + 10<<10)
+	}
+	return int64(textByteCost*len(text) + tokenCost*halfTokens(text)/2)
+}
+
+// halfTokens estimates twice the number of tokens. A character of three or four bytes is a token in scripts without
+// spaces, and costs more than an ASCII word. One of two bytes is usually a letter in a longer word.
+func halfTokens[T string | []byte](text T) (halves int) {
+	inWord := false
+	for i := range len(text) {
+		switch c := text[i]; {
+		case c >= 0xe0:
+			halves += 3
+		case c >= 0xc0:
+			halves++
+		case c >= utf8.RuneSelf:
+		case class[c] == separator:
+			inWord = false
+		case !inWord:
+			halves, inWord = halves+2, true
+		}
+	}
+	return halves
+}
+
+// Remember tells a new Builder which values of its Short fields the documents of its chunk already have, so that the
+// limit on their number holds when an index is opened again. terms returns the first terms of a field, at most limit.
+func (b *Builder) Remember(terms func(path string, limit int) ([]string, error)) error {
+	for i := range b.plans {
+		p := &b.plans[i]
+		if !p.short {
+			continue
+		}
+		known, err := terms(p.Path, maxLearned+1) // one may be LongValue
+		if err != nil {
+			return err
+		}
+		for _, term := range known {
+			if term != LongValue {
+				p.knows([]byte(term))
+			}
+		}
+	}
+	return nil
+}
+
+// Retained returns about how many bytes b keeps between records.
+func (b *Builder) Retained() (bytes int64) {
+	for i := range b.plans {
+		bytes += 300 + int64(len(b.plans[i].values))*(maxShort+40)
+	}
+	return bytes
+}

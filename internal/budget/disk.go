@@ -1,0 +1,77 @@
+package budget
+
+import (
+	"errors"
+	"fmt"
+	"sync"
+
+	"github.com/chronik-stream/chronik/internal/vfs"
+)
+
+// ErrDiskReserve is returned for a write that would use the disk reserve.
+var ErrDiskReserve = errors.New("free disk space is at the reserve; delete data or enlarge the disk")
+
+// DiskReserve returns the free space that is kept for the metadata log and for deletions, on a disk of total bytes.
+func DiskReserve(total int64) int64 { return min(total/20, 512<<20) }
+
+// Disk admits background writes to one file system. They stop where producers resume, a quarter above the reserve, so
+// that background work alone never gets a producer rejected. A nil Disk has no limit.
+type Disk struct {
+	usage    func() (vfs.Usage, error)
+	reporter *Reporter
+
+	mu      sync.Mutex // guards pending
+	pending int64      // admitted, and perhaps not written yet
+}
+
+// NewDisk returns the Disk of the file system whose size and free space usage returns.
+func (n *Node) NewDisk(resource string, usage func() (vfs.Usage, error)) *Disk {
+	gauge := func(of func(vfs.Usage) int64) func() int64 {
+		return func() int64 {
+			u, _ := usage() // after an error the gauge is 0
+			return of(u)
+		}
+	}
+	return &Disk{usage: usage, reporter: n.NewReporter(resource, gauge(diskLimit), gauge(diskUsed))}
+}
+
+func diskLimit(u vfs.Usage) int64 { return u.Total - DiskReserve(u.Total)/4*5 }
+func diskUsed(u vfs.Usage) int64  { return u.Total - u.Free }
+
+// Reserve admits a write of n bytes, or fails with ErrDiskReserve. The caller calls done once they are written.
+func (d *Disk) Reserve(n int64) (done func(), err error) {
+	if d == nil {
+		return func() {}, nil
+	}
+	usage, err := d.usage()
+	if err != nil {
+		return nil, fmt.Errorf("read free disk space: %w", err)
+	}
+	d.mu.Lock()
+	limit, used := diskLimit(usage), diskUsed(usage)+d.pending
+	fits := used+n <= limit
+	if fits {
+		d.pending += n
+	}
+	d.mu.Unlock()
+	if !fits {
+		d.reporter.Report(&ExceededError{Resource: d.reporter.resource, Requested: n, Held: used, Share: limit, Limit: limit})
+		return nil, ErrDiskReserve
+	}
+	return func() { d.done(n) }, nil
+}
+
+// Check is Reserve for a write that is small, or already counted by the caller.
+func (d *Disk) Check(n int64) error {
+	done, err := d.Reserve(n)
+	if err == nil {
+		done()
+	}
+	return err
+}
+
+func (d *Disk) done(n int64) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.pending -= n
+}
