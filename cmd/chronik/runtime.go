@@ -4,6 +4,7 @@ import (
 	"os"
 	"runtime"
 	"runtime/debug"
+	"syscall"
 
 	"github.com/chronik-stream/chronik/internal/budget"
 )
@@ -24,5 +25,15 @@ func tuneRuntime() {
 	}
 	if os.Getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(budget.OfProcess().HeapBytes())
+	}
+}
+
+// abortOnCrash makes a panic or a fatal fault end the process with SIGABRT. Go's default is exit code 2, which here
+// means a wrong configuration, so that a service manager would not restart the node. There is no core dump, because it
+// would hold keys and passwords; GOTRACEBACK=crash in the environment allows one.
+func abortOnCrash() {
+	if os.Getenv("GOTRACEBACK") != "crash" {
+		_ = syscall.Setrlimit(syscall.RLIMIT_CORE, &syscall.Rlimit{}) // lowering a limit cannot fail
+		debug.SetTraceback("crash")
 	}
 }

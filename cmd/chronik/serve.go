@@ -19,6 +19,7 @@ import (
 
 	"github.com/chronik-stream/chronik/broker"
 	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/partition/log"
 )
 
 // serveCmd runs a node. A single one is a cluster of one; nodes that name each other with --join become
@@ -59,6 +60,7 @@ type serveCmd struct {
 const stopReserve = 30 * time.Second
 
 func (c *serveCmd) Run(a *app) error {
+	abortOnCrash()
 	if c.Watchdog != 0 && os.Getpid() == 1 {
 		return beInit(a.ctx)
 	}
@@ -82,11 +84,17 @@ func (c *serveCmd) Run(a *app) error {
 				b.NodeID(), options.Kafka.Addr(), options.Peer.Addr(), b.GossipAddress(), options.HTTP.Addr())
 		})
 	})
-	if err != nil && served { // a signal is how a node ends, so it excuses nothing
+	if err != nil && (served || a.ctx.Err() != nil && failedToStart(err)) { // a signal is how a node ends, so it excuses nothing
 		a.fail(err, "")
 		return exit{1}
 	}
 	return err
+}
+
+// failedToStart reports whether the error of a node that was stopped before it was ready has another cause than that.
+func failedToStart(err error) bool {
+	_, interrupted := errors.AsType[interruption](err)
+	return errors.Is(err, log.ErrDirFailed) || !interrupted && !errors.Is(err, context.Canceled)
 }
 
 // options opens the listeners, so that a port in use is known before anything is touched.
