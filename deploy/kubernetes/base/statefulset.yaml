@@ -41,7 +41,7 @@ spec:
             - --peer-listen=0.0.0.0:9093
             - --peer-advertise=$(POD_NAME).chronik.$(POD_NAMESPACE).svc:9093
             - --gossip-listen=0.0.0.0:7946
-            - --gossip-advertise=$(POD_IP):7946 # the name may not resolve yet, or to the pod before
+            - --gossip-advertise=[$(POD_IP)]:7946 # IPv4 or IPv6; the name may not resolve yet, or to the pod before
             - --http-listen=0.0.0.0:6092
           env:
             - name: POD_NAME
