@@ -98,6 +98,9 @@ func (p *producedPart) Acked(appended log.Appended, err error) {
 		p.code = op.api.codeOf(err)
 		if err == nil {
 			p.base, p.start = appended.Base, appended.StartOffset
+			if appended.Duplicate { // as in Kafka, also for topics with CreateTime
+				p.appendTime = appended.MaxTimestamp
+			}
 		} else {
 			p.appendTime = record.NoTimestamp
 		}

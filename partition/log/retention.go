@@ -106,8 +106,6 @@ func (l *Log) expiredBelow(cfg *Config, now time.Time) (int64, error) {
 		next := l.end.Load()
 		if i < len(list)-1 {
 			next = list[i+1].base
-		} else if !old {
-			break // by size the active segment always stays
 		}
 		if next > hw {
 			break
