@@ -122,6 +122,7 @@ type clusterState struct {
 		Reassignments   int `json:"reassignments"`
 		Incomplete      int `json:"incomplete"`
 	} `json:"counts"`
+	SingleReplicaTopics int `json:"single_replica_topics"`
 }
 
 type brokerState struct {
@@ -173,6 +174,15 @@ func (s *clusterState) troubles() []string {
 	add(s.Counts.UnderReplicated, "partitions with replicas out of sync: %d")
 	add(s.Counts.Incomplete, "partitions that lack records which no replica has: %d, listed in missing-records.json in a data directory")
 	return list
+}
+
+// warnings lists risks that do not make a cluster unhealthy.
+func (s *clusterState) warnings() []string {
+	if s.SingleReplicaTopics == 0 || len(s.Brokers) < 2 {
+		return []string{}
+	}
+	return []string{fmt.Sprintf("topics with a single replica: %d. They lose their records if one disk fails; add replicas with `chronik cluster reassign`",
+		s.SingleReplicaTopics)}
 }
 
 func (s *clusterState) table() *table {

@@ -48,7 +48,7 @@ func (c *statusCmd) print(a *app, s *clusterState, raft json.RawMessage, trouble
 			"cluster": s.ClusterID, "controller": s.Controller, "brokers": s.Brokers, "topics": s.Topics, "partitions": s.Partitions,
 			"offline_partitions": s.Counts.Offline, "under_replicated_partitions": s.Counts.UnderReplicated,
 			"under_min_isr_partitions": s.Counts.UnderMinISR, "reassignments": s.Counts.Reassignments,
-			"healthy": len(troubles) == 0, "troubles": append([]string{}, troubles...), "votes": s.Votes, "raft": raft,
+			"healthy": len(troubles) == 0, "troubles": append([]string{}, troubles...), "warnings": s.warnings(), "votes": s.Votes, "raft": raft,
 		})
 	}
 	var log struct {
@@ -67,6 +67,9 @@ func (c *statusCmd) print(a *app, s *clusterState, raft json.RawMessage, trouble
 	fmt.Fprintf(a.stdout, "Cluster:     %s\nController:  %s\nTopics:      %d\nPartitions:  %d, %d without a leader, %d under-replicated, %d under min.insync.replicas, %d moving\nMetadata:    %s in term %d, %d of %d applied\nVoters:      %s\n\n",
 		s.ClusterID, controller, s.Topics, s.Partitions, s.Counts.Offline, s.Counts.UnderReplicated, s.Counts.UnderMinISR, s.Counts.Reassignments,
 		log.State, log.Term, log.Applied, log.Commit, s.Votes)
+	for _, warning := range s.warnings() {
+		fmt.Fprintf(a.stdout, "Warning:     %s\n\n", warning)
+	}
 	return a.printTable(s.table())
 }
 
