@@ -9,6 +9,7 @@ import (
 	"github.com/chronik-stream/chronik/cluster"
 	"github.com/chronik-stream/chronik/internal/uuid"
 	"github.com/chronik-stream/chronik/raftmeta"
+	"github.com/chronik-stream/chronik/settings"
 )
 
 // nameCluster makes sure that the metadata log bears the cluster's id. As its answer is applied here,
@@ -38,6 +39,18 @@ func (b *Broker) setFirstConfig(ctx context.Context) error {
 }
 
 const minInsyncReplicas = "min.insync.replicas"
+
+// setFirstReplicationFactor makes three replicas the default of a cluster that three or more nodes bootstrap. Clusters
+// of earlier releases keep the default that they have.
+func (b *Broker) setFirstReplicationFactor(ctx context.Context) error {
+	if len(b.founders) == 0 || b.options.BootstrapExpect < 3 {
+		return nil
+	}
+	op := raftmeta.ConfigOp{Kind: raftmeta.ConfigSet, Key: "default.replication.factor", Value: "3"}
+	return b.propose(ctx, "set "+op.Key, &raftmeta.SetConfig{
+		Type: raftmeta.BrokerResource, Name: settings.Bootstrap, Change: raftmeta.ConfigChange{Ops: []raftmeta.ConfigOp{op}},
+	})
+}
 
 // setFirstLevel lets a new cluster begin at the newest feature level that all its founders know. The last of them
 // to register finds all the others and does it; if it dies over that, raising the level is left to the operator.

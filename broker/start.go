@@ -155,7 +155,8 @@ func (b *Broker) openCluster(identity *identity) (stop func() error, _ error) {
 		Dial: b.options.dial, GossipTransport: b.options.gossip,
 		TLS: b.options.PeerTLS, Join: b.options.Join, BootstrapExpect: max(b.options.BootstrapExpect, 1),
 		BalanceInterval: fixed.LeaderRebalanceInterval, KeepLeaders: !fixed.LeaderRebalance, OperatorElects: b.operatorElects,
-		Now: b.now, Logger: b.logger, Registerer: b.options.Registry,
+		ComparisonTimeout: fixed.UncleanRecoveryTimeout,
+		Now:               b.now, Logger: b.logger, Registerer: b.options.Registry,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("open the peer port and discovery: %w", err)
@@ -245,7 +246,7 @@ func (b *Broker) joinCluster(ctx context.Context, identity *identity, loaded fun
 	}
 	b.meta.SetProposer(b.nodeID, b.brokerEpoch.Load())
 	b.cluster.SetBroker(b.brokerEpoch.Load())
-	if err := errors.Join(b.setFirstConfig(ctx), b.setFirstLevel(ctx)); err != nil {
+	if err := errors.Join(b.setFirstReplicationFactor(ctx), b.setFirstConfig(ctx), b.setFirstLevel(ctx)); err != nil {
 		return err
 	}
 	if err := b.setEndpoints(ctx); err != nil && !errors.Is(err, errEndpointsLater) {
@@ -342,7 +343,11 @@ func (b *Broker) register(ctx context.Context, identity *identity) error {
 		if previous, ok := b.meta.Image().Broker(b.nodeID); ok {
 			cmd.Previous = previous.Epoch
 		}
-		registered, err := b.proposeUntil(ctx, "register broker", cmd)
+		var registration raftmeta.Command = cmd
+		if !b.logs.PreviousStop().Clean && b.meta.Image().FeatureLevel() >= raftmeta.ComparisonLevel && cmd.Levels.Include(raftmeta.ComparisonLevel) {
+			registration = &raftmeta.RegisterAfterCrash{RegisterBroker: *cmd}
+		}
+		registered, err := b.proposeUntil(ctx, "register broker", registration)
 		if errors.Is(err, raftmeta.ErrUnsupportedLevel) {
 			return fmt.Errorf("%w: the cluster is at %d, this release knows %d to %d: install another",
 				err, b.meta.Image().FeatureLevel(), cmd.Levels.Min, cmd.Levels.Max)

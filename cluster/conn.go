@@ -18,6 +18,13 @@ import (
 // maxAnswer bounds an answer on the peer port: a fetch of replica.fetch.response.max.bytes and one batch.
 const maxAnswer = 256 << 20
 
+// A request on a dead connection has an unknown outcome, so a connection is not trusted after a pause: the peer may
+// have restarted or closed it for being idle, and a firewall may have forgotten it without a word.
+const (
+	verifyAfter  = time.Second // a call first checks the connection with an empty one
+	discardAfter = time.Minute // any request uses a new connection
+)
+
 // ErrNotSent means that a request did not leave this node: there was no connection to send it on.
 var ErrNotSent = errors.New("request was not sent")
 
@@ -29,6 +36,7 @@ type Link struct {
 
 	busy chan struct{} // holds a token while the fields below are in use
 	conn net.Conn
+	used time.Time // when the last response arrived
 	next int32
 	buf  []byte // of the last answer
 
@@ -55,6 +63,9 @@ func (l *Link) Do(ctx context.Context, req kmsg.Request) (resp kmsg.Response, er
 		return nil, ctx.Err()
 	}
 	defer func() { <-l.busy }()
+	if l.conn != nil && time.Since(l.used) > discardAfter {
+		l.drop()
+	}
 	if l.conn == nil {
 		if err := l.connect(ctx); err != nil {
 			return nil, err
@@ -70,7 +81,15 @@ func (l *Link) Do(ctx context.Context, req kmsg.Request) (resp kmsg.Response, er
 		l.drop()
 		return nil, fmt.Errorf("peer %s: %s: %w", l.address, kmsg.NameForKey(req.Key()), errors.Join(err, ctx.Err()))
 	}
+	l.used = time.Now()
 	return resp, nil
+}
+
+// verify drops a connection that has died during a pause. The caller must be the link's only user.
+func (l *Link) verify(ctx context.Context) {
+	if l.conn != nil && time.Since(l.used) > verifyAfter {
+		_, _ = l.Do(ctx, envelope(methodNone, nil)) // after an error, the next request connects again
+	}
 }
 
 // Connected tells whether the last request left a connection behind.

@@ -74,6 +74,7 @@ func (c *controller) lead(ctx context.Context, meta *raftmeta.Node, number uint6
 	c.n.broker.beatNow() // its own heartbeat was refused until now, and a start waits for one
 	t.running.Go(func() { t.keepMembers(t.ctx) })
 	t.running.Go(func() { t.recoverPartitions(t.ctx) })
+	t.running.Go(func() { t.compareLogs(t.ctx) })
 	t.run()
 	c.n.log.Info("this node is not the controller any more", "term", number)
 }

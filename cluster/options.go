@@ -74,6 +74,9 @@ type Options struct {
 	BalanceInterval time.Duration
 	// KeepLeaders leaves leaders where elections have put them: only coordinators are balanced.
 	KeepLeaders bool
+	// ComparisonTimeout is how long the controller waits after a crash for replicas that are down, before it elects a
+	// leader from the logs that it could compare. Default 30 s.
+	ComparisonTimeout time.Duration
 	// OperatorElects says of which topics a partition whose candidates all may have lost records is left to an
 	// operator. The controller's answer counts. Default none: it gives them leaders by itself.
 	OperatorElects func(t *raftmeta.Topic) bool
@@ -146,6 +149,9 @@ func (o Options) withDefaults() Options {
 	setDefault(&o.BalanceInterval, 5*time.Second)
 	setDefault(&o.Voters, 5)
 	setDefault(&o.PromoteAfter, 10*time.Second)
+	if o.ComparisonTimeout == 0 {
+		o.ComparisonTimeout = 30 * time.Second
+	}
 	if o.OperatorElects == nil {
 		o.OperatorElects = func(*raftmeta.Topic) bool { return false }
 	}

@@ -139,17 +139,7 @@ func (n *Node) logEnds(ctx context.Context, p suspectPartition) []logEnd {
 }
 
 func (n *Node) askLogEnd(ctx context.Context, broker int32, body []byte) (logEnd, error) {
-	var answer []byte
-	var err error
-	if handle := n.handlers[MethodLogEnd]; broker == n.o.NodeID && handle != nil {
-		answer, err = handle(ctx, body)
-	} else {
-		address, known := n.PeerAddress(broker)
-		if !known {
-			return logEnd{}, errProbe
-		}
-		answer, err = n.Call(ctx, address, MethodLogEnd, body)
-	}
+	answer, err := n.callBroker(ctx, broker, MethodLogEnd, body)
 	if err != nil {
 		return logEnd{}, err
 	}

@@ -29,6 +29,9 @@ const (
 	MethodLogEnd
 	MethodEnrol   // asks the coordinator of a transaction to enrol partitions; see package txn
 	MethodMarkers // asks the leader of partitions for the markers that end one
+	// MethodLogExtents asks a broker to describe logs after a crash (replication.md 11.6). Body: LogExtentsRequest
+	// as JSON. Response: an array with a raftmeta.LogExtent for each partition, null if it is not open yet.
+	MethodLogExtents
 	// MethodOfBroker is the first of those that the broker numbers itself, up to 255.
 	MethodOfBroker Method = 64
 )
@@ -47,6 +50,8 @@ func (m Method) String() string {
 		return "health"
 	case MethodLogEnd:
 		return "log_end"
+	case MethodLogExtents:
+		return "log_extents"
 	case MethodEnrol:
 		return "enrol"
 	case MethodMarkers:
@@ -162,6 +167,18 @@ func (n *Node) Call(ctx context.Context, address string, method Method, body []b
 	return answer, nil
 }
 
+// callBroker is Call for a broker that may be this one.
+func (n *Node) callBroker(ctx context.Context, broker int32, method Method, body []byte) ([]byte, error) {
+	if handle := n.handlers[method]; broker == n.o.NodeID && handle != nil {
+		return handle(ctx, body)
+	}
+	address, known := n.PeerAddress(broker)
+	if !known {
+		return nil, errProbe
+	}
+	return n.Call(ctx, address, method, body)
+}
+
 func (n *Node) call(ctx context.Context, address string, method Method, body []byte) ([]byte, error) {
 	links := n.lane(method).links
 	link, err := links.take(ctx, address)
@@ -169,6 +186,9 @@ func (n *Node) call(ctx context.Context, address string, method Method, body []b
 		return nil, fmt.Errorf("%w: %w", ErrNotSent, err)
 	}
 	defer links.put(link)
+	if link.verify(ctx); ctx.Err() != nil {
+		return nil, fmt.Errorf("%w: %w", ErrNotSent, ctx.Err())
+	}
 	if len(body) > firstCall && !link.Connected() {
 		if _, err := link.Do(ctx, envelope(methodNone, nil)); err != nil {
 			return nil, fmt.Errorf("%w: %w", ErrNotSent, err)

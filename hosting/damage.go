@@ -13,8 +13,8 @@ import (
 const damageCheck = time.Second
 
 // watchDamage has others take over from replicas whose log is damaged (replication.md 14.5). Until the metadata say that
-// they have, such a replica goes on with all but the damaged batches; then the reconciler has it copied anew. It ends
-// with ctx.
+// they have, such a replica goes on with all but the damaged batches; then the reconciler has it copied anew. It also
+// rebuilds outdated replicas, and ends with ctx.
 func (r *reconciler) watchDamage(ctx context.Context) error {
 	tick := time.NewTicker(damageCheck)
 	defer tick.Stop()
@@ -28,6 +28,9 @@ func (r *reconciler) watchDamage(ctx context.Context) error {
 		for _, h := range r.replicas.all() {
 			if h.Replica.Log().Damaged() != nil {
 				r.reportDamage(ctx, h)
+			}
+			if h.Replica.Outdated() {
+				r.rebuild(h)
 			}
 		}
 	}

@@ -238,6 +238,8 @@ var sayAgain = partition.FetchPosition{From: -1}
 func got(index int, want *partition.Want, p *kmsg.FetchResponseTopicPartition) partition.Got {
 	g := partition.Got{Index: index, Answer: partition.Answer{
 		Epoch: want.Epoch, From: want.From, Batches: p.RecordBatches, HighWatermark: p.HighWatermark, Start: p.LogStartOffset,
+		Purge:           readPurgeTag(&p.UnknownTags),
+		OpenBeforeStart: p.LogStartOffset > 0 && p.LastStableOffset == p.LogStartOffset && p.LastStableOffset < p.HighWatermark,
 	}}
 	if p.DivergingEpoch.EndOffset >= 0 {
 		g.Diverging = &core.EpochEnd{Epoch: core.LeaderEpoch(p.DivergingEpoch.Epoch), End: p.DivergingEpoch.EndOffset}

@@ -3,8 +3,11 @@ package hosting
 import (
 	"context"
 	"encoding/binary"
+	"encoding/json"
 
+	"github.com/chronik-stream/chronik/cluster"
 	"github.com/chronik-stream/chronik/internal/uuid"
+	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
@@ -28,4 +31,49 @@ func (h *Host) LogEnd(_ context.Context, body []byte) ([]byte, error) {
 	}
 	answer := binary.BigEndian.AppendUint32(nil, uint32(l.LatestEpoch()))
 	return binary.BigEndian.AppendUint64(answer, uint64(l.EndOffset())), nil
+}
+
+// comparedEpochs is how far back a comparison can follow the history of a log.
+const comparedEpochs = 16
+
+// LogExtents describes logs for the controller's comparison (replication.md 11.6); see cluster.MethodLogExtents.
+func (h *Host) LogExtents(ctx context.Context, body []byte) ([]byte, error) {
+	var req cluster.LogExtentsRequest
+	if err := json.Unmarshal(body, &req); err != nil {
+		return nil, kerr.InvalidRequest
+	}
+	if err := h.meta.Reach(ctx, req.Known); err != nil {
+		return nil, err
+	}
+	h.CatchUp()
+	h.reconciler.mu.Lock() // for Partition.lack
+	defer h.reconciler.mu.Unlock()
+	extents := make([]*raftmeta.LogExtent, len(req.Partitions))
+	for i, key := range req.Partitions {
+		p, err := h.Find(Key{key.TopicID, key.Partition})
+		if p == nil && err == nil {
+			continue // not opened yet
+		}
+		extents[i] = &raftmeta.LogExtent{Broker: h.id, BrokerEpoch: h.epoch(), Unusable: true}
+		if err == nil {
+			p.describe(extents[i])
+		}
+	}
+	return json.Marshal(extents)
+}
+
+func (h *Partition) describe(extent *raftmeta.LogExtent) {
+	l := h.Replica.Log()
+	if l.Failed() != nil || h.lack != nil && h.lack.Hole {
+		return
+	}
+	extent.Unusable, extent.Start, extent.End = false, l.StartOffset(), l.EndOffset()
+	for end := extent.End; end > extent.Start && len(extent.Epochs) < comparedEpochs; {
+		epoch := l.EpochAt(end - 1)
+		if epoch < 0 {
+			return
+		}
+		extent.Epochs = append(extent.Epochs, raftmeta.EpochExtent{Epoch: epoch, End: end})
+		_, end = l.EpochEnd(epoch - 1)
+	}
 }

@@ -219,6 +219,7 @@ func (r *reconciler) partition(img *raftmeta.Image, t *raftmeta.Topic, key Key, 
 		}
 		h = &Partition{Key: key, Replica: partition.New(l), lack: r.lackOf(l, t, key)}
 		h.Replica.OnISR(func() { r.isr.look(h) })
+		l.SetPurgeCheck(func() bool { return mayPurge(r.meta.Image(), key) })
 	}
 	h.config.Store(cfg)
 	h.Replica.Log().SetConfig(logConfig(cfg, r.settings.Broker()))
@@ -297,19 +298,22 @@ func (r *reconciler) role(img *raftmeta.Image, t *raftmeta.Topic, h *Partition) 
 // moved drops the replica of a partition that lives elsewhere now. Only an image that lists the topic
 // without this node says so (replication.md 13.2).
 func (r *reconciler) moved(t *raftmeta.Topic, key Key) {
-	h := r.replicas.remove(key)
-	if h == nil {
-		return
+	if h := r.replicas.remove(key); h != nil {
+		r.logRemoval(t, key, r.discard(h))
 	}
-	r.losses.forget(key)
-	r.fetchers.unassign(h.Replica)
-	r.indexes.Drop(key)
-	h.Replica.Close()
-	r.removeMoved(t, key)
 }
 
-func (r *reconciler) removeMoved(t *raftmeta.Topic, key Key) {
-	if err := r.logs.RemovePartition(key.Topic, key.Number); err != nil {
+// discard closes a replica that has left the set, and removes its index and its log.
+func (r *reconciler) discard(h *Partition) error {
+	r.losses.forget(h.Key)
+	r.fetchers.unassign(h.Replica)
+	r.indexes.Drop(h.Key)
+	h.Replica.Close()
+	return r.logs.RemovePartition(h.Key.Topic, h.Key.Number)
+}
+
+func (r *reconciler) logRemoval(t *raftmeta.Topic, key Key, err error) {
+	if err != nil {
 		r.logger.Error("the files of a replica that has moved away could not be removed", "topic", t.Name, "partition", key.Number, "err", err)
 		return
 	}
@@ -331,7 +335,7 @@ func (r *reconciler) sweep(img *raftmeta.Image) {
 		if !ok || int(id.Partition) >= len(t.Partitions) || slices.Contains(t.Partitions[id.Partition].Replicas, r.id) {
 			continue
 		}
-		r.removeMoved(t, Key{id.TopicID, id.Partition})
+		r.logRemoval(t, Key{id.TopicID, id.Partition}, r.logs.RemovePartition(id.TopicID, id.Partition))
 	}
 	if err := r.logs.ForgetAbsent(); err != nil {
 		r.logger.Warn("the checkpoints still list partitions that this node does not have", "err", err)

@@ -23,6 +23,8 @@ type Cluster struct {
 	Lag             []ReplicaLag       `json:"lag"`              // of followers of this node, the most first
 	Incomplete      []Incomplete       `json:"incomplete"`       // records are lost
 	Truncated       bool               `json:"truncated,omitempty"`
+
+	SingleReplicaTopics int `json:"single_replica_topics"` // have a partition with one replica
 }
 
 // ClusterCounts are the full lengths of a Cluster's lists.
@@ -70,6 +72,7 @@ type ClusterPartition struct {
 	ISR          []int32 `json:"isr"`
 	MinISR       int     `json:"min_isr"`
 	ELR          []int32 `json:"elr"`
+	Unverified   []int32 `json:"unverified,omitempty"` // of ELR: elected only after a comparison of the logs
 	LastKnownELR []int32 `json:"last_known_elr"`
 	Adding       []int32 `json:"adding"`
 	Removing     []int32 `json:"removing"`

@@ -376,7 +376,7 @@ func (op *fetchOp) answer(found []fetchedPartition) {
 
 // outcome is one partition's part of the answer, with records converted for clients that need it.
 func (op *fetchOp) outcome(f *fetchedPartition) fetchOutcome {
-	out := fetchOutcome{partition: f.want.number, offsets: f.result.Offsets, diverging: f.result.Diverging, preferred: f.preferred}
+	out := fetchOutcome{partition: f.want.number, offsets: f.result.Offsets, diverging: f.result.Diverging, purge: f.result.Purge, preferred: f.preferred}
 	switch {
 	case f.err != nil:
 	case op.passes(f):

@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kbin"
 
+	"github.com/chronik-stream/chronik/hosting"
 	"github.com/chronik-stream/chronik/partition"
 	"github.com/chronik-stream/chronik/partition/core"
 	"github.com/chronik-stream/chronik/partition/log"
@@ -19,6 +20,7 @@ type fetchOutcome struct {
 	code      int16
 	offsets   partition.Offsets
 	diverging *core.EpochEnd
+	purge     core.Purge          // for followers
 	leader    *raftmeta.Partition // set where the client should go elsewhere (KIP-951)
 	endpoint  *raftmeta.Broker    // that leads
 	preferred int32               // the broker to read from, -1 for this one
@@ -166,13 +168,16 @@ func (e *fetchEncoder) partition(o *fetchOutcome) {
 }
 
 // appendTags writes the optional fields of a partition: where its history parts from the reader's
-// (tag 0) and who leads it now (tag 1).
+// (tag 0), which broker leads it now (tag 1), and for followers how far its log is purged.
 func (o *fetchOutcome) appendTags(b []byte) []byte {
 	tags := 0
 	if o.diverging != nil {
 		tags++
 	}
 	if o.leader != nil {
+		tags++
+	}
+	if o.purge.Below > 0 {
 		tags++
 	}
 	b = binary.AppendUvarint(b, uint64(tags))
@@ -184,6 +189,9 @@ func (o *fetchOutcome) appendTags(b []byte) []byte {
 	}
 	if o.leader != nil {
 		b = appendLeader(append(b, 1), o.leader)
+	}
+	if o.purge.Below > 0 {
+		b = hosting.AppendPurgeTag(b, o.purge)
 	}
 	return b
 }

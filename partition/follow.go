@@ -38,10 +38,14 @@ type Answer struct {
 	HighWatermark int64
 	Start         int64          // the leader's
 	Diverging     *core.EpochEnd // where the histories part; then there is nothing else
+	Purge         core.Purge     // zero unless the leader's log is purged beyond From
+	// OpenBeforeStart says that the leader has a transaction open whose first records are deleted. A replica that was
+	// created since cannot know it from its log.
+	OpenBeforeStart bool
 }
 
 // Replicate takes over a leader's answer: it truncates what diverges, or appends the batches as they
-// are. Errors: ErrNotFollower for an answer of an earlier assignment, ErrWouldLoseCommitted, and those of
+// are. Errors: ErrNotFollower for an answer of an earlier assignment, ErrWouldLoseCommitted, core.ErrOutdated, and those of
 // the log and of batches that do not hold what they should.
 func (r *Replica) Replicate(a Answer) error {
 	r.role.Lock()
@@ -51,15 +55,42 @@ func (r *Replica) Replicate(a Answer) error {
 	}
 	if a.Diverging != nil {
 		if mutant.On(mutant.HWBeforeTruncation) {
-			r.followHW(a.HighWatermark)
+			r.followHW(a.HighWatermark, false)
 		}
 		return r.truncate(*a.Diverging)
+	}
+	if err := r.acceptPurge(&a); err != nil {
+		return err
 	}
 	if err := r.appendReplicated(a.Batches); err != nil {
 		return err
 	}
-	r.followHW(a.HighWatermark)
+	r.followHW(a.HighWatermark, a.OpenBeforeStart)
 	return r.followStart(a.Start)
+}
+
+// acceptPurge checks that the batches of a may follow what the log holds (replication.md 10.9).
+func (r *Replica) acceptPurge(a *Answer) error {
+	own, _ := r.log.Purged()
+	if a.Purge.Below <= a.From && own <= a.From {
+		return nil
+	}
+	r.mu.Lock()
+	below, err := r.core.AcceptPurge(a.Purge, own)
+	r.outdated = err != nil
+	r.mu.Unlock()
+	if err != nil {
+		return err
+	}
+	return r.log.SetPurged(below)
+}
+
+// Outdated reports whether this follower cannot catch up because of core.ErrOutdated. Its owner then replaces it by an
+// empty replica.
+func (r *Replica) Outdated() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.outdated
 }
 
 // checkAnswer finds out whether the fetch that a answers is still the one that matters. The role cannot
@@ -73,9 +104,13 @@ func (r *Replica) checkAnswer(a *Answer) error {
 func (r *Replica) truncate(diverging core.EpochEnd) error {
 	r.mu.Lock()
 	to, err := r.core.Truncation(diverging)
+	unclean := r.core.MayLoseAcknowledged()
 	r.mu.Unlock()
 	if err != nil {
 		return err
+	}
+	if unclean && to < r.log.EndOffset() {
+		r.log.SaveTail(to)
 	}
 	if err := r.log.TruncateTo(to); err != nil {
 		return err
@@ -107,15 +142,28 @@ func (r *Replica) appendReplicated(batches []byte) error {
 		}
 		rest = after
 	}
+	if err := r.alignStart(record.Batch(batches).BaseOffset()); err != nil {
+		return err
+	}
 	_, err := r.log.Append(batches, log.AppendOptions{Replicated: true})
 	return err
 }
 
+// alignStart lets an empty log begin at the first batch that the leader sent. DeleteRecords can leave the leader's start
+// in the middle of a batch, which is copied whole; followStart then hides its deleted records again.
+func (r *Replica) alignStart(base int64) error {
+	if end := r.log.EndOffset(); base >= end || end != r.log.StartOffset() {
+		return nil
+	}
+	return r.restartAt(base)
+}
+
 // followHW takes over what the leader knows to be committed, as far as it is here (replication.md 8.4).
-func (r *Replica) followHW(leader int64) {
+func (r *Replica) followHW(leader int64, openBeforeStart bool) {
 	r.mu.Lock()
 	var woken []Waker
-	if r.core.FollowHW(leader) {
+	ended := r.openBeforeStart && !openBeforeStart
+	if r.openBeforeStart = openBeforeStart; r.core.FollowHW(leader) || ended {
 		r.log.SetHighWatermark(r.core.HighWatermark())
 		woken = r.wakers.take()
 	}
@@ -147,11 +195,15 @@ func (r *Replica) Restart(a Answer) error {
 	if err := r.checkAnswer(&a); err != nil {
 		return err
 	}
-	if err := r.log.Reset(a.Start); err != nil {
+	return r.restartAt(a.Start)
+}
+
+func (r *Replica) restartAt(offset int64) error {
+	if err := r.log.Reset(offset); err != nil {
 		return err
 	}
 	r.mu.Lock()
-	r.core.Restarted(a.Start)
+	r.core.Restarted(offset)
 	r.mu.Unlock()
 	return nil
 }

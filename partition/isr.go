@@ -95,8 +95,20 @@ func (r *Replica) ReadForFollower(q FollowerRead) (ReadResult, error) {
 	if err != nil || result.Diverging != nil || q.From >= result.Offsets.End {
 		return result, err
 	}
-	result.View, err = r.log.Read(q.From, result.Offsets.End, q.MaxBytes, q.AtLeastOne)
-	return result, err
+	for { // until no compaction has purged during the read, so that the count is that of the batches
+		_, before := r.log.Purged()
+		if result.View, err = r.log.Read(q.From, result.Offsets.End, q.MaxBytes, q.AtLeastOne); err != nil {
+			return result, err
+		}
+		below, count := r.log.Purged()
+		if below > q.From {
+			result.Purge = core.Purge{Below: below, Count: count}
+		}
+		if count == before {
+			return result, nil
+		}
+		result.View.Release()
+	}
 }
 
 func (r *Replica) acceptFetch(q *FollowerRead) (ReadResult, error) {

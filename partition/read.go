@@ -33,6 +33,8 @@ type ReadResult struct {
 	Next int64
 	// Diverging, if not nil, is where the reader's history and ours part; then there are no records.
 	Diverging *core.EpochEnd
+	// Purge is set for a follower that reads from a part of the log which lacks tombstones or markers.
+	Purge core.Purge
 }
 
 // Read returns the batches from the one with the first record at or behind req.From up to what the isolation level shows.

@@ -79,6 +79,10 @@ type Replica struct {
 
 	starts map[int32]int64 // while this replica leads: where the logs of its followers start, as they said in this epoch
 	start  int64           // where its own log starts, as far as waiting followers were woken for it
+
+	// What the leader's last response showed while this replica follows.
+	outdated        bool // see Outdated
+	openBeforeStart bool // see Answer
 }
 
 // ackEntry is who waits for an acknowledgement, and of what.
@@ -127,7 +131,7 @@ func (r *Replica) Lead(self int32, view core.View, now time.Time) error {
 	}
 	r.mu.Lock()
 	r.core.Lead(self, view, now)
-	r.starts = map[int32]int64{}
+	r.starts, r.openBeforeStart = map[int32]int64{}, false
 	r.mu.Unlock()
 	r.logMoved() // alone in the ISR, the leader's own durable end is the high watermark
 	if view.Recovering {
@@ -150,6 +154,10 @@ func (r *Replica) adopt(view core.View, now time.Time) (known bool, _ error) {
 // startEpoch writes the epoch down. Without followers there is nobody who could learn of it before the
 // first batch makes it durable.
 func (r *Replica) startEpoch(view core.View) error {
+	purged, _ := r.log.Purged() // beyond the end if an unclean election has interrupted a rebuild
+	if err := r.log.SetPurged(min(purged, r.log.EndOffset())); err != nil {
+		return err
+	}
 	if err := r.log.StartEpoch(int32(view.LeaderEpoch)); err != nil || len(view.Replicas) <= 1 {
 		return err
 	}
@@ -207,6 +215,7 @@ func (r *Replica) Close() {
 func (r *Replica) stepDown(reason error, closing bool) {
 	r.mu.Lock()
 	waiters := r.core.StepDown(closing)
+	r.outdated = false
 	woken := append(r.wakers.take(), r.tails.take()...)
 	r.mu.Unlock()
 	for _, e := range waiters {
@@ -328,10 +337,14 @@ func (r *Replica) Offsets() Offsets {
 }
 
 func (r *Replica) offsetsLocked() Offsets {
+	unstable := r.log.FirstUnstableOffset()
+	if r.openBeforeStart {
+		unstable = r.log.StartOffset()
+	}
 	return Offsets{
 		Start:         r.log.StartOffset(),
 		HighWatermark: r.core.HighWatermark(),
-		LastStable:    min(r.core.HighWatermark(), r.log.FirstUnstableOffset()),
+		LastStable:    min(r.core.HighWatermark(), unstable),
 		End:           r.log.EndOffset(),
 		LeaderEpoch:   int32(r.core.Epoch()),
 		KnowsHW:       r.core.KnowsHW(),

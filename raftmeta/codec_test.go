@@ -78,6 +78,8 @@ func exampleCommands() []Command {
 		&AlterQuotas{[]Quota{exampleQuota(1e6), {}}},
 		&PutTenant{exampleTenant()},
 		&RemoveTenant{"tenant"},
+		&RegisterAfterCrash{RegisterBroker{ID: 1, Incarnation: testID(2), Levels: Levels{1, 4}}},
+		&ElectCompared{testID(4), []LeaderChoice{{1, 6, 2, 301, true}}},
 	}, exampleTxnCommands()...)
 }
 

@@ -11,6 +11,7 @@ func topicFields(c *coder, t *Topic) {
 	c.name(&t.Name)
 	c.strings(&t.Config)
 	list(c, &t.Partitions, 11, partitionFields)
+	unverifiedFields(c, t.Partitions)
 }
 
 func partitionFields(c *coder, p *Partition) {

@@ -79,6 +79,8 @@ const (
 	kindEndTxn
 	kindTendTxns
 	kindStageOffsets
+	kindRegisterAfterCrash
+	kindElectCompared
 )
 
 // newestVersion is that of the encodings of a kind that this release reads.
@@ -186,6 +188,10 @@ func newCommand(k kind) Command {
 		return &TendTxns{}
 	case kindStageOffsets:
 		return &StageOffsets{}
+	case kindRegisterAfterCrash:
+		return &RegisterAfterCrash{}
+	case kindElectCompared:
+		return &ElectCompared{}
 	}
 	return nil
 }

@@ -60,13 +60,15 @@ func (x *RegisterBroker) fields(c *coder) {
 	}
 }
 
-func (x *RegisterBroker) apply(e *edit) (Result, error) {
+func (x *RegisterBroker) apply(e *edit) (Result, error) { return x.register(e, false) }
+
+func (x *RegisterBroker) register(e *edit, crashed bool) (Result, error) {
 	if x.ID < 0 || x.Incarnation.IsZero() {
 		return Result{}, ErrInvalidRequest
 	}
 	old, known := e.broker(x.ID)
 	lost := suspicionOf(x.SuspectPartitions)
-	lost.all = x.Suspect
+	lost.all, lost.crashed = x.Suspect, crashed
 	draining := false
 	switch {
 	case !known && x.Previous != 0: // it was removed meanwhile

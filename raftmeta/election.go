@@ -85,6 +85,7 @@ func (e *edit) electAndCount(t *Topic, old, p *Partition) bool {
 		e.elect(t, p)
 	}
 	e.completeReassignment(t, p)
+	p.Unverified = common(p.ELR, p.Unverified)
 	if p.equal(old) {
 		return false
 	}
@@ -100,13 +101,15 @@ func (p *Partition) equal(q *Partition) bool {
 	return p.Leader == q.Leader && p.LeaderEpoch == q.LeaderEpoch && p.PartitionEpoch == q.PartitionEpoch &&
 		p.Recovering == q.Recovering && p.UncleanEpoch == q.UncleanEpoch &&
 		slices.Equal(p.Replicas, q.Replicas) && slices.Equal(p.Adding, q.Adding) && slices.Equal(p.Removing, q.Removing) &&
-		slices.Equal(p.ISR, q.ISR) && slices.Equal(p.ELR, q.ELR) && slices.Equal(p.LastKnownELR, q.LastKnownELR)
+		slices.Equal(p.ISR, q.ISR) && slices.Equal(p.ELR, q.ELR) && slices.Equal(p.LastKnownELR, q.LastKnownELR) &&
+		slices.Equal(p.Unverified, q.Unverified)
 }
 
 // suspicion says of which partitions a broker may have lost acknowledged data.
 type suspicion struct {
 	all        bool
 	partitions map[TopicPartition]bool
+	crashed    bool // no loss is known elsewhere, but the disk may have dropped synced writes
 }
 
 func suspicionOf(partitions []TopicPartition) suspicion {
@@ -141,6 +144,9 @@ func (e *edit) fence(id int32, suspect suspicion) {
 				isr = minus(isr, []int32{id})
 			}
 			p.setISR(isr, suspects, e.minInSync(t, len(p.Replicas)))
+			if suspect.crashed && len(p.Replicas) > 1 {
+				p.Unverified = append(slices.Clip(p.Unverified), id)
+			}
 		})
 	})
 	e.assignOrphanedShards()
@@ -175,12 +181,12 @@ func (e *edit) electWaiting() {
 }
 
 // elect chooses a leader for a partition that has none: the first of its replicas that is in sync and
-// active; only if none is in sync, the first that is eligible and active, which is then the whole ISR.
-// Anybody else could lack committed records, and gets in only where the topic allows that.
+// active; only if none is in sync, the first that is eligible, verified and active, which is then the whole ISR.
+// Any other could lack committed records, and is elected only after a comparison, or where the topic allows the loss.
 func (e *edit) elect(t *Topic, p *Partition) {
 	candidates := p.ISR
 	if len(candidates) == 0 {
-		candidates = p.ELR
+		candidates = minus(p.ELR, p.Unverified)
 	}
 	if mutant.On(mutant.ElectOutsideISR) && len(p.ISR) > 0 || mutant.On(mutant.ELRForgotten) && len(p.ISR) == 0 {
 		candidates = p.Replicas
@@ -189,7 +195,7 @@ func (e *edit) elect(t *Topic, p *Partition) {
 	switch {
 	case p.Leader != NoLeader && len(p.ISR) == 0:
 		p.setISR([]int32{p.Leader}, nil, e.minInSync(t, len(p.Replicas)))
-	case p.Leader == NoLeader && e.unclean(t):
+	case p.Leader == NoLeader && e.unclean(t) && e.firstActive(p.ELR, p.Unverified) == NoLeader:
 		if id := e.firstActive(p.Replicas, p.Replicas); id != NoLeader {
 			p.electUncleanly(id)
 		}

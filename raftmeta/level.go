@@ -19,8 +19,11 @@ const (
 	SecurityLevel = 2
 	// TransactionLevel brought transactions, and groups of the consumer protocol (KIP-848).
 	TransactionLevel = 3
-	// newestLevel is the last that this release knows. Whoever adds a level says here what came with it.
-	newestLevel = TransactionLevel
+	// ComparisonLevel brought the comparison of logs after a crash (RegisterAfterCrash, ElectCompared), and followers
+	// that rebuild a replica which has missed a tombstone.
+	ComparisonLevel = 4
+	// newestLevel is the last that this release knows.
+	newestLevel = ComparisonLevel
 )
 
 // SupportedLevels are those that this release knows.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -35,7 +36,7 @@ func Examine(dir string, logger *slog.Logger) (r Remains, err error) {
 // other may ever come back with the log that it has: two groups would then each be the cluster.
 //
 // Entries that may not have been committed count as committed, and those that only lost servers held are
-// lost. It returns the table that the server then starts from. After an error nothing has changed, or the
+// lost: see AfterRollback. It returns the table that the server then starts from. After an error nothing has changed, or the
 // same call finishes what was begun.
 func Recover(dir, serverID string, logger *slog.Logger) (im *Image, err error) {
 	return recoverAlone(dir, serverID, logger, false)
@@ -61,12 +62,10 @@ func recoverAlone(dir, serverID string, logger *slog.Logger, salvaged bool) (im 
 		return nil, fmt.Errorf("recover %s: server %s is none of its members", dir, serverID)
 	}
 	machine := d.machine()
-	var applied raft.FSM = machine
-	if salvaged {
-		applied = salvagedFSM{machine}
-	}
+	now := time.Now()
+	applied, snapshots := rolledBackFSM{machine, now}, jumpingSnapshots{d.snapshots, jumpAt(now)}
 	err = contained(func() error {
-		return raft.RecoverCluster(d.config, applied, d.store, d.store, d.snapshots, d.transport(), raft.Configuration{Servers: []raft.Server{self}})
+		return raft.RecoverCluster(d.config, applied, d.store, d.store, snapshots, d.transport(), raft.Configuration{Servers: []raft.Server{self}})
 	})
 	if err != nil && !errors.Is(machine.halted, ErrUnsupportedCommand) {
 		err = damaged(dir, err)
@@ -75,6 +74,30 @@ func recoverAlone(dir, serverID string, logger *slog.Logger, salvaged bool) (im 
 		return nil, fmt.Errorf("recover %s: %w", dir, err)
 	}
 	return machine.feed.image.Load(), nil
+}
+
+// rolledBackFSM applies AfterRollback to the image from which a recovery makes its snapshot.
+type rolledBackFSM struct {
+	*fsm
+	now time.Time
+}
+
+func (f rolledBackFSM) Snapshot() (raft.FSMSnapshot, error) {
+	f.feed.publish(AfterRollback(f.feed.image.Load(), f.now), &dirtySet{all: true})
+	return f.fsm.Snapshot()
+}
+
+// jumpingSnapshots stores the snapshot of a recovery under an index that the lost entries cannot have reached. The
+// Raft log continues after it.
+type jumpingSnapshots struct {
+	raft.SnapshotStore
+	jump jump
+}
+
+func (s jumpingSnapshots) Create(
+	version raft.SnapshotVersion, index, term uint64, members raft.Configuration, membersIndex uint64, t raft.Transport,
+) (raft.SnapshotSink, error) {
+	return s.SnapshotStore.Create(version, s.jump.counter(index), term, members, membersIndex, t)
 }
 
 // remains is an open directory of a server that is not running.

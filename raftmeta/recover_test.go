@@ -29,7 +29,7 @@ func TestRecoverAfterLosingTheMajority(t *testing.T) {
 	if _, err := Recover(dir, survivor, nil); err == nil {
 		t.Fatal("the directory of a running server was recovered")
 	}
-	want, hash := describe(c.nodes[survivor].Image()), c.nodes[survivor].Image().Hash()
+	before := c.nodes[survivor].Image()
 	for id, n := range c.nodes {
 		if err := n.Close(); err != nil {
 			t.Fatal(err)
@@ -48,21 +48,31 @@ func TestRecoverAfterLosingTheMajority(t *testing.T) {
 	if _, err := Recover(dir, "9-stranger", nil); err == nil {
 		t.Error("a server recovered a group that it is no member of")
 	}
+	var recovered *Image
 	for range 2 { // an interrupted recovery is repeated
-		im, err := Recover(dir, survivor, nil)
-		if err != nil {
+		if recovered, err = Recover(dir, survivor, nil); err != nil {
 			t.Fatal(err)
 		}
-		if im.Hash() != hash {
-			t.Fatalf("the recovered table differs: %s", cmp.Diff(want, describe(im)))
+		kept, _ := recovered.TopicByID(topic.ID)
+		if kept == nil || kept.Partitions[0].LeaderEpoch < epochMargin || committedGroups(recovered) != committedGroups(before) {
+			t.Fatalf("the recovered table differs: %s", cmp.Diff(describe(before), describe(recovered)))
 		}
 	}
 	c.start(t, survivor)
 	alone := c.leader(t)
-	if got := describe(alone.Image()); !cmp.Equal(got, want) {
+	if got, want := describe(alone.Image()), describe(recovered); got != want {
 		t.Fatalf("the table after the start differs: %s", cmp.Diff(want, got))
 	}
-	c.propose(t, commitOf("g", topic.ID, 43))
+	first, _ := recovered.Broker(1)
+	if index := c.propose(t, &ActivateBroker{first.ID, first.Epoch}).Index; index < r.LastIndex+eraMargin<<eraBits {
+		t.Errorf("the log goes on at index %d, which lost entries may have had", index)
+	}
+	commitOffset := func(offset int64) {
+		cmd := commitOf("g", topic.ID, offset)
+		cmd.CoordEpoch = alone.Image().Shard(ShardOf("", "g")).Epoch
+		c.propose(t, cmd)
+	}
+	commitOffset(43)
 
 	// A wiped server comes back as another one.
 	o := aloneOptions(t, t.TempDir())
@@ -77,7 +87,7 @@ func TestRecoverAfterLosingTheMajority(t *testing.T) {
 	if err := alone.Promote(testContext(t), joiner); err != nil {
 		t.Fatal(err)
 	}
-	c.propose(t, commitOf("g", topic.ID, 44))
+	commitOffset(44)
 	c.catchUp(t)
 	if members, err := alone.Members(); err != nil || len(members) != 2 {
 		t.Errorf("members %+v, %v", members, err)

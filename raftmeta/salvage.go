@@ -72,28 +72,6 @@ func withoutGaps(found map[uint64]*raft.Log, index, term uint64) (logs []*raft.L
 // maxGap is more entries than a damaged page or two can hold.
 const maxGap = 1 << 20
 
-// salvagedFSM raises all leader epochs before the table is written down: with the entries of the last elections some may
-// be lower than in the partitions' logs, which would refuse to be led in them.
-type salvagedFSM struct{ *fsm }
-
-// salvagedEpochs is more than the elections that are lost.
-const salvagedEpochs = 1_000
-
-func (f salvagedFSM) Snapshot() (raft.FSMSnapshot, error) {
-	e := newEdit(f.feed.image.Load())
-	for t := range f.feed.image.Load().AllTopics() {
-		raised := *t
-		raised.Partitions = slices.Clone(t.Partitions)
-		for i := range raised.Partitions {
-			raised.Partitions[i].LeaderEpoch += salvagedEpochs
-			raised.Partitions[i].PartitionEpoch++
-		}
-		e.putTopic(&raised)
-	}
-	f.feed.publish(e.done(), &e.dirty)
-	return f.fsm.Snapshot()
-}
-
 // readableSnapshot names the newest snapshot that can be restored by its last entry; both are 0 if there is none.
 func readableSnapshot(dir string) (index, term uint64, err error) {
 	if _, err := os.Stat(filepath.Join(dir, "snapshots")); errors.Is(err, fs.ErrNotExist) {

@@ -115,9 +115,11 @@ func TestSalvage(t *testing.T) {
 	}
 	n := openReady(t, aloneOptions(t, dir))
 	topic, known := n.Image().Topic("", "a")
-	if kept := committedGroups(n.Image()); !known || topic.Partitions[0].LeaderEpoch < salvagedEpochs || kept != committedGroups(want) {
+	if kept := committedGroups(n.Image()); !known || topic.Partitions[0].LeaderEpoch < epochMargin || kept != committedGroups(want) {
 		t.Errorf("topic %+v, %d of %d groups have their offset", topic, kept, committedGroups(want))
 	}
+	broker, _ := n.Image().Broker(1)
+	mustPropose(t, n, &ActivateBroker{broker.ID, broker.Epoch})
 	mustPropose(t, n, &CreateTopic{ID: testID(2), Name: "b", Assignments: [][]int32{{1}}})
 
 	for at := 2 * page; at < len(data); at += page {

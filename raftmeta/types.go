@@ -47,6 +47,7 @@ type Partition struct {
 	PartitionEpoch int32   // +1 with every change of this struct
 	UncleanEpoch   int32   // leader epoch of the newest unclean or recovery election, -1 if there was none
 	Recovering     bool    // elected uncleanly; the ISR may not grow until the leader reports that it has recovered
+	Unverified     []int32 // members of ELR that have crashed since: elected only after a comparison of the logs (11.6)
 }
 
 // NoLeader is the leader of a partition that has none.

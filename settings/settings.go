@@ -11,6 +11,10 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
+// Bootstrap names the broker resource that holds the defaults which a cluster chose when it was created. They apply on
+// each node that was not started with another value. Clients cannot alter them, because the name is not a broker id.
+const Bootstrap = "bootstrap"
+
 // Settings are those of one node. Until it follows the metadata, they are what the node was started with.
 type Settings struct {
 	nodeID int32
@@ -67,6 +71,10 @@ func (s *Settings) Layers() config.Layers {
 		Static:         s.static,
 		DynamicDefault: img.Config(raftmeta.BrokerResource, ""),
 		Dynamic:        img.Config(raftmeta.BrokerResource, strconv.Itoa(int(s.nodeID))),
+	}
+	if defaults := img.Config(raftmeta.BrokerResource, Bootstrap); len(defaults) > 0 {
+		layers.Static = maps.Clone(defaults)
+		maps.Copy(layers.Static, s.static)
 	}
 	if self, ok := img.Broker(s.nodeID); ok && self.Draining {
 		dynamic := map[string]string{config.Draining: "true"} // shown as the config by which it was set

@@ -9,6 +9,7 @@
 //	markers.go      has the markers of decided transactions written, and writes those that others ask for
 //	tend.go         looks ten times a second for what has timed out, lacks markers, or has expired
 //	member.go       brings partitions and groups of this node into a transaction
+//	rollback.go     ends the transactions that a rollback of the metadata has forgotten
 //	hanging.go      finds open transactions that no coordinator knows
 //
 // All that a Coordinator remembers is which markers are written. If that is lost they are written again.

@@ -117,9 +117,12 @@ func (o Order) Mark(image func() *raftmeta.Image, p raftmeta.TopicPartition, r *
 	if err == nil {
 		_, err = r.AppendIf(batch, acks, acked(done), func(leaderEpoch int32) (log.AppendOptions, error) {
 			img := image()
-			_, err := o.decided(img)
+			t, err := o.decided(img)
 			if err == nil {
 				err = leads(img, p, leaderEpoch)
+			}
+			if err == nil && isOvertaken(img, t, r.Log()) {
+				err = errLate
 			}
 			return log.AppendOptions{Decided: true}, err
 		})

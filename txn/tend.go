@@ -25,7 +25,7 @@ func (c *Coordinator) Run(ctx context.Context) error {
 	tick := time.NewTicker(tendEvery)
 	defer tick.Stop()
 	var expiries []raftmeta.Chore
-	for looked := c.o.Now(); ; {
+	for looked, orphansAt := c.o.Now(), c.o.Now(); ; {
 		select {
 		case <-ctx.Done():
 			return nil
@@ -33,6 +33,10 @@ func (c *Coordinator) Run(ctx context.Context) error {
 		}
 		c.forgetEndings()
 		img, now := c.o.Meta.Image(), c.o.Now()
+		if now.Sub(orphansAt) >= orphanCheck {
+			orphansAt = now
+			c.abortOrphans(ctx, img)
+		}
 		if img.TransactionCount() == 0 {
 			continue
 		}

@@ -34,6 +34,9 @@ func (s *Node) Cluster() httpapi.Cluster {
 		for i := range t.Partitions {
 			v.add(t, int32(i))
 		}
+		if slices.ContainsFunc(t.Partitions, func(p raftmeta.Partition) bool { return len(p.Replicas) == 1 }) {
+			v.out.SingleReplicaTopics++
+		}
 	}
 	v.countShards()
 	v.out.Brokers = []httpapi.Broker{}
@@ -86,7 +89,7 @@ func (v *clusterView) add(t *raftmeta.Topic, number int32) {
 		}
 		*to = append(*to, httpapi.ClusterPartition{
 			Tenant: t.Tenant, Topic: t.Name, Partition: number, Leader: p.Leader, Replicas: shown(p.Replicas), ISR: shown(p.ISR), MinISR: minISR,
-			ELR: shown(p.ELR), LastKnownELR: shown(p.LastKnownELR), Adding: shown(p.Adding), Removing: shown(p.Removing),
+			ELR: shown(p.ELR), Unverified: p.Unverified, LastKnownELR: shown(p.LastKnownELR), Adding: shown(p.Adding), Removing: shown(p.Removing),
 		})
 	}
 	is, counts := conditionOf(p, minISR), &v.out.Counts

@@ -100,7 +100,7 @@ func logKeys() []*Key {
 func requestKeys() []*Key {
 	return []*Key{
 		key("num.partitions", TypeInt, "1", "Partitions of a topic that is created without a number.", atLeast(1), readOnly),
-		key("default.replication.factor", TypeInt, "1", "Replicas of a topic that is created without a number.", between(1, 32767), readOnly),
+		key("default.replication.factor", TypeInt, "1", "Replication factor of a topic that is created without one. The default is 3 in a cluster that was bootstrapped by three or more nodes.", between(1, 32767), readOnly),
 		key("auto.create.topics.enable", TypeBoolean, "true", "Whether a metadata request for a missing topic creates it.", readOnly),
 		key("delete.topic.enable", TypeBoolean, "true", "Whether topics can be deleted.", readOnly),
 		key("fetch.max.bytes", TypeInt, "57671680", "Most bytes one fetch response carries; a first batch larger than that is sent all the same.", atLeast(1024), readOnly),
@@ -128,6 +128,7 @@ func replicationKeys() []*Key {
 		key("auto.leader.rebalance.enable", TypeBoolean, "true", "Whether leadership returns to preferred replicas by itself. The controller's setting counts.", readOnly),
 		// 5 s, not Kafka's 300: a move costs a few milliseconds here.
 		key("leader.imbalance.check.interval.seconds", TypeLong, "5", "How often the controller looks for leaders and coordinators to move back, in s.", between(1, 86_400), readOnly),
+		key("unclean.recovery.timeout.ms", TypeLong, "30000", "How long the controller waits after a crash for replicas that are down, before it elects a leader from the logs that it could compare. The controller's setting applies.", atLeast(1), readOnly),
 		nullable("replica.selector.class", TypeString, "Which replica a consumer is sent to. Null: the leader. "+rackSelector+": one in its client.rack.", oneOf(rackSelector), readOnly),
 	}
 }

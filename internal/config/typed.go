@@ -164,6 +164,7 @@ type BrokerConfig struct {
 	RackAwareFetch               bool  // replica.selector.class
 	LeaderRebalance              bool
 	LeaderRebalanceInterval      time.Duration
+	UncleanRecoveryTimeout       time.Duration
 
 	RetentionCheckInterval time.Duration
 	CleanerEnable          bool
@@ -218,6 +219,7 @@ func (r *Resolved) Broker() BrokerConfig {
 		LeaderThrottle:                r.value("leader.replication.throttled.rate").i,
 		LeaderRebalance:               r.value("auto.leader.rebalance.enable").b,
 		LeaderRebalanceInterval:       time.Duration(r.value("leader.imbalance.check.interval.seconds").i) * time.Second,
+		UncleanRecoveryTimeout:        r.Millis("unclean.recovery.timeout.ms"),
 		RackAwareFetch:                r.value("replica.selector.class").text == rackSelector,
 		RetentionCheckInterval:        r.Millis("log.retention.check.interval.ms"),
 		CleanerEnable:                 r.value("log.cleaner.enable").b,

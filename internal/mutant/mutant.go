@@ -8,41 +8,48 @@ type Bug string
 
 // The bugs, each with the rule that it breaks.
 const (
-	AckBeforeHW           Bug = "ack-before-hw"           // 7.3: acks=all answered once the leader has it
-	AckInAnotherEpoch     Bug = "ack-in-another-epoch"    // 7.3: a waiter outlives the epoch it appended in
-	HWIgnoresFollowers    Bug = "hw-ignores-followers"    // 8.1
-	HWFromCommittedISR    Bug = "hw-from-committed-isr"   // 9.2: a proposed member is not waited for
-	ShrinkCountsAtOnce    Bug = "shrink-counts-at-once"   // 9.2: a member proposed out is not waited for
-	HWBelowMin            Bug = "hw-below-min"            // 8.1: raised while the ISR is below min (I10)
-	OldRunFetch           Bug = "old-run-fetch"           // 10.2, I11: a fetch of an earlier run of the broker counts
-	HWKnownAtOnce         Bug = "hw-known-at-once"        // 8.3: a new leader takes its own high watermark for the true one
-	AppendBelowMin        Bug = "append-below-min"        // 7.1
-	HWFalls               Bug = "hw-falls"                // 8.3
-	JoinBelowHW           Bug = "join-below-hw"           // 9.1 (a)
-	JoinBelowEpochStart   Bug = "join-below-epoch-start"  // 9.1 (b)
-	JoinWithoutFetch      Bug = "join-without-fetch"      // 9.1 (c)
-	JoinOldBrokerEpoch    Bug = "join-old-broker-epoch"   // 9.1 (e): an earlier run of the broker had caught up
-	AdoptOwnProposal      Bug = "adopt-own-proposal"      // 9.4: the answer is taken for the entry
-	RefusalForgets        Bug = "refusal-forgets"         // 9.4: a refused proposal may still be accepted from a copy
-	NoTruncation          Bug = "no-truncation"           // 10.3
-	TruncateToHW          Bug = "truncate-to-hw"          // KIP-101: by high watermark, not by epoch
-	StaleEpochFetch       Bug = "stale-epoch-fetch"       // 10.2: a fetch of an older epoch is served and counted
-	NoDivergenceCheck     Bug = "no-divergence-check"     // 10.2
-	DivergenceMovesState  Bug = "divergence-moves-state"  // 10.2, I12: a diverging fetch counts
-	HWBeforeTruncation    Bug = "hw-before-truncation"    // 10.3: a diverging answer's high watermark is taken
-	StaleAnswerAppended   Bug = "stale-answer-appended"   // 10.3: an answer of an earlier assignment is used
-	FollowerHWPastEnd     Bug = "follower-hw-past-end"    // 8.4
-	EarlierLeaderCompares Bug = "earlier-leader-compares" // I18: a former leader tells a reader of later records where histories part
-	ElectOutsideISR       Bug = "elect-outside-isr"       // 11.1
-	ElectKeepsEpoch       Bug = "elect-keeps-epoch"       // 11.2
-	ELRKeepsSuspect       Bug = "elr-keeps-suspect"       // 9.5, I16
-	LostPartCounts        Bug = "lost-part-counts"        // 14.4, I16: a replica that has lost a part of its log is taken for complete
-	ELRForgotten          Bug = "elr-any-replica"         // 9.5: whoever is in the replica list is eligible
-	AlterIgnoresEpoch     Bug = "alter-ignores-epoch"     // 9.3: partition epoch not compared
-	AlterAdmitsFenced     Bug = "alter-admits-fenced"     // 9.3: members need not be active in their epoch
-	FenceKeepsISR         Bug = "fence-keeps-isr"         // I14
-	ReassignDropsEarly    Bug = "reassign-drops-early"    // 13.1, I28: complete before the new replicas are in sync
-	ShardEpochNotChecked  Bug = "shard-epoch-unchecked"   // 18.1, I43: a former coordinator's commands take effect
+	AckBeforeHW              Bug = "ack-before-hw"               // 7.3: acks=all answered once the leader has it
+	AckInAnotherEpoch        Bug = "ack-in-another-epoch"        // 7.3: a waiter outlives the epoch it appended in
+	HWIgnoresFollowers       Bug = "hw-ignores-followers"        // 8.1
+	HWFromCommittedISR       Bug = "hw-from-committed-isr"       // 9.2: a proposed member is not waited for
+	ShrinkCountsAtOnce       Bug = "shrink-counts-at-once"       // 9.2: a member proposed out is not waited for
+	HWBelowMin               Bug = "hw-below-min"                // 8.1: raised while the ISR is below min (I10)
+	OldRunFetch              Bug = "old-run-fetch"               // 10.2, I11: a fetch of an earlier run of the broker counts
+	HWKnownAtOnce            Bug = "hw-known-at-once"            // 8.3: a new leader takes its own high watermark for the true one
+	AppendBelowMin           Bug = "append-below-min"            // 7.1
+	HWFalls                  Bug = "hw-falls"                    // 8.3
+	JoinBelowHW              Bug = "join-below-hw"               // 9.1 (a)
+	JoinBelowEpochStart      Bug = "join-below-epoch-start"      // 9.1 (b)
+	JoinWithoutFetch         Bug = "join-without-fetch"          // 9.1 (c)
+	JoinOldBrokerEpoch       Bug = "join-old-broker-epoch"       // 9.1 (e): an earlier run of the broker had caught up
+	AdoptOwnProposal         Bug = "adopt-own-proposal"          // 9.4: the answer is taken for the entry
+	RefusalForgets           Bug = "refusal-forgets"             // 9.4: a refused proposal may still be accepted from a copy
+	NoTruncation             Bug = "no-truncation"               // 10.3
+	TruncateToHW             Bug = "truncate-to-hw"              // KIP-101: by high watermark, not by epoch
+	StaleEpochFetch          Bug = "stale-epoch-fetch"           // 10.2: a fetch of an older epoch is served and counted
+	NoDivergenceCheck        Bug = "no-divergence-check"         // 10.2
+	DivergenceMovesState     Bug = "divergence-moves-state"      // 10.2, I12: a diverging fetch counts
+	HWBeforeTruncation       Bug = "hw-before-truncation"        // 10.3: a diverging answer's high watermark is taken
+	StaleAnswerAppended      Bug = "stale-answer-appended"       // 10.3: an answer of an earlier assignment is used
+	FollowerHWPastEnd        Bug = "follower-hw-past-end"        // 8.4
+	EarlierLeaderCompares    Bug = "earlier-leader-compares"     // I18: a former leader tells a reader of later records where histories part
+	ElectOutsideISR          Bug = "elect-outside-isr"           // 11.1
+	ElectKeepsEpoch          Bug = "elect-keeps-epoch"           // 11.2
+	ELRKeepsSuspect          Bug = "elr-keeps-suspect"           // 9.5, I16
+	LostPartCounts           Bug = "lost-part-counts"            // 14.4, I16: a replica that has lost a part of its log is taken for complete
+	ELRForgotten             Bug = "elr-any-replica"             // 9.5: whoever is in the replica list is eligible
+	AlterIgnoresEpoch        Bug = "alter-ignores-epoch"         // 9.3: partition epoch not compared
+	AlterAdmitsFenced        Bug = "alter-admits-fenced"         // 9.3: members need not be active in their epoch
+	FenceKeepsISR            Bug = "fence-keeps-isr"             // I14
+	ReassignDropsEarly       Bug = "reassign-drops-early"        // 13.1, I28: complete before the new replicas are in sync
+	ShardEpochNotChecked     Bug = "shard-epoch-unchecked"       // 18.1, I43: a former coordinator's commands take effect
+	CrashIsVerified          Bug = "crash-is-verified"           // 11.6, I50: an eligible leader is elected after a crash without a comparison
+	ComparisonSkipsAbsent    Bug = "comparison-skips-absent"     // 11.6, I50: the controller does not wait for a second log
+	LongestLogWins           Bug = "longest-log-wins"            // 11.6: a replica that is not eligible wins with a log that diverges
+	PurgeIgnored             Bug = "purge-ignored"               // 10.9, I51: a follower that has missed a tombstone keeps its log
+	PurgeNotInherited        Bug = "purge-not-inherited"         // 10.9, I51: a rebuilt replica forgets that its log lacks tombstones
+	RollbackKeepsEpochs      Bug = "rollback-keeps-epochs"       // 4.12, I52: a rollback issues epochs again
+	RollbackKeepsProducerIDs Bug = "rollback-keeps-producer-ids" // 4.12, I52: a rollback issues producer ids again
 )
 
 // All lists every bug.
@@ -52,5 +59,6 @@ var All = []Bug{
 	JoinOldBrokerEpoch, AdoptOwnProposal, RefusalForgets, NoTruncation, TruncateToHW, StaleEpochFetch,
 	NoDivergenceCheck, DivergenceMovesState, HWBeforeTruncation, StaleAnswerAppended, FollowerHWPastEnd, EarlierLeaderCompares,
 	ElectOutsideISR, ElectKeepsEpoch, ELRKeepsSuspect, LostPartCounts, ELRForgotten, AlterIgnoresEpoch, AlterAdmitsFenced, FenceKeepsISR,
-	ReassignDropsEarly, ShardEpochNotChecked,
+	ReassignDropsEarly, ShardEpochNotChecked, CrashIsVerified, ComparisonSkipsAbsent, LongestLogWins,
+	PurgeIgnored, PurgeNotInherited, RollbackKeepsEpochs, RollbackKeepsProducerIDs,
 }

@@ -38,7 +38,7 @@ func (r *Replica[W]) CheckAnswer(epoch LeaderEpoch, from int64) error {
 // then it calls Truncated. ErrWouldLoseCommitted forbids it.
 func (r *Replica[W]) Truncation(diverging EpochEnd) (to int64, _ error) {
 	to = max(TruncateTo(r.log.EpochEnd, diverging, r.hw), r.log.StartOffset())
-	if to < r.hw && r.uncleanEpoch <= r.log.LatestEpoch() {
+	if to < r.hw && !r.MayLoseAcknowledged() {
 		return 0, fmt.Errorf("%w: high watermark %d, the leader's epoch %d ends at %d", ErrWouldLoseCommitted, r.hw, diverging.Epoch, diverging.End)
 	}
 	if mutant.On(mutant.NoTruncation) {
@@ -46,6 +46,10 @@ func (r *Replica[W]) Truncation(diverging EpochEnd) (to int64, _ error) {
 	}
 	return to, nil
 }
+
+// MayLoseAcknowledged reports whether there was an unclean election that this log has not seen yet. A truncation may
+// then cut acknowledged records, also above the high watermark, which lags.
+func (r *Replica[W]) MayLoseAcknowledged() bool { return r.uncleanEpoch > r.log.LatestEpoch() }
 
 // Truncated notes that the log was cut.
 func (r *Replica[W]) Truncated() { r.hw = min(r.hw, r.log.EndOffset()) }

@@ -22,7 +22,9 @@ var (
 	// ErrWouldLoseCommitted means that the leader's history contradicts records which this replica knows
 	// to be committed, and that no unclean election explains it (replication.md 10.5).
 	ErrWouldLoseCommitted = errors.New("the leader lacks records that are committed here")
-	ErrOffsetOutOfRange   = errors.New("offset is not in the log")
+	// ErrOutdated means that a follower may have missed a tombstone or a transaction marker (replication.md 10.9).
+	ErrOutdated         = errors.New("compaction has removed tombstones or transaction markers that this replica has not fetched")
+	ErrOffsetOutOfRange = errors.New("offset is not in the log")
 	// ErrLaterHistory is an ErrUnknownEpoch: the reader has records of a later leader than this replica has heard of. Where
 	// there has been none, they are of an earlier topic of that name.
 	ErrLaterHistory = fmt.Errorf("%w: the reader has records of a later leader", ErrUnknownEpoch)
@@ -51,6 +53,7 @@ type Replica[W any] struct {
 	closed       bool
 	epoch        LeaderEpoch // the newest one heard of
 	uncleanEpoch LeaderEpoch // see Leadership
+	source       *copySource // see AcceptPurge
 	hw           int64
 	durable      waits[W] // for the leader's own copy
 	committed    waits[W] // for hw

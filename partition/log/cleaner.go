@@ -106,18 +106,20 @@ func assess(segments []sealedSegment, cleanedTo, stable int64, cfg compactionCon
 // compaction is one run of the cleaner over one log. It reads sealed segments and writes new ones
 // beside them; replace makes the log take a new one for a group of old ones.
 type compaction struct {
-	fs         vfs.FS
-	dir        string
-	cfg        compactionConfig
-	dedupBytes int64 // most memory for the offset map
-	budget     *ioBudget
-	now        time.Time
-	newest     map[int64]int64 // see batchFilter
-	txns       txnFilter
+	fs             vfs.FS
+	dir            string
+	cfg            compactionConfig
+	dedupBytes     int64 // most memory for the offset map
+	budget         *ioBudget
+	now            time.Time
+	newest         map[int64]int64 // see batchFilter
+	txns           txnFilter
+	keepTombstones bool // see batchFilter
 
 	// replace swaps the segments of group for the .cleaned files of the first one's base offset. It
 	// writes the manifest first; if it fails before, the .cleaned files are removed here. No aborted record is left below cleanedTo.
-	replace func(group []sealedSegment, cleanedTo int64) error
+	// purgedBelow is batchFilter's.
+	replace func(group []sealedSegment, cleanedTo, purgedBelow int64) error
 
 	scanner batchScanner
 	out     []byte
@@ -151,6 +153,7 @@ func (c *compaction) run(ctx context.Context, segments []sealedSegment, d dirtin
 		mappedTo:        mappedTo,
 		now:             c.now,
 		deleteRetention: c.cfg.deleteRetention,
+		keepTombstones:  c.keepTombstones,
 		newest:          c.newest,
 		txns:            c.txns,
 		builder:         record.NewBuilder(record.Spec{}),
@@ -253,6 +256,7 @@ func (c *compaction) cleanGroup(ctx context.Context, group []sealedSegment, filt
 			err = errors.Join(err, out.abandon())
 		}
 	}()
+	filter.purgedBelow = 0
 	changed, err := c.copyGroup(ctx, group, filter, out)
 	if err != nil || !changed {
 		return err
@@ -260,7 +264,7 @@ func (c *compaction) cleanGroup(ctx context.Context, group []sealedSegment, filt
 	if err := out.finish(ctx, c.budget); err != nil {
 		return err
 	}
-	if err := c.replace(group, filter.mappedTo); err != nil {
+	if err := c.replace(group, filter.mappedTo, filter.purgedBelow); err != nil {
 		return err
 	}
 	swapped = true

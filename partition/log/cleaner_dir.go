@@ -161,15 +161,16 @@ func (c *cleaner) compact(ctx context.Context, l *Log) (CleanStats, error) {
 		return CleanStats{}, fmt.Errorf("compact %s: %w", l.id, err)
 	}
 	run := &compaction{
-		fs:         c.dir.fs,
-		dir:        l.path,
-		cfg:        compactionConfigOf(l.config()),
-		dedupBytes: c.dedupBytes,
-		budget:     c.budget,
-		now:        c.dir.retentionClock(),
-		newest:     newest,
-		txns:       txns,
-		replace:    l.replaceSegments,
+		fs:             c.dir.fs,
+		dir:            l.path,
+		cfg:            compactionConfigOf(l.config()),
+		dedupBytes:     c.dedupBytes,
+		budget:         c.budget,
+		now:            c.dir.retentionClock(),
+		newest:         newest,
+		txns:           txns,
+		keepTombstones: !l.mayPurge(),
+		replace:        l.replaceSegments,
 	}
 	started := c.dir.now()
 	stats, err := run.run(ctx, segments, d)

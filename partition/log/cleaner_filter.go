@@ -19,6 +19,8 @@ type batchFilter struct {
 
 	now             time.Time
 	deleteRetention int64 // ms that readers from the start get to see a tombstone (delete.retention.ms)
+	keepTombstones  bool  // even expired ones stay: see Log.SetPurgeCheck
+	purgedBelow     int64 // the offset after the last tombstone or marker that went from this group of segments; 0 if none
 
 	// newest has, for each live producer, the last offset of its newest batch. Such a batch stays, empty
 	// if need be: with it would go the last sequence number, and recognition of repeats.
@@ -53,6 +55,7 @@ func (f *batchFilter) apply(dst []byte, b record.Batch, hold bool) ([]byte, erro
 func (f *batchFilter) applyToMarker(dst []byte, b record.Batch, hold bool) ([]byte, error) {
 	needed := f.txns.needs(b) || b.Count() != 1
 	if !needed && !hold && f.txns.allInSync && f.expired(b) {
+		f.purgedBelow = b.NextOffset()
 		return dst, nil
 	}
 	f.stats.RecordsKept += int64(b.Count())
@@ -96,7 +99,7 @@ func (f *batchFilter) judge(b record.Batch) (kept int, freshTombstone bool, err 
 		return 0, false, nil
 	}
 	f.keep = f.keep[:0]
-	expired := f.expired(b)
+	expired := f.expired(b) && !f.keepTombstones
 	err = b.Each(cleanerLimits, func(r *record.Record) error {
 		keep := f.keepRecord(r, expired)
 		f.keep = append(f.keep, keep)
@@ -123,6 +126,7 @@ func (f *batchFilter) keepRecord(r *record.Record, expired bool) bool {
 	}
 	if r.Value == nil && expired {
 		f.stats.TombstonesRemoved++
+		f.purgedBelow = r.Offset + 1
 		return false
 	}
 	return true

@@ -154,7 +154,7 @@ func (w *cleanerWorld) list(t interface{ Fatal(...any) }) []sealedSegment {
 func (w *cleanerWorld) compaction(dedupBytes int64) *compaction {
 	return &compaction{
 		fs: w.m, dir: w.dir, cfg: w.cfg, dedupBytes: dedupBytes, now: w.now, newest: w.newest,
-		replace: func(group []sealedSegment, _ int64) error {
+		replace: func(group []sealedSegment, _, _ int64) error {
 			var bases []int64
 			for _, s := range group {
 				bases = append(bases, s.base)

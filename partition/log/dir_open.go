@@ -19,8 +19,9 @@ const (
 	metaFile           = "meta.properties"
 	failedFile         = "failed" // left by a run in which a write or sync failed
 	unknownBrokerEpoch = -1
-	strayKind          = "-stray"   // of a topic id that is unknown, or that another one has replaced
-	damagedKind        = "-damaged" // replaced by a copy from another replica
+	strayKind          = "-stray"     // of a topic id that is unknown, or that another one has replaced
+	damagedKind        = "-damaged"   // replaced by a copy from another replica
+	truncatedKind      = "-truncated" // see Log.SaveTail
 	deleteKind         = "-delete"
 )
 
@@ -106,9 +107,9 @@ func (d *Dir) loadMeta(clean bool) error {
 	}
 	d.sameBoot = d.options.BootID != "" && before.BootID == d.options.BootID
 	switch {
-	case failed:
+	case failed || before.Unreported.Suspect:
 		d.previous.Suspect = true
-	case clean || first:
+	case (clean || first) && !before.Unreported.Intact:
 		d.previous.Clean = true
 	case d.sameBoot:
 		d.previous.Intact = true
@@ -116,7 +117,10 @@ func (d *Dir) loadMeta(clean bool) error {
 		d.previous.Suspect = true
 	}
 	d.run = before
-	if d.sameBoot && !before.Unused {
+	if d.untold() && !d.previous.Clean {
+		d.run.Unreported = d.previous
+	}
+	if d.sameBoot && !before.Unused && d.run == before {
 		return nil // the file says what it would say
 	}
 	d.run.BootID = d.options.BootID

@@ -124,16 +124,10 @@ func (d *Dir) moveAway(path, kind string) (string, error) {
 	if err := d.Failed(); err != nil {
 		return "", err
 	}
-	id, err := uuid.New(nil)
+	to, err := asidePath(path, kind)
 	if err != nil {
 		return "", err
 	}
-	parent, name := filepath.Split(path)
-	suffix := "." + strings.ReplaceAll(id.String(), "-", "_") + kind // a '-' and a number at the end would be a partition's
-	if room := maxNameBytes - len(suffix); len(name) > room {
-		name = name[:room]
-	}
-	to := filepath.Join(parent, name+suffix)
 	if err := d.fs.Rename(path, to); err != nil {
 		if errors.Is(err, fs.ErrNotExist) {
 			return "", err
@@ -144,6 +138,17 @@ func (d *Dir) moveAway(path, kind string) (string, error) {
 		return "", err
 	}
 	return to, nil
+}
+
+// asidePath returns an unused name of some kind beside a log's directory.
+func asidePath(path, kind string) (string, error) {
+	id, err := uuid.New(nil)
+	if err != nil {
+		return "", err
+	}
+	parent, name := filepath.Split(path)
+	suffix := "." + strings.ReplaceAll(id.String(), "-", "_") + kind // a '-' and a number at the end would be a partition's
+	return filepath.Join(parent, name[:min(len(name), maxNameBytes-len(suffix))]+suffix), nil
 }
 
 // unlink is a file or directory to be removed when its time has come.

@@ -57,6 +57,9 @@ type Log struct {
 	doomed     atomic.Bool // it is being removed: checkpoints leave it out
 	cleaned    atomic.Int64
 
+	purgedBelow, purges atomic.Int64 // see Purged
+	purgeCheck          atomic.Pointer[func() bool]
+
 	// What the opening found out; it does not change later.
 	created    bool  // there was no directory
 	lack       *Lack // nil if nothing is known to be missing

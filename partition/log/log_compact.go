@@ -52,7 +52,7 @@ func (s *segment) firstBatchTime() (int64, error) {
 // replaceSegments puts the compacted segment whose files are there under .cleaned names, and are synced,
 // in the place of a run of sealed segments. After an error the log has the old ones; once the manifest
 // is written, what fails is the directory, and recovery finishes the swap.
-func (l *Log) replaceSegments(group []sealedSegment, cleanedTo int64) error {
+func (l *Log) replaceSegments(group []sealedSegment, cleanedTo, purgedBelow int64) error {
 	l.structure.Lock()
 	defer l.structure.Unlock()
 	if err := l.Failed(); err != nil {
@@ -75,13 +75,18 @@ func (l *Log) replaceSegments(group []sealedSegment, cleanedTo int64) error {
 		}
 		bases[i] = g.base
 	}
+	if purgedBelow > l.purgedBelow.Load() {
+		if err := l.savePurged(purgedBelow); err != nil {
+			return err
+		}
+	}
 	if err := l.dir.journal.forget(l, list[at:at+len(group)]); err != nil {
 		return err
 	}
 	if err := writeManifest(l.dir.fs, l.path, bases); err != nil {
 		return l.dir.stateError(err)
 	}
-	if err := l.swapIn(at, bases, cleanedTo); err != nil {
+	if err := l.swapIn(at, bases, cleanedTo, purgedBelow > 0); err != nil {
 		return l.dir.fail(fmt.Errorf("swap in compacted segment %d of %s: %w", bases[0], l.id, err))
 	}
 	return l.dir.stateError(l.saveAborted())
@@ -89,7 +94,7 @@ func (l *Log) replaceSegments(group []sealedSegment, cleanedTo int64) error {
 
 // swapIn carries out a manifest that is on disk. Readers wait: for the few syncs that it takes, the
 // names of the files and what the log knows of them do not agree.
-func (l *Log) swapIn(at int, bases []int64, cleanedTo int64) error {
+func (l *Log) swapIn(at int, bases []int64, cleanedTo int64, purges bool) error {
 	l.layout.Lock()
 	defer l.layout.Unlock()
 	old := l.list()[at : at+len(bases)]
@@ -130,6 +135,9 @@ func (l *Log) swapIn(at int, bases []int64, cleanedTo int64) error {
 	l.snapshots = slices.DeleteFunc(l.snapshots, func(offset int64) bool { return slices.Contains(bases[1:], offset) })
 	l.dir.unlinkLater(l.config().FileDeleteDelay, names...)
 	l.dir.metrics.compactions.Inc()
+	if purges {
+		l.purges.Add(1)
+	}
 	l.cleaned.Add(1) // readers get the new segments from here on
 	return nil
 }

@@ -231,6 +231,11 @@ func (r *recovery) finish() error {
 	if r.highWatermark > r.end {
 		l.suspect.Store(true) // replication.md 14.4, 6
 	}
+	if !r.fresh {
+		if err := l.loadPurged(); err != nil {
+			return err
+		}
+	}
 	if !l.dir.previous.Clean && !r.fresh {
 		// What this start finds, or no longer finds, may be so in memory alone: the name of a segment just
 		// rolled, a tail or a snapshot that was just cut off. The next sync has to cover it.

@@ -82,7 +82,7 @@ func (d *Dir) findStray(tenant, path string) {
 }
 
 func isAside(name string) bool {
-	return strings.HasSuffix(name, strayKind) || strings.HasSuffix(name, damagedKind)
+	return strings.HasSuffix(name, strayKind) || strings.HasSuffix(name, damagedKind) || strings.HasSuffix(name, truncatedKind)
 }
 
 // expireAside removes the directories that were moved aside a week ago, by the clock of retention.

@@ -41,6 +41,8 @@ type runInfo struct {
 	Run    string `json:"run,omitempty"`
 	Before string `json:"before,omitempty"`
 	Unused bool   `json:"unused,omitempty"` // none has taken part yet
+	// Unreported is how an earlier run ended, if the cluster has not been told yet that it was a crash.
+	Unreported Stop `json:"unreported,omitzero"`
 }
 
 // loadRun reads what the last run has left. Of one that left nothing nothing is known.
@@ -89,8 +91,8 @@ func (d *Dir) BeginRun(run, last uuid.ID) error {
 // Registered says that the cluster knows of this run, and of all that its logs may lack. From now on the witness follows the
 // logs.
 func (d *Dir) Registered() error {
-	if d.run.Unused {
-		d.run.Unused = false
+	if d.run.Unused || d.run.Unreported != (Stop{}) {
+		d.run.Unused, d.run.Unreported = false, Stop{}
 		if err := d.writeRun(); err != nil {
 			return err
 		}

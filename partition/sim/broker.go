@@ -11,9 +11,10 @@ import (
 
 // part is one partition, and what the judge knows of it.
 type part struct {
-	index  int
-	topic  uuid.ID
-	number int32
+	index         int
+	topic         uuid.ID
+	number        int32
+	comparedSince time.Duration // the controller's: since when it has awaited a comparison
 	truth
 }
 
@@ -28,6 +29,7 @@ type broker struct {
 	copies     map[int]*diskLog // by part: of earlier days
 	lost       map[int]bool     // by part: what was known of the log is not there
 	suspect    bool             // the last stop may have lost what was acknowledged
+	crashed    bool             // the last stop was not graceful
 	generation int              // counts the runs
 
 	up, paused, ticking bool
@@ -72,13 +74,16 @@ func (w *world) newBroker(id int32) *broker {
 	}
 }
 
-func (b *broker) registration() *raftmeta.RegisterBroker {
+func (b *broker) registration() raftmeta.Command {
 	cmd := &raftmeta.RegisterBroker{
 		ID: b.id, Incarnation: b.incarnation, StorageIDs: []uuid.ID{b.storage}, KafkaHost: "h", KafkaPort: 1, Suspect: b.suspect,
-		SuspectPartitions: b.lostParts(),
+		SuspectPartitions: b.lostParts(), Levels: raftmeta.SupportedLevels,
 	}
 	if previous, ok := b.image().Broker(b.id); ok {
 		cmd.Previous = previous.Epoch
+	}
+	if b.crashed {
+		return &raftmeta.RegisterAfterCrash{RegisterBroker: *cmd}
 	}
 	return cmd
 }
@@ -116,6 +121,9 @@ func (b *broker) tick() {
 		return
 	}
 	b.coordinate()
+	if w.plan.unclean && w.chance(0.05) { // only a rollback could issue them twice
+		b.propose(&raftmeta.AllocateProducerIDs{BrokerID: b.id, BrokerEpoch: epoch, Count: 1000}, func(raftmeta.Result, error) {})
+	}
 	for leader := range b.fetches {
 		b.fetchFrom(int32(leader))
 	}
@@ -171,7 +179,7 @@ func (b *broker) apply(index int) {
 	if _, ok := b.registered(); !ok {
 		return
 	}
-	b.suspect = false // it has been told
+	b.suspect, b.crashed = false, false // it has been told
 	clear(b.lost)
 	for _, pt := range b.w.parts {
 		b.reconcile(pt)
@@ -260,6 +268,7 @@ func (r *replica) lead(view core.View) {
 		return
 	}
 	r.stepDown()
+	r.log.purge.Below = min(r.log.purge.Below, r.log.EndOffset())
 	r.log.startEpoch(view.LeaderEpoch)
 	r.core.Lead(r.b.id, view, w.clock())
 	r.witness = make([]witness, w.plan.brokers+1)

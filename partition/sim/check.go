@@ -85,11 +85,11 @@ func (w *world) checkStep() {
 	}
 }
 
-// checkHolds (I4): a running member of isr and elr has everything committed, as durable as its mode says.
+// checkHolds (I4): a running, verified member of isr and elr has everything committed, as durable as its mode says.
 func (w *world) checkHolds(pt *part, members []int32) {
 	for _, id := range members {
 		b := w.brokers[id-1]
-		if !b.up || !b.current {
+		if !b.up || !b.current || slices.Contains(pt.now.Unverified, id) {
 			continue
 		}
 		end := int64(0)

@@ -3,6 +3,7 @@ package sim
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/chronik-stream/chronik/raftmeta"
 )
@@ -105,7 +106,11 @@ func (w *world) checkProducer(p *producer) {
 func (w *world) checkReplay() {
 	im := raftmeta.NewImage()
 	for i, cmd := range w.meta.entries {
-		im, _, _ = raftmeta.Apply(im, uint64(i+1), w.meta.terms[i], cmd)
+		if cmd == nil {
+			im = raftmeta.AfterRollback(w.meta.images[w.meta.rollbacks[i+1]], time.Time{})
+		} else {
+			im, _, _ = raftmeta.Apply(im, uint64(i+1), w.meta.terms[i], cmd)
+		}
 		if i%16 == 0 || i == len(w.meta.entries)-1 {
 			w.must(im.Hash() == w.meta.images[i+1].Hash(), "I20", "applied once more, entry %d leads to another table", i+1)
 		}

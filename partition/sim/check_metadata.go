@@ -32,6 +32,8 @@ func (w *world) checkCommit(before, after *raftmeta.Image, cmd raftmeta.Command,
 		switch c := cmd.(type) {
 		case *raftmeta.RegisterBroker:
 			w.checkRegistered(before, after, c)
+		case *raftmeta.RegisterAfterCrash:
+			w.checkRegistered(before, after, &c.RegisterBroker)
 		case *raftmeta.AlterPartition:
 			w.checkAltered(before, after, c)
 		case *raftmeta.PutGroup:
@@ -45,7 +47,8 @@ func (w *world) checkCommit(before, after *raftmeta.Image, cmd raftmeta.Command,
 func samePartition(a, b *raftmeta.Partition) bool {
 	return a.Leader == b.Leader && a.LeaderEpoch == b.LeaderEpoch && a.Recovering == b.Recovering &&
 		slices.Equal(a.Adding, b.Adding) && slices.Equal(a.Removing, b.Removing) && slices.Equal(a.Replicas, b.Replicas) &&
-		slices.Equal(a.ISR, b.ISR) && slices.Equal(a.ELR, b.ELR) && slices.Equal(a.LastKnownELR, b.LastKnownELR)
+		slices.Equal(a.ISR, b.ISR) && slices.Equal(a.ELR, b.ELR) && slices.Equal(a.LastKnownELR, b.LastKnownELR) &&
+		slices.Equal(a.Unverified, b.Unverified)
 }
 
 // checkEpochs (I22): epochs only rise, and with every change.
@@ -70,6 +73,10 @@ func (w *world) checkPlaces(pt *part, p *raftmeta.Partition, im *raftmeta.Image)
 // checkElection (I17): a new leader was in sync or eligible, or the election is on record as unclean. A
 // leader that shuts down goes in the very entry in which another joins the ISR.
 func (w *world) checkElection(pt *part, old, next *raftmeta.Partition, cmd raftmeta.Command) {
+	if _, compared := cmd.(*raftmeta.ElectCompared); compared && next.Leader != old.Leader {
+		w.checkCompared(pt, old, next)
+		return
+	}
 	if next.UncleanEpoch != old.UncleanEpoch {
 		w.must(w.plan.unclean, "I17", "p%d is led by b%d after an unclean election, which nobody allowed", pt.index, next.Leader)
 		w.must(next.UncleanEpoch == next.LeaderEpoch && next.LeaderEpoch == old.LeaderEpoch+1 && next.Recovering, "I17", "p%d: unclean election in epoch %d, on record is %d", pt.index, next.LeaderEpoch, next.UncleanEpoch)

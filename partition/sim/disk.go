@@ -32,6 +32,8 @@ type diskLog struct {
 	savedEpochs []epochStart // on disk
 	checkpoint  int64        // of the high watermark, on disk
 	sequences   map[int32]*sequences
+	removed     map[int64]bool // by compaction; only offsets of the log count
+	purge       core.Purge
 	syncing     bool
 	cuts        int // truncations: a sync from before one says nothing about what came after
 }
@@ -47,7 +49,7 @@ type seen struct {
 const rememberedBatches = 5
 
 func newDiskLog(syncMode bool) *diskLog {
-	return &diskLog{syncMode: syncMode, sequences: map[int32]*sequences{}}
+	return &diskLog{syncMode: syncMode, sequences: map[int32]*sequences{}, removed: map[int64]bool{}}
 }
 
 var _ core.Log = (*diskLog)(nil)
@@ -135,6 +137,7 @@ func (l *diskLog) append(records ...record) {
 		offset := l.EndOffset()
 		l.assignEpoch(r.epoch, offset)
 		l.records = append(l.records, r)
+		delete(l.removed, offset)
 		l.remember(r, offset)
 	}
 }

@@ -22,7 +22,11 @@ func (w *world) faultLater() {
 // fault does one bad thing, or one thing that an operator does.
 func (w *world) fault() {
 	b := w.brokers[w.rnd.IntN(len(w.brokers))]
-	switch w.rnd.IntN(19) {
+	kinds := 19
+	if w.plan.storageFaults {
+		kinds = 29
+	}
+	switch w.rnd.IntN(kinds) {
 	case 0, 1:
 		w.crash(b, noteCrash)
 	case 2, 3:
@@ -51,6 +55,12 @@ func (w *world) fault() {
 		w.shutDown(b)
 	case 18:
 		w.losePart(b)
+	case 19, 20:
+		w.blackout(b)
+	case 21:
+		w.rollBack()
+	default:
+		w.compact()
 	}
 }
 
@@ -117,6 +127,7 @@ func (w *world) crash(b *broker, how kind) {
 	w.stats.Crashes++
 	b.up, b.current, b.paused, b.inbox = false, false, false, nil
 	b.generation++
+	b.crashed = b.crashed || how != noteStop
 	b.incarnation = w.newID()
 	b.replicas, b.registering = nil, 0
 	clear(b.fetches)

@@ -25,6 +25,8 @@ type got struct {
 	records   []record
 	base      int64
 	hw, start int64
+	removed   []bool // for each record: compaction has removed it
+	purge     core.Purge
 	diverging *core.EpochEnd
 	err       error
 }
@@ -116,9 +118,10 @@ func (r *replica) replicate(asked *core.FetchPosition, a *got) (news bool) {
 		}
 		return r.truncate(*a.diverging)
 	}
-	if !r.appendReplicated(a) {
+	if !r.acceptPurge(a) || !r.appendReplicated(a) {
 		return false
 	}
+	w.checkTombstones(r, a)
 	old := r.core.HighWatermark()
 	if r.core.FollowHW(a.hw) {
 		w.note(noteFollowerHW, int(r.b.id), r.part.index, int(old), int(r.core.HighWatermark()))
@@ -142,9 +145,12 @@ func (r *replica) appendReplicated(a *got) bool {
 	for r.log.EndOffset() < a.base { // a log takes gaps, for compaction leaves them
 		r.log.records = append(r.log.records, record{epoch: -1, producer: noProducer})
 	}
-	for _, rec := range a.records {
+	for i, rec := range a.records {
 		w.checkRecord(r, rec, r.log.EndOffset())
 		r.log.append(rec)
+		if a.removed[i] {
+			r.log.removed[r.log.EndOffset()-1] = true
+		}
 	}
 	w.note(noteReplicated, int(r.b.id), r.part.index, int(a.base), int(r.log.EndOffset()), int(a.hw))
 	r.syncLater()

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/chronik-stream/chronik/raftmeta"
@@ -21,6 +22,7 @@ func (l *diskLog) clone() *diskLog {
 	c := *l
 	c.records, c.epochs, c.savedEpochs = slices.Clone(l.records), slices.Clone(l.epochs), slices.Clone(l.savedEpochs)
 	c.sequences = map[int32]*sequences{} // made anew when the copy is used
+	c.removed = maps.Clone(l.removed)
 	return &c
 }
 
@@ -46,6 +48,7 @@ func (w *world) losePart(b *broker) {
 	default:
 		how = 2
 		l.durable = l.start + w.rnd.Int64N(l.EndOffset()-l.start)
+		l.checkpoint = min(l.checkpoint, l.durable) // or the next start would suspect the other logs, too
 		l.recover(l.durable)
 	}
 	w.note(notePartLost, int(b.id), pt.index, how)

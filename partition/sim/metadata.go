@@ -17,10 +17,13 @@ type metadata struct {
 	entries []raftmeta.Command // entries[i] has index i+1
 	terms   []uint64           // of the entries
 	images  []*raftmeta.Image  // images[i] is the table after entry i
+
+	rollbacks map[int]int // by the index of a nil entry: the table that the cluster went back to
+	floor     int         // a rollback goes back no further
 }
 
 func (m *metadata) init() {
-	m.term = 1
+	m.term, m.rollbacks = 1, map[int]int{}
 	m.images = []*raftmeta.Image{raftmeta.NewImage()}
 }
 
@@ -60,6 +63,7 @@ func (w *world) commit(term uint64, cmd raftmeta.Command) (raftmeta.Result, erro
 		w.note(noteCommit, index)
 	}
 	w.checkCommit(before, after, cmd, err)
+	w.checkProducerIDs(result.ProducerIDs)
 	for _, b := range w.brokers {
 		if b.ticking {
 			w.net.toBroker(0, b, func() { b.apply(index) })
@@ -73,6 +77,10 @@ func (m *metadata) describe(index int) string {
 	switch c := m.entries[index-1].(type) {
 	case *raftmeta.RegisterBroker:
 		return fmt.Sprintf("register b%d suspect=%v", c.ID, c.Suspect)
+	case *raftmeta.RegisterAfterCrash:
+		return fmt.Sprintf("register b%d after a crash, suspect=%v", c.ID, c.Suspect)
+	case *raftmeta.ElectCompared:
+		return fmt.Sprintf("elect after a comparison: %+v", c.Choices)
 	case *raftmeta.ActivateBroker:
 		return fmt.Sprintf("activate b%d of epoch %d", c.ID, c.Epoch)
 	case *raftmeta.FenceBroker:
@@ -143,6 +151,7 @@ func (c *controller) judge() {
 	}
 	for _, pt := range w.parts {
 		c.recoverLeader(pt)
+		c.compareLogs(pt)
 	}
 }
 

@@ -79,6 +79,10 @@ func (b *broker) serveFetch(from int32, brokerEpoch core.BrokerEpoch, pt *part, 
 	answer.hw = r.core.HighWatermark()
 	n := min(r.log.EndOffset(), at.From+int64(1+w.rnd.IntN(fetchBytes)))
 	answer.records = slices.Clone(r.log.records[at.From:n])
+	for offset := at.From; offset < n; offset++ {
+		answer.removed = append(answer.removed, r.log.removed[offset])
+	}
+	answer.purge = r.log.purge
 	w.note(noteFetch, int(b.id), pt.index, int(from), int(at.From), int(at.LastEpoch), len(answer.records))
 	if r.core.Leader().MayJoin(from) {
 		r.proposeISR()

@@ -71,6 +71,10 @@ const (
 	noteRetention
 	noteHealed
 	noteReplicaDropped
+	noteSyncedLost
+	notePurged
+	noteRebuilt
+	noteRollback
 )
 
 var noteText = [...]string{
@@ -116,6 +120,10 @@ var noteText = [...]string{
 	noteRetention:      "b%d p%d deletes below %d",
 	noteHealed:         "all faults end",
 	noteReplicaDropped: "b%d deletes its replica of p%d",
+	noteSyncedLost:     "b%d p%d loses synced writes, and ends at %d",
+	notePurged:         "b%d p%d purges tombstones below %d",
+	noteRebuilt:        "b%d p%d is rebuilt: it ends at %d, the leader has purged below %d",
+	noteRollback:       "the metadata is rolled back to %d, and goes on at %d",
 }
 
 // note adds an event to the trace.

@@ -21,6 +21,7 @@ type Result struct {
 // Stats counts what a run went through, so that a test can see that it went through enough.
 type Stats struct {
 	Elections, ISRChanges, Crashes, Losses, Truncations, Acked, Read, Resent, Moves, Unclean int
+	Comparisons, Rebuilds, Rollbacks                                                         int
 }
 
 // world is one run. Everything in it happens in one goroutine, one event after the other.
@@ -41,8 +42,9 @@ type world struct {
 	parts     []*part
 	producers []*producer
 	readers   []*reader
-	minInSync int  // min.insync.replicas as committed, before the replication factor bounds it
-	healed    bool // no more faults, no new records
+	minInSync int   // min.insync.replicas as committed, before the replication factor bounds it
+	issuedIDs int64 // producer ids below it
+	healed    bool  // no more faults, no new records
 
 	fetchCount, calls int // number fetches and calls
 }
@@ -52,6 +54,7 @@ type plan struct {
 	brokers, parts, rf, minISR int
 	syncMode                   bool // flush mode sync, else os
 	unclean                    bool // the operator prefers availability: unclean elections, losses of any number
+	storageFaults              bool // also lost synced writes, compaction and rollbacks, which would crowd out the rarer races
 	loss, dup                  float64
 	delay                      time.Duration
 	faultEvery                 time.Duration
@@ -102,6 +105,7 @@ func (w *world) drawPlan() plan {
 		length:     time.Duration(1500+w.rnd.IntN(2500)) * time.Millisecond,
 		lag:        time.Duration(w.pick(250, 500, 1000)) * time.Millisecond,
 	}
+	p.storageFaults = w.seed%3 == 0 || p.unclean
 	switch w.rnd.IntN(10) {
 	case 0:
 		p.minISR = 1
@@ -131,7 +135,9 @@ func (w *world) start() {
 		result, _ := w.commit(w.meta.term, b.registration())
 		w.commit(w.meta.term, &raftmeta.ActivateBroker{ID: b.id, Epoch: result.BrokerEpoch})
 	}
+	w.commit(w.meta.term, &raftmeta.RaiseFeatureLevel{Level: raftmeta.SupportedLevels.Max})
 	w.createTopic()
+	w.meta.floor = w.meta.last()
 	w.ctl.init(w)
 	for _, b := range w.brokers {
 		b.apply(w.meta.last())
@@ -260,4 +266,7 @@ func (s *Stats) add(other *Stats) {
 	s.Resent += other.Resent
 	s.Moves += other.Moves
 	s.Unclean += other.Unclean
+	s.Comparisons += other.Comparisons
+	s.Rebuilds += other.Rebuilds
+	s.Rollbacks += other.Rollbacks
 }

@@ -1,0 +1,80 @@
+package log
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"github.com/chronik-stream/chronik/internal/vfs"
+)
+
+// Compaction purges a tombstone or a transaction marker once its delete horizon has passed. A replica that holds the
+// records before it, and copies that part of the log afterwards, never learns that they were deleted or aborted. So a
+// log remembers how far it lacks such batches, and its followers compare that with their own end (replication.md 10.9).
+const (
+	purgedFile     = "purged-offset" // in the log's directory; missing means 0
+	maxPurgedBytes = 32
+)
+
+// Purged returns an offset from which on the log has all of its tombstones and markers, and how many compactions have
+// purged some since the log was opened. The offset rises before a purge becomes visible to readers, and the count at
+// the same moment as it does.
+func (l *Log) Purged() (below, count int64) { return l.purgedBelow.Load(), l.purges.Load() }
+
+// SetPurged durably replaces the offset that Purged returns. A follower calls it before it appends batches from a part
+// of the leader's log that lacks tombstones.
+func (l *Log) SetPurged(below int64) error {
+	if below == l.purgedBelow.Load() {
+		return nil
+	}
+	l.structure.Lock()
+	defer l.structure.Unlock()
+	return l.savePurged(below)
+}
+
+// savePurged is SetPurged for callers that hold structure.
+func (l *Log) savePurged(below int64) error {
+	l.mu.Lock()
+	closed := l.closed
+	l.mu.Unlock()
+	if closed { // the directory may belong to another log by now
+		return ErrClosed
+	}
+	if err := vfs.WriteFileAtomic(l.dir.fs, filepath.Join(l.path, purgedFile), fmt.Appendf(nil, "%d\n", below)); err != nil {
+		return fmt.Errorf("save the purged offset of %s: %w", l.id, l.dir.stateError(err))
+	}
+	l.purgedBelow.Store(below)
+	return nil
+}
+
+// loadPurged reads the offset at the end of a recovery. If the file is corrupt, anything that the cleaner can have
+// reached may be purged.
+func (l *Log) loadPurged() error {
+	data, err := vfs.ReadFile(l.dir.fs, filepath.Join(l.path, purgedFile), maxPurgedBytes)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if _, unreadable := errors.AsType[*fs.PathError](err); unreadable {
+		return err
+	}
+	text, whole := strings.CutSuffix(string(data), "\n")
+	below, err := strconv.ParseInt(text, 10, 64)
+	if err != nil || !whole || below < 0 {
+		below = l.hw.Load()
+		l.dir.logger.Warn("corrupt file; followers that are behind will be rebuilt", "log", l.id.String(), "file", purgedFile)
+	}
+	l.purgedBelow.Store(below)
+	return nil
+}
+
+// SetPurgeCheck sets a function that each compaction asks whether it may purge tombstones. It must not block. Without
+// one, tombstones are purged as soon as delete.retention.ms allows.
+func (l *Log) SetPurgeCheck(allowed func() bool) { l.purgeCheck.Store(&allowed) }
+
+func (l *Log) mayPurge() bool {
+	allowed := l.purgeCheck.Load()
+	return allowed == nil || (*allowed)()
+}
