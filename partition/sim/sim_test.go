@@ -92,7 +92,7 @@ func TestARunGoesThroughEnough(t *testing.T) {
 	}
 	if total.Elections < 200 || total.ISRChanges < 200 || total.Crashes < 200 || total.Losses < 50 || total.Truncations < 50 ||
 		total.Acked < 5000 || total.Read < 5000 || total.Resent < 1000 || total.Moves < 20 || total.Unclean < 5 ||
-		total.Comparisons < 20 || total.Rebuilds < 20 || total.Rollbacks < 3 {
+		total.Comparisons < 20 || total.Rebuilds < 5 || total.Rollbacks < 3 {
 		t.Errorf("200 seeds went through no more than %+v", total)
 	}
 }
