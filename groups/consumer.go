@@ -141,9 +141,10 @@ func (c *consumerGroup) admit(now time.Time, id string, p raftmeta.ConsumerProfi
 
 // setProfile takes over what a member says about itself. Another address alone is not worth a write.
 func (c *consumerGroup) setProfile(m *reader, p raftmeta.ConsumerProfile, fx *effects) {
+	sameSize := len(p.ClientID) <= max(len(m.ClientID), usualClientID) // or the Store has to count it
 	m.ClientID, m.ClientHost = p.ClientID, p.ClientHost
 	sameWishes := slices.Equal(m.Topics, p.Topics) && m.Regex == p.Regex
-	if sameWishes && m.Assignor == p.Assignor && m.Rack == p.Rack && m.RebalanceTimeout == p.RebalanceTimeout &&
+	if sameWishes && sameSize && m.Assignor == p.Assignor && m.Rack == p.Rack && m.RebalanceTimeout == p.RebalanceTimeout &&
 		m.SessionTimeout == p.SessionTimeout && sameProtocols(m.Protocols, p.Protocols) {
 		return
 	}

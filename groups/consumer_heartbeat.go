@@ -76,7 +76,7 @@ func (c *consumerGroup) beat(now time.Time, e *beatEvent, fx *effects) ConsumerH
 	c.retarget(now, fx)
 	c.reconcile(now, m, e.Epoch, e.Owned)
 	if e.Owned != nil {
-		m.claimed = e.Owned
+		m.claimed = claim(e.Owned).bounded(m)
 	} else if m.told && m.hasNothingToConfirm() && now.Sub(m.asked) >= max(2*c.config.HeartbeatInterval, time.Second) {
 		m.asked = now
 		return ConsumerHeartbeatReply{Err: errSayAll}

@@ -188,5 +188,8 @@ func (m *reader) assigned() []partition {
 func nameSet(names []string) []string {
 	names = slices.Clone(names)
 	slices.Sort(names)
-	return slices.Compact(names)
+	if set := slices.Compact(names); len(set) < len(names) {
+		return slices.Clone(set) // a member keeps it, and duplicates must cost nothing
+	}
+	return names
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/chronik-stream/chronik/internal/budget"
 	"github.com/chronik-stream/chronik/internal/deadline"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
@@ -47,9 +48,10 @@ type entry struct {
 	shard  *shard
 	tenure *tenure // in which it was loaded; its epoch is that of every write to the Store
 
-	mu   sync.Mutex // guards the fields below
-	g    *group
-	gone bool // no longer in its shard: whoever finds this must look the group up again
+	mu     sync.Mutex // guards the fields below
+	g      *group
+	memory budget.Reservation // of Options.Memory
+	gone   bool               // no longer in its shard: whoever finds this must look the group up again
 }
 
 // New returns a Coordinator, which serves while Run runs.
@@ -110,6 +112,7 @@ func (c *Coordinator) find(key groupKey, create bool) (*entry, error) {
 
 func (c *Coordinator) addLocked(s *shard, key groupKey, g *group) *entry {
 	e := &entry{key: key, shard: s, tenure: s.tenure, g: g}
+	e.memory, _ = c.opts.Memory.Reserve(key.tenant, 0) // nothing always fits
 	s.groups[key] = e
 	c.metrics.loaded.Inc()
 	c.schedule(e, g)
@@ -145,6 +148,7 @@ func (c *Coordinator) unlock(e *entry, before State, fx *effects) {
 	case g.unused() && !c.closed.Load():
 		c.evictLocked(e)
 	default:
+		c.settleLocked(e)
 		c.schedule(e, g)
 	}
 	state, generation, members := g.state, g.generation, g.size()
@@ -167,6 +171,7 @@ func (c *Coordinator) unlock(e *entry, before State, fx *effects) {
 // unless its shard is.
 func (c *Coordinator) evictLocked(e *entry) {
 	e.gone = true
+	e.memory.Release()
 	s := e.shard
 	s.mu.Lock()
 	if s.groups[e.key] == e { // else it is another tenure's
@@ -185,7 +190,11 @@ func (c *Coordinator) submit(key groupKey, create bool, ev event) bool {
 	switch {
 	case e != nil:
 		before := e.g.state
-		e.g.handle(c.opts.Now(), ev, &fx)
+		if err := c.admitLocked(e, ev); err != nil {
+			ev.refuse(err, &fx)
+		} else {
+			e.g.handle(c.opts.Now(), ev, &fx)
+		}
 		c.unlock(e, before, &fx)
 		return true
 	case err != nil:
@@ -228,7 +237,7 @@ func (c *Coordinator) Join(req JoinRequest, reply func(JoinReply)) {
 // twice only the first counts, or a member could outvote itself.
 func cloneProtocols(in []raftmeta.GroupProtocol) []raftmeta.GroupProtocol {
 	seen := make(map[string]struct{}, len(in))
-	out := make([]raftmeta.GroupProtocol, 0, len(in))
+	var out []raftmeta.GroupProtocol // not sized by in: the member keeps it, and duplicates must cost nothing
 	for _, p := range in {
 		if _, dup := seen[p.Name]; dup {
 			continue

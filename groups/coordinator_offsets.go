@@ -157,6 +157,10 @@ func (c *Coordinator) refusal(e *entry, req CommitRequest, err error) error {
 		return kerr.NotCoordinator
 	case e.tenure.over():
 		return kerr.NotCoordinator
+	case errors.Is(err, raftmeta.ErrLimitExceeded):
+		return err
+	case errors.Is(err, raftmeta.ErrTooLarge): // a retry would fail again
+		return kerr.InvalidCommitOffsetSize
 	case !errors.Is(err, raftmeta.ErrUnknownMember) && !errors.Is(err, raftmeta.ErrIllegalGeneration):
 		if req.Stage != nil && errors.As(err, new(raftmeta.Rejection)) {
 			return err

@@ -26,6 +26,8 @@ func (c *Coordinator) persist(ctx context.Context, j job) {
 	}
 	if err != nil {
 		c.metrics.saveFailures.Inc()
+	}
+	if err != nil && !errors.Is(err, raftmeta.ErrLimitExceeded) { // the Store logs those, at a limited rate
 		c.opts.Logger.Warn("cannot save group", "tenant", e.key.tenant, "group", e.key.id, "err", err)
 	}
 	switch {

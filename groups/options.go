@@ -9,6 +9,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/chronik-stream/chronik/internal/budget"
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/uuid"
 )
@@ -63,6 +64,11 @@ type Options struct {
 	// Leased tells whether this broker may still count as the owner of its shards although it has not
 	// looked: see Coordinator.Fetch. It is asked at every use and must not block. Default always.
 	Leased func() bool
+	// Admit returns an error if the Store has no room for a new member of a group, whose ids and subscription have
+	// some bytes. It must not block. Default always nil.
+	Admit func(tenant, group string, bytes int) error
+	// Memory is the budget for members of classic groups and for unused member ids. Default no limit.
+	Memory *budget.Pool
 	// Config is asked at every use and must not block. Default DefaultConfig.
 	Config func() Config
 	// Now is the clock. Its time must pass as the runtime's timers see it. Default time.Now.
@@ -103,6 +109,9 @@ func (o *Options) validate() error {
 func (o *Options) setDefaults() {
 	if o.Config == nil {
 		o.Config = DefaultConfig
+	}
+	if o.Admit == nil {
+		o.Admit = func(string, string, int) error { return nil }
 	}
 	if o.Leased == nil {
 		o.Leased = func() bool { return true }

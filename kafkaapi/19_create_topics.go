@@ -124,7 +124,7 @@ func (a *API) planTopic(tenant string, rt *kmsg.CreateTopicsRequestTopic, placer
 	if err := checkSearchConfig(overrides); err != nil {
 		return nil, err
 	}
-	assignments, err := a.place(rt, placer)
+	assignments, err := a.place(tenant, rt, placer)
 	if err != nil {
 		return nil, err
 	}
@@ -159,13 +159,17 @@ func isInternal(name string) bool {
 }
 
 // place chooses the replicas of a new topic's partitions, or checks those that the request gives.
-func (a *API) place(rt *kmsg.CreateTopicsRequestTopic, placer *placer) ([][]int32, error) {
+func (a *API) place(tenant string, rt *kmsg.CreateTopicsRequestTopic, placer *placer) ([][]int32, error) {
 	brokers := placer.brokers()
 	if len(rt.ReplicaAssignment) > 0 {
 		if rt.NumPartitions != -1 || rt.ReplicationFactor != -1 {
 			return nil, refuse(kerr.InvalidRequest, "a request with replica assignments must leave partitions and replication factor at -1")
 		}
-		return checkAssignment(rt.ReplicaAssignment, brokers)
+		assignments, err := checkAssignment(rt.ReplicaAssignment, brokers)
+		if err != nil {
+			return nil, err
+		}
+		return assignments, a.meta.CheckReplicas(tenant, len(assignments)*len(assignments[0]))
 	}
 	defaults := a.settings.Broker()
 	partitions, factor := int(rt.NumPartitions), int(rt.ReplicationFactor)
@@ -182,6 +186,9 @@ func (a *API) place(rt *kmsg.CreateTopicsRequestTopic, placer *placer) ([][]int3
 		return nil, refuse(kerr.PolicyViolation, fmt.Sprintf("%d partitions: a topic has at most %d", partitions, maxPartitions))
 	case factor <= 0 || factor > len(brokers):
 		return nil, refuse(kerr.InvalidReplicationFactor, fmt.Sprintf("replication factor %d: there are %d brokers", factor, len(brokers)))
+	}
+	if err := a.meta.CheckReplicas(tenant, partitions*factor); err != nil { // before placing them takes time and memory
+		return nil, err
 	}
 	return placer.place(partitions, factor), nil
 }

@@ -50,6 +50,9 @@ func (a *API) addPartitions(ctx context.Context, who caller, count func(partitio
 	}
 	brokers := placer.brokers()
 	factor := topic.ReplicationFactor()
+	if err := a.meta.CheckReplicas(who.tenant, (want-have)*factor); err != nil {
+		return err
+	}
 	var added [][]int32
 	if rt.Assignment != nil {
 		for _, a := range rt.Assignment {

@@ -89,6 +89,7 @@ var codes = []struct {
 	{raftmeta.ErrTxnState, kerr.InvalidTxnState},
 	{raftmeta.ErrTxnTooLarge, kerr.PolicyViolation},
 	{raftmeta.ErrTooManyTxns, kerr.PolicyViolation},
+	{raftmeta.ErrLimitExceeded, kerr.PolicyViolation},
 	{raftmeta.ErrTooLarge, kerr.InvalidRequest},
 	{raftmeta.ErrTopicIDUsed, kerr.RequestTimedOut}, // 128 random bits met twice: the client tries again
 	{raftmeta.ErrOutcomeUnknown, kerr.RequestTimedOut},

@@ -115,7 +115,7 @@ func explained(err error) error {
 	case errors.Is(err, raftmeta.ErrLevelTooLow):
 		return &dsl.Error{Type: dsl.IllegalArgument, Reason: "the cluster cannot keep API keys yet: when all nodes run this release, run `chronik cluster upgrade`"}
 	case errors.As(err, &refused):
-		return &dsl.Error{Type: dsl.IllegalArgument, Reason: refused.Error()}
+		return &dsl.Error{Type: dsl.IllegalArgument, Reason: err.Error()}
 	case errors.Is(err, raftmeta.ErrOutcomeUnknown):
 		return context.DeadlineExceeded
 	}

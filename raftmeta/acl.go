@@ -77,7 +77,7 @@ func (x *AlterACLs) apply(e *edit) (Result, error) {
 			return Result{}, err
 		}
 	}
-	if e.base.aclCount+len(x.Add) > maxACLs {
+	if e.base.usage[aclCount]+int64(len(x.Add)) > maxACLs {
 		return Result{}, ErrTooManyACLs
 	}
 	for i := range x.Remove {
@@ -105,7 +105,7 @@ func (e *edit) putACL(a *ACL) {
 		return
 	}
 	e.acls.set(key, a)
-	e.base.aclCount++
+	e.charge(a.Tenant, a.usage())
 	e.base.sum.add(e.encodedACL(a))
 }
 
@@ -115,6 +115,6 @@ func (e *edit) removeACL(a *ACL) {
 		return
 	}
 	e.acls.remove(key)
-	e.base.aclCount--
+	e.refund(a.Tenant, a.usage())
 	e.base.sum.subtract(e.encodedACL(a))
 }

@@ -119,8 +119,9 @@ func (g *ConsumerGroup) checkCommit(x *CommitOffsets) error {
 }
 
 // sumConsumers brings the state sum from the members of old to those of next; either may be nil. Each member is an
-// object of its own there, so that a change of one costs two digests however large its group is.
-func (e *edit) sumConsumers(old, next *Group) {
+// object of its own there, so that a change of one costs two digests however large its group is. It returns
+// the change in usage.
+func (e *edit) sumConsumers(old, next *Group) (change usage) {
 	encoded := func(g *Group, m *Consumer) []byte {
 		return e.encoded(recordConsumer, func(c *coder) {
 			c.string(&g.Tenant, maxTenant)
@@ -134,12 +135,15 @@ func (e *edit) sumConsumers(old, next *Group) {
 			was, is = was[1:], is[1:]
 		case len(is) == 0 || len(was) > 0 && was[0].ID <= is[0].ID:
 			e.base.sum.subtract(encoded(old, was[0]))
+			change[memberBytes] -= was[0].weight(AllParts)
 			was = was[1:]
 		default:
 			e.base.sum.add(encoded(next, is[0]))
+			change[memberBytes] += is[0].weight(AllParts)
 			is = is[1:]
 		}
 	}
+	return change
 }
 
 // groupHeadFields walks a group of either protocol without its Consumers. Nothing may follow a classic one.

@@ -38,6 +38,7 @@ type edit struct {
 	offsetGroups table[int]
 
 	partitionCounts table[int64]
+	usages          table[usage]
 
 	scratch []byte // encoded form of the object at hand
 }
@@ -100,6 +101,7 @@ func newEdit(im *Image) *edit {
 		offsetGroups: table[int]{tree: im.offsetGroups},
 
 		partitionCounts: table[int64]{tree: im.partitionCounts},
+		usages:          table[usage]{tree: im.usages},
 	}
 }
 
@@ -136,6 +138,7 @@ func (e *edit) done() *Image {
 	im.staged = e.staged.commit()
 	im.offsetGroups = e.offsetGroups.commit()
 	im.partitionCounts = e.partitionCounts.commit()
+	im.usages = e.usages.commit()
 	return &im
 }
 
@@ -188,14 +191,16 @@ func (e *edit) sumLater(id uuid.ID, old *Topic) {
 	}
 }
 
-// sumTopics brings the state sum up to date. It is a sum, so the order of the map does not matter.
+// sumTopics brings the state sum and the usage up to date. They are sums, so the order of the map does not matter.
 func (e *edit) sumTopics() {
 	for id, old := range e.unsummed {
 		if old != nil {
 			e.base.sum.subtract(e.encodedTopic(old))
+			e.refund(old.Tenant, old.usage())
 		}
 		if t, ok := e.topic(id); ok {
 			e.base.sum.add(e.encodedTopic(t))
+			e.charge(t.Tenant, t.usage())
 		}
 	}
 	clear(e.unsummed)
@@ -209,6 +214,8 @@ func (e *edit) putTombstone(t *Tombstone) {
 	id := t.ID
 	if old, ok := e.tombstones.set(id[:], t); ok {
 		e.base.sum.subtract(e.encodedTombstone(old))
+	} else {
+		e.charge(t.Tenant, tombstoneUsage)
 	}
 	e.base.sum.add(e.encodedTombstone(t))
 	e.dirty.topic(t.ID)
@@ -217,6 +224,7 @@ func (e *edit) putTombstone(t *Tombstone) {
 func (e *edit) removeTombstone(t *Tombstone) {
 	id := t.ID
 	e.tombstones.remove(id[:])
+	e.refund(t.Tenant, tombstoneUsage)
 	e.base.sum.subtract(e.encodedTombstone(t))
 	e.dirty.topic(t.ID)
 }
@@ -295,6 +303,7 @@ func (e *edit) putConfig(key ConfigKey, values map[string]string) {
 	if old != nil {
 		e.base.sum.subtract(e.encodedConfig(key, old))
 	}
+	e.charge(key.Tenant, configUsage(key.Name, values).minus(configUsage(key.Name, old)))
 	e.dirty.config(key)
 }
 
@@ -313,14 +322,14 @@ func (e *edit) putGroup(g *Group) {
 		e.base.sum.subtract(e.encodedGroup(old))
 	}
 	e.base.sum.add(e.encodedGroup(g))
-	e.sumConsumers(old, g)
+	e.charge(g.Tenant, g.headUsage().minus(old.headUsage()).plus(e.sumConsumers(old, g)))
 	e.dirty.group(GroupKey{g.Tenant, g.ID})
 }
 
 func (e *edit) removeGroup(g *Group) {
 	e.groups.remove(appendNameKey(nil, g.Tenant, g.ID))
 	e.base.sum.subtract(e.encodedGroup(g))
-	e.sumConsumers(g, nil)
+	e.charge(g.Tenant, e.sumConsumers(g, nil).minus(g.headUsage()))
 	e.dirty.group(GroupKey{g.Tenant, g.ID})
 }
 
@@ -341,7 +350,9 @@ func (e *edit) putOffset(tenant, group string, o CommittedOffset) {
 	old, had := e.offsets.set(appendOffsetKey(nil, tenant, group, o.TopicID, o.Partition), o)
 	if had {
 		e.base.sum.subtract(e.encodedOffset(tenant, group, &old))
+		e.charge(tenant, offsetUsage(group, &o).minus(offsetUsage(group, &old)))
 	} else {
+		e.charge(tenant, offsetUsage(group, &o))
 		e.countOffset(tenant, group, o.TopicID, 1)
 	}
 	e.base.sum.add(e.encodedOffset(tenant, group, &o))
@@ -350,13 +361,18 @@ func (e *edit) putOffset(tenant, group string, o CommittedOffset) {
 func (e *edit) removeOffset(tenant, group string, o CommittedOffset) {
 	e.offsets.remove(appendOffsetKey(nil, tenant, group, o.TopicID, o.Partition))
 	e.base.sum.subtract(e.encodedOffset(tenant, group, &o))
+	e.refund(tenant, offsetUsage(group, &o))
 	e.countOffset(tenant, group, o.TopicID, -1)
 }
 
 func (e *edit) countOffset(tenant, group string, topic uuid.ID, delta int) {
 	key := appendTopicGroupKey(nil, topic, tenant, group)
-	count, _ := e.offsetGroups.get(key)
+	count, had := e.offsetGroups.get(key)
+	if !had {
+		e.charge(tenant, topicOfGroupUsage(group))
+	}
 	if count += delta; count == 0 {
+		e.refund(tenant, topicOfGroupUsage(group))
 		e.offsetGroups.remove(key)
 		return
 	}

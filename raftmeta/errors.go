@@ -5,7 +5,7 @@ import (
 	"fmt"
 )
 
-// Rejection is a command's definite no: the log holds the command, and it changed nothing. The values
+// Rejection is a command's definite no: it changed nothing, and never will. The values
 // are numbered because they cross the network when a command is forwarded to the Raft leader; a number
 // is never reused. Test for one with errors.Is, for any with errors.As.
 type Rejection uint8
@@ -65,6 +65,7 @@ const (
 	ErrNotEnrolled                               // TRANSACTION_ABORTABLE or INVALID_TXN_STATE
 	ErrTxnTooLarge                               // POLICY_VIOLATION
 	ErrTooManyTxns                               // POLICY_VIOLATION
+	ErrLimitExceeded                             // POLICY_VIOLATION: the command was not proposed; see admission
 	rejectionEnd
 )
 
@@ -121,6 +122,7 @@ var rejectionText = [rejectionEnd]string{
 	ErrTxnState:             "the transaction is not in a state to end this way",
 	ErrNotEnrolled:          "this is no part of an open transaction",
 	ErrTxnTooLarge:          fmt.Sprintf("a transaction has at most %d partitions, %d groups and %d MiB of offsets", maxTxnPartitions, maxTxnGroups, maxStagedBytes>>20),
+	ErrLimitExceeded:        "metadata limit exceeded",
 	ErrTooManyTxns:          fmt.Sprintf("there would be more than %d transactional ids: use them again, or lower transactional.id.expiration.ms", MaxTransactions),
 }
 

@@ -18,12 +18,10 @@ type Image struct {
 	featureLevel   uint16
 	nextProducerID int64
 	decoyKey       DecoyKey
-	aclCount       int
-	tokenCount     int
 	txnCount       int
-	quotaCount     int
 	shards         [GroupShards]Shard
 	audit          Audit
+	usage          usage    // of all tenants
 	sum            stateSum // of every object below; kept up to date with each change
 
 	topics     *iradix.Tree[*Topic]            // nameKey
@@ -48,6 +46,7 @@ type Image struct {
 	offsetGroups *iradix.Tree[int]
 	// partitionCounts has the partitions of all topics of each tenant but "".
 	partitionCounts *iradix.Tree[int64]
+	usages          *iradix.Tree[usage] // tenant; none is zero
 }
 
 // newImage returns the state before the first entry of the log.
@@ -74,6 +73,7 @@ func newImage() *Image {
 		offsetGroups: iradix.New[int](),
 
 		partitionCounts: iradix.New[int64](),
+		usages:          iradix.New[usage](),
 	}
 }
 

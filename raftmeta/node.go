@@ -90,6 +90,7 @@ func Open(o Options) (*Node, error) {
 		n.waits.Go(n.tellAll)
 	}
 	n.proposals = newProposals(n.Image, n.commit, n.appliedHere, n.metrics, o.inFlight)
+	n.proposals.admission = newAdmission(n.Image, o.Budget)
 	return n, nil
 }
 
@@ -248,11 +249,11 @@ func (n *Node) Subscribe() *Subscription { return n.feed.subscribe() }
 // so that the caller then reads its own write. cmd must not be modified meanwhile. Concurrent proposals
 // share Raft entries (replication.md 4.11). The error is
 //
-//   - nil, or a Rejection: the table decided;
+//   - nil, or a Rejection: the table decided, or a limit (ErrLimitExceeded);
 //   - ErrNotLeader, ErrTooLarge, ErrLevelTooLow, ErrClosed, or that of ctx alone: nothing was proposed;
 //   - ErrOutcomeUnknown, together with its cause: it may have been, or may yet be, committed.
 func (n *Node) Propose(ctx context.Context, cmd Command) (Result, error) {
-	return n.proposals.propose(ctx, cmd)
+	return n.proposals.proposeInParts(ctx, cmd)
 }
 
 // Barrier returns once this node has applied everything that was committed before the call. It fails

@@ -9,6 +9,8 @@ import (
 
 	"github.com/hashicorp/raft"
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/chronik-stream/chronik/internal/budget"
 )
 
 // Options configures a Node. A zero field means its default.
@@ -44,6 +46,8 @@ type Options struct {
 	// store failed, or the log holds a command of a newer release. It must not return. Default: log and
 	// exit with status 1.
 	Fatal func(error)
+	// Budget is that of the node, from whose memory the limits of the metadata follow. Nil sets no limits.
+	Budget *budget.Node
 	// Logger gets what an operator should know. Nil discards.
 	Logger *slog.Logger
 	// Registerer gets the metrics. Nil keeps them unregistered.

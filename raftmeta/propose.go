@@ -33,6 +33,7 @@ type proposal struct {
 	tenant  string
 	command []byte
 	weight  int64
+	growth  usage       // reserved by admission
 	answer  chan answer // holds one
 	// taken decides between the caller who gives up and the sender: whoever sets it first.
 	taken atomic.Bool
@@ -47,12 +48,13 @@ type answer struct {
 // into an entry, and waits until that is committed. An idle sender takes a proposal at once; while all
 // are busy the next entry collects. Where more waits than fits, tenants take turns.
 type proposals struct {
-	image   func() *Image                   // says what may be proposed
-	commit  func(entry []byte) (any, error) // commits an entry and returns the fsm's response, or committedBy
-	applied func(committedBy) (any, error)  // waits for that response
-	metrics *metrics
-	room    *fair.Pool // bytes
-	senders sync.WaitGroup
+	image     func() *Image                   // says what may be proposed
+	commit    func(entry []byte) (any, error) // commits an entry and returns the fsm's response, or committedBy
+	applied   func(committedBy) (any, error)  // waits for that response
+	metrics   *metrics
+	admission *admission
+	room      *fair.Pool // bytes
+	senders   sync.WaitGroup
 
 	mu     sync.Mutex            // guards the fields below
 	work   sync.Cond             // queue is not empty, or closed
@@ -76,10 +78,16 @@ func (p *proposals) propose(ctx context.Context, cmd Command) (Result, error) {
 		return Result{}, p.notProposed(err)
 	}
 	one := &proposal{tenant: p.image().tenantOf(cmd), command: command, weight: int64(len(command) + proposalOverhead), answer: make(chan answer, 1)}
+	if one.growth, err = p.admission.admit(one.tenant, cmd); err != nil {
+		p.metrics.rejected.Inc()
+		return Result{}, err
+	}
 	if err := p.room.Take(ctx, one.tenant, one.weight); err != nil {
+		p.admission.release(one.tenant, one.growth)
 		return Result{}, p.notProposed(fmt.Errorf("wait for room in the proposal queue: %w", err))
 	}
 	if !p.enqueue(one) {
+		p.admission.release(one.tenant, one.growth)
 		p.room.Give(one.weight)
 		return Result{}, p.notProposed(ErrClosed)
 	}
@@ -230,12 +238,13 @@ func (p *proposals) answerOne(one *proposal, a answer) {
 	default:
 		p.metrics.notProposed.Inc()
 	}
+	p.release(one) // first, or the caller's next command would find this one counted twice
 	one.answer <- a
-	p.release(one)
 }
 
 func (p *proposals) release(one *proposal) {
 	p.metrics.queued.Sub(float64(one.weight))
+	p.admission.release(one.tenant, one.growth)
 	p.room.Give(one.weight)
 }
 

@@ -152,7 +152,7 @@ func (x *AlterQuotas) apply(e *edit) (Result, error) {
 			return Result{}, err
 		}
 	}
-	if e.base.quotaCount+len(x.Changes) > maxQuotas {
+	if e.base.usage[quotaCount]+int64(len(x.Changes)) > maxQuotas {
 		return Result{}, ErrTooManyQuotas
 	}
 	for _, change := range x.Changes {
@@ -213,14 +213,14 @@ func (e *edit) putQuota(q *Quota) {
 	if old, ok := e.quotas.set(appendEntityKey(nil, &q.Entity), q); ok {
 		e.base.sum.subtract(e.encodedQuota(old))
 	} else {
-		e.base.quotaCount++
+		e.charge(q.Entity.Tenant, q.Entity.usage())
 	}
 	e.base.sum.add(e.encodedQuota(q))
 }
 
 func (e *edit) removeQuota(q *Quota) {
 	e.quotas.remove(appendEntityKey(nil, &q.Entity))
-	e.base.quotaCount--
+	e.refund(q.Entity.Tenant, q.Entity.usage())
 	e.base.sum.subtract(e.encodedQuota(q))
 }
 

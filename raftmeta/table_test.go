@@ -220,8 +220,8 @@ func (w *twin) compareACLs(t *rapid.T, im *Image) {
 			found[*a] = true
 		}
 	}
-	if diff := cmp.Diff(w.acls, found); diff != "" || im.aclCount != len(found) {
-		t.Fatalf("%d ACLs: %s", im.aclCount, diff)
+	if diff := cmp.Diff(w.acls, found); diff != "" || int(im.usage[aclCount]) != len(found) {
+		t.Fatalf("%d ACLs: %s", int(im.usage[aclCount]), diff)
 	}
 	for a := range found {
 		if !slices.ContainsFunc(slices.Collect(im.ACLs().About(a.Tenant, a.Principal)), func(b *ACL) bool { return *b == a }) {
@@ -251,8 +251,8 @@ func (w *twin) compareQuotas(t *rapid.T, im *Image) {
 			delete(w.quotas, e)
 		}
 	}
-	if diff := cmp.Diff(w.quotas, found); diff != "" || im.quotaCount != len(found) || im.Quotas().Empty() != (len(found) == 0) {
-		t.Fatalf("%d quotas: %s", im.quotaCount, diff)
+	if diff := cmp.Diff(w.quotas, found); diff != "" || int(im.usage[quotaCount]) != len(found) || im.Quotas().Empty() != (len(found) == 0) {
+		t.Fatalf("%d quotas: %s", int(im.usage[quotaCount]), diff)
 	}
 }
 

@@ -245,11 +245,14 @@ func (e *edit) encodedTenant(t *Tenant) []byte {
 func (e *edit) putTenant(t *Tenant) {
 	if old, ok := e.tenants.set([]byte(t.Name), t); ok {
 		e.base.sum.subtract(e.encodedTenant(old))
+	} else {
+		e.charge("", tenantUsage)
 	}
 	e.base.sum.add(e.encodedTenant(t))
 }
 
 func (e *edit) removeTenant(t *Tenant) {
 	e.tenants.remove([]byte(t.Name))
+	e.refund("", tenantUsage)
 	e.base.sum.subtract(e.encodedTenant(t))
 }

@@ -119,7 +119,7 @@ func (x *PutToken) apply(e *edit) (Result, error) {
 		return Result{}, ErrUnknownToken
 	case exists && old.Hash != x.Token.Hash:
 		return Result{}, ErrInvalidRequest
-	case !exists && e.base.tokenCount >= maxTokens:
+	case !exists && e.base.usage[tokenCount] >= maxTokens:
 		return Result{}, ErrTooManyTokens
 	case x.OfUser && !e.isUser(x.Token.Tenant, x.Token.Owner):
 		return Result{}, ErrUnknownUser
@@ -180,17 +180,17 @@ func (e *edit) encodedToken(t *Token) []byte {
 
 // putToken is no news to anybody who reconciles: a login looks at the image.
 func (e *edit) putToken(t *Token) {
-	if old, ok := e.tokens.set(appendNameKey(nil, t.Tenant, t.ID), t); ok {
+	old, ok := e.tokens.set(appendNameKey(nil, t.Tenant, t.ID), t)
+	if ok {
 		e.base.sum.subtract(e.encodedToken(old))
-	} else {
-		e.base.tokenCount++
 	}
+	e.charge(t.Tenant, t.usage().minus(old.usage()))
 	e.base.sum.add(e.encodedToken(t))
 }
 
 func (e *edit) removeToken(t *Token) {
 	e.tokens.remove(appendNameKey(nil, t.Tenant, t.ID))
-	e.base.tokenCount--
+	e.refund(t.Tenant, t.usage())
 	e.base.sum.subtract(e.encodedToken(t))
 }
 

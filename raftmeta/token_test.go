@@ -32,8 +32,8 @@ func (w *twin) compareTokens(t *rapid.T, im *Image) {
 	for x := range im.AllTokens() {
 		found[GroupKey{x.Tenant, x.ID}] = *x
 	}
-	if diff := cmp.Diff(w.tokens, found); diff != "" || im.tokenCount != len(found) {
-		t.Fatalf("%d tokens: %s", im.tokenCount, diff)
+	if diff := cmp.Diff(w.tokens, found); diff != "" || int(im.usage[tokenCount]) != len(found) {
+		t.Fatalf("%d tokens: %s", int(im.usage[tokenCount]), diff)
 	}
 }
 

@@ -177,9 +177,12 @@ func (e *edit) encodedTxn(t *Transaction) []byte {
 // putTxn is no news to anybody who reconciles: there are thousands in a second.
 func (e *edit) putTxn(t *Transaction) {
 	key := appendNameKey(nil, t.Tenant, t.ID)
+	change := t.usage()
 	if old, had := e.txns.set(key, t); had {
 		e.forgetTxn(old)
+		change = change.minus(old.usage())
 	}
+	e.charge(t.Tenant, change)
 	if t.Unfinished() {
 		e.unfinished.set(key, t)
 	} else {
@@ -196,6 +199,7 @@ func (e *edit) removeTxn(t *Transaction) {
 	key := appendNameKey(nil, t.Tenant, t.ID)
 	e.txns.remove(key)
 	e.unfinished.remove(key)
+	e.refund(t.Tenant, t.usage())
 	e.forgetTxn(t)
 }
 

@@ -218,13 +218,16 @@ func (e *edit) encodedUser(u *User) []byte {
 
 // putUser is no news to anybody who reconciles: a login looks at the image.
 func (e *edit) putUser(u *User) {
-	if old, ok := e.users.set(appendNameKey(nil, u.Tenant, u.Name), u); ok {
+	old, ok := e.users.set(appendNameKey(nil, u.Tenant, u.Name), u)
+	if ok {
 		e.base.sum.subtract(e.encodedUser(old))
 	}
+	e.charge(u.Tenant, u.usage().minus(old.usage()))
 	e.base.sum.add(e.encodedUser(u))
 }
 
 func (e *edit) removeUser(u *User) {
 	e.users.remove(appendNameKey(nil, u.Tenant, u.Name))
+	e.refund(u.Tenant, u.usage())
 	e.base.sum.subtract(e.encodedUser(u))
 }

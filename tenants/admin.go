@@ -133,6 +133,8 @@ func (k *Keeper) put(ctx context.Context, t raftmeta.Tenant, change httpapi.Tena
 		return nil
 	case errors.Is(err, raftmeta.ErrTenantChanged), errors.Is(err, raftmeta.ErrUnknownTenant):
 		return refuse(http.StatusConflict, "%v: try again", err)
+	case errors.Is(err, raftmeta.ErrLimitExceeded):
+		return refuse(http.StatusConflict, "%v", err)
 	case errors.Is(err, raftmeta.ErrLevelTooLow):
 		return refuse(http.StatusConflict, "the cluster cannot keep tenants yet: when all nodes run this release, run `chronik cluster upgrade`")
 	}
