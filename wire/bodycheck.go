@@ -17,11 +17,21 @@ const maxElements = 1_000_000
 // number of bytes left, at some 100 bytes of memory for each, and the count of a tagged-fields section
 // without any bound: five bytes can keep it counting to 2^32. The walk allocates nothing and ends at
 // the first length that cannot be true. Bytes after the body are left alone; some clients send them.
-func checkBody(key, version int16, body []byte) error {
+func checkBody(key, version int16, body []byte) (bodySize, error) {
 	spec, flexible := bodySpec(key, version)
 	w := bodyWalk{Dec: Dec{B: body, Flexible: flexible}, left: maxElements}
 	w.structure(spec)
-	return w.Err()
+	w.size.elements = maxElements - w.left
+	return w.size, w.Err()
+}
+
+// bodySize is what decides how much memory a request takes once it is decoded.
+type bodySize struct {
+	elements       int // of all arrays, and tagged fields
+	strings, bytes int // the lengths of all fields of these types
+	// inherited has each string once more for every element below its struct: the name of a topic may appear in the
+	// error message, audit line or key of each of its partitions.
+	inherited int
 }
 
 // structSpec is a struct in one version of its request.
@@ -41,15 +51,21 @@ type fieldSpec struct {
 type bodyWalk struct {
 	Dec
 	left int // elements that may still come
+	size bodySize
 }
 
 func (w *bodyWalk) structure(s *structSpec) {
+	own, left := 0, w.left
 	for i := range s.fields {
 		if w.err != nil {
 			return
 		}
-		w.field(&s.fields[i])
+		before := w.size.strings
+		if w.field(&s.fields[i]); s.fields[i].kind == 's' {
+			own += w.size.strings - before
+		}
 	}
+	w.size.inherited += own * (left - w.left)
 	if !w.Flexible {
 		return
 	}
@@ -68,9 +84,9 @@ func (w *bodyWalk) tag(s *structSpec) {
 	if !ok || w.err != nil {
 		return
 	}
-	inner := bodyWalk{Dec: Dec{B: value, Flexible: true}, left: w.left}
+	inner := bodyWalk{Dec: Dec{B: value, Flexible: true}, left: w.left, size: w.size}
 	inner.field(&known)
-	w.left = inner.left
+	w.left, w.size = inner.left, inner.size
 	if inner.err != nil {
 		w.fail(inner.err)
 	}
@@ -81,9 +97,9 @@ func (w *bodyWalk) field(f *fieldSpec) {
 	case 'f':
 		w.Span(f.size)
 	case 's':
-		w.StringBytes()
+		w.size.strings += len(w.StringBytes())
 	case 'd':
-		w.Bytes()
+		w.size.bytes += len(w.Bytes())
 	case '(':
 		w.structure(f.sub)
 	case '?':

@@ -90,7 +90,7 @@ func TestBodySpecs(t *testing.T) {
 				return
 			}
 			cut := body[:rapid.IntRange(0, len(body)-1).Draw(t, "cut")]
-			if err := checkBody(key, version, cut); err == nil {
+			if _, err := checkBody(key, version, cut); err == nil {
 				t.Fatalf("key %d version %d: %d of %d bytes pass", key, version, len(cut), len(body))
 			}
 		})
@@ -122,7 +122,7 @@ func TestHostileLengths(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			start := time.Now()
-			if err := checkBody(tc.key, tc.version, tc.body); !errors.Is(err, tc.want) {
+			if _, err := checkBody(tc.key, tc.version, tc.body); !errors.Is(err, tc.want) {
 				t.Errorf("got %v, want %v", err, tc.want)
 			}
 			if d := time.Since(start); d > time.Second {

@@ -53,6 +53,7 @@ type conn struct {
 	head, tail  *Request   // read and not yet taken to be written, oldest first
 	count       int        // of these and of those that are being written
 	bytes       int64      // of these requests and their replies in memory
+	allowed     int64      // of connAllowance, held by these requests
 	readyBytes  int        // of the replies that wait to be written
 	current     *Request   // inside Handle: the reader looks after it
 	writing     bool
@@ -182,7 +183,7 @@ func (c *conn) request(frame []byte) (end *closeError) {
 	h := readHeader(frame)
 	r := &Request{
 		Session: c.session, Key: h.key, Version: h.version, CorrelationID: h.correlationID,
-		Size: len(frame), Received: c.lastRead, conn: c,
+		Size: len(frame), Received: c.lastRead, conn: c, tenant: c.session.Tenant,
 	}
 	defer func() {
 		if p := recover(); p != nil {
@@ -201,16 +202,12 @@ func (c *conn) request(frame []byte) (end *closeError) {
 		return c.unserved(r, api, frame)
 	}
 	clientID, body, err := h.readRest(frame)
-	if err == nil {
-		if api.Raw {
-			r.Raw, err = body, checkBody(h.key, h.version, body)
-		} else {
-			r.Body, err = decodeBody(h, body)
-		}
-	}
 	c.named(r, clientID)
 	if err != nil {
-		return closing(closedBadRequest, "%s v%d from client %q: %w", kmsg.NameForKey(h.key), h.version, r.ClientID, err)
+		return r.rejected(closedBadRequest, err)
+	}
+	if end := r.decode(&api.API, body); end != nil {
+		return end
 	}
 	if !c.good {
 		c.welcome(r)
@@ -218,6 +215,7 @@ func (c *conn) request(frame []byte) (end *closeError) {
 	c.used = c.used || h.key != int16(kmsg.ApiVersions)
 	r.api = api
 	if end := c.enqueue(r); end != nil {
+		r.drop()
 		return end
 	}
 	if api.Waits {
@@ -231,16 +229,31 @@ func (c *conn) request(frame []byte) (end *closeError) {
 	return nil
 }
 
-func decodeBody(h header, body []byte) (kmsg.Request, error) {
-	if err := checkBody(h.key, h.version, body); err != nil {
-		return nil, err
+// decode checks the body, reserves the memory that the request needs, and sets Body or Raw.
+func (r *Request) decode(api *API, body []byte) *closeError {
+	size, err := checkBody(r.Key, r.Version, body)
+	if err != nil {
+		return r.rejected(closedBadRequest, err)
 	}
-	req := kmsg.RequestForKey(h.key)
-	req.SetVersion(h.version)
-	if err := req.ReadFrom(body); err != nil {
-		return nil, err
+	if err := r.Await(api.memoryFor(size) + int64(len(r.ClientID))); err != nil {
+		return r.rejected(closedNoMemory, err) // an error response would need the decoded request
 	}
-	return req, nil
+	if api.Raw {
+		r.Raw = body
+		return nil
+	}
+	r.Body = kmsg.RequestForKey(r.Key)
+	r.Body.SetVersion(r.Version)
+	if err := r.Body.ReadFrom(body); err != nil {
+		return r.rejected(closedBadRequest, err)
+	}
+	return nil
+}
+
+// rejected is the end of the connection because of a request that no handler has seen.
+func (r *Request) rejected(reason closeReason, err error) *closeError {
+	r.drop()
+	return closing(reason, "%s v%d from client %q: %w", kmsg.NameForKey(r.Key), r.Version, r.ClientID, err)
 }
 
 // named sets the client id; a connection has the same one in all its requests, so the string is kept.

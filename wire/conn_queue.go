@@ -132,6 +132,7 @@ func (c *conn) cutLocked() (answered *Request) {
 		c.count--
 		c.port.metrics.inFlight.Dec()
 		c.bytes -= int64(r.Size)
+		c.allowed -= r.allowed
 		if r.ready {
 			c.readyBytes -= r.wireBytes
 			c.bytes -= int64(r.heapBytes)
@@ -150,6 +151,7 @@ func (c *conn) forgetWrittenLocked(batch *Request, now time.Time) {
 		c.count--
 		c.port.metrics.inFlight.Dec()
 		c.bytes -= int64(r.Size + r.heapBytes)
+		c.allowed -= r.allowed
 		if r.api != nil {
 			c.port.metrics.apis[r.Key].observe(r, now)
 		}

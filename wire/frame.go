@@ -11,7 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/internal/fair"
+	"github.com/chronik-stream/chronik/internal/budget"
 )
 
 const (
@@ -38,7 +38,7 @@ const (
 type frameReader struct {
 	nc     net.Conn
 	raw    syscall.RawConn // of a TCP connection, else nil
-	budget *fair.Pool
+	pool   *budget.Pool
 	clock  readClock
 	strict bool
 
@@ -53,7 +53,7 @@ type frameReader struct {
 	result    readResult            // of tryRead
 	resultErr error                 // with readFailed
 	wantBytes int                   // with readNoMemory
-	credit    int                   // bytes of budget taken and not yet part of a chunk
+	credit    budget.Reservation    // for the next chunk
 	tryReadCB func(fd uintptr) bool // tryRead, bound once
 	small     []byte                // for a connection without a descriptor
 }
@@ -71,7 +71,7 @@ type readClock interface {
 	gotBytes()
 	// memoryWait bounds the wait for budget.
 	memoryWait() (context.Context, context.CancelFunc)
-	// tenant is in whose turn it waits.
+	// tenant is whose share of the pool it uses.
 	tenant() string
 }
 
@@ -84,8 +84,8 @@ const (
 	readFailed
 )
 
-func newFrameReader(nc net.Conn, budget *fair.Pool, clock readClock, limit, most int, strict bool) *frameReader {
-	f := &frameReader{nc: nc, budget: budget, clock: clock, least: headerSize, limit: limit, most: max(limit, most), strict: strict}
+func newFrameReader(nc net.Conn, pool *budget.Pool, clock readClock, limit, most int, strict bool) *frameReader {
+	f := &frameReader{nc: nc, pool: pool, clock: clock, least: headerSize, limit: limit, most: max(limit, most), strict: strict}
 	f.raw = rawConn(nc)
 	f.tryReadCB = f.tryRead
 	return f
@@ -309,22 +309,21 @@ func (f *frameReader) room() bool {
 
 // takeBudget takes n bytes into credit, from which moveTo takes them.
 func (f *frameReader) takeBudget(n int) bool {
-	if f.credit < n && !f.budget.Try(int64(n-f.credit)) {
-		f.wantBytes = n
-		return false
+	if f.credit.Size() >= int64(n) {
+		return true
 	}
-	f.credit = max(f.credit, n)
-	return true
+	f.credit.Release()
+	var ok bool
+	f.credit, ok = f.pool.Try(f.clock.tenant(), int64(n))
+	f.wantBytes = n
+	return ok
 }
 
 // moveTo goes on in a new chunk for n bytes, paid from credit, taking along what is not yet taken.
 func (f *frameReader) moveTo(n int) {
 	next := newChunk(n)
-	next.budget, next.poison = f.budget, f.strict
-	if f.credit -= len(next.b); f.credit > 0 {
-		f.budget.Give(int64(f.credit))
-	}
-	f.credit = 0
+	f.credit.Shrink(f.credit.Size() - int64(len(next.b)))
+	next.paid, next.poison, f.credit = f.credit, f.strict, budget.Reservation{}
 	w := 0
 	if f.cur != nil {
 		w = copy(next.b, f.cur.b[f.r:f.w])
@@ -338,11 +337,11 @@ func (f *frameReader) moveTo(n int) {
 func (f *frameReader) waitForMemory() error {
 	ctx, cancel := f.clock.memoryWait()
 	defer cancel()
-	n := f.wantBytes - f.credit
-	if err := f.budget.Take(ctx, f.clock.tenant(), int64(n)); err != nil {
-		return closing(closedNoMemory, "no memory for %d bytes of requests", n)
+	f.credit.Release()
+	var err error
+	if f.credit, err = f.pool.Wait(ctx, f.clock.tenant(), int64(f.wantBytes)); err != nil {
+		return closing(closedNoMemory, "no memory for %d bytes of requests", f.wantBytes)
 	}
-	f.credit += n
 	return nil
 }
 
@@ -357,8 +356,5 @@ func (f *frameReader) drop() {
 // close gives back everything.
 func (f *frameReader) close() {
 	f.drop()
-	if f.credit > 0 {
-		f.budget.Give(int64(f.credit))
-		f.credit = 0
-	}
+	f.credit.Release()
 }

@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"pgregory.net/rapid"
 
+	"github.com/chronik-stream/chronik/internal/budget"
 	"github.com/chronik-stream/chronik/internal/chance"
-	"github.com/chronik-stream/chronik/internal/fair"
 )
 
 // scriptConn is a connection whose reads return given pieces, then io.EOF.
@@ -65,7 +65,7 @@ func TestFramesOfAnyShape(t *testing.T) {
 			n := min(cut, len(rest))
 			sc.pieces, rest = append(sc.pieces, rest[:n]), rest[n:]
 		}
-		mem := fair.NewPool(1 << 30)
+		mem := budget.NewPool("buffers", 1<<30)
 		f := newFrameReader(sc, mem, noClock{}, 1<<20, 1<<20, true)
 		var held []*chunk
 		var heldFrames [][]byte
@@ -101,7 +101,7 @@ func TestFramesOfAnyShape(t *testing.T) {
 
 // TestMemoryFollowsBytesThatCame: a frame that was only announced costs one read buffer.
 func TestMemoryFollowsBytesThatCame(t *testing.T) {
-	mem := fair.NewPool(1 << 30)
+	mem := budget.NewPool("buffers", 1<<30)
 	announce := binary.BigEndian.AppendUint32(nil, 100<<20)
 	for _, came := range []int{0, 10, 100_000, 5 << 20} {
 		sc := &scriptConn{pieces: [][]byte{announce, make([]byte, came)}}
@@ -283,7 +283,7 @@ func TestAFirstProduceMayBeLarge(t *testing.T) {
 		raw = binary.BigEndian.AppendUint16(raw, uint16(c.key))
 		raw = binary.BigEndian.AppendUint16(raw, uint16(c.version))
 		raw = append(raw, make([]byte, c.size-4)...)
-		mem := fair.NewPool(64 << 20)
+		mem := budget.NewPool("buffers", 64<<20)
 		// The header comes in two pieces, so that the decision has to wait for it.
 		f := newFrameReader(&scriptConn{pieces: [][]byte{raw[:6], raw[6:9], raw[9:]}}, mem, noClock{}, 1<<10, size, true)
 		frame, err := f.next()

@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/internal/fair"
+	"github.com/chronik-stream/chronik/internal/budget"
 )
 
 // FuzzFrame cuts any stream into frames twice, in one read and in many, and compares.
@@ -38,7 +38,7 @@ func FuzzFrame(f *testing.F) {
 }
 
 func allFrames(t *testing.T, pieces [][]byte) (frames [][]byte, err error) {
-	mem := fair.NewPool(64 << 20)
+	mem := budget.NewPool("buffers", 64<<20)
 	f := newFrameReader(&scriptConn{pieces: pieces}, mem, noClock{}, 1<<20, 1<<20, true)
 	for {
 		frame, err := f.next()
@@ -99,11 +99,11 @@ func FuzzRequest(f *testing.F) {
 		if req == nil || version < 0 || version > req.MaxVersion() {
 			return
 		}
-		req, err := decodeBody(header{key: key, version: version}, body)
-		if err != nil {
+		req.SetVersion(version)
+		if _, err := checkBody(key, version, body); err != nil || req.ReadFrom(body) != nil {
 			return
 		}
-		if err := checkBody(key, version, req.AppendTo(nil)); err != nil {
+		if _, err := checkBody(key, version, req.AppendTo(nil)); err != nil {
 			t.Errorf("key %d version %d: re-encoded: %v", key, version, err)
 		}
 		reencoded(t, ErrorResponse(req, 35))

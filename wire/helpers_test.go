@@ -65,6 +65,9 @@ func (s *Server) serveUntilEnd(t testing.TB, ln net.Listener) {
 		if n := s.budget.Used(); n != 0 {
 			t.Errorf("%d bytes of request memory were not given back", n)
 		}
+		if s.memory != nil && s.memory.Used() != 0 {
+			t.Errorf("requests still hold %d bytes of the node's memory", s.memory.Used())
+		}
 	})
 }
 

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/chronik-stream/chronik/internal/fair"
+	"github.com/chronik-stream/chronik/internal/budget"
 )
 
 // Buffers come in classes of powers of two, from 512 B to 4 MiB. Larger ones are rare enough to be
@@ -22,8 +22,8 @@ var chunkPools [maxClass + 1]sync.Pool
 type chunk struct {
 	b      []byte
 	refs   atomic.Int32
-	budget *fair.Pool // what b's bytes are charged to until the last reference goes, or nil
-	poison bool       // overwrite b when the last reference goes (Options.Strict)
+	paid   budget.Reservation // for b, until the last reference goes; empty for a reply
+	poison bool               // overwrite b when the last reference goes (Options.Strict)
 }
 
 // newChunk returns a chunk with one reference and at least n bytes of unspecified content.
@@ -52,6 +52,14 @@ func chunkSize(n int) int {
 
 func classFor(n int) int { return max(minClass, bits.Len(uint(max(n, 1)-1))) }
 
+// shrunk returns b in a chunk of its own size, and releases c.
+func (c *chunk) shrunk() *chunk {
+	next := newChunk(len(c.b))
+	next.b = append(next.b[:0], c.b...)
+	c.release()
+	return next
+}
+
 func (c *chunk) retain() { c.refs.Add(1) }
 
 // release gives back one reference, and with the last one the memory.
@@ -63,10 +71,7 @@ func (c *chunk) release() {
 		poison(c.b)
 		c.poison = false
 	}
-	if c.budget != nil {
-		c.budget.Give(int64(len(c.b)))
-		c.budget = nil
-	}
+	c.paid.Release()
 	// b may have been replaced by a longer slice of any capacity: file it under the class it can serve.
 	if class := bits.Len(uint(cap(c.b))) - 1; class >= minClass && class <= maxClass {
 		c.b = c.b[:1<<class]

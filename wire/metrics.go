@@ -7,7 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promauto"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/internal/fair"
+	"github.com/chronik-stream/chronik/internal/budget"
 )
 
 // metrics of one listener. What is counted per request is resolved to its labels when the server is
@@ -70,7 +70,7 @@ func newMetrics(reg prometheus.Registerer, listener string, apis []API) *metrics
 }
 
 // watchMemory shows the budget that all listeners of a server share.
-func watchMemory(reg prometheus.Registerer, listener string, mem *fair.Pool) {
+func watchMemory(reg prometheus.Registerer, listener string, mem *budget.Pool) {
 	promauto.With(labelled(reg, listener)).NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "chronik_wire_request_memory_bytes",
 		Help: "Memory of request buffers in use. Near its limit, connections wait and are closed.",

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/chronik-stream/chronik/internal/budget"
 )
 
 // Options configures a Server. A zero field means its default, except Registry, which is required.
@@ -44,9 +46,12 @@ type Options struct {
 	// MaxRequestBytes bounds every later frame (socket.request.max.bytes). Default 100 MiB.
 	MaxRequestBytes int
 	// RequestMemory bounds the bytes of request buffers of all connections together. A connection that
-	// finds it exhausted waits up to FrameTimeout and is closed then. Default 512 MiB; raised to
+	// finds its tenant's share exhausted waits up to FrameTimeout and is closed then. Default 512 MiB; raised to
 	// four times MaxRequestBytes if it is less.
 	RequestMemory int64
+	// Budget is that of the node. Requests reserve from its memory while they are in progress. It lowers RequestMemory
+	// to a sixth of the process's memory, and MaxRequestBytes to a third of that. Default no limit.
+	Budget *budget.Node
 
 	// IdleTimeout closes a connection on which nothing was read or written for so long while no request
 	// was outstanding (connections.max.idle.ms). Default 10 minutes.
@@ -98,12 +103,19 @@ func (o Options) withDefaults() Options {
 	setDefault(&o.IdleTimeout, 10*time.Minute)
 	setDefault(&o.FrameTimeout, 30*time.Second)
 	setDefault(&o.WriteTimeout, 30*time.Second)
-	o.FirstRequestBytes = min(o.FirstRequestBytes, o.MaxRequestBytes)
 	// A buffer that grows exists twice for a moment, and its class may be twice its frame.
 	o.RequestMemory = max(o.RequestMemory, 4*int64(max(o.MaxRequestBytes, readSize)))
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
+	if o.Budget != nil {
+		o.RequestMemory = min(o.RequestMemory, o.Budget.Process.MemoryBytes/6)
+		if most := int(o.RequestMemory / 3); most < o.MaxRequestBytes {
+			o.Logger.Info("the process's memory allows smaller requests than socket.request.max.bytes", "max_bytes", most)
+			o.MaxRequestBytes = most
+		}
+	}
+	o.FirstRequestBytes = min(o.FirstRequestBytes, o.MaxRequestBytes)
 	return o
 }
 

@@ -18,6 +18,11 @@ type API struct {
 	// Raw is for a Handle that takes the body apart by itself: Request.Raw has it, and Request.Body is nil.
 	Raw bool
 
+	// ElementBytes is the most memory that one array element of a request takes, decoded, in the handler and in the
+	// response. It is reserved before the request is decoded. Handle reserves whatever else the response can hold: see
+	// Request.Reserve. Default 1 KiB.
+	ElementBytes int
+
 	// Handle is called on the connection's reader goroutine, one request after another. When it
 	// returns, the request has its place in the order of effects (a Produce is appended); the answer
 	// may be given inside it or later from any goroutine. It must not wait for anything slower than

@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/chronik-stream/chronik/internal/budget"
 	"github.com/chronik-stream/chronik/internal/vfs"
 )
 
@@ -38,6 +39,11 @@ type Request struct {
 	watch    func(kmsg.Response) // see OnReply
 	throttle time.Duration       // see Throttle
 
+	// They belong to the handler, and to the connection once the request is answered; see Reserve.
+	tenant   string // when the request was read; a login changes that of the session
+	memory   budget.Reservation
+	reserved int64 // memory and allowed together
+
 	// Set by the one who claimed the request, before it publishes it.
 	took      atomic.Int64 // ns from started
 	reply     *chunk       // a whole frame
@@ -50,8 +56,9 @@ type Request struct {
 
 	// Guarded by conn.mu.
 	next    *Request
-	ready   bool // published
-	dropped bool // cut off by an earlier Close
+	allowed int64 // of the connection's allowance
+	ready   bool  // published
+	dropped bool  // cut off by an earlier Close
 }
 
 // Part is a piece of a hand-encoded body: Bytes, or if File is set the range [Off, Off+Len) of it. The
@@ -128,8 +135,12 @@ func (r *Request) encode(body Body, flexible bool) {
 	b := appendResponseHeader(c.b[:0], r.Key, r.CorrelationID, flexible)
 	b = body.AppendTo(b)
 	setFrameLength(b, len(b)-lengthSize)
-	c.b = b // append may have moved it
+	c.b = b                                // append may have moved it
+	if cap(b) > max(4*len(b), leastRead) { // the hint was another client's large reply
+		c = c.shrunk()
+	}
 	r.reply, r.wireBytes, r.heapBytes = c, len(b), len(b)
+	r.keepReply()
 	if r.api != nil {
 		r.api.replySize.Store(int32(min(len(b), 1<<maxClass)))
 	}
@@ -169,6 +180,7 @@ func (r *Request) ReplyParts(parts []Part, release func()) {
 		size = 0
 	}
 	r.wireBytes = int(size)
+	r.keepReply()
 	r.conn.publish(r)
 }
 
@@ -245,4 +257,5 @@ func (r *Request) drop() {
 		r.release = nil
 	}
 	r.parts = nil
+	r.memory.Release()
 }

@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/internal/fair"
+	"github.com/chronik-stream/chronik/internal/budget"
 )
 
 // Backoff of failed accepts: out of descriptors is an error that only time and closed connections end.
@@ -27,7 +27,8 @@ var connIDs atomic.Uint64
 type Server struct {
 	o        Options
 	apis     [kmsg.MaxKey + 1]*servedAPI
-	budget   *fair.Pool
+	budget   *budget.Pool    // of request buffers
+	memory   *budget.Pool    // for requests in progress; nil for no limit
 	metrics  *metrics        // of Options.Listener
 	ctx      context.Context // of all connections
 	cancel   context.CancelFunc
@@ -58,12 +59,16 @@ func NewServer(o Options) *Server {
 	o = o.withDefaults()
 	s := &Server{
 		o:         o,
-		budget:    fair.NewPool(o.RequestMemory),
 		stopping:  make(chan struct{}),
 		listeners: map[net.Listener]struct{}{},
 		conns:     map[*conn]struct{}{},
 		perIP:     map[string]int{},
 		guests:    map[*conn]struct{}{},
+	}
+	if o.Budget != nil {
+		s.budget, s.memory = o.Budget.NewPool("request_buffer_bytes", o.RequestMemory), o.Budget.Memory
+	} else {
+		s.budget = budget.NewPool("request_buffer_bytes", o.RequestMemory)
 	}
 	s.metrics = newMetrics(o.Registerer, o.Listener, o.Registry.apis)
 	watchMemory(o.Registerer, o.Listener, s.budget)

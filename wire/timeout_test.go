@@ -146,7 +146,7 @@ func TestMemoryRunsOut(t *testing.T) {
 		r.Reply(ErrorResponse(r.Body, 0))
 	}, func(t *testing.T, b *bubbled) {
 		req := produce(9, []byte("records"))
-		holders := b.o.RequestMemory / readSize
+		holders := b.budget.Largest() / readSize
 		for range holders {
 			c := b.dial()
 			c.send(frame(req, 0))
@@ -173,10 +173,10 @@ func TestMemoryRunsOut(t *testing.T) {
 	})
 }
 
-// TestTenantsTakeTurnsAtMemory: one holds all of it and waits for more, and another has its turn next or after that.
-func TestTenantsTakeTurnsAtMemory(t *testing.T) {
+// TestTenantsShareRequestBuffers: one holds all that it may and waits for more, and another does not wait.
+func TestTenantsShareRequestBuffers(t *testing.T) {
 	releases := make(chan func(), 20)
-	bubble(t, Options{MaxRequestBytes: 1000, RequestMemory: 1}, func(r *Request) {
+	bubble(t, Options{MaxRequestBytes: 1000, RequestMemory: 8 * readSize}, func(r *Request) {
 		if r.Key == 12 {
 			r.UpdateSession(func(s *Session) { s.Tenant = "quiet" })
 			echo(r)
@@ -193,11 +193,8 @@ func TestTenantsTakeTurnsAtMemory(t *testing.T) {
 		}
 		synctest.Wait()
 		quiet.send(heartbeats(0, 1))
-		synctest.Wait()
-		(<-releases)()
-		(<-releases)()
 		quiet.expectEcho(0, 1)
-		for range cap(releases) - 2 {
+		for range cap(releases) {
 			(<-releases)()
 		}
 	})
@@ -252,7 +249,7 @@ func TestMemoryRunsOutOnTCP(t *testing.T) {
 			r.Reply(ErrorResponse(r.Body, 0))
 		}}, heartbeatAPI(echo))
 	req := produce(9, []byte("records"))
-	for range s.o.RequestMemory / readSize {
+	for range s.budget.Largest() / readSize {
 		c := s.dial()
 		c.send(frame(req, 0))
 		c.receive(req, 0)
@@ -260,7 +257,7 @@ func TestMemoryRunsOutOnTCP(t *testing.T) {
 	starved := s.dial()
 	starved.trySend(heartbeats(0, 1))
 	starved.gone()
-	for range s.o.RequestMemory / readSize {
+	for range s.budget.Largest() / readSize {
 		(<-held)()
 	}
 	c := s.dial()

@@ -50,6 +50,11 @@ type waiter struct {
 	granted chan struct{}
 }
 
+// NewPool returns a pool that belongs to no node, so it has no metrics and logs nothing.
+func NewPool(resource string, limit int64) *Pool {
+	return New(Options{Process: Process{MemoryBytes: limit}}).NewPool(resource, limit)
+}
+
 // Limit returns the size of the pool.
 func (p *Pool) Limit() int64 { return p.limit }
 
@@ -184,6 +189,12 @@ func (r *Reservation) Grow(n int64) error {
 	}
 	r.n += n
 	return nil
+}
+
+// Merge takes over another reservation. Unless r holds nothing, both must be of the same pool and tenant.
+func (r *Reservation) Merge(other Reservation) {
+	other.n += r.n
+	*r = other
 }
 
 // Shrink returns n to the pool, or everything if the reservation holds less.

@@ -1,0 +1,112 @@
+package wire
+
+import (
+	"cmp"
+	"context"
+	"time"
+)
+
+// A request holds memory from before it is decoded until its reply is written. The first bytes of each connection are
+// its own, so that heartbeats and small produces go on while a tenant's share of the node's budget is used up.
+const (
+	connAllowance = 32 << 10
+	// memoryPatience is how long a request waits for memory.
+	memoryPatience = 5 * time.Second
+)
+
+// What the parts of a request take, besides the buffer that it was read into.
+const (
+	requestBytes        = 512
+	defaultElementBytes = 1 << 10
+	// A string is copied, may be quoted in an error message at four bytes for one, and both are encoded into a buffer
+	// that grows.
+	stringCopies    = 16
+	inheritedCopies = 4
+	// Bytes point into the buffer, so handlers copy them.
+	bytesCopies = 2
+)
+
+// memoryFor returns what a request of some size takes at most.
+func (a *API) memoryFor(size bodySize) int64 {
+	n := requestBytes + int64(size.elements)*int64(cmp.Or(a.ElementBytes, defaultElementBytes))
+	n += stringCopies*int64(size.strings) + inheritedCopies*int64(size.inherited)
+	if !a.Raw {
+		n += bytesCopies * int64(size.bytes)
+	}
+	return n
+}
+
+// Reserve reserves n more bytes of memory until the reply is written, or fails at once. Only the goroutine that is to
+// answer the request may call it, before it does. The error is a *budget.ExceededError.
+func (r *Request) Reserve(n int64) error {
+	if r.tryReserve(n) {
+		return nil
+	}
+	more, err := r.conn.srv.memory.Reserve(r.tenant, n)
+	r.memory.Merge(more)
+	r.reserved += more.Size()
+	return err
+}
+
+// Await is Reserve, except that it waits some seconds for other requests to end. Only inside Handle.
+func (r *Request) Await(n int64) error {
+	if r.tryReserve(n) {
+		return nil
+	}
+	c := r.conn
+	c.flush() // the replies that wait here may hold what is missing
+	ctx, cancel := context.WithTimeout(c.readCtx, memoryPatience)
+	defer cancel()
+	if r.reserved+n <= connAllowance && r.awaitAllowance(ctx, n) {
+		return nil
+	}
+	more, err := c.srv.memory.Wait(ctx, r.tenant, n)
+	r.memory.Merge(more)
+	r.reserved += more.Size()
+	return err
+}
+
+func (r *Request) tryReserve(n int64) bool {
+	if r.conn.srv.memory == nil || n <= 0 || r.takeAllowance(n, false) {
+		return true
+	}
+	more, ok := r.conn.srv.memory.Try(r.tenant, n)
+	r.memory.Merge(more)
+	r.reserved += more.Size()
+	return ok
+}
+
+// takeAllowance takes n of the connection's allowance. With wake, a failure asks for a token in conn.space.
+func (r *Request) takeAllowance(n int64, wake bool) bool {
+	c := r.conn
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.allowed+n > connAllowance {
+		c.spaceWanted = c.spaceWanted || wake
+		return false
+	}
+	c.allowed, r.allowed, r.reserved = c.allowed+n, r.allowed+n, r.reserved+n
+	return true
+}
+
+// awaitAllowance waits for the earlier requests of the connection to return enough of its allowance.
+func (r *Request) awaitAllowance(ctx context.Context, n int64) bool {
+	for !r.takeAllowance(n, true) {
+		select {
+		case <-r.conn.space:
+		case <-ctx.Done():
+			return false
+		}
+	}
+	return true
+}
+
+// keepReply makes sure that the reservation covers the reply, which waits for a client that may be slow to read. If it
+// cannot, the connection ends instead.
+func (r *Request) keepReply() {
+	if err := r.Reserve(int64(r.heapBytes) - r.reserved); err != nil {
+		r.closing = closing(closedNoMemory, "reply of %d bytes: %w", r.heapBytes, err)
+		r.drop()
+		r.wireBytes, r.heapBytes = 0, 0
+	}
+}

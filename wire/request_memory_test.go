@@ -1,0 +1,106 @@
+package wire
+
+import (
+	"errors"
+	"io"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-stream/chronik/internal/budget"
+)
+
+func smallNode() *budget.Node {
+	return budget.New(budget.Options{Process: budget.Process{MemoryBytes: 6 << 20}})
+}
+
+// produceTo names this many partitions, for each of which a KiB is reserved.
+func produceTo(partitions int) *kmsg.ProduceRequest {
+	req := produce(9, nil)
+	req.Topics[0].Partitions = make([]kmsg.ProduceRequestTopicPartition, partitions)
+	return req
+}
+
+func TestRequestsHoldMemoryUntilTheirReplyIsWritten(t *testing.T) {
+	node, parked := smallNode(), make(chan *Request, 10)
+	bubble(t, Options{Budget: node}, func(r *Request) {
+		if r.Key == 0 {
+			parked <- r
+		} else {
+			echo(r)
+		}
+	}, func(t *testing.T, b *bubbled) {
+		req, start := produceTo(1000), time.Now()
+		first, second, third := b.dial(), b.dial(), b.dial()
+		first.send(frame(req, 0))
+		r := <-parked
+		second.send(frame(req, 0))
+		if _, err := second.nc.Read(make([]byte, 1)); !errors.Is(err, io.EOF) || time.Since(start) != memoryPatience {
+			t.Errorf("a request that found no memory: %v after %v", err, time.Since(start))
+		}
+		third.send(frame(req, 0))
+		if synctest.Wait(); len(parked) > 0 {
+			t.Fatal("two requests hold more than the tenant's share")
+		}
+		r.Reply(ErrorResponse(r.Body, 0))
+		first.receive(req, 0)
+		r = <-parked
+		third.nc.Close()
+		synctest.Wait()
+		r.NoReply()
+	})
+}
+
+func TestSmallRequestsNeedNoBudget(t *testing.T) {
+	node := smallNode()
+	bubble(t, Options{Budget: node}, echo, func(t *testing.T, b *bubbled) {
+		all, _ := node.Memory.Reserve("", node.Memory.Largest())
+		defer all.Release()
+		c, start := b.dial(), time.Now()
+		go c.trySend(heartbeats(0, 1000)) // together they exceed the allowance
+		c.expectEcho(0, 1000)
+		if time.Since(start) > 0 {
+			t.Errorf("heartbeats waited for %v", time.Since(start))
+		}
+	})
+}
+
+func TestWhatCanNeverFitEndsItsConnectionAtOnce(t *testing.T) {
+	long := heartbeat()
+	long.Group = strings.Repeat("g", 200_000)
+	long.SetVersion(4)
+	nested := produceTo(100)
+	nested.Topics[0].Topic = strings.Repeat("t", 10_000)
+	for name, req := range map[string]kmsg.Request{
+		"elements": produceTo(2000), "strings": long, "a name above many elements": nested, "reply": produceTo(1),
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble(t, Options{Budget: smallNode()}, func(r *Request) {
+				if name != "reply" {
+					t.Error("the request was handled")
+				}
+				r.ReplyParts([]Part{{Bytes: make([]byte, 2<<20)}}, nil)
+			}, func(t *testing.T, b *bubbled) {
+				c := b.dial()
+				c.send(frame(req, 0))
+				c.endsAfter(0)
+				time.Sleep(time.Minute)
+				if got := metricValue(b.metrics.closed[closedNoMemory]); got != 1 {
+					t.Errorf("%v connections were closed for want of memory, want 1", got)
+				}
+			})
+		})
+	}
+}
+
+func TestRequestsFitTheMemoryOfTheProcess(t *testing.T) {
+	for memory, want := range map[int64]int{576 << 20: 32 << 20, 16 << 30: 100 << 20} {
+		o := Options{Budget: budget.New(budget.Options{Process: budget.Process{MemoryBytes: memory}})}.withDefaults()
+		if o.MaxRequestBytes != want || o.RequestMemory > memory/6 {
+			t.Errorf("with %d bytes: requests of %d in buffers of %d", memory, o.MaxRequestBytes, o.RequestMemory)
+		}
+	}
+}
