@@ -79,9 +79,12 @@ type Rule struct {
 // Access is what somebody may do, by Kafka's rules: what is denied is not allowed, whatever else allows it, and what nothing
 // allows is not either. It never changes. nil may do everything.
 type Access struct {
-	of    [kinds]verdicts
-	ruled *Access // if what no rule is about is free to all: what there are rules about, whoever they are for
+	parts []*ruleSet // its rules are those of all together
+	ruled *Access    // if what no rule is about is free to all: what there are rules about, whoever they are for
 }
+
+// ruleSet is some rules, compiled.
+type ruleSet [kinds]verdicts
 
 // verdict has a bit for each operation.
 type verdict struct{ allowed, denied uint32 }
@@ -98,11 +101,27 @@ type verdicts struct {
 
 // Compile makes the Access of somebody whom rules are about. With ruled, everybody may do everything to what that has no rule about.
 func Compile(rules iter.Seq[Rule], ruled *Access) *Access {
-	a := &Access{ruled: ruled}
+	set := new(ruleSet)
 	for r := range rules {
-		a.of[r.Kind].add(r)
+		set[r.Kind].add(r)
+	}
+	return &Access{parts: []*ruleSet{set}, ruled: ruled}
+}
+
+// Combine is Compile for the rules of all parts together. It shares them instead of copying them. No part may be nil.
+func Combine(parts []*Access, ruled *Access) *Access {
+	a := &Access{ruled: ruled}
+	for _, part := range parts {
+		a.parts = append(a.parts, part.parts...)
 	}
 	return a
+}
+
+func (a *Access) on(kind Kind, name string) (found verdict) {
+	for _, set := range a.parts {
+		found = found.with(set[kind].on(name))
+	}
+	return found
 }
 
 const everyOperation uint32 = 1<<operations - 1
@@ -168,10 +187,10 @@ func (v *verdicts) on(name string) verdict {
 
 // Operations has a bit for each operation that is allowed on a resource.
 func (a *Access) Operations(kind Kind, name string) uint32 {
-	if a == nil || a.ruled != nil && a.ruled.of[kind].on(name) == (verdict{}) {
+	if a == nil || a.ruled != nil && a.ruled.on(kind, name) == (verdict{}) {
 		return everyOperation
 	}
-	v := a.of[kind].on(name)
+	v := a.on(kind, name)
 	return v.allowed &^ v.denied
 }
 
@@ -186,15 +205,16 @@ func (a *Access) MaySome(o Operation, kind Kind) bool {
 	if a.May(o, kind, other) {
 		return true
 	}
-	of := &a.of[kind]
-	for name, v := range of.names {
-		if v.allowed&(1<<o) != 0 && a.May(o, kind, name) {
-			return true
+	for _, set := range a.parts {
+		for name, v := range set[kind].names {
+			if v.allowed&(1<<o) != 0 && a.May(o, kind, name) {
+				return true
+			}
 		}
-	}
-	for prefix, v := range of.prefixes {
-		if v.allowed&(1<<o) != 0 && a.May(o, kind, prefix+other) {
-			return true
+		for prefix, v := range set[kind].prefixes {
+			if v.allowed&(1<<o) != 0 && a.May(o, kind, prefix+other) {
+				return true
+			}
 		}
 	}
 	return false

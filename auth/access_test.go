@@ -46,7 +46,9 @@ func TestAccessAgreesWithModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		mine, others := drawRules(t, names), drawRules(t, names)
 		ruled := Compile(slices.Values(slices.Concat(mine, others)), nil)
-		strict, free := Compile(slices.Values(mine), nil), Compile(slices.Values(mine), ruled)
+		half := len(mine) / 2
+		strict := Combine([]*Access{Compile(slices.Values(mine[:half]), nil), Compile(slices.Values(mine[half:]), nil)}, nil)
+		free := Compile(slices.Values(mine), ruled)
 		for kind := Topic; kind <= Group; kind++ {
 			for o := Read; o < operations; o++ {
 				some := false

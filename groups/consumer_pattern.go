@@ -4,6 +4,7 @@ import (
 	"regexp"
 	"regexp/syntax"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -16,6 +17,8 @@ const (
 	patternRefresh = time.Minute
 	// maxPatternSize bounds the instructions of a compiled expression, and with them the time of a match.
 	maxPatternSize = 1 << 15
+	// maxUnicodeClasses bounds classes such as \pL, three bytes of which are parsed into several KiB.
+	maxUnicodeClasses = 64
 )
 
 // pattern is a regular expression that members subscribe to.
@@ -53,6 +56,9 @@ func matchTopics(regex string, in raftmeta.Catalog, sees func(topic string) bool
 }
 
 func compilePattern(regex string) (*regexp.Regexp, error) {
+	if strings.Count(strings.ToLower(regex), `\p`) > maxUnicodeClasses {
+		return nil, &syntax.Error{Code: syntax.ErrLarge, Expr: regex}
+	}
 	parsed, err := syntax.Parse(regex, syntax.Perl)
 	if err != nil {
 		return nil, err

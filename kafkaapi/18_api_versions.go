@@ -2,6 +2,7 @@ package kafkaapi
 
 import (
 	"regexp"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -36,12 +37,15 @@ func answerVersions(r *wire.Request, served []wire.Range, levels raftmeta.Levels
 		}
 		if req.Version >= 3 {
 			r.UpdateSession(func(s *wire.Session) {
-				s.ClientSoftwareName, s.ClientSoftwareVersion = req.ClientSoftwareName, req.ClientSoftwareVersion
+				s.ClientSoftwareName, s.ClientSoftwareVersion = shortened(req.ClientSoftwareName), shortened(req.ClientSoftwareVersion)
 			})
 		}
 	}
 	r.Reply(&resp)
 }
+
+// shortened returns as much of a text as a connection may keep.
+func shortened(text string) string { return strings.Clone(text[:min(len(text), 255)]) }
 
 // checkHandshake returns the code for what a client says of itself and of whom it means to talk to.
 func checkHandshake(req *kmsg.ApiVersionsRequest, s *wire.Session, a *API) int16 {

@@ -48,6 +48,9 @@ const (
 	derivingShare = 4
 	// loginWait bounds the wait for a turn at that.
 	loginWait = 10 * time.Second
+	// maxTokenBytes bounds a SASL message, parts of which a connection keeps until its login ends. A listener that
+	// requires a login takes no larger request.
+	maxTokenBytes = 64 << 10
 )
 
 func newLogins(now func() time.Time, logger *slog.Logger, tokens config.TokenConfig, reg prometheus.Registerer) *logins {
@@ -72,9 +75,10 @@ func newTokens(now func() time.Time, logger *slog.Logger, c config.TokenConfig) 
 // scramNumbers are the mechanisms of credentials in the metadata log.
 var scramNumbers = map[auth.Mechanism]raftmeta.ScramMechanism{auth.SCRAM256: raftmeta.ScramSHA256, auth.SCRAM512: raftmeta.ScramSHA512}
 
-// knownUsers are the users in one image of the metadata, by the names that they log in with; see identify.
+// knownUsers are the users in the metadata, by the names that they log in with; see identify. It holds no image, which
+// a client could keep alive by never finishing its login.
 type knownUsers struct {
-	img    *raftmeta.Image
+	image  func() *raftmeta.Image
 	decoys []byte // if the cluster has no key: then it has no users, and there is nobody to hide
 	now    time.Time
 	terms  Terms
@@ -82,7 +86,7 @@ type knownUsers struct {
 
 func (u knownUsers) Verifier(name string, m auth.Mechanism) (v auth.Verifier, ok bool) {
 	id := identify(u.terms.qualify(name))
-	user, ok := u.img.User(id.home(), id.user)
+	user, ok := u.image().User(id.home(), id.user)
 	if !ok || id.operates && id.user == localUser {
 		return v, false
 	}
@@ -101,7 +105,7 @@ func (u knownUsers) Token(name string, m auth.Mechanism) (t auth.Token, ok bool)
 	if id.operates {
 		return t, false
 	}
-	kept, ok := u.img.Token(id.tenant, id.user)
+	kept, ok := u.image().Token(id.tenant, id.user)
 	if !ok || kept.Expired(u.now.UnixMilli()) {
 		return t, false
 	}
@@ -124,7 +128,7 @@ func (u knownUsers) Canonical(name string) string {
 }
 
 func (u knownUsers) DecoyKey() []byte {
-	if key := u.img.DecoyKey(); key != (raftmeta.DecoyKey{}) {
+	if key := u.image().DecoyKey(); key != (raftmeta.DecoyKey{}) {
 		return key[:]
 	}
 	return u.decoys
@@ -162,7 +166,7 @@ func addressOf(a net.Addr) netip.Addr {
 func (a *API) beginLogin(r *wire.Request, m auth.Mechanism) {
 	img, terms := a.meta.Image(), termsOf(r.Session)
 	means := auth.Means{
-		Users: knownUsers{img, a.logins.decoys, a.now(), terms}, Nonce: rand.Text, Passwords: a.logins.passwords, Tokens: a.logins.tokens,
+		Users: knownUsers{a.meta.Image, a.logins.decoys, a.now(), terms}, Nonce: rand.Text, Passwords: a.logins.passwords, Tokens: a.logins.tokens,
 	}
 	l := &login{mechanism: m, terms: terms, seen: img.Index(), exchange: auth.Begin(m, means)}
 	switch {
@@ -180,7 +184,10 @@ func (a *API) takeToken(r *wire.Request, token []byte, answer func(token []byte,
 	l := r.Session.Login.(*login)
 	ctx, cancel := context.WithTimeout(r.Context(), loginWait)
 	defer cancel()
-	said, done, err := l.exchange.Step(ctx, token)
+	said, done, err := []byte(nil), false, auth.ErrFailed
+	if len(token) <= maxTokenBytes {
+		said, done, err = l.exchange.Step(ctx, token)
+	}
 	clear(token)
 	id, from := l.identity(), addressOf(r.Session.RemoteAddr)
 	who := rights.Caller{Tenant: id.tenant, Principal: id.principal()}

@@ -16,7 +16,7 @@ import (
 // CheckPassword is a login without SASL, for other protocols, and tells who it is. The error is auth.ErrFailed, or one that passes. Whoever
 // refuses a request for it waits that long first: who guesses has to bear it.
 func (a *API) CheckPassword(ctx context.Context, from netip.Addr, user string, password auth.Secret) (who rights.Caller, wait time.Duration, err error) {
-	exchange := auth.Begin(auth.Plain, auth.Means{Users: knownUsers{img: a.meta.Image(), decoys: a.logins.decoys, now: a.now()}, Passwords: a.logins.passwords})
+	exchange := auth.Begin(auth.Plain, auth.Means{Users: knownUsers{image: a.meta.Image, decoys: a.logins.decoys, now: a.now()}, Passwords: a.logins.passwords})
 	ctx, cancel := context.WithTimeout(ctx, loginWait)
 	defer cancel()
 	_, _, err = exchange.Step(ctx, []byte("\x00"+user+"\x00"+string(password)))

@@ -1,6 +1,7 @@
 package quota
 
 import (
+	"strings"
 	"sync"
 	"time"
 
@@ -39,7 +40,7 @@ func (t *throttled) add(key raftmeta.QuotaKey, who *raftmeta.QuotaEntity, d time
 	t.mu.Unlock()
 	user, client := others, others
 	if named {
-		user, client = who.User.Name, who.Client.Name
+		user, client = strings.ToValidUTF8(who.User.Name, "?"), strings.ToValidUTF8(who.Client.Name, "?")
 		if who.Tenant != "" {
 			user = who.Tenant + "/" + user
 		}

@@ -7,6 +7,8 @@ package quota
 
 import (
 	"context"
+	"crypto/sha256"
+	"fmt"
 	"net/netip"
 	"sync"
 	"time"
@@ -53,7 +55,7 @@ type Keeper struct {
 
 // basis is what limits rest on. As long as it is the same, so are they.
 type basis struct {
-	quotas raftmeta.Quotas
+	quotas raftmeta.Revision
 	tenant *raftmeta.Tenant // nil for the tenant ""
 	shared bool
 }
@@ -93,7 +95,7 @@ func (k *Keeper) Any(tenant string) bool { return tenant != "" || !k.o.Image().Q
 // Of finds what a client is held to. found is what it was before, or nil, and is returned while it holds.
 func (k *Keeper) Of(c Client, found *Limits) *Limits {
 	im := k.o.Image()
-	now := basis{quotas: im.Quotas(), shared: k.o.Shared()}
+	now := basis{quotas: im.QuotaRevision(), shared: k.o.Shared()}
 	if c.Tenant != "" {
 		now.tenant, _ = im.Tenant(c.Tenant)
 	}
@@ -102,7 +104,7 @@ func (k *Keeper) Of(c Client, found *Limits) *Limits {
 	}
 	l := &Limits{keeper: k, client: c, basis: now}
 	for key := range raftmeta.ConnectionCreationRate {
-		if q, value := choose(now.quotas, c, key); q != nil {
+		if q, value := choose(im.Quotas(), c, key); q != nil {
 			l.of[key] = append(l.of[key], k.limit(key, value, named(q.Entity, c), now.shared && flows(key)))
 		}
 	}
@@ -147,9 +149,20 @@ func named(e raftmeta.QuotaEntity, c Client) raftmeta.QuotaEntity {
 		e.User.Name = c.User
 	}
 	if e.Client.Given {
-		e.Client.Name = c.ID
+		e.Client.Name = shortID(c.ID)
 	}
 	return e
+}
+
+// maxIDBytes bounds a client id in the key of a bucket and in a metric. Clients choose ids of up to 32 KiB.
+const maxIDBytes = 255
+
+// shortID returns an id that differs whenever id does.
+func shortID(id string) string {
+	if len(id) <= maxIDBytes {
+		return id
+	}
+	return fmt.Sprintf("%s...%x", id[:maxIDBytes-64], sha256.Sum256([]byte(id)))
 }
 
 // limit is one of this broker or, if it is shared, of all together.

@@ -106,6 +106,7 @@ func (e *edit) putACL(a *ACL) {
 	}
 	e.acls.set(key, a)
 	e.charge(a.Tenant, a.usage())
+	e.reviseACLs(a.Tenant)
 	e.base.sum.add(e.encodedACL(a))
 }
 
@@ -116,5 +117,6 @@ func (e *edit) removeACL(a *ACL) {
 	}
 	e.acls.remove(key)
 	e.refund(a.Tenant, a.usage())
+	e.reviseACLs(a.Tenant)
 	e.base.sum.subtract(e.encodedACL(a))
 }

@@ -38,6 +38,7 @@ type edit struct {
 	offsetGroups table[int]
 
 	partitionCounts table[int64]
+	aclRevisions    table[Revision]
 	usages          table[usage]
 
 	scratch []byte // encoded form of the object at hand
@@ -101,6 +102,7 @@ func newEdit(im *Image) *edit {
 		offsetGroups: table[int]{tree: im.offsetGroups},
 
 		partitionCounts: table[int64]{tree: im.partitionCounts},
+		aclRevisions:    table[Revision]{tree: im.aclRevisions},
 		usages:          table[usage]{tree: im.usages},
 	}
 }
@@ -139,6 +141,13 @@ func (e *edit) done() *Image {
 	im.offsetGroups = e.offsetGroups.commit()
 	im.partitionCounts = e.partitionCounts.commit()
 	im.usages = e.usages.commit()
+	im.aclRevisions = e.aclRevisions.commit()
+	if im.quotas != e.base.quotas {
+		im.quotaRevision = newRevision()
+	}
+	if im.users != e.base.users || im.tokens != e.base.tokens {
+		im.loginRevision = newRevision()
+	}
 	return &im
 }
 

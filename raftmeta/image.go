@@ -21,6 +21,8 @@ type Image struct {
 	txnCount       int
 	shards         [GroupShards]Shard
 	audit          Audit
+	quotaRevision  Revision
+	loginRevision  Revision // of users and tokens
 	usage          usage    // of all tenants
 	sum            stateSum // of every object below; kept up to date with each change
 
@@ -46,7 +48,8 @@ type Image struct {
 	offsetGroups *iradix.Tree[int]
 	// partitionCounts has the partitions of all topics of each tenant but "".
 	partitionCounts *iradix.Tree[int64]
-	usages          *iradix.Tree[usage] // tenant; none is zero
+	aclRevisions    *iradix.Tree[Revision] // tenant
+	usages          *iradix.Tree[usage]    // tenant; none is zero
 }
 
 // newImage returns the state before the first entry of the log.
@@ -73,6 +76,8 @@ func newImage() *Image {
 		offsetGroups: iradix.New[int](),
 
 		partitionCounts: iradix.New[int64](),
+		aclRevisions:    iradix.New[Revision](),
+		loginRevision:   newRevision(),
 		usages:          iradix.New[usage](),
 	}
 }

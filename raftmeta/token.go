@@ -3,8 +3,6 @@ package raftmeta
 import (
 	"iter"
 	"slices"
-
-	iradix "github.com/hashicorp/go-immutable-radix/v2"
 )
 
 // Token is a secret that somebody has made so that programs log in as its owner without a password: a delegation token of Kafka, or an
@@ -80,13 +78,10 @@ func (im *Image) Tokens(tenant string) iter.Seq[*Token] {
 func (im *Image) AllTokens() iter.Seq[*Token] { return values(im.tokens.Root(), nil) }
 
 // Logins are the users and tokens at one moment. What is == holds the same.
-type Logins struct {
-	users  *iradix.Tree[*User]
-	tokens *iradix.Tree[*Token]
-}
+type Logins struct{ revision Revision }
 
 // Logins are those of this image.
-func (im *Image) Logins() Logins { return Logins{im.users, im.tokens} }
+func (im *Image) Logins() Logins { return Logins{im.loginRevision} }
 
 // PutToken adds a token, or takes the place of one that is there.
 type PutToken struct {

@@ -5,13 +5,13 @@
 package rights
 
 import (
-	"iter"
 	"log/slog"
 	"net/netip"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
+	"weak"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
@@ -66,28 +66,18 @@ type Judge struct {
 	refused *prometheus.CounterVec
 	said    said
 
-	mu    sync.RWMutex // guards the fields below
-	basis basis
-	super map[string]bool
-	of    map[Caller]*auth.Access
-	ruled map[string]*auth.Access // by tenant: what there are ACLs about
+	mu      sync.RWMutex // guards the fields below
+	tenants map[string]*tenantRules
+	callers map[Caller]*cached
 }
-
-// basis is what a judgement rests on. As long as it is the same, so is the judgement.
-type basis struct {
-	acls    raftmeta.ACLs
-	configs *config.Resolved
-}
-
-// maxCallers bounds what is kept compiled: some hundred bytes each, and more with many ACLs.
-const maxCallers = 10_000
 
 // New makes a Judge.
 func New(o Options) *Judge {
-	j := &Judge{o: o, refused: promauto.With(o.Registerer).NewCounterVec(prometheus.CounterOpts{
+	j := &Judge{o: o, tenants: map[string]*tenantRules{}, callers: map[Caller]*cached{}}
+	j.refused = promauto.With(o.Registerer).NewCounterVec(prometheus.CounterOpts{
 		Name: "chronik_access_refused_total",
 		Help: "What ACLs have refused, by the value of chronik.security. While that is observing it was done all the same, and would not be while it is enforcing.",
-	}, []string{"security"})}
+	}, []string{"security"})
 	for _, mode := range []string{config.SecurityObserving, config.SecurityEnforcing} {
 		j.refused.WithLabelValues(mode) // so that it is there, as 0
 	}
@@ -101,10 +91,10 @@ func (j *Judge) Of(c Caller) Rights { return j.Recall(c, nil) }
 // used from any goroutine.
 type Memo struct{ last atomic.Pointer[judgement] }
 
+// judgement holds the result weakly: an idle connection must not keep outdated rules alive.
 type judgement struct {
-	basis  basis
 	caller Caller
-	access *auth.Access
+	result weak.Pointer[cached]
 }
 
 // Recall is Of with a Memo, which may be nil.
@@ -123,79 +113,18 @@ func (j *Judge) Recall(c Caller, m *Memo) Rights {
 }
 
 func (j *Judge) recall(c *Caller, m *Memo) *auth.Access {
-	now := basis{j.o.Image().ACLs(), j.o.Settings.Resolved()}
+	now := basis{j.o.Image().ACLRevision(c.Tenant), j.o.Settings.Resolved()}
 	if m == nil {
-		return j.access(*c, now)
+		return j.lookup(*c, now).access
 	}
-	last := m.last.Load()
-	if last == nil || last.basis != now || last.caller != *c {
-		last = &judgement{now, *c, j.access(*c, now)}
-		m.last.Store(last)
-	}
-	return last.access
-}
-
-func (j *Judge) access(c Caller, now basis) *auth.Access {
-	j.mu.RLock()
-	access, known := j.of[c]
-	current := j.basis == now
-	j.mu.RUnlock()
-	if current && known {
-		return access
-	}
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	if j.basis != now || len(j.of) >= maxCallers {
-		j.basis, j.of, j.ruled, j.super = now, map[Caller]*auth.Access{}, map[string]*auth.Access{}, SuperUsers(j.o.Settings.Layers())
-	}
-	access = j.compileLocked(c)
-	j.of[c] = access
-	return access
-}
-
-func (j *Judge) compileLocked(c Caller) *auth.Access {
-	operator, operates := strings.CutPrefix(c.Principal, operating)
-	switch {
-	case c.Principal == Local || c.Tenant == "" && j.super[c.Principal]:
-		return nil
-	case c.Tenant != "" && operates:
-		if j.super["User:"+operator] || j.o.Settings.Broker().Security != config.SecurityEnforcing {
-			return nil
-		}
-		return auth.Compile(func(func(auth.Rule) bool) {}, nil) // not what the tenant allows everybody, either
-	}
-	var ruled *auth.Access
-	if c.Tenant == "" && j.o.Settings.Broker().EveryoneIfNoACL {
-		if ruled = j.ruled[c.Tenant]; ruled == nil {
-			ruled = auth.Compile(rules(j.basis.acls.In(c.Tenant), nil), nil)
-			j.ruled[c.Tenant] = ruled
+	if last := m.last.Load(); last != nil && last.caller == *c {
+		if known := last.result.Value(); known != nil && known.basis == now {
+			return known.access
 		}
 	}
-	access := auth.Compile(func(yield func(auth.Rule) bool) {
-		for _, principal := range []string{c.Principal, Everybody} {
-			for r := range rules(j.basis.acls.About(c.Tenant, principal), &c) {
-				if !yield(r) {
-					return
-				}
-			}
-		}
-	}, ruled)
-	if c.Tenant != "" && access.May(auth.All, auth.Cluster, auth.TheCluster) {
-		return nil
-	}
-	return access
-}
-
-// rules are the ACLs that count for a caller's address, all without one.
-func rules(acls iter.Seq[*raftmeta.ACL], c *Caller) iter.Seq[auth.Rule] {
-	return func(yield func(auth.Rule) bool) {
-		for a := range acls {
-			r, ok := RuleOf(a)
-			if ok && (c == nil || auth.IsFrom(a.Host, c.Address)) && !yield(r) {
-				return
-			}
-		}
-	}
+	known := j.lookup(*c, now)
+	m.last.Store(&judgement{*c, weak.Make(known)})
+	return known.access
 }
 
 // The numbers of an ACL in Kafka's protocol, beside those of package auth.
@@ -276,7 +205,8 @@ func (j *Judge) refuse(r Rights, o auth.Operation, kind auth.Kind, name string) 
 		mode, text = config.SecurityObserving, "done, but to be refused once chronik.security is enforcing"
 	}
 	j.refused.WithLabelValues(mode).Inc()
-	if j.said.first(refusal{r.caller, o, kind, strings.Clone(name)}, j.o.Now()) {
+	name = strings.Clone(name[:min(len(name), maxSaidName)])
+	if j.said.first(refusal{r.caller, o, kind, name}, j.o.Now()) {
 		j.o.Audit.Note(audit.Entry{
 			Tenant: r.caller.Tenant, Principal: r.caller.Principal, Address: r.caller.Address,
 			Act: strings.ToLower(o.String()), Resource: strings.ToLower(kind.String()) + " " + name, Outcome: text,
@@ -299,8 +229,10 @@ type said struct {
 	what  map[refusal]bool
 }
 
-// maxSaid bounds the lines of a minute.
-const maxSaid = 1000
+const (
+	maxSaid     = 1000 // lines in a minute
+	maxSaidName = 1024 // bytes of a name in one
+)
 
 func (s *said) first(r refusal, now time.Time) bool {
 	s.mu.Lock()

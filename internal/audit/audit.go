@@ -35,6 +35,8 @@ const Stderr = "stderr"
 const (
 	// queued is how many lines may wait for the disk. What does not fit is counted, and holds up nobody.
 	queued = 10_000
+	// maxClientBytes and maxResourceBytes bound what these lines take.
+	maxClientBytes, maxResourceBytes = 255, 2048
 	// lookEvery is how often the file is looked for, which somebody may have renamed.
 	lookEvery = time.Second
 	// complainEvery is how often the log of the node hears that this one is in trouble.
@@ -88,11 +90,20 @@ func (l *Log) Note(e Entry) {
 		return
 	}
 	e.Time, e.Node = l.now(), l.node
+	e.Client, e.Resource = shortened(e.Client, maxClientBytes), shortened(e.Resource, maxResourceBytes)
 	select {
 	case l.entries <- e:
 	default:
 		l.drop(1)
 	}
+}
+
+// shortened cuts a text that a client chose, and marks the cut. The result does not keep the original alive.
+func shortened(text string, limit int) string {
+	if len(text) <= limit {
+		return text
+	}
+	return text[:limit] + "..."
 }
 
 func (l *Log) drop(n int) {

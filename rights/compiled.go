@@ -1,0 +1,157 @@
+package rights
+
+import (
+	"iter"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/chronik-stream/chronik/auth"
+	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/raftmeta"
+)
+
+// maxCallers bounds the callers whose Access is cached, for all tenants together. Each takes about 300 bytes.
+const maxCallers = 10_000
+
+// basis is what the permissions in a tenant depend on.
+type basis struct {
+	acls    raftmeta.Revision
+	configs *config.Resolved
+}
+
+// tenantRules holds the compiled ACLs of one tenant for one basis. Each ACL is compiled once, and callers share the
+// result, so the memory follows the number of ACLs and not that times the number of callers.
+type tenantRules struct {
+	basis basis
+	super map[string]bool
+
+	mu         sync.Mutex                 // guards the fields below; held while compiling, which holds up this tenant only
+	ruled      *auth.Access               // what any ACL is about; nil until it is needed
+	principals map[string]*principalRules // only those that have ACLs
+}
+
+// principalRules are the ACLs of one principal, by the address that they are for.
+type principalRules struct {
+	anyHost *auth.Access
+	byHost  map[netip.Addr]*auth.Access
+}
+
+// cached is what the Judge knows of a caller.
+type cached struct {
+	basis  basis
+	access *auth.Access
+}
+
+// lookup returns the permissions of a caller at a basis, or at a later one.
+func (j *Judge) lookup(c Caller, now basis) *cached {
+	j.mu.RLock()
+	known := j.callers[c]
+	j.mu.RUnlock()
+	if known != nil && known.basis == now {
+		return known
+	}
+	t, acls := j.rulesOf(c.Tenant)
+	known = &cached{t.basis, t.accessOf(c, acls, j.o.Settings.Broker())}
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if len(j.callers) >= maxCallers {
+		clear(j.callers)
+	}
+	if j.tenants[c.Tenant] == t { // or it would keep outdated rules alive
+		j.callers[c] = known
+	}
+	return known
+}
+
+// rulesOf returns the current rules of a tenant, and the ACLs to compile them from. When it has to make new rules, it
+// drops all that are outdated.
+func (j *Judge) rulesOf(tenant string) (*tenantRules, raftmeta.ACLs) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	img, configs := j.o.Image(), j.o.Settings.Resolved()
+	now := basis{img.ACLRevision(tenant), configs}
+	if t := j.tenants[tenant]; t != nil && t.basis == now {
+		return t, img.ACLs()
+	}
+	for name, t := range j.tenants {
+		if t.basis != (basis{img.ACLRevision(name), configs}) {
+			delete(j.tenants, name)
+		}
+	}
+	for c := range j.callers {
+		if j.tenants[c.Tenant] == nil {
+			delete(j.callers, c)
+		}
+	}
+	t := &tenantRules{basis: now, super: SuperUsers(j.o.Settings.Layers()), principals: map[string]*principalRules{}}
+	j.tenants[tenant] = t
+	return t, img.ACLs()
+}
+
+// accessOf returns what a caller may do; nil is everything.
+func (t *tenantRules) accessOf(c Caller, acls raftmeta.ACLs, settings *config.BrokerConfig) *auth.Access {
+	operator, operates := strings.CutPrefix(c.Principal, operating)
+	switch {
+	case c.Principal == Local || c.Tenant == "" && t.super[c.Principal]:
+		return nil
+	case c.Tenant != "" && operates:
+		if t.super["User:"+operator] || settings.Security != config.SecurityEnforcing {
+			return nil
+		}
+		return auth.Combine(nil, nil) // not what the tenant allows all its users, either
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if c.Tenant == "" && settings.EveryoneIfNoACL && t.ruled == nil {
+		t.ruled = auth.Compile(rules(acls.In(c.Tenant)), nil)
+	}
+	var parts []*auth.Access
+	for _, principal := range []string{c.Principal, Everybody} {
+		if p := t.principalLocked(acls, c.Tenant, principal); p != nil {
+			parts = append(parts, p.anyHost, p.byHost[c.Address.Unmap()])
+		}
+	}
+	access := auth.Combine(slices.DeleteFunc(parts, func(a *auth.Access) bool { return a == nil }), t.ruled)
+	if c.Tenant != "" && access.May(auth.All, auth.Cluster, auth.TheCluster) {
+		return nil
+	}
+	return access
+}
+
+// principalLocked returns the compiled ACLs of a principal, nil if it has none.
+func (t *tenantRules) principalLocked(acls raftmeta.ACLs, tenant, principal string) *principalRules {
+	if p := t.principals[principal]; p != nil {
+		return p
+	}
+	var anyHost []*raftmeta.ACL
+	byHost := map[netip.Addr][]*raftmeta.ACL{}
+	for a := range acls.About(tenant, principal) {
+		if a.Host == auth.AnyHost {
+			anyHost = append(anyHost, a)
+		} else if host, err := netip.ParseAddr(a.Host); err == nil {
+			byHost[host.Unmap()] = append(byHost[host.Unmap()], a)
+		}
+	}
+	if len(anyHost)+len(byHost) == 0 {
+		return nil
+	}
+	p := &principalRules{auth.Compile(rules(slices.Values(anyHost)), nil), map[netip.Addr]*auth.Access{}}
+	for host, list := range byHost {
+		p.byHost[host] = auth.Compile(rules(slices.Values(list)), nil)
+	}
+	t.principals[principal] = p
+	return p
+}
+
+// rules skips the ACLs that mean nothing.
+func rules(acls iter.Seq[*raftmeta.ACL]) iter.Seq[auth.Rule] {
+	return func(yield func(auth.Rule) bool) {
+		for a := range acls {
+			if r, ok := RuleOf(a); ok && !yield(r) {
+				return
+			}
+		}
+	}
+}
