@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/chronik-stream/chronik/internal/budget"
 	"github.com/chronik-stream/chronik/wire"
 )
 
@@ -16,16 +17,24 @@ import (
 // A session is tied to the connection's tenant and principal and used by one request at a time: its epoch counts
 // the requests, so a second one at the same epoch is refused before it touches anything. When all slots
 // are taken a new session replaces the one longest unused, if that has been idle for minSessionIdle;
-// else the fetch is served without a session, which is always legal.
+// else the fetch is served without a session, which is always legal. So it is if the session does not fit the memory
+// for sessions. One that outgrows it is dropped, upon which its client begins with a full fetch again.
 type fetchSessions struct {
-	now   func() time.Time
-	slots func() int // max.incremental.fetch.session.cache.slots
+	now    func() time.Time
+	slots  func() int   // max.incremental.fetch.session.cache.slots
+	memory *budget.Pool // nil for no limit
 
 	mu   sync.Mutex // guards the fields below and every session
 	byID map[int32]*fetchSession
 }
 
-const minSessionIdle = 2 * time.Minute
+const (
+	minSessionIdle = 2 * time.Minute
+	// sessionPartitionBytes is what a session takes for a partition, besides the name of its topic.
+	sessionPartitionBytes = 256
+	// fetchedBytes is what a request takes for each partition that it reads.
+	fetchedBytes = 768
+)
 
 type fetchSession struct {
 	id        int32
@@ -35,6 +44,8 @@ type fetchSession struct {
 	lastUsed  time.Time
 	order     []*wantedPartition
 	partition map[sessionKey]*wantedPartition
+	bytes     int64              // that its partitions take
+	memory    budget.Reservation // for the most that they have taken: a map does not shrink
 }
 
 // fetchOwner is who may go on with a session.
@@ -88,7 +99,24 @@ func (s *fetchSessions) open(peer *wire.Session, req *kmsg.FetchRequest) (fetchP
 	session.epoch = nextEpoch(session.epoch)
 	session.lastUsed = s.now()
 	session.update(req)
+	if session.memory.Grow(session.bytes-session.memory.Size()) != nil {
+		s.removeLocked(session)
+		return fetchPlan{}, kerr.FetchSessionIDNotFound.Code
+	}
 	return s.planLocked(session, true), 0
+}
+
+// partitionsOf returns how many partitions a request reads besides those that it names.
+func (s *fetchSessions) partitionsOf(peer *wire.Session, req *kmsg.FetchRequest) int {
+	if req.SessionEpoch <= 0 {
+		return 0
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if session := s.byID[req.SessionID]; session != nil && session.owner == fetcherOf(peer) {
+		return len(session.order)
+	}
+	return 0
 }
 
 func nextEpoch(epoch int32) int32 {
@@ -123,8 +151,13 @@ func pointersTo(list []wantedPartition) []*wantedPartition {
 
 func (s *fetchSessions) dropLocked(peer *wire.Session, id int32) {
 	if session := s.byID[id]; session != nil && session.owner == fetcherOf(peer) {
-		delete(s.byID, id)
+		s.removeLocked(session)
 	}
+}
+
+func (s *fetchSessions) removeLocked(session *fetchSession) {
+	delete(s.byID, session.id)
+	session.memory.Release()
 }
 
 // createLocked opens a session if there is room, and plans a full fetch either way.
@@ -134,7 +167,7 @@ func (s *fetchSessions) createLocked(peer *wire.Session, req *kmsg.FetchRequest,
 	}
 	session := &fetchSession{
 		owner: fetcherOf(peer), epoch: 1, usesIDs: req.Version >= firstFetchWithIDs, lastUsed: s.now(),
-		partition: make(map[sessionKey]*wantedPartition, len(full)),
+		partition: map[sessionKey]*wantedPartition{},
 	}
 	for session.id == 0 || s.byID[session.id] != nil {
 		session.id = rand.Int32N(1<<31 - 1)
@@ -142,8 +175,24 @@ func (s *fetchSessions) createLocked(peer *wire.Session, req *kmsg.FetchRequest,
 	for _, w := range full {
 		session.put(w)
 	}
+	if !s.reserveLocked(session) {
+		return fetchPlan{wanted: full}
+	}
 	s.byID[session.id] = session
 	return s.planLocked(session, false)
+}
+
+// reserveLocked finds memory for a new session, if need be that of idle ones.
+func (s *fetchSessions) reserveLocked(session *fetchSession) (ok bool) {
+	if session.memory, ok = s.memory.Try(session.owner.tenant, session.bytes); ok {
+		return true
+	}
+	for _, other := range s.byID {
+		if session.lastUsed.Sub(other.lastUsed) >= minSessionIdle {
+			s.removeLocked(other)
+		}
+	}
+	return session.memory.Grow(session.bytes) == nil
 }
 
 func (s *fetchSessions) makeRoomLocked() bool {
@@ -159,7 +208,7 @@ func (s *fetchSessions) makeRoomLocked() bool {
 	if oldest == nil || s.now().Sub(oldest.lastUsed) < minSessionIdle {
 		return false
 	}
-	delete(s.byID, oldest.id)
+	s.removeLocked(oldest)
 	return true
 }
 
@@ -178,18 +227,27 @@ func (f *fetchSession) put(w *wantedPartition) {
 	key := sessionKey{w.topic, w.number}
 	if known := f.partition[key]; known != nil {
 		w.toldHW, w.toldStart = known.toldHW, known.toldStart
+		w.topic = known.topic // the same name, in the memory that the key keeps
 		*known = *w
 		return
 	}
-	f.partition[key] = w
-	f.order = append(f.order, w)
+	own := *w // w would keep the list of its whole request alive
+	f.partition[key] = &own
+	f.order = append(f.order, &own)
+	f.bytes += key.bytes()
 }
+
+func (k sessionKey) bytes() int64 { return sessionPartitionBytes + int64(len(k.topic.name)) }
 
 func (f *fetchSession) update(req *kmsg.FetchRequest) {
 	for i := range req.ForgottenTopics {
 		t := &req.ForgottenTopics[i]
 		for _, number := range t.Partitions {
-			delete(f.partition, sessionKey{refOf(t.Topic, t.TopicID, req.Version >= firstFetchWithIDs), number})
+			key := sessionKey{refOf(t.Topic, t.TopicID, req.Version >= firstFetchWithIDs), number}
+			if f.partition[key] != nil {
+				delete(f.partition, key)
+				f.bytes -= key.bytes()
+			}
 		}
 	}
 	if len(f.partition) < len(f.order) {

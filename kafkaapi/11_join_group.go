@@ -4,6 +4,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/groups"
@@ -30,7 +31,20 @@ func (a *API) joinGroup(r *wire.Request) {
 		ClientID: r.ClientID, ClientHost: clientHost(r.Session.RemoteAddr),
 		SessionTimeout: req.SessionTimeoutMillis, RebalanceTimeout: rebalance,
 		ProtocolType: req.ProtocolType, Protocols: protocols, Reason: deref(req.Reason),
-	}, func(reply groups.JoinReply) { r.Reply(a.joinResponse(req.Version, reply)) })
+	}, func(reply groups.JoinReply) {
+		if r.Reserve(bytesOfMembers(reply.Members)) != nil { // the leader joins again
+			reply = groups.JoinReply{Err: kerr.CoordinatorLoadInProgress, Generation: -1, MemberID: reply.MemberID}
+		}
+		r.Reply(a.joinResponse(req.Version, reply))
+	})
+}
+
+// bytesOfMembers is what the members take in the response to a group's leader.
+func bytesOfMembers(members []groups.JoinMember) (n int64) {
+	for _, m := range members {
+		n += entryBytes + textCopies*int64(len(m.MemberID)+len(m.InstanceID)+len(m.Metadata))
+	}
+	return n
 }
 
 func (a *API) joinResponse(version int16, reply groups.JoinReply) *kmsg.JoinGroupResponse {

@@ -39,7 +39,9 @@ func (a *API) createTopics(r *wire.Request) {
 	defer cancel()
 	placer, who, counted := newPlacer(a.meta.Image()), a.caller(r), a.mutations(r, 6)
 	var work errgroup.Group
-	work.SetLimit(concurrentProposals)
+	if work.SetLimit(concurrentProposals); req.ValidateOnly {
+		work.SetLimit(1) // no limit of the metadata bounds plans that are never proposed
+	}
 	for i := range asked {
 		rt, t := &asked[i], &resp.Topics[i]
 		*t = kmsg.NewCreateTopicsResponseTopic()

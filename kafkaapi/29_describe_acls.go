@@ -23,7 +23,7 @@ func (a *API) describeACLs(r *wire.Request) {
 		name          string
 	}
 	at := map[resource]int{} // index in resp.Resources
-	for _, acl := range findACLs(a.meta.Image(), r.Session.Tenant, &filter) {
+	for acl := range filter.find(a.meta.Image(), r.Session.Tenant) {
 		of := resource{acl.Resource, acl.Pattern, acl.Name}
 		i, seen := at[of]
 		if !seen {

@@ -21,7 +21,7 @@ func (a *API) deleteACLs(r *wire.Request) {
 			resp.Results = append(resp.Results, result)
 			continue
 		}
-		for _, acl := range findACLs(img, r.Session.Tenant, &filter) {
+		for acl := range filter.find(img, r.Session.Tenant) {
 			change.Remove = append(change.Remove, *acl)
 			result.MatchingACLs = append(result.MatchingACLs, kmsg.DeleteACLsResponseResultMatchingACL{
 				ResourceType: kmsg.ACLResourceType(acl.Resource), ResourceName: acl.Name, ResourcePatternType: kmsg.ACLResourcePatternType(acl.Pattern),

@@ -2,6 +2,7 @@ package kafkaapi
 
 import (
 	"fmt"
+	"iter"
 	"net/netip"
 	"strings"
 
@@ -80,14 +81,19 @@ func (f *aclFilter) matchesName(a *raftmeta.ACL) bool {
 	return a.Name == auth.AnyName
 }
 
-// findACLs lists those of a tenant that a filter finds, by principal.
-func findACLs(img *raftmeta.Image, tenant string, f *aclFilter) (found []*raftmeta.ACL) {
-	for a := range img.ACLs().In(tenant) {
-		if f.matches(a) {
-			found = append(found, a)
+// find yields the ACLs of a tenant that the filter matches, by principal.
+func (f *aclFilter) find(img *raftmeta.Image, tenant string) iter.Seq[*raftmeta.ACL] {
+	candidates := img.ACLs().In(tenant)
+	if f.principal != nil {
+		candidates = img.ACLs().About(tenant, *f.principal)
+	}
+	return func(yield func(*raftmeta.ACL) bool) {
+		for a := range candidates {
+			if f.matches(a) && !yield(a) {
+				return
+			}
 		}
 	}
-	return found
 }
 
 // needsUpgrade says what to do where the cluster cannot keep what a newer release brought.

@@ -2,7 +2,7 @@
 // so that the directory listing is the coverage map. Handlers are thin: they decode, look up, call, encode. What decides anything
 // lives in a package of its own.
 //
-// To add an API, write its numbered file and its line in List.
+// To add an API, write its numbered file and its lines in List and in footprints.
 //
 // A handler holds up its connection until it returns. One that waits for news, a fetch or a join, therefore leaves a record of itself
 // where the news will come, and returns; one that waits for a disk says so in List.
@@ -24,6 +24,7 @@ import (
 	"github.com/chronik-stream/chronik/groups"
 	"github.com/chronik-stream/chronik/hosting"
 	"github.com/chronik-stream/chronik/internal/audit"
+	"github.com/chronik-stream/chronik/internal/budget"
 	"github.com/chronik-stream/chronik/internal/deadline"
 	"github.com/chronik-stream/chronik/internal/loglevel"
 	"github.com/chronik-stream/chronik/internal/pace"
@@ -56,6 +57,9 @@ type Options struct {
 	Groups  *groups.Coordinator
 	Owners  *groups.Ownership // tells whether Groups coordinates a group
 	Txns    *txn.Coordinator
+
+	// Budget is that of the node, for responses, decompression and fetch sessions. Nil sets no limit.
+	Budget *budget.Node
 
 	Deadlines *deadline.Queue // of requests that wait, other than fetches
 	Tasks     *tasks.Group
@@ -96,6 +100,7 @@ type API struct {
 	owners  *groups.Ownership
 	txns    *txn.Coordinator
 
+	memory       *budget.Pool // nil for no limit
 	sessions     *fetchSessions
 	peerSessions *fetchSessions
 	sending      pace.Flow // of what is sent from here to throttled replicas
@@ -129,6 +134,10 @@ func New(life context.Context, o Options) *API {
 	}
 	a.sessions = newFetchSessions(a.now, func() int { return a.settings.Broker().FetchSessionSlots })
 	a.peerSessions = newFetchSessions(a.now, func() int { return maxPeerSessions })
+	if o.Budget != nil {
+		a.memory = o.Budget.Memory
+		a.sessions.memory = o.Budget.NewPool("fetch_session_bytes", o.Budget.Process.MemoryBytes/32)
+	}
 	a.logins = newLogins(o.Now, o.Logger, o.Settings.Broker().Tokens, o.Registerer)
 	a.producerIDs = newProducerIDs(a.reserveProducerIDs)
 	a.vitals = &vitals{

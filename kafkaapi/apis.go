@@ -17,7 +17,7 @@ import (
 func (a *API) List() []wire.API {
 	var list []wire.API
 	for _, g := range a.all() {
-		list = append(list, a.meter(a.watch(a.guard(g))))
+		list = append(list, a.meter(a.watch(a.guard(a.reserve(g)))))
 	}
 	return list
 }

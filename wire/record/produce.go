@@ -69,6 +69,24 @@ func ValidateProduce(records []byte, apiVersion int16, rules Rules) (Validated, 
 	return upConvert(records, rules)
 }
 
+// Opens reports whether ValidateProduce may decompress or convert records, which takes memory within Limits.
+func (r Rules) Opens(records []byte) bool {
+	first, _, _ := nextEntry(records)
+	if first == nil || first[posMagic] != 2 || len(first) < HeaderSize {
+		return first != nil
+	}
+	b := Batch(first)
+	return r.recodes(b) || b.Codec() != None && (r.readsRecords() || r.tooNew(max(b.BaseTimestamp(), b.MaxTimestamp())))
+}
+
+// recodes reports whether b cannot be stored in the form in which it is compressed.
+func (r Rules) recodes(b Batch) bool {
+	return r.ForceCodec && r.Codec != b.Codec() || !portable(b.Codec(), b.Payload())
+}
+
+// readsRecords reports whether the rules cannot be decided by the header of a batch.
+func (r Rules) readsRecords() bool { return r.Compacted || r.limitsAge() }
+
 // minEntry is the least that a length field may say: what follows it in an empty entry of magic 0.
 const minEntry = 14
 
@@ -186,8 +204,8 @@ func (r Rules) blameTime(e *ProduceError, i int, t int64) {
 
 // applyToRecords opens b as far as the rules need it, and rebuilds it if it cannot be stored as it is.
 func (r Rules) applyToRecords(b Batch) (Batch, error) {
-	recode := r.ForceCodec && r.Codec != b.Codec() || !portable(b.Codec(), b.Payload())
-	if b.Codec() != None && !recode && !r.Compacted && !r.limitsAge() {
+	recode := r.recodes(b)
+	if b.Codec() != None && !recode && !r.readsRecords() {
 		return b, nil
 	}
 	s := getScratch()

@@ -1,0 +1,54 @@
+package kafkaapi
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/chronik-stream/chronik/wire"
+	"github.com/chronik-stream/chronik/wire/record"
+)
+
+const (
+	// What records expand to is known only afterwards. The first attempt has room for a usual ratio, so that many can
+	// run at once.
+	usualRatio, leastOpenBytes = 32, 256 << 10
+	// openCopies of the expanded records may exist at once: decompressed, rebuilt in a buffer that grows, compressed.
+	openCopies = 4
+	// openWait is how long after its arrival a request may still wait for that memory.
+	openWait = 5 * time.Second
+)
+
+var errNoMemoryToOpen = refuse(kerr.RequestTimedOut, "the broker has no memory free to decompress or convert records")
+
+// withOpenRecords calls open, which decompresses or converts some bytes of records, with limits for which it has
+// reserved memory. After record.ErrTooLarge it calls it once more, with the highest limits.
+func (a *API) withOpenRecords(r *wire.Request, size int, open func(record.Limits) error) error {
+	most := record.DefaultMaxDecompressed
+	if a.memory != nil {
+		most = min(most, int(a.memory.Largest()/openCopies/2))
+	}
+	usual := min(max(usualRatio*size, leastOpenBytes), most)
+	err := a.openWithin(r, usual, size, open)
+	if errors.Is(err, record.ErrTooLarge) && usual < most {
+		return a.openWithin(r, most, size, open)
+	}
+	return err
+}
+
+func (a *API) openWithin(r *wire.Request, limit, size int, open func(record.Limits) error) error {
+	tenant, n := r.Session.Tenant, int64(openCopies*limit+2*size)
+	memory, ok := a.memory.Try(tenant, n)
+	if !ok {
+		ctx, cancel := context.WithDeadline(r.Context(), r.Received.Add(openWait))
+		defer cancel()
+		var err error
+		if memory, err = a.memory.Wait(ctx, tenant, n); err != nil {
+			return errNoMemoryToOpen
+		}
+	}
+	defer memory.Release()
+	return open(record.Limits{MaxBytes: limit})
+}
