@@ -158,7 +158,7 @@ func (op *produceOp) appendOne(p *producedPart) error {
 		return partition.ErrNotLeader // see watchTouch
 	}
 	cfg, size := h.Config(), len(p.records)
-	valid, err := record.ValidateProduce(p.records, op.r.Version, produceRules(cfg, op.api.now()))
+	valid, err := op.validate(p.records, produceRules(cfg, op.api.now()))
 	if err != nil {
 		return err
 	}
@@ -187,12 +187,25 @@ func (op *produceOp) appendOne(p *producedPart) error {
 	return nil
 }
 
+// validate reserves memory first if the records have to be decompressed or converted.
+func (op *produceOp) validate(records []byte, rules record.Rules) (valid record.Validated, err error) {
+	if !rules.Opens(records) {
+		return record.ValidateProduce(records, op.r.Version, rules)
+	}
+	err = op.api.withOpenRecords(op.r, len(records), func(limits record.Limits) (err error) {
+		rules.Limits = limits
+		valid, err = record.ValidateProduce(records, op.r.Version, rules)
+		return err
+	})
+	return valid, err
+}
+
 // refuse answers a partition with err.
 func (op *produceOp) refuse(p *producedPart, err error) {
 	p.code, p.appendTime = op.api.codeOf(inTermsOf(op.r, err)), record.NoTimestamp
 	p.refused = &producedError{message: err.Error()}
 	var invalid *record.ProduceError
-	if errors.As(err, &invalid) {
+	if errors.As(err, &invalid) && op.r.Reserve(entryBytes*int64(len(invalid.RecordErrors))) == nil {
 		p.refused.records = invalid.RecordErrors
 	}
 	if p.topic != nil && errors.Is(err, partition.ErrNotLeader) {
@@ -312,6 +325,5 @@ func produceRules(cfg *config.TopicConfig, now time.Time) record.Rules {
 		ForceCodec:      forced,
 		Codec:           codec,
 		Level:           cfg.CompressionLevel(),
-		Limits:          openLimits,
 	}
 }

@@ -1,6 +1,7 @@
 package kafkaapi
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"sync"
@@ -69,12 +70,13 @@ type fetchOp struct {
 	limits   *quota.Limits // of a consumer, or nil
 	follower *follower     // nil for a consumer
 
-	mu     sync.Mutex // guards the fields below
-	state  fetchState
-	ending bool // the wait is over: the next look answers whatever it finds
-	hasty  bool // it ends tellCommitted after there was something to tell
-	timer  *deadline.Entry
-	parked []*hosting.Partition // where Wake is registered
+	mu      sync.Mutex // guards the fields below
+	state   fetchState
+	ending  bool // the wait is over: the next look answers whatever it finds
+	hasty   bool // it ends tellCommitted after there was something to tell
+	timer   *deadline.Entry
+	unwatch func() bool          // stops the end of the connection from ending the wait; may be nil
+	parked  []*hosting.Partition // where Wake is registered
 }
 
 type fetchState uint8
@@ -187,12 +189,22 @@ func (op *fetchOp) done() bool {
 	defer op.mu.Unlock()
 	op.state = fetchDone
 	op.api.polls.Stop(op.timer)
+	if op.unwatch != nil {
+		op.unwatch()
+	}
 	for _, h := range op.parked {
 		h.Replica.Forget(op)
 	}
 	op.parked = nil
 	return true
 }
+
+// A parked fetch holds memory, and a client may ask it to wait for 24 days.
+const (
+	maxFetchWait = 5 * time.Minute
+	// briefFetchWait is the longest that a fetch outlives its connection. To watch the connection costs allocations.
+	briefFetchWait = time.Second
+)
 
 // park registers the request with its partitions. It reports false if one of them has moved since the
 // look, or the wait is over since then: the look must be repeated.
@@ -204,8 +216,11 @@ func (op *fetchOp) park(found []fetchedPartition) bool {
 	}
 	op.state = fetchParked
 	if op.timer == nil {
-		wait := time.Duration(op.req.MaxWaitMillis) * time.Millisecond
+		wait := min(time.Duration(op.req.MaxWaitMillis)*time.Millisecond, maxFetchWait)
 		op.timer = op.api.polls.At(op.r.Received.Add(wait), op.end)
+		if wait > briefFetchWait {
+			op.unwatch = context.AfterFunc(op.r.Context(), op.end)
+		}
 	}
 	op.parked = op.parked[:0]
 	for i := range found {
@@ -254,6 +269,9 @@ func (op *fetchOp) look() []fetchedPartition {
 	}
 	if op.req.Version >= 3 {
 		budget.bytes = min(budget.bytes, max(int(op.req.MaxBytes), 0))
+	}
+	if op.req.Version < firstFetchWithMarkers && op.api.memory != nil {
+		budget.bytes = min(budget.bytes, int(op.api.memory.Largest()/conversionShare))
 	}
 	found := make([]fetchedPartition, len(op.plan.wanted))
 	for i := range found {
@@ -428,23 +446,38 @@ func passage(f *fetchedPartition) ([]byte, error) {
 	return batch, nil
 }
 
+const (
+	// conversionGrowth is how much larger than its batch a message set can be: an empty record takes 7 bytes, an empty
+	// message 34.
+	conversionGrowth = 5
+	// conversionShare of a tenant's memory is the most that one fetch of an old client reads, so that it always fits.
+	conversionShare = 64
+)
+
 // downConvert copies a view as a message set of magic 0 or 1.
 func (op *fetchOp) downConvert(f *fetchedPartition) ([]byte, error) {
 	if !f.host.Config().MessageDownconversion {
 		return nil, refuse(kerr.UnsupportedVersion, "message.downconversion.enable is false for this topic")
 	}
-	batches, err := f.result.View.Bytes(nil)
-	if err == nil {
-		batches, err = log.SetOf(f.result.View.Aborted()).Remove(batches)
-	}
-	if err != nil {
-		return nil, err
-	}
 	magic := int8(0)
 	if op.req.Version >= 2 {
 		magic = 1
 	}
-	return record.DownConvert(batches, magic, f.want.Offset, int(f.want.MaxBytes), openLimits)
+	var converted []byte
+	err := op.api.withOpenRecords(op.r, conversionGrowth*f.result.View.Size(), func(limits record.Limits) error {
+		batches, err := f.result.View.Bytes(nil)
+		if err == nil {
+			batches, err = log.SetOf(f.result.View.Aborted()).Remove(batches)
+		}
+		if err == nil {
+			converted, err = record.DownConvert(batches, magic, f.want.Offset, int(f.want.MaxBytes), limits)
+		}
+		return err
+	})
+	if errors.Is(err, errNoMemoryToOpen) || op.r.Reserve(textCopies*int64(len(converted))) != nil {
+		return nil, nil // these clients know no error for it; they fetch again
+	}
+	return converted, err
 }
 
 func release(found []fetchedPartition) {

@@ -2,9 +2,6 @@ package kafkaapi
 
 import "github.com/chronik-stream/chronik/wire/record"
 
-// openLimits bounds what opening stored or produced records may expand to: the package's defaults.
-var openLimits record.Limits
-
 // codecOf reads compression.type; forced is false for "producer", which keeps what was sent.
 func codecOf(compressionType string) (codec record.Codec, forced bool) {
 	switch compressionType {

@@ -3,6 +3,7 @@ package kafkaapi
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -45,7 +46,10 @@ func (a *API) openWithin(r *wire.Request, limit, size int, open func(record.Limi
 		ctx, cancel := context.WithDeadline(r.Context(), r.Received.Add(openWait))
 		defer cancel()
 		var err error
-		if memory, err = a.memory.Wait(ctx, tenant, n); err != nil {
+		switch memory, err = a.memory.Wait(ctx, tenant, n); {
+		case n > a.memory.Largest():
+			return fmt.Errorf("%w: %d bytes of records: %v", record.ErrTooLarge, size, err)
+		case err != nil:
 			return errNoMemoryToOpen
 		}
 	}

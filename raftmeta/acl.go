@@ -77,7 +77,7 @@ func (x *AlterACLs) apply(e *edit) (Result, error) {
 			return Result{}, err
 		}
 	}
-	if e.base.usage[aclCount]+int64(len(x.Add)) > maxACLs {
+	if e.overOldLimit(aclCount, len(x.Add), maxACLs) {
 		return Result{}, ErrTooManyACLs
 	}
 	for i := range x.Remove {

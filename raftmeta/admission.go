@@ -71,6 +71,12 @@ func shareOf(r resource, limit, others int64, tenants int, ongoing bool) int64 {
 	return max(share, limit/8/int64(tenants+1))
 }
 
+// overOldLimit is the check that earlier releases make when they apply a command. It ignores tenants, and counts the
+// removal of a quota like an addition, so it ends with the first level that those releases do not know.
+func (e *edit) overOldLimit(r resource, more int, limit int64) bool {
+	return e.base.featureLevel < ComparisonLevel && e.base.usage[r]+int64(more) > limit
+}
+
 // admission keeps the metadata within its limits. A nil admission admits everything.
 type admission struct {
 	image     func() *Image

@@ -241,3 +241,19 @@ func TestOneGroupStaysReadableForEarlierReleases(t *testing.T) {
 	}
 	t.Error("a group of 256 MiB was admitted")
 }
+
+func TestAFullTableOfQuotasCanShrinkAtTheNewLevel(t *testing.T) {
+	quota := exampleQuota(1e6)
+	im := applyAll(t, worldForFuzzing(), &PutTenant{exampleTenant()}, &AlterQuotas{[]Quota{quota}})
+	im.usage[quotaCount] = maxQuotas
+	for i := range quota.Limits {
+		quota.Limits[i].Value = 0
+	}
+	// Below it, the result has to be that of earlier releases.
+	for level, want := range map[uint16]error{TransactionLevel: ErrTooManyQuotas, ComparisonLevel: nil} {
+		im.featureLevel = level
+		if err := rejection(t, im, &AlterQuotas{[]Quota{quota}}); err != want {
+			t.Errorf("a removal at level %d: %v, want %v", level, err, want)
+		}
+	}
+}

@@ -80,9 +80,9 @@ func (im *Image) growthOf(cmd Command) (growth, error) {
 	case *Reassign:
 		// A partition has at most one replica on each broker, and a full cluster must be able to drain one.
 	case *InitCluster, *RaiseFeatureLevel, *AllocateProducerIDs, *MoveShard, *AlterPartition, *ElectLeader,
-		*RecoverLeader, *ReportDamage, *ActivateBroker, *FenceBroker, *BeginShutdown, *SetDraining:
+		*RecoverLeader, *ReportDamage, *ActivateBroker, *FenceBroker, *BeginShutdown, *SetDraining, *ElectCompared:
 		// They change fields in place.
-	case *RegisterBroker, *SetEndpoints:
+	case *RegisterBroker, *RegisterAfterCrash, *SetEndpoints:
 		// Only brokers propose them, each for itself.
 	default:
 		invariant.Check(false, "%T has no case in growthOf", cmd)

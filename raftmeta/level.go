@@ -20,7 +20,8 @@ const (
 	// TransactionLevel brought transactions, and groups of the consumer protocol (KIP-848).
 	TransactionLevel = 3
 	// ComparisonLevel brought the comparison of logs after a crash (RegisterAfterCrash, ElectCompared), and followers
-	// that rebuild a replica which has missed a tombstone.
+	// that rebuild a replica which has missed a tombstone. From here on, admission alone limits ACLs, quotas
+	// and tokens.
 	ComparisonLevel = 4
 	// newestLevel is the last that this release knows.
 	newestLevel = ComparisonLevel

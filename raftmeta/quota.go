@@ -152,7 +152,7 @@ func (x *AlterQuotas) apply(e *edit) (Result, error) {
 			return Result{}, err
 		}
 	}
-	if e.base.usage[quotaCount]+int64(len(x.Changes)) > maxQuotas {
+	if e.overOldLimit(quotaCount, len(x.Changes), maxQuotas) {
 		return Result{}, ErrTooManyQuotas
 	}
 	for _, change := range x.Changes {

@@ -114,7 +114,7 @@ func (x *PutToken) apply(e *edit) (Result, error) {
 		return Result{}, ErrUnknownToken
 	case exists && old.Hash != x.Token.Hash:
 		return Result{}, ErrInvalidRequest
-	case !exists && e.base.usage[tokenCount] >= maxTokens:
+	case !exists && e.overOldLimit(tokenCount, 1, maxTokens):
 		return Result{}, ErrTooManyTokens
 	case x.OfUser && !e.isUser(x.Token.Tenant, x.Token.Owner):
 		return Result{}, ErrUnknownUser

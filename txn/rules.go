@@ -177,12 +177,17 @@ const (
 )
 
 // expired lists the ids of a coordinator with which nothing has happened for a while.
-func expired(img *raftmeta.Image, self int32, now time.Time, after time.Duration) (chores []raftmeta.Chore) {
+// hasMany reports whether a tenant is near its own limit.
+func expired(
+	img *raftmeta.Image, self int32, now time.Time, after time.Duration, hasMany func(tenant string) bool,
+) (chores []raftmeta.Chore) {
 	if img.TransactionCount() > crowded {
 		after = min(after, crowdedExpiration)
 	}
 	for t := range img.AllTransactions() {
-		if !t.Unfinished() && now.Sub(time.UnixMilli(t.ChangedAt)) > after && KeyOf(t).Shard(img).Owner == self {
+		idle := now.Sub(time.UnixMilli(t.ChangedAt))
+		due := idle > after || idle > crowdedExpiration && hasMany(t.Tenant)
+		if due && !t.Unfinished() && KeyOf(t).Shard(img).Owner == self {
 			chores = append(chores, t.Chore(raftmeta.ForgetTxn))
 		}
 	}

@@ -45,7 +45,7 @@ func (c *Coordinator) Run(ctx context.Context) error {
 			c.mark(t)
 		}
 		if after := c.o.Config().IDExpiration; len(expiries) == 0 && now.Sub(looked) >= min(expireEvery, after) {
-			expiries, looked = expired(img, c.o.NodeID, now, after), now
+			expiries, looked = expired(img, c.o.NodeID, now, after, c.o.Meta.HasManyTransactionalIDs), now
 		}
 		some := min(len(expiries), expiriesAtOnce)
 		c.do(ctx, append(chores, expiries[:some]...))
