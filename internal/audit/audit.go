@@ -14,6 +14,9 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
+
+	"github.com/chronik-stream/chronik/internal/budget"
+	"github.com/chronik-stream/chronik/internal/vfs"
 )
 
 // Entry is one line. Note fills in the first two.
@@ -49,6 +52,7 @@ type Log struct {
 	node    int32
 	now     func() time.Time
 	logger  *slog.Logger
+	usage   func(path string) (vfs.Usage, error)
 	entries chan Entry
 	missed  atomic.Int64 // not yet told in the file
 	dropped prometheus.Counter
@@ -61,7 +65,7 @@ type Log struct {
 
 // New makes the log of a node, and sure that its file can be written, which Run opens.
 func New(path string, node int32, now func() time.Time, logger *slog.Logger, reg prometheus.Registerer) (*Log, error) {
-	l := &Log{path: path, node: node, now: now, logger: logger, entries: make(chan Entry, queued)}
+	l := &Log{path: path, node: node, now: now, logger: logger, usage: vfs.OS{}.Usage, entries: make(chan Entry, queued)}
 	if path != Stderr {
 		file, err := l.open()
 		if err == nil {
@@ -150,12 +154,27 @@ func (l *Log) write(e Entry) {
 	for _ = to.Encode(e); len(l.entries) > 0 && lines.Len() < 1<<20; n++ {
 		_ = to.Encode(<-l.entries)
 	}
-	written, err := l.file.Write(lines.Bytes()) // an error if there is none
+	written, err := 0, l.checkSpace(lines.Len())
+	if err == nil {
+		written, err = l.file.Write(lines.Bytes()) // an error if there is none
+	}
 	if err != nil {
 		l.complain(err)
 		l.drop(n)
 	}
 	l.torn = err != nil && (l.torn || written > 0)
+}
+
+// checkSpace keeps the audit log out of the last half of the disk reserve, which the metadata log needs.
+func (l *Log) checkSpace(bytes int) error {
+	if l.path == Stderr {
+		return nil
+	}
+	usage, err := l.usage(l.path)
+	if err == nil && usage.Total > 0 && usage.Free-int64(bytes) < budget.DiskReserve(usage.Total)/2 {
+		return budget.ErrDiskReserve
+	}
+	return nil // a file that was just renamed, or a pipe, has no known free space
 }
 
 func (l *Log) complain(err error) {

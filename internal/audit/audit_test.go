@@ -6,12 +6,15 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/chronik-stream/chronik/internal/vfs"
 )
 
 func entriesOf(t *testing.T, path string) (acts []string) {
@@ -89,4 +92,21 @@ func TestLinesOfALog(t *testing.T) {
 	})
 	var none *Log
 	none.Note(Entry{})
+}
+
+func TestStopsAtTheDiskReserve(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "audit.log")
+	l, err := New(path, 7, time.Now, slog.New(slog.DiscardHandler), prometheus.NewRegistry())
+	if err != nil {
+		t.Fatal(err)
+	}
+	l.look()
+	defer l.file.Close()
+	for _, free := range []int64{2 << 20, 3 << 20} { // half of the reserve is 2.5 MiB
+		l.usage = func(string) (vfs.Usage, error) { return vfs.Usage{Total: 100 << 20, Free: free}, nil }
+		l.write(Entry{Time: time.Now(), Node: 7, Act: "change", Outcome: "ok"})
+	}
+	if got, want := entriesOf(t, path), []string{"audit 1 lines are missing here", "change ok"}; !slices.Equal(got, want) {
+		t.Errorf("the log has %q, want %q", got, want)
+	}
 }

@@ -161,7 +161,7 @@ func (c *cleaner) compact(ctx context.Context, l *Log) (CleanStats, error) {
 		return CleanStats{}, fmt.Errorf("compact %s: %w", l.id, err)
 	}
 	run := &compaction{
-		fs:             c.dir.fs,
+		fs:             cleanerFS{c.dir.fs, c.dir},
 		dir:            l.path,
 		cfg:            compactionConfigOf(l.config()),
 		dedupBytes:     c.dedupBytes,

@@ -116,7 +116,8 @@ type Dir struct {
 	failure    atomic.Pointer[error]
 	marked     atomic.Bool               // the failure was written down and the listeners know
 	syncing    atomic.Pointer[time.Time] // when the group commit under way began; nil without one
-	full       atomic.Bool               // free space is below the soft limit
+	space      space
+	full       atomic.Bool // free space is below the soft limit
 	haveRolled chan struct{}
 
 	mu      sync.Mutex // guards the fields below

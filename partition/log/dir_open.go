@@ -391,6 +391,9 @@ func (d *Dir) isUnused(f foundLog) (bool, error) {
 // nobody.
 func (l *Log) create() error {
 	d := l.dir
+	if err := d.admitWrite(newLogBytes); err != nil {
+		return err
+	}
 	if err := d.forgetDurably(l.key); err != nil {
 		return err
 	}

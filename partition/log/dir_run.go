@@ -15,8 +15,6 @@ const (
 	// advancesPerCheckpoint bounds how many logs have their recovery point moved to their end at each
 	// checkpoint: a handful of syncs each. The others are scanned a little further after a crash.
 	advancesPerCheckpoint = 32
-	// maxSoftFree is the most free space that is kept by default.
-	maxSoftFree = 512 << 20
 )
 
 // Run serves the directory until ctx ends: group commit, checkpoints, retention, compaction, scrubbing,
@@ -147,29 +145,4 @@ func (d *Dir) advanceLagging(ctx context.Context) error {
 		err = errors.Join(err, next.log.advanceRecoveryPoint(true))
 	}
 	return err
-}
-
-// checkSpace refuses producers while free space is below the soft limit, and takes them back when there
-// is a quarter more than that, so that it does not flap.
-func (d *Dir) checkSpace() error {
-	if d.options.SoftFreeBytes < 0 {
-		return nil
-	}
-	usage, err := d.Usage()
-	if err != nil {
-		return err
-	}
-	limit := d.options.SoftFreeBytes
-	if limit == 0 {
-		limit = min(usage.Total/20, maxSoftFree)
-	}
-	switch full := d.full.Load(); {
-	case !full && usage.Free < limit:
-		d.full.Store(true)
-		d.logger.Error("free space is below the limit; producers are refused", "path", d.path, "free_bytes", usage.Free, "limit_bytes", limit)
-	case full && usage.Free >= limit+limit/4:
-		d.full.Store(false)
-		d.logger.Info("there is free space again; producers are accepted", "path", d.path, "free_bytes", usage.Free)
-	}
-	return nil
 }

@@ -2,6 +2,7 @@ package log
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"sync"
 	"time"
@@ -79,6 +80,37 @@ func (c *fileCache) awaitRoom() {
 	for c.most > 0 && c.crowded() && time.Since(began) < roomPatience {
 		time.Sleep(roomPause)
 	}
+}
+
+// mayHold reports whether a view may keep the file of h open. A fetch has a view of each of its partitions until its
+// client has taken the response, so a few wide fetches could otherwise take every descriptor of the process.
+func (h *handle) mayHold() bool {
+	c := h.cache
+	if c.most == 0 {
+		return true
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.open <= 2*c.max
+}
+
+// reopeningFile is the file of a view that may not hold it. Only ReadAt works. It opens the file for each call, so it
+// fails if retention or compaction has removed the segment since; the reader then asks again.
+type reopeningFile struct {
+	vfs.File
+	of *handle
+}
+
+var errReopen = errors.New("reopen segment")
+
+// ReadAt implements vfs.File.
+func (r reopeningFile) ReadAt(p []byte, off int64) (int, error) {
+	f, err := r.of.acquire()
+	if err != nil {
+		return 0, fmt.Errorf("%w: %w", errReopen, goneIsClosed(err))
+	}
+	defer r.of.release()
+	return f.ReadAt(p, off)
 }
 
 const (

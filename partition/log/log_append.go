@@ -14,7 +14,7 @@ type AppendOptions struct {
 	// LeaderEpoch is stamped on the batches.
 	LeaderEpoch int32
 	// Replicated batches come from a leader: their offsets and epochs stay as they are, the producer
-	// rules were applied there, and a full disk is no reason to refuse them before it really is full.
+	// rules were applied there, and they may use half of the disk reserve (space.go).
 	Replicated bool
 	// Decided says that the caller knows a marker to end the producer's current transaction. Readers wait for it, so neither epochs nor
 	// a disk that is nearly full stand in its way.
@@ -72,6 +72,9 @@ func (l *Log) appendLocked(batch []byte, o AppendOptions) (Appended, error) {
 	}
 	if set.batches == 0 {
 		return Appended{Base: set.base, Next: set.base, StartOffset: l.start.Load(), MaxTimestamp: record.NoTimestamp}, nil
+	}
+	if err := l.dir.admitAppend(set.bytes, o); err != nil {
+		return Appended{}, err
 	}
 	if err := l.rollIfDueLocked(&set); err != nil {
 		return Appended{}, err

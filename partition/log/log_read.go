@@ -23,7 +23,7 @@ type View struct{ v *view }
 
 type view struct {
 	ranges   [1]Range
-	file     *handle
+	file     *handle // nil if the range has a reopeningFile
 	aborted  []Aborted
 	released atomic.Bool
 }
@@ -58,6 +58,9 @@ func (v View) Bytes(dst []byte) ([]byte, error) {
 		at := len(dst)
 		dst = slices.Grow(dst, int(r.Len))[:at+int(r.Len)]
 		if n, err := r.File.ReadAt(dst[at:], r.Off); int64(n) < r.Len {
+			if errors.Is(err, errReopen) {
+				return dst[:at], err
+			}
 			if err == nil || errors.Is(err, io.EOF) {
 				err = io.ErrUnexpectedEOF
 			}
@@ -69,7 +72,7 @@ func (v View) Bytes(dst []byte) ([]byte, error) {
 
 // Release gives the files back. The ranges must not be used any more. Further calls do nothing.
 func (v View) Release() {
-	if v.v != nil && v.v.released.CompareAndSwap(false, true) {
+	if v.v != nil && v.v.file != nil && v.v.released.CompareAndSwap(false, true) {
 		v.v.file.release()
 	}
 }
@@ -174,8 +177,11 @@ func (s *segment) read(q *search) (_ View, found bool, err error) {
 			return View{}, false, err
 		}
 	}
-	keep = true
-	return View{&view{ranges: [1]Range{{File: f, Off: pos, Len: next - pos}}, file: s.file, aborted: q.abortedBefore(w, next)}}, true, nil
+	held := s.file
+	if keep = held.mayHold(); !keep {
+		f, held = reopeningFile{f, held}, nil
+	}
+	return View{&view{ranges: [1]Range{{File: f, Off: pos, Len: next - pos}}, file: held, aborted: q.abortedBefore(w, next)}}, true, nil
 }
 
 // abortedBefore is View.Aborted for the batches from q.from up to a border in the segment of w.
