@@ -212,7 +212,7 @@ func newBroker(o Options) (*Broker, error) {
 	}
 	b.logger = slog.New(slog.NewMultiHandler(b.logLevels.Handler(), slog.NewTextHandler(&b.lastLines, nil)))
 	b.budget = budget.New(budget.Options{Process: o.process, Now: o.Now, Logger: b.logger, Registerer: o.Registry})
-	b.files = shareFiles(b.budget.Process.Descriptors)
+	b.files = shareFiles(b.budget.Process)
 	b.web = b.newWeb()
 	return b, nil
 }
@@ -263,8 +263,9 @@ func (b *Broker) openRooms(background, requests context.Context) (err error) {
 		NodeID: b.nodeID, Meta: b.meta, Cluster: b.cluster, Host: b.host, Groups: b.groups, Now: b.now, Logger: b.logger, Registerer: b.options.Registry,
 	})
 	b.api = kafkaapi.New(requests, kafkaapi.Options{
-		NodeID: b.nodeID, Epoch: b.brokerEpoch.Load, Rack: b.options.Rack, Levels: b.options.levels, Settings: b.settings, Rights: b.rights, Quotas: b.quotas, Tenants: b.tenants,
-		Meta: b.meta, Cluster: b.cluster, Host: b.host, LogDir: b.logDirPath, Logs: b.logs, Groups: b.groups, Owners: b.owners, Txns: b.txns,
+		NodeID: b.nodeID, Epoch: b.brokerEpoch.Load, Rack: b.options.Rack, Levels: b.options.levels, Settings: b.settings, Rights: b.rights, Quotas: b.quotas,
+		Tenants: b.shareConnections(b.tenants),
+		Meta:    b.meta, Cluster: b.cluster, Host: b.host, LogDir: b.logDirPath, Logs: b.logs, Groups: b.groups, Owners: b.owners, Txns: b.txns,
 		Deadlines: b.deadlines, Tasks: &b.tasks, Now: b.now, Logger: b.logger, LogLevels: b.logLevels, Audit: b.audit, Registerer: b.options.Registry,
 	})
 	b.status = status.New(status.Options{

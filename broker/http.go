@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/httpapi"
+	"github.com/chronik-stream/chronik/internal/httpconn"
 	"github.com/chronik-stream/chronik/internal/localsocket"
 	"github.com/chronik-stream/chronik/internal/tlsport"
 )
@@ -22,7 +23,7 @@ func (b *Broker) startHTTP() (stop func() error) {
 	web := &http.Server{
 		Handler: b.web, ReadHeaderTimeout: 10 * time.Second, WriteTimeout: time.Minute, IdleTimeout: 2 * time.Minute,
 	}
-	port := b.options.HTTP
+	port := httpconn.New(b.budget, b.files.http).Attach(web, b.options.HTTP)
 	if b.httpTLS != nil {
 		port = b.httpTLS.Listener(port)
 	}
@@ -43,6 +44,7 @@ func (b *Broker) startHTTP() (stop func() error) {
 func (b *Broker) newWeb() http.Handler {
 	return httpapi.New(httpapi.Options{
 		Health: &b.health, Metrics: withTotals(b.options.Registry), Admit: b.admitWeb, Bundle: b.bundleOfAll,
+		Memory:  b.budget.Memory,
 		Source:  func(tenant string) httpapi.Source { return b.status.In(tenant) },
 		Tenants: func() httpapi.Tenants { return b.tenants },
 		Search:  http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { b.searching.ServeHTTP(w, r) }),

@@ -13,6 +13,7 @@ import (
 	"github.com/chronik-stream/chronik/httpapi"
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/deadline"
+	"github.com/chronik-stream/chronik/internal/httpconn"
 	"github.com/chronik-stream/chronik/keys"
 	"github.com/chronik-stream/chronik/rights"
 )
@@ -32,6 +33,7 @@ func (b *Broker) webCaller(r *http.Request) (rights.Caller, error) {
 	login, wait, err := b.webLogin(r)
 	switch {
 	case err == nil:
+		httpconn.SetTenant(r, login.Tenant)
 		return login.Caller, nil
 	case mode == config.SecurityEnforcing || ofTenant:
 		return nobody, refuseLogin(r.Context(), wait, err)

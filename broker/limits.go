@@ -1,41 +1,81 @@
 package broker
 
 import (
+	"fmt"
 	"net"
+	"sync"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/budget"
+	"github.com/chronik-stream/chronik/kafkaapi"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// fileShares divides the file descriptors that the process may have among those who keep many open. What is left is for
-// the metadata log, other nodes, and files that are open for a moment.
+// fileShares divides the file descriptors that the process may have, so that no kind of use can starve another. What is
+// not in a share is for the metadata log, the admin socket, and files that are open for a moment.
 type fileShares struct {
 	limit       int // of the process
 	segments    int // see log.DirOptions.MaxOpenFiles
 	used        int // see log.DirOptions.MaxUsedFiles
-	chunks      int // most that search.max.open.chunks can mean
-	connections int // most that max.connections can mean
+	chunks      int // open chunks of indexes, half of them sealed
+	http        int // connections to the HTTP port
+	peers       int // connections from and to other nodes
+	connections int // of Kafka clients; the most that max.connections can mean
 }
 
 const (
 	otherFiles       = 100
-	filesPerSegment  = 6 // the file and two indexes; and as much again while the journal holds its bytes
-	filesPerChunk    = 2
+	filesPerSegment  = 6    // the file and two indexes; and as much again while the journal or a reader holds it
+	filesPer2Chunks  = 3    // a root.bolt each, and the segment that the unsealed one is writing
 	allSegments      = 2000 // more are of no use
+	allChunks        = 20_000
+	allPeers         = 2048
 	leastConnections = 10
-
 	// roomyFiles is enough for most nodes. With less, many clients or partitions are felt.
 	roomyFiles = 10_000
+
+	// Connections also hold buffers and stacks, so each needs this much of the process's memory: several times what an
+	// idle one takes.
+	memoryPerHTTP  = 1 << 20
+	memoryPerKafka = 64 << 10
 )
 
-func shareFiles(limit int) fileShares {
-	rest := max(limit-otherFiles, 0)
-	s := fileShares{limit: limit}
+func shareFiles(p budget.Process) fileShares {
+	rest := max(p.Descriptors-otherFiles, 0)
+	s := fileShares{limit: p.Descriptors}
 	s.segments = min(max(rest/2/filesPerSegment, 4), allSegments)
 	s.used = max(rest/4, 3*s.segments)
-	s.chunks = max(rest/8/filesPerChunk, 4)
-	s.connections = max(rest-s.segments*filesPerSegment-min(s.chunks, 256)*filesPerChunk, leastConnections)
+	s.chunks = min(max(rest/16, 4), allChunks)
+	s.http = max(int(min(int64(rest/12), p.MemoryBytes/memoryPerHTTP)), leastConnections)
+	s.peers = min(rest/12, allPeers)
+	left := rest - s.segments*filesPerSegment - s.chunks*filesPer2Chunks/2 - s.http - s.peers
+	s.connections = max(int(min(int64(left), p.MemoryBytes/memoryPerKafka)), leastConnections)
 	return s
+}
+
+// sharedConnections adds to the limits of tenants a share of this node's Kafka connections.
+type sharedConnections struct {
+	kafkaapi.Tenants
+	pool *budget.Pool
+}
+
+// shareConnections divides what one address may have among the tenants, which often come through the same proxy.
+func (b *Broker) shareConnections(tenants kafkaapi.Tenants) kafkaapi.Tenants {
+	return sharedConnections{tenants, b.budget.NewPool("tenant_connections", budget.Share(int64(b.files.connections), 0))}
+}
+
+// Enter implements kafkaapi.Tenants.
+func (s sharedConnections) Enter(tenant string) (func(), error) {
+	held, err := s.pool.Reserve(tenant, 1)
+	if err != nil {
+		return nil, fmt.Errorf("tenant %s has its share of this node's connections: %w", tenant, err)
+	}
+	leave, err := s.Tenants.Enter(tenant)
+	if err != nil {
+		held.Release()
+		return nil, err
+	}
+	return sync.OnceFunc(func() { leave(); held.Release() }), nil
 }
 
 // admit says whether an address has a quota that forbids another connection now. The local socket has none.

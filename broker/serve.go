@@ -33,7 +33,8 @@ func (b *Broker) serve(ctx context.Context) error {
 	options := wire.Options{
 		Registry: registry, Listener: kafkaapi.MainListener, Logger: b.logger, Registerer: b.options.Registry, Secure: b.secure,
 		LoginFirst:          b.options.Security.KafkaAuth == "required",
-		MaxConnections:      func() int { return min(b.settings.Broker().MaxConnections, b.files.connections) },
+		MaxConnections:      func() int { return b.settings.Broker().MaxConnections },
+		Connections:         b.budget.NewPool("kafka_connections", int64(b.files.connections)),
 		MaxConnectionsPerIP: func() int { return b.settings.Broker().MaxConnectionsPerIP },
 		Admit:               b.admit,
 		MaxRequestBytes:     limits.SocketRequestMaxBytes, IdleTimeout: orForever(limits.ConnectionsMaxIdle), Strict: b.options.strictWire,

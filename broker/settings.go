@@ -32,6 +32,12 @@ func (b *Broker) operatorElects(t *raftmeta.Topic) bool {
 	return b.settings.Topic(t).UncleanRecovery == config.RecoveryNone
 }
 
+// Compaction keeps its map of keys in a fixed part of the process's memory. A smaller map takes more passes.
+const (
+	dedupePart     = 16
+	maxDedupeBytes = 128 << 20
+)
+
 // dirOptions configures the log directory, before the metadata is known. All but the cleaner's interval cannot be altered while the
 // broker runs.
 func (b *Broker) dirOptions() log.DirOptions {
@@ -42,6 +48,7 @@ func (b *Broker) dirOptions() log.DirOptions {
 		CleanerInterval:     func() time.Duration { return b.settings.Broker().CleanerBackoff },
 		ScrubBytesPerSecond: float64(c.ScrubBytesPerSecond), JournalBytes: c.JournalBytes,
 		MaxOpenFiles: b.files.segments, MaxUsedFiles: b.files.used,
+		CleanerDedupeBytes: min(maxDedupeBytes, b.budget.Process.MemoryBytes/dedupePart),
 	}
 }
 

@@ -13,6 +13,9 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"github.com/chronik-stream/chronik/internal/budget"
+	"github.com/chronik-stream/chronik/internal/fair"
 )
 
 // Health is how the node is. Its methods may be called from any goroutine at any time, and do not block.
@@ -162,12 +165,13 @@ type GroupOffset struct {
 	Metadata  string `json:"metadata,omitempty"`
 }
 
-// Options are what the HTTP port shows. All of it is needed.
+// Options are what the HTTP port shows. All of it is needed, except Memory.
 type Options struct {
 	Health  Health
 	Source  func(tenant string) Source // called once the node is ready
 	Tenants func() Tenants             // as Source
 	Metrics prometheus.Gatherer
+	Memory  *budget.Pool                          // holds responses until they are sent; nil is no limit
 	Search  http.Handler                          // has every path that is not this package's
 	Bundle  func(context.Context) ([]byte, error) // a zip archive about all nodes
 	// Admit tells in which tenant whoever sends a request is, and whether they may see or do what it is about; if not, why, with a status.
@@ -189,52 +193,54 @@ type route struct {
 	pattern string
 	scope   Scope
 	early   bool // it answers before the node is ready
+	bound   bound
 	serve   func(s *server, w http.ResponseWriter, r *http.Request, tenant string)
 }
 
 // routes are all but those of health, which tell nobody anything.
 var routes = []route{
-	{"GET /metrics", OfCluster, true, func(s *server, w http.ResponseWriter, r *http.Request, _ string) { s.metrics.ServeHTTP(w, r) }},
-	{"GET /v1/raft", OfCluster, false, func(s *server, w http.ResponseWriter, _ *http.Request, tenant string) {
+	{"GET /metrics", OfCluster, true, byState, func(s *server, w http.ResponseWriter, r *http.Request, _ string) { s.metrics.ServeHTTP(w, r) }},
+	{"GET /v1/raft", OfCluster, false, byState, func(s *server, w http.ResponseWriter, _ *http.Request, tenant string) {
 		write(w, http.StatusOK, s.Source(tenant).Raft())
 	}},
-	{"GET /v1/cluster", OfCluster, false, func(s *server, w http.ResponseWriter, _ *http.Request, tenant string) {
+	{"GET /v1/cluster", OfCluster, false, byState, func(s *server, w http.ResponseWriter, _ *http.Request, tenant string) {
 		write(w, http.StatusOK, s.Source(tenant).Cluster())
 	}},
-	{"GET /v1/topics", OfTenant, false, func(s *server, w http.ResponseWriter, _ *http.Request, tenant string) {
+	{"GET /v1/topics", OfTenant, false, byState, func(s *server, w http.ResponseWriter, _ *http.Request, tenant string) {
 		write(w, http.StatusOK, map[string]any{"topics": orEmpty(s.Source(tenant).Topics())})
 	}},
-	{"GET /v1/topics/{topic}", OfTenant, false, func(s *server, w http.ResponseWriter, r *http.Request, tenant string) {
+	{"GET /v1/topics/{topic}", OfTenant, false, byState, func(s *server, w http.ResponseWriter, r *http.Request, tenant string) {
 		found(w, "topic", r.PathValue("topic"), s.Source(tenant).Topic)
 	}},
-	{"GET /v1/groups", OfTenant, false, func(s *server, w http.ResponseWriter, _ *http.Request, tenant string) {
+	{"GET /v1/groups", OfTenant, false, byState, func(s *server, w http.ResponseWriter, _ *http.Request, tenant string) {
 		write(w, http.StatusOK, map[string]any{"groups": orEmpty(s.Source(tenant).Groups())})
 	}},
-	{"GET /v1/groups/{group}", OfTenant, false, func(s *server, w http.ResponseWriter, r *http.Request, tenant string) {
+	{"GET /v1/groups/{group}", OfTenant, false, byState, func(s *server, w http.ResponseWriter, r *http.Request, tenant string) {
 		found(w, "group", r.PathValue("group"), s.Source(tenant).Group)
 	}},
-	{"GET /v1/transactions", OfTenant, false, func(s *server, w http.ResponseWriter, _ *http.Request, tenant string) {
+	{"GET /v1/transactions", OfTenant, false, byState, func(s *server, w http.ResponseWriter, _ *http.Request, tenant string) {
 		write(w, http.StatusOK, map[string]any{"transactions": orEmpty(s.Source(tenant).Transactions())})
 	}},
-	{"GET /v1/transactions/{transaction}", OfTenant, false, func(s *server, w http.ResponseWriter, r *http.Request, tenant string) {
+	{"GET /v1/transactions/{transaction}", OfTenant, false, byState, func(s *server, w http.ResponseWriter, r *http.Request, tenant string) {
 		found(w, "transactional id", r.PathValue("transaction"), s.Source(tenant).Transaction)
 	}},
-	{"GET /v1/debug/bundle", OfTenants, false, (*server).bundle},
-	{"GET /v1/tenants", OfTenants, false, (*server).listTenants},
-	{"POST /v1/tenants", OfTenants, false, (*server).createTenant},
-	{"GET /v1/tenants/{tenant}", OfTenants, false, (*server).tenant},
-	{"PATCH /v1/tenants/{tenant}", OfTenants, false, (*server).changeTenant},
-	{"DELETE /v1/tenants/{tenant}", OfTenants, false, (*server).deleteTenant},
+	{"GET /v1/debug/bundle", OfTenants, false, byBundle, (*server).bundle},
+	{"GET /v1/tenants", OfTenants, false, byState, (*server).listTenants},
+	{"POST /v1/tenants", OfTenants, false, byBody, (*server).createTenant},
+	{"GET /v1/tenants/{tenant}", OfTenants, false, byState, (*server).tenant},
+	{"PATCH /v1/tenants/{tenant}", OfTenants, false, byBody, (*server).changeTenant},
+	{"DELETE /v1/tenants/{tenant}", OfTenants, false, byBody, (*server).deleteTenant},
 }
 
 type server struct {
 	Options
 	metrics http.Handler
+	turns   map[bound]*fair.Pool
 }
 
 // New returns the handler of a node's HTTP port.
 func New(o Options) http.Handler {
-	s := &server{o, promhttp.HandlerFor(o.Metrics, promhttp.HandlerOpts{})}
+	s := &server{o, promhttp.HandlerFor(o.Metrics, promhttp.HandlerOpts{}), newTurns()}
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /healthz", check(o.Health.Alive))
 	mux.HandleFunc("GET /readyz", s.ready)
@@ -305,7 +311,7 @@ func (s *server) whenAdmitted(one route) http.HandlerFunc {
 		}
 		tenant, status, why := s.Admit(r, one.scope)
 		if status == 0 {
-			one.serve(s, w, r, tenant)
+			s.serveBounded(one, w, r, tenant)
 			return
 		}
 		if status == http.StatusUnauthorized {

@@ -23,6 +23,8 @@ type Options struct {
 	// new connection, so they may change; those that are there stay. Default no limit.
 	MaxConnections, MaxConnectionsPerIP func() int
 
+	// Connections gives each address a share of the descriptors for connections. Default no limit.
+	Connections *budget.Pool
 	// Admit, if it is set, says which limit forbids another connection from an address now, "" if none does.
 	Admit func(remote net.Addr) (refused string)
 

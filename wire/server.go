@@ -43,6 +43,8 @@ type Server struct {
 	conns     map[*conn]struct{}
 	perIP     map[string]int
 	guests    map[*conn]struct{} // of conns, those that have yet to log in
+
+	descriptors map[string]*budget.Reservation // of Options.Connections, by address
 }
 
 // servedAPI is an API with what is kept about it.
@@ -64,6 +66,8 @@ func NewServer(o Options) *Server {
 		conns:     map[*conn]struct{}{},
 		perIP:     map[string]int{},
 		guests:    map[*conn]struct{}{},
+
+		descriptors: map[string]*budget.Reservation{},
 	}
 	if o.Budget != nil {
 		s.budget, s.memory = o.Budget.NewPool("request_buffer_bytes", o.RequestMemory), o.Budget.Memory
@@ -197,19 +201,17 @@ func (s *Server) accept(nc net.Conn, p *servedPort) {
 // addConn returns the limit that forbids the connection, if one does.
 func (s *Server) addConn(c *conn) (refused string) {
 	s.mu.Lock()
-	defer s.mu.Unlock()
-	switch {
-	case s.stopped:
-		return "shutdown"
-	case len(s.conns) >= s.o.MaxConnections():
-		return "max_connections"
-	case s.perIP[c.ip] >= s.o.MaxConnectionsPerIP():
-		return "max_connections_per_ip"
+	refused, replaced := s.admitLocked(c)
+	if refused == "" {
+		s.conns[c] = struct{}{}
+		s.perIP[c.ip]++
+		s.running.Add(1)
 	}
-	s.conns[c] = struct{}{}
-	s.perIP[c.ip]++
-	s.running.Add(1)
-	return ""
+	s.mu.Unlock()
+	if replaced != nil {
+		replaced.abort(closing(closedNoLogin, "%s has its share of connections, and this one has not authenticated", c.ip))
+	}
+	return refused
 }
 
 func (s *Server) removeConn(c *conn) {
@@ -219,6 +221,7 @@ func (s *Server) removeConn(c *conn) {
 	if s.perIP[c.ip]--; s.perIP[c.ip] == 0 {
 		delete(s.perIP, c.ip)
 	}
+	s.releaseLocked(c.ip)
 	s.mu.Unlock()
 	s.running.Done()
 }
