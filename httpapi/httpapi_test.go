@@ -98,3 +98,12 @@ func head(h http.Handler) int {
 	h.ServeHTTP(w, httptest.NewRequest(http.MethodHead, "/healthz", nil))
 	return w.Code
 }
+
+func TestEveryRouteHasABound(t *testing.T) {
+	turns := newTurns()
+	for _, r := range routes {
+		if reads := strings.HasPrefix(r.pattern, "GET "); reads && turns[r.bound] == nil || !reads && r.bound != byBody {
+			t.Errorf("%s has the bound %d, which does not limit its memory", r.pattern, r.bound)
+		}
+	}
+}

@@ -19,6 +19,7 @@ import (
 
 	"github.com/chronik-stream/chronik/index"
 	"github.com/chronik-stream/chronik/index/dsl"
+	"github.com/chronik-stream/chronik/internal/budget"
 )
 
 func zip(t testing.TB, text string) []byte {
@@ -204,4 +205,30 @@ func TestWriterWritesJSON(t *testing.T) {
 			t.Fatalf("%v: %s", whole, w.buf)
 		}
 	})
+}
+
+// TestEveryEndpointReserves gives the handler no memory: an endpoint that still answers has bypassed the budget.
+func TestEveryEndpointReserves(t *testing.T) {
+	o := testOptions(testMemory(t))
+	o.Budget = budget.New(budget.Options{Process: budget.Process{MemoryBytes: 1000}})
+	h := New(o)
+	fill := strings.NewReplacer("{topics}", "logs", "{topic}", "logs", "{id}", "0-0")
+	for _, e := range endpoints {
+		if e.cost == nil {
+			t.Fatalf("%s has no cost", e.path)
+		}
+		for method := range strings.FieldsSeq(e.methods) {
+			if w := do(h, method+" "+fill.Replace(e.path)); w.Code != 429 {
+				t.Errorf("%s %s: status %d, want 429", method, e.path, w.Code)
+			}
+		}
+	}
+}
+
+func TestIndentedSizeIsAnUpperBound(t *testing.T) {
+	for _, text := range []string{`{}`, `{"a":[[[1,2,{"b\"[":"c\\"}]]],"d":[]}`, strings.Repeat("[", 60) + "1,1,1" + strings.Repeat("]", 60)} {
+		if got, want := indentedSize([]byte(text)), len(form{pretty: true}.indent(reply{body: []byte(text)})); got < int64(want) {
+			t.Errorf("%s: %d bytes are counted, %d written", text, got, want)
+		}
+	}
 }

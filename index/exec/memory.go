@@ -9,8 +9,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/budget"
 )
 
-// What the parts of a search cost, in bytes. These are upper estimates that include the growth of maps and slices;
-// TestEstimatesCoverTheHeap compares them with the heap.
+// What the parts of a search cost, in bytes. These are upper estimates that include the growth of maps and slices.
+// A test in package broker sends the worst requests, and compares the budget with the heap.
 const (
 	nodeCost        = 320 // a node of a plan, which holds a schema.Field, and its name in lookup
 	patternByteCost = 16

@@ -17,6 +17,7 @@ import (
 
 	"github.com/chronik-stream/chronik/index/chunk"
 	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/internal/budget"
 	"github.com/chronik-stream/chronik/internal/uuid"
 	"github.com/chronik-stream/chronik/internal/vfs"
 	"github.com/chronik-stream/chronik/partition"
@@ -56,7 +57,10 @@ type world struct {
 	alone  bool                   // no upkeep
 	atStep func(dir, step string) // nil: nobody stops there; see chunk.Options.AtStep
 
-	link      func(Peer) Peer        // what lies between this node and its peer
+	link   func(Peer) Peer // what lies between this node and its peer
+	budget *budget.Node
+	usage  func() (vfs.Usage, error)
+
 	meanwhile atomic.Pointer[func()] // called once when a turn asks for the settings, which is after it has asked for the offsets
 }
 
@@ -155,6 +159,7 @@ func (w *world) start(path string, settings Settings) (k *Keeper, stop func()) {
 			}
 		}
 	}
+	o.Budget, o.usage = w.budget, w.usage
 	if w.alone {
 		o.upkeepEvery = time.Hour
 	}

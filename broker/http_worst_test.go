@@ -1,0 +1,213 @@
+package broker
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"regexp"
+	"runtime"
+	"runtime/debug"
+	"runtime/metrics"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/chronik-stream/chronik/httpapi"
+	"github.com/chronik-stream/chronik/httpapi/search"
+	"github.com/chronik-stream/chronik/internal/budget"
+)
+
+// worstMemory is the memory of the node that gets the worst requests. Without its budget most of them take gigabytes.
+const worstMemory = 128 << 20
+
+// worstRequest is the variable part of a request.
+type worstRequest struct{ name, query, body string }
+
+// list returns n elements separated by commas. Each is format with its number in place of #.
+func list(n int, format string) string {
+	elements := make([]string, n)
+	for i := range elements {
+		elements[i] = strings.ReplaceAll(format, "#", strconv.Itoa(i))
+	}
+	return strings.Join(elements, ",")
+}
+
+// worstQueries are within all search.max limits, and multiply a small request by itself or by the fields.
+func worstQueries() []worstRequest {
+	query := func(name, clause string) worstRequest { return worstRequest{name, "", `{"query":` + clause + `}`} }
+	should := func(n int, clause string) string { return `{"bool":{"should":[` + list(n, clause) + `]}}` }
+	return []worstRequest{
+		query("regexps", should(1000, `{"regexp":{"user":"#`+strings.Repeat("a{999}", 20)+`"}}`)),
+		query("words by fields", should(10, `{"multi_match":{"fields":["f*"],"query":"`+strings.Repeat("a-", 20_000)+`"}}`)),
+		query("clauses by fields", should(1000, `{"multi_match":{"fields":["f*"],"query":"a b c #"}}`)),
+		query("terms", should(20, `{"terms":{"user":[`+list(8000, "#")+`]}}`)),
+		query("phrase", `{"match_phrase":{"msg":"`+strings.Repeat("a ", 500)+`"}}`),
+		query("largest string", `{"match":{"msg":"`+strings.Repeat("a ", 7<<20)+`"}}`),
+		{"query string", "q=" + strings.Repeat("a.", 100_000), ""},
+	}
+}
+
+// worstSearches multiply a small request by the records.
+func worstSearches() []worstRequest {
+	aggs := func(name, outer string, n int, inner string) worstRequest {
+		return worstRequest{name, "", `{"size":0,"aggs":{"a":{` + outer + `,"aggs":{` + list(n, `"m#":`+inner) + `}}}}`}
+	}
+	const (
+		users = `"terms":{"field":"user"}`
+		empty = `"histogram":{"field":"n","interval":1,"extended_bounds":{"min":0,"max":9000}}`
+	)
+	all := append(worstQueries(),
+		aggs("percents", empty, 20, `{"percentiles":{"field":"n","percents":[`+list(400, "0.#1")+`]}}`),
+		aggs("names", empty, 1, `{"max":{"field":"n"},"meta":{"a":"`+strings.Repeat("a", 100_000)+`"}}`),
+		worstRequest{"ranges by values", "", `{"aggs":{"a":{"range":{"field":"many","ranges":[` + list(5000, `{"from":-#.5e0}`) + `]}}}}`},
+		worstRequest{"sort keys", "", `{"size":10000,"sort":[` + list(250, `"long"`) + `]}`},
+		worstRequest{"highlight", "", `{"size":10000,"query":{"match":{"msg":"a"}},"highlight":{"pre_tags":["` +
+			strings.Repeat("<", 100_000) + `"],"post_tags":[">"],"number_of_fragments":0,"fields":{"msg":{}}}}`},
+		worstRequest{"all hits", "pretty", `{"size":10000,"fields":[{"field":"*","include_unmapped":true}]}`},
+	)
+	for kind, inner := range map[string]string{ // every type of aggregation, in each of many buckets
+		"cardinality": `{"field":"n","precision_threshold":0}`, "percentiles": `{"field":"n"}`, "stats": `{"field":"n"}`,
+		"terms": `{"field":"long"}`, "histogram": `{"field":"n","interval":1}`, "range": `{"field":"n","ranges":[{"from":0}]}`,
+		"date_histogram": `{"field":"_timestamp","fixed_interval":"1s"}`, "filter": `{"match_all":{}}`,
+		"date_range": `{"field":"_timestamp","ranges":[{"from":0}]}`, "filters": `{"filters":[{"match_all":{}}]}`,
+	} {
+		all = append(all, aggs(kind, users, 250, `{"`+kind+`":`+inner+`}`))
+	}
+	return all
+}
+
+// worstByRoute has the requests for each route of the HTTP port, beyond those that all routes get.
+func worstByRoute() map[string][]worstRequest {
+	line := `{}` + "\n" + `{"size":10000}` + "\n"
+	multi := []worstRequest{{"most searches", "", strings.Repeat(line, 100)}}
+	fields := []worstRequest{{"most fields", "", `{"fields":"` + strings.Repeat(",", 4<<20) + `"}`}, {"all", "fields=*", ""}}
+	byRoute := map[string][]worstRequest{
+		"GET /{topics}/_search": worstSearches(), "GET /_search": worstQueries()[:2],
+		"GET /{topics}/_count": worstQueries()[:2], "GET /_count": worstQueries()[:2],
+		"GET /{topics}/_msearch": multi, "GET /_msearch": nil,
+		"GET /{topics}/_field_caps": fields, "GET /_field_caps": fields,
+		"GET /{topic}/_doc/{id}": {{"deep record", "pretty", ""}},
+	}
+	for _, route := range []string{ // these take nothing but names
+		"GET /", "GET /_mapping", "GET /{topics}/_mapping", "GET /_cat/indices", "GET /_cat/indices/{topics}",
+		"GET /_cluster/health", "GET /_cluster/health/{topics}", "GET /_security/_authenticate", "GET /_security/api_key",
+		"GET /{topic}/_chronik/status", "POST /{topic}/_chronik/rebuild", "HEAD /{topics}",
+		"GET /metrics", "GET /v1/raft", "GET /v1/cluster", "GET /v1/topics", "GET /v1/topics/{topic}", "GET /v1/groups",
+		"GET /v1/groups/{group}", "GET /v1/transactions", "GET /v1/transactions/{transaction}", "GET /v1/debug/bundle",
+		"GET /v1/tenants", "POST /v1/tenants", "GET /v1/tenants/{tenant}", "PATCH /v1/tenants/{tenant}",
+		"DELETE /v1/tenants/{tenant}",
+	} {
+		byRoute[route] = nil
+	}
+	return byRoute
+}
+
+// fillWorst writes the records that the worst requests multiply.
+func fillWorst(t *testing.T, n *testNode) {
+	n.createTopic("t", 1, "search.enable", "true", "search.fields", "user:keyword,long:keyword,n:long,many:long,msg:text,*")
+	c := n.raw()
+	for _, value := range []string{
+		`{"deep":` + strings.Repeat("[", 60) + list(200_000, "null") + strings.Repeat("]", 60) + `}`,
+		`{"many":[` + list(5000, "#") + `],` + list(60, `"f#":"a"`) + `}`,
+		`{"msg":"` + strings.Repeat("a ", 10_000) + `"}`,
+	} {
+		c.produce(9, -1, "t", 0, testBatch(t, nil, value))
+	}
+	for from := 0; from < 3000; from += 500 {
+		values := make([]string, 500)
+		for i := range values {
+			values[i] = fmt.Sprintf(`{"user":"u%d","n":%d,"long":"%01000d"}`, from+i, i, i)
+		}
+		c.produce(9, -1, "t", 0, testBatch(t, nil, values...))
+	}
+	n.finds("t", "user:u2999", "0-3002")
+}
+
+// peakHeap runs do, and returns the most that the live heap grew by meanwhile.
+func peakHeap(do func()) int64 {
+	live := func() int64 {
+		sample := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
+		metrics.Read(sample)
+		return int64(sample[0].Value.Uint64())
+	}
+	runtime.GC()
+	before, done := live(), make(chan struct{})
+	go func() { defer close(done); do() }()
+	tick := time.NewTicker(time.Millisecond)
+	defer tick.Stop()
+	for peak := before; ; peak = max(peak, live()) {
+		select {
+		case <-done:
+			return max(peak, live()) - before
+		case <-tick.C:
+		}
+	}
+}
+
+// discardedResponse keeps the status and the start of a response.
+type discardedResponse struct{ *httptest.ResponseRecorder }
+
+func (d discardedResponse) Write(p []byte) (int, error) {
+	d.ResponseRecorder.Write(p[:min(len(p), max(0, 300-d.Body.Len()))])
+	return len(p), nil
+}
+
+// TestWorstHTTPRequests sends every route its worst requests, and checks that the heap stays within the node's memory,
+// that errors are the client's, and that everything is returned to the budget. A new route fails until it is listed.
+func TestWorstHTTPRequests(t *testing.T) {
+	n := &testNode{t: t, dir: t.TempDir(), options: Options{Config: map[string]string{"search.yield.ms": "10000"}}}
+	n.options.process = budget.Process{MemoryBytes: worstMemory, CPUs: 2, Descriptors: 1024}
+	n.start()
+	fillWorst(t, n)
+	defer debug.SetGCPercent(debug.SetGCPercent(25)) // the live heap is known at the end of each cycle
+
+	byRoute, mostValues := worstByRoute(), `{"a":[`+strings.Repeat("[],", 1<<20)+`[]]}`
+	plain := strings.NewReplacer("{topics}", "t", "{topic}", "t", "{id}", "0-0")
+	names, variable := list(50_000, "t"), regexp.MustCompile(`\{\w+\}`)
+	for _, route := range append(search.Endpoints(), httpapi.Routes()...) {
+		requests, listed := byRoute[route]
+		if !listed {
+			t.Errorf("%s: list its worst requests in worstByRoute", route)
+		}
+		method, path, _ := strings.Cut(route, " ")
+		send := func(path string, r worstRequest) int {
+			w := discardedResponse{httptest.NewRecorder()}
+			request := httptest.NewRequestWithContext(t.Context(), method, path+"?"+r.query, strings.NewReader(r.body))
+			request.Header.Set("Content-Type", "application/json")
+			grown := peakHeap(func() { n.b.web.ServeHTTP(w, request) })
+			t.Logf("%s, %s: status %d, %d MiB", route, r.name, w.Code, grown>>20)
+			if grown > worstMemory/2 || w.Code >= 500 {
+				t.Errorf("%s, %s: status %d, and the heap grew by %d MiB: %s", route, r.name, w.Code, grown>>20, w.Body)
+			}
+			return w.Code
+		}
+		for _, r := range requests {
+			if status := send(plain.Replace(path), r); status != http.StatusOK && status != http.StatusTooManyRequests {
+				t.Errorf("%s, %s: status %d; the request must be legal to test anything", route, r.name, status)
+			}
+		}
+		send(plain.Replace(path), worstRequest{name: "most values", body: mostValues})
+		if variable.MatchString(path) {
+			send(variable.ReplaceAllString(path, names), worstRequest{name: "repeated names"})
+		}
+	}
+	n.finds("t", "user:u2999", "0-3002")
+	until(t, "memory stays reserved", func() bool { return n.b.budget.Memory.Used() == 0 })
+}
+
+// TestRecordTooLargeToIndexIsReported: the node goes on, and no search that could match the record claims to be whole.
+func TestRecordTooLargeToIndexIsReported(t *testing.T) {
+	n := &testNode{t: t, dir: t.TempDir()}
+	n.options.process = budget.Process{MemoryBytes: worstMemory, CPUs: 2, Descriptors: 1024}
+	n.start()
+	n.createTopic("t", 1, "search.enable", "true")
+	for _, value := range []string{"hello " + strings.Repeat("a ", 400_000), "hello"} {
+		n.raw().produce(9, -1, "t", 0, testBatch(t, nil, value))
+	}
+	w := httptest.NewRecorder()
+	n.b.web.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/t/_count?q=hello&wait=hw&wait_timeout=20s", nil))
+	if body := w.Body.String(); !strings.Contains(body, `"count":1,`) || !strings.Contains(body, "offsets 0 to 0 could not be indexed") {
+		t.Errorf("want one hit and a failure for offset 0, got %s", body)
+	}
+}

@@ -1,0 +1,112 @@
+package chunk
+
+import (
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/internal/budget"
+	"github.com/chronik-stream/chronik/internal/vfs"
+)
+
+func TestIdleChunkIsClosedAndGoesOn(t *testing.T) {
+	o := testOptions(t, t.TempDir())
+	s, l := open(t, o), &modelLog{}
+	defer closeSet(t, s)
+	for l.end = 25; l.end <= 100; l.end += 25 {
+		l.catchUp(t, s)
+		if s.CloseIdle(time.Now()) {
+			t.Fatal("a chunk that was just written is idle")
+		}
+		s.CloseIdle(time.Now().Add(time.Hour))
+		if open := s.Stats().Open; open != 0 {
+			t.Fatalf("%d chunks are open after an idle hour", open)
+		}
+		l.check(t, s) // opens it read-only; the next batch opens it for writing
+	}
+}
+
+func TestUnsealedChunksShareTheirLimit(t *testing.T) {
+	const limit = 2
+	pool := NewLimitedPool(Limits{Unsealed: limit})
+	defer pool.Close()
+	l := &modelLog{end: 50}
+	var sets []*Set
+	for range 3 * limit {
+		o := testOptions(t, t.TempDir())
+		o.Pool = pool
+		s := open(t, o)
+		defer closeSet(t, s)
+		l.catchUp(t, s)
+		sets = append(sets, s)
+	}
+	for _, s := range sets {
+		l.check(t, s)
+		open := 0
+		for _, s := range sets {
+			open += s.Stats().Open
+		}
+		if open > limit {
+			t.Fatalf("%d chunks are open, want at most %d", open, limit)
+		}
+	}
+}
+
+// TestLearnedValuesSurviveClosing: a field with a new value in every record must not grow each time the chunk opens.
+func TestLearnedValuesSurviveClosing(t *testing.T) {
+	o := testOptions(t, t.TempDir())
+	o.Config, o.MaxDocs = schema.DefaultConfig(), 10_000
+	s := open(t, o)
+	defer closeSet(t, s)
+	for from := int64(0); from < 1000; from += 200 {
+		b := Batch{From: from, To: from + 200}
+		for offset := from; offset < b.To; offset++ {
+			b.Records = append(b.Records, schema.Record{Offset: offset, Value: fmt.Appendf(nil, `{"id":"v%d"}`, offset)})
+		}
+		mustIndex(t, s, b)
+		s.CloseIdle(time.Now().Add(time.Hour))
+	}
+	r, err := s.chunks(false)[0].read(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer r.Close()
+	if terms, err := firstTerms(r, "id", 1000); err != nil || len(terms) != 257 {
+		t.Errorf("the field has %d terms, %v; want 256 and the one for all others", len(terms), err)
+	}
+}
+
+func TestMergesAndCopiesWaitForDiskSpace(t *testing.T) {
+	var free atomic.Int64
+	disk := budget.New(budget.Options{}).NewDisk("disk", func() (vfs.Usage, error) {
+		return vfs.Usage{Total: 100 << 20, Free: free.Load()}, nil
+	})
+	o := testOptions(t, t.TempDir())
+	o.Pool = NewLimitedPool(Limits{Disk: disk})
+	defer o.Pool.Close()
+	s, l := open(t, o), &modelLog{}
+	defer closeSet(t, s)
+	for l.end < 250 { // a file for each batch
+		l.end += 25
+		l.catchUp(t, s)
+		if err := s.Flush(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := s.Seal(t.Context()); !errors.Is(err, budget.ErrDiskReserve) {
+		t.Errorf("Seal on a full disk: %v", err)
+	}
+	if err := s.Copy(t.Context(), &Offer{Bytes: 1}, nil); !errors.Is(err, budget.ErrDiskReserve) {
+		t.Errorf("Copy on a full disk: %v", err)
+	}
+	l.start = 30
+	if err := s.DeleteBefore(t.Context(), l.start); err != nil {
+		t.Errorf("DeleteBefore on a full disk: %v", err)
+	}
+	free.Store(50 << 20)
+	sealAll(t, s)
+	l.check(t, s)
+}
