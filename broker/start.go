@@ -150,7 +150,7 @@ func (b *Broker) openCluster(identity *identity) (stop func() error, _ error) {
 	b.cluster, err = cluster.Open(cluster.Options{
 		NodeID: b.nodeID, DirectoryID: identity.directoryID, ClusterID: identity.clusterID, HasState: hasState,
 		DataDir: b.options.DataDir, FS: b.options.FS,
-		PeerListener: b.options.Peer, PeerAdvertise: b.options.PeerAdvertise,
+		PeerListener: b.options.Peer, PeerAdvertise: b.options.PeerAdvertise, MaxGreeting: max(b.files.peers/2, leastConnections),
 		GossipListen: b.gossipListen(), GossipAdvertise: b.options.GossipAdvertise, GossipKey: b.options.GossipKey,
 		Dial: b.options.dial, GossipTransport: b.options.gossip,
 		TLS: b.options.PeerTLS, Join: b.options.Join, BootstrapExpect: max(b.options.BootstrapExpect, 1),

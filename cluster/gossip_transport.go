@@ -5,6 +5,7 @@ import (
 	"log"
 	"net"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -17,7 +18,10 @@ type GossipTransport = memberlist.NodeAwareTransport
 // Peers.dialer.
 type gossipTransport struct {
 	*memberlist.NetTransport
-	local net.IP // nil for any
+	streams       chan net.Conn
+	stop, stopped chan struct{} // of forward
+	stopping      sync.Once
+	local         net.IP // nil for any
 }
 
 // openGossipTransport binds TCP and UDP to one port. With port 0 the one that is free for TCP may be taken
@@ -38,7 +42,10 @@ func openGossipTransport(host string, port int, logger *log.Logger) (*gossipTran
 	for {
 		inner, err := memberlist.NewNetTransport(config)
 		if err == nil {
-			t := &gossipTransport{NetTransport: inner}
+			t := &gossipTransport{
+				NetTransport: inner, streams: make(chan net.Conn), stop: make(chan struct{}), stopped: make(chan struct{}),
+			}
+			go t.forward()
 			if !ip.IP.IsUnspecified() {
 				t.local = ip.IP
 			}
@@ -48,6 +55,41 @@ func openGossipTransport(host string, port int, logger *log.Logger) (*gossipTran
 			return nil, fmt.Errorf("listen for gossip: %w", err)
 		}
 	}
+}
+
+// maxStreams bounds the open TCP connections to the gossip port. An exchange takes milliseconds.
+const maxStreams = 32
+
+// forward hands connections to memberlist, which sets no limit on them, until Shutdown. memberlist does not say when it
+// has closed one, so each is closed, perhaps again, once maxStreams newer ones have come.
+func (t *gossipTransport) forward() {
+	var open pendingConns
+	for {
+		select {
+		case <-t.stopped:
+			return
+		case conn := <-t.NetTransport.StreamCh():
+			open.add(conn, maxStreams)
+			select {
+			case t.streams <- conn:
+			case <-t.stop:
+				_ = conn.Close() // nothing was read or written
+			}
+		}
+	}
+}
+
+// StreamCh implements memberlist.Transport.
+func (t *gossipTransport) StreamCh() <-chan net.Conn { return t.streams }
+
+// Shutdown implements memberlist.Transport. forward goes on until the listener, which may be blocked on it, has ended.
+func (t *gossipTransport) Shutdown() (err error) {
+	t.stopping.Do(func() {
+		close(t.stop)
+		err = t.NetTransport.Shutdown()
+		t.stopped <- struct{}{}
+	})
+	return err
 }
 
 // DialTimeout implements memberlist.Transport.

@@ -38,6 +38,8 @@ type Options struct {
 	// connect, HOST:PORT; default the listener's address.
 	PeerListener  net.Listener
 	PeerAdvertise string
+	// MaxGreeting bounds the connections to the peer port that have not said hello yet. Default and at most 256.
+	MaxGreeting int
 	// TLS is for both ends of a connection between nodes, which prove themselves to each other. Nil is
 	// plain TCP.
 	TLS *tls.Config

@@ -45,7 +45,8 @@ type Peers struct {
 
 	raft, kafka *acceptQueue
 	library     connSet // of Raft
-	greeting    chan struct{}
+	greeting    pendingConns
+	maxGreeting atomic.Int32
 	running     sync.WaitGroup
 	closed      chan struct{}
 	closing     sync.Once
@@ -62,8 +63,9 @@ func newPeers(
 	}
 	p := &Peers{
 		listener: listener, advertise: advertise, security: security, logger: logger, self: self, locate: locate,
-		greeting: make(chan struct{}, maxGreeting), closed: make(chan struct{}),
+		closed: make(chan struct{}),
 	}
+	p.maxGreeting.Store(maxGreeting)
 	p.connect = dialFrom(listener.Addr(), net.DefaultResolver)
 	p.raft, p.kafka = newAcceptQueue(listener.Addr(), p.closed), newAcceptQueue(listener.Addr(), p.closed)
 	p.SetClusterID(uuid.ID{})
@@ -103,24 +105,19 @@ func (p *Peers) accept() {
 				continue
 			}
 		}
-		select {
-		case p.greeting <- struct{}{}:
-			p.running.Go(func() {
-				p.greet(conn)
-				<-p.greeting
-			})
-		default:
-			_ = conn.Close() // too many at once; whoever it is tries again
-		}
+		p.greeting.add(conn, int(p.maxGreeting.Load()))
+		p.running.Go(func() { p.greet(conn) })
 	}
 }
 
 // greet reads a connection's hello and hands it to whom it is for.
 func (p *Peers) greet(conn net.Conn) {
+	accepted := conn
 	if p.security != nil {
 		conn = tls.Server(conn, p.security)
 	}
 	kind, err := p.hello(conn)
+	p.greeting.remove(accepted)
 	if err != nil {
 		p.logger.Warn("a peer connection was refused", "remote", conn.RemoteAddr(), "err", err)
 		_ = conn.Close()
