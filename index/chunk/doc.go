@@ -12,14 +12,15 @@
 //   - A chunk's documents and its checkpoint are written in one batch. Whatever a crash leaves, the index has
 //     exactly the documents below the checkpoint.
 //   - Every offset is indexed by one chunk, or answered for by one while another is built to replace it.
+//   - A record that has no document because it is too large lies within Info.Omitted of its chunk.
 //   - What is sealed is read only. To delete from it, it is unsealed first and sealed again after.
 //
 // # What the owner does
 //
 // After Open, DeleteBefore the log's start; TruncateTo the log's end, or to where its leader epochs part from
 // Checkpoint. Then, again and again: take the first range of Pending, or Next; read the log there; Index. After
-// an error wait, and ask Pending and Next again. Beside it Seal while there is something Unsealed, Scrub, and
-// Rebuild the first range of Stale when there is time for it. What another replica has sealed can be copied instead of
+// an error wait, and ask Pending and Next again. Beside it Seal while there is something Unsealed, Scrub,
+// CloseIdle, and Rebuild the first range of Stale when there is time for it. What another replica has sealed can be copied instead of
 // indexed: Offer and Read there, ParseOffer and Copy here.
 //
 // # On disk

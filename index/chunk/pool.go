@@ -40,7 +40,7 @@ type Limits struct {
 	Disk   *budget.Disk // for merges and copies; nil is no limit
 }
 
-// DefaultMaxOpen is how many sealed chunks a node keeps open. One costs 2 descriptors, 20 to 60 KiB and a
+// DefaultMaxOpen is how many sealed chunks a node keeps open. One costs a descriptor, 20 to 60 KiB and a
 // goroutine.
 const DefaultMaxOpen = 256
 
