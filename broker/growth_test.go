@@ -87,7 +87,7 @@ func createOn(ctx context.Context, node *kgo.Broker, topic string, partitions in
 // BenchmarkGrowthOfPartitions shows whether the cost of a partition depends on how many there are. Run it with
 // -benchtime 1x.
 func BenchmarkGrowthOfPartitions(b *testing.B) {
-	for _, perTopic := range []int{1, 10, 1000} {
+	for _, perTopic := range []int{10, 1000} {
 		for _, partitions := range []int{1000, 10_000} {
 			b.Run(fmt.Sprintf("pertopic=%d/partitions=%d", perTopic, partitions), func(b *testing.B) {
 				reportCost(b, partitions, "partition", func(node *kgo.Broker) (err error) {

@@ -38,7 +38,7 @@ type rack struct {
 
 func newPlacer(img *raftmeta.Image) *placer {
 	p := &placer{together: map[[2]int32]int{}}
-	racks, sites := map[string]*rack{}, map[int32]*site{}
+	racks := map[string]*rack{}
 	for broker := range img.Brokers() {
 		if broker.State == raftmeta.ShuttingDown {
 			continue
@@ -47,17 +47,10 @@ func newPlacer(img *raftmeta.Image) *placer {
 			racks[broker.Rack] = &rack{}
 		}
 		s := &site{id: broker.ID, rack: racks[broker.Rack], fenced: broker.State == raftmeta.Fenced, draining: broker.Draining}
+		s.replicas, s.leaders = img.Assigned(broker.ID)
 		s.rack.sites++
-		p.sites, sites[s.id] = append(p.sites, s), s
-	}
-	for t := range img.AllTopics() {
-		for i := range t.Partitions {
-			for k, id := range t.Partitions[i].Replicas {
-				if s := sites[id]; s != nil {
-					s.take(k == 0)
-				}
-			}
-		}
+		s.rack.replicas += s.replicas
+		p.sites = append(p.sites, s)
 	}
 	return p
 }

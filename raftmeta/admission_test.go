@@ -3,6 +3,7 @@ package raftmeta
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"runtime"
 	"slices"
@@ -57,6 +58,9 @@ func TestGrowthBoundsWhatACommandAdds(t *testing.T) {
 		})
 		// Loading a snapshot only adds, so this finds what a change or a removal has counted wrongly.
 		back := snapshotAndBack(t, im)
+		if !maps.Equal(back.assigned, im.assigned) {
+			t.Fatalf("brokers are assigned %v, counted afresh %v", im.assigned, back.assigned)
+		}
 		if back.usage != im.usage || back.usageOf("acme") != im.usageOf("acme") {
 			t.Fatalf("usage is %v, counted afresh %v", im.usage, back.usage)
 		}

@@ -207,10 +207,12 @@ func (e *edit) sumTopics() {
 			e.base.sum.subtract(e.encodedTopic(old))
 			e.refund(old.Tenant, old.usage())
 		}
-		if t, ok := e.topic(id); ok {
+		t, ok := e.topic(id)
+		if ok {
 			e.base.sum.add(e.encodedTopic(t))
 			e.charge(t.Tenant, t.usage())
 		}
+		e.countAssigned(old, t)
 	}
 	clear(e.unsummed)
 }

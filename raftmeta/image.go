@@ -22,9 +22,10 @@ type Image struct {
 	shards         [GroupShards]Shard
 	audit          Audit
 	quotaRevision  Revision
-	loginRevision  Revision // of users and tokens
-	usage          usage    // of all tenants
-	sum            stateSum // of every object below; kept up to date with each change
+	loginRevision  Revision           // of users and tokens
+	assigned       map[int32]assigned // by broker; replaced, never modified
+	usage          usage              // of all tenants
+	sum            stateSum           // of every object below; kept up to date with each change
 
 	topics     *iradix.Tree[*Topic]            // nameKey
 	topicIDs   *iradix.Tree[*Topic]            // id: the same topics

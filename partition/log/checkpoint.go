@@ -71,14 +71,15 @@ func encodeCheckpoint(offsets map[checkpointKey]int64) []byte {
 	})
 	out := appendTextHeader(nil, len(keys))
 	for _, key := range keys {
-		out = append(out, key.topic...)
-		out = append(out, ' ')
-		out = strconv.AppendInt(out, int64(key.partition), 10)
-		out = append(out, ' ')
-		out = strconv.AppendInt(out, offsets[key], 10)
-		out = append(out, '\n')
+		out = appendCheckpointLine(out, key, offsets[key])
 	}
 	return out
+}
+
+func appendCheckpointLine(out []byte, key checkpointKey, offset int64) []byte {
+	out = append(append(out, key.topic...), ' ')
+	out = append(strconv.AppendInt(out, int64(key.partition), 10), ' ')
+	return append(strconv.AppendInt(out, offset, 10), '\n')
 }
 
 func decodeCheckpoint(data []byte) (map[checkpointKey]int64, error) {

@@ -23,6 +23,9 @@ var checkpointFiles = []string{logStartFile, recoveryPointFile, syncedFile, high
 type checkpoints struct {
 	writing sync.Mutex // guards the fields below; held during I/O
 	files   map[string]*checkpoint
+
+	unlisted      []*Log      // created, and waiting for listNew; guarded by Dir.mu
+	listingFailed atomic.Bool // the last listNew did, so logs may be neither listed nor in unlisted
 }
 
 type checkpoint struct {
@@ -30,6 +33,7 @@ type checkpoint struct {
 	zeroes  bool                    // logs at offset 0 are listed too
 	changed atomic.Bool             // since it was written
 	written map[checkpointKey]int64 // guarded by checkpoints.writing
+	lines   []byte                  // written, encoded, or nil; see listNew. Guarded by checkpoints.writing
 	closed  map[checkpointKey]int64 // of logs that are not open; guarded by Dir.mu
 	value   func(l *Log) int64      // 0 is left out, but for zeroes
 }
@@ -145,7 +149,7 @@ func (d *Dir) writeCheckpoints(names ...string) error {
 			c.changed.Store(true)
 			return fmt.Errorf("write checkpoint: %w", d.stateError(err))
 		}
-		c.written = offsets
+		c.written, c.lines = offsets, nil
 	}
 	return nil
 }

@@ -51,7 +51,7 @@ func OpenDir(o DirOptions) (*Dir, error) {
 	d.journal = newJournal(d, o.JournalBytes)
 	d.elapsed = func() time.Duration { return d.now().Sub(d.started) }
 	d.names.sync = func() error { return d.syncNames(d.path) }
-	d.listed.sync = func() error { return d.writeCheckpoints(knownEndFile) }
+	d.listed.sync = d.listNew
 	d.metrics = newMetrics(o.Registerer, d)
 	if err := d.fs.MkdirAll(d.path); err != nil {
 		return nil, fmt.Errorf("open data directory: %w", err)
