@@ -227,6 +227,7 @@ func (b *Broker) openRooms(background, requests context.Context) (err error) {
 	})
 	b.groups, err = groups.New(groups.Options{
 		Store: groups.MetadataStore{Meta: b.meta}, TopicName: b.topicName, Config: b.groupConfig, Leased: b.cluster.Leased,
+		Admit: b.meta.CheckMember, Memory: b.budget.NewPool("classic_member_bytes", b.budget.Process.MemoryBytes/16),
 		Now: b.now, Logger: b.logger, Registerer: b.options.Registry,
 	})
 	if err != nil {
@@ -266,6 +267,7 @@ func (b *Broker) openRooms(background, requests context.Context) (err error) {
 		NodeID: b.nodeID, Epoch: b.brokerEpoch.Load, Rack: b.options.Rack, Levels: b.options.levels, Settings: b.settings, Rights: b.rights, Quotas: b.quotas,
 		Tenants: b.shareConnections(b.tenants),
 		Meta:    b.meta, Cluster: b.cluster, Host: b.host, LogDir: b.logDirPath, Logs: b.logs, Groups: b.groups, Owners: b.owners, Txns: b.txns,
+		Budget:    b.budget,
 		Deadlines: b.deadlines, Tasks: &b.tasks, Now: b.now, Logger: b.logger, LogLevels: b.logLevels, Audit: b.audit, Registerer: b.options.Registry,
 	})
 	b.status = status.New(status.Options{

@@ -32,6 +32,7 @@ func (b *Broker) serve(ctx context.Context) error {
 	limits := b.settings.Broker()
 	options := wire.Options{
 		Registry: registry, Listener: kafkaapi.MainListener, Logger: b.logger, Registerer: b.options.Registry, Secure: b.secure,
+		Budget:              b.budget,
 		LoginFirst:          b.options.Security.KafkaAuth == "required",
 		MaxConnections:      func() int { return b.settings.Broker().MaxConnections },
 		Connections:         b.budget.NewPool("kafka_connections", int64(b.files.connections)),

@@ -1,10 +1,8 @@
 package kafkaapi
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -18,8 +16,6 @@ const (
 	usualRatio, leastOpenBytes = 32, 256 << 10
 	// openCopies of the expanded records may exist at once: decompressed, rebuilt in a buffer that grows, compressed.
 	openCopies = 4
-	// openWait is how long after its arrival a request may still wait for that memory.
-	openWait = 5 * time.Second
 )
 
 var errNoMemoryToOpen = refuse(kerr.RequestTimedOut, "the broker has no memory free to decompress or convert records")
@@ -32,26 +28,20 @@ func (a *API) withOpenRecords(r *wire.Request, size int, open func(record.Limits
 		most = min(most, int(a.memory.Largest()/openCopies/2))
 	}
 	usual := min(max(usualRatio*size, leastOpenBytes), most)
-	err := a.openWithin(r, usual, size, open)
+	err := openWithin(r, usual, size, open)
 	if errors.Is(err, record.ErrTooLarge) && usual < most {
-		return a.openWithin(r, most, size, open)
+		return openWithin(r, most, size, open)
 	}
 	return err
 }
 
-func (a *API) openWithin(r *wire.Request, limit, size int, open func(record.Limits) error) error {
-	tenant, n := r.Session.Tenant, int64(openCopies*limit+2*size)
-	memory, ok := a.memory.Try(tenant, n)
-	if !ok {
-		ctx, cancel := context.WithDeadline(r.Context(), r.Received.Add(openWait))
-		defer cancel()
-		var err error
-		switch memory, err = a.memory.Wait(ctx, tenant, n); {
-		case n > a.memory.Largest():
-			return fmt.Errorf("%w: %d bytes of records: %v", record.ErrTooLarge, size, err)
-		case err != nil:
-			return errNoMemoryToOpen
-		}
+func openWithin(r *wire.Request, limit, size int, open func(record.Limits) error) error {
+	memory, err := r.Borrow(int64(openCopies*limit + 2*size))
+	switch {
+	case neverFits(err):
+		return fmt.Errorf("%w: %v", record.ErrTooLarge, err)
+	case err != nil:
+		return errNoMemoryToOpen
 	}
 	defer memory.Release()
 	return open(record.Limits{MaxBytes: limit})

@@ -113,7 +113,7 @@ func (a *API) reserve(g guarded) guarded {
 // rejectForMemory answers a request that got no memory. If a retry can help, it closes the connection: every client
 // retries after that, whereas no error code is retriable in all APIs.
 func rejectForMemory(r *wire.Request, err error) {
-	if exceeded, ok := errors.AsType[*budget.ExceededError](err); ok && exceeded.Permanent() {
+	if neverFits(err) {
 		// A response that has no place for an error would say that there are no topics, for example.
 		resp := wire.ErrorResponse(r.Body, kerr.PolicyViolation.Code)
 		if !bytes.Equal(resp.AppendTo(nil), wire.ErrorResponse(r.Body, 0).AppendTo(nil)) {
@@ -122,4 +122,10 @@ func rejectForMemory(r *wire.Request, err error) {
 		}
 	}
 	r.Close(err)
+}
+
+// neverFits reports whether a reservation would also fail on an idle node.
+func neverFits(err error) bool {
+	exceeded, ok := errors.AsType[*budget.ExceededError](err)
+	return ok && exceeded.Permanent()
 }

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"time"
+
+	"github.com/chronik-stream/chronik/internal/budget"
 )
 
 // A request holds memory from before it is decoded until its reply is written. The first bytes of each connection are
@@ -43,8 +45,7 @@ func (r *Request) Reserve(n int64) error {
 		return nil
 	}
 	more, err := r.conn.srv.memory.Reserve(r.tenant, n)
-	r.memory.Merge(more)
-	r.reserved += more.Size()
+	r.hold(more)
 	return err
 }
 
@@ -53,17 +54,40 @@ func (r *Request) Await(n int64) error {
 	if r.tryReserve(n) {
 		return nil
 	}
-	c := r.conn
-	c.flush() // the replies that wait here may hold what is missing
-	ctx, cancel := context.WithTimeout(c.readCtx, memoryPatience)
+	r.conn.flush() // the replies that wait here may hold what is missing
+	ctx, cancel := context.WithTimeout(r.conn.readCtx, memoryPatience)
 	defer cancel()
 	if r.reserved+n <= connAllowance && r.awaitAllowance(ctx, n) {
 		return nil
 	}
-	more, err := c.srv.memory.Wait(ctx, r.tenant, n)
-	r.memory.Merge(more)
-	r.reserved += more.Size()
+	more, err := r.wait(ctx, n)
+	r.hold(more)
 	return err
+}
+
+// Borrow reserves n bytes for one step of the request, which the caller releases. It waits until some seconds after
+// the request arrived, however many steps there are. The same goroutine may call it as Reserve.
+func (r *Request) Borrow(n int64) (budget.Reservation, error) {
+	if memory, ok := r.conn.srv.memory.Try(r.tenant, n); ok {
+		return memory, nil
+	}
+	ctx, cancel := context.WithDeadline(r.conn.ctx, r.Received.Add(memoryPatience))
+	defer cancel()
+	return r.wait(ctx, n)
+}
+
+// wait does not wait for memory that the request itself holds: that rejection is permanent.
+func (r *Request) wait(ctx context.Context, n int64) (budget.Reservation, error) {
+	pool := r.conn.srv.memory
+	if all := r.memory.Size() + n; all > pool.Largest() {
+		return pool.Reserve(r.tenant, all)
+	}
+	return pool.Wait(ctx, r.tenant, n)
+}
+
+func (r *Request) hold(more budget.Reservation) {
+	r.reserved += more.Size()
+	r.memory.Merge(more)
 }
 
 func (r *Request) tryReserve(n int64) bool {
@@ -71,8 +95,7 @@ func (r *Request) tryReserve(n int64) bool {
 		return true
 	}
 	more, ok := r.conn.srv.memory.Try(r.tenant, n)
-	r.memory.Merge(more)
-	r.reserved += more.Size()
+	r.hold(more)
 	return ok
 }
 
