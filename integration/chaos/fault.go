@@ -16,8 +16,9 @@ type World struct {
 	Fleet  *fleet.Fleet
 	Topics []Topic
 	// Transacted are two more: the one that transactions write to, and the one that they copy to.
-	Transacted []Topic
-	Ledger     *Ledger
+	Transacted  []Topic
+	faultTopics []Topic // that the present fault has created
+	Ledger      *Ledger
 	// SmallDisk is where the node with the small file system has it; Node is 0 if there is none.
 	SmallDisk struct {
 		Node int32
@@ -48,7 +49,7 @@ type FaultKind struct {
 
 // Kinds are all faults that there are.
 func Kinds() []FaultKind {
-	return slices.Concat(processFaults(), networkFaults(), diskFaults(), lossFaults(), clusterFaults(), successionFaults())
+	return slices.Concat(processFaults(), networkFaults(), diskFaults(), lossFaults(), clusterFaults(), compactionFaults(), successionFaults())
 }
 
 // target is a node to be hit, and how to see that the cluster noticed.

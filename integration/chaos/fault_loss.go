@@ -19,6 +19,7 @@ func lossFaults() []FaultKind {
 		{"part of a disk lost", lostPart},
 		{"kill -9 all and one disk lost", killAllBut(loseDisk)},
 		{"kill -9 all and older logs back", olderLogs},
+		{"kill -9 all and one disk truncated", truncatedDisk},
 	}
 }
 
@@ -143,6 +144,55 @@ func olderLogs(ctx context.Context, w *World, rng *rand.Rand) (*Fault, error) {
 		return errors.New("no node says that its logs are an older copy")
 	}
 	return f, nil
+}
+
+// truncatedDisk kills all nodes, and one disk loses what was written to its segments and its journal in the last moment.
+// Its checkpoints are usually older than that, so the node cannot tell (I50).
+func truncatedDisk(ctx context.Context, w *World, rng *rand.Rand) (*Fault, error) {
+	f, err := killAll(ctx, w, rng)
+	if err != nil {
+		return nil, err
+	}
+	t, _ := anyNode(ctx, w, rng)
+	kill, lost := f.apply, int64(0)
+	f.Target = t.String()
+	f.apply = func(ctx context.Context) error {
+		before := segmentSizes(w, t.node)
+		if err := errors.Join(w.AwaitProgress(ctx), kill(ctx)); err != nil {
+			return err
+		}
+		journal, err := filepath.Glob(filepath.Join(t.node.DataDir, "log", "commit-journal*"))
+		for _, name := range journal {
+			err = errors.Join(err, os.Remove(name))
+		}
+		for name, size := range segmentSizes(w, t.node) {
+			lost += max(size-before[name], 0)
+			err = errors.Join(err, os.Truncate(name, min(size, before[name])))
+		}
+		return err
+	}
+	f.proves = func(context.Context) error {
+		if lost == 0 {
+			return errors.New("no segment has lost a byte")
+		}
+		return nil
+	}
+	return f, nil
+}
+
+func segmentSizes(w *World, n *fleet.Node) map[string]int64 {
+	sizes := map[string]int64{}
+	for _, topic := range w.allTopics() {
+		for _, p := range topic.partitions() {
+			segments, _ := filepath.Glob(filepath.Join(n.PartitionDir(p.Topic, p.Index), "*.log"))
+			for _, name := range segments {
+				if info, err := os.Stat(name); err == nil {
+					sizes[name] = info.Size()
+				}
+			}
+		}
+	}
+	return sizes
 }
 
 func copyLogs(n *fleet.Node) error {

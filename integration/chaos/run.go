@@ -73,6 +73,7 @@ func Run(ctx context.Context, c Config) (_ *Report, err error) {
 func settings() []string {
 	return []string{
 		"group.initial.rebalance.delay.ms=0", "auto.create.topics.enable=false", "log.segment.delete.delay.ms=1000",
+		"log.cleaner.backoff.ms=200",
 		"group.consumer.session.timeout.ms=6000", "group.consumer.heartbeat.interval.ms=200", "group.consumer.assignment.interval.ms=200",
 	}
 }

@@ -46,7 +46,7 @@ func (w *World) whole(ctx context.Context) error {
 			return fmt.Errorf("only nodes %v vote", voters)
 		}
 	}
-	for _, t := range w.allTopics() {
+	for _, t := range append(w.allTopics(), w.faultTopics...) {
 		known, err := w.Fleet.Topic(ctx, t.Name)
 		if err != nil {
 			return err
