@@ -213,7 +213,7 @@ func newBroker(o Options) (*Broker, error) {
 	b.logger = slog.New(slog.NewMultiHandler(b.logLevels.Handler(), slog.NewTextHandler(&b.lastLines, nil)))
 	b.budget = budget.New(budget.Options{Process: o.process, Now: o.Now, Logger: b.logger, Registerer: o.Registry})
 	b.files = shareFiles(b.budget.Process)
-	b.web = b.newWeb()
+	b.web = b.linkingKafka(b.newWeb())
 	return b, nil
 }
 
@@ -265,8 +265,8 @@ func (b *Broker) openRooms(background, requests context.Context) (err error) {
 	})
 	b.api = kafkaapi.New(requests, kafkaapi.Options{
 		NodeID: b.nodeID, Epoch: b.brokerEpoch.Load, Rack: b.options.Rack, Levels: b.options.levels, Settings: b.settings, Rights: b.rights, Quotas: b.quotas,
-		Tenants: b.shareConnections(b.tenants),
-		Meta:    b.meta, Cluster: b.cluster, Host: b.host, LogDir: b.logDirPath, Logs: b.logs, Groups: b.groups, Owners: b.owners, Txns: b.txns,
+		Tenants: b.shareConnections(b.tenants), HTTPAddress: b.httpAddress(),
+		Meta: b.meta, Cluster: b.cluster, Host: b.host, LogDir: b.logDirPath, Logs: b.logs, Groups: b.groups, Owners: b.owners, Txns: b.txns,
 		Budget:    b.budget,
 		Deadlines: b.deadlines, Tasks: &b.tasks, Now: b.now, Logger: b.logger, LogLevels: b.logLevels, Audit: b.audit, Registerer: b.options.Registry,
 	})

@@ -54,21 +54,22 @@ func (b *Broker) newWeb() http.Handler {
 // localRequest marks the context of HTTP requests that came by the local socket.
 type localRequest struct{}
 
-// serveLocally answers HTTP on a connection to the local socket, until ctx ends, and then says io.EOF: nothing more is to come. What speaks
-// Kafka's protocol stays as it is: its first byte belongs to a length, and none is so large that it begins with a letter.
-func (b *Broker) serveLocally(ctx context.Context, nc net.Conn) error {
+// serveLocally answers HTTP on a connection to the local socket until the connection or serving ends, and then returns
+// io.EOF. It leaves a Kafka connection alone: its first byte belongs to a length, and no length is large enough to begin
+// with a letter. The wait for that byte ends with ctx.
+func (b *Broker) serveLocally(ctx, serving context.Context, nc net.Conn) error {
 	if first, err := tlsport.FirstByte(ctx, nc); err != nil || first < 'A' || first > 'Z' {
 		return err
 	}
 	web := &http.Server{
-		Handler: b.web, ReadHeaderTimeout: 10 * time.Second,
+		Handler: b.relaying(serving, b.web), ReadHeaderTimeout: 10 * time.Second, WriteTimeout: time.Minute,
 		ConnContext: func(ctx context.Context, _ net.Conn) context.Context {
 			return context.WithValue(ctx, localRequest{}, true)
 		},
 	}
 	web.SetKeepAlivesEnabled(false)
 	one := localsocket.One(nc)
-	stop := context.AfterFunc(ctx, func() { _ = one.Close() })
+	stop := context.AfterFunc(serving, func() { _ = one.Close() })
 	defer stop()
 	_ = web.Serve(one) // it ends with the connection
 	return io.EOF

@@ -8,6 +8,7 @@ import (
 	"net"
 	"path/filepath"
 
+	"github.com/chronik-stream/chronik/cluster"
 	"github.com/chronik-stream/chronik/internal/localsocket"
 	"github.com/chronik-stream/chronik/internal/principal"
 	"github.com/chronik-stream/chronik/internal/tlsport"
@@ -120,10 +121,13 @@ func (b *Broker) listenLocally(ctx context.Context) net.Listener {
 	return ln
 }
 
-// secure meets a new connection to the main port, or to the local socket.
-func (b *Broker) secure(ctx context.Context, nc net.Conn) (net.Conn, wire.Peer, error) {
+// secure authenticates a new connection to the main port, to the local socket, or from another node's local socket.
+func (b *Broker) secure(ctx, serving context.Context, nc net.Conn) (net.Conn, wire.Peer, error) {
 	if _, local := nc.(*net.UnixConn); local {
-		return nc, wire.Peer{Principal: rights.Local}, b.serveLocally(ctx, nc)
+		return nc, wire.Peer{Principal: rights.Local}, b.serveLocally(ctx, serving, nc)
+	}
+	if cluster.IsRelayed(nc) {
+		return nc, wire.Peer{Principal: rights.Local}, nil
 	}
 	return b.meet(ctx, b.ports[0], nc)
 }

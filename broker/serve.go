@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"sync"
 	"time"
 
@@ -29,9 +30,12 @@ func (b *Broker) serve(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	serving, stopServing := context.WithCancel(context.WithoutCancel(ctx))
+	defer stopServing()
 	limits := b.settings.Broker()
 	options := wire.Options{
-		Registry: registry, Listener: kafkaapi.MainListener, Logger: b.logger, Registerer: b.options.Registry, Secure: b.secure,
+		Registry: registry, Listener: kafkaapi.MainListener, Logger: b.logger, Registerer: b.options.Registry,
+		Secure:              func(ctx context.Context, nc net.Conn) (net.Conn, wire.Peer, error) { return b.secure(ctx, serving, nc) },
 		Budget:              b.budget,
 		LoginFirst:          b.options.Security.KafkaAuth == "required",
 		MaxConnections:      func() int { return b.settings.Broker().MaxConnections },
@@ -41,14 +45,13 @@ func (b *Broker) serve(ctx context.Context) error {
 		MaxRequestBytes:     limits.SocketRequestMaxBytes, IdleTimeout: orForever(limits.ConnectionsMaxIdle), Strict: b.options.strictWire,
 	}
 	b.server = wire.NewServer(options)
-	serving, stopServing := context.WithCancel(context.WithoutCancel(ctx))
-	defer stopServing()
 	failed := make(chan error, len(b.ports))
 	go func() { failed <- b.server.Serve(serving, b.options.Kafka) }()
 	for _, p := range b.ports[1:] {
 		go func() { failed <- b.serveBeside(serving, p) }()
 	}
 	var locally sync.WaitGroup
+	locally.Go(func() { _ = b.server.Serve(serving, b.cluster.Peers().Relayed()) }) // it fails only when the peer port closes
 	if b.local != nil {
 		locally.Go(func() {
 			if err := b.server.Serve(serving, b.local); err != nil {

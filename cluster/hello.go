@@ -63,15 +63,16 @@ func (h *hello) append(dst []byte) []byte {
 
 // judge says what a hello is answered with, by a node that is own of cluster clusterID. A node that has
 // no cluster yet talks only to others that have none; one that has a cluster listens to those, for they
-// may want to join, but Raft is for members.
+// may want to join, but Raft and relays are for members.
 func (h *hello) judge(version byte, clusterID uuid.ID, own identity) (byte, error) {
 	raft := h.kind == kindRaft
+	membersOnly := raft || h.kind == kindRelay
 	switch {
-	case !raft && h.kind != kindKafka || version != helloVersion:
+	case !membersOnly && h.kind != kindKafka || version != helloVersion:
 		return helloUnknown, fmt.Errorf("hello %q of version %d is not one of ours", h.kind, version)
-	case clusterID.IsZero() && (raft || !h.clusterID.IsZero()):
+	case clusterID.IsZero() && (membersOnly || !h.clusterID.IsZero()):
 		return helloNotFormed, fmt.Errorf("node %s of cluster %s is early: this node has no cluster yet", h.from, h.clusterID)
-	case h.clusterID != clusterID && (raft || !h.clusterID.IsZero()):
+	case h.clusterID != clusterID && (membersOnly || !h.clusterID.IsZero()):
 		return helloOtherCluster, fmt.Errorf("node %s belongs to cluster %s, this node to %s", h.from, h.clusterID, clusterID)
 	case !h.to.isZero() && h.to != own:
 		return helloOtherNode, fmt.Errorf("node %s looks for %s, this is %s", h.from, h.to, own)

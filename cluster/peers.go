@@ -22,6 +22,7 @@ import (
 const (
 	kindRaft  byte = 'R' // the Raft library's own protocol
 	kindKafka byte = 'K' // Kafka's protocol, with the APIs that brokers use among themselves
+	kindRelay byte = 'L' // Kafka's protocol, from a client of the other node's local socket
 )
 
 const (
@@ -43,13 +44,13 @@ type Peers struct {
 	logger    *slog.Logger
 	clusterID atomic.Pointer[uuid.ID] // zero before the node has one
 
-	raft, kafka *acceptQueue
-	library     connSet // of Raft
-	greeting    pendingConns
-	maxGreeting atomic.Int32
-	running     sync.WaitGroup
-	closed      chan struct{}
-	closing     sync.Once
+	raft, kafka, relayed *acceptQueue
+	library              connSet // of Raft
+	greeting             pendingConns
+	maxGreeting          atomic.Int32
+	running              sync.WaitGroup
+	closed               chan struct{}
+	closing              sync.Once
 }
 
 // newPeers takes over a listener and serves it until Close. advertise is where other nodes connect; locate finds them
@@ -68,6 +69,7 @@ func newPeers(
 	p.maxGreeting.Store(maxGreeting)
 	p.connect = dialFrom(listener.Addr(), net.DefaultResolver)
 	p.raft, p.kafka = newAcceptQueue(listener.Addr(), p.closed), newAcceptQueue(listener.Addr(), p.closed)
+	p.relayed = newAcceptQueue(listener.Addr(), p.closed)
 	p.SetClusterID(uuid.ID{})
 	p.running.Go(p.accept)
 	return p
@@ -124,8 +126,11 @@ func (p *Peers) greet(conn net.Conn) {
 		return
 	}
 	queue := p.kafka
-	if kind == kindRaft {
+	switch kind {
+	case kindRaft:
 		queue, conn = p.raft, p.library.add(conn)
+	case kindRelay:
+		queue, conn = p.relayed, relayedConn{conn}
 	}
 	if !queue.offer(conn) {
 		_ = conn.Close()

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/chronik-stream/chronik/internal/endpoint"
 	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/wire"
 )
@@ -33,6 +34,7 @@ func (a *API) describeCluster(r *wire.Request) {
 	}
 	resp.ControllerID = controllerFor(r.Session.Listener, img, a.cluster.Controller(), a.nodeID)
 	resp.ClusterID = img.ClusterIDOf(r.Session.Tenant).String()
+	resp.UnknownTags.Set(endpoint.Tag, []byte(endpoint.Link{Cluster: endpoint.Fingerprint(img.ClusterID().String()), Address: a.http}.String()))
 	for broker := range img.Brokers() {
 		broker, reached := seenFrom(r.Session, broker)
 		if !reached {

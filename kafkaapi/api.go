@@ -48,6 +48,8 @@ type Options struct {
 	Rights   *rights.Judge
 	Quotas   *quota.Keeper
 	Tenants  Tenants
+	// HTTPAddress is where the HTTP port listens, or empty. DescribeCluster passes it to clients.
+	HTTPAddress string
 
 	Meta    *raftmeta.Node
 	Cluster *cluster.Node
@@ -90,6 +92,7 @@ type API struct {
 	rights   *rights.Judge
 	quotas   *quota.Keeper
 	tenants  Tenants
+	http     string // Options.HTTPAddress
 
 	meta    *raftmeta.Node
 	cluster *cluster.Node
@@ -131,6 +134,7 @@ func New(life context.Context, o Options) *API {
 		nodeID: o.NodeID, epoch: o.Epoch, rack: o.Rack, levels: o.Levels, served: advertised(), settings: o.Settings, rights: o.Rights, quotas: o.Quotas, tenants: o.Tenants,
 		meta: o.Meta, cluster: o.Cluster, host: o.Host, logDir: o.LogDir, logs: o.Logs, groups: o.Groups, owners: o.Owners, txns: o.Txns,
 		polls: deadline.New(), deadlines: o.Deadlines, tasks: o.Tasks, now: o.Now, logger: o.Logger, logLevels: o.LogLevels, audit: o.Audit,
+		http: o.HTTPAddress,
 	}
 	a.sessions = newFetchSessions(a.now, func() int { return a.settings.Broker().FetchSessionSlots })
 	a.peerSessions = newFetchSessions(a.now, func() int { return maxPeerSessions })
