@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -54,6 +55,22 @@ func (r *aclResources) all() (list []aclResource) {
 	return list
 }
 
+// impossibleInTopics matches a character that no topic name has.
+var impossibleInTopics = regexp.MustCompile(`[^a-zA-Z0-9._-]`)
+
+// check rejects a pattern that can never match as the user means it. A DENY with it would deny nothing.
+func (r aclResource) check() error {
+	switch {
+	case r.name == "*" && r.pattern == kmsg.ACLResourcePatternTypeLiteral:
+		return nil
+	case r.name == "" || strings.Contains(r.name, "*"):
+		return wrongUse("%q would never match: an ACL names one resource, a prefix followed by *, or * for all", r.name)
+	case r.kind == kmsg.ACLResourceTypeTopic && impossibleInTopics.MatchString(r.name):
+		return wrongUse("--topic %q would never match: topic names contain only letters, digits, '.', '_' and '-'", r.name)
+	}
+	return nil
+}
+
 // principalOf completes the name of a user.
 func principalOf(name string) string {
 	if strings.HasPrefix(name, "User:") {
@@ -78,6 +95,9 @@ func (c *aclCreateCmd) Run(a *app) error {
 	}
 	req := kmsg.NewPtrCreateACLsRequest()
 	for _, r := range resources {
+		if err := r.check(); err != nil {
+			return err
+		}
 		for _, text := range c.Operations {
 			operation, err := kmsg.ParseACLOperation(text)
 			if err != nil || operation == kmsg.ACLOperationAny {
@@ -192,10 +212,13 @@ func tableOfACLs(lines []aclLine) *table {
 
 type aclDeleteCmd struct {
 	clientFlags
+	confirmFlags
 	aclResources
 	Principal string `arg:"" name:"user" complete:"user" help:"Whom they are about."`
 	All       bool   `help:"All that are about the user." env:"-"`
 }
+
+func (c *aclDeleteCmd) question() string { return "Delete ACLs of " + principalOf(c.Principal) }
 
 func (c *aclDeleteCmd) Run(a *app) error {
 	principal, resources := principalOf(c.Principal), c.all()
@@ -226,6 +249,9 @@ func (c *aclDeleteCmd) Run(a *app) error {
 				return detailed(err, said(result.ErrorMessage))
 			}
 			deleted += len(result.MatchingACLs)
+		}
+		if deleted == 0 {
+			return fmt.Errorf("no ACL matches, so nothing was deleted. `chronik acl list %s` shows the ACLs; a prefix needs its *", c.Principal)
 		}
 		if a.json {
 			return a.printJSON(map[string]int{"deleted": deleted})

@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
-	"strings"
 	"syscall"
 	"time"
 
@@ -16,15 +14,21 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	saslplain "github.com/twmb/franz-go/pkg/sasl/plain"
 
-	"github.com/chronik-stream/chronik/broker"
 	"github.com/chronik-stream/chronik/internal/deadline"
-	"github.com/chronik-stream/chronik/internal/localsocket"
+)
+
+// The addresses of a node on this machine with default flags.
+const (
+	defaultKafka = "127.0.0.1:9092"
+	defaultHTTP  = "http://127.0.0.1:6092"
 )
 
 // clientFlags are those of every command that talks to a running node.
 type clientFlags struct {
-	BootstrapServer []string      `short:"b" default:"127.0.0.1:9092" aliases:"bootstrap-servers,broker-list" help:"Kafka addresses of any nodes, or the path of admin.sock in the data directory of one: there nobody has to log in." placeholder:"HOST:PORT"`
-	Timeout         time.Duration `default:"30s" help:"How long to wait for an answer."`
+	BootstrapServer []string `short:"b" default:"127.0.0.1:9092" aliases:"bootstrap-servers,broker-list" help:"Kafka addresses of one or more nodes, or the path of admin.sock in a node's data directory, which needs no authentication." placeholder:"HOST:PORT"`
+	httpFlags
+	Profile string        `help:"Profile with the address and credentials of a cluster. Default: the current profile, unless an address is given." placeholder:"NAME"`
+	Timeout time.Duration `default:"30s" help:"How long to wait for a response."`
 	loginFlags
 }
 
@@ -34,7 +38,7 @@ func (f *clientFlags) connect(a *app, opts ...kgo.Opt) (*kgo.Client, error) {
 		if f.Tenant != "" {
 			opts = append(opts, kgo.SASL(saslplain.Auth{User: f.Tenant + localUser, Pass: "any"}.AsMechanism()))
 		}
-		return f.reach(a, []string{path}, append(opts, kgo.SeedBrokers("localhost"), kgo.ClientID("chronik-cli"), kgo.RetryTimeout(f.Timeout), dialSocket(path)))
+		return f.reach(a, []string{path}, append(opts, kgo.SeedBrokers(socketSeed), kgo.ClientID("chronik-cli"), kgo.RetryTimeout(f.Timeout), dialSocket(path)))
 	}
 	seeds := make([]string, len(f.BootstrapServer))
 	for i, server := range f.BootstrapServer {
@@ -59,19 +63,6 @@ func (f *clientFlags) connect(a *app, opts ...kgo.Opt) (*kgo.Client, error) {
 		}
 	}
 	return nil, err
-}
-
-// localSocket is the path that stands for a node, if one does.
-func (f *clientFlags) localSocket() (path string, ok bool) {
-	if len(f.BootstrapServer) != 1 || strings.Contains(f.BootstrapServer[0], "://") {
-		return "", false
-	}
-	return f.BootstrapServer[0], strings.HasSuffix(f.BootstrapServer[0], broker.LocalSocket)
-}
-
-// dialSocket connects to one node, whichever is wanted: all take the requests of administrators.
-func dialSocket(path string) kgo.Opt {
-	return kgo.Dialer(func(ctx context.Context, _, _ string) (net.Conn, error) { return localsocket.Dial(ctx, path) })
 }
 
 // reach makes a client and finds out whether a node answers it.

@@ -20,6 +20,7 @@ type clusterCmd struct {
 	Brokers            clusterBrokersCmd  `cmd:"" help:"Show the brokers and what they carry. The controller has a star."`
 	Reassign           clusterReassignCmd `cmd:"" help:"Move partitions to other brokers, cancel moves, list them."`
 	Elect              clusterElectCmd    `cmd:"" help:"Give partitions back to their preferred leaders, or elect uncleanly."`
+	Config             clusterConfigCmd   `cmd:"" help:"Show and change broker configs."`
 	MayStop            clusterMayStopCmd  `cmd:"" help:"Exit with 0 if the cluster can do without a broker now, else say what needs it."`
 	Drain              clusterDrainCmd    `cmd:"" help:"Empty a broker: leaders, coordinators and replicas go to others."`
 	Remove             clusterRemoveCmd   `cmd:"" help:"Forget a broker that is stopped and empty."`
@@ -87,15 +88,11 @@ func (f *clientFlags) ask(ctx context.Context, client *kgo.Client, req kmsg.Requ
 }
 
 type clusterBrokersCmd struct {
-	httpFlags
-	loginFlags
-	Timeout time.Duration `default:"30s" help:"How long to wait for an answer."`
+	clientFlags
+	httpOnly
 }
 
 func (c *clusterBrokersCmd) Run(a *app) error {
-	if err := c.as(a, &c.loginFlags); err != nil {
-		return err
-	}
 	state, err := c.cluster(a.ctx, c.Timeout)
 	if err != nil {
 		return err
@@ -108,6 +105,7 @@ func (c *clusterBrokersCmd) Run(a *app) error {
 
 type clusterElectCmd struct {
 	clientFlags
+	confirmFlags
 	Partitions []string `arg:"" optional:"" name:"topic" complete:"topic" help:"TOPIC or TOPIC:PARTITION. Without any: all partitions that their preferred leader does not lead."`
 	Unclean    bool     `help:"Elect any replica that is up where there is no leader. Records that only others hold are lost." env:"-"`
 }
@@ -117,6 +115,13 @@ type electedPartition struct {
 	Partition int32  `json:"partition"`
 	Result    string `json:"result"`
 	failed    bool
+}
+
+func (c *clusterElectCmd) question() string {
+	if !c.Unclean {
+		return ""
+	}
+	return "Elect leaders that may lack acknowledged records"
 }
 
 func (c *clusterElectCmd) Run(a *app) error {
@@ -185,8 +190,11 @@ func printElected(a *app, results kadm.ElectLeadersResults) error {
 
 type clusterRemoveCmd struct {
 	clientFlags
+	confirmFlags
 	ID int32 `arg:"" help:"Id of the broker."`
 }
+
+func (c *clusterRemoveCmd) question() string { return fmt.Sprint("Remove broker ", c.ID) }
 
 func (c *clusterRemoveCmd) Run(a *app) error {
 	return c.onCluster(a, func(ctx context.Context, client *kgo.Client) error {

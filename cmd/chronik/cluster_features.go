@@ -27,6 +27,16 @@ type brokerLevels struct {
 	Newest int16 `json:"newest"`
 }
 
+// behind lists the brokers that know fewer levels than another one.
+func (l featureLevels) behind() (ids []int32) {
+	for _, b := range l.Brokers {
+		if slices.ContainsFunc(l.Brokers, func(other brokerLevels) bool { return other.Newest > b.Newest }) {
+			ids = append(ids, b.ID)
+		}
+	}
+	return ids
+}
+
 // askLevels asks every broker, for each speaks for its own release only.
 func askLevels(ctx context.Context, client *kgo.Client) (levels featureLevels, err error) {
 	answers, err := kadm.NewClient(client).ApiVersions(ctx)
@@ -88,13 +98,18 @@ func (c *clusterFeaturesCmd) Run(a *app) error {
 
 type clusterUpgradeCmd struct {
 	clientFlags
+	confirmFlags
 	Level int16 `help:"Feature level to raise the cluster to. Default: the newest that all brokers know." placeholder:"N" env:"-"`
 }
+
+func (c *clusterUpgradeCmd) question() string { return "Permanently raise the feature level" }
 
 func (c *clusterUpgradeCmd) Run(a *app) error {
 	return c.withLevels(a, func(ctx context.Context, client *kgo.Client, levels featureLevels) error {
 		if c.Level == 0 {
-			c.Level = levels.Newest
+			if c.Level = levels.Newest; c.Level == levels.Level && len(levels.behind()) > 0 {
+				return fmt.Errorf("the feature level stays at %d: brokers %v run an older release. Upgrade them first", c.Level, levels.behind())
+			}
 		}
 		if err := c.raise(ctx, client); err != nil {
 			return err

@@ -21,16 +21,13 @@ import (
 
 type clusterDrainCmd struct {
 	clientFlags
-	httpFlags
+	bothPorts
 	waitFlags
 	ID   int32 `arg:"" help:"Id of the broker."`
 	Undo bool  `help:"Let it take part again. What has moved stays where it is." env:"-"`
 }
 
 func (c *clusterDrainCmd) Run(a *app) error {
-	if err := c.as(a, &c.loginFlags); err != nil {
-		return err
-	}
 	return c.onCluster(a, func(ctx context.Context, client *kgo.Client) error {
 		if err := c.set(ctx, client); err != nil {
 			return err

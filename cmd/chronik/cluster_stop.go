@@ -4,21 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 )
 
 type clusterMayStopCmd struct {
-	httpFlags
-	loginFlags
+	clientFlags
+	httpOnly
 	waitFlags
-	ID      int32         `arg:"" help:"Id of the broker."`
-	Timeout time.Duration `default:"30s" help:"How long to wait for an answer."`
+	ID int32 `arg:"" help:"Id of the broker."`
 }
 
 func (c *clusterMayStopCmd) Run(a *app) error {
-	if err := c.as(a, &c.loginFlags); err != nil {
-		return err
-	}
 	err := c.until(a, func(ctx context.Context) (string, bool, error) {
 		why, err := c.needed(ctx)
 		if err != nil || why == "" {

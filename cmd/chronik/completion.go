@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"time"
@@ -187,15 +188,21 @@ func configNames(schema *config.Schema) (names []string) {
 func ask(ctx context.Context, a *app, words []string, do func(*kadm.Client)) {
 	var named cli
 	line := []string{"topic", "list"}
-	if i := slices.Index(words, "--bootstrap-server"); i >= 0 && i+1 < len(words) {
-		line = append(line, words[i:i+2]...)
+	quiet := &app{ctx: ctx, stdin: strings.NewReader(""), stdout: io.Discard, stderr: io.Discard, given: map[string]bool{}}
+	for _, flag := range []string{"bootstrap-server", "profile"} {
+		if i := slices.Index(words, "--"+flag); i >= 0 && i+1 < len(words) {
+			line, quiet.given[flag] = append(line, words[i:i+2]...), true
+		}
 	}
 	if _, err := newParser(&named, a.stdout, a.stderr).Parse(line); err != nil {
 		return
 	}
 	flags := named.Topic.List.clientFlags
 	flags.Timeout = answerTab
-	client, err := flags.connect(&app{ctx: ctx, stdin: a.stdin, stdout: a.stdout, stderr: a.stderr})
+	if flags.prepare(quiet, &named.Topic.List) != nil {
+		return
+	}
+	client, err := flags.connect(quiet)
 	if err != nil {
 		return
 	}

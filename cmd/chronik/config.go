@@ -1,8 +1,10 @@
 package main
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"os"
 	"slices"
@@ -26,7 +28,7 @@ func (c configFile) BeforeResolve(k *kong.Kong, ctx *kong.Context, trace *kong.P
 		return err
 	}
 	var document yaml.Node
-	if err := yaml.Unmarshal(text, &document); err != nil {
+	if err := decodeOneDocument(text, &document); err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}
 	nodes, err := keysOf(&document)
@@ -40,6 +42,9 @@ func (c configFile) BeforeResolve(k *kong.Kong, ctx *kong.Context, trace *kong.P
 	values := map[string]string{}
 	for key, node := range nodes {
 		flag := flags[key]
+		if flag == trace.Flag {
+			return fmt.Errorf("%s: a config file cannot include another; Kafka configs go below set:", path)
+		}
 		if flag == nil {
 			return fmt.Errorf("%s: no flag is called %q%s", path, key, instead(key, slices.Collect(maps.Keys(flags))))
 		}
@@ -53,6 +58,23 @@ func (c configFile) BeforeResolve(k *kong.Kong, ctx *kong.Context, trace *kong.P
 	}
 	ctx.AddResolver(resolver(values))
 	return nil
+}
+
+// decodeOneDocument reads a YAML file. It rejects unknown fields and a second document, which would be ignored.
+func decodeOneDocument(text []byte, into any) error {
+	in := yaml.NewDecoder(bytes.NewReader(text))
+	in.KnownFields(true)
+	err := in.Decode(into)
+	for err == nil {
+		var more yaml.Node
+		if err = in.Decode(&more); err == nil && more.Content[0].Tag != "!!null" {
+			return fmt.Errorf("line %d: a second YAML document begins; remove the --- before it", more.Content[0].Line)
+		}
+	}
+	if errors.Is(err, io.EOF) {
+		return nil
+	}
+	return err
 }
 
 func resolver(values map[string]string) kong.ResolverFunc {

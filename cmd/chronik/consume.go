@@ -4,14 +4,13 @@ import (
 	"bufio"
 	"cmp"
 	"context"
-	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
-	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -21,25 +20,70 @@ type consumeCmd struct {
 	clientFlags
 	Topic     string `arg:"" complete:"topic" help:"Topic to read."`
 	From      string `default:"earliest" help:"earliest, latest, an offset, or a time such as 2026-01-31, '2026-01-31 12:00', yesterday or -1h." env:"-"`
+	To        string `help:"Stop before this offset or time." env:"-"`
+	Tail      int    `help:"Start with the last N records of the topic." placeholder:"N" env:"-"`
 	Partition int32  `default:"-1" help:"Partition to read; -1: all." env:"-"`
 	Max       int    `short:"n" aliases:"max-messages" help:"Stop after so many records; 0: no limit." env:"-"`
 	Follow    bool   `short:"f" help:"Wait for new records. Without it, stop at the end the topic has now." env:"-"`
 	Group     string `complete:"group" help:"Consume as a member of this group and commit what was printed." env:"-"`
 	KeyAndAll bool   `name:"verbose" short:"v" help:"Print partition, offset, time and key before each value." env:"-"`
+	Headers   bool   `short:"H" help:"Print the headers before each value." env:"-"`
+	Format    string `help:"Print each record as this layout, such as '%k %v\\n': %t topic, %p partition, %o offset, %d timestamp, %k key, %v value, %h{%k=%v } headers." placeholder:"LAYOUT" env:"-"`
+
+	layout *kgo.RecordFormatter `kong:"-"`
 
 	Uncommitted bool `help:"Print the records of open and aborted transactions, too." env:"-"`
 }
 
-// printedRecord is a record in JSON. Bytes that are no UTF-8 are base64, and say so.
-type printedRecord struct {
-	Topic     string            `json:"topic"`
-	Partition int32             `json:"partition"`
-	Offset    int64             `json:"offset"`
-	Timestamp time.Time         `json:"timestamp"`
-	Key       *string           `json:"key"`
-	Value     *string           `json:"value"`
-	Base64    bool              `json:"base64,omitempty"`
-	Headers   map[string]string `json:"headers,omitempty"`
+func (c *consumeCmd) check(a *app) (err error) {
+	switch {
+	case c.Tail < 0:
+		return wrongUse("--tail %d: the number of records must be positive", c.Tail)
+	case c.Tail > 0 && (c.Group != "" || a.given["from"]):
+		return wrongUse("--tail cannot be combined with --from or --group")
+	case c.To != "" && c.Follow:
+		return wrongUse("--to cannot be combined with --follow")
+	case c.Format == "":
+		return nil
+	case a.json || c.KeyAndAll || c.Headers:
+		return wrongUse("--format cannot be combined with --json, --verbose or --headers")
+	}
+	if c.layout, err = kgo.NewRecordFormatter(c.Format); err != nil {
+		return wrongUse("--format: %w", err)
+	}
+	return nil
+}
+
+// plan finds out what there is to read. With --tail it also returns where each partition begins.
+func (c *consumeCmd) plan(a *app, from place) (rest *unread, begins map[int32]kgo.Offset, _ error) {
+	to, err := readPlace(cmp.Or(c.To, "latest"), time.Now())
+	if err != nil {
+		return nil, nil, wrongUse("--to %w", err)
+	}
+	if span, err := readTime(c.To, time.Now()); err == nil && !to.at.IsZero() {
+		to.at = span.end // --to 2026-12-20 includes that day, as it does for search
+		a.note("--to", span.note(to.at))
+	}
+	rest = &unread{topic: c.Topic, group: c.Group, uncommitted: c.Uncommitted}
+	err = c.inTime(a, func(ctx context.Context, client *kgo.Client) error {
+		adm := kadm.NewClient(client)
+		if err := rest.begin(ctx, adm, c.Partition, from); err != nil {
+			return err
+		}
+		if err := rest.endAt(ctx, adm, to); err != nil || c.Tail == 0 {
+			return err
+		}
+		tails, err := rest.keepLast(ctx, client, c.Tail)
+		begins = map[int32]kgo.Offset{}
+		for p, end := range rest.ends {
+			if begin, ok := tails[p]; ok {
+				end = begin
+			}
+			begins[p] = kgo.NewOffset().At(end)
+		}
+		return err
+	})
+	return rest, begins, err
 }
 
 func (c *consumeCmd) Run(a *app) error {
@@ -47,9 +91,12 @@ func (c *consumeCmd) Run(a *app) error {
 	if err != nil {
 		return wrongUse("--from %w", err)
 	}
+	if err := c.check(a); err != nil {
+		return err
+	}
 	start := from.kgo()
-	rest := &unread{topic: c.Topic, group: c.Group, uncommitted: c.Uncommitted}
-	if err := c.admin(a, func(ctx context.Context, adm *kadm.Client) error { return rest.begin(ctx, adm, c.Partition, from) }); err != nil {
+	rest, begins, err := c.plan(a, from)
+	if err != nil {
 		return err
 	}
 	a.note("--from", from.note)
@@ -62,6 +109,8 @@ func (c *consumeCmd) Run(a *app) error {
 	case c.Group != "":
 		options = append(options, kgo.ConsumerGroup(c.Group), kgo.ConsumeTopics(c.Topic), kgo.DisableAutoCommit(),
 			kgo.OnPartitionsAssigned(mine.gain), kgo.OnPartitionsRevoked(mine.lose), kgo.OnPartitionsLost(mine.loseAll))
+	case begins != nil:
+		options = append(options, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{c.Topic: begins}))
 	case c.Partition >= 0:
 		options = append(options, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{c.Topic: {c.Partition: start}}))
 	default:
@@ -169,34 +218,32 @@ func (c *consumeCmd) print(a *app, out *bufio.Writer, r *kgo.Record) error {
 	if a.json {
 		return json.NewEncoder(out).Encode(printable(r))
 	}
-	if c.KeyAndAll {
-		if _, err := fmt.Fprintf(out, "%d:%d %s %s\t", r.Partition, r.Offset, r.Timestamp.UTC().Format(time.RFC3339Nano), r.Key); err != nil {
-			return err
+	if a.terminal != nil {
+		r = inlineRecord(a, *r)
+	}
+	if c.layout != nil {
+		_, err := out.Write(c.layout.AppendRecord(out.AvailableBuffer(), r))
+		return err
+	}
+	if c.KeyAndAll { // out keeps an error until the last write
+		fmt.Fprintf(out, "%d:%d %s %s\t", r.Partition, r.Offset, r.Timestamp.UTC().Format(time.RFC3339Nano), r.Key)
+	}
+	if c.Headers {
+		pairs := make([]string, len(r.Headers))
+		for i, h := range r.Headers {
+			pairs[i] = h.Key + "=" + string(h.Value)
 		}
+		fmt.Fprintf(out, "%s\t", strings.Join(pairs, ","))
 	}
 	_, err := fmt.Fprintf(out, "%s\n", r.Value)
 	return err
 }
 
-func printable(r *kgo.Record) printedRecord {
-	p := printedRecord{Topic: r.Topic, Partition: r.Partition, Offset: r.Offset, Timestamp: r.Timestamp.UTC()}
-	p.Base64 = !utf8.Valid(r.Key) || !utf8.Valid(r.Value)
-	text := func(b []byte) *string {
-		if b == nil {
-			return nil
-		}
-		s := string(b)
-		if p.Base64 {
-			s = base64.StdEncoding.EncodeToString(b)
-		}
-		return &s
+// inlineRecord returns a copy of a record whose texts cannot forge the lines of other records.
+func inlineRecord(a *app, r kgo.Record) *kgo.Record {
+	r.Key, r.Value, r.Headers = []byte(a.inline(string(r.Key))), []byte(a.inline(string(r.Value))), slices.Clone(r.Headers)
+	for i, h := range r.Headers {
+		r.Headers[i] = kgo.RecordHeader{Key: a.inline(h.Key), Value: []byte(a.inline(string(h.Value)))}
 	}
-	p.Key, p.Value = text(r.Key), text(r.Value)
-	for _, h := range r.Headers {
-		if p.Headers == nil {
-			p.Headers = map[string]string{}
-		}
-		p.Headers[h.Key] = string(h.Value)
-	}
-	return p
+	return &r
 }

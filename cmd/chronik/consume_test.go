@@ -36,7 +36,7 @@ func TestSilenceIsNotTheEnd(t *testing.T) {
 	}
 	p := start(t, nil, "serve", "--data-dir", t.TempDir(), "--kafka-listen", address,
 		"--peer-listen", "127.0.0.1:0", "--gossip-listen", "127.0.0.1:0", "--http-listen", "127.0.0.1:0")
-	eventually(t, "Created topic t with 1 partitions.\n", "topic", "create", "t", "--partitions", "1", "-b", address)
+	eventually(t, "Created topic t with 1 partition.\n", "topic", "create", "t", "--partitions", "1", "-b", address)
 	var records strings.Builder
 	for records.Len() < 8<<20 { // several fetches, also when compressed
 		records.WriteString(rand.Text() + rand.Text() + rand.Text() + rand.Text() + "\n")

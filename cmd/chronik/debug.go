@@ -18,14 +18,11 @@ type debugCmd struct {
 
 type debugBundleCmd struct {
 	clientFlags
-	httpFlags
+	httpOnly
 	File string `arg:"" optional:"" help:"A file that is not there yet. Default: chronik-TIME.zip."`
 }
 
 func (c *debugBundleCmd) Run(a *app) error {
-	if err := c.by(a, &c.clientFlags); err != nil {
-		return err
-	}
 	name := cmp.Or(c.File, time.Now().UTC().Format("chronik-20060102-150405.zip"))
 	a.note(name, "watching the nodes for some seconds")
 	packed, err := c.read(a.ctx, c.Timeout, "/v1/debug/bundle")

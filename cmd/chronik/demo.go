@@ -83,7 +83,7 @@ func showShop(ctx context.Context, a *app, kafka, web string) error {
 		return err
 	}
 	fmt.Fprintf(a.stdout, "A made-up shop has written %d orders and their payments to Kafka topics. Some went wrong:\n\n$ chronik search payments '%s' -n 5\n", demoOrders, demoQuery)
-	search := searchCmd{Topic: "payments", Query: demoQuery, Max: 5, Timeout: 30 * time.Second}
+	search := searchCmd{Topic: "payments", Query: demoQuery, Max: 5, clientFlags: clientFlags{Timeout: 30 * time.Second}}
 	search.HTTP = "http://" + web
 	if err := search.Run(a); err != nil {
 		return err

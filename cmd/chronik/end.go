@@ -56,7 +56,7 @@ func (a *app) do(parsed *kong.Context) error {
 		return parsed.Run(a)
 	}
 	done := make(chan error, 1)
-	go func() { done <- parsed.Run(a) }() // is waited for, or ends with the process
+	go func() { done <- a.runClient(parsed) }() // is waited for, or ends with the process
 	select {
 	case err := <-done:
 		return err
@@ -68,6 +68,23 @@ func (a *app) do(parsed *kong.Context) error {
 	case <-time.After(lastWords):
 		return context.Cause(a.ctx)
 	}
+}
+
+// runClient runs a command other than a node, after selecting its cluster if it has one.
+func (a *app) runClient(parsed *kong.Context) error {
+	a.given = map[string]bool{}
+	for _, step := range parsed.Path {
+		if step.Flag != nil && !step.Resolved {
+			a.given[step.Flag.Name] = true
+		}
+	}
+	cmd := parsed.Selected().Target.Addr().Interface()
+	if client, ok := cmd.(interface{ prepare(*app, any) error }); ok {
+		if err := client.prepare(a, cmd); err != nil {
+			return err
+		}
+	}
+	return parsed.Run(a)
 }
 
 // usageError is a mistake on the command line that only the command itself can see.

@@ -3,6 +3,7 @@ package main
 import (
 	"bufio"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -23,6 +24,7 @@ func TestMain(m *testing.M) {
 	if os.Getenv("TEST_AS_CHRONIK") != "" {
 		main()
 	}
+	os.Setenv("XDG_CONFIG_HOME", filepath.Join(os.TempDir(), rand.Text())) // keeps the user's own profiles out
 	os.Exit(m.Run())
 }
 

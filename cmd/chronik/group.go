@@ -5,9 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 type groupCmd struct {
@@ -104,7 +107,7 @@ func (c *groupDescribeCmd) Run(a *app) error {
 		if a.json {
 			return a.printJSON(map[string]any{"group": c.Name, "type": kind, "state": group.State, "protocol": group.Protocol, "members": len(group.Members), "offsets": positions})
 		}
-		fmt.Fprintf(a.stdout, "Group:     %s\nState:     %s\nProtocol:  %s\nMembers:   %d\nType:      %s\n\n", c.Name, group.State, group.Protocol, len(group.Members), kind)
+		fmt.Fprintf(a.stdout, "Group:     %s\nState:     %s\nProtocol:  %s\nMembers:   %d\nType:      %s\n\n", a.inline(c.Name), group.State, a.inline(group.Protocol), len(group.Members), kind)
 		t := newTable("TOPIC", "PARTITION", "OFFSET", "END", "LAG", "MEMBER", "HOST")
 		for _, p := range positions {
 			t.add(p.Topic, p.Partition, p.Offset, p.End, p.Lag, p.Member, p.Host)
@@ -115,34 +118,44 @@ func (c *groupDescribeCmd) Run(a *app) error {
 
 type groupResetCmd struct {
 	clientFlags
-	Name   string `arg:"" complete:"group" help:"Name of the group; created if it does not exist."`
-	Topic  string `required:"" complete:"topic" help:"Topic whose offsets to move." env:"-"`
-	To     string `required:"" help:"earliest, latest, an offset, or a time such as 2026-01-31, '2026-01-31 12:00', yesterday or -1h." env:"-"`
-	DryRun bool   `help:"Show what would be done." env:"-"`
+	confirmFlags
+	Name      string `arg:"" complete:"group" help:"Name of the group; created if it does not exist."`
+	Topic     string `complete:"topic" help:"Topic whose offsets to move." env:"-"`
+	AllTopics bool   `help:"Move the offsets of every topic that the group has committed offsets for." env:"-"`
+	Partition int32  `default:"-1" help:"Partition of --topic; -1: all." env:"-"`
+	To        string `required:"" help:"earliest, latest, an offset, or a time such as 2026-01-31, '2026-01-31 12:00', yesterday or -1h." env:"-"`
+	DryRun    bool   `help:"Show what would be done." env:"-"`
+}
+
+func (c *groupResetCmd) question() string {
+	if c.DryRun {
+		return ""
+	}
+	return fmt.Sprintf("Move the offsets of group %s to %s", c.Name, c.To)
 }
 
 func (c *groupResetCmd) Run(a *app) error {
-	now := time.Now()
-	to, err := readPlace(c.To, now)
-	if err != nil {
+	if c.AllTopics == (c.Topic != "") || c.AllTopics && c.Partition >= 0 {
+		return wrongUse("give either --topic, optionally with --partition, or --all-topics")
+	}
+	if _, err := readPlace(c.To, time.Now()); err != nil {
 		return wrongUse("--to %w", err)
 	}
 	return c.admin(a, func(ctx context.Context, adm *kadm.Client) error {
-		targets, err := c.targets(ctx, adm, to, now)
+		offsets, err := c.targets(ctx, a, adm)
 		if err != nil {
 			return err
 		}
-		a.note("--to", to.note)
-		offsets := kadm.Offsets{}
 		positions := []groupPosition{}
-		for _, t := range targets.Offsets().Sorted() {
-			offsets.AddOffset(t.Topic, t.Partition, t.At, -1)
+		for _, t := range offsets.Sorted() {
 			positions = append(positions, groupPosition{Topic: t.Topic, Partition: t.Partition, Offset: t.At, End: -1, Lag: -1})
 		}
 		if !c.DryRun {
 			committed, err := adm.CommitOffsets(ctx, c.Name, offsets)
-			if err := errors.Join(err, committed.Error()); err != nil {
+			if err := errors.Join(err, committed.Error()); errors.Is(err, kerr.UnknownMemberID) || errors.Is(err, kerr.RebalanceInProgress) {
 				return fmt.Errorf("%w: offsets can be moved only while the group has no members", err)
+			} else if err != nil {
+				return fmt.Errorf("group %s: %w", c.Name, err)
 			}
 		}
 		if a.json {
@@ -156,40 +169,37 @@ func (c *groupResetCmd) Run(a *app) error {
 	})
 }
 
-// targets are the offsets that --to stands for, kept within what the partitions hold. One that no partition has reached is refused.
-func (c *groupResetCmd) targets(ctx context.Context, adm *kadm.Client, to place, now time.Time) (kadm.ListedOffsets, error) {
-	starts, err := adm.ListStartOffsets(ctx, c.Topic)
-	if err := errors.Join(err, starts.Error()); err != nil {
-		return nil, fmt.Errorf("topic %s: %w", c.Topic, err)
+// targets are the offsets that --to stands for.
+func (c *groupResetCmd) targets(ctx context.Context, a *app, adm *kadm.Client) (kadm.Offsets, error) {
+	topics := []string{c.Topic}
+	if c.AllTopics {
+		committed, err := adm.FetchOffsets(ctx, c.Name)
+		if err := errors.Join(err, committed.Error()); err != nil {
+			return nil, fmt.Errorf("group %s: %w", c.Name, err)
+		}
+		if topics = slices.Sorted(maps.Keys(committed)); len(topics) == 0 {
+			return nil, fmt.Errorf("group %s has no committed offsets: name a topic with --topic", c.Name)
+		}
 	}
-	ends, err := adm.ListEndOffsets(ctx, c.Topic)
-	if err != nil {
-		return nil, err
+	all, now := kadm.Offsets{}, time.Now()
+	for _, topic := range topics {
+		offsets, err := resolvePlace(ctx, a, adm, placeRequest{"--to", c.To, topic, c.Partition, now})
+		if err != nil {
+			return nil, err
+		}
+		maps.Copy(all, offsets)
 	}
-	switch {
-	case to.earliest:
-		return starts, nil
-	case to.latest:
-		return ends, nil
-	case to.offset < 0:
-		return adm.ListOffsetsAfterMilli(ctx, to.at.UnixMilli(), c.Topic)
-	}
-	furthest := int64(0)
-	ends.Each(func(o kadm.ListedOffset) {
-		furthest = max(furthest, o.Offset)
-		low, _ := starts.Lookup(o.Topic, o.Partition)
-		o.Offset = min(max(to.offset, low.Offset), o.Offset)
-		ends[o.Topic][o.Partition] = o
-	})
-	if to.offset > furthest {
-		return nil, to.beyond("--to", c.Topic, furthest, now)
-	}
-	return ends, nil
+	return all, nil
 }
 
 type groupDeleteCmd struct {
 	clientFlags
+	confirmFlags
 	Names []string `arg:"" name:"name" complete:"group" help:"Names of the groups."`
+}
+
+func (c *groupDeleteCmd) question() string {
+	return "Delete " + named("group", c.Names) + " with all offsets"
 }
 
 func (c *groupDeleteCmd) Run(a *app) error {

@@ -7,8 +7,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// hasTerminal tells whether input comes from a terminal that is still there.
-func hasTerminal(in io.Reader) bool {
+// hasTerminal reports whether a reader or writer is a terminal that is still there.
+func hasTerminal(in any) bool {
 	file, ok := in.(*os.File)
 	if !ok {
 		return false

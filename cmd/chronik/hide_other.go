@@ -8,4 +8,4 @@ import "io"
 func hideInput(io.Reader) (show func()) { return func() {} }
 
 // hasTerminal does not know.
-func hasTerminal(io.Reader) bool { return false }
+func hasTerminal(any) bool { return false }

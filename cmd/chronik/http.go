@@ -1,51 +1,74 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"strings"
 	"time"
-
-	"github.com/chronik-stream/chronik/auth"
-	"github.com/chronik-stream/chronik/internal/localsocket"
 )
 
-// httpFlags are those of commands that ask a node's HTTP port.
+// httpFlags are the part of clientFlags that is about the HTTP port.
 type httpFlags struct {
-	HTTP string `name:"http" default:"http://127.0.0.1:6092" type:"node-url" help:"HTTP address of any node." placeholder:"URL"`
+	HTTP string `name:"http" default:"http://127.0.0.1:6092" type:"node-url" help:"HTTP address of a node. One of the two addresses is enough: the other is discovered." placeholder:"URL"`
 
-	user     string       `kong:"-"`
-	password auth.Secret  `kong:"-"`
-	client   *http.Client `kong:"-"`
+	client      *http.Client                            `kong:"-"`
+	credentials func() (user, password string, _ error) `kong:"-"` // nil for anonymous requests
+	unreachable error                                   `kong:"-"` // set if HTTP is not the address of the selected cluster
 }
 
-// as lets the requests be those of a user, to a node whose certificate the flags trust.
-func (f *httpFlags) as(a *app, login *loginFlags) (err error) {
-	if login.TLSCA != "" {
-		config, err := login.tls()
-		if err != nil {
+// useHTTP sets up requests as the flags say. With TLS flags they never go out in plaintext, whatever the URL says.
+func (f *clientFlags) useHTTP(a *app) (err error) {
+	transport := &http.Transport{Proxy: http.ProxyFromEnvironment}
+	if f.TLSCA != "" {
+		if transport.TLSClientConfig, err = f.tls(); err != nil {
 			return err
 		}
-		f.client = &http.Client{Transport: &http.Transport{TLSClientConfig: config, Proxy: http.ProxyFromEnvironment}}
 	}
-	if f.user, err = login.name(); err == nil && f.user != "" {
-		f.password, err = login.password(a)
+	f.HTTP = f.secured(f.HTTP)
+	f.client = &http.Client{Transport: transport, CheckRedirect: func(next *http.Request, earlier []*http.Request) error {
+		if len(earlier) >= 10 || earlier[0].URL.Scheme == "https" && next.URL.Scheme != "https" {
+			return http.ErrUseLastResponse
+		}
+		return nil
+	}}
+	user, err := f.name()
+	if user != "" {
+		f.credentials = func() (string, string, error) {
+			password, err := f.password(a)
+			return user, string(password), err
+		}
 	}
 	return err
 }
 
+// secured makes a URL one with TLS if the flags ask for that.
+func (f *loginFlags) secured(url string) string {
+	if _, rest, ok := strings.Cut(url, "://"); ok && f.TLSCA != "" {
+		return "https://" + rest
+	}
+	return url
+}
+
 func (f *httpFlags) do(req *http.Request) (*http.Response, error) {
-	if f.user != "" {
-		req.SetBasicAuth(f.user, string(f.password))
+	if f.unreachable != nil {
+		return nil, f.unreachable
 	}
-	if f.client != nil {
-		return f.client.Do(req)
+	if f.credentials != nil {
+		user, password, err := f.credentials()
+		if err != nil {
+			return nil, err
+		}
+		req.SetBasicAuth(user, password)
 	}
-	return http.DefaultClient.Do(req)
+	resp, err := cmp.Or(f.client, http.DefaultClient).Do(req)
+	if err != nil {
+		return nil, fmt.Errorf("%w\n%s", err, noHTTP)
+	}
+	return resp, nil
 }
 
 // maxHTTP bounds what is read of an HTTP answer.
@@ -53,22 +76,6 @@ const maxHTTP = 64 << 20
 
 // noHTTP is what to do when nobody answers.
 const noHTTP = "Is a node running? Start it with `chronik serve`, or name another with --http"
-
-// by is as for commands that may be given the local socket of a node instead of its ports.
-func (f *httpFlags) by(a *app, client *clientFlags) error {
-	path, ok := client.localSocket()
-	if !ok {
-		return f.as(a, &client.loginFlags)
-	}
-	f.HTTP = "http://localhost"
-	f.client = &http.Client{Transport: &http.Transport{
-		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return localsocket.Dial(ctx, path) },
-	}}
-	if client.Tenant != "" {
-		f.user, f.password = client.Tenant+localUser, "any"
-	}
-	return nil
-}
 
 // get decodes what a node answers to a path.
 func (f *httpFlags) get(ctx context.Context, wait time.Duration, path string, into any) error {
@@ -92,7 +99,7 @@ func (f *httpFlags) read(ctx context.Context, wait time.Duration, path string) (
 	}
 	resp, err := f.do(req)
 	if err != nil {
-		return nil, fmt.Errorf("%w\n%s", err, noHTTP)
+		return nil, err
 	}
 	defer func() { _ = resp.Body.Close() }() // read to its end, or given up
 	body, err := io.ReadAll(io.LimitReader(resp.Body, maxHTTP))
@@ -181,7 +188,7 @@ func (s *clusterState) warnings() []string {
 	if s.SingleReplicaTopics == 0 || len(s.Brokers) < 2 {
 		return []string{}
 	}
-	return []string{fmt.Sprintf("topics with a single replica: %d. They lose their records if one disk fails; add replicas with `chronik cluster reassign`",
+	return []string{fmt.Sprintf("topics with a single replica: %d. They lose their records if one disk fails; add replicas with `chronik topic alter --replication-factor`",
 		s.SingleReplicaTopics)}
 }
 

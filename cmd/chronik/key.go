@@ -17,9 +17,8 @@ type keyCmd struct {
 
 // keyFlags are those of commands about API keys, which the HTTP port has.
 type keyFlags struct {
-	httpFlags
-	loginFlags
-	Timeout time.Duration `default:"30s" help:"How long to wait for an answer."`
+	clientFlags
+	httpOnly
 }
 
 // keysPath is where Elasticsearch's clients make keys, too.
@@ -28,9 +27,6 @@ const keysPath = "/_security/api_key"
 func (f *keyFlags) ask(a *app, method, path string, body, into any) error {
 	if f.User == "" {
 		return wrongUse("an API key belongs to a user: --user says who you are")
-	}
-	if err := f.as(a, &f.loginFlags); err != nil {
-		return err
 	}
 	return f.send(a.ctx, f.Timeout, method, path, body, into)
 }
@@ -97,8 +93,11 @@ func (c *keyListCmd) Run(a *app) error {
 
 type keyDeleteCmd struct {
 	keyFlags
+	confirmFlags
 	IDs []string `arg:"" name:"id" help:"Ids of the keys, as key list shows them."`
 }
+
+func (c *keyDeleteCmd) question() string { return "Revoke " + named("API key", c.IDs) }
 
 func (c *keyDeleteCmd) Run(a *app) error {
 	var done struct {

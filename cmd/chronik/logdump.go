@@ -127,7 +127,7 @@ func (c *logDumpCmd) print(a *app, pos int64, b record.Batch) error {
 		fmt.Fprintln(a.stdout, "  transaction:", d.Transaction)
 	}
 	for _, r := range d.Records {
-		fmt.Fprintf(a.stdout, "  %d\t%s\t%s\n", r.Offset, r.Key, r.Value)
+		fmt.Fprintf(a.stdout, "  %d\t%s\t%s\n", r.Offset, a.inline(r.Key), a.inline(r.Value))
 	}
 	return nil
 }

@@ -32,6 +32,9 @@ type loginFlags struct {
 	known auth.Secret `kong:"-"` // once somebody was asked for it
 }
 
+// systemCAs is the value of --tls-ca for the certificate authorities of the operating system.
+const systemCAs = "system"
+
 // localUser follows the name of a tenant in that of the owner of the data directory, who needs no password at the local socket.
 const localUser = "/@local"
 
@@ -102,7 +105,7 @@ func (f *loginFlags) options(a *app) (ways [][]kgo.Opt, err error) {
 
 func (f *loginFlags) tls() (*tls.Config, error) {
 	config := &tls.Config{MinVersion: tls.VersionTLS12}
-	if f.TLSCA != "system" {
+	if f.TLSCA != systemCAs {
 		authorities, err := readAuthorities(f.TLSCA)
 		if err != nil {
 			return nil, fmt.Errorf("--tls-ca: %w", err)

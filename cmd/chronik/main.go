@@ -37,7 +37,7 @@ type cli struct {
 	Status     statusCmd     `cmd:"" help:"Show how the cluster is doing."`
 	Health     healthCmd     `cmd:"" help:"Exit with 0 if a node serves clients: for health checks."`
 	Topic      topicCmd      `cmd:"" aliases:"topics" help:"Create, list, describe, alter and delete topics."`
-	Produce    produceCmd    `cmd:"" help:"Produce lines of standard input to a topic."`
+	Produce    produceCmd    `cmd:"" help:"Produce records from standard input or a file."`
 	Consume    consumeCmd    `cmd:"" help:"Print the records of a topic."`
 	Search     searchCmd     `cmd:"" help:"Find records of a searchable topic by what they say."`
 	Group      groupCmd      `cmd:"" aliases:"groups" help:"List, describe, reset and delete consumer groups."`
@@ -49,6 +49,7 @@ type cli struct {
 	Tenant     tenantCmd     `cmd:"" aliases:"tenants" help:"Create, limit, suspend and delete tenants: clusters within the cluster."`
 	Security   securityCmd   `cmd:"" help:"Turn ACLs on, in steps, and show whether they are."`
 	Cluster    clusterCmd    `cmd:"" help:"Show brokers, move partitions and leaders, drain and remove brokers."`
+	Profile    profileCmd    `cmd:"" aliases:"profiles" help:"Save the addresses and credentials of clusters, and switch between them."`
 	Log        logCmd        `cmd:"" help:"Look into files of a data directory; change how much nodes log."`
 	Debug      debugCmd      `cmd:"" help:"Gather what helps to find a fault."`
 	Version    versionCmd    `cmd:"" help:"Print the version."`
@@ -66,6 +67,10 @@ type app struct {
 	stderr io.Writer
 	json   bool
 	model  *kong.Application
+
+	given    map[string]bool // the flags on the command line
+	terminal io.Writer       // stdout without escaping if it is a terminal, else nil
+	attended bool            // stderr is a terminal
 }
 
 func main() {
@@ -97,6 +102,7 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 	a := &app{ctx: ctx, stdin: stdin, stdout: stdout, stderr: stderr, json: c.JSON || slices.Contains(args, "--json"), model: parser.Model}
 	if err == nil {
 		if parsed.Selected().Name != "serve" { // which has a log for that
+			a.guardTerminals()
 			for _, warning := range unreadVariables(parser.Model, os.Environ(), false) {
 				a.note("warning", warning)
 			}

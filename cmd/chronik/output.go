@@ -24,7 +24,7 @@ func newTable(header ...string) *table { return &table{header: header} }
 func (t *table) add(cells ...any) {
 	row := make([]string, len(cells))
 	for i, c := range cells {
-		row[i] = fmt.Sprint(c)
+		row[i] = escape(fmt.Sprint(c), "")
 	}
 	t.rows = append(t.rows, row)
 }

@@ -1,29 +1,52 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"os"
+	"path/filepath"
 	"strings"
+	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/chronik-stream/chronik/internal/textfile"
 )
 
 type produceCmd struct {
 	clientFlags
 	Topic        string   `arg:"" complete:"topic" help:"Topic to produce to; created if the broker allows that."`
+	File         string   `arg:"" optional:"" help:"File to read. Default: standard input."`
 	KeySeparator string   `help:"Split each line into key and value at the first occurrence." placeholder:"STRING" env:"-"`
+	KeyColumn    string   `help:"Column of a CSV file that is also the key of each record." placeholder:"NAME" env:"-"`
+	Tombstones   bool     `short:"Z" aliases:"tombstone" help:"Produce a tombstone (a null value) where the value is empty." env:"-"`
 	Header       []string `short:"H" sep:"none" help:"Header of every record, repeatable." placeholder:"KEY=VALUE" env:"-"`
 	Partition    int32    `default:"-1" help:"Partition to produce to; -1: by key, or spread." env:"-"`
 	Acks         string   `default:"all" enum:"all,1,0" help:"all, 1 or 0." env:"-"`
 	Compression  string   `default:"none" enum:"none,gzip,snappy,lz4,zstd" help:"none, gzip, snappy, lz4 or zstd." env:"-"`
-	Input        string   `default:"text" enum:"text,bytes,whole" help:"text: lines as any system ends them, in UTF-8 or marked as UTF-16. bytes: lines that end with a line feed, all else is theirs. whole: one record, whatever it holds." env:"-"`
+	Input        string   `default:"text" enum:"text,bytes,whole,json,csv" help:"text: one record per line, in UTF-8 or UTF-16. bytes: lines that end with a line feed, unchanged. whole: the whole input as one record. json: the output of consume --json. csv: rows as JSON objects, with the header row as keys; the default for a .csv or .tsv file." env:"-"`
 }
 
 func (c *produceCmd) Run(a *app) error {
+	if ext := strings.ToLower(filepath.Ext(c.File)); !a.given["input"] && c.KeySeparator == "" && (ext == ".csv" || ext == ".tsv") {
+		c.Input = "csv"
+	}
 	options, err := c.options()
 	if err != nil {
 		return err
+	}
+	from := a.stdin
+	if c.File != "" && c.File != "-" {
+		file, err := os.Open(c.File)
+		if err != nil {
+			return err
+		}
+		defer func() { _ = file.Close() }() // it was only read
+		from = file
 	}
 	client, err := c.connect(a, options...)
 	if err != nil {
@@ -31,23 +54,35 @@ func (c *produceCmd) Run(a *app) error {
 	}
 	defer client.Close()
 	sent := newLedger()
-	if err := c.produce(a.ctx, client, readInput(a.stdin, c.Input), sent); err != nil {
+	if err := c.produce(a, client, readInput(func() nextRecord { return c.records(from) }), sent); err != nil {
 		return c.explained(err, sent)
 	}
 	if a.json {
-		return a.printJSON(map[string]any{"topic": c.Topic, "records": sent.read})
+		return a.printJSON(map[string]any{"topic": c.Topic, "records": sent.records})
 	}
 	if sent.odd != "" && c.Input == "text" {
 		fmt.Fprintln(a.stderr, sent.odd)
 	}
-	_, err = fmt.Fprintf(a.stderr, "Produced %d records to %s.\n", sent.read, c.Topic)
+	_, err = fmt.Fprintf(a.stderr, "Produced %s to %s.\n", counted(sent.records, "record"), c.Topic)
 	return err
 }
 
-// produce sends what comes until the input ends, a record fails, or ctx ends, and waits for the answers.
-func (c *produceCmd) produce(ctx context.Context, client *kgo.Client, in *input, sent *ledger) error {
-	for {
+// progressEvery is how often a long input shows its progress on a terminal.
+const progressEvery = 2 * time.Second
+
+// produce sends what comes until the input ends, a record fails, or the command is interrupted, and waits for the responses.
+func (c *produceCmd) produce(a *app, client *kgo.Client, in <-chan inputRecord, sent *ledger) error {
+	var progress <-chan time.Time
+	if a.attended && (c.File != "" || !hasTerminal(a.stdin)) {
+		progress = time.Tick(progressEvery)
+	}
+	for ctx, shown := a.ctx, 0; ; {
 		select {
+		case <-progress:
+			if sent.records > shown {
+				shown = sent.records
+				a.note("progress", counted(shown, "record")+" read")
+			}
 		case <-ctx.Done(): // what is not sent yet fails with it; what is on its way has a moment
 			wait, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastWords/3)
 			defer cancel()
@@ -55,23 +90,40 @@ func (c *produceCmd) produce(ctx context.Context, client *kgo.Client, in *input,
 			return context.Cause(ctx)
 		case <-sent.failed:
 			return errors.Join(client.AbortBufferedRecords(ctx), sent.failure())
-		case line, more := <-in.lines:
-			if !more {
-				return errors.Join(client.Flush(ctx), sent.failure(), in.err)
+		case next, more := <-in:
+			if !more || next.err != nil {
+				sent.read = max(sent.read, next.line-1)
+				return errors.Join(client.Flush(ctx), sent.failure(), next.err)
 			}
-			record, err := c.record(line)
-			if err != nil {
-				return errors.Join(client.Flush(ctx), sent.failure(), fmt.Errorf("line %d: %w", sent.read+1, err))
-			}
-			client.Produce(ctx, record, sent.add(record.Value))
+			c.send(ctx, client, c.completed(next.record), sent.add(next.line, next.record.Value))
 		}
 	}
+}
+
+// send produces a record within --timeout. The client's own delivery timeout counts from a record's timestamp, so it
+// cannot be used for records that bring one along.
+func (c *produceCmd) send(ctx context.Context, client *kgo.Client, r *kgo.Record, done func(*kgo.Record, error)) {
+	if c.Input != "json" {
+		client.Produce(ctx, r, done)
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	client.Produce(ctx, r, func(r *kgo.Record, err error) {
+		defer cancel()
+		if errors.Is(err, context.DeadlineExceeded) {
+			err = kgo.ErrRecordTimeout
+		}
+		done(r, err)
+	})
 }
 
 // explained adds to what went wrong how to go on.
 func (c *produceCmd) explained(err error, sent *ledger) error {
 	if errors.Is(err, context.Canceled) || errors.As(err, new(interruption)) {
 		err = errors.New("interrupted") // what a signal has ended is no failure of the node
+	}
+	if errors.Is(err, kerr.ClusterAuthorizationFailed) { // an idempotent producer needs the permission before it names a topic
+		err = fmt.Errorf("not authorized: producing needs the Write permission on topic %s", c.Topic)
 	}
 	return fmt.Errorf("%w\n%s", err, sent.state(c.Acks == "0"))
 }
@@ -83,8 +135,10 @@ func (c *produceCmd) options() ([]kgo.Opt, error) {
 	}
 	options := []kgo.Opt{
 		kgo.DefaultProduceTopic(c.Topic), kgo.AllowAutoTopicCreation(), kgo.ProducerBatchCompression(codecs[c.Compression]),
-		kgo.RecordDeliveryTimeout(c.Timeout),
 		kgo.AllowIdempotentProduceCancellation(), // or the client waits for ever for a node that died with a request
+	}
+	if c.Input != "json" {
+		options = append(options, kgo.RecordDeliveryTimeout(c.Timeout))
 	}
 	switch c.Acks {
 	case "1":
@@ -94,6 +148,11 @@ func (c *produceCmd) options() ([]kgo.Opt, error) {
 	}
 	if c.Partition >= 0 {
 		options = append(options, kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	} else if c.Input == "json" {
+		options = append(options, kgo.RecordPartitioner(sourcePartitioner{}))
+	}
+	if structured := c.Input == "json" || c.Input == "csv"; structured && c.KeySeparator != "" || c.KeyColumn != "" && c.Input != "csv" {
+		return nil, wrongUse("--key-separator is for lines of text, and --key-column for --input csv")
 	}
 	for _, h := range c.Header {
 		if !strings.Contains(h, "=") {
@@ -103,22 +162,43 @@ func (c *produceCmd) options() ([]kgo.Opt, error) {
 	return options, nil
 }
 
-func (c *produceCmd) record(line []byte) (*kgo.Record, error) {
-	record := &kgo.Record{Value: line, Partition: c.Partition}
-	if c.KeySeparator != "" {
-		key, value, ok := strings.Cut(string(line), c.KeySeparator)
-		if !ok {
-			hint := ""
-			if strings.Contains(c.KeySeparator, `\t`) {
-				hint = `; a shell writes a tab as $'\t'`
-			}
-			return nil, fmt.Errorf("%.100q has no key separator %q%s", line, c.KeySeparator, hint)
+// records returns the reader for --input. Blank lines are records only where a line is nothing but a value.
+func (c *produceCmd) records(from io.Reader) nextRecord {
+	switch {
+	case c.Input == "csv":
+		return newCSVRecords(textfile.NewReader(from), c.KeyColumn).next
+	case c.Input == "json":
+		return lineRecords(from, "text", true, parseRecord)
+	}
+	return lineRecords(from, c.Input, c.KeySeparator != "", c.splitLine)
+}
+
+func (c *produceCmd) splitLine(line []byte) (*kgo.Record, error) {
+	if c.KeySeparator == "" {
+		return &kgo.Record{Value: line}, nil
+	}
+	key, value, ok := bytes.Cut(line, []byte(c.KeySeparator))
+	if !ok {
+		hint := ""
+		if strings.Contains(c.KeySeparator, `\t`) {
+			hint = `; a shell writes a tab as $'\t'`
 		}
-		record.Key, record.Value = []byte(key), []byte(value)
+		return nil, fmt.Errorf("%.100q has no key separator %q%s", line, c.KeySeparator, hint)
+	}
+	return &kgo.Record{Key: key, Value: value}, nil
+}
+
+// completed adds to a record what the flags say about all.
+func (c *produceCmd) completed(r *kgo.Record) *kgo.Record {
+	if c.Partition >= 0 {
+		r.Partition = c.Partition
+	}
+	if c.Tombstones && len(r.Value) == 0 {
+		r.Value = nil
 	}
 	for _, h := range c.Header {
 		key, value, _ := strings.Cut(h, "=")
-		record.Headers = append(record.Headers, kgo.RecordHeader{Key: key, Value: []byte(value)})
+		r.Headers = append(r.Headers, kgo.RecordHeader{Key: key, Value: []byte(value)})
 	}
-	return record, nil
+	return r
 }

@@ -3,6 +3,7 @@ package main
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -18,16 +19,40 @@ import (
 // maxLine bounds a record of standard input.
 const maxLine = 16 << 20
 
-// input is standard input as records. err is set when lines is closed.
-type input struct {
-	lines chan []byte
-	err   error
+// nextRecord returns the next record of the input and its line number, or io.EOF. With another error the line is 0 if
+// no particular one is at fault.
+type nextRecord func() (_ *kgo.Record, line int, _ error)
+
+type inputRecord struct {
+	record *kgo.Record
+	line   int
+	err    error // ends the input
 }
 
-// readInput reads beside who takes the lines: a read from a terminal cannot be interrupted. Where nobody takes them any more, it ends
-// with the process.
-func readInput(r io.Reader, kind string) *input {
-	in := &input{lines: make(chan []byte, 64)}
+// readInput opens and reads the input on a goroutine of its own, because a read from a terminal cannot be interrupted.
+// If the records are no longer taken, it ends with the process.
+func readInput(open func() nextRecord) <-chan inputRecord {
+	records := make(chan inputRecord, 64)
+	go func() {
+		defer close(records)
+		for next := open(); ; {
+			record, line, err := next()
+			if err == io.EOF {
+				return
+			}
+			if err != nil && line > 0 {
+				err = fmt.Errorf("line %d: %w", line, err)
+			}
+			if records <- (inputRecord{record, line, err}); err != nil {
+				return
+			}
+		}
+	}()
+	return records
+}
+
+// lineRecords makes a record of each line. kind is text, bytes or whole.
+func lineRecords(r io.Reader, kind string, skipBlank bool, parse func(line []byte) (*kgo.Record, error)) nextRecord {
 	split := bufio.ScanLines // a carriage return in front of the line feed belongs to the end of the line
 	switch kind {
 	case "text":
@@ -37,19 +62,21 @@ func readInput(r io.Reader, kind string) *input {
 	case "whole":
 		split = scanWhole
 	}
-	go func() {
-		defer close(in.lines)
-		scanner, n := bufio.NewScanner(r), 1
-		scanner.Buffer(nil, maxLine)
-		scanner.Split(split)
-		for ; scanner.Scan(); n++ {
-			in.lines <- bytes.Clone(scanner.Bytes())
+	scanner, n := bufio.NewScanner(r), 0
+	scanner.Buffer(nil, maxLine)
+	scanner.Split(split)
+	return func() (*kgo.Record, int, error) {
+		for n++; scanner.Scan(); n++ {
+			record, err := parse(bytes.Clone(scanner.Bytes()))
+			if blank := len(bytes.TrimSpace(scanner.Bytes())) == 0; err == nil || !skipBlank || !blank {
+				return record, n, err
+			}
 		}
-		if in.err = scanner.Err(); errors.Is(in.err, bufio.ErrTooLong) {
-			in.err = fmt.Errorf("line %d is longer than %d MiB", n, maxLine>>20)
+		if errors.Is(scanner.Err(), bufio.ErrTooLong) {
+			return nil, 0, fmt.Errorf("line %d is longer than %d MiB", n, maxLine>>20)
 		}
-	}()
-	return in
+		return nil, 0, cmp.Or(scanner.Err(), io.EOF)
+	}
 }
 
 // scanBytes splits at line feeds, and takes nothing else away.
@@ -69,9 +96,10 @@ func scanWhole(data []byte, atEOF bool) (advance int, token []byte, err error) {
 
 // ledger knows which lines are stored, so that whoever produces a file that fails half-way can go on from there.
 type ledger struct {
-	read   int           // lines that were given to the client
-	odd    string        // what is strange about the first of them that is no line of text, empty if all are
-	failed chan struct{} // closed with the first failure
+	read    int           // the last line that was given to the client or skipped
+	records int           // that were given to the client
+	odd     string        // what is strange about the first of them that is no line of text, empty if all are
+	failed  chan struct{} // closed with the first failure
 
 	mu   sync.Mutex
 	open map[int]bool // the lines read that are not stored, with whether an answer is due: no more than a client holds back
@@ -82,9 +110,9 @@ type ledger struct {
 func newLedger() *ledger { return &ledger{failed: make(chan struct{}), open: map[int]bool{}} }
 
 // add enters the next line, and returns what to call with its outcome.
-func (l *ledger) add(value []byte) func(*kgo.Record, error) {
-	l.read++
-	line := l.read
+func (l *ledger) add(line int, value []byte) func(*kgo.Record, error) {
+	l.read = line
+	l.records++
 	if l.odd == "" {
 		l.odd = oddity(line, value)
 	}

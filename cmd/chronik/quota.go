@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -190,10 +191,42 @@ func lineOfQuota(entry *kmsg.DescribeClientQuotasResponseEntry) quotaLine {
 
 type quotaDeleteCmd struct {
 	clientFlags
+	confirmFlags
 	quotaEntity
 }
 
+func (c *quotaDeleteCmd) question() string {
+	return "Delete the quota of " + strings.Join(strings.Fields(c.Principal+" "+c.ClientID+" "+c.IP), ", ")
+}
+
+// exists fails if the entity is known to have no quota. Kafka's API deletes one that is not there without an error.
+func (c *quotaDeleteCmd) exists(a *app) error {
+	parts, err := c.parts()
+	if err != nil {
+		return err
+	}
+	req := kmsg.NewPtrDescribeClientQuotasRequest()
+	req.Strict = true
+	for _, p := range parts {
+		match := kmsg.DescribeClientQuotasRequestComponent{EntityType: p.Type, MatchType: kmsg.QuotasMatchTypeExact, Match: p.Name}
+		if p.Name == nil {
+			match.MatchType = kmsg.QuotasMatchTypeDefault
+		}
+		req.Components = append(req.Components, match)
+	}
+	return c.inTime(a, func(ctx context.Context, client *kgo.Client) error {
+		resp, err := req.RequestWith(ctx, client)
+		if err == nil && resp.ErrorCode == 0 && len(resp.Entries) == 0 {
+			return errors.New("no quota matches, so nothing was deleted. `chronik quota list` shows the quotas")
+		}
+		return err
+	})
+}
+
 func (c *quotaDeleteCmd) Run(a *app) error {
+	if err := c.exists(a); err != nil {
+		return err
+	}
 	var ops []kmsg.AlterClientQuotasRequestEntryOp
 	for _, key := range []string{"producer_byte_rate", "consumer_byte_rate", "request_percentage", "controller_mutation_rate", "connection_creation_rate"} {
 		ops = append(ops, kmsg.AlterClientQuotasRequestEntryOp{Key: key, Remove: true})

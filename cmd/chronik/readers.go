@@ -37,6 +37,8 @@ func readers() []kong.Option {
 			to.Set(reflect.ValueOf(level))
 			return nil
 		})),
+		kong.TypeMapper(reflect.TypeFor[map[string]string](), reader("KEY=VALUE", readPairs)),
+		kong.KindMapper(reflect.String, kong.MapperFunc(readBytes)),
 		kong.NamedMapper("node-url", reader("a URL", func(text string, to reflect.Value) error {
 			to.SetString(nodeURL(text))
 			return nil
@@ -58,6 +60,40 @@ func reader(what string, read func(text string, to reflect.Value) error) kong.Ma
 	}
 }
 
+// readBytes reads a string as it was given. Kong's own mapper replaces what is not UTF-8.
+func readBytes(ctx *kong.DecodeContext, to reflect.Value) error {
+	text, given := ctx.Scan.Peek().Value.(string)
+	err := ctx.Scan.PopValueInto("string", to.Addr().Interface())
+	if given && err == nil {
+		to.SetString(text)
+	}
+	return err
+}
+
+// pairStart matches the name of a config and its equals sign.
+var pairStart = regexp.MustCompile(`^\s*[\w.-]+\s*=`)
+
+// readPairs adds configs to a map. A semicolon separates two only if a name and = follow it, because values such as
+// super.users have semicolons of their own.
+func readPairs(text string, to reflect.Value) error {
+	if to.IsNil() {
+		to.Set(reflect.MakeMap(to.Type()))
+	}
+	pairs, last := to.Interface().(map[string]string), ""
+	for _, part := range kong.SplitEscaped(text, ';') {
+		key, value, ok := strings.Cut(part, "=")
+		switch {
+		case last != "" && !pairStart.MatchString(part) && strings.Contains(part, ":"):
+			pairs[last] += ";" + part
+		case !ok:
+			return fmt.Errorf("expected KEY=VALUE but got %q", part)
+		default:
+			pairs[key], last = value, key
+		}
+	}
+	return nil
+}
+
 // readInt reads a number. A zero in front does not make it octal.
 func readInt(text string, to reflect.Value) error {
 	base := 0 // 0x1f and 1_000 are numbers, too
@@ -75,17 +111,23 @@ func readInt(text string, to reflect.Value) error {
 	return nil
 }
 
-// readDuration reads Go's durations, and days and weeks of 24 hours in front of them.
+// calendarUnits may be capitals. M may not: it could be a month or a minute.
+var calendarUnits = strings.NewReplacer("Y", "y", "W", "w", "D", "d", "H", "h", "S", "s")
+
+// readDuration reads Go's durations, and in front of them years of 365 days, weeks and days.
 func readDuration(text string) (time.Duration, error) {
-	rest, whole := text, time.Duration(0)
+	rest, whole := calendarUnits.Replace(text), time.Duration(0)
 	for _, unit := range []struct {
 		letter string
 		length time.Duration
-	}{{"w", 7 * 24 * time.Hour}, {"d", 24 * time.Hour}} {
+	}{{"y", 365 * 24 * time.Hour}, {"w", 7 * 24 * time.Hour}, {"d", 24 * time.Hour}} {
 		number, after, found := strings.Cut(rest, unit.letter)
-		n, err := strconv.ParseUint(number, 10, 16) // a number of 16 bits of weeks is no overflow yet
+		n, err := strconv.ParseUint(number, 10, 32)
 		if !found || err != nil {
 			continue
+		}
+		if time.Duration(n) > (math.MaxInt64/2-whole)/unit.length {
+			return 0, fmt.Errorf("%q is too long for a duration", text)
 		}
 		whole += time.Duration(n) * unit.length
 		if rest = after; rest == "" {
@@ -102,9 +144,9 @@ func readDuration(text string) (time.Duration, error) {
 	return whole + d, nil
 }
 
-var sizes = regexp.MustCompile(`^(\d+(?:\.\d+)?) ?(?i:([kmgt])(i?b)?|b)$`)
+var sizes = regexp.MustCompile(`^(\d+(?:\.\d+)?) ?(?i:([kmgt])(i?b|i)?|b)$`)
 
-// readSize reads a number of bytes as GNU's tools do: kB, MB, GB and TB count thousands, KiB and K, MiB and M and so on 1024.
+// readSize reads a number of bytes as GNU's tools do: kB, MB, GB and TB count thousands, KiB, Ki and K, MiB, Mi and M and so on 1024.
 func readSize(text string) (int64, bool) {
 	m := sizes.FindStringSubmatch(text)
 	if m == nil {

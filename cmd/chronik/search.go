@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"net/url"
 	"os"
@@ -18,16 +17,15 @@ import (
 )
 
 type searchCmd struct {
-	httpFlags
-	loginFlags
-	Topic   string        `arg:"" complete:"topic" help:"Topic to search; several as a,b or with *."`
-	Query   string        `arg:"" optional:"" help:"What to look for, as in: 'timeout AND level:error'. Without it, the newest records."`
-	From    string        `help:"Only records from this time on, such as 2026-01-31T12:00:00Z or -1h." env:"-" placeholder:"TIME"`
-	To      string        `help:"Only records before this time." env:"-" placeholder:"TIME"`
-	Max     int           `short:"n" default:"20" help:"Show so many matches, the newest. Default: ${default}." env:"-"`
-	Count   bool          `help:"Print only how many records match." env:"-"`
-	Follow  bool          `short:"f" help:"Go on with new matches as they come, until interrupted." env:"-"`
-	Timeout time.Duration `default:"30s" help:"How long to wait for an answer."`
+	clientFlags
+	httpOnly
+	Topic  string `arg:"" complete:"topic" help:"Topic to search; several as a,b or with *."`
+	Query  string `arg:"" optional:"" help:"What to look for, as in: 'timeout AND level:error'. Without it, the newest records."`
+	From   string `help:"Only records from this time on, such as 2026-01-31T12:00:00Z or -1h." env:"-" placeholder:"TIME"`
+	To     string `help:"Only records before this time." env:"-" placeholder:"TIME"`
+	Max    int    `short:"n" default:"20" help:"Show so many matches, the newest. Default: ${default}." env:"-"`
+	Count  bool   `help:"Print only how many records match." env:"-"`
+	Follow bool   `short:"f" help:"Go on with new matches as they come, until interrupted." env:"-"`
 }
 
 // Help is what --help says beside the flags.
@@ -43,9 +41,6 @@ Words match whatever their case. AND, OR, NOT and parentheses combine them, "…
 }
 
 func (c *searchCmd) Run(a *app) error {
-	if err := c.as(a, &c.loginFlags); err != nil {
-		return err
-	}
 	values, err := c.values(a, time.Now())
 	if err != nil {
 		return err
@@ -53,7 +48,10 @@ func (c *searchCmd) Run(a *app) error {
 	if c.Count && c.Follow {
 		return wrongUse("--count and --follow exclude each other")
 	}
-	out := &foundPrinter{out: bufio.NewWriter(a.stdout), json: a.json, marks: isTerminal(a.stdout)}
+	out := &foundPrinter{out: bufio.NewWriter(a.stdout), json: a.json}
+	if a.terminal != nil && !a.json && os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb" {
+		out.out, out.marks = bufio.NewWriter(a.terminal), true // print escapes the text between the marks itself
+	}
 	switch {
 	case c.Count:
 		err = c.count(a, values)
@@ -200,9 +198,9 @@ func (p *foundPrinter) print(hits []foundRecord) error {
 		}
 		fmt.Fprintf(p.out, "%-24s  %-*s  ", at, p.place, l.place())
 		if p.key > 0 {
-			fmt.Fprintf(p.out, "%-*s  ", p.key, l.keyText())
+			fmt.Fprintf(p.out, "%-*s  ", p.key, escape(l.keyText(), ""))
 		}
-		fmt.Fprintln(p.out, mark(valueText(l.Source), hits[i].marked()))
+		fmt.Fprintln(p.out, mark(escape(valueText(l.Source), ""), hits[i].marked()))
 	}
 	return p.out.Flush()
 }
@@ -301,14 +299,4 @@ func mark(text string, words []string) string {
 
 func isWord(r rune) bool {
 	return r != utf8.RuneError && (unicode.IsLetter(r) || unicode.IsDigit(r) || r == '_')
-}
-
-// isTerminal says whether somebody looks at what is written, and has not asked for plain text.
-func isTerminal(w io.Writer) bool {
-	file, ok := w.(*os.File)
-	if !ok || os.Getenv("NO_COLOR") != "" || os.Getenv("TERM") == "dumb" {
-		return false
-	}
-	info, err := file.Stat()
-	return err == nil && info.Mode()&os.ModeCharDevice != 0
 }

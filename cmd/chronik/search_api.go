@@ -104,7 +104,7 @@ func (f *httpFlags) send(ctx context.Context, wait time.Duration, method, path s
 	req.Header.Set("Content-Type", "application/json")
 	resp, err := f.do(req)
 	if err != nil {
-		return fmt.Errorf("%w\n%s", err, noHTTP)
+		return err
 	}
 	defer func() { _ = resp.Body.Close() }() // read to its end, or given up
 	answer, err := io.ReadAll(io.LimitReader(resp.Body, maxHTTP))

@@ -19,10 +19,15 @@ type securityCmd struct {
 }
 
 type (
-	securityOpenCmd    struct{ clientFlags }
+	securityOpenCmd struct {
+		clientFlags
+		confirmFlags
+	}
 	securityObserveCmd struct{ clientFlags }
 	securityEnforceCmd struct{ clientFlags }
 )
+
+func (*securityOpenCmd) question() string { return "Stop enforcing ACLs" }
 
 func (c *securityOpenCmd) Run(a *app) error    { return c.secure(a, config.SecurityOpen) }
 func (c *securityObserveCmd) Run(a *app) error { return c.secure(a, config.SecurityObserving) }
@@ -116,14 +121,5 @@ func brokerConfigs(ctx context.Context, adm *kadm.Client, ids ...int32) (configs
 }
 
 func setForAll(ctx context.Context, adm *kadm.Client, key, value string) error {
-	altered, err := adm.AlterBrokerConfigs(ctx, []kadm.AlterConfig{{Op: kadm.SetConfig, Name: key, Value: &value}})
-	if err != nil {
-		return err
-	}
-	for _, r := range altered {
-		if r.Err != nil {
-			return detailed(r.Err, r.ErrMessage)
-		}
-	}
-	return nil
+	return alterBrokerConfigs(ctx, adm, []kadm.AlterConfig{{Op: kadm.SetConfig, Name: key, Value: &value}})
 }

@@ -10,15 +10,12 @@ import (
 
 type statusCmd struct {
 	clientFlags
-	httpFlags
+	bothPorts
 	Check bool `help:"Exit with 1 unless the cluster is healthy: a controller, all brokers active, all replicas in sync, and voters enough to lose one." env:"-"`
 }
 
 // Run asks both ports of a node: one that tells its state and serves no clients is not well.
 func (c *statusCmd) Run(a *app) error {
-	if err := c.as(a, &c.loginFlags); err != nil {
-		return err
-	}
 	var raft json.RawMessage
 	if err := c.get(a.ctx, c.Timeout, "/v1/raft", &raft); err != nil {
 		return err

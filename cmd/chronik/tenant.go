@@ -23,7 +23,7 @@ type tenantCmd struct {
 // tenantFlags are those of commands about tenants, which ask the HTTP port or the local socket.
 type tenantFlags struct {
 	clientFlags
-	httpFlags
+	httpOnly
 }
 
 type tenantLine struct {
@@ -35,9 +35,6 @@ type tenantLine struct {
 
 // ask sends a request about tenants, with a body if there is one.
 func (f *tenantFlags) ask(a *app, method, path string, body, into any) error {
-	if err := f.by(a, &f.clientFlags); err != nil {
-		return err
-	}
 	return f.send(a.ctx, f.Timeout, method, path, body, into)
 }
 
@@ -74,11 +71,11 @@ func limitsOf(given []string) (map[string]*int64, error) {
 			limits[name] = nil
 			continue
 		}
-		limit, isSize := readSize(text)
-		if n, err := strconv.ParseInt(text, 10, 64); err == nil {
-			limit = n
-		} else if !isSize {
-			return nil, wrongUse("%q: %s is no number", one, text)
+		// 1m is a minute of a limit in ms, and a MiB of one in bytes.
+		number := configNumber(strings.ReplaceAll(name, "_", "."), text)
+		limit, err := strconv.ParseInt(number, 10, 64)
+		if err != nil {
+			return nil, wrongUse("%q: write a whole number, or a size such as 10GiB for bytes, or a duration such as 500ms", one)
 		}
 		limits[name] = &limit
 	}
@@ -142,7 +139,12 @@ func (c *tenantResumeCmd) Run(a *app) error {
 
 type tenantDeleteCmd struct {
 	tenantFlags
+	confirmFlags
 	Names []string `arg:"" name:"name" help:"Names of the tenants."`
+}
+
+func (c *tenantDeleteCmd) question() string {
+	return "Delete " + named("tenant", c.Names) + " with all topics, groups and users"
 }
 
 func (c *tenantDeleteCmd) Run(a *app) error {

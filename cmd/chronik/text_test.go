@@ -13,6 +13,7 @@ import (
 	"unicode/utf16"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/internal/textfile"
 )
@@ -62,18 +63,21 @@ func TestBytesBelongToTheirOwner(t *testing.T) {
 }
 
 func allLines(r io.Reader, kind string) (all []string, err error) {
-	in := readInput(r, kind)
-	for line := range in.lines {
-		all = append(all, string(line))
+	asItIs := func(line []byte) (*kgo.Record, error) { return &kgo.Record{Value: line}, nil }
+	for in := range readInput(func() nextRecord { return lineRecords(r, kind, false, asItIs) }) {
+		if in.err != nil {
+			return all, in.err
+		}
+		all = append(all, string(in.record.Value))
 	}
-	return all, in.err
+	return all, nil
 }
 
 func TestLedgerSaysWhereToGoOn(t *testing.T) {
 	outcome := func(fates string) *ledger { // + stored, - failed, ? no answer
 		l := newLedger()
-		for _, fate := range fates {
-			answer := l.add([]byte("x"))
+		for i, fate := range fates {
+			answer := l.add(i+1, []byte("x"))
 			switch fate {
 			case '+':
 				answer(nil, nil)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -16,11 +18,12 @@ import (
 )
 
 type topicCmd struct {
-	Create   topicCreateCmd   `cmd:"" help:"Create a topic."`
-	List     topicListCmd     `cmd:"" aliases:"ls,get" help:"List topics."`
-	Describe topicDescribeCmd `cmd:"" aliases:"show" help:"Show partitions, offsets and configs of a topic."`
-	Alter    topicAlterCmd    `cmd:"" help:"Change configs or add partitions."`
-	Delete   topicDeleteCmd   `cmd:"" aliases:"rm" help:"Delete topics and all their records."`
+	Create        topicCreateCmd        `cmd:"" help:"Create a topic."`
+	List          topicListCmd          `cmd:"" aliases:"ls,get" help:"List topics."`
+	Describe      topicDescribeCmd      `cmd:"" aliases:"show" help:"Show partitions, offsets and configs of a topic."`
+	Alter         topicAlterCmd         `cmd:"" help:"Change configs, add partitions or change the replication factor."`
+	DeleteRecords topicDeleteRecordsCmd `cmd:"" aliases:"trim-prefix" help:"Delete the oldest records of a topic."`
+	Delete        topicDeleteCmd        `cmd:"" aliases:"rm" help:"Delete topics and all their records."`
 }
 
 type topicCreateCmd struct {
@@ -44,7 +47,7 @@ func (c *topicCreateCmd) Run(a *app) error {
 		if a.json {
 			return a.printJSON(map[string]any{"name": c.Name, "id": uuid.ID(created.ID), "partitions": created.NumPartitions, "replication_factor": created.ReplicationFactor})
 		}
-		_, err = fmt.Fprintf(a.stdout, "Created topic %s with %d partitions.\n", c.Name, created.NumPartitions)
+		_, err = fmt.Fprintf(a.stdout, "Created topic %s with %s.\n", c.Name, counted(int(created.NumPartitions), "partition"))
 		return err
 	})
 }
@@ -79,8 +82,9 @@ func (c *topicListCmd) Run(a *app) error {
 
 type topicDescribeCmd struct {
 	clientFlags
-	httpFlags
-	Name string `arg:"" complete:"topic" help:"Name of the topic."`
+	bothPorts
+	Name    string `arg:"" complete:"topic" help:"Name of the topic."`
+	Configs bool   `short:"c" aliases:"all-configs" help:"Show the effective value and the source of every config, instead of the partitions." env:"-"`
 }
 
 type describedPartition struct {
@@ -97,9 +101,6 @@ type describedPartition struct {
 }
 
 func (c *topicDescribeCmd) Run(a *app) error {
-	if err := c.as(a, &c.loginFlags); err != nil {
-		return err
-	}
 	return c.onCluster(a, func(ctx context.Context, client *kgo.Client) error {
 		adm := kadm.NewClient(client)
 		ctx, cancel := context.WithTimeout(ctx, c.Timeout)
@@ -116,15 +117,31 @@ func (c *topicDescribeCmd) Run(a *app) error {
 		if err != nil {
 			return err
 		}
-		overrides, err := topicOverrides(ctx, adm, c.Name)
-		if err != nil {
+		configs, err := topicConfigs(ctx, adm, c.Name)
+		hidden := errors.Is(err, kerr.TopicAuthorizationFailed) && !c.Configs // Describe alone shows the partitions
+		if err != nil && !hidden {
 			return err
 		}
-		index, err := c.index(ctx, overrides)
-		if a.json {
-			return a.printJSON(map[string]any{"name": c.Name, "id": uuid.ID(topic.ID), "configs": overrides, "partitions": parts, "search": index})
+		overrides := map[string]string{}
+		for _, config := range configs {
+			if config.Source == configSources[kmsg.ConfigSourceDynamicTopicConfig] {
+				overrides[config.Name] = said(config.Value)
+			}
 		}
-		fmt.Fprintf(a.stdout, "Topic:    %s\nID:       %s\nConfigs:  %s\nSearch:   %s\n\n", c.Name, uuid.ID(topic.ID), configLine(overrides), index.line(err))
+		index, err := c.index(ctx, configs)
+		if a.json {
+			return a.printJSON(map[string]any{
+				"name": c.Name, "id": uuid.ID(topic.ID), "configs": overrides, "effective_configs": configs, "partitions": parts, "search": index,
+			})
+		}
+		summary, search := configLine(overrides), index.line(err)
+		if hidden {
+			summary, search = "hidden without the DescribeConfigs permission", "unknown"
+		}
+		fmt.Fprintf(a.stdout, "Topic:    %s\nID:       %s\nConfigs:  %s\nSearch:   %s\n\n", c.Name, uuid.ID(topic.ID), a.inline(summary), search)
+		if c.Configs {
+			return a.printTable(tableOfConfigs(configs))
+		}
 		t := newTable("PARTITION", "LEADER", "EPOCH", "REPLICAS", "ISR", "ELR", "MOVING", "START", "END")
 		for _, p := range parts {
 			t.add(p.Partition, p.Leader, p.Epoch, ids(p.Replicas), ids(p.ISR), ids(p.ELR), moveOf(p), p.Start, p.End)
@@ -150,7 +167,7 @@ func (c *topicDescribeCmd) partitions(ctx context.Context, client *kgo.Client, a
 	set := kadm.TopicsSet{}
 	set.Add(c.Name, topic.Partitions.Numbers()...)
 	moving, err := adm.ListPartitionReassignments(ctx, set)
-	if err != nil {
+	if err != nil && !errors.Is(err, kerr.ClusterAuthorizationFailed) { // describing a topic needs no permission on the cluster
 		return nil, err
 	}
 	parts := []describedPartition{}
@@ -217,24 +234,13 @@ func eligibleLeaders(ctx context.Context, client *kgo.Client, topic string) (map
 	}
 }
 
-// topicOverrides are the configs that were set on the topic itself.
-func topicOverrides(ctx context.Context, adm *kadm.Client, name string) (map[string]string, error) {
+func topicConfigs(ctx context.Context, adm *kadm.Client, name string) ([]effectiveConfig, error) {
 	described, err := adm.DescribeTopicConfigs(ctx, name)
 	if err != nil {
 		return nil, err
 	}
-	overrides := map[string]string{}
-	for _, resource := range described {
-		if resource.Err != nil {
-			return nil, resource.Err
-		}
-		for _, config := range resource.Configs {
-			if config.Source.String() == "DYNAMIC_TOPIC_CONFIG" {
-				overrides[config.Key] = config.MaybeValue()
-			}
-		}
-	}
-	return overrides, nil
+	resource, err := described.On(name, nil)
+	return effectiveConfigs(resource.Configs), cmp.Or(err, resource.Err)
 }
 
 func configLine(overrides map[string]string) string {
@@ -250,15 +256,16 @@ func configLine(overrides map[string]string) string {
 
 type topicAlterCmd struct {
 	clientFlags
-	Name       string            `arg:"" complete:"topic" help:"Name of the topic."`
-	Set        map[string]string `complete:"topic-config" help:"Config to set, repeatable." placeholder:"KEY=VALUE" env:"-"`
-	Delete     []string          `help:"Config to reset to its default, repeatable." placeholder:"KEY" env:"-"`
-	Partitions int32             `help:"New number of partitions; it can only rise." env:"-"`
+	Name              string            `arg:"" complete:"topic" help:"Name of the topic."`
+	Set               map[string]string `complete:"topic-config" help:"Config to set, repeatable." placeholder:"KEY=VALUE" env:"-"`
+	Delete            []string          `help:"Config to reset to its default, repeatable." placeholder:"KEY" env:"-"`
+	Partitions        int32             `help:"New number of partitions; it can only rise." env:"-"`
+	ReplicationFactor int               `help:"New number of replicas of each partition." env:"-"`
 }
 
 func (c *topicAlterCmd) Run(a *app) error {
-	if len(c.Set)+len(c.Delete) == 0 && c.Partitions == 0 {
-		return wrongUse("nothing to change: give --set, --delete or --partitions")
+	if len(c.Set)+len(c.Delete) == 0 && c.Partitions == 0 && c.ReplicationFactor == 0 {
+		return wrongUse("nothing to change: give --set, --delete, --partitions or --replication-factor")
 	}
 	return c.admin(a, func(ctx context.Context, adm *kadm.Client) error {
 		var changes []kadm.AlterConfig
@@ -279,7 +286,7 @@ func (c *topicAlterCmd) Run(a *app) error {
 				}
 			}
 		}
-		if c.Partitions > 0 {
+		if c.Partitions != 0 {
 			updated, err := adm.UpdatePartitions(ctx, int(c.Partitions), c.Name)
 			if err != nil {
 				return err
@@ -288,6 +295,11 @@ func (c *topicAlterCmd) Run(a *app) error {
 				if err := detailed(r.Err, r.ErrMessage); err != nil {
 					return err
 				}
+			}
+		}
+		if c.ReplicationFactor != 0 {
+			if err := c.setReplicationFactor(ctx, a, adm, c.Name, c.ReplicationFactor); err != nil {
+				return err
 			}
 		}
 		if a.json {
@@ -300,7 +312,12 @@ func (c *topicAlterCmd) Run(a *app) error {
 
 type topicDeleteCmd struct {
 	clientFlags
+	confirmFlags
 	Names []string `arg:"" name:"name" complete:"topic" help:"Names of the topics."`
+}
+
+func (c *topicDeleteCmd) question() string {
+	return "Delete " + named("topic", c.Names) + " with all records"
 }
 
 func (c *topicDeleteCmd) Run(a *app) error {

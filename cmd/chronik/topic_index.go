@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/url"
+	"slices"
 )
 
 // topicIndex is how far the index of a searchable topic is, over all nodes.
@@ -22,8 +23,8 @@ type indexShard struct {
 }
 
 // index asks for it by HTTP. It is nil for a topic that is not searchable, and with an error.
-func (c *topicDescribeCmd) index(ctx context.Context, overrides map[string]string) (*topicIndex, error) {
-	if overrides["search.enable"] != "true" {
+func (c *topicDescribeCmd) index(ctx context.Context, configs []effectiveConfig) (*topicIndex, error) {
+	if !slices.ContainsFunc(configs, func(c effectiveConfig) bool { return c.Name == "search.enable" && said(c.Value) == "true" }) {
 		return nil, nil
 	}
 	var found topicIndex

@@ -24,7 +24,7 @@ type txnCmd struct {
 
 type txnFlags struct {
 	clientFlags
-	httpFlags
+	bothPorts
 }
 
 // txnLine is a transaction of GET /v1/transactions.
@@ -52,9 +52,6 @@ func (t txnLine) openFor() time.Duration {
 }
 
 func (f *txnFlags) ask(a *app, path string, into any) error {
-	if err := f.by(a, &f.clientFlags); err != nil {
-		return err
-	}
 	return f.get(a.ctx, f.Timeout, "/v1/transactions"+path, into)
 }
 
@@ -123,8 +120,13 @@ func (c *txnDescribeCmd) Run(a *app) error {
 
 type txnAbortCmd struct {
 	txnFlags
+	confirmFlags
 	ID       string `arg:"" optional:"" help:"The transactional id. Its producer is fenced, as after a timeout."`
 	Producer int64  `default:"-1" aliases:"producer-id" help:"The producer id instead: a hanging transaction has no other." env:"-"`
+}
+
+func (c *txnAbortCmd) question() string {
+	return "Abort the transaction of " + cmp.Or(c.ID, fmt.Sprint("producer ", c.Producer))
 }
 
 func (c *txnAbortCmd) Run(a *app) error {

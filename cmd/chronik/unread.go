@@ -22,6 +22,7 @@ type unread struct {
 	group       string // or ""
 	uncommitted bool
 	left        map[int32]stretch             // by partition; none is empty
+	ends        map[int32]int64               // of the partitions that are read, at the beginning
 	stood       map[int32]kadm.OffsetResponse // where the group did at the beginning
 }
 
@@ -54,7 +55,7 @@ func (u *unread) begin(ctx context.Context, adm *kadm.Client, only int32, from p
 	if err != nil {
 		return fmt.Errorf("topic %s: %w", u.topic, err)
 	}
-	u.left = map[int32]stretch{}
+	u.left, u.ends = map[int32]stretch{}, map[int32]int64{}
 	furthest := int64(0)
 	for p, end := range ends[u.topic] {
 		if only >= 0 && p != only {
@@ -65,7 +66,7 @@ func (u *unread) begin(ctx context.Context, adm *kadm.Client, only int32, from p
 		if c, ok := u.stood[p]; ok && starts[u.topic][p].Offset <= c.At && c.At <= end.Offset {
 			next = c.At
 		}
-		u.left[p] = stretch{end: end.Offset}
+		u.left[p], u.ends[p] = stretch{end: end.Offset}, end.Offset
 		u.advance(p, next)
 	}
 	if from.offset > furthest {

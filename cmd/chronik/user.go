@@ -143,8 +143,11 @@ func (c *userListCmd) Run(a *app) error {
 
 type userDeleteCmd struct {
 	clientFlags
+	confirmFlags
 	Names []string `arg:"" name:"name" complete:"user" help:"Names of the users."`
 }
+
+func (c *userDeleteCmd) question() string { return "Delete " + named("user", c.Names) }
 
 func (c *userDeleteCmd) Run(a *app) error {
 	return c.admin(a, func(ctx context.Context, adm *kadm.Client) error {

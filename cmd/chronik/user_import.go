@@ -30,7 +30,8 @@ type userImportCmd struct {
 func (*userImportCmd) Help() string {
 	return `Users of an Apache Kafka cluster keep their passwords, which nobody needs to know. On a controller of that cluster:
 
-  kafka-dump-log.sh --cluster-metadata-decoder --files DIR/__cluster_metadata-0/*.checkpoint,DIR/__cluster_metadata-0/*.log >users.txt`
+  kafka-dump-log.sh --cluster-metadata-decoder \
+    --files "$(ls -dU DIR/__cluster_metadata-0/*.checkpoint DIR/__cluster_metadata-0/*.log | paste -sd,)" >users.txt`
 }
 
 // importedCredential is a USER_SCRAM_CREDENTIAL_RECORD, or what removes one, which has a name and a mechanism only.

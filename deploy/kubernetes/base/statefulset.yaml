@@ -57,6 +57,7 @@ spec:
             - {name: CHRONIK_JOIN, value: "chronik-0.chronik:7946,chronik-1.chronik:7946,chronik-2.chronik:7946"}
             - {name: CHRONIK_BOOTSTRAP_EXPECT, value: "3"}
             - {name: CHRONIK_SET, value: default.replication.factor=3}
+            - {name: CHRONIK_BOOTSTRAP_SERVER, value: /data/admin.sock} # kubectl exec needs neither TLS nor a password
             - {name: CHRONIK_STOP_WAIT, value: 570s}
             - {name: CHRONIK_WATCHDOG, value: 1s}
           ports:

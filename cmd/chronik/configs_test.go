@@ -1,0 +1,57 @@
+package main
+
+import (
+	"reflect"
+	"regexp"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+)
+
+func TestBrokerAndTopicConfigs(t *testing.T) {
+	_, flags := node(t)
+	with := func(args ...string) []string { return append(args, flags...) }
+	shows := func(pattern string, args ...string) {
+		t.Helper()
+		if got := ok(t, "", with(args...)...); !regexp.MustCompile(pattern).MatchString(got) {
+			t.Errorf("%v: %s, want %s", args, got, pattern)
+		}
+	}
+	ok(t, "", with("topic", "create", "t")...)
+	ok(t, "", with("cluster", "config", "set", "log.retention.ms=2d")...)
+	shows(`log.retention.ms\s+172800000`, "cluster", "config", "get", "log.retention.ms")
+	shows(`\nretention.ms\s+172800000`, "topic", "describe", "t", "--configs")
+	ok(t, "", with("cluster", "config", "delete", "log.retention.ms")...)
+	shows(`\nretention.ms\s+604800000`, "topic", "describe", "t", "--configs")
+	fails(t, 1, "no.such", with("cluster", "config", "get", "no.such")...)
+	fails(t, 1, "number of brokers", with("topic", "alter", "t", "--replication-factor", "2")...)
+}
+
+func TestSemicolonsInConfigValues(t *testing.T) {
+	for text, want := range map[string]map[string]string{
+		"a=1;b=2":                            {"a": "1", "b": "2"},
+		"super.users=User:a;User:CN=b;c=3":   {"super.users": "User:a;User:CN=b", "c": "3"},
+		`super.users=User:a\;User:b;other=x`: {"super.users": "User:a;User:b", "other": "x"},
+	} {
+		var got map[string]string
+		if err := readPairs(text, reflect.ValueOf(&got).Elem()); err != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("%s: %v, %v", text, got, err)
+		}
+	}
+}
+
+func TestPlanReplicas(t *testing.T) {
+	brokers := kadm.BrokerDetails{{NodeID: 1, Rack: new("a")}, {NodeID: 2, Rack: new("a")}, {NodeID: 3, Rack: new("b")}, {NodeID: 4, Rack: new("b")}}
+	on := func(number, leader int32, replicas, isr []int32) kadm.PartitionDetail {
+		return kadm.PartitionDetail{Partition: number, Leader: leader, Replicas: replicas, ISR: isr}
+	}
+	got := planReplicas([]kadm.PartitionDetail{
+		on(0, 1, []int32{1}, []int32{1}),
+		on(1, 1, []int32{1}, []int32{1}),
+		on(2, 4, []int32{2, 3, 4}, []int32{2, 4}),
+		on(3, 2, []int32{2, 1}, []int32{2, 1}),
+	}, brokers, 2)
+	if want := (map[int32][]int32{0: {1, 3}, 1: {1, 4}, 2: {2, 4}}); !reflect.DeepEqual(got, want) {
+		t.Errorf("%v, want %v", got, want)
+	}
+}

@@ -1,0 +1,135 @@
+package main
+
+import (
+	"bytes"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+	"unicode/utf8"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// printedRecord is a record as consume --json writes it and produce --input json reads it, without loss.
+type printedRecord struct {
+	Topic     string    `json:"topic"`
+	Partition *int32    `json:"partition"`
+	Offset    int64     `json:"offset"`
+	Timestamp time.Time `json:"timestamp"`
+	Key       *string   `json:"key"`
+	Value     *string   `json:"value"`
+	Base64    bool      `json:"base64,omitempty"` // key and value are, because one of them is not UTF-8
+	// Headers has the last text value of each header. HeaderList has all of them, in order.
+	Headers    map[string]string `json:"headers,omitempty"`
+	HeaderList []printedHeader   `json:"header_list,omitempty"`
+}
+
+type printedHeader struct {
+	Key    *string `json:"key"`
+	Value  *string `json:"value"`
+	Base64 bool    `json:"base64,omitempty"`
+}
+
+// encodePair returns a key and a value as JSON strings, in base64 unless both are UTF-8.
+func encodePair(key, value []byte) (k, v *string, encoded bool) {
+	encoded = !utf8.Valid(key) || !utf8.Valid(value)
+	text := func(b []byte) *string {
+		switch {
+		case b == nil:
+			return nil
+		case encoded:
+			return new(base64.StdEncoding.EncodeToString(b))
+		}
+		return new(string(b))
+	}
+	return text(key), text(value), encoded
+}
+
+func decodePair(k, v *string, encoded bool) (key, value []byte, err error) {
+	raw := func(s *string) []byte {
+		if s == nil {
+			return nil
+		}
+		if !encoded {
+			return []byte(*s)
+		}
+		b, failed := base64.StdEncoding.DecodeString(*s)
+		err = errors.Join(err, failed)
+		return b
+	}
+	key, value = raw(k), raw(v)
+	return key, value, err
+}
+
+func printable(r *kgo.Record) printedRecord {
+	p := printedRecord{Topic: r.Topic, Partition: &r.Partition, Offset: r.Offset, Timestamp: r.Timestamp.UTC(), Headers: map[string]string{}}
+	p.Key, p.Value, p.Base64 = encodePair(r.Key, r.Value)
+	for _, h := range r.Headers {
+		var header printedHeader
+		if header.Key, header.Value, header.Base64 = encodePair([]byte(h.Key), h.Value); !header.Base64 {
+			p.Headers[h.Key] = string(h.Value)
+		}
+		p.HeaderList = append(p.HeaderList, header)
+	}
+	return p
+}
+
+// parseRecord reads one line of consume --json. The partition is -1 if the line has none.
+func parseRecord(line []byte) (*kgo.Record, error) {
+	var p printedRecord
+	in := json.NewDecoder(bytes.NewReader(line))
+	in.DisallowUnknownFields()
+	err := in.Decode(&p)
+	switch {
+	case err == nil && in.More():
+		err = errors.New("more than one JSON value")
+	case err == nil && !utf8.Valid(line):
+		err = errors.New("invalid UTF-8")
+	case err == nil && p.Key == nil && p.Value == nil && !bytes.Contains(line, []byte(`"value"`)):
+		err = errors.New("neither key nor value")
+	}
+	if err != nil {
+		return nil, fmt.Errorf("not a record as `consume --json` writes it (%w). To store each line as a value, leave out --input json", err)
+	}
+	r := &kgo.Record{Partition: -1, Timestamp: p.Timestamp}
+	if p.Partition != nil {
+		r.Partition = *p.Partition
+	}
+	if r.Key, r.Value, err = decodePair(p.Key, p.Value, p.Base64); err != nil {
+		return nil, err
+	}
+	if p.HeaderList == nil {
+		for _, key := range slices.Sorted(maps.Keys(p.Headers)) {
+			r.Headers = append(r.Headers, kgo.RecordHeader{Key: key, Value: []byte(p.Headers[key])})
+		}
+	}
+	for _, h := range p.HeaderList {
+		key, value, err := decodePair(h.Key, h.Value, h.Base64)
+		if err != nil {
+			return nil, fmt.Errorf("header: %w", err)
+		}
+		r.Headers = append(r.Headers, kgo.RecordHeader{Key: string(key), Value: value})
+	}
+	return r, nil
+}
+
+// sourcePartitioner keeps the records of one partition together and in order: a record goes to the partition that it
+// came from, modulo the number of partitions. Records without one are partitioned by key.
+type sourcePartitioner struct{ kgo.TopicPartitioner }
+
+func (sourcePartitioner) ForTopic(topic string) kgo.TopicPartitioner {
+	return sourcePartitioner{kgo.StickyKeyPartitioner(nil).ForTopic(topic)}
+}
+
+func (sourcePartitioner) RequiresConsistency(*kgo.Record) bool { return true }
+
+func (p sourcePartitioner) Partition(r *kgo.Record, partitions int) int {
+	if r.Partition >= 0 {
+		return int(r.Partition) % partitions
+	}
+	return p.TopicPartitioner.Partition(r, partitions)
+}

@@ -1,0 +1,127 @@
+package main
+
+import (
+	"encoding/binary"
+	"fmt"
+	"io"
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+func TestJSONRoundTripLosesNothing(t *testing.T) {
+	_, flags := node(t)
+	with := func(args ...string) []string { return append(args, flags...) }
+	ok(t, "", with("topic", "create", "from", "--partitions", "1")...)
+	ok(t, "", with("topic", "create", "to", "--partitions", "1")...)
+	client, err := kgo.NewClient(kgo.SeedBrokers(flags[1]), kgo.DefaultProduceTopic("from"), kgo.ConsumeTopics("to"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	at := time.Now().Add(-time.Hour).Truncate(time.Millisecond)
+	records := []*kgo.Record{
+		{Key: []byte("k"), Value: []byte("two\nlines"), Timestamp: at},
+		{Key: []byte("tombstone"), Timestamp: at},
+		{Key: []byte{}, Value: []byte{}, Timestamp: at},
+		{Value: []byte("\xff\x00"), Timestamp: at, Headers: []kgo.RecordHeader{
+			{Key: "via", Value: []byte("1")}, {Key: "via", Value: []byte("2")}, {Key: "null"}, {Key: "\xfe", Value: []byte("\xff")},
+		}},
+	}
+	if err := client.ProduceSync(t.Context(), records...).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	ok(t, ok(t, "", with("consume", "from", "--json")...), with("produce", "to", "--input", "json")...)
+	var copies []*kgo.Record
+	for len(copies) < len(records) {
+		copies = append(copies, client.PollFetches(t.Context()).Records()...)
+	}
+	for i, want := range records {
+		got := copies[i]
+		if !reflect.DeepEqual([][]byte{got.Key, got.Value}, [][]byte{want.Key, want.Value}) || !got.Timestamp.Equal(at) ||
+			len(want.Headers)+len(got.Headers) > 0 && !reflect.DeepEqual(got.Headers, want.Headers) {
+			t.Errorf("record %d: %+v, want %+v", i, got, want)
+		}
+	}
+	if r := command(t, `{"level":"warn"}`, with("produce", "to", "--input", "json")...); r.code != 1 || !strings.Contains(r.stderr, "line 1") {
+		t.Errorf("other JSON: %+v", r)
+	}
+	ok(t, "k:\n", with("produce", "flags", "--key-separator", ":", "--tombstones", "-H", "h=\xff")...)
+	if got := ok(t, "", with("consume", "flags", "--json")...); !strings.Contains(got, `"value":null`) || !strings.Contains(got, `"value":"/w=="`) {
+		t.Errorf("a tombstone with a binary header: %s", got)
+	}
+}
+
+func TestConsumeRangesAndDeleteRecords(t *testing.T) {
+	_, flags := node(t)
+	with := func(args ...string) []string { return append(args, flags...) }
+	ok(t, "", with("topic", "create", "t", "--partitions", "2")...)
+	first := time.Now().Add(-time.Hour).Truncate(time.Second)
+	minute := func(i int) string { return first.Add(time.Duration(i) * time.Minute).Format(time.RFC3339) }
+	var in strings.Builder
+	for i := range 10 { // partition 1 has 3, 6 and 9
+		fmt.Fprintf(&in, `{"partition":%d,"timestamp":%q,"value":"%d"}`+"\n", min(i, 1-min(i%3, 1)), minute(i), i)
+	}
+	ok(t, in.String(), with("produce", "t", "--input", "json")...)
+	prints := func(want string, args ...string) {
+		t.Helper()
+		got := ok(t, "", with(append([]string{"consume", "t", "--format", "%v"}, args...)...)...)
+		if len(got) != len(want) || strings.Trim(got, want) != "" { // partitions come in any order
+			t.Errorf("%v: %q, want %q", args, got, want)
+		}
+	}
+	prints("789", "--tail", "3")
+	prints("0123456789", "--tail", "100")
+	prints("69", "--tail", "2", "--partition", "1")
+	prints("0123", "--to", minute(4))
+	prints("234", "--from", minute(2), "--to", minute(5))
+	prints("34", "--tail", "2", "--to", minute(5))
+	prints("36", "--partition", "1", "--to", "2")
+
+	ok(t, "", with("topic", "delete-records", "t", "--before", minute(5), "--dry-run")...)
+	prints("0123456789")
+	ok(t, "", with("topic", "delete-records", "t", "--before", minute(5))...)
+	prints("56789")
+
+	ok(t, "", with("consume", "t", "--group", "g")...)
+	ok(t, "", with("group", "reset", "g", "--all-topics", "--to", "earliest", "--dry-run")...)
+	ok(t, "", with("group", "reset", "g", "--topic", "t", "--partition", "1", "--to", "earliest")...)
+	prints("69", "--group", "g")
+}
+
+func TestCSVAsItIsSaved(t *testing.T) {
+	read := func(text string) (string, error) {
+		var all strings.Builder
+		for next := (&produceCmd{Input: "csv", Partition: -1}).records(strings.NewReader(text)); ; {
+			record, _, err := next()
+			if err == io.EOF {
+				return all.String(), nil
+			} else if err != nil {
+				return "", err
+			}
+			all.Write(record.Value)
+		}
+	}
+	const plain = "id,city,note\n007,Zürich,\"a,b;c\"\n2.5,<b>,\n"
+	const want = `{"id":"007","city":"Zürich","note":"a,b;c"}{"id":2.5,"city":"<b>","note":null}`
+	semicolons := "id;city;note\r\n007;Zürich;\"a,b;c\"\r\n2.5;<b>;\r\n"
+	for name, text := range map[string]string{
+		"plain": plain, "byte-order mark": "\ufeff" + plain, "semicolons": semicolons, "sep line": "sep=;\r\n" + semicolons,
+		"tabs in UTF-16": inUTF16(binary.LittleEndian, "id\tcity\tnote\r\n007\tZürich\ta,b;c\r\n2.5\t<b>\r\n"),
+		"empty rows":     "\n" + plain + ",,\n\n",
+	} {
+		if got, err := read(text); got != want || err != nil {
+			t.Errorf("%s: %s, %v", name, got, err)
+		}
+	}
+	for text, message := range map[string]string{
+		"a,a\n1,2\n": "two columns", "a,,b\n": "no name", "Report\na,b\n": "first row", "a\nZ\xfcrich\n": "UTF-8", "a\n\"open\n": "quote",
+	} {
+		if _, err := read(text); err == nil || !strings.Contains(err.Error(), message) {
+			t.Errorf("%q: %v, want %q", text, err, message)
+		}
+	}
+}
