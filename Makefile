@@ -16,7 +16,7 @@ TEST := $(GO) test -vet=off
 # The race detector makes tests several times as long. It has nothing to find in packages without goroutines, which lint checks, and of
 # the longest tests elsewhere it watches the shorter siblings.
 SEQUENTIAL := index/dsl index/exec index/schema partition/core txn/sim
-LONG := ^(TestVirtual(Random|Retention|Restarts|Stall|Blackout|Return|Ready|RecoveryByHand|PowerModeOS)|TestCleaner(Crash|AgainstModel)|TestCrashOfTheJournal|TestBombsStayInTheirCap)$$
+LONG := ^(TestVirtual(Random|Retention|Restarts|Stall|Blackout|Return|Ready|RecoveryByHand|PowerModeOS)|TestCleaner(Crash|AgainstModel)|TestCrashOfTheJournal|TestBombsStayInTheirCap|TestWorstRequestsStayWithinTheBudget)$$
 
 .PHONY: help build run cluster demo compose-test test test-short lint integration aside benchmarks hours clients sim mutants fuzz chaos drills exactly-once security-matrix virtual bench bench-quick bench-security failover-bench bench-search image tools clean
 
@@ -44,7 +44,7 @@ test: export RAPID_SEED = $(CHRONIK_SEED)
 test: tools lint ## Everything CI runs: unit tests with the race detector, fuzz corpora, stock clients
 	$(TEST) -race -timeout 20m -skip '$(LONG)' $$($(GO) list ./... | grep -v -e /integration -e /bench $(SEQUENTIAL:%=-e %$$))
 	$(TEST) ./bench/... $(SEQUENTIAL:%=./%) # what bench measures runs in other processes
-	$(TEST) -run '^(TestAllocationsOnTheHotPath|TestSearchOn(OneNode|ThreeNodes))$$' ./broker # budgets that the race detector exceeds
+	$(TEST) -run '^(TestAllocationsOnTheHotPath|TestWorstRequestsStayWithinTheBudget|TestSearchOn(OneNode|ThreeNodes))$$' ./broker # budgets that the race detector exceeds
 	cd deploy/release && $(TEST) .
 	$(MAKE) -j 3 -O integration aside FUZZTIME=20000x SEEDS=4000
 	$(MAKE) benchmarks

@@ -4,6 +4,7 @@ import (
 	"os"
 	"runtime"
 	"runtime/debug"
+	"runtime/metrics"
 	"syscall"
 
 	"github.com/chronik-stream/chronik/internal/budget"
@@ -16,16 +17,33 @@ import (
 //     requests, and a busy indexer does so for 10 ms at a time; with more, the kernel gives the cores to whoever can use them.
 //   - The live heap is some ten megabytes, since the page cache holds the records. To collect it less often costs little
 //     memory and saves a third of the CPU of indexing. The limit is for small containers, where that could be too much.
+//     A node with much metadata collects sooner: see gcPercent.
 func tuneRuntime() {
 	if os.Getenv("GOMAXPROCS") == "" {
 		runtime.GOMAXPROCS(max(8, 4*runtime.GOMAXPROCS(0)))
 	}
 	if os.Getenv("GOGC") == "" {
-		debug.SetGCPercent(400)
+		followLiveHeap()
 	}
 	if os.Getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(budget.OfProcess().HeapBytes())
 	}
+}
+
+// gcPercent returns the GOGC for a live heap. Garbage may be four times a small heap, but of a large one, which is
+// mostly metadata, that would be gigabytes. So it is at most 160 MiB, or half the live heap if that is more.
+func gcPercent(liveBytes uint64) int {
+	const garbageBytes = 160 << 20
+	return int(min(max(100*garbageBytes/max(liveBytes, 1), 50), 400))
+}
+
+// followLiveHeap sets GOGC now, and again after each collection.
+func followLiveHeap() {
+	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
+	metrics.Read(live)
+	debug.SetGCPercent(gcPercent(live[0].Value.Uint64()))
+	// The next collection finds this object unreachable. It holds a pointer, or it could share its memory with others.
+	runtime.AddCleanup(new(*byte), func(struct{}) { followLiveHeap() }, struct{}{})
 }
 
 // abortOnCrash makes a panic or a fatal fault end the process with SIGABRT. Go's default is exit code 2, which here
