@@ -14,7 +14,7 @@ const caughtUp = 2 * time.Second
 // not block. Whoever asks about once a second gets an answer from what the other nodes said in the last second or two.
 func (s *Searcher) Indexes(t *Topic, partition int32) bool {
 	self, r := s.o.Cluster.NodeID(), t.Partitions[partition]
-	if r.Leader != self {
+	if r.Leader != self || len(r.ISR) == 1 && r.ISR[0] == self {
 		return true
 	}
 	id := follow.ID{Topic: t.ID, Partition: partition}

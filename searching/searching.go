@@ -6,9 +6,7 @@ package searching
 import (
 	"context"
 	"log/slog"
-	"maps"
 	"net/http"
-	"slices"
 	"sync"
 	"time"
 
@@ -69,7 +67,8 @@ type Node struct {
 	mu   sync.Mutex // held while the keeper is told, so that a replica that is being closed is not kept again
 	kept map[hosting.Key]bool
 
-	swept bool // align's: indexes that nobody needs any more are gone
+	wanted map[hosting.Key]bool // align's; reused, because it runs every second
+	swept  bool                 // align's: indexes that nobody needs any more are gone
 }
 
 // lookInterval is how often a leader looks whether its followers can do without its index.
@@ -79,7 +78,7 @@ const lookInterval = time.Second
 func New(life context.Context, o Options) (*Node, error) {
 	n := &Node{
 		o: o, settings: &inForce{settings: o.Settings, maxOpen: o.MaxOpen - o.MaxOpen/2}, topics: newTopics(o.Meta),
-		life: life, due: make(chan struct{}, 1), kept: map[hosting.Key]bool{},
+		life: life, due: make(chan struct{}, 1), kept: map[hosting.Key]bool{}, wanted: map[hosting.Key]bool{},
 	}
 	waits := new(schedulerWaits)
 	keeper, err := follow.New(follow.Options{
@@ -148,7 +147,8 @@ func (n *Node) Look() {
 
 // align tells the keeper what is to be indexed here. Doing it twice comes to the same. Only run calls it.
 func (n *Node) align() {
-	wanted := map[hosting.Key]bool{}
+	wanted := n.wanted
+	clear(wanted)
 	for _, t := range n.topics.all() {
 		for number := range int32(len(t.Partitions)) {
 			key := hosting.Key{Topic: t.ID, Number: number}
@@ -158,12 +158,15 @@ func (n *Node) align() {
 		}
 	}
 	n.mu.Lock()
-	kept := slices.Collect(maps.Keys(n.kept))
-	n.mu.Unlock()
-	for _, key := range kept {
+	var unwanted []hosting.Key
+	for key := range n.kept {
 		if !wanted[key] {
-			n.Drop(key)
+			unwanted = append(unwanted, key)
 		}
+	}
+	n.mu.Unlock()
+	for _, key := range unwanted {
+		n.Drop(key)
 	}
 	// Only now: before the registration the metadata may be of the past, and a replica that could not be opened may be
 	// yet, and have use for its index.

@@ -10,8 +10,10 @@ import (
 // should cost none of that, so its last chunk is parked: flushed and closed, with its state still in memory. A search
 // opens it read-only, which needs no write to the disk; the next batch opens it for writing again.
 const (
-	parkWriterAfter = 10 * time.Second
-	parkReaderAfter = 5 * time.Minute
+	parkAfter = 10 * time.Second
+	// A large chunk that is open read-only stays longer, because closing it drops what searches have cached of it.
+	largeDocs      = 10_000
+	parkLargeAfter = 5 * time.Minute
 )
 
 // CloseIdle closes the unsealed chunks that have not been used for a while, and reports whether there were any.
@@ -22,9 +24,9 @@ func (s *Set) CloseIdle(now time.Time) (found bool) {
 		if c.handle == nil || c.sealedLocked() {
 			continue
 		}
-		limit := parkWriterAfter
-		if c.handle.readOnly {
-			limit = parkReaderAfter
+		limit := parkAfter
+		if c.handle.readOnly && c.state.Docs >= largeDocs {
+			limit = parkLargeAfter
 		}
 		if now.Sub(c.usedAt) >= limit {
 			idle = append(idle, c)

@@ -103,9 +103,12 @@ func (s *Shard) lacks(set *chunk.Set, p Partition) (ranges []chunk.Range) {
 	if swaps, compacts := l.Cleaned(); compacts || swaps > 0 {
 		return nil
 	}
-	all := append(set.Missing(), chunk.Range{From: set.Next(), End: p.Replica.Offsets().Visible(partition.ReadCommitted)})
+	all := set.Missing()
+	if next, end := set.Next(), p.Replica.Offsets().Visible(partition.ReadCommitted); next < end {
+		all = append(all, chunk.Range{From: next, End: end})
+	}
 	for _, r := range all {
-		if r.From < r.End && (r.End-r.From > s.keeper.opt.copyFrom || sizeOf(l, r) > batchBytes) {
+		if r.End-r.From > s.keeper.opt.copyFrom || sizeOf(l, r) > batchBytes {
 			ranges = append(ranges, r)
 		}
 	}

@@ -243,5 +243,5 @@ func (k *Keeper) Shards() []*Shard {
 func (k *Keeper) all() []*Shard {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	return slices.Collect(maps.Values(k.shards))
+	return slices.AppendSeq(make([]*Shard, 0, len(k.shards)), maps.Values(k.shards))
 }

@@ -2,6 +2,7 @@ package follow
 
 import (
 	"context"
+	"runtime/debug"
 	"time"
 
 	"github.com/chronik-stream/chronik/index/chunk"
@@ -61,10 +62,18 @@ func (s *Shard) lags(set *chunk.Set) bool {
 // sealed.
 func (k *Keeper) keepHouse(ctx context.Context) {
 	var rest time.Time // ends then
+	var idle idleMemory
 	k.tick(ctx, func() {
+		closed, now := 0, k.opt.Now()
+		defer func() {
+			if idle.due(now, closed) {
+				debug.FreeOSMemory()
+			}
+		}()
 		for _, s := range k.Shards() {
 			set := s.index()
-			if set.CloseIdle(k.opt.Now()) {
+			if set.CloseIdle(now) {
+				closed++
 				s.account(set)
 			}
 			if !s.untidy(set) {
@@ -81,6 +90,27 @@ func (k *Keeper) keepHouse(ctx context.Context) {
 			}
 		}
 	})
+}
+
+// idleMemory decides when to return the memory of closed indexes to the system. An idle process allocates too little for
+// the garbage collector to do that soon.
+type idleMemory struct {
+	closed  int // indexes, since freedAt
+	freedAt time.Time
+}
+
+const (
+	freeAfterClosed = 100
+	freeEvery       = 10 * time.Second
+)
+
+// due notes that a round has closed some indexes, and reports whether to free memory now: after many, once that stops.
+func (m *idleMemory) due(now time.Time, closed int) bool {
+	if m.closed += closed; closed > 0 || m.closed < freeAfterClosed || now.Sub(m.freedAt) < freeEvery {
+		return false
+	}
+	m.closed, m.freedAt = 0, now
+	return true
 }
 
 // untidy reports whether tidy may have something to do. It makes no system call: it runs every second for every
