@@ -61,7 +61,8 @@ type sharedConnections struct {
 
 // shareConnections divides what one address may have among the tenants, which often come through the same proxy.
 func (b *Broker) shareConnections(tenants kafkaapi.Tenants) kafkaapi.Tenants {
-	return sharedConnections{tenants, b.budget.NewPool("tenant_connections", budget.Share(int64(b.files.connections), 0))}
+	ofOneAddress := budget.Share(int64(b.files.connections), 0)
+	return sharedConnections{tenants, b.budget.NewPool("tenant_connections", ofOneAddress)}
 }
 
 // Enter implements kafkaapi.Tenants.

@@ -43,7 +43,8 @@ func openGossipTransport(host string, port int, logger *log.Logger) (*gossipTran
 		inner, err := memberlist.NewNetTransport(config)
 		if err == nil {
 			t := &gossipTransport{
-				NetTransport: inner, streams: make(chan net.Conn), stop: make(chan struct{}), stopped: make(chan struct{}),
+				NetTransport: inner, streams: make(chan net.Conn),
+				stop: make(chan struct{}), stopped: make(chan struct{}),
 			}
 			go t.forward()
 			if !ip.IP.IsUnspecified() {

@@ -14,8 +14,8 @@ import (
 type bound int
 
 const (
-	// byState routes describe the state of the node, whose size the metadata limits bound. A few responses are built at a
-	// time, and each is reserved from the memory budget until its client has taken it.
+	// byState routes describe the state of the node, whose size the metadata limits bound. A few responses are built at
+	// a time, and each is reserved from the memory budget until its client has taken it.
 	byState bound = iota + 1
 	// byBundle is byState with turns of its own, because a bundle takes seconds.
 	byBundle
@@ -31,7 +31,8 @@ const (
 	// turnWait is how long a request waits for its turn, and bodyWait how long a client may take to send a body.
 	turnWait = 30 * time.Second
 	bodyWait = 30 * time.Second
-	// operators hold the responses about the whole node, so that metrics do not compete with the default tenant's searches.
+	// operators hold the responses about the whole node, so that metrics do not compete with the default tenant's
+	// searches.
 	operators = "(operators)"
 )
 

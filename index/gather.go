@@ -21,7 +21,8 @@ const (
 	// fetchGrace is how long after it the records of a page may take.
 	fetchGrace = 2 * time.Second
 
-	// partitionCost is the memory of a target with its replicas and its Shard, and fieldCost that of a field of a mapping.
+	// partitionCost is the memory of a target with its replicas and its Shard, and fieldCost that of a field of a
+	// mapping.
 	partitionCost = 1024
 	fieldCost     = 400
 )
@@ -169,7 +170,8 @@ func (g *gathering) aim() (all bool) {
 			replicas := g.s.replicas(t, partition)
 			need, known := g.needs[one.id]
 			if !known {
-				need, known = needed(g.search, t.Name, partition, func() []follow.Commit { return g.s.commits(t, partition) })
+				commits := func() []follow.Commit { return g.s.commits(t, partition) }
+				need, known = needed(g.search, t.Name, partition, commits)
 			}
 			one.need, one.unconfirmed = need, !known
 			for j := range replicas {
@@ -189,8 +191,8 @@ func (g *gathering) aim() (all bool) {
 }
 
 // outdated reports whether a node runs an earlier release that would silently miss records for this search. That
-// release reads the same topic config differently: it indexes only the fields that are named, unless it has been seen to
-// learn others, and it lacks what plans need of the current layout.
+// release reads the same topic config differently: it indexes only the fields that are named, unless it has been seen
+// to learn others, and it lacks what plans need of the current layout.
 func (g *gathering) outdated(t *Topic, node int32) bool {
 	k := g.s.peers.of(node)
 	if !k.earlier() {

@@ -74,7 +74,8 @@ func sourceCost(r *schema.Record) int64 { return sourceByteCost * int64(len(r.Va
 func (p *presenter) hit(found *exec.Hit, r *schema.Record) (*Hit, error) {
 	scratch := sourceCost(r)
 	if len(p.unmapped) > 0 {
-		scratch += unmappedKeyCost*int64(bytes.Count(r.Value, []byte(":"))) + leafCost*int64(bytes.Count(r.Value, []byte(",")))
+		scratch += unmappedKeyCost*int64(bytes.Count(r.Value, []byte(":"))) +
+			leafCost*int64(bytes.Count(r.Value, []byte(",")))
 	}
 	if err := p.memory.Add(scratch); err != nil {
 		return nil, err

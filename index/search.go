@@ -56,7 +56,7 @@ type Options struct {
 	Cluster    Cluster
 	Keeper     *follow.Keeper
 	Allowance  follow.Allowance // for searches; nil is follow.Unlimited
-	Budget     *budget.Node     // gives searches their memory and their number of threads; nil is no limit, and all cores
+	Budget     *budget.Node     // of memory and threads; nil is no limit, and all cores
 	Settings   func() Settings
 	Now        func() time.Time
 	Logger     *slog.Logger

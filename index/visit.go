@@ -137,7 +137,8 @@ func (v *visit) addShard(shard *follow.Shard, plan *exec.Plan, mapping *schema.M
 		f.fail("offsets from %d to %d are not indexed yet", f.End, status.HighWatermark-1)
 	}
 	if end := shard.Recovered(); matters(f.End, end) {
-		f.fail("offsets from %d to %d may have been acknowledged before a restart, and are not indexed yet", f.End, end-1)
+		f.fail("offsets from %d to %d may have been acknowledged before a restart, and are not indexed yet",
+			f.End, end-1)
 	}
 	return f
 }
@@ -201,7 +202,9 @@ func (v *visit) each(ctx context.Context, skip func(*piece) bool, look func(cont
 
 // withChunk opens a chunk for look. Damage that nobody has found so far may make that panic, or fault in mapped memory:
 // then this chunk has failed, and nothing else.
-func withChunk(ctx context.Context, p *piece, pool *budget.Pool, look func(context.Context, *piece, *exec.Chunk) error) (err error) {
+func withChunk(
+	ctx context.Context, p *piece, pool *budget.Pool, look func(context.Context, *piece, *exec.Chunk) error,
+) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		if v := recover(); v != nil {

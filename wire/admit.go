@@ -29,8 +29,8 @@ func (s *Server) admitLocked(c *conn) (refused string, replaced *conn) {
 		s.descriptors[c.ip] = held
 		return "", nil
 	}
-	// Connections that never authenticate must not keep out those that would. c takes over the descriptor of the one that
-	// it replaces; see releaseLocked.
+	// Connections that never authenticate must not keep out those that would. c takes over the descriptor of the one
+	// that it replaces; see releaseLocked.
 	if replaced = s.oldestGuestLocked(c.ip); replaced == nil {
 		return "max_connections", nil
 	}

@@ -39,7 +39,9 @@ func (q *quota) take(n int64) bool {
 
 // readBody reads the body of r, which may be compressed, of at most limit bytes. Memory grows as bytes arrive,
 // whatever the request says of its length. release gives it back.
-func (h *handler) readBody(w http.ResponseWriter, r *http.Request, limit int64, memory *budget.Meter) (body []byte, release func(), err error) {
+func (h *handler) readBody(
+	w http.ResponseWriter, r *http.Request, limit int64, memory *budget.Meter,
+) (body []byte, release func(), err error) {
 	in := &limitedBody{in: r.Body, limit: limit, all: &h.bodies, memory: memory}
 	free := func() { h.bodies.left.Add(in.taken) }
 	if r.ContentLength == 0 {

@@ -63,9 +63,11 @@ func refusalOf(err error) (r *refusal, ok bool) {
 	case errors.As(err, &limited):
 		return &refusal{status: http.StatusTooManyRequests, kind: circuitBreaking, reason: err.Error(), wait: limited.Wait}, true
 	case errors.As(err, &exceeded):
-		return &refusal{status: http.StatusTooManyRequests, kind: circuitBreaking, reason: "data too large: " + exceeded.Error()}, true
+		reason := "data too large: " + exceeded.Error()
+		return &refusal{status: http.StatusTooManyRequests, kind: circuitBreaking, reason: reason}, true
 	case errors.Is(err, budget.ErrDiskReserve):
-		return &refusal{status: http.StatusTooManyRequests, kind: "cluster_block_exception", reason: budget.ErrDiskReserve.Error()}, true
+		reason := budget.ErrDiskReserve.Error()
+		return &refusal{status: http.StatusTooManyRequests, kind: "cluster_block_exception", reason: reason}, true
 	case errors.Is(err, index.ErrBusy):
 		return &refusal{status: http.StatusTooManyRequests, kind: circuitBreaking, reason: err.Error()}, true
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):

@@ -134,7 +134,9 @@ func openHandle(o *Options, dir string, readOnly bool, onFailure func(*handle, e
 	if err != nil {
 		return nil, err
 	}
-	h = &handle{scorch: opened.(*scorch.Scorch), dir: dir, readOnly: readOnly, dead: make(chan struct{}), onFailure: onFailure}
+	h = &handle{
+		scorch: opened.(*scorch.Scorch), dir: dir, readOnly: readOnly, dead: make(chan struct{}), onFailure: onFailure,
+	}
 	handles.Store(dir, h)
 	return h, h.scorch.Open()
 }

@@ -105,7 +105,8 @@ func (p *Part) describe(st state, end int64, sealed bool) {
 	p.Info = Info{
 		Base: max(c.base, st.Low), End: min(st.Next, end), Sealed: sealed, Omitted: st.Omitted,
 		Checkpoint: st.Checkpoint,
-		Docs:       st.Docs, InputBytes: st.InputBytes, MinTimestamp: st.MinTimestamp, MaxTimestamp: st.MaxTimestamp, Untimed: st.Untimed,
+		Docs:       st.Docs, InputBytes: st.InputBytes,
+		MinTimestamp: st.MinTimestamp, MaxTimestamp: st.MaxTimestamp, Untimed: st.Untimed,
 		Fields: st.Fields, Mapping: c.mapping,
 	}
 	if len(st.Learned) > 0 {
@@ -156,8 +157,8 @@ func (p *Part) Open(ctx context.Context) (*Reader, error) {
 	return r, nil
 }
 
-// reaches makes Info describe r, which may have batches that came after the view was made. It closes r again if it has less than the part promises: the index failed, and went back to what was on
-// disk.
+// reaches makes Info describe r, which may have batches that came after the view was made. It closes r again if it has
+// less than the part promises: the index failed, and went back to what was on disk.
 func (p *Part) reaches(r index.IndexReader) error {
 	found, err := contentOf(r, decodeState)
 	if err == nil && (found.none || found.state.Next < p.End) {

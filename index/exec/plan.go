@@ -91,8 +91,8 @@ func (p *Plan) compile(mapping *schema.Mapping, part bool, memory *budget.Meter)
 }
 
 func (p *Plan) newCompiler(mapping *schema.Mapping, part bool, memory *budget.Meter) *compiler {
-	c := &compiler{mapping: &lookup{mapping: mapping, memory: memory}, topic: p.topic, search: p.search, limits: p.limits, part: part}
-	c.limits.Memory = memory
+	c := &compiler{topic: p.topic, search: p.search, limits: p.limits, part: part}
+	c.mapping, c.limits.Memory = &lookup{mapping: mapping, memory: memory}, memory
 	return c
 }
 

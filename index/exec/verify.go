@@ -254,8 +254,8 @@ func (n boolNode) matchedBy(x *recordReader) bool {
 	return matched >= n.atLeast
 }
 
-// occurrences yields the tokens of each place where the phrase stands. They are not collected: a phrase of k equal words
-// stands at nearly all n places of a text of those words.
+// occurrences yields the tokens of each place where the phrase stands. They are not collected: a phrase of k equal
+// words stands at nearly all n places of a text of those words.
 func (n phraseNode) occurrences(tokens analysis.TokenStream) iter.Seq[[]*analysis.Token] {
 	return func(yield func([]*analysis.Token) bool) {
 		at := map[int][]*analysis.Token{}

@@ -41,7 +41,8 @@ func (s *Shard) Commit() Commit {
 		offsets = replica.Offsets()
 	}
 	return Commit{
-		ID: s.id, LeaderEpoch: offsets.LeaderEpoch, LastStable: offsets.LastStable, Confirmed: err == nil && offsets.KnowsHW,
+		ID: s.id, LeaderEpoch: offsets.LeaderEpoch, LastStable: offsets.LastStable,
+		Confirmed: err == nil && offsets.KnowsHW,
 	}
 }
 

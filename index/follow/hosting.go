@@ -97,7 +97,8 @@ func (k *Keeper) endAll() {
 func (k *Keeper) open(s *Shard) {
 	if err := s.open(); err != nil && s.life.Err() == nil {
 		if !atLimit(err) {
-			k.opt.Logger.Error("the index of a partition cannot be opened, trying again", "partition", s.name(), "err", err)
+			k.opt.Logger.Error("the index of a partition cannot be opened, trying again",
+				"partition", s.name(), "err", err)
 		}
 		s.mu.Lock()
 		s.reopenAt = k.opt.Now().Add(reopenAfter)

@@ -27,7 +27,8 @@ const (
 )
 
 func newLimits(o *Options) limits {
-	l := limits{Limits: chunk.Limits{Sealed: o.Settings().MaxOpen, Unsealed: o.MaxUnsealed}, unpersistedBytes: math.MaxInt64}
+	l := limits{unpersistedBytes: math.MaxInt64}
+	l.Sealed, l.Unsealed = o.Settings().MaxOpen, o.MaxUnsealed
 	if o.Budget == nil {
 		return l
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -112,5 +113,18 @@ func TestIndexingPausesAtALimitAndResumes(t *testing.T) {
 				t.Errorf("offsets %v are indexed, want the record", offsets)
 			}
 		})
+	}
+}
+
+func TestMemoryIsFreedAfterManyIndexesClose(t *testing.T) {
+	var m idleMemory
+	now := time.Now()
+	for i, round := range []struct {
+		closed int
+		due    bool
+	}{{99, false}, {0, false}, {1, false}, {0, true}, {0, false}, {500, false}, {0, false}} { // the last is too soon
+		if due := m.due(now.Add(time.Duration(i)*time.Second), round.closed); due != round.due {
+			t.Errorf("round %d: due = %t", i, due)
+		}
 	}
 }

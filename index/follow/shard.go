@@ -60,7 +60,8 @@ func (s *Shard) adopt(p Partition) bool {
 	if s.set == nil {
 		return false
 	}
-	remapped := !was.Config.Equal(p.Config) && schema.NewMapping(was.Config).String() != schema.NewMapping(p.Config).String()
+	remapped := !was.Config.Equal(p.Config) &&
+		schema.NewMapping(was.Config).String() != schema.NewMapping(p.Config).String()
 	if remapped {
 		s.set.SetConfig(p.Config)
 		s.keeper.opt.Logger.Info("the mapping of a partition has changed, its index is built again", "partition", s.nameLocked())

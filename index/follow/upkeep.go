@@ -92,8 +92,8 @@ func (k *Keeper) keepHouse(ctx context.Context) {
 	})
 }
 
-// idleMemory decides when to return the memory of closed indexes to the system. An idle process allocates too little for
-// the garbage collector to do that soon.
+// idleMemory decides when to return the memory of closed indexes to the system. An idle process allocates too little
+// for the garbage collector to do that soon.
 type idleMemory struct {
 	closed  int // indexes, since freedAt
 	freedAt time.Time

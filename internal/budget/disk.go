@@ -55,7 +55,9 @@ func (d *Disk) Reserve(n int64) (done func(), err error) {
 	}
 	d.mu.Unlock()
 	if !fits {
-		d.reporter.Report(&ExceededError{Resource: d.reporter.resource, Requested: n, Held: used, Share: limit, Limit: limit})
+		d.reporter.Report(&ExceededError{
+			Resource: d.reporter.resource, Requested: n, Held: used, Share: limit, Limit: limit,
+		})
 		return nil, ErrDiskReserve
 	}
 	return func() { d.done(n) }, nil

@@ -181,7 +181,8 @@ func (s *segment) read(q *search) (_ View, found bool, err error) {
 	if keep = held.mayHold(); !keep {
 		f, held = reopeningFile{f, held}, nil
 	}
-	return View{&view{ranges: [1]Range{{File: f, Off: pos, Len: next - pos}}, file: held, aborted: q.abortedBefore(w, next)}}, true, nil
+	ranges := [1]Range{{File: f, Off: pos, Len: next - pos}}
+	return View{&view{ranges: ranges, file: held, aborted: q.abortedBefore(w, next)}}, true, nil
 }
 
 // abortedBefore is View.Aborted for the batches from q.from up to a border in the segment of w.

@@ -68,7 +68,7 @@ func (d *Dir) freeAfter(n int64) (free, reserve int64) {
 func (d *Dir) admitWrite(n int64) error {
 	if free, reserve := d.freeAfter(n); free < reserve/2 {
 		d.metrics.diskFull.Inc()
-		return fmt.Errorf("%w: the remaining space is reserved for the metadata log; delete data or enlarge the disk", ErrDiskFull)
+		return fmt.Errorf("%w: the rest is reserved for the metadata log; delete data or enlarge the disk", ErrDiskFull)
 	}
 	return nil
 }
