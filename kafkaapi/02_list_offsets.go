@@ -96,11 +96,11 @@ func (a *API) listOffset(topic *raftmeta.Topic, req *kmsg.ListOffsetsRequest, rp
 		}
 		p.Offset, p.LeaderEpoch = visible, offsets.LeaderEpoch
 	case earliestTimestamp:
-		p.Offset, p.LeaderEpoch = offsets.Start, epochAt(h, offsets)
+		p.Offset, p.LeaderEpoch = offsets.Start, h.Replica.Log().EpochAt(offsets.Start)
 	case maxTimestamp:
 		return listMaxTimestamp(p, h, req.Version, visible)
 	case earliestLocalTimestamp:
-		p.Offset, p.LeaderEpoch = offsets.Start, epochAt(h, offsets)
+		p.Offset, p.LeaderEpoch = offsets.Start, h.Replica.Log().EpochAt(offsets.Start)
 		return p, needVersion(req.Version, 8, rp.Timestamp)
 	case latestTieredTimestamp:
 		return p, needVersion(req.Version, 9, rp.Timestamp)
@@ -145,14 +145,6 @@ func needVersion(have int16, need int, timestamp int64) error {
 		return nil
 	}
 	return refuse(kerr.UnsupportedVersion, fmt.Sprintf("timestamp %d has no meaning in this version", timestamp))
-}
-
-// epochAt is the leader epoch of the record at the log's start, or -1 in an empty log.
-func epochAt(h *hosting.Partition, o partition.Offsets) int32 {
-	if o.Start == o.End {
-		return -1
-	}
-	return h.Replica.Log().EpochAt(o.Start)
 }
 
 // oldStyleOffsets answers v0: offsets at which segments start, and the visible end, newest first, at

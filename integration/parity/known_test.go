@@ -10,7 +10,7 @@ type knownDifference struct {
 var known = []knownDifference{
 	// What one has and the other has not.
 	{`sasl\.oauthbearer\.tenant\.claim\.name`, "Kafka has no tenants"},
-	{`Configs\[(search\.|flush\.mode|log\.flush\.mode|unclean\.recovery\.strategy|log\.journal|log\.scrub|metadata\.snapshot\.entries|metrics\.max\.groups|quota\.scope|chronik\.)[^]]*\]: Kafka has not`, "Chronik's own configs"},
+	{`Configs\[(search\.|flush\.mode|log\.flush\.mode|unclean\.recovery\.|log\.journal|log\.scrub|metadata\.snapshot\.entries|metrics\.max\.groups|quota\.scope|chronik\.)[^]]*\]: Kafka has not`, "Chronik's own configs"},
 	{`Configs\[(log\.)?message\.downconversion\.enable\]: Kafka has not`, "Kafka 4 has no clients that need older record formats"},
 	{`Configs\[(log\.message\.format\.version|inter\.broker\.protocol\.version|super\.users|allow\.everyone\.if\.no\.acl\.found|producer\.id\.expiration\.check\.interval\.ms)\]: Kafka has not`,
 		"tools for Kafka 3 read them"},
@@ -47,7 +47,6 @@ var known = []knownDifference{
 	{`Fetch.*\.(HighWatermark|LastStableOffset|LogStartOffset): Kafka -1`, "who asks for an offset that is not there is told which are"},
 	{`Fetch.*RecordBatches: Kafka 100 bytes, Chronik 90 bytes`, "Kafka cuts the last batch where the bytes end, and the client throws it away"},
 	{`Fetch.*one partition twice`, "both questions are answered"},
-	{`ListOffsets.*where nothing is.*LeaderEpoch: Kafka 0, Chronik -1`, "no record is there that would have an epoch"},
 	{`DeleteTopics.*once by id, once by name: Topics\[`, "the answer calls a topic what the first of both questions calls it"},
 	{`ElectLeaders.*of a kind that is not there: Topics\[`, "Kafka repeats the question"},
 
@@ -57,8 +56,7 @@ var known = []knownDifference{
 	{`EndTxn v5: (after the timeout|aborted, and the answer lost): ErrorCode: Kafka INVALID_TXN_STATE, Chronik PRODUCER_FENCED`,
 		"a commit that loses against an abort is fenced: Kafka Streams recovers from that, and dies of the other"},
 	{`EndTxn.*after an operator's abort: ErrorCode: Kafka no error, Chronik (INVALID_PRODUCER_EPOCH|PRODUCER_FENCED)`, "the whole transaction is aborted, so that no half is committed"},
-	{`Produce.*: enrolled: .*LogAppendTime: Kafka \d+, Chronik -1`, "Kafka answers a repeated batch with its time, though the log has not stamped it"},
-	{`Produce.*after a gap: .*LogStartOffset: Kafka 0, Chronik -1`, "producers need it with UNKNOWN_PRODUCER_ID only"},
+	{`Produce.*(after a gap|a gap in the sequence|a retry): .*LogStartOffset: Kafka \d+, Chronik -1`, "producers need it with UNKNOWN_PRODUCER_ID only"},
 	{`(transaction\.max\.timeout|transactional\.id\.expiration)\.ms(\]\.ReadOnly|=".*Kafka INVALID_REQUEST, Chronik no error)`, "Chronik needs no restart to change them"},
 
 	// Values that one takes and the other does not.

@@ -44,6 +44,19 @@ func TestParity(t *testing.T) {
 	t.Logf("%d questions", s.kafka.asked)
 }
 
+// TestParityOfSequences compares what sequences of requests lead to. CHRONIK_SEED draws others.
+func TestParityOfSequences(t *testing.T) {
+	if filepath.Base(os.Getenv("CHRONIK_BIN")) == "reference.sh" {
+		t.Skip("Kafka has no differences to itself")
+	}
+	retention := []string{"--set", "log.retention.check.interval.ms=200"}
+	s := startBoth(t, append(retention, "--set", "log.initial.task.delay.ms=0"), retention)
+	s.age = "newest"
+	s.awaitCoordinator()
+	askSequences(s)
+	askAboutRetention(s)
+}
+
 // session is the conversation with both brokers.
 type session struct {
 	t              *testing.T

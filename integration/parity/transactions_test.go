@@ -110,9 +110,9 @@ type transaction struct {
 	writers map[*peer]writer
 }
 
-func (s *session) transaction(name string, timeout int32) transaction {
+func (s *session) transaction(name string, timeout int32, configs ...string) transaction {
 	name = s.name(name)
-	s.create(configured(name, "retention.ms", "-1"))
+	s.create(configured(name, append(configs, "retention.ms", "-1")...))
 	x := transaction{s, map[*peer]writer{}}
 	for _, p := range []*peer{s.kafka, s.chronik} {
 		x.writers[p] = writer{s: s, to: p, id: name, topic: name, group: name, timeout: timeout}
