@@ -16,7 +16,7 @@ TEST := $(GO) test -vet=off
 # The race detector makes tests several times as long. It has nothing to find in packages without goroutines, which lint checks, and of
 # the longest tests elsewhere it watches the shorter siblings.
 SEQUENTIAL := index/dsl index/exec index/schema partition/core txn/sim
-LONG := ^(TestVirtual(Random|Retention|Restarts|Stall|Blackout|Return|Ready|RecoveryByHand|PowerModeOS)|TestCleaner(Crash|AgainstModel)|TestCrashOfTheJournal|TestBombsStayInTheirCap|TestWorstRequestsStayWithinTheBudget)$$
+LONG := ^(TestVirtual(Random|Retention|Restarts|Stall|Blackout|Return|Ready|RecoveryByHand|PowerModeOS|IdleCluster)|TestCleaner(Crash|AgainstModel)|TestCrashOfTheJournal|TestBombsStayInTheirCap|TestWorstRequestsStayWithinTheBudget)$$
 
 .PHONY: help build run cluster demo compose-test test test-short lint integration aside benchmarks hours clients sim mutants fuzz chaos drills exactly-once security-matrix virtual bench bench-quick bench-security failover-bench bench-search image tools clean
 

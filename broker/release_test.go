@@ -18,32 +18,74 @@ import (
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
-// releaseDir is the data directory of a node of commit bf47705, whose release users have. It was made by that binary, and stopped
-// with SIGTERM after 20 s, when the compaction was done:
-//
-//	chronik serve --data-dir D &
-//	chronik topic create plain --partitions 3 -c segment.bytes=2000 -c retention.ms=-1
-//	chronik topic create latest --partitions 1 -c cleanup.policy=compact -c segment.bytes=1000 -c min.cleanable.dirty.ratio=0.01
-//	chronik topic create found --partitions 2 -c search.enable=true -c search.fields=level:keyword,ms:long
-//	for p in 0 1 2; do for i in 1 2 3 4 5; do seq -f "plain-$p-$i-%g" 40 | kcat -P -t plain -p $p -X acks=all -X enable.idempotence=true; done; done
-//	for i in $(seq 12); do seq 20 | sed "s|.*|key-&:value-$i-&|" | kcat -P -t latest -p 0 -K: -X acks=all; done
-//	for i in $(seq 30); do echo "{\"level\":\"$([ $((i%3)) = 0 ] && echo error || echo info)\",\"ms\":$((i*10)),\"msg\":\"request $i of customer $((i%7))\"}"; done > found.txt
-//	head -15 found.txt | kcat -P -t found -p 0 -X acks=all; tail -15 found.txt | kcat -P -t found -p 1 -X acks=all
-//	chronik consume plain --group readers -n 250
-//	tar -C D --sort=name --owner=0 --group=0 --numeric-owner -cf - . | gzip -9 > bf47705.tar.gz
-const releaseDir = "testdata/bf47705.tar.gz"
-
-// TestADirectoryOfTheReleaseOpensWhole: records, configs, committed offsets, producers and search hits are there, and nothing
-// is said to be missing. The second start is the first one after a run of today's release.
-func TestADirectoryOfTheReleaseOpensWhole(t *testing.T) {
-	n := &testNode{t: t, dir: t.TempDir()}
-	if err := unpack(releaseDir, n.dir); err != nil {
-		t.Fatal(err)
+// TestADirectoryOfEachReleaseOpensWhole opens a data directory that the release's own binary wrote (testdata/release.sh),
+// with open and sealed index chunks. The second start reads what this release made of it.
+func TestADirectoryOfEachReleaseOpensWhole(t *testing.T) {
+	for _, release := range []string{"bf47705", "a2363dc"} {
+		t.Run(release, func(t *testing.T) {
+			n := &testNode{t: t, dir: t.TempDir()}
+			if err := unpack(filepath.Join("testdata", release+".tar.gz"), n.dir); err != nil {
+				t.Fatal(err)
+			}
+			sealed := sealedSegments(t, n.dir)
+			for range 2 {
+				n.start()
+				n.holdsTheRelease()
+				if release == "a2363dc" {
+					n.holdsFormat2()
+				}
+				n.stop()
+			}
+			// The index segments of format 1 are rebuilt in the background. Those of format 2 are used as they are.
+			if now := sealedSegments(t, n.dir); release == "a2363dc" && !slices.Equal(now, sealed) {
+				t.Errorf("the sealed segments were %v, and are %v", sealed, now)
+			}
+		})
 	}
-	for range 2 {
-		n.start()
-		n.holdsTheRelease()
-		n.stop()
+}
+
+// sealedSegments lists the segment files of the sealed index chunks. There must be some.
+func sealedSegments(t *testing.T, dir string) (segments []string) {
+	t.Helper()
+	manifests, _ := filepath.Glob(filepath.Join(dir, "index", "*", "*", "chunk.json"))
+	for _, manifest := range manifests {
+		if text, err := os.ReadFile(manifest); err == nil && strings.Contains(string(text), `"sealed"`) {
+			files, _ := filepath.Glob(filepath.Join(filepath.Dir(manifest), "index", "*.zap"))
+			segments = append(segments, files...)
+		}
+	}
+	if len(segments) == 0 {
+		t.Fatal("no index chunk is sealed")
+	}
+	return segments
+}
+
+func (n *testNode) holdsFormat2() {
+	t, img := n.t, n.b.meta.Image()
+	t.Helper()
+	if user, ok := img.User(defaultTenant, "alice"); !ok || len(user.Credentials) == 0 {
+		t.Errorf("the user is %+v", user)
+	}
+	if acls := slices.Collect(img.ACLs().About(defaultTenant, "User:alice")); len(acls) != 1 {
+		t.Errorf("the ACLs are %v", acls)
+	}
+	if quotas := slices.Collect(img.Quotas().In(defaultTenant)); len(quotas) != 1 {
+		t.Errorf("the quotas are %v", quotas)
+	}
+	if img.Transaction(defaultTenant, "writer") == nil {
+		t.Error("the transactional id is gone")
+	}
+	for _, c := range []struct {
+		tenant, topic string
+		stable        int64
+	}{{defaultTenant, "committed", 4}, {"shop", "plain", 2}} {
+		topic, ok := img.Topic(c.tenant, c.topic)
+		if !ok {
+			t.Fatalf("%+v is gone", c)
+		}
+		until(t, fmt.Sprintf("%+v has another last stable offset", c), func() bool {
+			return n.b.host.Get(hosting.Key{Topic: topic.ID}).Replica.Offsets().LastStable == c.stable
+		})
 	}
 }
 
@@ -83,12 +125,12 @@ func (n *testNode) holdsTheRelease() {
 	}
 	offsets := kmsg.NewPtrOffsetFetchRequest()
 	offsets.Group, offsets.Topics = "readers", []kmsg.OffsetFetchRequestTopic{{Topic: "plain", Partitions: []int32{0, 1, 2}}}
-	for i, p := range n.raw().ask(offsets, 5).(*kmsg.OffsetFetchResponse).Topics[0].Partitions {
-		if want := []int64{80, 90, 80}[i]; p.Offset != want {
-			t.Errorf("the group has committed offset %d of plain-%d, want %d", p.Offset, i, want)
+	for _, p := range n.raw().ask(offsets, 5).(*kmsg.OffsetFetchResponse).Topics[0].Partitions {
+		if p.Offset != 80 {
+			t.Errorf("the group has committed offset %d of plain-%d, want 80", p.Offset, p.Partition)
 		}
 	}
-	n.finds("found", "level:error AND ms:[100 TO 200]", "0-11", "0-14", "1-2")
+	n.finds("found", "level:error AND ms:[90 TO 200]", "0-11", "0-14", "0-8", "1-2") // 0-8 and 1-2 are in sealed chunks
 	if _, err := os.Stat(filepath.Join(n.dir, hosting.LossesFile)); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("false alarm: %v", err)
 	}

@@ -1,0 +1,48 @@
+#!/bin/bash
+# Makes the data directory fixture of a release, with that release's binary and kcat. See release_test.go.
+# Usage: release.sh BINARY ARCHIVE [PORT]
+set -euo pipefail
+chronik=$(realpath "$1") archive=$(realpath "$2") port=${3:-29092} dir=$(mktemp -d)
+export CHRONIK_BOOTSTRAP_SERVER=127.0.0.1:$port CHRONIK_HTTP=http://127.0.0.1:$((port + 3))
+"$chronik" serve --data-dir "$dir" --kafka-listen "127.0.0.1:$port" --peer-listen "127.0.0.1:$((port + 1))" \
+  --gossip-listen "127.0.0.1:$((port + 2))" --http-listen "127.0.0.1:$((port + 3))" 2>/dev/null &
+node=$!
+trap 'kill $node 2>/dev/null && wait; rm -rf "$dir"' EXIT
+produce() { kcat -P -b "$CHRONIK_BOOTSTRAP_SERVER" -X acks=all "$@"; }
+requests() { # first, last
+  for i in $(seq "$1" "$2"); do
+    level=info && ((i % 3)) || level=error
+    echo "{\"level\":\"$level\",\"ms\":$((i * 10)),\"msg\":\"request $i of customer $((i % 7))\"}"
+  done
+}
+sleep 3
+
+"$chronik" topic create plain --partitions 3 -c segment.bytes=2000 -c retention.ms=-1
+"$chronik" topic create latest --partitions 1 -c cleanup.policy=compact -c segment.bytes=1000 -c min.cleanable.dirty.ratio=0.01
+"$chronik" topic create found --partitions 2 -c retention.ms=-1 -c search.enable=true -c search.fields=level:keyword,ms:long
+for p in 0 1 2; do
+  for i in 1 2 3 4 5; do seq -f "plain-$p-$i-%g" 40 | produce -t plain -p $p -X enable.idempotence=true; done
+done
+for i in $(seq 12); do seq 20 | sed "s|.*|key-&:value-$i-&|" | produce -t latest -p 0 -K:; done
+"$chronik" group reset readers --topic plain --to 80
+
+# A change of the mapping seals the open index chunk.
+requests 1 10 | produce -t found -p 0
+requests 16 30 | produce -t found -p 1
+sleep 2
+"$chronik" topic alter found --set search.fields=level:keyword,ms:long,msg:text
+requests 11 15 | produce -t found -p 0
+
+if "$chronik" tenant --help >/dev/null 2>&1; then
+  seq 3 | produce -t committed -X transactional.id=writer
+  echo fixture-password | "$chronik" user create alice --new-password-file -
+  "$chronik" acl create alice read --topic plain
+  "$chronik" quota set alice --producer-byte-rate 1048576
+  "$chronik" tenant create shop
+  seq 2 | "$chronik" produce plain --tenant shop --partition 0 -b "$dir/admin.sock"
+fi
+
+sleep 20 # for compaction and sealing
+kill $node && wait $node
+grep -rq '"sealed"' "$dir/index"
+tar -C "$dir" --sort=name --owner=0 --group=0 --numeric-owner -cf - . | gzip -9 >"$archive"
