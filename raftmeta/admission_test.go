@@ -58,7 +58,7 @@ func TestGrowthBoundsWhatACommandAdds(t *testing.T) {
 		})
 		// Loading a snapshot only adds, so this finds what a change or a removal has counted wrongly.
 		back := snapshotAndBack(t, im)
-		if !maps.Equal(back.assigned, im.assigned) {
+		if !maps.Equal(*back.assigned, *im.assigned) {
 			t.Fatalf("brokers are assigned %v, counted afresh %v", im.assigned, back.assigned)
 		}
 		if back.usage != im.usage || back.usageOf("acme") != im.usageOf("acme") {

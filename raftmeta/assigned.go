@@ -10,7 +10,7 @@ type assigned struct{ replicas, preferred int }
 
 // Assigned returns how many partitions have a replica on a broker, and how many of them prefer it as their leader.
 func (im *Image) Assigned(broker int32) (replicas, preferred int) {
-	a := im.assigned[broker]
+	a := (*im.assigned)[broker]
 	return a.replicas, a.preferred
 }
 
@@ -21,7 +21,7 @@ func (e *edit) countAssigned(old, next *Topic) {
 		return
 	}
 	counts := map[int32]assigned{}
-	maps.Copy(counts, e.base.assigned)
+	maps.Copy(counts, *e.base.assigned)
 	count := func(t *Topic, delta int) {
 		for i := 0; t != nil && i < len(t.Partitions); i++ {
 			for k, broker := range t.Partitions[i].Replicas {
@@ -36,5 +36,5 @@ func (e *edit) countAssigned(old, next *Topic) {
 	count(old, -1)
 	count(next, +1)
 	maps.DeleteFunc(counts, func(_ int32, a assigned) bool { return a.replicas == 0 })
-	e.base.assigned = counts
+	e.base.assigned = &counts
 }

@@ -22,10 +22,10 @@ type Image struct {
 	shards         [GroupShards]Shard
 	audit          Audit
 	quotaRevision  Revision
-	loginRevision  Revision           // of users and tokens
-	assigned       map[int32]assigned // by broker; replaced, never modified
-	usage          usage              // of all tenants
-	sum            stateSum           // of every object below; kept up to date with each change
+	loginRevision  Revision            // of users and tokens
+	assigned       *map[int32]assigned // by broker; replaced, never modified. A pointer keeps Image comparable
+	usage          usage               // of all tenants
+	sum            stateSum            // of every object below; kept up to date with each change
 
 	topics     *iradix.Tree[*Topic]            // nameKey
 	topicIDs   *iradix.Tree[*Topic]            // id: the same topics
@@ -80,6 +80,7 @@ func newImage() *Image {
 		aclRevisions:    iradix.New[Revision](),
 		loginRevision:   newRevision(),
 		usages:          iradix.New[usage](),
+		assigned:        new(map[int32]assigned),
 	}
 }
 
