@@ -49,11 +49,12 @@ test: tools lint ## Everything CI runs: unit tests with the race detector, fuzz 
 	$(MAKE) -j 3 -O integration aside FUZZTIME=20000x SEEDS=4000
 	$(MAKE) benchmarks
 
-lint: ## gofmt, vet, staticcheck
+lint: ## gofmt, vet, staticcheck, and apidiff against the last release
 	@test -z "$$(gofmt -l $$(git ls-files '*.go'))" || { gofmt -l $$(git ls-files '*.go'); echo 'run gofmt'; exit 1; }
 	@! git grep -nE '^\s*go \w|\.Go\b|"sync' -- $(SEQUENTIAL:%='%/*.go') || { echo 'these packages are tested without the race detector: see SEQUENTIAL'; exit 1; }
 	$(GO) vet ./...
 	$(GO) tool staticcheck ./...
+	./internal/house/apidiff.sh a2363dc
 	$(GO) vet -tags deployed ./integration/deployed && $(GO) tool staticcheck -tags deployed ./integration/deployed
 	staticcheck=$$($(GO) tool -n staticcheck) && cd deploy/release && $(GO) vet . && "$$staticcheck" .
 
