@@ -227,7 +227,7 @@ func (b *Broker) openRooms(background, requests context.Context) (err error) {
 	})
 	b.groups, err = groups.New(groups.Options{
 		Store: groups.MetadataStore{Meta: b.meta}, TopicName: b.topicName, Config: b.groupConfig, Leased: b.cluster.Leased,
-		Admit: b.meta.CheckMember, Memory: b.budget.NewPool("classic_member_bytes", b.budget.Process.MemoryBytes/16),
+		Admit: b.meta.CheckMember, Memory: b.budget.NewPool("classic_member_bytes", b.budget.Process.ScalableBytes()/8),
 		Now: b.now, Logger: b.logger, Registerer: b.options.Registry,
 	})
 	if err != nil {

@@ -65,9 +65,10 @@ func (c *consumerGroup) describe() Description {
 			x.Epoch = c.targetEpoch
 		}
 		subscription := kmsg.ConsumerMemberMetadata{Topics: c.topicsOf(m)}
+		metadata := make([]byte, 0, 16+bytesOf(subscription.Topics...)+len(subscription.Topics))
 		d.Members = append(d.Members, MemberDescription{
 			MemberID: m.ID, InstanceID: m.InstanceID, ClientID: m.ClientID, ClientHost: m.ClientHost,
-			Metadata: subscription.AppendTo(nil), Assignment: encodeAssignment(x.Assigned), Consumer: x,
+			Metadata: subscription.AppendTo(metadata), Assignment: encodeAssignment(x.Assigned), Consumer: x,
 		})
 	}
 	return d

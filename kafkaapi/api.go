@@ -140,7 +140,7 @@ func New(life context.Context, o Options) *API {
 	a.peerSessions = newFetchSessions(a.now, func() int { return maxPeerSessions })
 	if o.Budget != nil {
 		a.memory = o.Budget.Memory
-		a.sessions.memory = o.Budget.NewPool("fetch_session_bytes", o.Budget.Process.MemoryBytes/32)
+		a.sessions.memory = o.Budget.NewPool("fetch_session_bytes", o.Budget.Process.ScalableBytes()/32)
 	}
 	a.logins = newLogins(o.Now, o.Logger, o.Settings.Broker().Tokens, o.Registerer)
 	a.producerIDs = newProducerIDs(a.reserveProducerIDs)

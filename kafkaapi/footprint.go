@@ -101,10 +101,12 @@ func (a *API) reserve(g guarded) guarded {
 	}
 	handle := g.Handle
 	g.Handle = func(r *wire.Request) {
-		if err := r.Await(a.estimate(r, f.state)); err != nil {
+		memory, encoded := a.estimate(r, f.state)
+		if err := r.Await(memory); err != nil {
 			rejectForMemory(r, err)
 			return
 		}
+		r.ExpectReply(int(encoded))
 		handle(r)
 	}
 	return g

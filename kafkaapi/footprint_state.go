@@ -17,12 +17,13 @@ import (
 // permissions, and allocates little. If the state grows before the handler reads it, package wire still checks the
 // encoded response.
 type estimate struct {
-	api    *API
-	r      *wire.Request
-	img    *raftmeta.Image
-	tenant string
-	bytes  int64
-	limit  int64
+	api     *API
+	r       *wire.Request
+	img     *raftmeta.Image
+	tenant  string
+	bytes   int64
+	encoded int64 // of bytes, about what the encoded response takes
+	limit   int64
 }
 
 // What the parts of a response take, as structs and encoded.
@@ -34,21 +35,23 @@ const (
 
 var estimates = sync.Pool{New: func() any { return new(estimate) }} // Fetch may not allocate for it
 
-func (a *API) estimate(r *wire.Request, add func(*estimate)) int64 {
+func (a *API) estimate(r *wire.Request, add func(*estimate)) (memory, encoded int64) {
 	e := estimates.Get().(*estimate)
 	*e = estimate{api: a, r: r, img: a.meta.Image(), tenant: r.Session.Tenant, limit: a.memory.Largest()}
 	add(e)
-	bytes := e.bytes
+	memory, encoded = e.bytes, e.encoded
 	*e = estimate{}
 	estimates.Put(e)
-	return bytes
+	return memory, encoded
 }
 
 // add counts entries of a response, and texts in them.
 func (e *estimate) add(entries int, texts ...string) {
 	e.bytes += entryBytes * int64(entries)
+	e.encoded += entryBytes / 8 * int64(entries)
 	for _, text := range texts {
 		e.bytes += textCopies * int64(len(text))
+		e.encoded += int64(len(text))
 	}
 }
 
@@ -151,7 +154,8 @@ func (e *estimate) describeConsumerGroups() {
 
 func (e *estimate) groups(names []string) {
 	for i := 0; i < len(names) && !e.over(); i++ {
-		e.bytes += textCopies * e.api.groups.DescriptionBytes(e.tenant, names[i])
+		size := e.api.groups.DescriptionBytes(e.tenant, names[i])
+		e.bytes, e.encoded = e.bytes+textCopies*size, e.encoded+size
 		if g, ok := e.img.Group(e.tenant, names[i]); ok {
 			e.add(0, g.ProtocolType, g.Protocol)
 		}
@@ -171,7 +175,7 @@ func (e *estimate) consumerHeartbeat() {
 
 // pattern counts a regular expression, which takes up to some bytes if it has counted repetitions or Unicode classes.
 func (e *estimate) pattern(regex string, most int64) {
-	e.add(2 * min(len(regex), 1<<15)) // a longer one is rejected unparsed
+	e.bytes += 512 * int64(min(len(regex), 1<<15)) // a longer one is rejected unparsed
 	if strings.Contains(regex, "{") || strings.Contains(strings.ToLower(regex), `\p`) {
 		e.bytes += min(most, e.limit/2)
 	}
@@ -289,7 +293,7 @@ func (e *estimate) describeTopicPartitions() {
 	if len(e.r.Body.(*kmsg.DescribeTopicPartitionsRequest).Topics) == 0 {
 		e.allTopicNames()
 	}
-	e.add(2 * maxDescribedPartitions)
+	e.bytes += 2 * entryBytes * maxDescribedPartitions
 }
 
 func (e *estimate) listConfigResources() {

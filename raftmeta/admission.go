@@ -17,7 +17,7 @@ import (
 const (
 	// bytesPerReplica of a node's memory allow one partition replica. An idle one takes 4 KiB, a busy one also has
 	// buffers and the state of its producers.
-	bytesPerReplica = 64 << 10
+	bytesPerReplica = 48 << 10
 	// maxReplicasPerBroker bounds the time that a large node takes to start or fail over.
 	maxReplicasPerBroker = 200_000
 	// maxCountedBrokers bounds what adding brokers allows, because a client may assign all replicas to one of them.
@@ -45,7 +45,7 @@ func (im *Image) limitsOf(memory int64) usage {
 	return usage{
 		partitionReplicas: min(memory/bytesPerReplica, maxReplicasPerBroker) * brokers,
 		groupBytes:        memory / 12,
-		memberBytes:       memory / 8,
+		memberBytes:       memory / 6,
 		txnIDBytes:        memory / 32,
 		openTxnBytes:      memory / 64,
 		securityBytes:     memory / 16,
@@ -92,7 +92,7 @@ func newAdmission(image func() *Image, node *budget.Node) *admission {
 	if node == nil {
 		return nil
 	}
-	a := &admission{image: image, memory: node.Process.MemoryBytes, pending: map[string]usage{}}
+	a := &admission{image: image, memory: node.Process.ScalableBytes(), pending: map[string]usage{}}
 	for r := range resources {
 		a.reporters[r] = node.NewReporter(resourceInfo[r].name,
 			func() int64 { return image().limitsOf(a.memory)[r] }, func() int64 { return image().usage[r] })

@@ -150,10 +150,10 @@ func TestWeightsCoverTheHeap(t *testing.T) {
 	}
 }
 
-// openSmall opens a node with this much memory, two tenants, and a topic for each.
+// openSmall opens a node with this much scalable memory, two tenants, and a topic for each.
 func openSmall(t *testing.T, dir string, memory int64) *Node {
 	o := aloneOptions(t, dir)
-	o.Budget = budget.New(budget.Options{Process: budget.Process{MemoryBytes: memory}})
+	o.Budget = budget.New(budget.Options{Process: budget.Process{MemoryBytes: memory / 3 * 4}})
 	n := openReady(t, o)
 	if n.Image().TopicCount() > 0 {
 		return n

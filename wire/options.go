@@ -52,7 +52,7 @@ type Options struct {
 	// four times MaxRequestBytes if it is less.
 	RequestMemory int64
 	// Budget is that of the node. Requests reserve from its memory while they are in progress. It lowers RequestMemory
-	// to a sixth of the process's memory, and MaxRequestBytes to a third of that. Default no limit.
+	// to an eighth of the scalable memory, and MaxRequestBytes to a third of that. Default no limit.
 	Budget *budget.Node
 
 	// IdleTimeout closes a connection on which nothing was read or written for so long while no request
@@ -111,7 +111,7 @@ func (o Options) withDefaults() Options {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
 	if o.Budget != nil {
-		o.RequestMemory = min(o.RequestMemory, o.Budget.Process.MemoryBytes/6)
+		o.RequestMemory = min(o.RequestMemory, o.Budget.Process.ScalableBytes()/8)
 		if most := int(o.RequestMemory / 3); most < o.MaxRequestBytes {
 			o.Logger.Info("the process's memory allows smaller requests than socket.request.max.bytes", "max_bytes", most)
 			o.MaxRequestBytes = most

@@ -37,6 +37,7 @@ type Request struct {
 	claimed atomic.Bool
 
 	watch    func(kmsg.Response) // see OnReply
+	expected int                 // see ExpectReply
 	throttle time.Duration       // see Throttle
 
 	// They belong to the handler, and to the connection once the request is answered; see Reserve.
@@ -152,8 +153,12 @@ func (r *Request) sizeHint() int {
 	if r.api == nil {
 		return 0
 	}
-	return int(r.api.replySize.Load())
+	return max(r.expected, int(r.api.replySize.Load()))
 }
+
+// ExpectReply tells about how large the reply will be, within what was reserved. A buffer that grows to megabytes
+// leaves five times its size in garbage. Only inside Handle.
+func (r *Request) ExpectReply(bytes int) { r.expected = bytes }
 
 // ReplyParts answers with a body that the caller encoded, without any header. The parts must not
 // change until release (may be nil) is called: once, when they are written or dropped, from any

@@ -70,7 +70,7 @@ func TestSmallRequestsNeedNoBudget(t *testing.T) {
 
 func TestWhatCanNeverFitEndsItsConnectionAtOnce(t *testing.T) {
 	long := heartbeat()
-	long.Group = strings.Repeat("g", 200_000)
+	long.Group = strings.Repeat("g", 150_000)
 	long.SetVersion(4)
 	nested := produceTo(100)
 	nested.Topics[0].Topic = strings.Repeat("t", 10_000)
@@ -97,9 +97,9 @@ func TestWhatCanNeverFitEndsItsConnectionAtOnce(t *testing.T) {
 }
 
 func TestRequestsFitTheMemoryOfTheProcess(t *testing.T) {
-	for memory, want := range map[int64]int{576 << 20: 32 << 20, 16 << 30: 100 << 20} {
+	for memory, want := range map[int64]int{896 << 20: 32 << 20, 16 << 30: 100 << 20} {
 		o := Options{Budget: budget.New(budget.Options{Process: budget.Process{MemoryBytes: memory}})}.withDefaults()
-		if o.MaxRequestBytes != want || o.RequestMemory > memory/6 {
+		if o.MaxRequestBytes != want || o.RequestMemory > memory/8 {
 			t.Errorf("with %d bytes: requests of %d in buffers of %d", memory, o.MaxRequestBytes, o.RequestMemory)
 		}
 	}

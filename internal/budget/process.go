@@ -22,14 +22,15 @@ type Process struct {
 }
 
 // OfProcess returns the limits of the running process. Memory is the lowest of the machine's, the limit of the
-// process's cgroup or a parent, RLIMIT_DATA, and what GOMEMLIMIT implies.
+// process's cgroup or a parent, three quarters of RLIMIT_DATA, and what GOMEMLIMIT implies.
 func OfProcess() Process {
 	p := Process{MemoryBytes: math.MaxInt64, CPUs: runtime.NumCPU()}
 	var info unix.Sysinfo_t
 	if unix.Sysinfo(&info) == nil {
 		p.MemoryBytes = int64(info.Totalram) * int64(info.Unit)
 	}
-	p.MemoryBytes = min(p.MemoryBytes, rlimit(unix.RLIMIT_DATA))
+	// RLIMIT_DATA counts address space, which the heap never returns: large buffers leave gaps of a third of its size.
+	p.MemoryBytes = min(p.MemoryBytes, rlimit(unix.RLIMIT_DATA)/4*3)
 	p.Descriptors = int(min(rlimit(unix.RLIMIT_NOFILE), math.MaxInt32)) // Go has raised the soft limit to the hard one
 	p = p.withinCgroup(os.DirFS("/"))
 	if heap := debug.SetMemoryLimit(-1); heap < p.HeapBytes() {
