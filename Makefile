@@ -95,10 +95,10 @@ exactly-once: clients ## Transactions of all stock clients in every setting; Kaf
 .PHONY: examples soak week
 examples: export CHRONIK_ALL_EXAMPLES = 1
 examples: clients ## Type the README of each example, those with Java too (needs root)
-	$(TEST) -count=1 -v -timeout 20m -run '^Test(Examples|Demo)$$' ./integration
+	$(TEST) -count=1 -v -timeout 20m -run '^Test(Examples|Demo|MigrationPage)$$' ./integration
 
 soak: MINUTES = 80
-soak: ## Add MINUTES under load and faults to docs/soak.tsv, and say what its hours allow; RELEASE=TAG begins anew
+soak: ## Add MINUTES under load and faults to docs/soak.tsv, and say what its hours allow; RELEASE=TAG starts over
 	$(GO) run ./bench/soak --minutes $(MINUTES) --release '$(RELEASE)'
 
 week: ## One broker through seven days of virtual time, and a little more: 10 to 20 minutes

@@ -102,12 +102,10 @@ func (m *matrix) row(name, prefix string) *row {
 func (m *matrix) markdown() string {
 	var b strings.Builder
 	b.WriteString("# Clients\n\n")
-	b.WriteString("What each client was seen to do against Chronik: against one node (`TestClients`), and against three that keep three\n")
-	b.WriteString("replicas of every topic, `min.insync.replicas=2`, where a client is told of a single node, another one from row to\n")
-	b.WriteString("row, and finds the leaders by itself (`TestClientsOnThreeNodes`). The three enforce ACLs, and clients log in to them over\n")
-	b.WriteString("TLS, but for the two that are older than logins. There is one table because both runs must come to it:\n")
-	b.WriteString("`go test ./integration -run TestClients -update` writes the table, and a run of either that differs from it fails. `–`\n")
-	b.WriteString("means that the client has no such operation (the notes say why).\n\n")
+	b.WriteString("Each client is tested against one node (`TestClients`) and against three (`TestClientsOnThreeNodes`). The cluster has three\n")
+	b.WriteString("replicas of every topic and `min.insync.replicas=2`, and each client bootstraps from a single node. It enforces ACLs, and\n")
+	b.WriteString("clients authenticate over TLS, except the two that predate SASL. Both runs must produce this table, which\n")
+	b.WriteString("`go test ./integration -run TestClients -update` writes. `–` means that the client has no such operation; the notes say why.\n\n")
 	b.WriteString("| client |")
 	for _, op := range operations {
 		fmt.Fprintf(&b, " %s |", op.title)

@@ -9,15 +9,17 @@ import (
 	"testing"
 )
 
-// TestSecurityPage types what docs/security.md says, in its order: a node of `make run` gets users, then comes back with certificates and
-// demands logins, which the clients of the page have. Like TestREADME it has a network of its own.
+// TestSecurityPage runs the commands of the security pages in order: a node of `make run` gets users, then restarts with
+// certificates and requires authentication. Like TestREADME it has its own network.
 func TestSecurityPage(t *testing.T) {
 	if isReference() {
 		t.Skip("the page is about chronik")
 	}
-	text, err := os.ReadFile(filepath.Join(repoRoot, "docs", "security.md"))
-	if err != nil {
-		t.Fatal(err)
+	var text []byte
+	for _, page := range []string{"security", "tls", "authentication", "authorization", "quotas", "api-keys", "tenants"} {
+		more, err := os.ReadFile(filepath.Join(repoRoot, "docs", page+".md"))
+		must(t, err)
+		text = append(text, more...)
 	}
 	home := unpacked(t)
 	home.tool(t, "configs", kafkaConfigs)

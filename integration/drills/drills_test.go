@@ -15,8 +15,8 @@ type drill struct {
 	diskBytes int64 // of the victim, if not 0
 	buggy     bool  // the nodes run what buildWithBug makes
 	fault     func(*site)
-	shows     string      // a pattern for what the runbook prints under "Is it true"
-	byHand    func(*site) // what the runbook asks for under "Mend it" without a command, such as a repair; may be nil
+	shows     string      // a pattern for what the runbook prints under "Diagnosis"
+	byHand    func(*site) // what the runbook asks for under "Resolution" without a command, such as a repair; may be nil
 }
 
 func TestDrills(t *testing.T) {
@@ -27,7 +27,7 @@ func TestDrills(t *testing.T) {
 	for name, d := range drills {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			check, mend := runbook(t, name)
+			check, fix := runbook(t, name)
 			broker := binary
 			if d.buggy {
 				broker = buggy
@@ -43,7 +43,7 @@ func TestDrills(t *testing.T) {
 			if d.byHand != nil {
 				d.byHand(s)
 			}
-			s.run(mend...)
+			s.run(fix...)
 			s.prometheus.awaitSilence(t, name)
 			s.awaitWell()
 		})
@@ -62,12 +62,12 @@ func (s *site) read(a alert) {
 }
 
 var (
-	runbookForm = regexp.MustCompile(`(?s)^# \w+\n.*\n## What users notice\n.+\n## Is it true\n(.+)\n## Mend it\n(.+)\n## Why\n.+`)
+	runbookForm = regexp.MustCompile(`(?s)^# \w+\n.*\n## Impact\n.+\n## Diagnosis\n(.+)\n## Resolution\n(.+)\n## Cause\n.+`)
 	shellBlock  = regexp.MustCompile("(?s)```sh\n(.*?)\n```")
 )
 
-// runbook returns the commands under "Is it true" and under "Mend it".
-func runbook(t *testing.T, name string) (check, mend []string) {
+// runbook returns the commands under "Diagnosis" and under "Resolution".
+func runbook(t *testing.T, name string) (check, fix []string) {
 	t.Helper()
 	text, err := os.ReadFile(root + "/docs/runbooks/" + name + ".md")
 	must(t, err)
@@ -86,7 +86,7 @@ func runbook(t *testing.T, name string) (check, mend []string) {
 
 func TestEveryAlertIsCovered(t *testing.T) {
 	for _, a := range observe.Alerts {
-		if check, mend := runbook(t, a.Name); len(check) == 0 || len(mend) == 0 {
+		if check, fix := runbook(t, a.Name); len(check) == 0 || len(fix) == 0 {
 			t.Errorf("the runbook of %s lacks commands", a.Name)
 		}
 		if d := drills[a.Name]; d.shows == "" || d.fault == nil {

@@ -25,7 +25,7 @@ var drills = map[string]drill{
 	"ChronikDirectoryFailed":   {fault: turnReadOnly, shows: `read-only file system`, byHand: func(s *site) { must(s.t, fleet.Unmount(s.replica())) }},
 	"ChronikDiskFull":          {diskBytes: smallDisk, fault: fillDisk, shows: `(?s) (9\d|100)%.*orders-0`},
 	"ChronikDiskFillsUp":       {diskBytes: smallDisk, fault: fillSlowly, shows: `(?s) [6-9]\d%.*orders-0`},
-	"ChronikPartitionDamaged":  {fault: damageSegment, shows: `a segment is damaged.*orders-0`},
+	"ChronikPartitionDamaged":  {fault: damageSegment, shows: `a segment is corrupt.*orders-0`},
 	"ChronikRecordsMissing":    {fault: loseReplica, shows: `"topic": "orders"`},
 	"ChronikNodeNotSettled":    {fault: forgetThrottle, shows: `(?s)not in sync yet: 1.*throttled.rate=1000 `},
 	"ChronikSearchBehind":      {fault: starveIndex, shows: `search.cpu.percent=1 `},

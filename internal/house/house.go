@@ -1,3 +1,3 @@
-// Package house holds no code of the product. Its tests hold up the walls of the repository: which
-// package may import which, and that every package says what it is for.
+// Package house has no product code. Its tests check the repository: the layers of imports, package comments, and the
+// links, wording and size of the documentation.
 package house

@@ -8,18 +8,18 @@ import (
 	"testing"
 )
 
-// TestInvariantsNameTheirTests: the table of invariants in docs/reliability.md has a row for each, and every
+// TestInvariantsNameTheirTests: the table of invariants in docs/testing.md has a row for each, and every
 // test that it names is in the package that it names.
 func TestInvariantsNameTheirTests(t *testing.T) {
 	root := filepath.Join("..", "..")
-	text, err := os.ReadFile(filepath.Join(root, "docs", "reliability.md"))
+	text, err := os.ReadFile(filepath.Join(root, "docs", "testing.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	_, rest, begins := strings.Cut(string(text), "<!-- invariants: begin -->")
 	table, _, ends := strings.Cut(rest, "<!-- invariants: end -->")
 	if !begins || !ends {
-		t.Fatal("docs/reliability.md has no table of invariants between its marks")
+		t.Fatal("docs/testing.md has no table of invariants between its marks")
 	}
 	tests := testsByPackage(t, root)
 	quoted := regexp.MustCompile("`[^`]+`")

@@ -19,13 +19,13 @@ import (
 	"github.com/chronik-stream/chronik/internal/mutant"
 )
 
-var update = flag.Bool("update", false, "write the table of seeded bugs in docs/reliability.md")
+var update = flag.Bool("update", false, "write the table of seeded bugs in docs/testing.md")
 
 // mutantSeeds is within how many seeds a bug must be caught.
 const mutantSeeds = 5000
 
 // TestMutants plays with every seeded bug in force until an invariant fails (I49), and compares what
-// caught it with the table in docs/reliability.md.
+// caught it with the table in docs/testing.md.
 func TestMutants(t *testing.T) {
 	defer mutant.Select("")
 	rules := rulesOfBugs(t)
@@ -96,7 +96,7 @@ func rulesOfBugs(t *testing.T) map[mutant.Bug]string {
 
 func compareTable(t *testing.T, table string) {
 	t.Helper()
-	const path, begin, end = "../../docs/reliability.md", "<!-- seeded bugs: begin -->\n", "<!-- seeded bugs: end -->"
+	const path, begin, end = "../../docs/testing.md", "<!-- seeded bugs: begin -->\n", "<!-- seeded bugs: end -->"
 	page, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
