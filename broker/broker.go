@@ -132,7 +132,7 @@ type Broker struct {
 	cluster *cluster.Node
 	meta    *raftmeta.Node
 
-	// What serves requests; see openRooms.
+	// What serves requests; see initServices.
 	rights    *rights.Judge
 	quotas    *quota.Keeper
 	host      *hosting.Host
@@ -217,9 +217,9 @@ func newBroker(o Options) (*Broker, error) {
 	return b, nil
 }
 
-// openRooms makes what serves requests, from the floors below up. Requests that wait end with requests, what copies from other
+// initServices makes what serves requests, from the floors below up. Requests that wait end with requests, what copies from other
 // brokers with background.
-func (b *Broker) openRooms(background, requests context.Context) (err error) {
+func (b *Broker) initServices(background, requests context.Context) (err error) {
 	b.host = hosting.New(background, hosting.Options{
 		NodeID: b.nodeID, Epoch: b.brokerEpoch.Load, Meta: b.meta, Settings: b.settings, LogDir: b.logDirPath, Logs: b.logs, Losses: b.losses,
 		Link: b.cluster.Peers().Link, OutOfTouch: b.cluster.OutOfTouch, Deadlines: b.deadlines, Tasks: &b.tasks,
@@ -293,7 +293,7 @@ func (b *Broker) startServices(background context.Context) (*errgroup.Group, err
 	// Shutting the server down waits for every answer that is owed, so those who merely wait, members for
 	// their group and fetches for news, are answered first.
 	requests, stopRequests := context.WithCancel(background)
-	if err := b.openRooms(background, requests); err != nil {
+	if err := b.initServices(background, requests); err != nil {
 		stopRequests()
 		return nil, err
 	}

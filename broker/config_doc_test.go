@@ -40,7 +40,7 @@ func splitKeys(s *config.Schema) (sets keySets) {
 
 func topicTable(keys []*config.Key) string {
 	var out strings.Builder
-	out.WriteString("| key | type | default | takes | broker keys that give the default | meaning |\n| --- | --- | --- | --- | --- | --- |\n")
+	out.WriteString("| key | type | default | valid values | broker configs for the default | meaning |\n| --- | --- | --- | --- | --- | --- |\n")
 	for _, k := range keys {
 		var from []string
 		for _, s := range k.Synonyms {
@@ -53,14 +53,14 @@ func topicTable(keys []*config.Key) string {
 
 func brokerTable(keys []*config.Key) string {
 	var out strings.Builder
-	out.WriteString("| key | type | default | takes | while it runs | meaning |\n| --- | --- | --- | --- | --- | --- |\n")
+	out.WriteString("| key | type | default | valid values | update mode | meaning |\n| --- | --- | --- | --- | --- | --- |\n")
 	for _, k := range keys {
-		alter := "can be altered"
+		alter := "dynamic"
 		switch {
 		case k.ReadOnly:
-			alter = "fixed at start"
+			alter = "read-only"
 		case k.PerBroker:
-			alter = "can be altered, for one broker"
+			alter = "dynamic, per broker"
 		}
 		fmt.Fprintf(&out, "| %s | %v | %s | %s | %s | %s |\n", code(k.Name), k.Type, defaultOf(k), code(k.Valid), alter, cellText(k.Doc))
 	}

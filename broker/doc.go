@@ -1,8 +1,7 @@
-// Package broker puts a node together from the packages below, starts it, and stops it. It decides nothing: what answers clients is in
-// kafkaapi, what holds replicas in hosting, what finds records in searching, what tells operators in httpapi.
+// Package broker wires, starts and stops a node. It makes no decisions itself: kafkaapi serves clients, hosting manages
+// replicas, searching runs the search engine, and httpapi serves operators.
 //
-// A node is started from the bottom up and stopped from the top down: the data directory and its lock,
-// the logs, the metadata log (alone, this node forms a Raft group of one), the registration, the
-// replicas, the group coordinator, and last the listeners. Nothing is served before all that is
-// committed is loaded.
+// A node starts from the bottom up and stops from the top down: the data directory and its lock, the logs, the metadata
+// log (a single node is a Raft group of one), the registration, the replicas, the group coordinator, and last the
+// listeners. It serves nothing until it has loaded everything that is committed.
 package broker

@@ -17,7 +17,7 @@ import (
 func (b *Broker) nameCluster(ctx context.Context, identity *identity) error {
 	err := b.propose(ctx, "name the cluster", &raftmeta.InitCluster{ClusterID: identity.clusterID})
 	if errors.Is(err, raftmeta.ErrClusterIDMismatch) {
-		return fmt.Errorf("data directory belongs to cluster %s, its metadata log to %s: it was put together from two", identity.clusterID, b.meta.Image().ClusterID())
+		return fmt.Errorf("cluster id mismatch: meta.properties has %s, the metadata log has %s", identity.clusterID, b.meta.Image().ClusterID())
 	}
 	return err
 }

@@ -46,7 +46,7 @@ chronik_broker_leading_partitions 3
 # HELP chronik_cluster_offline_partitions Partitions of the cluster without a leader: neither written nor read.
 # TYPE chronik_cluster_offline_partitions gauge
 chronik_cluster_offline_partitions 1
-# HELP chronik_cluster_under_min_isr_partitions Partitions of the cluster that refuse acks=all: fewer in sync than min.insync.replicas.
+# HELP chronik_cluster_under_min_isr_partitions Partitions of the cluster with fewer in-sync replicas than min.insync.replicas. They reject acks=all.
 # TYPE chronik_cluster_under_min_isr_partitions gauge
 chronik_cluster_under_min_isr_partitions 1
 # HELP chronik_cluster_under_replicated_partitions Partitions of the cluster with a replica that is not in sync. One more node lost may stop them.

@@ -112,7 +112,7 @@ func (b *Broker) admitWeb(r *http.Request, of httpapi.Scope) (tenant string, sta
 	case err != nil:
 		return "", http.StatusUnauthorized, err.Error()
 	case of != httpapi.OfTenant && who.Tenant != "":
-		return "", http.StatusForbidden, "this is about the whole cluster, which a tenant does not see"
+		return "", http.StatusForbidden, "tenants cannot access cluster-wide information"
 	case of == httpapi.OfTenants && may.Super():
 		return "", 0, ""
 	case of != httpapi.OfTenants && may.May(auth.Describe, auth.Cluster, auth.TheCluster):
@@ -120,7 +120,7 @@ func (b *Broker) admitWeb(r *http.Request, of httpapi.Scope) (tenant string, sta
 	case who.Principal == rights.Anonymous:
 		return "", http.StatusUnauthorized, errNoLogin.Error()
 	case of == httpapi.OfTenants:
-		return "", http.StatusForbidden, "only super users see and change what is about all tenants"
+		return "", http.StatusForbidden, "only super users may access or change this"
 	}
 	return "", http.StatusForbidden, who.Principal + " may not describe the cluster"
 }

@@ -34,11 +34,11 @@ func (l *Listener) checkTerms(secured *Security) error {
 	case l.Tenant != "" && l.TenantDomain != "":
 		return errors.New("tenant= and tenant-domain= exclude each other")
 	case l.Tenant != "" && l.Security.KafkaAuth == "optional":
-		return errors.New("tenant= demands logins: leave out auth=optional")
+		return errors.New("tenant= requires authentication: remove auth=optional")
 	case labelled != (l.TenantDomain != ""), labelled && host == "", strings.Contains(host, "{"):
 		return errors.New("tenant-domain= and advertise={tenant}.HOST:PORT go together: clients have to name their tenant to each broker")
 	case labelled && !secured.usesTLS():
-		return errors.New("tenant-domain= needs TLS, by which clients say the name")
+		return errors.New("tenant-domain= needs TLS, because clients send the name with SNI")
 	}
 	return nil
 }

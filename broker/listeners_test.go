@@ -215,7 +215,7 @@ func TestOddListeners(t *testing.T) {
 		"is none of":                 {Name: "PUBLIC", Port: port, Mechanisms: []string{"GSSAPI"}},
 		"1 to 63":                    {Name: "PUBLIC", Port: port, Tenant: "a/b"},
 		"exclude":                    {Name: "PUBLIC", Port: port, Tenant: "a", TenantDomain: "test"},
-		"demands logins":             {Name: "PUBLIC", Port: port, Tenant: "a", Security: Security{KafkaAuth: "optional"}},
+		"requires authentication":    {Name: "PUBLIC", Port: port, Tenant: "a", Security: Security{KafkaAuth: "optional"}},
 		"go together":                {Name: "PUBLIC", Port: port, TenantDomain: "test"},
 		"needs TLS":                  {Name: "PUBLIC", Port: port, TenantDomain: "test", AdvertiseHost: "{tenant}.test"},
 		"client-cert=required needs": {Name: "PUBLIC", Port: port, Security: Security{ClientCert: "required"}},

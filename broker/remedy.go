@@ -34,7 +34,7 @@ func (b *Broker) findIdentity(wanted int32) (identity, error) {
 	founder := identity{nodeID: node, directoryID: directory, clusterID: clusterID}
 	switch {
 	case known && said != founder && !(err == nil && said.clusterID.IsZero()): // without a cluster it has yet to be founded
-		b.logger.Warn("meta.properties was damaged, and is written anew from what the node knew when it founded the cluster", "file", name, "err", err)
+		b.logger.Warn("meta.properties was corrupt; restored it from the node's bootstrap record", "file", name, "err", err)
 		if err := founder.save(b.options.FS, b.options.DataDir); err != nil {
 			return identity{}, err
 		}
@@ -63,7 +63,7 @@ func (b *Broker) joinAnew(id *identity) error {
 	if err != nil {
 		return err
 	}
-	b.logger.Warn("the metadata log of this node is missing: it joins its cluster as a new member, and its replicas count when they have caught up",
+	b.logger.Warn("the metadata log of this node is missing: it joins its cluster as a new member, and its replicas rejoin the ISR when they have caught up",
 		"expected", b.raftDir())
 	id.directoryID = directory
 	return id.save(b.options.FS, b.options.DataDir)
@@ -85,8 +85,8 @@ func (b *Broker) withRemedy(err error) error {
 	case errors.Is(err, raftmeta.ErrUnsupportedCommand):
 		remedy = "a newer release has written it: start that one"
 	case errors.As(err, &damaged), errors.Is(err, cluster.ErrLogLost), errors.Is(err, errIdentityLost):
-		remedy = fmt.Sprintf("if other nodes of its cluster are up, start this one on an empty directory, with --join, and it gets everything from them; "+
-			"if it is the only one, `chronik cluster recover --data-dir %s --yes` goes on with what can still be read", dir)
+		remedy = fmt.Sprintf("if other nodes of its cluster are up, start this one on an empty directory, with --join, and it replicates everything from them; "+
+			"if it is the only one, `chronik cluster recover --data-dir %s --yes` continues with what can still be read", dir)
 		if errors.Is(err, errIdentityLost) {
 			remedy = fmt.Sprintf("put the file back from a backup, or, if other nodes of its cluster are up, start this one on an empty directory, with --join (%s is then of no more use)", dir)
 		}

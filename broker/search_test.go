@@ -136,7 +136,7 @@ func TestSearchOnOneNode(t *testing.T) {
 func TestSearchConfigIsJudged(t *testing.T) {
 	n := startNode(t, nil)
 	n.createTopic("t", 1)
-	const want = `config search.fields: field "ms": "number" is no kind; there are keyword, text, long, double, date, boolean, ip`
+	const want = `config search.fields: field "ms": unknown field type "number"; valid types: keyword, text, long, double, date, boolean, ip`
 	if r := n.alterTopic("t", "search.fields", "ms:number"); r.ErrorCode != kerr.InvalidConfig.Code || deref(r.ErrorMessage) != want {
 		t.Errorf("alter: code %d, %q", r.ErrorCode, deref(r.ErrorMessage))
 	}

@@ -116,7 +116,7 @@ func (b *Broker) leave(ctx context.Context) {
 	defer cancel()
 	b.tasks.Go(func() { b.giveUpAlone(bounded, cancel) })
 	if err := b.cluster.Leave(bounded); err != nil {
-		b.logger.Warn("stopping without a hand-over: others will notice, and take over a little later", "err", err)
+		b.logger.Warn("stopping without transferring leadership; other nodes will take over after the session timeout", "err", err)
 	}
 	b.owners.CatchUp()
 	b.host.CatchUp()

@@ -297,7 +297,7 @@ func (b *Broker) proposeUntil(ctx context.Context, what string, cmd raftmeta.Com
 		if err == nil || ctx.Err() != nil || errors.As(err, &rejected) || errors.Is(err, raftmeta.ErrClosed) {
 			return result, wrap(what, err)
 		}
-		b.logger.Warn("the metadata log has not answered, asking again", "what", what, "err", err)
+		b.logger.Warn("the metadata log did not respond; retrying", "what", what, "err", err)
 		select {
 		case <-ctx.Done():
 			return result, wrap(what, ctx.Err())

@@ -296,7 +296,7 @@ func (t *term) proposeNow(ctx context.Context, command raftmeta.Command) error {
 	switch {
 	case errors.As(err, &rejection):
 		outcome = "rejected"
-		t.c.n.log.Debug("a proposal of the controller was overtaken", "command", nameOf(command), "err", err)
+		t.c.n.log.Debug("a proposal of the controller was superseded", "command", nameOf(command), "err", err)
 	case err != nil:
 		outcome = "failed"
 		t.c.n.log.Warn("a proposal of the controller failed", "command", nameOf(command), "err", err)

@@ -23,8 +23,8 @@ func testFoundation() *foundation {
 	}
 }
 
-// pledgeGolden is the file of testFoundation, as docs/format/state.md describes it.
-const pledgeGolden = "01" + "00c1000000000000000000000000001d" + "03" +
+// bootstrapVoteGolden is the file of testFoundation, as docs/format/state.md describes it.
+const bootstrapVoteGolden = "01" + "00c1000000000000000000000000001d" + "03" +
 	"00000001" + "d1000000000000000000000000000000" + "0d" + "31302e302e302e313a39303933" +
 	"00000002" + "d2000000000000000000000000000000" + "0d" + "31302e302e302e323a39303933" +
 	"0000012c" + "d3000000000000000000000000000000" + "0e" + "632e6578616d706c653a39303933"
@@ -32,8 +32,8 @@ const pledgeGolden = "01" + "00c1000000000000000000000000001d" + "03" +
 func TestPledgeOnDisk(t *testing.T) {
 	f := testFoundation()
 	encoded := f.append(nil)
-	if got := hex.EncodeToString(encoded[:len(encoded)-4]); got != pledgeGolden {
-		t.Errorf("pledge is\n%s, want\n%s", got, pledgeGolden)
+	if got := hex.EncodeToString(encoded[:len(encoded)-4]); got != bootstrapVoteGolden {
+		t.Errorf("pledge is\n%s, want\n%s", got, bootstrapVoteGolden)
 	}
 	if got := hex.EncodeToString(encoded[len(encoded)-4:]); got != "c63b9f44" {
 		t.Errorf("its checksum is %s", got)
@@ -70,10 +70,10 @@ func TestFoundationIsHeldToWhatItIs(t *testing.T) {
 	}
 }
 
-func openTestPledges(t *testing.T, disk vfs.FS, node identity) (*pledges, error) {
+func openTestVotes(t *testing.T, disk vfs.FS, node identity) (*bootstrapVotes, error) {
 	t.Helper()
 	o := Options{NodeID: node.node, DirectoryID: node.directory, DataDir: "/data", FS: disk, BootstrapExpect: 3}.withDefaults()
-	return openPledges(&o)
+	return openBootstrapVotes(&o)
 }
 
 func newDisk(t *testing.T) *vfs.Mem {
@@ -89,14 +89,14 @@ func TestPledgeIsForOneList(t *testing.T) {
 	ctx := testContext(t)
 	disk, f := newDisk(t), testFoundation()
 	self := f.founders[1].identity
-	p, err := openTestPledges(t, disk, self)
+	p, err := openTestVotes(t, disk, self)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if err := p.accept(ctx, f); err != nil {
 		t.Fatal(err)
 	}
-	if p, err = openTestPledges(t, disk, self); err != nil { // the next run keeps it
+	if p, err = openTestVotes(t, disk, self); err != nil { // the next run keeps it
 		t.Fatal(err)
 	}
 	given, err := p.current(ctx)
@@ -120,7 +120,7 @@ func TestPledgeIsForOneList(t *testing.T) {
 	if err := p.accept(ctx, other); err != nil {
 		t.Errorf("after the release: %v", err)
 	}
-	if _, err := openTestPledges(t, disk, identity{2, uuid.ID{9}}); err == nil || !strings.Contains(err.Error(), "another directory") {
+	if _, err := openTestVotes(t, disk, identity{2, uuid.ID{9}}); err == nil || !strings.Contains(err.Error(), "another directory") {
 		t.Errorf("the pledge of another directory: %v", err)
 	}
 }
@@ -134,7 +134,7 @@ func TestPledgeSurvivesPowerLoss(t *testing.T) {
 	for _, releasing := range []bool{false, true} {
 		for at := 0; ; at++ {
 			disk := newDisk(t)
-			p, err := openTestPledges(t, disk, self)
+			p, err := openTestVotes(t, disk, self)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -156,7 +156,7 @@ func TestPledgeSurvivesPowerLoss(t *testing.T) {
 				err = p.accept(ctx, f)
 			}
 			for _, after := range []*vfs.Mem{disk.CrashLoseAll(), disk.CrashKeepAll()} {
-				again, openErr := openTestPledges(t, after, self)
+				again, openErr := openTestVotes(t, after, self)
 				if openErr != nil {
 					t.Fatalf("releasing=%v, %d operations: %v", releasing, at, openErr)
 				}

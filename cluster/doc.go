@@ -1,48 +1,42 @@
-// Package cluster is how the nodes of a cluster find, reach and judge each other: gossip that introduces
-// them, one port for everything they say to each other, the forming of the Raft group, heartbeats, and on
-// the Raft leader the controller, which proposes what follows from who is alive. What it proposes are
-// commands with preconditions; the decisions fall in raftmeta.
+// Package cluster manages the membership of a cluster: discovery by gossip, the peer port, the bootstrap of the Raft
+// group, heartbeats, and the controller. The controller runs on the Raft leader and proposes commands that follow from
+// which brokers are alive; raftmeta checks their preconditions and decides.
 //
-// What must always be true:
+// Invariants:
 //
-//   - A cluster is founded once. A node that has given its word to one list of founders refuses every other
-//     (pledge.go), and nodes of different clusters refuse each other's connections.
-//   - A node id with another data directory is another server to the Raft group: a wiped voter never votes
-//     as its old self (I24).
-//   - The group changes by one server at a time, and never so that fewer than a majority of the voters that
-//     remain are well (seats.go).
-//   - Gossip fences, elects and removes nobody. Silence of a heartbeat or a refused connection may fence a
-//     broker, and only by a command that the controller proposes in its own term (I23).
+//   - A cluster bootstraps once. A node that has accepted one initial voter set rejects every other
+//     (bootstrap_vote.go), and nodes of different clusters reject each other's connections.
+//   - A node id with a new data directory is a new Raft server, so a wiped voter never votes under its old identity
+//     (I24).
+//   - The group changes by one server at a time, and the remaining voters always have a healthy majority
+//     (voter_policy.go).
+//   - Gossip never fences, elects or removes a node. Only the controller fences a broker, with a command in its own
+//     term, after missed heartbeats or a refused connection (I23).
 //
-// # May this node still speak?
+// # Leases
 //
-// A node that is cut off or was paused does not know at once that others have taken over. Four methods bound
-// for how long it may go on; none of them decides who is right, epochs do (replication.md 1). From the
-// strictest to the mildest:
+// A partitioned or paused node does not learn at once that others have taken over. Four methods bound how long it keeps
+// serving. Safety does not depend on them, but on epochs (replication.md 1). From strictest to mildest:
 //
-//	method         says                                                 for how long   who asks
-//	Leased         the controller answered a heartbeat sent within ...  a session      reads of committed offsets: an old one
-//	                                                                                  would have records processed twice
-//	MayBeFenced    it has not known all that the controller knew        half a session fetches that would send a consumer
-//	               for ...                                                            away, as out of range or diverging
-//	OutOfTouch     no sign of a Raft leader for ...                     a session      acks=all, which will not come any more;
-//	                                                                                  metadata, which others know better
-//	Isolated       no sign of a Raft leader for ...                     IsolationGrace everything else that clients ask of a
-//	                                                                                  partition led here
+//	method       reports that                              for             used by
+//	Leased       the controller acknowledged a heartbeat   a session       reads of committed offsets
+//	MayBeFenced  the node has lagged behind the controller half a session  fetches that would return out of range or diverging
+//	OutOfTouch   there has been no sign of a Raft leader   a session       acks=all, and Metadata
+//	Isolated     there has been no sign of a Raft leader   IsolationGrace  all other requests for partitions led here
 //
-// A session is Options.SessionTimeout, 1.2 s; IsolationGrace is 10 s, which rides out any election.
+// A session is Options.SessionTimeout, 1.2 s. IsolationGrace is 10 s, which outlasts any election.
 //
 // # Goroutines
 //
-// Open starts the search for other nodes, the peer port's accept loop and memberlist's own; Close ends them and
-// waits. Run sends heartbeats and watches for the Raft lead. While this node leads, a term runs the
-// controller's steps, the care for members and recovery, one probe for each other broker and one goroutine
-// for each proposal on its way; they end with the term. Each connection to the peer port has its reader.
+// Open starts discovery, the peer port's accept loop and memberlist's goroutines; Close stops them and waits. Run sends
+// heartbeats and watches the Raft leadership. While this node leads, a term runs the controller's steps, membership
+// changes, recovery elections, one probe per other broker and one goroutine per proposal in flight; they end with the
+// term. Each peer connection has a reader.
 //
 // # Locks
 //
-// All are leaves, and none is held across a call to another node or a proposal: brokerState.mu (what the next
-// heartbeat says), controller.mu (sessions), term.mu (proposals on their way), gossip.mu (members), Link.mu and
-// the pools' (connections). gossip.telling and pledges.busy are held across I/O: memberlist takes over one change at a
-// time, and a pledge is on the disk before the next step.
+// All locks are leaves, and none is held across a call to another node or a proposal: brokerState.mu (the next
+// heartbeat), controller.mu (sessions), term.mu (proposals in flight), gossip.mu (members), Link.mu and those of the
+// connection pools. Two are held across I/O: gossip.telling, because memberlist takes one change at a time, and
+// bootstrapVotes.busy, because a vote must be on disk before the next step.
 package cluster

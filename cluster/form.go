@@ -31,8 +31,8 @@ const (
 	formPoll = 250 * time.Millisecond
 	// formUnchanged is how long the candidates must have been the same: who starts a moment later is in.
 	formUnchanged = 500 * time.Millisecond
-	// pledgeTimeout bounds one question during the forming.
-	pledgeTimeout = 3 * time.Second
+	// bootstrapVoteTimeout bounds one question during the forming.
+	bootstrapVoteTimeout = 3 * time.Second
 	// formReport is how often a node that waits says what for.
 	formReport = 30 * time.Second
 )
@@ -53,7 +53,7 @@ func (n *Node) Form(ctx context.Context) (Formation, error) {
 }
 
 func (n *Node) form(ctx context.Context) (Formation, error) {
-	given, err := n.pledges.current(ctx)
+	given, err := n.bootstrapVotes.current(ctx)
 	switch {
 	case err != nil:
 		return Formation{}, err
@@ -98,17 +98,17 @@ func (n *Node) foundAlone(ctx context.Context) (Formation, error) {
 	if err != nil {
 		return Formation{}, err
 	}
-	if _, err := n.pledges.propose(ctx, f); err != nil {
+	if _, err := n.bootstrapVotes.propose(ctx, f); err != nil {
 		return Formation{}, err
 	}
-	if _, err := n.pledges.decide(ctx, f); err != nil {
+	if _, err := n.bootstrapVotes.decide(ctx, f); err != nil {
 		return Formation{}, err
 	}
 	return n.founded(f), nil
 }
 
 func (n *Node) founded(f *foundation) Formation {
-	n.log.Info("the cluster is founded", "cluster", f.clusterID, "founders", len(f.founders), "proposer", f.proposer().String())
+	n.log.Info("bootstrapped the cluster", "cluster", f.clusterID, "founders", len(f.founders), "proposer", f.proposer().String())
 	return Formation{ClusterID: f.clusterID, Founders: f.servers()}
 }
 
@@ -130,7 +130,7 @@ func (n *Node) formStep(ctx context.Context, w *formWait) (f Formation, done boo
 	if err := n.refusal(); err != nil {
 		return f, false, err
 	}
-	given, err := n.pledges.current(ctx)
+	given, err := n.bootstrapVotes.current(ctx)
 	if err != nil {
 		return f, false, err
 	}
@@ -138,7 +138,7 @@ func (n *Node) formStep(ctx context.Context, w *formWait) (f Formation, done boo
 	if given != nil {
 		founded, err := n.resolve(ctx, given, members)
 		if err != nil || !founded {
-			w.report(fmt.Sprintf("pledged to found cluster %s, waiting to hear from its proposer %s at %s",
+			w.report(fmt.Sprintf("accepted the bootstrap of cluster %s; waiting for its proposer %s at %s",
 				given.clusterID, given.proposer(), n.reach(given.proposer())))
 			return f, false, err
 		}
@@ -148,7 +148,7 @@ func (n *Node) formStep(ctx context.Context, w *formWait) (f Formation, done boo
 		if err != nil {
 			return f, false, err
 		}
-		free, err := n.pledges.refuseFromNow(ctx)
+		free, err := n.bootstrapVotes.refuseFromNow(ctx)
 		if free {
 			n.log.Info("joining the cluster that gossip knows", "cluster", id)
 		}
@@ -169,7 +169,7 @@ func (n *Node) formStep(ctx context.Context, w *formWait) (f Formation, done boo
 	}
 	founded, failure, err := n.attempt(ctx, list)
 	if failure != nil {
-		w.report(fmt.Sprintf("not all of %d nodes give their word: %v", len(list.founders), failure))
+		w.report(fmt.Sprintf("not all of %d nodes have accepted the initial voter set: %v", len(list.founders), failure))
 	}
 	if err != nil || !founded {
 		return f, false, err
@@ -211,7 +211,7 @@ func (n *Node) formed(ctx context.Context, members []member) (uuid.ID, error) {
 // attempt asks all other founders for their word, and founds the cluster if it gets it from all. failure says
 // why it did not; the next attempt may.
 func (n *Node) attempt(ctx context.Context, f *foundation) (founded bool, failure, err error) {
-	if began, err := n.pledges.propose(ctx, f); err != nil || !began {
+	if began, err := n.bootstrapVotes.propose(ctx, f); err != nil || !began {
 		return false, nil, err
 	}
 	if err := n.o.crash("proposed"); err != nil {
@@ -222,7 +222,7 @@ func (n *Node) attempt(ctx context.Context, f *foundation) (founded bool, failur
 	for _, x := range f.founders {
 		if x.identity != n.self {
 			asking.Go(func() error {
-				asked, cancel := context.WithTimeout(asked, pledgeTimeout)
+				asked, cancel := context.WithTimeout(asked, bootstrapVoteTimeout)
 				defer cancel()
 				_, err := n.Call(asked, x.address, MethodPledge, body)
 				return err
@@ -230,12 +230,12 @@ func (n *Node) attempt(ctx context.Context, f *foundation) (founded bool, failur
 		}
 	}
 	if failure := asking.Wait(); failure != nil {
-		return false, failure, n.pledges.abandon(ctx, f)
+		return false, failure, n.bootstrapVotes.abandon(ctx, f)
 	}
 	if err := n.o.crash("all pledged"); err != nil {
 		return false, nil, err
 	}
-	founded, err = n.pledges.decide(ctx, f)
+	founded, err = n.bootstrapVotes.decide(ctx, f)
 	return founded, nil, err
 }
 
@@ -250,18 +250,18 @@ func (n *Node) resolve(ctx context.Context, f *foundation, members []member) (fo
 			return true, nil
 		}
 	}
-	asking, cancel := context.WithTimeout(ctx, pledgeTimeout)
+	asking, cancel := context.WithTimeout(ctx, bootstrapVoteTimeout)
 	defer cancel()
 	body := appendIdentity(append([]byte(nil), f.clusterID[:]...), f.proposer().identity)
 	answer, err := n.Call(asking, n.reach(f.proposer()), MethodOutcome, body)
 	switch {
 	case err != nil || len(answer) != 1:
-		n.log.Debug("the proposer of a cluster does not answer", "cluster", f.clusterID, "err", err)
+		n.log.Debug("the proposer of the bootstrap does not respond", "cluster", f.clusterID, "err", err)
 		return false, nil
 	case answer[0] == outcomeAbandoned:
-		n.log.Info("released from a pledge", "cluster", f.clusterID, "proposer", f.proposer().String())
+		n.log.Info("released from a bootstrap vote", "cluster", f.clusterID, "proposer", f.proposer().String())
 		n.gossip.tell(func(m *member) { m.standing = standingEmpty })
-		return false, n.pledges.release(ctx, f)
+		return false, n.bootstrapVotes.release(ctx, f)
 	}
 	return answer[0] == outcomeFounded, nil
 }
@@ -274,17 +274,17 @@ func (n *Node) reach(x founder) string {
 	return x.address
 }
 
-func (n *Node) servePledge(ctx context.Context, body []byte) ([]byte, error) {
+func (n *Node) serveBootstrapVote(ctx context.Context, body []byte) ([]byte, error) {
 	f, err := readFoundation(body)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrRefused, err)
 	}
-	if err := n.pledges.accept(ctx, f); err != nil {
+	if err := n.bootstrapVotes.accept(ctx, f); err != nil {
 		return nil, err
 	}
 	n.gossip.tell(func(m *member) {
 		if m.standing == standingEmpty {
-			m.standing = standingPledged
+			m.standing = standingVoted
 		}
 	})
 	return nil, nil
@@ -294,7 +294,7 @@ func (n *Node) serveOutcome(ctx context.Context, body []byte) ([]byte, error) {
 	if len(body) != 16+identityBytes || readIdentity(body[16:]) != n.self {
 		return nil, fmt.Errorf("%w: this is %s", ErrRefused, n.self) // somebody else has this address now
 	}
-	outcome, err := n.pledges.outcome(ctx, uuid.ID(body[:16]))
+	outcome, err := n.bootstrapVotes.outcome(ctx, uuid.ID(body[:16]))
 	return []byte{outcome}, err
 }
 

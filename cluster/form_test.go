@@ -184,12 +184,12 @@ func TestMoreNodesThanFounders(t *testing.T) {
 func TestPledgesThatOverlap(t *testing.T) {
 	ctx := testContext(t)
 	for order := range 2 {
-		keepers := map[int32]*pledges{}
+		keepers := map[int32]*bootstrapVotes{}
 		ids := map[int32]identity{}
 		for node := int32(1); node <= 5; node++ {
 			p := newPlace(t, node)
 			o := Options{NodeID: node, DirectoryID: p.directory, DataDir: p.dir, BootstrapExpect: 3}.withDefaults()
-			k, err := openPledges(&o)
+			k, err := openBootstrapVotes(&o)
 			if err != nil {
 				t.Fatal(err)
 			}

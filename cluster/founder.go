@@ -10,7 +10,7 @@ import (
 // FounderOf tells from the pledge in a data directory who it is, for a node that cannot trust what else it wrote down of
 // that: the pledge has a checksum. It is known if the directory has helped to found a cluster, alone or as node nodeID.
 func FounderOf(fsys vfs.FS, dataDir string, nodeID int32) (node int32, directory, cluster uuid.ID, known bool) {
-	data, err := vfs.ReadFile(fsys, filepath.Join(dataDir, pledgeFile), maxPledgeFile)
+	data, err := vfs.ReadFile(fsys, filepath.Join(dataDir, bootstrapVoteFile), maxBootstrapVoteFile)
 	if err != nil {
 		return 0, directory, cluster, false
 	}

@@ -58,7 +58,7 @@ func (n *Node) reportJoin(said string, err error) string {
 	switch {
 	case now == said:
 	case err != nil:
-		n.log.Warn("not all gossip addresses answer yet, trying on", "err", err)
+		n.log.Warn("not all gossip addresses respond yet; retrying", "err", err)
 	case said != "":
 		n.log.Info("all gossip addresses answer")
 	}

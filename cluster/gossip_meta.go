@@ -12,9 +12,9 @@ import (
 type standing uint8
 
 const (
-	standingEmpty   standing = iota // belongs to no cluster
-	standingPledged                 // has given its word to found one
-	standingFormed                  // belongs to a cluster
+	standingEmpty  standing = iota // belongs to no cluster
+	standingVoted                  // has given its word to found one
+	standingFormed                 // belongs to a cluster
 )
 
 // member is what a run of a node tells of itself by gossip. Each run goes by a name of its own: memberlist
@@ -32,7 +32,7 @@ type member struct {
 // so a field can be added without a new version.
 const memberVersion = 1
 
-var errMember = errors.New("what the node says of itself by gossip cannot be read")
+var errMember = errors.New("cannot decode a node's gossip metadata")
 
 // name is the run's, for memberlist.
 func (m *member) name() string { return fmt.Sprintf("%d-%x", m.node, m.run) }

@@ -273,7 +273,7 @@ func (n *Node) Leave(ctx context.Context) error {
 		select {
 		case <-released:
 		case <-ctx.Done():
-			err = fmt.Errorf("leave: the controller has not let go: %w", ctx.Err())
+			err = fmt.Errorf("leave: the controller has not confirmed the shutdown: %w", ctx.Err())
 		}
 	}
 	return errors.Join(err, n.handOverLead(), n.gossip.leave(goodbye))

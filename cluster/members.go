@@ -28,8 +28,8 @@ const (
 
 // keepMembers has the Raft group follow the servers' health while the term lasts; see seats.
 func (t *term) keepMembers(ctx context.Context) {
-	seats := newSeats(t.meta.ServerID(), t.c.n.o.Voters, t.c.n.o.PromoteAfter)
-	seats.registered = func(broker int32) bool {
+	voterPolicy := newVoterPolicy(t.meta.ServerID(), t.c.n.o.Voters, t.c.n.o.PromoteAfter)
+	voterPolicy.registered = func(broker int32) bool {
 		_, ok := t.meta.Image().Broker(broker)
 		return ok
 	}
@@ -45,9 +45,9 @@ func (t *term) keepMembers(ctx context.Context) {
 		if err != nil || t.over() {
 			continue
 		}
-		seats.observe(members, t.c.n.askHealth(ctx, t.meta, members), t.c.n.o.Now())
-		if change, ok := seats.next(); ok && !t.over() {
-			t.c.n.changeSeat(ctx, t.meta, members, change)
+		voterPolicy.observe(members, t.c.n.askHealth(ctx, t.meta, members), t.c.n.o.Now())
+		if change, ok := voterPolicy.next(); ok && !t.over() {
+			t.c.n.changeVoter(ctx, t.meta, members, change)
 		}
 	}
 }
@@ -103,9 +103,9 @@ func (n *Node) serveHealth(_ context.Context, body []byte) ([]byte, error) {
 	return appendUint64(appendUint64(nil, p.Term), p.LastIndex), nil
 }
 
-// changeSeat makes a change, if the group still is the one that it was decided for: a server may have been let in,
+// changeVoter makes a change, if the group still is the one that it was decided for: a server may have been let in,
 // in the place of another, while this node asked who is well.
-func (n *Node) changeSeat(ctx context.Context, meta *raftmeta.Node, decidedFor []raftmeta.Member, change seatChange) {
+func (n *Node) changeVoter(ctx context.Context, meta *raftmeta.Node, decidedFor []raftmeta.Member, change voterChange) {
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
 	select {
@@ -154,7 +154,7 @@ func (n *Node) Join(ctx context.Context) error {
 			return fmt.Errorf("join the Raft group: %w: %w", ctx.Err(), err)
 		case err.Error() != said && pause == maxJoinPause:
 			said = err.Error()
-			n.log.Info("this server is not in the Raft group yet, trying on", "err", err)
+			n.log.Info("this server is not in the Raft group yet; retrying", "err", err)
 		}
 		timer := time.NewTimer(pause)
 		select {

@@ -29,9 +29,9 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		return auto.NewGauge(prometheus.GaugeOpts{Name: "chronik_cluster_" + name, Help: help})
 	}
 	return &metrics{
-		members: gauge("members", "Nodes that gossip holds for alive, this one included. Falling: nodes died or cannot be reached."),
+		members: gauge("members", "Nodes that gossip considers alive, this one included. Falling: nodes died or cannot be reached."),
 		heartbeats: counters("heartbeats_total",
-			"Heartbeats of this broker to the controller, by outcome. Rising failed: the controller cannot be reached or does not want them.", "outcome"),
+			"Heartbeats of this broker to the controller, by outcome. Rising failed: the controller is unreachable or rejects them.", "outcome"),
 		fencings: counters("fencings_total",
 			"Brokers that this node fenced as the controller, by reason. Rising: brokers die, hang or lose their network.", "reason"),
 		controller: gauge("controller_active", "1 while this node is the controller. The sum over all nodes is 1, or 0 during an election."),
@@ -39,11 +39,11 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 			"Commands that this node proposed as the controller, by outcome. Rising failed: the Raft group has no steady leader.", "outcome"),
 		divergences: auto.NewCounter(prometheus.CounterOpts{Name: "chronik_cluster_metadata_divergences_total",
 			Help: "Brokers whose metadata differed from the others' at the same log index. Anything but 0 is a bug or a broken disk or memory."}),
-		callsInFlight: gauge("rpc_in_flight", "Private requests to other nodes that wait for their answer. Rising: a node or the network is slow."),
+		callsInFlight: gauge("rpc_in_flight", "Internal requests to other nodes that await a response. Rising: a node or the network is slow."),
 		callSeconds: auto.NewHistogramVec(prometheus.HistogramOpts{Name: "chronik_cluster_rpc_seconds",
-			Help:    "Time to the answer of a private request to another node. Rising: a node or the network is slow.",
+			Help:    "Duration of internal requests to other nodes. Rising: a node or the network is slow.",
 			Buckets: prometheus.ExponentialBuckets(0.0002, 3, 11)}, []string{"method"}),
-		callErrors: counters("rpc_errors_total", "Private requests to other nodes that failed. Rising: a node cannot be reached, or refuses.", "method"),
+		callErrors: counters("rpc_errors_total", "Failed internal requests to other nodes. Rising: a node is unreachable or rejects them.", "method"),
 		membershipMoves: counters("membership_changes_total",
 			"Changes of the Raft group that this node made as its leader: servers added, promoted and removed.", "change"),
 	}
@@ -53,7 +53,7 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 func (n *Node) showContact() {
 	promauto.With(n.o.Registerer).NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "chronik_cluster_contact_age_seconds",
-		Help: "Time since this node heard from a controller, +Inf until it has found its cluster. Above some seconds: what it says of the cluster is out of date.",
+		Help: "Time since this node heard from a controller, +Inf until it has found its cluster. Above a few seconds, its view of the cluster is stale.",
 	}, func() float64 {
 		if last := n.broker.contact.Load(); last != nil {
 			return n.o.Now().Sub(*last).Seconds()

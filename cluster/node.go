@@ -26,11 +26,11 @@ type Node struct {
 	log     *slog.Logger
 	metrics *metrics
 
-	peers    *Peers
-	gossip   *gossip
-	handlers [256]Handler
-	pledges  *pledges
-	refused  atomic.Pointer[error]
+	peers          *Peers
+	gossip         *gossip
+	handlers       [256]Handler
+	bootstrapVotes *bootstrapVotes
+	refused        atomic.Pointer[error]
 
 	calls, brokerCalls, enrolments, markers lane
 
@@ -61,7 +61,7 @@ func Open(o Options) (*Node, error) {
 	n.showContact()
 	n.controller.init(n)
 	var err error
-	if n.pledges, err = openPledges(&o); err != nil {
+	if n.bootstrapVotes, err = openBootstrapVotes(&o); err != nil {
 		return nil, err
 	}
 	n.life, n.end = context.WithCancel(context.Background())
@@ -84,7 +84,7 @@ func Open(o Options) (*Node, error) {
 	n.handlers[methodNone] = func(context.Context, []byte) ([]byte, error) { return nil, nil }
 	n.handlers[MethodPropose] = n.servePropose
 	n.handlers[MethodAddServer] = n.serveAddServer
-	n.handlers[MethodPledge] = n.servePledge
+	n.handlers[MethodPledge] = n.serveBootstrapVote
 	n.handlers[MethodOutcome] = n.serveOutcome
 	n.handlers[MethodHealth] = n.serveHealth
 	if err := n.lookAround(); err != nil {
@@ -103,8 +103,8 @@ func (n *Node) openGossip() error {
 		return fmt.Errorf("a peer address of %d bytes: want at most %d", len(self.peerAddress), maxAddress)
 	case !n.o.ClusterID.IsZero() && n.o.HasState:
 		self.standing = standingFormed
-	case n.pledges.given != nil:
-		self.standing = standingPledged
+	case n.bootstrapVotes.given != nil:
+		self.standing = standingVoted
 	}
 	var err error
 	n.gossip, err = openGossip(&n.o, self, n.metrics)

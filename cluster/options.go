@@ -132,7 +132,7 @@ func (o *Options) Validate() error {
 		_, _, err := splitHostPort(address)
 		check(err == nil, "gossip address %q: %w", address, err)
 		check(err != nil || len(o.GossipKey) > 0 || isLoopback(address),
-			"gossip on %s needs a key: without one anybody who reaches it can introduce nodes", address)
+			"gossip on %s needs a key: without one, any host that reaches it can add nodes", address)
 	}
 	if err := errors.Join(errs...); err != nil {
 		return fmt.Errorf("cluster options: %w", err)
@@ -169,7 +169,7 @@ func (o Options) withDefaults() Options {
 	if o.Fatal == nil {
 		logger := o.Logger
 		o.Fatal = func(err error) {
-			logger.Error("this node must not go on, stopping", "err", err)
+			logger.Error("this node cannot continue safely; stopping", "err", err)
 			os.Exit(1)
 		}
 	}

@@ -94,10 +94,10 @@ func (n *Node) AwaitTurn(ctx context.Context) {
 		select {
 		case <-ticker.C:
 		case <-notice.C:
-			n.log.Info("this node serves on until the cluster can do without it; a second signal ends the wait", "needed", Needed(im, n.Votes())[n.o.NodeID])
+			n.log.Info("delaying shutdown until it is safe to stop; a second signal ends the wait", "needed", Needed(im, n.Votes())[n.o.NodeID])
 			notice.Reset(turnNotice)
 		case <-ctx.Done():
-			n.log.Warn("this node stops before its turn", "needed", Needed(im, n.Votes())[n.o.NodeID])
+			n.log.Warn("stopping without a shutdown permit", "needed", Needed(im, n.Votes())[n.o.NodeID])
 			return
 		}
 	}

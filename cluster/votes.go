@@ -64,39 +64,39 @@ func (v Votes) Safe() bool {
 	return len(v.Up)-majority >= v.Wanted/2
 }
 
-// seatWait bounds how long a start waits for the vote of this node. A controller that does not hurry, as those of
+// voterWait bounds how long a start waits for the vote of this node. A controller that does not hurry, as those of
 // older releases, gives it after PromoteAfter.
-const seatWait = 20 * time.Second
+const voterWait = 20 * time.Second
 
 // AwaitSeat returns when this server votes or the group needs no vote of it. A node that comes back on an empty
 // directory is not ready before that: whoever restarts one node after the other waits for the ready one, and the next
 // stop would leave the group without a majority, for good if that node's directory is lost, too.
 func (n *Node) AwaitSeat(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, seatWait)
+	ctx, cancel := context.WithTimeout(ctx, voterWait)
 	defer cancel()
-	ticker := time.NewTicker(seatPoll)
+	ticker := time.NewTicker(voterPoll)
 	defer ticker.Stop()
 	for {
 		members, err := n.metadata().Members()
-		if err != nil || !seatDue(members, n.self) {
+		if err != nil || !promotionDue(members, n.self) {
 			return
 		}
 		select {
 		case <-ticker.C:
 		case <-ctx.Done():
-			n.log.Warn("this node has no vote in the metadata log yet, and the log lacks one: stop no other node before `chronik status --check` is content",
+			n.log.Warn("this node is not a Raft voter yet, and the quorum is one voter short: do not stop another node until `chronik status --check` passes",
 				"voters", voterIDs(members))
 			return
 		}
 	}
 }
 
-// seatPoll is how often a start looks whether this node has its vote.
-const seatPoll = 20 * time.Millisecond
+// voterPoll is how often a start looks whether this node has its vote.
+const voterPoll = 20 * time.Millisecond
 
-// seatDue tells whether a server without a vote is about to get one: a voter is missing, or this server's node votes
+// promotionDue tells whether a server without a vote is about to get one: a voter is missing, or this server's node votes
 // on a directory that it has lost. See seats.
-func seatDue(members []raftmeta.Member, self identity) bool {
+func promotionDue(members []raftmeta.Member, self identity) bool {
 	votes, due := 0, false
 	for _, m := range members {
 		switch id, err := parseServerID(m.ID); {

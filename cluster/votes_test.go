@@ -86,7 +86,7 @@ func TestSeatDue(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := seatDue(members, self); got != due {
+		if got := promotionDue(members, self); got != due {
 			t.Errorf("%s: %v, want %v", group, got, due)
 		}
 	}
@@ -111,10 +111,10 @@ func TestDisksLostOneAfterTheOther(t *testing.T) {
 			at := slices.IndexFunc(group.members, func(m raftmeta.Member) bool { return m.Voter && group.well[m.ID] })
 			return group.members[at].ID
 		}
-		s := newSeats(leader(), 5, 10*time.Second)
+		s := newVoterPolicy(leader(), 5, 10*time.Second)
 		round := func() {
 			if id := leader(); id != s.self || rapid.IntRange(0, 3).Draw(t, "new controller") == 0 {
-				s = newSeats(id, 5, 10*time.Second)
+				s = newVoterPolicy(id, 5, 10*time.Second)
 			}
 			now = now.Add(time.Second)
 			s.observe(group.members, group.well, now)

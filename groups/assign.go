@@ -51,7 +51,7 @@ const maxLevellingRounds = 16
 func assignUniformly(topics []wantedTopic, former [][]partition) [][]partition {
 	pools, load := poolsOf(topics, former), make([]int, len(former))
 	for _, p := range pools {
-		for _, s := range p.seats {
+		for _, s := range p.loads {
 			load[s.member] += s.quota
 		}
 	}
@@ -72,11 +72,11 @@ func assignUniformly(topics []wantedTopic, former [][]partition) [][]partition {
 type pool struct {
 	size  int
 	free  []partition
-	seats []*seat
+	loads []*memberLoad
 }
 
-// seat is a member's part in a pool.
-type seat struct {
+// memberLoad is a member's part in a pool.
+type memberLoad struct {
 	member int
 	kept   []partition // of its former target
 	quota  int         // how many it is to have
@@ -103,13 +103,13 @@ func poolsOf(topics []wantedTopic, former [][]partition) []*pool {
 		if p == nil {
 			p = &pool{}
 			for _, m := range t.subscribers {
-				p.seats = append(p.seats, &seat{member: m})
+				p.loads = append(p.loads, &memberLoad{member: m})
 			}
 			bySubscribers[string(key)], pools = p, append(pools, p)
 		}
 		p.add(t, had)
 	}
-	slices.SortStableFunc(pools, func(a, b *pool) int { return len(a.seats) - len(b.seats) })
+	slices.SortStableFunc(pools, func(a, b *pool) int { return len(a.loads) - len(b.loads) })
 	return pools
 }
 
@@ -119,8 +119,8 @@ func (p *pool) add(t wantedTopic, had map[partition]int) {
 		one := partition{TopicID: t.id, Partition: number}
 		m, taken := had[one]
 		if i, subscribed := slices.BinarySearch(t.subscribers, m); taken && subscribed {
-			p.seats[i].kept = append(p.seats[i].kept, one)
-			p.seats[i].quota++
+			p.loads[i].kept = append(p.loads[i].kept, one)
+			p.loads[i].quota++
 		} else {
 			p.free = append(p.free, one)
 		}
@@ -130,17 +130,17 @@ func (p *pool) add(t wantedTopic, had map[partition]int) {
 // level sets the quotas by giving one partition after the other to the member that has fewest. It reports whether
 // a quota changed.
 func (p *pool) level(load []int) (moved bool) {
-	for _, s := range p.seats {
+	for _, s := range p.loads {
 		s.load, s.given = load[s.member]-s.quota, 0
 	}
-	queue := seatQueue(slices.Clone(p.seats))
+	queue := loadQueue(slices.Clone(p.loads))
 	heap.Init(&queue)
 	for range p.size {
 		queue[0].load++
 		queue[0].given++
 		heap.Fix(&queue, 0)
 	}
-	for _, s := range p.seats {
+	for _, s := range p.loads {
 		moved = moved || s.quota != s.given
 		s.quota, load[s.member] = s.given, s.load
 	}
@@ -150,28 +150,28 @@ func (p *pool) level(load []int) (moved bool) {
 // deal fills the quotas. Partitions go by number and not by topic, so that a busy topic is spread over the members.
 func (p *pool) deal(targets [][]partition) {
 	byNumber := func(a, b partition) int { return cmp.Or(cmp.Compare(a.Partition, b.Partition), a.Compare(b)) }
-	for _, s := range p.seats {
+	for _, s := range p.loads {
 		if len(s.kept) > s.quota {
 			slices.SortFunc(s.kept, byNumber)
 			s.kept, p.free = s.kept[:s.quota], append(p.free, s.kept[s.quota:]...)
 		}
 	}
 	slices.SortFunc(p.free, byNumber)
-	for _, s := range p.seats {
+	for _, s := range p.loads {
 		lacks := s.quota - len(s.kept)
 		targets[s.member] = append(append(targets[s.member], s.kept...), p.free[:lacks]...)
 		p.free = p.free[lacks:]
 	}
 }
 
-// seatQueue is a heap with the least loaded seat on top; among equals one that would else lose a partition.
-type seatQueue []*seat
+// loadQueue is a heap with the least loaded seat on top; among equals one that would else lose a partition.
+type loadQueue []*memberLoad
 
-func (q seatQueue) Less(i, j int) bool {
+func (q loadQueue) Less(i, j int) bool {
 	a, b := q[i], q[j]
 	return cmp.Or(a.load-b.load, (a.given-a.quota)-(b.given-b.quota), a.member-b.member) < 0
 }
-func (q seatQueue) Len() int      { return len(q) }
-func (q seatQueue) Swap(i, j int) { q[i], q[j] = q[j], q[i] }
-func (q seatQueue) Push(any)      { panic("the seats of a pool are fixed") }
-func (q seatQueue) Pop() any      { panic("the seats of a pool are fixed") }
+func (q loadQueue) Len() int      { return len(q) }
+func (q loadQueue) Swap(i, j int) { q[i], q[j] = q[j], q[i] }
+func (q loadQueue) Push(any)      { panic("the seats of a pool are fixed") }
+func (q loadQueue) Pop() any      { panic("the seats of a pool are fixed") }

@@ -20,7 +20,7 @@ func (g *group) upgrade(now time.Time, around surroundings, fx *effects) error {
 	switch {
 	case len(g.members) == 0:
 	case g.protocolType != consumerProtocolType:
-		return refuse(kerr.GroupIDNotFound, "the group has classic members that are no consumers: choose another group id")
+		return refuse(kerr.GroupIDNotFound, "the group has classic members that are not consumers: choose another group id")
 	case !around.config.Upgrade:
 		return refuse(kerr.GroupIDNotFound, "the group has classic members, and group.consumer.migration.policy allows no upgrade: stop them first")
 	case len(g.members) > around.config.MaxSize:
@@ -126,7 +126,7 @@ func (c *consumerGroup) decodeAssignment(raw []byte, protocol string) (assigned 
 	case a.ReadFrom(raw) != nil:
 		return nil, errors.New("malformed consumer assignment")
 	case len(a.UserData) > 0 && !slices.Contains(stockAssignors, protocol):
-		return nil, errors.New("their assignor hands out data of its own")
+		return nil, errors.New("their assignor uses its own user data")
 	}
 	for _, t := range a.Topics {
 		assigned = c.appendNamed(assigned, t.Topic, t.Partitions)

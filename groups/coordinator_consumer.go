@@ -100,7 +100,7 @@ func (r *ConsumerHeartbeatRequest) check(assignors []string) error {
 	case blank(&r.MemberID) && (r.Version >= 1 || r.Epoch != joinEpoch):
 		return refuse(kerr.InvalidRequest, "the member id cannot be empty")
 	case r.Epoch < awayEpoch:
-		return refuse(kerr.InvalidRequest, "%d is no member epoch", r.Epoch)
+		return refuse(kerr.InvalidRequest, "invalid member epoch %d", r.Epoch)
 	case r.Epoch == awayEpoch && r.InstanceID == nil:
 		return refuse(kerr.InvalidRequest, "only a member with an instance id can leave for a while")
 	case r.Epoch == joinEpoch && (!r.full() || len(r.Owned) > 0):

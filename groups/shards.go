@@ -55,7 +55,7 @@ func (c *Coordinator) SetShards(owned map[int32]int32) {
 	if changed == 0 {
 		return
 	}
-	c.opts.Logger.Info("group shards changed hands", "changed", changed, "owned", len(owned), "dropped_groups", groups)
+	c.opts.Logger.Info("group shards moved between coordinators", "changed", changed, "owned", len(owned), "dropped_groups", groups)
 	c.metrics.shards.Set(float64(len(owned)))
 	select {
 	case c.gained <- struct{}{}:
@@ -112,7 +112,7 @@ func (c *Coordinator) drop(e *entry, err error) {
 	var fx effects
 	e.mu.Lock()
 	if !e.gone {
-		e.shard.doubt(e, e.g.inDoubt())
+		e.shard.markUncertain(e, e.g.inDoubt())
 		c.evictLocked(e)
 		e.g.close(c.opts.Now(), err, &fx)
 	}
@@ -120,10 +120,10 @@ func (c *Coordinator) drop(e *entry, err error) {
 	fx.deliver()
 }
 
-// doubt notes that a save of this generation, unless 0, may still reach the Store while its epoch lasts.
+// markUncertain notes that a save of this generation, unless 0, may still reach the Store while its epoch lasts.
 // The group, once restored, saves nothing of that generation or an older one: the Store keeps the higher
 // generation, so a latecomer then comes to nothing, and a generation has one assignment (I44).
-func (s *shard) doubt(e *entry, generation int32) {
+func (s *shard) markUncertain(e *entry, generation int32) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if generation == 0 || s.epoch != e.tenure.epoch {

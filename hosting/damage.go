@@ -55,6 +55,6 @@ func (r *reconciler) reportDamage(ctx context.Context, h *Partition) {
 	})
 	var rejected raftmeta.Rejection
 	if err != nil && !errors.As(err, &rejected) && ctx.Err() == nil {
-		r.logger.Warn("a damaged replica could not be reported and will be again", "topic", t.Name, "partition", h.Key.Number, "err", err)
+		r.logger.Warn("failed to report corrupt replica; will retry", "topic", t.Name, "partition", h.Key.Number, "err", err)
 	}
 }

@@ -1,22 +1,22 @@
-// Package hosting makes this node hold the replicas that the metadata give it: it opens and removes their logs, makes leaders and
-// followers of them, copies what they follow from the brokers that lead, proposes who is in sync, and has damaged replicas copied anew.
+// Package hosting reconciles this node's replicas with the metadata. It opens and removes their logs, makes them
+// leaders or followers, replicates from other brokers, proposes ISR changes, and rebuilds corrupt replicas.
 //
 // # Invariants
 //
-//   - The reconciler alone changes which replicas there are and what role they have. Everybody else looks them up.
-//   - It acts on the difference between the newest metadata and the node, never on events: to do it twice changes nothing.
-//   - A replica is removed only because the metadata say that it lives elsewhere or that its topic was deleted. That they do not
-//     name it is no reason (replication.md 13.4).
+//   - Only the reconciler changes the set of replicas and their roles.
+//   - It acts on the difference between the newest metadata and the node, never on events, so it is idempotent.
+//   - It removes a replica only if the metadata assigns it elsewhere or marks its topic as deleted, never because the
+//     metadata does not mention it (replication.md 13.4).
 //
 // # Goroutines
 //
-// Run has one each for the reconciler, the in-sync sets, the watch over damage and that over the contact with the controller, and one
-// for every stream of fetches. All end with its context.
+// Run starts one each for the reconciler, ISR changes, corruption reports and the contact with the controller, and one
+// per fetch stream. All end with its context.
 //
 // # Locks
 //
-// reconciler.mu is held while the node is brought up to date, disk and all. Below it come fetchers.mu, replicaSet.mu, Losses.mu and
-// isrKeeper.mu, none of which is held while another is taken.
+// reconciler.mu is held for a whole reconciliation, including disk I/O. Below it come fetchers.mu, replicaSet.mu,
+// Losses.mu and isrKeeper.mu, which are never nested.
 package hosting
 
 import (
@@ -156,9 +156,9 @@ func (h *Host) Suspects() (all bool, list []raftmeta.TopicPartition, err error) 
 		list = append(list, raftmeta.TopicPartition{TopicID: key.Topic, Partition: key.Number})
 	}
 	if n := len(list); n > 0 {
-		h.logger.Warn("replicas may lack acknowledged records after the last stop and catch up before they count", "replicas", n)
+		h.logger.Warn("replicas may lack acknowledged records after the last shutdown, and must catch up before they can lead", "replicas", n)
 	}
-	return h.reconciler.doubt != "", list, h.losses.save()
+	return h.reconciler.suspectReason != "", list, h.losses.save()
 }
 
 // mayLack tells whether a replica may lack records that were acknowledged before the last stop: it has lost some, its log says

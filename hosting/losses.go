@@ -68,10 +68,10 @@ func OpenLosses(fsys vfs.FS, dataDir string, logger *slog.Logger) (*Losses, erro
 		s.of[Key{topic, list[i].Partition}] = list[i]
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%s, which lists the partitions that lack records, cannot be read: %w: mend it, or remove it if you know them", s.path, err)
+		return nil, fmt.Errorf("%s, which lists the partitions that lack records, cannot be read: %w: repair it, or remove it if you know which they are", s.path, err)
 	}
 	if n := len(s.served()); n > 0 {
-		logger.Warn("partitions lack records that no replica had: remove the file that lists them once you have seen to it", "partitions", n, "file", s.path)
+		logger.Warn("partitions lack records that no replica had: remove the file that lists them to accept the loss", "partitions", n, "file", s.path)
 	}
 	return s, nil
 }

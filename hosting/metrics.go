@@ -17,17 +17,17 @@ func (h *Host) register(registerer prometheus.Registerer) {
 	}, func() float64 { return float64(len(h.Lost())) })
 	factory.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "chronik_broker_damaged_partitions",
-		Help: "Replicas on this node that are damaged or cannot be opened. Above 0 for minutes: no other replica can replace them.",
+		Help: "Replicas on this node that are corrupt or cannot be opened. Above 0 for minutes: no other replica can replace them.",
 	}, func() float64 { return float64(h.replicas.damaged()) })
 	follows := func(of func(streams, partitions int) int) func() float64 {
 		return func() float64 { return float64(of(h.fetchers.count())) }
 	}
 	factory.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "chronik_broker_fetch_streams",
-		Help: "Brokers that this node copies partitions from.",
+		Help: "Brokers that this node replicates from.",
 	}, follows(func(streams, _ int) int { return streams }))
 	factory.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "chronik_broker_followed_partitions",
-		Help: "Replicas on this node that copy from a leader elsewhere.",
+		Help: "Follower replicas on this node.",
 	}, follows(func(_, partitions int) int { return partitions }))
 }

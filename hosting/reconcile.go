@@ -33,9 +33,9 @@ type reconciler struct {
 	tasks     *tasks.Group
 	sub       *raftmeta.Subscription
 
-	doubt   string        // why the directory of the logs may lack records; empty if it is the one that this node had
-	indexes Indexes       // there from begin on
-	current chan struct{} // closed when this node has applied all that was committed before its start
+	suspectReason string        // why the directory of the logs may lack records; empty if it is the one that this node had
+	indexes       Indexes       // there from begin on
+	current       chan struct{} // closed when this node has applied all that was committed before its start
 
 	mu    sync.Mutex // held while the node is brought up to date, by whoever does it
 	trust bool       // what was applied to a replica still holds; guarded by mu
@@ -51,7 +51,7 @@ const parallelOpens = 16
 // the directories by now; a node that made itself match them would throw away what it holds (I25).
 func (r *reconciler) begin(indexes Indexes) {
 	r.indexes = indexes
-	r.doubtLogs()
+	r.checkLogDir()
 	close(r.current)
 	r.catchUp() // opens the logs; roles wait for the registration
 }
@@ -271,7 +271,7 @@ func (r *reconciler) replace(img *raftmeta.Image, t *raftmeta.Topic, damaged *Pa
 	if err := r.logs.SetAside(damaged.Replica.Log()); err != nil {
 		return err
 	}
-	r.logger.Warn("a damaged replica is copied anew from its leader, what was damaged is set aside", "topic", t.Name, "partition", damaged.Key.Number)
+	r.logger.Warn("rebuilding a corrupt replica from its leader; the corrupt files are moved aside", "topic", t.Name, "partition", damaged.Key.Number)
 	return r.partition(img, t, damaged.Key, cfg)
 }
 
@@ -380,6 +380,6 @@ func (r *reconciler) confirm(id uuid.ID) {
 	defer cancel()
 	_, err := r.meta.Propose(ctx, &raftmeta.ConfirmDeletion{ID: id, Broker: r.id})
 	if err != nil && !errors.Is(err, raftmeta.ErrUnknownTopic) {
-		r.logger.Warn("a deletion could not be confirmed and will be at the next start", "id", id, "err", err)
+		r.logger.Warn("failed to confirm a deletion; will retry at the next start", "id", id, "err", err)
 	}
 }

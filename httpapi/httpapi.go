@@ -1,8 +1,8 @@
-// Package httpapi is the node's HTTP face: health for orchestrators, metrics for Prometheus, and the
-// state of Raft, the cluster, topics, groups and transactions for people and scripts. It only reads, and only what Source tells; but operators change tenants.
-// Every other path is the search API's.
+// Package httpapi serves a node's HTTP routes: health checks, Prometheus metrics, and the state of Raft, the cluster,
+// topics, groups and transactions, which it reads from a Source. Only the tenant routes change anything. Every other
+// path goes to the search API.
 //
-// Answers are JSON with fields in snake case; an error is {"error": "what is wrong"} with a fitting status.
+// Responses are JSON with snake_case fields. An error is {"error": "…"} with a matching status.
 package httpapi
 
 import (
@@ -306,7 +306,7 @@ func whenReady(health Health, h http.HandlerFunc) http.HandlerFunc {
 func (s *server) whenAdmitted(one route) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if one.scope == OfTenants && r.Method != http.MethodGet && fromElsewhere(r) {
-			fail(w, http.StatusForbidden, "a page of another site asks for a change")
+			fail(w, http.StatusForbidden, "cross-origin requests cannot make changes")
 			return
 		}
 		tenant, status, why := s.Admit(r, one.scope)

@@ -1,4 +1,4 @@
-// Package index answers searches. Any node may be asked: it parses the request, chooses for every partition a replica that
-// has it indexed, sends each node one request for all of its partitions, merges what they find, and reads the records that
-// won from the logs. An answer is right, or it says which partitions are incomplete and why.
+// Package index is the distributed search engine. Any node can coordinate a search: it parses the request, picks an
+// indexed replica of each partition, sends one request to each node, merges the results, and reads the top records from
+// the logs. A result is complete, or it says which partitions are not and why.
 package index

@@ -34,13 +34,13 @@ func newMetrics(r prometheus.Registerer) *metrics {
 		queries: f.NewCounterVec(prometheus.CounterOpts{
 			Name: "chronik_search_queries_total", Help: "Searches that came to this node, by kind and outcome: ok, partial, refused, busy, failed.",
 		}, []string{"op", "code"}),
-		seconds:  f.NewHistogramVec(histogram("query_seconds", "Time of a search, from its arrival to its answer, all nodes included."), []string{"op"}),
+		seconds:  f.NewHistogramVec(histogram("query_seconds", "Time of a search, from its arrival to its response, all nodes included."), []string{"op"}),
 		visited:  counter("chunks_visited", "Index chunks that searches looked at on this node."),
 		pruned:   counter("chunks_pruned", "Index chunks that searches left out, as their offsets and times showed that nothing there could match."),
 		stale:    counter("stale_hits_total", "Hits whose records were gone from the log. Rising: the index learns of deletions too late."),
-		partial:  counter("partial_total", "Answers with partitions missing or incomplete. Rising: indexes are behind, being rebuilt, or nodes are down."),
-		hedged:   counter("hedged_total", "Questions to a second replica while the first was still silent. Rising: a node hangs, its link is cut, or searches are slow."),
-		rejected: f.NewCounterVec(prometheus.CounterOpts{Name: "chronik_search_rejected_total", Help: "Searches that this node refused to run, by the setting that bounds them."}, []string{"limit"}),
+		partial:  counter("partial_total", "Responses with missing or incomplete partitions. Rising: indexes are behind, being rebuilt, or nodes are down."),
+		hedged:   counter("hedged_total", "Hedged requests to a second replica because the first had not responded. Rising: a node hangs, its link is cut, or searches are slow."),
+		rejected: f.NewCounterVec(prometheus.CounterOpts{Name: "chronik_search_rejected_total", Help: "Searches that this node rejected, by the config that limits them."}, []string{"limit"}),
 		fetched:  f.NewHistogram(histogram("fetch_seconds", "Time to read the records of a page from the logs.")),
 		waited:   f.NewHistogram(histogram("wait_seconds", "Time that searches waited for records to be indexed, as they asked to.")),
 	}

@@ -202,7 +202,7 @@ func (op *produceOp) validate(records []byte, rules record.Rules) (valid record.
 
 // refuse answers a partition with err.
 func (op *produceOp) refuse(p *producedPart, err error) {
-	p.code, p.appendTime = op.api.codeOf(inTermsOf(op.r, err)), record.NoTimestamp
+	p.code, p.appendTime = op.api.codeOf(errorForVersion(op.r, err)), record.NoTimestamp
 	p.refused = &producedError{message: err.Error()}
 	var invalid *record.ProduceError
 	if errors.As(err, &invalid) && op.r.Reserve(entryBytes*int64(len(invalid.RecordErrors))) == nil {

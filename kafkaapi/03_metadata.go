@@ -38,7 +38,7 @@ func (a *API) metadata(r *wire.Request) {
 		r.Reset(errOutOfTouch)
 		return
 	}
-	a.vitals.await(r.Context())
+	a.livenessProbes.await(r.Context())
 	resp := kmsg.NewMetadataResponse()
 	who := a.caller(r)
 	topics := a.metadataTopics(r, who, req)

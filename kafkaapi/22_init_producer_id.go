@@ -24,7 +24,7 @@ func (a *API) initProducerID(r *wire.Request) {
 	if err != nil {
 		p = raftmeta.NoProducer
 	}
-	resp.ErrorCode, resp.ProducerID, resp.ProducerEpoch = a.codeOf(inTermsOf(r, err)), p.ID, p.Epoch
+	resp.ErrorCode, resp.ProducerID, resp.ProducerEpoch = a.codeOf(errorForVersion(r, err)), p.ID, p.Epoch
 	r.Reply(&resp)
 }
 

@@ -78,7 +78,7 @@ func (a *API) addToTxn(ctx context.Context, r *wire.Request, who caller, asked *
 	for _, t := range asked.Topics {
 		topic := kmsg.AddPartitionsToTxnResponseTransactionTopic{Topic: t.Topic}
 		for _, number := range t.Partitions {
-			code := a.codeOf(inTermsOf(r, cmp.Or(errs[0], all)))
+			code := a.codeOf(errorForVersion(r, cmp.Or(errs[0], all)))
 			topic.Partitions, errs = append(topic.Partitions, kmsg.AddPartitionsToTxnResponseTransactionTopicPartition{Partition: number, ErrorCode: code}), errs[1:]
 		}
 		out.Topics = append(out.Topics, topic)

@@ -21,6 +21,6 @@ func (a *API) addOffsetsToTxn(r *wire.Request) {
 	if err == nil {
 		err = a.txns.Enrol(ctx, w.Key, w.Producer, nil, []string{req.Group})
 	}
-	resp.ErrorCode = a.codeOf(inTermsOf(r, err))
+	resp.ErrorCode = a.codeOf(errorForVersion(r, err))
 	r.Reply(&resp)
 }

@@ -20,6 +20,6 @@ func (a *API) endTxn(r *wire.Request) {
 		w.Implicit = req.Version >= 5
 		next, err = a.txns.End(ctx, w, req.Commit)
 	}
-	resp.ErrorCode, resp.ProducerID, resp.ProducerEpoch = a.codeOf(inTermsOf(r, err)), next.ID, next.Epoch
+	resp.ErrorCode, resp.ProducerID, resp.ProducerEpoch = a.codeOf(errorForVersion(r, err)), next.ID, next.Epoch
 	r.Reply(&resp)
 }

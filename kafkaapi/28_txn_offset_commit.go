@@ -29,7 +29,7 @@ func (a *API) txnOffsetCommit(r *wire.Request) {
 	}
 	commit := groups.CommitRequest{
 		Tenant: who.tenant, Group: req.Group, MemberID: req.MemberID, InstanceID: deref(req.InstanceID), Generation: req.Generation, Retention: -1,
-		Version: 9, // of OffsetCommit, whose errors v6 has; inTermsOf translates them for older ones
+		Version: 9, // of OffsetCommit, whose errors v6 has; errorForVersion translates them for older ones
 		Stage: func(ctx context.Context, judged raftmeta.CommitOffsets) ([]error, error) {
 			return a.txns.Stage(ctx, w, judged)
 		},
@@ -54,7 +54,7 @@ func (a *API) txnOffsetCommit(r *wire.Request) {
 	ctx, cancel := a.bounded(r, 0)
 	defer cancel()
 	for i, err := range a.groups.Commit(ctx, commit).Errs {
-		*codes[i] = a.codeOf(inTermsOf(r, err))
+		*codes[i] = a.codeOf(errorForVersion(r, err))
 	}
 	r.Reply(&resp)
 }

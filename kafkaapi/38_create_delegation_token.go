@@ -55,11 +55,11 @@ func (a *API) mayHaveToken(r *wire.Request, owner string, renewers []kmsg.Create
 	case !isUser || name == "":
 		return refuse(kerr.InvalidPrincipalType, "only users have tokens")
 	case strings.HasPrefix(name, "@"):
-		return refuse(kerr.DelegationTokenAuthorizationFailed, "this is nobody who could log in: say for whom the token is to be")
+		return refuse(kerr.DelegationTokenAuthorizationFailed, "the caller is not a user that can authenticate: name the token's owner")
 	case owner == r.Session.Principal:
 		return nil
 	case a.isSuperUser(who.tenant, name) && !who.Super(), !who.May(auth.CreateTokens, auth.User, owner):
-		return refuse(kerr.DelegationTokenAuthorizationFailed, "this needs the right CREATE_TOKENS on the user")
+		return refuse(kerr.DelegationTokenAuthorizationFailed, "this needs the CREATE_TOKENS permission on the user")
 	}
 	return nil
 }

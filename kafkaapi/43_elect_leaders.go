@@ -106,7 +106,7 @@ func (a *API) electLeader(ctx context.Context, who caller, name string, number i
 	result, err := a.meta.Propose(ctx, &raftmeta.ElectLeader{TopicID: topic.ID, Partition: number, Unclean: unclean})
 	switch {
 	case err == nil && unclean:
-		a.logger.Warn("a leader was elected uncleanly on request: records that only others held are lost", "topic", name, "partition", number, "leader", result.Partition.Leader)
+		a.logger.Warn("a leader was elected uncleanly on request: records that it lacks are lost", "topic", name, "partition", number, "leader", result.Partition.Leader)
 	case err == nil:
 		a.logger.Info("a leader was elected on request", "topic", name, "partition", number, "leader", result.Partition.Leader)
 	case errors.Is(err, raftmeta.ErrNoCandidate) && unclean:

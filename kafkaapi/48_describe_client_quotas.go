@@ -81,7 +81,7 @@ func quotaFilterOf(req *kmsg.DescribeClientQuotasRequest) (*quotaFilter, error) 
 		case c.EntityType == "":
 			return nil, refuse(kerr.InvalidRequest, "a component of the filter has no entity type")
 		case !known:
-			return nil, refuse(kerr.UnsupportedVersion, fmt.Sprintf("%q is no entity type: there are user, client-id and ip", c.EntityType))
+			return nil, refuse(kerr.UnsupportedVersion, fmt.Sprintf("unknown entity type %q; valid types: user, client-id, ip", c.EntityType))
 		case f.wanted[c.EntityType] != nil:
 			return nil, refuse(kerr.InvalidRequest, "the filter names "+c.EntityType+" more than once")
 		case c.MatchType < 0 || c.MatchType > kmsg.QuotasMatchTypeAny:

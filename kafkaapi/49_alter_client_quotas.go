@@ -75,7 +75,7 @@ func quotaChange(tenant string, entry *kmsg.AlterClientQuotasRequestEntry) (chan
 			}
 		}
 		if slices.ContainsFunc(change.Limits, func(l raftmeta.QuotaLimit) bool { return l.Key == key }) {
-			return change, refuse(kerr.InvalidRequest, op.Key+" stands there twice")
+			return change, refuse(kerr.InvalidRequest, op.Key+" is given twice")
 		}
 		if ok { // nobody has one of a kind that is not there
 			change.Limits = append(change.Limits, limit)
@@ -92,9 +92,9 @@ func quotaEntity(tenant string, parts []kmsg.AlterClientQuotasRequestEntryEntity
 		part, known := partOf(&e, given.Type)
 		switch {
 		case !known:
-			return e, refuse(kerr.InvalidRequest, fmt.Sprintf("%q is no entity type: there are user, client-id and ip", given.Type))
+			return e, refuse(kerr.InvalidRequest, fmt.Sprintf("unknown entity type %q; valid types: user, client-id, ip", given.Type))
 		case part.Given:
-			return e, refuse(kerr.InvalidRequest, given.Type+" stands there twice")
+			return e, refuse(kerr.InvalidRequest, given.Type+" is given twice")
 		case given.Name != nil && *given.Name == "":
 			return e, refuse(kerr.InvalidRequest, "a "+given.Type+" has a name, or null for the default")
 		}
@@ -106,7 +106,7 @@ func quotaEntity(tenant string, parts []kmsg.AlterClientQuotasRequestEntryEntity
 	case client == e.IP.Given:
 		return e, refuse(kerr.InvalidRequest, "a quota is for a user, a client id, or both; or for an address")
 	case e.IP.Name != "" && !isAddress:
-		return e, refuse(kerr.InvalidRequest, fmt.Sprintf("%q is no address: names of hosts are not looked up", e.IP.Name))
+		return e, refuse(kerr.InvalidRequest, fmt.Sprintf("%q is not an IP address; host names are not resolved", e.IP.Name))
 	case e.IP.Given && tenant != "": // it is judged before anybody knows the tenant
 		return e, refuse(kerr.ClusterAuthorizationFailed, "quotas of addresses are for the whole cluster")
 	}

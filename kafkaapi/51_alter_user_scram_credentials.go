@@ -30,7 +30,7 @@ func (a *API) alterUserScramCredentials(r *wire.Request) {
 	work.SetLimit(concurrentProposals)
 	for _, change := range changes {
 		if change.err == nil && !who.Super() && a.isSuperUser(who.tenant, change.command.Name) {
-			change.fail(kerr.ClusterAuthorizationFailed, "only super users change the password of one")
+			change.fail(kerr.ClusterAuthorizationFailed, "only a super user may change a super user's password")
 		}
 		if change.err != nil {
 			continue
@@ -145,7 +145,7 @@ func (c *userChange) put(u *kmsg.AlterUserSCRAMCredentialsRequestUpsertion) {
 	})
 	switch {
 	case keepOld > uint64(maxKeepOld.Milliseconds()):
-		c.fail(kerr.InvalidRequest, fmt.Sprintf("the old password can count for %v more at most", maxKeepOld))
+		c.fail(kerr.InvalidRequest, fmt.Sprintf("the old password can stay valid for at most %v", maxKeepOld))
 		return
 	case u.Iterations < auth.LeastIterations || u.Iterations > auth.MostIterations:
 		c.fail(kerr.UnacceptableCredential, fmt.Sprintf("%d iterations: want %d to %d", u.Iterations, auth.LeastIterations, auth.MostIterations))

@@ -24,9 +24,9 @@ func (a *API) caller(r *wire.Request) caller {
 
 // What is refused. Rights come before existence: who may not know of a topic hears the same whether there is one or not.
 var (
-	errTopicForbidden   = refuse(kerr.TopicAuthorizationFailed, "this needs a right on the topic that you do not have")
-	errGroupForbidden   = refuse(kerr.GroupAuthorizationFailed, "this needs a right on the group that you do not have")
-	errClusterForbidden = refuse(kerr.ClusterAuthorizationFailed, "this needs a right on the cluster that you do not have")
+	errTopicForbidden   = refuse(kerr.TopicAuthorizationFailed, "not authorized for this operation on the topic")
+	errGroupForbidden   = refuse(kerr.GroupAuthorizationFailed, "not authorized for this operation on the group")
+	errClusterForbidden = refuse(kerr.ClusterAuthorizationFailed, "not authorized for this operation on the cluster")
 )
 
 // resolve finds the topic of a request if the caller may do o to it.

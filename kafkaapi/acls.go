@@ -18,7 +18,7 @@ import (
 func checkACL(a *raftmeta.ACL) error {
 	kind, name, typed := auth.Kind(a.Resource), "", false
 	if _, name, typed = strings.Cut(a.Principal, ":"); !typed || name == "" {
-		return refuse(kerr.InvalidRequest, fmt.Sprintf("%q is no principal: want User:NAME", a.Principal))
+		return refuse(kerr.InvalidRequest, fmt.Sprintf("invalid principal %q: want User:NAME", a.Principal))
 	}
 	_, hostErr := netip.ParseAddr(a.Host)
 	_, means := rights.RuleOf(a)
@@ -32,7 +32,7 @@ func checkACL(a *raftmeta.ACL) error {
 	case kind == auth.Cluster && a.Name != auth.TheCluster:
 		return refuse(kerr.InvalidRequest, fmt.Sprintf("the cluster is called %s, not %q", auth.TheCluster, a.Name))
 	case a.Host != auth.AnyHost && hostErr != nil:
-		return refuse(kerr.InvalidRequest, fmt.Sprintf("%q is no address: names of hosts are not looked up", a.Host))
+		return refuse(kerr.InvalidRequest, fmt.Sprintf("%q is not an IP address; host names are not resolved", a.Host))
 	}
 	return nil
 }

@@ -1,15 +1,14 @@
-// Package kafkaapi answers the requests of Kafka clients, and the fetches of other brokers. It holds one numbered file for each API,
-// so that the directory listing is the coverage map. Handlers are thin: they decode, look up, call, encode. What decides anything
-// lives in a package of its own.
+// Package kafkaapi serves the requests of Kafka clients and the fetches of other brokers. Each API has one numbered
+// file, so the directory listing shows the coverage. Handlers are thin: they decode, look up, call and encode, and
+// leave decisions to other packages.
 //
 // To add an API, write its numbered file and its lines in List and in footprints.
 //
-// A handler holds up its connection until it returns. One that waits for news, a fetch or a join, therefore leaves a record of itself
-// where the news will come, and returns; one that waits for a disk says so in List.
-// Who may do what is asked at one place for each API: in List before the handler begins, or in the handler for each thing that a request
-// names, which List says, too.
+// A handler blocks its connection until it returns. One that waits for an event, such as a fetch or a join, registers a
+// waiter and returns. One that waits for the disk declares that in List. Each API is authorized in one place, which
+// List names: before the handler, or in the handler for each resource of the request.
 //
-// Errors become Kafka's codes in one place, errors.go.
+// errors.go maps all errors to Kafka's codes.
 package kafkaapi
 
 import (
@@ -103,16 +102,16 @@ type API struct {
 	owners  *groups.Ownership
 	txns    *txn.Coordinator
 
-	memory       *budget.Pool // nil for no limit
-	sessions     *fetchSessions
-	peerSessions *fetchSessions
-	sending      pace.Flow // of what is sent from here to throttled replicas
-	producerIDs  *producerIDs
-	vitals       *vitals // of the other brokers
-	logins       *logins
-	polls        *deadline.Queue // of parked fetches
-	deadlines    *deadline.Queue
-	tasks        *tasks.Group
+	memory         *budget.Pool // nil for no limit
+	sessions       *fetchSessions
+	peerSessions   *fetchSessions
+	sending        pace.Flow // of what is sent from here to throttled replicas
+	producerIDs    *producerIDs
+	livenessProbes *livenessProbes // of the other brokers
+	logins         *logins
+	polls          *deadline.Queue // of parked fetches
+	deadlines      *deadline.Queue
+	tasks          *tasks.Group
 
 	now       func() time.Time
 	logger    *slog.Logger
@@ -144,8 +143,8 @@ func New(life context.Context, o Options) *API {
 	}
 	a.logins = newLogins(o.Now, o.Logger, o.Settings.Broker().Tokens, o.Registerer)
 	a.producerIDs = newProducerIDs(a.reserveProducerIDs)
-	a.vitals = &vitals{
-		nodeID: o.NodeID, meta: o.Meta, link: o.Cluster.Peers().Link, tasks: o.Tasks, now: o.Now, life: life, of: map[int32]*vital{},
+	a.livenessProbes = &livenessProbes{
+		nodeID: o.NodeID, meta: o.Meta, link: o.Cluster.Peers().Link, tasks: o.Tasks, now: o.Now, life: life, of: map[int32]*livenessProbe{},
 	}
 	a.metrics = newMetrics(o.Registerer, a)
 	return a
@@ -163,7 +162,7 @@ func (a *API) Run(ctx context.Context) error {
 func (a *API) EndPolls() { a.polls.Expire() }
 
 // Close ends the connections to other brokers, after life and all tasks have ended.
-func (a *API) Close() { a.vitals.close() }
+func (a *API) Close() { a.livenessProbes.close() }
 
 // bounded is the context of a request that waits for something: it ends with the connection, after
 // timeoutMillis if that is positive, and after defaultWait in any case.

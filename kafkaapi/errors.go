@@ -83,7 +83,7 @@ var codes = []struct {
 	{raftmeta.ErrTenantFull, kerr.PolicyViolation},
 	{raftmeta.ErrDerivedOtherwise, kerr.UnacceptableCredential},
 	{raftmeta.ErrUnknownProducer, kerr.InvalidProducerIDMapping},
-	{raftmeta.ErrProducerFenced, kerr.ProducerFenced},    // older versions: see inTermsOf
+	{raftmeta.ErrProducerFenced, kerr.ProducerFenced},    // older versions: see errorForVersion
 	{raftmeta.ErrNotEnrolled, kerr.TransactionAbortable}, // the same
 	{raftmeta.ErrTxnEnding, kerr.ConcurrentTransactions},
 	{raftmeta.ErrTxnState, kerr.InvalidTxnState},

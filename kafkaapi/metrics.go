@@ -32,14 +32,14 @@ func newMetrics(reg prometheus.Registerer, a *API) *metrics {
 			Name: "chronik_broker_produced_records_total", Help: "Records appended for clients.",
 		}),
 		fetchedBytes: factory.NewCounter(prometheus.CounterOpts{
-			Name: "chronik_broker_fetched_bytes_total", Help: "Bytes of record batches answered to clients.",
+			Name: "chronik_broker_fetched_bytes_total", Help: "Bytes of record batches sent to clients.",
 		}),
 	}
 	m.ofTenants.produced = factory.NewCounterVec(prometheus.CounterOpts{
 		Name: "chronik_tenant_produced_bytes_total", Help: "Bytes of record batches appended for clients of a tenant other than the default one.",
 	}, []string{"tenant"})
 	m.ofTenants.fetched = factory.NewCounterVec(prometheus.CounterOpts{
-		Name: "chronik_tenant_fetched_bytes_total", Help: "Bytes of record batches answered to clients of a tenant other than the default one.",
+		Name: "chronik_tenant_fetched_bytes_total", Help: "Bytes of record batches sent to clients of a tenant other than the default one.",
 	}, []string{"tenant"})
 	return m
 }

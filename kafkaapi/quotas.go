@@ -115,7 +115,7 @@ func (m mutations) once() func(partitions int) error {
 	}
 }
 
-var errTooManyMutations = refuse(kerr.ThrottlingQuotaExceeded, "the quota controller_mutation_rate is used up for now: try again after the throttle time of this answer")
+var errTooManyMutations = refuse(kerr.ThrottlingQuotaExceeded, "the quota controller_mutation_rate is used up for now: try again after the throttle time in this response")
 
 // holdMutations has the caller wait until all that was added has come due, before it is answered.
 func (a *API) holdMutations(r *wire.Request, m mutations) {

@@ -33,9 +33,9 @@ func (a *API) judgeSecurity(img *raftmeta.Image, who caller, broker string, chan
 	case mode == "" || mode == config.SecurityOpen:
 		return nil
 	case img.FeatureLevel() < raftmeta.SecurityLevel:
-		return refuse(kerr.InvalidConfig, "brokers of an older release would let everybody in: when all run this one, run `chronik cluster upgrade`")
+		return refuse(kerr.InvalidConfig, "brokers of an older release would not enforce ACLs: when all run this one, run `chronik cluster upgrade`")
 	case mode == config.SecurityEnforcing && !a.someoneIsSuper(img, after):
-		return refuse(kerr.InvalidConfig, "nobody could take it back, for no super user can log in: `chronik user create NAME --super` makes one")
+		return refuse(kerr.InvalidConfig, "this could not be undone, because no super user can authenticate: create one with `chronik user create NAME --super`")
 	}
 	return nil
 }

@@ -13,7 +13,7 @@ import (
 )
 
 var (
-	errTxnForbidden   = refuse(kerr.TransactionalIDAuthorizationFailed, "this needs a right on the transactional id that you do not have")
+	errTxnForbidden   = refuse(kerr.TransactionalIDAuthorizationFailed, "not authorized for this operation on the transactional id")
 	errNamelessTxn    = refuse(kerr.InvalidRequest, "the transactional id is empty")
 	errNoTransactions = refuse(kerr.UnsupportedVersion, "transactions need a higher feature level: upgrade all nodes, then run chronik cluster upgrade")
 )
@@ -52,8 +52,8 @@ var (
 	knowsAbortable = map[kmsg.Key]int16{kmsg.Produce: 11, kmsg.AddPartitionsToTxn: 5, kmsg.TxnOffsetCommit: 4}
 )
 
-// inTermsOf gives an error about a transaction the code that the sender of r knows for it.
-func inTermsOf(r *wire.Request, err error) error {
+// errorForVersion gives an error about a transaction the code that the sender of r knows for it.
+func errorForVersion(r *wire.Request, err error) error {
 	key := kmsg.Key(r.Key)
 	knows := func(since map[kmsg.Key]int16) bool {
 		first, ever := since[key]

@@ -210,7 +210,7 @@ func (f *Fetcher) take(r *Replica, got *Got) {
 	switch {
 	case errors.Is(err, log.ErrOffsetOutOfRange) && r.restarts(&got.Answer):
 		if err = r.Restart(got.Answer); err == nil {
-			f.logger.Warn("a replica begins anew at the leader's log start: retention has overtaken it", "log", r.log.Ident().String(), "start", got.Start, "had", got.From)
+			f.logger.Warn("restarting a replica at the leader's log start offset, because retention has passed its end", "log", r.log.Ident().String(), "start", got.Start, "had", got.From)
 		}
 	case err == nil:
 		err = r.Replicate(got.Answer)

@@ -27,7 +27,7 @@ const (
 func newThrottled(reg prometheus.Registerer) *throttled {
 	return &throttled{named: map[raftmeta.QuotaEntity]bool{}, seconds: promauto.With(reg).NewCounterVec(prometheus.CounterOpts{
 		Name: "chronik_quota_throttled_seconds_total",
-		Help: "How long clients were told to wait, by quota and by whom it binds. Rising as fast as time: that client could use more than it may.",
+		Help: "Throttle time given to clients, by quota and entity. Rising as fast as time: that client is constantly at its quota.",
 	}, []string{"quota", "user", "client_id"})}
 }
 

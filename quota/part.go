@@ -197,7 +197,7 @@ func (k *Keeper) Wants(context.Context, []byte) ([]byte, error) {
 	return data, nil
 }
 
-var errWants = errors.New("a broker wants nobody knows what")
+var errWants = errors.New("malformed quota demand from a broker")
 
 func decodeWants(data []byte) (map[uint64]float64, error) {
 	wants := make(map[uint64]float64, len(data)/wantBytes)

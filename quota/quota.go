@@ -1,8 +1,8 @@
-// Package quota holds clients to how much they may have: by the quotas that the metadata have at this moment, by Kafka's rules for which of
-// them counts, and by the limits of their tenant. What a client is held to is found once for each connection, and again after a change.
+// Package quota throttles clients by the quotas in the current metadata, with Kafka's rules of precedence, and by the
+// limits of their tenant. A connection's quotas are resolved once, and again after a change.
 //
-// Quotas are not for safety: a request that takes too much is done, and the client has to wait after it. So over some seconds it gets
-// what it may, and nothing that it sends is lost.
+// A request that exceeds a quota is still served, and the client waits afterward. So the rate holds over a few seconds,
+// and nothing is lost.
 package quota
 
 import (

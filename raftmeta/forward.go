@@ -239,7 +239,7 @@ func (o *outcomes) wait(ctx context.Context, index uint64) ([]outcome, error) {
 		case kept.index == index:
 			return kept.outcomes, nil
 		case last >= index: // a snapshot took the place of the entry
-			return nil, fmt.Errorf("entry %d was committed, what it came to is not known here", index)
+			return nil, fmt.Errorf("entry %d was committed, but its result is not available on this node", index)
 		}
 		select {
 		case <-moved:

@@ -116,7 +116,7 @@ func openRemains(dir string, logger *slog.Logger) (*remains, error) {
 	if !exists {
 		return nil, fmt.Errorf("%s: %w", dir, ErrNoState)
 	}
-	o := Options{Dir: dir, ServerID: "nobody", Logger: logger}
+	o := Options{Dir: dir, ServerID: "none", Logger: logger}
 	o = o.withDefaults()
 	d := &remains{dir: dir, config: o.raftConfig()}
 	if d.store, err = openStore(dir); err != nil {

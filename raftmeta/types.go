@@ -1,13 +1,13 @@
-// Package raftmeta is the truth about everything but records: topics, partitions, brokers, configs,
-// groups, committed offsets and producer-id blocks. It has three parts that stay apart.
+// Package raftmeta is the source of truth for everything except records: topics, partitions, brokers, configs, groups,
+// offsets, users and transactions. It has three separate parts:
 //
-//   - The table (Image): an immutable value. A committed command turns one image into the next by a
-//     pure function without clock, randomness, I/O or map order, so that every node that applied the
-//     same log holds the same image (replication.md 4.1, 4.2).
-//   - The front (Node): validates commands, coalesces concurrent ones into one Raft entry, and answers
-//     each caller with what its own command came to.
-//   - The change stream (Subscription): tells reconcilers which things differ, so that they make their
-//     node match the image. It names things, never events: after a gap the answer is the same.
+//   - The state machine. An Image is immutable, and a pure function turns it and a committed command into the next one.
+//     It uses no clock, randomness, I/O or map order, so nodes that applied the same log have the same image
+//     (replication.md 4.1, 4.2).
+//   - The front end. A Node validates commands, batches concurrent ones into one Raft entry, and returns each command's
+//     result to its caller.
+//   - The change stream. A Subscription tells reconcilers which objects differ. It names objects, not events, so it
+//     tolerates gaps.
 //
 // Nothing else writes metadata.
 package raftmeta

@@ -1,7 +1,7 @@
-// Package rights tells who may do what on this node: by the ACLs and super users that the metadata have at this moment. What somebody
-// may do is compiled when they first ask, and again after a change.
+// Package rights is the authorizer. It decides by the ACLs and super users in the current metadata, compiles a
+// principal's permissions on first use, and recompiles them after a change.
 //
-// The config chronik.security says whether it counts. While the cluster is open nobody is judged, and a check costs one comparison.
+// The config chronik.security sets whether ACLs are enforced. In open mode a check costs one comparison.
 package rights
 
 import (
@@ -76,7 +76,7 @@ func New(o Options) *Judge {
 	j := &Judge{o: o, tenants: map[string]*tenantRules{}, callers: map[Caller]*cached{}}
 	j.refused = promauto.With(o.Registerer).NewCounterVec(prometheus.CounterOpts{
 		Name: "chronik_access_refused_total",
-		Help: "What ACLs have refused, by the value of chronik.security. While that is observing it was done all the same, and would not be while it is enforcing.",
+		Help: "Operations that ACLs deny, by ACL mode (chronik.security). In observing mode they were still allowed.",
 	}, []string{"security"})
 	for _, mode := range []string{config.SecurityObserving, config.SecurityEnforcing} {
 		j.refused.WithLabelValues(mode) // so that it is there, as 0

@@ -1,6 +1,6 @@
-// Package searching has what this node holds of searchable topics indexed, and answers searches over all nodes. It follows the
-// metadata beside the reconciler of package hosting, which never waits for an index, only for the end of a read of a replica that it
-// closes.
+// Package searching runs the search engine on this node: it indexes this node's replicas of searchable topics and
+// serves searches over the cluster. It follows the metadata independently of the reconciler in package hosting, which
+// never waits for an index, only for a read of a replica that it is closing.
 package searching
 
 import (
@@ -173,7 +173,7 @@ func (n *Node) align() {
 	if !n.swept && n.o.Epoch() != 0 && n.o.Host.Complete() {
 		n.swept = true
 		if err := n.keeper.Sweep(); err != nil {
-			n.o.Logger.Warn("indexes that nobody needs any more could not be looked for", "err", err)
+			n.o.Logger.Warn("failed to look for unused indexes", "err", err)
 		}
 	}
 }

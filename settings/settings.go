@@ -1,5 +1,5 @@
-// Package settings tells which configs are in force on this node: what it was started with, what was altered for all brokers or for
-// this one since, and what a topic overrides. Whoever acts on a config asks each time, so that a change needs no restart.
+// Package settings resolves the effective configs of this node from its startup values, the dynamic configs of the
+// cluster and of this broker, and topic overrides. Callers look a config up at each use, so a change needs no restart.
 package settings
 
 import (

@@ -1,7 +1,8 @@
-// Package tenants looks after the clusters within the cluster. For operators it makes, limits, suspends and deletes them; for those who serve
-// requests it knows how much each one uses on all nodes, and tells whether there is room for more.
+// Package tenants creates, limits, suspends and deletes tenants, and tracks their usage across the cluster to enforce
+// their limits.
 //
-// What a tenant is, and what it may, is in the metadata log. What it uses each node counts for itself once a second, and asks the others.
+// A tenant's state and limits are in the metadata log. Each node measures its own part of the usage once a second, and
+// polls the others.
 package tenants
 
 import (

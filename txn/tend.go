@@ -58,7 +58,7 @@ func (c *Coordinator) do(ctx context.Context, chores []raftmeta.Chore) {
 	for some := range slices.Chunk(chores, choresAtOnce) {
 		aborted, err := c.proposeChores(ctx, some...)
 		if err != nil {
-			c.o.Logger.Debug("transactions cannot be tended at the moment", "err", err)
+			c.o.Logger.Debug("failed to check transactions for timeouts; will retry", "err", err)
 			return
 		}
 		if aborted > 0 {

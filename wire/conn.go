@@ -195,7 +195,7 @@ func (c *conn) request(frame []byte) (end *closeError) {
 		return closing(closedNoLogin, "%s came after the login had expired", kmsg.NameForKey(h.key))
 	}
 	if c.session.Ended != nil && c.session.Ended() {
-		return closing(closedNoLogin, "%s came after the end of who had logged in", kmsg.NameForKey(h.key))
+		return closing(closedNoLogin, "%s came after the user or token was deleted", kmsg.NameForKey(h.key))
 	}
 	api := c.srv.lookup(h.key)
 	if api == nil || h.version < api.Min || h.version > api.Max {

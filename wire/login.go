@@ -83,7 +83,7 @@ func (c *conn) loginFrame(frame []byte) (end *closeError) {
 	case beforeLogin(readHeader(frame).key):
 		end = c.request(frame)
 	default:
-		end = closing(closedNoLogin, "%s came before a login, which this port demands", kmsg.NameForKey(readHeader(frame).key))
+		end = closing(closedNoLogin, "%s came before authentication, which this port requires", kmsg.NameForKey(readHeader(frame).key))
 	}
 	if c.guest != nil && c.session.Principal != "" {
 		c.admit()

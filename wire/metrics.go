@@ -46,10 +46,10 @@ func newMetrics(reg prometheus.Registerer, listener string, apis []API) *metrics
 		connections:   gauge("chronik_wire_connections", "Open connections."),
 		accepted:      counter("chronik_wire_connections_accepted_total", "Connections accepted. Rising fast with few open: clients reconnect in a loop."),
 		acceptErrors:  counter("chronik_wire_accept_errors_total", "Failed accepts. Rising: out of file descriptors."),
-		inFlight:      gauge("chronik_wire_requests_in_flight", "Requests read and not yet answered."),
+		inFlight:      gauge("chronik_wire_requests_in_flight", "Requests that await their response."),
 		requestBytes:  counter("chronik_wire_request_bytes_total", "Bytes of requests, with their length prefixes."),
 		responseBytes: counter("chronik_wire_response_bytes_total", "Bytes of responses, with their length prefixes."),
-		violations:    counter("chronik_wire_handler_violations_total", "Requests that were answered twice. Any is a bug."),
+		violations:    counter("chronik_wire_handler_violations_total", "Requests that got two responses. Above 0 is a bug."),
 		panics:        counter("chronik_wire_handler_panics_total", "Panics in handlers. Any is a bug."),
 		throttles:     counter("chronik_wire_throttles_total", "Times a connection was not read for a while because of a quota."),
 		unsupported:   counter("chronik_wire_requests_unsupported_total", "Requests of keys or versions that are not served. Rising: clients ignore ApiVersions."),
@@ -85,7 +85,7 @@ func (m *metrics) addAPIs(f promauto.Factory, apis []API) {
 	seconds := f.NewHistogramVec(prometheus.HistogramOpts{
 		Name: "chronik_wire_request_seconds",
 		Help: "Time of requests by API and phase: queue until the handler is called (rising: the connection is " +
-			"busy), handle until it is answered, reply until the answer is written (rising: earlier answers or the client are slow).",
+			"busy), handle until the response is ready, reply until it is written (rising: earlier responses or the client are slow).",
 		Buckets: []float64{50e-6, 200e-6, 1e-3, 5e-3, 20e-3, 100e-3, 500e-3, 2, 10, 60},
 	}, []string{"api", "phase"})
 	for _, a := range apis {

@@ -1,15 +1,14 @@
-// Package wire carries Kafka's protocol between sockets and handlers: framing, headers, and the loop
-// of a connection. It has no idea what is served; it is handed a Registry of handlers.
+// Package wire carries Kafka's protocol between sockets and handlers: framing, headers and the connection loop. The
+// caller supplies a Registry of handlers.
 //
-// What always holds on a connection:
+// Invariants of a connection:
 //
-//   - Requests are handled one after another in the order they came, and answered in that order,
-//     however late and from whichever goroutine the answers are made.
-//   - An answer carries its own request's correlation id, in the response header version of its own
-//     key and version.
-//   - What a peer makes us hold is bounded: bytes before they arrive are not allocated, requests and
-//     bytes in flight have limits per connection and for the server, and every wait for the peer ends.
-//   - What one connection sends never stops the others: it is answered, or it alone is closed.
+//   - Requests are handled one at a time in arrival order. Responses are sent in that order, whenever and on whichever
+//     goroutine they are produced.
+//   - A response has its request's correlation id, and the header version of its API and version.
+//   - A client's memory use is bounded: nothing is allocated for bytes that have not arrived, requests and bytes in
+//     flight are limited per connection and per server, and every wait for the client has a deadline.
+//   - One connection cannot stop the others: it gets a response, or it alone is closed.
 package wire
 
 import (

@@ -240,7 +240,7 @@ func (c *Control) listOffsets(ctx context.Context, topic string, partitions int,
 				return nil, fmt.Errorf("offsets of partition %d: %w", p.Partition, err)
 			}
 			if p.Partition < 0 || int(p.Partition) >= partitions {
-				return nil, fmt.Errorf("offsets of partition %d, which nobody asked for", p.Partition)
+				return nil, fmt.Errorf("offsets of partition %d, which was not requested", p.Partition)
 			}
 			offsets[p.Partition] = p.Offset
 			seen++

@@ -69,7 +69,7 @@ func (w week) String() string {
 	known, stalls, unknown := math.Ceil(w.known), math.Ceil(w.stalls*weekHours/w.hours), math.Ceil(unknownInOneHour/w.hours)
 	total := known + stalls + unknown
 	text := fmt.Sprintf("With 95 %% confidence an average week of commit %s, under this load and these faults, has less than %.0f s of gaps (%.2f %% uptime).\n"+
-		"That is from %d faults and %.1f real hours: %.0f s for the faults, %.0f s while the machine stands still, and %.0f s for faults not yet seen, at %d s each.\n",
+		"That is from %d faults and %.1f real hours: %.0f s for the faults, %.0f s while the machine stalls, and %.0f s for faults not yet seen, at %d s each.\n",
 		w.commit, total, math.Floor(10_000-10*total/allowed)/100, samples, math.Floor(w.hours*10)/10, known, stalls, unknown, unknownSeconds)
 	switch left := allowed - known - stalls; {
 	case total <= allowed:

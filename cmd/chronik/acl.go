@@ -15,18 +15,18 @@ import (
 )
 
 type aclCmd struct {
-	Create aclCreateCmd `cmd:"" aliases:"add" help:"Allow a user something, or deny it."`
+	Create aclCreateCmd `cmd:"" aliases:"add" help:"Create ACLs that allow or deny operations for a user."`
 	List   aclListCmd   `cmd:"" aliases:"ls,get" help:"List the ACLs."`
 	Delete aclDeleteCmd `cmd:"" aliases:"rm" help:"Delete ACLs."`
-	Why    aclWhyCmd    `cmd:"" help:"Say whether a user may do something, and which ACL decides."`
+	Why    aclWhyCmd    `cmd:"" help:"Explain whether a user is authorized for an operation, and which ACL decides."`
 }
 
 // aclResources are what an ACL is about.
 type aclResources struct {
-	Topic           []string `complete:"topic" help:"A topic; a name that ends with * is the beginning of names, * alone is all." placeholder:"NAME" env:"-"`
-	Group           []string `complete:"group" help:"A consumer group, in the same way." placeholder:"NAME" env:"-"`
-	TransactionalID []string `name:"transactional-id" help:"A transactional id, in the same way." placeholder:"NAME" env:"-"`
-	Cluster         bool     `help:"The cluster itself." env:"-"`
+	Topic           []string `complete:"topic" help:"Topic name. A trailing * makes it a prefix; * alone matches all." placeholder:"NAME" env:"-"`
+	Group           []string `complete:"group" help:"Consumer group name, prefix* or *." placeholder:"NAME" env:"-"`
+	TransactionalID []string `name:"transactional-id" help:"Transactional id, prefix* or *." placeholder:"NAME" env:"-"`
+	Cluster         bool     `help:"The cluster resource." env:"-"`
 }
 
 // aclResource is one of them, in Kafka's terms.
@@ -82,16 +82,16 @@ func principalOf(name string) string {
 type aclCreateCmd struct {
 	clientFlags
 	aclResources
-	Principal  string   `arg:"" name:"user" complete:"user" help:"Who; * is everybody."`
-	Operations []string `arg:"" name:"operation" help:"What: read, write, create, delete, alter, describe, describe_configs, alter_configs, idempotent_write, all."`
-	Deny       bool     `help:"Deny it, whatever else allows it." env:"-"`
-	Host       string   `default:"*" help:"Only from this address." placeholder:"ADDRESS" env:"-"`
+	Principal  string   `arg:"" name:"user" complete:"user" help:"User name; * matches all users."`
+	Operations []string `arg:"" name:"operation" help:"Operations: read, write, create, delete, alter, describe, describe_configs, alter_configs, idempotent_write, all."`
+	Deny       bool     `help:"Deny instead of allow. A denial overrides any other ACL." env:"-"`
+	Host       string   `default:"*" help:"Apply only to clients with this IP address." placeholder:"ADDRESS" env:"-"`
 }
 
 func (c *aclCreateCmd) Run(a *app) error {
 	resources := c.all()
 	if len(resources) == 0 {
-		return wrongUse("say what it is about: --topic, --group, --transactional-id or --cluster")
+		return wrongUse("name a resource: --topic, --group, --transactional-id or --cluster")
 	}
 	req := kmsg.NewPtrCreateACLsRequest()
 	for _, r := range resources {
@@ -101,7 +101,7 @@ func (c *aclCreateCmd) Run(a *app) error {
 		for _, text := range c.Operations {
 			operation, err := kmsg.ParseACLOperation(text)
 			if err != nil || operation == kmsg.ACLOperationAny {
-				return wrongUse("%q is no operation: see --help", text)
+				return wrongUse("unknown operation %q: see --help", text)
 			}
 			acl := kmsg.NewCreateACLsRequestCreation()
 			acl.ResourceType, acl.ResourcePatternType, acl.ResourceName = r.kind, r.pattern, r.name
@@ -152,7 +152,7 @@ func (l *aclLine) about() string {
 
 type aclListCmd struct {
 	clientFlags
-	Principal string `arg:"" optional:"" name:"user" complete:"user" help:"Only those about this user."`
+	Principal string `arg:"" optional:"" name:"user" complete:"user" help:"List only the ACLs of this user."`
 }
 
 func (c *aclListCmd) Run(a *app) error {
@@ -214,8 +214,8 @@ type aclDeleteCmd struct {
 	clientFlags
 	confirmFlags
 	aclResources
-	Principal string `arg:"" name:"user" complete:"user" help:"Whom they are about."`
-	All       bool   `help:"All that are about the user." env:"-"`
+	Principal string `arg:"" name:"user" complete:"user" help:"User whose ACLs to delete."`
+	All       bool   `help:"Delete all ACLs of the user." env:"-"`
 }
 
 func (c *aclDeleteCmd) question() string { return "Delete ACLs of " + principalOf(c.Principal) }
@@ -223,7 +223,7 @@ func (c *aclDeleteCmd) question() string { return "Delete ACLs of " + principalO
 func (c *aclDeleteCmd) Run(a *app) error {
 	principal, resources := principalOf(c.Principal), c.all()
 	if len(resources) == 0 && !c.All {
-		return wrongUse("say which: --topic, --group, --cluster, or --all of the user's")
+		return wrongUse("select the ACLs with --topic, --group, --cluster or --all")
 	}
 	if c.All {
 		resources = []aclResource{{kmsg.ACLResourceTypeAny, kmsg.ACLResourcePatternTypeAny, ""}}

@@ -20,11 +20,11 @@ type aclWhyCmd struct {
 	clientFlags
 	Principal string `arg:"" name:"user" complete:"user" help:"Who."`
 	Operation string `arg:"" name:"operation" help:"What: see create."`
-	Topic     string `complete:"topic" help:"To this topic." placeholder:"NAME" env:"-" xor:"resource"`
-	Group     string `complete:"group" help:"To this consumer group." placeholder:"NAME" env:"-" xor:"resource"`
-	Txn       string `name:"transactional-id" help:"To this transactional id." placeholder:"NAME" env:"-" xor:"resource"`
-	Cluster   bool   `help:"To the cluster itself." env:"-" xor:"resource"`
-	Host      string `help:"From this address. Default: one that no ACL names." placeholder:"ADDRESS" env:"-"`
+	Topic     string `complete:"topic" help:"Topic to check." placeholder:"NAME" env:"-" xor:"resource"`
+	Group     string `complete:"group" help:"Consumer group to check." placeholder:"NAME" env:"-" xor:"resource"`
+	Txn       string `name:"transactional-id" help:"Transactional id to check." placeholder:"NAME" env:"-" xor:"resource"`
+	Cluster   bool   `help:"Check the cluster resource." env:"-" xor:"resource"`
+	Host      string `help:"IP address of the client. Default: one that no ACL names." placeholder:"ADDRESS" env:"-"`
 }
 
 // question is what somebody wants to do, and from where.
@@ -43,7 +43,7 @@ func (q *question) String() string {
 func (c *aclWhyCmd) question() (*question, error) {
 	operation, err := kmsg.ParseACLOperation(c.Operation)
 	if err != nil || operation <= kmsg.ACLOperationAll {
-		return nil, wrongUse("%q is no single operation: see chronik acl create --help", c.Operation)
+		return nil, wrongUse("%q is not a single operation: see chronik acl create --help", c.Operation)
 	}
 	q := &question{principal: principalOf(c.Principal), operation: auth.Operation(operation), kind: auth.Cluster, name: auth.TheCluster}
 	switch {
@@ -54,11 +54,11 @@ func (c *aclWhyCmd) question() (*question, error) {
 	case c.Txn != "":
 		q.kind, q.name = auth.TransactionalID, c.Txn
 	case !c.Cluster:
-		return nil, wrongUse("say what it is about: --topic, --group, --transactional-id or --cluster")
+		return nil, wrongUse("name a resource: --topic, --group, --transactional-id or --cluster")
 	}
 	if c.Host != "" {
 		if q.host, err = netip.ParseAddr(c.Host); err != nil {
-			return nil, wrongUse("%q is no address: names of hosts are not looked up", c.Host)
+			return nil, wrongUse("%q is not an IP address; host names are not resolved", c.Host)
 		}
 	}
 	return q, nil
@@ -146,11 +146,11 @@ func (c *aclWhyCmd) Run(a *app) error {
 func (c *aclWhyCmd) print(a *app, q *question, d *decision) error {
 	may, why := "may not", "no ACL allows it. To allow it:\n\n  chronik acl create "+c.remedy(q)
 	if d.Allowed {
-		may, why = "may", "no ACL is about it, and allow.everyone.if.no.acl.found is true."
+		may, why = "may", "the resource has no ACL, and allow.everyone.if.no.acl.found is true."
 	}
 	switch d.Because {
 	case "super_user":
-		why = "it is a super user, who may do everything."
+		why = "it is a super user, to whom ACLs do not apply."
 	case "acl":
 		why = "these ACLs decide."
 	}
@@ -161,7 +161,7 @@ func (c *aclWhyCmd) print(a *app, q *question, d *decision) error {
 		}
 	}
 	if !d.Allowed && d.Mode != config.SecurityEnforcing {
-		fmt.Fprintf(a.stdout, "The cluster is %s: so far it is done all the same.\n", d.Mode)
+		fmt.Fprintf(a.stdout, "The cluster is %s, so the denial is not enforced yet.\n", d.Mode)
 	}
 	return nil
 }

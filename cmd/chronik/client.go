@@ -86,7 +86,7 @@ func (f *clientFlags) reach(a *app, seeds []string, opts []kgo.Opt) (*kgo.Client
 	case errors.Is(err, kerr.SaslAuthenticationFailed):
 		err = f.explainLogin(err)
 	case hungUp(err):
-		err = fmt.Errorf("%v takes connections and closes them: %w\nIf it is a node, it is cut off from the others, or at a limit of connections. Name another with --bootstrap-server, or ask `chronik status`", seeds, f.explainLogin(err))
+		err = fmt.Errorf("%v takes connections and closes them: %w\nThe node may be partitioned from the cluster, or at a limit of connections. Try another with --bootstrap-server, or run `chronik status`", seeds, f.explainLogin(err))
 	default:
 		err = fmt.Errorf("no node answers at %v: %w\nIs one running? Start it with `chronik serve`, or name another with --bootstrap-server", seeds, err)
 	}

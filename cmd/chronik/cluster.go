@@ -17,23 +17,23 @@ import (
 )
 
 type clusterCmd struct {
-	Brokers            clusterBrokersCmd  `cmd:"" help:"Show the brokers and what they carry. The controller has a star."`
-	Reassign           clusterReassignCmd `cmd:"" help:"Move partitions to other brokers, cancel moves, list them."`
-	Elect              clusterElectCmd    `cmd:"" help:"Give partitions back to their preferred leaders, or elect uncleanly."`
+	Brokers            clusterBrokersCmd  `cmd:"" help:"List the brokers with their leaders and replicas. A star marks the controller."`
+	Reassign           clusterReassignCmd `cmd:"" help:"Start, cancel or list partition reassignments."`
+	Elect              clusterElectCmd    `cmd:"" help:"Elect the preferred leaders, or force an unclean election."`
 	Config             clusterConfigCmd   `cmd:"" help:"Show and change broker configs."`
-	MayStop            clusterMayStopCmd  `cmd:"" help:"Exit with 0 if the cluster can do without a broker now, else say what needs it."`
-	Drain              clusterDrainCmd    `cmd:"" help:"Empty a broker: leaders, coordinators and replicas go to others."`
-	Remove             clusterRemoveCmd   `cmd:"" help:"Forget a broker that is stopped and empty."`
-	TransferLeadership clusterTransferCmd `cmd:"" help:"Let another node be the controller."`
-	Features           clusterFeaturesCmd `cmd:"" help:"Show the cluster's feature level and the levels that each broker knows."`
+	MayStop            clusterMayStopCmd  `cmd:"" help:"Check whether a broker can stop without an outage. Exits with 0 if it can."`
+	Drain              clusterDrainCmd    `cmd:"" help:"Move all leaders, coordinators and replicas off a broker, to decommission it."`
+	Remove             clusterRemoveCmd   `cmd:"" help:"Remove a stopped, drained broker from the cluster."`
+	TransferLeadership clusterTransferCmd `cmd:"" help:"Move the controller role to another node."`
+	Features           clusterFeaturesCmd `cmd:"" help:"Show the cluster's feature level and the levels that each broker supports."`
 	Upgrade            clusterUpgradeCmd  `cmd:"" help:"Raise the feature level after all nodes run a new release. It cannot be lowered."`
-	Recover            clusterRecoverCmd  `cmd:"" help:"Let one stopped node go on alone after most of the cluster is lost for good."`
+	Recover            clusterRecoverCmd  `cmd:"" help:"Disaster recovery: rebuild a cluster from one stopped node after losing the quorum permanently."`
 }
 
 // waitFlags are those of commands whose work goes on in the cluster after the answer.
 type waitFlags struct {
-	Wait        bool          `help:"Wait until it is done, and show progress." env:"-"`
-	WaitTimeout time.Duration `default:"1h" help:"How long to wait for that." env:"-"`
+	Wait        bool          `help:"Wait for completion and show progress." env:"-"`
+	WaitTimeout time.Duration `default:"1h" help:"Time limit for --wait." env:"-"`
 }
 
 // pollPause is between two looks at how far the cluster is.
@@ -55,7 +55,7 @@ func (f *waitFlags) until(a *app, look func(context.Context) (left string, done 
 			fmt.Fprintln(a.stderr, left)
 		}
 		if err := deadline.Sleep(ctx, pollPause); err != nil {
-			return fmt.Errorf("not done yet, it goes on in the cluster: %s", left)
+			return fmt.Errorf("not finished yet; it continues in the background: %s", left)
 		}
 	}
 }
@@ -106,8 +106,8 @@ func (c *clusterBrokersCmd) Run(a *app) error {
 type clusterElectCmd struct {
 	clientFlags
 	confirmFlags
-	Partitions []string `arg:"" optional:"" name:"topic" complete:"topic" help:"TOPIC or TOPIC:PARTITION. Without any: all partitions that their preferred leader does not lead."`
-	Unclean    bool     `help:"Elect any replica that is up where there is no leader. Records that only others hold are lost." env:"-"`
+	Partitions []string `arg:"" optional:"" name:"topic" complete:"topic" help:"TOPIC or TOPIC:PARTITION. Default: all partitions that are not on their preferred leader."`
+	Unclean    bool     `help:"For partitions without a leader, elect any live replica. Records that it lacks are lost." env:"-"`
 }
 
 type electedPartition struct {
@@ -208,7 +208,7 @@ func (c *clusterRemoveCmd) Run(a *app) error {
 		if err := kerr.ErrorForCode(removed.ErrorCode); err != nil {
 			err = detailed(err, said(removed.ErrorMessage))
 			if removed.ErrorCode == kerr.InvalidRequest.Code {
-				err = fmt.Errorf("%w\nEmpty it with `chronik cluster drain %d --wait`, stop it, and try again", err, c.ID)
+				err = fmt.Errorf("%w\nDrain it with `chronik cluster drain %d --wait`, stop it, and try again", err, c.ID)
 			}
 			return err
 		}

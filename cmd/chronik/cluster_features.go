@@ -59,7 +59,7 @@ func askLevels(ctx context.Context, client *kgo.Client) (levels featureLevels, e
 		}
 	}
 	if len(levels.Brokers) < len(answers) || len(answers) == 0 {
-		return levels, errors.New("not all brokers know feature levels: upgrade them first")
+		return levels, errors.New("not all brokers support feature levels: upgrade them first")
 	}
 	levels.Newest = slices.MinFunc(levels.Brokers, func(a, b brokerLevels) int { return int(a.Newest) - int(b.Newest) }).Newest
 	return levels, nil
@@ -99,7 +99,7 @@ func (c *clusterFeaturesCmd) Run(a *app) error {
 type clusterUpgradeCmd struct {
 	clientFlags
 	confirmFlags
-	Level int16 `help:"Feature level to raise the cluster to. Default: the newest that all brokers know." placeholder:"N" env:"-"`
+	Level int16 `help:"Feature level to raise the cluster to. Default: the highest that all brokers support." placeholder:"N" env:"-"`
 }
 
 func (c *clusterUpgradeCmd) question() string { return "Permanently raise the feature level" }

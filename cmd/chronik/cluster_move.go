@@ -24,7 +24,7 @@ type clusterDrainCmd struct {
 	bothPorts
 	waitFlags
 	ID   int32 `arg:"" help:"Id of the broker."`
-	Undo bool  `help:"Let it take part again. What has moved stays where it is." env:"-"`
+	Undo bool  `help:"Stop draining. Replicas that have moved stay where they are." env:"-"`
 }
 
 func (c *clusterDrainCmd) Run(a *app) error {
@@ -45,7 +45,7 @@ func (c *clusterDrainCmd) Run(a *app) error {
 		case c.Wait:
 			fmt.Fprintf(a.stdout, "Broker %d is drained.\n", c.ID)
 		default:
-			fmt.Fprintf(a.stdout, "Broker %d drains. See how far it is with `chronik cluster brokers`, or wait with --wait.\n", c.ID)
+			fmt.Fprintf(a.stdout, "Broker %d is draining. Check the progress with `chronik cluster brokers`, or wait with --wait.\n", c.ID)
 		}
 		return nil
 	})
@@ -65,7 +65,7 @@ func (c *clusterDrainCmd) set(ctx context.Context, client *kgo.Client) error {
 	}
 	altered := resp.(*kmsg.IncrementalAlterConfigsResponse).Resources
 	if len(altered) != 1 {
-		return errors.New("the answer does not name the broker")
+		return errors.New("the response does not include the broker")
 	}
 	return detailed(kerr.ErrorForCode(altered[0].ErrorCode), said(altered[0].ErrorMessage))
 }
@@ -107,7 +107,7 @@ func (c *clusterDrainCmd) look(ctx context.Context, a *app, client *kgo.Client) 
 	if err != nil || stuck < b.Replicas {
 		return left, false, err
 	}
-	fmt.Fprintf(a.stderr, "%d replicas stay: no other broker can take them. Add one, or lower the number of replicas with `chronik cluster reassign`.\n", stuck)
+	fmt.Fprintf(a.stderr, "%d replicas stay: no other broker can take them. Add a broker, or lower the replication factor with `chronik topic alter`.\n", stuck)
 	return left, true, nil
 }
 
@@ -130,7 +130,7 @@ func (c *clusterDrainCmd) stuck(ctx context.Context, client *kgo.Client, others 
 
 type clusterTransferCmd struct {
 	clientFlags
-	To int32 `help:"Id of the broker to become the controller. Default: the one that knows most." placeholder:"ID" env:"-"`
+	To int32 `help:"Id of the broker to become the controller. Default: the most up-to-date voter." placeholder:"ID" env:"-"`
 }
 
 func (c *clusterTransferCmd) Run(a *app) error {
@@ -168,7 +168,7 @@ func (c *clusterTransferCmd) transfer(ctx context.Context, client *kgo.Client) (
 		}
 		elected, ok := resp.(*kmsg.ElectLeadersResponse)
 		if !ok || len(elected.Topics) != 1 || len(elected.Topics[0].Partitions) != 1 {
-			return from, errors.New("the answer is not about the metadata log: is it a Chronik broker?")
+			return from, errors.New("the response does not describe the metadata log: is it a Chronik broker?")
 		}
 		p := elected.Topics[0].Partitions[0]
 		err = detailed(kerr.ErrorForCode(p.ErrorCode), said(p.ErrorMessage))
@@ -192,7 +192,7 @@ func (c *clusterTransferCmd) newController(ctx context.Context, client *kgo.Clie
 			return id, nil
 		}
 		if deadline.Sleep(ctx, pollPause) != nil {
-			return -1, fmt.Errorf("handed over, but broker %d is still called the controller: see `chronik status`", meta.ControllerID)
+			return -1, fmt.Errorf("the transfer was accepted, but broker %d is still reported as the controller: see `chronik status`", meta.ControllerID)
 		}
 	}
 }

@@ -14,10 +14,10 @@ type clusterReassignCmd struct {
 	clientFlags
 	waitFlags
 	Partition string  `arg:"" optional:"" name:"topic" complete:"topic" help:"TOPIC or TOPIC:PARTITION."`
-	Replicas  []int32 `help:"Ids of the brokers to hold it, the preferred leader first. Of a whole topic each partition starts the list one further on, so that all of them lead." placeholder:"ID,…" env:"-"`
-	File      string  `help:"Reassignment in the JSON of Kafka's kafka-reassign-partitions.sh." placeholder:"FILE" env:"-"`
-	Cancel    bool    `help:"Cancel what is under way: of the topic or partition, of the file, or everything." env:"-"`
-	List      bool    `help:"List what is under way." env:"-"`
+	Replicas  []int32 `help:"Broker ids of the new replicas, preferred leader first. For a whole topic, the list is rotated for each partition to spread the leaders." placeholder:"ID,…" env:"-"`
+	File      string  `help:"JSON file in the format of kafka-reassign-partitions.sh." placeholder:"FILE" env:"-"`
+	Cancel    bool    `help:"Cancel the reassignments of the topic, partition or file. Default: all." env:"-"`
+	List      bool    `help:"List the reassignments in progress." env:"-"`
 }
 
 func (c *clusterReassignCmd) check() error {
@@ -66,7 +66,7 @@ func (c *clusterReassignCmd) Run(a *app) error {
 		return c.until(a, func(ctx context.Context) (string, bool, error) {
 			moving, err := adm.ListPartitionReassignments(ctx, set)
 			n := len(moving.Sorted())
-			return fmt.Sprintf("%d of %d partitions are still on their way", n, asked), n == 0, err
+			return fmt.Sprintf("%d of %d partitions are still being reassigned", n, asked), n == 0, err
 		})
 	})
 }
@@ -132,7 +132,7 @@ func (c *clusterReassignCmd) send(ctx context.Context, a *app, adm *kadm.Client,
 		}
 		done = append(done, plannedPartition{r.Topic, r.Partition, req[r.Topic][r.Partition]})
 	}
-	what, hint := "started", "\nSee how far they are with `chronik cluster reassign --list`, or wait with --wait."
+	what, hint := "started", "\nCheck the progress with `chronik cluster reassign --list`, or wait with --wait."
 	if c.Cancel {
 		what, hint = "cancelled", ""
 	}

@@ -9,8 +9,8 @@ import (
 
 type clusterRecoverCmd struct {
 	DataDir string `required:"" help:"Data directory of the node, which must be stopped." placeholder:"DIR" env:"-"`
-	Rejoin  bool   `help:"For the other nodes, after one was recovered: forget the metadata, keep the partitions, and join it at the next start." env:"-"`
-	Yes     bool   `help:"Do it. Without this flag it only shows what the node knows." env:"-"`
+	Rejoin  bool   `help:"For the other survivors: discard the metadata, keep the partitions, and join the recovered node at the next start." env:"-"`
+	Yes     bool   `help:"Perform the recovery. Without this flag, the command only shows the state of the metadata log." env:"-"`
 }
 
 // Run shows a node's share of the lost quorum, so that the survivor that knows most can be chosen, and makes
@@ -27,8 +27,8 @@ func (c *clusterRecoverCmd) Run(a *app) error {
 	case c.Yes && c.Rejoin:
 		return c.rejoin(a, left)
 	case !c.Yes && left.Damage != "":
-		return fmt.Errorf("%s. If other nodes of the cluster are up, start this node on an empty directory instead: it gets everything from them. "+
-			"If it is the only one, add --yes: it goes on with what can still be read", left.Damage)
+		return fmt.Errorf("%s. If other nodes of the cluster are up, start this node on an empty directory instead: it replicates everything from them. "+
+			"If it is the only one, add --yes: it continues with what can still be read", left.Damage)
 	case !c.Yes:
 		return errors.New("nothing was changed. On the survivor with the largest term, and among those the largest index, and only there, add --yes. " +
 			"The other nodes must never start again with the metadata log that they have")

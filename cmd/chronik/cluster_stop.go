@@ -44,7 +44,7 @@ func (c *clusterMayStopCmd) needed(ctx context.Context) (string, error) {
 	case !ok:
 		return "", fmt.Errorf("there is no broker %d: `chronik cluster brokers` lists them", c.ID)
 	case b.Needed == nil:
-		return "", fmt.Errorf("%s runs an older release, which cannot tell: ask another node, or use `chronik status --check`", c.HTTP)
+		return "", fmt.Errorf("%s runs an older release, which lacks this check: use another node, or use `chronik status --check`", c.HTTP)
 	default:
 		return *b.Needed, nil
 	}

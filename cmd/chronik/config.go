@@ -43,7 +43,7 @@ func (c configFile) BeforeResolve(k *kong.Kong, ctx *kong.Context, trace *kong.P
 	for key, node := range nodes {
 		flag := flags[key]
 		if flag == trace.Flag {
-			return fmt.Errorf("%s: a config file cannot include another; Kafka configs go below set:", path)
+			return fmt.Errorf("%s: a config file cannot include another; Kafka configs go below the key set", path)
 		}
 		if flag == nil {
 			return fmt.Errorf("%s: no flag is called %q%s", path, key, instead(key, slices.Collect(maps.Keys(flags))))

@@ -23,7 +23,7 @@ type consumeCmd struct {
 	To        string `help:"Stop before this offset or time." env:"-"`
 	Tail      int    `help:"Start with the last N records of the topic." placeholder:"N" env:"-"`
 	Partition int32  `default:"-1" help:"Partition to read; -1: all." env:"-"`
-	Max       int    `short:"n" aliases:"max-messages" help:"Stop after so many records; 0: no limit." env:"-"`
+	Max       int    `short:"n" aliases:"max-messages" help:"Stop after this many records; 0: no limit." env:"-"`
 	Follow    bool   `short:"f" help:"Wait for new records. Without it, stop at the end the topic has now." env:"-"`
 	Group     string `complete:"group" help:"Consume as a member of this group and commit what was printed." env:"-"`
 	KeyAndAll bool   `name:"verbose" short:"v" help:"Print partition, offset, time and key before each value." env:"-"`
@@ -196,7 +196,7 @@ func (c *consumeCmd) giveUp(a *app, rest *unread, mine *share) error {
 	if len(rest.left) == 0 || mine.hasNoneOf(maps.Keys(rest.left)) {
 		return nil
 	}
-	return fmt.Errorf("topic %s was not read to its end: %w", c.Topic, cmp.Or(err, fmt.Errorf("no record came for %v. Try a longer --timeout", c.Timeout)))
+	return fmt.Errorf("topic %s was not read to its end: %w", c.Topic, cmp.Or(err, fmt.Errorf("no record arrived for %v. Try a longer --timeout", c.Timeout)))
 }
 
 // dropEmpty asks with a client of its own: the consumer's fetches wait for new records, and would hold up those behind them.

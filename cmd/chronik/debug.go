@@ -19,19 +19,19 @@ type debugCmd struct {
 type debugBundleCmd struct {
 	clientFlags
 	httpOnly
-	File string `arg:"" optional:"" help:"A file that is not there yet. Default: chronik-TIME.zip."`
+	File string `arg:"" optional:"" help:"File to create. Default: chronik-TIME.zip."`
 }
 
 func (c *debugBundleCmd) Run(a *app) error {
 	name := cmp.Or(c.File, time.Now().UTC().Format("chronik-20060102-150405.zip"))
-	a.note(name, "watching the nodes for some seconds")
+	a.note(name, "profiling the nodes for a few seconds")
 	packed, err := c.read(a.ctx, c.Timeout, "/v1/debug/bundle")
 	if err != nil {
 		return err
 	}
 	files, err := zip.NewReader(bytes.NewReader(packed), int64(len(packed)))
 	if err != nil {
-		return fmt.Errorf("%s does not answer like a node: %w", c.HTTP, err)
+		return fmt.Errorf("%s did not respond like a Chronik node: %w", c.HTTP, err)
 	}
 	out, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
@@ -46,6 +46,6 @@ func (c *debugBundleCmd) Run(a *app) error {
 		return a.printJSON(map[string]string{"file": name, "missing": string(missing)})
 	}
 	a.note("missing", strings.TrimSpace(string(missing)))
-	_, err = fmt.Fprintf(a.stdout, "Wrote %s. It names topics, groups, users and addresses: look at it before you pass it on.\n", name)
+	_, err = fmt.Fprintf(a.stdout, "Wrote %s. It names topics, groups, users and addresses: review it before you share it.\n", name)
 	return err
 }

@@ -30,7 +30,7 @@ const (
 )
 
 const demoHints = `
-The shop goes on. In another terminal:
+The demo keeps producing records. Try these in another terminal:
 
   chronik search orders,payments '"order-1042"' --http %[2]s
   chronik search payments status:failed --follow --http %[2]s
@@ -82,7 +82,7 @@ func showShop(ctx context.Context, a *app, kafka, web string) error {
 	if err := failed.Err(); err != nil {
 		return err
 	}
-	fmt.Fprintf(a.stdout, "A made-up shop has written %d orders and their payments to Kafka topics. Some went wrong:\n\n$ chronik search payments '%s' -n 5\n", demoOrders, demoQuery)
+	fmt.Fprintf(a.stdout, "The demo has produced %d sample orders and their payments. Some payments failed:\n\n$ chronik search payments '%s' -n 5\n", demoOrders, demoQuery)
 	search := searchCmd{Topic: "payments", Query: demoQuery, Max: 5, clientFlags: clientFlags{Timeout: 30 * time.Second}}
 	search.HTTP = "http://" + web
 	if err := search.Run(a); err != nil {

@@ -16,8 +16,8 @@ import (
 type groupCmd struct {
 	List     groupListCmd     `cmd:"" aliases:"ls,get" help:"List groups."`
 	Describe groupDescribeCmd `cmd:"" aliases:"show" help:"Show members, offsets and lag of a group."`
-	Reset    groupResetCmd    `cmd:"" help:"Move the offsets of a group without members."`
-	Delete   groupDeleteCmd   `cmd:"" aliases:"rm" help:"Delete groups without members, and their offsets."`
+	Reset    groupResetCmd    `cmd:"" help:"Reset the offsets of an empty group."`
+	Delete   groupDeleteCmd   `cmd:"" aliases:"rm" help:"Delete empty groups and their offsets."`
 }
 
 type groupListCmd struct{ clientFlags }
@@ -120,11 +120,11 @@ type groupResetCmd struct {
 	clientFlags
 	confirmFlags
 	Name      string `arg:"" complete:"group" help:"Name of the group; created if it does not exist."`
-	Topic     string `complete:"topic" help:"Topic whose offsets to move." env:"-"`
-	AllTopics bool   `help:"Move the offsets of every topic that the group has committed offsets for." env:"-"`
+	Topic     string `complete:"topic" help:"Topic whose offsets to reset." env:"-"`
+	AllTopics bool   `help:"Reset the offsets of every topic that the group has committed offsets for." env:"-"`
 	Partition int32  `default:"-1" help:"Partition of --topic; -1: all." env:"-"`
 	To        string `required:"" help:"earliest, latest, an offset, or a time such as 2026-01-31, '2026-01-31 12:00', yesterday or -1h." env:"-"`
-	DryRun    bool   `help:"Show what would be done." env:"-"`
+	DryRun    bool   `help:"Show the result without changing anything." env:"-"`
 }
 
 func (c *groupResetCmd) question() string {

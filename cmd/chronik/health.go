@@ -12,8 +12,8 @@ import (
 // healthCmd is what a container's health check runs: an image without a shell has nothing else to ask with.
 type healthCmd struct {
 	HTTP    string        `name:"http" default:"http://127.0.0.1:6092" type:"node-url" help:"HTTP address of the node." placeholder:"URL"`
-	Settled bool          `help:"Also ask that each of its replicas has been in sync after its start."`
-	Timeout time.Duration `default:"2s" help:"How long to wait for an answer."`
+	Settled bool          `help:"Also require that each of its replicas has caught up since it started."`
+	Timeout time.Duration `default:"2s" help:"How long to wait for a response."`
 }
 
 func (c *healthCmd) Run(a *app) error {

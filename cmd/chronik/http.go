@@ -84,7 +84,7 @@ func (f *httpFlags) get(ctx context.Context, wait time.Duration, path string, in
 		return err
 	}
 	if err := json.Unmarshal(body, into); err != nil {
-		return fmt.Errorf("%s does not answer like a node: %w", f.HTTP, err)
+		return fmt.Errorf("%s did not respond like a Chronik node: %w", f.HTTP, err)
 	}
 	return nil
 }

@@ -13,13 +13,13 @@ import (
 )
 
 type logCmd struct {
-	Dump  logDumpCmd  `cmd:"" help:"Print the batches of a segment file, and what is wrong with them."`
-	Level logLevelCmd `cmd:"" help:"Show how much running nodes log, or change that for a while."`
+	Dump  logDumpCmd  `cmd:"" help:"Verify a segment file and print its batches."`
+	Level logLevelCmd `cmd:"" help:"Show or temporarily change the log levels of running nodes."`
 }
 
 type logDumpCmd struct {
 	File    string `arg:"" help:"A .log file; the node need not run." type:"existingfile"`
-	Records bool   `help:"Open the batches and print their records too." env:"-"`
+	Records bool   `help:"Also print the records of each batch." env:"-"`
 }
 
 type dumpedBatch struct {
@@ -53,7 +53,7 @@ var dumpLimits = record.Limits{MaxBytes: 1 << 30, MaxRatio: 10_000}
 
 func (c *logDumpCmd) Run(a *app) error {
 	if !strings.HasSuffix(c.File, ".log") {
-		return wrongUse("%s is no segment: its name does not end in .log", c.File)
+		return wrongUse("%s is not a segment: its name does not end in .log", c.File)
 	}
 	f, err := os.Open(c.File)
 	if err != nil {

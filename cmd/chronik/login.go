@@ -22,11 +22,11 @@ const passwordVariable = "CHRONIK_PASSWORD"
 
 // loginFlags say who the command is, and how it makes sure of whom it talks to.
 type loginFlags struct {
-	User         string `help:"Log in as this user. The password is in CHRONIK_PASSWORD or --password-file." placeholder:"NAME"`
-	PasswordFile string `help:"File with the password of --user; - asks for it." placeholder:"FILE"`
-	Tenant       string `help:"Act in this tenant, as the super user --user of the cluster. Who belongs to a tenant has its name in --user: acme/alice." placeholder:"NAME"`
-	TLSCA        string `name:"tls-ca" help:"Speak TLS, with nodes whose certificate these authorities have signed: a PEM file, or system for those of this machine." placeholder:"FILE"`
-	TLSCert      string `name:"tls-cert" help:"Certificate to show to the node, PEM: it can be a login." placeholder:"FILE"`
+	User         string `help:"Authenticate as this user. The password comes from CHRONIK_PASSWORD or --password-file." placeholder:"NAME"`
+	PasswordFile string `help:"File with the password of --user; - prompts for it." placeholder:"FILE"`
+	Tenant       string `help:"Act in this tenant as a super user of the cluster. A tenant's own users give it in --user instead: acme/alice." placeholder:"NAME"`
+	TLSCA        string `name:"tls-ca" help:"Use TLS and trust this CA bundle (PEM), or system for the machine's CAs." placeholder:"FILE"`
+	TLSCert      string `name:"tls-cert" help:"Client certificate (PEM) for mTLS authentication." placeholder:"FILE"`
 	TLSKey       string `name:"tls-key" help:"Private key of --tls-cert, PEM." placeholder:"FILE"`
 
 	known auth.Secret `kong:"-"` // once somebody was asked for it
@@ -88,7 +88,7 @@ func (f *loginFlags) options(a *app) (ways [][]kgo.Opt, err error) {
 	}
 	if name == "" {
 		if f.PasswordFile != "" {
-			return nil, wrongUse("--password-file needs --user: whose password is it?")
+			return nil, wrongUse("--password-file needs --user")
 		}
 		return [][]kgo.Opt{common}, nil
 	}
@@ -126,9 +126,9 @@ func (f *loginFlags) tls() (*tls.Config, error) {
 func (f *loginFlags) explainLogin(err error) error {
 	switch {
 	case errors.Is(err, kerr.SaslAuthenticationFailed):
-		return fmt.Errorf("the node does not let %s in: %w", f.User, err)
+		return fmt.Errorf("authentication of %s failed: %w", f.User, err)
 	case f.User == "" && f.TLSCA == "":
-		return fmt.Errorf("%w\nIf it demands a login or TLS: --user, --tls-ca", err)
+		return fmt.Errorf("%w\nIf the node requires authentication or TLS, add --user or --tls-ca", err)
 	}
 	return err
 }

@@ -20,13 +20,13 @@ import (
 
 type logLevelCmd struct {
 	clientFlags
-	Levels []string      `arg:"" optional:"" name:"logger=level" help:"Such as partition=debug. A level alone is for root, which all follow that have none; partition= takes a level away."`
+	Levels []string      `arg:"" optional:"" name:"logger=level" help:"For example partition=debug. A level alone sets the root logger; partition= resets a logger."`
 	For    time.Duration `default:"10m" env:"-" help:"How long the levels last. 0: until the node stops."`
-	Broker []int32       `env:"-" help:"Only these brokers. Default: all that are up; by admin.sock, its own." placeholder:"ID"`
+	Broker []int32       `env:"-" help:"Only these brokers. Default: all live brokers, or with admin.sock only that node." placeholder:"ID"`
 }
 
 // errOtherBroker says that a request has reached another broker than it names, as all do that go by the local socket.
-var errOtherBroker = errors.New("another broker answers in its place")
+var errOtherBroker = errors.New("another broker responded instead")
 
 func (c *logLevelCmd) Run(a *app) error {
 	change, err := c.change()
@@ -60,7 +60,7 @@ func (c *logLevelCmd) Run(a *app) error {
 		return errors.Join(failed...)
 	}
 	if lasts := c.lasts(); lasts > 0 {
-		a.note("--for", fmt.Sprintf("the change undoes itself in %v", lasts))
+		a.note("--for", fmt.Sprintf("the change is reverted in %v", lasts))
 	}
 	return errors.Join(append(failed, printLevels(a, levels))...)
 }

@@ -1,8 +1,8 @@
-// Command chronik is the broker and the tool to work with one: `chronik serve` runs a node, the other
-// commands talk to a running node over its Kafka and HTTP ports, or read its files.
+// Command chronik is the broker and its CLI. `chronik serve` runs a node; the other commands talk to a cluster over its
+// Kafka and HTTP ports, or read a node's files.
 //
-// Results go to stdout, everything else to stderr. The exit code is 0 for success, 1 when what was asked
-// could not be done, and 2 when the command line is wrong.
+// Results go to stdout, everything else to stderr. The exit code is 0 for success, 1 for a failure, and 2 for a wrong
+// command line.
 package main
 
 import (
@@ -33,27 +33,27 @@ type cli struct {
 	VersionFlag versionFlag `name:"version" help:"Print the version." env:"-"`
 
 	Serve      serveCmd      `cmd:"" help:"Run a node."`
-	Demo       demoCmd       `cmd:"" help:"Try it out: a node in a temporary folder, a made-up shop, and a search."`
-	Status     statusCmd     `cmd:"" help:"Show how the cluster is doing."`
-	Health     healthCmd     `cmd:"" help:"Exit with 0 if a node serves clients: for health checks."`
+	Demo       demoCmd       `cmd:"" help:"Start a temporary node with sample data to search."`
+	Status     statusCmd     `cmd:"" help:"Show the health of the cluster."`
+	Health     healthCmd     `cmd:"" help:"Health check: exit with 0 if the node serves clients."`
 	Topic      topicCmd      `cmd:"" aliases:"topics" help:"Create, list, describe, alter and delete topics."`
 	Produce    produceCmd    `cmd:"" help:"Produce records from standard input or a file."`
 	Consume    consumeCmd    `cmd:"" help:"Print the records of a topic."`
-	Search     searchCmd     `cmd:"" help:"Find records of a searchable topic by what they say."`
+	Search     searchCmd     `cmd:"" help:"Search the records of a searchable topic."`
 	Group      groupCmd      `cmd:"" aliases:"groups" help:"List, describe, reset and delete consumer groups."`
 	Txn        txnCmd        `cmd:"" aliases:"txns,transaction,transactions" help:"List, describe and abort transactions."`
-	User       userCmd       `cmd:"" aliases:"users" help:"Create, list and delete those who log in with a password."`
+	User       userCmd       `cmd:"" aliases:"users" help:"Manage users and their passwords."`
 	Key        keyCmd        `cmd:"" aliases:"keys" help:"Create, list and delete API keys for the HTTP port."`
-	ACL        aclCmd        `cmd:"" name:"acl" aliases:"acls" help:"Allow or deny users what they may do."`
-	Quota      quotaCmd      `cmd:"" aliases:"quotas" help:"Limit how much users, client ids and addresses may have."`
-	Tenant     tenantCmd     `cmd:"" aliases:"tenants" help:"Create, limit, suspend and delete tenants: clusters within the cluster."`
-	Security   securityCmd   `cmd:"" help:"Turn ACLs on, in steps, and show whether they are."`
-	Cluster    clusterCmd    `cmd:"" help:"Show brokers, move partitions and leaders, drain and remove brokers."`
+	ACL        aclCmd        `cmd:"" name:"acl" aliases:"acls" help:"Manage ACLs (authorization)."`
+	Quota      quotaCmd      `cmd:"" aliases:"quotas" help:"Manage rate limits for users, client ids and IP addresses."`
+	Tenant     tenantCmd     `cmd:"" aliases:"tenants" help:"Create, limit, suspend and delete tenants."`
+	Security   securityCmd   `cmd:"" help:"Show or set whether ACLs are enforced."`
+	Cluster    clusterCmd    `cmd:"" help:"Manage brokers, reassignments, elections, configs and upgrades."`
 	Profile    profileCmd    `cmd:"" aliases:"profiles" help:"Save the addresses and credentials of clusters, and switch between them."`
-	Log        logCmd        `cmd:"" help:"Look into files of a data directory; change how much nodes log."`
-	Debug      debugCmd      `cmd:"" help:"Gather what helps to find a fault."`
+	Log        logCmd        `cmd:"" help:"Inspect segment files; change log levels."`
+	Debug      debugCmd      `cmd:"" help:"Collect diagnostics for a bug report."`
 	Version    versionCmd    `cmd:"" help:"Print the version."`
-	Watch      watchCmd      `cmd:"" hidden:"" help:"Kill the parent process when it stands still. Started by serve --watchdog."`
+	Watch      watchCmd      `cmd:"" hidden:"" help:"Kill the parent process when it hangs. Started by serve --watchdog."`
 	Completion completionCmd `cmd:"" help:"Print a completion script for a shell."`
 	Man        manCmd        `cmd:"" help:"Print the manual page, for man -l -."`
 	Complete   completeCmd   `cmd:"" hidden:"" help:"Print what may come next. Called by completion scripts."`

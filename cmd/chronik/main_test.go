@@ -184,7 +184,7 @@ func TestWrongCommandLines(t *testing.T) {
 		{[]string{"serve", "--stop-wait", "20s"}, 2, "no time to wait"},
 		{[]string{"serve", "--watchdog", "30"}, 2, "write 30s or 30ms"},
 		{[]string{"serve", "--kafka-listen", "9092"}, 2, "want HOST:PORT"},
-		{[]string{"serve", "--kafka-listen", "SASL_SSL://127.0.0.1:0"}, 2, "have flags of their own, see --help; write 127.0.0.1:0"},
+		{[]string{"serve", "--kafka-listen", "SASL_SSL://127.0.0.1:0"}, 2, "have their own flags, see --help; write 127.0.0.1:0"},
 		{[]string{"topic", "list", "--bootstrap-server", "SSL://127.0.0.1:1"}, 2, "write 127.0.0.1:1"},
 		{[]string{"topic", "list", "--bootstrap-server", "PLAINTEXT://127.0.0.1:1"}, 1, "no node answers at [127.0.0.1:1]"},
 		{[]string{"cluster", "brokers", "--http", "127.0.0.1:1"}, 1, "http://127.0.0.1:1/v1/cluster"},

@@ -10,7 +10,7 @@ import (
 
 // manCmd prints chronik(1). The page is made of what --help is made of, so the two agree.
 type manCmd struct {
-	Date string `help:"What the foot of the page gives as its date." placeholder:"YYYY-MM-DD" env:"-"`
+	Date string `help:"Date in the page's footer." placeholder:"YYYY-MM-DD" env:"-"`
 }
 
 func (c *manCmd) Run(a *app) error {
@@ -69,5 +69,5 @@ Flags of the node that chronik.service runs.
 .I /var/lib/chronik
 Its data.
 .SH EXIT STATUS
-0 for success, 1 when what was asked could not be done, 2 when the command line is wrong.
+0 for success, 1 for a failure, 2 when the command line is wrong.
 `

@@ -145,9 +145,9 @@ func (l *ledger) add(line int, value []byte) func(*kgo.Record, error) {
 func oddity(line int, value []byte) string {
 	switch {
 	case !utf8.Valid(value) || bytes.IndexByte(value, 0) >= 0:
-		return fmt.Sprintf("Line %d is no text in UTF-8, and its bytes are stored as they are. To store text, save or convert it as UTF-8 first.", line)
+		return fmt.Sprintf("Line %d is not UTF-8 text, and its bytes are stored as they are. To store text, save or convert it as UTF-8 first.", line)
 	case bytes.IndexByte(value, '\r') >= 0:
-		return fmt.Sprintf("Line %d holds carriage returns, which end no line here, and is stored as it is. Save the text with line feeds to make records of its lines.", line)
+		return fmt.Sprintf("Line %d contains carriage returns, which do not end a record, and is stored as it is. Convert them to line feeds to get one record per line.", line)
 	}
 	return ""
 }

@@ -15,16 +15,16 @@ import (
 )
 
 type quotaCmd struct {
-	Set    quotaSetCmd    `cmd:"" help:"Limit what a user, a client id or an address may have."`
+	Set    quotaSetCmd    `cmd:"" help:"Set rate limits for a user, client id or IP address."`
 	List   quotaListCmd   `cmd:"" aliases:"ls,get" help:"List the quotas."`
-	Delete quotaDeleteCmd `cmd:"" aliases:"rm" help:"Take all limits of a quota away."`
+	Delete quotaDeleteCmd `cmd:"" aliases:"rm" help:"Delete all rate limits of a user, client id or IP address."`
 }
 
 // quotaEntity is whom a quota is for.
 type quotaEntity struct {
-	Principal string `arg:"" optional:"" name:"user" complete:"user" help:"A user; * is each one who has no quota."`
-	ClientID  string `help:"A client id, of the user if there is one; * is each one that has no quota." placeholder:"ID" env:"-"`
-	IP        string `name:"ip" help:"An address; * is each one that has no quota." placeholder:"ADDRESS" env:"-"`
+	Principal string `arg:"" optional:"" name:"user" complete:"user" help:"User name; * sets the default for each user."`
+	ClientID  string `help:"Client id, of that user if one is given; * sets the default." placeholder:"ID" env:"-"`
+	IP        string `name:"ip" help:"IP address; * sets the default for each address." placeholder:"ADDRESS" env:"-"`
 }
 
 // parts are those that were given, in Kafka's terms: the default has no name.
@@ -39,7 +39,7 @@ func (e *quotaEntity) parts() (parts []kmsg.AlterClientQuotasRequestEntryEntity,
 		}
 	}
 	if len(parts) == 0 {
-		return nil, wrongUse("say whom it is for: a user, --client-id or --ip")
+		return nil, wrongUse("name a user, --client-id or --ip")
 	}
 	return parts, nil
 }
@@ -47,11 +47,11 @@ func (e *quotaEntity) parts() (parts []kmsg.AlterClientQuotasRequestEntryEntity,
 type quotaSetCmd struct {
 	clientFlags
 	quotaEntity
-	ProducerByteRate       string `help:"Bytes a second that may be produced: 10MB. none takes the limit away, here and below." placeholder:"BYTES" env:"-"`
-	ConsumerByteRate       string `help:"Bytes a second that may be consumed." placeholder:"BYTES" env:"-"`
-	RequestPercentage      string `help:"Time that requests may take on each node; 100 is that of one core." placeholder:"PERCENT" env:"-"`
-	ControllerMutationRate string `help:"Partitions a second that may be created and deleted." placeholder:"NUMBER" env:"-"`
-	ConnectionCreationRate string `help:"Connections a second that an address may make to each node." placeholder:"NUMBER" env:"-"`
+	ProducerByteRate       string `help:"Produced bytes per second, such as 10MB. For every limit, none removes it." placeholder:"BYTES" env:"-"`
+	ConsumerByteRate       string `help:"Consumed bytes per second." placeholder:"BYTES" env:"-"`
+	RequestPercentage      string `help:"Request time on each node, in percent of one core." placeholder:"PERCENT" env:"-"`
+	ControllerMutationRate string `help:"Partitions created and deleted per second." placeholder:"NUMBER" env:"-"`
+	ConnectionCreationRate string `help:"New connections per second from an IP address to each node." placeholder:"NUMBER" env:"-"`
 }
 
 func (c *quotaSetCmd) Run(a *app) error {
@@ -70,7 +70,7 @@ func (c *quotaSetCmd) Run(a *app) error {
 		ops = append(ops, op)
 	}
 	if len(ops) == 0 {
-		return wrongUse("say what to limit: --producer-byte-rate and the like, see --help")
+		return wrongUse("give at least one limit, such as --producer-byte-rate; see --help")
 	}
 	return c.alter(a, &c.clientFlags, ops, "Set.")
 }
@@ -86,7 +86,7 @@ func quotaOp(key, text string) (op kmsg.AlterClientQuotasRequestEntryOp, err err
 		return op, nil
 	}
 	if op.Value, err = strconv.ParseFloat(strings.TrimSuffix(text, "%"), 64); err != nil {
-		return op, wrongUse("%s: %q is no number", key, text)
+		return op, wrongUse("%s: %q is not a number", key, text)
 	}
 	return op, nil
 }
@@ -127,7 +127,7 @@ type quotaLine struct {
 
 type quotaListCmd struct {
 	clientFlags
-	Principal string `arg:"" optional:"" name:"user" complete:"user" help:"Only those of this user."`
+	Principal string `arg:"" optional:"" name:"user" complete:"user" help:"List only the quotas of this user."`
 }
 
 func (c *quotaListCmd) Run(a *app) error {

@@ -233,7 +233,7 @@ func bareAddress(flag, text string) (string, error) {
 	case strings.EqualFold(protocol, "PLAINTEXT"):
 		return strings.TrimSpace(address), nil
 	case strings.HasPrefix(strings.ToUpper(protocol), "SASL") || strings.EqualFold(protocol, "SSL"):
-		return "", wrongUse("%s %s: TLS and logins have flags of their own, see --help; write %s", flag, text, address)
+		return "", wrongUse("%s %s: TLS and authentication have their own flags, see --help; write %s", flag, text, address)
 	}
 	return "", wrongUse("%s %s: want HOST:PORT", flag, text)
 }

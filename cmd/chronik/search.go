@@ -20,24 +20,24 @@ type searchCmd struct {
 	clientFlags
 	httpOnly
 	Topic  string `arg:"" complete:"topic" help:"Topic to search; several as a,b or with *."`
-	Query  string `arg:"" optional:"" help:"What to look for, as in: 'timeout AND level:error'. Without it, the newest records."`
+	Query  string `arg:"" optional:"" help:"Query, such as 'timeout AND level:error'. Default: the newest records."`
 	From   string `help:"Only records from this time on, such as 2026-01-31T12:00:00Z or -1h." env:"-" placeholder:"TIME"`
 	To     string `help:"Only records before this time." env:"-" placeholder:"TIME"`
-	Max    int    `short:"n" default:"20" help:"Show so many matches, the newest. Default: ${default}." env:"-"`
+	Max    int    `short:"n" default:"20" help:"Number of matches to show, newest first. Default: ${default}." env:"-"`
 	Count  bool   `help:"Print only how many records match." env:"-"`
-	Follow bool   `short:"f" help:"Go on with new matches as they come, until interrupted." env:"-"`
+	Follow bool   `short:"f" help:"Keep printing new matches until interrupted." env:"-"`
 }
 
 // Help is what --help says beside the flags.
 func (*searchCmd) Help() string {
-	return `The topic must be searchable, which its config search.enable=true makes it:
+	return `The topic needs the config search.enable=true:
 
   chronik topic create logs --config search.enable=true
   chronik search logs 'timeout AND level:error' --from -1h
   chronik search logs 'ms:[500 TO *] NOT healthcheck' --follow
   chronik search logs '"connection reset" OR conn*' --count
 
-Words match whatever their case. AND, OR, NOT and parentheses combine them, "…" is a phrase, * any end of a word.`
+Matching ignores case. Combine words with AND, OR, NOT and parentheses; "…" is a phrase, and * a wildcard.`
 }
 
 func (c *searchCmd) Run(a *app) error {

@@ -115,7 +115,7 @@ func (f *httpFlags) send(ctx context.Context, wait time.Duration, method, path s
 		return refusedBy(f.HTTP, resp, answer)
 	}
 	if err := json.Unmarshal(answer, into); err != nil {
-		return fmt.Errorf("%s does not answer like a node: %w", f.HTTP, err)
+		return fmt.Errorf("%s did not respond like a Chronik node: %w", f.HTTP, err)
 	}
 	return nil
 }
@@ -145,7 +145,7 @@ func (f *httpFlags) explained(ctx context.Context, wait time.Duration, topic str
 	}
 	var found struct{ Searchable bool }
 	if f.get(ctx, wait, "/v1/topics/"+url.PathEscape(topic), &found) != nil || found.Searchable {
-		return fmt.Errorf("%w\n`chronik topic list` shows the topics there are", err)
+		return fmt.Errorf("%w\n`chronik topic list` shows the existing topics", err)
 	}
-	return fmt.Errorf("topic %s is not searchable yet. Make it so, with what it holds already:\n\n  chronik topic alter %s --set search.enable=true", topic, topic)
+	return fmt.Errorf("topic %s is not searchable yet. To index its existing and new records, run:\n\n  chronik topic alter %s --set search.enable=true", topic, topic)
 }

@@ -12,10 +12,10 @@ import (
 )
 
 type securityCmd struct {
-	Show    securityShowCmd    `cmd:"" help:"Show whether ACLs count, and who may do everything."`
-	Open    securityOpenCmd    `cmd:"" help:"Let everybody do everything."`
-	Observe securityObserveCmd `cmd:"" help:"The same, but log what would be refused."`
-	Enforce securityEnforceCmd `cmd:"" help:"Refuse what no ACL allows, but to super users."`
+	Show    securityShowCmd    `cmd:"" help:"Show the ACL mode and the super users."`
+	Open    securityOpenCmd    `cmd:"" help:"Turn authorization off: allow every operation."`
+	Observe securityObserveCmd `cmd:"" help:"Allow every operation, but log those that ACLs would deny."`
+	Enforce securityEnforceCmd `cmd:"" help:"Enforce ACLs for all users except super users."`
 }
 
 type (

@@ -11,7 +11,7 @@ import (
 type statusCmd struct {
 	clientFlags
 	bothPorts
-	Check bool `help:"Exit with 1 unless the cluster is healthy: a controller, all brokers active, all replicas in sync, and voters enough to lose one." env:"-"`
+	Check bool `help:"Exit with 1 unless the cluster is healthy: a controller, all brokers active, all replicas in sync, and a quorum that can lose one voter." env:"-"`
 }
 
 // Run asks both ports of a node: one that tells its state and serves no clients is not well.
@@ -55,7 +55,7 @@ func (c *statusCmd) print(a *app, s *clusterState, raft json.RawMessage, trouble
 		Applied uint64 `json:"applied_index"`
 	}
 	if err := json.Unmarshal(raft, &log); err != nil {
-		return fmt.Errorf("%s does not answer like a node: %w", c.HTTP, err)
+		return fmt.Errorf("%s did not respond like a Chronik node: %w", c.HTTP, err)
 	}
 	controller := fmt.Sprint("broker ", s.Controller)
 	if s.Controller < 0 {

@@ -12,12 +12,12 @@ import (
 )
 
 type tenantCmd struct {
-	Create  tenantCreateCmd  `cmd:"" aliases:"add" help:"Create a tenant: a cluster of its own for its users, inside this one."`
-	List    tenantListCmd    `cmd:"" aliases:"ls,get" help:"List the tenants, with what they use and may use."`
-	Limit   tenantLimitCmd   `cmd:"" help:"Limit what a tenant may use."`
-	Suspend tenantSuspendCmd `cmd:"" help:"Let nobody of some tenants in. What they have stays."`
-	Resume  tenantResumeCmd  `cmd:"" help:"Let the users of suspended tenants in again."`
-	Delete  tenantDeleteCmd  `cmd:"" aliases:"rm" help:"Delete tenants with all that they have."`
+	Create  tenantCreateCmd  `cmd:"" aliases:"add" help:"Create a tenant: a separate namespace of topics, groups, users and ACLs."`
+	List    tenantListCmd    `cmd:"" aliases:"ls,get" help:"List the tenants with their usage and limits."`
+	Limit   tenantLimitCmd   `cmd:"" help:"Set or remove the limits of a tenant."`
+	Suspend tenantSuspendCmd `cmd:"" help:"Suspend tenants: block access, keep their data."`
+	Resume  tenantResumeCmd  `cmd:"" help:"Resume suspended tenants."`
+	Delete  tenantDeleteCmd  `cmd:"" aliases:"rm" help:"Delete tenants and all their data."`
 }
 
 // tenantFlags are those of commands about tenants, which ask the HTTP port or the local socket.
@@ -65,7 +65,7 @@ func limitsOf(given []string) (map[string]*int64, error) {
 	for _, one := range given {
 		name, text, ok := strings.Cut(one, "=")
 		if !ok {
-			return nil, wrongUse("%q is no limit: write NAME=NUMBER, as partitions=100 or storage_bytes=10GiB; NAME= lifts it", one)
+			return nil, wrongUse("invalid limit %q: write NAME=NUMBER, such as partitions=100 or storage_bytes=10GiB; NAME= removes a limit", one)
 		}
 		if text == "" {
 			limits[name] = nil
@@ -85,7 +85,7 @@ func limitsOf(given []string) (map[string]*int64, error) {
 type tenantCreateCmd struct {
 	tenantFlags
 	Name   string   `arg:"" help:"Name of the tenant: a-z, 0-9 and -."`
-	Limits []string `arg:"" optional:"" help:"What it may use, as for limit." placeholder:"LIMIT=NUMBER"`
+	Limits []string `arg:"" optional:"" help:"Limits, as for the limit command." placeholder:"LIMIT=NUMBER"`
 }
 
 func (c *tenantCreateCmd) Run(a *app) error {
@@ -101,14 +101,14 @@ func (c *tenantCreateCmd) Run(a *app) error {
 		return a.printJSON(t)
 	}
 	fmt.Fprintf(a.stdout, "Created tenant %s.\n", t.Name)
-	a.note("next", "`chronik user create root --super --tenant "+t.Name+"` makes somebody who may do everything in it, and logs in as "+t.Name+"/root")
+	a.note("next", "`chronik user create root --super --tenant "+t.Name+"` creates its administrator, who authenticates as "+t.Name+"/root")
 	return nil
 }
 
 type tenantLimitCmd struct {
 	tenantFlags
 	Name   string   `arg:"" help:"Name of the tenant."`
-	Limits []string `arg:"" help:"produce_bytes, fetch_bytes, search_ms and index_ms a second, storage_bytes, partitions, connections. An empty number lifts the limit." placeholder:"LIMIT=NUMBER"`
+	Limits []string `arg:"" help:"produce_bytes, fetch_bytes, search_ms and index_ms per second; storage_bytes, partitions, connections. An empty value removes the limit." placeholder:"LIMIT=NUMBER"`
 }
 
 func (c *tenantLimitCmd) Run(a *app) error {

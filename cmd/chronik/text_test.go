@@ -118,10 +118,10 @@ func TestProduceThatFailsHalfWay(t *testing.T) {
 			t.Errorf("%.20q: %+v, want %q", c.stdin, r, c.says)
 		}
 	}
-	if r := command(t, "Z\xfcrich\n", with("produce", "t")...); r.code != 0 || !strings.Contains(r.stderr, "Line 1 is no text in UTF-8") {
+	if r := command(t, "Z\xfcrich\n", with("produce", "t")...); r.code != 0 || !strings.Contains(r.stderr, "Line 1 is not UTF-8 text") {
 		t.Errorf("an old code page: %+v", r)
 	}
-	if r := command(t, "a\rb\r", with("produce", "t")...); r.code != 0 || !strings.Contains(r.stderr, "Line 1 holds carriage returns") {
+	if r := command(t, "a\rb\r", with("produce", "t")...); r.code != 0 || !strings.Contains(r.stderr, "Line 1 contains carriage returns") {
 		t.Errorf("lines of an old Mac: %+v", r)
 	}
 	ok(t, "one\n", with("produce", "t", "-H", "tags=a,b=c")...)

@@ -30,7 +30,7 @@ type topicCreateCmd struct {
 	clientFlags
 	Name              string            `arg:"" complete:"new-topic" help:"Name of the topic."`
 	Partitions        int32             `default:"-1" help:"Number of partitions; -1: num.partitions of the broker." env:"-"`
-	ReplicationFactor int16             `default:"-1" help:"Copies of each partition; -1: the broker's default." env:"-"`
+	ReplicationFactor int16             `default:"-1" help:"Replicas of each partition; -1: the broker's default." env:"-"`
 	Config            map[string]string `short:"c" complete:"topic-config" help:"Topic config, repeatable." placeholder:"KEY=VALUE" env:"-"`
 }
 

@@ -17,9 +17,9 @@ import (
 )
 
 type txnCmd struct {
-	List     txnListCmd     `cmd:"" aliases:"ls" help:"List the transactions that hold readers back: hanging ones first, then the oldest."`
+	List     txnListCmd     `cmd:"" aliases:"ls" help:"List the transactions that block consumers: hanging ones first, then the oldest."`
 	Describe txnDescribeCmd `cmd:"" aliases:"get" help:"Show a transactional id and its newest transaction."`
-	Abort    txnAbortCmd    `cmd:"" help:"Abort an open transaction, or one that hangs."`
+	Abort    txnAbortCmd    `cmd:"" help:"Abort an open or hanging transaction."`
 }
 
 type txnFlags struct {
@@ -84,7 +84,7 @@ func (c *txnListCmd) Run(a *app) error {
 		out.add(cmp.Or(t.ID, "-"), t.State, t.ProducerID, t.openFor(), held, strings.Join(names, " "))
 	}
 	if slices.ContainsFunc(list, txnLine.hangs) {
-		defer a.note("next", "a hanging transaction does not end by itself: `chronik txn abort --producer N` lets its readers go on")
+		defer a.note("next", "a hanging transaction does not end by itself: `chronik txn abort --producer N` unblocks its consumers")
 	}
 	return a.printTable(out)
 }
@@ -122,7 +122,7 @@ type txnAbortCmd struct {
 	txnFlags
 	confirmFlags
 	ID       string `arg:"" optional:"" help:"The transactional id. Its producer is fenced, as after a timeout."`
-	Producer int64  `default:"-1" aliases:"producer-id" help:"The producer id instead: a hanging transaction has no other." env:"-"`
+	Producer int64  `default:"-1" aliases:"producer-id" help:"Select by producer id, for a hanging transaction that has no transactional id." env:"-"`
 }
 
 func (c *txnAbortCmd) question() string {

@@ -182,7 +182,7 @@ func (u *unread) look(ctx context.Context, client *kgo.Client, topicID [16]byte,
 		return found, 0, err
 	}
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 { // as for a client that is over its quota
-		return found, 0, cmp.Or(kerr.ErrorForCode(resp.ErrorCode), errors.New("its leader holds the answer back"))
+		return found, 0, cmp.Or(kerr.ErrorForCode(resp.ErrorCode), errors.New("its leader is delaying the response"))
 	}
 	found, next = kgo.ProcessFetchPartition(reading, &resp.Topics[0].Partitions[0], kgo.DefaultDecompressor(), nil)
 	return found, next, found.Err

@@ -16,14 +16,14 @@ import (
 type userCmd struct {
 	Create   userCreateCmd   `cmd:"" aliases:"add" help:"Create a user, with a password that is shown once."`
 	List     userListCmd     `cmd:"" aliases:"ls,get" help:"List the users."`
-	Delete   userDeleteCmd   `cmd:"" aliases:"rm" help:"Delete users. Their tokens and API keys end, and their connections."`
-	Import   userImportCmd   `cmd:"" help:"Take over the users of an Apache Kafka cluster, with their passwords."`
-	Password userPasswordCmd `cmd:"" help:"Give a user a new password. The old one ends, at once or after a while."`
+	Delete   userDeleteCmd   `cmd:"" aliases:"rm" help:"Delete users with their tokens and API keys, and close their connections."`
+	Import   userImportCmd   `cmd:"" help:"Import the users of an Apache Kafka cluster, with their passwords."`
+	Password userPasswordCmd `cmd:"" help:"Change a user's password."`
 }
 
 // newPassword is where the password of a user comes from.
 type newPassword struct {
-	NewPasswordFile string `help:"File with the new password; - asks for it. Default: one is drawn and shown once." placeholder:"FILE" env:"-"`
+	NewPasswordFile string `help:"File with the new password; - prompts for it. Default: generate one and show it once." placeholder:"FILE" env:"-"`
 }
 
 // choose returns the password and what it costs to try one: nobody guesses one that was drawn.
@@ -68,7 +68,7 @@ func (p *newPassword) show(a *app, user string, password auth.Secret) error {
 	fmt.Fprintf(a.stdout, "User %s can log in.\n", user)
 	if drawn {
 		fmt.Fprintf(a.stdout, "Password: %s\n", string(password))
-		a.note("password", "nobody can look it up later")
+		a.note("password", "it is not stored and cannot be shown again")
 	}
 	return nil
 }
@@ -77,7 +77,7 @@ type userCreateCmd struct {
 	clientFlags
 	newPassword
 	Name  string `arg:"" help:"Name of the user."`
-	Super bool   `help:"Let the user do everything, whatever ACLs say." env:"-"`
+	Super bool   `help:"Make the user a super user, to whom ACLs do not apply." env:"-"`
 }
 
 func (c *userCreateCmd) Run(a *app) error {

@@ -23,12 +23,12 @@ import (
 
 type userImportCmd struct {
 	clientFlags
-	File string `arg:"" help:"What kafka-dump-log prints of Kafka's metadata log with --cluster-metadata-decoder; - reads standard input."`
+	File string `arg:"" help:"Output of kafka-dump-log.sh --cluster-metadata-decoder for Kafka's metadata log; - reads standard input."`
 }
 
 // Help is what --help says beside the flags.
 func (*userImportCmd) Help() string {
-	return `Users of an Apache Kafka cluster keep their passwords, which nobody needs to know. On a controller of that cluster:
+	return `The import copies SCRAM credentials, so users keep their passwords. Create the file on a controller of the Kafka cluster:
 
   kafka-dump-log.sh --cluster-metadata-decoder \
     --files "$(ls -dU DIR/__cluster_metadata-0/*.checkpoint DIR/__cluster_metadata-0/*.log | paste -sd,)" >users.txt`
@@ -106,7 +106,7 @@ func (c *userImportCmd) Run(a *app) error {
 		if a.json {
 			return errors.Join(failed, a.printJSON(map[string]any{"imported": imported}))
 		}
-		_, err := fmt.Fprintf(a.stdout, "Imported %d users. Their passwords are what they were.\n", len(imported))
+		_, err := fmt.Fprintf(a.stdout, "Imported %d users. Their passwords are unchanged.\n", len(imported))
 		return errors.Join(failed, err)
 	})
 }

@@ -20,8 +20,8 @@ import (
 type userPasswordCmd struct {
 	clientFlags
 	newPassword
-	KeepOld time.Duration `help:"For how long the old password counts as well, while you tell the clients of the new one." placeholder:"24h" xor:"old" env:"-"`
-	Revoke  bool          `help:"Somebody else may know the old password: end the user's connections, delegation tokens and API keys, too." xor:"old" env:"-"`
+	KeepOld time.Duration `help:"Keep the old password valid for this long, while you update the clients." placeholder:"24h" xor:"old" env:"-"`
+	Revoke  bool          `help:"For a leaked password: also close the user's connections and delete its delegation tokens and API keys." xor:"old" env:"-"`
 	Name    string        `arg:"" complete:"user" help:"Name of the user."`
 }
 

@@ -47,7 +47,7 @@ func TestUsersOnTheCommandLine(t *testing.T) {
 	refused("CHRONIK_PASSWORD", "topic", "list", "--user", "alice")
 	t.Setenv("CHRONIK_PASSWORD", drawn.Password)
 	ok(t, "", with("topic", "create", "t", "--user", "alice")...)
-	refused("does not let bob in", "topic", "list", "--user", "bob")
+	refused("authentication of bob failed", "topic", "list", "--user", "bob")
 	file := filepath.Join(t.TempDir(), "password")
 	if err := os.WriteFile(file, []byte("a word of mine\r\n"), 0o600); err != nil {
 		t.Fatal(err)
@@ -71,10 +71,10 @@ func TestUsersOnTheCommandLine(t *testing.T) {
 	newest := given("--revoke")
 	for _, password := range []string{newer, os.Getenv("CHRONIK_PASSWORD")} {
 		t.Setenv("CHRONIK_PASSWORD", password)
-		refused("does not let alice in", "topic", "list", "--user", "alice")
+		refused("authentication of alice failed", "topic", "list", "--user", "alice")
 	}
 	t.Setenv("CHRONIK_PASSWORD", newest)
 	ok(t, "", with("user", "password", "alice", "--user", "alice")...)
-	refused("does not let alice in", "topic", "list", "--user", "alice")
+	refused("authentication of alice failed", "topic", "list", "--user", "alice")
 	ok(t, "", with("user", "delete", "alice", "--user", "bob", "--password-file", file)...)
 }

@@ -88,7 +88,7 @@ func (c *watchCmd) Run(a *app) error {
 	if !standsStill(a.stdin, c.Limit) {
 		return nil
 	}
-	fmt.Fprintf(a.stderr, "chronik: process %d has stood still for %v and is killed, so that its clients go elsewhere\n", node.Pid, c.Limit)
+	fmt.Fprintf(a.stderr, "chronik: process %d has hung for %v; killing it so that its clients fail over\n", node.Pid, c.Limit)
 	return node.Kill()
 }
 

@@ -9,7 +9,7 @@ groups:
         labels:
           severity: page
         annotations:
-          summary: "{{ $labels.instance }} does not answer, or serves no clients"
+          summary: "{{ $labels.instance }} is down or not ready"
           runbook_url: https://github.com/chronik-stream/chronik/blob/main/docs/runbooks/ChronikNodeNotReady.md
       - alert: ChronikNoController
         expr: >-
@@ -18,7 +18,7 @@ groups:
         labels:
           severity: page
         annotations:
-          summary: "No node of {{ $labels.job }} hears from a controller"
+          summary: "{{ $labels.job }} has no controller"
           runbook_url: https://github.com/chronik-stream/chronik/blob/main/docs/runbooks/ChronikNoController.md
       - alert: ChronikPartitionsOffline
         expr: >-
@@ -36,7 +36,7 @@ groups:
         labels:
           severity: page
         annotations:
-          summary: "Partitions of {{ $labels.job }} refuse acks=all"
+          summary: "Partitions of {{ $labels.job }} are below min.insync.replicas"
           runbook_url: https://github.com/chronik-stream/chronik/blob/main/docs/runbooks/ChronikBelowMinISR.md
       - alert: ChronikDirectoryFailed
         expr: >-
@@ -54,7 +54,7 @@ groups:
         labels:
           severity: page
         annotations:
-          summary: "{{ $labels.instance }} refuses producers for want of space"
+          summary: "The disk of {{ $labels.instance }} is full, and producers are rejected"
           runbook_url: https://github.com/chronik-stream/chronik/blob/main/docs/runbooks/ChronikDiskFull.md
       - alert: ChronikDiskFillsUp
         expr: >-
@@ -63,7 +63,7 @@ groups:
         labels:
           severity: page
         annotations:
-          summary: "The disk of {{ $labels.instance }} has less than 40 % free, and is full within 4 hours at this rate"
+          summary: "The disk of {{ $labels.instance }} has less than 40 % free, and will be full within 4 hours at this rate"
           runbook_url: https://github.com/chronik-stream/chronik/blob/main/docs/runbooks/ChronikDiskFillsUp.md
       - alert: ChronikPartitionDamaged
         expr: >-
@@ -72,7 +72,7 @@ groups:
         labels:
           severity: page
         annotations:
-          summary: "{{ $labels.instance }} has a damaged replica that no other replaces"
+          summary: "{{ $labels.instance }} has a corrupt replica that no other replica can replace"
           runbook_url: https://github.com/chronik-stream/chronik/blob/main/docs/runbooks/ChronikPartitionDamaged.md
       - alert: ChronikRecordsMissing
         expr: >-
@@ -117,7 +117,7 @@ groups:
         labels:
           severity: ticket
         annotations:
-          summary: "{{ $labels.group }} is more than a minute behind in {{ $labels.topic }}, and that grows"
+          summary: "{{ $labels.group }} is more than a minute behind in {{ $labels.topic }}, and the lag is growing"
           runbook_url: https://github.com/chronik-stream/chronik/blob/main/docs/runbooks/ChronikGroupFallsBehind.md
       - alert: ChronikCertificateEnds
         expr: >-
@@ -126,7 +126,7 @@ groups:
         labels:
           severity: ticket
         annotations:
-          summary: "The certificate of {{ $labels.listener }} on {{ $labels.instance }} ends within 14 days"
+          summary: "The certificate of {{ $labels.listener }} on {{ $labels.instance }} expires within 14 days"
           runbook_url: https://github.com/chronik-stream/chronik/blob/main/docs/runbooks/ChronikCertificateEnds.md
       - alert: ChronikHandlerBug
         expr: >-
@@ -135,5 +135,5 @@ groups:
         labels:
           severity: ticket
         annotations:
-          summary: "A request to {{ $labels.instance }} has met a bug in the last hour"
+          summary: "A request handler on {{ $labels.instance }} hit a bug in the last hour"
           runbook_url: https://github.com/chronik-stream/chronik/blob/main/docs/runbooks/ChronikHandlerBug.md

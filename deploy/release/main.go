@@ -1,7 +1,7 @@
-// Command release makes what a release consists of: archives, deb and rpm packages, images, lists of parts and checksums. `make dist` runs it.
+// Command release builds a release: archives, deb and rpm packages, images, SBOMs and checksums. `make dist` runs it.
 //
 // One commit and one Go toolchain give the same bytes, in any folder and at any time: every time is the commit's, and no mode, owner or path
-// comes from the machine. It is a module of its own, so that whoever embeds a node does not depend on packaging libraries.
+// comes from the machine. It is a module of its own, so that programs that embed a node do not depend on packaging libraries.
 package main
 
 import (

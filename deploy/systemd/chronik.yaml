@@ -3,7 +3,7 @@
 data-dir: /var/lib/chronik
 watchdog: 1s
 
-# For clients on other machines. Without TLS and logins, whoever reaches a port may do anything.
+# For clients on other machines. Without authentication, any client that reaches a port can do anything.
 #kafka-listen: 0.0.0.0:9092
 #kafka-advertise: n1.example.org:9092
 

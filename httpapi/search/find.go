@@ -32,7 +32,7 @@ func (h *handler) answer(ctx context.Context, q *request, raw dsl.Raw, w *writer
 	if !w.answer(found, room, status) && w.memory.Err() == nil {
 		return &refusal{
 			status: http.StatusTooManyRequests, kind: circuitBreaking,
-			reason: "the answer is too large: ask for fewer hits, or for less of their _source [search.max.response.bytes]",
+			reason: "the response is too large: ask for fewer hits, or for less of their _source [search.max.response.bytes]",
 		}
 	}
 	return w.memory.Err()

@@ -131,7 +131,7 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request, e endpoint, q *r
 	}
 	q.account = func() (Account, error) {
 		if err := foreign.Check(r); err != nil {
-			return nil, &refusal{status: http.StatusForbidden, kind: index.Forbidden, reason: "a web page of another site has had the browser send this"}
+			return nil, &refusal{status: http.StatusForbidden, kind: index.Forbidden, reason: "cross-origin browser requests are not allowed"}
 		}
 		account, err := h.Account(r)
 		if err != nil {
@@ -180,11 +180,11 @@ func newMetrics(reg prometheus.Registerer) metrics {
 	return metrics{
 		requests: promauto.With(reg).NewCounterVec(prometheus.CounterOpts{
 			Name: "chronik_search_requests_total",
-			Help: "Requests of the search API by endpoint and HTTP status. Rising with 429 or 503: searches are refused or incomplete.",
+			Help: "Requests of the search API by endpoint and HTTP status. Rising with 429 or 503: searches are rejected or incomplete.",
 		}, []string{"op", "code"}),
 		seconds: promauto.With(reg).NewHistogramVec(prometheus.HistogramOpts{
 			Name:    "chronik_search_request_seconds",
-			Help:    "Time from a request of the search API to the end of its answer, by endpoint.",
+			Help:    "Time from a request of the search API to the end of its response, by endpoint.",
 			Buckets: prometheus.ExponentialBuckets(0.001, 4, 9),
 		}, []string{"op"}),
 	}

@@ -19,7 +19,7 @@ const (
 )
 
 // ErrOutOfTouch is what Options.Who says where rights count and the node cannot know them: status 503.
-var ErrOutOfTouch = errors.New("this node has no contact with the cluster, and cannot know whose rights have ended: ask another one")
+var ErrOutOfTouch = errors.New("this node has no contact with the cluster, so its permissions may be stale: use another node")
 
 // refusal is an error as the client sees it.
 type refusal struct {
@@ -71,7 +71,7 @@ func refusalOf(err error) (r *refusal, ok bool) {
 	case errors.Is(err, index.ErrBusy):
 		return &refusal{status: http.StatusTooManyRequests, kind: circuitBreaking, reason: err.Error()}, true
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
-		return &refusal{status: http.StatusServiceUnavailable, kind: searchPhaseExecution, reason: "there was no answer in time"}, true
+		return &refusal{status: http.StatusServiceUnavailable, kind: searchPhaseExecution, reason: "the request timed out"}, true
 	}
 	return &refusal{status: http.StatusInternalServerError, kind: "exception", reason: "the request failed: the node's log says why"}, false
 }

@@ -85,7 +85,7 @@ func find(r *http.Request) (endpoint, target, error) {
 	}
 	switch {
 	case writes(r.Method, segments):
-		return unknown, to, notAllowed(reads, "Chronik is not written to by HTTP: records come in by the Kafka port, and topics are made and deleted there")
+		return unknown, to, notAllowed(reads, "the HTTP API is read-only: use the Kafka port to write records and to create or delete topics")
 	case allowed != "":
 		return unknown, to, notAllowed(allowed, "Incorrect HTTP method for uri [%s] and method [%s]", r.URL.Path, r.Method)
 	}

@@ -22,7 +22,7 @@ func (s *Node) Cluster() httpapi.Cluster {
 	}
 	needed, stale := cluster.Needed(img, votes), ""
 	if v.out.Controller < 0 || s.cluster.OutOfTouch() {
-		stale = "the node that answers hears no controller, and cannot know who is in sync"
+		stale = "this node has no contact with a controller, so it cannot tell which replicas are in sync"
 	}
 	for broker := range img.Brokers() {
 		v.brokers[broker.ID] = &httpapi.Broker{

@@ -15,7 +15,7 @@ type partitionMetrics struct {
 var (
 	leadingPartitions         = prometheus.NewDesc("chronik_broker_leading_partitions", "Partitions that this node leads.", nil, nil)
 	underReplicatedPartitions = prometheus.NewDesc("chronik_cluster_under_replicated_partitions", "Partitions of the cluster with a replica that is not in sync. One more node lost may stop them.", nil, nil)
-	underMinISRPartitions     = prometheus.NewDesc("chronik_cluster_under_min_isr_partitions", "Partitions of the cluster that refuse acks=all: fewer in sync than min.insync.replicas.", nil, nil)
+	underMinISRPartitions     = prometheus.NewDesc("chronik_cluster_under_min_isr_partitions", "Partitions of the cluster with fewer in-sync replicas than min.insync.replicas. They reject acks=all.", nil, nil)
 	offlinePartitions         = prometheus.NewDesc("chronik_cluster_offline_partitions", "Partitions of the cluster without a leader: neither written nor read.", nil, nil)
 )
 

@@ -1,5 +1,5 @@
-// Package status tells operators of the node and its cluster: it is the source of httpapi, for one tenant at a time, and has the metrics
-// of the cluster's partitions and of the lag of groups. It only looks.
+// Package status is the read-only Source of httpapi, for one tenant at a time. It also exports the metrics of the
+// cluster's partitions and of consumer lag.
 package status
 
 import (

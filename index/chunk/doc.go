@@ -1,17 +1,17 @@
-// Package chunk keeps the index of one replica of a partition on this node's disk: a row of chunks, each a
-// Bleve index over a contiguous stretch of the log. The owner reads the log and decides when; this package
-// knows no log, no network and no query. The log is the truth: whatever is lost here is asked for again.
+// Package chunk stores the index of one replica as a sequence of chunks, each a Bleve index over a contiguous range of
+// offsets. The owner reads the log and schedules the work; this package has no access to logs, the network or queries.
+// Whatever is lost here is indexed again from the log.
 //
 //	start                                                        next
 //	  [ sealed )[ sealed )[ gap, being filled )[ sealed )[ being built …
 //
-// What always holds:
+// Invariants:
 //
 //   - The row has no holes. Each chunk begins where the one before ends, and the last is open at its end. What
 //     is not known is a chunk that has not come to its end: Pending.
 //   - A chunk's documents and its checkpoint are written in one batch. Whatever a crash leaves, the index has
 //     exactly the documents below the checkpoint.
-//   - Every offset is indexed by one chunk, or answered for by one while another is built to replace it.
+//   - Every offset is indexed by one chunk, or served by one while another is built to replace it.
 //   - A record that has no document because it is too large lies within Info.Omitted of its chunk.
 //   - What is sealed is read only. To delete from it, it is unsealed first and sealed again after.
 //
@@ -27,8 +27,7 @@
 //
 // DIR/<base, 20 digits>-<n> holds one chunk: index/ is Bleve's, chunk.json says what it is (manifest). n grows
 // with every directory made, so of two with one base the larger n is the newer. new-… is on its way here
-// from another node, del-… on its way out. bad-… was found damaged: the newest of these stays, for whoever wants to know
-// why.
+// from another node, del-… on its way out. bad-… was found corrupt; the newest is kept for diagnosis.
 //
 // # What a crash leaves
 //
@@ -56,10 +55,10 @@
 //	          before 2: the owner calls DeleteBefore again at the log's start; what compaction took is a hit
 //	          whose record is gone   before 3: as in seal
 //
-// # Damage
+// # Corruption
 //
-// Bleve never looks at a CRC: it allocates and goes where the bytes say, and so does bbolt. A flipped bit could
-// end the process, at every start anew. So before an index is opened to write all of it is read: root.bolt page
+// Bleve and bbolt verify no checksums and trust the lengths that they read, so a flipped bit could crash the process
+// at every start. Before an index is opened for writing, all of it is therefore verified: root.bolt page
 // by page (checkBolt), each segment against its CRC, and then the number of documents against the checkpoint.
 // A sealed one is compared with chunk.json: root.bolt whenever it is opened, segments the first time, and by
 // Scrub from then on.
@@ -67,8 +66,8 @@
 // Pending. Errors of the machine, such as too few descriptors, are returned instead.
 //
 // An error in a goroutine of Bleve closes the index, since they would try again without end, and opens it
-// again at what is on disk. So a full disk costs some batches and not the chunk. What no one can recover from
-// is a fault in such a goroutine: a segment that is cut while it is mapped, or a disk that cannot read it.
+// again at what is on disk. So a full disk costs some batches and not the chunk. A memory fault in such a goroutine
+// is unrecoverable: a segment that is truncated while it is mapped, or a disk that cannot read it.
 //
 // # Goroutines and locks
 //

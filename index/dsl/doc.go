@@ -1,5 +1,5 @@
-// Package dsl turns what an Elasticsearch client sends (a search body, a query string, a URL, an _msearch)
-// into one tree, and refuses what it cannot honour. What always holds:
+// Package dsl parses what an Elasticsearch client sends (a search body, a query string, a URL, an _msearch)
+// into one tree, and rejects what Chronik does not support. Invariants:
 //
 //   - No clause and no option is ever ignored. One that this package does not know, or whose value Chronik
 //     cannot honour, is an *Error that names it. Accepted without a trace in the tree are only options that

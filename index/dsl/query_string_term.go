@@ -141,7 +141,7 @@ func (s *stringParser) quoted(mark byte) string {
 func (s *stringParser) phraseTerm(in scope) Query {
 	text := s.quoted('"')
 	if s.next('~') && strings.Trim(s.number(), "0") != "" {
-		s.fail("a phrase with slop is not supported: its words stand side by side")
+		s.fail("a phrase with slop is not supported")
 	}
 	return s.phrase(in, text)
 }

@@ -225,7 +225,7 @@ func (s *simpleParser) phraseToken(state *simpleState) {
 		case c == '"':
 			s.pos = i + 1
 			if s.slop(state.end) > 0 {
-				s.p.fail(s.at, IllegalArgument, "[simple_query_string] a phrase with slop is not supported: its words stand side by side")
+				s.p.fail(s.at, IllegalArgument, "[simple_query_string] a phrase with slop is not supported")
 			}
 			s.join(state, s.phrase(scope{fields: s.o.fields}, text.String()))
 			return

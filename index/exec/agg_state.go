@@ -166,7 +166,7 @@ func keyNumber(key string) int { return int(binary.BigEndian.Uint16([]byte(key))
 const liveBuckets = 25
 
 func tooManyBuckets(limits Limits) error {
-	return refusef(dsl.IllegalArgument, "the aggregations make too many buckets: an answer may have %d [search.max.buckets]", limits.MaxBuckets)
+	return refusef(dsl.IllegalArgument, "the aggregations make too many buckets: a response may have %d [search.max.buckets]", limits.MaxBuckets)
 }
 
 // mergeAggs merges the states of parts.

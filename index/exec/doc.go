@@ -1,10 +1,10 @@
-// Package exec runs a search over chunks, which are Bleve indexes of stretches of a partition, and merges
-// what they find. It knows no disk, no network and no log. What always holds:
+// Package exec runs a search over chunks, which are Bleve indexes over ranges of a partition, and merges
+// their results. It has no access to the disk, the network or logs. Invariants:
 //
 //   - A Plan is made once per topic and search, and is safe for goroutines. A Partial is what one chunk, or
 //     any number of them merged, found; merging is associative, and its order never shows in a result.
 //   - Hits have a total order: their sort key, then topic, partition and offset. A sort key is bytes that
-//     compare like what they stand for, so that whoever merges needs no schema.
+//     compare like what they stand for, so merging needs no schema.
 //   - Scores are comparable across chunks once their Statistics are merged: BM25 from the counts of all of
 //     them, with nothing that depends on a chunk's own size.
 //   - A chunk may only be skipped (Prune, Done) where its records could not change the answer.

@@ -1,21 +1,20 @@
-// Package follow keeps the indexes of the partitions on this node in step with their logs. It reads what is
-// committed, hands it to package chunk, and spends no more CPU and memory on that than it was given: indexing
-// may fall behind, and never holds up a producer or a follower. How far it is can be asked at any time.
+// Package follow keeps this node's indexes up to date with their logs. It reads committed records and passes them to
+// package chunk, within a CPU and memory budget. Indexing may fall behind, but never blocks a producer or a follower.
 //
-// What always holds:
+// Invariants:
 //
-//   - The log is the truth. An index holds nothing that its log has not committed, and what a log loses, by an
-//     unclean election, by retention or by compaction, its index loses soon after.
-//   - One batch is indexed at a time, whatever the number of partitions. A partition without news costs no
-//     read, no memory and no turn: its replica wakes the Keeper.
+//   - The log is the source of truth. An index holds only committed records, and soon drops what its log loses to an
+//     unclean election, retention or compaction.
+//   - One batch is indexed at a time, however many partitions there are. An idle partition costs no reads and no time
+//     slices, because its replica wakes the Keeper.
 //   - No index reads a replica after Release.
 //
 // # Goroutines and locks
 //
-// Keeper.Run has five: one gives partitions their turns (turns.go), one watches over them and their share, one keeps
-// house (upkeep.go), one reads sealed chunks again (scrub), and one opens and closes, with up to 8 short ones
-// (hosting.go). Keeper.Copy copies from other nodes on its caller's (copy.go). Locks are taken in this order: Shard.busy,
-// Shard.mu, Keeper.mu or that of the queue. Only Shard.busy is held during I/O.
+// Keeper.Run has five: one schedules partitions (turns.go), one adjusts the CPU share, one does maintenance
+// (upkeep.go), one scrubs sealed chunks, and one opens and closes indexes with up to 8 short-lived workers
+// (hosting.go). Keeper.Copy runs on its caller's goroutine (copy.go). Lock order: Shard.busy, Shard.mu, then Keeper.mu
+// or the queue's lock. Only Shard.busy is held during I/O.
 package follow
 
 import (

@@ -58,12 +58,12 @@ func newMetrics(reg prometheus.Registerer, k *Keeper) *metrics {
 		yields:      counter("yield_total", "Seconds in which the share was halved, because producers waited or the garbage collector was busy."),
 		flushes:     counter("memory_flushes_total", "Batches that waited for the disk because search.memory.bytes was used up."),
 		seals:       counter("seal_seconds_total", "Time spent on merging and sealing complete chunks."),
-		rebuilds:    counters("rebuild_total", "Chunks that are built again, by why. Reasons other than asked and stale are damage.", "reason"),
+		rebuilds:    counters("rebuild_total", "Rebuilt chunks, by reason. Reasons other than asked and stale mean corruption.", "reason"),
 		asyncErrors: counter("async_errors_total", "Indexes that were closed because a goroutine of Bleve failed. Rising: look at the disk."),
-		scrubErrors: counter("scrub_errors_total", "Sealed chunks whose files were not any more what was sealed. Rising: look at the disk."),
+		scrubErrors: counter("scrub_errors_total", "Sealed chunks that failed their checksum. Rising: check the disk."),
 		copied:      counter("copied_chunks_total", "Chunks that were copied from other nodes, instead of indexing their records here."),
 		copiedBytes: counter("copied_bytes_total", "Bytes of chunks that came from other nodes, those that were refused in the end too."),
-		copyRefused: counters("copy_refused_total", "Chunks of other nodes that were not copied, by why. Their records are indexed here.", "reason"),
+		copyRefused: counters("copy_refused_total", "Chunks of other nodes that were not copied, by reason. Their records are indexed here.", "reason"),
 	}
 }
 

@@ -1,7 +1,7 @@
-// Package invert makes segments of an index: of a batch of documents, or of other segments. Package inverted reads them, and says
-// what they look like. Bleve has builders and a format of its own, which take several times the time, and twice the room.
+// Package invert writes index segments, from a batch of documents or by merging segments. Package inverted reads them.
+// Bleve's own builders and format take several times the CPU and twice the space.
 //
-//	documents   ->   columns: terms, and entries (term, document, frequency) in the order of the documents
-//	            ->   entries in the order of the terms   ->   lists, dictionary, values
-//	segments    ->   terms of all, merged   ->   the same
+//	documents   ->   columns: terms, and entries (term, document, frequency) in document order
+//	            ->   entries in term order   ->   posting lists, dictionary, values
+//	segments    ->   merged terms   ->   the same
 package invert

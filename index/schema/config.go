@@ -132,7 +132,7 @@ func (p *parser) number(key string, to *int64, low, high int64) {
 	p.text(key, func(raw string) error {
 		n, err := strconv.ParseInt(raw, 10, 64)
 		if err != nil || n < low || n > high {
-			return fmt.Errorf("%q is no whole number from %d to %d", raw, low, high)
+			return fmt.Errorf("%q is not a whole number from %d to %d", raw, low, high)
 		}
 		*to = n
 		return nil

@@ -108,13 +108,13 @@ func (f *Field) setOption(option string) error {
 	case name == "analyzer" && IsAnalyzer(value):
 		f.Analyzer = value
 	case name == "analyzer":
-		return fmt.Errorf("%q is no analyzer; there are %s", value, strings.Join(Analyzers(), ", "))
+		return fmt.Errorf("unknown analyzer %q; valid analyzers: %s", value, strings.Join(Analyzers(), ", "))
 	case name == "positions" && (value == "true" || value == "false"):
 		f.Positions = value == "true"
 	case name == "positions":
 		return fmt.Errorf("positions is %q, neither true nor false", value)
 	default:
-		return fmt.Errorf("%q is no option of text; there are analyzer and positions", name)
+		return fmt.Errorf("unknown text option %q; valid options: analyzer, positions", name)
 	}
 	return nil
 }

@@ -56,8 +56,8 @@ func TestConfigHasDefaults(t *testing.T) {
 func TestConfigNamesMistakes(t *testing.T) {
 	for raw, want := range map[string]string{
 		"level":                          `"level" is not of the form path:kind`,
-		"level:string":                   `"string" is no kind; there are keyword, text, long, double, date, boolean, ip`,
-		"level:":                         `"" is no kind`,
+		"level:string":                   `unknown field type "string"; valid types: keyword, text, long, double, date, boolean, ip`,
+		"level:":                         `unknown field type ""`,
 		"a:long,a:keyword":               `field "a" is mapped twice`,
 		"_value:keyword":                 `its kind can only be text`,
 		"_timestamp:date":                `"_timestamp": the name belongs to every document`,
@@ -66,9 +66,9 @@ func TestConfigNamesMistakes(t *testing.T) {
 		"a b:long":                       `a path has no blanks`,
 		"a#r:long":                       `none of , : ( ) = # * "`,
 		":long":                          `a path has 1 to 255 bytes`,
-		"m:text(analyzer=klingon)":       `"klingon" is no analyzer; there are chronik, keyword, simple, standard, ar`,
+		"m:text(analyzer=klingon)":       `unknown analyzer "klingon"; valid analyzers: chronik, keyword, simple, standard, ar`,
 		"m:text(positions=yes)":          `positions is "yes", neither true nor false`,
-		"m:text(boost=2)":                `"boost" is no option of text; there are analyzer and positions`,
+		"m:text(boost=2)":                `unknown text option "boost"; valid options: analyzer, positions`,
 		"m:text(positions=true":          `no closing bracket`,
 		"m:keyword(positions=true)":      `keyword has no options`,
 		"x:long,,y:long":                 `"" is not of the form path:kind`,
@@ -83,8 +83,8 @@ func TestConfigNamesMistakes(t *testing.T) {
 	})
 	for _, want := range []string{
 		`field "a"`, `field "c"`, `search.format: "avro" is none of auto, json, text, none`,
-		`search.key: "yes" is neither true nor false`, `search.max.fields: "0" is no whole number from 1 to 1000`,
-		`search.linger.ms: "10001" is no whole number from 5 to 10000`, `search.start: "now" is none of earliest, latest`,
+		`search.key: "yes" is neither true nor false`, `search.max.fields: "0" is not a whole number from 1 to 1000`,
+		`search.linger.ms: "10001" is not a whole number from 5 to 10000`, `search.start: "now" is none of earliest, latest`,
 	} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v does not say %s", err, want)

@@ -38,7 +38,7 @@ func (k *Kind) UnmarshalText(text []byte) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("%q is no kind; there are %s", text, strings.Join(kindNames[Keyword:Timestamp], ", "))
+	return fmt.Errorf("unknown field type %q; valid types: %s", text, strings.Join(kindNames[Keyword:Timestamp], ", "))
 }
 
 // Names of the fields that documents have of themselves.

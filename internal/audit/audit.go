@@ -1,4 +1,4 @@
-// Package audit writes who did what, as one JSON line each.
+// Package audit writes the audit log, one JSON line per event.
 package audit
 
 import (

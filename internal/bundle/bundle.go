@@ -1,5 +1,6 @@
-// Package bundle packs what somebody needs who is to tell from afar why a cluster is slow or stuck. Nothing in it comes from records or secrets:
-// profiles and stacks name functions, never their arguments, and neither the command line nor the environment is read.
+// Package bundle builds the debug bundle for diagnosing a slow or stuck cluster. It contains no records or secrets:
+// profiles and stacks name functions but not their arguments, and it reads neither the command line nor the
+// environment.
 package bundle
 
 import (

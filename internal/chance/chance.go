@@ -1,4 +1,4 @@
-// Package chance gives tests their random numbers, so that a test that failed can be played again.
+// Package chance seeds the random numbers of tests, so that a failure can be reproduced.
 package chance
 
 import (

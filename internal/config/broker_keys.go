@@ -9,15 +9,15 @@ import (
 )
 
 const (
-	withRetention = "silent producers are looked for with every check of retention"
+	withRetention = "expired producers are removed at every retention check"
 	oneCheckpoint = "all checkpoints are written together, every replica.high.watermark.checkpoint.interval.ms"
 	ownThreads    = "the Go runtime schedules connections and requests itself"
 	noTxnTopic    = "transactions are kept in the metadata log, not in a topic"
 	ownRights     = "chronik.security turns ACLs on"
-	ownSecurity   = "--kafka-tls and --kafka-auth say what the port speaks and demands"
+	ownSecurity   = "--kafka-tls and --kafka-auth set the security protocol"
 	metadataLog   = "group offsets are kept in the metadata log, not in a topic"
 	oneDirectory  = "a broker has one log directory"
-	oneVersion    = "all brokers of a cluster speak one protocol version"
+	oneVersion    = "all brokers of a cluster use one protocol version"
 	bothRoles     = "every node is a broker and can be a controller"
 )
 
@@ -82,35 +82,35 @@ func logKeys() []*Key {
 	return []*Key{
 		key("log.retention.check.interval.ms", TypeLong, "300000", "How often segments are checked against retention, in ms.", atLeast(1), readOnly),
 		key("log.cleaner.enable", TypeBoolean, "true", "Whether topics with cleanup.policy=compact are compacted at all.", readOnly),
-		key("log.cleaner.backoff.ms", TypeLong, "15000", "How long the cleaner rests between two looks for logs that need it, in ms; at least 100.", atLeast(0)),
-		key("log.journal.bytes", TypeLong, "16777216", "Size of each of the two files of the commit journal, through which many partitions in mode sync become durable with one sync. They are made when they are first needed, if they take no more than a sixteenth of the free space. 0: none.", between(0, 1<<30), readOnly),
+		key("log.cleaner.backoff.ms", TypeLong, "15000", "How long the log cleaner waits between checks for logs to compact, in ms; at least 100.", atLeast(0)),
+		key("log.journal.bytes", TypeLong, "16777216", "Size of each of the two files of the commit journal, which lets many partitions with flush.mode=sync share one sync. They are created on first use, if they take at most 1/16 of the free space. 0 disables the journal.", between(0, 1<<30), readOnly),
 		// 1 TB in a day and a half, and a laptop's 10 GB in 20 minutes a week.
-		key("metadata.snapshot.entries", TypeInt, "16384", "After how many entries of the metadata log a node writes a snapshot. Fewer make a start quicker, and cost more writing.", atLeast(1), readOnly),
-		key("log.scrub.bytes.per.second", TypeLong, "8388608", "How fast closed segments are read again to look for damage, in bytes a second. All are read once a week, if the rate allows it. 0: never.", atLeast(0), readOnly),
+		key("metadata.snapshot.entries", TypeInt, "16384", "Number of metadata log entries between snapshots. A lower value speeds up startup and causes more writes.", atLeast(1), readOnly),
+		key("log.scrub.bytes.per.second", TypeLong, "8388608", "Rate at which closed segments are checked for corruption, in bytes per second. Each is checked once a week if the rate allows. 0 disables the check.", atLeast(0), readOnly),
 		key("log.flush.offset.checkpoint.interval.ms", TypeInt, "60000", "How often the recovery points are written to disk, in ms.", only(oneCheckpoint), readOnly),
 		key("log.flush.start.offset.checkpoint.interval.ms", TypeInt, "60000", "How often the log start offsets are written to disk, in ms.", only(oneCheckpoint), readOnly),
 		key("replica.high.watermark.checkpoint.interval.ms", TypeLong, "5000", "How often high watermarks, recovery points and log starts are written to disk, in ms.", atLeast(1), readOnly),
 		key("transaction.max.timeout.ms", TypeInt, "900000", "Longest transaction timeout a producer may ask for, in ms.", atLeast(1)),
-		key("transactional.id.expiration.ms", TypeInt, weekInMs, "How long a silent transactional id is remembered, in ms.", atLeast(1)),
-		key("producer.id.expiration.ms", TypeInt, "86400000", "How long a partition remembers a silent idempotent producer, in ms.", atLeast(1)),
-		key("producer.id.expiration.check.interval.ms", TypeInt, "600000", "How often silent producers are looked for, in ms.", only(withRetention), readOnly),
+		key("transactional.id.expiration.ms", TypeInt, weekInMs, "How long an unused transactional id is kept, in ms.", atLeast(1)),
+		key("producer.id.expiration.ms", TypeInt, "86400000", "How long a partition keeps the state of an inactive idempotent producer, in ms.", atLeast(1)),
+		key("producer.id.expiration.check.interval.ms", TypeInt, "600000", "How often expired producers are removed, in ms.", only(withRetention), readOnly),
 	}
 }
 
 func requestKeys() []*Key {
 	return []*Key{
-		key("num.partitions", TypeInt, "1", "Partitions of a topic that is created without a number.", atLeast(1), readOnly),
+		key("num.partitions", TypeInt, "1", "Default number of partitions of a new topic.", atLeast(1), readOnly),
 		key("default.replication.factor", TypeInt, "1", "Replication factor of a topic that is created without one. The default is 3 in a cluster that was bootstrapped by three or more nodes.", between(1, 32767), readOnly),
 		key("auto.create.topics.enable", TypeBoolean, "true", "Whether a metadata request for a missing topic creates it.", readOnly),
 		key("delete.topic.enable", TypeBoolean, "true", "Whether topics can be deleted.", readOnly),
-		key("fetch.max.bytes", TypeInt, "57671680", "Most bytes one fetch response carries; a first batch larger than that is sent all the same.", atLeast(1024), readOnly),
+		key("fetch.max.bytes", TypeInt, "57671680", "Maximum size of a fetch response, in bytes. A larger first batch is still sent.", atLeast(1024), readOnly),
 		key("max.incremental.fetch.session.cache.slots", TypeInt, "1000", "How many incremental fetch sessions are kept.", atLeast(0), readOnly),
-		key("metrics.max.groups", TypeInt, "1000", "How many pairs of group and topic a node names in its metrics of lag: those with most records behind. The rest are one sum. 0: no such metrics.", atLeast(0)),
+		key("metrics.max.groups", TypeInt, "1000", "Number of group and topic pairs, those with the largest lag, that a node reports in its lag metrics. The rest are summed. 0 disables these metrics.", atLeast(0)),
 		key("socket.request.max.bytes", TypeInt, "104857600", "Largest request that is read, in bytes.", atLeast(1), readOnly),
 		key("queued.max.requests", TypeInt, "500", "How many requests may wait before connections are no longer read.", only(ownThreads), readOnly),
-		key("connections.max.idle.ms", TypeLong, "600000", "How long a silent connection stays open, in ms. -1: forever.", atLeast(-1), readOnly),
-		key("max.connections", TypeInt, maxInt, "Most connections at a time.", atLeast(1)),
-		key("max.connections.per.ip", TypeInt, maxInt, "Most connections from one address at a time.", atLeast(1)),
+		key("connections.max.idle.ms", TypeLong, "600000", "How long an idle connection stays open, in ms. -1: forever.", atLeast(-1), readOnly),
+		key("max.connections", TypeInt, maxInt, "Maximum number of connections.", atLeast(1)),
+		key("max.connections.per.ip", TypeInt, maxInt, "Maximum number of connections from one IP address.", atLeast(1)),
 	}
 }
 
@@ -118,14 +118,14 @@ func replicationKeys() []*Key {
 	return []*Key{
 		// 10 s, not Kafka's 30: replication.md 20.
 		key("replica.lag.time.max.ms", TypeLong, "10000", "How long a follower may lag before it is out of sync, in ms.", atLeast(100), readOnly),
-		key("replica.fetch.max.bytes", TypeInt, "1048576", "Most bytes a follower asks for of one partition; a first batch larger than that is sent all the same.", atLeast(1), readOnly),
-		key("replica.fetch.response.max.bytes", TypeInt, "10485760", "Most bytes a follower asks for in one fetch.", atLeast(1024), readOnly),
-		key("replica.fetch.wait.max.ms", TypeInt, "500", "How long a leader holds a follower's fetch that finds nothing, in ms.", between(1, 10_000), readOnly),
-		key(Draining, TypeBoolean, "false", "Whether the broker is being emptied: its leaders, coordinators and replicas move to others, and it gets no new ones. Any broker of the cluster alters it for any other; it has to be altered alone. `chronik cluster drain` does it.", perBroker),
-		key("follower.replication.throttled.rate", TypeLong, maxLong, "Bytes a second that replicas outside the ISR copy on this node, all together: those that follower.replication.throttled.replicas of their topics lists, or all, if it lists none of any topic here. Those in sync are never held back.", atLeast(0)),
-		key("leader.replication.throttled.rate", TypeLong, maxLong, "Bytes a second that this node sends of the replicas that leader.replication.throttled.replicas of their topics lists, all together, to followers outside the ISR.", atLeast(0)),
-		key("replica.alter.log.dirs.io.max.bytes.per.second", TypeLong, maxLong, "Bytes a second that replicas copy between the log directories of this node.", only(oneDirectory)),
-		key("auto.leader.rebalance.enable", TypeBoolean, "true", "Whether leadership returns to preferred replicas by itself. The controller's setting counts.", readOnly),
+		key("replica.fetch.max.bytes", TypeInt, "1048576", "Maximum bytes that a follower fetches per partition. A larger first batch is still sent.", atLeast(1), readOnly),
+		key("replica.fetch.response.max.bytes", TypeInt, "10485760", "Maximum size of a follower's fetch response, in bytes.", atLeast(1024), readOnly),
+		key("replica.fetch.wait.max.ms", TypeInt, "500", "How long a follower's fetch waits for new records, in ms.", between(1, 10_000), readOnly),
+		key(Draining, TypeBoolean, "false", "Whether the broker is being drained: its leaders, coordinators and replicas move to other brokers, and it gets no new ones. Set it with `chronik cluster drain`, or through any broker in a request that changes nothing else.", perBroker),
+		key("follower.replication.throttled.rate", TypeLong, maxLong, "Total replication rate of this node's out-of-sync followers, in bytes per second. It applies to the replicas in follower.replication.throttled.replicas, or to all if no topic on this node lists any. In-sync replicas are never throttled.", atLeast(0)),
+		key("leader.replication.throttled.rate", TypeLong, maxLong, "Total rate at which this node sends the replicas in leader.replication.throttled.replicas to out-of-sync followers, in bytes per second.", atLeast(0)),
+		key("replica.alter.log.dirs.io.max.bytes.per.second", TypeLong, maxLong, "Rate at which replicas move between this node's log directories, in bytes per second.", only(oneDirectory)),
+		key("auto.leader.rebalance.enable", TypeBoolean, "true", "Whether leadership returns to the preferred replicas automatically. The controller's setting applies.", readOnly),
 		// 5 s, not Kafka's 300: a move costs a few milliseconds here.
 		key("leader.imbalance.check.interval.seconds", TypeLong, "5", "How often the controller looks for leaders and coordinators to move back, in s.", between(1, 86_400), readOnly),
 		key("unclean.recovery.timeout.ms", TypeLong, "30000", "How long the controller waits after a crash for replicas that are down, before it elects a leader from the logs that it could compare. The controller's setting applies.", atLeast(1), readOnly),
@@ -144,10 +144,10 @@ func groupCoordinatorKeys() []*Key {
 		key("group.initial.rebalance.delay.ms", TypeInt, "3000", "How long the first rebalance of an empty group waits for more members, in ms.", atLeast(0), readOnly),
 		key("group.min.session.timeout.ms", TypeInt, "6000", "Shortest session timeout a member may ask for, in ms.", atLeast(1), readOnly),
 		key("group.max.session.timeout.ms", TypeInt, "1800000", "Longest session timeout a member may ask for, in ms.", atLeast(1), readOnly),
-		key("group.max.size", TypeInt, maxInt, "Most members of one group.", atLeast(1), readOnly),
-		key("offset.metadata.max.bytes", TypeInt, "4096", "Longest text a committed offset may carry, in bytes.", atLeast(0), readOnly),
+		key("group.max.size", TypeInt, maxInt, "Maximum number of members in a group.", atLeast(1), readOnly),
+		key("offset.metadata.max.bytes", TypeInt, "4096", "Maximum size of the metadata of a committed offset, in bytes.", atLeast(0), readOnly),
 		key("offsets.retention.minutes", TypeInt, "10080", "How long the offsets of an empty group are kept, in minutes.", atLeast(1), readOnly),
-		key("offsets.retention.check.interval.ms", TypeLong, "600000", "How often expired offsets are looked for, in ms.", atLeast(1), readOnly),
+		key("offsets.retention.check.interval.ms", TypeLong, "600000", "How often expired offsets are removed, in ms.", atLeast(1), readOnly),
 	}
 }
 
@@ -192,17 +192,17 @@ const principalRules = "ssl.principal.mapping.rules"
 
 func securityKeys() []*Key {
 	return []*Key{
-		key(Security, TypeString, SecurityOpen, "Whether super users and ACLs decide who may do what. open: everybody may do everything. observing: the same, and what they would refuse is logged. enforcing: they refuse it. `chronik security` changes it.",
+		key(Security, TypeString, SecurityOpen, "ACL mode. open: every operation is allowed. observing: every operation is allowed, and those that ACLs would deny are logged. enforcing: ACLs are enforced. Set it with `chronik security`.",
 			oneOf(SecurityOpen, SecurityObserving, SecurityEnforcing)),
-		key(SuperUsers, TypeString, "", "Principals that may do everything, with semicolons between them: User:alice;User:CN=bob. Those that a node was started with count there beside those that were altered."),
-		key(quotaScope, TypeString, "broker", "What a quota of bytes is for. broker: each broker allows the whole, as in Kafka. cluster: all together do, wherever the records go. Alter it for all brokers.",
+		key(SuperUsers, TypeString, "", "Principals to whom ACLs do not apply, separated by semicolons: User:alice;User:CN=bob. A node uses both its startup value and the dynamic one."),
+		key(quotaScope, TypeString, "broker", "Scope of byte rate quotas. broker: each broker allows the full rate, as in Kafka. cluster: all brokers share the rate. Set it for the whole cluster.",
 			oneOf("broker", scopeCluster)),
-		key(EveryoneIfNoACL, TypeBoolean, "false", "Whether everybody may do everything to what no ACL is about."),
-		key("connections.max.reauth.ms", TypeLong, "0", "How long a login counts, in ms. By then the client has to log in again, on the same connection, or is disconnected with its next request. 0: as long as the connection.", atLeast(0), readOnly),
-		key("delegation.token.max.lifetime.ms", TypeLong, weekInMs, "How long a delegation token can be renewed, in ms, from when it was made.", atLeast(1), readOnly),
-		key("delegation.token.expiry.time.ms", TypeLong, "86400000", "How long a delegation token lives unless somebody renews it, in ms.", atLeast(1), readOnly),
-		key("delegation.token.expiry.check.interval.ms", TypeLong, "3600000", "How often expired delegation tokens and API keys are removed from the metadata, in ms. They do not count any more anyway.", atLeast(1), readOnly),
-		key(principalRules, TypeString, "DEFAULT", "How the subject of a client's certificate becomes the name of a user. The first rule that fits the whole subject counts; without one the client is disconnected.",
+		key(EveryoneIfNoACL, TypeBoolean, "false", "Whether all users may access a resource that has no ACL."),
+		key("connections.max.reauth.ms", TypeLong, "0", "Lifetime of a SASL session, in ms. A client that has not re-authenticated by then is disconnected at its next request. 0: no limit.", atLeast(0), readOnly),
+		key("delegation.token.max.lifetime.ms", TypeLong, weekInMs, "Maximum lifetime of a delegation token, with all renewals, in ms.", atLeast(1), readOnly),
+		key("delegation.token.expiry.time.ms", TypeLong, "86400000", "How long a delegation token is valid unless it is renewed, in ms.", atLeast(1), readOnly),
+		key("delegation.token.expiry.check.interval.ms", TypeLong, "3600000", "How often expired delegation tokens and API keys are removed from the metadata, in ms. They stop working as soon as they expire.", atLeast(1), readOnly),
+		key(principalRules, TypeString, "DEFAULT", "Rules that map the subject of a client certificate to a user name. The first rule that matches the whole subject applies. If none matches, the connection is closed.",
 			accepts("DEFAULT or RULE:PATTERN/NAME/[LU], with commas between them; patterns are RE2", func(v value) bool { _, err := principal.Parse(v.text); return err == nil }), readOnly),
 		nullable(TokenKeys, TypeString, "Where the public keys are that sign tokens for OAUTHBEARER, as a JSON Web Key Set: https://… or file:///….", accepts("https://… or file:///…", func(v value) bool { return jwks.Check(v.text) == nil }), readOnly),
 		nullable(tokenIssuer, TypeString, "Who has to have made a token: its claim iss.", readOnly),
@@ -224,7 +224,7 @@ func identityKeys() []*Key {
 		nullable("broker.rack", TypeString, "Rack of this node, for placement and for fetching from the closest replica.", byFlag("--rack")),
 		key("listeners", TypeList, "PLAINTEXT://:9092", "Where this node listens for clients.", byFlag("--kafka-listen")),
 		nullable("advertised.listeners", TypeList, "Where clients are told to find this node.", byFlag("--kafka-advertise")),
-		key(protocolMap, TypeString, "PLAINTEXT:PLAINTEXT", "What clients have to speak, by listener. Where a port serves TLS and plain TCP it is the latter.", byFlag("--kafka-tls")),
+		key(protocolMap, TypeString, "PLAINTEXT:PLAINTEXT", "Security protocol of each listener. A port that accepts both TLS and plaintext is reported as plaintext.", byFlag("--kafka-tls")),
 		nullable("log.dir", TypeList, "Directory of the partitions.", byFlag("--data-dir")),
 		nullable("log.dirs", TypeList, "Directories of the partitions.", byFlag("--data-dir")),
 	}
@@ -244,7 +244,7 @@ func absentFeatureKeys() []*Key {
 		key("transaction.state.log.min.isr", TypeInt, "1", "In-sync replicas the transaction topic needs.", only(noTxnTopic), readOnly),
 		key("transaction.state.log.num.partitions", TypeInt, "50", "Partitions of the transaction topic.", only(noTxnTopic), readOnly),
 		key("sasl.enabled.mechanisms", TypeList, "", "SASL mechanisms that clients may use.", only(ownSecurity), readOnly),
-		key("authorizer.class.name", TypeString, "", "What decides over access.", only(ownRights), readOnly),
+		key("authorizer.class.name", TypeString, "", "The authorizer.", only(ownRights), readOnly),
 		key("num.network.threads", TypeInt, "3", "Threads that read and write connections.", only(ownThreads)),
 		key("num.io.threads", TypeInt, "8", "Threads that serve requests.", only(ownThreads)),
 	}

@@ -1,12 +1,11 @@
-// Package config holds Kafka's config schemas as Chronik serves them: which keys a topic, a broker and a
-// group have, what values they take, and where an effective value comes from.
+// Package config defines the config schemas of topics, brokers and groups: their keys, their valid values, and how an
+// effective value is resolved.
 //
-// One rule orders the tables: a config that is accepted acts, and an unknown one is refused. A key whose
-// feature Chronik lacks is there, so that tools can read it, but takes no value except the one that
-// asks for nothing (remote.storage.enable=false). So nobody is told "yes" and then ignored.
+// An accepted config always takes effect, and an unknown one is rejected. A key for a feature that Chronik lacks exists
+// so that tools can read it, but accepts only the value that turns the feature off (remote.storage.enable=false).
 //
-// Values travel as strings in Kafka's notation. Everything here is a pure function of its arguments; the
-// schemas are built once and never change, so all of it may be used from several goroutines.
+// Values are strings in Kafka's notation. All functions are pure and the schemas are immutable, so everything is safe
+// for concurrent use.
 package config
 
 import (

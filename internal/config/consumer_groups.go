@@ -20,8 +20,8 @@ var consumerTimes = []struct {
 	def, low, high string
 	least          int64
 }{
-	{sessionTimeout, "How long a silent member stays in the group, in ms.", "45000", "45000", "60000", 1},
-	{heartbeatInterval, "How often members call, in ms.", "5000", "5000", "15000", 1},
+	{sessionTimeout, "Session timeout: how long a member stays in the group without a heartbeat, in ms.", "45000", "45000", "60000", 1},
+	{heartbeatInterval, "How often members send heartbeats, in ms.", "5000", "5000", "15000", 1},
 	{assignmentInterval, "Shortest time between two assignments while members come and go, in ms.", "1000", "0", "15000", 0},
 }
 
@@ -38,7 +38,7 @@ func consumerGroupKeys() []*Key {
 	keys := []*Key{
 		key("group.consumer.assignors", TypeList, "uniform,range", "Assignors that members of the consumer protocol may name; the first is the default.",
 			someOf("uniform", "range"), readOnly),
-		key("group.consumer.max.size", TypeInt, maxInt, "Most members of one group of the consumer protocol.", atLeast(1), readOnly),
+		key("group.consumer.max.size", TypeInt, maxInt, "Maximum number of members in a group of the consumer protocol.", atLeast(1), readOnly),
 		key("group.consumer.migration.policy", TypeString, "bidirectional", "Which way a group with members may change its protocol: upgrade is from classic to consumer.",
 			oneOf("bidirectional", "upgrade", "downgrade", "disabled"), readOnly),
 	}

@@ -5,21 +5,21 @@ package config
 func searchTopicKeys() []*Key {
 	return []*Key{
 		key("search.enable", TypeBoolean, "false",
-			"Whether the topic can be searched. Turning it on indexes what is there from search.start on, turning it off deletes the index."),
+			"Whether the topic can be searched. Turning it on indexes existing records from search.start on; turning it off deletes the index."),
 		key("search.fields", TypeString, "_value:text,*",
-			"Fields of JSON values that can be searched, each as path:kind: text, keyword, long, double, date, boolean, ip. A text takes options: msg:text(analyzer=en,positions=true). _value is the text of the whole value, * all fields that are not named, as their first values are."),
+			"Mapping of JSON fields, each as path:type. The types are text, keyword, long, double, date, boolean and ip. text takes options: msg:text(analyzer=en,positions=true). _value is the text of the whole value; * maps all other fields dynamically, by their first values."),
 		key("search.format", TypeString, "auto",
 			"How values are read. auto: as JSON if they are, else as text. none: not at all, only keys, headers and times can be searched.",
 			oneOf("auto", "json", "text", "none")),
 		key("search.key", TypeBoolean, "true", "Whether keys can be searched, as _key."),
 		key("search.headers", TypeBoolean, "false", "Whether headers can be searched, as _header.NAME."),
 		key("search.dynamic", TypeBoolean, "false",
-			"Whether fields that search.fields does not name can be searched by themselves, too: true is the same as a * there."),
+			"Whether fields that search.fields does not name are mapped dynamically. true is the same as * in search.fields."),
 		key("search.max.fields", TypeInt, "64", "How many fields a * in search.fields and search.headers add at most.", between(1, 1000)),
 		key("search.linger.ms", TypeLong, "100",
 			"How long a record waits at most for others that are indexed with it, in ms.", between(5, 10_000)),
 		key("search.start", TypeString, "earliest",
-			"Where the index of a topic begins that has records when search.enable is turned on.", oneOf("earliest", "latest")),
+			"Where indexing starts in a topic that already has records.", oneOf("earliest", "latest")),
 	}
 }
 
@@ -32,10 +32,10 @@ func searchBrokerKeys() []*Key {
 func indexingKeys() []*Key {
 	return []*Key{
 		key("search.cpu.percent", TypeInt, "40", "CPU that indexing may use, in percent of one core for every two cores.", between(1, 200)),
-		key("search.yield.ms", TypeLong, "5", "Requests that wait longer than this for their turn halve what indexing may use, in ms.", between(1, 10_000)),
+		key("search.yield.ms", TypeLong, "5", "If requests wait longer than this, in ms, indexing halves its CPU share.", between(1, 10_000)),
 		key("search.memory.bytes", TypeLong, "268435456", "Indexed records that are not on disk yet, all partitions together, in bytes. More have to wait.", atLeast(1<<20)),
-		key("search.max.open.chunks", TypeInt, "256", "How many finished parts of indexes are kept open. One costs a file descriptor and some 50 KiB.", atLeast(1), readOnly),
-		key("search.max.queue", TypeInt, "128", "Searches that wait for their turn on this node. More are refused with 429.", atLeast(1)),
+		key("search.max.open.chunks", TypeInt, "256", "How many sealed index chunks are kept open. Each takes a file descriptor and about 50 KiB.", atLeast(1), readOnly),
+		key("search.max.queue", TypeInt, "128", "Maximum number of queued searches on this node. Further ones are rejected with 429.", atLeast(1)),
 	}
 }
 
@@ -51,22 +51,22 @@ func searchRequestKeys() []*Key {
 		key("search.min.prefix.length", TypeInt, "1", "Characters at the beginning of a fuzzy term that must be equal.", between(0, 100)),
 		key("search.max.agg.depth", TypeInt, "3", "How deep aggregations may be nested.", between(1, 10)),
 		key("search.max.aggs", TypeInt, "256", "Aggregations of one search.", between(1, 10_000)),
-		key("search.max.buckets", TypeInt, "10000", "Buckets of one answer.", between(1, 1_000_000)),
+		key("search.max.buckets", TypeInt, "10000", "Maximum number of buckets in a response.", between(1, 1_000_000)),
 		key("search.max.request.fields", TypeInt, "256", "Names in one list of fields, highlights or sort keys.", between(1, 10_000)),
 		key("search.max.msearch", TypeInt, "100", "Searches of one _msearch.", between(1, 10_000)),
-		key("search.max.request.bytes", TypeInt, "16777216", "Length of a request of the search API, opened if it is compressed, in bytes.", between(1<<10, 1<<26)),
-		key("search.max.response.bytes", TypeInt, "33554432", "Length of an answer of the search API, before it is compressed, in bytes.", between(1<<10, 1<<30)),
-		key("search.max.expansions", TypeInt, "1024", "Terms that one prefix, wildcard, regexp, fuzzy or range may stand for.", between(1, 100_000)),
-		key("search.max.leaf.terms", TypeInt, "8192", "Terms that one search may read of one part of an index.", between(1, 1_000_000)),
+		key("search.max.request.bytes", TypeInt, "16777216", "Maximum size of a search request after decompression, in bytes.", between(1<<10, 1<<26)),
+		key("search.max.response.bytes", TypeInt, "33554432", "Maximum size of a search response before compression, in bytes.", between(1<<10, 1<<30)),
+		key("search.max.expansions", TypeInt, "1024", "Maximum number of terms that a prefix, wildcard, regexp, fuzzy or range query expands to.", between(1, 100_000)),
+		key("search.max.leaf.terms", TypeInt, "8192", "Maximum number of terms that a search reads from one index chunk.", between(1, 1_000_000)),
 		key("search.max.leading.wildcard.terms", TypeInt, "1000000", "How many different terms a field may have for patterns that begin with a wildcard.", atLeast(0)),
 	}
 }
 
 func searchTimeKeys() []*Key {
 	return []*Key{
-		key("search.timeout", TypeLong, "5000", "How long a search takes at most that does not say it, in ms.", between(1, 600_000)),
+		key("search.timeout", TypeLong, "5000", "Default timeout of a search, in ms.", between(1, 600_000)),
 		key("search.max.timeout", TypeLong, "60000", "Longest timeout that a search may ask for, in ms.", between(1, 600_000)),
-		key("search.wait.timeout", TypeLong, "1000", "How long a search waits for records that it wants to see (min_offset, wait), if it does not say it, in ms.", between(1, 600_000)),
+		key("search.wait.timeout", TypeLong, "1000", "Default wait_timeout of a search with min_offset or wait, in ms.", between(1, 600_000)),
 		key("search.max.wait.timeout", TypeLong, "30000", "Longest wait_timeout that a search may ask for, in ms.", between(1, 600_000)),
 	}
 }

@@ -22,7 +22,7 @@ func topicKeys() []*Key {
 func retentionKeys() []*Key {
 	return []*Key{
 		key("cleanup.policy", TypeList, "delete",
-			"What becomes of old segments: delete drops them by the retention limits, compact keeps the last record of each key. Both may be given, or none: then everything stays.",
+			"Retention policy. delete removes old segments by the retention limits; compact keeps the newest record of each key. You can give both, or neither to keep everything.",
 			someOf("delete", "compact"), from("log.cleanup.policy")),
 		key("retention.ms", TypeLong, weekInMs,
 			"How long records are kept under the delete policy, in ms. -1 keeps them forever.",
@@ -65,8 +65,8 @@ func messageKeys() []*Key {
 		key("max.message.bytes", TypeInt, "1048588",
 			"Largest record batch as stored, header included and after compression, in bytes.",
 			atLeast(0), from("message.max.bytes")),
-		key("max.decompressed.message.bytes", TypeInt, "2147483639", "Largest record batch once it is opened, in bytes.", only(ownBounds)),
-		key("errors.deadletterqueue.group.enable", TypeBoolean, "false", "Whether share groups may write records here that nobody could process.", only(noShareGroups)),
+		key("max.decompressed.message.bytes", TypeInt, "2147483639", "Largest record batch after decompression, in bytes.", only(ownBounds)),
+		key("errors.deadletterqueue.group.enable", TypeBoolean, "false", "Whether share groups may use this topic as a dead letter queue.", only(noShareGroups)),
 		key("min.insync.replicas", TypeInt, "1",
 			"How many replicas must be in sync for a produce request with acks=all to be accepted.",
 			atLeast(1), from("min.insync.replicas")),
@@ -98,12 +98,12 @@ func messageKeys() []*Key {
 			from("unclean.leader.election.enable")),
 		// Kafka's third value, Aggressive, is what unclean.leader.election.enable=true does.
 		key("unclean.recovery.strategy", TypeString, RecoveryBalanced,
-			"Who gives a partition a leader when all replicas that could lead came back from a crash which may have cost them records. Balanced: the controller, once all of them are up, by how far their logs reach. None: an operator, with an unclean election.",
+			"How a leader is elected when every candidate may have lost records in a crash. Balanced: once all of them are up, the controller elects the one with the longest log. None: an operator must run an unclean election.",
 			oneOf(RecoveryBalanced, RecoveryNone), from("unclean.recovery.strategy")),
 		key("leader.replication.throttled.replicas", TypeList, "",
 			"Replicas whose leader sends no more than leader.replication.throttled.rate to followers that are not in sync, as PARTITION:BROKER,… or * for all.", replicaList()),
 		key("follower.replication.throttled.replicas", TypeList, "",
-			"Replicas that copy no more than follower.replication.throttled.rate while they are not in sync, as PARTITION:BROKER,… or * for all.", replicaList()),
+			"Replicas that fetch no more than follower.replication.throttled.rate while they are not in sync, as PARTITION:BROKER,… or * for all.", replicaList()),
 	}
 }
 
@@ -125,7 +125,7 @@ func storageKeys() []*Key {
 			"How many bytes of log lie between two entries of the offset index.",
 			atLeast(0), from("log.index.interval.bytes")),
 		key("flush.mode", TypeString, "sync",
-			"What an acknowledged record has been through. sync: fsync, shared by concurrent writers. interval: fsync in the background by flush.ms and flush.messages. os: the operating system decides when.",
+			"When records are synced to disk. sync: before they are acknowledged. interval: in the background, by flush.ms and flush.messages. os: when the operating system decides.",
 			oneOf("sync", "interval", "os"), from("log.flush.mode")),
 		key("flush.messages", TypeLong, maxLong,
 			"How many records may be written before they are fsynced.",

@@ -1,6 +1,6 @@
-// Package deadline lets many wait for their time without a timer or a goroutine each, so that an idle partition,
-// waiter or session costs nothing but memory. A Queue makes calls, for requests that have a time limit. An Agenda says whose turn it is, to an owner
-// who takes one after the other.
+// Package deadline tracks many deadlines without a timer or goroutine each, so an idle partition, request or session
+// costs only memory. A Queue calls a function at each deadline. An Agenda returns the due items to an owner that
+// processes them one at a time.
 package deadline
 
 import (

@@ -1,4 +1,5 @@
-// Package fair lets tenants take turns at what they share. However much one of them asks for, each other that waits gets as much.
+// Package fair queues tenants for shared resources. However much one tenant asks for, every other waiting tenant gets
+// as much.
 package fair
 
 import "container/heap"

@@ -1,5 +1,5 @@
-// Package invariant states what must be true of Chronik itself, not of its input. The cheap checks
-// stay on in production: a broker that knows its state to be wrong must not go on writing.
+// Package invariant asserts conditions on Chronik's own state, not on its input. The cheap checks stay on in
+// production, because a broker with inconsistent state must stop writing.
 package invariant
 
 import "fmt"

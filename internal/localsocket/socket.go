@@ -1,5 +1,5 @@
-// Package localsocket makes a socket that only the owner of its directory can reach, and finds it again. The system allows paths of some
-// hundred bytes; longer ones are reached through a descriptor of their directory.
+// Package localsocket creates and dials a Unix socket that only the owner of its directory can reach. Socket paths are
+// limited to about 100 bytes, so longer ones go through a descriptor of the directory.
 package localsocket
 
 import (

@@ -1,7 +1,7 @@
-// Package loglevel changes how much each package logs while a node runs.
+// Package loglevel changes the log level of each package at run time.
 //
-// A line belongs to the logger that is named after the top folder of the code that wrote it. So packages pass one slog.Logger
-// around, and none has to say who it is. The level of that logger decides, else that of Root, else the handler behind.
+// A line belongs to the logger named after the top-level directory of the code that wrote it, so all packages can share
+// one slog.Logger. That logger's level applies, or else Root's, or else the underlying handler's.
 package loglevel
 
 import (

@@ -1,4 +1,4 @@
-// Package lowprio lets work that nobody waits for give way to work that somebody waits for.
+// Package lowprio runs background work in low-priority threads, so that it yields to requests.
 package lowprio
 
 import (

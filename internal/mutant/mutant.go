@@ -37,7 +37,7 @@ const (
 	ElectKeepsEpoch          Bug = "elect-keeps-epoch"           // 11.2
 	ELRKeepsSuspect          Bug = "elr-keeps-suspect"           // 9.5, I16
 	LostPartCounts           Bug = "lost-part-counts"            // 14.4, I16: a replica that has lost a part of its log is taken for complete
-	ELRForgotten             Bug = "elr-any-replica"             // 9.5: whoever is in the replica list is eligible
+	ELRForgotten             Bug = "elr-any-replica"             // 9.5: any replica is eligible
 	AlterIgnoresEpoch        Bug = "alter-ignores-epoch"         // 9.3: partition epoch not compared
 	AlterAdmitsFenced        Bug = "alter-admits-fenced"         // 9.3: members need not be active in their epoch
 	FenceKeepsISR            Bug = "fence-keeps-isr"             // I14

@@ -1,5 +1,5 @@
-// Package regular reads the files that a running node looks at again and again. Only regular ones will do: a named pipe in the place of one would
-// hold up its reader until somebody writes to it, and no deadline ends that.
+// Package regular reads files that a node reloads periodically. It accepts only regular files, because opening a named
+// pipe would block the reader with no deadline.
 package regular
 
 import (

@@ -1,5 +1,5 @@
-// Package textfile reads what people write and save, however their editor or shell has encoded it. Every such input goes through it: to other
-// readers a byte-order mark is part of a password, or hides a certificate, and nothing says so.
+// Package textfile decodes user-supplied text files, whatever encoding their editor or shell used. All such input goes
+// through it, because a byte-order mark would otherwise silently become part of a password or hide a certificate.
 package textfile
 
 import (

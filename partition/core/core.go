@@ -1,7 +1,6 @@
-// Package core is the protocol inside a partition as plain functions and step types: who is in sync, how
-// far records are committed, where a follower must truncate (replication.md 8 to 10). It has no
-// goroutine, clock, lock or I/O. The broker drives it from partition.Replica, the simulator by the
-// million with simulated disks and networks, and both run the same code.
+// Package core implements the replication protocol of one partition as pure functions: ISR membership, the high
+// watermark, and follower truncation (replication.md 8 to 10). It has no goroutines, clocks, locks or I/O. Both
+// partition.Replica and the simulator run this code.
 package core
 
 import (

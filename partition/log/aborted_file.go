@@ -111,7 +111,7 @@ func (l *Log) recoverAborted(point int64) error {
 	if !errors.Is(err, errStateFile) && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	l.dir.logger.Warn("the index of aborted transactions is made anew from the log", "log", l.id.String(), "why", err)
+	l.dir.logger.Warn("rebuilding the index of aborted transactions from the log", "log", l.id.String(), "why", err)
 	var p producerStates
 	for _, s := range l.list() {
 		s.aborted.cut(0)

@@ -36,7 +36,7 @@ func (l *Log) condemn(s *segment, found []damage, generation int64) bool {
 	if l.closed || l.generation != generation || !slices.Contains(l.list(), s) {
 		return false
 	}
-	s.doubted.Store(true)
+	s.readFailed.Store(true)
 	s.damaged.Store(&found)
 	l.damaged.Store(true)
 	return true
@@ -101,8 +101,8 @@ func (l *Log) judgeRead(s *segment, err error) error {
 	if errors.Is(err, syscall.EIO) {
 		err = fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}
-	if errors.Is(err, ErrCorrupt) && s.doubted.CompareAndSwap(false, true) && !l.dir.scrubSoon(l, s.base) {
-		s.doubted.Store(false) // too many wait: the next read asks again
+	if errors.Is(err, ErrCorrupt) && s.readFailed.CompareAndSwap(false, true) && !l.dir.scrubSoon(l, s.base) {
+		s.readFailed.Store(false) // too many wait: the next read asks again
 	}
 	return goneIsClosed(err)
 }

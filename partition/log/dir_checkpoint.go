@@ -64,7 +64,7 @@ func (d *Dir) loadCheckpoints() error {
 		offsets, err := readCheckpoint(d.fs, c.path)
 		switch {
 		case errors.Is(err, errStateFile):
-			d.logger.Error("an offset checkpoint cannot be believed; logs are recovered without it", "err", err)
+			d.logger.Error("an offset checkpoint is corrupt; logs are recovered without it", "err", err)
 		case err != nil && !errors.Is(err, fs.ErrNotExist):
 			return fmt.Errorf("read checkpoint: %w", err)
 		}

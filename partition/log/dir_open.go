@@ -140,7 +140,7 @@ func (d *Dir) loadID() (first bool, err error) {
 		if d.id, err = parseID(string(data)); err == nil {
 			return false, nil
 		}
-		d.logger.Error("the id of the log directory is damaged and chosen anew; its replicas count once they have caught up", "file", name, "err", err)
+		d.logger.Error("the log directory's id is corrupt; generated a new one, and its replicas must catch up before they can lead", "file", name, "err", err)
 	}
 	if d.id, err = uuid.New(nil); err != nil {
 		return false, err

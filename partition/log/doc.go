@@ -17,7 +17,7 @@
 // and its leader epoch, before the durable offset rises (replication.md 14.1). Below the recovery point
 // the segments, their indexes, the leader epochs and a snapshot of the producers are all synced; recovery
 // scans from there. Between it and the durable offset only the batches are sure to be on disk: indexes
-// are made again, and damage is told from a torn tail.
+// are rebuilt, and corruption is distinguished from a torn tail.
 //
 // # Locks
 //

@@ -174,7 +174,7 @@ func (j *journal) resumes(c *journalChain) bool {
 // distrust makes up for records of the journal that cannot be read. What they held may be missing from any log, also below
 // its recovery point: all are read from their start, and none counts as complete.
 func (d *Dir) distrust() {
-	d.logger.Error("the commit journal is damaged; all logs are verified from their start", "path", d.path)
+	d.logger.Error("the commit journal is corrupt; all logs are verified from their start", "path", d.path)
 	d.previous = Stop{Suspect: true}
 	clear(d.saved.files[recoveryPointFile].closed)
 }

@@ -72,10 +72,10 @@ func newMetrics(reg prometheus.Registerer, d *Dir) *metrics {
 		deleted:     counter("chronik_log_deleted_segments_total", "Segments removed by retention or record deletion."),
 		compactions: counter("chronik_log_compactions_total", "Segments written by compaction, each in place of one or more."),
 		torn:        counter("chronik_log_torn_bytes_total", "Bytes of unfinished writes that recovery cut off."),
-		quarantined: counter("chronik_log_quarantined_total", "Partitions found damaged below what was synced. Any: the disk loses data."),
-		scrubbed:    counter("chronik_log_scrubbed_bytes_total", "Bytes of closed segments that were read again to look for damage."),
-		damaged:     counter("chronik_log_damaged_segments_total", "Segments found damaged after they were closed. Any: the disk loses data."),
-		diskFull:    counter("chronik_log_no_space_total", "Writes that failed for want of space and were taken back."),
+		quarantined: counter("chronik_log_quarantined_total", "Partitions with corruption in synced data. Above 0: the disk loses data."),
+		scrubbed:    counter("chronik_log_scrubbed_bytes_total", "Bytes of closed segments that were read to check for corruption."),
+		damaged:     counter("chronik_log_damaged_segments_total", "Closed segments found to be corrupt. Above 0: the disk loses data."),
+		diskFull:    counter("chronik_log_no_space_total", "Writes that failed on a full disk and were rolled back."),
 	}
 }
 

@@ -35,7 +35,7 @@ type recovery struct {
 	producers *producerStates // after the batches checked so far; nil before the first
 	complete  bool            // all batches were checked, from the very first on
 	torn      bool            // a tail was cut off
-	doubtful  bool            // ... that may have been acknowledged
+	suspected bool            // ... that may have been acknowledged
 	fresh     bool            // the log has just been created; the caller syncs its names
 	gap       *Lack           // between the segments that were scanned
 	emptied   bool            // there was no segment at all
@@ -62,7 +62,7 @@ func (l *Log) recover(saved savedOffsets, fresh bool) error {
 	l.recovery.Store(saved.recovery)
 	l.hw.Store(saved.highWatermark)
 	l.dir.metrics.quarantined.Inc()
-	l.dir.logger.Error("log is damaged below what was synced and is not served", "log", l.id.String(), "err", err)
+	l.dir.logger.Error("log is corrupt in synced data and is not served", "log", l.id.String(), "err", err)
 	return nil
 }
 
@@ -268,7 +268,7 @@ func (r *recovery) scan(list []*segment) ([]*segment, leftover) {
 			if r.end < r.synced {
 				return list[:i], leftover{list[i:], r.lost(list[i-1])}
 			}
-			r.torn, r.doubtful = true, true
+			r.torn, r.suspected = true, true
 			return list[:i], leftover{segments: list[i:]}
 		}
 		if i > first { // only now it is sure that the one before is not the last
@@ -282,10 +282,10 @@ func (r *recovery) scan(list []*segment) ([]*segment, leftover) {
 		if r.torn {
 			more := i+1 < len(list) && list[i+1].size.Load() > 0
 			if more && r.log.dir.sameBoot { // nobody writes to a segment that is closed: see passGap
-				r.torn, r.doubtful = false, false
+				r.torn, r.suspected = false, false
 				continue
 			}
-			r.doubtful = r.doubtful || more
+			r.suspected = r.suspected || more
 			return list[:i+1], leftover{segments: list[i+1:]}
 		}
 	}
@@ -363,10 +363,10 @@ func (r *recovery) tear(s *segment, w *batchWalker, pos int64, cause error) erro
 	r.torn = true
 	// An unfinished last write has nothing valid behind it, and happens without a power loss. Any other
 	// tail may have been acknowledged.
-	r.doubtful = !r.log.dir.sameBoot
+	r.suspected = !r.log.dir.sameBoot
 	if b, err := w.at(pos); err == nil && b.next() < w.end {
 		if next, err := w.at(b.next()); err == nil && w.verify(next) == nil {
-			r.doubtful = true
+			r.suspected = true
 		}
 	}
 	r.log.dir.logger.Warn("cut off a torn tail", "log", r.log.id.String(), "offset", r.end, "bytes", s.size.Load()-pos, "err", cause)

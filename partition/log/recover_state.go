@@ -202,7 +202,7 @@ func (r *recovery) cut(last *segment, gone []*segment) error {
 	if err := f.Sync(); err != nil {
 		return l.dir.fail(err)
 	}
-	l.suspect.Store(r.doubtful)
+	l.suspect.Store(r.suspected)
 	return l.dir.syncNames(l.path)
 }
 

@@ -19,26 +19,26 @@ const (
 	scrubInterval = 7 * 24 * time.Hour
 	// scrubStep is how much is read at a time before the budget is asked: few wakeups, and short bursts.
 	scrubStep = 1 << 20
-	// maxDoubts bounds the segments that wait to be scrubbed because a read of them has failed.
-	maxDoubts = 64
+	// maxSuspects bounds the segments that wait to be scrubbed because a read of them has failed.
+	maxSuspects = 64
 )
 
 // scrubber looks for bits that have flipped in segments that nobody writes any more (replication.md 14.5). What it
 // reads passes through the page cache, but is read once and so is the first to be dropped.
 type scrubber struct {
-	budget *ioBudget // of the passes; nil: there are none
-	doubts chan doubtful
-	passed atomic.Int64 // Dir.elapsed at the end of the last whole pass
+	budget   *ioBudget // of the passes; nil: there are none
+	suspects chan suspected
+	passed   atomic.Int64 // Dir.elapsed at the end of the last whole pass
 }
 
-// doubtful is a segment to be scrubbed.
-type doubtful struct {
+// suspected is a segment to be scrubbed.
+type suspected struct {
 	log  *Log
 	base int64
 }
 
 func newScrubber(bytesPerSecond float64, now func() time.Time) *scrubber {
-	return &scrubber{budget: newIOBudget(bytesPerSecond, now), doubts: make(chan doubtful, maxDoubts)}
+	return &scrubber{budget: newIOBudget(bytesPerSecond, now), suspects: make(chan suspected, maxSuspects)}
 }
 
 // runScrub makes one pass after the other until ctx ends.
@@ -65,13 +65,13 @@ func (d *Dir) runScrub(ctx context.Context) {
 	}
 }
 
-// runDoubts scrubs segments of which a read has failed, at once and at full speed, until ctx ends.
-func (d *Dir) runDoubts(ctx context.Context) {
+// scrubSuspects scrubs segments of which a read has failed, at once and at full speed, until ctx ends.
+func (d *Dir) scrubSuspects(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case s := <-d.scrubber.doubts:
+		case s := <-d.scrubber.suspects:
 			if err := s.log.scrub(ctx, s.base, nil); err != nil && ctx.Err() == nil {
 				d.logger.Warn("a segment could not be scrubbed after a failed read", "log", s.log.id.String(), "segment", s.base, "err", err)
 			}
@@ -79,10 +79,10 @@ func (d *Dir) runDoubts(ctx context.Context) {
 	}
 }
 
-// scrubSoon has the segment scrubbed by runDoubts. It reports false, and does nothing, if too many wait already.
+// scrubSoon has the segment scrubbed by scrubSuspects. It reports false, and does nothing, if too many wait already.
 func (d *Dir) scrubSoon(l *Log, base int64) bool {
 	select {
-	case d.scrubber.doubts <- doubtful{l, base}:
+	case d.scrubber.suspects <- suspected{l, base}:
 		return true
 	default:
 		return false
@@ -95,11 +95,11 @@ func (d *Dir) Scrub(ctx context.Context) error { return d.scrub(ctx, nil) }
 // scrub makes one pass. It goes through the segments in random order and keeps no record of where it is: a node that is
 // restarted every day reads others each day, and has come to all of them before long.
 func (d *Dir) scrub(ctx context.Context, budget *ioBudget) error {
-	var closed []doubtful
+	var closed []suspected
 	for _, l := range d.openLogs() {
 		list := l.list()
 		for _, s := range list[:max(0, len(list)-1)] {
-			closed = append(closed, doubtful{l, s.base})
+			closed = append(closed, suspected{l, s.base})
 		}
 	}
 	rand.Shuffle(len(closed), func(i, j int) { closed[i], closed[j] = closed[j], closed[i] })
@@ -127,7 +127,7 @@ func (l *Log) scrub(ctx context.Context, base int64, budget *ioBudget) error {
 	}
 	l.dir.metrics.damaged.Inc()
 	for _, d := range found {
-		l.dir.logger.Error("a segment is damaged on the disk; the damaged bytes are not served, and another replica takes over if one is in sync",
+		l.dir.logger.Error("a segment is corrupt on the disk; the corrupt bytes are not served, and another replica takes over if one is in sync",
 			"log", l.id.String(), "segment", base, "from", d.pos, "to", d.next, "err", d.err)
 	}
 	l.notify()

@@ -41,8 +41,8 @@ type segment struct {
 	// Log.mu, and read by anybody.
 	size atomic.Int64
 
-	damaged atomic.Pointer[[]damage] // what readers must not get, in order; see condemn
-	doubted atomic.Bool              // a read of it has failed, and had it scrubbed
+	damaged    atomic.Pointer[[]damage] // what readers must not get, in order; see condemn
+	readFailed atomic.Bool              // a read of it has failed, and had it scrubbed
 
 	interval int64       // index.interval.bytes when the segment was opened
 	sealed   atomic.Bool // it gets no more appends, so that its indexes can be rebuilt while it is read

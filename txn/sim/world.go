@@ -1,9 +1,9 @@
-// Package sim plays transactions between simulated brokers, producers and readers, from one seed and one step at a time. What decides is the
-// production code: the commands of raftmeta, the rules of txn, and real replicas on real logs, in memory. The simulator is the shell
-// around them, the faults, and a judge that knows what each producer wanted.
+// Package sim runs transactions between simulated brokers, producers and consumers, one step at a time and from one
+// seed. The decisions come from production code: the commands of raftmeta, the rules of txn, and real replicas on
+// in-memory logs. The simulator adds the faults, and a checker that knows each producer's intent.
 //
-// Tables lag, roles lag behind tables, leaders and coordinators move, brokers restart, and messages and commands come late or twice. In-sync
-// sets stay whole: how they change is played by partition/sim.
+// Metadata lags, roles lag behind the metadata, leaders and coordinators move, brokers restart, and messages arrive
+// late or twice. ISR changes are left to partition/sim.
 package sim
 
 import (

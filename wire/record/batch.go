@@ -2,7 +2,7 @@
 // stores, and the message sets of magic 0 and 1, which are converted on the way in and out.
 //
 // A batch is handled as the bytes it came in. Its header is read and two of its fields are patched in
-// place; the records behind it are opened only where a rule needs them (a null key on a compacted
+// place; the records are decompressed only where a rule needs them (a null key on a compacted
 // topic, a conversion, a search), and then within a cap on what they may expand to.
 package record
 

@@ -1,4 +1,4 @@
-# Whoever reaches the peer port without TLS can speak as a node.
+# Without TLS, any process that reaches the peer port can act as a node.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

@@ -1,6 +1,5 @@
-// Package brute answers searches from the records alone, the slow and obvious way, for tests to compare with: of package exec,
-// and of whatever spreads searches over nodes. It also draws records and searches. It shares nothing with what it checks but the
-// tree of a search.
+// Package brute is a slow reference implementation that searches the records directly, for tests to compare with. It
+// also generates random records and searches. It shares only the query tree with the code that it checks.
 package brute
 
 import (

@@ -1,6 +1,6 @@
 // Command search lets go-elasticsearch search a topic: URL TOPIC RECORDS, one JSON line an operation. What the topic holds
 // integration/search_clients_test.go says. It is a module of its own, since that client takes longer to compile than all
-// other tests; of its three faces esapi is the one that costs a fifth of the others.
+// other tests; of its three APIs, esapi compiles five times as fast as the others.
 package main
 
 import (

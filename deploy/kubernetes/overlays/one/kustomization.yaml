@@ -1,4 +1,4 @@
-# A single node, for development. It has no budget: there is nobody to wait for.
+# A single node, for development. It needs no disruption budget.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources: [../../base]

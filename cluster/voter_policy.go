@@ -7,7 +7,7 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// seats decides who votes in the Raft group (replication.md 4.7). It has no clock and no goroutine.
+// voterPolicy decides who votes in the Raft group (replication.md 4.7). It has no clock and no goroutine.
 //
 // hashicorp's raft-autopilot is not used for this: it has no bound for the number of voters, removes a
 // server the moment it looks dead, wants the raft.Raft that raftmeta keeps to itself, and keeps goroutines
@@ -30,7 +30,7 @@ import (
 //
 //	1v- 2v+ 3v+ 1bn+   remove 1: the majority was 2 of the 2 that are left, and still is
 //	2v+ 3v+ 1bn+       promote 1b: the majority is 2 of 3
-type seats struct {
+type voterPolicy struct {
 	self         string
 	voters       int
 	promoteAfter time.Duration
@@ -54,18 +54,18 @@ const deadAfter = 72 * time.Hour
 // the group a moment before it registers.
 const removedAfter = 30 * time.Second
 
-type seatChange struct {
+type voterChange struct {
 	server raftmeta.Server
 	remove bool // else promote
 	reason string
 }
 
-func newSeats(self string, voters int, promoteAfter time.Duration) *seats {
-	return &seats{self: self, voters: voters, promoteAfter: promoteAfter, servers: map[string]*serverRecord{}}
+func newVoterPolicy(self string, voters int, promoteAfter time.Duration) *voterPolicy {
+	return &voterPolicy{self: self, voters: voters, promoteAfter: promoteAfter, servers: map[string]*serverRecord{}}
 }
 
 // observe takes one round of questions.
-func (s *seats) observe(members []raftmeta.Member, well map[string]bool, now time.Time) {
+func (s *voterPolicy) observe(members []raftmeta.Member, well map[string]bool, now time.Time) {
 	s.now, s.members = now, members
 	for _, m := range members {
 		r := s.servers[m.ID]
@@ -83,7 +83,7 @@ func (s *seats) observe(members []raftmeta.Member, well map[string]bool, now tim
 }
 
 // next is the one change that is due, if any.
-func (s *seats) next() (seatChange, bool) {
+func (s *voterPolicy) next() (voterChange, bool) {
 	votes, well := 0, 0
 	for _, m := range s.members {
 		if m.Voter {
@@ -95,7 +95,7 @@ func (s *seats) next() (seatChange, bool) {
 	}
 	if votes%2 == 0 && votes < s.voters {
 		if m, ok := s.candidate(func(m raftmeta.Member) bool { return s.servers[m.ID].well }); ok {
-			return seatChange{m.Server, false, "a voter is missing, and it has caught up"}, true
+			return voterChange{m.Server, false, "a voter is missing, and it has caught up"}, true
 		}
 	}
 	for _, voter := range []bool{true, false} { // dead voters first: they cost the group its safety, the others only tidiness
@@ -104,20 +104,20 @@ func (s *seats) next() (seatChange, bool) {
 				continue
 			}
 			if reason := s.superfluous(m); reason != "" && s.mayRemove(m) {
-				return seatChange{m.Server, true, reason}, true
+				return voterChange{m.Server, true, reason}, true
 			}
 		}
 	}
 	if votes < odd(min(s.voters, well)) {
 		if m, ok := s.candidate(s.stable); ok {
-			return seatChange{m.Server, false, "it keeps up"}, true
+			return voterChange{m.Server, false, "it keeps up"}, true
 		}
 	}
-	return seatChange{}, false
+	return voterChange{}, false
 }
 
 // candidate is the server with the lowest node id of those that have no vote and are fit for one.
-func (s *seats) candidate(fit func(raftmeta.Member) bool) (first raftmeta.Member, ok bool) {
+func (s *voterPolicy) candidate(fit func(raftmeta.Member) bool) (first raftmeta.Member, ok bool) {
 	for _, m := range s.members {
 		if !m.Voter && fit(m) && (!ok || brokerOf(m.ID) < brokerOf(first.ID)) {
 			first, ok = m, true
@@ -129,17 +129,17 @@ func (s *seats) candidate(fit func(raftmeta.Member) bool) (first raftmeta.Member
 // odd is the largest odd number up to n, at least 1.
 func odd(n int) int { return max(1, n-1+n%2) }
 
-func (s *seats) stable(m raftmeta.Member) bool {
+func (s *voterPolicy) stable(m raftmeta.Member) bool {
 	r := s.servers[m.ID]
 	return r.well && s.now.Sub(r.since) >= s.promoteAfter
 }
 
-func (s *seats) isRegistered(m raftmeta.Member) bool {
+func (s *voterPolicy) isRegistered(m raftmeta.Member) bool {
 	return s.registered == nil || s.registered(brokerOf(m.ID))
 }
 
 // superfluous says why a server should go, "" if it should not.
-func (s *seats) superfluous(m raftmeta.Member) string {
+func (s *voterPolicy) superfluous(m raftmeta.Member) string {
 	r := s.servers[m.ID]
 	if r.well || m.ID == s.self {
 		return ""
@@ -158,7 +158,7 @@ func (s *seats) superfluous(m raftmeta.Member) string {
 	return ""
 }
 
-func (s *seats) mayRemove(m raftmeta.Member) bool {
+func (s *voterPolicy) mayRemove(m raftmeta.Member) bool {
 	well := map[string]bool{}
 	for id, r := range s.servers {
 		well[id] = r.well

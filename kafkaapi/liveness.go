@@ -12,14 +12,14 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// vitals asks the other brokers for a sign of life before this one tells a client that they lead.
+// livenessProbes asks the other brokers for a sign of life before this one tells a client that they lead.
 //
 // It matters because of how clients look for a new leader. One whose connection breaks asks any other broker for
 // metadata, within a millisecond. If the answer still names the dead broker, many do not ask again for a while:
 // franz-go for 5 s, librdkafka for 1 s. So the answer waits for the metadata log to say what has become of the
 // broker, which takes some milliseconds, or an election if it was the controller. It costs the answers of a healthy
 // cluster one round trip, which all share that are asked for at the same time.
-type vitals struct {
+type livenessProbes struct {
 	nodeID int32
 	meta   *raftmeta.Node
 	link   func(address string) *cluster.Link
@@ -28,35 +28,35 @@ type vitals struct {
 	life   context.Context // ends all questions
 
 	mu sync.Mutex // guards the fields below
-	of map[int32]*vital
+	of map[int32]*livenessProbe
 }
 
-// vital is one other broker. Its first two fields are the examiner's, of which there is at most one.
-type vital struct {
-	link  *cluster.Link
-	doubt doubt
+// livenessProbe is one other broker. Its first two fields are the examiner's, of which there is at most one.
+type livenessProbe struct {
+	link      *cluster.Link
+	suspicion suspicion
 
 	examined bool          // an examiner is at work
 	next     chan struct{} // closed by the outcome of the question that is put next; nil while nobody wants one
 }
 
-// doubt is of one run of a broker, which has not answered since.
-type doubt struct {
+// suspicion is of one run of a broker, which has not answered since.
+type suspicion struct {
 	run   int64 // its broker epoch
 	since time.Time
 }
 
 const (
-	// doubtFor is how long a silent broker delays answers: about two sessions, for an election of the controller
+	// suspectFor is how long a silent broker delays answers: about two sessions, for an election of the controller
 	// and then for the broker's. One that the controller still finds alive after that, this node is alone in not
 	// reaching, and what the metadata say of it stands.
-	doubtFor = 2400 * time.Millisecond
+	suspectFor = 2400 * time.Millisecond
 	// signPause is how long after a question that failed the next one comes.
 	signPause = 20 * time.Millisecond
 )
 
 // close ends the connections, after life has ended and every examiner with it.
-func (v *vitals) close() {
+func (v *livenessProbes) close() {
 	for _, one := range v.of {
 		if one.link != nil {
 			one.link.Close()
@@ -66,7 +66,7 @@ func (v *vitals) close() {
 
 // await returns when every broker that is active has given a sign of life since the call, is active no more, or has
 // been silent for too long to be waited for. It ends with ctx.
-func (v *vitals) await(ctx context.Context) {
+func (v *livenessProbes) await(ctx context.Context) {
 	var outcomes []<-chan struct{}
 	for other := range v.meta.Image().Brokers() {
 		if other.State == raftmeta.Active && other.ID != v.nodeID {
@@ -83,12 +83,12 @@ func (v *vitals) await(ctx context.Context) {
 }
 
 // ask has a question put to a broker. What it returns is closed by the outcome.
-func (v *vitals) ask(broker int32) <-chan struct{} {
+func (v *livenessProbes) ask(broker int32) <-chan struct{} {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	one := v.of[broker]
 	if one == nil {
-		one = &vital{}
+		one = &livenessProbe{}
 		v.of[broker] = one
 	}
 	if one.next == nil {
@@ -102,7 +102,7 @@ func (v *vitals) ask(broker int32) <-chan struct{} {
 }
 
 // examine puts questions until nobody wants to know any more.
-func (v *vitals) examine(broker int32, one *vital) {
+func (v *livenessProbes) examine(broker int32, one *livenessProbe) {
 	for {
 		v.mu.Lock()
 		outcome := one.next
@@ -118,20 +118,20 @@ func (v *vitals) examine(broker int32, one *vital) {
 
 // question puts one, again until there is an answer or it has become pointless, and calls heard at the latest when
 // it returns.
-func (v *vitals) question(broker int32, one *vital, heard func()) {
+func (v *livenessProbes) question(broker int32, one *livenessProbe, heard func()) {
 	defer heard()
 	now := v.now()
 	known, active := v.active(broker)
 	if !active {
 		return
 	}
-	if one.doubt.run != known.Epoch || one.doubt.since.IsZero() {
-		one.doubt = doubt{known.Epoch, now}
+	if one.suspicion.run != known.Epoch || one.suspicion.since.IsZero() {
+		one.suspicion = suspicion{known.Epoch, now}
 	}
-	left := doubtFor - now.Sub(one.doubt.since)
+	left := suspectFor - now.Sub(one.suspicion.since)
 	if left <= 0 {
 		heard() // the question is put all the same: the answer would end the doubt
-		left = doubtFor
+		left = suspectFor
 	}
 	ctx, cancel := context.WithTimeout(v.life, left)
 	defer cancel()
@@ -141,7 +141,7 @@ func (v *vitals) question(broker int32, one *vital, heard func()) {
 	defer cancel()
 	for ctx.Err() == nil {
 		if v.answers(ctx, one, known.PeerAddress) {
-			one.doubt = doubt{}
+			one.suspicion = suspicion{}
 			return
 		}
 		select {
@@ -151,13 +151,13 @@ func (v *vitals) question(broker int32, one *vital, heard func()) {
 	}
 }
 
-func (v *vitals) active(broker int32) (*raftmeta.Broker, bool) {
+func (v *livenessProbes) active(broker int32) (*raftmeta.Broker, bool) {
 	known, ok := v.meta.Image().Broker(broker)
 	return known, ok && known.State == raftmeta.Active
 }
 
 // watch cancels when a run of a broker is active no more.
-func (v *vitals) watch(ctx context.Context, cancel context.CancelFunc, of *raftmeta.Broker) {
+func (v *livenessProbes) watch(ctx context.Context, cancel context.CancelFunc, of *raftmeta.Broker) {
 	changes := v.meta.Subscribe()
 	defer changes.Close()
 	for {
@@ -175,7 +175,7 @@ func (v *vitals) watch(ctx context.Context, cancel context.CancelFunc, of *raftm
 }
 
 // answers asks once, and once more if a connection of earlier turns out to be gone.
-func (v *vitals) answers(ctx context.Context, one *vital, address string) bool {
+func (v *livenessProbes) answers(ctx context.Context, one *livenessProbe, address string) bool {
 	if one.link != nil && one.link.Address() != address {
 		one.link.Close()
 		one.link = nil

@@ -78,7 +78,7 @@ func TestSeats(t *testing.T) {
 		{"1v+ 2v+ 3v+ 4n+ 5n+", short, ""}, // nobody is missing: the majority would become larger
 	} {
 		group := parseElectorate(c.group)
-		s := newSeats(group.members[0].ID, 5, 10*time.Second)
+		s := newVoterPolicy(group.members[0].ID, 5, 10*time.Second)
 		s.registered = func(broker int32) bool { return !group.removed[broker] }
 		start := time.Now()
 		s.observe(group.members, group.well, start)
@@ -105,7 +105,7 @@ func TestSeats(t *testing.T) {
 // minute later, in which one more failure would stop the cluster.
 func TestARemovedBrokerGivesUpItsSeatAtOnce(t *testing.T) {
 	now := time.Unix(0, 0)
-	s := newSeats("", 5, 10*time.Second)
+	s := newVoterPolicy("", 5, 10*time.Second)
 	look := func(text string) string {
 		now = now.Add(time.Second)
 		group := parseElectorate(text)
@@ -128,7 +128,7 @@ func TestARemovedBrokerGivesUpItsSeatAtOnce(t *testing.T) {
 
 func TestServerThatFaltersStartsAnew(t *testing.T) {
 	group := parseElectorate("1v+ 2n+ 3n+")
-	s := newSeats(group.members[0].ID, 5, 10*time.Second)
+	s := newVoterPolicy(group.members[0].ID, 5, 10*time.Second)
 	start := time.Now()
 	s.observe(group.members, group.well, start)
 	faltering := parseElectorate("1v+ 2n- 3n-")
@@ -153,7 +153,7 @@ func TestSeatsKeepAMajority(t *testing.T) {
 			group.members = append(group.members, raftmeta.Member{Server: raftmeta.Server{ID: id}, Voter: i == 0})
 			group.well[id] = true
 		}
-		s := newSeats(group.members[0].ID, limit, 10*time.Second)
+		s := newVoterPolicy(group.members[0].ID, limit, 10*time.Second)
 		now := time.Now()
 		round := func() bool {
 			now = now.Add(11 * time.Second)

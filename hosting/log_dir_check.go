@@ -7,24 +7,24 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// doubtLogs compares the log directory with what the cluster heard last of this node, before any log is opened. If it is not
+// checkLogDir compares the log directory with what the cluster heard last of this node, before any log is opened. If it is not
 // the same, or an older copy, then all replicas may lack what was acknowledged (I16).
-func (r *reconciler) doubtLogs() {
+func (r *reconciler) checkLogDir() {
 	last, known := r.meta.Image().Broker(r.id)
 	same := known && slices.Contains(last.StorageIDs, r.logs.ID())
 	switch {
 	case same && r.logs.Knows(last.Incarnation):
 		return
 	case same:
-		r.doubt = "it is an older copy: this node has run with a newer one"
+		r.suspectReason = "it is an older copy: this node has run with a newer one"
 	case known && (len(last.StorageIDs) > 1 || r.logs.Unused()):
-		r.doubt = "it is not the one that this node had: that one is lost, or was replaced"
+		r.suspectReason = "it is not the one that this node had: that one is lost, or was replaced"
 	default: // a new node, or one whose last run was of a release that says nothing of its logs
 		r.logs.ForgetWitness()
 		return
 	}
-	r.logger.Error("the directory of the logs lacks records that this node had: its partitions are filled from other replicas where there are some",
-		"directory", r.logDir, "because", r.doubt)
+	r.logger.Error("the log directory lacks records that this node had; replicating them from other replicas where possible",
+		"directory", r.logDir, "because", r.suspectReason)
 }
 
 // lackOf says what a replica that has just been opened lacks, and lists it. Who is not counted on, and any log that is opened once this
@@ -40,14 +40,14 @@ func (r *reconciler) lackOf(l *log.Log, t *raftmeta.Topic, key Key) *log.Lack {
 	switch {
 	case lack != nil && lack.Hole && losses.accepted(key, lack.What):
 		return nil // it has led like this
-	case lack == nil && r.doubt != "":
-		lack = &log.Lack{What: "the directory of the logs lacked records: " + r.doubt}
+	case lack == nil && r.suspectReason != "":
+		lack = &log.Lack{What: "the directory of the logs lacked records: " + r.suspectReason}
 	case lack == nil:
 		if lack = losses.pending(key); lack == nil {
 			return nil
 		}
 	}
-	if r.doubt == "" { // otherwise one line has said it for all
+	if r.suspectReason == "" { // otherwise one line has said it for all
 		r.logger.Error("a replica lacks records that it had", "log", l.Ident().String(), "missing", lack.What)
 	}
 	losses.note(key, Loss{Topic: t.Name, TopicID: t.ID.String(), Partition: key.Number, Missing: lack.What, Hole: lack.Hole, Since: r.now().UTC()})

@@ -11,7 +11,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/vfs"
 )
 
-// pledges keeps a node's word about which cluster it founds (replication.md 4.8). It is a two-phase commit
+// bootstrapVotes keeps a node's word about which cluster it founds (replication.md 4.8). It is a two-phase commit
 // in which the proposer, the first founder of a list, decides:
 //
 //   - The proposer asks all others to pledge. Each writes the list to its disk, and from then on refuses
@@ -24,7 +24,7 @@ import (
 //
 // Two lists that share a founder cannot both get its word, so two groups cannot form from them. A node that
 // has a cluster gives its word to nobody.
-type pledges struct {
+type bootstrapVotes struct {
 	fs     vfs.FS
 	file   string
 	self   identity
@@ -37,18 +37,18 @@ type pledges struct {
 	refuses bool          // every request for a pledge: this node has a cluster, or is about to join one
 }
 
-// pledgeFile is the name of the file with the pledge. It stays for good: other founders may ask late.
-const pledgeFile = "pledge"
+// bootstrapVoteFile is the name of the file with the pledge. It stays for good: other founders may ask late.
+const bootstrapVoteFile = "pledge"
 
-// maxPledgeFile bounds it: 15 founders with addresses of 255 bytes.
-const maxPledgeFile = 8 << 10
+// maxBootstrapVoteFile bounds it: 15 founders with addresses of 255 bytes.
+const maxBootstrapVoteFile = 8 << 10
 
-func openPledges(o *Options) (*pledges, error) {
-	p := &pledges{
-		fs: o.FS, file: filepath.Join(o.DataDir, pledgeFile), self: identity{o.NodeID, o.DirectoryID},
+func openBootstrapVotes(o *Options) (*bootstrapVotes, error) {
+	p := &bootstrapVotes{
+		fs: o.FS, file: filepath.Join(o.DataDir, bootstrapVoteFile), self: identity{o.NodeID, o.DirectoryID},
 		expect: o.BootstrapExpect, crash: o.crash, busy: make(chan struct{}, 1), refuses: o.HasState,
 	}
-	data, err := vfs.ReadFile(p.fs, p.file, maxPledgeFile)
+	data, err := vfs.ReadFile(p.fs, p.file, maxBootstrapVoteFile)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return p, nil
@@ -67,7 +67,7 @@ func openPledges(o *Options) (*pledges, error) {
 }
 
 // with runs a step of the protocol, one at a time.
-func (p *pledges) with(ctx context.Context, step func() error) error {
+func (p *bootstrapVotes) with(ctx context.Context, step func() error) error {
 	select {
 	case p.busy <- struct{}{}:
 		defer func() { <-p.busy }()
@@ -78,13 +78,13 @@ func (p *pledges) with(ctx context.Context, step func() error) error {
 }
 
 // current is the pledge that was given, nil for none.
-func (p *pledges) current(ctx context.Context) (given *foundation, err error) {
+func (p *bootstrapVotes) current(ctx context.Context) (given *foundation, err error) {
 	err = p.with(ctx, func() error { given = p.given; return nil })
 	return given, err
 }
 
 // accept gives this node's word to a proposer, and keeps it if it had given it before.
-func (p *pledges) accept(ctx context.Context, f *foundation) error {
+func (p *bootstrapVotes) accept(ctx context.Context, f *foundation) error {
 	return p.with(ctx, func() error {
 		switch {
 		case p.given != nil && p.given.clusterID == f.clusterID:
@@ -108,7 +108,7 @@ func (p *pledges) accept(ctx context.Context, f *foundation) error {
 }
 
 // write makes a pledge durable.
-func (p *pledges) write(f *foundation) error {
+func (p *bootstrapVotes) write(f *foundation) error {
 	if err := p.crash("before the pledge of " + p.self.String()); err != nil {
 		return err
 	}
@@ -120,7 +120,7 @@ func (p *pledges) write(f *foundation) error {
 }
 
 // propose begins an attempt, unless this node has given its word or has a cluster.
-func (p *pledges) propose(ctx context.Context, f *foundation) (began bool, err error) {
+func (p *bootstrapVotes) propose(ctx context.Context, f *foundation) (began bool, err error) {
 	err = p.with(ctx, func() error {
 		if began = p.given == nil && !p.refuses; began {
 			p.attempt = f
@@ -132,7 +132,7 @@ func (p *pledges) propose(ctx context.Context, f *foundation) (began bool, err e
 
 // decide founds the list of an attempt for which all others have given their word, by giving this node's
 // own. It reports false if the attempt is over already.
-func (p *pledges) decide(ctx context.Context, f *foundation) (founded bool, err error) {
+func (p *bootstrapVotes) decide(ctx context.Context, f *foundation) (founded bool, err error) {
 	err = p.with(ctx, func() error {
 		if p.attempt != f || p.refuses {
 			return nil
@@ -147,7 +147,7 @@ func (p *pledges) decide(ctx context.Context, f *foundation) (founded bool, err 
 }
 
 // abandon ends an attempt for good.
-func (p *pledges) abandon(ctx context.Context, f *foundation) error {
+func (p *bootstrapVotes) abandon(ctx context.Context, f *foundation) error {
 	return p.with(ctx, func() error {
 		if p.attempt == f {
 			p.attempt = nil
@@ -164,7 +164,7 @@ const (
 )
 
 // outcome is what became of an attempt that this node may have proposed.
-func (p *pledges) outcome(ctx context.Context, clusterID uuid.ID) (outcome byte, err error) {
+func (p *bootstrapVotes) outcome(ctx context.Context, clusterID uuid.ID) (outcome byte, err error) {
 	err = p.with(ctx, func() error {
 		switch {
 		case p.given != nil && p.given.clusterID == clusterID:
@@ -178,7 +178,7 @@ func (p *pledges) outcome(ctx context.Context, clusterID uuid.ID) (outcome byte,
 }
 
 // release takes back this node's word for an attempt that its proposer has abandoned.
-func (p *pledges) release(ctx context.Context, f *foundation) error {
+func (p *bootstrapVotes) release(ctx context.Context, f *foundation) error {
 	return p.with(ctx, func() error {
 		if p.given != f {
 			return nil
@@ -195,7 +195,7 @@ func (p *pledges) release(ctx context.Context, f *foundation) error {
 }
 
 // refuseFromNow makes this node refuse pledges from now on. It reports false if it has given its word.
-func (p *pledges) refuseFromNow(ctx context.Context) (free bool, err error) {
+func (p *bootstrapVotes) refuseFromNow(ctx context.Context) (free bool, err error) {
 	err = p.with(ctx, func() error {
 		if free = p.given == nil; free {
 			p.refuses, p.attempt = true, nil
