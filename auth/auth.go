@@ -36,13 +36,13 @@ const (
 func CheckName(name string) error {
 	switch {
 	case name == "":
-		return errors.New("a user needs a name")
+		return errors.New("the user name is empty")
 	case len(name) > maxName:
-		return fmt.Errorf("a user name has at most %d bytes", maxName)
+		return fmt.Errorf("the user name is longer than %d bytes", maxName)
 	case !utf8.ValidString(name) || strings.ContainsFunc(name, func(r rune) bool { return r < ' ' || r == 0x7f }):
-		return errors.New("a user name is text in UTF-8 without control characters")
+		return errors.New("the user name must be UTF-8 text without control characters")
 	case strings.HasPrefix(name, "@") || strings.Contains(name, "/"):
-		return errors.New("a user name does not begin with @ and has no /")
+		return errors.New("the user name must not begin with @ or contain /")
 	}
 	return nil
 }

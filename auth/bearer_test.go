@@ -76,6 +76,12 @@ func TestTokensThatLogIn(t *testing.T) {
 	}
 	good := i.sign(jose.ES256, i.key, claims())
 	parts := strings.Split(good, ".")
+	reasons := map[string]string{
+		"for somebody else": "authzid", "expired": "expired at", "without an end": "no exp", "of tomorrow": "future",
+		"of another issuer": `iss is "https://other"`, "for another service": `aud is ["mail"]`, "for nobody": "missing",
+		"another client_id": `client_id is ["mail"]`, "for a name that is kept": "reserved", "not signed": `"none"`,
+		"signed by another": "signature does not match", "signed with what is open": "HS256", "no message": "malformed",
+	}
 	for name, c := range map[string]struct {
 		message string
 		user    string // "": it fails
@@ -94,7 +100,13 @@ func TestTokensThatLogIn(t *testing.T) {
 		"without an audience":      {i.sign(jose.ES256, i.key, claims("aud", nil)), ""},
 		"for nobody":               {i.sign(jose.ES256, i.key, claims("sub", nil)), ""},
 		"for a name that is kept":  {i.sign(jose.ES256, i.key, claims("sub", "@local")), ""},
-		"for another tenant":       {i.sign(jose.ES256, i.key, claims("sub", "acme/alice")), ""},
+		"a slash is not a tenant":  {i.sign(jose.ES256, i.key, claims("sub", "acme/alice")), "/acme/alice"},
+		"nor an operator":          {i.sign(jose.ES256, i.key, claims("sub", "/@local")), "//@local"},
+		"for the anonymous user":   {i.sign(jose.ES256, i.key, claims("sub", "ANONYMOUS")), ""},
+		"for invalid Unicode":      {i.sign(jose.ES256, i.key, claims("sub", "a\xff")), ""},
+		"client_id without aud":    {i.sign(jose.ES256, i.key, claims("aud", nil, "client_id", "kafka")), "alice"},
+		"another client_id":        {i.sign(jose.ES256, i.key, claims("aud", nil, "client_id", "mail")), ""},
+		"client_id beside aud":     {i.sign(jose.ES256, i.key, claims("aud", "mail", "client_id", "kafka")), ""},
 		"for a number":             {i.sign(jose.ES256, i.key, claims("sub", 7)), ""},
 		"signed by another":        {i.sign(jose.ES256, newIssuer(t).key, claims()), ""},
 		"signed with what is open": {i.sign(jose.HS256, public, claims()), ""},
@@ -112,6 +124,9 @@ func TestTokensThatLogIn(t *testing.T) {
 		if c.user == "" {
 			if done || err != ErrFailed {
 				t.Errorf("%s: done %v, %v", name, done, err)
+			}
+			if reason := x.(*bearerExchange).Reason(); !strings.Contains(reason, reasons[name]) {
+				t.Errorf("%s: the reason %q lacks %q", name, reason, reasons[name])
 			}
 			continue
 		}

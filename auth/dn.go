@@ -2,10 +2,14 @@ package auth
 
 import (
 	"encoding/asn1"
+	"encoding/binary"
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
+	"unicode/utf16"
+	"unicode/utf8"
 )
 
 // attributeNames are the types that Java writes by name; all others are numbers.
@@ -54,28 +58,44 @@ func DistinguishedName(subject []byte) (string, error) {
 func (a *rawAttribute) write(out *strings.Builder) {
 	number := a.Type.String()
 	name, named := attributeNames[number]
-	if !named || !isText(a.Value) {
+	text, isText := textOf(a.Value)
+	if !named || !isText {
 		if !named {
 			name = number
 		}
 		out.WriteString(name + "=#" + hex.EncodeToString(a.Value.FullBytes))
 		return
 	}
-	out.WriteString(name + "=" + escapeValue(string(a.Value.Bytes)))
+	out.WriteString(name + "=" + escapeValue(text))
 }
 
-func isText(v asn1.RawValue) bool {
+// textOf decodes a string value as Java 25 does. A malformed one is not text: with replacement characters, two
+// subjects could get the same name.
+func textOf(v asn1.RawValue) (text string, ok bool) {
 	if v.Class != asn1.ClassUniversal {
-		return false
+		return "", false
 	}
 	switch v.Tag {
-	case asn1.TagPrintableString, asn1.TagT61String, asn1.TagIA5String, asn1.TagGeneralString, asn1.TagBMPString, asn1.TagUTF8String:
-		return true
+	case asn1.TagUTF8String:
+		return string(v.Bytes), utf8.Valid(v.Bytes)
+	case asn1.TagPrintableString, asn1.TagT61String, asn1.TagIA5String, asn1.TagGeneralString: // ISO 8859-1
+		runes := make([]rune, len(v.Bytes))
+		for i, b := range v.Bytes {
+			runes[i] = rune(b)
+		}
+		return string(runes), true
+	case asn1.TagBMPString: // UTF-16, big-endian
+		units := make([]uint16, len(v.Bytes)/2)
+		for i := range units {
+			units[i] = binary.BigEndian.Uint16(v.Bytes[2*i:])
+		}
+		runes := utf16.Decode(units)
+		return string(runes), len(v.Bytes)%2 == 0 && slices.Equal(utf16.Encode(runes), units)
 	}
-	return false
+	return "", false
 }
 
-// escapeValue escapes the characters of RFC 2253, and blanks at both ends. Bytes that are no UTF-8 become U+FFFD.
+// escapeValue escapes the characters of RFC 2253, and blanks at both ends.
 func escapeValue(s string) string {
 	first := len(s) - len(strings.TrimLeft(s, " \r"))
 	last := len(strings.TrimRight(s, " \r"))

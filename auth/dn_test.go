@@ -43,8 +43,6 @@ func exampleNames(t *testing.T) (names [][]byte) {
 	add(rawName{{typed(email, asn1.TagIA5String, "a@example.org")}, {typed(cn, asn1.TagPrintableString, "a")}})
 	add(rawName{{typed(dc, asn1.TagIA5String, "org")}, {typed(dc, asn1.TagIA5String, "example")}, {typed(uid, asn1.TagUTF8String, "u1")}})
 	add(rawName{{typed(cn, asn1.TagUTF8String, "x"), typed(uid, asn1.TagUTF8String, "y")}})
-	add(rawName{{typed(cn, asn1.TagT61String, "caf\xe9")}})
-	add(rawName{{typed(cn, asn1.TagBMPString, "\x00a\x00b")}})
 	add(rawName{{typed(cn, 28, "\x00\x00\x00a")}}) // UniversalString
 	for _, number := range []int{4, 5, 12, 17, 42, 43, 44, 46, 97} {
 		add(rawName{{typed(asn1.ObjectIdentifier{2, 5, 4, number}, asn1.TagUTF8String, "v")}})
@@ -101,4 +99,31 @@ func FuzzDistinguishedName(f *testing.F) {
 			t.Errorf("%x: %q, %v", der, name, err)
 		}
 	})
+}
+
+// A name is the text of the subject in any encoding. These are not in names.golden: Java 17 decodes them all as UTF-8.
+func TestNameEncodings(t *testing.T) {
+	for _, c := range []struct {
+		tag         int
+		value, want string
+	}{
+		{asn1.TagUTF8String, "café", "CN=café"},
+		{asn1.TagT61String, "caf\xe9", "CN=café"},
+		{asn1.TagT61String, "caf\xe8", "CN=cafè"},
+		{asn1.TagBMPString, "\x00c\x00a\x00f\x00\xe9", "CN=café"},
+		{asn1.TagBMPString, "\x00a\x00,\x00 ", `CN=a\,\ `},
+		{asn1.TagBMPString, "\xd8\x3d\xde\x00", "CN=😀"},
+		{asn1.TagBMPString, "\xd8\x3d", "CN=#1e02d83d"},
+		{asn1.TagBMPString, "\x00a\x00", "CN=#1e03006100"},
+		{asn1.TagUTF8String, "\xe9", "CN=#0c01e9"},
+	} {
+		value := asn1.RawValue{Tag: c.tag, Bytes: []byte(c.value)}
+		der, err := asn1.Marshal(rawName{{{asn1.ObjectIdentifier{2, 5, 4, 3}, value}}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, err := DistinguishedName(der); got != c.want || err != nil {
+			t.Errorf("tag %d, %q: got %q, %v; want %q", c.tag, c.value, got, err, c.want)
+		}
+	}
 }

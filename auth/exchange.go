@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"strings"
@@ -26,7 +27,8 @@ type Token struct {
 	Until time.Time
 }
 
-// Exchange is one attempt to log in. The client speaks first.
+// Exchange is one attempt to log in. The client speaks first. The exchanges of Begin also have a method
+// Reason() string, which explains ErrFailed. The reason is for the node's log, never for the client.
 type Exchange interface {
 	// Step takes the client's next token and returns the answer to it. With done the client is User; any error is
 	// ErrFailed or that of ctx, and ends the exchange.
@@ -65,6 +67,22 @@ type noToken struct{}
 
 func (noToken) Token() string { return "" }
 
+// failure remembers why an exchange failed.
+type failure struct{ reason string }
+
+// Reason explains ErrFailed; see Exchange. It contains no secret.
+func (f *failure) Reason() string { return cmp.Or(f.reason, "malformed SASL message") }
+
+func (f *failure) fail(reason string) (answer []byte, done bool, err error) {
+	f.reason = reason
+	return nil, false, ErrFailed
+}
+
+const (
+	wrongPassword = "wrong password"
+	otherAuthzid  = "the authorization id (authzid) differs from the authenticated user"
+)
+
 // find is the verifier of a user, or a decoy.
 func find(users Users, name string, m Mechanism) (v Verifier, real bool) {
 	if v, ok := users.Verifier(name, m); ok {
@@ -76,6 +94,7 @@ func find(users Users, name string, m Mechanism) (v Verifier, real bool) {
 // plainExchange is PLAIN (RFC 4616): one token with the password in it.
 type plainExchange struct {
 	noToken
+	failure
 	users     Users
 	passwords *Passwords
 	name      string
@@ -102,8 +121,12 @@ func (x *plainExchange) Step(ctx context.Context, token []byte) (answer []byte, 
 	switch {
 	case err != nil:
 		return nil, false, err
-	case !right || !real || as != "" && as != name:
-		return nil, false, ErrFailed
+	case !real:
+		return x.fail("unknown user")
+	case !right:
+		return x.fail(wrongPassword)
+	case as != "" && as != name:
+		return x.fail(otherAuthzid)
 	}
 	return []byte{}, true, nil
 }

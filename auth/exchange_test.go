@@ -311,3 +311,36 @@ func FuzzExchange(f *testing.F) {
 		}
 	})
 }
+
+// The final message repeats the GS2 header, with or without the user's own name in it.
+func TestHeaderInTheFinalMessage(t *testing.T) {
+	users := people{}
+	users.add(t, "id", "key", SCRAM256)
+	for _, c := range []struct {
+		first, final, password, reason string
+	}{
+		{"n,a=id,", "n,a=id,", "key", ""},
+		{"n,a=id,", "n,,", "key", ""},
+		{"n,a=root,", "n,,", "key", otherAuthzid},
+		{"n,,", "n,a=root,", "key", "malformed SASL message"},
+		{"y,,", "n,,", "key", "malformed SASL message"},
+		{"n,a=id,", "n,,", "other", wrongPassword},
+	} {
+		x := &scramExchange{mechanism: SCRAM256, users: users, draw: fixedNonce}
+		const bare = "n=id,r=client"
+		answer, _, err := x.Step(t0, []byte(c.first+bare))
+		if err != nil {
+			t.Fatal(err)
+		}
+		final := "c=" + base64.StdEncoding.EncodeToString([]byte(c.final)) + ",r=clientserver"
+		salted, _ := SCRAM256.salted(Secret(c.password), []byte("salt of id"), few)
+		proof := SCRAM256.mac(salted, "Client Key")
+		for i, b := range SCRAM256.mac(users["id"][SCRAM256].StoredKey, bare+","+string(answer)+","+final) {
+			proof[i] ^= b
+		}
+		_, done, err := x.Step(t0, []byte(final+",p="+base64.StdEncoding.EncodeToString(proof)))
+		if done != (c.reason == "") || !done && x.Reason() != c.reason {
+			t.Errorf("%+v: done %v, %v, reason %q", c, done, err, x.Reason())
+		}
+	}
+}

@@ -19,6 +19,7 @@ import (
 //
 // With the extension tokenauth=true, which is Kafka's, the name is the id of a delegation token, and the password its key.
 type scramExchange struct {
+	failure
 	mechanism Mechanism
 	users     Users
 	draw      func() string // a nonce
@@ -78,7 +79,14 @@ func (x *scramExchange) first(text string) (answer string, ok bool) {
 	} else {
 		x.verifier, x.real = find(x.users, name, x.mechanism)
 	}
-	x.real = x.real && (as == "" || as == name)
+	switch {
+	case !x.real && x.token != "":
+		x.reason = "unknown or expired delegation token"
+	case !x.real:
+		x.reason = "unknown user, or the user has no credential for this mechanism"
+	case as != "" && as != name:
+		x.real, x.reason = false, otherAuthzid
+	}
 	x.nonce = nonce + x.draw()
 	answer = fmt.Sprintf("r=%s,s=%s,i=%d", x.nonce, base64.StdEncoding.EncodeToString(x.verifier.Salt), x.verifier.Iterations)
 	x.covered = bare + "," + answer
@@ -111,7 +119,7 @@ func (x *scramExchange) final(text string) (answer string, ok bool) {
 	covered := x.covered + "," + text[:end]
 	proof, err := base64.StdEncoding.DecodeString(text[end+len(",p="):])
 	attributes := strings.Split(text[:end], ",")
-	if err != nil || len(attributes) < 2 || attributes[0] != "c="+base64.StdEncoding.EncodeToString([]byte(x.header)) || !x.isNonce(attributes[1]) {
+	if err != nil || len(attributes) < 2 || !x.isHeader(attributes[0]) || !x.isNonce(attributes[1]) {
 		return "", false
 	}
 	for v := &x.verifier; v != nil; v = v.Older {
@@ -119,7 +127,17 @@ func (x *scramExchange) final(text string) (answer string, ok bool) {
 			return "v=" + base64.StdEncoding.EncodeToString(x.mechanism.mac(v.ServerKey, covered)), true
 		}
 	}
+	if x.real {
+		x.reason = wrongPassword
+	}
 	return "", false
+}
+
+// isHeader checks the client's copy of its GS2 header. franz-go omits the authorization id from the copy, and Kafka
+// accepts that. It is safe here, because the id can only be the user's own name, which the proof covers.
+func (x *scramExchange) isHeader(attribute string) bool {
+	encoded := func(header string) string { return "c=" + base64.StdEncoding.EncodeToString([]byte(header)) }
+	return attribute == encoded(x.header) || attribute == encoded(x.header[:1]+",,")
 }
 
 // proves tells whether who made the proof knows the password of a verifier.

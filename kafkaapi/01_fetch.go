@@ -107,6 +107,12 @@ func (op *fetchOp) run() {
 			return
 		}
 		found := op.look()
+		if ended := op.r.Session.Ended; ended != nil && ended() { // while the fetch was parked
+			release(found)
+			op.done()
+			op.r.Close(errLoginRevoked)
+			return
+		}
 		if op.complete(found) {
 			op.answer(found)
 			return

@@ -14,7 +14,7 @@ func (a *API) saslAuthenticate(r *wire.Request) {
 	req := r.Body.(*kmsg.SASLAuthenticateRequest)
 	if l, ok := r.Session.Login.(*login); !ok || l.exchange == nil {
 		resp := kmsg.NewSASLAuthenticateResponse()
-		resp.ErrorCode, resp.ErrorMessage = kerr.IllegalSaslState.Code, nullable("SaslHandshake comes first, and once")
+		resp.ErrorCode, resp.ErrorMessage = kerr.IllegalSaslState.Code, nullable("SaslAuthenticate must follow a SaslHandshake")
 		r.Reply(&resp)
 		return
 	}

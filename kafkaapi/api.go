@@ -155,6 +155,7 @@ func (a *API) Run(ctx context.Context) error {
 	var work errgroup.Group
 	work.Go(func() error { return a.polls.Run(ctx) })
 	work.Go(func() error { return a.removeExpired(ctx) })
+	work.Go(func() error { return a.logins.run(ctx) })
 	return work.Wait()
 }
 

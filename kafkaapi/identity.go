@@ -60,6 +60,8 @@ func (id identity) principal() string {
 // localUser stands for the owner of the data directory where a name is wanted: acme/@local. No other user can act under it.
 const localUser = "local"
 
+var errLoginRevoked = errors.New("the user or token of this connection was deleted or revoked")
+
 var errSuspended = errors.New("the tenant is suspended, or gone")
 
 // admit tells whether somebody whose password is right may act in their tenant. auth.ErrFailed is final; what passes is another error.

@@ -27,9 +27,10 @@ import (
 type logins struct {
 	passwords *auth.Passwords
 	tokens    *auth.Tokens // nil: nobody logs in by them
+	keys      *jwks.Source // of tokens
 	brake     auth.Brake
 	decoys    []byte // of this process, as long as the cluster has no users
-	said      atomic.Int64
+	logged    failureLog
 	done      *prometheus.CounterVec
 }
 
@@ -54,22 +55,39 @@ const (
 )
 
 func newLogins(now func() time.Time, logger *slog.Logger, tokens config.TokenConfig, reg prometheus.Registerer) *logins {
-	return &logins{
-		tokens:    newTokens(now, logger, tokens),
+	l := &logins{
 		passwords: auth.NewPasswords([]byte(rand.Text()), runtime.GOMAXPROCS(0)/derivingShare, now),
 		decoys:    []byte(rand.Text()),
 		done: promauto.With(reg).NewCounterVec(prometheus.CounterOpts{
-			Name: "chronik_logins_total", Help: "Logins by SASL mechanism and result. Rising failures: a client has the wrong password, or somebody guesses.",
+			Name: "chronik_logins_total",
+			Help: "Authentications by mechanism and result. Rising failures: a client has wrong credentials or is guessing.",
 		}, []string{"mechanism", "result"}),
 	}
+	if c := tokens; c.Keys != "" {
+		l.keys = jwks.New(c.Keys, nil, now, logger)
+		l.tokens = &auth.Tokens{
+			Issuer: c.Issuer, Audience: c.Audience, Claim: c.Claim, TenantClaim: c.TenantClaim, Skew: c.Skew,
+			Keys: l.keys.Keys, Now: now,
+		}
+		promauto.With(reg).NewGaugeFunc(prometheus.GaugeOpts{
+			Name: "chronik_jwks_up",
+			Help: "1 if the last read of the identity provider's signing keys succeeded. At 0, new keys are unknown.",
+		}, func() float64 {
+			if l.keys.Up() {
+				return 1
+			}
+			return 0
+		})
+	}
+	return l
 }
 
-func newTokens(now func() time.Time, logger *slog.Logger, c config.TokenConfig) *auth.Tokens {
-	if c.Keys == "" {
-		return nil
+// run keeps the signing keys of tokens current until ctx ends.
+func (l *logins) run(ctx context.Context) error {
+	if l.keys != nil {
+		l.keys.Run(ctx)
 	}
-	keys := jwks.New(c.Keys, nil, now, logger)
-	return &auth.Tokens{Issuer: c.Issuer, Audience: c.Audience, Claim: c.Claim, TenantClaim: c.TenantClaim, Skew: c.Skew, Keys: keys.Keys, Now: now}
+	return nil
 }
 
 // scramNumbers are the mechanisms of credentials in the metadata log.
@@ -191,24 +209,26 @@ func (a *API) takeToken(r *wire.Request, token []byte, answer func(token []byte,
 	clear(token)
 	id, from := l.identity(), addressOf(r.Session.RemoteAddr)
 	who := rights.Caller{Tenant: id.tenant, Principal: id.principal()}
+	reason := reasonOf(l.exchange)
 	switch {
+	case len(token) > maxTokenBytes:
+		reason = "the SASL message is larger than 64 KiB"
 	case !done:
 	case l.terms.Tenant != "" && l.terms.Tenant != who.Tenant:
-		err = auth.ErrFailed
-	case l.again != nil && *l.again != who:
-		err = auth.ErrFailed // what was asked for before belongs to another
+		err, reason = auth.ErrFailed, "the listener serves another tenant"
+	case l.again != nil && *l.again != who: // earlier requests belong to the first user
+		err, reason = auth.ErrFailed, "re-authentication must not change the user"
 	default:
-		if err = a.admit(who, id); err == nil && !id.operates {
+		if err, reason = a.admit(who, id), notAdmitted; err == nil && !id.operates {
 			err = a.enter(r, who.Tenant)
 		}
 	}
+	attempt := audit.Entry{
+		Principal: l.terms.qualify(l.exchange.User()), Address: from, Client: r.ClientID, Resource: string(l.mechanism),
+	}
 	switch {
 	case err == auth.ErrFailed:
-		a.logins.done.WithLabelValues(string(l.mechanism), "failed").Inc()
-		delay := a.logins.brake.Failed(from, a.now())
-		a.reportFailure(audit.Entry{
-			Principal: l.terms.qualify(l.exchange.User()), Address: from, Client: r.ClientID, Resource: string(l.mechanism),
-		})
+		delay := a.failedLogin(attempt, reason)
 		l.exchange = nil
 		r.Last(err)
 		if delay == 0 {
@@ -218,6 +238,7 @@ func (a *API) takeToken(r *wire.Request, token []byte, answer func(token []byte,
 		a.deadlines.At(time.Now().Add(delay), func() { answer(nil, err) })
 		return
 	case err != nil:
+		a.postponedLogin(attempt, err)
 		r.Reset(err) // it passes, and an error would be final for most clients
 		return
 	case done:
@@ -247,11 +268,12 @@ func (a *API) endOf(l *login, id identity) func() bool {
 	if l.mechanism == auth.Bearer || id.operates && id.user == localUser {
 		return nil
 	}
-	token, seen := identify(l.token), raftmeta.Logins{}
+	token := identify(l.token)
+	var seen atomic.Pointer[raftmeta.Logins] // a parked fetch asks from another goroutine
+	seen.Store(&raftmeta.Logins{})
 	return func() bool {
 		img := a.meta.Image()
-		now := img.Logins()
-		if now == seen {
+		if img.Logins() == *seen.Load() {
 			return false
 		}
 		user, there := img.User(id.home(), id.user)
@@ -260,22 +282,8 @@ func (a *API) endOf(l *login, id identity) func() bool {
 			_, there = img.Token(id.tenant, token.user)
 		}
 		if there {
-			seen = now
+			seen.Store(new(img.Logins()))
 		}
 		return !there
 	}
-}
-
-// reportFailure notes a login that has failed, whose Principal is the name as it was given, and logs one a second.
-func (a *API) reportFailure(e audit.Entry) {
-	id := identify(e.Principal)
-	if _, ok := a.meta.Image().User(id.home(), id.user); !ok {
-		e.Principal = "(unknown)" // people type passwords where names belong
-	}
-	now := a.now().UnixNano()
-	if last := a.logins.said.Load(); now-last >= int64(time.Second) && a.logins.said.CompareAndSwap(last, now) {
-		a.logger.Warn("login failed", "remote", e.Address, "client", e.Client, "mechanism", e.Resource, "user", e.Principal)
-	}
-	e.Principal, e.Act, e.Outcome = "User:"+e.Principal, "login", "failed"
-	a.audit.Note(e)
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/chronik-stream/chronik/auth"
 	"github.com/chronik-stream/chronik/internal/audit"
+	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/rights"
 )
@@ -17,34 +18,37 @@ import (
 // refuses a request for it waits that long first: who guesses has to bear it.
 func (a *API) CheckPassword(ctx context.Context, from netip.Addr, user string, password auth.Secret) (who rights.Caller, wait time.Duration, err error) {
 	exchange := auth.Begin(auth.Plain, auth.Means{Users: knownUsers{image: a.meta.Image, decoys: a.logins.decoys, now: a.now()}, Passwords: a.logins.passwords})
-	ctx, cancel := context.WithTimeout(ctx, loginWait)
-	defer cancel()
-	_, _, err = exchange.Step(ctx, []byte("\x00"+user+"\x00"+string(password)))
-	return a.concludeLogin(from, "basic", user, err)
+	return a.checkMessage(ctx, from, "basic", exchange, "\x00"+user+"\x00"+string(password))
 }
 
 // CheckBearer is CheckPassword for a token of OAUTHBEARER.
 func (a *API) CheckBearer(ctx context.Context, from netip.Addr, token auth.Secret) (who rights.Caller, wait time.Duration, err error) {
 	if a.logins.tokens == nil {
+		a.logFailure("login failed", audit.Entry{Address: from, Resource: "bearer"}, config.TokenKeys+" is not set")
 		return who, 0, auth.ErrFailed
 	}
-	ctx, cancel := context.WithTimeout(ctx, loginWait)
-	defer cancel()
-	user, _, err := a.logins.tokens.Check(ctx, string(token))
-	return a.concludeLogin(from, "bearer", user, err)
+	exchange := auth.Begin(auth.Bearer, auth.Means{Tokens: a.logins.tokens})
+	return a.checkMessage(ctx, from, "bearer", exchange, "n,,\x01auth=Bearer "+string(token)+"\x01\x01")
 }
 
-// concludeLogin ends a login whose credentials were checked with the result err.
-func (a *API) concludeLogin(from netip.Addr, way, user string, err error) (who rights.Caller, wait time.Duration, _ error) {
-	id := identify(user)
+// checkMessage runs an exchange that consists of one message.
+func (a *API) checkMessage(
+	ctx context.Context, from netip.Addr, way string, x auth.Exchange, message string,
+) (who rights.Caller, wait time.Duration, err error) {
+	ctx, cancel := context.WithTimeout(ctx, loginWait)
+	defer cancel()
+	_, _, err = x.Step(ctx, []byte(message))
+	id, reason := identify(x.User()), reasonOf(x)
 	who = rights.Caller{Tenant: id.tenant, Principal: id.principal(), Address: from}
 	if err == nil {
-		err = a.admit(who, id)
+		err, reason = a.admit(who, id), notAdmitted
 	}
-	switch {
+	switch attempt := (audit.Entry{Principal: x.User(), Address: from, Resource: way}); {
 	case err == auth.ErrFailed:
-		wait = a.failedLogin(audit.Entry{Principal: user, Address: from, Resource: way})
-	case err == nil:
+		wait = a.failedLogin(attempt, reason)
+	case err != nil:
+		a.postponedLogin(attempt, err)
+	default:
 		a.logins.brake.Succeeded(from)
 	}
 	return who, wait, err
@@ -58,20 +62,23 @@ func (a *API) CheckKey(from netip.Addr, name string, secret auth.Secret) (key *r
 	}
 	hash := secret.Hash()
 	key, ok := a.meta.Image().Token(tenant, id)
-	if ok && key.Key && !key.Expired(a.now().UnixMilli()) && subtle.ConstantTimeCompare(hash[:], key.Hash[:]) == 1 {
-		a.logins.brake.Succeeded(from)
-		return key, 0, a.admit(rights.Caller{Tenant: tenant, Principal: key.Owner}, identity{tenant: tenant})
-	}
-	failed := audit.Entry{Tenant: tenant, Address: from, Resource: "apikey"}
+	attempt, reason := audit.Entry{Tenant: tenant, Address: from, Resource: "apikey"}, ""
 	if ok {
-		_, failed.Principal = splitPrincipal(key.Owner)
+		_, attempt.Principal = splitPrincipal(key.Owner)
 	}
-	return nil, a.failedLogin(failed), auth.ErrFailed
-}
-
-// failedLogin notes a failure, and says how long its answer has to wait.
-func (a *API) failedLogin(e audit.Entry) time.Duration {
-	a.logins.done.WithLabelValues(e.Resource, "failed").Inc()
-	a.reportFailure(e)
-	return a.logins.brake.Failed(e.Address, a.now())
+	switch {
+	case !ok || !key.Key:
+		reason = "unknown or deleted API key"
+	case subtle.ConstantTimeCompare(hash[:], key.Hash[:]) != 1:
+		reason = "wrong secret for API key " + key.ID
+	case key.Expired(a.now().UnixMilli()):
+		reason = "API key " + key.ID + " has expired"
+	default:
+		a.logins.brake.Succeeded(from)
+		if err = a.admit(rights.Caller{Tenant: tenant, Principal: key.Owner}, identity{tenant: tenant}); err != nil {
+			a.logFailure("login failed", attempt, "the tenant is suspended or deleted")
+		}
+		return key, 0, err
+	}
+	return nil, a.failedLogin(attempt, reason), auth.ErrFailed
 }

@@ -35,8 +35,8 @@ type Session struct {
 	// Expires is until when the login counts. From then on only another one is served. The zero value: it counts as long as the connection.
 	Expires time.Time
 
-	// Ended tells whether the login has ended since, for another reason. It is asked before each request, by the goroutine that reads them. nil: it
-	// never does.
+	// Ended tells whether the login has ended since, for another reason. It is asked before each request, and
+	// from any goroutine by handlers that have waited. nil: it never does.
 	Ended func() bool
 
 	// Rights is what the client was found to be allowed. It belongs to the handlers that judge.

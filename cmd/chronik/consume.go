@@ -118,32 +118,37 @@ func (c *consumeCmd) Run(a *app) error {
 	}
 	life, cut := context.WithCancel(context.Background())
 	defer cut()
-	client, err := c.connect(a, append(options, kgo.WithContext(life))...)
+	revoked := newRevocation(a.ctx)
+	defer revoked.cancel(nil)
+	client, err := c.connect(a, append(options, kgo.WithContext(life), kgo.WithHooks(revoked))...)
 	if err != nil {
 		return err
 	}
+	revoked.connected.Store(true)
 	defer func() {
 		defer time.AfterFunc(c.Timeout, cut).Stop() // to leave a group, Close waits for the end of its rebalance
 		client.Close()
 	}()
 	out := bufio.NewWriter(a.stdout)
-	err = c.consume(a, client, out, rest, &mine)
+	err = c.consume(revoked.ctx, a, client, out, rest, &mine)
 	return errors.Join(err, out.Flush())
 }
 
 // quiet is how long a read that has an end hears nothing before it asks whether anything is left.
 const quiet = time.Second
 
-func (c *consumeCmd) consume(a *app, client *kgo.Client, out *bufio.Writer, rest *unread, mine *share) error {
+func (c *consumeCmd) consume(
+	ctx context.Context, a *app, client *kgo.Client, out *bufio.Writer, rest *unread, mine *share,
+) error {
 	printed := 0
 	last := map[int32]*kgo.Record{}   // printed of each partition, and not committed yet
 	heard, asked := time.Now(), false // asked: the leaders have answered in this silence
 	for c.Follow || len(rest.left) > 0 {
-		fetches := c.poll(a.ctx, client)
+		fetches := c.poll(ctx, client)
 		if a.ctx.Err() != nil && c.Follow {
 			return nil // there is no other end
-		} else if a.ctx.Err() != nil {
-			return context.Cause(a.ctx)
+		} else if ctx.Err() != nil {
+			return context.Cause(ctx)
 		}
 		if err := fetches.Err(); err != nil && !errors.Is(err, context.DeadlineExceeded) {
 			return err

@@ -1,30 +1,34 @@
-// Package jwks has the public keys of who issues tokens: a JSON Web Key Set (RFC 7517) in a file or at an HTTPS address.
+// Package jwks keeps the public keys of a token issuer: a JSON Web Key Set (RFC 7517) in a file or at an HTTPS URL.
 //
-// It is read when somebody asks for a key and the set is an hour old, or lacks that key, but not more than once in ten seconds.
-// Where that fails, the last good set counts for a day.
+// Only Run reads the set: at startup, every hour, soon after a failure, and when a token names an unknown key. So a
+// caller whose key is known never waits, and a caller that gives up cancels nothing for the others. While reads fail,
+// the last set stays valid for a day.
 package jwks
 
 import (
 	"context"
-	"encoding/json"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"net/http"
 	"net/url"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/go-jose/go-jose/v4"
 
+	"github.com/chronik-stream/chronik/internal/deadline"
 	"github.com/chronik-stream/chronik/internal/regular"
 	"github.com/chronik-stream/chronik/internal/textfile"
 )
 
 const (
 	oldAfter   = time.Hour
-	tryEvery   = 10 * time.Second
+	tryEvery   = 5 * time.Second // the shortest time between two requests, however many unknown keys clients name
+	fileEvery  = time.Second     // the same for a file
 	goneAfter  = 24 * time.Hour
 	readLimit  = 5 * time.Second
 	maxSetSize = 1 << 20 // bytes
@@ -39,83 +43,172 @@ func Check(address string) error {
 	return err
 }
 
-// Source reads one set.
+// Source keeps one set.
 type Source struct {
 	address string
 	client  *http.Client
 	now     func() time.Time
 	logger  *slog.Logger
-	turn    chan struct{} // held by who reads
+	wanted  chan struct{} // holds one token: a caller waits for the next read
+	skipped []string      // of Run: the unusable keys that it has logged
 
-	mu    sync.Mutex // guards the fields below
-	keys  jose.JSONWebKeySet
-	read  time.Time // when keys were
-	tried time.Time
+	mu       sync.Mutex // guards the fields below
+	keys     jose.JSONWebKeySet
+	read     time.Time     // when keys were read
+	failure  error         // of the last read
+	started  int           // reads
+	finished int           // reads
+	changed  chan struct{} // closed and replaced when a read finishes
 }
 
-// New reads what is at an address that Check takes. client may be nil.
+// New returns the Source of an address that Check accepts. It has no keys until Run runs. client may be nil.
 func New(address string, client *http.Client, now func() time.Time, logger *slog.Logger) *Source {
 	if client == nil {
 		client = &http.Client{}
 	}
 	own := *client
 	own.CheckRedirect = func(r *http.Request, _ []*http.Request) error {
-		return fmt.Errorf("it leads on to %s, which is to be named itself", r.URL.Redacted())
+		return fmt.Errorf("redirects are not followed: configure %s instead", r.URL.Redacted())
 	}
-	return &Source{address: address, client: &own, now: now, logger: logger, turn: make(chan struct{}, 1)}
+	return &Source{
+		address: address, client: &own, now: now, logger: logger,
+		wanted: make(chan struct{}, 1), changed: make(chan struct{}),
+	}
 }
 
-// Keys are those with an id, or all if that is "". There may be none. An error says that nothing is known of them.
+// unavailableError means that the node cannot tell whether a token is valid. Clients see its text, so it has no details.
+type unavailableError struct{}
+
+func (unavailableError) Error() string {
+	return "the node cannot read the identity provider's signing keys (JWKS); try again later"
+}
+
+// Temporary tells callers that the client is not at fault, as context.DeadlineExceeded does.
+func (unavailableError) Temporary() bool { return true }
+
+// Keys returns the keys with an id, or all if id is "". It returns none only if a read that began after the call did
+// not find the id. An error is temporary.
 func (s *Source) Keys(ctx context.Context, id string) ([]jose.JSONWebKey, error) {
-	if s.due(id) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for next := s.started + 1; ; {
+		switch found := s.findLocked(id); {
+		case len(found) > 0:
+			return found, nil
+		case s.failure != nil:
+			return nil, unavailableError{}
+		case s.finished >= next:
+			return nil, nil
+		}
 		select {
-		case s.turn <- struct{}{}:
-			if s.due(id) { // nobody has read it meanwhile
-				s.refresh(ctx)
-			}
-			<-s.turn
+		case s.wanted <- struct{}{}:
+		default:
+		}
+		changed := s.changed
+		s.mu.Unlock()
+		select {
+		case <-changed:
 		case <-ctx.Done():
-			return nil, ctx.Err()
+		}
+		s.mu.Lock()
+		if err := ctx.Err(); err != nil {
+			return nil, err
 		}
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.read.IsZero() || s.now().Sub(s.read) > goneAfter {
-		return nil, fmt.Errorf("the keys at %s cannot be read", s.address)
-	}
-	if id == "" {
-		return s.keys.Keys, nil
-	}
-	return s.keys.Key(id), nil
 }
 
-// due says that the set is to be read for a key.
-func (s *Source) due(id string) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	now := s.now()
-	wanted := s.read.IsZero() || now.Sub(s.read) > oldAfter || id != "" && len(s.keys.Key(id)) == 0
-	return wanted && (s.tried.IsZero() || now.Sub(s.tried) >= tryEvery)
+func (s *Source) findLocked(id string) []jose.JSONWebKey {
+	switch {
+	case s.now().Sub(s.read) > goneAfter:
+		return nil
+	case id == "":
+		return s.keys.Keys
+	}
+	return s.keys.Key(id)
 }
 
-func (s *Source) refresh(ctx context.Context) {
+// Up reports whether the last read succeeded.
+func (s *Source) Up() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.finished > 0 && s.failure == nil
+}
+
+// Run reads the set until ctx ends.
+func (s *Source) Run(ctx context.Context) {
+	pause := tryEvery
+	if u, err := url.Parse(s.address); err == nil && u.Scheme == "file" {
+		pause = fileEvery
+	}
+	var warned time.Time
+	for {
+		err := s.refresh(ctx)
+		switch {
+		case ctx.Err() != nil:
+			return
+		case err != nil && time.Since(warned) >= time.Minute:
+			warned = time.Now()
+			s.logger.Warn("failed to read the JWKS; tokens are accepted only with keys read in the last 24 hours",
+				"address", s.address, "err", err)
+		case err == nil && !warned.IsZero():
+			warned = time.Time{}
+			s.logger.Info("the JWKS is readable again", "address", s.address)
+		}
+		if deadline.Sleep(ctx, pause) != nil {
+			return
+		}
+		if err == nil {
+			select {
+			case <-ctx.Done():
+				return
+			case <-s.wanted:
+			case <-time.After(oldAfter):
+			}
+		}
+	}
+}
+
+func (s *Source) refresh(ctx context.Context) error {
+	s.mu.Lock()
+	s.started++
+	select {
+	case <-s.wanted: // this read serves all who wait now
+	default:
+	}
+	s.mu.Unlock()
+
 	ctx, cancel := context.WithTimeout(ctx, readLimit)
 	defer cancel()
-	keys, err := s.fetch(ctx)
-	now := s.now()
+	keys, err := s.load(ctx)
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.tried = now; err != nil {
-		s.logger.Warn("the keys of tokens cannot be read: new ones are not known, and logins end a day after the last good read", "address", s.address, "last", s.read, "err", err)
-		return
+	if s.failure = err; err == nil {
+		s.keys, s.read = keys, s.now()
 	}
-	s.keys, s.read = keys, now
+	s.finished++
+	close(s.changed)
+	s.changed = make(chan struct{})
+	return err
 }
 
-func (s *Source) fetch(ctx context.Context) (set jose.JSONWebKeySet, err error) {
+func (s *Source) load(ctx context.Context) (jose.JSONWebKeySet, error) {
+	text, err := s.fetch(ctx)
+	if err != nil {
+		return jose.JSONWebKeySet{}, err
+	}
+	set, skipped, err := parse(text)
+	if len(skipped) > 0 && !slices.Equal(skipped, s.skipped) {
+		s.logger.Warn("ignoring unusable keys in the JWKS", "address", s.address, "keys", skipped)
+	}
+	s.skipped = skipped
+	return set, err
+}
+
+func (s *Source) fetch(ctx context.Context) ([]byte, error) {
 	u, err := url.Parse(s.address)
 	if err != nil {
-		return set, err
+		return nil, err
 	}
 	var from io.ReadCloser
 	if u.Scheme == "file" {
@@ -124,17 +217,14 @@ func (s *Source) fetch(ctx context.Context) (set jose.JSONWebKeySet, err error) 
 		from, err = s.get(ctx)
 	}
 	if err != nil {
-		return set, err
+		return nil, err
 	}
 	defer from.Close()
 	text, err := io.ReadAll(io.LimitReader(textfile.NewReader(from), maxSetSize+1))
-	if err != nil {
-		return set, err
+	if err == nil && len(text) > maxSetSize {
+		err = fmt.Errorf("the key set is larger than %d bytes", maxSetSize)
 	}
-	if len(text) > maxSetSize {
-		return set, fmt.Errorf("it has more than %d bytes", maxSetSize)
-	}
-	return parse(text)
+	return text, err
 }
 
 func (s *Source) get(ctx context.Context) (io.ReadCloser, error) {
@@ -142,31 +232,17 @@ func (s *Source) get(ctx context.Context) (io.ReadCloser, error) {
 	if err != nil {
 		return nil, err
 	}
+	r.Close = true // the next read is usually an hour away
 	resp, err := s.client.Do(r)
+	if _, unknown := errors.AsType[x509.UnknownAuthorityError](err); unknown {
+		return nil, fmt.Errorf("%w; set SSL_CERT_FILE to a PEM file with the provider's CA", err)
+	}
 	if err != nil {
 		return nil, err
 	}
 	if resp.StatusCode != http.StatusOK {
 		resp.Body.Close()
-		return nil, fmt.Errorf("the answer is %s", resp.Status)
+		return nil, fmt.Errorf("the provider responded with %s", resp.Status)
 	}
 	return resp.Body, nil
-}
-
-// parse takes the public keys of a set. Others in it, of kinds that nobody here knows, are no reason to refuse it.
-func parse(text []byte) (set jose.JSONWebKeySet, err error) {
-	var all struct{ Keys []json.RawMessage }
-	if err := json.Unmarshal(text, &all); err != nil {
-		return set, err
-	}
-	for _, raw := range all.Keys {
-		var k jose.JSONWebKey
-		if k.UnmarshalJSON(raw) == nil && k.Valid() && k.IsPublic() && (k.Use == "" || k.Use == "sig") {
-			set.Keys = append(set.Keys, k)
-		}
-	}
-	if len(set.Keys) == 0 {
-		return set, errors.New("it has no public key for signatures")
-	}
-	return set, nil
 }

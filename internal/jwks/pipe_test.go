@@ -15,9 +15,8 @@ func TestANamedPipeHoldsUpNobody(t *testing.T) {
 	if err := syscall.Mkfifo(path, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	var said strings.Builder
-	_, err := New("file://"+path, nil, time.Now, slog.New(slog.NewTextHandler(&said, nil))).Keys(t.Context(), "k")
-	if err == nil || !strings.Contains(said.String(), "has to be a regular file") {
-		t.Errorf("%v, and the log says %s", err, &said)
+	err := New("file://"+path, nil, time.Now, slog.New(slog.DiscardHandler)).refresh(t.Context())
+	if err == nil || !strings.Contains(err.Error(), "regular file") {
+		t.Error(err)
 	}
 }
