@@ -68,6 +68,8 @@ type Options struct {
 	GossipKey []byte
 	// PeerTLS secures the peer port in both directions; nil is plain TCP.
 	PeerTLS *tls.Config
+	// PeerSecurity does the same with files, which are reloaded when they change. It excludes PeerTLS.
+	PeerSecurity PeerSecurity
 	// Security is about the ports of clients: Kafka and HTTP.
 	Security Security
 	// Reload has the files of certificates read again with each value, and not only every ten seconds. It may be nil, and is not closed.
@@ -148,7 +150,9 @@ type Broker struct {
 	audit        *audit.Log      // nil if there is none
 	ports        []*clientPort   // for Kafka clients, the main one first
 	httpTLS      *tlsport.Port   // nil if its clients speak plainly
-	certificates []*tlsport.Port // of all ports for clients
+	certificates []*tlsport.Port // of all ports
+	peerTLS      peerTLS
+	noSubject    atomic.Int64    // when a client certificate without a subject was last logged, in seconds
 	principals   principal.Rules // for the certificates of clients
 	web          http.Handler    // of the HTTP port and the local socket
 	local        net.Listener    // in the data directory; nil if there can be none
@@ -200,7 +204,7 @@ func newBroker(o Options) (*Broker, error) {
 	if err := config.Broker.ValidateStatic(o.Config); err != nil {
 		return nil, fmt.Errorf("broker config: %w", err)
 	}
-	if err := errors.Join(o.Security.Check(), o.checkListeners()); err != nil {
+	if err := errors.Join(o.Security.Check(), o.PeerSecurity.Check(), o.checkListeners()); err != nil {
 		return nil, err
 	}
 	b := &Broker{

@@ -27,6 +27,9 @@ func (b *Broker) startHTTP() (stop func() error) {
 	if b.httpTLS != nil {
 		port = b.httpTLS.Listener(port)
 	}
+	if b.options.Security.HTTPTLS == "required" {
+		requireHTTPS(web)
+	}
 	done := make(chan error, 1)
 	go func() { done <- web.Serve(port) }()
 	return func() error {

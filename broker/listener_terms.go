@@ -75,8 +75,18 @@ func (p *portTerms) of(shown *tls.ConnectionState, rules principal.Rules) (t kaf
 		return t, "", err
 	}
 	name, ok := rules.Name(subject)
-	if !ok {
-		return t, "", fmt.Errorf("ssl.principal.mapping.rules make no name of a user from the certificate of %.200q", subject)
+	switch {
+	case !ok && subject == "":
+		return t, "", errors.New("the client certificate has no subject, and ssl.principal.mapping.rules need one")
+	case !ok:
+		return t, "", fmt.Errorf("ssl.principal.mapping.rules map the subject %.200q to no valid user name", subject)
+	case name == "": // all certificates without a subject would share one principal
+		return t, "", nil
 	}
 	return t, "User:" + name, nil
+}
+
+// lacksSubject reports whether a client has shown a valid certificate with an empty subject, as SPIFFE issues them.
+func lacksSubject(shown *tls.ConnectionState) bool {
+	return len(shown.VerifiedChains) > 0 && len(shown.VerifiedChains[0][0].Subject.Names) == 0
 }

@@ -1,15 +1,11 @@
 package broker
 
 import (
-	"crypto/x509"
 	"slices"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
 	dto "github.com/prometheus/client_model/go"
-
-	"github.com/chronik-stream/chronik/internal/tlsport"
 )
 
 // registerMetrics adds those that belong to no room.
@@ -24,11 +20,6 @@ func (b *Broker) registerMetrics() {
 	}
 	probe("chronik_ready", "1 while the node serves clients, as /readyz says.", b.health.Ready)
 	probe("chronik_settled", "1 while the node is ready and each of its replicas has been in sync after its start.", b.health.Settled)
-	if peer := b.options.PeerTLS; peer != nil && len(peer.Certificates) > 0 && len(peer.Certificates[0].Certificate) > 0 {
-		if leaf, err := x509.ParseCertificate(peer.Certificates[0].Certificate[0]); err == nil { // else each handshake says what is wrong
-			tlsport.WatchExpiry(b.options.Registry, peerListener, func() time.Duration { return leaf.NotAfter.Sub(b.now()) })
-		}
-	}
 }
 
 // misnamed are counters that were released without the _total that Prometheus wants.

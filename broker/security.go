@@ -5,8 +5,11 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"io"
 	"net"
+	"net/http"
 	"path/filepath"
+	"sync"
 
 	"github.com/chronik-stream/chronik/cluster"
 	"github.com/chronik-stream/chronik/internal/localsocket"
@@ -30,6 +33,9 @@ type Security struct {
 	ClientCert string
 	// KafkaAuth is "optional" or "required": then nothing is served before a login. Default "optional".
 	KafkaAuth string
+	// HTTPTLS is "optional" or "required": then only /healthz and /readyz answer over plain HTTP. Default "optional".
+	// It has no meaning for a Listener.
+	HTTPTLS string
 }
 
 // maxLengthBesideTLS is the announced length of a frame from which on it begins like TLS.
@@ -39,7 +45,11 @@ const maxLengthBesideTLS = 0x16000000
 func (s *Security) Check() error {
 	switch {
 	case (s.CertFile == "") != (s.KeyFile == ""):
-		return errors.New("--tls-cert and --tls-key go together")
+		return errors.New("--tls-cert and --tls-key must be used together")
+	case s.HTTPTLS != "" && s.HTTPTLS != "optional" && s.HTTPTLS != "required":
+		return fmt.Errorf("--http-tls %s: want optional or required", s.HTTPTLS)
+	case s.HTTPTLS == "required" && s.CertFile == "":
+		return errors.New("--http-tls required needs --tls-cert and --tls-key")
 	case s.KafkaTLS != "" && s.KafkaTLS != "off" && s.KafkaTLS != "optional" && s.KafkaTLS != "required":
 		return fmt.Errorf("--kafka-tls %s: want off, optional or required", s.KafkaTLS)
 	case s.KafkaAuth != "" && s.KafkaAuth != "optional" && s.KafkaAuth != "required":
@@ -47,9 +57,9 @@ func (s *Security) Check() error {
 	case s.ClientCert != "" && s.ClientCert != "off" && s.ClientCert != "optional" && s.ClientCert != "required":
 		return fmt.Errorf("client-cert %s: want off, optional or required", s.ClientCert)
 	case s.ClientCert == "required" && s.KafkaTLS != "required":
-		return errors.New("client-cert=required needs tls=required: who speaks plainly has no certificate")
+		return errors.New("client-cert=required needs tls=required: a plaintext client has no certificate")
 	case (s.ClientCert == "required" || s.ClientCert == "optional") && s.ClientCAFile == "":
-		return errors.New("client certificates need the authorities that sign them: --tls-client-ca")
+		return errors.New("client certificates need the CA that signs them: --tls-client-ca")
 	case s.CertFile == "" && (s.KafkaTLS == "optional" || s.KafkaTLS == "required"):
 		return fmt.Errorf("--kafka-tls %s needs --tls-cert and --tls-key", s.KafkaTLS)
 	case !s.usesTLS() && s.ClientCAFile != "":
@@ -65,6 +75,9 @@ func (b *Broker) openTLS() (err error) {
 	if b.principals, err = principal.Parse(b.settings.Broker().PrincipalRules); err != nil {
 		return err
 	}
+	if err := b.openPeerTLS(); err != nil {
+		return err
+	}
 	if s := &b.options.Security; s.CertFile != "" {
 		if b.httpTLS, err = b.openPort(tlsport.Options{Cert: s.CertFile, Key: s.KeyFile, Plain: true, Listener: "HTTP"}); err != nil {
 			return err
@@ -78,7 +91,8 @@ func (b *Broker) openTLS() (err error) {
 		}
 		plain := s.KafkaTLS != "required"
 		if plain && limit >= maxLengthBesideTLS {
-			return fmt.Errorf("socket.request.max.bytes is %d, and from %d on a request can begin like TLS: lower it, or demand TLS with --kafka-tls required", limit, maxLengthBesideTLS)
+			return fmt.Errorf("socket.request.max.bytes is %d, and a request of %d bytes or more looks like TLS: "+
+				"lower it, or use --kafka-tls required", limit, maxLengthBesideTLS)
 		}
 		files := tlsport.Options{Cert: s.CertFile, Key: s.KeyFile, ClientCA: s.ClientCAFile, Demand: s.ClientCert == "required", Plain: plain, Listener: p.name}
 		if s.ClientCert == "off" {
@@ -95,6 +109,7 @@ func (b *Broker) openPort(o tlsport.Options) (*tlsport.Port, error) {
 	if b.options.PeerTLS != nil {
 		o.NotFrom = b.options.PeerTLS.ClientCAs
 	}
+	o.Peers = b.peerTLS.port
 	o.Now, o.Logger, o.Registerer = b.now, b.logger, b.options.Registry
 	port, err := tlsport.Open(o)
 	if err == nil {
@@ -115,7 +130,8 @@ func (b *Broker) listenLocally(ctx context.Context) net.Listener {
 	path := filepath.Join(b.options.DataDir, LocalSocket)
 	ln, err := localsocket.Listen(ctx, path)
 	if err != nil {
-		b.logger.Info("there is no local socket: whoever has lost all passwords must start this node without --kafka-auth", "path", path, "err", err)
+		b.logger.Info("cannot create admin.sock; to recover from lost passwords, restart this node without --kafka-auth",
+			"path", path, "err", err)
 		return nil
 	}
 	return ln
@@ -147,12 +163,42 @@ func (b *Broker) meet(ctx context.Context, p *clientPort, nc net.Conn) (secured 
 	if err != nil {
 		return nil, peer, err
 	}
+	if who == "" && lacksSubject(&shown) {
+		if now, last := b.now().Unix(), b.noSubject.Load(); now-last >= 60 && b.noSubject.CompareAndSwap(last, now) {
+			b.logger.Warn("a client certificate has no subject, so it does not authenticate the client; "+
+				"issue one with a subject such as CN=alice, or use SASL", "listener", p.name, "remote", nc.RemoteAddr())
+		}
+	}
 	peer, err = b.api.Receive(terms, who)
 	return nc, peer, err
 }
 
 // runTLS looks after the certificates until ctx ends.
 func (b *Broker) runTLS(ctx context.Context) error {
+	var migration sync.WaitGroup
+	migration.Go(func() { b.migratePeers(ctx) })
 	tlsport.Run(ctx, b.certificates, b.options.Reload)
+	migration.Wait()
 	return nil
+}
+
+// requireHTTPS makes a server reject plain HTTP before it looks at credentials. Health checks stay available, because
+// probes usually cannot verify a certificate.
+func requireHTTPS(web *http.Server) {
+	type connKey struct{}
+	web.ConnContext = func(ctx context.Context, nc net.Conn) context.Context {
+		return context.WithValue(ctx, connKey{}, nc)
+	}
+	next := web.Handler
+	web.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		nc, _ := r.Context().Value(connKey{}).(net.Conn)
+		reads := r.Method == http.MethodGet || r.Method == http.MethodHead
+		if path := r.URL.EscapedPath(); tlsport.IsTLS(nc) || reads && (path == "/healthz" || path == "/readyz") {
+			next.ServeHTTP(w, r)
+			return
+		}
+		w.Header().Set("Content-Type", "application/json")
+		w.WriteHeader(http.StatusForbidden)
+		_, _ = io.WriteString(w, `{"error": "this port requires TLS: use https://"}`+"\n") // the client may be gone
+	})
 }

@@ -8,6 +8,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/tlsport"
 	"github.com/chronik-stream/chronik/internal/uuid"
 )
 
@@ -88,6 +89,10 @@ func (p *Peers) hello(conn net.Conn) (kind byte, err error) {
 	var in [helloBytes]byte
 	if _, err := io.ReadFull(conn, in[:]); err != nil {
 		return 0, fmt.Errorf("read hello: %w", err)
+	}
+	if in[0] == tlsport.Handshake {
+		_, _ = conn.Write([]byte("no TLS")) // not a TLS record, which tells the caller
+		return 0, errNoPeerTLS
 	}
 	h := hello{
 		kind: in[0], clusterID: uuid.ID(in[2:18]),

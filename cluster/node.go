@@ -66,6 +66,7 @@ func Open(o Options) (*Node, error) {
 	}
 	n.life, n.end = context.WithCancel(context.Background())
 	n.peers = newPeers(o.PeerListener, o.PeerAdvertise, o.TLS, o.Logger, n.self, n.find)
+	n.peers.mixed.Store(o.AllowPlaintext)
 	if o.MaxGreeting > 0 {
 		n.peers.maxGreeting.Store(int32(min(o.MaxGreeting, maxGreeting)))
 	}

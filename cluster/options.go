@@ -43,6 +43,8 @@ type Options struct {
 	// TLS is for both ends of a connection between nodes, which prove themselves to each other. Nil is
 	// plain TCP.
 	TLS *tls.Config
+	// AllowPlaintext lets a node with TLS talk to nodes without it, until Peers.RequireTLS.
+	AllowPlaintext bool
 	// Dial connects to the peer ports of others, within ctx. Default a net.Dialer that calls from the
 	// address of PeerListener.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)

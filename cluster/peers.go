@@ -39,13 +39,16 @@ type Peers struct {
 	advertise string
 	self      identity
 	locate    func(identity) (address string, ok bool) // by gossip; nil without
-	security  *tls.Config                              // nil is plain TCP
+	security  atomic.Pointer[tls.Config]               // nil is plain TCP
+	mixed     atomic.Bool                              // plaintext is allowed beside TLS
+	warned    atomic.Int64                             // when a peer's TLS was last logged, in seconds
 	connect   func(ctx context.Context, network, address string) (net.Conn, error)
 	logger    *slog.Logger
 	clusterID atomic.Pointer[uuid.ID] // zero before the node has one
 
 	raft, kafka, relayed *acceptQueue
 	library              connSet // of Raft
+	plaintext            connSet // that mixed allowed
 	greeting             pendingConns
 	maxGreeting          atomic.Int32
 	running              sync.WaitGroup
@@ -63,9 +66,10 @@ func newPeers(
 		advertise = listener.Addr().String()
 	}
 	p := &Peers{
-		listener: listener, advertise: advertise, security: security, logger: logger, self: self, locate: locate,
+		listener: listener, advertise: advertise, logger: logger, self: self, locate: locate,
 		closed: make(chan struct{}),
 	}
+	p.security.Store(security)
 	p.maxGreeting.Store(maxGreeting)
 	p.connect = dialFrom(listener.Addr(), net.DefaultResolver)
 	p.raft, p.kafka = newAcceptQueue(listener.Addr(), p.closed), newAcceptQueue(listener.Addr(), p.closed)
@@ -113,15 +117,17 @@ func (p *Peers) accept() {
 }
 
 // greet reads a connection's hello and hands it to whom it is for.
-func (p *Peers) greet(conn net.Conn) {
-	accepted := conn
-	if p.security != nil {
-		conn = tls.Server(conn, p.security)
+func (p *Peers) greet(accepted net.Conn) {
+	var kind byte
+	conn, err := p.secure(accepted)
+	if err == nil {
+		kind, err = p.hello(conn)
 	}
-	kind, err := p.hello(conn)
 	p.greeting.remove(accepted)
 	if err != nil {
-		p.logger.Warn("a peer connection was refused", "remote", conn.RemoteAddr(), "err", err)
+		if !errors.Is(err, errNoPeerTLS) || p.mayWarnOfTLS() {
+			p.logger.Warn("rejected a peer connection", "remote", conn.RemoteAddr(), "err", err)
+		}
 		_ = conn.Close()
 		return
 	}
@@ -142,16 +148,9 @@ func (p *Peers) greet(conn net.Conn) {
 func (p *Peers) dial(ctx context.Context, kind byte, address string, to identity) (net.Conn, introduction, error) {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	conn, err := p.connect(ctx, "tcp", address)
+	conn, err := p.open(ctx, address)
 	if err != nil {
 		return nil, introduction{}, err
-	}
-	if p.security != nil {
-		config := p.security.Clone()
-		if host, _, err := net.SplitHostPort(address); err == nil && config.ServerName == "" {
-			config.ServerName = host
-		}
-		conn = tls.Client(conn, config)
 	}
 	stop := context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })
 	defer stop()

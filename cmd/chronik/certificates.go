@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/chronik-stream/chronik/internal/textfile"
+	"github.com/chronik-stream/chronik/internal/tlsport"
 )
 
 // readKeyPair is tls.LoadX509KeyPair for files that people have saved.
@@ -18,7 +19,7 @@ func readKeyPair(certFile, keyFile string) (tls.Certificate, error) {
 	if err != nil {
 		return tls.Certificate{}, err
 	}
-	return tls.X509KeyPair(textfile.PEM(cert), textfile.PEM(key))
+	return tlsport.KeyPair(textfile.PEM(cert), textfile.PEM(key))
 }
 
 func readAuthorities(file string) (*x509.CertPool, error) {
@@ -28,7 +29,7 @@ func readAuthorities(file string) (*x509.CertPool, error) {
 	}
 	pool := x509.NewCertPool()
 	if !pool.AppendCertsFromPEM(textfile.PEM(text)) {
-		return nil, fmt.Errorf("%s holds no certificate", file)
+		return nil, fmt.Errorf("%s: no PEM certificate found", file)
 	}
 	return pool, nil
 }

@@ -2,14 +2,12 @@ package main
 
 import (
 	"context"
-	"crypto/tls"
 	"encoding/base64"
 	"errors"
 	"fmt"
 	"log/slog"
 	"net"
 	"os"
-	"slices"
 	"strconv"
 	"syscall"
 	"time"
@@ -30,17 +28,19 @@ type serveCmd struct {
 	NodeID          int32             `name:"node-id" default:"0" help:"Kafka broker id, at least 1. 0: choose once, remember."`
 	KafkaListen     string            `default:"127.0.0.1:9092" help:"Address for Kafka clients. Port 0 picks a free one. Default: ${default}." placeholder:"HOST:PORT"`
 	KafkaAdvertise  string            `help:"Where clients are told to connect. Default: --kafka-listen." placeholder:"HOST:PORT"`
-	TLSCert         string            `name:"tls-cert" help:"Certificate of this node for Kafka clients, PEM. Read again when it changes." placeholder:"FILE"`
-	TLSKey          string            `name:"tls-key" help:"Private key of --tls-cert, PEM." placeholder:"FILE"`
-	TLSClientCA     string            `name:"tls-client-ca" help:"Authorities of clients, PEM. A certificate of theirs is a login." placeholder:"FILE"`
-	KafkaTLS        string            `name:"kafka-tls" help:"off, optional (the port serves TLS and plain TCP) or required. Default: optional with --tls-cert, else off." placeholder:"WHEN"`
-	KafkaAuth       string            `name:"kafka-auth" default:"optional" help:"Whether Kafka clients must log in: optional or required. Default: ${default}." placeholder:"WHEN"`
+	TLSCert         string            `name:"tls-cert" help:"Certificate for the Kafka and HTTP ports, followed by any intermediates (PEM). Reloaded when it changes." placeholder:"FILE"`
+	TLSKey          string            `name:"tls-key" help:"Private key of --tls-cert (PEM, not encrypted)." placeholder:"FILE"`
+	TLSClientCA     string            `name:"tls-client-ca" help:"CA bundle (PEM) for client certificate authentication (mTLS)." placeholder:"FILE"`
+	KafkaTLS        string            `name:"kafka-tls" help:"off, optional (accept TLS and plaintext) or required. Default: optional with --tls-cert, otherwise off." placeholder:"WHEN"`
+	KafkaAuth       string            `name:"kafka-auth" default:"optional" help:"Whether Kafka clients must authenticate: optional or required. Default: ${default}." placeholder:"WHEN"`
+	HTTPTLS         string            `name:"http-tls" help:"optional (accept HTTPS and HTTP) or required (only /healthz and /readyz answer over HTTP). Default: optional." placeholder:"WHEN"`
 	Listener        []string          `sep:";" help:"One more port for Kafka clients, with addresses and rules of its own, repeatable: 'PUBLIC=0.0.0.0:9094 advertise=b1.example.org:9094 tls=required auth=required'. Clients hear of the brokers' listeners of the same name only." placeholder:"NAME=HOST:PORT …"`
 	PeerListen      string            `default:"127.0.0.1:9093" help:"Address for other nodes: Raft, replication, forwarded requests. Default: ${default}." placeholder:"HOST:PORT"`
 	PeerAdvertise   string            `help:"Where other nodes are told to connect. Default: --peer-listen." placeholder:"HOST:PORT"`
-	PeerTLSCert     string            `name:"peer-tls-cert" help:"Certificate of this node for the peer port, PEM. With --peer-tls-key and --peer-tls-ca both ends prove who they are." placeholder:"FILE"`
-	PeerTLSKey      string            `name:"peer-tls-key" help:"Private key of --peer-tls-cert, PEM." placeholder:"FILE"`
-	PeerTLSCA       string            `name:"peer-tls-ca" help:"Certificate authority of all nodes, PEM." placeholder:"FILE"`
+	PeerTLSCert     string            `name:"peer-tls-cert" help:"Certificate for mutual TLS between nodes (PEM). Needs --peer-tls-key and --peer-tls-ca. Reloaded when it changes." placeholder:"FILE"`
+	PeerTLSKey      string            `name:"peer-tls-key" help:"Private key of --peer-tls-cert (PEM, not encrypted)." placeholder:"FILE"`
+	PeerTLSCA       string            `name:"peer-tls-ca" help:"CA bundle (PEM) that verifies the certificates of all nodes. Reloaded when it changes." placeholder:"FILE"`
+	PeerTLS         string            `name:"peer-tls" help:"required, optional (also accept plaintext) or auto (a node that last ran without TLS accepts plaintext until all nodes have TLS). Default: auto." placeholder:"WHEN"`
 	GossipListen    string            `default:"127.0.0.1:7946" help:"Address for discovery, TCP and UDP. Default: ${default}." placeholder:"HOST:PORT"`
 	GossipAdvertise string            `help:"Where discovery is told to connect. Default: --gossip-listen." placeholder:"HOST:PORT"`
 	GossipKey       string            `help:"Key that encrypts discovery: 16, 24 or 32 bytes in base64. Required beyond loopback. Better in CHRONIK_GOSSIP_KEY than on the command line." placeholder:"BASE64"`
@@ -70,7 +70,7 @@ func (c *serveCmd) Run(a *app) error {
 	}
 	tuneRuntime()
 	ctx := a.ctx
-	if c.TLSCert != "" || len(c.Listener) > 0 {
+	if c.TLSCert != "" || c.PeerTLSCert != "" || len(c.Listener) > 0 {
 		var stop func()
 		ctx, options.Reload, stop = hangups(a.ctx, a.stdin)
 		defer stop()
@@ -122,8 +122,12 @@ func (c *serveCmd) options(a *app) (o broker.Options, err error) {
 		PeerAdvertise: c.PeerAdvertise, Logger: logger, Registry: registry, Version: version, AuditLog: c.AuditLog,
 	}
 	o.TurnWait, o.Hurry = max(0, c.StopWait-stopReserve), secondSignal(a.ctx)
-	o.Security = broker.Security{CertFile: c.TLSCert, KeyFile: c.TLSKey, ClientCAFile: c.TLSClientCA, KafkaTLS: c.KafkaTLS, KafkaAuth: c.KafkaAuth}
-	if err := o.Security.Check(); err != nil {
+	o.Security = broker.Security{
+		CertFile: c.TLSCert, KeyFile: c.TLSKey, ClientCAFile: c.TLSClientCA,
+		KafkaTLS: c.KafkaTLS, KafkaAuth: c.KafkaAuth, HTTPTLS: c.HTTPTLS,
+	}
+	o.PeerSecurity = broker.PeerSecurity{CertFile: c.PeerTLSCert, KeyFile: c.PeerTLSKey, CAFile: c.PeerTLSCA, Mode: c.PeerTLS}
+	if err := errors.Join(o.Security.Check(), o.PeerSecurity.Check()); err != nil {
 		return o, wrongUse("%w", err)
 	}
 	if c.KafkaAdvertise != "" {
@@ -133,9 +137,6 @@ func (c *serveCmd) options(a *app) (o broker.Options, err error) {
 	}
 	if o.GossipKey, err = base64.StdEncoding.DecodeString(c.GossipKey); err != nil {
 		return o, wrongUse("--gossip-key is not base64")
-	}
-	if o.PeerTLS, err = c.peerTLS(); err != nil {
-		return o, err
 	}
 	return o, c.listen(a, &o)
 }
@@ -205,28 +206,6 @@ func (c *serveCmd) listen(a *app, o *broker.Options) (err error) {
 	more, err := c.openListeners(a, o)
 	opened = append(opened, more...)
 	return err
-}
-
-// peerTLS is mutual: both ends of a peer connection show a certificate of the cluster's own authority.
-func (c *serveCmd) peerTLS() (*tls.Config, error) {
-	switch given := []string{c.PeerTLSCert, c.PeerTLSKey, c.PeerTLSCA}; {
-	case !slices.ContainsFunc(given, func(s string) bool { return s != "" }):
-		return nil, nil
-	case slices.Contains(given, ""):
-		return nil, wrongUse("--peer-tls-cert, --peer-tls-key and --peer-tls-ca go together")
-	}
-	cert, err := readKeyPair(c.PeerTLSCert, c.PeerTLSKey)
-	if err != nil {
-		return nil, fmt.Errorf("--peer-tls-cert: %w", err)
-	}
-	authorities, err := readAuthorities(c.PeerTLSCA)
-	if err != nil {
-		return nil, fmt.Errorf("--peer-tls-ca: %w", err)
-	}
-	return &tls.Config{
-		Certificates: []tls.Certificate{cert}, RootCAs: authorities, ClientCAs: authorities,
-		ClientAuth: tls.RequireAndVerifyClientCert, MinVersion: tls.VersionTLS13,
-	}, nil
 }
 
 func (c *serveCmd) logger(a *app) *slog.Logger {

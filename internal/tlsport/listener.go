@@ -75,3 +75,9 @@ func (c *lateConn) Close() error {
 	}
 	return c.Conn.Close()
 }
+
+// IsTLS reports whether a connection of Listener uses TLS. That is known after its first read.
+func IsTLS(nc net.Conn) bool {
+	late, ok := nc.(*lateConn)
+	return ok && late.tls.Load() != nil
+}

@@ -12,6 +12,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -37,6 +38,13 @@ type Options struct {
 	NotFrom *x509.CertPool
 	// Plain lets those in who do not speak TLS.
 	Plain bool
+	// Mutual makes this the peer port: ClientCA verifies both ends of a connection, and both must have a certificate.
+	Mutual bool
+	// Peers is the peer port, if it is a Port. Its current CAs are NotFrom, and it rejects new ones that would violate
+	// that rule. The two ports must be opened and reloaded by one goroutine at a time.
+	Peers *Port
+	// Replaced is called with each configuration after the first. It may be nil.
+	Replaced func(*tls.Config)
 
 	Listener   string // its name, for the metrics
 	Now        func() time.Time
@@ -50,13 +58,16 @@ type Port struct {
 	loaded atomic.Pointer[loaded]
 	turns  chan struct{} // holds one token for each handshake that computes
 	errors prometheus.Counter
+	others []*Port // those that have this one as Peers
 }
 
 // loaded is what the files held together.
 type loaded struct {
-	config  *tls.Config
-	expires time.Time
-	digest  [sha256.Size]byte // of their content
+	config    *tls.Config
+	expires   time.Time
+	cas       []*x509.Certificate
+	untrusted error             // why a node with the same CAs would reject this peer certificate
+	digest    [sha256.Size]byte // of their content
 }
 
 // Open reads the files. They must be of use.
@@ -70,10 +81,16 @@ func Open(o Options) (*Port, error) {
 		return nil, err
 	}
 	p.loaded.Store(first.loaded)
+	if first.untrusted != nil {
+		o.Logger.Warn("other nodes will probably reject this node's peer certificate", "err", first.untrusted)
+	}
+	if o.Peers != nil {
+		o.Peers.others = append(o.Peers.others, p)
+	}
 	labels := prometheus.Labels{"listener": o.Listener}
 	p.errors = promauto.With(o.Registerer).NewCounter(prometheus.CounterOpts{
 		Name: "chronik_tls_reload_errors_total", ConstLabels: labels,
-		Help: "How often the files of the certificate were of no use when they were looked at again. Rising: the certificate in use will expire.",
+		Help: "Failed reloads of the certificate files. Rising: the node still uses the old certificate, which will expire.",
 	})
 	WatchExpiry(o.Registerer, o.Listener, func() time.Duration { return p.Expires().Sub(o.Now()) })
 	return p, nil
@@ -83,11 +100,14 @@ func Open(o Options) (*Port, error) {
 func WatchExpiry(reg prometheus.Registerer, listener string, left func() time.Duration) {
 	promauto.With(reg).NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "chronik_tls_expiry_seconds", ConstLabels: prometheus.Labels{"listener": listener},
-		Help: "Time until the certificate in use expires. Below some days: replace its files.",
+		Help: "Time until the first certificate that a handshake needs expires: the node's, an intermediate or a CA.",
 	}, func() float64 { return left().Seconds() })
 }
 
-// Expires is when the certificate in use does.
+// Config is the configuration in use.
+func (p *Port) Config() *tls.Config { return p.loaded.Load().config }
+
+// Expires is when the first certificate that a handshake needs expires.
 func (p *Port) Expires() time.Time { return p.loaded.Load().expires }
 
 // Run looks at the files of some ports every ten seconds, and whenever now has something, until ctx ends.
@@ -120,15 +140,21 @@ func (p *Port) Look(last [sha256.Size]byte) (refused [sha256.Size]byte) {
 	} else {
 		found.digest = sha256.Sum256([]byte(err.Error()))
 	}
+	if err == nil && p.loaded.Load().untrusted == nil {
+		err = found.untrusted // files that were replaced in the wrong order must not cut this node off
+	}
 	if err != nil {
 		p.errors.Inc()
 		if found.digest != last {
-			p.o.Logger.Error("the new certificate is of no use, the old one stays", "listener", p.o.Listener, "expires", p.Expires(), "err", err)
+			p.o.Logger.Error("failed to reload the certificate; keeping the old one", "listener", p.o.Listener, "expires", p.Expires(), "err", err)
 		}
 		return found.digest
 	}
 	p.loaded.Store(found.loaded)
-	p.o.Logger.Info("the certificate was replaced", "listener", p.o.Listener, "expires", found.expires)
+	if p.o.Replaced != nil {
+		p.o.Replaced(found.config)
+	}
+	p.o.Logger.Info("certificate reloaded", "listener", p.o.Listener, "expires", found.expires)
 	return refused
 }
 
@@ -168,45 +194,68 @@ func readPEM(path string) ([]byte, error) {
 }
 
 func (p *Port) load(cert, key, clientCA []byte) (*loaded, error) {
-	pair, err := tls.X509KeyPair(cert, key)
+	pair, err := KeyPair(cert, key)
 	if err != nil {
 		return nil, fmt.Errorf("%s and %s: %w", p.o.Cert, p.o.Key, err)
 	}
 	if expires := pair.Leaf.NotAfter; !p.o.Now().Before(expires) {
-		return nil, fmt.Errorf("%s has expired on %s", p.o.Cert, expires.Format(time.DateTime))
+		return nil, fmt.Errorf("%s expired on %s", p.o.Cert, expires.Format(time.DateTime))
 	}
 	config := &tls.Config{
 		Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS12,
 		SessionTicketsDisabled: true, // a ticket would outlive the authority that let its owner in
 	}
+	l := &loaded{config: config}
 	if p.o.ClientCA != "" {
-		if config.ClientCAs, err = p.authorities(clientCA); err != nil {
+		if l.cas, err = parseCertificates(clientCA); err == nil {
+			config.ClientCAs = poolOf(l.cas)
+			err = p.checkSeparate(l)
+		}
+		if err != nil {
 			return nil, fmt.Errorf("%s: %w", p.o.ClientCA, err)
 		}
-		if config.ClientAuth = tls.VerifyClientCertIfGiven; p.o.Demand {
+		if config.ClientAuth = tls.VerifyClientCertIfGiven; p.o.Demand || p.o.Mutual {
 			config.ClientAuth = tls.RequireAndVerifyClientCert
 		}
 	}
-	return &loaded{config: config, expires: pair.Leaf.NotAfter}, nil
-}
-
-// authorities reads those of clients.
-func (p *Port) authorities(text []byte) (*x509.CertPool, error) {
-	pool := x509.NewCertPool()
-	certificates, err := parseCertificates(text)
-	if err != nil {
-		return nil, err
-	}
-	for _, c := range certificates {
-		if p.o.NotFrom != nil {
-			_, err := c.Verify(x509.VerifyOptions{Roots: p.o.NotFrom, CurrentTime: c.NotBefore.Add(time.Second), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}})
-			if err == nil {
-				return nil, fmt.Errorf("%s is an authority of the nodes: any client could speak as one. Clients need another", c.Subject)
-			}
+	chain := chainOf(pair)
+	l.expires = pathExpiry(pair.Leaf, slices.Concat(chain[1:], l.cas))
+	if p.o.Mutual {
+		config.RootCAs, config.MinVersion = config.ClientCAs, tls.VersionTLS13
+		if err := verifyPeer(chain, config.RootCAs, p.o.Now()); err != nil {
+			l.untrusted = fmt.Errorf("verify %s against %s: %w", p.o.Cert, p.o.ClientCA, err)
 		}
-		pool.AddCert(c)
+	} else if len(l.cas) > 0 {
+		l.expires = earlier(l.expires, bundleExpiry(l.cas, p.o.Now()))
 	}
-	return pool, nil
+	return l, nil
 }
 
-var errNoCertificate = errors.New("holds no certificate")
+// checkSeparate makes sure that no CA of clients is trusted on the peer port, whichever of the two has changed.
+func (p *Port) checkSeparate(l *loaded) error {
+	for _, other := range p.others {
+		if err := checkNotFrom(other.loaded.Load().cas, l.config.ClientCAs); err != nil {
+			return err
+		}
+	}
+	if p.o.Peers != nil {
+		return checkNotFrom(l.cas, p.o.Peers.Config().ClientCAs)
+	}
+	return checkNotFrom(l.cas, p.o.NotFrom)
+}
+
+func checkNotFrom(clientCAs []*x509.Certificate, peerCAs *x509.CertPool) error {
+	if peerCAs == nil {
+		return nil
+	}
+	for _, c := range clientCAs {
+		o := x509.VerifyOptions{Roots: peerCAs, CurrentTime: c.NotBefore.Add(time.Second), KeyUsages: anyUsage}
+		if _, err := c.Verify(o); err == nil {
+			return fmt.Errorf("the client CA %s is also a certificate authority of the nodes, so any client could "+
+				"act as a node: use separate CAs", c.Subject)
+		}
+	}
+	return nil
+}
+
+var errNoCertificate = errors.New("no PEM certificate found")

@@ -235,7 +235,7 @@ func TestANewCertificate(t *testing.T) {
 		for range 3 {
 			look()
 		}
-		if name() != "new" || strings.Count(said.String(), "of no use") != 1 {
+		if name() != "new" || strings.Count(said.String(), "failed to reload") != 1 {
 			t.Errorf("%s: %s", what, said.String())
 		}
 	}

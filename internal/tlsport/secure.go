@@ -17,10 +17,10 @@ import (
 )
 
 // ErrPlain says that a client spoke plainly where only TLS is served.
-var ErrPlain = errors.New("the client does not speak TLS, which this port demands: Kafka clients need security.protocol=SSL, or SASL_SSL with a login")
+var ErrPlain = errors.New("this port requires TLS, and the client used plaintext: Kafka clients need security.protocol=SSL, or SASL_SSL with authentication")
 
-// tlsHandshake is the first byte of TLS. As the first byte of a length it would announce 352 MiB.
-const tlsHandshake = 0x16
+// Handshake is the first byte of TLS. As the first byte of a length it would announce 352 MiB.
+const Handshake = 0x16
 
 // Secure finds out what a client speaks, and shakes hands with it. It returns nc itself if that is to stay plain. After an error nc is of
 // no use; whoever speaks plainly to a port that demands TLS has not got a byte: some clients take an alert for a length.
@@ -29,9 +29,9 @@ func (p *Port) Secure(ctx context.Context, nc net.Conn) (net.Conn, error) {
 	switch {
 	case err != nil:
 		return nil, err
-	case first != tlsHandshake && p.o.Plain:
+	case first != Handshake && p.o.Plain:
 		return nc, nil
-	case first != tlsHandshake:
+	case first != Handshake:
 		return nil, ErrPlain
 	}
 	turn := &turnConn{Conn: nc, turns: p.turns}

@@ -1,0 +1,161 @@
+package broker
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+
+	"github.com/chronik-stream/chronik/internal/deadline"
+	"github.com/chronik-stream/chronik/internal/tlsport"
+	"github.com/chronik-stream/chronik/internal/vfs"
+)
+
+// PeerSecurity configures mutual TLS between nodes. The zero value is plaintext.
+type PeerSecurity struct {
+	// CertFile and KeyFile are this node's certificate and key, CAFile the CAs of all nodes, each a PEM file.
+	CertFile, KeyFile, CAFile string
+	// Mode says whether nodes without TLS are accepted: never with "required", always with "optional". The default,
+	// "auto", accepts them only if this node last ran without TLS, and only until every broker has TLS.
+	Mode string
+}
+
+// Check reports what is wrong with the values, by the names of the flags.
+func (s *PeerSecurity) Check() error {
+	switch {
+	case (s.CertFile == "") != (s.KeyFile == "") || (s.CertFile == "") != (s.CAFile == ""):
+		return errors.New("--peer-tls-cert, --peer-tls-key and --peer-tls-ca go together: set all three or none")
+	case s.Mode != "" && s.Mode != "auto" && s.Mode != "optional" && s.Mode != "required":
+		return fmt.Errorf("--peer-tls %s: want auto, optional or required", s.Mode)
+	case s.CertFile == "" && s.Mode != "" && s.Mode != "auto":
+		return fmt.Errorf("--peer-tls %s needs --peer-tls-cert, --peer-tls-key and --peer-tls-ca", s.Mode)
+	}
+	return nil
+}
+
+// plaintextMarker is an empty file in the data directory of a node that has run without peer TLS and has not required
+// it since. Only its presence permits plaintext, so a new node, a lost file and a cluster that an older release ran
+// with TLS all require TLS from the first connection.
+const plaintextMarker = "peer-plaintext"
+
+// probeEvery is how often a migrating node checks whether all others have TLS.
+const probeEvery = time.Second
+
+// peerTLS is the state of TLS on the peer port.
+type peerTLS struct {
+	config    *tls.Config   // at startup; nil without TLS
+	port      *tlsport.Port // nil unless the configuration comes from files
+	plaintext atomic.Bool   // is allowed beside TLS
+}
+
+func (b *Broker) openPeerTLS() (err error) {
+	s, state := &b.options.PeerSecurity, &b.peerTLS
+	switch state.config = b.options.PeerTLS; {
+	case state.config != nil && s.CertFile != "":
+		return errors.New("options PeerTLS and PeerSecurity exclude each other")
+	case state.config != nil:
+		if expires, ok := tlsport.Expiry(state.config, b.now()); ok {
+			tlsport.WatchExpiry(b.options.Registry, peerListener, func() time.Duration { return expires.Sub(b.now()) })
+		}
+		return b.markPlaintext(false)
+	case s.CertFile == "":
+		if err := b.markPlaintext(true); err != nil { // a full disk must not prevent the start
+			b.logger.Warn("enabling peer TLS on this node will need --peer-tls optional", "err", err)
+		}
+		return nil
+	}
+	state.port, err = b.openPort(tlsport.Options{
+		Cert: s.CertFile, Key: s.KeyFile, ClientCA: s.CAFile, Mutual: true, Listener: peerListener,
+		Replaced: func(config *tls.Config) { b.cluster.Peers().SetTLS(config) },
+	})
+	if err != nil {
+		return fmt.Errorf("peer TLS: %w", err)
+	}
+	state.config = state.port.Config()
+	promauto.With(b.options.Registry).NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "chronik_peer_plaintext_allowed",
+		Help: "1 while the peer port accepts plaintext although it has a certificate: the migration to TLS is unfinished.",
+	}, func() float64 {
+		if state.plaintext.Load() {
+			return 1
+		}
+		return 0
+	})
+	_, err = os.Stat(filepath.Join(b.options.DataDir, plaintextMarker))
+	switch marked := err == nil; {
+	case s.Mode == "optional":
+		b.logger.Warn("the peer port accepts plaintext; remove --peer-tls optional once all nodes have certificates")
+	case s.Mode != "required" && marked:
+		b.logger.Warn("migrating to peer TLS: the peer port accepts plaintext until all brokers have certificates")
+	default:
+		return b.markPlaintext(false)
+	}
+	state.plaintext.Store(true)
+	return nil
+}
+
+// markPlaintext creates or removes plaintextMarker. Only the removal has to be durable.
+func (b *Broker) markPlaintext(allowed bool) error {
+	if _, real := b.options.FS.(vfs.OS); !real {
+		return nil
+	}
+	path := filepath.Join(b.options.DataDir, plaintextMarker)
+	if allowed {
+		return os.WriteFile(path, nil, 0o600)
+	}
+	if err := os.Remove(path); errors.Is(err, fs.ErrNotExist) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	return b.options.FS.SyncDir(b.options.DataDir)
+}
+
+// migratePeers requires TLS as soon as every other broker has it. It returns then, or when ctx ends.
+func (b *Broker) migratePeers(ctx context.Context) {
+	if !b.peerTLS.plaintext.Load() || b.options.PeerSecurity.Mode == "optional" {
+		return
+	}
+	warned := b.now()
+	for deadline.Sleep(ctx, probeEvery) == nil {
+		if !b.health.serving.Load() {
+			continue // the list of brokers may be out of date
+		}
+		err := b.probePeers(ctx)
+		if err == nil {
+			b.cluster.Peers().RequireTLS()
+			if err := b.markPlaintext(false); err != nil {
+				b.logger.Error("failed to record that peer TLS is required; set --peer-tls required", "err", err)
+			}
+			b.peerTLS.plaintext.Store(false)
+			b.logger.Info("all brokers have peer TLS; the peer port now requires it")
+			return
+		}
+		if b.now().Sub(warned) >= time.Minute {
+			warned = b.now()
+			b.logger.Warn("the peer port still accepts plaintext, because a broker is down or has no valid certificate",
+				"err", err)
+		}
+	}
+}
+
+// probePeers returns nil if all other brokers accept this node's TLS connections.
+func (b *Broker) probePeers(ctx context.Context) error {
+	for other := range b.meta.Image().Brokers() {
+		if other.ID == b.nodeID {
+			continue
+		}
+		if err := b.cluster.Peers().ProbeTLS(ctx, other.PeerAddress); err != nil {
+			return fmt.Errorf("broker %d: %w", other.ID, err)
+		}
+	}
+	return nil
+}
