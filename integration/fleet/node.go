@@ -18,6 +18,8 @@ type Node struct {
 	ID      int32
 	IP      string // 127.0.0.ID
 	DataDir string
+	// Flags are further arguments of this node alone, from its next start on.
+	Flags []string
 
 	Kafka, Peer, Gossip, HTTP string // host:port on which the process listens
 
@@ -84,7 +86,7 @@ func (n *Node) args() []string {
 	for _, s := range n.fleet.options.Settings {
 		args = append(args, "--set", s)
 	}
-	return append(args, n.fleet.options.Flags...)
+	return append(append(args, n.fleet.options.Flags...), n.Flags...)
 }
 
 // AwaitReady waits for the ready line of the process that Launch started.
