@@ -14,6 +14,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/deadline"
 	"github.com/chronik-stream/chronik/internal/httpconn"
+	"github.com/chronik-stream/chronik/internal/keyscope"
 	"github.com/chronik-stream/chronik/keys"
 	"github.com/chronik-stream/chronik/rights"
 )
@@ -26,7 +27,7 @@ func (b *Broker) webCaller(r *http.Request) (rights.Caller, error) {
 	}
 	nobody := rights.Caller{Principal: rights.Anonymous, Address: addressOf(r)}
 	mode := b.settings.Broker().Security
-	ofTenant := b.isOfTenant(r) // where rights always count
+	ofTenant := b.isOfTenant(r) || b.showsScopedKey(r) // where rights always count
 	if mode == config.SecurityOpen && !ofTenant || r.Header.Get("Authorization") == "" {
 		return nobody, nil
 	}
@@ -61,6 +62,7 @@ func (b *Broker) webLogin(r *http.Request) (login keys.Login, wait time.Duration
 	if id, secret, given := auth.ParseKey(r.Header.Get("Authorization")); given {
 		if login.Key, wait, err = b.api.CheckKey(login.Address, id, secret); err == nil {
 			login.Tenant, login.Principal = login.Key.Tenant, login.Key.Owner
+			login.Scope = keyscope.Of(login.Key.Scope())
 		}
 		return login, wait, err
 	}
@@ -89,6 +91,17 @@ func (b *Broker) isOfTenant(r *http.Request) bool {
 	return strings.Contains(name, "/")
 }
 
+// showsScopedKey reports whether a request names a key of the default tenant that has a scope. A scope applies in every
+// mode, so that a key behaves the same before and after ACLs are enforced.
+func (b *Broker) showsScopedKey(r *http.Request) bool {
+	id, _, given := auth.ParseKey(r.Header.Get("Authorization"))
+	if !given {
+		return false
+	}
+	key, ok := b.meta.Image().Token("", id)
+	return ok && len(key.Scope()) > 0
+}
+
 func refuseLogin(ctx context.Context, wait time.Duration, err error) error {
 	return errors.Join(err, deadline.Sleep(ctx, wait))
 }
@@ -110,7 +123,11 @@ func (b *Broker) admitWeb(r *http.Request, of httpapi.Scope) (tenant string, sta
 	may := b.rights.Of(who)
 	switch {
 	case err != nil:
-		return "", http.StatusUnauthorized, err.Error()
+		return "", httpapi.LoginStatus(err), err.Error()
+	case who.Scope.Limited() && (of == httpapi.OfTenants || r.Method != http.MethodGet && r.Method != http.MethodHead):
+		return "", http.StatusForbidden, "an API key with a scope cannot use this route"
+	case !who.Scope.Monitors():
+		return "", http.StatusForbidden, "the scope of this API key does not include monitoring"
 	case of != httpapi.OfTenant && who.Tenant != "":
 		return "", http.StatusForbidden, "tenants cannot access cluster-wide information"
 	case of == httpapi.OfTenants && may.Super():

@@ -8,6 +8,7 @@ package httpapi
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"net/http"
 	"strings"
 
@@ -319,6 +320,15 @@ func (s *server) whenAdmitted(one route) http.HandlerFunc {
 		}
 		fail(w, status, why)
 	}
+}
+
+// LoginStatus is the status for a failed authentication: 503 if the node could not check the credentials, else 401.
+func LoginStatus(err error) int {
+	var failure interface{ Temporary() bool }
+	if errors.As(err, &failure) && failure.Temporary() {
+		return http.StatusServiceUnavailable
+	}
+	return http.StatusUnauthorized
 }
 
 // DemandLogin has an answer of 401 say which logins help.

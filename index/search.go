@@ -15,6 +15,7 @@ import (
 	"github.com/chronik-stream/chronik/index/follow"
 	"github.com/chronik-stream/chronik/index/schema"
 	"github.com/chronik-stream/chronik/internal/budget"
+	"github.com/chronik-stream/chronik/internal/keyscope"
 	"github.com/chronik-stream/chronik/internal/uuid"
 )
 
@@ -22,6 +23,7 @@ import (
 type Principal struct {
 	Tenant, Name string
 	Address      netip.Addr
+	Scope        keyscope.Scope // of the API key, if any
 }
 
 // Topic is a topic that can be searched, as the metadata have it. It is immutable.

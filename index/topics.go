@@ -76,6 +76,9 @@ func (s *Searcher) topic(who Principal, name string) (*Topic, error) {
 
 // topicOf is the topic of that name among all. Whoever must not read it does not learn whether it is there.
 func (s *Searcher) topicOf(who Principal, all []*Topic, name string) (*Topic, error) {
+	if !who.Scope.Reads(name) {
+		return nil, refusef(Forbidden, "topic [%s] is outside the scope of this API key", name)
+	}
 	if !s.o.Cluster.MayRead(who, name) {
 		return nil, refusef(Forbidden, "%s may not read topic [%s]", who.Name, name)
 	}

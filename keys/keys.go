@@ -1,4 +1,5 @@
-// Package keys lets users have API keys, each a secret in place of their password. A key may do what its owner may, but for making keys.
+// Package keys manages API keys. A key has its owner's permissions, or the part of them within its scope, and cannot
+// create keys.
 package keys
 
 import (
@@ -15,6 +16,7 @@ import (
 	"github.com/chronik-stream/chronik/index"
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/internal/audit"
+	"github.com/chronik-stream/chronik/internal/keyscope"
 	"github.com/chronik-stream/chronik/internal/uuid"
 	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/rights"
@@ -75,6 +77,7 @@ func (a *account) Key() *search.Key {
 
 func keyOf(t *raftmeta.Token) search.Key {
 	key := search.Key{ID: t.QualifiedID(), Name: t.Name, User: userOf(t.Owner), Created: time.UnixMilli(t.IssuedAt), Metadata: t.Metadata}
+	key.Scope = keyscope.Of(t.Scope())
 	if t.ExpiresAt != 0 {
 		key.Expires = time.UnixMilli(t.ExpiresAt)
 	}
@@ -82,11 +85,18 @@ func keyOf(t *raftmeta.Token) search.Key {
 }
 
 func (a *account) CreateKey(ctx context.Context, name string, metadata []byte, life time.Duration) (search.Key, string, error) {
+	return a.CreateScopedKey(ctx, name, metadata, life, "")
+}
+
+// CreateScopedKey is CreateKey for a key with a scope.
+func (a *account) CreateScopedKey(
+	ctx context.Context, name string, metadata []byte, life time.Duration, scope keyscope.Scope,
+) (search.Key, string, error) {
 	if a.login.Key != nil {
-		return search.Key{}, "", &dsl.Error{Type: dsl.IllegalArgument, Reason: "an API key makes no others: log in with a password"}
+		return search.Key{}, "", &dsl.Error{Type: dsl.IllegalArgument, Reason: "an API key cannot create keys: authenticate with a password"}
 	}
 	if a.login.Bearer {
-		return search.Key{}, "", &dsl.Error{Type: dsl.IllegalArgument, Reason: "an API key would outlive this token: log in with a password"}
+		return search.Key{}, "", &dsl.Error{Type: dsl.IllegalArgument, Reason: "a token cannot create API keys: authenticate with a password"}
 	}
 	id, err := uuid.New(nil)
 	if err != nil {
@@ -98,7 +108,7 @@ func (a *account) CreateKey(ctx context.Context, name string, metadata []byte, l
 	now := a.o.Now()
 	token := raftmeta.Token{
 		Tenant: a.login.Tenant, ID: id.String(), Key: true, Name: name, Metadata: metadata, Owner: a.login.Principal, Requester: a.login.Principal,
-		IssuedAt: now.UnixMilli(), Hash: auth.Secret(secret).Hash(),
+		IssuedAt: now.UnixMilli(), Hash: auth.Secret(secret).Hash(), Renewers: scope.Grants(),
 	}
 	if life > 0 {
 		token.ExpiresAt = now.Add(life).UnixMilli()
@@ -113,7 +123,8 @@ func explained(err error) error {
 	var refused raftmeta.Rejection
 	switch {
 	case errors.Is(err, raftmeta.ErrLevelTooLow):
-		return &dsl.Error{Type: dsl.IllegalArgument, Reason: "the cluster cannot keep API keys yet: when all nodes run this release, run `chronik cluster upgrade`"}
+		return &dsl.Error{Type: dsl.IllegalArgument, Reason: "the cluster's feature level is too low for this API key: " +
+			"when all nodes run this release, run `chronik cluster upgrade`"}
 	case errors.As(err, &refused):
 		return &dsl.Error{Type: dsl.IllegalArgument, Reason: err.Error()}
 	case errors.Is(err, raftmeta.ErrOutcomeUnknown):
@@ -149,7 +160,7 @@ func (a *account) EndKeys(ctx context.Context, q search.KeyQuery) (ids []string,
 	for _, t := range found {
 		another := t.Owner != a.login.Principal
 		if another && (!a.may.May(auth.Alter, auth.Cluster, auth.TheCluster) || a.o.IsSuper(t.Owner) && !a.may.Super()) {
-			return nil, &dsl.Error{Type: index.Forbidden, Reason: a.login.Principal + " may not end the keys of " + t.Owner}
+			return nil, &dsl.Error{Type: index.Forbidden, Reason: a.login.Principal + " is not authorized to delete the keys of " + t.Owner}
 		}
 		end.IDs, ids = append(end.IDs, t.ID), append(ids, t.QualifiedID())
 	}
@@ -168,7 +179,11 @@ func (a *account) note(act string, t *raftmeta.Token, err error) {
 	if err != nil {
 		outcome = err.Error()
 	}
+	resource := "key " + t.ID + " of " + t.Owner
+	if scope := keyscope.Of(t.Scope()); scope.Limited() {
+		resource += " with scope " + string(scope)
+	}
 	a.o.Audit.Note(audit.Entry{
-		Tenant: a.login.Tenant, Principal: a.login.Principal, Address: a.login.Address, Act: act, Resource: "key " + t.ID + " of " + t.Owner, Outcome: outcome,
+		Tenant: a.login.Tenant, Principal: a.login.Principal, Address: a.login.Address, Act: act, Resource: resource, Outcome: outcome,
 	})
 }

@@ -9,15 +9,15 @@ import (
 // API key. The secret is not kept, only what tells whether somebody has it.
 type Token struct {
 	Tenant, ID string
-	Key        bool   // an API key
-	Name       string // of an API key; several can have the same
-	Metadata   []byte // of an API key: what its maker wants to know of it, nil for nothing
-	Owner      string // as whom it logs in: "User:alice"
-	Requester  string // who made it
-	Renewers   []string
-	IssuedAt   int64 // ms since the epoch, as all times here, by the clock of the node that was asked
-	ExpiresAt  int64 // from then on it does not count; 0: never
-	RenewUntil int64 // it cannot be renewed beyond that
+	Key        bool     // an API key
+	Name       string   // of an API key; several can have the same
+	Metadata   []byte   // of an API key: what its maker wants to know of it, nil for nothing
+	Owner      string   // as whom it logs in: "User:alice"
+	Requester  string   // who made it
+	Renewers   []string // of a delegation token; an API key has none, and keeps its Scope here
+	IssuedAt   int64    // ms since the epoch, as all times here, by the clock of the node that was asked
+	ExpiresAt  int64    // from then on it does not count; 0: never
+	RenewUntil int64    // it cannot be renewed beyond that
 	Hash       [32]byte
 	// Credentials are there for a delegation token, which logs in by SCRAM.
 	Credentials []Credential
@@ -28,6 +28,14 @@ const maxTokens = 100_000
 
 // Expired tells whether a token does not count any more at a time in ms since the epoch.
 func (x *Token) Expired(now int64) bool { return x.ExpiresAt != 0 && x.ExpiresAt <= now }
+
+// Scope returns the grants to which an API key is limited; none means no limits.
+func (x *Token) Scope() []string {
+	if !x.Key {
+		return nil
+	}
+	return x.Renewers
+}
 
 // Credential finds what is kept for a mechanism.
 func (x *Token) Credential(m ScramMechanism) (Credential, bool) {
@@ -92,8 +100,15 @@ type PutToken struct {
 	OfUser bool
 }
 
-func (*PutToken) kind() kind    { return kindPutToken }
-func (*PutToken) level() uint16 { return SecurityLevel }
+func (*PutToken) kind() kind { return kindPutToken }
+
+// level keeps a scope away from older releases, which would give the key all permissions of its owner.
+func (x *PutToken) level() uint16 {
+	if len(x.Token.Scope()) > 0 {
+		return ComparisonLevel
+	}
+	return SecurityLevel
+}
 
 func (x *PutToken) fields(c *coder) {
 	tokenFields(c, &x.Token)

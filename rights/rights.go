@@ -19,6 +19,7 @@ import (
 	"github.com/chronik-stream/chronik/auth"
 	"github.com/chronik-stream/chronik/internal/audit"
 	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/keyscope"
 	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/settings"
 )
@@ -48,6 +49,8 @@ type Caller struct {
 	Tenant    string
 	Principal string // "" has not logged in
 	Address   netip.Addr
+	// Scope limits a caller with an API key. The HTTP routes enforce it, in every mode; the Judge does not.
+	Scope keyscope.Scope
 }
 
 // Options are what a Judge looks at.

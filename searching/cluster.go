@@ -22,6 +22,9 @@ func (c others) Exists(tenant, topic string) bool {
 }
 
 func (c others) MayRead(who index.Principal, topic string) bool {
+	if !who.Scope.Reads(topic) {
+		return false
+	}
 	return c.n.o.Rights.Of(rights.Caller{Tenant: who.Tenant, Principal: who.Name, Address: who.Address}).May(auth.Read, auth.Topic, topic)
 }
 

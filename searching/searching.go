@@ -114,7 +114,7 @@ func (n *Node) who(r *http.Request) (index.Principal, error) {
 	if judged := c.Tenant != "" || n.o.Settings.Broker().Security == config.SecurityEnforcing; judged && c.Principal != rights.Local && n.o.Isolated() {
 		err = search.ErrOutOfTouch
 	}
-	return index.Principal{Tenant: c.Tenant, Name: c.Principal, Address: c.Address}, err
+	return index.Principal{Tenant: c.Tenant, Name: c.Principal, Address: c.Address, Scope: c.Scope}, err
 }
 
 // Run does what Look asks for, and has the indexes kept, until ctx ends.

@@ -7,12 +7,14 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/chronik-stream/chronik/internal/keyscope"
 )
 
 type keyCmd struct {
 	Create keyCreateCmd `cmd:"" aliases:"add" help:"Create an API key, which is shown once. It lets programs use the HTTP port as you."`
 	List   keyListCmd   `cmd:"" aliases:"ls,get" help:"List the API keys."`
-	Delete keyDeleteCmd `cmd:"" aliases:"rm" help:"Delete API keys. They end at once."`
+	Delete keyDeleteCmd `cmd:"" aliases:"rm" help:"Delete API keys. They stop working at once."`
 }
 
 // keyFlags are those of commands about API keys, which the HTTP port has.
@@ -26,19 +28,63 @@ const keysPath = "/_security/api_key"
 
 func (f *keyFlags) ask(a *app, method, path string, body, into any) error {
 	if f.User == "" {
-		return wrongUse("an API key belongs to a user: --user says who you are")
+		return wrongUse("API keys belong to a user: authenticate with --user")
 	}
 	return f.send(a.ctx, f.Timeout, method, path, body, into)
 }
 
 type keyCreateCmd struct {
 	keyFlags
-	Name    string `arg:"" help:"What it is for. Several keys can have the same name."`
-	Expires string `help:"How long it lives, such as 12h or 30d. Default: until somebody deletes it, or you." env:"-" placeholder:"DURATION"`
+	Name     string   `arg:"" help:"What the key is for. Several keys can have the same name."`
+	Expires  string   `help:"Lifetime, such as 12h or 30d. Default: until the key or its owner is deleted." env:"-" placeholder:"DURATION"`
+	ReadOnly bool     `help:"Allow no changes. On its own, the key can search all your topics and read metrics and status." env:"-"`
+	Topic    []string `complete:"topic" help:"Limit the key to searching these topics; * is a wildcard. Implies --read-only. Repeatable." env:"-" placeholder:"PATTERN"`
+	Monitor  bool     `help:"Limit the key to metrics and status, plus any --topic. Implies --read-only." env:"-"`
+}
+
+// keyRole is a role descriptor of Elasticsearch, as far as a scope uses it.
+type keyRole struct {
+	Cluster []string    `json:"cluster,omitempty"`
+	Indices []keyTopics `json:"indices,omitempty"`
+}
+
+type keyTopics struct {
+	Names      []string `json:"names"`
+	Privileges []string `json:"privileges"`
+}
+
+// role returns the scope that the flags ask for, or nil.
+func (c *keyCreateCmd) role(a *app) (*keyRole, error) {
+	topics, monitor := c.Topic, c.Monitor
+	if len(topics) == 0 && a.given["topic"] {
+		return nil, wrongUse("--topic is empty")
+	}
+	if len(topics) == 0 && !monitor {
+		if !c.ReadOnly {
+			return nil, nil
+		}
+		topics, monitor = []string{"*"}, true
+	}
+	if _, err := keyscope.New(topics, monitor); err != nil {
+		return nil, wrongUse("--topic: %w", err)
+	}
+	role := &keyRole{}
+	if monitor {
+		role.Cluster = []string{"monitor"}
+	}
+	if len(topics) > 0 {
+		role.Indices = []keyTopics{{topics, []string{"read"}}}
+	}
+	return role, nil
 }
 
 func (c *keyCreateCmd) Run(a *app) error {
-	wanted := map[string]string{"name": c.Name}
+	wanted := map[string]any{"name": c.Name}
+	if role, err := c.role(a); err != nil {
+		return err
+	} else if role != nil {
+		wanted["role_descriptors"] = map[string]*keyRole{"scope": role}
+	}
 	if c.Expires != "" {
 		wanted["expiration"] = c.Expires
 	}
@@ -55,17 +101,32 @@ func (c *keyCreateCmd) Run(a *app) error {
 		return a.printJSON(key)
 	}
 	fmt.Fprintf(a.stdout, "Created key %s.\nAuthorization: ApiKey %s\n", key.ID, key.Encoded)
-	a.note("key", "nobody can look it up later")
+	a.note("key", "save it now; it cannot be shown again")
 	return nil
 }
 
 // shownKey is a key in a list.
 type shownKey struct {
-	ID         string `json:"id"`
-	Name       string `json:"name"`
-	User       string `json:"username"`
-	Creation   int64  `json:"creation"`
-	Expiration int64  `json:"expiration,omitempty"`
+	ID         string             `json:"id"`
+	Name       string             `json:"name"`
+	User       string             `json:"username"`
+	Creation   int64              `json:"creation"`
+	Expiration int64              `json:"expiration,omitempty"`
+	Roles      map[string]keyRole `json:"role_descriptors,omitempty"`
+}
+
+func (k *shownKey) scope() string {
+	var parts []string
+	for _, role := range k.Roles {
+		for _, topics := range role.Indices {
+			parts = append(parts, "read:"+strings.Join(topics.Names, ","))
+		}
+		parts = append(parts, role.Cluster...)
+	}
+	if len(parts) == 0 {
+		return "full"
+	}
+	return strings.Join(parts, " ")
 }
 
 type keyListCmd struct{ keyFlags }
@@ -80,13 +141,13 @@ func (c *keyListCmd) Run(a *app) error {
 	if a.json {
 		return a.printJSON(found.Keys)
 	}
-	t := newTable("ID", "NAME", "USER", "CREATED", "EXPIRES")
+	t := newTable("ID", "NAME", "USER", "CREATED", "EXPIRES", "SCOPE")
 	for _, k := range found.Keys {
 		expires := "never"
 		if k.Expiration != 0 {
 			expires = time.UnixMilli(k.Expiration).UTC().Format(time.DateTime)
 		}
-		t.add(k.ID, k.Name, k.User, time.UnixMilli(k.Creation).UTC().Format(time.DateTime), expires)
+		t.add(k.ID, k.Name, k.User, time.UnixMilli(k.Creation).UTC().Format(time.DateTime), expires, k.scope())
 	}
 	return a.printTable(t)
 }

@@ -225,7 +225,8 @@ func listen(ctx context.Context, logger *slog.Logger, flag, address string, guar
 		return nil, fmt.Errorf("%s: %w", flag, err)
 	}
 	if tcp, ok := l.Addr().(*net.TCPAddr); ok && !tcp.IP.IsLoopback() && !guarded {
-		logger.Warn("listening beyond this machine, without authentication: whoever reaches the port may do anything", "flag", flag, "address", l.Addr())
+		logger.Warn("listening beyond this machine without authentication: any client that reaches the port can do anything",
+			"flag", flag, "address", l.Addr())
 	}
 	return l, nil
 }

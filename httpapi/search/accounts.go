@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/index/dsl"
+	"github.com/chronik-stream/chronik/internal/keyscope"
 )
 
 // Account is a user who sends a request, with a password or an API key.
@@ -30,6 +31,7 @@ type Key struct {
 	ID, Name, User   string
 	Created, Expires time.Time // Expires: zero if never
 	Metadata         []byte    // a JSON object, empty for none
+	Scope            keyscope.Scope
 }
 
 // KeyQuery chooses keys. A field that is empty chooses any.
@@ -115,7 +117,19 @@ func createKey(ctx context.Context, q *request, who Account) (reply, error) {
 	if err != nil {
 		return reply{}, err
 	}
-	key, secret, err := who.CreateKey(ctx, wanted.Name, metadata, life)
+	scope, err := scopeOf(wanted.Descriptors)
+	if err != nil {
+		return reply{}, refuse(dsl.IllegalArgument, "[role_descriptors] %s", err)
+	}
+	var key Key
+	var secret string
+	if scoped, ok := who.(scopedAccount); ok {
+		key, secret, err = scoped.CreateScopedKey(ctx, wanted.Name, metadata, life, scope)
+	} else if scope.Limited() {
+		err = refuse(dsl.IllegalArgument, "[role_descriptors] is not supported")
+	} else {
+		key, secret, err = who.CreateKey(ctx, wanted.Name, metadata, life)
+	}
 	if err != nil {
 		return reply{}, err
 	}
@@ -149,8 +163,6 @@ func (k *newKey) check() (life time.Duration, metadata []byte, err error) {
 		return 0, nil, invalidKey("api key name may not begin or end with whitespace")
 	case strings.HasPrefix(k.Name, "_"):
 		return 0, nil, invalidKey("api key name may not begin with an underscore")
-	case len(k.Descriptors) > 0:
-		return 0, nil, refuse(dsl.IllegalArgument, "[role_descriptors] is not supported: an API key may do what its owner may. Make a user who may do less")
 	case k.Expiration != "" && (!ok || life <= 0):
 		return 0, nil, refuse(dsl.IllegalArgument, "[expiration] must be a duration like 12h or 30d, found [%s]", k.Expiration)
 	}
@@ -219,7 +231,7 @@ func (k *Key) describe() map[string]any {
 	}
 	answer := map[string]any{
 		"id": k.ID, "name": k.Name, "type": "rest", "creation": k.Created.UnixMilli(), "invalidated": false, "username": k.User,
-		"realm": realm, "realm_type": "native", "metadata": metadata, "role_descriptors": struct{}{},
+		"realm": realm, "realm_type": "native", "metadata": metadata, "role_descriptors": descriptorsOf(k.Scope),
 	}
 	if !k.Expires.IsZero() {
 		answer["expiration"] = k.Expires.UnixMilli()

@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
+	"github.com/chronik-stream/chronik/httpapi"
 	"github.com/chronik-stream/chronik/index"
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/internal/budget"
@@ -135,7 +136,7 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request, e endpoint, q *r
 		}
 		account, err := h.Account(r)
 		if err != nil {
-			return nil, &refusal{status: http.StatusUnauthorized, kind: index.Forbidden, reason: err.Error()}
+			return nil, &refusal{status: httpapi.LoginStatus(err), kind: index.Forbidden, reason: err.Error()}
 		}
 		return account, nil
 	}
@@ -144,8 +145,11 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request, e endpoint, q *r
 		if q.who, err = h.Who(r); errors.Is(err, ErrOutOfTouch) {
 			return reply{}, &refusal{status: http.StatusServiceUnavailable, kind: "cluster_block_exception", reason: err.Error()}
 		} else if err != nil {
-			return reply{}, &refusal{status: http.StatusUnauthorized, kind: index.Forbidden, reason: err.Error()}
+			return reply{}, &refusal{status: httpapi.LoginStatus(err), kind: index.Forbidden, reason: err.Error()}
 		}
+	}
+	if q.who.Scope.Limited() && !e.onlyReads(r.Method) {
+		return reply{}, refuse(index.Forbidden, "this API key is read-only")
 	}
 	q.memory = h.memory.Meter(q.who.Tenant)
 	var release func()
