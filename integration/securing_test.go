@@ -168,7 +168,7 @@ func (s *securing) restart(n *fleet.Node, flags ...string) {
 	s.t.Helper()
 	ctx, cancel := context.WithTimeout(s.t.Context(), stopDeadline+readyDeadline)
 	defer cancel()
-	n.Flags = append(n.Flags, flags...)
+	n.AddFlags(flags...)
 	if err := n.Stop(ctx); err != nil {
 		s.t.Fatal(err)
 	}

@@ -18,8 +18,6 @@ type Node struct {
 	ID      int32
 	IP      string // 127.0.0.ID
 	DataDir string
-	// Flags are further arguments of this node alone, from its next start on.
-	Flags []string
 
 	Kafka, Peer, Gossip, HTTP string // host:port on which the process listens
 
@@ -27,6 +25,7 @@ type Node struct {
 	dir           string // log files
 	peerAdvertise string
 	lives         int
+	flags         *[]string // see AddFlags; a pointer keeps Node comparable
 	process       atomic.Pointer[life]
 }
 
@@ -86,7 +85,19 @@ func (n *Node) args() []string {
 	for _, s := range n.fleet.options.Settings {
 		args = append(args, "--set", s)
 	}
-	return append(append(args, n.fleet.options.Flags...), n.Flags...)
+	args = append(args, n.fleet.options.Flags...)
+	if n.flags != nil {
+		args = append(args, *n.flags...)
+	}
+	return args
+}
+
+// AddFlags gives this node further arguments, from its next start on.
+func (n *Node) AddFlags(flags ...string) {
+	if n.flags == nil {
+		n.flags = new([]string)
+	}
+	*n.flags = append(*n.flags, flags...)
 }
 
 // AwaitReady waits for the ready line of the process that Launch started.
