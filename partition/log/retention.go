@@ -100,12 +100,13 @@ func (l *Log) expiredBelow(cfg *Config, now time.Time) (int64, error) {
 			return border, err
 		}
 		excess -= size
-		if !old && (cfg.RetentionBytes < 0 || excess < 0) {
-			break
-		}
 		next := l.end.Load()
 		if i < len(list)-1 {
 			next = list[i+1].base
+		}
+		deleted := next <= l.start.Load() // by DeleteBefore
+		if !old && !deleted && (cfg.RetentionBytes < 0 || excess < 0) {
+			break
 		}
 		if next > hw {
 			break

@@ -166,3 +166,19 @@ func TestProducersExpire(t *testing.T) {
 		t.Error("did not expire")
 	}
 }
+
+func TestRetentionFreesAnActiveSegmentOfDeletedRecords(t *testing.T) {
+	cfg := testConfig()
+	cfg.Retention = time.Hour
+	w, _ := newTestWorld(t, cfg)
+	appendTimed(t, w.l, w.now, 10)
+	appendTimed(t, w.l, w.now, 10)
+	must(t, w.sync())
+	for _, offset := range []int64{1, 2} {
+		must(t, w.l.DeleteBefore(offset))
+		must(t, w.d.retain())
+		if w.l.StartOffset() != offset || (w.l.Size() == 0) != (offset == 2) {
+			t.Errorf("deleted before %d: the log starts at %d and has %d bytes", offset, w.l.StartOffset(), w.l.Size())
+		}
+	}
+}
