@@ -157,6 +157,24 @@ func (g *gathering) unknown() (names []string) {
 	return names
 }
 
+// stillUnknown is unknown after the search. The plans are older than the answer: while the search waited for the
+// indexes, they may have learned the field.
+func (g *gathering) stillUnknown(ctx context.Context) []string {
+	names := g.unknown()
+	if len(names) == 0 {
+		return names
+	}
+	g.s.peers.need(ctx, g.s.others(g.topics), 0)
+	for _, t := range g.topics {
+		mapping := schema.NewMapping(t.Config).With(g.s.learned(t))
+		names = slices.DeleteFunc(names, func(name string) bool {
+			_, known := mapping.Field(name)
+			return known
+		})
+	}
+	return names
+}
+
 // aim lists the partitions to search, and chooses a replica for each. It says whether there is one for all.
 func (g *gathering) aim() (all bool) {
 	g.targets, all = nil, true

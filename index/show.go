@@ -36,7 +36,7 @@ func (g *gathering) show(ctx context.Context, found *exec.Partial) (*Answer, err
 		}
 	}
 	if !a.Partial() { // or what is missing may have them
-		a.Unknown = g.unknown()
+		a.Unknown = g.stillUnknown(ctx)
 	}
 	return a, nil
 }
