@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -39,9 +40,9 @@ func TestProducerQuota(t *testing.T) {
 	}
 	n.limit(raftmeta.ProducerByteRate, 10_000)
 	start := time.Now()
-	resp := c.ask(produceRequest(-1, "there", 0, batch), 9).(*kmsg.ProduceResponse)
+	resp := c.ask(produceRequest(-1, "there", 0, testBatch(t, nil, strings.Repeat("x", 104_700))), 9).(*kmsg.ProduceResponse)
 	if wait := resp.ThrottleMillis; wait < 350 || wait > 500 || resp.Topics[0].Partitions[0].ErrorCode != 0 {
-		t.Errorf("half a second's worth: %+v", resp)
+		t.Errorf("half a second's worth beyond the burst: %+v", resp)
 	}
 	if c.produce(9, 1, "there", 0, batch); time.Since(start) < 350*time.Millisecond {
 		t.Errorf("the next request was read after %v", time.Since(start))
@@ -62,7 +63,10 @@ func TestConsumerQuota(t *testing.T) {
 	for range 4 {
 		n.raw().produce(9, -1, "there", 0, testBatch(t, nil, string(bytes.Repeat([]byte("x"), 5000))))
 	}
+	n.createTopic("burst", 1)
+	n.raw().produce(9, -1, "burst", 0, testBatch(t, nil, strings.Repeat("x", 100_000)))
 	n.limit(raftmeta.ConsumerByteRate, 10_000)
+	n.raw().ask(fetchRequest("burst", n.topicID("burst"), 0, 0), 12)
 	for _, session := range []bool{false, true} {
 		c, next, empty := n.raw(), int64(0), 0
 		req := fetchRequest("there", n.topicID("there"), 0, 0)
@@ -101,28 +105,31 @@ func TestTenantFlow(t *testing.T) {
 	n := startNode(t, nil)
 	n.addUser("boss", "right")
 	acme := n.addTenant("acme", map[string]int64{raftmeta.LimitProduceBytes: 10_000, raftmeta.LimitFetchBytes: 10_000})
-	batch := testBatch(t, nil, string(bytes.Repeat([]byte("x"), 5000)))
-	wait := func(who *testNode) int32 {
+	wait := func(who *testNode, size int) int32 {
+		batch := testBatch(t, nil, strings.Repeat("x", size))
 		return who.raw().ask(produceRequest(-1, "there", 0, batch), 9).(*kmsg.ProduceResponse).ThrottleMillis
 	}
 	n.createTopic("there", 1)
 	acme.createTopic("there", 1)
-	if first, second := wait(acme), wait(acme); first == 0 || second <= first {
+	if first, second := wait(acme, 109_000), wait(acme, 300_000); first == 0 || second <= first {
 		t.Errorf("clients of the tenant wait %d and %d ms", first, second)
+	}
+	if p := acme.raw().produce(9, -1, "there", 0, testBatch(t, nil, "x")); p.ErrorCode != kerr.RequestTimedOut.Code {
+		t.Errorf("a new connection of a tenant that is a window ahead of its limit: %+v", p)
 	}
 	fetch := fetchRequest("there", n.topicID("there"), 0, 0)
 	acme.raw().ask(fetch, 12)
 	if resp := acme.raw().ask(fetch, 12).(*kmsg.FetchResponse); resp.ThrottleMillis == 0 || len(resp.Topics) > 0 {
 		t.Errorf("a second fetch: %+v", resp)
 	}
-	if other := wait(n); other != 0 {
+	if other := wait(n, 300_000); other != 0 {
 		t.Errorf("others wait %d ms", other)
 	}
 }
 
 func TestRequestQuota(t *testing.T) {
 	n := startNode(t, nil)
-	n.limit(raftmeta.RequestPercentage, 0.001)
+	n.limit(raftmeta.RequestPercentage, 0.000001)
 	c := n.raw()
 	c.ask(kmsg.NewPtrMetadataRequest(), 9)
 	if resp := c.ask(kmsg.NewPtrMetadataRequest(), 9).(*kmsg.MetadataResponse); resp.ThrottleMillis == 0 {

@@ -1,6 +1,7 @@
 package kafkaapi
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -32,8 +33,13 @@ func (a *API) produce(r *wire.Request) {
 	op := produceOps.Get().(*produceOp)
 	op.api, op.r = a, r
 	op.read(r.Raw)
-	op.appendAll()
-	a.take(r, raftmeta.ProducerByteRate, r.Size)
+	rejected := a.chargeProduce(r)
+	if rejected != nil && op.acks == 0 {
+		op.free()
+		r.Close(rejected)
+		return
+	}
+	op.appendAll(rejected)
 	if op.acks == 0 {
 		op.finishSilently()
 		return
@@ -112,7 +118,8 @@ func (p *producedPart) Acked(appended log.Appended, err error) {
 	op.countDone()
 }
 
-func (op *produceOp) appendAll() {
+// appendAll appends every partition, or answers it with rejected if that is not nil.
+func (op *produceOp) appendAll(rejected error) {
 	op.pending = 1 + len(op.parts)
 	img, who, next := op.api.meta.Image(), op.api.caller(op.r), 0
 	for i := range op.topics {
@@ -122,7 +129,7 @@ func (op *produceOp) appendAll() {
 			topic, err = op.api.awaitTopic(op.r.Context(), who, t.topicRef, op.untilKnown())
 		}
 		if err == nil && who.tenant != "" {
-			err = op.api.checkStorage(who.tenant)
+			err = cmp.Or(op.api.checkStorage(who.tenant), rejected)
 		}
 		t.keep(topic)
 		for range t.parts {

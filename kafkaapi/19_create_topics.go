@@ -42,6 +42,7 @@ func (a *API) createTopics(r *wire.Request) {
 	if work.SetLimit(concurrentProposals); req.ValidateOnly {
 		work.SetLimit(1) // no limit of the metadata bounds plans that are never proposed
 	}
+	planned := 0 // partitions of a dry run
 	for i := range asked {
 		rt, t := &asked[i], &resp.Topics[i]
 		*t = kmsg.NewCreateTopicsResponseTopic()
@@ -61,6 +62,10 @@ func (a *API) createTopics(r *wire.Request) {
 		})
 		if err == nil && !req.ValidateOnly {
 			err = counted.add(len(cmd.Assignments))
+		} else if err == nil {
+			if err = a.checkPartitions(who.tenant, planned+len(cmd.Assignments)); err == nil {
+				planned += len(cmd.Assignments)
+			}
 		}
 		if err != nil {
 			t.ErrorCode, t.ErrorMessage = a.codeOf(err), messageOf(err)
@@ -94,6 +99,7 @@ func (a *API) createTopic(ctx context.Context, cmd *raftmeta.CreateTopic, valida
 	}
 	result, err := a.meta.Propose(ctx, cmd)
 	if err != nil {
+		a.logIfFull(cmd.Tenant, err)
 		return nil, err
 	}
 	a.loggerOf(cmd.Tenant).Info("topic created", "topic", cmd.Name, "partitions", len(cmd.Assignments), "id", result.Topic.ID)

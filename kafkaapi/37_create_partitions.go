@@ -20,12 +20,22 @@ func (a *API) createPartitions(r *wire.Request) {
 	ctx, cancel := a.bounded(r, req.TimeoutMillis)
 	defer cancel()
 	placer, who, counted := newPlacer(a.meta.Image()), a.caller(r), a.mutations(r, 3)
+	planned := 0
+	plan := func(partitions int) (err error) { // counts for a dry run
+		if err = a.checkPartitions(who.tenant, planned+partitions); err == nil {
+			planned += partitions
+		}
+		return err
+	}
 	for _, rt := range asked {
 		var err error
 		if repeated[rt.Topic] {
 			err = refuse(kerr.InvalidRequest, "the request names the topic more than once")
 		} else {
 			count := counted.once()
+			if req.ValidateOnly {
+				count = plan
+			}
 			err = a.retryPlacement(ctx, &placer, func() error { return a.addPartitions(ctx, who, count, &rt, placer, req.ValidateOnly) })
 		}
 		resp.Topics = append(resp.Topics, kmsg.CreatePartitionsResponseTopic{
@@ -73,14 +83,12 @@ func (a *API) addPartitions(ctx context.Context, who caller, count func(partitio
 		}
 		added = placer.place(want-have, factor)
 	}
-	if validateOnly {
-		return nil
-	}
-	if err := count(want - have); err != nil {
+	if err := count(want - have); err != nil || validateOnly {
 		return err
 	}
 	_, err = a.meta.Propose(ctx, &raftmeta.CreatePartitions{ID: topic.ID, ExpectedCount: int32(have), Assignments: added})
 	if err != nil {
+		a.logIfFull(who.tenant, err)
 		return err
 	}
 	a.host.CatchUp()

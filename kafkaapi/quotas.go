@@ -2,6 +2,7 @@ package kafkaapi
 
 import (
 	"cmp"
+	"errors"
 	"math"
 	"strings"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/chronik-stream/chronik/internal/deadline"
 	"github.com/chronik-stream/chronik/quota"
 	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/rights"
@@ -29,9 +31,10 @@ func (a *API) meter(api wire.API) wire.API {
 		}
 		began := r.Started()
 		a.hold(r, limits, raftmeta.RequestPercentage, limits.Debt(raftmeta.RequestPercentage, began))
+		waits := api.Waits || api.Key == int16(kmsg.Produce) && limits.TenantDebt(raftmeta.ProducerByteRate, began) > 0
 		handle(r)
 		took := r.Took()
-		if api.Waits {
+		if waits {
 			took = min(took, workOfWaiting)
 		}
 		limits.Take(raftmeta.RequestPercentage, 100*took.Seconds(), began)
@@ -68,12 +71,56 @@ func (a *API) hold(r *wire.Request, limits *quota.Limits, key raftmeta.QuotaKey,
 	}
 }
 
-// take counts n of something that is done, and has the caller wait until it has come due.
-func (a *API) take(r *wire.Request, key raftmeta.QuotaKey, n int) {
-	if limits, _ := r.Session.Limits.(*quota.Limits); limits != nil { // as meter has found them
-		if wait := limits.Take(key, float64(n), r.Started()); wait > 0 {
-			a.hold(r, limits, key, wait-time.Since(r.Started()))
+// chargeProduce counts a Produce request before its records are appended, and throttles the connection.
+//
+// Throttling alone does not stop a client that opens a new connection for each request. So a request also waits until
+// its tenant's earlier requests are paid for, and is rejected if that would take a whole window.
+func (a *API) chargeProduce(r *wire.Request) error {
+	const key = raftmeta.ProducerByteRate
+	limits, _ := r.Session.Limits.(*quota.Limits) // as meter has found them
+	if limits == nil {
+		return nil
+	}
+	backlog := limits.TenantDebt(key, r.Started())
+	if backlog >= quota.Window {
+		a.quotas.Rejected(r.Session.Tenant, raftmeta.LimitProduceBytes)
+		a.hold(r, limits, key, quota.Window)
+		return errTenantRate
+	}
+	wait := limits.Take(key, float64(r.Size), r.Started())
+	if backlog > backlogSlack {
+		if err := deadline.Sleep(r.Context(), backlog-backlogSlack); err != nil {
+			return err
 		}
+	}
+	if wait > 0 {
+		a.hold(r, limits, key, wait-time.Since(r.Started()))
+	}
+	return nil
+}
+
+// backlogSlack is how far a tenant can be ahead of produce_bytes before its requests wait.
+const backlogSlack = time.Second
+
+// errTenantRate has the one code that all producers retry.
+var errTenantRate = refuse(kerr.RequestTimedOut, "the tenant exceeds its limit produce_bytes; the records were not written")
+
+// checkPartitions returns the error that creating more partitions in a tenant would have. It is for dry runs.
+func (a *API) checkPartitions(tenant string, more int) error {
+	img := a.meta.Image()
+	if t, ok := img.Tenant(tenant); ok {
+		limit, limited := t.Limits[raftmeta.LimitPartitions]
+		if limited && img.TenantPartitions(tenant)+int64(more) > limit {
+			return raftmeta.ErrTenantFull
+		}
+	}
+	return nil
+}
+
+// logIfFull logs a rejection by a tenant's limit of partitions.
+func (a *API) logIfFull(tenant string, err error) {
+	if errors.Is(err, raftmeta.ErrTenantFull) {
+		a.quotas.Rejected(tenant, raftmeta.LimitPartitions)
 	}
 }
 

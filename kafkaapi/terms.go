@@ -41,6 +41,8 @@ func (a *API) Receive(t Terms, principal string) (peer wire.Peer, err error) {
 		return peer, fmt.Errorf("%s: %w", t.Tenant, errSuspended)
 	}
 	peer.Tenant = t.Tenant
-	peer.Gone, err = a.tenants.Enter(t.Tenant)
+	if peer.Gone, err = a.tenants.Enter(t.Tenant); err != nil {
+		a.quotas.Rejected(t.Tenant, raftmeta.LimitConnections)
+	}
 	return peer, err
 }

@@ -21,24 +21,47 @@ type Limits struct {
 // limit is one of them.
 type limit struct {
 	*bucket
-	rate float64 // a second
-	part *part   // of that rate which this broker allows
-	who  raftmeta.QuotaEntity
+	rate     float64 // a second
+	part     *part   // of that rate which this broker allows
+	who      raftmeta.QuotaEntity
+	ofTenant bool // a tenant limit, as opposed to a client quota
 }
 
-// How much can be taken at once by who has taken nothing for a while, as the time in which it comes due.
 const (
-	// savedFlow is for what flows: longer ones would let others wait for it.
-	savedFlow = 100 * time.Millisecond
-	// savedCount is for what comes one at a time: topics, connections. It is Kafka's.
-	savedCount = 10 * time.Second
+	// Window is how long use counts against a quota: Kafka's quota.window.num times quota.window.size.seconds.
+	Window = 11 * time.Second
+	// burst is how much of its rate an idle client can use at once. Kafka averages over at least this time.
+	burst = 10 * time.Second
+	// maxThrottle bounds a throttle time. Clients wait it out on their side, so it is the longest that a mistyped quota
+	// affects them after it was corrected.
+	maxThrottle = time.Minute
+	// maxRequestThrottle is Kafka's bound for the quota request_percentage.
+	maxRequestThrottle = time.Second
 )
 
-func savedOf(key raftmeta.QuotaKey) time.Duration {
-	if key == raftmeta.ControllerMutationRate || key == raftmeta.ConnectionCreationRate {
-		return savedCount
+// saved is the burst that this broker allows. Brokers that share a limit share the burst too.
+func (l *limit) saved() time.Duration {
+	if l.part == nil {
+		return burst
 	}
-	return savedFlow
+	return burst / time.Duration(l.part.brokers.Load())
+}
+
+// slides reports whether debt ends with the Window. That of a tenant limit has to be paid off, as has that of Kafka's
+// token bucket for mutations.
+func (l *limit) slides(key raftmeta.QuotaKey) bool {
+	return !l.ofTenant && key != raftmeta.ControllerMutationRate
+}
+
+// throttle is how long a client waits for a debt. A rate of 0 allows nothing.
+func (l *limit) throttle(key raftmeta.QuotaKey, debt time.Duration) time.Duration {
+	switch {
+	case l.rate == 0:
+		return Window
+	case key == raftmeta.RequestPercentage && !l.ofTenant:
+		return min(debt, maxRequestThrottle)
+	}
+	return min(debt, maxThrottle)
 }
 
 // longest is what one request can cost. It keeps the sums within their range.
@@ -65,8 +88,14 @@ func (l *Limits) Take(key raftmeta.QuotaKey, n float64, now time.Time) (wait tim
 		paid.Add((inAdvance - 1) * amount)
 		n *= inAdvance
 	}
+	clock := l.keeper.clock(now)
 	for i := range l.on(key) {
-		wait = max(wait, l.of[key][i].charge(n, savedOf(key), l.keeper.clock(now)))
+		one := &l.of[key][i]
+		debt := one.charge(n, one.saved(), clock)
+		if debt > Window && one.slides(key) {
+			one.expireAfterWindow(clock)
+		}
+		wait = max(wait, one.throttle(key, debt))
 	}
 	if was := l.behind[key].Load(); was != (wait > 0) {
 		l.behind[key].Store(!was)
@@ -76,6 +105,9 @@ func (l *Limits) Take(key raftmeta.QuotaKey, n float64, now time.Time) (wait tim
 
 // charge takes n, and returns how far that is ahead of the rate.
 func (l *limit) charge(n float64, saved time.Duration, clock int64) time.Duration {
+	if l.rate == 0 {
+		return 0 // see throttle
+	}
 	cost := min(n/l.part.of(l.rate), longest.Seconds())
 	ahead := l.take(time.Duration(cost*float64(time.Second)), saved, clock)
 	l.part.note(n/l.rate, ahead > 0)
@@ -100,9 +132,20 @@ func (l *Limits) Debt(key raftmeta.QuotaKey, now time.Time) time.Duration {
 
 func (l *Limits) debt(key raftmeta.QuotaKey, now time.Time) (wait time.Duration) {
 	for i := range l.on(key) {
-		wait = max(wait, l.of[key][i].debt(l.keeper.clock(now)))
+		one := &l.of[key][i]
+		wait = max(wait, one.throttle(key, one.debt(l.keeper.clock(now))))
 	}
 	return wait
+}
+
+// TenantDebt is the part of Debt that is owed to a limit of the client's tenant.
+func (l *Limits) TenantDebt(key raftmeta.QuotaKey, now time.Time) time.Duration {
+	for i := range l.on(key) {
+		if one := &l.of[key][i]; one.ofTenant {
+			return one.throttle(key, one.debt(l.keeper.clock(now)))
+		}
+	}
+	return 0
 }
 
 // Spend takes n unless the client owes some. It is for what can be refused.

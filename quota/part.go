@@ -27,6 +27,10 @@ const (
 	onItsOwn = 10 * time.Second
 	// more is how much more somebody is given than they take, so that they can take more.
 	more = 1.1
+	// keepParts is how long an unused part is kept, so that a client cannot get a new burst by reconnecting.
+	keepParts = time.Minute
+	// leastSaved is never drained from a bucket: it evens out the arrival of requests.
+	leastSaved = 100 * time.Millisecond
 )
 
 // part is this broker's part of a limit for the whole cluster. It lives as long as a connection or a Work that it binds.
@@ -37,6 +41,10 @@ type part struct {
 	taken  atomic.Int64  // since the last deal, in nanoseconds of the whole limit
 	short  atomic.Bool   // somebody had to wait since
 	want   float64       // guarded by Keeper.mu: how much of the limit is wanted here
+	used   time.Time     // guarded by Keeper.mu
+
+	sharesBurst bool         // savings grow only by this broker's share of what all leave unused
+	brokers     atomic.Int64 // that share the limit; at least 1
 }
 
 // of is what a broker allows of a rate. A nil part is the whole.
@@ -72,7 +80,7 @@ func fair(others []float64) float64 {
 }
 
 // partOf finds or makes the part of the limit that all brokers know by some names.
-func (k *Keeper) partOf(b *bucket, names ...string) *part {
+func (k *Keeper) partOf(b *bucket, sharesBurst bool, names ...string) *part {
 	h := fnv.New64a()
 	for _, name := range names {
 		_, _ = h.Write(append(binary.AppendUvarint(nil, uint64(len(name))), name...))
@@ -83,7 +91,7 @@ func (k *Keeper) partOf(b *bucket, names ...string) *part {
 	if p := k.parts[id].Value(); p != nil {
 		return p
 	}
-	p := &part{id: id, bucket: b}
+	p := &part{id: id, bucket: b, sharesBurst: sharesBurst}
 	brokers := 0
 	for other := range k.o.Image().Brokers() {
 		if other.State == raftmeta.Active {
@@ -91,8 +99,16 @@ func (k *Keeper) partOf(b *bucket, names ...string) *part {
 		}
 	}
 	p.bits.Store(math.Float64bits(1 / float64(max(brokers, 1))))
+	p.brokers.Store(int64(max(brokers, 1)))
 	k.parts[id] = weak.Make(p)
+	k.keepLocked(p, time.Now())
 	return p
+}
+
+func (k *Keeper) keepLocked(p *part, now time.Time) {
+	if p.used = now; p.sharesBurst && len(k.recent) < k.most {
+		k.recent[p.id] = p
+	}
 }
 
 // Run deals out the limits until ctx ends.
@@ -111,7 +127,7 @@ func (k *Keeper) Run(ctx context.Context) error {
 		now := time.Now()
 		if parts := k.measure(now, now.Sub(last)); len(parts) > 0 {
 			k.ask(ctx, heard)
-			k.deal(parts, heard)
+			k.deal(parts, heard, now.Sub(last))
 		}
 		last = now
 	}
@@ -131,6 +147,11 @@ func (k *Keeper) measure(now time.Time, since time.Duration) (parts []*part) {
 		p.want = min(more*float64(p.taken.Swap(0))/float64(since), 1)
 		if p.short.Swap(false) || p.bucket.debt(k.clock(now)) > 0 {
 			p.want = 1
+		}
+		if p.want > 0 {
+			k.keepLocked(p, now)
+		} else if now.Sub(p.used) > keepParts {
+			delete(k.recent, id)
 		}
 	}
 	return parts
@@ -154,7 +175,7 @@ func (k *Keeper) ask(ctx context.Context, heard map[int32]answer) {
 }
 
 // deal gives this broker its part of each limit.
-func (k *Keeper) deal(parts []*part, heard map[int32]answer) {
+func (k *Keeper) deal(parts []*part, heard map[int32]answer, since time.Duration) {
 	var known []map[uint64]float64
 	silent := 0
 	for other := range k.o.Image().Brokers() {
@@ -177,7 +198,22 @@ func (k *Keeper) deal(parts []*part, heard map[int32]answer) {
 			others = append(others, 1)
 		}
 		p.bits.Store(math.Float64bits(fair(others)))
+		if p.sharesBurst {
+			p.shareBurst(others, since, k.clock(time.Now()))
+		}
 	}
+}
+
+// shareBurst takes back what the bucket has saved since the last deal, except for this broker's share of the rate that
+// the others left unused. Otherwise a client could collect the whole rate on every broker by visiting them in turn.
+func (p *part) shareBurst(others []float64, since time.Duration, now int64) {
+	unused, brokers := 1.0, len(others)+1
+	for _, want := range others {
+		unused -= want
+	}
+	p.brokers.Store(int64(brokers))
+	foreign := 1 - max(unused, 0)/float64(brokers)
+	p.bucket.drain(time.Duration(foreign*float64(since)), burst/time.Duration(brokers), leastSaved, now)
 }
 
 // wantBytes is an id and a float32.

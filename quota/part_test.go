@@ -122,7 +122,7 @@ func TestBrokersShareALimit(t *testing.T) {
 		others[1]()
 		c.cut.Store(nil)
 		end()
-		time.Sleep(time.Second)
+		time.Sleep(2 * dealEvery)
 		sum := 0.0
 		for i := range 12 {
 			end := c.load(int32(i%3 + 1))

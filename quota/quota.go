@@ -1,14 +1,15 @@
 // Package quota throttles clients by the quotas in the current metadata, with Kafka's rules of precedence, and by the
 // limits of their tenant. A connection's quotas are resolved once, and again after a change.
 //
-// A request that exceeds a quota is still served, and the client waits afterward. So the rate holds over a few seconds,
-// and nothing is lost.
+// A request that exceeds a quota is still served, and the client waits afterward. As in Kafka, an idle client can use
+// ten seconds' worth at once, use stops counting after a Window, and a changed quota applies to the recent use.
 package quota
 
 import (
 	"context"
 	"crypto/sha256"
 	"fmt"
+	"log/slog"
 	"net/netip"
 	"sync"
 	"time"
@@ -34,6 +35,7 @@ type Options struct {
 	Shared func() bool
 	// AskOthers puts Wants to all other brokers, and gives take what they answer, one answer at a time.
 	AskOthers  func(ctx context.Context, take func(broker int32, answer []byte))
+	Logger     *slog.Logger // nil logs nothing
 	Registerer prometheus.Registerer
 }
 
@@ -42,15 +44,17 @@ type Keeper struct {
 	// Searching and Indexing hold tenants to their limits search_ms and index_ms.
 	Searching, Indexing *Work
 
-	o         Options
-	began     time.Time
-	throttled *throttled
-	most      int // buckets
+	o          Options
+	began      time.Time
+	throttled  *throttled
+	most       int // buckets
+	rejections rejections
 
 	mu      sync.Mutex // guards the fields below
 	buckets map[share]*bucket
 	forgot  int64                         // when some were last forgotten, by the clock
 	parts   map[uint64]weak.Pointer[part] // by id
+	recent  map[uint64]*part              // keeps them alive for keepParts after their last use
 }
 
 // basis is what limits rest on. As long as it is the same, so are they.
@@ -76,8 +80,9 @@ const (
 
 // New makes a Keeper.
 func New(o Options) *Keeper {
-	began := time.Now().Add(-savedCount) // who comes first has saved, too
+	began := time.Now().Add(-burst) // who comes first has saved, too
 	k := &Keeper{o: o, began: began, throttled: newThrottled(o.Registerer), most: maxBuckets, buckets: map[share]*bucket{}, parts: map[uint64]weak.Pointer[part]{}}
+	k.recent = map[uint64]*part{}
 	k.Searching = k.newWork(raftmeta.LimitSearchMS, prometheus.CounterOpts{
 		Name: "chronik_tenant_search_seconds_total", Help: "Work of all nodes on the searches that a tenant has sent to this one. Its rate over all nodes meets the limit search_ms.",
 	})
@@ -109,16 +114,35 @@ func (k *Keeper) Of(c Client, found *Limits) *Limits {
 		}
 	}
 	if now.tenant != nil {
-		l.share(raftmeta.ProducerByteRate, now.tenant, raftmeta.LimitProduceBytes)
-		l.share(raftmeta.ConsumerByteRate, now.tenant, raftmeta.LimitFetchBytes)
+		l.share(raftmeta.ProducerByteRate, now.tenant, raftmeta.LimitProduceBytes, 1)
+		l.share(raftmeta.ConsumerByteRate, now.tenant, raftmeta.LimitFetchBytes, 1)
+		l.share(raftmeta.RequestPercentage, now.tenant, raftmeta.LimitRequestMS, 0.1) // 1000 ms a second are 100 %
+		l.inheritRequestQuota(im.Quotas())
 	}
 	return l
 }
 
 // share adds a limit of the whole tenant, which is for all brokers together.
-func (l *Limits) share(key raftmeta.QuotaKey, t *raftmeta.Tenant, name string) {
+func (l *Limits) share(key raftmeta.QuotaKey, t *raftmeta.Tenant, name string, scale float64) {
 	if rate, limited := t.Limits[name]; limited {
-		l.of[key] = append(l.of[key], l.keeper.limit(key, float64(rate), raftmeta.QuotaEntity{Tenant: t.Name}, true))
+		one := l.keeper.limit(key, float64(rate)*scale, raftmeta.QuotaEntity{Tenant: t.Name}, true)
+		one.ofTenant = true
+		l.of[key] = append(l.of[key], one)
+	}
+}
+
+// inheritRequestQuota applies the cluster's request_percentage for the default user to a user of a tenant. The
+// tenant's own quotas cannot lift it.
+func (l *Limits) inheritRequestQuota(quotas raftmeta.Quotas) {
+	const key = raftmeta.RequestPercentage
+	who := raftmeta.QuotaEntity{User: raftmeta.QuotaName{Given: true}}
+	q, ok := quotas.Of(who)
+	if !ok {
+		return
+	}
+	if rate, ok := q.Limit(key); ok {
+		who.User.Name = l.client.Tenant + "/" + l.client.User // apart from the bucket of the tenant's own quota
+		l.of[key] = append(l.of[key], l.keeper.limit(key, rate, who, false))
 	}
 }
 
@@ -167,25 +191,26 @@ func shortID(id string) string {
 
 // limit is one of this broker or, if it is shared, of all together.
 func (k *Keeper) limit(key raftmeta.QuotaKey, rate float64, who raftmeta.QuotaEntity, shared bool) limit {
-	l := limit{bucket: k.bucket(share{who, key}), rate: rate, who: who}
+	l := limit{bucket: k.bucket(share{who, key}, rate), rate: rate, who: who}
 	if shared {
-		l.part = k.partOf(l.bucket, key.String(), who.Tenant, who.User.Name, who.Client.Name)
+		l.part = k.partOf(l.bucket, true, key.String(), who.Tenant, who.User.Name, who.Client.Name)
 	}
 	return l
 }
 
-func (k *Keeper) bucket(s share) *bucket {
+func (k *Keeper) bucket(s share, rate float64) *bucket {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	b := k.buckets[s]
+	b, now := k.buckets[s], k.clock(time.Now())
 	if b == nil {
-		if now := k.clock(time.Now()); len(k.buckets) >= k.most && now-k.forgot >= int64(forgetEvery) {
+		if len(k.buckets) >= k.most && now-k.forgot >= int64(forgetEvery) {
 			k.forgetLocked(now)
 		}
-		if b = (&bucket{}); len(k.buckets) < k.most {
+		if b = (&bucket{rate: rate}); len(k.buckets) < k.most {
 			k.buckets[s] = b
 		}
 	}
+	b.setRateLocked(rate, now)
 	return b
 }
 

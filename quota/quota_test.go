@@ -1,9 +1,13 @@
 package quota
 
 import (
+	"bytes"
+	"log/slog"
 	"math"
 	"net/netip"
+	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/chronik-stream/chronik/raftmeta"
@@ -22,7 +26,7 @@ type world struct {
 func newWorld(t *testing.T) *world {
 	w := &world{t: t, image: raftmeta.NewImage()}
 	w.Keeper = New(Options{NodeID: 1, Image: func() *raftmeta.Image { return w.image }, Shared: func() bool { return w.shared }})
-	w.now = w.began.Add(time.Hour)
+	w.now = time.Now()
 	return w
 }
 
@@ -85,22 +89,18 @@ func TestWhoSharesALimit(t *testing.T) {
 	w.set("alice", "-", raftmeta.ProducerByteRate, 1000)
 	w.set("", "-", raftmeta.ProducerByteRate, 1000)
 	took := func(user, id string) time.Duration {
-		return w.Of(Client{User: user, ID: id}, nil).Take(raftmeta.ProducerByteRate, 1000, w.now)
+		return w.Of(Client{User: user, ID: id}, nil).Take(raftmeta.ProducerByteRate, 11_000, w.now)
 	}
 	for _, step := range []struct {
 		user, id string
 		want     time.Duration
 	}{
-		{"alice", "a", time.Second - savedFlow}, {"alice", "b", 2*time.Second - savedFlow},
-		{"bob", "a", time.Second - savedFlow}, {"carol", "a", time.Second - savedFlow}, {"bob", "b", 2*time.Second - savedFlow},
+		{"alice", "a", time.Second}, {"alice", "b", 12 * time.Second},
+		{"bob", "a", time.Second}, {"carol", "a", time.Second}, {"bob", "b", 12 * time.Second},
 	} {
 		if got := took(step.user, step.id); got != step.want {
 			t.Errorf("%s by %s waits %v, want %v", step.user, step.id, got, step.want)
 		}
-	}
-	w.set("alice", "-", raftmeta.ProducerByteRate, 500)
-	if got := took("alice", "a"); got != 4*time.Second-savedFlow {
-		t.Errorf("after a change, what was taken is forgotten: %v", got)
 	}
 }
 
@@ -121,10 +121,10 @@ func TestRate(t *testing.T) {
 		}
 		w.now = w.now.Add(max(wait, 10*time.Millisecond))
 	}
-	if rate := total / w.now.Sub(start).Seconds(); rate < 0.95e6 || rate > 1.01e6 {
+	if rate := total / (w.now.Sub(start) + burst).Seconds(); rate < 0.95e6 || rate > 1.01e6 {
 		t.Errorf("%.0f bytes a second", rate)
 	}
-	if l.Take(raftmeta.ConsumerByteRate, math.MaxFloat64, w.now); l.Take(raftmeta.ConsumerByteRate, 1, w.now) < time.Hour {
+	if l.Take(raftmeta.ConsumerByteRate, math.MaxFloat64, w.now); l.Take(raftmeta.ConsumerByteRate, 1, w.now) < maxThrottle {
 		t.Error("a giant makes room for others")
 	}
 	if nobody := (*Limits)(nil); nobody.Take(raftmeta.ConsumerByteRate, 1e12, w.now) != 0 || nobody.AtOnce(raftmeta.ConsumerByteRate) < math.MaxInt32 {
@@ -181,17 +181,17 @@ func TestTenantsHaveLimits(t *testing.T) {
 	w := newWorld(t)
 	w.apply(&raftmeta.PutTenant{Tenant: raftmeta.Tenant{Name: "acme", Limits: map[string]int64{raftmeta.LimitProduceBytes: 1000}}})
 	took := func(user string, key raftmeta.QuotaKey) time.Duration {
-		return w.Of(Client{Tenant: "acme", User: user}, nil).Take(key, 1000, w.now)
+		return w.Of(Client{Tenant: "acme", User: user}, nil).Take(key, 11_000, w.now)
 	}
-	if a, b := took("alice", raftmeta.ProducerByteRate), took("bob", raftmeta.ProducerByteRate); a != time.Second-savedFlow || b != 2*time.Second-savedFlow {
+	if a, b := took("alice", raftmeta.ProducerByteRate), took("bob", raftmeta.ProducerByteRate); a != time.Second || b != 12*time.Second {
 		t.Errorf("alice waits %v, bob %v", a, b)
 	}
 	if got := took("alice", raftmeta.ConsumerByteRate); got != 0 {
 		t.Errorf("there is no limit of what is read, and alice waits %v", got)
 	}
 	alice := raftmeta.QuotaEntity{Tenant: "acme", User: raftmeta.QuotaName{Given: true, Name: "alice"}}
-	w.alter(alice, raftmeta.ProducerByteRate, 10)
-	if a, b := took("alice", raftmeta.ProducerByteRate), took("bob", raftmeta.ProducerByteRate); a != 100*time.Second-savedFlow || b != 4*time.Second-savedFlow {
+	w.alter(alice, raftmeta.ProducerByteRate, 200)
+	if a, b := took("alice", raftmeta.ProducerByteRate), took("bob", raftmeta.ProducerByteRate); a != 45*time.Second || b != 34*time.Second {
 		t.Errorf("with a quota alice waits %v, bob %v", a, b)
 	}
 }
@@ -238,7 +238,8 @@ func TestSmallRequestsPayInAdvance(t *testing.T) {
 		w.set("alice", "-", key, limit)
 		var limits *Limits
 		taken := 0
-		for end := w.now.Add(time.Second - savedFlow); w.now.Before(end); taken++ {
+		w.Of(Client{User: "alice"}, nil).Take(key, limit*burst.Seconds(), w.now)
+		for end := w.now.Add(time.Second); w.now.Before(end); taken++ {
 			if taken%perConnection == 0 {
 				limits = w.Of(Client{User: "alice"}, nil)
 			}
@@ -248,4 +249,97 @@ func TestSmallRequestsPayInAdvance(t *testing.T) {
 			t.Errorf("with %d requests a connection: %.4f of the limit", perConnection, part)
 		}
 	}
+}
+
+// TestWindow has one row for each property of Kafka's sliding window. Each step is a new connection.
+func TestWindow(t *testing.T) {
+	const s = time.Second
+	type step struct {
+		after      time.Duration
+		rate, take float64
+		throttle   time.Duration
+	}
+	for name, steps := range map[string][]step{
+		"a burst passes":                {{0, 1e5, 1e6, 0}},
+		"the excess is throttled":       {{0, 1e5, 3e6, 20 * s}},
+		"idle time saves only a burst":  {{0, 1e5, 1, 0}, {time.Hour, 1e5, 12e5, 2 * s}},
+		"debt ends with the window":     {{0, 1e5, 1e8, maxThrottle}, {13 * s, 1e5, 1e5, 0}},
+		"traffic does not prolong debt": {{0, 1e5, 1e8, maxThrottle}, {9 * s, 1e5, 1, maxThrottle}, {3 * s, 1e5, 1, 0}},
+		"a raised quota applies":        {{0, 10, 5e5, maxThrottle}, {0, 1e7, 100, 0}},
+		"use survives a change":         {{0, 1e5, 1e6, 0}, {0, 5e4, 5e4, 11 * s}},
+		"a lowered quota is bounded":    {{0, 1e9, 1e10, 0}, {0, 1, 1, Window + s}},
+	} {
+		for _, key := range []raftmeta.QuotaKey{raftmeta.ProducerByteRate, raftmeta.ConsumerByteRate} {
+			synctest.Test(t, func(t *testing.T) {
+				w := newWorld(t)
+				for i, step := range steps {
+					time.Sleep(step.after)
+					w.set("alice", "-", key, step.rate)
+					if got := w.Of(Client{User: "alice"}, nil).Take(key, step.take, time.Now()); got != step.throttle {
+						t.Errorf("%s, %s, step %d: throttled for %v, want %v", name, key, i, got, step.throttle)
+					}
+				}
+			})
+		}
+	}
+}
+
+func TestTenantDebtEndsOnlyByTimeOrANewLimit(t *testing.T) {
+	for name, key := range map[string]raftmeta.QuotaKey{
+		raftmeta.LimitProduceBytes: raftmeta.ProducerByteRate, raftmeta.LimitFetchBytes: raftmeta.ConsumerByteRate,
+		raftmeta.LimitRequestMS: raftmeta.RequestPercentage,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t)
+			limit := func(value int64) *Limits {
+				next := raftmeta.Tenant{Name: "acme", Limits: map[string]int64{name: value}}
+				if old, ok := w.image.Tenant("acme"); ok {
+					next.Revision = old.Revision
+				}
+				w.apply(&raftmeta.PutTenant{Tenant: next})
+				return w.Of(Client{Tenant: "acme", User: "alice"}, nil)
+			}
+			if l := limit(0); l.Take(key, 0, time.Now()) != Window || l.TenantDebt(key, time.Now()) != Window {
+				t.Errorf("%s=0 allows something", name)
+			}
+			l := limit(1000)
+			l.Take(key, 50*rate(l, key), time.Now())
+			time.Sleep(15 * time.Second)
+			if debt := l.TenantDebt(key, time.Now()); debt != 25*time.Second {
+				t.Errorf("%s: a debt of %v after the window", name, debt)
+			}
+			if debt := limit(1e6).Debt(key, time.Now()); debt != 0 {
+				t.Errorf("%s: a debt of %v under a higher limit", name, debt)
+			}
+		})
+	}
+}
+
+func TestTenantCannotLiftTheDefaultRequestQuota(t *testing.T) {
+	const key = raftmeta.RequestPercentage
+	w := newWorld(t)
+	w.apply(&raftmeta.PutTenant{Tenant: raftmeta.Tenant{Name: "acme"}})
+	w.set("", "-", key, 1)
+	w.alter(raftmeta.QuotaEntity{Tenant: "acme", User: raftmeta.QuotaName{Given: true}}, key, 1e6)
+	if got := w.Of(Client{Tenant: "acme", User: "alice"}, nil).Take(key, 100, w.now); got != maxRequestThrottle {
+		t.Errorf("alice of acme is throttled for %v", got)
+	}
+	if got := w.Of(Client{User: "alice"}, nil).Debt(key, w.now); got != 0 {
+		t.Errorf("alice of the default tenant is throttled for %v", got)
+	}
+}
+
+func TestRejectionsAreLoggedOnceAMinute(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var log bytes.Buffer
+		k := New(Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
+		for range 90 {
+			k.Rejected("acme", raftmeta.LimitConnections)
+			k.Rejected("acme", raftmeta.LimitPartitions)
+			time.Sleep(time.Second)
+		}
+		if strings.Count(log.String(), "tenant=acme limit=connections") != 2 || strings.Count(log.String(), "\n") != 4 {
+			t.Error(log.String())
+		}
+	})
 }

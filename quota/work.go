@@ -35,6 +35,14 @@ func (k *Keeper) newWork(limit string, metric prometheus.CounterOpts) *Work {
 
 // Debt is how long a tenant has to wait until more is done for it.
 func (w *Work) Debt(tenant string) time.Duration {
+	debt := w.debt(tenant)
+	if debt > 0 {
+		w.keeper.Rejected(tenant, w.name)
+	}
+	return debt
+}
+
+func (w *Work) debt(tenant string) time.Duration {
 	switch a := w.allowance(tenant); {
 	case a.part == nil:
 		return 0
@@ -72,7 +80,7 @@ func (w *Work) allowance(tenant string) (a allowance) {
 		return was
 	}
 	if limited {
-		a.part = w.keeper.partOf(&bucket{}, w.name, tenant, strconv.FormatInt(a.ms, 10))
+		a.part = w.keeper.partOf(&bucket{}, false, w.name, tenant, strconv.FormatInt(a.ms, 10))
 	}
 	w.of[tenant] = a
 	return a

@@ -33,8 +33,9 @@ const (
 	LimitStorageBytes = "storage_bytes"
 	LimitPartitions   = "partitions"
 	LimitConnections  = "connections"
-	LimitSearchMS     = "search_ms" // of work a second: 1000 is one core
-	LimitIndexMS      = "index_ms"  // the same
+	LimitSearchMS     = "search_ms"  // of work a second: 1000 is one core
+	LimitIndexMS      = "index_ms"   // the same
+	LimitRequestMS    = "request_ms" // the same, on Kafka requests
 )
 
 // tenantBatch is how many objects of a deleted tenant go with one command.

@@ -56,7 +56,12 @@ func (s *Settings) Resolved() *config.Resolved { return s.now.Load().resolved }
 
 // Topic is what a topic's partitions act on.
 func (s *Settings) Topic(t *raftmeta.Topic) *config.TopicConfig {
-	resolved := config.ResolveTopic(t.Config, s.Layers()).Topic()
+	layers := s.Layers()
+	resolved := config.ResolveTopic(t.Config, layers).Topic()
+	if t.Tenant != "" { // reserved space and deleted files do not count toward storage_bytes
+		resolved.Preallocate = false
+		resolved.FileDeleteDelay = min(resolved.FileDeleteDelay, config.ResolveTopic(nil, layers).Topic().FileDeleteDelay)
+	}
 	return &resolved
 }
 

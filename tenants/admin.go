@@ -16,7 +16,7 @@ import (
 // limits are the names of limits that have an effect.
 var limits = []string{
 	raftmeta.LimitProduceBytes, raftmeta.LimitFetchBytes, raftmeta.LimitStorageBytes, raftmeta.LimitPartitions, raftmeta.LimitConnections,
-	raftmeta.LimitSearchMS, raftmeta.LimitIndexMS,
+	raftmeta.LimitSearchMS, raftmeta.LimitIndexMS, raftmeta.LimitRequestMS,
 }
 
 // States by what people call them. Nobody asks for the last one by name: see Delete.
@@ -122,6 +122,8 @@ func (k *Keeper) put(ctx context.Context, t raftmeta.Tenant, change httpapi.Tena
 			delete(t.Limits, name)
 		case *limit < 0:
 			return refuse(http.StatusBadRequest, "limit %s is %d: want 0 or more", name, *limit)
+		case name == raftmeta.LimitRequestMS && k.image().FeatureLevel() < raftmeta.ComparisonLevel:
+			return refuse(http.StatusConflict, "older nodes ignore %s: upgrade all, then run `chronik cluster upgrade`", name)
 		default:
 			t.Limits[name] = *limit
 		}

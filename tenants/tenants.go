@@ -56,8 +56,10 @@ type Usage struct {
 // Keeper looks after tenants. Its methods may be called from any goroutine.
 type Keeper struct {
 	o      Options
-	stored atomic.Pointer[map[string]int64] // on this node, by tenant
-	others atomic.Pointer[map[string]Usage] // on all other nodes together
+	image  func() *raftmeta.Image
+	ask    func(context.Context, cluster.Method, func(broker int32, answer []byte)) // all other nodes
+	stored atomic.Pointer[map[string]int64]                                         // on this node, by tenant
+	others atomic.Pointer[map[string]Usage]                                         // on all other nodes together
 
 	mu          sync.Mutex // guards the fields below
 	connections map[string]int64
@@ -68,6 +70,7 @@ type Keeper struct {
 // New makes a Keeper, and registers its metrics.
 func New(o Options) *Keeper {
 	k := &Keeper{o: o, connections: map[string]int64{}, leaving: map[string]time.Time{}}
+	k.image, k.ask = o.Meta.Image, o.Cluster.AskOthers
 	k.stored.Store(&map[string]int64{})
 	k.others.Store(&map[string]Usage{})
 	o.Registerer.MustRegister(collector{k})
@@ -147,7 +150,7 @@ func (k *Keeper) askOthers(ctx context.Context) map[string]Usage {
 	ctx, cancel := context.WithTimeout(ctx, lookInterval)
 	defer cancel()
 	all := map[string]Usage{}
-	k.o.Cluster.AskOthers(ctx, MethodUsage, func(_ int32, answer []byte) {
+	k.ask(ctx, MethodUsage, func(_ int32, answer []byte) {
 		var theirs map[string]Usage
 		if json.Unmarshal(answer, &theirs) != nil {
 			return
@@ -164,22 +167,38 @@ func (u Usage) plus(v Usage) Usage {
 }
 
 // Enter counts a connection of a tenant until leave is called, unless the tenant has as many as it may.
+//
+// Under a limit, the connection is counted first and the other nodes are asked afterward. Of two nodes that admit
+// connections at the same time, at least one therefore sees both.
 func (k *Keeper) Enter(tenant string) (leave func(), err error) {
 	limit, limited := k.limit(tenant, raftmeta.LimitConnections)
+	here, leave := k.count(tenant)
+	if !limited {
+		return leave, nil
+	}
 	elsewhere := (*k.others.Load())[tenant].Connections
+	if here+elsewhere <= limit { // a tenant that is known to be full causes no requests
+		elsewhere = k.askOthers(context.Background())[tenant].Connections
+	}
+	if here+elsewhere > limit {
+		leave()
+		return nil, fmt.Errorf("tenant %s has %d connections, and may have %d", tenant, here+elsewhere-1, limit)
+	}
+	return leave, nil
+}
+
+// count adds a connection and returns how many the tenant has on this node.
+func (k *Keeper) count(tenant string) (here int64, leave func()) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if now := k.connections[tenant] + elsewhere; limited && now >= limit {
-		return nil, fmt.Errorf("tenant %s has %d connections, and may have %d", tenant, now, limit)
-	}
 	k.connections[tenant]++
-	return sync.OnceFunc(func() {
+	return k.connections[tenant], sync.OnceFunc(func() {
 		k.mu.Lock()
 		defer k.mu.Unlock()
 		if k.connections[tenant]--; k.connections[tenant] == 0 {
 			delete(k.connections, tenant)
 		}
-	}), nil
+	})
 }
 
 // MayStore tells why a tenant may store no more records, nil if it may.
@@ -189,13 +208,14 @@ func (k *Keeper) MayStore(tenant string) error {
 		return nil
 	}
 	if now := (*k.stored.Load())[tenant] + (*k.others.Load())[tenant].StorageBytes; now >= limit {
-		return fmt.Errorf("the topics hold %d bytes, and may hold %d: delete records or topics, or ask an operator for more", now, limit)
+		return fmt.Errorf("the tenant's topics hold %d bytes, and may hold %d: ask an operator to raise storage_bytes, or delete "+
+			"topics or all records of a partition (their space is freed by the next retention check)", now, limit)
 	}
 	return nil
 }
 
 func (k *Keeper) limit(tenant, name string) (limit int64, limited bool) {
-	if t, ok := k.o.Meta.Image().Tenant(tenant); ok {
+	if t, ok := k.image().Tenant(tenant); ok {
 		limit, limited = t.Limits[name]
 	}
 	return limit, limited

@@ -85,6 +85,9 @@ func (f *clientFlags) reach(a *app, seeds []string, opts []kgo.Opt) (*kgo.Client
 		return client, nil
 	case errors.Is(err, kerr.SaslAuthenticationFailed):
 		err = f.explainLogin(err)
+	case hungUp(err) && f.inTenant():
+		err = fmt.Errorf("%v accepts connections and closes them: %w\nThe tenant may be suspended or at its limit of "+
+			"connections; `chronik tenant list` shows that to an operator", seeds, f.explainLogin(err))
 	case hungUp(err):
 		err = fmt.Errorf("%v takes connections and closes them: %w\nThe node may be partitioned from the cluster, or at a limit of connections. Try another with --bootstrap-server, or run `chronik status`", seeds, f.explainLogin(err))
 	default:

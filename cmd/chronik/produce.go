@@ -125,6 +125,10 @@ func (c *produceCmd) explained(err error, sent *ledger) error {
 	if errors.Is(err, kerr.ClusterAuthorizationFailed) { // an idempotent producer needs the permission before it names a topic
 		err = fmt.Errorf("not authorized: producing needs the Write permission on topic %s", c.Topic)
 	}
+	if errors.Is(err, kerr.PolicyViolation) { // the client does not pass on the broker's message
+		err = fmt.Errorf("%w\nA limit is reached, such as the tenant's storage_bytes or partitions; "+
+			"the node's log names it", err)
+	}
 	return fmt.Errorf("%w\n%s", err, sent.state(c.Acks == "0"))
 }
 

@@ -1,0 +1,96 @@
+package tenants
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/chronik-stream/chronik/cluster"
+	"github.com/chronik-stream/chronik/raftmeta"
+)
+
+// threeNodes returns Keepers that know the tenant acme and can ask each other, but do not poll.
+func threeNodes(t *testing.T, limits map[string]int64) []*Keeper {
+	put := &raftmeta.PutTenant{Tenant: raftmeta.Tenant{Name: "acme", Limits: limits}}
+	img, _, err := raftmeta.Apply(raftmeta.NewImage(), 1, 1, put)
+	if err != nil {
+		t.Fatal(err)
+	}
+	nodes := make([]*Keeper, 3)
+	for i := range nodes {
+		k := &Keeper{image: func() *raftmeta.Image { return img }, connections: map[string]int64{}}
+		k.stored.Store(&map[string]int64{})
+		k.others.Store(&map[string]Usage{})
+		k.ask = func(ctx context.Context, _ cluster.Method, take func(int32, []byte)) {
+			for id, other := range nodes {
+				if answer, err := other.ServeUsage(ctx, nil); err == nil && other != k {
+					take(int32(id), answer)
+				}
+			}
+		}
+		nodes[i] = k
+	}
+	return nodes
+}
+
+func TestConnectionLimitIsForAllNodes(t *testing.T) {
+	for _, limit := range []int64{0, 1, 5, 30} {
+		nodes := threeNodes(t, map[string]int64{raftmeta.LimitConnections: limit})
+		var admitted atomic.Int64
+		connect := func(i int) {
+			if _, err := nodes[i%3].Enter("acme"); err == nil {
+				admitted.Add(1)
+			}
+		}
+		var clients sync.WaitGroup
+		for i := range 30 {
+			clients.Go(func() { connect(i) })
+		}
+		clients.Wait()
+		for i := range 30 { // simultaneous connections can reject each other, and retry
+			connect(i)
+		}
+		if admitted.Load() != limit {
+			t.Errorf("connections=%d admits %d", limit, admitted.Load())
+		}
+	}
+}
+
+func TestAClosedConnectionFreesItsPlaceOnce(t *testing.T) {
+	nodes := threeNodes(t, map[string]int64{raftmeta.LimitConnections: 1})
+	leave, err := nodes[0].Enter("acme")
+	if err != nil {
+		t.Fatal(err)
+	}
+	leave()
+	leave()
+	if _, err := nodes[1].Enter("acme"); err != nil {
+		t.Error(err)
+	}
+	if _, err := nodes[0].Enter("acme"); err == nil {
+		t.Error("a second connection is admitted")
+	}
+}
+
+func TestStorageLimit(t *testing.T) {
+	limited := map[string]int64{raftmeta.LimitStorageBytes: 100}
+	for _, c := range []struct {
+		limits          map[string]int64
+		here, elsewhere int64
+		may             bool
+	}{
+		{nil, 1 << 40, 0, true},
+		{limited, 50, 49, true},
+		{limited, 50, 50, false},
+		{limited, 0, 100, false},
+		{map[string]int64{raftmeta.LimitStorageBytes: 0}, 0, 0, false},
+	} {
+		k := threeNodes(t, c.limits)[0]
+		k.stored.Store(&map[string]int64{"acme": c.here, "other": 1 << 40})
+		k.others.Store(&map[string]Usage{"acme": {StorageBytes: c.elsewhere}})
+		if err := k.MayStore("acme"); (err == nil) != c.may {
+			t.Errorf("%+v: %v", c, err)
+		}
+	}
+}
