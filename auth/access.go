@@ -57,8 +57,24 @@ func IsFrom(host string, address netip.Addr) bool {
 	if host == AnyHost {
 		return true
 	}
-	wanted, err := netip.ParseAddr(host)
-	return err == nil && wanted.Unmap() == address.Unmap()
+	network, ok := ParseHost(host)
+	return ok && network.Contains(address.Unmap().WithZone(""))
+}
+
+// ParseHost reads the host of an ACL: an IP address, or a network in CIDR notation (KIP-1276). An IPv4-mapped one means
+// the same as its IPv4 form.
+func ParseHost(host string) (network netip.Prefix, ok bool) {
+	if address, err := netip.ParseAddr(host); err == nil {
+		return netip.PrefixFrom(address.Unmap(), address.Unmap().BitLen()), true
+	}
+	network, err := netip.ParsePrefix(host)
+	if err != nil {
+		return network, false
+	}
+	if address := network.Addr(); address.Is4In6() {
+		network = netip.PrefixFrom(address.Unmap(), network.Bits()-(128-32))
+	}
+	return network.Masked(), network.IsValid()
 }
 
 // Known tells whether there is such an operation.

@@ -273,6 +273,10 @@ func TestTheHTTPPortHasTheSameRights(t *testing.T) {
 		{"/absent/_search", "alice", "right", nil, 403},
 		{"/absent/_search", "alice", "right", []kafkaapi.Right{read}, 404},
 		{"/there/_doc/0-0", "alice", "right", nil, 403},
+		{"/th*/_search", "", "", nil, 401},
+		{"/absent*/_count", "", "", nil, 401},
+		{"/_cat/indices", "", "", nil, 401},
+		{"/absent*/_search", "alice", "right", nil, 200},
 	} {
 		n.allow(c.has...)
 		if got := ask(c.path, c.user, c.password); got != c.want {

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"encoding/base64"
 	"encoding/json"
 	"os"
 	"path/filepath"
@@ -66,6 +67,11 @@ func TestAuditLog(t *testing.T) {
 	_, key := n.web("POST", "/_security/api_key", basic("alice"), `{"name":"job"}`)
 	n.web("GET", "/_security/_authenticate", "ApiKey bm9ib2R5OnNlY3JldA==", "")
 	n.web("DELETE", "/_security/api_key", basic("alice"), `{"owner":true}`)
+	root64 := "Basic " + base64.StdEncoding.EncodeToString([]byte("root:also-right"))
+	n.askAs("POST", "/v1/tenants", root64, `{"name":"acme","limits":{"partitions":3}}`)
+	n.askAs("PATCH", "/v1/tenants/acme", root64, `{"state":"suspended","limits":{"partitions":null}}`)
+	n.askAs("DELETE", "/v1/tenants/acme", root64, "")
+	n.askAs("POST", "/orders/_chronik/rebuild", basic("alice"), "")
 	n.stop()
 
 	text, err := os.ReadFile(path)
@@ -74,11 +80,12 @@ func TestAuditLog(t *testing.T) {
 	}
 	var lines []string
 	for line := range strings.Lines(string(text)) {
-		var e struct{ Principal, Act, Resource, Outcome string }
+		var e struct{ Principal, Act, Resource, Change, Outcome string }
 		if err := json.Unmarshal([]byte(line), &e); err != nil {
 			t.Fatalf("%q: %v", line, err)
 		}
 		lines = append(lines, strings.Join([]string{e.Principal, e.Act, e.Resource, e.Outcome}, " | "))
+		lines = append(lines, e.Resource+": "+e.Change)
 	}
 	for _, want := range []string{
 		"User:ANONYMOUS | AlterUserSCRAMCredentials | user alice | ok",
@@ -98,6 +105,14 @@ func TestAuditLog(t *testing.T) {
 		"User:alice | CreateAPIKey | key " + key.ID + " of User:alice | ok",
 		"User:alice | DeleteAPIKey | key " + key.ID + " of User:alice | ok",
 		"User:(unknown) | login | apikey | failed",
+		"User:root | CreateTenant | tenant acme | ok",
+		"User:root | AlterTenant | tenant acme | ok",
+		"User:root | DeleteTenant | tenant acme | ok",
+		"User:alice | RebuildIndex | topic orders | not authorized",
+		"tenant acme: partitions=3",
+		"tenant acme: state=suspended, remove partitions",
+		"configs of broker: chronik.security=enforcing",
+		"quota of user alice, client-id default: producer_byte_rate=1000000000",
 	} {
 		if !slices.Contains(lines, want) {
 			t.Errorf("missing: %s\nin\n%s", want, strings.Join(lines, "\n"))

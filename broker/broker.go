@@ -243,7 +243,10 @@ func (b *Broker) initServices(background, requests context.Context) (err error) 
 		Config: func() config.TransactionConfig { return b.settings.Broker().Transactions },
 		Now:    b.now, Logger: b.logger, Registerer: b.options.Registry,
 	})
-	b.rights = rights.New(rights.Options{Image: b.meta.Image, Settings: b.settings, Now: b.now, Logger: b.logger, Audit: b.audit, Registerer: b.options.Registry})
+	b.rights = rights.New(rights.Options{
+		Image: b.meta.Image, Settings: b.settings, LoginRequired: b.requiresLogin(),
+		Now: b.now, Logger: b.logger, Audit: b.audit, Registerer: b.options.Registry,
+	})
 	apiKeys := keys.New(keys.Options{
 		Meta: b.meta, Login: b.webUser, Rights: b.rights, IsSuper: func(principal string) bool { return rights.SuperUsers(b.settings.Layers())[principal] },
 		Now: b.now, Audit: b.audit,
@@ -252,14 +255,14 @@ func (b *Broker) initServices(background, requests context.Context) (err error) 
 		NodeID: b.nodeID, Image: b.meta.Image, Shared: func() bool { return b.settings.Broker().QuotasShared },
 		AskOthers: func(ctx context.Context, take func(broker int32, answer []byte)) {
 			b.cluster.AskOthers(ctx, methodWants, take)
-		}, Registerer: b.options.Registry,
+		}, Logger: b.logger, Registerer: b.options.Registry,
 	})
 	b.searching, err = searching.New(requests, searching.Options{
 		NodeID: b.nodeID, Version: b.options.Version, Dir: filepath.Join(b.options.DataDir, "index"), MaxOpen: b.files.chunks,
 		Budget: b.budget,
 		Epoch:  b.brokerEpoch.Load, Meta: b.meta, Settings: b.settings, Host: b.host, Ready: b.health.Ready, Call: b.callSearch, Tasks: &b.tasks,
 		Isolated: b.cluster.Isolated, Who: b.webCaller, Account: apiKeys.Account, Rights: b.rights, Searching: b.quotas.Searching, Indexing: b.quotas.Indexing,
-		Now: b.now, Logger: b.logger, Registerer: b.options.Registry,
+		Now: b.now, Logger: b.logger, Audit: b.audit, Registerer: b.options.Registry,
 	})
 	if err != nil {
 		return fmt.Errorf("open the search indexes: %w", err)

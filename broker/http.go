@@ -45,13 +45,13 @@ func (b *Broker) startHTTP() (stop func() error) {
 
 // newWeb makes what answers HTTP. What is behind it is there once the node is ready.
 func (b *Broker) newWeb() http.Handler {
-	return httpapi.New(httpapi.Options{
+	return withCallerSlot(httpapi.New(httpapi.Options{
 		Health: &b.health, Metrics: withTotals(b.options.Registry), Admit: b.admitWeb, Bundle: b.bundleOfAll,
 		Memory:  b.budget.Memory,
 		Source:  func(tenant string) httpapi.Source { return b.status.In(tenant) },
-		Tenants: func() httpapi.Tenants { return b.tenants },
+		Tenants: func() httpapi.Tenants { return auditedTenants{b.tenants, b.audit} },
 		Search:  http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { b.searching.ServeHTTP(w, r) }),
-	})
+	}))
 }
 
 // localRequest marks the context of HTTP requests that came by the local socket.

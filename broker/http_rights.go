@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"slices"
 	"strings"
 	"time"
 
@@ -21,14 +22,24 @@ import (
 
 // webCaller is who sends a request to the HTTP port: a user with a password, a token or an API key, or nobody in particular. Credentials count only
 // where rights do: programs send some to nodes that never asked for any.
-func (b *Broker) webCaller(r *http.Request) (rights.Caller, error) {
+func (b *Broker) webCaller(r *http.Request) (rights.Caller, error) { return b.callerOf(r, false) }
+
+// requiresLogin reports whether a Kafka port of this node is closed to anonymous clients by configuration.
+func (b *Broker) requiresLogin() bool {
+	return slices.ContainsFunc(b.ports, func(p *clientPort) bool {
+		return p.security.KafkaAuth == "required" || p.security.ClientCert == "required"
+	})
+}
+
+// callerOf is webCaller. With strict, credentials count in every ACL mode.
+func (b *Broker) callerOf(r *http.Request, strict bool) (rights.Caller, error) {
 	if r.Context().Value(localRequest{}) != nil {
 		return b.localCaller(r)
 	}
 	nobody := rights.Caller{Principal: rights.Anonymous, Address: addressOf(r)}
 	mode := b.settings.Broker().Security
-	ofTenant := b.isOfTenant(r) || b.showsScopedKey(r) // where rights always count
-	if mode == config.SecurityOpen && !ofTenant || r.Header.Get("Authorization") == "" {
+	strict = strict || b.isOfTenant(r) || b.showsScopedKey(r) // where rights always count
+	if mode == config.SecurityOpen && !strict || r.Header.Get("Authorization") == "" {
 		return nobody, nil
 	}
 	login, wait, err := b.webLogin(r)
@@ -36,7 +47,7 @@ func (b *Broker) webCaller(r *http.Request) (rights.Caller, error) {
 	case err == nil:
 		httpconn.SetTenant(r, login.Tenant)
 		return login.Caller, nil
-	case mode == config.SecurityEnforcing || ofTenant:
+	case mode == config.SecurityEnforcing || strict:
 		return nobody, refuseLogin(r.Context(), wait, err)
 	}
 	return nobody, nil
@@ -119,18 +130,22 @@ func (b *Broker) admitWeb(r *http.Request, of httpapi.Scope) (tenant string, sta
 	if !b.isOpen() {
 		return "", 0, ""
 	}
-	who, err := b.webCaller(r)
+	who, err := b.callerOf(r, of == httpapi.OfTenants && b.requiresLogin())
+	if slot, ok := r.Context().Value(callerKey{}).(*rights.Caller); ok {
+		*slot = who
+	}
 	may := b.rights.Of(who)
+	reads := r.Method == http.MethodGet || r.Method == http.MethodHead
 	switch {
 	case err != nil:
 		return "", httpapi.LoginStatus(err), err.Error()
-	case who.Scope.Limited() && (of == httpapi.OfTenants || r.Method != http.MethodGet && r.Method != http.MethodHead):
+	case who.Scope.Limited() && (of == httpapi.OfTenants || !reads):
 		return "", http.StatusForbidden, "an API key with a scope cannot use this route"
 	case !who.Scope.Monitors():
 		return "", http.StatusForbidden, "the scope of this API key does not include monitoring"
 	case of != httpapi.OfTenant && who.Tenant != "":
 		return "", http.StatusForbidden, "tenants cannot access cluster-wide information"
-	case of == httpapi.OfTenants && may.Super():
+	case of == httpapi.OfTenants && (reads && may.MayAsSuper() || !reads && may.MayManageTenants()):
 		return "", 0, ""
 	case of != httpapi.OfTenants && may.May(auth.Describe, auth.Cluster, auth.TheCluster):
 		return who.Tenant, 0, ""

@@ -42,6 +42,9 @@ func (s *Searcher) resolve(who Principal, patterns []string, options dsl.Options
 	return slices.DeleteFunc(slices.Clone(all), func(t *Topic) bool { return !chosen[t] }), nil
 }
 
+// anonymous is the name of a Principal that has not authenticated.
+const anonymous = "User:ANONYMOUS"
+
 // named is what one name or pattern stands for.
 func (s *Searcher) named(who Principal, all []*Topic, pattern string, options dsl.Options) (named []*Topic, err error) {
 	if pattern == "_all" {
@@ -62,6 +65,10 @@ func (s *Searcher) named(who Principal, all []*Topic, pattern string, options ds
 		if schema.Matches(pattern, t.Name) && s.o.Cluster.MayRead(who, t.Name) {
 			named = append(named, t)
 		}
+	}
+	// A forgotten password must not look like missing data. The ACLs decide, so the response does not reveal topics.
+	if len(named) == 0 && who.Name == anonymous && !s.o.Cluster.MayRead(who, pattern) {
+		return nil, refusef(Forbidden, "%s may not read topics [%s]", who.Name, pattern)
 	}
 	if len(named) == 0 && options.ForbidNoIndices {
 		return nil, refusef(IndexNotFound, "no such index [%s]", pattern)

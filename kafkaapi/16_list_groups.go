@@ -12,7 +12,7 @@ import (
 func (a *API) listGroups(r *wire.Request) {
 	req := r.Body.(*kmsg.ListGroupsRequest)
 	resp, who := kmsg.NewListGroupsResponse(), a.caller(r)
-	all := who.Sees(auth.Cluster, auth.TheCluster)
+	all := who.Has(auth.Describe, auth.Cluster, auth.TheCluster)
 	resp.Groups = []kmsg.ListGroupsResponseGroup{}
 	for _, l := range a.groups.List(r.Session.Tenant, groups.ListFilter{States: req.StatesFilter, Types: req.TypesFilter}) {
 		if !all && !who.Sees(auth.Group, l.Group) {

@@ -78,7 +78,12 @@ func (a *API) deleteTopic(ctx context.Context, who caller, count func(partitions
 	ref := topicRef{name: deref(rt.Topic), id: uuid.ID(rt.TopicID)}
 	err := a.retryPlan(ctx, func() (err error) {
 		img := a.meta.Image()
-		if topic, err = a.resolve(img, who, auth.Delete, ref); err != nil {
+		if who.Has(auth.Delete, auth.Cluster, auth.TheCluster) { // it covers all topics, as in Kafka
+			topic, err = a.find(img, who.tenant, ref)
+		} else {
+			topic, err = a.resolve(img, who, auth.Delete, ref)
+		}
+		if err != nil {
 			if _, missing := a.find(img, who.tenant, ref); missing != nil && who.Has(auth.Describe, auth.Topic, ref.name) {
 				return missing // who may know of a topic may know that there is none
 			}

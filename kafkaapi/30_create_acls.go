@@ -9,7 +9,7 @@ import (
 	"github.com/chronik-stream/chronik/wire"
 )
 
-// CreateAcls (30), v0-v3. KIP-140, 290. Those of a request that are good are made together.
+// CreateAcls (30), v0-v3. KIP-140, 290, 1276. Those of a request that are good are made together.
 func (a *API) createACLs(r *wire.Request) {
 	req := r.Body.(*kmsg.CreateACLsRequest)
 	resp := kmsg.NewCreateACLsResponse()
@@ -20,7 +20,7 @@ func (a *API) createACLs(r *wire.Request) {
 			Tenant: r.Session.Tenant, Principal: c.Principal, Host: c.Host, Resource: byte(c.ResourceType), Pattern: byte(c.ResourcePatternType),
 			Name: c.ResourceName, Operation: byte(c.Operation), Permission: byte(c.PermissionType),
 		}
-		if errs[i] = checkACL(&acl); errs[i] == nil {
+		if errs[i] = checkACL(&acl, a.meta.Image().FeatureLevel()); errs[i] == nil {
 			add = append(add, acl)
 		}
 	}

@@ -58,7 +58,7 @@ func (a *API) mayHaveToken(r *wire.Request, owner string, renewers []kmsg.Create
 		return refuse(kerr.DelegationTokenAuthorizationFailed, "the caller is not a user that can authenticate: name the token's owner")
 	case owner == r.Session.Principal:
 		return nil
-	case a.isSuperUser(who.tenant, name) && !who.Super(), !who.May(auth.CreateTokens, auth.User, owner):
+	case a.isSuperUser(who.tenant, name) && !who.MayAsSuper(), !who.May(auth.CreateTokens, auth.User, owner):
 		return refuse(kerr.DelegationTokenAuthorizationFailed, "this needs the CREATE_TOKENS permission on the user")
 	}
 	return nil

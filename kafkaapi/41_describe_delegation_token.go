@@ -28,7 +28,8 @@ func (a *API) describeDelegationToken(r *wire.Request) {
 		if token.Key || !wanted || token.Expired(now) {
 			continue
 		}
-		if controls(token, r.Session.Principal) || who.Super() || who.Sees(auth.DelegationToken, token.ID) || who.Has(auth.DescribeTokens, auth.User, token.Owner) {
+		if controls(token, r.Session.Principal) || who.Has(auth.DescribeTokens, auth.User, token.Owner) ||
+			who.Sees(auth.DelegationToken, token.ID) {
 			resp.TokenDetails = append(resp.TokenDetails, describedToken(token))
 		}
 	}

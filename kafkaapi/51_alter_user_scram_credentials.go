@@ -29,8 +29,11 @@ func (a *API) alterUserScramCredentials(r *wire.Request) {
 	var work errgroup.Group
 	work.SetLimit(concurrentProposals)
 	for _, change := range changes {
-		if change.err == nil && !who.Super() && a.isSuperUser(who.tenant, change.command.Name) {
+		if change.err == nil && a.isSuperUser(who.tenant, change.command.Name) && !who.MayAsSuper() {
 			change.fail(kerr.ClusterAuthorizationFailed, "only a super user may change a super user's password")
+		}
+		if change.err == nil && deletesUser(a.meta.Image(), &change.command) {
+			change.err = a.demote(ctx, r, "User:"+change.command.Name) // first, so that a failure leaves no privilege
 		}
 		if change.err != nil {
 			continue

@@ -1,6 +1,9 @@
 package kafkaapi
 
 import (
+	"fmt"
+	"strings"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -29,31 +32,45 @@ var (
 	errClusterForbidden = refuse(kerr.ClusterAuthorizationFailed, "not authorized for this operation on the cluster")
 )
 
+// denial is one of these errors with the permission that is missing. It does not name the resource, which the caller
+// may know only by its id.
+type denial struct {
+	err     error
+	missing Right
+}
+
+func (d *denial) Unwrap() error { return d.err }
+
+func (d *denial) Error() string {
+	resource := strings.ToLower(strings.ReplaceAll(d.missing.Kind.String(), "_", " "))
+	return fmt.Sprintf("not authorized: this needs the %s permission on the %s", d.missing.Operation, resource)
+}
+
 // resolve finds the topic of a request if the caller may do o to it.
 func (a *API) resolve(img *raftmeta.Image, who caller, o auth.Operation, ref topicRef) (*raftmeta.Topic, error) {
 	if ref.byID || !ref.id.IsZero() {
 		topic, err := a.find(img, who.tenant, ref)
 		if err == nil && !who.May(o, auth.Topic, topic.Name) {
-			return nil, errTopicForbidden
+			return nil, &denial{errTopicForbidden, Right{o, auth.Topic}}
 		}
 		return topic, err
 	}
 	if !who.May(o, auth.Topic, ref.name) {
-		return nil, errTopicForbidden
+		return nil, &denial{errTopicForbidden, Right{o, auth.Topic}}
 	}
 	return a.find(img, who.tenant, ref)
 }
 
 func (c caller) onGroup(o auth.Operation, name string) error {
 	if !c.May(o, auth.Group, name) {
-		return errGroupForbidden
+		return &denial{errGroupForbidden, Right{o, auth.Group}}
 	}
 	return nil
 }
 
 func (c caller) onCluster(o auth.Operation) error {
 	if !c.May(o, auth.Cluster, auth.TheCluster) {
-		return errClusterForbidden
+		return &denial{errClusterForbidden, Right{o, auth.Cluster}}
 	}
 	return nil
 }
@@ -63,7 +80,7 @@ func (c caller) mayCreate(topic string) error {
 	if c.Has(auth.Create, auth.Cluster, auth.TheCluster) || c.May(auth.Create, auth.Topic, topic) {
 		return nil
 	}
-	return errTopicForbidden
+	return &denial{errTopicForbidden, Right{auth.Create, auth.Topic}}
 }
 
 // onConfigs judges who wants to see or alter configs of a resource. The topic among them is judged when it is resolved.

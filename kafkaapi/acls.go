@@ -3,7 +3,6 @@ package kafkaapi
 import (
 	"fmt"
 	"iter"
-	"net/netip"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -15,12 +14,12 @@ import (
 )
 
 // checkACL refuses what would never match, or never mean anything.
-func checkACL(a *raftmeta.ACL) error {
+func checkACL(a *raftmeta.ACL, level uint16) error {
 	kind, name, typed := auth.Kind(a.Resource), "", false
 	if _, name, typed = strings.Cut(a.Principal, ":"); !typed || name == "" {
 		return refuse(kerr.InvalidRequest, fmt.Sprintf("invalid principal %q: want User:NAME", a.Principal))
 	}
-	_, hostErr := netip.ParseAddr(a.Host)
+	_, isHost := auth.ParseHost(a.Host)
 	_, means := rights.RuleOf(a)
 	switch {
 	case strings.ContainsRune(a.Principal, 0):
@@ -31,8 +30,11 @@ func checkACL(a *raftmeta.ACL) error {
 		return refuse(kerr.InvalidRequest, "the resource has no name; * stands for all")
 	case kind == auth.Cluster && a.Name != auth.TheCluster:
 		return refuse(kerr.InvalidRequest, fmt.Sprintf("the cluster is called %s, not %q", auth.TheCluster, a.Name))
-	case a.Host != auth.AnyHost && hostErr != nil:
-		return refuse(kerr.InvalidRequest, fmt.Sprintf("%q is not an IP address; host names are not resolved", a.Host))
+	case a.Host != auth.AnyHost && !isHost:
+		return refuse(kerr.InvalidRequest,
+			fmt.Sprintf("%q is not an IP address or CIDR network; host names are not resolved", a.Host))
+	case strings.Contains(a.Host, "/") && level < raftmeta.ComparisonLevel: // an older node would ignore a DENY
+		return needsUpgrade("ACLs for networks")
 	}
 	return nil
 }

@@ -27,8 +27,11 @@ func (a *API) watch(api wire.API) wire.API {
 	handle := api.Handle
 	api.Handle = func(r *wire.Request) {
 		r.OnReply(func(resp kmsg.Response) {
+			requested, dryRun := requestedBy(r.Body)
 			for _, c := range changesOf(r.Body, resp) {
-				a.note(r, kmsg.NameForKey(r.Key), c.resource, outcome(c.code))
+				e := entryOf(r, kmsg.NameForKey(r.Key), c.resource, outcome(c.code))
+				e.Change, e.DryRun = strings.Join(requested[c.resource], ", "), dryRun
+				a.audit.Note(e)
 			}
 		})
 		handle(r)
@@ -37,11 +40,15 @@ func (a *API) watch(api wire.API) wire.API {
 }
 
 func (a *API) note(r *wire.Request, act, resource, outcome string) {
+	a.audit.Note(entryOf(r, act, resource, outcome))
+}
+
+func entryOf(r *wire.Request, act, resource, outcome string) audit.Entry {
 	s := r.Session
-	a.audit.Note(audit.Entry{
+	return audit.Entry{
 		Tenant: s.Tenant, Principal: cmp.Or(s.Principal, rights.Anonymous), Address: addressOf(s.RemoteAddr), Client: r.ClientID,
 		Act: act, Resource: resource, Outcome: outcome,
-	})
+	}
 }
 
 func outcome(code int16) string {

@@ -70,8 +70,11 @@ func (a *API) admit(c rights.Caller, id identity) error {
 		return nil
 	}
 	t, ok := a.meta.Image().Tenant(c.Tenant)
+	home := rights.Caller{Principal: "User:" + id.user, Address: c.Address}
 	switch {
-	case !ok, id.operates && !a.rights.Of(c).Super(), !id.operates && t.State == raftmeta.TenantDeleting:
+	case !ok, id.operates && id.user != localUser && !a.rights.Of(home).MayAsSuper():
+		return auth.ErrFailed
+	case id.operates && !a.rights.Of(c).Super(), !id.operates && t.State == raftmeta.TenantDeleting:
 		return auth.ErrFailed
 	case t.State != raftmeta.TenantActive && !id.operates:
 		return errSuspended
@@ -85,10 +88,12 @@ func (a *API) enter(r *wire.Request, tenant string) error {
 		return nil
 	}
 	leave, err := a.tenants.Enter(tenant)
-	if err == nil {
-		context.AfterFunc(r.Context(), leave)
+	if err != nil {
+		a.quotas.Rejected(tenant, raftmeta.LimitConnections)
+		return err
 	}
-	return err
+	context.AfterFunc(r.Context(), leave)
+	return nil
 }
 
 // checkTenant tells why a connection must end, because of what has become of its tenant.
@@ -106,6 +111,7 @@ func (a *API) checkTenant(s *wire.Session) error {
 // checkStorage refuses records beyond what a tenant may store.
 func (a *API) checkStorage(tenant string) error {
 	if err := a.tenants.MayStore(tenant); err != nil {
+		a.quotas.Rejected(tenant, raftmeta.LimitStorageBytes)
 		return refuse(kerr.PolicyViolation, err.Error())
 	}
 	return nil
@@ -147,7 +153,7 @@ func isLocal(s *wire.Session) bool { return s.Principal == rights.Local }
 // findAnywhere finds a topic for the APIs about the whole cluster, which are not served in tenants: super users name one of a tenant as
 // acme/orders. No topic has such a name.
 func (a *API) findAnywhere(img *raftmeta.Image, who caller, name string) (*raftmeta.Topic, error) {
-	if tenant, topic, ok := strings.Cut(name, "/"); ok && tenant != "" && who.Super() {
+	if tenant, topic, ok := strings.Cut(name, "/"); ok && tenant != "" && who.MayAsSuper() {
 		return a.find(img, tenant, topicRef{name: topic})
 	}
 	return a.find(img, who.tenant, topicRef{name: name})

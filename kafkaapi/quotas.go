@@ -103,7 +103,7 @@ func (a *API) chargeProduce(r *wire.Request) error {
 const backlogSlack = time.Second
 
 // errTenantRate has the one code that all producers retry.
-var errTenantRate = refuse(kerr.RequestTimedOut, "the tenant exceeds its limit produce_bytes; the records were not written")
+var errTenantRate = refuse(kerr.RequestTimedOut, "the tenant exceeds its limit produce_bytes; nothing was written")
 
 // checkPartitions returns the error that creating more partitions in a tenant would have. It is for dry runs.
 func (a *API) checkPartitions(tenant string, more int) error {

@@ -20,7 +20,7 @@ var (
 
 func (c caller) onTxn(o auth.Operation, id string) error {
 	if !c.May(o, auth.TransactionalID, id) {
-		return errTxnForbidden
+		return &denial{errTxnForbidden, Right{o, auth.TransactionalID}}
 	}
 	return nil
 }

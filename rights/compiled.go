@@ -32,10 +32,10 @@ type tenantRules struct {
 	principals map[string]*principalRules // only those that have ACLs
 }
 
-// principalRules are the ACLs of one principal, by the address that they are for.
+// principalRules are the ACLs of one principal, by the network that they are for.
 type principalRules struct {
 	anyHost *auth.Access
-	byHost  map[netip.Addr]*auth.Access
+	byHost  map[netip.Prefix]*auth.Access
 }
 
 // cached is what the Judge knows of a caller.
@@ -53,7 +53,7 @@ func (j *Judge) lookup(c Caller, now basis) *cached {
 		return known
 	}
 	t, acls := j.rulesOf(c.Tenant)
-	known = &cached{t.basis, t.accessOf(c, acls, j.o.Settings.Broker())}
+	known = &cached{t.basis, t.accessOf(c, acls, j.o.Settings.Broker(), j.o.LoginRequired)}
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if len(j.callers) >= maxCallers {
@@ -91,13 +91,13 @@ func (j *Judge) rulesOf(tenant string) (*tenantRules, raftmeta.ACLs) {
 }
 
 // accessOf returns what a caller may do; nil is everything.
-func (t *tenantRules) accessOf(c Caller, acls raftmeta.ACLs, settings *config.BrokerConfig) *auth.Access {
+func (t *tenantRules) accessOf(c Caller, acls raftmeta.ACLs, settings *config.BrokerConfig, loginRequired bool) *auth.Access {
 	operator, operates := strings.CutPrefix(c.Principal, operating)
 	switch {
 	case c.Principal == Local || c.Tenant == "" && t.super[c.Principal]:
 		return nil
 	case c.Tenant != "" && operates:
-		if t.super["User:"+operator] || settings.Security != config.SecurityEnforcing {
+		if t.super["User:"+operator] || settings.Security != config.SecurityEnforcing && !loginRequired {
 			return nil
 		}
 		return auth.Combine(nil, nil) // not what the tenant allows all its users, either
@@ -110,10 +110,15 @@ func (t *tenantRules) accessOf(c Caller, acls raftmeta.ACLs, settings *config.Br
 	var parts []*auth.Access
 	for _, principal := range []string{c.Principal, Everybody} {
 		if p := t.principalLocked(acls, c.Tenant, principal); p != nil {
-			parts = append(parts, p.anyHost, p.byHost[c.Address.Unmap()])
+			parts = append(parts, p.anyHost)
+			for network, access := range p.byHost {
+				if network.Contains(c.Address.Unmap().WithZone("")) {
+					parts = append(parts, access)
+				}
+			}
 		}
 	}
-	access := auth.Combine(slices.DeleteFunc(parts, func(a *auth.Access) bool { return a == nil }), t.ruled)
+	access := auth.Combine(parts, t.ruled)
 	if c.Tenant != "" && access.May(auth.All, auth.Cluster, auth.TheCluster) {
 		return nil
 	}
@@ -126,18 +131,18 @@ func (t *tenantRules) principalLocked(acls raftmeta.ACLs, tenant, principal stri
 		return p
 	}
 	var anyHost []*raftmeta.ACL
-	byHost := map[netip.Addr][]*raftmeta.ACL{}
+	byHost := map[netip.Prefix][]*raftmeta.ACL{}
 	for a := range acls.About(tenant, principal) {
 		if a.Host == auth.AnyHost {
 			anyHost = append(anyHost, a)
-		} else if host, err := netip.ParseAddr(a.Host); err == nil {
-			byHost[host.Unmap()] = append(byHost[host.Unmap()], a)
+		} else if network, ok := auth.ParseHost(a.Host); ok {
+			byHost[network] = append(byHost[network], a)
 		}
 	}
 	if len(anyHost)+len(byHost) == 0 {
 		return nil
 	}
-	p := &principalRules{auth.Compile(rules(slices.Values(anyHost)), nil), map[netip.Addr]*auth.Access{}}
+	p := &principalRules{auth.Compile(rules(slices.Values(anyHost)), nil), map[netip.Prefix]*auth.Access{}}
 	for host, list := range byHost {
 		p.byHost[host] = auth.Compile(rules(slices.Values(list)), nil)
 	}

@@ -61,6 +61,8 @@ type Options struct {
 	Logger     *slog.Logger
 	Audit      *audit.Log
 	Registerer prometheus.Registerer
+	// LoginRequired says that the node requires authentication. Then tenants are isolated in every ACL mode.
+	LoginRequired bool
 }
 
 // Judge tells what callers may do. Its methods may be called from any goroutine.
@@ -106,11 +108,14 @@ func (j *Judge) Recall(c Caller, m *Memo) Rights {
 	switch {
 	case c.Tenant != "":
 		mode = config.SecurityEnforcing
-	case mode == config.SecurityOpen:
+	case mode == config.SecurityOpen && !j.o.LoginRequired:
 		return Rights{}
 	}
 	if c.Principal == "" {
 		c.Principal = Anonymous
+	}
+	if mode == config.SecurityOpen {
+		return Rights{judge: j, caller: c} // for MayAsSuper
 	}
 	return Rights{judge: j, caller: c, access: j.recall(&c, m), observing: mode == config.SecurityObserving}
 }
@@ -171,6 +176,43 @@ type Rights struct {
 // Super tells whether nothing is refused, whatever it is: to a super user, and to anybody while the cluster does not enforce ACLs.
 func (r Rights) Super() bool { return r.observing || r.access == nil }
 
+// MayAsSuper reports whether the caller may do what is reserved for super users, and notes it if not.
+//
+// While ACLs are not enforced, every caller may. The exception is a node that requires authentication and has tenants:
+// a caller that could make itself a super user, or take the password of one, could enter any of them.
+func (r Rights) MayAsSuper() bool {
+	strict := false
+	if r.judge != nil && r.judge.o.LoginRequired {
+		for range r.judge.o.Image().Tenants() {
+			strict = true
+			break
+		}
+	}
+	return r.asSuper(strict)
+}
+
+// MayManageTenants is MayAsSuper for changes of tenants, including the creation of the first.
+func (r Rights) MayManageTenants() bool {
+	return r.caller.Tenant == "" && r.asSuper(r.judge != nil && r.judge.o.LoginRequired)
+}
+
+func (r Rights) asSuper(strict bool) bool {
+	super := r.access == nil
+	if strict {
+		super = r.judge.recall(&r.caller, nil) == nil // in open mode, r has no access
+	}
+	if super {
+		return true
+	}
+	allowed, text := r.observing && !strict, "refused: only super users may do this"
+	if allowed {
+		text = "done, but only super users may do this once chronik.security is enforcing"
+	}
+	r.judge.count(allowed)
+	r.judge.report(refusal{r.caller, auth.All, auth.Cluster, auth.TheCluster}, text)
+	return allowed
+}
+
 // Has tells whether an operation is allowed. What is not, is no refusal yet.
 func (r Rights) Has(o auth.Operation, kind auth.Kind, name string) bool {
 	return r.access.May(o, kind, name)
@@ -188,9 +230,17 @@ func (r Rights) May(o auth.Operation, kind auth.Kind, name string) bool {
 	return r.observing
 }
 
-// Sees tells whether a list may show a resource.
+// Sees tells whether a list may show a resource. While observing, it reports lists that would be shorter: once a minute
+// for each caller and kind, because one line for each resource would crowd out all other lines.
 func (r Rights) Sees(kind auth.Kind, name string) bool {
-	return r.observing || r.Has(auth.Describe, kind, name)
+	if r.Has(auth.Describe, kind, name) {
+		return true
+	}
+	const text = "listed, but the list will lack entries once chronik.security is enforcing"
+	if r.observing && kind != auth.Cluster && r.judge.report(refusal{r.caller, auth.Describe, kind, auth.AnyName}, text) {
+		r.judge.count(true)
+	}
+	return r.observing
 }
 
 // Operations has a bit for each operation of valid that may be carried out on a resource.
@@ -203,19 +253,35 @@ func (r Rights) Operations(kind auth.Kind, name string, valid int32) int32 {
 
 // refuse counts a refusal, and logs the first of each kind in a minute.
 func (j *Judge) refuse(r Rights, o auth.Operation, kind auth.Kind, name string) {
-	mode, text := config.SecurityEnforcing, "refused: there is no ACL that allows it, or one that denies it"
+	text := "refused: there is no ACL that allows it, or one that denies it"
 	if r.observing {
-		mode, text = config.SecurityObserving, "done, but to be refused once chronik.security is enforcing"
+		text = "done, but to be refused once chronik.security is enforcing"
+	}
+	j.count(r.observing)
+	j.report(refusal{r.caller, o, kind, strings.Clone(name[:min(len(name), maxSaidName)])}, text)
+}
+
+func (j *Judge) count(observed bool) {
+	mode := config.SecurityEnforcing
+	if observed {
+		mode = config.SecurityObserving
 	}
 	j.refused.WithLabelValues(mode).Inc()
-	name = strings.Clone(name[:min(len(name), maxSaidName)])
-	if j.said.first(refusal{r.caller, o, kind, name}, j.o.Now()) {
-		j.o.Audit.Note(audit.Entry{
-			Tenant: r.caller.Tenant, Principal: r.caller.Principal, Address: r.caller.Address,
-			Act: strings.ToLower(o.String()), Resource: strings.ToLower(kind.String()) + " " + name, Outcome: text,
-		})
-		j.o.Logger.Warn(text, "tenant", r.caller.Tenant, "principal", r.caller.Principal, "address", r.caller.Address, "operation", o, "resource", kind, "name", name)
+}
+
+// report writes a refusal to both logs, unless it did so in the last minute.
+func (j *Judge) report(r refusal, text string) (written bool) {
+	if !j.said.first(r, j.o.Now()) {
+		return false
 	}
+	c := r.caller
+	j.o.Audit.Note(audit.Entry{
+		Tenant: c.Tenant, Principal: c.Principal, Address: c.Address, Outcome: text,
+		Act: strings.ToLower(r.operation.String()), Resource: strings.ToLower(r.kind.String()) + " " + r.name,
+	})
+	j.o.Logger.Warn(text, "tenant", c.Tenant, "principal", c.Principal, "address", c.Address,
+		"operation", r.operation, "resource", r.kind, "name", r.name)
+	return true
 }
 
 type refusal struct {

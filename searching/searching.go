@@ -18,6 +18,7 @@ import (
 	"github.com/chronik-stream/chronik/httpapi/search"
 	"github.com/chronik-stream/chronik/index"
 	"github.com/chronik-stream/chronik/index/follow"
+	"github.com/chronik-stream/chronik/internal/audit"
 	"github.com/chronik-stream/chronik/internal/budget"
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/tasks"
@@ -45,6 +46,7 @@ type Options struct {
 	Who      func(*http.Request) (rights.Caller, error)                             // an error is a wrong password
 	Account  func(*http.Request) (search.Account, error)                            // an error is no login, or a wrong one
 	Rights   *rights.Judge
+	Audit    *audit.Log // nil if there is none
 
 	Searching, Indexing follow.Allowance // of tenants
 
@@ -96,7 +98,8 @@ func New(life context.Context, o Options) (*Node, error) {
 		Now:      o.Now, Logger: o.Logger, Registerer: o.Registerer,
 	})
 	n.api = search.New(search.Options{
-		Searcher: n.searcher, Ready: o.Ready, Who: n.who, Account: o.Account, Identity: n.identity, Budget: o.Budget,
+		Searcher: auditedSearcher{n.searcher, o.Rights, o.Audit},
+		Ready:    o.Ready, Who: n.who, Account: o.Account, Identity: n.identity, Budget: o.Budget,
 		Settings: func() search.Settings { return n.settings.now().api },
 		Now:      o.Now, Logger: o.Logger, Registerer: o.Registerer,
 	})

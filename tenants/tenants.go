@@ -208,8 +208,8 @@ func (k *Keeper) MayStore(tenant string) error {
 		return nil
 	}
 	if now := (*k.stored.Load())[tenant] + (*k.others.Load())[tenant].StorageBytes; now >= limit {
-		return fmt.Errorf("the tenant's topics hold %d bytes, and may hold %d: ask an operator to raise storage_bytes, or delete "+
-			"topics or all records of a partition (their space is freed by the next retention check)", now, limit)
+		return fmt.Errorf("the tenant's topics hold %d bytes, and may hold %d: ask an operator to raise storage_bytes, "+
+			"or delete topics or all records of a partition (their space is freed by the next retention check)", now, limit)
 	}
 	return nil
 }

@@ -85,7 +85,7 @@ type aclCreateCmd struct {
 	Principal  string   `arg:"" name:"user" complete:"user" help:"User name; * matches all users."`
 	Operations []string `arg:"" name:"operation" help:"Operations: read, write, create, delete, alter, describe, describe_configs, alter_configs, idempotent_write, all."`
 	Deny       bool     `help:"Deny instead of allow. A denial overrides any other ACL." env:"-"`
-	Host       string   `default:"*" help:"Apply only to clients with this IP address." placeholder:"ADDRESS" env:"-"`
+	Host       string   `default:"*" help:"Apply only to clients with this IP address, or in this network: 10.0.0.0/8." placeholder:"ADDRESS" env:"-"`
 }
 
 func (c *aclCreateCmd) Run(a *app) error {

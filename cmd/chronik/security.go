@@ -1,13 +1,17 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/chronik-stream/chronik/auth"
 	"github.com/chronik-stream/chronik/internal/config"
 )
 
@@ -50,16 +54,15 @@ func (f *clientFlags) secure(a *app, mode string) error {
 type securityShowCmd struct{ clientFlags }
 
 func (c *securityShowCmd) Run(a *app) error {
-	return c.admin(a, func(ctx context.Context, adm *kadm.Client) error {
-		found, err := forAll(ctx, adm)
+	return c.inTime(a, func(ctx context.Context, client *kgo.Client) error {
+		show := clusterSecurity
+		if c.inTenant() {
+			show = tenantSecurity
+		}
+		mode, super, err := show(ctx, client)
 		if err != nil {
 			return err
 		}
-		mode := found[config.Security]
-		if mode == "" {
-			mode = config.SecurityOpen
-		}
-		super := config.Principals(found[config.SuperUsers])
 		if a.json {
 			return a.printJSON(map[string]any{"security": mode, "super_users": super})
 		}
@@ -69,16 +72,76 @@ func (c *securityShowCmd) Run(a *app) error {
 	})
 }
 
-func addSuperUser(ctx context.Context, adm *kadm.Client, principal string) error {
-	found, err := forAll(ctx, adm)
+// clusterSecurity returns the ACL mode and the super users of the default tenant.
+func clusterSecurity(ctx context.Context, client *kgo.Client) (mode string, super []string, err error) {
+	adm := kadm.NewClient(client)
+	dynamic, err := forAll(ctx, adm)
 	if err != nil {
-		return err
+		return "", nil, err
 	}
-	super := config.Principals(found[config.SuperUsers])
-	if slices.Contains(super, principal) {
-		return nil
+	static, err := startupConfigs(ctx, adm)
+	if err != nil {
+		return "", nil, err
 	}
-	return setForAll(ctx, adm, config.SuperUsers, strings.Join(append(super, principal), ";"))
+	super = config.Principals(dynamic[config.SuperUsers])
+	for _, principal := range config.Principals(static[config.SuperUsers]) {
+		if !slices.Contains(super, principal) {
+			super = append(super, principal)
+		}
+	}
+	return cmp.Or(dynamic[config.Security], static[config.Security], config.SecurityOpen), super, nil
+}
+
+// tenantSecurity is clusterSecurity for another tenant, where ACLs are always enforced.
+func tenantSecurity(ctx context.Context, client *kgo.Client) (mode string, super []string, err error) {
+	acls, err := listACLs(ctx, client, "")
+	super = []string{}
+	for _, l := range acls {
+		if l.makesSuper() {
+			super = append(super, l.Principal)
+		}
+	}
+	return config.SecurityEnforcing, slices.Compact(super), err
+}
+
+// makesSuper reports whether an ACL makes its principal a super user, if it is in a tenant.
+func (l *aclLine) makesSuper() bool {
+	return !l.rule.Deny && l.rule.About(auth.All, auth.Cluster, auth.TheCluster)
+}
+
+// startupConfigs returns the configs that the brokers were started with. The super users are those of all together.
+func startupConfigs(ctx context.Context, adm *kadm.Client) (map[string]string, error) {
+	brokers, err := adm.ListBrokers(ctx)
+	if err != nil {
+		return nil, err
+	}
+	configs, err := brokerConfigs(ctx, adm, brokers.NodeIDs()...)
+	static := map[string]string{}
+	for _, c := range configs {
+		for _, s := range append(c.Synonyms, kadm.ConfigSynonym{Value: c.Value, Source: c.Source}) {
+			switch {
+			case s.Source != kmsg.ConfigSourceStaticBrokerConfig:
+			case c.Key == config.SuperUsers:
+				static[c.Key] += ";" + said(s.Value)
+			default:
+				static[c.Key] = said(s.Value)
+			}
+		}
+	}
+	return static, err
+}
+
+// setSuperUser adds a principal to super.users or removes it, and reports whether that changed the list.
+func setSuperUser(ctx context.Context, adm *kadm.Client, principal string, super bool) (changed bool, err error) {
+	found, err := forAll(ctx, adm)
+	list := config.Principals(found[config.SuperUsers])
+	if err != nil || slices.Contains(list, principal) == super {
+		return false, err
+	}
+	if list = slices.DeleteFunc(list, func(p string) bool { return p == principal }); super {
+		list = append(list, principal)
+	}
+	return true, setForAll(ctx, adm, config.SuperUsers, strings.Join(list, ";"))
 }
 
 // allowEverything makes a super user of a tenant: whoever has all rights on the cluster is one there.

@@ -5,10 +5,12 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/auth"
 )
@@ -19,6 +21,8 @@ type userCmd struct {
 	Delete   userDeleteCmd   `cmd:"" aliases:"rm" help:"Delete users with their tokens and API keys, and close their connections."`
 	Import   userImportCmd   `cmd:"" help:"Import the users of an Apache Kafka cluster, with their passwords."`
 	Password userPasswordCmd `cmd:"" help:"Change a user's password."`
+	Promote  userPromoteCmd  `cmd:"" help:"Make a user a super user."`
+	Demote   userDemoteCmd   `cmd:"" help:"Make a super user an ordinary user."`
 }
 
 // newPassword is where the password of a user comes from.
@@ -81,19 +85,25 @@ type userCreateCmd struct {
 }
 
 func (c *userCreateCmd) Run(a *app) error {
+	if err := c.checkSuperName(c.Name); c.Super && err != nil {
+		return err
+	}
 	return c.admin(a, func(ctx context.Context, adm *kadm.Client) error {
 		if exists, err := hasUser(ctx, adm, c.Name); err != nil {
 			return err
 		} else if exists {
 			return fmt.Errorf("user %s exists: `chronik user password %s` gives a new password", c.Name, c.Name)
 		}
-		if err := c.give(ctx, a, adm, c.Name); err != nil || !c.Super {
+		if err := c.give(ctx, a, adm, c.Name); err != nil {
 			return err
 		}
-		if c.inTenant() {
-			return allowEverything(ctx, adm, "User:"+c.Name)
+		if c.Super {
+			return c.promote(ctx, adm, c.Name)
 		}
-		return addSuperUser(ctx, adm, "User:"+c.Name)
+		if slices.Contains(c.startupSuperUsers(ctx, adm), "User:"+c.Name) {
+			a.note("warning", startsAsSuper(c.Name))
+		}
+		return nil
 	})
 }
 
@@ -150,7 +160,8 @@ type userDeleteCmd struct {
 func (c *userDeleteCmd) question() string { return "Delete " + named("user", c.Names) }
 
 func (c *userDeleteCmd) Run(a *app) error {
-	return c.admin(a, func(ctx context.Context, adm *kadm.Client) error {
+	return c.inTime(a, func(ctx context.Context, client *kgo.Client) error {
+		adm := kadm.NewClient(client)
 		users, err := adm.DescribeUserSCRAMs(ctx, c.Names...)
 		if err != nil {
 			return err
@@ -165,7 +176,11 @@ func (c *userDeleteCmd) Run(a *app) error {
 				keys = append(keys, kadm.DeleteSCRAM{User: u.User, Mechanism: key.Mechanism})
 			}
 		}
-		done := []string{}
+		acls, err := listACLs(ctx, client, "") // before the deletion, which may close this connection
+		if err != nil {
+			return err
+		}
+		static, done := c.startupSuperUsers(ctx, adm), []string{}
 		if len(keys) > 0 {
 			altered, err := adm.AlterUserSCRAMs(ctx, keys, nil)
 			if err != nil {
@@ -179,15 +194,28 @@ func (c *userDeleteCmd) Run(a *app) error {
 				done = append(done, u.User)
 			}
 		}
-		if a.json {
-			if err := a.printJSON(map[string]any{"deleted": done}); err != nil {
-				return err
-			}
-		} else {
-			for _, name := range done {
-				fmt.Fprintf(a.stdout, "Deleted user %s.\n", name)
-			}
-		}
-		return errors.Join(failed...)
+		return errors.Join(append(failed, c.report(a, done, acls, static))...)
 	})
+}
+
+// report lists the deleted users, and the permissions that a new user with one of their names would inherit.
+func (c *userDeleteCmd) report(a *app, deleted []string, acls []aclLine, static []string) error {
+	acls = slices.DeleteFunc(acls, func(l aclLine) bool {
+		name, isUser := strings.CutPrefix(l.Principal, "User:")
+		return !isUser || !slices.Contains(deleted, name) || c.inTenant() && l.makesSuper()
+	})
+	if a.json {
+		return a.printJSON(map[string]any{"deleted": deleted, "remaining_acls": acls})
+	}
+	for _, name := range deleted {
+		fmt.Fprintf(a.stdout, "Deleted user %s.\n", name)
+		if slices.Contains(static, "User:"+name) {
+			a.note("warning", startsAsSuper(name))
+		}
+	}
+	if len(acls) == 0 {
+		return nil
+	}
+	fmt.Fprintln(a.stdout, "These ACLs remain for a new user of the same name. `chronik acl delete` removes them.")
+	return a.printTable(tableOfACLs(acls))
 }

@@ -30,7 +30,7 @@ func TestUsersOnTheCommandLine(t *testing.T) {
 	}
 	refused("chronik user password alice", "user", "create", "alice")
 	refused("chronik user create carol", "user", "password", "carol")
-	refused("has no /", "user", "create", "a/b")
+	refused("must not begin with @ or contain /", "user", "create", "a/b")
 	refused("there is no such user", "user", "delete", "carol")
 	if got := ok(t, "", with("user", "list")...); !strings.Contains(got, "alice") || !strings.Contains(got, "SCRAM-SHA-256, SCRAM-SHA-512") || !strings.Contains(got, "bob") {
 		t.Errorf("list: %q", got)

@@ -29,6 +29,8 @@ type Entry struct {
 	Client    string     `json:"client_id,omitempty"`
 	Act       string     `json:"act"`
 	Resource  string     `json:"resource,omitempty"`
+	Change    string     `json:"change,omitempty"` // what was requested for the resource
+	DryRun    bool       `json:"dry_run,omitempty"`
 	Outcome   string     `json:"outcome"` // ok, or why not
 }
 
@@ -95,6 +97,7 @@ func (l *Log) Note(e Entry) {
 	}
 	e.Time, e.Node = l.now(), l.node
 	e.Client, e.Resource = shortened(e.Client, maxClientBytes), shortened(e.Resource, maxResourceBytes)
+	e.Change = shortened(e.Change, maxResourceBytes)
 	select {
 	case l.entries <- e:
 	default:
