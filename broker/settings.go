@@ -48,9 +48,13 @@ func (b *Broker) dirOptions() log.DirOptions {
 		CleanerInterval:     func() time.Duration { return b.settings.Broker().CleanerBackoff },
 		ScrubBytesPerSecond: float64(c.ScrubBytesPerSecond), JournalBytes: c.JournalBytes,
 		MaxOpenFiles: b.files.segments, MaxUsedFiles: b.files.used,
+		ProducerMemory:     b.budget.NewPool("producer_state_bytes", b.budget.Process.ScalableBytes()/producersPart),
 		CleanerDedupeBytes: min(maxDedupeBytes, b.budget.Process.MemoryBytes/dedupePart),
 	}
 }
+
+// producersPart is the part of the memory for the state of idempotent producers.
+const producersPart = 24
 
 // groupConfig is what the group coordinator acts on.
 func (b *Broker) groupConfig() groups.Config {

@@ -31,6 +31,7 @@ var codes = []struct {
 	{log.ErrOffsetOutOfRange, kerr.OffsetOutOfRange},
 	{log.ErrOutOfOrderSequence, kerr.OutOfOrderSequenceNumber},
 	{log.ErrInvalidProducerEpoch, kerr.InvalidProducerEpoch},
+	{log.ErrTooManyProducers, kerr.PolicyViolation},
 	{log.ErrRecordListTooLarge, kerr.RecordListTooLarge},
 	{log.ErrDiskFull, kerr.KafkaStorageError},
 	{log.ErrDirFailed, kerr.KafkaStorageError},

@@ -191,6 +191,34 @@ func (r *Reservation) Grow(n int64) error {
 	return nil
 }
 
+// Set makes the reservation n, even beyond the limit. It is for what is already in use and cannot be rejected.
+func (r *Reservation) Set(n int64) {
+	more := n - r.n
+	if more <= 0 {
+		r.Shrink(-more)
+		return
+	}
+	r.n = n
+	if p := r.pool; p != nil {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.tenants[r.tenant] += more
+		p.used += more
+	}
+}
+
+// Crowded reports whether the tenant holds more than half of its share.
+func (r *Reservation) Crowded() bool {
+	p := r.pool
+	if p == nil {
+		return false
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	held := p.tenants[r.tenant]
+	return held > Share(p.limit, p.used-held)/2
+}
+
 // Merge takes over another reservation. Unless r holds nothing, both must be of the same pool and tenant.
 func (r *Reservation) Merge(other Reservation) {
 	other.n += r.n

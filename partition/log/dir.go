@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/chronik-stream/chronik/internal/budget"
 	"github.com/chronik-stream/chronik/internal/uuid"
 	"github.com/chronik-stream/chronik/internal/vfs"
 )
@@ -43,6 +44,8 @@ type DirOptions struct {
 	// SoftFreeBytes is the free space below which producers are refused, so that replication, metadata
 	// and deletion can go on. Default 5 % of the disk, at most 512 MiB. Negative: no limit.
 	SoftFreeBytes int64
+	// ProducerMemory bounds the state of idempotent producers in all logs. Nil sets no limit.
+	ProducerMemory *budget.Pool
 	// JournalBytes is the size of each of the two files of the commit journal, which are made when they are first needed
 	// (log.journal.bytes). Below 64 KiB: there is none.
 	JournalBytes int64

@@ -323,7 +323,8 @@ func (d *Dir) release(l *Log) error {
 func (d *Dir) open(id Ident, cfg Config, found foundLog, there bool) (*Log, error) {
 	l := &Log{dir: d, id: id, key: id.key(), path: filepath.Join(d.parentOf(id), fmt.Sprintf("%s-%d", id.Topic, id.Partition))}
 	l.cfg.Store(&cfg)
-	vacant, replaced := !there, false // replaced: the directory of that name was another topic's
+	l.producerMemory, _ = d.options.ProducerMemory.Reserve(id.Tenant, 0) // nothing always fits
+	vacant, replaced := !there, false                                    // replaced: the directory of that name was another topic's
 	if there && found.ident.TopicID != id.TopicID {
 		usable, err := d.isUnused(found)
 		if err != nil {

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/chronik-stream/chronik/internal/budget"
 	"github.com/chronik-stream/chronik/internal/uuid"
 )
 
@@ -71,18 +72,19 @@ type Log struct {
 	// they are renamed.
 	layout sync.RWMutex
 
-	mu          sync.Mutex // guards the fields below
-	closed      bool
-	truncating  bool  // appends are refused
-	generation  int64 // counts truncations, so that a sync that overlaps one does not count
-	epochs      epochCache
-	epochsDirty bool  // epochs is not saved yet
-	namesDirty  int64 // counts new segment files ...
-	namesSynced int64 // ... of which so many are known to be durable
-	unflushed   int64 // records since the last sync (flush.messages)
-	producers   producerStates
-	snapshots   []int64          // offsets of the producer snapshots on disk
-	pending     map[int64][]byte // snapshots taken when segments were closed, not on disk yet
+	mu             sync.Mutex // guards the fields below
+	closed         bool
+	truncating     bool  // appends are refused
+	generation     int64 // counts truncations, so that a sync that overlaps one does not count
+	epochs         epochCache
+	epochsDirty    bool  // epochs is not saved yet
+	namesDirty     int64 // counts new segment files ...
+	namesSynced    int64 // ... of which so many are known to be durable
+	unflushed      int64 // records since the last sync (flush.messages)
+	producers      producerStates
+	producerMemory budget.Reservation // for producers
+	snapshots      []int64            // offsets of the producer snapshots on disk
+	pending        map[int64][]byte   // snapshots taken when segments were closed, not on disk yet
 
 	commit       commitState // guarded by the committer
 	abortedSaved []byte      // what abortedCheckpoint holds, if that is known; guarded by structure

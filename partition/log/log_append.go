@@ -63,6 +63,7 @@ func (l *Log) Append(batch []byte, o AppendOptions) (Appended, error) {
 }
 
 func (l *Log) appendLocked(batch []byte, o AppendOptions) (Appended, error) {
+	defer l.countProducersLocked()
 	set, dup, err := l.examineLocked(batch, o)
 	if err != nil {
 		return Appended{}, err
@@ -172,10 +173,15 @@ func (l *Log) checkProducerLocked(b record.Batch, before []byte, o AppendOptions
 		}
 	}
 	if earlier == nil {
-		if o.FromZero && b.BaseSequence() != 0 && l.producers.producers[b.ProducerID()] == nil {
+		known := l.producers.producers[b.ProducerID()] != nil
+		if o.FromZero && b.BaseSequence() != 0 && !known {
 			return nil, fmt.Errorf("%w: producer %d begins with sequence %d", ErrOutOfOrderSequence, b.ProducerID(), b.BaseSequence())
 		}
-		return l.producers.check(b)
+		dup, err := l.producers.check(b)
+		if err == nil && !known {
+			err = l.admitProducerLocked()
+		}
+		return dup, err
 	}
 	if earlier.ProducerEpoch() != b.ProducerEpoch() || record.AddSequence(earlier.LastSequence(), 1) != b.BaseSequence() {
 		return nil, fmt.Errorf("%w: producer %d sent sequence %d after %d in one append", ErrOutOfOrderSequence, b.ProducerID(), b.BaseSequence(), earlier.LastSequence())

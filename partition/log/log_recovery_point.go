@@ -142,6 +142,7 @@ func (l *Log) close(clean bool) error {
 	defer l.structure.Unlock()
 	l.mu.Lock()
 	l.closed = true
+	l.countProducersLocked()
 	list := l.list()
 	for _, s := range list {
 		if s.pinned {

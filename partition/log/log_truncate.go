@@ -271,6 +271,7 @@ func (l *Log) reopenTail(s *segment, size int64) error {
 	s.syncedSize = size
 	s.useTail(tail)
 	l.producers = producers
+	l.countProducersLocked()
 	l.unstable.Store(producers.txns.any())
 	return nil
 }
@@ -341,6 +342,7 @@ func (l *Log) startAnew(offset int64) error {
 	l.end.Store(offset)
 	l.SetHighWatermark(offset)
 	l.producers = producerStates{}
+	l.countProducersLocked()
 	l.epochs.truncateFrom(0)
 	l.epochsDirty = true
 	l.unstable.Store(false)

@@ -74,8 +74,8 @@ func (s *producerState) remember(b seenBatch) {
 
 // producerStates is what a log knows of its producers, derived from its batches alone, so that every
 // replica and every later leader has the same. The zero value is empty and ready, and a log that
-// no idempotent producer writes to never allocates more. Memory is bounded by the producer ids seen
-// within producer.id.expiration.ms. It has no lock: the log's guards it.
+// no idempotent producer writes to never allocates more. producers_budget.go bounds its memory.
+// It has no lock: the log's guards it.
 type producerStates struct {
 	producers map[int64]*producerState
 	txns      unstableTxns

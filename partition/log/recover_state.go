@@ -386,6 +386,7 @@ func (r *recovery) recoverProducers() error {
 		return err
 	}
 	l.producers = *r.producers
+	l.countProducersLocked()
 	l.unstable.Store(l.producers.txns.any())
 	return nil
 }

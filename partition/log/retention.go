@@ -62,7 +62,7 @@ func (l *Log) expireStart(now time.Time) (remove bool, err error) {
 	}
 	cfg := l.config()
 	l.mu.Lock()
-	l.producers.expire(l.dir.now(), cfg.ProducerExpiration)
+	l.expireProducersLocked(cfg.ProducerExpiration)
 	closed := l.closed
 	l.mu.Unlock()
 	if closed {

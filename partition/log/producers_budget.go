@@ -1,0 +1,47 @@
+package log
+
+import (
+	"errors"
+	"fmt"
+	"time"
+)
+
+const (
+	// producerBytes is the memory of one producer's state in one log.
+	producerBytes = 256
+	// crowdedExpiration replaces producer.id.expiration.ms while a tenant uses more than half of its share of the budget.
+	// It is far above a producer's delivery.timeout.ms, so retries are still recognized.
+	crowdedExpiration = 15 * time.Minute
+)
+
+// ErrTooManyProducers rejects the first batch of an idempotent producer for whose state there is no memory.
+var ErrTooManyProducers = errors.New("too many idempotent producers")
+
+// admitProducerLocked reserves the state of a producer that is new to this log. countProducersLocked settles the
+// reservation, also if the append fails.
+func (l *Log) admitProducerLocked() error {
+	if err := l.producerMemory.Grow(producerBytes); err != nil {
+		return fmt.Errorf("%w: reuse producers instead of creating new ones; idle ones expire after %v (%v)",
+			ErrTooManyProducers, crowdedExpiration, err)
+	}
+	return nil
+}
+
+// countProducersLocked makes the reservation match the state. State that a leader sent or recovery found is never
+// rejected, but it counts against new producers.
+func (l *Log) countProducersLocked() {
+	if l.closed {
+		l.producerMemory.Release()
+		return
+	}
+	l.producerMemory.Set(int64(len(l.producers.producers)) * producerBytes)
+}
+
+// expireProducersLocked forgets the producers that have been idle for expiration, or sooner if memory is short.
+func (l *Log) expireProducersLocked(expiration time.Duration) {
+	if len(l.producers.producers) > 0 && l.producerMemory.Crowded() {
+		expiration = min(expiration, crowdedExpiration)
+	}
+	l.producers.expire(l.dir.now(), expiration)
+	l.countProducersLocked()
+}
