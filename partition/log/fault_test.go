@@ -154,6 +154,35 @@ func TestLowSpaceRefusesProducersOnly(t *testing.T) {
 	must(t, w.checkReads(rng))
 }
 
+func TestOneTenantCannotFillTheDisk(t *testing.T) {
+	w, rng := newTestWorld(t, testConfig())
+	w.d.options.SoftFreeBytes = 1
+	for range 300 {
+		must(t, w.append(rng))
+	}
+	usage, err := w.d.Usage()
+	must(t, err)
+	leave := func(percent int64) {
+		w.m.SetCapacity((usage.Total - usage.Free) * 100 / (100 - percent))
+		must(t, w.d.checkSpace())
+	}
+	leave(9)
+	must(t, w.append(rng)) // it is the only tenant
+	leave(50)
+	other := testIdent
+	other.Tenant, other.TopicID[0] = "other", other.TopicID[0]+1
+	small, err := w.d.Open(other, testConfig())
+	must(t, err)
+	leave(9)
+	if err := w.append(rng); !errors.Is(err, ErrDiskFull) {
+		t.Errorf("the large tenant: %v", err)
+	}
+	_, err = small.Append(producedBatch(t, 0, record.Producer{ID: 1}, 1, false), AppendOptions{LeaderEpoch: 1})
+	must(t, err)
+	leave(20)
+	must(t, w.append(rng))
+}
+
 // TestTornTails cuts, zeroes or garbles the file at every byte of the last batches, which were written
 // and not synced.
 func TestTornTails(t *testing.T) {

@@ -97,6 +97,9 @@ func (l *Log) writableLocked(o AppendOptions) error {
 		return fmt.Errorf("%w: the log is being truncated", ErrUnexpectedOffset)
 	case !o.Replicated && !o.Decided && l.dir.full.Load():
 		return fmt.Errorf("%w: free space is below the limit", ErrDiskFull)
+	case !o.Replicated && !o.Decided && l.dir.isHeavy(l.id.Tenant):
+		l.dir.metrics.diskFull.Inc()
+		return fmt.Errorf("%w: the rest is kept for tenants that store less; delete data or enlarge the disk", ErrDiskFull)
 	}
 	return nil
 }

@@ -13,6 +13,7 @@ import (
 
 // Writers stop in this order as the disk fills up, and each resumes by itself:
 //
+//	free < 10 %          producers of the tenants that store more than the average, if there are several
 //	free < reserve       producers, preallocation
 //	free < reserve / 2   followers, compaction, new partitions
 //	never                transaction markers, checkpoints, deletion
@@ -27,6 +28,8 @@ import (
 type space struct {
 	free    atomic.Int64 // at most what is free, unless other files have grown since the last reading
 	reserve atomic.Int64
+	shared  atomic.Int64                    // the free space that is kept for the smaller tenants
+	heavy   atomic.Pointer[map[string]bool] // the tenants that must not use it; nil while more is free
 }
 
 // checkSpace reads the free space. It rejects producers while that is below the reserve, and accepts them again when
@@ -43,6 +46,12 @@ func (d *Dir) checkSpace() error {
 	limit := cmp.Or(d.options.SoftFreeBytes, budget.DiskReserve(usage.Total))
 	d.space.free.Store(usage.Free)
 	d.space.reserve.Store(limit)
+	d.space.shared.Store(usage.Total / sharedPart)
+	if usage.Free >= usage.Total/sharedPart {
+		d.space.heavy.Store(nil)
+	} else if usage.Free >= limit || d.space.heavy.Load() == nil { // below the reserve, every write comes here
+		d.findHeavyTenants(usage.Free)
+	}
 	switch {
 	case usage.Free < limit && d.full.CompareAndSwap(false, true):
 		d.logger.Error("free space is below the limit; producers are refused",
@@ -53,12 +62,40 @@ func (d *Dir) checkSpace() error {
 	return nil
 }
 
+// sharedPart is the last part of the disk, which one tenant cannot take from the others.
+const sharedPart = 10
+
+// findHeavyTenants notes the tenants whose logs are larger than the average of all tenants on this disk. A tenant
+// with less than the free space is not why the disk is full.
+func (d *Dir) findHeavyTenants(free int64) {
+	sizes, total := map[string]int64{}, int64(0)
+	for _, l := range d.openLogs() {
+		size := l.Size()
+		sizes[l.id.Tenant], total = sizes[l.id.Tenant]+size, total+size
+	}
+	heavy := map[string]bool{}
+	for tenant, size := range sizes {
+		if heavy[tenant] = size > max(total/int64(len(sizes)), free); heavy[tenant] && !d.isHeavy(tenant) {
+			d.logger.Warn("the disk is nearly full; rejecting the producers of a tenant that stores more than the average",
+				"tenant", tenant, "tenant_bytes", size, "free_bytes", free)
+		}
+	}
+	d.space.heavy.Store(&heavy)
+}
+
+func (d *Dir) isHeavy(tenant string) bool {
+	heavy := d.space.heavy.Load()
+	return heavy != nil && (*heavy)[tenant]
+}
+
 // freeAfter subtracts a write of n bytes, and returns what is free after it, and the reserve.
 func (d *Dir) freeAfter(n int64) (free, reserve int64) {
 	if reserve = d.space.reserve.Load(); reserve == 0 || d.options.SoftFreeBytes < 0 {
 		return 0, 0
 	}
-	if free = d.space.free.Add(-n); free < reserve && d.checkSpace() == nil { // maintenance reports an error
+	free = d.space.free.Add(-n)
+	near := free < reserve || free < d.space.shared.Load() && d.space.heavy.Load() == nil
+	if near && d.checkSpace() == nil { // maintenance reports an error
 		free = d.space.free.Add(-n)
 	}
 	return free, reserve
