@@ -36,6 +36,7 @@ func (b *Broker) dialBroker(ctx context.Context, address string) (net.Conn, erro
 		if conn, err = b.cluster.Peers().DialRelay(ctx, other.PeerAddress); err == nil {
 			return conn, nil
 		}
+		err = fmt.Errorf("broker %d is down or runs an earlier release; use a Kafka address instead: %w", other.ID, err)
 	}
 	return nil, err
 }

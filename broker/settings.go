@@ -49,12 +49,23 @@ func (b *Broker) dirOptions() log.DirOptions {
 		ScrubBytesPerSecond: float64(c.ScrubBytesPerSecond), JournalBytes: c.JournalBytes,
 		MaxOpenFiles: b.files.segments, MaxUsedFiles: b.files.used,
 		ProducerMemory:     b.budget.NewPool("producer_state_bytes", b.budget.Process.ScalableBytes()/producersPart),
+		Segments:           b.budget.NewPool("segments", b.maxSegments()),
 		CleanerDedupeBytes: min(maxDedupeBytes, b.budget.Process.MemoryBytes/dedupePart),
 	}
 }
 
 // producersPart is the part of the memory for the state of idempotent producers.
 const producersPart = 24
+
+// maxSegments allows closed segments a twelfth of the memory, and about half of the inodes of an ext4 file system.
+func (b *Broker) maxSegments() int64 {
+	const memoryPerSegment, diskPerSegment, fewest = 2 << 10, 128 << 10, 2048
+	most := b.budget.Process.ScalableBytes() / 12 / memoryPerSegment
+	if usage, err := b.options.FS.Usage(b.options.DataDir); err == nil {
+		most = min(most, usage.Total/diskPerSegment)
+	}
+	return max(most, fewest)
+}
 
 // groupConfig is what the group coordinator acts on.
 func (b *Broker) groupConfig() groups.Config {

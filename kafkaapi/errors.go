@@ -91,6 +91,7 @@ var codes = []struct {
 	{raftmeta.ErrTxnTooLarge, kerr.PolicyViolation},
 	{raftmeta.ErrTooManyTxns, kerr.PolicyViolation},
 	{raftmeta.ErrLimitExceeded, kerr.PolicyViolation},
+	{raftmeta.ErrDiskFull, kerr.KafkaStorageError},
 	{raftmeta.ErrTooLarge, kerr.InvalidRequest},
 	{raftmeta.ErrTopicIDUsed, kerr.RequestTimedOut}, // 128 random bits met twice: the client tries again
 	{raftmeta.ErrOutcomeUnknown, kerr.RequestTimedOut},

@@ -261,3 +261,22 @@ func TestAFullTableOfQuotasCanShrinkAtTheNewLevel(t *testing.T) {
 		}
 	}
 }
+
+func TestAFullDiskTakesOnlyWhatFreesIt(t *testing.T) {
+	full := &admission{diskFull: func() bool { return true }}
+	for name, c := range map[string]struct {
+		cmd    Command
+		growth usage
+		want   error
+	}{
+		"a new topic":         {&CreateTopic{}, usage{partitionReplicas: 1}, ErrDiskFull},
+		"a large commit":      {&CommitOffsets{Offsets: []CommittedOffset{{Metadata: string(make([]byte, 5000))}}}, usage{}, ErrDiskFull},
+		"a commit":            {&CommitOffsets{Offsets: []CommittedOffset{{}}}, usage{}, nil},
+		"a shorter retention": {&SetTopicConfig{}, usage{configBytes: 100}, nil},
+		"a delete":            {&DeleteTopic{}, usage{}, nil},
+	} {
+		if err := full.checkDisk(c.cmd, c.growth); !errors.Is(err, c.want) {
+			t.Errorf("%s: %v, want %v", name, err, c.want)
+		}
+	}
+}

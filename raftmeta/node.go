@@ -91,6 +91,9 @@ func Open(o Options) (*Node, error) {
 	}
 	n.proposals = newProposals(n.Image, n.commit, n.appliedHere, n.metrics, o.inFlight)
 	n.proposals.admission = newAdmission(n.Image, o.Budget)
+	if n.proposals.admission != nil {
+		n.proposals.admission.diskFull = o.DiskFull
+	}
 	return n, nil
 }
 

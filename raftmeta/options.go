@@ -48,6 +48,8 @@ type Options struct {
 	Fatal func(error)
 	// Budget is that of the node, from whose memory the limits of the metadata follow. Nil sets no limits.
 	Budget *budget.Node
+	// DiskFull reports whether the disk is so full that the metadata must not grow. It applies with a Budget, and may be nil.
+	DiskFull func() bool
 	// Logger gets what an operator should know. Nil discards.
 	Logger *slog.Logger
 	// Registerer gets the metrics. Nil keeps them unregistered.

@@ -2,8 +2,11 @@ package schema
 
 import (
 	"fmt"
+	"runtime"
 	"slices"
 	"strings"
+	"sync"
+	"weak"
 )
 
 // layout counts the versions of the documents' layout: terms, levels of Cover, analyzers, and what is counted of them. It is part of
@@ -24,15 +27,33 @@ type Mapping struct {
 	byPath  map[string]Field
 }
 
+// mappings holds the mappings that are in use, by name. A mapping can take hundreds of kilobytes, so all partitions and
+// chunks of a topic must share one.
+var mappings sync.Map // of weak.Pointer[Mapping]
+
 // NewMapping is the mapping that config makes, without learned fields.
 func NewMapping(config Config) *Mapping {
+	name := config.name()
+	key := fmt.Sprint(name, " ", config.MaxFields, " ", config.Linger, " ", config.Start)
+	if found, ok := mappings.Load(key); ok {
+		if m := found.(weak.Pointer[Mapping]).Value(); m != nil && m.config.Equal(config) {
+			return m
+		}
+	}
+	config.Fields = slices.Clone(config.Fields)
 	m := config.mapping(nil)
-	m.name = config.name()
+	m.name = name
+	pointer := weak.Make(m)
+	mappings.Store(key, pointer)
+	runtime.AddCleanup(m, func(key string) { mappings.CompareAndDelete(key, pointer) }, key)
 	return m
 }
 
 // With is m with the fields that a Builder learned (Builder.Learned) in place of those it had.
 func (m *Mapping) With(learned []Field) *Mapping {
+	if len(learned) == 0 && len(m.learned) == 0 {
+		return m
+	}
 	other := m.config.mapping(learned)
 	other.name, other.foreign, other.earlier = m.name, m.foreign, m.earlier
 	return other
@@ -41,11 +62,13 @@ func (m *Mapping) With(learned []Field) *Mapping {
 // MadeMapping is the mapping that config made when String was made: another version of this package may lay out the same
 // fields in another way.
 func MadeMapping(config Config, made string) *Mapping {
-	m := NewMapping(config)
-	m.foreign = m.name != made
-	m.earlier = m.foreign && strings.HasPrefix(made, layoutPrefix(earlierLayout))
-	m.name = made
-	return m
+	shared := NewMapping(config)
+	if shared.name == made {
+		return shared
+	}
+	m := *shared
+	m.name, m.foreign, m.earlier = made, true, strings.HasPrefix(made, layoutPrefix(earlierLayout))
+	return &m
 }
 
 // EarlierMapping is the mapping by which the previous layout indexes config.

@@ -46,6 +46,8 @@ type DirOptions struct {
 	SoftFreeBytes int64
 	// ProducerMemory bounds the state of idempotent producers in all logs. Nil sets no limit.
 	ProducerMemory *budget.Pool
+	// Segments bounds the closed segments of all logs, which cost memory and inodes however small they are. Nil sets no limit.
+	Segments *budget.Pool
 	// JournalBytes is the size of each of the two files of the commit journal, which are made when they are first needed
 	// (log.journal.bytes). Below 64 KiB: there is none.
 	JournalBytes int64

@@ -324,7 +324,8 @@ func (d *Dir) open(id Ident, cfg Config, found foundLog, there bool) (*Log, erro
 	l := &Log{dir: d, id: id, key: id.key(), path: filepath.Join(d.parentOf(id), fmt.Sprintf("%s-%d", id.Topic, id.Partition))}
 	l.cfg.Store(&cfg)
 	l.producerMemory, _ = d.options.ProducerMemory.Reserve(id.Tenant, 0) // nothing always fits
-	vacant, replaced := !there, false                                    // replaced: the directory of that name was another topic's
+	l.segmentCount, _ = d.options.Segments.Reserve(id.Tenant, 0)
+	vacant, replaced := !there, false // replaced: the directory of that name was another topic's
 	if there && found.ident.TopicID != id.TopicID {
 		usable, err := d.isUnused(found)
 		if err != nil {

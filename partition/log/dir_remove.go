@@ -168,14 +168,17 @@ func (d *Dir) unlinkLater(delay time.Duration, paths ...string) {
 	}
 }
 
-// unlinkDue removes what has waited long enough.
+// maxUnlinks bounds the deleted files that wait for file.delete.delay.ms.
+const maxUnlinks = 4096
+
+// unlinkDue removes what has waited long enough, or everything if space is short or too much waits.
 func (d *Dir) unlinkDue() {
 	now := d.now()
 	d.mu.Lock()
 	var due []string
-	rest := d.unlinks[:0]
+	rest, urgent := d.unlinks[:0], d.full.Load() || len(d.unlinks) > maxUnlinks
 	for _, u := range d.unlinks {
-		if u.due.After(now) {
+		if u.due.After(now) && !urgent {
 			rest = append(rest, u)
 		} else {
 			due = append(due, u.path)

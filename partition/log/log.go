@@ -83,6 +83,7 @@ type Log struct {
 	unflushed      int64 // records since the last sync (flush.messages)
 	producers      producerStates
 	producerMemory budget.Reservation // for producers
+	segmentCount   budget.Reservation // for closed segments
 	snapshots      []int64            // offsets of the producer snapshots on disk
 	pending        map[int64][]byte   // snapshots taken when segments were closed, not on disk yet
 
@@ -197,7 +198,19 @@ func (l *Log) activeLocked() *segment {
 }
 
 // setSegmentsLocked publishes a new list.
-func (l *Log) setSegmentsLocked(list []*segment) { l.segments.Store(&list) }
+func (l *Log) setSegmentsLocked(list []*segment) {
+	l.segments.Store(&list)
+	l.countSegmentsLocked()
+}
+
+// countSegmentsLocked charges the closed segments to the tenant. The active one comes with the partition.
+func (l *Log) countSegmentsLocked() {
+	if l.closed {
+		l.segmentCount.Release()
+		return
+	}
+	l.segmentCount.Set(int64(max(len(l.list())-1, 0)))
+}
 
 // SegmentOffsets lists the base offsets of the segments, the first one raised to the start offset.
 func (l *Log) SegmentOffsets() []int64 {

@@ -16,11 +16,14 @@ type AppendOptions struct {
 	// Replicated batches come from a leader: their offsets and epochs stay as they are, the producer
 	// rules were applied there, and they may use half of the disk reserve (space.go).
 	Replicated bool
-	// Decided says that the caller knows a marker to end the producer's current transaction. Readers wait for it, so neither epochs nor
-	// a disk that is nearly full stand in its way.
+	// Decided says that the caller knows a marker to end the producer's current transaction, so no epoch stands in its way.
 	Decided bool
 	// FromZero says that the producer begins each transaction with a new epoch (KIP-890): one that is unknown here has to send sequence 0.
 	FromZero bool
+
+	// awaited marks a decided marker whose transaction is open in this log. Consumers wait for it, so it is written even
+	// at a limit. Other markers are not exempt, or empty transactions could fill the disk.
+	awaited bool
 }
 
 // Appended says where batches are: at the offsets [Base, Next).
@@ -51,6 +54,7 @@ type appendSet struct {
 func (l *Log) Append(batch []byte, o AppendOptions) (Appended, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	o.awaited = o.Decided && l.endsOpenTransactionLocked(batch)
 	if err := l.writableLocked(o); err != nil {
 		return Appended{}, err
 	}
@@ -60,6 +64,15 @@ func (l *Log) Append(batch []byte, o AppendOptions) (Appended, error) {
 		}
 	}
 	return l.appendLocked(batch, o)
+}
+
+func (l *Log) endsOpenTransactionLocked(marker []byte) bool {
+	b, _, err := record.Next(marker)
+	if err != nil {
+		return false
+	}
+	s := l.producers.producers[b.ProducerID()]
+	return s != nil && s.txnFirst >= 0
 }
 
 func (l *Log) appendLocked(batch []byte, o AppendOptions) (Appended, error) {
@@ -77,7 +90,7 @@ func (l *Log) appendLocked(batch []byte, o AppendOptions) (Appended, error) {
 	if err := l.dir.admitAppend(set.bytes, o); err != nil {
 		return Appended{}, err
 	}
-	if err := l.rollIfDueLocked(&set); err != nil {
+	if err := l.rollIfDueLocked(&set, o); err != nil {
 		return Appended{}, err
 	}
 	if err := l.writeLocked(set.bytes); err != nil {
@@ -95,9 +108,9 @@ func (l *Log) writableLocked(o AppendOptions) error {
 		return ErrClosed
 	case l.truncating:
 		return fmt.Errorf("%w: the log is being truncated", ErrUnexpectedOffset)
-	case !o.Replicated && !o.Decided && l.dir.full.Load():
+	case !o.Replicated && !o.awaited && l.dir.full.Load():
 		return fmt.Errorf("%w: free space is below the limit", ErrDiskFull)
-	case !o.Replicated && !o.Decided && l.dir.isHeavy(l.id.Tenant):
+	case !o.Replicated && !o.awaited && l.dir.isHeavy(l.id.Tenant):
 		l.dir.metrics.diskFull.Inc()
 		return fmt.Errorf("%w: the rest is kept for tenants that store less; delete data or enlarge the disk", ErrDiskFull)
 	}
@@ -107,7 +120,7 @@ func (l *Log) writableLocked(o AppendOptions) error {
 // examineLocked applies every rule to the batches and, if all pass, stamps them.
 func (l *Log) examineLocked(data []byte, o AppendOptions) (set appendSet, dup *seenBatch, err error) {
 	set = appendSet{bytes: data, base: l.end.Load(), next: l.end.Load(), maxTS: record.NoTimestamp}
-	if limit := l.config().SegmentBytes; !o.Replicated && int64(len(data)) > limit || len(data) > maxSegmentBytes {
+	if limit := l.config().SegmentBytes; !o.Replicated && !o.Decided && int64(len(data)) > limit || len(data) > maxSegmentBytes {
 		return set, nil, fmt.Errorf("%w: %d bytes, segment.bytes is %d", ErrRecordListTooLarge, len(data), limit)
 	}
 	latest, _, _ := l.epochs.latest()
@@ -273,7 +286,7 @@ func (l *Log) commitLaterLocked() {
 }
 
 // rollIfDueLocked begins a new segment if the batches do not belong into the active one.
-func (l *Log) rollIfDueLocked(set *appendSet) error {
+func (l *Log) rollIfDueLocked(set *appendSet, o AppendOptions) error {
 	s := l.activeLocked()
 	base, due := s.base, s.rollDue(l.config(), len(set.bytes), set.next-1, set.maxTS, l.dir.now())
 	if due {
@@ -284,6 +297,12 @@ func (l *Log) rollIfDueLocked(set *appendSet) error {
 	}
 	if !due {
 		return nil
+	}
+	if !o.Replicated && !o.awaited {
+		defer l.countSegmentsLocked()
+		if err := l.segmentCount.Grow(1); err != nil {
+			return fmt.Errorf("%w: too many segments; raise segment.bytes and segment.ms, or delete data (%v)", ErrDiskFull, err)
+		}
 	}
 	return l.rollLocked(base)
 }

@@ -143,6 +143,7 @@ func (l *Log) close(clean bool) error {
 	l.mu.Lock()
 	l.closed = true
 	l.countProducersLocked()
+	l.countSegmentsLocked()
 	list := l.list()
 	for _, s := range list {
 		if s.pinned {

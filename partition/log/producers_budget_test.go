@@ -8,6 +8,43 @@ import (
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
+func TestSegmentsHaveABudget(t *testing.T) {
+	cfg := testConfig()
+	cfg.SegmentBytes = 100
+	w, _ := newTestWorld(t, cfg)
+	pool := budget.NewPool("segments", 4) // a tenant's share is 3
+	w.options.Segments = pool
+	must(t, w.d.Close())
+	must(t, w.open())
+	send := func(o AppendOptions, id int64, transactional bool) error {
+		_, err := w.l.Append(producedBatch(t, 0, record.Producer{ID: id}, 1, transactional), o)
+		return err
+	}
+	for id := range int64(4) {
+		must(t, send(AppendOptions{}, id, id == 3))
+	}
+	if err := send(AppendOptions{}, 4, false); !errors.Is(err, ErrDiskFull) || pool.Used() != 3 {
+		t.Fatalf("at the limit: %v, %d in use", err, pool.Used())
+	}
+	end := func(id int64) error {
+		_, err := w.l.Append(marker(t, 0, record.Producer{ID: id}, record.Marker{Commit: true}), AppendOptions{Decided: true})
+		return err
+	}
+	if err := end(9); !errors.Is(err, ErrDiskFull) {
+		t.Errorf("the marker of an empty transaction: %v", err)
+	}
+	must(t, end(3)) // consumers wait for this one
+	must(t, w.sync())
+	w.l.SetHighWatermark(w.l.EndOffset())
+	must(t, w.l.DeleteBefore(3))
+	must(t, w.d.retain())
+	must(t, send(AppendOptions{}, 4, false))
+	must(t, w.d.Close())
+	if pool.Used() != 0 {
+		t.Errorf("closed logs hold %d segments", pool.Used())
+	}
+}
+
 func TestProducerStateHasABudget(t *testing.T) {
 	w, _ := newTestWorld(t, testConfig())
 	pool := budget.NewPool("producer_state_bytes", 8*producerBytes) // a tenant's share is 6

@@ -137,7 +137,7 @@ func (l *Log) abortOrphanLocked(data []byte, leaderEpoch int32) error {
 	l.dir.logger.Warn("aborting a transaction whose marker was lost: its producer has begun another", "log", l.id.String(), "producer", b.ProducerID(), "from", s.txnFirst)
 	marker, err := record.AppendMarker(nil, record.Producer{ID: b.ProducerID(), Epoch: s.epoch}, record.Marker{CoordinatorEpoch: s.coordinatorEpoch}, l.dir.now().UnixMilli())
 	if err == nil {
-		_, err = l.appendLocked(marker, AppendOptions{LeaderEpoch: leaderEpoch, Decided: true})
+		_, err = l.appendLocked(marker, AppendOptions{LeaderEpoch: leaderEpoch, Decided: true, awaited: true})
 	}
 	return err
 }

@@ -106,8 +106,8 @@ func createSegment(l *Log, base int64) (*segment, error) {
 	if err != nil {
 		return nil, err
 	}
-	if cfg := l.config(); cfg.Preallocate && l.dir.mayPreallocate(cfg.SegmentBytes) {
-		if err := f.Preallocate(cfg.SegmentBytes); err != nil {
+	if cfg := l.config(); cfg.Preallocate {
+		if err := l.dir.preallocate(f, cfg.SegmentBytes); err != nil {
 			return nil, errors.Join(err, f.Close(), s.fs.Remove(s.path(logSuffix)))
 		}
 	}

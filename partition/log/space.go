@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"strings"
+	"sync"
 	"sync/atomic"
 
 	"github.com/chronik-stream/chronik/internal/budget"
@@ -16,7 +17,7 @@ import (
 //	free < 10 %          producers of the tenants that store more than the average, if there are several
 //	free < reserve       producers, preallocation
 //	free < reserve / 2   followers, compaction, new partitions
-//	never                transaction markers, checkpoints, deletion
+//	never                markers of open transactions, checkpoints, deletion
 //
 // Followers go on longer so that they can copy what a leader with the same free space has accepted. The last half is
 // for the metadata log, without which nothing could be deleted.
@@ -30,6 +31,8 @@ type space struct {
 	reserve atomic.Int64
 	shared  atomic.Int64                    // the free space that is kept for the smaller tenants
 	heavy   atomic.Pointer[map[string]bool] // the tenants that must not use it; nil while more is free
+
+	preallocating sync.Mutex // held during I/O
 }
 
 // checkSpace reads the free space. It rejects producers while that is below the reserve, and accepts them again when
@@ -110,9 +113,9 @@ func (d *Dir) admitWrite(n int64) error {
 	return nil
 }
 
-// admitAppend is admitWrite for batches. Readers wait for transaction markers, so those are always admitted.
+// admitAppend is admitWrite for batches. Markers that consumers may wait for are always admitted.
 func (d *Dir) admitAppend(batches []byte, o AppendOptions) error {
-	if o.Decided || o.Replicated && onlyMarkers(batches) {
+	if o.awaited || o.Replicated && onlyMarkers(batches) {
 		return nil
 	}
 	return d.admitWrite(int64(len(batches)))
@@ -134,6 +137,23 @@ func onlyMarkers(batches []byte) bool {
 func (d *Dir) mayPreallocate(n int64) bool {
 	free, reserve := d.freeAfter(n)
 	return free >= reserve+reserve/4
+}
+
+// preallocate reserves n bytes for a file if there is room. Calls take turns, because a new reading of the free space
+// does not show what another call is about to take.
+func (d *Dir) preallocate(f vfs.File, n int64) error {
+	d.space.preallocating.Lock()
+	defer d.space.preallocating.Unlock()
+	if d.checkSpace() != nil || !d.mayPreallocate(n) {
+		return nil
+	}
+	return f.Preallocate(n)
+}
+
+// NearlyFull reports whether only the half of the reserve is left that is kept for the metadata log.
+func (d *Dir) NearlyFull() bool {
+	reserve := d.space.reserve.Load()
+	return reserve > 0 && d.space.free.Load() < reserve/2 && d.checkSpace() == nil && d.space.free.Load() < reserve/2
 }
 
 // newLogBytes is what the directory and the first files of a partition take.
