@@ -74,6 +74,7 @@ type app struct {
 }
 
 func main() {
+	trustBundledCAs()
 	ctx, stop := interruptible(context.Background())
 	code := run(ctx, os.Args[1:], os.Stdin, os.Stdout, os.Stderr)
 	stop()
