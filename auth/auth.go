@@ -1,11 +1,11 @@
-// Package auth judges who somebody is: by a password, or by the name of a certificate. It decides and does no
-// I/O; time, chance and what is known of the users are passed in.
+// Package auth has the algorithms of authentication and ACL matching. It does no I/O: the time, randomness and stored
+// credentials are passed in.
 //
-// What always holds:
+// Invariants:
 //
-//   - No password is kept, only verifiers: what they say does not log in anybody.
-//   - Whoever fails hears the same as everybody who fails. A user that does not exist gets a salt like any other,
-//     the same one each time and on every node, and fails where a wrong password does.
+//   - No password is stored, only verifiers, which cannot be used to authenticate.
+//   - All failures look alike. An unknown user gets a salt that is the same each time and on every node, and fails at the
+//     same step as a wrong password.
 //   - Secrets are compared in constant time, and print as "[secret]".
 package auth
 

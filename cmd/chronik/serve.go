@@ -23,9 +23,9 @@ import (
 // serveCmd runs a node. A single one is a cluster of one; nodes that name each other with --join become
 // one cluster, which the first --bootstrap-expect of them form.
 type serveCmd struct {
-	Config          configFile        `help:"YAML file whose keys are the names of these flags. The command line wins over the environment, that over the file." placeholder:"FILE"`
+	Config          configFile        `help:"YAML file whose keys are the names of these flags. The command line overrides the environment, which overrides the file." placeholder:"FILE"`
 	DataDir         string            `default:"./data" help:"Everything durable. Default: ${default}." placeholder:"DIR"`
-	NodeID          int32             `name:"node-id" default:"0" help:"Kafka broker id, at least 1. 0: choose once, remember."`
+	NodeID          int32             `name:"node-id" default:"0" help:"Kafka broker id, at least 1. 0: choose one at the first start and keep it."`
 	KafkaListen     string            `default:"127.0.0.1:9092" help:"Address for Kafka clients. Port 0 picks a free one. Default: ${default}." placeholder:"HOST:PORT"`
 	KafkaAdvertise  string            `help:"Where clients are told to connect. Default: --kafka-listen." placeholder:"HOST:PORT"`
 	TLSCert         string            `name:"tls-cert" help:"Certificate for the Kafka and HTTP ports, followed by any intermediates (PEM). Reloaded when it changes." placeholder:"FILE"`
@@ -34,7 +34,7 @@ type serveCmd struct {
 	KafkaTLS        string            `name:"kafka-tls" help:"off, optional (accept TLS and plaintext) or required. Default: optional with --tls-cert, otherwise off." placeholder:"WHEN"`
 	KafkaAuth       string            `name:"kafka-auth" default:"optional" help:"Whether Kafka clients must authenticate: optional or required. Default: ${default}." placeholder:"WHEN"`
 	HTTPTLS         string            `name:"http-tls" help:"optional (accept HTTPS and HTTP) or required (only /healthz and /readyz answer over HTTP). Default: optional." placeholder:"WHEN"`
-	Listener        []string          `sep:";" help:"One more port for Kafka clients, with addresses and rules of its own, repeatable: 'PUBLIC=0.0.0.0:9094 advertise=b1.example.org:9094 tls=required auth=required'. Clients hear of the brokers' listeners of the same name only." placeholder:"NAME=HOST:PORT …"`
+	Listener        []string          `sep:";" help:"Additional port for Kafka clients, with its own addresses and rules; repeatable: 'PUBLIC=0.0.0.0:9094 advertise=b1.example.org:9094 tls=required auth=required'. Clients are told only about listeners with the same name." placeholder:"NAME=HOST:PORT …"`
 	PeerListen      string            `default:"127.0.0.1:9093" help:"Address for other nodes: Raft, replication, forwarded requests. Default: ${default}." placeholder:"HOST:PORT"`
 	PeerAdvertise   string            `help:"Where other nodes are told to connect. Default: --peer-listen." placeholder:"HOST:PORT"`
 	PeerTLSCert     string            `name:"peer-tls-cert" help:"Certificate for mutual TLS between nodes (PEM). Needs --peer-tls-key and --peer-tls-ca. Reloaded when it changes." placeholder:"FILE"`
@@ -42,16 +42,16 @@ type serveCmd struct {
 	PeerTLSCA       string            `name:"peer-tls-ca" help:"CA bundle (PEM) that verifies the certificates of all nodes. Reloaded when it changes." placeholder:"FILE"`
 	PeerTLS         string            `name:"peer-tls" help:"required, optional (also accept plaintext) or auto (a node that last ran without TLS accepts plaintext until all nodes have TLS). Default: auto." placeholder:"WHEN"`
 	GossipListen    string            `default:"127.0.0.1:7946" help:"Address for discovery, TCP and UDP. Default: ${default}." placeholder:"HOST:PORT"`
-	GossipAdvertise string            `help:"Where discovery is told to connect. Default: --gossip-listen." placeholder:"HOST:PORT"`
+	GossipAdvertise string            `help:"Gossip address that other nodes connect to. Default: --gossip-listen." placeholder:"HOST:PORT"`
 	GossipKey       string            `help:"Key that encrypts discovery: 16, 24 or 32 bytes in base64. Required beyond loopback. Better in CHRONIK_GOSSIP_KEY than on the command line." placeholder:"BASE64"`
 	HTTPListen      string            `name:"http-listen" default:"127.0.0.1:6092" help:"Address for health, metrics and status. Default: ${default}." placeholder:"HOST:PORT"`
-	Join            []string          `help:"Gossip addresses of members of a cluster, any of them." placeholder:"HOST:PORT"`
-	BootstrapExpect int               `default:"1" help:"How many new nodes must have met before they form a cluster: 1, 3 or 5. It matters once. Default: ${default}."`
+	Join            []string          `help:"Gossip addresses of one or more cluster members." placeholder:"HOST:PORT"`
+	BootstrapExpect int               `default:"1" help:"How many new nodes must have met before they form a cluster: 1, 3 or 5. Ignored once the cluster exists. Default: ${default}."`
 	Rack            string            `help:"Failure domain of this node."`
-	AuditLog        string            `help:"File for a JSON line about each login, each change of metadata and each refusal; stderr: standard error." placeholder:"FILE"`
+	AuditLog        string            `help:"File for the audit log of authentications, metadata changes and denials, as JSON lines; stderr for standard error." placeholder:"FILE"`
 	Set             map[string]string `complete:"broker-config" help:"Kafka broker config by its Kafka name, repeatable." placeholder:"KEY=VALUE"`
-	Watchdog        time.Duration     `default:"0" help:"Kill this process when it has stood still for so long (a stopped process, a stuck kernel), so that clients notice and use the next leader. Something must start it again. 0: never. Try 1s." placeholder:"DURATION"`
-	StopWait        time.Duration     `default:"${stop_wait}" help:"How long a stop may take. The node serves on until the cluster can do without it, or only 30s are left. 0: stop without asking. Default: 2m as a systemd service of Type=notify, else 0." placeholder:"DURATION"`
+	Watchdog        time.Duration     `default:"0" help:"Kill the node if it hangs for this long, so that clients fail over. A service manager must restart it. 0: off. Try 1s." placeholder:"DURATION"`
+	StopWait        time.Duration     `default:"${stop_wait}" help:"Time limit for a graceful shutdown. The node keeps serving until it is safe to stop, or only 30s are left. 0: stop at once. Default: 2m as a systemd service of Type=notify, else 0." placeholder:"DURATION"`
 	LogLevel        slog.Level        `default:"info" help:"debug, info, warn or error."`
 	LogFormat       string            `default:"text" enum:"text,json" help:"text or json."`
 }
@@ -200,7 +200,7 @@ func (c *serveCmd) listen(a *app, o *broker.Options) (err error) {
 		}
 		opened = append(opened, *port.to)
 		if tcp := (*port.to).Addr().(*net.TCPAddr); port.mustAdvertise && port.advertise == "" && tcp.IP.IsUnspecified() {
-			return wrongUse("--%s-listen %s is every address: say with --%s-advertise which one others shall use", port.flag, port.address, port.flag)
+			return wrongUse("--%s-listen %s is a wildcard address: set --%s-advertise to the one that others should use", port.flag, port.address, port.flag)
 		}
 	}
 	more, err := c.openListeners(a, o)
