@@ -2,11 +2,10 @@ package schema
 
 import (
 	"fmt"
-	"runtime"
 	"slices"
 	"strings"
-	"sync"
-	"weak"
+
+	"github.com/chronik-stream/chronik/internal/intern"
 )
 
 // layout counts the versions of the documents' layout: terms, levels of Cover, analyzers, and what is counted of them. It is part of
@@ -29,24 +28,21 @@ type Mapping struct {
 
 // mappings holds the mappings that are in use, by name. A mapping can take hundreds of kilobytes, so all partitions and
 // chunks of a topic must share one.
-var mappings sync.Map // of weak.Pointer[Mapping]
+var mappings intern.Table[Mapping]
 
 // NewMapping is the mapping that config makes, without learned fields.
 func NewMapping(config Config) *Mapping {
 	name := config.name()
-	key := fmt.Sprint(name, " ", config.MaxFields, " ", config.Linger, " ", config.Start)
-	if found, ok := mappings.Load(key); ok {
-		if m := found.(weak.Pointer[Mapping]).Value(); m != nil && m.config.Equal(config) {
-			return m
-		}
+	build := func() *Mapping {
+		config.Fields = slices.Clone(config.Fields)
+		m := config.mapping(nil)
+		m.name = name
+		return m
 	}
-	config.Fields = slices.Clone(config.Fields)
-	m := config.mapping(nil)
-	m.name = name
-	pointer := weak.Make(m)
-	mappings.Store(key, pointer)
-	runtime.AddCleanup(m, func(key string) { mappings.CompareAndDelete(key, pointer) }, key)
-	return m
+	if m := mappings.Get(fmt.Sprint(name, " ", config.MaxFields, " ", config.Linger, " ", config.Start), build); m.config.Equal(config) {
+		return m
+	}
+	return build() // the name does not tell all configs apart
 }
 
 // With is m with the fields that a Builder learned (Builder.Learned) in place of those it had.
