@@ -114,7 +114,7 @@ func TestFailuresHaveAStatus(t *testing.T) {
 		reason string
 	}{
 		{index.ErrBusy, 429, "search.max.queue"},
-		{context.DeadlineExceeded, 503, "in time"},
+		{context.DeadlineExceeded, 503, "timed out"},
 		{errors.New("secrets of the node"), 500, "the node's log"},
 	} {
 		m := testMemory(t)
