@@ -16,8 +16,10 @@ func TestMigrationPage(t *testing.T) {
 	text, err := os.ReadFile(filepath.Join(repoRoot, "docs", "migrating.md"))
 	must(t, err)
 	home := unpacked(t)
-	jars := filepath.Join(cacheDir, "jars", "*") + ":$(echo " + filepath.Join(cacheDir, "other-jars", "connect-mirror*") + " | tr ' ' :)"
-	script := "#!/bin/sh\nexec java " + strings.Join(javaFlags(`"`+jars+`"`), " ") + ` org.apache.kafka.connect.mirror.MirrorMaker "$@"` + "\n"
+	pom := filepath.Join(repoRoot, "integration", "clients", "mirror", "pom.xml")
+	home.enter(t, block{language: "sh", text: "mvn -q -B -f " + pom + ` dependency:copy-dependencies -DincludeScope=runtime -DoutputDirectory="$PWD/mirror"`})
+	const script = "#!/bin/sh\nexec java -Xmx512m -XX:TieredStopAtLevel=1 -Dorg.slf4j.simpleLogger.defaultLogLevel=warn" +
+		` -cp 'mirror/*' org.apache.kafka.connect.mirror.MirrorMaker "$@"`
 	must(t, os.WriteFile(filepath.Join(string(home), "bin", "connect-mirror-maker.sh"), []byte(script), 0o700))
 	ownNetwork(t)
 	home.start(t, filepath.Join(repoRoot, "integration", "reference.sh")+" serve --data-dir kafka --kafka-listen 127.0.0.1:19092"+
@@ -31,6 +33,9 @@ func TestMigrationPage(t *testing.T) {
 			home.start(t, command, "")
 		} else {
 			home.enter(t, block{language: "sh", text: found[1]})
+		}
+		if t.Failed() {
+			return
 		}
 	}
 	home.enter(t, block{"sh", "bin/chronik consume orders | paste -s", "first\tsecond\tthird"})
