@@ -77,7 +77,7 @@ func compareExtents(a, b *LogExtent) int {
 // reports false while the controller should wait for more of them; timedOut says that it has waited long enough.
 //
 // Every eligible leader held all committed records, and a faulty disk leaves a prefix of a log. So with enough
-// eligible leaders to outnumber the faulty disks that P1 allows, the longest of their logs is complete. With fewer, a
+// eligible leaders to outnumber the faulty disks that P1 allows, the longest of their logs is complete. Even so, a
 // replica that is not eligible wins if its log continues that one: it cannot lack anything that the other has. A
 // longer log alone is not enough, because it may end in records of a deposed leader.
 func (im *Image) ChooseLeader(t *Topic, number int32, logs []LogExtent, timedOut bool) (LeaderChoice, bool) {
@@ -104,7 +104,7 @@ func (im *Image) ChooseLeader(t *Topic, number int32, logs []LogExtent, timedOut
 	}
 	best := slices.MaxFunc(eligible, compareExtents)
 	longer := slices.DeleteFunc(others, func(l *LogExtent) bool {
-		return enough || l.End <= best.End || !l.contains(best) && !mutant.On(mutant.LongestLogWins)
+		return l.End <= best.End || !l.contains(best) && !mutant.On(mutant.LongestLogWins)
 	})
 	if len(longer) > 0 {
 		best = slices.MaxFunc(longer, compareExtents)
@@ -112,7 +112,7 @@ func (im *Image) ChooseLeader(t *Topic, number int32, logs []LogExtent, timedOut
 	ambiguous := slices.ContainsFunc(longer, func(l *LogExtent) bool { return l != best && !best.contains(l) })
 	return LeaderChoice{
 		Partition: number, PartitionEpoch: p.PartitionEpoch, Leader: best.Broker, BrokerEpoch: best.BrokerEpoch,
-		Unclean: !complete || ambiguous,
+		Unclean: !complete || ambiguous && !enough,
 	}, true
 }
 

@@ -60,7 +60,7 @@ func TestChooseLeader(t *testing.T) {
 	}{
 		"equal logs":                 {"2", []LogExtent{extent(2, 0, 8), extent(3, 0, 8)}, false, 2, false},
 		"one is short":               {"2", []LogExtent{extent(2, 0, 5), extent(3, 0, 8)}, false, 3, false},
-		"two eligible are enough":    {"2", []LogExtent{extent(1, 0, 9), extent(2, 0, 8), extent(3, 0, 8)}, false, 2, false},
+		"both eligible are short":    {"2", []LogExtent{extent(1, 0, 9), extent(2, 0, 8), extent(3, 0, 8)}, false, 1, false},
 		"one eligible is not":        {"2", []LogExtent{extent(1, 0, 8), extent(2, 0, 5)}, false, NoLeader, false},
 		"the other stays down":       {"2", []LogExtent{extent(1, 0, 8), extent(2, 0, 5)}, true, 1, true},
 		"no eligible one responds":   {"2", []LogExtent{extent(1, 0, 8)}, true, NoLeader, false},
