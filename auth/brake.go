@@ -13,7 +13,7 @@ const (
 	mostDelay    = 5 * time.Second
 	// forgetAfter a time without a failure an address begins anew.
 	forgetAfter = 10 * time.Minute
-	maxBraked   = 10_000
+	maxLimited  = 10_000
 )
 
 // Brake slows down who guesses passwords. It counts failures by address and never by user: else anybody could lock
@@ -40,7 +40,7 @@ func (b *Brake) Failed(from netip.Addr, now time.Time) time.Duration {
 	if now.Sub(f.last) >= forgetAfter {
 		f.inRow = 0
 	}
-	if !known && len(b.failed) >= maxBraked {
+	if !known && len(b.failed) >= maxLimited {
 		b.makeRoom(now)
 	}
 	f.inRow, f.last = f.inRow+1, now
@@ -70,7 +70,7 @@ func (b *Brake) makeRoom(now time.Time) {
 			oldest, last = from, f.last
 		}
 	}
-	if len(b.failed) >= maxBraked {
+	if len(b.failed) >= maxLimited {
 		delete(b.failed, oldest)
 	}
 }

@@ -41,14 +41,14 @@ func TestBrake(t *testing.T) {
 func TestBrakeIsBounded(t *testing.T) {
 	b, now := &Brake{}, time.Unix(1_000_000, 0)
 	guesser := netip.MustParseAddr("192.0.2.1")
-	for i := range maxBraked + 100 {
+	for i := range maxLimited + 100 {
 		now = now.Add(time.Millisecond)
 		b.Failed(netip.AddrFrom4([4]byte{10, byte(i >> 16), byte(i >> 8), byte(i)}), now)
 		if i%1000 == 0 {
 			b.Failed(guesser, now)
 		}
 	}
-	if len(b.failed) != maxBraked {
+	if len(b.failed) != maxLimited {
 		t.Errorf("%d addresses are known", len(b.failed))
 	}
 	if b.Failed(guesser, now) == 0 {

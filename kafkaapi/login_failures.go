@@ -30,7 +30,7 @@ func (a *API) failedLogin(e audit.Entry, reason string) time.Duration {
 	a.logFailure("login failed", e, reason)
 	e.Principal, e.Act, e.Outcome = "User:"+e.Principal, "login", "failed"
 	a.audit.Note(e)
-	return a.logins.brake.Failed(e.Address, a.now())
+	return a.logins.limiter.Failed(e.Address, a.now())
 }
 
 // postponedLogin records an attempt that failed through no fault of its credentials.

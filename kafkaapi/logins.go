@@ -28,7 +28,7 @@ type logins struct {
 	passwords *auth.Passwords
 	tokens    *auth.Tokens // nil: nobody logs in by them
 	keys      *jwks.Source // of tokens
-	brake     auth.Brake
+	limiter   auth.Brake
 	decoys    []byte // of this process, as long as the cluster has no users
 	logged    failureLog
 	done      *prometheus.CounterVec
@@ -243,7 +243,7 @@ func (a *API) takeToken(r *wire.Request, token []byte, answer func(token []byte,
 		return
 	case done:
 		a.logins.done.WithLabelValues(string(l.mechanism), "ok").Inc()
-		a.logins.brake.Succeeded(from)
+		a.logins.limiter.Succeeded(from)
 		expires := l.exchange.Until()
 		l.token = l.exchange.Token()
 		l.exchange = nil

@@ -49,7 +49,7 @@ func (a *API) checkMessage(
 	case err != nil:
 		a.postponedLogin(attempt, err)
 	default:
-		a.logins.brake.Succeeded(from)
+		a.logins.limiter.Succeeded(from)
 	}
 	return who, wait, err
 }
@@ -74,7 +74,7 @@ func (a *API) CheckKey(from netip.Addr, name string, secret auth.Secret) (key *r
 	case key.Expired(a.now().UnixMilli()):
 		reason = "API key " + key.ID + " has expired"
 	default:
-		a.logins.brake.Succeeded(from)
+		a.logins.limiter.Succeeded(from)
 		if err = a.admit(rights.Caller{Tenant: tenant, Principal: key.Owner}, identity{tenant: tenant}); err != nil {
 			a.logFailure("login failed", attempt, "the tenant is suspended or deleted")
 		}
