@@ -96,7 +96,7 @@ type Rule struct {
 // allows is not either. It never changes. nil may do everything.
 type Access struct {
 	parts []*ruleSet // its rules are those of all together
-	ruled *Access    // if what no rule is about is free to all: what there are rules about, whoever they are for
+	ruled *Access    // with allow.everyone.if.no.acl.found: the resources that have an ACL for any principal
 }
 
 // ruleSet is some rules, compiled.

@@ -37,7 +37,7 @@ type bootstrapVotes struct {
 	refuses bool          // every request for a pledge: this node has a cluster, or is about to join one
 }
 
-// bootstrapVoteFile is the name of the file with the pledge. It stays for good: other founders may ask late.
+// bootstrapVoteFile holds the accepted voter set. It is never removed, because other initial voters may ask late.
 const bootstrapVoteFile = "pledge"
 
 // maxBootstrapVoteFile bounds it: 15 founders with addresses of 255 bytes.

@@ -51,7 +51,7 @@ type entry struct {
 	mu     sync.Mutex // guards the fields below
 	g      *group
 	memory budget.Reservation // of Options.Memory
-	gone   bool               // no longer in its shard: whoever finds this must look the group up again
+	gone   bool               // removed from its shard: the caller must look the group up again
 }
 
 // New returns a Coordinator, which serves while Run runs.
