@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/chronik-stream/chronik/admin"
 	"github.com/chronik-stream/chronik/auth"
 	"github.com/chronik-stream/chronik/internal/uuid"
 	"github.com/chronik-stream/chronik/raftmeta"
@@ -135,7 +136,7 @@ func (a *API) metadataTopic(r *wire.Request, who caller, version int16, asked km
 	if asked.Topic == nil {
 		return nil, refuse(kerr.InvalidRequest, "a topic has neither name nor id")
 	}
-	if err := checkTopicName(*asked.Topic); err != nil {
+	if err := admin.CheckTopicName(*asked.Topic); err != nil {
 		return nil, err
 	}
 	topic, err := a.resolve(a.meta.Image(), who, auth.Describe, topicRef{name: *asked.Topic})
@@ -152,7 +153,7 @@ func (a *API) describeTopic(r *wire.Request, t *raftmeta.Topic) kmsg.MetadataRes
 	img := a.meta.Image()
 	mt := kmsg.NewMetadataResponseTopic()
 	name := t.Name
-	mt.Topic, mt.TopicID, mt.IsInternal = &name, t.ID, isInternal(name)
+	mt.Topic, mt.TopicID, mt.IsInternal = &name, t.ID, admin.IsInternal(name)
 	mt.AuthorizedOperations = notAsked
 	mt.Partitions = make([]kmsg.MetadataResponseTopicPartition, len(t.Partitions))
 	for i := range t.Partitions {

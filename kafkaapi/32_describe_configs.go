@@ -3,11 +3,11 @@ package kafkaapi
 import (
 	"fmt"
 	"slices"
-	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/chronik-stream/chronik/admin"
 	"github.com/chronik-stream/chronik/auth"
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/raftmeta"
@@ -62,7 +62,7 @@ func (a *API) resolveConfig(who caller, kind kmsg.ConfigResourceType, name strin
 	img := a.meta.Image()
 	switch kind {
 	case kmsg.ConfigResourceTypeTopic:
-		if err := checkTopicName(name); err != nil {
+		if err := admin.CheckTopicName(name); err != nil {
 			return nil, err
 		}
 		topic, err := a.resolve(img, who, auth.DescribeConfigs, topicRef{name: name})
@@ -87,19 +87,11 @@ func (a *API) resolveConfig(who caller, kind kmsg.ConfigResourceType, name strin
 func (a *API) resolveBroker(img *raftmeta.Image, tenant, name string) (values []config.Value, err error) {
 	if name == "" { // the cluster-wide dynamic defaults, and nothing else
 		values = config.DynamicDefaults(img.Config(raftmeta.BrokerResource, ""))
-	} else if err = a.ownID(name); err == nil {
+	} else if err = a.admin.CheckBrokerName(name); err == nil {
 		values = config.ResolveBroker(a.settings.Layers()).Values()
 	}
 	if tenant == "" {
 		return values, err
 	}
 	return slices.DeleteFunc(slices.Clone(values), func(v config.Value) bool { return !config.IsAboutTopics(v.Name) }), err
-}
-
-// ownID checks that a broker resource is this broker.
-func (a *API) ownID(name string) error {
-	if id, err := strconv.ParseInt(name, 10, 32); err != nil || int32(id) != a.nodeID {
-		return refuse(kerr.InvalidRequest, fmt.Sprintf("unexpected broker id %q, expected %d", name, a.nodeID))
-	}
-	return nil
 }

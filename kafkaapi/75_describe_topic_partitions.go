@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/chronik-stream/chronik/admin"
 	"github.com/chronik-stream/chronik/auth"
 	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/wire"
@@ -92,7 +93,7 @@ func (a *API) undescribed(name string, err error) kmsg.DescribeTopicPartitionsRe
 func (a *API) describePartitions(r *wire.Request, who caller, topic *raftmeta.Topic, first, last int) kmsg.DescribeTopicPartitionsResponseTopic {
 	img := a.meta.Image()
 	t := kmsg.NewDescribeTopicPartitionsResponseTopic()
-	t.Topic, t.TopicID, t.IsInternal = &topic.Name, topic.ID, isInternal(topic.Name)
+	t.Topic, t.TopicID, t.IsInternal = &topic.Name, topic.ID, admin.IsInternal(topic.Name)
 	t.AuthorizedOperations = who.Operations(auth.Topic, topic.Name, topicOperations)
 	t.Partitions = []kmsg.DescribeTopicPartitionsResponseTopicPartition{}
 	for i := first; i < last; i++ {

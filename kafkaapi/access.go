@@ -55,10 +55,17 @@ func (a *API) resolve(img *raftmeta.Image, who caller, o auth.Operation, ref top
 		}
 		return topic, err
 	}
-	if !who.May(o, auth.Topic, ref.name) {
-		return nil, &denial{errTopicForbidden, Right{o, auth.Topic}}
+	if err := who.onTopic(o, ref.name); err != nil {
+		return nil, err
 	}
 	return a.find(img, who.tenant, ref)
+}
+
+func (c caller) onTopic(o auth.Operation, name string) error {
+	if !c.May(o, auth.Topic, name) {
+		return &denial{errTopicForbidden, Right{o, auth.Topic}}
+	}
+	return nil
 }
 
 func (c caller) onGroup(o auth.Operation, name string) error {

@@ -19,6 +19,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/chronik-stream/chronik/admin"
 	"github.com/chronik-stream/chronik/cluster"
 	"github.com/chronik-stream/chronik/groups"
 	"github.com/chronik-stream/chronik/hosting"
@@ -91,6 +92,7 @@ type API struct {
 	rights   *rights.Judge
 	quotas   *quota.Keeper
 	tenants  Tenants
+	admin    *admin.Service
 	http     string // Options.HTTPAddress
 
 	meta    *raftmeta.Node
@@ -135,6 +137,10 @@ func New(life context.Context, o Options) *API {
 		polls: deadline.New(), deadlines: o.Deadlines, tasks: o.Tasks, now: o.Now, logger: o.Logger, logLevels: o.LogLevels, audit: o.Audit,
 		http: o.HTTPAddress,
 	}
+	a.admin = admin.New(admin.Options{
+		NodeID: o.NodeID, Meta: o.Meta, Settings: o.Settings,
+		Reconcile: o.Host.CatchUp, LimitReached: o.Quotas.Rejected, Logger: o.Logger,
+	})
 	a.sessions = newFetchSessions(a.now, func() int { return a.settings.Broker().FetchSessionSlots })
 	a.peerSessions = newFetchSessions(a.now, func() int { return maxPeerSessions })
 	if o.Budget != nil {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/chronik-stream/chronik/admin"
 	"github.com/chronik-stream/chronik/partition"
 	"github.com/chronik-stream/chronik/partition/log"
 	"github.com/chronik-stream/chronik/raftmeta"
@@ -41,6 +42,11 @@ var codes = []struct {
 	{log.ErrStaleEpoch, kerr.NotLeaderForPartition},
 	{log.ErrInvalidTxnState, kerr.InvalidTxnState},
 	{log.ErrCoordinatorFenced, kerr.TransactionCoordinatorFenced},
+
+	{admin.ErrInvalidRequest, kerr.InvalidRequest},
+	{admin.ErrInvalidConfig, kerr.InvalidConfig},
+	{admin.ErrInvalidReplicationFactor, kerr.InvalidReplicationFactor},
+	{admin.ErrSuperUsersOnly, kerr.ClusterAuthorizationFailed},
 
 	{txn.ErrUnavailable, kerr.CoordinatorNotAvailable},
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/chronik-stream/chronik/admin"
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/uuid"
 	"github.com/chronik-stream/chronik/raftmeta"
@@ -193,7 +194,7 @@ func (e *estimate) createTopics() {
 		if t.NumPartitions == -1 {
 			t.NumPartitions = e.api.settings.Broker().NumPartitions
 		}
-		largest = max(largest, min(t.NumPartitions, maxPartitions))
+		largest = max(largest, min(t.NumPartitions, admin.MaxPartitions))
 		e.bytes += 192 * int64(topicKeys) // the response lists its configs
 	}
 	e.bytes += placedBytes * int64(largest)
@@ -201,7 +202,7 @@ func (e *estimate) createTopics() {
 
 func (e *estimate) createPartitions() {
 	for _, t := range e.r.Body.(*kmsg.CreatePartitionsRequest).Topics {
-		e.bytes = max(e.bytes, placedBytes*int64(min(t.Count, maxPartitions)))
+		e.bytes = max(e.bytes, placedBytes*int64(min(t.Count, admin.MaxPartitions)))
 	}
 }
 

@@ -36,7 +36,7 @@ func levelsFor(tags *kmsg.Tags) (d time.Duration) {
 
 // resolveLoggers lists the loggers of this broker with their levels (KIP-412). A tenant has none.
 func (a *API) resolveLoggers(tenant, broker string) (values []config.Value, _ error) {
-	if err := a.ownID(broker); err != nil || tenant != "" {
+	if err := a.admin.CheckBrokerName(broker); err != nil || tenant != "" {
 		return nil, err
 	}
 	for _, name := range loglevel.Loggers {
@@ -58,7 +58,7 @@ func (a *API) alterLoggers(who caller, e *configEdit, validateOnly bool) error {
 	case e.lasts < 0:
 		return refuse(kerr.InvalidRequest, fmt.Sprintf("tag %d is no duration", LevelsForTag))
 	}
-	if err := a.ownID(e.target.name); err != nil {
+	if err := a.admin.CheckBrokerName(e.target.name); err != nil {
 		return err
 	}
 	levels, err := readLevels(e.change.Ops)

@@ -5,11 +5,12 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/chronik-stream/chronik/hosting"
 	"github.com/chronik-stream/chronik/internal/uuid"
 	"github.com/chronik-stream/chronik/partition"
 	"github.com/chronik-stream/chronik/raftmeta"
-	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 // topicRef names a topic the way a request did: by name up to some version, by id from then on.
@@ -33,47 +34,14 @@ func (a *API) find(img *raftmeta.Image, tenant string, ref topicRef) (*raftmeta.
 	return nil, errUnknownTopic
 }
 
-// retryPlan carries out an admin request that looks at the table to say what to do. What the table of a node that
-// lags or is cut off refuses may be long past, so a refusal counts only once everything that was committed before has been
-// applied here (I21). Without a leader to say so it is not known.
+// retryPlan is admin.Service.Retry for the changes that a handler plans itself.
 func (a *API) retryPlan(ctx context.Context, plan func() error) error {
-	caughtUp := false
-	for attempt := 1; ; attempt++ {
-		err := plan()
-		switch {
-		case (errors.Is(err, raftmeta.ErrInvalidPartitions) || errors.Is(err, raftmeta.ErrUnknownTopic)) && attempt < planAttempts:
-			// Somebody else added partitions in between, or deleted the topic, whose name may be another's since. The table
-			// shows it by now.
-		case dependsOnMetadata(err) && !caughtUp:
-			if err := a.meta.CatchUp(ctx); err != nil {
-				return err
-			}
-			caughtUp = true
-		default:
-			return err
-		}
-	}
+	return a.admin.Retry(ctx, dependsOnMetadata, plan)
 }
-
-// retryPlacement is retryPlan for a plan that uses a placer: another attempt places by what is known then. A broker that
-// has just become active may be unknown here yet, and a topic's replicas too many without it.
-func (a *API) retryPlacement(ctx context.Context, p **placer, plan func() error) error {
-	again := false
-	return a.retryPlan(ctx, func() error {
-		if again {
-			*p = newPlacer(a.meta.Image())
-		}
-		again = true
-		return plan()
-	})
-}
-
-// planAttempts bounds how often a plan is made again because others were faster.
-const planAttempts = 5
 
 // dependsOnMetadata reports whether a refusal could be due to metadata that are out of date, and not to a request that is wrong in itself.
 func dependsOnMetadata(err error) bool {
-	for _, refusal := range []error{kerr.UnknownTopicOrPartition, kerr.UnknownTopicID, kerr.TopicAlreadyExists, kerr.InvalidPartitions, kerr.InvalidReplicationFactor, kerr.InvalidReplicaAssignment} {
+	for _, refusal := range []error{kerr.UnknownTopicOrPartition, kerr.UnknownTopicID, kerr.InvalidReplicationFactor, kerr.InvalidReplicaAssignment} {
 		if errors.Is(err, refusal) {
 			return true
 		}

@@ -2,7 +2,6 @@ package kafkaapi
 
 import (
 	"cmp"
-	"errors"
 	"math"
 	"strings"
 	"time"
@@ -104,25 +103,6 @@ const backlogSlack = time.Second
 
 // errTenantRate has the one code that all producers retry.
 var errTenantRate = refuse(kerr.RequestTimedOut, "the tenant exceeds its limit produce_bytes; nothing was written")
-
-// checkPartitions returns the error that creating more partitions in a tenant would have. It is for dry runs.
-func (a *API) checkPartitions(tenant string, more int) error {
-	img := a.meta.Image()
-	if t, ok := img.Tenant(tenant); ok {
-		limit, limited := t.Limits[raftmeta.LimitPartitions]
-		if limited && img.TenantPartitions(tenant)+int64(more) > limit {
-			return raftmeta.ErrTenantFull
-		}
-	}
-	return nil
-}
-
-// logIfFull logs a rejection by a tenant's limit of partitions.
-func (a *API) logIfFull(tenant string, err error) {
-	if errors.Is(err, raftmeta.ErrTenantFull) {
-		a.quotas.Rejected(tenant, raftmeta.LimitPartitions)
-	}
-}
 
 // mutations counts the partitions that a request creates and deletes. Its methods may be called from any goroutine.
 type mutations struct {

@@ -37,8 +37,10 @@ var floors = map[string][]string{
 	"hosting":        {"settings", "cluster", "partition", "partition/core", "partition/log", "raftmeta", "internal"},
 	"txn":            {"hosting", "cluster", "partition", "partition/log", "raftmeta", "wire/record", "internal"},
 	"txn/sim":        {"txn", "partition", "partition/core", "partition/log", "raftmeta", "wire/record", "internal"},
+	"admin":          {"rights", "index/schema", "settings", "raftmeta", "internal"},
+	"authn":          {"auth", "rights", "raftmeta", "internal"},
 	"kafkaapi": {
-		"auth", "rights", "quota", "hosting", "groups", "txn", "index/schema", "settings", "cluster", "partition", "partition/core", "partition/log", "raftmeta", "wire", "wire/record", "internal",
+		"admin", "authn", "auth", "rights", "quota", "hosting", "groups", "txn", "settings", "cluster", "partition", "partition/core", "partition/log", "raftmeta", "wire", "wire/record", "internal",
 	},
 	"keys":    {"auth", "rights", "httpapi/search", "index", "index/dsl", "raftmeta", "internal"},
 	"tenants": {"httpapi", "hosting", "groups", "cluster", "raftmeta", "internal"},
@@ -47,7 +49,7 @@ var floors = map[string][]string{
 	},
 	"httpapi/status": {"httpapi", "hosting", "groups", "txn", "cluster", "raftmeta", "internal"},
 	"broker": {
-		"auth", "rights", "quota", "kafkaapi", "keys", "searching", "tenants", "httpapi", "httpapi/status", "hosting", "groups", "txn", "settings", "cluster", "partition/log", "raftmeta", "wire", "internal",
+		"authn", "auth", "rights", "quota", "kafkaapi", "keys", "searching", "tenants", "httpapi", "httpapi/status", "hosting", "groups", "txn", "settings", "cluster", "partition/log", "raftmeta", "wire", "internal",
 	},
 	"httpapi":        {"internal"},
 	"httpapi/search": {"httpapi", "index", "index/chunk", "index/dsl", "index/exec", "index/follow", "index/schema", "internal"},

@@ -1,4 +1,4 @@
-package kafkaapi
+package admin
 
 import (
 	"cmp"
