@@ -16,6 +16,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/chronik-stream/chronik/authn"
 	"github.com/chronik-stream/chronik/cluster"
 	"github.com/chronik-stream/chronik/groups"
 	"github.com/chronik-stream/chronik/hosting"
@@ -136,6 +137,7 @@ type Broker struct {
 
 	// What serves requests; see initServices.
 	rights    *rights.Judge
+	authn     *authn.Authenticator
 	quotas    *quota.Keeper
 	host      *hosting.Host
 	groups    *groups.Coordinator
@@ -247,6 +249,10 @@ func (b *Broker) initServices(background, requests context.Context) (err error) 
 		Image: b.meta.Image, Settings: b.settings, LoginRequired: b.requiresLogin(),
 		Now: b.now, Logger: b.logger, Audit: b.audit, Registerer: b.options.Registry,
 	})
+	b.authn = authn.New(authn.Options{
+		Image: b.meta.Image, Rights: b.rights, Tokens: b.settings.Broker().Tokens,
+		Now: b.now, Logger: b.logger, Audit: b.audit, Registerer: b.options.Registry,
+	})
 	apiKeys := keys.New(keys.Options{
 		Meta: b.meta, Login: b.webUser, Rights: b.rights, IsSuper: func(principal string) bool { return rights.SuperUsers(b.settings.Layers())[principal] },
 		Now: b.now, Audit: b.audit,
@@ -272,7 +278,7 @@ func (b *Broker) initServices(background, requests context.Context) (err error) 
 	})
 	b.api = kafkaapi.New(requests, kafkaapi.Options{
 		NodeID: b.nodeID, Epoch: b.brokerEpoch.Load, Rack: b.options.Rack, Levels: b.options.levels, Settings: b.settings, Rights: b.rights, Quotas: b.quotas,
-		Tenants: b.shareConnections(b.tenants), HTTPAddress: b.httpAddress(),
+		Tenants: b.shareConnections(b.tenants), HTTPAddress: b.httpAddress(), Authn: b.authn,
 		Meta: b.meta, Cluster: b.cluster, Host: b.host, LogDir: b.logDirPath, Logs: b.logs, Groups: b.groups, Owners: b.owners, Txns: b.txns,
 		Budget:    b.budget,
 		Deadlines: b.deadlines, Tasks: &b.tasks, Now: b.now, Logger: b.logger, LogLevels: b.logLevels, Audit: b.audit, Registerer: b.options.Registry,
@@ -311,6 +317,7 @@ func (b *Broker) startServices(background context.Context) (*errgroup.Group, err
 	work := new(errgroup.Group)
 	for _, run := range []func(context.Context) error{
 		b.cluster.Run, b.logs.Run, b.deadlines.Run, b.host.Run, b.owners.Run, b.txns.Run, b.searching.Run, b.api.Run, b.tenants.Run, b.quotas.Run, b.watchDisk, b.runTLS, b.audit.Run,
+		b.authn.Run,
 	} {
 		work.Go(func() error { return run(background) })
 	}

@@ -3,19 +3,16 @@ package broker
 import (
 	"context"
 	"errors"
-	"net"
 	"net/http"
-	"net/netip"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/chronik-stream/chronik/auth"
+	"github.com/chronik-stream/chronik/authn"
 	"github.com/chronik-stream/chronik/httpapi"
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/deadline"
 	"github.com/chronik-stream/chronik/internal/httpconn"
-	"github.com/chronik-stream/chronik/internal/keyscope"
 	"github.com/chronik-stream/chronik/keys"
 	"github.com/chronik-stream/chronik/rights"
 )
@@ -34,23 +31,22 @@ func (b *Broker) requiresLogin() bool {
 // callerOf is webCaller. With strict, credentials count in every ACL mode.
 func (b *Broker) callerOf(r *http.Request, strict bool) (rights.Caller, error) {
 	if r.Context().Value(localRequest{}) != nil {
-		return b.localCaller(r)
+		return b.authn.Local(r)
 	}
-	nobody := rights.Caller{Principal: rights.Anonymous, Address: addressOf(r)}
-	mode := b.settings.Broker().Security
-	strict = strict || b.isOfTenant(r) || b.showsScopedKey(r) // where rights always count
+	anonymous, mode := authn.Anonymous(r), b.settings.Broker().Security
+	strict = strict || b.authn.IsRestricted(r)
 	if mode == config.SecurityOpen && !strict || r.Header.Get("Authorization") == "" {
-		return nobody, nil
+		return anonymous, nil
 	}
-	login, wait, err := b.webLogin(r)
+	login, wait, err := b.authn.CheckRequest(r)
 	switch {
 	case err == nil:
 		httpconn.SetTenant(r, login.Tenant)
 		return login.Caller, nil
 	case mode == config.SecurityEnforcing || strict:
-		return nobody, refuseLogin(r.Context(), wait, err)
+		return anonymous, refuseLogin(r.Context(), wait, err)
 	}
-	return nobody, nil
+	return anonymous, nil
 }
 
 // webUser is who sends a request that makes sense for users only.
@@ -58,70 +54,17 @@ func (b *Broker) webUser(r *http.Request) (keys.Login, error) {
 	if r.Header.Get("Authorization") == "" {
 		return keys.Login{}, errNoLogin
 	}
-	login, wait, err := b.webLogin(r)
+	login, wait, err := b.authn.CheckRequest(r)
 	if err != nil {
-		return login, refuseLogin(r.Context(), wait, err)
+		return keys.Login{}, refuseLogin(r.Context(), wait, err)
 	}
-	return login, nil
+	return keys.Login(login), nil
 }
 
 var errNoLogin = errors.New("this needs a login")
 
-// webLogin looks at the credentials of a request. Whoever refuses the request for an error waits that long first.
-func (b *Broker) webLogin(r *http.Request) (login keys.Login, wait time.Duration, err error) {
-	login.Address = addressOf(r)
-	if id, secret, given := auth.ParseKey(r.Header.Get("Authorization")); given {
-		if login.Key, wait, err = b.api.CheckKey(login.Address, id, secret); err == nil {
-			login.Tenant, login.Principal = login.Key.Tenant, login.Key.Owner
-			login.Scope = keyscope.Of(login.Key.Scope())
-		}
-		return login, wait, err
-	}
-	if token, given := auth.ParseBearer(r.Header.Get("Authorization")); given {
-		login.Bearer = true
-		login.Caller, wait, err = b.api.CheckBearer(r.Context(), login.Address, auth.Secret(token))
-		return login, wait, err
-	}
-	user, password, given := r.BasicAuth()
-	if !given {
-		return login, 0, auth.ErrFailed
-	}
-	login.Caller, wait, err = b.api.CheckPassword(r.Context(), login.Address, user, auth.Secret(password))
-	return login, wait, err
-}
-
-// isOfTenant tells whether credentials name a tenant: as acme/alice does.
-func (b *Broker) isOfTenant(r *http.Request) bool {
-	if _, given := auth.ParseBearer(r.Header.Get("Authorization")); given {
-		return b.settings.Broker().Tokens.TenantClaim != ""
-	}
-	name, _, _ := r.BasicAuth()
-	if id, _, given := auth.ParseKey(r.Header.Get("Authorization")); given {
-		name = id
-	}
-	return strings.Contains(name, "/")
-}
-
-// showsScopedKey reports whether a request names a key of the default tenant that has a scope. A scope applies in every
-// mode, so that a key behaves the same before and after ACLs are enforced.
-func (b *Broker) showsScopedKey(r *http.Request) bool {
-	id, _, given := auth.ParseKey(r.Header.Get("Authorization"))
-	if !given {
-		return false
-	}
-	key, ok := b.meta.Image().Token("", id)
-	return ok && len(key.Scope()) > 0
-}
-
 func refuseLogin(ctx context.Context, wait time.Duration, err error) error {
 	return errors.Join(err, deadline.Sleep(ctx, wait))
-}
-
-func addressOf(r *http.Request) (a netip.Addr) {
-	if host, _, err := net.SplitHostPort(r.RemoteAddr); err == nil {
-		a, _ = netip.ParseAddr(host) // the server has written it
-	}
-	return a
 }
 
 // admitWeb tells in which tenant somebody is, and why they may not see what they ask for, with a status; 0 if they may. While the node
@@ -155,16 +98,4 @@ func (b *Broker) admitWeb(r *http.Request, of httpapi.Scope) (tenant string, sta
 		return "", http.StatusForbidden, "only super users may access or change this"
 	}
 	return "", http.StatusForbidden, who.Principal + " may not describe the cluster"
-}
-
-// localCaller is the owner of the data directory: in the default tenant, or in that of the name acme/@local, which needs no password.
-func (b *Broker) localCaller(r *http.Request) (rights.Caller, error) {
-	who := rights.Caller{Principal: rights.Local}
-	if name, _, given := r.BasicAuth(); given {
-		who.Tenant = strings.TrimSuffix(name, "/@local")
-		if _, ok := b.meta.Image().Tenant(who.Tenant); !ok {
-			return who, auth.ErrFailed
-		}
-	}
-	return who, nil
 }

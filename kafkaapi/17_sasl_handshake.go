@@ -15,7 +15,7 @@ import (
 func (a *API) saslHandshake(r *wire.Request) {
 	req := r.Body.(*kmsg.SASLHandshakeRequest)
 	resp := kmsg.NewSASLHandshakeResponse()
-	offered := a.logins.offered(r.Session)
+	offered := a.offered(r.Session)
 	for _, m := range offered {
 		resp.SupportedMechanisms = append(resp.SupportedMechanisms, string(m))
 	}

@@ -77,7 +77,7 @@ func (a *API) newToken(r *wire.Request, owner string, req *kmsg.CreateDelegation
 	}
 	ctx, cancel := a.bounded(r, 0)
 	defer cancel()
-	secret, err := a.logins.giveSecret(ctx, &token)
+	secret, err := a.giveSecret(ctx, &token)
 	if err != nil {
 		return nil, nil, err
 	}

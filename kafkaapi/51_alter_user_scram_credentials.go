@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/chronik-stream/chronik/auth"
+	"github.com/chronik-stream/chronik/authn"
 	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/wire"
 )
@@ -83,7 +84,7 @@ func userChanges(tenant string, req *kmsg.AlterUserSCRAMCredentialsRequest) (cha
 		m := raftmeta.ScramMechanism(mechanism)
 		if err := auth.CheckName(name); err != nil {
 			change.fail(kerr.UnacceptableCredential, err.Error())
-		} else if scramName(m) == "" {
+		} else if authn.MechanismOf(m) == "" {
 			change.fail(kerr.UnsupportedSaslMechanism, fmt.Sprintf("there is no SCRAM mechanism %d", mechanism))
 		} else if change.named[m] {
 			change.fail(kerr.DuplicateResource, "the request changes the same credential more than once")
@@ -131,7 +132,7 @@ const maxKeepOld = 90 * 24 * time.Hour
 // put adds a credential whose mechanism is known.
 func (c *userChange) put(u *kmsg.AlterUserSCRAMCredentialsRequestUpsertion) {
 	number := raftmeta.ScramMechanism(u.Mechanism)
-	m := scramName(number)
+	m := authn.MechanismOf(number)
 	var keys []byte
 	var keepOld uint64
 	u.UnknownTags.Each(func(tag uint32, value []byte) {
@@ -176,13 +177,3 @@ func (c *userChange) put(u *kmsg.AlterUserSCRAMCredentialsRequestUpsertion) {
 }
 
 const maxSalt = 1024
-
-// scramName is the SASL name of a mechanism, "" if there is none of this number.
-func scramName(number raftmeta.ScramMechanism) auth.Mechanism {
-	for name, n := range scramNumbers {
-		if n == number {
-			return name
-		}
-	}
-	return ""
-}

@@ -20,6 +20,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/chronik-stream/chronik/admin"
+	"github.com/chronik-stream/chronik/authn"
 	"github.com/chronik-stream/chronik/cluster"
 	"github.com/chronik-stream/chronik/groups"
 	"github.com/chronik-stream/chronik/hosting"
@@ -46,6 +47,7 @@ type Options struct {
 	Levels   raftmeta.Levels // that this release knows
 	Settings *settings.Settings
 	Rights   *rights.Judge
+	Authn    *authn.Authenticator
 	Quotas   *quota.Keeper
 	Tenants  Tenants
 	// HTTPAddress is where the HTTP port listens, or empty. DescribeCluster passes it to clients.
@@ -90,6 +92,7 @@ type API struct {
 	served   []wire.Range // what ApiVersions lists
 	settings *settings.Settings
 	rights   *rights.Judge
+	authn    *authn.Authenticator
 	quotas   *quota.Keeper
 	tenants  Tenants
 	admin    *admin.Service
@@ -110,7 +113,6 @@ type API struct {
 	sending        pace.Flow // of what is sent from here to throttled replicas
 	producerIDs    *producerIDs
 	livenessProbes *livenessProbes // of the other brokers
-	logins         *logins
 	polls          *deadline.Queue // of parked fetches
 	deadlines      *deadline.Queue
 	tasks          *tasks.Group
@@ -135,7 +137,7 @@ func New(life context.Context, o Options) *API {
 		nodeID: o.NodeID, epoch: o.Epoch, rack: o.Rack, levels: o.Levels, served: advertised(), settings: o.Settings, rights: o.Rights, quotas: o.Quotas, tenants: o.Tenants,
 		meta: o.Meta, cluster: o.Cluster, host: o.Host, logDir: o.LogDir, logs: o.Logs, groups: o.Groups, owners: o.Owners, txns: o.Txns,
 		polls: deadline.New(), deadlines: o.Deadlines, tasks: o.Tasks, now: o.Now, logger: o.Logger, logLevels: o.LogLevels, audit: o.Audit,
-		http: o.HTTPAddress,
+		http: o.HTTPAddress, authn: o.Authn,
 	}
 	a.admin = admin.New(admin.Options{
 		NodeID: o.NodeID, Meta: o.Meta, Settings: o.Settings,
@@ -147,7 +149,6 @@ func New(life context.Context, o Options) *API {
 		a.memory = o.Budget.Memory
 		a.sessions.memory = o.Budget.NewPool("fetch_session_bytes", o.Budget.Process.ScalableBytes()/32)
 	}
-	a.logins = newLogins(o.Now, o.Logger, o.Settings.Broker().Tokens, o.Registerer)
 	a.producerIDs = newProducerIDs(a.reserveProducerIDs)
 	a.livenessProbes = &livenessProbes{
 		nodeID: o.NodeID, meta: o.Meta, link: o.Cluster.Peers().Link, tasks: o.Tasks, now: o.Now, life: life, of: map[int32]*livenessProbe{},
@@ -161,7 +162,6 @@ func (a *API) Run(ctx context.Context) error {
 	var work errgroup.Group
 	work.Go(func() error { return a.polls.Run(ctx) })
 	work.Go(func() error { return a.removeExpired(ctx) })
-	work.Go(func() error { return a.logins.run(ctx) })
 	return work.Wait()
 }
 

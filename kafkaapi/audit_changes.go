@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/chronik-stream/chronik/authn"
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
@@ -51,10 +52,10 @@ func requestedBy(req kmsg.Request) (r requested, dryRun bool) {
 		return r, req.ValidateOnly
 	case *kmsg.AlterUserSCRAMCredentialsRequest:
 		for _, d := range req.Deletions {
-			r.add("user "+d.Name, "remove %s", scramName(raftmeta.ScramMechanism(d.Mechanism)))
+			r.add("user "+d.Name, "remove %s", authn.MechanismOf(raftmeta.ScramMechanism(d.Mechanism)))
 		}
 		for _, u := range req.Upsertions {
-			r.add("user "+u.Name, "set %s", scramName(raftmeta.ScramMechanism(u.Mechanism)))
+			r.add("user "+u.Name, "set %s", authn.MechanismOf(raftmeta.ScramMechanism(u.Mechanism)))
 		}
 	default:
 		r.partitions(req)

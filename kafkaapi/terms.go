@@ -2,9 +2,9 @@ package kafkaapi
 
 import (
 	"fmt"
-	"strings"
 
 	"github.com/chronik-stream/chronik/auth"
+	"github.com/chronik-stream/chronik/authn"
 	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/wire"
 )
@@ -23,14 +23,6 @@ func termsOf(s *wire.Session) Terms {
 	return t
 }
 
-// qualify puts the chosen tenant in front of the name of a user or a delegation token that has none.
-func (t Terms) qualify(name string) string {
-	if t.Tenant == "" || strings.Contains(name, "/") {
-		return name
-	}
-	return t.Tenant + "/" + name
-}
-
 // Receive takes a new connection on some terms. principal is whom its certificate proves it to be in their tenant, or "". An error ends it.
 func (a *API) Receive(t Terms, principal string) (peer wire.Peer, err error) {
 	peer = wire.Peer{Principal: principal, Terms: t, LoginFirst: t.Tenant != ""}
@@ -38,7 +30,7 @@ func (a *API) Receive(t Terms, principal string) (peer wire.Peer, err error) {
 		return peer, nil
 	}
 	if tenant, ok := a.meta.Image().Tenant(t.Tenant); !ok || tenant.State != raftmeta.TenantActive {
-		return peer, fmt.Errorf("%s: %w", t.Tenant, errSuspended)
+		return peer, fmt.Errorf("%s: %w", t.Tenant, authn.ErrSuspended)
 	}
 	peer.Tenant = t.Tenant
 	if peer.Gone, err = a.tenants.Enter(t.Tenant); err != nil {

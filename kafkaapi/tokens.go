@@ -42,7 +42,7 @@ func isPrivate(s *wire.Session) bool {
 }
 
 // giveSecret gives a token its id, and what is kept of the secret that it returns.
-func (l *logins) giveSecret(ctx context.Context, token *raftmeta.Token) (hmac []byte, err error) {
+func (a *API) giveSecret(ctx context.Context, token *raftmeta.Token) (hmac []byte, err error) {
 	id, err := uuid.New(nil)
 	if err != nil {
 		return nil, err
@@ -51,18 +51,8 @@ func (l *logins) giveSecret(ctx context.Context, token *raftmeta.Token) (hmac []
 	_, _ = rand.Read(hmac[copy(hmac, id[:]):])
 	token.ID, token.Hash = id.String(), sha256.Sum256(hmac)
 	password := auth.Secret(base64.StdEncoding.EncodeToString(hmac)) // as Kafka's clients have it
-	for _, m := range []auth.Mechanism{auth.SCRAM256, auth.SCRAM512} {
-		salt := make([]byte, auth.SaltBytes)
-		_, _ = rand.Read(salt)
-		v, err := l.passwords.Derive(ctx, m, password, salt, auth.LeastIterations)
-		if err != nil {
-			return nil, err
-		}
-		token.Credentials = append(token.Credentials, raftmeta.Credential{
-			Mechanism: scramNumbers[m], Iterations: int32(v.Iterations), Salt: v.Salt, StoredKey: v.StoredKey, ServerKey: v.ServerKey,
-		})
-	}
-	return hmac, nil
+	token.Credentials, err = a.authn.TokenCredentials(ctx, password)
+	return hmac, err
 }
 
 // tokenOf is the id of the token that has an HMAC.

@@ -1,4 +1,4 @@
-package kafkaapi
+package authn
 
 import (
 	"sync"
@@ -22,36 +22,38 @@ func reasonOf(x auth.Exchange) string {
 	return ""
 }
 
-// failedLogin records rejected credentials and returns how long the response must wait. The Principal of e is the name
-// as the client gave it, and its Resource the mechanism.
-func (a *API) failedLogin(e audit.Entry, reason string) time.Duration {
-	a.logins.done.WithLabelValues(e.Resource, "failed").Inc()
+// record notes the outcome of an attempt and returns how long the response must wait. The Principal of e is the name as
+// the client gave it, and its Resource the mechanism. reason explains auth.ErrFailed.
+func (a *Authenticator) record(e audit.Entry, reason string, err error) time.Duration {
+	if err == nil {
+		a.limiter.Succeeded(e.Address)
+		return 0
+	}
 	e.Principal = a.loggableName(e.Principal)
+	if err != auth.ErrFailed {
+		a.logins.WithLabelValues(e.Resource, "unavailable").Inc()
+		a.logFailure("login failed temporarily; the client can retry", e, err.Error())
+		return 0
+	}
+	a.logins.WithLabelValues(e.Resource, "failed").Inc()
 	a.logFailure("login failed", e, reason)
 	e.Principal, e.Act, e.Outcome = "User:"+e.Principal, "login", "failed"
-	a.audit.Note(e)
-	return a.logins.limiter.Failed(e.Address, a.now())
-}
-
-// postponedLogin records an attempt that failed through no fault of its credentials.
-func (a *API) postponedLogin(e audit.Entry, err error) {
-	a.logins.done.WithLabelValues(e.Resource, "unavailable").Inc()
-	e.Principal = a.loggableName(e.Principal)
-	a.logFailure("login failed temporarily; the client can retry", e, err.Error())
+	a.o.Audit.Note(e)
+	return a.limiter.Failed(e.Address, a.o.Now())
 }
 
 // loggableName hides names that are not users: people type passwords where names belong.
-func (a *API) loggableName(name string) string {
+func (a *Authenticator) loggableName(name string) string {
 	id := identify(name)
-	if _, ok := a.meta.Image().User(id.home(), id.user); !ok {
+	if _, ok := a.o.Image().User(id.home(), id.user); !ok {
 		return "(unknown)"
 	}
 	return name
 }
 
-func (a *API) logFailure(message string, e audit.Entry, reason string) {
-	if omitted, ok := a.logins.logged.admit(e.Address.String()+" "+e.Principal+" "+reason, a.now()); ok {
-		a.logger.Warn(message, "remote", e.Address, "client", e.Client, "mechanism", e.Resource, "user", e.Principal,
+func (a *Authenticator) logFailure(message string, e audit.Entry, reason string) {
+	if omitted, ok := a.logged.admit(e.Address.String()+" "+e.Principal+" "+reason, a.o.Now()); ok {
+		a.o.Logger.Warn(message, "remote", e.Address, "client", e.Client, "mechanism", e.Resource, "user", e.Principal,
 			"reason", reason, "omitted", omitted)
 	}
 }
