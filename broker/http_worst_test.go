@@ -64,6 +64,7 @@ func worstSearches() []worstRequest {
 		worstRequest{"sort keys", "", `{"size":10000,"sort":[` + list(250, `"long"`) + `]}`},
 		worstRequest{"highlight", "", `{"size":10000,"query":{"match":{"msg":"a"}},"highlight":{"pre_tags":["` +
 			strings.Repeat("<", 100_000) + `"],"post_tags":[">"],"number_of_fragments":0,"fields":{"msg":{}}}}`},
+		worstRequest{"scroll", "scroll=1m", `{"size":10000,"query":{"terms":{"user":[` + list(8000, `"u#"`) + `]}}}`},
 		worstRequest{"all hits", "pretty", `{"size":10000,"fields":[{"field":"*","include_unmapped":true}]}`},
 	)
 	for kind, inner := range map[string]string{ // every type of aggregation, in each of many buckets
@@ -88,11 +89,20 @@ func worstByRoute() map[string][]worstRequest {
 		"GET /{topics}/_msearch": multi, "GET /_msearch": nil,
 		"GET /{topics}/_field_caps": fields, "GET /_field_caps": fields,
 		"GET /{topic}/_doc/{id}": {{"deep record", "pretty", ""}},
+		"GET /{topic}/_mget":     {{"one large record", "", `{"ids":[` + list(10_000, `"0-0"`) + `]}`}},
+		"GET /_mget":             {{"sources", "", `{"docs":[` + list(1000, `{"_index":"t","_id":"0-2","_source":["#"]}`) + `]}`}},
+
+		"GET /{topics}/_validate/query": worstQueries()[:2], "GET /_validate/query": nil,
+		"DELETE /_search/point_in_time": {{"most ids", "", `{"pit_id":[` + list(1<<20, `""`) + `]}`}},
 	}
 	for _, route := range []string{ // these take nothing but names
 		"GET /", "GET /_mapping", "GET /{topics}/_mapping", "GET /_cat/indices", "GET /_cat/indices/{topics}",
 		"GET /_cluster/health", "GET /_cluster/health/{topics}", "GET /_security/_authenticate", "GET /_security/api_key",
-		"GET /{topic}/_chronik/status", "POST /{topic}/_chronik/rebuild", "HEAD /{topics}",
+		"GET /{topic}/_chronik/status", "POST /{topic}/_chronik/rebuild", "HEAD /{topics}", "GET /{topics}",
+		"GET /_search/scroll", "GET /_search/scroll/{id}", "DELETE /_pit", "POST /{topics}/_pit",
+		"POST /{topics}/_search/point_in_time", "GET /_refresh", "GET /{topics}/_refresh", "GET /_settings",
+		"GET /{topics}/_settings", "GET /_alias", "GET /_aliases", "GET /_alias/{id}", "GET /{topics}/_alias",
+		"GET /{topics}/_alias/{id}", "GET /_nodes", "GET /_nodes/http", "GET /_nodes/_all/http",
 		"GET /metrics", "GET /v1/raft", "GET /v1/cluster", "GET /v1/topics", "GET /v1/topics/{topic}", "GET /v1/groups",
 		"GET /v1/groups/{group}", "GET /v1/transactions", "GET /v1/transactions/{transaction}", "GET /v1/debug/bundle",
 		"GET /v1/tenants", "POST /v1/tenants", "GET /v1/tenants/{tenant}", "PATCH /v1/tenants/{tenant}",

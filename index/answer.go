@@ -24,6 +24,10 @@ type Answer struct {
 	Aggs     []exec.AggResult
 	Unknown  []string // fields that the search names and no topic has: they are not searchable, or misspelt
 
+	// Next is the search_after of the following page: the sort values and the place of this page's last hit, even if
+	// its record is gone. It is nil without a sort order, and after the last hit.
+	Next []any
+
 	Shards   []Shard               // one for each partition that was asked for, by topic and partition
 	Snapshot []dsl.PartitionOffset // sent back as max_offset, it lets later pages see the same records
 }

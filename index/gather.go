@@ -51,7 +51,7 @@ func (s *Searcher) newGathering(ctx context.Context, r Request) (*gathering, err
 	if err != nil {
 		return nil, err
 	}
-	if g.search, err = r.Raw.Parse(g.settings.Request, s.o.Now()); err != nil {
+	if g.search, err = r.Raw.Parse(g.settings.Request, cmp.Or(r.Now, s.o.Now())); err != nil {
 		return nil, err
 	}
 	patterns := r.Topics

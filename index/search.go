@@ -32,6 +32,8 @@ type Topic struct {
 	ID           uuid.ID
 	Config       schema.Config
 	Partitions   []Replicas
+
+	ReplicationFactor int
 }
 
 // Replicas is who has a partition.
@@ -132,6 +134,7 @@ type Request struct {
 	// Memory counts what the search holds on this node, its Answer included; the caller releases it after using that.
 	// If it is nil, the count ends with the search.
 	Memory *budget.Meter
+	Now    time.Time // what "now" means in dates; zero is the present
 }
 
 // Search answers a search or a count. An error is a *dsl.Error for what the client did wrong, ErrBusy, a *LimitError, or a *PartialError

@@ -18,10 +18,19 @@ func (g *gathering) show(ctx context.Context, found *exec.Partial) (*Answer, err
 	}
 	a := &Answer{Search: g.search, MaxScore: found.MaxScore}
 	page := found.Hits[min(g.search.From, len(found.Hits)):]
+	page = page[:min(g.search.Size, len(page))]
 	var gone int
 	var err error
-	if a.Hits, gone, err = g.page(ctx, page[:min(g.search.Size, len(page))]); err != nil {
+	if a.Hits, gone, err = g.page(ctx, page); err != nil {
 		return nil, err
+	}
+	if len(page) > 0 && len(g.search.Sort) > 0 {
+		last := &page[len(page)-1]
+		if a.Next, err = exec.SortValues(g.search, last); err != nil {
+			return nil, err
+		}
+		id := dsl.ID{Partition: last.Partition, Offset: last.Offset}
+		a.Next = append(a.Next, dsl.Place{Topic: last.Topic, ID: id}.String())
 	}
 	found.Total = max(found.Total-int64(gone), 0)
 	a.Total, a.AtLeast, a.Counted = found.Tracked(g.search)

@@ -100,6 +100,7 @@ func New(life context.Context, o Options) (*Node, error) {
 	n.api = search.New(search.Options{
 		Searcher: auditedSearcher{n.searcher, o.Rights, o.Audit},
 		Ready:    o.Ready, Who: n.who, Account: o.Account, Identity: n.identity, Budget: o.Budget,
+		Await: n.searcher.Await, Brokers: n.brokers,
 		Settings: func() search.Settings { return n.settings.now().api },
 		Now:      o.Now, Logger: o.Logger, Registerer: o.Registerer,
 	})
@@ -109,6 +110,16 @@ func New(life context.Context, o Options) (*Node, error) {
 // identity is what the search API says of the node.
 func (n *Node) identity(tenant string) search.Identity {
 	return search.Identity{Node: n.o.NodeID, ClusterID: n.o.Meta.Image().ClusterIDOf(tenant).String(), Version: n.o.Version}
+}
+
+// brokers returns the ids of the nodes that are not fenced.
+func (n *Node) brokers() (ids []int32) {
+	for b := range n.o.Meta.Image().Brokers() {
+		if b.State != raftmeta.Fenced {
+			ids = append(ids, b.ID)
+		}
+	}
+	return ids
 }
 
 // who is who sends a search.

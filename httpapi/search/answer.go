@@ -10,13 +10,22 @@ import (
 	"github.com/chronik-stream/chronik/index/schema"
 )
 
-const clusterName = "chronik"
+const (
+	clusterName = "chronik"
+	// emulatedVersion is the release of Elasticsearch that clients are told they talk to.
+	emulatedVersion = "8.19.0"
+)
 
 func nodeName(node int32) string { return strconv.Itoa(int(node)) }
 
 // answer writes a search's answer. It gives up, and says so, where there is no room for it.
 func (w *writer) answer(a *index.Answer, room *quota, status int) bool {
 	w.open('{')
+	return w.answerMembers(a, room, status)
+}
+
+// answerMembers is answer for an object that is open already.
+func (w *writer) answerMembers(a *index.Answer, room *quota, status int) bool {
 	w.key("took").int(a.Took.Milliseconds())
 	w.key("timed_out").bool(a.TimedOut)
 	w.shards(a.Shards)

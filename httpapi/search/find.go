@@ -13,6 +13,14 @@ import (
 )
 
 func (h *handler) search(ctx context.Context, q *request) (reply, error) {
+	switch pit, err := q.pitBody(); {
+	case err != nil:
+		return reply{}, err
+	case pit != nil:
+		return h.searchPIT(ctx, q, pit)
+	case q.values.Has("scroll"):
+		return h.openScroll(ctx, q)
+	}
 	room := newQuota(q.settings.ResponseBytes)
 	w := &writer{memory: q.memory}
 	if err := h.answer(ctx, q, dsl.Raw{Form: dsl.SearchForm, Values: q.values, Body: q.body}, w, room, 0); err != nil {
@@ -30,12 +38,14 @@ func (h *handler) answer(ctx context.Context, q *request, raw dsl.Raw, w *writer
 		return err
 	}
 	if !w.answer(found, room, status) && w.memory.Err() == nil {
-		return &refusal{
-			status: http.StatusTooManyRequests, kind: circuitBreaking,
-			reason: "the response is too large: ask for fewer hits, or for less of their _source [search.max.response.bytes]",
-		}
+		return errResponseTooLarge
 	}
 	return w.memory.Err()
+}
+
+var errResponseTooLarge = &refusal{
+	status: http.StatusTooManyRequests, kind: circuitBreaking,
+	reason: "the response is too large: ask for fewer hits, or for less of their _source [search.max.response.bytes]",
 }
 
 func (h *handler) count(ctx context.Context, q *request) (reply, error) {
@@ -111,21 +121,33 @@ func (h *handler) document(ctx context.Context, q *request) (reply, error) {
 	if err != nil {
 		return reply{}, err
 	}
-	topic := q.topics[0]
-	var hit *index.Hit
-	if id, ok := dsl.ParseID(q.id); ok {
-		ctx, cancel := context.WithTimeout(ctx, q.settings.Request.Timeout)
-		defer cancel()
-		if hit, err = h.Searcher.Document(ctx, q.who, topic, id.Partition, id.Offset, options.Source); err != nil {
-			return reply{}, err
-		}
+	hit, err := h.lookUp(ctx, q, q.topics[0], q.id, options.Source)
+	if err != nil {
+		return reply{}, err
 	}
 	w, status := &writer{memory: q.memory}, http.StatusOK
+	if w.document(q.topics[0], q.id, hit); hit == nil {
+		status = http.StatusNotFound
+	}
+	return reply{status: status, body: w.buf}, q.memory.Err()
+}
+
+// lookUp returns the record with an id, or nil.
+func (h *handler) lookUp(ctx context.Context, q *request, topic, id string, source dsl.Source) (*index.Hit, error) {
+	place, ok := dsl.ParseID(id)
+	if !ok {
+		return nil, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, q.settings.Request.Timeout)
+	defer cancel()
+	return h.Searcher.Document(ctx, q.who, topic, place.Partition, place.Offset, source)
+}
+
+func (w *writer) document(topic, id string, hit *index.Hit) {
 	w.open('{')
 	w.key("_index").string(topic)
-	w.key("_id").string(q.id)
+	w.key("_id").string(id)
 	if hit == nil {
-		status = http.StatusNotFound
 		w.key("found").bool(false)
 	} else {
 		w.key("_version").int(1)
@@ -133,7 +155,6 @@ func (h *handler) document(ctx context.Context, q *request) (reply, error) {
 		w.record(hit)
 	}
 	w.close('}')
-	return reply{status: status, body: w.buf}, q.memory.Err()
 }
 
 // info tells clients what they speak to. They look at the number and adapt; some refuse below 8.
@@ -146,7 +167,7 @@ func (h *handler) info(_ context.Context, q *request) (reply, error) {
 	w.marshal(map[string]any{
 		"name": nodeName(id.Node), "cluster_name": clusterName, "cluster_uuid": id.ClusterID,
 		"version": map[string]any{
-			"number": "8.19.0", "build_flavor": "default", "build_type": "chronik", "build_hash": id.Version,
+			"number": emulatedVersion, "build_flavor": "default", "build_type": "chronik", "build_hash": id.Version,
 			"build_date": time.Time{}, "build_snapshot": false, "lucene_version": "9.12.2",
 			"minimum_wire_compatibility_version": "7.17.0", "minimum_index_compatibility_version": "7.0.0",
 		},

@@ -26,7 +26,7 @@ type Searcher interface {
 	Rebuild(ctx context.Context, who index.Principal, topic string) error
 }
 
-// Options configures a handler. All of it is needed but Who and, where nobody has keys, Account.
+// Options configures a handler. All of it is needed except Who, Await, Brokers and, without API keys, Account.
 type Options struct {
 	Searcher Searcher // not called before Ready
 	Ready    func() error
@@ -41,6 +41,11 @@ type Options struct {
 	Now        func() time.Time
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer
+
+	// Await is index.Searcher.Await. With nil, _refresh waits for one replica of each partition.
+	Await func(ctx context.Context, tenant string, ends []dsl.PartitionOffset) error
+	// Brokers returns the ids of the nodes that are up. Nil is a single node.
+	Brokers func() []int32
 }
 
 // Identity is what a node says of itself.
@@ -94,6 +99,7 @@ type request struct {
 	who      index.Principal
 	accept   string // the header
 	method   string
+	host     string // the address that the client used
 	account  func() (Account, error)
 	memory   *budget.Meter // of who's tenant, until the answer is sent; nil before that is known
 	target
@@ -104,7 +110,9 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	began := h.Now()
 	e, to, err := find(r)
 	form, formErr := formOf(to.values)
-	q := &request{settings: h.settings(), now: began, accept: r.Header.Get("Accept"), method: r.Method, target: to}
+	q := &request{
+		settings: h.settings(), now: began, accept: r.Header.Get("Accept"), method: r.Method, host: r.Host, target: to,
+	}
 	defer func() { q.memory.Release() }()
 	var answer reply
 	if err = cmp.Or(err, formErr); err == nil {

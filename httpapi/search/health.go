@@ -1,9 +1,13 @@
 package search
 
 import (
+	"cmp"
 	"context"
+	"math"
 	"net/http"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/chronik-stream/chronik/index"
@@ -46,26 +50,25 @@ const healthPause = 200 * time.Millisecond
 
 // health answers 408 where the state that was asked for does not come in time, as Elasticsearch does.
 func (h *handler) health(ctx context.Context, q *request) (reply, error) {
-	for _, err := range []error{q.only("wait_for_status", states...), q.only("level", "cluster")} {
-		if err != nil {
-			return reply{}, err
-		}
+	satisfied, err := q.healthCondition()
+	if err != nil {
+		return reply{}, err
 	}
 	wait := 30 * time.Second
 	if text := q.values.Get("timeout"); text != "" {
-		var err error
 		if wait, err = time.ParseDuration(text); err != nil || wait < 0 || wait > q.settings.Request.MaxTimeout {
 			return reply{}, refuse(dsl.IllegalArgument, "[timeout] must be from 0s to %s, found [%s]", q.settings.Request.MaxTimeout, text)
 		}
 	}
-	wanted := slices.Index(states, q.values.Get("wait_for_status"))
 	for end := h.Now().Add(wait); ; {
-		topics, err := h.topics(ctx, q, "wait_for_status", "level", "timeout")
+		topics, err := h.topics(ctx, q, "level", "timeout", "wait_for_status", "wait_for_nodes", "wait_for_active_shards",
+			"wait_for_events", "wait_for_no_relocating_shards", "wait_for_no_initializing_shards")
 		if err != nil {
 			return reply{}, err
 		}
 		c := healthOf(topics)
-		if slices.Index(states, c.Status) >= wanted {
+		c.Nodes = len(h.brokers(q))
+		if c.DataNodes = c.Nodes; satisfied(c) {
 			return reply{status: http.StatusOK, body: marshal(c)}, nil
 		}
 		if left := end.Sub(h.Now()); left <= 0 || deadline.Sleep(ctx, min(left, healthPause)) != nil {
@@ -75,12 +78,63 @@ func (h *handler) health(ctx context.Context, q *request) (reply, error) {
 	}
 }
 
+// healthCondition returns what a request waits for. The counts of pending tasks and of relocating and initializing
+// shards are always 0, so there is never a wait for those.
+func (q *request) healthCondition() (func(clusterHealth) bool, error) {
+	least, most, err := nodeRange(cmp.Or(q.values.Get("wait_for_nodes"), ">=0"))
+	for _, err := range []error{
+		err, q.only("wait_for_status", states...), q.only("level", "cluster"),
+		q.only("wait_for_events", "immediate", "urgent", "high", "normal", "low", "languid"),
+		q.only("wait_for_no_relocating_shards", "", "true", "false"),
+		q.only("wait_for_no_initializing_shards", "", "true", "false"),
+	} {
+		if err != nil {
+			return nil, err
+		}
+	}
+	active := cmp.Or(q.values.Get("wait_for_active_shards"), "0")
+	shards, err := strconv.ParseUint(active, 10, 31)
+	if err != nil && active != "all" {
+		return nil, refuse(dsl.IllegalArgument, "[wait_for_active_shards] must be a number or [all], found [%s]", active)
+	}
+	status := slices.Index(states, q.values.Get("wait_for_status"))
+	return func(c clusterHealth) bool {
+		return slices.Index(states, c.Status) >= status && least <= c.Nodes && c.Nodes <= most &&
+			c.Shards >= int(shards) && (active != "all" || c.Unassigned == 0)
+	}, nil
+}
+
+// nodeRange reads wait_for_nodes: 3, >=3, <3, ge(3) and so on. Both ends are included.
+func nodeRange(text string) (least, most int, err error) {
+	number := strings.TrimLeft(text, "<>=gelt(")
+	operator := text[:len(text)-len(number)]
+	if strings.HasSuffix(operator, "(") {
+		number = strings.TrimSuffix(number, ")")
+	}
+	n, err := strconv.ParseUint(number, 10, 16)
+	if err == nil {
+		switch n := int(n); operator {
+		case "":
+			return n, n, nil
+		case ">=", "ge(":
+			return n, math.MaxInt, nil
+		case ">", "gt(":
+			return n + 1, math.MaxInt, nil
+		case "<=", "le(":
+			return 0, n, nil
+		case "<", "lt(":
+			return 0, n - 1, nil
+		}
+	}
+	return 0, 0, refuse(dsl.IllegalArgument, "[wait_for_nodes] must be like 3, >=3 or le(3), found [%s]", text)
+}
+
 // clusterHealth is Elasticsearch's.
 type clusterHealth struct {
 	ClusterName   string  `json:"cluster_name"`
 	Status        string  `json:"status"`
 	TimedOut      bool    `json:"timed_out"`
-	Nodes         int     `json:"number_of_nodes"` // that have an index
+	Nodes         int     `json:"number_of_nodes"`
 	DataNodes     int     `json:"number_of_data_nodes"`
 	Partitions    int     `json:"active_primary_shards"`
 	Shards        int     `json:"active_shards"`
@@ -98,18 +152,13 @@ type clusterHealth struct {
 
 func healthOf(topics []index.TopicStatus) clusterHealth {
 	c := clusterHealth{ClusterName: clusterName, Status: green, PercentActive: 100}
-	nodes := map[int32]bool{}
 	for _, t := range topics {
 		state, missing := stateOf(t)
 		c.Status = states[min(slices.Index(states, c.Status), slices.Index(states, state))]
 		c.Unassigned += missing
 		c.Partitions += len(t.Topic.Partitions) - missing
 		c.Shards += len(t.Shards)
-		for _, s := range t.Shards {
-			nodes[s.Node] = true
-		}
 	}
-	c.Nodes, c.DataNodes = len(nodes), len(nodes)
 	if c.Unassigned > 0 {
 		c.PercentActive = 100 * float64(c.Shards) / float64(c.Shards+c.Unassigned)
 	}

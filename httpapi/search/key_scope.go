@@ -20,10 +20,11 @@ type scopedAccount interface {
 	) (k Key, secret string, err error)
 }
 
-// onlyReads reports whether a request changes nothing. A POST is a change unless the endpoint is a search, so a new
-// endpoint is closed to read-only keys by default.
+// onlyReads reports whether a request changes nothing. A POST is a change unless the endpoint is a search or a
+// cursor, so a new endpoint is closed to read-only keys by default.
 func (e endpoint) onlyReads(method string) bool {
-	return method == http.MethodGet || method == http.MethodHead || e.methods == searches
+	return method == http.MethodGet || method == http.MethodHead || e.methods == searches ||
+		e.name == "scroll" || e.name == "pit"
 }
 
 // role is the part of Elasticsearch's role descriptor that a scope can express.

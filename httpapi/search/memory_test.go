@@ -1,6 +1,8 @@
 package search
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,6 +28,9 @@ import (
 // now is the moment of all requests in tests.
 var now = time.Date(2026, 1, 15, 12, 0, 0, 0, time.UTC)
 
+// removedKey marks a record that is still in the index, and no longer in the log.
+var removedKey = []byte("removed")
+
 // memory is a Searcher over records in memory: one node, with everything indexed.
 type memory struct {
 	t       testing.TB
@@ -33,6 +38,8 @@ type memory struct {
 	failure string         // of partition 0 of every topic
 	err     error          // of every search
 	rebuilt []string
+
+	forbidden string // a topic, besides "secret"
 }
 
 type memoryTopic struct {
@@ -105,7 +112,7 @@ func (m *memory) Search(ctx context.Context, r index.Request) (*index.Answer, er
 	if m.err != nil {
 		return nil, m.err
 	}
-	s, err := r.Raw.Parse(dsl.DefaultLimits(), now)
+	s, err := r.Raw.Parse(dsl.DefaultLimits(), cmp.Or(r.Now, now))
 	if err != nil {
 		return nil, err
 	}
@@ -156,7 +163,13 @@ func (m *memory) Search(ctx context.Context, r index.Request) (*index.Answer, er
 	}
 	hits := found.Hits[min(s.From, len(found.Hits)):min(s.From+s.Size, len(found.Hits))]
 	for i := range hits {
-		a.Hits = append(a.Hits, m.hit(s, plans[hits[i].Topic], &hits[i]))
+		hit := m.hit(s, plans[hits[i].Topic], &hits[i])
+		if place := (dsl.Place{Topic: hit.Topic, ID: dsl.ID{Partition: hit.Partition, Offset: hit.Offset}}); len(s.Sort) > 0 {
+			a.Next = append(slices.Clone(hit.Sort), place.String())
+		}
+		if !bytes.Equal(hit.Key, removedKey) {
+			a.Hits = append(a.Hits, hit)
+		}
 	}
 	return a, nil
 }
@@ -211,7 +224,7 @@ func (m *memory) named(patterns []string, options dsl.Options) (topics []*memory
 		patterns = []string{"*"}
 	}
 	for _, pattern := range patterns {
-		if pattern == "secret" {
+		if pattern == "secret" || pattern == m.forbidden {
 			return nil, &dsl.Error{Type: index.Forbidden, Reason: "somebody may not read topic [secret]"}
 		}
 		if !strings.Contains(pattern, "*") && m.topic(pattern) == nil && !options.IgnoreUnavailable {

@@ -34,6 +34,9 @@ func (q *request) options(own ...string) (*dsl.Search, error) {
 	return dsl.ParseRequest(known, nil, q.settings.Request, q.now)
 }
 
+// flag reads a boolean parameter, for which no value means true.
+func (q *request) flag(name string) bool { return q.values.Has(name) && q.values.Get(name) != "false" }
+
 // only refuses a parameter that says anything but what holds anyway.
 func (q *request) only(name string, values ...string) error {
 	if q.values.Has(name) && !slices.Contains(values, q.values.Get(name)) {

@@ -38,17 +38,40 @@ var endpoints = []endpoint{
 	{"health", "/_cluster/health", reads, (*handler).health, parsedHere},
 	{"authenticate", "/_security/_authenticate", reads, (*handler).authenticate, parsedHere},
 	{"api_key", "/_security/api_key", "GET HEAD POST PUT DELETE", (*handler).apiKey, parsedHere},
+	{"scroll", "/_search/scroll", searches + " DELETE", (*handler).scroll, parsedHere},
+	{"scroll", "/_search/scroll/{id}", searches + " DELETE", (*handler).scroll, parsedHere},
+	{"pit", "/_pit", "DELETE", (*handler).closeCursor, parsedHere},
+	{"pit", "/_search/point_in_time", "DELETE", (*handler).closePointInTime, parsedHere},
+	{"mget", "/_mget", searches, (*handler).multiGet, parsedHere},
+	{"refresh", "/_refresh", searches, (*handler).refresh, parsedHere},
+	{"validate", "/_validate/query", searches, (*handler).validate, parsedHere},
+	{"settings", "/_settings", reads, (*handler).indexSettings, parsedHere},
+	{"alias", "/_alias", reads, (*handler).aliases, parsedHere},
+	{"alias", "/_aliases", reads, (*handler).aliases, parsedHere},
+	{"nodes", "/_nodes", reads, (*handler).nodes, parsedHere},
+	{"nodes", "/_nodes/http", reads, (*handler).sniff, parsedHere},
+	{"nodes", "/_nodes/_all/http", reads, (*handler).sniff, parsedHere},
 	{"search", "/{topics}/_search", searches, (*handler).search, parsedLater},
 	{"count", "/{topics}/_count", searches, (*handler).count, parsedLater},
 	{"msearch", "/{topics}/_msearch", searches, (*handler).multiSearch, parsedHere},
 	{"mapping", "/{topics}/_mapping", reads, (*handler).mapping, parsedHere},
 	{"field_caps", "/{topics}/_field_caps", searches, (*handler).fieldCaps, parsedHere},
+	{"pit", "/{topics}/_pit", "POST", (*handler).openPIT, parsedHere},
+	{"pit", "/{topics}/_search/point_in_time", "POST", (*handler).openPointInTime, parsedHere},
+	{"mget", "/{topic}/_mget", searches, (*handler).multiGet, parsedHere},
+	{"refresh", "/{topics}/_refresh", searches, (*handler).refresh, parsedHere},
+	{"validate", "/{topics}/_validate/query", searches, (*handler).validate, parsedHere},
+	{"settings", "/{topics}/_settings", reads, (*handler).indexSettings, parsedHere},
+	{"alias", "/{topics}/_alias", reads, (*handler).aliases, parsedHere},
+	{"alias", "/{topics}/_alias/{id}", reads, (*handler).aliases, parsedHere},
+	{"alias", "/_alias/{id}", reads, (*handler).aliases, parsedHere},
 	{"cat", "/_cat/indices/{topics}", reads, (*handler).catIndices, parsedHere},
 	{"health", "/_cluster/health/{topics}", reads, (*handler).health, parsedHere},
 	{"doc", "/{topic}/_doc/{id}", reads, (*handler).document, parsedHere},
 	{"status", "/{topic}/_chronik/status", reads, (*handler).status, parsedHere},
 	{"rebuild", "/{topic}/_chronik/rebuild", "POST", (*handler).rebuild, parsedHere},
 	{"exists", "/{topics}", "HEAD", (*handler).exists, parsedHere},
+	{"index", "/{topics}", "GET", (*handler).describe, parsedHere},
 }
 
 // target is what a URL names.
@@ -69,9 +92,9 @@ func find(r *http.Request) (endpoint, target, error) {
 	if to.values, err = url.ParseQuery(r.URL.RawQuery); err != nil {
 		return unknown, target{}, refuse(dsl.IllegalArgument, "malformed parameters: %s", err)
 	}
-	allowed := ""
+	allowed, matched := "", ""
 	for _, e := range endpoints {
-		if !e.matches(segments, &to) {
+		if matched != "" && e.path != matched || !e.matches(segments, &to) {
 			continue
 		}
 		if slices.Contains(strings.Fields(e.methods), r.Method) {
@@ -80,8 +103,7 @@ func find(r *http.Request) (endpoint, target, error) {
 			}
 			return e, to, to.takeIndex()
 		}
-		allowed = e.methods
-		break
+		allowed, matched = strings.TrimSpace(allowed+" "+e.methods), e.path
 	}
 	switch {
 	case writes(r.Method, segments):
@@ -89,8 +111,12 @@ func find(r *http.Request) (endpoint, target, error) {
 	case allowed != "":
 		return unknown, to, notAllowed(allowed, "Incorrect HTTP method for uri [%s] and method [%s]", r.URL.Path, r.Method)
 	}
-	// Not 404: to a client that would say that what it asks for does not exist.
-	return unknown, to, refuse(dsl.IllegalArgument, "Chronik has no endpoint for uri [%s] and method [%s]", r.URL.Path, r.Method)
+	return unknown, to, noEndpoint(r.Method, r.URL.Path)
+}
+
+// noEndpoint has status 400: a client would take 404 to mean that the object it asks for does not exist.
+func noEndpoint(method, path string) error {
+	return refuse(dsl.IllegalArgument, "Chronik has no endpoint for uri [%s] and method [%s]", path, method)
 }
 
 // segmentsOf splits a path before it is decoded: clients encode the commas of a list, and could a slash. Empty

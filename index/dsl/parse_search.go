@@ -49,6 +49,10 @@ func (p *parser) checkWhole(s *Search) (*Search, error) {
 		all := TrackAll
 		s.TrackTotalHits = &all // a number alone cannot say that there are more
 	}
+	if limit := s.TrackTotalHits; p.err == nil && s.Options.TotalHitsAsInt && *limit != 0 && *limit != TrackAll {
+		p.err = refusef(IllegalArgument,
+			"[rest_total_hits_as_int] cannot be used if the tracking of total hits is not accurate, got %d", *limit)
+	}
 	if p.err == nil && s.SearchAfter != nil {
 		p.checkSearchAfter(s)
 	}
