@@ -24,6 +24,12 @@ func TestAuditLog(t *testing.T) {
 	ask := kmsg.NewPtrMetadataRequest()
 	ask.Topics, ask.AllowAutoTopicCreation = []kmsg.MetadataRequestTopic{{Topic: &first}}, true
 	n.raw().ask(ask, 8)
+	resets := n.raw()
+	for _, offset := range []int64{5, 6, 2} {
+		resets.ask(&kmsg.OffsetCommitRequest{Group: "g", Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{{
+			Topic: "orders", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: offset}},
+		}}}, 8)
+	}
 	for password, good := range map[string]bool{"right": true, "mistyped": false} {
 		if code, _ := n.raw().plainLogin("alice", password); (code == 0) != good {
 			t.Fatalf("%s: code %d", password, code)
@@ -109,6 +115,9 @@ func TestAuditLog(t *testing.T) {
 		"User:root | AlterTenant | tenant acme | ok",
 		"User:root | DeleteTenant | tenant acme | ok",
 		"User:alice | RebuildIndex | topic orders | not authorized",
+		"User:ANONYMOUS | OffsetCommit | offsets of group g | ok",
+		"offsets of group g: orders-0=5",
+		"offsets of group g: orders-0=2",
 		"tenant acme: partitions=3",
 		"tenant acme: state=suspended, remove partitions",
 		"configs of broker: chronik.security=enforcing",
@@ -117,6 +126,9 @@ func TestAuditLog(t *testing.T) {
 		if !slices.Contains(lines, want) {
 			t.Errorf("missing: %s\nin\n%s", want, strings.Join(lines, "\n"))
 		}
+	}
+	if slices.Contains(lines, "offsets of group g: orders-0=6") {
+		t.Error("each commit of a consumer without a membership is audited")
 	}
 	for _, secret := range []string{"mistyped", "also-right", "my-password"} {
 		if strings.Contains(string(text), secret) {

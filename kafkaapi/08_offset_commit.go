@@ -54,6 +54,7 @@ func (a *API) offsetCommit(r *wire.Request) {
 	for i, err := range a.groups.Commit(ctx, commit).Errs {
 		slots[i].ErrorCode = a.codeOf(err)
 	}
+	a.auditCommit(r, img, &commit, slots)
 	r.Reply(&resp)
 }
 

@@ -121,6 +121,7 @@ type API struct {
 	logger    *slog.Logger
 	logLevels *loglevel.Levels
 	audit     *audit.Log
+	commits   *recentCommits
 	metrics   *metrics
 }
 
@@ -137,7 +138,7 @@ func New(life context.Context, o Options) *API {
 		nodeID: o.NodeID, epoch: o.Epoch, rack: o.Rack, levels: o.Levels, served: advertised(), settings: o.Settings, rights: o.Rights, quotas: o.Quotas, tenants: o.Tenants,
 		meta: o.Meta, cluster: o.Cluster, host: o.Host, logDir: o.LogDir, logs: o.Logs, groups: o.Groups, owners: o.Owners, txns: o.Txns,
 		polls: deadline.New(), deadlines: o.Deadlines, tasks: o.Tasks, now: o.Now, logger: o.Logger, logLevels: o.LogLevels, audit: o.Audit,
-		http: o.HTTPAddress, authn: o.Authn,
+		http: o.HTTPAddress, authn: o.Authn, commits: new(recentCommits),
 	}
 	a.admin = admin.New(admin.Options{
 		NodeID: o.NodeID, Meta: o.Meta, Settings: o.Settings,

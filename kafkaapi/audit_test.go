@@ -13,9 +13,9 @@ func TestEveryAPIIsAuditedOrExempt(t *testing.T) {
 	exempt := []kmsg.Key{
 		kmsg.Fetch, kmsg.Metadata, kmsg.OffsetFetch, kmsg.FindCoordinator, kmsg.ApiVersions, kmsg.OffsetForLeaderEpoch,
 		kmsg.ConsumerGroupDescribe, kmsg.AlterReplicaLogDirs, // they change nothing, or write their own line
-		kmsg.SASLHandshake, kmsg.SASLAuthenticate,
+		kmsg.SASLHandshake, kmsg.SASLAuthenticate, kmsg.OffsetCommit,
 		kmsg.Produce, kmsg.InitProducerID, kmsg.AddPartitionsToTxn, kmsg.AddOffsetsToTxn, kmsg.EndTxn, // traffic
-		kmsg.TxnOffsetCommit, kmsg.OffsetCommit, kmsg.JoinGroup, kmsg.SyncGroup, kmsg.Heartbeat, kmsg.LeaveGroup,
+		kmsg.TxnOffsetCommit, kmsg.JoinGroup, kmsg.SyncGroup, kmsg.Heartbeat, kmsg.LeaveGroup,
 		kmsg.ConsumerGroupHeartbeat,
 	}
 	for _, api := range (*API)(nil).List() {
