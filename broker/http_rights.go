@@ -73,11 +73,15 @@ func (b *Broker) admitWeb(r *http.Request, of httpapi.Scope) (tenant string, sta
 	if !b.isOpen() {
 		return "", 0, ""
 	}
-	who, err := b.callerOf(r, of == httpapi.OfTenants && b.requiresLogin())
+	namesTenants := of == httpapi.OfCluster && b.rights.IsolatesTenants() // their topics and groups, that is
+	who, err := b.callerOf(r, namesTenants || of == httpapi.OfTenants && b.requiresLogin())
 	if slot, ok := r.Context().Value(callerKey{}).(*rights.Caller); ok {
 		*slot = who
 	}
 	may := b.rights.Of(who)
+	if namesTenants {
+		may = b.rights.Enforced(who)
+	}
 	reads := r.Method == http.MethodGet || r.Method == http.MethodHead
 	switch {
 	case err != nil:

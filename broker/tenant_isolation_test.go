@@ -70,6 +70,39 @@ func TestTenantsAreIsolatedInEveryMode(t *testing.T) {
 	}
 }
 
+// TestMonitoringNeedsAPermissionOnceThereAreTenants: /metrics and /v1/cluster name the topics of all tenants.
+func TestMonitoringNeedsAPermissionOnceThereAreTenants(t *testing.T) {
+	n := startNode(t, map[string]string{"super.users": "User:boss"})
+	for _, user := range []string{"boss", "bob", "alice"} {
+		n.addUser(user, "right")
+	}
+	n.allow(kafkaapi.Right{Operation: auth.Describe, Kind: auth.Cluster}) // to alice
+	n.stop()
+	n.options.Security.KafkaAuth = "required"
+	n.start()
+	expect := func(when string, statuses map[string]int) {
+		t.Helper()
+		for login, want := range statuses {
+			for _, path := range []string{"/metrics", "/v1/cluster"} {
+				if w := n.askAs("GET", path, login, ""); w.Code != want {
+					t.Errorf("%s: %s with %q: status %d, want %d", when, path, login, w.Code, want)
+				}
+			}
+		}
+	}
+	expect("without tenants", map[string]int{"": http.StatusOK, basic("bob"): http.StatusOK})
+	n.propose(&raftmeta.PutTenant{Tenant: raftmeta.Tenant{Name: "acme"}})
+	for _, mode := range []string{"open", "observing", "enforcing"} {
+		change := raftmeta.ConfigChange{Ops: []raftmeta.ConfigOp{{Key: "chronik.security", Value: mode}}}
+		n.propose(&raftmeta.SetConfig{Type: raftmeta.BrokerResource, Change: change})
+		n.b.host.CatchUp()
+		expect(mode, map[string]int{
+			"": http.StatusUnauthorized, basic("unknown"): http.StatusUnauthorized, basic("bob"): http.StatusForbidden,
+			basic("alice"): http.StatusOK, basic("boss"): http.StatusOK,
+		})
+	}
+}
+
 func TestDryRunsMeetThePartitionLimit(t *testing.T) {
 	n := startNode(t, nil)
 	n.addUser("boss", "right")

@@ -5,6 +5,7 @@
 package rights
 
 import (
+	"cmp"
 	"log/slog"
 	"net/netip"
 	"strings"
@@ -91,6 +92,12 @@ func New(o Options) *Judge {
 
 // Of tells what a caller may do now.
 func (j *Judge) Of(c Caller) Rights { return j.Recall(c, nil) }
+
+// Enforced is Of as if the cluster enforced ACLs.
+func (j *Judge) Enforced(c Caller) Rights {
+	c.Principal = cmp.Or(c.Principal, Anonymous)
+	return Rights{judge: j, caller: c, access: j.recall(&c, nil)}
+}
 
 // Memo keeps the last judgement of a connection, whose requests then take no lock that others take, too. The zero value is empty. It may be
 // used from any goroutine.
@@ -180,15 +187,17 @@ func (r Rights) Super() bool { return r.observing || r.access == nil }
 //
 // While ACLs are not enforced, every caller may. The exception is a node that requires authentication and has tenants:
 // a caller that could make itself a super user, or take the password of one, could enter any of them.
-func (r Rights) MayAsSuper() bool {
-	strict := false
-	if r.judge != nil && r.judge.o.LoginRequired {
-		for range r.judge.o.Image().Tenants() {
-			strict = true
-			break
+func (r Rights) MayAsSuper() bool { return r.asSuper(r.judge != nil && r.judge.IsolatesTenants()) }
+
+// IsolatesTenants reports whether the node requires authentication and the cluster has tenants. Then whatever reaches
+// into them is authorized in every ACL mode.
+func (j *Judge) IsolatesTenants() bool {
+	if j.o.LoginRequired {
+		for range j.o.Image().Tenants() {
+			return true
 		}
 	}
-	return r.asSuper(strict)
+	return false
 }
 
 // MayManageTenants is MayAsSuper for changes of tenants, including the creation of the first.
