@@ -80,6 +80,7 @@ func (s *Service) Retry(ctx context.Context, outdated func(error) bool, change f
 	for attempt := 1; ; attempt++ {
 		err := change()
 		switch {
+		case errors.Is(err, raftmeta.ErrConfigChanged) && ctx.Err() == nil: // each such round, another request succeeds
 		case lostRace(err) && attempt < maxAttempts: // the image shows the other change by now
 		case outdated(err) && !caughtUp:
 			if err := s.o.Meta.CatchUp(ctx); err != nil {

@@ -69,13 +69,14 @@ func (s *Service) AlterBrokerConfig(ctx context.Context, e ConfigEdit, isSuper f
 			name = strconv.Itoa(int(s.o.NodeID)) // "01" and "1" are one broker
 		}
 		old := img.Config(raftmeta.BrokerResource, name)
-		if err := checkBrokerChange(old, e.Change); err != nil {
+		change := resolveSuperUsers(old, e.Change)
+		if err := checkBrokerChange(old, change); err != nil {
 			return nil, err
 		}
-		if err := s.checkSecurity(img, name, e.Change, isSuper); err != nil {
+		if err := s.checkSecurity(img, name, change, isSuper); err != nil {
 			return nil, err
 		}
-		return &raftmeta.SetConfig{Type: raftmeta.BrokerResource, Name: name, Change: e.Change}, nil
+		return setBrokerConfig(img, name, change), nil
 	})
 }
 

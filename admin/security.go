@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"context"
 	"slices"
 	"strings"
 
@@ -11,6 +12,64 @@ import (
 
 // securityKeys are the broker configs that decide about authorization.
 var securityKeys = []string{config.Security, config.SuperUsers, config.EveryoneIfNoACL}
+
+// resolveSuperUsers turns appending to super.users, and subtracting from it, into setting the result. The metadata log
+// edits only lists with commas, which the names of certificates contain.
+func resolveSuperUsers(old map[string]string, change raftmeta.ConfigChange) raftmeta.ConfigChange {
+	change.Ops = slices.Clone(change.Ops)
+	for i, op := range change.Ops {
+		if op.Key != config.SuperUsers || !editsList(op) {
+			continue
+		}
+		list := config.Principals(old[op.Key])
+		for _, principal := range config.Principals(op.Value) {
+			if op.Kind == raftmeta.ConfigSubtract {
+				list = slices.DeleteFunc(list, func(p string) bool { return p == principal })
+			} else if !slices.Contains(list, principal) {
+				list = append(list, principal)
+			}
+		}
+		change.Ops[i] = raftmeta.ConfigOp{Kind: raftmeta.ConfigSet, Key: op.Key, Value: strings.Join(list, ";")}
+	}
+	return change
+}
+
+// setBrokerConfig returns the command for a change that was planned against img. If the change can touch the
+// securityKeys, the command fails unless they still have the values that it was computed from and validated against.
+// Older releases lack that condition, so below its feature level the last change wins.
+func setBrokerConfig(img *raftmeta.Image, broker string, change raftmeta.ConfigChange) raftmeta.Command {
+	touches := change.Replace ||
+		slices.ContainsFunc(change.Ops, func(op raftmeta.ConfigOp) bool { return slices.Contains(securityKeys, op.Key) })
+	if touches && img.FeatureLevel() >= raftmeta.ComparisonLevel {
+		old := img.Config(raftmeta.BrokerResource, broker)
+		change.Ops = slices.Clip(change.Ops)
+		for _, key := range securityKeys {
+			change.Ops = append(change.Ops, raftmeta.ConfigOp{Kind: raftmeta.ConfigExpect, Key: key, Value: old[key]})
+		}
+	}
+	return &raftmeta.SetConfig{Type: raftmeta.BrokerResource, Name: broker, Change: change}
+}
+
+// RemoveSuperUser takes a principal out of the cluster's super.users because its user is being deleted, and reports
+// whether it was there. Unlike AlterBrokerConfig, it also removes the last one.
+func (s *Service) RemoveSuperUser(ctx context.Context, principal string) (removed bool, err error) {
+	subtract := raftmeta.ConfigOp{Kind: raftmeta.ConfigSubtract, Key: config.SuperUsers, Value: principal}
+	err = s.Retry(ctx, dependsOnImage, func() error {
+		img := s.o.Meta.Image()
+		old := img.Config(raftmeta.BrokerResource, "")
+		if removed = slices.Contains(config.Principals(old[config.SuperUsers]), principal); !removed {
+			return nil
+		}
+		change := resolveSuperUsers(old, raftmeta.ConfigChange{Ops: []raftmeta.ConfigOp{subtract}})
+		_, err := s.o.Meta.Propose(ctx, setBrokerConfig(img, "", change))
+		return err
+	})
+	if err != nil || !removed {
+		return false, err
+	}
+	s.o.Reconcile()
+	return true, nil
+}
 
 // checkSecurity validates a change of the securityKeys: only a super user may make it, it must be for all brokers, and
 // it must leave a super user who could undo it.

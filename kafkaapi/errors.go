@@ -88,6 +88,7 @@ var codes = []struct {
 	{raftmeta.ErrTooManyQuotas, kerr.PolicyViolation},
 	{raftmeta.ErrUnknownTenant, kerr.RequestTimedOut}, // it goes: its connections end with their next request
 	{raftmeta.ErrTenantFull, kerr.PolicyViolation},
+	{raftmeta.ErrConfigChanged, kerr.RequestTimedOut},
 	{raftmeta.ErrDerivedOtherwise, kerr.UnacceptableCredential},
 	{raftmeta.ErrUnknownProducer, kerr.InvalidProducerIDMapping},
 	{raftmeta.ErrProducerFenced, kerr.ProducerFenced},    // older versions: see errorForVersion

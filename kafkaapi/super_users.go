@@ -3,10 +3,8 @@ package kafkaapi
 import (
 	"context"
 	"slices"
-	"strings"
 
 	"github.com/chronik-stream/chronik/auth"
-	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/rights"
 	"github.com/chronik-stream/chronik/wire"
@@ -41,32 +39,16 @@ func deletesUser(img *raftmeta.Image, cmd *raftmeta.AlterUser) bool {
 
 // demote ends the super user status of a principal in the caller's tenant, so that the next user of that name does not
 // inherit it. It cannot change the super.users that a node was started with.
-func (a *API) demote(ctx context.Context, r *wire.Request, principal string) error {
-	cmd := demotion(a.meta.Image(), r.Session.Tenant, principal)
-	if cmd == nil {
-		return nil
+func (a *API) demote(ctx context.Context, r *wire.Request, principal string) (err error) {
+	demoted := false
+	if tenant := r.Session.Tenant; tenant == "" {
+		demoted, err = a.admin.RemoveSuperUser(ctx, principal)
+	} else if acls := superACLs(a.meta.Image(), tenant, principal); len(acls) > 0 {
+		_, err = a.meta.Propose(ctx, &raftmeta.AlterACLs{Remove: acls})
+		demoted = err == nil
 	}
-	if _, err := a.meta.Propose(ctx, cmd); err != nil {
-		return err
+	if demoted {
+		a.note(r, "DemoteSuperUser", principal, "ok")
 	}
-	a.note(r, "DemoteSuperUser", principal, "ok")
-	a.host.CatchUp()
-	return nil
-}
-
-// demotion returns nil if the metadata does not make principal a super user.
-func demotion(img *raftmeta.Image, tenant, principal string) raftmeta.Command {
-	if tenant != "" {
-		if acls := superACLs(img, tenant, principal); len(acls) > 0 {
-			return &raftmeta.AlterACLs{Remove: acls}
-		}
-		return nil
-	}
-	super := config.Principals(img.Config(raftmeta.BrokerResource, "")[config.SuperUsers])
-	if !slices.Contains(super, principal) {
-		return nil
-	}
-	rest := slices.DeleteFunc(super, func(p string) bool { return p == principal })
-	op := raftmeta.ConfigOp{Kind: raftmeta.ConfigSet, Key: config.SuperUsers, Value: strings.Join(rest, ";")}
-	return &raftmeta.SetConfig{Type: raftmeta.BrokerResource, Change: raftmeta.ConfigChange{Ops: []raftmeta.ConfigOp{op}}}
+	return err
 }

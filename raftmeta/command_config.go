@@ -2,6 +2,7 @@ package raftmeta
 
 import (
 	"maps"
+	"slices"
 
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/uuid"
@@ -16,6 +17,9 @@ const (
 	ConfigDelete   ConfigOpKind = 1
 	ConfigAppend   ConfigOpKind = 2 // add the elements of Value that the list lacks
 	ConfigSubtract ConfigOpKind = 3 // remove the elements of Value from the list
+	// ConfigExpect changes nothing. SetConfig fails with ErrConfigChanged unless the key had Value before the change; an
+	// empty Value also matches a missing key. It is not an operation of Kafka.
+	ConfigExpect ConfigOpKind = 4
 )
 
 // ConfigOp changes one key. Lists are comma-separated. They are appended to and subtracted from where
@@ -30,7 +34,7 @@ type ConfigOp struct {
 func opFields(c *coder, op *ConfigOp) {
 	b := byte(op.Kind)
 	c.byte(&b)
-	if c.decoding && c.err == nil && b > byte(ConfigSubtract) {
+	if c.decoding && c.err == nil && b > byte(ConfigExpect) {
 		c.corrupt("config op %d", b)
 	}
 	op.Kind = ConfigOpKind(b)
@@ -64,6 +68,7 @@ func (x *ConfigChange) Applied(old map[string]string) map[string]string {
 			next[op.Key] = op.Value
 		case ConfigDelete:
 			delete(next, op.Key)
+		case ConfigExpect:
 		default:
 			current, ok := next[op.Key]
 			if !ok {
@@ -136,6 +141,9 @@ type SetConfig struct {
 func (*SetConfig) kind() kind { return kindSetConfig }
 
 func (x *SetConfig) level() uint16 {
+	if slices.ContainsFunc(x.Change.Ops, func(op ConfigOp) bool { return op.Kind == ConfigExpect }) {
+		return ComparisonLevel
+	}
 	if x.Tenant != "" {
 		return SecurityLevel
 	}
@@ -160,6 +168,11 @@ func (x *SetConfig) apply(e *edit) (Result, error) {
 	}
 	key := ConfigKey{x.Type, x.Name, x.Tenant}
 	old := e.config(key)
+	for _, op := range x.Change.Ops {
+		if op.Kind == ConfigExpect && old[op.Key] != op.Value {
+			return Result{}, ErrConfigChanged
+		}
+	}
 	next := x.Change.Applied(old)
 	if !encodable(next) {
 		return Result{}, ErrInvalidRequest

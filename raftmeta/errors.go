@@ -66,6 +66,7 @@ const (
 	ErrTxnTooLarge                               // POLICY_VIOLATION
 	ErrTooManyTxns                               // POLICY_VIOLATION
 	ErrLimitExceeded                             // POLICY_VIOLATION: the command was not proposed; see admission
+	ErrConfigChanged                             // the proposer reads the config again
 	rejectionEnd
 )
 
@@ -122,6 +123,7 @@ var rejectionText = [rejectionEnd]string{
 	ErrTxnState:             "the transaction is not in a state to end this way",
 	ErrNotEnrolled:          "this is not part of an open transaction",
 	ErrTxnTooLarge:          fmt.Sprintf("a transaction has at most %d partitions, %d groups and %d MiB of offsets", maxTxnPartitions, maxTxnGroups, maxStagedBytes>>20),
+	ErrConfigChanged:        "the config was changed concurrently: try again",
 	ErrLimitExceeded:        "metadata limit exceeded",
 	ErrTooManyTxns:          fmt.Sprintf("there would be more than %d transactional ids: use them again, or lower transactional.id.expiration.ms", MaxTransactions),
 }

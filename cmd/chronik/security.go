@@ -3,11 +3,13 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -138,6 +140,18 @@ func setSuperUser(ctx context.Context, adm *kadm.Client, principal string, super
 	if err != nil || slices.Contains(list, principal) == super {
 		return false, err
 	}
+	edit := kadm.AlterConfig{Op: kadm.SubtractConfig, Name: config.SuperUsers, Value: &principal}
+	if super {
+		edit.Op = kadm.AppendConfig
+	}
+	altered, err := adm.AlterBrokerConfigs(ctx, []kadm.AlterConfig{edit}) // the broker keeps concurrent changes
+	if err != nil || len(altered) == 0 {
+		return true, err
+	}
+	if r := altered[0]; !errors.Is(r.Err, kerr.InvalidConfig) || !strings.Contains(r.ErrMessage, "is no list") {
+		return true, detailed(r.Err, r.ErrMessage)
+	}
+	// A broker of release 0.2 can only replace the whole list.
 	if list = slices.DeleteFunc(list, func(p string) bool { return p == principal }); super {
 		list = append(list, principal)
 	}
