@@ -51,6 +51,27 @@ func TestVirtualSharedQuota(t *testing.T) {
 	})
 }
 
+// TestVirtualReconnectingProducer opens a new connection for each request, so it never waits out a throttle time.
+func TestVirtualReconnectingProducer(t *testing.T) {
+	const limit, size = 10_000, 30_000
+	inBubble(t, func(t *testing.T) {
+		c := startVirtual(t, 1, nil)
+		c.create("t", 1)
+		c.limitProducers(limit) // through the leader
+		began := time.Now()
+		for range 12 {
+			resp, err := c.ask(1, produceRequest(-1, "t", 0, testBatch(t, nil, strings.Repeat("v", size))), 9, 20*time.Second)
+			if err != nil || resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode != 0 {
+				t.Fatalf("%+v, %v", resp, err)
+			}
+		}
+		// The last request waits for eleven others of 3 s each, less the burst of 10 s.
+		if took := time.Since(began); took < 23*time.Second || took > 24*time.Second {
+			t.Errorf("the requests took %v, want 23 s", took)
+		}
+	})
+}
+
 func (c *virtualCluster) limitProducers(bytes float64) {
 	c.t.Helper()
 	req := kmsg.NewPtrAlterClientQuotasRequest()

@@ -30,7 +30,8 @@ func (a *API) meter(api wire.API) wire.API {
 		}
 		began := r.Started()
 		a.hold(r, limits, raftmeta.RequestPercentage, limits.Debt(raftmeta.RequestPercentage, began))
-		waits := api.Waits || api.Key == int16(kmsg.Produce) && limits.TenantDebt(raftmeta.ProducerByteRate, began) > 0
+		waits := api.Waits || api.Key == int16(kmsg.Produce) &&
+			(limits.Backlog(began) > 0 || limits.TenantDebt(raftmeta.ProducerByteRate, began) > 0)
 		handle(r)
 		took := r.Took()
 		if waits {
@@ -72,28 +73,36 @@ func (a *API) hold(r *wire.Request, limits *quota.Limits, key raftmeta.QuotaKey,
 
 // chargeProduce counts a Produce request before its records are appended, and throttles the connection.
 //
-// Throttling alone does not stop a client that opens a new connection for each request. So a request also waits until
-// its tenant's earlier requests are paid for, and is rejected if that would take a whole window.
+// Throttling alone does not stop a client that opens a new connection for each request. So the first request of a
+// connection waits until the earlier ones under its quota are paid for. Every request waits for those of its tenant,
+// and is rejected if that would take a whole window.
 func (a *API) chargeProduce(r *wire.Request) error {
 	const key = raftmeta.ProducerByteRate
 	limits, _ := r.Session.Limits.(*quota.Limits) // as meter has found them
 	if limits == nil {
 		return nil
 	}
-	backlog := limits.TenantDebt(key, r.Started())
+	now := r.Started()
+	if wait := limits.Backlog(now); wait > 0 {
+		limits.Held(key, wait)
+		_ = deadline.Sleep(r.Context(), wait) // as in Kafka, a request that has arrived is served even if the client is gone
+		now = time.Now()
+	}
+	limits.Produced()
+	backlog := limits.TenantDebt(key, now)
 	if backlog >= quota.Window {
 		a.quotas.Rejected(r.Session.Tenant, raftmeta.LimitProduceBytes)
 		a.hold(r, limits, key, quota.Window)
 		return errTenantRate
 	}
-	wait := limits.Take(key, float64(r.Size), r.Started())
+	wait := limits.Take(key, float64(r.Size), now)
 	if backlog > backlogSlack {
 		if err := deadline.Sleep(r.Context(), backlog-backlogSlack); err != nil {
 			return err
 		}
 	}
 	if wait > 0 {
-		a.hold(r, limits, key, wait-time.Since(r.Started()))
+		a.hold(r, limits, key, wait-time.Since(now))
 	}
 	return nil
 }

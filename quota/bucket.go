@@ -34,6 +34,15 @@ func (b *bucket) debt(now int64) time.Duration {
 	return max(time.Duration(b.paid.Load()-now), 0)
 }
 
+// remaining is how long the debt lasts, until it is paid or forgotten.
+func (b *bucket) remaining(now int64) time.Duration {
+	debt := b.debt(now)
+	if at := b.expires.Load(); at != 0 {
+		return min(debt, time.Duration(at-now))
+	}
+	return debt
+}
+
 // expireAfterWindow makes the debt end one Window from now, unless it ends earlier.
 func (b *bucket) expireAfterWindow(now int64) { b.expires.CompareAndSwap(0, now+int64(Window)) }
 

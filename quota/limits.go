@@ -16,6 +16,8 @@ type Limits struct {
 	of     [raftmeta.QuotaKeys][]limit
 	paid   [raftmeta.QuotaKeys]atomic.Int64 // in advance, in millionths
 	behind [raftmeta.QuotaKeys]atomic.Bool  // the last payment was not due yet
+
+	produced atomic.Bool // the connection has sent a Produce request
 }
 
 // limit is one of them.
@@ -146,6 +148,28 @@ func (l *Limits) TenantDebt(key raftmeta.QuotaKey, now time.Time) time.Duration 
 		}
 	}
 	return 0
+}
+
+// Backlog is how long the first Produce request of a connection waits before it is served: until the client's earlier
+// requests are paid for, and at most a Window. A throttle holds only the connection that caused it, so without this
+// wait a client could avoid its quota by reconnecting. After Produced it is 0.
+func (l *Limits) Backlog(now time.Time) (wait time.Duration) {
+	if l.produced.Load() {
+		return 0
+	}
+	for _, one := range l.on(raftmeta.ProducerByteRate) {
+		if !one.ofTenant { // see TenantDebt
+			wait = max(wait, one.remaining(l.keeper.clock(now)))
+		}
+	}
+	return min(wait, Window)
+}
+
+// Produced notes that the connection has sent a Produce request.
+func (l *Limits) Produced() {
+	if !l.produced.Load() {
+		l.produced.Store(true)
+	}
 }
 
 // Spend takes n unless the client owes some. It is for what can be refused.

@@ -108,6 +108,7 @@ func (k *Keeper) Of(c Client, found *Limits) *Limits {
 		return found
 	}
 	l := &Limits{keeper: k, client: c, basis: now}
+	l.produced.Store(found != nil && found.produced.Load())
 	for key := range raftmeta.ConnectionCreationRate {
 		if q, value := choose(im.Quotas(), c, key); q != nil {
 			l.of[key] = append(l.of[key], k.limit(key, value, named(q.Entity, c), now.shared && flows(key)))

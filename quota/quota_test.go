@@ -343,3 +343,32 @@ func TestRejectionsAreLoggedOnceAMinute(t *testing.T) {
 		}
 	})
 }
+
+func TestOnlyTheFirstRequestOfAConnectionWaitsForTheBacklog(t *testing.T) {
+	const key = raftmeta.ProducerByteRate
+	alice := Client{User: "alice"}
+	for _, c := range []struct{ sent, after, want time.Duration }{ // sent is in seconds' worth of the quota
+		{9, 0, 0},
+		{13, 0, 3},
+		{13, 2, 1},
+		{100, 0, 11},
+		{100, 8, 3}, // the excess is forgotten after the window
+		{100, 11, 0},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t)
+			w.set("alice", "-", key, 1000)
+			old := w.Of(alice, nil)
+			old.Produced()
+			old.Take(key, float64(c.sent*1000), time.Now())
+			time.Sleep(c.after * time.Second)
+			if got := w.Of(alice, nil).Backlog(time.Now()); got != c.want*time.Second {
+				t.Errorf("%d s after %d s' worth, a new connection waits %v, want %d s", c.after, c.sent, got, c.want)
+			}
+			w.set("alice", "-", key, 500)
+			if got := w.Of(alice, old).Backlog(time.Now()); got != 0 {
+				t.Errorf("after a change of the quota, the old connection waits %v", got)
+			}
+		})
+	}
+}
