@@ -263,8 +263,9 @@ func (b *Broker) initServices(background, requests context.Context) (err error) 
 			b.cluster.AskOthers(ctx, methodWants, take)
 		}, Logger: b.logger, Registerer: b.options.Registry,
 	})
+	indexDir := filepath.Join(b.options.DataDir, "index")
 	b.searching, err = searching.New(requests, searching.Options{
-		NodeID: b.nodeID, Version: b.options.Version, Dir: filepath.Join(b.options.DataDir, "index"), MaxOpen: b.files.chunks,
+		NodeID: b.nodeID, Version: b.options.Version, Dir: indexDir, MaxOpen: b.files.chunks,
 		Budget: b.budget,
 		Epoch:  b.brokerEpoch.Load, Meta: b.meta, Settings: b.settings, Host: b.host, Ready: b.health.Ready, Call: b.callSearch, Tasks: &b.tasks,
 		Isolated: b.cluster.Isolated, Who: b.webCaller, Account: apiKeys.Account, Rights: b.rights, Searching: b.quotas.Searching, Indexing: b.quotas.Indexing,
@@ -275,6 +276,7 @@ func (b *Broker) initServices(background, requests context.Context) (err error) 
 	}
 	b.tenants = tenants.New(tenants.Options{
 		NodeID: b.nodeID, Meta: b.meta, Cluster: b.cluster, Host: b.host, Groups: b.groups, Now: b.now, Logger: b.logger, Registerer: b.options.Registry,
+		IndexDir: indexDir, Index: b.searching.IndexOf,
 	})
 	b.api = kafkaapi.New(requests, kafkaapi.Options{
 		NodeID: b.nodeID, Epoch: b.brokerEpoch.Load, Rack: b.options.Rack, Levels: b.options.levels, Settings: b.settings, Rights: b.rights, Quotas: b.quotas,

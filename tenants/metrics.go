@@ -3,7 +3,7 @@ package tenants
 import "github.com/prometheus/client_golang/prometheus"
 
 var (
-	storedBytes = prometheus.NewDesc("chronik_tenant_stored_bytes", "Bytes of the partitions of a tenant that this node leads. The sum over all nodes meets its limit storage_bytes.", []string{"tenant"}, nil)
+	storedBytes = prometheus.NewDesc("chronik_tenant_stored_bytes", "Bytes of a tenant's partitions that this node leads, and of its search indexes on this node. The sum over all nodes meets its limit storage_bytes.", []string{"tenant"}, nil)
 	connections = prometheus.NewDesc("chronik_tenant_connections", "Connections of Kafka clients of a tenant to this node. The sum over all nodes meets its limit connections.", []string{"tenant"}, nil)
 	partitions  = prometheus.NewDesc("chronik_tenant_partitions", "Partitions of a tenant in the cluster. At its limit partitions no topic or partition can be created.", []string{"tenant"}, nil)
 )

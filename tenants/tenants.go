@@ -20,6 +20,7 @@ import (
 	"github.com/chronik-stream/chronik/cluster"
 	"github.com/chronik-stream/chronik/groups"
 	"github.com/chronik-stream/chronik/hosting"
+	"github.com/chronik-stream/chronik/httpapi"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -30,6 +31,9 @@ type Options struct {
 	Cluster *cluster.Node
 	Host    *hosting.Host
 	Groups  *groups.Coordinator
+	// IndexDir holds the search indexes, and Index returns the status of one, or nil. Without Index they do not count.
+	IndexDir string
+	Index    func(hosting.Key) *httpapi.Index
 
 	Now        func() time.Time
 	Logger     *slog.Logger
@@ -49,7 +53,7 @@ const (
 
 // Usage is what a tenant uses.
 type Usage struct {
-	StorageBytes int64 `json:"storage_bytes"` // of the leaders' logs
+	StorageBytes int64 `json:"storage_bytes"` // of the leaders' logs and all search indexes
 	Connections  int64 `json:"connections"`
 }
 
@@ -65,11 +69,13 @@ type Keeper struct {
 	connections map[string]int64
 
 	leaving map[string]time.Time // Run's: since when each tenant that goes has been seen to
+	indexes indexSizes           // Run's
 }
 
 // New makes a Keeper, and registers its metrics.
 func New(o Options) *Keeper {
 	k := &Keeper{o: o, connections: map[string]int64{}, leaving: map[string]time.Time{}}
+	k.indexes = indexSizes{dir: o.IndexDir, statusOf: o.Index}
 	k.image, k.ask = o.Meta.Image, o.Cluster.AskOthers
 	k.stored.Store(&map[string]int64{})
 	k.others.Store(&map[string]Usage{})
@@ -95,6 +101,7 @@ func (k *Keeper) look(ctx context.Context) {
 	img := k.o.Meta.Image()
 	stored := map[string]int64{}
 	limited := false
+	k.indexes.nextRound()
 	for t := range img.Tenants() {
 		stored[t.Name] = k.storedHere(img, t.Name)
 		_, storage := t.Limits[raftmeta.LimitStorageBytes]
@@ -112,14 +119,19 @@ func (k *Keeper) look(ctx context.Context) {
 	k.remove(ctx, img)
 }
 
+// storedHere counts a partition's log where it is led, and its search index on every node that has one: the followers
+// usually do, and the leader does not.
 func (k *Keeper) storedHere(img *raftmeta.Image, tenant string) (bytes int64) {
+	now := k.o.Now()
 	for t := range img.Topics(tenant) {
 		for i := range t.Partitions {
-			if t.Partitions[i].Leader != k.o.NodeID {
+			h := k.o.Host.Get(hosting.Key{Topic: t.ID, Number: int32(i)})
+			if h == nil {
 				continue
 			}
-			if h := k.o.Host.Get(hosting.Key{Topic: t.ID, Number: int32(i)}); h != nil {
-				bytes += h.Replica.Log().Size()
+			bytes += k.indexes.of(h.Key, now)
+			if t.Partitions[i].Leader == k.o.NodeID {
+				bytes += h.Replica.Log().Size() + h.Replica.Log().IndexSize()
 			}
 		}
 	}
@@ -209,7 +221,8 @@ func (k *Keeper) MayStore(tenant string) error {
 	}
 	if now := (*k.stored.Load())[tenant] + (*k.others.Load())[tenant].StorageBytes; now >= limit {
 		return fmt.Errorf("the tenant's topics hold %d bytes, and may hold %d: ask an operator to raise storage_bytes, "+
-			"or delete topics or all records of a partition (their space is freed by the next retention check)", now, limit)
+			"turn off search.enable, or delete topics or all records of a partition (their space is freed by the next "+
+			"retention check)", now, limit)
 	}
 	return nil
 }

@@ -235,6 +235,15 @@ func (l *Log) Size() int64 {
 	return size
 }
 
+// IndexSize is the bytes of the offset and time indexes of all segments.
+func (l *Log) IndexSize() int64 {
+	size := int64(0)
+	for _, s := range l.list() {
+		size += s.offsets.entries()*offsetEntrySize + s.times.entries()*timeEntrySize
+	}
+	return size
+}
+
 // EpochEnd answers OffsetForLeaderEpoch: the largest known leader epoch that is not above the asked one
 // and the offset at which it ends, or (-1, -1).
 func (l *Log) EpochEnd(epoch int32) (foundEpoch int32, end int64) {
