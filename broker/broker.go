@@ -260,7 +260,7 @@ func (b *Broker) initServices(background, requests context.Context) (err error) 
 	b.quotas = quota.New(quota.Options{
 		NodeID: b.nodeID, Image: b.meta.Image, Shared: func() bool { return b.settings.Broker().QuotasShared },
 		AskOthers: func(ctx context.Context, take func(broker int32, answer []byte)) {
-			b.cluster.AskOthers(ctx, methodWants, take)
+			b.cluster.AskOthers(ctx, cluster.MethodWants, take)
 		}, Logger: b.logger, Registerer: b.options.Registry,
 	})
 	indexDir := filepath.Join(b.options.DataDir, "index")

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/chronik-stream/chronik/cluster"
 	"github.com/chronik-stream/chronik/internal/bundle"
 )
 
@@ -33,7 +34,7 @@ func (b *Broker) bundleOfAll(ctx context.Context) ([]byte, error) {
 			if p.Node = one.ID; one.ID == b.nodeID {
 				p.Archive, p.Err = b.ownBundle(ctx, nil)
 			} else {
-				p.Archive, p.Err = b.cluster.Call(ctx, one.PeerAddress, methodBundle, nil)
+				p.Archive, p.Err = b.cluster.Call(ctx, one.PeerAddress, cluster.MethodBundle, nil)
 			}
 		})
 	}

@@ -5,20 +5,9 @@ import (
 	"fmt"
 
 	"github.com/chronik-stream/chronik/cluster"
-	"github.com/chronik-stream/chronik/httpapi/status"
 	"github.com/chronik-stream/chronik/kafkaapi"
-	"github.com/chronik-stream/chronik/tenants"
 	"github.com/chronik-stream/chronik/wire"
 )
-
-// methodSearch is a part of a search that another node coordinates.
-const methodSearch = cluster.MethodOfBroker
-
-// methodWants asks a node what its clients want of the limits for the whole cluster.
-const methodWants = cluster.MethodOfBroker + 3
-
-// methodBundle asks a node for its part of a debug bundle.
-const methodBundle = cluster.MethodOfBroker + 5
 
 // answerNodes says who answers the private requests of other nodes. They may come before the rooms are there.
 func (b *Broker) answerNodes() {
@@ -34,12 +23,12 @@ func (b *Broker) answerNodes() {
 	b.cluster.Register(cluster.MethodLogExtents, onceOpen(func() cluster.Handler { return b.host.LogExtents }))
 	b.cluster.Register(cluster.MethodEnrol, onceOpen(func() cluster.Handler { return b.txns.ServeEnrol }))
 	b.cluster.Register(cluster.MethodMarkers, onceOpen(func() cluster.Handler { return b.txns.ServeMarkers }))
-	b.cluster.Register(status.MethodIncomplete, onceOpen(func() cluster.Handler { return b.status.PeerIncomplete }))
-	b.cluster.Register(status.MethodHolds, onceOpen(func() cluster.Handler { return b.status.PeerHolds }))
-	b.cluster.Register(tenants.MethodUsage, onceOpen(func() cluster.Handler { return b.tenants.ServeUsage }))
-	b.cluster.Register(methodWants, onceOpen(func() cluster.Handler { return b.quotas.Wants }))
-	b.cluster.Register(methodBundle, onceOpen(func() cluster.Handler { return b.ownBundle }))
-	b.cluster.Register(methodSearch, func(ctx context.Context, body []byte) ([]byte, error) {
+	b.cluster.Register(cluster.MethodIncomplete, onceOpen(func() cluster.Handler { return b.status.PeerIncomplete }))
+	b.cluster.Register(cluster.MethodHolds, onceOpen(func() cluster.Handler { return b.status.PeerHolds }))
+	b.cluster.Register(cluster.MethodUsage, onceOpen(func() cluster.Handler { return b.tenants.ServeUsage }))
+	b.cluster.Register(cluster.MethodWants, onceOpen(func() cluster.Handler { return b.quotas.Wants }))
+	b.cluster.Register(cluster.MethodBundle, onceOpen(func() cluster.Handler { return b.ownBundle }))
+	b.cluster.Register(cluster.MethodSearch, func(ctx context.Context, body []byte) ([]byte, error) {
 		if !b.health.serving.Load() {
 			return nil, fmt.Errorf("%w: the node is starting or stopping", cluster.ErrBusy)
 		}
@@ -49,7 +38,7 @@ func (b *Broker) answerNodes() {
 
 // callSearch has another node answer its part of a search.
 func (b *Broker) callSearch(ctx context.Context, address string, body []byte) ([]byte, error) {
-	return b.cluster.Call(ctx, address, methodSearch, body)
+	return b.cluster.Call(ctx, address, cluster.MethodSearch, body)
 }
 
 // peerAPIs is what of Kafka's protocol is served to other brokers.

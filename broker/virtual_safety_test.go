@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/chronik-stream/chronik/cluster"
 	"github.com/chronik-stream/chronik/internal/vfs"
 	"github.com/chronik-stream/chronik/partition/log"
 	"github.com/chronik-stream/chronik/raftmeta"
@@ -219,7 +220,7 @@ func TestVirtualIdleCluster(t *testing.T) {
 					t.Errorf("%s, node %d: %v", when, n.id, err)
 				}
 				responses := 0
-				n.b.cluster.AskOthers(t.Context(), methodWants, func(int32, []byte) { responses++ })
+				n.b.cluster.AskOthers(t.Context(), cluster.MethodWants, func(int32, []byte) { responses++ })
 				if responses != 2 {
 					t.Errorf("%s, %d other nodes respond to node %d", when, responses, n.id)
 				}

@@ -15,7 +15,8 @@ import (
 // data; what follows is the method's own. Numbers are never reused.
 type Method byte
 
-// The methods. The package serves those before MethodLogEnd itself.
+// The methods of all packages. This package serves those before MethodLogEnd itself. A new method encodes its body and
+// its response as JSON, unless it is on the path of records.
 const (
 	methodNone      Method = iota // does nothing
 	MethodPropose                 // commit an entry of commands as the Raft leader
@@ -32,8 +33,15 @@ const (
 	// MethodLogExtents asks a broker to describe logs after a crash (replication.md 11.6). Body: LogExtentsRequest
 	// as JSON. Response: an array with a raftmeta.LogExtent for each partition, null if it is not open yet.
 	MethodLogExtents
-	// MethodOfBroker is the first of those that the broker numbers itself, up to 255.
-	MethodOfBroker Method = 64
+
+	// MethodOfBroker is the first of the methods that the cluster can run without, up to 255. They have their own lane.
+	MethodOfBroker   Method = 64
+	MethodSearch     Method = 64 // a part of a search that another node coordinates; see package index
+	MethodIncomplete Method = 65 // the partitions that lack records; see package status
+	MethodUsage      Method = 66 // what tenants use; see package tenants
+	MethodWants      Method = 67 // the demand for cluster-wide quotas; see package quota
+	MethodHolds      Method = 68 // the transactions that hold readers back; see package status
+	MethodBundle     Method = 69 // a node's part of a debug bundle
 )
 
 func (m Method) String() string {

@@ -41,7 +41,7 @@ type Options struct {
 }
 
 // MethodUsage asks another node what tenants use there. The answer is JSON.
-const MethodUsage = cluster.MethodOfBroker + 2
+const MethodUsage = cluster.MethodUsage
 
 const (
 	// lookInterval is how often usage is counted: a limit is exceeded by at most what comes in that time.

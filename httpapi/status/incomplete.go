@@ -11,7 +11,7 @@ import (
 )
 
 // MethodIncomplete asks another node for its incomplete partitions. The answer is their list in JSON.
-const MethodIncomplete = cluster.MethodOfBroker + 1
+const MethodIncomplete = cluster.MethodIncomplete
 
 // incompleteWait bounds the wait for the other nodes: what one that hangs has to say is left out.
 const incompleteWait = time.Second

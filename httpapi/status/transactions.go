@@ -14,7 +14,7 @@ import (
 )
 
 // MethodHolds asks another node for the transactions that are open in the partitions that it leads. The answer is their list in JSON.
-const MethodHolds = cluster.MethodOfBroker + 4
+const MethodHolds = cluster.MethodHolds
 
 // maxHolds fit into an answer.
 const maxHolds = 10_000
