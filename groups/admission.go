@@ -3,8 +3,6 @@ package groups
 import (
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -54,14 +52,14 @@ func (c *Coordinator) admitJoinLocked(e *entry, ev *joinEvent) error {
 	case err == nil:
 		return nil
 	case known: // GROUP_MAX_SIZE_REACHED would end a consumer that is at work
-		return kerr.CoordinatorLoadInProgress
+		return errCoordinatorLoadInProgress
 	}
-	return refuse(kerr.GroupMaxSizeReached, "%v", err)
+	return refuse(errGroupMaxSizeReached, "%v", err)
 }
 
 func (c *Coordinator) admitBeatLocked(e *entry, ev *beatEvent) error {
 	if g := e.g.consumers; g != nil && g.matchesWith(ev) > maxMatches {
-		return refuse(kerr.GroupMaxSizeReached,
+		return refuse(errGroupMaxSizeReached,
 			"the regular expressions of the group's members would match more than %d topics in all: narrow them", maxMatches)
 	}
 	if ev.Epoch != joinEpoch {
@@ -78,7 +76,7 @@ func (c *Coordinator) admitBeatLocked(e *entry, ev *beatEvent) error {
 
 func (c *Coordinator) admitMember(key groupKey, bytes int) error {
 	if err := c.opts.Admit(key.tenant, key.id, bytes); err != nil {
-		return refuse(kerr.GroupMaxSizeReached, "%v", err)
+		return refuse(errGroupMaxSizeReached, "%v", err)
 	}
 	return nil
 }

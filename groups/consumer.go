@@ -6,8 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
@@ -122,7 +120,7 @@ func (c *consumerGroup) admit(now time.Time, id string, p raftmeta.ConsumerProfi
 	m, former := c.members[id], c.statics[p.InstanceID]
 	switch {
 	case m != nil && m.InstanceID != p.InstanceID:
-		return nil, refuse(kerr.FencedInstanceID, "the member has joined with another instance id")
+		return nil, refuse(errFencedInstanceID, "the member has joined with another instance id")
 	case m != nil:
 	case former != nil:
 		c.forget(former)
@@ -130,7 +128,7 @@ func (c *consumerGroup) admit(now time.Time, id string, p raftmeta.ConsumerProfi
 		inherited.ID = id
 		m = c.insert(now, inherited)
 	case len(c.members) >= c.config.MaxSize:
-		return nil, refuse(kerr.GroupMaxSizeReached, "the group has %d members, as many as group.consumer.max.size allows", len(c.members))
+		return nil, refuse(errGroupMaxSizeReached, "the group has %d members, as many as group.consumer.max.size allows", len(c.members))
 	default:
 		m = c.insert(now, raftmeta.Consumer{ID: id, ConsumerProfile: p})
 		c.nextEpoch(m.because("a new member joined", ""), fx)
@@ -185,11 +183,11 @@ func (c *consumerGroup) find(memberID, instanceID string) (*reader, error) {
 	m := c.members[memberID]
 	if instanceID != "" {
 		if m = c.statics[instanceID]; m != nil && m.ID != memberID {
-			return nil, kerr.FencedInstanceID
+			return nil, errFencedInstanceID
 		}
 	}
 	if m == nil {
-		return nil, kerr.UnknownMemberID
+		return nil, errUnknownMemberID
 	}
 	return m, nil
 }
@@ -272,20 +270,20 @@ func (c *consumerGroup) checkCommit(e *commitEvent) error {
 	case err != nil:
 		return err
 	case !m.Classic() && e.beforeEpochs:
-		return kerr.UnsupportedVersion
+		return errUnsupportedVersion
 	case e.generation >= 0 && m.MayCommit(e.generation, e.offsets, c.targetEpoch):
 		return nil
 	case m.Classic():
-		return kerr.IllegalGeneration
+		return errIllegalGeneration
 	}
-	return kerr.StaleMemberEpoch
+	return errStaleMemberEpoch
 }
 
 // checkFetch tells whether a member that asks for offsets knows which partitions it has.
 func (c *consumerGroup) checkFetch(memberID string, epoch int32) error {
 	m, err := c.find(memberID, "")
 	if err == nil && !m.Classic() && !c.isCurrent(m, epoch) {
-		return kerr.StaleMemberEpoch
+		return errStaleMemberEpoch
 	}
 	return err
 }

@@ -5,8 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -54,16 +52,16 @@ func (c *consumerGroup) checkJoin(e *joinEvent, pending bool) (p raftmeta.Consum
 			return p, nil, err
 		}
 	} else if !c.config.Upgrade && !c.config.Downgrade {
-		return p, nil, kerr.InconsistentGroupProtocol
+		return p, nil, errInconsistentGroupProtocol
 	}
 	if e.ProtocolType != consumerProtocolType || !slices.ContainsFunc(e.Protocols, c.allOffer) {
-		return p, nil, kerr.InconsistentGroupProtocol
+		return p, nil, errInconsistentGroupProtocol
 	}
 	p, owned, err = c.classicProfile(&member{
 		instanceID: e.InstanceID, clientID: e.ClientID, clientHost: e.ClientHost, session: e.session(), rebalance: e.rebalance(), protocols: e.Protocols,
 	})
 	if err != nil {
-		return p, nil, kerr.InconsistentGroupProtocol
+		return p, nil, errInconsistentGroupProtocol
 	}
 	return p, owned, nil
 }
@@ -84,7 +82,7 @@ func (m *reader) offers(protocol string) bool {
 func (c *consumerGroup) findClassic(memberID, instanceID string) (*reader, error) {
 	m, err := c.find(memberID, instanceID)
 	if err == nil && !m.Classic() {
-		return nil, kerr.UnknownMemberID
+		return nil, errUnknownMemberID
 	}
 	return m, err
 }
@@ -96,9 +94,9 @@ func (c *consumerGroup) hearClassic(now time.Time, memberID, instanceID string, 
 	case err != nil:
 		return nil, err
 	case generation > m.Epoch:
-		return nil, kerr.IllegalGeneration
+		return nil, errIllegalGeneration
 	case generation < m.Epoch: // it has missed the answer to its join, and need not drop its partitions for that
-		return nil, kerr.RebalanceInProgress
+		return nil, errRebalanceInProgress
 	}
 	m.heard = now
 	return m, nil
@@ -111,7 +109,7 @@ func (c *consumerGroup) sync(now time.Time, e *syncEvent) SyncReply {
 	case err != nil:
 		return SyncReply{Err: err}
 	case e.Version >= 5 && (e.ProtocolType != consumerProtocolType || !m.offers(e.Protocol)):
-		return SyncReply{Err: kerr.InconsistentGroupProtocol}
+		return SyncReply{Err: errInconsistentGroupProtocol}
 	}
 	if !m.revoking() {
 		m.owes = time.Time{}
@@ -133,7 +131,7 @@ func (g *group) classicBeat(now time.Time, req HeartbeatRequest, fx *effects) er
 	loses := slices.ContainsFunc(m.Held, func(h raftmeta.HeldPartition) bool { return h.Revoking || !has(m.Target, h.TopicPartition) })
 	if loses || slices.ContainsFunc(m.Target, c.isFree) || c.onlyClassics() && m.Epoch < c.targetEpoch {
 		c.demand(now, m)
-		return kerr.RebalanceInProgress
+		return errRebalanceInProgress
 	}
 	return nil
 }

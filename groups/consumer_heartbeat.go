@@ -4,8 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -21,8 +19,8 @@ const (
 const waitingInterval = 500 * time.Millisecond
 
 var (
-	errNoConsumerGroup = refuse(kerr.GroupIDNotFound, "there is no such group of the consumer protocol")
-	errSayAll          = refuse(kerr.CoordinatorNotAvailable, "the coordinator has to know which partitions the member has: send a full heartbeat")
+	errNoConsumerGroup = refuse(errGroupIDNotFound, "there is no such group of the consumer protocol")
+	errSayAll          = refuse(errCoordinatorNotAvailable, "the coordinator has to know which partitions the member has: send a full heartbeat")
 )
 
 // beatEvent is a well-formed ConsumerGroupHeartbeat with a member id. Its lists are its own, and ascending.
@@ -41,7 +39,7 @@ func (e *beatEvent) apply(g *group, now time.Time, fx *effects) {
 	if g.consumers == nil {
 		// The group may have gone back to the classic protocol because this member was silent. It joins anew
 		// upon UNKNOWN_MEMBER_ID, whereas GROUP_ID_NOT_FOUND would end its application.
-		var err error = kerr.UnknownMemberID
+		err := errUnknownMemberID
 		if e.Epoch == joinEpoch {
 			err = g.upgrade(now, e.around, fx)
 		}
@@ -110,7 +108,7 @@ func (c *consumerGroup) sender(now time.Time, e *beatEvent, fx *effects) (*reade
 	if e.Epoch == joinEpoch {
 		// A static member of the classic protocol never says that it leaves.
 		if former := c.statics[instanceID]; former != nil && former.ID != e.MemberID && !former.Away && !former.Classic() {
-			return nil, refuse(kerr.UnreleasedInstanceID, "another member has this instance id: close it, or wait for the end of its session")
+			return nil, refuse(errUnreleasedInstanceID, "another member has this instance id: close it, or wait for the end of its session")
 		}
 		return c.admit(now, e.MemberID, e.profile(raftmeta.ConsumerProfile{InstanceID: instanceID}), fx)
 	}
@@ -119,11 +117,11 @@ func (c *consumerGroup) sender(now time.Time, e *beatEvent, fx *effects) (*reade
 	case err != nil:
 		return nil, err
 	case m.Classic():
-		return nil, kerr.UnknownMemberID
+		return nil, errUnknownMemberID
 	case e.Epoch < joinEpoch || c.isCurrent(m, e.Epoch) || m.missedAnswer(e):
 		return m, nil
 	}
-	return nil, refuse(kerr.FencedMemberEpoch, "the member is not in epoch %d: it must give up its partitions and join again", e.Epoch)
+	return nil, refuse(errFencedMemberEpoch, "the member is not in epoch %d: it must give up its partitions and join again", e.Epoch)
 }
 
 // missedAnswer tells whether the member merely has not heard of its new epoch, and reads nothing that is not its own.

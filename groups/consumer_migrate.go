@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/raftmeta"
@@ -20,22 +19,22 @@ func (g *group) upgrade(now time.Time, around surroundings, fx *effects) error {
 	switch {
 	case len(g.members) == 0:
 	case g.protocolType != consumerProtocolType:
-		return refuse(kerr.GroupIDNotFound, "the group has classic members that are not consumers: choose another group id")
+		return refuse(errGroupIDNotFound, "the group has classic members that are not consumers: choose another group id")
 	case !around.config.Upgrade:
-		return refuse(kerr.GroupIDNotFound, "the group has classic members, and group.consumer.migration.policy allows no upgrade: stop them first")
+		return refuse(errGroupIDNotFound, "the group has classic members, and group.consumer.migration.policy allows no upgrade: stop them first")
 	case len(g.members) > around.config.MaxSize:
-		return refuse(kerr.GroupIDNotFound, "the group has more classic members than group.consumer.max.size allows")
+		return refuse(errGroupIDNotFound, "the group has more classic members than group.consumer.max.size allows")
 	}
 	c := newConsumerGroup()
 	c.surroundings = around
 	c.epoch = max(g.generation, g.floor, 1) // a new group is in epoch 1 before anybody joins, as in Kafka
 	c.targetEpoch = c.epoch
 	if err := c.adopt(now, g); err != nil {
-		return refuse(kerr.GroupIDNotFound, "the classic members of the group cannot be taken over, stop them first: %v", err)
+		return refuse(errGroupIDNotFound, "the classic members of the group cannot be taken over, stop them first: %v", err)
 	}
 	for _, m := range g.order {
-		g.answerJoin(now, m, joinError(kerr.RebalanceInProgress, m.id), fx)
-		g.answerSync(now, m, SyncReply{Err: kerr.RebalanceInProgress}, fx)
+		g.answerJoin(now, m, joinError(errRebalanceInProgress, m.id), fx)
+		g.answerSync(now, m, SyncReply{Err: errRebalanceInProgress}, fx)
 	}
 	if len(c.members) > 0 {
 		c.nextEpoch(cause{what: "the group changes to the consumer protocol"}, fx)

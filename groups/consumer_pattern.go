@@ -7,8 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -44,7 +42,7 @@ type match struct {
 func matchTopics(regex string, in raftmeta.Catalog, sees func(topic string) bool) (*match, error) {
 	re, err := compilePattern(regex)
 	if err != nil {
-		return nil, refuse(kerr.InvalidRegularExpression, "the subscription is not a valid regular expression (RE2): %s", logText(err.Error()))
+		return nil, refuse(errInvalidRegularExpression, "the subscription is not a valid regular expression (RE2): %s", logText(err.Error()))
 	}
 	found := &match{regex: regex, in: in}
 	for t := range in.All() {

@@ -9,8 +9,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
 	"github.com/chronik-stream/chronik/internal/budget"
 	"github.com/chronik-stream/chronik/internal/deadline"
 	"github.com/chronik-stream/chronik/raftmeta"
@@ -212,10 +210,10 @@ func (c *Coordinator) Join(req JoinRequest, reply func(JoinReply)) {
 	session := time.Duration(req.SessionTimeout) * time.Millisecond
 	switch {
 	case req.Group == "":
-		reply(joinError(kerr.InvalidGroupID, req.MemberID))
+		reply(joinError(errInvalidGroupID, req.MemberID))
 		return
 	case session < cfg.MinSessionTimeout || session > cfg.MaxSessionTimeout:
-		reply(joinError(kerr.InvalidSessionTimeout, req.MemberID))
+		reply(joinError(errInvalidSessionTimeout, req.MemberID))
 		return
 	}
 	ev := &joinEvent{JoinRequest: req, maxSize: cfg.MaxSize, initialDelay: cfg.InitialRebalanceDelay, reply: reply}
@@ -229,7 +227,7 @@ func (c *Coordinator) Join(req JoinRequest, reply func(JoinReply)) {
 		ev.newID = c.opts.NewMemberID(prefix)
 	}
 	if !c.submit(groupKey{req.Tenant, req.Group}, isNew, ev) {
-		reply(joinError(kerr.UnknownMemberID, req.MemberID))
+		reply(joinError(errUnknownMemberID, req.MemberID))
 	}
 }
 
@@ -252,7 +250,7 @@ func cloneProtocols(in []raftmeta.GroupProtocol) []raftmeta.GroupProtocol {
 // durable, or when the generation failed.
 func (c *Coordinator) Sync(req SyncRequest, reply func(SyncReply)) {
 	if req.Group == "" {
-		reply(SyncReply{Err: kerr.InvalidGroupID})
+		reply(SyncReply{Err: errInvalidGroupID})
 		return
 	}
 	ev := &syncEvent{SyncRequest: req, reply: reply}
@@ -262,14 +260,14 @@ func (c *Coordinator) Sync(req SyncRequest, reply func(SyncReply)) {
 		ev.Assignments = append(ev.Assignments, a)
 	}
 	if !c.submit(groupKey{req.Tenant, req.Group}, false, ev) {
-		reply(SyncReply{Err: kerr.UnknownMemberID})
+		reply(SyncReply{Err: errUnknownMemberID})
 	}
 }
 
 // Heartbeat renews a member's session. In a classic group it allocates nothing.
 func (c *Coordinator) Heartbeat(req HeartbeatRequest) error {
 	if req.Group == "" {
-		return kerr.InvalidGroupID
+		return errInvalidGroupID
 	}
 	e, err := c.lock(groupKey{req.Tenant, req.Group}, false)
 	switch {
@@ -283,24 +281,24 @@ func (c *Coordinator) Heartbeat(req HeartbeatRequest) error {
 	case err != nil:
 		return err
 	}
-	return kerr.UnknownMemberID
+	return errUnknownMemberID
 }
 
 // Leave handles a LeaveGroup. It waits only while a change of the group is being saved; if ctx ends
 // then, the members may still leave.
 func (c *Coordinator) Leave(ctx context.Context, req LeaveRequest) LeaveReply {
 	if req.Group == "" {
-		return LeaveReply{Err: kerr.InvalidGroupID}
+		return LeaveReply{Err: errInvalidGroupID}
 	}
 	done := make(chan LeaveReply, 1)
 	ev := &leaveEvent{LeaveRequest: req, reply: func(r LeaveReply) { done <- r }}
 	if !c.submit(groupKey{req.Tenant, req.Group}, false, ev) {
-		return leaveReply(req, func(LeaveMember) error { return kerr.UnknownMemberID })
+		return leaveReply(req, func(LeaveMember) error { return errUnknownMemberID })
 	}
 	select {
 	case r := <-done:
 		return r
 	case <-ctx.Done():
-		return LeaveReply{Err: kerr.CoordinatorNotAvailable}
+		return LeaveReply{Err: errCoordinatorNotAvailable}
 	}
 }

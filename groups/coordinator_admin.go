@@ -8,8 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -33,7 +31,7 @@ func (c *Coordinator) Describe(req DescribeRequest) Description {
 	}
 	d := Description{State: Dead}
 	if req.Version >= 6 {
-		d.Err = kerr.GroupIDNotFound
+		d.Err = errGroupIDNotFound
 		d.Message = fmt.Sprintf("Group %s not found.", req.Group)
 	}
 	return d
@@ -107,12 +105,12 @@ func (c *Coordinator) Delete(ctx context.Context, tenant, group string) error {
 func (c *Coordinator) await(ctx context.Context, key groupKey, ev func(reply func(error)) event) error {
 	done := make(chan error, 1)
 	if !c.submit(key, false, ev(func(err error) { done <- err })) {
-		return kerr.GroupIDNotFound
+		return errGroupIDNotFound
 	}
 	select {
 	case err := <-done:
 		return err
 	case <-ctx.Done():
-		return kerr.CoordinatorNotAvailable
+		return errCoordinatorNotAvailable
 	}
 }

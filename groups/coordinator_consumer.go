@@ -1,12 +1,9 @@
 package groups
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/chronik-stream/chronik/raftmeta"
 )
@@ -63,7 +60,7 @@ func (c *Coordinator) ConsumerHeartbeat(req ConsumerHeartbeatRequest, reply func
 // prepareBeat does all for a heartbeat that needs no lock.
 func (c *Coordinator) prepareBeat(key groupKey, ev *beatEvent) error {
 	if level := c.opts.Store.Image().FeatureLevel(); level < raftmeta.TransactionLevel {
-		return refuse(kerr.UnsupportedVersion, "group.protocol=consumer needs feature level %d, and the cluster is at %d: raise it once all brokers are upgraded, or use group.protocol=classic",
+		return refuse(errUnsupportedVersion, "group.protocol=consumer needs feature level %d, and the cluster is at %d: raise it once all brokers are upgraded, or use group.protocol=classic",
 			raftmeta.TransactionLevel, level)
 	}
 	if err := ev.check(ev.around.config.Assignors); err != nil {
@@ -71,7 +68,7 @@ func (c *Coordinator) prepareBeat(key groupKey, ev *beatEvent) error {
 	}
 	// A broker that is cut off would tell members that all is well, while its successor gives their partitions away.
 	if !c.opts.Leased() {
-		return kerr.NotCoordinator
+		return errNotCoordinator
 	}
 	if ev.MemberID == "" {
 		ev.MemberID = c.opts.NewMemberID("member")
@@ -96,20 +93,20 @@ func (r *ConsumerHeartbeatRequest) check(assignors []string) error {
 	long := func(s *string) bool { return s != nil && len(*s) > maxTextBytes }
 	switch {
 	case slices.ContainsFunc([]*string{&r.Group, r.InstanceID, r.Rack}, blank):
-		return refuse(kerr.InvalidRequest, "group id, instance id and rack cannot be empty")
+		return refuse(errInvalidRequest, "group id, instance id and rack cannot be empty")
 	case blank(&r.MemberID) && (r.Version >= 1 || r.Epoch != joinEpoch):
-		return refuse(kerr.InvalidRequest, "the member id cannot be empty")
+		return refuse(errInvalidRequest, "the member id cannot be empty")
 	case r.Epoch < awayEpoch:
-		return refuse(kerr.InvalidRequest, "invalid member epoch %d", r.Epoch)
+		return refuse(errInvalidRequest, "invalid member epoch %d", r.Epoch)
 	case r.Epoch == awayEpoch && r.InstanceID == nil:
-		return refuse(kerr.InvalidRequest, "only a member with an instance id can leave for a while")
+		return refuse(errInvalidRequest, "only a member with an instance id can leave for a while")
 	case r.Epoch == joinEpoch && (!r.full() || len(r.Owned) > 0):
-		return refuse(kerr.InvalidRequest, "a member joins with a rebalance timeout, a subscription and an empty list of partitions")
+		return refuse(errInvalidRequest, "a member joins with a rebalance timeout, a subscription and an empty list of partitions")
 	case slices.ContainsFunc([]*string{&r.Group, &r.MemberID, r.InstanceID, r.Rack, r.Regex}, long),
 		slices.ContainsFunc(r.Topics, func(name string) bool { return len(name) > maxTextBytes }), bytesOf(r.Topics...) > maxSubscriptionBytes:
-		return refuse(kerr.InvalidRequest, "an id, name or expression has more than %d bytes, or the subscription more than %d", maxTextBytes, maxSubscriptionBytes)
+		return refuse(errInvalidRequest, "an id, name or expression has more than %d bytes, or the subscription more than %d", maxTextBytes, maxSubscriptionBytes)
 	case r.Assignor != nil && !slices.Contains(assignors, *r.Assignor):
-		return refuse(kerr.UnsupportedAssignor, "there is no assignor %q: choose from %s", logText(*r.Assignor), strings.Join(assignors, ", "))
+		return refuse(errUnsupportedAssignor, "there is no assignor %q: choose from %s", logText(*r.Assignor), strings.Join(assignors, ", "))
 	}
 	return nil
 }
@@ -138,17 +135,4 @@ func (c *Coordinator) refreshLocked(e *entry) {
 	if g := e.g.consumers; g != nil {
 		g.see(c.opts.Now(), c.surroundings(e.key))
 	}
-}
-
-// refusal is a Kafka code with the sentence that tells a person what to do about it.
-type refusal struct {
-	code *kerr.Error
-	text string
-}
-
-func (r *refusal) Error() string { return r.text }
-func (r *refusal) Unwrap() error { return r.code }
-
-func refuse(code *kerr.Error, format string, args ...any) error {
-	return &refusal{code, fmt.Sprintf(format, args...)}
 }

@@ -6,8 +6,6 @@ import (
 	"errors"
 	"unicode/utf16"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -51,9 +49,9 @@ func (c *Coordinator) beginCommit(ctx context.Context, req CommitRequest, ev *co
 	case e == nil && err != nil:
 		return nil, err
 	case e == nil && req.Version >= 9:
-		return nil, kerr.GroupIDNotFound
+		return nil, errGroupIDNotFound
 	case e == nil:
-		return nil, kerr.IllegalGeneration
+		return nil, errIllegalGeneration
 	}
 	var fx effects
 	before := e.g.state
@@ -71,7 +69,7 @@ func (c *Coordinator) beginCommit(ctx context.Context, req CommitRequest, ev *co
 		return e, err
 	case <-ctx.Done():
 		c.abandonCommit(e, ev)
-		return nil, kerr.CoordinatorNotAvailable
+		return nil, errCoordinatorNotAvailable
 	}
 }
 
@@ -96,7 +94,7 @@ func (c *Coordinator) storeOffsets(ctx context.Context, e *entry, req CommitRequ
 	at := make([]int, 0, len(req.Offsets)) // commit.Offsets[i] is req.Offsets[at[i]]
 	for i, o := range req.Offsets {
 		if longer(o.Metadata, maxMetadata) {
-			errs[i] = kerr.OffsetMetadataTooLarge
+			errs[i] = errOffsetMetadataTooLarge
 			continue
 		}
 		o.CommittedAt, o.ExpiresAt = now, 0
@@ -154,13 +152,13 @@ func (c *Coordinator) refusal(e *entry, req CommitRequest, err error) error {
 	switch {
 	case deposed(err):
 		c.fence(e.shard, e.tenure)
-		return kerr.NotCoordinator
+		return errNotCoordinator
 	case e.tenure.over():
-		return kerr.NotCoordinator
+		return errNotCoordinator
 	case errors.Is(err, raftmeta.ErrLimitExceeded):
 		return err
 	case errors.Is(err, raftmeta.ErrTooLarge): // a retry would fail again
-		return kerr.InvalidCommitOffsetSize
+		return errInvalidCommitOffsetSize
 	case !errors.Is(err, raftmeta.ErrUnknownMember) && !errors.Is(err, raftmeta.ErrIllegalGeneration):
 		if req.Stage != nil && errors.As(err, new(raftmeta.Rejection)) {
 			return err
@@ -175,7 +173,7 @@ func (c *Coordinator) refusal(e *entry, req CommitRequest, err error) error {
 	refusal = e.g.checkCommit(c.opts.Now(), req.event())
 	behind := refusal == nil && e.g.op == nil && e.g.retryAt.IsZero()
 	if refusal == nil && e.g.consumers != nil { // its members know no generations, and try again upon this
-		refusal = kerr.CoordinatorNotAvailable
+		refusal = errCoordinatorNotAvailable
 	}
 	e.mu.Unlock()
 	if behind { // a save of unknown outcome came late
@@ -199,7 +197,7 @@ func (c *Coordinator) Fetch(req FetchRequest) FetchReply {
 	}
 	if !c.opts.Leased() { // asked before anything is read: what is read then is as of now or later
 		c.metrics.unleased.Inc()
-		return FetchReply{Err: kerr.NotCoordinator}
+		return FetchReply{Err: errNotCoordinator}
 	}
 	if req.MemberID != "" && req.MemberEpoch >= 0 {
 		current := func(g *consumerGroup) error { return g.checkFetch(req.MemberID, req.MemberEpoch) }
@@ -235,12 +233,12 @@ func (c *Coordinator) DeleteOffsets(ctx context.Context, tenant, group string, o
 	done := make(chan result, 1)
 	ev := &deleteOffsetsEvent{offsets: offsets, reply: func(err error, errs []error) { done <- result{err, errs} }}
 	if !c.submit(groupKey{tenant, group}, false, ev) {
-		return nil, kerr.GroupIDNotFound
+		return nil, errGroupIDNotFound
 	}
 	select {
 	case r := <-done:
 		return r.errs, r.err
 	case <-ctx.Done():
-		return nil, kerr.CoordinatorNotAvailable
+		return nil, errCoordinatorNotAvailable
 	}
 }

@@ -4,8 +4,6 @@ import (
 	"errors"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -93,12 +91,12 @@ func (op *operation) leavesDoubt(err error) bool {
 func (g *group) handle(now time.Time, ev event, fx *effects) {
 	switch {
 	case g.state == Dead:
-		ev.refuse(kerr.CoordinatorNotAvailable, fx)
+		ev.refuse(errCoordinatorNotAvailable, fx)
 	case g.op == nil:
 		ev.apply(g, now, fx)
 		g.saveConsumers(now, fx)
 	case len(g.queued) >= maxQueued:
-		ev.refuse(kerr.CoordinatorLoadInProgress, fx)
+		ev.refuse(errCoordinatorLoadInProgress, fx)
 	default:
 		g.queued = append(g.queued, ev)
 	}

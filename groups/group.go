@@ -5,8 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -131,14 +129,14 @@ func (g *group) check(memberID, instanceID string) error {
 	if instanceID != "" {
 		owner := g.statics[instanceID]
 		if owner == nil {
-			return kerr.UnknownMemberID
+			return errUnknownMemberID
 		}
 		if owner.id != memberID {
-			return kerr.FencedInstanceID
+			return errFencedInstanceID
 		}
 	}
 	if g.members[memberID] == nil {
-		return kerr.UnknownMemberID
+		return errUnknownMemberID
 	}
 	return nil
 }
@@ -146,13 +144,13 @@ func (g *group) check(memberID, instanceID string) error {
 // checkGeneration is check, then ILLEGAL_GENERATION unless the member is in the current one.
 func (g *group) checkGeneration(memberID, instanceID string, generation int32) error {
 	if g.state == Dead {
-		return kerr.CoordinatorNotAvailable
+		return errCoordinatorNotAvailable
 	}
 	if err := g.check(memberID, instanceID); err != nil {
 		return err
 	}
 	if generation != g.generation {
-		return kerr.IllegalGeneration
+		return errIllegalGeneration
 	}
 	return nil
 }
@@ -165,7 +163,7 @@ func (g *group) heartbeat(now time.Time, memberID, instanceID string, generation
 	}
 	g.members[memberID].renew(now)
 	if g.state == PreparingRebalance {
-		return kerr.RebalanceInProgress
+		return errRebalanceInProgress
 	}
 	return nil
 }
@@ -252,8 +250,8 @@ func (g *group) forget(m *member) {
 // remove takes m out of the group, for the cause why, and the others learn of it. What m waits for is
 // answered with UNKNOWN_MEMBER_ID, upon which a client that is still there joins anew.
 func (g *group) remove(now time.Time, m *member, why cause, fx *effects) {
-	g.answerJoin(now, m, joinError(kerr.UnknownMemberID, ""), fx)
-	g.answerSync(now, m, SyncReply{Err: kerr.UnknownMemberID}, fx)
+	g.answerJoin(now, m, joinError(errUnknownMemberID, ""), fx)
+	g.answerSync(now, m, SyncReply{Err: errUnknownMemberID}, fx)
 	g.forget(m)
 	switch g.state {
 	case Stable, CompletingRebalance:
@@ -275,7 +273,7 @@ func (g *group) rebalanceTimeout() time.Duration {
 // setJoin makes reply what m waits for. A join that it replaces, whose connection is most likely
 // gone, is told to join again.
 func (g *group) setJoin(now time.Time, m *member, reply func(JoinReply), fx *effects) {
-	g.answerJoin(now, m, joinError(kerr.RebalanceInProgress, m.id), fx)
+	g.answerJoin(now, m, joinError(errRebalanceInProgress, m.id), fx)
 	m.join = reply
 	g.awaiting++
 }

@@ -4,8 +4,6 @@ import (
 	"errors"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -137,7 +135,7 @@ func clientError(err error) error {
 	case err == nil:
 		return nil
 	case deposed(err):
-		return kerr.NotCoordinator
+		return errNotCoordinator
 	}
 	var no raftmeta.Rejection
 	if errors.As(err, &no) {
@@ -147,5 +145,5 @@ func clientError(err error) error {
 			return no
 		}
 	}
-	return kerr.CoordinatorNotAvailable
+	return errCoordinatorNotAvailable
 }

@@ -3,8 +3,6 @@ package groups
 import (
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -39,9 +37,9 @@ func (e *joinEvent) apply(g *group, now time.Time, fx *effects) {
 		if m := g.members[e.MemberID]; m != nil {
 			g.forget(m)
 		}
-		e.refuse(kerr.GroupMaxSizeReached, fx)
+		e.refuse(errGroupMaxSizeReached, fx)
 	case !g.supports(e.ProtocolType, e.Protocols):
-		e.refuse(kerr.InconsistentGroupProtocol, fx)
+		e.refuse(errInconsistentGroupProtocol, fx)
 	case e.MemberID == "":
 		g.joinNew(now, e, fx)
 	default:
@@ -79,14 +77,14 @@ func (g *group) joinNew(now time.Time, e *joinEvent, fx *effects) {
 
 func (g *group) requireMemberID(now time.Time, e *joinEvent, fx *effects) {
 	if len(g.pending) >= maxPending {
-		e.refuse(kerr.CoordinatorLoadInProgress, fx)
+		e.refuse(errCoordinatorLoadInProgress, fx)
 		return
 	}
 	if g.pending == nil {
 		g.pending = map[string]time.Time{}
 	}
 	g.pending[e.newID] = now.Add(e.session())
-	fx.join(e.reply, joinError(kerr.MemberIDRequired, e.newID))
+	fx.join(e.reply, joinError(errMemberIDRequired, e.newID))
 }
 
 // joinKnown handles a member that says which one it is.
@@ -191,8 +189,8 @@ func (g *group) returned(m *member, formerLeader string, version int16) JoinRepl
 // takeOver puts the joining static member in the place of old, with old's assignment. Whoever still
 // waits under the old id is fenced.
 func (g *group) takeOver(now time.Time, e *joinEvent, old *member, fx *effects) *member {
-	g.answerJoin(now, old, joinError(kerr.FencedInstanceID, old.id), fx)
-	g.answerSync(now, old, SyncReply{Err: kerr.FencedInstanceID}, fx)
+	g.answerJoin(now, old, joinError(errFencedInstanceID, old.id), fx)
+	g.answerSync(now, old, SyncReply{Err: errFencedInstanceID}, fx)
 	m := old // same place in order, statics and support; only the id is new
 	delete(g.members, old.id)
 	if g.leader == old.id {
@@ -224,7 +222,7 @@ func (g *group) prepareRebalance(now time.Time, initialDelay time.Duration, why 
 	}
 	fx.begun = append(fx.begun, rebalance{cause: why, from: g.state, generation: g.generation})
 	for _, m := range g.order {
-		g.answerSync(now, m, SyncReply{Err: kerr.RebalanceInProgress}, fx)
+		g.answerSync(now, m, SyncReply{Err: errRebalanceInProgress}, fx)
 	}
 	timeout := g.rebalanceTimeout()
 	g.round = round{deadline: now.Add(timeout)}

@@ -1,10 +1,6 @@
 package groups
 
-import (
-	"time"
-
-	"github.com/twmb/franz-go/pkg/kerr"
-)
+import "time"
 
 // leaveEvent is a LeaveGroup.
 type leaveEvent struct {
@@ -76,7 +72,7 @@ func (e *deleteEvent) refuse(err error, fx *effects) { fx.answer(e.reply, err) }
 func (e *deleteEvent) apply(g *group, now time.Time, fx *effects) {
 	// A commit in flight would outlive the group that it belongs to, so it counts as a member.
 	if g.state != Empty || g.commits > 0 {
-		e.refuse(kerr.NonEmptyGroup, fx)
+		e.refuse(errNonEmptyGroup, fx)
 		return
 	}
 	if g.saved < 0 && g.floor == 0 { // only member ids were given out, and the Store has never heard of it

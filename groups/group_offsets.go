@@ -4,8 +4,6 @@ import (
 	"math"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -75,7 +73,7 @@ func (g *group) standing(e *commitEvent) (memberID string, generation int32) {
 func (g *group) checkCommit(now time.Time, e *commitEvent) error {
 	memberID, instanceID, generation := e.memberID, e.instanceID, e.generation
 	if g.state == Dead {
-		return kerr.CoordinatorNotAvailable
+		return errCoordinatorNotAvailable
 	}
 	if generation < 0 && g.state == Empty {
 		return nil
@@ -84,7 +82,7 @@ func (g *group) checkCommit(now time.Time, e *commitEvent) error {
 		if e.staged { // by a producer that does not know its consumer, as all before KIP-447
 			return nil
 		}
-		return kerr.UnknownMemberID
+		return errUnknownMemberID
 	}
 	if g.consumers != nil {
 		return g.consumers.checkCommit(e)
@@ -94,7 +92,7 @@ func (g *group) checkCommit(now time.Time, e *commitEvent) error {
 	}
 	g.members[memberID].renew(now)
 	if g.state == CompletingRebalance && !e.staged { // no producer would know what to do
-		return kerr.RebalanceInProgress
+		return errRebalanceInProgress
 	}
 	return nil
 }
@@ -122,7 +120,7 @@ func (e *deleteOffsetsEvent) refuse(err error, fx *effects) {
 // is not known, so all of theirs is spared while they have members.
 func (e *deleteOffsetsEvent) apply(g *group, _ time.Time, fx *effects) {
 	if g.state != Empty && g.protocolType != consumerProtocolType {
-		e.refuse(kerr.NonEmptyGroup, fx)
+		e.refuse(errNonEmptyGroup, fx)
 		return
 	}
 	topics, known := g.subscription()
@@ -131,7 +129,7 @@ func (e *deleteOffsetsEvent) apply(g *group, _ time.Time, fx *effects) {
 	var at []int // keys[i] belongs to offsets[at[i]]
 	for i, o := range e.offsets {
 		if _, subscribed := topics[o.Topic]; subscribed || !known {
-			errs[i] = kerr.GroupSubscribedToTopic
+			errs[i] = errGroupSubscribedToTopic
 			continue
 		}
 		keys = append(keys, raftmeta.OffsetKey{TopicID: o.TopicID, Partition: o.Partition, CommittedAt: math.MaxInt64})

@@ -1,10 +1,6 @@
 package groups
 
-import (
-	"time"
-
-	"github.com/twmb/franz-go/pkg/kerr"
-)
+import "time"
 
 // syncEvent is a SyncGroup.
 type syncEvent struct {
@@ -14,8 +10,8 @@ type syncEvent struct {
 
 // refuse never says COORDINATOR_LOAD_IN_PROGRESS: old clients do not expect it here.
 func (e *syncEvent) refuse(err error, fx *effects) {
-	if err == kerr.CoordinatorLoadInProgress {
-		err = kerr.RebalanceInProgress
+	if err == errCoordinatorLoadInProgress {
+		err = errRebalanceInProgress
 	}
 	fx.sync(e.reply, SyncReply{Err: err})
 }
@@ -37,7 +33,7 @@ func (e *syncEvent) apply(g *group, now time.Time, fx *effects) {
 		fx.sync(e.reply, g.synced(m))
 		return
 	}
-	g.answerSync(now, m, SyncReply{Err: kerr.RebalanceInProgress}, fx) // a sync sent twice
+	g.answerSync(now, m, SyncReply{Err: errRebalanceInProgress}, fx) // a sync sent twice
 	m.sync = e.reply
 	if m.id == g.leader {
 		g.saveAssignment(e.Assignments, fx)
@@ -51,10 +47,10 @@ func (g *group) checkSync(e *syncEvent) error {
 	// KIP-559: a member must not take an assignment made by another protocol for its own. A group that has just
 	// returned from the consumer protocol has none until its round ends.
 	if e.Version >= 5 && g.protocol != "" && (e.ProtocolType != g.protocolType || e.Protocol != g.protocol) {
-		return kerr.InconsistentGroupProtocol
+		return errInconsistentGroupProtocol
 	}
 	if g.state == PreparingRebalance {
-		return kerr.RebalanceInProgress
+		return errRebalanceInProgress
 	}
 	return nil
 }

@@ -6,7 +6,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"golang.org/x/sync/singleflight"
 
 	"github.com/chronik-stream/chronik/raftmeta"
@@ -72,7 +71,7 @@ func (s *Ownership) CatchUp() {
 // committed before has been applied, or nobody can say what that is. However many groups there are, it takes
 // no longer than ownerWait.
 func (s *Ownership) AwaitOwner(tenant string, groups ...string) {
-	elsewhere := func(group string) bool { return s.coordinator.Owns(tenant, group) == kerr.NotCoordinator }
+	elsewhere := func(group string) bool { return s.coordinator.Owns(tenant, group) == errNotCoordinator }
 	for round := 0; round < 2 && slices.ContainsFunc(groups, elsewhere); round++ { // the first may have begun before the request came
 		_, err, _ := s.asking.Do("", func() (any, error) {
 			ctx, cancel := context.WithTimeout(context.Background(), ownerWait/2)

@@ -4,8 +4,6 @@ import (
 	"context"
 	"sync"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -157,9 +155,9 @@ func (c *Coordinator) Owns(tenant, group string) error {
 func (c *Coordinator) ownsLocked(s *shard) error {
 	switch {
 	case c.closed.Load():
-		return kerr.CoordinatorNotAvailable
+		return errCoordinatorNotAvailable
 	case s.tenure == nil:
-		return kerr.NotCoordinator
+		return errNotCoordinator
 	}
 	return nil
 }

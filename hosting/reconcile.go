@@ -171,13 +171,13 @@ func (r *reconciler) topic(img *raftmeta.Image, t *raftmeta.Topic) {
 
 // applied is what a replica was last made to match.
 type applied struct {
-	partitionEpoch int32
+	partitionEpoch core.PartitionEpoch
 	minISR         int
-	brokerEpoch    int64
+	brokerEpoch    core.BrokerEpoch
 }
 
 func (r *reconciler) wanted(img *raftmeta.Image, t *raftmeta.Topic, p *raftmeta.Partition) applied {
-	return applied{p.PartitionEpoch, img.MinInSync(t, len(p.Replicas)), r.epoch()}
+	return applied{core.PartitionEpoch(p.PartitionEpoch), img.MinInSync(t, len(p.Replicas)), core.BrokerEpoch(r.epoch())}
 }
 
 // matches tells whether there is nothing to do for a partition: a change of one in a topic of thousands
