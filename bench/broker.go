@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -15,12 +14,12 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/bench/load"
+	"github.com/chronik-stream/chronik/integration/fleet"
 )
 
 const (
-	readyDeadline = 2 * time.Minute  // a start may have to scan a large log
-	stopDeadline  = 5 * time.Minute  // Kafka with 10,000 partitions takes more than half a one
-	readyLine     = "chronik ready " // reference.sh says it for Kafka
+	readyDeadline = 2 * time.Minute // a start may have to scan a large log
+	stopDeadline  = 5 * time.Minute // Kafka with 10,000 partitions takes more than half a one
 	troubleBytes  = 4 << 10
 )
 
@@ -61,10 +60,8 @@ type broker struct {
 	args []string
 	pin  bool // to the first core
 
-	addr string
-	cmd  *exec.Cmd
-	done chan struct{} // closed when the process has been reaped
-	err  error         // of Wait; read after done
+	addr    string
+	process *fleet.Process // nil before the first start
 }
 
 // newBroker makes the directory below parent. more are arguments behind the usual ones.
@@ -87,83 +84,42 @@ func (b *broker) logPath() string { return filepath.Join(b.dir, "broker.log") }
 
 // Start implements Target.
 func (b *broker) Start(ctx context.Context) (time.Duration, error) {
-	logFile, err := os.OpenFile(b.logPath(), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
-	if err != nil {
-		return 0, fmt.Errorf("open the broker's log: %w", err)
-	}
-	defer logFile.Close() // the child has its own descriptor
 	cmd := exec.Command(b.bin, b.args...)
 	cmd.Env = append(os.Environ(), b.env...)
-	cmd.Stderr = logFile
-	// Should bench die without a word, its broker must not live on.
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	stdout, err := cmd.StdoutPipe()
-	if err != nil {
-		return 0, err
-	}
 	began := time.Now()
-	if err := startPinned(cmd, b.pin); err != nil {
+	err := startPinned(b.pin, func() (err error) {
+		b.process, err = fleet.Launch(cmd, b.logPath())
+		return err
+	})
+	if err != nil {
 		return 0, fmt.Errorf("start the broker: %w", err)
 	}
-	b.cmd, b.done, b.err = cmd, make(chan struct{}), nil
-	ready := make(chan string, 1)
-	go func() { // ends with the process, which closes its stdout
-		defer close(b.done)
-		defer close(ready)
-		said := false
-		for in := bufio.NewScanner(stdout); in.Scan(); {
-			if !said && strings.HasPrefix(in.Text(), readyLine) {
-				said = true
-				ready <- in.Text()
-			}
-		}
-		b.err = cmd.Wait()
-	}()
-	return b.awaitReady(ctx, began, ready)
-}
-
-func (b *broker) awaitReady(ctx context.Context, began time.Time, ready <-chan string) (time.Duration, error) {
-	var err error
-	select {
-	case line, ok := <-ready:
-		took := time.Since(began)
-		if !ok {
-			<-b.done
-			return 0, fmt.Errorf("the broker ended before it was ready: %w", b.err)
-		}
-		for _, field := range strings.Fields(line) {
-			if addr, ok := strings.CutPrefix(field, "kafka="); ok {
-				if b.addr = addr; slices.ContainsFunc(b.env, func(v string) bool { return strings.HasPrefix(v, "CHRONIK_TLS_CERT=") }) {
-					b.addr = load.TLS + addr
-				}
-				return took, nil
-			}
-		}
-		err = fmt.Errorf("no address in %q", line)
-	case <-time.After(readyDeadline):
-		err = fmt.Errorf("the broker was not ready within %v", readyDeadline)
-	case <-ctx.Done():
-		err = ctx.Err()
+	ctx, cancel := context.WithTimeout(ctx, readyDeadline)
+	defer cancel()
+	ready, err := b.process.AwaitReady(ctx)
+	took := time.Since(began)
+	if err != nil {
+		return 0, errors.Join(fmt.Errorf("start the broker: %w", err), b.Kill())
 	}
-	return 0, errors.Join(err, b.Kill())
+	b.addr = ready["kafka"]
+	if slices.ContainsFunc(b.env, func(v string) bool { return strings.HasPrefix(v, "CHRONIK_TLS_CERT=") }) {
+		b.addr = load.TLS + b.addr
+	}
+	return took, nil
 }
 
 // Addr implements Target.
 func (b *broker) Addr() string { return b.addr }
 
 // PIDs implements Target.
-func (b *broker) PIDs() []int { return []int{b.cmd.Process.Pid} }
+func (b *broker) PIDs() []int { return []int{b.process.PID()} }
 
 // Kill implements Target.
 func (b *broker) Kill() error {
 	if !b.running() {
 		return nil
 	}
-	if err := b.cmd.Process.Kill(); err != nil {
-		return fmt.Errorf("kill the broker: %w", err)
-	}
-	<-b.done
-	return nil
+	return b.process.Kill()
 }
 
 // Stop implements Target.
@@ -171,30 +127,25 @@ func (b *broker) Stop() error {
 	if !b.running() {
 		return nil
 	}
-	if err := b.cmd.Process.Signal(syscall.SIGTERM); err != nil {
-		return fmt.Errorf("stop the broker: %w", err)
-	}
-	select {
-	case <-b.done:
-	case <-time.After(stopDeadline):
-		return errors.Join(fmt.Errorf("the broker still ran %v after SIGTERM", stopDeadline), b.Kill())
-	}
+	ctx, cancel := context.WithTimeout(context.Background(), stopDeadline)
+	defer cancel()
+	err := b.process.Terminate(ctx)
 	var exit *exec.ExitError
-	if errors.As(b.err, &exit) && exit.ExitCode() == 128+int(syscall.SIGTERM) {
+	if errors.As(err, &exit) && exit.ExitCode() == 128+int(syscall.SIGTERM) {
 		return nil // a JVM says so
 	}
-	if b.err != nil {
-		return fmt.Errorf("the broker stopped with: %w", b.err)
+	if err != nil {
+		return fmt.Errorf("the broker stopped with: %w", err)
 	}
 	return nil
 }
 
 func (b *broker) running() bool {
-	if b.cmd == nil {
+	if b.process == nil {
 		return false
 	}
 	select {
-	case <-b.done:
+	case <-b.process.Done():
 		return false
 	default:
 		return true

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"runtime"
 	"strconv"
@@ -34,11 +33,11 @@ func dropFromCache(path string) error {
 	return errors.Join(unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED), f.Close())
 }
 
-// startPinned starts cmd, on the first core only if pin says so: a child inherits the affinity of the
+// startPinned starts a process, on the first core only if pin says so: a child inherits the affinity of the
 // thread that made it, and the Go runtime in it takes its number of processors from there.
-func startPinned(cmd *exec.Cmd, pin bool) error {
+func startPinned(pin bool, start func() error) error {
 	if !pin {
-		return cmd.Start()
+		return start()
 	}
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
@@ -50,7 +49,7 @@ func startPinned(cmd *exec.Cmd, pin bool) error {
 	if err := unix.SchedSetaffinity(0, &first); err != nil {
 		return fmt.Errorf("set affinity: %w", err)
 	}
-	return errors.Join(cmd.Start(), unix.SchedSetaffinity(0, &mine))
+	return errors.Join(start(), unix.SchedSetaffinity(0, &mine))
 }
 
 // pinSelf moves every thread of this process, and so those to come, off the first core.

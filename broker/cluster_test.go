@@ -15,6 +15,7 @@ import (
 	"github.com/chronik-stream/chronik/cluster"
 	"github.com/chronik-stream/chronik/hosting"
 	"github.com/chronik-stream/chronik/integration/fleet"
+	"github.com/chronik-stream/chronik/internal/testutil"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -49,15 +50,7 @@ func startCluster(t *testing.T, n int, config map[string]string, change ...func(
 // until asks again and again whether cond holds.
 func until(t *testing.T, what string, cond func() bool) {
 	t.Helper()
-	deadline := time.Now().Add(20 * time.Second)
-	tick := time.NewTicker(10 * time.Millisecond)
-	defer tick.Stop()
-	for !cond() {
-		if time.Now().After(deadline) {
-			t.Fatalf("after 20 s: %s", what)
-		}
-		<-tick.C
-	}
+	testutil.Eventually(t, 20*time.Second, what, cond)
 }
 
 // partitionOn is a partition as a node has it in its metadata.

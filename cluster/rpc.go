@@ -34,7 +34,7 @@ const (
 	// as JSON. Response: an array with a raftmeta.LogExtent for each partition, null if it is not open yet.
 	MethodLogExtents
 
-	// MethodOfBroker is the first of the methods that the cluster can run without, up to 255. They have their own lane.
+	// MethodOfBroker is the first of the methods that share the lane of the broker, up to 255.
 	MethodOfBroker   Method = 64
 	MethodSearch     Method = 64 // a part of a search that another node coordinates; see package index
 	MethodIncomplete Method = 65 // the partitions that lack records; see package status

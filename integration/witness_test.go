@@ -12,16 +12,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/integration/fleet"
+	"github.com/chronik-stream/chronik/internal/testutil"
 )
 
 var readCommitted, readUncommitted = kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchIsolationLevel(kgo.ReadUncommitted())
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = testutil.Must
 
 // franzClient lasts until the test ends.
 func franzClient(t *testing.T, addr string, opts ...kgo.Opt) *kgo.Client {

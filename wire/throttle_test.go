@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-stream/chronik/internal/testutil"
 )
 
 // holding answers a heartbeat at once, and has the next one wait for its correlation id in seconds.
@@ -72,9 +74,5 @@ func TestThrottledConnectionLives(t *testing.T) {
 
 func until(t *testing.T, what string, done func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(patience); !done(); time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal(what)
-		}
-	}
+	testutil.Eventually(t, patience, what, done)
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/chronik-stream/chronik/broker"
 	"github.com/chronik-stream/chronik/integration/fleet"
+	"github.com/chronik-stream/chronik/internal/testutil"
 )
 
 // tripwire is standard output that does something when the first bytes come.
@@ -178,9 +179,4 @@ func TestAGroupBeyondTheEndBeginsAnew(t *testing.T) {
 	}
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = testutil.Must

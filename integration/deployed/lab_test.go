@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/integration/rolling"
+	"github.com/chronik-stream/chronik/internal/testutil"
 )
 
 var rounds = flag.Int("rounds", 5, "rolling restarts of each kind")
@@ -164,12 +165,7 @@ func inCheckout(t *testing.T, name string) string {
 	return path
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = testutil.Must
 
 func same(t *testing.T, what, got, want string) {
 	t.Helper()

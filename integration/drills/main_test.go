@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/integration/fleet"
+	"github.com/chronik-stream/chronik/internal/testutil"
 )
 
 const (
@@ -51,12 +52,7 @@ func program(t *testing.T, name string) string {
 	return ""
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = testutil.Must
 
 // await asks until cond is nil, and not so often that the asking is a load.
 func await(t *testing.T, what string, cond func() error) {

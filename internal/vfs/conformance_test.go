@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/chronik-stream/chronik/internal/testutil"
 )
 
 // conformance is what every FS must do; dir exists and is empty. Mem is trusted in all other tests
@@ -257,12 +259,7 @@ func TestConformance(t *testing.T) {
 	}
 }
 
-func must(t rapid.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = testutil.Must
 
 func wantErr(t rapid.TB, err, want error) {
 	t.Helper()

@@ -8,6 +8,8 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 	"github.com/pierrec/lz4/v4"
+
+	"github.com/chronik-stream/chronik/internal/testutil"
 )
 
 // plainRecords is the payload of an uncompressed batch, large enough for several blocks of LZ4 that refer to each other.
@@ -21,12 +23,7 @@ func plainRecords(t *testing.T) Batch {
 	return b
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = testutil.Must
 
 // compressedAs puts a payload of another make into b.
 func compressedAs(b Batch, codec Codec, payload []byte) Batch {
