@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -214,6 +215,9 @@ func (w *replyWriter) send(p []byte) error {
 	if err := w.arm(); err != nil {
 		return err
 	}
+	if secured, ok := w.nc.(*tls.Conn); ok {
+		return w.sendTLS(secured, p)
+	}
 	for len(p) > 0 {
 		var n int
 		var err error
@@ -229,6 +233,20 @@ func (w *replyWriter) send(p []byte) error {
 		}
 	}
 	return nil
+}
+
+// sendTLS has the records of p sent together where the connection below can do that. A timeout is final even after
+// progress: it has torn the stream, and the tls.Conn would return it again at once.
+func (w *replyWriter) sendTLS(conn *tls.Conn, p []byte) error {
+	if below, ok := conn.NetConn().(interface{ Gather(n int) }); ok {
+		below.Gather(len(p))
+	}
+	n, err := conn.Write(p)
+	w.sent += int64(n)
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		return closing(closedWriteTimeout, "the peer did not take %d bytes of a reply within %v", len(p), w.timeout)
+	}
+	return err
 }
 
 // arm sees to it that a write deadline lies ahead. On TCP it is moved only when half of it is used up;

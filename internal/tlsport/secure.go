@@ -36,7 +36,7 @@ func (p *Port) Secure(ctx context.Context, nc net.Conn) (net.Conn, error) {
 	}
 	turn := &turnConn{Conn: nc, turns: p.turns}
 	turn.take()
-	conn := tls.Server(turn, p.loaded.Load().config)
+	conn := tls.Server(&gatherConn{Conn: turn}, p.loaded.Load().config)
 	err = conn.HandshakeContext(ctx)
 	turn.give()
 	if err != nil {
