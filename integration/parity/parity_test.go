@@ -55,6 +55,7 @@ func TestParityOfSequences(t *testing.T) {
 	s.awaitCoordinator()
 	askSequences(s)
 	askAboutRetention(s)
+	compareThrottleTimes(s)
 }
 
 // session is the conversation with both brokers.
