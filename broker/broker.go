@@ -145,6 +145,7 @@ type Broker struct {
 	owners    *groups.Ownership
 	searching *searching.Node
 	api       *kafkaapi.API
+	ingest    http.Handler
 	status    *status.Node
 	tenants   *tenants.Keeper
 	open      chan struct{} // closed once they are there, for other nodes, which ask before
@@ -285,6 +286,7 @@ func (b *Broker) initServices(background, requests context.Context) (err error) 
 		Budget:    b.budget,
 		Deadlines: b.deadlines, Tasks: &b.tasks, Now: b.now, Logger: b.logger, LogLevels: b.logLevels, Audit: b.audit, Registerer: b.options.Registry,
 	})
+	b.ingest = b.newIngest(requests)
 	b.status = status.New(status.Options{
 		NodeID: b.nodeID, Meta: b.meta, Cluster: b.cluster, Host: b.host, Groups: b.groups, Txns: b.txns, Index: b.searching.IndexOf,
 		MaxGroups: func() int { return b.settings.Broker().MetricsMaxGroups }, Now: b.now, Registerer: b.options.Registry,

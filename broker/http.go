@@ -50,7 +50,7 @@ func (b *Broker) newWeb() http.Handler {
 		Memory:  b.budget.Memory,
 		Source:  func(tenant string) httpapi.Source { return b.status.In(tenant) },
 		Tenants: func() httpapi.Tenants { return auditedTenants{b.tenants, b.audit} },
-		Search:  http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { b.searching.ServeHTTP(w, r) }),
+		Search:  http.HandlerFunc(b.serveElastic),
 	}))
 }
 

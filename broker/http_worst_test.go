@@ -2,18 +2,21 @@ package broker
 
 import (
 	"fmt"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"regexp"
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/chronik-stream/chronik/httpapi"
+	"github.com/chronik-stream/chronik/httpapi/ingest"
 	"github.com/chronik-stream/chronik/httpapi/search"
 	"github.com/chronik-stream/chronik/internal/budget"
 )
@@ -78,6 +81,33 @@ func worstSearches() []worstRequest {
 	return all
 }
 
+// worstWrites has the requests for the routes of package ingest. Those with nil share their code with another.
+func worstWrites() map[string][]worstRequest {
+	otlp := func(scope string, records string) string {
+		return `{"resourceLogs":[{"scopeLogs":[{"scope":{` + scope + `},"logRecords":[` + records + `]}]}]}`
+	}
+	return map[string][]worstRequest{
+		"POST /{index}/_bulk": {
+			{"most items", "", strings.Repeat(`{"index":{}}`+"\n{}\n", 1<<20)},
+			{"most errors", "", strings.Repeat("x\n", 4<<20)},
+			{"most topics", "", strings.ReplaceAll(list(200_000, `{"index":{"_index":"/#"}}`+"\n{}"), ",", "\n")},
+		},
+		"POST /{index}/_doc": {{"largest document", "", `{"a":"` + strings.Repeat("a", 30<<20) + `"}`}},
+		"POST /v1/logs": {
+			{"most lines", "", otlp("", strings.Repeat("{},", 2<<20)+"{}")},
+			{"shared by many", "", otlp(`"name":"`+strings.Repeat("a", 1<<20)+`"`, list(1000, "{}"))},
+		},
+		"PUT /_index_template/{name}": {
+			{"most settings", "", `{"index_patterns":"x","template":{"settings":{` + list(300_000, `"s#":1`) + `}}}`},
+		},
+		"POST /_bulk": nil, "POST /{index}/{type}/_bulk": nil, "POST /{index}/_doc/_bulk": nil,
+		"POST /{index}/v1/logs": nil, "POST /{index}/_doc/{id}": nil, "POST /{index}/_create/{id}": nil,
+		"POST /{index}/{type}": nil, "PUT /{index}": nil, "GET /_data_stream": nil, "GET /_data_stream/{name}": nil,
+		"PUT /_data_stream/{name}": nil, "GET /_index_template": nil, "GET /_template": nil, "PUT /_template/{name}": nil,
+		"GET /_ilm/policy": nil, "PUT /_ilm/policy/{name}": nil, "GET /_license": nil, "GET /_xpack": nil,
+	}
+}
+
 // worstByRoute has the requests for each route of the HTTP port, beyond those that all routes get.
 func worstByRoute() map[string][]worstRequest {
 	line := `{}` + "\n" + `{"size":10000}` + "\n"
@@ -95,6 +125,7 @@ func worstByRoute() map[string][]worstRequest {
 		"GET /{topics}/_validate/query": worstQueries()[:2], "GET /_validate/query": nil,
 		"DELETE /_search/point_in_time": {{"most ids", "", `{"pit_id":[` + list(1<<20, `""`) + `]}`}},
 	}
+	maps.Copy(byRoute, worstWrites())
 	for _, route := range []string{ // these take nothing but names
 		"GET /", "GET /_mapping", "GET /{topics}/_mapping", "GET /_cat/indices", "GET /_cat/indices/{topics}",
 		"GET /_cluster/health", "GET /_cluster/health/{topics}", "GET /_security/_authenticate", "GET /_security/api_key",
@@ -174,9 +205,10 @@ func TestWorstHTTPRequests(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(25)) // the live heap is known at the end of each cycle
 
 	byRoute, mostValues := worstByRoute(), `{"a":[`+strings.Repeat("[],", 1<<20)+`[]]}`
-	plain := strings.NewReplacer("{topics}", "t", "{topic}", "t", "{id}", "0-0")
+	plain := strings.NewReplacer("{topics}", "t", "{topic}", "t", "{id}", "0-0", "{index}", "in", "{name}", "in")
+	legal := []int{http.StatusOK, http.StatusCreated, http.StatusRequestEntityTooLarge, http.StatusTooManyRequests}
 	names, variable := list(50_000, "t"), regexp.MustCompile(`\{\w+\}`)
-	for _, route := range append(search.Endpoints(), httpapi.Routes()...) {
+	for _, route := range slices.Concat(search.Endpoints(), httpapi.Routes(), ingest.Endpoints()) {
 		requests, listed := byRoute[route]
 		if !listed {
 			t.Errorf("%s: list its worst requests in worstByRoute", route)
@@ -194,7 +226,7 @@ func TestWorstHTTPRequests(t *testing.T) {
 			return w.Code
 		}
 		for _, r := range requests {
-			if status := send(plain.Replace(path), r); status != http.StatusOK && status != http.StatusTooManyRequests {
+			if status := send(plain.Replace(path), r); !slices.Contains(legal, status) {
 				t.Errorf("%s, %s: status %d; the request must be legal to test anything", route, r.name, status)
 			}
 		}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/chronik-stream/chronik/auth"
 	"github.com/chronik-stream/chronik/httpapi"
+	"github.com/chronik-stream/chronik/httpapi/ingest"
 	"github.com/chronik-stream/chronik/httpapi/search"
 	"github.com/chronik-stream/chronik/kafkaapi"
 	"github.com/chronik-stream/chronik/raftmeta"
@@ -212,16 +213,19 @@ func testWebOfTenant(t *testing.T, who *testNode, foreign func(who *testNode, wh
 	until(t, "the records cannot be found", func() bool {
 		return strings.Contains(who.askWeb(http.MethodGet, "/"+who.canary()+"/_search?q="+who.canary()[7:], "").Body.String(), who.canary())
 	})
-	for _, pattern := range slices.Concat(httpapi.Routes(), search.Endpoints()) {
+	for _, pattern := range slices.Concat(httpapi.Routes(), search.Endpoints(), ingest.Endpoints()) {
 		method, path, _ := strings.Cut(pattern, " ")
 		if method == http.MethodDelete {
 			continue // that it is refused is tested with the rest of its kind
+		}
+		if method != http.MethodGet && slices.Contains(ingest.Endpoints(), pattern) {
+			continue // it would create the names that are probed; see TestIngestInTenants
 		}
 		if path == "/v1/debug/bundle" && who.tenant == "" {
 			continue // it tells operators of everything
 		}
 		fill := func(name string) string {
-			return strings.NewReplacer("{topics}", name, "{topic}", name, "{group}", name, "{transaction}", name, "{tenant}", name, "{id}", "0-0").Replace(path)
+			return strings.NewReplacer("{topics}", name, "{topic}", name, "{group}", name, "{transaction}", name, "{tenant}", name, "{name}", name, "{id}", "0-0").Replace(path)
 		}
 		for _, name := range []string{"there", "*", "simple", who.canary()} {
 			w := who.askWeb(method, fill(name), "")

@@ -32,7 +32,7 @@ type Node struct {
 	bootstrapVotes *bootstrapVotes
 	refused        atomic.Pointer[error]
 
-	calls, brokerCalls, enrolments, markers lane
+	calls, brokerCalls, enrolments, markers, produces lane
 
 	meta       atomic.Pointer[raftmeta.Node]
 	broker     brokerState
@@ -77,6 +77,7 @@ func Open(o Options) (*Node, error) {
 	n.calls = newLane(n.peers, linksPerPeer, callTimeout)
 	n.enrolments = newLane(n.peers, txnLinksPerPeer, callTimeout)
 	n.markers = newLane(n.peers, txnLinksPerPeer, callTimeout)
+	n.produces = newLane(n.peers, brokerLinksPerPeer, callTimeout)
 	n.brokerCalls = newLane(n.peers, brokerLinksPerPeer, brokerCallTimeout)
 	if err := n.openGossip(); err != nil {
 		n.end()
@@ -266,6 +267,7 @@ func (n *Node) Close() error {
 		n.brokerCalls.close()
 		n.enrolments.close()
 		n.markers.close()
+		n.produces.close()
 		n.running.Wait()
 		err = errors.Join(n.gossip.close(), n.peers.Close())
 		if errors.Is(err, net.ErrClosed) {

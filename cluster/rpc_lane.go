@@ -41,6 +41,8 @@ func (n *Node) lane(m Method) *lane {
 		return &n.enrolments
 	case m == MethodMarkers:
 		return &n.markers
+	case m == MethodProduce:
+		return &n.produces
 	}
 	return &n.calls
 }

@@ -1,6 +1,6 @@
 // Package httpapi serves a node's HTTP routes: health checks, Prometheus metrics, and the state of Raft, the cluster,
 // topics, groups and transactions, which it reads from a Source. Only the tenant routes change anything. Every other
-// path goes to the search API.
+// path goes to the search and ingest APIs.
 //
 // Responses are JSON with snake_case fields. An error is {"error": "…"} with a matching status.
 package httpapi
@@ -253,6 +253,7 @@ func New(o Options) http.Handler {
 		mux.HandleFunc(one.pattern, serve)
 	}
 	mux.HandleFunc("/", whenReady(o.Health, o.Search.ServeHTTP))
+	mux.HandleFunc("POST /v1/logs", whenReady(o.Health, o.Search.ServeHTTP))
 	mux.HandleFunc("/v1/", func(w http.ResponseWriter, r *http.Request) {
 		if strings.HasPrefix(r.URL.Path, "/v1/_") { // a topic may be called v1, too
 			whenReady(o.Health, o.Search.ServeHTTP)(w, r)

@@ -2,6 +2,7 @@ package kafkaapi
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -152,20 +153,13 @@ func (op *produceOp) appendOne(p *producedPart) error {
 	if op.acks < -1 || op.acks > 1 {
 		return refuse(kerr.InvalidRequiredAcks, fmt.Sprintf("acks=%d is none of -1, 0 and 1", op.acks))
 	}
-	acks := partition.Acks(op.acks)
-	key := hosting.Key{Topic: p.topic.ID, Number: p.number}
-	h, err := op.api.lookup(p.topic, p.number)
-	if errors.Is(err, partition.ErrNotLeader) && op.api.host.ComesToLead(op.r.Context(), key, op.r.Received.Add(earlyWait)) {
-		h, err = op.api.lookup(p.topic, p.number)
-	}
+	w := write{op.r.Context(), op.r.Received, p.topic, p.number, partition.Acks(op.acks)}
+	h, err := op.api.writableReplica(w)
 	if err != nil {
 		return err
 	}
-	if acks == partition.AcksAll && op.api.cluster.OutOfTouch() {
-		return partition.ErrNotLeader // see watchTouch
-	}
-	cfg, size := h.Config(), len(p.records)
-	valid, err := op.validate(p.records, produceRules(cfg, op.api.now()))
+	size := len(p.records)
+	valid, err := op.api.validate(op.r, p.records, op.r.Version, produceRules(h.Config(), op.api.now()))
 	if err != nil {
 		return err
 	}
@@ -180,28 +174,65 @@ func (op *produceOp) appendOne(p *producedPart) error {
 		}
 	}
 	p.appendTime = valid.AppendTime
-	appended, err := h.Replica.AppendIf(valid.Batch, acks, p, guard)
-	if errors.Is(err, partition.ErrNotLeader) && op.api.host.ComesToLead(op.r.Context(), key, op.r.Received.Add(earlyWait)) {
-		appended, err = h.Replica.AppendIf(valid.Batch, acks, p, guard)
-	}
-	if err != nil {
+	if err := op.api.appendValid(w, h, valid.Batch, size, p, guard); err != nil {
 		return err
 	}
-	if acks == partition.AcksNone {
+	if w.acks == partition.AcksNone {
 		op.countDone()
 	}
-	op.api.metrics.produced(op.r.Session.Tenant, size, int(appended.Next-appended.Base))
 	return nil
 }
 
-// validate reserves memory first if the records have to be decompressed or converted.
-func (op *produceOp) validate(records []byte, rules record.Rules) (valid record.Validated, err error) {
-	if !rules.Opens(records) {
-		return record.ValidateProduce(records, op.r.Version, rules)
+// write is a request to append to one partition, from a Kafka client or from a Producer.
+type write struct {
+	ctx      context.Context
+	received time.Time
+	topic    *raftmeta.Topic
+	number   int32
+	acks     partition.Acks
+}
+
+// comesToLead reports whether a write that has failed with err came just before this node became the leader.
+func (a *API) comesToLead(w write, err error) bool {
+	return errors.Is(err, partition.ErrNotLeader) &&
+		a.host.ComesToLead(w.ctx, hosting.Key{Topic: w.topic.ID, Number: w.number}, w.received.Add(earlyWait))
+}
+
+func (a *API) writableReplica(w write) (*hosting.Partition, error) {
+	h, err := a.lookup(w.topic, w.number)
+	if a.comesToLead(w, err) {
+		h, err = a.lookup(w.topic, w.number)
 	}
-	err = op.api.withOpenRecords(op.r, len(records), func(limits record.Limits) (err error) {
+	if err == nil && w.acks == partition.AcksAll && a.cluster.OutOfTouch() {
+		return nil, partition.ErrNotLeader // see watchTouch
+	}
+	return h, err
+}
+
+// appendValid appends a validated batch, which had size bytes when it arrived, as partition.Replica.AppendIf does.
+func (a *API) appendValid(
+	w write, h *hosting.Partition, batch []byte, size int, waiter partition.AckWaiter, guard partition.Guard,
+) error {
+	appended, err := h.Replica.AppendIf(batch, w.acks, waiter, guard)
+	if a.comesToLead(w, err) {
+		appended, err = h.Replica.AppendIf(batch, w.acks, waiter, guard)
+	}
+	if err == nil {
+		a.metrics.produced(w.topic.Tenant, size, int(appended.Next-appended.Base))
+	}
+	return err
+}
+
+// validate reserves memory first if the records have to be decompressed or converted.
+func (a *API) validate(
+	memory lender, records []byte, version int16, rules record.Rules,
+) (valid record.Validated, err error) {
+	if !rules.Opens(records) {
+		return record.ValidateProduce(records, version, rules)
+	}
+	err = a.withOpenRecords(memory, len(records), func(limits record.Limits) (err error) {
 		rules.Limits = limits
-		valid, err = record.ValidateProduce(records, op.r.Version, rules)
+		valid, err = record.ValidateProduce(records, version, rules)
 		return err
 	})
 	return valid, err

@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/chronik-stream/chronik/wire"
+	"github.com/chronik-stream/chronik/internal/budget"
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
@@ -20,9 +20,14 @@ const (
 
 var errNoMemoryToOpen = refuse(kerr.RequestTimedOut, "the broker has no memory free to decompress or convert records")
 
+// lender is a request that reserves memory for one of its steps, as wire.Request does.
+type lender interface {
+	Borrow(n int64) (budget.Reservation, error)
+}
+
 // withOpenRecords calls open, which decompresses or converts some bytes of records, with limits for which it has
 // reserved memory. After record.ErrTooLarge it calls it once more, with the highest limits.
-func (a *API) withOpenRecords(r *wire.Request, size int, open func(record.Limits) error) error {
+func (a *API) withOpenRecords(r lender, size int, open func(record.Limits) error) error {
 	most := record.DefaultMaxDecompressed
 	if a.memory != nil {
 		most = min(most, int(a.memory.Largest()/openCopies/2))
@@ -35,7 +40,7 @@ func (a *API) withOpenRecords(r *wire.Request, size int, open func(record.Limits
 	return err
 }
 
-func openWithin(r *wire.Request, limit, size int, open func(record.Limits) error) error {
+func openWithin(r lender, limit, size int, open func(record.Limits) error) error {
 	memory, err := r.Borrow(int64(openCopies*limit + 2*size))
 	switch {
 	case neverFits(err):

@@ -203,7 +203,7 @@ type GroupKey struct{ Tenant, ID string }
 type ConfigKey struct {
 	Type   ResourceType
 	Name   string
-	Tenant string // only groups have configs in another than ""
+	Tenant string // only groups and templates have configs in another than ""
 }
 
 // Tombstone is a deleted topic whose files still lie on some brokers. Its id stays taken until all of

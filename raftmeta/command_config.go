@@ -135,13 +135,14 @@ type SetConfig struct {
 	Type   ResourceType
 	Name   string
 	Change ConfigChange
-	Tenant string // of a group
+	Tenant string // of a group or a template
 }
 
 func (*SetConfig) kind() kind { return kindSetConfig }
 
 func (x *SetConfig) level() uint16 {
-	if slices.ContainsFunc(x.Change.Ops, func(op ConfigOp) bool { return op.Kind == ConfigExpect }) {
+	expects := slices.ContainsFunc(x.Change.Ops, func(op ConfigOp) bool { return op.Kind == ConfigExpect })
+	if expects || x.Type == TemplateResource {
 		return ComparisonLevel
 	}
 	if x.Tenant != "" {
@@ -160,7 +161,7 @@ func (x *SetConfig) fields(c *coder) {
 }
 
 func (x *SetConfig) apply(e *edit) (Result, error) {
-	if x.Type != GroupResource && (x.Type != BrokerResource || x.Tenant != "") {
+	if x.Type != GroupResource && x.Type != TemplateResource && (x.Type != BrokerResource || x.Tenant != "") {
 		return Result{}, ErrInvalidRequest
 	}
 	if err := e.checkTenant(x.Tenant); err != nil {

@@ -86,6 +86,8 @@ type ResourceType int8
 const (
 	BrokerResource ResourceType = 4 // Name "" holds the cluster-wide defaults
 	GroupResource  ResourceType = 32
+	// TemplateResource is an index template or a lifecycle policy of the ingest API. Kafka has no such type.
+	TemplateResource ResourceType = 100
 )
 
 // Group is the durable part of a group: what a coordinator needs to go on serving its

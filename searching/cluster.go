@@ -6,6 +6,7 @@ import (
 
 	"github.com/chronik-stream/chronik/auth"
 	"github.com/chronik-stream/chronik/index"
+	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/rights"
 )
 
@@ -34,6 +35,11 @@ func (c others) Call(ctx context.Context, node int32, body []byte) ([]byte, erro
 		return nil, fmt.Errorf("broker %d is not registered", node)
 	}
 	return c.n.o.Call(ctx, broker.PeerAddress, body)
+}
+
+// Await returns when searches find the records of a tenant before some offsets.
+func (n *Node) Await(ctx context.Context, tenant string, ends []dsl.PartitionOffset) error {
+	return n.searcher.Await(ctx, tenant, ends)
 }
 
 // Serve answers the part of a search that another node coordinates. Body and answer are package index's.

@@ -5,6 +5,6 @@
 //     cannot change the result (see noMatter).
 //   - A response is complete, or it says what is missing, in _shards and in _chronik.
 //   - The official Elasticsearch clients accept every response, errors included.
-//   - Writes are rejected: records arrive only through the Kafka port.
+//   - It changes no records. Package ingest has the routes that append them; other writes are rejected here.
 //   - Request and response bodies are bounded, after decompression and in total.
 package search

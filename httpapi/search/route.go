@@ -107,7 +107,8 @@ func find(r *http.Request) (endpoint, target, error) {
 	}
 	switch {
 	case writes(r.Method, segments):
-		return unknown, to, notAllowed(reads, "the HTTP API is read-only: use the Kafka port to write records and to create or delete topics")
+		return unknown, to, notAllowed(reads,
+			"the HTTP API only appends records and creates topics: use the Kafka port to change or delete them")
 	case allowed != "":
 		return unknown, to, notAllowed(allowed, "Incorrect HTTP method for uri [%s] and method [%s]", r.URL.Path, r.Method)
 	}

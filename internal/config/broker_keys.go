@@ -31,6 +31,7 @@ func brokerKeys(topic *Schema) []*Key {
 	keys = append(keys, groupCoordinatorKeys()...)
 	keys = append(keys, consumerGroupKeys()...)
 	keys = append(keys, searchBrokerKeys()...)
+	keys = append(keys, ingestKeys()...)
 	keys = append(keys, securityKeys()...)
 	keys = append(keys, identityKeys()...)
 	keys = append(keys, absentFeatureKeys()...)

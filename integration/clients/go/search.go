@@ -255,7 +255,7 @@ func (c *caller) refusals() error {
 	if err := expect(answer, "error type", "parsing_exception"); err != nil {
 		return err
 	}
-	r, err := c.Index(c.topic, strings.NewReader("{}"))
+	r, err := c.Delete(c.topic, "0-0")
 	_, err = read(405, r, err)
 	return err
 }

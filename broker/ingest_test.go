@@ -1,0 +1,160 @@
+package broker
+
+import (
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/chronik-stream/chronik/auth"
+	"github.com/chronik-stream/chronik/httpapi/ingest"
+	"github.com/chronik-stream/chronik/kafkaapi"
+	"github.com/chronik-stream/chronik/raftmeta"
+)
+
+const (
+	oneItem     = `{"index":{}}` + "\n" + `{"msg":"shipped"}` + "\n"
+	oneTemplate = `{"index_patterns":"*","template":{"settings":{"number_of_shards":2}}}`
+)
+
+// expectWeb sends a request such as "POST /_bulk", and checks its status and that its response contains some text.
+func (n *testNode) expectWeb(authorization, request, body string, status int, part string) {
+	n.t.Helper()
+	method, path, _ := strings.Cut(request, " ")
+	if w := n.askAs(method, path, authorization, body); w.Code != status || !strings.Contains(w.Body.String(), part) {
+		n.t.Errorf("%s: %d %.400s, want %d with %s", request, w.Code, w.Body, status, part)
+	}
+}
+
+// expectOnIngestRoutes checks the status of all of them except the handshakes.
+func (n *testNode) expectOnIngestRoutes(authorization string, status int) {
+	n.t.Helper()
+	for _, route := range ingest.Endpoints() {
+		if route != "GET /_license" && route != "GET /_xpack" {
+			n.expectWeb(authorization, strings.NewReplacer("{", "", "}", "").Replace(route), "{}", status, "")
+		}
+	}
+}
+
+func TestIngestNeedsAProducersPermissions(t *testing.T) {
+	n := &testNode{t: t, dir: t.TempDir()}
+	n.options.AuditLog = filepath.Join(t.TempDir(), "audit.log")
+	n.start()
+	n.addUser("alice", "right")
+	n.createTopic("there", 1)
+	n.stop()
+	n.options.Config = map[string]string{"chronik.security": "enforcing", "super.users": "User:root"}
+	n.start()
+	alice := basic("alice")
+	n.expectWeb("", "POST /there/_bulk", oneItem, 401, "")
+	n.expectWeb(basic("mallory"), "POST /there/_bulk", oneItem, 401, "")
+	n.expectWeb(alice, "POST /there/_bulk", oneItem, 200, `"status":403`)
+	n.expectWeb(alice, "POST /missing/_doc", "{}", 403, "WRITE permission")
+	n.expectWeb(alice, "GET /_index_template", "", 403, "")
+	n.expectWeb(alice, "GET /_data_stream/there", "", 403, "")
+	n.expectWeb(alice, "GET /_data_stream", "", 200, `[]`)
+
+	write := kafkaapi.Right{Operation: auth.Write, Kind: auth.Topic}
+	n.allow(write)
+	n.expectWeb(alice, "POST /there/_bulk?refresh", oneItem, 200, `"_id":"0-0"`)
+	n.expectWeb(alice, "POST /missing/_doc", "{}", 404, "CREATE permission")
+	n.expectWeb(alice, "PUT /missing", "", 403, "CREATE permission")
+	n.expectWeb(alice, "HEAD /_index_template/a", "", 404, "")
+
+	n.allow(write, kafkaapi.Right{Operation: auth.Create, Kind: auth.Topic})
+	n.expectWeb(alice, "POST /missing/_doc?refresh", "{}", 201, "")
+	n.expectWeb(alice, "PUT /_index_template/a", oneTemplate, 403, "on the cluster")
+	n.allow(write, kafkaapi.Right{Operation: auth.Create, Kind: auth.Cluster})
+	n.expectWeb(alice, "PUT /_index_template/a", oneTemplate, 200, "")
+
+	_, full := n.web("POST", "/_security/api_key", alice, `{"name":"full"}`)
+	n.expectWeb("ApiKey "+full.Encoded, "POST /there/_doc", "{}", 201, "")
+	_, scoped := n.web("POST", "/_security/api_key", alice, `{"name":"k","role_descriptors":{"r":{"cluster":["monitor"]}}}`)
+	n.expectOnIngestRoutes("ApiKey "+scoped.Encoded, 403)
+
+	n.stop()
+	audited, err := os.ReadFile(n.options.AuditLog)
+	for _, want := range []string{
+		`"client_id":"http","act":"CreateTopics","resource":"topic missing","change":"search.enable=true","outcome":"ok"`,
+		`"act":"PutTemplate","resource":"index template a","change":"partitions=2, patterns=*,`,
+	} {
+		if !strings.Contains(string(audited), want) {
+			t.Errorf("the audit log lacks %s (%v):\n%s", want, err, audited)
+		}
+	}
+}
+
+// A node that demands a login on its Kafka port does so for HTTP too, also before ACLs are enforced.
+func TestIngestIsNoWayAroundARequiredLogin(t *testing.T) {
+	n := startNode(t, nil)
+	n.addUser("alice", "right")
+	n.stop()
+	n.options.Security.KafkaAuth = "required"
+	n.start()
+	n.expectOnIngestRoutes("", 401)
+	n.expectWeb(basic("mallory"), "POST /t/_doc", "{}", 401, "")
+	n.expectWeb(basic("alice"), "POST /t/_doc", "{}", 201, "")
+}
+
+func TestIngestWaitsForTheFeatureLevel(t *testing.T) {
+	n := &testNode{t: t, dir: t.TempDir(), options: Options{levels: raftmeta.Levels{Min: 1, Max: 3}}}
+	n.start()
+	n.expectOnIngestRoutes("", 503)
+}
+
+func TestIngestObeysTopicConfigsAndQuotas(t *testing.T) {
+	n := startNode(t, nil)
+	n.createTopic("small", 1, "max.message.bytes", "1000", "compression.type", "uncompressed")
+	n.createTopic("strict", 1, "cleanup.policy", "compact")
+	large := `{"a":"` + strings.Repeat("a", 100_000) + `"}`
+	n.expectWeb("", "POST /small/_doc", large, 400, "the topic allows 1000")
+	n.expectWeb("", "POST /strict/_doc", large, 400, "[_id]")
+	n.expectWeb("", "PUT /strict/_doc/key", large, 201, "") // compressed, and opened again to check the key
+	n.expectWeb("", "POST /v1/traces", "{}", 404, "")
+
+	n.limit(raftmeta.ProducerByteRate, 1000)
+	n.expectWeb("", "PUT /strict/_doc/key", large, 201, "")
+	w := n.askAs("POST", "/small/_bulk", "", oneItem)
+	if w.Code != http.StatusTooManyRequests || w.Header().Get("Retry-After") == "" {
+		t.Errorf("over the quota: %d %v %s", w.Code, w.Header(), w.Body)
+	}
+}
+
+func TestIngestInTenants(t *testing.T) {
+	n := startNode(t, nil)
+	n.addUser("boss", "right")
+	n.addTenant("acme", map[string]int64{raftmeta.LimitPartitions: 2})
+	acme := basic("acme/root")
+	n.expectWeb(acme, "PUT /_index_template/a", oneTemplate, 200, "")
+	n.expectWeb(acme, "POST /logs/_bulk?refresh=true", oneItem, 200, `"errors":false`)
+	n.expectWeb(acme, "GET /logs/_count", "", 200, `"count":1,"_shards":{"total":2`)
+	n.expectWeb(acme, "POST /more/_doc", "{}", 429, "")
+	n.expectWeb("", "GET /_index_template/a", "", 404, "")
+	n.expectWeb("", "POST /logs/_bulk?refresh=true", oneItem+oneItem, 200, `"errors":false`)
+	n.expectWeb("", "GET /logs/_count", "", 200, `"count":2,"_shards":{"total":1`)
+
+	n.expectWeb("", "PATCH /v1/tenants/acme", `{"limits":{"storage_bytes":1}}`, 200, "")
+	until(t, "the tenant stores beyond its limit", func() bool {
+		return n.askAs("POST", "/logs/_doc", acme, "{}").Code == http.StatusTooManyRequests
+	})
+	n.expectWeb("", "PATCH /v1/tenants/acme", `{"state":"suspended"}`, 200, "")
+	n.expectWeb(acme, "POST /logs/_doc", "{}", 401, "")
+}
+
+// Every node takes every partition's records, and with refresh every node finds them at once.
+func TestIngestOnThreeNodes(t *testing.T) {
+	nodes := startCluster(t, 3, map[string]string{"num.partitions": "3"})
+	var body strings.Builder
+	for i := range 30 {
+		fmt.Fprintf(&body, `{"create":{"_id":"%d"}}`+"\n{}\n", i)
+	}
+	for i, n := range nodes {
+		n.expectWeb("", "POST /logs/_bulk?refresh=wait_for", body.String(), 200, `"errors":false`)
+		n.expectWeb("", "GET /logs/_count", "", 200, fmt.Sprintf(`"count":%d,`, 30*(i+1)))
+	}
+	for _, n := range nodes {
+		n.expectWeb("", "GET /logs/_count", "", 200, `"count":90,`)
+	}
+}

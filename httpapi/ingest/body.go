@@ -1,0 +1,136 @@
+package ingest
+
+import (
+	"errors"
+	"io"
+	"mime"
+	"net/http"
+	"time"
+
+	"github.com/klauspost/compress/gzip"
+	"github.com/klauspost/compress/zlib"
+
+	"github.com/chronik-stream/chronik/index/dsl"
+	"github.com/chronik-stream/chronik/internal/budget"
+)
+
+const (
+	jsonMedia     = "application/json"
+	protobufMedia = "application/x-protobuf"
+	// firstBuffer is the most that a request gets for its Content-Length alone, before it has sent anything.
+	firstBuffer = 1 << 20
+	// usualRatio is how much gzip is expected to shrink log lines.
+	usualRatio = 8
+)
+
+// readBody reads and decompresses the body.
+func (h *handler) readBody(w http.ResponseWriter, r *http.Request, e *endpoint, q *request) error {
+	if r.ContentLength == 0 {
+		return nil
+	}
+	if r.ContentLength > int64(q.limit) {
+		return q.overLimit()
+	}
+	if err := e.checkMedia(r.Header.Get("Content-Type")); err != nil {
+		return err
+	}
+	control := http.NewResponseController(w)
+	_ = control.SetReadDeadline(time.Now().Add(transferTime))   // not every writer has one
+	defer func() { _ = control.SetReadDeadline(time.Time{}) }() // or it would cancel the request while it waits
+	in, expected, err := decompressed(r)
+	for err == nil {
+		if have := len(q.body); have == cap(q.body) {
+			size := 2 * have
+			if have <= expected {
+				size = min(expected, max(firstBuffer, 4*have))
+			}
+			// One more byte lets the read find the end of the body, or the excess.
+			if q.body, err = grown(q.memory, q.body, min(size, q.limit)+1-have); err != nil {
+				return err
+			}
+		}
+		var n int
+		n, err = in.Read(q.body[len(q.body):cap(q.body)])
+		if q.body = q.body[:len(q.body)+n]; len(q.body) > q.limit {
+			return q.overLimit()
+		}
+	}
+	var timeout interface{ Timeout() bool }
+	switch {
+	case err == io.EOF && in != nil:
+		return nil
+	case errors.As(err, new(*failure)):
+		return err
+	case errors.As(err, &timeout) && timeout.Timeout():
+		return unavailable("the body did not arrive within %v", transferTime)
+	}
+	return invalid("the body could not be read: %s", err)
+}
+
+// decompressed returns the body, and a guess of its size.
+func decompressed(r *http.Request) (in io.Reader, expected int, err error) {
+	if expected = int(r.ContentLength); expected < 0 {
+		expected = 32 << 10
+	}
+	switch encoding := r.Header.Get("Content-Encoding"); encoding {
+	case "", "identity":
+		return r.Body, expected, nil
+	case "gzip":
+		in, err = gzip.NewReader(r.Body)
+	case "deflate":
+		in, err = zlib.NewReader(r.Body)
+	default:
+		err = fail(http.StatusUnsupportedMediaType, dsl.IllegalArgument,
+			"Content-Encoding [%s] is not supported: use gzip or deflate", encoding)
+	}
+	if err != nil {
+		return nil, 0, err
+	}
+	return in, usualRatio * min(expected, firstBuffer), nil
+}
+
+func (q *request) overLimit() error {
+	return tooLarge("a request may have %d bytes after decompression [http.ingest.max.request.bytes]", q.limit)
+}
+
+// grown returns buf with room for n more bytes, for which it reserves memory. The capacity of buf is reserved already.
+func grown(memory *budget.Meter, buf []byte, n int) ([]byte, error) {
+	if cap(buf)-len(buf) >= n {
+		return buf, nil
+	}
+	if err := memory.Add(int64(len(buf) + n)); err != nil {
+		return buf, err
+	}
+	defer memory.Sub(int64(cap(buf)))
+	return append(make([]byte, 0, len(buf)+n), buf...), nil
+}
+
+// ensure is grown for a buffer that is appended to many times.
+func ensure(memory *budget.Meter, buf []byte, n int) ([]byte, error) {
+	if cap(buf)-len(buf) >= n {
+		return buf, nil
+	}
+	return grown(memory, buf, max(n, len(buf)))
+}
+
+func mediaOf(contentType string) string {
+	media, _, _ := mime.ParseMediaType(contentType)
+	return media
+}
+
+func (e *endpoint) checkMedia(contentType string) error {
+	switch media := mediaOf(contentType); {
+	case media == jsonMedia:
+		return nil
+	case e.name == otlp && media == protobufMedia:
+		return nil
+	case e.name == otlp:
+		return fail(http.StatusUnsupportedMediaType, dsl.IllegalArgument,
+			"Content-Type [%s] is not supported: use %s or %s", contentType, protobufMedia, jsonMedia)
+	case contentType == "", media == "application/x-ndjson",
+		media == "application/vnd.elasticsearch+json", media == "application/vnd.elasticsearch+x-ndjson":
+		return nil
+	}
+	return fail(http.StatusNotAcceptable, "media_type_header_exception",
+		"Content-Type header [%s] is not supported: use application/x-ndjson or application/json", contentType)
+}

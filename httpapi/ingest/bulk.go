@@ -1,0 +1,228 @@
+package ingest
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"net/http"
+	"slices"
+)
+
+// action is what a line of _bulk asks for.
+type action uint8
+
+const (
+	actionIndex action = iota
+	actionCreate
+	actionUpdate
+	actionDelete
+)
+
+var actionNames = []string{"index", "create", "update", "delete"}
+
+// maxID is Elasticsearch's limit, in bytes.
+const maxID = 512
+
+func (h *handler) bulk(ctx context.Context, q *request) (reply, error) {
+	if err := q.acceptWrite("_source", "_source_includes", "_source_excludes", "list_executed_pipelines"); err != nil {
+		return reply{}, err
+	}
+	d := newDelivery(q)
+	if err := d.readBulk(); err != nil {
+		return reply{}, err
+	}
+	if len(d.items) == 0 {
+		return reply{}, fail(http.StatusBadRequest, "action_request_validation_exception",
+			"Validation Failed: 1: no requests added;")
+	}
+	if err := d.reserveResponse(); err != nil {
+		return reply{}, err
+	}
+	if err := h.deliver(ctx, d); err != nil {
+		return reply{}, err
+	}
+	return d.bulkResponse(h.Now().Sub(q.started))
+}
+
+// document writes the body as one record.
+func (h *handler) document(ctx context.Context, q *request) (reply, error) {
+	if err := q.acceptWrite("op_type"); err != nil {
+		return reply{}, err
+	}
+	d := newDelivery(q)
+	line := actionLine{index: []byte(q.index), routing: []byte(q.values.Get("routing"))}
+	if q.id != "" {
+		line.id = []byte(q.id)
+	}
+	if err := d.addDocument(&line, bytes.TrimSpace(q.body), 1); err != nil {
+		return reply{}, err
+	}
+	if err := h.deliver(ctx, d); err != nil {
+		return reply{}, err
+	}
+	it := &d.items[0]
+	if it.failure != nil {
+		return reply{}, it.failure
+	}
+	body := appendResult([]byte{'{'}, it, q.filter.fields()&^statusField)
+	return reply{status: http.StatusCreated, body: append(body, '}')}, nil
+}
+
+// acceptWrite checks the parameters of a request that writes documents. Every write waits for all in-sync replicas, and
+// every topic counts as a data stream and as an alias, so the parameters that ask for that need no code.
+func (q *request) acceptWrite(own ...string) error {
+	if f := checkPipeline([]byte(q.values.Get("pipeline"))); f != nil {
+		return f
+	}
+	if refresh := q.values.Get("refresh"); !slices.Contains([]string{"", "true", "false", "wait_for"}, refresh) {
+		return invalid("[refresh] must be true, false or wait_for, found [%s]", refresh)
+	}
+	return q.accept(append(own, "pipeline", "refresh", "routing", "wait_for_active_shards", "require_alias",
+		"require_data_stream", "include_source_on_error")...)
+}
+
+func checkPipeline(name []byte) *failure {
+	if len(name) == 0 || string(name) == "_none" {
+		return nil
+	}
+	return invalid("pipeline [%.100s] cannot be run: ingest pipelines are not supported", name)
+}
+
+// lines splits a body.
+type lines struct {
+	rest   []byte
+	number int // of the line that was returned last
+}
+
+// next returns the next line that is not blank, without white space around it, or nil.
+func (l *lines) next() []byte {
+	for len(l.rest) > 0 {
+		line := l.rest
+		if end := bytes.IndexByte(line, '\n'); end >= 0 {
+			line, l.rest = line[:end], line[end+1:]
+		} else {
+			l.rest = nil
+		}
+		if l.number++; len(bytes.TrimSpace(line)) > 0 {
+			return bytes.TrimSpace(line)
+		}
+	}
+	return nil
+}
+
+// readBulk turns the lines of the body into items. An error is one of memory.
+func (d *delivery) readBulk() error {
+	in, defaults := lines{rest: d.body}, actionLine{index: []byte(d.index), routing: []byte(d.values.Get("routing"))}
+	var line actionLine
+	var last []byte
+	for text := in.next(); text != nil; text = in.next() {
+		if !bytes.Equal(text, last) { // shippers repeat one action
+			line, last = parseAction(text, defaults), text
+		}
+		var document []byte
+		number := in.number
+		if ahead := in; line.action != actionDelete {
+			// After a malformed action or a blank document, only its form tells whether the next line is an action.
+			document = ahead.next()
+			if unsure := line.malformed || ahead.number > number+1; unsure && !parseAction(document, defaults).malformed {
+				document = nil
+			} else {
+				in = ahead
+			}
+		}
+		if err := d.addDocument(&line, document, number); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// addDocument adds an item, whose action is on a line of the body.
+func (d *delivery) addDocument(line *actionLine, document []byte, number int) error {
+	it := item{action: line.action, key: line.id, value: document}
+	switch {
+	case line.malformed:
+		it.failure = invalid("Malformed action/metadata line [%d]: %s", number, line.failure.reason)
+	case line.failure != nil:
+		it.failure = line.failure
+	case len(line.index) == 0:
+		it.failure = errNoIndex
+	case len(line.id) > maxID:
+		it.failure = invalid("id is too long: it has %d bytes, %d are allowed", len(line.id), maxID)
+	default:
+		if err := checkObject(document); err != nil {
+			it.failure = fail(http.StatusBadRequest, "document_parsing_exception", "failed to parse: %v", err)
+		}
+	}
+	routing := line.routing
+	if len(routing) == 0 {
+		routing = line.id
+	}
+	return d.add(it, line.index, routing)
+}
+
+var (
+	errNoIndex = fail(http.StatusBadRequest, "action_request_validation_exception",
+		"Validation Failed: 1: index is missing;")
+	errAppendOnly = invalid("[update] and [delete] are not supported: a topic only appends, so use [index] or [create]")
+)
+
+// actionLine is the first line of an item.
+type actionLine struct {
+	action             action
+	index, id, routing []byte
+	failure            *failure
+	malformed          bool // it is not known to be an action at all; failure says why
+}
+
+func parseAction(text []byte, a actionLine) actionLine {
+	s, actions := scanner{in: text}, 0
+	for more := s.open('{', '}'); more; more = s.next('}') {
+		known := slices.Index(actionNames, string(s.key()))
+		if known < 0 || s.peek() != '{' {
+			s.value(1) // such as "attempts" of winston-elasticsearch
+			continue
+		}
+		a.action, actions = action(known), actions+1
+		for more := s.open('{', '}'); more; more = s.next('}') {
+			if key, value := s.key(), s.value(2); value != nil && string(value) != "null" {
+				a.failure = cmp.Or(a.failure, a.set(key, value))
+			}
+		}
+	}
+	switch err := s.end(); {
+	case err != nil:
+		a.failure, a.malformed = invalid("%v", err), true
+	case actions != 1:
+		a.failure, a.malformed = invalid("expected one of [create, delete, index, update]"), true
+	case a.action == actionUpdate || a.action == actionDelete:
+		a.failure = errAppendOnly
+	}
+	return a
+}
+
+// set reads one parameter of an action.
+func (a *actionLine) set(key, value []byte) *failure {
+	var to *[]byte
+	switch string(key) {
+	case "_index":
+		to = &a.index
+	case "_id":
+		to = &a.id
+	case "routing", "_routing":
+		to = &a.routing
+	case "pipeline":
+		return checkPipeline(scalar(value))
+	case "_type", "op_type", "require_alias", "require_data_stream", "dynamic_templates", "list_executed_pipelines":
+		return nil
+	default:
+		return invalid("action parameter [%.100s] is not supported", key)
+	}
+	if value[0] == '{' || value[0] == '[' {
+		return invalid("action parameter [%s] must be a string", key)
+	}
+	if text := scalar(value); len(text) > 0 {
+		*to = text
+	}
+	return nil
+}

@@ -1,0 +1,244 @@
+// Package ingest writes log lines that arrive over HTTP into topics: through Elasticsearch's _bulk and document APIs,
+// with the templates and handshakes that log shippers need, and through OTLP/HTTP. Invariants:
+//
+//   - An item becomes one record, and is reported as created only after acks=all has been met. Everything that is
+//     checked for a Kafka producer is checked by the Producer, which is the Kafka API's.
+//   - An error that can pass has status 429 or 503, because shippers drop lines after any other 4xx.
+//   - A malformed or rejected item does not affect the others of its request.
+//   - Delivery is at least once. Nothing detects duplicates, and an item that failed may have been written.
+//   - A request reserves its memory as it grows, after decompression.
+package ingest
+
+import (
+	"context"
+	"log/slog"
+	"net/http"
+	"net/url"
+	"strconv"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/chronik-stream/chronik/admin"
+	"github.com/chronik-stream/chronik/auth"
+	"github.com/chronik-stream/chronik/httpapi"
+	"github.com/chronik-stream/chronik/index/dsl"
+	"github.com/chronik-stream/chronik/internal/audit"
+	"github.com/chronik-stream/chronik/internal/budget"
+	"github.com/chronik-stream/chronik/internal/tasks"
+	"github.com/chronik-stream/chronik/raftmeta"
+	"github.com/chronik-stream/chronik/rights"
+	"github.com/chronik-stream/chronik/settings"
+	"github.com/chronik-stream/chronik/wire/record"
+)
+
+// Producer is what a request needs of a kafkaapi.Producer, whose methods say what they promise. Each error wraps the
+// *kerr.Error that a Kafka client would get.
+type Producer interface {
+	Throttle(ctx context.Context) (retryAfter time.Duration)
+	Charge(bytes int, work time.Duration)
+	Topic(ctx context.Context, name string) (*raftmeta.Topic, error)
+	MayCreate(name string) error
+	CreateTopic(ctx context.Context, t admin.NewTopic) (*raftmeta.Topic, error)
+	Rules(t *raftmeta.Topic) record.Rules
+	Produce(ctx context.Context, t *raftmeta.Topic, partition int32, batches [][]byte) (bases []int64, errs []error)
+}
+
+// Metadata is the part of raftmeta.Node that holds topics and templates.
+type Metadata interface {
+	Image() *raftmeta.Image
+	Propose(context.Context, raftmeta.Command) (raftmeta.Result, error)
+	CatchUp(context.Context) error
+}
+
+// Options are what the handler may touch. All are required, except Memory and Audit.
+type Options struct {
+	// Who authenticates a request. An error is status 401, or 503 if it is Temporary.
+	Who func(*http.Request) (rights.Caller, error)
+	// LoginRequired rejects anonymous callers whatever the ACLs say, as a Kafka port of the node does.
+	LoginRequired bool
+	Rights        *rights.Judge
+	Producer      func(rights.Caller) Producer
+	// Await returns when searches find the records before some offsets.
+	Await func(ctx context.Context, tenant string, ends []dsl.PartitionOffset) error
+
+	Meta     Metadata
+	Isolated func() bool // the metadata of this node, and so its ACLs, may be stale
+	Settings *settings.Settings
+	Memory   *budget.Pool
+	Tasks    *tasks.Group
+
+	Now        func() time.Time
+	Logger     *slog.Logger
+	Audit      *audit.Log
+	Registerer prometheus.Registerer
+}
+
+type handler struct {
+	Options
+	life    context.Context
+	metrics metrics
+	turns   [256]atomic.Uint32 // the next partition for records without a key, by the first byte of the topic id
+}
+
+// New returns the handler for the requests that Serves accepts. Requests end with life.
+func New(life context.Context, o Options) http.Handler {
+	return &handler{Options: o, life: life, metrics: newMetrics(o.Registerer)}
+}
+
+// request is what an endpoint is given.
+type request struct {
+	target
+	method string
+	header http.Header
+	values url.Values
+	filter filter
+	body   []byte
+	limit  int // of the body
+
+	who      rights.Caller
+	may      rights.Rights
+	producer Producer
+	memory   *budget.Meter
+	started  time.Time // when the work on the body began
+	warning  string    // for the Warning header
+
+	templates map[string]*template // by name; loaded when a topic is first created
+}
+
+// reply is a response. Its body is JSON unless media says otherwise.
+type reply struct {
+	status int
+	body   []byte
+	media  string
+	wait   time.Duration // for the Retry-After header
+}
+
+const (
+	// requestCost is the memory of a request without its body: headers, a goroutine, a decompressor.
+	requestCost = 64 << 10
+	// transferTime is how long a client may take to send a request or to read a response.
+	transferTime = 30 * time.Second
+	// maxWait bounds how long a request waits for leaders, replicas and the metadata log. Most shippers give up after
+	// 30 s, and then send everything again.
+	maxWait = 20 * time.Second
+)
+
+func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	began := h.Now()
+	e, to := find(r)
+	if e == nil {
+		http.NotFound(w, r)
+		return
+	}
+	q := &request{target: to, method: r.Method, header: r.Header}
+	defer func() { q.memory.Release() }()
+	response, err := h.serve(w, r, e, q)
+	if err != nil {
+		q.memory.Release()
+		response = e.failed(q, q.asSent(h.failureOf(err)))
+	}
+	h.send(w, q, response)
+	h.metrics.requests.WithLabelValues(e.name, strconv.Itoa(response.status)).Inc()
+	h.metrics.seconds.WithLabelValues(e.name).Observe(h.Now().Sub(began).Seconds())
+}
+
+func (h *handler) serve(w http.ResponseWriter, r *http.Request, e *endpoint, q *request) (_ reply, err error) {
+	if !h.Tasks.Enter() {
+		return reply{}, unavailable("the node is stopping")
+	}
+	defer h.Tasks.Leave()
+	if err := h.admit(r, e, q); err != nil {
+		return reply{}, err
+	}
+	if q.values, err = url.ParseQuery(r.URL.RawQuery); err != nil {
+		return reply{}, invalid("malformed parameters: %s", err)
+	}
+	if q.filter, err = parseFilter(q.values["filter_path"]); err != nil {
+		return reply{}, err
+	}
+	q.memory, q.limit = h.Memory.Meter(q.who.Tenant), h.Settings.Resolved().Int("http.ingest.max.request.bytes")
+	if err := q.memory.Add(requestCost); err != nil {
+		return reply{}, err
+	}
+	if err := h.readBody(w, r, e, q); err != nil {
+		return reply{}, err
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), maxWait)
+	defer cancel()
+	defer context.AfterFunc(h.life, cancel)()
+	if wait := q.producer.Throttle(ctx); wait > 0 {
+		return reply{}, overQuota(wait)
+	}
+	q.started = h.Now()
+	return e.serve(h, ctx, q)
+}
+
+// admit decides, before the body is read, whether a request may be made at all.
+func (h *handler) admit(r *http.Request, e *endpoint, q *request) (err error) {
+	// Browsers send Origin with every request that can write. Comparing it with Host would let a page in through DNS
+	// rebinding, and no page needs these routes.
+	if q.writes() && (r.Header.Get("Origin") != "" || r.Header.Get("Sec-Fetch-Site") != "") {
+		return forbidden("browsers cannot write to this API")
+	}
+	if q.who, err = h.Who(r); err != nil {
+		return &failure{status: httpapi.LoginStatus(err), kind: securityException, reason: err.Error()}
+	}
+	q.may, q.producer = h.Rights.Of(q.who), h.Producer(q.who)
+	if e.name == handshake {
+		return nil
+	}
+	switch {
+	case !h.Settings.Resolved().Bool("http.ingest.enable"):
+		return &failure{status: http.StatusForbidden, kind: "cluster_block_exception",
+			reason: "ingest over HTTP is turned off [http.ingest.enable]: write with a Kafka client"}
+	case q.who.Principal == rights.Anonymous && (h.LoginRequired || !q.mayWriteSome() && e.appends):
+		return forbidden("this request needs authentication")
+	case q.who.Scope.Limited():
+		return forbidden("this API key is read-only")
+	case h.Meta.Image().FeatureLevel() < raftmeta.ComparisonLevel:
+		return unavailable("ingest over HTTP needs feature level %d: upgrade all nodes, and run chronik cluster upgrade",
+			raftmeta.ComparisonLevel)
+	case h.Isolated():
+		return unavailable("this node has no contact with the cluster: use another node")
+	}
+	return nil
+}
+
+func (q *request) writes() bool { return q.method != http.MethodGet && q.method != http.MethodHead }
+
+func (q *request) mayWriteSome() bool { return q.may.Super() || q.may.HasSome(auth.Write, auth.Topic) }
+
+// asSent turns a denial into 401 if credentials could lift it.
+func (q *request) asSent(f *failure) *failure {
+	if f.status == http.StatusForbidden && f.kind == securityException && q.who.Principal == rights.Anonymous {
+		return &failure{status: http.StatusUnauthorized, kind: f.kind, reason: f.reason}
+	}
+	return f
+}
+
+func (h *handler) send(w http.ResponseWriter, q *request, r reply) {
+	header := w.Header()
+	header.Set("X-Elastic-Product", "Elasticsearch") // the official clients require it
+	header.Set("X-Content-Type-Options", "nosniff")
+	if r.media == "" {
+		r.media = jsonMedia
+	}
+	header.Set("Content-Type", r.media)
+	header.Set("Content-Length", strconv.Itoa(len(r.body)))
+	if r.status == http.StatusUnauthorized {
+		httpapi.DemandLogin(header)
+	}
+	if r.wait > 0 {
+		header.Set("Retry-After", strconv.Itoa(int((r.wait+time.Second-1)/time.Second)))
+	}
+	if q.warning != "" && r.status < http.StatusBadRequest {
+		header.Set("Warning", "299 Chronik "+strconv.QuoteToASCII(q.warning))
+	}
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(transferTime)) // not every writer has one
+	w.WriteHeader(r.status)
+	if q.method != http.MethodHead {
+		_, _ = w.Write(r.body) // the client has gone, and will send the request again
+	}
+}

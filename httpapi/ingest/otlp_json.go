@@ -1,0 +1,206 @@
+package ingest
+
+import (
+	"bytes"
+	"encoding/base64"
+	"encoding/hex"
+	"math"
+	"strconv"
+
+	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/chronik-stream/chronik/internal/budget"
+)
+
+// encoding is how a field of OTLP's JSON becomes one of protobuf.
+type encoding uint8
+
+const (
+	asMessage encoding = iota
+	asMessages
+	asString
+	asHex
+	asBase64
+	asInteger // a number, or its digits in a string
+	asBool
+	asDouble
+)
+
+type jsonField struct {
+	number   protowire.Number
+	encoding encoding
+	message  messageType
+}
+
+// messageType has the fields that flattener reads, by their names in JSON. The protocol says to skip others.
+type messageType map[string]jsonField
+
+var requestType = newRequestType()
+
+func newRequestType() messageType {
+	value := messageType{
+		"stringValue": {anyString, asString, nil}, "boolValue": {anyBool, asBool, nil},
+		"intValue": {anyInt, asInteger, nil}, "doubleValue": {anyDouble, asDouble, nil},
+		"bytesValue": {anyBytes, asBase64, nil},
+	}
+	pair := messageType{"key": {pairKey, asString, nil}, "value": {pairValue, asMessage, value}}
+	value["arrayValue"] = jsonField{anyArray, asMessage, messageType{"values": {listValues, asMessages, value}}}
+	value["kvlistValue"] = jsonField{anyPairs, asMessage, messageType{"values": {listValues, asMessages, pair}}}
+	line := messageType{
+		"timeUnixNano": {logTime, asInteger, nil}, "observedTimeUnixNano": {logObservedTime, asInteger, nil},
+		"severityNumber": {logSeverityNumber, asInteger, nil}, "severityText": {logSeverityText, asString, nil},
+		"body": {logBody, asMessage, value}, "attributes": {logAttributes, asMessages, pair},
+		"traceId": {logTraceID, asHex, nil}, "spanId": {logSpanID, asHex, nil},
+		"flags": {logFlags, asInteger, nil}, "eventName": {logEventName, asString, nil},
+	}
+	scope := messageType{
+		"name": {scopeName, asString, nil}, "version": {scopeVersion, asString, nil},
+		"attributes": {scopeAttributes, asMessages, pair},
+	}
+	scopeLogs := messageType{"scope": {logsOwner, asMessage, scope}, "logRecords": {logsChildren, asMessages, line}}
+	resourceLogs := messageType{
+		"resource":  {logsOwner, asMessage, messageType{"attributes": {resourceAttributes, asMessages, pair}}},
+		"scopeLogs": {logsChildren, asMessages, scopeLogs},
+	}
+	return messageType{"resourceLogs": {requestResourceLogs, asMessages, resourceLogs}}
+}
+
+// transcoder rewrites OTLP's JSON as protobuf, so that one flattener serves both encodings. Integers become varints even
+// where the protocol has a fixed size, which flattener does not mind.
+type transcoder struct {
+	scanner
+	memory *budget.Meter
+	out    []byte
+}
+
+func transcode(memory *budget.Meter, body []byte) ([]byte, error) {
+	t := transcoder{scanner: scanner{in: body}, memory: memory}
+	t.room(len(body) / 2)
+	t.message(requestType, 0)
+	if err := t.end(); err != nil && memory.Err() == nil {
+		return nil, invalid("the body is not an ExportLogsServiceRequest: %v", err)
+	}
+	return t.out, memory.Err()
+}
+
+// room makes room for a field with n bytes of content.
+func (t *transcoder) room(n int) bool {
+	const tagAndNumber = 16
+	var err error
+	if t.out, err = ensure(t.memory, t.out, n+tagAndNumber); err != nil {
+		t.fail("out of memory")
+	}
+	return t.problem == ""
+}
+
+func (t *transcoder) message(of messageType, depth int) {
+	if depth == maxDepth {
+		t.fail("nested too deeply")
+	}
+	for more := t.open('{', '}'); more; more = t.next('}') {
+		switch f, known := of[string(camelCase(t.key()))]; {
+		case !known || t.peek() == 'n':
+			t.value(depth)
+		case f.encoding == asMessage:
+			t.nested(f, depth)
+		case f.encoding == asMessages:
+			for more := t.open('[', ']'); more; more = t.next(']') {
+				t.nested(f, depth)
+			}
+		default:
+			t.scalar(f)
+		}
+	}
+}
+
+// camelCase also accepts the names of the .proto files, such as resource_logs. Skipping those as unknown would drop
+// every line, and report success.
+func camelCase(name []byte) []byte {
+	if bytes.IndexByte(name, '_') < 0 || len(name) > maxName {
+		return name
+	}
+	words := bytes.Split(name, []byte("_"))
+	camel := bytes.Clone(words[0])
+	for _, word := range words[1:] {
+		if len(word) > 0 {
+			camel = append(append(camel, word[0]&^0x20), word[1:]...)
+		}
+	}
+	return camel
+}
+
+// lengthBytes is the size of a length that is filled in later. A varint may be longer than it has to be.
+const lengthBytes = 5
+
+// begin writes the tag of a field with a length, and returns where its content starts.
+func (t *transcoder) begin(f jsonField) int {
+	t.out = append(protowire.AppendTag(t.out, f.number, protowire.BytesType), make([]byte, lengthBytes)...)
+	return len(t.out)
+}
+
+func (t *transcoder) finish(start int) {
+	length := len(t.out) - start
+	for i := start - lengthBytes; i < start; i++ {
+		t.out[i], length = byte(length)|0x80, length>>7
+	}
+	t.out[start-1] &^= 0x80
+}
+
+func (t *transcoder) nested(f jsonField, depth int) {
+	if t.room(0) {
+		start := t.begin(f)
+		t.message(f.message, depth+1)
+		t.finish(start)
+	}
+}
+
+func (t *transcoder) scalar(f jsonField) {
+	var text []byte
+	if f.encoding <= asBase64 || t.peek() == '"' {
+		text = t.text()
+	} else {
+		text = t.value(0)
+	}
+	if !t.room(len(text)) {
+		return
+	}
+	var err error
+	if f.encoding <= asBase64 {
+		start := t.begin(f)
+		t.out, err = appendDecoded(t.out, f.encoding, text)
+		t.finish(start)
+	} else {
+		var n uint64
+		n, err = numberOf(f.encoding, text)
+		t.out = protowire.AppendVarint(protowire.AppendTag(t.out, f.number, protowire.VarintType), n)
+	}
+	if err != nil {
+		t.fail("a value of the wrong form ends")
+	}
+}
+
+func appendDecoded(dst []byte, e encoding, text []byte) ([]byte, error) {
+	switch e {
+	case asHex:
+		return hex.AppendDecode(dst, text)
+	case asBase64:
+		return base64.StdEncoding.AppendDecode(dst, unescaped(text))
+	}
+	return appendUnescaped(dst, text), nil
+}
+
+// numberOf returns the bits that protobuf has for a number or a boolean.
+func numberOf(e encoding, text []byte) (uint64, error) {
+	switch {
+	case e == asBool:
+		b, err := strconv.ParseBool(string(text))
+		return protowire.EncodeBool(b), err
+	case e == asDouble:
+		v, err := strconv.ParseFloat(string(text), 64)
+		return math.Float64bits(v), err
+	case len(text) > 0 && text[0] == '-':
+		n, err := strconv.ParseInt(string(text), 10, 64)
+		return uint64(n), err
+	}
+	return strconv.ParseUint(string(text), 10, 64)
+}

@@ -1,0 +1,129 @@
+package ingest
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+)
+
+type endpoint struct {
+	name    string // label of the metrics
+	path    string // each {word} is one segment; {index} and {type} do not begin with an underscore, as APIs do
+	methods string
+	appends bool // it writes records
+	serve   func(*handler, context.Context, *request) (reply, error)
+}
+
+const (
+	handshake = "handshake" // constant responses, for any caller
+	otlp      = "otlp"
+
+	reads   = "GET HEAD"
+	puts    = "POST PUT"
+	manages = "PUT POST GET HEAD DELETE"
+)
+
+// endpoints is the whole API. The first that fits path and method wins.
+var endpoints = []endpoint{
+	{"bulk", "/_bulk", puts, true, (*handler).bulk},
+	{"bulk", "/{index}/_bulk", puts, true, (*handler).bulk},
+	{"bulk", "/{index}/{type}/_bulk", puts, true, (*handler).bulk},
+	{"bulk", "/{index}/_doc/_bulk", puts, true, (*handler).bulk},
+	{otlp, "/v1/logs", "POST", true, (*handler).logs},
+	{otlp, "/{index}/v1/logs", "POST", true, (*handler).logs},
+	{"doc", "/{index}/_doc", "POST", true, (*handler).document},
+	{"doc", "/{index}/_doc/{id}", puts, true, (*handler).document},
+	{"doc", "/{index}/_create/{id}", puts, true, (*handler).document},
+	{"doc", "/{index}/{type}", "POST", true, (*handler).document},
+	{"index", "/{index}", "PUT", false, (*handler).createIndex},
+	{"data_stream", "/_data_stream", reads, false, (*handler).dataStreams},
+	{"data_stream", "/_data_stream/{name}", reads, false, (*handler).dataStreams},
+	{"data_stream", "/_data_stream/{name}", "PUT", false, (*handler).createDataStream},
+	{"template", "/_index_template", reads, false, indexTemplates.serve},
+	{"template", "/_index_template/{name}", manages, false, indexTemplates.serve},
+	{"template", "/_template", reads, false, legacyTemplates.serve},
+	{"template", "/_template/{name}", manages, false, legacyTemplates.serve},
+	{"policy", "/_ilm/policy", reads, false, policies.serve},
+	{"policy", "/_ilm/policy/{name}", manages, false, policies.serve},
+	{handshake, "/_license", reads, false, (*handler).license},
+	{handshake, "/_xpack", reads, false, (*handler).features},
+}
+
+// target is what a path names.
+type target struct{ index, id, name string }
+
+// Serves reports whether a request is for this package.
+func Serves(r *http.Request) bool {
+	e, _ := find(r)
+	return e != nil
+}
+
+// Endpoints returns a method and the path of each endpoint, for the tests that cover all routes.
+func Endpoints() []string {
+	var patterns []string
+	for _, e := range endpoints {
+		patterns = append(patterns, strings.Fields(e.methods)[0]+" "+e.path)
+	}
+	return patterns
+}
+
+// maxSegments is the length of the longest path.
+const maxSegments = 3
+
+func find(r *http.Request) (*endpoint, target) {
+	segments := make([]string, 0, maxSegments)
+	for part := range strings.FieldsFuncSeq(r.URL.EscapedPath(), isSlash) {
+		segment, err := url.PathUnescape(part)
+		if err != nil || len(segments) == maxSegments {
+			return nil, target{}
+		}
+		segments = append(segments, segment)
+	}
+	for i := range endpoints {
+		e := &endpoints[i]
+		if to, ok := e.match(segments); ok && slices.Contains(strings.Fields(e.methods), r.Method) {
+			return e, to
+		}
+	}
+	return nil, target{}
+}
+
+func isSlash(c rune) bool { return c == '/' }
+
+func (e *endpoint) match(segments []string) (to target, ok bool) {
+	if strings.Count(e.path, "/") != len(segments) {
+		return to, false
+	}
+	i := 0
+	for part := range strings.FieldsFuncSeq(e.path, isSlash) {
+		segment := segments[i]
+		switch i++; {
+		case part == "{index}" && segment[0] != '_':
+			to.index = segment
+		case part == "{type}" && segment[0] != '_':
+		case part == "{id}":
+			to.id = segment
+		case part == "{name}":
+			to.name = segment
+		case part != segment:
+			return to, false
+		}
+	}
+	return to, true
+}
+
+// accept rejects parameters other than own and those that every endpoint ignores.
+func (q *request) accept(own ...string) error {
+	common := []string{"filter_path", "pretty", "human", "error_trace", "timeout", "master_timeout"}
+	for name := range q.values {
+		if !slices.Contains(own, name) && !slices.Contains(common, name) {
+			return invalid("request contains unrecognized parameter: [%s]", name)
+		}
+	}
+	return nil
+}
+
+// flag reads a boolean parameter, for which no value means true.
+func (q *request) flag(name string) bool { return q.values.Has(name) && q.values.Get(name) != "false" }

@@ -1,0 +1,289 @@
+package ingest
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/chronik-stream/chronik/admin"
+	"github.com/chronik-stream/chronik/index/dsl"
+	"github.com/chronik-stream/chronik/raftmeta"
+)
+
+// template is what Chronik keeps of an index template, of a lifecycle policy, or of the body of PUT /{index}. It applies
+// only when a topic is created. A zero field is not set.
+type template struct {
+	patterns   []string
+	priority   int
+	partitions int
+	policy     string // its retention applies
+	retention  time.Duration
+
+	legacy     bool   // it applies only if no composable template does
+	writeAlias string // of PUT /{index}
+}
+
+const maxPatterns = 100
+
+var validPattern = regexp.MustCompile(`^[a-zA-Z0-9._*-]{1,249}$`)
+
+// values is the form in which the metadata holds a template. See docs/format/metadata.md.
+func (t *template) values() map[string]string {
+	return map[string]string{
+		"patterns": strings.Join(t.patterns, ","), "priority": strconv.Itoa(t.priority),
+		"partitions": strconv.Itoa(t.partitions), "policy": t.policy,
+		"retention.ms": strconv.FormatInt(t.retention.Milliseconds(), 10),
+	}
+}
+
+// templateOf is the inverse of values. A value that is missing is not set.
+func templateOf(values map[string]string) *template {
+	t := &template{patterns: strings.Split(values["patterns"], ","), policy: values["policy"]}
+	t.priority, _ = strconv.Atoi(values["priority"])
+	t.partitions, _ = strconv.Atoi(values["partitions"])
+	ms, _ := strconv.ParseInt(values["retention.ms"], 10, 64)
+	t.retention = time.Duration(ms) * time.Millisecond
+	return t
+}
+
+// loadTemplates returns the composable and legacy templates of a tenant, by their names in the metadata.
+func loadTemplates(img *raftmeta.Image, tenant string) map[string]*template {
+	all := map[string]*template{}
+	for _, k := range []*kind{indexTemplates, legacyTemplates} {
+		for _, name := range k.names(img, tenant) {
+			t := templateOf(img.ConfigOf(k.key(tenant, name)))
+			t.legacy, all[k.prefix+name] = k == legacyTemplates, t
+		}
+	}
+	return all
+}
+
+// bestTemplate returns the template with the highest priority that matches a name, and of several the first by name. If
+// there is none, it returns an empty one.
+func bestTemplate(all map[string]*template, indexName string) *template {
+	var best *template
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		t := all[name]
+		if !matchesAny(t.patterns, indexName) {
+			continue
+		}
+		if best == nil || best.legacy && !t.legacy || best.legacy == t.legacy && t.priority > best.priority {
+			best = t
+		}
+	}
+	return cmp.Or(best, &template{})
+}
+
+func matchesAny(patterns []string, name string) bool {
+	return slices.ContainsFunc(patterns, func(pattern string) bool { return glob(pattern, name) })
+}
+
+// retentionIn prefers the policy, as Elasticsearch does.
+func (t *template) retentionIn(img *raftmeta.Image, tenant string) time.Duration {
+	return cmp.Or(templateOf(img.ConfigOf(policies.key(tenant, t.policy))).retention, t.retention)
+}
+
+// reading is a body on its way into a template.
+type reading struct {
+	template
+	ignored []string
+	err     error
+}
+
+// errNested from a visitor asks for the members of an object.
+var errNested = errors.New("nested")
+
+// read calls visit with the dotted path and the text of each member of the body, and of the objects that it asks for.
+func (q *request) read(visit func(r *reading, path string, value []byte) error) (*template, error) {
+	r := &reading{}
+	if len(q.body) == 0 {
+		return &r.template, nil
+	}
+	if err := q.memory.Add(2 * int64(len(q.body))); err != nil { // a value is copied when it is read
+		return nil, err
+	}
+	if err := checkObject(q.body); err != nil {
+		return nil, invalid("the body is malformed: %v", err)
+	}
+	if r.walk("", q.body, visit); r.err != nil {
+		return nil, r.err
+	}
+	if len(r.ignored) > 0 {
+		q.warning = fmt.Sprintf("Chronik applies only the number of shards and the age for deletion, and has ignored: %s",
+			strings.Join(r.ignored, ", "))
+	}
+	return &r.template, nil
+}
+
+// maxPathKeys bounds how often walk reads the same bytes.
+const maxPathKeys = 8
+
+func (r *reading) walk(prefix string, text []byte, visit func(*reading, string, []byte) error) {
+	s := scanner{in: text}
+	for more := s.open('{', '}'); more && r.err == nil; more = s.next('}') {
+		key, value := s.key(), s.value(0)
+		path := prefix + string(unescaped(key))
+		if len(path) > 2*maxName {
+			r.err = invalid("[%.100s] is too long for a key", path)
+			return
+		}
+		if string(value) == "null" {
+			continue
+		}
+		switch err := visit(r, path, value); {
+		case err != errNested:
+			r.err = err
+		case value[0] != '{':
+			r.err = invalid("[%s] must be an object", path)
+		case strings.Count(path, ".") < maxPathKeys:
+			r.walk(path+".", value, visit)
+		}
+	}
+}
+
+// ignore notes something for the Warning header.
+func (r *reading) ignore(what string) error {
+	const most = 10
+	if len(r.ignored) < most && !slices.Contains(r.ignored, what) {
+		r.ignored = append(r.ignored, what)
+	}
+	return nil
+}
+
+// readTemplate reads a composable template, a legacy one, or the body of PUT /{index}.
+func (q *request) readTemplate() (*template, error) {
+	return q.read(func(r *reading, path string, value []byte) (err error) {
+		path = strings.TrimPrefix(path, "template.")
+		if name, ok := strings.CutPrefix(path, "settings."); ok {
+			return r.setting(strings.TrimPrefix(name, "index."), value)
+		}
+		if name, ok := strings.CutPrefix(path, "aliases."); ok {
+			return r.alias(name, value, q.index != "")
+		}
+		switch path {
+		case "template", "settings", "aliases", "lifecycle":
+			return errNested
+		case "index_patterns":
+			return r.readPatterns(value)
+		case "priority", "order":
+			r.priority, err = integer(path, value, -1<<31, 1<<31-1)
+		case "lifecycle.data_retention":
+			r.retention, err = age(path, value)
+		case "mappings":
+			return r.ignore(path)
+		case "composed_of":
+			if s := (scanner{in: value}); s.open('[', ']') {
+				return invalid("[composed_of] is not supported: there are no component templates")
+			}
+		case "data_stream", "version", "_meta", "deprecated", "allow_auto_create", "ignore_missing_component_templates":
+		case "lifecycle.enabled":
+			if string(value) != "true" {
+				return invalid("[%s] may only be true", path)
+			}
+		default:
+			return invalid("unknown key [%s]", path)
+		}
+		return err
+	})
+}
+
+func (r *reading) setting(name string, value []byte) (err error) {
+	switch {
+	case value[0] == '{':
+		return errNested
+	case name == "number_of_shards":
+		r.partitions, err = integer(name, value, 1, admin.MaxPartitions)
+	case name == "lifecycle.name":
+		if r.policy = string(scalar(value)); len(r.policy) >= maxName {
+			return invalid("[%s] is too long", name)
+		}
+	case name == "default_pipeline" || name == "final_pipeline":
+		if f := checkPipeline(scalar(value)); f != nil {
+			return f
+		}
+	default: // number_of_replicas too: shippers send 0, which would give up the cluster's durability
+		return r.ignore(name)
+	}
+	return err
+}
+
+// alias accepts only the write alias of a new index.
+func (r *reading) alias(name string, value []byte, ofIndex bool) error {
+	s := scanner{in: value}
+	if !ofIndex || r.writeAlias != "" || !s.open('{', '}') ||
+		string(s.key()) != "is_write_index" || string(s.value(0)) != "true" || s.next('}') {
+		return invalid("alias [%s] is not supported: a topic has only one name", name)
+	}
+	r.writeAlias = name
+	return nil
+}
+
+func (r *reading) readPatterns(value []byte) error {
+	add := func(pattern []byte) error {
+		if len(r.patterns) == maxPatterns || !validPattern.Match(pattern) {
+			return invalid("[index_patterns] takes up to %d patterns of letters, digits, '.', '_', '-' and '*', found [%.100s]",
+				maxPatterns, pattern)
+		}
+		r.patterns = append(r.patterns, string(pattern))
+		return nil
+	}
+	if value[0] != '[' {
+		return add(scalar(value))
+	}
+	s := scanner{in: value}
+	for more := s.open('[', ']'); more; more = s.next(']') {
+		if err := add(scalar(s.value(0))); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// readPolicy reads a lifecycle policy. Segments roll by themselves, so only its delete phase means anything.
+func (q *request) readPolicy() (*template, error) {
+	deletes := false
+	t, err := q.read(func(r *reading, path string, value []byte) (err error) {
+		switch path {
+		case "policy", "policy.phases", "policy.phases.delete", "policy.phases.delete.actions":
+			return errNested
+		case "policy.phases.delete.min_age":
+			r.retention, err = age(path, value)
+		case "policy.phases.delete.actions.delete":
+			deletes = true
+		case "policy._meta", "policy.deprecated":
+		default:
+			if !strings.HasPrefix(path, "policy.phases.") {
+				return invalid("unknown key [%s]", path)
+			}
+			return r.ignore(path)
+		}
+		return err
+	})
+	if err == nil && !deletes {
+		t.retention = 0
+	}
+	return t, err
+}
+
+// integer reads a number, which may be quoted.
+func integer(name string, value []byte, least, most int) (int, error) {
+	n, err := strconv.Atoi(string(scalar(value)))
+	if err != nil || n < least || n > most {
+		return 0, invalid("[%s] must be a whole number from %d to %d, found [%.100s]", name, least, most, value)
+	}
+	return n, nil
+}
+
+func age(name string, value []byte) (time.Duration, error) {
+	d, ok := dsl.ParseDuration(string(scalar(value)))
+	if !ok {
+		return 0, invalid("[%s] must be a duration like 12h or 30d, found [%.100s]", name, value)
+	}
+	return d, nil
+}

@@ -1,0 +1,209 @@
+package ingest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/chronik-stream/chronik/auth"
+	"github.com/chronik-stream/chronik/internal/audit"
+	"github.com/chronik-stream/chronik/raftmeta"
+)
+
+// kind is one of the three name spaces of templates and policies.
+type kind struct {
+	prefix string // of the names in the metadata
+	noun   string // in errors and the audit log
+	read   func(*request) (*template, error)
+	// describe returns the response to GET.
+	describe func(names []string, found map[string]*template) object
+}
+
+var (
+	indexTemplates  = &kind{"index/", "index template", (*request).readIndexTemplate, describeComposable}
+	legacyTemplates = &kind{"legacy/", "legacy template", (*request).readIndexTemplate, describeLegacy}
+	policies        = &kind{"policy/", "lifecycle policy", (*request).readPolicy, describePolicies}
+)
+
+// maxTemplates bounds the templates and policies of a tenant, which are all read when it creates a topic.
+const maxTemplates = 1000
+
+func (k *kind) key(tenant, name string) raftmeta.ConfigKey {
+	return raftmeta.ConfigKey{Type: raftmeta.TemplateResource, Tenant: tenant, Name: k.prefix + name}
+}
+
+// names lists those of a tenant in order.
+func (k *kind) names(img *raftmeta.Image, tenant string) (names []string) {
+	for _, stored := range img.ConfigNames(tenant, raftmeta.TemplateResource) {
+		if name, ok := strings.CutPrefix(stored, k.prefix); ok {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+func (k *kind) serve(h *handler, ctx context.Context, q *request) (reply, error) {
+	if !q.writes() {
+		return k.get(h, q)
+	}
+	e := audit.Entry{
+		Tenant: q.who.Tenant, Principal: q.who.Principal, Address: q.who.Address,
+		Act: "PutTemplate", Resource: k.noun + " " + q.name, Outcome: "ok",
+	}
+	if q.method == http.MethodDelete {
+		e.Act = "DeleteTemplate"
+	}
+	err := k.change(h, ctx, q, &e)
+	if err != nil {
+		e.Outcome = fmt.Sprintf("%.500s", err)
+	}
+	if h.Audit.Note(e); err != nil {
+		return reply{}, err
+	}
+	return q.respond(object{"acknowledged": true})
+}
+
+// change stores or deletes a template. A template decides the configs of topics that other users create, so it takes
+// the permission to create any topic.
+func (k *kind) change(h *handler, ctx context.Context, q *request, e *audit.Entry) error {
+	if !q.may.May(auth.Create, auth.Cluster, auth.TheCluster) {
+		return forbidden("not authorized: this needs the CREATE permission on the cluster")
+	}
+	if err := q.accept("create", "cause"); err != nil {
+		return err
+	}
+	if len(q.name) >= maxName || strings.ContainsAny(q.name, `*,/\?[`) {
+		return invalid("[%.100s] is not a valid name: it is too long, or has one of * , / \\ ? [", q.name)
+	}
+	if err := h.Meta.CatchUp(ctx); err != nil {
+		return unavailable("the metadata cannot be changed now: %v", err)
+	}
+	img, key := h.Meta.Image(), k.key(q.who.Tenant, q.name)
+	cmd := &raftmeta.SetConfig{Type: key.Type, Name: key.Name, Tenant: key.Tenant}
+	cmd.Change.Replace = true
+	switch exists := img.ConfigOf(key) != nil; {
+	case q.method == http.MethodDelete && !exists:
+		return k.missing(q.name)
+	case q.method == http.MethodDelete:
+		return h.propose(ctx, cmd)
+	case exists && q.flag("create"):
+		return invalid("%s [%s] already exists", k.noun, q.name)
+	case !exists && len(img.ConfigNames(key.Tenant, key.Type)) >= maxTemplates:
+		return invalid("there are %d templates and policies already: delete some", maxTemplates)
+	}
+	t, err := k.read(q)
+	if err != nil {
+		return err
+	}
+	values := t.values()
+	var changes []string
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		cmd.Change.Ops = append(cmd.Change.Ops, raftmeta.ConfigOp{Key: name, Value: values[name]})
+		changes = append(changes, name+"="+values[name])
+	}
+	e.Change = strings.Join(changes, ", ")
+	return h.propose(ctx, cmd)
+}
+
+func (h *handler) propose(ctx context.Context, cmd raftmeta.Command) error {
+	switch _, err := h.Meta.Propose(ctx, cmd); {
+	case errors.Is(err, raftmeta.ErrLimitExceeded):
+		return invalid("%v", err)
+	case err != nil:
+		return unavailable("the change may not have been stored: %v", err)
+	}
+	return nil
+}
+
+func (q *request) readIndexTemplate() (*template, error) {
+	t, err := q.readTemplate()
+	if err == nil && len(t.patterns) == 0 {
+		return nil, invalid("[index_patterns] is missing")
+	}
+	return t, err
+}
+
+func (k *kind) missing(name string) error {
+	return fail(http.StatusNotFound, "resource_not_found_exception", "%s [%s] not found", k.noun, name)
+}
+
+// get is open to every writer, because shippers look for their template before they send anything.
+func (k *kind) get(h *handler, q *request) (reply, error) {
+	if !q.mayWriteSome() && !q.may.Has(auth.Create, auth.Cluster, auth.TheCluster) &&
+		!q.may.May(auth.Describe, auth.Cluster, auth.TheCluster) {
+		return reply{}, forbidden("not authorized: this needs WRITE on a topic, or CREATE or DESCRIBE on the cluster")
+	}
+	patterns, err := q.names()
+	if err := errors.Join(err, q.accept("local")); err != nil {
+		return reply{}, err
+	}
+	img, found := h.Meta.Image(), map[string]*template{}
+	names := slices.DeleteFunc(k.names(img, q.who.Tenant), func(name string) bool { return !matchesAny(patterns, name) })
+	if len(names) == 0 && q.name != "" {
+		return reply{}, k.missing(q.name)
+	}
+	for _, name := range names {
+		values := img.ConfigOf(k.key(q.who.Tenant, name))
+		if err := q.memory.Add(describedCost + 4*int64(len(values["patterns"]))); err != nil {
+			return reply{}, err
+		}
+		found[name] = templateOf(values)
+	}
+	return q.respond(k.describe(names, found))
+}
+
+func (t *template) settings() object {
+	index := object{}
+	if t.partitions > 0 {
+		index["number_of_shards"] = strconv.Itoa(t.partitions)
+	}
+	if t.policy != "" {
+		index["lifecycle"] = object{"name": t.policy}
+	}
+	return object{"index": index}
+}
+
+func (t *template) age() string { return strconv.FormatInt(t.retention.Milliseconds(), 10) + "ms" }
+
+func describeComposable(names []string, found map[string]*template) object {
+	all := []object{}
+	for _, name := range names {
+		t := found[name]
+		inner := object{"settings": t.settings()}
+		if t.retention > 0 {
+			inner["lifecycle"] = object{"data_retention": t.age()}
+		}
+		all = append(all, object{"name": name, "index_template": object{
+			"index_patterns": t.patterns, "priority": t.priority, "composed_of": []string{}, "template": inner,
+		}})
+	}
+	return object{"index_templates": all}
+}
+
+func describeLegacy(_ []string, found map[string]*template) object {
+	all := object{}
+	for name, t := range found {
+		all[name] = object{
+			"index_patterns": t.patterns, "order": t.priority, "settings": t.settings(),
+			"mappings": object{}, "aliases": object{},
+		}
+	}
+	return all
+}
+
+func describePolicies(_ []string, found map[string]*template) object {
+	all := object{}
+	for name, t := range found {
+		phases := object{}
+		if t.retention > 0 {
+			phases["delete"] = object{"min_age": t.age(), "actions": object{"delete": object{}}}
+		}
+		all[name] = object{"version": 1, "policy": object{"phases": phases}}
+	}
+	return all
+}

@@ -1,0 +1,198 @@
+package ingest
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/chronik-stream/chronik/admin"
+	"github.com/chronik-stream/chronik/auth"
+	"github.com/chronik-stream/chronik/raftmeta"
+)
+
+// topic returns a topic that the caller may write to, and creates it if a Kafka producer's first use would.
+func (h *handler) topic(ctx context.Context, q *request, name string) (*raftmeta.Topic, error) {
+	if err := checkName(name); err != nil {
+		return nil, err
+	}
+	topic, err := q.producer.Topic(ctx, name)
+	switch {
+	case !errors.Is(err, kerr.UnknownTopicOrPartition):
+		return topic, err
+	case !h.Settings.Broker().AutoCreateTopics:
+		return nil, noIndex(name, " and [auto.create.topics.enable] is false")
+	case q.producer.MayCreate(name) != nil:
+		return nil, noIndex(name, " and creating it needs the CREATE permission")
+	}
+	topic, err = h.create(ctx, q, name, name, &template{})
+	if errors.Is(err, kerr.TopicAlreadyExists) { // another request was faster
+		return q.producer.Topic(ctx, name)
+	}
+	return topic, err
+}
+
+func checkName(name string) error {
+	if err := admin.CheckTopicName(name); err != nil {
+		return fail(http.StatusBadRequest, "invalid_index_name_exception", "%v", err)
+	}
+	return nil
+}
+
+func noIndex(name, more string) error {
+	return fail(http.StatusNotFound, "index_not_found_exception", "no such index [%s]%s", name, more)
+}
+
+// create creates a searchable topic. What own leaves open comes from the best template that matches indexName.
+func (h *handler) create(
+	ctx context.Context, q *request, name, indexName string, own *template,
+) (*raftmeta.Topic, error) {
+	if err := q.producer.MayCreate(name); err != nil {
+		return nil, err
+	}
+	if q.templates == nil {
+		if err := h.Meta.CatchUp(ctx); err != nil { // another node may just have stored a template
+			return nil, unavailable("the topic cannot be created now: %v", err)
+		}
+		q.templates = loadTemplates(h.Meta.Image(), q.who.Tenant)
+	}
+	t := admin.NewTopic{
+		Name: name, Partitions: admin.Default, ReplicationFactor: admin.Default,
+		Config: map[string]*string{"search.enable": new("true")},
+	}
+	for _, from := range []*template{bestTemplate(q.templates, indexName), own} {
+		if from.partitions > 0 {
+			t.Partitions = from.partitions
+		}
+		if retention := from.retentionIn(h.Meta.Image(), q.who.Tenant); retention > 0 {
+			t.Config["retention.ms"] = new(strconv.FormatInt(retention.Milliseconds(), 10))
+		}
+	}
+	return q.producer.CreateTopic(ctx, t)
+}
+
+// createIndex creates a topic. Shippers that use index lifecycle management create their first index with a write
+// alias, and then use only the alias, so the topic gets that name.
+func (h *handler) createIndex(ctx context.Context, q *request) (reply, error) {
+	if err := q.accept("wait_for_active_shards"); err != nil {
+		return reply{}, err
+	}
+	own, err := q.readTemplate()
+	if err != nil {
+		return reply{}, err
+	}
+	name := q.index
+	if own.writeAlias != "" {
+		name = own.writeAlias
+	}
+	if err := checkName(name); err != nil {
+		return reply{}, err
+	}
+	if _, err := h.create(ctx, q, name, strings.Map(withoutDateMath, q.index), own); err != nil {
+		return reply{}, err
+	}
+	return q.respond(object{"acknowledged": true, "shards_acknowledged": true, "index": name})
+}
+
+// withoutDateMath makes <logs-{now/d}-000001> a name that the pattern logs-* matches.
+func withoutDateMath(c rune) rune {
+	if strings.ContainsRune("<>{/}", c) {
+		return -1
+	}
+	return c
+}
+
+func (h *handler) createDataStream(ctx context.Context, q *request) (reply, error) {
+	if err := errors.Join(q.accept(), checkName(q.name)); err != nil {
+		return reply{}, err
+	}
+	if _, err := h.create(ctx, q, q.name, q.name, &template{}); err != nil {
+		return reply{}, err
+	}
+	return q.respond(object{"acknowledged": true})
+}
+
+// describedCost is the memory of one topic, template or policy in a response, without its patterns.
+const describedCost = 8 << 10
+
+// dataStreams describes topics as data streams with one backing index.
+func (h *handler) dataStreams(_ context.Context, q *request) (reply, error) {
+	if err := q.accept("expand_wildcards"); err != nil {
+		return reply{}, err
+	}
+	patterns, err := q.names()
+	if err != nil {
+		return reply{}, err
+	}
+	img := h.Meta.Image()
+	for _, name := range patterns {
+		if strings.Contains(name, "*") {
+			continue
+		}
+		if !q.may.May(auth.Describe, auth.Topic, name) {
+			return reply{}, forbidden("not authorized: this needs the DESCRIBE permission on topic [%s]", name)
+		}
+		if _, ok := img.Topic(q.who.Tenant, name); !ok {
+			return reply{}, noIndex(name, "")
+		}
+	}
+	streams := []object{}
+	for t := range img.Topics(q.who.Tenant) {
+		if !matchesAny(patterns, t.Name) || !q.may.Sees(auth.Topic, t.Name) {
+			continue
+		}
+		if err := q.memory.Add(describedCost); err != nil {
+			return reply{}, err
+		}
+		streams = append(streams, object{
+			"name": t.Name, "timestamp_field": object{"name": "@timestamp"}, "generation": 1, "status": healthOf(t),
+			"indices": []object{{"index_name": t.Name, "index_uuid": t.ID.String()}}, "hidden": false, "system": false,
+		})
+	}
+	return q.respond(object{"data_streams": streams})
+}
+
+func healthOf(t *raftmeta.Topic) string {
+	health := "GREEN"
+	for i := range t.Partitions {
+		if p := &t.Partitions[i]; p.Leader == raftmeta.NoLeader {
+			return "RED"
+		} else if len(p.ISR) < len(p.Replicas) {
+			health = "YELLOW"
+		}
+	}
+	return health
+}
+
+// names returns the names and patterns in the path.
+func (q *request) names() ([]string, error) {
+	if q.name == "" || q.name == "_all" {
+		return []string{"*"}, nil
+	}
+	if strings.Count(q.name, ",") >= maxPatterns || len(q.name) > maxPatterns*maxName {
+		return nil, invalid("a path may have %d names", maxPatterns)
+	}
+	return strings.Split(q.name, ","), nil
+}
+
+// license exists because Logstash and Filebeat do not connect without an active one.
+func (h *handler) license(_ context.Context, q *request) (reply, error) {
+	if err := q.accept("local", "accept_enterprise"); err != nil {
+		return reply{}, err
+	}
+	return q.respond(object{"license": object{"status": "active", "type": "basic", "uid": "chronik"}})
+}
+
+// features tells older shippers that they may store a lifecycle policy.
+func (h *handler) features(_ context.Context, q *request) (reply, error) {
+	if err := q.accept("categories", "accept_enterprise"); err != nil {
+		return reply{}, err
+	}
+	return q.respond(object{
+		"license":  object{"status": "active", "type": "basic", "mode": "basic", "uid": "chronik"},
+		"features": object{"ilm": object{"available": true, "enabled": true}},
+	})
+}
