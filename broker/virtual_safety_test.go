@@ -175,7 +175,11 @@ func TestVirtualNewReplicaAfterDeletion(t *testing.T) {
 	virtually(t, func(t *testing.T, c *virtualCluster) {
 		c.setReplicas("t", 1, 2)
 		c.eventually(10*time.Second, "the replica has not moved", func() bool { return c.node(3).hosted("t") == nil })
-		leader := c.node(1).hosted("t").Replica
+		// The reassignment starts a leader epoch. A batch appended in the old one would be retried, and so duplicated.
+		leader, epoch := c.node(1).hosted("t").Replica, c.node(3).partition("t", 0).LeaderEpoch
+		c.eventually(10*time.Second, "the replicas are not in the new epoch", func() bool {
+			return leader.Offsets().LeaderEpoch == epoch && c.node(2).hosted("t").Replica.Offsets().LeaderEpoch == epoch
+		})
 		producer := record.Producer{ID: 7}
 		builder := record.NewBuilder(record.Spec{Producer: &producer, Transactional: true})
 		_ = builder.Add(&record.Record{Timestamp: time.Now().UnixMilli(), Value: []byte("open")})
