@@ -41,6 +41,9 @@ type gathering struct {
 	targets  []*target           // by topic and partition
 	needs    map[follow.ID]int64 // what wait waits for; aim works out the missing ones
 	timedOut bool
+
+	unplanned int64 // the memory in use before the plans
+	misfit    error // why the search fits no topic, if it waits for records that may change that
 }
 
 // newGathering reads a request, and finds out which nodes may answer it.
@@ -69,18 +72,38 @@ func (s *Searcher) newGathering(ctx context.Context, r Request) (*gathering, err
 			return nil, err
 		}
 	}
-	unplanned, age := r.Memory.Used(), maxAge
+	g.unplanned = r.Memory.Used()
+	age := maxAge
 	if g.search.WaitHighWatermark {
 		age = 0
 	}
 	s.peers.need(ctx, s.others(g.topics), age)
-	if err = g.plan(); err != nil || !g.aim() || len(g.unknown()) > 0 { // a field may have been learned just now, or an index opened
-		s.peers.need(ctx, s.others(g.topics), freshAge)
-		r.Memory.Rewind(unplanned)
-		err = g.plan()
+	// A field may have been learned just now, or an index opened.
+	if err = g.plan(); err != nil || !g.aim() || len(g.unknown()) > 0 {
+		err = g.planAgain(ctx, freshAge)
 		g.aim()
 	}
 	return g, err
+}
+
+// planAgain plans with what the nodes have learned no longer than age ago.
+func (g *gathering) planAgain(ctx context.Context, age time.Duration) error {
+	g.s.peers.need(ctx, g.s.others(g.topics), age)
+	g.settings.Chunk.Memory.Rewind(g.unplanned)
+	return g.plan()
+}
+
+// waitAndPlan waits for the indexes. The records that they add meanwhile may have new fields, or values of new types,
+// so only then is a search rejected for a field that it does not fit.
+func (g *gathering) waitAndPlan(ctx context.Context) error {
+	waited := g.wait(ctx)
+	dynamic := slices.ContainsFunc(g.topics, func(t *Topic) bool { return len(g.plans[t.Name].DynamicFields()) > 0 })
+	if waited && (dynamic || g.misfit != nil) {
+		if err := g.planAgain(ctx, 0); err != nil {
+			return err
+		}
+	}
+	return g.misfit
 }
 
 // oneTopicWhereNoneIsNamed refuses offsets that could be those of several topics.
@@ -129,8 +152,10 @@ func (g *gathering) plan() error {
 		}
 		g.plans[t.Name] = plan
 	}
-	if refusal != nil && len(g.plans) == 0 {
-		return refusal
+	if g.misfit = nil; refusal != nil && len(g.plans) == 0 {
+		if g.misfit = refusal; !g.search.WaitHighWatermark && len(g.search.MinOffset) == 0 {
+			return refusal
+		}
 	}
 	for _, t := range g.topics {
 		if g.plans[t.Name] != nil {
@@ -216,10 +241,11 @@ func (g *gathering) outdated(t *Topic, node int32) bool {
 	if !k.earlier() {
 		return false
 	}
-	config := t.Config
-	config.Dynamic = config.Dynamic && !config.Headers && len(k.learned[t.ID]) > 0
-	plan := g.plans[t.Name]
-	return plan != nil && !plan.Reads(schema.EarlierMapping(config).With(k.learned[t.ID]))
+	plan, made := g.plans[t.Name], schema.EarlierMapping(t.Config).With(k.learned[t.ID])
+	return plan != nil && (!plan.Reads(made) || slices.ContainsFunc(plan.DynamicFields(), func(path string) bool {
+		_, known := made.Field(path)
+		return !known && t.Config.Dynamic && (t.Config.Headers || len(k.learned[t.ID]) == 0)
+	}))
 }
 
 // wanted says whether a search is about a partition.

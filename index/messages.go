@@ -60,7 +60,7 @@ func codeFields(c *coder, fields *[]schema.Field) {
 		c.string(&f.Path)
 		c.byte((*byte)(&f.Kind))
 		c.string(&f.Analyzer)
-		c.bool(&f.Positions)
+		c.bool(&f.Mixed) // release 0.2 has Positions here, which no learned field has and which it ignores in one
 	})
 }
 

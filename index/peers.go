@@ -3,6 +3,7 @@ package index
 import (
 	"context"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -148,7 +149,14 @@ func (k *knowledge) take(r *commitReport) {
 	}
 	k.learned = make(map[uuid.ID][]schema.Field, len(r.Learned))
 	for _, l := range r.Learned {
-		k.learned[l.Topic] = l.Fields
+		k.learned[l.Topic] = sorted(l.Fields)
+	}
+	if !slices.Contains(k.learned[sureNode], schema.Field{Path: reportsCommits}) { // it runs an earlier release
+		for topic, fields := range k.learned {
+			if topic != sureNode {
+				k.learned[topic] = schema.Uncertain(fields)
+			}
+		}
 	}
 }
 
@@ -192,12 +200,22 @@ func taught(shard *follow.Shard) []schema.Field {
 	return shard.Mapping().Learned()
 }
 
-// union is the fields of both. Where two have one path, the first that came stays.
+// maxLearned bounds the fields that a node lists for one topic, give or take one partition.
+const maxLearned = 4000
+
+// union is the fields of both, which are sorted by path.
 func union(fields, more []schema.Field) []schema.Field {
-	for _, f := range more {
-		if !slices.ContainsFunc(fields, func(have schema.Field) bool { return have.Path == f.Path }) {
-			fields = append(fields, f)
-		}
+	if len(fields) >= maxLearned {
+		return fields
 	}
-	return fields
+	return schema.Union(fields, more)
+}
+
+// sorted returns fields by path. Earlier releases send them in any order.
+func sorted(fields []schema.Field) []schema.Field {
+	byPath := func(a, b schema.Field) int { return strings.Compare(a.Path, b.Path) }
+	if slices.IsSortedFunc(fields, byPath) {
+		return fields
+	}
+	return slices.SortedFunc(slices.Values(fields), byPath)
 }

@@ -122,7 +122,7 @@ func (h *Hit) addField(name string, value any) {
 
 func wholeExtractor(mapping *schema.Mapping) *schema.Extractor {
 	paths := []string{schema.IgnoredField}
-	for _, f := range mapping.Fields() {
+	for _, f := range mapping.Config().Fields {
 		if f.Kind != schema.Text { // of which everything is indexed
 			paths = append(paths, f.Path)
 		}
@@ -149,7 +149,7 @@ func (p *presenter) values(r *schema.Record, all map[string][]any) map[string][]
 		all = map[string][]any{}
 	}
 	for _, f := range p.fields {
-		field, known := p.mapping.Field(f.Field)
+		field, known := p.mapping.Resolve(f.Field)
 		if !known {
 			continue
 		}
@@ -161,9 +161,12 @@ func (p *presenter) values(r *schema.Record, all map[string][]any) map[string][]
 		} else {
 			values = p.extractor.Values(f.Field)
 		}
-		if field.Kind == schema.Date || field.Kind == schema.Timestamp {
-			for i, v := range values {
-				if ms, ok := v.(int64); ok {
+		for i, v := range values {
+			switch ms := v.(type) {
+			case schema.DateValue:
+				values[i] = dsl.FormatDate(int64(ms), f.Format, time.UTC)
+			case int64:
+				if field.Kind == schema.Date || field.Kind == schema.Timestamp {
 					values[i] = dsl.FormatDate(ms, f.Format, time.UTC)
 				}
 			}

@@ -166,7 +166,9 @@ func (s *Searcher) search(ctx context.Context, r Request) (*Answer, error) {
 	if err != nil {
 		return nil, err
 	}
-	g.wait(ctx)
+	if err := g.waitAndPlan(ctx); err != nil {
+		return nil, err
+	}
 	deadline := time.Now().Add(g.search.Timeout)
 	ctx, cancel := context.WithDeadline(ctx, deadline.Add(fetchGrace))
 	defer cancel()

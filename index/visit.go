@@ -73,7 +73,7 @@ func (v *visit) addTopic(t *topicPart) {
 			continue
 		}
 		if plan == nil { // all shards of a topic have one config, but for the moment in which it changes
-			mapping = schema.NewMapping(shard.Partition().Config).With(union(t.Learned, taught(shard)))
+			mapping = schema.NewMapping(shard.Partition().Config).With(schema.Union(sorted(t.Learned), taught(shard)))
 			// Who asks has judged the search: what does not fit here fits another topic.
 			limits := v.s.settings().Chunk
 			limits.Memory = v.memory
@@ -107,6 +107,7 @@ func (v *visit) addShard(shard *follow.Shard, plan *exec.Plan, mapping *schema.M
 		_ = v.memory.Add(partitionCost + fieldCost*int64(len(part.Mapping.Learned()))) // searchHere checks the Meter
 		info.Base, info.End = part.Base, part.End
 		info.MinTimestamp, info.MaxTimestamp, info.Untimed = part.MinTimestamp, part.MaxTimestamp, part.Untimed
+		info.EventTimes = part.EventTimes
 		if plan.Prune(info) {
 			v.s.metrics.pruned.Inc()
 			continue
@@ -118,6 +119,7 @@ func (v *visit) addShard(shard *follow.Shard, plan *exec.Plan, mapping *schema.M
 		}
 	}
 	info.MinTimestamp, info.MaxTimestamp, info.Untimed = 0, math.MaxInt64, true // nothing is known of what is missing
+	info.EventTimes = schema.TimeSpan{}
 	matters := func(from, end int64) bool {
 		info.Base, info.End = from, end
 		return from < end && !plan.Prune(info)
@@ -159,6 +161,11 @@ func (v *visit) order() {
 	sorts := v.search.Sort
 	if len(sorts) > 0 && (sorts[0].Field == "_offset" || sorts[0].Field == "_doc") {
 		newest = func(a, b piece) int { return cmp.Compare(b.info.End, a.info.End) }
+	}
+	if len(sorts) > 0 && sorts[0].Field == "@timestamp" {
+		newest = func(a, b piece) int {
+			return cmp.Or(cmp.Compare(b.info.EventTimes.Max, a.info.EventTimes.Max), cmp.Compare(b.info.End, a.info.End))
+		}
 	}
 	if len(sorts) > 0 && !sorts[0].Desc {
 		slices.SortStableFunc(v.pieces, func(a, b piece) int { return newest(b, a) })
@@ -218,12 +225,14 @@ func withChunk(
 	defer reader.Close()
 	p.info.End, p.info.Untimed = p.part.End, p.part.Untimed // a chunk that was closed may have grown
 	p.info.MinTimestamp, p.info.MaxTimestamp = p.part.MinTimestamp, p.part.MaxTimestamp
+	p.info.EventTimes = p.part.EventTimes
 	records := p.from.Cursor()
 	defer records.Close()
 	memory := pool.Meter(p.from.Partition().Tenant)
 	defer memory.Release()
 	return look(ctx, p, &exec.Chunk{
-		Info: p.info, Reader: reader.IndexReader, Numbers: reader.Numbers, Fields: p.part.Fields, Learned: p.part.Mapping.Learned(), Earlier: p.part.Mapping.Earlier(),
+		Info: p.info, Reader: reader.IndexReader, Numbers: reader.Numbers, Fields: p.part.Fields,
+		Mapping: p.part.Mapping, Learned: p.part.Mapping.Learned(), Earlier: p.part.Mapping.Earlier(),
 		Record: records.Record, Memory: memory,
 	})
 }

@@ -45,10 +45,11 @@ func needed(search *dsl.Search, topic string, partition int32, commits func() []
 // a node may die.
 const waitStep = time.Second
 
-// wait gives the indexes time to reach what the search needs. How far they came shows in what they find.
-func (g *gathering) wait(ctx context.Context) {
+// wait gives the indexes time to reach what the search needs. How far they came shows in what they find. It
+// reports whether the search needs anything.
+func (g *gathering) wait(ctx context.Context) bool {
 	if !slices.ContainsFunc(g.targets, func(t *target) bool { return t.need > 0 || t.unconfirmed }) {
-		return
+		return false
 	}
 	began := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, g.search.WaitTimeout)
@@ -59,6 +60,7 @@ func (g *gathering) wait(ctx context.Context) {
 		g.aim()
 	}
 	g.s.metrics.waited.Observe(time.Since(began).Seconds())
+	return true
 }
 
 // settleNeeds fixes the needs that are known, so that records that arrive later do not move them. It reports whether

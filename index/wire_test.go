@@ -19,7 +19,7 @@ import (
 // messages are one of each type, with something in every field.
 func messages() []message {
 	id := follow.ID{Topic: uuid.ID{1, 2}, Partition: 3}
-	fields := []schema.Field{{Path: "a.b", Kind: schema.Text, Analyzer: "en", Positions: true}}
+	fields := []schema.Field{{Path: "a.b", Kind: schema.Text, Analyzer: "en", Mixed: true}}
 	return []message{
 		&offering{id, 4}, &offered{[]byte("{}")}, &copied{[]byte{1}},
 		&copying{id, chunk.Piece{Base: 1, File: "a.zap", Bytes: 2, CRC32: 1 << 31, At: 3}},

@@ -1,29 +1,22 @@
 package chunk
 
-import index "github.com/blevesearch/bleve_index_api"
+import (
+	index "github.com/blevesearch/bleve_index_api"
 
-// makeBuilder gives c a builder that continues from the documents in h, unless it has one. The caller holds the gate.
-func (c *chunk) makeBuilder(h *handle) error {
+	"github.com/chronik-stream/chronik/index/invert"
+	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/internal/budget"
+)
+
+// makeBuilder gives c a builder that knows the fields of its documents, unless it has one. The caller holds the gate.
+func (c *chunk) makeBuilder() {
 	if c.builder != nil {
-		return nil
+		return
 	}
 	c.set.mu.Lock()
 	learned := c.state.Learned
 	c.set.mu.Unlock()
-	r, err := h.reader()
-	if err != nil {
-		return err
-	}
-	defer r.Close()
-	builder := c.mapping.With(learned).NewBuilder()
-	err = guarded(func() error {
-		return builder.Remember(func(path string, limit int) ([]string, error) { return firstTerms(r, path, limit) })
-	})
-	if err != nil {
-		return damaged(h.dir, err)
-	}
-	c.builder = builder
-	return nil
+	c.builder = c.mapping.With(learned).NewBuilder()
 }
 
 // dropBuilder frees the builder. The caller holds the gate.
@@ -34,18 +27,89 @@ func (c *chunk) dropBuilder() {
 	c.retained = 0
 }
 
-func firstTerms(r index.IndexReader, field string, limit int) (terms []string, err error) {
-	dict, err := r.FieldDict(field)
-	if err != nil {
-		return nil, err
+// piece is the documents that are committed together.
+type piece struct {
+	batch  *index.Batch
+	direct *invert.Batch // has the documents instead, unless the chunk has Bleve's own segment format
+}
+
+// fill makes the documents of one piece, and returns how many records that took: at least one, if b has any.
+// A record that does not fit into memory starts the next piece, where it has all of it.
+func (c *chunk) fill(b *Batch, st *state, done *Indexed) (_ *index.Batch, n int, err error) {
+	p := piece{batch: index.NewBatch()}
+	if c.format == newest {
+		p.direct = invert.NewBatch()
+		defer p.direct.Release()
 	}
-	defer dict.Close()
-	for len(terms) < limit {
-		entry, err := dict.Next()
-		if err != nil || entry == nil {
-			return terms, err
+	if st.Fields == nil {
+		st.Fields = map[string]schema.FieldCount{}
+	}
+	if n, err = c.addRecords(p, b, st, done); err != nil || p.direct == nil {
+		return p.batch, n, err
+	}
+	schema.CountBatch(p.direct, st.Fields)
+	all, err := p.direct.Document()
+	if all != nil {
+		p.batch.Update(all)
+	}
+	return p.batch, n, err
+}
+
+func (c *chunk) addRecords(p piece, b *Batch, st *state, done *Indexed) (n int, err error) {
+	maxInput, maxMemory := st.InputBytes+pieceBytes, b.Memory.Used()+min(pieceMemory, b.Memory.Most()/2)
+	for ; n < min(len(b.Records), pieceRecords) && st.InputBytes < maxInput && b.Memory.Used() < maxMemory; n++ {
+		r, used := &b.Records[n], b.Memory.Used()
+		switch err := c.add(p, r, b.Memory, st, done); {
+		case err == nil:
+			st.InputBytes += size(r)
+		case done.Docs > 0:
+			return n, nil
+		case budget.IsPermanent(err):
+			b.Memory.Rewind(used)
+			st.Omitted = st.Omitted.Cover(Range{r.Offset, r.Offset + 1})
+			done.TooLarge++
+		default:
+			return n, err
 		}
-		terms = append(terms, entry.Term)
 	}
-	return terms, nil
+	return n, nil
+}
+
+// add puts the document of r into p, or returns the error of memory. It is analysed here, not by Bleve's worker,
+// where a panic over one record would take the process with it, at every start; here it takes the record. So its terms
+// are known before the batch is committed, too.
+func (c *chunk) add(p piece, r *schema.Record, memory *budget.Meter, st *state, done *Indexed) error {
+	var skipped schema.Skipped
+	err := guarded(func() (err error) {
+		if p.direct != nil {
+			skipped, err = c.builder.AddTo(p.direct, r, memory)
+			return err
+		}
+		doc, missing, err := c.builder.BuildWithin(r, memory)
+		if skipped = missing; err == nil {
+			doc.VisitFields(func(f index.Field) { f.Analyze() })
+			schema.Count(doc, st.Fields)
+			p.batch.Update(doc)
+		}
+		return err
+	})
+	if memory.Err() != nil {
+		return memory.Err()
+	}
+	if err != nil {
+		c.set.opt.Logger.Error("record left out of the index", "dir", c.set.opt.Dir, "offset", r.Offset, "err", err)
+		c.builder = c.mapping.With(c.builder.Learned()).NewBuilder() // the old one stopped midway
+		st.Omitted = st.Omitted.Cover(Range{r.Offset, r.Offset + 1})
+		done.Poisoned++
+		return nil
+	}
+	st.addTimestamp(r.Timestamp)
+	if ms, ok := c.builder.EventTime(); ok {
+		st.EventTimes.Add(ms)
+	}
+	done.Docs++
+	for i, n := range skipped {
+		done.Skipped[i] += n
+	}
+	return nil
 }

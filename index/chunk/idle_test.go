@@ -55,8 +55,8 @@ func TestUnsealedChunksShareTheirLimit(t *testing.T) {
 	}
 }
 
-// TestLearnedValuesSurviveClosing: a field with a new value in every record must not grow each time the chunk opens.
-func TestLearnedValuesSurviveClosing(t *testing.T) {
+// TestLearnedFieldsSurviveClosing: a chunk whose records use ids as keys must not learn more each time it opens.
+func TestLearnedFieldsSurviveClosing(t *testing.T) {
 	o := testOptions(t, t.TempDir())
 	o.Config, o.MaxDocs = schema.DefaultConfig(), 10_000
 	s := open(t, o)
@@ -64,18 +64,13 @@ func TestLearnedValuesSurviveClosing(t *testing.T) {
 	for from := int64(0); from < 1000; from += 200 {
 		b := Batch{From: from, To: from + 200}
 		for offset := from; offset < b.To; offset++ {
-			b.Records = append(b.Records, schema.Record{Offset: offset, Value: fmt.Appendf(nil, `{"id":"v%d"}`, offset)})
+			b.Records = append(b.Records, schema.Record{Offset: offset, Value: fmt.Appendf(nil, `{"id%d":1}`, offset)})
 		}
 		mustIndex(t, s, b)
 		s.CloseIdle(time.Now().Add(time.Hour))
 	}
-	r, err := s.chunks(false)[0].read(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer r.Close()
-	if terms, err := firstTerms(r, "id", 1000); err != nil || len(terms) != 257 {
-		t.Errorf("the field has %d terms, %v; want 256 and the one for all others", len(terms), err)
+	if learned := s.Learned(schema.NewMapping(o.Config)); len(learned) != o.Config.MaxFields {
+		t.Errorf("the chunk has learned %d fields, want %d", len(learned), o.Config.MaxFields)
 	}
 }
 

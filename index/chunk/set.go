@@ -232,20 +232,21 @@ func (s *Set) SetConfig(config schema.Config) {
 	s.opt.Config, s.mapping = config, mapping
 }
 
-// Learned lists the fields that chunks made by mapping learned. Where they differ the newest knows best.
+// maxListed bounds what Learned returns, give or take one chunk: a topic that uses ids as keys has others in each.
+const maxListed = 2000
+
+// Learned lists the fields that the newest chunks learned and mapping could, sorted by path.
 func (s *Set) Learned(mapping *schema.Mapping) (learned []schema.Field) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	known := map[string]bool{}
-	for i := len(s.row) - 1; i >= 0; i-- {
-		c := s.row[i]
-		if len(c.state.Learned) == 0 || c.mapping.String() != mapping.String() {
-			continue
-		}
-		for _, f := range c.state.Learned {
-			if !known[f.Path] {
-				known[f.Path] = true
-				learned = append(learned, f)
+	for i := len(s.row) - 1; i >= 0 && len(learned) < maxListed; i-- {
+		for c := s.row[i]; c != nil; c = c.old {
+			switch {
+			case len(c.state.Learned) == 0:
+			case c.mapping.String() == mapping.String():
+				learned = schema.Union(learned, c.state.Learned)
+			case mapping.Dynamic():
+				learned = schema.Union(learned, schema.Uncertain(c.state.Learned))
 			}
 		}
 	}

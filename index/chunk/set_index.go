@@ -5,9 +5,6 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/blevesearch/bleve/v2/document"
-	index "github.com/blevesearch/bleve_index_api"
-
 	"github.com/chronik-stream/chronik/index/schema"
 	"github.com/chronik-stream/chronik/internal/budget"
 )
@@ -99,9 +96,7 @@ func (c *chunk) index(ctx context.Context, b Batch) (Indexed, error) {
 	if next != b.From || b.To > end {
 		return Indexed{}, fmt.Errorf("%w: [%d, %d) for [%d, %d)", ErrNotNext, b.From, b.To, next, end)
 	}
-	if err := c.makeBuilder(h); err != nil {
-		return Indexed{}, err
-	}
+	c.makeBuilder()
 	var done Indexed
 	for first := true; first || len(b.Records) > 0; first = false {
 		if b, err = c.commit(ctx, h, b, &done); err != nil {
@@ -126,9 +121,9 @@ func (c *chunk) commit(ctx context.Context, h *handle, b Batch, done *Indexed) (
 	st := c.state.clone()
 	s.mu.Unlock()
 	defer b.Memory.Rewind(b.Memory.Used())
-	var piece Indexed
-	batch, before := index.NewBatch(), st.InputBytes
-	n, err := c.fill(batch, &b, &st, &piece)
+	var part Indexed
+	before := st.InputBytes
+	batch, n, err := c.fill(&b, &st, &part)
 	if err != nil {
 		return b, err
 	}
@@ -136,91 +131,32 @@ func (c *chunk) commit(ctx context.Context, h *handle, b Batch, done *Indexed) (
 	if rest.Records = b.Records[n:]; len(rest.Records) > 0 {
 		b.To, rest.From = rest.Records[0].Offset, rest.Records[0].Offset
 	}
-	st.Docs += int64(piece.Docs)
+	st.Docs += int64(part.Docs)
 	st.advance(&b)
-	if learned := c.builder.Learned(); len(learned) != len(st.Learned) {
-		st.Learned = learned
-	}
+	st.Learned = c.builder.Learned()
 	if err := c.apply(ctx, h, batch, st, c.careful); err != nil {
 		return b, err
 	}
 	c.careful = false
 	skipped := 0
-	for i, n := range piece.Skipped {
+	for i, n := range part.Skipped {
 		done.Skipped[i] += n
 		skipped += n
 	}
-	done.Docs += piece.Docs
-	done.Poisoned += piece.Poisoned
-	done.TooLarge += piece.TooLarge
+	done.Docs += part.Docs
+	done.Poisoned += part.Poisoned
+	done.TooLarge += part.TooLarge
 	retained := c.builder.Retained()
 	s.count(func(total *Stats) {
 		c.retained = retained
 		total.Batches++
-		total.Indexed += int64(piece.Docs)
-		total.Poisoned += int64(piece.Poisoned)
+		total.Indexed += int64(part.Docs)
+		total.Poisoned += int64(part.Poisoned)
 		total.Skipped += int64(skipped)
 		total.InputBytes += st.InputBytes - before
 		total.BatchTime += s.opt.Now().Sub(began)
 	})
 	return rest, nil
-}
-
-// fill puts the documents of one piece into batch, and returns how many records that took: at least one, if b has any.
-// A record that does not fit into memory starts the next piece, where it has all of it.
-func (c *chunk) fill(batch *index.Batch, b *Batch, st *state, done *Indexed) (n int, err error) {
-	maxInput, maxMemory := st.InputBytes+pieceBytes, b.Memory.Used()+min(pieceMemory, b.Memory.Most()/2)
-	for ; n < min(len(b.Records), pieceRecords) && st.InputBytes < maxInput && b.Memory.Used() < maxMemory; n++ {
-		r, used := &b.Records[n], b.Memory.Used()
-		switch err := c.add(batch, r, b.Memory, st, done); {
-		case err == nil:
-			st.InputBytes += size(r)
-		case done.Docs > 0:
-			return n, nil
-		case budget.IsPermanent(err):
-			b.Memory.Rewind(used)
-			st.Omitted = st.Omitted.Cover(Range{r.Offset, r.Offset + 1})
-			done.TooLarge++
-		default:
-			return n, err
-		}
-	}
-	return n, nil
-}
-
-// add puts the document of r into batch, or returns the error of memory. It is analysed here, not by Bleve's worker,
-// where a panic over one record would take the process with it, at every start; here it takes the record. So its terms
-// are known before the batch is committed, too.
-func (c *chunk) add(batch *index.Batch, r *schema.Record, memory *budget.Meter, st *state, done *Indexed) error {
-	var doc *document.Document
-	var skipped schema.Skipped
-	err := guarded(func() (err error) {
-		if doc, skipped, err = c.builder.BuildWithin(r, memory); err == nil {
-			doc.VisitFields(func(f index.Field) { f.Analyze() })
-		}
-		return err
-	})
-	if memory.Err() != nil {
-		return memory.Err()
-	}
-	if err != nil {
-		c.set.opt.Logger.Error("record left out of the index", "dir", c.set.opt.Dir, "offset", r.Offset, "err", err)
-		c.builder = c.mapping.With(c.builder.Learned()).NewBuilder() // the old one stopped midway
-		st.Omitted = st.Omitted.Cover(Range{r.Offset, r.Offset + 1})
-		done.Poisoned++
-		return nil
-	}
-	batch.Update(doc)
-	st.addTimestamp(r.Timestamp)
-	if st.Fields == nil {
-		st.Fields = map[string]schema.FieldCount{}
-	}
-	schema.Count(doc, st.Fields)
-	done.Docs++
-	for i, n := range skipped {
-		done.Skipped[i] += n
-	}
-	return nil
 }
 
 func size(r *schema.Record) int64 {

@@ -26,6 +26,7 @@ type Info struct {
 	// Min is above Max if there is none. Untimed says that one or more have none.
 	MinTimestamp, MaxTimestamp int64
 	Untimed                    bool
+	EventTimes                 schema.TimeSpan // the same of @timestamp; mostly unknown in a chunk of an earlier release
 
 	Fields  map[string]schema.FieldCount // of all documents that ever were here; not to be changed
 	Mapping *schema.Mapping              // what its documents look like, with learned fields
@@ -107,10 +108,13 @@ func (p *Part) describe(st state, end int64, sealed bool) {
 		Checkpoint: st.Checkpoint,
 		Docs:       st.Docs, InputBytes: st.InputBytes,
 		MinTimestamp: st.MinTimestamp, MaxTimestamp: st.MaxTimestamp, Untimed: st.Untimed,
-		Fields: st.Fields, Mapping: c.mapping,
+		EventTimes: st.EventTimes, Fields: st.Fields, Mapping: c.mapping,
 	}
 	if len(st.Learned) > 0 {
 		p.Mapping = c.mapping.With(st.Learned)
+	}
+	if f, ok := p.Mapping.EventTimeStandIn(st.Fields); ok && f.Kind == schema.Timestamp {
+		p.EventTimes = schema.TimeSpan{Known: true, Min: st.MinTimestamp, Max: st.MaxTimestamp}
 	}
 }
 

@@ -49,7 +49,7 @@ func (r *run) collector(p *aggPlan) (collector, error) {
 	case dsl.MetricAgg:
 		return &figureCollector{values, p.field, a.Op == dsl.ValueCount}, nil
 	case dsl.CardinalityAgg:
-		return &sketchCollector{values, p.field, r.limits.Memory}, nil
+		return &sketchCollector{fieldValues: values, field: p.field, memory: r.limits.Memory}, nil
 	case dsl.PercentilesAgg:
 		return &digestCollector{values, p.field, r.limits.Memory}, nil
 	}
@@ -69,7 +69,7 @@ func (r *run) collector(p *aggPlan) (collector, error) {
 func (r *run) bucketKeys(p *aggPlan, values fieldValues) (keyer, error) {
 	switch a := p.agg.(type) {
 	case dsl.TermsAgg:
-		return termKeys{values, byte(p.field.Kind)}, nil
+		return termKeys{values, p.field}, nil
 	case dsl.HistogramAgg:
 		return numberKeys{values, p.field, histogramKeys(a)}, nil
 	case dsl.DateHistogramAgg:
@@ -148,6 +148,7 @@ type sketchCollector struct {
 	fieldValues
 	field  schema.Field
 	memory *budget.Meter
+	key    []byte
 }
 
 func (c *sketchCollector) collect(doc uint64, s *state) error {
@@ -157,7 +158,8 @@ func (c *sketchCollector) collect(doc uint64, s *state) error {
 	}
 	hashes := len(s.sketch.hashes)
 	for _, term := range terms {
-		s.sketch.add(hashOf(byte(c.field.Kind), term))
+		c.key = c.field.AppendTyped(c.key[:0], term)
+		s.sketch.add(hashOf(c.key[0], c.key[1:]))
 	}
 	if len(s.sketch.hashes) == hashes && s.counted > 0 {
 		return nil
@@ -214,12 +216,12 @@ func (l *keyList) fits() bool {
 	return true
 }
 
-func (l *keyList) add(kind byte, term []byte) {
+func (l *keyList) add(f schema.Field, term []byte) {
 	if !l.fits() {
 		return
 	}
 	start := len(l.buf)
-	l.buf = append(append(l.buf, kind), term...)
+	l.buf = f.AppendTyped(l.buf, term)
 	l.keys = append(l.keys, l.buf[start:])
 }
 
@@ -301,13 +303,13 @@ func (c *bucketCollector) find(s *state, key []byte) error {
 
 type termKeys struct {
 	fieldValues
-	kind byte
+	field schema.Field
 }
 
 func (k termKeys) keys(doc uint64, to *keyList) error {
 	terms, err := k.terms(doc)
 	for _, term := range terms {
-		to.add(k.kind, term)
+		to.add(k.field, term)
 	}
 	return err
 }
@@ -338,6 +340,10 @@ func wholeOf(kind schema.Kind, term []byte, v float64) int64 {
 	case schema.Timestamp:
 		whole, _ := schema.ParseTimestamp(term)
 		return whole
+	case schema.Dynamic:
+		if whole, ok := schema.WholeOf(term); ok {
+			return whole
+		}
 	}
 	return int64(v)
 }

@@ -11,9 +11,10 @@ import (
 type aggPlan struct {
 	agg     dsl.Agg
 	field   schema.Field
-	known   bool   // the mapping has the field
-	missing []byte // the term of records without it; nil: they have no value
-	filters []node // of filter and filters
+	known   bool        // records can have the field
+	shown   schema.Kind // of its values, as far as that is known; else 0
+	missing []byte      // the term of records without it; nil: they have no value
+	filters []node      // of filter and filters
 	subs    []aggPlan
 }
 
@@ -94,7 +95,9 @@ func numberKind(k schema.Kind) bool {
 
 // aggField finds the field of an aggregation. One that the topic does not have has no values.
 func (c *compiler) aggField(p *aggPlan, name, path string, missing dsl.Value, takes func(schema.Kind) bool) error {
-	p.field, p.known = c.mapping.Field(path)
+	if p.field, p.known = c.mapping.Field(path); p.known && p.field.Kind == schema.Dynamic {
+		return c.dynamicAggField(p, name, missing, takes)
+	}
 	if p.known && c.part && !(takes(p.field.Kind) && p.field.DocValues()) {
 		p.known = false
 	}
@@ -109,6 +112,9 @@ func (c *compiler) aggField(p *aggPlan, name, path string, missing dsl.Value, ta
 	case !takes(p.field.Kind):
 		return refusef(dsl.IllegalArgument, "field [%s] of kind [%s] is not supported for aggregation [%s] of type [%s]", path, p.field.Kind, name, p.agg.Type())
 	}
+	if p.known {
+		p.shown = p.field.Kind
+	}
 	if missing.Kind == dsl.None {
 		return nil
 	}
@@ -117,6 +123,31 @@ func (c *compiler) aggField(p *aggPlan, name, path string, missing dsl.Value, ta
 		return refusef(dsl.IllegalArgument, "[missing] of aggregation [%s]: [%s] is no value of field [%s]", name, missing.Text, path)
 	}
 	p.missing = []byte(term)
+	return nil
+}
+
+// dynamicAggField is aggField for a Dynamic field. The aggregation uses the values that it can, and is rejected only if
+// it can use none of those that are known.
+func (c *compiler) dynamicAggField(p *aggPlan, name string, missing dsl.Value, takes func(schema.Kind) bool) error {
+	summary, learned := c.mapping.mapping.Summary(p.field)
+	if learned {
+		p.shown = summary.Kind
+	}
+	if learned && !summary.Mixed && !c.part && !takes(summary.Kind) && !(summary.Kind == schema.Double && takes(schema.Long)) {
+		return refusef(dsl.IllegalArgument, "field [%s] of kind [%s] is not supported for aggregation [%s] of type [%s]",
+			p.field.Path, summary.Kind, name, p.agg.Type())
+	}
+	if missing.Kind == dsl.None {
+		return nil
+	}
+	p.missing = dynamicTerm(p.field, missing)
+	_, isNumber := p.field.Number(p.missing)
+	if !isNumber && !takes(schema.Keyword) {
+		return refusef(dsl.IllegalArgument, "[missing] of aggregation [%s]: [%s] is no value of field [%s]", name, missing.Text, p.field.Path)
+	}
+	if term, ok := schema.ScalarTerm(missing.Text); ok && learned && summary.Kind != schema.Keyword {
+		p.missing = []byte(term) // Grafana quotes every value
+	}
 	return nil
 }
 

@@ -89,9 +89,7 @@ func shownKinds(plans []aggPlan) []shown {
 	kinds := make([]shown, len(plans))
 	for i := range plans {
 		kinds[i].inside = shownKinds(plans[i].subs)
-		if plans[i].known {
-			kinds[i].kind = plans[i].field.Kind
-		}
+		kinds[i].kind = plans[i].shown
 	}
 	return kinds
 }

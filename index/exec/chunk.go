@@ -21,6 +21,8 @@ type Info struct {
 	// or more have none.
 	MinTimestamp, MaxTimestamp int64
 	Untimed                    bool
+
+	EventTimes schema.TimeSpan // the same of @timestamp
 }
 
 // Chunk is a chunk that is open. All of it belongs to the same moment of the index.
@@ -31,6 +33,9 @@ type Chunk struct {
 	Learned []schema.Field               // fields that the topic's mapping does not name (schema.Builder.Learned)
 
 	Earlier bool // schema.Mapping.Earlier
+
+	// Mapping made its documents, and has Learned. If it is nil, the mapping of the plan did.
+	Mapping *schema.Mapping
 
 	Memory  *budget.Meter    // counts what a run allocates, its result included; nil is no limit
 	Numbers *inverted.Budget // has room for numbers of the chunk
@@ -49,16 +54,33 @@ const (
 	noneOfThem
 )
 
-// times says how many records have a timestamp in i.
-func (c *Info) times(i schema.Interval) share {
-	if c.MinTimestamp > c.MaxTimestamp {
-		return noneOfThem
+// span returns the times that the records have in f. ok is false unless f is one of the two whose span a chunk knows.
+func (c *Info) span(f schema.Field) (first, last int64, ok bool) {
+	if f.IsEventTime() {
+		return c.EventTimes.Min, c.EventTimes.Max, c.EventTimes.Known
 	}
-	first, last := schema.TimestampTerm(c.MinTimestamp), schema.TimestampTerm(c.MaxTimestamp)
+	return c.MinTimestamp, c.MaxTimestamp, f.Kind == schema.Timestamp
+}
+
+// timeTerm returns the term of a time in f, a Date or a Timestamp.
+func timeTerm(f schema.Field, ms int64) []byte {
+	if f.Kind == schema.Timestamp {
+		return []byte(schema.TimestampTerm(ms))
+	}
+	return []byte(schema.DateTerm(ms))
+}
+
+// times says how many records match n, as far as their span tells.
+func (c *Info) times(n rangeNode) share {
+	earliest, latest, ok := c.span(n.field)
+	if !ok {
+		return someOfThem
+	}
+	first, last, i := timeTerm(n.field, earliest), timeTerm(n.field, latest), n.interval
 	switch {
-	case last < i.Lo || i.End != "" && first >= i.End:
+	case earliest > latest || string(last) < i.Lo || i.End != "" && string(first) >= i.End:
 		return noneOfThem
-	case !c.Untimed && i.Contains([]byte(first)) && i.Contains([]byte(last)):
+	case !c.Untimed && i.Contains(first) && i.Contains(last):
 		return allOfThem
 	}
 	return someOfThem

@@ -25,15 +25,41 @@ type column struct {
 	values  [][]byte // each once
 	visit   index.DocValueVisitor
 	own     func(doc uint64) (term string, err error) // of what the index does not hold; nil: it does
-	record  *decider                                  // has the values where the index does not (schema.LongValue); nil: it always does
+	record  *decider                                  // has the values where the index does not; nil: it always does
 	asked   bool                                      // values are those of the record, equal ones as often as they are there
+
+	// If the chunk does not index the field, the documents that can have it. Documents must then be read in order.
+	unindexed cursor
 }
 
-// column is that of f.
+// column is that of f. It reads the records where the index lacks values.
 func (o *opener) column(f schema.Field) (*column, error) {
-	if c := o.columns[f.Path]; c != nil {
+	if c := o.columns[f]; c != nil {
 		return c, nil
 	}
+	c, err := o.indexColumn(f)
+	if err != nil {
+		return nil, err
+	}
+	unindexed, indexed, err := o.unindexed(f)
+	if err != nil {
+		return nil, err
+	}
+	if !indexed {
+		c.unindexed = unindexed
+	}
+	if (f.Short() || !indexed) && o.chunk.Record != nil {
+		c.record = o.newDecider(existsNode{[]schema.Field{f}})
+	}
+	if o.columns == nil {
+		o.columns = map[schema.Field]*column{}
+	}
+	o.columns[f] = c
+	return c, nil
+}
+
+// indexColumn returns a new column with what the index has of f.
+func (o *opener) indexColumn(f schema.Field) (*column, error) {
 	c := &column{field: f, memory: o.limits.Memory, buf: make([]byte, 0, 64)} // never nil: an empty value is one
 	var err error
 	if _, own := ownFields[f.Path]; own {
@@ -42,25 +68,18 @@ func (o *opener) column(f schema.Field) (*column, error) {
 			return ownTerm(f.Path, o.place(offset)), err
 		}
 	} else if o.direct != nil {
-		c.direct = o.direct.Column(f.Path)
+		c.direct = o.direct.Column(f.IndexName())
 	} else {
-		c.reader, err = o.chunk.Reader.DocValueReader([]string{f.Path})
+		c.reader, err = o.chunk.Reader.DocValueReader([]string{f.IndexName()})
 	}
 	if err != nil {
 		return nil, err
-	}
-	if f.Short() && o.chunk.Record != nil {
-		c.record = o.newDecider(existsNode{[]schema.Field{f}})
 	}
 	c.visit = func(_ string, term []byte) {
 		start := len(c.buf)
 		c.buf = append(c.buf, term...)
 		c.values = append(c.values, c.buf[start:len(c.buf):len(c.buf)])
 	}
-	if o.columns == nil {
-		o.columns = map[string]*column{}
-	}
-	o.columns[f.Path] = c
 	return c, nil
 }
 
@@ -79,6 +98,12 @@ func (c *column) terms(doc uint64) ([][]byte, error) {
 		return c.values, err
 	}
 	c.asked = false
+	if c.unindexed != nil {
+		if at, err := c.unindexed.seek(doc); err != nil || at != doc || c.record == nil {
+			return nil, err
+		}
+		return c.ask(doc)
+	}
 	var err error
 	if c.direct != nil {
 		c.values, err = c.direct.Terms(doc)
@@ -88,13 +113,11 @@ func (c *column) terms(doc uint64) ([][]byte, error) {
 	} else {
 		err = c.reader.VisitDocValues(index.NewIndexInternalID(c.id[:], doc), c.visit)
 	}
-	if err != nil || c.record == nil || !slices.ContainsFunc(c.values, isLong) {
+	if err != nil || c.record == nil || !slices.ContainsFunc(c.values, c.field.InRecord) {
 		return c.values, err
 	}
 	return c.ask(doc)
 }
-
-func isLong(term []byte) bool { return string(term) == schema.LongValue }
 
 // ask takes the values from the record of a document.
 func (c *column) ask(doc uint64) ([][]byte, error) {
@@ -106,12 +129,19 @@ func (c *column) ask(doc uint64) ([][]byte, error) {
 	for _, v := range c.record.record.of(c.field) {
 		c.visit("", []byte(v.term))
 	}
+	if len(c.values) > 1 { // as in the index, only numbers, dates and booleans count more than once
+		slices.SortFunc(c.values, bytes.Compare)
+		c.values = slices.CompactFunc(c.values, func(a, b []byte) bool {
+			_, isNumber := c.field.Number(a)
+			return !isNumber && bytes.Equal(a, b)
+		})
+	}
 	return c.values, nil
 }
 
 // numbers are the values of f as whole numbers, for who is about to read those of so many documents. It is nil where column has to do.
 func (o *opener) numbers(f schema.Field, reads uint64) (*inverted.Numbers, error) {
-	if _, own := ownFields[f.Path]; own || o.direct == nil {
+	if _, own := ownFields[f.Path]; own || o.direct == nil || o.made.Coverage(f) != schema.Indexed {
 		return nil, nil
 	}
 	var parse inverted.Parse
@@ -121,16 +151,25 @@ func (o *opener) numbers(f schema.Field, reads uint64) (*inverted.Numbers, error
 	case schema.Timestamp:
 		parse = schema.TimestampOf
 	default:
-		return nil, nil
+		if !f.Words() {
+			return nil, nil
+		}
 	}
-	if known := o.numeric[f.Path]; known != nil {
+	name := f.IndexName()
+	if known := o.numeric[name]; known != nil {
 		return known, nil
 	}
 	bytes := 8 * int64(o.docs) // the cache may drop them while this search still has them
 	if err := o.limits.Memory.Add(bytes); err != nil {
 		return nil, err
 	}
-	numbers, err := o.chunk.Numbers.Numbers(o.direct, f.Path, reads, parse)
+	var numbers *inverted.Numbers
+	var err error
+	if parse != nil {
+		numbers, err = o.chunk.Numbers.Numbers(o.direct, name, reads, parse)
+	} else {
+		numbers, err = o.chunk.Numbers.NumbersOfTerms(o.direct, name, reads, schema.WholeOf)
+	}
 	if numbers == nil {
 		o.limits.Memory.Sub(bytes)
 		return nil, err
@@ -138,25 +177,6 @@ func (o *opener) numbers(f schema.Field, reads uint64) (*inverted.Numbers, error
 	if o.numeric == nil {
 		o.numeric = map[string]*inverted.Numbers{}
 	}
-	o.numeric[f.Path] = numbers
+	o.numeric[name] = numbers
 	return numbers, nil
-}
-
-// least and greatest are the ends of values in the order of terms, nil if there are none.
-func least(values [][]byte) (found []byte) {
-	for _, v := range values {
-		if found == nil || bytes.Compare(v, found) < 0 {
-			found = v
-		}
-	}
-	return found
-}
-
-func greatest(values [][]byte) (found []byte) {
-	for _, v := range values {
-		if found == nil || bytes.Compare(v, found) > 0 {
-			found = v
-		}
-	}
-	return found
 }

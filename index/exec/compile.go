@@ -179,27 +179,34 @@ func (c *compiler) exists(q dsl.Exists) node {
 	if _, own := ownFields[q.Field]; own {
 		return allNode{}
 	}
-	var n existsNode
-	if f, ok := c.mapping.Field(q.Field); ok {
-		n.fields = append(n.fields, f)
-	}
-	for _, path := range c.mapping.Expand(q.Field + ".*") {
-		if f, ok := c.mapping.Field(path); ok {
-			n.fields = append(n.fields, f)
+	var nodes []node
+	var mapped existsNode
+	for _, path := range append(c.mapping.Below(q.Field), q.Field) {
+		switch f, ok := c.mapping.Field(path); {
+		case !ok:
+		case mayBeUnindexed(f):
+			nodes = append(nodes, fieldNode{f, existsNode{[]schema.Field{f}}})
+		default:
+			mapped.fields = append(mapped.fields, f)
 		}
 	}
-	if len(n.fields) == 0 {
-		return c.absent()
+	if len(mapped.fields) > 0 {
+		nodes = append(nodes, mapped)
 	}
-	return n
+	_, isLeaf := c.mapping.mapping.Field(q.Field)
+	if f, ok := c.mapping.mapping.Resolve(q.Field); ok && !isLeaf && f.Words() { // with leaves that were not learned
+		below := schema.Below(q.Field)
+		nodes = append(nodes, fieldNode{below, existsNode{[]schema.Field{below}}})
+	}
+	if len(nodes) < 2 {
+		return anyOf(nodes...)
+	}
+	return constantNode{anyOf(nodes...)}
 }
 
-// absent is the records with a field that the topic does not have.
-func (c *compiler) absent() node {
-	if c.mapping.mapping.Dynamic() {
-		return unheardNode{}
-	}
-	return noneNode{}
+// mayBeUnindexed reports whether a chunk of the topic's mapping may have values of f only in its records.
+func mayBeUnindexed(f schema.Field) bool {
+	return f.Kind == schema.Dynamic || f.IsEventTime() || f.IsHeader()
 }
 
 func (c *compiler) ids(q dsl.IDs) node {
@@ -220,22 +227,31 @@ func (c *compiler) leaf(q dsl.Leaf) (node, error) {
 	if slices.Contains(notSearched, path) {
 		return nil, refusef(dsl.IllegalArgument, "field [%s] cannot be searched by a query", path)
 	}
-	f, known := c.mapping.Field(path)
-	if !known {
-		return c.unknown(path, q)
+	f, ok := c.mapping.Field(path)
+	host, err := c.hostAndPort(path, q)
+	if !ok || err != nil {
+		return anyOf(host), err
 	}
 	n, err := c.on(f, q)
-	if _, own := ownFields[path]; own && err == nil {
+	_, own := ownFields[path]
+	switch {
+	case err != nil:
+		return nil, err
+	case own:
 		return c.own(f, n), nil
+	case f.Kind != schema.Dynamic && mayBeUnindexed(f):
+		return fieldNode{f, n}, nil
 	}
-	return n, err
+	return anyOf(n, host), nil
 }
 
-// unknown is a query on a field that the topic does not have. In a query string that may be the host of localhost:9092.
-func (c *compiler) unknown(path string, q dsl.Leaf) (node, error) {
+// hostAndPort is the other meaning of localhost:9092 in a query string, where no such field is known. Else it is nil.
+func (c *compiler) hostAndPort(path string, q dsl.Leaf) (node, error) {
+	_, own := ownFields[path]
+	_, known := c.mapping.mapping.Field(path)
 	words, is := q.(dsl.Match)
-	if !is || !words.LeftOut || strings.Trim(words.Text, "0123456789") != "" {
-		return c.absent(), nil
+	if own || known || !is || !words.LeftOut || strings.Trim(words.Text, "0123456789") != "" {
+		return nil, nil
 	}
 	words.Field, words.Text = dsl.AllFields, path+":"+words.Text
 	return c.node(dsl.ExpandFields(dsl.Lenient{Query: words}, c.mapping.Expand))
@@ -246,10 +262,8 @@ func (c *compiler) on(f schema.Field, q dsl.Query) (node, error) {
 	if err := c.limits.Memory.Add(leafBytes(f, q)); err != nil {
 		return nil, err
 	}
-	if f.Words() {
-		if n, about, err := c.onWords(f, q); about {
-			return n, err
-		}
+	if f.Kind == schema.Dynamic {
+		return c.dynamic(f, q)
 	}
 	switch q := q.(type) {
 	case dsl.Term:
@@ -290,9 +304,6 @@ func spelled(f schema.Field, p pattern, err error) (node, error) {
 	if err == nil && !hasSpelling(f) {
 		err = misfit(refusef(dsl.IllegalArgument, "field [%s] of kind [%s] has no text for a pattern to match", f.Path, f.Kind))
 	}
-	if err == nil && f.Short() {
-		return constantNode{disMaxNode{nodes: []node{patternNode{f, p}, longNode{field: f, pattern: p}}}}, nil
-	}
 	return patternNode{f, p}, err
 }
 
@@ -328,8 +339,6 @@ func (c *compiler) exact(f schema.Field, text string) (node, error) {
 	}
 	term, some, err := f.Term(text)
 	switch {
-	case err == nil && some && f.Short():
-		return c.withLong(f, text, term), nil
 	case err != nil:
 		return nil, misfit(err)
 	case !some:
@@ -344,7 +353,7 @@ func (c *compiler) date(f schema.Field, text string) (node, error) {
 	if err != nil {
 		return nil, misfit(err)
 	}
-	if low == high && f.Kind == schema.Date && !f.Short() {
+	if low == high && f.Kind == schema.Date {
 		return termNode{f, schema.DateTerm(low)}, nil
 	}
 	interval := f.DateRange(low, high)
@@ -356,7 +365,7 @@ func (c *compiler) date(f schema.Field, text string) (node, error) {
 
 func (c *compiler) terms(f schema.Field, q dsl.Terms) (node, error) {
 	any := anyTermNode{field: f}
-	var spans []node // what is no single term: networks, dates, long values
+	var spans []node // what is no single term: networks, dates
 	for _, v := range q.Values {
 		if err := c.limits.Memory.Add(textBytes(f, "", v.Text)); err != nil {
 			return nil, err
@@ -368,7 +377,7 @@ func (c *compiler) terms(f schema.Field, q dsl.Terms) (node, error) {
 		switch n := n.(type) {
 		case termNode:
 			any.terms = append(any.terms, n.term)
-		case rangeNode, constantNode:
+		case rangeNode:
 			spans = append(spans, n)
 		}
 	}
@@ -386,7 +395,7 @@ func (c *compiler) terms(f schema.Field, q dsl.Terms) (node, error) {
 func (c *compiler) rangeOf(f schema.Field, q dsl.Range) (node, error) {
 	var interval schema.Interval
 	if f.Kind == schema.Date || f.Kind == schema.Timestamp {
-		low, high, err := q.Dates(c.search.Now)
+		low, high, err := withISODates(q).Dates(c.search.Now)
 		if err != nil {
 			return nil, misfit(err)
 		}

@@ -124,7 +124,11 @@ func (c *compiler) beginning(f schema.Field, q dsl.Prefix) (node, error) {
 	case len(tokens) > 1:
 		return c.phrase(f, dsl.MatchPhrase{Field: q.Field, Text: q.Value}, true)
 	}
-	p, err := newPrefix(f.Fold(q.Value), q.CaseInsensitive)
+	start := 0 // /cart* is cart*
+	if len(tokens) == 1 {
+		start = tokens[0].Start
+	}
+	p, err := newPrefix(f.Fold(q.Value[start:]), q.CaseInsensitive)
 	return spelled(f, p, err)
 }
 

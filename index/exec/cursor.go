@@ -54,6 +54,19 @@ func (emptyCursor) seek(uint64) (uint64, error) { return end, nil }
 func (emptyCursor) score() float64              { return 0 }
 func (emptyCursor) cost() uint64                { return 0 }
 
+// isEmpty reports whether c is known to have no documents.
+func isEmpty(c cursor) bool {
+	switch c := c.(type) {
+	case emptyCursor:
+		return true
+	case *termCursor, *setCursor, *postingsCursor:
+		return c.cost() == 0
+	case scored:
+		return isEmpty(c.cursor)
+	}
+	return false
+}
+
 // place is where a cursor stands, once it has begun.
 type place struct {
 	doc   uint64
@@ -137,9 +150,34 @@ func newAllOf(scored, filters []cursor) cursor {
 	if len(scored) == 1 && len(filters) == 0 {
 		return scored[0]
 	}
-	c := &allOf{scored: scored, order: slices.Concat(scored, filters)}
+	c := &allOf{order: slices.Concat(scored, filters)}
+	var checks []func(doc uint64) (bool, error) // they may read records, so they come after all cursors agree
+	for i, inner := range c.order {
+		if isEmpty(inner) {
+			return emptyCursor{}
+		}
+		c.order[i], checks = withoutChecks(inner, checks)
+	}
+	c.scored = slices.Clone(c.order[:len(scored)])
 	slices.SortStableFunc(c.order, func(a, b cursor) int { return cmp.Compare(a.cost(), b.cost()) })
-	return c
+	var all cursor = c
+	for _, check := range checks {
+		all = newChecked(all, check)
+	}
+	return all
+}
+
+// withoutChecks returns c with all its candidates, and appends the checks that they still need. c has not begun.
+func withoutChecks(c cursor, checks []func(uint64) (bool, error)) (cursor, []func(uint64) (bool, error)) {
+	switch outer := c.(type) {
+	case *checked:
+		c, checks = withoutChecks(outer.cursor, checks)
+		return c, append(checks, outer.accept)
+	case scored:
+		outer.cursor, checks = withoutChecks(outer.cursor, checks)
+		return outer, checks
+	}
+	return c, checks
 }
 
 func (c *allOf) cost() uint64 { return c.order[0].cost() }
@@ -179,7 +217,7 @@ type someOf struct {
 }
 
 func newSomeOf(cursors []cursor, atLeast int) cursor {
-	switch {
+	switch cursors = slices.DeleteFunc(cursors, isEmpty); {
 	case len(cursors) < atLeast || len(cursors) == 0:
 		return emptyCursor{}
 	case len(cursors) == 1:
@@ -195,7 +233,7 @@ func newSomeOf(cursors []cursor, atLeast int) cursor {
 }
 
 func newBestOf(cursors []cursor, tie float64) cursor {
-	if len(cursors) < 2 {
+	if cursors = slices.DeleteFunc(cursors, isEmpty); len(cursors) < 2 {
 		return newSomeOf(cursors, 1)
 	}
 	return &someOf{cursors: cursors, docs: make([]uint64, len(cursors)), atLeast: 1, best: true, tie: tie}
@@ -301,6 +339,13 @@ type checked struct {
 	place
 	cursor
 	accept func(doc uint64) (bool, error)
+}
+
+func newChecked(c cursor, accept func(doc uint64) (bool, error)) cursor {
+	if isEmpty(c) {
+		return emptyCursor{}
+	}
+	return &checked{cursor: c, accept: accept}
 }
 
 func (c *checked) seek(target uint64) (uint64, error) {

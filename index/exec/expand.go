@@ -23,7 +23,7 @@ func (o *opener) anyTerm(field string, terms []string) (cursor, error) {
 		return o.term(termNode{schema.Field{Path: field}, terms[0]}, false)
 	}
 	if o.direct != nil {
-		return o.anyOf(field, terms)
+		return o.anyOf(field, terms, false)
 	}
 	var joined []index.TermFieldReader
 	var count uint64
@@ -112,26 +112,99 @@ func (o *opener) tooMany(err error, f schema.Field, what string) error {
 
 // matching are the terms of a pattern.
 func (o *opener) matching(f schema.Field, p pattern) ([]string, error) {
-	dict, err := p.candidates(o.chunk.Reader, f.Path)
+	dict, err := p.candidates(o.chunk.Reader, f.IndexName())
 	if err != nil {
 		return nil, err
 	}
-	if !p.anchored() && dict.Cardinality() >= o.limits.MaxDictionary {
+	if err := o.checkDictionary(f, p, uint64(dict.Cardinality())); err != nil {
 		dict.Close()
-		return nil, refusef(dsl.TooManyClauses, "a pattern on field [%s] without a fixed beginning would look at more than %d terms [search.max.leading.wildcard.terms]", f.Path, o.limits.MaxDictionary)
+		return nil, err
 	}
 	terms, err := o.expand(dict, func(term string) bool { return p.score(term) > 0 })
 	return terms, o.tooMany(err, f, "a pattern")
 }
 
-// pattern opens the documents with a term that matches; they score as the best one of theirs.
-func (o *opener) pattern(n patternNode, scores bool) (cursor, error) {
-	terms, err := o.matching(n.field, n.pattern)
+func (o *opener) checkDictionary(f schema.Field, p pattern, terms uint64) error {
+	if !p.anchored() && terms >= uint64(o.limits.MaxDictionary) {
+		return refusef(dsl.TooManyClauses, "a pattern on field [%s] without a fixed beginning would look at more than "+
+			"%d terms [search.max.leading.wildcard.terms]", f.Path, o.limits.MaxDictionary)
+	}
+	return nil
+}
+
+// anyMatching opens the documents with a term that matches, which score 1.
+func (o *opener) anyMatching(f schema.Field, p pattern) (cursor, error) {
+	if _, fuzzy := p.(fuzzyPattern); fuzzy || o.direct == nil {
+		terms, err := o.matching(f, p)
+		if err != nil {
+			return nil, err
+		}
+		return o.anyTerm(f.IndexName(), terms)
+	}
+	all, err := o.direct.Range(f.IndexName(), nil, nil)
+	if err == nil {
+		err = o.checkDictionary(f, p, all.Terms)
+	}
 	if err != nil {
 		return nil, err
 	}
-	if !scores {
-		return o.anyTerm(n.field.Path, terms)
+	accept := func(term []byte) bool { return p.score(string(term)) > 0 }
+	if _, is := p.(prefixPattern); is {
+		accept = nil
+	}
+	return o.termsIn(f, schema.Interval{Lo: p.start(), End: p.start() + "\xff"}, accept)
+}
+
+// termsIn opens the documents with a term in an interval that accept takes; nil takes all. They score 1.
+func (o *opener) termsIn(f schema.Field, i schema.Interval, accept func(term []byte) bool) (cursor, error) {
+	if o.direct == nil {
+		c, err := o.listedTerms(f, i, accept)
+		return c, o.tooMany(err, f, "a pattern")
+	}
+	if some, err := o.direct.Range(f.IndexName(), []byte(i.Lo), []byte(i.End)); err != nil || some.Terms == 0 {
+		return emptyCursor{}, err
+	}
+	c, err := o.newSet()
+	if err != nil {
+		return nil, err
+	}
+	seen := 0
+	c.count, err = o.direct.Mark(f.IndexName(), []byte(i.Lo), []byte(i.End), func(term []byte) (bool, error) {
+		if seen++; seen%checkEvery == 0 && o.ctx.Err() != nil {
+			return false, o.ctx.Err()
+		}
+		return accept == nil || accept(term), nil
+	}, c.marks)
+	return c, err
+}
+
+// listedTerms is termsIn for an index that only Bleve reads.
+func (o *opener) listedTerms(f schema.Field, i schema.Interval, accept func(term []byte) bool) (cursor, error) {
+	var last []byte
+	if i.End != "" {
+		last = []byte(i.End)
+	}
+	dict, err := o.chunk.Reader.FieldDictRange(f.IndexName(), []byte(i.Lo), last)
+	if err != nil {
+		return nil, err
+	}
+	terms, err := o.expand(dict, func(term string) bool {
+		return i.Contains([]byte(term)) && (accept == nil || accept([]byte(term)))
+	})
+	if err != nil {
+		return nil, err
+	}
+	return o.anyTerm(f.IndexName(), terms)
+}
+
+// pattern opens the documents with a term that matches; they score as the best one of theirs.
+func (o *opener) pattern(n patternNode, scores bool) (cursor, error) {
+	if _, fuzzy := n.pattern.(fuzzyPattern); !fuzzy || !scores {
+		return o.anyMatching(n.field, n.pattern)
+	}
+	terms, err := o.matching(n.field, n.pattern)
+	if err != nil {
+		return nil, err
 	}
 	byScore := map[float64][]string{}
 	for _, term := range terms {
@@ -140,7 +213,7 @@ func (o *opener) pattern(n patternNode, scores bool) (cursor, error) {
 	}
 	var cursors []cursor
 	for score, terms := range byScore {
-		alike, err := o.anyTerm(n.field.Path, terms)
+		alike, err := o.anyTerm(n.field.IndexName(), terms)
 		if err != nil {
 			return nil, err
 		}
@@ -153,13 +226,11 @@ func (o *opener) pattern(n patternNode, scores bool) (cursor, error) {
 // two ends, which are looked at. Where that would take too many terms every value is looked at.
 func (o *opener) rangeOf(n rangeNode) (cursor, error) {
 	f := n.field
-	if f.Kind == schema.Timestamp {
-		switch o.chunk.times(n.interval) {
-		case allOfThem:
-			return o.every()
-		case noneOfThem:
-			return emptyCursor{}, nil
-		}
+	switch some := o.chunk.times(n); {
+	case some == allOfThem:
+		return o.every()
+	case some == noneOfThem || n.interval.Empty():
+		return emptyCursor{}, nil
 	}
 	open := o.termRange
 	if f.Ranged() {
@@ -206,7 +277,7 @@ func (o *opener) cover(n rangeNode) (cursor, error) {
 
 // inside is the documents of c with a value in the interval of n.
 func (o *opener) inside(c cursor, n rangeNode) (cursor, error) {
-	values, err := o.column(n.field)
+	values, err := o.indexColumn(n.field)
 	if err != nil {
 		return nil, err
 	}
@@ -216,38 +287,27 @@ func (o *opener) inside(c cursor, n rangeNode) (cursor, error) {
 	}}, nil
 }
 
-// termRange opens n by the terms themselves.
+// manyRangeTerms is the number of terms above which reading the column is faster than reading their posting lists.
+const manyRangeTerms = 1024
+
+// termRange opens n by the terms themselves, or by their ordinals.
 func (o *opener) termRange(n rangeNode) (cursor, error) {
-	var last []byte
-	if n.interval.End != "" {
-		last = []byte(n.interval.End)
+	if o.direct == nil {
+		return o.listedTerms(n.field, n.interval, nil)
 	}
-	dict, err := o.chunk.Reader.FieldDictRange(n.field.Path, []byte(n.interval.Lo), last)
-	if err != nil {
-		return nil, err
+	if n.field.DocValues() {
+		docs, err := o.direct.Range(n.field.IndexName(), []byte(n.interval.Lo), []byte(n.interval.End))
+		if err != nil || docs.Terms > manyRangeTerms {
+			return &rangeCursor{docs: docs}, err
+		}
 	}
-	terms, err := o.expand(dict, func(term string) bool {
-		return n.interval.Contains([]byte(term)) && !(n.field.Short() && term == schema.LongValue)
-	})
-	if err != nil {
-		return nil, err
-	}
-	some, err := o.anyTerm(n.field.Path, terms)
-	if err != nil || !n.field.Short() {
-		return some, err
-	}
-	others, err := o.term(termNode{n.field, schema.LongValue}, false)
-	if err != nil {
-		return nil, err
-	}
-	inside, err := o.inside(others, n)
-	return scored{newSomeOf([]cursor{some, inside}, 1), 1}, err
+	return o.termsIn(n.field, n.interval, nil)
 }
 
 // scan opens n by looking at the values of all documents that have the field.
 func (o *opener) scan(n rangeNode) (cursor, error) {
 	every, err := o.every()
-	if err == nil && n.field.Kind != schema.Timestamp {
+	if err == nil && n.field.Kind != schema.Timestamp && !mayBeUnindexed(n.field) {
 		every, err = o.having(n.field.Path)
 	}
 	if err != nil {

@@ -17,6 +17,7 @@ const maxHighlighted = 1 << 20
 
 // marking is one field to highlight.
 type marking struct {
+	name  string
 	field schema.Field
 	ask   dsl.Highlight
 	query node
@@ -39,10 +40,10 @@ func (p *Plan) markings() ([]marking, error) {
 			}
 		}
 		for _, path := range p.highlighted(h.Field) {
-			f, known := p.mapping.Field(path)
-			if known && hasSpelling(f) && !seen[path] {
+			f, known := p.mapping.Resolve(path)
+			if known && (hasSpelling(f) || f.Kind == schema.Dynamic) && !seen[path] {
 				seen[path] = true
-				all = append(all, marking{field: f, ask: h, query: query})
+				all = append(all, marking{name: path, field: f, ask: h, query: query})
 			}
 		}
 	}
@@ -75,9 +76,9 @@ func (p *Plan) NewHighlighter() *Highlighter {
 	if len(p.marks) == 0 {
 		return nil
 	}
-	fields := map[string]schema.Field{}
+	fields := map[schema.Field]bool{}
 	for _, m := range p.marks {
-		fields[m.field.Path] = m.field
+		fields[m.field] = true
 	}
 	return &Highlighter{p.marks, newRecordReader(p.topic, p.mapping, fields, p.limits.Memory), p.limits.Memory}
 }
@@ -91,7 +92,7 @@ func (h *Highlighter) Highlight(r *schema.Record) map[string][]string {
 	for _, m := range h.markings {
 		m.memory = h.memory
 		if fragments := m.fragments(h.record.of(m.field)); len(fragments) > 0 {
-			all[m.field.Path] = fragments
+			all[m.name] = fragments
 		}
 	}
 	return all
@@ -113,7 +114,16 @@ type fragment struct {
 
 func (m *marking) fragments(values []recordValue) []string {
 	var found []fragment
+	if m.field.Kind == schema.Dynamic { // only strings have something to mark
+		values = slices.DeleteFunc(slices.Clone(values), func(v recordValue) bool {
+			_, isString := schema.StringOf([]byte(v.term))
+			return !isString
+		})
+	}
 	for _, v := range values {
+		if m.field.Words() {
+			v.tokens = m.field.WordField().AnalyzeValue([]byte(v.text))
+		}
 		matches := m.matches(v)
 		if len(matches) == 0 {
 			continue
@@ -175,7 +185,13 @@ func (m *marking) matches(v recordValue) []span {
 			return
 		}
 		wanted := wantedTerms(n)
-		if m.field.Kind != schema.Text && wanted(v.term) {
+		if m.field.Kind == schema.Dynamic && fields[0].Kind != schema.Text {
+			if text, is := n.(textNode); is && text.matches(v) && !text.noLong || wanted(v.term) {
+				add(0, len(v.text), v.text)
+			}
+			return
+		}
+		if m.field.Kind == schema.Keyword && wanted(v.term) {
 			add(0, len(v.text), v.text)
 		}
 		for _, t := range v.tokens {
@@ -202,8 +218,6 @@ func wantedTerms(n node) func(term string) bool {
 	case anyTermNode:
 		return func(term string) bool { _, found := slices.BinarySearch(n.terms, term); return found }
 	case patternNode:
-		return func(term string) bool { return n.pattern.score(term) > 0 }
-	case longNode:
 		return func(term string) bool { return n.pattern.score(term) > 0 }
 	}
 	return func(string) bool { return false }

@@ -62,7 +62,7 @@ func FuzzHighlight(f *testing.F) {
 			t.Fatal(err)
 		}
 		whole := strings.ToValidUTF8(text, "\uFFFD")
-		h := &Highlighter{plan.marks, newRecordReader("t", m, map[string]schema.Field{"msg": plan.marks[0].field}, nil), nil}
+		h := &Highlighter{plan.marks, newRecordReader("t", m, map[schema.Field]bool{plan.marks[0].field: true}, nil), nil}
 		values := []recordValue{{text: whole, tokens: schema.Analyze(schema.DefaultAnalyzer, []byte(whole))}}
 		for _, fragment := range h.markings[0].fragments(values) {
 			if plain := strings.NewReplacer("\x01", "", "\x02", "").Replace(fragment); !strings.ContainsAny(text, "\x01\x02") && !strings.Contains(whole, plain) {

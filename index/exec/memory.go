@@ -116,7 +116,7 @@ func leafBytes(f schema.Field, q dsl.Query) int64 {
 // textBytes returns what a text of a query costs on f. Where it is analyzed, each token may become a node.
 func textBytes(f schema.Field, analyzer, text string) int64 {
 	bytes := nodeCost + patternByteCost*int64(len(text))
-	if f.Kind == schema.Text || f.Short() {
+	if f.Kind == schema.Text || f.Kind == schema.Dynamic {
 		bytes += 2 * schema.TextCost(cmp.Or(analyzer, f.Analyzer), text)
 	}
 	return bytes

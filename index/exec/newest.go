@@ -70,20 +70,22 @@ func (r *run) extent() (first, last int64, ok bool) {
 	if r.size == 0 || len(r.program.aggs) > 0 || !r.plan.counted(0) {
 		return 0, 0, false
 	}
-	switch k := &r.program.sorts[0]; {
-	case k.offset:
+	k := &r.program.sorts[0]
+	if k.offset {
 		from, to := r.plan.visible(&r.chunk.Info)
 		return from, to - 1, from < to
-	case k.field.Kind == schema.Timestamp && k.missing == nil && !(k.missingFirst && r.chunk.Untimed):
-		return r.chunk.MinTimestamp, r.chunk.MaxTimestamp, r.chunk.MinTimestamp <= r.chunk.MaxTimestamp
 	}
-	return 0, 0, false
+	first, last, timed := r.chunk.span(k.field)
+	return first, last, timed && first <= last && k.missing == nil && !(k.missingFirst && r.chunk.Untimed)
 }
 
 // between opens the documents whose first sort key is from first to last, and perhaps some close to them. It is nil where that costs
 // more than to read the sort keys of all that match.
 func (r *run) between(first, last int64, matches uint64) (cursor, error) {
 	k := &r.program.sorts[0]
+	if k.field.IsEventTime() {
+		return r.onField(fieldNode{k.field, rangeNode{k.field, k.field.DateRange(first, last)}}, false, maybe)
+	}
 	if !k.offset {
 		const reads = 4 * maxStretchTerms // which take as long as to open the terms
 		_, all := r.program.query.(allNode)

@@ -2,6 +2,7 @@ package exec
 
 import (
 	"github.com/chronik-stream/chronik/index/schema"
+	"slices"
 )
 
 // node is a query whose fields and values are those of one topic. It is what cursors are opened from, what
@@ -14,9 +15,6 @@ type node interface {
 type (
 	allNode  struct{}
 	noneNode struct{}
-
-	// unheardNode is the records with a field that none is known to have. It is no reason to leave out a chunk, which may know more.
-	unheardNode struct{}
 
 	// droppedNode is a clause of which analysis leaves nothing. The clauses around it are as if it were not there.
 	droppedNode struct{}
@@ -48,21 +46,28 @@ type (
 
 	idsNode struct{ offsets map[int32][]int64 } // by partition
 
-	// phraseNode is terms at fixed distances in one value of field, which is a Text or has Words.
+	// phraseNode is terms at fixed distances in one value of field, which is a Text.
 	phraseNode struct {
 		field schema.Field
-		value schema.Field // of a field with Words: the one that has these among its own; its Path may be empty
 		terms []phraseTerm
 		last  pattern // of a term behind them; nil: there is none
 		at    int     // its place
 	}
 
-	// longNode is the documents with a value of field that matches, where the index does not have all values (schema.LongValue).
-	longNode struct {
+	// fieldNode is a query on one field that a chunk may not have indexed (schema.Coverage).
+	fieldNode struct {
+		field schema.Field
+		node  node
+	}
+
+	// textNode is the documents with a value of a Dynamic field whose whole text matches.
+	textNode struct {
 		field   schema.Field
 		pattern pattern
-		value   schema.Field // has words among its own
-		words   []string     // that the records have which match
+		equal   string // the one text that matches, if the pattern is for that alone
+
+		// Values that other nodes of the query cover.
+		noStrings, noLong, noNumbers bool
 	}
 
 	boolNode struct {
@@ -104,6 +109,8 @@ func children(n node, positive bool) []node {
 		return []node{n.node}
 	case boostNode:
 		return []node{n.node}
+	case fieldNode:
+		return []node{n.node}
 	}
 	return nil
 }
@@ -121,7 +128,26 @@ func unsure(n node) bool {
 	found := false
 	visit(n, false, func(n node) {
 		phrase, is := n.(phraseNode)
-		found = found || is && phrase.field.Kind == schema.Text && !phrase.field.Positions
+		_, hasValues := phrase.field.ValuesField() // which decide it
+		found = found || is && !hasValues && !phrase.field.Positions
 	})
 	return found
+}
+
+// takes reports whether a value matches, given its term and its text.
+func (n textNode) takes(term []byte, text string) bool {
+	_, isString := schema.StringOf(term)
+	return !(n.noStrings && isString) && !(n.noNumbers && schema.IsNumber(term)) && n.pattern.score(text) > 0
+}
+
+// anyTermOf is the documents with any of the terms.
+func anyTermOf(f schema.Field, terms []string) node {
+	slices.Sort(terms)
+	switch terms = slices.Compact(terms); len(terms) {
+	case 0:
+		return noneNode{}
+	case 1:
+		return termNode{f, terms[0]}
+	}
+	return anyTermNode{f, terms}
 }

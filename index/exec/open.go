@@ -23,12 +23,13 @@ type opener struct {
 	docs   uint64 // in the chunk
 	leaves int    // opened so far
 
-	sets    []string // the terms of FieldsField, once somebody has asked
-	columns map[string]*column
+	sets    []string // the terms of FieldsField, once they are needed
+	columns map[schema.Field]*column
 	numeric map[string]*inverted.Numbers
 	closers []func() error
-	mapping *schema.Mapping
-	decide  *decider // of every phrase that the index cannot decide; nil: see certainty
+	mapping *schema.Mapping // of the program
+	made    *schema.Mapping // of the chunk's documents
+	decide  *decider        // of every phrase that the index cannot decide; nil: see certainty
 
 	numbered bool
 	number   struct { // the offset read last
@@ -61,12 +62,15 @@ func (o *opener) open(n node, scores bool, how certainty) (cursor, error) {
 	switch n := n.(type) {
 	case allNode:
 		return o.every()
-	case noneNode, unheardNode:
+	case noneNode:
 		return emptyCursor{}, nil
 	case termNode:
 		return o.term(n, scores)
 	case anyTermNode:
-		return o.anyTerm(n.field.Path, n.terms)
+		if _, words := n.field.ValuesField(); o.direct != nil && (words || n.field.Kind == schema.Dynamic) {
+			return o.anyOf(n.field.IndexName(), n.terms, true) // each value of the query is there in several forms
+		}
+		return o.anyTerm(n.field.IndexName(), n.terms)
 	case patternNode:
 		return o.pattern(n, scores)
 	case rangeNode:
@@ -78,12 +82,11 @@ func (o *opener) open(n node, scores bool, how certainty) (cursor, error) {
 	case ownNode:
 		return o.own(n)
 	case phraseNode:
-		if n.field.Words() {
-			return o.words(n)
-		}
 		return o.phrase(n, scores, how)
-	case longNode:
-		return o.long(n)
+	case fieldNode:
+		return o.onField(n, scores, how)
+	case textNode:
+		return o.text(n)
 	case boolNode:
 		return o.boolean(n, scores, how)
 	case disMaxNode:
@@ -140,10 +143,10 @@ func (o *opener) term(n termNode, scores bool) (cursor, error) {
 		weigh = o.stats.weigh(n.field, n.term)
 	}
 	if o.direct != nil {
-		postings, err := o.direct.Postings(n.field.Path, []byte(n.term))
+		postings, err := o.direct.Postings(n.field.IndexName(), []byte(n.term))
 		return &termCursor{postings: postings, weigh: weigh}, err
 	}
-	return o.postings(n.field.Path, n.term, weigh, false)
+	return o.postings(n.field.IndexName(), n.term, weigh, false)
 }
 
 // postings opens one term. Its frequencies are read for a scorer that has a use for them.
@@ -164,15 +167,15 @@ func (o *opener) exists(n existsNode) (cursor, error) {
 	var cursors []cursor
 	var names []string
 	for _, f := range n.fields {
-		if f.Kind != schema.Timestamp {
+		if f.Kind != schema.Timestamp && f.Kind != schema.Dynamic && !f.IsEventTime() {
 			names = append(names, f.Path)
 			continue
 		}
-		timed, err := o.rangeOf(rangeNode{field: f})
+		some, err := o.rangeOf(rangeNode{field: f})
 		if err != nil {
 			return nil, err
 		}
-		cursors = append(cursors, timed)
+		cursors = append(cursors, some)
 	}
 	named, err := o.having(names...)
 	return scored{newSomeOf(append(cursors, named), 1), 1}, err
@@ -180,6 +183,9 @@ func (o *opener) exists(n existsNode) (cursor, error) {
 
 // having opens the documents that have one of the fields.
 func (o *opener) having(paths ...string) (cursor, error) {
+	if len(paths) == 0 {
+		return emptyCursor{}, nil
+	}
 	sets, err := o.fieldSets(paths...)
 	if err != nil {
 		return nil, err

@@ -8,6 +8,7 @@ import (
 	index "github.com/blevesearch/bleve_index_api"
 
 	"github.com/chronik-stream/chronik/index/dsl"
+	"github.com/chronik-stream/chronik/index/schema"
 )
 
 // pattern is the terms that have something in common.
@@ -20,11 +21,45 @@ type pattern interface {
 
 	// anchored says that terms that match have a fixed beginning, so that not all of a dictionary is looked at.
 	anchored() bool
+
+	// start returns that beginning.
+	start() string
+}
+
+// equalPattern is one term.
+type equalPattern string
+
+func (p equalPattern) score(term string) float64 { return oneIf(term == string(p)) }
+func (p equalPattern) anchored() bool            { return true }
+func (p equalPattern) start() string             { return string(p) }
+func (p equalPattern) candidates(r index.IndexReader, field string) (index.FieldDict, error) {
+	return r.FieldDictPrefix(field, []byte(p))
+}
+
+// intervalPattern is the terms of an interval.
+type intervalPattern schema.Interval
+
+func (p intervalPattern) score(term string) float64 {
+	return oneIf(schema.Interval(p).Contains([]byte(term)))
+}
+func (p intervalPattern) anchored() bool { return true }
+func (p intervalPattern) candidates(r index.IndexReader, field string) (index.FieldDict, error) {
+	return r.FieldDictPrefix(field, []byte(p.start()))
+}
+
+func (p intervalPattern) start() string {
+	n := 0
+	for n < min(len(p.Lo), len(p.End)) && p.Lo[n] == p.End[n] && p.Lo[n] < utf8.RuneSelf {
+		n++
+	}
+	return p.Lo[:n]
 }
 
 type prefixPattern string
 
 func (p prefixPattern) anchored() bool { return p != "" }
+
+func (p prefixPattern) start() string { return string(p) }
 
 func (p prefixPattern) score(term string) float64 { return oneIf(strings.HasPrefix(term, string(p))) }
 
@@ -77,6 +112,8 @@ func newExpression(text string) (pattern, error) {
 func (e expression) score(term string) float64 { return oneIf(e.re.MatchString(term)) }
 
 func (e expression) anchored() bool { return e.prefix != "" }
+
+func (e expression) start() string { return e.prefix }
 
 func (e expression) candidates(r index.IndexReader, field string) (index.FieldDict, error) {
 	return beginning(r, field, e.prefix)
@@ -152,6 +189,8 @@ func newFoldedTerm(text string) (pattern, error) {
 
 func (w wildcard) anchored() bool { return w.prefix != "" }
 
+func (w wildcard) start() string { return w.prefix }
+
 func (w wildcard) candidates(r index.IndexReader, field string) (index.FieldDict, error) {
 	return beginning(r, field, w.prefix)
 }
@@ -205,6 +244,8 @@ func newFuzzy(text string, edits, prefixLength int) (pattern, error) {
 }
 
 func (p fuzzyPattern) anchored() bool { return p.prefix != "" }
+
+func (p fuzzyPattern) start() string { return p.prefix }
 
 func (p fuzzyPattern) score(term string) float64 {
 	if !strings.HasPrefix(term, p.prefix) {

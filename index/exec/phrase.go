@@ -12,7 +12,8 @@ import (
 // its terms, for the records to decide.
 func (o *opener) phrase(n phraseNode, scores bool, how certainty) (cursor, error) {
 	positions := n.field.Positions
-	if !positions && how == surely && o.decide == nil {
+	values, hasValues := n.field.ValuesField()
+	if !positions && !hasValues && how == surely && o.decide == nil {
 		return emptyCursor{}, nil
 	}
 	p := &phraseCheck{phrase: n}
@@ -52,6 +53,9 @@ func (o *opener) phrase(n phraseNode, scores bool, how certainty) (cursor, error
 	switch {
 	case positions:
 		return &checked{cursor: all, accept: p.accept}, nil
+	case hasValues:
+		accept, err := o.phraseInValues(n, values)
+		return newChecked(all, accept), err
 	case o.decide != nil:
 		return &checked{cursor: all, accept: func(doc uint64) (bool, error) { return o.decide.holds(doc, n) }}, nil
 	}
@@ -60,12 +64,12 @@ func (o *opener) phrase(n phraseNode, scores bool, how certainty) (cursor, error
 
 // lastOf opens the terms that a phrase may end with.
 func (o *opener) lastOf(n phraseNode, p *phraseCheck) (cursor, error) {
+	if !n.field.Positions {
+		return o.anyMatching(n.field, n.last)
+	}
 	terms, err := o.matching(n.field, n.last)
 	if err != nil {
 		return nil, err
-	}
-	if !n.field.Positions {
-		return o.anyTerm(n.field.Path, terms)
 	}
 	var cursors []cursor
 	for _, term := range terms {

@@ -57,7 +57,7 @@ func newPlan(p *Plan) (*Plan, error) {
 }
 
 func (p *Plan) resolve() (err error) {
-	if p.program, err = p.compile(p.mapping, p.part, p.limits.Memory); err != nil {
+	if p.program, err = p.compile(p.newCompiler(p.mapping, p.part, p.limits.Memory)); err != nil {
 		return err
 	}
 	p.marks, err = p.markings()
@@ -65,9 +65,8 @@ func (p *Plan) resolve() (err error) {
 }
 
 // compile makes the program for the mapping of the topic, or of one chunk.
-func (p *Plan) compile(mapping *schema.Mapping, part bool, memory *budget.Meter) (*program, error) {
-	c := p.newCompiler(mapping, part, memory)
-	g := &program{mapping: mapping, asked: c.mapping}
+func (p *Plan) compile(c *compiler) (*program, error) {
+	g := &program{mapping: c.mapping.mapping, asked: c.mapping}
 	var err error
 	if g.query, err = c.query(p.search.Query); err != nil {
 		return nil, err
@@ -87,7 +86,7 @@ func (p *Plan) compile(mapping *schema.Mapping, part bool, memory *budget.Meter)
 	g.unsure = unsure(g.query) || g.post != nil && unsure(g.post) || unsureAggs(g.aggs)
 	s := p.search
 	g.all = g.unsure && (len(s.Aggs) > 0 || s.MinScore != nil || s.Size == 0 || !p.counted(0))
-	return g, cmp.Or(memory.Err(), err)
+	return g, cmp.Or(c.limits.Memory.Err(), err)
 }
 
 func (p *Plan) newCompiler(mapping *schema.Mapping, part bool, memory *budget.Meter) *compiler {
@@ -96,24 +95,44 @@ func (p *Plan) newCompiler(mapping *schema.Mapping, part bool, memory *budget.Me
 	return c
 }
 
-// programFor is the program for a chunk, which may have learned fields that the plan does not know, or not as it
-// does.
-func (p *Plan) programFor(c *Chunk) (*program, error) {
-	if slices.Equal(c.Learned, p.mapping.Learned()) && !c.Earlier {
+// programFor is the program for a chunk, which may have learned fields that the plan does not know yet, or be of an
+// earlier release. made is the mapping of its documents.
+func (p *Plan) programFor(c *Chunk, made *schema.Mapping) (*program, error) {
+	if made.Foreign() {
+		mapping := p.mapping
+		if c.Earlier {
+			mapping = mapping.AsEarlier()
+		}
+		compiler := p.newCompiler(mapping, true, c.Memory)
+		if f, ok := made.EventTimeStandIn(c.Fields); ok {
+			compiler.mapping.eventTime = &f
+		}
+		return p.compile(compiler)
+	}
+	learned := schema.Union(p.mapping.Learned(), c.Learned)
+	if slices.Equal(learned, p.mapping.Learned()) {
 		return p.program, nil
 	}
-	mapping := p.mapping.With(c.Learned)
-	if c.Earlier {
-		mapping = mapping.AsEarlier()
-	}
-	return p.compile(mapping, true, c.Memory)
+	return p.compile(p.newCompiler(p.mapping.With(learned), true, c.Memory))
 }
 
-// Unknown lists the fields that the search names and the topic does not have, sorted.
+// madeBy returns the mapping of the documents of a chunk.
+func (p *Plan) madeBy(c *Chunk) *schema.Mapping {
+	switch {
+	case c.Mapping != nil:
+		return c.Mapping
+	case c.Earlier:
+		return schema.EarlierMapping(p.mapping.Config()).With(c.Learned)
+	}
+	return p.mapping.With(c.Learned)
+}
+
+// Unknown lists the fields that the search names and the topic's index does not have, sorted.
 func (p *Plan) Unknown() []string {
 	var names []string
 	for _, name := range p.program.asked.names {
-		if _, known := p.mapping.Field(name); !known && name != "" {
+		_, known := p.mapping.Field(name)
+		if !known && name != "" && !(slices.Contains(p.program.asked.objects, name) && len(p.mapping.Expand(name+".*")) > 0) {
 			names = append(names, name)
 		}
 	}
@@ -177,7 +196,9 @@ func excludes(n node, c *Info) bool {
 	case noneNode:
 		return true
 	case rangeNode:
-		return n.field.Kind == schema.Timestamp && c.times(n.interval) == noneOfThem
+		return c.times(n) == noneOfThem
+	case fieldNode:
+		return n.field.IsEventTime() && excluded(n.node)
 	case ownNode:
 		return n.field.Path == partitionField && !n.matches(dsl.Place{ID: dsl.ID{Partition: c.Partition}})
 	case idsNode:
@@ -242,6 +263,7 @@ func (p *Plan) bestKey(c Info) (key []byte, ok bool) {
 		return nil, false
 	}
 	s := p.program.sorts[0]
+	first, last, timed := c.span(s.field)
 	switch {
 	case s.offset:
 		from, to := p.visible(&c)
@@ -250,12 +272,12 @@ func (p *Plan) bestKey(c Info) (key []byte, ok bool) {
 			at = to - 1
 		}
 		return s.appendOffset(nil, at), true
-	case s.field.Kind != schema.Timestamp || s.missing != nil || s.missingFirst && c.Untimed:
+	case !timed || s.missing != nil || s.missingFirst && c.Untimed:
 		return nil, false
-	case c.MinTimestamp > c.MaxTimestamp:
+	case first > last:
 		return s.appendMissing(nil), true
 	case s.desc:
-		return s.appendTerm(nil, []byte(schema.TimestampTerm(c.MaxTimestamp))), true
+		return s.appendTerm(nil, timeTerm(s.field, last)), true
 	}
-	return s.appendTerm(nil, []byte(schema.TimestampTerm(c.MinTimestamp))), true
+	return s.appendTerm(nil, timeTerm(s.field, first)), true
 }

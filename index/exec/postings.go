@@ -120,17 +120,25 @@ type setCursor struct {
 	count uint64
 }
 
-// anyOf opens the documents that have any of the terms.
-func (o *opener) anyOf(field string, terms []string) (cursor, error) {
+// newSet returns a setCursor without documents.
+func (o *opener) newSet() (*setCursor, error) {
 	if err := o.limits.Memory.Add(int64(o.direct.Docs() / 8)); err != nil {
 		return nil, err
 	}
-	c := &setCursor{marks: make([]uint64, o.direct.Docs()/64+1)}
+	return &setCursor{marks: make([]uint64, o.direct.Docs()/64+1)}, nil
+}
+
+// anyOf opens the documents that have any of the terms. If sparse is true, only the terms that exist count as read.
+func (o *opener) anyOf(field string, terms []string, sparse bool) (cursor, error) {
+	c, err := o.newSet()
+	if err != nil {
+		return nil, err
+	}
 	for _, term := range terms {
-		if err := o.leaf(); err != nil {
-			return nil, err
-		}
 		postings, err := o.direct.Postings(field, []byte(term))
+		if err == nil && (!sparse || postings.Count > 0) {
+			err = o.leaf()
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -166,4 +174,24 @@ func (c *setCursor) seek(target uint64) (uint64, error) {
 			return c.stand(end), nil
 		}
 	}
+}
+
+// rangeCursor walks the documents of a range of ordinals, which score 1.
+type rangeCursor struct {
+	place
+	docs *inverted.Range
+}
+
+func (c *rangeCursor) cost() uint64   { return c.docs.Docs }
+func (c *rangeCursor) score() float64 { return 1 }
+
+func (c *rangeCursor) seek(target uint64) (uint64, error) {
+	if c.reached(target) {
+		return c.doc, nil
+	}
+	doc, ok := c.docs.Next(target)
+	if !ok {
+		doc = end
+	}
+	return c.stand(doc), nil
 }

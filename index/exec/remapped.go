@@ -15,18 +15,35 @@ type lookup struct {
 	mapping         *schema.Mapping
 	memory          *budget.Meter
 	names, patterns []string
+	objects         []string      // the paths that Below was asked for
+	eventTime       *schema.Field // what stands in for @timestamp in one chunk; nil: nothing does
 }
 
+// Field returns the field that a search of a name reads.
 func (l *lookup) Field(path string) (schema.Field, bool) {
 	if f, own := ownFields[path]; own {
 		return f, true
 	}
 	l.names = append(l.names, path)
-	return l.mapping.Field(path)
+	f, ok := l.mapping.Resolve(path)
+	if f.IsEventTime() && l.eventTime != nil {
+		return *l.eventTime, true
+	}
+	return f, ok
 }
 
 func (l *lookup) Expand(pattern string) []string {
 	l.patterns = append(l.patterns, pattern)
+	return l.expand(pattern)
+}
+
+// Below returns the paths of the known fields below an object.
+func (l *lookup) Below(path string) []string {
+	l.objects = append(l.objects, path)
+	return l.expand(path + ".*")
+}
+
+func (l *lookup) expand(pattern string) []string {
 	paths := l.mapping.Expand(pattern)
 	if l.memory.Add(nodeCost*int64(len(paths))) != nil { // each becomes a clause
 		return nil
@@ -34,44 +51,78 @@ func (l *lookup) Expand(pattern string) []string {
 	return paths
 }
 
-// Reads says whether a chunk whose documents were made by an earlier mapping of the topic answers the search as one made by
-// the plan's would: the config has changed, but not for any field that matters here.
+// Reads reports whether a chunk whose documents were made by an earlier mapping of the topic gives the same result as
+// one made by the plan's: nothing has changed for the fields of this search, or its records can be read for them.
 func (p *Plan) Reads(earlier *schema.Mapping) bool {
 	asked := p.program.asked
-	if earlier.Earlier() && p.program.newer() {
+	if earlier.Earlier() && p.program.newer() || earlier.Foreign() && p.program.needsCompounds() {
 		return false
 	}
 	return p.mapping.DiffersInFields(earlier) &&
 		!slices.ContainsFunc(asked.names, func(path string) bool {
-			now, known := p.mapping.Field(path)
-			then, knew := earlier.Field(path)
-			unnamed := !known && p.mapping.Dynamic() && !earlier.Dynamic() // the records may have it
-			return path == schema.FieldsField || known != knew || now != then || unnamed
+			now, known := p.mapping.Resolve(path)
+			then, knew := earlier.Resolve(path)
+			return !mayBeUnindexed(now) && (path == schema.FieldsField || known != knew || now != then)
 		}) &&
 		!slices.ContainsFunc(asked.patterns, func(pattern string) bool {
-			return !slices.Equal(p.mapping.Expand(pattern), earlier.Expand(pattern))
+			unlisted := pattern != dsl.AllFields && p.mapping.Dynamic() && !earlier.ListsAll()
+			return unlisted || !slices.Equal(p.mapping.Expand(pattern), earlier.Expand(pattern))
 		})
 }
 
-// newer says that chunks of the release before lack something that the search asks for: how often equal numbers are there, and
-// words of some scripts.
-func (g *program) newer() bool {
-	found := counts(g.aggs)
-	look := func(n node) {
-		visit(n, false, func(n node) {
-			for _, term := range spelledTerms(n) {
-				found = found || strings.ContainsFunc(term, func(r rune) bool { return r >= utf8.RuneSelf })
-			}
-		})
+// DynamicFields returns the paths of the Dynamic fields that the search reads.
+func (p *Plan) DynamicFields() (paths []string) {
+	for _, name := range p.program.asked.names {
+		if f, ok := p.mapping.Resolve(name); ok && f.Kind == schema.Dynamic {
+			paths = append(paths, f.Path)
+		}
 	}
-	look(g.query)
+	return paths
+}
+
+// anyNode reports whether test is true for a node of the queries and filters of g.
+func (g *program) anyNode(test func(node) bool) (found bool) {
+	roots := append(filtersOf(g.aggs), g.query)
 	if g.post != nil {
-		look(g.post)
+		roots = append(roots, g.post)
 	}
-	for _, filter := range filtersOf(g.aggs) {
-		look(filter)
+	for _, root := range roots {
+		visit(root, false, func(n node) { found = found || test(n) })
 	}
 	return found
+}
+
+// newer reports whether chunks of release 0.1 lack something that the search asks for: how often equal numbers are
+// there, and words of some scripts.
+func (g *program) newer() bool {
+	notASCII := func(term string) bool {
+		return strings.ContainsFunc(term, func(r rune) bool { return r >= utf8.RuneSelf })
+	}
+	return counts(g.aggs) || g.anyNode(func(n node) bool { return slices.ContainsFunc(spelledTerms(n), notASCII) })
+}
+
+// needsCompounds reports whether the search may be for a compound in a mapped text. Earlier releases indexed none.
+func (g *program) needsCompounds() bool {
+	return g.anyNode(func(n node) bool {
+		fields := nodeFields(n)
+		if len(fields) != 1 || fields[0].Kind != schema.Text || fields[0].Analyzer != schema.DefaultAnalyzer {
+			return false
+		}
+		if _, isDynamic := fields[0].ValuesField(); isDynamic {
+			return false
+		}
+		isCompound := func(term string) bool { return len(fields[0].Analyze([]byte(term))) > 1 }
+		switch n := n.(type) {
+		case termNode:
+			return isCompound(n.term)
+		case anyTermNode:
+			return slices.ContainsFunc(n.terms, isCompound)
+		case patternNode:
+			prefix, is := n.pattern.(prefixPattern)
+			return !matchesInOneWord(n.pattern) && (!is || isCompound(string(prefix)+"0") && isCompound(string(prefix)+"a"))
+		}
+		return false
+	})
 }
 
 // counts says that an aggregation counts values, and not documents.

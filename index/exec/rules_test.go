@@ -188,7 +188,8 @@ func TestEarlierChunks(t *testing.T) {
 	earlier := schema.MadeMapping(named, "layout=5 format=auto")
 	for body, want := range map[string]bool{
 		`{"query":{"match":{"_value":"10.0.0.1"}}}`: true, `{"query":{"match":{"_value":"สวัสดี"}}}`: false, `{"aggs":{"a":{"sum":{"field":"_offset"}}}}`: false,
-		`{"query":{"term":{"level":"x"}}}`: false, `{"query":{"exists":{"field":"level"}}}`: false, `{}`: true,
+		`{"query":{"term":{"level":"x"}}}`: true, `{"query":{"exists":{"field":"level"}}}`: true, `{}`: true, // from the records
+		`{"query":{"wildcard":{"_value":"*.pdf"}}}`: false, `{"query":{"multi_match":{"query":"x","fields":["l*"]}}}`: false,
 	} {
 		plan, err := NewPlan(parse(t, body), "t", schema.NewMapping(schema.DefaultConfig()), DefaultLimits())
 		if err != nil || plan.Reads(earlier) != want {

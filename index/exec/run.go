@@ -74,6 +74,7 @@ func (p *Plan) run(ctx context.Context, c *Chunk, direct *inverted.Snapshot, sta
 func (r *run) search(wide int) (enough bool, err error) {
 	r.top, r.leaves, r.found.Total, r.found.AtLeast, r.found.MaxScore, r.passed = r.top[:0], 0, 0, false, math.NaN(), false
 	r.least, r.limited = r.floor, false
+	clear(r.columns) // some can only read forward
 	if r.query, err = r.opener.open(r.program.query, r.plan.scores(), maybe); err != nil {
 		return false, err
 	}
@@ -179,7 +180,8 @@ type run struct {
 }
 
 func (p *Plan) newRun(ctx context.Context, c *Chunk, direct *inverted.Snapshot) (*run, error) {
-	program, err := p.programFor(c)
+	made := p.madeBy(c)
+	program, err := p.programFor(c, made)
 	if err != nil {
 		return nil, err
 	}
@@ -188,7 +190,7 @@ func (p *Plan) newRun(ctx context.Context, c *Chunk, direct *inverted.Snapshot) 
 		return nil, err
 	}
 	r := &run{plan: p, program: program, size: p.window(), bucketsLeft: liveBuckets * p.limits.MaxBuckets}
-	r.opener = opener{ctx: ctx, chunk: c, direct: direct, limits: p.limits, docs: docs, mapping: program.mapping}
+	r.opener = opener{ctx: ctx, chunk: c, direct: direct, limits: p.limits, docs: docs, mapping: program.mapping, made: made}
 	r.limits.Memory = c.Memory
 	r.found = Partial{MaxScore: math.NaN(), size: r.size, kinds: shownKinds(program.aggs)}
 	r.states = newStates(program.aggs)
@@ -201,6 +203,10 @@ func (p *Plan) newRun(ctx context.Context, c *Chunk, direct *inverted.Snapshot) 
 			r.sure, r.decide = nil, r.sure
 		}
 		r.late = r.sure != nil
+	}
+	if err := r.checkPatterns(program.asked.patterns); err != nil {
+		r.close()
+		return nil, err
 	}
 	return r, nil
 }
@@ -459,15 +465,7 @@ func (r *run) sortKey(doc uint64, score float64) error {
 		if err != nil {
 			return err
 		}
-		term := least(values)
-		if k.desc {
-			term = greatest(values)
-		}
-		if term == nil {
-			r.key = k.appendMissing(r.key)
-			continue
-		}
-		r.key = k.appendTerm(r.key, term)
+		r.key = k.appendFirst(r.key, values)
 	}
 	return nil
 }

@@ -135,7 +135,9 @@ func TestNewestFirstStopsEarly(t *testing.T) {
 func TestChunksArePruned(t *testing.T) {
 	m := testMapping(t, brute.Fields)
 	info := Info{Topic: "t", Partition: 3, Base: 100, End: 200, MinTimestamp: 1000_000, MaxTimestamp: 2000_000}
+	info.EventTimes = schema.TimeSpan{Known: true, Min: 1500_000, Max: 2000_000}
 	for body, want := range map[string]bool{
+		`{"query":{"range":{"@timestamp":{"lt":1500000,"format":"epoch_millis"}}}}`: true,
 		`{}`: false,
 		`{"query":{"range":{"_timestamp":{"lt":1000000,"format":"epoch_millis"}}}}`:                                                    true,
 		`{"query":{"range":{"_timestamp":{"lte":1000000,"format":"epoch_millis"}}}}`:                                                   false,
@@ -145,7 +147,7 @@ func TestChunksArePruned(t *testing.T) {
 		`{"query":{"bool":{"should":[{"range":{"@timestamp":{"gt":2000000,"format":"epoch_millis"}}},{"ids":{"values":["3-200"]}}]}}}`: true,
 		`{"query":{"ids":{"values":["3-99","2-150"]}}}`:                                                                                true,
 		`{"query":{"ids":{"values":["3-99","3-150"]}}}`:                                                                                false,
-		`{"query":{"term":{"no.such.field":"x"}}}`:                                                                                     true,
+		`{"query":{"term":{"no.such.field":"x"}}}`:                                                                                     false,
 		`{"max_offset":{"3":100}}`: true,
 		`{"max_offset":{"3":101}}`: false,
 	} {
@@ -179,7 +181,7 @@ func TestTimesOfChunks(t *testing.T) {
 		{timed, 1000, 2000, allOfThem}, {timed, 1001, 2000, someOfThem}, {timed, 1000, 1999, someOfThem}, {timed, 2001, 3000, noneOfThem},
 		{timed, 0, 999, noneOfThem}, {untimed, 0, 5000, someOfThem}, {Info{MinTimestamp: 1, MaxTimestamp: 0, Untimed: true}, 0, 5000, noneOfThem},
 	} {
-		if got := c.info.times(f.DateRange(c.low, c.high)); got != c.want {
+		if got := c.info.times(rangeNode{f, f.DateRange(c.low, c.high)}); got != c.want {
 			t.Errorf("%+v in [%d, %d]: %d, not %d", c.info, c.low, c.high, got, c.want)
 		}
 	}
@@ -261,11 +263,7 @@ func TestRefusals(t *testing.T) {
 	c := openChunk(t, m, Info{Topic: "t", Base: 0, End: 60}, logLines(0, 0, 60), nil)
 	tight := Limits{MaxExpansions: 10, MaxLeaves: 30, MaxDictionary: 40, MaxBuckets: 5}
 	for body, want := range map[string]string{
-		`{"query":{"prefix":{"msg":"1"}}}`:                         "search.max.expansions",
-		`{"query":{"wildcard":{"msg":"1*"}}}`:                      "search.max.expansions",
-		`{"query":{"regexp":{"msg":"1.?"}}}`:                       "search.max.expansions",
 		`{"query":{"fuzzy":{"msg":{"value":"11","fuzziness":1}}}}`: "search.max.expansions",
-		`{"query":{"range":{"msg":{"gte":"1"}}}}`:                  "search.max.expansions",
 		`{"query":{"wildcard":{"msg":"*7"}}}`:                      "search.max.leading.wildcard.terms",
 		`{"query":{"terms":{"n":[` + strings.Repeat("1,", 40) + `1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23,24,25,26,27,28,29,30,31,32]}}}`: "search.max.leaf.terms",
 		`{"query":{"match":{"msg":{"query":"x","analyzer":"none"}}}}`:                                                                                        "analyzer [none]",
@@ -381,34 +379,6 @@ func TestDeadlineEndsASearch(t *testing.T) {
 			if _, err := plan.Run(endsAfter{context.Background(), &looks}, c, NewStatistics(), nil); !errors.Is(err, context.DeadlineExceeded) {
 				t.Errorf("%s: %v after %d looks", body, err, looks)
 			}
-		}
-	}
-}
-
-// Chunks that learned a field differently answer together.
-func TestLearnedFields(t *testing.T) {
-	config, err := schema.ParseConfig(map[string]string{schema.KeyDynamic: "true"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	m := schema.NewMapping(config)
-	text := openChunk(t, m, Info{Topic: "t", Base: 0, End: 10}, []*brute.Record{{Offset: 0, Doc: brute.Doc{Level: []string{"error"}}}, {Offset: 1, Doc: brute.Doc{Level: []string{"warn"}}}}, nil)
-	number := openChunk(t, m, Info{Topic: "t", Base: 10, End: 20}, []*brute.Record{{Offset: 10, Doc: brute.Doc{N: []int64{7}}}, {Offset: 11, Doc: brute.Doc{N: []int64{9}, Level: []string{"error"}}}}, nil)
-	topic := m.With(slices.Concat(text.Learned, number.Learned))
-	clash := *number
-	clash.Learned = append(slices.Clone(number.Learned), schema.Field{Path: "level", Kind: schema.Double}) // as if it had begun with numbers
-	clash.Learned = slices.DeleteFunc(clash.Learned, func(f schema.Field) bool { return f.Path == "level" && f.Kind == schema.Keyword })
-	if _, found := search(t, parse(t, `{"query":{"term":{"level":"error"}}}`), topic, text, &clash); fmt.Sprint(offsets(found)) != "[0]" {
-		t.Error("a chunk whose field is another kind is not left out:", offsets(found))
-	}
-	for body, want := range map[string]string{
-		`{"query":{"term":{"level":"error"}},"sort":["_offset"]}`: "[0 11]",
-		`{"query":{"range":{"n":{"gt":7}}}}`:                      "[11]",
-		`{"sort":[{"n":"desc"}]}`:                                 "[11 10 0 1]",
-	} {
-		_, found := search(t, parse(t, body), topic, text, number)
-		if got := fmt.Sprint(offsets(found)); got != want {
-			t.Errorf("%s: %s, not %s", body, got, want)
 		}
 	}
 }

@@ -85,8 +85,9 @@ func (s *Statistics) Equal(other *Statistics) bool {
 
 // weigh is the scorer of a term.
 func (s *Statistics) weigh(f schema.Field, term string) *bm25 {
-	of := s.fields[f.Path]
-	have := min(int64(s.terms[fieldTerm{f.Path, term}]), of.Docs)
+	name := f.IndexName()
+	of := s.fields[name]
+	have := min(int64(s.terms[fieldTerm{name, term}]), of.Docs)
 	m := &bm25{weight: (1 + k1) * math.Log(1+(float64(of.Docs-have)+0.5)/(float64(have)+0.5))}
 	if f.Kind == schema.Text && of.Docs > 0 {
 		m.average = max(1, float64(of.Terms)/float64(of.Docs))
@@ -113,9 +114,6 @@ func weighedTerms(n node) []termNode {
 				terms = append(terms, n)
 			}
 		case phraseNode:
-			if n.field.Words() {
-				return // they score 1
-			}
 			for _, t := range n.terms {
 				terms = append(terms, termNode{n.field, t.term})
 			}
@@ -152,7 +150,7 @@ func (o *opener) statistics(ctx context.Context, n node, fields map[string]schem
 		return postings.Count(), ctx.Err()
 	}
 	for _, t := range weighedTerms(n) {
-		path := t.field.Path
+		path := t.field.IndexName()
 		s.fields[path] = fields[path]
 		key := fieldTerm{path, t.term}
 		if _, known := s.terms[key]; known {

@@ -25,7 +25,8 @@ const (
 //	    's' text, 0x00 as 0x00 0xff, then 0x00 0x01; kind
 //	    'n' float64 whose bits sort, what it lacks of the whole number (2 bytes); kind
 //
-// Numbers of all kinds sort together, as chunks may have learned a field as different ones.
+// Numbers of all kinds sort together, as topics may map a field as different ones. Where a Dynamic field has numbers and
+// strings, the numbers come first in both directions: descending, its strings begin with 'm'.
 type sortKey struct {
 	field        schema.Field
 	known        bool // the mapping has the field
@@ -35,6 +36,8 @@ type sortKey struct {
 	missingFirst bool
 	missing      []byte // part for records without the field; nil: as missingFirst says
 	format       string
+	mixed        bool // it is Dynamic, and has numbers or dates among other values
+	eventTime    bool // it is @timestamp, even if another field stands in for that
 	foreign      bool // search_after comes from a hit of another topic, whose field may be of another kind
 }
 
@@ -75,8 +78,14 @@ func (c *compiler) sort(s dsl.Sort) (sortKey, error) {
 		return k, nil
 	}
 	k.field, k.known = c.mapping.Field(s.Field)
+	if f, _ := c.mapping.mapping.Resolve(s.Field); f.IsEventTime() {
+		k.eventTime = true
+	}
+	summary, learned := c.mapping.mapping.Summary(k.field)
+	k.mixed = k.field.Words() && summary.Mixed
+	unheard := k.field.Kind == schema.Dynamic && !learned && !c.mapping.mapping.MayOverflow()
 	switch {
-	case !k.known && s.UnmappedType == "" && !c.part:
+	case (!k.known || unheard) && s.UnmappedType == "" && !c.part:
 		return k, refusef(dsl.IllegalArgument, "No mapping found for [%s] in order to sort on", s.Field)
 	case !k.known:
 		return k, nil
@@ -115,6 +124,10 @@ func (k *sortKey) kind() byte {
 		return scoreKind
 	case k.offset:
 		return offsetKind
+	case k.eventTime, k.field.Kind == schema.Dynamic && k.format != "":
+		return byte(schema.Date)
+	case k.field.Kind == schema.Dynamic: // of an integer or a date, which search_after cannot tell apart
+		return byte(schema.Long)
 	}
 	return byte(k.field.Kind)
 }
@@ -157,6 +170,9 @@ func (k *sortKey) appendWhole(dst []byte, v int64, kind byte) []byte {
 func (k *sortKey) appendText(dst []byte, text []byte, kind byte) []byte {
 	start := len(dst)
 	dst = append(dst, present, 's')
+	if k.mixed && k.desc {
+		dst[start+1] = 'm'
+	}
 	for _, c := range text {
 		dst = append(dst, c)
 		if c == 0 {
@@ -166,9 +182,55 @@ func (k *sortKey) appendText(dst []byte, text []byte, kind byte) []byte {
 	return k.finish(append(dst, 0, 1, kind), start)
 }
 
+// appendFirst is the part of a document with those terms: that of the one that sorts first.
+func (k *sortKey) appendFirst(dst []byte, terms [][]byte) []byte {
+	if len(terms) == 0 {
+		return k.appendMissing(dst)
+	}
+	start := len(dst)
+	dst = k.appendTerm(dst, terms[0])
+	for _, term := range terms[1:] {
+		end := len(dst)
+		if dst = k.appendTerm(dst, term); compareKeys(dst[end:], dst[start:end]) < 0 {
+			end = start + copy(dst[start:], dst[end:])
+		}
+		dst = dst[:end]
+	}
+	return dst
+}
+
+// appendDynamic is appendTerm for a Dynamic field.
+func (k *sortKey) appendDynamic(dst []byte, term []byte) []byte {
+	switch v := k.field.SortValue(term).(type) {
+	case int64:
+		return k.appendWhole(dst, v, k.kind())
+	case uint64:
+		near := min(float64(v), 1<<64-2048) // the greatest float64 that a uint64 holds
+		return k.appendNumber(dst, near, int(v-uint64(near)), byte(schema.Long))
+	case float64:
+		return k.appendNumber(dst, v, 0, byte(schema.Double))
+	case bool:
+		return k.appendText(dst, strconv.AppendBool(nil, v), byte(schema.Boolean))
+	case string:
+		return k.appendText(dst, []byte(v), byte(schema.Keyword))
+	}
+	return k.appendMissing(dst)
+}
+
+// dynamicTerm returns the term of a value that the client wrote, in a Dynamic field.
+func dynamicTerm(f schema.Field, v dsl.Value) []byte {
+	term, ok := schema.ScalarTerm(v.Text)
+	if !ok || v.Kind == dsl.String {
+		term, _, _ = f.Term(v.Text)
+	}
+	return []byte(term)
+}
+
 // appendTerm is the part of a document with that term.
 func (k *sortKey) appendTerm(dst []byte, term []byte) []byte {
 	switch k.field.Kind {
+	case schema.Dynamic:
+		return k.appendDynamic(dst, term)
 	case schema.Long, schema.Date, schema.Timestamp:
 		return k.appendWhole(dst, wholeOf(k.field.Kind, term, 0), k.kind())
 	case schema.Double:
@@ -180,7 +242,7 @@ func (k *sortKey) appendTerm(dst []byte, term []byte) []byte {
 
 // appendValue is the part of a record whose value the client wrote, for search_after and missing.
 func (k *sortKey) appendValue(dst []byte, v dsl.Value, now time.Time) ([]byte, error) {
-	if !k.foreign || k.score || k.offset || v.Kind == dsl.None {
+	if !k.foreign || k.field.Kind == schema.Dynamic || k.score || k.offset || v.Kind == dsl.None {
 		return k.appendFitting(dst, v, now)
 	}
 	number := k.field.Kind == schema.Long || k.field.Kind == schema.Double
@@ -201,6 +263,13 @@ func (k *sortKey) appendFitting(dst []byte, v dsl.Value, now time.Time) ([]byte,
 	switch {
 	case v.Kind == dsl.None:
 		return k.appendMissing(dst), nil
+	case k.field.Kind == schema.Dynamic:
+		if v.Kind == dsl.String && k.format != "" {
+			if ms, err := dsl.ParseDate(v, k.format, "", false, now); err == nil {
+				return k.appendWhole(dst, ms, kind), nil
+			}
+		}
+		return k.appendDynamic(dst, dynamicTerm(k.field, v)), nil
 	case k.score || k.field.Kind == schema.Double:
 		if numberErr != nil || math.IsNaN(number) {
 			return nil, k.misfit(v)

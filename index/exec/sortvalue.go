@@ -13,7 +13,7 @@ import (
 
 var errKey = errors.New("a hit's sort key is damaged")
 
-// SortValues are what a hit was sorted by, as its sort array shows them: a string, int64, float64 or bool per sort
+// SortValues are what a hit was sorted by, as its sort array shows them: a string, int64, uint64, float64 or bool per sort
 // key, and nil where the record has none. As search_after they lead to the hits behind it.
 func SortValues(s *dsl.Search, h *Hit) ([]any, error) {
 	sorts := s.Sort
@@ -54,7 +54,7 @@ func sortValue(part []byte, s dsl.Sort) (v any, n int, err error) {
 		value := fromSortableBits(binary.BigEndian.Uint64(part[1:]))
 		rest := int64(binary.BigEndian.Uint16(part[9:])) - 1<<15
 		return numberValue(value, rest, part[number-1], s), number, nil
-	case len(part) > 0 && part[0] == 's':
+	case len(part) > 0 && (part[0] == 's' || part[0] == 'm'):
 		return textValue(part)
 	}
 	return nil, 0, errKey
@@ -64,6 +64,8 @@ func numberValue(v float64, rest int64, kind byte, s dsl.Sort) any {
 	switch k := schema.Kind(kind); {
 	case kind == scoreKind || k == schema.Double:
 		return v
+	case v > 1<<63 || v == 1<<63 && rest >= 0:
+		return uint64(v) + uint64(rest)
 	case v == 1<<63:
 		return math.MaxInt64 + rest + 1
 	case isDate(k) && s.Format != "":

@@ -2,6 +2,7 @@ package exec
 
 import (
 	"iter"
+	"maps"
 	"slices"
 
 	"github.com/blevesearch/bleve/v2/analysis"
@@ -94,12 +95,12 @@ func (d *decider) readAt(offset int64) (there bool, err error) {
 }
 
 // fieldsOf are the fields that nodes ask for.
-func fieldsOf(nodes []node) map[string]schema.Field {
-	fields := map[string]schema.Field{}
+func fieldsOf(nodes []node) map[schema.Field]bool {
+	fields := map[schema.Field]bool{}
 	for _, n := range nodes {
 		visit(n, false, func(n node) {
 			for _, f := range nodeFields(n) {
-				fields[f.Path] = f
+				fields[f] = true
 			}
 		})
 	}
@@ -118,7 +119,7 @@ func nodeFields(n node) []schema.Field {
 		return []schema.Field{n.field}
 	case phraseNode:
 		return []schema.Field{n.field}
-	case longNode:
+	case textNode:
 		return []schema.Field{n.field}
 	case existsNode:
 		return n.fields
@@ -129,11 +130,11 @@ func nodeFields(n node) []schema.Field {
 // recordReader holds one record as the index would have it.
 type recordReader struct {
 	extractor *schema.Extractor
-	fields    map[string]schema.Field
+	fields    map[schema.Field]bool
 	topic     string
 	partition int32
 	offset    int64
-	values    map[string][]recordValue // of the fields asked for so far
+	values    map[schema.Field][]recordValue // of the fields asked for so far
 }
 
 // recordValue is one value of a field: its words, if it has such, or else the one term that it is.
@@ -143,9 +144,9 @@ type recordValue struct {
 	tokens analysis.TokenStream
 }
 
-func newRecordReader(topic string, m *schema.Mapping, fields map[string]schema.Field, memory *budget.Meter) recordReader {
-	extractor := m.NewExtractor(sortedKeys(fields)...).Whole().Within(memory)
-	return recordReader{topic: topic, extractor: extractor, fields: fields, values: map[string][]recordValue{}}
+func newRecordReader(topic string, m *schema.Mapping, fields map[schema.Field]bool, memory *budget.Meter) recordReader {
+	extractor := m.NewFieldExtractor(slices.Collect(maps.Keys(fields))).Whole().Within(memory)
+	return recordReader{topic: topic, extractor: extractor, fields: fields, values: map[schema.Field][]recordValue{}}
 }
 
 func (x *recordReader) read(partition int32, r *schema.Record) {
@@ -155,27 +156,24 @@ func (x *recordReader) read(partition int32, r *schema.Record) {
 }
 
 func (x *recordReader) of(f schema.Field) []recordValue {
-	if values, known := x.values[f.Path]; known {
+	if values, known := x.values[f]; known {
 		return values
 	}
-	if _, read := x.fields[f.Path]; !read { // or the field of every record would seem to be empty
+	if !x.fields[f] { // or the field of every record would seem to be empty
 		invariant.Check(false, "nodeFields does not name field %q of a query", f.Path)
 	}
 	var values []recordValue
-	for _, text := range x.extractor.Texts(f.Path) {
-		v := recordValue{text: text, term: text}
-		switch {
-		case f.Kind == schema.Text:
-			v.tokens = f.Analyze([]byte(text))
-		case f.Short() && f.Kind == schema.Keyword: // level and level.keyword share what is read
-			v.tokens = schema.Analyze(schema.DefaultAnalyzer, []byte(text))
-		}
-		if f.Kind == schema.Keyword {
+	x.extractor.Each(f, func(text, term string) {
+		v := recordValue{text: text, term: term}
+		switch f.Kind {
+		case schema.Text:
+			v.tokens = f.AnalyzeValue([]byte(text))
+		case schema.Keyword:
 			v.term = schema.KeyTerm([]byte(text))
 		}
 		values = append(values, v)
-	}
-	x.values[f.Path] = values
+	})
+	x.values[f] = values
 	return values
 }
 
@@ -193,7 +191,6 @@ func (x *recordReader) matches(n node) bool { return n.matchedBy(x) }
 
 func (allNode) matchedBy(*recordReader) bool     { return true }
 func (noneNode) matchedBy(*recordReader) bool    { return false }
-func (unheardNode) matchedBy(*recordReader) bool { return false }
 func (droppedNode) matchedBy(*recordReader) bool { return false }
 
 func (n termNode) matchedBy(x *recordReader) bool {
@@ -229,10 +226,18 @@ func (n phraseNode) matchedBy(x *recordReader) bool {
 	return slices.ContainsFunc(x.of(n.field), func(v recordValue) bool { return n.occurs(v.tokens) })
 }
 
-func (n longNode) matchedBy(x *recordReader) bool {
-	return slices.ContainsFunc(x.of(n.field), func(v recordValue) bool { return n.pattern.score(v.text) > 0 || n.pattern.score(v.term) > 0 })
+func (n textNode) matchedBy(x *recordReader) bool {
+	return slices.ContainsFunc(x.of(n.field), n.matches)
 }
 
+// matches is takes for a value of a record. A number has the text that its term has, however it was written.
+func (n textNode) matches(v recordValue) bool {
+	term := []byte(v.term)
+	text, ok := schema.Spelling(term)
+	return ok && n.takes(term, text) || !schema.IsNumber(term) && text != v.text && n.takes(term, v.text)
+}
+
+func (n fieldNode) matchedBy(x *recordReader) bool    { return n.node.matchedBy(x) }
 func (n disMaxNode) matchedBy(x *recordReader) bool   { return slices.ContainsFunc(n.nodes, x.matches) }
 func (n constantNode) matchedBy(x *recordReader) bool { return n.node.matchedBy(x) }
 func (n boostNode) matchedBy(x *recordReader) bool    { return n.node.matchedBy(x) }
@@ -283,6 +288,9 @@ func (n phraseNode) occurs(tokens analysis.TokenStream) bool {
 	}
 	return false
 }
+
+// occursIn is occurs for a text.
+func (n phraseNode) occursIn(text []byte) bool { return n.occurs(n.field.AnalyzeValue(text)) }
 
 // from is the tokens of the phrase that begins at a position, nil if it does not.
 func (n phraseNode) from(start int, at map[int][]*analysis.Token) (phrase []*analysis.Token) {

@@ -51,7 +51,7 @@ func (r *run) collectWhole() error {
 
 // faster is b, or what does the same for less.
 func (r *run) faster(b *bucketCollector, values fieldValues) (collector, error) {
-	if values.missing != nil || values.column == nil || values.column.own != nil || r.direct == nil {
+	if values.missing != nil || values.column == nil || values.column.own != nil || values.column.unindexed != nil || r.direct == nil {
 		return b, nil
 	}
 	switch a := b.plan.agg.(type) {
@@ -82,8 +82,8 @@ const manyTerms = 1000
 // collectWhole takes the counts from the dictionary. It knows all terms unless the records have some of the values.
 func (c *termCounter) collectWhole(s *state) (done bool, err error) {
 	direct, field := c.run.direct, c.plan.field
-	if field.Short() {
-		if long, err := direct.Count(field.Path, []byte(schema.LongValue)); err != nil || long > 0 {
+	for _, i := range field.InRecords() {
+		if some, err := direct.Range(field.IndexName(), []byte(i.Lo), []byte(i.End)); err != nil || some.Terms > 0 {
 			return false, err
 		}
 	}
@@ -91,7 +91,7 @@ func (c *termCounter) collectWhole(s *state) (done bool, err error) {
 	byCount := c.agg.Order[0].Path[0] == "_count" && c.agg.Order[0].Desc
 	ascending := len(c.agg.Order) > 1 && c.agg.Order[1].Path[0] == "_key" && !c.agg.Order[1].Desc // as the terms come
 	seen, counted, least := 0, 0, int64(0)
-	err = direct.EachTerm(field.Path, func(term []byte, docs uint64) error {
+	err = direct.EachTerm(field.IndexName(), func(term []byte, docs uint64) error {
 		if seen++; seen%checkEvery == 0 && c.run.ctx.Err() != nil {
 			return c.run.ctx.Err()
 		}
@@ -99,7 +99,7 @@ func (c *termCounter) collectWhole(s *state) (done bool, err error) {
 			s.other += int64(docs)
 			return nil
 		}
-		key := string(append([]byte{byte(field.Kind)}, term...))
+		key := string(field.AppendTyped(nil, term))
 		if b := s.buckets[key]; b != nil {
 			b.docs += int64(docs)
 			return nil
@@ -120,7 +120,7 @@ func (c *termCounter) collectWhole(s *state) (done bool, err error) {
 			if s.truncate(named, c.agg, keep); byCount {
 				least = s.missed
 			}
-			if byCount && ascending {
+			if byCount && ascending && field.Kind != schema.Dynamic { // whose terms are in another order than its keys
 				least++ // the last one of those that are kept comes before others with its count
 			}
 		}

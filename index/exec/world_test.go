@@ -60,6 +60,15 @@ func openChunk(t cleanTB, m *schema.Mapping, info Info, records []*brute.Record,
 
 func openStored(t cleanTB, m *schema.Mapping, info Info, records []*brute.Record, deleted []int64, how storage) *Chunk {
 	t.Helper()
+	var all []schema.Record
+	for _, r := range records {
+		all = append(all, r.Schema())
+	}
+	return openRecords(t, m, info, all, deleted, how)
+}
+
+func openRecords(t cleanTB, m *schema.Mapping, info Info, records []schema.Record, deleted []int64, how storage) *Chunk {
+	t.Helper()
 	dir := ""
 	config := map[string]any{
 		"unsafe_batch": true, "forceSegmentType": invert.Plugin{}.Type(), "forceSegmentVersion": inverted.Version,
@@ -81,14 +90,16 @@ func openStored(t cleanTB, m *schema.Mapping, info Info, records []*brute.Record
 	c := &Chunk{Info: info, Fields: map[string]schema.FieldCount{}}
 	c.MinTimestamp, c.MaxTimestamp = 1<<62, -1
 	builder, batch := m.NewBuilder(), idx.NewBatch()
-	for i, r := range records {
-		s := r.Schema()
+	for i, s := range records {
 		if s.Timestamp == schema.NoTimestamp {
 			c.Untimed = true
 		} else {
 			c.MinTimestamp, c.MaxTimestamp = min(c.MinTimestamp, s.Timestamp), max(c.MaxTimestamp, s.Timestamp)
 		}
 		document, _ := builder.Build(&s)
+		if ms, ok := builder.EventTime(); ok {
+			c.EventTimes.Add(ms)
+		}
 		if err := batch.IndexAdvanced(document); err != nil {
 			t.Fatal(err)
 		}
@@ -125,8 +136,7 @@ func openStored(t cleanTB, m *schema.Mapping, info Info, records []*brute.Record
 	c.Record = func(_ context.Context, offset int64) (*schema.Record, error) {
 		for _, r := range records {
 			if r.Offset == offset {
-				s := r.Schema()
-				return &s, nil
+				return &r, nil
 			}
 		}
 		return nil, nil

@@ -3,7 +3,6 @@ package invert
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 
 	index "github.com/blevesearch/bleve_index_api"
@@ -36,21 +35,20 @@ func Segment(docs []index.Document) (*inverted.Memory, error) {
 }
 
 // builders keep their memory from batch to batch.
-var builders = sync.Pool{New: func() any { return &builder{byName: map[string]*column{}} }}
+var builders = sync.Pool{New: func() any { return &builder{byName: map[string]*Column{}} }}
 
 type builder struct {
 	ids     []uint64
-	byName  map[string]*column
-	columns []*column // those of byName, as they were met
-	spare   []*column
+	byName  map[string]*Column
+	columns []*Column // those of byName, as they were met
+	spare   []*Column
 
 	file       file
 	dictionary dictionary
 	list       list
 	values     values
-	order      []uint32
+	order      []sortedTerm
 	entries    []entry
-	term       []byte
 	where      []byte
 }
 
@@ -63,7 +61,7 @@ func (b *builder) add(doc uint32, d index.Document) (err error) {
 	d.VisitFields(func(f index.Field) {
 		switch f := f.(type) {
 		case Field:
-			b.column(f.Name()).add(doc, f)
+			b.column(f.Name(), f.Options()).addField(doc, f)
 		default:
 			if f.Name() != inverted.IDField {
 				err = fmt.Errorf("field %s of document %s is a %T", f.Name(), d.ID(), f)
@@ -73,18 +71,19 @@ func (b *builder) add(doc uint32, d index.Document) (err error) {
 	return err
 }
 
-func (b *builder) column(name string) *column {
+func (b *builder) column(name string, options index.FieldIndexingOptions) *Column {
 	c := b.byName[name]
 	if c == nil {
 		if n := len(b.spare); n > 0 {
 			c, b.spare = b.spare[n-1], b.spare[:n-1]
 		} else {
-			c = &column{ids: map[string]uint32{}}
+			c = &Column{}
 		}
-		c.name = name
+		c.name, c.number = name, len(b.columns)
 		b.byName[name] = c
 		b.columns = append(b.columns, c)
 	}
+	c.options |= options
 	return c
 }
 
@@ -98,6 +97,7 @@ func (b *builder) release() {
 		c.reset()
 	}
 	b.ids = b.ids[:0]
+	slices.Reverse(b.columns) // the next batch mostly meets the same fields in the same order
 	b.spare = append(b.spare, b.columns...)
 	b.spare = slices.Delete(b.spare, min(maxSpare, len(b.spare)), len(b.spare))
 	clear(b.byName)
@@ -105,94 +105,4 @@ func (b *builder) release() {
 	b.columns = b.columns[:0]
 	b.file.reset()
 	builders.Put(b)
-}
-
-// column is one field of all documents.
-type column struct {
-	name    string
-	options index.FieldIndexingOptions
-	ids     map[string]uint32 // of terms
-	terms   []term
-	entries []entry // by document
-	places  []place
-	many    bool // a document has several terms
-}
-
-type term struct {
-	text string
-	last uint32 // of entries with this term
-	docs uint32 // that have it
-}
-
-// entry is one term of one document.
-type entry struct {
-	term, doc uint32
-	freq      uint32
-	length    uint32 // of the document's field, in terms
-	place     uint32 // first of places, from 1; 0 if there are none
-}
-
-type place struct {
-	index.TokenLocation
-	next uint32 // of the same entry, from 1
-}
-
-func (c *column) add(doc uint32, f Field) {
-	options, terms, places := f.Options(), f.Terms(), f.Places()
-	c.options |= options
-	repeats := !options.SkipFreqNorm() && !options.IncludeDocValues()
-	first := uint32(len(c.entries))
-	for _, text := range terms {
-		id, known := c.ids[text]
-		if !known {
-			id = uint32(len(c.terms))
-			c.ids[text] = id
-			c.terms = append(c.terms, term{text: text})
-		}
-		t := &c.terms[id]
-		if t.docs > 0 && t.last >= first {
-			if repeats {
-				c.entries[t.last].freq++
-			}
-			continue
-		}
-		t.last = uint32(len(c.entries))
-		t.docs++
-		c.entries = append(c.entries, entry{term: id, doc: doc, freq: 1, length: uint32(len(terms))})
-	}
-	c.many = c.many || len(c.entries) > int(first)+1
-	for i, at := range slices.Backward(places) { // so that the first comes to stand at the head
-		e := &c.entries[c.terms[c.ids[terms[i]]].last]
-		c.places = append(c.places, place{at, e.place})
-		e.place = uint32(len(c.places))
-	}
-}
-
-func (c *column) reset() {
-	clear(c.ids)
-	clear(c.terms)
-	clear(c.places)
-	c.name, c.options, c.many = "", 0, false
-	c.terms, c.entries, c.places = c.terms[:0], c.entries[:0], c.places[:0]
-}
-
-// byTerm orders terms and entries as they are written: entries by text, and by document. It leaves c.entries alone.
-func (c *column) byTerm(order []uint32, entries []entry) ([]uint32, []entry) {
-	order = slices.Grow(order[:0], len(c.terms))[:len(c.terms)]
-	for i := range order {
-		order[i] = uint32(i)
-	}
-	slices.SortFunc(order, func(a, b uint32) int { return strings.Compare(c.terms[a].text, c.terms[b].text) })
-	at := uint32(0)
-	for _, id := range order { // last is not needed any more: it becomes where the next entry goes
-		c.terms[id].last = at
-		at += c.terms[id].docs
-	}
-	entries = slices.Grow(entries[:0], len(c.entries))[:len(c.entries)]
-	for _, e := range c.entries {
-		t := &c.terms[e.term]
-		entries[t.last] = e
-		t.last++
-	}
-	return order, entries
 }

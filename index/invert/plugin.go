@@ -39,6 +39,11 @@ func (p Plugin) New(docs []index.Document) (segment.Segment, uint64, error) {
 
 // NewUsing makes a segment of documents in the order of their offsets. Bleve hands them over in that of a Go map, which is none.
 func (Plugin) NewUsing(docs []index.Document, _ map[string]any) (segment.Segment, uint64, error) {
+	if len(docs) == 1 {
+		if c, is := docs[0].(*carrier); is {
+			return c.segment, uint64(c.segment.Size()), nil
+		}
+	}
 	slices.SortFunc(docs, func(a, b index.Document) int { return cmp.Compare(a.ID(), b.ID()) })
 	s, err := Segment(docs)
 	if err != nil {

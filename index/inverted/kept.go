@@ -69,6 +69,15 @@ func worth(reads, docs uint64) bool { return inARow*reads >= docs || docs <= few
 // reading all, or are not one for each document: then Column has them. Those of a segment are read once searches have asked for as many as that
 // takes the time of, so no search ever pays more than twice what it would without.
 func (b *Budget) Numbers(s *Snapshot, field string, reads uint64, parse Parse) (*Numbers, error) {
+	return b.numbers(s, field, reads, parse.read)
+}
+
+// NumbersOfTerms is Numbers for terms of any form.
+func (b *Budget) NumbersOfTerms(s *Snapshot, field string, reads uint64, parse ParseTerm) (*Numbers, error) {
+	return b.numbers(s, field, reads, parse.read)
+}
+
+func (b *Budget) numbers(s *Snapshot, field string, reads uint64, parse reader) (*Numbers, error) {
 	n := &Numbers{}
 	for i := range s.parts {
 		part := &s.parts[i]
@@ -84,7 +93,7 @@ func (b *Budget) Numbers(s *Snapshot, field string, reads uint64, parse Parse) (
 }
 
 // column gives the numbers of a field of one segment. They are kept if the segment is.
-func (b *Budget) column(f *Field, reads uint64, kept bool, parse Parse) (*column, error) {
+func (b *Budget) column(f *Field, reads uint64, kept bool, parse reader) (*column, error) {
 	if kept {
 		if c, due := b.ask(&f.kept, reads, f.docs); !due {
 			return c, nil

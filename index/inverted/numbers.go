@@ -167,26 +167,37 @@ func (c *column) bytes() int64 {
 // Parse reads a number from the digits of a term: so many hex digits, up to 16, and what they stand for.
 type Parse func(digits int, bits uint64) (v int64, ok bool)
 
-// column reads all values. It is nil if a document has several, or one that parse does not take.
-func (f *Field) column(parse Parse) (*column, error) {
-	if f.Flags&HasMany != 0 || f.Flags&HexTerms == 0 {
+// ParseTerm reads a number from a term.
+type ParseTerm func(term []byte) (v int64, ok bool)
+
+// reader reads the number of the current term.
+type reader func(t *Terms) (v int64, ok bool)
+
+func (parse ParseTerm) read(t *Terms) (int64, bool) { return parse(t.Term) }
+
+func (parse Parse) read(t *Terms) (int64, bool) {
+	if t.quiet = true; t.field.Flags&HexTerms == 0 || len(t.written) > 8 {
+		return 0, false
+	}
+	bits := uint64(0)
+	for _, b := range t.written {
+		bits = bits<<8 | uint64(b)
+	}
+	return parse(2*len(t.written), bits)
+}
+
+// column reads all values. It is nil if a document has several, or one that read does not take.
+func (f *Field) column(read reader) (*column, error) {
+	if f.Flags&HasMany != 0 {
 		return nil, nil
 	}
 	values := make([]int64, f.Terms+1) // by place; each is parsed once
 	values[0] = noNumber
 	least, greatest := int64(math.MaxInt64), int64(math.MinInt64)
 	terms := f.All()
-	terms.quiet = true
 	ok, err := terms.Next()
 	for ; ok; ok, err = terms.Next() {
-		if len(terms.written) > 8 {
-			return nil, nil
-		}
-		bits := uint64(0)
-		for _, b := range terms.written {
-			bits = bits<<8 | uint64(b)
-		}
-		v, fits := parse(2*len(terms.written), bits)
+		v, fits := read(terms)
 		if !fits || v == noNumber {
 			return nil, nil
 		}

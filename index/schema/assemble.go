@@ -80,7 +80,7 @@ func (a *assembly) place(v value, p *plan, count int) {
 
 // addFields makes the field of a plan, and its second one if it is Ranged.
 func (a *assembly) addFields(p *plan, count int) {
-	f := field{name: p.Path, options: p.options, analyzer: p.analyzer}
+	f := field{name: p.name, options: p.options, analyzer: p.analyzer}
 	end := p.start + count
 	if p.analyzer != nil {
 		f.texts = a.texts[p.start:end]
@@ -95,7 +95,7 @@ func (a *assembly) addFields(p *plan, count int) {
 	if p.repeatName == "" || count < 2 {
 		return
 	}
-	if again := repeated(f.terms); again != nil {
+	if again := p.repeated(f.terms); again != nil {
 		a.fields = append(a.fields, field{name: p.repeatName, options: valueOptions, terms: again})
 	}
 }

@@ -2,6 +2,7 @@ package schema
 
 import (
 	"bytes"
+	"hash/crc32"
 	"slices"
 	"unicode/utf8"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/blevesearch/bleve/v2/document"
 	index "github.com/blevesearch/bleve_index_api"
 
+	"github.com/chronik-stream/chronik/index/invert"
 	"github.com/chronik-stream/chronik/internal/budget"
 )
 
@@ -38,8 +40,8 @@ const (
 	WrongType     Reason = iota // it does not fit the kind of its field
 	TooLong                     // no value any more: releases before cut no keywords
 	TooManyValues               // of one field
-	TooManyFields               // search.max.fields are learned
-	BadName                     // a header or a dynamic path whose name cannot be a field's
+	TooManyFields               // search.max.fields are learned; searches read the value from the record
+	BadName                     // of a header or a path; searches read the value from the record if they can name it
 	NotJSON                     // the whole value, under search.format=json
 	reasons
 )
@@ -58,71 +60,106 @@ type Skipped [reasons]int
 // Builder turns records into documents. It learns fields under search.dynamic and search.headers, and then
 // knows them for all records to come. One goroutine uses it; the documents are free of it.
 type Builder struct {
-	mapping *Mapping
-	plans   []plan
-	byPath  map[string]int // the learned ones among plans
-	root    node           // of the mapped paths
-	learned int            // how many of plans, at their end
-	key     int            // plan of KeyField, or none
-	value   int            // plan of ValueField, or none
-	time    int
-	ignored int // plan of IgnoredField
+	mapping  *Mapping
+	plans    []plan
+	byPath   map[string]int // the learned ones among plans
+	learned  []int          // the same, in the order met
+	sorted   []Field        // what Learned returned last; nil after a change
+	dynamic  bool           // it learns JSON paths
+	root     node           // of the mapped paths
+	objects  []int          // plans of fields that Below made
+	key      int            // plan of KeyField, or none
+	value    int            // plan of ValueField, or none
+	event    int            // plan of eventTime, or none
+	overflow int            // plan of OverflowField, or none
+	time     int
+	ignored  int // plan of IgnoredField
+	long     int // how many strings above maxShort its plans keep
 
 	whole bool // nothing is cut: the values are to be shown, and not indexed
 
 	memory *budget.Meter // counts what is collected; after its error nothing more is
 
 	// One record's state, used again for the next.
-	buf     []byte  // what values point into
-	values  []value // in the order met
-	count   []int   // of values, by plan
-	touched []int   // plans that have values, in the order met
-	skipped Skipped
-	name    []byte // of a header's field
-	scanner scanner
-	sets    fieldSets
+	buf       []byte  // what values point into
+	values    []value // in the order met
+	count     []int   // of values, by plan
+	touched   []int   // plans that have values, in the order met
+	skipped   Skipped
+	eventTime int64  // if event has a value
+	name      []byte // of a header's field
+	scanner   scanner
+	sets      fieldSets
+	words     wordList
+	setTerms  []string
+	setColumn invert.Ref
 }
 
 // plan is a field and what its document fields need.
 type plan struct {
 	Field
+	name       string // Field.IndexName
 	rangeName  string
 	repeatName string // empty: equal values count once
-	set        string // of FieldsField: the field alone
+	set        string // of FieldsField: the field alone; empty if FieldsField leaves it out
 	levels     []int
 	options    index.FieldIndexingOptions
 	analyzer   analysis.Analyzer
+	plain      bool // it is a Text of DefaultAnalyzer without positions
 
-	short  bool                // Field.Short
-	values map[string]struct{} // of a short one: those that documents have
+	column, rangeColumn, repeatColumn invert.Ref
+
+	// Of a learned field. The plan of its WordField follows that of a Dynamic one.
+	summary Field
+	long    map[uint32]struct{} // CRCs of the strings above maxShort that the index keeps
 
 	start, placed int  // of its values in the document at hand (assemble)
+	firstValue    int  // of the record at hand, if it has any
 	ignored       bool // the document at hand says already that a value is left out
 }
 
 // value is buf[start:end] as a value of a plan. Prefixes of its term follow behind end.
-type value struct{ plan, start, end int }
+type value struct {
+	plan, start, end   int
+	firstWord, endWord int      // of a plain text, once it is analyzed
+	leaf               leafKind // of a Dynamic field that an Extractor reads
+	kind               Kind     // of a learned path; see appendLeafTerm
+}
 
 const none = -1
 
 // NewBuilder makes a Builder that knows the fields of m, the learned ones among them.
 func (m *Mapping) NewBuilder() *Builder {
-	if m.earlier { // a chunk that the release before began
+	foreign := m.foreign // a chunk that an earlier release began; searches read its other fields from the records
+	if m.earlier {
 		m = m.AsEarlier()
 	}
-	b := &Builder{mapping: m, byPath: map[string]int{}, key: none, value: none, sets: fieldSets{terms: map[string]string{}}}
+	b := newBuilder(m)
+	for _, f := range m.config.Fields {
+		if foreign || m.byPath[f.Path] == f {
+			b.addMapped(f)
+		}
+	}
+	if !foreign {
+		b.dynamic = m.config.Dynamic
+		b.overflow = b.plan(Field{Path: OverflowField, Kind: Keyword})
+		if m.byPath[eventTimePath] == eventTime {
+			b.addMapped(eventTime)
+		}
+	}
+	return b
+}
+
+// newBuilder makes a Builder of the learned fields of m and of those that every document has.
+func newBuilder(m *Mapping) *Builder {
+	b := &Builder{
+		mapping: m, byPath: map[string]int{}, sets: fieldSets{terms: map[string]string{}},
+		key: none, value: none, event: none, overflow: none,
+	}
 	b.time = b.plan(Field{Path: TimestampField, Kind: Timestamp})
 	b.ignored = b.plan(Field{Path: IgnoredField, Kind: Keyword})
 	if m.config.Key {
 		b.key = b.plan(Field{Path: KeyField, Kind: Keyword})
-	}
-	for _, f := range m.config.Fields {
-		at := b.plan(f)
-		if f.Path == ValueField {
-			b.value = at
-			continue
-		}
-		b.root.add(f.Path, at)
 	}
 	for _, f := range m.learned {
 		b.addLearned(f)
@@ -130,9 +167,34 @@ func (m *Mapping) NewBuilder() *Builder {
 	return b
 }
 
+func (b *Builder) addMapped(f Field) {
+	switch at := b.plan(f); {
+	case f.Path == ValueField:
+		b.value = at
+	case f.View == belowView:
+		b.objects = append(b.objects, at)
+	case f.View == keywordView:
+		b.root.add(f.Path, at)
+		b.root.add(f.Path+keywordSuffix, at) // a chunk that did not learn this path cannot tell the two apart
+	default:
+		if b.root.add(f.Path, at); f == eventTime {
+			b.event = at
+		}
+	}
+}
+
 func (b *Builder) plan(f Field) int {
-	p := plan{Field: f, levels: f.levels(), options: f.options(), rangeName: f.RangeName(), repeatName: f.repeats(), short: f.Short(), set: setEnd + f.Path + setEnd}
-	if f.Kind == Text {
+	p := plan{Field: f, name: f.IndexName(), levels: f.levels(), options: f.options(), repeatName: f.repeats()}
+	if p.levels != nil {
+		p.rangeName = f.RangeName()
+	}
+	if f.Kind != Timestamp && f.Kind != Dynamic && f.View == 0 && f.Path != OverflowField {
+		p.set = setEnd + f.Path + setEnd
+	}
+	switch {
+	case f.Kind == Text && f.Analyzer == DefaultAnalyzer:
+		p.analyzer, p.plain = compoundAnalyzer{}, !f.Positions
+	case f.Kind == Text:
 		p.analyzer = analyzerNamed(f.Analyzer)
 	}
 	b.plans = append(b.plans, p)
@@ -141,14 +203,21 @@ func (b *Builder) plan(f Field) int {
 }
 
 // Learned lists the fields that b learned or was made with, sorted by path. They belong to the chunk whose
-// documents b makes: it keeps them, for Mapping.With.
+// documents b makes: it keeps them, for Mapping.With. The caller must not change the list.
 func (b *Builder) Learned() []Field {
-	var fields []Field
-	for _, p := range b.plans[len(b.plans)-b.learned:] {
-		fields = append(fields, p.Field)
+	if b.sorted == nil {
+		for _, at := range b.learned {
+			b.sorted = append(b.sorted, b.plans[at].summary)
+		}
+		slices.SortFunc(b.sorted, byPath)
 	}
-	slices.SortFunc(fields, byPath)
-	return fields
+	return b.sorted
+}
+
+// EventTime returns the @timestamp of the record that b read last, in ms since 1970. ok is false if it has none, or if
+// the field is not indexed by itself.
+func (b *Builder) EventTime() (ms int64, ok bool) {
+	return b.eventTime, b.event != none && b.count[b.event] > 0
 }
 
 // Build makes the document of r, which keeps nothing of it, and says what of r is missing there.
@@ -179,6 +248,12 @@ func (b *Builder) collect(r *Record) {
 	if r.Value != nil {
 		b.addValue(r.Value)
 	}
+	if b.event != none && b.count[b.event] == 0 && r.Timestamp != NoTimestamp {
+		b.addEventTime(r.Timestamp)
+	}
+	if b.overflow != none && b.skipped[TooManyFields]+b.skipped[BadName] > 0 {
+		b.addText(b.overflow, []byte(OverflowTerm))
+	}
 }
 
 func (b *Builder) addHeaders(headers []Header) {
@@ -191,33 +266,40 @@ func (b *Builder) addHeaders(headers []Header) {
 			continue
 		}
 		b.name = append(append(b.name[:0], HeaderPrefix...), h.Name...)
-		if plan := b.learn(b.name, Field{Kind: Keyword}); plan != none {
-			b.addKey(plan, h.Value)
+		plan, known := b.byPath[string(b.name)]
+		if !known {
+			if !b.mayLearn(b.name) {
+				continue
+			}
+			plan = b.addLearned(Field{Path: string(b.name), Kind: Keyword})
 		}
+		b.addKey(plan, h.Value)
 	}
 }
 
-// learn finds the field path, or adds it as f.
-func (b *Builder) learn(path []byte, f Field) int {
-	at, known := b.byPath[string(path)]
+// mayLearn reports whether b can index another field, and counts the value as skipped if not.
+func (b *Builder) mayLearn(path []byte) bool {
 	switch {
-	case known:
-		return at
 	case len(path) > maxPath || !utf8.Valid(path) || bytes.Contains(path, []byte(setEnd)):
 		b.skipped[BadName]++
-		return none
-	case b.learned >= b.mapping.config.MaxFields:
+	case len(b.learned) >= b.mapping.config.MaxFields:
 		b.skipped[TooManyFields]++
-		return none
+	default:
+		return true
 	}
-	f.Path = string(path)
-	return b.addLearned(f)
+	return false
 }
 
-func (b *Builder) addLearned(f Field) int {
-	at := b.plan(f)
-	b.byPath[f.Path] = at
-	b.learned++
+func (b *Builder) addLearned(summary Field) (at int) {
+	if summary.isKey() {
+		at = b.plan(summary)
+	} else {
+		f := Field{Path: summary.Path, Kind: Dynamic}
+		at = b.plan(f)
+		b.plan(f.WordField())
+	}
+	b.plans[at].summary, b.byPath[summary.Path] = summary, at
+	b.learned, b.sorted = append(b.learned, at), nil
 	return at
 }
 
@@ -242,40 +324,40 @@ func (b *Builder) addValue(v []byte) {
 	}
 }
 
-// addRange takes what was appended to buf from start on as a value. Only the leaves of ValueField have no
-// bound but the record's size.
+// addRange takes what was appended to buf from start on as a value. maxValues bounds those of mapped fields, which
+// say so in IgnoredField. Only the size of the record and b.memory bound the others.
 func (b *Builder) addRange(plan, start int) (added bool) {
-	if p := &b.plans[plan]; p.short && !b.whole && !p.knows(b.buf[start:]) {
-		b.buf = append(b.buf[:start], LongValue...)
-	}
-	if b.count[plan] == maxValues && plan != b.value {
+	p := &b.plans[plan]
+	if b.count[plan] == maxValues && plan != b.value && p.set != "" {
 		b.buf = b.buf[:start]
 		b.ignore(plan, TooManyValues)
 		return false
 	}
-	if p := &b.plans[plan]; b.memory != nil {
-		analyzed := p.analyzer != nil || b.whole && p.short && p.Kind == Keyword
-		if b.memory.Add(p.cost(b.buf[start:], analyzed)) != nil {
-			b.buf = b.buf[:start]
-			return false
-		}
+	if b.memory != nil && b.memory.Add(p.cost(b.buf[start:], b.whole)) != nil {
+		b.buf = b.buf[:start]
+		return false
 	}
 	if b.count[plan]++; b.count[plan] == 1 {
-		b.touched = append(b.touched, plan)
+		b.touched, p.firstValue = append(b.touched, plan), len(b.values)
 	}
-	b.values = append(b.values, value{plan, start, len(b.buf)})
+	b.values = append(b.values, value{plan: plan, start: start, end: len(b.buf)})
 	return true
 }
 
-// knows says whether documents have a value of a short field, or may have it from now on.
-func (p *plan) knows(value []byte) bool {
-	if _, known := p.values[string(value)]; known || len(value) > maxShort || len(p.values) == maxLearned {
+// keeps reports whether the index has a string of a Dynamic field, or may have it from now on.
+func (b *Builder) keeps(p *plan, text []byte) bool {
+	if len(text) <= maxShort || len(text) > MaxKeyword {
+		return len(text) <= maxShort
+	}
+	sum := crc32.ChecksumIEEE(text)
+	if _, known := p.long[sum]; known || len(p.long) == maxLongPerField || b.long == maxLong {
 		return known
 	}
-	if p.values == nil {
-		p.values = map[string]struct{}{}
+	if p.long == nil {
+		p.long = map[uint32]struct{}{}
 	}
-	p.values[string(value)] = struct{}{}
+	p.long[sum] = struct{}{}
+	b.long++
 	return true
 }
 
@@ -317,6 +399,11 @@ func (b *Builder) addKey(plan int, key []byte) {
 		b.buf = append(b.buf, KeyTerm(key)...)
 	}
 	b.addRange(plan, start)
+}
+
+func (b *Builder) addEventTime(ms int64) {
+	b.eventTime = ms
+	b.addDate(b.event, ms)
 }
 
 func (b *Builder) addDate(plan int, ms int64) {

@@ -51,8 +51,8 @@ type Config struct {
 	Format    Format
 	Headers   bool
 	Key       bool
-	Dynamic   bool // every field of a JSON value can be searched, as search.fields says with a '*'
-	MaxFields int  // that Dynamic and Headers may add together, per chunk
+	Dynamic   bool // every field of a JSON value is indexed, as search.fields says with a '*'
+	MaxFields int  // that Dynamic and Headers may add together, per chunk; searches read others from the records
 	Linger    time.Duration
 	Start     Start
 }
@@ -67,7 +67,7 @@ func (c Config) Equal(o Config) bool {
 func DefaultConfig() Config {
 	return Config{
 		Fields: []Field{{Path: ValueField, Kind: Text, Analyzer: DefaultAnalyzer}},
-		Format: FormatAuto, Key: true, Dynamic: true, MaxFields: 64, Linger: 100 * time.Millisecond, Start: StartEarliest,
+		Format: FormatAuto, Key: true, Dynamic: true, MaxFields: 256, Linger: 100 * time.Millisecond, Start: StartEarliest,
 	}
 }
 

@@ -14,10 +14,13 @@ type FieldCount struct {
 // Count adds the fields of a document, whose terms are known (Analyze), to counts.
 func Count(doc *document.Document, counts map[string]FieldCount) {
 	doc.VisitFields(func(f index.Field) {
-		if o := f.Options(); o.SkipFreqNorm() && !o.IncludeDocValues() {
-			return // it says something of other fields
+		if !isCounted(f.Options()) {
+			return
 		}
 		c := counts[f.Name()]
 		counts[f.Name()] = FieldCount{c.Docs + 1, c.Terms + int64(f.AnalyzedLength())}
 	})
 }
+
+// isCounted is false for a field that only says something about other fields.
+func isCounted(o index.FieldIndexingOptions) bool { return !o.SkipFreqNorm() || o.IncludeDocValues() }

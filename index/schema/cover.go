@@ -16,7 +16,7 @@ var (
 )
 
 func (f Field) levels() []int {
-	if f.learned() {
+	if f.learned() || f.View != 0 {
 		return nil
 	}
 	switch f.Kind {

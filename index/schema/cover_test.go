@@ -14,7 +14,7 @@ func prefixes(t rapid.TB, f Field, term string) []string {
 	f.Path = "n"
 	m := NewMapping(Config{Fields: []Field{f}, Format: FormatJSON})
 	b := m.NewBuilder()
-	plan := b.root.children["n"].plan
+	plan := b.root.children["n"].plans[0]
 	u, ok := parseHex([]byte(term), f.digits())
 	if !ok {
 		t.Fatalf("%q is no term", term)

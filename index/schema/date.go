@@ -10,7 +10,8 @@ import (
 // instead of the T and a comma instead of the point are taken too, as loggers write them. Without a zone
 // it is UTC. Four digits are a year.
 func parseDate(text string) (ms int64, ok bool) {
-	if len(text) != len("2026") || text[0] < '0' {
+	iso := len(text) > len("2026") && text[4] == '-' // spares the allocation of strconv's error
+	if !iso && (len(text) != len("2026") || text[0] < '0') {
 		if ms, err := strconv.ParseInt(text, 10, 64); err == nil {
 			return ms, true
 		}

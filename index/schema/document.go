@@ -22,6 +22,8 @@ const (
 
 func (f Field) options() index.FieldIndexingOptions {
 	switch {
+	case f.Path == OverflowField && f.Kind == Keyword:
+		return sharedOptions
 	case f.Positions:
 		return phraseOptions
 	case f.Kind == Text:

@@ -126,21 +126,22 @@ func TestDocumentOfText(t *testing.T) {
 	golden(t, "text.txt", listing(doc))
 }
 
-// A dynamic topic learns what its records hold, up to the limit, and keeps what a field once was.
+// A dynamic topic learns what its records hold, up to the limit, and summarizes the kinds of their values.
 func TestDynamicFieldsAreLearned(t *testing.T) {
 	m := newMapping(t, map[string]string{KeyFields: "level:keyword", KeyDynamic: "true", KeyMaxFields: "5"})
 	b := m.NewBuilder()
 	doc, skipped := b.Build(&Record{Timestamp: NoTimestamp, Value: []byte(
 		`{"level":"a","n":5,"s":"x","deep":{"yes":true},"_id":"no","a#r":1,"":2,"_value":3,"_header.h":4,"@timestamp":"2026-01-31T12:00:00Z"}`)})
-	if want := (Skipped{BadName: 4}); skipped != want {
-		t.Errorf("skipped %v, not %v", skipped, want)
+	if skipped != (Skipped{}) {
+		t.Errorf("skipped %v", skipped)
 	}
 	golden(t, "dynamic.txt", listing(doc))
 	_, skipped = b.Build(&Record{Timestamp: NoTimestamp, Value: []byte(`{"n":"many","s":7,"more":1,"most":2}`)})
-	if want := (Skipped{WrongType: 1, TooManyFields: 1}); skipped != want {
+	if want := (Skipped{TooManyFields: 1}); skipped != want {
 		t.Errorf("skipped %v, not %v", skipped, want)
 	}
-	want := []Field{{Path: "@timestamp", Kind: Date, Analyzer: DefaultAnalyzer}, {Path: "deep.yes", Kind: Boolean}, {Path: "more", Kind: Double, Analyzer: DefaultAnalyzer}, {Path: "n", Kind: Double, Analyzer: DefaultAnalyzer}, {Path: "s", Kind: Keyword, Analyzer: DefaultAnalyzer}}
+	want := []Field{learnedField("a#r", Long), learnedField("deep.yes", Boolean), learnedField("more", Long), learnedField("n", Long), learnedField("s", Long)}
+	want[3].Mixed, want[4].Mixed = true, true
 	if diff := cmp.Diff(want, b.Learned()); diff != "" {
 		t.Error(diff)
 	}
@@ -243,7 +244,7 @@ func TestFieldsByName(t *testing.T) {
 		t.Error(got)
 	}
 	for path, want := range map[string]string{
-		"@timestamp": "_timestamp:date", "_key": "_key:keyword", "_fields": ":", "user.id": "user.id:keyword",
+		"@timestamp": "@timestamp:date", "_key": "_key:keyword", "_fields": ":", "user.id": "user.id:keyword",
 		"user": ":", "_header.a": ":", "_value": ":", "user.age": "user.age:double",
 	} {
 		f, ok := m.Field(path)
@@ -253,6 +254,9 @@ func TestFieldsByName(t *testing.T) {
 	}
 	if f, ok := newMapping(t, map[string]string{KeyHeaders: "true", KeyKey: "false"}).Field("_header.a.b"); !ok || f.Kind != Keyword || !f.DocValues() {
 		t.Error(f, ok)
+	}
+	if f, _ := newMapping(t, map[string]string{KeyFormat: "text"}).Field("@timestamp"); f.Path != TimestampField {
+		t.Error("without JSON, @timestamp is the record's own:", f)
 	}
 	if f, ok := newMapping(t, map[string]string{KeyFields: "@timestamp:date"}).Field("@timestamp"); !ok || f.Path != "@timestamp" {
 		t.Error("a mapped @timestamp is not the record's own:", f)

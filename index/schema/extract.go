@@ -1,26 +1,35 @@
 package schema
 
-// Extractor reads fields back out of records: what a document would hold, from the record itself. It is for
-// hits only: highlights, docvalue_fields, the check of a phrase. One goroutine uses it.
+import "slices"
+
+// Extractor reads fields back out of records: what a document would hold, from the record itself. It serves highlights,
+// docvalue_fields, the check of a phrase, and fields that a chunk does not index. One goroutine uses it.
 type Extractor struct {
 	builder *Builder
-	fields  map[string]Field
+	named   map[string]Field
 	counted int64 // bytes of the record read last; see Within
 }
 
 // NewExtractor makes an Extractor of the fields of m with those names. Names that are no field are ignored:
 // records have no such values.
 func (m *Mapping) NewExtractor(paths ...string) *Extractor {
-	x := &Extractor{fields: map[string]Field{}}
-	only := m.config
-	only.Fields, only.Dynamic, only.Headers, only.Key = nil, false, false, false
-	var headers []Field
+	named := map[string]Field{}
+	var fields []Field
 	for _, path := range paths {
-		f, ok := m.Field(path)
-		if _, twice := x.fields[path]; !ok || twice {
-			continue
+		if f, ok := m.Resolve(path); ok {
+			named[path], fields = f, append(fields, f)
 		}
-		x.fields[path] = f
+	}
+	x := m.NewFieldExtractor(fields)
+	x.named = named
+	return x
+}
+
+// NewFieldExtractor makes an Extractor of fields, whose values Each yields.
+func (m *Mapping) NewFieldExtractor(fields []Field) *Extractor {
+	only := Config{Format: m.config.Format}
+	var headers, paths []Field
+	for _, f := range fields {
 		switch {
 		case f.Path == KeyField:
 			only.Key = true
@@ -28,12 +37,24 @@ func (m *Mapping) NewExtractor(paths ...string) *Extractor {
 			only.Headers = true
 			headers = append(headers, f)
 		case f.Path != TimestampField && f.Path != IgnoredField:
-			only.Fields = append(only.Fields, f)
+			paths = append(paths, f.extracted())
 		}
 	}
-	only.MaxFields = len(headers) // so that no other is learned
-	x.builder = only.mapping(headers).NewBuilder()
-	return x
+	b := newBuilder(only.mapping(headers)) // MaxFields is 0, so it learns no other header
+	for _, f := range paths {
+		if !slices.ContainsFunc(b.plans, func(p plan) bool { return p.Field == f }) {
+			b.addMapped(f)
+		}
+	}
+	return &Extractor{builder: b}
+}
+
+// extracted returns the field under which an Extractor collects the values of f.
+func (f Field) extracted() Field {
+	if values, is := f.ValuesField(); is {
+		return values
+	}
+	return f
 }
 
 // Whole has x give keywords, keys and headers as they are in the record, and not as terms, which are cut if they are long.
@@ -51,29 +72,61 @@ func (x *Extractor) Read(r *Record) {
 	x.counted = memory.Used() - before
 }
 
+// Each calls take for the values of f in the order of the record. Of a Text, text is what is analyzed and term is the
+// same. Of a Dynamic field, text is the value as written. Of other kinds, both are the term.
+func (x *Extractor) Each(f Field, take func(text, term string)) {
+	b, collected := x.builder, f.extracted()
+	for _, v := range b.values {
+		p := &b.plans[v.plan]
+		if p.Path != f.Path || (p.Kind == Dynamic || f.Kind == Dynamic || f.View != 0) && p.Field != collected {
+			continue
+		}
+		text := b.buf[v.start:v.end]
+		if p.Kind != Dynamic {
+			take(string(text), string(text))
+			continue
+		}
+		term, kind := appendLeafTerm(nil, v.leaf, text)
+		switch {
+		case f.View == wordView && hasWords(kind):
+			take(string(text), string(text))
+		case f.View == keywordView && kind == Date:
+			take(string(text), string(appendStringTerm(nil, text)))
+		case f.View != wordView:
+			take(string(text), string(term))
+		}
+	}
+}
+
 // Texts gives the values of the field path in the order of the record: of a Text what is analysed, one by one;
 // of the other kinds their terms.
-func (x *Extractor) Texts(path string) []string {
-	f, ok := x.fields[path]
-	if !ok {
-		return nil
-	}
-	b := x.builder
-	var texts []string
-	for _, v := range b.values {
-		if b.plans[v.plan].Path == f.Path {
-			texts = append(texts, string(b.buf[v.start:v.end]))
-		}
+func (x *Extractor) Texts(path string) (texts []string) {
+	if f, ok := x.named[path]; ok {
+		x.Each(f, func(text, _ string) { texts = append(texts, text) })
 	}
 	return texts
 }
 
-// Values gives the values of the field path as Field.Value does, in the order of the record.
-func (x *Extractor) Values(path string) []any {
-	var values []any
-	f := x.fields[path]
-	for _, text := range x.Texts(path) {
-		values = append(values, f.Value([]byte(text)))
+// Values gives the values of the field path as Field.Value does, in the order of the record. The dates of a Dynamic
+// field are DateValues.
+func (x *Extractor) Values(path string) (values []any) {
+	f, ok := x.named[path]
+	if !ok {
+		return nil
 	}
+	x.Each(f, func(text, term string) {
+		v := f.Value([]byte(term))
+		switch {
+		case f.Kind != Dynamic:
+		case term[0] == stringTag:
+			v = text // the term is cut if it is long
+		case term[0] == dateTag:
+			v = DateValue(v.(int64))
+		}
+		values = append(values, v)
+	})
 	return values
 }
+
+// DateValue is a date in ms since 1970.
+type DateValue int64

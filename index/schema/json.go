@@ -29,8 +29,7 @@ type visitor interface {
 // place of its own: its elements are where it is.
 type node struct {
 	children map[string]*node
-	plan     int
-	isPath   bool // a mapped path ends here: plan
+	plans    []int // of the mapped paths that end here
 }
 
 func (n *node) add(path string, plan int) {
@@ -47,7 +46,7 @@ func (n *node) add(path string, plan int) {
 		child.add(rest, plan)
 		return
 	}
-	child.plan, child.isPath = plan, true
+	child.plans = append(child.plans, plan)
 }
 
 // child is where key leads. A dot within key is a dot of the path: {"user.id":1} is {"user":{"id":1}}.
@@ -131,7 +130,7 @@ func (s *scanner) value(n *node) bool {
 	return s.word("null")
 }
 
-func (s *scanner) shows(n *node) bool { return s.all || n != nil && n.isPath }
+func (s *scanner) shows(n *node) bool { return s.all || n != nil && len(n.plans) > 0 }
 
 func (s *scanner) show(n *node, kind leafKind, text []byte) bool {
 	if s.shows(n) {

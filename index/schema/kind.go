@@ -17,11 +17,12 @@ const (
 	Boolean                   // the terms false and true
 	IP                        // an IPv6 address, or an IPv4 address as one
 	Timestamp                 // ms since 1970, the record's own: like Date, but narrower
+	Dynamic                   // any JSON value, indexed as what it is; see dynamic.go
 )
 
 var kindNames = [...]string{
 	Keyword: "keyword", Text: "text", Long: "long", Double: "double", Date: "date",
-	Boolean: "boolean", IP: "ip", Timestamp: "date",
+	Boolean: "boolean", IP: "ip", Timestamp: "date", Dynamic: "dynamic",
 }
 
 // String is the name of k in search.fields, which is also Elasticsearch's.
@@ -51,18 +52,26 @@ const (
 	IDField        = "_id"      // OffsetTerm; Bleve stores it
 	IgnoredField   = "_ignored" // a Keyword: the fields with values that are not in the index, as Elasticsearch has it
 
-	timestampAlias = "@timestamp" // what Elasticsearch clients expect; a mapped field of that name wins
-	rangeSuffix    = "#r"
-	repeatSuffix   = "#n"
+	eventTimePath = "@timestamp" // always a date, unless it is mapped as another kind
+	rangeSuffix   = "#r"
+	repeatSuffix  = "#n"
 )
 
-// Field is one field of a topic's documents. Its Path is also its name in the index.
+// Field is one field of a topic's documents.
 type Field struct {
 	Path      string `json:"path"` // keys of the JSON value, joined by dots
 	Kind      Kind   `json:"kind"`
-	Analyzer  string `json:"analyzer,omitempty"`  // of a Text; of any other see Short
+	Analyzer  string `json:"analyzer,omitempty"`  // of a Text, and of a learned path
 	Positions bool   `json:"positions,omitempty"` // of a Text: its terms know where they stood, for phrases
+	Mixed     bool   `json:"mixed,omitempty"`     // of a learned path: some values are not of its Kind
+	View      View   `json:"-"`
 }
+
+// eventTime is @timestamp: the first date in the value's field of that name, or else the record's timestamp.
+var eventTime = Field{Path: eventTimePath, Kind: Date, View: eventView}
+
+// IsEventTime reports whether f is @timestamp, as Mapping.Resolve returns it for JSON values.
+func (f Field) IsEventTime() bool { return f.View == eventView }
 
 // Ranged says whether the field has a second one, RangeName, that makes ranges cheap. See Cover.
 func (f Field) Ranged() bool { return len(f.levels()) > 0 }
@@ -71,25 +80,31 @@ func (f Field) Ranged() bool { return len(f.levels()) > 0 }
 func (f Field) RangeName() string { return f.Path + rangeSuffix }
 
 // RepeatName is the name in the index of the field that says which values of f a document has more than once: see Repeats.
-func (f Field) RepeatName() string { return f.Path + repeatSuffix }
+func (f Field) RepeatName() string {
+	if f.Kind == Dynamic {
+		return repeatsPrefix + f.Path
+	}
+	return f.IndexName() + repeatSuffix
+}
 
-// Short says that the index has only some of the values of f, and LongValue in place of the others: the record has them. f was learned
-// from records, and nobody said what for. Most such fields have few values, like a level or a status, and cost next to nothing. One that
-// has another value in every record would cost more than all words of the record together. Only dates are all there, for histograms.
-func (f Field) Short() bool { return f.learned() && f.Kind != Date }
+// Short reports whether the index has LongValue in place of some long strings of f. Only the records have those.
+func (f Field) Short() bool { return f.Kind == Dynamic }
 
 func (f Field) learned() bool { return f.Analyzer != "" && f.Kind != Text }
 
-// Words says that the words of a keyword can be searched, too, as those of a text. The index has no terms of these words: those of
-// ValueField lead to the documents, and the values tell which of them match.
-func (f Field) Words() bool { return f.Kind == Keyword && f.Short() && f.Analyzer != keywordAnalyzer }
+// Words reports whether queries on f search its words, too: it is Dynamic, and not PATH.keyword.
+func (f Field) Words() bool { return f.Kind == Dynamic && f.View == 0 }
 
 // LongValue stands for a value that the index does not have.
 const LongValue = "…"
 
+// A Dynamic field keeps every string of up to maxShort bytes. Longer ones are mostly either messages, which would double
+// the size of the index, or a few values that repeat, such as user agents. So it keeps the first few. That choice only
+// affects speed.
 const (
-	maxShort   = 64  // bytes of a value that it may have
-	maxLearned = 256 // different values of a field that a Builder lets it have
+	maxShort        = 64
+	maxLongPerField = 256
+	maxLong         = 2048 // in all fields of a Builder
 
 	keywordAnalyzer = "keyword"
 )

@@ -9,90 +9,119 @@ import (
 func (b *Builder) addJSON(v []byte) bool {
 	before := b.mark()
 	b.scanner.visitor = b
-	b.scanner.all = b.value != none || b.mapping.config.Dynamic
-	b.scanner.keepPath = b.mapping.config.Dynamic
-	if b.scanner.scan(v, &b.root) {
-		return true
+	b.scanner.keepPath = b.dynamic || len(b.objects) > 0
+	b.scanner.all = b.value != none || b.scanner.keepPath
+	if !b.scanner.scan(v, &b.root) {
+		b.rollback(before)
+		return false
 	}
-	b.rollback(before)
-	return false
+	if b.dynamic {
+		b.summarize(b.values[before.values:])
+	}
+	return true
+}
+
+// summarize notes the kinds of values in their learned fields.
+func (b *Builder) summarize(values []value) {
+	for _, v := range values {
+		p := &b.plans[v.plan]
+		if p.Kind != Dynamic || v.kind == p.summary.Kind {
+			continue
+		}
+		if joined := join(p.summary, learnedField(p.Path, v.kind)); joined != p.summary {
+			p.summary, b.sorted = joined, nil
+		}
+	}
 }
 
 // leaf is called for each leaf by the scanner.
 func (b *Builder) leaf(n *node, path []byte, kind leafKind, text []byte) {
-	plan := none
-	switch {
-	case b.memory.Err() != nil:
+	if b.memory.Err() != nil {
 		return
-	case n != nil && n.isPath:
-		plan = n.plan
-	case b.mapping.config.Dynamic && len(path) > 0:
-		plan = b.learnLeaf(path, kind, text)
 	}
-	start := len(b.buf)
 	if b.value != none && kind != booleanLeaf {
-		b.buf = append(b.buf, text...)
-		b.addRange(b.value, start)
-		if kind == numberLeaf && b.mapping.config.Dynamic {
+		if b.addText(b.value, text); kind == numberLeaf {
 			b.addNumberWord(text)
 		}
 	}
-	if plan != none {
-		b.addLeaf(plan, kind, text)
+	switch {
+	case n != nil && len(n.plans) > 0:
+		for _, plan := range n.plans {
+			b.addLeaf(plan, kind, text)
+		}
+	case b.dynamic && !isReserved(textOf(path)):
+		b.addDynamic(path, kind, text)
+	}
+	for _, plan := range b.objects {
+		object := b.plans[plan].Path
+		if b.count[plan] == 0 && len(path) > len(object) && path[len(object)] == '.' && string(path[:len(object)]) == object {
+			b.addText(plan, nil)
+		}
 	}
 }
 
-// addNumberWord adds to the words of the value how a number is written that is written in another way, like 1.50 or 2e3: who looks for
-// 1.5 in a field finds the record by that word (NumberWord).
+// addNumberWord adds the usual spelling of a number like 1.50 or 2e3 to the words of the value, so that 1.5 finds it.
 func (b *Builder) addNumberWord(text []byte) {
 	if len(text) <= 15 && !bytes.ContainsAny(text, "eE") && (bytes.IndexByte(text, '.') < 0 || text[len(text)-1] != '0') {
 		return
 	}
-	if v, ok := parseDouble(string(text)); ok && NumberWord(v) != string(text) {
-		b.addText(b.value, []byte(NumberWord(v)))
+	if n, ok := parseNumber(textOf(text)); ok && !isHugeInteger(n, textOf(text)) {
+		if usual := n.String(); usual != string(text) {
+			b.addText(b.value, []byte(usual))
+		}
 	}
 }
 
 // NumberWord is how a number is written among the words of ValueField.
 func NumberWord(v float64) string { return strconv.FormatFloat(v, 'f', -1, 64) }
 
-// learnLeaf finds or adds the field of a leaf that is not mapped. Its first value decides what it is.
-func (b *Builder) learnLeaf(path []byte, kind leafKind, text []byte) int {
-	if len(path) > maxPath { // before the next line, or many leaves under a long key take for ever
-		b.skipped[BadName]++
-		return none
+// addDynamic adds a leaf that is not mapped, if its path is learned or can be.
+func (b *Builder) addDynamic(path []byte, leaf leafKind, text []byte) {
+	plan, known := none, false
+	if len(path) <= maxPath { // or many leaves under a long key take forever
+		plan, known = b.byPath[string(path)]
 	}
-	if at, known := b.byPath[string(path)]; known && !bytes.HasPrefix(path, []byte(HeaderPrefix)) {
-		return at
+	if !known && !b.mayLearn(path) {
+		return
 	}
-	if string(path) == ValueField || checkPath(string(path)) != nil {
-		b.skipped[BadName]++
-		return none
+	start := len(b.buf)
+	var kind Kind
+	if b.buf, kind = appendLeafTerm(b.buf, leaf, text[:min(len(text), MaxKeyword)]); len(text) > MaxKeyword {
+		kind = Keyword
 	}
-	return b.learn(path, learnedField(kind, text))
+	if !known {
+		plan = b.addLearned(learnedField(string(path), kind))
+	}
+	if kind == Keyword && !b.keeps(&b.plans[plan], text) {
+		b.buf = append(b.buf[:start], LongValue...)
+	}
+	if b.addRange(plan, start) {
+		b.values[len(b.values)-1].kind = kind
+	}
+	if hasWords(kind) {
+		b.addText(plan+1, text)
+	}
 }
 
-// learnedField is what a field becomes whose first value this is, but for its path. A string with a whole date is one, as in
-// Elasticsearch. A number is a double, as it is to most who write JSON: more values fit than whole numbers.
-func learnedField(kind leafKind, text []byte) Field {
-	switch kind {
-	case numberLeaf:
-		return Field{Kind: Double, Analyzer: DefaultAnalyzer}
-	case booleanLeaf:
-		return Field{Kind: Boolean}
-	}
-	if len(text) >= len("2026-01-31") && text[4] == '-' {
-		if _, ok := parseDate(string(text)); ok {
-			return Field{Kind: Date, Analyzer: DefaultAnalyzer}
-		}
-	}
-	return Field{Kind: Keyword, Analyzer: DefaultAnalyzer}
-}
+// hasWords reports whether a leaf for which appendLeafTerm returned kind has words.
+func hasWords(kind Kind) bool { return kind == Keyword || kind == 0 }
 
 // addLeaf adds text to plan, or counts why not. Strings may hold numbers, dates and booleans, and keywords
 // and text may be written as any of these.
 func (b *Builder) addLeaf(plan int, kind leafKind, text []byte) {
+	if plan == b.event {
+		if ms, ok := parseEventTime(kind, textOf(text)); ok && b.count[plan] == 0 {
+			b.addEventTime(ms)
+		}
+		return
+	}
 	switch b.plans[plan].Kind {
+	case Dynamic: // of an Extractor, which makes the term if it needs one
+		before := len(b.values)
+		if b.addText(plan, text); len(b.values) > before {
+			b.values[before].leaf = kind
+		}
+		return
 	case Keyword:
 		b.addKey(plan, text)
 		return
@@ -132,6 +161,9 @@ func (b *Builder) addLeaf(plan int, kind leafKind, text []byte) {
 // does not count.
 func parseDateLeaf(kind leafKind, text []byte) (ms int64, ok bool) {
 	if kind != numberLeaf {
+		if ms, ok := ParseTime(textOf(text)); ok {
+			return ms, true
+		}
 		return parseDate(string(text))
 	}
 	d, ok := parseDecimal(string(text))
@@ -152,7 +184,7 @@ type mark struct {
 }
 
 func (b *Builder) mark() mark {
-	return mark{len(b.values), len(b.touched), b.learned, b.skipped}
+	return mark{len(b.values), len(b.touched), len(b.learned), b.skipped}
 }
 
 func (b *Builder) rollback(to mark) {
@@ -161,10 +193,12 @@ func (b *Builder) rollback(to mark) {
 		b.count[v.plan]--
 	}
 	b.values, b.touched, b.skipped = b.values[:to.values], b.touched[:to.touched], to.skipped
-	for ; b.learned > to.learned; b.learned-- {
-		last := len(b.plans) - 1
-		delete(b.byPath, b.plans[last].Path)
-		b.plans, b.count = b.plans[:last], b.count[:last]
+	if len(b.learned) > to.learned {
+		first := b.learned[to.learned] // the plans from here on are new
+		for _, at := range b.learned[to.learned:] {
+			delete(b.byPath, b.plans[at].Path)
+		}
+		b.plans, b.count, b.learned, b.sorted = b.plans[:first], b.count[:first], b.learned[:to.learned], nil
 	}
 }
 

@@ -10,20 +10,24 @@ import (
 
 // layout counts the versions of the documents' layout: terms, levels of Cover, analyzers, and what is counted of them. It is part of
 // Mapping.String, so that a chunk made by other code is known as such.
-const layout = 6
+const layout = 7
 
-// earlierLayout is the one before. Chunks that have it go on answering until they are built again (Mapping.Earlier).
-const earlierLayout = 5
+// Chunks of these layouts serve searches until they are built again.
+const (
+	previousLayout = 6 // release 0.2: it has no compounds, and its learned paths are of no use
+	earlierLayout  = 5 // release 0.1: it also analyzed text differently (Mapping.Earlier)
+)
 
 // Mapping is the fields of a topic's documents: those that its config maps, those that every document
 // has, and those learned from records under search.dynamic and search.headers. It is immutable.
 type Mapping struct {
-	config  Config
-	name    string  // see String
-	foreign bool    // another version of this package made it
-	earlier bool    // see Earlier
-	learned []Field // sorted by path, none of them mapped
-	byPath  map[string]Field
+	config   Config
+	name     string  // see String
+	foreign  bool    // another version of this package made it
+	earlier  bool    // see Earlier
+	previous bool    // it is of previousLayout
+	learned  []Field // sorted by path, none of them mapped
+	byPath   map[string]Field
 }
 
 // mappings holds the mappings that are in use, by name. A mapping can take hundreds of kilobytes, so all partitions and
@@ -51,7 +55,7 @@ func (m *Mapping) With(learned []Field) *Mapping {
 		return m
 	}
 	other := m.config.mapping(learned)
-	other.name, other.foreign, other.earlier = m.name, m.foreign, m.earlier
+	other.name, other.foreign, other.earlier, other.previous = m.name, m.foreign, m.earlier, m.previous
 	return other
 }
 
@@ -64,15 +68,22 @@ func MadeMapping(config Config, made string) *Mapping {
 	}
 	m := *shared
 	m.name, m.foreign, m.earlier = made, true, strings.HasPrefix(made, layoutPrefix(earlierLayout))
+	m.previous = strings.HasPrefix(made, layoutPrefix(previousLayout))
 	return &m
 }
 
-// EarlierMapping is the mapping by which the previous layout indexes config.
+// EarlierMapping is the mapping by which release 0.1 indexes config.
 func EarlierMapping(config Config) *Mapping { return MadeMapping(config, layoutPrefix(earlierLayout)) }
 
 func layoutPrefix(layout int) string { return fmt.Sprintf("layout=%d ", layout) }
 
-// Earlier says that the documents of m are as the release before made them.
+// Config returns the config that made m. The caller must not change its Fields.
+func (m *Mapping) Config() Config { return m.config }
+
+// Foreign reports whether another release made the documents of m.
+func (m *Mapping) Foreign() bool { return m.foreign }
+
+// Earlier reports whether release 0.1 made the documents of m.
 func (m *Mapping) Earlier() bool { return m.earlier }
 
 // AsEarlier is m for a search of documents that are Earlier: their texts were analysed in another way.
@@ -84,36 +95,38 @@ func (m *Mapping) AsEarlier() *Mapping {
 			f.Analyzer += earlierSuffix
 		}
 	}
-	learned := slices.Clone(m.learned)
-	for i := range learned {
-		learned[i].Analyzer = "" // there were no Words
-	}
-	return config.mapping(learned)
+	return config.mapping(m.learned)
 }
 
 func (c Config) mapping(learned []Field) *Mapping {
 	m := &Mapping{config: c, byPath: map[string]Field{}}
 	add := func(f Field) { m.byPath[f.Path] = f }
 	add(Field{Path: TimestampField, Kind: Timestamp})
-	add(Field{Path: timestampAlias, Kind: Timestamp})
 	add(Field{Path: IgnoredField, Kind: Keyword})
 	if c.Key {
 		add(Field{Path: KeyField, Kind: Keyword})
-	}
-	for _, f := range learned {
-		add(f)
 	}
 	for _, f := range c.Fields {
 		add(f)
 	}
 	for _, f := range learned {
-		if m.byPath[f.Path] == f && !slices.Contains(m.learned, f) {
+		if _, taken := m.byPath[f.Path]; !taken {
+			add(f)
 			m.learned = append(m.learned, f)
 		}
 	}
 	slices.SortFunc(m.learned, byPath)
+	switch f, named := m.byPath[eventTimePath]; {
+	case named && !f.learned() && f.Kind != Date:
+	case c.readsJSON():
+		add(eventTime)
+	default:
+		m.byPath[eventTimePath] = m.byPath[TimestampField]
+	}
 	return m
 }
+
+func (c Config) readsJSON() bool { return c.Format != FormatText && c.Format != FormatNone }
 
 // String names the documents that m makes, before anything is learned: two mappings with the same String
 // make the same documents of the same records.
@@ -139,23 +152,19 @@ func (m *Mapping) DiffersInFields(other *Mapping) bool {
 		c.Fields, c.Key, c.Dynamic, c.MaxFields = nil, false, false, 0
 		return c.name()
 	}
-	return !m.foreign && (!other.foreign || other.earlier) && rest(m.config) == rest(other.config)
+	return !m.foreign && (!other.foreign || other.earlier || other.previous) && rest(m.config) == rest(other.config)
 }
 
 // keywordSuffix is how Elasticsearch names the keyword beside a text.
 const keywordSuffix = ".keyword"
 
-// Field is the field of that name: mapped, learned, or one that every document has. @timestamp is _timestamp
-// where it is not mapped, and level.keyword is level, unless that is a text. With search.headers every _header.NAME is a field, also one that was never seen.
+// Field is the field of that name, if it is known: mapped, learned, or one that every document has. level.keyword is
+// level, unless that is a Text. With search.headers every _header.NAME is a field, also one that was never seen.
 func (m *Mapping) Field(path string) (Field, bool) {
 	f, ok := m.byPath[path]
 	switch {
-	case ok && f.Kind == Timestamp:
-		f.Path = TimestampField
 	case !ok && strings.HasSuffix(path, keywordSuffix):
-		if f, ok = m.Field(strings.TrimSuffix(path, keywordSuffix)); f.Short() {
-			f.Analyzer = keywordAnalyzer
-		}
+		f, ok = m.Field(strings.TrimSuffix(path, keywordSuffix))
 		return f, ok && f.Kind != Text
 	case !ok && m.config.Headers && len(path) > len(HeaderPrefix) && strings.HasPrefix(path, HeaderPrefix):
 		return Field{Path: path, Kind: Keyword}, true
@@ -163,7 +172,38 @@ func (m *Mapping) Field(path string) (Field, bool) {
 	return f, ok
 }
 
-// Dynamic says that records may have fields that nobody has named.
+// Resolve returns the field that a search of that name reads. Unlike Field, it does not depend on what was learned:
+// any JSON path that is not mapped is a Dynamic field.
+func (m *Mapping) Resolve(name string) (Field, bool) {
+	f, known := m.Field(name)
+	if known && !f.learned() || !m.config.readsJSON() {
+		return f, known
+	}
+	f = Field{Path: name, Kind: Dynamic}
+	if _, leaf := m.byPath[name]; !leaf {
+		if path, is := strings.CutSuffix(name, keywordSuffix); is {
+			f.Path, f.View = path, keywordView
+		}
+	}
+	return f, !isReserved(f.Path)
+}
+
+// Summary returns the learned field that describes the values of f, which is Dynamic. ok is false if none is known.
+func (m *Mapping) Summary(f Field) (learned Field, ok bool) {
+	learned, ok = m.byPath[f.Path]
+	if f.View == keywordView && (learned.Kind == Date || learned.Mixed) {
+		learned.Kind, learned.Mixed = Keyword, learned.Mixed && learned.Kind != Date
+	}
+	return learned, ok && learned.learned()
+}
+
+// ListsAll reports whether the records have no fields beside those of Fields, as far as they are indexed.
+func (m *Mapping) ListsAll() bool { return m.config.Dynamic && len(m.learned) < m.config.MaxFields }
+
+// MayOverflow reports whether a chunk may have left out fields because of search.max.fields.
+func (m *Mapping) MayOverflow() bool { return m.config.Dynamic && !m.ListsAll() }
+
+// Dynamic says that the index has fields that the config does not name.
 func (m *Mapping) Dynamic() bool { return m.config.Dynamic }
 
 // Fields lists the mapped and the learned fields, sorted by path.
@@ -176,15 +216,23 @@ func (m *Mapping) Fields() []Field {
 // Learned lists the fields that With gave m, but for those that are mapped, sorted by path.
 func (m *Mapping) Learned() []Field { return m.learned }
 
+// HasDefaultFields reports whether the pattern "*" stands for mapped fields only. See Expand.
+func (m *Mapping) HasDefaultFields() bool {
+	return slices.ContainsFunc(m.config.Fields, func(f Field) bool { return f.Kind == Text })
+}
+
 // Expand is the paths of the fields that pattern means, sorted: those it matches, with '*' for any text. "*"
 // alone stands for what is searched by default: ValueField where it is mapped, or else every Text, or else all.
 func (m *Mapping) Expand(pattern string) (paths []string) {
 	_, whole := m.byPath[ValueField]
-	texts := slices.ContainsFunc(m.config.Fields, func(f Field) bool { return f.Kind == Text })
+	if whole && pattern == "*" {
+		return []string{ValueField}
+	}
+	texts := m.HasDefaultFields()
 	for _, f := range m.Fields() {
 		wanted := matches(pattern, f.Path)
-		if pattern == "*" && (whole || texts) {
-			wanted = f.Path == ValueField || !whole && f.Kind == Text
+		if pattern == "*" && texts {
+			wanted = f.Kind == Text
 		}
 		if wanted {
 			paths = append(paths, f.Path)

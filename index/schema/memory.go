@@ -37,7 +37,9 @@ func (b *Builder) BuildWithin(r *Record, memory *budget.Meter) (*document.Docume
 // shed drops what a large record left behind.
 func (b *Builder) shed() {
 	b.memory = nil
-	if cap(b.buf)+cap(b.name)+cap(b.scanner.scratch)+cap(b.scanner.path)+24*cap(b.values) > maxIdleBytes {
+	if cap(b.buf)+cap(b.name)+cap(b.scanner.scratch)+cap(b.scanner.path)+48*cap(b.values)+
+		cap(b.words.buf)+16*cap(b.words.words) > maxIdleBytes {
+		b.words = wordList{}
 		b.buf, b.name, b.scanner.scratch, b.scanner.path, b.values = nil, nil, nil, nil, nil
 	}
 }
@@ -57,10 +59,10 @@ func (r *Record) cost() int64 {
 	return recordByteCost * int64(n)
 }
 
-// cost returns what one value of the plan takes. analyzed is true if it is also split into words.
-func (p *plan) cost(value []byte, analyzed bool) int64 {
+// cost returns what one value of the plan takes. If whole is true, the caller may split a Dynamic one into words.
+func (p *plan) cost(value []byte, whole bool) int64 {
 	n := int64(valueCost + valueByteCost*len(value) + prefixCost*len(p.levels))
-	if analyzed {
+	if p.analyzer != nil || whole && p.Words() {
 		n += TextCost(p.Analyzer, value)
 	}
 	return n
@@ -85,6 +87,8 @@ func halfTokens[T string | []byte](text T) (halves int) {
 		case c >= 0xc0:
 			halves++
 		case c >= utf8.RuneSelf:
+		case c == '.' || c == '\'' || c == ':' || c == ',' || c == ';': // two parts can make a compound
+			halves, inWord = halves+1, false
 		case class[c] == separator:
 			inWord = false
 		case !inWord:
@@ -94,31 +98,5 @@ func halfTokens[T string | []byte](text T) (halves int) {
 	return halves
 }
 
-// Remember tells a new Builder which values of its Short fields the documents of its chunk already have, so that the
-// limit on their number holds when an index is opened again. terms returns the first terms of a field, at most limit.
-func (b *Builder) Remember(terms func(path string, limit int) ([]string, error)) error {
-	for i := range b.plans {
-		p := &b.plans[i]
-		if !p.short {
-			continue
-		}
-		known, err := terms(p.Path, maxLearned+1) // one may be LongValue
-		if err != nil {
-			return err
-		}
-		for _, term := range known {
-			if term != LongValue {
-				p.knows([]byte(term))
-			}
-		}
-	}
-	return nil
-}
-
 // Retained returns about how many bytes b keeps between records.
-func (b *Builder) Retained() (bytes int64) {
-	for i := range b.plans {
-		bytes += 300 + int64(len(b.plans[i].values))*(maxShort+40)
-	}
-	return bytes
-}
+func (b *Builder) Retained() (bytes int64) { return 600*int64(len(b.plans)) + 16*int64(b.long) }

@@ -15,7 +15,10 @@ type decimal struct {
 }
 
 // parseDecimal reads a JSON number; a sign in front and leading zeros are allowed too.
-func parseDecimal(text string) (d decimal, ok bool) {
+func parseDecimal(text string) (d decimal, ok bool) { return parseScaled(text, 0) }
+
+// parseScaled is parseDecimal of the number times 10^scale.
+func parseScaled(text string, scale int) (d decimal, ok bool) {
 	mantissa, exponent, ok := splitExponent(text)
 	if !ok {
 		return d, false
@@ -25,7 +28,7 @@ func parseDecimal(text string) (d decimal, ok bool) {
 		mantissa = mantissa[1:]
 	}
 	whole, fraction, _ := strings.Cut(mantissa, ".")
-	point := len(whole) + exponent // how many digits stand before the point
+	point := len(whole) + exponent + scale // how many digits stand before the point
 	seen := 0
 	for _, part := range [2]string{whole, fraction} {
 		for i := range len(part) {
@@ -59,6 +62,9 @@ func splitExponent(text string) (mantissa string, exponent int, ok bool) {
 	mantissa = text
 	if i := strings.IndexAny(text, "eE"); i >= 0 {
 		mantissa = text[:i]
+		if strings.ContainsAny(text[i+1:], "eE.") { // most hex ids end here, without the allocation of an error
+			return "", 0, false
+		}
 		n, err := strconv.ParseInt(text[i+1:], 10, 64)
 		if err != nil && !isOverflow(err) {
 			return "", 0, false

@@ -27,13 +27,13 @@ type fieldSets struct {
 	key   []byte
 }
 
-// appendFieldSets appends the terms of FieldsField of the document at hand. The timestamp is left out: a record that has one
-// has prefixes of it.
+// appendFieldSets appends the terms of FieldsField of the document at hand. Times and Dynamic fields are left out: a
+// range over all their values finds the documents that have them.
 func (b *Builder) appendFieldSets(terms []string) []string {
 	s := &b.sets
 	s.key = s.key[:0]
 	for _, at := range b.touched {
-		if at != b.time {
+		if b.plans[at].set != "" {
 			s.key = binary.AppendUvarint(s.key, uint64(at))
 		}
 	}
@@ -49,7 +49,7 @@ func (b *Builder) appendFieldSets(terms []string) []string {
 		return append(terms, term)
 	}
 	for _, at := range b.touched {
-		if at != b.time {
+		if b.plans[at].set != "" {
 			terms = append(terms, b.plans[at].set)
 		}
 	}
@@ -59,7 +59,7 @@ func (b *Builder) appendFieldSets(terms []string) []string {
 func (b *Builder) joinedNames() string {
 	var term strings.Builder
 	for _, at := range b.touched {
-		if at != b.time {
+		if b.plans[at].set != "" {
 			term.WriteString(setEnd + b.plans[at].Path)
 		}
 	}

@@ -59,10 +59,12 @@ func TestFieldSetsNameEachFieldOnce(t *testing.T) {
 // Names too long for one term are terms by themselves.
 func TestFieldSetsAreShort(t *testing.T) {
 	var leaves []string
+	fields := "_value:text"
 	for i := range 10 {
 		leaves = append(leaves, fmt.Sprintf(`"%s%d":1`, strings.Repeat("k", 200), i))
+		fields += fmt.Sprintf(",%s%d:long", strings.Repeat("k", 200), i)
 	}
-	b := newMapping(t, map[string]string{KeyDynamic: "true"}).NewBuilder()
+	b := newMapping(t, map[string]string{KeyFields: fields}).NewBuilder()
 	if sets := fieldSetsOf(b, "{"+strings.Join(leaves, ",")+"}"); len(sets) != 11 { // and _value
 		t.Errorf("%d terms", len(sets))
 	}

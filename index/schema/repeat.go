@@ -16,14 +16,14 @@ const repeatDigits = 8
 
 func (f Field) repeats() string {
 	switch f.Kind {
-	case Long, Double, Date, Boolean:
+	case Long, Double, Date, Boolean, Dynamic:
 		return f.RepeatName()
 	}
 	return ""
 }
 
 // repeated are the terms of RepeatName for the terms of a document. They are few where terms are many and different.
-func repeated(terms []string) (all []string) {
+func (f Field) repeated(terms []string) (all []string) {
 	if len(terms) < 2 {
 		return nil
 	}
@@ -33,7 +33,7 @@ func repeated(terms []string) (all []string) {
 		for n < len(sorted) && sorted[n] == sorted[0] {
 			n++
 		}
-		if n > 1 && sorted[0] != LongValue {
+		if n > 1 && (f.Kind != Dynamic || sorted[0] != LongValue && sorted[0][0] != stringTag) {
 			all = append(all, sorted[0]+hexTerm(uint64(n), repeatDigits))
 		}
 		sorted = sorted[n:]

@@ -170,7 +170,7 @@ func TestScorchFindsWhatWasIndexed(t *testing.T) {
 		"ip":                  {term("src", "::ffff:10.1.2.3"), "[11]"},
 		"binary key":          {term("_key", "0xff00"), "[10]"},
 		"header":              {term("_header.app.name", "api"), "[12]"},
-		"timestamp":           {term("@timestamp", "1970-01-01T00:00:02Z"), "[11]"},
+		"timestamp":           {term("_timestamp", "1970-01-01T00:00:02Z"), "[11]"},
 		"stemmed, by score":   {match("msg", "DISK"), "[11 10]"},
 		"whole value":         {match("_value", "FULL Alpha"), "[11]"},
 		"text":                {match("_value", "TËXT"), "[12]"},

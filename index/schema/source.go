@@ -124,18 +124,29 @@ func (f *sourceFilter) member(included bool) bool {
 	f.out = append(append(f.out, s.in[start:s.pos]...), ':')
 	s.space()
 	s.take(':')
-	if matchesAny(f.excludes, s.path) {
+	if matchesWithin(f.excludes, s.path, outer) {
 		s.value(nil)
 		return false
 	}
-	return f.value(included || matchesAny(f.includes, s.path))
+	return f.value(included || matchesWithin(f.includes, s.path, outer))
+}
+
+// matchesWithin reports whether a pattern matches path, or an object that its last key, which starts at from, stands
+// for: {"user.id":1} is {"user":{"id":1}}.
+func matchesWithin(patterns []string, path []byte, from int) bool {
+	for end := from + 1; end < min(len(path), maxSourcePath); end++ {
+		if path[end] == '.' && matchesAny(patterns, path[:end]) {
+			return true
+		}
+	}
+	return matchesAny(patterns, path)
 }
 
 func matchesAny(patterns []string, path []byte) bool {
 	if len(path) > maxSourcePath {
 		return false
 	}
-	text := string(path)
+	text := textOf(path)
 	return slices.ContainsFunc(patterns, func(p string) bool { return matches(p, text) })
 }
 

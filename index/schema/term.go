@@ -21,9 +21,11 @@ func (e *ValueError) Error() string {
 // Term is the term that records with the value text hold in f, where text is a JSON scalar as written, a
 // string without its quotes and escapes. Dates are ISO 8601 or ms since 1970. Where some says false the value
 // fits the kind and yet no record can hold it, like 1.5 in a Long. The error is a *ValueError. The text of a Text
-// is analysed instead (Analyze).
+// is analysed instead (Analyze). For a Dynamic field, text is a string; ScalarTerm has the other values.
 func (f Field) Term(text string) (term string, some bool, err error) {
 	switch f.Kind {
+	case Dynamic:
+		return f.stringTerm(text), true, nil
 	case Keyword, Text:
 		return KeyTerm([]byte(text)), true, nil
 	case Long:
@@ -52,7 +54,10 @@ func (f Field) Term(text string) (term string, some bool, err error) {
 	return "", false, &ValueError{f, text}
 }
 
-func (f Field) isKey() bool { return f.Path == KeyField || strings.HasPrefix(f.Path, HeaderPrefix) }
+func (f Field) isKey() bool { return f.Path == KeyField || f.IsHeader() }
+
+// IsHeader reports whether f is a record header.
+func (f Field) IsHeader() bool { return strings.HasPrefix(f.Path, HeaderPrefix) }
 
 func (f Field) dateTerm(ms int64) string {
 	if f.Kind == Timestamp {
@@ -154,9 +159,12 @@ func (f Field) datePosition(ms int64, after bool) position {
 	return position{hexTerm(u, wideDigits), after && u == 0}
 }
 
-// DateRange is the terms of f, a Date or Timestamp, from low to high, both included, in ms since 1970. The least and
-// the greatest int64 are no bounds.
+// DateRange is the terms of the dates of f from low to high, both included, in ms since 1970. The least and the greatest
+// int64 are no bounds.
 func (f Field) DateRange(low, high int64) Interval {
+	if f.Kind == Dynamic && low <= high {
+		return Interval{string(appendDateTerm(nil, low)), string(appendDateTerm(nil, high)) + "\x00"}
+	}
 	from, to := f.datePosition(low, false), f.datePosition(high, true)
 	if low > high {
 		return nothing
@@ -178,6 +186,9 @@ func oneIf(b bool) uint64 {
 // Number is the value of a term as a number, ms since 1970 of a date; ok is false where the kind has none.
 func (f Field) Number(term []byte) (v float64, ok bool) {
 	switch f.Kind {
+	case Dynamic:
+		n, ok := dynamicNumber(term)
+		return n.floor + float64(n.rest), ok
 	case Long, Date:
 		n, ok := ParseLong(term)
 		return float64(n), ok
@@ -193,9 +204,11 @@ func (f Field) Number(term []byte) (v float64, ok bool) {
 }
 
 // Value is what term stands for: an int64 of a Long, Date or Timestamp, a float64, a bool, else a string. A
-// term that f cannot hold comes as the string it is.
+// term that f cannot hold comes as the string it is. An integer of a Dynamic field that needs it is a uint64.
 func (f Field) Value(term []byte) any {
 	switch f.Kind {
+	case Dynamic:
+		return dynamicValue(term)
 	case Long, Date:
 		if v, ok := ParseLong(term); ok {
 			return v

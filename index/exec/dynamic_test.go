@@ -1,0 +1,250 @@
+package exec
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"github.com/chronik-stream/chronik/index/dsl"
+	"github.com/chronik-stream/chronik/index/schema"
+)
+
+// layout is one way to index the same JSON values. None may change a result.
+type layout struct {
+	name    string
+	configs map[string]string
+	release string // the start of the mapping's name, if an earlier release made the chunks
+	size    int    // of a chunk, in records
+	how     storage
+}
+
+var layouts = []layout{
+	{name: "one chunk", size: 1 << 20},
+	{name: "a chunk per record", size: 1},
+	{name: "read by Bleve", size: 4, how: foreign},
+	{name: "one field indexed", size: 3, configs: map[string]string{schema.KeyMaxFields: "1"}},
+	{name: "no field indexed", size: 1 << 20, configs: map[string]string{schema.KeyFields: "_value:text"}},
+	{name: "nothing indexed", size: 1 << 20, configs: map[string]string{schema.KeyFields: "other:long"}},
+	{name: "release 0.2", size: 5, release: "layout=6 "},
+}
+
+// open indexes values, and returns the mapping that a coordinator has of a topic that indexes every field.
+func (l layout) open(t cleanTB, values []string) (*schema.Mapping, []*Chunk) {
+	config, err := schema.ParseConfig(l.configs)
+	if err != nil {
+		t.Fatal(err)
+	}
+	made, topic := schema.NewMapping(config), schema.NewMapping(schema.DefaultConfig())
+	if l.release != "" {
+		config.MaxFields = 0 // its learned fields were all taken
+		made = schema.MadeMapping(config, l.release)
+	}
+	all := topic.NewBuilder()
+	var records []schema.Record
+	for i, v := range values {
+		records = append(records, schema.Record{Offset: int64(i), Timestamp: recordTime + int64(i), Value: []byte(v)})
+		all.Build(&records[i])
+	}
+	var chunks []*Chunk
+	for part := range slices.Chunk(records, l.size) {
+		info := Info{Topic: "t", Base: part[0].Offset, End: part[len(part)-1].Offset + 1}
+		c := openRecords(t, made, info, part, nil, l.how)
+		c.Mapping = made.With(c.Learned)
+		chunks = append(chunks, c)
+	}
+	return topic.With(all.Learned()), chunks
+}
+
+const recordTime = 1_700_000_000_000 // 2023-11-14T22:13:20Z
+
+// outcomeOf is the offsets of the hits and the aggregations of a search, or the reason why it is rejected.
+func outcomeOf(t rapid.TB, body string, m *schema.Mapping, chunks []*Chunk) string {
+	if !strings.HasPrefix(body, "{") {
+		query, _ := json.Marshal(body)
+		body = `{"query":{"query_string":{"query":` + string(query) + `}}}`
+	}
+	if !strings.Contains(body, `"sort"`) {
+		body = `{"sort":["_offset"],` + body[1:]
+	}
+	if !strings.Contains(body, `"size"`) {
+		body = `{"size":1000,` + body[1:]
+	}
+	s := parse(t, body)
+	_, found, err := trySearch(s, m, chunks...)
+	if rejected := (*dsl.Error)(nil); errors.As(err, &rejected) {
+		return "rejected: " + rejected.Reason
+	} else if err != nil {
+		t.Fatalf("%s: %v", body, err)
+	}
+	aggs, err := Aggregations(s, DefaultLimits(), found)
+	if err != nil {
+		t.Fatalf("%s: %v", body, err)
+	}
+	if len(aggs) > 0 {
+		return strings.TrimSpace(showFull(aggs))
+	}
+	return fmt.Sprint(offsets(found))
+}
+
+func TestDynamicFields(t *testing.T) {
+	trace := "IllegalStateException" + strings.Repeat(" at org.example.Step.run(Step.java:1)", 40) + " Read timed out"
+	agent := "Mozilla/5.0 (X11; Linux x86_64) AppleWebKit/537.36 (KHTML, like Gecko) Chrome/120.0"
+	longKey := strings.Repeat("k", 300)
+	aggregate := func(kind, field string) string {
+		return fmt.Sprintf(`{"size":0,"aggs":{"a":{%q:{"field":%q}}}}`, kind, field)
+	}
+	for _, c := range []struct {
+		name   string
+		values []string
+		want   map[string]string
+	}{
+		{"long strings", []string{`{"x":1,"s":"` + trace + `"}`, `{"s":"timed"}`, `{"s":"` + agent + `"}`}, map[string]string{
+			"s:timed": "[0 1]", `s:"Read timed out"`: "[0]", `s:"timed read"`: "[]", "s:tim*": "[0 1]", "NOT s:timed": "[2]",
+			`{"query":{"term":{"s.keyword":"` + trace + `"}}}`: "[0]", `{"query":{"term":{"s":"` + agent + `"}}}`: "[2]",
+			`{"query":{"wildcard":{"s.keyword":"*timed out"}}}`: "[0]", `{"query":{"prefix":{"s":"Mozilla/5"}}}`: "[2]",
+			`{"query":{"range":{"s":{"gte":"I","lt":"N"}}}}`: "[0 2]", `{"sort":[{"s.keyword":"desc"}]}`: "[1 2 0]",
+			aggregate("cardinality", "s"): "cardinality#a 3",
+		}},
+		{"integers", []string{`{"id":712345678901234567}`, `{"id":712345678901234568}`, `{"id":18446744073709551614}`,
+			`{"id":18446744073709551615}`, `{"id":-9223372036854775807}`, `{"id":1e2}`, `{"id":100.0}`}, map[string]string{
+			"id:712345678901234568": "[1]", "id:18446744073709551614": "[2]", "id:>712345678901234567": "[1 2 3]",
+			"id:{18446744073709551614 TO *]": "[3]", "id:<-9223372036854775806": "[4]", "id:100": "[5 6]", "id:1.5": "[]",
+			`{"sort":[{"id":"desc"}]}`: "[3 2 1 0 5 6 4]", "id:abc": `rejected: field [id] of kind double: "abc" is no such value`,
+			`{"sort":["id"],"search_after":[18446744073709551614]}`: "[3]",
+		}},
+		{"integers beyond 64 bits", []string{`{"id":123456789012345678901234567890}`, `{"id":123456789012345678901234567891}`},
+			map[string]string{"id:123456789012345678901234567891": "[1]", "id:>1e29": "[0 1]"}},
+		{"mixed types", []string{`{"ms":"-"}`, `{"ms":9}`, `{"ms":"700"}`, `{"ms":[20,20,3000.5]}`, `{"ms":true}`, `{"ms":-5}`}, map[string]string{
+			"ms:>500": "[2 3]", "ms:<10": "[1 5]", "ms:700": "[2]", "ms:(9 20)": "[1 3]", "ms:true": "[4]", "ms:5": "[]", `ms:\-5`: "[5]",
+			"ms:7*": "[2]", "ms:2*": "[3]", `{"query":{"term":{"ms":"-"}}}`: "[0]", "_exists_:ms": "[0 1 2 3 4 5]",
+			`{"query":{"range":{"ms":{"gte":0}}},"sort":[{"ms":"desc"}]}`: "[3 2 1]", `{"sort":[{"ms":"desc"}],"size":4}`: "[3 2 1 5]",
+			aggregate("max", "ms"): "max#a 3000.5", aggregate("value_count", "ms"): "value_count#a 8",
+		}},
+		{"dates", []string{`{"at":"2026-01-31T12:00:00Z"}`, `{"at":"2026-01-31 23:30:00 -0500"}`, `{"at":"2026/01/31 01:00:00"}`,
+			`{"at":"30/Jan/2026:12:00:00 +0000"}`, `{"at":"Sun, 01 Feb 2026 12:00:00 GMT"}`, `{"at":"never"}`}, map[string]string{
+			"at:2026-01-31": "[0 2]", "at:2026-02": "[1 4]", "at:2026": "[0 1 2 3 4]", "at:>2026-01-31": "[1 4]", "at:never": "[5]",
+			`at:"30/Jan/2026:12:00:00 +0000"`: "[3]", `{"sort":["at"]}`: "[3 2 0 1 4 5]", `at:["2026/01/31" TO "2026/01/31 02:00:00"]`: "[2]",
+			`{"query":{"term":{"at.keyword":"2026/01/31 01:00:00"}}}`: "[2]", `{"query":{"term":{"at.keyword":"2026-01-31"}}}`: "[]",
+			`{"query":{"prefix":{"at":"2026-01"}}}`: "[0 1]", `{"sort":["at.keyword"]}`: "[1 0 2 3 4 5]",
+		}},
+		{"dates of an unknown form", []string{`{"at":"31.01.2026"}`}, map[string]string{
+			"at:>2026-02-01": "rejected: the bounds of the range on field [at] are dates, but none of its values is a date in a " +
+				"known format; use [at.keyword] to compare them as text",
+		}},
+		{"event times", []string{`{"x":1,"@timestamp":1798266709.665442}`, `{"@timestamp":"1798266709666.0"}`,
+			`{"@timestamp":1798266709667000}`, `{"@timestamp":1798266709668000000}`, `{"@timestamp":"2026-12-26T06:31:49.664Z"}`,
+			`{"@timestamp":"soon"}`, `{}`, `text`, `{"@timestamp":"1960-01-01"}`}, map[string]string{
+			`{"sort":["@timestamp"]}`: "[8 5 6 7 4 0 1 2 3]", `{"sort":[{"@timestamp":"desc"}],"size":2}`: "[3 2]",
+			"@timestamp:[1798266709665 TO 1798266709667]": "[0 1 2]", "@timestamp:2023": "[5 6 7]", "@timestamp:<1970": "[8]",
+		}},
+		{"words and whole values", []string{`{"level":"ERROR","host":"api.example.org","url":"/cart/add"}`,
+			`{"level":"info","host":"db.example.net","url":"/login"}`}, map[string]string{
+			`{"query":{"term":{"level":"error"}}}`: "[0]", `{"query":{"term":{"level":"ERROR"}}}`: "[0]",
+			`{"query":{"term":{"level.keyword":"error"}}}`: "[]", `{"query":{"terms":{"host":["db.example.net","x"]}}}`: "[1]",
+			"host:*.example.org": "[0]", "host:api*org": "[0]", `host:/api\..*/`: "[0]", "host:example": "[0 1]", `url:\/cart*`: "[0]",
+			`{"query":{"fuzzy":{"level":"eror"}}}`: "[0]", `{"query":{"wildcard":{"url":"/*/add"}}}`: "[0]",
+			aggregate("avg", "level"): "rejected: field [level] of kind [keyword] is not supported for aggregation [a] of type [avg]",
+		}},
+		{"keys", []string{`{"x":0,"a b":1,"c:d(e)":2,"f#r":3,"":{"g":4},"` + longKey + `":5}`, `{"u.id":1,"search":{"keyword":"Shoes"}}`,
+			`{"u":{"id":[{"":null},1]}}`, `{"u":{}}`}, map[string]string{
+			`{"query":{"term":{"a b":1}}}`: "[0]", `{"query":{"term":{"c:d(e)":2}}}`: "[0]", `{"query":{"term":{"f#r":3}}}`: "[0]",
+			`{"query":{"term":{".g":4}}}`: "[0]", longKey + ":5": "[0]", "u.id:1": "[1 2]", "_exists_:u": "[1 2]",
+			"search.keyword:shoes": "[1]", "NOT _exists_:search": "[0 2 3]", "nowhere:1": "[]",
+		}},
+	} {
+		for _, l := range layouts {
+			t.Run(c.name+"/"+l.name, func(t *testing.T) {
+				m, chunks := l.open(t, c.values)
+				if l.name == "nothing indexed" { // the default field is missing, which Plan.Reads reports
+					m = schema.NewMapping(chunks[0].Mapping.Config()).With(m.Learned())
+				}
+				for body, want := range c.want {
+					if got := outcomeOf(t, body, m, chunks); got != want {
+						t.Errorf("%.200s: %s, want %s", body, got, want)
+					}
+				}
+			})
+		}
+	}
+}
+
+// The index and the records are two implementations of every query, sort and aggregation on a Dynamic field.
+func TestLayoutsAgree(t *testing.T) {
+	scalars := []string{`0`, `7`, `-7`, `7.0`, `7.5`, `1e3`, `9007199254740993`, `"7"`, `"007"`, `"7.50"`, `true`, `"true"`, `null`, `""`, `"-"`,
+		`"Get"`, `"get /a.b"`, `"a.b"`, `"2026-01-31"`, `"2026-01-31T10:00:00+02:00"`, `2026`, `"Straße 7"`, `"` + strings.Repeat("get a.b ", 9) + `"`,
+		`"` + strings.Repeat("Get-7 ", 200) + `"`}
+	scalar, name := rapid.SampledFrom(scalars), rapid.SampledFrom([]string{"a", "b", "o.c"})
+	record := rapid.Custom(func(t *rapid.T) string {
+		var members []string
+		for _, key := range rapid.SliceOfN(name, 0, 3).Draw(t, "keys") {
+			members = append(members, fmt.Sprintf("%q:[%s]", key, strings.Join(rapid.SliceOfN(scalar, 1, 2).Draw(t, key), ",")))
+		}
+		return "{" + strings.Join(members, ",") + "}"
+	})
+	templates := []string{
+		`{"query":{"term":{F:V}}}`, `{"query":{"terms":{F:[V,W]}}}`, `{"query":{"match":{F:V}}}`, `{"query":{"match_phrase":{F:V}}}`,
+		`{"query":{"match_phrase_prefix":{F:"get a"}}}`, `{"query":{"range":{F:{"gt":V}}}}`, `{"query":{"range":{F:{"gte":V,"lte":W}}}}`,
+		`{"query":{"prefix":{F:V}}}`, `{"query":{"wildcard":{F:"*7*"}}}`, `{"query":{"wildcard":{F:"?e*b*"}}}`, `{"query":{"regexp":{F:"2.*"}}}`,
+		`{"query":{"bool":{"must_not":{"match":{F:V}},"filter":{"exists":{"field":"o"}}}}}`, `{"query":{"exists":{"field":F}}}`,
+		`{"sort":[{F:"desc"}]}`, `{"sort":[F],"search_after":[V]}`, `{"size":0,"aggs":{"a":{"terms":{"field":F,"size":99}}}}`,
+		`{"size":0,"aggs":{"a":{"value_count":{"field":F}},"b":{"min":{"field":F}},"c":{"cardinality":{"field":F}}}}`,
+	}
+	rapid.Check(t, func(t *rapid.T) {
+		values := rapid.SliceOfN(record, 1, 8).Draw(t, "records")
+		m, first := layouts[0].open(t, values)
+		l := layouts[rapid.SampledFrom([]int{1, 2, 3, 4, 6}).Draw(t, "layout")]
+		_, other := l.open(t, values)
+		for _, template := range templates {
+			given := scalar.Filter(func(v string) bool { return v != "null" })
+			field := name.Draw(t, "field") + rapid.SampledFrom([]string{"", ".keyword"}).Draw(t, "view")
+			body := strings.NewReplacer("F", `"`+field+`"`, "V", given.Draw(t, "v"), "W", given.Draw(t, "w")).Replace(template)
+			if want, got := outcomeOf(t, body, m, first), outcomeOf(t, body, m, other); got != want {
+				t.Fatalf("%s in layout %q: %s, want %s", body, l.name, got, want)
+			}
+		}
+	})
+}
+
+// A search of a field that is not indexed reads only the records that have its words, and none of an indexed one.
+func TestRecordsThatDynamicFieldsRead(t *testing.T) {
+	var values []string
+	for i := range 2000 {
+		values = append(values, fmt.Sprintf(`{"n":%d,"user":"u-%d","msg":"%s %d"}`, i, i, strings.Repeat("long ", 20), i))
+	}
+	for _, c := range []struct {
+		layout layout
+		most   map[string]int
+	}{
+		{layouts[0], map[string]int{
+			"n:>100": 0, "user:u-1999": 0, "msg:1999": 0, "user:u-1*": 0, "msg:lo*": 0, `{"query":{"wildcard":{"msg":"*99*"}}}`: 0,
+			`{"sort":["user"]}`: 0, `{"size":0,"aggs":{"a":{"avg":{"field":"n"}}}}`: 0, `n:1500 AND msg:"long long"`: 1,
+		}},
+		{layouts[4], map[string]int{"n:1500": 1, "user:u-1999": 1, `{"query":{"terms":{"user":["u-7","u-8"]}}}`: 2, "1999 AND n:>5": 1}},
+	} {
+		m, chunks := c.layout.open(t, values)
+		read, record := 0, chunks[0].Record
+		chunks[0].Record = func(ctx context.Context, offset int64) (*schema.Record, error) {
+			read++
+			return record(ctx, offset)
+		}
+		for body, most := range c.most {
+			read = 0
+			if got := outcomeOf(t, body, m, chunks); got == "[]" || strings.HasPrefix(got, "rejected") || read > most {
+				t.Errorf("%s: %s: %.50s after reading %d records, want at most %d", c.layout.name, body, got, read, most)
+			}
+		}
+	}
+}
+
+func TestFieldPatternFailsIfFieldsAreNotIndexed(t *testing.T) {
+	m, chunks := layouts[3].open(t, []string{`{"a1":"x","a2":"y"}`})
+	if got := outcomeOf(t, `{"query":{"multi_match":{"query":"y","fields":["a*"]}}}`, m, chunks); !strings.Contains(got, "search.max.fields") {
+		t.Error(got)
+	}
+}

@@ -1,0 +1,250 @@
+package exec
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/chronik-stream/chronik/index/dsl"
+	"github.com/chronik-stream/chronik/index/schema"
+)
+
+// onField opens n from the index if the chunk has its field, and else by reading records.
+func (o *opener) onField(n fieldNode, scores bool, how certainty) (cursor, error) {
+	candidates, indexed, err := o.unindexed(n.field)
+	switch {
+	case err != nil:
+		return nil, err
+	case indexed:
+		return o.open(n.node, scores, how)
+	case isEmpty(candidates) || o.chunk.Record == nil:
+		return emptyCursor{}, nil
+	}
+	if value, has := o.made.Field(schema.ValueField); has && value.Analyzer == schema.DefaultAnalyzer && !o.made.Earlier() {
+		if words := wordsImplied(n.node, value); words != nil {
+			narrow, err := o.open(words, false, maybe)
+			if err != nil {
+				return nil, err
+			}
+			candidates = newAllOf([]cursor{candidates}, []cursor{narrow})
+		}
+	}
+	records := o.newDecider(n.node)
+	return scored{newChecked(candidates, func(doc uint64) (bool, error) { return records.holds(doc, n.node) }), 1}, nil
+}
+
+// unindexed returns the documents whose records can have values of f that the index lacks.
+func (o *opener) unindexed(f schema.Field) (docs cursor, indexed bool, err error) {
+	switch o.made.Coverage(f) {
+	case schema.Overflowed:
+		docs, err = o.overflowed()
+	case schema.Unindexed:
+		docs, err = o.every()
+	default:
+		return nil, true, nil
+	}
+	return docs, false, err
+}
+
+// overflowed opens the documents with a field that the chunk has not learned.
+func (o *opener) overflowed() (cursor, error) {
+	return o.term(termNode{schema.Field{Path: schema.OverflowField}, schema.OverflowTerm}, false)
+}
+
+// checkPatterns fails if a field pattern of the search may stand for fields that the chunk cannot list.
+func (o *opener) checkPatterns(patterns []string) error {
+	at := slices.IndexFunc(patterns, func(p string) bool { return p != dsl.AllFields || !o.mapping.HasDefaultFields() })
+	if at < 0 || !o.made.Dynamic() {
+		return nil
+	}
+	docs, err := o.overflowed()
+	if err != nil || isEmpty(docs) {
+		return err
+	}
+	return refusef(dsl.IllegalArgument, "the field pattern [%s] cannot be expanded, because topic [%s] has fields that "+
+		"are not indexed; name the fields, or raise [search.max.fields]", patterns[at], o.chunk.Topic)
+}
+
+// wordsImplied returns a query on value, which is ValueField, that every record matches that n matches. It is nil if
+// there is none. ValueField has the words of all strings and numbers.
+func wordsImplied(n node, value schema.Field) node {
+	switch n := n.(type) {
+	case termNode:
+		return termImplies(n.field, n.term, value)
+	case anyTermNode:
+		var each []node
+		for _, term := range n.terms {
+			each = append(each, termImplies(n.field, term, value))
+		}
+		return anyImplied(each)
+	case phraseNode:
+		var all []node
+		for _, t := range n.terms {
+			all = append(all, termNode{value, t.term})
+		}
+		return allImplied(all)
+	case textNode:
+		return allWords(n.equal, value)
+	case disMaxNode:
+		var each []node
+		for _, inner := range n.nodes {
+			each = append(each, wordsImplied(inner, value))
+		}
+		return anyImplied(each)
+	case boolNode:
+		var all []node
+		for _, inner := range n.must {
+			all = append(all, wordsImplied(inner, value))
+		}
+		if n.atLeast > 0 {
+			all = append(all, wordsImplied(disMaxNode{nodes: n.should}, value))
+		}
+		return allImplied(all)
+	case constantNode:
+		return wordsImplied(n.node, value)
+	}
+	return nil
+}
+
+func termImplies(f schema.Field, term string, value schema.Field) node {
+	if _, isWord := f.ValuesField(); isWord {
+		return allWords(term, value)
+	}
+	text, ok := schema.Spelling([]byte(term))
+	if f.Kind != schema.Dynamic || !ok || text == "true" || text == "false" || len(text) > schema.MaxKeyword {
+		return nil
+	}
+	return allWords(text, value)
+}
+
+// allWords is the documents with all words of text in f, or nil if it has none.
+func allWords(text string, f schema.Field) node {
+	var all []node
+	for _, token := range f.Analyze([]byte(text)) {
+		if all = append(all, termNode{f, string(token.Term)}); len(all) == maxImplied {
+			break
+		}
+	}
+	return allImplied(all)
+}
+
+// maxImplied is how many words of a text narrow down the records to read. More would rarely leave fewer.
+const maxImplied = 16
+
+func allImplied(nodes []node) node {
+	if nodes = slices.DeleteFunc(nodes, func(n node) bool { return n == nil }); len(nodes) == 0 {
+		return nil
+	}
+	return boolNode{filter: nodes}
+}
+
+func anyImplied(nodes []node) node {
+	if len(nodes) > maxImplied*maxImplied || slices.ContainsFunc(nodes, func(n node) bool { return n == nil }) {
+		return nil
+	}
+	return boolNode{should: nodes, atLeast: 1}
+}
+
+// text opens the documents with a value whose text matches. It reads the records of dates and long strings.
+func (o *opener) text(n textNode) (cursor, error) {
+	ranges, dates := schema.TextRanges(n.pattern.start())
+	if n.equal != "" { // an anyTermNode has the value if the index keeps it
+		ranges = nil
+		if _, is := schema.ParseTime(n.equal); is && !n.field.Words() {
+			term, _, _ := schema.Field{Kind: schema.Dynamic}.Term(n.equal)
+			dates = schema.Interval{Lo: term, End: term + "\x00"}
+		} else {
+			dates.End = dates.Lo + "\x00" // no term
+		}
+	}
+	var cursors []cursor
+	for _, r := range ranges {
+		if n.noStrings && schema.IsStrings(r) {
+			continue
+		}
+		c, err := o.termsIn(n.field, r, func(term []byte) bool {
+			text, ok := schema.Spelling(term)
+			return ok && n.takes(term, text)
+		})
+		if err != nil {
+			return nil, err
+		}
+		cursors = append(cursors, c)
+	}
+	inRecords, err := o.textInRecords(n, dates)
+	return scored{newSomeOf(append(cursors, inRecords), 1), 1}, err
+}
+
+func (o *opener) textInRecords(n textNode, dates schema.Interval) (cursor, error) {
+	if o.chunk.Record == nil {
+		return emptyCursor{}, nil
+	}
+	dated, err := o.rangeOf(rangeNode{n.field, dates})
+	if err != nil {
+		return nil, err
+	}
+	var long cursor = emptyCursor{}
+	if !n.noStrings && !n.noLong {
+		if long, err = o.longCandidates(n); err != nil {
+			return nil, err
+		}
+	}
+	candidates := newSomeOf([]cursor{dated, long}, 1)
+	if isEmpty(candidates) {
+		return candidates, nil
+	}
+	records := o.newDecider(n)
+	return newChecked(candidates, func(doc uint64) (bool, error) { return records.holds(doc, n) }), nil
+}
+
+// longCandidates opens the documents with a long string that can match: it has the words that the pattern starts with.
+func (o *opener) longCandidates(n textNode) (cursor, error) {
+	long, err := o.term(termNode{n.field, schema.LongValue}, false)
+	if err != nil || isEmpty(long) {
+		return long, err
+	}
+	whole := n.equal
+	if start := n.pattern.start(); whole == "" {
+		whole = start[:max(0, strings.LastIndexAny(start, " /-=\"[("))] // the rest may be a part of a word
+	}
+	words := allWords(whole, n.field.WordField())
+	if words == nil {
+		return long, nil
+	}
+	narrow, err := o.open(words, false, maybe)
+	return newAllOf([]cursor{long}, []cursor{narrow}), err
+}
+
+// maxJudged is how many different values are remembered: many fields have few.
+const maxJudged = 1024
+
+// phraseInValues returns a check whether a document has a phrase in a value of f, which is Dynamic.
+func (o *opener) phraseInValues(n phraseNode, f schema.Field) (func(doc uint64) (bool, error), error) {
+	values, err := o.indexColumn(f)
+	if err != nil {
+		return nil, err
+	}
+	judged, records := map[string]bool{}, o.newDecider(n)
+	return func(doc uint64) (bool, error) {
+		terms, err := values.terms(doc)
+		long := false
+		for _, term := range terms {
+			text, is := schema.StringOf(term)
+			if long = long || f.InRecord(term); !is {
+				continue
+			}
+			has, known := judged[string(text)]
+			if !known {
+				if has = n.occursIn(text); len(judged) < maxJudged {
+					judged[string(text)] = has
+				}
+			}
+			if has {
+				return true, err
+			}
+		}
+		if !long || err != nil || o.chunk.Record == nil {
+			return long, err
+		}
+		return records.holds(doc, n)
+	}, nil
+}

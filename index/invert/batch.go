@@ -1,0 +1,72 @@
+package invert
+
+import (
+	"iter"
+	"slices"
+	"sync/atomic"
+
+	"github.com/blevesearch/bleve/v2/document"
+	index "github.com/blevesearch/bleve_index_api"
+
+	"github.com/chronik-stream/chronik/index/inverted"
+)
+
+// Batch builds one segment from terms, without a Bleve document for each record. One goroutine uses it.
+type Batch struct {
+	b      *builder
+	number uint64
+}
+
+// batches numbers all Batches, so that a Ref knows which one it belongs to.
+var batches atomic.Uint64
+
+// NewBatch returns an empty Batch. The caller releases it.
+func NewBatch() *Batch { return &Batch{builders.Get().(*builder), batches.Add(1)} }
+
+// Release frees the Batch for reuse. The result of Document stays valid.
+func (b *Batch) Release() { b.b.release() }
+
+// Begin starts the next document. Ids must ascend.
+func (b *Batch) Begin(id int64) { b.b.ids = append(b.b.ids, uint64(id)) }
+
+// Ref spares Batch.Column the lookup of a name that it has seen. It holds no memory of the Batch.
+type Ref struct {
+	batch  uint64
+	column int
+}
+
+// Column returns a field of the current document. A Ref must always come with the same name.
+func (b *Batch) Column(ref *Ref, name string, options index.FieldIndexingOptions) *Column {
+	if ref.batch != b.number {
+		*ref = Ref{b.number, b.b.column(name, options).number}
+	}
+	c := b.b.columns[ref.column]
+	c.begin(uint32(len(b.b.ids) - 1))
+	return c
+}
+
+// AddField adds an analyzed field to the current document.
+func (b *Batch) AddField(f Field) {
+	b.b.column(f.Name(), f.Options()).addField(uint32(len(b.b.ids)-1), f)
+}
+
+// Columns yields the fields of all documents.
+func (b *Batch) Columns() iter.Seq[*Column] { return slices.Values(b.b.columns) }
+
+// Document writes the segment, and returns it as one Bleve document, or nil if the Batch is empty. It must be the only
+// document of its Bleve batch, in an index that uses Plugin. Bleve does not look for documents with the same ids, so
+// the index must have none.
+func (b *Batch) Document() (index.Document, error) {
+	if len(b.b.ids) == 0 {
+		return nil, nil
+	}
+	first := document.NewDocument(inverted.ID(int64(b.b.ids[0])))
+	segment, err := b.b.write()
+	return &carrier{first, segment}, err
+}
+
+// carrier takes a finished segment through Bleve to Plugin.
+type carrier struct {
+	*document.Document
+	segment *inverted.Memory
+}

@@ -1,0 +1,200 @@
+package invert
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"hash/maphash"
+	"slices"
+	"unsafe"
+
+	index "github.com/blevesearch/bleve_index_api"
+)
+
+// Column is one field of all documents of a segment that is being built.
+type Column struct {
+	name    string
+	number  int // in builder.columns
+	options index.FieldIndexingOptions
+	text    []byte   // of all terms
+	table   []uint32 // hash table with linear probing: numbers of terms, from 1. Its length is a power of two
+	terms   []term
+	entries []entry // by document
+	docs    []docLength
+	places  []place
+	first   uint32 // entry of the current document
+	many    bool   // a document has several terms
+}
+
+type term struct {
+	start, end uint32 // in text
+	hash       uint32
+	last       uint32 // of entries with this term
+	docs       uint32 // that have it
+}
+
+// entry is one term of one document.
+type entry struct {
+	term, doc uint32
+	freq      uint32
+	place     uint32 // first of places, from 1; 0 if there are none
+}
+
+// docLength is how many terms a document has in the field.
+type docLength struct{ doc, length uint32 }
+
+type place struct {
+	index.TokenLocation
+	next uint32 // of the same entry, from 1
+}
+
+// Name returns the name of the field.
+func (c *Column) Name() string { return c.name }
+
+// Options returns what the index has of the field.
+func (c *Column) Options() index.FieldIndexingOptions { return c.options }
+
+// Counts returns how many documents have the field, and how many terms they have together.
+func (c *Column) Counts() (docs, terms int64) {
+	for _, d := range c.docs {
+		terms += int64(d.length)
+	}
+	return int64(len(c.docs)), terms
+}
+
+// begin makes doc the current document, if it is not.
+func (c *Column) begin(doc uint32) {
+	if n := len(c.docs); n == 0 || c.docs[n-1].doc != doc {
+		c.docs, c.first = append(c.docs, docLength{doc: doc}), uint32(len(c.entries))
+	}
+}
+
+// Add adds a term to the current document. It copies text.
+func (c *Column) Add(text []byte) {
+	current := &c.docs[len(c.docs)-1]
+	current.length++
+	id := c.intern(text)
+	t := &c.terms[id]
+	if t.docs > 0 && t.last >= c.first {
+		if !c.options.SkipFreqNorm() && !c.options.IncludeDocValues() {
+			c.entries[t.last].freq++
+		}
+		return
+	}
+	t.last = uint32(len(c.entries))
+	t.docs++
+	c.many = c.many || t.last > c.first
+	c.entries = append(c.entries, entry{term: id, doc: current.doc, freq: 1})
+}
+
+// AddString is Add.
+func (c *Column) AddString(text string) { c.Add(bytesOf(text)) }
+
+// bytesOf returns the bytes of text without copying them. They must not be changed.
+func bytesOf(text string) []byte { return unsafe.Slice(unsafe.StringData(text), len(text)) }
+
+func (c *Column) addField(doc uint32, f Field) {
+	c.begin(doc)
+	terms := f.Terms()
+	for _, text := range terms {
+		c.AddString(text)
+	}
+	for i, at := range slices.Backward(f.Places()) { // so that the first comes to stand at the head
+		e := &c.entries[c.terms[c.intern(bytesOf(terms[i]))].last]
+		c.places = append(c.places, place{at, e.place})
+		e.place = uint32(len(c.places))
+	}
+}
+
+// seed is random, so that a producer cannot choose colliding terms. No segment depends on it.
+var seed = maphash.MakeSeed()
+
+// intern returns the number of a term, and adds the term if it is new. A Go map would take an allocation for each.
+func (c *Column) intern(text []byte) uint32 {
+	if 2*len(c.terms) >= len(c.table) {
+		c.grow()
+	}
+	hash, mask := uint32(maphash.Bytes(seed, text)), uint32(len(c.table)-1)
+	slot := hash & mask
+	for ; c.table[slot] != 0; slot = (slot + 1) & mask {
+		id := c.table[slot] - 1
+		if t := &c.terms[id]; t.hash == hash && bytes.Equal(c.textOf(t), text) {
+			return id
+		}
+	}
+	start := uint32(len(c.text))
+	c.text = append(c.text, text...)
+	c.terms = append(c.terms, term{start: start, end: uint32(len(c.text)), hash: hash})
+	c.table[slot] = uint32(len(c.terms))
+	return uint32(len(c.terms) - 1)
+}
+
+func (c *Column) grow() {
+	size := max(16, 4*len(c.table))
+	c.table = slices.Grow(c.table[:0], size)[:size]
+	clear(c.table)
+	mask := uint32(size - 1)
+	for id := range c.terms {
+		slot := c.terms[id].hash & mask
+		for c.table[slot] != 0 {
+			slot = (slot + 1) & mask
+		}
+		c.table[slot] = uint32(id) + 1
+	}
+}
+
+func (c *Column) textOf(t *term) []byte { return c.text[t.start:t.end] }
+
+func (c *Column) reset() {
+	clear(c.places)
+	*c = Column{
+		text: c.text[:0], table: c.table[:0], terms: c.terms[:0], entries: c.entries[:0], docs: c.docs[:0],
+		places: c.places[:0],
+	}
+}
+
+// sortedTerm is a term with eight of its bytes, which decide most comparisons.
+type sortedTerm struct {
+	head uint64
+	id   uint32
+}
+
+// byTerm orders terms and entries as they are written: entries by text, and by document. It leaves c.entries alone.
+func (c *Column) byTerm(order []sortedTerm, entries []entry) ([]sortedTerm, []entry) {
+	shared := c.sharedPrefix()
+	order = slices.Grow(order[:0], len(c.terms))[:len(c.terms)]
+	for id := range order {
+		var head [8]byte
+		copy(head[:], c.textOf(&c.terms[id])[shared:])
+		order[id] = sortedTerm{binary.BigEndian.Uint64(head[:]), uint32(id)}
+	}
+	slices.SortFunc(order, func(a, b sortedTerm) int {
+		if a.head != b.head {
+			return cmp.Compare(a.head, b.head)
+		}
+		return bytes.Compare(c.textOf(&c.terms[a.id]), c.textOf(&c.terms[b.id]))
+	})
+	at := uint32(0)
+	for _, s := range order { // last is not needed any more: it becomes where the next entry goes
+		c.terms[s.id].last = at
+		at += c.terms[s.id].docs
+	}
+	entries = slices.Grow(entries[:0], len(c.entries))[:len(c.entries)]
+	for _, e := range c.entries {
+		t := &c.terms[e.term]
+		entries[t.last] = e
+		t.last++
+	}
+	return order, entries
+}
+
+// sharedPrefix returns how many bytes all terms have in common at their start. There is at least one term.
+func (c *Column) sharedPrefix() int {
+	prefix := c.textOf(&c.terms[0])
+	for id := 1; id < len(c.terms) && len(prefix) > 0; id++ {
+		for text := c.textOf(&c.terms[id]); !bytes.HasPrefix(text, prefix); {
+			prefix = prefix[:len(prefix)-1]
+		}
+	}
+	return len(prefix)
+}

@@ -1,0 +1,156 @@
+package inverted
+
+import (
+	"bytes"
+	"encoding/binary"
+)
+
+// Mark sets a bit in marks for each document with a term of a field from lo to below end, and returns about how many
+// those are. An empty end is no bound. If accept is not nil, it chooses among the terms, and its error ends the walk.
+// The cost is that of the terms and their documents, so there is no limit on their number.
+func (s *Snapshot) Mark(field string, lo, end []byte, accept func(term []byte) (bool, error), marks []uint64) (uint64, error) {
+	count := uint64(0)
+	for i := range s.parts {
+		p := &s.parts[i]
+		f := p.Field(field)
+		if f == nil {
+			continue
+		}
+		terms, ok, err := f.From(lo)
+		for ; ok && (len(end) == 0 || bytes.Compare(terms.Term, end) < 0); ok, err = terms.Next() {
+			if accept != nil {
+				if wanted, err := accept(terms.Term); err != nil {
+					return 0, err
+				} else if !wanted {
+					continue
+				}
+			}
+			count += terms.Docs
+			if err := p.mark(terms.Documents(), marks); err != nil {
+				return 0, err
+			}
+		}
+		if err != nil {
+			return 0, err
+		}
+	}
+	return count, nil
+}
+
+func (p *part) mark(l List, marks []uint64) error {
+	var docs [BlockDocs]uint32
+	for l.Docs > 0 {
+		n, err := l.Next(&docs)
+		if err != nil {
+			return err
+		}
+		for _, doc := range docs[:n] {
+			if p.deleted == nil || !p.deleted.Contains(doc) {
+				doc += p.first
+				marks[doc/64] |= 1 << (doc % 64)
+			}
+		}
+	}
+	return nil
+}
+
+// Range finds the documents with a value in an interval by reading the field's column. Ordinals sort like terms, so it
+// compares those, and skips each block whose ordinals all lie outside. Times rise with the log, so that is most blocks.
+type Range struct {
+	Terms uint64 // in the interval, summed over the segments
+	Docs  uint64 // an estimate
+
+	parts  []rangePart
+	places []uint32
+}
+
+type rangePart struct {
+	*part
+	field     *Field
+	low, high uint64 // ordinals from 1, both included
+}
+
+// Range returns the documents with a term of a field from lo to below end. An empty end is no bound. The field must
+// have values by document.
+func (s *Snapshot) Range(field string, lo, end []byte) (*Range, error) {
+	r := &Range{}
+	for i := range s.parts {
+		f := s.parts[i].Field(field)
+		if f == nil {
+			continue
+		}
+		low, err := f.below(lo)
+		high := f.Terms
+		if err == nil && len(end) > 0 {
+			high, err = f.below(end)
+		}
+		if err != nil {
+			return nil, err
+		}
+		if low < high {
+			r.parts = append(r.parts, rangePart{&s.parts[i], f, low + 1, high})
+			r.Terms += high - low
+			r.Docs += 1 + f.docs*(high-low)/f.Terms
+		}
+	}
+	return r, nil
+}
+
+// below returns how many terms sort before one.
+func (f *Field) below(term []byte) (uint64, error) {
+	terms, ok, err := f.From(term)
+	if !ok {
+		return f.Terms, err
+	}
+	return terms.Place, nil
+}
+
+// Next returns the first document from doc on. Calls must come with ascending documents.
+func (r *Range) Next(doc uint64) (found uint64, ok bool) {
+	for ; len(r.parts) > 0; r.parts = r.parts[1:] {
+		p := &r.parts[0]
+		first := uint64(p.first)
+		for at := max(doc, first) - first; at < p.field.docs; at++ {
+			if p.field.Flags&HasMany == 0 {
+				if at = p.field.values.next(at, p.field.docs, p.low, p.high); at == p.field.docs {
+					break
+				}
+			} else if !r.hasAny(p, uint32(at)) {
+				continue
+			}
+			if p.deleted == nil || !p.deleted.Contains(uint32(at)) {
+				return first + at, true
+			}
+		}
+	}
+	return 0, false
+}
+
+func (r *Range) hasAny(p *rangePart, doc uint32) bool {
+	r.places = p.field.Values(doc, r.places[:0])
+	for _, place := range r.places {
+		if uint64(place) >= p.low && uint64(place) <= p.high {
+			return true
+		}
+	}
+	return false
+}
+
+// next returns the first place from at on whose number is from low to high, or count if there is none.
+func (p *Packed) next(at, count, low, high uint64) uint64 {
+	for at < count {
+		block := at / packedBlock
+		head := p.heads[block*packedHead:][:packedHead]
+		least, where := binary.LittleEndian.Uint64(head), binary.LittleEndian.Uint64(head[8:])
+		width, end := where&0xff, min(count, (block+1)*packedBlock)
+		if least <= high && least+(1<<width-1) >= low {
+			for data := p.bits[where>>8:]; at < end; at++ {
+				if least+bitsAt(data, at%packedBlock, width)-low <= high-low {
+					return at
+				}
+			}
+		}
+		at = end
+	}
+	return count
+}
