@@ -20,6 +20,7 @@ type testServer struct {
 	t       *testing.T
 	address string
 	node    *budget.Node
+	limiter *Limiter
 	hanging chan struct{}
 }
 
@@ -33,7 +34,8 @@ func serve(t *testing.T, limit int) *testServer {
 			<-r.Context().Done()
 		}
 	}))
-	server.Listener = New(s.node, limit).Attach(server.Config, server.Listener)
+	s.limiter = New(s.node, limit)
+	server.Listener = s.limiter.Attach(server.Config, server.Listener)
 	server.Start()
 	t.Cleanup(server.Close)
 	s.address = server.Listener.Addr().String()
@@ -50,6 +52,23 @@ func (s *testServer) dial() net.Conn {
 	return nc
 }
 
+// awaitIdle waits until no connection is active. The server reports that only after its client has the response.
+func (s *testServer) awaitIdle() {
+	active := func() (n int) {
+		s.limiter.mu.Lock()
+		defer s.limiter.mu.Unlock()
+		for _, h := range s.limiter.owners {
+			n += h.active.Len()
+		}
+		return n
+	}
+	for began := time.Now(); active() > 0; time.Sleep(time.Millisecond) {
+		if time.Since(began) > time.Minute {
+			s.t.Fatal("a connection stays active")
+		}
+	}
+}
+
 func send(nc net.Conn, path string) { fmt.Fprintf(nc, "GET %s HTTP/1.1\r\nHost: x\r\n\r\n", path) }
 
 func answered(nc net.Conn, path string) bool {
@@ -62,13 +81,14 @@ func TestLargestOwnerLosesConnections(t *testing.T) {
 	const limit = 8
 	for name, hold := range map[string]func(*testServer, net.Conn){
 		"silent": func(*testServer, net.Conn) {},
-		"idle":   func(_ *testServer, nc net.Conn) { answered(nc, "/greedy") },
+		"idle":   func(s *testServer, nc net.Conn) { answered(nc, "/greedy"); s.awaitIdle() },
 		"active": func(s *testServer, nc net.Conn) { send(nc, "/hang"); <-s.hanging },
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := serve(t, limit)
 			other := s.dial()
 			answered(other, "/other")
+			s.awaitIdle()
 			var held []net.Conn
 			for range 5 * limit {
 				held = append(held, s.dial())
