@@ -117,8 +117,8 @@ bench: build ## Measure the broker beside Apache Kafka, which Maven fetches: som
 bench-quick: build ## The main ratios to Apache Kafka in some minutes
 	$(GO) run ./bench --kafka --quick $(BENCHFLAGS)
 
-bench-security: build ## What rights, quotas and TLS cost the broker, beside the bars: some 3 minutes
-	$(GO) run ./bench --security $(BENCHFLAGS)
+bench-security: build ## What ACLs, quotas and TLS cost the broker, and TLS beside Kafka, which Maven fetches: some 6 minutes
+	$(GO) run ./bench --security --kafka $(BENCHFLAGS)
 
 failover-bench: build ## Measure what a producer notices of FAILOVERS faults of each kind, and 1,000 partitions on three nodes
 	$(GO) run ./bench/failover -samples $(FAILOVERS) -fewer $(OTHER_FAULTS) -modes kill,both,pause,cut,restart,partitions $(FAILOVERFLAGS)

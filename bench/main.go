@@ -52,9 +52,11 @@ func bench(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	if err != nil {
 		return err
 	}
-	chosen, err := choose(o)
-	if err != nil {
-		return err
+	var chosen []workload
+	if !o.Security { // it has its own cases
+		if chosen, err = choose(o); err != nil {
+			return err
+		}
 	}
 	if o.List {
 		for _, w := range chosen {
@@ -155,7 +157,7 @@ func parse(args []string, stderr io.Writer) (options, error) {
 	f.BoolVar(&o.List, "list", false, "list the experiments that would run")
 	f.BoolVar(&o.Pin, "pin", false, "broker on the first core, bench on the others")
 	f.BoolVar(&o.Kafka, "kafka", false, "measure Apache Kafka "+kafkaVersion+" too, which Maven fetches, and print the ratios")
-	f.BoolVar(&o.Security, "security", false, "measure only what rights, quotas and TLS cost, in some 3 minutes; --pairs, --window and --only narrow it down")
+	f.BoolVar(&o.Security, "security", false, "measure only what ACLs, quotas and TLS cost, in some 3 minutes; with --kafka, also TLS beside Kafka.\n--pairs, --window, --only and --case narrow it down")
 	f.StringVar(&try, "try", "", "compare Chronik with these broker configs, and environment variables in capitals, to Chronik without,\nfor example `log.segment.bytes=134217728,GOGC=100`.\nWith CHRONIK_TLS_CERT and CHRONIK_TLS_KEY the load speaks TLS, too")
 	f.IntVar(&o.Pairs, "pairs", 0, "with --kafka or --try, how often both are measured one after the other; default 5, 2 with --quick")
 	f.StringVar(&only, "only", "", "run these workloads only, for example `P1,L1`; with all their cases")
@@ -236,8 +238,8 @@ func (o *options) validate(rest []string) error {
 	if o.Broker != "" && o.paired() {
 		errs = append(errs, errors.New("--kafka and --try are for a broker that bench starts"))
 	}
-	if o.Security && (o.paired() || o.Broker != "" || o.JSON != "" || o.Pairs < 2) {
-		errs = append(errs, errors.New("--security needs 2 pairs at least, and goes without --kafka, --try, --broker and --json"))
+	if o.Security && (len(o.Try) > 0 || o.Broker != "" || o.JSON != "" || o.Pairs < 2) {
+		errs = append(errs, errors.New("--security needs 2 pairs at least, and goes without --try, --broker and --json"))
 	}
 	if o.Kafka && len(o.Try) > 0 {
 		errs = append(errs, errors.New("--kafka and --try exclude each other"))

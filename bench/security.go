@@ -41,9 +41,9 @@ type price struct {
 }
 
 var prices = []price{
-	{id: "P2", name: "rights and quotas, one record per request", most: 1.03, pairs: 5, window: 1500 * time.Millisecond,
+	{id: "P2", name: "ACLs and quotas, one record per request", most: 1.03, pairs: 5, window: 1500 * time.Millisecond,
 		load: produceCase{valueBytes: 100, acks: 1, partitions: 12, connections: 4, inFlight: 5}},
-	{id: "C1", name: "rights and quotas, fetch", load: fillCase, fetch: true, most: 1.03, pairs: 2, window: time.Second},
+	{id: "C1", name: "ACLs and quotas, fetch", load: fillCase, fetch: true, most: 1.03, pairs: 2, window: time.Second},
 	{id: "P1", name: "TLS, produce in 16 KiB batches", load: fillCase, tls: true, most: 1.7, pairs: 1, window: 400 * time.Millisecond},
 	{id: "C1", name: "TLS, fetch", load: fillCase, fetch: true, tls: true, most: 10, pairs: 1, window: 400 * time.Millisecond},
 }
@@ -57,9 +57,12 @@ var enforcing = []string{
 }
 
 func measureSecurity(ctx context.Context, o options, machine host.Machine, stdout, stderr io.Writer) error {
-	table := fmt.Sprintf("%s\n\n| broker CPU, to that of an open broker | ratio | 95 %% interval | pairs | bar | |\n| --- | --: | --: | --: | --- | --- |\n", machine)
+	if !slices.ContainsFunc(prices, func(p price) bool { return p.chosen(o) }) {
+		return errors.New("--only and --case leave no case of --security")
+	}
+	table := fmt.Sprintf("%s\n\n%s", machine, ratioHeader("an open broker", "pairs"))
 	for _, p := range prices {
-		if len(o.Only) > 0 && !slices.Contains(o.Only, p.id) {
+		if !p.chosen(o) {
 			continue
 		}
 		if o.Cut {
@@ -73,15 +76,35 @@ func measureSecurity(ctx context.Context, o options, machine host.Machine, stdou
 			}
 			fmt.Fprintf(stderr, "%s, %s: %.3f\n", p.id, p.name, ratios[i])
 		}
-		mean, low, high := interval(ratios)
-		limit, verdict := bar.AtMost(p.most).Judge(mean)
-		if low <= p.most && p.most < high {
-			verdict += ", but the bar is within the interval"
-		}
-		table += fmt.Sprintf("| %s, %s | %.3f | %.3f to %.3f | %d | %s | %s |\n", p.id, p.name, mean, low, high, len(ratios), limit, verdict)
+		table += p.row(p.name, ratios)
 	}
-	_, err := io.WriteString(stdout, table)
+	if _, err := io.WriteString(stdout, table); err != nil || !o.Kafka {
+		return err
+	}
+	table, err := besideKafka(ctx, o, stderr)
+	if err == nil {
+		_, err = io.WriteString(stdout, table)
+	}
 	return err
+}
+
+func (p price) chosen(o options) bool {
+	return (len(o.Only) == 0 || slices.Contains(o.Only, p.id)) && strings.Contains(p.name, o.Case)
+}
+
+func ratioHeader(other, samples string) string {
+	return fmt.Sprintf("| broker CPU, to that of %s | ratio | 95 %% interval | %s | bar | |\n", other, samples) +
+		"| --- | --: | --: | --: | --- | --- |\n"
+}
+
+func (p price) row(name string, ratios []float64) string {
+	mean, low, high := interval(ratios)
+	limit, verdict := bar.AtMost(p.most).Judge(mean)
+	if low <= p.most && p.most < high {
+		verdict += ", but the bar is within the interval"
+	}
+	return fmt.Sprintf("| %s, %s | %.3f | %.3f to %.3f | %d | %s | %s |\n",
+		p.id, name, mean, low, high, len(ratios), limit, verdict)
 }
 
 // interval is the geometric mean of two ratios or more, and its confidence interval of 95 %.
@@ -113,25 +136,35 @@ type side struct {
 func (p price) pair(ctx context.Context, o options, secured int) (ratio float64, err error) {
 	var sides [2]side
 	for i := range sides {
-		var b *broker
-		if b, err = newBroker(chronik(o.Bin), flushOS, o.Dir, o.Pin, alone); err != nil {
-			return 0, err
-		}
-		defer func() { err = errors.Join(err, b.Kill(), os.RemoveAll(b.dir)) }() // an orderly stop would write all to the disk
-		if err = p.start(ctx, b, i == secured); err != nil {
-			return 0, err
-		}
-		if sides[i], err = p.begin(ctx, o, b); err != nil {
+		if sides[i], err = p.open(ctx, o, chronik(o.Bin), i == secured); err != nil {
 			return 0, err
 		}
 		defer func() { err = errors.Join(err, sides[i].stop()) }()
-		sides[i].load.Pause()
 	}
 	if _, err := takeTurns(ctx, sides, warmTurns); err != nil {
 		return 0, err
 	}
 	costs, err := takeTurns(ctx, sides, int(p.window/turnLength))
 	return costs[secured] / costs[1-secured], err
+}
+
+// open starts a broker with its load, which it pauses.
+func (p price) open(ctx context.Context, o options, of product, secured bool) (s side, err error) {
+	b, err := newBroker(of, flushOS, o.Dir, o.Pin, alone)
+	if err != nil {
+		return s, err
+	}
+	remove := func() error { return errors.Join(b.Kill(), os.RemoveAll(b.dir)) } // a graceful stop would sync all data
+	if err = p.start(ctx, b, secured); err == nil {
+		s, err = p.begin(ctx, o, b)
+	}
+	if err != nil {
+		return s, errors.Join(fmt.Errorf("%w\n%s", err, b.Trouble()), remove())
+	}
+	s.load.Pause()
+	stopLoad := s.stop
+	s.stop = func() error { return errors.Join(stopLoad(), remove()) }
+	return s, nil
 }
 
 // takeTurns gives each side some turns, more if one has got nothing done, and returns the CPU that each has used for a byte.

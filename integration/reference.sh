@@ -14,7 +14,7 @@ classpath="$cache/jars/*:$cache/classes.jar"
 
 if [[ -n ${CHRONIK_REFERENCE-} ]]; then
   dir=$cache/reference-$CHRONIK_REFERENCE
-  if [[ ! -e $dir/classes/ReferenceBroker.class ]]; then
+  if [[ $here/clients/java/src/ReferenceBroker.java -nt $dir/classes/ReferenceBroker.class ]]; then
     {
       mvn -q -B -f "$here/clients/java/pom.xml" -Dkafka.version="$CHRONIK_REFERENCE" \
         dependency:copy-dependencies -DincludeScope=runtime -DoutputDirectory="$dir/jars"

@@ -41,6 +41,8 @@ public final class ReferenceBroker {
       config.merge("listeners", "," + forClients.replace("=", "://"), String::concat);
       config.merge("listener.security.protocol.map", "," + name + ":SASL_PLAINTEXT", String::concat);
     }
+    String address = "127.0.0.1:" + client;
+    String announced = System.getenv("CHRONIK_TLS_CERT") == null ? address : listenWithTls(config, data);
     config.putAll(overrides);
     Path properties = data.resolve("server.properties");
     List<String> lines = new ArrayList<>();
@@ -55,14 +57,28 @@ public final class ReferenceBroker {
       System.exit(code);
     }
     new Thread(() -> kafka.Kafka.main(new String[] {properties.toString()}), "broker").start();
-    String address = "127.0.0.1:" + client;
     try (Admin admin = Admin.create(Map.of("bootstrap.servers", address))) {
       while (admin.describeCluster().nodes().get().isEmpty()) {
         Thread.sleep(50);
       }
     }
-    System.out.println("chronik ready node=1 kafka=" + address + " peer=127.0.0.1:" + controller + " gossip=- http=-");
+    System.out.println("chronik ready node=1 kafka=" + announced + " peer=127.0.0.1:" + controller + " gossip=- http=-");
     System.out.flush();
+  }
+
+  /** Adds a listener with the PEM files that chronik would read, and returns its address. */
+  private static String listenWithTls(Map<String, String> config, Path data) throws IOException {
+    Path keystore = data.resolve("keystore.pem");
+    Files.writeString(
+        keystore,
+        Files.readString(Path.of(System.getenv("CHRONIK_TLS_KEY")))
+            + Files.readString(Path.of(System.getenv("CHRONIK_TLS_CERT"))));
+    String address = "127.0.0.1:" + port(":0");
+    config.merge("listeners", ",SSL://" + address, String::concat);
+    config.merge("listener.security.protocol.map", ",SSL:SSL", String::concat);
+    config.put("ssl.keystore.type", "PEM");
+    config.put("ssl.keystore.location", keystore.toString());
+    return address;
   }
 
   private static void parse(String[] args, Map<String, String> flags, Map<String, String> overrides) {
