@@ -13,7 +13,7 @@ const ingestClientID = "http"
 
 // newIngest makes the routes that write records. Requests end with life.
 func (b *Broker) newIngest(life context.Context) http.Handler {
-	login := b.requiresLogin() // or the HTTP port would be a way around a Kafka port that is closed to strangers
+	login := b.requiresLogin() // or the HTTP port would be a way around a Kafka port that is closed to anonymous clients
 	return ingest.New(life, ingest.Options{
 		Who:      func(r *http.Request) (rights.Caller, error) { return b.callerOf(r, login) },
 		Producer: func(who rights.Caller) ingest.Producer { return b.api.NewProducer(who, ingestClientID) },

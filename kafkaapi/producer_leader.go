@@ -146,11 +146,23 @@ func (a *API) ServeProduce(ctx context.Context, body []byte) (response []byte, e
 		return nil, fmt.Errorf("%w: the node is stopping", cluster.ErrBusy)
 	}
 	defer a.tasks.Leave()
-	for _, result := range a.produceHere(ctx, c) {
+	for _, result := range a.produceForPeer(ctx, c, len(body)) {
 		response = kbin.AppendInt16(kbin.AppendInt64(response, result.base), a.codeOf(result.err))
 		response = kbin.AppendString(response, fmt.Sprintf("%.500s", deref(messageOf(result.err))))
 	}
 	return response, nil
+}
+
+// produceForPeer counts the call's bytes in this node's memory budget while it waits for acknowledgements.
+func (a *API) produceForPeer(ctx context.Context, c produceCall, size int) []produceResult {
+	if topic, ok := a.meta.Image().TopicByID(c.topic); ok {
+		held, err := a.memory.Reserve(topic.Tenant, int64(size))
+		if err != nil {
+			return c.failed(refuse(kerr.RequestTimedOut, "on the leader: "+err.Error()))
+		}
+		defer held.Release()
+	}
+	return a.produceHere(ctx, c)
 }
 
 // batchAck receives the acknowledgement of one batch.

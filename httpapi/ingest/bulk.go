@@ -215,6 +215,8 @@ func (a *actionLine) set(key, value []byte) *failure {
 		return checkPipeline(scalar(value))
 	case "_type", "op_type", "require_alias", "require_data_stream", "dynamic_templates", "list_executed_pipelines":
 		return nil
+	case "timestamp": // elasticdump copies it from a hit's _timestamp; a record's is always the time of arrival
+		return nil
 	default:
 		return invalid("action parameter [%.100s] is not supported", key)
 	}

@@ -64,7 +64,7 @@ func TestDocumentsAreStoredAsTheyCame(t *testing.T) {
 	w := newWorld(t)
 	const odd = `{ "id" : 18446744073709551615, "a":1.50, "a":"\u00e9" }`
 	w.send("/_bulk", "", `{"index":{"_index":"l\u006fgs","_type":"events","pipeline":null},"attempts":0}`+"\r", odd+"\r", "",
-		`{"create":{"_index":"logs","_id":7}}`, "", `{"index":1}`)
+		`{"create":{"_index":"logs","_id":7,"timestamp":[1]}}`, "", `{"index":1}`)
 	w.expect("POST /logs/_doc", "{\n}\n", 201, `"_id":"0-2"`)
 	w.expect("PUT /logs/_create/a%2Fb", "{}", 201, `"result":"created"`)
 	w.expect("POST /logs/events", "{}", 201, `"_id":"0-4"`)

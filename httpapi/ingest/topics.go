@@ -53,6 +53,9 @@ func (h *handler) create(
 	if err := q.producer.MayCreate(name); err != nil {
 		return nil, err
 	}
+	if err := ctx.Err(); err != nil { // a request can name more topics than it has time for
+		return nil, err
+	}
 	if q.templates == nil {
 		if err := h.Meta.CatchUp(ctx); err != nil { // another node may just have stored a template
 			return nil, unavailable("the topic cannot be created now: %v", err)
