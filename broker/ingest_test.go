@@ -71,7 +71,8 @@ func TestIngestNeedsAProducersPermissions(t *testing.T) {
 
 	_, full := n.web("POST", "/_security/api_key", alice, `{"name":"full"}`)
 	n.expectWeb("ApiKey "+full.Encoded, "POST /there/_doc", "{}", 201, "")
-	_, scoped := n.web("POST", "/_security/api_key", alice, `{"name":"k","role_descriptors":{"r":{"cluster":["monitor"]}}}`)
+	_, scoped := n.web("POST", "/_security/api_key", alice,
+		`{"name":"k","role_descriptors":{"r":{"cluster":["monitor"]}}}`)
 	n.expectOnIngestRoutes("ApiKey "+scoped.Encoded, 403)
 
 	n.stop()

@@ -28,8 +28,8 @@ const (
 
 // fieldPaths is in the order of the constants.
 var fieldPaths = [][]string{
-	{"_index"}, {"_id"}, {"_version"}, {"result"}, {"_shards", "total"}, {"_shards", "successful"}, {"_shards", "failed"},
-	{"_seq_no"}, {"_primary_term"}, {"status"}, {"error", "type"}, {"error", "reason"},
+	{"_index"}, {"_id"}, {"_version"}, {"result"}, {"_shards", "total"}, {"_shards", "successful"},
+	{"_shards", "failed"}, {"_seq_no"}, {"_primary_term"}, {"status"}, {"error", "type"}, {"error", "reason"},
 }
 
 // fields returns those that stay of a result at a path.

@@ -63,8 +63,8 @@ func TestAMalformedItemFailsAlone(t *testing.T) {
 func TestDocumentsAreStoredAsTheyCame(t *testing.T) {
 	w := newWorld(t)
 	const odd = `{ "id" : 18446744073709551615, "a":1.50, "a":"\u00e9" }`
-	w.send("/_bulk", "", `{"index":{"_index":"l\u006fgs","_type":"events","pipeline":null},"attempts":0}`+"\r", odd+"\r", "",
-		`{"create":{"_index":"logs","_id":7,"timestamp":[1]}}`, "", `{"index":1}`)
+	w.send("/_bulk", "", `{"index":{"_index":"l\u006fgs","_type":"events","pipeline":null},"attempts":0}`+"\r",
+		odd+"\r", "", `{"create":{"_index":"logs","_id":7,"timestamp":[1]}}`, "", `{"index":1}`)
 	w.expect("POST /logs/_doc", "{\n}\n", 201, `"_id":"0-2"`)
 	w.expect("PUT /logs/_create/a%2Fb", "{}", 201, `"result":"created"`)
 	w.expect("POST /logs/events", "{}", 201, `"_id":"0-4"`)
@@ -146,12 +146,14 @@ func TestWhatCanPassIsRetriable(t *testing.T) {
 }
 
 func TestFilterPath(t *testing.T) {
-	const failed = `"error":{"type":"document_parsing_exception","reason":"failed to parse: expected an object at byte 1"}`
+	const failed = `"error":{"type":"document_parsing_exception",` +
+		`"reason":"failed to parse: expected an object at byte 1"}`
 	for filter, want := range map[string]string{
 		"errors,items.*.error,items.*.status": `{"errors":true,"items":[{"index":{"status":201}},{"create":{"status":400,` +
 			failed + `}}]}`,
-		"items.*.error":                    `{"items":[{"create":{` + failed + `}}]}`,
-		"items.ind*._id,**.type":           `{"items":[{"index":{"_id":"0-0"}},{"create":{"error":{"type":"document_parsing_exception"}}}]}`,
+		"items.*.error": `{"items":[{"create":{` + failed + `}}]}`,
+		"items.ind*._id,**.type": `{"items":[{"index":{"_id":"0-0"}},` +
+			`{"create":{"error":{"type":"document_parsing_exception"}}}]}`,
 		"-took,-items":                     `{"errors":true}`,
 		"items.*._shards,-**.failed":       `{"items":[{"index":{"_shards":{"total":1,"successful":1}}}]}`,
 		"items.*.failure_store,items.none": `{}`,
@@ -267,7 +269,8 @@ func FuzzBulk(f *testing.F) {
 			t.Fatalf("%q: valid is %v", text, valid)
 		}
 		var want string
-		if valid && utf8.Valid(text) && value[0] == '"' && json.Unmarshal(text, &want) == nil && string(scalar(value)) != want {
+		if valid && utf8.Valid(text) && value[0] == '"' &&
+			json.Unmarshal(text, &want) == nil && string(scalar(value)) != want {
 			t.Fatalf("%q means %q, not %q", text, want, scalar(value))
 		}
 		quoted := appendQuoted(nil, text)
@@ -287,7 +290,8 @@ func accessLog(n int) string {
 	var body strings.Builder
 	random := rand.New(rand.NewPCG(1, 2))
 	for i := range n {
-		fmt.Fprintf(&body, `{"create":{"_index":"logs"}}`+"\n"+`{"@timestamp":"2026-01-15T12:00:%02d.%03dZ","level":"info",`+
+		fmt.Fprintf(&body, `{"create":{"_index":"logs"}}`+"\n"+
+			`{"@timestamp":"2026-01-15T12:00:%02d.%03dZ","level":"info",`+
 			`"host":{"name":"web-%d"},"message":"GET /api/orders/%d returned 200 to a client in the European region",`+
 			`"trace_id":"%016x%016x","status":200,"ms":%d}`+"\n",
 			i/1000%60, i%1000, random.IntN(20), random.IntN(1e6), random.Uint64(), random.Uint64(), random.IntN(900))

@@ -254,7 +254,8 @@ func (d *delivery) buildBatch(b *batcher, r *run, items []int32, spec record.Spe
 	b.Reset(spec)
 	for n, i := range items {
 		it := &d.items[i]
-		if err := b.Add(&record.Record{Offset: int64(n), Timestamp: now.UnixMilli(), Key: it.key, Value: it.value}); err != nil {
+		next := record.Record{Offset: int64(n), Timestamp: now.UnixMilli(), Key: it.key, Value: it.value}
+		if err := b.Add(&next); err != nil {
 			return err
 		}
 	}

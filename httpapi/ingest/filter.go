@@ -35,7 +35,8 @@ func parseFilter(values []string) (f filter, err error) {
 // keeps reports whether the value at a path stays.
 func (f filter) keeps(keys ...string) bool {
 	matches := func(pattern []string) bool { return covers(pattern, keys) }
-	return (len(f.includes) == 0 || slices.ContainsFunc(f.includes, matches)) && !slices.ContainsFunc(f.excludes, matches)
+	included := len(f.includes) == 0 || slices.ContainsFunc(f.includes, matches)
+	return included && !slices.ContainsFunc(f.excludes, matches)
 }
 
 // covers reports whether a pattern matches a path, or an object that contains it.

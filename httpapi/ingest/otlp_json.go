@@ -65,8 +65,8 @@ func newRequestType() messageType {
 	return messageType{"resourceLogs": {requestResourceLogs, asMessages, resourceLogs}}
 }
 
-// transcoder rewrites OTLP's JSON as protobuf, so that one flattener serves both encodings. Integers become varints even
-// where the protocol has a fixed size, which flattener does not mind.
+// transcoder rewrites OTLP's JSON as protobuf, so that one flattener serves both encodings. Integers become varints
+// even where the protocol has a fixed size, which flattener does not mind.
 type transcoder struct {
 	scanner
 	memory *budget.Meter

@@ -49,8 +49,8 @@ func TestOTLPRecordsAreFlat(t *testing.T) {
 	w := newWorld(t)
 	w.expect("POST /v1/logs", everyField, 200, "{}")
 	want := []string{
-		`{"@timestamp":"2026-01-15T12:00:00.123456789Z","observed_timestamp":"2026-01-15T12:00:01Z","severity_text":"ERROR",` +
-			`"severity_number":17,"body":"disk \"a\"\nis full","event_name":"disk.full",` +
+		`{"@timestamp":"2026-01-15T12:00:00.123456789Z","observed_timestamp":"2026-01-15T12:00:01Z",` +
+			`"severity_text":"ERROR","severity_number":17,"body":"disk \"a\"\nis full","event_name":"disk.full",` +
 			`"trace_id":"5b8efff798038103d269b633813fc60c","trace_flags":1,"zone":"of the record","attributes.body":true,` +
 			`"id":-9007199254740993,"raw":"AAH/","none":null,"odd":"NaN","service.name":"shop","scope.name":"app",` +
 			`"scope.version":"1.2"}`,
@@ -93,7 +93,8 @@ func TestOTLPReportsRejectedLines(t *testing.T) {
 	long := strings.Repeat("a", 1000)
 	w.expect("POST /v1/logs", exportOf(`{},{"body":{"stringValue":"`+long+`"}}`), 200, `"rejectedLogRecords":"1"`)
 	r := w.expect("POST /v1/logs", protobufLine("a")+protobufLine(long), 200, "TOO_LARGE", "Content-Type", protobufMedia)
-	if partial, _ := consumeField(r.Body.Bytes()); partial.number != 1 || !strings.HasPrefix(string(partial.bytes), "\x08\x01") {
+	partial, _ := consumeField(r.Body.Bytes())
+	if partial.number != 1 || !strings.HasPrefix(string(partial.bytes), "\x08\x01") {
 		t.Errorf("response: %q", r.Body)
 	}
 	w.expect("POST /v1/logs", protobufLine(long), 400, "TOO_LARGE", "Content-Type", protobufMedia)

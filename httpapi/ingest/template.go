@@ -16,8 +16,8 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// template is what Chronik keeps of an index template, of a lifecycle policy, or of the body of PUT /{index}. It applies
-// only when a topic is created. A zero field is not set.
+// template is what Chronik keeps of an index template, of a lifecycle policy, or of the body of PUT /{index}. It
+// applies only when a topic is created. A zero field is not set.
 type template struct {
 	patterns   []string
 	priority   int
@@ -227,8 +227,8 @@ func (r *reading) alias(name string, value []byte, ofIndex bool) error {
 func (r *reading) readPatterns(value []byte) error {
 	add := func(pattern []byte) error {
 		if len(r.patterns) == maxPatterns || !validPattern.Match(pattern) {
-			return invalid("[index_patterns] takes up to %d patterns of letters, digits, '.', '_', '-' and '*', found [%.100s]",
-				maxPatterns, pattern)
+			return invalid("[index_patterns] takes up to %d patterns of letters, digits, '.', '_', '-' and '*', "+
+				"found [%.100s]", maxPatterns, pattern)
 		}
 		r.patterns = append(r.patterns, string(pattern))
 		return nil

@@ -36,7 +36,8 @@ func TestTemplatesApplyToNewTopics(t *testing.T) {
 		}
 	}
 	w.expect("PUT /logs-a", "", 400, alreadyExists)
-	w.expect("GET /_data_stream/logs-*?filter_path=*.name", "", 200, `[{"name":"logs-a"},{"name":"logs-b"},{"name":"logs-c"}]`)
+	w.expect("GET /_data_stream/logs-*?filter_path=*.name", "", 200,
+		`[{"name":"logs-a"},{"name":"logs-b"},{"name":"logs-c"}]`)
 	w.expect("GET /_data_stream/none", "", 404, "index_not_found_exception")
 	w.expect("GET /_index_template/a", "", 200, `{"index":{"lifecycle":{"name":"month"},"number_of_shards":"2"}}`)
 	w.expect("GET /_template", "", 200, `"order":9`)
@@ -52,7 +53,8 @@ func TestTemplatesNameWhatTheyIgnoreOrReject(t *testing.T) {
 	w := newWorld(t)
 	const put = "PUT /_index_template/a"
 	body := `{"index_patterns":"a","template":{"mappings":{},"settings":{"number_of_replicas":0}}}`
-	if got := w.expect(put, body, 200, "").Header().Get("Warning"); !strings.HasSuffix(got, `mappings, number_of_replicas"`) {
+	got := w.expect(put, body, 200, "").Header().Get("Warning")
+	if !strings.HasSuffix(got, `mappings, number_of_replicas"`) {
 		t.Errorf("warning: %q", got)
 	}
 	for body, reason := range map[string]string{
@@ -83,7 +85,7 @@ func TestMissingTopicsWithoutAutomaticCreation(t *testing.T) {
 	w := newWorld(t, "auto.create.topics.enable", "false")
 	w.expect("PUT /there", "", 200, "")
 	got := w.send("/there/_bulk", `{"index":{"_index":"missing"}}`, "{}", indexAction, "{}")
-	if got[0].Status != 404 || !strings.Contains(got[0].Error.Reason, "auto.create.topics.enable") || got[1].Status != 201 {
+	if got[0].Status != 404 || !strings.Contains(got[0].Error.Reason, "auto.create") || got[1].Status != 201 {
 		t.Errorf("%+v", got)
 	}
 }

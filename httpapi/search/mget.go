@@ -72,7 +72,8 @@ func (q *request) wantedDocs() ([]wantedDoc, error) {
 		return nil, err
 	}
 	if n, most := len(body.Docs)+len(body.IDs), q.settings.Request.MaxResultWindow; n == 0 || n > most {
-		return nil, refuse(dsl.IllegalArgument, "_mget takes 1 to %d documents [search.max.result.window], found %d", most, n)
+		return nil, refuse(dsl.IllegalArgument,
+			"_mget takes 1 to %d documents [search.max.result.window], found %d", most, n)
 	}
 	docs := body.Docs
 	for _, id := range body.IDs {

@@ -48,7 +48,8 @@ func vector() []step {
 	return []step{
 		{"GET /", "", nil, 200, version8},
 		{"GET /_cluster/health", "", nil, 200, ""},
-		{"POST /_bulk?timeout=60s", ndjson(`{"index":{"_index":"vector-2026.01.15"}}`, line), asNDJSON, 200, `"errors":false`},
+		{"POST /_bulk?timeout=60s", ndjson(`{"index":{"_index":"vector-2026.01.15"}}`, line),
+			asNDJSON, 200, `"errors":false`},
 		{"POST /_bulk?timeout=60s", ndjson(`{"create":{"_index":"logs-generic-default","_type":"_doc"}}`, line),
 			append(gzipped, asNDJSON...), 200, `"errors":false`},
 	}
@@ -66,7 +67,8 @@ func filebeat() []step {
 		`"settings":{"index":{"lifecycle":{"name":"filebeat"},"mapping":{"total_fields":{"limit":12500}},` +
 		`"max_docvalue_fields_search":200,"query":{"default_field":[` + strings.Join(names, ",") + `]},` +
 		`"refresh_interval":"5s"}}}}`
-	const policy = `{"policy":{"phases":{"hot":{"actions":{"rollover":{"max_age":"30d","max_primary_shard_size":"50gb"}}}}}}`
+	const policy = `{"policy":{"phases":{"hot":{"actions":{"rollover":` +
+		`{"max_age":"30d","max_primary_shard_size":"50gb"}}}}}}`
 	item := ndjson(`{"create":{"_index":"filebeat-8.19.0"}}`,
 		`{"@timestamp":"2026-01-15T12:00:00.123Z","message":"replayed by filebeat","log":{"offset":0}}`)
 	return []step{
@@ -78,7 +80,8 @@ func filebeat() []step {
 		{"PUT /_index_template/filebeat-8.19.0", template, fromBeats, 200, ""},
 		{"GET /_data_stream/filebeat-8.19.0", "", nil, 404, ""},
 		{"PUT /_data_stream/filebeat-8.19.0", "", nil, 200, ""},
-		{"POST /_bulk?" + bulkFilter, item + item, fromBeats, 200, `"items":[{"create":{"status":201}},{"create":{"status":201}}]`},
+		{"POST /_bulk?" + bulkFilter, item + item, fromBeats, 200,
+			`"items":[{"create":{"status":201}},{"create":{"status":201}}]`},
 
 		{"GET /_ilm/policy/filebeat", "", nil, 200, ""}, // after a restart
 		{"HEAD /_index_template/filebeat-8.19.0", "", nil, 200, ""},
@@ -92,10 +95,12 @@ func logstash() []step {
 		`"settings":{"index.refresh_interval":"5s","number_of_shards":1,"index.lifecycle.name":"logstash-policy",` +
 		`"index.lifecycle.rollover_alias":"ecs-logstash"},"mappings":{"properties":{"@timestamp":{"type":"date"}}}}}`
 	const policy = `{"policy":{"phases":{"hot":{"actions":{"rollover":{"max_size":"50gb","max_age":"30d"}}}}}}`
-	const index, alias = "PUT /%3Cecs-logstash-%7Bnow%2Fd%7D-000001%3E", `{"aliases":{"ecs-logstash":{"is_write_index":true}}}`
+	const index = "PUT /%3Cecs-logstash-%7Bnow%2Fd%7D-000001%3E"
+	const alias = `{"aliases":{"ecs-logstash":{"is_write_index":true}}}`
 	bulk := func(action, name string) step {
 		body := ndjson(`{"`+action+`":{"_id":null,"_index":"`+name+`","routing":null}}`, line)
-		return step{"POST /_bulk?" + bulkFilter, body, gzipped, 200, `{"errors":false,"items":[{"` + action + `":{"status":201}}]}`}
+		created := `{"errors":false,"items":[{"` + action + `":{"status":201}}]}`
+		return step{"POST /_bulk?" + bulkFilter, body, gzipped, 200, created}
 	}
 	return []step{
 		{"HEAD /", "", nil, 200, ""},
@@ -121,8 +126,8 @@ func grafana() []step {
 	const header = `{"ignore_unavailable":true,"index":"dashboard","search_type":"query_then_fetch"}`
 	const query = `"query":{"bool":{"filter":[{"range":{"@timestamp":{"format":"epoch_millis","gte":1768478400000,` +
 		`"lte":1768478460000}}},{"query_string":{"analyze_wildcard":true,"query":"level:error"}}]}}`
-	const histogram = `"aggs":{"1":{"date_histogram":{"field":"@timestamp","fixed_interval":"30s","format":"epoch_millis",` +
-		`"min_doc_count":0,"extended_bounds":{"min":1768478400000,"max":1768478460000}}}}`
+	const histogram = `"aggs":{"1":{"date_histogram":{"field":"@timestamp","fixed_interval":"30s",` +
+		`"format":"epoch_millis","min_doc_count":0,"extended_bounds":{"min":1768478400000,"max":1768478460000}}}}`
 	const logs = `"size":500,"sort":{"@timestamp":{"order":"desc","unmapped_type":"boolean"},"_doc":{"order":"desc"}},` +
 		`"script_fields":{},"fields":[{"field":"@timestamp","format":"strict_date_optional_time_nanos"}],` +
 		`"highlight":{"fields":{"*":{}},"fragment_size":2147483647,"pre_tags":["@HIGHLIGHT@"],"post_tags":["@/HIGHLIGHT@"]}`
