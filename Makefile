@@ -92,7 +92,11 @@ drills: clients ## Make the fault of each alert, see it fire in Prometheus, foll
 exactly-once: clients ## Transactions of all stock clients in every setting; Kafka Streams and Kafka Connect, killed while they work
 	CHRONIK_EXACTLY_ONCE=1 $(TEST) -count=1 -v -timeout 20m -run '^Test(Transaction|ExactlyOnce)' ./integration
 
-.PHONY: examples soak week
+.PHONY: examples shippers soak week
+shippers: ## Run real log shippers and export tools against a node; installs them, and compiles the OpenTelemetry Collector (needs root)
+	./integration/shippers/setup.sh
+	CHRONIK_SHIPPERS=1 $(TEST) -count=1 -v -timeout 20m ./integration/shippers
+
 examples: export CHRONIK_ALL_EXAMPLES = 1
 examples: clients ## Type the README of each example, those with Java too (needs root)
 	$(TEST) -count=1 -v -timeout 20m -run '^Test(Examples|Demo|MigrationPage)$$' ./integration

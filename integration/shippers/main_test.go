@@ -115,6 +115,6 @@ func finds(t *testing.T, n *fleet.Node, topics, query string, want int) {
 		return err
 	})
 	if err != nil {
-		t.Errorf("%s in %s: %v", query, topics, err)
+		t.Fatalf("%s in %s: %v", query, topics, err)
 	}
 }
