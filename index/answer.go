@@ -22,7 +22,8 @@ type Answer struct {
 	MaxScore float64 // NaN: none
 	Hits     []Hit
 	Aggs     []exec.AggResult
-	Unknown  []string // fields that the search names and no topic has: they are not searchable, or misspelt
+	TopHits  map[*exec.TopHits][]Hit // the records of those among Aggs
+	Unknown  []string                // fields that the search names and no topic has: they are not searchable, or misspelt
 
 	// Next is the search_after of the following page: the sort values and the place of this page's last hit, even if
 	// its record is gone. It is nil without a sort order, and after the last hit.

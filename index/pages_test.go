@@ -79,7 +79,7 @@ func TestKindsOfAField(t *testing.T) {
 			t.Errorf("%s: %s, not %s; %+v", body, ids(a.Hits), want, a.Shards)
 		}
 	}
-	if a := w.nodes[1].search(`{"size":0,"aggs":{"sum":{"sum":{"field":"f"}},"f":{"terms":{"field":"f"}}}}`); a.Aggs[0].Value.Value != 12 || len(a.Aggs[1].Buckets) != 4 {
+	if a := w.nodes[1].search(`{"size":0,"aggs":{"sum":{"sum":{"field":"f"}},"f":{"terms":{"field":"f"}}}}`); a.Aggs[0].Value.Value != 12 || len(a.Aggs[1].Buckets) != 3 { // 5 and "5" are one term
 		t.Errorf("aggregations: %+v", a.Aggs)
 	}
 	if _, err := w.nodes[1].searcher.Search(t.Context(), request(`{"query":{"term":{"f":"five"}}}`, "numbers")); err == nil {
@@ -116,5 +116,24 @@ func TestFieldsOfJSONAreFound(t *testing.T) {
 	}
 	if a := w.nodes[2].search(`{"query":{"query_string":{"query":"levl:error OR ms:1"}},"aggs":{"x":{"terms":{"field":"lvl"}}}}`); !slices.Equal(a.Unknown, []string{"levl", "lvl"}) {
 		t.Errorf("unknown fields: %v", a.Unknown)
+	}
+}
+
+// TestTopHitsHaveTheirRecords from all nodes, also where one record is in several buckets.
+func TestTopHitsHaveTheirRecords(t *testing.T) {
+	w := newWorld(t, 2)
+	logs := w.topic("logs", "_value:text,*", []int32{1}, []int32{2})
+	w.append(logs, 0, schema.Record{Value: []byte(`{"tag":"a","ms":1}`)}, schema.Record{Value: []byte(`{"tag":["a","b"],"ms":5}`)})
+	w.append(logs, 1, schema.Record{Value: []byte(`{"tag":"a","ms":9}`)})
+	w.indexed()
+	a := w.nodes[1].search(`{"size":0,"aggs":{"t":{"terms":{"field":"tag"},"aggs":{"h":{"top_hits":{"size":2,"sort":{"ms":"desc"},"_source":"ms"}}}}}}`)
+	got := ""
+	for _, b := range a.Aggs[0].Buckets {
+		for _, h := range a.TopHits[b.Aggs[0].Top] {
+			got += fmt.Sprintf("%s %s %v; ", b.Key, h.Source, h.Sort)
+		}
+	}
+	if want := `a {"ms":9} [9]; a {"ms":5} [5]; b {"ms":5} [5]; `; got != want {
+		t.Errorf("%s, want %s", got, want)
 	}
 }

@@ -25,7 +25,10 @@ type presenter struct {
 }
 
 func newPresenter(search *dsl.Search, plan *exec.Plan, mapping *schema.Mapping, memory *budget.Meter) *presenter {
-	p := &presenter{search: search, memory: memory, mapping: mapping, highlighter: plan.NewHighlighter()}
+	p := &presenter{search: search, memory: memory, mapping: mapping}
+	if len(search.Highlight) > 0 {
+		p.highlighter = plan.NewHighlighter()
+	}
 	p.whole = wholeExtractor(mapping).Within(memory)
 	var paths []string
 	for _, f := range slices.Concat(search.Fields, search.DocvalueFields) {

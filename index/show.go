@@ -21,7 +21,7 @@ func (g *gathering) show(ctx context.Context, found *exec.Partial) (*Answer, err
 	page = page[:min(g.search.Size, len(page))]
 	var gone int
 	var err error
-	if a.Hits, gone, err = g.page(ctx, page); err != nil {
+	if a.Hits, gone, err = g.page(ctx, g.search, page); err != nil {
 		return nil, err
 	}
 	if len(page) > 0 && len(g.search.Sort) > 0 {
@@ -35,6 +35,9 @@ func (g *gathering) show(ctx context.Context, found *exec.Partial) (*Answer, err
 	found.Total = max(found.Total-int64(gone), 0)
 	a.Total, a.AtLeast, a.Counted = found.Tracked(g.search)
 	if a.Aggs, err = exec.Aggregations(g.search, g.settings.Chunk, found); err != nil {
+		return nil, err
+	}
+	if a.TopHits, err = g.topHits(ctx, a.Aggs); err != nil {
 		return nil, err
 	}
 	a.TimedOut = g.timedOut
@@ -85,7 +88,7 @@ func (g *gathering) places(hits []exec.Hit) (places []place) {
 }
 
 // page reads and shows hits. Those whose records are gone, by retention or compaction since they were indexed, are left out.
-func (g *gathering) page(ctx context.Context, hits []exec.Hit) (shown []Hit, gone int, err error) {
+func (g *gathering) page(ctx context.Context, s *dsl.Search, hits []exec.Hit) (shown []Hit, gone int, err error) {
 	if len(hits) == 0 {
 		return nil, 0, nil
 	}
@@ -98,8 +101,8 @@ func (g *gathering) page(ctx context.Context, hits []exec.Hit) (shown []Hit, gon
 	}
 	all, sizes, size := make([]*Hit, len(hits)), make([]int, len(hits)), 0
 	views := map[string]*presenter{}
-	s, memory := g.search, g.settings.Chunk.Memory
-	tied := g.tied()
+	memory := g.settings.Chunk.Memory
+	tied := s == g.search && g.tied()
 	values := !s.Source.Disabled || len(s.Fields)+len(s.DocvalueFields)+len(s.Highlight) > 0
 	err = g.s.fetch(ctx, g.targets, places, values, func(p place, r *schema.Record) error {
 		i, asked := at[p]

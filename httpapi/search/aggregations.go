@@ -4,54 +4,135 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/chronik-stream/chronik/index"
+	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/exec"
 )
 
-func (w *writer) aggregations(results []exec.AggResult, typed bool) {
+func (w *writer) aggregations(results []exec.AggResult, a *index.Answer) {
 	w.open('{')
-	w.inner(results, typed)
+	w.inner(results, a)
 	w.close('}')
 }
 
 // inner writes aggregations as members of the object at hand: a bucket holds those inside it beside its own.
-func (w *writer) inner(results []exec.AggResult, typed bool) {
+func (w *writer) inner(results []exec.AggResult, a *index.Answer) {
 	for i := 0; i < len(results) && w.memory.Err() == nil; i++ {
 		r := &results[i]
+		if r.Absent {
+			continue
+		}
 		name := r.Name
-		if typed {
+		if a.Search.Options.TypedKeys {
 			name = r.Type + "#" + name // so that a client knows what to make of it
 		}
 		w.key(name).open('{')
 		if r.Meta != nil {
 			w.key("meta").raw(r.Meta)
 		}
-		w.aggregation(r, typed)
+		w.aggregation(r, a)
 		w.close('}')
 	}
 }
 
-func (w *writer) aggregation(r *exec.AggResult, typed bool) {
+func (w *writer) aggregation(r *exec.AggResult, a *index.Answer) {
 	switch r.Type {
-	case "stats":
-		w.key("count").int(r.Stats.Count)
-		w.figure("min", r.Stats.Min)
-		w.figure("max", r.Stats.Max)
-		w.figure("avg", r.Stats.Avg)
-		w.figure("sum", r.Stats.Sum)
-	case "tdigest_percentiles":
+	case "stats", "extended_stats", "stats_bucket", "extended_stats_bucket":
+		w.stats(r.Stats)
+	case "tdigest_percentiles", "percentiles_bucket":
 		w.percentiles(r)
-	case "filter":
+	case "top_hits":
+		w.topHits(r.Top, a.TopHits[r.Top])
+	case "top_metrics":
+		w.topMetrics(r.Top.Search, a.TopHits[r.Top])
+	case "bucket_metric_value":
+		w.figure("value", r.Value)
+		w.key("keys").marshal(append([]string{}, r.Keys...))
+	case "auto_date_histogram":
+		w.buckets(r, a)
+		w.key("interval").string(r.Interval)
+	case "composite":
+		if n := len(r.Buckets); n > 0 {
+			w.key("after_key").compositeKey(r.Buckets[n-1].Key)
+		}
+		w.buckets(r, a)
+	case "filter", "missing":
 		w.key("doc_count").int(r.DocCount)
-		w.inner(r.Aggs, typed)
+		w.inner(r.Aggs, a)
 	case "sterms", "lterms", "dterms":
 		w.key("doc_count_error_upper_bound").int(r.DocCountErrorUpperBound)
 		w.key("sum_other_doc_count").int(r.SumOtherDocCount)
-		w.buckets(r, typed)
+		w.buckets(r, a)
 	case "filters", "range", "date_range", "histogram", "date_histogram":
-		w.buckets(r, typed)
+		w.buckets(r, a)
 	default:
 		w.figure("value", r.Value)
+		w.bound("normalized_value", r.Normalized)
 	}
+}
+
+func (w *writer) stats(s *exec.StatsResult) {
+	w.key("count").int(s.Count)
+	w.figure("min", s.Min)
+	w.figure("max", s.Max)
+	w.figure("avg", s.Avg)
+	w.figure("sum", s.Sum)
+	if !s.Extended {
+		return
+	}
+	for _, name := range dsl.ExtendedFigures {
+		key := name
+		if name == "std_upper" {
+			w.key("std_deviation_bounds").open('{')
+		}
+		if strings.HasPrefix(name, "std_upper") || strings.HasPrefix(name, "std_lower") {
+			key = strings.TrimPrefix(name, "std_")
+		}
+		w.key(key).float(s.Figure(name))
+	}
+	w.close('}')
+}
+
+func (w *writer) topHits(top *exec.TopHits, hits []index.Hit) {
+	w.key("hits").open('{')
+	w.key("total").open('{')
+	w.key("value").int(top.Total)
+	w.key("relation").string("eq")
+	w.close('}')
+	w.key("max_score").float(top.MaxScore)
+	w.key("hits").open('[')
+	for i := range hits {
+		w.hit(&hits[i], top.Search)
+	}
+	w.close(']')
+	w.close('}')
+}
+
+func (w *writer) topMetrics(s *dsl.Search, hits []index.Hit) {
+	w.key("top").open('[')
+	for _, h := range hits {
+		w.open('{')
+		w.key("sort").list(h.Sort)
+		w.key("metrics").open('{')
+		for _, f := range s.DocvalueFields {
+			if w.key(f.Field); len(h.Fields[f.Field]) == 0 {
+				w.null()
+			} else {
+				w.any(h.Fields[f.Field][0])
+			}
+		}
+		w.close('}')
+		w.close('}')
+	}
+	w.close(']')
+}
+
+func (w *writer) compositeKey(key any) {
+	w.open('{')
+	for _, part := range key.([]exec.NamedValue) {
+		w.key(part.Name).any(part.Value)
+	}
+	w.close('}')
 }
 
 // figure writes a number and, where it has one, its text.
@@ -90,7 +171,7 @@ func decimal(v float64) string {
 	return text
 }
 
-func (w *writer) buckets(r *exec.AggResult, typed bool) {
+func (w *writer) buckets(r *exec.AggResult, a *index.Answer) {
 	brackets := "[]"
 	if r.Keyed {
 		brackets = "{}"
@@ -109,7 +190,7 @@ func (w *writer) buckets(r *exec.AggResult, typed bool) {
 		if b.ShowErr {
 			w.key("doc_count_error_upper_bound").int(b.ErrorMax)
 		}
-		w.inner(b.Aggs, typed)
+		w.inner(b.Aggs, a)
 		w.close('}')
 	}
 	w.close(brackets[1])
@@ -119,6 +200,10 @@ func (w *writer) buckets(r *exec.AggResult, typed bool) {
 func (w *writer) bucketKey(r *exec.AggResult, b *exec.Bucket) {
 	named := r.Type == "filters" || r.Type == "range" || r.Type == "date_range"
 	if b.Key == nil || r.Keyed && named {
+		return
+	}
+	if r.Type == "composite" {
+		w.key("key").compositeKey(b.Key)
 		return
 	}
 	if b.KeyText != "" && !named {

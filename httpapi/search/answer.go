@@ -45,7 +45,7 @@ func (w *writer) answerMembers(a *index.Answer, room *quota, status int) bool {
 	w.close('}')
 	if len(a.Aggs) > 0 {
 		w.key("aggregations")
-		w.aggregations(a.Aggs, a.Search.Options.TypedKeys)
+		w.aggregations(a.Aggs, a)
 	}
 	w.chronik(a)
 	if status != 0 {

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Agg is one aggregation. The types in this file are all there are. Type is Elasticsearch's name for it, as
+// Agg is one aggregation. The types here and in agg_more.go are all there are. Type is Elasticsearch's name for it, as
 // it stands in the request.
 type Agg interface {
 	isAgg()
@@ -31,7 +31,8 @@ type (
 		Order             []BucketOrder // never empty; holds _key, so that it decides between any two
 		Missing           Value         // the term of records without the field; None: they are in no bucket
 		Format            string
-		ShowDocCountError bool // show_term_doc_count_error
+		ShowDocCountError bool        // show_term_doc_count_error
+		Include, Exclude  *TermFilter // nil: not given
 	}
 
 	// DateHistogramAgg is a bucket per interval of time: one of Calendar and Fixed is set.
@@ -83,7 +84,10 @@ type (
 	}
 
 	// FilterAgg is one bucket: the records that match.
-	FilterAgg struct{ Query Query }
+	FilterAgg struct {
+		Query   Query
+		Missing bool // it was written as a missing aggregation
+	}
 
 	// FiltersAgg is a bucket per filter.
 	FiltersAgg struct {
@@ -99,6 +103,7 @@ type (
 		Field   string
 		Missing Value
 		Format  string
+		Sigma   float64 // of ExtendedStats
 	}
 
 	// CardinalityAgg estimates the number of different values.
@@ -129,7 +134,17 @@ const (
 	Avg        MetricOp = "avg"
 	ValueCount MetricOp = "value_count"
 	Stats      MetricOp = "stats"
+
+	ExtendedStats MetricOp = "extended_stats"
 )
+
+// ExtendedFigures are the figures that ExtendedStats has beside those of Stats, in the order of a response. Those
+// that start with std_upper or std_lower are its std_deviation_bounds.
+var ExtendedFigures = []string{
+	"sum_of_squares", "variance", "variance_population", "variance_sampling", "std_deviation", "std_deviation_population",
+	"std_deviation_sampling", "std_upper", "std_lower", "std_upper_population", "std_lower_population",
+	"std_upper_sampling", "std_lower_sampling",
+}
 
 // CalendarUnit is an interval of the calendar, whose length varies. Empty: none.
 type CalendarUnit string
@@ -184,8 +199,14 @@ func (DateHistogramAgg) Type() string { return "date_histogram" }
 func (HistogramAgg) Type() string     { return "histogram" }
 func (RangeAgg) Type() string         { return "range" }
 func (DateRangeAgg) Type() string     { return "date_range" }
-func (FilterAgg) Type() string        { return "filter" }
 func (FiltersAgg) Type() string       { return "filters" }
 func (m MetricAgg) Type() string      { return string(m.Op) }
 func (CardinalityAgg) Type() string   { return "cardinality" }
 func (PercentilesAgg) Type() string   { return "percentiles" }
+
+func (a FilterAgg) Type() string {
+	if a.Missing {
+		return "missing"
+	}
+	return "filter"
+}

@@ -30,7 +30,7 @@ func TestAggregations(t *testing.T) {
 		{`{"date_range":{"field":"f","keyed":true,"time_zone":"Europe/Berlin","ranges":[{"key":"k","from":"2026-01-01","to":"now/d"}]}}`,
 			DateRangeAgg{Field: "f", Keyed: true, TimeZone: berlin, Ranges: []MillisRange{{Key: "k", From: pointer(time.Date(2026, 1, 1, 0, 0, 0, 0, berlin).UnixMilli()),
 				To: pointer(time.Date(2026, 3, 14, 0, 0, 0, 0, berlin).UnixMilli())}}}},
-		{`{"filter":{"term":{"a":true}}}`, FilterAgg{Term{Field: "a", Value: yes}}},
+		{`{"filter":{"term":{"a":true}}}`, FilterAgg{Query: Term{Field: "a", Value: yes}}},
 		{`{"filters":{"filters":[{"match_all":{}},{"term":{"a":true}}],"other_bucket":true}}`,
 			FiltersAgg{Filters: []NamedFilter{{Query: MatchAll{}}, {Query: Term{Field: "a", Value: yes}}}, Other: true, OtherKey: "_other_"}},
 		{`{"filters":{"filters":{"x":{"match_all":{}}},"keyed":false}}`, FiltersAgg{Filters: []NamedFilter{{"x", MatchAll{}}}, OtherKey: "_other_"}},

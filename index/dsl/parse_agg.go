@@ -10,17 +10,28 @@ var aggKinds map[string]func(*parser, string, node) Agg
 
 func init() {
 	aggKinds = map[string]func(*parser, string, node) Agg{
-		"terms":          (*parser).termsAgg,
-		"date_histogram": (*parser).dateHistogram,
-		"histogram":      (*parser).histogram,
-		"range":          (*parser).rangeAgg,
-		"date_range":     (*parser).dateRange,
-		"filter":         (*parser).filterAgg,
-		"filters":        (*parser).filtersAgg,
-		"cardinality":    (*parser).cardinality,
-		"percentiles":    (*parser).percentiles,
+		"terms":               (*parser).termsAgg,
+		"date_histogram":      (*parser).dateHistogram,
+		"histogram":           (*parser).histogram,
+		"range":               (*parser).rangeAgg,
+		"date_range":          (*parser).dateRange,
+		"filter":              (*parser).filterAgg,
+		"filters":             (*parser).filtersAgg,
+		"cardinality":         (*parser).cardinality,
+		"percentiles":         (*parser).percentiles,
+		"missing":             (*parser).missingAgg,
+		"top_hits":            (*parser).topHits,
+		"top_metrics":         (*parser).topMetrics,
+		"composite":           (*parser).composite,
+		"auto_date_histogram": (*parser).autoDateHistogram,
 	}
-	for _, op := range []MetricOp{Min, Max, Sum, Avg, ValueCount, Stats} {
+	for _, op := range []PipelineOp{
+		Derivative, CumulativeSum, SerialDiff, AvgBucket, MinBucket, MaxBucket, SumBucket, StatsBucket, ExtendedStatsBucket,
+		PercentilesBucket,
+	} {
+		aggKinds[string(op)] = (*parser).pipeline
+	}
+	for _, op := range []MetricOp{Min, Max, Sum, Avg, ValueCount, Stats, ExtendedStats} {
 		aggKinds[string(op)] = (*parser).metric
 	}
 }
@@ -41,6 +52,9 @@ func (p *parser) aggregations(n node, depth int) []NamedAgg {
 			p.fail(o.at, ParsingException, "invalid aggregation name [%s]: it is not empty and has none of [, ] and >", o.name)
 		}
 		all = append(all, p.namedAgg(o, depth))
+	}
+	if depth == 1 {
+		p.resolvePipelines(n.at, nil, all)
 	}
 	return all
 }
@@ -71,6 +85,7 @@ func (p *parser) namedAgg(named option, depth int) NamedAgg {
 	if len(agg.Aggs) > 0 && !isBucket(agg.Agg) {
 		p.fail(named.at, IllegalArgument, "aggregation [%s] of type [%s] cannot accept sub-aggregations", named.name, agg.Agg.Type())
 	}
+	p.resolvePipelines(named.at, agg.Agg, agg.Aggs)
 	orders := ordersOf(agg.Agg)
 	for i := range orders {
 		p.resolveOrder(named, &orders[i], agg.Aggs)
@@ -89,16 +104,23 @@ func (p *parser) raw(o option) []byte {
 
 func isBucket(a Agg) bool {
 	switch a.(type) {
-	case MetricAgg, CardinalityAgg, PercentilesAgg:
+	case MetricAgg, CardinalityAgg, PercentilesAgg, TopHitsAgg, PipelineAgg:
 		return false
 	}
 	return true
 }
 
-// metric is min, max, sum, avg, value_count or stats, which differ in name only.
+// metric is min, max, sum, avg, value_count, stats or extended_stats.
 func (p *parser) metric(kind string, n node) Agg {
 	a := MetricAgg{Op: MetricOp(kind)}
+	if a.Op == ExtendedStats {
+		a.Sigma = 2
+	}
 	for _, o := range p.options(kind, n) {
+		if o.name == "sigma" && a.Op == ExtendedStats {
+			a.Sigma = p.sigma(o)
+			continue
+		}
 		p.metricOption(o, &a.Field, &a.Missing, &a.Format)
 	}
 	p.needsField(kind, n, a.Field)
@@ -149,6 +171,19 @@ func (p *parser) cardinality(kind string, n node) Agg {
 }
 
 func (p *parser) filterAgg(_ string, n node) Agg { return FilterAgg{Query: p.query(n)} }
+
+func (p *parser) missingAgg(kind string, n node) Agg {
+	var field string
+	var missing Value
+	for _, o := range p.options(kind, n) {
+		p.metricOption(o, &field, &missing, nil)
+	}
+	p.needsField(kind, n, field)
+	if p.leaf(n.at); missing.Kind != None { // every record has a value then
+		return FilterAgg{Query: MatchNone{}, Missing: true}
+	}
+	return FilterAgg{Query: Bool{MustNot: []Query{Exists{Field: p.fieldName(kind, field, n.at)}}}, Missing: true}
+}
 
 func (p *parser) filtersAgg(kind string, n node) Agg {
 	a := FiltersAgg{OtherKey: "_other_"}

@@ -54,3 +54,27 @@ func (p *parser) constantScore(clause string, n node) Query {
 	}
 	return f.around(q)
 }
+
+func (p *parser) disMax(clause string, n node) Query {
+	f, q, given := newFrame(), DisMax{}, false
+	defer p.leave()
+	if !p.enter(n.at) {
+		return q
+	}
+	for _, o := range p.options(clause, n) {
+		switch o.name {
+		case "queries":
+			q.Queries, given = p.queries(o), true
+		case "tie_breaker":
+			if q.TieBreaker = p.number(o); q.TieBreaker < 0 || q.TieBreaker > 1 {
+				p.bad(o, "must be between 0 and 1, found [%s]", o.text)
+			}
+		default:
+			p.common(&f, o)
+		}
+	}
+	if !given {
+		p.fail(n.at, ParsingException, "[%s] requires [queries]", clause)
+	}
+	return f.around(q)
+}

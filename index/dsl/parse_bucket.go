@@ -19,7 +19,11 @@ func (p *parser) termsAgg(kind string, n node) Agg {
 			a.ShardSize = p.integer(o, 1, math.MaxInt32)
 			p.bucketCount(o.node, kind, a.ShardSize/2) // more than are shown, for their counts to be right
 		case "min_doc_count":
-			a.MinDocCount = p.integer(o, 1, math.MaxInt32)
+			a.MinDocCount = p.integer(o, 0, math.MaxInt32)
+		case "include":
+			a.Include = p.termFilter(o)
+		case "exclude":
+			a.Exclude = p.termFilter(o)
 		case "order":
 			a.Order = p.orders(o)
 		case "show_term_doc_count_error":
@@ -38,6 +42,27 @@ func (p *parser) termsAgg(kind string, n node) Agg {
 	p.needsField(kind, n, a.Field)
 	return a
 }
+
+func (p *parser) termFilter(o option) *TermFilter {
+	switch o.kind {
+	case '"':
+		p.regexpSize(o.text, o.at)
+		return &TermFilter{Pattern: o.text}
+	case '{':
+		p.unsupported(o, "use a composite aggregation to page through terms")
+		return nil
+	}
+	f := &TermFilter{Values: []Value{}}
+	if len(o.items) > p.limits.MaxTerms {
+		p.fail(o.at, IllegalArgument, "[%s] %s may list %d values at most [search.max.terms]", o.clause, o.name, p.limits.MaxTerms)
+	}
+	for _, item := range p.list(o) {
+		f.Values = append(f.Values, p.value(item))
+	}
+	return f
+}
+
+var defaultPercents = []float64{1, 5, 25, 50, 75, 95, 99}
 
 var calendarUnits = map[string]CalendarUnit{
 	"minute": Minute, "1m": Minute, "hour": Hour, "1h": Hour, "day": Day, "1d": Day, "week": Week, "1w": Week,
@@ -316,7 +341,7 @@ func (p *parser) millisRange(item option, format string, zone *time.Location) Mi
 }
 
 func (p *parser) percentiles(kind string, n node) Agg {
-	a := PercentilesAgg{Percents: []float64{1, 5, 25, 50, 75, 95, 99}, Keyed: true, Compression: 100}
+	a := PercentilesAgg{Percents: defaultPercents, Keyed: true, Compression: 100}
 	for _, o := range p.options(kind, n) {
 		switch o.name {
 		case "percents":

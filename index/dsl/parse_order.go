@@ -68,7 +68,7 @@ func (p *parser) resolveOrder(named option, order *BucketOrder, inside []NamedAg
 			return
 		case last && !hasFigure(agg.Agg, rest):
 			invalid("[" + agg.Name + "] has no figure [" + rest + "]")
-		case !last && (agg.Agg.Type() != "filter" || rest != ""):
+		case !last && (agg.Agg.Type() != "filter" && agg.Agg.Type() != "missing" || rest != ""):
 			invalid("[" + step + "] is not a single bucket")
 		}
 		order.Path[i], order.Metric = agg.Name, rest
@@ -99,8 +99,9 @@ func findAgg(aggs []NamedAgg, step string) (found NamedAgg, rest string, ok bool
 func hasFigure(a Agg, metric string) bool {
 	switch a := a.(type) {
 	case MetricAgg:
-		if a.Op == Stats {
-			return slices.Contains([]string{"min", "max", "sum", "avg", "count"}, metric)
+		if a.Op == Stats || a.Op == ExtendedStats {
+			return slices.Contains([]string{"min", "max", "sum", "avg", "count"}, metric) ||
+				a.Op == ExtendedStats && slices.Contains(ExtendedFigures, metric)
 		}
 		return metric == "" || metric == "value"
 	case CardinalityAgg:

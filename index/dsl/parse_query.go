@@ -40,6 +40,8 @@ func init() {
 		"match":               (*parser).match,
 		"match_phrase":        (*parser).matchPhrase,
 		"match_phrase_prefix": (*parser).matchPhrasePrefix,
+		"match_bool_prefix":   (*parser).match,
+		"dis_max":             (*parser).disMax,
 		"multi_match":         (*parser).multiMatch,
 		"bool":                (*parser).boolClause,
 		"constant_score":      (*parser).constantScore,

@@ -36,6 +36,9 @@ func (p *parser) searchBody(body []byte) *Search {
 	if b.stored && !b.source {
 		b.s.Source.Disabled = true // stored_fields stands in for it
 	}
+	if b.s.Collapse != "" {
+		b.s.DocvalueFields = append(b.s.DocvalueFields, FieldFormat{Field: b.s.Collapse})
+	}
 	return b.s
 }
 
@@ -70,6 +73,8 @@ func (p *parser) checkSearchAfter(s *Search) {
 		}
 	}
 	switch {
+	case s.Collapse != "":
+		p.err = refusef(IllegalArgument, "cannot use `collapse` in conjunction with `search_after`")
 	case s.From > 0:
 		p.err = refusef(IllegalArgument, "`from` parameter must be set to 0 when `search_after` is used")
 	case len(s.Sort) == 0:
@@ -101,6 +106,8 @@ func (b *bodyReader) option(o option) {
 			p.bad(o, "aggregations are given twice")
 		}
 		s.Aggs = p.aggregations(o.node, 1)
+	case "collapse":
+		s.Collapse = p.collapse(o)
 	case "from":
 		s.From = p.window(o)
 	case "size":

@@ -7,6 +7,7 @@ import (
 
 // stringOptions are what query_string and simple_query_string say beside their text.
 type stringOptions struct {
+	slop               int          // of phrases that give none
 	fields             []fieldBoost // never empty
 	operator           Operator
 	kind               string  // of multiMatchType
@@ -49,7 +50,7 @@ func (p *parser) queryString(clause string, n node) Query {
 		case "tie_breaker":
 			o.tie = p.number(given)
 		case "phrase_slop":
-			p.slop(given)
+			o.slop = p.slop(given)
 		case "enable_position_increments":
 			p.only(given, "true")
 		case "max_determinized_states":
@@ -60,7 +61,7 @@ func (p *parser) queryString(clause string, n node) Query {
 			p.stringOption(&f, &o, given)
 		}
 	}
-	if strings.HasPrefix(o.kind, "phrase") {
+	if strings.HasPrefix(o.kind, "phrase") || o.kind == "bool_prefix" {
 		p.fail(n.at, IllegalArgument, "[%s] type [%s] is not supported: best_fields and most_fields are", clause, o.kind)
 	}
 	if text == nil {
@@ -146,9 +147,12 @@ func (l stringLeaves) words(s scope, text string) Query {
 	})
 }
 
-func (l stringLeaves) phrase(s scope, text string) Query {
+func (l stringLeaves) phrase(s scope, text string, slop int) Query {
+	if slop > maxSlop {
+		l.p.fail(l.at, IllegalArgument, "the slop of a phrase may be %d at most", maxSlop)
+	}
 	return l.over(s, func(field string) Query {
-		return unlessID(field, text, MatchPhrase{Field: field, Text: text, Analyzer: l.o.analyzer, LeftOut: true})
+		return unlessID(field, text, MatchPhrase{Field: field, Text: text, Analyzer: l.o.analyzer, LeftOut: true, Slop: slop})
 	})
 }
 

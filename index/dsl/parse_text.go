@@ -13,13 +13,14 @@ func (p *parser) match(clause string, n node) Query {
 			p.common(&f, o)
 		}
 	}
-	return f.around(lenient(t.on(field, "best_fields"), t.lenient))
+	return f.around(lenient(t.on(field, strings.TrimPrefix(clause, "match_")), t.lenient))
 }
 
 // textClause is what match and multi_match have in common.
 type textClause struct {
 	match        Match // without Field and PrefixLength
 	prefixLength int
+	slop         int
 	lenient      bool
 }
 
@@ -59,39 +60,43 @@ func (p *parser) matchOption(t *textClause, o option) bool {
 }
 
 func (p *parser) matchPhrase(clause string, n node) Query {
-	f, q := newFrame(), MatchPhrase{}
-	q.Field, q.Text, q.Analyzer, q.ZeroTermsAll = p.phrase(&f, clause, n)
+	f := newFrame()
+	q := p.phrase(&f, clause, n)
 	return f.around(unlessID(q.Field, q.Text, q))
 }
 
 func (p *parser) matchPhrasePrefix(clause string, n node) Query {
-	f, q := newFrame(), MatchPhrasePrefix{}
-	q.Field, q.Text, q.Analyzer, q.ZeroTermsAll = p.phrase(&f, clause, n)
+	f := newFrame()
+	q := MatchPhrasePrefix(p.phrase(&f, clause, n))
 	return f.around(q)
 }
 
-func (p *parser) phrase(f *frame, clause string, n node) (field, text, analyzer string, zeroTermsAll bool) {
+func (p *parser) phrase(f *frame, clause string, n node) MatchPhrase {
 	field, options := p.fieldClause(clause, n, "query")
+	q := MatchPhrase{Field: field}
 	for _, o := range options {
 		switch {
 		case o.name == "query":
-			text = p.text(o)
+			q.Text = p.text(o)
 		case o.name == "analyzer":
-			analyzer = p.string(o)
+			q.Analyzer = p.string(o)
 		case o.name == "zero_terms_query":
-			zeroTermsAll = p.oneOf(o, "none", "all") == "all"
+			q.ZeroTermsAll = p.oneOf(o, "none", "all") == "all"
 		case o.name == "slop":
-			p.slop(o)
+			q.Slop = p.slop(o)
 		case o.name == "max_expansions" && clause == "match_phrase_prefix":
 			p.only(o, "50")
 		default:
 			p.common(f, o)
 		}
 	}
-	return field, text, analyzer, zeroTermsAll
+	return q
 }
 
-func (p *parser) slop(o option) { p.only(o, "0") }
+// maxSlop bounds the slop of a phrase. The cost of checking one grows with it.
+const maxSlop = 1000
+
+func (p *parser) slop(o option) int { return p.integer(o, 0, maxSlop) }
 
 // multiMatch becomes a DisMax of one query per field.
 func (p *parser) multiMatch(clause string, n node) Query {
@@ -107,7 +112,7 @@ func (p *parser) multiMatch(clause string, n node) Query {
 		case "tie_breaker":
 			tie = p.number(o)
 		case "slop":
-			p.slop(o)
+			t.slop = p.slop(o)
 		default:
 			if !p.matchOption(&t, o) {
 				p.common(&f, o)
@@ -130,10 +135,10 @@ func (p *parser) multiMatch(clause string, n node) Query {
 
 func (p *parser) multiMatchType(o option) string {
 	switch text := p.string(o); text {
-	case "best_fields", "most_fields", "phrase", "phrase_prefix":
+	case "best_fields", "most_fields", "phrase", "phrase_prefix", "bool_prefix":
 		return text
 	}
-	p.unsupported(o, "best_fields, most_fields, phrase and phrase_prefix are")
+	p.unsupported(o, "best_fields, most_fields, phrase, phrase_prefix and bool_prefix are")
 	return "best_fields"
 }
 
@@ -148,7 +153,7 @@ func tieBreaker(kind string, given float64) float64 {
 	switch {
 	case given >= 0:
 		return given
-	case kind == "most_fields":
+	case kind == "most_fields" || kind == "bool_prefix":
 		return 1
 	}
 	return 0
@@ -159,11 +164,11 @@ func (t textClause) on(field, kind string) Query {
 	m := t.match
 	switch kind {
 	case "phrase":
-		return unlessID(field, m.Text, MatchPhrase{Field: field, Text: m.Text, Analyzer: m.Analyzer, ZeroTermsAll: m.ZeroTermsAll})
+		return unlessID(field, m.Text, MatchPhrase{Field: field, Text: m.Text, Analyzer: m.Analyzer, ZeroTermsAll: m.ZeroTermsAll, Slop: t.slop})
 	case "phrase_prefix":
-		return MatchPhrasePrefix{Field: field, Text: m.Text, Analyzer: m.Analyzer, ZeroTermsAll: m.ZeroTermsAll}
+		return MatchPhrasePrefix{Field: field, Text: m.Text, Analyzer: m.Analyzer, ZeroTermsAll: m.ZeroTermsAll, Slop: t.slop}
 	}
-	m.Field = field
+	m.Field, m.LastPrefix = field, kind == "bool_prefix"
 	if m.Fuzziness != (Fuzziness{}) {
 		m.PrefixLength = t.prefixLength
 	}

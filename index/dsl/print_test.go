@@ -107,6 +107,9 @@ func termText(q Query) string {
 	case Match:
 		return "(" + escapeWord(q.Text) + ")" // in parentheses it is never read as the rest of an address
 	case MatchPhrase:
+		if q.Slop > 0 {
+			return fmt.Sprintf("%s~%d", quote(q.Text), q.Slop)
+		}
 		return quote(q.Text)
 	case Prefix:
 		return escapeWord(q.Value) + "*"

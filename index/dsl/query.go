@@ -91,6 +91,7 @@ type (
 		Analyzer           string    // empty: the field's own
 		ZeroTermsAll       bool      // a text without terms matches all records instead of none
 		LeftOut            bool      // see MatchPhrase
+		LastPrefix         bool      // the last term is a prefix: match_bool_prefix
 	}
 
 	// MatchPhrase matches the terms of Text side by side, in order.
@@ -101,6 +102,8 @@ type (
 		// LeftOut asks that a text without terms be left out of the clauses around it. It comes from a query string,
 		// where "the AND payment" is a search for payment. In clauses of their own ZeroTermsAll decides.
 		LeftOut bool
+
+		Slop int // how many positions terms may be moved by; swapping two takes 2
 	}
 
 	// MatchPhrasePrefix is MatchPhrase whose last term is a prefix.
@@ -108,6 +111,7 @@ type (
 		Field, Text, Analyzer string
 		ZeroTermsAll          bool
 		LeftOut               bool
+		Slop                  int
 	}
 
 	// Bool matches where all of Must and Filter and none of MustNot match, and at least Required() of

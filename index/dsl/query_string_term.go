@@ -1,6 +1,9 @@
 package dsl
 
-import "strings"
+import (
+	"strconv"
+	"strings"
+)
 
 // term is a phrase, a range, a regular expression or words, with what may stand behind each.
 func (s *stringParser) term(in scope, together bool) Query {
@@ -140,10 +143,13 @@ func (s *stringParser) quoted(mark byte) string {
 
 func (s *stringParser) phraseTerm(in scope) Query {
 	text := s.quoted('"')
-	if s.next('~') && strings.Trim(s.number(), "0") != "" {
-		s.fail("a phrase with slop is not supported")
+	slop := s.o.slop
+	if s.next('~') {
+		if n, err := strconv.ParseFloat(s.number(), 64); err == nil {
+			slop = int(min(n, maxSlop+1))
+		}
 	}
-	return s.phrase(in, text)
+	return s.phrase(in, text, slop)
 }
 
 // beginsRegexp says whether a regular expression is next, which ends with a slash and the word: /var/log does not.

@@ -148,7 +148,7 @@ func TestQueryStringsLookEverywhereUnlessTold(t *testing.T) {
 func refusedQueryStrings() []string {
 	return []string{
 		"AND a", "a AND", "a OR", "a AND OR b", "NOT", "a NOT", "+", "+-a", "(a", "a)", "()", "a:", ":a", "a:b:c", "a^", "a^x", "^2",
-		`"a`, `a\`, `\u12`, `"a b"~2`, "a~3", "a~0.5", "a~1x", "a*~", "[a TO b", "[a b]", "[a TO]", "[TO b]", "a]", "n:>", "n:>=", "n:>*",
+		`"a`, `a\`, `\u12`, `"a b"~1001`, "a~3", "a~0.5", "a~1x", "a*~", "[a TO b", "[a b]", "[a TO]", "[TO b]", "a]", "n:>", "n:>=", "n:>*",
 		"f?:a", "n:-5", "_exists_:", "_exists_:(a)", "~", "a ~", "n:> 10", "\xff",
 	}
 }

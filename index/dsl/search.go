@@ -15,6 +15,7 @@ type Search struct {
 	Query      Query // never nil
 	PostFilter Query // or nil: drops hits after the aggregations have seen them
 	MinScore   *float64
+	Collapse   string // a field: hits are the first one for each of its values. It is among DocvalueFields
 	Aggs       []NamedAgg
 
 	From, Size  int

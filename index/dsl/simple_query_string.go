@@ -224,10 +224,7 @@ func (s *simpleParser) phraseToken(state *simpleState) {
 			text.WriteByte(s.text[i])
 		case c == '"':
 			s.pos = i + 1
-			if s.slop(state.end) > 0 {
-				s.p.fail(s.at, IllegalArgument, "[simple_query_string] a phrase with slop is not supported")
-			}
-			s.join(state, s.phrase(scope{fields: s.o.fields}, text.String()))
+			s.join(state, s.phrase(scope{fields: s.o.fields}, text.String(), s.slop(state.end)))
 			return
 		default:
 			text.WriteByte(c)

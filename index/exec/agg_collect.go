@@ -29,29 +29,39 @@ func (r *run) collectors(plans []aggPlan) ([]collector, error) {
 	return all, nil
 }
 
-func (r *run) collector(p *aggPlan) (collector, error) {
-	var values fieldValues
+// fieldValues opens the values of an aggregation's field.
+func (r *run) fieldValues(p *aggPlan) (values fieldValues, err error) {
 	if p.missing != nil {
 		values.missing = [][]byte{p.missing}
 	}
-	if p.known {
-		var err error
-		if values.column, err = r.column(p.field); err != nil {
-			return nil, err
-		}
-		if _, some := r.chunk.Fields[p.field.RepeatName()]; some {
-			if values.repeats, err = r.column(schema.Field{Path: p.field.RepeatName()}); err != nil {
-				return nil, err
-			}
-		}
+	if !p.known {
+		return values, nil
+	}
+	if values.column, err = r.column(p.field); err != nil {
+		return values, err
+	}
+	if _, some := r.chunk.Fields[p.field.RepeatName()]; some {
+		values.repeats, err = r.column(schema.Field{Path: p.field.RepeatName()})
+	}
+	return values, err
+}
+
+func (r *run) collector(p *aggPlan) (collector, error) {
+	values, err := r.fieldValues(p)
+	if err != nil {
+		return nil, err
 	}
 	switch a := p.agg.(type) {
 	case dsl.MetricAgg:
-		return &figureCollector{values, p.field, a.Op == dsl.ValueCount}, nil
+		return &figureCollector{values, r.numberTable(values), p.field, a.Op == dsl.ValueCount}, nil
 	case dsl.CardinalityAgg:
 		return &sketchCollector{fieldValues: values, field: p.field, memory: r.limits.Memory}, nil
 	case dsl.PercentilesAgg:
-		return &digestCollector{values, p.field, r.limits.Memory}, nil
+		return &digestCollector{values, r.numberTable(values), p.field, r.limits.Memory}, nil
+	case dsl.TopHitsAgg:
+		return r.topCollector(p, a)
+	case dsl.PipelineAgg:
+		return noCollector{}, nil
 	}
 	inner, err := r.collectors(p.subs)
 	if err != nil {
@@ -59,17 +69,29 @@ func (r *run) collector(p *aggPlan) (collector, error) {
 	}
 	b := &bucketCollector{plan: p, inner: inner, left: &r.bucketsLeft, limits: r.limits, bucketBytes: p.newBucketBytes()}
 	b.list.memory = r.limits.Memory
+	switch a := p.agg.(type) {
+	case dsl.CompositeAgg:
+		return r.compositeCollector(b, a)
+	case dsl.AutoDateHistogramAgg:
+		return newAutoCollector(b, a, values), nil
+	}
 	if b.keys, err = r.bucketKeys(p, values); err != nil {
 		return nil, err
 	}
 	return r.faster(b, values)
 }
 
+// noCollector is that of an aggregation that does not look at documents.
+type noCollector struct{}
+
+func (noCollector) collect(uint64, *state) error      { return nil }
+func (noCollector) collectWhole(*state) (bool, error) { return true, nil }
+
 // bucketKeys says how an aggregation sorts documents into buckets.
 func (r *run) bucketKeys(p *aggPlan, values fieldValues) (keyer, error) {
 	switch a := p.agg.(type) {
 	case dsl.TermsAgg:
-		return termKeys{values, p.field}, nil
+		return termKeys{values, p.field, p.filter}, nil
 	case dsl.HistogramAgg:
 		return numberKeys{values, p.field, histogramKeys(a)}, nil
 	case dsl.DateHistogramAgg:
@@ -132,14 +154,19 @@ func (v fieldValues) terms(doc uint64) (terms [][]byte, err error) {
 
 type figureCollector struct {
 	fieldValues
+	table     *numberTable
 	field     schema.Field
 	justCount bool // values need not be numbers
 }
 
 func (c *figureCollector) collect(doc uint64, s *state) error {
+	if v, ok := c.table.at(doc); ok {
+		s.figures.add(v)
+		return nil
+	}
 	return c.each(doc, func(term []byte, times int64) {
 		if v, ok := c.field.Number(term); ok || c.justCount {
-			s.figures.merge(figures{times, v * float64(times), v, v})
+			s.figures.merge(figures{times, v * float64(times), v, v, v * v * float64(times)})
 		}
 	})
 }
@@ -169,15 +196,20 @@ func (c *sketchCollector) collect(doc uint64, s *state) error {
 
 type digestCollector struct {
 	fieldValues
+	table  *numberTable
 	field  schema.Field
 	memory *budget.Meter
 }
 
 func (c *digestCollector) collect(doc uint64, s *state) error {
+	if v, ok := c.table.at(doc); ok {
+		s.digest.add(v)
+		return s.grown(s.digest.bytes(), c.memory)
+	}
 	err := c.each(doc, func(term []byte, times int64) {
 		if v, ok := c.field.Number(term); ok {
 			for range times { // one heavy cluster would stand in the middle of them
-				s.digest.add(v, 1)
+				s.digest.add(v)
 			}
 		}
 	})
@@ -197,8 +229,9 @@ type keyList struct {
 	buf  []byte
 	keys [][]byte
 
-	memory *budget.Meter
-	room   int // keys that are counted
+	memory  *budget.Meter
+	room    int   // keys that are counted
+	counted int64 // bytes of buf that addBytes has counted
 }
 
 func (l *keyList) reset() { l.buf, l.keys = l.buf[:0], l.keys[:0] }
@@ -223,6 +256,14 @@ func (l *keyList) add(f schema.Field, term []byte) {
 	start := len(l.buf)
 	l.buf = f.AppendTyped(l.buf, term)
 	l.keys = append(l.keys, l.buf[start:])
+}
+
+func (l *keyList) addBytes(key []byte) {
+	if l.fits() && l.memory.Add(max(0, int64(len(l.buf)+len(key))-l.counted)) == nil {
+		start := len(l.buf)
+		l.buf = append(l.buf, key...)
+		l.keys, l.counted = append(l.keys, l.buf[start:]), max(l.counted, int64(len(l.buf)))
+	}
 }
 
 func (l *keyList) addBits(bits uint64) {
@@ -269,11 +310,19 @@ func (c *bucketCollector) collect(doc uint64, s *state) error {
 		}
 	}
 	for _, b := range c.of {
-		b.docs++
-		for i, inner := range c.inner {
-			if err := inner.collect(doc, b.subs[i]); err != nil {
-				return err
-			}
+		if err := c.add(doc, b); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// add brings a document into a bucket.
+func (c *bucketCollector) add(doc uint64, b *bucket) error {
+	b.docs++
+	for i, inner := range c.inner {
+		if err := inner.collect(doc, b.subs[i]); err != nil {
+			return err
 		}
 	}
 	return nil
@@ -282,36 +331,30 @@ func (c *bucketCollector) collect(doc uint64, s *state) error {
 // begin starts the list of buckets for another document.
 func (c *bucketCollector) begin() { c.of, c.visit = c.of[:0], c.visit+1 }
 
-// find lists the bucket of a key, once, and makes it if need be.
+// find lists the bucket of a key, once.
 func (c *bucketCollector) find(s *state, key []byte) error {
-	b := s.buckets[string(key)]
-	if b == nil {
-		if *c.left--; *c.left < 0 {
-			return tooManyBuckets(c.limits)
-		}
-		if err := c.limits.Memory.Add(c.bucketBytes + int64(len(key))); err != nil {
-			return err
-		}
-		b = &bucket{subs: newStates(c.plan.subs)}
-		s.buckets[string(key)] = b
-	}
-	if b.visit != c.visit {
+	b, err := c.bucketOf(s, key)
+	if err == nil && b.visit != c.visit {
 		b.visit, c.of = c.visit, append(c.of, b)
 	}
-	return nil
-}
-
-type termKeys struct {
-	fieldValues
-	field schema.Field
-}
-
-func (k termKeys) keys(doc uint64, to *keyList) error {
-	terms, err := k.terms(doc)
-	for _, term := range terms {
-		to.add(k.field, term)
-	}
 	return err
+}
+
+// bucketOf returns the bucket of a key, and makes it if need be.
+func (c *bucketCollector) bucketOf(s *state, key []byte) (*bucket, error) {
+	b := s.buckets[string(key)]
+	if b != nil {
+		return b, nil
+	}
+	if *c.left--; *c.left < 0 {
+		return nil, tooManyBuckets(c.limits)
+	}
+	if err := c.limits.Memory.Add(c.bucketBytes + int64(len(key))); err != nil {
+		return nil, err
+	}
+	b = &bucket{subs: newStates(c.plan.subs)}
+	s.buckets[string(key)] = b
+	return b, nil
 }
 
 // numberKeys are of a field whose values are numbers.

@@ -1,6 +1,7 @@
 package exec
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/chronik-stream/chronik/index/dsl"
@@ -9,13 +10,19 @@ import (
 
 // aggPlan is an aggregation for one mapping.
 type aggPlan struct {
-	agg     dsl.Agg
+	named   dsl.NamedAgg
+	agg     dsl.Agg // of named
 	field   schema.Field
 	known   bool        // records can have the field
 	shown   schema.Kind // of its values, as far as that is known; else 0
 	missing []byte      // the term of records without it; nil: they have no value
 	filters []node      // of filter and filters
 	subs    []aggPlan
+
+	filter  termFilter   // of terms
+	sorts   []sortKey    // of top_hits
+	sources []sourcePlan // of composite
+	after   []byte
 }
 
 func (c *compiler) aggs(named []dsl.NamedAgg) ([]aggPlan, error) {
@@ -31,13 +38,23 @@ func (c *compiler) aggs(named []dsl.NamedAgg) ([]aggPlan, error) {
 }
 
 func (c *compiler) agg(n dsl.NamedAgg) (p aggPlan, err error) {
-	p.agg = n.Agg
+	p.named, p.agg = n, n.Agg
 	if err := c.limits.Memory.Add(nodeCost + stateCost + mapCost); err != nil {
 		return p, err
 	}
 	switch a := n.Agg.(type) {
 	case dsl.TermsAgg:
 		err = c.aggField(&p, n.Name, a.Field, a.Missing, anyKind)
+		include, includeErr := c.keyMatcher(p.field, a.Include)
+		exclude, excludeErr := c.keyMatcher(p.field, a.Exclude)
+		p.filter, err = termFilter{include, exclude}, cmp.Or(err, includeErr, excludeErr)
+	case dsl.TopHitsAgg:
+		p.sorts, err = c.sorts(a.Search.Sort)
+	case dsl.CompositeAgg:
+		err = c.composite(&p, n.Name, a)
+	case dsl.PipelineAgg:
+	case dsl.AutoDateHistogramAgg:
+		err = c.aggField(&p, n.Name, a.Field, a.Missing, dateKind)
 	case dsl.DateHistogramAgg:
 		err = c.aggField(&p, n.Name, a.Field, a.Missing, dateKind)
 	case dsl.DateRangeAgg:

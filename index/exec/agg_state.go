@@ -1,11 +1,11 @@
 package exec
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/binary"
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/schema"
@@ -21,6 +21,14 @@ type state struct {
 	sketch  *sketch
 	digest  *digest
 	counted int64 // bytes of sketch or digest that a run has counted
+
+	hits    []Hit  // of top_hits, in order
+	unit    int    // of auto_date_histogram: see autoUnits
+	lastKey []byte // of composite: later keys were dropped; nil: none were
+
+	// Of date_histogram: the bucket that got the last document, and its times.
+	recent     *bucket
+	start, end int64
 }
 
 // bucket is one of a state's. Its key is made of bytes that sort like what they stand for:
@@ -28,46 +36,14 @@ type state struct {
 //	terms           the kind, and the term
 //	histogram       sortable bits of the float64 that the bucket begins with
 //	date_histogram  the int64 that the bucket begins with, its sign bit flipped
+//	composite       see agg_composite.go
 //	range, filters  a number of 2 bytes, as in the request
 type bucket struct {
 	docs   int64
 	missed int64 // how many more there may be, in parts that dropped this bucket
 	subs   []*state
 	visit  uint64 // the bucketCollector.visit that listed it last
-}
-
-// figures are what min, max, sum, avg, value_count and stats are made of.
-type figures struct {
-	count    int64
-	sum      float64
-	min, max float64
-}
-
-func (f *figures) merge(o figures) {
-	if f.count == 0 {
-		*f = o
-		return
-	}
-	if o.count > 0 {
-		*f = figures{f.count + o.count, f.sum + o.sum, min(f.min, o.min), max(f.max, o.max)}
-	}
-}
-
-// value is a figure by its name.
-func (f figures) value(op dsl.MetricOp) float64 {
-	switch {
-	case op == dsl.ValueCount || op == "count":
-		return float64(f.count)
-	case op == dsl.Sum:
-		return f.sum
-	case f.count == 0:
-		return math.NaN()
-	case op == dsl.Min:
-		return f.min
-	case op == dsl.Max:
-		return f.max
-	}
-	return f.sum / float64(f.count)
+	merged bool   // another bucket has taken over its counts
 }
 
 func newStates(plans []aggPlan) []*state {
@@ -82,6 +58,7 @@ func newStates(plans []aggPlan) []*state {
 // none. The kind is 0 where no chunk knows the field.
 type shown struct {
 	kind   schema.Kind
+	zeros  []string // of terms with min_doc_count 0: see zeroSet
 	inside []shown
 }
 
@@ -102,12 +79,15 @@ func unknownKinds(aggs []dsl.NamedAgg) []shown {
 	return kinds
 }
 
-func mergeKinds(kinds, others []shown) {
+func mergeKinds(aggs []dsl.NamedAgg, kinds, others []shown) {
 	for i := range kinds {
 		if kinds[i].kind == 0 {
 			kinds[i].kind = others[i].kind
 		}
-		mergeKinds(kinds[i].inside, others[i].inside)
+		if len(others[i].zeros) > 0 {
+			kinds[i].zeros = mergeZeros(aggs[i].Agg.(dsl.TermsAgg), kinds[i].zeros, others[i].zeros)
+		}
+		mergeKinds(aggs[i].Aggs, kinds[i].inside, others[i].inside)
 	}
 }
 
@@ -118,7 +98,9 @@ func newState(agg dsl.Agg) *state {
 		s.sketch = newSketch(a.PrecisionThreshold)
 	case dsl.PercentilesAgg:
 		s.digest = newDigest(a.Compression)
-	case dsl.MetricAgg:
+	case dsl.MetricAgg, dsl.TopHitsAgg, dsl.PipelineAgg:
+	case dsl.AutoDateHistogramAgg:
+		s.buckets, s.unit = map[string]*bucket{}, slices.Index(dsl.AutoUnits, a.Minimum)
 	default:
 		s.buckets = map[string]*bucket{}
 	}
@@ -140,11 +122,11 @@ func numberKey(n int) []byte { return binary.BigEndian.AppendUint16(nil, uint16(
 // validKey says that key is one of the aggregation's.
 func validKey(agg dsl.Agg, key string) bool {
 	switch a := agg.(type) {
-	case dsl.TermsAgg:
+	case dsl.TermsAgg, dsl.CompositeAgg:
 		return len(key) > 0
 	case dsl.HistogramAgg:
 		return len(key) == 8 && !math.IsNaN(keyFloat(key))
-	case dsl.DateHistogramAgg:
+	case dsl.DateHistogramAgg, dsl.AutoDateHistogramAgg:
 		return len(key) == 8
 	case dsl.RangeAgg:
 		return len(key) == 2 && keyNumber(key) < len(a.Ranges)
@@ -181,7 +163,7 @@ func mergeAggs(s *dsl.Search, limits Limits, parts []*Partial) ([]*state, error)
 		for i := range s.Aggs {
 			states[i].merge(s.Aggs[i], p.aggs[i])
 		}
-		if countBuckets(states) > liveBuckets*limits.MaxBuckets {
+		if trimAggs(s.Aggs, states); countBuckets(states) > liveBuckets*limits.MaxBuckets {
 			return nil, tooManyBuckets(limits)
 		}
 	}
@@ -207,68 +189,46 @@ func (s *state) merge(agg dsl.NamedAgg, o *state) {
 	if s.digest != nil {
 		s.digest.merge(o.digest)
 	}
-	for key, b := range s.buckets {
-		if o.buckets[key] == nil {
-			b.missed += o.missed
+	switch a := agg.Agg.(type) {
+	case dsl.TopHitsAgg:
+		s.hits = firstHits(append(s.hits, o.hits...), a.Search.From+a.Search.Size)
+	case dsl.AutoDateHistogramAgg:
+		s.coarsen(agg, o.unit)
+		o.coarsen(agg, s.unit)
+	}
+	if o.missed > 0 {
+		for key, b := range s.buckets {
+			if o.buckets[key] == nil {
+				b.missed += o.missed
+			}
 		}
 	}
 	for key, theirs := range o.buckets {
-		ours := s.buckets[key]
-		if ours == nil {
+		if s.buckets[key] == nil {
 			theirs.missed += s.missed
-			s.buckets[key] = theirs
-			continue
 		}
-		ours.docs += theirs.docs
-		ours.missed += theirs.missed
-		for i := range ours.subs {
-			ours.subs[i].merge(agg.Aggs[i], theirs.subs[i])
-		}
+		s.add(agg, key, theirs)
 	}
 	s.other += o.other
 	s.missed += o.missed
 	s.unsure = s.unsure || o.unsure
-}
-
-// truncateAggs drops all but the first buckets of terms from what a chunk has seen: half more than are asked for, so
-// that those which are first in all chunks together are likely among them.
-func truncateAggs(aggs []dsl.NamedAgg, limits Limits, states []*state) error {
-	for i, a := range aggs {
-		s := states[i]
-		if terms, is := a.Agg.(dsl.TermsAgg); is {
-			s.truncate(a, terms, keptTerms(terms))
-		}
-		for _, b := range s.buckets {
-			if err := truncateAggs(a.Aggs, limits, b.subs); err != nil {
-				return err
-			}
-		}
+	if a, is := agg.Agg.(dsl.CompositeAgg); is {
+		s.keepFirstKeys(a.Size)
 	}
-	return nil
 }
 
-// keptTerms is how many buckets a chunk gives.
-func keptTerms(a dsl.TermsAgg) int {
-	if a.ShardSize == 0 {
-		return a.Size + a.Size/2 + 10
-	}
-	return max(a.Size, a.ShardSize)
-}
-
-func (s *state) truncate(named dsl.NamedAgg, a dsl.TermsAgg, keep int) {
-	if len(s.buckets) <= keep {
+// add merges a bucket into the one with a key, and takes it over.
+func (s *state) add(agg dsl.NamedAgg, key string, theirs *bucket) {
+	ours := s.buckets[key]
+	if ours == nil || ours.docs == 0 {
+		s.buckets[key] = theirs
 		return
 	}
-	order := s.ordered(named, a.Order)
-	for _, e := range order[keep:] {
-		s.other += e.bucket.docs
-		delete(s.buckets, e.key)
-	}
-	switch first := a.Order[0]; {
-	case first.Path[0] == "_count" && first.Desc:
-		s.missed = order[keep-1].bucket.docs
-	case first.Path[0] != "_key":
-		s.unsure = true
+	ours.docs += theirs.docs
+	ours.missed += theirs.missed
+	theirs.merged = true
+	for i := range theirs.subs {
+		ours.subs[i].merge(agg.Aggs[i], theirs.subs[i])
 	}
 }
 
@@ -289,9 +249,13 @@ func (s *state) ordered(named dsl.NamedAgg, orders []dsl.BucketOrder) []entry {
 		}
 		entries = append(entries, e)
 	}
+	byKey := strings.Compare
+	if _, is := named.Agg.(dsl.TermsAgg); is {
+		byKey = compareTermKeys
+	}
 	slices.SortFunc(entries, func(a, b entry) int {
 		for i, o := range orders {
-			if c := compareEntries(&a, &b, i, o); c != 0 {
+			if c := compareEntries(&a, &b, i, o, byKey); c != 0 {
 				return c
 			}
 		}
@@ -301,10 +265,10 @@ func (s *state) ordered(named dsl.NamedAgg, orders []dsl.BucketOrder) []entry {
 }
 
 // compareEntries compares by one order. Buckets without the figure come last.
-func compareEntries(a, b *entry, i int, o dsl.BucketOrder) int {
+func compareEntries(a, b *entry, i int, o dsl.BucketOrder, byKey func(a, b string) int) int {
 	var c int
 	if o.Path[0] == "_key" {
-		c = bytes.Compare([]byte(a.key), []byte(b.key))
+		c = byKey(a.key, b.key)
 	} else {
 		x, y := a.sortBy[i], b.sortBy[i]
 		if math.IsNaN(x) || math.IsNaN(y) {
@@ -328,8 +292,14 @@ func (b *bucket) figure(aggs []dsl.NamedAgg, o dsl.BucketOrder) float64 {
 	}
 	for step, name := range o.Path {
 		at := slices.IndexFunc(aggs, func(a dsl.NamedAgg) bool { return a.Name == name })
-		if at < 0 || at >= len(b.subs) {
+		if at < 0 {
 			break
+		}
+		if b.subs == nil { // it is empty
+			b.subs = make([]*state, len(aggs))
+			for i := range aggs {
+				b.subs[i] = newState(aggs[i].Agg)
+			}
 		}
 		s, agg := b.subs[at], aggs[at]
 		if _, single := agg.Agg.(dsl.FilterAgg); !single {
@@ -351,8 +321,8 @@ func (b *bucket) figure(aggs []dsl.NamedAgg, o dsl.BucketOrder) float64 {
 func (s *state) figure(agg dsl.Agg, metric string) float64 {
 	switch a := agg.(type) {
 	case dsl.MetricAgg:
-		if a.Op == dsl.Stats {
-			return s.figures.value(dsl.MetricOp(metric))
+		if a.Op == dsl.Stats || a.Op == dsl.ExtendedStats {
+			return s.figures.extended(metric, a.Sigma)
 		}
 		return s.figures.value(a.Op)
 	case dsl.CardinalityAgg:

@@ -32,6 +32,9 @@ func aggregate(t *testing.T, body string, chunks ...*Chunk) string {
 func showFull(results []AggResult) string {
 	var out strings.Builder
 	for _, r := range results {
+		if r.Absent {
+			continue
+		}
 		fmt.Fprintf(&out, "%s#%s", r.Type, r.Name)
 		for _, b := range r.Buckets {
 			fmt.Fprintf(&out, " [%v %q %d", b.Key, b.KeyText, b.DocCount)
@@ -49,6 +52,16 @@ func showFull(results []AggResult) string {
 		switch {
 		case strings.HasSuffix(r.Type, "terms"):
 			fmt.Fprintf(&out, " error %d other %d", r.DocCountErrorUpperBound, r.SumOtherDocCount)
+		case r.Top != nil:
+			fmt.Fprintf(&out, " %d %v", r.Top.Total, offsets(&Partial{Hits: r.Top.Hits}))
+		case r.Stats != nil && r.Stats.Extended:
+			fmt.Fprintf(&out, " %d %v %v", r.Stats.Count, r.Stats.Figure("variance"), r.Stats.Figure("std_upper"))
+		case r.Type == "missing":
+			fmt.Fprintf(&out, " %d", r.DocCount)
+		case r.Keys != nil:
+			fmt.Fprintf(&out, " %v %v", r.Value.Value, r.Keys)
+		case r.Interval != "":
+			fmt.Fprintf(&out, " %s", r.Interval)
 		case r.Buckets == nil:
 			fmt.Fprintf(&out, " %v %s", r.Value.Value, r.Value.Text)
 		}
@@ -149,7 +162,7 @@ func TestDigestEstimates(t *testing.T) {
 	for i := range 60_000 {
 		v := math.Exp(2 * random.NormFloat64()) // a long tail, as latencies have
 		values = append(values, v)
-		parts[i%3].add(v, 1)
+		parts[i%3].add(v)
 	}
 	parts[0].merge(parts[1])
 	parts[0].merge(parts[2])

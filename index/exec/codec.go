@@ -21,15 +21,22 @@ var errEncoding = errors.New("bytes of a peer are no part of a search's result")
 //	hits:  count, then per hit topic (empty: as before) partition offset score key
 //	kinds: per aggregation of the search, in its order, that of its field, and those inside
 //	aggs:  per aggregation, its state (appendState)
+//
+// What a search needs that release 0.2 rejects is written only for such a search, so the version stays.
 func (p *Partial) Append(dst []byte, s *dsl.Search) []byte {
 	dst = append(dst, version)
 	dst = binary.AppendUvarint(dst, uint64(p.size))
 	dst = binary.AppendVarint(dst, p.Total)
 	dst = append(dst, byte(oneIf(p.AtLeast)))
 	dst = appendFloat(dst, p.MaxScore)
-	dst = binary.AppendUvarint(dst, uint64(len(p.Hits)))
+	dst = appendHits(dst, p.Hits, s.Collapse != "")
+	return appendStates(appendKinds(dst, s.Aggs, p.kinds), s.Aggs, p.aggs)
+}
+
+func appendHits(dst []byte, hits []Hit, groups bool) []byte {
+	dst = binary.AppendUvarint(dst, uint64(len(hits)))
 	topic := ""
-	for _, h := range p.Hits {
+	for _, h := range hits {
 		if h.Topic == topic {
 			dst = appendString(dst, "")
 		} else {
@@ -39,9 +46,11 @@ func (p *Partial) Append(dst []byte, s *dsl.Search) []byte {
 		dst = binary.AppendVarint(dst, int64(h.Partition))
 		dst = binary.AppendVarint(dst, h.Offset)
 		dst = appendFloat(dst, h.Score)
-		dst = appendString(dst, string(h.Key))
+		if dst = appendString(dst, string(h.Key)); groups {
+			dst = appendString(dst, h.Group)
+		}
 	}
-	return appendStates(appendKinds(dst, p.kinds), s.Aggs, p.aggs)
+	return dst
 }
 
 func appendFloat(dst []byte, v float64) []byte {
@@ -60,23 +69,12 @@ func DecodePartial(s *dsl.Search, limits Limits, data []byte) (*Partial, error) 
 		return nil, errEncoding
 	}
 	p := &Partial{size: int(min(r.uvarint(), math.MaxInt32)), Total: r.varint(), AtLeast: r.byte() != 0, MaxScore: r.float()}
-	const leastHit = 1 + 1 + 1 + 8 + 1
-	count := r.count(leastHit)
-	if err := limits.Memory.Add(int64(hitCost*count + len(data))); err != nil { // with all keys
+	if err := limits.Memory.Add(int64(len(data))); err != nil { // all keys
 		return nil, err
 	}
-	p.Hits = make([]Hit, 0, count)
-	topic := ""
-	for range count {
-		if named := r.string(); named != "" {
-			topic = named
-		}
-		h := Hit{Topic: topic, Partition: int32(r.varint()), Offset: r.varint(), Score: r.float()}
-		h.Key = []byte(r.string())
-		p.Hits = append(p.Hits, h)
-	}
+	p.Hits = r.hits(s.Collapse != "")
 	p.kinds = unknownKinds(s.Aggs)
-	r.kinds(p.kinds)
+	r.kinds(s.Aggs, p.kinds)
 	p.aggs = r.states(s.Aggs)
 	if err := limits.Memory.Err(); err != nil {
 		return nil, err
@@ -85,6 +83,27 @@ func DecodePartial(s *dsl.Search, limits Limits, data []byte) (*Partial, error) 
 		return nil, errEncoding
 	}
 	return p, nil
+}
+
+func (r *reader) hits(groups bool) []Hit {
+	const leastHit = 1 + 1 + 1 + 8 + 1
+	count := r.count(leastHit)
+	if r.memory.Add(int64(hitCost*count)) != nil {
+		r.fail()
+		return nil
+	}
+	hits, topic := make([]Hit, 0, count), ""
+	for range count {
+		if named := r.string(); named != "" {
+			topic = named
+		}
+		h := Hit{Topic: topic, Partition: int32(r.varint()), Offset: r.varint(), Score: r.float()}
+		if h.Key = []byte(r.string()); groups {
+			h.Group = r.string()
+		}
+		hits = append(hits, h)
+	}
+	return hits
 }
 
 // reader takes values off the front of bytes. Once it has failed all that it gives is zero.

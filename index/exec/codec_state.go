@@ -26,26 +26,41 @@ func appendStates(dst []byte, aggs []dsl.NamedAgg, states []*state) []byte {
 	return dst
 }
 
-func appendKinds(dst []byte, kinds []shown) []byte {
-	for _, k := range kinds {
-		dst = appendKinds(append(dst, byte(k.kind)), k.inside)
+func appendKinds(dst []byte, aggs []dsl.NamedAgg, kinds []shown) []byte {
+	for i, k := range kinds {
+		if dst = append(dst, byte(k.kind)); wantsZeros(aggs[i].Agg) {
+			dst = binary.AppendUvarint(dst, uint64(len(k.zeros)))
+			for _, key := range k.zeros {
+				dst = appendString(dst, key)
+			}
+		}
+		dst = appendKinds(dst, aggs[i].Aggs, k.inside)
 	}
 	return dst
 }
 
-func (r *reader) kinds(kinds []shown) {
+func (r *reader) kinds(aggs []dsl.NamedAgg, kinds []shown) {
 	for i := range kinds {
-		kinds[i].kind = schema.Kind(r.byte())
-		r.kinds(kinds[i].inside)
+		if kinds[i].kind = schema.Kind(r.byte()); wantsZeros(aggs[i].Agg) {
+			for range r.count(2) {
+				key := r.string()
+				if key == "" || r.memory.Add(bucketCost) != nil {
+					r.fail()
+					return
+				}
+				kinds[i].zeros = append(kinds[i].zeros, key)
+			}
+		}
+		r.kinds(aggs[i].Aggs, kinds[i].inside)
 	}
 }
 
 // appendState writes what an aggregation has:
 //
-//	figures      count sum min max
+//	figures      count sum min max, then the squares of extended_stats, or the hits of top_hits
 //	cardinality  0 and hashes in order, or 1 and registers
 //	percentiles  min max, clusters as mean and weight
-//	buckets      other missed unsure, then per bucket key docs missed and the states inside
+//	buckets      the unit of auto_date_histogram, other missed unsure, then per bucket key docs missed and the states inside
 func appendState(dst []byte, named dsl.NamedAgg, s *state) []byte {
 	switch {
 	case s.sketch != nil:
@@ -54,7 +69,17 @@ func appendState(dst []byte, named dsl.NamedAgg, s *state) []byte {
 		return appendDigest(dst, s.digest)
 	case s.buckets == nil:
 		dst = binary.AppendVarint(dst, s.figures.count)
-		return appendFloat(appendFloat(appendFloat(dst, s.figures.sum), s.figures.min), s.figures.max)
+		dst = appendFloat(appendFloat(appendFloat(dst, s.figures.sum), s.figures.min), s.figures.max)
+		if _, is := named.Agg.(dsl.TopHitsAgg); is {
+			return appendHits(dst, s.hits, false)
+		}
+		if named.Agg.Type() == string(dsl.ExtendedStats) {
+			dst = appendFloat(dst, s.figures.squares)
+		}
+		return dst
+	}
+	if _, is := named.Agg.(dsl.AutoDateHistogramAgg); is {
+		dst = append(dst, byte(s.unit))
 	}
 	dst = binary.AppendVarint(dst, s.other)
 	dst = binary.AppendVarint(dst, s.missed)
@@ -107,7 +132,12 @@ func (r *reader) state(named dsl.NamedAgg) *state {
 	case s.digest != nil:
 		r.digest(s.digest)
 	case s.buckets == nil:
-		s.figures = figures{r.varint(), r.float(), r.float(), r.float()}
+		s.figures = figures{count: r.varint(), sum: r.float(), min: r.float(), max: r.float()}
+		if _, is := named.Agg.(dsl.TopHitsAgg); is {
+			s.hits = r.hits(false)
+		} else if named.Agg.Type() == string(dsl.ExtendedStats) {
+			s.figures.squares = r.float()
+		}
 	default:
 		r.readBuckets(named, s)
 	}
@@ -147,6 +177,9 @@ func (r *reader) digest(d *digest) {
 }
 
 func (r *reader) readBuckets(named dsl.NamedAgg, s *state) {
+	if _, is := named.Agg.(dsl.AutoDateHistogramAgg); is {
+		s.unit = min(int(r.byte()), len(autoUnits)-1)
+	}
 	s.other, s.missed, s.unsure = r.varint(), r.varint(), r.byte() != 0
 	count := r.count(3)
 	if r.buckets -= count; r.buckets < 0 || r.memory.Add(bucketCost*int64(count)) != nil {

@@ -170,7 +170,9 @@ func (d *dynamicCompiler) equal(values ...dsl.Value) (node, error) {
 // analyzed is a match or a phrase. If each is true, any of its words may name a number, as in status:(200 404).
 func (d *dynamicCompiler) analyzed(q dsl.Query, text string, each bool) (node, error) {
 	if !d.field.Words() {
-		if m, is := q.(dsl.Match); is {
+		if m, is := q.(dsl.Match); is && m.LastPrefix {
+			return textNode{field: d.field, pattern: prefixPattern(text)}, nil
+		} else if is {
 			return d.near(q, text, m.Fuzziness, m.PrefixLength, false)
 		}
 		return d.equal(dsl.Value{Kind: dsl.String, Text: text})

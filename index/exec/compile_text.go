@@ -13,6 +13,9 @@ import (
 
 func (c *compiler) match(f schema.Field, q dsl.Match) (node, error) {
 	if f.Kind != schema.Text {
+		if q.LastPrefix {
+			return spelled(f, prefixPattern(q.Text), nil)
+		}
 		if q.Fuzziness != (dsl.Fuzziness{}) && f.Kind == schema.Keyword {
 			return c.fuzzy(f, q.Text, q.Fuzziness, q.PrefixLength)
 		}
@@ -23,8 +26,12 @@ func (c *compiler) match(f schema.Field, q dsl.Match) (node, error) {
 		return nil, err
 	}
 	var words []node
-	for _, parts := range unbroken(q.Text, tokens) {
+	typed := unbroken(q.Text, tokens)
+	for i, parts := range typed {
 		word, err := c.word(f, q, parts)
+		if q.LastPrefix && i == len(typed)-1 {
+			word, err = endingInPrefix(phraseOf(f, parts)), nil
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -147,17 +154,25 @@ func (c *compiler) phrase(f schema.Field, q dsl.MatchPhrase, prefix bool) (node,
 	if len(tokens) == 0 {
 		return zeroTerms(q.ZeroTermsAll, q.LeftOut), nil
 	}
+	f.Positions = f.Positions && q.Slop == 0
 	n := phraseOf(f, tokens)
-	if last := n.terms[len(n.terms)-1]; prefix {
-		n.terms, n.last, n.at = n.terms[:len(n.terms)-1], prefixPattern(last.term), last.at
-	}
+	n.slop = q.Slop
 	switch {
-	case len(n.terms) == 0:
-		return patternNode{f, n.last}, nil
-	case len(n.terms) == 1 && n.last == nil:
+	case prefix:
+		return endingInPrefix(n), nil
+	case len(n.terms) == 1:
 		return termNode{f, n.terms[0].term}, nil
 	}
 	return n, nil
+}
+
+// endingInPrefix is n with any term in place of its last one that starts with that.
+func endingInPrefix(n phraseNode) node {
+	last := n.terms[len(n.terms)-1]
+	if n.terms, n.last, n.at = n.terms[:len(n.terms)-1], prefixPattern(last.term), last.at; len(n.terms) == 0 {
+		return patternNode{n.field, n.last}
+	}
+	return n
 }
 
 // phraseOf is tokens at the distances that they have.

@@ -15,8 +15,9 @@ import (
 // Dunning, Ertl: Computing Extremely Accurate Quantiles Using t-Digests (the merging variant, scale function k1).
 type digest struct {
 	compression float64
-	clusters    []cluster // sorted by mean, then pending ones
+	clusters    []cluster // sorted by mean, then those of merged digests
 	compacted   int       // how many are sorted and as few as they should be
+	pending     []float64 // numbers that are not in clusters yet
 	min, max    float64
 }
 
@@ -29,29 +30,51 @@ func newDigest(compression float64) *digest {
 	return &digest{compression: compression, min: math.Inf(1), max: math.Inf(-1)}
 }
 
-func (d *digest) add(v, weight float64) {
-	d.clusters = append(d.clusters, cluster{v, weight})
-	d.min, d.max = min(d.min, v), max(d.max, v)
-	if len(d.clusters)-d.compacted > 5*int(d.compression) {
+func (d *digest) add(v float64) {
+	if d.pending = append(d.pending, v); len(d.pending) > 5*int(d.compression) {
 		d.compact()
 	}
 }
 
 func (d *digest) merge(o *digest) {
-	d.clusters = append(d.clusters, o.clusters...)
+	d.clusters, d.pending = append(d.clusters, o.clusters...), append(d.pending, o.pending...)
 	d.min, d.max = min(d.min, o.min), max(d.max, o.max)
-	if len(d.clusters)-d.compacted > 5*int(d.compression) {
+	if len(d.clusters)-d.compacted+len(d.pending) > 5*int(d.compression) {
 		d.compact()
 	}
 }
 
 // compact sorts the clusters and joins neighbours, as long as a cluster stays within one step of the scale.
 func (d *digest) compact() {
-	slices.SortFunc(d.clusters, func(a, b cluster) int { return cmp.Or(cmp.Compare(a.mean, b.mean), cmp.Compare(a.weight, b.weight)) })
+	if d.compacted < len(d.clusters) {
+		slices.SortFunc(d.clusters, func(a, b cluster) int { return cmp.Or(cmp.Compare(a.mean, b.mean), cmp.Compare(a.weight, b.weight)) })
+	} else if len(d.pending) == 0 {
+		return
+	}
+	d.takePending()
 	if float64(len(d.clusters)) > d.compression {
 		d.join()
 	}
 	d.compacted = len(d.clusters)
+}
+
+// takePending sorts the pending numbers in among the clusters, which are sorted.
+func (d *digest) takePending() {
+	if len(d.pending) == 0 {
+		return
+	}
+	slices.Sort(d.pending)
+	d.min, d.max = min(d.min, d.pending[0]), max(d.max, d.pending[len(d.pending)-1])
+	old, next := len(d.clusters)-1, len(d.pending)-1
+	d.clusters = append(d.clusters, make([]cluster, len(d.pending))...)
+	for to := len(d.clusters) - 1; next >= 0; to-- {
+		if old >= 0 && d.clusters[old].mean >= d.pending[next] {
+			d.clusters[to], old = d.clusters[old], old-1
+		} else {
+			d.clusters[to], next = cluster{d.pending[next], 1}, next-1
+		}
+	}
+	d.pending = d.pending[:0]
 }
 
 func (d *digest) join() {
@@ -61,21 +84,24 @@ func (d *digest) join() {
 	}
 	joined := d.clusters[:1]
 	before := 0.0 // weight in front of the last of joined
+	limit := total * d.stepFrom(0)
 	for _, c := range d.clusters[1:] {
 		last := &joined[len(joined)-1]
-		if d.scale((before+last.weight+c.weight)/total)-d.scale(before/total) <= 1 {
+		if before+last.weight+c.weight <= limit {
 			last.weight += c.weight
 			last.mean += (c.mean - last.mean) * c.weight / last.weight
 			continue
 		}
 		before += last.weight
-		joined = append(joined, c)
+		joined, limit = append(joined, c), total*d.stepFrom(before/total)
 	}
 	d.clusters = joined
 }
 
-func (d *digest) scale(q float64) float64 {
-	return d.compression / (2 * math.Pi) * math.Asin(2*min(q, 1)-1)
+// stepFrom returns the quantile that is one step of the scale above q.
+func (d *digest) stepFrom(q float64) float64 {
+	angle := math.Asin(2*min(q, 1)-1) + 2*math.Pi/d.compression
+	return (math.Sin(min(angle, math.Pi/2)) + 1) / 2
 }
 
 // quantile estimates the number below which q of all lie, NaN if there are none: a line from the middle of one

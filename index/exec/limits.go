@@ -21,7 +21,7 @@ type Limits struct {
 
 // DefaultLimits are the documented ones.
 func DefaultLimits() Limits {
-	return Limits{MaxExpansions: 1024, MaxLeaves: 8192, MaxDictionary: 1_000_000, MaxBuckets: 10_000}
+	return Limits{MaxExpansions: 1024, MaxLeaves: 8192, MaxDictionary: 1_000_000, MaxBuckets: 65_535}
 }
 
 func refusef(kind, format string, args ...any) error {

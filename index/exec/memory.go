@@ -18,7 +18,7 @@ const (
 	cursorCost      = 256  // of a node
 	leafCost        = 2560 // the postings of a term, with a block of documents and one of counts
 	hitCost         = 160
-	stateCost       = 112
+	stateCost       = 208
 	bucketCost      = 200 // with its place in the map, and its entry while buckets are ordered
 	mapCost         = 256 // a map with its first entry
 	hashCost        = 32
@@ -38,6 +38,9 @@ func (p *Partial) Bytes() (bytes int64) {
 func statesBytes(states []*state) (bytes int64) {
 	for _, s := range states {
 		bytes += s.ownBytes()
+		for i := range s.hits {
+			bytes += hitCost + int64(len(s.hits[i].Key))
+		}
 		for key, b := range s.buckets {
 			bytes += bucketCost + int64(len(key)) + statesBytes(b.subs)
 		}
@@ -77,7 +80,7 @@ func (s *sketch) bytes() int64 {
 	return int64(len(s.hashes) * max(hashCost, registers/(s.exactly+1)))
 }
 
-func (d *digest) bytes() int64 { return 16 * int64(cap(d.clusters)) }
+func (d *digest) bytes() int64 { return int64(16*cap(d.clusters) + 8*cap(d.pending)) }
 
 // newBucketBytes returns what a new bucket of p costs, apart from its key.
 func (p *aggPlan) newBucketBytes() int64 {

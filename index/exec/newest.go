@@ -67,7 +67,7 @@ func (r *run) stretch(matches uint64, wide int) (stretch, error) {
 // extent returns the range of timestamps or offsets that can contain hits; records without a timestamp sort after it. ok is
 // false where the search wants more than the first hits by these.
 func (r *run) extent() (first, last int64, ok bool) {
-	if r.size == 0 || len(r.program.aggs) > 0 || !r.plan.counted(0) {
+	if r.size == 0 || len(r.program.aggs) > 0 || r.program.group != nil || !r.plan.counted(0) {
 		return 0, 0, false
 	}
 	k := &r.program.sorts[0]

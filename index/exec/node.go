@@ -52,6 +52,7 @@ type (
 		terms []phraseTerm
 		last  pattern // of a term behind them; nil: there is none
 		at    int     // its place
+		slop  int     // see dsl.MatchPhrase. With any, field has no Positions: the values decide
 	}
 
 	// fieldNode is a query on one field that a chunk may not have indexed (schema.Coverage).

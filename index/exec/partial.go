@@ -15,6 +15,7 @@ type Hit struct {
 	Offset    int64
 	Score     float64 // NaN: the search asks for none
 	Key       []byte  // sorts hits; SortValues reads it
+	Group     string  // with collapse: its value of that field
 }
 
 // compareHits is the order of hits.
@@ -56,9 +57,12 @@ func Merge(s *dsl.Search, limits Limits, parts ...*Partial) (*Partial, error) {
 		all.AtLeast = all.AtLeast || p.AtLeast
 		all.MaxScore = maxScore(all.MaxScore, p.MaxScore)
 		all.Hits = append(all.Hits, p.Hits...)
-		mergeKinds(all.kinds, p.kinds)
+		mergeKinds(s.Aggs, all.kinds, p.kinds)
 	}
 	slices.SortFunc(all.Hits, func(a, b Hit) int { return compareHits(&a, &b) })
+	if s.Collapse != "" {
+		all.Hits = collapse(all.Hits)
+	}
 	all.Hits = all.Hits[:min(len(all.Hits), all.size)]
 	var err error
 	all.aggs, err = mergeAggs(s, limits, parts)

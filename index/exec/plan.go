@@ -30,6 +30,7 @@ type program struct {
 	sorts   []sortKey
 	after   []byte // hits must sort behind it; nil: all do
 	aggs    []aggPlan
+	group   *aggPlan // has the field of collapse; nil: none
 
 	// unsure says that the index alone cannot decide all documents: there is a phrase on a text without positions. all says that
 	// then every one is to be decided, and not only those that may be shown.
@@ -76,16 +77,22 @@ func (p *Plan) compile(c *compiler) (*program, error) {
 			return nil, err
 		}
 	}
-	if g.sorts, err = c.sorts(); err != nil {
+	if g.sorts, err = c.sorts(p.search.Sort); err != nil {
 		return nil, err
 	}
 	if g.after, err = afterKey(g.sorts, p.search.SearchAfter); err != nil {
 		return nil, err
 	}
+	if p.search.Collapse != "" {
+		group, err := c.agg(dsl.NamedAgg{Name: "collapse", Agg: dsl.TermsAgg{Field: p.search.Collapse}})
+		if g.group = &group; err != nil {
+			return nil, err
+		}
+	}
 	g.aggs, err = c.aggs(p.search.Aggs)
 	g.unsure = unsure(g.query) || g.post != nil && unsure(g.post) || unsureAggs(g.aggs)
 	s := p.search
-	g.all = g.unsure && (len(s.Aggs) > 0 || s.MinScore != nil || s.Size == 0 || !p.counted(0))
+	g.all = g.unsure && (len(s.Aggs) > 0 || s.MinScore != nil || s.Size == 0 || s.Collapse != "" || !p.counted(0))
 	return g, cmp.Or(c.limits.Memory.Err(), err)
 }
 
@@ -141,10 +148,14 @@ func (p *Plan) Unknown() []string {
 }
 
 // scores says that hits need a score.
-func (p *Plan) scores() bool {
-	s := p.search
+func (p *Plan) scores() bool { return needsScores(p.search) }
+
+func needsScores(s *dsl.Search) bool {
 	byScore := s.Size > 0 && (len(s.Sort) == 0 || slices.ContainsFunc(s.Sort, func(k dsl.Sort) bool { return k.Field == scoreKey }))
-	return byScore || s.TrackScores || s.MinScore != nil
+	return byScore || s.TrackScores || s.MinScore != nil || anyAgg(s.Aggs, func(a dsl.Agg) bool {
+		top, is := a.(dsl.TopHitsAgg)
+		return is && needsScores(top.Search)
+	})
 }
 
 // NeedsStatistics says that Run wants the Statistics of all chunks of the answer, merged.
@@ -186,7 +197,7 @@ func (p *Plan) Prune(c Info) bool {
 	if from >= to {
 		return true
 	}
-	return excludes(p.program.query, &c)
+	return excludes(p.program.query, &c) && !anyAgg(p.search.Aggs, wantsZeros)
 }
 
 // excludes says that no record of the chunk matches n.

@@ -27,18 +27,20 @@ type AggResult struct {
 
 	DocCount int64       // of filter
 	Aggs     []AggResult // inside filter
+
+	Top      *TopHits // of top_hits and top_metrics
+	Interval string   // of auto_date_histogram
+
+	// Of pipeline aggregations.
+	Absent     bool     // this bucket has no such value, as the first has no derivative
+	Normalized *Number  // of a derivative with a unit
+	Keys       []string // of the buckets that have the Value of min_bucket or max_bucket
 }
 
 // Number is a figure. NaN stands for none, which JSON shows as null.
 type Number struct {
 	Value float64
 	Text  string // as value_as_string; empty: not to be shown
-}
-
-// StatsResult is the figures of stats; all but Count and Sum may be none.
-type StatsResult struct {
-	Count              int64
-	Min, Max, Avg, Sum Number
 }
 
 // Percentile is the number below which Percent of all lie.
@@ -49,7 +51,7 @@ type Percentile struct {
 
 // Bucket is one of a bucket aggregation's.
 type Bucket struct {
-	Key      any    // string, int64 or float64; nil: the filter has no name
+	Key      any    // string, int64, float64 or []NamedValue; nil: the filter has no name
 	KeyText  string // as key_as_string, and the name where Keyed; empty: none
 	DocCount int64
 	ErrorMax int64 // of terms: how many more there may be
@@ -68,13 +70,15 @@ func Aggregations(s *dsl.Search, limits Limits, p *Partial) ([]AggResult, error)
 	if f.left < 0 {
 		return nil, tooManyBuckets(limits)
 	}
-	return results, nil
+	pipelines(s.Aggs, []Bucket{{Aggs: results}})
+	return results, f.err
 }
 
 // finisher makes results, as long as buckets are left.
 type finisher struct {
 	limits Limits
 	left   int
+	err    error
 }
 
 func (f *finisher) all(aggs []dsl.NamedAgg, states []*state, kinds []shown) []AggResult {
@@ -158,13 +162,26 @@ func (f *finisher) one(p part) AggResult {
 		f.histogram(&r, p, a)
 	case dsl.DateHistogramAgg:
 		f.dateHistogram(&r, p, a)
+	case dsl.AutoDateHistogramAgg:
+		f.autoDateHistogram(&r, p, a)
+	case dsl.CompositeAgg:
+		f.composite(&r, p, a)
+	case dsl.TopHitsAgg:
+		r.Top = topHitsOf(s, a)
+	case dsl.PipelineAgg:
+		r.Absent = true
+	}
+	if _, single := named.Agg.(dsl.FilterAgg); single && f.left >= 0 {
+		pipelines(named.Aggs, []Bucket{{Aggs: r.Aggs}})
+	} else if f.left >= 0 {
+		pipelines(named.Aggs, r.Buckets)
 	}
 	return r
 }
 
 func (f *finisher) metric(r *AggResult, p part, a dsl.MetricAgg) {
 	s := p.state
-	if a.Op != dsl.Stats {
+	if a.Op != dsl.Stats && a.Op != dsl.ExtendedStats {
 		kind := p.kind
 		if a.Op == dsl.ValueCount {
 			kind = 0
@@ -172,8 +189,7 @@ func (f *finisher) metric(r *AggResult, p part, a dsl.MetricAgg) {
 		r.Value = numberOf(s.figures.value(a.Op), kind, a.Format)
 		return
 	}
-	number := func(op dsl.MetricOp) Number { return numberOf(s.figures.value(op), p.kind, a.Format) }
-	r.Stats = &StatsResult{Count: s.figures.count, Min: number(dsl.Min), Max: number(dsl.Max), Avg: number(dsl.Avg), Sum: number(dsl.Sum)}
+	r.Stats = statsOf(s.figures, p.kind, a.Format, a.Op == dsl.ExtendedStats, a.Sigma)
 }
 
 // numberOf shows a figure of a field: of a date, as a date too.
@@ -200,13 +216,13 @@ func (f *finisher) bucket(p part, b *bucket) Bucket {
 }
 
 func (f *finisher) terms(r *AggResult, p part, a dsl.TermsAgg) {
-	r.Type = "sterms"
-	switch p.kind {
-	case schema.Long, schema.Date, schema.Timestamp, schema.Boolean:
-		r.Type = "lterms"
-	case schema.Double:
-		r.Type = "dterms"
+	if !f.fits(bucketCost * len(p.zeros)) {
+		return
 	}
+	for _, key := range p.zeros {
+		p.ensure([]byte(key))
+	}
+	p.joinEqualTerms(p.named)
 	r.SumOtherDocCount, r.DocCountErrorUpperBound = p.other, p.missed
 	if p.unsure {
 		r.DocCountErrorUpperBound = -1
@@ -225,8 +241,12 @@ func (f *finisher) terms(r *AggResult, p part, a dsl.TermsAgg) {
 			b.ErrorMax = -1
 		}
 		b.Key, b.KeyText = termOf(e.key, a.Format)
+		if v, is := b.Key.(int64); is && p.kind == schema.Double && b.KeyText == "" && int64(float64(v)) == v {
+			b.Key = float64(v)
+		}
 		r.Buckets = append(r.Buckets, b)
 	}
+	r.Type = termsType(p.kind, r.Buckets)
 }
 
 // termOf is the term of a key: as Elasticsearch shows booleans, 0 or 1 beside their names.

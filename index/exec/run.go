@@ -170,6 +170,8 @@ type run struct {
 	states []*state
 	top    hitHeap
 	key    []byte
+	score  float64    // of the document at hand
+	groups *collapser // has the hits instead of top; nil without collapse
 
 	bucketsLeft int // that may still be made
 
@@ -216,23 +218,37 @@ func (r *run) open(inside cursor) (err error) {
 	if inside != nil {
 		r.narrow(inside)
 	}
-	if r.bounded() {
-		from, to := r.plan.visible(&r.chunk.Info)
-		r.query = &checked{cursor: r.query, accept: func(doc uint64) (bool, error) {
-			offset, err := r.offset(doc)
-			return offset >= from && offset < to, err
-		}}
-	}
+	r.query = r.visibleOnly(r.query)
 	if r.program.post != nil {
 		if r.post, err = r.opener.open(r.program.post, false, maybe); err != nil {
 			return err
 		}
 	}
-	if err := r.openSorts(); err != nil {
-		return err
+	if r.size > 0 {
+		if r.sorts, err = r.openSorts(r.program.sorts); err != nil {
+			return err
+		}
+	}
+	if r.program.group != nil {
+		values, err := r.fieldValues(r.program.group)
+		if r.groups = (&collapser{values: values.column, groups: map[string]Hit{}}); err != nil {
+			return err
+		}
 	}
 	r.aggs, err = r.collectors(r.program.aggs)
 	return err
+}
+
+// visibleOnly is c without the documents that the search does not see.
+func (r *run) visibleOnly(c cursor) cursor {
+	if !r.bounded() {
+		return c
+	}
+	from, to := r.plan.visible(&r.chunk.Info)
+	return newChecked(c, func(doc uint64) (bool, error) {
+		offset, err := r.offset(doc)
+		return offset >= from && offset < to, err
+	})
 }
 
 // sortValues is where the values of a sort key come from. The zero value is for those that need none, and for fields that the
@@ -242,20 +258,20 @@ type sortValues struct {
 	column  *column
 }
 
-func (r *run) openSorts() (err error) {
-	r.sorts = make([]sortValues, len(r.program.sorts))
-	for i, k := range r.program.sorts {
-		if !k.known || r.size == 0 {
+func (r *run) openSorts(keys []sortKey) (values []sortValues, err error) {
+	values = make([]sortValues, len(keys))
+	for i, k := range keys {
+		if !k.known {
 			continue
 		}
-		if r.sorts[i].numbers, err = r.numbers(k.field, r.query.cost()); err != nil {
-			return err
+		if values[i].numbers, err = r.numbers(k.field, r.query.cost()); err != nil {
+			return nil, err
 		}
-		if r.sorts[i].column, err = r.column(k.field); err != nil {
-			return err
+		if values[i].column, err = r.column(k.field); err != nil {
+			return nil, err
 		}
 	}
-	return nil
+	return values, nil
 }
 
 // collect walks all documents that match.
@@ -319,6 +335,7 @@ func (r *run) enough() bool {
 
 // hit takes one document that matches the query.
 func (r *run) hit(doc uint64, score float64) error {
+	r.score = score
 	for i, agg := range r.aggs {
 		if agg == nil {
 			continue // it has all documents already
@@ -362,7 +379,8 @@ func (r *run) wants(doc uint64, score float64) (bool, error) {
 	if r.size == 0 || score < r.least || r.limited && r.beyond(doc) {
 		return false, nil
 	}
-	if err := r.sortKey(doc, score); err != nil {
+	var err error
+	if r.key, err = r.appendKey(r.key[:0], r.program.sorts, r.sorts, doc, score); err != nil {
 		return false, err
 	}
 	if r.program.after != nil {
@@ -405,6 +423,9 @@ func (r *run) keep(doc uint64, score float64) error {
 		return err
 	}
 	h := Hit{Topic: r.chunk.Topic, Partition: r.chunk.Partition, Offset: offset, Score: score, Key: r.key}
+	if r.groups != nil {
+		return r.groups.keep(r, doc, h)
+	}
 	if !full {
 		if err := r.limits.Memory.Add(hitCost + int64(len(r.key))); err != nil {
 			return err
@@ -434,47 +455,48 @@ func (r *run) keep(doc uint64, score float64) error {
 // bestFirst says that hits sort by score before all else, the best one first.
 func (r *run) bestFirst() bool { return r.program.sorts[0].score && r.program.sorts[0].desc }
 
-// sortKey makes the key of a document.
-func (r *run) sortKey(doc uint64, score float64) error {
-	r.key = r.key[:0]
-	for i := range r.program.sorts {
-		k := &r.program.sorts[i]
-		switch {
+// appendKey appends the sort key of a document.
+func (r *run) appendKey(dst []byte, keys []sortKey, from []sortValues, doc uint64, score float64) ([]byte, error) {
+	for i := range keys {
+		switch k := &keys[i]; {
 		case k.score:
-			r.key = k.appendScore(r.key, score)
-			continue
+			dst = k.appendScore(dst, score)
 		case k.offset:
 			offset, err := r.offset(doc)
 			if err != nil {
-				return err
+				return nil, err
 			}
-			r.key = k.appendOffset(r.key, offset)
-			continue
-		case r.sorts[i].numbers != nil:
-			if v, ok := r.sorts[i].numbers.At(doc); ok {
-				r.key = k.appendWhole(r.key, v, k.kind())
+			dst = k.appendOffset(dst, offset)
+		case from[i].numbers != nil:
+			if v, ok := from[i].numbers.At(doc); ok {
+				dst = k.appendWhole(dst, v, k.kind())
 			} else {
-				r.key = k.appendMissing(r.key)
+				dst = k.appendMissing(dst)
 			}
-			continue
-		case r.sorts[i].column == nil:
-			r.key = k.appendMissing(r.key)
-			continue
+		case from[i].column == nil:
+			dst = k.appendMissing(dst)
+		default:
+			values, err := from[i].column.terms(doc)
+			if err != nil {
+				return nil, err
+			}
+			dst = k.appendFirst(dst, values)
 		}
-		values, err := r.sorts[i].column.terms(doc)
-		if err != nil {
-			return err
-		}
-		r.key = k.appendFirst(r.key, values)
 	}
-	return nil
+	return dst, nil
 }
 
 func (r *run) finish() (*Partial, error) {
-	r.found.Hits = r.top
-	slices.SortFunc(r.found.Hits, func(a, b Hit) int { return compareHits(&a, &b) })
+	if r.found.Hits = firstHits(r.top, len(r.top)); r.groups != nil {
+		r.found.Hits = r.groups.first(r.size)
+	}
+	var err error
+	if r.docs > 0 {
+		err = r.collectZeros(r.program.aggs, r.found.kinds)
+	}
 	r.found.aggs = r.states
-	err := truncateAggs(r.plan.search.Aggs, r.limits, r.states)
+	truncateAggs(r.plan.search.Aggs, r.states, exactTerms)
+	trimAggs(r.plan.search.Aggs, r.states)
 	return &r.found, cmp.Or(r.limits.Memory.Err(), err)
 }
 

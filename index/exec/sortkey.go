@@ -36,6 +36,7 @@ type sortKey struct {
 	missingFirst bool
 	missing      []byte // part for records without the field; nil: as missingFirst says
 	format       string
+	literal      bool // a string sorts as text even if it is a number
 	mixed        bool // it is Dynamic, and has numbers or dates among other values
 	eventTime    bool // it is @timestamp, even if another field stands in for that
 	foreign      bool // search_after comes from a hit of another topic, whose field may be of another kind
@@ -50,9 +51,8 @@ const (
 	scoreKind  = 0xf1
 )
 
-// sorts are the keys of the search; by score if it names none.
-func (c *compiler) sorts() ([]sortKey, error) {
-	given := c.search.Sort
+// sorts are the keys of a sort order; by score if it names none.
+func (c *compiler) sorts(given []dsl.Sort) ([]sortKey, error) {
 	if len(given) == 0 {
 		given = []dsl.Sort{{Field: scoreKey, Desc: true}}
 	}
@@ -201,7 +201,11 @@ func (k *sortKey) appendFirst(dst []byte, terms [][]byte) []byte {
 
 // appendDynamic is appendTerm for a Dynamic field.
 func (k *sortKey) appendDynamic(dst []byte, term []byte) []byte {
-	switch v := k.field.SortValue(term).(type) {
+	value := k.field.SortValue
+	if k.literal {
+		value = k.field.Value
+	}
+	switch v := value(term).(type) {
 	case int64:
 		return k.appendWhole(dst, v, k.kind())
 	case uint64:

@@ -3,6 +3,7 @@ package exec
 import (
 	"iter"
 	"maps"
+	"math"
 	"slices"
 
 	"github.com/blevesearch/bleve/v2/analysis"
@@ -262,6 +263,9 @@ func (n boolNode) matchedBy(x *recordReader) bool {
 // occurrences yields the tokens of each place where the phrase stands. They are not collected: a phrase of k equal
 // words stands at nearly all n places of a text of those words.
 func (n phraseNode) occurrences(tokens analysis.TokenStream) iter.Seq[[]*analysis.Token] {
+	if n.slop > 0 {
+		return n.sloppyOccurrences(tokens)
+	}
 	return func(yield func([]*analysis.Token) bool) {
 		at := map[int][]*analysis.Token{}
 		for _, t := range tokens {
@@ -311,4 +315,52 @@ func (n phraseNode) from(start int, at map[int][]*analysis.Token) (phrase []*ana
 		return nil
 	}
 	return phrase
+}
+
+// sloppyOccurrences is occurrences with slop. As in Lucene, each term implies where the phrase starts, and those starts
+// may differ by the slop. No token stands for two terms.
+func (n phraseNode) sloppyOccurrences(tokens analysis.TokenStream) iter.Seq[[]*analysis.Token] {
+	type slot struct {
+		at     int
+		tokens []*analysis.Token // that fit, by position
+	}
+	fitting := func(fits func(term string) bool) []*analysis.Token {
+		some := slices.DeleteFunc(slices.Clone(tokens), func(t *analysis.Token) bool { return !fits(string(t.Term)) })
+		slices.SortStableFunc(some, func(a, b *analysis.Token) int { return a.Position - b.Position })
+		return some
+	}
+	var slots []slot
+	byTerm := map[string][]*analysis.Token{}
+	for _, t := range n.terms {
+		if _, known := byTerm[t.term]; !known {
+			byTerm[t.term] = fitting(func(term string) bool { return term == t.term })
+		}
+		slots = append(slots, slot{t.at, byTerm[t.term]})
+	}
+	if n.last != nil {
+		slots = append(slots, slot{n.at, fitting(func(term string) bool { return n.last.score(term) > 0 })})
+	}
+	return func(yield func([]*analysis.Token) bool) {
+		for start := math.MinInt32; ; { // the least start that is allowed; it only rises
+			var phrase []*analysis.Token
+			taken, latest := map[int]bool{}, start
+			for i := range slots {
+				s := &slots[i]
+				for len(s.tokens) > 0 && s.tokens[0].Position-s.at < start {
+					s.tokens = s.tokens[1:]
+				}
+				at := slices.IndexFunc(s.tokens, func(t *analysis.Token) bool { return !taken[t.Position] })
+				if at < 0 {
+					return
+				}
+				t := s.tokens[at]
+				phrase, taken[t.Position], latest = append(phrase, t), true, max(latest, t.Position-s.at)
+			}
+			if latest-start > n.slop {
+				start = latest - n.slop
+			} else if start++; !yield(phrase) {
+				return
+			}
+		}
+	}
 }

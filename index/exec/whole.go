@@ -1,9 +1,12 @@
 package exec
 
 import (
+	"encoding/binary"
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/inverted"
 	"github.com/chronik-stream/chronik/index/schema"
+	"math"
+	"slices"
 )
 
 // Where all documents of a chunk match, most aggregations need not look at each: a dictionary knows how many have a term, and times
@@ -24,6 +27,8 @@ func (r *run) whole(c cursor) bool {
 		return r.whole(c.cursor)
 	case boosted:
 		return r.whole(c.cursor)
+	case *allOf:
+		return !slices.ContainsFunc(c.order, func(c cursor) bool { return !r.whole(c) })
 	}
 	return false
 }
@@ -51,15 +56,24 @@ func (r *run) collectWhole() error {
 
 // faster is b, or what does the same for less.
 func (r *run) faster(b *bucketCollector, values fieldValues) (collector, error) {
-	if values.missing != nil || values.column == nil || values.column.own != nil || values.column.unindexed != nil || r.direct == nil {
+	if values.column == nil || values.column.direct == nil || values.column.unindexed != nil {
 		return b, nil
 	}
 	switch a := b.plan.agg.(type) {
 	case dsl.TermsAgg:
-		if len(b.inner) == 0 {
-			return &termCounter{b, r, a}, nil
+		var each collector = b
+		const knownBucketBytes = 48
+		if n := r.tableSize(values.column, knownBucketBytes); n > 0 {
+			each = &ordinalTerms{b, values.column, make([]knownBucket, n)}
 		}
+		if len(b.inner) == 0 && values.missing == nil {
+			return &termCounter{b, each, r, a}, nil
+		}
+		return each, nil
 	case dsl.DateHistogramAgg:
+		if values.missing != nil {
+			return b, nil
+		}
 		numbers, err := r.numbers(b.plan.field, r.query.cost())
 		if err == nil && numbers != nil {
 			return &dateCounter{bucketCollector: b, numbers: numbers, round: newRounding(a), bounds: a.HardBounds, docs: r.docs}, nil
@@ -69,12 +83,69 @@ func (r *run) faster(b *bucketCollector, values fieldValues) (collector, error) 
 	return b, nil
 }
 
+// tableSize returns the length of a table with an entry for each ordinal of a column, and counts its memory. It is 0 if
+// few ordinals would be met twice, or if the table would take much of the memory that is left.
+func (r *run) tableSize(c *column, entryBytes int64) int {
+	if c.direct == nil || c.unindexed != nil {
+		return 0
+	}
+	n := c.direct.Ordinals()
+	if bytes := int64(n) * entryBytes; n > r.query.cost()/2+64 || bytes > r.limits.Memory.Most()/16 || r.limits.Memory.Add(bytes) != nil {
+		return 0
+	}
+	return int(n)
+}
+
+// numberTable has the number of each ordinal of a column, once a document with it was met.
+type numberTable struct {
+	column  *column
+	numbers []float64 // NaN: none was met; Inf: its documents take the usual path
+}
+
+// numberTable returns nil if a table is not worth it.
+func (r *run) numberTable(values fieldValues) *numberTable {
+	if values.column == nil || values.repeats != nil {
+		return nil
+	}
+	n := r.tableSize(values.column, 8)
+	if n == 0 {
+		return nil
+	}
+	return &numberTable{values.column, slices.Repeat([]float64{math.NaN()}, n)}
+}
+
+// at returns the number of a document, if t is not nil and the document has exactly one value, which is a number.
+func (t *numberTable) at(doc uint64) (v float64, ok bool) {
+	if t == nil {
+		return 0, false
+	}
+	ordinal, single := t.column.direct.Ordinal(doc)
+	if !single {
+		return 0, false
+	}
+	if v = t.numbers[ordinal]; math.IsNaN(v) {
+		v = math.Inf(1)
+		if terms, err := t.column.terms(doc); err == nil && len(terms) == 1 && !t.column.asked { // else the usual path has the error
+			if number, ok := t.column.field.Number(terms[0]); ok {
+				v = number
+			}
+		} else {
+			t.column.read = t.column.read && err == nil
+		}
+		t.numbers[ordinal] = v
+	}
+	return v, v <= math.MaxFloat64
+}
+
 // termCounter counts documents by their terms.
 type termCounter struct {
 	*bucketCollector
-	run *run
-	agg dsl.TermsAgg
+	each collector // of single documents
+	run  *run
+	agg  dsl.TermsAgg
 }
+
+func (c *termCounter) collect(doc uint64, s *state) error { return c.each.collect(doc, s) }
 
 // manyTerms is up to how many buckets are held beside those that are wanted, before the last of them are dropped.
 const manyTerms = 1000
@@ -82,12 +153,11 @@ const manyTerms = 1000
 // collectWhole takes the counts from the dictionary. It knows all terms unless the records have some of the values.
 func (c *termCounter) collectWhole(s *state) (done bool, err error) {
 	direct, field := c.run.direct, c.plan.field
-	for _, i := range field.InRecords() {
-		if some, err := direct.Range(field.IndexName(), []byte(i.Lo), []byte(i.End)); err != nil || some.Terms > 0 {
-			return false, err
-		}
+	if complete, err := c.run.dictionaryHasAll(field); err != nil || !complete {
+		return false, err
 	}
-	named, keep := dsl.NamedAgg{Agg: c.agg}, keptTerms(c.agg)
+	var typed []byte
+	named, keep := dsl.NamedAgg{Agg: c.agg}, keptTerms(c.agg, exactTerms)
 	byCount := c.agg.Order[0].Path[0] == "_count" && c.agg.Order[0].Desc
 	ascending := len(c.agg.Order) > 1 && c.agg.Order[1].Path[0] == "_key" && !c.agg.Order[1].Desc // as the terms come
 	seen, counted, least := 0, 0, int64(0)
@@ -95,11 +165,14 @@ func (c *termCounter) collectWhole(s *state) (done bool, err error) {
 		if seen++; seen%checkEvery == 0 && c.run.ctx.Err() != nil {
 			return c.run.ctx.Err()
 		}
+		if typed = field.AppendTyped(typed[:0], term); !c.plan.filter.takes(typed) {
+			return nil
+		}
 		if int64(docs) < least { // others are enough, and come first
 			s.other += int64(docs)
 			return nil
 		}
-		key := string(field.AppendTyped(nil, term))
+		key := string(typed)
 		if b := s.buckets[key]; b != nil {
 			b.docs += int64(docs)
 			return nil
@@ -116,7 +189,7 @@ func (c *termCounter) collectWhole(s *state) (done bool, err error) {
 			if *c.left--; *c.left < 0 {
 				return tooManyBuckets(c.limits)
 			}
-		case len(s.buckets) > keep+manyTerms:
+		case len(s.buckets) > 2*keep+manyTerms:
 			if s.truncate(named, c.agg, keep); byCount {
 				least = s.missed
 			}
@@ -136,10 +209,6 @@ type dateCounter struct {
 	round   *rounding
 	bounds  *dsl.MillisBounds
 	docs    uint64
-
-	state      *state
-	start, end int64   // of the bucket found last, in state
-	bucket     *bucket // nil: there is none at that time
 }
 
 func (c *dateCounter) collect(doc uint64, s *state) error {
@@ -147,36 +216,26 @@ func (c *dateCounter) collect(doc uint64, s *state) error {
 	if !ok {
 		return nil
 	}
-	if ms < c.start || ms >= c.end || c.state != s {
+	if ms < s.start || ms >= s.end {
 		if err := c.turn(ms, s); err != nil {
 			return err
 		}
 	}
-	if c.bucket == nil {
+	if s.recent == nil {
 		return nil
 	}
-	c.bucket.docs++
-	for i, inner := range c.inner {
-		if err := inner.collect(doc, c.bucket.subs[i]); err != nil {
-			return err
-		}
-	}
-	return nil
+	return c.add(doc, s.recent)
 }
 
-// turn finds the bucket of another time.
-func (c *dateCounter) turn(ms int64, s *state) error {
-	c.state, c.start = s, c.round.down(ms)
-	c.end, c.bucket = c.round.end+c.round.offset, nil
-	if outside(c.bounds, c.start) {
-		return nil
+// turn finds the bucket of another time. It is nil if there is to be none.
+func (c *dateCounter) turn(ms int64, s *state) (err error) {
+	s.start = c.round.down(ms)
+	if s.end, s.recent = c.round.end+c.round.offset, nil; !outside(c.bounds, s.start) {
+		var key [8]byte
+		binary.BigEndian.PutUint64(key[:], uint64(s.start)^1<<63)
+		s.recent, err = c.bucketOf(s, key[:])
 	}
-	c.begin()
-	if err := c.find(s, intKey(c.start)); err != nil {
-		return err
-	}
-	c.bucket = c.of[0]
-	return nil
+	return err
 }
 
 func (c *dateCounter) collectWhole(s *state) (done bool, err error) {
@@ -192,9 +251,9 @@ func (c *dateCounter) collectWhole(s *state) (done bool, err error) {
 		if err := c.turn(ms, s); err != nil {
 			return false, err
 		}
-		same := max(1, c.numbers.Between(doc, c.start, c.end))
-		if doc += same; c.bucket != nil {
-			c.bucket.docs += int64(same)
+		same := max(1, c.numbers.Between(doc, s.start, s.end))
+		if doc += same; s.recent != nil {
+			s.recent.docs += int64(same)
 		}
 	}
 	return true, nil

@@ -2,15 +2,18 @@ package inverted
 
 // Column reads the values of one field, document by document.
 type Column struct {
-	parts  []columnPart
-	places []uint32
-	terms  [][]byte
-	bytes  int64 // of known
+	parts    []columnPart
+	places   []uint32
+	terms    [][]byte
+	bytes    int64 // of known
+	ordinals uint64
+	at       int // the part that Ordinal read last
 }
 
 type columnPart struct {
 	*Field
 	first, end uint64     // numbers of documents
+	before     uint64     // terms of the parts before
 	known      [][][]byte // the terms of each block, once they were needed
 }
 
@@ -19,7 +22,8 @@ func (s *Snapshot) Column(field string) *Column {
 	c := &Column{}
 	for _, part := range s.parts {
 		if f := part.Field(field); f != nil && f.Flags&HasValues != 0 {
-			c.parts = append(c.parts, columnPart{Field: f, first: uint64(part.first), end: uint64(part.first) + uint64(part.docs)})
+			c.parts = append(c.parts, columnPart{Field: f, first: uint64(part.first), end: uint64(part.first) + uint64(part.docs), before: c.ordinals})
+			c.ordinals += f.Terms
 		}
 	}
 	return c
@@ -44,6 +48,33 @@ func (c *Column) Terms(doc uint64) ([][]byte, error) {
 		break
 	}
 	return c.terms, nil
+}
+
+// Ordinals returns a number that all results of Ordinal are below.
+func (c *Column) Ordinals() uint64 { return c.ordinals + 1 }
+
+// Ordinal returns a number for the value of a document, or 0 if it has none. Documents with the same ordinal have the
+// same value; in different segments one value has different ordinals. single is false if the document has several values.
+func (c *Column) Ordinal(doc uint64) (ordinal uint64, single bool) {
+	if c.at == len(c.parts) || doc < c.parts[c.at].first || doc >= c.parts[c.at].end {
+		for c.at = 0; c.at < len(c.parts) && doc >= c.parts[c.at].end; c.at++ {
+		}
+		if c.at == len(c.parts) || doc < c.parts[c.at].first {
+			return 0, true
+		}
+	}
+	p := &c.parts[c.at]
+	if p.Flags&HasMany == 0 {
+		ordinal = p.values.At(doc - p.first)
+	} else if c.places = p.Values(uint32(doc-p.first), c.places[:0]); len(c.places) == 1 {
+		ordinal = uint64(c.places[0])
+	} else {
+		return 0, len(c.places) == 0
+	}
+	if ordinal == 0 || ordinal > p.Field.Terms { // Terms reports the corruption
+		return 0, ordinal == 0
+	}
+	return p.before + ordinal, true
 }
 
 // Bytes returns how much memory c holds. It grows with the different terms that were read.

@@ -270,7 +270,14 @@ func (f Field) SortValue(term []byte) any {
 // AppendTyped appends a term of f as a mapped field would have it, behind one byte with that field's Kind. So equal
 // values give equal bytes, whether their field is mapped or Dynamic.
 func (f Field) AppendTyped(dst, term []byte) []byte {
-	if f.Kind != Dynamic {
+	switch f.Kind {
+	case Dynamic:
+	case Double:
+		if v, ok := ParseDouble(term); ok {
+			return f.appendNumber(dst, number{floor: v})
+		}
+		fallthrough
+	default:
 		return append(append(dst, byte(f.Kind)), term...)
 	}
 	if text, ok := StringOf(term); ok {
@@ -286,10 +293,14 @@ func (f Field) AppendTyped(dst, term []byte) []byte {
 	if !ok {
 		return append(append(dst, byte(Keyword)), term...)
 	}
+	return f.appendNumber(dst, n)
+}
+
+func (f Field) appendNumber(dst []byte, n number) []byte {
 	if v, whole := n.int64(); whole {
 		return appendHex(append(dst, byte(Long)), uint64(v)^signBit, wideDigits)
 	}
-	if v, exact := n.value().(uint64); exact { // a Double would round it
+	if v, exact := n.value().(uint64); exact && f.Kind == Dynamic { // a Double would round it
 		return strconv.AppendUint(append(dst, byte(Keyword)), v, 10)
 	}
 	return appendHex(append(dst, byte(Double)), doubleBits(n.floor), wideDigits)

@@ -1,0 +1,158 @@
+package dsl
+
+import (
+	"math"
+	"slices"
+	"strings"
+	"time"
+)
+
+func (p *parser) pipeline(kind string, n node) Agg {
+	a := PipelineAgg{Op: PipelineOp(kind), Gaps: SkipGaps, Lag: 1, Sigma: 2, Keyed: true, Percents: defaultPercents}
+	if a.Op == CumulativeSum {
+		a.Gaps = InsertZeros
+	}
+	for _, o := range p.options(kind, n) {
+		switch {
+		case o.name == "buckets_path":
+			if paths := p.listOrOne(o); len(paths) == 1 {
+				a.Path = []string{p.string(paths[0])} // in one piece until resolvePipelines has seen its neighbors
+			}
+		case o.name == "format":
+			a.Format = p.valueFormat(o)
+		case o.name == "gap_policy" && a.Op != CumulativeSum:
+			a.Gaps = GapPolicy(p.oneOf(o, string(SkipGaps), string(InsertZeros), string(KeepValues)))
+		case o.name == "lag" && a.Op == SerialDiff:
+			a.Lag = p.integer(o, 1, math.MaxInt32)
+		case o.name == "unit" && a.Op == Derivative:
+			a.Unit = p.derivativeUnit(o)
+		case o.name == "sigma" && a.Op == ExtendedStatsBucket:
+			a.Sigma = p.sigma(o)
+		case o.name == "percents" && a.Op == PercentilesBucket:
+			a.Percents = p.percents(o)
+		case o.name == "keyed" && a.Op == PercentilesBucket:
+			a.Keyed = p.boolean(o)
+		default:
+			p.unknown(o)
+		}
+	}
+	if a.Path == nil {
+		p.fail(n.at, IllegalArgument, "[%s] needs one [buckets_path]", kind)
+	}
+	return a
+}
+
+func (p *parser) derivativeUnit(o option) time.Duration {
+	const day = 24 * time.Hour
+	const year = day / 10000 * 3652425 // the average, as in Elasticsearch
+	lengths := map[CalendarUnit]time.Duration{
+		Minute: time.Minute, Hour: time.Hour, Day: day, Week: 7 * day, Month: year / 12, Quarter: year / 4, Year: year,
+	}
+	if o.text == "second" {
+		return time.Second
+	}
+	if unit, known := calendarUnits[o.text]; known {
+		return lengths[unit]
+	}
+	return p.fixedInterval(o)
+}
+
+func (p *parser) sigma(o option) float64 {
+	sigma := p.number(o)
+	if sigma < 0 {
+		p.fail(o.at, IllegalArgument, "[sigma] must be greater than or equal to 0, found [%s]", o.text)
+	}
+	return sigma
+}
+
+// resolvePipelines checks the pipeline aggregations among aggs, which are inside parent, or at the top if it is nil.
+func (p *parser) resolvePipelines(at int, parent Agg, aggs []NamedAgg) {
+	if p.err != nil {
+		return
+	}
+	for i := range aggs {
+		a, is := aggs[i].Agg.(PipelineAgg)
+		if !is {
+			continue
+		}
+		if a.IsParent() && !isHistogram(parent) {
+			p.fail(at, IllegalArgument, "%s aggregation [%s] must have a histogram, date_histogram or auto_date_histogram as parent", a.Op, aggs[i].Name)
+		}
+		text := a.Path[0]
+		if why := a.resolve(aggs); why != "" {
+			p.fail(at, IllegalArgument, "invalid buckets_path [%s] in [%s]: %s", text, aggs[i].Name, why)
+			return
+		}
+		aggs[i].Agg = a
+	}
+	if len(PipelineOrder(aggs)) < len(aggs) {
+		p.fail(at, IllegalArgument, "the buckets_path of a pipeline aggregation leads back to itself")
+	}
+}
+
+func isHistogram(a Agg) bool {
+	switch a.(type) {
+	case HistogramAgg, DateHistogramAgg, AutoDateHistogramAgg:
+		return true
+	}
+	return false
+}
+
+// resolve splits the path, and returns why it leads to no figure, if it does not.
+func (a *PipelineAgg) resolve(inside []NamedAgg) (why string) {
+	a.Path = strings.Split(a.Path[0], ">")
+	for i, step := range a.Path {
+		last, summarized := i == len(a.Path)-1, i == 0 && !a.IsParent()
+		if last && !summarized && (step == "_count" || step == "_key" && i <= 1) {
+			return ""
+		}
+		agg, rest, found := findAgg(inside, step)
+		if !found {
+			return "there is no aggregation [" + step + "]"
+		}
+		_, single := agg.Agg.(FilterAgg)
+		switch {
+		case summarized && (single || !isBucket(agg.Agg)):
+			return "[" + agg.Name + "] is not an aggregation with several buckets"
+		case summarized && last && rest != "": // days._count, days.bytes
+			a.Path = []string{agg.Name + ">" + rest}
+			return a.resolve(inside)
+		case last && !hasFigure(agg.Agg, rest) && !hasPipelineFigure(agg.Agg, rest):
+			return "[" + agg.Name + "] has no figure [" + rest + "]"
+		case !last && (rest != "" || !single && !summarized):
+			return "[" + step + "] is not a single bucket"
+		}
+		a.Path[i], a.Metric, inside = agg.Name, rest, agg.Aggs
+	}
+	return ""
+}
+
+func hasPipelineFigure(agg Agg, metric string) bool {
+	a, is := agg.(PipelineAgg)
+	switch {
+	case !is:
+		return false
+	case a.Op == StatsBucket:
+		return hasFigure(MetricAgg{Op: Stats}, metric)
+	case a.Op == ExtendedStatsBucket:
+		return hasFigure(MetricAgg{Op: ExtendedStats}, metric)
+	case a.Op == PercentilesBucket:
+		return hasFigure(PercentilesAgg{Percents: a.Percents}, metric)
+	}
+	return metric == "" || metric == "value" || metric == "normalized_value" && a.Unit > 0
+}
+
+// PipelineOrder returns the indexes of aggs so that each pipeline aggregation follows the one that it reads. Those in a
+// cycle are missing.
+func PipelineOrder(aggs []NamedAgg) (order []int) {
+	done := map[string]bool{"_count": true, "_key": true}
+	for before := -1; len(order) > before; {
+		before = len(order)
+		for i, named := range aggs {
+			if a, is := named.Agg.(PipelineAgg); !slices.Contains(order, i) && (!is || done[a.Path[0]]) {
+				order, done[named.Name] = append(order, i), true
+			}
+		}
+	}
+	return order
+}

@@ -1,0 +1,119 @@
+package exec
+
+import (
+	"math"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/chronik-stream/chronik/index/dsl"
+)
+
+// An auto_date_histogram counts in the smallest unit that does not give too many buckets so far. Its state has the number
+// of that unit in state.unit. At the end, runs of buckets are joined.
+
+// autoUnit is one of dsl.AutoUnits.
+type autoUnit struct {
+	calendar dsl.CalendarUnit // empty: a second
+	suffix   string
+	runs     []int // how many may be joined into one bucket
+}
+
+var autoUnits = []autoUnit{
+	{"", "s", []int{1, 5, 10, 30}}, {dsl.Minute, "m", []int{1, 5, 10, 30}}, {dsl.Hour, "h", []int{1, 3, 12}},
+	{dsl.Day, "d", []int{1, 7}}, {dsl.Month, "M", []int{1, 3}}, {dsl.Year, "y", []int{1, 5, 10, 20, 50, 100}},
+}
+
+func autoRounding(a dsl.AutoDateHistogramAgg, unit int) *rounding {
+	if unit == 0 {
+		return newRounding(dsl.DateHistogramAgg{Fixed: time.Second, TimeZone: a.TimeZone})
+	}
+	return newRounding(dsl.DateHistogramAgg{Calendar: autoUnits[unit].calendar, TimeZone: a.TimeZone})
+}
+
+// isTooFine reports whether so many buckets of a unit need a larger one.
+func isTooFine(a dsl.AutoDateHistogramAgg, unit, buckets int) bool {
+	return unit < len(autoUnits)-1 && buckets > a.Buckets*slices.Max(autoUnits[unit].runs)
+}
+
+// coarsen merges the buckets of s into those of a unit, if that is larger than its own.
+func (s *state) coarsen(named dsl.NamedAgg, unit int) {
+	if unit <= s.unit {
+		return
+	}
+	round, fine := autoRounding(named.Agg.(dsl.AutoDateHistogramAgg), unit), s.buckets
+	s.unit, s.buckets = unit, map[string]*bucket{}
+	for _, key := range sortedKeys(fine) {
+		s.add(named, string(intKey(round.down(keyInt(key)))), fine[key])
+	}
+}
+
+type autoCollector struct {
+	*bucketCollector
+	agg    dsl.AutoDateHistogramAgg
+	rounds []*rounding // by unit
+	unit   int         // of the state at hand
+}
+
+func newAutoCollector(b *bucketCollector, a dsl.AutoDateHistogramAgg, values fieldValues) collector {
+	c := &autoCollector{bucketCollector: b, agg: a}
+	for unit := range autoUnits {
+		c.rounds = append(c.rounds, autoRounding(a, unit))
+	}
+	b.keys = numberKeys{values, b.plan.field, func(_ float64, ms int64, to *keyList) {
+		to.addBits(uint64(c.rounds[c.unit].down(ms)) ^ 1<<63)
+	}}
+	return c
+}
+
+func (c *autoCollector) collect(doc uint64, s *state) error {
+	c.unit = s.unit
+	err := c.bucketCollector.collect(doc, s)
+	if before := len(s.buckets); isTooFine(c.agg, s.unit, before) {
+		s.coarsen(c.plan.named, s.unit+1)
+		*c.left += before - len(s.buckets)
+	}
+	return err
+}
+
+func (f *finisher) autoDateHistogram(r *AggResult, p part, a dsl.AutoDateHistogramAgg) {
+	starts := f.autoStarts(p, a)
+	unit := autoUnits[p.unit]
+	run := unit.runs[len(unit.runs)-1]
+	if at := slices.IndexFunc(unit.runs, func(run int) bool { return (len(starts)+run-1)/run <= a.Buckets }); at >= 0 {
+		run = unit.runs[at]
+	}
+	r.Interval = strconv.Itoa(run) + unit.suffix
+	for some := range slices.Chunk(starts, run) {
+		first := string(intKey(some[0]))
+		for _, start := range some[1:] {
+			if b := p.buckets[string(intKey(start))]; b != nil {
+				p.add(p.named, first, b)
+			}
+		}
+		b := f.bucket(p, p.buckets[first])
+		b.Key, b.KeyText = some[0], dsl.FormatDate(some[0], a.Format, a.TimeZone)
+		r.Buckets = append(r.Buckets, b)
+	}
+}
+
+// autoStarts chooses the unit, and returns where its buckets start from the first to the last, empty ones included.
+func (f *finisher) autoStarts(p part, a dsl.AutoDateHistogramAgg) (starts []int64) {
+	for {
+		low, high := int64(math.MaxInt64), int64(math.MinInt64)
+		for key := range p.buckets {
+			low, high = min(low, keyInt(key)), max(high, keyInt(key))
+		}
+		round := autoRounding(a, p.unit)
+		for starts = starts[:0]; low <= high && !isTooFine(a, p.unit, len(starts)); low = round.next(low) {
+			if starts = append(starts, low); len(starts) > liveBuckets*f.limits.MaxBuckets {
+				f.left = -1
+				return nil
+			}
+		}
+		if !isTooFine(a, p.unit, len(starts)) {
+			return starts
+		}
+		p.coarsen(p.named, p.unit+1)
+	}
+}

@@ -1,0 +1,180 @@
+package exec
+
+import (
+	"bytes"
+	"cmp"
+	"math"
+
+	"github.com/chronik-stream/chronik/index/dsl"
+	"github.com/chronik-stream/chronik/index/schema"
+)
+
+// The key of a composite bucket is a sort key with one part for each source, so buckets are in the order of their bytes.
+
+// sourcePlan is a source of a composite aggregation.
+type sourcePlan struct {
+	aggPlan
+	key     sortKey
+	missing bool // records without a value have a bucket
+}
+
+func (c *compiler) composite(p *aggPlan, name string, a dsl.CompositeAgg) error {
+	for i, s := range a.Sources {
+		inner, err := c.agg(dsl.NamedAgg{Name: name, Agg: s.Agg})
+		if err != nil {
+			return err
+		}
+		k := sortKey{field: inner.field, known: true, desc: s.Desc, missingFirst: !s.Desc, literal: true}
+		switch s.Agg.(type) {
+		case dsl.HistogramAgg:
+			k.field = schema.Field{Path: k.field.Path, Kind: schema.Double}
+		case dsl.DateHistogramAgg:
+			k.field = schema.Field{Path: k.field.Path, Kind: schema.Long}
+		}
+		if p.sources = append(p.sources, sourcePlan{inner, k, s.MissingBucket}); a.After != nil {
+			if p.after, err = k.appendFitting(p.after, a.After[i], c.search.Now); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// compositeCollector holds little more than a page of buckets, however many keys there are.
+type compositeCollector struct {
+	*bucketCollector
+	keyer *compositeKeys
+	size  int
+}
+
+func (r *run) compositeCollector(b *bucketCollector, a dsl.CompositeAgg) (collector, error) {
+	k := &compositeKeys{plan: b.plan}
+	for i := range b.plan.sources {
+		s := &b.plan.sources[i]
+		values, err := r.fieldValues(&s.aggPlan)
+		if err != nil {
+			return nil, err
+		}
+		k.values = append(k.values, values)
+		var round *rounding
+		if h, is := s.agg.(dsl.DateHistogramAgg); is {
+			round = newRounding(h)
+		}
+		k.rounds = append(k.rounds, round)
+	}
+	b.keys = k
+	return &compositeCollector{b, k, a.Size}, nil
+}
+
+func (c *compositeCollector) collect(doc uint64, s *state) error {
+	c.keyer.last = s.lastKey
+	err := c.bucketCollector.collect(doc, s)
+	if before := len(s.buckets); before > 2*c.size+manyTerms {
+		bytes := statesBytes([]*state{s})
+		s.keepFirstKeys(c.size)
+		*c.left += before - len(s.buckets)
+		c.limits.Memory.Sub(min(bytes-statesBytes([]*state{s}), int64(before-len(s.buckets))*c.bucketBytes))
+	}
+	return err
+}
+
+// keepFirstKeys drops all but the first n buckets of a composite aggregation.
+func (s *state) keepFirstKeys(n int) {
+	if len(s.buckets) <= n {
+		return
+	}
+	keys := sortedKeys(s.buckets)
+	for _, key := range keys[n:] {
+		delete(s.buckets, key)
+	}
+	s.lastKey = []byte(keys[n-1])
+}
+
+type compositeKeys struct {
+	plan   *aggPlan
+	values []fieldValues // by source
+	rounds []*rounding
+	last   []byte // later keys cannot be on the page; nil: any can
+	key    []byte
+	left   int // combinations that the document may still have
+}
+
+// maxCombinations bounds the keys of one record: those of arrays multiply.
+const maxCombinations = 1 << 16
+
+func (k *compositeKeys) keys(doc uint64, to *keyList) error {
+	k.key, k.left = k.key[:0], maxCombinations
+	return k.extend(doc, 0, to)
+}
+
+// extend adds the keys that start with k.key, which has the parts before source i.
+func (k *compositeKeys) extend(doc uint64, i int, to *keyList) error {
+	if i == len(k.values) {
+		if k.left--; k.left < 0 {
+			return refusef(dsl.IllegalArgument, "a record has more than %d combinations of values for a composite aggregation", maxCombinations)
+		}
+		if (k.plan.after == nil || bytes.Compare(k.key, k.plan.after) > 0) && (k.last == nil || bytes.Compare(k.key, k.last) <= 0) {
+			to.addBytes(k.key)
+		}
+		return nil
+	}
+	s, start, some := &k.plan.sources[i], len(k.key), false
+	terms, err := k.values[i].terms(doc)
+	for _, term := range terms {
+		var ok bool
+		if k.key, ok = k.appendPart(k.key[:start], i, term); ok && err == nil {
+			some, err = true, k.extend(doc, i+1, to)
+		}
+	}
+	if some || !s.missing || err != nil {
+		return err
+	}
+	k.key = s.key.appendMissing(k.key[:start])
+	return k.extend(doc, i+1, to)
+}
+
+func (k *compositeKeys) appendPart(dst []byte, i int, term []byte) (_ []byte, ok bool) {
+	s := &k.plan.sources[i]
+	if _, is := s.agg.(dsl.TermsAgg); is {
+		return s.key.appendTerm(dst, term), true
+	}
+	v, ok := s.field.Number(term)
+	if h, is := s.agg.(dsl.HistogramAgg); is {
+		return s.key.appendNumber(dst, math.Floor(v/h.Interval)*h.Interval, 0, s.key.kind()), ok
+	}
+	return s.key.appendWhole(dst, k.rounds[i].down(wholeOf(s.field.Kind, term, v)), s.key.kind()), ok
+}
+
+// NamedValue is one part of the key of a composite bucket.
+type NamedValue struct {
+	Name  string
+	Value any // as SortValues returns it
+}
+
+// compositeKey reads the key of a composite bucket.
+func compositeKey(a dsl.CompositeAgg, key string) ([]NamedValue, error) {
+	s := &dsl.Search{}
+	for _, source := range a.Sources {
+		s.Sort = append(s.Sort, dsl.Sort{Desc: source.Desc})
+	}
+	values, err := SortValues(s, &Hit{Key: []byte(key)})
+	parts := make([]NamedValue, len(values))
+	for i, v := range values {
+		parts[i] = NamedValue{a.Sources[i].Name, v}
+		h, isDate := a.Sources[i].Agg.(dsl.DateHistogramAgg)
+		if ms, is := v.(int64); is && isDate && h.Format != "" {
+			parts[i].Value = dsl.FormatDate(ms, h.Format, h.TimeZone)
+		}
+	}
+	return parts, err
+}
+
+func (f *finisher) composite(r *AggResult, p part, a dsl.CompositeAgg) {
+	p.keepFirstKeys(a.Size)
+	for _, key := range sortedKeys(p.buckets) {
+		b := f.bucket(p, p.buckets[key])
+		var err error
+		b.Key, err = compositeKey(a, key)
+		f.err, r.Buckets = cmp.Or(f.err, err), append(r.Buckets, b)
+	}
+}

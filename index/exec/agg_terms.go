@@ -1,0 +1,404 @@
+package exec
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/chronik-stream/chronik/index/dsl"
+	"github.com/chronik-stream/chronik/index/schema"
+)
+
+// termFilter is the include and exclude options of a terms aggregation. The zero value takes every key.
+type termFilter struct{ include, exclude func(key []byte) bool }
+
+func (f termFilter) takes(key []byte) bool {
+	return (f.include == nil || f.include(key)) && (f.exclude == nil || !f.exclude(key))
+}
+
+// keyMatcher returns a test whether given names a bucket key of f, or nil if given is nil.
+func (c *compiler) keyMatcher(f schema.Field, given *dsl.TermFilter) (func(key []byte) bool, error) {
+	if given == nil {
+		return nil, nil
+	}
+	if given.Values == nil {
+		p, err := newRegexp(given.Pattern, false, c.limits.Memory)
+		return func(key []byte) bool { return p.score(termText(string(key))) > 0 }, err
+	}
+	keys := map[string]bool{}
+	for _, v := range given.Values {
+		if err := c.limits.Memory.Add(2 * int64(hashCost+len(v.Text))); err != nil {
+			return nil, err
+		}
+		if term, some, err := f.Term(v.Text); err == nil && some {
+			keys[string(f.AppendTyped(nil, []byte(term)))] = true
+		}
+		if term, ok := schema.ScalarTerm(v.Text); ok && f.Kind == schema.Dynamic {
+			keys[string(f.AppendTyped(nil, []byte(term)))] = true
+		}
+	}
+	return func(key []byte) bool { return keys[string(key)] }, nil
+}
+
+// termText is the key of a terms bucket as a client sees it.
+func termText(key string) string {
+	value, text := termOf(key, "")
+	if text == "" {
+		return fmt.Sprint(value)
+	}
+	return text
+}
+
+// compareTermKeys orders the keys of terms buckets. Integers and fractions are of different kinds, and sort together.
+func compareTermKeys(a, b string) int {
+	if x, y := schema.Kind(a[0]), schema.Kind(b[0]); x != y && isNumeric(x) && isNumeric(y) {
+		v, _ := schema.Field{Kind: x}.Number([]byte(a[1:]))
+		w, _ := schema.Field{Kind: y}.Number([]byte(b[1:]))
+		if v != w {
+			return cmp.Compare(v, w)
+		}
+	}
+	return strings.Compare(a, b)
+}
+
+func isNumeric(k schema.Kind) bool { return k == schema.Long || k == schema.Double }
+
+// joinEqualTerms merges the buckets that stand for one value into that of its number or boolean: "20" into 20, and the
+// 20.0 that a node of an earlier release sends.
+func (s *state) joinEqualTerms(named dsl.NamedAgg) {
+	onlyText := true
+	for key := range s.buckets {
+		onlyText = onlyText && schema.Kind(key[0]) == schema.Keyword
+	}
+	if onlyText {
+		return
+	}
+	dynamic := schema.Field{Kind: schema.Dynamic}
+	for _, key := range sortedKeys(s.buckets) {
+		kind, text := schema.Kind(key[0]), key[1:]
+		if kind == schema.Double {
+			v, _ := schema.ParseDouble([]byte(text))
+			text = strconv.FormatFloat(v, 'g', -1, 64)
+		}
+		term, ok := schema.ScalarTerm(text)
+		if !ok || kind != schema.Keyword && (kind != schema.Double || math.Abs(keyNumberOf(key)) > 1<<53) {
+			continue
+		}
+		usual := string(dynamic.AppendTyped(nil, []byte(term)))
+		if usual == key || kind == schema.Keyword && s.buckets[usual] == nil {
+			continue
+		}
+		if b := s.buckets[key]; b.docs > 0 || s.buckets[usual] == nil {
+			s.add(named, usual, b)
+		}
+		delete(s.buckets, key)
+	}
+}
+
+func keyNumberOf(key string) float64 {
+	v, _ := schema.Field{Kind: schema.Kind(key[0])}.Number([]byte(key[1:]))
+	return v
+}
+
+// termsType is the type of a terms aggregation in typed keys. kind is that of its field.
+func termsType(kind schema.Kind, buckets []Bucket) string {
+	has := func(test func(key any) bool) bool {
+		return slices.ContainsFunc(buckets, func(b Bucket) bool { return test(b.Key) })
+	}
+	switch {
+	case has(func(key any) bool { _, is := key.(string); return is }), kind == 0:
+		return "sterms"
+	case kind == schema.Double || has(func(key any) bool { _, is := key.(float64); return is }):
+		return "dterms"
+	case len(buckets) == 0 && (kind == schema.Keyword || kind == schema.IP):
+		return "sterms"
+	}
+	return "lterms"
+}
+
+// wantsZeros reports whether agg has buckets for the terms of records that do not match.
+func wantsZeros(agg dsl.Agg) bool {
+	a, is := agg.(dsl.TermsAgg)
+	return is && a.MinDocCount == 0
+}
+
+// anyAgg reports whether test is true for one of aggs, or for one inside them.
+func anyAgg(aggs []dsl.NamedAgg, test func(dsl.Agg) bool) bool {
+	return slices.ContainsFunc(aggs, func(a dsl.NamedAgg) bool { return test(a.Agg) || anyAgg(a.Aggs, test) })
+}
+
+// collectZeros notes, for each aggregation with min_doc_count 0, the terms that the chunk has in any record.
+func (r *run) collectZeros(plans []aggPlan, kinds []shown) error {
+	for i := range plans {
+		if wantsZeros(plans[i].agg) {
+			zeros := zeroSet{agg: plans[i].agg.(dsl.TermsAgg), keys: map[string]bool{}}
+			if err := r.eachTerm(&plans[i], func(term []byte) error { return zeros.add(&plans[i], term, r.limits) }); err != nil {
+				return err
+			}
+			kinds[i].zeros = zeros.first()
+		}
+		if err := r.collectZeros(plans[i].subs, kinds[i].inside); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// eachTerm visits the terms of an aggregation's field in all documents, some perhaps more than once.
+func (r *run) eachTerm(p *aggPlan, visit func(term []byte) error) error {
+	if p.missing != nil {
+		if err := visit(p.missing); err != nil {
+			return err
+		}
+	}
+	if !p.known {
+		return nil
+	}
+	seen := 0
+	checked := func(term []byte, _ uint64) error {
+		if seen++; seen%checkEvery == 0 && r.ctx.Err() != nil {
+			return r.ctx.Err()
+		}
+		return visit(term)
+	}
+	switch complete, err := r.dictionaryHasAll(p.field); {
+	case err != nil:
+		return err
+	case complete && r.direct.Whole() && !r.bounded():
+		return r.direct.EachTerm(p.field.IndexName(), checked)
+	}
+	clear(r.columns)
+	values, err := r.column(p.field)
+	if err != nil {
+		return err
+	}
+	every, err := r.every()
+	if err != nil {
+		return err
+	}
+	docs := r.visibleOnly(every)
+	for doc, err := docs.seek(0); doc != end || err != nil; doc, err = docs.seek(doc + 1) {
+		if err != nil {
+			return err
+		}
+		terms, err := values.terms(doc)
+		for _, term := range terms {
+			err = cmp.Or(err, checked(term, 1))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// dictionaryHasAll reports whether the dictionary of f has every value of the chunk, so that no record has to be read.
+func (o *opener) dictionaryHasAll(f schema.Field) (bool, error) {
+	if _, own := ownFields[f.Path]; own || o.direct == nil || o.made.Coverage(f) != schema.Indexed {
+		return false, nil
+	}
+	for _, i := range f.InRecords() {
+		if some, err := o.direct.Range(f.IndexName(), []byte(i.Lo), []byte(i.End)); err != nil || some.Terms > 0 {
+			return false, err
+		}
+	}
+	return true, nil
+}
+
+// zeroSet is the keys that can get an empty bucket: the first ones by key, as all empty buckets are alike otherwise.
+type zeroSet struct {
+	agg  dsl.TermsAgg
+	keys map[string]bool
+	last string // of the first ones, once there are enough; later keys are not needed
+	key  []byte
+}
+
+func (z *zeroSet) add(p *aggPlan, term []byte, limits Limits) error {
+	z.key = p.field.AppendTyped(z.key[:0], term)
+	if z.keys[string(z.key)] || z.last != "" && z.compare(string(z.key), z.last) > 0 || !p.filter.takes(z.key) {
+		return nil
+	}
+	if z.keys[string(z.key)] = true; len(z.keys) > liveBuckets*limits.MaxBuckets {
+		return tooManyBuckets(limits)
+	}
+	if z.bounded() && len(z.keys) > 2*z.agg.Size+manyTerms {
+		first := z.first()
+		clear(z.keys)
+		for _, key := range first {
+			z.keys[key], z.last = true, key
+		}
+		limits.Memory.Sub(int64(z.agg.Size+manyTerms) * bucketCost)
+	}
+	return limits.Memory.Add(bucketCost + int64(len(z.key))/8) // a long key is in the column's count, too
+}
+
+// bounded is false if empty buckets can come before others. Any key may then be the first one that is empty everywhere.
+func (z *zeroSet) bounded() bool {
+	first := z.agg.Order[0]
+	return first.Path[0] == "_key" || first.Path[0] == "_count" && first.Desc
+}
+
+func (z *zeroSet) compare(a, b string) int {
+	if slices.ContainsFunc(z.agg.Order, func(o dsl.BucketOrder) bool { return o.Path[0] == "_key" && o.Desc }) {
+		a, b = b, a
+	}
+	return compareTermKeys(a, b)
+}
+
+func (z *zeroSet) first() []string {
+	keys := sortedKeys(z.keys)
+	if slices.SortFunc(keys, z.compare); z.bounded() {
+		keys = keys[:min(len(keys), z.agg.Size)]
+	}
+	return keys
+}
+
+// mergeZeros returns the first keys of both lists.
+func mergeZeros(a dsl.TermsAgg, ours, theirs []string) []string {
+	z := zeroSet{agg: a, keys: map[string]bool{}}
+	for _, key := range slices.Concat(ours, theirs) {
+		z.keys[key] = true
+	}
+	return z.first()
+}
+
+// termKeys are the keys of a terms aggregation.
+type termKeys struct {
+	fieldValues
+	field  schema.Field
+	filter termFilter
+}
+
+func (k termKeys) keys(doc uint64, to *keyList) error {
+	terms, err := k.terms(doc)
+	for _, term := range terms {
+		to.add(k.field, term)
+	}
+	if k.filter.include != nil || k.filter.exclude != nil {
+		to.keys = slices.DeleteFunc(to.keys, func(key []byte) bool { return !k.filter.takes(key) })
+	}
+	return err
+}
+
+// A chunk and a node pass on all their terms buckets as long as those take at most exactBytes, so counts are exact and
+// do not depend on where chunks end. Beyond that they drop the last ones, and the result has an error bound. It stays
+// well below the size of a message between nodes.
+const (
+	exactBytes = 3 << 20
+	exactTerms = exactBytes / bucketCost
+)
+
+// trimAggs drops buckets of terms from states until they fit into exactBytes, but keeps at least keptTerms of each.
+func trimAggs(aggs []dsl.NamedAgg, states []*state) {
+	if !anyAgg(aggs, func(a dsl.Agg) bool { _, is := a.(dsl.TermsAgg); return is }) {
+		return
+	}
+	for keep := exactTerms; keep > 0 && statesBytes(states) > exactBytes; {
+		keep /= 4
+		truncateAggs(aggs, states, keep)
+	}
+}
+
+// truncateAggs drops all but the first keep buckets of terms, or as many as shard_size says, and all of a composite
+// aggregation that cannot be on its page.
+func truncateAggs(aggs []dsl.NamedAgg, states []*state, keep int) {
+	for i, named := range aggs {
+		s := states[i]
+		switch a := named.Agg.(type) {
+		case dsl.TermsAgg:
+			s.truncate(named, a, keptTerms(a, keep))
+		case dsl.CompositeAgg:
+			s.keepFirstKeys(a.Size)
+		}
+		if len(named.Aggs) > 0 {
+			for _, b := range s.buckets {
+				truncateAggs(named.Aggs, b.subs, keep)
+			}
+		}
+	}
+}
+
+// keptTerms is how many buckets to keep where there is room for keep: at least half more than are asked for, so that
+// those which are first in all chunks together are likely among them.
+func keptTerms(a dsl.TermsAgg, keep int) int {
+	if a.ShardSize == 0 {
+		return max(keep, a.Size+a.Size/2+10)
+	}
+	return max(a.Size, a.ShardSize)
+}
+
+func (s *state) truncate(named dsl.NamedAgg, a dsl.TermsAgg, keep int) {
+	if len(s.buckets) <= keep {
+		return
+	}
+	order, most := s.ordered(named, a.Order), int64(0)
+	for _, e := range order[keep:] {
+		s.other, most = s.other+e.bucket.docs, max(most, e.bucket.docs+e.bucket.missed)
+		delete(s.buckets, e.key)
+	}
+	switch first := a.Order[0]; {
+	case first.Path[0] == "_count" && first.Desc:
+		s.missed = max(s.missed, most, order[keep-1].bucket.docs)
+	case first.Path[0] != "_key":
+		s.unsure = true
+	}
+}
+
+// ordinalTerms is a terms aggregation that finds most buckets by the ordinal of a document's value.
+type ordinalTerms struct {
+	*bucketCollector
+	values *column
+	known  []knownBucket // by ordinal
+}
+
+// knownBucket is where the last document with an ordinal went.
+type knownBucket struct {
+	key     []byte // nil until one was met; empty if its documents take the usual path
+	state   *state
+	bucket  *bucket
+	ignored bool // the documents are in no bucket
+}
+
+func (c *ordinalTerms) collect(doc uint64, s *state) error {
+	ordinal, single := c.values.direct.Ordinal(doc)
+	if !single {
+		return c.bucketCollector.collect(doc, s)
+	}
+	k := &c.known[ordinal]
+	if k.key == nil {
+		if err := c.learn(doc, k); err != nil {
+			return err
+		}
+	}
+	switch {
+	case k.ignored:
+		return nil
+	case len(k.key) == 0:
+		return c.bucketCollector.collect(doc, s)
+	case k.state != s || k.bucket.merged:
+		b, err := c.bucketOf(s, k.key)
+		if err != nil {
+			return err
+		}
+		k.state, k.bucket = s, b
+	}
+	return c.add(doc, k.bucket)
+}
+
+// learn finds the key of a document that has at most one value.
+func (c *ordinalTerms) learn(doc uint64, k *knownBucket) error {
+	c.list.reset()
+	err := c.keys.keys(doc, &c.list)
+	switch k.key = []byte{}; {
+	case c.values.asked:
+	case len(c.list.keys) == 0:
+		k.ignored = true
+	default:
+		k.key = bytes.Clone(c.list.keys[0])
+	}
+	return cmp.Or(err, c.limits.Memory.Add(int64(len(k.key))))
+}

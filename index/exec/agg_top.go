@@ -1,0 +1,133 @@
+package exec
+
+import (
+	"math"
+	"slices"
+
+	"github.com/chronik-stream/chronik/index/dsl"
+)
+
+// topCollector keeps the first hits of a bucket, for top_hits and top_metrics.
+type topCollector struct {
+	run    *run
+	keys   []sortKey
+	values []sortValues
+	size   int
+	scored bool
+	key    []byte
+}
+
+func (r *run) topCollector(p *aggPlan, a dsl.TopHitsAgg) (collector, error) {
+	values, err := r.openSorts(p.sorts)
+	return &topCollector{run: r, keys: p.sorts, values: values, size: a.Search.From + a.Search.Size, scored: needsScores(a.Search)}, err
+}
+
+func (c *topCollector) collect(doc uint64, s *state) (err error) {
+	r, score := c.run, math.NaN()
+	if c.scored {
+		score = r.score
+	}
+	s.figures.merge(figures{count: 1, min: score, max: score})
+	if c.key, err = r.appendKey(c.key[:0], c.keys, c.values, doc, score); err != nil {
+		return err
+	}
+	offset, err := r.offset(doc)
+	h := Hit{Topic: r.chunk.Topic, Partition: r.chunk.Partition, Offset: offset, Score: score, Key: c.key}
+	last := len(s.hits) - 1
+	switch {
+	case err != nil || last+1 == c.size && compareHits(&h, &s.hits[last]) > 0:
+		return err
+	case last+1 == c.size:
+		h.Key, s.hits = append(s.hits[last].Key[:0], c.key...), s.hits[:last]
+		err = r.limits.Memory.Add(int64(max(0, cap(h.Key)-cap(s.hits[:last+1][last].Key))))
+	default:
+		h.Key = slices.Clone(c.key)
+		err = r.limits.Memory.Add(hitCost + int64(len(c.key)))
+	}
+	at, _ := slices.BinarySearchFunc(s.hits, h, func(a, b Hit) int { return compareHits(&a, &b) })
+	s.hits = slices.Insert(s.hits, at, h)
+	return err
+}
+
+// firstHits sorts hits, and returns the first n.
+func firstHits(hits []Hit, n int) []Hit {
+	slices.SortFunc(hits, func(a, b Hit) int { return compareHits(&a, &b) })
+	return hits[:min(n, len(hits))]
+}
+
+// TopHits is the result of top_hits or top_metrics.
+type TopHits struct {
+	Search   *dsl.Search // says what to show of the hits
+	Total    int64
+	MaxScore float64 // NaN: none
+	Hits     []Hit
+}
+
+func topHitsOf(s *state, a dsl.TopHitsAgg) *TopHits {
+	top := &TopHits{Search: a.Search, Total: s.figures.count, MaxScore: s.figures.value(dsl.Max)}
+	top.Hits = s.hits[min(a.Search.From, len(s.hits)):]
+	return top
+}
+
+// collapser keeps the first hit for each value of a field.
+type collapser struct {
+	values  *column // nil: no record has the field
+	groups  map[string]Hit
+	group   []byte
+	counted int // groups that the Meter knows of
+}
+
+// keep takes a hit whose key is at hand, if it is the first of its group so far.
+func (c *collapser) keep(r *run, doc uint64, h Hit) error {
+	c.group = c.group[:0]
+	if c.values != nil {
+		terms, err := c.values.terms(doc)
+		if err != nil {
+			return err
+		}
+		if len(terms) > 1 {
+			return refusef(dsl.IllegalArgument, "failed to collapse on [%s]: record %d-%d has several values", c.values.field.Path, h.Partition, h.Offset)
+		}
+		if len(terms) == 1 {
+			c.group = c.values.field.AppendTyped(c.group, terms[0])
+		}
+	}
+	old, known := c.groups[string(c.group)]
+	if known && compareHits(&h, &old) > 0 {
+		return nil
+	}
+	if h.Key, h.Group = append(old.Key[:0], h.Key...), old.Group; !known {
+		h.Group = string(c.group)
+	}
+	if c.groups[h.Group] = h; len(c.groups) > 2*r.size+64 {
+		first := c.first(r.size)
+		clear(c.groups)
+		for _, h := range first {
+			c.groups[h.Group] = h
+		}
+		r.last = slices.Clone(first[len(first)-1].Key) // so many groups sort before any later hit
+	}
+	if more := len(c.groups) - c.counted; more > 0 {
+		c.counted += more
+		return r.limits.Memory.Add(2*hitCost + int64(len(h.Key)+len(h.Group)))
+	}
+	return nil
+}
+
+func (c *collapser) first(n int) []Hit {
+	hits := make([]Hit, 0, len(c.groups))
+	for _, h := range c.groups {
+		hits = append(hits, h)
+	}
+	return firstHits(hits, n)
+}
+
+// collapse removes all but the first hit of each group from sorted hits.
+func collapse(hits []Hit) []Hit {
+	seen := map[string]bool{}
+	return slices.DeleteFunc(hits, func(h Hit) bool {
+		again := seen[h.Group]
+		seen[h.Group] = true
+		return again
+	})
+}
