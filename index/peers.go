@@ -149,7 +149,7 @@ func (k *knowledge) take(r *commitReport) {
 	}
 	k.learned = make(map[uuid.ID][]schema.Field, len(r.Learned))
 	for _, l := range r.Learned {
-		k.learned[l.Topic] = sorted(l.Fields)
+		k.learned[l.Topic] = received(l.Fields)
 	}
 	if !slices.Contains(k.learned[sureNode], schema.Field{Path: reportsCommits}) { // it runs an earlier release
 		for topic, fields := range k.learned {
@@ -211,9 +211,14 @@ func union(fields, more []schema.Field) []schema.Field {
 	return schema.Union(fields, more)
 }
 
-// sorted returns fields by path. Earlier releases send them in any order.
-func sorted(fields []schema.Field) []schema.Field {
+// received returns a peer's learned fields as this release lists them. Earlier ones send them in any order, and a
+// boolean without the Analyzer that tells it from a mapped field.
+func received(fields []schema.Field) []schema.Field {
 	byPath := func(a, b schema.Field) int { return strings.Compare(a.Path, b.Path) }
+	earlier := func(f schema.Field) bool { return f.Kind != 0 && f.Analyzer == "" && !f.IsHeader() }
+	if slices.ContainsFunc(fields, earlier) {
+		fields = schema.Uncertain(fields)
+	}
 	if slices.IsSortedFunc(fields, byPath) {
 		return fields
 	}

@@ -73,7 +73,7 @@ func (v *visit) addTopic(t *topicPart) {
 			continue
 		}
 		if plan == nil { // all shards of a topic have one config, but for the moment in which it changes
-			mapping = schema.NewMapping(shard.Partition().Config).With(schema.Union(sorted(t.Learned), taught(shard)))
+			mapping = schema.NewMapping(shard.Partition().Config).With(schema.Union(received(t.Learned), taught(shard)))
 			// Who asks has judged the search: what does not fit here fits another topic.
 			limits := v.s.settings().Chunk
 			limits.Memory = v.memory

@@ -116,3 +116,11 @@ func FuzzServe(f *testing.F) {
 		}
 	})
 }
+
+func TestLearnedFieldsOfAnEarlierReleaseStayDynamic(t *testing.T) {
+	sent := []schema.Field{{Path: "ok", Kind: schema.Boolean}, {Path: "ms", Kind: schema.Double, Analyzer: schema.DefaultAnalyzer}}
+	m := schema.NewMapping(schema.DefaultConfig()).With(schema.Union(received(sent), received(sent[1:])))
+	if f, _ := m.Resolve("ok"); f.Kind != schema.Dynamic || len(m.Learned()) != 2 {
+		t.Errorf("ok is %v among %v", f, m.Learned())
+	}
+}
