@@ -23,18 +23,22 @@ func (b *Broker) answerNodes() {
 	b.cluster.Register(cluster.MethodLogExtents, onceOpen(func() cluster.Handler { return b.host.LogExtents }))
 	b.cluster.Register(cluster.MethodEnrol, onceOpen(func() cluster.Handler { return b.txns.ServeEnrol }))
 	b.cluster.Register(cluster.MethodMarkers, onceOpen(func() cluster.Handler { return b.txns.ServeMarkers }))
-	b.cluster.Register(cluster.MethodProduce, onceOpen(func() cluster.Handler { return b.api.ServeProduce }))
 	b.cluster.Register(cluster.MethodIncomplete, onceOpen(func() cluster.Handler { return b.status.PeerIncomplete }))
 	b.cluster.Register(cluster.MethodHolds, onceOpen(func() cluster.Handler { return b.status.PeerHolds }))
 	b.cluster.Register(cluster.MethodUsage, onceOpen(func() cluster.Handler { return b.tenants.ServeUsage }))
 	b.cluster.Register(cluster.MethodWants, onceOpen(func() cluster.Handler { return b.quotas.Wants }))
 	b.cluster.Register(cluster.MethodBundle, onceOpen(func() cluster.Handler { return b.ownBundle }))
-	b.cluster.Register(cluster.MethodSearch, func(ctx context.Context, body []byte) ([]byte, error) {
-		if !b.health.serving.Load() {
-			return nil, fmt.Errorf("%w: the node is starting or stopping", cluster.ErrBusy)
+	// Work for clients needs what the Kafka port waits for: old metadata can name a starting node as a leader.
+	whileServing := func(answer func() cluster.Handler) cluster.Handler {
+		return func(ctx context.Context, body []byte) ([]byte, error) {
+			if !b.health.serving.Load() {
+				return nil, fmt.Errorf("%w: the node is starting or stopping", cluster.ErrBusy)
+			}
+			return answer()(ctx, body)
 		}
-		return b.searching.Serve(ctx, body)
-	})
+	}
+	b.cluster.Register(cluster.MethodSearch, whileServing(func() cluster.Handler { return b.searching.Serve }))
+	b.cluster.Register(cluster.MethodProduce, whileServing(func() cluster.Handler { return b.api.ServeProduce }))
 }
 
 // callSearch has another node answer its part of a search.

@@ -11,6 +11,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -49,7 +50,7 @@ func start(t *testing.T, nodes int, settings ...string) *fleet.Fleet {
 		}
 		for _, n := range f.Nodes() {
 			if t.Failed() {
-				t.Logf("node %d:\n%s", n.ID, n.LogTail(20))
+				t.Logf("node %d:\n%s", n.ID, lastWords(n))
 			}
 		}
 	})
@@ -58,6 +59,19 @@ func start(t *testing.T, nodes int, settings ...string) *fleet.Fleet {
 	}
 	return f
 }
+
+// lastWords returns the end of a node's log, or the start of its crash report, which is far from the end.
+func lastWords(n *fleet.Node) string {
+	if p := n.Process(); p != nil {
+		log, _ := os.ReadFile(p.Log()) // without it, LogTail says why
+		if at := crash.FindIndex(log); at != nil {
+			return string(log[at[0]:min(at[0]+4000, len(log))])
+		}
+	}
+	return n.LogTail(20)
+}
+
+var crash = regexp.MustCompile(`(?m)^(panic|fatal error|unexpected fault address|SIG[A-Z]+)\b`)
 
 func within(t *testing.T, d time.Duration) context.Context {
 	ctx, cancel := context.WithTimeout(t.Context(), d)
