@@ -65,7 +65,7 @@ aside: # what minds no delay has the time that the integration tests leave
 	$$(chrt --idle 0 echo chrt --idle 0 || echo nice -n 19) $(MAKE) fuzz hours sim mutants
 
 benchmarks: # each once, so that they keep working
-	$(TEST) -count=1 -run '^$$' -bench . -benchtime 1x $$(grep -rl --include='*_test.go' '^func Benchmark' . | xargs -n1 dirname | sort -u) >/dev/null
+	$(TEST) -count=1 -short -run '^$$' -bench . -benchtime 1x $$(grep -rl --include='*_test.go' '^func Benchmark' . | xargs -n1 dirname | sort -u) >/dev/null
 
 hours: # the crash tests in full, and what LONG names: the race detector runs a part of them
 	$(TEST) -timeout 30m -run '$(LONG)|^(TestCrashAtEveryOperation|TestCrashWhileForming)$$' ./partition/log ./wire/record ./cluster ./broker

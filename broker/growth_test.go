@@ -84,11 +84,20 @@ func createOn(ctx context.Context, node *kgo.Broker, topic string, partitions in
 	return kerr.ErrorForCode(resp.Topics[0].ErrorCode)
 }
 
+// onceAndTenfold returns the sizes of a growth benchmark. With -short it only checks that the benchmark works.
+func onceAndTenfold(n int) []int {
+	if testing.Short() {
+		return []int{n / 10}
+	}
+	return []int{n, 10 * n}
+}
+
 // BenchmarkGrowthOfPartitions shows whether the cost of a partition depends on how many there are. Run it with
 // -benchtime 1x.
 func BenchmarkGrowthOfPartitions(b *testing.B) {
-	for _, perTopic := range []int{10, 1000} {
-		for _, partitions := range []int{1000, 10_000} {
+	for _, perTopic := range []int{1, 10, 1000} {
+		for _, partitions := range onceAndTenfold(1000) {
+			perTopic := min(perTopic, partitions)
 			b.Run(fmt.Sprintf("pertopic=%d/partitions=%d", perTopic, partitions), func(b *testing.B) {
 				reportCost(b, partitions, "partition", func(node *kgo.Broker) (err error) {
 					for i := 0; i < partitions/perTopic && err == nil; i++ {
@@ -104,7 +113,7 @@ func BenchmarkGrowthOfPartitions(b *testing.B) {
 // BenchmarkGrowthOfGroups does the same for groups of 100 members that share 100 partitions.
 func BenchmarkGrowthOfGroups(b *testing.B) {
 	const members = 100
-	for _, groups := range []int{100, 1000} {
+	for _, groups := range onceAndTenfold(100) {
 		b.Run(fmt.Sprintf("groups=%d", groups), func(b *testing.B) {
 			reportCost(b, groups*members, "member", func(node *kgo.Broker) error {
 				if err := createOn(b.Context(), node, "orders", members); err != nil {

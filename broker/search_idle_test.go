@@ -19,10 +19,10 @@ import (
 // nothing more happens. Run it with -benchtime 1x.
 func BenchmarkIdleSearchablePartitions(b *testing.B) {
 	const settle, measure = 15 * time.Second, 5 * time.Second // indexes close after 10 s
-	for _, partitions := range []int32{100, 1000} {
+	for _, partitions := range onceAndTenfold(100) {
 		b.Run(fmt.Sprintf("partitions=%d", partitions), func(b *testing.B) {
 			for range b.N {
-				fillSearchable(b, benchNode(b), partitions)
+				fillSearchable(b, benchNode(b), int32(partitions))
 				time.Sleep(settle + time.Duration(partitions)*10*time.Millisecond)
 				before := processCPU(b)
 				time.Sleep(measure)
