@@ -47,6 +47,7 @@ test: tools lint ## Everything CI runs: unit tests with the race detector, fuzz 
 	$(TEST) -run '^(TestAllocationsOnTheHotPath|TestWorstRequestsStayWithinTheBudget|TestSearchOn(OneNode|ThreeNodes))$$' ./broker # budgets that the race detector exceeds
 	cd deploy/release && $(TEST) .
 	$(MAKE) -j 3 -O integration aside FUZZTIME=20000x SEEDS=4000
+	./internal/house/scripts.sh # needs the pip and npm that the integration tests installed
 	$(MAKE) benchmarks
 
 lint: ## gofmt, vet, staticcheck, and apidiff against the last release
