@@ -1,3 +1,6 @@
+// Some CAs have negative serial numbers, which RFC 5280 asks to tolerate.
+//go:debug x509negativeserial=1
+
 package main
 
 import (

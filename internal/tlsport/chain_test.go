@@ -3,8 +3,10 @@ package tlsport
 import (
 	"crypto/sha256"
 	"crypto/tls"
+	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
+	"fmt"
 	"io"
 	"os"
 	"strings"
@@ -119,5 +121,22 @@ func TestPeerRotation(t *testing.T) {
 	writeBundle(t, clientFiles.ClientCA, next)
 	if forClients.Look([sha256.Size]byte{}) == ([sha256.Size]byte{}) {
 		t.Error("the new peer CA was accepted as a client CA")
+	}
+}
+
+func TestChainsThatEveryClientRejects(t *testing.T) {
+	ca, now := testca.Authority(t, "ca"), time.Now()
+	leaf := ca.Issue(t, pkix.Name{CommonName: "node"}, now.Add(24*time.Hour)).Certificate
+	client := *leaf
+	client.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}
+	for want, err := range map[string]error{
+		"<nil>":            checkServerChain([]*x509.Certificate{leaf, ca.Certificate}, nil, now),
+		"not valid before": checkServerChain([]*x509.Certificate{leaf}, nil, now.Add(-3*time.Hour)),
+		"issuer CN=ca":     checkServerChain([]*x509.Certificate{leaf, ca.Certificate}, nil, now.Add(2*time.Hour)),
+		"serverAuth":       checkServerChain([]*x509.Certificate{&client}, nil, now),
+	} {
+		if !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%v, want %s", err, want)
+		}
 	}
 }

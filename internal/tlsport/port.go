@@ -66,7 +66,7 @@ type loaded struct {
 	config    *tls.Config
 	expires   time.Time
 	cas       []*x509.Certificate
-	untrusted error             // why a node with the same CAs would reject this peer certificate
+	untrusted error             // why the other end of a connection would reject this certificate
 	digest    [sha256.Size]byte // of their content
 }
 
@@ -82,7 +82,11 @@ func Open(o Options) (*Port, error) {
 	}
 	p.loaded.Store(first.loaded)
 	if first.untrusted != nil {
-		o.Logger.Warn("other nodes will probably reject this node's peer certificate", "err", first.untrusted)
+		who := "clients will probably reject this node's certificate"
+		if o.Mutual {
+			who = "other nodes will probably reject this node's peer certificate"
+		}
+		o.Logger.Warn(who, "err", first.untrusted)
 	}
 	if o.Peers != nil {
 		o.Peers.others = append(o.Peers.others, p)
@@ -220,6 +224,9 @@ func (p *Port) load(cert, key, clientCA []byte) (*loaded, error) {
 	}
 	chain := chainOf(pair)
 	l.expires = pathExpiry(pair.Leaf, slices.Concat(chain[1:], l.cas))
+	if err := checkServerChain(chain, cert, p.o.Now()); err != nil {
+		l.untrusted = fmt.Errorf("%s: %w", p.o.Cert, err)
+	}
 	if p.o.Mutual {
 		config.RootCAs, config.MinVersion = config.ClientCAs, tls.VersionTLS13
 		if err := verifyPeer(chain, config.RootCAs, p.o.Now()); err != nil {

@@ -223,8 +223,12 @@ func TestANewCertificate(t *testing.T) {
 	}
 	said.Reset()
 	for what, spoil := range map[string]func(){
-		"expired":  func() { replace(t, &o, ca, "late", time.Now().Add(-time.Minute)) },
-		"half":     func() { ca.Write(t, o.Cert, "") },
+		"expired": func() { replace(t, &o, ca, "late", time.Now().Add(-time.Minute)) },
+		"half":    func() { ca.Write(t, o.Cert, "") },
+		"truncated": func() {
+			text, _ := os.ReadFile(o.Cert)
+			_ = os.WriteFile(o.Cert, append(text, text[:100]...), 0o600)
+		},
 		"no text":  func() { _ = os.WriteFile(o.Cert, []byte("x"), 0o600) },
 		"not here": func() { _ = os.Remove(o.Cert) },
 	} {
