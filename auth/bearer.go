@@ -26,6 +26,10 @@ type Tokens struct {
 	// Keys are the issuer's with an id, or all if that is "". An error is one that passes.
 	Keys func(ctx context.Context, id string) ([]jose.JSONWebKey, error)
 	Now  func() time.Time
+
+	// Mismatch, unless it is nil, is called when a token's signature matches none of its keys: the issuer may have
+	// replaced one without a new id. It must not block.
+	Mismatch func()
 }
 
 // signatures are those by a private key. With a shared one, whoever checks tokens could make them.
@@ -147,6 +151,9 @@ func (t *Tokens) verify(ctx context.Context, token string) (claims jwt.Claims, a
 		return (k.Algorithm == "" || k.Algorithm == head.Algorithm) && k.IsPublic() && parsed.Claims(k.Key) == nil
 	})
 	if signer < 0 {
+		if t.Mismatch != nil {
+			t.Mismatch()
+		}
 		return claims, nil, rejectf("the token's %s signature does not match the key %.80q", head.Algorithm, head.KeyID)
 	}
 	if err := parsed.UnsafeClaimsWithoutVerification(&claims, &all); err != nil { // verified above

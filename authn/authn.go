@@ -68,7 +68,7 @@ func New(o Options) *Authenticator {
 		a.keys = jwks.New(c.Keys, nil, o.Now, o.Logger)
 		a.tokens = &auth.Tokens{
 			Issuer: c.Issuer, Audience: c.Audience, Claim: c.Claim, TenantClaim: c.TenantClaim, Skew: c.Skew,
-			Keys: a.keys.Keys, Now: o.Now,
+			Keys: a.keys.Keys, Mismatch: a.keys.Reread, Now: o.Now,
 		}
 		promauto.With(o.Registerer).NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "chronik_jwks_up",

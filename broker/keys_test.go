@@ -35,7 +35,7 @@ func (n *testNode) web(method, path, authorization, body string) (status int, an
 }) {
 	n.t.Helper()
 	w := n.ask(method, path, authorization, body)
-	if demands := w.Header().Values("WWW-Authenticate"); (w.Code == http.StatusUnauthorized) != (len(demands) == 2) {
+	if demands := w.Header().Values("WWW-Authenticate"); (w.Code == http.StatusUnauthorized) != (len(demands) == 3) {
 		n.t.Errorf("%s %s: status %d demands %q", method, path, w.Code, demands)
 	}
 	_ = json.Unmarshal(w.Body.Bytes(), &answer) // api_key is a text in one of them

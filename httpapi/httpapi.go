@@ -334,7 +334,7 @@ func LoginStatus(err error) int {
 
 // DemandLogin has an answer of 401 say which logins help.
 func DemandLogin(header http.Header) {
-	header["Www-Authenticate"] = []string{`Basic realm="chronik", charset="UTF-8"`, "ApiKey"}
+	header["Www-Authenticate"] = []string{`Basic realm="chronik", charset="UTF-8"`, "ApiKey", `Bearer realm="chronik"`}
 }
 
 func found[T any](w http.ResponseWriter, kind, name string, get func(string) (T, bool)) {

@@ -254,6 +254,9 @@ func endKeys(ctx context.Context, q *request, who Account) (reply, error) {
 	if err := q.decode("invalidate_api_key", &wanted); err != nil {
 		return reply{}, err
 	}
+	if wanted.IDs != nil && len(wanted.IDs) == 0 { // it must not mean all keys
+		return reply{}, invalidKey("Field [ids] cannot be an empty array")
+	}
 	query := KeyQuery{IDs: wanted.IDs, Name: wanted.Name, User: wanted.User}
 	if wanted.ID != "" {
 		query.IDs = append(query.IDs, wanted.ID)

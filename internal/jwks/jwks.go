@@ -1,6 +1,6 @@
 // Package jwks keeps the public keys of a token issuer: a JSON Web Key Set (RFC 7517) in a file or at an HTTPS URL.
 //
-// Only Run reads the set: at startup, every hour, soon after a failure, and when a token names an unknown key. So a
+// Only Run reads the set: at startup, every hour, soon after a failure, and when a token matches no key. So a
 // caller whose key is known never waits, and a caller that gives up cancels nothing for the others. While reads fail,
 // the last set stays valid for a day.
 package jwks
@@ -100,10 +100,7 @@ func (s *Source) Keys(ctx context.Context, id string) ([]jose.JSONWebKey, error)
 		case s.finished >= next:
 			return nil, nil
 		}
-		select {
-		case s.wanted <- struct{}{}:
-		default:
-		}
+		s.Reread()
 		changed := s.changed
 		s.mu.Unlock()
 		select {
@@ -114,6 +111,14 @@ func (s *Source) Keys(ctx context.Context, id string) ([]jose.JSONWebKey, error)
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
+	}
+}
+
+// Reread has Run read the set as soon as it may.
+func (s *Source) Reread() {
+	select {
+	case s.wanted <- struct{}{}:
+	default:
 	}
 }
 

@@ -155,11 +155,13 @@ func TestKeysOfAFile(t *testing.T) {
 		good: 1, "\ufeff" + good: 1,
 		with(`[`, `[{"kty":"oct","k":"c2VjcmV0","kid":"shared"},{"kty":"new"},`): 1,
 		with(`"kid"`, `"x5c":["bad"],"x5t":"AA==","x5t#S256":7,"x5u":":","kid"`): 1,
-		with(`","y"`, `=","y"`):           1,
-		with(`"x":"`, `"x":"AAAA`):        1,
-		with(`"sig"`, `"enc"`):            -1,
-		with(`"kid"`, `"d":"AQAB","kid"`): -1,
-		`{"keys":[]}`:                     -1, "{": -1, strings.Repeat(" ", maxSetSize+1): -1,
+		with(`","y"`, `=","y"`):                      1,
+		with(`"x":"`, `"x":"AAAA`):                   1,
+		with(`"sig"`, `"enc"`):                       -1,
+		with(`"kid"`, `"d":"AQAB","kid"`):            -1,
+		with(`"kid"`, `"key_ops":["encrypt"],"kid"`): -1,
+		with(`"kid"`, `"key_ops":["verify"],"kid"`):  1,
+		`{"keys":[]}`:                                0, `{}`: -1, "{": -1, strings.Repeat(" ", maxSetSize+1): -1,
 	} {
 		path := filepath.Join(t.TempDir(), "keys.json")
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {

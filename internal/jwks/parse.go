@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math/big"
+	"slices"
 	"strings"
 
 	"github.com/go-jose/go-jose/v4"
@@ -21,7 +22,7 @@ func parse(text []byte) (set jose.JSONWebKeySet, skipped []string, err error) {
 		return set, nil, fmt.Errorf("not a JSON Web Key Set: %w", err)
 	}
 	for _, members := range all.Keys {
-		if members["use"] == "enc" {
+		if operations, limited := members["key_ops"].([]any); members["use"] == "enc" || limited && !slices.Contains(operations, any("verify")) {
 			continue
 		}
 		if key, err := parseKey(members); err == nil {
@@ -30,7 +31,7 @@ func parse(text []byte) (set jose.JSONWebKeySet, skipped []string, err error) {
 			skipped = append(skipped, fmt.Sprintf("%.80v: %.200v", members["kid"], err))
 		}
 	}
-	if len(set.Keys) == 0 {
+	if withdrawn := all.Keys != nil && len(all.Keys) == 0; len(set.Keys) == 0 && !withdrawn {
 		return set, skipped, errors.New("no public signing key found; the URL must be the provider's jwks_uri")
 	}
 	return set, skipped, nil
