@@ -79,6 +79,28 @@ func principalOf(name string) string {
 	return "User:" + name
 }
 
+// warnOfOddUser warns of a name that is valid but probably matches no client, so that a DENY or a quota would have no
+// effect. Certificates and tokens can give names with almost any character.
+func (a *app) warnOfOddUser(name string) {
+	name = strings.TrimPrefix(name, "User:")
+	plain, why := !strings.ContainsAny(name, "=:"), ""
+	switch {
+	case name == "<default>":
+		why = "the default for all users is written *"
+	case name != "*" && strings.Contains(name, "*"):
+		why = "user names have no wildcards"
+	case strings.HasPrefix(strings.ToLower(name), "user:"):
+		why = "the prefix is written User:"
+	case plain && strings.Contains(name, ","):
+		why = "run the command once for each user"
+	case plain && strings.Contains(name, "/"):
+		why = "for a user of a tenant, give the name without the tenant, and add --tenant"
+	default:
+		return
+	}
+	a.note("warning", fmt.Sprintf("this applies only to a user named exactly %q; %s", name, why))
+}
+
 type aclCreateCmd struct {
 	clientFlags
 	aclResources
@@ -93,6 +115,7 @@ func (c *aclCreateCmd) Run(a *app) error {
 	if len(resources) == 0 {
 		return wrongUse("name a resource: --topic, --group, --transactional-id or --cluster")
 	}
+	a.warnOfOddUser(c.Principal)
 	req := kmsg.NewPtrCreateACLsRequest()
 	for _, r := range resources {
 		if err := r.check(); err != nil {
@@ -215,7 +238,7 @@ type aclDeleteCmd struct {
 	confirmFlags
 	aclResources
 	Principal string `arg:"" name:"user" complete:"user" help:"User whose ACLs to delete."`
-	All       bool   `help:"Delete all ACLs of the user." env:"-"`
+	All       bool   `help:"Delete the ACLs of the user on all resources, if none is named." env:"-"`
 }
 
 func (c *aclDeleteCmd) question() string { return "Delete ACLs of " + principalOf(c.Principal) }
@@ -225,7 +248,7 @@ func (c *aclDeleteCmd) Run(a *app) error {
 	if len(resources) == 0 && !c.All {
 		return wrongUse("select the ACLs with --topic, --group, --cluster or --all")
 	}
-	if c.All {
+	if len(resources) == 0 {
 		resources = []aclResource{{kmsg.ACLResourceTypeAny, kmsg.ACLResourcePatternTypeAny, ""}}
 	}
 	req := kmsg.NewPtrDeleteACLsRequest()

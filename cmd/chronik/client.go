@@ -2,9 +2,11 @@ package main
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"syscall"
 	"time"
 
@@ -85,6 +87,9 @@ func (f *clientFlags) reach(a *app, seeds []string, opts []kgo.Opt) (*kgo.Client
 		return client, nil
 	case errors.Is(err, kerr.SaslAuthenticationFailed):
 		err = f.explainLogin(err)
+	case isTLSFailure(err):
+		err = fmt.Errorf("the TLS handshake with %v failed: %w\nCheck --tls-ca and --tls-cert, and the names and dates in "+
+			"the node's certificate", seeds, err)
 	case hungUp(err) && f.inTenant():
 		err = fmt.Errorf("%v accepts connections and closes them: %w\nThe tenant may be suspended or at its limit of "+
 			"connections; `chronik tenant list` shows that to an operator", seeds, f.explainLogin(err))
@@ -95,6 +100,13 @@ func (f *clientFlags) reach(a *app, seeds []string, opts []kgo.Opt) (*kgo.Client
 	}
 	client.Close()
 	return nil, err
+}
+
+// isTLSFailure reports whether one side rejected the other's certificate, or the node does not use TLS.
+func isTLSFailure(err error) bool {
+	op, _ := errors.AsType[*net.OpError](err)
+	return errors.As(err, new(*tls.CertificateVerificationError)) || errors.As(err, new(tls.RecordHeaderError)) ||
+		op != nil && op.Op == "remote error" // an alert
 }
 
 // hungUp says whether somebody was there and closed the connection. A node does that for some seconds while it does not know who leads.

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -38,7 +37,7 @@ func (f *clientFlags) confirm(a *app, cmd destructive) error {
 		return err
 	}
 	fmt.Fprintf(a.stderr, "%s on %s? [y/N] ", escape(cmd.question(), ""), cluster)
-	answer, _ := bufio.NewReader(a.stdin).ReadString('\n') // no answer is a no
+	answer, _ := a.readLine() // no answer is a no
 	if word := strings.ToLower(strings.TrimSpace(answer)); word != "y" && word != "yes" {
 		return errNotConfirmed
 	}

@@ -8,8 +8,11 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"os"
+	"os/signal"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -20,7 +23,7 @@ type consumeCmd struct {
 	clientFlags
 	Topic     string `arg:"" complete:"topic" help:"Topic to read."`
 	From      string `default:"earliest" help:"earliest, latest, an offset, or a time such as 2026-01-31, '2026-01-31 12:00', yesterday or -1h." env:"-"`
-	To        string `help:"Stop before this offset or time." env:"-"`
+	To        string `help:"Stop before this offset, or before the first record of each partition with this time or a later one." env:"-"`
 	Tail      int    `help:"Start with the last N records of the topic." placeholder:"N" env:"-"`
 	Partition int32  `default:"-1" help:"Partition to read; -1: all." env:"-"`
 	Max       int    `short:"n" aliases:"max-messages" help:"Stop after this many records; 0: no limit." env:"-"`
@@ -63,6 +66,9 @@ func (c *consumeCmd) plan(a *app, from place) (rest *unread, begins map[int32]kg
 	if span, err := readTime(c.To, time.Now()); err == nil && !to.at.IsZero() {
 		to.at = span.end // --to 2026-12-20 includes that day, as it does for search
 		a.note("--to", span.note(to.at))
+	}
+	if to.at.IsZero() {
+		a.note("--to", to.note)
 	}
 	rest = &unread{topic: c.Topic, group: c.Group, uncommitted: c.Uncommitted}
 	err = c.inTime(a, func(ctx context.Context, client *kgo.Client) error {
@@ -129,9 +135,17 @@ func (c *consumeCmd) Run(a *app) error {
 		defer time.AfterFunc(c.Timeout, cut).Stop() // to leave a group, Close waits for the end of its rebalance
 		client.Close()
 	}()
+	if c.Group != "" { // a closed pipe must not end the process before it has left the group
+		closed := make(chan os.Signal, 1)
+		signal.Notify(closed, syscall.SIGPIPE)
+		defer signal.Stop(closed)
+	}
 	out := bufio.NewWriter(a.stdout)
 	err = c.consume(revoked.ctx, a, client, out, rest, &mine)
-	return errors.Join(err, out.Flush())
+	if err = errors.Join(err, out.Flush()); errors.Is(err, syscall.EPIPE) {
+		return exit{128 + int(syscall.SIGPIPE)}
+	}
+	return err
 }
 
 // quiet is how long a read that has an end hears nothing before it asks whether anything is left.

@@ -5,9 +5,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/signal"
+	"reflect"
+	"slices"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -79,12 +83,71 @@ func (a *app) runClient(parsed *kong.Context) error {
 		}
 	}
 	cmd := parsed.Selected().Target.Addr().Interface()
+	if err := rejectEmptySelectors(parsed, cmd); err != nil {
+		return err
+	}
+	if reader, ok := cmd.(interface{ readsStdin() bool }); ok {
+		a.readsData = reader.readsStdin()
+	}
 	if client, ok := cmd.(interface{ prepare(*app, any) error }); ok {
 		if err := client.prepare(a, cmd); err != nil {
 			return err
 		}
 	}
-	return parsed.Run(a)
+	out := &checkedWriter{Writer: a.stdout}
+	a.stdout = out
+	if err := parsed.Run(a); err != nil {
+		return err
+	}
+	return out.failure()
+}
+
+// rejectEmptySelectors fails if a command that deletes or overwrites something has an empty value, as an unset shell
+// variable gives. It would act on more than was meant, or on another tenant.
+func rejectEmptySelectors(parsed *kong.Context, cmd any) error {
+	d, deletes := cmd.(destructive)
+	deletes = deletes && d.question() != ""
+	if _, overwrites := cmd.(*quotaSetCmd); !deletes && !overwrites {
+		return nil
+	}
+	for _, step := range parsed.Path {
+		value := step.Positional
+		if step.Flag != nil && !step.Resolved && slices.Contains(selectors, step.Flag.Name) {
+			value = step.Flag.Value
+		}
+		if value == nil {
+			continue
+		}
+		list, isList := value.Target.Interface().([]string)
+		if value.Target.Kind() == reflect.String && value.Target.Len() == 0 || isList && (len(list) == 0 || slices.Contains(list, "")) {
+			return wrongUse("the value of %s is empty", value.ShortSummary())
+		}
+	}
+	return nil
+}
+
+// selectors are the flags that choose what a command acts on.
+var selectors = []string{"tenant", "profile", "topic", "group", "transactional-id", "client-id", "ip"}
+
+// checkedWriter remembers a failed write, so that no command succeeds whose result, such as a new password, was lost.
+type checkedWriter struct {
+	io.Writer
+	err atomic.Pointer[error]
+}
+
+func (w *checkedWriter) Write(p []byte) (int, error) {
+	n, err := w.Writer.Write(p)
+	if err != nil {
+		w.err.CompareAndSwap(nil, &err)
+	}
+	return n, err
+}
+
+func (w *checkedWriter) failure() error {
+	if err := w.err.Load(); err != nil {
+		return fmt.Errorf("the command took effect, but its output is lost: %w", *err)
+	}
+	return nil
 }
 
 // usageError is a mistake on the command line that only the command itself can see.

@@ -87,6 +87,11 @@ func (c *keyCreateCmd) Run(a *app) error {
 	}
 	if c.Expires != "" {
 		wanted["expiration"] = c.Expires
+	} else if a.given["expires"] {
+		return wrongUse("--expires is empty")
+	}
+	if c.Tenant != "" {
+		return wrongUse("an API key belongs to a user of the tenant: authenticate with --user %s/NAME instead of --tenant", c.Tenant)
 	}
 	var key struct {
 		ID         string `json:"id"`

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bufio"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -117,7 +116,8 @@ func (f *loginFlags) tls() (*tls.Config, error) {
 		if err != nil {
 			return nil, fmt.Errorf("--tls-cert: %w", err)
 		}
-		config.Certificates = []tls.Certificate{pair}
+		// With Certificates, Go would omit one whose CA the node does not name, and the command would run as anonymous.
+		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil }
 	}
 	return config, nil
 }
@@ -125,10 +125,15 @@ func (f *loginFlags) tls() (*tls.Config, error) {
 // explainLogin adds what helps to an error that has to do with the login.
 func (f *loginFlags) explainLogin(err error) error {
 	switch {
+	case errors.Is(err, kerr.SaslAuthenticationFailed) && f.Tenant != "":
+		return fmt.Errorf("authentication of %s failed: %w\nWith --tenant, that also happens if tenant %s does not exist, "+
+			"or if the user is not a super user of the cluster", f.User, err, f.Tenant)
 	case errors.Is(err, kerr.SaslAuthenticationFailed):
 		return fmt.Errorf("authentication of %s failed: %w", f.User, err)
 	case f.User == "" && f.TLSCA == "":
 		return fmt.Errorf("%w\nIf the node requires authentication or TLS, add --user or --tls-ca", err)
+	case f.TLSCA == "":
+		return fmt.Errorf("%w\nIf the node requires TLS, add --tls-ca", err)
 	}
 	return err
 }
@@ -137,10 +142,12 @@ func (f *loginFlags) explainLogin(err error) error {
 func (a *app) readPassword(file, question string) (auth.Secret, error) {
 	var line string
 	if file == "-" {
-		show := hideInput(a.stdin)
+		from, done := a.passwordSource()
+		defer done()
+		show := hideInput(from.stdin)
 		defer show()
 		fmt.Fprint(a.stderr, question)
-		text, err := bufio.NewReader(textfile.NewReader(a.stdin)).ReadString('\n')
+		text, err := from.readLine()
 		fmt.Fprintln(a.stderr)
 		if line = text; err != nil && line == "" {
 			return "", fmt.Errorf("read a password: %w", err)

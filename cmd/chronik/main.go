@@ -6,6 +6,7 @@
 package main
 
 import (
+	"bufio"
 	"context"
 	"fmt"
 	"io"
@@ -68,9 +69,11 @@ type app struct {
 	json   bool
 	model  *kong.Application
 
-	given    map[string]bool // the flags on the command line
-	terminal io.Writer       // stdout without escaping if it is a terminal, else nil
-	attended bool            // stderr is a terminal
+	lines     *bufio.Reader   // of stdin, once a prompt has read from it; see input
+	readsData bool            // stdin holds records or a file to import
+	given     map[string]bool // the flags on the command line
+	terminal  io.Writer       // stdout without escaping if it is a terminal, else nil
+	attended  bool            // stderr is a terminal
 }
 
 func main() {

@@ -8,9 +8,12 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -23,6 +26,8 @@ type produceCmd struct {
 	File         string   `arg:"" optional:"" help:"File to read. Default: standard input."`
 	KeySeparator string   `help:"Split each line into key and value at the first occurrence." placeholder:"STRING" env:"-"`
 	KeyColumn    string   `help:"Column of a CSV file that is also the key of each record." placeholder:"NAME" env:"-"`
+	Delimiter    string   `help:"Character between the cells of a CSV file, or tab. Default: tab for a .tsv file, else guessed from the header row." placeholder:"CHAR" env:"-"`
+	NoQuotes     bool     `help:"Quotation marks in a CSV file are ordinary characters, as in most TSV files." env:"-"`
 	Tombstones   bool     `short:"Z" aliases:"tombstone" help:"Produce a tombstone (a null value) where the value is empty." env:"-"`
 	Header       []string `short:"H" sep:"none" help:"Header of every record, repeatable." placeholder:"KEY=VALUE" env:"-"`
 	Partition    int32    `default:"-1" help:"Partition to produce to; -1: by key, or spread." env:"-"`
@@ -31,16 +36,21 @@ type produceCmd struct {
 	Input        string   `default:"text" enum:"text,bytes,whole,json,csv" help:"text: one record per line, in UTF-8 or UTF-16. bytes: lines that end with a line feed, unchanged. whole: the whole input as one record. json: the output of consume --json. csv: rows as JSON objects, with the header row as keys; the default for a .csv or .tsv file." env:"-"`
 }
 
+func (c *produceCmd) readsStdin() bool { return c.File == "" || c.File == "-" }
+
 func (c *produceCmd) Run(a *app) error {
 	if ext := strings.ToLower(filepath.Ext(c.File)); !a.given["input"] && c.KeySeparator == "" && (ext == ".csv" || ext == ".tsv") {
 		c.Input = "csv"
+	}
+	if c.Delimiter == "tab" || c.Delimiter == `\t` || c.Delimiter == "" && c.Input == "csv" && strings.EqualFold(filepath.Ext(c.File), ".tsv") {
+		c.Delimiter = "\t"
 	}
 	options, err := c.options()
 	if err != nil {
 		return err
 	}
-	from := a.stdin
-	if c.File != "" && c.File != "-" {
+	var from io.Reader
+	if !c.readsStdin() {
 		file, err := os.Open(c.File)
 		if err != nil {
 			return err
@@ -48,11 +58,17 @@ func (c *produceCmd) Run(a *app) error {
 		defer func() { _ = file.Close() }() // it was only read
 		from = file
 	}
-	client, err := c.connect(a, options...)
+	var batchBytes atomic.Int32 // the client asks for it with the first record
+	batchBytes.Store(defaultBatchBytes)
+	client, err := c.connect(a, append(options, kgo.ProducerBatchMaxBytesFn(func(string) int32 { return batchBytes.Load() }))...)
 	if err != nil {
 		return err
 	}
 	defer client.Close()
+	batchBytes.Store(c.batchBytes(a.ctx, client))
+	if from == nil {
+		from = a.input() // after a password that came first
+	}
 	sent := newLedger()
 	if err := c.produce(a, client, readInput(func() nextRecord { return c.records(from) }), sent); err != nil {
 		return c.explained(err, sent)
@@ -65,6 +81,25 @@ func (c *produceCmd) Run(a *app) error {
 	}
 	_, err = fmt.Fprintf(a.stderr, "Produced %s to %s.\n", counted(sent.records, "record"), c.Topic)
 	return err
+}
+
+// defaultBatchBytes is the default of max.message.bytes.
+const defaultBatchBytes = 1048588
+
+// batchBytes returns the largest batch that the topic takes. It is the default if the topic does not exist yet, or if the
+// user may not describe its configs.
+func (c *produceCmd) batchBytes(ctx context.Context, client *kgo.Client) int32 {
+	ctx, cancel := context.WithTimeout(ctx, min(c.Timeout, 2*time.Second))
+	defer cancel()
+	described, _ := kadm.NewClient(client).DescribeTopicConfigs(ctx, c.Topic)
+	for _, topic := range described {
+		for _, config := range topic.Configs {
+			if n, err := strconv.Atoi(config.MaybeValue()); config.Key == "max.message.bytes" && err == nil {
+				return int32(min(max(n, 512), 2*maxLine)) // the least that the client accepts
+			}
+		}
+	}
+	return defaultBatchBytes
 }
 
 // progressEvery is how often a long input shows its progress on a terminal.
@@ -129,7 +164,11 @@ func (c *produceCmd) explained(err error, sent *ledger) error {
 		err = fmt.Errorf("%w\nA limit is reached, such as the tenant's storage_bytes or partitions; "+
 			"the node's log names it", err)
 	}
-	return fmt.Errorf("%w\n%s", err, sent.state(c.Acks == "0"))
+	state := sent.state(c.Acks == "0")
+	if c.Input == "csv" {
+		state += " The input must start with the header row again."
+	}
+	return fmt.Errorf("%w\n%s", err, state)
 }
 
 func (c *produceCmd) options() ([]kgo.Opt, error) {
@@ -158,6 +197,9 @@ func (c *produceCmd) options() ([]kgo.Opt, error) {
 	if structured := c.Input == "json" || c.Input == "csv"; structured && c.KeySeparator != "" || c.KeyColumn != "" && c.Input != "csv" {
 		return nil, wrongUse("--key-separator is for lines of text, and --key-column for --input csv")
 	}
+	if (c.Delimiter != "" || c.NoQuotes) && c.Input != "csv" || len(c.Delimiter) > 1 || strings.ContainsAny(c.Delimiter, "\"\r\n") {
+		return nil, wrongUse("--delimiter and --no-quotes are for --input csv, and the delimiter is one ASCII character")
+	}
 	for _, h := range c.Header {
 		if !strings.Contains(h, "=") {
 			return nil, wrongUse("--header %q is not KEY=VALUE", h)
@@ -170,7 +212,7 @@ func (c *produceCmd) options() ([]kgo.Opt, error) {
 func (c *produceCmd) records(from io.Reader) nextRecord {
 	switch {
 	case c.Input == "csv":
-		return newCSVRecords(textfile.NewReader(from), c.KeyColumn).next
+		return newCSVRecords(textfile.NewReader(from), c.KeyColumn, c.Delimiter, c.NoQuotes).next
 	case c.Input == "json":
 		return lineRecords(from, "text", true, parseRecord)
 	}

@@ -3,6 +3,7 @@ package main
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"encoding/csv"
 	"encoding/json"
 	"errors"
@@ -11,69 +12,103 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode"
 	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// csvSample is how much of a file is looked at to find its delimiter.
+// csvSample is how much of a file is looked at, at most, to find its delimiter.
 const csvSample = 64 << 10
 
 // csvRecords turns the rows of a CSV file into JSON objects, with the names in its header row as keys.
 type csvRecords struct {
-	rows      *csv.Reader
-	skipped   int // lines before the first one that rows reads
+	in        *bufio.Reader
+	rows      *csv.Reader // of in
+	noQuotes  bool        // rows only knows the delimiter
+	skipped   int         // lines that rows has not read
 	keyColumn string
 	columns   []string
 }
 
-func newCSVRecords(r io.Reader, keyColumn string) *csvRecords {
-	in := bufio.NewReaderSize(r, csvSample)
-	sample, _ := in.Peek(csvSample) // an error comes again with the rows
-	c := &csvRecords{keyColumn: keyColumn}
-	delimiter := guessDelimiter(sample)
+// newCSVRecords guesses the delimiter if that is empty.
+func newCSVRecords(r io.Reader, keyColumn, delimiter string, noQuotes bool) *csvRecords {
+	c := &csvRecords{in: bufio.NewReaderSize(r, csvSample), keyColumn: keyColumn, noQuotes: noQuotes}
+	sample := sampleOf(c.in)
 	if hint := excelDelimiter.FindSubmatch(sample); hint != nil {
-		_, _ = in.Discard(len(hint[0]))
-		delimiter, c.skipped = rune(hint[1][0]), 1
+		delimiter, sample, c.skipped = cmp.Or(delimiter, string(hint[1])), sample[len(hint[0]):], 1
+		_, _ = c.in.Discard(len(hint[0]))
 	}
-	c.rows = csv.NewReader(in)
-	c.rows.Comma, c.rows.FieldsPerRecord, c.rows.TrimLeadingSpace = delimiter, -1, delimiter != '\t'
+	c.rows = csv.NewReader(c.in)
+	if c.rows.Comma, _ = utf8.DecodeRuneInString(delimiter); delimiter == "" {
+		c.rows.Comma = guessDelimiter(sample)
+	}
+	// Spaces belong to their cell, unless the header row is written like "id, name".
+	header, _, _ := bytes.Cut(bytes.TrimSpace(sample), []byte("\n"))
+	c.rows.FieldsPerRecord = -1
+	c.rows.TrimLeadingSpace = !unicode.IsSpace(c.rows.Comma) && bytes.Contains(header, []byte(string(c.rows.Comma)+" "))
 	return c
+}
+
+// sampleOf returns what has arrived once there are two lines, so that rows from a pipe or a terminal are not held back.
+func sampleOf(in *bufio.Reader) []byte {
+	for {
+		_, err := in.Peek(in.Buffered() + 1) // an error comes again with the rows
+		sample, _ := in.Peek(in.Buffered())
+		if err != nil || bytes.Count(bytes.TrimLeft(sample, "\r\n"), []byte("\n")) >= 2 {
+			return sample
+		}
+	}
 }
 
 // excelDelimiter is the first line by which a file can name its delimiter to Excel.
 var excelDelimiter = regexp.MustCompile(`^"?sep=(.)"?\r?\n`)
 
-// guessDelimiter returns the delimiter that occurs most often outside of quotes in the first line that has one.
+// guessDelimiter returns the delimiter that gives the header row the most columns, if possible as many as the next row.
+// A comma comes last, because it is the most likely to be part of a name or a number.
 func guessDelimiter(sample []byte) rune {
-	counts, best, quoted := map[byte]int{}, byte(','), false
-	for _, b := range sample {
-		switch {
-		case b == '"':
-			quoted = !quoted
-		case quoted:
-		case b == '\n' && len(counts) > 0:
-			return rune(best)
-		case strings.IndexByte(",;\t|", b) >= 0:
-			if counts[b]++; counts[b] > counts[best] {
-				best = b
-			}
+	best, most := ',', 0
+	for _, delimiter := range "\t;|," {
+		rows := csv.NewReader(bytes.NewReader(sample))
+		rows.Comma, rows.LazyQuotes = delimiter, true
+		header, _ := rows.Read()
+		score := len(header)
+		if _, err := rows.Read(); err == nil {
+			score += csvSample
+		}
+		if len(header) > 1 && score > most {
+			best, most = delimiter, score
 		}
 	}
-	return rune(best)
+	return best
+}
+
+// read returns the cells of the next row, and the line on which it begins.
+func (c *csvRecords) read() (row []string, line int, err error) {
+	if c.noQuotes {
+		text, err := c.in.ReadString('\n')
+		if c.skipped++; err != nil && (err != io.EOF || text == "") {
+			return nil, 0, err
+		}
+		return strings.Split(strings.TrimSuffix(strings.TrimSuffix(text, "\n"), "\r"), string(c.rows.Comma)), c.skipped, nil
+	}
+	row, err = c.rows.Read()
+	if malformed, ok := errors.AsType[*csv.ParseError](err); ok {
+		return nil, malformed.StartLine + c.skipped, fmt.Errorf("%w. If the file does not quote its cells, add --no-quotes", malformed.Err)
+	} else if err != nil {
+		return nil, 0, err
+	}
+	line, _ = c.rows.FieldPos(0)
+	return row, line + c.skipped, nil
 }
 
 // next returns the next row that is not empty, and the line on which it begins.
 func (c *csvRecords) next() (*kgo.Record, int, error) {
 	for {
-		row, err := c.rows.Read()
-		if malformed, ok := errors.AsType[*csv.ParseError](err); ok {
-			return nil, malformed.StartLine + c.skipped, malformed.Err
-		} else if err != nil {
-			return nil, 0, err
+		row, line, err := c.read()
+		if err != nil {
+			return nil, line, err
 		}
-		line, _ := c.rows.FieldPos(0)
-		line += c.skipped
 		all := strings.Join(row, "")
 		switch {
 		case !utf8.ValidString(all) || strings.ContainsRune(all, 0):
@@ -83,7 +118,7 @@ func (c *csvRecords) next() (*kgo.Record, int, error) {
 			if err := c.readHeader(row); err != nil {
 				return nil, line, err
 			}
-		case slices.EqualFunc(trimCells(row), c.columns, func(a, b string) bool { return strings.TrimSpace(a) == b }):
+		case len(c.columns) > 1 && slices.EqualFunc(trimCells(row), c.columns, func(a, b string) bool { return strings.TrimSpace(a) == b }):
 			// The header again, as in files that were joined.
 		default:
 			record, err := c.record(row)

@@ -2,17 +2,21 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"gopkg.in/yaml.v3"
 
+	"github.com/chronik-stream/chronik/internal/deadline"
 	"github.com/chronik-stream/chronik/internal/textfile"
 	"github.com/chronik-stream/chronik/internal/vfs"
 )
@@ -72,12 +76,21 @@ func (p *profiles) find(name string) (profile, error) {
 
 // changeProfiles applies a change to the file and reports it.
 func changeProfiles(a *app, done string, change func(*profiles) error) error {
+	dir, err := os.UserConfigDir()
+	if err != nil {
+		return errors.New("cannot save profiles: set HOME or XDG_CONFIG_HOME")
+	}
+	lock, err := lockProfiles(a.ctx, filepath.Join(dir, "chronik"))
+	if err != nil {
+		return err
+	}
+	defer lock.Close()
 	all, err := loadProfiles()
 	if err != nil {
 		return err
 	}
-	if all.path == "" {
-		return errors.New("cannot save profiles: set HOME or XDG_CONFIG_HOME")
+	if target, err := filepath.EvalSymlinks(all.path); err == nil { // a link into a dotfiles repository stays one
+		all.path = target
 	}
 	if err := change(all); err != nil {
 		return err
@@ -86,7 +99,7 @@ func changeProfiles(a *app, done string, change func(*profiles) error) error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(os.MkdirAll(filepath.Dir(all.path), 0o700), vfs.WriteFileAtomic(vfs.OS{}, all.path, text)); err != nil {
+	if err := vfs.WriteFileAtomic(vfs.OS{}, all.path, text); err != nil {
 		return err
 	}
 	if a.json {
@@ -94,6 +107,21 @@ func changeProfiles(a *app, done string, change func(*profiles) error) error {
 	}
 	_, err = fmt.Fprintln(a.stdout, done)
 	return err
+}
+
+// lockProfiles waits until no other command changes the profiles in dir.
+func lockProfiles(ctx context.Context, dir string) (io.Closer, error) {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	for {
+		lock, err := vfs.OS{}.Lock(filepath.Join(dir, "profiles.lock"))
+		if !errors.Is(err, vfs.ErrLocked) || deadline.Sleep(ctx, 10*time.Millisecond) != nil {
+			return lock, err
+		}
+	}
 }
 
 // applyProfile fills in the flags from a profile, and returns where the two addresses came from. --profile on the

@@ -72,6 +72,7 @@ func (c *quotaSetCmd) Run(a *app) error {
 	if len(ops) == 0 {
 		return wrongUse("give at least one limit, such as --producer-byte-rate; see --help")
 	}
+	a.warnOfOddUser(c.Principal)
 	return c.alter(a, &c.clientFlags, ops, "Set.")
 }
 

@@ -117,6 +117,15 @@ func TestCSVAsItIsSaved(t *testing.T) {
 			t.Errorf("%s: %s, %v", name, got, err)
 		}
 	}
+	for text, want := range map[string]string{
+		"Preis, netto;Menge\n1,5;3\n": `{"Preis, netto":"1,5","Menge":3}`, "a, b\tc\nx, y\tz\n": `{"a, b":"x, y","c":"z"}`,
+		"word\nfoo|\nword\n": `{"word":"foo|"}{"word":"word"}`, "a,b\n x,y\n": `{"a":" x","b":"y"}`, "a, b\nx, \"y\"\n": `{"a":"x","b":"y"}`,
+		"a,b;c,d\n1,2;3,4\n": `{"a":1,"b;c":"2;3","d":4}`,
+	} {
+		if got, err := read(text); got != want || err != nil {
+			t.Errorf("%q: %s, %v", text, got, err)
+		}
+	}
 	for text, message := range map[string]string{
 		"a,a\n1,2\n": "two columns", "a,,b\n": "no name", "Report\na,b\n": "first row", "a\nZ\xfcrich\n": "UTF-8", "a\n\"open\n": "quote",
 	} {

@@ -29,11 +29,15 @@ type (
 		clientFlags
 		confirmFlags
 	}
-	securityObserveCmd struct{ clientFlags }
+	securityObserveCmd struct {
+		clientFlags
+		confirmFlags
+	}
 	securityEnforceCmd struct{ clientFlags }
 )
 
-func (*securityOpenCmd) question() string { return "Stop enforcing ACLs" }
+func (*securityOpenCmd) question() string    { return "Stop enforcing ACLs" }
+func (*securityObserveCmd) question() string { return "Allow every operation" }
 
 func (c *securityOpenCmd) Run(a *app) error    { return c.secure(a, config.SecurityOpen) }
 func (c *securityObserveCmd) Run(a *app) error { return c.secure(a, config.SecurityObserving) }

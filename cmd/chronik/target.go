@@ -91,7 +91,7 @@ func (f *clientFlags) alignPorts(a *app, kafka, web source, usesKafka, usesHTTP 
 		}
 		return err
 	case web > kafka && usesKafka:
-		return f.findKafka(a)
+		return f.findKafka(a, kafka)
 	case web == kafka && (web > fromDefault || usesKafka && usesHTTP):
 		return f.checkSameCluster(a)
 	}
@@ -128,7 +128,7 @@ func (f *clientFlags) hasClusterID(a *app, link endpoint.Link) bool {
 }
 
 // findKafka points --bootstrap-server at the cluster of --http.
-func (f *clientFlags) findKafka(a *app) error {
+func (f *clientFlags) findKafka(a *app, given source) error {
 	link, err := f.askHTTP(a)
 	if err != nil || link.Cluster == "" { // an earlier release cannot tell
 		return err
@@ -137,7 +137,11 @@ func (f *clientFlags) findKafka(a *app) error {
 	tried, timeout := []string{}, f.Timeout
 	defer func() { f.Timeout = timeout }()
 	f.Timeout = min(timeout, probeWait)
-	for _, address := range append(link.From(at.Hostname()), strings.Join(f.BootstrapServer, ",")) {
+	candidates := link.From(at.Hostname())
+	if given > fromDefault || f.User == "" && f.TLSCert == "" { // credentials never go to the default address on a guess
+		candidates = append(candidates, strings.Join(f.BootstrapServer, ","))
+	}
+	for _, address := range candidates {
 		f.BootstrapServer = strings.Split(address, ",")
 		other, _, err := f.askKafka(a)
 		if err == nil && other.Cluster == link.Cluster {
@@ -158,9 +162,9 @@ func (f *clientFlags) checkSameCluster(a *app) error {
 	if err != nil || web.Cluster == "" {
 		return nil
 	}
-	probe := *f
-	probe.Timeout = min(f.Timeout, probeWait)
-	if kafka, _, err := probe.askKafka(a); err == nil && kafka.Address != "" && kafka.Cluster != web.Cluster {
+	defer func(timeout time.Duration) { f.Timeout = timeout }(f.Timeout)
+	f.Timeout = min(f.Timeout, probeWait)
+	if kafka, _, err := f.askKafka(a); err == nil && kafka.Address != "" && kafka.Cluster != web.Cluster {
 		return wrongUse("--bootstrap-server %s and --http %s belong to different clusters: give only one of them", strings.Join(f.BootstrapServer, ","), f.HTTP)
 	}
 	return nil

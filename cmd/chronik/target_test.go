@@ -51,6 +51,12 @@ func TestOneAddressSelectsTheCluster(t *testing.T) {
 	fails(t, 2, "different clusters", "topic", "delete", "at-remote", "-b", remote.kafka, "--http", local.http)
 }
 
+func TestBothAddressesAskForThePasswordOnce(t *testing.T) {
+	at := addressedNode(t)
+	ok(t, "a long password\n", "user", "create", "root", "--new-password-file", "-", "-b", at.kafka)
+	ok(t, "a long password\n", "topic", "list", "-b", at.kafka, "--http", at.http, "--user", "root", "--password-file", "-")
+}
+
 func TestProfiles(t *testing.T) {
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
 	prod, test := addressedNode(t), addressedNode(t)

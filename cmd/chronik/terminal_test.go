@@ -43,6 +43,24 @@ func TestDestructiveCommandsAskOnATerminal(t *testing.T) {
 	}
 }
 
+func TestIrreversibleFlagsAskOnATerminal(t *testing.T) {
+	_, flags := node(t)
+	with := func(args ...string) []string { return append(args, flags...) }
+	ok(t, "", with("topic", "create", "t")...)
+	ok(t, "", with("user", "create", "u")...)
+	for _, args := range [][]string{
+		{"topic", "alter", "t", "--partitions", "40"}, {"topic", "alter", "t", "--replication-factor", "1"},
+		{"user", "password", "u", "--revoke"}, {"security", "observe"},
+	} {
+		if code, shown := onTerminal(t, "n\n", with(args...)...); code != 1 || !strings.Contains(shown, "not confirmed") {
+			t.Errorf("%q: exit code %d: %s", args, code, shown)
+		}
+	}
+	if code, shown := onTerminal(t, "", with("topic", "alter", "t", "--set", "retention.ms=1000")...); code != 0 {
+		t.Errorf("a config change: exit code %d: %s", code, shown)
+	}
+}
+
 // TestEveryCommandThatDeletesIsDestructive walks the commands, so that a new one cannot forget to ask.
 func TestEveryCommandThatDeletesIsDestructive(t *testing.T) {
 	verbs := []string{"delete", "delete-records", "remove", "reset", "abort", "upgrade"}

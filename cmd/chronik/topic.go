@@ -256,11 +256,26 @@ func configLine(overrides map[string]string) string {
 
 type topicAlterCmd struct {
 	clientFlags
+	confirmFlags
 	Name              string            `arg:"" complete:"topic" help:"Name of the topic."`
 	Set               map[string]string `complete:"topic-config" help:"Config to set, repeatable." placeholder:"KEY=VALUE" env:"-"`
 	Delete            []string          `help:"Config to reset to its default, repeatable." placeholder:"KEY" env:"-"`
 	Partitions        int32             `help:"New number of partitions; it can only rise." env:"-"`
 	ReplicationFactor int               `help:"New number of replicas of each partition." env:"-"`
+}
+
+func (c *topicAlterCmd) question() string {
+	var changes []string
+	if c.Partitions != 0 {
+		changes = append(changes, counted(int(c.Partitions), "partition")+" (permanent; keys move to other partitions)")
+	}
+	if c.ReplicationFactor != 0 {
+		changes = append(changes, counted(c.ReplicationFactor, "replica"))
+	}
+	if len(changes) == 0 {
+		return ""
+	}
+	return "Change topic " + c.Name + " to " + strings.Join(changes, " and ")
 }
 
 func (c *topicAlterCmd) Run(a *app) error {

@@ -181,6 +181,7 @@ func (c *userDeleteCmd) Run(a *app) error {
 			return err
 		}
 		static, done := c.startupSuperUsers(ctx, adm), []string{}
+		super := c.dynamicSuperUsers(ctx, adm)
 		if len(keys) > 0 {
 			altered, err := adm.AlterUserSCRAMs(ctx, keys, nil)
 			if err != nil {
@@ -193,6 +194,10 @@ func (c *userDeleteCmd) Run(a *app) error {
 				}
 				done = append(done, u.User)
 			}
+		}
+		stays := func(principal string) bool { return !slices.Contains(done, strings.TrimPrefix(principal, "User:")) }
+		if len(super) > 0 && len(static) == 0 && !slices.ContainsFunc(super, stays) {
+			a.note("warning", "no super user is left; run `chronik user create NAME --super` through a node's admin.sock")
 		}
 		return errors.Join(append(failed, c.report(a, done, acls, static))...)
 	})

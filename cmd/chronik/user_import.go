@@ -77,8 +77,10 @@ func dumpedCredentials(dump io.Reader) ([]importedCredential, error) {
 	}), in.Err()
 }
 
+func (c *userImportCmd) readsStdin() bool { return c.File == "-" }
+
 func (c *userImportCmd) Run(a *app) error {
-	dump := a.stdin
+	dump := a.input()
 	if c.File != "-" {
 		file, err := os.Open(c.File)
 		if err != nil {

@@ -19,10 +19,18 @@ import (
 
 type userPasswordCmd struct {
 	clientFlags
+	confirmFlags
 	newPassword
 	KeepOld time.Duration `help:"Keep the old password valid for this long, while you update the clients." placeholder:"24h" xor:"old" env:"-"`
 	Revoke  bool          `help:"For a leaked password: also close the user's connections and delete its delegation tokens and API keys." xor:"old" env:"-"`
 	Name    string        `arg:"" complete:"user" help:"Name of the user."`
+}
+
+func (c *userPasswordCmd) question() string {
+	if !c.Revoke {
+		return ""
+	}
+	return "Delete the API keys and delegation tokens of " + c.Name
 }
 
 func (c *userPasswordCmd) Run(a *app) error {

@@ -42,6 +42,17 @@ func (f *clientFlags) startupSuperUsers(ctx context.Context, adm *kadm.Client) [
 	return config.Principals(static[config.SuperUsers])
 }
 
+// dynamicSuperUsers is like startupSuperUsers for those that were promoted.
+func (f *clientFlags) dynamicSuperUsers(ctx context.Context, adm *kadm.Client) []string {
+	if f.inTenant() {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, f.Timeout/10)
+	defer cancel()
+	dynamic, _ := forAll(ctx, adm)
+	return config.Principals(dynamic[config.SuperUsers])
+}
+
 func startsAsSuper(name string) string {
 	return fmt.Sprintf("User:%s is a super user as long as a node is started with it in super.users", name)
 }

@@ -1,0 +1,54 @@
+package main
+
+import (
+	"bufio"
+	"context"
+	"io"
+	"os"
+
+	"github.com/chronik-stream/chronik/internal/textfile"
+)
+
+// input returns what is left of standard input after the lines that readLine has taken.
+func (a *app) input() io.Reader {
+	if a.lines != nil {
+		return a.lines
+	}
+	return a.stdin
+}
+
+// readLine reads a line of standard input, with its line feed. It returns when the command is interrupted, so that the
+// caller can restore the terminal.
+func (a *app) readLine() (string, error) {
+	if a.lines == nil && hasTerminal(a.stdin) { // looking for a byte order mark would use up Ctrl-D
+		a.lines = bufio.NewReader(a.stdin)
+	} else if a.lines == nil {
+		a.lines = bufio.NewReader(textfile.NewReader(a.stdin))
+	}
+	type result struct {
+		line string
+		err  error
+	}
+	read, lines := make(chan result, 1), a.lines
+	go func() { // is waited for, or ends with the process
+		line, err := lines.ReadString('\n')
+		read <- result{line, err}
+	}()
+	select {
+	case r := <-read:
+		return r.line, r.err
+	case <-a.ctx.Done():
+		return "", context.Cause(a.ctx)
+	}
+}
+
+// passwordSource returns where to read a password. That is the user's terminal if standard input is a pipe with the
+// command's data, and otherwise the next line of standard input.
+func (a *app) passwordSource() (from *app, done func()) {
+	if a.readsData && a.attended && !hasTerminal(a.stdin) {
+		if terminal, err := os.Open("/dev/tty"); err == nil {
+			return &app{ctx: a.ctx, stdin: terminal}, func() { _ = terminal.Close() } // it was only read
+		}
+	}
+	return a, func() {}
+}
