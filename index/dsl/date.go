@@ -6,6 +6,8 @@ import (
 	"strings"
 	"time"
 	_ "time/tzdata" // time zones by name, also in an image without them
+
+	"github.com/chronik-stream/chronik/internal/localtime"
 )
 
 // DefaultDateFormat is how dates are read and shown where the client says nothing.
@@ -150,9 +152,9 @@ func addDate(t time.Time, unit byte, n int) time.Time {
 	case 'M':
 		return addMonths(t, n)
 	case 'w':
-		return t.AddDate(0, 0, 7*n)
+		return onDay(t, t.Year(), t.Month(), t.Day()+7*n)
 	case 'd':
-		return t.AddDate(0, 0, n)
+		return onDay(t, t.Year(), t.Month(), t.Day()+n)
 	case 'm':
 		return addSeconds(t, 60*n)
 	case 's':
@@ -169,30 +171,46 @@ func addSeconds(t time.Time, n int) time.Time {
 // addMonths keeps the day where the month has it and else takes the month's last: January 31 plus one month
 // is February 28, where AddDate would go on to March 3.
 func addMonths(t time.Time, n int) time.Time {
-	first := time.Date(t.Year(), t.Month(), 1, t.Hour(), t.Minute(), t.Second(), t.Nanosecond(), t.Location()).AddDate(0, n, 0)
-	last := first.AddDate(0, 1, -1).Day()
-	return first.AddDate(0, 0, min(t.Day(), last)-1)
+	last := time.Date(t.Year(), t.Month()+time.Month(n)+1, 0, 0, 0, 0, 0, time.UTC)
+	return onDay(t, last.Year(), last.Month(), min(t.Day(), last.Day()))
+}
+
+// onDay is t's time of day on another day.
+func onDay(t time.Time, year int, month time.Month, day int) time.Time {
+	return localtime.Date(year, month, day, t.Hour(), t.Minute(), t.Second(), t.Nanosecond(), t.Location())
 }
 
 // roundDate is the start of t's unit, or with up its last millisecond.
 func roundDate(t time.Time, unit byte, up bool) time.Time {
 	year, month, day := t.Date()
-	hour, minute, second := t.Hour(), t.Minute(), t.Second()
+	months, days := 0, 0 // the length of the unit
 	switch unit {
 	case 'y':
-		month, day, hour, minute, second = 1, 1, 0, 0, 0
+		month, day, months = 1, 1, 12
 	case 'M':
-		day, hour, minute, second = 1, 0, 0, 0
+		day, months = 1, 1
 	case 'w':
-		day, hour, minute, second = day-(int(t.Weekday())+6)%7, 0, 0, 0
+		day, days = day-(int(t.Weekday())+6)%7, 7
 	case 'd':
-		hour, minute, second = 0, 0, 0
-	case 'h', 'H':
-		minute, second = 0, 0
-	case 'm':
-		second = 0
+		days = 1
+	default:
+		return roundClock(t, unit, up)
 	}
-	start := time.Date(year, month, day, hour, minute, second, 0, t.Location())
+	if !up {
+		return localtime.Midnight(year, month, day, t.Location())
+	}
+	return localtime.Midnight(year, month+time.Month(months), day+days, t.Location()).Add(-time.Millisecond)
+}
+
+// roundClock is roundDate for hours, minutes and seconds. It keeps t's offset in an hour that occurs twice.
+func roundClock(t time.Time, unit byte, up bool) time.Time {
+	start := t.Add(-time.Duration(t.Nanosecond()))
+	switch unit {
+	case 'h', 'H':
+		start = addSeconds(start, -60*t.Minute()-t.Second())
+	case 'm':
+		start = addSeconds(start, -t.Second())
+	}
 	if !up {
 		return start
 	}

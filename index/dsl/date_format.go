@@ -4,6 +4,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/chronik-stream/chronik/internal/localtime"
 )
 
 // A date format is one or more of these, joined by ||. Dates are read by the first that fits and shown by
@@ -162,7 +164,7 @@ func (d dateParts) in(zone *time.Location, finest int, up bool) (time.Time, bool
 	if d.day > time.Date(d.year, time.Month(d.month)+1, 0, 0, 0, 0, 0, time.UTC).Day() {
 		return time.Time{}, false
 	}
-	return time.Date(d.year, time.Month(d.month), d.day, d.hour, d.minute, d.second, d.nanos, zone), true
+	return localtime.Date(d.year, time.Month(d.month), d.day, d.hour, d.minute, d.second, d.nanos, zone), true
 }
 
 // fill gives all parts smaller than finest their last value.

@@ -87,9 +87,12 @@ func isLetter(c byte) bool { return c|0x20 >= 'a' && c|0x20 <= 'z' }
 func (d datePattern) format(t time.Time) string { return t.Format(d.layout) }
 
 func (d datePattern) parse(text string, zone *time.Location, up bool) (time.Time, bool) {
-	t, err := time.ParseInLocation(d.layout, text, zone)
+	t, err := time.ParseInLocation(d.layout, text, time.UTC) // in zone, a clock change could alter the digits
 	if err != nil {
 		return time.Time{}, false
+	}
+	if d.zoned {
+		zone = t.Location()
 	}
 	parts, finest := wholeDate, yearPart
 	given := [6]int{t.Year(), int(t.Month()), t.Day(), t.Hour(), t.Minute(), t.Second()}
@@ -101,5 +104,5 @@ func (d datePattern) parse(text string, zone *time.Location, up bool) (time.Time
 	if t.Nanosecond() != 0 || strings.Contains(d.layout, "000") {
 		parts.nanos, finest = t.Nanosecond(), fractionPart
 	}
-	return parts.in(t.Location(), finest, up)
+	return parts.in(zone, finest, up)
 }

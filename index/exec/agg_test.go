@@ -207,6 +207,35 @@ func TestRoundingCutsTime(t *testing.T) {
 	})
 }
 
+// Random moments seldom hit a clock change, so this walks across the odd ones.
+func TestRoundingAcrossClockChanges(t *testing.T) {
+	intervals := []dsl.DateHistogramAgg{{Calendar: dsl.Hour}, {Calendar: dsl.Day}, {Calendar: dsl.Week}, {Calendar: dsl.Month}}
+	for _, minutes := range []time.Duration{45, 60, 90, 120, 180, 1440, 6000} {
+		intervals = append(intervals, dsl.DateHistogramAgg{Fixed: minutes * time.Minute})
+	}
+	for _, change := range [][2]string{
+		{"Europe/Berlin", "2024-03-31"}, {"Europe/Berlin", "2024-10-27"}, {"Europe/Berlin", "2048-12-31"},
+		{"America/Santiago", "2023-09-03"}, {"America/Havana", "2023-11-05"}, {"America/St_Johns", "2006-10-29"},
+		{"Australia/Lord_Howe", "2024-10-06"}, {"Australia/Lord_Howe", "2024-04-07"},
+		{"Pacific/Apia", "2011-12-30"}, {"Pacific/Kwajalein", "1969-09-30"},
+	} {
+		day, _ := time.Parse(time.DateOnly, change[1])
+		for _, a := range intervals {
+			a.TimeZone, _ = dsl.Zone(change[0])
+			start := newRounding(a).down(day.AddDate(0, 0, -2).UnixMilli())
+			for at := day.AddDate(0, 0, -2); at.Before(day.AddDate(0, 0, 2)); at = at.Add(15 * time.Minute) {
+				next := newRounding(a).next(start)
+				if next <= at.UnixMilli() {
+					start, next = next, newRounding(a).next(next)
+				}
+				if got := newRounding(a).down(at.UnixMilli()); got != start || next <= start {
+					t.Fatalf("%v, %s%v: %v is in the bucket at %d, want [%d, %d)", change, a.Calendar, a.Fixed, at, got, start, next)
+				}
+			}
+		}
+	}
+}
+
 func TestPercentilesOrderBuckets(t *testing.T) {
 	c := openChunk(t, testMapping(t, brute.Fields), Info{Topic: "t", Base: 0, End: 60}, logLines(0, 0, 60), nil)
 	s := parse(t, `{"size":0,"aggs":{"a":{"terms":{"field":"level","order":{"p.50":"desc"}},"aggs":{"p":{"percentiles":{"field":"n","percents":[50]}}}}}}`)

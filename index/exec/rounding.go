@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/index/dsl"
+	"github.com/chronik-stream/chronik/internal/localtime"
 )
 
 // rounding cuts time into the buckets of a date histogram. An interval of the calendar begins when the clocks of
@@ -34,15 +35,28 @@ func (r *rounding) down(ms int64) int64 {
 // next is the beginning of the bucket behind the one that begins at start.
 func (r *rounding) next(start int64) int64 { return r.after(start-r.offset) + r.offset }
 
-func (r *rounding) begin(ms int64) int64 {
-	if r.fixed > 0 {
-		return r.evenly(ms, r.fixed)
+// even returns the interval in ms, or 0 if it consists of calendar days.
+func (r *rounding) even() int64 {
+	switch {
+	case r.fixed > 0:
+		return r.fixed
+	case r.unit == dsl.Minute:
+		return time.Minute.Milliseconds()
+	case r.unit == dsl.Hour:
+		return time.Hour.Milliseconds()
 	}
-	switch r.unit {
-	case dsl.Minute:
-		return r.evenly(ms, time.Minute.Milliseconds())
-	case dsl.Hour:
-		return r.evenly(ms, time.Hour.Milliseconds())
+	return 0
+}
+
+func (r *rounding) begin(ms int64) int64 {
+	if interval := r.even(); interval > 0 {
+		for {
+			start, ok := r.evenStart(ms, interval)
+			if ok {
+				return start
+			}
+			ms = start - 1
+		}
 	}
 	t := time.UnixMilli(ms).In(r.zone)
 	y, m, d := t.Date()
@@ -56,18 +70,24 @@ func (r *rounding) begin(ms int64) int64 {
 	case dsl.Year:
 		m, d = 1, 1
 	}
-	return min(r.dayStart(y, m, d), ms)
+	start := min(localtime.Midnight(y, m, d, r.zone).UnixMilli(), ms)
+	if next := r.after(start); start < next && next <= ms { // the clocks went back across midnight
+		return next
+	}
+	return start
 }
 
-// evenly rounds local time. Where the clocks were set in between, the beginning keeps the offset it had itself.
-func (r *rounding) evenly(ms, interval int64) int64 {
-	local := ms + r.zoneOffset(ms)
-	start := local - floorMod(local, interval)
-	utc := start - r.zoneOffset(ms)
-	if o := r.zoneOffset(utc); o != r.zoneOffset(ms) {
-		utc = start - o
+// evenStart rounds local time. If the bucket began before the last clock change, it returns that change and false. As in
+// Elasticsearch, a fixed interval whose start was skipped begins with the change.
+func (r *rounding) evenStart(ms, interval int64) (start int64, ok bool) {
+	offset := r.zoneOffset(ms)
+	start = ms - floorMod(ms+offset, interval)
+	since, _ := time.UnixMilli(ms).In(r.zone).ZoneBounds()
+	change := since.UnixMilli()
+	if since.IsZero() || change <= start || change > ms {
+		return start, true
 	}
-	return min(utc, ms)
+	return change, r.fixed > 0 && start+offset >= change+r.zoneOffset(change-1)
 }
 
 func (r *rounding) zoneOffset(ms int64) int64 {
@@ -75,52 +95,44 @@ func (r *rounding) zoneOffset(ms int64) int64 {
 	return int64(seconds) * 1000
 }
 
-// dayStart is the first moment of a day. There are days without midnight, as the clocks skip it.
-func (r *rounding) dayStart(y int, m time.Month, d int) int64 {
-	t := time.Date(y, m, d, 0, 0, 0, 0, r.zone)
-	if h := t.Hour(); h > 12 { // still the day before
-		return t.Add(time.Duration(24-h) * time.Hour).UnixMilli()
-	}
-	return t.UnixMilli()
-}
-
 // after is the end of the bucket that begins at start: the first moment whose bucket is another one.
 func (r *rounding) after(start int64) int64 {
-	if r.fixed > 0 {
-		return r.afterEven(start, r.fixed)
-	}
-	switch r.unit {
-	case dsl.Minute:
-		return r.afterEven(start, time.Minute.Milliseconds())
-	case dsl.Hour:
-		return r.afterEven(start, time.Hour.Milliseconds())
+	if interval := r.even(); interval > 0 {
+		return r.afterEven(start, interval)
 	}
 	y, m, d := time.UnixMilli(start).In(r.zone).Date()
 	switch r.unit {
 	case dsl.Week:
-		d += 7
+		d += 7 - (int(time.Date(y, m, d, 0, 0, 0, 0, time.UTC).Weekday())+6)%7
 	case dsl.Month:
-		m++
+		m, d = m+1, 1
 	case dsl.Quarter:
-		m += 3
+		m, d = m+3, 1
 	case dsl.Year:
-		y++
+		y, d = y+1, 1
 	default:
 		d++
 	}
-	return r.dayStart(y, m, d)
+	return localtime.Midnight(y, m, d, r.zone).UnixMilli()
 }
 
-// afterEven looks behind the interval, whose length the clocks may have changed.
-func (r *rounding) afterEven(start, interval int64) int64 {
-	next := start + interval
-	if r.zoneOffset(start) == r.zoneOffset(next) {
-		return next
+// afterEven steps from one clock change to the next until a bucket begins.
+func (r *rounding) afterEven(at, interval int64) int64 {
+	for {
+		next := at - floorMod(at+r.zoneOffset(at), interval) + interval
+		_, until := time.UnixMilli(at).In(r.zone).ZoneBounds()
+		change := until.UnixMilli()
+		if change <= at { // ZoneBounds can end a leap year a day early
+			change += 24 * time.Hour.Milliseconds()
+		}
+		if until.IsZero() || next < change || change <= at {
+			return next
+		}
+		if start, ok := r.evenStart(change, interval); ok && start == change {
+			return change
+		}
+		at = change
 	}
-	if b := r.evenly(next, interval); b > start {
-		return b
-	}
-	return r.evenly(next+interval, interval)
 }
 
 func floorMod(a, b int64) int64 {
