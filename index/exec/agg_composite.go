@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"math"
+	"time"
 
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/schema"
@@ -163,7 +164,13 @@ func compositeKey(a dsl.CompositeAgg, key string) ([]NamedValue, error) {
 		parts[i] = NamedValue{a.Sources[i].Name, v}
 		h, isDate := a.Sources[i].Agg.(dsl.DateHistogramAgg)
 		if ms, is := v.(int64); is && isDate && h.Format != "" {
-			parts[i].Value = dsl.FormatDate(ms, h.Format, h.TimeZone)
+			text := dsl.FormatDate(ms, h.Format, h.TimeZone)
+			parts[i].Value = text
+			read, unreadable := dsl.ParseDate(dsl.Value{Kind: dsl.String, Text: text}, h.Format, h.TimeZone.String(), false, time.Time{})
+			if unreadable != nil || read != ms { // the next page would start elsewhere, perhaps with this bucket again
+				return nil, refusef(dsl.IllegalArgument, "format [%s] of composite source [%s] does not identify a bucket: "+
+					"use a more precise one", h.Format, a.Sources[i].Name)
+			}
 		}
 	}
 	return parts, err

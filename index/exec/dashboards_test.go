@@ -4,6 +4,9 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/chronik-stream/chronik/index/dsl"
+	"github.com/chronik-stream/chronik/index/schema"
 )
 
 // Each result is the same however the records are indexed.
@@ -99,5 +102,19 @@ func TestTrimmedTermsStateTheirError(t *testing.T) {
 	trimAggs(s.Aggs, []*state{all})
 	if bytes := statesBytes([]*state{all}); bytes > exactBytes || all.missed != 3 || all.other == 0 {
 		t.Errorf("%d buckets take %d bytes, with an error of %d and %d other records", len(all.buckets), bytes, all.missed, all.other)
+	}
+}
+
+func TestCompositeKeysMustSurviveTheirFormat(t *testing.T) {
+	const oneOClock = 1_767_229_200_000 // of 2026-01-01, UTC
+	key := sortKey{field: schema.Field{Kind: schema.Long}}
+	for _, name := range []string{"", "+05:30", "Europe/Berlin"} {
+		zone, _ := dsl.Zone(name)
+		for format, precise := range map[string]bool{"yyyy-MM-dd": false, "yyyy-MM-dd HH:mm": true, "epoch_second": true} {
+			a := dsl.CompositeAgg{Sources: []dsl.CompositeSource{{Agg: dsl.DateHistogramAgg{Format: format, TimeZone: zone}}}}
+			if _, err := compositeKey(a, string(key.appendWhole(nil, oneOClock, key.kind()))); (err == nil) != precise {
+				t.Errorf("%s in %q: %v", format, name, err)
+			}
+		}
 	}
 }
