@@ -5,6 +5,7 @@ import (
 	"io"
 	"mime"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/klauspost/compress/gzip"
@@ -72,7 +73,7 @@ func decompressed(r *http.Request) (in io.Reader, expected int, err error) {
 	if expected = int(r.ContentLength); expected < 0 {
 		expected = 32 << 10
 	}
-	switch encoding := r.Header.Get("Content-Encoding"); encoding {
+	switch encoding := r.Header.Get("Content-Encoding"); strings.ToLower(encoding) {
 	case "", "identity":
 		return r.Body, expected, nil
 	case "gzip":

@@ -41,6 +41,11 @@ func (h *handler) bulk(ctx context.Context, q *request) (reply, error) {
 	if err := h.deliver(ctx, d); err != nil {
 		return reply{}, err
 	}
+	if q.header.Get("User-Agent") == "Fluent-Bit" { // some versions take a chunk as delivered if any of its items was
+		if i := slices.IndexFunc(d.items, func(it item) bool { return it.failure != nil && it.failure.retriable() }); i >= 0 {
+			return reply{}, d.items[i].failure
+		}
+	}
 	return d.bulkResponse(h.Now().Sub(q.started))
 }
 
@@ -215,7 +220,7 @@ func (a *actionLine) set(key, value []byte) *failure {
 		return checkPipeline(scalar(value))
 	case "_type", "op_type", "require_alias", "require_data_stream", "dynamic_templates", "list_executed_pipelines":
 		return nil
-	case "timestamp": // elasticdump copies it from a hit's _timestamp; a record's is always the time of arrival
+	case "timestamp", "_timestamp": // elasticdump and helpers.reindex copy it from a hit; a record's is the time of arrival
 		return nil
 	default:
 		return invalid("action parameter [%.100s] is not supported", key)

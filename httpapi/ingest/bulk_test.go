@@ -140,8 +140,17 @@ func TestWhatCanPassIsRetriable(t *testing.T) {
 		if got := w.send("/t/_bulk", indexAction, "{}"); got[0].Status != 429 {
 			t.Errorf("%v: %+v", err, got)
 		}
+		w.expect("POST /t/_bulk", indexAction+"\n{}\n", status, "", "User-Agent", "Fluent-Bit")
 		w.expect("POST /t/_doc", "{}", status, "")
 		w.expect("POST /v1/logs", oneLine, status, "message")
+	}
+}
+
+func TestNamesThatASearchCannotSelectAreRejected(t *testing.T) {
+	for _, name := range []string{"-x", "_all"} {
+		if got := newWorld(t).send("/_bulk", `{"index":{"_index":"`+name+`"}}`, "{}"); got[0].Status != 400 {
+			t.Errorf("%s: %+v", name, got)
+		}
 	}
 }
 

@@ -184,7 +184,10 @@ func appendDecoded(dst []byte, e encoding, text []byte) ([]byte, error) {
 	case asHex:
 		return hex.AppendDecode(dst, text)
 	case asBase64:
-		return base64.StdEncoding.AppendDecode(dst, unescaped(text))
+		if text = bytes.TrimRight(unescaped(text), "="); bytes.ContainsAny(text, "-_") {
+			return base64.RawURLEncoding.AppendDecode(dst, text)
+		}
+		return base64.RawStdEncoding.AppendDecode(dst, text)
 	}
 	return appendUnescaped(dst, text), nil
 }
@@ -198,6 +201,12 @@ func numberOf(e encoding, text []byte) (uint64, error) {
 	case e == asDouble:
 		v, err := strconv.ParseFloat(string(text), 64)
 		return math.Float64bits(v), err
+	case bytes.ContainsAny(text, ".eE"): // protobuf's JSON allows 1.0 and 1e3 for an integer
+		v, err := strconv.ParseFloat(string(text), 64)
+		if err != nil || v != math.Trunc(v) {
+			return 0, strconv.ErrSyntax
+		}
+		return numberOf(e, strconv.AppendFloat(nil, v, 'f', 0, 64))
 	case len(text) > 0 && text[0] == '-':
 		n, err := strconv.ParseInt(string(text), 10, 64)
 		return uint64(n), err

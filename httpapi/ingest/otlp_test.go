@@ -63,6 +63,19 @@ func TestOTLPRecordsAreFlat(t *testing.T) {
 	}
 }
 
+func TestOTLPTakesEveryFormOfProtobufJSON(t *testing.T) {
+	for value, want := range map[string]string{
+		`"bytesValue":"-_8="`: `"+/8="`, `"bytesValue":"+/8"`: `"+/8="`, `"intValue":"1e3"`: "1000", `"intValue":-1.0`: "-1",
+	} {
+		w := newWorld(t)
+		w.expect("POST /v1/logs", exportOf(`{"body":{`+value+`}}`), 200, "{}")
+		if got := w.values(otlpTopic, 0); !slices.Equal(got, []string{`{"body":` + want + `}`}) {
+			t.Errorf("%s: %s", value, got)
+		}
+	}
+	newWorld(t).expect("POST /v1/logs", exportOf(`{"body":{"intValue":1.5}}`), 400, "wrong form")
+}
+
 // protobufLine returns a request with one record, by the field numbers of OTLP's specification.
 func protobufLine(body string) string {
 	line := protowire.AppendFixed64(protowire.AppendTag(nil, 1, protowire.Fixed64Type), 1768478400e9)

@@ -39,6 +39,9 @@ func checkName(name string) error {
 	if err := admin.CheckTopicName(name); err != nil {
 		return fail(http.StatusBadRequest, "invalid_index_name_exception", "%v", err)
 	}
+	if name[0] == '-' || name[0] == '_' { // a search would take it for an exclusion or a route
+		return fail(http.StatusBadRequest, "invalid_index_name_exception", "index name [%s] must not start with _ or -", name)
+	}
 	return nil
 }
 

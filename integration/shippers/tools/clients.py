@@ -33,6 +33,7 @@ def elasticsearch_py(url: str, lines: int) -> None:
     expect("ordered scan", [hit["_source"]["n"] for hit in ordered], list(range(0, lines, 10))[::-1])
     paged = Search(using=client, index="python").extra(size=300).iterate()
     expect("iterate", sorted(hit.n for hit in paged), list(range(lines)))
+    expect("reindex", helpers.reindex(client, "python", "python-copy"), (lines, 0))
     created = client.index(index="single", document={"n": 1})
     expect("mget", client.mget(index="single", ids=[created["_id"]])["docs"][0]["_source"], {"n": 1})
 
@@ -58,6 +59,8 @@ def eland(url: str, lines: int) -> None:
     chosen = frame[(frame["n"] >= 100) & (frame["level"] == "error")]
     expect("filter", sorted(ed.eland_to_pandas(chosen)["n"]), list(range(100, lines, 10)))
     expect("max", frame["n"].max(), lines - 1)
+    expect("describe", frame[["n"]].describe()["n"]["mean"], (lines - 1) / 2)
+    expect("groupby", frame[["level", "n"]].groupby("level").min()["n"].to_dict(), {"error": 0, "info": 1})
 
 
 if __name__ == "__main__":
