@@ -93,7 +93,10 @@ drills: clients ## Make the fault of each alert, see it fire in Prometheus, foll
 exactly-once: clients ## Transactions of all stock clients in every setting; Kafka Streams and Kafka Connect, killed while they work
 	CHRONIK_EXACTLY_ONCE=1 $(TEST) -count=1 -v -timeout 20m -run '^Test(Transaction|ExactlyOnce)' ./integration
 
-.PHONY: examples shippers soak week
+.PHONY: differential examples shippers soak week
+differential: ## Compare 10,000 generated searches with a real OpenSearch, which micromamba installs; CHRONIK_SEED replays
+	CHRONIK_DIFFERENTIAL=1 $(TEST) -count=1 -v -timeout 40m ./integration/differential $(DIFFERENTIALFLAGS)
+
 shippers: ## Run real log shippers and export tools against a node; installs them, and compiles the OpenTelemetry Collector (needs root)
 	./integration/shippers/setup.sh
 	CHRONIK_SHIPPERS=1 $(TEST) -count=1 -v -timeout 20m ./integration/shippers

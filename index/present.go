@@ -19,7 +19,9 @@ type presenter struct {
 	mapping     *schema.Mapping
 	extractor   *schema.Extractor // nil: no fields are asked for
 	fields      []dsl.FieldFormat // without patterns
+	inOrder     int               // how many of them are in the order of the record; those of docvalue_fields follow
 	unmapped    []string          // patterns of those that are wanted from the value where they are no fields
+	unlisted    []dsl.FieldFormat // patterns that can match fields that the mapping does not list
 	highlighter *exec.Highlighter // nil: nothing is to be marked
 	whole       *schema.Extractor // of all fields, to know what the index has left out
 }
@@ -31,15 +33,20 @@ func newPresenter(search *dsl.Search, plan *exec.Plan, mapping *schema.Mapping, 
 	}
 	p.whole = wholeExtractor(mapping).Within(memory)
 	var paths []string
-	for _, f := range slices.Concat(search.Fields, search.DocvalueFields) {
+	for i, f := range slices.Concat(search.Fields, search.DocvalueFields) {
 		if f.IncludeUnmapped {
 			p.unmapped = append(p.unmapped, f.Field)
+		} else if strings.Contains(f.Field, "*") && !mapping.ListsAll() {
+			p.unlisted = append(p.unlisted, f)
 		}
 		for _, path := range named(mapping, f.Field) {
 			if !slices.Contains(paths, path) {
 				paths = append(paths, path)
 				p.fields = append(p.fields, dsl.FieldFormat{Field: path, Format: f.Format})
 			}
+		}
+		if i < len(search.Fields) {
+			p.inOrder = len(p.fields)
 		}
 	}
 	if len(paths) > 0 {
@@ -76,7 +83,7 @@ func sourceCost(r *schema.Record) int64 { return sourceByteCost * int64(len(r.Va
 // hit shows a record, and counts what the Hit holds.
 func (p *presenter) hit(found *exec.Hit, r *schema.Record) (*Hit, error) {
 	scratch := sourceCost(r)
-	if len(p.unmapped) > 0 {
+	if len(p.unmapped)+len(p.unlisted) > 0 {
 		scratch += unmappedKeyCost*int64(bytes.Count(r.Value, []byte(":"))) +
 			leafCost*int64(bytes.Count(r.Value, []byte(",")))
 	}
@@ -102,6 +109,9 @@ func (p *presenter) present(found *exec.Hit, r *schema.Record) *Hit {
 	if p.extractor != nil {
 		h.Fields = p.values(r, h.Fields)
 	}
+	if len(p.unlisted) > 0 {
+		p.addUnlisted(h, r)
+	}
 	for _, f := range slices.Concat(p.search.Fields, p.search.DocvalueFields) {
 		switch f.Field { // those of every record that an answer does not have under fields anyway
 		case "_index":
@@ -116,11 +126,32 @@ func (p *presenter) present(found *exec.Hit, r *schema.Record) *Hit {
 	return h
 }
 
-func (h *Hit) addField(name string, value any) {
+// addUnlisted adds the fields that a pattern matches and that only the record knows.
+func (p *presenter) addUnlisted(h *Hit, r *schema.Record) {
+	var patterns []string
+	for _, f := range p.unlisted {
+		patterns = append(patterns, f.Field)
+	}
+	for path, values := range p.mapping.Unmapped(r.Value, patterns) {
+		if f, ok := p.mapping.Resolve(path); !ok || f.Kind != schema.Dynamic || h.Fields[path] != nil {
+			continue
+		}
+		at := slices.IndexFunc(patterns, func(pattern string) bool { return schema.Matches(pattern, path) })
+		for i, v := range values {
+			text, _ := v.(string)
+			if ms, is := schema.ParseTime(text); is {
+				values[i] = dsl.FormatDate(ms, p.unlisted[at].Format, time.UTC)
+			}
+		}
+		h.addField(path, values...)
+	}
+}
+
+func (h *Hit) addField(name string, values ...any) {
 	if h.Fields == nil {
 		h.Fields = map[string][]any{}
 	}
-	h.Fields[name] = []any{value}
+	h.Fields[name] = values
 }
 
 func wholeExtractor(mapping *schema.Mapping) *schema.Extractor {
@@ -151,7 +182,7 @@ func (p *presenter) values(r *schema.Record, all map[string][]any) map[string][]
 	if all == nil {
 		all = map[string][]any{}
 	}
-	for _, f := range p.fields {
+	for at, f := range p.fields {
 		field, known := p.mapping.Resolve(f.Field)
 		if !known {
 			continue
@@ -161,8 +192,10 @@ func (p *presenter) values(r *schema.Record, all map[string][]any) map[string][]
 			if r.Timestamp != schema.NoTimestamp {
 				values = []any{r.Timestamp}
 			}
-		} else {
+		} else if at < p.inOrder {
 			values = p.extractor.Values(f.Field)
+		} else {
+			values = p.extractor.DocValues(f.Field)
 		}
 		for i, v := range values {
 			switch ms := v.(type) {

@@ -42,14 +42,14 @@ func TestOneNodeAnswers(t *testing.T) {
 	}
 }
 
-// TestUnmappedFields are shown from the value, where they are asked for.
+// TestUnmappedFields are shown from the value.
 func TestUnmappedFields(t *testing.T) {
 	w := newWorld(t, 1)
 	logs := w.topic("logs", "user.id:long,ts:date", []int32{1})
 	w.append(logs, 0, schema.Record{Value: []byte(`{"user":{"id":"7","name":"n","tags":["a",{"b":1.50}],"gone":null},"users":true,"ts":0}`)}, schema.Record{Value: []byte("text")})
 	w.indexed()
 	for fields, want := range map[string]string{
-		`"user*"`: "[map[user.id:[7]] map[]]",
+		`"user*"`: "[map[user.id:[7] user.name:[n] user.tags:[a] user.tags.b:[1.50] users:[true]] map[]]",
 		`{"field":"user*","include_unmapped":true}`:          "[map[user.id:[7] user.name:[n] user.tags:[a] user.tags.b:[1.50] users:[true]] map[]]",
 		`{"field":"user.name","include_unmapped":true},"ts"`: "[map[ts:[1970-01-01T00:00:00.000Z] user.name:[n]] map[]]",
 		`{"field":"v*","include_unmapped":true}`:             "[map[] map[value:[text]]]",
@@ -69,7 +69,8 @@ func TestRefusalsNameTheirLimit(t *testing.T) {
 	w := newWorld(t, 1)
 	w.topic("logs", "n:long", []int32{1})
 	s := w.nodes[1].searcher
-	for _, body := range []string{`{"from":10000}`, `{"size":20000}`, `{"timeout":"1h"}`, `{"[search.nothing]":1}`, `{"sort":"[search.mine]"}`} {
+	for _, body := range []string{`{"from":10000}`, `{"size":20000}`, `{"timeout":"1h"}`, `{"[search.nothing]":1}`,
+		`{"sort":"n","search_after":["[search.mine]"]}`} {
 		if _, err := s.Search(t.Context(), request(body)); err == nil {
 			t.Errorf("%s is not refused", body)
 		}

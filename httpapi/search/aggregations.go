@@ -206,7 +206,9 @@ func (w *writer) bucketKey(r *exec.AggResult, b *exec.Bucket) {
 		w.key("key").compositeKey(b.Key)
 		return
 	}
-	if b.KeyText != "" && !named {
+	start, isNumber := b.Key.(float64)
+	onlyName := r.Keyed && isNumber && b.KeyText == decimal(start) // of a keyed histogram without a format
+	if b.KeyText != "" && !named && !onlyName {
 		w.key("key_as_string").string(b.KeyText)
 	}
 	w.key("key").any(b.Key)

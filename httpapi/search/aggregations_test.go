@@ -14,7 +14,8 @@ func TestShapesOfAggregations(t *testing.T) {
 	h := New(testOptions(testMemory(t)))
 	const halves = `"h":{"histogram":{"field":"ms","interval":100},"aggs":{"d":{"derivative":{"buckets_path":"_count","unit":"50ms"}}}}`
 	for aggs, want := range map[string]string{
-		`"a":{"missing":{"field":"none"}}`: `{"a":{"doc_count":20}}`,
+		`"a":{"missing":{"field":"none"}}`:                              `{"a":{"doc_count":20}}`,
+		`"a":{"histogram":{"field":"ms","interval":1000,"keyed":true}}`: `{"a":{"buckets":{"0.0":{"key":0,"doc_count":20}}}}`,
 		`"a":{"composite":{"size":1,"sources":[{"l":{"terms":{"field":"level"}}}]}}`: `{"a":{"after_key":{"l":"error"},` +
 			`"buckets":[{"key":{"l":"error"},"doc_count":5}]}}`,
 		`"a":{"extended_stats":{"field":"none"}}`: `{"a":{"count":0,"min":null,"max":null,"avg":null,"sum":0,"sum_of_squares":null,` +

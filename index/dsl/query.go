@@ -171,18 +171,16 @@ func (ConstantScore) isQuery()     {}
 func (Boosted) isQuery()           {}
 func (Lenient) isQuery()           {}
 
-// Required is how many clauses of Should must match. Without a MinimumShouldMatch that is one where nothing
-// else selects records, and none (they only score) beside Must or Filter.
+// Required is how many clauses of Should must match. Beside Must or Filter the default is none: they only score.
+// Otherwise it is at least one, whatever MinimumShouldMatch says.
 func (b Bool) Required() int {
 	switch {
 	case len(b.Should) == 0:
 		return 0
-	case b.MinimumShouldMatch != "":
-		return b.MinimumShouldMatch.Count(len(b.Should))
 	case len(b.Must) > 0 || len(b.Filter) > 0:
-		return 0
+		return b.MinimumShouldMatch.Count(len(b.Should))
 	}
-	return 1
+	return max(1, b.MinimumShouldMatch.Count(len(b.Should)))
 }
 
 // open says that there are no bounds: what is left to ask is Exists.

@@ -297,7 +297,11 @@ func (l *clauseList) add(c conjunction, m modifier, q Query, operator Operator) 
 			l.occurs[last] = noModifier
 		}
 	}
-	if m == noModifier && (c == andConjunction || (operator == And && c != orConjunction)) {
+	switch {
+	case m == prohibited:
+	case operator == And && c == orConjunction: // Lucene ignores a + here
+		m = noModifier
+	case operator == And || c == andConjunction:
 		m = required
 	}
 	l.queries = append(l.queries, q)

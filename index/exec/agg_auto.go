@@ -53,6 +53,10 @@ type autoCollector struct {
 	agg    dsl.AutoDateHistogramAgg
 	rounds []*rounding // by unit
 	unit   int         // of the state at hand
+
+	// Of the document at hand.
+	first   int64
+	several bool // it has another time than first
 }
 
 func newAutoCollector(b *bucketCollector, a dsl.AutoDateHistogramAgg, values fieldValues) collector {
@@ -61,6 +65,10 @@ func newAutoCollector(b *bucketCollector, a dsl.AutoDateHistogramAgg, values fie
 		c.rounds = append(c.rounds, autoRounding(a, unit))
 	}
 	b.keys = numberKeys{values, b.plan.field, func(_ float64, ms int64, to *keyList) {
+		if len(to.keys) == 0 {
+			c.first = ms
+		}
+		c.several = c.several || ms != c.first
 		to.addBits(uint64(c.rounds[c.unit].down(ms)) ^ 1<<63)
 	}}
 	return c
@@ -69,6 +77,10 @@ func newAutoCollector(b *bucketCollector, a dsl.AutoDateHistogramAgg, values fie
 func (c *autoCollector) collect(doc uint64, s *state) error {
 	c.unit = s.unit
 	err := c.bucketCollector.collect(doc, s)
+	if c.several { // the record would count twice when its buckets are joined
+		return refusef(dsl.IllegalArgument, "[auto_date_histogram] needs one date per record, but field [%s] "+
+			"has several; use [date_histogram]", c.plan.field.Path)
+	}
 	if before := len(s.buckets); isTooFine(c.agg, s.unit, before) {
 		s.coarsen(c.plan.named, s.unit+1)
 		*c.left += before - len(s.buckets)

@@ -131,7 +131,8 @@ func (v fieldValues) each(doc uint64, take func(term []byte, times int64)) error
 			repeats = nil
 		}
 		for _, repeat := range repeats {
-			if value, n, ok := schema.ParseRepeat(repeat); ok && bytes.Equal(value, term) {
+			value, n, ok := schema.ParseRepeat(repeat)
+			if ok && bytes.Equal(value, term) && v.column.field.Repeats(term) {
 				times = n
 			}
 		}
@@ -185,7 +186,7 @@ func (c *sketchCollector) collect(doc uint64, s *state) error {
 	}
 	hashes := len(s.sketch.hashes)
 	for _, term := range terms {
-		c.key = c.field.AppendTyped(c.key[:0], term)
+		c.key = c.field.AppendIdentity(c.key[:0], term)
 		s.sketch.add(hashOf(c.key[0], c.key[1:]))
 	}
 	if len(s.sketch.hashes) == hashes && s.counted > 0 {
@@ -393,26 +394,42 @@ func wholeOf(kind schema.Kind, term []byte, v float64) int64 {
 
 func histogramKeys(a dsl.HistogramAgg) func(float64, int64, *keyList) {
 	return func(v float64, _ int64, to *keyList) {
-		start := math.Floor((v-a.Offset)/a.Interval)*a.Interval + a.Offset
-		if h := a.HardBounds; h != nil && (h.Min != nil && start < *h.Min || h.Max != nil && start > *h.Max) {
+		plain := math.Floor((v-a.Offset)/a.Interval) * a.Interval // Elasticsearch checks the bounds without the offset
+		if h := a.HardBounds; h != nil && (h.Min != nil && plain < *h.Min || h.Max != nil && plain > *h.Max) {
 			return
 		}
-		to.addBits(sortableBits(start))
+		to.addBits(sortableBits(plain + a.Offset))
 	}
 }
 
 func dateHistogramKeys(a dsl.DateHistogramAgg) func(float64, int64, *keyList) {
-	round := newRounding(a)
+	round, bounds := newRounding(a), hardBounds(a)
 	return func(_ float64, ms int64, to *keyList) {
-		if start := round.down(ms); !outside(a.HardBounds, start) {
+		if start := round.down(ms); !outside(bounds, start) {
 			to.addBits(uint64(start) ^ 1<<63)
 		}
 	}
 }
 
-// outside says that there is to be no bucket that begins at start.
+// hardBounds returns the starts of the buckets that have the hard bounds of a, or nil. As in Elasticsearch, the offset
+// plays no part in them.
+func hardBounds(a dsl.DateHistogramAgg) *dsl.MillisBounds {
+	if a.HardBounds == nil {
+		return nil
+	}
+	a.Offset = 0
+	down := func(ms *int64) *int64 {
+		if ms == nil {
+			return nil
+		}
+		return new(newRounding(a).down(*ms))
+	}
+	return &dsl.MillisBounds{Min: down(a.HardBounds.Min), Max: down(a.HardBounds.Max)}
+}
+
+// outside reports whether the result of hardBounds excludes the bucket that begins at start.
 func outside(h *dsl.MillisBounds, start int64) bool {
-	return h != nil && (h.Min != nil && start < *h.Min || h.Max != nil && start > *h.Max)
+	return h != nil && (h.Min != nil && start < *h.Min || h.Max != nil && start >= *h.Max)
 }
 
 func rangeKeys(a dsl.RangeAgg) func(float64, int64, *keyList) {

@@ -137,6 +137,9 @@ func (k *compositeKeys) extend(doc uint64, i int, to *keyList) error {
 func (k *compositeKeys) appendPart(dst []byte, i int, term []byte) (_ []byte, ok bool) {
 	s := &k.plan.sources[i]
 	if _, is := s.agg.(dsl.TermsAgg); is {
+		if scalar, ok := s.field.Unquoted(term); ok && s.field.Words() { // 7 and "7" share a bucket
+			term = scalar
+		}
 		return s.key.appendTerm(dst, term), true
 	}
 	v, ok := s.field.Number(term)

@@ -3,6 +3,8 @@ package exec
 import (
 	"cmp"
 	"slices"
+	"strconv"
+	"time"
 
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/schema"
@@ -54,11 +56,11 @@ func (c *compiler) agg(n dsl.NamedAgg) (p aggPlan, err error) {
 		err = c.composite(&p, n.Name, a)
 	case dsl.PipelineAgg:
 	case dsl.AutoDateHistogramAgg:
-		err = c.aggField(&p, n.Name, a.Field, a.Missing, dateKind)
+		err = c.aggField(&p, n.Name, a.Field, c.inMillis(a.Missing, a.Format, a.TimeZone), dateKind)
 	case dsl.DateHistogramAgg:
-		err = c.aggField(&p, n.Name, a.Field, a.Missing, dateKind)
+		err = c.aggField(&p, n.Name, a.Field, c.inMillis(a.Missing, a.Format, a.TimeZone), dateKind)
 	case dsl.DateRangeAgg:
-		err = c.aggField(&p, n.Name, a.Field, a.Missing, dateKind)
+		err = c.aggField(&p, n.Name, a.Field, c.inMillis(a.Missing, a.Format, a.TimeZone), dateKind)
 	case dsl.HistogramAgg:
 		err = c.aggField(&p, n.Name, a.Field, a.Missing, numberKind)
 	case dsl.RangeAgg:
@@ -85,6 +87,15 @@ func (c *compiler) agg(n dsl.NamedAgg) (p aggPlan, err error) {
 	}
 	p.subs, err = c.aggs(n.Aggs)
 	return p, err
+}
+
+// inMillis reads a date in the format and the time zone of its aggregation. Any other value stays as it is.
+func (c *compiler) inMillis(v dsl.Value, format string, zone *time.Location) dsl.Value {
+	ms, err := dsl.ParseDate(v, format, zone.String(), false, c.search.Now)
+	if v.Kind != dsl.String || err != nil {
+		return v
+	}
+	return dsl.Value{Kind: dsl.Number, Text: strconv.FormatInt(ms, 10)}
 }
 
 func (c *compiler) aggFilters(filters []dsl.NamedFilter) ([]node, error) {

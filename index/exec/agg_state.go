@@ -71,6 +71,16 @@ func shownKinds(plans []aggPlan) []shown {
 	return kinds
 }
 
+// noteDates sets the kind of each field that is not learned if the records that were read have dates in it.
+func (r *run) noteDates(plans []aggPlan, kinds []shown) {
+	for i := range plans {
+		if c := r.columns[plans[i].field]; c != nil && c.dates && kinds[i].kind == 0 {
+			kinds[i].kind = schema.Date
+		}
+		r.noteDates(plans[i].subs, kinds[i].inside)
+	}
+}
+
 func unknownKinds(aggs []dsl.NamedAgg) []shown {
 	kinds := make([]shown, len(aggs))
 	for i := range aggs {
@@ -323,6 +333,12 @@ func (s *state) figure(agg dsl.Agg, metric string) float64 {
 	case dsl.MetricAgg:
 		if a.Op == dsl.Stats || a.Op == dsl.ExtendedStats {
 			return s.figures.extended(metric, a.Sigma)
+		}
+		switch {
+		case s.figures.count == 0 && a.Op == dsl.Max: // as Elasticsearch orders them
+			return math.Inf(-1)
+		case s.figures.count == 0 && a.Op == dsl.Min:
+			return math.Inf(1)
 		}
 		return s.figures.value(a.Op)
 	case dsl.CardinalityAgg:

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/chronik-stream/chronik/index/dsl"
@@ -67,8 +66,8 @@ func compareTermKeys(a, b string) int {
 
 func isNumeric(k schema.Kind) bool { return k == schema.Long || k == schema.Double }
 
-// joinEqualTerms merges the buckets that stand for one value into that of its number or boolean: "20" into 20, and the
-// 20.0 that a node of an earlier release sends.
+// joinEqualTerms gives the buckets that stand for one value the key of its number or boolean, unless all keys are
+// strings: "20" becomes 20, and so does the 20.0 that a node of an earlier release sends.
 func (s *state) joinEqualTerms(named dsl.NamedAgg) {
 	onlyText := true
 	for key := range s.buckets {
@@ -77,19 +76,17 @@ func (s *state) joinEqualTerms(named dsl.NamedAgg) {
 	if onlyText {
 		return
 	}
-	dynamic := schema.Field{Kind: schema.Dynamic}
 	for _, key := range sortedKeys(s.buckets) {
 		kind, text := schema.Kind(key[0]), key[1:]
 		if kind == schema.Double {
 			v, _ := schema.ParseDouble([]byte(text))
-			text = strconv.FormatFloat(v, 'g', -1, 64)
+			text = schema.NumberWord(v)
 		}
-		term, ok := schema.ScalarTerm(text)
-		if !ok || kind != schema.Keyword && (kind != schema.Double || math.Abs(keyNumberOf(key)) > 1<<53) {
+		if kind != schema.Keyword && (kind != schema.Double || math.Abs(keyNumberOf(key)) > 1<<53) {
 			continue
 		}
-		usual := string(dynamic.AppendTyped(nil, []byte(term)))
-		if usual == key || kind == schema.Keyword && s.buckets[usual] == nil {
+		usual := string(schema.Field{Kind: schema.Keyword}.AppendIdentity(nil, []byte(text)))
+		if usual == key || schema.Kind(usual[0]) == schema.Keyword {
 			continue
 		}
 		if b := s.buckets[key]; b.docs > 0 || s.buckets[usual] == nil {
@@ -131,8 +128,10 @@ func anyAgg(aggs []dsl.NamedAgg, test func(dsl.Agg) bool) bool {
 	return slices.ContainsFunc(aggs, func(a dsl.NamedAgg) bool { return test(a.Agg) || anyAgg(a.Aggs, test) })
 }
 
-// collectZeros notes, for each aggregation with min_doc_count 0, the terms that the chunk has in any record.
+// collectZeros notes, for each aggregation with min_doc_count 0, the terms that the chunk has in any record. That
+// reopens the columns, so it first takes what they know about the kinds of their fields.
 func (r *run) collectZeros(plans []aggPlan, kinds []shown) error {
+	r.noteDates(plans, kinds)
 	for i := range plans {
 		if wantsZeros(plans[i].agg) {
 			zeros := zeroSet{agg: plans[i].agg.(dsl.TermsAgg), keys: map[string]bool{}}
@@ -209,6 +208,21 @@ func (o *opener) dictionaryHasAll(f schema.Field) (bool, error) {
 	return true, nil
 }
 
+// mayHaveTwins reports whether a document may have a value of f both with and without quotes.
+func (o *opener) mayHaveTwins(f schema.Field) (bool, error) {
+	if f.Kind != schema.Dynamic {
+		return false, nil
+	}
+	for _, pair := range schema.Twins() {
+		plain, plainErr := o.direct.Range(f.IndexName(), []byte(pair[0].Lo), []byte(pair[0].End))
+		quoted, quotedErr := o.direct.Range(f.IndexName(), []byte(pair[1].Lo), []byte(pair[1].End))
+		if err := cmp.Or(plainErr, quotedErr); err != nil || plain.Terms > 0 && quoted.Terms > 0 {
+			return true, err
+		}
+	}
+	return false, nil
+}
+
 // zeroSet is the keys that can get an empty bucket: the first ones by key, as all empty buckets are alike otherwise.
 type zeroSet struct {
 	agg  dsl.TermsAgg
@@ -276,12 +290,24 @@ type termKeys struct {
 func (k termKeys) keys(doc uint64, to *keyList) error {
 	terms, err := k.terms(doc)
 	for _, term := range terms {
-		to.add(k.field, term)
+		if len(terms) == 1 || !k.isQuotedTwin(term, terms) {
+			to.add(k.field, term)
+		}
 	}
 	if k.filter.include != nil || k.filter.exclude != nil {
 		to.keys = slices.DeleteFunc(to.keys, func(key []byte) bool { return !k.filter.takes(key) })
 	}
 	return err
+}
+
+// isQuotedTwin reports whether term is "7", and the terms of its document also have 7. Their buckets will be joined.
+func (k termKeys) isQuotedTwin(term []byte, terms [][]byte) bool {
+	scalar, ok := k.field.Unquoted(term)
+	if !ok || k.field.Kind != schema.Dynamic {
+		return false
+	}
+	_, found := slices.BinarySearchFunc(terms, scalar, bytes.Compare)
+	return found
 }
 
 // A chunk and a node pass on all their terms buckets as long as those take at most exactBytes, so counts are exact and

@@ -95,7 +95,7 @@ func TestAggregationsAsShown(t *testing.T) {
 		`{"a":{"histogram":{"field":"n","interval":50,"keyed":true}}}`:                                                                          `histogram#a [0 "0.0" 2] [50 "50.0" 0] [100 "100.0" 1]`,
 		`{"a":{"range":{"field":"n","ranges":[{"from":25},{"to":25,"key":"low"}]}}}`:                                                            `range#a [low "low" 1] [25.0-* "25.0-*" 2 from 25 ]`,
 		`{"a":{"date_range":{"field":"@timestamp","format":"yyyy-MM","ranges":[{"from":"2026-03","to":"2026-04"}]}}}`:                           `date_range#a [2026-03-2026-04 "2026-03-2026-04" 3 from 1.7723232e+12 2026-03]`,
-		`{"a":{"filters":{"filters":[{"term":{"level":"warn"}}],"other_bucket":true}}}`:                                                         `filters#a [<nil> "" 2] [_other_ "_other_" 1]`,
+		`{"a":{"filters":{"filters":[{"term":{"level":"warn"}}],"other_bucket":true}}}`:                                                         `filters#a [<nil> "" 2] [<nil> "" 1]`,
 		`{"a":{"cardinality":{"field":"level"}}}`:                                                                                               `cardinality#a 2 `,
 	} {
 		if got := aggregate(t, `{"size":0,"aggs":`+body+`}`, c); got != want {

@@ -1,6 +1,7 @@
 package exec
 
 import (
+	"bytes"
 	"math"
 	"slices"
 
@@ -85,11 +86,16 @@ func (c *collapser) keep(r *run, doc uint64, h Hit) error {
 		if err != nil {
 			return err
 		}
-		if len(terms) > 1 {
-			return refusef(dsl.IllegalArgument, "failed to collapse on [%s]: record %d-%d has several values", c.values.field.Path, h.Partition, h.Offset)
-		}
-		if len(terms) == 1 {
-			c.group = c.values.field.AppendTyped(c.group, terms[0])
+		for _, term := range terms {
+			first := len(c.group)
+			if c.group = c.values.field.AppendIdentity(c.group, term); first == 0 {
+				continue
+			}
+			if !bytes.Equal(c.group[:first], c.group[first:]) {
+				return refusef(dsl.IllegalArgument, "failed to collapse on [%s]: record %d-%d has several values",
+					c.values.field.Path, h.Partition, h.Offset)
+			}
+			c.group = c.group[:first]
 		}
 	}
 	old, known := c.groups[string(c.group)]

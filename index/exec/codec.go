@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"math"
+	"slices"
 
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/schema"
@@ -29,7 +30,11 @@ func (p *Partial) Append(dst []byte, s *dsl.Search) []byte {
 	dst = binary.AppendVarint(dst, p.Total)
 	dst = append(dst, byte(oneIf(p.AtLeast)))
 	dst = appendFloat(dst, p.MaxScore)
-	dst = appendHits(dst, p.Hits, s.Collapse != "")
+	hits := slices.Clone(p.Hits)
+	for i := range hits {
+		hits[i].Key = retagged(hits[i].Key, s.Sort, 's')
+	}
+	dst = appendHits(dst, hits, s.Collapse != "")
 	return appendStates(appendKinds(dst, s.Aggs, p.kinds), s.Aggs, p.aggs)
 }
 
@@ -73,6 +78,9 @@ func DecodePartial(s *dsl.Search, limits Limits, data []byte) (*Partial, error) 
 		return nil, err
 	}
 	p.Hits = r.hits(s.Collapse != "")
+	for i := range p.Hits {
+		p.Hits[i].Key = retagged(p.Hits[i].Key, s.Sort, 'm')
+	}
 	p.kinds = unknownKinds(s.Aggs)
 	r.kinds(s.Aggs, p.kinds)
 	p.aggs = r.states(s.Aggs)

@@ -27,6 +27,7 @@ type column struct {
 	own     func(doc uint64) (term string, err error) // of what the index does not hold; nil: it does
 	record  *decider                                  // has the values where the index does not; nil: it always does
 	asked   bool                                      // values are those of the record, equal ones as often as they are there
+	dates   bool                                      // a record that was asked has a date
 
 	// If the chunk does not index the field, the documents that can have it. Documents must then be read in order.
 	unindexed cursor
@@ -128,12 +129,12 @@ func (c *column) ask(doc uint64) ([][]byte, error) {
 	}
 	for _, v := range c.record.record.of(c.field) {
 		c.visit("", []byte(v.term))
+		c.dates = c.dates || c.field.Kind == schema.Dynamic && schema.IsDate(c.values[len(c.values)-1])
 	}
 	if len(c.values) > 1 { // as in the index, only numbers, dates and booleans count more than once
 		slices.SortFunc(c.values, bytes.Compare)
 		c.values = slices.CompactFunc(c.values, func(a, b []byte) bool {
-			_, isNumber := c.field.Number(a)
-			return !isNumber && bytes.Equal(a, b)
+			return bytes.Equal(a, b) && !c.field.Repeats(a)
 		})
 	}
 	return c.values, nil

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"unicode"
 
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/schema"
@@ -193,10 +194,13 @@ func (c *compiler) exists(q dsl.Exists) node {
 	if len(mapped.fields) > 0 {
 		nodes = append(nodes, mapped)
 	}
-	_, isLeaf := c.mapping.mapping.Field(q.Field)
-	if f, ok := c.mapping.mapping.Resolve(q.Field); ok && !isLeaf && f.Words() { // with leaves that were not learned
+	if f, ok := c.mapping.mapping.Resolve(q.Field); ok && f.Words() { // an object with leaves that were not learned
 		below := schema.Below(q.Field)
-		nodes = append(nodes, fieldNode{below, existsNode{[]schema.Field{below}}})
+		var inRecords node = fieldNode{below, existsNode{[]schema.Field{below}}}
+		if _, isLeaf := c.mapping.mapping.Field(q.Field); isLeaf { // the index answers for most records
+			inRecords = boolNode{filter: []node{inRecords, boolNode{mustNot: slices.Clone(nodes)}}}
+		}
+		nodes = append(nodes, inRecords)
 	}
 	if len(nodes) < 2 {
 		return anyOf(nodes...)
@@ -250,11 +254,17 @@ func (c *compiler) hostAndPort(path string, q dsl.Leaf) (node, error) {
 	_, own := ownFields[path]
 	_, known := c.mapping.mapping.Field(path)
 	words, is := q.(dsl.Match)
-	if own || known || !is || !words.LeftOut || strings.Trim(words.Text, "0123456789") != "" {
+	if own || known || !is || !words.LeftOut || strings.Trim(words.Text, "0123456789") != "" || !mayBeHost(path) {
 		return nil, nil
 	}
 	words.Field, words.Text = dsl.AllFields, path+":"+words.Text
 	return c.node(dsl.ExpandFields(dsl.Lenient{Query: words}, c.mapping.Expand))
+}
+
+func mayBeHost(name string) bool {
+	return !strings.ContainsFunc(name, func(r rune) bool {
+		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune(".-_@/", r)
+	})
 }
 
 // on is a query on f.

@@ -40,14 +40,12 @@ func (c *compiler) match(f schema.Field, q dsl.Match) (node, error) {
 	switch {
 	case len(words) == 0:
 		return zeroTerms(q.ZeroTermsAll, q.LeftOut), nil
-	case len(words) == 1 && q.MinimumShouldMatch == "":
+	case len(words) == 1: // as in Elasticsearch, minimum_should_match does not apply
 		return words[0], nil
 	case q.Operator == dsl.And:
 		return boolNode{must: words}, nil
-	case q.MinimumShouldMatch != "":
-		return boolNode{should: words, atLeast: q.MinimumShouldMatch.Count(len(words))}, nil
 	}
-	return boolNode{should: words, atLeast: 1}, nil
+	return boolNode{should: words, atLeast: max(1, q.MinimumShouldMatch.Count(len(words)))}, nil
 }
 
 // unbroken sorts the tokens of text into those that no blank parts: what is typed without blanks is one thing, like

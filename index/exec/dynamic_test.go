@@ -84,7 +84,7 @@ func outcomeOf(t rapid.TB, body string, m *schema.Mapping, chunks []*Chunk) stri
 	}
 	aggs, err := Aggregations(s, DefaultLimits(), found)
 	if err != nil {
-		t.Fatalf("%s: %v", body, err)
+		return "rejected: " + err.Error()
 	}
 	if len(aggs) > 0 {
 		return strings.TrimSpace(showFull(aggs))
@@ -109,7 +109,7 @@ func TestDynamicFields(t *testing.T) {
 			`{"query":{"term":{"s.keyword":"` + trace + `"}}}`: "[0]", `{"query":{"term":{"s":"` + agent + `"}}}`: "[2]",
 			`{"query":{"wildcard":{"s.keyword":"*timed out"}}}`: "[0]", `{"query":{"prefix":{"s":"Mozilla/5"}}}`: "[2]",
 			`{"query":{"range":{"s":{"gte":"I","lt":"N"}}}}`: "[0 2]", `{"sort":[{"s.keyword":"desc"}]}`: "[1 2 0]",
-			aggregate("cardinality", "s"): "cardinality#a 3",
+			aggregate("cardinality", "s"): "cardinality#a 3", `{"query":{"regexp":{"s.keyword":"Il.*[0-9a-f]{8}"}}}`: "[]",
 		}},
 		{"integers", []string{`{"id":712345678901234567}`, `{"id":712345678901234568}`, `{"id":18446744073709551614}`,
 			`{"id":18446744073709551615}`, `{"id":-9223372036854775807}`, `{"id":1e2}`, `{"id":100.0}`}, map[string]string{
@@ -151,6 +151,20 @@ func TestDynamicFields(t *testing.T) {
 			`{"query":{"fuzzy":{"level":"eror"}}}`: "[0]", `{"query":{"wildcard":{"url":"/*/add"}}}`: "[0]",
 			aggregate("avg", "level"): "rejected: field [level] of kind [keyword] is not supported for aggregation [a] of type [avg]",
 		}},
+		{"quoted numbers", []string{`{"n":7,"s":["7","7"]}`, `{"n":"7","s":"07"}`, `{"n":["8",8]}`, `{"n":"6"}`}, map[string]string{
+			aggregate("cardinality", "n"): "cardinality#a 3", aggregate("cardinality", "s"): "cardinality#a 2",
+			aggregate("value_count", "s.keyword"): "value_count#a 2", `{"collapse":{"field":"n"}}`: "[0 2 3]",
+		}},
+		{"minimum_should_match", []string{`{"s":"a"}`, `{"s":"b"}`, `{"s":"c"}`}, map[string]string{
+			`{"query":{"bool":{"should":{"term":{"s":"a"}},"minimum_should_match":"50%"}}}`: "[0]",
+			`{"query":{"match":{"s":{"query":"a b","minimum_should_match":0}}}}`:            "[0 1]",
+			`{"query":{"match":{"s":{"query":"a","minimum_should_match":2}}}}`:              "[0]",
+		}},
+		{"a plus after OR", []string{`{"s":"a"}`, `{"s":"b"}`}, map[string]string{
+			"a OR +b": "[1]", `{"query":{"query_string":{"query":"a OR +b","default_operator":"AND"}}}`: "[0 1]",
+		}},
+		{"a leaf that is also an object", []string{`{"u":1}`, `{"u":{"id":2}}`, `{"v":3}`}, map[string]string{"_exists_:u": "[0 1]"}},
+		{"a field that is no host", []string{`{"s":"a"}`}, map[string]string{`a\ b:80`: "[]"}},
 		{"keys", []string{`{"x":0,"a b":1,"c:d(e)":2,"f#r":3,"":{"g":4},"` + longKey + `":5}`, `{"u.id":1,"search":{"keyword":"Shoes"}}`,
 			`{"u":{"id":[{"":null},1]}}`, `{"u":{}}`}, map[string]string{
 			`{"query":{"term":{"a b":1}}}`: "[0]", `{"query":{"term":{"c:d(e)":2}}}`: "[0]", `{"query":{"term":{"f#r":3}}}`: "[0]",

@@ -276,7 +276,9 @@ func (f *finisher) filters(r *AggResult, p part, a dsl.FiltersAgg) {
 	}
 	if a.Other {
 		b := f.bucket(p, p.buckets[string(numberKey(len(a.Filters)))])
-		b.Key, b.KeyText = a.OtherKey, a.OtherKey
+		if a.Keyed || a.Filters[0].Name != "" {
+			b.Key, b.KeyText = a.OtherKey, a.OtherKey
+		}
 		r.Buckets = append(r.Buckets, b)
 	}
 }

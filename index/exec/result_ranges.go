@@ -151,7 +151,8 @@ func (f *finisher) dateHistogram(r *AggResult, p part, a dsl.DateHistogramAgg) {
 			low, high = min(low, keyInt(key)), max(high, keyInt(key))
 		}
 		if e := a.ExtendedBounds; e != nil {
-			low, high = extend(low, high, e.Min, e.Max, round.down)
+			// As in Elasticsearch, the offset is added to the rounded bounds.
+			low, high = extend(low, high, e.Min, e.Max, func(ms int64) int64 { return round.down(ms + round.offset) })
 		}
 		for at := low; at <= high; at = round.next(at) {
 			if len(p.buckets) > f.limits.MaxBuckets {

@@ -275,7 +275,6 @@ func TestRefusals(t *testing.T) {
 		`{"query":{"regexp":{"level":"a)|(b"}}}`:                                          "regexp",
 		`{"query":{"wildcard":{"level":"` + strings.Repeat("a?", 5000) + `"}}}`:           "2048 bytes",
 		`{"query":{"fuzzy":{"level":"` + strings.Repeat("a", 300) + `"}}}`:                "256",
-		`{"sort":["nowhere"]}`:                                                            "[nowhere]",
 		`{"sort":["msg"]}`:                                                                "[msg]",
 		`{"sort":["n"],"search_after":["x"]}`:                                             "[x]",
 		`{"aggs":{"a":{"terms":{"field":"msg"}}}}`:                                        "[msg]",

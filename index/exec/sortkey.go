@@ -25,8 +25,8 @@ const (
 //	    's' text, 0x00 as 0x00 0xff, then 0x00 0x01; kind
 //	    'n' float64 whose bits sort, what it lacks of the whole number (2 bytes); kind
 //
-// Numbers of all kinds sort together, as topics may map a field as different ones. Where a Dynamic field has numbers and
-// strings, the numbers come first in both directions: descending, its strings begin with 'm'.
+// Numbers of all kinds sort together, as topics may map a field as different ones. Numbers come before strings in both
+// directions: descending, a string begins with 'm'. Release 0.2 has 's' there, so peers exchange that (see retagged).
 type sortKey struct {
 	field        schema.Field
 	known        bool // the mapping has the field
@@ -37,7 +37,6 @@ type sortKey struct {
 	missing      []byte // part for records without the field; nil: as missingFirst says
 	format       string
 	literal      bool // a string sorts as text even if it is a number
-	mixed        bool // it is Dynamic, and has numbers or dates among other values
 	eventTime    bool // it is @timestamp, even if another field stands in for that
 	foreign      bool // search_after comes from a hit of another topic, whose field may be of another kind
 }
@@ -81,9 +80,8 @@ func (c *compiler) sort(s dsl.Sort) (sortKey, error) {
 	if f, _ := c.mapping.mapping.Resolve(s.Field); f.IsEventTime() {
 		k.eventTime = true
 	}
-	summary, learned := c.mapping.mapping.Summary(k.field)
-	k.mixed = k.field.Words() && summary.Mixed
-	unheard := k.field.Kind == schema.Dynamic && !learned && !c.mapping.mapping.MayOverflow()
+	_, learned := c.mapping.mapping.Summary(k.field)
+	unheard := k.field.Kind == schema.Dynamic && !learned && c.mapping.mapping.ListsAll()
 	switch {
 	case (!k.known || unheard) && s.UnmappedType == "" && !c.part:
 		return k, refusef(dsl.IllegalArgument, "No mapping found for [%s] in order to sort on", s.Field)
@@ -170,7 +168,7 @@ func (k *sortKey) appendWhole(dst []byte, v int64, kind byte) []byte {
 func (k *sortKey) appendText(dst []byte, text []byte, kind byte) []byte {
 	start := len(dst)
 	dst = append(dst, present, 's')
-	if k.mixed && k.desc {
+	if k.desc {
 		dst[start+1] = 'm'
 	}
 	for _, c := range text {

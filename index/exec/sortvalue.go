@@ -92,3 +92,22 @@ func textValue(part []byte) (any, int, error) {
 	}
 	return nil, 0, errKey
 }
+
+// retagged returns the key of a hit with tag at the start of each string that sorts in descending order.
+func retagged(key []byte, sorts []dsl.Sort, tag byte) []byte {
+	for at, i := 0, 0; i < len(sorts) && at < len(key); i++ {
+		if at++; key[at-1] != present {
+			continue
+		}
+		_, n, err := sortValue(key[at:], sorts[i])
+		if err != nil {
+			break // SortValues reports it
+		}
+		if sorts[i].Desc && ^key[at] != 'n' {
+			key = slices.Clone(key)
+			key[at] = ^tag
+		}
+		at += n
+	}
+	return key
+}

@@ -234,6 +234,10 @@ func (n textNode) matchedBy(x *recordReader) bool {
 // matches is takes for a value of a record. A number has the text that its term has, however it was written.
 func (n textNode) matches(v recordValue) bool {
 	term := []byte(v.term)
+	_, isRange := n.pattern.(intervalPattern)
+	if len(v.text) > schema.MaxKeyword && !schema.IsNumber(term) && n.equal == "" && !isRange {
+		return n.takes(term, v.text) // the term ends in a hash, which a pattern must not see
+	}
 	text, ok := schema.Spelling(term)
 	return ok && n.takes(term, text) || !schema.IsNumber(term) && text != v.text && n.takes(term, v.text)
 }
@@ -325,7 +329,12 @@ func (n phraseNode) sloppyOccurrences(tokens analysis.TokenStream) iter.Seq[[]*a
 		tokens []*analysis.Token // that fit, by position
 	}
 	fitting := func(fits func(term string) bool) []*analysis.Token {
-		some := slices.DeleteFunc(slices.Clone(tokens), func(t *analysis.Token) bool { return !fits(string(t.Term)) })
+		var some []*analysis.Token // not a copy of tokens: a phrase can have thousands of terms
+		for _, t := range tokens {
+			if fits(string(t.Term)) {
+				some = append(some, t)
+			}
+		}
 		slices.SortStableFunc(some, func(a, b *analysis.Token) int { return a.Position - b.Position })
 		return some
 	}

@@ -76,7 +76,7 @@ func (r *run) faster(b *bucketCollector, values fieldValues) (collector, error) 
 		}
 		numbers, err := r.numbers(b.plan.field, r.query.cost())
 		if err == nil && numbers != nil {
-			return &dateCounter{bucketCollector: b, numbers: numbers, round: newRounding(a), bounds: a.HardBounds, docs: r.docs}, nil
+			return &dateCounter{bucketCollector: b, numbers: numbers, round: newRounding(a), bounds: hardBounds(a), docs: r.docs}, nil
 		}
 		return b, err
 	}
@@ -154,6 +154,9 @@ const manyTerms = 1000
 func (c *termCounter) collectWhole(s *state) (done bool, err error) {
 	direct, field := c.run.direct, c.plan.field
 	if complete, err := c.run.dictionaryHasAll(field); err != nil || !complete {
+		return false, err
+	}
+	if twins, err := c.run.mayHaveTwins(field); err != nil || twins { // a document with both counts once
 		return false, err
 	}
 	var typed []byte

@@ -1,6 +1,9 @@
 package schema
 
-import "slices"
+import (
+	"slices"
+	"strings"
+)
 
 // Extractor reads fields back out of records: what a document would hold, from the record itself. It serves highlights,
 // docvalue_fields, the check of a phrase, and fields that a chunk does not index. One goroutine uses it.
@@ -114,18 +117,48 @@ func (x *Extractor) Values(path string) (values []any) {
 	if !ok {
 		return nil
 	}
-	x.Each(f, func(text, term string) {
-		v := f.Value([]byte(term))
-		switch {
-		case f.Kind != Dynamic:
-		case term[0] == stringTag:
-			v = text // the term is cut if it is long
-		case term[0] == dateTag:
-			v = DateValue(v.(int64))
-		}
-		values = append(values, v)
-	})
+	x.Each(f, func(text, term string) { values = append(values, f.shown(text, term)) })
 	return values
+}
+
+// DocValues is Values as Elasticsearch's docvalue_fields has them: sorted, and each string once.
+func (x *Extractor) DocValues(path string) (values []any) {
+	f, ok := x.named[path]
+	if !ok || f.Kind == Text {
+		return x.Values(path)
+	}
+	type entry struct {
+		order string
+		value any
+	}
+	var all []entry
+	x.Each(f, func(text, term string) {
+		e := entry{term, f.shown(text, term)}
+		if s, is := e.value.(string); is && f.Kind == Dynamic && !f.Repeats([]byte(term)) {
+			e.order = string(stringTag) + s
+		}
+		all = append(all, e)
+	})
+	slices.SortFunc(all, func(a, b entry) int { return strings.Compare(a.order, b.order) })
+	for i, e := range all {
+		if i == 0 || e.order != all[i-1].order || f.Repeats([]byte(e.order)) {
+			values = append(values, e.value)
+		}
+	}
+	return values
+}
+
+// shown returns the value for what Each yields.
+func (f Field) shown(text, term string) any {
+	v := f.Value([]byte(term))
+	switch {
+	case f.Kind != Dynamic:
+	case term[0] == stringTag:
+		return text // the term is cut if it is long
+	case term[0] == dateTag:
+		return DateValue(v.(int64))
+	}
+	return v
 }
 
 // DateValue is a date in ms since 1970.

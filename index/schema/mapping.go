@@ -200,9 +200,6 @@ func (m *Mapping) Summary(f Field) (learned Field, ok bool) {
 // ListsAll reports whether the records have no fields beside those of Fields, as far as they are indexed.
 func (m *Mapping) ListsAll() bool { return m.config.Dynamic && len(m.learned) < m.config.MaxFields }
 
-// MayOverflow reports whether a chunk may have left out fields because of search.max.fields.
-func (m *Mapping) MayOverflow() bool { return m.config.Dynamic && !m.ListsAll() }
-
 // Dynamic says that the index has fields that the config does not name.
 func (m *Mapping) Dynamic() bool { return m.config.Dynamic }
 

@@ -5,6 +5,7 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"slices"
+	"strings"
 	"unicode/utf8"
 )
 
@@ -77,7 +78,7 @@ func (f *sourceFilter) value(included bool) bool {
 	case c == '{':
 		return f.members('}', included, f.member)
 	case c == '[':
-		return f.members(']', included, f.value)
+		return f.members(']', included, f.element)
 	case s.pos == len(s.in):
 		return false
 	}
@@ -87,6 +88,23 @@ func (f *sourceFilter) value(included bool) bool {
 		f.out = append(f.out, s.in[start:s.pos]...)
 	}
 	return included
+}
+
+// element is value for an element of an array. As in Elasticsearch, one that is left empty is dropped, unless the array
+// is kept as a whole.
+func (f *sourceFilter) element(included bool) bool {
+	start := len(f.out)
+	if !f.value(included) {
+		return false
+	}
+	if copied := string(f.out[start:min(len(f.out), start+3)]); copied != "{}" && copied != "[]" {
+		return true
+	}
+	below := string(f.scanner.path[:min(len(f.scanner.path), maxSourcePath)]) + "."
+	return !slices.ContainsFunc(f.excludes, func(pattern string) bool {
+		literal, _, star := strings.Cut(pattern, "*")
+		return strings.HasPrefix(literal, below) || star && strings.HasPrefix(below, literal)
+	})
 }
 
 // members copies an object or an array, from the bracket at hand to end.

@@ -296,8 +296,8 @@ func (m *Model) groups(agg dsl.Agg, records []*Record) (groups []group, other in
 				values = []float64{*missingOf(a.Missing)}
 			}
 			for _, v := range values {
-				start := math.Floor((v-a.Offset)/a.Interval)*a.Interval + a.Offset
-				if a.HardBounds == nil || start >= *a.HardBounds.Min {
+				plain := math.Floor((v-a.Offset)/a.Interval) * a.Interval
+				if start := plain + a.Offset; a.HardBounds == nil || plain >= *a.HardBounds.Min {
 					keys = append(keys, group{key: Figure(start), number: start})
 				}
 			}

@@ -317,11 +317,8 @@ func (m *Model) matchText(q dsl.Match, r *Record) (bool, float64) {
 	need := 1
 	if q.Operator == dsl.And {
 		need = len(things)
-	} else if q.MinimumShouldMatch != "" {
-		need = q.MinimumShouldMatch.Count(len(things))
-	}
-	if need == 0 && found == 0 {
-		return true, 0
+	} else if len(things) > 1 {
+		need = max(1, q.MinimumShouldMatch.Count(len(things)))
 	}
 	return found >= need, sum
 }
