@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
@@ -108,4 +109,16 @@ func readMemory(pid int) (Memory, error) {
 		return m, fmt.Errorf("/proc/%d/status has no resident size: the process has ended", pid)
 	}
 	return m, nil
+}
+
+// IsRunnable reports whether a thread of a process is running or waiting for a core.
+func IsRunnable(pid int) bool {
+	threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", pid)) // the pattern is valid
+	for _, path := range threads {
+		raw, _ := os.ReadFile(path) // a thread that has ended is not runnable
+		if bytes.HasPrefix(raw[bytes.LastIndexByte(raw, ')')+1:], []byte(" R")) {
+			return true
+		}
+	}
+	return false
 }

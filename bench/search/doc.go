@@ -17,6 +17,9 @@
 //	storm      a stream while clients search as fast as they are answered, and how a search that is too expensive is refused
 //	peer       the index alone beside Tantivy's, on the same documents and queries: CPU, memory and size. cargo builds Tantivy, the
 //	           first time for some minutes; where there is no cargo this is left out
+//	opensearch the same log lines through _bulk into OpenSearch and Chronik, with default mappings: CPU to index and to
+//	           search, memory and disk. Both must return the same counts. micromamba installs OpenSearch, unless
+//	           $CHRONIK_OPENSEARCH names an installation
 //
 // The corpora are those of integration/corpus. Figures depend on what else the machine does: how busy others kept it stands in
 // every row. The cost in CPU depends on it least.

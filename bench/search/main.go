@@ -26,6 +26,7 @@ type options struct {
 	Rate   int // records a second of every stream
 	Docs   int // of the topic whose latencies are measured
 	Large  int // records that a topic has while the freshness of new ones is measured beside the sealing of its index
+	Lines  int // that Chronik and OpenSearch are compared on
 	Window time.Duration
 }
 
@@ -38,6 +39,7 @@ type part struct {
 var parts = []part{
 	{"fresh", measureFreshness}, {"sealing", measureSealing}, {"cost", measureCost}, {"produce", measureProduce},
 	{"latency", measureLatency}, {"relevance", measureRelevance}, {"storm", measureStorm}, {"peer", measurePeer},
+	{"opensearch", measureOpenSearch},
 }
 
 func partNames() []string {
@@ -110,6 +112,7 @@ func parse(args []string, stderr io.Writer) (options, error) {
 	f.IntVar(&o.Rate, "rate", 2000, "records a second of a stream")
 	f.IntVar(&o.Docs, "docs", 600_000, "documents that the latencies are measured on; half of them cost is measured with")
 	f.IntVar(&o.Large, "large", 5_000_000, "records of the topic whose index is sealed while new ones are looked for")
+	f.IntVar(&o.Lines, "lines", 3_000_000, "log lines that Chronik and OpenSearch are compared on")
 	f.DurationVar(&o.Window, "window", 20*time.Second, "how long a stream is measured")
 	if err := f.Parse(args); err != nil {
 		return o, err
@@ -125,6 +128,9 @@ func parse(args []string, stderr io.Writer) (options, error) {
 	}
 	if o.Rate < perRequest || o.Docs < 1000 || o.Window < time.Second {
 		return o, fmt.Errorf("--rate must be at least %d, --docs 1000 and --window 1s", perRequest)
+	}
+	if o.Lines < 10_000 {
+		return o, errors.New("--lines must be at least 10000")
 	}
 	return o, nil
 }
