@@ -55,9 +55,17 @@ func (c *chunk) fill(b *Batch, st *state, done *Indexed) (_ *index.Batch, n int,
 	return p.batch, n, err
 }
 
+// settleEvery is after how many records their estimates are replaced with what the batch has of them. An estimate assumes
+// that every term is new, so for log lines it is ten times too high.
+const settleEvery = 64
+
 func (c *chunk) addRecords(p piece, b *Batch, st *state, done *Indexed) (n int, err error) {
-	maxInput, maxMemory := st.InputBytes+pieceBytes, b.Memory.Used()+min(pieceMemory, b.Memory.Most()/2)
+	base := b.Memory.Used()
+	maxInput, maxMemory := st.InputBytes+pieceBytes, base+min(pieceMemory, b.Memory.Most()/2)
 	for ; n < min(len(b.Records), pieceRecords) && st.InputBytes < maxInput && b.Memory.Used() < maxMemory; n++ {
+		if p.direct != nil && n%settleEvery == settleEvery-1 {
+			b.Memory.Rewind(min(b.Memory.Used(), base+p.direct.Bytes()))
+		}
 		r, used := &b.Records[n], b.Memory.Used()
 		switch err := c.add(p, r, b.Memory, st, done); {
 		case err == nil:

@@ -106,6 +106,10 @@ func (h *handle) fail(err error) {
 	})
 }
 
+// maxMergedDocs limits the merges of a chunk that is being built. Sealing merges all segments in any case, so larger ones
+// would only rewrite the documents once more. Bleve leaves a segment alone once it has half as many.
+const maxMergedDocs = 120_000
+
 // openHandle opens the index in dir. Damage is mostly met as a panic, by a fault in mapped memory or by an
 // error, and all are a *DamagedError. After a panic bbolt's lock on the file stays held by this process, so
 // the directory cannot be opened again before the next start.
@@ -125,6 +129,7 @@ func openHandle(o *Options, dir string, readOnly bool, onFailure func(*handle, e
 		// These apply to a new index. An existing one keeps the format that its root.bolt names.
 		"forceSegmentType": invert.Plugin{}.Type(), "forceSegmentVersion": int(invert.Plugin{}.Version()),
 		"segmentConfig":          map[string]any{invert.AdmitKey: invert.Admit(o.Pool.admitMerge)},
+		"scorchMergePlanOptions": map[string]any{"MaxSegmentSize": maxMergedDocs},
 		"scorchPersisterOptions": map[string]any{"PersisterNapTimeMSec": o.PersistEvery.Milliseconds(), "PersisterNapUnderNumFiles": 1000},
 	}
 	if readOnly {
@@ -208,7 +213,9 @@ func (h *handle) merge(ctx context.Context, limit time.Duration) error {
 	defer cancel()
 	// A merge that is cancelled returns soon. A merger that died, or fails again and again, never does.
 	err := within(limit+closeLimit, h.dead, func() error {
-		return h.scorch.ForceMerge(ctx, &mergeplan.SingleSegmentMergePlanOptions)
+		plan := mergeplan.SingleSegmentMergePlanOptions
+		plan.SegmentsPerMergeTask = 100 // in one pass
+		return h.scorch.ForceMerge(ctx, &plan)
 	})
 	select {
 	case <-h.dead:

@@ -106,11 +106,11 @@ func (c *chunk) index(ctx context.Context, b Batch) (Indexed, error) {
 	return done, nil
 }
 
-// A piece of a batch is what becomes documents at once. Until those are written they take some 30 times the memory of
+// A piece of a batch is what becomes documents at once. Until those are written they take some 12 times the memory of
 // ordinary records, and hundreds of times that of others.
 const (
-	pieceRecords = 2500
-	pieceBytes   = 2 << 20
+	pieceRecords = 10_000
+	pieceBytes   = 6 << 20
 	pieceMemory  = 64 << 20
 )
 

@@ -24,6 +24,8 @@ const (
 	numbersPart     = 32
 	// bytesPerOpenChunk of the process's memory allow one unsealed chunk to be open. It takes about a tenth of that.
 	bytesPerOpenChunk = 2 << 20
+	// maxChunkBytes of input end a chunk on any node. Sealing reads its whole index, which is the peak of memory use.
+	maxChunkBytes = 256 << 20
 )
 
 func newLimits(o *Options) limits {
@@ -38,7 +40,8 @@ func newLimits(o *Options) limits {
 	}
 	l.Memory, l.Disk = o.Budget.Memory, o.Budget.NewDisk("disk", usage)
 	l.Unsealed = min(cmp.Or(l.Unsealed, math.MaxInt), int(min(memory/bytesPerOpenChunk, math.MaxInt32))+1)
-	l.NumberBytes, l.unpersistedBytes, l.chunkBytes = memory/numbersPart, memory/unpersistedPart, l.Memory.Most()/2
+	l.NumberBytes, l.unpersistedBytes = memory/numbersPart, memory/unpersistedPart
+	l.chunkBytes = min(l.Memory.Most()/2, maxChunkBytes)
 	return l
 }
 

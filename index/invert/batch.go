@@ -50,6 +50,14 @@ func (b *Batch) AddField(f Field) {
 	b.b.column(f.Name(), f.Options()).addField(uint32(len(b.b.ids)-1), f)
 }
 
+// Bytes returns an estimate of the memory that the documents take until Document has returned.
+func (b *Batch) Bytes() (bytes int64) {
+	for _, c := range b.b.columns {
+		bytes += int64(c.bytes() + len(b.b.ids)/2) // a segment has a length or a value for every document
+	}
+	return bytes
+}
+
 // Columns yields the fields of all documents.
 func (b *Batch) Columns() iter.Seq[*Column] { return slices.Values(b.b.columns) }
 

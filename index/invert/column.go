@@ -2,8 +2,6 @@ package invert
 
 import (
 	"bytes"
-	"cmp"
-	"encoding/binary"
 	"hash/maphash"
 	"slices"
 	"unsafe"
@@ -24,6 +22,9 @@ type Column struct {
 	places  []place
 	first   uint32 // entry of the current document
 	many    bool   // a document has several terms
+	repeats bool   // an entry has a frequency above 1
+
+	firstPlaces []uint32 // by entry: the first of its places, from 1; 0 if it has none. Empty without places
 }
 
 type term struct {
@@ -34,14 +35,10 @@ type term struct {
 }
 
 // entry is one term of one document.
-type entry struct {
-	term, doc uint32
-	freq      uint32
-	place     uint32 // first of places, from 1; 0 if there are none
-}
+type entry struct{ term, freq uint32 }
 
-// docLength is how many terms a document has in the field.
-type docLength struct{ doc, length uint32 }
+// docLength is how many terms a document has in the field, and the first of its entries.
+type docLength struct{ doc, length, first uint32 }
 
 type place struct {
 	index.TokenLocation
@@ -65,7 +62,8 @@ func (c *Column) Counts() (docs, terms int64) {
 // begin makes doc the current document, if it is not.
 func (c *Column) begin(doc uint32) {
 	if n := len(c.docs); n == 0 || c.docs[n-1].doc != doc {
-		c.docs, c.first = append(c.docs, docLength{doc: doc}), uint32(len(c.entries))
+		c.first = uint32(len(c.entries))
+		c.docs = append(c.docs, docLength{doc: doc, first: c.first})
 	}
 }
 
@@ -78,13 +76,14 @@ func (c *Column) Add(text []byte) {
 	if t.docs > 0 && t.last >= c.first {
 		if !c.options.SkipFreqNorm() && !c.options.IncludeDocValues() {
 			c.entries[t.last].freq++
+			c.repeats = true
 		}
 		return
 	}
 	t.last = uint32(len(c.entries))
 	t.docs++
 	c.many = c.many || t.last > c.first
-	c.entries = append(c.entries, entry{term: id, doc: current.doc, freq: 1})
+	c.entries = append(c.entries, entry{term: id, freq: 1})
 }
 
 // AddString is Add.
@@ -100,10 +99,15 @@ func (c *Column) addField(doc uint32, f Field) {
 		c.AddString(text)
 	}
 	for i, at := range slices.Backward(f.Places()) { // so that the first comes to stand at the head
-		e := &c.entries[c.terms[c.intern(bytesOf(terms[i]))].last]
-		c.places = append(c.places, place{at, e.place})
-		e.place = uint32(len(c.places))
+		c.padFirstPlaces()
+		first := &c.firstPlaces[c.terms[c.intern(bytesOf(terms[i]))].last]
+		c.places = append(c.places, place{at, *first})
+		*first = uint32(len(c.places))
 	}
+}
+
+func (c *Column) padFirstPlaces() {
+	c.firstPlaces = append(c.firstPlaces, make([]uint32, len(c.entries)-len(c.firstPlaces))...)
 }
 
 // seed is random, so that a producer cannot choose colliding terms. No segment depends on it.
@@ -149,52 +153,29 @@ func (c *Column) reset() {
 	clear(c.places)
 	*c = Column{
 		text: c.text[:0], table: c.table[:0], terms: c.terms[:0], entries: c.entries[:0], docs: c.docs[:0],
-		places: c.places[:0],
+		places: c.places[:0], firstPlaces: c.firstPlaces[:0],
 	}
 }
 
-// sortedTerm is a term with eight of its bytes, which decide most comparisons.
-type sortedTerm struct {
-	head uint64
-	id   uint32
+// endOf returns where the entries of c.docs[i] end.
+func (c *Column) endOf(i int) uint32 {
+	if i+1 < len(c.docs) {
+		return c.docs[i+1].first
+	}
+	return uint32(len(c.entries))
 }
 
-// byTerm orders terms and entries as they are written: entries by text, and by document. It leaves c.entries alone.
-func (c *Column) byTerm(order []sortedTerm, entries []entry) ([]sortedTerm, []entry) {
-	shared := c.sharedPrefix()
-	order = slices.Grow(order[:0], len(c.terms))[:len(c.terms)]
-	for id := range order {
-		var head [8]byte
-		copy(head[:], c.textOf(&c.terms[id])[shared:])
-		order[id] = sortedTerm{binary.BigEndian.Uint64(head[:]), uint32(id)}
-	}
-	slices.SortFunc(order, func(a, b sortedTerm) int {
-		if a.head != b.head {
-			return cmp.Compare(a.head, b.head)
-		}
-		return bytes.Compare(c.textOf(&c.terms[a.id]), c.textOf(&c.terms[b.id]))
-	})
-	at := uint32(0)
-	for _, s := range order { // last is not needed any more: it becomes where the next entry goes
-		c.terms[s.id].last = at
-		at += c.terms[s.id].docs
-	}
-	entries = slices.Grow(entries[:0], len(c.entries))[:len(c.entries)]
-	for _, e := range c.entries {
-		t := &c.terms[e.term]
-		entries[t.last] = e
-		t.last++
-	}
-	return order, entries
-}
+// What the parts of a Column take until its segment is written: themselves with room to grow, their sorted copies, and
+// their bytes in the segment.
+const (
+	entryBytes    = 24
+	termBytes     = 96
+	textByteBytes = 5
+	docBytes      = 24
+	placeBytes    = 128
+)
 
-// sharedPrefix returns how many bytes all terms have in common at their start. There is at least one term.
-func (c *Column) sharedPrefix() int {
-	prefix := c.textOf(&c.terms[0])
-	for id := 1; id < len(c.terms) && len(prefix) > 0; id++ {
-		for text := c.textOf(&c.terms[id]); !bytes.HasPrefix(text, prefix); {
-			prefix = prefix[:len(prefix)-1]
-		}
-	}
-	return len(prefix)
+func (c *Column) bytes() int {
+	return entryBytes*len(c.entries) + termBytes*len(c.terms) + textByteBytes*len(c.text) + docBytes*len(c.docs) +
+		placeBytes*len(c.places)
 }

@@ -27,6 +27,16 @@ func (l *list) add(doc, freq uint32) {
 	l.repeats = l.repeats || freq > 1
 }
 
+// addOnce adds documents that have the term once. Their numbers count from first.
+func (l *list) addOnce(docs []uint32, first uint32) {
+	n := len(l.docs)
+	l.docs, l.freqs = slices.Grow(l.docs, len(docs))[:n+len(docs)], slices.Grow(l.freqs, len(docs))[:n+len(docs)]
+	to, freqs := l.docs[n:][:len(docs)], l.freqs[n:][:len(docs)]
+	for i, doc := range docs {
+		to[i], freqs[i] = first+doc, 1
+	}
+}
+
 // addPlaces adds where the document that was added last has the term.
 func (l *list) addPlaces(places []byte) {
 	l.places = binary.AppendUvarint(l.places, uint64(len(places)))
@@ -65,10 +75,11 @@ type dictionary struct {
 	blocks []byte
 	terms  int
 
-	last, next []byte // terms as they are written
-	doc        int64  // the last one in the block that had a term alone
-	heads      []byte
-	distances  [inverted.BlockDocs]uint32
+	last          []byte // term, as it is stored
+	decoded       []byte
+	doc           int64 // the last one in the block that had a term alone
+	heads, bodies []byte
+	distances     [inverted.BlockDocs]uint32
 }
 
 func (d *dictionary) reset(f *file, flags inverted.Flags) {
@@ -80,33 +91,26 @@ const short = 15 // see package inverted
 
 // add writes the next term, and the documents that have it.
 func (d *dictionary) add(term []byte, l *list) {
-	d.next = append(d.next[:0], term...)
 	if d.flags&inverted.HexTerms != 0 {
-		n, _ := hex.Decode(d.next, d.next) // isHex has looked
-		d.next = d.next[:n]
+		d.decoded, _ = hex.AppendDecode(d.decoded[:0], term) // isHex has looked
+		term = d.decoded
 	}
+	d.addStored(term, l)
+}
+
+// addStored is add for a term as the dictionary stores it.
+func (d *dictionary) addStored(term []byte, l *list) {
 	at := d.file.at() - d.start
 	if d.terms%inverted.BlockTerms == 0 {
 		d.blocks = binary.LittleEndian.AppendUint32(d.blocks, uint32(len(d.out)))
-		d.out = binary.AppendUvarint(d.out, uint64(len(d.next)))
-		d.out = append(d.out, d.next...)
+		d.out = binary.AppendUvarint(d.out, uint64(len(term)))
+		d.out = append(d.out, term...)
 		d.out = binary.AppendUvarint(d.out, uint64(at))
 		d.doc = 0
 	} else {
-		shared := 0
-		for shared < min(len(d.last), len(d.next)) && d.last[shared] == d.next[shared] {
-			shared++
-		}
-		rest := len(d.next) - shared
-		d.out = append(d.out, byte(min(shared, short)<<4|min(rest, short)))
-		for _, length := range [2]int{shared, rest} {
-			if length >= short {
-				d.out = binary.AppendUvarint(d.out, uint64(length-short))
-			}
-		}
-		d.out = append(d.out, d.next[shared:]...)
+		d.addDifference(term)
 	}
-	d.last, d.next = d.next, d.last
+	d.last = append(d.last[:0], term...)
 	d.terms++
 
 	count := uint64(len(l.docs)) << 1
@@ -124,55 +128,106 @@ func (d *dictionary) add(term []byte, l *list) {
 	d.out = binary.AppendUvarint(d.out, uint64(d.file.at()-d.start-at))
 }
 
-// write writes the documents.
+// addDifference writes how a term differs from the one before.
+func (d *dictionary) addDifference(term []byte) {
+	shared := sharedPrefix(d.last, term)
+	rest := term[shared:]
+	d.out = append(d.out, byte(min(shared, short)<<4|min(len(rest), short)))
+	if shared >= short {
+		d.out = binary.AppendUvarint(d.out, uint64(shared-short))
+	}
+	switch {
+	case len(rest) < short:
+	case d.flags&inverted.Spliced != 0:
+		d.addSpliced(rest, d.last[shared:])
+		return
+	default:
+		d.out = binary.AppendUvarint(d.out, uint64(len(rest)-short))
+	}
+	d.out = append(d.out, rest...)
+}
+
+// addSpliced writes a long rest without the end that it shares with the rest of the term before, and hex digits in half
+// a byte each. Log messages differ in the middle, and ids are hex.
+func (d *dictionary) addSpliced(rest, before []byte) {
+	tail := sharedSuffix(rest, before)
+	if tail < 2 { // its length would take as much
+		tail = 0
+	}
+	middle := rest[:len(rest)-tail]
+	odd := len(middle) % 2 // that byte stays as it is
+	code := uint64(len(middle)) << 2
+	if tail > 0 {
+		code |= inverted.SplicedTail
+	}
+	if isHex(middle[odd:]) {
+		code |= inverted.SplicedHex
+	}
+	if d.out = binary.AppendUvarint(d.out, code); tail > 0 {
+		d.out = binary.AppendUvarint(d.out, uint64(tail))
+	}
+	if code&inverted.SplicedHex == 0 {
+		d.out = append(d.out, middle...)
+		return
+	}
+	d.out, _ = hex.AppendDecode(append(d.out, middle[:odd]...), middle[odd:])
+}
+
+func sharedPrefix(a, b []byte) (n int) {
+	most := min(len(a), len(b))
+	for ; n+8 <= most; n += 8 {
+		if differ := binary.LittleEndian.Uint64(a[n:]) ^ binary.LittleEndian.Uint64(b[n:]); differ != 0 {
+			return n + bits.TrailingZeros64(differ)/8
+		}
+	}
+	for n < most && a[n] == b[n] {
+		n++
+	}
+	return n
+}
+
+func sharedSuffix(a, b []byte) (n int) {
+	for n < min(len(a), len(b)) && a[len(a)-1-n] == b[len(b)-1-n] {
+		n++
+	}
+	return n
+}
+
+// write writes the documents: the heads of all blocks, and then the blocks.
 func (d *dictionary) write(l *list) {
 	long := len(l.docs) > inverted.BlockDocs
-	if long {
-		d.heads = d.heads[:0]
-		d.each(l, func(docs, freqs []uint32, before uint32, from, end int) {
-			d.heads = binary.AppendUvarint(d.heads, uint64(docs[len(docs)-1]-before))
-			d.heads = d.appendHead(d.heads, freqs, end-from)
-		})
-		d.file.out = binary.AppendUvarint(d.file.out, uint64(len(d.heads)))
-		d.file.out = append(d.file.out, d.heads...)
-	}
-	d.each(l, func(docs, freqs []uint32, _ uint32, from, end int) {
-		if !long {
-			d.file.out = d.appendHead(d.file.out, freqs, end-from)
-		}
-		d.file.out = inverted.AppendBits(d.file.out, d.distances[:len(docs)], 0, widthOf(d.distances[:len(docs)], 0))
-		_, width := inverted.FreqBits(widthOf(freqs, 1))
-		d.file.out = inverted.AppendBits(d.file.out, freqs, 1, width)
-		d.file.out = append(d.file.out, l.places[from:end]...)
-	})
-}
-
-// each visits the blocks of a list. distances are those of the block, and from and end are where its places lie.
-func (d *dictionary) each(l *list, visit func(docs, freqs []uint32, before uint32, from, end int)) {
-	before, from, end := ^uint32(0), 0, 0
+	d.heads, d.bodies = d.heads[:0], d.bodies[:0]
+	last, from := ^uint32(0), 0
 	for start := 0; start < len(l.docs); start += inverted.BlockDocs {
 		stop := min(start+inverted.BlockDocs, len(l.docs))
-		last := before
+		before, all, distances := last, uint32(0), d.distances[:stop-start]
 		for i, doc := range l.docs[start:stop] {
-			d.distances[i] = doc - last - 1
-			last = doc
+			distances[i] = doc - last - 1
+			all, last = all|distances[i], doc
 		}
-		if len(l.ends) > 0 {
-			end = l.ends[stop-1]
+		if long {
+			d.heads = binary.AppendUvarint(d.heads, uint64(last-before))
 		}
-		visit(l.docs[start:stop], l.freqs[start:stop], before, from, end)
-		before, from = last, end
+		code, width := 0, 0
+		if l.repeats {
+			code, width = inverted.FreqBits(widthOf(l.freqs[start:stop], 1))
+		}
+		d.heads = append(d.heads, byte(bits.Len32(all)|code<<5))
+		d.bodies = inverted.AppendBits(d.bodies, distances, 0, bits.Len32(all))
+		d.bodies = inverted.AppendBits(d.bodies, l.freqs[start:stop], 1, width)
+		if d.flags&inverted.HasPlaces != 0 {
+			end := from
+			if len(l.ends) > 0 {
+				end = l.ends[stop-1]
+			}
+			d.heads = binary.AppendUvarint(d.heads, uint64(end-from))
+			d.bodies, from = append(d.bodies, l.places[from:end]...), end
+		}
 	}
-}
-
-// appendHead says what the block of distances consists of.
-func (d *dictionary) appendHead(out []byte, freqs []uint32, places int) []byte {
-	code, _ := inverted.FreqBits(widthOf(freqs, 1))
-	out = append(out, byte(widthOf(d.distances[:len(freqs)], 0)|code<<5))
-	if d.flags&inverted.HasPlaces != 0 {
-		out = binary.AppendUvarint(out, uint64(places))
+	if long {
+		d.file.out = binary.AppendUvarint(d.file.out, uint64(len(d.heads)))
 	}
-	return out
+	d.file.out = append(append(d.file.out, d.heads...), d.bodies...)
 }
 
 // widthOf is how many bits the greatest of some numbers needs above the least.
@@ -185,11 +240,18 @@ func widthOf(numbers []uint32, least uint32) int {
 }
 
 // isHex says that a term consists of whole bytes as hex digits.
-func isHex[T string | []byte](term T) bool {
-	for i := range len(term) {
-		if c := term[i]; (c < '0' || c > '9') && (c < 'a' || c > 'f') {
+func isHex(term []byte) bool {
+	for _, c := range term {
+		if !hexDigits[c] { // a table, because a comparison could not be predicted
 			return false
 		}
 	}
 	return len(term)%2 == 0
 }
+
+var hexDigits = func() (is [256]bool) {
+	for _, c := range "0123456789abcdef" {
+		is[c] = true
+	}
+	return is
+}()

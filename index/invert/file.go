@@ -10,13 +10,15 @@ import (
 
 // file is a segment while it is written.
 type file struct {
-	out    []byte    // what to does not have yet
-	to     io.Writer // nil: out keeps all
-	done   int       // bytes that to has
-	sum    uint32    // CRC of them
-	fields []byte    // directory
-	count  int       // of fields
-	sizes  []byte    // of one field
+	out    []byte         // what to does not have yet
+	to     io.Writer      // nil: out keeps all
+	done   int            // bytes that to has
+	sum    uint32         // CRC of them
+	fields []byte         // directory
+	count  int            // of fields
+	sizes  []byte         // of one field
+	flags  inverted.Flags // of all fields
+	err    error          // of the first write that failed
 }
 
 // flushBytes is how much a file keeps that has somewhere to write to.
@@ -29,13 +31,27 @@ func (f *file) at() int { return f.done + len(f.out) }
 // flush writes what there is, if that is worth it.
 func (f *file) flush(atLeast int) error {
 	if f.to == nil || len(f.out) < atLeast {
-		return nil
+		return f.err
 	}
-	f.sum = crc32.Update(f.sum, crc32.IEEETable, f.out)
-	f.done += len(f.out)
-	_, err := f.to.Write(f.out)
+	f.write(f.out)
 	f.out = f.out[:0]
-	return err
+	return f.err
+}
+
+func (f *file) write(p []byte) {
+	f.sum, f.done = crc32.Update(f.sum, crc32.IEEETable, p), f.done+len(p)
+	if f.err == nil {
+		_, f.err = f.to.Write(p)
+	}
+}
+
+// add adds p, without a copy if it is large. The next flush returns the error.
+func (f *file) add(p []byte) {
+	if f.to == nil || len(p) < flushBytes {
+		f.out = append(f.out, p...)
+	} else if f.flush(0) == nil {
+		f.write(p)
+	}
 }
 
 // part notes how long something is that begins at start, and ends here.
@@ -48,7 +64,7 @@ func (f *file) addField(name string, flags inverted.Flags, start int, d *diction
 	f.sizes = f.sizes[:0]
 	f.part(start)
 	at := f.at()
-	f.out = append(f.out, d.out...)
+	f.add(d.out)
 	f.part(at)
 	f.out = append(f.out, d.blocks...)
 	at = f.at()
@@ -68,6 +84,7 @@ func (f *file) addField(name string, flags inverted.Flags, start int, d *diction
 	f.part(at)
 
 	f.count++
+	f.flags |= flags
 	f.fields = binary.AppendUvarint(f.fields, uint64(len(name)))
 	f.fields = append(append(f.fields, name...), byte(flags))
 	f.fields = binary.AppendUvarint(f.fields, uint64(d.terms))
@@ -90,7 +107,7 @@ func (f *file) finish(ids []uint64) error {
 	f.out = append(f.out, f.fields...)
 	f.out = binary.LittleEndian.AppendUint32(f.out, uint32(docs))
 	f.out = binary.LittleEndian.AppendUint64(f.out, uint64(directory))
-	f.out = binary.LittleEndian.AppendUint32(f.out, inverted.Version)
+	f.out = binary.LittleEndian.AppendUint32(f.out, inverted.VersionOf(f.flags))
 	f.out = binary.BigEndian.AppendUint32(f.out, crc32.Update(f.sum, crc32.IEEETable, f.out))
 	return f.flush(0)
 }

@@ -47,8 +47,7 @@ type builder struct {
 	dictionary dictionary
 	list       list
 	values     values
-	order      []sortedTerm
-	entries    []entry
+	postings   postings
 	where      []byte
 }
 

@@ -25,7 +25,9 @@ var errNothing = errors.New("all documents of the segments are dropped")
 func Merge(segments []*inverted.Segment, drops []*roaring.Bitmap, to io.Writer, closed <-chan struct{}) (numbers [][]uint64, size uint64, err error) {
 	m := &merger{closed: closed, file: file{to: to}}
 	numbers = make([][]uint64, len(segments))
+	docs := 0
 	for i, s := range segments {
+		docs += int(s.Docs())
 		numbers[i] = make([]uint64, s.Docs())
 		part := &mergePart{Segment: s, numbers: numbers[i]}
 		if i < len(drops) {
@@ -33,6 +35,7 @@ func Merge(segments []*inverted.Segment, drops []*roaring.Bitmap, to io.Writer, 
 		}
 		m.parts = append(m.parts, part)
 	}
+	m.ids, m.from = make([]uint64, 0, docs), make([]origin, 0, docs)
 	m.number()
 	if len(m.ids) == 0 {
 		return nil, 0, errNothing
@@ -58,7 +61,7 @@ type merger struct {
 	from       []origin // of each document
 	block      [inverted.BlockDocs]uint32
 	term       []byte
-	old        []uint32     // places or parts
+	old        []uint32     // places of one document
 	heap       []*mergePart // those that have a next term, the least first
 }
 
@@ -72,9 +75,11 @@ type mergePart struct {
 	numbers []uint64 // new ones
 	next    uint32   // document; while they are numbered
 	order   int
+	compact bool // its new numbers have no gaps, so it lost no documents
 
 	field  *inverted.Field // nil: it has none of that name
 	terms  *inverted.Terms
+	head   uint64   // of terms.Term
 	places []uint32 // new ones of the terms, from 1; 0: nobody has it any more
 }
 
@@ -109,7 +114,7 @@ func (m *merger) number() {
 			}
 		}
 		if first == nil {
-			return
+			break
 		}
 		for id := least; ; id = first.ID(first.next) {
 			first.numbers[first.next] = uint64(len(m.ids))
@@ -120,6 +125,9 @@ func (m *merger) number() {
 				break
 			}
 		}
+	}
+	for _, p := range m.parts {
+		p.compact = !slices.Contains(p.numbers, Gone) && p.numbers[p.Docs()-1]-p.numbers[0] == uint64(p.Docs()-1)
 	}
 }
 
@@ -135,24 +143,10 @@ func (m *merger) names() (names []string) {
 
 // field writes one field of all documents.
 func (m *merger) field(name string) error {
-	flags, alike := inverted.Flags(0), inverted.HexTerms
-	m.heap = m.heap[:0]
-	for _, p := range m.parts {
-		if p.field = p.Field(name); p.field == nil {
-			continue
-		}
-		flags |= p.field.Flags
-		alike &= p.field.Flags
-		p.terms = p.field.All()
-		if p.places = p.places[:0]; p.field.Flags&inverted.HasValues != 0 {
-			p.places = append(p.places, make([]uint32, p.field.Terms)...)
-		}
-		if err := m.advance(p); err != nil {
-			return err
-		}
+	flags, err := m.open(name)
+	if err != nil {
+		return err
 	}
-	flags = flags&^inverted.HexTerms | alike
-	m.dictionary.reset(&m.file, flags)
 	for steps := 1; len(m.heap) > 0; steps++ {
 		if steps%1024 == 0 {
 			select {
@@ -178,39 +172,68 @@ func (m *merger) field(name string) error {
 	return nil
 }
 
+// open starts the dictionary of a field, puts the parts that have terms into the heap, and returns the field's flags.
+func (m *merger) open(name string) (inverted.Flags, error) {
+	flags, alike, size := inverted.Flags(0), inverted.HexTerms, 0
+	for _, p := range m.parts {
+		if p.field = p.Field(name); p.field != nil {
+			flags, alike, size = flags|p.field.Flags, alike&p.field.Flags, size+p.field.DictionaryBytes()
+		}
+	}
+	flags = flags&^inverted.HexTerms | alike
+	m.dictionary.reset(&m.file, flags)
+	m.dictionary.out = slices.Grow(m.dictionary.out, size)
+	m.heap = m.heap[:0]
+	for _, p := range m.parts {
+		if p.field == nil {
+			continue
+		}
+		if p.terms = p.field.Stored(); alike == 0 {
+			p.terms = p.field.All()
+		}
+		if p.places = p.places[:0]; p.field.Flags&inverted.HasValues != 0 {
+			p.places = append(p.places, make([]uint32, p.field.Terms)...)
+		}
+		if ok, err := p.advance(); err != nil {
+			return 0, err
+		} else if ok {
+			m.heap = append(m.heap, p)
+		}
+	}
+	for at := len(m.heap)/2 - 1; at >= 0; at-- {
+		m.sink(at)
+	}
+	return flags, nil
+}
+
 // merge writes the least of the next terms, with the documents of all parts that have it.
 func (m *merger) merge() error {
 	m.list.reset()
-	m.old = m.old[:0]
 	m.term = append(m.term[:0], m.heap[0].terms.Term...)
-	sorted := true
-	for len(m.heap) > 0 && bytes.Equal(m.heap[0].terms.Term, m.term) {
-		p := m.heap[0]
-		m.pop()
-		before := len(m.list.docs)
+	sorted, head := true, m.heap[0].head
+	for len(m.heap) > 0 && m.heap[0].head == head && bytes.Equal(m.heap[0].terms.Term, m.term) {
+		p, before := m.heap[0], len(m.list.docs)
 		if err := m.documents(p); err != nil {
 			return err
 		}
-		sorted = sorted && (before == 0 || before == len(m.list.docs) || m.list.docs[before-1] < m.list.docs[before])
-		if len(p.places) > 0 && len(m.list.docs) > before {
-			p.places[p.terms.Place] = 1 // has some; numbered below
+		if len(m.list.docs) > before {
+			sorted = sorted && (before == 0 || m.list.docs[before-1] < m.list.docs[before])
+			if len(p.places) > 0 {
+				p.places[p.terms.Place] = uint32(m.dictionary.terms + 1)
+			}
 		}
-		m.old = append(m.old, uint32(p.order))
+		if ok, err := p.advance(); err != nil {
+			return err
+		} else if last := len(m.heap) - 1; !ok {
+			m.heap[0], m.heap = m.heap[last], m.heap[:last]
+		}
+		m.sink(0)
 	}
 	if len(m.list.docs) > 0 {
 		if !sorted {
 			m.list.sort()
 		}
-		m.dictionary.add(m.term, &m.list)
-	}
-	for _, order := range m.old {
-		p := m.parts[order]
-		if len(p.places) > 0 && p.places[p.terms.Place] > 0 {
-			p.places[p.terms.Place] = uint32(m.dictionary.terms)
-		}
-		if err := m.advance(p); err != nil {
-			return err
-		}
+		m.dictionary.addStored(m.term, &m.list)
 	}
 	return nil
 }
@@ -219,10 +242,14 @@ func (m *merger) merge() error {
 func (m *merger) documents(p *mergePart) error {
 	found := p.terms.Documents()
 	withPlaces := p.field.Flags&inverted.HasPlaces != 0
-	for {
+	for found.Docs > 0 {
 		n, err := found.Next(&m.block)
-		if err != nil || n == 0 {
+		if err != nil {
 			return err
+		}
+		if p.compact && !withPlaces && !found.Repeats() {
+			m.list.addOnce(m.block[:n], uint32(p.numbers[0]))
+			continue
 		}
 		for i, doc := range m.block[:n] {
 			var places []byte
@@ -237,12 +264,19 @@ func (m *merger) documents(p *mergePart) error {
 			}
 		}
 	}
+	return nil
 }
 
 // collect gathers what the field has for each document.
 func (m *merger) collect(flags inverted.Flags) error {
 	v := &m.values
 	v.lengths, v.starts, v.places = v.lengths[:0], v.starts[:0], v.places[:0]
+	if flags&inverted.HasLengths != 0 {
+		v.lengths = slices.Grow(v.lengths, len(m.from))
+	}
+	if flags&inverted.HasValues != 0 {
+		v.places = slices.Grow(v.places, len(m.from))
+	}
 	for _, from := range m.from {
 		p := m.parts[from.part]
 		if flags&inverted.HasLengths != 0 {
@@ -277,49 +311,35 @@ func (m *merger) collect(flags inverted.Flags) error {
 	return nil
 }
 
-// advance puts p into the heap if it has another term.
-func (m *merger) advance(p *mergePart) error {
-	ok, err := p.terms.Next()
-	if !ok {
-		return err
-	}
-	m.heap = append(m.heap, p)
-	for at := len(m.heap) - 1; at > 0; {
-		above := (at - 1) / 2
-		if !m.less(at, above) {
-			break
-		}
-		m.heap[at], m.heap[above] = m.heap[above], m.heap[at]
-		at = above
-	}
-	return nil
+// advance goes to the next term, if there is one.
+func (p *mergePart) advance() (ok bool, err error) {
+	ok, err = p.terms.Next()
+	p.head = head(p.terms.Term)
+	return ok, err
 }
 
-// pop takes the least one out of the heap.
-func (m *merger) pop() {
-	last := len(m.heap) - 1
-	m.heap[0] = m.heap[last]
-	m.heap = m.heap[:last]
-	for at := 0; ; {
-		below := 2*at + 1
-		if below >= last {
-			return
-		}
-		if below+1 < last && m.less(below+1, below) {
+// sink restores the heap below a part whose term has grown.
+func (m *merger) sink(at int) {
+	h := m.heap
+	for below := 2*at + 1; below < len(h); at, below = below, 2*below+1 {
+		if below+1 < len(h) && h[below+1].before(h[below]) {
 			below++
 		}
-		if !m.less(below, at) {
+		if !h[below].before(h[at]) {
 			return
 		}
-		m.heap[at], m.heap[below] = m.heap[below], m.heap[at]
-		at = below
+		h[at], h[below] = h[below], h[at]
 	}
 }
 
-func (m *merger) less(i, j int) bool {
-	a, b := m.heap[i], m.heap[j]
-	if c := bytes.Compare(a.terms.Term, b.terms.Term); c != 0 {
-		return c < 0
+func (p *mergePart) before(other *mergePart) bool {
+	if p.head != other.head {
+		return p.head < other.head
 	}
-	return a.order < b.order
+	return p.beforeByTerm(other)
+}
+
+func (p *mergePart) beforeByTerm(other *mergePart) bool {
+	c := bytes.Compare(p.terms.Term, other.terms.Term)
+	return c < 0 || c == 0 && p.order < other.order
 }

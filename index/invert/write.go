@@ -24,21 +24,22 @@ func (b *builder) write() (*inverted.Memory, error) {
 
 func (b *builder) writeColumn(c *Column, docs int) {
 	flags := c.flags()
-	b.order, b.entries = c.byTerm(b.order, b.entries)
+	p, l := &b.postings, &b.list
+	c.invert(p)
 	b.dictionary.reset(&b.file, flags)
-	rest := b.entries
-	for place, sorted := range b.order {
+	for place, sorted := range p.order {
 		t := &c.terms[sorted.id]
-		b.list.reset()
-		for i := range rest[:t.docs] {
-			b.list.add(rest[i].doc, rest[i].freq)
-			if flags&inverted.HasPlaces != 0 {
-				b.where = c.appendPlaces(b.where[:0], rest[i].place)
-				b.list.addPlaces(b.where)
+		start := t.last - t.docs
+		l.reset()
+		l.docs, l.freqs = p.docs[start:t.last], p.freqs[start:t.last]
+		l.repeats = c.repeats && slices.Max(l.freqs) > 1
+		if flags&inverted.HasPlaces != 0 {
+			for _, first := range p.places[start:t.last] {
+				b.where = c.appendPlaces(b.where[:0], first)
+				l.addPlaces(b.where)
 			}
 		}
-		rest = rest[t.docs:]
-		b.dictionary.add(c.textOf(t), &b.list)
+		b.dictionary.add(c.textOf(t), l)
 		t.last = uint32(place) + 1 // of no other use any more
 	}
 	c.collect(&b.values, flags, docs)
@@ -57,9 +58,9 @@ func (c *Column) flags() (flags inverted.Flags) {
 		flags |= inverted.HasPlaces
 	}
 	if !slices.ContainsFunc(c.terms, func(t term) bool { return !isHex(c.textOf(&t)) }) {
-		flags |= inverted.HexTerms
+		return flags | inverted.HexTerms
 	}
-	return flags
+	return flags | inverted.Spliced
 }
 
 // appendPlaces writes where one document has a term, of which first is the first, from 1.
@@ -88,21 +89,25 @@ func (c *Column) collect(v *values, flags inverted.Flags, docs int) {
 	if flags&inverted.HasValues == 0 {
 		return
 	}
-	rest := c.entries
-	for doc := range uint32(docs) {
-		start := len(v.places)
-		for len(rest) > 0 && rest[0].doc == doc {
-			v.places = append(v.places, c.terms[rest[0].term].last)
-			rest = rest[1:]
+	if flags&inverted.HasMany == 0 {
+		v.places = append(v.places, make([]uint32, docs)...)
+		for i, d := range c.docs {
+			if d.first < c.endOf(i) {
+				v.places[d.doc] = c.terms[c.entries[d.first].term].last
+			}
 		}
-		if flags&inverted.HasMany != 0 {
-			slices.Sort(v.places[start:])
-			v.starts = append(v.starts, uint32(start))
-		} else if len(v.places) == start {
-			v.places = append(v.places, 0)
-		}
+		return
 	}
-	if flags&inverted.HasMany != 0 {
+	for i, d := range c.docs {
+		for len(v.starts) <= int(d.doc) {
+			v.starts = append(v.starts, d.first)
+		}
+		for _, e := range c.entries[d.first:c.endOf(i)] {
+			v.places = append(v.places, c.terms[e.term].last)
+		}
+		slices.Sort(v.places[d.first:])
+	}
+	for len(v.starts) <= docs {
 		v.starts = append(v.starts, uint32(len(v.places)))
 	}
 }

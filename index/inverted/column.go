@@ -1,5 +1,10 @@
 package inverted
 
+import (
+	"math"
+	"slices"
+)
+
 // Column reads the values of one field, document by document.
 type Column struct {
 	parts    []columnPart
@@ -75,6 +80,38 @@ func (c *Column) Ordinal(doc uint64) (ordinal uint64, single bool) {
 		return 0, ordinal == 0
 	}
 	return p.before + ordinal, true
+}
+
+// NoOrdinal stands for a document of which Ordinal says that it has no single value.
+const NoOrdinal = math.MaxUint32
+
+// OrdinalsOf is Ordinal for ascending documents. Ordinals must be below NoOrdinal.
+func (c *Column) OrdinalsOf(docs, to []uint32) {
+	for len(docs) > 0 {
+		n := 1
+		ordinal, single := c.Ordinal(uint64(docs[0])) // it also finds the part
+		if c.at < len(c.parts) && uint64(docs[0]) >= c.parts[c.at].first && c.parts[c.at].Flags&HasMany == 0 {
+			n = c.parts[c.at].ordinalsOf(docs, to)
+		} else if to[0] = uint32(ordinal); !single {
+			to[0] = NoOrdinal
+		}
+		docs, to = docs[n:], to[n:]
+	}
+}
+
+// ordinalsOf reads the leading documents that p has, and returns how many those are.
+func (p *columnPart) ordinalsOf(docs, to []uint32) int {
+	n, _ := slices.BinarySearch(docs, uint32(p.end))
+	p.values.gather(docs[:n], uint32(p.first), to)
+	terms, before := uint32(p.Field.Terms), uint32(p.before)
+	for i, place := range to[:n] {
+		if place > terms {
+			to[i] = NoOrdinal
+		} else if place > 0 {
+			to[i] = before + place
+		}
+	}
+	return n
 }
 
 // Bytes returns how much memory c holds. It grows with the different terms that were read.

@@ -101,8 +101,17 @@ func unpack(to []uint32, data []byte, width uint64, doc int64) int64 {
 // Freq is how often a document has the term, by its place in the block that Next read.
 func (l *List) Freq(place int) uint32 { return uint32(bitsAt(l.freqs, uint64(place), l.width)) + 1 }
 
+// Repeats reports whether a document of the block that Next read may have the term more than once.
+func (l *List) Repeats() bool { return l.width > 0 }
+
 // readFreqs is Freq of all documents of the block.
 func (l *List) readFreqs(to []uint32) {
+	if l.width == 0 {
+		for i := range to {
+			to[i] = 1
+		}
+		return
+	}
 	mask, at := uint64(1)<<l.width-1, uint64(0)
 	for i := range to {
 		to[i] = uint32(binary.LittleEndian.Uint64(l.freqs[at/8:])>>(at%8)&mask) + 1

@@ -1,6 +1,9 @@
 package inverted
 
-import "math"
+import (
+	"math"
+	"slices"
+)
 
 // Numbers is the values of a field by document, where each document has one at most. One goroutine uses it.
 type Numbers struct {
@@ -46,6 +49,27 @@ func (n *Numbers) Between(first uint64, low, high int64) (count uint64) {
 	return p.between(first-p.first, low, high)
 }
 
+// Leading counts the first of ascending documents whose numbers are from low to below high. It may count too few at the
+// end of a segment.
+func (n *Numbers) Leading(docs []uint32, low, high int64) (count int) {
+	p := n.part(uint64(docs[0]))
+	for p != nil && count < len(docs) {
+		doc := uint64(docs[count]) - p.first
+		if doc >= p.docs {
+			break
+		}
+		if s := p.spans[doc/spanDocs]; !s.gaps && s.least >= low && s.greatest < high {
+			inSpan, _ := slices.BinarySearch(docs[count:], uint32(p.first+min(p.docs, (doc/spanDocs+1)*spanDocs)))
+			count += inSpan
+		} else if v, ok := p.at(doc); ok && v >= low && v < high {
+			count++
+		} else {
+			break
+		}
+	}
+	return count
+}
+
 // Next is the first document from doc on whose number is from low to high.
 func (n *Numbers) Next(doc uint64, low, high int64) (found uint64, ok bool) {
 	for i := range n.parts {
@@ -81,7 +105,10 @@ type column struct {
 }
 
 // span is between which numbers those of some documents lie. Times rise with the log, so that few spans have those of a search.
-type span struct{ least, greatest int64 }
+type span struct {
+	least, greatest int64
+	gaps            bool // a document has no number
+}
 
 const spanDocs = 512
 
@@ -90,7 +117,7 @@ const (
 	noNumber = math.MinInt64
 
 	narrowBytes, wideBytes = 4, 8 // of each document
-	spanBytes              = 16
+	spanBytes              = 24
 )
 
 func (c *column) at(doc uint64) (v int64, ok bool) {
@@ -150,10 +177,12 @@ func (c *column) next(doc uint64, low, high int64) (found uint64, ok bool) {
 func (c *column) measure() {
 	docs := uint64(len(c.narrow) + len(c.wide))
 	for first := uint64(0); first < docs; first += spanDocs {
-		s := span{math.MaxInt64, math.MinInt64}
+		s := span{least: math.MaxInt64, greatest: math.MinInt64}
 		for doc := first; doc < min(docs, first+spanDocs); doc++ {
 			if v, ok := c.at(doc); ok {
 				s.least, s.greatest = min(s.least, v), max(s.greatest, v)
+			} else {
+				s.gaps = true
 			}
 		}
 		c.spans = append(c.spans, s)

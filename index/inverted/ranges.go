@@ -3,6 +3,7 @@ package inverted
 import (
 	"bytes"
 	"encoding/binary"
+	"math/bits"
 )
 
 // Mark sets a bit in marks for each document with a term of a field from lo to below end, and returns about how many
@@ -124,6 +125,50 @@ func (r *Range) Next(doc uint64) (found uint64, ok bool) {
 		}
 	}
 	return 0, false
+}
+
+// Fill puts the first documents from doc on into to, and returns how many. It is 0 after the last one. As with Next,
+// calls must come with ascending documents.
+func (r *Range) Fill(doc uint64, to *[ManyDocs]uint32) (n int) {
+	for n <= ManyDocs-packedBlock {
+		found, ok := r.Next(doc)
+		if !ok {
+			break
+		}
+		p := &r.parts[0]
+		if p.field.Flags&HasMany != 0 || p.deleted != nil {
+			to[n], n, doc = uint32(found), n+1, found+1
+			continue
+		}
+		at := found - uint64(p.first)
+		end := min(p.field.docs, (at/packedBlock+1)*packedBlock)
+		n += p.field.values.within(at, end, p.low, p.high, p.first, to[n:])
+		doc = uint64(p.first) + end
+	}
+	return n
+}
+
+// ManyDocs is how many documents are read at once where a search wants all of them.
+const ManyDocs = 2 * packedBlock
+
+// within puts the places from at to below end whose numbers are from low to high into to, each with first added. They
+// lie in one block.
+func (p *Packed) within(at, end, low, high uint64, first uint32, to []uint32) (n int) {
+	head := p.heads[at/packedBlock*packedHead:][:packedHead]
+	least, where := binary.LittleEndian.Uint64(head), binary.LittleEndian.Uint64(head[8:])
+	width, data := where&0xff, p.bits[where>>8:]
+	if to = to[:end-at]; least >= low && least <= high && 1<<width-1 <= high-least {
+		for i := range to {
+			to[i] = first + uint32(at) + uint32(i)
+		}
+		return len(to)
+	}
+	for mask, bit := uint64(1)<<width-1, at%packedBlock*width; at < end; at, bit = at+1, bit+width {
+		to[n] = first + uint32(at) // without a branch, which could not be predicted
+		_, above := bits.Sub64(high-low, least+binary.LittleEndian.Uint64(data[bit/8:])>>(bit%8)&mask-low, 0)
+		n += 1 - int(above)
+	}
+	return n
 }
 
 func (r *Range) hasAny(p *rangePart, doc uint32) bool {

@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	// Version is that of the format.
+	// Version is that of the format, as Bleve and a chunk's manifest name it. See VersionOf for that of a segment.
 	Version = 1
 	// MaxDocs is how many documents a segment may have.
 	MaxDocs = 1<<31 - 1
@@ -30,7 +30,23 @@ const (
 	HasValues                    // by document
 	HasMany                      // values of one document, sometimes
 	HasPlaces                    // where terms stand in a document
+	Spliced                      // a long term can share its end with the one before, and have hex digits in half a byte each
 )
+
+// In a Spliced dictionary, these bits of a long term's code say how it is stored.
+const (
+	SplicedTail = 1 << iota
+	SplicedHex
+)
+
+// VersionOf returns the version in the footer of a segment whose fields have these flags. Releases that cannot read a
+// Spliced dictionary reject the segment, and index its records again.
+func VersionOf(all Flags) uint32 {
+	if all&Spliced != 0 {
+		return Version + 1
+	}
+	return Version
+}
 
 // Segment is one file of an index, or what will be one.
 type Segment struct {
@@ -67,7 +83,9 @@ func Open(data []byte) (*Segment, error) {
 	footer := data[len(data)-footerSize:]
 	s := &Segment{data: data, docs: binary.LittleEndian.Uint32(footer)}
 	directory := binary.LittleEndian.Uint64(footer[4:])
-	if binary.LittleEndian.Uint32(footer[12:]) != Version || directory > uint64(len(data)-footerSize) || s.docs == 0 || s.docs > MaxDocs {
+	version := binary.LittleEndian.Uint32(footer[12:])
+	if version != Version && version != VersionOf(Spliced) || directory > uint64(len(data)-footerSize) ||
+		s.docs == 0 || s.docs > MaxDocs {
 		return nil, ErrFormat
 	}
 	in := source{data: data[directory : len(data)-footerSize]}
@@ -158,6 +176,9 @@ func (s *Segment) Find(id int64) (doc uint32, ok bool) {
 	doc = uint32(sort.Search(int(last), func(i int) bool { return s.ID(uint32(i)) >= id }))
 	return doc, s.ID(doc) == id
 }
+
+// DictionaryBytes returns the size of the dictionary.
+func (f *Field) DictionaryBytes() int { return len(f.dictionary) }
 
 // Length is how many terms a document has in a text, 0 in any other field.
 func (f *Field) Length(doc uint32) uint32 {

@@ -1,6 +1,8 @@
 package inverted
 
 import (
+	"math"
+
 	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/blevesearch/bleve/v2/index/scorch"
 	index "github.com/blevesearch/bleve_index_api"
@@ -260,4 +262,15 @@ func (p *Postings) Skip(target uint64) error {
 		return nil
 	}
 	return p.lists[0].Skip(uint32(target) - p.lists[0].part.first)
+}
+
+// LeastID returns the least id of the documents from doc on. Merges can leave segments out of the order of their ids.
+func (s *Snapshot) LeastID(doc uint64) int64 {
+	least := int64(math.MaxInt64)
+	for i := range s.parts {
+		if p := &s.parts[i]; doc < uint64(p.first)+uint64(p.docs) {
+			least = min(least, p.ID(uint32(max(doc, uint64(p.first)))-p.first))
+		}
+	}
+	return least
 }

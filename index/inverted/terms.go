@@ -19,7 +19,8 @@ type Terms struct {
 	left    uint64 // terms of the block that follow
 	written []byte // Term as the dictionary has it
 	text    []byte // Term, where that is another
-	room    [2][48]byte
+	tail    []byte // of the term before, while the next one is put together
+	room    [3][48]byte
 
 	several bool   // there is a list: of several documents, of one that has it several times, or of places
 	doc     int64  // the last one that had a term alone
@@ -30,7 +31,14 @@ type Terms struct {
 // All walks all terms. Next stands on the first one.
 func (f *Field) All() *Terms {
 	t := &Terms{field: f}
-	t.written, t.text, t.Place = t.room[0][:0], t.room[1][:0], 1<<64-1
+	t.written, t.text, t.tail, t.Place = t.room[0][:0], t.room[1][:0], t.room[2][:0], 1<<64-1
+	return t
+}
+
+// Stored is All with the terms as the dictionary stores them: under HexTerms, the bytes that their digits encode.
+func (f *Field) Stored() *Terms {
+	t := f.All()
+	t.quiet = true
 	return t
 }
 
@@ -106,15 +114,38 @@ func (t *Terms) read() {
 	if shared == short {
 		shared += t.in.number()
 	}
-	if rest == short {
-		rest += t.in.number()
+	switch {
+	case shared > uint64(len(t.written)):
+		t.in.bad = true
+		return
+	case rest < short:
+		t.written = append(t.written[:shared], t.in.take(rest)...)
+	case t.field.Flags&Spliced == 0:
+		t.written = append(t.written[:shared], t.in.take(rest+t.in.number())...)
+	default:
+		t.splice(shared)
 	}
-	if shared > uint64(len(t.written)) {
+	t.show()
+}
+
+// splice replaces the middle of the term before. Start and end must not overlap, or a term could double at each step.
+func (t *Terms) splice(shared uint64) {
+	code, tail := t.in.number(), uint64(0)
+	if code&SplicedTail != 0 {
+		tail = t.in.number()
+	}
+	if tail > uint64(len(t.written))-shared {
 		t.in.bad = true
 		return
 	}
-	t.written = append(t.written[:shared], t.in.take(rest)...)
-	t.show()
+	t.tail = append(t.tail[:0], t.written[uint64(len(t.written))-tail:]...)
+	if middle := code >> 2; code&SplicedHex == 0 {
+		t.written = append(t.written[:shared], t.in.take(middle)...)
+	} else {
+		t.written = append(t.written[:shared], t.in.take(middle%2)...)
+		t.written = hex.AppendEncode(t.written, t.in.take(middle/2))
+	}
+	t.written = append(t.written, t.tail...)
 }
 
 func (t *Terms) show() {
