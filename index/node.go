@@ -2,6 +2,7 @@ package index
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"github.com/chronik-stream/chronik/index/exec"
@@ -85,6 +86,7 @@ func (v *visit) find(ctx context.Context, statistics []byte, limits exec.Limits)
 		return nil, err
 	}
 	counted := int64(0) // bytes of found
+	var hits atomic.Int64
 	enough := func(p *piece) bool {
 		v.mu.Lock()
 		defer v.mu.Unlock()
@@ -98,6 +100,7 @@ func (v *visit) find(ctx context.Context, statistics []byte, limits exec.Limits)
 		v.mu.Lock()
 		last := found.Last()
 		v.mu.Unlock()
+		c.Counted = &hits
 		one, err := p.plan.Run(ctx, c, shared, last)
 		if err != nil {
 			return err

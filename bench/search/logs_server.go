@@ -64,6 +64,9 @@ func (s *logServer) measure(ctx context.Context, lines int) (c logCosts, err err
 	if c.searches, err = s.searchAll(ctx); err != nil {
 		return c, err
 	}
+	if err := s.settle(ctx, lines); err != nil { // OpenSearch keeps the inputs of merges until the next flush
+		return c, err
+	}
 	memory, memoryErr := host.ReadMemory(s.pid)
 	c.memory = memory.Peak
 	c.disk, err = treeBytes(s.dataDir)

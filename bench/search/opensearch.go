@@ -63,7 +63,7 @@ func (b *bench) compareCosts(to string, ours, other logCosts, bars costBars) {
 }
 
 func (b *bench) chronikCosts(ctx context.Context, lines int) (_ logCosts, err error) {
-	l, err := b.newLab(ctx, 1, wholeMachine)
+	l, err := b.newLab(ctx, 1, wholeMachine, "search.yield.ms=10000") // like OpenSearch, it does not back off
 	if err != nil {
 		return logCosts{}, err
 	}

@@ -16,9 +16,9 @@ import (
 )
 
 const (
-	// batchBytes is the size of a batch before compression. A search decompresses a whole batch to show one hit, and
-	// larger ones compress little better.
-	batchBytes = 128 << 10
+	// batchBytes is the size of a batch before compression. A search decompresses a whole batch to show one hit, which
+	// is the largest cost of a search for a word. Larger ones compress little better.
+	batchBytes = 32 << 10
 	// worthCompressing is the size below which a batch stays as it is.
 	worthCompressing = 512
 	// recordBytes is the most that a record adds to its key and value.

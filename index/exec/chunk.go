@@ -2,6 +2,7 @@ package exec
 
 import (
 	"context"
+	"sync/atomic"
 
 	index "github.com/blevesearch/bleve_index_api"
 
@@ -33,6 +34,10 @@ type Chunk struct {
 	Learned []schema.Field               // fields that the topic's mapping does not name (schema.Builder.Learned)
 
 	Earlier bool // schema.Mapping.Earlier
+
+	// Counted is shared by the chunks of an answer, so that they stop counting once they have enough hits together. It
+	// never exceeds their total. It may be nil.
+	Counted *atomic.Int64
 
 	// Mapping made its documents, and has Learned. If it is nil, the mapping of the plan did.
 	Mapping *schema.Mapping

@@ -1,6 +1,9 @@
 package exec
 
 import (
+	"slices"
+	"sort"
+
 	"github.com/chronik-stream/chronik/index/inverted"
 	"github.com/chronik-stream/chronik/index/schema"
 )
@@ -34,7 +37,7 @@ func (r *run) stretch(matches uint64, wide int) (stretch, error) {
 		return whole, nil
 	}
 	k := &r.program.sorts[0]
-	length := float64(wide*2*r.size) / float64(matches) * float64(last-first)
+	length := float64(wide*2*r.size) / max(1, r.expected(r.query)) * float64(last-first)
 	from, to := r.program.after, r.last
 	if k.desc {
 		from, to = to, from
@@ -76,7 +79,46 @@ func (r *run) extent() (first, last int64, ok bool) {
 		return from, to - 1, from < to
 	}
 	first, last, timed := r.chunk.span(k.field)
+	first, last = narrowed(r.program.query, k.field, first, last)
 	return first, last, timed && first <= last && k.missing == nil && !(k.missingFirst && r.chunk.Untimed)
+}
+
+// narrowed leaves out times of f that no match of n has. A record has one time in f.
+func narrowed(n node, f schema.Field, first, last int64) (int64, int64) {
+	switch n := n.(type) {
+	case rangeNode:
+		if n.field == f && first <= last && last-first+1 > 0 {
+			least, count := first, int(last-first+1)
+			from := func(term string) int64 { // the first time that does not sort before term
+				return least + int64(sort.Search(count, func(i int) bool { return string(timeTerm(f, least+int64(i))) >= term }))
+			}
+			if first = from(n.interval.Lo); n.interval.End != "" {
+				last = from(n.interval.End) - 1
+			}
+		}
+	case fieldNode:
+		return narrowed(n.node, f, first, last)
+	case constantNode:
+		return narrowed(n.node, f, first, last)
+	case boolNode:
+		for _, inner := range slices.Concat(n.must, n.filter) {
+			first, last = narrowed(inner, f, first, last)
+		}
+	}
+	return first, last
+}
+
+// expected estimates how many documents c has, taking the parts of a conjunction to be independent.
+func (r *run) expected(c cursor) float64 {
+	all, is := documentsOf(c).(*allOf)
+	if !is {
+		return float64(c.cost())
+	}
+	docs := float64(r.docs)
+	for _, inner := range all.order {
+		docs *= min(1, r.expected(inner)/float64(r.docs))
+	}
+	return docs
 }
 
 // between opens the documents whose first sort key is from first to last, and perhaps some close to them. It is nil where that costs

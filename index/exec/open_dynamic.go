@@ -223,8 +223,8 @@ func (o *opener) phraseInValues(n phraseNode, f schema.Field) (func(doc uint64) 
 	if err != nil {
 		return nil, err
 	}
-	judged, records := map[string]bool{}, o.newDecider(n)
-	return func(doc uint64) (bool, error) {
+	judged, records, plain := map[string]bool{}, o.newDecider(n), newPlainPhrase(n)
+	return plain.byOrdinal(values, func(doc uint64) (bool, error) {
 		terms, err := values.terms(doc)
 		long := false
 		for _, term := range terms {
@@ -232,7 +232,10 @@ func (o *opener) phraseInValues(n phraseNode, f schema.Field) (func(doc uint64) 
 			if long = long || f.InRecord(term); !is {
 				continue
 			}
-			has, known := judged[string(text)]
+			has, known := plain.occursIn(text)
+			if !known {
+				has, known = judged[string(text)]
+			}
 			if !known {
 				if has = n.occursIn(text); len(judged) < maxJudged {
 					judged[string(text)] = has
@@ -246,5 +249,5 @@ func (o *opener) phraseInValues(n phraseNode, f schema.Field) (func(doc uint64) 
 			return long, err
 		}
 		return records.holds(doc, n)
-	}, nil
+	}), nil
 }

@@ -20,7 +20,10 @@ type Hit struct {
 
 // compareHits is the order of hits.
 func compareHits(a, b *Hit) int {
-	return cmp.Or(compareKeys(a.Key, b.Key), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.Offset, b.Offset))
+	if c := compareKeys(a.Key, b.Key); c != 0 {
+		return c
+	}
+	return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.Offset, b.Offset))
 }
 
 // Partial is what part of a topic's chunks found.

@@ -2,6 +2,7 @@ package exec
 
 import (
 	"math/bits"
+	"slices"
 
 	"github.com/chronik-stream/chronik/index/inverted"
 )
@@ -53,6 +54,10 @@ func (c *termCursor) seek(target uint64) (uint64, error) {
 		return c.doc, nil
 	}
 	for {
+		const stride = 8
+		for c.at+stride < c.n && uint64(c.postings.Docs[c.at+stride]) <= target {
+			c.at += stride
+		}
 		for ; c.at < c.n; c.at++ {
 			if doc := uint64(c.postings.Docs[c.at]); doc >= target {
 				return c.stand(doc), nil
@@ -71,6 +76,12 @@ func (c *termCursor) choose(target uint64, least float64, left *leftOut) (uint64
 			return doc, err
 		}
 		c.count()
+		if !c.postings.Repeats { // the shortest text scores best
+			if best := c.weigh.score(1, slices.Min(c.counts.Lengths[c.at:c.n])); best < least {
+				left.add(best)
+				left.docs, c.at = left.docs+int64(c.n-c.at-1), c.n
+			}
+		}
 		for ; c.at < c.n; c.at++ {
 			score := c.weigh.score(c.counts.Freqs[c.at], c.counts.Lengths[c.at])
 			if score >= least {

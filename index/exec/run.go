@@ -170,6 +170,7 @@ type run struct {
 	states []*state
 	top    hitHeap
 	key    []byte
+	left   leftOut    // by the last call of next
 	score  float64    // of the document at hand
 	groups *collapser // has the hits instead of top; nil without collapse
 
@@ -276,12 +277,15 @@ func (r *run) openSorts(keys []sortKey) (values []sortValues, err error) {
 
 // collect walks all documents that match.
 func (r *run) collect() error {
-	scores := r.plan.scores()
+	if r.collectsMany() {
+		return r.collectMany()
+	}
+	scores, chooser := r.plan.scores(), r.chooserOf(r.query)
 	min := r.plan.search.MinScore
 	var doc uint64
 	for seen := 1; ; seen++ {
 		var err error
-		if doc, err = r.next(doc); err != nil || doc == end {
+		if doc, err = r.next(chooser, doc); err != nil || doc == end {
 			return err
 		}
 		if seen%checkEvery == 0 && r.ctx.Err() != nil {
@@ -305,16 +309,18 @@ func (r *run) collect() error {
 }
 
 // next is the next document that matches. Those that can only be counted, for others score more, are counted here.
-func (r *run) next(doc uint64) (uint64, error) {
-	query, able := r.query.(chooser)
-	if !able || math.IsInf(r.least, -1) || len(r.aggs) > 0 || r.post != nil || r.sure != nil && !r.late || r.plan.search.MinScore != nil {
+func (r *run) next(query chooser, doc uint64) (uint64, error) {
+	if query == nil || math.IsInf(r.least, -1) || len(r.aggs) > 0 || r.post != nil || r.sure != nil && !r.late || r.plan.search.MinScore != nil {
 		return r.query.seek(doc)
 	}
-	var left leftOut
+	left := &r.left
+	*left = leftOut{}
 	if !r.late {
 		left.exactly = r.plan.exactly() - r.found.Total
+		left.shareWith(r.chunk.Counted, r.plan.exactly())
 	}
-	doc, err := query.choose(doc, r.least, &left)
+	doc, err := query.choose(doc, r.least, left)
+	left.share()
 	r.found.AtLeast = r.found.AtLeast || left.more
 	switch {
 	case left.docs == 0:
@@ -446,6 +452,9 @@ func (r *run) keep(doc uint64, score float64) error {
 	case len(r.top) < r.room():
 	case r.bestFirst():
 		r.least = max(r.least, r.top[0].Score)
+		if len(r.program.sorts) == 1 && r.direct != nil && r.direct.LeastID(doc+1) > r.top[0].Offset {
+			r.least = max(r.least, math.Nextafter(r.top[0].Score, math.Inf(1))) // the rest would lose a tie
+		}
 	case r.sorts[0].numbers != nil:
 		r.limit, r.limited = r.program.sorts[0].wholeNumber(r.top[0].Key)
 	}

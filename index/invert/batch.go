@@ -21,7 +21,7 @@ type Batch struct {
 var batches atomic.Uint64
 
 // NewBatch returns an empty Batch. The caller releases it.
-func NewBatch() *Batch { return &Batch{builders.Get().(*builder), batches.Add(1)} }
+func NewBatch() *Batch { return &Batch{takeBuilder(), batches.Add(1)} }
 
 // Release frees the Batch for reuse. The result of Document stays valid.
 func (b *Batch) Release() { b.b.release() }

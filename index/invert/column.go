@@ -3,6 +3,8 @@ package invert
 import (
 	"bytes"
 	"hash/maphash"
+	"math/bits"
+	"math/rand/v2"
 	"slices"
 	"unsafe"
 
@@ -15,7 +17,7 @@ type Column struct {
 	number  int // in builder.columns
 	options index.FieldIndexingOptions
 	text    []byte   // of all terms
-	table   []uint32 // hash table with linear probing: numbers of terms, from 1. Its length is a power of two
+	table   []uint32 // hash table with linear probing; see intern. Its length is a power of two
 	terms   []term
 	entries []entry // by document
 	docs    []docLength
@@ -28,6 +30,7 @@ type Column struct {
 }
 
 type term struct {
+	head       uint64 // see head
 	start, end uint32 // in text
 	hash       uint32
 	last       uint32 // of entries with this term
@@ -110,40 +113,64 @@ func (c *Column) padFirstPlaces() {
 	c.firstPlaces = append(c.firstPlaces, make([]uint32, len(c.entries)-len(c.firstPlaces))...)
 }
 
-// seed is random, so that a producer cannot choose colliding terms. No segment depends on it.
-var seed = maphash.MakeSeed()
+// The seeds are random, so that a producer cannot choose colliding terms. No segment depends on them.
+var (
+	seed       = maphash.MakeSeed()
+	shortSeeds = [2]uint64{rand.Uint64(), rand.Uint64()}
+)
+
+// hashShort hashes a text of up to eight bytes by its head, as wyhash does.
+func hashShort(head uint64, length int) uint32 {
+	hi, lo := bits.Mul64(head^shortSeeds[0], shortSeeds[1]^uint64(length))
+	hi, lo = bits.Mul64(hi^shortSeeds[1], lo^shortSeeds[0])
+	return uint32(hi ^ lo)
+}
 
 // intern returns the number of a term, and adds the term if it is new. A Go map would take an allocation for each.
+//
+// Cache misses are most of the cost. So a slot has the high bits of the hash above the number of its term, from 1, and
+// a short term is compared by its head alone.
 func (c *Column) intern(text []byte) uint32 {
 	if 2*len(c.terms) >= len(c.table) {
 		c.grow()
 	}
-	hash, mask := uint32(maphash.Bytes(seed, text)), uint32(len(c.table)-1)
+	first, hash := head(text), uint32(0)
+	if len(text) <= 8 {
+		hash = hashShort(first, len(text))
+	} else {
+		hash = uint32(maphash.Bytes(seed, text))
+	}
+	mask := uint32(len(c.table) - 1)
 	slot := hash & mask
 	for ; c.table[slot] != 0; slot = (slot + 1) & mask {
-		id := c.table[slot] - 1
-		if t := &c.terms[id]; t.hash == hash && bytes.Equal(c.textOf(t), text) {
+		if (c.table[slot]^hash)&^mask != 0 {
+			continue
+		}
+		id := c.table[slot]&mask - 1
+		t := &c.terms[id]
+		if t.head == first && int(t.end-t.start) == len(text) && (len(text) <= 8 || bytes.Equal(c.textOf(t), text)) {
 			return id
 		}
 	}
 	start := uint32(len(c.text))
 	c.text = append(c.text, text...)
-	c.terms = append(c.terms, term{start: start, end: uint32(len(c.text)), hash: hash})
-	c.table[slot] = uint32(len(c.terms))
+	c.terms = append(c.terms, term{head: first, start: start, end: uint32(len(c.text)), hash: hash})
+	c.table[slot] = hash&^mask | uint32(len(c.terms))
 	return uint32(len(c.terms) - 1)
 }
 
 func (c *Column) grow() {
 	size := max(16, 4*len(c.table))
-	c.table = slices.Grow(c.table[:0], size)[:size]
+	c.table = resized(c.table, size)
 	clear(c.table)
 	mask := uint32(size - 1)
 	for id := range c.terms {
-		slot := c.terms[id].hash & mask
+		hash := c.terms[id].hash
+		slot := hash & mask
 		for c.table[slot] != 0 {
 			slot = (slot + 1) & mask
 		}
-		c.table[slot] = uint32(id) + 1
+		c.table[slot] = hash&^mask | uint32(id+1)
 	}
 }
 
@@ -152,7 +179,7 @@ func (c *Column) textOf(t *term) []byte { return c.text[t.start:t.end] }
 func (c *Column) reset() {
 	clear(c.places)
 	*c = Column{
-		text: c.text[:0], table: c.table[:0], terms: c.terms[:0], entries: c.entries[:0], docs: c.docs[:0],
+		name: c.name, text: c.text[:0], table: c.table[:0], terms: c.terms[:0], entries: c.entries[:0], docs: c.docs[:0],
 		places: c.places[:0], firstPlaces: c.firstPlaces[:0],
 	}
 }
@@ -169,7 +196,7 @@ func (c *Column) endOf(i int) uint32 {
 // their bytes in the segment.
 const (
 	entryBytes    = 24
-	termBytes     = 96
+	termBytes     = 112
 	textByteBytes = 5
 	docBytes      = 24
 	placeBytes    = 128

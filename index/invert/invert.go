@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"weak"
 
 	index "github.com/blevesearch/bleve_index_api"
 
@@ -24,7 +25,7 @@ type Field interface {
 
 // Segment makes a segment of docs, at least one, in ascending order of their ids.
 func Segment(docs []index.Document) (*inverted.Memory, error) {
-	b := builders.Get().(*builder)
+	b := takeBuilder()
 	defer b.release()
 	for i, doc := range docs {
 		if err := b.add(uint32(i), doc); err != nil {
@@ -34,14 +35,37 @@ func Segment(docs []index.Document) (*inverted.Memory, error) {
 	return b.write()
 }
 
-// builders keep their memory from batch to batch.
-var builders = sync.Pool{New: func() any { return &builder{byName: map[string]*Column{}} }}
+// idle has the builder that was used last, with its memory. A sync.Pool alone would hold one for each P, some 30 MB each
+// after a backlog; here it only keeps that one alive until two collections have passed without a batch.
+var idle struct {
+	mu    sync.Mutex // guards last
+	last  weak.Pointer[builder]
+	alive sync.Pool
+}
+
+func takeBuilder() *builder {
+	idle.mu.Lock()
+	defer idle.mu.Unlock()
+	b := idle.last.Value()
+	if idle.last = (weak.Pointer[builder]{}); b == nil {
+		b = &builder{byName: map[string]*Column{}}
+	}
+	return b
+}
+
+func keepBuilder(b *builder) {
+	idle.alive.Get() // or the pool would grow
+	idle.alive.Put(b)
+	idle.mu.Lock()
+	defer idle.mu.Unlock()
+	idle.last = weak.Make(b)
+}
 
 type builder struct {
 	ids     []uint64
 	byName  map[string]*Column
 	columns []*Column // those of byName, as they were met
-	spare   []*Column
+	spare   []*Column // of earlier batches, the oldest first
 
 	file       file
 	dictionary dictionary
@@ -73,16 +97,24 @@ func (b *builder) add(doc uint32, d index.Document) (err error) {
 func (b *builder) column(name string, options index.FieldIndexingOptions) *Column {
 	c := b.byName[name]
 	if c == nil {
-		if n := len(b.spare); n > 0 {
-			c, b.spare = b.spare[n-1], b.spare[:n-1]
-		} else {
-			c = &Column{}
-		}
+		c = b.takeSpare(name)
 		c.name, c.number = name, len(b.columns)
 		b.byName[name] = c
 		b.columns = append(b.columns, c)
 	}
 	c.options |= options
+	return c
+}
+
+// takeSpare returns an empty column, if possible the one that had the same name. Otherwise each would in time grow to
+// the size of the largest field.
+func (b *builder) takeSpare(name string) *Column {
+	at := slices.IndexFunc(b.spare, func(c *Column) bool { return c.name == name })
+	if at < 0 {
+		return &Column{}
+	}
+	c := b.spare[at]
+	b.spare = slices.Delete(b.spare, at, at+1)
 	return c
 }
 
@@ -96,12 +128,12 @@ func (b *builder) release() {
 		c.reset()
 	}
 	b.ids = b.ids[:0]
-	slices.Reverse(b.columns) // the next batch mostly meets the same fields in the same order
+	slices.Reverse(b.columns) // those that were met first are in most documents
 	b.spare = append(b.spare, b.columns...)
-	b.spare = slices.Delete(b.spare, min(maxSpare, len(b.spare)), len(b.spare))
+	b.spare = slices.Delete(b.spare, 0, max(0, len(b.spare)-maxSpare))
 	clear(b.byName)
 	clear(b.columns)
 	b.columns = b.columns[:0]
 	b.file.reset()
-	builders.Put(b)
+	keepBuilder(b)
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/binary"
+	"math"
 	"slices"
 )
 
@@ -15,8 +16,8 @@ type sortedTerm struct {
 
 // head returns the first eight bytes of a text as a number. If the heads of two texts differ, they sort like the texts.
 func head(text []byte) uint64 {
-	if len(text) >= 8 {
-		return binary.BigEndian.Uint64(text)
+	if cap(text) >= 8 {
+		return binary.BigEndian.Uint64(text[:8]) &^ (math.MaxUint64 >> (8 * uint(len(text))))
 	}
 	v := uint64(0)
 	for i, c := range text {

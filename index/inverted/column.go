@@ -12,7 +12,8 @@ type Column struct {
 	terms    [][]byte
 	bytes    int64 // of known
 	ordinals uint64
-	at       int // the part that Ordinal read last
+	walker   *Terms // of Walk
+	at       int    // the part that Ordinal read last
 }
 
 type columnPart struct {
@@ -80,6 +81,32 @@ func (c *Column) Ordinal(doc uint64) (ordinal uint64, single bool) {
 		return 0, ordinal == 0
 	}
 	return p.before + ordinal, true
+}
+
+// Walk visits the term of an ordinal above 0, and with block also the others of its block of the dictionary. Unlike
+// Terms it keeps nothing, which is faster if few terms of a block are needed. A term is valid during its visit.
+func (c *Column) Walk(ordinal uint64, block bool, visit func(ordinal uint64, term []byte)) error {
+	at := len(c.parts) - 1
+	for c.parts[at].before >= ordinal {
+		at--
+	}
+	p := &c.parts[at]
+	if c.walker == nil {
+		c.walker = p.All()
+	}
+	t, place := c.walker, ordinal-p.before-1
+	t.field, t.left, t.Place = p.Field, 0, place/BlockTerms*BlockTerms-1
+	for {
+		if ok, err := t.Next(); !ok {
+			return err
+		}
+		if block || t.Place == place {
+			visit(p.before+t.Place+1, t.Term)
+		}
+		if t.left == 0 || !block && t.Place == place {
+			return nil
+		}
+	}
 }
 
 // NoOrdinal stands for a document of which Ordinal says that it has no single value.

@@ -17,13 +17,14 @@ func FreqBits(need int) (code, width int) {
 type List struct {
 	Docs uint64 // that follow
 
-	field  *Field
-	one    bool // there is only doc
-	doc    uint32
-	long   bool   // it has several blocks
-	before int64  // the document before those that follow
-	heads  source // of the blocks that follow; if there is one, it lies behind that
-	data   []byte // the blocks that follow
+	field   *Field
+	repeats bool // a document may have the term several times
+	one     bool // there is only doc
+	doc     uint32
+	long    bool   // it has several blocks
+	before  int64  // the document before those that follow
+	heads   source // of the blocks that follow; if there is one, it lies behind that
+	data    []byte // the blocks that follow
 
 	freqs  []byte // of the block that Next read
 	width  uint64 // of each of them

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"math/bits"
+	"slices"
 )
 
 // Mark sets a bit in marks for each document with a term of a field from lo to below end, and returns about how many
@@ -61,8 +62,9 @@ type Range struct {
 	Terms uint64 // in the interval, summed over the segments
 	Docs  uint64 // an estimate
 
-	parts  []rangePart
-	places []uint32
+	lo         []byte
+	all, parts []rangePart // parts are those that Next has not passed
+	places     []uint32
 }
 
 type rangePart struct {
@@ -74,7 +76,7 @@ type rangePart struct {
 // Range returns the documents with a term of a field from lo to below end. An empty end is no bound. The field must
 // have values by document.
 func (s *Snapshot) Range(field string, lo, end []byte) (*Range, error) {
-	r := &Range{}
+	r := &Range{lo: lo}
 	for i := range s.parts {
 		f := s.parts[i].Field(field)
 		if f == nil {
@@ -94,7 +96,28 @@ func (s *Snapshot) Range(field string, lo, end []byte) (*Range, error) {
 			r.Docs += 1 + f.docs*(high-low)/f.Terms
 		}
 	}
+	r.all = r.parts
 	return r, nil
+}
+
+// Count counts all documents of the range by the dictionary, and stops once they are more than most. It returns 0 if the
+// dictionary cannot tell, because a document is deleted or has several values.
+func (r *Range) Count(most int64) (docs int64, err error) {
+	if slices.ContainsFunc(r.all, func(p rangePart) bool { return p.deleted != nil || p.field.Flags&HasMany != 0 }) {
+		return 0, nil
+	}
+	for _, p := range r.all {
+		terms, ok, err := p.field.From(r.lo)
+		for terms.quiet = true; ok && terms.Place < p.high; ok, err = terms.Next() {
+			if docs += int64(terms.Docs); docs > most {
+				return docs, nil
+			}
+		}
+		if err != nil {
+			return 0, err
+		}
+	}
+	return docs, nil
 }
 
 // below returns how many terms sort before one.

@@ -107,8 +107,10 @@ func (s *Snapshot) EachTerm(field string, visit func(term []byte, docs uint64) e
 
 // Postings walks the documents that have a term, block by block.
 type Postings struct {
-	Docs  [BlockDocs]uint32 // of the block
-	Count uint64            // of all documents
+	Docs    [BlockDocs]uint32 // of the block
+	Count   uint64            // of all documents
+	Field   string
+	Repeats bool // a document may have the term several times
 
 	lists []partList // the block is of the first one
 	slots [BlockDocs]uint8
@@ -122,7 +124,7 @@ type partList struct {
 
 // Postings finds the documents that have a term. IDField has the ids.
 func (s *Snapshot) Postings(field string, term []byte) (*Postings, error) {
-	p := &Postings{}
+	p := &Postings{Field: field}
 	for i := range s.parts {
 		part := &s.parts[i]
 		found, ok, err := part.find(field, term)
@@ -139,7 +141,7 @@ func (s *Snapshot) Postings(field string, term []byte) (*Postings, error) {
 			}
 			p.Count -= gone
 		}
-		p.lists = append(p.lists, partList{found, part})
+		p.lists, p.Repeats = append(p.lists, partList{found, part}), p.Repeats || found.repeats
 	}
 	return p, nil
 }

@@ -22,6 +22,7 @@ type Terms struct {
 	tail    []byte // of the term before, while the next one is put together
 	room    [3][48]byte
 
+	repeats bool   // a document may have the term several times
 	several bool   // there is a list: of several documents, of one that has it several times, or of places
 	doc     int64  // the last one that had a term alone
 	list    uint64 // where the documents are
@@ -79,7 +80,7 @@ func (t *Terms) Next() (ok bool, err error) {
 	t.left--
 	t.list = t.next
 	count := t.in.number()
-	t.Docs = count >> 1
+	t.Docs, t.repeats = count>>1, count&1 != 0
 	if t.several = count != 2; t.several {
 		t.next += t.in.number()
 	} else {
@@ -158,7 +159,7 @@ func (t *Terms) show() {
 
 // Documents are those that have the term.
 func (t *Terms) Documents() List {
-	l := List{field: t.field, Docs: t.Docs, before: -1}
+	l := List{field: t.field, Docs: t.Docs, before: -1, repeats: t.repeats}
 	if !t.several {
 		l.one = true
 		l.doc = uint32(t.doc)

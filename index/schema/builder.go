@@ -74,7 +74,7 @@ type Builder struct {
 	overflow int            // plan of OverflowField, or none
 	time     int
 	ignored  int // plan of IgnoredField
-	long     int // how many strings above maxShort its plans keep
+	long     int // how many strings above maxKept its plans keep
 
 	whole bool // nothing is cut: the values are to be shown, and not indexed
 
@@ -111,7 +111,7 @@ type plan struct {
 
 	// Of a learned field. The plan of its WordField follows that of a Dynamic one.
 	summary Field
-	long    map[uint32]struct{} // CRCs of the strings above maxShort that the index keeps
+	long    map[uint32]struct{} // CRCs of the strings above maxKept that the index keeps
 
 	start, placed int  // of its values in the document at hand (assemble)
 	firstValue    int  // of the record at hand, if it has any
@@ -346,8 +346,8 @@ func (b *Builder) addRange(plan, start int) (added bool) {
 
 // keeps reports whether the index has a string of a Dynamic field, or may have it from now on.
 func (b *Builder) keeps(p *plan, text []byte) bool {
-	if len(text) <= maxShort || len(text) > MaxKeyword {
-		return len(text) <= maxShort
+	if len(text) <= maxKept || len(text) > MaxKeyword {
+		return len(text) <= maxKept
 	}
 	sum := crc32.ChecksumIEEE(text)
 	if _, known := p.long[sum]; known || len(p.long) == maxLongPerField || b.long == maxLong {

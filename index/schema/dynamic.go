@@ -186,7 +186,7 @@ func (f Field) InRecords() (terms []Interval) {
 // MayBeInRecord reports whether a string of f, which is Dynamic, may have a term for which InRecord is true.
 func (f Field) MayBeInRecord(text string) bool {
 	_, isDate := ParseTime(text)
-	return len(text) > maxShort || isDate && f.View == keywordView
+	return len(text) > maxKept || isDate && f.View == keywordView
 }
 
 // IsStrings reports whether an interval of TextRanges has strings, which also have words.

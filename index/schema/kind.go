@@ -98,11 +98,12 @@ func (f Field) Words() bool { return f.Kind == Dynamic && f.View == 0 }
 // LongValue stands for a value that the index does not have.
 const LongValue = "…"
 
-// A Dynamic field keeps every string of up to maxShort bytes. Longer ones are mostly either messages, which would double
-// the size of the index, or a few values that repeat, such as user agents. So it keeps the first few. That choice only
-// affects speed.
+// A Dynamic field keeps every string of up to maxKept bytes, as PATH.keyword does in Elasticsearch, so that a phrase in a
+// log message needs no record. Longer ones are mostly either texts, which would double the size of the index, or a few
+// values that repeat. So it keeps the first few. That choice only affects speed.
 const (
-	maxShort        = 64
+	maxShort        = 64 // a longer string is not read as a number or a date
+	maxKept         = 256
 	maxLongPerField = 256
 	maxLong         = 2048 // in all fields of a Builder
 

@@ -1,0 +1,37 @@
+package exec
+
+import (
+	"math/rand/v2"
+	"testing"
+
+	"github.com/chronik-stream/chronik/index/schema"
+)
+
+func TestPlainPhraseAgreesWithTokens(t *testing.T) {
+	rng := rand.New(rand.NewPCG(1, 2))
+	pieces := []string{"a", "B", "1", "2", "é", " ", " ", " ", ".", "-", ",", "_", "'"}
+	text := func(n int) (out []byte) {
+		for range n {
+			out = append(out, pieces[rng.IntN(len(pieces))]...)
+		}
+		return out
+	}
+	field, found := schema.Field{Path: "m"}.WordField(), 0
+	for range 20_000 {
+		n := phraseNode{field: field}
+		for _, token := range field.Analyze(text(4)) {
+			n.terms = append(n.terms, phraseTerm{string(token.Term), token.Position})
+		}
+		value := text(16)
+		has, known := newPlainPhrase(n).occursIn(value)
+		if known && has != n.occursIn(value) {
+			t.Fatalf("phrase %v in %q: got %v", n.terms, value, has)
+		}
+		if has {
+			found++
+		}
+	}
+	if found < 100 {
+		t.Errorf("only %d texts had their phrase", found)
+	}
+}
