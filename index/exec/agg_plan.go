@@ -168,7 +168,9 @@ func (c *compiler) dynamicAggField(p *aggPlan, name string, missing dsl.Value, t
 	if missing.Kind == dsl.None {
 		return nil
 	}
-	p.missing = dynamicTerm(p.field, missing)
+	if p.missing = dynamicTerm(p.field, missing); !learned && schema.IsDate(p.missing) {
+		p.shown = schema.Date
+	}
 	_, isNumber := p.field.Number(p.missing)
 	if !isNumber && !takes(schema.Keyword) {
 		return refusef(dsl.IllegalArgument, "[missing] of aggregation [%s]: [%s] is no value of field [%s]", name, missing.Text, p.field.Path)

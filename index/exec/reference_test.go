@@ -95,8 +95,11 @@ func TestFieldThatNoChunkIndexes(t *testing.T) {
 	if got := outcomeOf(t, `{"sort":[{"ms":"desc"}]}`, m, chunks); got != "[2 1 0]" {
 		t.Errorf("sorted by ms: %s", got)
 	}
-	if got := outcomeOf(t, `{"size":0,"aggs":{"a":{"min":{"field":"at"}}}}`, m, chunks); !strings.Contains(got, "2026-01-31T") {
-		t.Errorf("the earliest date: %s", got)
+	for _, options := range []string{`"field":"at"`, `"field":"none","missing":"2026-01-31"`} {
+		got := outcomeOf(t, `{"size":0,"aggs":{"a":{"min":{`+options+`}}}}`, m, chunks)
+		if !strings.Contains(got, "2026-01-31T") {
+			t.Errorf("min with %s: %s", options, got)
+		}
 	}
 }
 
