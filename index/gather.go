@@ -152,7 +152,7 @@ func (g *gathering) plan() error {
 		}
 		g.plans[t.Name] = plan
 	}
-	if g.misfit = nil; refusal != nil && len(g.plans) == 0 {
+	if g.misfit = nil; refusal != nil && len(g.plans) == 0 && !slices.ContainsFunc(g.topics, g.s.stillLearning) {
 		if g.misfit = refusal; !g.search.WaitHighWatermark && len(g.search.MinOffset) == 0 {
 			return refusal
 		}
@@ -168,6 +168,18 @@ func (g *gathering) plan() error {
 		g.plans[t.Name] = plan
 	}
 	return nil
+}
+
+// stillLearning reports whether t has records whose fields are not known yet, because a partition's index is being
+// built. A search that seems not to fit the fields is then incomplete rather than wrong.
+func (s *Searcher) stillLearning(t *Topic) bool {
+	complete := func(r replica) bool { return r.known && len(r.Missing) == 0 && r.Lag <= tolerableLag }
+	for i := range t.Partitions {
+		if t.Config.Dynamic && !slices.ContainsFunc(s.replicas(t, int32(i)), complete) {
+			return true
+		}
+	}
+	return false
 }
 
 // unknown lists the fields that the search names and none of its topics has.

@@ -147,3 +147,22 @@ func TestRecordsInManyMessages(t *testing.T) {
 		}
 	}
 }
+
+func TestAFieldIsNotRejectedWhileAnIndexIsMissing(t *testing.T) {
+	w := newWorld(t, 1)
+	n, topic := w.nodes[1], w.topic("logs", "_value:text,*", []int32{1})
+	w.append(topic, 0, schema.Record{Value: []byte(`{"a":1}`)})
+	w.indexed()
+	const sorted = `{"sort":["b"]}`
+	if _, err := n.searcher.Search(t.Context(), request(sorted, "logs")); err == nil {
+		t.Error("a complete index has no field b, yet the search was accepted")
+	}
+	grown := *topic // by a partition without an index, whose records may have b
+	grown.Partitions = []Replicas{topic.Partitions[0], {Leader: 1, ISR: []int32{1}}}
+	w.mu.Lock()
+	w.topics = []*Topic{&grown}
+	w.mu.Unlock()
+	if found := n.search(sorted, "logs"); len(found.Hits) != 1 || found.Shards[1].Failure == "" {
+		t.Errorf("hits %s, shards %+v", ids(found.Hits), found.Shards)
+	}
+}

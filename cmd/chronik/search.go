@@ -136,7 +136,7 @@ func (a *app) warnMissing(found *foundAnswer) {
 		fmt.Fprintf(a.stderr, "Incomplete: %s\n", missing)
 	}
 	if unknown := found.Chronik.Unknown; len(unknown) > 0 {
-		fmt.Fprintf(a.stderr, "No record has a field %s in the index: is it misspelled, or not named in the topic's search.fields?\n", strings.Join(unknown, " or "))
+		fmt.Fprintf(a.stderr, "No record has a field %s in the index: is it misspelled, or left out by the topic's search.fields or search.max.fields?\n", strings.Join(unknown, " or "))
 	}
 }
 

@@ -7,8 +7,8 @@ import (
 	"unicode/utf8"
 )
 
-// maxDepth is how deeply objects and arrays may nest in what is taken for JSON.
-const maxDepth = 64
+// maxDepth is how deeply objects and arrays may nest in what is taken for JSON. Ingest over HTTP has the same limit.
+const maxDepth = 1000
 
 // leafKind is the JSON type of a scalar. A null is no leaf: it is as if the key were not there.
 type leafKind uint8
