@@ -100,7 +100,7 @@ func New(life context.Context, o Options) (*Node, error) {
 	n.api = search.New(search.Options{
 		Searcher: auditedSearcher{n.searcher, o.Rights, o.Audit},
 		Ready:    o.Ready, Who: n.who, Account: o.Account, Identity: n.identity, Budget: o.Budget,
-		Await: n.searcher.Await, Brokers: n.brokers,
+		Await: n.searcher.Await, Brokers: n.brokers, Isolated: o.Isolated,
 		Settings: func() search.Settings { return n.settings.now().api },
 		Now:      o.Now, Logger: o.Logger, Registerer: o.Registerer,
 	})

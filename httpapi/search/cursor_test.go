@@ -220,3 +220,11 @@ func TestClustersRejectSniffing(t *testing.T) {
 		}
 	}
 }
+
+func TestAnIsolatedNodeIsNotHealthy(t *testing.T) {
+	o := testOptions(testMemory(t))
+	o.Isolated = func() bool { return true }
+	if w := do(New(o), "GET /_cluster/health"); !strings.Contains(w.Body.String(), `"status":"red"`) {
+		t.Error(w.Body)
+	}
+}

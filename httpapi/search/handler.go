@@ -46,6 +46,8 @@ type Options struct {
 	Await func(ctx context.Context, tenant string, ends []dsl.PartitionOffset) error
 	// Brokers returns the ids of the nodes that are up. Nil is a single node.
 	Brokers func() []int32
+	// Isolated reports whether the node has lost contact with the cluster. Nil means never.
+	Isolated func() bool
 }
 
 // Identity is what a node says of itself.

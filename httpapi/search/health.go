@@ -67,7 +67,9 @@ func (h *handler) health(ctx context.Context, q *request) (reply, error) {
 			return reply{}, err
 		}
 		c := healthOf(topics)
-		c.Nodes = len(h.brokers(q))
+		if c.Nodes = len(h.brokers(q)); h.Isolated != nil && h.Isolated() { // its view is stale, and writes fail
+			c.Status = red
+		}
 		if c.DataNodes = c.Nodes; satisfied(c) {
 			return reply{status: http.StatusOK, body: marshal(c)}, nil
 		}
