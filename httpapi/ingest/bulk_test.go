@@ -252,6 +252,7 @@ func TestPathsOfOtherAPIsAreLeftAlone(t *testing.T) {
 		"POST /logs/_search", "POST /_search/scroll", "POST /_validate/query", "PUT /_security/api_key", "GET /logs",
 		"GET /logs/_doc/0-0", "DELETE /logs", "DELETE /logs/_doc/0-0", "POST /logs/_update/1", "PUT /logs/_mapping",
 		"POST /logs/_chronik/rebuild", "POST /logs/_search/point_in_time", "PUT /_ingest/pipeline/a", "PUT /",
+		"POST /logs/search", "POST /logs/count", "POST /search/scroll",
 	} {
 		if method, path, _ := strings.Cut(request, " "); Serves(httptest.NewRequest(method, path, nil)) {
 			t.Error(request)

@@ -51,6 +51,10 @@ var endpoints = []endpoint{
 	{handshake, "/_xpack", reads, false, (*handler).features},
 }
 
+// apiWords are no document types: POST /logs/search, with the underscore forgotten, must not store the query.
+var apiWords = strings.Fields(`search msearch async_search count mget mapping mappings settings refresh flush bulk pit
+	scroll field_caps query delete_by_query update_by_query alias aliases`)
+
 // target is what a path names.
 type target struct{ index, id, name string }
 
@@ -102,7 +106,7 @@ func (e *endpoint) match(segments []string) (to target, ok bool) {
 		switch i++; {
 		case part == "{index}" && segment[0] != '_':
 			to.index = segment
-		case part == "{type}" && segment[0] != '_':
+		case part == "{type}" && segment[0] != '_' && !slices.Contains(apiWords, segment):
 		case part == "{id}":
 			to.id = segment
 		case part == "{name}":

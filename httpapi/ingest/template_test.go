@@ -70,6 +70,14 @@ func TestTemplatesNameWhatTheyIgnoreOrReject(t *testing.T) {
 	}
 }
 
+func TestAMissingPolicyIsReported(t *testing.T) {
+	w := newWorld(t)
+	w.expect("PUT /_index_template/a", `{"index_patterns":"a","template":{"settings":{"lifecycle.name":"year"}}}`, 200, "")
+	if got := w.expect("POST /a/_doc", "{}", 201, "").Header().Get("Warning"); !strings.Contains(got, "[year] does not exist") {
+		t.Errorf("warning: %q", got)
+	}
+}
+
 func TestTheNumberOfTemplatesIsBounded(t *testing.T) {
 	w := newWorld(t)
 	for i := range maxTemplates {

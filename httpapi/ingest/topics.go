@@ -1,6 +1,7 @@
 package ingest
 
 import (
+	"fmt"
 	"context"
 	"errors"
 	"net/http"
@@ -75,6 +76,10 @@ func (h *handler) create(
 		}
 		if retention := from.retentionIn(h.Meta.Image(), q.who.Tenant); retention > 0 {
 			t.Config["retention.ms"] = new(strconv.FormatInt(retention.Milliseconds(), 10))
+		} else if from.policy != "" && len(h.Meta.Image().ConfigOf(policies.key(q.who.Tenant, from.policy))) == 0 {
+			q.warning = fmt.Sprintf("lifecycle policy [%s] does not exist, so topic [%s] has the default retention", from.policy, name)
+			h.Logger.Warn("a template names a lifecycle policy that does not exist; the new topic has the default retention",
+				"topic", name, "policy", from.policy)
 		}
 	}
 	return q.producer.CreateTopic(ctx, t)
