@@ -84,7 +84,8 @@ func checkPercentiles(estimates obj, buckets list) {
 		if n := float64(len(values)); n > 0 {
 			rank, slack := number(percent)/100*(n-1), 1+0.03*n
 			low, high := values[int(max(0, rank-slack))], values[int(min(n-1, math.Ceil(rank+slack)))]
-			if v := number(estimate); v >= low && v <= high {
+			margin := (values[len(values)-1] - values[0]) / 1000 // a cluster of equal values can include a neighbor
+			if v := number(estimate); v >= low-margin && v <= high+margin {
 				estimates[percent] = "close"
 			}
 		}

@@ -32,6 +32,7 @@ func TestIntendedDifferences(t *testing.T) {
 		{`{"term":{"s":"Not Found"}}`, "1", ""},
 		{`{"range":{"s":{"gte":"f","lt":"g"}}}`, "", "1"},
 		{`{"term":{"s.keyword":"` + long + `"}}`, "2", ""},
+		{`{"regexp":{"s.keyword":{"value":"not [a-z]*","case_insensitive":true}}}`, "1", ""},
 		{inString("n:1"), "0", "0 1"},
 		{inString("f:16777216"), "", "1"},
 		{inString("at:2026-01"), "0", ""},

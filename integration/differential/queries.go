@@ -175,6 +175,9 @@ func (g *generator) termLevel(s string) func(field string) any {
 	if s != "" && !strings.ContainsFunc(s, func(r rune) bool { return r > unicode.MaxASCII }) {
 		g.maybe(options, "case_insensitive", true)
 	}
+	if name == "regexp" && strings.Contains(options["value"].(string), "[a-z]") { // nor does it fold a range
+		delete(options, "case_insensitive")
+	}
 	return func(field string) any { return clause(name, field, options) }
 }
 

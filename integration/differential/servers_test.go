@@ -184,6 +184,11 @@ func startOpenSearch(t *testing.T) string {
 // OpenSearch accepted.
 func loadReference(t *testing.T, url string, documents []string) (index, []string) {
 	t.Helper()
+	// With this shortcut, a descending composite aggregation returns buckets of earlier pages again.
+	const noShortcut = `{"transient":{"search.max_aggregation_rewrite_filters":0}}`
+	if status, response := index(url).send(t, "PUT /_cluster/settings", noShortcut); status != http.StatusOK {
+		t.Fatalf("_cluster/settings: %s", marshal(response))
+	}
 	i := index(fmt.Sprintf("%s/chronik-differential-%d", url, time.Now().UnixNano()))
 	accepted := i.bulk(t, documents)
 	t.Cleanup(func() { i.send(t, "DELETE ", "") })
