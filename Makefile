@@ -131,7 +131,7 @@ bench-security: build ## What ACLs, quotas and TLS cost the broker, and TLS besi
 failover-bench: build ## Measure what a producer notices of FAILOVERS faults of each kind, and 1,000 partitions on three nodes
 	$(GO) run ./bench/failover -samples $(FAILOVERS) -fewer $(OTHER_FAULTS) -modes kill,both,pause,cut,restart,partitions $(FAILOVERFLAGS)
 
-bench-search: build ## Measure what search costs and how fast it answers, beside the bars set for it and, where cargo is there, beside Tantivy
+bench-search: build ## Measure what search costs and how fast it answers, beside OpenSearch and, where cargo is there, beside Tantivy
 	$(GO) run ./bench/search $(SEARCHFLAGS)
 
 image: build ## Container image from the static binary, without pulling anything
