@@ -1,6 +1,7 @@
 package exec
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -239,6 +240,7 @@ func (o *opener) phraseInValues(n phraseNode, f schema.Field) (func(doc uint64) 
 			if !known {
 				if has = n.occursIn(text); len(judged) < maxJudged {
 					judged[string(text)] = has
+					err = cmp.Or(err, o.limits.Memory.Add(hashCost+int64(len(text))))
 				}
 			}
 			if has {
