@@ -88,6 +88,7 @@ var queryStringCases = []struct {
 	{"https://a.example:80/b?c=*", word1("https://a.example:80/b?c=*")},
 	{"url:https://a.example", on("url", "https://a.example")},
 	{"std::vector 12:30:45", word1("std::vector 12:30:45")},
+	{"25:2026-03-29", on("25", "2026-03-29")},
 	{"aa:bb:cc:dd:ee:ff", word1("aa:bb:cc:dd:ee:ff")},
 	{"/var/log a/b /x", word1("/var/log a/b /x")},
 	{"key=value a@b.example", word1("key=value a@b.example")},

@@ -4,6 +4,7 @@ import (
 	"net"
 	"net/netip"
 	"strings"
+	"time"
 )
 
 // maxTyped bounds what is looked at for each word.
@@ -34,6 +35,9 @@ func isTyped(name, text string) bool {
 	}
 	if _, err := net.ParseMAC(text); err == nil {
 		return true
+	}
+	if _, err := time.Parse(time.DateOnly, rest[:min(len(rest), len(time.DateOnly))]); err == nil {
+		return false // a field with a date, even if its name is a number
 	}
 	switch {
 	case strings.Trim(name, "0123456789.-T") == "" && strings.Trim(rest, "0123456789.,:+-Z") == "":
