@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 	"sort"
-	"sync/atomic"
 )
 
 // chooserOf returns c as a chooser, or nil if it cannot be one.
@@ -159,7 +158,7 @@ func (c *termCursor) seekShort(target uint64, longest uint32, left *leftOut) (ui
 const shareEvery = 256
 
 // shareWith makes the hits of other chunks count toward limit, too. all may be nil.
-func (l *leftOut) shareWith(all *atomic.Int64, limit int64) {
+func (l *leftOut) shareWith(all counter, limit int64) {
 	l.all, l.limit = all, limit
 	l.share()
 }

@@ -2,7 +2,6 @@ package exec
 
 import (
 	"context"
-	"sync/atomic"
 
 	index "github.com/blevesearch/bleve_index_api"
 
@@ -37,7 +36,7 @@ type Chunk struct {
 
 	// Counted is shared by the chunks of an answer, so that they stop counting once they have enough hits together. It
 	// never exceeds their total. It may be nil.
-	Counted *atomic.Int64
+	Counted counter
 
 	// Mapping made its documents, and has Learned. If it is nil, the mapping of the plan did.
 	Mapping *schema.Mapping
@@ -90,3 +89,6 @@ func (c *Info) times(n rangeNode) share {
 	}
 	return someOfThem
 }
+
+// counter is a sum that concurrent runs add to. Add returns the new value.
+type counter interface{ Add(delta int64) int64 }

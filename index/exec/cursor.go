@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"math"
 	"slices"
-	"sync/atomic"
 
 	index "github.com/blevesearch/bleve_index_api"
 )
@@ -42,8 +41,8 @@ type leftOut struct {
 	exactly int64 // beyond so many nobody wants to know how many there are
 	more    bool  // there may be others than docs
 
-	all           *atomic.Int64 // Chunk.Counted, or nil
-	shared, limit int64         // how many of docs it has, and up to how many it must count
+	all           counter // Chunk.Counted, or nil
+	shared, limit int64   // how many of docs it has, and up to how many it must count
 }
 
 func (l *leftOut) add(score float64) {

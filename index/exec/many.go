@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"math"
 	"slices"
-	"sync"
 
 	"github.com/chronik-stream/chronik/index/inverted"
 )
@@ -203,16 +202,13 @@ func (c *digestCollector) collectMany(docs []uint32, s *state) error {
 	})
 }
 
-var numberRooms = sync.Pool{New: func() any { return new([ordinalsAtOnce]float64) }}
-
 // each gives take the numbers that t has for documents, and c the other documents, all in their order. t may be nil.
 func (t *numberTable) each(c collector, docs []uint32, s *state, take func(numbers []float64) error) error {
 	if t == nil {
 		return collectEach([]collector{c}, docs, []*state{s})
 	}
 	var ordinals [ordinalsAtOnce]uint32
-	taken := numberRooms.Get().(*[ordinalsAtOnce]float64)
-	defer numberRooms.Put(taken)
+	taken := &t.taken
 	for some := range slices.Chunk(docs, len(ordinals)) {
 		t.column.direct.OrdinalsOf(some, ordinals[:])
 		n := 0

@@ -100,6 +100,8 @@ func (r *run) tableSize(c *column, entryBytes int64) int {
 type numberTable struct {
 	column  *column
 	numbers []float64 // NaN: none was met; Inf: its documents take the usual path
+
+	taken [ordinalsAtOnce]float64 // a buffer of each
 }
 
 // numberTable returns nil if a table is not worth it.
@@ -111,7 +113,7 @@ func (r *run) numberTable(values fieldValues) *numberTable {
 	if n == 0 {
 		return nil
 	}
-	return &numberTable{values.column, slices.Repeat([]float64{math.NaN()}, n)}
+	return &numberTable{column: values.column, numbers: slices.Repeat([]float64{math.NaN()}, n)}
 }
 
 // at returns the number of a document, if t is not nil and the document has exactly one value, which is a number.
