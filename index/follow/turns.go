@@ -160,6 +160,9 @@ func (s *Shard) advance(set *chunk.Set, p Partition, f *feed) (more bool, err er
 		return false, err
 	}
 	visible := p.Replica.Offsets().Visible(partition.ReadCommitted)
+	if !s.Partition().Active { // after the offsets: a turn must not index what arrived after the shard lost its role
+		return false, nil
+	}
 	r, live := s.besideCopy(chunk.Range{From: set.Next(), End: visible}), true
 	if pending := set.Pending(); len(pending) > 0 && (r.From >= r.End || s.gapsTurn()) {
 		if gap := s.besideCopy(pending[0]); gap.From < gap.End {
