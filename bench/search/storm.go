@@ -108,7 +108,8 @@ func (s *storm) end() error {
 // refusals asks for more than the limits allow. The answer has to name the limit that was passed.
 func (b *bench) refusals(ctx context.Context, l *lab) error {
 	for _, c := range []struct{ limit, body string }{
-		{"search.max.buckets", `{"size":0,"aggs":{"a":{"date_histogram":{"field":"@timestamp","fixed_interval":"1s","min_doc_count":1}}}}`},
+		{"search.max.buckets", `{"size":0,"aggs":{"a":{"date_histogram":{"field":"@timestamp","fixed_interval":"1s",` +
+			`"extended_bounds":{"min":"now-1d","max":"now"}}}}}`},
 		{"search.max.result.window", `{"from":1000000}`},
 	} {
 		a, err := l.ask(ctx, "/"+packageTopic+"/_search", c.body)
