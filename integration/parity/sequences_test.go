@@ -42,7 +42,10 @@ func askSequences(s *session) {
 	for i := range uint64(sequences) {
 		name := fmt.Sprint("sequence-", i)
 		q := &sequence{rng: rand.New(rand.NewPCG(seed, i)), topic: s.name(name), idempotent: record.Producer{ID: 1 << 40}}
-		q.transaction = s.transaction(name, aMinute, "message.timestamp.type", []string{"CreateTime", "LogAppendTime"}[i%2])
+		// A fetch ends with its segment. Whether a marker starts a new one would depend on when retention last ran.
+		const century = "3153600000000"
+		timestamps := []string{"CreateTime", "LogAppendTime"}[i%2]
+		q.transaction = s.transaction(name, aMinute, "message.timestamp.type", timestamps, "segment.ms", century)
 		steps := []func(){q.write, q.writeIdempotent, q.writeIdempotent, q.retry, q.skipAhead, q.writeInTransaction, q.endTransaction, q.deleteRecords}
 		for step := 0; step < sequenceSteps && !s.t.Failed(); step++ {
 			q.what = fmt.Sprintf("%s, step %d", name, step)
