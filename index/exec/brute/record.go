@@ -1,5 +1,6 @@
 // Package brute is a slow reference implementation that searches the records directly, for tests to compare with. It
-// also generates random records and searches. It shares only the query tree with the code that it checks.
+// also generates random records and searches. It shares the query tree and part of the analyzer with the code that
+// it checks.
 package brute
 
 import (
@@ -7,6 +8,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/netip"
+	"strings"
 	"time"
 
 	"github.com/chronik-stream/chronik/index/schema"
@@ -96,7 +98,7 @@ type values struct {
 func (v *values) addText(text string) {
 	words := Words(text)
 	v.texts = append(v.texts, words)
-	v.terms = append(v.terms, words...)
+	v.terms = append(append(v.terms, words...), compounds(text)...)
 }
 
 var none values
@@ -154,6 +156,9 @@ func (r *Record) readLeaves(path string, value any) {
 		r.readString(path, value)
 	case json.Number:
 		r.at("_value").addText(value.String())
+		if text := value.String(); strings.Contains(text, ".") && strings.HasSuffix(text, "0") { // 1.5 finds 1.50
+			r.at("_value").addText(strings.TrimSuffix(strings.TrimRight(text, "0"), "."))
+		}
 		if number, err := value.Float64(); err == nil && isNumber(r.Kinds.Of(path)) {
 			v := r.at(path)
 			v.numbers = append(v.numbers, number)

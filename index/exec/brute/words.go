@@ -4,10 +4,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/blevesearch/bleve/v2/analysis/tokenizer/unicode"
+	"github.com/chronik-stream/chronik/index/schema"
 )
-
-var segmenter = unicode.NewUnicodeTokenizer()
 
 // Typed are the parts of a text between blanks: each is one thing to who types it.
 func Typed(text string) [][]string {
@@ -20,7 +18,7 @@ func Typed(text string) [][]string {
 	return all
 }
 
-// Words are the terms of a text, the test's own way. What is not ASCII is left to Unicode's rules. A point between digits is a
+// Words are the terms of a text, the test's own way. What is not ASCII is left to the analyzer. A point between digits is a
 // part of the word.
 func Words(text string) (words []string) {
 	word, ascii := "", true
@@ -38,11 +36,21 @@ func Words(text string) (words []string) {
 		case ascii:
 			words = append(words, word)
 		default:
-			for _, t := range segmenter.Tokenize([]byte(word)) {
+			for _, t := range schema.Analyze(schema.DefaultAnalyzer, []byte(word)) {
 				words = append(words, string(t.Term))
 			}
 		}
 		word, ascii = "", true
 	}
 	return words
+}
+
+// compounds are the terms that a value has beside its words, such as example.org. They come from the analyzer: the
+// differential test compares those with OpenSearch's.
+func compounds(text string) (terms []string) {
+	f := schema.Field{Kind: schema.Text, Analyzer: schema.DefaultAnalyzer}
+	for _, t := range f.AnalyzeValue([]byte(text))[len(f.Analyze([]byte(text))):] {
+		terms = append(terms, string(t.Term))
+	}
+	return terms
 }
