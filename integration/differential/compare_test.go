@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -128,7 +129,7 @@ func (c comparison) diff(path string, ours, theirs any) string {
 			path, ours, theirs = fmt.Sprintf("%s[%d:]", path, same), a[same:], b[same:]
 		}
 	case json.Number:
-		if b, is := theirs.(json.Number); is && equalNumbers(a, b) {
+		if b, is := theirs.(json.Number); is && (equalNumbers(a, b) || equalHugeSums(path, a, b)) {
 			return ""
 		}
 	default:
@@ -169,6 +170,14 @@ func equalNumbers(a, b json.Number) bool {
 	x, y := number(a), number(b)
 	return math.Abs(x-y) <= 1e-9*max(1, math.Abs(x)) && (x == y || x != math.Trunc(x) || y != math.Trunc(y))
 }
+
+// equalHugeSums allows for the rounding of sums and means that are too large for a float to hold every integer.
+func equalHugeSums(path string, a, b json.Number) bool {
+	x, y := number(a), number(b)
+	return isSum.MatchString(path) && math.Abs(x) > 1<<53 && math.Abs(x-y) <= 1e-14*math.Abs(x)
+}
+
+var isSum = regexp.MustCompile(`/aggregations/.*/?((sum|avg)_\d+/value|sum|avg|sum_of_squares)$`)
 
 // intended returns the rule that explains a difference at a path, if there is one.
 func intended(path string, ours, theirs any) Rule {
