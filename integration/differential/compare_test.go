@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"math"
-	"regexp"
 	"slices"
 	"strings"
 )
@@ -85,8 +84,7 @@ func checkPercentiles(estimates obj, buckets list) {
 		if n := float64(len(values)); n > 0 {
 			rank, slack := number(percent)/100*(n-1), 1+0.03*n
 			low, high := values[int(max(0, rank-slack))], values[int(min(n-1, math.Ceil(rank+slack)))]
-			margin := (values[len(values)-1] - values[0]) / 1000 // a cluster of equal values can include a neighbor
-			if v := number(estimate); v >= low-margin && v <= high+margin {
+			if v := number(estimate); v >= low && v <= high {
 				estimates[percent] = "close"
 			}
 		}
@@ -129,7 +127,7 @@ func (c comparison) diff(path string, ours, theirs any) string {
 			path, ours, theirs = fmt.Sprintf("%s[%d:]", path, same), a[same:], b[same:]
 		}
 	case json.Number:
-		if b, is := theirs.(json.Number); is && (equalNumbers(a, b) || equalHugeSums(path, a, b)) {
+		if b, is := theirs.(json.Number); is && equalNumbers(a, b) {
 			return ""
 		}
 	default:
@@ -170,14 +168,6 @@ func equalNumbers(a, b json.Number) bool {
 	x, y := number(a), number(b)
 	return math.Abs(x-y) <= 1e-9*max(1, math.Abs(x)) && (x == y || x != math.Trunc(x) || y != math.Trunc(y))
 }
-
-// equalHugeSums allows for the rounding of sums and means that are too large for a float to hold every integer.
-func equalHugeSums(path string, a, b json.Number) bool {
-	x, y := number(a), number(b)
-	return isSum.MatchString(path) && math.Abs(x) > 1<<53 && math.Abs(x-y) <= 1e-14*math.Abs(x)
-}
-
-var isSum = regexp.MustCompile(`/aggregations/.*/?((sum|avg)_\d+/value|sum|avg|sum_of_squares)$`)
 
 // intended returns the rule that explains a difference at a path, if there is one.
 func intended(path string, ours, theirs any) Rule {
