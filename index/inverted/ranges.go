@@ -8,7 +8,7 @@ import (
 )
 
 // Mark sets a bit in marks for each document with a term of a field from lo to below end, and returns about how many
-// those are. An empty end is no bound. If accept is not nil, it chooses among the terms, and its error ends the walk.
+// those are. An empty end is unbounded. If accept is not nil, it chooses among the terms, and its error ends the walk.
 // The cost is that of the terms and their documents, so there is no limit on their number.
 func (s *Snapshot) Mark(field string, lo, end []byte, accept func(term []byte) (bool, error), marks []uint64) (uint64, error) {
 	count := uint64(0)
@@ -73,7 +73,7 @@ type rangePart struct {
 	low, high uint64 // ordinals from 1, both included
 }
 
-// Range returns the documents with a term of a field from lo to below end. An empty end is no bound. The field must
+// Range returns the documents with a term of a field from lo to below end. An empty end is unbounded. The field must
 // have values by document.
 func (s *Snapshot) Range(field string, lo, end []byte) (*Range, error) {
 	r := &Range{lo: lo}

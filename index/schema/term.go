@@ -160,7 +160,7 @@ func (f Field) datePosition(ms int64, after bool) position {
 }
 
 // DateRange is the terms of the dates of f from low to high, both included, in ms since 1970. The least and the greatest
-// int64 are no bounds.
+// int64 mean unbounded.
 func (f Field) DateRange(low, high int64) Interval {
 	if f.Kind == Dynamic && low <= high {
 		return Interval{string(appendDateTerm(nil, low)), string(appendDateTerm(nil, high)) + "\x00"}
