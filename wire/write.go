@@ -235,11 +235,11 @@ func (w *replyWriter) send(p []byte) error {
 	return nil
 }
 
-// sendTLS has the records of p sent together where the connection below can do that. A timeout is final even after
-// progress: it has torn the stream, and the tls.Conn would return it again at once.
+// sendTLS has the records of p and of the rest of the batch sent together where the connection below can do that. A
+// timeout is final even after progress: it has torn the stream, and the tls.Conn would return it again at once.
 func (w *replyWriter) sendTLS(conn *tls.Conn, p []byte) error {
 	if below, ok := conn.NetConn().(interface{ Gather(n int) }); ok {
-		below.Gather(len(p))
+		below.Gather(len(p) + int(w.left))
 	}
 	n, err := conn.Write(p)
 	w.sent += int64(n)

@@ -42,7 +42,7 @@ func TestGatheredWritesArriveWhole(t *testing.T) {
 
 	const record = 16 << 10
 	for _, c := range []struct{ bytes, writes int }{
-		{1, 1}, {record, 1}, {record + 100, 1}, {8 * record, 1}, {9 * record, 2}, {64 * record, 8},
+		{1, 1}, {record, 1}, {record + 100, 1}, {8 * record, 1}, {32 * record, 1}, {33 * record, 2}, {64 * record, 2},
 		{2*record + 1, 2}, // the headers of two records already complete the count
 	} {
 		sent, got := make([]byte, c.bytes), make([]byte, c.bytes)
@@ -60,5 +60,31 @@ func TestGatheredWritesArriveWhole(t *testing.T) {
 			t.Errorf("%d bytes: intact %t, %d writes (want %d), buffer kept %t",
 				c.bytes, bytes.Equal(got, sent), socket.writes, c.writes, below.buffer != nil)
 		}
+	}
+}
+
+// TestLargeBuffersAreBounded: stalled responses hold only so many large buffers, and return them when they are closed.
+func TestLargeBuffersAreBounded(t *testing.T) {
+	var stalled []*gatherConn
+	large := 0
+	for range 2 * cap(largeGathers) {
+		near, far := net.Pipe()
+		defer far.Close()
+		c := &gatherConn{Conn: near}
+		c.Gather(1 << 20)
+		_, err := c.Write(make([]byte, 100))
+		testutil.Must(t, err)
+		if stalled = append(stalled, c); cap(c.buffer) == largeGatherBytes {
+			large++
+		}
+	}
+	for _, c := range stalled {
+		testutil.Must(t, c.Close())
+		if _, err := c.Write(make([]byte, 100)); err == nil {
+			t.Error("a write after Close succeeded")
+		}
+	}
+	if large != cap(largeGathers) || len(largeGathers) != 0 {
+		t.Errorf("%d large buffers were lent, and %d not returned", large, len(largeGathers))
 	}
 }
