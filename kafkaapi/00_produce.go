@@ -11,7 +11,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/chronik-stream/chronik/auth"
 	"github.com/chronik-stream/chronik/hosting"
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/deadline"
@@ -122,15 +121,15 @@ func (p *producedPart) Acked(appended log.Appended, err error) {
 // appendAll appends every partition, or answers it with rejected if that is not nil.
 func (op *produceOp) appendAll(rejected error) {
 	op.pending = 1 + len(op.parts)
-	img, who, next := op.api.meta.Image(), op.api.caller(op.r), 0
+	img, tenant, next := op.api.meta.Image(), op.r.Session.Tenant, 0
 	for i := range op.topics {
 		t := &op.topics[i]
-		topic, err := op.api.resolve(img, who, auth.Write, t.topicRef)
+		topic, err := op.api.resolveToWrite(op.r, img, t.topicRef)
 		if err != nil && !errors.Is(err, errTopicForbidden) {
-			topic, err = op.api.awaitTopic(op.r.Context(), who, t.topicRef, op.untilKnown())
+			topic, err = op.api.awaitTopic(op.r.Context(), op.api.caller(op.r), t.topicRef, op.untilKnown())
 		}
-		if err == nil && who.tenant != "" {
-			err = cmp.Or(op.api.checkStorage(who.tenant), rejected)
+		if err == nil && tenant != "" {
+			err = cmp.Or(op.api.checkStorage(tenant), rejected)
 		}
 		t.keep(topic)
 		for range t.parts {

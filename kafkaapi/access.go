@@ -8,6 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/auth"
+	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/uuid"
 	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/rights"
 	"github.com/chronik-stream/chronik/wire"
@@ -19,9 +21,26 @@ type caller struct {
 	rights.Rights
 }
 
+// knownRights is what a connection remembers of earlier authorizations.
+type knownRights struct {
+	memo      rights.Memo
+	lastWrite writePermit // only inside a handler
+}
+
+// writePermit says that a session may write to a topic, for as long as neither the metadata nor the configs change.
+type writePermit struct {
+	session  *wire.Session
+	topic    uuid.ID
+	metadata uint64
+	configs  *config.Resolved
+}
+
 func (a *API) caller(r *wire.Request) caller {
 	s := r.Session
-	memo, _ := s.Rights.(*rights.Memo)
+	var memo *rights.Memo
+	if known, ok := s.Rights.(*knownRights); ok {
+		memo = &known.memo
+	}
 	return caller{s.Tenant, a.rights.Recall(rights.Caller{Tenant: s.Tenant, Principal: s.Principal, Address: addressOf(s.RemoteAddr)}, memo)}
 }
 
@@ -59,6 +78,24 @@ func (a *API) resolve(img *raftmeta.Image, who caller, o auth.Operation, ref top
 		return nil, err
 	}
 	return a.find(img, who.tenant, ref)
+}
+
+// resolveToWrite is resolve for Produce. It skips the ACLs for the topic that the connection last wrote to, because
+// evaluating them is over 1 % of a small request.
+func (a *API) resolveToWrite(r *wire.Request, img *raftmeta.Image, ref topicRef) (*raftmeta.Topic, error) {
+	last := &r.Session.Rights.(*knownRights).lastWrite // see guard
+	now := writePermit{session: r.Session, metadata: img.Index(), configs: a.settings.Resolved()}
+	if topic, err := a.find(img, r.Session.Tenant, ref); err == nil {
+		if now.topic = topic.ID; now == *last {
+			return topic, nil
+		}
+	}
+	who := a.caller(r)
+	topic, err := a.resolve(img, who, auth.Write, ref)
+	if err == nil && who.Has(auth.Write, auth.Topic, topic.Name) { // observing mode must count each denial
+		*last = now
+	}
+	return topic, err
 }
 
 func (c caller) onTopic(o auth.Operation, name string) error {
@@ -153,7 +190,7 @@ func (a *API) guard(g guarded) wire.API {
 	handle := g.Handle
 	g.Handle = func(r *wire.Request) {
 		if r.Session.Rights == nil {
-			r.UpdateSession(func(s *wire.Session) { s.Rights = new(rights.Memo) })
+			r.UpdateSession(func(s *wire.Session) { s.Rights = new(knownRights) })
 		}
 		if err := a.checkTenant(r.Session); err != nil {
 			r.Reset(err)
