@@ -69,7 +69,10 @@ func (f *clientFlags) connect(a *app, opts ...kgo.Opt) (*kgo.Client, error) {
 
 // reach makes a client and finds out whether a node answers it.
 func (f *clientFlags) reach(a *app, seeds []string, opts []kgo.Opt) (*kgo.Client, error) {
-	client, err := kgo.NewClient(opts...)
+	// Ping ignores its context while it waits for the first response on a connection, but not that of the client.
+	life, end := context.WithCancel(context.Background())
+	giveUp := time.AfterFunc(f.Timeout, end)
+	client, err := kgo.NewClient(append(opts, kgo.WithContext(life))...)
 	if err != nil {
 		return nil, err
 	}
@@ -81,6 +84,9 @@ func (f *clientFlags) reach(a *app, seeds []string, opts []kgo.Opt) (*kgo.Client
 		if end, _ := ctx.Deadline(); again == nil || time.Now().Before(end) { // a try that was cut short says nothing about the node
 			err = again
 		}
+	}
+	if !giveUp.Stop() && (err == nil || errors.Is(err, kgo.ErrClientClosed) || errors.Is(err, context.Canceled)) {
+		err = fmt.Errorf("no Kafka response within %v; check that this is the Kafka port", f.Timeout)
 	}
 	switch {
 	case err == nil:

@@ -84,3 +84,16 @@ func TestProduceOutlastsARestartBehindAProxy(t *testing.T) {
 	}
 	eventually(t, "before\nmeanwhile\n", "consume", "t", "-b", address)
 }
+
+// TestTimeoutBoundsASilentPort: an HTTP port, for one, accepts the connection and then waits for more.
+func TestTimeoutBoundsASilentPort(t *testing.T) {
+	port, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer port.Close()
+	got := command(t, "", "topic", "list", "-b", port.Addr().String(), "--timeout", "200ms")
+	if got.code != 1 || !strings.Contains(got.stderr, "no Kafka response within 200ms") {
+		t.Errorf("%+v", got)
+	}
+}
