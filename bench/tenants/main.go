@@ -1,0 +1,110 @@
+// Command tenants measures what one tenant notices while another pushes a small node to its limits. `make bench-tenants`
+// runs it. It needs root, to mount the node's disk.
+//
+// The node has 512 MiB of memory, 1,024 file descriptors and an ext4 file system of 1 GiB. Neither tenant has a limit or
+// a quota. The quiet tenant produces with acks=all, commits offsets and searches, at a steady rate. The greedy tenant
+// goes through the phases in greedy.go. Its client runs in a process with the lowest priority, because it stands for
+// one on another machine. At the end the node is killed, and must restart with all of the quiet tenant's records.
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"time"
+
+	"github.com/chronik-stream/chronik/bench/bar"
+	"github.com/chronik-stream/chronik/bench/host"
+)
+
+// allowedSlowdown is how many times its p99 on an otherwise idle node the quiet tenant may see.
+const allowedSlowdown = 2
+
+type options struct {
+	bin, dir string
+	window   time.Duration
+}
+
+func main() { host.Main("tenants", run) }
+
+func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
+	var o options
+	var phaseName string
+	var at addresses
+	f := flag.NewFlagSet("tenants", flag.ContinueOnError)
+	f.SetOutput(stderr)
+	f.StringVar(&o.bin, "bin", "bin/chronik", "the broker")
+	f.StringVar(&o.dir, "dir", os.TempDir(), "where the disk image is created")
+	f.DurationVar(&o.window, "window", 20*time.Second, "length of each phase that does not end by itself")
+	f.StringVar(&phaseName, "greedy", "", "internal: be the greedy tenant in this phase")
+	f.StringVar(&at.kafka, "kafka", "", "internal: the node's Kafka address")
+	f.StringVar(&at.http, "http", "", "internal: the node's HTTP address")
+	if err := f.Parse(args); err != nil {
+		return err
+	}
+	if phaseName != "" {
+		return greedy{at, stderr}.run(ctx, phaseName, o.window)
+	}
+	return measure(ctx, o, stdout, stderr)
+}
+
+func measure(ctx context.Context, o options, stdout, stderr io.Writer) (err error) {
+	n, err := newNode(ctx, o)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, n.close()) }()
+	q, err := newQuiet(ctx, n.addresses)
+	if err != nil {
+		return err
+	}
+	defer q.close()
+
+	alone := q.during(ctx, func() { time.Sleep(o.window) })
+	table := fmt.Sprintf("%s\n\n", host.Describe(o.bin, n.disk, "node and clients share the cores")) +
+		"| the greedy tenant | seconds | errors | produce p50 | p99 | commit p99 | search p99 | produce p99 to idle | |\n" +
+		"| --- | --: | --: | --: | --: | --: | --: | --: | --- |\n" + row("is idle", alone, alone)
+	failed := alone.errors
+	for _, p := range phases {
+		fmt.Fprintln(stderr, "the greedy tenant", p.name)
+		seen := q.during(ctx, func() { err = runGreedy(ctx, n.addresses, p.name, o.window, stderr) })
+		if err != nil {
+			return fmt.Errorf("the greedy tenant %s: %w\n%s", p.name, err, n.process.LogTail(20))
+		}
+		table, failed = table+row(p.name, seen, alone), append(failed, seen.errors...)
+	}
+	memory, err := host.ReadMemory(n.process.PID())
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(stdout, "%s\nPeak resident memory: %d MiB.\n", table, memory.Peak>>20)
+	if err := errors.Join(n.restart(ctx), q.verify(ctx)); err != nil {
+		return fmt.Errorf("after kill -9: %w", err)
+	}
+	fmt.Fprintf(stdout, "After kill -9, the node restarted with all %d records of the quiet tenant.\n", q.acknowledged)
+	return errors.Join(failed[:min(len(failed), 10)]...)
+}
+
+func runGreedy(ctx context.Context, at addresses, phase string, window time.Duration, stderr io.Writer) error {
+	self, err := os.Executable()
+	if err != nil {
+		return err
+	}
+	cmd := exec.CommandContext(ctx, "chrt", "--idle", "0",
+		self, "--greedy", phase, "--kafka", at.kafka, "--http", at.http, "--window", window.String())
+	cmd.Stderr = stderr
+	return cmd.Run()
+}
+
+func row(name string, seen, alone *observed) string {
+	ms := func(d time.Duration) string { return fmt.Sprintf("%.2f ms", d.Seconds()*1000) }
+	ratio := float64(seen.produce.Quantile(0.99)) / float64(alone.produce.Quantile(0.99))
+	_, verdict := bar.AtMost(allowedSlowdown).Judge(ratio)
+	return fmt.Sprintf("| %s | %.0f | %d | %s | %s | %s | %s | %.2f | %s |\n", name, seen.took.Seconds(), len(seen.errors),
+		ms(seen.produce.Quantile(0.5)), ms(seen.produce.Quantile(0.99)), ms(seen.commit.Quantile(0.99)),
+		ms(seen.search.Quantile(0.99)), ratio, verdict)
+}

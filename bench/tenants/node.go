@@ -1,0 +1,123 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/chronik-stream/chronik/integration/fleet"
+)
+
+const (
+	memoryBytes = 512 << 20
+	descriptors = 1024
+	diskSize    = "1G"
+
+	quietTenant  = "quiet"
+	greedyTenant = "greedy"
+	userName     = "admin"
+	password     = "the password of the benchmark"
+)
+
+// addresses are where clients reach the node.
+type addresses struct{ kafka, http string }
+
+// node is a broker under limits, with both tenants.
+type node struct {
+	addresses
+	bin, dir, disk string
+	mounted        bool
+	listen         []string // flags
+	process        *fleet.Process
+}
+
+func newNode(ctx context.Context, o options) (*node, error) {
+	dir, err := os.MkdirTemp(o.dir, "chronik-tenants-")
+	if err != nil {
+		return nil, err
+	}
+	n := &node{bin: o.bin, dir: dir, disk: filepath.Join(dir, "disk")}
+	for _, step := range []func(context.Context) error{n.mount, n.choosePorts, n.start, n.createTenants} {
+		if err := step(ctx); err != nil {
+			return nil, errors.Join(err, n.close())
+		}
+	}
+	return n, nil
+}
+
+func (n *node) mount(ctx context.Context) error {
+	image := filepath.Join(n.dir, "disk.img")
+	if err := command(ctx, "mkfs.ext4", "-q", "-m", "0", "-E", "lazy_itable_init=0,lazy_journal_init=0", image, diskSize); err != nil {
+		return err
+	}
+	err := command(ctx, "mount", "--mkdir", "-o", "loop", image, n.disk)
+	n.mounted = err == nil
+	return err
+}
+
+func (n *node) choosePorts(context.Context) (err error) {
+	for name, address := range map[string]*string{"kafka": &n.kafka, "http": &n.http, "peer": new(""), "gossip": new("")} {
+		if *address, err = fleet.FreeAddress("127.0.0.1"); err != nil {
+			return err
+		}
+		n.listen = append(n.listen, "--"+name+"-listen", *address)
+	}
+	return nil
+}
+
+func (n *node) start(ctx context.Context) (err error) {
+	args := []string{
+		fmt.Sprintf("--data=%d", memoryBytes), fmt.Sprintf("--nofile=%d", descriptors),
+		n.bin, "serve", "--data-dir", filepath.Join(n.disk, "data"),
+	}
+	n.process, err = fleet.Launch(exec.Command("prlimit", append(args, n.listen...)...), filepath.Join(n.dir, "node.log"))
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	if _, err := n.process.AwaitReady(ctx); err != nil {
+		return fmt.Errorf("%w\n%s", err, n.process.LogTail(20))
+	}
+	return nil
+}
+
+func (n *node) createTenants(ctx context.Context) error {
+	socket, file := filepath.Join(n.disk, "data", "admin.sock"), filepath.Join(n.dir, "password")
+	err := os.WriteFile(file, []byte(password), 0o600)
+	for _, tenant := range []string{quietTenant, greedyTenant} {
+		err = errors.Join(err,
+			command(ctx, n.bin, "tenant", "create", tenant, "-b", socket),
+			command(ctx, n.bin, "user", "create", userName, "--super", "--tenant", tenant, "--new-password-file", file, "-b", socket))
+	}
+	return err
+}
+
+func (n *node) restart(ctx context.Context) error {
+	if err := n.process.Kill(); err != nil {
+		return err
+	}
+	return n.start(ctx)
+}
+
+func (n *node) close() (err error) {
+	if n.process != nil {
+		err = n.process.Kill()
+	}
+	if n.mounted {
+		err = errors.Join(err, fleet.Unmount(n.disk))
+	}
+	return errors.Join(err, os.RemoveAll(n.dir))
+}
+
+func command(ctx context.Context, name string, args ...string) error {
+	if out, err := exec.CommandContext(ctx, name, args...).CombinedOutput(); err != nil {
+		return fmt.Errorf("%s %s: %w: %s", name, strings.Join(args, " "), err, out)
+	}
+	return nil
+}

@@ -1,0 +1,124 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-stream/chronik/bench/load"
+)
+
+const quietTopic = "orders"
+
+// quiet is the tenant whose latency is measured.
+type quiet struct {
+	addresses
+	producer, committer *conn
+	acknowledged        int64
+}
+
+// observed is what the quiet tenant saw in one phase.
+type observed struct {
+	produce, commit, search load.Hist
+	took                    time.Duration
+
+	mu     sync.Mutex // guards errors
+	errors []error
+}
+
+func newQuiet(ctx context.Context, at addresses) (q *quiet, err error) {
+	q = &quiet{addresses: at}
+	if q.producer, err = at.dial(quietTenant); err != nil {
+		return nil, err
+	}
+	if q.committer, err = at.dial(quietTenant); err != nil {
+		return nil, errors.Join(err, q.producer.Close())
+	}
+	if err = q.producer.createTopic(quietTopic, 1, "search.enable=true"); err == nil {
+		err = errors.Join(q.during(ctx, func() { time.Sleep(time.Second) }).errors...) // warms up
+	}
+	if err != nil {
+		q.close()
+		return nil, err
+	}
+	return q, nil
+}
+
+func (q *quiet) close() { _, _ = q.producer.Close(), q.committer.Close() }
+
+// during works until phase returns.
+func (q *quiet) during(ctx context.Context, phase func()) *observed {
+	seen, began, done := new(observed), time.Now(), make(chan struct{})
+	var clients sync.WaitGroup
+	clients.Go(func() { seen.repeat("produce", &seen.produce, 5*time.Millisecond, done, q.produce) })
+	clients.Go(func() {
+		seen.repeat("commit", &seen.commit, 97*time.Millisecond, done, func() error {
+			return q.committer.commit("billing", quietTopic, 1, time.Now().UnixMilli(), "")
+		})
+	})
+	clients.Go(func() {
+		seen.repeat("search", &seen.search, 103*time.Millisecond, done, func() error {
+			_, err := q.search(ctx, quietTenant, "/"+quietTopic+"/_count?q=level:info", "")
+			return err
+		})
+	})
+	phase()
+	close(done)
+	clients.Wait()
+	seen.took = time.Since(began)
+	return seen
+}
+
+func (q *quiet) produce() error {
+	err := q.producer.produce(quietTopic, load.BatchOf([][]byte{[]byte(`{"level":"info"}`)}, time.Now().UnixMilli()).Bytes)
+	if err == nil {
+		q.acknowledged++
+	}
+	return err
+}
+
+// repeat sends a request at an interval until done. A request that takes longer also counts for those that were due
+// meanwhile, or a stall would weigh as little as one slow request.
+func (o *observed) repeat(what string, into *load.Hist, interval time.Duration, done <-chan struct{}, request func() error) {
+	tick := time.NewTicker(interval)
+	defer tick.Stop()
+	for {
+		select {
+		case <-done:
+			return
+		case <-tick.C:
+		}
+		began := time.Now()
+		if err := request(); err != nil {
+			o.mu.Lock()
+			o.errors = append(o.errors, fmt.Errorf("%s of the quiet tenant: %w", what, err))
+			o.mu.Unlock()
+		}
+		took := time.Since(began)
+		for into.Record(took); took > 2*interval; into.Record(took) {
+			took -= interval
+		}
+	}
+}
+
+// verify checks on a new connection that the topic ends after the last acknowledged record, and takes another.
+func (q *quiet) verify(context.Context) error {
+	c, err := q.dial(quietTenant)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	resp, err := call[*kmsg.ProduceResponse](c, produceRequest(quietTopic, load.BatchOf([][]byte{{}}, time.Now().UnixMilli()).Bytes))
+	if err != nil {
+		return err
+	}
+	if p := resp.Topics[0].Partitions[0]; p.ErrorCode != 0 || p.BaseOffset != q.acknowledged {
+		return fmt.Errorf("the next record got offset %d, want %d (error: %v)", p.BaseOffset, q.acknowledged, kerr.ErrorForCode(p.ErrorCode))
+	}
+	return nil
+}
