@@ -42,6 +42,7 @@ type conn struct {
 	used     bool           // a request came that is no ApiVersions
 	guest    *time.Timer    // ends the connection unless it logs in; nil if it has, or need not
 	tokens   func(*Request) // takes the next frames, which are no requests; see Request.Tokens
+	endTurn  func()         // of the request at hand, if it is large; see turns
 
 	out replyWriter // belongs to who has set writing
 
@@ -186,6 +187,10 @@ func (c *conn) request(frame []byte) (end *closeError) {
 		Size: len(frame), Received: c.lastRead, conn: c, tenant: c.session.Tenant,
 	}
 	defer func() {
+		if c.endTurn != nil {
+			c.endTurn()
+			c.endTurn = nil
+		}
 		if p := recover(); p != nil {
 			end = c.panicked(r, p)
 		}

@@ -49,8 +49,17 @@ func (r *Request) Reserve(n int64) error {
 	return err
 }
 
-// Await is Reserve, except that it waits some seconds for other requests to end. Only inside Handle.
+// Await is Reserve, except that it waits some seconds for other requests to end. A large request of a tenant also
+// waits for its turn. Only inside Handle.
 func (r *Request) Await(n int64) error {
+	err := r.awaitMemory(n)
+	if err == nil {
+		r.awaitTurn()
+	}
+	return err
+}
+
+func (r *Request) awaitMemory(n int64) error {
 	if r.tryReserve(n) {
 		return nil
 	}
