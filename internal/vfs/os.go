@@ -116,3 +116,11 @@ func retryEINTR(op, name string, call func() error) error {
 		}
 	}
 }
+
+// StartWriteback has the kernel begin to write a range of a file to the disk. It is only a hint: it does not wait, so it
+// leaves the error of a failed write to the next Sync.
+func StartWriteback(f File, off, n int64) {
+	if file, ok := f.(OSFile); ok {
+		_ = unix.SyncFileRange(int(file.OS().Fd()), off, n, unix.SYNC_FILE_RANGE_WRITE)
+	}
+}

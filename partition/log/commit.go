@@ -138,6 +138,7 @@ func (d *Dir) commit(logs []*Log) {
 	started, all := time.Now(), len(logs)
 	d.syncing.Store(&started)
 	defer d.syncing.Store(nil)
+	d.writeback.committed(&started)
 	for len(logs) > directSyncs {
 		n := d.journal.commit(logs)
 		for _, l := range logs[:n] {

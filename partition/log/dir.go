@@ -111,6 +111,7 @@ type Dir struct {
 
 	files      *fileCache
 	commits    *commitQueue
+	writeback  writeback
 	journal    *journal
 	saved      *checkpoints
 	cleaner    *cleaner

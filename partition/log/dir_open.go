@@ -40,6 +40,7 @@ func OpenDir(o DirOptions) (*Dir, error) {
 		started:    o.Now(),
 		files:      newFileCache(o.FS, o.MaxOpenFiles),
 		commits:    newCommitQueue(),
+		writeback:  writeback{queue: make(chan writebackRange, writebackQueue)},
 		scrubber:   newScrubber(o.ScrubBytesPerSecond, o.Now),
 		haveRolled: make(chan struct{}, 1),
 		logs:       map[checkpointKey]*Log{},

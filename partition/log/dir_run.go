@@ -24,6 +24,7 @@ func (d *Dir) Run(ctx context.Context) error {
 	var work errgroup.Group
 	work.Go(func() error { return d.commits.due.Run(ctx) })
 	work.Go(func() error { d.runCommits(ctx); return nil })
+	work.Go(func() error { d.writeback.run(ctx); return nil })
 	work.Go(func() error { d.journal.run(ctx); return nil })
 	work.Go(func() error { d.runMaintenance(ctx); return nil })
 	work.Go(func() error { d.runCleaner(ctx); return nil })
@@ -62,6 +63,7 @@ func (d *Dir) runMaintenance(ctx context.Context) {
 		case <-tick.C:
 			d.unlinkDue()
 			d.commits.retryBlocked()
+			d.writeback.expire()
 			err = d.checkSpace()
 		case <-checkpoint.C:
 			err = errors.Join(d.advanceLagging(ctx), d.writeChanged())

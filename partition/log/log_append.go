@@ -282,6 +282,8 @@ func (l *Log) commitLaterLocked() {
 		l.dir.commits.add(l)
 	case cfg.FlushMode == Interval:
 		l.dir.commits.addAfter(l, cfg.FlushInterval)
+	default:
+		l.dir.writeback.appendedLocked(l.activeLocked())
 	}
 }
 

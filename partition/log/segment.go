@@ -56,14 +56,15 @@ type segment struct {
 	journalled [2]bool // has bytes in that file of the journal that may be on disk only there; guarded by journal.mu
 
 	// guarded by Log.mu
-	created    time.Time // when it was created or opened
-	jitter     time.Duration
-	pinned     bool  // the file was acquired for a sync to come
-	syncedSize int64 // bytes of the file known to be on disk, there or in the journal
-	sinceEntry int64 // bytes since the last index entry
-	largest    timeAt
-	largestOK  bool  // largest is known
-	firstTime  int64 // largest timestamp of the first batch; record.NoTimestamp if none or unknown
+	created     time.Time // when it was created or opened
+	jitter      time.Duration
+	pinned      bool  // the file was acquired for a sync to come
+	syncedSize  int64 // bytes of the file known to be on disk, there or in the journal
+	writtenBack int64 // see writeback
+	sinceEntry  int64 // bytes since the last index entry
+	largest     timeAt
+	largestOK   bool  // largest is known
+	firstTime   int64 // largest timestamp of the first batch; record.NoTimestamp if none or unknown
 }
 
 // timeAt is a timestamp in ms and the last offset of the batch that has it.
