@@ -2,7 +2,7 @@
 // runs it. It needs root, to mount the node's disk.
 //
 // The node has 512 MiB of memory, 1,024 file descriptors and an ext4 file system of 1 GiB. Neither tenant has a limit or
-// a quota. The quiet tenant produces with acks=all, commits offsets and searches, at a steady rate. The greedy tenant
+// a quota, except by --limits. The quiet tenant produces with acks=all, commits offsets and searches, at a steady rate. The greedy tenant
 // goes through the phases in greedy.go. Its client runs in a process with the lowest priority, because it stands for
 // one on another machine. At the end the node is killed, and must restart with all of the quiet tenant's records.
 package main
@@ -26,6 +26,7 @@ const allowedSlowdown = 2
 
 type options struct {
 	bin, dir string
+	limits   string
 	window   time.Duration
 }
 
@@ -40,6 +41,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	f.StringVar(&o.bin, "bin", "bin/chronik", "the broker")
 	f.StringVar(&o.dir, "dir", os.TempDir(), "where the disk image is created")
 	f.DurationVar(&o.window, "window", 20*time.Second, "length of each phase that does not end by itself")
+	f.StringVar(&o.limits, "limits", "", "of the greedy tenant, such as 'request_ms=100 produce_bytes=20MB'")
 	f.StringVar(&phaseName, "greedy", "", "internal: be the greedy tenant in this phase")
 	f.StringVar(&at.kafka, "kafka", "", "internal: the node's Kafka address")
 	f.StringVar(&at.http, "http", "", "internal: the node's HTTP address")

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -33,6 +34,7 @@ type node struct {
 	bin, dir, disk string
 	mounted        bool
 	listen         []string // flags
+	limits         []string // of the greedy tenant
 	process        *fleet.Process
 }
 
@@ -41,7 +43,7 @@ func newNode(ctx context.Context, o options) (*node, error) {
 	if err != nil {
 		return nil, err
 	}
-	n := &node{bin: o.bin, dir: dir, disk: filepath.Join(dir, "disk")}
+	n := &node{bin: o.bin, limits: strings.Fields(o.limits), dir: dir, disk: filepath.Join(dir, "disk")}
 	for _, step := range []func(context.Context) error{n.mount, n.choosePorts, n.start, n.createTenants} {
 		if err := step(ctx); err != nil {
 			return nil, errors.Join(err, n.close())
@@ -94,6 +96,9 @@ func (n *node) createTenants(ctx context.Context) error {
 		err = errors.Join(err,
 			command(ctx, n.bin, "tenant", "create", tenant, "-b", socket),
 			command(ctx, n.bin, "user", "create", userName, "--super", "--tenant", tenant, "--new-password-file", file, "-b", socket))
+	}
+	if len(n.limits) > 0 {
+		err = errors.Join(err, command(ctx, n.bin, slices.Concat([]string{"tenant", "limit", greedyTenant, "-b", socket}, n.limits)...))
 	}
 	return err
 }
