@@ -32,6 +32,10 @@ run: build ## Run a broker on 127.0.0.1:9092, data in ./data
 cluster: build ## Run three nodes on loopback that form a cluster, data in ./data/cluster, until Ctrl-C
 	./deploy/cluster.sh
 
+.PHONY: console
+console: ## Type-check the web console and bundle it into httpapi/console/dist, which is committed (needs Node.js)
+	./httpapi/console/web/build.sh
+
 demo: build ## Start a broker, produce and consume with stock clients, show it
 	./docs/demo.sh
 

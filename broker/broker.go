@@ -20,6 +20,7 @@ import (
 	"github.com/chronik-stream/chronik/cluster"
 	"github.com/chronik-stream/chronik/groups"
 	"github.com/chronik-stream/chronik/hosting"
+	"github.com/chronik-stream/chronik/httpapi/console"
 	"github.com/chronik-stream/chronik/httpapi/status"
 	"github.com/chronik-stream/chronik/internal/audit"
 	"github.com/chronik-stream/chronik/internal/budget"
@@ -86,6 +87,12 @@ type Options struct {
 	TurnWait time.Duration
 	// Hurry ends that wait when it is closed. It may be nil.
 	Hurry <-chan struct{}
+	// Console is "on", "read" (it changes nothing), "off", or "auto", the default: on, but read-only for anonymous
+	// users if other machines can reach HTTP.
+	Console string
+	// ConsoleHosts are names under which browsers may open the console without TLS, besides localhost, IP addresses and
+	// the advertised hosts.
+	ConsoleHosts []string
 	// Rack is this node's failure domain.
 	Rack string
 	// Config holds Kafka broker configs by their Kafka names (--set).
@@ -146,6 +153,7 @@ type Broker struct {
 	searching *searching.Node
 	api       *kafkaapi.API
 	ingest    http.Handler
+	console   *console.Console
 	status    *status.Node
 	tenants   *tenants.Keeper
 	open      chan struct{} // closed once they are there, for other nodes, which ask before
@@ -207,7 +215,7 @@ func newBroker(o Options) (*Broker, error) {
 	if err := config.Broker.ValidateStatic(o.Config); err != nil {
 		return nil, fmt.Errorf("broker config: %w", err)
 	}
-	if err := errors.Join(o.Security.Check(), o.PeerSecurity.Check(), o.checkListeners()); err != nil {
+	if err := errors.Join(o.Security.Check(), o.PeerSecurity.Check(), o.checkListeners(), console.CheckMode(o.Console)); err != nil {
 		return nil, err
 	}
 	b := &Broker{
@@ -287,6 +295,7 @@ func (b *Broker) initServices(background, requests context.Context) (err error) 
 		Deadlines: b.deadlines, Tasks: &b.tasks, Now: b.now, Logger: b.logger, LogLevels: b.logLevels, Audit: b.audit, Registerer: b.options.Registry,
 	})
 	b.ingest = b.newIngest(requests)
+	b.console = b.newConsole(requests, apiKeys)
 	b.status = status.New(status.Options{
 		NodeID: b.nodeID, Meta: b.meta, Cluster: b.cluster, Host: b.host, Groups: b.groups, Txns: b.txns, Index: b.searching.IndexOf,
 		MaxGroups: func() int { return b.settings.Broker().MetricsMaxGroups }, Now: b.now, Registerer: b.options.Registry,
@@ -326,6 +335,7 @@ func (b *Broker) startServices(background context.Context) (*errgroup.Group, err
 		work.Go(func() error { return run(background) })
 	}
 	work.Go(func() error { return b.groups.Run(requests) })
+	work.Go(func() error { return b.console.Run(requests) })
 	return work, nil
 }
 

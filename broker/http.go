@@ -30,6 +30,7 @@ func (b *Broker) startHTTP() (stop func() error) {
 	if b.options.Security.HTTPTLS == "required" {
 		requireHTTPS(web)
 	}
+	rememberConns(web)
 	done := make(chan error, 1)
 	go func() { done <- web.Serve(port) }()
 	return func() error {
@@ -50,7 +51,7 @@ func (b *Broker) newWeb() http.Handler {
 		Memory:  b.budget.Memory,
 		Source:  func(tenant string) httpapi.Source { return b.status.In(tenant) },
 		Tenants: func() httpapi.Tenants { return auditedTenants{b.tenants, b.audit} },
-		Search:  http.HandlerFunc(b.serveElastic),
+		Search:  http.HandlerFunc(b.serveOtherPaths),
 	}))
 }
 

@@ -23,11 +23,14 @@ func (b *Broker) newIngest(life context.Context) http.Handler {
 	})
 }
 
-// serveElastic serves the paths of Elasticsearch's API, and OTLP.
-func (b *Broker) serveElastic(w http.ResponseWriter, r *http.Request) {
-	if ingest.Serves(r) {
+// serveOtherPaths serves the console, OTLP, and the paths of Elasticsearch's API.
+func (b *Broker) serveOtherPaths(w http.ResponseWriter, r *http.Request) {
+	switch {
+	case b.console.Serves(r):
+		b.console.ServeHTTP(w, r)
+	case ingest.Serves(r):
 		b.ingest.ServeHTTP(w, r)
-		return
+	default:
+		b.searching.ServeHTTP(w, r)
 	}
-	b.searching.ServeHTTP(w, r)
 }

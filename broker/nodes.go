@@ -39,6 +39,7 @@ func (b *Broker) answerNodes() {
 	}
 	b.cluster.Register(cluster.MethodSearch, whileServing(func() cluster.Handler { return b.searching.Serve }))
 	b.cluster.Register(cluster.MethodProduce, whileServing(func() cluster.Handler { return b.api.ServeProduce }))
+	b.cluster.Register(cluster.MethodConsole, whileServing(func() cluster.Handler { return b.console.ServePeer }))
 }
 
 // callSearch has another node answer its part of a search.

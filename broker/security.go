@@ -12,10 +12,12 @@ import (
 	"sync"
 
 	"github.com/chronik-stream/chronik/cluster"
+	"github.com/chronik-stream/chronik/httpapi/console"
 	"github.com/chronik-stream/chronik/internal/localsocket"
 	"github.com/chronik-stream/chronik/internal/principal"
 	"github.com/chronik-stream/chronik/internal/tlsport"
 	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/kafkaapi"
 	"github.com/chronik-stream/chronik/rights"
 	"github.com/chronik-stream/chronik/wire"
 )
@@ -137,13 +139,18 @@ func (b *Broker) listenLocally(ctx context.Context) net.Listener {
 	return ln
 }
 
-// secure authenticates a new connection to the main port, to the local socket, or from another node's local socket.
+// secure authenticates a new connection to the main port, to the local socket, from another node's local socket, or
+// from the console.
 func (b *Broker) secure(ctx, serving context.Context, nc net.Conn) (net.Conn, wire.Peer, error) {
 	if _, local := nc.(*net.UnixConn); local {
 		return nc, wire.Peer{Principal: rights.Local}, b.serveLocally(ctx, serving, nc)
 	}
 	if cluster.IsRelayed(nc) {
 		return nc, wire.Peer{Principal: rights.Local}, nil
+	}
+	if who, ok := console.CallerOf(nc); ok {
+		peer, err := b.api.Receive(kafkaapi.Terms{Tenant: who.Tenant}, who.Principal)
+		return nc, peer, err
 	}
 	return b.meet(ctx, b.ports[0], nc)
 }

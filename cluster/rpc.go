@@ -43,6 +43,7 @@ const (
 	MethodWants      Method = 67 // the demand for cluster-wide quotas; see package quota
 	MethodHolds      Method = 68 // the transactions that hold readers back; see package status
 	MethodBundle     Method = 69 // a node's part of a debug bundle
+	MethodConsole    Method = 70 // a Kafka request of a console user, or offsets and sizes; see package console
 )
 
 func (m Method) String() string {

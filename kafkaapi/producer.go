@@ -47,9 +47,18 @@ func (a *API) NewProducer(who rights.Caller, clientID string) *Producer {
 // Throttle delays a caller that is slightly ahead of its quotas. If it is further ahead, Throttle returns how long it
 // has to stay away, and the request must be rejected: without a connection to mute, waiting requests would pile up.
 func (p *Producer) Throttle(ctx context.Context) (retryAfter time.Duration) {
+	return p.throttle(ctx, raftmeta.ProducerByteRate, raftmeta.RequestPercentage)
+}
+
+// ThrottleRequests is Throttle for a request that writes no records.
+func (p *Producer) ThrottleRequests(ctx context.Context) (retryAfter time.Duration) {
+	return p.throttle(ctx, raftmeta.RequestPercentage)
+}
+
+func (p *Producer) throttle(ctx context.Context, keys ...raftmeta.QuotaKey) (retryAfter time.Duration) {
 	for waited := false; ; waited = true {
 		now, debt := time.Now(), time.Duration(0)
-		for _, key := range []raftmeta.QuotaKey{raftmeta.ProducerByteRate, raftmeta.RequestPercentage} {
+		for _, key := range keys {
 			if d := p.limits.Debt(key, now); d > 0 {
 				p.limits.Held(key, d)
 				debt = max(debt, d)

@@ -136,8 +136,9 @@ func explained(err error) error {
 // all are the keys that a query finds, of those that somebody may see: their own, and all with the right to describe the cluster.
 func (a *account) all(q search.KeyQuery) (found []*raftmeta.Token) {
 	now, others := a.o.Now().UnixMilli(), a.may.Sees(auth.Cluster, auth.TheCluster)
+	onlyItself := a.login.Key != nil && a.login.Key.Name != keyscope.SessionName // a session stands for its user
 	for t := range a.o.Meta.Image().Tokens(a.login.Tenant) {
-		if !t.Key || t.Expired(now) || a.login.Key != nil && t.ID != a.login.Key.ID {
+		if !t.Key || t.Expired(now) || onlyItself && t.ID != a.login.Key.ID {
 			continue
 		}
 		if key := keyOf(t); q.Matches(&key) && (others || t.Owner == a.login.Principal) {

@@ -20,7 +20,7 @@ import (
 // demoCmd reads no variables: they may be meant for a real cluster.
 type demoCmd struct {
 	KafkaListen string `default:"127.0.0.1:9092" help:"Address for Kafka clients. Port 0 picks a free one. Default: ${default}." placeholder:"HOST:PORT" env:"-"`
-	HTTPListen  string `name:"http-listen" default:"127.0.0.1:6092" help:"Address for searches. Default: ${default}." placeholder:"HOST:PORT" env:"-"`
+	HTTPListen  string `name:"http-listen" default:"127.0.0.1:6092" help:"Address for the console and searches. Default: ${default}." placeholder:"HOST:PORT" env:"-"`
 }
 
 const (
@@ -30,7 +30,11 @@ const (
 )
 
 const demoHints = `
-The demo keeps producing records. Try these in another terminal:
+The demo keeps producing records. Search them in your browser:
+
+  http://%[2]s/console/search?topic=payments&q=status:failed
+
+Or try these in another terminal:
 
   chronik search orders,payments '"order-1042"' --http %[2]s
   chronik search payments status:failed --follow --http %[2]s

@@ -44,7 +44,9 @@ type serveCmd struct {
 	GossipListen    string            `default:"127.0.0.1:7946" help:"Address for discovery, TCP and UDP. Default: ${default}." placeholder:"HOST:PORT"`
 	GossipAdvertise string            `help:"Gossip address that other nodes connect to. Default: --gossip-listen." placeholder:"HOST:PORT"`
 	GossipKey       string            `help:"Key that encrypts discovery: 16, 24 or 32 bytes in base64. Required beyond loopback. Better in CHRONIK_GOSSIP_KEY than on the command line." placeholder:"BASE64"`
-	HTTPListen      string            `name:"http-listen" default:"127.0.0.1:6092" help:"Address for health, metrics and status. Default: ${default}." placeholder:"HOST:PORT"`
+	HTTPListen      string            `name:"http-listen" default:"127.0.0.1:6092" help:"Address for the console, search, health, metrics and status. Default: ${default}." placeholder:"HOST:PORT"`
+	Console         string            `default:"auto" enum:"auto,on,read,off" help:"The web console: on, read (read-only), off, or auto (on, but read-only for anonymous users if --http-listen is not loopback). Default: ${default}." placeholder:"MODE"`
+	ConsoleHost     []string          `help:"Names under which browsers may open the console without TLS, besides localhost, IP addresses and the advertised hosts." placeholder:"NAME"`
 	Join            []string          `help:"Gossip addresses of one or more cluster members." placeholder:"HOST:PORT"`
 	BootstrapExpect int               `default:"1" help:"How many new nodes must have met before they form a cluster: 1, 3 or 5. Ignored once the cluster exists. Default: ${default}."`
 	Rack            string            `help:"Failure domain of this node."`
@@ -82,6 +84,9 @@ func (c *serveCmd) Run(a *app) error {
 			// The one line that scripts wait for.
 			fmt.Fprintf(a.stdout, "chronik ready node=%d kafka=%s peer=%s gossip=%s http=%s\n",
 				b.NodeID(), options.Kafka.Addr(), options.Peer.Addr(), b.GossipAddress(), options.HTTP.Addr())
+			if c.Console != "off" {
+				options.Logger.Info("the console is open", "url", consoleURL(&options))
+			}
 		})
 	})
 	if err != nil && (served || a.ctx.Err() != nil && failedToStart(err)) { // a signal is how a node ends, so it excuses nothing
@@ -89,6 +94,18 @@ func (c *serveCmd) Run(a *app) error {
 		return exit{1}
 	}
 	return err
+}
+
+// consoleURL is where a browser on this machine finds the console.
+func consoleURL(o *broker.Options) string {
+	scheme, address := "http", *o.HTTP.Addr().(*net.TCPAddr)
+	if o.Security.CertFile != "" {
+		scheme = "https"
+	}
+	if address.IP.IsUnspecified() {
+		address.IP = net.IPv4(127, 0, 0, 1)
+	}
+	return scheme + "://" + address.String() + "/console/"
 }
 
 // failedToStart reports whether the error of a node that was stopped before it was ready has another cause than that.
@@ -120,6 +137,7 @@ func (c *serveCmd) options(a *app) (o broker.Options, err error) {
 		DataDir: c.DataDir, NodeID: c.NodeID, Rack: c.Rack, Config: c.Set,
 		Gossip: c.GossipListen, GossipAdvertise: c.GossipAdvertise, Join: c.Join, BootstrapExpect: c.BootstrapExpect,
 		PeerAdvertise: c.PeerAdvertise, Logger: logger, Registry: registry, Version: version, AuditLog: c.AuditLog,
+		Console: c.Console, ConsoleHosts: c.ConsoleHost,
 	}
 	o.TurnWait, o.Hurry = max(0, c.StopWait-stopReserve), secondSignal(a.ctx)
 	o.Security = broker.Security{

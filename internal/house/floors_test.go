@@ -49,9 +49,13 @@ var floors = map[string][]string{
 	},
 	"httpapi/status": {"httpapi", "hosting", "groups", "txn", "cluster", "raftmeta", "internal"},
 	"broker": {
-		"authn", "auth", "rights", "quota", "kafkaapi", "keys", "searching", "tenants", "httpapi", "httpapi/ingest", "httpapi/status", "hosting", "groups", "txn", "settings", "cluster", "partition/log", "raftmeta", "wire", "internal",
+		"authn", "auth", "rights", "quota", "kafkaapi", "keys", "searching", "tenants", "httpapi", "httpapi/console", "httpapi/ingest", "httpapi/status", "hosting", "groups", "txn", "settings", "cluster", "partition/log", "raftmeta", "wire", "internal",
 	},
 	"httpapi/ingest": {"admin", "auth", "rights", "httpapi", "index/dsl", "settings", "raftmeta", "wire/record", "internal"},
+	"httpapi/console": {
+		"auth", "authn", "rights", "httpapi", "httpapi/search", "hosting", "cluster", "settings", "partition", "raftmeta", "wire/record", "docs", "internal",
+	},
+	"docs":           {},
 	"httpapi":        {"internal"},
 	"httpapi/search": {"httpapi", "index", "index/chunk", "index/dsl", "index/exec", "index/follow", "index/schema", "internal"},
 	"index/invert":   {"index/inverted", "internal"},

@@ -15,6 +15,10 @@ import (
 // grant that this release does not know allows nothing.
 type Scope string
 
+// SessionName is the name of the keys that are sessions of the console. No client can give a key this name, because it
+// begins with an underscore.
+const SessionName = "_console"
+
 const (
 	monitorGrant = "monitor" // metrics and status
 	readGrant    = "read:"   // followed by a topic pattern

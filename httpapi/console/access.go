@@ -1,0 +1,125 @@
+package console
+
+import (
+	"context"
+	"crypto/pbkdf2"
+	"crypto/rand"
+	"crypto/sha256"
+	"crypto/sha512"
+	"hash"
+	"net/netip"
+	"reflect"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-stream/chronik/auth"
+	"github.com/chronik-stream/chronik/rights"
+)
+
+// setPassword creates a user or changes a password. The node derives the SCRAM credentials, because a browser offers
+// its cryptography only to pages that came over HTTPS.
+func (c *Console) setPassword(ctx context.Context, q *request) (any, error) {
+	var user credentials
+	if err := q.decode(&user); err != nil {
+		return nil, err
+	}
+	if err := q.require(auth.Alter, auth.Cluster, auth.TheCluster); err != nil { // before the expensive part
+		return nil, err
+	}
+	if user.Password == "" {
+		return nil, invalid("the password is empty")
+	}
+	began, req := time.Now(), kmsg.NewPtrAlterUserSCRAMCredentialsRequest()
+	for i, digest := range []func() hash.Hash{sha256.New, sha512.New} { // in the order of Kafka's numbers for them
+		salt := make([]byte, auth.SaltBytes)
+		_, _ = rand.Read(salt)
+		salted, err := pbkdf2.Key(digest, user.Password, salt, auth.LeastIterations, digest().Size())
+		if err != nil {
+			return nil, err
+		}
+		req.Upsertions = append(req.Upsertions, kmsg.AlterUserSCRAMCredentialsRequestUpsertion{
+			Name: user.User, Mechanism: int8(i + 1), Iterations: auth.LeastIterations, Salt: salt, SaltedPassword: salted,
+		})
+	}
+	q.charge(began)
+	resp, err := ask[kmsg.Response](ctx, c, q, c.o.NodeID, req)
+	if err != nil {
+		return nil, err
+	}
+	return struct{}{}, firstError(reflect.ValueOf(resp))
+}
+
+// decision is what the authorizer does with an operation once ACLs are enforced.
+type decision struct {
+	Allowed bool   `json:"allowed"`
+	Because string `json:"because"` // super_user, acl or no_acl
+	ACLs    []acl  `json:"acls"`    // that decide
+}
+
+type acl struct {
+	Principal  string `json:"principal"`
+	Host       string `json:"host"`
+	Permission string `json:"permission"`
+	Operation  string `json:"operation"`
+	Kind       string `json:"kind"`
+	Pattern    string `json:"pattern"`
+	Name       string `json:"name"`
+}
+
+// why takes the decision from the authorizer itself, and looks for the ACLs that explain it.
+func (c *Console) why(ctx context.Context, q *request) (any, error) {
+	values := q.URL.Query()
+	operation, badOperation := kmsg.ParseACLOperation(values.Get("operation"))
+	kind, badKind := kmsg.ParseACLResourceType(values.Get("kind"))
+	who := rights.Caller{Tenant: q.login.Tenant, Principal: values.Get("principal")}
+	o, k, name := auth.Operation(operation), auth.Kind(kind), values.Get("name")
+	const maxName = 1024 // the authorizer caches the principal
+	switch {
+	case badOperation != nil || badKind != nil || !o.Known() || !k.Known():
+		return nil, invalid("operation and kind must be those of an ACL, such as READ and TOPIC")
+	case !strings.Contains(who.Principal, ":") || len(who.Principal) > maxName || len(name) > maxName:
+		return nil, invalid("principal must be of the form User:alice, and names at most %d bytes long", maxName)
+	case rights.Operates(who.Principal): // the decision would tell a tenant who the cluster's super users are
+		return nil, invalid("ACLs do not apply to operators")
+	}
+	if host := values.Get("host"); host != "" {
+		var err error
+		if who.Address, err = netip.ParseAddr(host); err != nil {
+			return nil, invalid("host must be an IP address")
+		}
+	}
+	req := kmsg.NewPtrDescribeACLsRequest()
+	req.Version, req.ResourceType, req.ResourceName = 3, kind, &name
+	req.ResourcePatternType = kmsg.ACLResourcePatternTypeMatch
+	req.Operation, req.PermissionType = kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
+	resp, err := ask[*kmsg.DescribeACLsResponse](ctx, c, q, c.o.NodeID, req)
+	if err != nil {
+		return nil, err
+	}
+	if err := kafkaError(resp.ErrorCode, resp.ErrorMessage); err != nil {
+		return nil, err
+	}
+	may := c.o.Rights.Enforced(who)
+	if may.Super() {
+		return decision{Allowed: true, Because: "super_user", ACLs: []acl{}}, nil
+	}
+	d := decision{Allowed: may.Has(o, k, name), Because: "no_acl", ACLs: []acl{}}
+	for _, r := range resp.Resources {
+		for _, a := range r.ACLs {
+			rule := auth.Rule{
+				Kind: k, Name: r.ResourceName, Prefixed: r.ResourcePatternType == kmsg.ACLResourcePatternTypePrefixed,
+				Operation: auth.Operation(a.Operation), Deny: a.PermissionType == kmsg.ACLPermissionTypeDeny,
+			}
+			applies := (a.Principal == who.Principal || a.Principal == rights.Everybody) && auth.IsFrom(a.Host, who.Address)
+			if applies && rule.Deny != d.Allowed && rule.About(o, k, name) {
+				d.Because, d.ACLs = "acl", append(d.ACLs, acl{
+					a.Principal, a.Host, a.PermissionType.String(), a.Operation.String(),
+					r.ResourceType.String(), r.ResourcePatternType.String(), r.ResourceName,
+				})
+			}
+		}
+	}
+	return d, nil
+}

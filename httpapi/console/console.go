@@ -1,0 +1,155 @@
+// Package console serves the web console: the built files of the app in web, and the routes under /console/api that
+// only this app uses. Invariants:
+//
+//   - The console has the permissions of its user and no others. It changes the cluster and reads records by sending
+//     Kafka requests in the user's name, so the handlers of the Kafka port apply ACLs, quotas and tenant limits, and
+//     write the audit log. What it reads from the metadata directly, it filters by the same ACLs.
+//   - A page of another origin can neither read nor change anything, even if its name resolves to this node.
+//   - A figure that depends on a broker that did not respond is null, never too small.
+//   - Until the console is first used, it has no timer and holds no data.
+package console
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/chronik-stream/chronik/authn"
+	"github.com/chronik-stream/chronik/hosting"
+	"github.com/chronik-stream/chronik/httpapi/search"
+	"github.com/chronik-stream/chronik/internal/audit"
+	"github.com/chronik-stream/chronik/internal/budget"
+	"github.com/chronik-stream/chronik/internal/fair"
+	"github.com/chronik-stream/chronik/internal/tasks"
+	"github.com/chronik-stream/chronik/raftmeta"
+	"github.com/chronik-stream/chronik/rights"
+	"github.com/chronik-stream/chronik/settings"
+)
+
+// Client is what a request needs of a kafkaapi.Producer, whose methods say what they promise.
+type Client interface {
+	ThrottleRequests(ctx context.Context) (retryAfter time.Duration)
+	Throttle(ctx context.Context) (retryAfter time.Duration)
+	Charge(bytes int, work time.Duration)
+	Produce(ctx context.Context, t *raftmeta.Topic, partition int32, batches [][]byte) (bases []int64, errs []error)
+}
+
+// Options are what a Console may touch. All are required, except Mode, Hosts and Audit.
+type Options struct {
+	// Mode is "on", "read", "off", or "auto", the default: on, but read-only for anonymous users unless Loopback.
+	Mode string
+	// Loopback says that only this machine can reach the HTTP port.
+	Loopback bool
+	// Hosts are the names under which browsers may reach the node without TLS, besides localhost and IP addresses.
+	Hosts []string
+	// LoginRequired rejects anonymous users whatever the ACLs say, as a Kafka port of the node does.
+	LoginRequired bool
+
+	NodeID       int32
+	Version      string
+	KafkaAddress string // that this node advertises
+
+	// Encrypted reports whether a request came over TLS.
+	Encrypted func(*http.Request) bool
+	// Login checks the Authorization header. An error is status 401, or 503 if it is Temporary.
+	Login func(*http.Request) (authn.Login, error)
+	// Account is Login for the API keys of a user.
+	Account func(*http.Request) (search.Account, error)
+	Client  func(who rights.Caller, clientID string) Client
+	// Port serves the HTTP port, for the routes that the console shares with other clients.
+	Port http.Handler
+	// Call has the ServePeer of the node at a peer address respond.
+	Call func(ctx context.Context, address string, body []byte) ([]byte, error)
+
+	Meta     *raftmeta.Node
+	Host     *hosting.Host
+	Rights   *rights.Judge
+	Settings *settings.Settings
+	Isolated func() bool // the metadata of this node, and so its ACLs, may be stale
+	Budget   *budget.Node
+	Tasks    *tasks.Group
+
+	Now    func() time.Time
+	Logger *slog.Logger
+	Audit  *audit.Log
+}
+
+// CheckMode returns an error unless mode is valid for Options.Mode.
+func CheckMode(mode string) error {
+	switch mode {
+	case "", "auto", "on", "read", "off":
+		return nil
+	}
+	return fmt.Errorf("--console %s: want auto, on, read or off", mode)
+}
+
+// Console is a node's part of the web console. A node with the mode "off" still responds to the consoles of others.
+type Console struct {
+	o       Options
+	life    context.Context
+	turns   *fair.Pool
+	pipes   *pipeListener
+	history *history
+	mux     func() *http.ServeMux // built on first use
+}
+
+// New returns the console of a node. Requests end with life.
+func New(life context.Context, o Options) *Console {
+	c := &Console{
+		o: o, life: life, turns: fair.NewPool(maxRequests), pipes: newPipeListener(),
+		history: newHistory(min(maxHistoryBytes, o.Budget.Process.ScalableBytes()/64)),
+	}
+	c.mux = sync.OnceValue(c.newMux)
+	return c
+}
+
+const (
+	root      = "/console/"
+	apiPrefix = root + "api/"
+	// clientID is that of the console's Kafka requests, for quotas and the audit log.
+	clientID = "console"
+)
+
+// Serves reports whether a request is for the console. A topic may be called console, and keeps all of its routes in
+// the search and ingest APIs.
+func (c *Console) Serves(r *http.Request) bool {
+	if c.o.Mode == "off" {
+		return false
+	}
+	path, accept := r.URL.Path, r.Header.Get("Accept")
+	if rest, ok := strings.CutPrefix(path, apiPrefix); ok {
+		return rest != "" && !strings.HasPrefix(rest, "_")
+	}
+	if r.Method != http.MethodGet && r.Method != http.MethodHead {
+		return false
+	}
+	switch path {
+	case "/", "/console":
+		// Browsers list this type when they navigate. text/html would not do: Java's HTTP client sends it by default.
+		return strings.Contains(accept, "application/xhtml+xml")
+	case root:
+		return !strings.Contains(accept, "json")
+	}
+	return strings.HasPrefix(path, root) && !strings.HasPrefix(path, root+"_")
+}
+
+// ServeHTTP serves a request that Serves has accepted.
+func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	restrictBrowser(w.Header())
+	if err := c.checkHost(r); err != nil {
+		sendError(w, err)
+		return
+	}
+	switch path := r.URL.Path; {
+	case strings.HasPrefix(path, apiPrefix):
+		c.mux().ServeHTTP(w, r)
+	case strings.HasPrefix(path, root):
+		serveFile(w, r)
+	default:
+		http.Redirect(w, r, root, http.StatusFound)
+	}
+}

@@ -1,0 +1,215 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"iter"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/chronik-stream/chronik/auth"
+	"github.com/chronik-stream/chronik/raftmeta"
+)
+
+// committed yields the offsets of a group in the partitions that exist.
+func committed(img *raftmeta.Image, g *raftmeta.Group) iter.Seq2[*raftmeta.Topic, raftmeta.CommittedOffset] {
+	return func(yield func(*raftmeta.Topic, raftmeta.CommittedOffset) bool) {
+		for o := range img.Offsets(g.Tenant, g.ID) {
+			if t, ok := img.TopicByID(o.TopicID); ok && t.Has(o.Partition) && o.Offset >= 0 && !yield(t, o) {
+				return
+			}
+		}
+	}
+}
+
+func coordinatorOf(img *raftmeta.Image, g *raftmeta.Group) int32 {
+	return img.Shard(raftmeta.ShardOf(g.Tenant, g.ID)).Owner
+}
+
+// groupLine describes a group as its coordinator last saved it.
+type groupLine struct {
+	Name    string   `json:"name"`
+	Members int      `json:"members"`
+	Topics  []string `json:"topics"` // the first few
+	More    int      `json:"more"`   // topics beyond those
+	// Lag is null if a leader has not responded, or if the user may not describe all topics of the group.
+	Lag   *int64  `json:"lag"`
+	Trend []int64 `json:"trend"` // the lag in the last minutes; -1 is unknown
+
+	group   *raftmeta.Group
+	offsets int
+	hidden  bool // it has offsets in topics that the user may not describe
+}
+
+type groupList struct {
+	Groups []*groupLine `json:"groups"`
+	Total  int          `json:"total"` // that match
+}
+
+// listGroups lists only the groups with offsets in a topic if the parameter topic names one.
+func (c *Console) listGroups(ctx context.Context, q *request) (any, error) {
+	l, err := q.listing("members", "lag")
+	if err != nil {
+		return nil, err
+	}
+	lines, err := q.groupLines(l, q.URL.Query().Get("topic"))
+	if err != nil {
+		return nil, err
+	}
+	list, s := groupList{Total: len(lines)}, survey{Tenant: q.login.Tenant, By: byGroup}
+	if l.sort != "lag" { // then only the lag of one page is needed
+		lines = pageOf(l, lines, func(g *groupLine) (string, int64) { return g.Name, int64(g.Members) })
+		s.Only = map[key]bool{}
+		for _, line := range lines {
+			s.Only[keyOf(line.Name)] = true
+		}
+	}
+	sums, err := c.survey(ctx, s, q.memory)
+	if err != nil {
+		return nil, err
+	}
+	for _, line := range lines {
+		if f := sums[keyOf(line.Name)]; f.Partitions == line.offsets && !line.hidden {
+			line.Lag = &f.Lag
+		}
+	}
+	if l.sort == "lag" {
+		lines = pageOf(l, lines, func(g *groupLine) (string, int64) { return g.Name, orLowest(g.Lag) })
+	}
+	for _, line := range lines {
+		if line.Trend = []int64{}; !line.hidden {
+			line.Trend = c.history.trend(line.group)
+		}
+	}
+	list.Groups = lines
+	return list, nil
+}
+
+func (q *request) groupLines(l listing, topic string) ([]*groupLine, error) {
+	defer q.charge(time.Now())
+	lines := []*groupLine{}
+	for g := range q.image.Groups(q.login.Tenant) {
+		if !l.matches(g.ID) || !q.may.Sees(auth.Group, g.ID) {
+			continue
+		}
+		line := &groupLine{Name: g.ID, Members: memberCount(g), group: g}
+		topics := q.topicsOf(line)
+		if topic != "" && !slices.Contains(topics, topic) {
+			continue
+		}
+		const listed = 3
+		line.Topics, line.More = append([]string{}, topics[:min(len(topics), listed)]...), max(len(topics)-listed, 0)
+		lines = append(lines, line)
+		if err := q.memory.Add(lineBytes); err != nil {
+			return nil, err
+		}
+	}
+	return lines, nil
+}
+
+// topicsOf returns the topics of a group that the user may describe, sorted, and counts its offsets in line.
+func (q *request) topicsOf(line *groupLine) (names []string) {
+	var last *raftmeta.Topic
+	for t := range committed(q.image, line.group) {
+		line.offsets++
+		switch {
+		case t == last:
+		case q.has(auth.Describe, auth.Topic, t.Name):
+			names = append(names, t.Name)
+		default:
+			line.hidden = true
+		}
+		last = t
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+type groupDetail struct {
+	Name        string `json:"name"`
+	Coordinator int32  `json:"coordinator"`
+	// Failure says why the coordinator has not described the group. Then the next three are empty.
+	Failure  string   `json:"failure"`
+	State    string   `json:"state"`
+	Protocol string   `json:"protocol"`
+	Members  []member `json:"members"`
+
+	Offsets []offsetLine `json:"offsets"`
+	Omitted int          `json:"omitted"` // offsets beyond maxOffsets
+	History *lagHistory  `json:"history"` // null if it is not kept, or covers topics that the user may not describe
+
+	CanReset  bool `json:"can_reset"`
+	CanDelete bool `json:"can_delete"`
+}
+
+// offsetLine has null for End and Lag if the leader has not responded.
+type offsetLine struct {
+	Topic       string `json:"topic"`
+	Partition   int32  `json:"partition"`
+	Committed   int64  `json:"committed,string"` // a client may commit more than a JavaScript number holds
+	CommittedAt int64  `json:"committed_at"`
+	End         *int64 `json:"end"`
+	Lag         *int64 `json:"lag"`
+}
+
+// maxOffsets bounds the offsets of a group that are shown, or reset at once.
+const maxOffsets = 10_000
+
+// group checks the permission first, so that a user without it cannot tell whether the group exists.
+func (q *request) group(o auth.Operation, name string) (*raftmeta.Group, error) {
+	if err := q.require(o, auth.Group, name); err != nil {
+		return nil, err
+	}
+	g, ok := q.image.Group(q.login.Tenant, name)
+	if !ok {
+		return nil, refuse(http.StatusNotFound, "no such group: %.255s", name)
+	}
+	return g, nil
+}
+
+func (c *Console) describeGroup(ctx context.Context, q *request) (any, error) {
+	g, err := q.group(auth.Describe, q.URL.Query().Get("name"))
+	if err != nil {
+		return nil, err
+	}
+	detail := groupDetail{
+		Name: g.ID, Coordinator: coordinatorOf(q.image, g), Members: []member{}, Offsets: []offsetLine{},
+		CanReset: q.can(auth.Read, auth.Group, g.ID), CanDelete: q.can(auth.Delete, auth.Group, g.ID),
+	}
+	line, topics := groupLine{group: g}, map[key]bool{}
+	for _, name := range q.topicsOf(&line) {
+		topics[keyOf(name)] = true
+	}
+	if !line.hidden {
+		detail.History = c.history.of(g)
+	}
+	found, err := c.survey(ctx, survey{g.Tenant, byPartition, topics}, q.memory)
+	if err != nil {
+		return nil, err
+	}
+	for t, o := range committed(q.image, g) {
+		switch {
+		case !topics[keyOf(t.Name)]:
+		case len(detail.Offsets) == maxOffsets:
+			detail.Omitted++
+		default:
+			detail.Offsets = append(detail.Offsets, offsetLineOf(t, o, found))
+		}
+	}
+	slices.SortFunc(detail.Offsets, func(a, b offsetLine) int {
+		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+	})
+	if err := c.describeMembers(ctx, q, g, &detail); err != nil {
+		detail.Failure = err.Error()
+	}
+	return detail, nil
+}
+
+func offsetLineOf(t *raftmeta.Topic, o raftmeta.CommittedOffset, found tally) offsetLine {
+	line := offsetLine{Topic: t.Name, Partition: o.Partition, Committed: o.Offset, CommittedAt: o.CommittedAt}
+	if f := found[partitionKey(t.Name, o.Partition)]; f.Partitions == 1 {
+		line.End, line.Lag = &f.End, new(f.lagOf(o.Offset))
+	}
+	return line
+}

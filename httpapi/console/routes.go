@@ -1,0 +1,90 @@
+package console
+
+import (
+	"context"
+	"net/http"
+	"strings"
+)
+
+// route is one of those under /console/api. It has either serve or forward.
+type route struct {
+	pattern string
+	access  access
+	// serve returns the response, which is sent as JSON.
+	serve func(*Console, context.Context, *request) (any, error)
+	// forward is a route of the HTTP port, which does its own authorization and has its own limits.
+	forward string
+	// maxBody is in bytes. Default smallBody.
+	maxBody int64
+}
+
+// access is what a route asks before it looks at the request.
+type access int
+
+const (
+	public   access = iota + 1 // served without a login
+	monitors                   // needs a login where one is required
+	reads                      // also needs current ACLs, which an isolated node does not have
+	changes                    // also needs a console that is not read-only
+)
+
+const (
+	smallBody = 64 << 10
+	largeBody = 6 << 20 // holds the largest batch of a Client in base64
+)
+
+// Group names are parameters, because a path cannot hold all of them: "..", for one.
+var routes = []route{
+	{pattern: "GET session", access: public, serve: (*Console).session},
+	{pattern: "POST session", access: public, serve: (*Console).signIn},
+	{pattern: "DELETE session", access: public, serve: (*Console).signOut},
+
+	{pattern: "GET topics", access: reads, serve: (*Console).listTopics},
+	{pattern: "GET topics/{topic}", access: reads, serve: (*Console).describeTopic},
+	{pattern: "GET topics/{topic}/records/{id}", access: reads, serve: (*Console).readRecord},
+	{pattern: "POST topics/{topic}/scan", access: reads, serve: (*Console).scan},
+	{pattern: "POST topics/{topic}/records", access: changes, serve: (*Console).produce, maxBody: largeBody},
+
+	{pattern: "GET groups", access: reads, serve: (*Console).listGroups},
+	{pattern: "GET group", access: reads, serve: (*Console).describeGroup},
+	{pattern: "POST group/preview", access: reads, serve: (*Console).previewReset},
+	{pattern: "POST group/reset", access: changes, serve: (*Console).reset, maxBody: largeBody},
+
+	{pattern: "POST kafka/{name}", access: reads, serve: (*Console).adminRequest}, // adminAPIs says which are changes
+	{pattern: "POST users", access: changes, serve: (*Console).setPassword},
+	{pattern: "GET why", access: reads, serve: (*Console).why},
+
+	{pattern: "POST search/{topics}", access: reads, forward: "/{topics}/_search"},
+	{pattern: "GET fields/{topics}", access: reads, forward: "/{topics}/_field_caps"},
+	{pattern: "GET cluster", access: monitors, forward: "/v1/cluster"},
+	{pattern: "GET raft", access: monitors, forward: "/v1/raft"},
+	{pattern: "GET transactions", access: monitors, forward: "/v1/transactions"},
+	{pattern: "GET tenants", access: reads, forward: "/v1/tenants"},
+	{pattern: "POST tenants", access: changes, forward: "/v1/tenants"},
+	{pattern: "PATCH tenants/{tenant}", access: changes, forward: "/v1/tenants/{tenant}"},
+	{pattern: "DELETE tenants/{tenant}", access: changes, forward: "/v1/tenants/{tenant}"},
+	{pattern: "GET keys", access: reads, forward: "/_security/api_key"},
+	{pattern: "POST keys", access: changes, forward: "/_security/api_key"},
+	{pattern: "DELETE keys", access: changes, forward: "/_security/api_key"},
+}
+
+func (rt *route) fullPattern() string { return strings.Replace(rt.pattern, " ", " "+apiPrefix, 1) }
+
+// Routes returns the patterns of all routes, for the tests that walk them. No product code calls it.
+func Routes() (patterns []string) {
+	for _, rt := range routes {
+		patterns = append(patterns, rt.fullPattern())
+	}
+	return patterns
+}
+
+func (c *Console) newMux() *http.ServeMux {
+	mux := http.NewServeMux()
+	for _, rt := range routes {
+		mux.HandleFunc(rt.fullPattern(), func(w http.ResponseWriter, r *http.Request) { c.serveRoute(w, r, &rt) })
+	}
+	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
+		sendError(w, refuse(http.StatusNotFound, "no such endpoint: %s %.200s", r.Method, r.URL.Path))
+	})
+	return mux
+}

@@ -1,0 +1,191 @@
+package console
+
+import (
+	"context"
+	"encoding/base64"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/chronik-stream/chronik/auth"
+	"github.com/chronik-stream/chronik/authn"
+	"github.com/chronik-stream/chronik/httpapi"
+	"github.com/chronik-stream/chronik/httpapi/search"
+	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/keyscope"
+)
+
+// A session is an API key in a cookie. So it works on every node, and ends when the key or its owner is deleted.
+const (
+	sessionLife = 12 * time.Hour
+	// maxSessions are those of one user. One more ends the oldest.
+	maxSessions = 20
+)
+
+// cookieName differs between clusters, because a browser sends a cookie to all ports of a host.
+func (q *request) cookieName() string {
+	return fmt.Sprintf("chronik_session_%08x", uint32(keyOf(q.image.ClusterID().String())))
+}
+
+// setCookie deletes the cookie if value is empty.
+func (q *request) setCookie(value string) {
+	cookie := http.Cookie{
+		Name: q.cookieName(), Value: value, Path: apiPrefix, HttpOnly: true, SameSite: http.SameSiteStrictMode,
+		Secure: strings.HasPrefix(q.Header.Get("Origin"), "https:"), // the browser knows: a proxy may terminate TLS
+	}
+	if value == "" {
+		cookie.MaxAge = -1
+	}
+	q.response.Set("Set-Cookie", cookie.String())
+}
+
+// authenticate checks credentials in every ACL mode, so that the audit log has names and a session visibly ends. It
+// leaves those of the cookie in the Authorization header, for the routes that are forwarded.
+func (c *Console) authenticate(q *request) (authn.Login, error) {
+	byCookie := q.Header.Get("Authorization") == ""
+	if byCookie {
+		cookie, err := q.Cookie(q.cookieName())
+		if err != nil {
+			return authn.Login{Caller: authn.Anonymous(q.Request)}, nil
+		}
+		q.Header.Set("Authorization", "ApiKey "+cookie.Value)
+	}
+	login, err := c.o.Login(q.Request)
+	switch {
+	case err != nil && byCookie && httpapi.LoginStatus(err) == http.StatusUnauthorized:
+		q.setCookie("")
+		return login, errSessionEnded
+	case err != nil:
+		return login, refuse(httpapi.LoginStatus(err), "%s", err)
+	case login.Key != nil && login.Key.Name != keyscope.SessionName:
+		// Or a dashboard's key could change its owner's password.
+		return login, refuse(http.StatusForbidden, "an API key cannot use the console: sign in with a password")
+	}
+	return login, nil
+}
+
+type sessionInfo struct {
+	User          string `json:"user"` // empty for an anonymous one
+	Tenant        string `json:"tenant"`
+	LoginRequired bool   `json:"login_required"` // and nothing below is filled in
+	ReadOnly      string `json:"read_only"`      // the reason, or empty
+	Node          int32  `json:"node"`
+	Version       string `json:"version"`
+	Kafka         string `json:"kafka"`
+	Security      string `json:"security"` // the ACL mode
+	Isolated      bool   `json:"isolated"`
+
+	Can clusterPermissions `json:"can"`
+}
+
+// clusterPermissions decide what the app offers. The routes check for themselves.
+type clusterPermissions struct {
+	CreateTopics  bool `json:"create_topics"`
+	Produce       bool `json:"produce"` // to some topic
+	SeeCluster    bool `json:"see_cluster"`
+	AlterCluster  bool `json:"alter_cluster"`
+	SeeAccess     bool `json:"see_access"`
+	AlterAccess   bool `json:"alter_access"`
+	SeeConfigs    bool `json:"see_configs"` // of brokers, and quotas
+	AlterConfigs  bool `json:"alter_configs"`
+	SeeTenants    bool `json:"see_tenants"`
+	AlterTenants  bool `json:"alter_tenants"`
+	ManageOwnKeys bool `json:"manage_own_keys"`
+}
+
+func (c *Console) session(_ context.Context, q *request) (any, error) {
+	info := sessionInfo{Tenant: q.login.Tenant, ReadOnly: q.readOnly, Security: c.o.Settings.Broker().Security}
+	if !q.anonymous() {
+		info.User = strings.TrimPrefix(q.login.Principal, "User:")
+	} else if c.o.LoginRequired || !q.seesAnything() {
+		return sessionInfo{LoginRequired: true}, nil
+	}
+	if info.Tenant != "" {
+		info.Security = config.SecurityEnforcing
+	}
+	info.Node, info.Version, info.Kafka, info.Isolated = c.o.NodeID, c.o.Version, c.o.KafkaAddress, c.o.Isolated()
+	info.Can = c.permissions(q)
+	return info, nil
+}
+
+func (q *request) seesAnything() bool {
+	some := func(kind auth.Kind) bool { return q.may.HasSome(auth.Describe, kind) }
+	return q.may.Super() || slices.ContainsFunc([]auth.Kind{auth.Topic, auth.Group, auth.Cluster}, some)
+}
+
+func (c *Console) permissions(q *request) clusterPermissions {
+	has := func(o auth.Operation) bool { return q.has(o, auth.Cluster, auth.TheCluster) }
+	onSomeTopic := func(o auth.Operation) bool { return q.may.Super() || q.may.HasSome(o, auth.Topic) }
+	writable, home := q.readOnly == "", q.login.Tenant == ""
+	// What reaches into tenants is authorized in every ACL mode; see rights.Rights.MayAsSuper.
+	enforced := c.o.Rights.Enforced(q.login.Caller)
+	monitor := has(auth.Describe) &&
+		(!c.o.Rights.IsolatesTenants() || enforced.Has(auth.Describe, auth.Cluster, auth.TheCluster))
+	super := home && q.may.Super() && (!c.o.LoginRequired || enforced.Super())
+	return clusterPermissions{
+		CreateTopics: writable && (has(auth.Create) || onSomeTopic(auth.Create)),
+		Produce:      writable && c.acceptsRecords() && onSomeTopic(auth.Write),
+		SeeCluster:   home && monitor, AlterCluster: writable && home && has(auth.Alter),
+		SeeAccess: has(auth.Describe), AlterAccess: writable && has(auth.Alter),
+		SeeConfigs: has(auth.DescribeConfigs), AlterConfigs: writable && has(auth.AlterConfigs),
+		SeeTenants: super, AlterTenants: writable && super,
+		ManageOwnKeys: writable && !q.anonymous(),
+	}
+}
+
+type credentials struct {
+	User     string `json:"user"`
+	Password string `json:"password"`
+}
+
+func (c *Console) signIn(ctx context.Context, q *request) (any, error) {
+	var given credentials
+	if err := q.decode(&given); err != nil {
+		return nil, err
+	}
+	q.SetBasicAuth(given.User, given.Password)
+	account, err := c.o.Account(q.WithContext(ctx))
+	if err != nil {
+		return nil, refuse(httpapi.LoginStatus(err), "%s", err)
+	}
+	if err := endOldestSessions(ctx, account); err != nil {
+		return nil, fmt.Errorf("failed to end an old session: %w", err)
+	}
+	key, secret, err := account.CreateKey(ctx, keyscope.SessionName, nil, sessionLife)
+	if err != nil {
+		return nil, fmt.Errorf("failed to create a session: %w", err)
+	}
+	q.setCookie(base64.StdEncoding.EncodeToString([]byte(key.ID + ":" + secret)))
+	return struct{}{}, nil
+}
+
+// endOldestSessions makes room for one more.
+func endOldestSessions(ctx context.Context, account search.Account) error {
+	open := account.Keys(search.KeyQuery{Name: keyscope.SessionName, User: account.User()})
+	if len(open) < maxSessions {
+		return nil
+	}
+	slices.SortFunc(open, func(a, b search.Key) int { return b.Created.Compare(a.Created) })
+	var oldest search.KeyQuery
+	for _, key := range open[maxSessions-1:] {
+		oldest.IDs = append(oldest.IDs, key.ID)
+	}
+	_, err := account.EndKeys(ctx, oldest)
+	return err
+}
+
+func (c *Console) signOut(ctx context.Context, q *request) (any, error) {
+	if key := q.login.Key; key != nil {
+		account, err := c.o.Account(q.WithContext(ctx))
+		if err == nil {
+			_, err = account.EndKeys(ctx, search.KeyQuery{IDs: []string{key.QualifiedID()}})
+		}
+		if err != nil {
+			return nil, fmt.Errorf("failed to end the session: %w", err)
+		}
+	}
+	q.setCookie("")
+	return struct{}{}, nil
+}

@@ -1,0 +1,163 @@
+package console
+
+import (
+	"context"
+	"time"
+
+	"github.com/chronik-stream/chronik/auth"
+	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/raftmeta"
+)
+
+// topicLine has null for a figure unless the leaders of all partitions have responded.
+type topicLine struct {
+	Name            string `json:"name"`
+	Partitions      int    `json:"partitions"`
+	Replicas        int    `json:"replicas"`
+	UnderReplicated int    `json:"under_replicated"`
+	Offline         int    `json:"offline"`
+	Searchable      bool   `json:"searchable"`
+	Records         *int64 `json:"records"`  // an upper bound: compaction and transaction markers leave gaps
+	Bytes           *int64 `json:"bytes"`    // of one replica
+	Produced        *int64 `json:"produced"` // the sum of the end offsets, from which the app derives a rate
+
+	Can topicPermissions `json:"can"`
+}
+
+type topicPermissions struct {
+	Read         bool `json:"read"`
+	Write        bool `json:"write"`
+	Alter        bool `json:"alter"`
+	Delete       bool `json:"delete"`
+	SeeConfigs   bool `json:"see_configs"`
+	AlterConfigs bool `json:"alter_configs"`
+}
+
+type topicList struct {
+	Topics []topicLine `json:"topics"`
+	Total  int         `json:"total"` // that match
+}
+
+// listTopics leaves out the figures with figures=false, which asks no other broker.
+func (c *Console) listTopics(ctx context.Context, q *request) (any, error) {
+	l, err := q.listing("partitions", "records", "bytes")
+	if err != nil {
+		return nil, err
+	}
+	values, began := q.URL.Query(), time.Now()
+	onlySearchable := values.Get("searchable") == "true"
+	var topics []*raftmeta.Topic
+	for t := range q.image.Topics(q.login.Tenant) {
+		if onlySearchable && !(config.Searchable(t.Config) && q.has(auth.Read, auth.Topic, t.Name)) {
+			continue
+		}
+		if l.matches(t.Name) && q.may.Sees(auth.Topic, t.Name) {
+			topics = append(topics, t)
+		}
+	}
+	if err := q.memory.Add(int64(len(topics)) * lineBytes); err != nil {
+		return nil, err
+	}
+	q.charge(began)
+
+	var sums tally
+	value := func(t *raftmeta.Topic) (string, int64) { return t.Name, int64(len(t.Partitions)) }
+	if l.sort == "records" || l.sort == "bytes" {
+		if sums, err = c.survey(ctx, survey{Tenant: q.login.Tenant, By: byTopic}, q.memory); err != nil {
+			return nil, err
+		}
+		sizes := sizesOf(topics, sums, l.sort)
+		value = func(t *raftmeta.Topic) (string, int64) { return t.Name, sizes[t] }
+	}
+	page := pageOf(l, topics, value)
+	if sums == nil && len(page) > 0 && values.Get("figures") != "false" {
+		only := map[key]bool{}
+		for _, t := range page {
+			only[keyOf(t.Name)] = true
+		}
+		if sums, err = c.survey(ctx, survey{q.login.Tenant, byTopic, only}, q.memory); err != nil {
+			return nil, err
+		}
+	}
+	list := topicList{Topics: []topicLine{}, Total: len(topics)}
+	for _, t := range page {
+		list.Topics = append(list.Topics, c.topicLine(q, t, sums[keyOf(t.Name)]))
+	}
+	return list, nil
+}
+
+func sizesOf(topics []*raftmeta.Topic, sums tally, column string) map[*raftmeta.Topic]int64 {
+	sizes := make(map[*raftmeta.Topic]int64, len(topics))
+	for _, t := range topics {
+		f := sums[keyOf(t.Name)]
+		if sizes[t] = f.Bytes; column == "records" {
+			sizes[t] = f.End - f.Start
+		}
+	}
+	return sizes
+}
+
+func (c *Console) topicLine(q *request, t *raftmeta.Topic, f figures) topicLine {
+	can := func(o auth.Operation) bool { return q.can(o, auth.Topic, t.Name) }
+	line := topicLine{
+		Name: t.Name, Partitions: len(t.Partitions), Replicas: t.ReplicationFactor(),
+		Searchable: config.Searchable(t.Config),
+		Can: topicPermissions{
+			Read: q.has(auth.Read, auth.Topic, t.Name), Write: can(auth.Write) && c.acceptsRecords(),
+			Alter: can(auth.Alter), Delete: can(auth.Delete) || q.can(auth.Delete, auth.Cluster, auth.TheCluster),
+			SeeConfigs: q.has(auth.DescribeConfigs, auth.Topic, t.Name), AlterConfigs: can(auth.AlterConfigs),
+		},
+	}
+	for i := range t.Partitions {
+		switch p := &t.Partitions[i]; {
+		case p.Leader == raftmeta.NoLeader:
+			line.Offline++
+		case len(p.ISR) < len(p.Replicas)-len(p.Adding):
+			line.UnderReplicated++
+		}
+	}
+	if f.Partitions == len(t.Partitions) {
+		line.Records, line.Bytes, line.Produced = new(f.End-f.Start), &f.Bytes, &f.End
+	}
+	return line
+}
+
+type topicDetail struct {
+	Topic      topicLine       `json:"topic"`
+	Partitions []partitionLine `json:"partitions"`
+}
+
+// partitionLine has null for its figures if the leader has not responded.
+type partitionLine struct {
+	Partition int32   `json:"partition"`
+	Leader    int32   `json:"leader"` // -1 if there is none
+	Replicas  []int32 `json:"replicas"`
+	ISR       []int32 `json:"isr"`
+	Start     *int64  `json:"start"`
+	End       *int64  `json:"end"`
+	Bytes     *int64  `json:"bytes"`
+}
+
+func (c *Console) describeTopic(ctx context.Context, q *request) (any, error) {
+	t, err := q.topic(auth.Describe, q.PathValue("topic"))
+	if err != nil {
+		return nil, err
+	}
+	found, err := c.partitionsOf(ctx, q, t)
+	if err != nil {
+		return nil, err
+	}
+	var detail topicDetail
+	sum := tally{}
+	for i := range t.Partitions {
+		p := &t.Partitions[i]
+		line := partitionLine{Partition: int32(i), Leader: p.Leader, Replicas: p.Replicas, ISR: append([]int32{}, p.ISR...)}
+		if f := found[partitionKey(t.Name, line.Partition)]; f.Partitions == 1 {
+			line.Start, line.End, line.Bytes = &f.Start, &f.End, &f.Bytes
+			sum.add(0, f)
+		}
+		detail.Partitions = append(detail.Partitions, line)
+	}
+	detail.Topic = c.topicLine(q, t, sum[0])
+	return detail, nil
+}

@@ -1,0 +1,41 @@
+// The parts of Elasticsearch's search API that the console uses.
+import type { JsonObject, Scalar } from "../lib/json";
+import { call } from "./client";
+
+/** How far each partition was searched, by topic and partition. */
+export type Snapshot = Record<string, Record<string, number>>;
+
+export interface Hit {
+  _index: string;
+  _source: JsonObject;
+  fields: { _partition: [number]; _offset: [number]; _timestamp?: [Scalar]; _key?: [string] };
+  sort: Scalar[];
+}
+
+export interface Terms {
+  buckets: { key: Scalar; key_as_string?: string; doc_count: number }[];
+  sum_other_doc_count: number;
+}
+
+export interface Timeline {
+  buckets: { key: number; doc_count: number; by?: Terms }[];
+  interval?: string;
+}
+
+export interface SearchResponse {
+  took: number;
+  timed_out: boolean;
+  _shards: { failures?: { index: string; shard: number; reason: { reason: string } }[] };
+  hits: { total?: { value: number }; hits: Hit[] };
+  aggregations?: Record<string, Terms | Timeline>;
+  _chronik: { snapshot: Snapshot; unknown_fields?: string[]; partitions: { lag: number }[] };
+}
+
+export const search = (topics: string, body: object, signal?: AbortSignal) =>
+  call<SearchResponse>("POST", `search/${encodeURIComponent(topics)}`, { body, signal, exact: true });
+
+/** Says why a response may lack records. */
+export function failuresOf(response: SearchResponse): string[] {
+  const failures = (response._shards.failures ?? []).map((f) => `${f.index}, partition ${f.shard}: ${f.reason.reason}`);
+  return response.timed_out && failures.length === 0 ? ["The search timed out."] : failures;
+}

@@ -1,0 +1,140 @@
+import { post, topicPath } from "../api/client";
+import type { ScanRequest, ScanResult, TopicLine } from "../api/types";
+import { count, inputTime, plural } from "../lib/format";
+import { replaceParams, setParams, useParams } from "../lib/router";
+import { Card, Empty, Failure, FilterInput, Skeleton } from "../ui/basics";
+import { ExportButton } from "./export";
+import { Incomplete, More, Skipped, type Source, TailButton, tailRows, useFeed } from "./feed";
+import { readRecord } from "./RecordDetail";
+import { RecordTable } from "./RecordTable";
+import { type Row, rowOfRecord } from "./row";
+
+/** Reads the log itself. The node bounds each scan, and the cursor leads to the next. */
+class Scan implements Source {
+  scanned = 0;
+  remaining = 0;
+  private cursor: ScanResult["cursor"] = {};
+  private ends?: ScanResult["ends"];
+
+  constructor(
+    private readonly topic: string,
+    private readonly request: Omit<ScanRequest, "cursor" | "limit">,
+  ) {}
+
+  private async scan(changes: Partial<ScanRequest>, signal: AbortSignal) {
+    const result = await post<ScanResult>(`${topicPath(this.topic)}/scan`, { ...this.request, ...changes }, signal);
+    return { ...result, rows: result.records.map((record) => rowOfRecord(this.topic, record)) };
+  }
+
+  async page(signal: AbortSignal) {
+    const { rows, failures, cursor, ends, scanned, remaining } = await this.scan({ cursor: this.cursor, limit: 50 }, signal);
+    this.cursor = cursor;
+    this.ends ??= ends;
+    this.scanned += scanned;
+    this.remaining = remaining;
+    return { rows, failures, more: remaining > 0 };
+  }
+
+  async news(signal: AbortSignal) {
+    const { rows, failures, ends, remaining } = await this.scan({ backward: false, cursor: this.ends, limit: tailRows }, signal);
+    this.ends = { ...this.ends, ...ends };
+    return { rows: rows.reverse(), failures, skipped: remaining };
+  }
+}
+
+function Start({ topic }: { topic: TopicLine }) {
+  const params = useParams();
+  const start = params.get("start") ?? "newest";
+  const at = params.get("at");
+  const choose = (next: string) => {
+    const at = { offset: 0, time: Date.now() - 900_000 }[next];
+    setParams({ start: next, at, tail: null, mark: null });
+  };
+  return (
+    <>
+      <select aria-label="Partition" value={params.get("partition") ?? ""} onChange={(event) => setParams({ partition: event.currentTarget.value })}>
+        <option value="">All partitions</option>
+        {Array.from({ length: topic.partitions }, (_, partition) => (
+          <option key={partition} value={partition}>
+            Partition {partition}
+          </option>
+        ))}
+      </select>
+      <select aria-label="Start" value={start} onChange={(event) => choose(event.currentTarget.value)}>
+        <option value="newest">Newest first</option>
+        <option value="oldest">Oldest first</option>
+        <option value="offset">From offset</option>
+        <option value="time">From time</option>
+      </select>
+      {start === "offset" && (
+        <input aria-label="Offset" type="number" min={0} value={at ?? ""} onInput={(event) => replaceParams({ at: event.currentTarget.value })} />
+      )}
+      {start === "time" && (
+        <input
+          aria-label="Time"
+          type="datetime-local"
+          step={1}
+          defaultValue={inputTime(Number(at))}
+          onChange={(event) => event.currentTarget.value && replaceParams({ at: Date.parse(event.currentTarget.value) })}
+        />
+      )}
+    </>
+  );
+}
+
+async function* wholeRows(rows: Row[], signal: AbortSignal) {
+  for (const row of rows) yield [row.cut ? rowOfRecord(row.topic, await readRecord(row, signal)) : row];
+}
+
+/** Browses a topic by offset or time. The parameter q keeps the records that contain all of its words. */
+export function Browser({ topic, withFilter }: { topic: TopicLine; withFilter?: boolean }) {
+  const params = useParams();
+  const text = params.get("q") ?? "";
+  const start = params.get("start") ?? "newest";
+  const at = Number(params.get("at"));
+  const tailing = params.has("tail") && start === "newest";
+  const request = {
+    partition: params.has("partition") ? Number(params.get("partition")) : null,
+    backward: start === "newest",
+    offset: start === "offset" ? at : null,
+    time: start === "time" ? at : null,
+    words: (text.match(/"[^"]+"|[^\s"]+/g) ?? []).map((word) => word.replaceAll('"', "")),
+  };
+  const feed = useFeed(() => new Scan(topic.name, request), JSON.stringify([topic.name, request]), tailing);
+  const scan = feed.source;
+  const filtered = request.words.length > 0;
+  return (
+    <>
+      <Failure error={feed.error} stale={feed.rows.length > 0} />
+      <Incomplete failures={feed.failures} />
+      <Skipped records={feed.skipped} />
+      <Card
+        actions={
+          <>
+            {withFilter && <FilterInput label="Scan for text" value={text} onInput={(q) => replaceParams({ q })} />}
+            <Start topic={topic} />
+            <span class="grow" />
+            <ExportButton what={`The ${plural(feed.rows.length, "record")} in the list.`} pages={(signal) => wholeRows(feed.rows, signal)} />
+            <TailButton tailing={tailing} toggle={() => setParams({ tail: tailing ? null : 1, start: null, at: null })} />
+          </>
+        }
+      >
+        {scan && filtered && (
+          <p class="status" role="status">
+            Found <b>{plural(feed.rows.length, "record")}</b> in {count(scan.scanned)} of {count(scan.scanned + scan.remaining)} scanned.
+          </p>
+        )}
+        <div aria-busy={feed.loading}>
+          {feed.rows.length > 0 && <RecordTable rows={feed.rows} words={request.words} />}
+          {!scan && !feed.error && <Skeleton />}
+          {scan && feed.rows.length === 0 && (
+            <Empty icon="topics" title={tailing ? "Waiting for records" : feed.more ? "No match so far" : "No records"}>
+              <p>{filtered ? "A scan finds records whose key or value contains all of the words." : "Records appear here once they are committed."}</p>
+            </Empty>
+          )}
+        </div>
+        <More feed={feed} label={filtered ? "Scan further" : "Load more"} />
+      </Card>
+    </>
+  );
+}

@@ -1,0 +1,95 @@
+import { useState } from "preact/hooks";
+import { post, topicPath } from "../api/client";
+import type { Base64, Header, Produced, ProduceRequest, RawRecord } from "../api/types";
+import { decodeText, encodeText, fromBase64, fromHex, isPrintable, toBase64, toHex } from "../lib/bytes";
+import { Button } from "../ui/basics";
+import { FormDialog, Input, type Values } from "../ui/Dialog";
+import { idOf } from "./row";
+
+export const produce = (topic: string, request: ProduceRequest) => post<Produced>(`${topicPath(topic)}/records`, request);
+
+/** Bytes in a form. Until the user edits them they are sent as they were: a text field changes line ends. */
+interface Draft {
+  as: "text" | "hex" | "null";
+  text: string;
+  unedited?: Base64;
+}
+
+function draftOf(data: Base64 | null): Draft {
+  if (data === null) return { as: "null", text: "" };
+  const bytes = fromBase64(data);
+  const text = decodeText(bytes);
+  const readable = text !== undefined && isPrintable(text);
+  return { as: readable ? "text" : "hex", text: readable ? text : toHex(bytes, " "), unedited: data };
+}
+
+function bytesOf({ as, text, unedited }: Draft): Base64 | null {
+  if (as === "null") return null;
+  return unedited ?? (as === "hex" ? toBase64(fromHex(text)) : encodeText(text));
+}
+
+function DraftInput({ label, draft, rows, onChange }: { label: string; draft: Draft; rows: number; onChange: (draft: Draft) => void }) {
+  return (
+    <div class="draft">
+      <span aria-hidden="true">{label}</span>
+      <select
+        aria-label={`Format of: ${label}`}
+        value={draft.as}
+        onChange={(event) => onChange({ text: draft.text, as: event.currentTarget.value as Draft["as"] })}
+      >
+        <option value="text">Text</option>
+        <option value="hex">Hex</option>
+        <option value="null">Null</option>
+      </select>
+      <textarea
+        aria-label={label}
+        rows={rows}
+        spellcheck={false}
+        placeholder={draft.as === "null" ? "null" : ""}
+        value={draft.as === "null" ? "" : draft.text}
+        onInput={(event) => onChange({ as: draft.as === "null" ? "text" : draft.as, text: event.currentTarget.value })}
+      />
+    </div>
+  );
+}
+
+/** With original, replays that record. */
+export function ProduceDialog({ topic, original }: { topic: string; original?: RawRecord }) {
+  const [key, setKey] = useState(() => draftOf(original?.key ?? null));
+  const [value, setValue] = useState(() => draftOf(original ? original.value : ""));
+  const [headers, setHeaders] = useState(() => (original?.headers ?? []).map((h) => ({ name: draftOf(h.name ?? ""), value: draftOf(h.value) })));
+  const change = (index: number, part: object) => setHeaders(headers.map((h, at) => (at === index ? { ...h, ...part } : h)));
+
+  const send = async (values: Values) => {
+    const sent: Header[] = headers.map((h) => ({ name: bytesOf(h.name), value: bytesOf(h.value) }));
+    if (original) sent.push({ name: encodeText("chronik-replayed-from"), value: encodeText(idOf({ ...original, topic })) });
+    const { partition, offset } = await produce(values("topic"), {
+      partition: values("partition") === "" ? null : Number(values("partition")),
+      records: [{ timestamp: null, key: bytesOf(key), value: bytesOf(value), headers: sent }],
+    });
+    return `Produced to ${values("topic")}, partition ${partition}, offset ${offset}`;
+  };
+  return (
+    <FormDialog wide title={original ? "Replay record" : "Produce record"} submit="Produce" onSubmit={send}>
+      <div class="columns">
+        <Input label="Topic" name="topic" defaultValue={topic} required />
+        <Input label="Partition" name="partition" type="number" min={0} placeholder="By key" />
+      </div>
+      <DraftInput label="Key" rows={1} draft={key} onChange={setKey} />
+      <DraftInput label="Value" rows={8} draft={value} onChange={setValue} />
+      {headers.map((header, index) => (
+        <div class="columns" key={index}>
+          <DraftInput label={`Header ${index + 1}`} rows={1} draft={header.name} onChange={(name) => change(index, { name })} />
+          <DraftInput label={`Header ${index + 1} value`} rows={1} draft={header.value} onChange={(value) => change(index, { value })} />
+          <Button kind="quiet" icon="close" label={`Remove header ${index + 1}`} onClick={() => setHeaders(headers.filter((h) => h !== header))} />
+        </div>
+      ))}
+      <div>
+        <Button icon="plus" onClick={() => setHeaders([...headers, { name: draftOf(""), value: draftOf("") }])}>
+          Add header
+        </Button>
+      </div>
+      {original && <p class="muted">The copy gets a new timestamp and the header chronik-replayed-from. Bytes that you do not edit stay as they are.</p>}
+    </FormDialog>
+  );
+}

@@ -1,0 +1,120 @@
+import { Fragment } from "preact";
+import { useMemo } from "preact/hooks";
+import { shownKey } from "../lib/bytes";
+import { dateTime, unknown } from "../lib/format";
+import { flatten, textOf } from "../lib/json";
+import { useKeys } from "../lib/keys";
+import { replaceParams, useParams } from "../lib/router";
+import { Icon } from "../ui/Icon";
+import { RecordDetail } from "./RecordDetail";
+import { idOf, positionOf, type Row } from "./row";
+import { Marked, Summary } from "./Summary";
+import type { FieldActions } from "./ValueView";
+
+interface Layout {
+  words: string[];
+  columns: string[];
+  withTopic: boolean;
+  withKey: boolean;
+}
+
+function Cells({ row, words, columns, withTopic, withKey }: Layout & { row: Row }) {
+  const fields = columns.length > 0 ? flatten(row.source) : undefined;
+  return (
+    <>
+      {withTopic && <td class="topic">{row.topic}</td>}
+      <td class="position">
+        {row.partition}:{row.offset}
+      </td>
+      {withKey && <td class="key">{row.key !== undefined && <Marked text={shownKey(row.key)} words={words} />}</td>}
+      {columns.map((name) => {
+        const value = fields?.get(name);
+        return <td key={name}>{value === undefined ? unknown : <Marked text={textOf(value)} words={words} />}</td>;
+      })}
+      <td class="value">
+        <Summary source={row.source} words={words} without={columns} />
+      </td>
+    </>
+  );
+}
+
+function Line({ row, layout, open, marked }: { row: Row; layout: Layout; open: boolean; marked: boolean }) {
+  const cells = useMemo(() => <Cells row={row} {...layout} />, [row, layout]);
+  const time = row.timestamp === undefined ? "" : dateTime(row.timestamp);
+  const toggle = () => {
+    if (getSelection()?.type !== "Range") replaceParams({ r: open ? null : idOf(row) }); // or the user selects text
+  };
+  return (
+    <tr class={`record ${open || marked ? "current" : ""}`} onClick={toggle}>
+      <td class="time">
+        <button type="button" class="opener" aria-expanded={open}>
+          <Icon name={open ? "down" : "right"} />
+          <span class="date">{time.slice(0, 11)}</span>
+          {time.slice(11) || "No time"}
+        </button>
+      </td>
+      {cells}
+    </tr>
+  );
+}
+
+function moveFocus(by: number) {
+  const openers = [...document.querySelectorAll<HTMLElement>(".opener")];
+  const at = openers.indexOf(document.activeElement as HTMLElement);
+  openers[at < 0 ? 0 : at + by]?.focus();
+}
+
+interface Props {
+  rows: Row[];
+  words: string[];
+  columns?: string[];
+  withTopic?: boolean;
+  actions?: FieldActions;
+}
+
+/** The parameter r names the record that is open, and mark one to point at. */
+export function RecordTable({ rows, words, columns = [], withTopic = false, actions }: Props) {
+  const params = useParams();
+  const open = positionOf(params.get("r"));
+  const withKey = rows.some((row) => row.key !== undefined);
+  const layout = useMemo(() => ({ words, columns, withTopic, withKey }), [JSON.stringify([words, columns, withTopic, withKey])]);
+  useKeys({ j: () => moveFocus(1), k: () => moveFocus(-1), Escape: () => replaceParams({ r: null }) });
+
+  const detail = open && (
+    <tr key={`open ${idOf(open)}`}>
+      <td class="detail-cell" colSpan={3 + columns.length + Number(withTopic) + Number(withKey)}>
+        <RecordDetail at={open} actions={actions} />
+      </td>
+    </tr>
+  );
+  const isOpen = (row: Row) => open !== undefined && idOf(row) === idOf(open);
+  return (
+    <table class="records">
+      <thead>
+        <tr>
+          <th class="time">Timestamp</th>
+          {withTopic && <th class="topic">Topic</th>}
+          <th class="position" title="Partition and offset">
+            Offset
+          </th>
+          {withKey && <th class="key">Key</th>}
+          {columns.map((name) => (
+            <th class="chosen" key={name}>
+              {name}
+            </th>
+          ))}
+          <th>Value</th>
+        </tr>
+      </thead>
+      <tbody>
+        {!rows.some(isOpen) && detail}
+        {rows.map((row) => (
+          <Fragment key={idOf(row)}>
+            <Line row={row} layout={layout} open={isOpen(row)} marked={idOf(row) === params.get("mark")} />
+            {isOpen(row) && detail}
+          </Fragment>
+        ))}
+      </tbody>
+    </table>
+  );
+}

@@ -1,0 +1,68 @@
+import { fromBase64, isPrintable, toHex } from "../lib/bytes";
+import { clip } from "../lib/format";
+import { flatten, type JsonObject, textOf } from "../lib/json";
+import { Badge, type Tone } from "../ui/basics";
+
+export const levelFields = ["level", "severity", "severity_text", "log.level", "status"];
+const messageFields = ["message", "msg", "body"];
+const base64 = /^([a-z\d+/]{4})*([a-z\d+/]{3}=|[a-z\d+/]{2}==)?$/i; // a JSON record may have a field of that name too
+
+/** The color of a log level or a status. */
+export function toneOf(value: string): Tone | undefined {
+  if (/^(err|fatal|crit|panic|fail)/i.test(value)) return "bad";
+  return /^warn/i.test(value) ? "warn" : undefined;
+}
+
+/** Marks the words of the query. It works on text nodes, so a record cannot bring markup. */
+export function Marked({ text, words }: { text: string; words: string[] }) {
+  const shown = clip(text, 400);
+  if (words.length === 0) return <>{shown}</>;
+  const pattern = new RegExp(`(${words.map((word) => word.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&")).join("|")})`, "i");
+  return <>{shown.split(pattern).map((part, index) => (index % 2 ? <mark key={index}>{part}</mark> : part))}</>;
+}
+
+const Binary = ({ bytes }: { bytes: Uint8Array }) => (
+  <>
+    <Badge>binary</Badge> <span class="muted">{toHex(bytes.subarray(0, 48), " ")}</span>
+  </>
+);
+
+/** A value in one line: the level and the message first, if it has them. */
+export function Summary({ source, words, without }: { source: JsonObject; words: string[]; without: string[] }) {
+  const fields = flatten(source);
+  const { value, value_base64 } = source;
+  if (fields.size === 1 && value === null) return <Badge>tombstone</Badge>;
+  if (fields.size === 1 && typeof value === "string") {
+    return isPrintable(value) ? <Marked text={value} words={words} /> : <Binary bytes={new TextEncoder().encode(value)} />;
+  }
+  if (fields.size === 1 && typeof value_base64 === "string" && base64.test(value_base64.slice(0, 64))) {
+    return <Binary bytes={fromBase64(value_base64.slice(0, 64))} />;
+  }
+  for (const name of without) fields.delete(name);
+  const take = (names: string[]) => {
+    const name = names.find((one) => typeof fields.get(one) === "string");
+    const text = name && String(fields.get(name));
+    if (name) fields.delete(name);
+    return text;
+  };
+  const level = take(levelFields);
+  const message = take(messageFields);
+  return (
+    <>
+      {level && <span class={`badge level ${toneOf(level) ?? "plain"}`}>{clip(level, 20)}</span>}
+      {message && (
+        <span class="pair">
+          <Marked text={message} words={words} />
+        </span>
+      )}
+      {[...fields].slice(0, 16).map(([name, field]) => (
+        <span class="pair" key={name}>
+          <span class="name">{clip(name, 80)}=</span>
+          <span class={message ? "muted" : ""}>
+            <Marked text={textOf(field)} words={words} />
+          </span>{" "}
+        </span>
+      ))}
+    </>
+  );
+}

@@ -1,0 +1,87 @@
+import { useEffect, useRef } from "preact/hooks";
+import { count, isoTime, plural } from "../lib/format";
+import { Exact, flatten, type Json, stringify, textOf } from "../lib/json";
+import { Button } from "../ui/basics";
+import { FormDialog, openDialog, Select, type Values } from "../ui/Dialog";
+import type { Row } from "./row";
+
+export const maxExported = 10_000;
+const maxExportedChars = 200_000_000;
+
+export function save(name: string, parts: BlobPart[]) {
+  const link = document.createElement("a");
+  link.href = URL.createObjectURL(new Blob(parts, { type: "application/octet-stream" }));
+  link.download = name;
+  link.click();
+  setTimeout(() => URL.revokeObjectURL(link.href), 60_000);
+}
+
+/** A spreadsheet runs a cell that begins with = + - or @, also after spaces or inside quotes. An apostrophe makes it text. */
+function csvCell(value: Json | undefined): string {
+  if (value === undefined) return "";
+  if (typeof value === "number" || value instanceof Exact) return String(value);
+  const text = textOf(value);
+  return `"${(/^\s*[=+\-@＝＋－＠]|^[\t\r\n]/.test(text) ? `'${text}` : text).replaceAll('"', '""')}"`;
+}
+
+const csvLine = (cells: (Json | undefined)[]) => `${cells.map(csvCell).join(",")}\r\n`;
+
+function lineOf({ topic, partition, offset, timestamp, key, source }: Row, columns: string[], csv: boolean): string {
+  const time = timestamp === undefined ? undefined : isoTime(timestamp);
+  if (!csv) return `${stringify({ topic, partition, offset, timestamp: time, key, source })}\n`;
+  const fields = flatten(source);
+  const text = fields.size === 1 && typeof source.value === "string" ? source.value : source;
+  return csvLine([topic, partition, offset, time, key, ...columns.map((name) => fields.get(name)), text]);
+}
+
+interface Props {
+  /** Says which records these are. */
+  what: string;
+  columns?: string[];
+  /** Throws if a page would lack records. */
+  pages: (signal: AbortSignal) => AsyncIterable<Row[]>;
+}
+
+function ExportDialog({ what, columns = [], pages }: Props) {
+  const control = useRef(new AbortController());
+  useEffect(() => () => control.current.abort(), []);
+  const run = async (values: Values) => {
+    const csv = values("format") === "csv";
+    const lines: string[] = [];
+    let chars = 0;
+    let cut = false;
+    for await (const page of pages(control.current.signal)) {
+      for (const row of page) {
+        cut = lines.length === maxExported || chars > maxExportedChars;
+        if (cut) break;
+        const line = lineOf(row, columns, csv);
+        chars += line.length;
+        lines.push(line);
+      }
+      if (cut) break;
+    }
+    const head = csv ? [csvLine(["topic", "partition", "offset", "timestamp", "key", ...columns, "value"])] : [];
+    save(`records${cut ? `-first-${lines.length}` : ""}.${values("format")}`, [...head, ...lines]);
+    return cut ? `Exported only the first ${count(lines.length)} records. Narrow the search for the rest` : `Exported ${plural(lines.length, "record")}`;
+  };
+  return (
+    <FormDialog title="Export records" submit="Export" onSubmit={run}>
+      <p>{what}</p>
+      <Select
+        label="Format"
+        name="format"
+        hint="In CSV, text that a spreadsheet would run as a formula gets an apostrophe in front."
+        options={[
+          ["jsonl", "JSON Lines"],
+          ["csv", "CSV"],
+        ]}
+      />
+    </FormDialog>
+  );
+}
+
+export const ExportButton = (props: Props) => (
+  <Button kind="quiet" icon="download" onClick={() => openDialog(<ExportDialog {...props} />)}>
+    Export
+  </Button>
+);

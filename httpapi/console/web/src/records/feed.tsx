@@ -1,0 +1,143 @@
+// A list of records that grows at its end by pages, and at its top by a tail. Searches and scans share it.
+import { useRef, useState } from "preact/hooks";
+import { count, plural } from "../lib/format";
+import { useKeys } from "../lib/keys";
+import { sleep, useReloads, useTask } from "../lib/resource";
+import { Button, Notice } from "../ui/basics";
+import { idOf, maxRows, type Row } from "./row";
+
+export interface Batch {
+  rows: Row[];
+  /** Why records may be missing. */
+  failures: string[];
+}
+
+/** Keeps its own position. A call that throws has not moved it. */
+export interface Source {
+  page(signal: AbortSignal): Promise<Batch & { more: boolean }>;
+  /** Returns what has arrived since the first page or the last call, newest first. */
+  news(signal: AbortSignal): Promise<Batch & { skipped: number }>;
+}
+
+export interface Feed<S> extends Batch {
+  /** Where the rows came from: while the next search loads, that of the last one. */
+  source?: S;
+  more: boolean;
+  skipped: number;
+  error?: Error;
+  /** The tail has pushed rows out, so the next page would leave a gap. */
+  trimmed?: boolean;
+}
+
+const tailPause = 1000;
+/** A tail takes the newest of each round, and counts the others. */
+export const tailRows = 200;
+
+const union = (a: string[], b: string[]) => [...new Set([...a, ...b])].slice(0, 1000);
+
+/** open is called again when key changes. Stopping the tail keeps its rows. */
+export function useFeed<S extends Source>(open: () => S, key: string, tailing: boolean) {
+  const [feed, setFeed] = useState<Feed<S> & { key?: string }>({ rows: [], failures: [], more: false, skipped: 0 });
+  const [paging, setPaging] = useState(false);
+  const life = useRef(AbortSignal.abort());
+  const failed = (signal: AbortSignal, error: unknown) => {
+    if (!signal.aborted) setFeed((old) => ({ ...old, key, error: error as Error }));
+  };
+  const current = useRef<S | undefined>(undefined);
+
+  useTask(
+    async (signal) => {
+      life.current = signal;
+      try {
+        const source = open();
+        current.current = source;
+        const page = await source.page(signal);
+        if (!signal.aborted) setFeed({ ...page, source, key, skipped: 0 });
+      } catch (error) {
+        failed(signal, error);
+      }
+    },
+    [key, useReloads()],
+  );
+
+  const source = feed.source === current.current ? feed.source : undefined;
+  useTask(
+    async (signal) => {
+      while (tailing && source && !signal.aborted) {
+        try {
+          const news = await source.news(life.current); // not signal: a round that has moved the position must arrive
+          setFeed((old) => {
+            if (old.source !== source) return old;
+            const known = new Set(old.rows.map(idOf));
+            const rows = [...news.rows.filter((row) => !known.has(idOf(row))), ...old.rows];
+            const trimmed = old.trimmed || rows.length > maxRows;
+            const failures = union(old.failures, news.failures);
+            return { ...old, rows: rows.slice(0, maxRows), trimmed, failures, skipped: old.skipped + news.skipped, error: undefined };
+          });
+        } catch (error) {
+          failed(signal, error);
+        }
+        await sleep(tailPause, signal);
+      }
+    },
+    [source, tailing],
+  );
+
+  const loadMore = async () => {
+    if (!source || paging) return;
+    const signal = life.current;
+    setPaging(true);
+    try {
+      const page = await source.page(signal);
+      if (signal.aborted) return;
+      setFeed((old) => ({ ...old, more: page.more, rows: [...old.rows, ...page.rows], failures: union(old.failures, page.failures), error: undefined }));
+    } catch (error) {
+      failed(signal, error);
+    } finally {
+      setPaging(false);
+    }
+  };
+  return { ...feed, loading: feed.key !== key, paging, loadMore };
+}
+
+export const Incomplete = ({ failures }: { failures: string[] }) =>
+  failures.length > 0 ? (
+    <Notice tone="warn">
+      <b>These results are incomplete.</b>
+      <ul>
+        {failures.slice(0, 4).map((failure) => (
+          <li key={failure}>{failure}</li>
+        ))}
+        {failures.length > 4 && <li>and {count(failures.length - 4)} more</li>}
+      </ul>
+    </Notice>
+  ) : null;
+
+export const Skipped = ({ records }: { records: number }) =>
+  records > 0 ? (
+    <Notice tone="warn">
+      The tail shows up to {tailRows} records a second, and has skipped {plural(records, "record")}.
+    </Notice>
+  ) : null;
+
+export function More({ feed, label }: { feed: ReturnType<typeof useFeed>; label: string }) {
+  if (!feed.more && !feed.trimmed) return null;
+  return (
+    <div class="card-foot center">
+      {feed.trimmed || feed.rows.length >= maxRows ? (
+        <span class="muted">The list holds {count(maxRows)} records. Narrow it down to see others.</span>
+      ) : (
+        <Button onClick={feed.loadMore}>{feed.paging ? "Loading…" : label}</Button>
+      )}
+    </div>
+  );
+}
+
+export function TailButton({ tailing, toggle }: { tailing: boolean; toggle: () => void }) {
+  useKeys({ t: toggle });
+  return (
+    <Button icon={tailing ? "pause" : "play"} pressed={tailing} onClick={toggle}>
+      Live tail
+    </Button>
+  );
+}

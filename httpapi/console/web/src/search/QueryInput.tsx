@@ -1,0 +1,81 @@
+import { useState } from "preact/hooks";
+import { search, type Terms } from "../api/search";
+import { compact } from "../lib/format";
+import { focusOn } from "../lib/keys";
+import { reloadAll, useResource } from "../lib/resource";
+import { replaceParams } from "../lib/router";
+import { type Choice, useChoices } from "../ui/choices";
+import { Icon } from "../ui/Icon";
+import { valueOf } from "./overview";
+import { endsInPrefix } from "./state";
+
+const suggested = 8;
+
+const escapeField = (name: string) => name.replace(/[^\p{L}\p{N}_.@]/gu, "\\$&");
+const quoteValue = (value: string) =>
+  /^[\p{L}\p{N}_]+$/u.test(value) && !/^(AND|OR|NOT|TO)$/.test(value) ? value : `"${value.replace(/["\\]/g, "\\$&")}"`;
+
+async function topValues(topic: string, field: string, signal: AbortSignal) {
+  const { aggregations } = await search(topic, { size: 0, aggs: { top: { terms: { field, size: 50 } } } }, signal);
+  const buckets = (aggregations?.top as Terms | undefined)?.buckets ?? [];
+  return buckets.map((bucket) => ({ field, value: String(valueOf(bucket)), count: bucket.doc_count }));
+}
+
+/** Completes the last word: to a field, or after a field's colon to one of its frequent values. */
+function useSuggestions(text: string, topic: string, types: Map<string, string>): Choice[] {
+  const [, field, word = ""] = text.match(/(?:^|[\s(])[+-]?(?:([\w.@]+):)?([\p{L}\p{N}_.@-]*)$/u) ?? [];
+  const known = field !== undefined && types.has(field) ? field : undefined;
+  const values = useResource(async (signal) => (known ? topValues(topic, known, signal) : []), [topic, known]);
+  const begins = (candidate: string) => candidate.toLowerCase().startsWith(word.toLowerCase());
+  const insert = (completion: string) => () => replaceParams({ q: text.slice(0, text.length - word.length) + completion });
+  if (field !== undefined) {
+    return (values.data ?? [])
+      .filter((one) => one.field === field && one.value.length < 100 && one.value !== word && begins(one.value))
+      .slice(0, suggested)
+      .map((one) => ({ label: one.value, note: compact(one.count), choose: insert(`${quoteValue(one.value)} `) }));
+  }
+  if (word === "") return [];
+  return [...types]
+    .filter(([name]) => begins(name))
+    .slice(0, suggested)
+    .map(([name, type]) => ({ label: `${name}:`, note: type, choose: insert(`${escapeField(name)}:`) }));
+}
+
+export function QueryInput({ text, topic, types, scans }: { text: string; topic: string; types: Map<string, string>; scans: boolean }) {
+  const [typing, setTyping] = useState(false);
+  const suggestions = useSuggestions(typing && !scans ? text : "", topic, types);
+  const { input, list } = useChoices(suggestions, -1);
+  const onKeyDown = (event: KeyboardEvent) => {
+    input.onKeyDown(event);
+    if (event.defaultPrevented || event.isComposing) return;
+    if (event.key === "Enter") {
+      if (endsInPrefix(text)) replaceParams({ q: `${text} ` });
+      else reloadAll();
+      setTyping(false);
+    } else if (event.key === "Escape" && suggestions.length > 0) setTyping(false);
+    else if (event.key === "Escape" || event.key === "ArrowDown") {
+      event.preventDefault();
+      focusOn(".opener");
+    }
+  };
+  return (
+    <div class="query">
+      <Icon name="search" />
+      <input
+        {...input}
+        data-search
+        aria-label="Search"
+        placeholder={scans ? "Scan for text" : 'Search for words, a "phrase", or field:value'}
+        value={text}
+        onKeyDown={onKeyDown}
+        onBlur={() => setTyping(false)}
+        onInput={(event) => {
+          setTyping(true);
+          replaceParams({ q: event.currentTarget.value, r: null });
+        }}
+      />
+      <kbd>/</kbd>
+      {list}
+    </div>
+  );
+}

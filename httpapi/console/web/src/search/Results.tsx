@@ -1,0 +1,112 @@
+import { count, plural } from "../lib/format";
+import { stringify } from "../lib/json";
+import { focusOn, useKeys } from "../lib/keys";
+import { useResource } from "../lib/resource";
+import { hrefWith, setParams, useParams } from "../lib/router";
+import { ExportButton, maxExported } from "../records/export";
+import { Incomplete, More, Skipped, useFeed } from "../records/feed";
+import { RecordTable } from "../records/RecordTable";
+import type { FieldActions } from "../records/ValueView";
+import { Badge, Button, Card, Empty, Failure, Notice, Skeleton } from "../ui/basics";
+import { copy } from "../ui/toast";
+import { isPattern, setFilters } from "./controls";
+import type { Fields } from "./fields";
+import { Histogram } from "./Histogram";
+import { allHits, Hits } from "./hits";
+import { loadOverview } from "./overview";
+import { maxFacets, Sidebar, toggled } from "./Sidebar";
+import { endsInPrefix, type Search, timeOf, wordsOf } from "./state";
+
+/** Longer than this, chat programs and proxies cut a link. */
+const maxSnapshotChars = 2000;
+
+/** The link has absolute times and the offsets that were searched, so that its reader sees the same records. */
+function copyLink(search: Search, hits: Hits | undefined, tailed: boolean) {
+  const snapshot = stringify(search.snapshot ?? hits?.first?._chronik.snapshot);
+  const pinned = hits && !tailed && snapshot.length <= maxSnapshotChars;
+  const link = hrefWith({ topic: search.topic, from: hits?.from, to: timeOf(search.to), snapshot: pinned ? snapshot : null });
+  void copy(location.origin + link, pinned ? "a link to these records" : "a link to this search");
+}
+
+function NoHits({ search, tailing }: { search: Search; tailing: boolean }) {
+  const narrowed = search.text !== "" || search.filters.length > 0;
+  return (
+    <Empty icon="search" title={tailing ? "Waiting for records" : narrowed ? "No records match" : "No records"}>
+      {narrowed && (
+        <p>
+          All words must occur. Try <code>timeout OR refused</code>, <code>level:error -service:mail</code> or <code>ms:&gt;500</code>.
+        </p>
+      )}
+      {(search.from || search.to) && <Button onClick={() => setParams({ from: null, to: null })}>Search all time</Button>}
+    </Empty>
+  );
+}
+
+export function Results({ search, fields, tailing }: { search: Search; fields?: Fields; tailing: boolean }) {
+  const params = useParams();
+  const many = isPattern(search.topic);
+  const columns = params.getAll("column");
+  const usual = [...(many ? ["_index"] : []), ...(fields?.facets ?? [])];
+  const facets = (params.has("facet") ? params.getAll("facet").filter((name) => name !== "-") : usual).slice(0, maxFacets);
+  const by = params.get("by") === "-" ? undefined : (params.get("by") ?? (many ? "_index" : fields?.level));
+
+  const key = stringify(search);
+  const feed = useFeed(() => new Hits(search), key, tailing);
+  // The delay lets a user who types go on, without a count of all records for each letter.
+  const overview = useResource((signal) => loadOverview(search, facets, by, signal), [key, facets, by], { delay: 60, every: tailing ? 3000 : undefined });
+  const share = () => copyLink(search, feed.source, tailing || feed.rows[0]?.offset !== feed.source?.first?.hits.hits[0]?.fields._offset[0]);
+  useKeys({ y: share, f: () => focusOn(".facet-value") });
+
+  const actions: FieldActions = {
+    filter: (field, value, exclude) => setFilters([...search.filters, { field, value, exclude }]),
+    toggleColumn: (field) => setParams({ column: toggled(columns, field) }),
+  };
+  const first = feed.source?.first;
+  const failures = [...new Set([...feed.failures, ...(overview.data?.failures ?? [])])];
+  const unindexed = first?._chronik.partitions.reduce((sum, partition) => sum + partition.lag, 0) ?? 0;
+  const unknown = first?._chronik.unknown_fields ?? [];
+  const total = overview.error ? undefined : overview.data?.total;
+  return (
+    <div class="results">
+      <div class="hits">
+        <Failure error={feed.error ?? overview.error} stale={feed.error && feed.rows.length > 0} />
+        <Incomplete failures={failures} />
+        <Skipped records={feed.skipped} />
+        {unknown.length > 0 && feed.rows.length === 0 && <Notice tone="accent">The index has no field {unknown.join(", ")}. Check the spelling.</Notice>}
+        <Card
+          actions={
+            <>
+              <p class="total grow" role="status" aria-busy={overview.loading}>
+                <b>{total === undefined ? "Records" : `${failures.length > 0 ? "At least " : ""}${plural(total, "record")}`}</b>
+                {first && <span>{first.took} ms</span>}
+                {tailing && <Badge tone="good">Live</Badge>}
+                {!tailing && !search.snapshot && unindexed > 0 && <span>{count(unindexed)} not indexed yet</span>}
+                {endsInPrefix(search.text) && <span class="minor">last word as prefix; Enter for exact</span>}
+              </p>
+              <Button kind="quiet" icon={search.oldestFirst ? "up" : "down"} onClick={() => setParams({ order: search.oldestFirst ? null : "oldest", tail: null })}>
+                {search.oldestFirst ? "Oldest first" : "Newest first"}
+              </Button>
+              <Button kind="quiet" icon="link" onClick={share}>
+                Copy link
+              </Button>
+              <ExportButton what={`The records that match this search, up to ${count(maxExported)}.`} columns={columns} pages={(signal) => allHits(search, signal)} />
+            </>
+          }
+        >
+          {total !== 0 && !overview.error && (
+            <div class="histogram-slot" aria-busy={overview.loading}>
+              <Histogram bars={overview.data?.bars ?? []} onChoose={(from, to) => setParams({ from, to, tail: null })} />
+            </div>
+          )}
+          <div class="rows" aria-busy={feed.loading}>
+            {feed.rows.length > 0 && <RecordTable rows={feed.rows} words={wordsOf(search.text)} columns={columns} withTopic={many} actions={actions} />}
+            {!first && !feed.error && <Skeleton />}
+            {first && feed.rows.length === 0 && <NoHits search={search} tailing={tailing} />}
+          </div>
+          <More feed={feed} label="Load more" />
+        </Card>
+      </div>
+      <Sidebar types={fields?.types ?? new Map()} facets={facets} columns={columns} by={by} overview={overview.data} actions={actions} />
+    </div>
+  );
+}

@@ -1,0 +1,85 @@
+import { useLayoutEffect, useState } from "preact/hooks";
+import { get, topicPath } from "../api/client";
+import type { TopicDetail, TopicList } from "../api/types";
+import { focusOn } from "../lib/keys";
+import { useResource } from "../lib/resource";
+import { replaceParams, setParams, useParams } from "../lib/router";
+import { Browser } from "../records/Browser";
+import { TailButton } from "../records/feed";
+import { EnableSearch } from "../topics/dialogs";
+import { Welcome } from "../topics/Welcome";
+import { Failure, Loaded, Notice, Skeleton, useTitle } from "../ui/basics";
+import { allTopics, Filters, isPattern, TimeButton, TopicButton } from "./controls";
+import { loadFields } from "./fields";
+import { QueryInput } from "./QueryInput";
+import { Results } from "./Results";
+import { type Search, searchOf } from "./state";
+
+function Workspace({ search, tail }: { search: Search; tail: boolean }) {
+  const { topic } = search;
+  const described = useResource(async (signal) => (isPattern(topic) ? null : (await get<TopicDetail>(topicPath(topic), signal)).topic), [topic]);
+  const scanned = described.data && !described.data.searchable ? described.data : undefined;
+  const searchable = described.data !== undefined && !scanned;
+  // New fields appear as records are indexed.
+  const fields = useResource(async (signal) => (searchable ? loadFields(topic, signal) : undefined), [topic, searchable], { every: 30_000 });
+  const tailing = tail && !search.to && !search.snapshot && !search.oldestFirst;
+  useLayoutEffect(() => {
+    if (!matchMedia("(pointer: coarse)").matches) focusOn("[data-search]"); // a phone would open its keyboard
+  }, []);
+  return (
+    <>
+      <div class="search-bar">
+        <TopicButton search={search} />
+        <QueryInput text={search.text} topic={topic} types={fields.data?.types ?? new Map()} scans={scanned !== undefined} />
+        {!scanned && <TimeButton search={search} />}
+        {!scanned && <TailButton tailing={tailing} toggle={() => setParams({ tail: tailing ? null : 1, to: null, snapshot: null, order: null })} />}
+      </div>
+      {described.data === undefined && (described.error ? <Failure error={described.error} /> : <Skeleton />)}
+      {scanned && (
+        <>
+          <Notice tone="accent" action={<EnableSearch topic={scanned} />}>
+            <b>This topic has no search index.</b> The console scans its records for your text, a part at a time.
+          </Notice>
+          <Browser topic={scanned} />
+        </>
+      )}
+      {searchable && (
+        <>
+          <Filters search={search} />
+          <Results search={search} fields={fields.data} tailing={tailing} />
+        </>
+      )}
+    </>
+  );
+}
+
+/** Returns "" if there is no topic. Searching all is the default only while that is cheap. */
+async function defaultTopic(signal: AbortSignal): Promise<string> {
+  const few = 20;
+  const searchable = await get<TopicList>("topics?searchable=true&figures=false&limit=1", signal);
+  if (searchable.total > 1 && searchable.total <= few) return allTopics;
+  const { topics } = searchable.total > 0 ? searchable : await get<TopicList>("topics?figures=false", signal);
+  return topics.find((topic) => topic.can.read)?.name ?? "";
+}
+
+function FirstVisit() {
+  const topic = useResource(defaultTopic, [], { every: 2000 });
+  const [sampling, setSampling] = useState(false);
+  const found = sampling ? "" : topic.data;
+  useLayoutEffect(() => {
+    if (found) replaceParams({ topic: found });
+  }, [found]);
+  return <Loaded from={topic}>{() => (found ? <Skeleton /> : <Welcome onStart={() => setSampling(true)} />)}</Loaded>;
+}
+
+export function SearchPage() {
+  const params = useParams();
+  const topic = params.get("topic");
+  useTitle("Search");
+  return (
+    <div class="page full">
+      <h1 class="hidden">Search</h1>
+      {topic ? <Workspace key={topic} search={searchOf(params, topic)} tail={params.has("tail")} /> : <FirstVisit />}
+    </div>
+  );
+}

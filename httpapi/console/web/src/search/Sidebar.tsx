@@ -1,0 +1,91 @@
+import { useState } from "preact/hooks";
+import type { Terms } from "../api/search";
+import { clip, compact } from "../lib/format";
+import { setParams } from "../lib/router";
+import type { FieldActions } from "../records/ValueView";
+import { Button } from "../ui/basics";
+import { percent } from "../ui/charts";
+import { type Overview, valueOf } from "./overview";
+
+export const maxFacets = 10;
+const listedFields = 40;
+
+export const toggled = (list: string[], name: string) => (list.includes(name) ? list.filter((one) => one !== name) : [...list, name]);
+
+function Values({ field, terms, total, actions }: { field: string; terms?: Terms; total: number; actions: FieldActions }) {
+  if (!terms) return null;
+  return (
+    <ul>
+      {terms.buckets.map((bucket) => {
+        const value = valueOf(bucket);
+        const text = clip(String(value), 100) || "(empty)";
+        return (
+          <li key={text}>
+            <button type="button" class="facet-value" title={text} onClick={(event) => actions.filter(field, value, event.altKey)}>
+              <span class="share" style={{ width: percent(Math.min(bucket.doc_count / total, 1)) }} />
+              <span class="text">{text}</span>
+              <span class="muted">{compact(bucket.doc_count)}</span>
+            </button>
+            <Button kind="quiet" icon="minus" label={`Exclude ${text}`} onClick={() => actions.filter(field, value, true)} />
+          </li>
+        );
+      })}
+      {terms.buckets.length === 0 && <li class="others">No values</li>}
+      {terms.sum_other_doc_count > 0 && <li class="others">{compact(terms.sum_other_doc_count)} with other values</li>}
+    </ul>
+  );
+}
+
+interface Props {
+  types: Map<string, string>;
+  facets: string[];
+  columns: string[];
+  by?: string;
+  overview?: Overview;
+  actions: FieldActions;
+}
+
+export function Sidebar({ types, facets, columns, by, overview, actions }: Props) {
+  const [match, setMatch] = useState("");
+  // "-" says that there are none, because no parameter means the default.
+  const toggleFacet = (field: string) => setParams({ facet: [...toggled(facets, field), "-"] });
+  const others = [...types].filter(([name]) => !facets.includes(name) && name.toLowerCase().includes(match.toLowerCase()));
+  const column = (field: string) =>
+    field !== "_index" && (
+      <Button kind="quiet" icon="column" label={`Show ${field} as a column`} pressed={columns.includes(field)} onClick={() => actions.toggleColumn(field)} />
+    );
+  return (
+    <aside class="sidebar" aria-label="Facets and fields">
+      {facets.map((field) => (
+        <div class="facet" key={field}>
+          <div class="facet-head">
+            <h2>{field === "_index" ? "Topic" : field}</h2>
+            <Button kind="quiet" icon="chart" label={`Split the histogram by ${field}`} pressed={by === field} onClick={() => setParams({ by: by === field ? "-" : field })} />
+            {column(field)}
+            <Button kind="quiet" icon="close" label={`Remove the facet ${field}`} onClick={() => toggleFacet(field)} />
+          </div>
+          <Values field={field} terms={overview?.facets.get(field)} total={overview?.total ?? 1} actions={actions} />
+        </div>
+      ))}
+      <div class="facet">
+        <div class="facet-head">
+          <h2>Fields</h2>
+        </div>
+        {types.size > 12 && <input aria-label="Filter fields" placeholder="Filter fields" onInput={(event) => setMatch(event.currentTarget.value)} />}
+        <ul>
+          {others.slice(0, listedFields).map(([name, type]) => (
+            <li key={name}>
+              <button type="button" class="facet-value" title={`Show the top values of ${name}`} disabled={facets.length >= maxFacets} onClick={() => toggleFacet(name)}>
+                <span class="text">{name}</span>
+                <span class="muted">{type}</span>
+              </button>
+              {column(name)}
+            </li>
+          ))}
+          {others.length > listedFields && <li class="others">{others.length - listedFields} more</li>}
+          {types.size === 0 && <li class="others">JSON records have fields.</li>}
+        </ul>
+      </div>
+    </aside>
+  );
+}

@@ -1,0 +1,108 @@
+import { get } from "../api/client";
+import type { TopicList } from "../api/types";
+import { shownKey } from "../lib/bytes";
+import { clip, duration, inputTime, toSecond, units } from "../lib/format";
+import { href, navigate, query, setParams } from "../lib/router";
+import { Button } from "../ui/basics";
+import type { Choice } from "../ui/choices";
+import { closeDialog, Dialog, Form, Input, openDialog, type Values } from "../ui/Dialog";
+import { Icon } from "../ui/Icon";
+import { Picker } from "../ui/Picker";
+import { encodeFilter, type Filter, type Search, timeOf } from "./state";
+
+export const allTopics = "*";
+export const isPattern = (topic: string) => /[*,]/.test(topic);
+
+export function TopicButton({ search: { topic, text, from, to } }: { search: Search }) {
+  const choice = (name: string, label: string, note: string): Choice => ({
+    label,
+    note,
+    choose: () => navigate(href("search", { topic: name, q: text, from, to })),
+  });
+  const find = async (match: string, signal: AbortSignal) => {
+    if (isPattern(match)) return [choice(match, match, "all searchable topics that match")];
+    const { topics } = await get<TopicList>(`topics${query({ match, limit: 30, figures: "false" })}`, signal);
+    const named = topics.filter((one) => one.can.read).map((one) => choice(one.name, one.name, one.searchable ? "" : "no index"));
+    return match ? named : [choice(allTopics, "All searchable topics", ""), ...named];
+  };
+  const picker = <Picker title="Choose a topic" placeholder="Name, or a pattern such as logs-*" find={find} />;
+  return (
+    <Button icon="topics" onClick={() => openDialog(picker)}>
+      <span class="hidden">Topic: </span>
+      <span class="text">{topic === allTopics ? "All topics" : topic}</span>
+      <Icon name="down" />
+    </Button>
+  );
+}
+
+function rangeLabel(from: string, to: string): string {
+  const [start, end] = [timeOf(from), timeOf(to)];
+  if (start === undefined) return end === undefined ? "All time" : `Until ${toSecond(end)}`;
+  if (end === undefined) return from.startsWith("-") ? `Last ${duration(Date.now() - start)}` : `Since ${toSecond(start)}`;
+  const [a, b] = [toSecond(start), toSecond(end)];
+  return `${a.slice(5)} – ${b.slice(a.slice(0, 10) === b.slice(0, 10) ? 11 : 5)}`;
+}
+
+function TimeDialog({ from, to }: { from: string; to: string }) {
+  const choose = (start: string | number, end: string | number) => {
+    closeDialog();
+    setParams({ from: start, to: end, snapshot: null, ...(end ? { tail: null } : {}) });
+  };
+  const apply = async (values: Values) => {
+    const [start, end] = [Date.parse(values("from")), Date.parse(values("to"))];
+    if (start >= end) throw new Error("The end must be after the start");
+    choose(start, end);
+  };
+  return (
+    <Dialog title="Time range">
+      <Form submit="Apply" onSubmit={apply}>
+        <div class="presets">
+          {["-5m", "-15m", "-1h", "-6h", "-1d", "-7d", "-30d", ""].map((preset) => (
+            <Button key={preset} pressed={preset === from && !to} onClick={() => choose(preset, "")}>
+              {rangeLabel(preset, "")}
+            </Button>
+          ))}
+        </div>
+        <div class="columns">
+          <Input label="From" name="from" type="datetime-local" step={1} required defaultValue={inputTime(timeOf(from) ?? Date.now() - units.h)} />
+          <Input label="To" name="to" type="datetime-local" step={1} required defaultValue={inputTime(timeOf(to) ?? Date.now())} />
+        </div>
+        <p class="muted">Record timestamps, in {Intl.DateTimeFormat().resolvedOptions().timeZone}.</p>
+      </Form>
+    </Dialog>
+  );
+}
+
+export const TimeButton = ({ search: { from, to } }: { search: Search }) => (
+  <Button icon="clock" onClick={() => openDialog(<TimeDialog from={from} to={to} />)}>
+    <span class="hidden">Time range: </span>
+    <span class="text">{rangeLabel(from, to)}</span>
+    <Icon name="down" />
+  </Button>
+);
+
+export const setFilters = (filters: Filter[]) => setParams({ f: [...new Set(filters.map(encodeFilter))], r: null });
+
+export function Filters({ search: { filters, snapshot } }: { search: Search }) {
+  if (filters.length === 0 && !snapshot) return null;
+  return (
+    <ul class="pills" aria-label="Filters">
+      {filters.map((filter) => {
+        const field = filter.field === "_key" ? "key" : filter.field === "_index" ? "topic" : filter.field;
+        const text = `${filter.exclude ? "NOT " : ""}${field}: ${clip(shownKey(String(filter.value)), 60)}`;
+        return (
+          <li key={encodeFilter(filter)} class={filter.exclude ? "bad" : "accent"}>
+            {text}
+            <Button kind="quiet" icon="close" label={`Remove the filter ${text}`} onClick={() => setFilters(filters.filter((one) => one !== filter))} />
+          </li>
+        );
+      })}
+      {snapshot && (
+        <li class="plain">
+          As of when the link was copied
+          <Button kind="quiet" icon="close" label="Include newer records" onClick={() => setParams({ snapshot: null })} />
+        </li>
+      )}
+    </ul>
+  );
+}

@@ -1,0 +1,69 @@
+// The total, the histogram and the facets: a second request, so that the rows never wait for it.
+import { failuresOf, search, type Terms, type Timeline } from "../api/search";
+import { units } from "../lib/format";
+import type { Scalar } from "../lib/json";
+import { queryOf, type Search, timeOf } from "./state";
+
+export interface Bar {
+  start: number;
+  end: number;
+  count: number;
+  parts: Map<string, number>;
+}
+
+export interface Overview {
+  total: number;
+  bars: Bar[];
+  facets: Map<string, Terms | undefined>;
+  failures: string[];
+}
+
+const { s, m, h, d } = units;
+const steps = [1, 10, 100, s, 2 * s, 5 * s, 10 * s, 30 * s, m, 2 * m, 5 * m, 10 * m, 30 * m, h, 3 * h, 6 * h, 12 * h, d];
+const maxBars = 120;
+
+/** The value of a bucket as a record has it: a boolean's key is 0 or 1, and a date's is a number. */
+export function valueOf({ key, key_as_string }: Terms["buckets"][number]): Scalar {
+  return key_as_string === "true" || key_as_string === "false" ? key_as_string === "true" : (key_as_string ?? key);
+}
+
+/** A range without a start is that of the matching records. */
+async function boundsOf(asked: Search, body: object, signal: AbortSignal): Promise<[number, number] | undefined> {
+  const [from, to] = [timeOf(asked.from), timeOf(asked.to)];
+  if (from !== undefined) return [from, Math.max((to ?? Date.now()) - 1, from)];
+  const [first, last] = await Promise.all(
+    ["asc", "desc"].map(async (order) => {
+      const { hits } = await search(asked.topic, { ...body, size: 1, _source: false, sort: [{ _timestamp: order }] }, signal);
+      return Number(String(hits.hits[0]?.fields._timestamp?.[0]));
+    }),
+  );
+  return first !== undefined && last !== undefined && last >= first ? [first, last] : undefined;
+}
+
+export async function loadOverview(asked: Search, facets: string[], by: string | undefined, signal: AbortSignal): Promise<Overview> {
+  const body = { query: queryOf(asked), max_offset: asked.snapshot };
+  const aggs: Record<string, object> = Object.fromEntries(facets.map((field, at) => [at, { terms: { field, size: 5 } }]));
+  const bounds = await boundsOf(asked, body, signal);
+  const span = bounds ? bounds[1] - bounds[0] : 0;
+  const step = steps.find((one) => span / one < maxBars && (one >= s || span > 0)) ?? Math.ceil(span / maxBars / d) * d;
+  if (bounds) {
+    const range = { min: bounds[0], max: bounds[1] };
+    aggs.timeline = {
+      date_histogram: { field: "_timestamp", fixed_interval: `${step}ms`, min_doc_count: 0, extended_bounds: range, hard_bounds: range },
+      aggs: by ? { by: { terms: { field: by, size: 8 } } } : undefined,
+    };
+  }
+  const response = await search(asked.topic, { ...body, size: 0, track_total_hits: true, aggs }, signal);
+  const timeline = response.aggregations?.timeline as Timeline | undefined;
+  return {
+    total: response.hits.total?.value ?? 0,
+    bars: (timeline?.buckets ?? []).map((bucket) => ({
+      start: Number(String(bucket.key)),
+      end: Number(String(bucket.key)) + step,
+      count: bucket.doc_count,
+      parts: new Map(bucket.by?.buckets.map((part) => [String(valueOf(part)), part.doc_count])),
+    })),
+    facets: new Map(facets.map((field, at) => [field, response.aggregations?.[at] as Terms | undefined])),
+    failures: failuresOf(response),
+  };
+}

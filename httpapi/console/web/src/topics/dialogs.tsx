@@ -1,0 +1,75 @@
+import { createTopic, deleteTopic, setConfig, setPartitions, topicResource } from "../api/kafka";
+import type { TopicLine } from "../api/types";
+import { bytes, count, plural } from "../lib/format";
+import { href, navigate, topicHref } from "../lib/router";
+import { Button } from "../ui/basics";
+import { Checkbox, confirm, FormDialog, Input, Select, type Values } from "../ui/Dialog";
+
+async function create(values: Values) {
+  const name = values("name");
+  const configs = { "search.enable": String(values("search") !== ""), "cleanup.policy": values("policy") };
+  await createTopic(name, Number(values("partitions") || -1), Number(values("replicas") || -1), configs);
+  navigate(topicHref(name));
+  return `Created topic ${name}`;
+}
+
+export const CreateTopic = () => (
+  <FormDialog title="Create topic" submit="Create" onSubmit={create}>
+    <Input label="Name" name="name" required maxLength={249} hint="Letters, digits, dots, underscores and hyphens" />
+    <div class="columns">
+      <Input label="Partitions" name="partitions" type="number" min={1} max={10_000} placeholder="Default" />
+      <Input label="Replication factor" name="replicas" type="number" min={1} max={100} placeholder="Default" />
+    </div>
+    <Select
+      label="Cleanup policy"
+      name="policy"
+      options={[
+        ["delete", "Delete records after the retention time"],
+        ["compact", "Compact: keep the latest record of each key"],
+      ]}
+    />
+    <Checkbox name="search" defaultChecked>
+      Make it searchable
+    </Checkbox>
+  </FormDialog>
+);
+
+export function AddPartitions({ topic }: { topic: TopicLine }) {
+  const add = async (values: Values) => {
+    await setPartitions(topic.name, Number(values("count")));
+    return `${topic.name} has ${values("count")} partitions`;
+  };
+  return (
+    <FormDialog title="Add partitions" submit="Add" onSubmit={add}>
+      <p>Partitions cannot be removed. New records of a key may go to another partition than its earlier ones.</p>
+      <Input label="New total" name="count" type="number" min={topic.partitions + 1} max={10_000} required hint={`Now ${topic.partitions}`} />
+    </FormDialog>
+  );
+}
+
+export const confirmDelete = ({ name, records, partitions }: TopicLine) =>
+  confirm({
+    title: "Delete topic",
+    submit: "Delete",
+    body: `This deletes ${plural(partitions, "partition")} with ${records === null ? "all" : `up to ${count(records)}`} records. It cannot be undone.`,
+    retype: name,
+    run: () => deleteTopic(name).then(() => navigate(href("topics"))),
+    done: `Deleted topic ${name}`,
+  });
+
+export function EnableSearch({ topic }: { topic: TopicLine }) {
+  const ask = () =>
+    confirm({
+      title: `Enable search on ${topic.name}`,
+      submit: "Enable search",
+      harmless: true,
+      body: `This sets search.enable=true. The brokers index its ${bytes(topic.bytes)} of records in the background, and then each new record. An index takes about 0.2 to 0.3 times the uncompressed size of its records on disk.`,
+      run: () => setConfig(topicResource(topic.name), "search.enable", "true"),
+      done: "Search is enabled. Results say so while they are incomplete",
+    });
+  return topic.can.alter_configs ? (
+    <Button icon="search" onClick={ask}>
+      Enable search
+    </Button>
+  ) : null;
+}
