@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Lints the Python and JavaScript files, except those that are older than this check. All of them are tests, so none is
-# type-checked.
+# Lints the Python, JavaScript and TypeScript files, except those that are built or older than this check. Only the console
+# is type-checked, by its build.sh: the others are tests.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 
@@ -13,7 +13,8 @@ if [[ ! -e $cache/installed ]]; then
   touch "$cache/installed"
 fi
 
-older='^examples/python/shop|^integration/clients/(node|python)/(row_|search|transactor|group_member|scenario)'
+older='^examples/python/shop|^httpapi/console/dist/|^integration/clients/(node|python)/(row_|search|transactor|group_member|scenario)'
 added() { git ls-files -- "$@" | grep -Ev "$older"; }
 added '*.py' | xargs -r "$cache/bin/ruff" check --quiet --no-cache --line-length 120
-added '*.js' '*.ts' | xargs -r "$cache/node_modules/.bin/biome" lint --error-on-warnings
+added '*.js' '*.ts' '*.tsx' | xargs -r "$cache/node_modules/.bin/biome" lint --error-on-warnings
+added httpapi/console/web/src integration/console/'*.js' | xargs -r "$cache/node_modules/.bin/biome" format

@@ -20,9 +20,14 @@ function jump(sections: string[]) {
   const to = (label: string, note: string, url: string) => ({ label, note, choose: () => navigate(url) });
   const find = async (match: string, signal: AbortSignal) => {
     const asked = query({ match, limit: 8, figures: "false" });
-    const [{ topics }, { groups }] = await Promise.all([get<TopicList>(`topics${asked}`, signal), get<GroupList>(`groups${asked}`, signal)]);
+    const [{ topics }, { groups }] = await Promise.all([
+      get<TopicList>(`topics${asked}`, signal),
+      get<GroupList>(`groups${asked}`, signal),
+    ]);
     return [
-      ...sections.filter((name) => name.startsWith(match.toLowerCase())).map((name) => to(sentence(name), "page", href(name))),
+      ...sections
+        .filter((name) => name.startsWith(match.toLowerCase()))
+        .map((name) => to(sentence(name), "page", href(name))),
       ...topics.map(({ name }) => to(name, "topic", topicHref(name))),
       ...groups.map(({ name }) => to(name, "consumer group", groupHref(name))),
     ];

@@ -10,7 +10,7 @@ async function signIn(values: Values) {
   location.reload(); // so that nothing of the last user stays in memory
 }
 
-export function SignIn({ reason }: { reason: string }) {
+export function SignIn({ reason, optional }: { reason: string; optional: boolean }) {
   useTitle("Sign in");
   return (
     <main class="sign-in">
@@ -18,11 +18,19 @@ export function SignIn({ reason }: { reason: string }) {
         <img src="/console/assets/icon.svg" alt="" width={40} height={40} />
         <h1>Sign in to Chronik</h1>
         {reason && <Notice tone="warn">{sentence(reason)}.</Notice>}
-        {!isSecureContext && <Notice tone="warn">This connection is not encrypted. Others on the network can read your password.</Notice>}
+        {!isSecureContext && (
+          <Notice tone="warn">This connection is not encrypted. Others on the network can read your password.</Notice>
+        )}
         <Form submit="Sign in" onSubmit={signIn}>
           <Input label="User" name="user" autocomplete="username" hint="In a tenant: tenant/user" required autofocus />
           <Input label="Password" name="password" type="password" autocomplete="current-password" required />
         </Form>
+        {optional && (
+          <p class="muted">
+            Create a user with <code>chronik user create</code>, or{" "}
+            <a href={hrefWith({ signin: null })}>go on without signing in</a>.
+          </p>
+        )}
       </div>
     </main>
   );

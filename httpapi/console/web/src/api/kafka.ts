@@ -54,4 +54,6 @@ export async function describeConfigs(resource: ConfigResource, signal: AbortSig
 
 /** With null, returns to the default. */
 export const setConfig = (resource: ConfigResource, Name: string, Value: string | null) =>
-  kafka("IncrementalAlterConfigs", { Resources: [{ ...resource, Configs: [{ Name, Value, Op: Value === null ? 1 : 0 }] }] });
+  kafka("IncrementalAlterConfigs", {
+    Resources: [{ ...resource, Configs: [{ Name, Value, Op: Value === null ? "DELETE" : "SET" }] }],
+  });

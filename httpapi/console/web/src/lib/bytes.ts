@@ -33,7 +33,8 @@ export const toHex = (bytes: Uint8Array, between = "") =>
 
 export function fromHex(text: string): Uint8Array {
   const digits = text.replace(/^0x|\s/g, "");
-  if (digits.length % 2 || /[^0-9a-f]/i.test(digits)) throw new Error("Hex needs two digits, 0-9 or a-f, for each byte");
+  if (digits.length % 2 || /[^0-9a-f]/i.test(digits))
+    throw new Error("Hex needs two digits, 0-9 or a-f, for each byte");
   return Uint8Array.from(digits.match(/../g) ?? [], (pair) => Number.parseInt(pair, 16));
 }
 

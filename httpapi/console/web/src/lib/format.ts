@@ -44,4 +44,5 @@ export function tick(ms: number, span: number): string {
 }
 
 /** One argument of a POSIX shell. */
-export const shellWord = (text: string) => (/^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`);
+export const shellWord = (text: string) =>
+  /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;

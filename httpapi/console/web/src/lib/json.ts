@@ -18,7 +18,8 @@ export const isObject = (value: unknown): value is JsonObject =>
   typeof value === "object" && value !== null && !Array.isArray(value) && !(value instanceof Exact);
 
 /** Splits valid JSON into strings, punctuation and other literals. */
-export const tokensOf = (text: string): string[] => text.match(/"[^"\\]*(?:\\.[^"\\]*)*"|[{}[\],:]|[^\s{}[\],:"]+/g) ?? [];
+export const tokensOf = (text: string): string[] =>
+  text.match(/"[^"\\]*(?:\\.[^"\\]*)*"|[{}[\],:]|[^\s{}[\],:"]+/g) ?? [];
 
 export function literalOf(token: string): Scalar | null {
   const value = JSON.parse(token) as string | number | boolean | null;

@@ -27,7 +27,10 @@ class Scan implements Source {
   }
 
   async page(signal: AbortSignal) {
-    const { rows, failures, cursor, ends, scanned, remaining } = await this.scan({ cursor: this.cursor, limit: 50 }, signal);
+    const { rows, failures, cursor, ends, scanned, remaining } = await this.scan(
+      { cursor: this.cursor, limit: 50 },
+      signal,
+    );
     this.cursor = cursor;
     this.ends ??= ends;
     this.scanned += scanned;
@@ -36,7 +39,10 @@ class Scan implements Source {
   }
 
   async news(signal: AbortSignal) {
-    const { rows, failures, ends, remaining } = await this.scan({ backward: false, cursor: this.ends, limit: tailRows }, signal);
+    const { rows, failures, ends, remaining } = await this.scan(
+      { backward: false, cursor: this.ends, limit: tailRows },
+      signal,
+    );
     this.ends = { ...this.ends, ...ends };
     return { rows: rows.reverse(), failures, skipped: remaining };
   }
@@ -52,7 +58,11 @@ function Start({ topic }: { topic: TopicLine }) {
   };
   return (
     <>
-      <select aria-label="Partition" value={params.get("partition") ?? ""} onChange={(event) => setParams({ partition: event.currentTarget.value })}>
+      <select
+        aria-label="Partition"
+        value={params.get("partition") ?? ""}
+        onChange={(event) => setParams({ partition: event.currentTarget.value })}
+      >
         <option value="">All partitions</option>
         {Array.from({ length: topic.partitions }, (_, partition) => (
           <option key={partition} value={partition}>
@@ -67,7 +77,13 @@ function Start({ topic }: { topic: TopicLine }) {
         <option value="time">From time</option>
       </select>
       {start === "offset" && (
-        <input aria-label="Offset" type="number" min={0} value={at ?? ""} onInput={(event) => replaceParams({ at: event.currentTarget.value })} />
+        <input
+          aria-label="Offset"
+          type="number"
+          min={0}
+          value={at ?? ""}
+          onInput={(event) => replaceParams({ at: event.currentTarget.value })}
+        />
       )}
       {start === "time" && (
         <input
@@ -75,7 +91,9 @@ function Start({ topic }: { topic: TopicLine }) {
           type="datetime-local"
           step={1}
           defaultValue={inputTime(Number(at))}
-          onChange={(event) => event.currentTarget.value && replaceParams({ at: Date.parse(event.currentTarget.value) })}
+          onChange={(event) =>
+            event.currentTarget.value && replaceParams({ at: Date.parse(event.currentTarget.value) })
+          }
         />
       )}
     </>
@@ -114,14 +132,21 @@ export function Browser({ topic, withFilter }: { topic: TopicLine; withFilter?: 
             {withFilter && <FilterInput label="Scan for text" value={text} onInput={(q) => replaceParams({ q })} />}
             <Start topic={topic} />
             <span class="grow" />
-            <ExportButton what={`The ${plural(feed.rows.length, "record")} in the list.`} pages={(signal) => wholeRows(feed.rows, signal)} />
-            <TailButton tailing={tailing} toggle={() => setParams({ tail: tailing ? null : 1, start: null, at: null })} />
+            <ExportButton
+              what={`The ${plural(feed.rows.length, "record")} in the list.`}
+              pages={(signal) => wholeRows(feed.rows, signal)}
+            />
+            <TailButton
+              tailing={tailing}
+              toggle={() => setParams({ tail: tailing ? null : 1, start: null, at: null })}
+            />
           </>
         }
       >
         {scan && filtered && (
           <p class="status" role="status">
-            Found <b>{plural(feed.rows.length, "record")}</b> in {count(scan.scanned)} of {count(scan.scanned + scan.remaining)} scanned.
+            Found <b>{plural(feed.rows.length, "record")}</b> in {count(scan.scanned)} of{" "}
+            {count(scan.scanned + scan.remaining)} scanned.
           </p>
         )}
         <div aria-busy={feed.loading}>
@@ -129,7 +154,11 @@ export function Browser({ topic, withFilter }: { topic: TopicLine; withFilter?: 
           {!scan && !feed.error && <Skeleton />}
           {scan && feed.rows.length === 0 && (
             <Empty icon="topics" title={tailing ? "Waiting for records" : feed.more ? "No match so far" : "No records"}>
-              <p>{filtered ? "A scan finds records whose key or value contains all of the words." : "Records appear here once they are committed."}</p>
+              <p>
+                {filtered
+                  ? "A scan finds records whose key or value contains all of the words."
+                  : "Records appear here once they are committed."}
+              </p>
             </Empty>
           )}
         </div>

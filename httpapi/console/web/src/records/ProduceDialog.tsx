@@ -6,7 +6,8 @@ import { Button } from "../ui/basics";
 import { FormDialog, Input, type Values } from "../ui/Dialog";
 import { idOf } from "./row";
 
-export const produce = (topic: string, request: ProduceRequest) => post<Produced>(`${topicPath(topic)}/records`, request);
+export const produce = (topic: string, request: ProduceRequest) =>
+  post<Produced>(`${topicPath(topic)}/records`, request);
 
 /** Bytes in a form. Until the user edits them they are sent as they were: a text field changes line ends. */
 interface Draft {
@@ -28,7 +29,17 @@ function bytesOf({ as, text, unedited }: Draft): Base64 | null {
   return unedited ?? (as === "hex" ? toBase64(fromHex(text)) : encodeText(text));
 }
 
-function DraftInput({ label, draft, rows, onChange }: { label: string; draft: Draft; rows: number; onChange: (draft: Draft) => void }) {
+function DraftInput({
+  label,
+  draft,
+  rows,
+  onChange,
+}: {
+  label: string;
+  draft: Draft;
+  rows: number;
+  onChange: (draft: Draft) => void;
+}) {
   return (
     <div class="draft">
       <span aria-hidden="true">{label}</span>
@@ -57,12 +68,16 @@ function DraftInput({ label, draft, rows, onChange }: { label: string; draft: Dr
 export function ProduceDialog({ topic, original }: { topic: string; original?: RawRecord }) {
   const [key, setKey] = useState(() => draftOf(original?.key ?? null));
   const [value, setValue] = useState(() => draftOf(original ? original.value : ""));
-  const [headers, setHeaders] = useState(() => (original?.headers ?? []).map((h) => ({ name: draftOf(h.name ?? ""), value: draftOf(h.value) })));
-  const change = (index: number, part: object) => setHeaders(headers.map((h, at) => (at === index ? { ...h, ...part } : h)));
+  const [headers, setHeaders] = useState(() =>
+    (original?.headers ?? []).map((h) => ({ name: draftOf(h.name ?? ""), value: draftOf(h.value) })),
+  );
+  const change = (index: number, part: object) =>
+    setHeaders(headers.map((h, at) => (at === index ? { ...h, ...part } : h)));
 
   const send = async (values: Values) => {
     const sent: Header[] = headers.map((h) => ({ name: bytesOf(h.name), value: bytesOf(h.value) }));
-    if (original) sent.push({ name: encodeText("chronik-replayed-from"), value: encodeText(idOf({ ...original, topic })) });
+    if (original)
+      sent.push({ name: encodeText("chronik-replayed-from"), value: encodeText(idOf({ ...original, topic })) });
     const { partition, offset } = await produce(values("topic"), {
       partition: values("partition") === "" ? null : Number(values("partition")),
       records: [{ timestamp: null, key: bytesOf(key), value: bytesOf(value), headers: sent }],
@@ -79,9 +94,24 @@ export function ProduceDialog({ topic, original }: { topic: string; original?: R
       <DraftInput label="Value" rows={8} draft={value} onChange={setValue} />
       {headers.map((header, index) => (
         <div class="columns" key={index}>
-          <DraftInput label={`Header ${index + 1}`} rows={1} draft={header.name} onChange={(name) => change(index, { name })} />
-          <DraftInput label={`Header ${index + 1} value`} rows={1} draft={header.value} onChange={(value) => change(index, { value })} />
-          <Button kind="quiet" icon="close" label={`Remove header ${index + 1}`} onClick={() => setHeaders(headers.filter((h) => h !== header))} />
+          <DraftInput
+            label={`Header ${index + 1}`}
+            rows={1}
+            draft={header.name}
+            onChange={(name) => change(index, { name })}
+          />
+          <DraftInput
+            label={`Header ${index + 1} value`}
+            rows={1}
+            draft={header.value}
+            onChange={(value) => change(index, { value })}
+          />
+          <Button
+            kind="quiet"
+            icon="close"
+            label={`Remove header ${index + 1}`}
+            onClick={() => setHeaders(headers.filter((h) => h !== header))}
+          />
         </div>
       ))}
       <div>
@@ -89,7 +119,12 @@ export function ProduceDialog({ topic, original }: { topic: string; original?: R
           Add header
         </Button>
       </div>
-      {original && <p class="muted">The copy gets a new timestamp and the header chronik-replayed-from. Bytes that you do not edit stay as they are.</p>}
+      {original && (
+        <p class="muted">
+          The copy gets a new timestamp and the header chronik-replayed-from. Bytes that you do not edit stay as they
+          are.
+        </p>
+      )}
     </FormDialog>
   );
 }

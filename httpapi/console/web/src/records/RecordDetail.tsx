@@ -1,7 +1,8 @@
+import { useEffect } from "preact/hooks";
 import { get, topicPath } from "../api/client";
 import type { RawRecord } from "../api/types";
 import { decodeText, fromBase64, keyText, shownKey, toHex } from "../lib/bytes";
-import { bytes, clip, isoTime } from "../lib/format";
+import { bytes, clip, dateTime } from "../lib/format";
 import { useResource } from "../lib/resource";
 import { href, topicHref } from "../lib/router";
 import { encodeFilter } from "../search/state";
@@ -26,7 +27,7 @@ function Facts({ at, record }: { at: Position; record: RawRecord }) {
     Topic: <a href={topicHref(at.topic)}>{at.topic}</a>,
     Partition: at.partition,
     Offset: at.offset,
-    Timestamp: record.timestamp < 0 ? "None" : isoTime(record.timestamp),
+    Timestamp: record.timestamp < 0 ? "None" : dateTime(record.timestamp),
     Key: shown(record.key),
     Size: bytes(record.value === null ? 0 : atob(record.value).length),
   };
@@ -73,12 +74,26 @@ function Tools({ at, record }: { at: Position; record: RawRecord }) {
         <Icon name="around" /> Surrounding
       </a>
       {can.produce && (
-        <Button kind="quiet" icon="replay" onClick={() => openDialog(<ProduceDialog topic={at.topic} original={record} />)}>
+        <Button
+          kind="quiet"
+          icon="replay"
+          onClick={() => openDialog(<ProduceDialog topic={at.topic} original={record} />)}
+        >
           Replay
         </Button>
       )}
-      <Button kind="quiet" icon="copy" label="Copy the value" onClick={() => copy(decodeText(value()) ?? toHex(value()), "the value")} />
-      <Button kind="quiet" icon="download" label="Download the value" onClick={() => save(`${idOf(at).replaceAll("/", "-")}.bin`, [value().slice()])} />
+      <Button
+        kind="quiet"
+        icon="copy"
+        label="Copy the value"
+        onClick={() => copy(decodeText(value()) ?? toHex(value()), "the value")}
+      />
+      <Button
+        kind="quiet"
+        icon="download"
+        label="Download the value"
+        onClick={() => save(`${idOf(at).replaceAll("/", "-")}.bin`, [value().slice()])}
+      />
     </div>
   );
 }
@@ -86,6 +101,9 @@ function Tools({ at, record }: { at: Position; record: RawRecord }) {
 /** Reads the record from the log, because a hit has neither the exact bytes nor a null apart from a field of that name. */
 export function RecordDetail({ at, actions }: { at: Position; actions?: FieldActions }) {
   const record = useResource((signal) => readRecord(at, signal), [idOf(at)]);
+  useEffect(() => {
+    document.querySelector(".detail")?.scrollIntoView({ block: "nearest" });
+  }, [record.loading]);
   return (
     <Loaded from={record}>
       {(found) => (

@@ -77,7 +77,10 @@ export function RecordTable({ rows, words, columns = [], withTopic = false, acti
   const params = useParams();
   const open = positionOf(params.get("r"));
   const withKey = rows.some((row) => row.key !== undefined);
-  const layout = useMemo(() => ({ words, columns, withTopic, withKey }), [JSON.stringify([words, columns, withTopic, withKey])]);
+  const layout = useMemo(
+    () => ({ words, columns, withTopic, withKey }),
+    [JSON.stringify([words, columns, withTopic, withKey])],
+  );
   useKeys({ j: () => moveFocus(1), k: () => moveFocus(-1), Escape: () => replaceParams({ r: null }) });
 
   const detail = open && (

@@ -33,7 +33,11 @@ export function Summary({ source, words, without }: { source: JsonObject; words:
   const { value, value_base64 } = source;
   if (fields.size === 1 && value === null) return <Badge>tombstone</Badge>;
   if (fields.size === 1 && typeof value === "string") {
-    return isPrintable(value) ? <Marked text={value} words={words} /> : <Binary bytes={new TextEncoder().encode(value)} />;
+    return isPrintable(value) ? (
+      <Marked text={value} words={words} />
+    ) : (
+      <Binary bytes={new TextEncoder().encode(value)} />
+    );
   }
   if (fields.size === 1 && typeof value_base64 === "string" && base64.test(value_base64.slice(0, 64))) {
     return <Binary bytes={fromBase64(value_base64.slice(0, 64))} />;

@@ -32,18 +32,35 @@ function Fields({ object, actions }: { object: JsonObject; actions?: FieldAction
                 <span class="field-actions">
                   {isScalar(value) && (
                     <>
-                      <Button kind="quiet" icon="plus" label={`Filter for this ${name}`} onClick={() => actions.filter(name, value, false)} />
-                      <Button kind="quiet" icon="minus" label={`Exclude this ${name}`} onClick={() => actions.filter(name, value, true)} />
+                      <Button
+                        kind="quiet"
+                        icon="plus"
+                        label={`Filter for this ${name}`}
+                        onClick={() => actions.filter(name, value, false)}
+                      />
+                      <Button
+                        kind="quiet"
+                        icon="minus"
+                        label={`Exclude this ${name}`}
+                        onClick={() => actions.filter(name, value, true)}
+                      />
                     </>
                   )}
-                  <Button kind="quiet" icon="column" label={`Toggle the column ${name}`} onClick={() => actions.toggleColumn(name)} />
+                  <Button
+                    kind="quiet"
+                    icon="column"
+                    label={`Toggle the column ${name}`}
+                    onClick={() => actions.toggleColumn(name)}
+                  />
                 </span>
               )}
             </dd>
           </div>
         ))}
       </dl>
-      {fields.length > maxFields && <p class="muted">The JSON view has {count(fields.length - maxFields)} more fields.</p>}
+      {fields.length > maxFields && (
+        <p class="muted">The JSON view has {count(fields.length - maxFields)} more fields.</p>
+      )}
     </>
   );
 }
@@ -91,7 +108,15 @@ function Code({ parts, color }: { parts: string[]; color?: boolean }) {
 
 type View = "Fields" | "JSON" | "Text" | "Hex";
 
-export function ValueView({ value, actions, tools }: { value: string; actions?: FieldActions; tools: ComponentChildren }) {
+export function ValueView({
+  value,
+  actions,
+  tools,
+}: {
+  value: string;
+  actions?: FieldActions;
+  tools: ComponentChildren;
+}) {
   const { bytes, text, json } = useMemo(() => {
     const bytes = fromBase64(value);
     const text = decodeText(bytes);

@@ -62,7 +62,9 @@ function ExportDialog({ what, columns = [], pages }: Props) {
     }
     const head = csv ? [csvLine(["topic", "partition", "offset", "timestamp", "key", ...columns, "value"])] : [];
     save(`records${cut ? `-first-${lines.length}` : ""}.${values("format")}`, [...head, ...lines]);
-    return cut ? `Exported only the first ${count(lines.length)} records. Narrow the search for the rest` : `Exported ${plural(lines.length, "record")}`;
+    return cut
+      ? `Exported only the first ${count(lines.length)} records. Narrow the search for the rest`
+      : `Exported ${plural(lines.length, "record")}`;
   };
   return (
     <FormDialog title="Export records" submit="Export" onSubmit={run}>

@@ -30,7 +30,7 @@ export interface Feed<S> extends Batch {
 }
 
 const tailPause = 1000;
-/** A tail takes the newest of each round, and counts the others. */
+/** A tail takes this many records in each round, and counts the others. */
 export const tailRows = 200;
 
 const union = (a: string[], b: string[]) => [...new Set([...a, ...b])].slice(0, 1000);
@@ -71,8 +71,15 @@ export function useFeed<S extends Source>(open: () => S, key: string, tailing: b
             const known = new Set(old.rows.map(idOf));
             const rows = [...news.rows.filter((row) => !known.has(idOf(row))), ...old.rows];
             const trimmed = old.trimmed || rows.length > maxRows;
-            const failures = union(old.failures, news.failures);
-            return { ...old, rows: rows.slice(0, maxRows), trimmed, failures, skipped: old.skipped + news.skipped, error: undefined };
+            const failures = union(news.failures, old.failures);
+            return {
+              ...old,
+              rows: rows.slice(0, maxRows),
+              trimmed,
+              failures,
+              skipped: old.skipped + news.skipped,
+              error: undefined,
+            };
           });
         } catch (error) {
           failed(signal, error);
@@ -90,7 +97,13 @@ export function useFeed<S extends Source>(open: () => S, key: string, tailing: b
     try {
       const page = await source.page(signal);
       if (signal.aborted) return;
-      setFeed((old) => ({ ...old, more: page.more, rows: [...old.rows, ...page.rows], failures: union(old.failures, page.failures), error: undefined }));
+      setFeed((old) => ({
+        ...old,
+        more: page.more,
+        rows: [...old.rows, ...page.rows],
+        failures: union(old.failures, page.failures),
+        error: undefined,
+      }));
     } catch (error) {
       failed(signal, error);
     } finally {

@@ -17,9 +17,16 @@ const sum = (numbers: number[]) => numbers.reduce((a, b) => a + b, 0);
 function seriesOf(bars: Bar[]): Series[] {
   const totals = new Map<string, number>();
   for (const bar of bars) for (const [name, n] of bar.parts) totals.set(name, (totals.get(name) ?? 0) + n);
-  const names = [...totals].sort((a, b) => b[1] - a[1]).slice(0, maxSeries).map(([name]) => name);
+  const names = [...totals]
+    .sort((a, b) => b[1] - a[1])
+    .slice(0, maxSeries)
+    .map(([name]) => name);
   let plain = 0;
-  const series = names.map((name) => ({ name, color: toneOf(name) ?? `series-${plain++}`, countIn: (bar: Bar) => bar.parts.get(name) ?? 0 }));
+  const series = names.map((name) => ({
+    name,
+    color: toneOf(name) ?? `series-${plain++}`,
+    countIn: (bar: Bar) => bar.parts.get(name) ?? 0,
+  }));
   const rest = (bar: Bar) => Math.max(bar.count - sum(series.map((one) => one.countIn(bar))), 0);
   if (names.length === 0) return [{ name: "records", color: "series-0", countIn: rest }];
   return bars.some(rest) ? [...series, { name: "other", color: "rest", countIn: rest }] : series;
@@ -37,7 +44,12 @@ function Bars({ bars, series, top }: { bars: Bar[]; series: Series[]; top: numbe
       return `M${at + (1 - width) / 2} ${y}h${width}v${height}h${-width}z`;
     });
   return (
-    <svg viewBox={`0 0 ${bars.length} 100`} preserveAspectRatio="none" role="img" aria-label="Matching records over time">
+    <svg
+      viewBox={`0 0 ${bars.length} 100`}
+      preserveAspectRatio="none"
+      role="img"
+      aria-label="Matching records over time"
+    >
       {series.map((one) => (
         <path key={one.name + one.color} class={`fill ${one.color}`} d={pathOf(one).join("")} />
       ))}
@@ -81,8 +93,19 @@ export function Histogram({ bars, onChoose }: { bars: Bar[]; onChoose: (from: nu
   return (
     <div class="histogram">
       <Axes top={top} from={first.start} to={last.end}>
-        <div class="plot brush" onPointerDown={press} onPointerMove={(event) => setHover(barAt(event))} onPointerUp={release} onPointerLeave={leave}>
-          {hovered && <div class="selection" style={{ left: percent(low / bars.length), width: percent((high - low + 1) / bars.length) }} />}
+        <div
+          class="plot brush"
+          onPointerDown={press}
+          onPointerMove={(event) => setHover(barAt(event))}
+          onPointerUp={release}
+          onPointerLeave={leave}
+        >
+          {hovered && (
+            <div
+              class="selection"
+              style={{ left: percent(low / bars.length), width: percent((high - low + 1) / bars.length) }}
+            />
+          )}
           <Bars bars={bars} series={series} top={top} />
           {hovered && anchor === undefined && (
             <Tooltip at={(low + 0.5) / bars.length}>

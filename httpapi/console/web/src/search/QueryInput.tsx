@@ -6,7 +6,7 @@ import { reloadAll, useResource } from "../lib/resource";
 import { replaceParams } from "../lib/router";
 import { type Choice, useChoices } from "../ui/choices";
 import { Icon } from "../ui/Icon";
-import { valueOf } from "./overview";
+import { bucketValue } from "./overview";
 import { endsInPrefix } from "./state";
 
 const suggested = 8;
@@ -18,7 +18,7 @@ const quoteValue = (value: string) =>
 async function topValues(topic: string, field: string, signal: AbortSignal) {
   const { aggregations } = await search(topic, { size: 0, aggs: { top: { terms: { field, size: 50 } } } }, signal);
   const buckets = (aggregations?.top as Terms | undefined)?.buckets ?? [];
-  return buckets.map((bucket) => ({ field, value: String(valueOf(bucket)), count: bucket.doc_count }));
+  return buckets.map((bucket) => ({ field, value: String(bucketValue(bucket)), count: bucket.doc_count }));
 }
 
 /** Completes the last word: to a field, or after a field's colon to one of its frequent values. */
@@ -27,7 +27,8 @@ function useSuggestions(text: string, topic: string, types: Map<string, string>)
   const known = field !== undefined && types.has(field) ? field : undefined;
   const values = useResource(async (signal) => (known ? topValues(topic, known, signal) : []), [topic, known]);
   const begins = (candidate: string) => candidate.toLowerCase().startsWith(word.toLowerCase());
-  const insert = (completion: string) => () => replaceParams({ q: text.slice(0, text.length - word.length) + completion });
+  const insert = (completion: string) => () =>
+    replaceParams({ q: text.slice(0, text.length - word.length) + completion });
   if (field !== undefined) {
     return (values.data ?? [])
       .filter((one) => one.field === field && one.value.length < 100 && one.value !== word && begins(one.value))
@@ -41,7 +42,17 @@ function useSuggestions(text: string, topic: string, types: Map<string, string>)
     .map(([name, type]) => ({ label: `${name}:`, note: type, choose: insert(`${escapeField(name)}:`) }));
 }
 
-export function QueryInput({ text, topic, types, scans }: { text: string; topic: string; types: Map<string, string>; scans: boolean }) {
+export function QueryInput({
+  text,
+  topic,
+  types,
+  scans,
+}: {
+  text: string;
+  topic: string;
+  types: Map<string, string>;
+  scans: boolean;
+}) {
   const [typing, setTyping] = useState(false);
   const suggestions = useSuggestions(typing && !scans ? text : "", topic, types);
   const { input, list } = useChoices(suggestions, -1);

@@ -24,7 +24,12 @@ const maxSnapshotChars = 2000;
 function copyLink(search: Search, hits: Hits | undefined, tailed: boolean) {
   const snapshot = stringify(search.snapshot ?? hits?.first?._chronik.snapshot);
   const pinned = hits && !tailed && snapshot.length <= maxSnapshotChars;
-  const link = hrefWith({ topic: search.topic, from: hits?.from, to: timeOf(search.to), snapshot: pinned ? snapshot : null });
+  const link = hrefWith({
+    topic: search.topic,
+    from: hits?.from,
+    to: timeOf(search.to),
+    snapshot: pinned ? snapshot : null,
+  });
   void copy(location.origin + link, pinned ? "a link to these records" : "a link to this search");
 }
 
@@ -34,10 +39,13 @@ function NoHits({ search, tailing }: { search: Search; tailing: boolean }) {
     <Empty icon="search" title={tailing ? "Waiting for records" : narrowed ? "No records match" : "No records"}>
       {narrowed && (
         <p>
-          All words must occur. Try <code>timeout OR refused</code>, <code>level:error -service:mail</code> or <code>ms:&gt;500</code>.
+          All words must occur. Try <code>timeout OR refused</code>, <code>level:error -service:mail</code> or{" "}
+          <code>ms:&gt;500</code>.
         </p>
       )}
-      {(search.from || search.to) && <Button onClick={() => setParams({ from: null, to: null })}>Search all time</Button>}
+      {(search.from || search.to) && (
+        <Button onClick={() => setParams({ from: null, to: null })}>Search all time</Button>
+      )}
     </Empty>
   );
 }
@@ -47,14 +55,25 @@ export function Results({ search, fields, tailing }: { search: Search; fields?: 
   const many = isPattern(search.topic);
   const columns = params.getAll("column");
   const usual = [...(many ? ["_index"] : []), ...(fields?.facets ?? [])];
-  const facets = (params.has("facet") ? params.getAll("facet").filter((name) => name !== "-") : usual).slice(0, maxFacets);
+  const facets = (params.has("facet") ? params.getAll("facet").filter((name) => name !== "-") : usual).slice(
+    0,
+    maxFacets,
+  );
   const by = params.get("by") === "-" ? undefined : (params.get("by") ?? (many ? "_index" : fields?.level));
 
   const key = stringify(search);
   const feed = useFeed(() => new Hits(search), key, tailing);
   // The delay lets a user who types go on, without a count of all records for each letter.
-  const overview = useResource((signal) => loadOverview(search, facets, by, signal), [key, facets, by], { delay: 60, every: tailing ? 3000 : undefined });
-  const share = () => copyLink(search, feed.source, tailing || feed.rows[0]?.offset !== feed.source?.first?.hits.hits[0]?.fields._offset[0]);
+  const overview = useResource((signal) => loadOverview(search, facets, by, signal), [key, facets, by], {
+    delay: 60,
+    every: tailing ? 3000 : undefined,
+  });
+  const share = () =>
+    copyLink(
+      search,
+      feed.source,
+      tailing || feed.rows[0]?.offset !== feed.source?.first?.hits.hits[0]?.fields._offset[0],
+    );
   useKeys({ y: share, f: () => focusOn(".facet-value") });
 
   const actions: FieldActions = {
@@ -72,41 +91,73 @@ export function Results({ search, fields, tailing }: { search: Search; fields?: 
         <Failure error={feed.error ?? overview.error} stale={feed.error && feed.rows.length > 0} />
         <Incomplete failures={failures} />
         <Skipped records={feed.skipped} />
-        {unknown.length > 0 && feed.rows.length === 0 && <Notice tone="accent">The index has no field {unknown.join(", ")}. Check the spelling.</Notice>}
+        {unknown.length > 0 && feed.rows.length === 0 && (
+          <Notice tone="accent">The index has no field {unknown.join(", ")}. Check the spelling.</Notice>
+        )}
         <Card
           actions={
             <>
               <p class="total grow" role="status" aria-busy={overview.loading}>
-                <b>{total === undefined ? "Records" : `${failures.length > 0 ? "At least " : ""}${plural(total, "record")}`}</b>
+                <b>
+                  {total === undefined
+                    ? "Records"
+                    : `${failures.length > 0 ? "At least " : ""}${plural(total, "record")}`}
+                </b>
                 {first && <span>{first.took} ms</span>}
                 {tailing && <Badge tone="good">Live</Badge>}
                 {!tailing && !search.snapshot && unindexed > 0 && <span>{count(unindexed)} not indexed yet</span>}
                 {endsInPrefix(search.text) && <span class="minor">last word as prefix; Enter for exact</span>}
               </p>
-              <Button kind="quiet" icon={search.oldestFirst ? "up" : "down"} onClick={() => setParams({ order: search.oldestFirst ? null : "oldest", tail: null })}>
+              <Button
+                kind="quiet"
+                icon={search.oldestFirst ? "up" : "down"}
+                onClick={() => setParams({ order: search.oldestFirst ? null : "oldest", tail: null })}
+              >
                 {search.oldestFirst ? "Oldest first" : "Newest first"}
               </Button>
               <Button kind="quiet" icon="link" onClick={share}>
                 Copy link
               </Button>
-              <ExportButton what={`The records that match this search, up to ${count(maxExported)}.`} columns={columns} pages={(signal) => allHits(search, signal)} />
+              <ExportButton
+                what={`The records that match this search, up to ${count(maxExported)}.`}
+                columns={columns}
+                pages={(signal) => allHits(search, signal)}
+              />
             </>
           }
         >
           {total !== 0 && !overview.error && (
             <div class="histogram-slot" aria-busy={overview.loading}>
-              <Histogram bars={overview.data?.bars ?? []} onChoose={(from, to) => setParams({ from, to, tail: null })} />
+              <Histogram
+                bars={overview.data?.bars ?? []}
+                onChoose={(from, to) => setParams({ from, to, tail: null })}
+              />
             </div>
           )}
           <div class="rows" aria-busy={feed.loading}>
-            {feed.rows.length > 0 && <RecordTable rows={feed.rows} words={wordsOf(search.text)} columns={columns} withTopic={many} actions={actions} />}
+            {feed.rows.length > 0 && (
+              <RecordTable
+                rows={feed.rows}
+                words={wordsOf(search.text)}
+                columns={columns}
+                withTopic={many}
+                actions={actions}
+              />
+            )}
             {!first && !feed.error && <Skeleton />}
             {first && feed.rows.length === 0 && <NoHits search={search} tailing={tailing} />}
           </div>
           <More feed={feed} label="Load more" />
         </Card>
       </div>
-      <Sidebar types={fields?.types ?? new Map()} facets={facets} columns={columns} by={by} overview={overview.data} actions={actions} />
+      <Sidebar
+        types={fields?.types ?? new Map()}
+        facets={facets}
+        columns={columns}
+        by={by}
+        overview={overview.data}
+        actions={actions}
+      />
     </div>
   );
 }

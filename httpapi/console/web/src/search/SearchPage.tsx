@@ -17,11 +17,18 @@ import { type Search, searchOf } from "./state";
 
 function Workspace({ search, tail }: { search: Search; tail: boolean }) {
   const { topic } = search;
-  const described = useResource(async (signal) => (isPattern(topic) ? null : (await get<TopicDetail>(topicPath(topic), signal)).topic), [topic]);
+  const described = useResource(
+    async (signal) => (isPattern(topic) ? null : (await get<TopicDetail>(topicPath(topic), signal)).topic),
+    [topic],
+  );
   const scanned = described.data && !described.data.searchable ? described.data : undefined;
   const searchable = described.data !== undefined && !scanned;
   // New fields appear as records are indexed.
-  const fields = useResource(async (signal) => (searchable ? loadFields(topic, signal) : undefined), [topic, searchable], { every: 30_000 });
+  const fields = useResource(
+    async (signal) => (searchable ? loadFields(topic, signal) : undefined),
+    [topic, searchable],
+    { every: 30_000 },
+  );
   const tailing = tail && !search.to && !search.snapshot && !search.oldestFirst;
   useLayoutEffect(() => {
     if (!matchMedia("(pointer: coarse)").matches) focusOn("[data-search]"); // a phone would open its keyboard
@@ -30,9 +37,19 @@ function Workspace({ search, tail }: { search: Search; tail: boolean }) {
     <>
       <div class="search-bar">
         <TopicButton search={search} />
-        <QueryInput text={search.text} topic={topic} types={fields.data?.types ?? new Map()} scans={scanned !== undefined} />
+        <QueryInput
+          text={search.text}
+          topic={topic}
+          types={fields.data?.types ?? new Map()}
+          scans={scanned !== undefined}
+        />
         {!scanned && <TimeButton search={search} />}
-        {!scanned && <TailButton tailing={tailing} toggle={() => setParams({ tail: tailing ? null : 1, to: null, snapshot: null, order: null })} />}
+        {!scanned && (
+          <TailButton
+            tailing={tailing}
+            toggle={() => setParams({ tail: tailing ? null : 1, to: null, snapshot: null, order: null })}
+          />
+        )}
       </div>
       {described.data === undefined && (described.error ? <Failure error={described.error} /> : <Skeleton />)}
       {scanned && (

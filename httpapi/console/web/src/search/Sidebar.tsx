@@ -5,28 +5,49 @@ import { setParams } from "../lib/router";
 import type { FieldActions } from "../records/ValueView";
 import { Button } from "../ui/basics";
 import { percent } from "../ui/charts";
-import { type Overview, valueOf } from "./overview";
+import { bucketValue, type Overview } from "./overview";
 
 export const maxFacets = 10;
 const listedFields = 40;
 
-export const toggled = (list: string[], name: string) => (list.includes(name) ? list.filter((one) => one !== name) : [...list, name]);
+export const toggled = (list: string[], name: string) =>
+  list.includes(name) ? list.filter((one) => one !== name) : [...list, name];
 
-function Values({ field, terms, total, actions }: { field: string; terms?: Terms; total: number; actions: FieldActions }) {
+function Values({
+  field,
+  terms,
+  total,
+  actions,
+}: {
+  field: string;
+  terms?: Terms;
+  total: number;
+  actions: FieldActions;
+}) {
   if (!terms) return null;
   return (
     <ul>
       {terms.buckets.map((bucket) => {
-        const value = valueOf(bucket);
+        const value = bucketValue(bucket);
         const text = clip(String(value), 100) || "(empty)";
         return (
           <li key={text}>
-            <button type="button" class="facet-value" title={text} onClick={(event) => actions.filter(field, value, event.altKey)}>
+            <button
+              type="button"
+              class="facet-value"
+              title={text}
+              onClick={(event) => actions.filter(field, value, event.altKey)}
+            >
               <span class="share" style={{ width: percent(Math.min(bucket.doc_count / total, 1)) }} />
               <span class="text">{text}</span>
               <span class="muted">{compact(bucket.doc_count)}</span>
             </button>
-            <Button kind="quiet" icon="minus" label={`Exclude ${text}`} onClick={() => actions.filter(field, value, true)} />
+            <Button
+              kind="quiet"
+              icon="minus"
+              label={`Exclude ${text}`}
+              onClick={() => actions.filter(field, value, true)}
+            />
           </li>
         );
       })}
@@ -49,10 +70,18 @@ export function Sidebar({ types, facets, columns, by, overview, actions }: Props
   const [match, setMatch] = useState("");
   // "-" says that there are none, because no parameter means the default.
   const toggleFacet = (field: string) => setParams({ facet: [...toggled(facets, field), "-"] });
-  const others = [...types].filter(([name]) => !facets.includes(name) && name.toLowerCase().includes(match.toLowerCase()));
+  const others = [...types].filter(
+    ([name]) => !facets.includes(name) && name.toLowerCase().includes(match.toLowerCase()),
+  );
   const column = (field: string) =>
     field !== "_index" && (
-      <Button kind="quiet" icon="column" label={`Show ${field} as a column`} pressed={columns.includes(field)} onClick={() => actions.toggleColumn(field)} />
+      <Button
+        kind="quiet"
+        icon="column"
+        label={`Show ${field} as a column`}
+        pressed={columns.includes(field)}
+        onClick={() => actions.toggleColumn(field)}
+      />
     );
   return (
     <aside class="sidebar" aria-label="Facets and fields">
@@ -60,7 +89,13 @@ export function Sidebar({ types, facets, columns, by, overview, actions }: Props
         <div class="facet" key={field}>
           <div class="facet-head">
             <h2>{field === "_index" ? "Topic" : field}</h2>
-            <Button kind="quiet" icon="chart" label={`Split the histogram by ${field}`} pressed={by === field} onClick={() => setParams({ by: by === field ? "-" : field })} />
+            <Button
+              kind="quiet"
+              icon="chart"
+              label={`Split the histogram by ${field}`}
+              pressed={by === field}
+              onClick={() => setParams({ by: by === field ? "-" : field })}
+            />
             {column(field)}
             <Button kind="quiet" icon="close" label={`Remove the facet ${field}`} onClick={() => toggleFacet(field)} />
           </div>
@@ -71,11 +106,23 @@ export function Sidebar({ types, facets, columns, by, overview, actions }: Props
         <div class="facet-head">
           <h2>Fields</h2>
         </div>
-        {types.size > 12 && <input aria-label="Filter fields" placeholder="Filter fields" onInput={(event) => setMatch(event.currentTarget.value)} />}
+        {types.size > 12 && (
+          <input
+            aria-label="Filter fields"
+            placeholder="Filter fields"
+            onInput={(event) => setMatch(event.currentTarget.value)}
+          />
+        )}
         <ul>
           {others.slice(0, listedFields).map(([name, type]) => (
             <li key={name}>
-              <button type="button" class="facet-value" title={`Show the top values of ${name}`} disabled={facets.length >= maxFacets} onClick={() => toggleFacet(name)}>
+              <button
+                type="button"
+                class="facet-value"
+                title={`Show the top values of ${name}`}
+                disabled={facets.length >= maxFacets}
+                onClick={() => toggleFacet(name)}
+              >
                 <span class="text">{name}</span>
                 <span class="muted">{type}</span>
               </button>

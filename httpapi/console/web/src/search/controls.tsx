@@ -22,7 +22,9 @@ export function TopicButton({ search: { topic, text, from, to } }: { search: Sea
   const find = async (match: string, signal: AbortSignal) => {
     if (isPattern(match)) return [choice(match, match, "all searchable topics that match")];
     const { topics } = await get<TopicList>(`topics${query({ match, limit: 30, figures: "false" })}`, signal);
-    const named = topics.filter((one) => one.can.read).map((one) => choice(one.name, one.name, one.searchable ? "" : "no index"));
+    const named = topics
+      .filter((one) => one.can.read)
+      .map((one) => choice(one.name, one.name, one.searchable ? "" : "no index"));
     return match ? named : [choice(allTopics, "All searchable topics", ""), ...named];
   };
   const picker = <Picker title="Choose a topic" placeholder="Name, or a pattern such as logs-*" find={find} />;
@@ -38,7 +40,8 @@ export function TopicButton({ search: { topic, text, from, to } }: { search: Sea
 function rangeLabel(from: string, to: string): string {
   const [start, end] = [timeOf(from), timeOf(to)];
   if (start === undefined) return end === undefined ? "All time" : `Until ${toSecond(end)}`;
-  if (end === undefined) return from.startsWith("-") ? `Last ${duration(Date.now() - start)}` : `Since ${toSecond(start)}`;
+  if (end === undefined)
+    return from.startsWith("-") ? `Last ${duration(Date.now() - start)}` : `Since ${toSecond(start)}`;
   const [a, b] = [toSecond(start), toSecond(end)];
   return `${a.slice(5)} – ${b.slice(a.slice(0, 10) === b.slice(0, 10) ? 11 : 5)}`;
 }
@@ -64,8 +67,22 @@ function TimeDialog({ from, to }: { from: string; to: string }) {
           ))}
         </div>
         <div class="columns">
-          <Input label="From" name="from" type="datetime-local" step={1} required defaultValue={inputTime(timeOf(from) ?? Date.now() - units.h)} />
-          <Input label="To" name="to" type="datetime-local" step={1} required defaultValue={inputTime(timeOf(to) ?? Date.now())} />
+          <Input
+            label="From"
+            name="from"
+            type="datetime-local"
+            step={1}
+            required
+            defaultValue={inputTime(timeOf(from) ?? Date.now() - units.h)}
+          />
+          <Input
+            label="To"
+            name="to"
+            type="datetime-local"
+            step={1}
+            required
+            defaultValue={inputTime(timeOf(to) ?? Date.now())}
+          />
         </div>
         <p class="muted">Record timestamps, in {Intl.DateTimeFormat().resolvedOptions().timeZone}.</p>
       </Form>
@@ -93,14 +110,24 @@ export function Filters({ search: { filters, snapshot } }: { search: Search }) {
         return (
           <li key={encodeFilter(filter)} class={filter.exclude ? "bad" : "accent"}>
             {text}
-            <Button kind="quiet" icon="close" label={`Remove the filter ${text}`} onClick={() => setFilters(filters.filter((one) => one !== filter))} />
+            <Button
+              kind="quiet"
+              icon="close"
+              label={`Remove the filter ${text}`}
+              onClick={() => setFilters(filters.filter((one) => one !== filter))}
+            />
           </li>
         );
       })}
       {snapshot && (
         <li class="plain">
           As of when the link was copied
-          <Button kind="quiet" icon="close" label="Include newer records" onClick={() => setParams({ snapshot: null })} />
+          <Button
+            kind="quiet"
+            icon="close"
+            label="Include newer records"
+            onClick={() => setParams({ snapshot: null })}
+          />
         </li>
       )}
     </ul>

@@ -31,7 +31,8 @@ export class Hits implements Source {
     try {
       return { ...(await search(this.asked.topic, { sort, size, ...body }, signal)), size };
     } catch (error) {
-      const tooLarge = error instanceof ApiError && (error.status === 429 || error.message.includes("search.max.response.bytes"));
+      const tooLarge =
+        error instanceof ApiError && (error.status === 429 || error.message.includes("search.max.response.bytes"));
       if (!tooLarge || size < 4) throw error;
       return this.find(body, Math.floor(size / 4), signal);
     }
@@ -58,7 +59,13 @@ export class Hits implements Source {
       .slice(0, partitionsPerRound);
     if (moved.length === 0) return { rows: [], failures: failuresOf(now), skipped: 0 };
     const should = moved.map(({ topic, partition, from, end }) => ({
-      bool: { filter: [{ term: { _index: topic } }, { term: { _partition: partition } }, { range: { _offset: { gte: from, lt: end } } }] },
+      bool: {
+        filter: [
+          { term: { _index: topic } },
+          { term: { _partition: partition } },
+          { range: { _offset: { gte: from, lt: end } } },
+        ],
+      },
     }));
     const query = { bool: { filter: [this.query, { bool: { should } }] } };
     const response = await this.find({ query, track_total_hits: true }, tailRows, signal);
@@ -72,14 +79,20 @@ export class Hits implements Source {
 
 const partitionsOf = (snapshot: Snapshot) =>
   Object.entries(snapshot).flatMap(([topic, ends]) =>
-    Object.entries(ends).map(([partition, end]) => ({ id: `${topic}/${partition}`, topic, partition: Number(partition), end })),
+    Object.entries(ends).map(([partition, end]) => ({
+      id: `${topic}/${partition}`,
+      topic,
+      partition: Number(partition),
+      end,
+    })),
   );
 
 export async function* allHits(asked: Search, signal: AbortSignal) {
   const hits = new Hits(asked, 500);
   for (let more = true; more; ) {
     const page = await hits.page(signal);
-    if (page.failures.length > 0) throw new Error(`Nothing was exported, because records would be missing: ${page.failures[0]}`);
+    if (page.failures.length > 0)
+      throw new Error(`Nothing was exported, because records would be missing: ${page.failures[0]}`);
     yield page.rows;
     more = page.more;
   }

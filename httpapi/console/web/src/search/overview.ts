@@ -19,11 +19,30 @@ export interface Overview {
 }
 
 const { s, m, h, d } = units;
-const steps = [1, 10, 100, s, 2 * s, 5 * s, 10 * s, 30 * s, m, 2 * m, 5 * m, 10 * m, 30 * m, h, 3 * h, 6 * h, 12 * h, d];
+const steps = [
+  1,
+  10,
+  100,
+  s,
+  2 * s,
+  5 * s,
+  10 * s,
+  30 * s,
+  m,
+  2 * m,
+  5 * m,
+  10 * m,
+  30 * m,
+  h,
+  3 * h,
+  6 * h,
+  12 * h,
+  d,
+];
 const maxBars = 120;
 
 /** The value of a bucket as a record has it: a boolean's key is 0 or 1, and a date's is a number. */
-export function valueOf({ key, key_as_string }: Terms["buckets"][number]): Scalar {
+export function bucketValue({ key, key_as_string }: Terms["buckets"][number]): Scalar {
   return key_as_string === "true" || key_as_string === "false" ? key_as_string === "true" : (key_as_string ?? key);
 }
 
@@ -33,23 +52,40 @@ async function boundsOf(asked: Search, body: object, signal: AbortSignal): Promi
   if (from !== undefined) return [from, Math.max((to ?? Date.now()) - 1, from)];
   const [first, last] = await Promise.all(
     ["asc", "desc"].map(async (order) => {
-      const { hits } = await search(asked.topic, { ...body, size: 1, _source: false, sort: [{ _timestamp: order }] }, signal);
+      const { hits } = await search(
+        asked.topic,
+        { ...body, size: 1, _source: false, sort: [{ _timestamp: order }] },
+        signal,
+      );
       return Number(String(hits.hits[0]?.fields._timestamp?.[0]));
     }),
   );
   return first !== undefined && last !== undefined && last >= first ? [first, last] : undefined;
 }
 
-export async function loadOverview(asked: Search, facets: string[], by: string | undefined, signal: AbortSignal): Promise<Overview> {
+export async function loadOverview(
+  asked: Search,
+  facets: string[],
+  by: string | undefined,
+  signal: AbortSignal,
+): Promise<Overview> {
   const body = { query: queryOf(asked), max_offset: asked.snapshot };
-  const aggs: Record<string, object> = Object.fromEntries(facets.map((field, at) => [at, { terms: { field, size: 5 } }]));
+  const aggs: Record<string, object> = Object.fromEntries(
+    facets.map((field, at) => [at, { terms: { field, size: 5 } }]),
+  );
   const bounds = await boundsOf(asked, body, signal);
   const span = bounds ? bounds[1] - bounds[0] : 0;
   const step = steps.find((one) => span / one < maxBars && (one >= s || span > 0)) ?? Math.ceil(span / maxBars / d) * d;
   if (bounds) {
-    const range = { min: bounds[0], max: bounds[1] };
+    const [min, max] = bounds.map((time) => Math.floor(time / step) * step) as typeof bounds;
     aggs.timeline = {
-      date_histogram: { field: "_timestamp", fixed_interval: `${step}ms`, min_doc_count: 0, extended_bounds: range, hard_bounds: range },
+      date_histogram: {
+        field: "_timestamp",
+        fixed_interval: `${step}ms`,
+        min_doc_count: 0,
+        extended_bounds: { min, max },
+        hard_bounds: { min, max: max + step }, // excludes its end; a wrong timestamp must not add years of bars
+      },
       aggs: by ? { by: { terms: { field: by, size: 8 } } } : undefined,
     };
   }
@@ -61,7 +97,7 @@ export async function loadOverview(asked: Search, facets: string[], by: string |
       start: Number(String(bucket.key)),
       end: Number(String(bucket.key)) + step,
       count: bucket.doc_count,
-      parts: new Map(bucket.by?.buckets.map((part) => [String(valueOf(part)), part.doc_count])),
+      parts: new Map(bucket.by?.buckets.map((part) => [String(bucketValue(part)), part.doc_count])),
     })),
     facets: new Map(facets.map((field, at) => [field, response.aggregations?.[at] as Terms | undefined])),
     failures: failuresOf(response),

@@ -83,4 +83,6 @@ export function queryOf({ text, filters, from, to }: Search): object {
 
 /** The words to mark in the results. */
 export const wordsOf = (text: string): string[] =>
-  (text.replace(/(^|\s)(-|NOT\s+)\S+|[\w.@-]+:|\b(AND|OR|TO)\b/g, " ").match(/[\p{L}\p{N}][\p{L}\p{N}_.-]*/gu) ?? []).slice(0, 20);
+  (
+    text.replace(/(^|\s)(-|NOT\s+)\S+|[\w.@-]+:|\b(AND|OR|TO)\b/g, " ").match(/[\p{L}\p{N}][\p{L}\p{N}_.-]*/gu) ?? []
+  ).slice(0, 20);

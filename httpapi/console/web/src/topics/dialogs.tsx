@@ -42,7 +42,15 @@ export function AddPartitions({ topic }: { topic: TopicLine }) {
   return (
     <FormDialog title="Add partitions" submit="Add" onSubmit={add}>
       <p>Partitions cannot be removed. New records of a key may go to another partition than its earlier ones.</p>
-      <Input label="New total" name="count" type="number" min={topic.partitions + 1} max={10_000} required hint={`Now ${topic.partitions}`} />
+      <Input
+        label="New total"
+        name="count"
+        type="number"
+        min={topic.partitions + 1}
+        max={10_000}
+        required
+        hint={`Now ${topic.partitions}`}
+      />
     </FormDialog>
   );
 }

@@ -17,10 +17,22 @@ function line(n: number, now: number): NewRecord {
   const chance = Math.random();
   const event =
     chance < 0.02 + 0.6 * outage
-      ? { level: "error", service: "billing", msg: oneOf("payment timeout, giving up", "connection refused by provider") }
+      ? {
+          level: "error",
+          service: "billing",
+          msg: oneOf("payment timeout, giving up", "connection refused by provider"),
+        }
       : chance > 0.92
-        ? { level: "warn", service: oneOf("billing", "shipping"), msg: oneOf("slow response, retrying", "stock is low") }
-        : { level: "info", service: oneOf("checkout", "checkout", "billing", "shipping", "mail"), msg: oneOf("order received", "payment accepted", "parcel handed over", "receipt sent") };
+        ? {
+            level: "warn",
+            service: oneOf("billing", "shipping"),
+            msg: oneOf("slow response, retrying", "stock is low"),
+          }
+        : {
+            level: "info",
+            service: oneOf("checkout", "checkout", "billing", "shipping", "mail"),
+            msg: oneOf("order received", "payment accepted", "parcel handed over", "receipt sent"),
+          };
   const ms = Math.round(event.level === "error" ? 5000 + Math.random() * 90 : 4 + Math.random() ** 3 * 400);
   return {
     timestamp: Math.round(now - units.h * (1 - part - (Math.sin(part * 4 * Math.PI) / 40) * (1 - part))),
@@ -34,6 +46,9 @@ export async function loadSample() {
   await createTopic(sampleTopic, 1, -1, { "search.enable": "true" });
   const now = Date.now();
   for (let from = 0; from < records; from += perRequest) {
-    await produce(sampleTopic, { partition: 0, records: Array.from({ length: perRequest }, (_, n) => line(from + n, now)) });
+    await produce(sampleTopic, {
+      partition: 0,
+      records: Array.from({ length: perRequest }, (_, n) => line(from + n, now)),
+    });
   }
 }

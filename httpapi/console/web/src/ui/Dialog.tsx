@@ -66,7 +66,12 @@ export function Form({ submit, danger, disabled, beside, onSubmit, children }: F
       {state.error && <Notice tone="bad">{sentence(state.error.message)}</Notice>}
       <div class="form-actions">
         {beside}
-        <button type="submit" class={`button ${danger ? "destroy" : "primary"}`} disabled={disabled} aria-busy={state.busy}>
+        <button
+          type="submit"
+          class={`button ${danger ? "destroy" : "primary"}`}
+          disabled={disabled}
+          aria-busy={state.busy}
+        >
           {submit}
         </button>
       </div>
@@ -164,7 +169,10 @@ export const Select = ({ label, hint, options, onChange, ...select }: SelectProp
   </Field>
 );
 
-export const Checkbox = ({ children, ...input }: Parent & { name: string; value?: string; defaultChecked?: boolean }) => (
+export const Checkbox = ({
+  children,
+  ...input
+}: Parent & { name: string; value?: string; defaultChecked?: boolean }) => (
   <label class="checkbox">
     <input {...input} type="checkbox" />
     <span>{children}</span>

@@ -25,7 +25,12 @@ export function Picker({ title, placeholder, find }: Props) {
   return (
     <Dialog title={title}>
       <div class="picker" aria-busy={found.loading}>
-        <input {...input} aria-label={placeholder} placeholder={placeholder} onInput={(event) => setText(event.currentTarget.value)} />
+        <input
+          {...input}
+          aria-label={placeholder}
+          placeholder={placeholder}
+          onInput={(event) => setText(event.currentTarget.value)}
+        />
         <Failure error={found.error} />
         {list}
         {found.data?.length === 0 && <p class="nothing">Nothing matches.</p>}

@@ -72,7 +72,7 @@ export function Table<T>({ label, columns: given, rows, empty }: TableProps<T>) 
   const [wanted, setOffset] = useState(0);
   const offset = wanted < rows.length ? wanted : 0;
   const columns = given.filter((column) => column !== false);
-  if (rows.length === 0) return typeof empty === "string" ? <p class="nothing">{empty}</p> : <>{empty}</>;
+  if (rows.length === 0) return typeof empty === "string" ? <p class="nothing">{empty}</p> : empty;
   return (
     <>
       {/* biome-ignore lint/a11y/noNoninteractiveTabindex: the keyboard must be able to scroll it */}

@@ -160,7 +160,12 @@ export function Segments<T extends string>(props: { options: T[]; current: T; on
   return (
     <div class="segments">
       {props.options.map((option) => (
-        <button type="button" key={option} aria-pressed={option === props.current} onClick={() => props.onChoose(option)}>
+        <button
+          type="button"
+          key={option}
+          aria-pressed={option === props.current}
+          onClick={() => props.onChoose(option)}
+        >
           {option}
         </button>
       ))}

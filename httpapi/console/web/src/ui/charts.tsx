@@ -76,7 +76,12 @@ export function LagChart({ series: { start, step, values } }: { series: LagSerie
         onPointerMove={(event) => setHover(Math.round(positionOf(event) * (slots - 1)))}
         onPointerLeave={() => setHover(undefined)}
       >
-        <Line values={values} slots={slots} top={top} label={`Lag over time, at most ${count(Math.max(...values, 0))} records`} />
+        <Line
+          values={values}
+          slots={slots}
+          top={top}
+          label={`Lag over time, at most ${count(Math.max(...values, 0))} records`}
+        />
         {hover !== undefined && value !== undefined && (
           <Tooltip at={hover / (slots - 1)}>
             <small>{toSecond(from + hover * step)}</small>

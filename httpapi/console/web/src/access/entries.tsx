@@ -1,0 +1,93 @@
+import { useState } from "preact/hooks";
+import { kafka } from "../api/kafka";
+import type { Acl } from "../api/types";
+import { label } from "../lib/format";
+import { Badge } from "../ui/basics";
+import { Input, Select, type Values } from "../ui/Dialog";
+import type { Column } from "../ui/Table";
+
+export const operations = [
+  "READ",
+  "WRITE",
+  "CREATE",
+  "DELETE",
+  "ALTER",
+  "DESCRIBE",
+  "DESCRIBE_CONFIGS",
+  "ALTER_CONFIGS",
+];
+export const optionsOf = (constants: string[]) => constants.map((one): [string, string] => [one, label(one)]);
+
+export const principalOf = (name: string) => (name.startsWith("User:") ? name : `User:${name}`);
+export const resourceOf = (values: Values) => ({
+  kind: values("kind"),
+  name: values("kind") === "CLUSTER" ? "kafka-cluster" : values("name"),
+});
+
+export function ResourceInputs() {
+  const [kind, setKind] = useState("TOPIC");
+  return (
+    <>
+      <Select
+        label="Resource type"
+        name="kind"
+        value={kind}
+        onChange={setKind}
+        options={optionsOf(["TOPIC", "GROUP", "TRANSACTIONAL_ID", "CLUSTER"])}
+      />
+      <Input label="Resource name" name="name" required disabled={kind === "CLUSTER"} />
+    </>
+  );
+}
+
+/** An ACL as CreateAcls and DeleteAcls have it. */
+export const entryOf = (acl: Acl) => ({
+  ResourceType: acl.kind,
+  ResourceName: acl.name,
+  ResourcePatternType: acl.pattern,
+  Principal: acl.principal,
+  Host: acl.host,
+  Operation: acl.operation,
+  PermissionType: acl.permission,
+});
+
+type Entry = ReturnType<typeof entryOf>;
+
+export async function listAcls(signal: AbortSignal): Promise<Acl[]> {
+  const any = { ResourceType: "ANY", ResourcePatternType: "ANY", Operation: "ANY", PermissionType: "ANY" };
+  const { Resources } = await kafka<{ Resources: (Entry & { ACLs: Entry[] })[] | null }>(
+    "DescribeACLs",
+    any,
+    undefined,
+    signal,
+  );
+  return (Resources ?? []).flatMap((r) =>
+    r.ACLs.map((a) => ({
+      kind: r.ResourceType,
+      name: r.ResourceName,
+      pattern: r.ResourcePatternType,
+      principal: a.Principal,
+      host: a.Host,
+      operation: a.Operation,
+      permission: a.PermissionType,
+    })),
+  );
+}
+
+export const aclColumns: Column<Acl>[] = [
+  { title: "Principal", cell: (a) => <b>{a.principal}</b> },
+  {
+    title: "Permission",
+    cell: (a) => <Badge tone={a.permission === "DENY" ? "bad" : "good"}>{label(a.permission)}</Badge>,
+  },
+  { title: "Operation", cell: (a) => label(a.operation) },
+  {
+    title: "Resource",
+    cell: (a) => (
+      <>
+        <span class="muted">{label(a.kind)}</span> {a.name} {a.pattern === "PREFIXED" && <Badge>prefix</Badge>}
+      </>
+    ),
+  },
+  { title: "Host", minor: true, cell: (a) => a.host },
+];

@@ -1,0 +1,129 @@
+import { electPreferredLeaders, kafka, setConfig } from "../api/kafka";
+import type { Broker, Cluster } from "../api/types";
+import { bytes, count, label, unknown } from "../lib/format";
+import { useResource } from "../lib/resource";
+import { useSession } from "../session";
+import { Badge, Button, Card, Meter } from "../ui/basics";
+import { confirm } from "../ui/Dialog";
+import { Table } from "../ui/Table";
+import { Command } from "../ui/toast";
+
+function Disk({ broker }: { broker: number }) {
+  type Dirs = { Dirs: { TotalBytes: number; UsableBytes: number }[] };
+  const { data, error } = useResource(
+    (signal) => kafka<Dirs>("DescribeLogDirs", { Topics: [] }, broker, signal),
+    [broker],
+    { every: 30_000 },
+  );
+  const dir = data?.Dirs[0];
+  if (!dir || error || dir.TotalBytes <= 0) return <>{unknown}</>;
+  const used = 1 - dir.UsableBytes / dir.TotalBytes;
+  return (
+    <>
+      {bytes(dir.UsableBytes)} free
+      <Meter part={used} tone={used > 0.9 ? "bad" : "accent"} />
+    </>
+  );
+}
+
+const confirmDrain = ({ id, draining }: Broker) =>
+  confirm({
+    title: draining ? `Stop draining broker ${id}` : `Drain broker ${id}`,
+    submit: draining ? "Stop draining" : "Drain",
+    harmless: draining,
+    body: (
+      <>
+        <p>
+          {draining
+            ? "Replicas that have moved stay where they are."
+            : "This moves its leaders, coordinators and replicas to other brokers, to decommission it."}
+        </p>
+        <Command text={`chronik cluster drain ${id}${draining ? " --undo" : ""}`} />
+      </>
+    ),
+    run: () => setConfig({ ResourceType: "BROKER", ResourceName: String(id) }, "chronik.draining", String(!draining)),
+    done: draining ? `Broker ${id} takes part again` : `Broker ${id} is draining`,
+  });
+
+const confirmElection = () =>
+  confirm({
+    title: "Elect preferred leaders",
+    submit: "Elect",
+    harmless: true,
+    body: (
+      <>
+        <p>Each partition's first replica becomes its leader, if it is in sync.</p>
+        <Command text="chronik cluster elect" />
+      </>
+    ),
+    run: electPreferredLeaders,
+    done: "Elected the preferred leaders",
+  });
+
+export function Brokers({ cluster: { brokers, controller } }: { cluster: Cluster }) {
+  const { can } = useSession();
+  const state = (b: Broker) => (
+    <>
+      <Badge tone={b.state === "active" ? "good" : b.state === "fenced" ? "bad" : "warn"}>{label(b.state)}</Badge>
+      {b.id === controller && <Badge tone="accent">Controller</Badge>}
+      {b.draining && <Badge tone="warn">Draining</Badge>}
+    </>
+  );
+  const several = brokers.length > 1;
+  return (
+    <Card
+      title="Brokers"
+      actions={several && can.alter_cluster && <Button onClick={confirmElection}>Elect preferred leaders</Button>}
+    >
+      <Table
+        label="Brokers"
+        rows={brokers}
+        columns={[
+          {
+            title: "Broker",
+            cell: (b) => (
+              <>
+                <b>Broker {b.id}</b>
+                <small>
+                  {b.host}:{b.port}
+                  {b.rack && ` · ${b.rack}`}
+                </small>
+              </>
+            ),
+          },
+          { title: "State", cell: state },
+          several && {
+            title: "Safe to stop",
+            minor: true,
+            cell: (b) =>
+              b.needed ? (
+                <>
+                  No<small>{b.needed}</small>
+                </>
+              ) : (
+                "Yes"
+              ),
+          },
+          { title: "Leaders", kind: "number", cell: (b) => count(b.leaders) },
+          { title: "Replicas", kind: "number", minor: true, cell: (b) => count(b.replicas) },
+          {
+            title: "Disk",
+            kind: "number",
+            minor: true,
+            cell: (b) => (b.state === "fenced" ? unknown : <Disk broker={b.id} />),
+          },
+          several &&
+            can.alter_configs && {
+              title: "Actions",
+              kind: "actions",
+              cell: (b) => (
+                <Button kind="quiet" onClick={() => confirmDrain(b)}>
+                  {b.draining ? "Undo drain" : "Drain"}
+                </Button>
+              ),
+            },
+        ]}
+      />
+    </Card>
+  );
+}

@@ -1,0 +1,156 @@
+import { get } from "../api/client";
+import { reassign } from "../api/kafka";
+import type { Cluster, ClusterPartition, Raft, Transaction } from "../api/types";
+import { count, duration, label, shellWord, unknown } from "../lib/format";
+import { live, useResource } from "../lib/resource";
+import { useSession } from "../session";
+import { Badge, Button, Card, Loaded, Page, Stats } from "../ui/basics";
+import { confirm } from "../ui/Dialog";
+import { Table } from "../ui/Table";
+import { Command } from "../ui/toast";
+import { Brokers } from "./Brokers";
+import { nameOf, Problems } from "./Problems";
+
+const confirmCancel = (p: ClusterPartition) =>
+  confirm({
+    title: "Cancel the reassignment",
+    submit: "Cancel reassignment",
+    body: `${nameOf(p)} returns to the replicas that it had.`,
+    run: () => reassign(p.tenant ? `${p.tenant}/${p.topic}` : p.topic, p.partition, null),
+    done: "Canceled the reassignment",
+  });
+
+function Reassignments({ cluster }: { cluster: Cluster }) {
+  const { can } = useSession();
+  return (
+    <Card title="Reassignments" actions={<span class="muted">{count(cluster.counts.reassignments)} in progress</span>}>
+      <Table
+        label="Reassignments"
+        rows={cluster.reassignments}
+        empty="No partition is being reassigned."
+        columns={[
+          { title: "Partition", cell: nameOf },
+          { title: "Adding", cell: (p) => p.adding.join(", ") },
+          { title: "Removing", cell: (p) => p.removing.join(", ") },
+          { title: "In sync", cell: (p) => p.isr.join(", ") },
+          can.alter_cluster && {
+            title: "Actions",
+            kind: "actions",
+            cell: (p) => (
+              <Button kind="quiet" onClick={() => confirmCancel(p)}>
+                Cancel
+              </Button>
+            ),
+          },
+        ]}
+      />
+    </Card>
+  );
+}
+
+const abortCommand = ({ id, producer_id }: Transaction) =>
+  `chronik txn abort ${id ? `-- ${shellWord(id)}` : `--producer ${producer_id}`}`;
+
+const Transactions = ({ open }: { open: Transaction[] }) => (
+  <Card title="Open transactions">
+    <Table
+      label="Open transactions"
+      rows={open}
+      empty="No transaction blocks a consumer."
+      columns={[
+        {
+          title: "Transaction",
+          cell: (t) => (
+            <>
+              {t.id || `Producer ${t.producer_id}`}
+              <small>{t.partitions.slice(0, 3).map(nameOf).join(", ")}</small>
+            </>
+          ),
+        },
+        { title: "State", cell: (t) => <Badge tone={t.state === "Hanging" ? "bad" : "plain"}>{t.state}</Badge> },
+        { title: "Open for", kind: "number", cell: (t) => duration(t.open_ms) },
+        {
+          title: "Held records",
+          kind: "number",
+          cell: (t) => count(t.partitions.reduce((sum, p) => sum + p.held_records, 0)),
+        },
+        { title: "To abort it", minor: true, cell: (t) => <Command text={abortCommand(t)} /> },
+      ]}
+    />
+  </Card>
+);
+
+const Quorum = ({ raft }: { raft: Raft }) => (
+  <Card
+    title="Raft quorum"
+    actions={
+      <span class="muted">
+        Term {count(raft.term)} · committed {count(raft.commit_index)} · applied here {count(raft.applied_index)}
+      </span>
+    }
+  >
+    <Table
+      label="Raft quorum"
+      rows={raft.servers}
+      columns={[
+        { title: "Server", cell: (s) => <span class="mono">{s.id}</span> },
+        {
+          title: "Role",
+          cell: (s) =>
+            s.id === raft.leader ? <Badge tone="accent">Leader</Badge> : <Badge>{label(s.suffrage)}</Badge>,
+        },
+        { title: "Address", minor: true, cell: (s) => s.address },
+        {
+          title: "Last contact",
+          kind: "number",
+          cell: (s) => (s.last_contact_ms < 0 ? unknown : duration(s.last_contact_ms)),
+        },
+      ]}
+    />
+  </Card>
+);
+
+const load = (signal: AbortSignal) =>
+  Promise.all([
+    get<Cluster>("cluster", signal),
+    get<Raft>("raft", signal),
+    get<{ transactions: Transaction[] }>("transactions", signal),
+  ]);
+
+export function ClusterPage() {
+  const { version } = useSession();
+  const state = useResource(load, [], live);
+  return (
+    <Page
+      title="Cluster"
+      actions={
+        state.data && (
+          <span class="muted minor">
+            ID {state.data[0].cluster_id} · Chronik {version}
+          </span>
+        )
+      }
+    >
+      <Loaded from={state}>
+        {([cluster, raft, { transactions }]) => (
+          <>
+            <Problems cluster={cluster} transactions={transactions} />
+            <Stats
+              of={{
+                "Active brokers": `${cluster.brokers.filter((b) => b.state === "active").length} of ${cluster.brokers.length}`,
+                Topics: count(cluster.topics),
+                Partitions: count(cluster.partitions),
+                "Under-replicated": count(cluster.counts.under_replicated),
+                Offline: count(cluster.counts.offline),
+              }}
+            />
+            <Brokers cluster={cluster} />
+            <Quorum raft={raft} />
+            <Reassignments cluster={cluster} />
+            <Transactions open={transactions} />
+          </>
+        )}
+      </Loaded>
+    </Page>
+  );
+}

@@ -1,0 +1,159 @@
+import { get } from "../api/client";
+import { kafka } from "../api/kafka";
+import type { GroupDetail, OffsetLine } from "../api/types";
+import { count, toSecond, unknown } from "../lib/format";
+import { live, useResource } from "../lib/resource";
+import { href, navigate, query, replaceParams, topicHref, useParams } from "../lib/router";
+import { Badge, Button, Card, Loaded, Meter, Notice, Page, Segments, Stats } from "../ui/basics";
+import { LagChart } from "../ui/charts";
+import { confirm, openDialog } from "../ui/Dialog";
+import { Table } from "../ui/Table";
+import { ResetDialog } from "./ResetDialog";
+
+const confirmDelete = ({ name, coordinator }: GroupDetail) =>
+  confirm({
+    title: "Delete consumer group",
+    submit: "Delete",
+    body: `This deletes the committed offsets of ${name}. Its consumers will start where their auto.offset.reset says.`,
+    run: () => kafka("DeleteGroups", { Groups: [name] }, coordinator).then(() => navigate(href("groups"))),
+    done: `Deleted group ${name}`,
+  });
+
+function History({ group: { history } }: { group: GroupDetail }) {
+  const range = useParams().get("range") === "Day" ? "Day" : "Hour";
+  return (
+    <Card
+      title="Lag over time"
+      actions={<Segments options={["Hour", "Day"]} current={range} onChoose={(range) => replaceParams({ range })} />}
+    >
+      <div class="card-body">
+        {history && <LagChart series={range === "Day" ? history.day : history.hour} />}
+        <small>
+          {history ? "" : "There is no history for this group yet. "}
+          This node samples the lag every 10 seconds, from the first use of its console until it restarts.
+        </small>
+      </div>
+    </Card>
+  );
+}
+
+function Offsets({ group: { offsets, members, omitted } }: { group: GroupDetail }) {
+  const largest = Math.max(...offsets.map((o) => o.lag ?? 0));
+  const owner = (o: OffsetLine) =>
+    members.find((m) => m.assigned.some((a) => a.topic === o.topic && a.partitions.includes(o.partition)));
+  const next = (o: OffsetLine) => topicHref(o.topic, { partition: o.partition, start: "offset", at: o.committed });
+  return (
+    <Card title="Offsets" actions={omitted > 0 && <Badge tone="warn">{count(omitted)} more are not listed</Badge>}>
+      <Table
+        label="Offsets"
+        rows={offsets}
+        empty="The group has not committed an offset."
+        columns={[
+          { title: "Topic", cell: (o) => <a href={topicHref(o.topic)}>{o.topic}</a> },
+          { title: "Partition", kind: "number", cell: (o) => o.partition },
+          { title: "Member", minor: true, cell: (o) => owner(o)?.client ?? unknown },
+          { title: "Last commit", minor: true, cell: (o) => <span class="muted">{toSecond(o.committed_at)}</span> },
+          {
+            title: "Committed",
+            kind: "number",
+            cell: (o) => (
+              <a href={next(o)} title="Show the next records">
+                {BigInt(o.committed).toLocaleString("en-US")}
+              </a>
+            ),
+          },
+          { title: "End", kind: "number", minor: true, cell: (o) => count(o.end) },
+          {
+            title: "Lag",
+            kind: "number",
+            cell: (o) => (
+              <>
+                {count(o.lag)}
+                <span class="minor">
+                  <Meter part={(o.lag ?? 0) / largest} />
+                </span>
+              </>
+            ),
+          },
+        ]}
+      />
+    </Card>
+  );
+}
+
+function Content({ group }: { group: GroupDetail }) {
+  const { offsets, members, failure } = group;
+  const known = group.omitted === 0 && offsets.every((o) => o.lag !== null);
+  const lag = known ? count(offsets.reduce((sum, o) => sum + (o.lag ?? 0), 0)) : unknown;
+  const coordinator = group.coordinator < 0 ? "None" : `Broker ${group.coordinator}`;
+  return (
+    <>
+      {failure && <Notice tone="warn">The members are not known: {failure}</Notice>}
+      <Stats
+        of={{
+          "Total lag": lag,
+          Members: failure ? unknown : members.length,
+          Partitions: count(offsets.length + group.omitted),
+          Coordinator: coordinator,
+        }}
+      />
+      <History group={group} />
+      <Offsets group={group} />
+      <Card title="Members" actions={group.protocol && <span class="muted">Assignor: {group.protocol}</span>}>
+        <Table
+          label="Members"
+          rows={members}
+          empty={failure ? "Not known." : "No consumer is connected."}
+          columns={[
+            {
+              title: "Client",
+              cell: (m) => (
+                <>
+                  <b>{m.client}</b>
+                  <small>{m.instance || m.id}</small>
+                </>
+              ),
+            },
+            { title: "Host", minor: true, cell: (m) => m.host },
+            {
+              title: "Assigned partitions",
+              cell: (m) =>
+                m.assigned.map((a) => (
+                  <div key={a.topic}>
+                    {a.topic}: {a.partitions.join(", ")}
+                  </div>
+                )),
+            },
+          ]}
+        />
+      </Card>
+    </>
+  );
+}
+
+export function GroupPage({ name }: { name: string }) {
+  const detail = useResource((signal) => get<GroupDetail>(`group${query({ name })}`, signal), [name], live);
+  const group = detail.data;
+  const state = group?.state && (
+    <Badge tone={group.state === "Stable" ? "good" : group.state === "Empty" ? "plain" : "warn"}>{group.state}</Badge>
+  );
+  const actions = group && (
+    <>
+      {group.can_delete && (
+        <Button kind="danger" onClick={() => confirmDelete(group)}>
+          Delete
+        </Button>
+      )}
+      {group.can_reset && (
+        <Button icon="replay" onClick={() => openDialog(<ResetDialog group={group} />)}>
+          Reset offsets
+        </Button>
+      )}
+    </>
+  );
+  return (
+    <Page title={name || "(empty name)"} under={["groups", "Consumer groups"]} badges={state} actions={actions}>
+      <Loaded from={detail}>{(found) => <Content group={found} />}</Loaded>
+    </Page>
+  );
+}

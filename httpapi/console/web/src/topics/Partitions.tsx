@@ -1,0 +1,88 @@
+import { reassign } from "../api/kafka";
+import type { PartitionLine, TopicDetail } from "../api/types";
+import { bytes, count } from "../lib/format";
+import { useSession } from "../session";
+import { Badge, Button, Card, Meter } from "../ui/basics";
+import { FormDialog, Input, openDialog, type Values } from "../ui/Dialog";
+import { Table } from "../ui/Table";
+import { AddPartitions } from "./dialogs";
+
+export const Leader = ({ id }: { id: number }) => (id < 0 ? <Badge tone="bad">None</Badge> : <>Broker {id}</>);
+
+export const Replicas = ({ replicas, isr }: { replicas: number[]; isr: number[] }) => (
+  <>
+    {replicas.map((id) =>
+      isr.includes(id) ? (
+        <Badge key={id}>{id}</Badge>
+      ) : (
+        <Badge key={id} tone="warn">
+          {id} out of sync
+        </Badge>
+      ),
+    )}
+  </>
+);
+
+function Reassign({ topic, of: { partition, replicas } }: { topic: string; of: PartitionLine }) {
+  const start = async (values: Values) => {
+    await reassign(topic, partition, values("replicas").split(",").map(Number));
+    return "Started the reassignment. The cluster page shows it until it completes";
+  };
+  return (
+    <FormDialog title={`Reassign partition ${partition}`} submit="Reassign" onSubmit={start}>
+      <Input
+        label="Replicas"
+        name="replicas"
+        required
+        pattern=" *\d+( *, *\d+)* *"
+        defaultValue={replicas.join(", ")}
+        hint="Broker ids. The first is the preferred leader."
+      />
+    </FormDialog>
+  );
+}
+
+export function Partitions({ topic, partitions }: TopicDetail) {
+  const { can } = useSession();
+  const largest = Math.max(...partitions.map((p) => p.bytes ?? 0));
+  const add = topic.can.alter && (
+    <Button icon="plus" onClick={() => openDialog(<AddPartitions topic={topic} />)}>
+      Add partitions
+    </Button>
+  );
+  return (
+    <Card title="Partitions" actions={add}>
+      <Table
+        label="Partitions"
+        rows={partitions}
+        columns={[
+          { title: "Partition", cell: (p) => <b>{p.partition}</b> },
+          { title: "Leader", cell: (p) => <Leader id={p.leader} /> },
+          { title: "Replicas", cell: (p) => <Replicas {...p} /> },
+          { title: "Start offset", kind: "number", minor: true, cell: (p) => count(p.start) },
+          { title: "End offset", kind: "number", cell: (p) => count(p.end) },
+          {
+            title: "Size",
+            kind: "number",
+            minor: true,
+            cell: (p) => (
+              <>
+                {bytes(p.bytes)}
+                <Meter part={(p.bytes ?? 0) / largest} />
+              </>
+            ),
+          },
+          can.alter_cluster && {
+            title: "Actions",
+            kind: "actions",
+            cell: (p) => (
+              <Button kind="quiet" onClick={() => openDialog(<Reassign topic={topic.name} of={p} />)}>
+                Reassign
+              </Button>
+            ),
+          },
+        ]}
+      />
+    </Card>
+  );
+}
