@@ -32,9 +32,15 @@ run: build ## Run a broker on 127.0.0.1:9092, data in ./data
 cluster: build ## Run three nodes on loopback that form a cluster, data in ./data/cluster, until Ctrl-C
 	./deploy/cluster.sh
 
-.PHONY: console
+.PHONY: console console-pictures bench-console
 console: ## Type-check the web console and bundle it into httpapi/console/dist, which is committed (needs Node.js)
 	./httpapi/console/web/build.sh
+
+console-pictures: clients ## Take a picture of each screen of the console, light and dark, wide and narrow, into .cache/pictures
+	CHRONIK_PICTURES=$(CURDIR)/.cache/pictures $(TEST) -count=1 -run '^TestPictures$$' ./integration/console
+
+bench-console: clients ## Time the console in Chromium on 1 million records and 10,000 topics
+	CHRONIK_TIMINGS=1 $(TEST) -count=1 -v -timeout 20m -run '^TestTimings$$' ./integration/console
 
 demo: build ## Start a broker, produce and consume with stock clients, show it
 	./docs/demo.sh
@@ -52,6 +58,7 @@ test: tools lint ## Everything CI runs: unit tests with the race detector, fuzz 
 	cd deploy/release && $(TEST) .
 	$(MAKE) -j 3 -O integration aside FUZZTIME=20000x SEEDS=4000
 	./internal/house/scripts.sh # needs the pip and npm that the integration tests installed
+	./httpapi/console/web/build.sh --check
 	$(MAKE) benchmarks
 
 lint: ## gofmt, vet, staticcheck, and apidiff against the last release

@@ -99,6 +99,7 @@ func (n *testNode) launch() {
 		n.peer = o.Peer.Addr().String() // Raft 1.7.3 reads a peer's id unlocked while its address changes: harmless, and reported
 	}
 	o.Registry = prometheus.NewRegistry()
+	o.ConsoleHosts = []string{"example.com"} // of httptest
 	o.Logger = slog.New(slog.NewTextHandler(testWriter{n.t}, &slog.HandlerOptions{Level: slog.LevelWarn})).With("node", o.NodeID)
 	if n.logTo != nil {
 		o.Logger = n.logTo

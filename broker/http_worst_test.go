@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/httpapi"
+	"github.com/chronik-stream/chronik/httpapi/console"
 	"github.com/chronik-stream/chronik/httpapi/ingest"
 	"github.com/chronik-stream/chronik/httpapi/search"
 	"github.com/chronik-stream/chronik/internal/budget"
@@ -108,6 +109,31 @@ func worstWrites() map[string][]worstRequest {
 	}
 }
 
+// worstOfConsole has the requests for the routes of package console.
+func worstOfConsole() map[string][]worstRequest {
+	byRoute := map[string][]worstRequest{
+		"POST /console/api/topics/{topic}/scan": {
+			{"most records", "", `{"limit":200}`}, {"no match", "", `{"limit":200,"backward":true,"words":["none"]}`},
+		},
+		"POST /console/api/topics/{topic}/records": {
+			{"most records", "", `{"records":[` + strings.Repeat("{},", 1<<20) + `{}]}`},
+			{"largest value", "", `{"records":[{"value":"` + strings.Repeat("AAAA", 2<<20) + `"}]}`},
+		},
+		"POST /console/api/group/reset":                {{"most moves", "", `{"moves":[` + strings.Repeat("{},", 1<<20) + `{}]}`}},
+		"GET /console/api/topics/{topic}/records/{id}": {{"large record", "", ""}},
+		"POST /console/api/search/{topics}":            worstQueries()[:2],
+	}
+	for _, route := range []string{ // these take names, or a body of at most 64 KiB
+		"GET session", "POST session", "DELETE session", "GET topics", "GET topics/{topic}", "GET groups", "GET group",
+		"POST group/preview", "POST kafka/{name}", "POST users", "GET why", "GET fields/{topics}", "GET cluster",
+		"GET raft", "GET transactions", "GET tenants", "POST tenants", "PATCH tenants/{tenant}",
+		"DELETE tenants/{tenant}", "GET keys", "POST keys", "DELETE keys",
+	} {
+		byRoute[strings.Replace(route, " ", " "+consoleAPI, 1)] = nil
+	}
+	return byRoute
+}
+
 // worstByRoute has the requests for each route of the HTTP port, beyond those that all routes get.
 func worstByRoute() map[string][]worstRequest {
 	line := `{}` + "\n" + `{"size":10000}` + "\n"
@@ -126,6 +152,7 @@ func worstByRoute() map[string][]worstRequest {
 		"DELETE /_search/point_in_time": {{"most ids", "", `{"pit_id":[` + list(1<<20, `""`) + `]}`}},
 	}
 	maps.Copy(byRoute, worstWrites())
+	maps.Copy(byRoute, worstOfConsole())
 	for _, route := range []string{ // these take nothing but names
 		"GET /", "GET /_mapping", "GET /{topics}/_mapping", "GET /_cat/indices", "GET /_cat/indices/{topics}",
 		"GET /_cluster/health", "GET /_cluster/health/{topics}", "GET /_security/_authenticate", "GET /_security/api_key",
@@ -208,7 +235,7 @@ func TestWorstHTTPRequests(t *testing.T) {
 	plain := strings.NewReplacer("{topics}", "t", "{topic}", "t", "{id}", "0-0", "{index}", "in", "{name}", "in")
 	legal := []int{http.StatusOK, http.StatusCreated, http.StatusRequestEntityTooLarge, http.StatusTooManyRequests}
 	names, variable := list(50_000, "t"), regexp.MustCompile(`\{\w+\}`)
-	for _, route := range slices.Concat(search.Endpoints(), httpapi.Routes(), ingest.Endpoints()) {
+	for _, route := range slices.Concat(search.Endpoints(), httpapi.Routes(), ingest.Endpoints(), console.Routes()) {
 		requests, listed := byRoute[route]
 		if !listed {
 			t.Errorf("%s: list its worst requests in worstByRoute", route)

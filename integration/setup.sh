@@ -43,6 +43,7 @@ apt_packages() {
   command -v java >/dev/null && command -v javac >/dev/null || missing+=(default-jdk-headless)
   compgen -G '/usr/lib/*/rsyslog/omkafka.so' >/dev/null || missing+=(rsyslog rsyslog-kafka)
   [[ -z ${CHRONIK_ALL_EXAMPLES:-} ]] || compgen -G '/usr/lib/postgresql/*/bin/postgres' >/dev/null || missing+=(postgresql)
+  command -v "${CHRONIK_CHROMIUM:-chromium}" >/dev/null || missing+=(chromium)
   command -v mvn >/dev/null || missing+=(maven)
   command -v node >/dev/null || missing+=(nodejs)
   command -v npm >/dev/null || missing+=(npm)
@@ -80,10 +81,10 @@ venv() { # venv DIR REQUIREMENTS
   "$1/bin/python" -m compileall -q "$1/lib"
 }
 
-node_modules() {
-  mkdir -p "$cache/node"
-  cp "$here/clients/node/package.json" "$here/clients/node/package-lock.json" "$cache/node/"
-  (cd "$cache/node" && npm ci --ignore-scripts --no-audit --no-fund)
+node_modules() { # node_modules FROM INTO
+  mkdir -p "$2"
+  cp "$1/package.json" "$1/package-lock.json" "$2/"
+  (cd "$2" && npm ci --ignore-scripts --no-audit --no-fund)
 }
 
 jars() {
@@ -133,7 +134,8 @@ hash prometheus promtool 2>/dev/null || part prometheus /etc/os-release -- unpac
 part gosearch "$here"/clients/go/* -- gosearch
 part venv "$here/clients/python/requirements.txt" -- venv "$cache/venv" "$here/clients/python/requirements.txt"
 part venv-legacy "$here/clients/python/requirements-legacy.txt" -- venv "$cache/venv-legacy" "$here/clients/python/requirements-legacy.txt"
-part node "$here/clients/node/package-lock.json" -- node_modules
+part node "$here/clients/node/package-lock.json" -- node_modules "$here/clients/node" "$cache/node"
+part console "$here/console/package-lock.json" -- node_modules "$here/console" "$cache/console"
 part jars "$here/clients/java/pom.xml" -- jars
 part other-jars "$here/clients/java/pom.xml" -- other_jars
 part classes "$here/clients/java/pom.xml" "$here"/clients/java/src/*.java -- classes

@@ -1,0 +1,346 @@
+// The tests run in order, on one cluster that enforces ACLs. The first needs it empty, and the last stops a node.
+const assert = require("node:assert/strict");
+const { spawn } = require("node:child_process");
+const { readFileSync } = require("node:fs");
+const { createServer } = require("node:http");
+const { test } = require("node:test");
+const axe = require("axe-core");
+const {
+  api,
+  base64,
+  browserTest,
+  cli,
+  eventually,
+  fill,
+  indexed,
+  nodes,
+  open,
+  origin,
+  password,
+  press,
+  produce,
+  rows,
+  screens,
+  see,
+  show,
+  submit,
+} = require("./helpers");
+
+const markup = '<img src=x onerror="alert(1)"><script>alert(2)</script>';
+const binary = Buffer.from([0, 255, 13, 10, 128]);
+
+browserTest("a new user signs in, loads the sample and finds a record", "", async (page) => {
+  await page.goto(origin);
+  await fill(page, "User", "root");
+  await fill(page, "Password", password);
+  await submit(page);
+  await press(page, "Load sample data");
+  await page.waitForURL(/topic=sample-logs/);
+  await indexed("sample-logs", 3000);
+  await page.getByRole("combobox", { name: "Search" }).pressSequentially("timeo");
+  await page.locator("tr.record mark").first().waitFor();
+  const plot = await page.locator(".brush").boundingBox();
+  await page.mouse.move(plot.x + plot.width / 4, plot.y + 20);
+  await page.mouse.down();
+  await page.mouse.move(plot.x + plot.width / 2, plot.y + 20);
+  await page.mouse.up();
+  await page.waitForURL(/from=\d+&to=\d+/);
+});
+
+browserTest("topics are created, changed and deleted", "root", async (page) => {
+  for (const name of ["orders", "odd", "doomed"]) {
+    await page.goto("topics");
+    await press(page, "Create topic");
+    await fill(page, "Name", name);
+    await fill(page, "Partitions", "3");
+    if (name === "doomed") await page.getByLabel("Make it searchable").uncheck();
+    await submit(page);
+    await page.waitForURL(`**/topics/${name}`);
+  }
+  await produce("doomed", 1, [{ value: "hay" }, { value: "a NEEDLE" }]);
+  await page.goto("search?topic=doomed&q=needle");
+  await see(page, "Found 1 record in 2 of 2 scanned");
+  await press(page, "Enable search");
+  await submit(page);
+  await page.locator(".total").waitFor();
+  await page.goto("topics/doomed?tab=configs");
+  await press(page, "Edit retention.ms");
+  await fill(page, "Value", "3600000");
+  await see(page, "Records older than 1 h will be deleted");
+  await submit(page);
+  await page.getByRole("button", { name: "Reset retention.ms" }).waitFor();
+  await press(page, "Delete");
+  await fill(page, "Type doomed to confirm", "doomed");
+  await submit(page);
+  await see(page, "Deleted topic doomed");
+  assert.doesNotMatch(cli("topic", "list"), /doomed/);
+});
+
+browserTest(
+  "a search works by keyboard, a link shows the same records, and the tail new ones",
+  "root",
+  async (page) => {
+    const order = (n) => ({
+      key: `order-${n}`,
+      value: JSON.stringify({ status: n % 10 ? "paid" : "failed", cents: n }),
+    });
+    for (const p of [0, 1, 2])
+      await produce(
+        "orders",
+        p,
+        Array.from({ length: 40 }, (_, n) => order(p * 40 + n)),
+      );
+    await indexed("orders", 120);
+    await show(page, ["search?topic=orders", ".facet .share"]);
+    for (const [typed, suggested] of [
+      ["sta", "status:"],
+      ["f", "failed"],
+    ]) {
+      await page.keyboard.type(typed);
+      await page.getByRole("option", { name: suggested }).waitFor();
+      await page.keyboard.press("ArrowDown");
+      await page.keyboard.press("Enter");
+    }
+    await rows(page, 12);
+    for (const key of ["Escape", "j", "Enter"]) await page.keyboard.press(key);
+    await page.locator(".fields").waitFor();
+    await page.keyboard.press("y");
+    await see(page, "Copied a link to these records");
+    const link = await page.evaluate(() => navigator.clipboard.readText());
+    await page.keyboard.press("t");
+    await produce("orders", 2, [{ ...order(130), timestamp: 1000 }, order(131)]);
+    await rows(page, 13);
+    await page.keyboard.press("t");
+    await rows(page, 13);
+    await page.goto(link);
+    await see(page, "12 records");
+    await rows(page, 12);
+    await page.getByRole("link", { name: "Surrounding" }).click();
+    await page.locator(".tabs").waitFor();
+    await page.locator("tr.current").click();
+    await page.getByRole("link", { name: "Follow key" }).click();
+    await page.locator(".facet", { hasText: "Topic" }).getByText("orders").waitFor();
+    await rows(page, 1);
+    await page.locator(".brush").hover(); // the only bar is also the last one
+    assert.equal(await page.innerText(".tooltip b"), "1");
+  },
+);
+
+browserTest("records stay text, keep their bytes, and export safely", "root", async (page) => {
+  const headers = [{ name: base64(markup), value: base64(binary) }];
+  const tricky = 'a" OR b\\';
+  await produce("odd", 0, [
+    {
+      key: markup,
+      value: `{"html":${JSON.stringify(markup)},"id":9007199254740993,"q":${JSON.stringify(tricky)}}`,
+      headers,
+    },
+    { key: "=1+1", value: '{"id":9007199254740992}' },
+    { key: binary, value: binary, headers },
+    { value: "line\r\n".repeat(170_000) },
+  ]);
+  await indexed("odd", 4);
+  await page.goto("search?topic=odd&r=odd/0/0");
+  await page.locator(".fields").getByText(markup).waitFor();
+  await page.locator(".fields").getByText("9007199254740993").waitFor();
+  for (const field of ["id", "q"]) {
+    await page.goto("search?topic=odd&r=odd/0/0");
+    await rows(page, 4);
+    await press(page, `Filter for this ${field}`);
+    await rows(page, 1);
+    assert.match(await page.innerText("tr.record"), /9007199254740993/);
+  }
+  await page.goto("search?topic=odd&r=odd/0/3");
+  await see(page, "Show all 1,020,000 characters");
+  await press(page, "Export");
+  await page.getByLabel("Format").selectOption("csv");
+  const [download] = await Promise.all([page.waitForEvent("download"), submit(page)]);
+  assert.ok(readFileSync(await download.path(), "utf8").includes(`,"'=1+1",`));
+
+  for (const offset of [2, 3]) {
+    await page.goto(`search?topic=odd&r=odd/0/${offset}`);
+    await see(page, offset === 2 ? "00 ff 0d 0a 80  " : "Show all");
+    await press(page, "Replay");
+    await fill(page, "Partition", "1");
+    await submit(page);
+    await see(page, `partition 1, offset ${offset - 2}`);
+    const [original, copy] = [
+      await api(`topics/odd/records/0-${offset}`),
+      await api(`topics/odd/records/1-${offset - 2}`),
+    ];
+    const from = { name: base64("chronik-replayed-from"), value: base64(`odd/0/${offset}`) };
+    assert.ok(copy.key === original.key && copy.value === original.value);
+    assert.deepEqual(copy.headers, [...original.headers, from]);
+  }
+});
+
+browserTest("a reset does what its preview says, unless an offset has moved", "root", async (page) => {
+  cli("consume", "orders", "--group", "billing", "--from-beginning", "-n", "122");
+  const committed = async () => (await api("group?name=billing")).offsets.map((o) => o.committed);
+  await eventually(async () => assert.deepEqual(await committed(), ["40", "40", "42"]));
+  await page.goto("groups/detail?name=billing");
+  await press(page, "Reset offsets");
+  await page.getByLabel("Topic", { exact: true }).selectOption("orders");
+  await page.getByLabel("Reset to").selectOption("shift");
+  await fill(page, "Records; negative goes back", "-10");
+  await see(page, "reads 30 again");
+  await api("group/reset", { group: "billing", topic: "orders", moves: [{ partition: 0, from: "40", to: 4 }] });
+  await submit(page);
+  await see(page, "has moved from 40 to 4");
+  await see(page, "reads 24 again");
+  await submit(page);
+  await see(page, "Reset the offsets of billing");
+  await eventually(async () => assert.deepEqual(await committed(), ["0", "30", "32"]));
+});
+
+browserTest("access is granted and explained", "root", async (page) => {
+  const create = async (tab, button, fields, check) => {
+    await page.goto(`access?tab=${tab}`);
+    await press(page, button);
+    for (const [label, text] of Object.entries(fields)) await fill(page, label, text);
+    if (check) await page.getByRole("checkbox", { name: check, exact: true }).check();
+    await submit(page);
+    await page
+      .locator("td", { hasText: Object.values(fields)[0] })
+      .first()
+      .waitFor();
+  };
+  await create("users", "Create user", { Name: "reader", Password: password });
+  await create("quotas", "Set quota", { User: "reader", Value: "1048576" });
+  await create("tenants", "Create tenant", { Name: "acme", Partitions: "10" });
+  await create("keys", "Create API key", { Name: "grafana", "Your password": password });
+  await create("acls", "Create ACLs", { User: "reader", "Resource name": "orders" }, "Read");
+  await press(page, "Check access");
+  await fill(page, "User", "reader");
+  for (const [topic, decision] of [
+    ["orders", "These ACLs decide"],
+    ["odd", "No ACL allows it"],
+  ]) {
+    await fill(page, "Resource name", topic);
+    await submit(page);
+    await see(page, decision);
+  }
+});
+
+browserTest("an operator changes partitions, elects leaders and sees the members of a group", "root", async (page) => {
+  const act = async (button, done, fields = {}) => {
+    await press(page, button);
+    for (const [label, text] of Object.entries(fields)) await fill(page, label, text);
+    await submit(page);
+    await see(page, done);
+  };
+  await page.goto("cluster");
+  await act("Elect preferred leaders", "Elected the preferred leaders");
+  await page.goto("topics/odd?tab=partitions");
+  await act("Add partitions", "odd has 4 partitions", { "New total": "4" });
+  await act("Reassign", "Started the reassignment", { Replicas: "1, 2" });
+  const consumer = spawn(process.env.CHRONIK_BIN, ["consume", "orders", "--group", "a/../b", "-b", nodes[0].socket]);
+  try {
+    consumer.stdout.resume();
+    await page.goto("groups");
+    await page.getByRole("link", { name: "a/../b" }).click();
+    await see(page, "orders: 0, 1, 2");
+  } finally {
+    consumer.kill("SIGINT");
+  }
+  await see(page, "No consumer is connected");
+  await page.goto("groups/detail?name=a/../b");
+  await act("Delete", "Deleted group a/../b");
+});
+
+browserTest(
+  "a reader sees no action that they cannot take, and is told when the session ends",
+  "reader",
+  async (page) => {
+    await show(page, screens.topics);
+    assert.deepEqual(await page.locator("td a").allInnerTexts(), ["orders"]);
+    for (const screen of [screens.topics, ["topics/orders?r=orders/0/0", ".fields"], screens.partitions]) {
+      await show(page, screen);
+      assert.doesNotMatch(
+        await page.innerText("body"),
+        /Create|Delete|Produce|Replay|Reassign|Add partitions|Cluster|Configs/,
+      );
+    }
+    await api("kafka/AlterUserSCRAMCredentials", {
+      Deletions: [1, 2].map((Mechanism) => ({ Name: "reader", Mechanism })),
+    });
+    await see(page, "Your session has expired or was revoked");
+  },
+);
+
+test("a page of another origin can neither read nor change anything", async () => {
+  const other = createServer((_, response) => response.end("<!doctype html>"));
+  await new Promise((listening) => other.listen(0, nodes[0].http.split(":")[0], listening)); // the same site, so the cookie is sent
+  const { page } = await open("root");
+  try {
+    await page.goto(`http://${other.address().address}:${other.address().port}/`);
+    const outcomes = await page.evaluate(async (api) => {
+      const post = { method: "POST", credentials: "include", body: '{"TopicNames":["orders"]}' };
+      const attempts = [
+        fetch(`${api}topics`, { credentials: "include" }),
+        fetch(`${api}kafka/DeleteTopics`, { ...post, headers: { "Content-Type": "application/json" } }),
+        fetch(`${api}kafka/DeleteTopics`, { ...post, mode: "no-cors" }),
+      ];
+      return (await Promise.allSettled(attempts)).map((one) => one.status);
+    }, `${origin}/console/api/`);
+    assert.deepEqual(outcomes, ["rejected", "rejected", "rejected"]);
+    await api("topics/orders");
+  } finally {
+    await page.context().close();
+    other.close();
+  }
+});
+
+browserTest("axe-core finds nothing on any screen, in either theme", "root", async (page) => {
+  await page.addInitScript(axe.source);
+  const found = [];
+  for (const [name, screen] of Object.entries(screens)) {
+    await show(page, screen);
+    for (const [colorScheme, options] of [
+      ["light", {}],
+      ["dark", { runOnly: ["color-contrast"] }],
+    ]) {
+      await page.emulateMedia({ colorScheme });
+      // Rows differ only in their text, and checking all of them takes seconds.
+      const { violations } = await page.evaluate(
+        (options) => axe.run({ exclude: ["tbody tr:nth-child(n+7)"] }, options),
+        options,
+      );
+      found.push(
+        ...violations.map(
+          (v) => `${name}, ${colorScheme}: ${v.id}: ${v.nodes[0].html.slice(0, 200)} ${v.nodes[0].failureSummary}`,
+        ),
+      );
+    }
+  }
+  assert.deepEqual(found, []);
+});
+
+browserTest("a partition without a leader is reported wherever records are missing", "root", async (page) => {
+  const Topics = [
+    {
+      Topic: "fragile",
+      NumPartitions: -1,
+      ReplicationFactor: -1,
+      Configs: [{ Name: "search.enable", Value: "true" }],
+      ReplicaAssignment: [
+        { Partition: 0, Replicas: [1] },
+        { Partition: 1, Replicas: [3] },
+      ],
+    },
+  ];
+  await api("kafka/CreateTopics", { Topics, TimeoutMillis: 15_000 });
+  for (const partition of [0, 1]) await produce("fragile", partition, [{ value: "here" }]);
+  await indexed("fragile", 2);
+  process.kill(nodes[2].pid, "SIGKILL");
+  await page.goto("cluster");
+  await see(page, "1 partition offline");
+  await press(page, "Runbook");
+  await see(page, "Resolution");
+  for (const path of ["search?topic=fragile", "topics/fragile"]) {
+    await page.goto(path);
+    await see(page, "These results are incomplete");
+    await see(page, "partition 1:");
+    await rows(page, 1);
+  }
+});

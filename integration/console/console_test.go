@@ -1,0 +1,177 @@
+// Package console tests the web console in Chromium, against three real nodes. This file starts the nodes; the tests
+// themselves are the JavaScript files beside it, which integration/setup.sh installs the tools for.
+package console
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/chronik-stream/chronik/integration/fleet"
+)
+
+const password = "correct horse" // as in helpers.js
+
+type cluster struct {
+	*fleet.Fleet
+	t      *testing.T
+	binary string
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// start returns three nodes with the super user root. They do not enforce ACLs yet.
+func start(t *testing.T) *cluster {
+	binary, err := fleet.Build(t.Context(), "../..", t.TempDir())
+	must(t, err)
+	f, err := fleet.New(fleet.Options{
+		Binary: binary, Dir: t.TempDir(), Direct: true,
+		Settings: []string{"super.users=User:root", "group.initial.rebalance.delay.ms=0"},
+	})
+	must(t, err)
+	t.Cleanup(func() { must(t, f.Close()) })
+	c := &cluster{f, t, binary}
+	must(t, f.Start(c.patience()))
+	must(t, fleet.Eventually(c.patience(), func() error { return f.Node(1).Check(t.Context()) }))
+	c.post("users", `{"user":"root","password":"`+password+`"}`)
+	return c
+}
+
+func (c *cluster) patience() context.Context {
+	ctx, cancel := context.WithTimeout(c.t.Context(), 2*time.Minute)
+	c.t.Cleanup(cancel)
+	return ctx
+}
+
+func (c *cluster) post(path, body string) {
+	url := "http://" + c.Node(1).HTTP + "/console/api/" + path
+	r, err := http.NewRequestWithContext(c.patience(), http.MethodPost, url, strings.NewReader(body))
+	must(c.t, err)
+	r.Header.Set("Content-Type", "application/json")
+	resp, err := http.DefaultClient.Do(r)
+	must(c.t, err)
+	defer resp.Body.Close()
+	if text, _ := io.ReadAll(resp.Body); resp.StatusCode != http.StatusOK {
+		c.t.Fatalf("%s: %s %s", path, resp.Status, text)
+	}
+}
+
+// enforce returns when all nodes enforce ACLs.
+func (c *cluster) enforce() {
+	c.post("kafka/IncrementalAlterConfigs",
+		`{"Resources":[{"ResourceType":"BROKER","Configs":[{"Name":"chronik.security","Value":"enforcing"}]}]}`)
+	for _, n := range c.Nodes() {
+		must(c.t, fleet.Eventually(c.patience(), func() error {
+			var session struct {
+				LoginRequired bool `json:"login_required"`
+			}
+			if err := n.Get(c.t.Context(), "/console/api/session", &session); err != nil || session.LoginRequired {
+				return err
+			}
+			return errors.New("ACLs are not enforced yet")
+		}))
+	}
+}
+
+// run runs the tests of a JavaScript file.
+func (c *cluster) run(script string) {
+	chromium, err := exec.LookPath(cmp.Or(os.Getenv("CHRONIK_CHROMIUM"), "chromium"))
+	if err != nil {
+		c.t.Fatalf("%v: run integration/setup.sh, or name a browser in CHRONIK_CHROMIUM", err)
+	}
+	modules, err := filepath.Abs("../../.cache/integration/console/node_modules")
+	must(c.t, err)
+	var nodes []map[string]any
+	for _, n := range c.Nodes() {
+		socket := filepath.Join(n.DataDir, "admin.sock")
+		nodes = append(nodes, map[string]any{"http": n.HTTP, "socket": socket, "pid": n.Process().PID()})
+	}
+	described, err := json.Marshal(nodes)
+	must(c.t, err)
+	ctx, cancel := context.WithTimeout(c.t.Context(), 10*time.Minute)
+	defer cancel()
+	node := exec.CommandContext(ctx, "node", "--test-reporter=spec", script)
+	node.Cancel, node.WaitDelay = func() error { return node.Process.Signal(syscall.SIGINT) }, 10*time.Second // it ends Chromium
+	node.Env = append(os.Environ(), "NODE_PATH="+modules, "CHRONIK_NODES="+string(described),
+		"CHRONIK_BIN="+c.binary, "CHRONIK_CHROMIUM="+chromium, "TZ=UTC")
+	node.Stdout, node.Stderr = c.t.Output(), c.t.Output()
+	must(c.t, node.Run())
+}
+
+func TestInBrowser(t *testing.T) {
+	c := start(t)
+	c.enforce()
+	c.run("console.test.js")
+}
+
+func TestPictures(t *testing.T) {
+	if os.Getenv("CHRONIK_PICTURES") == "" {
+		t.Skip("make console-pictures runs it")
+	}
+	c := start(t)
+	c.enforce()
+	c.run("pictures.js")
+}
+
+func TestTimings(t *testing.T) {
+	if os.Getenv("CHRONIK_TIMINGS") == "" {
+		t.Skip("make bench-console runs it")
+	}
+	c := start(t)
+	client, err := kgo.NewClient(kgo.SeedBrokers(c.Bootstrap()...))
+	must(t, err)
+	defer client.Close()
+	create := func(partitions int32, configs map[string]*string, names ...string) {
+		created, err := kadm.NewClient(client).CreateTopics(c.patience(), partitions, 1, configs, names...)
+		must(t, errors.Join(err, created.Error()))
+	}
+	create(3, map[string]*string{"search.enable": new("true")}, "logs")
+	produceLogs(t, client, 1_000_000)
+	c.run("timings-search.js")
+
+	var names []string
+	for n := range 10_000 {
+		if names = append(names, fmt.Sprintf("team-%d.events-%d", n%97, n)); len(names) == 500 {
+			create(1, nil, names...)
+			names = nil
+		}
+	}
+	c.run("timings-topics.js")
+}
+
+func produceLogs(t *testing.T, client *kgo.Client, records int) {
+	chance, failed := rand.New(rand.NewPCG(1, 1)), kgo.AbortingFirstErrPromise(client)
+	oneOf := func(words ...string) string { return words[chance.IntN(len(words))] }
+	first := time.Now().Add(-time.Duration(records) * 10 * time.Millisecond)
+	for n := range records {
+		value := fmt.Appendf(nil, `{"level":%q,"service":%q,"msg":"%s %s","user":"user%d","ms":%d}`,
+			oneOf("info", "info", "info", "info", "warn", "error"), oneOf("billing", "checkout", "mail", "shipping"),
+			oneOf("payment", "order", "parcel", "receipt"), oneOf("accepted", "timeout", "rejected", "delayed", "sent"),
+			chance.IntN(50_000), chance.IntN(5000))
+		client.Produce(t.Context(), &kgo.Record{
+			Topic: "logs", Key: fmt.Append(nil, "order-", n/4), Value: value,
+			Timestamp: first.Add(time.Duration(n) * 10 * time.Millisecond),
+		}, failed.Promise())
+	}
+	must(t, failed.Err())
+}
