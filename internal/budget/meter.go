@@ -3,6 +3,7 @@ package budget
 import (
 	"errors"
 	"math"
+	"sync/atomic"
 )
 
 // meterStep is how much a Meter reserves ahead, so that small additions do not take the lock of the pool.
@@ -15,6 +16,10 @@ type Meter struct {
 	held Reservation
 	used int64
 	err  error
+
+	// family is what this Meter, the one it was forked from and all their other forks have reserved.
+	family *atomic.Int64
+	shared int64 // this Meter's part of it
 }
 
 // Meter returns an empty Meter that reserves for a tenant. It is nil if the pool is.
@@ -22,15 +27,16 @@ func (p *Pool) Meter(tenant string) *Meter {
 	if p == nil {
 		return nil
 	}
-	return &Meter{held: Reservation{pool: p, tenant: tenant}}
+	return &Meter{held: Reservation{pool: p, tenant: tenant}, family: new(atomic.Int64)}
 }
 
-// Fork returns an empty Meter of the same pool and tenant, for another goroutine.
+// Fork returns an empty Meter of the same pool and tenant, for another goroutine of the same work. It may be called
+// while m is in use.
 func (m *Meter) Fork() *Meter {
 	if m == nil {
 		return nil
 	}
-	return m.held.pool.Meter(m.held.tenant)
+	return &Meter{held: Reservation{pool: m.held.pool, tenant: m.held.tenant}, family: m.family}
 }
 
 // Most returns what one Meter of the pool can count. It is less than a tenant's largest share, so that work of this
@@ -66,7 +72,18 @@ func (m *Meter) grow() {
 		m.err = p.rejectAbove(m.held.tenant, m.used)
 		return
 	}
-	m.err = m.held.Grow(m.used - m.held.n + meterStep)
+	more := m.used - m.held.n + meterStep
+	m.err = m.held.Grow(more)
+	if p, total := m.held.pool, m.share()+more; m.err != nil && m.shared+more < total && total > p.Most() {
+		m.err = p.above(m.held.tenant, total) // its own forks are in the way, so a retry would not help
+	}
+}
+
+// share brings family up to date, and returns it.
+func (m *Meter) share() int64 {
+	more := m.held.n - m.shared
+	m.shared = m.held.n
+	return m.family.Add(more)
 }
 
 // Used returns the bytes that are counted.
@@ -92,6 +109,7 @@ func (m *Meter) Sub(n int64) {
 	}
 	if m.used -= n; m.held.n > m.used+4*meterStep {
 		m.held.Shrink(m.held.n - m.used - meterStep)
+		m.share()
 	}
 }
 
@@ -107,17 +125,20 @@ func (m *Meter) Rewind(used int64) {
 func (m *Meter) Release() {
 	if m != nil {
 		m.held.Release()
+		m.share()
 		m.used, m.err = 0, nil
 	}
 }
 
 // rejectAbove rejects a total that is above Most, with an error that is Permanent.
 func (p *Pool) rejectAbove(tenant string, total int64) error {
-	err := &ExceededError{
-		Resource: p.reporter.resource, Tenant: tenant, Requested: total, Share: p.Most(), Limit: p.Largest(),
-	}
+	err := p.above(tenant, total)
 	p.reporter.Report(err)
 	return err
+}
+
+func (p *Pool) above(tenant string, total int64) *ExceededError {
+	return &ExceededError{Resource: p.reporter.resource, Tenant: tenant, Requested: total, Share: p.Most(), Limit: p.Largest()}
 }
 
 // IsPermanent reports whether err is an *ExceededError that a retry cannot avoid.

@@ -28,3 +28,19 @@ func TestMeter(t *testing.T) {
 		t.Errorf("after Release: %d bytes reserved, error %v", pool.Used(), m.Err())
 	}
 }
+
+func TestRetryDoesNotHelpIfOwnForksAreInTheWay(t *testing.T) {
+	m := New(Options{}).NewPool("test", 16<<20).Meter("a")
+	first, second := m.Fork(), m.Fork()
+	if err := first.Add(m.Most() - 2*meterStep); err != nil {
+		t.Fatal(err)
+	}
+	if err := second.Add(m.Most() - 2*meterStep); !IsPermanent(err) {
+		t.Errorf("beside its own fork: %v; want a permanent error", err)
+	}
+	first.Release()
+	second.Release()
+	if err := second.Add(m.Most() - 2*meterStep); err != nil {
+		t.Errorf("alone: %v", err)
+	}
+}
