@@ -129,7 +129,8 @@ func (d *delivery) readBulk() error {
 		if ahead := in; line.action != actionDelete {
 			// After a malformed action or a blank document, only its form tells whether the next line is an action.
 			document = ahead.next()
-			if unsure := line.malformed || ahead.number > number+1; unsure && !parseAction(document, defaults).malformed {
+			unsure := line.malformed || ahead.number > number+1
+			if unsure && !parseAction(document, defaults).malformed || startsItem(document, ahead) {
 				document = nil
 			} else {
 				in = ahead
@@ -140,6 +141,17 @@ func (d *delivery) readBulk() error {
 		}
 	}
 	return nil
+}
+
+// startsItem reports whether a line in the place of a document is the next action, because the document is missing. A
+// document may look like an action too, so it is one only if the line after it is not.
+func startsItem(line []byte, after lines) bool {
+	s := scanner{in: line}
+	if !s.open('{', '}') || !slices.Contains(actionNames, string(s.key())) || parseAction(line, actionLine{}).malformed {
+		return false
+	}
+	next := after.next()
+	return next != nil && parseAction(next, actionLine{}).malformed
 }
 
 // addDocument adds an item, whose action is on a line of the body.

@@ -34,6 +34,7 @@ func TestAMalformedItemFailsAlone(t *testing.T) {
 		indexAction + "\n" + "{\"a\":\"\t\"}":                 "control character",
 		indexAction + "\n" + strings.Repeat(`{"a":`, 100_000): "nested too deeply",
 		indexAction + "\n":                                    "expected an object",
+		indexAction:                                           "expected an object",
 		`{"index":{` + "\n{}":                                 "Malformed action/metadata line [3]",
 		`not JSON`:                                            "Malformed action/metadata line [3]",
 		`{"upsert":{}}` + "\n{}":                              "expected one of",
@@ -57,6 +58,14 @@ func TestAMalformedItemFailsAlone(t *testing.T) {
 		if values := w.values("logs", 0); !slices.Equal(values, []string{`{"n":1}`, `{"n":2}`}) {
 			t.Errorf("%.60q: stored %q", item, values)
 		}
+	}
+}
+
+func TestADocumentMayLookLikeAnAction(t *testing.T) {
+	w := newWorld(t)
+	w.send("/logs/_bulk", indexAction, `{"create":{"by":"ann"}}`, indexAction, `{"delete":{}}`)
+	if got := w.values("logs", 0); !slices.Equal(got, []string{`{"create":{"by":"ann"}}`, `{"delete":{}}`}) {
+		t.Errorf("values: %q", got)
 	}
 }
 
