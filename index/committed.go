@@ -27,10 +27,18 @@ func (r *commitReport) code(c *coder) {
 		c.int64(&one.LastStable)
 		c.bool(&one.Confirmed)
 	})
+	for i := range r.Shards {
+		c.bool(&r.Shards[i].Degraded)
+	}
 }
 
 // reportsCommits is listed under sureNode by the nodes that answer askingCommits.
 const reportsCommits = "commits"
+
+// reportsCommits reports whether the node runs a release after 0.2.
+func (k *knowledge) reportsCommits() bool {
+	return slices.Contains(k.learned[sureNode], schema.Field{Path: reportsCommits})
+}
 
 func (s *Searcher) commitsHere(context.Context, *askingCommits) (*commitReport, error) {
 	return &commitReport{*s.report(), s.o.Keeper.Commits()}, nil
@@ -70,7 +78,7 @@ func (s *Searcher) commits(t *Topic, partition int32) (commits []follow.Commit) 
 // commit returns the commit point that a node reported. A node of an earlier release reports only a high watermark.
 // That counts as confirmed if the node leads, or no search could wait for one during a rolling upgrade.
 func (k *knowledge) commit(id follow.ID, leads bool) (follow.Commit, bool) {
-	if slices.Contains(k.learned[sureNode], schema.Field{Path: reportsCommits}) {
+	if k.reportsCommits() {
 		c, ok := k.commits[id]
 		return c, ok
 	}

@@ -7,6 +7,8 @@ import (
 
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/follow"
+	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/internal/uuid"
 	"github.com/chronik-stream/chronik/partition"
 	"github.com/chronik-stream/chronik/partition/core"
 	"github.com/chronik-stream/chronik/wire/record"
@@ -110,6 +112,30 @@ func TestEarlierReleaseLacksUnnamedFields(t *testing.T) {
 		`{"query":{"exists":{"field":"user"}}}`:      true,
 		`{"sort":[{"ms":{"unmapped_type":"long"}}]}`: true,
 		`{"aggs":{"a":{"terms":{"field":"user"}}}}`:  true,
+	} {
+		if a := w.nodes[1].search(body); a.Partial() != partial {
+			t.Errorf("%s: partial = %t, want %t: %+v", body, a.Partial(), partial, a.Shards)
+		}
+	}
+}
+
+// Release 0.2 indexes unmapped fields, but not all their values.
+func TestPreviousReleaseMayMissUnmappedValues(t *testing.T) {
+	w := newWorld(t, 2)
+	topic := w.topic("logs", "_value:text,level:keyword,*", []int32{2})
+	w.append(topic, 0, lines(0, 10)...)
+	w.indexed()
+	s := w.nodes[1].searcher
+	s.peers.mu.Lock()
+	s.peers.known[2] = &knowledge{
+		asked: time.Now().Add(time.Hour), shards: map[follow.ID]follow.Status{{Topic: topic.ID}: {IndexedTo: 10}},
+		learned: map[uuid.ID][]schema.Field{sureNode: {{Path: "yes"}}},
+	}
+	s.peers.mu.Unlock()
+	for body, partial := range map[string]bool{
+		`{"query":{"term":{"level":"info"}}}`:          false,
+		`{"query":{"term":{"n":7}}}`:                   true,
+		`{"query":{"range":{"@timestamp":{"gte":0}}}}`: true,
 	} {
 		if a := w.nodes[1].search(body); a.Partial() != partial {
 			t.Errorf("%s: partial = %t, want %t: %+v", body, a.Partial(), partial, a.Shards)

@@ -65,7 +65,7 @@ func (s *Searcher) readInTurn(ctx context.Context, shard *follow.Shard, offsets 
 		return err
 	}
 	done := make(chan error, 1)
-	s.gate.crew.Go(func() {
+	read := func() {
 		defer s.gate.reads.Give(1)
 		defer func() {
 			if v := recover(); v != nil {
@@ -74,9 +74,17 @@ func (s *Searcher) readInTurn(ctx context.Context, shard *follow.Shard, offsets 
 			}
 		}()
 		done <- shard.Records(ctx, offsets, take)
-	})
+	}
+	if len(offsets) <= fewHits && s.gate.isIdle() {
+		read()
+	} else {
+		s.gate.crew.Go(read)
+	}
 	return <-done
 }
+
+// fewHits are read in about a millisecond.
+const fewHits = 20
 
 func recordSize(r *schema.Record) int {
 	const each = 32 // offset, timestamp and lengths
@@ -144,7 +152,7 @@ func (s *Searcher) fetch(ctx context.Context, targets []*target, places []place,
 
 // readParts is readFrom, on as many cores as searches may use where the logs are this node's: opening batches is most of the work.
 func (s *Searcher) readParts(ctx context.Context, node int32, q *reading, take func(place, *schema.Record) error) error {
-	if !q.here {
+	if !q.here || len(q.Parts) == 1 {
 		return s.readFrom(ctx, node, q, take)
 	}
 	reads, ctx := errgroup.WithContext(ctx)

@@ -25,6 +25,15 @@ func newGate(cores int) *gate {
 	return &gate{cores: cores, chunks: fair.NewPool(int64(cores)), reads: fair.NewPool(int64(cores)), crew: lowprio.NewCrew(2 * cores), of: map[string]int{}}
 }
 
+// isIdle reports whether the caller, which holds one place of chunks or reads, is the only one at work. Then short work may stay on its
+// goroutine at normal priority: the node has another core for producers, and waking a thread would double its cost.
+func (g *gate) isIdle() bool {
+	g.mu.Lock()
+	searches := g.searches
+	g.mu.Unlock()
+	return g.cores > 1 && searches <= 1 && g.chunks.Used()+g.reads.Used() == 1
+}
+
 // enter admits a search, which leaves again, or says that too many wait. Where other tenants have filled the queue, one is still let in up to
 // an equal part of it.
 func (g *gate) enter(tenant string, queue int) error {

@@ -245,19 +245,19 @@ func (g *gathering) aim() (all bool) {
 	return all
 }
 
-// outdated reports whether a node runs an earlier release that would silently miss records for this search. That
-// release reads the same topic config differently: it indexes only the fields that are named, unless it has been seen
-// to learn others, and it lacks what plans need of the current layout.
+// outdated reports whether a node runs an earlier release that could silently miss records for this search. Those
+// releases index a limited number of unmapped fields, and the first KiB of each. They round large integers, take a
+// field's type from its first value, and do not read every @timestamp as a date.
 func (g *gathering) outdated(t *Topic, node int32) bool {
-	k := g.s.peers.of(node)
-	if !k.earlier() {
+	k, plan := g.s.peers.of(node), g.plans[t.Name]
+	if plan == nil || k == nil || k.shards == nil || k.reportsCommits() {
 		return false
 	}
-	plan, made := g.plans[t.Name], schema.EarlierMapping(t.Config).With(k.learned[t.ID])
-	return plan != nil && (!plan.Reads(made) || slices.ContainsFunc(plan.DynamicFields(), func(path string) bool {
-		_, known := made.Field(path)
-		return !known && t.Config.Dynamic && (t.Config.Headers || len(k.learned[t.ID]) == 0)
-	}))
+	made := schema.PreviousMapping(t.Config)
+	if k.earlier() {
+		made = schema.EarlierMapping(t.Config)
+	}
+	return !plan.Reads(made.With(k.learned[t.ID])) || len(plan.DynamicFields()) > 0 || plan.UsesEventTime()
 }
 
 // wanted says whether a search is about a partition.

@@ -59,7 +59,8 @@ func (s *Searcher) searchHere(ctx context.Context, q *question) (*finding, error
 // count gathers the statistics of all chunks that may have hits.
 func (v *visit) count(ctx context.Context) *exec.Statistics {
 	all := exec.NewStatistics()
-	v.each(ctx, func(p *piece) bool { return !p.plan.NeedsStatistics() }, func(ctx context.Context, p *piece, c *exec.Chunk) error {
+	skip := func(p *piece) bool { return !p.plan.NeedsStatistics() }
+	look := func(ctx context.Context, p *piece, c *exec.Chunk) error {
 		one, err := p.plan.Statistics(ctx, c)
 		if err != nil {
 			return err
@@ -68,7 +69,8 @@ func (v *visit) count(ctx context.Context) *exec.Statistics {
 		defer v.mu.Unlock()
 		all.Merge(one)
 		return nil
-	})
+	}
+	v.each(ctx, skip, look)
 	return all
 }
 

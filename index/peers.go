@@ -151,7 +151,7 @@ func (k *knowledge) take(r *commitReport) {
 	for _, l := range r.Learned {
 		k.learned[l.Topic] = received(l.Fields)
 	}
-	if !slices.Contains(k.learned[sureNode], schema.Field{Path: reportsCommits}) { // it runs an earlier release
+	if !k.reportsCommits() { // it runs an earlier release
 		for topic, fields := range k.learned {
 			if topic != sureNode {
 				k.learned[topic] = schema.Uncertain(fields)

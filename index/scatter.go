@@ -88,7 +88,11 @@ func (s *Searcher) scatter(ctx context.Context, targets []*target, ask func(cont
 	}
 	var running sync.WaitGroup
 	for node, targets := range byNode {
-		running.Go(func() { round.run(ctx, &errand{node: node, targets: targets}) })
+		if e := (&errand{node: node, targets: targets}); len(byNode) == 1 {
+			round.run(ctx, e)
+		} else {
+			running.Go(func() { round.run(ctx, e) })
+		}
 	}
 	running.Wait()
 	if round.refusal != nil {
@@ -99,6 +103,12 @@ func (s *Searcher) scatter(ctx context.Context, targets []*target, ask func(cont
 
 // run gets answers for the targets of first.
 func (r *scattering) run(ctx context.Context, first *errand) {
+	replicated := slices.ContainsFunc(first.targets, func(t *target) bool { return len(t.replicas) > 0 })
+	if !replicated && first.node == r.s.o.Cluster.NodeID() { // there is no other node to ask, so it needs no goroutine
+		first.reply, first.err = r.ask(ctx, first)
+		r.takeOver(first)
+		return
+	}
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
 	defer running.Wait()

@@ -208,6 +208,7 @@ func TestChangedFields(t *testing.T) {
 	}{
 		{`{"term":{"level":"error"}}`, 334, true}, {`{"range":{"@timestamp":{"gte":0}}}`, 1000, true},
 		{`{"match":{"msg":"took"}}`, 1000, false}, {`{"range":{"n":{"gte":900}}}`, 100, false}, {`{"query_string":{"query":"took"}}`, 1000, false},
+		{`{"bool":{"must_not":{"term":{"_ignored":"n"}}}}`, 1000, false},
 	} {
 		a := w.nodes[1].search(`{"size":0,"track_total_hits":true,"query":` + c.query + `}`)
 		if a.Partial() && c.whole || !a.Partial() && a.Total != c.total {

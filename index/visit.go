@@ -135,7 +135,8 @@ func (v *visit) addShard(shard *follow.Shard, plan *exec.Plan, mapping *schema.M
 				"large, give it more memory and rebuild the index", r.From, r.End-1)
 		}
 	}
-	if status.Lag > tolerableLag && matters(f.End, status.HighWatermark) {
+	first := len(status.Missing) > 0 && status.Missing[0].End > max(f.End, status.IndexedTo) // the first indexing goes on
+	if (first || status.Lag > tolerableLag) && matters(f.End, status.HighWatermark) {
 		f.fail("offsets from %d to %d are not indexed yet", f.End, status.HighWatermark-1)
 	}
 	if end := shard.Recovered(); matters(f.End, end) {
@@ -174,43 +175,76 @@ func (v *visit) order() {
 	slices.SortStableFunc(v.pieces, newest)
 }
 
-// each has look at the chunks, several at a time, but for those that skip says need not be looked at any more. Both hold
-// what they gather under v.mu.
+// turnLength is how long a thread takes chunk after chunk, before it lets other searches have their turn. A thread takes
+// longer to wake than most chunks take to search.
+const turnLength = 3 * time.Millisecond
+
+// looking is what each does with a chunk.
+type looking struct {
+	skip   func(*piece) bool
+	look   func(context.Context, *piece, *exec.Chunk) error
+	cancel context.CancelFunc
+	next   atomic.Int64 // of visit.pieces
+}
+
+// each has look at the chunks, several at a time if they take long, but for those that skip says need not be looked at
+// any more. Both hold what they gather under v.mu.
 func (v *visit) each(ctx context.Context, skip func(*piece) bool, look func(context.Context, *piece, *exec.Chunk) error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var running sync.WaitGroup
 	defer running.Wait()
-	for i := range v.pieces {
-		p := &v.pieces[i]
+	l := &looking{skip: skip, look: look, cancel: cancel}
+	for p, first := v.nextPiece(l), true; p != nil; p, first = v.nextPiece(l), false {
 		if err := v.s.gate.chunks.Take(ctx, p.from.Partition().Tenant, 1); err != nil {
 			v.noteFailure(p, err)
 			continue
 		}
-		if skip(p) {
-			v.s.gate.chunks.Give(1)
+		turn := func() {
+			defer v.s.gate.chunks.Give(1)
+			v.takeTurn(ctx, l, p)
+		}
+		if first && len(v.search.Aggs) == 0 && v.s.gate.isIdle() {
+			turn()
 			continue
 		}
 		running.Add(1)
 		v.s.gate.crew.Go(func() {
 			defer running.Done()
-			defer v.s.gate.chunks.Give(1)
-			began := time.Now()
-			defer func() { v.work.Add(int64(time.Since(began))) }()
-			v.s.metrics.visited.Inc()
-			if err := withChunk(ctx, p, v.s.memory, look); err != nil {
-				if v.noteFailure(p, err) {
-					cancel()
-				}
-			}
+			turn()
 		})
+	}
+}
+
+// nextPiece returns a chunk that is not taken yet, or nil.
+func (v *visit) nextPiece(l *looking) *piece {
+	if at := l.next.Add(1) - 1; at < int64(len(v.pieces)) {
+		return &v.pieces[at]
+	}
+	return nil
+}
+
+// takeTurn looks at p, and at further chunks until the turn is over.
+func (v *visit) takeTurn(ctx context.Context, l *looking, p *piece) {
+	began := time.Now()
+	defer func() { v.work.Add(int64(time.Since(began))) }()
+	for ; p != nil; p = v.nextPiece(l) {
+		if !l.skip(p) {
+			v.s.metrics.visited.Inc()
+			if err := withChunk(ctx, p, v.memory.Fork(), l.look); err != nil && v.noteFailure(p, err) {
+				l.cancel()
+			}
+		}
+		if time.Since(began) >= turnLength || ctx.Err() != nil {
+			return
+		}
 	}
 }
 
 // withChunk opens a chunk for look. Damage that nobody has found so far may make that panic, or fault in mapped memory:
 // then this chunk has failed, and nothing else.
 func withChunk(
-	ctx context.Context, p *piece, pool *budget.Pool, look func(context.Context, *piece, *exec.Chunk) error,
+	ctx context.Context, p *piece, memory *budget.Meter, look func(context.Context, *piece, *exec.Chunk) error,
 ) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
@@ -228,7 +262,6 @@ func withChunk(
 	p.info.EventTimes = p.part.EventTimes
 	records := p.from.Cursor()
 	defer records.Close()
-	memory := pool.Meter(p.from.Partition().Tenant)
 	defer memory.Release()
 	return look(ctx, p, &exec.Chunk{
 		Info: p.info, Reader: reader.IndexReader, Numbers: reader.Numbers, Fields: p.part.Fields,

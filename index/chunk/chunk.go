@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"time"
+	"weak"
 
 	index "github.com/blevesearch/bleve_index_api"
 
@@ -53,6 +54,8 @@ type chunk struct {
 	usedAt   time.Time          // when it was last read or written
 	retained int64              // bytes that builder keeps
 	seen     *decoded           // of the last view, if the chunk is being built
+
+	viewed weak.Pointer[schema.Mapping] // see mappingLocked
 }
 
 // format is that of the segments of a chunk, as the manifest has it. Bleve goes on with the one that an index was begun with.
@@ -271,7 +274,10 @@ func (c *chunk) closeHandle() error {
 // apply commits batch together with st, and then st is the state. The caller holds the gate.
 func (c *chunk) apply(ctx context.Context, h *handle, batch *index.Batch, st state, durable bool) error {
 	batch.SetInternal(checkpointKey, st.encode())
-	err := h.apply(ctx, batch, durable, c.set.opt.BatchTimeout)
+	c.set.mu.Lock()
+	changed := max(st.Docs-c.state.Docs, c.state.Docs-st.Docs) // all new documents are one operation of the batch
+	c.set.mu.Unlock()
+	err := h.apply(ctx, batch, changed, durable, c.set.opt.BatchTimeout)
 	if err == nil {
 		c.set.mu.Lock()
 		c.state = st

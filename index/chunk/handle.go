@@ -70,13 +70,15 @@ type handle struct {
 	unpersisted atomic.Int64 // batches that have not reached the disk
 	unwritten   atomic.Int64 // documents in them
 
+	merges mergeDelay
+
 	mu     sync.Mutex // guards closed: a reader of a closed scorch would be a nil that is not nil
 	closed bool
 }
 
 // handles finds the handle that a goroutine of scorch complains about. Bleve knows callbacks by name, in a map
 // that is to be filled by init, and tells them the path.
-var handles sync.Map // dir -> *handle
+var handles sync.Map // dir or *scorch.Scorch -> *handle
 
 const callbackName = "chronik/index/chunk"
 
@@ -91,6 +93,9 @@ func init() {
 		switch e.Kind {
 		case scorch.EventKindBatchIntroductionStart, scorch.EventKindPurgerCheck, scorch.EventKindPreMergeCheck:
 			lowprio.Enter()
+		}
+		if h, ok := handles.Load(e.Scorch); ok && e.Kind == scorch.EventKindPreMergeCheck {
+			h.(*handle).merges.wait()
 		}
 		return true
 	}
@@ -143,7 +148,11 @@ func openHandle(o *Options, dir string, readOnly bool, onFailure func(*handle, e
 		scorch: opened.(*scorch.Scorch), dir: dir, readOnly: readOnly, dead: make(chan struct{}), onFailure: onFailure,
 	}
 	handles.Store(dir, h)
-	return h, h.scorch.Open()
+	if err := h.scorch.Open(); err != nil {
+		return nil, err
+	}
+	handles.Store(h.scorch, h)
+	return h, nil
 }
 
 func (h *handle) reader() (index.IndexReader, error) {
@@ -166,18 +175,20 @@ func (h *handle) close(limit time.Duration) error {
 		return nil
 	}
 	handles.CompareAndDelete(h.dir, h)
+	handles.Delete(h.scorch)
+	h.merges.set(0)
 	return within(limit, nil, h.scorch.Close)
 }
 
-// apply runs one batch. If it is durable it has also reached the disk, with all batches before.
-func (h *handle) apply(ctx context.Context, batch *index.Batch, durable bool, limit time.Duration) error {
+// apply runs one batch, which adds or deletes so many documents. If it is durable it has also reached the disk, with all
+// batches before.
+func (h *handle) apply(ctx context.Context, batch *index.Batch, docs int64, durable bool, limit time.Duration) error {
 	select {
 	case <-h.dead:
 		return h.failure
 	default:
 	}
 	persisted := make(chan error, 1)
-	docs := int64(len(batch.IndexOps))
 	h.unpersisted.Add(1)
 	h.unwritten.Add(docs)
 	batch.SetPersistedCallback(func(err error) {
@@ -211,6 +222,7 @@ func (h *handle) apply(ctx context.Context, batch *index.Batch, durable bool, li
 func (h *handle) merge(ctx context.Context, limit time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
+	h.merges.endAfter(requestTime)
 	// A merge that is cancelled returns soon. A merger that died, or fails again and again, never does.
 	err := within(limit+closeLimit, h.dead, func() error {
 		plan := mergeplan.SingleSegmentMergePlanOptions

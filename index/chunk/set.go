@@ -1,6 +1,7 @@
 package chunk
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -207,6 +208,17 @@ func (s *Set) Stale() []Range {
 		}
 	}
 	return stale
+}
+
+// Degraded reports whether a chunk that serves searches has an earlier mapping or layout, or lacks records that were too
+// large to index.
+func (s *Set) Degraded() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.ContainsFunc(s.row, func(c *chunk) bool {
+		c = cmp.Or(c.old, c)
+		return c.state.Next > c.base && c.outdatedLocked() || max(c.state.Omitted.From, c.state.Low) < c.state.Omitted.End
+	})
 }
 
 func (s *Set) hollowLocked(c *chunk) bool {

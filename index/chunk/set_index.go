@@ -18,6 +18,7 @@ type Batch struct {
 	Epoch      int32 // leader epoch of all the records, or -1
 	LastStable int64
 	Border     bool // a segment of the log ends at To, so a chunk may
+	Backlog    bool // it is a large batch, and more of them follow at once
 
 	// Omitted covers records of [From, To) that the caller could not read within its memory budget. Searches that they
 	// could match are incomplete.
@@ -95,6 +96,11 @@ func (c *chunk) index(ctx context.Context, b Batch) (Indexed, error) {
 	c.set.mu.Unlock()
 	if next != b.From || b.To > end {
 		return Indexed{}, fmt.Errorf("%w: [%d, %d) for [%d, %d)", ErrNotNext, b.From, b.To, next, end)
+	}
+	if b.Backlog {
+		h.merges.set(backlogDelay)
+	} else if len(b.Records) > 0 {
+		h.merges.set(0)
 	}
 	c.makeBuilder()
 	var done Indexed

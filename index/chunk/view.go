@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"slices"
 	"sync"
+	"weak"
 
 	"github.com/blevesearch/bleve/v2/index/scorch"
 	index "github.com/blevesearch/bleve_index_api"
@@ -97,21 +99,29 @@ func (c *chunk) partLocked() *Part {
 			}
 		}
 	}
-	p.describe(st, c.end, c.sealedLocked())
+	p.describe(st, c.mappingLocked(st.Learned), c.end, c.sealedLocked())
 	return p
 }
 
-func (p *Part) describe(st state, end int64, sealed bool) {
+// mappingLocked returns the mapping of c with learned fields. Views share it until the next garbage collection: it takes
+// long to make, and too much memory to keep for each chunk.
+func (c *chunk) mappingLocked(learned []schema.Field) *schema.Mapping {
+	m := c.viewed.Value()
+	if m == nil || !slices.Equal(m.Learned(), learned) {
+		m = c.mapping.With(learned)
+		c.viewed = weak.Make(m)
+	}
+	return m
+}
+
+func (p *Part) describe(st state, mapping *schema.Mapping, end int64, sealed bool) {
 	c := p.chunk
 	p.Info = Info{
 		Base: max(c.base, st.Low), End: min(st.Next, end), Sealed: sealed, Omitted: st.Omitted,
 		Checkpoint: st.Checkpoint,
 		Docs:       st.Docs, InputBytes: st.InputBytes,
 		MinTimestamp: st.MinTimestamp, MaxTimestamp: st.MaxTimestamp, Untimed: st.Untimed,
-		EventTimes: st.EventTimes, Fields: st.Fields, Mapping: c.mapping,
-	}
-	if len(st.Learned) > 0 {
-		p.Mapping = c.mapping.With(st.Learned)
+		EventTimes: st.EventTimes, Fields: st.Fields, Mapping: mapping,
 	}
 	if f, ok := p.Mapping.EventTimeStandIn(st.Fields); ok && f.Kind == schema.Timestamp {
 		p.EventTimes = schema.TimeSpan{Known: true, Min: st.MinTimestamp, Max: st.MaxTimestamp}
@@ -173,7 +183,7 @@ func (p *Part) reaches(r index.IndexReader) error {
 		return err
 	}
 	if found.state.Next > p.Checkpoint.Next {
-		p.describe(found.state, found.state.Next, false)
+		p.describe(found.state, p.chunk.mapping.With(found.state.Learned), found.state.Next, false)
 	}
 	return nil
 }

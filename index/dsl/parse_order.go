@@ -108,6 +108,10 @@ func hasFigure(a Agg, metric string) bool {
 		return metric == "" || metric == "value"
 	case PercentilesAgg:
 		return a.has(metric)
+	case TopHitsAgg:
+		fields := a.Search.DocvalueFields
+		return a.Metrics && a.Search.Size == 1 && (metric == "" && len(fields) == 1 ||
+			slices.ContainsFunc(fields, func(f FieldFormat) bool { return f.Field == metric }))
 	case FilterAgg:
 		return metric == "" || metric == "_count" || metric == "doc_count"
 	}

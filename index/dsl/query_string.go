@@ -198,7 +198,7 @@ func (s *stringParser) modifier() modifier {
 // clause is a group or a term, perhaps with a field. Words side by side are one clause where nothing
 // joins it to the one before (together).
 func (s *stringParser) clause(in scope, together bool) Query {
-	if field, ok := s.field(); ok {
+	if field, ok := s.field(in); ok {
 		if field == "_exists_" {
 			return s.boosted(s.exists())
 		}
@@ -228,7 +228,11 @@ func (s *stringParser) group(in scope) Query {
 }
 
 // field consumes a name and a colon, if that is what comes.
-func (s *stringParser) field() (name string, ok bool) {
+func (s *stringParser) field(in scope) (name string, ok bool) {
+	if name := numberField(s.rest()); name != "" && !in.explicit {
+		s.pos += len(name) + len(":")
+		return name, true
+	}
 	before := s.pos
 	w := s.word()
 	s.space()

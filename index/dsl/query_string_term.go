@@ -57,7 +57,9 @@ type word struct {
 }
 
 func (s *stringParser) word() word {
-	if whole := typed(s.rest()); whole != "" {
+	operator := comparisonLength(s.rest()) // as in at:>=2026-01-31T11:30:00Z
+	if value := typed(s.rest()[operator:]); value != "" {
+		whole := s.rest()[:operator+len(value)]
 		s.pos += len(whole)
 		return word{raw: whole, text: whole}
 	}
@@ -99,7 +101,7 @@ func (s *stringParser) moreWords(text string, in scope) string {
 	for {
 		before := s.pos
 		s.space()
-		if s.keyword("AND", "OR", "NOT", "&&", "||") {
+		if s.keyword("AND", "OR", "NOT", "&&", "||") || !in.explicit && numberField(s.rest()) != "" {
 			s.pos = before
 			return b.String()
 		}
@@ -246,6 +248,16 @@ func (s *stringParser) bound() Value {
 		return Value{}
 	}
 	return Value{Kind: String, Text: b.String()}
+}
+
+// comparisonLength returns the length of the >, >=, < or <= that text begins with, or 0.
+func comparisonLength(text string) int {
+	for _, operator := range [...]string{">=", "<=", ">", "<"} {
+		if strings.HasPrefix(text, operator) {
+			return len(operator)
+		}
+	}
+	return 0
 }
 
 // comparison reads >, >=, < and <=, whose value is the rest of the word or a quoted text.

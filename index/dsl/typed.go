@@ -47,3 +47,13 @@ func isTyped(name, text string) bool {
 	}
 	return strings.HasPrefix(rest, ":") && name != "" && len(rest) > 1
 }
+
+// numberField returns the name before the colon if text begins with two numbers like 12:30, and else an empty string.
+// That is a field if the topic has one of that name, and otherwise a time, which only package exec can tell.
+func numberField(text string) string {
+	name, value, _ := strings.Cut(typed(text), ":")
+	if strings.Trim(name, "0123456789") != "" || strings.Trim(value, "0123456789.") != "" {
+		return ""
+	}
+	return name
+}

@@ -53,7 +53,7 @@ func (r *run) collector(p *aggPlan) (collector, error) {
 	}
 	switch a := p.agg.(type) {
 	case dsl.MetricAgg:
-		return &figureCollector{values, r.numberTable(values), p.field, a.Op == dsl.ValueCount}, nil
+		return &figureCollector{values, r.numberTable(values), p.field, a.Op}, nil
 	case dsl.CardinalityAgg:
 		return &sketchCollector{fieldValues: values, field: p.field, memory: r.limits.Memory}, nil
 	case dsl.PercentilesAgg:
@@ -155,9 +155,9 @@ func (v fieldValues) terms(doc uint64) (terms [][]byte, err error) {
 
 type figureCollector struct {
 	fieldValues
-	table     *numberTable
-	field     schema.Field
-	justCount bool // values need not be numbers
+	table *numberTable
+	field schema.Field
+	op    dsl.MetricOp
 }
 
 func (c *figureCollector) collect(doc uint64, s *state) error {
@@ -166,8 +166,10 @@ func (c *figureCollector) collect(doc uint64, s *state) error {
 		return nil
 	}
 	return c.each(doc, func(term []byte, times int64) {
-		if v, ok := c.field.Number(term); ok || c.justCount {
-			s.figures.merge(figures{times, v * float64(times), v, v, v * v * float64(times)})
+		if v, ok := c.field.Number(term); ok || c.op == dsl.ValueCount { // which also counts other values
+			for range times {
+				s.figures.add(v)
+			}
 		}
 	})
 }

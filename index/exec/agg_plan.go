@@ -23,6 +23,7 @@ type aggPlan struct {
 
 	filter  termFilter   // of terms
 	sorts   []sortKey    // of top_hits
+	metrics []aggPlan    // of top_metrics: they have the fields
 	sources []sourcePlan // of composite
 	after   []byte
 }
@@ -51,7 +52,7 @@ func (c *compiler) agg(n dsl.NamedAgg) (p aggPlan, err error) {
 		exclude, excludeErr := c.keyMatcher(p.field, a.Exclude)
 		p.filter, err = termFilter{include, exclude}, cmp.Or(err, includeErr, excludeErr)
 	case dsl.TopHitsAgg:
-		p.sorts, err = c.sorts(a.Search.Sort)
+		err = c.top(&p, a)
 	case dsl.CompositeAgg:
 		err = c.composite(&p, n.Name, a)
 	case dsl.PipelineAgg:
@@ -168,7 +169,7 @@ func (c *compiler) dynamicAggField(p *aggPlan, name string, missing dsl.Value, t
 	if missing.Kind == dsl.None {
 		return nil
 	}
-	if p.missing = dynamicTerm(p.field, missing); !learned && schema.IsDate(p.missing) {
+	if p.missing = dynamicTerm(p.field, missing); schema.IsDate(p.missing) { // whether or not a chunk has learned the field
 		p.shown = schema.Date
 	}
 	_, isNumber := p.field.Number(p.missing)

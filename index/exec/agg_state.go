@@ -345,6 +345,8 @@ func (s *state) figure(agg dsl.Agg, metric string) float64 {
 		return float64(s.sketch.estimate())
 	case dsl.PercentilesAgg:
 		return s.digest.quantile(percentOf(a, metric) / 100)
+	case dsl.TopHitsAgg:
+		return topMetric(a.Search, s.hits, metric)
 	}
 	return math.NaN()
 }

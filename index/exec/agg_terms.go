@@ -53,8 +53,13 @@ func termText(key string) string {
 }
 
 // compareTermKeys orders the keys of terms buckets. Integers and fractions are of different kinds, and sort together.
+// Strings come last, as they do among hits.
 func compareTermKeys(a, b string) int {
-	if x, y := schema.Kind(a[0]), schema.Kind(b[0]); x != y && isNumeric(x) && isNumeric(y) {
+	x, y := schema.Kind(a[0]), schema.Kind(b[0])
+	if (x == schema.Keyword) != (y == schema.Keyword) {
+		return cmp.Compare(oneIf(x == schema.Keyword), oneIf(y == schema.Keyword))
+	}
+	if x != y && isNumeric(x) && isNumeric(y) {
 		v, _ := schema.Field{Kind: x}.Number([]byte(a[1:]))
 		w, _ := schema.Field{Kind: y}.Number([]byte(b[1:]))
 		if v != w {

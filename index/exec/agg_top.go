@@ -2,11 +2,34 @@ package exec
 
 import (
 	"bytes"
+	"encoding/binary"
 	"math"
 	"slices"
 
 	"github.com/chronik-stream/chronik/index/dsl"
+	"github.com/chronik-stream/chronik/index/schema"
 )
+
+// top plans top_hits or top_metrics.
+func (c *compiler) top(p *aggPlan, a dsl.TopHitsAgg) (err error) {
+	if p.sorts, err = c.sorts(a.Search.Sort); err != nil || !a.Metrics {
+		return err
+	}
+	k := p.sorts[0]
+	if summary, learned := c.mapping.mapping.Summary(k.field); learned {
+		p.shown = summary.Kind
+	} else if k.known && k.field.Kind != schema.Dynamic {
+		p.shown = k.field.Kind
+	}
+	for _, f := range a.Search.DocvalueFields {
+		metric := aggPlan{agg: a}
+		if metric.field, metric.known = c.mapping.Field(f.Field); !metric.field.DocValues() {
+			metric.known = false
+		}
+		p.metrics = append(p.metrics, metric)
+	}
+	return nil
+}
 
 // topCollector keeps the first hits of a bucket, for top_hits and top_metrics.
 type topCollector struct {
@@ -16,11 +39,48 @@ type topCollector struct {
 	size   int
 	scored bool
 	key    []byte
+
+	metrics []fieldValues // of top_metrics
 }
 
 func (r *run) topCollector(p *aggPlan, a dsl.TopHitsAgg) (collector, error) {
 	values, err := r.openSorts(p.sorts)
-	return &topCollector{run: r, keys: p.sorts, values: values, size: a.Search.From + a.Search.Size, scored: needsScores(a.Search)}, err
+	c := &topCollector{run: r, keys: p.sorts, values: values, size: a.Search.From + a.Search.Size, scored: needsScores(a.Search)}
+	for i := 0; i < len(p.metrics) && err == nil; i++ {
+		var metric fieldValues
+		metric, err = r.fieldValues(&p.metrics[i])
+		c.metrics = append(c.metrics, metric)
+	}
+	return c, err
+}
+
+// metricsOf returns the least number of a document in each field of top_metrics, or NaN, as 8 bytes each. Buckets can
+// be ordered by those before any record is read.
+func (c *topCollector) metricsOf(doc uint64) (string, error) {
+	var all []byte
+	for _, metric := range c.metrics {
+		terms, err := metric.terms(doc)
+		if err != nil {
+			return "", err
+		}
+		least := math.NaN()
+		for _, term := range terms {
+			if v, ok := metric.column.field.Number(term); ok && !(least < v) {
+				least = v
+			}
+		}
+		all = appendFloat(all, least)
+	}
+	return string(all), nil
+}
+
+// topMetric returns a metric of the first hit of top_metrics, or NaN.
+func topMetric(search *dsl.Search, hits []Hit, field string) float64 {
+	at := slices.IndexFunc(search.DocvalueFields, func(f dsl.FieldFormat) bool { return f.Field == field || field == "" })
+	if at < 0 || len(hits) == 0 || len(hits[0].Group) < 8*(at+1) {
+		return math.NaN()
+	}
+	return math.Float64frombits(binary.BigEndian.Uint64([]byte(hits[0].Group[8*at:])))
 }
 
 func (c *topCollector) collect(doc uint64, s *state) (err error) {
@@ -43,7 +103,10 @@ func (c *topCollector) collect(doc uint64, s *state) (err error) {
 		err = r.limits.Memory.Add(int64(max(0, cap(h.Key)-cap(s.hits[:last+1][last].Key))))
 	default:
 		h.Key = slices.Clone(c.key)
-		err = r.limits.Memory.Add(hitCost + int64(len(c.key)))
+		err = r.limits.Memory.Add(hitCost + int64(len(c.key)+8*len(c.metrics)))
+	}
+	if err == nil {
+		h.Group, err = c.metricsOf(doc)
 	}
 	at, _ := slices.BinarySearchFunc(s.hits, h, func(a, b Hit) int { return compareHits(&a, &b) })
 	s.hits = slices.Insert(s.hits, at, h)
@@ -62,10 +125,13 @@ type TopHits struct {
 	Total    int64
 	MaxScore float64 // NaN: none
 	Hits     []Hit
+
+	SortedByDate bool // top_metrics shows such a sort value as text
 }
 
-func topHitsOf(s *state, a dsl.TopHitsAgg) *TopHits {
+func topHitsOf(s *state, a dsl.TopHitsAgg, sortedBy schema.Kind) *TopHits {
 	top := &TopHits{Search: a.Search, Total: s.figures.count, MaxScore: s.figures.value(dsl.Max)}
+	top.SortedByDate = isDate(sortedBy)
 	top.Hits = s.hits[min(a.Search.From, len(s.hits)):]
 	return top
 }

@@ -3,7 +3,6 @@ package exec
 import (
 	"cmp"
 	"slices"
-	"sort"
 )
 
 // chooserOf returns c as a chooser, or nil if it cannot be one.
@@ -74,84 +73,6 @@ func (c constantChooser) countByTerms(values *rangeCursor, left *leftOut) (done 
 		left.docs, left.more = docs-seen, docs > most
 	}
 	return docs > 0, err
-}
-
-// choose does not check documents that score too little, once enough are counted. A check can read a record.
-func (c *checked) choose(target uint64, least float64, left *leftOut) (_ uint64, err error) {
-	lead, longest := leadOf(c.cursor, least)
-	for ; ; target++ {
-		if lead != nil && left.docs > left.exactly {
-			if target, err = lead.seekShort(target, longest, left); err != nil || target == end {
-				return c.stand(end), err
-			}
-		}
-		if target, err = c.cursor.seek(target); err != nil || target == end {
-			return c.stand(end), err
-		}
-		score := c.cursor.score()
-		if score < least && left.docs > left.exactly {
-			left.more = true
-			continue
-		}
-		switch ok, err := c.accept(target); {
-		case err != nil || ok && !(score < least):
-			return c.stand(target), err
-		case ok:
-			if left.add(score); left.docs%shareEvery == 0 {
-				left.share()
-			}
-		}
-	}
-}
-
-// leadOf returns the rarest word of a phrase, and the length of the longest text that can still score least. So the
-// lists of the other words need not be read for longer ones. It is nil if c is anything else, or has no such length.
-func leadOf(c cursor, least float64) (lead *termCursor, longest uint32) {
-	all, is := c.(*allOf)
-	if !is || len(all.scored) == 0 {
-		return nil, 0
-	}
-	for _, inner := range all.scored {
-		t, is := inner.(*termCursor)
-		if !is || t.weigh == nil || t.weigh.average == 0 || lead != nil && t.postings.Field != lead.postings.Field {
-			return nil, 0
-		}
-		if lead == nil || t.cost() < lead.cost() {
-			lead = t
-		}
-	}
-	tooLong := func(length int) bool {
-		most := 0.0 // summed in the order of allOf.score, so that rounding cannot put it below that
-		for _, inner := range all.scored {
-			if t := inner.(*termCursor); t.postings.Repeats {
-				most += t.weigh.most()
-			} else {
-				most += t.weigh.score(1, uint32(length)+1)
-			}
-		}
-		return most < least
-	}
-	const searched = 1024
-	if longest = uint32(sort.Search(searched, tooLong)); longest == searched {
-		return nil, 0
-	}
-	return lead, longest
-}
-
-// seekShort is seek for a document whose text has at most so many words.
-func (c *termCursor) seekShort(target uint64, longest uint32, left *leftOut) (uint64, error) {
-	for {
-		if doc, err := c.seek(target); err != nil || doc == end {
-			return end, err
-		}
-		for c.count(); c.at < c.n; c.at++ {
-			if c.counts.Lengths[c.at] <= longest {
-				return c.stand(uint64(c.postings.Docs[c.at])), nil
-			}
-			left.more = true
-		}
-		target = uint64(c.postings.Docs[c.n-1]) + 1
-	}
 }
 
 // shareEvery is after how many checked hits other chunks learn of them.

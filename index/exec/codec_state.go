@@ -69,12 +69,12 @@ func appendState(dst []byte, named dsl.NamedAgg, s *state) []byte {
 		return appendDigest(dst, s.digest)
 	case s.buckets == nil:
 		dst = binary.AppendVarint(dst, s.figures.count)
-		dst = appendFloat(appendFloat(appendFloat(dst, s.figures.sum), s.figures.min), s.figures.max)
-		if _, is := named.Agg.(dsl.TopHitsAgg); is {
-			return appendHits(dst, s.hits, false)
+		dst = appendFloat(appendFloat(appendFloat(dst, s.figures.sum.value()), s.figures.min), s.figures.max)
+		if a, is := named.Agg.(dsl.TopHitsAgg); is {
+			return appendHits(dst, s.hits, a.Metrics)
 		}
 		if named.Agg.Type() == string(dsl.ExtendedStats) {
-			dst = appendFloat(dst, s.figures.squares)
+			dst = appendFloat(dst, s.figures.squares.value())
 		}
 		return dst
 	}
@@ -132,11 +132,11 @@ func (r *reader) state(named dsl.NamedAgg) *state {
 	case s.digest != nil:
 		r.digest(s.digest)
 	case s.buckets == nil:
-		s.figures = figures{count: r.varint(), sum: r.float(), min: r.float(), max: r.float()}
-		if _, is := named.Agg.(dsl.TopHitsAgg); is {
-			s.hits = r.hits(false)
+		s.figures = figures{count: r.varint(), sum: total{rounded: r.float()}, min: r.float(), max: r.float()}
+		if a, is := named.Agg.(dsl.TopHitsAgg); is {
+			s.hits = r.hits(a.Metrics)
 		} else if named.Agg.Type() == string(dsl.ExtendedStats) {
-			s.figures.squares = r.float()
+			s.figures.squares.rounded = r.float()
 		}
 	default:
 		r.readBuckets(named, s)

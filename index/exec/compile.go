@@ -249,17 +249,21 @@ func (c *compiler) leaf(q dsl.Leaf) (node, error) {
 	return anyOf(n, host), nil
 }
 
-// hostAndPort is the other meaning of localhost:9092 in a query string, where no such field is known. Else it is nil.
+// hostAndPort is the other meaning of localhost:9092 or 12:30 in a query string, where no such field is known. Else it
+// is nil.
 func (c *compiler) hostAndPort(path string, q dsl.Leaf) (node, error) {
 	_, own := ownFields[path]
 	_, known := c.mapping.mapping.Field(path)
 	words, is := q.(dsl.Match)
-	if own || known || !is || !words.LeftOut || strings.Trim(words.Text, "0123456789") != "" || !mayBeHost(path) {
+	isPort := isDigits(words.Text) || isDigits(path) && isDigits(strings.ReplaceAll(words.Text, ".", ""))
+	if own || known || !is || !words.LeftOut || !isPort || !mayBeHost(path) {
 		return nil, nil
 	}
 	words.Field, words.Text = dsl.AllFields, path+":"+words.Text
 	return c.node(dsl.ExpandFields(dsl.Lenient{Query: words}, c.mapping.Expand))
 }
+
+func isDigits(text string) bool { return strings.Trim(text, "0123456789") == "" }
 
 func mayBeHost(name string) bool {
 	return !strings.ContainsFunc(name, func(r rune) bool {

@@ -51,6 +51,14 @@ func (l *leftOut) add(score float64) {
 	}
 }
 
+// addUnscored adds documents that score less than a hit that is known, so that their scores do not matter.
+func (l *leftOut) addUnscored(docs uint64) {
+	if l.docs == 0 {
+		l.best = 0
+	}
+	l.docs += int64(docs)
+}
+
 type emptyCursor struct{}
 
 func (emptyCursor) seek(uint64) (uint64, error) { return end, nil }
@@ -202,8 +210,10 @@ func (c *allOf) seek(target uint64) (uint64, error) {
 			agreed++
 			continue
 		}
-		target = doc
-		agreed = 0
+		if agreed > 1 { // the cursor that excludes most gets to be asked second
+			c.order[agreed-1], c.order[agreed] = c.order[agreed], c.order[agreed-1]
+		}
+		target, agreed = doc, 0
 	}
 	return target, nil
 }
@@ -342,6 +352,9 @@ type checked struct {
 	place
 	cursor
 	accept func(doc uint64) (bool, error)
+
+	judge *phraseJudge // of accept, if it has one. It may be asked about any document
+	lead  *lead        // of choose; nil until then, and if there is none
 }
 
 func newChecked(c cursor, accept func(doc uint64) (bool, error)) cursor {

@@ -36,6 +36,17 @@ func (d *digest) add(v float64) {
 	}
 }
 
+func (d *digest) addAll(numbers []float64) {
+	for len(numbers) > 0 {
+		n := min(len(numbers), max(0, 5*int(d.compression)-len(d.pending)))
+		d.pending = append(d.pending, numbers[:n]...)
+		if numbers = numbers[n:]; len(numbers) > 0 {
+			d.add(numbers[0])
+			numbers = numbers[1:]
+		}
+	}
+}
+
 func (d *digest) merge(o *digest) {
 	d.clusters, d.pending = append(d.clusters, o.clusters...), append(d.pending, o.pending...)
 	d.min, d.max = min(d.min, o.min), max(d.max, o.max)
@@ -63,7 +74,7 @@ func (d *digest) takePending() {
 	if len(d.pending) == 0 {
 		return
 	}
-	slices.Sort(d.pending)
+	sortNumbers(d.pending)
 	d.min, d.max = min(d.min, d.pending[0]), max(d.max, d.pending[len(d.pending)-1])
 	old, next := len(d.clusters)-1, len(d.pending)-1
 	d.clusters = append(d.clusters, make([]cluster, len(d.pending))...)
@@ -84,7 +95,8 @@ func (d *digest) join() {
 	}
 	joined := d.clusters[:1]
 	before := 0.0 // weight in front of the last of joined
-	limit := total * d.stepFrom(0)
+	sin, cos := math.Sincos(scaleStep / d.compression)
+	limit := total * stepFrom(0, sin, cos)
 	for _, c := range d.clusters[1:] {
 		last := &joined[len(joined)-1]
 		if before+last.weight+c.weight <= limit {
@@ -93,15 +105,22 @@ func (d *digest) join() {
 			continue
 		}
 		before += last.weight
-		joined, limit = append(joined, c), total*d.stepFrom(before/total)
+		joined, limit = append(joined, c), total*stepFrom(before/total, sin, cos)
 	}
 	d.clusters = joined
 }
 
-// stepFrom returns the quantile that is one step of the scale above q.
-func (d *digest) stepFrom(q float64) float64 {
-	angle := math.Asin(2*min(q, 1)-1) + 2*math.Pi/d.compression
-	return (math.Sin(min(angle, math.Pi/2)) + 1) / 2
+// scaleStep, divided by the compression, is the angle of one step of the scale. A cluster then has at most half that
+// share of the numbers, and an estimate lies within one and a half clusters of its rank: 3 % at compression 100.
+const scaleStep = 1.25 * math.Pi
+
+// stepFrom returns the quantile that is one step of the scale above q. sin and cos are those of the step's angle.
+func stepFrom(q, sin, cos float64) float64 {
+	x := 2*min(q, 1) - 1 // the sine of the angle of q
+	if x >= cos {
+		return 1
+	}
+	return (x*cos + math.Sqrt(1-x*x)*sin + 1) / 2
 }
 
 // quantile estimates the number below which q of all lie, NaN if there are none: a line from the middle of one

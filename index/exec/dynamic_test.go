@@ -151,6 +151,15 @@ func TestDynamicFields(t *testing.T) {
 			`{"query":{"fuzzy":{"level":"eror"}}}`: "[0]", `{"query":{"wildcard":{"url":"/*/add"}}}`: "[0]",
 			aggregate("avg", "level"): "rejected: field [level] of kind [keyword] is not supported for aggregation [a] of type [avg]",
 		}},
+		{"ids", []string{`{"x":1,"trace":"4bf92f3577b34da6"}`, `{"msg":"saw 4BF92F3577B34DA6 from 10.20.30.40 twice"}`,
+			`{"ip":"10.20.30.40","msg":"from"}`, `{"ip":["10.20.30.41","4bf92f3577b34da7"]}`}, map[string]string{
+			"trace:4bf92f3577b34da6": "[0]", "msg:4bf92f3577b34da6": "[1]", "ip:10.20.30.40": "[2]", "ip:4bf9*": "[3]",
+			"trace:4BF92F3577B34DA6": "[0]", "ip:*.41": "[3]", "trace:4bf92f3577b34da7~1": "[0]", "msg:/4b.*6/": "[1]",
+			`msg:"from 10.20.30.40 twice"`: "[1]", `msg:"10.20.30.40 from"`: "[]", "NOT ip:10.20.30.40": "[0 1 3]",
+		}},
+		{"colons", []string{`{"19":3}`, `{"at":"2026-01-31T12:00:00Z"}`, `{"at":"2026-01-31T11:00:00Z"}`}, map[string]string{
+			"19:3": "[0]", "at:>2026-01-31T11:30:00Z": "[1]", "at:<=2026-01-31T13:00:00+02:00": "[2]",
+		}},
 		{"quoted numbers", []string{`{"n":7,"s":["7","7"]}`, `{"n":"7","s":"07"}`, `{"n":["8",8]}`, `{"n":"6"}`}, map[string]string{
 			aggregate("cardinality", "n"): "cardinality#a 3", aggregate("cardinality", "s"): "cardinality#a 2",
 			aggregate("value_count", "s.keyword"): "value_count#a 2", `{"collapse":{"field":"n"}}`: "[0 2 3]",
@@ -260,5 +269,45 @@ func TestFieldPatternFailsIfFieldsAreNotIndexed(t *testing.T) {
 	m, chunks := layouts[3].open(t, []string{`{"a1":"x","a2":"y"}`})
 	if got := outcomeOf(t, `{"query":{"multi_match":{"query":"y","fields":["a*"]}}}`, m, chunks); !strings.Contains(got, "search.max.fields") {
 		t.Error(got)
+	}
+}
+
+// The index has an id only under its own path, and a search without a field has to find it there.
+func TestWordsOfTheDefaultField(t *testing.T) {
+	values := []string{`{"x":1,"trace":"4bf92f3577b34da6"}`, `{"msg":"saw 4BF92F3577B34DA6 from 10.20.30.40 at 12:30"}`,
+		`{"ip":"10.20.30.40","msg":"from"}`, `plain 4bf92f3577b34da7`, `{"n":1234567890}`}
+	for _, l := range layouts {
+		if l.name == "nothing indexed" {
+			continue
+		}
+		m, chunks := l.open(t, values)
+		for query, want := range map[string]string{
+			"4bf92f3577b34da6": "[0 1]", "4bf9*": "[0 1 3]", "*da6": "[0 1]", "4bf92f3577b34da6~1": "[0 1 3]", "/10.*40/": "[1 2]",
+			`"from 10.20.30.40 at"`: "[1]", "10.20.30.40 AND from": "[1 2]", "NOT 10.20.30.40": "[0 3 4]", "1234567890": "[4]",
+			"12:30": "[1]",
+		} {
+			if got := outcomeOf(t, query, m, chunks); got != want {
+				t.Errorf("%s: %s: %s, want %s", l.name, query, got, want)
+			}
+		}
+	}
+}
+
+func TestAggregationsOfMixedValues(t *testing.T) {
+	for _, c := range []struct {
+		values     []string
+		aggs, want string
+	}{
+		{[]string{`{"v":"404"}`, `{"v":200}`, `{"v":"-"}`, `{"v":500}`}, `{"terms":{"field":"v","order":{"_key":"asc"}}}`,
+			`sterms#a [200 "" 1] [404 "" 1] [500 "" 1] [- "" 1] error 0 other 0`},
+		{[]string{`{"v":9007199254740992}`, `{"v":1}`, `{"v":1}`, `{"v":1}`, `{"v":1}`}, `{"sum":{"field":"v"}}`,
+			"sum#a 9.007199254740996e+15"},
+	} {
+		for _, l := range layouts {
+			m, chunks := l.open(t, c.values)
+			if got := outcomeOf(t, `{"size":0,"aggs":{"a":`+c.aggs+`}}`, m, chunks); got != c.want {
+				t.Errorf("%s: %s: %s, want %s", l.name, c.aggs, got, c.want)
+			}
+		}
 	}
 }

@@ -121,6 +121,9 @@ func (o *opener) matching(f schema.Field, p pattern) ([]string, error) {
 		return nil, err
 	}
 	terms, err := o.expand(dict, func(term string) bool { return p.score(term) > 0 })
+	if err == nil {
+		terms, err = o.matchingIDs(terms, f, p)
+	}
 	return terms, o.tooMany(err, f, "a pattern")
 }
 
@@ -139,7 +142,7 @@ func (o *opener) anyMatching(f schema.Field, p pattern) (cursor, error) {
 		if err != nil {
 			return nil, err
 		}
-		return o.anyTerm(f.IndexName(), terms)
+		return o.anyTermIn(f, terms)
 	}
 	all, err := o.direct.Range(f.IndexName(), nil, nil)
 	if err == nil {
@@ -161,40 +164,67 @@ func (o *opener) termsIn(f schema.Field, i schema.Interval, accept func(term []b
 		c, err := o.listedTerms(f, i, accept)
 		return c, o.tooMany(err, f, "a pattern")
 	}
-	if some, err := o.direct.Range(f.IndexName(), []byte(i.Lo), []byte(i.End)); err != nil || some.Terms == 0 {
-		return emptyCursor{}, err
+	var c *setCursor
+	for _, s := range o.termSpans(f, i, accept) {
+		some, err := o.direct.Range(s.field, []byte(s.Lo), []byte(s.End))
+		if err == nil && some.Terms > 0 && c == nil {
+			c, err = o.newSet()
+		}
+		if err == nil && some.Terms > 0 {
+			err = o.mark(s, c)
+		}
+		if err != nil {
+			return nil, err
+		}
 	}
-	c, err := o.newSet()
-	if err != nil {
-		return nil, err
+	if c == nil {
+		return emptyCursor{}, nil
 	}
+	return c, nil
+}
+
+// mark adds the documents of some terms to c.
+func (o *opener) mark(s termSpan, c *setCursor) error {
 	seen := 0
-	c.count, err = o.direct.Mark(f.IndexName(), []byte(i.Lo), []byte(i.End), func(term []byte) (bool, error) {
+	docs, err := o.direct.Mark(s.field, []byte(s.Lo), []byte(s.End), func(term []byte) (bool, error) {
 		if seen++; seen%checkEvery == 0 && o.ctx.Err() != nil {
 			return false, o.ctx.Err()
 		}
-		return accept == nil || accept(term), nil
+		return s.accept == nil || s.accept(term), nil
 	}, c.marks)
-	return c, err
+	c.count += docs
+	return err
 }
 
 // listedTerms is termsIn for an index that only Bleve reads.
 func (o *opener) listedTerms(f schema.Field, i schema.Interval, accept func(term []byte) bool) (cursor, error) {
+	var cursors []cursor
+	for _, s := range o.termSpans(f, i, accept) {
+		terms, err := o.listTerms(s)
+		if err != nil {
+			return nil, err
+		}
+		c, err := o.anyTerm(s.field, terms)
+		if cursors = append(cursors, c); err != nil {
+			return nil, err
+		}
+	}
+	return scored{newSomeOf(cursors, 1), 1}, nil
+}
+
+// listTerms lists up to MaxExpansions terms.
+func (o *opener) listTerms(s termSpan) ([]string, error) {
 	var last []byte
-	if i.End != "" {
-		last = []byte(i.End)
+	if s.End != "" {
+		last = []byte(s.End)
 	}
-	dict, err := o.chunk.Reader.FieldDictRange(f.IndexName(), []byte(i.Lo), last)
+	dict, err := o.chunk.Reader.FieldDictRange(s.field, []byte(s.Lo), last)
 	if err != nil {
 		return nil, err
 	}
-	terms, err := o.expand(dict, func(term string) bool {
-		return i.Contains([]byte(term)) && (accept == nil || accept([]byte(term)))
+	return o.expand(dict, func(term string) bool {
+		return s.Contains([]byte(term)) && (s.accept == nil || s.accept([]byte(term)))
 	})
-	if err != nil {
-		return nil, err
-	}
-	return o.anyTerm(f.IndexName(), terms)
 }
 
 // pattern opens the documents with a term that matches; they score as the best one of theirs.
@@ -213,7 +243,7 @@ func (o *opener) pattern(n patternNode, scores bool) (cursor, error) {
 	}
 	var cursors []cursor
 	for score, terms := range byScore {
-		alike, err := o.anyTerm(n.field.IndexName(), terms)
+		alike, err := o.anyTermIn(n.field, terms)
 		if err != nil {
 			return nil, err
 		}

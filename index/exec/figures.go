@@ -10,19 +10,59 @@ import (
 // figures are what min, max, sum, avg, value_count, stats and extended_stats are made of.
 type figures struct {
 	count    int64
-	sum      float64
+	sum      total
 	min, max float64
-	squares  float64 // their sum
+	squares  total
 }
 
-func (f *figures) add(v float64) {
-	if f.count == 0 || v < f.min {
-		f.min = v
+// total is a sum with twice the precision of a float64 (Knuth's TwoSum). Sums of integers are exact, and are rounded
+// once at the end, so they do not depend on the order of the records or on where chunks and partitions end.
+type total struct {
+	rounded, lost float64 // lost is the sum of the rounding errors
+}
+
+func (t total) plus(v float64) total {
+	sum := t.rounded + v
+	added := sum - t.rounded
+	return total{sum, t.lost + ((t.rounded - (sum - added)) + (v - added))}
+}
+
+func (t total) merged(o total) total {
+	t = t.plus(o.rounded)
+	t.lost += o.lost
+	return t
+}
+
+func (t total) value() float64 {
+	if math.IsInf(t.rounded, 0) { // lost is NaN then
+		return t.rounded
 	}
-	if f.count == 0 || v > f.max {
-		f.max = v
+	return t.rounded + t.lost
+}
+
+func (f *figures) add(v float64) { f.addAll([]float64{v}, true) }
+
+// addAll adds numbers. Only extended_stats needs their squares.
+func (f *figures) addAll(numbers []float64, squares bool) {
+	if f.count == 0 && len(numbers) > 0 {
+		f.min, f.max = numbers[0], numbers[0]
 	}
-	f.count, f.sum, f.squares = f.count+1, f.sum+v, f.squares+v*v
+	sum, least, greatest := f.sum, f.min, f.max
+	for _, v := range numbers {
+		sum = sum.plus(v)
+		if v < least {
+			least = v
+		}
+		if v > greatest {
+			greatest = v
+		}
+	}
+	f.count, f.sum, f.min, f.max = f.count+int64(len(numbers)), sum, least, greatest
+	if squares {
+		for _, v := range numbers {
+			f.squares = f.squares.plus(float64(v * v)) // the conversion forbids a fused multiply-add
+		}
+	}
 }
 
 func (f *figures) merge(o figures) {
@@ -31,7 +71,7 @@ func (f *figures) merge(o figures) {
 		return
 	}
 	if o.count > 0 {
-		*f = figures{f.count + o.count, f.sum + o.sum, min(f.min, o.min), max(f.max, o.max), f.squares + o.squares}
+		*f = figures{f.count + o.count, f.sum.merged(o.sum), min(f.min, o.min), max(f.max, o.max), f.squares.merged(o.squares)}
 	}
 }
 
@@ -41,7 +81,7 @@ func (f figures) value(op dsl.MetricOp) float64 {
 	case op == dsl.ValueCount || op == "count":
 		return float64(f.count)
 	case op == dsl.Sum:
-		return f.sum
+		return f.sum.value()
 	case f.count == 0:
 		return math.NaN()
 	case op == dsl.Min:
@@ -49,17 +89,17 @@ func (f figures) value(op dsl.MetricOp) float64 {
 	case op == dsl.Max:
 		return f.max
 	}
-	return f.sum / float64(f.count)
+	return f.sum.value() / float64(f.count)
 }
 
 // extended is a figure of stats or extended_stats by its name.
 func (f figures) extended(name string, sigma float64) float64 {
-	n := float64(f.count)
-	deviations := max(0, f.squares-f.sum*f.sum/n) // NaN without values
+	n, sum, squares := float64(f.count), f.sum.value(), f.squares.value()
+	deviations := max(0, squares-sum*sum/n) // NaN without values
 	population, sampling := deviations/n, deviations/(n-1)
 	switch name {
 	case "sum_of_squares":
-		return f.squares + 0*population
+		return squares + 0*population
 	case "variance", "variance_population":
 		return population
 	case "variance_sampling":
@@ -69,13 +109,13 @@ func (f figures) extended(name string, sigma float64) float64 {
 	case "std_deviation_sampling":
 		return math.Sqrt(sampling)
 	case "std_upper", "std_upper_population":
-		return f.sum/n + sigma*math.Sqrt(population)
+		return sum/n + sigma*math.Sqrt(population)
 	case "std_lower", "std_lower_population":
-		return f.sum/n - sigma*math.Sqrt(population)
+		return sum/n - sigma*math.Sqrt(population)
 	case "std_upper_sampling":
-		return f.sum/n + sigma*math.Sqrt(sampling)
+		return sum/n + sigma*math.Sqrt(sampling)
 	case "std_lower_sampling":
-		return f.sum/n - sigma*math.Sqrt(sampling)
+		return sum/n - sigma*math.Sqrt(sampling)
 	}
 	return f.value(dsl.MetricOp(name))
 }

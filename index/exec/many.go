@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/inverted"
 )
 
@@ -184,20 +185,14 @@ func (c *ordinalTerms) collectMany(docs []uint32, s *state) error {
 
 func (c *figureCollector) collectMany(docs []uint32, s *state) error {
 	return c.table.each(c, docs, s, func(numbers []float64) error {
-		sums := s.figures
-		for _, v := range numbers {
-			sums.add(v)
-		}
-		s.figures = sums
+		s.figures.addAll(numbers, c.op == dsl.ExtendedStats)
 		return nil
 	})
 }
 
 func (c *digestCollector) collectMany(docs []uint32, s *state) error {
 	return c.table.each(c, docs, s, func(numbers []float64) error {
-		for _, v := range numbers {
-			s.digest.add(v)
-		}
+		s.digest.addAll(numbers)
 		return s.grown(s.digest.bytes(), c.memory)
 	})
 }
@@ -211,10 +206,13 @@ func (t *numberTable) each(c collector, docs []uint32, s *state, take func(numbe
 	taken := &t.taken
 	for some := range slices.Chunk(docs, len(ordinals)) {
 		t.column.direct.OrdinalsOf(some, ordinals[:])
-		n := 0
+		n, numbers := 0, t.numbers
 		for i, ordinal := range ordinals[:len(some)] {
-			if int(ordinal) < len(t.numbers) && t.numbers[ordinal] <= math.MaxFloat64 {
-				taken[n], n = t.numbers[ordinal], n+1
+			if int(ordinal) < len(numbers) && (numbers[ordinal] <= math.MaxFloat64 || t.learn(uint64(ordinal))) {
+				taken[n], n = numbers[ordinal], n+1
+				continue
+			}
+			if ordinal == 0 && !t.missing {
 				continue
 			}
 			if err := cmp.Or(take(taken[:n]), c.collect(uint64(some[i]), s)); err != nil {

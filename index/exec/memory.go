@@ -17,6 +17,7 @@ const (
 	regexpInstCost  = 256  // an instruction in two programs, and in the machine that runs them
 	cursorCost      = 256  // of a node
 	leafCost        = 2560 // the postings of a term, with a block of documents and one of counts
+	unionCost       = 10 * windowDocs
 	hitCost         = 160
 	stateCost       = 208
 	bucketCost      = 200 // with its place in the map, and its entry while buckets are ordered

@@ -67,10 +67,7 @@ func (o *opener) open(n node, scores bool, how certainty) (cursor, error) {
 	case termNode:
 		return o.term(n, scores)
 	case anyTermNode:
-		if _, words := n.field.ValuesField(); o.direct != nil && (words || n.field.Kind == schema.Dynamic) {
-			return o.anyOf(n.field.IndexName(), n.terms, true) // each value of the query is there in several forms
-		}
-		return o.anyTerm(n.field.IndexName(), n.terms)
+		return o.anyTermIn(n.field, n.terms)
 	case patternNode:
 		return o.pattern(n, scores)
 	case rangeNode:
@@ -135,18 +132,42 @@ func (o *opener) leaf() error {
 }
 
 func (o *opener) term(n termNode, scores bool) (cursor, error) {
-	if err := cmp.Or(o.leaf(), o.limits.Memory.Add(leafCost)); err != nil {
+	if err := o.leaf(); err != nil {
 		return nil, err
 	}
 	var weigh *bm25
 	if scores && weighed(n.field) {
 		weigh = o.stats.weigh(n.field, n.term)
 	}
-	if o.direct != nil {
-		postings, err := o.direct.Postings(n.field.IndexName(), []byte(n.term))
-		return &termCursor{postings: postings, weigh: weigh}, err
+	if o.isSharedID(n.field, n.term) {
+		return o.sharedID(n, weigh)
 	}
-	return o.postings(n.field.IndexName(), n.term, weigh, false)
+	return o.storedTerm(fieldTerm{n.field.IndexName(), n.term}, weigh)
+}
+
+// storedTerm opens one list of the index.
+func (o *opener) storedTerm(t fieldTerm, weigh *bm25) (cursor, error) {
+	if err := o.limits.Memory.Add(leafCost); err != nil {
+		return nil, err
+	}
+	if o.direct == nil {
+		return o.postings(t.field, t.term, weigh, false)
+	}
+	postings, err := o.direct.Postings(t.field, []byte(t.term))
+	return &termCursor{postings: postings, weigh: weigh}, err
+}
+
+// countTerm returns how many documents one list of the index has.
+func (o *opener) countTerm(t fieldTerm) (uint64, error) {
+	if o.direct != nil {
+		return o.direct.Count(t.field, []byte(t.term))
+	}
+	postings, err := o.chunk.Reader.TermFieldReader(o.ctx, []byte(t.term), t.field, false, false, false)
+	if err != nil {
+		return 0, err
+	}
+	defer postings.Close()
+	return postings.Count(), o.ctx.Err()
 }
 
 // postings opens one term. Its frequencies are read for a scorer that has a use for them.

@@ -218,14 +218,17 @@ func (o *opener) longCandidates(n textNode) (cursor, error) {
 // maxJudged is how many different values are remembered: many fields have few.
 const maxJudged = 1024
 
-// phraseInValues returns a check whether a document has a phrase in a value of f, which is Dynamic.
-func (o *opener) phraseInValues(n phraseNode, f schema.Field) (func(doc uint64) (bool, error), error) {
+// phraseInValues opens the candidates that have a phrase in a value of f, which is Dynamic.
+func (o *opener) phraseInValues(candidates cursor, n phraseNode, f schema.Field) (cursor, error) {
+	if isEmpty(candidates) {
+		return emptyCursor{}, nil
+	}
 	values, err := o.indexColumn(f)
 	if err != nil {
 		return nil, err
 	}
 	judged, records, plain := map[string]bool{}, o.newDecider(n), newPlainPhrase(n)
-	return plain.byOrdinal(values, func(doc uint64) (bool, error) {
+	return plain.byOrdinal(candidates, values, func(doc uint64) (bool, error) {
 		terms, err := values.terms(doc)
 		long := false
 		for _, term := range terms {

@@ -15,7 +15,7 @@ type Hit struct {
 	Offset    int64
 	Score     float64 // NaN: the search asks for none
 	Key       []byte  // sorts hits; SortValues reads it
-	Group     string  // with collapse: its value of that field
+	Group     string  // with collapse: its value of that field; in top_metrics: see metricsOf
 }
 
 // compareHits is the order of hits.

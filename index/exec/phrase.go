@@ -54,8 +54,7 @@ func (o *opener) phrase(n phraseNode, scores bool, how certainty) (cursor, error
 	case positions:
 		return &checked{cursor: all, accept: p.accept}, nil
 	case hasValues:
-		accept, err := o.phraseInValues(n, values)
-		return newChecked(all, accept), err
+		return o.phraseInValues(all, n, values)
 	case o.decide != nil:
 		return &checked{cursor: all, accept: func(doc uint64) (bool, error) { return o.decide.holds(doc, n) }}, nil
 	}

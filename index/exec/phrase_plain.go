@@ -3,7 +3,6 @@ package exec
 import (
 	"bytes"
 
-	"github.com/chronik-stream/chronik/index/inverted"
 	"github.com/chronik-stream/chronik/index/schema"
 )
 
@@ -47,91 +46,14 @@ func (p *plainPhrase) verbatimIn(text []byte) bool {
 		bytes.Contains(text, p.wanted)
 }
 
-// verdict is what is known of the value with an ordinal.
-type verdict uint8
-
-const (
-	notJudged verdict = iota
-	hasPhrase
-	lacksPhrase
-	notPlain
-)
-
-// phraseJudge decides a plainPhrase once for each value of a column.
-type phraseJudge struct {
-	*plainPhrase
-	values   *column
-	verdicts []verdict // by ordinal; nil until it is worth its memory
-	judged   int       // values, before that
-	reads    []uint8   // by group of adjacent ordinals
-}
-
-// denseReads of adjacent values suggest that their neighbors will be needed, too: similar messages sort together.
-const denseReads = 4
-
-// byOrdinal returns a faster check, which leaves to check the documents that have no single ASCII string.
-func (p *plainPhrase) byOrdinal(values *column, check func(doc uint64) (bool, error)) func(doc uint64) (bool, error) {
-	if p.wanted == nil || values.direct == nil {
-		return check
+// endIn returns the length of the start of a term that has the phrase as it is written and a blank after it, or 0.
+func (p *plainPhrase) endIn(term []byte) int {
+	text, _ := schema.StringOf(term)
+	if bytes.HasPrefix(text, p.wanted[1:]) {
+		return len(term) - len(text) + len(p.wanted[1:])
 	}
-	j := &phraseJudge{plainPhrase: p, values: values}
-	return func(doc uint64) (bool, error) {
-		ordinal, _ := values.direct.Ordinal(doc)
-		if ordinal == 0 {
-			return check(doc)
-		}
-		v, err := j.judge(ordinal)
-		if err != nil || v == hasPhrase || v == lacksPhrase {
-			return v == hasPhrase, err
-		}
-		return check(doc)
+	if at := bytes.Index(text, p.wanted); at >= 0 {
+		return len(term) - len(text) + at + len(p.wanted)
 	}
-}
-
-func (j *phraseJudge) judge(ordinal uint64) (verdict, error) {
-	if j.verdicts == nil {
-		n, memory := j.values.direct.Ordinals(), j.values.memory
-		if j.judged++; j.judged < int(n/ordinalsPerCheck) || memory.Used()+int64(n) > memory.Most()/16 {
-			return j.judgeOne(ordinal)
-		}
-		if err := memory.Add(int64(n + n/inverted.BlockTerms)); err != nil {
-			return notJudged, err
-		}
-		j.verdicts, j.reads = make([]verdict, n), make([]uint8, n/inverted.BlockTerms+1)
-	}
-	if j.verdicts[ordinal] != notJudged {
-		return j.verdicts[ordinal], nil
-	}
-	reads := &j.reads[ordinal/inverted.BlockTerms]
-	*reads++
-	err := j.values.direct.Walk(ordinal, *reads%denseReads == 0, func(other uint64, term []byte) {
-		if other == ordinal {
-			j.verdicts[other] = j.verdictOf(term)
-		} else if text, is := schema.StringOf(term); is && j.verbatimIn(text) {
-			j.verdicts[other] = hasPhrase
-		}
-	})
-	return j.verdicts[ordinal], err
-}
-
-// ordinalsPerCheck is for how many ordinals a table is made in the time that one value takes.
-const ordinalsPerCheck = 4096
-
-func (j *phraseJudge) judgeOne(ordinal uint64) (v verdict, err error) {
-	err = j.values.direct.Walk(ordinal, false, func(_ uint64, term []byte) { v = j.verdictOf(term) })
-	return v, err
-}
-
-func (j *phraseJudge) verdictOf(term []byte) verdict {
-	text, is := schema.StringOf(term)
-	if !is {
-		return notPlain
-	}
-	switch has, known := j.occursIn(text); {
-	case has:
-		return hasPhrase
-	case known:
-		return lacksPhrase
-	}
-	return notPlain
+	return 0
 }

@@ -76,6 +76,8 @@ func (r *AggResult) figure(metric string) float64 {
 	switch {
 	case r.Type == "filter" || r.Type == "missing":
 		return float64(r.DocCount)
+	case r.Top != nil:
+		return topMetric(r.Top.Search, r.Top.Hits, metric)
 	case r.Stats != nil:
 		return r.Stats.figures.extended(metric, r.Stats.sigma)
 	case r.Percentiles != nil:

@@ -139,7 +139,8 @@ func (p *Plan) Unknown() []string {
 	var names []string
 	for _, name := range p.program.asked.names {
 		_, known := p.mapping.Field(name)
-		if !known && name != "" && !(slices.Contains(p.program.asked.objects, name) && len(p.mapping.Expand(name+".*")) > 0) {
+		isObject := slices.Contains(p.program.asked.objects, name) && len(p.mapping.Expand(name+".*")) > 0
+		if !known && !isDigits(name) && !isObject { // digits are more likely the hour of a time
 			names = append(names, name)
 		}
 	}

@@ -1,8 +1,8 @@
 package exec
 
 import (
+	"cmp"
 	"math/bits"
-	"slices"
 
 	"github.com/chronik-stream/chronik/index/inverted"
 )
@@ -39,9 +39,12 @@ const manyScored = 8
 
 // count reads what the scores of the block need.
 func (c *termCursor) count() {
-	if c.counted {
-		return
+	if !c.counted {
+		c.readCounts()
 	}
+}
+
+func (c *termCursor) readCounts() {
 	if c.counts == nil {
 		c.counts = new(inverted.Counts)
 	}
@@ -70,36 +73,64 @@ func (c *termCursor) seek(target uint64) (uint64, error) {
 }
 
 func (c *termCursor) choose(target uint64, least float64, left *leftOut) (uint64, error) {
-	for {
-		doc, err := c.seek(target)
-		if err != nil || doc == end || c.weigh == nil {
-			return doc, err
-		}
-		c.count()
-		if !c.postings.Repeats { // the shortest text scores best
-			if best := c.weigh.score(1, slices.Min(c.counts.Lengths[c.at:c.n])); best < least {
-				left.add(best)
-				left.docs, c.at = left.docs+int64(c.n-c.at-1), c.n
-			}
+	doc, err := c.seek(target)
+	if err != nil || doc == end || c.weigh == nil {
+		return doc, err
+	}
+	scoresLess := func(b inverted.Bound) bool { return c.weigh.score(b.Freq, b.Length) < least }
+	for c.n > 0 {
+		if scoresLess(c.postings.Bound()) {
+			left.addUnscored(uint64(c.n - c.at))
+			c.at = c.n
 		}
 		for ; c.at < c.n; c.at++ {
+			c.count()
 			score := c.weigh.score(c.counts.Freqs[c.at], c.counts.Lengths[c.at])
 			if score >= least {
 				return c.stand(uint64(c.postings.Docs[c.at])), nil
 			}
 			left.add(score)
 		}
-		target = uint64(c.postings.Docs[c.n-1]) + 1
+		skipped, err := c.postings.SkipWhile(scoresLess)
+		left.addUnscored(skipped)
+		if err = cmp.Or(err, c.readBlock()); err != nil {
+			return end, err
+		}
 	}
+	return c.stand(end), nil
+}
+
+// intersect returns those of some ascending documents that c has, in their memory. It moves c as seek does.
+func (c *termCursor) intersect(docs []uint32) ([]uint32, error) {
+	kept := 0
+	for i := 0; i < len(docs); {
+		if doc, err := c.seek(uint64(docs[i])); err != nil || doc == end {
+			return docs[:kept], err
+		}
+		own, at := c.postings.Docs[:c.n], c.at
+		for i < len(docs) && at < len(own) { // without branches, which could not be predicted
+			ahead := int64(own[at]) - int64(docs[i])
+			isAhead, isBehind := int(uint64(-ahead)>>63), int(uint64(ahead)>>63)
+			docs[kept] = docs[i]
+			kept, i, at = kept+1-isAhead-isBehind, i+1-isBehind, at+1-isAhead
+		}
+		c.at = min(at, c.n-1)
+		c.stand(uint64(own[c.at]))
+	}
+	return docs[:kept], nil
 }
 
 // next reads the next block, which begins at target or before.
-func (c *termCursor) next(target uint64) (err error) {
+func (c *termCursor) next(target uint64) error {
 	if c.n == 0 && target > 0 || c.n > 0 && target > uint64(c.postings.Docs[c.n-1])+1 {
 		if err := c.postings.Skip(target); err != nil {
 			return err
 		}
 	}
+	return c.readBlock()
+}
+
+func (c *termCursor) readBlock() (err error) {
 	c.at, c.counted, c.scored = 0, false, 0
 	c.n, err = c.postings.Next()
 	return err

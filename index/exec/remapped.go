@@ -62,7 +62,9 @@ func (p *Plan) Reads(earlier *schema.Mapping) bool {
 		!slices.ContainsFunc(asked.names, func(path string) bool {
 			now, known := p.mapping.Resolve(path)
 			then, knew := earlier.Resolve(path)
-			return !mayBeUnindexed(now) && (path == schema.FieldsField || known != knew || now != then)
+			ofOthers := path == schema.FieldsField ||
+				path == schema.IgnoredField && !slices.Equal(p.mapping.Config().Fields, earlier.Config().Fields)
+			return !mayBeUnindexed(now) && (ofOthers || known != knew || now != then)
 		}) &&
 		!slices.ContainsFunc(asked.patterns, func(pattern string) bool {
 			unlisted := pattern != dsl.AllFields && p.mapping.Dynamic() && !earlier.ListsAll()
@@ -78,6 +80,14 @@ func (p *Plan) DynamicFields() (paths []string) {
 		}
 	}
 	return paths
+}
+
+// UsesEventTime reports whether the search reads a @timestamp that can come from the records' values.
+func (p *Plan) UsesEventTime() bool {
+	return slices.ContainsFunc(p.program.asked.names, func(name string) bool {
+		f, _ := p.mapping.Resolve(name)
+		return f.IsEventTime()
+	})
 }
 
 // anyNode reports whether test is true for a node of the queries and filters of g.

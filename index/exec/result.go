@@ -167,7 +167,7 @@ func (f *finisher) one(p part) AggResult {
 	case dsl.CompositeAgg:
 		f.composite(&r, p, a)
 	case dsl.TopHitsAgg:
-		r.Top = topHitsOf(s, a)
+		r.Top = topHitsOf(s, a, p.kind)
 	case dsl.PipelineAgg:
 		r.Absent = true
 	}

@@ -51,7 +51,7 @@ func (p *Plan) run(ctx context.Context, c *Chunk, direct *inverted.Snapshot, sta
 	}
 	if p.scores() {
 		if stats == nil {
-			if stats, err = r.statistics(ctx, r.program.query, c.Fields); err != nil {
+			if stats, err = r.statistics(r.program.query, c.Fields); err != nil {
 				return nil, err
 			}
 		}
@@ -141,7 +141,7 @@ func (p *Plan) statistics(ctx context.Context, c *Chunk, direct *inverted.Snapsh
 	if r.docs == 0 {
 		return NewStatistics(), nil
 	}
-	return r.statistics(ctx, r.program.query, c.Fields)
+	return r.statistics(r.program.query, c.Fields)
 }
 
 func recovered(err *error) {
@@ -191,6 +191,9 @@ func (p *Plan) newRun(ctx context.Context, c *Chunk, direct *inverted.Snapshot) 
 	docs, err := c.Reader.DocCount()
 	if err != nil {
 		return nil, err
+	}
+	if direct != nil && direct.Whole() && !program.mapping.HasPositions() { // so no cursor is Bleve's, with its own numbers
+		direct.SortByID() // then ties between hits, and times, come in order
 	}
 	r := &run{plan: p, program: program, size: p.window(), bucketsLeft: liveBuckets * p.limits.MaxBuckets}
 	r.opener = opener{ctx: ctx, chunk: c, direct: direct, limits: p.limits, docs: docs, mapping: program.mapping, made: made}

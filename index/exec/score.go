@@ -1,7 +1,7 @@
 package exec
 
 import (
-	"context"
+	"cmp"
 	"maps"
 	"math"
 
@@ -136,19 +136,8 @@ func weighedTerms(n node) []termNode {
 }
 
 // statistics counts for the terms of n in a chunk.
-func (o *opener) statistics(ctx context.Context, n node, fields map[string]schema.FieldCount) (*Statistics, error) {
+func (o *opener) statistics(n node, fields map[string]schema.FieldCount) (*Statistics, error) {
 	s := NewStatistics()
-	count := func(field, term string) (uint64, error) {
-		if o.direct != nil {
-			return o.direct.Count(field, []byte(term))
-		}
-		postings, err := o.chunk.Reader.TermFieldReader(ctx, []byte(term), field, false, false, false)
-		if err != nil {
-			return 0, err
-		}
-		defer postings.Close()
-		return postings.Count(), ctx.Err()
-	}
 	for _, t := range weighedTerms(n) {
 		path := t.field.IndexName()
 		s.fields[path] = fields[path]
@@ -156,11 +145,13 @@ func (o *opener) statistics(ctx context.Context, n node, fields map[string]schem
 		if _, known := s.terms[key]; known {
 			continue
 		}
-		docs, err := count(path, t.term)
-		if err != nil {
-			return nil, err
+		for _, home := range o.homesOf(t.field, t.term) {
+			docs, err := o.countTerm(home)
+			if err = cmp.Or(err, o.ctx.Err()); err != nil {
+				return nil, err
+			}
+			s.terms[key] += docs
 		}
-		s.terms[key] = docs
 	}
 	return s, nil
 }

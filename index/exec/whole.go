@@ -2,11 +2,12 @@ package exec
 
 import (
 	"encoding/binary"
+	"math"
+	"slices"
+
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/inverted"
 	"github.com/chronik-stream/chronik/index/schema"
-	"math"
-	"slices"
 )
 
 // Where all documents of a chunk match, most aggregations need not look at each: a dictionary knows how many have a term, and times
@@ -99,7 +100,8 @@ func (r *run) tableSize(c *column, entryBytes int64) int {
 // numberTable has the number of each ordinal of a column, once a document with it was met.
 type numberTable struct {
 	column  *column
-	numbers []float64 // NaN: none was met; Inf: its documents take the usual path
+	numbers []float64 // NaN: none of its block was met; Inf: its documents take the usual path
+	missing bool      // the aggregation has a value for documents without one
 
 	taken [ordinalsAtOnce]float64 // a buffer of each
 }
@@ -113,7 +115,9 @@ func (r *run) numberTable(values fieldValues) *numberTable {
 	if n == 0 {
 		return nil
 	}
-	return &numberTable{column: values.column, numbers: slices.Repeat([]float64{math.NaN()}, n)}
+	numbers := slices.Repeat([]float64{math.NaN()}, n)
+	numbers[0] = math.Inf(1)
+	return &numberTable{column: values.column, numbers: numbers, missing: values.missing != nil}
 }
 
 // at returns the number of a document, if t is not nil and the document has exactly one value, which is a number.
@@ -122,21 +126,24 @@ func (t *numberTable) at(doc uint64) (v float64, ok bool) {
 		return 0, false
 	}
 	ordinal, single := t.column.direct.Ordinal(doc)
-	if !single {
-		return 0, false
-	}
-	if v = t.numbers[ordinal]; math.IsNaN(v) {
-		v = math.Inf(1)
-		if terms, err := t.column.terms(doc); err == nil && len(terms) == 1 && !t.column.asked { // else the usual path has the error
-			if number, ok := t.column.field.Number(terms[0]); ok {
-				v = number
+	ok = single && t.learn(ordinal)
+	return t.numbers[ordinal], ok
+}
+
+// learn reports whether t has a number for an ordinal. It reads the ordinal's block of the dictionary if need be.
+func (t *numberTable) learn(ordinal uint64) bool {
+	if math.IsNaN(t.numbers[ordinal]) {
+		t.numbers[ordinal] = math.Inf(1)
+		f := t.column.field
+		_ = t.column.direct.Walk(ordinal, true, func(other uint64, term []byte) { // the usual path reports an error
+			v, ok := f.Number(term)
+			if !ok || f.InRecord(term) {
+				v = math.Inf(1)
 			}
-		} else {
-			t.column.read = t.column.read && err == nil
-		}
-		t.numbers[ordinal] = v
+			t.numbers[other] = v
+		})
 	}
-	return v, v <= math.MaxFloat64
+	return t.numbers[ordinal] <= math.MaxFloat64
 }
 
 // termCounter counts documents by their terms.

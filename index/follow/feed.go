@@ -14,7 +14,8 @@ import (
 
 // feed carries records from a log to its index, in memory that it uses again for every turn.
 type feed struct {
-	maxDocs, maxBytes int // of one batch of the index
+	maxDocs, maxBytes int   // of one batch of the index
+	end               int64 // of what waits to be indexed
 
 	raw     []byte         // batches as they lie in the log
 	aborted log.AbortedSet // among them
@@ -38,7 +39,7 @@ type feed struct {
 
 // size chooses how much a turn may take.
 func (f *feed) size(r chunk.Range, crowded bool) {
-	f.maxDocs, f.maxBytes = batchDocs, batchBytes
+	f.maxDocs, f.maxBytes, f.end = batchDocs, batchBytes, r.End
 	if r.End-r.From > farBehind && !crowded {
 		f.maxDocs, f.maxBytes = catchUpDocs, catchUpBytes
 	}
@@ -242,7 +243,7 @@ func (f *feed) commit(to int64) error {
 	}
 	done, err := f.set.Index(f.shard.life, chunk.Batch{
 		From: f.from, To: to, Records: f.records, Epoch: f.epoch, LastStable: f.visible, Border: f.isBorder(to),
-		Omitted: f.omitted, Memory: f.memory,
+		Backlog: f.maxDocs == catchUpDocs && to < f.end, Omitted: f.omitted, Memory: f.memory,
 	})
 	k.metrics.indexed(done)
 	if done.TooLarge > 0 {

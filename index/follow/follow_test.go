@@ -282,3 +282,24 @@ func TestMemoryIsCounted(t *testing.T) {
 		}
 	}
 }
+
+func TestStatusDuringTheFirstIndexingAndARebuild(t *testing.T) {
+	w := newWorld(t, log.Config{})
+	end := w.append(record.Spec{}, text("a", "b")...)
+	w.inactive = true
+	s := w.run(Settings{})
+	if missing := s.Status().Missing; !slices.Equal(missing, []chunk.Range{{From: 0, End: end}}) {
+		t.Errorf("before the first indexing, %v are missing; want all records", missing)
+	}
+	w.inactive = false
+	w.keeper.Keep(w.partition())
+	w.wait(s, end)
+	if status := s.Status(); len(status.Missing) > 0 || status.Degraded {
+		t.Errorf("after the first indexing: %+v", status)
+	}
+	w.inactive, w.config.Key = true, false
+	w.keeper.Keep(w.partition())
+	if status := s.Status(); !status.Degraded {
+		t.Errorf("after a change of the mapping: %+v", status)
+	}
+}

@@ -238,6 +238,9 @@ func (s *Shard) open() error {
 	if s.set = set; s.behind.IsZero() || behind.Before(s.behind) {
 		s.behind = behind // a lost index is not of today only because nobody has missed it so far
 	}
+	if set.Next() == set.Start() {
+		s.initial = o.LastStable
+	}
 	config := s.partition.Config
 	s.mu.Unlock()
 	set.SetConfig(config) // it may have changed since

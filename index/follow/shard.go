@@ -3,6 +3,7 @@ package follow
 import (
 	"context"
 	"math"
+	"slices"
 	"sync"
 	"time"
 
@@ -39,6 +40,7 @@ type Shard struct {
 	trouble   string        // the last error of a turn, so that it is logged once
 	turns     int
 	counted   chunk.Stats // what the metrics know of it
+	initial   int64       // the end of the records that were there when the index was opened empty
 	copying   chunk.Range // comes from another node, so no turn indexes it; empty if nothing does
 }
 
@@ -99,7 +101,8 @@ type Status struct {
 	HighWatermark int64         // what could be: the last stable offset where that is lower
 	Lag           time.Duration // the age of the oldest record that is not in the index yet; 0 if there is none
 	Active        bool
-	Missing       []chunk.Range // gaps below IndexedTo that are being built again, newest first
+	Missing       []chunk.Range // gaps that are being built again, and what is left of the first indexing; newest first
+	Degraded      bool          // some searches are incomplete: see chunk.Set.Degraded
 	Chunks        int
 	Docs          int64
 	IndexBytes    int64
@@ -112,9 +115,15 @@ func (s *Shard) Status() Status {
 	stats, missing := set.Stats(), set.Missing()
 	p, _, age := s.lag()
 	offsets := p.Replica.Offsets()
+	s.mu.Lock()
+	initial := min(s.initial, offsets.LastStable)
+	s.mu.Unlock()
+	if next := set.Next(); next < initial { // however young they are, they are not about to be visible
+		missing = slices.Insert(missing, 0, chunk.Range{From: next, End: initial})
+	}
 	return Status{
 		From: max(set.Start(), offsets.Start), IndexedTo: agreed(set, p.Replica.Log()), HighWatermark: offsets.LastStable, Lag: age,
-		Active: p.Active, Missing: missing, Chunks: stats.Chunks, Docs: stats.Docs,
+		Active: p.Active, Missing: missing, Degraded: set.Degraded(), Chunks: stats.Chunks, Docs: stats.Docs,
 		IndexBytes: stats.IndexBytes, InputBytes: stats.InputBytes,
 	}
 }

@@ -42,20 +42,21 @@ var topicID = uuid.ID{1}
 
 // world is one partition on a real log, and the Keeper that indexes it.
 type world struct {
-	t      testing.TB
-	dir    *log.Dir
-	log    *log.Log
-	r      *partition.Replica
-	epoch  int32
-	path   string // of the indexes
-	keeper *Keeper
-	stop   func() // ends the Keeper
-	config schema.Config
-	id     ID
-	peer   *Keeper                // of another node; what it has is copied. nil: there is none
-	small  bool                   // chunks of some dozen documents, and upkeep without delay
-	alone  bool                   // no upkeep
-	atStep func(dir, step string) // nil: nobody stops there; see chunk.Options.AtStep
+	t        testing.TB
+	dir      *log.Dir
+	log      *log.Log
+	r        *partition.Replica
+	epoch    int32
+	path     string // of the indexes
+	keeper   *Keeper
+	stop     func() // ends the Keeper
+	config   schema.Config
+	id       ID
+	peer     *Keeper // of another node; what it has is copied. nil: there is none
+	small    bool    // chunks of some dozen documents, and upkeep without delay
+	inactive bool
+	alone    bool                   // no upkeep
+	atStep   func(dir, step string) // nil: nobody stops there; see chunk.Options.AtStep
 
 	link   func(Peer) Peer // what lies between this node and its peer
 	budget *budget.Node
@@ -190,7 +191,7 @@ func (w *world) peers(p Partition) []Peer {
 }
 
 func (w *world) partition() Partition {
-	return Partition{ID: w.id, Topic: "t", Replica: w.r, Config: w.config, Active: true}
+	return Partition{ID: w.id, Topic: "t", Replica: w.r, Config: w.config, Active: !w.inactive}
 }
 
 // shard waits until the index is open.

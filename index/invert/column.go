@@ -3,6 +3,7 @@ package invert
 import (
 	"bytes"
 	"hash/maphash"
+	"math"
 	"math/bits"
 	"math/rand/v2"
 	"slices"
@@ -35,6 +36,7 @@ type term struct {
 	hash       uint32
 	last       uint32 // of entries with this term
 	docs       uint32 // that have it
+	twin       uint32 // see AddWithTwin: its number in the other Column, from 1, or noTwin; 0 until that is known
 }
 
 // entry is one term of one document.
@@ -71,10 +73,28 @@ func (c *Column) begin(doc uint32) {
 }
 
 // Add adds a term to the current document. It copies text.
-func (c *Column) Add(text []byte) {
-	current := &c.docs[len(c.docs)-1]
-	current.length++
+func (c *Column) Add(text []byte) { c.add(c.intern(text)) }
+
+const noTwin = math.MaxUint32
+
+// AddWithTwin adds a term to c and, unless alone is true of it, to twin as well. That saves the second lookup, so twin
+// and alone must be the same in all calls for c.
+func (c *Column) AddWithTwin(text []byte, twin *Column, alone func(text []byte) bool) {
 	id := c.intern(text)
+	c.add(id)
+	t := &c.terms[id]
+	if t.twin == 0 {
+		if t.twin = noTwin; !alone(text) {
+			t.twin = twin.intern(text) + 1
+		}
+	}
+	if t.twin != noTwin {
+		twin.add(t.twin - 1)
+	}
+}
+
+func (c *Column) add(id uint32) {
+	c.docs[len(c.docs)-1].length++
 	t := &c.terms[id]
 	if t.docs > 0 && t.last >= c.first {
 		if !c.options.SkipFreqNorm() && !c.options.IncludeDocValues() {

@@ -1,70 +1,13 @@
 package invert
 
 import (
-	"cmp"
 	"encoding/binary"
 	"encoding/hex"
+	"math"
 	"math/bits"
-	"slices"
 
 	"github.com/chronik-stream/chronik/index/inverted"
 )
-
-// list is the documents that have one term.
-type list struct {
-	docs, freqs []uint32
-	repeats     bool   // one of freqs is above 1
-	places      []byte // of all documents, each behind the length of its own; empty: the field has none
-	ends        []int  // of each document's places
-}
-
-func (l *list) reset() {
-	l.docs, l.freqs, l.repeats, l.places, l.ends = l.docs[:0], l.freqs[:0], false, l.places[:0], l.ends[:0]
-}
-
-func (l *list) add(doc, freq uint32) {
-	l.docs, l.freqs = append(l.docs, doc), append(l.freqs, freq)
-	l.repeats = l.repeats || freq > 1
-}
-
-// addOnce adds documents that have the term once. Their numbers count from first.
-func (l *list) addOnce(docs []uint32, first uint32) {
-	n := len(l.docs)
-	l.docs, l.freqs = slices.Grow(l.docs, len(docs))[:n+len(docs)], slices.Grow(l.freqs, len(docs))[:n+len(docs)]
-	to, freqs := l.docs[n:][:len(docs)], l.freqs[n:][:len(docs)]
-	for i, doc := range docs {
-		to[i], freqs[i] = first+doc, 1
-	}
-}
-
-// addPlaces adds where the document that was added last has the term.
-func (l *list) addPlaces(places []byte) {
-	l.places = binary.AppendUvarint(l.places, uint64(len(places)))
-	l.places = append(l.places, places...)
-	l.ends = append(l.ends, len(l.places))
-}
-
-// sort puts the documents in order.
-func (l *list) sort() {
-	order := make([]int, len(l.docs))
-	for i := range order {
-		order[i] = i
-	}
-	slices.SortFunc(order, func(a, b int) int { return cmp.Compare(l.docs[a], l.docs[b]) })
-	sorted := list{repeats: l.repeats}
-	for _, i := range order {
-		sorted.docs, sorted.freqs = append(sorted.docs, l.docs[i]), append(sorted.freqs, l.freqs[i])
-		if len(l.ends) > 0 {
-			start := 0
-			if i > 0 {
-				start = l.ends[i-1]
-			}
-			sorted.places = append(sorted.places, l.places[start:l.ends[i]]...)
-			sorted.ends = append(sorted.ends, len(sorted.places))
-		}
-	}
-	*l = sorted
-}
 
 // dictionary is the terms of one field, while they and their lists are written.
 type dictionary struct {
@@ -80,11 +23,17 @@ type dictionary struct {
 	doc           int64 // the last one in the block that had a term alone
 	heads, bodies []byte
 	distances     [inverted.BlockDocs]uint32
+	lengths       []uint8 // by document, at most 255; of a field that is Bounded
 }
 
-func (d *dictionary) reset(f *file, flags inverted.Flags) {
+// reset begins a field. lengths are those of its documents, if it has such.
+func (d *dictionary) reset(f *file, flags inverted.Flags, lengths []uint32) {
 	d.file, d.flags, d.start, d.terms = f, flags, f.at(), 0
 	d.out, d.blocks, d.last = d.out[:0], d.blocks[:0], d.last[:0]
+	d.lengths = resized(d.lengths, len(lengths))
+	for doc, length := range lengths {
+		d.lengths[doc] = uint8(min(length, math.MaxUint8))
+	}
 }
 
 const short = 15 // see package inverted
@@ -200,21 +149,18 @@ func (d *dictionary) write(l *list) {
 	last, from := ^uint32(0), 0
 	for start := 0; start < len(l.docs); start += inverted.BlockDocs {
 		stop := min(start+inverted.BlockDocs, len(l.docs))
-		before, all, distances := last, uint32(0), d.distances[:stop-start]
-		for i, doc := range l.docs[start:stop] {
-			distances[i] = doc - last - 1
-			all, last = all|distances[i], doc
-		}
+		docs := l.docs[start:stop]
 		if long {
-			d.heads = binary.AppendUvarint(d.heads, uint64(last-before))
+			d.heads = binary.AppendUvarint(d.heads, uint64(docs[len(docs)-1]-last))
 		}
-		code, width := 0, 0
-		if l.repeats {
-			code, width = inverted.FreqBits(widthOf(l.freqs[start:stop], 1))
+		widths := d.writeDocs(docs, last, long)
+		if last = docs[len(docs)-1]; l.repeats {
+			code, width := inverted.FreqBits(widthOf(l.freqs[start:stop], 1))
+			d.bodies, widths = inverted.AppendBits(d.bodies, l.freqs[start:stop], 1, width), widths|code<<5
 		}
-		d.heads = append(d.heads, byte(bits.Len32(all)|code<<5))
-		d.bodies = inverted.AppendBits(d.bodies, distances, 0, bits.Len32(all))
-		d.bodies = inverted.AppendBits(d.bodies, l.freqs[start:stop], 1, width)
+		if d.heads = append(d.heads, byte(widths)); long && d.flags&inverted.Bounded != 0 {
+			d.heads = append(d.heads, d.shortest(docs))
+		}
 		if d.flags&inverted.HasPlaces != 0 {
 			end := from
 			if len(l.ends) > 0 {
@@ -228,6 +174,41 @@ func (d *dictionary) write(l *list) {
 		d.file.out = binary.AppendUvarint(d.file.out, uint64(len(d.heads)))
 	}
 	d.file.out = append(append(d.file.out, d.heads...), d.bodies...)
+}
+
+// writeDocs writes the documents of a block, which follow before, and returns the width for its head. A block of a long
+// list is a bitmap if that is smaller, as it is for a term of a quarter of the documents.
+func (d *dictionary) writeDocs(docs []uint32, before uint32, long bool) (width int) {
+	all, last, distances := uint32(0), before, d.distances[:len(docs)]
+	for i, doc := range docs {
+		distances[i] = doc - last - 1
+		all, last = all|distances[i], doc
+	}
+	width, span := bits.Len32(all), int(last-before)
+	if !long || span >= width*len(docs) && width < inverted.BitmapWidth {
+		d.bodies = inverted.AppendBits(d.bodies, distances, 0, width)
+		return width
+	}
+	start := len(d.bodies)
+	word, at := uint64(0), uint32(0) // the bits from 64*at on
+	for _, doc := range docs {
+		bit := doc - before - 1
+		for ; at < bit/64; at++ {
+			d.bodies, word = binary.LittleEndian.AppendUint64(d.bodies, word), 0
+		}
+		word |= 1 << (bit % 64)
+	}
+	d.bodies = binary.LittleEndian.AppendUint64(d.bodies, word)[:start+(span+7)/8]
+	return inverted.BitmapWidth
+}
+
+// shortest returns the least length of some documents.
+func (d *dictionary) shortest(docs []uint32) uint8 {
+	least, lengths := uint32(math.MaxUint8), d.lengths
+	for _, doc := range docs {
+		least = min(least, uint32(lengths[doc]))
+	}
+	return uint8(least)
 }
 
 // widthOf is how many bits the greatest of some numbers needs above the least.

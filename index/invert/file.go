@@ -10,15 +10,14 @@ import (
 
 // file is a segment while it is written.
 type file struct {
-	out    []byte         // what to does not have yet
-	to     io.Writer      // nil: out keeps all
-	done   int            // bytes that to has
-	sum    uint32         // CRC of them
-	fields []byte         // directory
-	count  int            // of fields
-	sizes  []byte         // of one field
-	flags  inverted.Flags // of all fields
-	err    error          // of the first write that failed
+	out    []byte    // what to does not have yet
+	to     io.Writer // nil: out keeps all
+	done   int       // bytes that to has
+	sum    uint32    // CRC of them
+	fields []byte    // directory
+	count  int       // of fields
+	sizes  []byte    // of one field
+	err    error     // of the first write that failed
 }
 
 // flushBytes is how much a file keeps that has somewhere to write to.
@@ -84,7 +83,6 @@ func (f *file) addField(name string, flags inverted.Flags, start int, d *diction
 	f.part(at)
 
 	f.count++
-	f.flags |= flags
 	f.fields = binary.AppendUvarint(f.fields, uint64(len(name)))
 	f.fields = append(append(f.fields, name...), byte(flags))
 	f.fields = binary.AppendUvarint(f.fields, uint64(d.terms))
@@ -107,7 +105,7 @@ func (f *file) finish(ids []uint64) error {
 	f.out = append(f.out, f.fields...)
 	f.out = binary.LittleEndian.AppendUint32(f.out, uint32(docs))
 	f.out = binary.LittleEndian.AppendUint64(f.out, uint64(directory))
-	f.out = binary.LittleEndian.AppendUint32(f.out, inverted.VersionOf(f.flags))
+	f.out = binary.LittleEndian.AppendUint32(f.out, inverted.FooterVersion)
 	f.out = binary.BigEndian.AppendUint32(f.out, crc32.Update(f.sum, crc32.IEEETable, f.out))
 	return f.flush(0)
 }

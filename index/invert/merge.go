@@ -57,6 +57,8 @@ type merger struct {
 	file       file
 	dictionary dictionary
 	list       list
+	sorted     list  // for a list that is not in order
+	runs       []run // of list
 	values     values
 	from       []origin // of each document
 	block      [inverted.BlockDocs]uint32
@@ -75,7 +77,8 @@ type mergePart struct {
 	numbers []uint64 // new ones
 	next    uint32   // document; while they are numbered
 	order   int
-	compact bool // its new numbers have no gaps, so it lost no documents
+	whole   bool // it lost no documents
+	compact bool // and its new numbers have no gaps
 
 	field  *inverted.Field // nil: it has none of that name
 	terms  *inverted.Terms
@@ -127,7 +130,8 @@ func (m *merger) number() {
 		}
 	}
 	for _, p := range m.parts {
-		p.compact = !slices.Contains(p.numbers, Gone) && p.numbers[p.Docs()-1]-p.numbers[0] == uint64(p.Docs()-1)
+		p.whole = !slices.Contains(p.numbers, Gone)
+		p.compact = p.whole && p.numbers[p.Docs()-1]-p.numbers[0] == uint64(p.Docs()-1)
 	}
 }
 
@@ -181,7 +185,11 @@ func (m *merger) open(name string) (inverted.Flags, error) {
 		}
 	}
 	flags = flags&^inverted.HexTerms | alike
-	m.dictionary.reset(&m.file, flags)
+	if flags&inverted.HasLengths != 0 {
+		flags |= inverted.Bounded // also if the segments are older
+	}
+	m.collectLengths(flags)
+	m.dictionary.reset(&m.file, flags, m.values.lengths)
 	m.dictionary.out = slices.Grow(m.dictionary.out, size)
 	m.heap = m.heap[:0]
 	for _, p := range m.parts {
@@ -210,14 +218,18 @@ func (m *merger) open(name string) (inverted.Flags, error) {
 func (m *merger) merge() error {
 	m.list.reset()
 	m.term = append(m.term[:0], m.heap[0].terms.Term...)
-	sorted, head := true, m.heap[0].head
+	head := m.heap[0].head
+	m.runs = append(m.runs[:0], run{})
 	for len(m.heap) > 0 && m.heap[0].head == head && bytes.Equal(m.heap[0].terms.Term, m.term) {
 		p, before := m.heap[0], len(m.list.docs)
 		if err := m.documents(p); err != nil {
 			return err
 		}
 		if len(m.list.docs) > before {
-			sorted = sorted && (before == 0 || m.list.docs[before-1] < m.list.docs[before])
+			if before > 0 && m.list.docs[before-1] > m.list.docs[before] {
+				m.runs = append(m.runs, run{start: before})
+			}
+			m.runs[len(m.runs)-1].end = len(m.list.docs)
 			if len(p.places) > 0 {
 				p.places[p.terms.Place] = uint32(m.dictionary.terms + 1)
 			}
@@ -229,10 +241,11 @@ func (m *merger) merge() error {
 		}
 		m.sink(0)
 	}
-	if len(m.list.docs) > 0 {
-		if !sorted {
-			m.list.sort()
-		}
+	switch {
+	case len(m.runs) > 1:
+		m.sorted.mergeRuns(&m.list, m.runs)
+		m.dictionary.addStored(m.term, &m.sorted)
+	case len(m.list.docs) > 0:
 		m.dictionary.addStored(m.term, &m.list)
 	}
 	return nil
@@ -240,6 +253,10 @@ func (m *merger) merge() error {
 
 // documents adds those that have the term of p.
 func (m *merger) documents(p *mergePart) error {
+	if doc, ok := p.terms.Only(); ok && p.compact && doc < p.Docs() {
+		m.list.add(uint32(p.numbers[0])+doc, 1)
+		return nil
+	}
 	found := p.terms.Documents()
 	withPlaces := p.field.Flags&inverted.HasPlaces != 0
 	for found.Docs > 0 {
@@ -247,8 +264,8 @@ func (m *merger) documents(p *mergePart) error {
 		if err != nil {
 			return err
 		}
-		if p.compact && !withPlaces && !found.Repeats() {
-			m.list.addOnce(m.block[:n], uint32(p.numbers[0]))
+		if shift, ok := p.shift(m.block[0], m.block[n-1]); ok && !withPlaces && !found.Repeats() {
+			m.list.addOnce(m.block[:n], shift)
 			continue
 		}
 		for i, doc := range m.block[:n] {
@@ -267,28 +284,37 @@ func (m *merger) documents(p *mergePart) error {
 	return nil
 }
 
-// collect gathers what the field has for each document.
+// shift returns what is added to the numbers of the documents from first to last, if that is the same for all.
+func (p *mergePart) shift(first, last uint32) (by uint32, ok bool) {
+	if p.compact {
+		return uint32(p.numbers[0]), true
+	}
+	by = uint32(p.numbers[first]) - first
+	return by, p.whole && uint32(p.numbers[last])-last == by
+}
+
+func (m *merger) collectLengths(flags inverted.Flags) {
+	v := &m.values
+	if v.lengths = v.lengths[:0]; flags&inverted.HasLengths == 0 {
+		return
+	}
+	v.lengths = resized(v.lengths, len(m.from))
+	for doc, from := range m.from {
+		if v.lengths[doc] = 0; m.parts[from.part].field != nil {
+			v.lengths[doc] = m.parts[from.part].field.Length(from.doc)
+		}
+	}
+}
+
+// collect gathers the values of each document.
 func (m *merger) collect(flags inverted.Flags) error {
 	v := &m.values
-	v.lengths, v.starts, v.places = v.lengths[:0], v.starts[:0], v.places[:0]
-	if flags&inverted.HasLengths != 0 {
-		v.lengths = slices.Grow(v.lengths, len(m.from))
+	if v.starts, v.places = v.starts[:0], v.places[:0]; flags&inverted.HasValues == 0 {
+		return nil
 	}
-	if flags&inverted.HasValues != 0 {
-		v.places = slices.Grow(v.places, len(m.from))
-	}
+	v.places = slices.Grow(v.places, len(m.from))
 	for _, from := range m.from {
 		p := m.parts[from.part]
-		if flags&inverted.HasLengths != 0 {
-			length := uint32(0)
-			if p.field != nil {
-				length = p.field.Length(from.doc)
-			}
-			v.lengths = append(v.lengths, length)
-		}
-		if flags&inverted.HasValues == 0 {
-			continue
-		}
 		m.old = m.old[:0]
 		if p.field != nil {
 			m.old = p.field.Values(from.doc, m.old)

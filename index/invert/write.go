@@ -26,7 +26,8 @@ func (b *builder) writeColumn(c *Column, docs int) {
 	flags := c.flags()
 	p, l := &b.postings, &b.list
 	c.invert(p)
-	b.dictionary.reset(&b.file, flags)
+	c.collectLengths(&b.values, flags, docs)
+	b.dictionary.reset(&b.file, flags, b.values.lengths)
 	for place, sorted := range p.order {
 		t := &c.terms[sorted.id]
 		start := t.last - t.docs
@@ -52,7 +53,7 @@ func (c *Column) flags() (flags inverted.Flags) {
 			flags |= inverted.HasMany
 		}
 	} else if !c.options.SkipFreqNorm() {
-		flags |= inverted.HasLengths
+		flags |= inverted.HasLengths | inverted.Bounded
 	}
 	if c.options.IncludeTermVectors() {
 		flags |= inverted.HasPlaces
@@ -77,15 +78,18 @@ func (c *Column) appendPlaces(out []byte, first uint32) []byte {
 	return out
 }
 
-// collect gathers what the documents have. By now last is the place of a term.
-func (c *Column) collect(v *values, flags inverted.Flags, docs int) {
-	v.lengths, v.starts, v.places = v.lengths[:0], v.starts[:0], v.places[:0]
-	if flags&inverted.HasLengths != 0 {
+func (c *Column) collectLengths(v *values, flags inverted.Flags, docs int) {
+	if v.lengths = v.lengths[:0]; flags&inverted.HasLengths != 0 {
 		v.lengths = append(v.lengths, make([]uint32, docs)...)
 		for _, d := range c.docs {
 			v.lengths[d.doc] = d.length
 		}
 	}
+}
+
+// collect gathers the values of the documents. By now last is the place of a term.
+func (c *Column) collect(v *values, flags inverted.Flags, docs int) {
+	v.starts, v.places = v.starts[:0], v.places[:0]
 	if flags&inverted.HasValues == 0 {
 		return
 	}

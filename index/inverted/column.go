@@ -1,6 +1,8 @@
 package inverted
 
 import (
+	"cmp"
+	"encoding/binary"
 	"math"
 	"slices"
 )
@@ -14,6 +16,7 @@ type Column struct {
 	ordinals uint64
 	walker   *Terms // of Walk
 	at       int    // the part that Ordinal read last
+	fetched  byte   // keeps the compiler from dropping the reads of Prefetch
 }
 
 type columnPart struct {
@@ -86,27 +89,61 @@ func (c *Column) Ordinal(doc uint64) (ordinal uint64, single bool) {
 // Walk visits the term of an ordinal above 0, and with block also the others of its block of the dictionary. Unlike
 // Terms it keeps nothing, which is faster if few terms of a block are needed. A term is valid during its visit.
 func (c *Column) Walk(ordinal uint64, block bool, visit func(ordinal uint64, term []byte)) error {
-	at := len(c.parts) - 1
-	for c.parts[at].before >= ordinal {
-		at--
-	}
-	p := &c.parts[at]
+	p := c.partOf(ordinal)
 	if c.walker == nil {
 		c.walker = p.All()
 	}
 	t, place := c.walker, ordinal-p.before-1
-	t.field, t.left, t.Place = p.Field, 0, place/BlockTerms*BlockTerms-1
-	for {
-		if ok, err := t.Next(); !ok {
-			return err
+	first, last := place/BlockTerms*BlockTerms, place
+	if block {
+		last = min(first+BlockTerms, p.Field.Terms) - 1
+	}
+	t.field, t.in = p.Field, source{}
+	t.open(place / BlockTerms)
+	for at := first; !t.in.bad; at++ {
+		if block || at == place {
+			t.show()
+			visit(p.before+at+1, t.Term)
 		}
-		if block || t.Place == place {
-			visit(p.before+t.Place+1, t.Term)
-		}
-		if t.left == 0 || !block && t.Place == place {
+		if at == last {
 			return nil
 		}
+		t.in.pair() // where the documents are
+		t.read()
 	}
+	return ErrFormat
+}
+
+// Prefetch reads a little of the dictionary for each of some ordinals, which are above 0. Their cache misses then overlap,
+// instead of holding up one Walk after the other.
+func (c *Column) Prefetch(ordinals []uint32) {
+	const line, lines = 64, 4
+	sum := c.fetched
+	for _, ordinal := range ordinals {
+		p := c.partOf(uint64(ordinal))
+		at := int(binary.LittleEndian.Uint32(p.blocks[(uint64(ordinal)-p.before-1)/BlockTerms*blockEntry:]))
+		for end := min(at+lines*line, len(p.dictionary)); at < end; at += line {
+			sum += p.dictionary[at]
+		}
+	}
+	c.fetched = sum
+}
+
+// partOf returns the part with an ordinal above 0.
+func (c *Column) partOf(ordinal uint64) *columnPart {
+	at := len(c.parts) - 1
+	for c.parts[at].before >= ordinal {
+		at--
+	}
+	return &c.parts[at]
+}
+
+// Between returns the ordinals [from, end) of the terms from lo to below hi, in the segment of an ordinal above 0.
+func (c *Column) Between(ordinal uint64, lo, hi []byte) (from, end uint64, err error) {
+	p := c.partOf(ordinal)
+	from, fromErr := p.below(lo)
+	end, endErr := p.below(hi)
+	return p.before + from + 1, p.before + max(from, end) + 1, cmp.Or(fromErr, endErr)
 }
 
 // NoOrdinal stands for a document of which Ordinal says that it has no single value.
@@ -132,11 +169,14 @@ func (p *columnPart) ordinalsOf(docs, to []uint32) int {
 	p.values.gather(docs[:n], uint32(p.first), to)
 	terms, before := uint32(p.Field.Terms), uint32(p.before)
 	for i, place := range to[:n] {
-		if place > terms {
-			to[i] = NoOrdinal
-		} else if place > 0 {
-			to[i] = before + place
+		ordinal := before + place
+		if place == 0 {
+			ordinal = 0
 		}
+		if place > terms {
+			ordinal = NoOrdinal
+		}
+		to[i] = ordinal
 	}
 	return n
 }

@@ -1,6 +1,10 @@
 package inverted
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+	"math"
+	"math/bits"
+)
 
 // freqBits is how many bits the frequencies of a block may take, by the code for it.
 var freqBits = [8]uint8{0, 1, 2, 3, 4, 6, 10, 32}
@@ -26,32 +30,59 @@ type List struct {
 	heads   source // of the blocks that follow; if there is one, it lies behind that
 	data    []byte // the blocks that follow
 
-	freqs  []byte // of the block that Next read
-	width  uint64 // of each of them
-	places source
+	freqs    []byte // of the block that Next read
+	width    uint64 // of each of them
+	shortest uint32 // see head
+	places   source
 }
 
 // head says what a block consists of.
 type head struct {
-	last   int64 // document; unknown if the list has one block
-	docs   uint64
-	freqs  uint64
-	places uint64 // bytes
+	last     int64  // document; unknown if the list has one block
+	count    uint64 // of documents
+	docs     uint64 // bits of each distance
+	bitmap   bool   // instead of distances it has a bit for each document up to the last
+	freqs    uint64 // bits of each frequency
+	shortest uint32 // no document has fewer terms in the field
+
+	docBytes, freqBytes, placeBytes uint64
 }
 
+// BitmapWidth stands in place of the bits of a distance if a block of a long list is a bitmap.
+const BitmapWidth = 31
+
+// head reads the head of the next block.
 func (l *List) head() (h head) {
+	span := uint64(0)
 	if l.long {
-		h.last = l.before + int64(l.heads.number())
+		span = l.heads.number()
+		h.last = l.before + int64(span)
 	}
 	widths := l.heads.byte()
-	h.docs, h.freqs = uint64(widths&31), uint64(freqBits[widths>>5])
+	h.count, h.docs, h.freqs = min(l.Docs, BlockDocs), uint64(widths&31), uint64(freqBits[widths>>5])
+	h.docBytes, h.freqBytes, h.shortest = (h.count*h.docs+7)/8, (h.count*h.freqs+7)/8, 1
+	if h.bitmap = l.long && h.docs == BitmapWidth; h.bitmap {
+		h.docBytes = (span + 7) / 8
+	}
+	if l.long && l.field.Flags&Bounded != 0 {
+		h.shortest = uint32(l.heads.byte())
+	}
 	if l.field.Flags&HasPlaces != 0 {
-		h.places = l.heads.number()
+		h.placeBytes = l.heads.number()
 	}
 	if !l.long {
 		l.data = l.heads.data
 	}
+	size := uint64(len(l.data))
+	if span > l.field.docs || h.placeBytes > size || h.docBytes+h.freqBytes+h.placeBytes+behind > size {
+		l.heads.bad = true
+	}
 	return h
+}
+
+// pass moves behind the block of h, which ends with the document last.
+func (l *List) pass(h *head, last int64) {
+	l.data, l.before, l.Docs = l.data[h.docBytes+h.freqBytes+h.placeBytes:], last, l.Docs-h.count
 }
 
 // Next puts the documents that follow into to, as many as a block has. It is 0 behind the last one.
@@ -64,25 +95,26 @@ func (l *List) Next(to *[BlockDocs]uint32) (n int, err error) {
 			return 0, ErrFormat
 		}
 		to[0] = l.doc
-		l.freqs = noFreqs[:]
+		l.freqs, l.shortest = noFreqs[:], 1
 		return 1, nil
 	}
 	h := l.head()
-	docs := min(l.Docs, BlockDocs)
-	from, end := (docs*h.docs+7)/8, (docs*h.docs+7)/8+(docs*h.freqs+7)/8
-	if l.heads.bad || end+behind > uint64(len(l.data)) || h.places > uint64(len(l.data))-end {
+	if l.heads.bad {
 		return 0, ErrFormat
 	}
-	last := unpack(to[:docs], l.data, h.docs, l.before)
+	var last int64
+	if h.bitmap {
+		last = unpackBitmap(to[:h.count], l.data[:h.docBytes+behind], l.before)
+	} else {
+		last = unpack(to[:h.count], l.data, h.docs, l.before)
+	}
 	if last >= int64(l.field.docs) || l.long && last != h.last {
 		return 0, ErrFormat
 	}
-	l.freqs, l.width = l.data[from:], h.freqs
-	l.places.data = l.data[end : end+h.places]
-	l.data = l.data[end+h.places:]
-	l.before = last
-	l.Docs -= docs
-	return int(docs), nil
+	l.freqs, l.width, l.shortest = l.data[h.docBytes:], h.freqs, h.shortest
+	l.places.data = l.freqs[h.freqBytes:][:h.placeBytes]
+	l.pass(&h, last)
+	return int(h.count), nil
 }
 
 var noFreqs [behind]byte
@@ -97,6 +129,20 @@ func unpack(to []uint32, data []byte, width uint64, doc int64) int64 {
 		at += width
 	}
 	return doc
+}
+
+// unpackBitmap is unpack for a bitmap, which is followed by 8 other bytes. With too few bits it returns no document.
+func unpackBitmap(to []uint32, data []byte, before int64) int64 {
+	n := 0
+	for first := uint32(before + 1); len(data) > 8; first, data = first+64, data[8:] {
+		for word := binary.LittleEndian.Uint64(data); word != 0; word &= word - 1 {
+			to[n] = first + uint32(bits.TrailingZeros64(word))
+			if n++; n == len(to) {
+				return int64(to[n-1])
+			}
+		}
+	}
+	return math.MaxInt64
 }
 
 // Freq is how often a document has the term, by its place in the block that Next read.
@@ -135,14 +181,37 @@ func (l *List) Skip(target uint32) error {
 			l.heads = heads
 			return nil
 		}
-		docs := min(l.Docs, BlockDocs)
-		size := (docs*h.docs+7)/8 + (docs*h.freqs+7)/8 + h.places
-		if size > uint64(len(l.data)) || h.places > uint64(len(l.data)) {
-			return ErrFormat
-		}
-		l.data = l.data[size:]
-		l.before = h.last
-		l.Docs -= docs
+		l.pass(&h, h.last)
 	}
 	return nil
+}
+
+// Bound says what is known of the documents of a block without reading them. Neither value is below 1.
+type Bound struct {
+	Freq   uint32 // none has the term more often
+	Length uint32 // none has fewer terms in the field, if that is a text
+}
+
+func boundOf(freqWidth uint64, shortest uint32) Bound {
+	return Bound{uint32(min(1<<freqWidth, math.MaxUint32)), max(1, shortest)}
+}
+
+// skipWhile leaves out blocks as long as unwanted is true, and returns how many documents they have.
+func (l *List) skipWhile(unwanted func(Bound) bool) (docs uint64, err error) {
+	var last Bound // most blocks are alike
+	for l.long && l.Docs > 0 {
+		heads := l.heads
+		h := l.head()
+		if l.heads.bad {
+			return 0, ErrFormat
+		}
+		bound := boundOf(h.freqs, h.shortest)
+		if bound != last && !unwanted(bound) {
+			l.heads = heads
+			break
+		}
+		l.pass(&h, h.last)
+		last, docs = bound, docs+h.count
+	}
+	return docs, nil
 }

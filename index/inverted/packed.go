@@ -47,23 +47,30 @@ func (p *Packed) At(place uint64) uint64 {
 
 // gather reads the numbers at ascending places, which are counted from first.
 func (p *Packed) gather(places []uint32, first uint32, to []uint32) {
-	var (
-		block              = uint64(1) << 63
-		least, width, mask uint64
-		data               []byte
-	)
-	for i, place := range places {
-		at := uint64(place - first)
-		if at/packedBlock != block {
-			block = at / packedBlock
-			head := p.heads[block*packedHead:][:packedHead]
-			where := binary.LittleEndian.Uint64(head[8:])
-			least, width, data = binary.LittleEndian.Uint64(head), where&0xff, p.bits[where>>8:]
-			mask = 1<<width - 1
-		}
-		bit := at % packedBlock * width
-		to[i] = uint32(least + binary.LittleEndian.Uint64(data[bit/8:])>>(bit%8)&mask)
+	for len(places) > 0 {
+		block := uint64(places[0]-first) / packedBlock
+		head := p.heads[block*packedHead:][:packedHead]
+		where := binary.LittleEndian.Uint64(head[8:])
+		start := first + uint32(block*packedBlock)
+		n := gatherBlock(places, start, to, p.bits[where>>8:], uint32(binary.LittleEndian.Uint64(head)), where&0xff)
+		places, to = places[n:], to[n:]
 	}
+}
+
+// gatherBlock reads the leading places that lie in the block from start on, and returns how many. It is a function of its
+// own so that the loop has the registers to itself.
+//
+//go:noinline
+func gatherBlock(places []uint32, start uint32, to []uint32, data []byte, least uint32, width uint64) int {
+	mask, to := uint32(uint64(1)<<width-1), to[:len(places)]
+	for i, place := range places {
+		if place-start >= packedBlock {
+			return i
+		}
+		bit := uint64(place-start) * width
+		to[i] = least + uint32(binary.LittleEndian.Uint64(data[bit/8:bit/8+8])>>(bit%8))&mask
+	}
+	return len(places)
 }
 
 // bitsAt is the number at a place among numbers of so many bits, which are up to 57, or 64.

@@ -84,7 +84,7 @@ func (s *Snapshot) Range(field string, lo, end []byte) (*Range, error) {
 		}
 		low, err := f.below(lo)
 		high := f.Terms
-		if err == nil && len(end) > 0 {
+		if err == nil && len(end) > 0 && low < f.Terms {
 			high, err = f.below(end)
 		}
 		if err != nil {

@@ -8,8 +8,11 @@ import (
 )
 
 const (
-	// Version is that of the format, as Bleve and a chunk's manifest name it. See VersionOf for that of a segment.
+	// Version is that of the format, as Bleve and a chunk's manifest name it.
 	Version = 1
+	// FooterVersion is what new segments have in their footer. Release 0.2 wrote Version there. It cannot read Spliced
+	// dictionaries, Bounded lists or bitmaps, so it rejects a new segment and indexes its records again.
+	FooterVersion = 2
 	// MaxDocs is how many documents a segment may have.
 	MaxDocs = 1<<31 - 1
 	// BlockTerms is how many terms a block of a dictionary has.
@@ -31,6 +34,7 @@ const (
 	HasMany                      // values of one document, sometimes
 	HasPlaces                    // where terms stand in a document
 	Spliced                      // a long term can share its end with the one before, and have hex digits in half a byte each
+	Bounded                      // each block of a long list has the least length of its documents
 )
 
 // In a Spliced dictionary, these bits of a long term's code say how it is stored.
@@ -38,15 +42,6 @@ const (
 	SplicedTail = 1 << iota
 	SplicedHex
 )
-
-// VersionOf returns the version in the footer of a segment whose fields have these flags. Releases that cannot read a
-// Spliced dictionary reject the segment, and index its records again.
-func VersionOf(all Flags) uint32 {
-	if all&Spliced != 0 {
-		return Version + 1
-	}
-	return Version
-}
 
 // Segment is one file of an index, or what will be one.
 type Segment struct {
@@ -84,7 +79,7 @@ func Open(data []byte) (*Segment, error) {
 	s := &Segment{data: data, docs: binary.LittleEndian.Uint32(footer)}
 	directory := binary.LittleEndian.Uint64(footer[4:])
 	version := binary.LittleEndian.Uint32(footer[12:])
-	if version != Version && version != VersionOf(Spliced) || directory > uint64(len(data)-footerSize) ||
+	if version != Version && version != FooterVersion || directory > uint64(len(data)-footerSize) ||
 		s.docs == 0 || s.docs > MaxDocs {
 		return nil, ErrFormat
 	}

@@ -1,7 +1,9 @@
 package inverted
 
 import (
+	"cmp"
 	"math"
+	"slices"
 
 	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/blevesearch/bleve/v2/index/scorch"
@@ -75,12 +77,25 @@ func (s *Snapshot) ID(doc uint64) int64 {
 }
 
 // Count is how many documents have a term.
-func (s *Snapshot) Count(field string, term []byte) (uint64, error) {
-	p, err := s.Postings(field, term)
-	if err != nil {
-		return 0, err
+func (s *Snapshot) Count(field string, term []byte) (docs uint64, err error) {
+	for i := range s.parts {
+		_, live, err := s.parts[i].live(field, term)
+		if err != nil {
+			return 0, err
+		}
+		docs += live
 	}
-	return p.Count, nil
+	return docs, nil
+}
+
+// live returns the list of a term, and how many of its documents are not deleted.
+func (p *part) live(field string, term []byte) (l List, docs uint64, err error) {
+	l, ok, err := p.find(field, term)
+	if !ok || p.deleted == nil {
+		return l, l.Docs, err
+	}
+	gone, err := l.among(p.deleted)
+	return l, l.Docs - gone, err
 }
 
 // EachTerm visits the terms of a field in ascending order, segment by segment, with how many documents have each, deleted ones
@@ -127,19 +142,15 @@ func (s *Snapshot) Postings(field string, term []byte) (*Postings, error) {
 	p := &Postings{Field: field}
 	for i := range s.parts {
 		part := &s.parts[i]
-		found, ok, err := part.find(field, term)
+		found, docs, err := part.live(field, term)
 		if err != nil {
 			return nil, err
 		}
-		if !ok {
+		if p.Count += docs; docs == 0 {
 			continue
 		}
-		if p.Count += found.Docs; part.deleted != nil {
-			gone, err := found.among(part.deleted)
-			if err != nil {
-				return nil, err
-			}
-			p.Count -= gone
+		if p.lists == nil {
+			p.lists = make([]partList, 0, len(s.parts)-i)
 		}
 		p.lists, p.Repeats = append(p.lists, partList{found, part}), p.Repeats || found.repeats
 	}
@@ -264,6 +275,33 @@ func (p *Postings) Skip(target uint64) error {
 		return nil
 	}
 	return p.lists[0].Skip(uint32(target) - p.lists[0].part.first)
+}
+
+// Bound returns that of the block.
+func (p *Postings) Bound() Bound { return boundOf(p.lists[0].width, p.lists[0].shortest) }
+
+// SkipWhile has Next leave out blocks for which unwanted is true, though perhaps not all, and returns how many
+// documents they have. The block at hand cannot be read any more.
+func (p *Postings) SkipWhile(unwanted func(Bound) bool) (docs uint64, err error) {
+	for len(p.lists) > 0 && p.lists[0].part.deleted == nil {
+		n, err := p.lists[0].skipWhile(unwanted)
+		if docs += n; err != nil || p.lists[0].Docs > 0 {
+			return docs, err
+		}
+		p.lists = p.lists[1:]
+	}
+	return docs, nil
+}
+
+// SortByID puts the segments in the order of their first ids, which Bleve's merges do not keep. The numbers of the
+// documents are then not Bleve's. It must be called before anything is read.
+func (s *Snapshot) SortByID() {
+	slices.SortFunc(s.parts, func(a, b part) int { return cmp.Compare(a.Segment.first, b.Segment.first) })
+	next := uint32(0)
+	for i := range s.parts {
+		s.parts[i].first = next
+		next += s.parts[i].docs
+	}
 }
 
 // LeastID returns the least id of the documents from doc on. Merges can leave segments out of the order of their ids.

@@ -3,6 +3,7 @@ package inverted
 import (
 	"encoding/binary"
 	"errors"
+	"math/bits"
 )
 
 // ErrFormat says that a segment is not as this package knows them: another version, or damage.
@@ -20,6 +21,11 @@ func (s *source) number() uint64 {
 		s.data = s.data[1:]
 		return uint64(v)
 	}
+	if len(s.data) > 1 && s.data[1] < 0x80 {
+		v := uint64(s.data[0]&0x7f) | uint64(s.data[1])<<7
+		s.data = s.data[2:]
+		return v
+	}
 	v, size := binary.Uvarint(s.data)
 	if size <= 0 {
 		s.data, s.bad = nil, true
@@ -27,6 +33,21 @@ func (s *source) number() uint64 {
 	}
 	s.data = s.data[size:]
 	return v
+}
+
+// pair reads two numbers. If the first has one byte and the second at most four, it needs no branch that depends on the
+// length, which could not be predicted.
+func (s *source) pair() (first, second uint64) {
+	if len(s.data) >= 8 {
+		word := binary.LittleEndian.Uint64(s.data)
+		if ends := ^word >> 8 & 0x80808080; word&0x80 == 0 && ends != 0 {
+			size := bits.TrailingZeros64(ends)/8 + 1
+			v := word >> 8 & (1<<(8*size&63) - 1)
+			s.data = s.data[1+size:]
+			return word & 0x7f, v&0x7f | v>>1&(0x7f<<7) | v>>2&(0x7f<<14) | v>>3&(0x7f<<21)
+		}
+	}
+	return s.number(), s.number()
 }
 
 func (s *source) byte() byte {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"encoding/hex"
+	"slices"
 	"sort"
 )
 
@@ -19,8 +20,7 @@ type Terms struct {
 	left    uint64 // terms of the block that follow
 	written []byte // Term as the dictionary has it
 	text    []byte // Term, where that is another
-	tail    []byte // of the term before, while the next one is put together
-	room    [3][48]byte
+	room    [2][64]byte
 
 	repeats bool   // a document may have the term several times
 	several bool   // there is a list: of several documents, of one that has it several times, or of places
@@ -32,7 +32,7 @@ type Terms struct {
 // All walks all terms. Next stands on the first one.
 func (f *Field) All() *Terms {
 	t := &Terms{field: f}
-	t.written, t.text, t.tail, t.Place = t.room[0][:0], t.room[1][:0], t.room[2][:0], 1<<64-1
+	t.written, t.text, t.Place = t.room[0][:0], t.room[1][:0], 1<<64-1
 	return t
 }
 
@@ -48,8 +48,12 @@ func (f *Field) From(term []byte) (t *Terms, ok bool, err error) {
 	t = f.All()
 	blocks := int(f.Terms+BlockTerms-1) / BlockTerms
 	above := sort.Search(blocks, func(block int) bool {
-		t.open(uint64(block))
-		return bytes.Compare(t.Term, term) > 0
+		first := t.seekBlock(uint64(block))
+		if f.Flags&HexTerms != 0 {
+			t.text = hex.AppendEncode(t.text[:0], first)
+			first = t.text
+		}
+		return bytes.Compare(first, term) > 0
 	})
 	if t.in.bad {
 		return t, false, ErrFormat
@@ -76,15 +80,15 @@ func (t *Terms) Next() (ok bool, err error) {
 	} else {
 		t.read()
 	}
+	t.show()
 	t.Place = place
 	t.left--
 	t.list = t.next
-	count := t.in.number()
+	count, step := t.in.pair()
 	t.Docs, t.repeats = count>>1, count&1 != 0
 	if t.several = count != 2; t.several {
-		t.next += t.in.number()
+		t.next += step
 	} else {
-		step := t.in.number()
 		t.doc += int64(step>>1) ^ -int64(step&1)
 	}
 	if t.in.bad || t.Docs == 0 || t.Docs > t.field.docs || t.next > uint64(len(t.field.lists)) {
@@ -93,17 +97,21 @@ func (t *Terms) Next() (ok bool, err error) {
 	return true, nil
 }
 
-// open reads the first term of a block.
-func (t *Terms) open(block uint64) {
+// seekBlock returns the first term of a block as it is stored, and leaves t.in behind it.
+func (t *Terms) seekBlock(block uint64) []byte {
 	at := uint64(binary.LittleEndian.Uint32(t.field.blocks[blockEntry*block:]))
 	if at > uint64(len(t.field.dictionary)) {
 		t.in = source{bad: true}
-		return
+		return nil
 	}
 	t.in.data = t.field.dictionary[at:]
-	t.written = append(t.written[:0], t.in.take(t.in.number())...)
+	return t.in.take(t.in.number())
+}
+
+// open reads the first term of a block.
+func (t *Terms) open(block uint64) {
+	t.written = append(t.written[:0], t.seekBlock(block)...)
 	t.next, t.doc, t.left = t.in.number(), 0, min(BlockTerms, t.field.Terms-block*BlockTerms)
-	t.show()
 }
 
 const short = 15 // lengths below it share a byte
@@ -118,7 +126,6 @@ func (t *Terms) read() {
 	switch {
 	case shared > uint64(len(t.written)):
 		t.in.bad = true
-		return
 	case rest < short:
 		t.written = append(t.written[:shared], t.in.take(rest)...)
 	case t.field.Flags&Spliced == 0:
@@ -126,7 +133,6 @@ func (t *Terms) read() {
 	default:
 		t.splice(shared)
 	}
-	t.show()
 }
 
 // splice replaces the middle of the term before. Start and end must not overlap, or a term could double at each step.
@@ -139,14 +145,20 @@ func (t *Terms) splice(shared uint64) {
 		t.in.bad = true
 		return
 	}
-	t.tail = append(t.tail[:0], t.written[uint64(len(t.written))-tail:]...)
-	if middle := code >> 2; code&SplicedHex == 0 {
-		t.written = append(t.written[:shared], t.in.take(middle)...)
-	} else {
-		t.written = append(t.written[:shared], t.in.take(middle%2)...)
-		t.written = hex.AppendEncode(t.written, t.in.take(middle/2))
+	middle, plain := code>>2, code>>2
+	if code&SplicedHex != 0 {
+		plain = middle % 2
 	}
-	t.written = append(t.written, t.tail...)
+	stored := t.in.take(plain + (middle-plain)/2)
+	if t.in.bad {
+		return
+	}
+	if before, size := uint64(len(t.written)), shared+middle+tail; size != before { // else the end stays where it is
+		t.written = slices.Grow(t.written, int(max(size, before)-before))[:size]
+		copy(t.written[size-tail:], t.written[before-tail:before])
+	}
+	copy(t.written[shared:], stored[:plain])
+	hex.Encode(t.written[shared+plain:], stored[plain:])
 }
 
 func (t *Terms) show() {
@@ -156,6 +168,10 @@ func (t *Terms) show() {
 		t.Term = t.text
 	}
 }
+
+// Only returns the document of a term that one document has once, without the cost of a List. The caller checks that
+// the segment has it.
+func (t *Terms) Only() (doc uint32, ok bool) { return uint32(t.doc), !t.several }
 
 // Documents are those that have the term.
 func (t *Terms) Documents() List {

@@ -41,6 +41,9 @@ func (b *Builder) assemble(offset int64) *document.Document {
 	}
 	for _, at := range b.touched {
 		a.addFields(&b.plans[at], b.count[at])
+		if at == b.value {
+			a.fields[len(a.fields)-1].shared = a.sharedTexts(b.values)
+		}
 	}
 	a.addFieldSets(b)
 	doc := document.NewDocument(OffsetTerm(offset))
@@ -98,6 +101,16 @@ func (a *assembly) addFields(p *plan, count int) {
 	if again := p.repeated(f.terms); again != nil {
 		a.fields = append(a.fields, field{name: p.repeatName, options: valueOptions, terms: again})
 	}
+}
+
+// sharedTexts returns the texts of learned paths that are part of ValueField.
+func (a *assembly) sharedTexts(values []value) (texts [][]byte) {
+	for _, v := range values {
+		if v.inValue {
+			texts = append(texts, a.data[v.start:v.end:v.end])
+		}
+	}
+	return texts
 }
 
 // addFieldSets makes the field that says which others there are.

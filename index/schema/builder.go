@@ -105,7 +105,7 @@ type plan struct {
 	levels     []int
 	options    index.FieldIndexingOptions
 	analyzer   analysis.Analyzer
-	plain      bool // it is a Text of DefaultAnalyzer without positions
+	direct     bool // see Field.plain
 
 	column, rangeColumn, repeatColumn invert.Ref
 
@@ -124,6 +124,7 @@ type value struct {
 	firstWord, endWord int      // of a plain text, once it is analyzed
 	leaf               leafKind // of a Dynamic field that an Extractor reads
 	kind               Kind     // of a learned path; see appendLeafTerm
+	inValue            bool     // it is the words of a learned path, and stands for those of ValueField, too
 }
 
 const none = -1
@@ -185,7 +186,7 @@ func (b *Builder) addMapped(f Field) {
 
 func (b *Builder) plan(f Field) int {
 	p := plan{Field: f, name: f.IndexName(), levels: f.levels(), options: f.options(), repeatName: f.repeats()}
-	if p.levels != nil {
+	if p.direct = f.plain(); p.levels != nil {
 		p.rangeName = f.RangeName()
 	}
 	if f.Kind != Timestamp && f.Kind != Dynamic && f.View == 0 && f.Path != OverflowField {
@@ -193,7 +194,7 @@ func (b *Builder) plan(f Field) int {
 	}
 	switch {
 	case f.Kind == Text && f.Analyzer == DefaultAnalyzer:
-		p.analyzer, p.plain = compoundAnalyzer{}, !f.Positions
+		p.analyzer = compoundAnalyzer{}
 	case f.Kind == Text:
 		p.analyzer = analyzerNamed(f.Analyzer)
 	}

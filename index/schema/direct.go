@@ -22,11 +22,8 @@ func (b *Builder) AddTo(batch *invert.Batch, r *Record, memory *budget.Meter) (S
 		switch p := &b.plans[v.plan]; {
 		case p.analyzer == nil:
 			b.addTerm(batch, p, v)
-		case p.plain:
-			column := batch.Column(&p.column, p.name, p.options)
-			for _, w := range b.words.words[v.firstWord:v.endWord] {
-				column.Add(b.words.buf[w.start:w.end])
-			}
+		case p.direct:
+			b.addWords(batch, p, v)
 		}
 	}
 	for _, f := range analyzed {
@@ -50,7 +47,7 @@ func (b *Builder) analyze() (fields []*field) {
 		v := &b.values[i]
 		switch p := &b.plans[v.plan]; {
 		case p.analyzer == nil:
-		case !p.plain:
+		case !p.direct:
 			at := slices.IndexFunc(fields, func(f *field) bool { return f.name == p.name })
 			if at < 0 {
 				at, fields = len(fields), append(fields, &field{name: p.name, options: p.options, analyzer: p.analyzer})
@@ -68,6 +65,22 @@ func (b *Builder) analyze() (fields []*field) {
 		f.Analyze()
 	}
 	return fields
+}
+
+// addWords adds a plain text.
+func (b *Builder) addWords(batch *invert.Batch, p *plan, v value) {
+	column, words := batch.Column(&p.column, p.name, p.options), b.words.words[v.firstWord:v.endWord]
+	if !v.inValue {
+		for _, w := range words {
+			column.Add(b.words.buf[w.start:w.end])
+		}
+		return
+	}
+	whole := &b.plans[b.value]
+	twin := batch.Column(&whole.column, whole.name, whole.options)
+	for _, w := range words {
+		column.AddWithTwin(b.words.buf[w.start:w.end], twin, IsID)
+	}
 }
 
 // addTerm adds a value that is not a text, and its prefixes.

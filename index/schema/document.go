@@ -44,6 +44,7 @@ type field struct {
 
 	analyzer analysis.Analyzer
 	texts    [][]byte // the values of a Text until then, which analysis may overwrite
+	shared   [][]byte // more values of ValueField, whose ids other fields have
 }
 
 var (
@@ -92,7 +93,14 @@ func (f *field) Analyze() {
 			}
 		}
 	}
-	f.texts = nil
+	for _, text := range f.shared {
+		for _, token := range f.analyzer.Analyze(text) {
+			if !IsID(token.Term) {
+				f.terms = append(f.terms, string(token.Term))
+			}
+		}
+	}
+	f.texts, f.shared = nil, nil
 }
 
 // place is where a token of one of the texts stands.

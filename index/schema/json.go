@@ -2,6 +2,8 @@ package schema
 
 import (
 	"bytes"
+	"encoding/binary"
+	"math/bits"
 	"strings"
 	"unicode/utf16"
 	"unicode/utf8"
@@ -248,7 +250,7 @@ func (s *scanner) string(wanted bool) (text []byte, ok bool) {
 		return nil, false
 	}
 	start, ascii := s.pos, true
-	for s.pos < len(s.in) {
+	for s.pos += plainBytes(s.in[s.pos:]); s.pos < len(s.in); {
 		switch c := s.in[s.pos]; {
 		case c == '"':
 			text = s.in[start:s.pos]
@@ -268,6 +270,20 @@ func (s *scanner) string(wanted bool) (text []byte, ok bool) {
 		}
 	}
 	return nil, false
+}
+
+// plainBytes counts leading ASCII bytes that are neither a quote, a backslash nor a control character, eight at a time.
+// It may stop early.
+func plainBytes(text []byte) (n int) {
+	const ones, highs = 0x0101010101010101, 0x8080808080808080
+	for ; n+8 <= len(text); n += 8 {
+		// A subtraction sets a high bit only at or after a byte that is below the subtrahend.
+		v := binary.LittleEndian.Uint64(text[n:])
+		if found := (((v ^ ones*'"') - ones) | ((v ^ ones*'\\') - ones) | (v - ones*' ') | v) & highs; found != 0 {
+			return n + bits.TrailingZeros64(found)/8
+		}
+	}
+	return n
 }
 
 // escaped reads the rest of a string that began at start and whose first escape is next.

@@ -17,6 +17,9 @@ func learnedField(path string, kind Kind) Field {
 	return f
 }
 
+// IsLearnedString reports whether f is a learned path whose values are mostly strings.
+func (f Field) IsLearnedString() bool { return f.learned() && f.Kind == Keyword }
+
 // kindRanks decides which Kind stands for values of several: a "-" among numbers does not make them text.
 var kindRanks = [len(kindNames)]int{Boolean: 1, Keyword: 2, Date: 3, Long: 4, Double: 5}
 

@@ -39,18 +39,19 @@ func (b *Builder) leaf(n *node, path []byte, kind leafKind, text []byte) {
 	if b.memory.Err() != nil {
 		return
 	}
-	if b.value != none && kind != booleanLeaf {
-		if b.addText(b.value, text); kind == numberLeaf {
-			b.addNumberWord(text)
-		}
-	}
+	inValue := false
 	switch {
 	case n != nil && len(n.plans) > 0:
 		for _, plan := range n.plans {
 			b.addLeaf(plan, kind, text)
 		}
 	case b.dynamic && !isReserved(textOf(path)):
-		b.addDynamic(path, kind, text)
+		inValue = b.addDynamic(path, kind, text)
+	}
+	if b.value != none && kind != booleanLeaf && !inValue {
+		if b.addText(b.value, text); kind == numberLeaf {
+			b.addNumberWord(text)
+		}
 	}
 	for _, plan := range b.objects {
 		object := b.plans[plan].Path
@@ -75,14 +76,15 @@ func (b *Builder) addNumberWord(text []byte) {
 // NumberWord is how a number is written among the words of ValueField.
 func NumberWord(v float64) string { return strconv.FormatFloat(v, 'f', -1, 64) }
 
-// addDynamic adds a leaf that is not mapped, if its path is learned or can be.
-func (b *Builder) addDynamic(path []byte, leaf leafKind, text []byte) {
+// addDynamic adds a leaf that is not mapped, if its path is learned or can be. It reports whether it has added the
+// leaf's words to ValueField, too.
+func (b *Builder) addDynamic(path []byte, leaf leafKind, text []byte) (inValue bool) {
 	plan, known := none, false
 	if len(path) <= maxPath { // or many leaves under a long key take forever
 		plan, known = b.byPath[string(path)]
 	}
 	if !known && !b.mayLearn(path) {
-		return
+		return false
 	}
 	start := len(b.buf)
 	var kind Kind
@@ -98,9 +100,20 @@ func (b *Builder) addDynamic(path []byte, leaf leafKind, text []byte) {
 	if b.addRange(plan, start) {
 		b.values[len(b.values)-1].kind = kind
 	}
-	if hasWords(kind) {
-		b.addText(plan+1, text)
+	if !hasWords(kind) {
+		return false
 	}
+	if kind == Keyword && IsID(text) {
+		text = nil // the value stands for the word
+	}
+	if b.addText(plan+1, text); b.value == none || !b.plans[b.value].direct || b.memory.Err() != nil {
+		return false
+	}
+	b.values[len(b.values)-1].inValue = true
+	if b.count[b.value] == 0 {
+		b.addText(b.value, nil) // the document has the field
+	}
+	return true
 }
 
 // hasWords reports whether a leaf for which appendLeafTerm returned kind has words.

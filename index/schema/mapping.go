@@ -75,6 +75,11 @@ func MadeMapping(config Config, made string) *Mapping {
 // EarlierMapping is the mapping by which release 0.1 indexes config.
 func EarlierMapping(config Config) *Mapping { return MadeMapping(config, layoutPrefix(earlierLayout)) }
 
+// PreviousMapping is the mapping by which release 0.2 indexes config.
+func PreviousMapping(config Config) *Mapping {
+	return MadeMapping(config, layoutPrefix(previousLayout))
+}
+
 func layoutPrefix(layout int) string { return fmt.Sprintf("layout=%d ", layout) }
 
 // Config returns the config that made m. The caller must not change its Fields.
@@ -216,6 +221,11 @@ func (m *Mapping) Learned() []Field { return m.learned }
 // HasDefaultFields reports whether the pattern "*" stands for mapped fields only. See Expand.
 func (m *Mapping) HasDefaultFields() bool {
 	return slices.ContainsFunc(m.config.Fields, func(f Field) bool { return f.Kind == Text })
+}
+
+// HasPositions reports whether a field has the positions of its words.
+func (m *Mapping) HasPositions() bool {
+	return slices.ContainsFunc(m.config.Fields, func(f Field) bool { return f.Positions })
 }
 
 // Expand is the paths of the fields that pattern means, sorted: those it matches, with '*' for any text. "*"

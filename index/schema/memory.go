@@ -65,6 +65,9 @@ func (p *plan) cost(value []byte, whole bool) int64 {
 	if p.analyzer != nil || whole && p.Words() {
 		n += TextCost(p.Analyzer, value)
 	}
+	if p.View == wordView { // ValueField has them, too
+		n *= 2
+	}
 	return n
 }
 
@@ -79,24 +82,34 @@ func TextCost[T string | []byte](analyzer string, text T) int64 {
 // halfTokens estimates twice the number of tokens. A character of three or four bytes is a token in scripts without
 // spaces, and costs more than an ASCII word. One of two bytes is usually a letter in a longer word.
 func halfTokens[T string | []byte](text T) (halves int) {
-	inWord := false
-	for i := range len(text) {
-		switch c := text[i]; {
-		case c >= 0xe0:
-			halves += 3
-		case c >= 0xc0:
-			halves++
-		case c >= utf8.RuneSelf:
-		case c == '.' || c == '\'' || c == ':' || c == ',' || c == ';': // two parts can make a compound
-			halves, inWord = halves+1, false
-		case class[c] == separator:
-			inWord = false
-		case !inWord:
-			halves, inWord = halves+2, true
-		}
+	inWord := uint8(0)
+	for i := range len(text) { // without branches, which could not be predicted
+		c := halvesOf[text[i]]
+		halves += int(c.always + c.first&^inWord)
+		inWord = c.first | inWord&c.keeps
 	}
 	return halves
 }
+
+// halvesOf has what a byte adds to halfTokens: always, and if it is the first of a word. keeps is 2 if it neither
+// starts nor ends a word.
+var halvesOf = func() (table [256]struct{ always, first, keeps, _ uint8 }) {
+	for c := range table {
+		switch t := &table[c]; {
+		case c >= 0xe0:
+			t.always, t.keeps = 3, 2
+		case c >= 0xc0:
+			t.always, t.keeps = 1, 2
+		case c >= utf8.RuneSelf:
+			t.keeps = 2
+		case c == '.' || c == '\'' || c == ':' || c == ',' || c == ';': // two parts can make a compound
+			t.always = 1
+		case class[c] != separator:
+			t.first = 2
+		}
+	}
+	return table
+}()
 
 // Retained returns about how many bytes b keeps between records.
 func (b *Builder) Retained() (bytes int64) { return 600*int64(len(b.plans)) + 16*int64(b.long) }

@@ -1,0 +1,59 @@
+package chunk
+
+import (
+	"sync"
+	"time"
+)
+
+// While the index works through a backlog, a chunk fills within seconds, and sealing it merges all its segments. What
+// Bleve merges before that is wasted: a sixth of the CPU of indexing. So each such batch delays Bleve's merges.
+const (
+	backlogDelay = 5 * time.Second // below parkAfter, so that a chunk is merged before it is closed
+	// requestTime lets a request to merge everything reach Bleve before the delay ends. Bleve then serves it before it
+	// plans merges of its own. If it comes too late, that only costs CPU.
+	requestTime = 20 * time.Millisecond
+)
+
+// mergeDelay holds back the merger of one index. The zero value does not.
+type mergeDelay struct {
+	mu    sync.Mutex // guards the fields below
+	until time.Time
+	moved chan struct{} // closed when until changes; nil if the merger does not wait
+}
+
+// set delays merges for d from now, in place of any earlier delay.
+func (m *mergeDelay) set(d time.Duration) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.until = time.Now().Add(d); m.moved != nil {
+		close(m.moved)
+		m.moved = nil
+	}
+}
+
+// endAfter shortens a delay to d.
+func (m *mergeDelay) endAfter(d time.Duration) {
+	if left, _ := m.left(); left > d {
+		m.set(d)
+	}
+}
+
+func (m *mergeDelay) left() (time.Duration, <-chan struct{}) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	left := time.Until(m.until)
+	if left > 0 && m.moved == nil {
+		m.moved = make(chan struct{})
+	}
+	return left, m.moved
+}
+
+// wait returns when the delay is over.
+func (m *mergeDelay) wait() {
+	for left, moved := m.left(); left > 0; left, moved = m.left() {
+		select {
+		case <-moved:
+		case <-time.After(left):
+		}
+	}
+}

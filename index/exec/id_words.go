@@ -1,0 +1,129 @@
+package exec
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+
+	"github.com/chronik-stream/chronik/index/schema"
+)
+
+// A chunk indexes a word that looks like an id in one field only, so a search for words also looks for ids in the
+// fields that schema.Mapping.IDSources lists. An id scores like a keyword, whichever of them has it.
+
+// isSharedID reports whether other fields than its own can have a term.
+func (o *opener) isSharedID(f schema.Field, term string) bool {
+	return f.Kind == schema.Text && schema.IsID([]byte(term)) && o.made.SharesIDs(f)
+}
+
+// homesOf returns the fields of the index and their terms that together have the documents of a term of f.
+func (o *opener) homesOf(f schema.Field, term string) []fieldTerm {
+	homes := []fieldTerm{{f.IndexName(), term}}
+	if o.isSharedID(f, term) {
+		for _, source := range o.made.IDSources(f) {
+			homes = append(homes, fieldTerm{source.Name, source.Prefix + term})
+		}
+	}
+	return homes
+}
+
+// sharedID opens the documents with an id. weigh may be nil.
+func (o *opener) sharedID(n termNode, weigh *bm25) (cursor, error) {
+	var cursors []cursor
+	for _, home := range o.homesOf(n.field, n.term) {
+		docs, err := o.countTerm(home)
+		if err != nil {
+			return nil, err
+		}
+		if docs == 0 {
+			continue
+		}
+		c, err := o.storedTerm(home, nil)
+		if err != nil {
+			return nil, err
+		}
+		cursors = append(cursors, c)
+	}
+	if len(cursors) > 1 {
+		if err := o.limits.Memory.Add(unionCost); err != nil {
+			return nil, err
+		}
+	}
+	if weigh == nil {
+		return scored{newSomeOf(cursors, 1), 1}, nil
+	}
+	return scored{newSomeOf(cursors, 1), weigh.score(1, 0)}, nil
+}
+
+// anyTermIn is anyTerm for a field of the mapping.
+func (o *opener) anyTermIn(f schema.Field, terms []string) (cursor, error) {
+	var own []string
+	var cursors []cursor
+	for _, term := range terms {
+		if !o.isSharedID(f, term) {
+			own = append(own, term)
+			continue
+		}
+		c, err := o.sharedID(termNode{f, term}, nil)
+		if err == nil && !isEmpty(c) {
+			cursors, err = append(cursors, c), o.leaf()
+		}
+		if err = cmp.Or(err, o.ctx.Err()); err != nil {
+			return nil, err
+		}
+	}
+	var c cursor
+	var err error
+	if _, words := f.ValuesField(); o.direct != nil && (words || f.Kind == schema.Dynamic) {
+		c, err = o.anyOf(f.IndexName(), own, true) // each value of the query is there in several forms
+	} else {
+		c, err = o.anyTerm(f.IndexName(), own)
+	}
+	if err != nil || len(cursors) == 0 {
+		return c, err
+	}
+	return scored{newSomeOf(append(cursors, c), 1), 1}, nil
+}
+
+// termSpan is the terms of a field of the index that lie in an interval and that accept takes; nil takes all.
+type termSpan struct {
+	field string
+	schema.Interval
+	accept func(term []byte) bool
+	prefix string // is not part of the word
+}
+
+// termSpans returns where the terms of f are that lie in an interval and that accept takes. The first is f's own.
+func (o *opener) termSpans(f schema.Field, i schema.Interval, accept func(term []byte) bool) []termSpan {
+	all := []termSpan{{field: f.IndexName(), Interval: i, accept: accept}}
+	for _, source := range o.made.IDSources(f) {
+		prefix, within := []byte(source.Prefix), schema.Interval{Lo: source.Prefix + i.Lo, End: source.Prefix + i.End}
+		if i.End == "" {
+			within.End += "\xff"
+		}
+		all = append(all, termSpan{source.Name, within, func(term []byte) bool {
+			word := bytes.TrimPrefix(term, prefix)
+			return schema.IsID(word) && (accept == nil || accept(word))
+		}, source.Prefix})
+	}
+	return all
+}
+
+// matchingIDs adds to terms the ids that p matches in the other fields of f.
+func (o *opener) matchingIDs(terms []string, f schema.Field, p pattern) ([]string, error) {
+	accept := func(term []byte) bool { return p.score(string(term)) > 0 }
+	for _, s := range o.termSpans(f, schema.Interval{Lo: p.start(), End: p.start() + "\xff"}, accept)[1:] {
+		ids, err := o.listTerms(s)
+		if err != nil {
+			return nil, err
+		}
+		for _, id := range ids {
+			terms = append(terms, id[len(s.prefix):])
+		}
+		slices.Sort(terms)
+		if terms = slices.Compact(terms); len(terms) > o.limits.MaxExpansions {
+			return nil, errTooMany
+		}
+	}
+	return terms, nil
+}

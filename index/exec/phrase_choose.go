@@ -1,0 +1,181 @@
+package exec
+
+import (
+	"math"
+	"sort"
+
+	"github.com/chronik-stream/chronik/index/inverted"
+)
+
+// choose does not check documents that score too little, once enough are counted. A check can read a record.
+func (c *checked) choose(target uint64, least float64, left *leftOut) (_ uint64, err error) {
+	if c.lead == nil {
+		c.lead = leadOf(c)
+	}
+	for ; ; target++ {
+		if c.lead != nil {
+			if target, err = c.lead.pass(target, least, left); err != nil || target == end {
+				return c.stand(end), err
+			}
+		}
+		if target, err = c.cursor.seek(target); err != nil || target == end {
+			return c.stand(end), err
+		}
+		score := 0.0 // stands for any that is too low
+		if c.lead == nil || !c.lead.standsOnLess() {
+			score = c.cursor.score()
+		}
+		if score < least && left.docs > left.exactly {
+			left.more = true
+			continue
+		}
+		switch ok, err := c.accept(target); {
+		case err != nil || ok && !(score < least):
+			return c.stand(target), err
+		case ok:
+			if left.add(score); left.docs%shareEvery == 0 {
+				left.share()
+			}
+		}
+	}
+}
+
+// lead is the rarest word of a phrase. Its list has the lengths of the texts, and so tells which of them cannot be among
+// the best. The lists of the other words need not be read for those.
+type lead struct {
+	*termCursor
+	of  *checked
+	all *allOf // the candidates of that
+
+	seen, found int64 // documents that countAll got, and counted
+
+	least   float64
+	longest uint32 // of the texts that can score least, if they have the lead once
+}
+
+// leadOf returns nil unless the candidates of c are scored by the words of one text field.
+func leadOf(c *checked) *lead {
+	all, is := c.cursor.(*allOf)
+	if !is || len(all.scored) == 0 {
+		return nil
+	}
+	var rarest *termCursor
+	for _, inner := range all.scored {
+		t, is := inner.(*termCursor)
+		if !is || t.weigh == nil || t.weigh.average == 0 || rarest != nil && t.postings.Field != rarest.postings.Field {
+			return nil
+		}
+		if rarest == nil || t.cost() < rarest.cost() {
+			rarest = t
+		}
+	}
+	return &lead{termCursor: rarest, of: c, all: all, least: math.NaN()}
+}
+
+// aim finds the longest text that can score least.
+func (l *lead) aim(least float64) {
+	tooLong := func(length int) bool {
+		most := 0.0 // summed in the order of allOf.score, so that rounding cannot put it below that
+		for _, inner := range l.all.scored {
+			if t := inner.(*termCursor); t != l.termCursor && t.postings.Repeats {
+				most += t.weigh.most()
+			} else {
+				most += t.weigh.score(1, uint32(length)+1)
+			}
+		}
+		return most < least
+	}
+	const searched = 1024
+	if l.least, l.longest = least, uint32(sort.Search(searched, tooLong)); l.longest == searched {
+		l.longest = math.MaxUint32
+	}
+}
+
+func (l *lead) scoresLess(b inverted.Bound) bool { return b.Freq == 1 && b.Length > l.longest }
+
+// pass returns the first document from target on that needs a closer look. It counts those on the way that match, as far
+// as they are to be counted.
+func (l *lead) pass(target uint64, least float64, left *leftOut) (uint64, error) {
+	if least != l.least {
+		l.aim(least)
+	}
+	if doc, err := l.seek(target); err != nil || doc == end {
+		return end, err
+	}
+	for l.n > 0 {
+		if err := l.passBlock(left); err != nil {
+			return end, err
+		}
+		if l.at < l.n {
+			return l.stand(uint64(l.postings.Docs[l.at])), nil
+		}
+		if left.share(); left.docs > left.exactly {
+			skipped, err := l.postings.SkipWhile(l.scoresLess)
+			if left.more = left.more || skipped > 0; err != nil {
+				return end, err
+			}
+		}
+		if err := l.readBlock(); err != nil {
+			return end, err
+		}
+	}
+	return l.stand(end), nil
+}
+
+// standsOnLess reports whether the document at hand scores too little, whatever its other words.
+func (l *lead) standsOnLess() bool {
+	if l.scoresLess(l.postings.Bound()) {
+		return true
+	}
+	l.count()
+	return l.scoresLess(inverted.Bound{Freq: l.counts.Freqs[l.at], Length: l.counts.Lengths[l.at]})
+}
+
+// passBlock is pass within the block at hand.
+func (l *lead) passBlock(left *leftOut) error {
+	if left.docs > left.exactly {
+		for ; l.at < l.n && l.standsOnLess(); l.at++ {
+			left.more = true
+		}
+		return nil
+	}
+	if !l.scoresLess(l.postings.Bound()) || len(l.all.order) > len(l.all.scored) {
+		return nil
+	}
+	var room [inverted.BlockDocs]uint32
+	docs := append(room[:0], l.postings.Docs[l.at:l.n]...)
+	l.at = l.n
+	return l.countAll(docs, left)
+}
+
+// countAll counts the matches among documents with the lead. If nearly all of those have had the phrase so far, it is
+// cheaper to check each than to read the lists of the other words first.
+func (l *lead) countAll(docs []uint32, left *leftOut) (err error) {
+	precise := l.of.judge != nil && l.found > l.seen-l.seen/8
+	before := left.docs
+	l.seen += int64(len(docs))
+	for _, word := range l.all.order {
+		if t := word.(*termCursor); !precise && t != l.termCursor {
+			if docs, err = t.intersect(docs); err != nil {
+				return err
+			}
+		}
+	}
+	if l.of.judge != nil {
+		l.of.judge.prefetch(docs)
+	}
+	for _, doc := range docs {
+		if left.docs > left.exactly {
+			left.more = true
+			break
+		}
+		switch ok, err := l.of.accept(uint64(doc)); {
+		case err != nil:
+			return err
+		case ok:
+			left.addUnscored(1)
+		}
+	}
+	l.found += left.docs - before
+	return nil
+}

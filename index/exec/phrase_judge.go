@@ -1,0 +1,166 @@
+package exec
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/chronik-stream/chronik/index/inverted"
+	"github.com/chronik-stream/chronik/index/schema"
+)
+
+// verdict is what is known of the value with an ordinal.
+type verdict uint8
+
+const (
+	notJudged verdict = iota
+	hasPhrase
+	lacksPhrase
+	notPlain
+)
+
+// verdicts has one for each ordinal, in two bits.
+type verdicts []uint8
+
+func (all verdicts) of(ordinal uint64) verdict {
+	return verdict(all[ordinal/4] >> (ordinal % 4 * 2) & 3)
+}
+
+// set changes only a verdict that is notJudged.
+func (all verdicts) set(ordinal uint64, v verdict) {
+	if all.of(ordinal) == notJudged {
+		all[ordinal/4] |= uint8(v) << (ordinal % 4 * 2)
+	}
+}
+
+// phraseJudge decides a plainPhrase once for each value of a column.
+type phraseJudge struct {
+	*plainPhrase
+	values *column
+
+	verdicts verdicts // nil until it is worth its memory
+	reads    []uint8  // by group of adjacent ordinals
+	shared   []byte   // a buffer of judgeBlock
+
+	asked, walks int // how often a verdict was needed, and how often the dictionary was read for one
+}
+
+// byOrdinal returns the candidates with the phrase. It leaves to check those that have no single ASCII string.
+func (p *plainPhrase) byOrdinal(candidates cursor, values *column, check func(doc uint64) (bool, error)) cursor {
+	if p.wanted == nil || values.direct == nil {
+		return &checked{cursor: candidates, accept: check}
+	}
+	j := &phraseJudge{plainPhrase: p, values: values}
+	return &checked{cursor: candidates, judge: j, accept: func(doc uint64) (bool, error) {
+		ordinal, _ := values.direct.Ordinal(doc)
+		if ordinal == 0 {
+			return check(doc)
+		}
+		v, err := j.judge(ordinal)
+		if err != nil || v == hasPhrase || v == lacksPhrase {
+			return v == hasPhrase, err
+		}
+		return check(doc)
+	}}
+}
+
+// prefetch lets the cache misses for the values of up to a block of documents overlap.
+func (j *phraseJudge) prefetch(docs []uint32) {
+	var ordinals [inverted.BlockDocs]uint32
+	j.values.direct.OrdinalsOf(docs, ordinals[:])
+	j.values.direct.Prefetch(slices.DeleteFunc(ordinals[:len(docs)], func(ordinal uint32) bool {
+		return ordinal == 0 || ordinal == inverted.NoOrdinal || j.known(uint64(ordinal)) != notJudged
+	}))
+}
+
+// known returns the verdict on an ordinal, if there is one already.
+func (j *phraseJudge) known(ordinal uint64) verdict {
+	if j.verdicts == nil {
+		return notJudged
+	}
+	return j.verdicts.of(ordinal)
+}
+
+const (
+	// ordinalsPerWalk is for how many ordinals a table is made in the time that one value takes.
+	ordinalsPerWalk = 16 << 10
+	// denseReads of adjacent values suggest that their neighbors will be needed, too: similar messages sort together.
+	denseReads = 4
+)
+
+// judge returns the verdict on an ordinal above 0.
+func (j *phraseJudge) judge(ordinal uint64) (verdict, error) {
+	j.asked++
+	if v := j.known(ordinal); v != notJudged {
+		return v, nil
+	}
+	if j.walks++; j.verdicts == nil {
+		n, memory := int64(j.values.direct.Ordinals()), j.values.memory
+		bytes := n/4 + n/inverted.BlockTerms + 2
+		if int64(j.walks) < n/ordinalsPerWalk || memory.Used()+bytes > memory.Most()/16 {
+			return j.judgeOne(ordinal)
+		}
+		if err := memory.Add(bytes); err != nil {
+			return notJudged, err
+		}
+		j.verdicts, j.reads = make(verdicts, n/4+1), make([]uint8, n/inverted.BlockTerms+1)
+	}
+	reads := &j.reads[ordinal/inverted.BlockTerms]
+	if *reads++; *reads%denseReads == 0 || *reads == 1 && j.asked > 2*j.walks {
+		err := j.judgeBlock(ordinal)
+		return j.verdicts.of(ordinal), err
+	}
+	v, err := j.judgeOne(ordinal)
+	j.verdicts.set(ordinal, v)
+	return v, err
+}
+
+func (j *phraseJudge) judgeOne(ordinal uint64) (v verdict, err error) {
+	err = j.values.direct.Walk(ordinal, false, func(_ uint64, term []byte) { v = j.verdictOf(term) })
+	return v, err
+}
+
+// judgeBlock judges an ordinal, and those of its block of the dictionary that plainly have the phrase. If the phrase is
+// in the start that all of them share, as in the messages of one log statement, every value with that start has it.
+func (j *phraseJudge) judgeBlock(ordinal uint64) error {
+	first := true
+	err := j.values.direct.Walk(ordinal, true, func(other uint64, term []byte) {
+		if first {
+			j.shared, first = append(j.shared[:0], term[:j.endIn(term)]...), false
+		}
+		switch {
+		case len(j.shared) > 0 && bytes.HasPrefix(term, j.shared):
+			j.verdicts.set(other, hasPhrase)
+			return
+		case other == ordinal:
+			j.verdicts.set(other, j.verdictOf(term))
+		default:
+			if text, is := schema.StringOf(term); is && j.verbatimIn(text) {
+				j.verdicts.set(other, hasPhrase)
+			}
+		}
+		j.shared = j.shared[:0]
+	})
+	if err != nil || len(j.shared) == 0 {
+		return err
+	}
+	above := append(bytes.Clone(j.shared[:len(j.shared)-1]), ' '+1)
+	from, end, err := j.values.direct.Between(ordinal, j.shared, above)
+	for other := from; other < end && err == nil; other++ {
+		j.verdicts.set(other, hasPhrase)
+	}
+	return err
+}
+
+func (j *phraseJudge) verdictOf(term []byte) verdict {
+	text, is := schema.StringOf(term)
+	if !is {
+		return notPlain
+	}
+	switch has, known := j.occursIn(text); {
+	case has:
+		return hasPhrase
+	case known:
+		return lacksPhrase
+	}
+	return notPlain
+}
