@@ -3,6 +3,7 @@ package search
 import (
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/chronik-stream/chronik/index"
 	"github.com/chronik-stream/chronik/index/dsl"
@@ -44,7 +45,7 @@ func (w *writer) aggregation(r *exec.AggResult, a *index.Answer) {
 	case "top_hits":
 		w.topHits(r.Top, a.TopHits[r.Top])
 	case "top_metrics":
-		w.topMetrics(r.Top.Search, a.TopHits[r.Top])
+		w.topMetrics(r.Top, a.TopHits[r.Top])
 	case "bucket_metric_value":
 		w.figure("value", r.Value)
 		w.key("keys").marshal(append([]string{}, r.Keys...))
@@ -108,13 +109,16 @@ func (w *writer) topHits(top *exec.TopHits, hits []index.Hit) {
 	w.close('}')
 }
 
-func (w *writer) topMetrics(s *dsl.Search, hits []index.Hit) {
+func (w *writer) topMetrics(top *exec.TopHits, hits []index.Hit) {
 	w.key("top").open('[')
 	for _, h := range hits {
 		w.open('{')
+		if ms, is := h.Sort[0].(int64); is && top.SortedByDate {
+			h.Sort = []any{dsl.FormatDate(ms, "", time.UTC)}
+		}
 		w.key("sort").list(h.Sort)
 		w.key("metrics").open('{')
-		for _, f := range s.DocvalueFields {
+		for _, f := range top.Search.DocvalueFields {
 			if w.key(f.Field); len(h.Fields[f.Field]) == 0 {
 				w.null()
 			} else {

@@ -228,3 +228,15 @@ func TestAnIsolatedNodeIsNotHealthy(t *testing.T) {
 		t.Error(w.Body)
 	}
 }
+
+func TestPointInTimeInMultiSearch(t *testing.T) {
+	m := testMemory(t)
+	h := New(testOptions(m))
+	id := readPage(t, h, "POST /logs/_pit?keep_alive=1m").ID
+	grow(m)
+	got := do(h, "POST /_msearch?filter_path=responses.hits.total.value\n"+
+		fmt.Sprintf("{}\n{\"pit\":{\"id\":%q}}\n{\"index\":\"logs\"}\n{}\n", id)).Body.String()
+	if want := `{"responses":[{"hits":{"total":{"value":20}}},{"hits":{"total":{"value":60}}}]}`; strings.TrimSpace(got) != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}

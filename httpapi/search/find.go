@@ -1,23 +1,20 @@
 package search
 
 import (
-	"bytes"
 	"context"
 	"net/http"
 	"time"
-
-	"golang.org/x/sync/errgroup"
 
 	"github.com/chronik-stream/chronik/index"
 	"github.com/chronik-stream/chronik/index/dsl"
 )
 
 func (h *handler) search(ctx context.Context, q *request) (reply, error) {
-	switch pit, err := q.pitBody(); {
+	switch pit, err := q.pitMembers(q.body); {
 	case err != nil:
 		return reply{}, err
 	case pit != nil:
-		return h.searchPIT(ctx, q, pit)
+		return h.searchPIT(ctx, q, pit, newQuota(q.settings.ResponseBytes), 0)
 	case q.values.Has("scroll"):
 		return h.openScroll(ctx, q)
 	}
@@ -61,58 +58,6 @@ func (h *handler) count(ctx context.Context, q *request) (reply, error) {
 	w.chronik(found)
 	w.close('}')
 	return reply{status: http.StatusOK, body: w.buf}, q.memory.Err()
-}
-
-// atOnce is how many searches of one _msearch run at a time, so that one client does not fill the queue.
-const atOnce = 4
-
-func (h *handler) multiSearch(ctx context.Context, q *request) (reply, error) {
-	began := h.Now()
-	searches, err := dsl.ParseMultiSearch(q.values, q.body, q.settings.Request, q.now)
-	if err != nil {
-		return reply{}, err
-	}
-	room := newQuota(q.settings.ResponseBytes)
-	answers := make([]writer, len(searches))
-	var running errgroup.Group
-	running.SetLimit(atOnce)
-	rest := q.body
-	for i := range searches {
-		pair := firstLines(rest, 2)
-		rest = rest[len(pair):]
-		answers[i].memory = q.memory.Fork()
-		defer answers[i].memory.Release()
-		running.Go(func() error {
-			raw := dsl.Raw{Form: dsl.MultiForm, Values: q.values, Body: pair}
-			err := h.answer(ctx, q, raw, &answers[i], room, http.StatusOK)
-			if err != nil { // it is this search's alone
-				answers[i].memory.Release()
-				answers[i].buf = h.refusal("msearch", err).body
-			}
-			return nil
-		})
-	}
-	_ = running.Wait() // they put their errors into their answers
-
-	w := &writer{memory: q.memory}
-	w.open('{')
-	w.key("took").int(h.Now().Sub(began).Milliseconds())
-	w.key("responses").open('[')
-	for _, a := range answers {
-		w.raw(a.buf)
-	}
-	w.close(']')
-	w.close('}')
-	return reply{status: http.StatusOK, body: w.buf}, q.memory.Err()
-}
-
-// firstLines is the first n lines of text, with their ends.
-func firstLines(text []byte, n int) []byte {
-	end := 0
-	for range n {
-		end += bytes.IndexByte(text[end:], '\n') + 1
-	}
-	return text[:end]
 }
 
 // document reads a record from the log, so that it is there as soon as it is committed.

@@ -18,7 +18,7 @@ import (
 // The states of a topic, by Elasticsearch's names, from the worst to the best.
 const (
 	red    = "red"    // a partition has no index on any node: its records are not found
-	yellow = "yellow" // a partition has gaps on every node, which are being built again
+	yellow = "yellow" // no node has a complete and current index of a partition
 	green  = "green"
 )
 
@@ -31,7 +31,7 @@ func stateOf(t index.TopicStatus) (state string, missing int) {
 		found, whole := false, false
 		for _, s := range t.Shards {
 			if int(s.Partition) == p {
-				found, whole = true, whole || len(s.Missing) == 0
+				found, whole = true, whole || len(s.Missing) == 0 && !s.Degraded
 			}
 		}
 		switch {

@@ -34,10 +34,28 @@ func fieldsOf(m *schema.Mapping) map[string]schema.Field {
 
 // typeOf is Elasticsearch's name for a kind.
 func typeOf(f schema.Field) string {
-	if f.Kind == schema.Timestamp {
+	switch {
+	case f.Kind == schema.Timestamp:
 		return schema.Date.String()
+	case f.IsLearnedString():
+		return schema.Text.String()
 	}
 	return f.Kind.String()
+}
+
+// A string that the config does not map is searched by its words, and as a whole under FIELD.keyword. Elasticsearch's
+// default mapping has the same two fields, so tools know which to use for what.
+const keywordName = "keyword"
+
+// withKeywords adds FIELD.keyword to fields for each such string.
+func withKeywords(fields map[string]schema.Field) map[string]schema.Field {
+	for _, f := range slices.Collect(maps.Values(fields)) {
+		path := f.Path + "." + keywordName
+		if _, taken := fields[path]; f.IsLearnedString() && !taken {
+			fields[path] = schema.Field{Path: path, Kind: schema.Keyword}
+		}
+	}
+	return fields
 }
 
 // topics are those that a request names, with its options.
@@ -67,6 +85,7 @@ func (h *handler) exists(ctx context.Context, q *request) (reply, error) {
 type property struct {
 	Type       string               `json:"type,omitempty"`
 	Analyzer   string               `json:"analyzer,omitempty"`
+	Fields     map[string]*property `json:"fields,omitempty"`
 	Properties map[string]*property `json:"properties,omitempty"`
 }
 
@@ -82,6 +101,8 @@ func (p *property) add(path string, f schema.Field) {
 	}
 	if p.Type = typeOf(f); f.Kind == schema.Text {
 		p.Analyzer = f.Analyzer
+	} else if f.IsLearnedString() {
+		p.Fields = map[string]*property{keywordName: {Type: keywordName}}
 	}
 }
 
@@ -94,7 +115,9 @@ func (h *handler) mapping(ctx context.Context, q *request) (reply, error) {
 	for _, t := range topics {
 		top := &property{}
 		for path, f := range fieldsOf(t.Mapping) {
-			top.add(path, f)
+			if path != schema.ValueField || len(t.Mapping.Learned()) == 0 { // tools would take it for a column of the JSON
+				top.add(path, f)
+			}
 		}
 		out[t.Topic.Name] = map[string]any{"mappings": map[string]any{
 			"dynamic": t.Topic.Config.Dynamic, "properties": top.Properties,
@@ -127,7 +150,7 @@ func (h *handler) fieldCaps(ctx context.Context, q *request) (reply, error) {
 	names, fields := []string{}, map[string]map[string]*capability{}
 	for _, t := range topics {
 		names = append(names, t.Topic.Name)
-		for path, f := range fieldsOf(t.Mapping) {
+		for path, f := range withKeywords(fieldsOf(t.Mapping)) {
 			if !slices.ContainsFunc(patterns, func(p string) bool { return schema.Matches(p, path) }) {
 				continue
 			}
@@ -136,7 +159,7 @@ func (h *handler) fieldCaps(ctx context.Context, q *request) (reply, error) {
 			}
 			c := fields[path][typeOf(f)]
 			if c == nil {
-				c = &capability{Type: typeOf(f), Searchable: true, Aggregatable: f.DocValues()}
+				c = &capability{Type: typeOf(f), Searchable: true, Aggregatable: f.DocValues() && !f.IsLearnedString()}
 				fields[path][c.Type] = c
 			}
 			c.Indices = append(c.Indices, t.Topic.Name)

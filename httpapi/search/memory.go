@@ -76,7 +76,7 @@ func statusBytes(topics []index.TopicStatus) (bytes int64) {
 	for _, t := range topics {
 		parts := len(t.Shards) + len(t.Topic.Partitions)
 		for _, f := range t.Mapping.Fields() {
-			parts += 1 + strings.Count(f.Path, ".") + len(f.Path)/128
+			parts += 2 + strings.Count(f.Path, ".") + len(f.Path)/64 // with FIELD.keyword
 		}
 		bytes += statusCost * int64(parts)
 	}

@@ -14,11 +14,22 @@ import (
 // wantedDoc is an entry of _mget.
 type wantedDoc struct {
 	Topic   string          `json:"_index"`
-	ID      string          `json:"_id"`
+	ID      stringOrNumber  `json:"_id"`
 	Source  json.RawMessage `json:"_source"`
-	Routing string          `json:"routing"` // the id names the partition
+	Routing stringOrNumber  `json:"routing"` // the id names the partition
 
 	source dsl.Source
+}
+
+// stringOrNumber reads 7 as "7", as Elasticsearch does with ids.
+type stringOrNumber string
+
+func (s *stringOrNumber) UnmarshalJSON(text []byte) error {
+	if text[0] == '-' || '0' <= text[0] && text[0] <= '9' {
+		*s = stringOrNumber(text)
+		return nil
+	}
+	return json.Unmarshal(text, (*string)(s))
 }
 
 // multiGet reads records by their ids. A topic that is missing or forbidden fails only its entries.
@@ -31,15 +42,15 @@ func (h *handler) multiGet(ctx context.Context, q *request) (reply, error) {
 	w.open('{')
 	w.key("docs").open('[')
 	for _, doc := range docs {
-		hit, err := h.lookUp(ctx, q, doc.Topic, doc.ID, doc.source)
+		hit, err := h.lookUp(ctx, q, doc.Topic, string(doc.ID), doc.source)
 		var refused *dsl.Error
 		switch {
 		case err == nil:
-			w.document(doc.Topic, doc.ID, hit)
+			w.document(doc.Topic, string(doc.ID), hit)
 		case errors.As(err, &refused) && (refused.Type == index.IndexNotFound || refused.Type == index.Forbidden):
 			w.open('{')
 			w.key("_index").string(doc.Topic)
-			w.key("_id").string(doc.ID)
+			w.key("_id").string(string(doc.ID))
 			w.key("error").open('{')
 			w.cause(&refusal{kind: refused.Type, reason: refused.Reason})
 			w.close('}')
@@ -65,8 +76,8 @@ func (q *request) wantedDocs() ([]wantedDoc, error) {
 		return nil, err
 	}
 	var body struct {
-		Docs []wantedDoc `json:"docs"`
-		IDs  []string    `json:"ids"`
+		Docs []wantedDoc      `json:"docs"`
+		IDs  []stringOrNumber `json:"ids"`
 	}
 	if err := q.decode("mget", &body); err != nil {
 		return nil, err

@@ -70,22 +70,23 @@ func (h *handler) closePointInTime(_ context.Context, q *request) (reply, error)
 	return reply{status: http.StatusOK, body: marshal(map[string]any{"pits": pits})}, nil
 }
 
-// pitBody returns the members of a search body that has a point in time, and nil for any other.
-func (q *request) pitBody() (members, error) {
-	if !bytes.Contains(q.body, []byte(`"pit"`)) {
+// pitMembers returns the members of a search body that has a point in time, and nil for any other.
+func (q *request) pitMembers(search []byte) (members, error) {
+	if !bytes.Contains(search, []byte(`"pit"`)) {
 		return nil, nil
 	}
-	if err := q.memory.Add(dsl.Raw{Form: dsl.MultiForm, Body: q.body}.Cost()); err != nil {
+	if err := q.memory.Add(dsl.Raw{Form: dsl.MultiForm, Body: search}.Cost()); err != nil {
 		return nil, err
 	}
 	var body members
-	if json.Unmarshal(q.body, &body) != nil || body["pit"] == nil {
+	if json.Unmarshal(search, &body) != nil || body["pit"] == nil {
 		return nil, nil // package dsl reports what is wrong with it
 	}
 	return body, nil
 }
 
-func (h *handler) searchPIT(ctx context.Context, q *request, body members) (reply, error) {
+// searchPIT searches in a point in time. With a status the response tells it, too.
+func (h *handler) searchPIT(ctx context.Context, q *request, body members, room *quota, status int) (reply, error) {
 	if len(q.topics) > 0 || q.values.Has("scroll") {
 		return reply{}, refuse("action_request_validation_exception",
 			"Validation Failed: 1: [indices] and [scroll] cannot be used with point in time;")
@@ -123,7 +124,7 @@ func (h *handler) searchPIT(ctx context.Context, q *request, body members) (repl
 			hit.Sort = append(hit.Sort, place.String())
 		}
 	}
-	return q.cursorPage("pit_id", id, found)
+	return q.cursorPage("pit_id", id, found, room, status)
 }
 
 func pitID(pit json.RawMessage) (id string, err error) {

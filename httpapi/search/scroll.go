@@ -158,15 +158,15 @@ func (q *request) scrollPage(c *cursor, found *index.Answer) (reply, error) {
 	if err != nil {
 		return reply{}, err
 	}
-	return q.cursorPage("_scroll_id", id, found)
+	return q.cursorPage("_scroll_id", id, found, newQuota(q.settings.ResponseBytes), 0)
 }
 
 // cursorPage writes a search response with the id of its cursor as the first member.
-func (q *request) cursorPage(name, id string, found *index.Answer) (reply, error) {
+func (q *request) cursorPage(name, id string, found *index.Answer, room *quota, status int) (reply, error) {
 	w := &writer{memory: q.memory}
 	w.open('{')
 	w.key(name).string(id)
-	if !w.answerMembers(found, newQuota(q.settings.ResponseBytes), 0) && q.memory.Err() == nil {
+	if !w.answerMembers(found, room, status) && q.memory.Err() == nil {
 		return reply{}, errResponseTooLarge
 	}
 	return reply{status: http.StatusOK, body: w.buf}, q.memory.Err()

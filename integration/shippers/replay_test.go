@@ -129,16 +129,25 @@ func grafana() []step {
 	const histogram = `"aggs":{"1":{"date_histogram":{"field":"@timestamp","fixed_interval":"30s",` +
 		`"format":"epoch_millis","min_doc_count":0,"extended_bounds":{"min":1768478400000,"max":1768478460000}}}}`
 	const logs = `"size":500,"sort":{"@timestamp":{"order":"desc","unmapped_type":"boolean"},"_doc":{"order":"desc"}},` +
-		`"script_fields":{},"fields":[{"field":"@timestamp","format":"strict_date_optional_time_nanos"}],` +
+		`"docvalue_fields":["@timestamp"],"script_fields":{},` +
+		`"fields":[{"field":"@timestamp","format":"strict_date_optional_time_nanos"}],` +
 		`"highlight":{"fields":{"*":{}},"fragment_size":2147483647,"pre_tags":["@HIGHLIGHT@"],"post_tags":["@/HIGHLIGHT@"]}`
+	// The log volume panel counts by level and time. "unknown" stands for records without a level.
+	const volume = `"aggs":{"2":{"terms":{"field":"level.keyword","size":500,"order":{"_count":"desc"},"min_doc_count":0,` +
+		`"missing":"unknown"},` + histogram + `}}`
+	// A panel with the last value per level. The data source quotes the size.
+	const latest = `"aggs":{"2":{"terms":{"field":"level.keyword","size":10,"order":{"_key":"desc"}},"aggs":{"1":{"top_metrics":` +
+		`{"metrics":[{"field":"message.keyword"}],"size":"1","sort":[{"@timestamp":"desc"}]}}}}}`
 	const search = "POST /_msearch?max_concurrent_shard_requests=5"
 	return []step{
 		{"POST /dashboard/_bulk?refresh=wait_for", ndjson(`{"index":{}}`, line, `{"index":{}}`, line), nil, 200, ""},
 		{"GET /_cluster/health?wait_for_status=yellow", "", nil, 200, ""},
 		{"GET /dashboard/_field_caps?fields=@timestamp", "", nil, 200, `"type":"date"`},
-		{"GET /dashboard/_mapping", "", nil, 200, `"level"`},
+		{"GET /dashboard/_mapping", "", nil, 200, `"level":{"type":"text"`},
 		{search, ndjson(header, "{"+logs+","+query+","+histogram+"}"), asNDJSON, 200, `@HIGHLIGHT@error@/HIGHLIGHT@`},
 		{search, ndjson(header, `{"size":0,`+query+","+histogram+"}"), asNDJSON, 200, `"key":1768478430000,"doc_count":2`},
+		{search, ndjson(header, `{"size":0,`+query+","+volume+"}"), asNDJSON, 200, `"key":"error","doc_count":2,"1":{"buckets"`},
+		{search, ndjson(header, `{"size":0,`+query+","+latest+"}"), asNDJSON, 200, `"sort":["2026-01-15T12:00:30.000Z"]`},
 	}
 }
 

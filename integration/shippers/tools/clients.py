@@ -60,6 +60,7 @@ def eland(url: str, lines: int) -> None:
     expect("filter", sorted(ed.eland_to_pandas(chosen)["n"]), list(range(100, lines, 10)))
     expect("max", frame["n"].max(), lines - 1)
     expect("describe", frame[["n"]].describe()["n"]["mean"], (lines - 1) / 2)
+    expect("nunique", frame.nunique()["level"], 2)
     expect("groupby", frame[["level", "n"]].groupby("level").min()["n"].to_dict(), {"error": 0, "info": 1})
 
 
