@@ -23,7 +23,7 @@ type presenter struct {
 	unmapped    []string          // patterns of those that are wanted from the value where they are no fields
 	unlisted    []dsl.FieldFormat // patterns that can match fields that the mapping does not list
 	highlighter *exec.Highlighter // nil: nothing is to be marked
-	whole       *schema.Extractor // of all fields, to know what the index has left out
+	whole       *schema.Extractor // tells what the index has left out; nil if it cannot leave out anything
 }
 
 func newPresenter(search *dsl.Search, plan *exec.Plan, mapping *schema.Mapping, memory *budget.Meter) *presenter {
@@ -31,7 +31,9 @@ func newPresenter(search *dsl.Search, plan *exec.Plan, mapping *schema.Mapping, 
 	if len(search.Highlight) > 0 {
 		p.highlighter = plan.NewHighlighter()
 	}
-	p.whole = wholeExtractor(mapping).Within(memory)
+	if paths := ignorable(mapping); len(paths) > 0 {
+		p.whole = mapping.NewExtractor(append(paths, schema.IgnoredField)...).Within(memory)
+	}
 	var paths []string
 	for i, f := range slices.Concat(search.Fields, search.DocvalueFields) {
 		if f.IncludeUnmapped {
@@ -101,8 +103,10 @@ func (p *presenter) present(found *exec.Hit, r *schema.Record) *Hit {
 		Topic: found.Topic, Partition: found.Partition, Offset: found.Offset, Score: found.Score,
 		Timestamp: r.Timestamp, Key: kept.Key, Headers: kept.Headers, Source: sourceOf(p.mapping, r, p.search.Source),
 	}
-	p.whole.Read(r)
-	h.Ignored = p.whole.Texts(schema.IgnoredField)
+	if p.whole != nil {
+		p.whole.Read(r)
+		h.Ignored = p.whole.Texts(schema.IgnoredField)
+	}
 	if len(p.unmapped) > 0 {
 		h.Fields = p.mapping.Unmapped(p.mapping.Source(r.Value), p.unmapped)
 	}
@@ -154,14 +158,14 @@ func (h *Hit) addField(name string, values ...any) {
 	h.Fields[name] = values
 }
 
-func wholeExtractor(mapping *schema.Mapping) *schema.Extractor {
-	paths := []string{schema.IgnoredField}
+// ignorable returns the fields whose values the index can leave out.
+func ignorable(mapping *schema.Mapping) (paths []string) {
 	for _, f := range mapping.Config().Fields {
-		if f.Kind != schema.Text { // of which everything is indexed
+		if f.Kind != schema.Text {
 			paths = append(paths, f.Path)
 		}
 	}
-	return mapping.NewExtractor(paths...)
+	return paths
 }
 
 // sourceOf is the value of a record as a JSON object, as much of it as is asked for. It does not hold on to more.

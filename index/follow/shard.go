@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/chronik-stream/chronik/index/chunk"
@@ -20,7 +21,8 @@ type Shard struct {
 	end    context.CancelFunc
 	reads  gate // whoever reads the replica
 
-	recovered int64 // immutable; see Recovered
+	recovered int64                          // immutable; see Recovered
+	mapping   atomic.Pointer[schema.Mapping] // the last result of Mapping, which every search asks for
 
 	// busy is held by whoever changes the index, during I/O. A partition that is being tidied up misses its turn: the
 	// others do not wait for it.
@@ -145,7 +147,13 @@ func (s *Shard) lag() (p Partition, records int64, age time.Duration) {
 // Mapping is what its documents look like, with the fields that its chunks learned.
 func (s *Shard) Mapping() *schema.Mapping {
 	mapping := schema.NewMapping(s.Partition().Config)
-	return mapping.With(s.index().Learned(mapping))
+	learned := s.index().Learned(mapping)
+	if last := s.mapping.Load(); last != nil && last.Config().Equal(mapping.Config()) && slices.Equal(last.Learned(), learned) {
+		return last
+	}
+	mapping = mapping.With(learned)
+	s.mapping.Store(mapping)
+	return mapping
 }
 
 // Acquire gives a view of the chunks that touch [from, end).
