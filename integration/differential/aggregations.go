@@ -9,6 +9,17 @@ import (
 // valuesSuffix names the aggregation beside a percentiles aggregation that lists the exact values.
 const valuesSuffix = "_values"
 
+// secondsSuffix names the aggregation beside a nested auto_date_histogram that counts its records by the second.
+const secondsSuffix = "_seconds"
+
+func bySecond(auto obj) obj {
+	options := obj{"field": auto["field"], "fixed_interval": "1s", "min_doc_count": 1}
+	if missing, has := auto["missing"]; has {
+		options["missing"] = missing
+	}
+	return obj{"date_histogram": options, "meta": obj{"buckets": auto["buckets"]}}
+}
+
 var numberKinds = []kind{integerKind, integerKind, fractionKind, quotedKind}
 
 // name returns a new name for an aggregation. It starts with the type.
@@ -34,7 +45,11 @@ func (g *generator) aggregations(depth int, top bool) obj {
 			if kind == "auto_date_histogram" { // OpenSearch invents empty buckets when it joins those inside
 				inside = 1
 			}
-			all[g.name(kind)] = g.nest(obj{kind: options}, inside)
+			name := g.name(kind)
+			all[name] = g.nest(obj{kind: options}, inside)
+			if kind == "auto_date_histogram" && !top && !g.free {
+				all[name+secondsSuffix] = bySecond(options.(obj))
+			}
 		}
 	}
 	return all

@@ -93,12 +93,13 @@ func checkPercentiles(estimates obj, buckets list) {
 
 // The rules that accept a difference in a response.
 const (
-	missingSort Rule = "the sort value of a record without the field is null"
-	booleanSort Rule = "the sort value of a boolean is true or false"
-	ownType     Rule = "a value keeps its own type"
-	nullFigure  Rule = "a figure that does not exist is null"
-	estimated   Rule = "percentiles are estimates"
-	noSubfields Rule = "a pattern in fields does not list .keyword"
+	missingSort   Rule = "the sort value of a record without the field is null"
+	booleanSort   Rule = "the sort value of a boolean is true or false"
+	ownType       Rule = "a value keeps its own type"
+	nullFigure    Rule = "a figure that does not exist is null"
+	estimated     Rule = "percentiles are estimates"
+	finerInterval Rule = "a nested auto_date_histogram may have a finer interval"
+	noSubfields   Rule = "a pattern in fields does not list .keyword"
 )
 
 // comparison finds the first difference between two outcomes.
@@ -155,9 +156,37 @@ func (c comparison) diffObjects(path string, a, b obj) string {
 	}
 	first := ""
 	for _, key := range slices.Sorted(maps.Keys(all)) {
+		if seconds, is := b[key+secondsSuffix].(obj); is && c.rules != nil && isFinerAndExact(a[key], b[key], seconds) {
+			c.rules[finerInterval] = true
+			continue
+		}
 		first = cmp.Or(first, c.diff(path+"/"+key, member(a, key), member(b, key)))
 	}
 	return first
+}
+
+// isFinerAndExact reports whether our nested auto_date_histogram has a smaller unit than theirs, no more buckets than
+// requested, and the counts that follow from their counts by the second. Inside another aggregation, OpenSearch chooses the
+// unit from an estimate of the number of buckets, which can be too high.
+func isFinerAndExact(ours, theirs any, seconds obj) bool {
+	unit := func(histogram any) int {
+		o, _ := histogram.(obj)
+		return strings.Index("smhdMy", strings.TrimLeft(fmt.Sprint(o["interval"]), "0123456789"))
+	}
+	if unit(ours) < 0 || unit(ours) >= unit(theirs) {
+		return false
+	}
+	buckets, rest := ours.(obj)["buckets"].(list), seconds["buckets"].(list)
+	for _, b := range slices.Backward(buckets) {
+		count := 0.0
+		for ; len(rest) > 0 && number(rest[len(rest)-1].(obj)["key"]) >= number(b.(obj)["key"]); rest = rest[:len(rest)-1] {
+			count += number(rest[len(rest)-1].(obj)["doc_count"])
+		}
+		if count != number(b.(obj)["doc_count"]) {
+			return false
+		}
+	}
+	return len(rest) == 0 && float64(len(buckets)) <= number(seconds["meta"].(obj)["buckets"])
 }
 
 // equalNumbers compares integers exactly. Sums of fractions depend on their order.
