@@ -70,7 +70,8 @@ func termsIn(dir string) (terms []byte, err error) {
 
 // notices is what the parts' licences ask to be passed on with them.
 func notices(parts []part) []byte {
-	text := []byte("Chronik contains Go's standard library and these modules, unchanged. `go mod download MODULE@VERSION` fetches the source of one.\n")
+	text := []byte("Chronik contains Go's standard library and these modules, unchanged. `go mod download MODULE@VERSION` fetches the source of one.\n" +
+		"Its web console contains Preact, whose MIT license is at the top of /console/assets/app.js.\n")
 	for _, p := range parts {
 		text = fmt.Appendf(text, "\n======== %s@%s\n%s", p.path, p.version, p.terms)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/chronik-stream/chronik/httpapi/search"
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/keyscope"
+	"github.com/chronik-stream/chronik/rights"
 )
 
 // A session is an API key in a cookie. So it works on every node, and ends when the key or its owner is deleted.
@@ -149,6 +150,9 @@ func (c *Console) signIn(ctx context.Context, q *request) (any, error) {
 	account, err := c.o.Account(q.WithContext(ctx))
 	if err != nil {
 		return nil, refuse(httpapi.LoginStatus(err), "%s", err)
+	}
+	if rights.Operates("User:" + account.User()) { // a key belongs to a user of its own tenant
+		return nil, refuse(http.StatusForbidden, "an operator cannot have a session in a tenant: sign in as one of its users")
 	}
 	if err := endOldestSessions(ctx, account); err != nil {
 		return nil, fmt.Errorf("failed to end an old session: %w", err)

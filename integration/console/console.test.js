@@ -234,7 +234,15 @@ browserTest("an operator changes partitions, elects leaders and sees the members
   await page.goto("topics/odd?tab=partitions");
   await act("Add partitions", "odd has 4 partitions", { "New total": "4" });
   await act("Reassign", "Started the reassignment", { Replicas: "1, 2" });
-  const consumer = spawn(process.env.CHRONIK_BIN, ["consume", "orders", "--group", "a/../b", "-b", nodes[0].socket]);
+  const consumer = spawn(process.env.CHRONIK_BIN, [
+    "consume",
+    "orders",
+    "--follow",
+    "--group",
+    "a/../b",
+    "-b",
+    nodes[0].socket,
+  ]);
   try {
     consumer.stdout.resume();
     await page.goto("groups");

@@ -119,8 +119,8 @@ export function Sidebar({ types, facets, columns, by, overview, actions }: Props
               <button
                 type="button"
                 class="facet-value"
-                title={`Show the top values of ${name}`}
-                disabled={facets.length >= maxFacets}
+                title={type === "text" ? "A text field has no top values" : `Show the top values of ${name}`}
+                disabled={facets.length >= maxFacets || type === "text"}
                 onClick={() => toggleFacet(name)}
               >
                 <span class="text">{name}</span>

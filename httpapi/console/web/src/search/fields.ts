@@ -1,6 +1,6 @@
 import { get } from "../api/client";
 import { search } from "../api/search";
-import { flatten, textOf } from "../lib/json";
+import { flatten } from "../lib/json";
 import { levelFields } from "../records/Summary";
 
 export interface Fields {
@@ -22,12 +22,13 @@ export async function loadFields(topic: string, signal: AbortSignal): Promise<Fi
   ]);
   const types = new Map<string, string>();
   for (const [name, byType] of Object.entries(caps.fields)) {
-    if (!/^[_@]|\.keyword$/.test(name)) types.set(name, Object.keys(byType)[0] ?? "");
+    if (!/^[_@]|\.keyword$/.test(name)) types.set(name, "text" in byType ? "text" : (Object.keys(byType)[0] ?? ""));
   }
   const values = new Map<string, string[]>();
   for (const hit of sample?.hits.hits ?? []) {
     for (const [name, value] of flatten(hit._source)) {
-      if (types.has(name) && typeof value === "string") values.set(name, [...(values.get(name) ?? []), textOf(value)]);
+      if (types.get(name) === "keyword" && typeof value === "string")
+        values.set(name, [...(values.get(name) ?? []), value]);
     }
   }
   const repeating = [...values]

@@ -59,6 +59,11 @@ export const endsInPrefix = (text: string) =>
   /(^|\s)\+?([\w.@-]+:)?\p{L}[\p{L}\p{N}_.-]*$/u.test(text) &&
   !/(^|[\s:])(AND|OR|NOT|TO|true|false)$|NOT\s+\S+$|\s-\S+$|^-\S+$|[[{][^\]}]*$/.test(text);
 
+function withClosingParentheses(query: string): string {
+  const bare = query.replace(/\\.|"(\\.|[^"\\])*"/g, "");
+  return query + ")".repeat(Math.max(bare.split("(").length - bare.split(")").length, 0));
+}
+
 /** Makes a valid query of what the user has typed so far. */
 function completed(text: string): string {
   if (inPhrase(text)) return /(^|[\s:])"$/.test(text) ? completed(text.slice(0, -1)) : `${text}"`;
@@ -66,15 +71,18 @@ function completed(text: string): string {
   return text.replace(/((^|\s+)(AND|OR|NOT|[+-]|[+-]?[\w.@-]+:[<>=]*))+\s*$/, "").trim();
 }
 
+/** As the bucket of a facet has it, whatever form the records use. */
+const date = /^\d{4}-\d\d-\d\dT[\d:]{8}\.\d{3}Z$/;
+
 /** A string is compared as a whole, not by its words. */
-export const wholeField = (field: string, value: Scalar) =>
-  typeof value === "string" && !["_key", "_index"].includes(field) ? `${field}.keyword` : field;
+const wholeField = (field: string, value: Scalar) =>
+  typeof value === "string" && !date.test(value) && !["_key", "_index"].includes(field) ? `${field}.keyword` : field;
 
 export function queryOf({ text, filters, from, to }: Search): object {
   const terms = (exclude: boolean) =>
     filters.filter((f) => f.exclude === exclude).map((f) => ({ term: { [wholeField(f.field, f.value)]: f.value } }));
   const filter: object[] = terms(false);
-  const query = completed(text);
+  const query = withClosingParentheses(completed(text));
   if (query) filter.push({ query_string: { query, default_operator: "AND" } });
   const [gte, lt] = [timeOf(from), timeOf(to)];
   if (gte !== undefined || lt !== undefined) filter.push({ range: { _timestamp: { gte, lt } } });
