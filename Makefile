@@ -40,7 +40,7 @@ console-pictures: clients ## Take a picture of each screen of the console, light
 	CHRONIK_PICTURES=$(CURDIR)/.cache/pictures $(TEST) -count=1 -run '^TestPictures$$' ./integration/console
 
 bench-console: clients ## Time the console in Chromium on 1 million records and 10,000 topics
-	CHRONIK_TIMINGS=1 $(TEST) -count=1 -v -timeout 20m -run '^TestTimings$$' ./integration/console
+	CHRONIK_TIMINGS=1 $(TEST) -count=1 -v -timeout 20m -run '^TestTimings' ./integration/console
 
 demo: build ## Start a broker, produce and consume with stock clients, show it
 	./docs/demo.sh

@@ -60,9 +60,9 @@ func (c *Console) listGroups(ctx context.Context, q *request) (any, error) {
 	list, s := groupList{Total: len(lines)}, survey{Tenant: q.login.Tenant, By: byGroup}
 	if l.sort != "lag" { // then only the lag of one page is needed
 		lines = pageOf(l, lines, func(g *groupLine) (string, int64) { return g.Name, int64(g.Members) })
-		s.Only = map[key]bool{}
+		s.Groups = map[key]bool{}
 		for _, line := range lines {
-			s.Only[keyOf(line.Name)] = true
+			s.Groups[keyOf(line.Name)] = true
 		}
 	}
 	sums, err := c.survey(ctx, s, q.memory)
@@ -177,20 +177,18 @@ func (c *Console) describeGroup(ctx context.Context, q *request) (any, error) {
 		Name: g.ID, Coordinator: coordinatorOf(q.image, g), Members: []member{}, Offsets: []offsetLine{},
 		CanReset: q.can(auth.Read, auth.Group, g.ID), CanDelete: q.can(auth.Delete, auth.Group, g.ID),
 	}
-	line, topics := groupLine{group: g}, map[key]bool{}
-	for _, name := range q.topicsOf(&line) {
-		topics[keyOf(name)] = true
-	}
+	line := groupLine{group: g}
+	topics := append([]string{}, q.topicsOf(&line)...) // nil would survey all
 	if !line.hidden {
 		detail.History = c.history.of(g)
 	}
-	found, err := c.survey(ctx, survey{g.Tenant, byPartition, topics}, q.memory)
+	found, err := c.survey(ctx, survey{Tenant: g.Tenant, By: byPartition, Topics: topics}, q.memory)
 	if err != nil {
 		return nil, err
 	}
 	for t, o := range committed(q.image, g) {
-		switch {
-		case !topics[keyOf(t.Name)]:
+		switch _, visible := slices.BinarySearch(topics, t.Name); {
+		case !visible:
 		case len(detail.Offsets) == maxOffsets:
 			detail.Omitted++
 		default:

@@ -20,8 +20,9 @@ import (
 type survey struct {
 	Tenant string `json:"tenant"`
 	By     string `json:"by"`
-	// Only limits the survey to some topics, or with byGroup to some groups. Nil means all.
-	Only map[key]bool `json:"only"`
+	// Topics limits the survey to some, and Groups does that with byGroup. Nil means all.
+	Topics []string     `json:"topics"`
+	Groups map[key]bool `json:"groups"`
 }
 
 const (
@@ -104,26 +105,30 @@ func (c *Console) survey(ctx context.Context, s survey, memory *budget.Meter) (t
 
 func (c *Console) surveyHere(s *survey) tally {
 	img, found := c.o.Meta.Image(), tally{}
-	wanted := func(k key) bool { return (s.Only == nil || s.Only[k]) && len(found) < maxFigures }
 	switch {
 	case c.o.Isolated(): // other brokers may lead what this one believes that it leads
 	case s.By == byGroup:
 		for g := range img.Groups(s.Tenant) {
-			if k := keyOf(g.ID); wanted(k) {
+			if k := keyOf(g.ID); (s.Groups == nil || s.Groups[k]) && len(found) < maxFigures {
 				c.addLag(found, k, img, g)
 			}
 		}
-	default:
+	case s.Topics == nil:
 		for t := range img.Topics(s.Tenant) {
-			if k := keyOf(t.Name); wanted(k) {
-				c.addPartitions(found, k, t, s.By == byPartition)
+			c.addPartitions(found, t, s.By == byPartition)
+		}
+	default:
+		for _, name := range s.Topics {
+			if t, ok := img.Topic(s.Tenant, name); ok {
+				c.addPartitions(found, t, s.By == byPartition)
 			}
 		}
 	}
 	return found
 }
 
-func (c *Console) addPartitions(to tally, k key, t *raftmeta.Topic, separately bool) {
+func (c *Console) addPartitions(to tally, t *raftmeta.Topic, separately bool) {
+	k := keyOf(t.Name)
 	for number := range int32(len(t.Partitions)) {
 		if f, ok := c.led(t, number); ok && len(to) < maxFigures {
 			if separately {
@@ -161,5 +166,5 @@ func (c *Console) led(t *raftmeta.Topic, number int32) (figures, bool) {
 
 // partitionsOf surveys each partition of one topic.
 func (c *Console) partitionsOf(ctx context.Context, q *request, t *raftmeta.Topic) (tally, error) {
-	return c.survey(ctx, survey{t.Tenant, byPartition, map[key]bool{keyOf(t.Name): true}}, q.memory)
+	return c.survey(ctx, survey{Tenant: t.Tenant, By: byPartition, Topics: []string{t.Name}}, q.memory)
 }

@@ -71,11 +71,11 @@ func (c *Console) listTopics(ctx context.Context, q *request) (any, error) {
 	}
 	page := pageOf(l, topics, value)
 	if sums == nil && len(page) > 0 && values.Get("figures") != "false" {
-		only := map[key]bool{}
+		s := survey{Tenant: q.login.Tenant, By: byTopic}
 		for _, t := range page {
-			only[keyOf(t.Name)] = true
+			s.Topics = append(s.Topics, t.Name)
 		}
-		if sums, err = c.survey(ctx, survey{q.login.Tenant, byTopic, only}, q.memory); err != nil {
+		if sums, err = c.survey(ctx, s, q.memory); err != nil {
 			return nil, err
 		}
 	}

@@ -133,29 +133,40 @@ func TestPictures(t *testing.T) {
 	c.run("pictures.js")
 }
 
-func TestTimings(t *testing.T) {
+// startTimed returns a cluster for a measurement, and a client of it.
+func startTimed(t *testing.T) (*cluster, *kgo.Client) {
 	if os.Getenv("CHRONIK_TIMINGS") == "" {
 		t.Skip("make bench-console runs it")
 	}
 	c := start(t)
 	client, err := kgo.NewClient(kgo.SeedBrokers(c.Bootstrap()...))
 	must(t, err)
-	defer client.Close()
-	create := func(partitions int32, configs map[string]*string, names ...string) {
-		created, err := kadm.NewClient(client).CreateTopics(c.patience(), partitions, 1, configs, names...)
-		must(t, errors.Join(err, created.Error()))
-	}
-	create(3, map[string]*string{"search.enable": new("true")}, "logs")
+	t.Cleanup(client.Close)
+	return c, client
+}
+
+func (c *cluster) create(client *kgo.Client, partitions int32, configs map[string]*string, names ...string) {
+	created, err := kadm.NewClient(client).CreateTopics(c.patience(), partitions, 1, configs, names...)
+	must(c.t, errors.Join(err, created.Error()))
+}
+
+func TestTimingsOfSearch(t *testing.T) {
+	c, client := startTimed(t)
+	c.create(client, 3, map[string]*string{"search.enable": new("true")}, "logs")
 	produceLogs(t, client, 1_000_000)
 	c.run("timings-search.js")
+}
 
+func TestTimingsOfTopics(t *testing.T) {
+	c, client := startTimed(t)
 	var names []string
 	for n := range 10_000 {
 		if names = append(names, fmt.Sprintf("team-%d.events-%d", n%97, n)); len(names) == 500 {
-			create(1, nil, names...)
+			c.create(client, 1, nil, names...)
 			names = nil
 		}
 	}
+	syscall.Sync() // or the measurement competes with the writeback of 10,000 directories
 	c.run("timings-topics.js")
 }
 
