@@ -1,0 +1,66 @@
+// Package objstore stores immutable objects in an S3-compatible bucket or in a directory.
+//
+// An object appears whole or not at all, and is durable when Put returns. Nothing here relies on conditional writes,
+// which not every store has.
+package objstore
+
+import (
+	"bytes"
+	"context"
+	"crypto/md5"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"path/filepath"
+	"strings"
+)
+
+// Store is a set of objects. Keys are paths with slashes. Its methods may be called from any goroutine.
+type Store interface {
+	Put(ctx context.Context, key string, body Body) error
+	// Get returns the content of an object, or ErrNotFound. The caller closes it.
+	Get(ctx context.Context, key string) (io.ReadCloser, error)
+	// List yields the objects below a prefix that ends in a slash, in no order. An error ends the list.
+	List(ctx context.Context, prefix string) iter.Seq2[Object, error]
+	// Delete succeeds if the object does not exist.
+	Delete(ctx context.Context, key string) error
+	// String is the location. It holds no credentials.
+	String() string
+}
+
+// Object is an entry of a list.
+type Object struct {
+	Key  string
+	Size int64
+}
+
+// Body is the content of a new object. The store rejects it if it does not match Size and MD5.
+type Body struct {
+	Open func() io.Reader // is called again for each attempt
+	Size int64
+	MD5  [md5.Size]byte
+}
+
+// Bytes returns the Body that consists of b.
+func Bytes(b []byte) Body {
+	return Body{func() io.Reader { return bytes.NewReader(b) }, int64(len(b)), md5.Sum(b)}
+}
+
+// ErrNotFound means that the store is reachable and does not have the object.
+var ErrNotFound = errors.New("the object does not exist")
+
+// Open returns the store at s3://BUCKET/PREFIX or in a directory. It does no I/O.
+func Open(location string) (Store, error) {
+	scheme, _, isURL := strings.Cut(location, "://")
+	switch {
+	case location == "":
+		return nil, errors.New("the location is empty: give s3://BUCKET/PREFIX or a directory")
+	case !isURL:
+		root, err := filepath.Abs(location)
+		return directory(root), err
+	case strings.EqualFold(scheme, "s3"):
+		return openBucket(location)
+	}
+	return nil, fmt.Errorf("%.20q is not supported: give s3://BUCKET/PREFIX?endpoint=URL or a directory", scheme+"://")
+}
