@@ -29,6 +29,7 @@ type bootstrapVotes struct {
 	file   string
 	self   identity
 	expect int
+	point  string // Options.RestorePoint
 	crash  func(line string) error
 
 	busy    chan struct{} // holds a token while the fields below are in use, also across a write
@@ -46,7 +47,7 @@ const maxBootstrapVoteFile = 8 << 10
 func openBootstrapVotes(o *Options) (*bootstrapVotes, error) {
 	p := &bootstrapVotes{
 		fs: o.FS, file: filepath.Join(o.DataDir, bootstrapVoteFile), self: identity{o.NodeID, o.DirectoryID},
-		expect: o.BootstrapExpect, crash: o.crash, busy: make(chan struct{}, 1), refuses: o.HasState,
+		expect: o.BootstrapExpect, point: o.RestorePoint, crash: o.crash, busy: make(chan struct{}, 1), refuses: o.HasState,
 	}
 	data, err := vfs.ReadFile(p.fs, p.file, maxBootstrapVoteFile)
 	switch {
@@ -99,6 +100,9 @@ func (p *bootstrapVotes) accept(ctx context.Context, f *foundation) error {
 			return fmt.Errorf("%w: node %s has not proposed that", ErrRefused, p.self)
 		case len(f.founders) != p.expect:
 			return fmt.Errorf("%w: node %s expects %d founders, not %d", ErrRefused, p.self, p.expect, len(f.founders))
+		case f.restore.Point != p.point:
+			return fmt.Errorf("%w: node %s restores the backup %q, not %q: give all nodes the same --restore and --restore-point",
+				ErrRefused, p.self, p.point, f.restore.Point)
 		case p.attempt != nil && p.attempt.proposer().compare(f.proposer().identity) < 0:
 			return fmt.Errorf("%w: node %s proposes a list itself", ErrRefused, p.self)
 		}

@@ -20,6 +20,17 @@ type Formation struct {
 	// Founders are the first voters, for raftmeta.Options.Bootstrap. Nil: the group exists, and the node
 	// is in it or joins it.
 	Founders []raftmeta.Server
+	// Restore is what the founders have agreed to start from.
+	Restore Restore
+}
+
+// Brokers describes the founders as far as is known before they register, by ascending id.
+func (f Formation) Brokers() (brokers []raftmeta.Broker) {
+	for _, s := range f.Founders {
+		id, _ := parseServerID(s.ID) // this package has made it
+		brokers = append(brokers, raftmeta.Broker{ID: id.node, StorageIDs: []uuid.ID{id.directory}, PeerAddress: s.Address})
+	}
+	return brokers
 }
 
 // ErrLogLost means that a data directory has lost its metadata log. The node must come back on a new
@@ -109,7 +120,7 @@ func (n *Node) foundAlone(ctx context.Context) (Formation, error) {
 
 func (n *Node) founded(f *foundation) Formation {
 	n.log.Info("bootstrapped the cluster", "cluster", f.clusterID, "founders", len(f.founders), "proposer", f.proposer().String())
-	return Formation{ClusterID: f.clusterID, Founders: f.servers()}
+	return Formation{ClusterID: f.clusterID, Founders: f.servers(), Restore: f.restore}
 }
 
 func (n *Node) newFoundation(others []member) (*foundation, error) {
@@ -118,6 +129,9 @@ func (n *Node) newFoundation(others []member) (*foundation, error) {
 		return nil, err
 	}
 	f := &foundation{clusterID: id, founders: []founder{{n.self, n.peers.Address()}}}
+	if n.o.RestorePoint != "" {
+		f.restore = Restore{n.o.RestorePoint, n.o.Now().UnixMilli()}
+	}
 	for _, m := range others {
 		f.founders = append(f.founders, founder{m.identity, m.peerAddress})
 	}

@@ -16,6 +16,13 @@ import (
 type foundation struct {
 	clusterID uuid.ID
 	founders  []founder
+	restore   Restore
+}
+
+// Restore names the backup from which a new cluster starts. The zero value is none.
+type Restore struct {
+	Point string // at most 255 bytes
+	At    int64  // the proposer's time in ms since the epoch, so that all founders compute the same metadata
 }
 
 type founder struct {
@@ -38,7 +45,11 @@ func (f *foundation) servers() []raftmeta.Server {
 	return list
 }
 
-const foundationVersion = 1
+// The versions of a foundation's encoding. Releases without backups reject the second.
+const (
+	foundationVersion = 1
+	restoringVersion  = 2
+)
 
 var (
 	errFoundation = errors.New("not a list of founders")
@@ -47,7 +58,8 @@ var (
 
 // append encodes a foundation, for a request and for the file alike: version, cluster id [16], founders
 // uint8, of each node id int32, directory id [16], length of the address uvarint and the address, and at
-// the end a CRC-32C of what comes before.
+// the end a CRC-32C of what comes before. Version 2 has the restore before that: its point like an address, and its time
+// int64.
 func (f *foundation) append(dst []byte) []byte {
 	start := len(dst)
 	dst = append(append(dst, foundationVersion), f.clusterID[:]...)
@@ -55,13 +67,17 @@ func (f *foundation) append(dst []byte) []byte {
 	for _, x := range f.founders {
 		dst = appendPeerAddress(appendIdentity(dst, x.identity), x.address)
 	}
+	if f.restore.Point != "" {
+		dst[start] = restoringVersion
+		dst = binary.BigEndian.AppendUint64(appendPeerAddress(dst, f.restore.Point), uint64(f.restore.At))
+	}
 	return binary.BigEndian.AppendUint32(dst, crc32.Checksum(dst[start:], castagnoli))
 }
 
 // readFoundation decodes what append made, and holds it to what a foundation is.
 func readFoundation(b []byte) (*foundation, error) {
 	const header = 1 + 16 + 1
-	if len(b) < header+4 || b[0] != foundationVersion {
+	if len(b) < header+4 || b[0] != foundationVersion && b[0] != restoringVersion {
 		return nil, errFoundation
 	}
 	body := b[:len(b)-4]
@@ -83,6 +99,13 @@ func readFoundation(b []byte) (*foundation, error) {
 			return nil, errFoundation // not sorted, or one twice
 		}
 		f.founders = append(f.founders, x)
+	}
+	if b[0] == restoringVersion {
+		point, at, ok := readPeerAddress(rest)
+		if !ok || point == "" || len(at) != 8 {
+			return nil, errFoundation
+		}
+		f.restore, rest = Restore{point, int64(binary.BigEndian.Uint64(at))}, nil
 	}
 	if count == 0 || count > maxExpect || len(rest) > 0 || f.clusterID.IsZero() {
 		return nil, errFoundation

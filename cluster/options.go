@@ -64,6 +64,9 @@ type Options struct {
 	// The same number on all of them. A node with Join and an expectation of 1 never forms one, it joins.
 	// Default 1.
 	BootstrapExpect int
+	// RestorePoint names the backup from which a cluster that this node forms is to start. It forms one only with nodes
+	// that name the same.
+	RestorePoint string
 
 	// IsolationGrace is how long a node without a Raft leader goes on to serve what it knows. Longer rides
 	// out more, and lets clients of a cut-off node read old data for longer. Default 10 s.

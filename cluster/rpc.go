@@ -44,6 +44,7 @@ const (
 	MethodHolds      Method = 68 // the transactions that hold readers back; see package status
 	MethodBundle     Method = 69 // a node's part of a debug bundle
 	MethodConsole    Method = 70 // a Kafka request of a console user, or offsets and sizes; see package console
+	MethodBackup     Method = 71 // upload partitions, or start or list backups; see package backup
 )
 
 func (m Method) String() string {

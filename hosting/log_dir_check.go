@@ -11,6 +11,7 @@ import (
 // the same, or an older copy, then all replicas may lack what was acknowledged (I16).
 func (r *reconciler) checkLogDir() {
 	last, known := r.meta.Image().Broker(r.id)
+	known = known && !last.Incarnation.IsZero() // a restore lists its nodes before their first run
 	same := known && slices.Contains(last.StorageIDs, r.logs.ID())
 	switch {
 	case same && r.logs.Knows(last.Incarnation):

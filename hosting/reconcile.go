@@ -101,7 +101,8 @@ func (r *reconciler) everythingNow() {
 
 // apply makes the node match img in all that changes names.
 func (r *reconciler) apply(changes raftmeta.Changes, img *raftmeta.Image) {
-	if changes.All || len(changes.Configs) > 0 {
+	affects := func(key raftmeta.ConfigKey) bool { return key.Type != raftmeta.BackupResource }
+	if changes.All || slices.ContainsFunc(changes.Configs, affects) {
 		r.settings.Reload()
 		r.everything(img) // a broker default may be part of any topic's config
 		return

@@ -80,6 +80,8 @@ type Replica struct {
 	starts map[int32]int64 // while this replica leads: where the logs of its followers start, as they said in this epoch
 	start  int64           // where its own log starts, as far as waiting followers were woken for it
 
+	cut cut // for the newest backup that this replica has heard of
+
 	// What the leader's last response showed while this replica follows.
 	outdated        bool // see Outdated
 	openBeforeStart bool // see Answer
@@ -247,6 +249,7 @@ func (r *Replica) AppendIf(batch []byte, acks Acks, waiter AckWaiter, guard Guar
 		r.mu.Unlock()
 		return log.Appended{}, err
 	}
+	r.cutLocked(options.BackupPoint)
 	options.LeaderEpoch = int32(r.core.Epoch())
 	appended, err := r.log.Append(batch, options)
 	if err != nil {

@@ -81,6 +81,7 @@ const (
 	kindStageOffsets
 	kindRegisterAfterCrash
 	kindElectCompared
+	kindBeginBackup
 )
 
 // newestVersion is that of the encodings of a kind that this release reads.
@@ -192,6 +193,8 @@ func newCommand(k kind) Command {
 		return &RegisterAfterCrash{}
 	case kindElectCompared:
 		return &ElectCompared{}
+	case kindBeginBackup:
+		return &BeginBackup{}
 	}
 	return nil
 }

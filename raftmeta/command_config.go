@@ -142,7 +142,7 @@ func (*SetConfig) kind() kind { return kindSetConfig }
 
 func (x *SetConfig) level() uint16 {
 	expects := slices.ContainsFunc(x.Change.Ops, func(op ConfigOp) bool { return op.Kind == ConfigExpect })
-	if expects || x.Type == TemplateResource {
+	if expects || x.Type == TemplateResource || x.Type == BackupResource {
 		return ComparisonLevel
 	}
 	if x.Tenant != "" {
@@ -161,7 +161,8 @@ func (x *SetConfig) fields(c *coder) {
 }
 
 func (x *SetConfig) apply(e *edit) (Result, error) {
-	if x.Type != GroupResource && x.Type != TemplateResource && (x.Type != BrokerResource || x.Tenant != "") {
+	ofCluster := (x.Type == BrokerResource || x.Type == BackupResource) && x.Tenant == ""
+	if x.Type != GroupResource && x.Type != TemplateResource && !ofCluster {
 		return Result{}, ErrInvalidRequest
 	}
 	if err := e.checkTenant(x.Tenant); err != nil {

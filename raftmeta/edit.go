@@ -41,6 +41,8 @@ type edit struct {
 	aclRevisions    table[Revision]
 	usages          table[usage]
 
+	backupBegun uuid.ID // by the entry at hand; see BeginBackup
+
 	scratch []byte // encoded form of the object at hand
 }
 

@@ -57,6 +57,7 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 		}
 		responses[i] = outcomes
 		applied = append(applied, entryOutcome{log.Index, outcomes})
+		e = f.feed.capture(e)
 	}
 	f.feed.publish(e.done(), &e.dirty)
 	f.compact.applied(logs)

@@ -80,7 +80,8 @@ func (im *Image) growthOf(cmd Command) (growth, error) {
 	case *Reassign:
 		// A partition has at most one replica on each broker, and a full cluster must be able to drain one.
 	case *InitCluster, *RaiseFeatureLevel, *AllocateProducerIDs, *MoveShard, *AlterPartition, *ElectLeader,
-		*RecoverLeader, *ReportDamage, *ActivateBroker, *FenceBroker, *BeginShutdown, *SetDraining, *ElectCompared:
+		*RecoverLeader, *ReportDamage, *ActivateBroker, *FenceBroker, *BeginShutdown, *SetDraining, *ElectCompared,
+		*BeginBackup:
 		// They change fields in place.
 	case *RegisterBroker, *RegisterAfterCrash, *SetEndpoints:
 		// Only brokers propose them, each for itself.

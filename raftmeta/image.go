@@ -21,6 +21,7 @@ type Image struct {
 	txnCount       int
 	shards         [GroupShards]Shard
 	audit          Audit
+	backupPoint    uint64 // see BackupPoint; not in snapshots
 	quotaRevision  Revision
 	loginRevision  Revision            // of users and tokens
 	assigned       *map[int32]assigned // by broker; replaced, never modified. A pointer keeps Image comparable

@@ -9,6 +9,8 @@ import (
 // feed holds the current image and tells subscriptions what changed. It has one writer, the FSM.
 type feed struct {
 	image atomic.Pointer[Image]
+	// captures has a chan *Image for each BeginBackup that this node has proposed, by its id.
+	captures sync.Map
 
 	mu     sync.Mutex // guards the fields below; comes before Subscription.mu
 	subs   map[*Subscription]struct{}

@@ -88,6 +88,8 @@ const (
 	GroupResource  ResourceType = 32
 	// TemplateResource is an index template or a lifecycle policy of the ingest API. Kafka has no such type.
 	TemplateResource ResourceType = 100
+	// BackupResource holds the state of backups. Clients cannot see or change it.
+	BackupResource ResourceType = 101
 )
 
 // Group is the durable part of a group: what a coordinator needs to go on serving its

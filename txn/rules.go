@@ -51,7 +51,7 @@ func (w Writer) Guard(image func() *raftmeta.Image, p raftmeta.TopicPartition) p
 		if err := leads(img, p, leaderEpoch); err != nil {
 			return log.AppendOptions{}, err
 		}
-		return log.AppendOptions{FromZero: w.Implicit}, w.Admitted(img, p)
+		return log.AppendOptions{FromZero: w.Implicit, BackupPoint: img.BackupPoint()}, w.Admitted(img, p)
 	}
 }
 
@@ -124,7 +124,7 @@ func (o Order) Mark(image func() *raftmeta.Image, p raftmeta.TopicPartition, r *
 			if err == nil && isOvertaken(img, t, r.Log()) {
 				err = errLate
 			}
-			return log.AppendOptions{Decided: true}, err
+			return log.AppendOptions{Decided: true, BackupPoint: img.BackupPoint()}, err
 		})
 	}
 	switch {

@@ -80,7 +80,7 @@ func (c *cleaner) cleanDue(ctx context.Context) error {
 			return nil
 		}
 		done[l] = true // if its map was too small for all keys, the rest waits for the next round
-		if _, err := c.compact(ctx, l); err != nil && ctx.Err() == nil && !errors.Is(err, ErrClosed) {
+		if _, err := c.compact(ctx, l); err != nil && ctx.Err() == nil && !errors.Is(err, ErrClosed) && !errors.Is(err, errHeld) {
 			c.dir.logger.Warn("compaction failed", "log", l.id.String(), "err", err)
 			if err := c.dir.Failed(); err != nil {
 				return err
@@ -96,7 +96,7 @@ func (c *cleaner) dirtiest(done map[*Log]bool) *Log {
 	var best *Log
 	var bestRatio float64
 	for _, l := range c.dir.openLogs() {
-		if !l.config().Compact || done[l] || c.refusal(l) != nil {
+		if !l.config().Compact || done[l] || c.refusal(l) != nil || l.isHeld() {
 			continue
 		}
 		_, d, err := c.assess(l)

@@ -87,6 +87,8 @@ type Log struct {
 	snapshots      []int64            // offsets of the producer snapshots on disk
 	pending        map[int64][]byte   // snapshots taken when segments were closed, not on disk yet
 
+	holds        []int64     // see HoldCompaction; guarded by structure
+	compactedTo  int64       // records below it have replaced others since the log was opened; guarded by structure
 	commit       commitState // guarded by the committer
 	abortedSaved []byte      // what abortedCheckpoint holds, if that is known; guarded by structure
 }

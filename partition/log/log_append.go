@@ -20,6 +20,9 @@ type AppendOptions struct {
 	Decided bool
 	// FromZero says that the producer begins each transaction with a new epoch (KIP-890): one that is unknown here has to send sequence 0.
 	FromZero bool
+	// BackupPoint is that of the metadata by which a transactional batch or a marker was judged. The log ignores it; see
+	// partition.Replica.Cut.
+	BackupPoint uint64
 
 	// awaited marks a decided marker whose transaction is open in this log. Consumers wait for it, so it is written even
 	// at a limit. Other markers are not exempt, or empty transactions could fill the disk.

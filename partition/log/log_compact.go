@@ -64,6 +64,9 @@ func (l *Log) replaceSegments(group []sealedSegment, cleanedTo, purgedBelow int6
 	if closed {
 		return ErrClosed
 	}
+	if err := l.admitSwap(cleanedTo, purgedBelow); err != nil {
+		return err
+	}
 	at := floorIndex(list, group[0].base)
 	if at < 0 || at+len(group) >= len(list) {
 		return fmt.Errorf("%w: segment %d is not there any more", ErrOffsetOutOfRange, group[0].base)

@@ -1,0 +1,47 @@
+package log
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/chronik-stream/chronik/internal/mutant"
+)
+
+var errHeld = errors.New("compaction is on hold")
+
+// HoldCompaction lets a reader copy the log below end as a state that the partition once had. Until release is called,
+// compaction removes no record in favor of one at or above end, and purges no tombstone or marker. It fails if
+// compaction has passed end already.
+func (l *Log) HoldCompaction(end int64) (release func(), _ error) {
+	l.structure.Lock()
+	defer l.structure.Unlock()
+	if l.compactedTo > end {
+		return nil, fmt.Errorf("%s is compacted up to offset %d, which is past %d", l.id, l.compactedTo, end)
+	}
+	l.holds = append(l.holds, end)
+	return func() {
+		l.structure.Lock()
+		defer l.structure.Unlock()
+		at := slices.Index(l.holds, end)
+		l.holds = slices.Delete(l.holds, at, at+1)
+	}, nil
+}
+
+func (l *Log) isHeld() bool {
+	l.structure.Lock()
+	defer l.structure.Unlock()
+	return len(l.holds) > 0
+}
+
+// admitSwap stops a compaction that was running when a hold came. The caller holds structure.
+func (l *Log) admitSwap(cleanedTo, purgedBelow int64) error {
+	if mutant.On(mutant.CompactionNotHeld) {
+		return nil
+	}
+	if len(l.holds) > 0 && (purgedBelow > 0 || cleanedTo > slices.Min(l.holds)) {
+		return errHeld
+	}
+	l.compactedTo = max(l.compactedTo, cleanedTo)
+	return nil
+}
