@@ -85,11 +85,11 @@ hours: # the crash tests in full, and what LONG names: the race detector runs a 
 clients: # that the integration tests use
 	./integration/setup.sh
 
-sim: ## Play SEEDS seeds of the replication simulator, and a tenth as many of that of transactions
-	CHRONIK_SIM_SEEDS=$(SEEDS) $(TEST) -count=1 -timeout 0 -v -run TestSeeds ./partition/sim ./txn/sim
+sim: ## Play SEEDS seeds of the replication simulator, and a tenth as many of transactions, and a hundredth of backups
+	CHRONIK_SIM_SEEDS=$(SEEDS) $(TEST) -count=1 -timeout 0 -v -run TestSeeds ./partition/sim ./txn/sim ./internal/backup
 
 mutants: ## Let the simulator catch every seeded bug
-	$(GO) test -count=1 -tags mutant -run TestMutants ./partition/sim ./txn/sim
+	$(GO) test -count=1 -tags mutant -run TestMutants ./partition/sim ./txn/sim ./internal/backup
 
 fuzz: ## Run every fuzz target for FUZZTIME
 	FUZZTIME=$(FUZZTIME) ./internal/house/fuzz.sh
@@ -104,9 +104,12 @@ drills: clients ## Make the fault of each alert, see it fire in Prometheus, foll
 exactly-once: clients ## Transactions of all stock clients in every setting; Kafka Streams and Kafka Connect, killed while they work
 	CHRONIK_EXACTLY_ONCE=1 $(TEST) -count=1 -v -timeout 20m -run '^Test(Transaction|ExactlyOnce)' ./integration
 
-.PHONY: differential examples shippers soak week
+.PHONY: bench-tenants differential examples bucket-test shippers soak week
 differential: ## Compare 10,000 generated searches with a real OpenSearch, which micromamba installs; CHRONIK_SEED replays
 	CHRONIK_DIFFERENTIAL=1 $(TEST) -count=1 -v -timeout 40m ./integration/differential $(DIFFERENTIALFLAGS)
+
+bucket-test: ## Back up to real S3 servers, SeaweedFS and rclone, which micromamba installs, and restore from them
+	CHRONIK_S3=1 $(TEST) -count=1 -v -timeout 20m ./integration/backup
 
 shippers: ## Run real log shippers and export tools against a node; installs them, and compiles the OpenTelemetry Collector (needs root)
 	./integration/shippers/setup.sh
@@ -138,6 +141,9 @@ bench-quick: build ## The main ratios to Apache Kafka in some minutes
 
 bench-security: build ## What ACLs, quotas and TLS cost the broker, and TLS beside Kafka, which Maven fetches: some 6 minutes
 	$(GO) run ./bench --security --kafka $(BENCHFLAGS)
+
+bench-tenants: build ## What one tenant notices while another pushes a small node to its limits: 2 minutes (needs root)
+	$(GO) run ./bench/tenants $(TENANTSFLAGS)
 
 failover-bench: build ## Measure what a producer notices of FAILOVERS faults of each kind, and 1,000 partitions on three nodes
 	$(GO) run ./bench/failover -samples $(FAILOVERS) -fewer $(OTHER_FAULTS) -modes kill,both,pause,cut,restart,partitions $(FAILOVERFLAGS)

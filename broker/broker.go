@@ -23,11 +23,13 @@ import (
 	"github.com/chronik-stream/chronik/httpapi/console"
 	"github.com/chronik-stream/chronik/httpapi/status"
 	"github.com/chronik-stream/chronik/internal/audit"
+	"github.com/chronik-stream/chronik/internal/backup"
 	"github.com/chronik-stream/chronik/internal/budget"
 	"github.com/chronik-stream/chronik/internal/bundle"
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/deadline"
 	"github.com/chronik-stream/chronik/internal/loglevel"
+	"github.com/chronik-stream/chronik/internal/objstore"
 	"github.com/chronik-stream/chronik/internal/principal"
 	"github.com/chronik-stream/chronik/internal/tasks"
 	"github.com/chronik-stream/chronik/internal/tlsport"
@@ -93,6 +95,11 @@ type Options struct {
 	// ConsoleHosts are names under which browsers may open the console without TLS, besides localhost, IP addresses and
 	// the advertised hosts.
 	ConsoleHosts []string
+	// ObjectStore is where backups go: s3://BUCKET/PREFIX?endpoint=URL or a directory, the same on all nodes. Default
+	// "objects" in DataDir.
+	ObjectStore string
+	// Restore applies while the node belongs to no cluster.
+	Restore Restore
 	// Rack is this node's failure domain.
 	Rack string
 	// Config holds Kafka broker configs by their Kafka names (--set).
@@ -137,6 +144,7 @@ type Broker struct {
 	files      fileShares
 	settings   *settings.Settings
 
+	store   objstore.Store
 	logs    *log.Dir
 	losses  *hosting.Losses
 	cluster *cluster.Node
@@ -156,6 +164,7 @@ type Broker struct {
 	console   *console.Console
 	status    *status.Node
 	tenants   *tenants.Keeper
+	backups   *backup.Node
 	open      chan struct{} // closed once they are there, for other nodes, which ask before
 
 	audit        *audit.Log      // nil if there is none
@@ -218,8 +227,12 @@ func newBroker(o Options) (*Broker, error) {
 	if err := errors.Join(o.Security.Check(), o.PeerSecurity.Check(), o.checkListeners(), console.CheckMode(o.Console)); err != nil {
 		return nil, err
 	}
+	store, err := o.openStore()
+	if err != nil {
+		return nil, err
+	}
 	b := &Broker{
-		options: o, ports: o.ports(), now: o.Now,
+		options: o, store: store, ports: o.ports(), now: o.Now,
 		logDirPath: filepath.Join(o.DataDir, "log"),
 		open:       make(chan struct{}),
 		logLevels:  loglevel.New(o.Logger.Handler(), o.Now),
@@ -295,6 +308,7 @@ func (b *Broker) initServices(background, requests context.Context) (err error) 
 		Deadlines: b.deadlines, Tasks: &b.tasks, Now: b.now, Logger: b.logger, LogLevels: b.logLevels, Audit: b.audit, Registerer: b.options.Registry,
 	})
 	b.ingest = b.newIngest(requests)
+	b.backups = b.newBackups()
 	b.console = b.newConsole(requests, apiKeys)
 	b.status = status.New(status.Options{
 		NodeID: b.nodeID, Meta: b.meta, Cluster: b.cluster, Host: b.host, Groups: b.groups, Txns: b.txns, Index: b.searching.IndexOf,
@@ -335,6 +349,7 @@ func (b *Broker) startServices(background context.Context) (*errgroup.Group, err
 		work.Go(func() error { return run(background) })
 	}
 	work.Go(func() error { return b.groups.Run(requests) })
+	work.Go(func() error { return b.backups.Run(requests) })
 	work.Go(func() error { return b.console.Run(requests) })
 	return work, nil
 }

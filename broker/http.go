@@ -51,6 +51,7 @@ func (b *Broker) newWeb() http.Handler {
 		Memory:  b.budget.Memory,
 		Source:  func(tenant string) httpapi.Source { return b.status.In(tenant) },
 		Tenants: func() httpapi.Tenants { return auditedTenants{b.tenants, b.audit} },
+		Backups: func() httpapi.Backups { return webBackups{b.backups, b.audit} },
 		Search:  http.HandlerFunc(b.serveOtherPaths),
 	}))
 }

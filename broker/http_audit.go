@@ -18,7 +18,7 @@ type callerKey struct{}
 
 func withCallerSlot(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if strings.HasPrefix(r.URL.Path, "/v1/tenants") {
+		if strings.HasPrefix(r.URL.Path, "/v1/tenants") || r.URL.Path == "/v1/backups" {
 			r = r.WithContext(context.WithValue(r.Context(), callerKey{}, new(rights.Caller)))
 		}
 		next.ServeHTTP(w, r)

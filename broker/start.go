@@ -54,21 +54,30 @@ func (b *Broker) run(ctx context.Context, ready func(*Broker)) (err error) {
 	stopHTTP := b.startHTTP()
 	defer func() { err = errors.Join(err, stopHTTP()) }()
 
-	b.logs, err = log.OpenDir(b.dirOptions())
+	source, err := b.findRestoreSource(ctx, identity)
 	if err != nil {
-		return fmt.Errorf("open logs: %w", err)
+		return err
 	}
-	defer func() { err = errors.Join(err, b.logs.Close()) }()
+	defer func() {
+		if b.logs != nil {
+			err = errors.Join(err, b.logs.Close())
+		}
+	}()
+	if source.store == nil { // a restore fills the logs first
+		if err := b.openLogs(); err != nil {
+			return err
+		}
+	}
 	if b.losses, err = hosting.OpenLosses(b.options.FS, b.options.DataDir, b.logger); err != nil {
 		return err
 	}
 
-	stopPeers, err := b.openCluster(&identity)
+	stopPeers, err := b.openCluster(&identity, source.point)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, stopPeers()) }()
-	if err := b.openMeta(ctx, &identity); err != nil {
+	if err := b.openMeta(ctx, &identity, source); err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, b.meta.Close()) }()
@@ -97,6 +106,14 @@ func (b *Broker) run(ctx context.Context, ready func(*Broker)) (err error) {
 	b.endRequests()
 	stop()
 	return errors.Join(err, work.Wait())
+}
+
+// openLogs does nothing if they are open.
+func (b *Broker) openLogs() (err error) {
+	if b.logs == nil {
+		b.logs, err = log.OpenDir(b.dirOptions())
+	}
+	return wrap("open logs", err)
 }
 
 // makeDurable creates the data directory with the log directory in it, and makes their names durable, and
@@ -136,7 +153,7 @@ const (
 )
 
 // openCluster opens the peer port and discovery. The returned function closes both.
-func (b *Broker) openCluster(identity *identity) (stop func() error, _ error) {
+func (b *Broker) openCluster(identity *identity, restorePoint string) (stop func() error, _ error) {
 	hasState, err := raftmeta.HasState(b.raftDir())
 	if err != nil {
 		return nil, err
@@ -154,7 +171,7 @@ func (b *Broker) openCluster(identity *identity) (stop func() error, _ error) {
 		GossipListen: b.gossipListen(), GossipAdvertise: b.options.GossipAdvertise, GossipKey: b.options.GossipKey,
 		Dial: b.options.dial, GossipTransport: b.options.gossip,
 		TLS: b.peerTLS.config, AllowPlaintext: b.peerTLS.plaintext.Load(),
-		Join: b.options.Join, BootstrapExpect: max(b.options.BootstrapExpect, 1),
+		Join: b.options.Join, BootstrapExpect: max(b.options.BootstrapExpect, 1), RestorePoint: restorePoint,
 		BalanceInterval: fixed.LeaderRebalanceInterval, KeepLeaders: !fixed.LeaderRebalance, OperatorElects: b.operatorElects,
 		ComparisonTimeout: fixed.UncleanRecoveryTimeout,
 		Now:               b.now, Logger: b.logger, Registerer: b.options.Registry,
@@ -190,7 +207,7 @@ func (b *Broker) gossipListen() string {
 func (b *Broker) raftDir() string { return filepath.Join(b.options.DataDir, "raft") }
 
 // openMeta finds out which Raft group this node is of, and opens its metadata log.
-func (b *Broker) openMeta(ctx context.Context, identity *identity) error {
+func (b *Broker) openMeta(ctx context.Context, identity *identity, source restoreSource) error {
 	formed := time.AfterFunc(formPatience, func() {
 		b.logger.Warn("still waiting to form or find a cluster", "expect", b.options.BootstrapExpect, "join", b.options.Join)
 	})
@@ -201,6 +218,14 @@ func (b *Broker) openMeta(ctx context.Context, identity *identity) error {
 	}
 	if err != nil {
 		return fmt.Errorf("form or find a cluster: %w", err)
+	}
+	if formation.Restore.Point != "" {
+		if err := b.restore(ctx, source, formation); err != nil {
+			return err
+		}
+	}
+	if err := b.openLogs(); err != nil {
+		return err
 	}
 	b.founders = formation.Founders
 	if len(b.founders) == 0 {
@@ -239,6 +264,9 @@ func (b *Broker) joinCluster(ctx context.Context, identity *identity, loaded fun
 		return fmt.Errorf("catch up with the metadata log: %w", err)
 	}
 	if err := b.nameCluster(ctx, identity); err != nil {
+		return err
+	}
+	if err := b.checkRestored(); err != nil {
 		return err
 	}
 	b.settings.Reload()

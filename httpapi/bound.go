@@ -19,12 +19,14 @@ const (
 	byState bound = iota + 1
 	// byBundle is byState with turns of its own, because a bundle takes seconds.
 	byBundle
+	// byStore is byState with turns of its own, because an object store can be slow.
+	byStore
 	// byBody routes take a body of at most maxChange bytes and return one object.
 	byBody
 )
 
 func newTurns() map[bound]*fair.Pool {
-	return map[bound]*fair.Pool{byState: fair.NewPool(4), byBundle: fair.NewPool(1)}
+	return map[bound]*fair.Pool{byState: fair.NewPool(4), byBundle: fair.NewPool(1), byStore: fair.NewPool(2)}
 }
 
 const (

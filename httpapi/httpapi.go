@@ -1,6 +1,6 @@
 // Package httpapi serves a node's HTTP routes: health checks, Prometheus metrics, and the state of Raft, the cluster,
-// topics, groups and transactions, which it reads from a Source. Only the tenant routes change anything. Every other
-// path goes to the search and ingest APIs.
+// topics, groups and transactions, which it reads from a Source. Only the tenant and backup routes change anything.
+// Every other path goes to the search and ingest APIs.
 //
 // Responses are JSON with snake_case fields. An error is {"error": "…"} with a matching status.
 package httpapi
@@ -171,6 +171,7 @@ type Options struct {
 	Health  Health
 	Source  func(tenant string) Source // called once the node is ready
 	Tenants func() Tenants             // as Source
+	Backups func() Backups             // as Source
 	Metrics prometheus.Gatherer
 	Memory  *budget.Pool                          // holds responses until they are sent; nil is no limit
 	Search  http.Handler                          // has every path that is not this package's
@@ -226,6 +227,9 @@ var routes = []route{
 		found(w, "transactional id", r.PathValue("transaction"), s.Source(tenant).Transaction)
 	}},
 	{"GET /v1/debug/bundle", OfTenants, false, byBundle, (*server).bundle},
+	{"GET /v1/backups", OfTenants, false, byStore, (*server).backupStatus},
+	{"POST /v1/backups", OfTenants, false, byBody, (*server).startBackup},
+	{"GET /v1/backups/runs", OfTenants, false, byState, (*server).backupRuns},
 	{"GET /v1/tenants", OfTenants, false, byState, (*server).listTenants},
 	{"POST /v1/tenants", OfTenants, false, byBody, (*server).createTenant},
 	{"GET /v1/tenants/{tenant}", OfTenants, false, byState, (*server).tenant},

@@ -50,6 +50,7 @@ type cli struct {
 	Tenant     tenantCmd     `cmd:"" aliases:"tenants" help:"Create, limit, suspend and delete tenants."`
 	Security   securityCmd   `cmd:"" help:"Show or set whether ACLs are enforced."`
 	Cluster    clusterCmd    `cmd:"" help:"Manage brokers, reassignments, elections, configs and upgrades."`
+	Backup     backupCmd     `cmd:"" aliases:"backups" help:"Make, list and verify backups. To restore one, see serve --restore."`
 	Profile    profileCmd    `cmd:"" aliases:"profiles" help:"Save the addresses and credentials of clusters, and switch between them."`
 	Log        logCmd        `cmd:"" help:"Inspect segment files; change log levels."`
 	Debug      debugCmd      `cmd:"" help:"Collect diagnostics for a bug report."`

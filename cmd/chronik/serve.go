@@ -17,6 +17,7 @@ import (
 
 	"github.com/chronik-stream/chronik/broker"
 	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/objstore"
 	"github.com/chronik-stream/chronik/partition/log"
 )
 
@@ -50,6 +51,10 @@ type serveCmd struct {
 	Join            []string          `help:"Gossip addresses of one or more cluster members." placeholder:"HOST:PORT"`
 	BootstrapExpect int               `default:"1" help:"How many new nodes must have met before they form a cluster: 1, 3 or 5. Ignored once the cluster exists. Default: ${default}."`
 	Rack            string            `help:"Failure domain of this node."`
+	ObjectStore     string            `help:"Where backups go, the same on all nodes: s3://BUCKET/PREFIX?endpoint=URL&region=NAME, or a directory. Default: objects in --data-dir." placeholder:"LOCATION"`
+	Restore         string            `help:"Form the cluster from a backup in this object store. All nodes need it, and empty data directories." placeholder:"LOCATION"`
+	RestorePoint    string            `help:"ID of the point or cluster to restore, from 'chronik backup list'. Default: the newest complete point." placeholder:"ID"`
+	RestoreAt       string            `help:"Restore the newest complete point that began at or before this time, such as 2026-12-20T12:00:00Z." placeholder:"TIME"`
 	AuditLog        string            `help:"File for the audit log of authentications, metadata changes and denials, as JSON lines; stderr for standard error." placeholder:"FILE"`
 	Set             map[string]string `complete:"broker-config" help:"Kafka broker config by its Kafka name, repeatable." placeholder:"KEY=VALUE"`
 	Watchdog        time.Duration     `default:"0" help:"Kill the node if it hangs for this long, so that clients fail over. A service manager must restart it. 0: off. Try 1s." placeholder:"DURATION"`
@@ -139,6 +144,9 @@ func (c *serveCmd) options(a *app) (o broker.Options, err error) {
 		PeerAdvertise: c.PeerAdvertise, Logger: logger, Registry: registry, Version: version, AuditLog: c.AuditLog,
 		Console: c.Console, ConsoleHosts: c.ConsoleHost,
 	}
+	if o.ObjectStore, o.Restore, err = c.backupOptions(); err != nil {
+		return o, err
+	}
 	o.TurnWait, o.Hurry = max(0, c.StopWait-stopReserve), secondSignal(a.ctx)
 	o.Security = broker.Security{
 		CertFile: c.TLSCert, KeyFile: c.TLSKey, ClientCAFile: c.TLSClientCA,
@@ -157,6 +165,24 @@ func (c *serveCmd) options(a *app) (o broker.Options, err error) {
 		return o, wrongUse("--gossip-key is not base64")
 	}
 	return o, c.listen(a, &o)
+}
+
+func (c *serveCmd) backupOptions() (store string, restore broker.Restore, err error) {
+	for flag, location := range map[string]string{"--object-store": c.ObjectStore, "--restore": c.Restore} {
+		if _, err := objstore.Open(location); err != nil && location != "" {
+			return "", restore, wrongUse("%s: %w", flag, err)
+		}
+	}
+	restore = broker.Restore{From: c.Restore, Point: c.RestorePoint}
+	if c.Restore == "" && c.RestorePoint+c.RestoreAt != "" {
+		return "", restore, wrongUse("--restore-point and --restore-at need --restore")
+	}
+	if c.RestoreAt != "" { // exact, because all nodes must read the same time
+		if restore.At, err = time.Parse(time.RFC3339, c.RestoreAt); err != nil {
+			return "", restore, wrongUse("--restore-at %q: want a time with a zone, such as 2026-12-20T12:00:00Z", c.RestoreAt)
+		}
+	}
+	return c.ObjectStore, restore, nil
 }
 
 // check refuses what could only fail later, or elsewhere.

@@ -41,6 +41,8 @@ var Dashboards = []Dashboard{
 		{"Cores busy", "short", byNode, rate("instance", "process_cpu_seconds_total")},
 		{"Memory", "bytes", byNode, `process_resident_memory_bytes`},
 		{"Time since the start", "s", byNode, `time() - process_start_time_seconds`},
+		{"Age of the newest backup", "s", "{{job}}", `min by (job) (chronik_backup_age_seconds)`},
+		{"Bytes uploaded for backups", "Bps", byNode, rate("instance", "chronik_backup_uploaded_bytes_total")},
 	}},
 	{"Replication", []panel{
 		{"Nodes not settled", "short", "", `count(up) - (sum(chronik_settled) or vector(0))`},

@@ -119,6 +119,15 @@ groups:
         annotations:
           summary: "{{ $labels.group }} is more than a minute behind in {{ $labels.topic }}, and the lag is growing"
           runbook_url: https://github.com/chronik-stream/chronik/blob/main/docs/runbooks/ChronikGroupFallsBehind.md
+      - alert: ChronikBackupStale
+        expr: >-
+          min by (job) (chronik_backup_age_seconds) > 3 * (max by (job) (chronik_backup_interval_seconds) > 0)
+        for: 10m
+        labels:
+          severity: ticket
+        annotations:
+          summary: "The newest complete backup of {{ $labels.job }} is older than three intervals"
+          runbook_url: https://github.com/chronik-stream/chronik/blob/main/docs/runbooks/ChronikBackupStale.md
       - alert: ChronikCertificateEnds
         expr: >-
           chronik_tls_expiry_seconds < 14 * 86400

@@ -30,6 +30,7 @@ var drills = map[string]drill{
 	"ChronikNodeNotSettled":    {fault: forgetThrottle, shows: `(?s)not in sync yet: 1.*throttled.rate=1000 `},
 	"ChronikSearchBehind":      {fault: starveIndex, shows: `search.cpu.percent=1 `},
 	"ChronikGroupFallsBehind":  {fault: stopConsumer, shows: `(?s)Members: +0.*orders +0 +10 +100 +90`},
+	"ChronikBackupStale":       {fault: blockStore, shows: `not a directory`, byHand: func(s *site) { must(s.t, os.Remove(s.store())) }},
 	"ChronikCertificateEnds":   {fault: shortCertificate, shows: `will expire`},
 	"ChronikHandlerBug":        {buggy: true, fault: meetBug, shows: `panics_total\{listener="PLAINTEXT"\} [1-9]`},
 }
@@ -124,6 +125,14 @@ func starveIndex(s *site) {
 	s.prometheus.await(s.t, "sum(changes(chronik_search_share[4s])) == 0")
 	s.produce(2500 * runtime.NumCPU()) // the share grows with the cores
 	s.run("chronik topic alter $TOPIC --set search.enable=true")
+}
+
+// blockStore puts a file where the object store should be.
+func blockStore(s *site) {
+	s.create("1,2,3", "")
+	s.produce(10)
+	must(s.t, os.WriteFile(s.store(), nil, 0o600))
+	s.run(alterBrokers + "--entity-default --add-config backup.interval.ms=1000")
 }
 
 func stopConsumer(s *site) {

@@ -77,6 +77,13 @@ var ruleCases = map[string][]ruleCase{
 		silent("it keeps its distance", 60, "chronik_group_lag_seconds@a 600x60"),
 		silent("by seconds", 50, "chronik_group_lag_seconds@a 0+1x60"),
 	},
+	"ChronikBackupStale": {
+		fires("backups fail", 26, "chronik_backup_age_seconds@a 0+60x30", "chronik_backup_interval_seconds@a 300x30"),
+		silent("a daily backup", 60, "chronik_backup_age_seconds@a 80000+60x60", "chronik_backup_interval_seconds@a 86400x60"),
+		silent("none is scheduled", 60, "chronik_backup_age_seconds@a 0+60x60", "chronik_backup_interval_seconds@a 0x60"),
+		silent("one node is cut off", 30, "chronik_backup_age_seconds@a 0+60x30", "chronik_backup_age_seconds@b 100x30",
+			"chronik_backup_interval_seconds@a 300x30"),
+	},
 	"ChronikCertificateEnds": {
 		fires("13 days", 5, "chronik_tls_expiry_seconds@a 1123200-60x5"),
 		silent("15 days", 5, "chronik_tls_expiry_seconds@a 1296000-60x5"),

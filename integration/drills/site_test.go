@@ -39,7 +39,7 @@ func startSite(t *testing.T, broker string, diskBytes int64) *site {
 	s.certificate("CERT", "KEY", year)
 	var err error
 	s.Fleet, err = fleet.New(fleet.Options{
-		Binary: broker, Dir: s.dir, Flags: []string{"--tls-cert", s.vars["CERT"], "--tls-key", s.vars["KEY"]},
+		Binary: broker, Dir: s.dir, Flags: []string{"--tls-cert", s.vars["CERT"], "--tls-key", s.vars["KEY"], "--object-store", s.store()},
 		Settings: []string{fmt.Sprint("log.retention.check.interval.ms=", 300_000/faster), fmt.Sprint("log.segment.delete.delay.ms=", 60_000/faster), "group.initial.rebalance.delay.ms=0"},
 	})
 	must(t, err)
@@ -64,6 +64,8 @@ func startSite(t *testing.T, broker string, diskBytes int64) *site {
 	t.Cleanup(s.client.Close)
 	return s
 }
+
+func (s *site) store() string { return filepath.Join(s.dir, "objects") }
 
 func (s *site) bounded() context.Context {
 	ctx, cancel := context.WithTimeout(s.t.Context(), patience)

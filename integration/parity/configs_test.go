@@ -197,7 +197,7 @@ func askEveryConfig(s *session) {
 }
 
 // own are Chronik's own configs of a broker, and what Kafka leaves to its authorizer to read.
-var own = []string{"allow.everyone.if.no.acl.found", "chronik.draining", "chronik.security", "http.ingest.enable", "http.ingest.max.request.bytes", "unclean.recovery.timeout.ms", "log.flush.mode", "log.journal.bytes", "log.scrub.bytes.per.second", "metadata.snapshot.entries", "metrics.max.groups", "quota.scope", "unclean.recovery.strategy"}
+var own = []string{"allow.everyone.if.no.acl.found", "backup.interval.ms", "backup.retention.ms", "chronik.draining", "chronik.security", "http.ingest.enable", "http.ingest.max.request.bytes", "unclean.recovery.timeout.ms", "log.flush.mode", "log.journal.bytes", "log.scrub.bytes.per.second", "metadata.snapshot.entries", "metrics.max.groups", "quota.scope", "unclean.recovery.strategy"}
 
 // pairs are configs that contradict each other, or seem to.
 var pairs = []string{

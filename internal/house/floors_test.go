@@ -37,8 +37,11 @@ var floors = map[string][]string{
 	"hosting":        {"settings", "cluster", "partition", "partition/core", "partition/log", "raftmeta", "internal"},
 	"txn":            {"hosting", "cluster", "partition", "partition/log", "raftmeta", "wire/record", "internal"},
 	"txn/sim":        {"txn", "partition", "partition/core", "partition/log", "raftmeta", "wire/record", "internal"},
-	"admin":          {"rights", "index/schema", "settings", "raftmeta", "internal"},
-	"authn":          {"auth", "rights", "raftmeta", "internal"},
+	"internal/backup": {
+		"hosting", "settings", "cluster", "partition", "partition/log", "raftmeta", "wire/record", "internal",
+	},
+	"admin": {"rights", "index/schema", "settings", "raftmeta", "internal"},
+	"authn": {"auth", "rights", "raftmeta", "internal"},
 	"kafkaapi": {
 		"admin", "authn", "auth", "rights", "quota", "hosting", "groups", "txn", "settings", "cluster", "partition", "partition/core", "partition/log", "raftmeta", "wire", "wire/record", "internal",
 	},
@@ -49,7 +52,7 @@ var floors = map[string][]string{
 	},
 	"httpapi/status": {"httpapi", "hosting", "groups", "txn", "cluster", "raftmeta", "internal"},
 	"broker": {
-		"authn", "auth", "rights", "quota", "kafkaapi", "keys", "searching", "tenants", "httpapi", "httpapi/console", "httpapi/ingest", "httpapi/status", "hosting", "groups", "txn", "settings", "cluster", "partition/log", "raftmeta", "wire", "internal",
+		"authn", "auth", "rights", "quota", "kafkaapi", "keys", "searching", "tenants", "httpapi", "httpapi/console", "httpapi/ingest", "internal/backup", "httpapi/status", "hosting", "groups", "txn", "settings", "cluster", "partition/log", "raftmeta", "wire", "internal",
 	},
 	"httpapi/ingest": {"admin", "auth", "rights", "httpapi", "index/dsl", "settings", "raftmeta", "wire/record", "internal"},
 	"httpapi/console": {
@@ -64,7 +67,7 @@ var floors = map[string][]string{
 	"index/inverted": {"internal"},
 	"index/exec":     {"index/dsl", "index/inverted", "index/schema", "internal"},
 	"index/dsl":      {"internal"},
-	"cmd":            {"auth", "broker", "partition/log", "wire/record", "internal"},
+	"cmd":            {"auth", "broker", "internal/backup", "partition/log", "wire/record", "internal"},
 	"examples":       {},
 	"integration":    {"integration", "internal"},
 	"deploy/observe": {},

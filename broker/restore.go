@@ -1,0 +1,94 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/chronik-stream/chronik/cluster"
+	"github.com/chronik-stream/chronik/internal/backup"
+	"github.com/chronik-stream/chronik/internal/objstore"
+	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/partition/log"
+	"github.com/chronik-stream/chronik/raftmeta"
+)
+
+// Restore has new nodes form their cluster from a backup. The zero value is an empty cluster.
+type Restore struct {
+	// From is the object store with the backup, like Options.ObjectStore. It is only read.
+	From string
+	// Point is the ID of a point or of a cluster. Default the newest complete point of the only cluster in the store.
+	Point string
+	// At, unless it is zero, excludes points that began later.
+	At time.Time
+}
+
+// restoreSource is the backup that this node offers to form a cluster from.
+type restoreSource struct {
+	store objstore.Store
+	point string
+}
+
+// findRestoreSource returns the zero value unless this node is asked to restore and belongs to no cluster yet.
+func (b *Broker) findRestoreSource(ctx context.Context, id identity) (source restoreSource, err error) {
+	o := b.options.Restore
+	if o.From == "" || !id.clusterID.IsZero() {
+		return source, nil
+	}
+	// With a pledge, the partitions are those of an earlier attempt, which this one continues.
+	entries, _ := b.options.FS.ReadDir(b.logDirPath) // opening the logs reports an error
+	if slices.ContainsFunc(entries, fs.DirEntry.IsDir) && vfs.Missing(b.options.FS, filepath.Join(b.options.DataDir, "pledge")) {
+		return source, fmt.Errorf("restore: %s has partitions: use an empty data directory", b.logDirPath)
+	}
+	if source.store, err = objstore.Open(o.From); err != nil {
+		return source, fmt.Errorf("restore: %w", err)
+	}
+	point, err := backup.Choice{ID: o.Point, At: o.At}.Find(ctx, source.store)
+	source.point = point.ID()
+	return source, wrap("restore", err)
+}
+
+// restore loads the backup that the founders have agreed on. The logs must not be open.
+func (b *Broker) restore(ctx context.Context, source restoreSource, f cluster.Formation) error {
+	if source.store == nil {
+		return fmt.Errorf("the restore of %s is not finished: start the node with --restore again, or empty its data directory",
+			f.Restore.Point)
+	}
+	point, err := backup.Choice{ID: f.Restore.Point}.Find(ctx, source.store)
+	if err != nil {
+		return fmt.Errorf("restore: %w", err)
+	}
+	if wanted := b.options.Restore; point.ID() != source.point && (wanted.Point != "" || !wanted.At.IsZero()) {
+		return fmt.Errorf("this data directory has begun to restore %s, not %s: to change the point, empty the data "+
+			"directories of all nodes", point.ID(), source.point)
+	}
+	r := &backup.Restore{
+		Store: source.store, Point: point, NodeID: b.nodeID, RaftDir: b.raftDir(), Configs: b.options.Config, Logger: b.logger,
+		Cluster: raftmeta.Restoration{
+			ClusterID: f.ClusterID, Founders: f.Founders, Brokers: f.Brokers(), Now: time.UnixMilli(f.Restore.At),
+		},
+		Logs: log.DirOptions{
+			Path: b.logDirPath, FS: b.options.FS, Now: b.now, Logger: b.logger, BootID: b.options.bootID,
+			MaxOpenFiles: b.files.segments,
+		},
+	}
+	return wrap("restore "+point.ID(), r.Run(ctx))
+}
+
+// checkRestored stops a node that was asked to restore, and has found itself in a cluster that did not start that way.
+func (b *Broker) checkRestored() error {
+	if b.options.Restore.From == "" {
+		return nil
+	}
+	point := backup.RestoredFrom(b.meta.Image())
+	if point == "" {
+		return errors.New("nothing was restored, because this node belongs to an existing cluster: start all nodes with " +
+			"--restore and empty data directories, or leave out --restore")
+	}
+	b.logger.Info("the cluster was restored from a backup; --restore has no further effect and can be removed", "point", point)
+	return nil
+}

@@ -1,0 +1,239 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dustin/go-humanize"
+
+	"github.com/chronik-stream/chronik/internal/backup"
+	"github.com/chronik-stream/chronik/internal/deadline"
+	"github.com/chronik-stream/chronik/internal/objstore"
+)
+
+type backupCmd struct {
+	Now    backupNowCmd    `cmd:"" aliases:"create" help:"Back up the cluster to its object store, and wait until that is done."`
+	List   backupListCmd   `cmd:"" aliases:"ls" help:"List the points that a cluster can be restored to."`
+	Verify backupVerifyCmd `cmd:"" help:"Download a point and check everything that a restore needs."`
+}
+
+type backupNowCmd struct {
+	clientFlags
+	httpOnly
+	Full bool `help:"Upload all records again, instead of only the new ones." env:"-"`
+}
+
+func (c *backupNowCmd) Run(a *app) error {
+	var run backup.Run
+	if err := c.send(a.ctx, c.Timeout, http.MethodPost, fmt.Sprint("/v1/backups?full=", c.Full), nil, &run); err != nil {
+		return err
+	}
+	run, err := c.await(a, run)
+	if err != nil {
+		return err
+	}
+	if a.json {
+		err = a.printJSON(run)
+	} else if run.State == backup.Complete {
+		_, err = fmt.Fprintf(a.stdout, "Backup %s is complete: %s, %s, of which %s are new.\n",
+			run.Point.ID(), counted(run.Partitions, "partition"), byteSize(run.Point.Bytes), byteSize(run.NewBytes))
+	}
+	switch problems := strings.Join(run.Problems, "\n"); run.State {
+	case backup.Partial:
+		return fmt.Errorf("backup %s is partial: %d of %d partitions could not be uploaded\n%s",
+			run.Point.ID(), run.Failed, run.Partitions, problems)
+	case backup.Failed:
+		return fmt.Errorf("the backup failed: %s", problems)
+	}
+	return err
+}
+
+// await follows a run to its end. The backup goes on if the command is interrupted.
+func (c *backupNowCmd) await(a *app, run backup.Run) (backup.Run, error) {
+	shown := time.Now()
+	for pause := 20 * time.Millisecond; run.State == backup.Waiting || run.State == backup.Running; pause = min(2*pause, time.Second) {
+		if err := deadline.Sleep(a.ctx, pause); err != nil {
+			return run, err
+		}
+		var known struct{ Runs []backup.Run }
+		if err := c.get(a.ctx, c.Timeout, "/v1/backups/runs", &known); err != nil {
+			return run, fmt.Errorf("%w\nThe backup may still finish; `chronik backup list` shows that", err)
+		}
+		at := slices.IndexFunc(known.Runs, func(r backup.Run) bool { return r.ID == run.ID })
+		if at < 0 {
+			return run, errors.New("the controller changed during the backup; `chronik backup list` shows whether it finished")
+		}
+		if run = known.Runs[at]; time.Since(shown) >= 5*progressEvery || a.attended && time.Since(shown) >= progressEvery {
+			shown = time.Now()
+			a.note("progress", describeRun(run))
+		}
+	}
+	return run, nil
+}
+
+func describeRun(r backup.Run) string {
+	switch r.State {
+	case backup.Waiting:
+		return "waiting for the backup before it"
+	case backup.Running:
+		return fmt.Sprintf("%d of %s, %s uploaded", r.PartitionsDone, counted(r.Partitions, "partition"), byteSize(r.NewBytes))
+	}
+	return strings.Join(append([]string{r.State}, r.Problems[:min(len(r.Problems), 1)]...), ": ")
+}
+
+func byteSize(n int64) string { return humanize.IBytes(uint64(n)) }
+
+// storeFlags are those of commands that work with a cluster, or with an object store alone.
+type storeFlags struct {
+	clientFlags
+	httpOnly
+	ObjectStore string `help:"Read this store instead of asking a cluster: s3://BUCKET/PREFIX?endpoint=URL or a directory." placeholder:"LOCATION"`
+}
+
+// prepare selects no cluster if there is a store, because the cluster may be gone. An address on the command line
+// overrides a store in the environment.
+func (f *storeFlags) prepare(a *app, cmd any) error {
+	if !a.given["object-store"] && (a.given["bootstrap-server"] || a.given["http"] || a.given["profile"]) {
+		f.ObjectStore = ""
+	}
+	if f.ObjectStore != "" || a.given["object-store"] {
+		_, err := objstore.Open(f.ObjectStore)
+		if err != nil {
+			return wrongUse("--object-store: %w", err)
+		}
+		return nil
+	}
+	return f.clientFlags.prepare(a, cmd)
+}
+
+func (f *storeFlags) status(a *app) (s backup.Status, err error) {
+	if f.ObjectStore == "" {
+		err = f.get(a.ctx, f.Timeout, "/v1/backups", &s)
+		return s, err
+	}
+	store, _ := objstore.Open(f.ObjectStore) // see prepare
+	s.Store, s.Runs = store.String(), []backup.Run{}
+	s.Points, err = backup.List(a.ctx, store)
+	return s, err
+}
+
+type backupListCmd struct{ storeFlags }
+
+func (c *backupListCmd) Run(a *app) error {
+	s, err := c.status(a)
+	if err != nil {
+		return err
+	}
+	if a.json {
+		err = a.printJSON(s)
+	} else {
+		err = c.print(a, s)
+	}
+	if s.StoreError != "" {
+		return fmt.Errorf("the node cannot list its object store: %s", s.StoreError)
+	}
+	return err
+}
+
+func (c *backupListCmd) print(a *app, s backup.Status) error {
+	fmt.Fprintln(a.stdout, "Object store:", s.Store)
+	if c.ObjectStore == "" {
+		schedule := "none; set backup.interval.ms"
+		if s.IntervalMS > 0 {
+			schedule = fmt.Sprint("every ", time.Duration(s.IntervalMS)*time.Millisecond)
+		}
+		fmt.Fprintf(a.stdout, "Schedule:     %s\nRetention:    %v\n", schedule, time.Duration(s.RetentionMS)*time.Millisecond)
+	}
+	for _, r := range slices.Backward(s.Runs) {
+		if r.State == backup.Running {
+			fmt.Fprintln(a.stdout, "Running:     ", describeRun(r))
+		} else if r.State != backup.Waiting {
+			fmt.Fprintln(a.stdout, "Last run:    ", describeRun(r))
+			break
+		}
+	}
+	if len(s.Points) == 0 {
+		_, err := fmt.Fprintln(a.stdout, "\nNo backups found.")
+		return err
+	}
+	t := newTable("POINT", "TIME", "SIZE", "STATE")
+	for _, p := range s.Points {
+		state := backup.Complete
+		if p.Partial {
+			state = backup.Partial
+		}
+		t.add(p.ID(), p.Time.Format(timeWithMillis), byteSize(p.Bytes), state)
+	}
+	fmt.Fprintln(a.stdout)
+	return a.printTable(t)
+}
+
+// timeWithMillis is exact, so that a time from the list selects its point.
+const timeWithMillis = "2006-01-02T15:04:05.000Z07:00"
+
+type backupVerifyCmd struct {
+	Point string `arg:"" optional:"" help:"ID of a point or of a cluster. Default: the newest complete point."`
+	storeFlags
+}
+
+func (c *backupVerifyCmd) Run(a *app) error {
+	store, point, err := c.find(a)
+	if err != nil {
+		return err
+	}
+	shown := time.Now()
+	report, err := backup.Verify(a.ctx, store, point, func(bytes int64) {
+		if time.Since(shown) >= 5*progressEvery || a.attended && time.Since(shown) >= progressEvery {
+			shown = time.Now()
+			a.note("progress", byteSize(bytes)+" of "+byteSize(point.Bytes))
+		}
+	})
+	if err != nil {
+		return fmt.Errorf("backup %s cannot be restored: %w", point.ID(), err)
+	}
+	if a.json {
+		err = a.printJSON(struct {
+			Point string `json:"point"`
+			backup.Report
+		}{point.ID(), report})
+	} else if len(report.Problems) == 0 {
+		_, err = fmt.Fprintf(a.stdout, "Backup %s of %s is intact: %s, %s, %s.\n", point.ID(), point.Time.Format(time.RFC3339),
+			counted(report.Partitions, "partition"), counted(report.Objects, "object"), byteSize(report.Bytes))
+	}
+	if n := len(report.Problems); n > 0 {
+		return fmt.Errorf("backup %s lacks records of %s; `chronik backup now --full` makes one that does not depend on it\n%s",
+			point.ID(), counted(n, "partition"), strings.Join(report.Problems[:min(n, 20)], "\n"))
+	}
+	return err
+}
+
+// find reads the store itself, also if a cluster has named it.
+func (c *backupVerifyCmd) find(a *app) (store objstore.Store, p backup.Point, err error) {
+	location, choice := c.ObjectStore, backup.Choice{ID: c.Point}
+	if location == "" {
+		s, err := c.status(a)
+		switch {
+		case err != nil:
+			return nil, p, err
+		case s.StoreError != "":
+			return nil, p, fmt.Errorf("the node cannot list its object store: %s", s.StoreError)
+		case len(s.Points) == 0:
+			return nil, p, errors.New("the cluster has no backup: run `chronik backup now`")
+		case choice.ID == "":
+			choice.ID = s.Points[0].Cluster.String()
+		}
+		location = s.Store
+	}
+	if store, err = objstore.Open(location); err == nil {
+		p, err = choice.Find(a.ctx, store)
+	}
+	if err != nil && c.ObjectStore == "" && filepath.IsAbs(location) {
+		err = fmt.Errorf("%w\nThe store is a directory of the node: run the command there, or give --object-store", err)
+	}
+	return store, p, err
+}

@@ -1,0 +1,46 @@
+package httpapi
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"strconv"
+)
+
+// Backups starts and describes the backups of the cluster. Results are sent as JSON. An error may be a Refusal.
+type Backups interface {
+	Status(ctx context.Context) (any, error)
+	// Runs lists the recent backups and their progress, without a request to the object store.
+	Runs(ctx context.Context) (any, error)
+	Start(ctx context.Context, full bool) (any, error)
+}
+
+func (s *server) backupStatus(w http.ResponseWriter, r *http.Request, _ string) {
+	status, err := s.Backups().Status(r.Context())
+	answerBackups(w, http.StatusOK, status, err)
+}
+
+func (s *server) backupRuns(w http.ResponseWriter, r *http.Request, _ string) {
+	runs, err := s.Backups().Runs(r.Context())
+	answerBackups(w, http.StatusOK, map[string]any{"runs": runs}, err)
+}
+
+func (s *server) startBackup(w http.ResponseWriter, r *http.Request, _ string) {
+	full, err := strconv.ParseBool(r.URL.Query().Get("full"))
+	if err != nil && r.URL.Query().Has("full") {
+		fail(w, http.StatusBadRequest, "full must be true or false")
+		return
+	}
+	run, err := s.Backups().Start(r.Context(), full)
+	answerBackups(w, http.StatusAccepted, run, err)
+}
+
+func answerBackups(w http.ResponseWriter, status int, result any, err error) {
+	if refused, ok := errors.AsType[*Refusal](err); ok {
+		fail(w, refused.Status, refused.Text)
+	} else if err != nil {
+		fail(w, http.StatusServiceUnavailable, err.Error())
+	} else {
+		write(w, status, result)
+	}
+}
