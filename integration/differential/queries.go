@@ -198,7 +198,7 @@ func (g *generator) keywordQuery() any {
 		return clause(pick(g.chooser, "match", "match_phrase"), keyword(f), value())
 	case 2:
 		bounds := g.bounds(value)
-		if f.kind == proseKind && g.chance(0.5) {
+		if f.kind == proseKind && g.chance(0.5) && !areNumbers(bounds) { // as in numberRange
 			return either{wholeRange, clause("range", f.path, bounds), clause("range", keyword(f), bounds)}
 		}
 		return clause("range", keyword(f), bounds)
@@ -253,6 +253,15 @@ func (g *generator) bounds(value func() any) obj {
 		bounds[pick(g.chooser, "lt", "lte")] = value()
 	}
 	return bounds
+}
+
+func areNumbers(bounds obj) bool {
+	for _, v := range bounds {
+		if _, err := strconv.ParseFloat(fmt.Sprint(v), 64); err != nil {
+			return false
+		}
+	}
+	return true
 }
 
 func (g *generator) numberRange() any {
