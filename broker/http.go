@@ -21,7 +21,8 @@ func (b *Broker) startHTTP() (stop func() error) {
 		return func() error { return nil }
 	}
 	web := &http.Server{
-		Handler: b.web, ReadHeaderTimeout: 10 * time.Second, WriteTimeout: time.Minute, IdleTimeout: 2 * time.Minute,
+		Handler:           withoutRebinding(b.web, b.ownHosts()),
+		ReadHeaderTimeout: 10 * time.Second, WriteTimeout: time.Minute, IdleTimeout: 2 * time.Minute,
 	}
 	port := httpconn.New(b.budget, b.files.http).Attach(web, b.options.HTTP)
 	if b.httpTLS != nil {

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"net/http"
 	"slices"
@@ -9,6 +10,7 @@ import (
 	"github.com/chronik-stream/chronik/authn"
 	"github.com/chronik-stream/chronik/cluster"
 	"github.com/chronik-stream/chronik/httpapi/console"
+	"github.com/chronik-stream/chronik/internal/httpconn"
 	"github.com/chronik-stream/chronik/internal/tlsport"
 	"github.com/chronik-stream/chronik/keys"
 	"github.com/chronik-stream/chronik/rights"
@@ -16,12 +18,8 @@ import (
 
 // newConsole makes the web console. Requests end with life.
 func (b *Broker) newConsole(life context.Context, apiKeys *keys.Keeper) *console.Console {
-	hosts := slices.Clone(b.options.ConsoleHosts)
-	for _, p := range b.ports {
-		hosts = append(hosts, p.host)
-	}
 	return console.New(life, console.Options{
-		Mode: b.options.Console, Loopback: isLoopback(b.options.HTTP), Hosts: hosts, LoginRequired: b.requiresLogin(),
+		Mode: b.options.Console, Loopback: isLoopback(b.options.HTTP), Hosts: b.ownHosts(), LoginRequired: b.requiresLogin(),
 		NodeID: b.nodeID, Version: b.options.Version, KafkaAddress: b.kafkaAddress(),
 		Encrypted: isEncrypted, Account: apiKeys.Account, Port: b.web,
 		Login: func(r *http.Request) (authn.Login, error) {
@@ -34,6 +32,31 @@ func (b *Broker) newConsole(life context.Context, apiKeys *keys.Keeper) *console
 		},
 		Meta: b.meta, Host: b.host, Rights: b.rights, Settings: b.settings, Isolated: b.cluster.Isolated,
 		Budget: b.budget, Tasks: &b.tasks, Now: b.now, Logger: b.logger, Audit: b.audit,
+	})
+}
+
+// ownHosts are the names under which a browser may reach the HTTP port without TLS.
+func (b *Broker) ownHosts() []string {
+	hosts := slices.Clone(b.options.ConsoleHosts)
+	for _, p := range b.ports {
+		hosts = append(hosts, p.host)
+	}
+	return hosts
+}
+
+// withoutRebinding keeps the web pages that a user visits from all routes of a node on that user's machine. Programs,
+// and browsers on other machines, have always been able to use any name.
+func withoutRebinding(next http.Handler, own []string) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if local, ok := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr); ok && local.IP.IsLoopback() &&
+			httpconn.FromInsecurePage(r) && !isEncrypted(r) {
+			if name, foreign := httpconn.ForeignHost(r, own); foreign {
+				http.Error(w, fmt.Sprintf("browsers cannot reach this node under the name %.255q: use an IP address, or add "+
+					"the name with --console-host", name), http.StatusForbidden)
+				return
+			}
+		}
+		next.ServeHTTP(w, r)
 	})
 }
 

@@ -2,11 +2,9 @@ package console
 
 import (
 	"mime"
-	"net"
 	"net/http"
-	"net/netip"
-	"slices"
-	"strings"
+
+	"github.com/chronik-stream/chronik/internal/httpconn"
 )
 
 // policy lets a page load its own files and call its own origin. It allows no inline script or style, and no HTML
@@ -25,14 +23,8 @@ func restrictBrowser(h http.Header) {
 // checkHost prevents DNS rebinding, in which a foreign page has its own name resolve to this node and so becomes the
 // same origin. With TLS the browser has checked the name against this node's certificate.
 func (c *Console) checkHost(r *http.Request) error {
-	host := r.Host
-	if name, _, err := net.SplitHostPort(host); err == nil {
-		host = name
-	}
-	host = strings.ToLower(strings.Trim(host, "[]."))
-	_, notIP := netip.ParseAddr(host)
-	listed := slices.ContainsFunc(c.o.Hosts, func(known string) bool { return strings.EqualFold(known, host) })
-	if notIP == nil || host == "localhost" || listed || c.o.Encrypted(r) {
+	host, foreign := httpconn.ForeignHost(r, c.o.Hosts)
+	if !foreign || c.o.Encrypted(r) {
 		return nil
 	}
 	return refuse(http.StatusForbidden,

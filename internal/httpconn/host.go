@@ -1,0 +1,30 @@
+package httpconn
+
+import (
+	"net"
+	"net/http"
+	"net/netip"
+	"slices"
+	"strings"
+)
+
+// In DNS rebinding, a web page has its own name resolve to this node. The browser then treats the node as the page's
+// origin, and only the Host header shows the difference.
+
+// ForeignHost returns the name in the Host header, unless it is an IP address, localhost, or one of own.
+func ForeignHost(r *http.Request, own []string) (name string, foreign bool) {
+	name = r.Host
+	if host, _, err := net.SplitHostPort(name); err == nil {
+		name = host
+	}
+	name = strings.ToLower(strings.Trim(name, "[]."))
+	_, notIP := netip.ParseAddr(name)
+	listed := slices.ContainsFunc(own, func(known string) bool { return strings.EqualFold(known, name) })
+	return name, notIP != nil && name != "localhost" && !listed
+}
+
+// FromInsecurePage reports whether a browser has sent a request to an origin without TLS. A script can neither remove
+// Accept-Language nor add Sec-Fetch-Mode, which browsers send only to secure origins and Node.js sends always.
+func FromInsecurePage(r *http.Request) bool {
+	return len(r.Header.Values("Accept-Language")) > 0 && r.Header.Get("Sec-Fetch-Mode") == ""
+}
