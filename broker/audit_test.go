@@ -77,6 +77,7 @@ func TestAuditLog(t *testing.T) {
 	n.askAs("POST", "/v1/tenants", root64, `{"name":"acme","limits":{"partitions":3}}`)
 	n.askAs("PATCH", "/v1/tenants/acme", root64, `{"state":"suspended","limits":{"partitions":null}}`)
 	n.askAs("DELETE", "/v1/tenants/acme", root64, "")
+	n.askAs("POST", "/v1/backups", root64, "")
 	n.askAs("POST", "/orders/_chronik/rebuild", basic("alice"), "")
 	n.stop()
 
@@ -98,6 +99,7 @@ func TestAuditLog(t *testing.T) {
 		"User:ANONYMOUS | CreateTopics | topic orders | ok",
 		"User:ANONYMOUS | CreateTopics | topic on-first-use | ok",
 		"User:alice | login | PLAIN | ok",
+		"User:root | StartBackup | cluster | ok",
 		"User:alice | login | PLAIN | failed",
 		"User:(unknown) | login | PLAIN | failed",
 		"User:root | CreateACLs | ALLOW User:alice DESCRIBE from * on topic orders* | ok",

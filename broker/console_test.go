@@ -75,7 +75,7 @@ func TestConsoleGuardsEveryRoute(t *testing.T) {
 	}
 	for _, request := range []string{
 		"POST topics/t/records", "POST group/reset", "POST users", "POST tenants", "DELETE tenants/a", "POST keys",
-		"POST kafka/DeleteTopics", "POST kafka/CreateACLs", "POST kafka/IncrementalAlterConfigs",
+		"POST kafka/DeleteTopics", "POST kafka/CreateACLs", "POST kafka/IncrementalAlterConfigs", "POST backups",
 	} {
 		n.expectConsole(request, "{}", 403, "read-only", "Authorization", basic("alice"))
 	}
@@ -104,7 +104,7 @@ func TestConsoleHasThePermissionsOfItsUser(t *testing.T) {
 		"POST topics/there/scan": `{"limit":1}`, "POST topics/there/records": record, "GET cluster": "", "GET tenants": "",
 		"POST group/preview": `{"group":"g","to":"latest"}`, "POST group/reset": `{"group":"g"}`,
 		"POST users": `{"user":"b","password":"c"}`, "POST kafka/DeleteTopics": `{"TopicNames":["there"]}`,
-		"GET why?principal=User:a&operation=READ&kind=TOPIC&name=t": "",
+		"GET why?principal=User:a&operation=READ&kind=TOPIC&name=t": "", "GET backups": "", "POST backups": "{}",
 	} {
 		as(request, body, 403, "")
 	}

@@ -127,7 +127,7 @@ func worstOfConsole() map[string][]worstRequest {
 		"GET session", "POST session", "DELETE session", "GET topics", "GET topics/{topic}", "GET groups", "GET group",
 		"POST group/preview", "POST kafka/{name}", "POST users", "GET why", "GET fields/{topics}", "GET cluster",
 		"GET raft", "GET transactions", "GET tenants", "POST tenants", "PATCH tenants/{tenant}",
-		"DELETE tenants/{tenant}", "GET keys", "POST keys", "DELETE keys",
+		"DELETE tenants/{tenant}", "GET keys", "POST keys", "DELETE keys", "GET backups", "POST backups",
 	} {
 		byRoute[strings.Replace(route, " ", " "+consoleAPI, 1)] = nil
 	}
@@ -164,7 +164,7 @@ func worstByRoute() map[string][]worstRequest {
 		"GET /metrics", "GET /v1/raft", "GET /v1/cluster", "GET /v1/topics", "GET /v1/topics/{topic}", "GET /v1/groups",
 		"GET /v1/groups/{group}", "GET /v1/transactions", "GET /v1/transactions/{transaction}", "GET /v1/debug/bundle",
 		"GET /v1/tenants", "POST /v1/tenants", "GET /v1/tenants/{tenant}", "PATCH /v1/tenants/{tenant}",
-		"DELETE /v1/tenants/{tenant}",
+		"DELETE /v1/tenants/{tenant}", "GET /v1/backups", "POST /v1/backups", "GET /v1/backups/runs",
 	} {
 		byRoute[route] = nil
 	}

@@ -55,7 +55,7 @@ func TestTenantsAreIsolatedInEveryMode(t *testing.T) {
 		}
 		for _, route := range httpapi.Routes() {
 			method, path, _ := strings.Cut(strings.Replace(route, "{tenant}", "acme", 1), " ")
-			if !strings.HasPrefix(path, "/v1/tenants") && path != "/v1/debug/bundle" {
+			if !isForSuperUsers(path) {
 				continue
 			}
 			for login, want := range map[string]int{"": http.StatusUnauthorized, basic("bob"): http.StatusForbidden} {
@@ -134,4 +134,8 @@ func TestDeleteOnTheClusterCoversTopics(t *testing.T) {
 	if got := remove(); got.ErrorCode != 0 {
 		t.Errorf("with DELETE on the cluster: %+v", got)
 	}
+}
+
+func isForSuperUsers(path string) bool {
+	return strings.HasPrefix(path, "/v1/tenants") || strings.HasPrefix(path, "/v1/backups") || path == "/v1/debug/bundle"
 }

@@ -233,7 +233,7 @@ func testWebOfTenant(t *testing.T, who *testNode, foreign func(who *testNode, wh
 			if path != "/metrics" || who.tenant != "" { // which tell operators of everything
 				foreign(who, pattern, w.Body.Bytes())
 			}
-			if (strings.HasPrefix(path, "/v1/tenants") || path == "/v1/debug/bundle") && who.tenant != "" && w.Code != http.StatusForbidden {
+			if isForSuperUsers(path) && who.tenant != "" && w.Code != http.StatusForbidden {
 				t.Errorf("%s in %s: %d", pattern, who.tenant, w.Code)
 			}
 		}

@@ -63,6 +63,8 @@ var routes = []route{
 	{pattern: "POST tenants", access: changes, forward: "/v1/tenants"},
 	{pattern: "PATCH tenants/{tenant}", access: changes, forward: "/v1/tenants/{tenant}"},
 	{pattern: "DELETE tenants/{tenant}", access: changes, forward: "/v1/tenants/{tenant}"},
+	{pattern: "GET backups", access: reads, forward: "/v1/backups"},
+	{pattern: "POST backups", access: changes, forward: "/v1/backups"},
 	{pattern: "GET keys", access: reads, forward: "/_security/api_key"},
 	{pattern: "POST keys", access: changes, forward: "/_security/api_key"},
 	{pattern: "DELETE keys", access: changes, forward: "/_security/api_key"},

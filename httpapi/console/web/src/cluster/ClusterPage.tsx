@@ -8,6 +8,7 @@ import { Badge, Button, Card, Loaded, Page, Stats } from "../ui/basics";
 import { confirm } from "../ui/Dialog";
 import { Table } from "../ui/Table";
 import { Command } from "../ui/toast";
+import { Backups } from "./Backups";
 import { Brokers } from "./Brokers";
 import { nameOf, Problems } from "./Problems";
 
@@ -118,7 +119,7 @@ const load = (signal: AbortSignal) =>
   ]);
 
 export function ClusterPage() {
-  const { version } = useSession();
+  const { version, can } = useSession();
   const state = useResource(load, [], live);
   return (
     <Page
@@ -148,6 +149,7 @@ export function ClusterPage() {
             <Quorum raft={raft} />
             <Reassignments cluster={cluster} />
             <Transactions open={transactions} />
+            {can.see_tenants && <Backups />}
           </>
         )}
       </Loaded>

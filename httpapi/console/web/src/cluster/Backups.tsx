@@ -1,0 +1,115 @@
+import { get, post } from "../api/client";
+import { bytes, count, duration, label, plural, toSecond } from "../lib/format";
+import { useResource } from "../lib/resource";
+import { useSession } from "../session";
+import { Badge, Button, Card, Loaded, Notice } from "../ui/basics";
+import { confirm, openDialog } from "../ui/Dialog";
+import { Table } from "../ui/Table";
+import { Command } from "../ui/toast";
+import { Runbook } from "./Runbook";
+
+interface Point {
+  cluster: string;
+  index: number;
+  time: string;
+  bytes: number;
+  partial: boolean;
+}
+
+interface Run {
+  state: "waiting" | "running" | "complete" | "partial" | "failed";
+  partitions: number;
+  partitions_done: number;
+  problems?: string[];
+}
+
+interface Status {
+  object_store: string;
+  object_store_error?: string;
+  interval_ms: number;
+  runs: Run[];
+  points: Point[];
+}
+
+const shownPoints = 5;
+
+const confirmBackup = (store: string) =>
+  confirm({
+    title: "Back up now",
+    submit: "Back up",
+    harmless: true,
+    body: (
+      <>
+        <p>This uploads the metadata and all new records to {store}.</p>
+        <Command text="chronik backup now" />
+      </>
+    ),
+    run: () => post("backups", {}),
+    done: "Started a backup",
+  });
+
+function Progress({ status }: { status: Status }) {
+  const running = status.runs.find((run) => run.state === "running");
+  const last = status.runs.filter((run) => run.state !== "running" && run.state !== "waiting").pop();
+  const problem = status.object_store_error ?? last?.problems?.[0];
+  const runbook = <Button onClick={() => openDialog(<Runbook name="ChronikBackupStale" />)}>Runbook</Button>;
+  return (
+    <>
+      {problem && (
+        <Notice tone="warn" action={runbook}>
+          <b>{status.object_store_error ? "The object store cannot be listed." : "The last backup is not complete."}</b>{" "}
+          {problem}
+        </Notice>
+      )}
+      {running && (
+        <Notice tone="accent">
+          A backup is running: {count(running.partitions_done)} of {plural(running.partitions, "partition")}.
+        </Notice>
+      )}
+    </>
+  );
+}
+
+export function Backups() {
+  const { can } = useSession();
+  // Each request lists the object store, so this is slower than the rest of the page.
+  const status = useResource((signal) => get<Status>("backups", signal), [], { every: 10_000 });
+  return (
+    <Loaded from={status}>
+      {(data) => (
+        <>
+          <Progress status={data} />
+          <Card
+            title="Backups"
+            actions={
+              <>
+                <span class="muted">
+                  {plural(data.points.length, "point")} ·{" "}
+                  {data.interval_ms > 0 ? `every ${duration(data.interval_ms)}` : "not scheduled"}
+                </span>
+                {can.alter_tenants && <Button onClick={() => confirmBackup(data.object_store)}>Back up now</Button>}
+              </>
+            }
+          >
+            <Table
+              label="Newest backups"
+              rows={data.points.slice(-shownPoints).reverse()}
+              empty="There is no backup yet. Set backup.interval.ms to schedule them."
+              columns={[
+                { title: "Time", cell: (p) => toSecond(Date.parse(p.time)) },
+                { title: "Point", minor: true, cell: (p) => <span class="mono">{`${p.cluster}/${p.index}`}</span> },
+                {
+                  title: "State",
+                  cell: (p) => (
+                    <Badge tone={p.partial ? "warn" : "good"}>{label(p.partial ? "partial" : "complete")}</Badge>
+                  ),
+                },
+                { title: "Size", kind: "number", cell: (p) => bytes(p.bytes) },
+              ]}
+            />
+          </Card>
+        </>
+      )}
+    </Loaded>
+  );
+}
