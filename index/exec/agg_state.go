@@ -251,31 +251,37 @@ type entry struct {
 
 // ordered lists the buckets in an order.
 func (s *state) ordered(named dsl.NamedAgg, orders []dsl.BucketOrder) []entry {
+	entries, compare := s.entries(named, orders)
+	slices.SortFunc(entries, compare)
+	return entries
+}
+
+// entries lists the buckets in no order, and returns how to compare them. No two of them are equal.
+func (s *state) entries(named dsl.NamedAgg, orders []dsl.BucketOrder) ([]entry, func(a, b entry) int) {
 	entries := make([]entry, 0, len(s.buckets))
+	figures := make([]float64, 0, len(s.buckets)*len(orders))
 	for key, b := range s.buckets {
-		e := entry{key: key, bucket: b}
 		for _, o := range orders {
-			e.sortBy = append(e.sortBy, b.figure(named.Aggs, o))
+			figures = append(figures, b.figure(named.Aggs, o))
 		}
-		entries = append(entries, e)
+		entries = append(entries, entry{key, b, figures[len(figures)-len(orders):]})
 	}
 	byKey := strings.Compare
 	if _, is := named.Agg.(dsl.TermsAgg); is {
 		byKey = compareTermKeys
 	}
-	slices.SortFunc(entries, func(a, b entry) int {
-		for i, o := range orders {
-			if c := compareEntries(&a, &b, i, o, byKey); c != 0 {
+	return entries, func(a, b entry) int {
+		for i := range orders {
+			if c := compareEntries(&a, &b, i, &orders[i], byKey); c != 0 {
 				return c
 			}
 		}
 		return cmp.Compare(a.key, b.key)
-	})
-	return entries
+	}
 }
 
 // compareEntries compares by one order. Buckets without the figure come last.
-func compareEntries(a, b *entry, i int, o dsl.BucketOrder, byKey func(a, b string) int) int {
+func compareEntries(a, b *entry, i int, o *dsl.BucketOrder, byKey func(a, b string) int) int {
 	var c int
 	if o.Path[0] == "_key" {
 		c = byKey(a.key, b.key)

@@ -366,7 +366,9 @@ func (s *state) truncate(named dsl.NamedAgg, a dsl.TermsAgg, keep int) {
 	if len(s.buckets) <= keep {
 		return
 	}
-	order, most := s.ordered(named, a.Order), int64(0)
+	order, compare := s.entries(named, a.Order)
+	partitionAt(order, keep-1, compare)
+	most := int64(0)
 	for _, e := range order[keep:] {
 		s.other, most = s.other+e.bucket.docs, max(most, e.bucket.docs+e.bucket.missed)
 		delete(s.buckets, e.key)
