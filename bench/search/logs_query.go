@@ -103,8 +103,11 @@ func (s *logServer) counts(ctx context.Context, c queryClass) (all []string, err
 		if err := json.Unmarshal(text, &a); err != nil {
 			return nil, fmt.Errorf("%s: %w", body, err)
 		}
-		all = append(all, fmt.Sprintf("%s: total %d, %d hits, buckets %v",
-			body, a.Hits.Total.Value, len(a.Hits.Hits), a.Aggregations["a"].Buckets))
+		buckets := a.Aggregations["a"].Buckets
+		for len(buckets) > 0 && buckets[0].Count == 0 { // OpenSearch can add an empty one before the range of the query
+			buckets = buckets[1:]
+		}
+		all = append(all, fmt.Sprintf("%s: total %d, %d hits, buckets %v", body, a.Hits.Total.Value, len(a.Hits.Hits), buckets))
 	}
 	return all, nil
 }
