@@ -1,8 +1,10 @@
 package broker
 
 import (
+	"encoding/base64"
 	"encoding/json"
 	"fmt"
+	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -11,9 +13,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/chronik-stream/chronik/auth"
 	"github.com/chronik-stream/chronik/httpapi/console"
+	"github.com/chronik-stream/chronik/internal/testutil"
 	"github.com/chronik-stream/chronik/kafkaapi"
+	"github.com/chronik-stream/chronik/raftmeta"
 )
 
 const consoleAPI = "/console/api/"
@@ -176,4 +182,30 @@ func TestConsoleScansReturnEachRecordOnce(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestConsoleScansGoOnAfterABatchThatIsTooLarge(t *testing.T) {
+	n := startNode(t, nil)
+	n.createTopic("t", 1)
+	client, err := kgo.NewClient(kgo.SeedBrokers(n.addr), kgo.ProducerBatchCompression(kgo.ZstdCompression()),
+		kgo.ProducerBatchMaxBytes(90<<20))
+	testutil.Must(t, err)
+	defer client.Close()
+	for _, value := range [][]byte{[]byte("before"), make([]byte, 60<<20), []byte("after")} {
+		testutil.Must(t, client.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: value}).FirstErr())
+	}
+	for _, part := range []string{`"offset":0`, `"offset":2`, "offset 1 is too large"} {
+		n.expectConsole("POST topics/t/scan", `{"limit":10}`, 200, part)
+	}
+}
+
+func TestConsoleIsHeldToProducerQuotas(t *testing.T) {
+	n := startNode(t, nil)
+	n.createTopic("t", 1)
+	n.limit(raftmeta.ProducerByteRate, 1000)
+	incompressible := make([]byte, 100_000)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(incompressible)
+	body := fmt.Sprintf(`{"partition":0,"records":[{"value":%q}]}`, base64.StdEncoding.EncodeToString(incompressible))
+	n.expectConsole("POST topics/t/records", body, 200, "")
+	n.expectConsole("POST topics/t/records", body, 429, "producer_byte_rate")
 }

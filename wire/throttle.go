@@ -36,9 +36,14 @@ func (c *conn) rest() {
 		c.lastRead = time.Now()
 		return
 	}
+	var gone <-chan struct{}
+	if inMemory, ok := c.nc.(interface{ HungUp() <-chan struct{} }); ok {
+		gone = inMemory.HungUp()
+	}
 	t := time.NewTimer(time.Until(until))
 	defer t.Stop()
 	select {
+	case <-gone:
 	case <-t.C:
 	case <-c.readCtx.Done():
 	}

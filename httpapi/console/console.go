@@ -23,7 +23,6 @@ import (
 	"github.com/chronik-stream/chronik/httpapi/search"
 	"github.com/chronik-stream/chronik/internal/audit"
 	"github.com/chronik-stream/chronik/internal/budget"
-	"github.com/chronik-stream/chronik/internal/fair"
 	"github.com/chronik-stream/chronik/internal/tasks"
 	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/rights"
@@ -91,7 +90,8 @@ func CheckMode(mode string) error {
 type Console struct {
 	o       Options
 	life    context.Context
-	turns   *fair.Pool
+	turns   *budget.Pool
+	opening chan struct{} // has a token while an unusually large batch is decompressed
 	pipes   *pipeListener
 	history *history
 	mux     func() *http.ServeMux // built on first use
@@ -100,7 +100,8 @@ type Console struct {
 // New returns the console of a node. Requests end with life.
 func New(life context.Context, o Options) *Console {
 	c := &Console{
-		o: o, life: life, turns: fair.NewPool(maxRequests), pipes: newPipeListener(),
+		o: o, life: life, turns: budget.NewPool("console_requests", maxRequests), opening: make(chan struct{}, 1),
+		pipes:   newPipeListener(),
 		history: newHistory(min(maxHistoryBytes, o.Budget.Process.ScalableBytes()/64)),
 	}
 	c.mux = sync.OnceValue(c.newMux)

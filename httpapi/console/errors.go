@@ -43,6 +43,8 @@ func kafkaError(code int16, message *string) error {
 	switch {
 	case code == 0:
 		return nil
+	case err == kerr.NotCoordinator || err == kerr.CoordinatorNotAvailable:
+		return &codedError{err, "the group has no coordinator at the moment; retry, or check the Cluster page"}
 	case message != nil && *message != "":
 		return &codedError{err, *message}
 	}

@@ -32,6 +32,8 @@ type reader struct {
 	topic     *raftmeta.Topic
 	partition int32
 	bytes     int // that have been fetched, or decompressed if that is more
+	// skip, unless it is nil, is told of a batch that is too large, and the reader goes on after it.
+	skip func(error)
 }
 
 // fetch calls visit with the records in [from, to) that one Fetch returns, and returns the offset to go on from. The
@@ -59,12 +61,20 @@ func (r *reader) fetch(ctx context.Context, from, to int64, visit func(*record.R
 			return next, err
 		}
 		if !aborted.hides(batch) {
-			err = r.each(batch, func(rec *record.Record) error {
+			err = r.each(ctx, batch, func(rec *record.Record) error {
 				if rec.Offset < from || rec.Offset >= to {
 					return nil
 				}
 				return visit(rec)
 			})
+			if errors.Is(err, record.ErrTooLarge) {
+				err = refuse(http.StatusRequestEntityTooLarge,
+					"the batch at offset %d is too large to decompress here: use chronik consume", batch.BaseOffset())
+				if r.skip != nil {
+					r.skip(err)
+					err = nil
+				}
+			}
 			if err != nil {
 				return next, err
 			}
@@ -97,32 +107,39 @@ func (r *reader) request(ctx context.Context, from int64) (*kmsg.FetchResponseTo
 	return nil, ctx.Err()
 }
 
-// each reserves the memory that a batch may expand to.
-func (r *reader) each(batch record.Batch, visit func(*record.Record) error) (err error) {
+// each reserves the memory that a batch may expand to. Unusually large batches take turns, because their buffers stay in
+// the heap until the next collection, after the budget has them back.
+func (r *reader) each(ctx context.Context, batch record.Batch, visit func(*record.Record) error) error {
 	if err := batch.Check(); err != nil {
 		return err
 	}
 	memory, expanded := r.q.memory, 0
 	defer func() { r.bytes += max(expanded-len(batch), 0) }()
 	next := batch.BaseOffset()
-	for _, limit := range []int64{usualBatchBytes, min(record.DefaultMaxDecompressed, memory.Most()/4)} {
+	within := func(limit int64) error {
 		if err := memory.Add(2 * limit); err != nil { // the records, and their headers as structs
 			return err
 		}
-		err = batch.Each(record.Limits{MaxBytes: int(limit)}, func(rec *record.Record) error {
+		defer memory.Sub(2 * limit)
+		return batch.Each(record.Limits{MaxBytes: int(limit)}, func(rec *record.Record) error {
 			if rec.Offset < next { // the first attempt has visited it
 				return nil
 			}
 			next, expanded = rec.Offset+1, expanded+len(rec.Key)+len(rec.Value)
 			return visit(rec)
 		})
-		memory.Sub(2 * limit)
-		if !errors.Is(err, record.ErrTooLarge) {
-			return err
-		}
 	}
-	return refuse(http.StatusRequestEntityTooLarge,
-		"the batch at offset %d is too large to decompress here: use chronik consume", batch.BaseOffset())
+	if err := within(usualBatchBytes); !errors.Is(err, record.ErrTooLarge) {
+		return err
+	}
+	select {
+	case r.c.opening <- struct{}{}:
+		defer func() { <-r.c.opening }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	// A record of this size can still be sent: see recordCopies.
+	return within(min(record.DefaultMaxDecompressed, memory.Most()/8))
 }
 
 // abortFilter follows the aborted transactions of one Fetch response through its batches.

@@ -80,10 +80,11 @@ func (c *Console) callPeer(ctx context.Context, broker int32, call peerCall) ([]
 		return nil, refuse(http.StatusServiceUnavailable, "broker %d runs a release without the console", broker)
 	}
 	return nil, refuse(http.StatusServiceUnavailable,
-		"broker %d did not respond, or rejected the request at a limit; its own console has the reason", broker)
+		"broker %d did not respond, or rejected the request at a limit; the Cluster page shows whether it is active", broker)
 }
 
-// maxThrottle is the longest that the console waits out a quota before it uses a response.
+// maxThrottle is the longest that the console waits out a quota before it uses a response. For a longer one, the
+// user's next request is rejected instead.
 const maxThrottle = time.Second
 
 // ask sends a Kafka request to a broker in the user's name. req has its version set.
@@ -108,8 +109,8 @@ func ask[R kmsg.Response](ctx context.Context, c *Console, q *request, broker in
 		return none, fmt.Errorf("malformed response of broker %d: %w", broker, err)
 	}
 	if throttled, ok := resp.(kmsg.ThrottleResponse); ok {
-		if millis, _ := throttled.Throttle(); millis > 0 {
-			_ = deadline.Sleep(ctx, min(time.Duration(millis)*time.Millisecond, maxThrottle)) // the response is valid
+		if millis, _ := throttled.Throttle(); millis > 0 && int64(millis) <= maxThrottle.Milliseconds() {
+			_ = deadline.Sleep(ctx, time.Duration(millis)*time.Millisecond) // the response is valid
 		}
 	}
 	return resp.(R), nil

@@ -32,8 +32,12 @@ func CallerOf(nc net.Conn) (who rights.Caller, ok bool) {
 
 type pipe struct {
 	net.Conn
-	who rights.Caller
+	who  rights.Caller
+	done chan struct{}
 }
+
+// HungUp lets the Kafka server end a throttled connection as soon as its one request is over.
+func (p *pipe) HungUp() <-chan struct{} { return p.done }
 
 // RemoteAddr is that of the browser, for ACLs that name a host and for the audit log.
 func (p *pipe) RemoteAddr() net.Addr {
@@ -72,9 +76,11 @@ func (l *pipeListener) exchange(
 	ctx context.Context, who rights.Caller, frame []byte, memory *budget.Meter,
 ) ([]byte, error) {
 	near, far := net.Pipe()
+	served := &pipe{far, who, make(chan struct{})}
+	defer close(served.done)
 	defer near.Close()
 	select {
-	case l.waiting <- &pipe{far, who}:
+	case l.waiting <- served:
 	case <-l.closed:
 		return nil, refuse(http.StatusServiceUnavailable, "the node is stopping")
 	case <-ctx.Done():

@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	// maxRequests are served at a time, in equal parts for the tenants that wait. One waits for up to turnWait.
+	// maxRequests are served at a time, of which a tenant has its share. One waits for up to turnWait.
 	maxRequests = 16
 	turnWait    = 5 * time.Second
 	// maxWait bounds how long a request waits for other brokers and the metadata log.
@@ -111,10 +111,11 @@ func (c *Console) respond(w http.ResponseWriter, q *request, rt *route) ([]byte,
 	defer cancel()
 	defer context.AfterFunc(c.life, cancel)()
 	if rt.access != public { // a failed login is delayed, and must not hold a turn meanwhile
-		if err := c.takeTurn(ctx, q); err != nil {
+		turn, err := c.takeTurn(ctx, q)
+		if err != nil {
 			return nil, err
 		}
-		defer c.turns.Give(1)
+		defer turn.Release()
 		c.history.watch(q.login.Tenant)
 	}
 	result, err := rt.serve(c, ctx, q)
@@ -129,16 +130,16 @@ func (c *Console) respond(w http.ResponseWriter, q *request, rt *route) ([]byte,
 	return body, q.memory.Add(int64(len(body)))
 }
 
-func (c *Console) takeTurn(ctx context.Context, q *request) error {
+func (c *Console) takeTurn(ctx context.Context, q *request) (turn budget.Reservation, err error) {
 	if wait := q.client.ThrottleRequests(ctx); wait > 0 {
-		return overQuota("request_percentage", wait)
+		return turn, overQuota("request_percentage", wait)
 	}
 	ctx, cancel := context.WithTimeout(ctx, turnWait)
 	defer cancel()
-	if c.turns.Take(ctx, q.login.Tenant, 1) != nil {
-		return refuse(http.StatusTooManyRequests, "too many console requests are in progress; retry later")
+	if turn, err = c.turns.Wait(ctx, q.login.Tenant, 1); err != nil {
+		return turn, refuse(http.StatusTooManyRequests, "too many console requests are in progress; retry later")
 	}
-	return nil
+	return turn, nil
 }
 
 // readBody reserves the body as it arrives.

@@ -43,7 +43,7 @@ type scanResult struct {
 	Ends      map[int32]int64 `json:"ends"`      // the cursor from which a forward scan reads only newer records
 	Scanned   int64           `json:"scanned"`   // offsets that the cursor has moved by
 	Remaining int64           `json:"remaining"` // offsets beyond the cursor
-	Failures  []string        `json:"failures"`  // partitions that were not read, with the reason
+	Failures  []string        `json:"failures"`  // partitions or batches that were not read, with the reason
 }
 
 // scanner reads the partitions one after another, and keeps only the best Limit records so far.
@@ -81,7 +81,7 @@ func (c *Console) scan(ctx context.Context, q *request) (any, error) {
 		return nil, err
 	}
 	for _, sp := range spans {
-		r := &reader{c: c, q: q, topic: t, partition: sp.partition}
+		r := &reader{c: c, q: q, topic: t, partition: sp.partition, skip: func(err error) { s.fail(sp.partition, err) }}
 		until, share := time.Now().Add(scanTime/time.Duration(len(spans))), scanBytes/len(spans)
 		s.read(ctx, r, sp, func() bool { return r.bytes >= share || time.Now().After(until) })
 		if err := q.memory.Err(); err != nil {
@@ -115,7 +115,7 @@ func (s *scanner) plan(ctx context.Context, c *Console, q *request, t *raftmeta.
 	partitions = slices.DeleteFunc(partitions, func(p int32) bool {
 		missing := found[partitionKey(t.Name, p)].Partitions != 1
 		if missing {
-			s.fail(p, errors.New("it has no leader that responds"))
+			s.fail(p, errors.New("its leader is down, or runs a release without the console"))
 			if at, ok := s.Cursor[p]; ok {
 				s.result.Cursor[p] = at
 			}
@@ -160,7 +160,10 @@ func (s *scanner) position(partition int32, f figures, atTime int64) int64 {
 }
 
 func (s *scanner) fail(partition int32, err error) {
-	s.result.Failures = append(s.result.Failures, fmt.Sprintf("partition %d: %s", partition, err))
+	text := fmt.Sprintf("partition %d: %s", partition, err)
+	if len(s.result.Failures) < maxScanPartitions && !slices.Contains(s.result.Failures, text) {
+		s.result.Failures = append(s.result.Failures, text)
+	}
 }
 
 // read adds the matches of one partition to the result. It makes some progress even if spent is true from the start.
