@@ -28,6 +28,12 @@ type suspectPartition struct {
 	name      string
 	replicas  []int32 // in order of preference
 	suspected []int32
+	others    []int32 // active replicas that were out of sync: the best there is if all suspected disks were replaced
+}
+
+// preferred returns the replicas that win over the others if their logs are equal.
+func (p suspectPartition) preferred() []int32 {
+	return slices.DeleteFunc(slices.Clone(p.replicas), func(id int32) bool { return slices.Contains(p.others, id) })
 }
 
 // recoverPartitions gives leaders to such partitions while the term lasts (replication.md 11.4).
@@ -58,7 +64,7 @@ func (t *term) recoverRound(ctx context.Context, im *raftmeta.Image, waited map[
 		if t.over() {
 			return waiting
 		}
-		leader, ok := furthest(p.replicas, t.c.n.logEnds(ctx, p))
+		leader, ok := furthest(slices.Concat(p.preferred(), p.others), t.c.n.logEnds(ctx, p))
 		if b, known := im.Broker(leader); ok && known && b.State == raftmeta.Active {
 			t.c.n.log.Warn("recovering a partition whose replicas all may have lost records",
 				"topic", p.name, "partition", p.key.partition, "leader", leader, "replicas", p.suspected)
@@ -87,7 +93,12 @@ func suspectPartitions(im *raftmeta.Image, operatorElects func(*raftmeta.Topic) 
 			if operatorElects(t) {
 				break
 			}
-			list = append(list, suspectPartition{partitionKey{t.ID, int32(i)}, p.PartitionEpoch, t.Name, p.Replicas, p.LastKnownELR})
+			others := slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool {
+				b, known := im.Broker(id)
+				return !known || b.State != raftmeta.Active || slices.Contains(p.LastKnownELR, id)
+			})
+			list = append(list,
+				suspectPartition{partitionKey{t.ID, int32(i)}, p.PartitionEpoch, t.Name, p.Replicas, p.LastKnownELR, others})
 			if len(list) == maxRecoveries {
 				return list
 			}
@@ -117,8 +128,8 @@ func furthest(replicas []int32, ends []logEnd) (broker int32, ok bool) {
 	return best.broker, true
 }
 
-// logEnds asks every suspected replica. It returns nil unless all answer: the one that does not may hold
-// what the others have lost.
+// logEnds asks the replicas. It returns nil unless all suspected ones answer: the one that does not may hold
+// what the rest have lost.
 func (n *Node) logEnds(ctx context.Context, p suspectPartition) []logEnd {
 	ctx, cancel := context.WithTimeout(ctx, logEndTimeout)
 	defer cancel()
@@ -131,9 +142,23 @@ func (n *Node) logEnds(ctx context.Context, p suspectPartition) []logEnd {
 			return err
 		})
 	}
+	optional := make([]*logEnd, len(p.others))
+	for i, broker := range p.others {
+		asking.Go(func() error {
+			if end, err := n.askLogEnd(ctx, broker, body); err == nil {
+				optional[i] = &end
+			}
+			return nil
+		})
+	}
 	if err := asking.Wait(); err != nil {
 		n.log.Debug("not all logs can be compared", "topic", p.name, "partition", p.key.partition, "err", err)
 		return nil
+	}
+	for _, end := range optional {
+		if end != nil {
+			ends = append(ends, *end)
+		}
 	}
 	return ends
 }

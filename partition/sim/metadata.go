@@ -3,6 +3,7 @@ package sim
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/chronik-stream/chronik/partition/core"
@@ -165,11 +166,17 @@ func (c *controller) recoverLeader(pt *part) {
 	best := raftmeta.NoLeader
 	var bestEpoch core.LeaderEpoch
 	var bestEnd int64
-	for _, id := range p.LastKnownELR {
+	if len(p.LastKnownELR) == 0 {
+		return
+	}
+	for i, id := range slices.Concat(p.LastKnownELR, p.Replicas) {
 		b := w.brokers[id-1]
 		self, ok := w.meta.latest().Broker(id)
 		if !ok || self.State != raftmeta.Active || !b.up || !b.current {
-			return
+			if i < len(p.LastKnownELR) {
+				return
+			}
+			continue
 		}
 		epoch, end := core.AnyEpoch, int64(0)
 		if l := b.logs[pt.index]; l != nil {
