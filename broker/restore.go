@@ -55,8 +55,8 @@ func (b *Broker) findRestoreSource(ctx context.Context, id identity) (source res
 // restore loads the backup that the founders have agreed on. The logs must not be open.
 func (b *Broker) restore(ctx context.Context, source restoreSource, f cluster.Formation) error {
 	if source.store == nil {
-		return fmt.Errorf("the restore of %s is not finished: start the node with --restore again, or empty its data directory",
-			f.Restore.Point)
+		return fmt.Errorf("the restore of %s is not finished: start the node with --restore again, or empty the data "+
+			"directories of all nodes", f.Restore.Point)
 	}
 	point, err := backup.Choice{ID: f.Restore.Point}.Find(ctx, source.store)
 	if err != nil {
@@ -76,19 +76,45 @@ func (b *Broker) restore(ctx context.Context, source restoreSource, f cluster.Fo
 			MaxOpenFiles: b.files.segments,
 		},
 	}
-	return wrap("restore "+point.ID(), r.Run(ctx))
+	err = r.Run(ctx)
+	if errors.Is(err, objstore.ErrNotFound) || errors.Is(err, backup.ErrCorrupt) {
+		err = fmt.Errorf("%w; put the object back, or find an intact point with `chronik backup verify ID` and restore that "+
+			"into empty data directories", err)
+	}
+	return wrap("restore "+point.ID(), err)
 }
 
-// checkRestored stops a node that was asked to restore, and has found itself in a cluster that did not start that way.
-func (b *Broker) checkRestored() error {
+// checkRestored stops a node that was asked to restore, and has found itself in a cluster that did not start that way,
+// or that waits for records which this node's earlier directory was to load.
+func (b *Broker) checkRestored(id *identity) error {
 	if b.options.Restore.From == "" {
 		return nil
 	}
-	point := backup.RestoredFrom(b.meta.Image())
+	img := b.meta.Image()
+	point := backup.RestoredFrom(img)
 	if point == "" {
 		return errors.New("nothing was restored, because this node belongs to an existing cluster: start all nodes with " +
 			"--restore and empty data directories, or leave out --restore")
 	}
+	founder, ok := img.Broker(b.nodeID)
+	if ok && founder.Incarnation.IsZero() && !slices.Contains(founder.StorageIDs, id.directoryID) {
+		if n := partitionsOnlyOn(img, b.nodeID); n > 0 {
+			return fmt.Errorf("this node was emptied during the restore, and no other node has %d of its partitions: empty the "+
+				"data directories of all nodes and restore again, or leave out --restore to give up those records", n)
+		}
+	}
 	b.logger.Info("the cluster was restored from a backup; --restore has no further effect and can be removed", "point", point)
 	return nil
+}
+
+// partitionsOnlyOn counts the partitions that no other node is eligible to lead.
+func partitionsOnlyOn(img *raftmeta.Image, node int32) (n int) {
+	for t := range img.AllTopics() {
+		for _, p := range t.Partitions {
+			if len(p.ISR) == 0 && slices.Equal(p.ELR, []int32{node}) {
+				n++
+			}
+		}
+	}
+	return n
 }

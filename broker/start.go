@@ -266,7 +266,7 @@ func (b *Broker) joinCluster(ctx context.Context, identity *identity, loaded fun
 	if err := b.nameCluster(ctx, identity); err != nil {
 		return err
 	}
-	if err := b.checkRestored(); err != nil {
+	if err := b.checkRestored(identity); err != nil {
 		return err
 	}
 	b.settings.Reload()

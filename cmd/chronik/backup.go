@@ -157,6 +157,9 @@ func (c *backupListCmd) print(a *app, s backup.Status) error {
 			break
 		}
 	}
+	if s.StoreError != "" { // the caller reports it
+		return nil
+	}
 	if len(s.Points) == 0 {
 		_, err := fmt.Fprintln(a.stdout, "\nNo backups found.")
 		return err

@@ -9,9 +9,11 @@ import (
 	"net"
 	"os"
 	"strconv"
+	"strings"
 	"syscall"
 	"time"
 
+	"github.com/alecthomas/kong"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
@@ -285,4 +287,16 @@ func splitHostPort(s string) (host string, port int, err error) {
 		return "", 0, fmt.Errorf("%q is not HOST:PORT", s)
 	}
 	return host, port, nil
+}
+
+// Validate rejects the empty values that an unset shell variable leaves. They would start an empty cluster in place of a
+// restore, or keep backups on the node's own disk.
+func (c *serveCmd) Validate(parsed *kong.Context) error {
+	for _, given := range parsed.Path {
+		f := given.Flag
+		if f != nil && (f.Name == "object-store" || strings.HasPrefix(f.Name, "restore")) && parsed.FlagValue(f) == "" {
+			return fmt.Errorf("--%s is empty: give it a value, or leave it out", f.Name)
+		}
+	}
+	return nil
 }

@@ -93,8 +93,11 @@ func (c *coordinator) createPoint(
 
 func (a *attempt) last() string { return a.img.Config(raftmeta.BackupResource, "")[keyLast] }
 
-// previousCopies reads the catalog of the newest committed point. That is the one in the metadata, unless a recovery has
-// rolled the metadata back.
+// previousCopies reads the catalog of the newest committed point.
+//
+// A point becomes visible only after its commit, so one that the metadata does not know shows that the cluster was rolled
+// back, for example to a disk snapshot. Its logs may then have other records under the same offsets and leader epochs,
+// and no copy can be trusted.
 func (a *attempt) previousCopies(ctx context.Context, without distrust) (map[partitionID]entry, error) {
 	visible, err := listCluster(ctx, a.store, a.point.Cluster)
 	if err != nil {
@@ -103,10 +106,11 @@ func (a *attempt) previousCopies(ctx context.Context, without distrust) (map[par
 	previous := Point{Cluster: a.point.Cluster}
 	previous.Index, _ = strconv.ParseUint(a.last(), 10, 64) // 0 if there is none
 	for _, p := range visible {
-		previous.Index = max(previous.Index, p.Index)
-	}
-	if previous.Index >= a.point.Index {
-		return nil, fmt.Errorf("the store has a later point of this cluster, %s", previous.ID())
+		if p.Index >= a.point.Index {
+			return nil, fmt.Errorf("the store has a later point of this cluster, %s. If a single node went back to a copy of "+
+				"its data directory, stop it and run `chronik cluster recover --data-dir DIR --yes`", p.ID())
+		}
+		without.all = without.all || p.Index > previous.Index
 	}
 	copies := map[partitionID]entry{}
 	if previous.Index == 0 || without.all {

@@ -84,8 +84,8 @@ func checkBatches(batches []byte) (next int64, _ error) {
 	return next, nil
 }
 
-// errCorrupt marks an object that another download would not repair.
-var errCorrupt = errors.New("corrupt")
+// ErrCorrupt marks an object that another download would not repair.
+var ErrCorrupt = errors.New("corrupt")
 
 // read passes the batches of an object to take, in pieces that it may not keep. The checksum of the object comes last,
 // so after an error the caller must discard what it has taken.
@@ -107,7 +107,7 @@ func (o object) read(ctx context.Context, store objstore.Store, take func(batche
 		}
 	}
 	if crc != o.CRC {
-		return fmt.Errorf("object %s: %w: its checksum is %08x, want %08x", o.Key, errCorrupt, crc, o.CRC)
+		return fmt.Errorf("object %s: %w: its checksum is %08x, want %08x", o.Key, ErrCorrupt, crc, o.CRC)
 	}
 	return nil
 }
@@ -121,10 +121,10 @@ func (o object) readPiece(in *bufio.Reader, piece []byte, left int64) ([]byte, e
 		}
 		at, size := len(piece), record.Batch(header).Size()
 		if size < record.HeaderSize || int64(at)+int64(size) > left {
-			return nil, fmt.Errorf("%w: a batch claims %d bytes", errCorrupt, size)
+			return nil, fmt.Errorf("%w: a batch claims %d bytes", ErrCorrupt, size)
 		}
 		if next := record.Batch(header).NextOffset(); next > o.Next || next <= o.From {
-			return nil, fmt.Errorf("%w: a batch ends at offset %d, outside of (%d, %d]", errCorrupt, next, o.From, o.Next)
+			return nil, fmt.Errorf("%w: a batch ends at offset %d, outside of (%d, %d]", ErrCorrupt, next, o.From, o.Next)
 		}
 		piece = slices.Grow(piece, size)[:at+size]
 		if _, err := io.ReadFull(in, piece[at:]); err != nil {
@@ -132,7 +132,7 @@ func (o object) readPiece(in *bufio.Reader, piece []byte, left int64) ([]byte, e
 		}
 	}
 	if _, err := checkBatches(piece); err != nil {
-		return nil, fmt.Errorf("%w: %w", errCorrupt, err)
+		return nil, fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}
 	return piece, nil
 }

@@ -155,7 +155,7 @@ func (r *Restore) loadObject(ctx context.Context, l *log.Log, o object, first bo
 			}
 			return logErr
 		})
-		if err == nil || logErr != nil || attempt == downloadAttempts || errors.Is(err, errCorrupt) ||
+		if err == nil || logErr != nil || attempt == downloadAttempts || errors.Is(err, ErrCorrupt) ||
 			errors.Is(err, objstore.ErrNotFound) || deadline.Sleep(ctx, time.Second) != nil {
 			return err
 		}

@@ -87,7 +87,7 @@ func (e *entry) readWhole(ctx context.Context, store objstore.Store) ([]object, 
 		next = o.Next
 	}
 	if next != e.End {
-		return nil, fmt.Errorf("manifest %s: %w: it has no object at offset %d", e.Manifest, errCorrupt, next)
+		return nil, fmt.Errorf("manifest %s: %w: it has no object at offset %d", e.Manifest, ErrCorrupt, next)
 	}
 	return objects, nil
 }
