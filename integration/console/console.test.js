@@ -37,6 +37,16 @@ browserTest("a new user signs in, loads the sample and finds a record", "", asyn
   await press(page, "Load sample data");
   await page.waitForURL(/topic=sample-logs/);
   await indexed("sample-logs", 3000);
+  // The topic has no mapping, so its strings are text fields with a .keyword sub-field.
+  assert.ok((await api("fields/sample-logs?fields=level")).fields.level.text);
+  const split = '"by":{"terms":{"field":"level.keyword"';
+  const answer = page.waitForRequest((request) => request.postData()?.includes(split));
+  await page.reload();
+  await answer;
+  await page.locator(".facet", { hasText: "level" }).getByTitle("error", { exact: true }).waitFor();
+  await page.locator(".legend").getByText("warn").waitFor();
+  assert.doesNotMatch(await page.innerText(".sidebar"), /\.keyword/);
+  assert.ok(await page.getByTitle("Show the top values of _key").isEnabled());
   await page.getByRole("combobox", { name: "Search" }).pressSequentially("timeo");
   await page.locator("tr.record mark").first().waitFor();
   const plot = await page.locator(".brush").boundingBox();
@@ -126,6 +136,49 @@ browserTest(
   },
 );
 
+browserTest("a key finds its record, and a search without results says why", "root", async (page) => {
+  await show(page, ["search?topic=orders", ".facet .share"]);
+  const type = (text) => page.getByRole("combobox", { name: "Search" }).fill(text);
+  await type("order-7");
+  await rows(page, 1);
+  assert.equal(await page.innerText("td.key"), "order-7");
+  for (const [typed, hint] of [
+    ["nothing", "All words must occur. Other forms: this OR that, status:VALUE, cents:>500, _key:KEY"],
+    ["paid or failed", "Search for paid OR failed"],
+    ["status = nothing", "Search for status:nothing"],
+    ["cents > 500", "Search for cents:>500"],
+    ["cents:many", "cents holds numbers"],
+    ["Error: connection", 'Search for "Error: connection"'],
+    ["key:order-7", "Search for _key:order-7"],
+  ]) {
+    await type(typed);
+    await see(page, hint);
+  }
+  await page.locator(".total").getByText("0 records").waitFor();
+
+  let release;
+  const held = new Promise((resolve) => (release = resolve));
+  await page.route("**/api/search/*", async (route) => {
+    if (route.request().postData().includes('"aggs"')) await held;
+    await route.continue();
+  });
+  await press(page, "Search for _key:order-7");
+  await rows(page, 1);
+  assert.equal(await page.innerText(".total b"), "Records");
+  release();
+  await page.locator(".total").getByText("1 record").waitFor();
+  await page.unrouteAll({ behavior: "ignoreErrors" });
+
+  await type("nothing");
+  await see(page, "No records match");
+  await type("cents:[1 TO");
+  await page.getByRole("alert").waitFor();
+  assert.doesNotMatch(await page.innerText(".hits"), /Retry|No records match/);
+  await press(page, "Time range: All time");
+  await press(page, "Cancel");
+  await page.locator("dialog").waitFor({ state: "detached" });
+});
+
 browserTest("records stay text, keep their bytes, and export safely", "root", async (page) => {
   const headers = [{ name: base64(markup), value: base64(binary) }];
   const tricky = 'a" OR b\\';
@@ -180,7 +233,7 @@ browserTest("a reset does what its preview says, unless an offset has moved", "r
   await eventually(async () => assert.deepEqual(await committed(), ["40", "40", "42"]));
   await page.goto("groups/detail?name=billing");
   await press(page, "Reset offsets");
-  await page.getByLabel("Topic", { exact: true }).selectOption("orders");
+  assert.equal(await page.getByLabel("Topic", { exact: true }).inputValue(), "orders");
   await page.getByLabel("Reset to").selectOption("shift");
   await fill(page, "Records; negative goes back", "-10");
   await see(page, "reads 30 again");
@@ -220,6 +273,25 @@ browserTest("access is granted and explained", "root", async (page) => {
     await submit(page);
     await see(page, decision);
   }
+});
+
+browserTest("tables fit a phone, and dialogs start where the user types", "root", async (page) => {
+  await page.setViewportSize({ width: 390, height: 800 });
+  for (const screen of [screens.configs, [screens.partitions[0], "td b"], screens.acls]) {
+    await show(page, screen);
+    const hidden = await page.locator(".scroll").evaluate((table) => table.scrollWidth - table.clientWidth);
+    assert.equal(hidden, 0, screen[0]);
+  }
+  await show(page, ["cluster", ".port"]);
+  await see(page, "Not tracked for followers");
+  await page.getByText(/^\d+% used/).first().waitFor({ state: "attached" });
+  await show(page, screens.topic);
+  await page.getByRole("button", { name: /^Produce/ }).click();
+  await page.locator("textarea[aria-label=Value]:focus").waitFor();
+  await show(page, screens.keys);
+  await press(page, "Create API key");
+  await press(page, "Cancel");
+  await page.locator("dialog").waitFor({ state: "detached" });
 });
 
 browserTest("an operator changes partitions, elects leaders and sees the members of a group", "root", async (page) => {

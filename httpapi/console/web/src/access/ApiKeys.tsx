@@ -6,7 +6,7 @@ import { reloadAll, useResource } from "../lib/resource";
 import { hrefWith } from "../lib/router";
 import { useSession } from "../session";
 import { Badge, Button, Card, Empty, Loaded, Notice } from "../ui/basics";
-import { Checkbox, confirm, Dialog, Form, Input, openDialog, Select, type Values } from "../ui/Dialog";
+import { Cancel, Checkbox, confirm, Dialog, Form, Input, openDialog, Select, type Values } from "../ui/Dialog";
 import { Table } from "../ui/Table";
 import { Command } from "../ui/toast";
 
@@ -46,7 +46,7 @@ function CreateKey() {
           <Command text={`Authorization: ApiKey ${secret}`} what="the key" />
         </div>
       ) : (
-        <Form submit="Create" onSubmit={create}>
+        <Form submit="Create" onSubmit={create} beside={<Cancel />}>
           <Input label="Name" name="name" required />
           <Select
             label="Expires"

@@ -74,18 +74,26 @@ export async function listAcls(signal: AbortSignal): Promise<Acl[]> {
   );
 }
 
+const permissionOf = (a: Acl) => <Badge tone={a.permission === "DENY" ? "bad" : "good"}>{label(a.permission)}</Badge>;
+
 export const aclColumns: Column<Acl>[] = [
   { title: "Principal", cell: (a) => <b>{a.principal}</b> },
+  { title: "Permission", minor: true, cell: permissionOf },
   {
-    title: "Permission",
-    cell: (a) => <Badge tone={a.permission === "DENY" ? "bad" : "good"}>{label(a.permission)}</Badge>,
+    title: "Operation",
+    cell: (a) => (
+      <>
+        <div class="phone-only">{permissionOf(a)}</div>
+        {label(a.operation)}
+      </>
+    ),
   },
-  { title: "Operation", cell: (a) => label(a.operation) },
   {
     title: "Resource",
     cell: (a) => (
       <>
-        <span class="muted">{label(a.kind)}</span> {a.name} {a.pattern === "PREFIXED" && <Badge>prefix</Badge>}
+        <span class="muted">{label(a.kind)}</span> <span class="breakable">{a.name}</span>{" "}
+        {a.pattern === "PREFIXED" && <Badge>prefix</Badge>}
       </>
     ),
   },

@@ -10,6 +10,9 @@ export class ApiError extends Error {
   }
 }
 
+/** Reports whether the same request would fail again: it is invalid, too large or not authorized. */
+export const isPermanent = (error: Error) => error instanceof ApiError && [400, 401, 403, 413].includes(error.status);
+
 /** Why the user has to sign in again; empty while the session lasts. */
 export const sessionEnded = store("");
 

@@ -22,6 +22,9 @@ function Disk({ broker }: { broker: number }) {
     <>
       {bytes(dir.UsableBytes)} free
       <Meter part={used} tone={used > 0.9 ? "bad" : "accent"} />
+      <small>
+        {Math.floor(used * 100)}% used{used > 0.9 && ": almost full"}
+      </small>
     </>
   );
 }
@@ -85,7 +88,8 @@ export function Brokers({ cluster: { brokers, controller } }: { cluster: Cluster
               <>
                 <b>Broker {b.id}</b>
                 <small>
-                  {b.host}:{b.port}
+                  {b.host}
+                  <span class="port">:{b.port}</span>
                   {b.rack && ` · ${b.rack}`}
                 </small>
               </>

@@ -104,7 +104,10 @@ const Quorum = ({ raft }: { raft: Raft }) => (
         {
           title: "Last contact",
           kind: "number",
-          cell: (s) => (s.last_contact_ms < 0 ? unknown : duration(s.last_contact_ms)),
+          cell: (s) => {
+            if (s.last_contact_ms >= 0) return duration(s.last_contact_ms);
+            return s.id === raft.leader ? unknown : <span class="muted">Not tracked for followers</span>;
+          },
         },
       ]}
     />

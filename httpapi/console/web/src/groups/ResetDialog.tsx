@@ -49,9 +49,11 @@ function Preview({ moves }: ResetPlan) {
   );
 }
 
-/** Nothing is preselected, and what is sent is exactly the preview. */
+/** No target is preselected, and what is sent is exactly the preview. */
 export function ResetDialog({ group }: { group: GroupDetail }) {
-  const [form, setForm] = useState({ topic: "", partition: "", to: "", value: "" });
+  const topics = [...new Set(group.offsets.map((o) => o.topic))];
+  const only = topics.length === 1 ? topics[0] : undefined;
+  const [form, setForm] = useState({ topic: only ?? "", partition: "", to: "", value: "" });
   const { topic, partition, to } = form;
   const needsValue = ["time", "offset", "shift"].includes(to);
   const value = to === "time" ? Date.parse(form.value) : Number(form.value);
@@ -68,7 +70,6 @@ export function ResetDialog({ group }: { group: GroupDetail }) {
     [question, complete],
   );
   const plan = preview.loading || preview.error ? undefined : preview.data;
-  const topics = [...new Set(group.offsets.map((o) => o.topic))];
   const reset = async () => {
     await post("group/reset", plan).catch((error) => {
       reloadAll(); // for a new preview

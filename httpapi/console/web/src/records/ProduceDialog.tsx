@@ -33,11 +33,13 @@ function DraftInput({
   label,
   draft,
   rows,
+  focus,
   onChange,
 }: {
   label: string;
   draft: Draft;
   rows: number;
+  focus?: boolean;
   onChange: (draft: Draft) => void;
 }) {
   return (
@@ -55,6 +57,7 @@ function DraftInput({
       <textarea
         aria-label={label}
         rows={rows}
+        data-focus={focus ? "true" : undefined}
         spellcheck={false}
         placeholder={draft.as === "null" ? "null" : ""}
         value={draft.as === "null" ? "" : draft.text}
@@ -91,7 +94,7 @@ export function ProduceDialog({ topic, original }: { topic: string; original?: R
         <Input label="Partition" name="partition" type="number" min={0} placeholder="By key" />
       </div>
       <DraftInput label="Key" rows={1} draft={key} onChange={setKey} />
-      <DraftInput label="Value" rows={8} draft={value} onChange={setValue} />
+      <DraftInput label="Value" rows={8} focus={!original} draft={value} onChange={setValue} />
       {headers.map((header, index) => (
         <div class="columns" key={index}>
           <DraftInput

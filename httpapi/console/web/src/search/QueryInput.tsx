@@ -6,6 +6,7 @@ import { reloadAll, useResource } from "../lib/resource";
 import { replaceParams } from "../lib/router";
 import { type Choice, useChoices } from "../ui/choices";
 import { Icon } from "../ui/Icon";
+import { exactField, type Fields } from "./fields";
 import { bucketValue } from "./overview";
 import { endsInPrefix } from "./state";
 
@@ -15,17 +16,20 @@ const escapeField = (name: string) => name.replace(/[^\p{L}\p{N}_.@]/gu, "\\$&")
 const quoteValue = (value: string) =>
   /^[\p{L}\p{N}_]+$/u.test(value) && !/^(AND|OR|NOT|TO)$/.test(value) ? value : `"${value.replace(/["\\]/g, "\\$&")}"`;
 
-async function topValues(topic: string, field: string, signal: AbortSignal) {
-  const { aggregations } = await search(topic, { size: 0, aggs: { top: { terms: { field, size: 50 } } } }, signal);
+async function topValues(topic: string, fields: Fields | undefined, field: string, signal: AbortSignal) {
+  const terms = { field: exactField(fields, field), size: 50 };
+  const { aggregations } = await search(topic, { size: 0, aggs: { top: { terms } } }, signal);
   const buckets = (aggregations?.top as Terms | undefined)?.buckets ?? [];
   return buckets.map((bucket) => ({ field, value: String(bucketValue(bucket)), count: bucket.doc_count }));
 }
 
 /** Completes the last word: to a field, or after a field's colon to one of its frequent values. */
-function useSuggestions(text: string, topic: string, types: Map<string, string>): Choice[] {
+function useSuggestions(text: string, topic: string, fields?: Fields): Choice[] {
+  const types = fields?.types ?? new Map<string, string>();
   const [, field, word = ""] = text.match(/(?:^|[\s(])[+-]?(?:([\w.@]+):)?([\p{L}\p{N}_.@-]*)$/u) ?? [];
-  const known = field !== undefined && types.has(field) ? field : undefined;
-  const values = useResource(async (signal) => (known ? topValues(topic, known, signal) : []), [topic, known]);
+  // Keys are mostly unique, so counting them is slow and suggests nothing.
+  const known = field !== undefined && field !== "_key" && types.has(field) ? field : undefined;
+  const values = useResource(async (signal) => (known ? topValues(topic, fields, known, signal) : []), [topic, known]);
   const begins = (candidate: string) => candidate.toLowerCase().startsWith(word.toLowerCase());
   const insert = (completion: string) => () =>
     replaceParams({ q: text.slice(0, text.length - word.length) + completion });
@@ -37,7 +41,7 @@ function useSuggestions(text: string, topic: string, types: Map<string, string>)
   }
   if (word === "") return [];
   return [...types]
-    .filter(([name]) => begins(name))
+    .filter(([name]) => begins(name) || (name === "_key" && begins("key")))
     .slice(0, suggested)
     .map(([name, type]) => ({ label: `${name}:`, note: type, choose: insert(`${escapeField(name)}:`) }));
 }
@@ -45,16 +49,16 @@ function useSuggestions(text: string, topic: string, types: Map<string, string>)
 export function QueryInput({
   text,
   topic,
-  types,
+  fields,
   scans,
 }: {
   text: string;
   topic: string;
-  types: Map<string, string>;
+  fields?: Fields;
   scans: boolean;
 }) {
   const [typing, setTyping] = useState(false);
-  const suggestions = useSuggestions(typing && !scans ? text : "", topic, types);
+  const suggestions = useSuggestions(typing && !scans ? text : "", topic, fields);
   const { input, list } = useChoices(suggestions, -1);
   const onKeyDown = (event: KeyboardEvent) => {
     input.onKeyDown(event);

@@ -1,4 +1,4 @@
-import { count, plural } from "../lib/format";
+import { clip, count, plural } from "../lib/format";
 import { stringify } from "../lib/json";
 import { focusOn, useKeys } from "../lib/keys";
 import { useResource } from "../lib/resource";
@@ -10,8 +10,9 @@ import type { FieldActions } from "../records/ValueView";
 import { Badge, Button, Card, Empty, Failure, Notice, Skeleton } from "../ui/basics";
 import { copy } from "../ui/toast";
 import { isPattern, setFilters } from "./controls";
-import type { Fields } from "./fields";
+import { exactField, type Fields, isNumeric } from "./fields";
 import { Histogram } from "./Histogram";
+import { type Hint, hintOf } from "./hints";
 import { allHits, Hits } from "./hits";
 import { loadOverview } from "./overview";
 import { maxFacets, Sidebar, toggled } from "./Sidebar";
@@ -33,15 +34,33 @@ function copyLink(search: Search, hits: Hits | undefined, tailed: boolean) {
   void copy(location.origin + link, pinned ? "a link to these records" : "a link to this search");
 }
 
-function NoHits({ search, tailing }: { search: Search; tailing: boolean }) {
+/** Uses the fields of the topic. */
+function Examples({ fields }: { fields?: Fields }) {
+  const facet = fields?.facets[0];
+  const number = [...(fields?.types ?? [])].find(([, type]) => isNumeric(type))?.[0];
+  const examples = ["this OR that", facet && `${facet}:VALUE`, number && `${number}:>500`];
+  if (fields?.types.has("_key")) examples.push("_key:KEY");
+  return (
+    <p>
+      All words must occur. Other forms:
+      {examples.filter(Boolean).map((example, at) => (
+        <span key={example}>
+          {at > 0 ? ", " : " "}
+          <code>{example}</code>
+        </span>
+      ))}
+    </p>
+  );
+}
+
+function NoHits({ search, fields, hint, tailing }: { search: Search; fields?: Fields; hint?: Hint; tailing: boolean }) {
   const narrowed = search.text !== "" || search.filters.length > 0;
   return (
     <Empty icon="search" title={tailing ? "Waiting for records" : narrowed ? "No records match" : "No records"}>
-      {narrowed && (
-        <p>
-          All words must occur. Try <code>timeout OR refused</code>, <code>level:error -service:mail</code> or{" "}
-          <code>ms:&gt;500</code>.
-        </p>
+      {hint ? <p>{hint.text}</p> : narrowed && <Examples fields={fields} />}
+      {/* The space ends the last word, so that it is not a prefix. */}
+      {hint?.query && (
+        <Button onClick={() => setParams({ q: `${hint.query} ` })}>Search for {clip(hint.query, 32)}</Button>
       )}
       {(search.from || search.to) && (
         <Button onClick={() => setParams({ from: null, to: null })}>Search all time</Button>
@@ -64,7 +83,8 @@ export function Results({ search, fields, tailing }: { search: Search; fields?: 
   const key = stringify(search);
   const feed = useFeed(() => new Hits(search), key, tailing);
   // The delay lets a user who types go on, without a count of all records for each letter.
-  const overview = useResource((signal) => loadOverview(search, facets, by, signal), [key, facets, by], {
+  const aggregated = [facets.map((name) => exactField(fields, name)), by && exactField(fields, by)];
+  const overview = useResource((signal) => loadOverview(search, fields, facets, by, signal), [key, aggregated], {
     delay: 60,
     every: tailing ? 3000 : undefined,
   });
@@ -83,15 +103,25 @@ export function Results({ search, fields, tailing }: { search: Search; fields?: 
   const first = feed.source?.first;
   const failures = [...new Set([...feed.failures, ...(overview.data?.failures ?? [])])];
   const unindexed = first?._chronik.partitions.reduce((sum, partition) => sum + partition.lag, 0) ?? 0;
-  const unknown = first?._chronik.unknown_fields ?? [];
-  const total = overview.error ? undefined : overview.data?.total;
+  const answered = feed.source?.asked ?? search; // the rows belong to it while the next search loads
+  // The console adds _key to a query by itself, and a topic may not index its keys.
+  const unknown = (first?._chronik.unknown_fields ?? []).filter(
+    (name) => name !== "_key" || answered.text.includes("_key:") || answered.filters.some((f) => f.field === name),
+  );
+  const error = feed.error ?? (overview.loading ? undefined : overview.error);
+  const empty = first !== undefined && feed.rows.length === 0 && !error;
+  const hint = empty ? hintOf(answered.text, fields?.types ?? new Map(), unknown) : undefined;
+  // The count and the rows come from two requests. Show the count only if both are for this search.
+  const counted = overview.data?.total;
+  const outdated = overview.loading || feed.loading || (counted === 0 && feed.rows.length > 0);
+  const total = error || outdated ? undefined : counted;
   return (
     <div class="results">
       <div class="hits">
-        <Failure error={feed.error ?? overview.error} stale={feed.error && feed.rows.length > 0} />
+        <Failure error={error} stale={feed.error && feed.rows.length > 0} />
         <Incomplete failures={failures} />
         <Skipped records={feed.skipped} />
-        {unknown.length > 0 && feed.rows.length === 0 && (
+        {unknown.length > 0 && empty && !hint && (
           <Notice tone="accent">The index has no field {unknown.join(", ")}. Check the spelling.</Notice>
         )}
         <Card
@@ -103,7 +133,7 @@ export function Results({ search, fields, tailing }: { search: Search; fields?: 
                     ? "Records"
                     : `${failures.length > 0 ? "At least " : ""}${plural(total, "record")}`}
                 </b>
-                {first && <span>{first.took} ms</span>}
+                {first && !feed.error && <span>{first.took} ms</span>}
                 {tailing && <Badge tone="good">Live</Badge>}
                 {!tailing && !search.snapshot && unindexed > 0 && <span>{count(unindexed)} not indexed yet</span>}
                 {endsInPrefix(search.text) && <span class="minor">last word as prefix; Enter for exact</span>}
@@ -126,7 +156,7 @@ export function Results({ search, fields, tailing }: { search: Search; fields?: 
             </>
           }
         >
-          {total !== 0 && !overview.error && (
+          {(counted !== 0 || feed.rows.length > 0) && !overview.error && (
             <div class="histogram-slot" aria-busy={overview.loading}>
               <Histogram
                 bars={overview.data?.bars ?? []}
@@ -145,7 +175,7 @@ export function Results({ search, fields, tailing }: { search: Search; fields?: 
               />
             )}
             {!first && !feed.error && <Skeleton />}
-            {first && feed.rows.length === 0 && <NoHits search={search} tailing={tailing} />}
+            {empty && <NoHits search={answered} fields={fields} hint={hint} tailing={tailing} />}
           </div>
           <More feed={feed} label="Load more" />
         </Card>

@@ -37,12 +37,7 @@ function Workspace({ search, tail }: { search: Search; tail: boolean }) {
     <>
       <div class="search-bar">
         <TopicButton search={search} />
-        <QueryInput
-          text={search.text}
-          topic={topic}
-          types={fields.data?.types ?? new Map()}
-          scans={scanned !== undefined}
-        />
+        <QueryInput text={search.text} topic={topic} fields={fields.data} scans={scanned !== undefined} />
         {!scanned && <TimeButton search={search} />}
         {!scanned && (
           <TailButton

@@ -74,7 +74,8 @@ export function Sidebar({ types, facets, columns, by, overview, actions }: Props
     ([name]) => !facets.includes(name) && name.toLowerCase().includes(match.toLowerCase()),
   );
   const column = (field: string) =>
-    field !== "_index" && (
+    field !== "_index" &&
+    field !== "_key" && (
       <Button
         kind="quiet"
         icon="column"
@@ -130,7 +131,7 @@ export function Sidebar({ types, facets, columns, by, overview, actions }: Props
             </li>
           ))}
           {others.length > listedFields && <li class="others">{others.length - listedFields} more</li>}
-          {types.size === 0 && <li class="others">JSON records have fields.</li>}
+          {[...types.keys()].every((name) => name === "_key") && <li class="others">JSON records have fields.</li>}
         </ul>
       </div>
     </aside>

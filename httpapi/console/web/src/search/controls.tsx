@@ -5,7 +5,7 @@ import { clip, duration, inputTime, toSecond, units } from "../lib/format";
 import { href, navigate, query, setParams } from "../lib/router";
 import { Button } from "../ui/basics";
 import type { Choice } from "../ui/choices";
-import { closeDialog, Dialog, Form, Input, openDialog, type Values } from "../ui/Dialog";
+import { Cancel, closeDialog, Dialog, Form, Input, openDialog, type Values } from "../ui/Dialog";
 import { Icon } from "../ui/Icon";
 import { Picker } from "../ui/Picker";
 import { encodeFilter, type Filter, type Search, timeOf } from "./state";
@@ -58,7 +58,7 @@ function TimeDialog({ from, to }: { from: string; to: string }) {
   };
   return (
     <Dialog title="Time range">
-      <Form submit="Apply" onSubmit={apply}>
+      <Form submit="Apply" onSubmit={apply} beside={<Cancel />}>
         <div class="presets">
           {["-5m", "-15m", "-1h", "-6h", "-1d", "-7d", "-30d", ""].map((preset) => (
             <Button key={preset} pressed={preset === from && !to} onClick={() => choose(preset, "")}>

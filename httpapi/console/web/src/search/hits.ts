@@ -18,7 +18,7 @@ export class Hits implements Source {
   private readonly seen = new Map<string, number>();
 
   constructor(
-    private readonly asked: Search,
+    readonly asked: Search,
     private size = 50,
   ) {
     this.from = timeOf(asked.from);

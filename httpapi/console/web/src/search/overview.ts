@@ -2,6 +2,7 @@
 import { failuresOf, search, type Terms, type Timeline } from "../api/search";
 import { units } from "../lib/format";
 import type { Scalar } from "../lib/json";
+import { exactField, type Fields } from "./fields";
 import { queryOf, type Search, timeOf } from "./state";
 
 export interface Bar {
@@ -65,13 +66,14 @@ async function boundsOf(asked: Search, body: object, signal: AbortSignal): Promi
 
 export async function loadOverview(
   asked: Search,
+  fields: Fields | undefined,
   facets: string[],
   by: string | undefined,
   signal: AbortSignal,
 ): Promise<Overview> {
   const body = { query: queryOf(asked), max_offset: asked.snapshot };
   const aggs: Record<string, object> = Object.fromEntries(
-    facets.map((field, at) => [at, { terms: { field, size: 5 } }]),
+    facets.map((name, at) => [at, { terms: { field: exactField(fields, name), size: 5 } }]),
   );
   const bounds = await boundsOf(asked, body, signal);
   const span = bounds ? bounds[1] - bounds[0] : 0;
@@ -86,7 +88,7 @@ export async function loadOverview(
         extended_bounds: { min, max },
         hard_bounds: { min, max: max + step }, // excludes its end; a wrong timestamp must not add years of bars
       },
-      aggs: by ? { by: { terms: { field: by, size: 8 } } } : undefined,
+      aggs: by ? { by: { terms: { field: exactField(fields, by), size: 8 } } } : undefined,
     };
   }
   const response = await search(asked.topic, { ...body, size: 0, track_total_hits: true, aggs }, signal);

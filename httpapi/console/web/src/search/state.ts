@@ -78,12 +78,19 @@ const date = /^\d{4}-\d\d-\d\dT[\d:]{8}\.\d{3}Z$/;
 const wholeField = (field: string, value: Scalar) =>
   typeof value === "string" && !date.test(value) && !["_key", "_index"].includes(field) ? `${field}.keyword` : field;
 
+/** A single word or phrase may be a pasted key, which the words of a query do not cover. */
+function orKey(text: string, query: object): object {
+  const [, word, phrase] = text.trim().match(/^(?:([^\s"\\]{1,200})|"([^"\\]{1,200})")$/) ?? [];
+  const key = word ?? phrase;
+  return key === undefined ? query : { bool: { should: [query, { term: { _key: key } }] } };
+}
+
 export function queryOf({ text, filters, from, to }: Search): object {
   const terms = (exclude: boolean) =>
     filters.filter((f) => f.exclude === exclude).map((f) => ({ term: { [wholeField(f.field, f.value)]: f.value } }));
   const filter: object[] = terms(false);
   const query = withClosingParentheses(completed(text));
-  if (query) filter.push({ query_string: { query, default_operator: "AND" } });
+  if (query) filter.push(orKey(text, { query_string: { query, default_operator: "AND" } }));
   const [gte, lt] = [timeOf(from), timeOf(to)];
   if (gte !== undefined || lt !== undefined) filter.push({ range: { _timestamp: { gte, lt } } });
   return { bool: { filter, must_not: terms(true) } };

@@ -94,7 +94,7 @@ export function Configs({ resource, editable }: { resource: ConfigResource; edit
                 title: "Name",
                 cell: (c) => (
                   <>
-                    <b>{c.Name}</b>
+                    <b class="dotted">{c.Name.split(/(?<=\.)/).flatMap((part) => [part, <wbr />])}</b>
                     <small class="minor">{c.Documentation}</small>
                   </>
                 ),
@@ -103,7 +103,7 @@ export function Configs({ resource, editable }: { resource: ConfigResource; edit
                 title: "Value",
                 cell: (c) => (
                   <>
-                    <span class="mono">{c.Value}</span>
+                    <span class="mono breakable">{c.Value}</span>
                     <small>{readable(c.Name, c.Value)}</small>
                   </>
                 ),

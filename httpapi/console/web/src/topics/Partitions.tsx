@@ -56,7 +56,7 @@ export function Partitions({ topic, partitions }: TopicDetail) {
         label="Partitions"
         rows={partitions}
         columns={[
-          { title: "Partition", cell: (p) => <b>{p.partition}</b> },
+          { title: "Partition", cell: (p) => <b class="short">{p.partition}</b> },
           { title: "Leader", cell: (p) => <Leader id={p.leader} /> },
           { title: "Replicas", cell: (p) => <Replicas {...p} /> },
           { title: "Start offset", kind: "number", minor: true, cell: (p) => count(p.start) },

@@ -18,12 +18,15 @@ export function closeDialog() {
   shown.set(undefined);
 }
 
+export const Cancel = () => <Button onClick={closeDialog}>Cancel</Button>;
+
 export function Dialog({ title, wide, children }: Parent & { title: string; wide?: boolean }) {
   const element = useRef<HTMLDialogElement>(null);
   const id = useId();
   useLayoutEffect(() => {
     element.current?.showModal();
-    element.current?.querySelector<HTMLElement>("input, select, textarea")?.focus();
+    const find = (selector: string) => element.current?.querySelector<HTMLElement>(selector);
+    (find("[data-focus=true]") ?? find("input, select, textarea"))?.focus();
   }, []);
   return (
     <dialog ref={element} class={wide ? "wide" : ""} aria-labelledby={id} onCancel={closeDialog}>
@@ -95,7 +98,7 @@ export function FormDialog({ title, wide, onSubmit, ...form }: FormDialogProps) 
   };
   return (
     <Dialog title={title} wide={wide}>
-      <Form {...form} onSubmit={change} beside={<Button onClick={closeDialog}>Cancel</Button>} />
+      <Form {...form} onSubmit={change} beside={<Cancel />} />
     </Dialog>
   );
 }

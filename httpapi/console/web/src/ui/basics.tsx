@@ -1,5 +1,6 @@
 import type { ComponentChildren } from "preact";
 import { useLayoutEffect } from "preact/hooks";
+import { isPermanent } from "../api/client";
 import { sentence } from "../lib/format";
 import { type Resource, reloadAll } from "../lib/resource";
 import { href } from "../lib/router";
@@ -49,7 +50,7 @@ export const Notice = ({ tone, action, children }: Parent & { tone: Tone; action
 
 export const Failure = ({ error, stale }: { error?: Error; stale?: boolean }) =>
   error ? (
-    <Notice tone="bad" action={<Button onClick={reloadAll}>Retry</Button>}>
+    <Notice tone="bad" action={!isPermanent(error) && <Button onClick={reloadAll}>Retry</Button>}>
       {sentence(error.message)}
       {stale && <p class="muted">What you see below is from the last request that succeeded.</p>}
     </Notice>

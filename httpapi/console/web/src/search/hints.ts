@@ -1,0 +1,57 @@
+// Explains why a query found nothing, for mistakes that are valid syntax.
+import { isNumeric } from "./fields";
+
+export interface Hint {
+  text: string;
+  /** What the user probably meant. */
+  query?: string;
+}
+
+/** Applies change to the parts of a query that are not in quotes. */
+const outsidePhrases = (query: string, change: (part: string) => string) =>
+  query
+    .split(/("(?:\\.|[^"\\])*"?)/)
+    .map((part, at) => (at % 2 ? part : change(part)))
+    .join("");
+
+/** unknown lists the fields that the query names and the index lacks. */
+export function hintOf(typed: string, types: Map<string, string>, unknown: string[]): Hint | undefined {
+  const query = typed.trim();
+  const rewrite = (text: string, change: (part: string) => string) => {
+    const changed = outsidePhrases(query, change);
+    return changed === query ? undefined : { text, query: changed };
+  };
+  const comparison = (all: string, name: string, operator: string) => {
+    if (!types.has(name)) return all;
+    return operator === "!=" ? `-${name}:` : `${name}:${operator.startsWith("=") ? "" : operator}`;
+  };
+  const key = () =>
+    unknown.includes("key")
+      ? rewrite("A record's key is the field _key.", (part) => part.replace(/(^|[\s(+-])key:/g, "$1_key:"))
+      : undefined;
+  const colon = () =>
+    !query.includes('"') && unknown.some((name) => query.includes(`${name}: `))
+      ? {
+          text: "A word before a colon is read as a field name. Put text with a colon in quotes.",
+          query: `"${query.replace(/\\/g, "\\\\")}"`,
+        }
+      : undefined;
+  const number = () => {
+    for (const [, name = "", value = ""] of query.matchAll(/([\w.@]+):[<>=]*([^\s()[{"*/]+)/g)) {
+      if (isNumeric(types.get(name)) && Number.isNaN(Number(value.replace(/^\\/, ""))))
+        return { text: `The field ${name} holds numbers, and ${value} is not a number.` };
+    }
+    return undefined;
+  };
+  return (
+    rewrite("Put a colon between a field and its value, without spaces.", (part) =>
+      part.replace(/([\w.@]+)\s*(==?|!=|[<>]=?)\s*/g, comparison),
+    ) ??
+    rewrite("AND, OR and NOT are operators only in capitals. In lowercase they are words to find.", (part) =>
+      part.replace(/(?<=\s)(and|or)(?=\s)|(?<=^|[\s(])not(?=\s)/g, (word) => word.toUpperCase()),
+    ) ??
+    key() ??
+    colon() ??
+    number()
+  );
+}
