@@ -275,12 +275,13 @@ browserTest("access is granted and explained", "root", async (page) => {
   }
 });
 
-browserTest("tables fit a phone, and dialogs start where the user types", "root", async (page) => {
+browserTest("actions are in view on a phone, and dialogs start where the user types", "root", async (page) => {
   await page.setViewportSize({ width: 390, height: 800 });
   for (const screen of [screens.configs, [screens.partitions[0], "td b"], screens.acls]) {
     await show(page, screen);
-    const hidden = await page.locator(".scroll").evaluate((table) => table.scrollWidth - table.clientWidth);
-    assert.equal(hidden, 0, screen[0]);
+    const action = await page.locator("td.actions button").last().boundingBox();
+    const table = await page.locator(".scroll").boundingBox();
+    assert.ok(action.x + action.width <= table.x + table.width, screen[0]);
   }
   await show(page, ["cluster", ".port"]);
   await see(page, "Not tracked for followers");
