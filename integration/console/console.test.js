@@ -225,6 +225,15 @@ browserTest("records stay text, keep their bytes, and export safely", "root", as
     assert.ok(copy.key === original.key && copy.value === original.value);
     assert.deepEqual(copy.headers, [...original.headers, from]);
   }
+
+  await produce("odd", 0, [{ value: "a\r\nb\r\n" }]);
+  await page.goto("topics/odd?r=odd/0/4");
+  await press(page, "Replay");
+  await fill(page, "Partition", "1");
+  await fill(page, "Value", "a\nb\nc");
+  await submit(page);
+  await see(page, "partition 1, offset 2");
+  assert.equal((await api("topics/odd/records/1-2")).value, base64("a\r\nb\r\nc"));
 });
 
 browserTest("a reset does what its preview says, unless an offset has moved", "root", async (page) => {
@@ -285,7 +294,10 @@ browserTest("actions are in view on a phone, and dialogs start where the user ty
   }
   await show(page, ["cluster", ".port"]);
   await see(page, "Not tracked for followers");
-  await page.getByText(/^\d+% used/).first().waitFor({ state: "attached" });
+  await page
+    .getByText(/^\d+% used/)
+    .first()
+    .waitFor({ state: "attached" });
   await show(page, screens.topic);
   await page.getByRole("button", { name: /^Produce/ }).click();
   await page.locator("textarea[aria-label=Value]:focus").waitFor();

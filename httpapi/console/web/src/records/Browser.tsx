@@ -157,7 +157,7 @@ export function Browser({ topic, withFilter }: { topic: TopicLine; withFilter?: 
               <p>
                 {filtered
                   ? "A scan finds records whose key or value contains all of the words."
-                  : "Records appear here once they are committed."}
+                  : "No committed records are in this range. Check the partition and where you start."}
               </p>
             </Empty>
           )}

@@ -14,19 +14,24 @@ interface Draft {
   as: "text" | "hex" | "null";
   text: string;
   unedited?: Base64;
+  /** The line ends to put back after an edit. */
+  crlf?: boolean;
 }
 
 function draftOf(data: Base64 | null): Draft {
   if (data === null) return { as: "null", text: "" };
   const bytes = fromBase64(data);
   const text = decodeText(bytes);
-  const readable = text !== undefined && isPrintable(text);
-  return { as: readable ? "text" : "hex", text: readable ? text : toHex(bytes, " "), unedited: data };
+  const crlf = text?.includes("\r");
+  const readable = text !== undefined && isPrintable(text) && !(crlf && /\r(?!\n)|(?<!\r)\n/.test(text));
+  return { as: readable ? "text" : "hex", text: readable ? text : toHex(bytes, " "), unedited: data, crlf };
 }
 
-function bytesOf({ as, text, unedited }: Draft): Base64 | null {
+function bytesOf({ as, text, unedited, crlf }: Draft): Base64 | null {
   if (as === "null") return null;
-  return unedited ?? (as === "hex" ? toBase64(fromHex(text)) : encodeText(text));
+  return (
+    unedited ?? (as === "hex" ? toBase64(fromHex(text)) : encodeText(crlf ? text.replace(/\r?\n/g, "\r\n") : text))
+  );
 }
 
 function DraftInput({
@@ -61,7 +66,9 @@ function DraftInput({
         spellcheck={false}
         placeholder={draft.as === "null" ? "null" : ""}
         value={draft.as === "null" ? "" : draft.text}
-        onInput={(event) => onChange({ as: draft.as === "null" ? "text" : draft.as, text: event.currentTarget.value })}
+        onInput={(event) =>
+          onChange({ as: draft.as === "null" ? "text" : draft.as, text: event.currentTarget.value, crlf: draft.crlf })
+        }
       />
     </div>
   );

@@ -16,6 +16,9 @@ const firstChars = 50_000;
 const maxFields = 200;
 const maxColoredTokens = 5000;
 
+/** A search reads these names as the record's own fields, not as those of its value. */
+const reserved = /^_(id|key|timestamp|offset|partition|headers?|index|source|score|doc|all|type|ignored)$/;
+
 const isScalar = (value: Json): value is Scalar => value !== null && !Array.isArray(value) && !isObject(value);
 
 function Fields({ object, actions }: { object: JsonObject; actions?: FieldActions }) {
@@ -30,7 +33,7 @@ function Fields({ object, actions }: { object: JsonObject; actions?: FieldAction
               <span class={typeof value === "string" ? "" : "literal"}>{clip(textOf(value), 2000)}</span>
               {actions && (
                 <span class="field-actions">
-                  {isScalar(value) && (
+                  {isScalar(value) && !reserved.test(name) && (
                     <>
                       <Button
                         kind="quiet"

@@ -52,7 +52,7 @@ function Content({ detail }: { detail: TopicDetail }) {
     <>
       <Stats
         of={{
-          Records: count(topic.records),
+          Offsets: count(topic.records),
           Size: bytes(topic.bytes),
           Rate: rateOf(topic),
           Partitions: count(topic.partitions),

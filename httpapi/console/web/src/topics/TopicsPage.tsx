@@ -57,7 +57,7 @@ export function TopicsPage() {
                   },
                   { title: "Replicas", kind: "number", minor: true, cell: (t) => t.replicas },
                   { title: "Rate", kind: "number", minor: true, cell: rateOf },
-                  { title: "Records", sort: "records", kind: "number", cell: (t) => count(t.records) },
+                  { title: "Offsets", sort: "records", kind: "number", cell: (t) => count(t.records) },
                   { title: "Size", sort: "bytes", kind: "number", minor: true, cell: (t) => bytes(t.bytes) },
                 ]}
               />
