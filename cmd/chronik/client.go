@@ -72,7 +72,7 @@ func (f *clientFlags) reach(a *app, seeds []string, opts []kgo.Opt) (*kgo.Client
 	// Ping ignores its context while it waits for the first response on a connection, but not that of the client.
 	life, end := context.WithCancel(context.Background())
 	giveUp := time.AfterFunc(f.Timeout, end)
-	client, err := kgo.NewClient(append(opts, kgo.WithContext(life))...)
+	client, err := kgo.NewClient(append([]kgo.Opt{kgo.WithContext(life)}, opts...)...) // a caller's own context wins
 	if err != nil {
 		return nil, err
 	}
