@@ -234,6 +234,29 @@ browserTest("records stay text, keep their bytes, and export safely", "root", as
   await submit(page);
   await see(page, "partition 1, offset 2");
   assert.equal((await api("topics/odd/records/1-2")).value, base64("a\r\nb\r\nc"));
+
+  for (const partition of [0, 1]) {
+    const { offset } = await produce("odd", partition, [{ key: "same", value: "v" }]);
+    await page.goto(`topics/odd?r=odd/${partition}/${offset}`);
+    await press(page, "Replay");
+    await submit(page);
+    await see(page, `partition ${partition}, offset ${Number(offset) + 1}`);
+  }
+});
+
+browserTest("Back returns to a submitted search, and Apply keeps an unchanged time range", "root", async (page) => {
+  await page.goto("search?topic=sample-logs&from=1793513700123&to=1793515500123");
+  const input = page.locator("[data-search]");
+  for (const word of ["timeout", "payment"]) {
+    await input.fill(word);
+    await input.press("Enter");
+  }
+  await page.goBack();
+  await eventually(async () => assert.equal(await input.inputValue(), "timeout "));
+  await page.getByRole("button", { name: /Time range/ }).click();
+  await submit(page);
+  await page.locator("dialog").waitFor({ state: "detached" });
+  assert.match(page.url(), /from=1793513700123&to=1793515500123/);
 });
 
 browserTest("a reset does what its preview says, unless an offset has moved", "root", async (page) => {

@@ -100,7 +100,8 @@ function Start({ topic }: { topic: TopicLine }) {
   );
 }
 
-async function* wholeRows(rows: Row[], signal: AbortSignal) {
+async function* wholeRows(rows: Row[], failures: string[], signal: AbortSignal) {
+  if (failures.length > 0) throw new Error(`Nothing was exported, because records would be missing: ${failures[0]}`);
   for (const row of rows) yield [row.cut ? rowOfRecord(row.topic, await readRecord(row, signal)) : row];
 }
 
@@ -134,7 +135,7 @@ export function Browser({ topic, withFilter }: { topic: TopicLine; withFilter?: 
             <span class="grow" />
             <ExportButton
               what={`The ${plural(feed.rows.length, "record")} in the list.`}
-              pages={(signal) => wholeRows(feed.rows, signal)}
+              pages={(signal) => wholeRows(feed.rows, feed.failures, signal)}
             />
             <TailButton
               tailing={tailing}
@@ -156,7 +157,7 @@ export function Browser({ topic, withFilter }: { topic: TopicLine; withFilter?: 
             <Empty icon="topics" title={tailing ? "Waiting for records" : feed.more ? "No match so far" : "No records"}>
               <p>
                 {filtered
-                  ? "A scan finds records whose key or value contains all of the words."
+                  ? "A scan finds records whose key or value contains all of the words. Fields and operators need an index."
                   : "No committed records are in this range. Check the partition and where you start."}
               </p>
             </Empty>

@@ -88,8 +88,10 @@ export function ProduceDialog({ topic, original }: { topic: string; original?: R
     const sent: Header[] = headers.map((h) => ({ name: bytesOf(h.name), value: bytesOf(h.value) }));
     if (original)
       sent.push({ name: encodeText("chronik-replayed-from"), value: encodeText(idOf({ ...original, topic })) });
+    // The original's producer may hash keys differently, and a key must stay in one partition.
+    const home = original && values("topic") === topic && bytesOf(key) === original.key ? original.partition : null;
     const { partition, offset } = await produce(values("topic"), {
-      partition: values("partition") === "" ? null : Number(values("partition")),
+      partition: values("partition") === "" ? home : Number(values("partition")),
       records: [{ timestamp: null, key: bytesOf(key), value: bytesOf(value), headers: sent }],
     });
     return `Produced to ${values("topic")}, partition ${partition}, offset ${offset}`;
@@ -98,7 +100,7 @@ export function ProduceDialog({ topic, original }: { topic: string; original?: R
     <FormDialog wide title={original ? "Replay record" : "Produce record"} submit="Produce" onSubmit={send}>
       <div class="columns">
         <Input label="Topic" name="topic" defaultValue={topic} required />
-        <Input label="Partition" name="partition" type="number" min={0} placeholder="By key" />
+        <Input label="Partition" name="partition" type="number" min={0} placeholder="Automatic" />
       </div>
       <DraftInput label="Key" rows={1} draft={key} onChange={setKey} />
       <DraftInput label="Value" rows={8} focus={!original} draft={value} onChange={setValue} />

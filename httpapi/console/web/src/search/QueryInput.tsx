@@ -1,9 +1,9 @@
-import { useState } from "preact/hooks";
+import { useRef, useState } from "preact/hooks";
 import { search, type Terms } from "../api/search";
 import { compact } from "../lib/format";
 import { focusOn } from "../lib/keys";
 import { reloadAll, useResource } from "../lib/resource";
-import { replaceParams } from "../lib/router";
+import { replaceParams, setParams } from "../lib/router";
 import { type Choice, useChoices } from "../ui/choices";
 import { Icon } from "../ui/Icon";
 import { exactField, type Fields } from "./fields";
@@ -58,6 +58,7 @@ export function QueryInput({
   scans: boolean;
 }) {
   const [typing, setTyping] = useState(false);
+  const submitted = useRef(false); // then the next keystroke leaves this search in the history
   const suggestions = useSuggestions(typing && !scans ? text : "", topic, fields);
   const { input, list } = useChoices(suggestions, -1);
   const onKeyDown = (event: KeyboardEvent) => {
@@ -66,6 +67,7 @@ export function QueryInput({
     if (event.key === "Enter") {
       if (endsInPrefix(text)) replaceParams({ q: `${text} ` });
       else reloadAll();
+      submitted.current = true;
       setTyping(false);
     } else if (event.key === "Escape" && suggestions.length > 0) setTyping(false);
     else if (event.key === "Escape" || event.key === "ArrowDown") {
@@ -86,7 +88,8 @@ export function QueryInput({
         onBlur={() => setTyping(false)}
         onInput={(event) => {
           setTyping(true);
-          replaceParams({ q: event.currentTarget.value, r: null });
+          (submitted.current ? setParams : replaceParams)({ q: event.currentTarget.value, r: null });
+          submitted.current = false;
         }}
       />
       <kbd>/</kbd>

@@ -58,6 +58,9 @@ function Workspace({ search, tail }: { search: Search; tail: boolean }) {
       {searchable && (
         <>
           <Filters search={search} />
+          {isPattern(topic) && search.filters.some((filter) => filter.field === "_key") && (
+            <Notice tone="accent">This key is followed only through topics that have a search index.</Notice>
+          )}
           <Results search={search} fields={fields.data} tailing={tailing} />
         </>
       )}

@@ -52,7 +52,10 @@ function TimeDialog({ from, to }: { from: string; to: string }) {
     setParams({ from: start, to: end, snapshot: null, ...(end ? { tail: null } : {}) });
   };
   const apply = async (values: Values) => {
-    const [start, end] = [Date.parse(values("from")), Date.parse(values("to"))];
+    // A local time is ambiguous in the hour that daylight saving time repeats, so an unchanged one is not parsed.
+    const read = (text: string, before?: number) =>
+      before !== undefined && Date.parse(text) === Date.parse(inputTime(before)) ? before : Date.parse(text);
+    const [start, end] = [read(values("from"), timeOf(from)), read(values("to"), timeOf(to))];
     if (start >= end) throw new Error("The end must be after the start");
     choose(start, end);
   };

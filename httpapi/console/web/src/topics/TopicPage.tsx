@@ -1,4 +1,4 @@
-import { get, topicPath } from "../api/client";
+import { ApiError, get, topicPath } from "../api/client";
 import { topicResource } from "../api/kafka";
 import type { TopicDetail, TopicLine } from "../api/types";
 import { GroupTable } from "../groups/GroupsPage";
@@ -70,7 +70,8 @@ function Content({ detail }: { detail: TopicDetail }) {
 
 export function TopicPage({ name }: { name: string }) {
   const detail = useResource((signal) => get<TopicDetail>(topicPath(name), signal), [name], live);
-  const topic = detail.data?.topic;
+  const deleted = detail.error instanceof ApiError && detail.error.status === 404;
+  const topic = deleted ? undefined : detail.data?.topic;
   return (
     <Page
       title={name}
