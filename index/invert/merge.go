@@ -241,15 +241,23 @@ func (m *merger) merge() error {
 		}
 		m.sink(0)
 	}
-	switch {
-	case len(m.runs) > 1:
+	merged := &m.list
+	if len(m.runs) > 1 {
 		m.sorted.mergeRuns(&m.list, m.runs)
-		m.dictionary.addStored(m.term, &m.sorted)
-	case len(m.list.docs) > 0:
-		m.dictionary.addStored(m.term, &m.list)
+		merged = &m.sorted
+	}
+	for i := 1; i < len(merged.docs); i++ {
+		if merged.docs[i] <= merged.docs[i-1] { // the distance would wrap around, and its bitmap take 512 MiB
+			return errDisordered
+		}
+	}
+	if len(merged.docs) > 0 {
+		m.dictionary.addStored(m.term, merged)
 	}
 	return nil
 }
+
+var errDisordered = errors.New("a segment is corrupt: the documents of a term are out of order")
 
 // documents adds those that have the term of p.
 func (m *merger) documents(p *mergePart) error {

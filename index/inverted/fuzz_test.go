@@ -2,7 +2,6 @@ package inverted_test
 
 import (
 	"errors"
-	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -32,6 +31,7 @@ func FuzzSegment(f *testing.F) {
 	f.Add(uint32(len(whole)-300), []byte{0xff, 0xff, 0xff})
 	f.Add(uint32(len(whole)/2), append(many, 1))
 	f.Add(uint32(len(whole)-20), many[:8])
+	f.Add(uint32(13044), []byte("0")) // puts the documents of a term out of order
 	f.Fuzz(func(t *testing.T, at uint32, bytes []byte) {
 		data := slices.Clone(whole)
 		copy(data[int(at)%len(data):], bytes)
@@ -66,8 +66,18 @@ func FuzzSegment(f *testing.F) {
 				_, _ = c.Terms(doc)
 			}
 		}
-		_, _, _ = invert.Merge([]*inverted.Segment{segment}, nil, io.Discard, nil)
+		var merged counter
+		if _, _, _ = invert.Merge([]*inverted.Segment{segment}, nil, &merged, nil); int(merged) > 100*len(data) {
+			t.Fatalf("%d bytes were merged into %d", len(data), merged)
+		}
 	})
+}
+
+type counter int
+
+func (c *counter) Write(p []byte) (int, error) {
+	*c += counter(len(p))
+	return len(p), nil
 }
 
 func readAll(t *testing.T, p *inverted.Postings) {
