@@ -56,7 +56,9 @@ func (h *handler) status(ctx context.Context, q *request) (reply, error) {
 			Chunks: s.Chunks, Docs: s.Docs, IndexBytes: s.IndexBytes, InputBytes: s.InputBytes,
 		}
 		for _, gap := range s.Missing {
-			line.Missing = append(line.Missing, offsetSpan(gap))
+			if s.Active || gap.From < s.IndexedTo { // a leader that has left the rest to its followers only lags
+				line.Missing = append(line.Missing, offsetSpan(gap))
+			}
 		}
 		out.Shards = append(out.Shards, line)
 	}
