@@ -187,8 +187,8 @@ type looking struct {
 	next   atomic.Int64 // of visit.pieces
 }
 
-// each has look at the chunks, several at a time if they take long, but for those that skip says need not be looked at
-// any more. Both hold what they gather under v.mu.
+// each calls look for every chunk that skip does not exclude, for several at a time if they take long. Both functions
+// must guard their results with v.mu.
 func (v *visit) each(ctx context.Context, skip func(*piece) bool, look func(context.Context, *piece, *exec.Chunk) error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
