@@ -44,13 +44,13 @@ func (b *Broker) ownHosts() []string {
 	return hosts
 }
 
-// withoutRebinding keeps the web pages that a user visits from all routes of a node on that user's machine. Programs,
-// and browsers on other machines, have always been able to use any name.
+// withoutRebinding keeps the web pages that a user visits from all routes of a node that the user's machine can reach.
+// Programs can use any name.
 func withoutRebinding(next http.Handler, own []string) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if local, ok := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr); ok && local.IP.IsLoopback() &&
-			httpconn.FromInsecurePage(r) && !isEncrypted(r) {
-			if name, foreign := httpconn.ForeignHost(r, own); foreign {
+		if httpconn.FromInsecurePage(r) && !isEncrypted(r) {
+			name, foreign := httpconn.ForeignHost(r, own)
+			if foreign && (httpconn.OnLoopback(r) || !httpconn.PrivateName(name)) {
 				http.Error(w, fmt.Sprintf("browsers cannot reach this node under the name %.255q: use an IP address, or add "+
 					"the name with --console-host", name), http.StatusForbidden)
 				return

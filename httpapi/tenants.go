@@ -5,9 +5,9 @@ import (
 	"encoding/json"
 	"errors"
 	"mime"
-	"net"
 	"net/http"
-	"net/netip"
+
+	"github.com/chronik-stream/chronik/internal/httpconn"
 )
 
 // Tenants keeps the clusters within the cluster. An error may be a Refusal.
@@ -118,14 +118,6 @@ func fromElsewhere(r *http.Request) bool {
 	if http.NewCrossOriginProtection().Check(r) != nil {
 		return true
 	}
-	local, ok := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
-	if !ok || !local.IP.IsLoopback() {
-		return false
-	}
-	host := r.Host
-	if name, _, err := net.SplitHostPort(host); err == nil {
-		host = name
-	}
-	_, err := netip.ParseAddr(host)
-	return err != nil && host != "localhost"
+	_, foreign := httpconn.ForeignHost(r, nil)
+	return foreign && httpconn.OnLoopback(r)
 }

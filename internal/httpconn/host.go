@@ -23,8 +23,29 @@ func ForeignHost(r *http.Request, own []string) (name string, foreign bool) {
 	return name, notIP != nil && name != "localhost" && !listed
 }
 
+// OnLoopback reports whether a request came to a loopback address.
+func OnLoopback(r *http.Request) bool {
+	local := r.Context().Value(http.LocalAddrContextKey)
+	if wrapped, ok := local.(localAddr); ok {
+		local = wrapped.Addr
+	}
+	tcp, ok := local.(*net.TCPAddr)
+	return ok && tcp.IP.IsLoopback()
+}
+
+// privateZones cannot be registered in the public DNS. svc is the short form of a Kubernetes service.
+var privateZones = []string{".internal", ".local", ".localdomain", ".lan", ".home.arpa", ".svc"}
+
+// PrivateName reports whether only the local network can resolve a name. A page from there can reach whatever that
+// network can, so it gains nothing by rebinding, except on loopback.
+func PrivateName(name string) bool {
+	return !strings.Contains(name, ".") ||
+		slices.ContainsFunc(privateZones, func(zone string) bool { return strings.HasSuffix(name, zone) })
+}
+
 // FromInsecurePage reports whether a browser has sent a request to an origin without TLS. A script can neither remove
-// Accept-Language nor add Sec-Fetch-Mode, which browsers send only to secure origins and Node.js sends always.
+// Accept-Language and Origin nor add Sec-Fetch-Mode, which browsers send only to secure origins and Node.js sends always.
 func FromInsecurePage(r *http.Request) bool {
-	return len(r.Header.Values("Accept-Language")) > 0 && r.Header.Get("Sec-Fetch-Mode") == ""
+	browser := len(r.Header.Values("Accept-Language")) > 0 || r.Header.Get("Origin") == "http://"+r.Host
+	return browser && r.Header.Get("Sec-Fetch-Mode") == ""
 }
