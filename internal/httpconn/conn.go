@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"syscall"
+	"time"
 
 	"github.com/chronik-stream/chronik/internal/budget"
 )
@@ -12,7 +13,8 @@ import (
 // conn is an accepted connection.
 type conn struct {
 	net.Conn
-	limiter *Limiter
+	limiter  *Limiter
+	accepted time.Time
 
 	// guarded by Limiter.mu
 	owner       owner

@@ -1,14 +1,14 @@
-// Package httpconn bounds the connections of an HTTP server. A new connection is always accepted, so that health checks
+// Package httpconn bounds the connections of an HTTP server. A new connection is never rejected, so that health checks
 // get through. At the limit it replaces one of the owner that has the most: an idle one if there is any, which HTTP
 // clients expect and retry. The owner of a connection is its address, together with its tenant once that is known.
 package httpconn
 
 import (
-	"cmp"
 	"container/list"
 	"net"
 	"net/http"
 	"sync"
+	"time"
 
 	"github.com/chronik-stream/chronik/internal/budget"
 )
@@ -18,6 +18,8 @@ const (
 	freeHeaderBytes = 16 << 10
 	// headerByteCost is the memory for each byte above that: a line of four bytes becomes an entry of a map.
 	headerByteCost = 32
+	// grace is how long a new connection has to name its tenant. Until then it looks like one of a burst from its address.
+	grace = 100 * time.Millisecond
 )
 
 // Limiter tracks the connections of one http.Server.
@@ -31,7 +33,10 @@ type Limiter struct {
 	owners map[owner]*holding
 }
 
-type owner struct{ address, tenant string }
+type owner struct {
+	address, tenant string
+	known           bool // the tenant is; the default tenant has no name
+}
 
 // holding is the connections of one owner, each list with the oldest first.
 type holding struct{ idle, active list.List }
@@ -63,7 +68,7 @@ func (l *Limiter) Attach(server *http.Server, ln net.Listener) net.Listener {
 func SetTenant(r *http.Request, tenant string) {
 	local, _ := r.Context().Value(http.LocalAddrContextKey).(net.Addr)
 	if c := connOf(local); c != nil {
-		c.move(func() { c.owner.tenant = tenant })
+		c.move(func() { c.owner.tenant, c.owner.known = tenant, true })
 	}
 }
 
@@ -83,14 +88,26 @@ func (ln *listener) Accept() (net.Conn, error) {
 	c := &conn{Conn: nc, limiter: l, owner: owner{address: address}}
 	c.headers, _ = l.memory.Reserve("(HTTP headers from "+address+")", 0)
 
+	for !l.admit(c) {
+		time.Sleep(time.Millisecond) // for at most grace; further connections wait in the kernel's backlog
+	}
+	return c, nil
+}
+
+// admit lists c, in place of another connection at the limit. It reports false if that one is still within its grace.
+func (l *Limiter) admit(c *conn) bool {
+	c.accepted = time.Now()
 	var victim *conn
 	var exceeded budget.ExceededError
 	l.mu.Lock()
 	if l.count >= l.limit {
-		var held int
-		victim, held = l.victimLocked()
+		most := l.largestLocked()
+		if victim = most.victim(c.accepted); victim == nil {
+			l.mu.Unlock()
+			return false
+		}
 		exceeded = budget.ExceededError{
-			Tenant: victim.owner.tenant + "@" + victim.owner.address, Requested: 1, Held: int64(held),
+			Tenant: victim.owner.tenant + "@" + victim.owner.address, Requested: 1, Held: int64(most.len()),
 			Share: int64(l.limit), Limit: int64(l.limit),
 		}
 		victim.unlistLocked()
@@ -101,16 +118,27 @@ func (ln *listener) Accept() (net.Conn, error) {
 		_ = victim.Close() // its client sees that, and there is nothing else to do
 		l.reporter.Report(&exceeded)
 	}
-	return c, nil
+	return true
 }
 
-// victimLocked chooses the connection to close, and returns how many its owner has.
-func (l *Limiter) victimLocked() (victim *conn, held int) {
-	var most *holding
+func (l *Limiter) largestLocked() (most *holding) {
 	for _, h := range l.owners {
 		if most == nil || h.len() > most.len() || h.len() == most.len() && h.idle.Len() > most.idle.Len() {
 			most = h
 		}
 	}
-	return cmp.Or(most.idle.Front(), most.active.Front()).Value.(*conn), most.len()
+	return most
+}
+
+// victim chooses the connection to close, or nil if all are within their grace.
+func (h *holding) victim(now time.Time) *conn {
+	for _, oldest := range []*list.Element{h.idle.Front(), h.active.Front()} {
+		if oldest == nil {
+			continue
+		}
+		if c := oldest.Value.(*conn); c.owner.known || now.Sub(c.accepted) >= grace {
+			return c
+		}
+	}
+	return nil
 }

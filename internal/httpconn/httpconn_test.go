@@ -106,6 +106,24 @@ func TestLargestOwnerLosesConnections(t *testing.T) {
 	}
 }
 
+func TestNewConnectionsOutliveABurst(t *testing.T) {
+	now := time.Now()
+	for name, c := range map[string]struct {
+		conn   *conn
+		closed bool
+	}{
+		"new":                  {&conn{accepted: now}, false},
+		"silent for too long":  {&conn{accepted: now.Add(-grace)}, true},
+		"new, of known tenant": {&conn{accepted: now, owner: owner{known: true}}, true},
+	} {
+		var h holding
+		h.idle.PushBack(c.conn)
+		if closed := h.victim(now) != nil; closed != c.closed {
+			t.Errorf("%s: closed is %v", name, closed)
+		}
+	}
+}
+
 func TestLargeHeadersNeedMemory(t *testing.T) {
 	s := serve(t, 8)
 	if !answered(s.dial(), "/?q="+strings.Repeat("a", 64<<10)) {
