@@ -14,8 +14,9 @@ import (
 	"github.com/chronik-stream/chronik/index/schema"
 )
 
-// resolve finds the topics that patterns name, by name. In order, each name or pattern adds what it means, and each that begins
-// with '-' takes away; one that comes first takes away from all. What who must not read is not there for patterns.
+// resolve finds the topics that patterns name, sorted by name. In order, each name or pattern adds its topics, and each
+// that begins with '-' removes them; if it comes first, from all topics. Patterns skip what the user may not read.
+// A name in double quotes is only a name, because Kafka allows topics such as _all and -x.
 func (s *Searcher) resolve(who Principal, patterns []string, options dsl.Options) ([]*Topic, error) {
 	all := s.o.Cluster.Topics(who.Tenant)
 	if len(patterns) == 0 || strings.HasPrefix(patterns[0], "-") {
@@ -45,13 +46,18 @@ func (s *Searcher) resolve(who Principal, patterns []string, options dsl.Options
 // anonymous is the name of a Principal that has not authenticated.
 const anonymous = "User:ANONYMOUS"
 
+// topicFilter is a Cluster that can leave a topic out of a pattern without recording a denial.
+type topicFilter interface {
+	MayInclude(who Principal, topic string) bool
+}
+
 // named is what one name or pattern stands for.
 func (s *Searcher) named(who Principal, all []*Topic, pattern string, options dsl.Options) (named []*Topic, err error) {
 	if pattern == "_all" {
 		pattern = "*"
 	}
 	if !strings.Contains(pattern, "*") {
-		t, err := s.topicOf(who, all, pattern)
+		t, err := s.topicOf(who, all, strings.Trim(pattern, `"`))
 		if err == nil {
 			return []*Topic{t}, nil
 		}
@@ -61,8 +67,12 @@ func (s *Searcher) named(who Principal, all []*Topic, pattern string, options ds
 		}
 		return nil, err
 	}
+	mayRead := s.o.Cluster.MayRead
+	if filter, ok := s.o.Cluster.(topicFilter); ok {
+		mayRead = filter.MayInclude
+	}
 	for _, t := range all {
-		if schema.Matches(pattern, t.Name) && s.o.Cluster.MayRead(who, t.Name) {
+		if schema.Matches(pattern, t.Name) && mayRead(who, t.Name) {
 			named = append(named, t)
 		}
 	}

@@ -302,6 +302,20 @@ func TestTooManySearches(t *testing.T) {
 }
 
 // TestTopics resolves names as a client writes them.
+func TestQuotedTopicNames(t *testing.T) {
+	w := newWorld(t, 1)
+	names := []string{"-x", "_all", "x"}
+	for _, name := range names {
+		w.topic(name, "n:long", []int32{1})
+	}
+	for _, name := range names {
+		topics, err := w.nodes[1].searcher.resolve(Principal{}, []string{`"` + name + `"`}, dsl.Options{})
+		if err != nil || len(topics) != 1 || topics[0].Name != name {
+			t.Errorf("%s: %d topics, %v", name, len(topics), err)
+		}
+	}
+}
+
 func TestTopics(t *testing.T) {
 	w := newWorld(t, 1)
 	for _, name := range []string{"logs-a", "logs-b", "orders", "secret"} {

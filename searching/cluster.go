@@ -23,10 +23,17 @@ func (c others) Exists(tenant, topic string) bool {
 }
 
 func (c others) MayRead(who index.Principal, topic string) bool {
-	if !who.Scope.Reads(topic) {
-		return false
-	}
-	return c.n.o.Rights.Of(rights.Caller{Tenant: who.Tenant, Principal: who.Name, Address: who.Address}).May(auth.Read, auth.Topic, topic)
+	return who.Scope.Reads(topic) && c.rightsOf(who).May(auth.Read, auth.Topic, topic)
+}
+
+// MayInclude is MayRead for a topic that a pattern matches. The user did not ask for it, so leaving it out is no denial.
+func (c others) MayInclude(who index.Principal, topic string) bool {
+	may := c.rightsOf(who)
+	return (may.Super() || may.Has(auth.Read, auth.Topic, topic)) && c.MayRead(who, topic)
+}
+
+func (c others) rightsOf(who index.Principal) rights.Rights {
+	return c.n.o.Rights.Of(rights.Caller{Tenant: who.Tenant, Principal: who.Name, Address: who.Address})
 }
 
 func (c others) Call(ctx context.Context, node int32, body []byte) ([]byte, error) {

@@ -10,6 +10,7 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/chronik-stream/chronik/index"
@@ -135,7 +136,9 @@ func (c *cursor) names() []string {
 	}
 	names := make([]string, len(c.Topics))
 	for i, t := range c.Topics {
-		names[i] = t.Name
+		if names[i] = t.Name; t.Name == "_all" || strings.HasPrefix(t.Name, "-") {
+			names[i] = `"` + t.Name + `"` // it would mean other topics
+		}
 	}
 	return names
 }
