@@ -209,3 +209,24 @@ func TestConsoleIsHeldToProducerQuotas(t *testing.T) {
 	n.expectConsole("POST topics/t/records", body, 200, "")
 	n.expectConsole("POST topics/t/records", body, 429, "producer_byte_rate")
 }
+
+func TestConsoleScansPauseAtConsumerQuotas(t *testing.T) {
+	n := startNode(t, nil)
+	n.createTopic("t", 1)
+	incompressible := make([]byte, 100_000)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(incompressible)
+	body := fmt.Sprintf(`{"partition":0,"records":[{"value":%q}]}`, base64.StdEncoding.EncodeToString(incompressible))
+	for range 3 {
+		n.expectConsole("POST topics/t/records", body, 200, "")
+	}
+	n.limit(raftmeta.ConsumerByteRate, 1000)
+	var scan struct {
+		Scanned, Remaining int
+		Failures           []string
+		WaitMS             int `json:"wait_ms"`
+	}
+	testutil.Must(t, json.Unmarshal(n.askConsole("POST topics/t/scan", `{"limit":10}`).Body.Bytes(), &scan))
+	if scan.WaitMS == 0 || len(scan.Failures) > 0 || scan.Remaining == 0 || scan.Scanned+scan.Remaining != 3 {
+		t.Errorf("%+v", scan)
+	}
+}

@@ -32,6 +32,8 @@ type reader struct {
 	topic     *raftmeta.Topic
 	partition int32
 	bytes     int // that have been fetched, or decompressed if that is more
+	// throttled is how long the user must wait, once fetch has failed at a quota.
+	throttled time.Duration
 	// skip, unless it is nil, is told of a batch that is too large, and the reader goes on after it.
 	skip func(error)
 }
@@ -102,6 +104,7 @@ func (r *reader) request(ctx context.Context, from int64) (*kmsg.FetchResponseTo
 		return &resp.Topics[0].Partitions[0], nil
 	}
 	if wait := time.Duration(resp.ThrottleMillis) * time.Millisecond; wait > maxThrottle {
+		r.throttled = wait
 		return nil, overQuota("consumer_byte_rate", wait)
 	}
 	return nil, ctx.Err()

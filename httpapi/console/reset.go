@@ -74,7 +74,7 @@ func (c *Console) previewReset(ctx context.Context, q *request) (any, error) {
 			return nil, refuse(http.StatusServiceUnavailable, "partition %d has no leader that responds", p)
 		}
 		if asked.To == "shift" && current[p] < 0 {
-			return nil, invalid("partition %d has no committed offset to shift", p)
+			return nil, invalid("partition %d has no committed offset to shift: choose one that has", p)
 		}
 		plan.Moves = append(plan.Moves, asked.move(p, current[p], atTime[p], f))
 	}

@@ -44,6 +44,7 @@ type scanResult struct {
 	Scanned   int64           `json:"scanned"`   // offsets that the cursor has moved by
 	Remaining int64           `json:"remaining"` // offsets beyond the cursor
 	Failures  []string        `json:"failures"`  // partitions or batches that were not read, with the reason
+	WaitMS    int64           `json:"wait_ms"`   // until a quota allows the next scan, if it has ended this one early
 }
 
 // scanner reads the partitions one after another, and keeps only the best Limit records so far.
@@ -86,6 +87,9 @@ func (c *Console) scan(ctx context.Context, q *request) (any, error) {
 		s.read(ctx, r, sp, func() bool { return r.bytes >= share || time.Now().After(until) })
 		if err := q.memory.Err(); err != nil {
 			return nil, err
+		}
+		if s.result.WaitMS = r.throttled.Milliseconds(); r.throttled > 0 {
+			break
 		}
 	}
 	for _, sp := range spans {
@@ -173,7 +177,7 @@ func (s *scanner) read(ctx context.Context, r *reader, sp span, spent func() boo
 		read = s.backward
 	}
 	matches, cursor, err := read(ctx, r, sp, spent)
-	if err != nil {
+	if err != nil && r.throttled == 0 {
 		s.fail(sp.partition, err)
 	}
 	s.result.Cursor[sp.partition] = cursor

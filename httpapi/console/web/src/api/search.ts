@@ -31,8 +31,12 @@ export interface SearchResponse {
   _chronik: { snapshot: Snapshot; unknown_fields?: string[]; partitions: { lag: number }[] };
 }
 
+/** Quotes a name that the API would take for many topics. */
+export const targetOf = (topics: string) =>
+  encodeURIComponent(/^(_all|-[\w.-]*)$/.test(topics) ? `"${topics}"` : topics);
+
 export const search = (topics: string, body: object, signal?: AbortSignal) =>
-  call<SearchResponse>("POST", `search/${encodeURIComponent(topics)}`, { body, signal, exact: true });
+  call<SearchResponse>("POST", `search/${targetOf(topics)}`, { body, signal, exact: true });
 
 /** Says why a response may lack records. */
 export function failuresOf(response: SearchResponse): string[] {

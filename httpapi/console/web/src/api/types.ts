@@ -42,6 +42,7 @@ export interface ScanResult {
   scanned: number;
   remaining: number;
   failures: string[];
+  wait_ms: number;
 }
 
 export interface ProduceRequest {

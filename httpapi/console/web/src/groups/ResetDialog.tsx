@@ -16,9 +16,9 @@ const targets: [string, string][] = [
   ["shift", "Shift by"],
 ];
 
-function Effect({ records }: Move) {
+function Effect({ from, to, records }: Move) {
   if (records === null) return <Badge>First commit</Badge>;
-  if (records === 0) return <Badge>No change</Badge>;
+  if (records === 0) return <Badge>{from === String(to) ? "No change" : "Back within the log"}</Badge>;
   return records > 0 ? (
     <Badge tone="warn">Skips {count(records)}</Badge>
   ) : (

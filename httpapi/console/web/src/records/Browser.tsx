@@ -1,10 +1,12 @@
 import { post, topicPath } from "../api/client";
 import type { ScanRequest, ScanResult, TopicLine } from "../api/types";
 import { count, inputTime, plural } from "../lib/format";
+import { sleep } from "../lib/resource";
 import { replaceParams, setParams, useParams } from "../lib/router";
 import { Card, Empty, Failure, FilterInput, Skeleton } from "../ui/basics";
+import { toast } from "../ui/toast";
 import { ExportButton } from "./export";
-import { Incomplete, More, Skipped, type Source, TailButton, tailRows, useFeed } from "./feed";
+import { type Batch, Incomplete, More, Skipped, type Source, TailButton, tailRows, useFeed } from "./feed";
 import { readRecord } from "./RecordDetail";
 import { RecordTable } from "./RecordTable";
 import { type Row, rowOfRecord } from "./row";
@@ -13,6 +15,7 @@ import { type Row, rowOfRecord } from "./row";
 class Scan implements Source {
   scanned = 0;
   remaining = 0;
+  private waitMs = 0;
   private cursor: ScanResult["cursor"] = {};
   private ends?: ScanResult["ends"];
 
@@ -26,8 +29,13 @@ class Scan implements Source {
     return { ...result, rows: result.records.map((record) => rowOfRecord(this.topic, record)) };
   }
 
-  async page(signal: AbortSignal) {
-    const { rows, failures, cursor, ends, scanned, remaining } = await this.scan(
+  /** A consumer quota slows the scan down. A page that it has left empty is asked for again. */
+  async page(signal: AbortSignal): Promise<Batch & { more: boolean }> {
+    if (this.waitMs > 0) {
+      toast(`The consumer quota pauses the scan for ${plural(Math.ceil(this.waitMs / 1000), "second")}`);
+      await sleep(this.waitMs, signal);
+    }
+    const { rows, failures, cursor, ends, scanned, remaining, wait_ms } = await this.scan(
       { cursor: this.cursor, limit: 50 },
       signal,
     );
@@ -35,6 +43,8 @@ class Scan implements Source {
     this.ends ??= ends;
     this.scanned += scanned;
     this.remaining = remaining;
+    this.waitMs = wait_ms;
+    if (wait_ms > 0 && scanned === 0 && failures.length === 0) return this.page(signal);
     return { rows, failures, more: remaining > 0 };
   }
 

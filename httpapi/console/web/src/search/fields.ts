@@ -1,5 +1,5 @@
 import { get } from "../api/client";
-import { search } from "../api/search";
+import { search, targetOf } from "../api/search";
 import { flatten } from "../lib/json";
 import { levelFields } from "../records/Summary";
 
@@ -25,7 +25,7 @@ const defaultFacets = 4;
 /** Takes the fields from the index, and judges by the newest records which make good facets. */
 export async function loadFields(topic: string, signal: AbortSignal): Promise<Fields> {
   const [caps, sample] = await Promise.all([
-    get<{ fields: Record<string, object> }>(`fields/${encodeURIComponent(topic)}?fields=*`, signal),
+    get<{ fields: Record<string, object> }>(`fields/${targetOf(topic)}?fields=*`, signal),
     search(topic, { size: sampleSize, sort: [{ _timestamp: "desc" }] }, signal).catch(() => undefined), // it may be too large
   ]);
   const types = new Map<string, string>();
