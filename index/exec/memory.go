@@ -16,7 +16,7 @@ const (
 	patternByteCost = 16
 	regexpInstCost  = 256  // an instruction in two programs, and in the machine that runs them
 	cursorCost      = 256  // of a node
-	leafCost        = 2560 // the postings of a term, with a block of documents and one of counts
+	leafCost        = 4608 // the postings of a term, with a block of documents and one of counts, and its bm25
 	unionCost       = 10 * windowDocs
 	hitCost         = 160
 	stateCost       = 208

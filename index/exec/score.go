@@ -18,6 +18,7 @@ type bm25 struct {
 	weight  float64               // idf and k1+1
 	average float64               // length of the field, where it is there; 0: the field has no lengths
 	lengths [usualLengths]float64 // what those below add to a frequency
+	once    [usualLengths]float64 // the scores of a term that occurs once, by length
 }
 
 // usualLengths is below how many terms nearly all texts are.
@@ -94,6 +95,9 @@ func (s *Statistics) weigh(f schema.Field, term string) *bm25 {
 		for i := range m.lengths {
 			m.lengths[i] = m.lengthened(uint32(i))
 		}
+	}
+	for i := range m.once {
+		m.once[i] = m.score(1, uint32(i))
 	}
 	return m
 }

@@ -144,22 +144,34 @@ func (u *union) choose(target uint64, least float64, left *leftOut) (uint64, err
 		if err != nil || doc == end {
 			return end, err
 		}
-		for ; doc != end; doc = u.inside(doc + 1) {
-			score := &u.scores[doc-u.first]
-			if *score+u.most < least {
-				left.add(*score)
-				continue
-			}
+		for doc = u.promising(doc, least, left); doc != end; doc = u.promising(doc+1, least, left) {
 			if err := u.complete(doc); err != nil {
 				return end, err
 			}
-			if *score >= least {
+			if u.scores[doc-u.first] >= least {
 				return u.stand(doc), nil
 			}
-			left.add(*score)
+			left.addUnscored(1)
 		}
 		target = u.first + u.width
 	}
+}
+
+// promising is inside for the documents that can still score least. It counts the others.
+func (u *union) promising(target uint64, least float64, left *leftOut) uint64 {
+	at, most, passed := target-u.first, u.most, 0
+	for from := ^uint64(0) << (at % 64); at < u.width; at, from = at&^63+64, ^uint64(0) {
+		scores := (*[64]float64)(u.scores[at&^63:])
+		for word := u.found[at/64] & from; word != 0; word &= word - 1 {
+			if bit := bits.TrailingZeros64(word) & 63; !(scores[bit]+most < least) {
+				left.addUnscored(uint64(passed))
+				return u.first + at&^63 + uint64(bit)
+			}
+			passed++
+		}
+	}
+	left.addUnscored(uint64(passed))
+	return end
 }
 
 // inside is the first document of the window from target on, or end.
@@ -231,18 +243,9 @@ func (c *termCursor) addTo(u *union) error {
 		if c.weigh != nil && c.at < c.n {
 			c.count()
 		}
-		for ; c.at < len(docs); c.at++ {
-			at := uint64(docs[c.at]) - u.first
-			if at >= u.width {
-				c.stand(uint64(docs[c.at]))
-				return nil
-			}
-			u.found[at/64] |= 1 << (at % 64)
-			if c.weigh == nil {
-				u.scores[at]++
-			} else {
-				u.scores[at] += c.weigh.score(c.counts.Freqs[c.at], c.counts.Lengths[c.at])
-			}
+		if c.at += c.addBlock(u, docs[c.at:]); c.at < len(docs) {
+			c.stand(uint64(docs[c.at]))
+			return nil
 		}
 		if c.n == 0 {
 			return nil
@@ -254,4 +257,30 @@ func (c *termCursor) addTo(u *union) error {
 			c.stand(end)
 		}
 	}
+}
+
+// addBlock adds the leading documents of the rest of the block that lie in the window of u, and returns how many.
+func (c *termCursor) addBlock(u *union, docs []uint32) int {
+	first, width, weigh := uint32(u.first), uint32(u.width), c.weigh
+	var freqs, lengths []uint32
+	if weigh != nil && len(docs) > 0 {
+		freqs, lengths = c.counts.Freqs[c.at:c.n], c.counts.Lengths[c.at:c.n]
+	}
+	for i, doc := range docs {
+		at := doc - first
+		if at >= width {
+			return i
+		}
+		at %= windowDocs // spares the bounds checks
+		u.found[at/64] |= 1 << (at % 64)
+		switch {
+		case weigh == nil:
+			u.scores[at]++
+		case freqs[i] == 1 && lengths[i] < usualLengths:
+			u.scores[at] += weigh.once[lengths[i]]
+		default:
+			u.scores[at] += weigh.score(freqs[i], lengths[i])
+		}
+	}
+	return len(docs)
 }
