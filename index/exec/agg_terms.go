@@ -15,6 +15,8 @@ import (
 // termFilter is the include and exclude options of a terms aggregation. The zero value takes every key.
 type termFilter struct{ include, exclude func(key []byte) bool }
 
+func (f termFilter) set() bool { return f.include != nil || f.exclude != nil }
+
 func (f termFilter) takes(key []byte) bool {
 	return (f.include == nil || f.include(key)) && (f.exclude == nil || !f.exclude(key))
 }
@@ -299,7 +301,7 @@ func (k termKeys) keys(doc uint64, to *keyList) error {
 			to.add(k.field, term)
 		}
 	}
-	if k.filter.include != nil || k.filter.exclude != nil {
+	if k.filter.set() {
 		to.keys = slices.DeleteFunc(to.keys, func(key []byte) bool { return !k.filter.takes(key) })
 	}
 	return err
@@ -321,6 +323,7 @@ func (k termKeys) isQuotedTwin(term []byte, terms [][]byte) bool {
 const (
 	exactBytes = 3 << 20
 	exactTerms = exactBytes / bucketCost
+	trimFactor = 4 // by which each attempt to fit lowers the number of buckets
 )
 
 // trimAggs drops buckets of terms from states until they fit into exactBytes, but keeps at least keptTerms of each.
@@ -329,7 +332,7 @@ func trimAggs(aggs []dsl.NamedAgg, states []*state) {
 		return
 	}
 	for keep := exactTerms; keep > 0 && statesBytes(states) > exactBytes; {
-		keep /= 4
+		keep /= trimFactor
 		truncateAggs(aggs, states, keep)
 	}
 }

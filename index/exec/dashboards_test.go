@@ -93,6 +93,33 @@ func TestManyTermsInSeveralChunks(t *testing.T) {
 	}
 }
 
+// The dictionary of a sealed chunk has more terms than the chunk can pass on.
+func TestMostFrequentOfVeryManyTerms(t *testing.T) {
+	var records []schema.Record
+	add := func(key any, times int) {
+		for range times {
+			records = append(records, schema.Record{Offset: int64(len(records)), Value: fmt.Appendf(nil, `{"k":"k%v"}`, key)})
+		}
+	}
+	for i := range exactTerms + 1 {
+		add(i, 1+int(oneIf(i%10 == 0)))
+	}
+	add("most", 300)
+	add("second", 3)
+	m := testMapping(t, "k:keyword")
+	chunks := []*Chunk{openRecords(t, m, Info{Topic: "t", End: int64(len(records))}, records, nil, sealed)}
+	for options, want := range map[string]string{
+		`"size":3`:                     `[kmost "" 300] [ksecond "" 3] [k0 "" 2] error 1 other %d`,
+		`"size":3,"shard_size":3`:      `[kmost "" 300] [ksecond "" 3] [k0 "" 2] error 2 other %d`,
+		`"size":3,"exclude":["kmost"]`: `[ksecond "" 3] [k0 "" 2] [k10 "" 2] error 1 other %d`,
+	} {
+		want = "sterms#a " + fmt.Sprintf(want, len(records)-305-2*int(oneIf(strings.Contains(options, "exclude"))))
+		if got := outcomeOf(t, `{"size":0,"aggs":{"a":{"terms":{"field":"k",`+options+`}}}}`, m, chunks); got != want {
+			t.Errorf("%s: %s, want %s", options, got, want)
+		}
+	}
+}
+
 func TestTrimmedTermsStateTheirError(t *testing.T) {
 	s := parse(t, `{"size":0,"aggs":{"a":{"terms":{"field":"k"}}}}`)
 	all := newState(s.Aggs[0].Agg)

@@ -507,7 +507,7 @@ func (r *run) finish() (*Partial, error) {
 		err = r.collectZeros(r.program.aggs, r.found.kinds)
 	}
 	r.found.aggs = r.states
-	truncateAggs(r.plan.search.Aggs, r.states, exactTerms)
+	truncateAggs(r.plan.search.Aggs, r.states, math.MaxInt) // only what the request says
 	trimAggs(r.plan.search.Aggs, r.states)
 	return &r.found, cmp.Or(r.limits.Memory.Err(), err)
 }

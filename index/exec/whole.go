@@ -173,15 +173,25 @@ func (c *termCounter) collectWhole(s *state) (done bool, err error) {
 	byCount := c.agg.Order[0].Path[0] == "_count" && c.agg.Order[0].Desc
 	ascending := len(c.agg.Order) > 1 && c.agg.Order[1].Path[0] == "_key" && !c.agg.Order[1].Desc // as the terms come
 	seen, counted, least := 0, 0, int64(0)
+	if byCount && direct.Segments() == 1 {
+		if keep, least, err = c.threshold(); err != nil {
+			return true, err
+		}
+		if least > 0 && len(s.buckets) == 0 {
+			s.buckets = make(map[string]*bucket, keep)
+		}
+	}
 	err = direct.EachTerm(field.IndexName(), func(term []byte, docs uint64) error {
 		if seen++; seen%checkEvery == 0 && c.run.ctx.Err() != nil {
 			return c.run.ctx.Err()
 		}
-		if typed = field.AppendTyped(typed[:0], term); !c.plan.filter.takes(typed) {
-			return nil
+		if int64(docs) >= least || c.plan.filter.set() {
+			if typed = field.AppendTyped(typed[:0], term); !c.plan.filter.takes(typed) {
+				return nil
+			}
 		}
 		if int64(docs) < least { // others are enough, and come first
-			s.other += int64(docs)
+			s.other, s.missed = s.other+int64(docs), max(s.missed, int64(docs))
 			return nil
 		}
 		key := string(typed)
@@ -203,15 +213,48 @@ func (c *termCounter) collectWhole(s *state) (done bool, err error) {
 			}
 		case len(s.buckets) > 2*keep+manyTerms:
 			if s.truncate(named, c.agg, keep); byCount {
-				least = s.missed
+				least = max(least, s.missed)
 			}
 			if byCount && ascending && field.Kind != schema.Dynamic { // whose terms are in another order than its keys
-				least++ // the last one of those that are kept comes before others with its count
+				least = s.missed + 1 // the last one of those that are kept comes before others with its count
 			}
 		}
 		return nil
 	})
 	return true, err
+}
+
+// threshold returns how many buckets the chunk will pass on, and a count below which a term cannot be among them.
+// Reading the dictionary twice costs less than making buckets that are dropped.
+func (c *termCounter) threshold() (keep int, least int64, err error) {
+	var terms [256]int // by their count; the last has all greater ones
+	var typed []byte
+	field, seen, taken := c.plan.field, 0, 0
+	err = c.run.direct.EachTerm(field.IndexName(), func(term []byte, docs uint64) error {
+		if seen++; seen%checkEvery == 0 && c.run.ctx.Err() != nil {
+			return c.run.ctx.Err()
+		}
+		if c.plan.filter.set() {
+			if typed = field.AppendTyped(typed[:0], term); !c.plan.filter.takes(typed) {
+				return nil
+			}
+		}
+		terms[min(docs, uint64(len(terms)-1))]++
+		taken++
+		return nil
+	})
+	if keep = keptTerms(c.agg, exactTerms); taken > exactTerms {
+		keep = keptTerms(c.agg, exactTerms/trimFactor)
+	}
+	least = int64(len(terms) - 1)
+	above := 0 // terms with a count greater than least
+	for ; above+terms[least] <= keep && least > 0; least-- {
+		above += terms[least]
+	}
+	if least > 0 && above >= keptTerms(c.agg, keep/trimFactor) && taken > exactTerms {
+		least++ // some terms with that count would be dropped, which sets the same error bound as dropping all
+	}
+	return keep, least, err
 }
 
 // dateCounter counts documents by times that are at hand. Most fall into the bucket of the one before.
