@@ -22,6 +22,8 @@ const (
 	maxReplicasPerBroker = 200_000
 	// maxCountedBrokers bounds what adding brokers allows, because a client may assign all replicas to one of them.
 	maxCountedBrokers = 8
+	// maxSchemaBytes bounds what the schema registries add to each snapshot.
+	maxSchemaBytes = 256 << 20
 )
 
 // resourceInfo has the name of each resource in metrics and the log, what errors call it, and their advice.
@@ -33,6 +35,7 @@ var resourceInfo = [resources]struct{ name, unit, advice string }{
 	openTxnBytes:      {"open_transaction_bytes", "bytes of open transactions", "end transactions, or add memory"},
 	securityBytes:     {"security_bytes", "bytes of users, tokens, ACLs and quotas", "delete some, or add memory"},
 	configBytes:       {"config_bytes", "bytes of configs and tenants", "delete some, or add memory"},
+	schemaBytes:       {"schema_bytes", "bytes of schemas", "delete some permanently, or add memory"},
 	aclCount:          {"acls", "ACLs", "replace literal ACLs with prefixed ones"},
 	quotaCount:        {"quotas", "quota entities", "replace quotas with a default quota"},
 	tokenCount:        {"tokens", "tokens and API keys", "delete some, or let them expire"},
@@ -50,6 +53,7 @@ func (im *Image) limitsOf(memory int64) usage {
 		openTxnBytes:      memory / 64,
 		securityBytes:     memory / 16,
 		configBytes:       memory / 64,
+		schemaBytes:       min(memory/32, maxSchemaBytes),
 		aclCount:          maxACLs,
 		quotaCount:        maxQuotas,
 		tokenCount:        maxTokens,

@@ -81,7 +81,7 @@ func exampleCommands() []Command {
 		&RegisterAfterCrash{RegisterBroker{ID: 1, Incarnation: testID(2), Levels: Levels{1, 4}}},
 		&BeginBackup{testID(5)},
 		&ElectCompared{testID(4), []LeaderChoice{{1, 6, 2, 301, true}}},
-	}, exampleTxnCommands()...)
+	}, append(exampleTxnCommands(), exampleSchemaCommands()...)...)
 }
 
 func exampleGroup() Group {

@@ -28,6 +28,8 @@ type Result struct {
 	OffsetErrors []error         // CommitOffsets, StageOffsets: nil if all were stored, else one per offset, nil or a Rejection
 	Txn          *Transaction    // InitTxn, EnrolTxn, EndTxn: as committed, shared, read-only
 	Aborted      int             // TendTxns
+	Schema       *Schema         // RegisterSchema: as committed, shared, read-only
+	Version      int32           // RegisterSchema
 }
 
 // ProducerIDBlock is the half-open range [First, First+Count) of producer ids.
@@ -82,6 +84,9 @@ const (
 	kindRegisterAfterCrash
 	kindElectCompared
 	kindBeginBackup
+	kindRegisterSchema
+	kindDeleteSchemas
+	kindSetSubjectSettings
 )
 
 // newestVersion is that of the encodings of a kind that this release reads.
@@ -195,6 +200,12 @@ func newCommand(k kind) Command {
 		return &ElectCompared{}
 	case kindBeginBackup:
 		return &BeginBackup{}
+	case kindRegisterSchema:
+		return &RegisterSchema{}
+	case kindDeleteSchemas:
+		return &DeleteSchemas{}
+	case kindSetSubjectSettings:
+		return &SetSubjectSettings{}
 	}
 	return nil
 }

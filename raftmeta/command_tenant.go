@@ -39,6 +39,12 @@ func (im *Image) tenantOf(cmd Command) string {
 		return c.Token.Tenant
 	case *RemoveTokens:
 		return c.Tenant
+	case *RegisterSchema:
+		return c.Seen.Tenant
+	case *DeleteSchemas:
+		return c.Seen.Tenant
+	case *SetSubjectSettings:
+		return c.Seen.Tenant
 	case *AlterQuotas:
 		if len(c.Changes) > 0 {
 			return c.Changes[0].Entity.Tenant

@@ -40,6 +40,7 @@ type edit struct {
 	partitionCounts table[int64]
 	aclRevisions    table[Revision]
 	usages          table[usage]
+	registry        schemaTables
 
 	backupBegun uuid.ID // by the entry at hand; see BeginBackup
 
@@ -106,6 +107,7 @@ func newEdit(im *Image) *edit {
 		partitionCounts: table[int64]{tree: im.partitionCounts},
 		aclRevisions:    table[Revision]{tree: im.aclRevisions},
 		usages:          table[usage]{tree: im.usages},
+		registry:        im.registry.edit(),
 	}
 }
 
@@ -143,6 +145,7 @@ func (e *edit) done() *Image {
 	im.offsetGroups = e.offsetGroups.commit()
 	im.partitionCounts = e.partitionCounts.commit()
 	im.usages = e.usages.commit()
+	im.registry = e.registry.commit()
 	im.aclRevisions = e.aclRevisions.commit()
 	if im.quotas != e.base.quotas {
 		im.quotaRevision = newRevision()

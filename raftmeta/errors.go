@@ -67,6 +67,10 @@ const (
 	ErrTooManyTxns                               // POLICY_VIOLATION
 	ErrLimitExceeded                             // POLICY_VIOLATION: the command was not proposed; see admission
 	ErrConfigChanged                             // the proposer reads the config again
+	ErrSubjectChanged                            // the proposer checks its command again
+	ErrSchemaConflict                            // 42205 in the schema registry's API
+	ErrSchemaReferenced                          // 42206
+	ErrSchemaIDsExhausted                        // 42205
 	rejectionEnd
 )
 
@@ -124,6 +128,10 @@ var rejectionText = [rejectionEnd]string{
 	ErrNotEnrolled:          "this is not part of an open transaction",
 	ErrTxnTooLarge:          fmt.Sprintf("a transaction has at most %d partitions, %d groups and %d MiB of offsets", maxTxnPartitions, maxTxnGroups, maxStagedBytes>>20),
 	ErrConfigChanged:        "the config was changed concurrently: try again",
+	ErrSubjectChanged:       "the subject was changed concurrently: try again",
+	ErrSchemaConflict:       "the id, GUID or version belongs to another schema",
+	ErrSchemaReferenced:     "another schema references the version",
+	ErrSchemaIDsExhausted:   "schema ids are exhausted",
 	ErrLimitExceeded:        "metadata limit exceeded",
 	ErrTooManyTxns:          fmt.Sprintf("there would be more than %d transactional ids: use them again, or lower transactional.id.expiration.ms", MaxTransactions),
 }

@@ -68,12 +68,17 @@ func (im *Image) growthOf(cmd Command) (growth, error) {
 		return x.growth(im), nil
 	case *AlterQuotas:
 		return x.growth(im), nil
+	case *RegisterSchema:
+		return x.growth(im), nil
+	case *SetSubjectSettings:
+		return x.growth(im), nil
 	case *PutTenant:
 		if _, exists := im.Tenant(x.Tenant.Name); !exists {
 			return growth{usage: tenantUsage}, nil
 		}
 
-	case *DeleteTopic, *ConfirmDeletion, *DeleteGroup, *DeleteOffsets, *RemoveTokens, *RemoveTenant, *RemoveBroker:
+	case *DeleteTopic, *ConfirmDeletion, *DeleteGroup, *DeleteOffsets, *RemoveTokens, *RemoveTenant, *RemoveBroker,
+		*DeleteSchemas:
 		// They only remove.
 	case *EndTxn, *TendTxns:
 		// They commit or drop what StageOffsets was admitted for.

@@ -52,6 +52,7 @@ type Image struct {
 	partitionCounts *iradix.Tree[int64]
 	aclRevisions    *iradix.Tree[Revision] // tenant
 	usages          *iradix.Tree[usage]    // tenant; none is zero
+	registry        schemaTrees
 }
 
 // newImage returns the state before the first entry of the log.
@@ -82,6 +83,7 @@ func newImage() *Image {
 		loginRevision:   newRevision(),
 		usages:          iradix.New[usage](),
 		assigned:        new(map[int32]assigned),
+		registry:        newSchemaTrees(),
 	}
 }
 

@@ -18,5 +18,9 @@ const (
 	recordTenant
 	recordConsumer // only in the state sum: a snapshot has the members in the record of their group
 	recordTransaction
+	recordSchemaRegistry
+	recordSubject
+	recordSchema
+	recordSubjectVersion
 	recordTypes // their number
 )

@@ -74,6 +74,7 @@ func AfterRollback(im *Image, now time.Time) *Image {
 		next.Revision = j.counter(t.Revision)
 		e.putTenant(&next)
 	}
+	e.rollBackSchemas(im, j)
 	return e.done()
 }
 

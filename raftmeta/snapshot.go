@@ -159,6 +159,7 @@ func writeSnapshot(w io.Writer, im *Image) error {
 	for t := range im.AllTransactions() {
 		s.record(recordTransaction, func(c *coder) { txnFields(c, t) })
 	}
+	s.schemas(&im.registry)
 	s.write([]byte{recordEnd})
 	s.write(binary.LittleEndian.AppendUint32(nil, s.crc))
 	if s.err == nil {
@@ -361,7 +362,7 @@ func (e *edit) load(kind byte, body []byte) error {
 		return loadObject(body, func(c *coder) { quotaFields(c, q) },
 			func() bool { _, ok := e.quotas.get(appendEntityKey(nil, &q.Entity)); return ok || !q.stored() }, func() { e.putQuota(q) })
 	}
-	return fmt.Errorf("%w: snapshot record of type %d", ErrUnsupportedCommand, kind)
+	return e.loadOfRegistry(kind, body)
 }
 
 func loadObject(body []byte, fields func(c *coder), refuse func() bool, put func()) error {

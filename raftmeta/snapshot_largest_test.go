@@ -53,7 +53,11 @@ func largestObjects() map[byte][]Command {
 	inTenant := func(commands ...Command) []Command {
 		return append([]Command{&PutTenant{Tenant{Name: tenant, Limits: map[string]int64{name: 1}}}}, commands...)
 	}
+	schema := Schema{Tenant: tenant, Text: string(blob), Metadata: string(blob), RuleSet: string(blob)}
+	registry := inTenant(&RegisterSchema{Seen: SubjectRevision{Tenant: tenant, Subject: name}, Schema: schema})
 	return map[byte][]Command{
+		recordSchemaRegistry: registry, recordSubject: registry, recordSchema: registry, recordSubjectVersion: registry,
+
 		recordTenant: inTenant(),
 		recordBroker: {&RegisterBroker{ID: 9, Incarnation: testID(99), KafkaHost: name, PeerAddress: name, Rack: name}},
 		recordConfig: inTenant(&SetConfig{Type: GroupResource, Tenant: tenant, Name: name, Change: config}),

@@ -36,6 +36,7 @@ const (
 	LimitSearchMS     = "search_ms"  // of work a second: 1000 is one core
 	LimitIndexMS      = "index_ms"   // the same
 	LimitRequestMS    = "request_ms" // the same, on Kafka requests
+	LimitSchemaBytes  = "schema_bytes"
 )
 
 // tenantBatch is how many objects of a deleted tenant go with one command.
@@ -171,6 +172,7 @@ func (e *edit) removeSomeOf(tenant string) bool {
 		removeSome(&e.tokens, prefix, e.removeToken) ||
 		removeSome(&e.users, prefix, e.removeUser) ||
 		e.removeConfigsOf(tenant) ||
+		e.removeSomeSchemas(prefix) ||
 		removeSome(&e.quotas, prefix, e.removeQuota) ||
 		removeSome(&e.acls, prefix, e.removeACL)
 }

@@ -12,6 +12,7 @@ const (
 	openTxnBytes // what transactions have enrolled and staged
 	securityBytes
 	configBytes // configs, and tenants
+	schemaBytes
 	aclCount
 	quotaCount
 	tokenCount

@@ -1,0 +1,236 @@
+package raftmeta
+
+import (
+	"cmp"
+	"math"
+	"slices"
+)
+
+// SubjectRevision names a subject, and the state in which the proposer has checked a command against modes, settings
+// and other versions. If that has changed, the command is rejected with ErrSubjectChanged.
+type SubjectRevision struct {
+	Tenant, Subject       string
+	OfRegistry, OfSubject uint64
+}
+
+// SubjectRevision returns the present one.
+func (im *Image) SubjectRevision(tenant, subject string) SubjectRevision {
+	return SubjectRevision{tenant, subject, im.SchemaRegistry(tenant).Revision, im.Subject(tenant, subject).Revision}
+}
+
+func (x *SubjectRevision) fields(c *coder) {
+	c.string(&x.Tenant, maxTenant)
+	c.name(&x.Subject)
+	c.uint64(&x.OfRegistry)
+	c.uint64(&x.OfSubject)
+}
+
+// current returns the registry and the subject if they are as the proposer saw them. A subject's revision starts again
+// when it is removed, but that changes the registry's.
+func (x *SubjectRevision) current(e *edit) (r SchemaRegistry, s Subject, err error) {
+	if !validTenant(x.Tenant) || x.Subject != "" && !validSubject(x.Subject) {
+		return r, s, ErrInvalidRequest
+	}
+	if err := e.checkTenant(x.Tenant); err != nil {
+		return r, s, err
+	}
+	r, s = e.schemaRegistry(x.Tenant), e.subject(x.Tenant, x.Subject)
+	if r.Revision != x.OfRegistry || s.Revision != x.OfSubject {
+		return r, s, ErrSubjectChanged
+	}
+	return r, s, nil
+}
+
+// RegisterSchema adds a version to a subject. A Schema without an ID gets that of an equal schema, or the next one. A
+// Schema with an ID is imported. Version 0 is the next one.
+type RegisterSchema struct {
+	Seen    SubjectRevision
+	Version int32
+	Schema  Schema
+}
+
+func (*RegisterSchema) kind() kind    { return kindRegisterSchema }
+func (*RegisterSchema) level() uint16 { return ComparisonLevel }
+
+func (x *RegisterSchema) fields(c *coder) {
+	x.Seen.fields(c)
+	c.int32(&x.Version)
+	x.Schema.fields(c)
+}
+
+func (x *RegisterSchema) apply(e *edit) (Result, error) {
+	r, subject, err := x.Seen.current(e)
+	if err != nil {
+		return Result{}, err
+	}
+	dangling := func(ref SchemaReference) bool { return e.subjectVersion(r.Tenant, ref.Subject, ref.Version) == nil }
+	version := cmp.Or(x.Version, subject.LastVersion+1) // negative after the last one
+	if subject.Name == "" || version < 0 || x.Schema.ID < 0 || x.Schema.Tenant != r.Tenant ||
+		slices.ContainsFunc(x.Schema.References, dangling) {
+		return Result{}, ErrInvalidRequest
+	}
+	if e.subjectVersion(r.Tenant, subject.Name, version) != nil {
+		return Result{}, ErrSchemaConflict
+	}
+	id, err := x.id(e, &r)
+	if err != nil {
+		return Result{}, err
+	}
+	if e.schema(r.Tenant, id) == nil {
+		schema := x.Schema
+		schema.ID, r.LastID = id, max(r.LastID, id)
+		if x.Schema.ID != 0 {
+			r.Generation++
+		}
+		e.addSchema(&schema)
+		e.putSchemaRegistry(r)
+	}
+	subject.LastVersion, subject.Revision = max(subject.LastVersion, version), subject.Revision+1
+	e.putSubject(subject)
+	e.putVersion(SubjectVersion{r.Tenant, subject.Name, version, id, false})
+	return Result{Schema: e.schema(r.Tenant, id), Version: version}, nil
+}
+
+// id chooses the id. Neither it nor the GUID may stand for other content.
+func (x *RegisterSchema) id(e *edit, r *SchemaRegistry) (int32, error) {
+	s := &x.Schema
+	for _, other := range []*Schema{e.schema(r.Tenant, s.ID), e.schemaByDigest(r.Tenant, s.GUID[:])} {
+		if other != nil && other.Exact != s.Exact {
+			return 0, ErrSchemaConflict
+		}
+	}
+	if s.ID != 0 {
+		return s.ID, nil
+	}
+	if equal := e.schemaByDigest(r.Tenant, s.Exact[:]); equal != nil {
+		return equal.ID, nil
+	}
+	if last := e.lastSchemaID(r); last < math.MaxInt32 {
+		return int32(last + 1), nil
+	}
+	return 0, ErrSchemaIDsExhausted
+}
+
+func (x *RegisterSchema) growth(im *Image) growth {
+	tenant, subject := x.Seen.Tenant, x.Seen.Subject
+	g := growth{usage: versionUsage(subject)}
+	if firstOf(im.registry.digests.Root(), appendDigestKey(nil, tenant, x.Schema.Exact[:])) == nil ||
+		x.Schema.ID != 0 && im.Schema(tenant, x.Schema.ID) == nil {
+		g.usage = g.plus(x.Schema.usage())
+	}
+	if s := im.Subject(tenant, subject); s.empty() {
+		g.usage = g.plus(subjectUsage(subject))
+	}
+	return g
+}
+
+// DeleteSchemas deletes one version of a subject, or with Version 0 all of them and its settings other than the mode.
+// It is ErrSchemaReferenced if a version that stays references one that would go. A soft-deleted referrer counts only
+// against a Permanent delete.
+type DeleteSchemas struct {
+	Seen      SubjectRevision
+	Version   int32
+	Permanent bool
+}
+
+func (*DeleteSchemas) kind() kind    { return kindDeleteSchemas }
+func (*DeleteSchemas) level() uint16 { return ComparisonLevel }
+
+func (x *DeleteSchemas) fields(c *coder) {
+	x.Seen.fields(c)
+	c.int32(&x.Version)
+	c.bool(&x.Permanent)
+}
+
+func (x *DeleteSchemas) covers(v *SubjectVersion) bool {
+	return v.Subject == x.Seen.Subject && (x.Version == 0 || v.Version == x.Version)
+}
+
+func (x *DeleteSchemas) apply(e *edit) (Result, error) {
+	r, subject, err := x.Seen.current(e)
+	if err != nil {
+		return Result{}, err
+	}
+	var doomed []*SubjectVersion
+	subject.LastVersion = 0
+	for v := range values(e.registry.versions.root(), appendSubjectPrefix(nil, r.Tenant, subject.Name)) {
+		if x.covers(v) {
+			doomed = append(doomed, v)
+		}
+		if !x.covers(v) || !x.Permanent {
+			subject.LastVersion = v.Version
+		}
+	}
+	if len(doomed) == 0 {
+		return Result{}, ErrInvalidRequest
+	}
+	if slices.ContainsFunc(doomed, func(v *SubjectVersion) bool { return x.referenced(e, v) }) {
+		return Result{}, ErrSchemaReferenced
+	}
+	for _, v := range doomed {
+		if x.Permanent {
+			e.removeVersion(v)
+		} else {
+			e.putVersion(SubjectVersion{v.Tenant, v.Subject, v.Version, v.ID, true})
+		}
+	}
+	if x.Version == 0 {
+		subject.SubjectSettings = SubjectSettings{Mode: subject.Mode}
+	}
+	if r.Revision++; x.Permanent {
+		r.Generation++
+	}
+	e.putSubject(subject)
+	e.putSchemaRegistry(r)
+	return Result{}, nil
+}
+
+func (x *DeleteSchemas) referenced(e *edit, v *SubjectVersion) bool {
+	for referrer := range values(e.registry.referrers.root(), appendVersionKey(nil, v.Tenant, v.Subject, v.Version)) {
+		for use := range values(e.registry.uses.root(), appendIDKey(nil, v.Tenant, referrer.ID)) {
+			if !x.covers(use) && (x.Permanent || !use.Deleted) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// SetSubjectSettings replaces the settings of a subject, or the global ones if Seen.Subject is empty.
+type SetSubjectSettings struct {
+	Seen     SubjectRevision
+	Settings SubjectSettings
+}
+
+func (*SetSubjectSettings) kind() kind    { return kindSetSubjectSettings }
+func (*SetSubjectSettings) level() uint16 { return ComparisonLevel }
+
+func (x *SetSubjectSettings) fields(c *coder) {
+	x.Seen.fields(c)
+	x.Settings.fields(c)
+}
+
+func (x *SetSubjectSettings) apply(e *edit) (Result, error) {
+	r, subject, err := x.Seen.current(e)
+	if err != nil {
+		return Result{}, err
+	}
+	if subject.Name == "" {
+		r.SubjectSettings = x.Settings
+	} else {
+		subject.SubjectSettings, subject.Revision = x.Settings, subject.Revision+1
+		e.putSubject(subject)
+	}
+	if subject.empty() {
+		r.Revision++
+		e.putSchemaRegistry(r)
+	}
+	return Result{}, nil
+}
+
+func (x *SetSubjectSettings) growth(im *Image) growth {
+	if s := im.Subject(x.Seen.Tenant, x.Seen.Subject); s.empty() && s.Name != "" && x.Settings != (SubjectSettings{}) {
+		return growth{usage: subjectUsage(s.Name)}
+	}
+	return growth{}
+}

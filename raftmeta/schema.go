@@ -1,0 +1,255 @@
+package raftmeta
+
+import (
+	"encoding/binary"
+	"iter"
+	"strings"
+
+	iradix "github.com/hashicorp/go-immutable-radix/v2"
+
+	"github.com/chronik-stream/chronik/internal/uuid"
+)
+
+// Each tenant has a schema registry. This package stores it and assigns ids and versions. It never parses a schema: a
+// library upgrade must not make two nodes disagree. Invariants:
+//
+//   - A schema exists exactly as long as a version has it, and never changes.
+//   - Each reference of a schema leads to a version, which may be soft-deleted.
+//   - Registration never assigns an id twice, even after a hard delete or a rollback.
+
+// SchemaRegistry holds the counters and the global settings of one tenant's registry.
+type SchemaRegistry struct {
+	Tenant string
+	SubjectSettings
+	LastID int32
+	// Revision counts the changes that can invalidate a check for any subject: deletes and global settings.
+	Revision uint64
+	// Generation counts imports and removals of schemas, which change what an id up to LastID resolves to.
+	Generation uint64
+}
+
+// SubjectSettings are in the words of the REST API. An empty field is not set.
+type SubjectSettings struct{ Compatibility, Normalize, Mode string }
+
+// Subject exists while it has versions or settings.
+type Subject struct {
+	Tenant, Name string
+	SubjectSettings
+	LastVersion int32 // 0 without versions
+	Revision    uint64
+}
+
+// SubjectVersion is one version of a subject.
+type SubjectVersion struct {
+	Tenant, Subject string
+	Version, ID     int32
+	Deleted         bool // softly
+}
+
+// Schema is what an id stands for.
+type Schema struct {
+	Tenant            string
+	ID                int32
+	Type, Text        string
+	References        []SchemaReference
+	Metadata, RuleSet string // JSON, or empty
+	GUID              uuid.ID
+	// Exact identifies the content, and Normal the content after normalization.
+	Exact, Normal [32]byte
+}
+
+// SchemaReference binds a name in a schema's text to a version.
+type SchemaReference struct {
+	Name, Subject string
+	Version       int32
+}
+
+// schemaTrees is the part of an image with all registries. The last three are derived from the others.
+type schemaTrees struct {
+	registries *iradix.Tree[*SchemaRegistry] // nameKey without a name
+	subjects   *iradix.Tree[*Subject]        // nameKey
+	versions   *iradix.Tree[*SubjectVersion] // versionKey
+	schemas    *iradix.Tree[*Schema]         // idKey
+	digests    *iradix.Tree[*Schema]         // digestKey and id, for GUID and Exact
+	uses       *iradix.Tree[*SubjectVersion] // idKey, subject and version
+	referrers  *iradix.Tree[*Schema]         // versionKey and id, for each reference
+}
+
+func newSchemaTrees() schemaTrees {
+	return schemaTrees{
+		iradix.New[*SchemaRegistry](), iradix.New[*Subject](), iradix.New[*SubjectVersion](), iradix.New[*Schema](),
+		iradix.New[*Schema](), iradix.New[*SubjectVersion](), iradix.New[*Schema](),
+	}
+}
+
+func appendNumber(dst []byte, n int32) []byte { return binary.BigEndian.AppendUint32(dst, uint32(n)) }
+
+func appendIDKey(dst []byte, tenant string, id int32) []byte {
+	return appendNumber(appendNameKey(dst, tenant, ""), id)
+}
+
+// appendSubjectPrefix is what the keys of all versions of a subject begin with, and no others: a subject holds no NUL.
+func appendSubjectPrefix(dst []byte, tenant, subject string) []byte {
+	return append(appendNameKey(dst, tenant, subject), 0)
+}
+
+func appendVersionKey(dst []byte, tenant, subject string, version int32) []byte {
+	return appendNumber(appendSubjectPrefix(dst, tenant, subject), version)
+}
+
+func appendDigestKey(dst []byte, tenant string, digest []byte) []byte {
+	return append(append(appendNameKey(dst, tenant, ""), byte(len(digest))), digest...)
+}
+
+func appendUseKey(dst []byte, v *SubjectVersion) []byte {
+	return appendVersionKey(appendIDKey(dst, v.Tenant, v.ID), "", v.Subject, v.Version)
+}
+
+func validSubject(name string) bool { return name != "" && !strings.Contains(name, "\x00") }
+
+// firstOf returns the value with the lowest key under a prefix, or nil.
+func firstOf[T any](root *iradix.Node[*T], prefix []byte) *T {
+	for v := range values(root, prefix) {
+		return v
+	}
+	return nil
+}
+
+// SchemaRegistry returns the registry of a tenant. One that was never written to has only its Tenant set.
+func (im *Image) SchemaRegistry(tenant string) SchemaRegistry {
+	return registryIn(im.registry.registries.Root(), tenant)
+}
+
+func registryIn(root *iradix.Node[*SchemaRegistry], tenant string) SchemaRegistry {
+	var buf [keyBuffer]byte
+	if r, ok := root.Get(appendNameKey(buf[:0], tenant, "")); ok {
+		return *r
+	}
+	return SchemaRegistry{Tenant: tenant}
+}
+
+// Subject returns a subject. One that does not exist has only Tenant and Name set.
+func (im *Image) Subject(tenant, name string) Subject {
+	return subjectIn(im.registry.subjects.Root(), tenant, name)
+}
+
+func subjectIn(root *iradix.Node[*Subject], tenant, name string) Subject {
+	var buf [keyBuffer]byte
+	if s, ok := root.Get(appendNameKey(buf[:0], tenant, name)); ok {
+		return *s
+	}
+	return Subject{Tenant: tenant, Name: name}
+}
+
+// Subjects iterates by name over the subjects of a tenant whose names have a prefix.
+func (im *Image) Subjects(tenant, prefix string) iter.Seq[*Subject] {
+	return values(im.registry.subjects.Root(), appendNameKey(nil, tenant, prefix))
+}
+
+// SubjectVersions iterates over the versions of a subject, oldest first, including soft-deleted ones.
+func (im *Image) SubjectVersions(tenant, subject string) iter.Seq[*SubjectVersion] {
+	return values(im.registry.versions.Root(), appendSubjectPrefix(nil, tenant, subject))
+}
+
+// SubjectVersion returns a version, or nil.
+func (im *Image) SubjectVersion(tenant, subject string, version int32) *SubjectVersion {
+	var buf [keyBuffer]byte
+	v, _ := im.registry.versions.Root().Get(appendVersionKey(buf[:0], tenant, subject, version))
+	return v
+}
+
+// Schema returns the schema with an id, or nil.
+func (im *Image) Schema(tenant string, id int32) *Schema {
+	var buf [keyBuffer]byte
+	s, _ := im.registry.schemas.Root().Get(appendIDKey(buf[:0], tenant, id))
+	return s
+}
+
+// SchemaByGUID returns the schema with a GUID, or nil. If an import gave it several ids, it has the lowest.
+func (im *Image) SchemaByGUID(tenant string, guid uuid.ID) *Schema {
+	return firstOf(im.registry.digests.Root(), appendDigestKey(nil, tenant, guid[:]))
+}
+
+// SchemaUses iterates over the versions that have a schema, by subject.
+func (im *Image) SchemaUses(tenant string, id int32) iter.Seq[*SubjectVersion] {
+	return values(im.registry.uses.Root(), appendIDKey(nil, tenant, id))
+}
+
+// SchemaReferrers iterates by id over the schemas that reference a version.
+func (im *Image) SchemaReferrers(v *SubjectVersion) iter.Seq[*Schema] {
+	return values(im.registry.referrers.Root(), appendVersionKey(nil, v.Tenant, v.Subject, v.Version))
+}
+
+// SchemaBytes returns what a tenant's registry would weigh after a command, and how much of that the command adds.
+func (im *Image) SchemaBytes(tenant string, cmd Command) (total, added int64) {
+	g, _ := im.growthOf(cmd) // only commands of other kinds can fail
+	return im.usageOf(tenant)[schemaBytes] + g.usage[schemaBytes], g.usage[schemaBytes]
+}
+
+// SchemaCounts returns the number of schemas and of versions in all registries.
+func (im *Image) SchemaCounts() (schemas, versions int) {
+	return im.registry.schemas.Len(), im.registry.versions.Len()
+}
+
+func (s *SubjectSettings) fields(c *coder) {
+	c.string(&s.Compatibility, maxSetting)
+	c.string(&s.Normalize, maxSetting)
+	c.string(&s.Mode, maxSetting)
+}
+
+const maxSetting = 32
+
+func (r *SchemaRegistry) fields(c *coder) {
+	c.string(&r.Tenant, maxTenant)
+	r.SubjectSettings.fields(c)
+	c.int32(&r.LastID)
+	c.uint64(&r.Revision)
+	c.uint64(&r.Generation)
+}
+
+func (s *Subject) fields(c *coder) {
+	c.string(&s.Tenant, maxTenant)
+	c.name(&s.Name)
+	s.SubjectSettings.fields(c)
+	c.int32(&s.LastVersion)
+	c.uint64(&s.Revision)
+}
+
+func (v *SubjectVersion) fields(c *coder) {
+	c.string(&v.Tenant, maxTenant)
+	c.name(&v.Subject)
+	c.int32(&v.Version)
+	c.int32(&v.ID)
+	c.bool(&v.Deleted)
+}
+
+func (s *Schema) fields(c *coder) {
+	c.string(&s.Tenant, maxTenant)
+	c.int32(&s.ID)
+	c.string(&s.Type, maxSetting)
+	c.string(&s.Text, maxBlob)
+	list(c, &s.References, 3, func(c *coder, r *SchemaReference) {
+		c.name(&r.Name)
+		c.name(&r.Subject)
+		c.int32(&r.Version)
+	})
+	c.string(&s.Metadata, maxBlob)
+	c.string(&s.RuleSet, maxBlob)
+	c.id(&s.GUID)
+	c.fixed(s.Exact[:])
+	c.fixed(s.Normal[:])
+}
+
+func subjectUsage(name string) usage { return usage{schemaBytes: treeEntry + 256 + 2*lengthOf(name)} }
+
+func versionUsage(subject string) usage {
+	return usage{schemaBytes: 2*treeEntry + 128 + 3*lengthOf(subject)}
+}
+
+func (s *Schema) usage() usage {
+	n := 3*treeEntry + 384 + lengthOf(s.Text, s.Metadata, s.RuleSet)
+	for _, r := range s.References {
+		n += treeEntry + 64 + lengthOf(r.Name, r.Subject, r.Subject)
+	}
+	return usage{schemaBytes: n}
+}
