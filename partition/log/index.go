@@ -50,6 +50,8 @@ type entryFile struct {
 	written   int64  // the file holds the entries [0, written); written >= tailStart
 	ragged    bool   // the file ends inside an entry: only sanity may be asked
 	scratch   []byte // of indexReadBytes, once something was read
+	// scratch holds the entries [readFrom, readTo). Consumers that catch up, and the hits of a search, are near each other.
+	readFrom, readTo int64
 }
 
 func (x *entryFile) open(fsys vfs.FS, name string, entry int, maxBytes int64) error {
@@ -156,7 +158,7 @@ func (x *entryFile) release() error {
 	defer x.mu.Unlock()
 	err := x.flushLocked()
 	if err == nil {
-		x.tail, x.tailStart, x.scratch = nil, x.count, nil
+		x.tail, x.tailStart, x.scratch, x.readTo = nil, x.count, nil, 0
 	}
 	return errors.Join(err, x.closeHandleLocked())
 }
@@ -201,6 +203,7 @@ func (x *entryFile) truncateLocked(count int64) error {
 	if count >= x.count && !x.ragged {
 		return nil
 	}
+	x.readTo = 0
 	f, err := x.handleLocked()
 	if err != nil {
 		return err
@@ -236,11 +239,14 @@ func (x *entryFile) readLocked(from, to int64) ([]byte, error) {
 	if from >= x.tailStart {
 		return x.tail[(from-x.tailStart)*size : (to-x.tailStart)*size], nil
 	}
+	if x.readFrom <= from && from < to && to <= x.readTo {
+		return x.scratch[(from-x.readFrom)*size : (to-x.readFrom)*size], nil
+	}
 	f, err := x.handleLocked()
 	if err != nil {
 		return nil, err
 	}
-	if x.scratch == nil {
+	if x.readTo = 0; x.scratch == nil {
 		x.scratch = make([]byte, indexReadBytes)
 	}
 	buf := x.scratch[:(to-from)*size]
@@ -250,6 +256,7 @@ func (x *entryFile) readLocked(from, to int64) ([]byte, error) {
 		}
 		return nil, fmt.Errorf("read index %s: %w", x.name, err)
 	}
+	x.readFrom, x.readTo = from, to
 	return buf, nil
 }
 
@@ -264,6 +271,17 @@ func (x *entryFile) countLocked(below func(entry []byte) bool) (int64, error) {
 			hi = x.tailStart
 		}
 	}
+	if lo <= x.readFrom && x.readFrom < x.readTo && x.readTo <= hi {
+		last := x.scratch[(x.readTo-1-x.readFrom)*int64(x.entry):]
+		switch {
+		case !below(x.scratch[:x.entry]):
+			hi = x.readFrom
+		case below(last[:x.entry]):
+			lo = x.readTo
+		default:
+			lo, hi = x.readFrom, x.readTo
+		}
+	}
 	block := int64(indexReadBytes / x.entry)
 	for hi-lo > block {
 		mid := lo + (hi-lo)/2
@@ -276,6 +294,9 @@ func (x *entryFile) countLocked(below func(entry []byte) bool) (int64, error) {
 		} else {
 			hi = mid
 		}
+	}
+	if lo == hi {
+		return lo, nil
 	}
 	entries, err := x.readLocked(lo, hi)
 	if err != nil {
