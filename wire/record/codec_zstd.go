@@ -180,6 +180,7 @@ func zstded(level int, src, dst []byte) ([]byte, error) {
 			zstd.WithEncoderConcurrency(1),
 			zstd.WithEncoderLevel(speed),
 			zstd.WithLowerEncoderMem(true),
+			zstd.WithEncoderCRC(false), // the batch has a checksum; Kafka's Java client writes none either
 			zstd.WithZeroFrames(true))
 		if err != nil {
 			return dst, err
