@@ -100,16 +100,16 @@ func (c *Column) Walk(ordinal uint64, block bool, visit func(ordinal uint64, ter
 	}
 	t.field, t.in = p.Field, source{}
 	t.open(place / BlockTerms)
+	if !block {
+		t.skip(place - first)
+		first = place
+	}
 	for at := first; !t.in.bad; at++ {
-		if block || at == place {
-			t.show()
-			visit(p.before+at+1, t.Term)
-		}
-		if at == last {
+		t.show()
+		if visit(p.before+at+1, t.Term); at == last {
 			return nil
 		}
-		t.in.pair() // where the documents are
-		t.read()
+		t.skip(1)
 	}
 	return ErrFormat
 }

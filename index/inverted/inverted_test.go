@@ -238,6 +238,35 @@ func TestReadsLongSegments(t *testing.T) {
 	}
 }
 
+// Walk takes a shorter way through the dictionary than Terms, for entries of every form.
+func TestWalkFindsWhatTermsFinds(t *testing.T) {
+	part := rapid.SampledFrom([]string{
+		"GET /api/v1/products/", "7", "42", "0af", "deadbeef", "0123456789abcdef0", " completed with status ", "é",
+		strings.Repeat("long ", 9),
+	})
+	rapid.Check(t, func(t *rapid.T) {
+		values := rapid.SliceOfN(rapid.Custom(func(t *rapid.T) map[string]any {
+			return map[string]any{"tag": strings.Join(rapid.SliceOfN(part, 1, 5).Draw(t, "parts"), "")}
+		}), 50, 200).Draw(t, "values")
+		s, _ := snapshot(t, []pair{written(t, 0, values)}, []*roaring.Bitmap{nil})
+		column := s.Column("tag")
+		for doc, value := range values {
+			ordinal, _ := column.Ordinal(uint64(doc))
+			for _, block := range []bool{false, true} {
+				var got string
+				err := column.Walk(ordinal, block, func(at uint64, term []byte) {
+					if at == ordinal {
+						got = string(term)
+					}
+				})
+				if err != nil || got != value["tag"] {
+					t.Fatalf("document %d: %q, %v, want %q", doc, got, err, value["tag"])
+				}
+			}
+		}
+	})
+}
+
 // Skip leaves out nothing from its target on, wherever it comes, and gives each document its own frequency.
 func TestSkip(t *testing.T) {
 	s, _ := snapshot(t, []pair{long(t, 0), long(t, 6000)}, []*roaring.Bitmap{nil, roaring.BitmapOf(5, 4000)})
