@@ -312,7 +312,11 @@ func (g *gathering) gather(ctx context.Context, deadline time.Time) (*exec.Parti
 	ctx, cancel := context.WithDeadline(ctx, deadline.Add(answerGrace))
 	defer cancel()
 	var statistics []byte
-	if g.needsStatistics() {
+	scores := g.needsStatistics()
+	alone := scores && !slices.ContainsFunc(g.targets, func(t *target) bool {
+		return t.node != g.s.o.Cluster.NodeID() || len(t.replicas) > 0
+	})
+	if scores && !alone {
 		var err error
 		if statistics, err = g.statistics(ctx, deadline); err != nil {
 			return nil, err
@@ -324,7 +328,9 @@ func (g *gathering) gather(ctx context.Context, deadline time.Time) (*exec.Parti
 		parts = append(parts, plan.Nothing())
 	}
 	err := g.s.scatter(ctx, g.targets, func(ctx context.Context, e *errand) (*reply, error) {
-		f, err := g.ask(ctx, e, g.question(e, deadline, false, statistics))
+		q := g.question(e, deadline, false, statistics)
+		q.alone = alone
+		f, err := g.ask(ctx, e, q)
 		if err != nil {
 			return nil, err
 		}

@@ -22,6 +22,7 @@ type question struct {
 	Spare      bool   // another node is at it, and slow: to be refused where searches wait already
 
 	search *dsl.Search // Raw as it was parsed, on the node that it came to
+	alone  bool        // no other node takes part, so this one gathers the Statistics itself
 }
 
 // topicPart is the partitions wanted of a topic.

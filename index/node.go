@@ -44,10 +44,18 @@ func (s *Searcher) searchHere(ctx context.Context, q *question) (*finding, error
 	}
 	var err error
 	f := &finding{}
+	var statistics *exec.Statistics
+	if q.Counting || q.alone {
+		statistics = v.count(ctx)
+	} else if q.Statistics != nil {
+		if statistics, err = exec.DecodeStatistics(q.Statistics); err != nil {
+			return nil, err
+		}
+	}
 	if q.Counting {
-		f.Found = v.count(ctx).Append(nil)
+		f.Found = statistics.Append(nil)
 	} else {
-		f.Found, err = v.find(ctx, q.Statistics, settings.Chunk)
+		f.Found, err = v.find(ctx, statistics, settings.Chunk)
 	}
 	if v.refusal != nil {
 		return nil, v.refusal
@@ -75,14 +83,7 @@ func (v *visit) count(ctx context.Context) *exec.Statistics {
 }
 
 // find runs the search, and leaves out chunks that cannot change its answer any more.
-func (v *visit) find(ctx context.Context, statistics []byte, limits exec.Limits) ([]byte, error) {
-	var shared *exec.Statistics
-	if statistics != nil {
-		var err error
-		if shared, err = exec.DecodeStatistics(statistics); err != nil {
-			return nil, err
-		}
-	}
+func (v *visit) find(ctx context.Context, shared *exec.Statistics, limits exec.Limits) ([]byte, error) {
 	found, err := exec.Merge(v.search, limits, v.nothing...)
 	if err != nil {
 		return nil, err
@@ -101,6 +102,7 @@ func (v *visit) find(ctx context.Context, statistics []byte, limits exec.Limits)
 	v.each(ctx, enough, func(ctx context.Context, p *piece, c *exec.Chunk) error {
 		v.mu.Lock()
 		last := found.Last()
+		c.LosesTies = found.WinsTies(c.Info)
 		v.mu.Unlock()
 		c.Counted = &hits
 		one, err := p.plan.Run(ctx, c, shared, last)

@@ -160,6 +160,10 @@ func (v *visit) order() {
 		return cmp.Or(cmp.Compare(b.info.MaxTimestamp, a.info.MaxTimestamp), cmp.Compare(b.info.End, a.info.End))
 	}
 	sorts := v.search.Sort
+	if len(sorts) == 0 && v.search.Size > 0 { // by score, where the lowest offset wins a tie; log lines have many
+		slices.SortStableFunc(v.pieces, func(a, b piece) int { return cmp.Or(a.of-b.of, cmp.Compare(a.info.Base, b.info.Base)) })
+		return
+	}
 	if len(sorts) > 0 && (sorts[0].Field == "_offset" || sorts[0].Field == "_doc") {
 		newest = func(a, b piece) int { return cmp.Compare(b.info.End, a.info.End) }
 	}

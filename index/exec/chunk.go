@@ -37,6 +37,8 @@ type Chunk struct {
 	// Counted is shared by the chunks of an answer, so that they stop counting once they have enough hits together. It
 	// never exceeds their total. It may be nil.
 	Counted counter
+	// LosesTies says that no record of the chunk is wanted whose sort key only equals that of the last hit so far.
+	LosesTies bool
 
 	// Mapping made its documents, and has Learned. If it is nil, the mapping of the plan did.
 	Mapping *schema.Mapping

@@ -50,6 +50,15 @@ func (p *Partial) Last() []byte {
 	return p.Hits[p.size-1].Key
 }
 
+// WinsTies reports whether the last of the wanted hits comes before all records of a chunk that have its sort key.
+func (p *Partial) WinsTies(chunk Info) bool {
+	if p.Last() == nil {
+		return false
+	}
+	last := &p.Hits[p.size-1]
+	return compareHits(last, &Hit{Topic: chunk.Topic, Partition: chunk.Partition, Offset: chunk.Base, Key: last.Key}) < 0
+}
+
 // Merge is what several parts found together. Parts may come from different topics and chunks of one search.
 // The parts must not be used any more.
 func Merge(s *dsl.Search, limits Limits, parts ...*Partial) (*Partial, error) {

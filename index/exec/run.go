@@ -59,7 +59,9 @@ func (p *Plan) run(ctx context.Context, c *Chunk, direct *inverted.Snapshot, sta
 	}
 	r.last, r.floor = last, math.Inf(-1)
 	if least, ok := r.program.sorts[0].number(last); ok && r.bestFirst() {
-		r.floor = least
+		if r.floor = least; c.LosesTies && len(r.program.sorts) == 1 {
+			r.floor = math.Nextafter(least, math.Inf(1))
+		}
 	}
 	for wide, enough := 1, false; !enough; wide *= stretchGrowth {
 		if enough, err = r.search(wide); err != nil {
