@@ -31,6 +31,9 @@ func (s *Service) AlterTopicConfig(ctx context.Context, e ConfigEdit) error {
 		if err := checkSearchConfig(e.Change.Applied(topic.Config)); err != nil {
 			return nil, err
 		}
+		if err := checkSchemaValidation(img, e.Change.Applied(topic.Config)); err != nil {
+			return nil, err
+		}
 		return &raftmeta.SetTopicConfig{ID: topic.ID, Change: e.Change}, nil
 	})
 }

@@ -31,6 +31,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/loglevel"
 	"github.com/chronik-stream/chronik/internal/objstore"
 	"github.com/chronik-stream/chronik/internal/principal"
+	"github.com/chronik-stream/chronik/internal/schemas"
 	"github.com/chronik-stream/chronik/internal/tasks"
 	"github.com/chronik-stream/chronik/internal/tlsport"
 	"github.com/chronik-stream/chronik/internal/uuid"
@@ -57,6 +58,8 @@ type Options struct {
 	// Kafka and HTTP are the listeners for clients, Peer that for other nodes; the node closes them. HTTP
 	// may be nil.
 	Kafka, Peer, HTTP net.Listener
+	// SchemaRegistry serves only the schema registry's API, which HTTP has under /registry. It may be nil.
+	SchemaRegistry net.Listener
 	// AdvertiseHost and AdvertisePort are where clients are told to connect. Empty and 0 mean the
 	// address of Kafka.
 	AdvertiseHost string
@@ -161,6 +164,8 @@ type Broker struct {
 	searching *searching.Node
 	api       *kafkaapi.API
 	ingest    http.Handler
+	schemas   *schemas.Registry
+	schemaAPI http.Handler
 	console   *console.Console
 	status    *status.Node
 	tenants   *tenants.Keeper
@@ -285,11 +290,14 @@ func (b *Broker) initServices(background, requests context.Context) (err error) 
 			b.cluster.AskOthers(ctx, cluster.MethodWants, take)
 		}, Logger: b.logger, Registerer: b.options.Registry,
 	})
+	if err := b.initSchemas(requests); err != nil {
+		return err
+	}
 	indexDir := filepath.Join(b.options.DataDir, "index")
 	b.searching, err = searching.New(requests, searching.Options{
 		NodeID: b.nodeID, Version: b.options.Version, Dir: indexDir, MaxOpen: b.files.chunks,
-		Budget: b.budget,
-		Epoch:  b.brokerEpoch.Load, Meta: b.meta, Settings: b.settings, Host: b.host, Ready: b.health.Ready, Call: b.callSearch, Tasks: &b.tasks,
+		Budget: b.budget, Schemas: b.schemas.Of,
+		Epoch: b.brokerEpoch.Load, Meta: b.meta, Settings: b.settings, Host: b.host, Ready: b.health.Ready, Call: b.callSearch, Tasks: &b.tasks,
 		Isolated: b.cluster.Isolated, Who: b.webCaller, Account: apiKeys.Account, Rights: b.rights, Searching: b.quotas.Searching, Indexing: b.quotas.Indexing,
 		Now: b.now, Logger: b.logger, Audit: b.audit, Registerer: b.options.Registry,
 	})
@@ -302,7 +310,7 @@ func (b *Broker) initServices(background, requests context.Context) (err error) 
 	})
 	b.api = kafkaapi.New(requests, kafkaapi.Options{
 		NodeID: b.nodeID, Epoch: b.brokerEpoch.Load, Rack: b.options.Rack, Levels: b.options.levels, Settings: b.settings, Rights: b.rights, Quotas: b.quotas,
-		Tenants: b.shareConnections(b.tenants), HTTPAddress: b.httpAddress(), Authn: b.authn,
+		Tenants: b.shareConnections(b.tenants), HTTPAddress: b.httpAddress(), Authn: b.authn, Schemas: b.schemas,
 		Meta: b.meta, Cluster: b.cluster, Host: b.host, LogDir: b.logDirPath, Logs: b.logs, Groups: b.groups, Owners: b.owners, Txns: b.txns,
 		Budget:    b.budget,
 		Deadlines: b.deadlines, Tasks: &b.tasks, Now: b.now, Logger: b.logger, LogLevels: b.logLevels, Audit: b.audit, Registerer: b.options.Registry,

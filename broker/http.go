@@ -17,14 +17,25 @@ import (
 // startHTTP serves health and metrics from the first moment on, so that an orchestrator can tell a node
 // that is recovering from one that hangs. The returned function ends it.
 func (b *Broker) startHTTP() (stop func() error) {
-	if b.options.HTTP == nil {
+	if b.options.HTTP == nil && b.options.SchemaRegistry == nil {
+		return func() error { return nil }
+	}
+	limiter := httpconn.New(b.budget, b.files.http) // for both ports together
+	stopWeb := b.serveHTTP(b.options.HTTP, b.web, limiter)
+	stopRegistry := b.serveHTTP(b.options.SchemaRegistry, http.HandlerFunc(b.serveRegistryPort), limiter)
+	return func() error { return errors.Join(stopRegistry(), stopWeb()) }
+}
+
+// serveHTTP serves a port, which may be nil, with the node's TLS settings.
+func (b *Broker) serveHTTP(port net.Listener, handler http.Handler, limiter *httpconn.Limiter) (stop func() error) {
+	if port == nil {
 		return func() error { return nil }
 	}
 	web := &http.Server{
-		Handler:           withoutRebinding(b.web, b.ownHosts()),
+		Handler:           withoutRebinding(handler, b.ownHosts()),
 		ReadHeaderTimeout: 10 * time.Second, WriteTimeout: time.Minute, IdleTimeout: 2 * time.Minute,
 	}
-	port := httpconn.New(b.budget, b.files.http).Attach(web, b.options.HTTP)
+	port = limiter.Attach(web, port)
 	if b.httpTLS != nil {
 		port = b.httpTLS.Listener(port)
 	}

@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"github.com/chronik-stream/chronik/httpapi/ingest"
+	"github.com/chronik-stream/chronik/httpapi/registry"
 	"github.com/chronik-stream/chronik/rights"
 )
 
@@ -23,11 +24,13 @@ func (b *Broker) newIngest(life context.Context) http.Handler {
 	})
 }
 
-// serveOtherPaths serves the console, OTLP, and the paths of Elasticsearch's API.
+// serveOtherPaths serves the console, the schema registry, OTLP, and the paths of Elasticsearch's API.
 func (b *Broker) serveOtherPaths(w http.ResponseWriter, r *http.Request) {
 	switch {
 	case b.console.Serves(r):
 		b.console.ServeHTTP(w, r)
+	case registry.Serves(r):
+		b.schemaAPI.ServeHTTP(w, r)
 	case ingest.Serves(r):
 		b.ingest.ServeHTTP(w, r)
 	default:

@@ -52,6 +52,7 @@ type Hit struct {
 	Fields    map[string][]any // of fields and docvalue_fields
 	Highlight map[string][]string
 	Ignored   []string // fields with values that are not in the index, for they do not fit the field's kind
+	Undecoded string   // why the key or value was not decoded with the schema that it names
 }
 
 // Shard is the part that a partition had in an answer.

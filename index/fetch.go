@@ -88,7 +88,7 @@ const fewHits = 20
 
 func recordSize(r *schema.Record) int {
 	const each = 32 // offset, timestamp and lengths
-	size := each + len(r.Key) + len(r.Value)
+	size := each + len(r.Key) + len(r.Value) + len(r.Undecoded)
 	for _, h := range r.Headers {
 		size += each + len(h.Name) + len(h.Value)
 	}

@@ -2,6 +2,7 @@ package index
 
 import (
 	"net/url"
+	"slices"
 	"time"
 
 	"github.com/chronik-stream/chronik/index/chunk"
@@ -222,6 +223,12 @@ func (r *reads) code(c *coder) {
 	})
 	c.int64(&r.Next)
 	c.int64(&r.Offset)
+	// Only a cluster whose nodes all decode has reasons, so an earlier release never gets them.
+	if c.reading && len(c.buf) > 0 || slices.ContainsFunc(r.Records, func(one readRecord) bool { return one.Undecoded != "" }) {
+		for i := range r.Records {
+			c.string(&r.Records[i].Undecoded)
+		}
+	}
 }
 
 func codeRecord(c *coder, r *schema.Record) {

@@ -102,6 +102,7 @@ func (p *presenter) present(found *exec.Hit, r *schema.Record) *Hit {
 	h := &Hit{
 		Topic: found.Topic, Partition: found.Partition, Offset: found.Offset, Score: found.Score,
 		Timestamp: r.Timestamp, Key: kept.Key, Headers: kept.Headers, Source: sourceOf(p.mapping, r, p.search.Source),
+		Undecoded: r.Undecoded,
 	}
 	if p.whole != nil {
 		p.whole.Read(r)

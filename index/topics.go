@@ -180,6 +180,7 @@ func (s *Searcher) Document(ctx context.Context, who Principal, topic string, pa
 		found = &Hit{
 			Topic: t.Name, Partition: partition, Offset: r.Offset, Score: math.NaN(),
 			Timestamp: r.Timestamp, Key: r.Key, Headers: r.Headers, Source: sourceOf(schema.NewMapping(t.Config), r, source),
+			Undecoded: r.Undecoded,
 		}
 		return nil
 	})

@@ -107,13 +107,19 @@ func (v *visit) addShard(shard *follow.Shard, plan *exec.Plan, mapping *schema.M
 		_ = v.memory.Add(partitionCost + fieldCost*int64(len(part.Mapping.Learned()))) // searchHere checks the Meter
 		info.Base, info.End = part.Base, part.End
 		info.MinTimestamp, info.MaxTimestamp, info.Untimed = part.MinTimestamp, part.MaxTimestamp, part.Untimed
-		info.EventTimes = part.EventTimes
+		if info.EventTimes = part.EventTimes; part.StaleSchemas {
+			info.EventTimes = schema.TimeSpan{} // decoding may reveal others
+		}
 		if plan.Prune(info) {
 			v.s.metrics.pruned.Inc()
 			continue
 		}
 		f.Skipped = false
 		v.pieces = append(v.pieces, piece{plan, info, part, shard, len(v.parts)})
+		if part.StaleSchemas {
+			f.fail("offsets %d to %d are being indexed again, because a schema that they name was added or deleted",
+				part.Base, part.End-1)
+		}
 		if part.Mapping.String() != current && !plan.Reads(part.Mapping) {
 			f.fail("offsets %d to %d are still indexed by an earlier config of the topic", part.Base, part.End-1)
 		}

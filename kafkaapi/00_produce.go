@@ -172,6 +172,7 @@ func (op *produceOp) appendOne(p *producedPart) error {
 			return err
 		}
 	}
+	guard = op.api.withSchemaCheck(w, h, op.r, valid.Batch, guard)
 	p.appendTime = valid.AppendTime
 	if err := op.api.appendValid(w, h, valid.Batch, size, p, guard); err != nil {
 		return err

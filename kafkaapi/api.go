@@ -29,6 +29,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/deadline"
 	"github.com/chronik-stream/chronik/internal/loglevel"
 	"github.com/chronik-stream/chronik/internal/pace"
+	"github.com/chronik-stream/chronik/internal/schemas"
 	"github.com/chronik-stream/chronik/internal/tasks"
 	"github.com/chronik-stream/chronik/partition/log"
 	"github.com/chronik-stream/chronik/quota"
@@ -64,6 +65,8 @@ type Options struct {
 
 	// Budget is that of the node, for responses, decompression and fetch sessions. Nil sets no limit.
 	Budget *budget.Node
+	// Schemas validates the records of topics that ask for it. Nil validates nothing.
+	Schemas *schemas.Registry
 
 	Deadlines *deadline.Queue // of requests that wait, other than fetches
 	Tasks     *tasks.Group
@@ -108,6 +111,7 @@ type API struct {
 	txns    *txn.Coordinator
 
 	memory         *budget.Pool // nil for no limit
+	schemas        *schemas.Registry
 	sessions       *fetchSessions
 	peerSessions   *fetchSessions
 	sending        pace.Flow // of what is sent from here to throttled replicas
@@ -146,6 +150,7 @@ func New(life context.Context, o Options) *API {
 	})
 	a.sessions = newFetchSessions(a.now, func() int { return a.settings.Broker().FetchSessionSlots })
 	a.peerSessions = newFetchSessions(a.now, func() int { return maxPeerSessions })
+	a.schemas = o.Schemas
 	if o.Budget != nil {
 		a.memory = o.Budget.Memory
 		a.sessions.memory = o.Budget.NewPool("fetch_session_bytes", o.Budget.Process.ScalableBytes()/32)

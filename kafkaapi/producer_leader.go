@@ -193,7 +193,7 @@ func (a *API) produceHere(ctx context.Context, c produceCall) []produceResult {
 		acks[i] = make(batchAck, 1)
 		valid, err := a.validate(memory, batch, producerVersion, rules)
 		if err == nil {
-			err = a.appendValid(w, h, valid.Batch, len(batch), acks[i], nil)
+			err = a.appendValid(w, h, valid.Batch, len(batch), acks[i], a.withSchemaCheck(w, h, memory, valid.Batch, nil))
 		}
 		if err != nil {
 			acks[i].Acked(log.Appended{}, err)

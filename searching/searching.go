@@ -21,6 +21,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/audit"
 	"github.com/chronik-stream/chronik/internal/budget"
 	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/serde"
 	"github.com/chronik-stream/chronik/internal/tasks"
 	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/rights"
@@ -39,6 +40,7 @@ type Options struct {
 	Meta     *raftmeta.Node
 	Settings *settings.Settings
 	Host     *hosting.Host
+	Schemas  func(tenant string) serde.Registry                                     // nil decodes nothing
 	Isolated func() bool                                                            // this node has not heard of changes for too long
 	Ready    func() error                                                           // nil while clients are served
 	Call     func(ctx context.Context, address string, body []byte) ([]byte, error) // has another node's Serve answer
@@ -86,7 +88,7 @@ func New(life context.Context, o Options) (*Node, error) {
 	keeper, err := follow.New(follow.Options{
 		Dir: o.Dir, Settings: func() follow.Settings { return n.settings.now().indexing },
 		Now: o.Now, Logger: o.Logger, Registerer: o.Registerer, Waiting: waits.p99, Allowance: o.Indexing,
-		Budget: o.Budget, MaxUnsealed: o.MaxOpen / 2,
+		Budget: o.Budget, MaxUnsealed: o.MaxOpen / 2, Schemas: o.Schemas,
 	})
 	if err != nil {
 		return nil, err

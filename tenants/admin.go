@@ -16,7 +16,7 @@ import (
 // limits are the names of limits that have an effect.
 var limits = []string{
 	raftmeta.LimitProduceBytes, raftmeta.LimitFetchBytes, raftmeta.LimitStorageBytes, raftmeta.LimitPartitions, raftmeta.LimitConnections,
-	raftmeta.LimitSearchMS, raftmeta.LimitIndexMS, raftmeta.LimitRequestMS,
+	raftmeta.LimitSearchMS, raftmeta.LimitIndexMS, raftmeta.LimitRequestMS, raftmeta.LimitSchemaBytes,
 }
 
 // States by what people call them. Nobody asks for the last one by name: see Delete.

@@ -48,6 +48,7 @@ type serveCmd struct {
 	GossipAdvertise string            `help:"Gossip address that other nodes connect to. Default: --gossip-listen." placeholder:"HOST:PORT"`
 	GossipKey       string            `help:"Key that encrypts discovery: 16, 24 or 32 bytes in base64. Required beyond loopback. Better in CHRONIK_GOSSIP_KEY than on the command line." placeholder:"BASE64"`
 	HTTPListen      string            `name:"http-listen" default:"127.0.0.1:6092" help:"Address for the console, search, health, metrics and status. Default: ${default}." placeholder:"HOST:PORT"`
+	RegistryListen  string            `help:"Address that serves only the schema registry, such as 127.0.0.1:8081. The HTTP port always has it under /registry. Default: none." placeholder:"HOST:PORT"`
 	Console         string            `default:"auto" enum:"auto,on,read,off" help:"The web console: on, read (read-only), off, or auto (on, but read-only for anonymous users if --http-listen is not loopback). Default: ${default}." placeholder:"MODE"`
 	ConsoleHost     []string          `help:"Names under which browsers may open the console without TLS, besides localhost, IP addresses and the advertised hosts." placeholder:"NAME"`
 	Join            []string          `help:"Gossip addresses of one or more cluster members." placeholder:"HOST:PORT"`
@@ -192,6 +193,7 @@ func (c *serveCmd) check() error {
 	for flag, address := range map[string]*string{
 		"--kafka-listen": &c.KafkaListen, "--kafka-advertise": &c.KafkaAdvertise, "--peer-listen": &c.PeerListen, "--peer-advertise": &c.PeerAdvertise,
 		"--gossip-listen": &c.GossipListen, "--gossip-advertise": &c.GossipAdvertise, "--http-listen": &c.HTTPListen,
+		"--registry-listen": &c.RegistryListen,
 	} {
 		var err error
 		if *address, err = bareAddress(flag, *address); err != nil {
@@ -240,8 +242,12 @@ func (c *serveCmd) listen(a *app, o *broker.Options) (err error) {
 		{&o.Kafka, "kafka", c.KafkaListen, c.KafkaAdvertise, true},
 		{&o.Peer, "peer", c.PeerListen, c.PeerAdvertise, true},
 		{&o.HTTP, "http", c.HTTPListen, "", false},
+		{&o.SchemaRegistry, "registry", c.RegistryListen, "", false},
 	} {
-		if *port.to, err = listen(a.ctx, o.Logger, "--"+port.flag+"-listen", port.address, port.flag == "kafka" && c.KafkaAuth == "required"); err != nil {
+		if port.flag == "registry" && port.address == "" {
+			continue
+		}
+		if *port.to, err = listen(a.ctx, o.Logger, "--"+port.flag+"-listen", port.address, (port.flag == "kafka" || port.flag == "registry") && c.KafkaAuth == "required"); err != nil {
 			return err
 		}
 		opened = append(opened, *port.to)

@@ -108,7 +108,7 @@ func (c *tenantCreateCmd) Run(a *app) error {
 type tenantLimitCmd struct {
 	tenantFlags
 	Name   string   `arg:"" help:"Name of the tenant."`
-	Limits []string `arg:"" help:"produce_bytes, fetch_bytes, request_ms, search_ms and index_ms per second; storage_bytes, partitions, connections. An empty value removes the limit." placeholder:"LIMIT=NUMBER"`
+	Limits []string `arg:"" help:"produce_bytes, fetch_bytes, request_ms, search_ms and index_ms per second; storage_bytes, schema_bytes, partitions, connections. An empty value removes the limit." placeholder:"LIMIT=NUMBER"`
 }
 
 func (c *tenantLimitCmd) Run(a *app) error {

@@ -120,6 +120,9 @@ func (w *writer) record(h *index.Hit) {
 	if h.Key != nil {
 		own("_key", func() { w.string(schema.KeyText(h.Key)) })
 	}
+	if h.Undecoded != "" {
+		own("_undecoded", func() { w.string(h.Undecoded) })
+	}
 	if len(h.Headers) > 0 {
 		own("_headers", func() { w.headers(h.Headers) })
 	}

@@ -66,7 +66,20 @@ var newest = format{segments: inverted.Version}
 
 // outdatedLocked says that c would look different if it were made now.
 func (c *chunk) outdatedLocked() bool {
-	return c.mapping.String() != c.set.mapping.String() || c.format != newest
+	return c.mapping.String() != c.set.mapping.String() || c.format != newest || c.decodedOtherwise(&c.state)
+}
+
+// decodedOtherwise reports whether the records of a state of c would give other text now. An earlier release has not
+// noted which schemas they name.
+func (c *chunk) decodedOtherwise(st *state) bool {
+	registry := c.set.opt.Schemas
+	if registry == nil || !c.config.Decodes() {
+		return false
+	} else if !c.mapping.Foreign() {
+		return st.Schemas.Stale(registry)
+	}
+	now := registry.State()
+	return now.LastID > 0 || now.Generation > 0
 }
 
 func (c *chunk) manifestLocked() *manifest {

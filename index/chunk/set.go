@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/internal/schemaid"
 )
 
 var (
@@ -45,6 +46,8 @@ type Options struct {
 	Start   int64 // where a row without any chunk begins
 	Logger  *slog.Logger
 	Now     func() time.Time
+	// Schemas tells when a chunk is stale because its records would be decoded differently now. It may be nil.
+	Schemas schemaid.Registry
 
 	// A chunk ends at the border of a log segment once it has RollDocs documents or RollBytes of input, and
 	// at MaxDocs in any case. Smaller chunks make queries slower, larger ones cost more to build again.

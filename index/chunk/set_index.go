@@ -7,6 +7,7 @@ import (
 
 	"github.com/chronik-stream/chronik/index/schema"
 	"github.com/chronik-stream/chronik/internal/budget"
+	"github.com/chronik-stream/chronik/internal/schemaid"
 )
 
 // Batch is what one call of Index adds: the records of [From, To) that are to be found, in order.
@@ -26,6 +27,8 @@ type Batch struct {
 	// Memory counts what documents take until they are written. A record that can never fit is omitted; if one does not
 	// fit now, Index fails after committing those before it. nil is no limit.
 	Memory *budget.Meter
+	// Schemas says what the schema ids in the records meant when they were decoded.
+	Schemas schemaid.Uses
 }
 
 // Indexed says what became of a batch.

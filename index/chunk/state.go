@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/internal/schemaid"
 )
 
 // Checkpoint says how far a chunk has come, and by whose log.
@@ -39,6 +40,7 @@ type state struct {
 	Epochs       []EpochStart    `json:"epochs,omitempty"`     // below Next, ascending
 	Omitted      Range           `json:"omitted,omitzero"`     // covers the records that have no document
 	Learned      []schema.Field  `json:"learned,omitempty"`
+	Schemas      schemaid.Uses   `json:"schemas,omitzero"` // by which its records were decoded
 
 	// Fields counts all documents that ever were here: scores do not change with a delete.
 	Fields map[string]schema.FieldCount `json:"fields,omitempty"`
@@ -62,6 +64,7 @@ func (s *state) advance(b *Batch) {
 		s.Epochs = append(s.Epochs, EpochStart{b.Epoch, b.From})
 	}
 	s.Omitted = s.Omitted.Cover(Range{max(b.Omitted.From, b.From), min(b.Omitted.End, b.To)})
+	s.Schemas = s.Schemas.Union(b.Schemas)
 	s.Checkpoint = Checkpoint{Next: b.To, Epoch: b.Epoch, LastStable: b.LastStable}
 }
 

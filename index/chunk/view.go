@@ -23,6 +23,8 @@ type Info struct {
 	Docs       int64
 	InputBytes int64
 	Omitted    Range // covers the records that were left out of the index; see Batch.Omitted
+	// StaleSchemas says that schemas were added or removed which its records name. It is built again then.
+	StaleSchemas bool
 
 	// The timestamps of its documents in ms since 1970, both included; documents without one do not count.
 	// Min is above Max if there is none. Untimed says that one or more have none.
@@ -118,8 +120,8 @@ func (p *Part) describe(st state, mapping *schema.Mapping, end int64, sealed boo
 	c := p.chunk
 	p.Info = Info{
 		Base: max(c.base, st.Low), End: min(st.Next, end), Sealed: sealed, Omitted: st.Omitted,
-		Checkpoint: st.Checkpoint,
-		Docs:       st.Docs, InputBytes: st.InputBytes,
+		Checkpoint: st.Checkpoint, StaleSchemas: c.decodedOtherwise(&st),
+		Docs: st.Docs, InputBytes: st.InputBytes,
 		MinTimestamp: st.MinTimestamp, MaxTimestamp: st.MaxTimestamp, Untimed: st.Untimed,
 		EventTimes: st.EventTimes, Fields: st.Fields, Mapping: mapping,
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/chronik-stream/chronik/index/chunk"
 	"github.com/chronik-stream/chronik/index/schema"
 	"github.com/chronik-stream/chronik/internal/budget"
+	"github.com/chronik-stream/chronik/internal/schemaid"
 	"github.com/chronik-stream/chronik/partition/log"
 	"github.com/chronik-stream/chronik/wire/record"
 )
@@ -23,6 +24,7 @@ type Cursor struct {
 	batch      *record.Reader // nil until a record is asked for
 	from, next int64
 	out        schema.Record
+	decoder    decoder
 }
 
 // batches holds what batches are read into, for the next reader.
@@ -43,6 +45,7 @@ func (c *Cursor) Close() {
 		batches.Put(c.buffer)
 	}
 	c.buffer = nil
+	c.decoder.close()
 	c.memory.Release()
 }
 
@@ -70,8 +73,13 @@ func (c *Cursor) Record(ctx context.Context, offset int64) (*schema.Record, erro
 		return nil, unlessUnreadable(err)
 	}
 	c.out = schema.Record{Offset: r.Offset, Timestamp: r.Timestamp, Key: r.Key, Value: r.Value, Headers: c.out.Headers[:0]}
+	var named schemaid.Headers
 	for _, h := range r.Headers {
 		c.out.Headers = append(c.out.Headers, schema.Header{Name: h.Key, Value: h.Value})
+		named.Add(h.Key, h.Value)
+	}
+	if err := c.decoder.decode(ctx, c.shard, &c.out, named); err != nil {
+		return nil, err
 	}
 	return &c.out, nil
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/chronik-stream/chronik/index/chunk"
 	"github.com/chronik-stream/chronik/index/schema"
 	"github.com/chronik-stream/chronik/internal/budget"
+	"github.com/chronik-stream/chronik/internal/schemaid"
 	"github.com/chronik-stream/chronik/partition/log"
 	"github.com/chronik-stream/chronik/wire/record"
 )
@@ -28,6 +29,7 @@ type feed struct {
 	set      *chunk.Set
 	memory   *budget.Meter // of the partition's tenant
 	omitted  chunk.Range   // see chunk.Batch
+	decoder  decoder
 	visible  int64
 	from, at int64 // the index has all below from, and with records all below at
 	epoch    int32 // of what records come from
@@ -53,6 +55,8 @@ func (f *feed) run(s *Shard, set *chunk.Set, p Partition, r chunk.Range, visible
 	f.memory = s.keeper.limits.Memory.Meter(p.Tenant)
 	defer f.memory.Release()
 	defer f.reset()
+	f.decoder.indexing = true
+	defer f.decoder.close()
 	if !s.reads.enter() {
 		return nil
 	}
@@ -191,11 +195,18 @@ const headerBytes = 48
 
 // add copies a record. One batch of the log may hold more than the index takes at once.
 func (f *feed) add(r *record.Record) error {
-	size := len(r.Key) + len(r.Value)
+	var named schemaid.Headers
+	size := 0
 	for _, h := range r.Headers {
 		size += headerBytes + len(h.Key) + len(h.Value)
+		named.Add(h.Key, h.Value)
 	}
-	if int64(size) > f.memory.Most()/8 { // its document would take at least that many times more
+	text := schema.Record{Key: r.Key, Value: r.Value}
+	err := f.decoder.decode(f.shard.life, f.shard, &text, named)
+	if err != nil && !budget.IsPermanent(err) {
+		return err
+	}
+	if size += len(text.Key) + len(text.Value); err != nil || int64(size) > f.memory.Most()/8 { // its document would take at least that many times more
 		f.omitted = f.omitted.Cover(chunk.Range{From: r.Offset, End: r.Offset + 1})
 		f.shard.leaveOut("too_large", r.Offset, 1, errTooLarge)
 		return nil
@@ -210,7 +221,8 @@ func (f *feed) add(r *record.Record) error {
 		f.headers = append(f.headers, schema.Header{Name: f.keep(h.Key), Value: f.keep(h.Value)})
 	}
 	f.records = append(f.records, schema.Record{
-		Offset: r.Offset, Timestamp: r.Timestamp, Key: f.keep(r.Key), Value: f.keep(r.Value), Headers: f.headers[first:len(f.headers):len(f.headers)],
+		Offset: r.Offset, Timestamp: r.Timestamp, Key: f.keep(text.Key), Value: f.keep(text.Value),
+		Headers: f.headers[first:len(f.headers):len(f.headers)],
 	})
 	return nil
 }
@@ -244,6 +256,7 @@ func (f *feed) commit(to int64) error {
 	done, err := f.set.Index(f.shard.life, chunk.Batch{
 		From: f.from, To: to, Records: f.records, Epoch: f.epoch, LastStable: f.visible, Border: f.isBorder(to),
 		Backlog: f.maxDocs == catchUpDocs && to < f.end, Omitted: f.omitted, Memory: f.memory,
+		Schemas: f.decoder.uses,
 	})
 	k.metrics.indexed(done)
 	if done.TooLarge > 0 {

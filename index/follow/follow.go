@@ -32,6 +32,7 @@ import (
 	"github.com/chronik-stream/chronik/index/chunk"
 	"github.com/chronik-stream/chronik/index/schema"
 	"github.com/chronik-stream/chronik/internal/budget"
+	"github.com/chronik-stream/chronik/internal/serde"
 	"github.com/chronik-stream/chronik/internal/uuid"
 	"github.com/chronik-stream/chronik/internal/vfs"
 	"github.com/chronik-stream/chronik/partition"
@@ -53,6 +54,8 @@ type Options struct {
 	Budget *budget.Node
 	// MaxUnsealed is the most unsealed chunks that the process has descriptors for. 0 is no limit.
 	MaxUnsealed int
+	// Schemas returns the registry that decodes a tenant's records. nil decodes nothing.
+	Schemas func(tenant string) serde.Registry
 
 	upkeepEvery time.Duration             // default 1 s
 	copyFrom    int64                     // an index that lacks more records looks for copies; default batchDocs

@@ -228,6 +228,9 @@ func (s *Shard) open() error {
 			return err
 		}
 	}
+	if k.opt.Schemas != nil {
+		options.Schemas = k.opt.Schemas(p.Tenant)
+	}
 	k.opt.tune(&options)
 	set, err := chunk.Open(s.life, options)
 	if err != nil {

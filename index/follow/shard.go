@@ -10,6 +10,7 @@ import (
 
 	"github.com/chronik-stream/chronik/index/chunk"
 	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/internal/schemaid"
 	"github.com/chronik-stream/chronik/partition/log"
 )
 
@@ -27,10 +28,11 @@ type Shard struct {
 	// busy is held by whoever changes the index, during I/O. A partition that is being tidied up misses its turn: the
 	// others do not wait for it.
 	busy    sync.Mutex
-	offered int64     // behind busy: the last border of a segment that was offered to the chunk
-	cuts    int       // behind busy: how often the index was truncated
-	purged  int64     // of the upkeep alone: log.Cleaned when the index was compared with the log; -1 if it never was
-	copyAt  time.Time // of Keeper.Copy alone: no look at other nodes before this
+	offered int64          // behind busy: the last border of a segment that was offered to the chunk
+	cuts    int            // behind busy: how often the index was truncated
+	missed  []schemaid.Ref // behind busy: ids that were missing although this node had caught up
+	purged  int64          // of the upkeep alone: log.Cleaned when the index was compared with the log; -1 if it never was
+	copyAt  time.Time      // of Keeper.Copy alone: no look at other nodes before this
 
 	mu        sync.Mutex // guards the fields below; never held across I/O
 	partition Partition

@@ -28,6 +28,8 @@ type Record struct {
 	Key       []byte // nil is null, here and in Value
 	Value     []byte
 	Headers   []Header
+	// Undecoded says why a key or value that names a schema is still as it was produced. It is not indexed.
+	Undecoded string
 }
 
 // Header is one header of a record.
@@ -60,21 +62,22 @@ type Skipped [reasons]int
 // Builder turns records into documents. It learns fields under search.dynamic and search.headers, and then
 // knows them for all records to come. One goroutine uses it; the documents are free of it.
 type Builder struct {
-	mapping  *Mapping
-	plans    []plan
-	byPath   map[string]int // the learned ones among plans
-	learned  []int          // the same, in the order met
-	sorted   []Field        // what Learned returned last; nil after a change
-	dynamic  bool           // it learns JSON paths
-	root     node           // of the mapped paths
-	objects  []int          // plans of fields that Below made
-	key      int            // plan of KeyField, or none
-	value    int            // plan of ValueField, or none
-	event    int            // plan of eventTime, or none
-	overflow int            // plan of OverflowField, or none
-	time     int
-	ignored  int // plan of IgnoredField
-	long     int // how many strings above maxKept its plans keep
+	mapping   *Mapping
+	plans     []plan
+	byPath    map[string]int // the learned ones among plans
+	learned   []int          // the same, in the order met
+	sorted    []Field        // what Learned returned last; nil after a change
+	dynamic   bool           // it learns JSON paths
+	keyFields bool           // see addKeyFields
+	root      node           // of the mapped paths
+	objects   []int          // plans of fields that Below made
+	key       int            // plan of KeyField, or none
+	value     int            // plan of ValueField, or none
+	event     int            // plan of eventTime, or none
+	overflow  int            // plan of OverflowField, or none
+	time      int
+	ignored   int // plan of IgnoredField
+	long      int // how many strings above maxKept its plans keep
 
 	whole bool // nothing is cut: the values are to be shown, and not indexed
 
@@ -143,6 +146,7 @@ func (m *Mapping) NewBuilder() *Builder {
 	}
 	if !foreign {
 		b.dynamic = m.config.Dynamic
+		b.keyFields = m.config.Key && m.config.readsJSON()
 		b.overflow = b.plan(Field{Path: OverflowField, Kind: Keyword})
 		if m.byPath[eventTimePath] == eventTime {
 			b.addMapped(eventTime)
@@ -249,6 +253,7 @@ func (b *Builder) collect(r *Record) {
 	if r.Value != nil {
 		b.addValue(r.Value)
 	}
+	b.addKeyFields(r.Key)
 	if b.event != none && b.count[b.event] == 0 && r.Timestamp != NoTimestamp {
 		b.addEventTime(r.Timestamp)
 	}

@@ -173,7 +173,7 @@ func askEveryConfig(s *session) {
 		topics = nil
 	}
 	for _, k := range config.Topic.Keys() {
-		if strings.HasPrefix(k.Name, "search.") || k.Name == "flush.mode" || k.Name == "unclean.recovery.strategy" {
+		if ofOwnFeature(k.Name) || k.Name == "flush.mode" || k.Name == "unclean.recovery.strategy" {
 			continue // Chronik's own
 		}
 		for i, value := range edges {
@@ -186,7 +186,7 @@ func askEveryConfig(s *session) {
 	}
 	ask("pairs")
 	for _, k := range config.Broker.Keys() {
-		if k.Flag != "" || strings.HasPrefix(k.Name, "search.") || slices.Contains(own, k.Name) {
+		if k.Flag != "" || ofOwnFeature(k.Name) || slices.Contains(own, k.Name) {
 			continue
 		}
 		for _, value := range edges {
@@ -194,6 +194,12 @@ func askEveryConfig(s *session) {
 			s.ask(fmt.Sprintf("%s=%q for all brokers", k.Name, value), alter(true, changes(brokerResource, "", set(k.Name, value))))
 		}
 	}
+}
+
+// ofOwnFeature reports whether a config is about search or schemas, which Kafka does not have.
+func ofOwnFeature(name string) bool {
+	feature, _, _ := strings.Cut(name, ".")
+	return feature == "search" || feature == "schema" || feature == "confluent"
 }
 
 // own are Chronik's own configs of a broker, and what Kafka leaves to its authorizer to read.

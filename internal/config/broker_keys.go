@@ -33,6 +33,7 @@ func brokerKeys(topic *Schema) []*Key {
 	keys = append(keys, searchBrokerKeys()...)
 	keys = append(keys, ingestKeys()...)
 	keys = append(keys, backupKeys()...)
+	keys = append(keys, schemaBrokerKeys()...)
 	keys = append(keys, securityKeys()...)
 	keys = append(keys, identityKeys()...)
 	keys = append(keys, absentFeatureKeys()...)

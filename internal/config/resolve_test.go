@@ -153,6 +153,9 @@ func TestTopicConfigFields(t *testing.T) {
 		"max.compaction.lag.ms": "14", "min.cleanable.dirty.ratio": "0.25", "flush.mode": "interval", "flush.messages": "15",
 		"flush.ms": "16", "unclean.leader.election.enable": "true", "unclean.recovery.strategy": "None",
 		"leader.replication.throttled.replicas": " 0:1 , 2:3", "follower.replication.throttled.replicas": "*",
+		"confluent.key.schema.validation": "true", "confluent.key.subject.name.strategy": "RecordNameStrategy",
+		"confluent.value.schema.validation": "true", "schema.validation.payload": "true",
+		"confluent.value.subject.name.strategy": strategyPackage + TopicRecordNameStrategy,
 	}
 	if err := Topic.ValidateAll(overrides); err != nil {
 		t.Fatal(err)
@@ -165,6 +168,7 @@ func TestTopicConfigFields(t *testing.T) {
 		TimestampBeforeMax: 10 * ms, TimestampAfterMax: 11 * ms, DeleteRetention: 12 * ms, MinCompactionLag: 13 * ms,
 		MaxCompactionLag: 14 * ms, MinCleanableDirtyRatio: 0.25, FlushMode: FlushInterval, FlushMessages: 15, FlushMs: 16 * ms,
 		UncleanLeaderElection: true, UncleanRecovery: RecoveryNone, LeaderThrottled: "0:1,2:3", FollowerThrottled: "*",
+		Schemas: SchemaValidation{RecordNameStrategy, TopicRecordNameStrategy, true},
 	}
 	if diff := cmp.Diff(want, ResolveTopic(overrides, Layers{}).Topic()); diff != "" {
 		t.Errorf("-want +got:\n%s", diff)

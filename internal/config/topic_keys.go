@@ -1,6 +1,9 @@
 package config
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 const (
 	maxLong  = "9223372036854775807"
@@ -16,7 +19,7 @@ const (
 // (message.format.version, message.timestamp.difference.max.ms) is unknown here too. segment.bytes keeps
 // the limit of 14 that Kafka had before KIP-1030: Chronik sees no harm in small segments.
 func topicKeys() []*Key {
-	return append(append(append(retentionKeys(), messageKeys()...), storageKeys()...), searchTopicKeys()...)
+	return slices.Concat(retentionKeys(), messageKeys(), storageKeys(), searchTopicKeys(), schemaTopicKeys())
 }
 
 func retentionKeys() []*Key {

@@ -61,6 +61,8 @@ type TopicConfig struct {
 	UncleanRecovery       string // RecoveryBalanced or RecoveryNone
 
 	LeaderThrottled, FollowerThrottled ReplicaList // for leader. and follower.replication.throttled.rate
+
+	Schemas SchemaValidation
 }
 
 // Topic parses a result of ResolveTopic; on another it panics.
@@ -99,6 +101,7 @@ func (r *Resolved) Topic() TopicConfig {
 		UncleanRecovery:        r.value("unclean.recovery.strategy").text,
 		LeaderThrottled:        ReplicaList(r.value("leader.replication.throttled.replicas").text),
 		FollowerThrottled:      ReplicaList(r.value("follower.replication.throttled.replicas").text),
+		Schemas:                r.schemaValidation(),
 	}
 }
 

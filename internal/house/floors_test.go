@@ -40,9 +40,13 @@ var floors = map[string][]string{
 	"internal/backup": {
 		"hosting", "settings", "cluster", "partition", "partition/log", "raftmeta", "wire/record", "internal",
 	},
+	"internal/schemas": {"raftmeta", "wire/record", "internal"},
+	"httpapi/registry": {"auth", "rights", "httpapi", "internal/schemas", "settings", "raftmeta", "internal"},
+
 	"admin": {"rights", "index/schema", "settings", "raftmeta", "internal"},
 	"authn": {"auth", "rights", "raftmeta", "internal"},
 	"kafkaapi": {
+		"internal/schemas",
 		"admin", "authn", "auth", "rights", "quota", "hosting", "groups", "txn", "settings", "cluster", "partition", "partition/core", "partition/log", "raftmeta", "wire", "wire/record", "internal",
 	},
 	"keys":    {"auth", "rights", "httpapi/search", "index", "index/dsl", "raftmeta", "internal"},
@@ -52,6 +56,7 @@ var floors = map[string][]string{
 	},
 	"httpapi/status": {"httpapi", "hosting", "groups", "txn", "cluster", "raftmeta", "internal"},
 	"broker": {
+		"internal/schemas", "httpapi/registry",
 		"authn", "auth", "rights", "quota", "kafkaapi", "keys", "searching", "tenants", "httpapi", "httpapi/console", "httpapi/ingest", "internal/backup", "httpapi/status", "hosting", "groups", "txn", "settings", "cluster", "partition/log", "raftmeta", "wire", "internal",
 	},
 	"httpapi/ingest": {"admin", "auth", "rights", "httpapi", "index/dsl", "settings", "raftmeta", "wire/record", "internal"},

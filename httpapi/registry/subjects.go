@@ -1,0 +1,214 @@
+package registry
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/chronik-stream/chronik/auth"
+	"github.com/chronik-stream/chronik/internal/confluent"
+	"github.com/chronik-stream/chronik/internal/schemas"
+	"github.com/chronik-stream/chronik/raftmeta"
+)
+
+// number returns the version in the path, 0 if there is none.
+func (q *request) number() (int32, error) {
+	switch n, err := strconv.ParseInt(q.version, 10, 32); {
+	case q.version == "":
+		return 0, nil
+	case q.version == "latest":
+		return schemas.Latest, nil
+	case err == nil && (n > 0 || n == schemas.Latest):
+		return int32(n), nil
+	}
+	return 0, confluent.Errorf(confluent.InvalidVersion, "The specified version '%.50s' is not a valid version id. "+
+		`Allowed values are between [1, 2^31-1] and the string "latest"`, q.version)
+}
+
+// schemaRequest reads the schema in the body, after checking a permission on the subject. Errors of the parser can
+// quote a reference, so the caller must be able to read those too.
+func (q *request) schemaRequest(o auth.Operation) (r schemas.Request, _ error) {
+	r = schemas.Request{Tenant: q.who.Tenant, Subject: q.subject, Normalize: q.flag("normalize")}
+	if err := q.require(o, q.subject); err != nil {
+		return r, err
+	}
+	if err := q.decode(&r.Schema); err != nil {
+		return r, err
+	}
+	references := r.Schema.References[:min(len(r.Schema.References), confluent.MaxReferences)]
+	for i := range references {
+		references[i].Subject = withoutContext(references[i].Subject)
+	}
+	r.Check = func(v schemas.View) error {
+		for _, reference := range references {
+			_, err := q.readable(v, reference.Subject, reference.Version, reference.Version != schemas.Latest)
+			if confluent.Is(err, confluent.Forbidden, confluent.Unauthenticated) {
+				return err
+			}
+		}
+		return nil
+	}
+	return r, nil
+}
+
+func (q *request) register() (any, error) {
+	r, err := q.schemaRequest(auth.Write)
+	if err == nil && r.Schema.ID > 0 { // an import decides what ids in any topic mean
+		err = q.requireOnCluster(auth.AlterConfigs)
+	}
+	if err != nil {
+		return nil, err
+	}
+	done, err := q.api.o.Schemas.Register(q.ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	q.change, q.unchanged = fmt.Sprintf("version=%d, id=%d", done.Version, done.ID), !done.New
+	if !q.guids() {
+		return map[string]int32{"id": done.ID}, nil
+	}
+	return q.read(func(v schemas.View) (any, error) {
+		m, err := q.message(v, done.Schema, nil)
+		m.Version = done.Version
+		return m, err
+	})
+}
+
+func (q *request) lookUp() (any, error) {
+	r, err := q.schemaRequest(auth.Describe)
+	if err != nil {
+		return nil, err
+	}
+	return q.read(func(v schemas.View) (any, error) {
+		one, err := q.api.o.Schemas.Lookup(q.ctx, v, r, q.flag("deleted"))
+		if err != nil {
+			return nil, err
+		}
+		return q.versionMessage(v, one)
+	})
+}
+
+func (q *request) test() (any, error) {
+	r, err := q.schemaRequest(auth.Describe)
+	if err != nil {
+		return nil, err
+	}
+	number, err := q.number()
+	if err != nil {
+		return nil, err
+	}
+	problems, err := q.api.o.Schemas.Test(q.ctx, r, number)
+	verdict := confluent.Verdict{Compatible: len(problems) == 0}
+	if q.flag("verbose") {
+		verdict.Messages = append([]string{}, problems...)
+	}
+	return verdict, err
+}
+
+// withVersions serves a route about all versions of the subject.
+func (q *request) withVersions(deleted bool, do func(schemas.View, []*raftmeta.SubjectVersion) (any, error)) (any, error) {
+	if err := q.require(auth.Describe, q.subject); err != nil {
+		return nil, err
+	}
+	return q.read(func(v schemas.View) (any, error) {
+		versions, err := v.Versions(q.subject, deleted)
+		if err != nil {
+			return nil, err
+		}
+		return do(v, versions)
+	})
+}
+
+func (q *request) listVersions() (any, error) {
+	only := q.flag("deletedOnly")
+	return q.withVersions(only || q.flag("deleted"), func(_ schemas.View, all []*raftmeta.SubjectVersion) (any, error) {
+		all = slices.DeleteFunc(all, func(one *raftmeta.SubjectVersion) bool { return only && !one.Deleted })
+		return listOf(all, func(one *raftmeta.SubjectVersion) any { return one.Version }), nil
+	})
+}
+
+// getByMetadata returns the newest version whose metadata has each key with its value.
+func (q *request) getByMetadata() (any, error) {
+	keys, values := q.URL.Query()["key"], q.URL.Query()["value"]
+	return q.withVersions(q.flag("deleted"), func(v schemas.View, all []*raftmeta.SubjectVersion) (any, error) {
+		for _, one := range slices.Backward(all) {
+			var metadata struct{ Properties map[string]string }
+			err := json.Unmarshal([]byte(v.Schema(v.Tenant, one.ID).Metadata), &metadata)
+			if err == nil && slices.EqualFunc(keys, values, func(key, value string) bool {
+				own, ok := metadata.Properties[key]
+				return ok && own == value
+			}) {
+				return q.versionMessage(v, one)
+			}
+		}
+		return nil, confluent.Errorf(confluent.SchemaNotFound, "Schema not found")
+	})
+}
+
+// withVersion serves a route about the version in the path.
+func (q *request) withVersion(deleted bool, do func(schemas.View, *raftmeta.SubjectVersion) (any, error)) (any, error) {
+	number, err := q.number()
+	if err != nil {
+		return nil, err
+	}
+	return q.read(func(v schemas.View) (any, error) {
+		one, err := q.readable(v, q.subject, number, deleted)
+		if err != nil {
+			return nil, err
+		}
+		return do(v, one)
+	})
+}
+
+func (q *request) getVersion() (any, error) {
+	return q.withVersion(q.flag("deleted"), func(v schemas.View, one *raftmeta.SubjectVersion) (any, error) {
+		return q.versionMessage(v, one)
+	})
+}
+
+func (q *request) getVersionText() (any, error) {
+	return q.withVersion(q.flag("deleted"), func(v schemas.View, one *raftmeta.SubjectVersion) (any, error) {
+		m, err := q.versionMessage(v, one)
+		return text(m.Text), err
+	})
+}
+
+func (q *request) getReferrers() (any, error) {
+	deleted := q.flag("deleted")
+	return q.withVersion(q.version != "latest", func(v schemas.View, one *raftmeta.SubjectVersion) (any, error) {
+		var ids []int32
+		for referrer := range v.SchemaReferrers(one) {
+			for use := range v.SchemaUses(v.Tenant, referrer.ID) {
+				if (deleted || !use.Deleted) && q.sees(use.Subject) {
+					ids = append(ids, referrer.ID)
+					break
+				}
+			}
+		}
+		return listOf(ids, func(id int32) any { return id }), nil
+	})
+}
+
+func (q *request) delete() ([]int32, error) {
+	number, err := q.number()
+	if err == nil {
+		err = q.require(auth.Delete, q.subject)
+	}
+	if err != nil {
+		return nil, err
+	}
+	numbers, err := q.api.o.Schemas.Delete(q.ctx, q.who.Tenant, q.subject, number, q.flag("permanent"))
+	q.change = fmt.Sprintf("versions=%d, permanent=%t", numbers, q.flag("permanent"))
+	return numbers, err
+}
+
+func (q *request) deleteSubject() (any, error) { return q.delete() }
+
+func (q *request) deleteVersion() (any, error) {
+	numbers, err := q.delete()
+	if err != nil {
+		return nil, err
+	}
+	return numbers[0], nil
+}

@@ -1,0 +1,100 @@
+package follow
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/internal/schemaid"
+	"github.com/chronik-stream/chronik/internal/serde"
+)
+
+// decoder turns the keys and values that name a schema into text, for one turn or one Cursor. Both decode in the same
+// way, so the index and the records that a search reads agree. The zero value is ready, and allocates nothing until it
+// meets such a record.
+type decoder struct {
+	shard    *Shard
+	registry serde.Registry
+	decoder  *serde.Decoder
+
+	// A turn also notes what the ids meant, and makes sure that this node is not just behind when one is missing.
+	indexing  bool
+	uses      schemaid.Uses
+	refreshed bool
+	until     time.Time // all partitions wait while a turn does
+}
+
+const (
+	lookupWait  = time.Second // of a turn, for all its schemas together; then it is tried again
+	refreshWait = 5 * time.Second
+	// maxMisses is how many missing ids of a partition are worth catching up for: binary data often begins like an id.
+	// An id that is missed wrongly makes its chunk stale, so this costs time and not results.
+	maxMisses = 64
+)
+
+// decode changes r, which is valid until the next call.
+func (d *decoder) decode(ctx context.Context, s *Shard, r *schema.Record, named schemaid.Headers) error {
+	if s.keeper.opt.Schemas == nil || !named.Names(r.Key, r.Value) {
+		return nil
+	}
+	if d.decoder == nil {
+		p := s.Partition()
+		if !p.Config.Decodes() {
+			return nil
+		}
+		d.shard, d.registry, d.until = s, s.keeper.opt.Schemas(p.Tenant), time.Now().Add(lookupWait)
+		d.decoder = serde.NewDecoder(d.find, s.keeper.limits.Memory.Meter(p.Tenant))
+	}
+	decoded, err := d.decoder.Decode(ctx, r.Key, r.Value, named)
+	if err != nil {
+		return err
+	}
+	if r.Key, r.Value = decoded.Key, decoded.Value; decoded.Problem != "" && d.registry.State().Active {
+		r.Undecoded = decoded.Problem
+	}
+	return nil
+}
+
+func (d *decoder) close() {
+	if d.decoder != nil {
+		d.decoder.Close()
+	}
+	*d = decoder{}
+}
+
+func (d *decoder) find(ctx context.Context, ref schemaid.Ref) (serde.Entry, error) {
+	if !d.indexing {
+		return d.registry.Find(ctx, ref)
+	}
+	if err := d.refreshFor(ctx, ref); err != nil {
+		return serde.Entry{}, err
+	}
+	ctx, cancel := context.WithDeadline(ctx, d.until)
+	defer cancel()
+	state := d.registry.State()
+	e, err := d.registry.Find(ctx, ref)
+	if err != nil {
+		return e, err
+	}
+	if d.uses.Add(ref, e.Sum, state); e.Sum == schemaid.Missing && d.isNewMiss(ref) {
+		d.shard.missed = append(d.shard.missed, ref)
+	}
+	return e, nil
+}
+
+func (d *decoder) isNewMiss(ref schemaid.Ref) bool {
+	return len(d.shard.missed) < maxMisses && !slices.Contains(d.shard.missed, ref)
+}
+
+// refreshFor catches up if a schema is missing. Once is enough for a turn: it has read its records before.
+func (d *decoder) refreshFor(ctx context.Context, ref schemaid.Ref) error {
+	if sum, _ := d.registry.Peek(ref); sum != schemaid.Missing || d.refreshed || !d.isNewMiss(ref) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, refreshWait)
+	defer cancel()
+	err := d.registry.Refresh(ctx)
+	d.refreshed, d.until = true, time.Now().Add(lookupWait)
+	return err
+}

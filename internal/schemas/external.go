@@ -1,0 +1,204 @@
+package schemas
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/chronik-stream/chronik/internal/confluent"
+	"github.com/chronik-stream/chronik/internal/deadline"
+	"github.com/chronik-stream/chronik/internal/schemaid"
+	"github.com/chronik-stream/chronik/internal/serde"
+)
+
+// external implements serde.Registry with the registry at schema.registry.url. One goroutine makes the requests, while
+// there are any. What an id means is taken to be final, and an id that is missing is asked for again.
+type external struct {
+	life     context.Context
+	o        *Options
+	client   confluent.Client
+	known    *cache[schemaid.Ref]
+	failures prometheus.Counter
+	sentAt   time.Time // of the goroutine alone
+
+	mu       sync.Mutex // guards the fields below
+	pending  map[schemaid.Ref]*lookup
+	running  bool
+	failure  error // of the last lookup
+	failedAt time.Time
+}
+
+type lookup struct {
+	urgent bool          // a caller waits for it
+	done   chan struct{} // closed when the fields below are set
+	entry  serde.Entry
+	err    error
+}
+
+const (
+	requestPause     = time.Second / 20
+	requestWait      = 5 * time.Second
+	maxResponseBytes = 2 << 20
+	maxPending       = 256
+	missingFor       = time.Minute
+	// failedFor is how long lookups fail at once after one has, so that an outage does not hold up each caller.
+	failedFor = 2 * time.Second
+)
+
+func newExternal(life context.Context, o *Options, cacheBytes int64, failures prometheus.Counter) (*external, error) {
+	do, err := confluent.Transport(o.Config.UserInfo, o.Config.CAFile)
+	x := &external{
+		life: life, o: o, known: newCache[schemaid.Ref](cacheBytes), failures: failures, pending: map[schemaid.Ref]*lookup{},
+	}
+	x.client = confluent.Client{URL: o.Config.URL, Timeout: requestWait, MaxBytes: maxResponseBytes}
+	x.client.Do = func(r *http.Request) (*http.Response, error) {
+		if err := deadline.Sleep(r.Context(), requestPause-time.Since(x.sentAt)); err != nil {
+			return nil, err
+		}
+		x.sentAt = time.Now()
+		return do(r)
+	}
+	return x, err
+}
+
+func (x *external) State() schemaid.State {
+	if !decodes(x.o.Meta.Image()) {
+		return schemaid.State{}
+	}
+	return schemaid.State{Active: true, Generation: uint64(confluent.SumOf(digest(x.o.Config.URL)))}
+}
+
+// Refresh has nothing to do: Find asks the registry itself.
+func (x *external) Refresh(context.Context) error { return nil }
+
+// cached returns an entry, and has it looked up again if it is an old miss.
+func (x *external) cached(ref schemaid.Ref) (_ serde.Entry, ok bool) {
+	if !decodes(x.o.Meta.Image()) {
+		return serde.Entry{}, true
+	}
+	hit := x.known.get(ref)
+	if hit == nil {
+		return serde.Entry{}, false
+	}
+	if hit.Sum == schemaid.Missing && time.Since(hit.added) > missingFor {
+		_, _ = x.begin(ref, false) // otherwise the next call does
+	}
+	return hit.Entry, true
+}
+
+func (x *external) Peek(ref schemaid.Ref) (schemaid.Sum, bool) {
+	e, ok := x.cached(ref)
+	if !ok {
+		_, _ = x.begin(ref, false) // otherwise the next call does
+	}
+	return e.Sum, ok
+}
+
+func (x *external) Find(ctx context.Context, ref schemaid.Ref) (serde.Entry, error) {
+	if e, ok := x.cached(ref); ok {
+		return e, nil
+	}
+	l, err := x.begin(ref, true)
+	if err == nil {
+		select {
+		case <-l.done:
+			if err = l.err; err == nil {
+				return l.entry, nil
+			}
+		case <-ctx.Done():
+			err = errSlow // the lookup goes on
+		}
+	}
+	return serde.Entry{}, fmt.Errorf("failed to get schema %s from schema.registry.url: %.300s", ref, err)
+}
+
+var (
+	errSlow  = errors.New("no response yet")
+	errQueue = fmt.Errorf("more than %d lookups are waiting", maxPending)
+)
+
+// begin returns the lookup of a Ref. Those that no caller waits for get half of the queue.
+func (x *external) begin(ref schemaid.Ref, urgent bool) (*lookup, error) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	l := x.pending[ref]
+	switch {
+	case x.failure != nil && time.Since(x.failedAt) < failedFor:
+		return nil, x.failure
+	case l != nil:
+	case len(x.pending) >= maxPending || !urgent && len(x.pending) >= maxPending/2:
+		return nil, errQueue
+	case !x.running && !x.o.Tasks.Enter():
+		return nil, errStopping
+	default:
+		l = &lookup{done: make(chan struct{})}
+		if x.pending[ref] = l; !x.running {
+			x.running = true
+			go x.run()
+		}
+	}
+	if l.urgent = l.urgent || urgent; x.failure != nil {
+		return nil, x.failure // until a lookup succeeds again
+	}
+	return l, nil
+}
+
+func (x *external) run() {
+	defer x.o.Tasks.Leave()
+	for ref, l := x.next(); l != nil; ref, l = x.next() {
+		l.entry, l.err = x.fetch(ref)
+		x.finish(ref, l)
+	}
+}
+
+func (x *external) next() (ref schemaid.Ref, l *lookup) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	for ref, l = range x.pending {
+		if l.urgent {
+			break
+		}
+	}
+	x.running = l != nil
+	return ref, l
+}
+
+// fetch returns an error only if trying again may help.
+func (x *external) fetch(ref schemaid.Ref) (e serde.Entry, _ error) {
+	src, sum, err := x.client.Fetch(x.life, ref)
+	switch e.Sum = sum; {
+	case confluent.Is(err, confluent.TooLarge, confluent.InvalidSchema, confluent.SubjectNotFound, confluent.VersionNotFound):
+		e.Err = err
+	case err != nil:
+		return e, err
+	case sum != schemaid.Missing:
+		e.Schema, e.Err = serde.Parse(src)
+	}
+	x.known.put(ref, e)
+	return e, nil
+}
+
+// finish fails all waiting lookups with one that has failed: each would take as long to find out.
+func (x *external) finish(ref schemaid.Ref, l *lookup) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	delete(x.pending, ref)
+	close(l.done)
+	if l.err != nil && x.life.Err() == nil {
+		if x.failures.Inc(); x.failure == nil {
+			x.o.Logger.Warn("the external schema registry is not available", "url", x.o.Config.URL, "err", l.err)
+		}
+	}
+	if x.failure, x.failedAt = l.err, time.Now(); l.err != nil {
+		for ref, other := range x.pending {
+			other.err = l.err
+			delete(x.pending, ref)
+			close(other.done)
+		}
+	}
+}

@@ -1,0 +1,210 @@
+package schemas
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/chronik-stream/chronik/internal/confluent"
+	"github.com/chronik-stream/chronik/internal/schemaid"
+	"github.com/chronik-stream/chronik/internal/serde"
+	"github.com/chronik-stream/chronik/internal/uuid"
+	"github.com/chronik-stream/chronik/raftmeta"
+)
+
+// Request is a schema that a client has sent for a subject.
+type Request struct {
+	Tenant, Subject string
+	Schema          confluent.Schema
+	Normalize       bool
+	// Check authorizes the request in the view that it is about to be served from.
+	Check func(View) error
+}
+
+// Registered is the version that has a schema.
+type Registered struct {
+	*raftmeta.Schema
+	Version int32
+	New     bool
+}
+
+// Register adds a version, unless the subject has the schema already.
+func (r *Registry) Register(ctx context.Context, q Request) (done Registered, _ error) {
+	result, err := r.write(ctx, q.Tenant, q.Subject, func(v View) (raftmeta.Command, error) {
+		if err := q.Check(v); err != nil {
+			return nil, err
+		}
+		c, err := r.candidate(ctx, v, q.Subject, q.Schema, q.Normalize && q.Schema.ID <= 0, looking)
+		if err != nil {
+			return nil, err
+		}
+		if one := c.registered(v, &q); one != nil {
+			done = Registered{Schema: v.Schema(v.Tenant, one.ID), Version: one.Version}
+			return nil, nil
+		}
+		if err := v.checkWritable(q.Subject); err != nil {
+			return nil, err
+		}
+		if v.Effective(q.Subject).Mode == confluent.Import || q.Schema.ID > 0 {
+			return c.planImport(v, &q)
+		}
+		return r.planNew(ctx, v, &q)
+	})
+	if result.Schema != nil {
+		done = Registered{result.Schema, result.Version, true}
+	}
+	return done, err
+}
+
+// registered returns the version that makes a registration unnecessary, or nil. An import may be repeated after it has
+// soft-deleted the version.
+func (c *candidate) registered(v View, q *Request) *raftmeta.SubjectVersion {
+	id, number := q.Schema.ID, q.Schema.Version
+	versions, _ := v.Versions(q.Subject, id > 0 && number > 0)
+	return c.among(v, slices.DeleteFunc(versions, func(one *raftmeta.SubjectVersion) bool {
+		return id > 0 && one.ID != id || number > 0 && one.Version != number
+	}))
+}
+
+// planImport keeps the id, the version, the GUID and the text as they are.
+func (c *candidate) planImport(v View, q *Request) (raftmeta.Command, error) {
+	switch {
+	case v.Effective(q.Subject).Mode != confluent.Import:
+		return nil, confluent.Errorf(confluent.NotPermitted, "Subject %s is not in import mode; leave out the id", q.Subject)
+	case q.Schema.ID <= 0:
+		return nil, confluent.Errorf(confluent.NotPermitted,
+			"Subject %s is not in read-write mode: in IMPORT mode a schema needs an id", q.Subject)
+	}
+	c.ID, c.Text = q.Schema.ID, q.Schema.Text
+	err := c.setGUID()
+	if q.Schema.GUID != "" {
+		var guid schemaid.GUID
+		guid, err = schemaid.ParseGUID(q.Schema.GUID)
+		c.GUID = uuid.ID(guid)
+	}
+	if err != nil {
+		return nil, invalid(err)
+	}
+	seen := v.SubjectRevision(v.Tenant, q.Subject)
+	return &raftmeta.RegisterSchema{Seen: seen, Version: max(q.Schema.Version, 0), Schema: c.Schema}, nil
+}
+
+func (r *Registry) planNew(ctx context.Context, v View, q *Request) (raftmeta.Command, error) {
+	if next := v.Subject(v.Tenant, q.Subject).LastVersion + 1; q.Schema.Version > 0 && q.Schema.Version != next {
+		return nil, invalid(fmt.Errorf("version is not one more than previous version: the next one is %d", next))
+	}
+	c, err := r.candidate(ctx, v, q.Subject, q.Schema, q.Normalize, registering)
+	if err != nil {
+		return nil, err
+	}
+	problems, err := r.problems(ctx, v, q.Subject, c, nil)
+	if err != nil {
+		return nil, err
+	} else if len(problems) > 0 {
+		return nil, confluent.Errorf(confluent.Incompatible,
+			"Schema being registered is incompatible with an earlier schema for subject %q, details: [%s]",
+			q.Subject, strings.Join(problems, "; "))
+	}
+	return &raftmeta.RegisterSchema{Seen: v.SubjectRevision(v.Tenant, q.Subject), Schema: c.Schema}, nil
+}
+
+// problems compares a candidate with one version, or if that is nil with those that the subject's level names.
+func (r *Registry) problems(
+	ctx context.Context, v View, subject string, c *candidate, only *raftmeta.SubjectVersion,
+) (problems []string, _ error) {
+	level := v.Effective(subject).Compatibility
+	direction, transitive := strings.CutSuffix(level, "_TRANSITIVE")
+	versions, _ := v.Versions(subject, false)
+	switch {
+	case level == "NONE" || versions == nil:
+		return nil, nil
+	case only != nil:
+		versions = []*raftmeta.SubjectVersion{only}
+	case !transitive:
+		versions = versions[len(versions)-1:]
+	}
+	for _, one := range slices.Backward(versions) {
+		stored := v.Schema(v.Tenant, one.ID)
+		if stored.Normal == c.Normal {
+			continue
+		}
+		old, err := r.entry(ctx, v, stored)
+		if err = errors.Join(err, old.Err); err != nil {
+			return nil, err
+		}
+		err = r.inTurn(ctx, v.Tenant, func() error {
+			problems = compare(c.parsed, old.Schema, direction, one.Version)
+			return nil
+		})
+		if err != nil || len(problems) > 0 {
+			return append(problems, "the compatibility level is "+level), err
+		}
+	}
+	return nil, nil
+}
+
+func compare(next, old *serde.Schema, direction string, version int32) (problems []string) {
+	if direction != "FORWARD" {
+		for _, p := range next.Problems(old) {
+			problems = append(problems, fmt.Sprintf("the new schema cannot read data of version %d: %s", version, p))
+		}
+	}
+	if direction != "BACKWARD" {
+		for _, p := range old.Problems(next) {
+			problems = append(problems, fmt.Sprintf("version %d cannot read data of the new schema: %s", version, p))
+		}
+	}
+	return problems
+}
+
+// Test lists why a schema is incompatible with a version, or with version 0 why it could not be registered.
+func (r *Registry) Test(ctx context.Context, q Request, version int32) ([]string, error) {
+	v, err := r.Fresh(ctx, q.Tenant)
+	if err == nil {
+		err = q.Check(v)
+	}
+	if err != nil {
+		return nil, err
+	}
+	var only *raftmeta.SubjectVersion
+	if version != 0 {
+		if only, err = v.Version(q.Subject, version, false); err != nil && version != Latest {
+			return nil, confluent.Errorf(confluent.VersionNotFound, "Version %d not found.", version)
+		}
+	}
+	c, err := r.candidate(ctx, v, q.Subject, q.Schema, q.Normalize, registering)
+	if err != nil {
+		return nil, err
+	}
+	if versions, _ := v.Versions(q.Subject, false); version == 0 && c.among(v, versions) != nil {
+		return nil, nil
+	}
+	return r.problems(ctx, v, q.Subject, c, only)
+}
+
+// Lookup returns the version of a subject that has a schema.
+func (r *Registry) Lookup(ctx context.Context, v View, q Request, deleted bool) (*raftmeta.SubjectVersion, error) {
+	if err := q.Check(v); err != nil {
+		return nil, err
+	}
+	versions, err := v.Versions(q.Subject, deleted)
+	if err != nil {
+		return nil, err
+	}
+	notFound := confluent.Errorf(confluent.SchemaNotFound, "Schema not found")
+	for _, reference := range q.Schema.References { // this node may not have it yet
+		if _, err := v.Version(reference.Subject, reference.Version, true); err != nil {
+			return nil, notFound
+		}
+	}
+	c, err := r.candidate(ctx, v, q.Subject, q.Schema, q.Normalize, looking)
+	if err != nil {
+		return nil, err
+	}
+	if one := c.among(v, versions); one != nil {
+		return one, nil
+	}
+	return nil, notFound
+}

@@ -1,0 +1,355 @@
+package serde
+
+import (
+	"cmp"
+	"maps"
+	"math/big"
+	"slices"
+
+	"github.com/santhosh-tekuri/jsonschema/v6"
+)
+
+// A reader is compatible if it accepts every document that the writer accepts. So each constraint of the reader must
+// follow from those of the writer. The check is sound and not complete: what it cannot prove is a problem.
+
+type subschema = jsonschema.Schema
+
+var (
+	anything = &subschema{}
+	nothing  = &subschema{Bool: new(false)}
+)
+
+func (s *jsonSchema) problems(writer language, c *comparison) {
+	j := &jsonComparison{
+		comparison: c, reader: s, writer: writer.(*jsonSchema),
+		assumed: map[[2]*subschema]bool{}, refuted: map[[2]*subschema]bool{},
+	}
+	if !j.accepts(s.root, j.writer.root) {
+		c.report(j.path, "%s", j.reason)
+	}
+}
+
+type jsonComparison struct {
+	*comparison
+	reader, writer *jsonSchema // swapped while a "not" or "if" is compared
+
+	assumed, refuted map[[2]*subschema]bool // see avroResolution
+	trail            [][2]*subschema
+	depth            int
+	path, reason     string // of the innermost failure
+}
+
+// accepts reports whether r accepts all that w does. nil stands for any document.
+func (j *jsonComparison) accepts(r, w *subschema) bool {
+	w = cmp.Or(w, anything)
+	pair, mark := [2]*subschema{r, w}, len(j.trail)
+	switch {
+	case r == nil || r == anything || j.assumed[pair]:
+		return true
+	case j.refuted[pair] && j.reason != "" || !j.spend(1):
+		return false
+	}
+	j.assumed[pair], j.trail = true, append(j.trail, pair)
+	if j.acceptsAll(r, w) {
+		return true
+	}
+	for _, p := range j.trail[mark:] {
+		delete(j.assumed, p)
+	}
+	j.refuted[pair], j.trail = true, j.trail[:mark]
+	return false
+}
+
+// acceptedBy is accepts with the roles swapped.
+func (j *jsonComparison) acceptedBy(r, w *subschema) bool {
+	j.reader, j.writer = j.writer, j.reader
+	defer func() { j.reader, j.writer = j.writer, j.reader }()
+	return j.accepts(w, r)
+}
+
+func (j *jsonComparison) equivalent(r, w *subschema) bool {
+	return j.accepts(r, w) && j.acceptedBy(r, w)
+}
+
+func (j *jsonComparison) acceptsAll(r, w *subschema) bool {
+	for _, part := range append(slices.Clip(r.AllOf), r.Ref) {
+		if !j.accepts(part, w) {
+			return false
+		}
+	}
+	for _, c := range j.constraintsOf(r) {
+		path, reason := j.path, j.reason
+		j.reason = ""
+		if !j.implied(w, r, c) {
+			if j.reason == "" {
+				j.path, j.reason = fragmentOf(r), c.problem
+			}
+			return false
+		}
+		j.path, j.reason = path, reason
+	}
+	return true
+}
+
+// constraint is one demand of a reader.
+type constraint struct {
+	of      typeSet // the documents that it is about
+	problem string
+	// follows reports whether the keywords of w itself guarantee it.
+	follows func(w *subschema) bool
+}
+
+// implied reports whether w guarantees a constraint of r: by its own keywords, by a schema that it includes, or by each
+// of its alternatives.
+func (j *jsonComparison) implied(w, r *subschema, c constraint) bool {
+	if !j.spend(1) || j.depth > 10*maxDepth {
+		return false
+	}
+	j.depth++
+	defer func() { j.depth-- }()
+	one := func(part *subschema) bool { return part != nil && j.implied(part, r, c) }
+	every := func(parts []*subschema) bool {
+		return len(parts) > 0 && !slices.ContainsFunc(parts, func(part *subschema) bool { return !one(part) })
+	}
+	return typesOf(w)&c.of == 0 || one(w.Ref) || c.follows(w) || j.acceptsValues(r, w) ||
+		slices.ContainsFunc(w.AllOf, one) || every(w.AnyOf) || every(w.OneOf)
+}
+
+// valuesOf returns the only documents that s can accept, or nil if it does not list them.
+func valuesOf(s *subschema) []any {
+	if s.Const != nil {
+		return []any{*s.Const}
+	} else if s.Enum != nil {
+		return s.Enum.Values
+	}
+	return nil
+}
+
+// acceptsValues reports whether w lists its values, and r accepts all that w does.
+func (j *jsonComparison) acceptsValues(r, w *subschema) bool {
+	values := valuesOf(w)
+	return values != nil && !slices.ContainsFunc(values, func(v any) bool {
+		return !j.valid(j.reader, r, v) && (j.valid(j.writer, w, v) || !j.spend(1))
+	})
+}
+
+func (j *jsonComparison) valid(of *jsonSchema, s *subschema, v any) bool {
+	if s == anything || s == nothing || !j.spend(len(valuesOf(s))/64) {
+		return s == anything
+	}
+	spent, err := of.validate(s, v, maxSteps-j.steps)
+	return j.spend(1+spent) && err == nil
+}
+
+// constraints collects those of one subschema.
+type constraints []constraint
+
+func (list *constraints) add(has bool, of typeSet, problem string, follows func(w *subschema) bool) {
+	if has {
+		*list = append(*list, constraint{of, problem, follows})
+	}
+}
+
+func never(*subschema) bool { return false }
+
+func (j *jsonComparison) constraintsOf(r *subschema) (list constraints) {
+	list.add(typesOf(r) == 0, allTypes, "the reader accepts nothing here", never)
+	list.add(typesOf(r) != allTypes, allTypes&^typesOf(r), "TYPE_NARROWED: the writer allows another type", never)
+	list.add(valuesOf(r) != nil, allTypes, "ENUM_ARRAY_NARROWED: the writer allows other values", never)
+	list.add(r.UnevaluatedProperties != nil, objectType, "unevaluatedProperties cannot be compared", never)
+	list.add(r.UnevaluatedItems != nil, arrayType, "unevaluatedItems cannot be compared", never)
+	j.addCombinations(&list, r)
+	addNumbers(&list, r)
+	list.addCounts(stringType, "Length", r, func(s *subschema) (low, high *int) { return s.MinLength, s.MaxLength })
+	list.add(r.Pattern != nil, stringType, "PATTERN_CHANGED: the writer does not have this pattern",
+		func(w *subschema) bool { return w.Pattern != nil && w.Pattern.String() == r.Pattern.String() })
+	j.addArrays(&list, r)
+	j.addObjects(&list, r)
+	j.spend(len(list))
+	return list
+}
+
+func (j *jsonComparison) addCombinations(list *constraints, r *subschema) {
+	const narrowed = "SUM_TYPE_NARROWED: no alternative of the reader accepts all of one of the writer's"
+	list.add(len(r.AnyOf) > 0, allTypes, narrowed, func(w *subschema) bool {
+		return slices.ContainsFunc(r.AnyOf, func(branch *subschema) bool { return j.accepts(branch, w) })
+	})
+	list.add(len(r.OneOf) > 0, allTypes, narrowed+", or several do", func(w *subschema) bool {
+		if slices.EqualFunc(r.OneOf, w.OneOf, j.equivalent) {
+			return true
+		}
+		j.spend(len(r.OneOf))
+		possible := slices.DeleteFunc(slices.Clone(r.OneOf), func(branch *subschema) bool { return j.disjoint(branch, w) })
+		return len(possible) == 1 && j.accepts(possible[0], w)
+	})
+	list.add(r.Not != nil, allTypes, "NOT_TYPE_EXTENDED: the reader excludes more than the writer",
+		func(w *subschema) bool { return w.Not != nil && j.acceptedBy(r.Not, w.Not) })
+	list.add(r.If != nil, allTypes, "the writer does not have this if, then and else", func(w *subschema) bool {
+		return w.If != nil && j.equivalent(r.If, w.If) && j.accepts(r.Then, w.Then) && j.accepts(r.Else, w.Else)
+	})
+}
+
+// disjoint reports whether the types, the values, or a required property tell the documents of two schemas apart.
+func (j *jsonComparison) disjoint(r, w *subschema) bool {
+	r, w = referenced(r), referenced(w)
+	apart := func(r, w *subschema) bool {
+		return typesOf(r)&typesOf(w) == 0 || valuesOf(w) != nil &&
+			!slices.ContainsFunc(valuesOf(w), func(v any) bool { return j.valid(j.reader, r, v) })
+	}
+	return apart(r, w) || typesOf(r)&typesOf(w) == objectType &&
+		slices.ContainsFunc(slices.Concat(r.Required, w.Required), func(name string) bool {
+			return apart(referenced(j.propertyOf(r, name)[0]), referenced(j.propertyOf(w, name)[0]))
+		})
+}
+
+// referenced returns a schema that accepts at least what s does.
+func referenced(s *subschema) *subschema {
+	for i := 0; s.Ref != nil && i < maxDepth; i++ {
+		s = s.Ref
+	}
+	return s
+}
+
+func addNumbers(list *constraints, r *subschema) {
+	// bound adds a limit of the reader. sign is 1 for an upper one and -1 for a lower one.
+	bound := func(limit *big.Rat, exclusive bool, sign int, problem string) {
+		list.add(limit != nil, numberTypes, problem, func(w *subschema) bool {
+			closed, open := w.Maximum, w.ExclusiveMaximum
+			if sign < 0 {
+				closed, open = w.Minimum, w.ExclusiveMinimum
+			}
+			return open != nil && sign*open.Cmp(limit) <= 0 ||
+				closed != nil && (sign*closed.Cmp(limit) < 0 || !exclusive && closed.Cmp(limit) == 0)
+		})
+	}
+	bound(r.Maximum, false, 1, "MAXIMUM_DECREASED: the writer allows larger numbers")
+	bound(r.ExclusiveMaximum, true, 1, "EXCLUSIVE_MAXIMUM_DECREASED: the writer allows larger numbers")
+	bound(r.Minimum, false, -1, "MINIMUM_INCREASED: the writer allows smaller numbers")
+	bound(r.ExclusiveMinimum, true, -1, "EXCLUSIVE_MINIMUM_INCREASED: the writer allows smaller numbers")
+	list.add(r.MultipleOf != nil, numberTypes, "MULTIPLE_OF_CHANGED: the writer allows other numbers",
+		func(w *subschema) bool {
+			return w.MultipleOf != nil && r.MultipleOf.Sign() != 0 && new(big.Rat).Quo(w.MultipleOf, r.MultipleOf).IsInt()
+		})
+}
+
+// addCounts adds the keywords minNAME and maxNAME.
+func (list *constraints) addCounts(of typeSet, name string, r *subschema, limits func(*subschema) (low, high *int)) {
+	low, high := limits(r)
+	list.add(low != nil && *low > 0, of, "the reader's min"+name+" is higher than the writer's", func(w *subschema) bool {
+		own, _ := limits(w)
+		return own != nil && *own >= *low
+	})
+	list.add(high != nil, of, "the reader's max"+name+" is lower than the writer's", func(w *subschema) bool {
+		_, own := limits(w)
+		return own != nil && *own <= *high
+	})
+}
+
+func (j *jsonComparison) addArrays(list *constraints, r *subschema) {
+	list.addCounts(arrayType, "Items", r, func(s *subschema) (low, high *int) { return s.MinItems, s.MaxItems })
+	list.add(r.UniqueItems, arrayType, "UNIQUE_ITEMS_ADDED: the writer allows duplicates",
+		func(w *subschema) bool { return w.UniqueItems })
+	sameCount := func(a, b *int) bool { return a == b || a != nil && b != nil && *a == *b }
+	list.add(r.Contains != nil, arrayType, "the writer does not have this contains", func(w *subschema) bool {
+		return w.Contains != nil && sameCount(r.MinContains, w.MinContains) && sameCount(r.MaxContains, w.MaxContains) &&
+			j.equivalent(r.Contains, w.Contains)
+	})
+	prefix, rest := itemsOf(r)
+	list.add(len(prefix) > 0 || rest != anything, arrayType, "the writer allows other items", func(w *subschema) bool {
+		ownPrefix, ownRest := itemsOf(w)
+		at := func(prefix []*subschema, rest *subschema, i int) *subschema {
+			if i < len(prefix) {
+				return prefix[i]
+			}
+			return rest
+		}
+		for i := range max(len(prefix), len(ownPrefix)) + 1 {
+			if !j.accepts(at(prefix, rest, i), at(ownPrefix, ownRest, i)) {
+				return false
+			}
+		}
+		return true
+	})
+}
+
+func (j *jsonComparison) addObjects(list *constraints, r *subschema) {
+	list.addCounts(objectType, "Properties", r,
+		func(s *subschema) (low, high *int) { return s.MinProperties, s.MaxProperties })
+	for _, name := range r.Required {
+		list.add(true, objectType, "REQUIRED_ATTRIBUTE_ADDED: the writer may leave out "+name,
+			func(w *subschema) bool { return j.spend(len(w.Required)/64) && slices.Contains(w.Required, name) })
+	}
+	for _, name := range slices.Sorted(maps.Keys(r.Properties)) {
+		const open = "PROPERTY_ADDED_TO_OPEN_CONTENT_MODEL: the writer has no additionalProperties: false, so it allows " +
+			"any value for "
+		list.add(true, objectType, open+name, func(w *subschema) bool {
+			own, reason := j.propertyOf(w, name), j.reason
+			ok := slices.ContainsFunc(own, func(one *subschema) bool { return j.accepts(r.Properties[name], one) })
+			if own[0] == anything {
+				j.reason = reason
+			}
+			return ok
+		})
+	}
+	list.add(len(r.PatternProperties) > 0 || asSchema(r.AdditionalProperties) != anything, objectType,
+		"PROPERTY_REMOVED_FROM_CLOSED_CONTENT_MODEL: the writer allows properties that the reader does not",
+		func(w *subschema) bool {
+			defer func() { j.reason = "" }()
+			return j.acceptsOtherProperties(r, w)
+		})
+	list.add(r.PropertyNames != nil, objectType, "the writer allows other propertyNames",
+		func(w *subschema) bool { return j.accepts(r.PropertyNames, w.PropertyNames) })
+	dependencies := dependenciesOf(r)
+	for _, name := range slices.Sorted(maps.Keys(dependencies)) {
+		list.add(true, objectType, "DEPENDENCY_ADDED: the writer does not have the dependency of "+name,
+			func(w *subschema) bool {
+				own := dependenciesOf(w)
+				return j.spend(len(own)) && j.accepts(dependencies[name], own[name])
+			})
+	}
+}
+
+// acceptsOtherProperties judges the properties that r does not match by name.
+func (j *jsonComparison) acceptsOtherProperties(r, w *subschema) bool {
+	for name, own := range w.Properties {
+		for _, demand := range j.propertyOf(r, name) {
+			if demand != r.Properties[name] && !j.accepts(demand, own) {
+				return false
+			}
+		}
+	}
+	patterns, ownPatterns := patternsOf(r), patternsOf(w)
+	rest, ownRest := asSchema(r.AdditionalProperties), asSchema(w.AdditionalProperties)
+	j.spend(len(patterns) * len(ownPatterns))
+	for text, own := range ownPatterns {
+		if patterns[text] == nil && !j.accepts(rest, own) {
+			return false
+		}
+	}
+	for text, demand := range patterns {
+		sources := []*subschema{ownPatterns[text]}
+		if sources[0] == nil { // a name that matches it may match any pattern of the writer, or none
+			sources = append(slices.Collect(maps.Values(ownPatterns)), ownRest)
+		}
+		if slices.ContainsFunc(sources, func(own *subschema) bool { return !j.accepts(demand, own) }) {
+			return false
+		}
+	}
+	return j.accepts(rest, ownRest)
+}
+
+// propertyOf returns the schemas that s applies to a property. There is at least one.
+func (j *jsonComparison) propertyOf(s *subschema, name string) (all []*subschema) {
+	if own := s.Properties[name]; own != nil {
+		all = append(all, own)
+	}
+	for p, sub := range s.PatternProperties {
+		if p := p.(*pattern); j.spend(p.cost(name)) && p.matches(name) {
+			all = append(all, sub)
+		}
+	}
+	if j.spend(1); len(all) == 0 {
+		all = append(all, asSchema(s.AdditionalProperties))
+	}
+	return all
+}

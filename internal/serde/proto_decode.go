@@ -1,0 +1,314 @@
+package serde
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"strconv"
+	"time"
+
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/chronik-stream/chronik/internal/schemaid"
+)
+
+// The fields of a message come in any order and any number of times, but JSON has each once. So the walker first scans
+// a message and chains the occurrences of each field, and then writes the fields in the order of the schema. The
+// occurrences of a field that is one message are merged, so a message is itself read from a chain.
+//
+// entries and heads are stacks: each message pushes its own, and pops them when it is written.
+
+// protoEntry is one occurrence of a field: the bytes [start, end) of walker.in, without tag and length.
+type protoEntry struct {
+	start, end, next int32
+	packed           bool
+}
+
+// protoHead has the ends of the chain of one field. The head of a oneof has the field that is set in first.
+type protoHead struct{ first, last int32 }
+
+const entryBytes = 16
+
+var (
+	errTag      = errors.New("a field is malformed")
+	errRequired = errors.New("a required field is missing")
+)
+
+func (f *protoFile) decode(w *walker, frame *schemaid.Frame) error {
+	m, payload, err := f.message(frame)
+	if err != nil {
+		return err
+	}
+	w.in, w.heads, w.visited = payload, w.heads[:0], 0
+	w.entries = append(w.entries[:0], protoEntry{end: int32(len(payload)), next: noEntry})
+	return w.message(m, 0, noEntry, 0)
+}
+
+// scan pushes the heads of a message that consists of the chain from first up to stop, and returns where they begin.
+func (w *walker) scan(m *protoMessage, first, stop int32, depth int) (base int, err error) {
+	// A field that is not set writes nothing, so the limit of the output alone does not bound the time.
+	if w.visited += len(m.fields); w.visited > 4*w.limit || len(w.out) > w.limit {
+		return 0, errOutput
+	} else if depth >= maxDepth {
+		return 0, errDepth
+	}
+	base = len(w.heads)
+	for range len(m.fields) + m.oneofs {
+		w.heads = append(w.heads, protoHead{noEntry, noEntry})
+	}
+	for at := first; at != stop && err == nil; at = w.entries[at].next {
+		err = w.scanPart(m, w.heads[base:], int(w.entries[at].start), int(w.entries[at].end))
+	}
+	return base, err
+}
+
+func (w *walker) scanPart(m *protoMessage, heads []protoHead, at, end int) error {
+	for at < end {
+		number, wireType, tagBytes := protowire.ConsumeTag(w.in[at:end])
+		if tagBytes < 0 {
+			return errTag
+		}
+		start := at + tagBytes
+		size := protowire.ConsumeFieldValue(number, wireType, w.in[start:end])
+		if size < 0 {
+			return errTag
+		}
+		at = start + size
+		index, known := m.indexOf(number)
+		if !known {
+			continue
+		}
+		f := &m.fields[index]
+		e := protoEntry{start: int32(start), end: int32(at), next: noEntry, packed: wireType != f.wireType}
+		switch {
+		case e.packed && (wireType != protowire.BytesType || !f.repeated || f.message != nil):
+			return fmt.Errorf("field %d has the wrong wire type", number)
+		case wireType == protowire.BytesType:
+			_, lengthBytes := protowire.ConsumeVarint(w.in[start:at])
+			e.start += int32(lengthBytes)
+		case wireType == protowire.StartGroupType:
+			group, _ := protowire.ConsumeGroup(number, w.in[start:at])
+			e.end = e.start + int32(len(group))
+		}
+		if len(w.entries)*entryBytes > w.limit {
+			return errOutput
+		}
+		w.chain(m, heads, index, e)
+	}
+	return nil
+}
+
+func (m *protoMessage) indexOf(number protowire.Number) (index int32, ok bool) {
+	if usual := int(number) - 1; usual < len(m.fields) && m.fields[usual].number == number {
+		return int32(usual), true
+	}
+	index, ok = m.byNumber[number]
+	return index, ok
+}
+
+// chain adds an occurrence of a field, which clears another field of the same oneof.
+func (w *walker) chain(m *protoMessage, heads []protoHead, index int32, e protoEntry) {
+	if oneof := m.fields[index].oneof; oneof >= 0 {
+		set := &heads[len(m.fields)+oneof].first
+		if *set != noEntry && *set != index {
+			heads[*set] = protoHead{noEntry, noEntry}
+		}
+		*set = index
+	}
+	head, at := &heads[index], int32(len(w.entries))
+	if w.entries = append(w.entries, e); head.first == noEntry {
+		head.first = at
+	} else {
+		w.entries[head.last].next = at
+	}
+	head.last = at
+}
+
+// bytesOf returns the bytes of an entry, and none for noEntry.
+func (w *walker) bytesOf(at int32) []byte {
+	if at == noEntry {
+		return nil
+	}
+	return w.in[w.entries[at].start:w.entries[at].end]
+}
+
+// varint returns the value of the field with a head, 0 if it is not set.
+func (w *walker) varint(head int) int64 {
+	n, _ := protowire.ConsumeVarint(w.bytesOf(w.heads[head].last))
+	return int64(n)
+}
+
+func (w *walker) message(m *protoMessage, first, stop int32, depth int) error {
+	entries := len(w.entries)
+	base, err := w.scan(m, first, stop, depth)
+	switch {
+	case err != nil:
+	case m.mapEntry:
+		err = w.mapEntry(m, base, depth)
+	case m.shape == asObject:
+		err = w.object(m, base, depth)
+	case m.shape == asOnlyField:
+		err = w.onlyField(m, base, depth)
+	case m.shape == asDecimal:
+		err = w.decimal(w.bytesOf(w.heads[base].last), int64(int32(w.varint(base+2))))
+	default:
+		err = w.seconds(m, base, depth)
+	}
+	w.entries, w.heads = w.entries[:entries], w.heads[:base]
+	return err
+}
+
+// object writes the defaults of fields without presence, so that a search for count:0 finds them.
+func (w *walker) object(m *protoMessage, base, depth int) error {
+	w.out = append(w.out, '{')
+	for i := range m.fields {
+		f, head := &m.fields[i], w.heads[base+i]
+		if head.first == noEntry && f.required {
+			return errRequired
+		} else if head.first == noEntry && f.optional {
+			continue
+		}
+		w.out = append(w.out, f.key...)
+		if err := w.field(f, head, depth); err != nil {
+			return err
+		}
+		w.out = append(w.out, ',')
+	}
+	w.out = closeWith(w.out, '}')
+	return nil
+}
+
+func (w *walker) onlyField(m *protoMessage, base, depth int) error {
+	for i := range m.fields {
+		if f, head := &m.fields[i], w.heads[base+i]; head.first != noEntry || !f.optional {
+			return w.field(f, head, depth)
+		}
+	}
+	w.out = append(w.out, "null"...)
+	return nil
+}
+
+// seconds writes a Timestamp or a Duration. One that is out of range is shown as its fields.
+func (w *walker) seconds(m *protoMessage, base, depth int) error {
+	const mostSeconds = math.MaxInt64/int64(time.Second) - 1
+	seconds, nanos := w.varint(base), int64(int32(w.varint(base+1)))
+	switch {
+	case nanos <= -1e9 || nanos >= 1e9:
+	case m.shape == asTimestamp && seconds >= firstSecond && seconds <= lastSecond && nanos >= 0:
+		w.out = append(time.Unix(seconds, nanos).UTC().AppendFormat(append(w.out, '"'), time.RFC3339Nano), '"')
+		return nil
+	case m.shape == asDuration && seconds >= -mostSeconds && seconds <= mostSeconds:
+		total := seconds*1e9 + nanos
+		if w.out = append(w.out, '"'); total < 0 {
+			w.out, total = append(w.out, '-'), -total
+		}
+		if w.out = strconv.AppendInt(w.out, total/1e9, 10); total%1e9 != 0 {
+			w.out = fmt.Appendf(w.out, ".%09d", total%1e9)
+		}
+		w.out = append(w.out, 's', '"')
+		return nil
+	}
+	return w.object(m, base, depth)
+}
+
+// mapEntry writes a member of an object.
+func (w *walker) mapEntry(m *protoMessage, base, depth int) error {
+	quote := ""
+	if m.fields[0].kind != protoreflect.StringKind {
+		quote = `"`
+	}
+	w.out = append(w.out, quote...)
+	if err := w.field(&m.fields[0], w.heads[base], depth); err != nil {
+		return err
+	}
+	w.out = append(append(w.out, quote...), ':')
+	return w.field(&m.fields[1], w.heads[base+1], depth)
+}
+
+func (w *walker) field(f *protoField, head protoHead, depth int) (err error) {
+	switch {
+	case !f.repeated && f.message != nil:
+		return w.message(f.message, head.first, noEntry, depth+1)
+	case !f.repeated:
+		_, err = w.scalar(f, w.bytesOf(head.last))
+		return err
+	}
+	brackets := "[]"
+	if f.message != nil && f.message.mapEntry {
+		brackets = "{}"
+	}
+	w.out = append(w.out, brackets[0])
+	for at := head.first; at != noEntry && err == nil; at = w.entries[at].next {
+		if f.message == nil {
+			err = w.scalars(f, at)
+			continue
+		}
+		err = w.message(f.message, at, w.entries[at].next, depth+1)
+		w.out = append(w.out, ',')
+	}
+	w.out = closeWith(w.out, brackets[1])
+	return err
+}
+
+// scalars writes the elements that one entry has, each with a comma after it.
+func (w *walker) scalars(f *protoField, at int32) (err error) {
+	b := w.bytesOf(at)
+	for more := len(b) > 0 || !w.entries[at].packed; more && err == nil; more = len(b) > 0 {
+		b, err = w.scalar(f, b)
+		w.out = append(w.out, ',')
+	}
+	return err
+}
+
+// scalar writes the value that b begins with, or the default if b is empty, and returns the rest.
+func (w *walker) scalar(f *protoField, b []byte) (rest []byte, err error) {
+	n, size := uint64(0), 0
+	switch {
+	case len(w.out) > w.limit:
+		return nil, errOutput
+	case f.kind == protoreflect.StringKind:
+		return nil, w.string(b)
+	case f.kind == protoreflect.BytesKind:
+		return nil, w.base64(b)
+	case len(b) == 0:
+	case f.wireType == protowire.VarintType:
+		n, size = protowire.ConsumeVarint(b)
+	case f.wireType == protowire.Fixed64Type:
+		n, size = protowire.ConsumeFixed64(b)
+	default:
+		var narrow uint32
+		narrow, size = protowire.ConsumeFixed32(b)
+		n = uint64(narrow)
+	}
+	if size < 0 {
+		return nil, errTag
+	}
+	w.out = f.appendNumber(w.out, n)
+	return b[size:], nil
+}
+
+func (f *protoField) appendNumber(dst []byte, n uint64) []byte {
+	switch f.kind {
+	case protoreflect.BoolKind:
+		return strconv.AppendBool(dst, n != 0)
+	case protoreflect.FloatKind:
+		return appendFloat(dst, float64(math.Float32frombits(uint32(n))), 32)
+	case protoreflect.DoubleKind:
+		return appendFloat(dst, math.Float64frombits(n), 64)
+	case protoreflect.Uint64Kind, protoreflect.Fixed64Kind:
+		return strconv.AppendUint(dst, n, 10)
+	case protoreflect.Uint32Kind, protoreflect.Fixed32Kind:
+		return strconv.AppendUint(dst, uint64(uint32(n)), 10)
+	case protoreflect.Int64Kind, protoreflect.Sfixed64Kind:
+		return strconv.AppendInt(dst, int64(n), 10)
+	case protoreflect.Sint64Kind:
+		return strconv.AppendInt(dst, protowire.DecodeZigZag(n), 10)
+	case protoreflect.Sint32Kind:
+		return strconv.AppendInt(dst, protowire.DecodeZigZag(n&math.MaxUint32), 10)
+	}
+	if name, ok := f.enum[int32(n)]; ok {
+		return append(dst, name...)
+	}
+	return strconv.AppendInt(dst, int64(int32(n)), 10)
+}
