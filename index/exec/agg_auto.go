@@ -103,7 +103,7 @@ func (f *finisher) autoDateHistogram(r *AggResult, p part, a dsl.AutoDateHistogr
 				p.add(p.named, first, b)
 			}
 		}
-		b := f.bucket(p, p.buckets[first])
+		b := f.interval(p, p.buckets[first])
 		b.Key, b.KeyText = some[0], dsl.FormatDate(some[0], a.Format, a.TimeZone)
 		r.Buckets = append(r.Buckets, b)
 	}

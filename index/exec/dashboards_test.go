@@ -53,6 +53,10 @@ func TestDashboardQueries(t *testing.T) {
 		aggs(`"m":{"max_bucket":{"buckets_path":"a>s"}},` + minutes("")):                      "bucket_metric_value#m 10 [2026-01-01 00:01 2026-01-01 00:03]" + series("", "", "", ""),
 		aggs(`"m":{"avg_bucket":{"buckets_path":"a._count"}},` + minutes("")):                 "simple_value#m 1 " + series("", "", "", ""),
 
+		aggs(`"a":{"histogram":{"field":"ms","interval":4},"aggs":{"t":{"terms":{"field":"host","min_doc_count":0}}}}`): `histogram#a ` +
+			`[0 "" 2 sterms#t [a "" 1] [b "" 1] error 0 other 0] [4 "" 0 sterms#t error 0 other 0] ` +
+			`[8 "" 2 sterms#t [a "" 1] [b "" 0] error 0 other 0]`,
+
 		`{"collapse":{"field":"level"},"sort":[{"@timestamp":"desc"}]}`: "[3 2 1]",
 		`{"collapse":{"field":"host"},"sort":["ms"],"size":2}`:          "[0 1]",
 

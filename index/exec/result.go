@@ -215,6 +215,22 @@ func (f *finisher) bucket(p part, b *bucket) Bucket {
 	return Bucket{DocCount: b.docs, Aggs: f.all(p.named.Aggs, b.subs, p.inside)}
 }
 
+// interval is bucket for histograms. As in Elasticsearch, a bucket that only fills a gap has no terms with a count of 0.
+func (f *finisher) interval(p part, b *bucket) Bucket {
+	if (b == nil || b.docs == 0) && anyAgg(p.named.Aggs, wantsZeros) {
+		p.inside = withoutZeros(p.inside)
+	}
+	return f.bucket(p, b)
+}
+
+func withoutZeros(kinds []shown) []shown {
+	without := make([]shown, len(kinds))
+	for i, k := range kinds {
+		without[i] = shown{kind: k.kind, inside: withoutZeros(k.inside)}
+	}
+	return without
+}
+
 func (f *finisher) terms(r *AggResult, p part, a dsl.TermsAgg) {
 	if !f.fits(bucketCost * len(p.zeros)) {
 		return

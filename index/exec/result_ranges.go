@@ -109,7 +109,7 @@ func (f *finisher) histogram(r *AggResult, p part, a dsl.HistogramAgg) {
 		if e.bucket.docs < int64(a.MinDocCount) {
 			continue
 		}
-		b := f.bucket(p, e.bucket)
+		b := f.interval(p, e.bucket)
 		start := keyFloat(e.key)
 		b.Key, b.KeyText = start, numberOf(start, p.kind, a.Format).Text
 		if a.Keyed && b.KeyText == "" {
@@ -166,7 +166,7 @@ func (f *finisher) dateHistogram(r *AggResult, p part, a dsl.DateHistogramAgg) {
 		if e.bucket.docs < int64(a.MinDocCount) {
 			continue
 		}
-		b := f.bucket(p, e.bucket)
+		b := f.interval(p, e.bucket)
 		start := keyInt(e.key)
 		b.Key, b.KeyText = start, dsl.FormatDate(start, a.Format, a.TimeZone)
 		r.Buckets = append(r.Buckets, b)
