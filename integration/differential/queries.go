@@ -286,7 +286,8 @@ func (g *generator) date() string {
 func (g *generator) dateQuery() any {
 	f := g.field(dateKind, logDateKind)
 	name, v := "range", any(nil)
-	switch g.IntN(8) {
+	form := g.IntN(8)
+	switch form {
 	case 0:
 		name, v = pick(g.chooser, "term", "match"), g.date()
 		if f.kind == dateKind {
@@ -309,6 +310,9 @@ func (g *generator) dateQuery() any {
 		v = g.bounds(func() any { ms := g.time().UnixMilli(); return pick[any](g.chooser, ms, fmt.Sprint(ms)) })
 	default:
 		v = g.maybe(g.bounds(func() any { return g.date() }), "time_zone", zones...)
+	}
+	if (form == 3 || form == 4) && f.kind <= mixedKind { // numeric bounds on text, as in numberRange
+		return clause(name, keyword(f), v)
 	}
 	return dated(f, func(field string) any { return clause(name, field, v) })
 }
