@@ -85,17 +85,17 @@ hours: # the crash tests in full, and what LONG names: the race detector runs a 
 clients: # that the integration tests use
 	./integration/setup.sh
 
-sim: ## Play SEEDS seeds of the replication simulator, and a tenth as many of transactions, and a hundredth of backups
-	CHRONIK_SIM_SEEDS=$(SEEDS) $(TEST) -count=1 -timeout 0 -v -run TestSeeds ./partition/sim ./txn/sim ./internal/backup
+sim: ## Play SEEDS seeds of the replication simulator, and a tenth as many of transactions, and fewer of backups and tiered storage
+	CHRONIK_SIM_SEEDS=$(SEEDS) $(TEST) -count=1 -timeout 0 -v -run TestSeeds ./partition/sim ./txn/sim ./internal/backup ./internal/tier
 
 mutants: ## Let the simulator catch every seeded bug
-	$(GO) test -count=1 -tags mutant -run TestMutants ./partition/sim ./txn/sim ./internal/backup
+	$(GO) test -count=1 -tags mutant -run TestMutants ./partition/sim ./txn/sim ./internal/backup ./internal/tier
 
 fuzz: ## Run every fuzz target for FUZZTIME
 	FUZZTIME=$(FUZZTIME) ./internal/house/fuzz.sh
 
 chaos: ## Break three nodes CYCLES times under load (needs root), on CLUSTERS at once; CHRONIK_SEED replays
-	CHRONIK_CHAOS_CYCLES=$(CYCLES) CHRONIK_CHAOS_CLUSTERS=$(CLUSTERS) $(GO) test -count=1 -v -timeout 0 -run '^(TestChaos|TestAdminIsLinearizable|TestWhatIsTakenStaysTaken)$$' ./integration/chaos
+	CHRONIK_CHAOS_TIERED=1 CHRONIK_CHAOS_CYCLES=$(CYCLES) CHRONIK_CHAOS_CLUSTERS=$(CLUSTERS) $(GO) test -count=1 -v -timeout 0 -run '^(TestChaos|TestAdminIsLinearizable|TestWhatIsTakenStaysTaken)$$' ./integration/chaos
 
 drills: clients ## Make the fault of each alert, see it fire in Prometheus, follow its runbook, see it end (needs root)
 	@hash curl jq openssl unshare
@@ -104,12 +104,15 @@ drills: clients ## Make the fault of each alert, see it fire in Prometheus, foll
 exactly-once: clients ## Transactions of all stock clients in every setting; Kafka Streams and Kafka Connect, killed while they work
 	CHRONIK_EXACTLY_ONCE=1 $(TEST) -count=1 -v -timeout 20m -run '^Test(Transaction|ExactlyOnce)' ./integration
 
-.PHONY: bench-tenants differential examples bucket-test shippers soak week
+.PHONY: bench-tenants differential examples bucket-test bench-tier shippers soak week
 differential: ## Compare 10,000 generated searches with a real OpenSearch, which micromamba installs; CHRONIK_SEED replays
 	CHRONIK_DIFFERENTIAL=1 $(TEST) -count=1 -v -timeout 40m ./integration/differential $(DIFFERENTIALFLAGS)
 
-bucket-test: ## Back up to real S3 servers, SeaweedFS and rclone, which micromamba installs, and restore from them
+bucket-test: ## Back up and tier to real S3 servers, SeaweedFS and rclone, which micromamba installs (one test needs root)
 	CHRONIK_S3=1 $(TEST) -count=1 -v -timeout 20m ./integration/backup
+
+bench-tier: ## Measure tiered storage against SeaweedFS, with 30 ms added to each request: about 2 minutes
+	CHRONIK_S3=1 CHRONIK_TIER_BENCH=1 $(TEST) -count=1 -v -timeout 20m -run '^TestTieredFigures$$' ./integration/backup
 
 shippers: ## Run real log shippers and export tools against a node; installs them, and compiles the OpenTelemetry Collector (needs root)
 	./integration/shippers/setup.sh

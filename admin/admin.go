@@ -23,7 +23,7 @@ type Metadata interface {
 	CheckReplicas(tenant string, more int) error
 }
 
-// Options are what a Service may touch. All are required.
+// Options are what a Service may touch. All except CheckStore are required.
 type Options struct {
 	NodeID   int32
 	Meta     Metadata
@@ -32,7 +32,9 @@ type Options struct {
 	Reconcile func()
 	// LimitReached is called when a limit of a tenant rejects a change.
 	LimitReached func(tenant, limit string)
-	Logger       *slog.Logger
+	// CheckStore returns why the object store cannot hold tiered topics. nil accepts any.
+	CheckStore func(*raftmeta.Image) error
+	Logger     *slog.Logger
 }
 
 // Service carries out administrative changes. Its methods may be called from any goroutine.

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strconv"
 
@@ -32,6 +33,9 @@ func (s *Service) AlterTopicConfig(ctx context.Context, e ConfigEdit) error {
 			return nil, err
 		}
 		if err := checkSchemaValidation(img, e.Change.Applied(topic.Config)); err != nil {
+			return nil, err
+		}
+		if err := s.checkTier(img, topic.Config, e.Change.Applied(topic.Config)); err != nil {
 			return nil, err
 		}
 		return &raftmeta.SetTopicConfig{ID: topic.ID, Change: e.Change}, nil
@@ -161,6 +165,22 @@ func checkBrokerChange(old map[string]string, change raftmeta.ConfigChange) erro
 		}
 	}
 	return checkChange(config.Broker, old, change)
+}
+
+// checkTier validates a change of a topic's overrides against the rules of tiered storage.
+func (s *Service) checkTier(img *raftmeta.Image, old, next map[string]string) error {
+	err := config.CheckTier(old, next, s.o.Settings.Layers())
+	switch {
+	case err != nil || config.Tiered(old) || !config.Tiered(next):
+	case img.FeatureLevel() < raftmeta.ComparisonLevel:
+		err = errors.New("tiered storage needs a higher feature level: upgrade all nodes, then run `chronik cluster upgrade`")
+	case s.o.CheckStore != nil:
+		err = s.o.CheckStore(img)
+	}
+	if err != nil {
+		return reject(ErrInvalidConfig, "%v", err)
+	}
+	return nil
 }
 
 // checkSearchConfig validates the topic configs that only the index can parse, above all search.fields.

@@ -185,6 +185,9 @@ func (b *Batch) planTopic(t NewTopic) (*raftmeta.CreateTopic, error) {
 	if err := checkSchemaValidation(b.s.o.Meta.Image(), overrides); err != nil {
 		return nil, err
 	}
+	if err := b.s.checkTier(img, nil, overrides); err != nil {
+		return nil, err
+	}
 	assignments, err := b.place(t)
 	if err != nil {
 		return nil, err

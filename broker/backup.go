@@ -23,7 +23,7 @@ func (o *Options) openStore() (objstore.Store, error) {
 
 func (b *Broker) newBackups() *backup.Node {
 	return backup.New(backup.Options{
-		NodeID: b.nodeID, Store: b.store, Meta: b.meta, Host: b.host, Settings: b.settings,
+		NodeID: b.nodeID, Store: b.store, Meta: b.meta, Host: b.host, Tier: b.tier, Settings: b.settings,
 		Controller: b.cluster.Controller, Ready: b.health.Ready, Call: b.cluster.Call, Memory: b.budget.Memory,
 		Now: b.now, Logger: b.logger, Registerer: b.options.Registry,
 	})

@@ -33,6 +33,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/principal"
 	"github.com/chronik-stream/chronik/internal/schemas"
 	"github.com/chronik-stream/chronik/internal/tasks"
+	"github.com/chronik-stream/chronik/internal/tier"
 	"github.com/chronik-stream/chronik/internal/tlsport"
 	"github.com/chronik-stream/chronik/internal/uuid"
 	"github.com/chronik-stream/chronik/internal/vfs"
@@ -98,8 +99,8 @@ type Options struct {
 	// ConsoleHosts are names under which browsers may open the console without TLS, besides localhost, IP addresses and
 	// the advertised hosts.
 	ConsoleHosts []string
-	// ObjectStore is where backups go: s3://BUCKET/PREFIX?endpoint=URL or a directory, the same on all nodes. Default
-	// "objects" in DataDir.
+	// ObjectStore is where backups and tiered storage go: s3://BUCKET/PREFIX?endpoint=URL or a directory,
+	// the same on all nodes. Default "objects" in DataDir.
 	ObjectStore string
 	// Restore applies while the node belongs to no cluster.
 	Restore Restore
@@ -170,6 +171,7 @@ type Broker struct {
 	status    *status.Node
 	tenants   *tenants.Keeper
 	backups   *backup.Node
+	tier      *tier.Node
 	open      chan struct{} // closed once they are there, for other nodes, which ask before
 
 	audit        *audit.Log      // nil if there is none
@@ -258,6 +260,9 @@ func (b *Broker) initServices(background, requests context.Context) (err error) 
 		Link: b.cluster.Peers().Link, OutOfTouch: b.cluster.OutOfTouch, Deadlines: b.deadlines, Tasks: &b.tasks,
 		Now: b.now, Logger: b.logger, Registerer: b.options.Registry,
 	})
+	if b.tier, err = b.newTier(); err != nil {
+		return err
+	}
 	b.groups, err = groups.New(groups.Options{
 		Store: groups.MetadataStore{Meta: b.meta}, TopicName: b.topicName, Config: b.groupConfig, Leased: b.cluster.Leased,
 		Admit: b.meta.CheckMember, Memory: b.budget.NewPool("classic_member_bytes", b.budget.Process.ScalableBytes()/8),
@@ -296,7 +301,7 @@ func (b *Broker) initServices(background, requests context.Context) (err error) 
 	indexDir := filepath.Join(b.options.DataDir, "index")
 	b.searching, err = searching.New(requests, searching.Options{
 		NodeID: b.nodeID, Version: b.options.Version, Dir: indexDir, MaxOpen: b.files.chunks,
-		Budget: b.budget, Schemas: b.schemas.Of,
+		Budget: b.budget, Schemas: b.schemas.Of, Tier: b.tier,
 		Epoch: b.brokerEpoch.Load, Meta: b.meta, Settings: b.settings, Host: b.host, Ready: b.health.Ready, Call: b.callSearch, Tasks: &b.tasks,
 		Isolated: b.cluster.Isolated, Who: b.webCaller, Account: apiKeys.Account, Rights: b.rights, Searching: b.quotas.Searching, Indexing: b.quotas.Indexing,
 		Now: b.now, Logger: b.logger, Audit: b.audit, Registerer: b.options.Registry,
@@ -312,7 +317,7 @@ func (b *Broker) initServices(background, requests context.Context) (err error) 
 		NodeID: b.nodeID, Epoch: b.brokerEpoch.Load, Rack: b.options.Rack, Levels: b.options.levels, Settings: b.settings, Rights: b.rights, Quotas: b.quotas,
 		Tenants: b.shareConnections(b.tenants), HTTPAddress: b.httpAddress(), Authn: b.authn, Schemas: b.schemas,
 		Meta: b.meta, Cluster: b.cluster, Host: b.host, LogDir: b.logDirPath, Logs: b.logs, Groups: b.groups, Owners: b.owners, Txns: b.txns,
-		Budget:    b.budget,
+		Budget: b.budget, Tier: b.tier,
 		Deadlines: b.deadlines, Tasks: &b.tasks, Now: b.now, Logger: b.logger, LogLevels: b.logLevels, Audit: b.audit, Registerer: b.options.Registry,
 	})
 	b.ingest = b.newIngest(requests)
@@ -352,7 +357,7 @@ func (b *Broker) startServices(background context.Context) (*errgroup.Group, err
 	work := new(errgroup.Group)
 	for _, run := range []func(context.Context) error{
 		b.cluster.Run, b.logs.Run, b.deadlines.Run, b.host.Run, b.owners.Run, b.txns.Run, b.searching.Run, b.api.Run, b.tenants.Run, b.quotas.Run, b.watchDisk, b.runTLS, b.audit.Run,
-		b.authn.Run,
+		b.authn.Run, b.tier.Run,
 	} {
 		work.Go(func() error { return run(background) })
 	}

@@ -27,6 +27,7 @@ func (b *Broker) answerNodes() {
 	b.cluster.Register(cluster.MethodHolds, onceOpen(func() cluster.Handler { return b.status.PeerHolds }))
 	b.cluster.Register(cluster.MethodUsage, onceOpen(func() cluster.Handler { return b.tenants.ServeUsage }))
 	b.cluster.Register(cluster.MethodWants, onceOpen(func() cluster.Handler { return b.quotas.Wants }))
+	b.cluster.Register(cluster.MethodTier, onceOpen(func() cluster.Handler { return b.tier.Serve }))
 	b.cluster.Register(cluster.MethodBundle, onceOpen(func() cluster.Handler { return b.ownBundle }))
 	// Work for clients needs what the Kafka port waits for: old metadata can name a starting node as a leader.
 	whileServing := func(answer func() cluster.Handler) cluster.Handler {

@@ -76,6 +76,9 @@ func (b *Broker) restore(ctx context.Context, source restoreSource, f cluster.Fo
 			MaxOpenFiles: b.files.segments,
 		},
 	}
+	if b.options.ObjectStore != "" || len(f.Founders) == 1 {
+		r.Destination = b.store
+	}
 	err = r.Run(ctx)
 	if errors.Is(err, objstore.ErrNotFound) || errors.Is(err, backup.ErrCorrupt) {
 		err = fmt.Errorf("%w; put the object back, or find an intact point with `chronik backup verify ID` and restore that "+

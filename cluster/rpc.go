@@ -45,6 +45,7 @@ const (
 	MethodBundle     Method = 69 // a node's part of a debug bundle
 	MethodConsole    Method = 70 // a Kafka request of a console user, or offsets and sizes; see package console
 	MethodBackup     Method = 71 // upload partitions, or start or list backups; see package backup
+	MethodTier       Method = 72 // whether a node sees the same object store; see package tier
 )
 
 func (m Method) String() string {

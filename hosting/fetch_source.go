@@ -239,6 +239,7 @@ func got(index int, want *partition.Want, p *kmsg.FetchResponseTopicPartition) p
 	g := partition.Got{Index: index, Answer: partition.Answer{
 		Epoch: want.Epoch, From: want.From, Batches: p.RecordBatches, HighWatermark: p.HighWatermark, Start: p.LogStartOffset,
 		Purge:           readPurgeTag(&p.UnknownTags),
+		Producers:       readProducersTag(&p.UnknownTags),
 		OpenBeforeStart: p.LogStartOffset > 0 && p.LastStableOffset == p.LogStartOffset && p.LastStableOffset < p.HighWatermark,
 	}}
 	if p.DivergingEpoch.EndOffset >= 0 {

@@ -175,17 +175,21 @@ type applied struct {
 	partitionEpoch core.PartitionEpoch
 	minISR         int
 	brokerEpoch    core.BrokerEpoch
+	tier           *raftmeta.Tier
 }
 
-func (r *reconciler) wanted(img *raftmeta.Image, t *raftmeta.Topic, p *raftmeta.Partition) applied {
-	return applied{core.PartitionEpoch(p.PartitionEpoch), img.MinInSync(t, len(p.Replicas)), core.BrokerEpoch(r.epoch())}
+func (r *reconciler) wanted(img *raftmeta.Image, t *raftmeta.Topic, number int32) applied {
+	p := &t.Partitions[number]
+	return applied{
+		core.PartitionEpoch(p.PartitionEpoch), img.MinInSync(t, len(p.Replicas)), core.BrokerEpoch(r.epoch()), img.Tier(t.ID, number),
+	}
 }
 
 // matches tells whether there is nothing to do for a partition: a change of one in a topic of thousands
 // must not cost a look at each.
 func (r *reconciler) matches(img *raftmeta.Image, t *raftmeta.Topic, key Key, cfg *config.TopicConfig) bool {
 	h, err := r.replicas.find(key)
-	return r.trust && err == nil && h != nil && h.Replica.Log().Damaged() == nil && h.applied == r.wanted(img, t, &t.Partitions[key.Number]) && *h.config.Load() == *cfg
+	return r.trust && err == nil && h != nil && h.Replica.Log().Damaged() == nil && h.applied == r.wanted(img, t, key.Number) && *h.config.Load() == *cfg
 }
 
 // retryOpen is how long a partition that could not be opened is left alone.
@@ -212,9 +216,10 @@ func (r *reconciler) again(id uuid.ID) {
 
 // partition opens one partition if it is not, and gives it its config and role.
 func (r *reconciler) partition(img *raftmeta.Image, t *raftmeta.Topic, key Key, cfg *config.TopicConfig) error {
-	h := r.replicas.get(key.Topic, key.Number)
+	h, head := r.replicas.get(key.Topic, key.Number), img.Tier(key.Topic, key.Number)
+	logCfg := tieredLogConfig(cfg, r.settings.Broker(), head)
 	if h == nil {
-		l, err := r.logs.Open(log.Ident{Tenant: t.Tenant, Topic: t.Name, Partition: key.Number, TopicID: t.ID}, logConfig(cfg, r.settings.Broker()))
+		l, err := r.logs.Open(log.Ident{Tenant: t.Tenant, Topic: t.Name, Partition: key.Number, TopicID: t.ID}, logCfg)
 		if err != nil {
 			return err
 		}
@@ -223,7 +228,8 @@ func (r *reconciler) partition(img *raftmeta.Image, t *raftmeta.Topic, key Key, 
 		l.SetPurgeCheck(func() bool { return mayPurge(r.meta.Image(), key) })
 	}
 	h.config.Store(cfg)
-	h.Replica.Log().SetConfig(logConfig(cfg, r.settings.Broker()))
+	h.Replica.Log().SetConfig(logCfg)
+	r.setTier(h, head)
 	r.replicas.put(h)
 	h.applied = applied{}
 	self, ok := img.Broker(r.id)
@@ -246,7 +252,7 @@ func (r *reconciler) partition(img *raftmeta.Image, t *raftmeta.Topic, key Key, 
 		return err
 	}
 	r.endLack(t, h)
-	h.applied = r.wanted(img, t, &t.Partitions[key.Number])
+	h.applied = r.wanted(img, t, key.Number)
 	return nil
 }
 

@@ -46,11 +46,15 @@ type replicaSet struct {
 	mu     sync.RWMutex
 	byKey  map[Key]*Partition
 	failed map[Key]error // those that could not be opened or led, and why
-	listed map[Key]bool  // those of topics that list replicas in follower.replication.throttled.replicas
+	tiered map[Key]*Partition
+	listed map[Key]bool // those of topics that list replicas in follower.replication.throttled.replicas
 }
 
 func newReplicaSet() *replicaSet {
-	return &replicaSet{byKey: map[Key]*Partition{}, failed: map[Key]error{}, listed: map[Key]bool{}}
+	return &replicaSet{
+		byKey: map[Key]*Partition{}, failed: map[Key]error{}, listed: map[Key]bool{},
+		tiered: map[Key]*Partition{},
+	}
 }
 
 // fail notes that a partition cannot be served, or with nil that it can. It reports whether that is news.
@@ -109,6 +113,7 @@ func (s *replicaSet) remove(key Key) *Partition {
 	delete(s.byKey, key)
 	delete(s.failed, key)
 	delete(s.listed, key)
+	delete(s.tiered, key)
 	return h
 }
 

@@ -25,6 +25,9 @@ var errFull = errors.New("the rest goes into the next message")
 func (s *Searcher) readHere(ctx context.Context, q *reading) (*reads, error) {
 	a := &reads{Next: int64(len(q.Parts))}
 	left := readBytes
+	if !q.here {
+		s.prefetch(ctx, q)
+	}
 	for i, p := range q.Parts {
 		shard := s.o.Keeper.Shard(p.ID)
 		if shard == nil {
@@ -152,6 +155,9 @@ func (s *Searcher) fetch(ctx context.Context, targets []*target, places []place,
 
 // readParts is readFrom, on as many cores as searches may use where the logs are this node's: opening batches is most of the work.
 func (s *Searcher) readParts(ctx context.Context, node int32, q *reading, take func(place, *schema.Record) error) error {
+	if q.here {
+		s.prefetch(ctx, q)
+	}
 	if !q.here || len(q.Parts) == 1 {
 		return s.readFrom(ctx, node, q, take)
 	}

@@ -20,7 +20,11 @@ import (
 	"github.com/chronik-stream/chronik/internal/budget"
 )
 
-const timeIsUp = "the time was up"
+const (
+	timeIsUp      = "the time was up"
+	staleSchemas  = "offsets %d to %d are being indexed again, because a schema that they name was added or deleted"
+	earlierConfig = "offsets %d to %d are still indexed by an earlier config of the topic"
+)
 
 // visit is a question on its way through the chunks of this node.
 type visit struct {
@@ -29,6 +33,8 @@ type visit struct {
 	views   []*chunk.View
 	nothing []*exec.Partial // what no chunk at all has to say, by topic
 	pieces  []piece         // in the order in which to look at them
+	stored  []piece         // the same of those in tiered storage, which come after the local ones
+	tiered  bool            // some partition has records there
 	work    atomic.Int64    // nanoseconds in chunks
 
 	mu       sync.Mutex    // guards the fields below
@@ -45,6 +51,10 @@ type piece struct {
 	part *chunk.Part
 	from *follow.Shard
 	of   int // of visit.parts
+
+	fixed   bool                // info.End must not grow with the part, because another chunk may answer from there on
+	stored  *follow.StoredChunk // in tiered storage; part is nil until it is downloaded
+	mapping *schema.Mapping     // of the topic, for a stored chunk
 }
 
 // newVisit finds the chunks that a question is about. The caller releases them.
@@ -53,7 +63,8 @@ func (s *Searcher) newVisit(q *question, search *dsl.Search, memory *budget.Mete
 	for i := 0; i < len(q.Topics) && memory.Err() == nil; i++ {
 		v.addTopic(&q.Topics[i])
 	}
-	v.order()
+	v.order(v.pieces)
+	v.order(v.stored)
 	return v
 }
 
@@ -101,7 +112,22 @@ func (v *visit) addShard(shard *follow.Shard, plan *exec.Plan, mapping *schema.M
 	info.LogStart = shard.Partition().Replica.Offsets().Start
 	current := mapping.String()
 	var omitted []chunk.Range
+	start, missing, cover := info.LogStart, view.Missing, shard.Cover(view)
+	if cover != nil {
+		missing, v.tiered = cover.Missing, true
+		v.addStored(&f, cover, piece{plan: plan, info: info, from: shard, of: len(v.parts)}, mapping)
+		for _, stored := range cover.Stored {
+			omitted = append(omitted, stored.Omitted)
+		}
+	}
 	for _, part := range view.Parts {
+		if cover != nil {
+			from, needed := cover.Local[part]
+			if !needed {
+				continue
+			}
+			info.LogStart = max(start, from)
+		}
 		f.End = max(f.End, part.End)
 		omitted = append(omitted, part.Omitted)
 		_ = v.memory.Add(partitionCost + fieldCost*int64(len(part.Mapping.Learned()))) // searchHere checks the Meter
@@ -115,23 +141,25 @@ func (v *visit) addShard(shard *follow.Shard, plan *exec.Plan, mapping *schema.M
 			continue
 		}
 		f.Skipped = false
-		v.pieces = append(v.pieces, piece{plan, info, part, shard, len(v.parts)})
+		v.pieces = append(v.pieces, piece{plan: plan, info: info, part: part, from: shard, of: len(v.parts), fixed: cover != nil})
 		if part.StaleSchemas {
-			f.fail("offsets %d to %d are being indexed again, because a schema that they name was added or deleted",
-				part.Base, part.End-1)
+			f.fail(staleSchemas, part.Base, part.End-1)
 		}
 		if part.Mapping.String() != current && !plan.Reads(part.Mapping) {
-			f.fail("offsets %d to %d are still indexed by an earlier config of the topic", part.Base, part.End-1)
+			f.fail(earlierConfig, part.Base, part.End-1)
 		}
 	}
 	info.MinTimestamp, info.MaxTimestamp, info.Untimed = 0, math.MaxInt64, true // nothing is known of what is missing
-	info.EventTimes = schema.TimeSpan{}
+	info.EventTimes, info.LogStart = schema.TimeSpan{}, start
 	matters := func(from, end int64) bool {
 		info.Base, info.End = from, end
 		return from < end && !plan.Prune(info)
 	}
-	for _, gap := range view.Missing {
+	for _, gap := range missing {
 		if f.End = max(f.End, gap.End); matters(gap.From, gap.End) {
+			if cover != nil && cover.Err != nil {
+				f.fail("the index of offsets %d to %d is in tiered storage: %v", gap.From, gap.End-1, cover.Err)
+			}
 			f.fail("offsets %d to %d are being indexed again", gap.From, gap.End-1)
 		}
 	}
@@ -142,6 +170,7 @@ func (v *visit) addShard(shard *follow.Shard, plan *exec.Plan, mapping *schema.M
 		}
 	}
 	first := len(status.Missing) > 0 && status.Missing[0].End > max(f.End, status.IndexedTo) // the first indexing goes on
+	first = first || cover != nil && f.End < shard.Partition().Replica.Log().StartOffset()   // their age is unknown
 	if (first || status.Lag > tolerableLag) && matters(f.End, status.HighWatermark) {
 		f.fail("offsets from %d to %d are not indexed yet", f.End, status.HighWatermark-1)
 	}
@@ -161,7 +190,7 @@ func (f *finished) fail(format string, args ...any) {
 }
 
 // order puts the chunks first that a search by time or offset finds its first hits in, so that it can leave out others.
-func (v *visit) order() {
+func (v *visit) order(pieces []piece) {
 	newest := func(a, b piece) int {
 		return cmp.Or(cmp.Compare(b.info.MaxTimestamp, a.info.MaxTimestamp), cmp.Compare(b.info.End, a.info.End))
 	}
@@ -179,10 +208,10 @@ func (v *visit) order() {
 		}
 	}
 	if len(sorts) > 0 && !sorts[0].Desc {
-		slices.SortStableFunc(v.pieces, func(a, b piece) int { return newest(b, a) })
+		slices.SortStableFunc(pieces, func(a, b piece) int { return newest(b, a) })
 		return
 	}
-	slices.SortStableFunc(v.pieces, newest)
+	slices.SortStableFunc(pieces, newest)
 }
 
 // turnLength is how long a thread takes chunk after chunk, before it lets other searches have their turn. A thread takes
@@ -202,9 +231,16 @@ type looking struct {
 func (v *visit) each(ctx context.Context, skip func(*piece) bool, look func(context.Context, *piece, *exec.Chunk) error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	l := &looking{skip: skip, look: look, cancel: cancel}
+	v.eachLocal(ctx, l)
+	if len(v.stored) > 0 {
+		v.eachStored(ctx, l)
+	}
+}
+
+func (v *visit) eachLocal(ctx context.Context, l *looking) {
 	var running sync.WaitGroup
 	defer running.Wait()
-	l := &looking{skip: skip, look: look, cancel: cancel}
 	for p, first := v.nextPiece(l), true; p != nil; p, first = v.nextPiece(l), false {
 		if err := v.s.gate.chunks.Take(ctx, p.from.Partition().Tenant, 1); err != nil {
 			v.noteFailure(p, err)
@@ -219,7 +255,7 @@ func (v *visit) each(ctx context.Context, skip func(*piece) bool, look func(cont
 			continue
 		}
 		running.Add(1)
-		v.s.gate.crew.Go(func() {
+		v.spawn(func() {
 			defer running.Done()
 			turn()
 		})
@@ -241,7 +277,7 @@ func (v *visit) takeTurn(ctx context.Context, l *looking, p *piece) {
 	for ; p != nil; p = v.nextPiece(l) {
 		if !l.skip(p) {
 			v.s.metrics.visited.Inc()
-			if err := withChunk(ctx, p, v.memory.Fork(), l.look); err != nil && v.noteFailure(p, err) {
+			if err := v.withChunk(ctx, p, l.look); err != nil && v.noteFailure(p, err) {
 				l.cancel()
 			}
 		}
@@ -253,13 +289,12 @@ func (v *visit) takeTurn(ctx context.Context, l *looking, p *piece) {
 
 // withChunk opens a chunk for look. Damage that nobody has found so far may make that panic, or fault in mapped memory:
 // then this chunk has failed, and nothing else.
-func withChunk(
-	ctx context.Context, p *piece, memory *budget.Meter, look func(context.Context, *piece, *exec.Chunk) error,
-) (err error) {
+func (v *visit) withChunk(ctx context.Context, p *piece, look func(context.Context, *piece, *exec.Chunk) error) (err error) {
+	memory := v.memory.Fork()
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
-		if v := recover(); v != nil {
-			err = &exec.PanicError{Value: v, Stack: debug.Stack()}
+		if value := recover(); value != nil {
+			err = &exec.PanicError{Value: value, Stack: debug.Stack()}
 		}
 	}()
 	reader, err := p.part.Open(ctx)
@@ -267,11 +302,16 @@ func withChunk(
 		return err
 	}
 	defer reader.Close()
-	p.info.End, p.info.Untimed = p.part.End, p.part.Untimed // a chunk that was closed may have grown
+	if p.info.Untimed = p.part.Untimed; !p.fixed {
+		p.info.End = p.part.End // a chunk that was closed may have grown
+	}
 	p.info.MinTimestamp, p.info.MaxTimestamp = p.part.MinTimestamp, p.part.MaxTimestamp
 	p.info.EventTimes = p.part.EventTimes
 	records := p.from.Cursor()
 	defer records.Close()
+	if p.fixed || p.stored != nil {
+		records.Aside = func(wait func()) { v.aside(ctx, p.from.Partition().Tenant, wait) }
+	}
 	defer memory.Release()
 	return look(ctx, p, &exec.Chunk{
 		Info: p.info, Reader: reader.IndexReader, Numbers: reader.Numbers, Fields: p.part.Fields,

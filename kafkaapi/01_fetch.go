@@ -77,6 +77,8 @@ type fetchOp struct {
 	timer   *deadline.Entry
 	unwatch func() bool          // stops the end of the connection from ending the wait; may be nil
 	parked  []*hosting.Partition // where Wake is registered
+
+	downloads []func() bool // each stops a download from waking it
 }
 
 type fetchState uint8
@@ -96,6 +98,7 @@ type fetchedPartition struct {
 	// preferred is the broker that the client should read from, -1 for this one.
 	preferred int32
 	err       error
+	download  context.Context // ends when tiered storage has the records ready; nil if none are awaited
 }
 
 // run looks until the request is answered or parked. It is called by the connection's reader, and
@@ -144,6 +147,9 @@ func (op *fetchOp) complete(found []fetchedPartition) bool {
 	ending := op.ending
 	op.mu.Unlock()
 	enough := bytes >= op.minBytes() || !readable || op.req.MaxWaitMillis <= 0
+	if op.follower == nil && downloads(found) {
+		enough = enough && bytes > 0
+	}
 	if enough || ending {
 		return op.done()
 	}
@@ -202,6 +208,7 @@ func (op *fetchOp) done() bool {
 		h.Replica.Forget(op)
 	}
 	op.parked = nil
+	op.watchDownloadsLocked(nil)
 	return true
 }
 
@@ -222,12 +229,13 @@ func (op *fetchOp) park(found []fetchedPartition) bool {
 	}
 	op.state = fetchParked
 	if op.timer == nil {
-		wait := min(time.Duration(op.req.MaxWaitMillis)*time.Millisecond, maxFetchWait)
+		wait := op.maxWait(found)
 		op.timer = op.api.polls.At(op.r.Received.Add(wait), op.end)
 		if wait > briefFetchWait {
 			op.unwatch = context.AfterFunc(op.r.Context(), op.end)
 		}
 	}
+	op.watchDownloadsLocked(found)
 	op.parked = op.parked[:0]
 	for i := range found {
 		if found[i].err != nil {
@@ -310,12 +318,10 @@ func (op *fetchOp) read(img *raftmeta.Image, who caller, f *fetchedPartition, bu
 	} else if f.preferred = op.api.closest(img, f, op.req.Rack, op.r.Session.Listener); f.preferred >= 0 {
 		f.result.Offsets, f.err = f.host.Replica.LeaderOffsets(f.want.CurrentEpoch)
 	} else {
-		f.result, f.err = f.host.Replica.Read(partition.ReadRequest{
-			From: f.want.Offset, MaxBytes: size, AtLeastOne: budget.empty,
-			CurrentEpoch: f.want.CurrentEpoch, LastFetchedEpoch: f.want.LastFetchedEpoch,
-			Isolation: op.isolation(), FromFollower: op.req.Version >= firstFetchFromFollower,
-			Markers: op.req.Version >= firstFetchWithMarkers,
-		})
+		f.result, f.err = f.host.Replica.Read(op.readRequest(f, f.want.Offset, size, budget.empty))
+		if errors.Is(f.err, partition.ErrTiered) {
+			op.readTiered(f, size, budget.empty)
+		}
 	}
 	switch {
 	case errors.Is(f.err, partition.ErrClosed), op.isAhead(f):
@@ -326,6 +332,15 @@ func (op *fetchOp) read(img *raftmeta.Image, who caller, f *fetchedPartition, bu
 	if n := f.result.View.Size(); n > 0 {
 		budget.bytes -= n
 		budget.empty = false
+	}
+}
+
+func (op *fetchOp) readRequest(f *fetchedPartition, from int64, maxBytes int, atLeastOne bool) partition.ReadRequest {
+	return partition.ReadRequest{
+		From: from, MaxBytes: maxBytes, AtLeastOne: atLeastOne,
+		CurrentEpoch: f.want.CurrentEpoch, LastFetchedEpoch: f.want.LastFetchedEpoch,
+		Isolation: op.isolation(), FromFollower: op.req.Version >= firstFetchFromFollower,
+		Markers: op.req.Version >= firstFetchWithMarkers,
 	}
 }
 
@@ -389,6 +404,10 @@ func (op *fetchOp) answer(found []fetchedPartition) {
 			f.result.View.Release()
 			continue
 		}
+		if out.producers, f.err = op.producersFor(f); f.err != nil { // only now, because it may read a segment
+			out = op.outcome(f)
+			op.plan.skip(f.want, out)
+		}
 		enc.add(f.want.topic, out)
 	}
 	op.api.metrics.fetched(op.r.Session.Tenant, enc.recordBytes)
@@ -448,7 +467,7 @@ func passage(f *fetchedPartition) ([]byte, error) {
 		return nil, err
 	}
 	last := f.result.Next - 1
-	record.Batch(batch).Stamp(last, f.host.Replica.Log().EpochAt(last))
+	record.Batch(batch).Stamp(last, f.host.Replica.History().EpochAt(last))
 	return batch, nil
 }
 

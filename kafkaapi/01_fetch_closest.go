@@ -16,6 +16,9 @@ func (a *API) closest(img *raftmeta.Image, f *fetchedPartition, rack, listener s
 	if rack == "" || rack == a.rack || f.leader.Leader != a.nodeID || !a.settings.Broker().RackAwareFetch {
 		return -1
 	}
+	if f.want.Offset < f.host.Replica.Log().StartOffset() && f.host.Config().Tier.Enabled { // only leaders read the store
+		return -1
+	}
 	best, bestLag := int32(-1), int64(0)
 	end := f.host.Replica.Offsets().End
 	for _, id := range f.leader.Replicas {

@@ -21,6 +21,7 @@ type fetchOutcome struct {
 	offsets   partition.Offsets
 	diverging *core.EpochEnd
 	purge     core.Purge          // for followers
+	producers []byte              // for followers
 	leader    *raftmeta.Partition // set where the client should go elsewhere (KIP-951)
 	endpoint  *raftmeta.Broker    // that leads
 	preferred int32               // the broker to read from, -1 for this one
@@ -168,7 +169,7 @@ func (e *fetchEncoder) partition(o *fetchOutcome) {
 }
 
 // appendTags writes the optional fields of a partition: where its history parts from the reader's
-// (tag 0), which broker leads it now (tag 1), and for followers how far its log is purged.
+// (tag 0), which broker leads it now (tag 1), and for followers how far its log is purged and its producers.
 func (o *fetchOutcome) appendTags(b []byte) []byte {
 	tags := 0
 	if o.diverging != nil {
@@ -178,6 +179,9 @@ func (o *fetchOutcome) appendTags(b []byte) []byte {
 		tags++
 	}
 	if o.purge.Below > 0 {
+		tags++
+	}
+	if o.producers != nil {
 		tags++
 	}
 	b = binary.AppendUvarint(b, uint64(tags))
@@ -192,6 +196,9 @@ func (o *fetchOutcome) appendTags(b []byte) []byte {
 	}
 	if o.purge.Below > 0 {
 		b = hosting.AppendPurgeTag(b, o.purge)
+	}
+	if o.producers != nil {
+		b = hosting.AppendProducersTag(b, o.producers)
 	}
 	return b
 }

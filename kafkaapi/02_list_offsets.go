@@ -1,7 +1,10 @@
 package kafkaapi
 
 import (
+	"context"
 	"fmt"
+	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -9,6 +12,7 @@ import (
 	"github.com/chronik-stream/chronik/auth"
 	"github.com/chronik-stream/chronik/hosting"
 	"github.com/chronik-stream/chronik/partition"
+	"github.com/chronik-stream/chronik/partition/log"
 	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/wire"
 )
@@ -18,9 +22,9 @@ const (
 	latestTimestamp        = -1
 	earliestTimestamp      = -2
 	maxTimestamp           = -3 // v7, KIP-734
-	earliestLocalTimestamp = -4 // v8, KIP-405: equal to -2, nothing is tiered
-	latestTieredTimestamp  = -5 // v9, KIP-1005: there is none
-	earliestPendingUpload  = -6 // v11, KIP-1023: there is none
+	earliestLocalTimestamp = -4 // v8, KIP-405
+	latestTieredTimestamp  = -5 // v9, KIP-1005
+	earliestPendingUpload  = -6 // v11, KIP-1023
 )
 
 // ListOffsets (2), v0-v11. KIP-79, 207, 405, 734, 1005, 1023.
@@ -28,6 +32,8 @@ func (a *API) listOffsets(r *wire.Request) {
 	req := r.Body.(*kmsg.ListOffsetsRequest)
 	resp := kmsg.NewListOffsetsResponse()
 	img, who := a.meta.Image(), a.caller(r)
+	times := timeLookups{api: a, r: r}
+	defer times.close()
 	asked := map[string]map[int32]int{}
 	for _, rt := range req.Topics {
 		for _, rp := range rt.Partitions {
@@ -53,7 +59,7 @@ func (a *API) listOffsets(r *wire.Request) {
 				err = refuse(kerr.InvalidRequest, "the request names a partition twice")
 			}
 			if err == nil {
-				p, err = a.listOffset(topic, req, &rp)
+				p, err = a.listOffset(&times, topic, req, &rp)
 			}
 			if err != nil {
 				p = kmsg.NewListOffsetsResponseTopicPartition()
@@ -67,7 +73,9 @@ func (a *API) listOffsets(r *wire.Request) {
 	r.Reply(&resp)
 }
 
-func (a *API) listOffset(topic *raftmeta.Topic, req *kmsg.ListOffsetsRequest, rp *kmsg.ListOffsetsRequestTopicPartition) (kmsg.ListOffsetsResponseTopicPartition, error) {
+func (a *API) listOffset(
+	times *timeLookups, topic *raftmeta.Topic, req *kmsg.ListOffsetsRequest, rp *kmsg.ListOffsetsRequestTopicPartition,
+) (kmsg.ListOffsetsResponseTopicPartition, error) {
 	p := kmsg.NewListOffsetsResponseTopicPartition() // offset, timestamp and epoch are -1: nothing found
 	h, err := a.lookup(topic, rp.Partition)
 	if err != nil {
@@ -86,9 +94,10 @@ func (a *API) listOffset(topic *raftmeta.Topic, req *kmsg.ListOffsetsRequest, rp
 		return p, endNotKnown(req.Version)
 	}
 	if req.Version == 0 {
-		p.OldStyleOffsets, err = oldStyleOffsets(h, rp, visible)
+		p.OldStyleOffsets, err = oldStyleOffsets(times, h, rp, visible)
 		return p, err
 	}
+	history, head := h.Replica.History(), a.meta.Image().Tier(topic.ID, rp.Partition)
 	switch rp.Timestamp {
 	case latestTimestamp:
 		if !offsets.KnowsHW {
@@ -96,21 +105,30 @@ func (a *API) listOffset(topic *raftmeta.Topic, req *kmsg.ListOffsetsRequest, rp
 		}
 		p.Offset, p.LeaderEpoch = visible, offsets.LeaderEpoch
 	case earliestTimestamp:
-		p.Offset, p.LeaderEpoch = offsets.Start, h.Replica.Log().EpochAt(offsets.Start)
+		p.Offset, p.LeaderEpoch = offsets.Start, history.EpochAt(offsets.Start)
 	case maxTimestamp:
-		return listMaxTimestamp(p, h, req.Version, visible)
+		return listMaxTimestamp(times, p, h, req.Version, visible)
 	case earliestLocalTimestamp:
-		p.Offset, p.LeaderEpoch = offsets.Start, h.Replica.Log().EpochAt(offsets.Start)
+		p.Offset = max(offsets.Start, h.Replica.Log().StartOffset())
+		p.LeaderEpoch = history.EpochAt(p.Offset)
 		return p, needVersion(req.Version, 8, rp.Timestamp)
 	case latestTieredTimestamp:
+		if head.HasRecords() {
+			p.Offset, p.LeaderEpoch = head.End-1, history.EpochAt(head.End-1)
+		}
 		return p, needVersion(req.Version, 9, rp.Timestamp)
 	case earliestPendingUpload:
+		if head.HasRecords() {
+			p.Offset, p.LeaderEpoch = head.End, history.EpochAt(head.End)
+		} else if h.Config().Tier.Enabled {
+			p.Offset, p.LeaderEpoch = offsets.Start, history.EpochAt(offsets.Start)
+		}
 		return p, needVersion(req.Version, 11, rp.Timestamp)
 	default:
 		if rp.Timestamp < 0 {
 			return p, needVersion(req.Version, 1<<15-1, rp.Timestamp)
 		}
-		at, found, err := h.Replica.Log().OffsetForTime(rp.Timestamp, visible)
+		at, found, err := times.offsetFor(h, rp.Timestamp, visible)
 		if err != nil || !found {
 			return p, err
 		}
@@ -129,11 +147,13 @@ func endNotKnown(version int16) error {
 	return refuse(code, "the new leader does not know yet how far the records are committed")
 }
 
-func listMaxTimestamp(p kmsg.ListOffsetsResponseTopicPartition, h *hosting.Partition, version int16, visible int64) (kmsg.ListOffsetsResponseTopicPartition, error) {
+func listMaxTimestamp(
+	times *timeLookups, p kmsg.ListOffsetsResponseTopicPartition, h *hosting.Partition, version int16, visible int64,
+) (kmsg.ListOffsetsResponseTopicPartition, error) {
 	if err := needVersion(version, 7, maxTimestamp); err != nil {
 		return p, err
 	}
-	at, found, err := h.Replica.Log().MaxTimestamp(visible)
+	at, found, err := times.largest(h, visible)
 	if err == nil && found {
 		p.Offset, p.Timestamp, p.LeaderEpoch = at.Offset, at.Timestamp, at.LeaderEpoch
 	}
@@ -149,7 +169,9 @@ func needVersion(have int16, need int, timestamp int64) error {
 
 // oldStyleOffsets answers v0: offsets at which segments start, and the visible end, newest first, at
 // most as many as asked. A time, as opposed to -1 and -2, selects by the segments' last change.
-func oldStyleOffsets(h *hosting.Partition, rp *kmsg.ListOffsetsRequestTopicPartition, visible int64) ([]int64, error) {
+func oldStyleOffsets(
+	times *timeLookups, h *hosting.Partition, rp *kmsg.ListOffsetsRequestTopicPartition, visible int64,
+) ([]int64, error) {
 	var list []int64
 	switch rp.Timestamp {
 	case latestTimestamp:
@@ -157,6 +179,9 @@ func oldStyleOffsets(h *hosting.Partition, rp *kmsg.ListOffsetsRequestTopicParti
 		fallthrough
 	case earliestTimestamp:
 		starts := h.Replica.Log().SegmentOffsets()
+		if start := h.Replica.History().StartOffset(); start < starts[0] {
+			starts = slices.Insert(starts, 0, start)
+		}
 		if rp.Timestamp == earliestTimestamp {
 			starts = starts[:1]
 		}
@@ -166,7 +191,7 @@ func oldStyleOffsets(h *hosting.Partition, rp *kmsg.ListOffsetsRequestTopicParti
 			}
 		}
 	default:
-		at, found, err := h.Replica.Log().OffsetForTime(rp.Timestamp, visible)
+		at, found, err := times.offsetFor(h, rp.Timestamp, visible)
 		if err != nil {
 			return nil, err
 		}
@@ -178,4 +203,49 @@ func oldStyleOffsets(h *hosting.Partition, rp *kmsg.ListOffsetsRequestTopicParti
 		list = list[:n]
 	}
 	return list, nil
+}
+
+// timeLookups finds offsets by timestamp for one request. Those in tiered storage share its deadline.
+type timeLookups struct {
+	api    *API
+	r      *wire.Request
+	ctx    context.Context // nil until a partition is tiered
+	cancel context.CancelFunc
+}
+
+// tieredWait is below the request timeout of common clients, so that they get an error which says what has failed.
+const tieredWait = 20 * time.Second
+
+func (t *timeLookups) tiered(h *hosting.Partition) bool {
+	if !h.Config().Tier.Enabled && !t.api.meta.Image().Tier(h.Key.Topic, h.Key.Number).HasRecords() {
+		return false
+	}
+	if t.ctx == nil {
+		wait := int32(tieredWait.Milliseconds())
+		if req := t.r.Body.(*kmsg.ListOffsetsRequest); req.Version >= 10 && req.TimeoutMillis > 0 {
+			wait = min(wait, req.TimeoutMillis)
+		}
+		t.ctx, t.cancel = t.api.bounded(t.r, wait)
+	}
+	return true
+}
+
+func (t *timeLookups) offsetFor(h *hosting.Partition, ts, limit int64) (log.TimedOffset, bool, error) {
+	if t.tiered(h) {
+		return t.api.tier.OffsetForTime(t.ctx, h.Replica.Log(), ts, limit)
+	}
+	return h.Replica.Log().OffsetForTime(ts, limit)
+}
+
+func (t *timeLookups) largest(h *hosting.Partition, limit int64) (log.TimedOffset, bool, error) {
+	if t.tiered(h) {
+		return t.api.tier.MaxTimestamp(t.ctx, h.Replica.Log(), limit)
+	}
+	return h.Replica.Log().MaxTimestamp(limit)
+}
+
+func (t *timeLookups) close() {
+	if t.cancel != nil {
+		t.cancel()
+	}
 }

@@ -2,6 +2,7 @@ package kafkaapi
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -35,7 +36,7 @@ func (a *API) deleteRecords(r *wire.Request) {
 			d := recordDeletion{number: rp.Partition, low: -1, err: topicErr}
 			if d.err == nil {
 				d.topic = topic
-				d.host, d.low, d.err = a.deleteBefore(topic, rp.Partition, rp.Offset)
+				d.host, d.low, d.err = a.deleteBefore(ctx, topic, rp.Partition, rp.Offset)
 			}
 			deletions = append(deletions, d)
 		}
@@ -108,7 +109,9 @@ func (a *API) deletedEverywhere(d *recordDeletion) (bool, error) {
 }
 
 // deleteBefore raises the log start of the leader and returns it, or -1 with an error.
-func (a *API) deleteBefore(topic *raftmeta.Topic, number int32, offset int64) (*hosting.Partition, int64, error) {
+func (a *API) deleteBefore(
+	ctx context.Context, topic *raftmeta.Topic, number int32, offset int64,
+) (*hosting.Partition, int64, error) {
 	h, err := a.lookup(topic, number)
 	if err != nil {
 		return nil, -1, err
@@ -126,8 +129,20 @@ func (a *API) deleteBefore(topic *raftmeta.Topic, number int32, offset int64) (*
 	if offset < 0 || offset > offsets.HighWatermark {
 		return nil, -1, fmt.Errorf("%w: delete before %d, high watermark is %d", log.ErrOffsetOutOfRange, offset, offsets.HighWatermark)
 	}
+	if h.Config().Tier.Enabled || a.meta.Image().Tier(topic.ID, number).HasRecords() {
+		_, err := a.meta.Propose(ctx, &raftmeta.AlterTier{
+			TopicID: topic.ID, Partition: number, Step: raftmeta.TierRaiseStart, LeaderEpoch: offsets.LeaderEpoch, Start: offset,
+		})
+		if errors.Is(err, raftmeta.ErrFencedLeaderEpoch) {
+			err = partition.ErrNotLeader
+		}
+		if err != nil {
+			return nil, -1, err
+		}
+		a.host.CatchUp()
+	}
 	if err := h.Replica.Log().DeleteBefore(offset); err != nil {
 		return nil, -1, err
 	}
-	return h, h.Replica.Log().StartOffset(), nil
+	return h, h.Replica.History().StartOffset(), nil
 }

@@ -31,6 +31,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/pace"
 	"github.com/chronik-stream/chronik/internal/schemas"
 	"github.com/chronik-stream/chronik/internal/tasks"
+	"github.com/chronik-stream/chronik/internal/tier"
 	"github.com/chronik-stream/chronik/partition/log"
 	"github.com/chronik-stream/chronik/quota"
 	"github.com/chronik-stream/chronik/raftmeta"
@@ -59,6 +60,7 @@ type Options struct {
 	Host    *hosting.Host
 	LogDir  string // where Logs are
 	Logs    *log.Dir
+	Tier    *tier.Node
 	Groups  *groups.Coordinator
 	Owners  *groups.Ownership // tells whether Groups coordinates a group
 	Txns    *txn.Coordinator
@@ -106,6 +108,7 @@ type API struct {
 	host    *hosting.Host
 	logDir  string
 	logs    *log.Dir
+	tier    *tier.Node
 	groups  *groups.Coordinator
 	owners  *groups.Ownership
 	txns    *txn.Coordinator
@@ -142,11 +145,11 @@ func New(life context.Context, o Options) *API {
 		nodeID: o.NodeID, epoch: o.Epoch, rack: o.Rack, levels: o.Levels, served: advertised(), settings: o.Settings, rights: o.Rights, quotas: o.Quotas, tenants: o.Tenants,
 		meta: o.Meta, cluster: o.Cluster, host: o.Host, logDir: o.LogDir, logs: o.Logs, groups: o.Groups, owners: o.Owners, txns: o.Txns,
 		polls: deadline.New(), deadlines: o.Deadlines, tasks: o.Tasks, now: o.Now, logger: o.Logger, logLevels: o.LogLevels, audit: o.Audit,
-		http: o.HTTPAddress, authn: o.Authn, commits: new(recentCommits),
+		tier: o.Tier, http: o.HTTPAddress, authn: o.Authn, commits: new(recentCommits),
 	}
 	a.admin = admin.New(admin.Options{
 		NodeID: o.NodeID, Meta: o.Meta, Settings: o.Settings,
-		Reconcile: o.Host.CatchUp, LimitReached: o.Quotas.Rejected, Logger: o.Logger,
+		Reconcile: o.Host.CatchUp, LimitReached: o.Quotas.Rejected, CheckStore: o.Tier.CheckStore, Logger: o.Logger,
 	})
 	a.sessions = newFetchSessions(a.now, func() int { return a.settings.Broker().FetchSessionSlots })
 	a.peerSessions = newFetchSessions(a.now, func() int { return maxPeerSessions })

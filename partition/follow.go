@@ -42,6 +42,8 @@ type Answer struct {
 	// OpenBeforeStart says that the leader has a transaction open whose first records are deleted. A replica that was
 	// created since cannot know it from its log.
 	OpenBeforeStart bool
+	// Producers is what ProducersFor returned on the leader. It comes while the follower's log is empty.
+	Producers []byte
 }
 
 // Replicate takes over a leader's answer: it truncates what diverges, or appends the batches as they
@@ -61,6 +63,11 @@ func (r *Replica) Replicate(a Answer) error {
 	}
 	if err := r.acceptPurge(&a); err != nil {
 		return err
+	}
+	if a.Producers != nil {
+		if err := r.log.InstallProducers(a.Producers); err != nil {
+			return err
+		}
 	}
 	if err := r.appendReplicated(a.Batches); err != nil {
 		return err

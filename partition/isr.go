@@ -111,11 +111,18 @@ func (r *Replica) ReadForFollower(q FollowerRead) (ReadResult, error) {
 	}
 }
 
+// localOffsetsLocked is what followers are told: they copy only the local log.
+func (r *Replica) localOffsetsLocked() Offsets {
+	o := r.offsetsLocked()
+	o.Start = r.log.StartOffset()
+	return o
+}
+
 func (r *Replica) acceptFetch(q *FollowerRead) (ReadResult, error) {
 	r.mu.Lock()
 	diverging, err := r.core.AcceptFetch(&q.Fetch)
 	if diverging != nil || err != nil {
-		result := ReadResult{Offsets: r.offsetsLocked(), Diverging: diverging}
+		result := ReadResult{Offsets: r.localOffsetsLocked(), Diverging: diverging}
 		r.mu.Unlock()
 		return result, outOfRange(err)
 	}
@@ -123,7 +130,7 @@ func (r *Replica) acceptFetch(q *FollowerRead) (ReadResult, error) {
 	woken := r.advanceLocked()
 	acked := r.core.TakeAcked()
 	joins := r.core.Leader().MayJoin(q.Replica)
-	result := ReadResult{Offsets: r.offsetsLocked()}
+	result := ReadResult{Offsets: r.localOffsetsLocked()}
 	r.mu.Unlock()
 	for _, e := range acked {
 		e.waiter.Acked(e.appended, nil)

@@ -39,11 +39,14 @@ type ReadResult struct {
 
 // Read returns the batches from the one with the first record at or behind req.From up to what the isolation level shows.
 // A reader at the end gets none and no error. The offsets in the result are valid whenever the replica
-// may answer, even when the error is log.ErrOffsetOutOfRange or ErrLaterHistory.
+// may answer, even when the error is log.ErrOffsetOutOfRange, ErrTiered or ErrLaterHistory.
 func (r *Replica) Read(req ReadRequest) (ReadResult, error) {
 	result, err := r.prepareRead(&req)
 	if err != nil || result.Diverging != nil {
-		return result, err
+		return result, r.belowLog(req.From, err)
+	}
+	if req.From < result.Offsets.Start && r.tier.Load() != nil { // the deletion is committed, and has not reached the log yet
+		return result, fmt.Errorf("%w: %d is below %d", log.ErrOffsetOutOfRange, req.From, result.Offsets.Start)
 	}
 	visible := result.Offsets.Visible(req.Isolation)
 	if req.From >= visible {
@@ -54,7 +57,7 @@ func (r *Replica) Read(req ReadRequest) (ReadResult, error) {
 		from := result.Next
 		result.View, result.Next, err = r.log.ReadRecords(from, visible, req.MaxBytes, req.AtLeastOne, by)
 		if err != nil || req.Markers || result.View.Size() > 0 || result.Next == from || result.Next >= visible {
-			return result, err
+			return result, r.belowLog(from, err)
 		} // nothing tells this reader to go on behind a long stretch without records
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/chronik-stream/chronik/partition/core"
@@ -51,12 +52,15 @@ const (
 const AnyEpoch = int32(core.AnyEpoch)
 
 // protocolLog is a log as the protocol sees it.
-type protocolLog struct{ *log.Log }
+type protocolLog struct {
+	*log.Log
+	history History
+}
 
 func (l protocolLog) LatestEpoch() core.LeaderEpoch { return core.LeaderEpoch(l.Log.LatestEpoch()) }
 
 func (l protocolLog) EpochEnd(epoch core.LeaderEpoch) core.EpochEnd {
-	known, end := l.Log.EpochEnd(int32(epoch))
+	known, end := l.history.EpochEnd(int32(epoch))
 	return core.EpochEnd{Epoch: core.LeaderEpoch(known), End: end}
 }
 
@@ -66,6 +70,8 @@ func (l protocolLog) EpochEnd(epoch core.LeaderEpoch) core.EpochEnd {
 // order, say which. The protocol itself is in package core.
 type Replica struct {
 	log *log.Log // immutable; its own locks come after mu
+
+	tier atomic.Pointer[Tier] // see SetTier
 
 	// role is held while the role changes, and by a follower while it changes its log: an answer of the
 	// old leader can then never arrive in the log of a new one. It comes before mu.
@@ -105,7 +111,8 @@ type Offsets struct {
 // New wraps an open log. The replica neither leads nor follows; it owns the log's listener from here on,
 // the caller keeps owning the log.
 func New(l *log.Log) *Replica {
-	r := &Replica{log: l, core: core.NewReplica[ackEntry](protocolLog{l}), wakers: wakers{}, tails: wakers{}, isrDue: func() {}}
+	r := &Replica{log: l, wakers: wakers{}, tails: wakers{}, isrDue: func() {}}
+	r.core = core.NewReplica[ackEntry](protocolLog{l, r.History()})
 	r.core.StartAt(l.HighWatermark())
 	l.SetListener(r.logMoved)
 	return r
@@ -124,10 +131,15 @@ func (r *Replica) OnISR(due func()) { r.isrDue = due }
 func (r *Replica) Lead(self int32, view core.View, now time.Time) error {
 	r.role.Lock()
 	defer r.role.Unlock()
-	if known, err := r.adopt(view, now); known || err != nil {
+	if known, err := r.adopt(view, now); err != nil {
 		return err
+	} else if known {
+		return r.applyTier()
 	}
 	r.stepDown(ErrNotLeader, false) // what waits was appended in an earlier epoch
+	if err := r.continueTier(); err != nil {
+		return fmt.Errorf("continue the log after tiered storage: %w", err)
+	}
 	if err := r.startEpoch(view); err != nil {
 		return fmt.Errorf("start leader epoch %d: %w", view.LeaderEpoch, err)
 	}
@@ -139,7 +151,7 @@ func (r *Replica) Lead(self int32, view core.View, now time.Time) error {
 	if view.Recovering {
 		r.isrDue()
 	}
-	return nil
+	return r.applyTier()
 }
 
 // adopt takes over what a view says about the epoch that this replica leads in already.
@@ -215,6 +227,7 @@ func (r *Replica) Close() {
 }
 
 func (r *Replica) stepDown(reason error, closing bool) {
+	r.log.SetTieredEnd(0)
 	r.mu.Lock()
 	waiters := r.core.StepDown(closing)
 	r.outdated = false
@@ -345,7 +358,7 @@ func (r *Replica) offsetsLocked() Offsets {
 		unstable = r.log.StartOffset()
 	}
 	return Offsets{
-		Start:         r.log.StartOffset(),
+		Start:         r.History().StartOffset(),
 		HighWatermark: r.core.HighWatermark(),
 		LastStable:    min(r.core.HighWatermark(), unstable),
 		End:           r.log.EndOffset(),
@@ -385,7 +398,7 @@ func (r *Replica) EpochEnd(q EpochQuery) (epoch int32, end int64, _ error) {
 	if r.core.Leader() == nil {
 		return -1, -1, ErrNotLeader
 	}
-	epoch, end = r.log.EpochEnd(q.Asked)
+	epoch, end = r.History().EpochEnd(q.Asked)
 	return epoch, end, nil
 }
 

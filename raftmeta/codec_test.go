@@ -15,6 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
+	"github.com/chronik-stream/chronik/internal/epochs"
 	"github.com/chronik-stream/chronik/internal/uuid"
 )
 
@@ -80,6 +81,7 @@ func exampleCommands() []Command {
 		&RemoveTenant{"tenant"},
 		&RegisterAfterCrash{RegisterBroker{ID: 1, Incarnation: testID(2), Levels: Levels{1, 4}}},
 		&BeginBackup{testID(5)},
+		&AlterTier{testID(4), 1, TierCommitLog, 6, 10, 90, epochs.History{{Epoch: 5, Start: 3}}, 7, TierList{8, "8-A.manifest", 4096}},
 		&ElectCompared{testID(4), []LeaderChoice{{1, 6, 2, 301, true}}},
 	}, append(exampleTxnCommands(), exampleSchemaCommands()...)...)
 }

@@ -87,6 +87,7 @@ const (
 	kindRegisterSchema
 	kindDeleteSchemas
 	kindSetSubjectSettings
+	kindAlterTier
 )
 
 // newestVersion is that of the encodings of a kind that this release reads.
@@ -206,6 +207,8 @@ func newCommand(k kind) Command {
 		return &DeleteSchemas{}
 	case kindSetSubjectSettings:
 		return &SetSubjectSettings{}
+	case kindAlterTier:
+		return &AlterTier{}
 	}
 	return nil
 }

@@ -35,6 +35,7 @@ type edit struct {
 	txns         table[*Transaction]
 	unfinished   table[*Transaction]
 	staged       table[string]
+	tiers        table[*Tier]
 	offsetGroups table[int]
 
 	partitionCounts table[int64]
@@ -102,6 +103,7 @@ func newEdit(im *Image) *edit {
 		txns:         table[*Transaction]{tree: im.txns},
 		unfinished:   table[*Transaction]{tree: im.unfinished},
 		staged:       table[string]{tree: im.staged},
+		tiers:        table[*Tier]{tree: im.tiers},
 		offsetGroups: table[int]{tree: im.offsetGroups},
 
 		partitionCounts: table[int64]{tree: im.partitionCounts},
@@ -142,6 +144,7 @@ func (e *edit) done() *Image {
 	im.txns = e.txns.commit()
 	im.unfinished = e.unfinished.commit()
 	im.staged = e.staged.commit()
+	im.tiers = e.tiers.commit()
 	im.offsetGroups = e.offsetGroups.commit()
 	im.partitionCounts = e.partitionCounts.commit()
 	im.usages = e.usages.commit()

@@ -82,6 +82,8 @@ func (im *Image) growthOf(cmd Command) (growth, error) {
 		// They only remove.
 	case *EndTxn, *TendTxns:
 		// They commit or drop what StageOffsets was admitted for.
+	case *AlterTier:
+		// A partition has one head of bounded size, and a full disk needs it to get emptier.
 	case *Reassign:
 		// A partition has at most one replica on each broker, and a full cluster must be able to drain one.
 	case *InitCluster, *RaiseFeatureLevel, *AllocateProducerIDs, *MoveShard, *AlterPartition, *ElectLeader,

@@ -45,6 +45,7 @@ type Image struct {
 	txns       *iradix.Tree[*Transaction]      // nameKey
 	unfinished *iradix.Tree[*Transaction]      // nameKey: some of the same
 	staged     *iradix.Tree[string]            // offsetKey and transactional id, for each StagedOffset: that id
+	tiers      *iradix.Tree[*Tier]             // tierKey
 	// offsetGroups counts, per topicGroupKey, the partitions of a topic for which a group has an offset:
 	// it finds the offsets that vanish with a topic without a walk over those of all groups.
 	offsetGroups *iradix.Tree[int]
@@ -76,6 +77,7 @@ func newImage() *Image {
 		txns:         iradix.New[*Transaction](),
 		unfinished:   iradix.New[*Transaction](),
 		staged:       iradix.New[string](),
+		tiers:        iradix.New[*Tier](),
 		offsetGroups: iradix.New[int](),
 
 		partitionCounts: iradix.New[int64](),

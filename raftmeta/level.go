@@ -22,7 +22,7 @@ const (
 	// ComparisonLevel brought the comparison of logs after a crash (RegisterAfterCrash, ElectCompared), and followers
 	// that rebuild a replica which has missed a tombstone. From here on, admission alone limits ACLs, quotas
 	// and tokens. API keys can have a scope, and SetConfig a ConfigExpect or a TemplateResource. It also brought
-	// backups and the schema registry.
+	// backups, the schema registry and tiered storage.
 	ComparisonLevel = 4
 	// newestLevel is the last that this release knows.
 	newestLevel = ComparisonLevel

@@ -22,5 +22,6 @@ const (
 	recordSubject
 	recordSchema
 	recordSubjectVersion
+	recordTier
 	recordTypes // their number
 )

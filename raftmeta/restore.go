@@ -19,6 +19,8 @@ type Restoration struct {
 	Brokers   []Broker          // the founders by ascending ID, with their StorageIDs and PeerAddress
 	State     map[string]string // replaces the BackupResource
 	Now       time.Time
+	// Starts has where the restored logs begin. One beyond its tiered records shows that those were deleted meanwhile.
+	Starts map[TopicPartition]int64
 }
 
 // Image returns the first image of the new cluster. It is a pure function, so all founders compute the same.
@@ -54,6 +56,13 @@ func (r *Restoration) Image(backup *Image) *Image {
 	})
 	for t := range im.Tombstones() {
 		e.removeTombstone(t)
+	}
+	for t := range im.Tiers() {
+		if _, ok := im.TopicByID(t.TopicID); !ok {
+			e.removeTier(t)
+		} else if start := r.Starts[TopicPartition{TopicID: t.TopicID, Partition: t.Partition}]; start > t.End {
+			e.putTier(&Tier{TopicID: t.TopicID, Partition: t.Partition, Start: start, End: start, Log: TierList{Seq: t.Log.Seq}})
+		}
 	}
 	for g := range im.AllGroups() {
 		e.putGroup(g.emptied(r.Now))

@@ -63,6 +63,9 @@ func AfterRollback(im *Image, now time.Time) *Image {
 		}
 		return partitions
 	})
+	for t := range im.Tiers() {
+		e.putTier(t.rolledBack(j))
+	}
 	for t := range im.AllTransactions() {
 		e.rollBackTxn(*t)
 	}

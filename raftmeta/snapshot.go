@@ -137,6 +137,9 @@ func writeSnapshot(w io.Writer, im *Image) error {
 	for t := range im.AllTopics() {
 		s.record(recordTopic, func(c *coder) { topicFields(c, t) })
 	}
+	for t := range im.Tiers() {
+		s.record(recordTier, t.fields)
+	}
 	for t := range im.Tombstones() {
 		s.record(recordTombstone, func(c *coder) { tombstoneFields(c, t) })
 	}
@@ -324,6 +327,9 @@ func (e *edit) load(kind byte, body []byte) error {
 		t := &Topic{}
 		return loadObject(body, func(c *coder) { topicFields(c, t) },
 			func() bool { return e.hasTopic(t) || !validTenant(t.Tenant) }, func() { e.putTopic(t) })
+	case recordTier:
+		t := &Tier{}
+		return loadObject(body, t.fields, func() bool { return e.tier(t.TopicID, t.Partition) != nil }, func() { e.putTier(t) })
 	case recordTombstone:
 		t := &Tombstone{}
 		return loadObject(body, func(c *coder) { tombstoneFields(c, t) },

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/chronik-stream/chronik/internal/epochs"
 )
 
 // streamAndBack is snapshotAndBack for images that are too large to keep the snapshot as well.
@@ -63,6 +65,10 @@ func largestObjects() map[byte][]Command {
 		recordConfig: inTenant(&SetConfig{Type: GroupResource, Tenant: tenant, Name: name, Change: config}),
 		recordTopic: inTenant(topic, &SetTopicConfig{topic.ID, config},
 			&CreatePartitions{topic.ID, 1, slices.Repeat([][]int32{{1}}, maxItems-1)}),
+		recordTier: inTenant(topic, &AlterTier{
+			TopicID: topic.ID, Step: TierCommitLog, End: 1, Epochs: make(epochs.History, epochs.MaxEntries),
+			List: TierList{1, name[:maxTenant], 1},
+		}),
 		recordTombstone: inTenant(topic, &DeleteTopic{topic.ID}),
 		recordGroup: inTenant(&PutGroup{firstOwner, Group{
 			Tenant: tenant, ID: name, ProtocolType: name, Protocol: name, Leader: name,

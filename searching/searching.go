@@ -23,6 +23,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/serde"
 	"github.com/chronik-stream/chronik/internal/tasks"
+	"github.com/chronik-stream/chronik/internal/tier"
 	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/rights"
 	"github.com/chronik-stream/chronik/settings"
@@ -40,7 +41,8 @@ type Options struct {
 	Meta     *raftmeta.Node
 	Settings *settings.Settings
 	Host     *hosting.Host
-	Schemas  func(tenant string) serde.Registry                                     // nil decodes nothing
+	Schemas  func(tenant string) serde.Registry // nil decodes nothing
+	Tier     *tier.Node
 	Isolated func() bool                                                            // this node has not heard of changes for too long
 	Ready    func() error                                                           // nil while clients are served
 	Call     func(ctx context.Context, address string, body []byte) ([]byte, error) // has another node's Serve answer
@@ -88,7 +90,7 @@ func New(life context.Context, o Options) (*Node, error) {
 	keeper, err := follow.New(follow.Options{
 		Dir: o.Dir, Settings: func() follow.Settings { return n.settings.now().indexing },
 		Now: o.Now, Logger: o.Logger, Registerer: o.Registerer, Waiting: waits.p99, Allowance: o.Indexing,
-		Budget: o.Budget, MaxUnsealed: o.MaxOpen / 2, Schemas: o.Schemas,
+		Budget: o.Budget, MaxUnsealed: o.MaxOpen / 2, Schemas: o.Schemas, Tier: o.Tier,
 	})
 	if err != nil {
 		return nil, err

@@ -53,7 +53,7 @@ const (
 
 // Usage is what a tenant uses.
 type Usage struct {
-	StorageBytes int64 `json:"storage_bytes"` // of the leaders' logs and all search indexes
+	StorageBytes int64 `json:"storage_bytes"` // of the leaders' logs, tiered storage and all search indexes
 	Connections  int64 `json:"connections"`
 }
 
@@ -131,7 +131,7 @@ func (k *Keeper) storedHere(img *raftmeta.Image, tenant string) (bytes int64) {
 			}
 			bytes += k.indexes.of(h.Key, now)
 			if t.Partitions[i].Leader == k.o.NodeID {
-				bytes += h.Replica.Log().Size() + h.Replica.Log().IndexSize()
+				bytes += h.StoredBytes(img.Tier(t.ID, int32(i)))
 			}
 		}
 	}

@@ -54,7 +54,7 @@ type serveCmd struct {
 	Join            []string          `help:"Gossip addresses of one or more cluster members." placeholder:"HOST:PORT"`
 	BootstrapExpect int               `default:"1" help:"How many new nodes must have met before they form a cluster: 1, 3 or 5. Ignored once the cluster exists. Default: ${default}."`
 	Rack            string            `help:"Failure domain of this node."`
-	ObjectStore     string            `help:"Where backups go, the same on all nodes: s3://BUCKET/PREFIX?endpoint=URL&region=NAME, or a directory. Default: objects in --data-dir." placeholder:"LOCATION"`
+	ObjectStore     string            `help:"Where backups and tiered storage go, the same on all nodes: s3://BUCKET/PREFIX?endpoint=URL&region=NAME, or a directory. Default: objects in --data-dir." placeholder:"LOCATION"`
 	Restore         string            `help:"Form the cluster from a backup in this object store. All nodes need it, and empty data directories." placeholder:"LOCATION"`
 	RestorePoint    string            `help:"ID of the point or cluster to restore, from 'chronik backup list'. Default: the newest complete point." placeholder:"ID"`
 	RestoreAt       string            `help:"Restore the newest complete point that began at or before this time, such as 2026-12-20T12:00:00Z." placeholder:"TIME"`

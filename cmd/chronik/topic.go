@@ -98,6 +98,10 @@ type describedPartition struct {
 	Removing  []int32 `json:"removing"` // when it completes
 	Start     int64   `json:"start_offset"`
 	End       int64   `json:"end_offset"`
+
+	// Of a tiered topic: the first offset on the leader's disk, and the first that is not in the object store.
+	LocalStart *int64 `json:"local_start_offset,omitempty"`
+	TieredEnd  *int64 `json:"tiered_end_offset,omitempty"`
 }
 
 func (c *topicDescribeCmd) Run(a *app) error {
@@ -128,6 +132,12 @@ func (c *topicDescribeCmd) Run(a *app) error {
 				overrides[config.Name] = said(config.Value)
 			}
 		}
+		tiered := strings.EqualFold(overrides["remote.storage.enable"], "true")
+		if tiered {
+			if err := c.addTiers(ctx, adm, parts); err != nil {
+				return err
+			}
+		}
 		index, err := c.index(ctx, configs)
 		if a.json {
 			return a.printJSON(map[string]any{
@@ -142,12 +152,42 @@ func (c *topicDescribeCmd) Run(a *app) error {
 		if c.Configs {
 			return a.printTable(tableOfConfigs(configs))
 		}
-		t := newTable("PARTITION", "LEADER", "EPOCH", "REPLICAS", "ISR", "ELR", "MOVING", "START", "END")
-		for _, p := range parts {
-			t.add(p.Partition, p.Leader, p.Epoch, ids(p.Replicas), ids(p.ISR), ids(p.ELR), moveOf(p), p.Start, p.End)
-		}
-		return a.printTable(t)
+		return a.printTable(tableOfPartitions(parts, tiered))
 	})
+}
+
+func tableOfPartitions(parts []describedPartition, tiered bool) *table {
+	columns := []string{"PARTITION", "LEADER", "EPOCH", "REPLICAS", "ISR", "ELR", "MOVING", "START", "END"}
+	if tiered {
+		columns = append(columns, "LOCAL-START", "TIERED-END")
+	}
+	t := newTable(columns...)
+	for _, p := range parts {
+		row := []any{p.Partition, p.Leader, p.Epoch, ids(p.Replicas), ids(p.ISR), ids(p.ELR), moveOf(p), p.Start, p.End}
+		if tiered {
+			row = append(row, *p.LocalStart, *p.TieredEnd)
+		}
+		t.add(row...)
+	}
+	return t
+}
+
+// addTiers says where the records of each partition are.
+func (c *topicDescribeCmd) addTiers(ctx context.Context, adm *kadm.Client, parts []describedPartition) error {
+	starts, err := adm.ListLocalLogStartOffsets(ctx, c.Name)
+	if err := exceptShards(err); err != nil {
+		return err
+	}
+	last, err := adm.ListLatestRemoteOffsets(ctx, c.Name)
+	for i := range parts {
+		p := &parts[i]
+		end := p.Start
+		if offset := offsetOf(last, c.Name, p.Partition); offset >= 0 {
+			end = offset + 1
+		}
+		p.LocalStart, p.TieredEnd = new(offsetOf(starts, c.Name, p.Partition)), &end
+	}
+	return exceptShards(err)
 }
 
 // partitions gathers what several APIs tell of a topic's partitions. Offsets are -1 where there is no leader.

@@ -66,6 +66,8 @@ var Alerts = []Alert{
 	{"ChronikBackupStale", ticket,
 		`min by (job) (chronik_backup_age_seconds) > 3 * (max by (job) (chronik_backup_interval_seconds) > 0)`, 10 * time.Minute,
 		"The newest complete backup of JOB is older than three intervals"},
+	{"ChronikTieringStalled", ticket, `chronik_tier_upload_stalled_seconds > seconds(1m)`, 10 * time.Minute,
+		"INSTANCE cannot upload to tiered storage, so its disk fills up"},
 	{"ChronikCertificateEnds", ticket, `chronik_tls_expiry_seconds < 14 * 86400`, 5 * time.Minute,
 		"The certificate of LISTENER on INSTANCE expires within 14 days"},
 	{"ChronikHandlerBug", ticket,

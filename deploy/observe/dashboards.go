@@ -43,6 +43,10 @@ var Dashboards = []Dashboard{
 		{"Time since the start", "s", byNode, `time() - process_start_time_seconds`},
 		{"Age of the newest backup", "s", "{{job}}", `min by (job) (chronik_backup_age_seconds)`},
 		{"Bytes uploaded for backups", "Bps", byNode, rate("instance", "chronik_backup_uploaded_bytes_total")},
+		{"Bytes in tiered storage", "bytes", "{{job}}", `sum by (job) (chronik_tier_stored_bytes)`},
+		{"Bytes waiting for tiered storage", "bytes", byNode, `chronik_tier_upload_lag_bytes`},
+		{"Downloads from tiered storage", "Bps", byNode, rate("instance", "chronik_tier_downloaded_bytes_total")},
+		{"Failures of tiered storage", "ops", "{{operation}}", rate("operation", "chronik_tier_failures_total")},
 	}},
 	{"Replication", []panel{
 		{"Nodes not settled", "short", "", `count(up) - (sum(chronik_settled) or vector(0))`},

@@ -128,6 +128,15 @@ groups:
         annotations:
           summary: "The newest complete backup of {{ $labels.job }} is older than three intervals"
           runbook_url: https://github.com/chronik-stream/chronik/blob/main/docs/runbooks/ChronikBackupStale.md
+      - alert: ChronikTieringStalled
+        expr: >-
+          chronik_tier_upload_stalled_seconds > 60
+        for: 10m
+        labels:
+          severity: ticket
+        annotations:
+          summary: "{{ $labels.instance }} cannot upload to tiered storage, so its disk fills up"
+          runbook_url: https://github.com/chronik-stream/chronik/blob/main/docs/runbooks/ChronikTieringStalled.md
       - alert: ChronikCertificateEnds
         expr: >-
           chronik_tls_expiry_seconds < 14 * 86400

@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/wire/record"
 )
@@ -38,11 +39,20 @@ type reader struct {
 	skip func(error)
 }
 
+// downloads reports whether a response is empty only because the records are on their way from tiered storage. The
+// leader has waited for them before it responded.
+func (r *reader) downloads(p *kmsg.FetchResponseTopicPartition, from int64) bool {
+	return p != nil && len(p.RecordBatches) == 0 && from < p.LastStableOffset && config.Tiered(r.topic.Config)
+}
+
 // fetch calls visit with the records in [from, to) that one Fetch returns, and returns the offset to go on from. The
 // record is valid until visit returns.
 func (r *reader) fetch(ctx context.Context, from, to int64, visit func(*record.Record) error) (next int64, err error) {
 	held := r.q.memory.Used()
 	p, err := r.request(ctx, from)
+	for err == nil && r.downloads(p, from) {
+		p, err = r.request(ctx, from)
+	}
 	defer r.q.memory.Sub(r.q.memory.Used() - held) // visit reserves what it keeps
 	if err != nil || p == nil {
 		return from, err

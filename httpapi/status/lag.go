@@ -123,8 +123,10 @@ func (m lagMetrics) age(unread []stretch, began time.Time) (age time.Duration, k
 		if m.node.now().Sub(began) > lagReading {
 			return 0, false
 		}
-		ms, err := s.of.Replica.Log().NextTimestamp(s.from, s.limit)
-		if err != nil {
+		l := s.of.Replica.Log()
+		from := max(s.from, l.StartOffset()) // a scrape does not read tiered storage, so the age may be too low
+		ms, err := l.NextTimestamp(from, s.limit)
+		if err != nil || ms < 0 && from > s.from {
 			return 0, false // just deleted, or damaged, which the log reports itself
 		}
 		if ms >= 0 {

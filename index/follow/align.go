@@ -2,12 +2,12 @@ package follow
 
 import (
 	"github.com/chronik-stream/chronik/index/chunk"
-	"github.com/chronik-stream/chronik/partition/log"
+	"github.com/chronik-stream/chronik/partition"
 )
 
 // align takes out of the index what its log does not hold: what lies above the point where their histories part, after
 // an unclean election or a loss of power, and where the log was emptied to go on later.
-func (s *Shard) align(set *chunk.Set, l *log.Log) error {
+func (s *Shard) align(set *chunk.Set, l partition.History) error {
 	next := set.Next()
 	if start := l.StartOffset(); start > next {
 		return set.DeleteBefore(s.life, start)
@@ -26,7 +26,7 @@ func (s *Shard) align(set *chunk.Set, l *log.Log) error {
 //
 //	index 3@0 4@50 5@70, next 100    log 3@0 4@50, end 60             4 ends at 60 there: 60
 //	                                 log 3@0 6@60, end 200            no 4 and no 5: 3 ends at 50 here, 50
-func agreed(set *chunk.Set, l *log.Log) int64 {
+func agreed(set *chunk.Set, l partition.History) int64 {
 	ck := set.Checkpoint()
 	if epoch, end := l.EpochEnd(ck.Epoch); epoch == ck.Epoch && end >= ck.Next && epoch >= 0 {
 		return ck.Next // by far the most frequent case

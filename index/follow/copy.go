@@ -166,7 +166,7 @@ func (s *Shard) reserve(set *chunk.Set, o *chunk.Offer) error {
 	if !s.reads.enter() {
 		return chunk.ErrClosed
 	}
-	epoch := s.Partition().Replica.Log().EpochAt(o.End - 1)
+	epoch := s.Partition().Replica.History().EpochAt(o.End - 1)
 	s.reads.leave()
 	if epoch < 0 || epoch != o.Epoch {
 		return errHistory

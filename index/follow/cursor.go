@@ -10,6 +10,7 @@ import (
 	"github.com/chronik-stream/chronik/index/schema"
 	"github.com/chronik-stream/chronik/internal/budget"
 	"github.com/chronik-stream/chronik/internal/schemaid"
+	"github.com/chronik-stream/chronik/internal/tier"
 	"github.com/chronik-stream/chronik/partition/log"
 	"github.com/chronik-stream/chronik/wire/record"
 )
@@ -17,6 +18,10 @@ import (
 // Cursor reads records from the log by their offsets. It keeps the batch of the last one open, as the next is mostly near. One goroutine
 // uses it.
 type Cursor struct {
+	// Aside, unless it is nil, is called to run each wait for tiered storage.
+	Aside func(wait func())
+
+	downloads  int
 	shard      *Shard
 	memory     *budget.Meter  // counts the batch
 	buffer     *[]byte        // holds the batch
@@ -87,15 +92,13 @@ func (c *Cursor) Record(ctx context.Context, offset int64) (*schema.Record, erro
 // open opens the batch that has offset, or notes the gap that it is in.
 func (c *Cursor) open(ctx context.Context, offset int64) error {
 	c.leave()
-	if !c.shard.reads.enter() {
-		return chunk.ErrClosed
-	}
-	defer c.shard.reads.leave()
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	l := c.shard.Partition().Replica.Log()
-	view, err := l.ReadCommitted(offset, min(l.HighWatermark(), l.FirstUnstableOffset()), 0) // the first batch alone
+	view, err := c.local(offset)
+	if errors.Is(err, log.ErrOffsetOutOfRange) {
+		view, err = c.tiered(ctx, offset)
+	}
 	if errors.Is(err, log.ErrOffsetOutOfRange) {
 		return nil
 	}
@@ -118,6 +121,38 @@ func (c *Cursor) open(ctx context.Context, offset int64) error {
 	c.from, c.next = min(offset, b.BaseOffset()), b.NextOffset()
 	c.readable = !b.IsControl() && !log.SetOf(view.Aborted()).Has(b)
 	return nil
+}
+
+func (c *Cursor) local(offset int64) (log.View, error) {
+	if !c.shard.reads.enter() {
+		return log.View{}, chunk.ErrClosed
+	}
+	defer c.shard.reads.leave()
+	l := c.shard.Partition().Replica.Log()
+	return l.ReadCommitted(offset, min(l.HighWatermark(), l.FirstUnstableOffset()), 0) // the first batch alone
+}
+
+// singleReads is how many blocks a cursor downloads one by one. After that it is likely to need many more.
+const singleReads = 4
+
+// tiered is local for a record that the log does not have.
+func (c *Cursor) tiered(ctx context.Context, offset int64) (view log.View, err error) {
+	p, ok := c.shard.tiered()
+	if !ok || offset >= c.shard.Partition().Replica.Log().StartOffset() {
+		return view, log.ErrOffsetOutOfRange
+	}
+	view, _, err = p.Read(batchAt(offset, c.downloads < singleReads))
+	if _, pending := errors.AsType[*tier.Pending](err); !pending {
+		return view, err
+	}
+	wait := func() { view, _, err = p.ReadWait(ctx, batchAt(offset, c.downloads < singleReads)) }
+	if c.Aside != nil {
+		c.Aside(wait)
+	} else {
+		wait()
+	}
+	c.downloads++
+	return view, err
 }
 
 // find finds a record in the batch. Some codecs are unpacked only as far as needed, so any call can hit the limit.

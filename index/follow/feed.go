@@ -9,6 +9,7 @@ import (
 	"github.com/chronik-stream/chronik/index/schema"
 	"github.com/chronik-stream/chronik/internal/budget"
 	"github.com/chronik-stream/chronik/internal/schemaid"
+	"github.com/chronik-stream/chronik/internal/tier"
 	"github.com/chronik-stream/chronik/partition/log"
 	"github.com/chronik-stream/chronik/wire/record"
 )
@@ -35,7 +36,7 @@ type feed struct {
 	epoch    int32 // of what records come from
 	borders  []int64
 	docs     int
-	early    bool  // nothing was indexed, since the last batch has to reach the disk first
+	early    bool  // nothing was indexed, since the last batch has to reach the disk first, or a download runs
 	newest   int64 // timestamp of the last batch of the log, in ms
 }
 
@@ -60,14 +61,16 @@ func (f *feed) run(s *Shard, set *chunk.Set, p Partition, r chunk.Range, visible
 	if !s.reads.enter() {
 		return nil
 	}
-	gone, err := f.read(p.Replica.Log())
+	next, err := f.read(p.Replica.Log())
 	s.reads.leave()
-	if err != nil {
+	if _, f.early = errors.AsType[*tier.Pending](err); f.early {
+		return nil
+	} else if err != nil {
 		return err
 	}
-	if gone {
-		f.at = min(visible, r.End)
-		f.epoch = p.Replica.Log().EpochAt(f.at - 1)
+	if len(f.raw) == 0 && next > f.from {
+		f.at = min(next, r.End)
+		f.epoch = p.Replica.History().EpochAt(f.at - 1)
 	}
 	if err := f.offerBorder(); err != nil {
 		return err
@@ -88,25 +91,36 @@ func (f *feed) run(s *Shard, set *chunk.Set, p Partition, r chunk.Range, visible
 	return f.commit(f.at)
 }
 
-// read fills raw with the batches from the one that contains f.from on. gone says that there are none below visible,
-// because compaction removed them.
-func (f *feed) read(l *log.Log) (gone bool, err error) {
+// read fills raw with the batches from the one that contains f.from on. If there are none, because compaction removed them,
+// next is where to go on. It does not wait for tiered storage.
+func (f *feed) read(l *log.Log) (next int64, err error) {
 	f.raw, f.borders = f.raw[:0], l.SegmentOffsets()
 	view, err := l.ReadCommitted(f.from, f.visible, f.maxBytes)
-	if err != nil {
-		return false, err
+	if errors.Is(err, log.ErrOffsetOutOfRange) && f.from < l.StartOffset() {
+		if p, ok := f.shard.tiered(); ok {
+			view, next, err = p.Read(tier.Query{
+				From: f.from, Limit: min(f.visible, l.StartOffset()), MaxBytes: f.maxBytes, AtLeastOne: true,
+				Reader: log.Reader{Markers: true, Committed: true},
+			})
+		}
+	}
+	if err != nil || view.Size() == 0 && next > f.from {
+		return next, err
 	}
 	defer view.Release()
 	if view.Size() > 0 {
 		// The batch was in memory when it was produced, so it is read even if it is larger than the budget.
 		if err := f.memory.Add(min(int64(view.Size()), f.memory.Most()/4)); err != nil {
-			return false, err
+			return f.from, err
 		}
 		f.aborted = log.SetOf(view.Aborted())
 		f.raw, err = view.Bytes(f.raw)
-		return false, err
+		return f.from, err
 	}
-	return f.missing(l)
+	if gone, err := f.missing(l); !gone {
+		return f.from, err
+	}
+	return f.visible, nil
 }
 
 // missing finds out why nothing can be read: there may be nothing any more, or the log was just cut.

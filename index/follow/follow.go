@@ -11,9 +11,10 @@
 //
 // # Goroutines and locks
 //
-// Keeper.Run has five: one schedules partitions (turns.go), one adjusts the CPU share, one does maintenance
-// (upkeep.go), one scrubs sealed chunks, and one opens and closes indexes with up to 8 short-lived workers
-// (hosting.go). Keeper.Copy runs on its caller's goroutine (copy.go). Lock order: Shard.busy, Shard.mu, then Keeper.mu
+// Keeper.Run has six: one schedules partitions (turns.go), one adjusts the CPU share, one does maintenance
+// (upkeep.go), one scrubs sealed chunks, one moves them to tiered storage (archive.go), and one opens and closes
+// indexes with up to 8 short-lived workers (hosting.go).
+// Keeper.Copy runs on its caller's goroutine (copy.go). Lock order: Shard.busy, Shard.mu, then Keeper.mu
 // or the queue's lock. Only Shard.busy is held during I/O.
 package follow
 
@@ -33,6 +34,7 @@ import (
 	"github.com/chronik-stream/chronik/index/schema"
 	"github.com/chronik-stream/chronik/internal/budget"
 	"github.com/chronik-stream/chronik/internal/serde"
+	"github.com/chronik-stream/chronik/internal/tier"
 	"github.com/chronik-stream/chronik/internal/uuid"
 	"github.com/chronik-stream/chronik/internal/vfs"
 	"github.com/chronik-stream/chronik/partition"
@@ -56,6 +58,8 @@ type Options struct {
 	MaxUnsealed int
 	// Schemas returns the registry that decodes a tenant's records. nil decodes nothing.
 	Schemas func(tenant string) serde.Registry
+	// Tier has the records and chunks of tiered partitions. It may be nil.
+	Tier *tier.Node
 
 	upkeepEvery time.Duration             // default 1 s
 	copyFrom    int64                     // an index that lacks more records looks for copies; default batchDocs
@@ -176,6 +180,7 @@ func (k *Keeper) Run(ctx context.Context) error {
 	tasks.Go(func() { k.tick(ctx, k.watch) })
 	tasks.Go(func() { k.keepHouse(ctx) })
 	tasks.Go(func() { k.scrub(ctx) })
+	tasks.Go(func() { k.archiveAll(ctx) })
 	tasks.Wait()
 	k.close(closing)
 	return nil
@@ -235,6 +240,9 @@ func (k *Keeper) Shard(id ID) *Shard {
 	}
 	return s
 }
+
+// Tiers reports whether any partition may have records in tiered storage.
+func (k *Keeper) Tiers() bool { return k.opt.Tier.InUse() }
 
 // Shards lists all of them.
 func (k *Keeper) Shards() []*Shard {

@@ -24,6 +24,12 @@ type Shard struct {
 
 	recovered int64                          // immutable; see Recovered
 	mapping   atomic.Pointer[schema.Mapping] // the last result of Mapping, which every search asks for
+	archive   atomic.Pointer[archive]        // the newest that was read; nil if the partition is not tiered
+
+	// Of Keeper.archiveAll alone.
+	uploadAt time.Time // no upload before this
+	dueSince time.Time // since when this replica could change the catalog named dueFor
+	dueFor   string
 
 	// busy is held by whoever changes the index, during I/O. A partition that is being tidied up misses its turn: the
 	// others do not wait for it.
@@ -125,11 +131,13 @@ func (s *Shard) Status() Status {
 	if next := set.Next(); next < initial { // however young they are, they are not about to be visible
 		missing = slices.Insert(missing, 0, chunk.Range{From: next, End: initial})
 	}
-	return Status{
-		From: max(set.Start(), offsets.Start), IndexedTo: agreed(set, p.Replica.Log()), HighWatermark: offsets.LastStable, Lag: age,
+	st := Status{
+		From: max(set.Start(), offsets.Start), IndexedTo: agreed(set, p.Replica.History()), HighWatermark: offsets.LastStable, Lag: age,
 		Active: p.Active, Missing: missing, Degraded: set.Degraded(), Chunks: stats.Chunks, Docs: stats.Docs,
 		IndexBytes: stats.IndexBytes, InputBytes: stats.InputBytes,
 	}
+	s.addArchive(&st, set)
+	return st
 }
 
 // lag is how many committed records are not in the index, and the age of the oldest.
@@ -149,7 +157,7 @@ func (s *Shard) lag() (p Partition, records int64, age time.Duration) {
 // Mapping is what its documents look like, with the fields that its chunks learned.
 func (s *Shard) Mapping() *schema.Mapping {
 	mapping := schema.NewMapping(s.Partition().Config)
-	learned := s.index().Learned(mapping)
+	learned := s.archivedFields(s.index().Learned(mapping), mapping)
 	if last := s.mapping.Load(); last != nil && last.Config().Equal(mapping.Config()) && slices.Equal(last.Learned(), learned) {
 		return last
 	}
@@ -194,10 +202,16 @@ func (s *Shard) progressed() {
 	}
 }
 
-// Rebuild has the whole index built again while the old one answers.
+// Rebuild has the whole index built again. The old one answers meanwhile, except for its chunks in tiered storage: they
+// are given up, because a rebuild is also the remedy for a corrupt one.
 func (s *Shard) Rebuild(ctx context.Context) error {
 	if err := s.keeper.limits.Disk.Check(0); err != nil {
 		return err
+	}
+	if p, ok := s.tiered(); ok {
+		if err := p.DropCatalog(ctx); err != nil {
+			return err
+		}
 	}
 	s.busy.Lock()
 	defer s.busy.Unlock()

@@ -154,7 +154,7 @@ func (s *Shard) advance(set *chunk.Set, p Partition, f *feed) (more bool, err er
 	if !s.reads.enter() {
 		return false, nil
 	}
-	err = s.align(set, p.Replica.Log())
+	err = s.align(set, p.Replica.History())
 	s.reads.leave()
 	if err != nil || !p.Active {
 		return false, err
@@ -181,6 +181,7 @@ func (s *Shard) advance(set *chunk.Set, p Partition, f *feed) (more bool, err er
 	if err := s.keeper.limits.Disk.Check(0); err != nil { // before the log is read in vain
 		return false, err
 	}
+	s.keeper.limitChunks(set, p)
 	f.size(r, s.keeper.queue.Due(s.keeper.opt.Now()))
 	if unwritten := set.Unwritten(r.From); unwritten > 0 && unwritten+min(r.End-r.From, int64(f.maxDocs)) > batchDocs {
 		f.early = true // a crash is not to take more than a batch

@@ -54,7 +54,7 @@ func (s *Shard) lags(set *chunk.Set) bool {
 	}
 	defer s.reads.leave()
 	p := s.Partition()
-	return agreed(set, p.Replica.Log()) < set.Next() ||
+	return agreed(set, p.Replica.History()) < set.Next() ||
 		p.Active && (set.Next() < p.Replica.Offsets().LastStable || len(set.Pending()) > 0)
 }
 

@@ -41,8 +41,12 @@ type site struct {
 
 // newSite starts nothing.
 func newSite(t *testing.T, store string, nodes int, flags ...string) *site {
+	return newSiteIn(t, store, nodes, nil, flags...)
+}
+
+func newSiteIn(t *testing.T, store string, nodes int, dataDir func(int32) string, flags ...string) *site {
 	f, err := fleet.New(fleet.Options{
-		Binary: binary, Dir: t.TempDir(), Nodes: nodes, Direct: true, Flags: flags,
+		Binary: binary, Dir: t.TempDir(), Nodes: nodes, Direct: true, Flags: flags, DataDir: dataDir,
 		Settings: []string{"group.initial.rebalance.delay.ms=0", "log.cleaner.backoff.ms=100"},
 	})
 	testutil.Must(t, err)
@@ -105,8 +109,10 @@ func (s *site) client(opts ...kgo.Opt) *kgo.Client {
 }
 
 // manual returns the commands in a section of docs/backup.md.
-func manual(t *testing.T, heading string) (lines []string) {
-	text, err := os.ReadFile(filepath.Join(root, "docs", "backup.md"))
+func manual(t *testing.T, heading string) []string { return commandsOf(t, "backup.md", heading) }
+
+func commandsOf(t *testing.T, page, heading string) (lines []string) {
+	text, err := os.ReadFile(filepath.Join(root, "docs", page))
 	testutil.Must(t, err)
 	_, section, _ := strings.Cut(string(text), "\n## "+heading+"\n")
 	section, _, _ = strings.Cut(section, "\n## ")

@@ -89,6 +89,9 @@ func keptDir(t *testing.T) string {
 // CHRONIK_CHAOS_CLUSTERS shares its cycles out to so many clusters at once, with seeds that follow one another.
 func TestChaos(t *testing.T) {
 	kinds := Kinds()
+	if tiered {
+		kinds = append(kinds, StoreKinds()...)
+	}
 	if text := os.Getenv("CHRONIK_CHAOS_ONLY"); text != "" {
 		only := strings.Split(text, ",")
 		kinds = slices.DeleteFunc(kinds, func(k FaultKind) bool { return !slices.Contains(only, k.Name) })
@@ -106,9 +109,12 @@ func TestChaos(t *testing.T) {
 	running.Wait()
 }
 
+// tiered is set by make chaos. It adds about half a minute.
+var tiered = os.Getenv("CHRONIK_CHAOS_TIERED") != ""
+
 func breakCluster(t *testing.T, seed uint64, n int, kinds []FaultKind) {
 	report, err := Run(t.Context(), Config{Binary: brokerBinary(t), Dir: keptDir(t), Seed: seed, Cycles: n, Kinds: kinds,
-		SmallDisk: smallDisk, Logf: logf(t)})
+		SmallDisk: smallDisk, Tiered: tiered, Logf: logf(t)})
 	if err != nil {
 		t.Error(err)
 	}

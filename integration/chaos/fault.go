@@ -17,6 +17,8 @@ type World struct {
 	Topics []Topic
 	// Transacted are two more: the one that transactions write to, and the one that they copy to.
 	Transacted  []Topic
+	Tiered      []Topic // have the load of Topics, but no fault aims at their files
+	storeDir    string
 	faultTopics []Topic // that the present fault has created
 	Ledger      *Ledger
 	// SmallDisk is where the node with the small file system has it; Node is 0 if there is none.
@@ -26,7 +28,7 @@ type World struct {
 	}
 }
 
-func (w *World) allTopics() []Topic { return slices.Concat(w.Topics, w.Transacted) }
+func (w *World) allTopics() []Topic { return slices.Concat(w.Topics, w.Transacted, w.Tiered) }
 
 // Fault is one that is applied, lasts for a while, and is healed.
 type Fault struct {

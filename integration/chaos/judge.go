@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -30,11 +31,16 @@ func (r *run) judge(ctx context.Context, load *Workload) error {
 	if err := errors.Join(load.SettledReads(reading, w.ids()), load.SettledOffsets(reading)); err != nil {
 		return r.broken(ctx, "I47", err)
 	}
-	final, err := ReadAll(reading, w.Fleet.Bootstrap(), w.Topics)
+	final, err := ReadAll(reading, w.Fleet.Bootstrap(), slices.Concat(w.Topics, w.Tiered))
 	if err != nil {
 		return r.broken(ctx, "I1", err)
 	}
 	load.Stop()
+	if r.Tiered {
+		if err := r.judgeStore(reading); err != nil {
+			return r.broken(ctx, "I56", err)
+		}
+	}
 	h := w.Ledger.History()
 	h.Final = final
 	r.report.count(h)
@@ -57,6 +63,10 @@ func (r *run) judgeFiles(ctx context.Context, h *History) error {
 			replicas, err := readReplicas(w, p)
 			if err != nil {
 				return r.broken(ctx, "I6", err)
+			}
+			if t.isTiered() {
+				r.report.Violations = append(r.report.Violations, checkTiered(p, replicas)...)
+				continue
 			}
 			r.report.Violations = append(r.report.Violations, CheckReplicas(p, replicas)...)
 			for _, replica := range replicas {

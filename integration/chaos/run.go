@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/chronik-stream/chronik/integration/fleet"
@@ -24,7 +25,9 @@ type Config struct {
 	Kinds       []FaultKind // default all
 	// SmallDisk is the size of the file system of the last node. 0: none, and no full disks.
 	SmallDisk int64
-	Logf      func(format string, args ...any)
+	// Tiered adds backups and topics in tiered storage.
+	Tiered bool
+	Logf   func(format string, args ...any)
 }
 
 // partitionsEach of the topics of the load.
@@ -55,8 +58,13 @@ func Run(ctx context.Context, c Config) (_ *Report, err error) {
 		}
 		defer func() { err = errors.Join(err, fleet.Unmount(r.world.SmallDisk.Dir)) }()
 	}
-	r.world.Fleet, err = fleet.New(fleet.Options{Binary: c.Binary, Dir: c.Dir, Nodes: c.Nodes, DataDir: r.dataDir, Settings: settings()})
-	if err != nil {
+	options := fleet.Options{Binary: c.Binary, Dir: c.Dir, Nodes: c.Nodes, DataDir: r.dataDir, Settings: settings()}
+	if c.Tiered {
+		if options, err = r.world.prepareStore(options); err != nil {
+			return nil, err
+		}
+	}
+	if r.world.Fleet, err = fleet.New(options); err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, r.world.Fleet.Close()) }()
@@ -64,6 +72,9 @@ func Run(ctx context.Context, c Config) (_ *Report, err error) {
 		if err := r.round(ctx, round); err != nil {
 			return r.report, fmt.Errorf("round %d: %w", round, err)
 		}
+	}
+	if c.Tiered && len(r.report.Violations) == 0 {
+		return r.report, r.judgeOrphans(ctx)
 	}
 	return r.report, nil
 }
@@ -100,7 +111,7 @@ func (r *run) round(ctx context.Context, number int) error {
 	if err := startAll(ctx, w.Fleet); err != nil {
 		return err
 	}
-	w.Ledger, w.Topics, w.Transacted = NewLedger(), nil, nil
+	w.Ledger, w.Topics, w.Transacted, w.Tiered = NewLedger(), nil, nil, nil
 	if err := w.AwaitWhole(ctx); err != nil {
 		return fmt.Errorf("a cluster without topics is not whole: %w\n%s", err, w.state(ctx))
 	}
@@ -111,10 +122,14 @@ func (r *run) round(ctx context.Context, number int) error {
 		w.Topics = append(w.Topics, Topic{fmt.Sprintf("round-%d-%s", number, mode), partitionsEach})
 		w.Transacted = append(w.Transacted, Topic{fmt.Sprintf("round-%d-%s-transacted", number, mode), partitionsEach})
 	}
+	if r.Tiered {
+		w.Tiered = []Topic{{fmt.Sprintf("round-%d-tiered", number), partitionsEach}}
+		w.Transacted[0].Name += "-tiered"
+	}
 	if err := w.CreateTopics(ctx); err != nil {
 		return err
 	}
-	load, err := StartWorkload(ctx, w.Fleet.Bootstrap(), w.Topics, w.Transacted, w.Ledger, rand.New(rand.NewPCG(r.Seed, uint64(number))))
+	load, err := StartWorkload(ctx, w.Fleet.Bootstrap(), slices.Concat(w.Topics, w.Tiered), w.Transacted, w.Ledger, rand.New(rand.NewPCG(r.Seed, uint64(number))))
 	if err != nil {
 		return err
 	}

@@ -127,8 +127,14 @@ func (w *World) CreateTopics(ctx context.Context) error {
 		for i, t := range w.allTopics() {
 			mode := flushMode(i)
 			insync, segment, keep := fmt.Sprint(max(1, w.replicas()-1)), "1048576", "-1"
-			_, err := adm.CreateTopic(ctx, t.Partitions, int16(w.replicas()), map[string]*string{
-				"flush.mode": &mode, "min.insync.replicas": &insync, "segment.bytes": &segment, "retention.ms": &keep}, t.Name)
+			configs := map[string]*string{
+				"flush.mode": &mode, "min.insync.replicas": &insync, "segment.bytes": &segment, "retention.ms": &keep}
+			for key, value := range tieredConfigs {
+				if t.isTiered() {
+					configs[key] = &value
+				}
+			}
+			_, err := adm.CreateTopic(ctx, t.Partitions, int16(w.replicas()), configs, t.Name)
 			if err != nil {
 				return fmt.Errorf("create %s: %w", t.Name, err)
 			}

@@ -31,6 +31,7 @@ var drills = map[string]drill{
 	"ChronikSearchBehind":      {fault: starveIndex, shows: `search.cpu.percent=1 `},
 	"ChronikGroupFallsBehind":  {fault: stopConsumer, shows: `(?s)Members: +0.*orders +0 +10 +100 +90`},
 	"ChronikBackupStale":       {fault: blockStore, shows: `not a directory`, byHand: func(s *site) { must(s.t, os.Remove(s.store())) }},
+	"ChronikTieringStalled":    {fault: blockTiering, shows: `operation="upload"\} [1-9]`, byHand: func(s *site) { must(s.t, os.Remove(s.store())) }},
 	"ChronikCertificateEnds":   {fault: shortCertificate, shows: `will expire`},
 	"ChronikHandlerBug":        {buggy: true, fault: meetBug, shows: `panics_total\{listener="PLAINTEXT"\} [1-9]`},
 }
@@ -133,6 +134,12 @@ func blockStore(s *site) {
 	s.produce(10)
 	must(s.t, os.WriteFile(s.store(), nil, 0o600))
 	s.run(alterBrokers + "--entity-default --add-config backup.interval.ms=1000")
+}
+
+func blockTiering(s *site) {
+	s.create("1,2,3", "")
+	must(s.t, os.WriteFile(s.store(), nil, 0o600))
+	s.run("chronik topic alter $TOPIC --set remote.storage.enable=true")
 }
 
 func stopConsumer(s *site) {

@@ -84,6 +84,10 @@ var ruleCases = map[string][]ruleCase{
 		silent("one node is cut off", 30, "chronik_backup_age_seconds@a 0+60x30", "chronik_backup_age_seconds@b 100x30",
 			"chronik_backup_interval_seconds@a 300x30"),
 	},
+	"ChronikTieringStalled": {
+		fires("uploads fail", 12, "chronik_tier_upload_stalled_seconds@a 0+60x30"),
+		silent("uploads are slow", 60, "chronik_tier_upload_stalled_seconds@a 20x60"),
+	},
 	"ChronikCertificateEnds": {
 		fires("13 days", 5, "chronik_tls_expiry_seconds@a 1123200-60x5"),
 		silent("15 days", 5, "chronik_tls_expiry_seconds@a 1296000-60x5"),

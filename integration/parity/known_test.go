@@ -32,7 +32,7 @@ var known = []knownDifference{
 	{`CreateTopics.*\.Value: Kafka "[^"]*", Chronik "[^"]*"$`, "Chronik shows a value in one form, however it was written: 7 for 007"},
 
 	// What Chronik refuses, because it could not do it.
-	{`edges of (local\.|remote\.)|pairs: Topics\[[^]]*local\.retention`, "tiered storage is not part of this broker"},
+	{`edges of remote\.storage\.enable|remote\.log\.storage\.system\.enable`, "tiered storage is always available, and the reference runs without it"},
 	{`a broker's unknown key`, "a config that nothing would act on is refused"},
 	{`the collision of \. and _ in one request|Topics\[c[._]d-|ConfigResources\[2 c[._]d-`, "Kafka looks for collisions with older topics only"},
 
@@ -63,7 +63,9 @@ var known = []knownDifference{
 	{`="[^"]*"( for all brokers)?: .*ErrorCode: Kafka INVALID_REQUEST, Chronik INVALID_CONFIG`, "Chronik calls a value that it refuses INVALID_CONFIG for brokers, too"},
 	{`: (inter\.broker\.protocol\.version|log\.message\.(format\.version|downconversion\.enable)|super\.users|sasl\.enabled\.mechanisms)="`,
 		"Kafka keeps configs that it does not know"},
-	{`: (log\.local\.retention|log\.remote\.copy\.lag|num\.(io|network)\.threads|replica\.alter\.log\.dirs)[a-z.]*="`, "Chronik has nothing that could obey"},
+	{`: (num\.(io|network)\.threads|replica\.alter\.log\.dirs)[a-z.]*="`, "Chronik has nothing that could obey"},
+	{`: log\.(local\.retention|remote\.copy\.lag)\.ms=".*Kafka INVALID_REQUEST, Chronik no error`, "Chronik compares these limits for each tiered topic"},
+	{`Configs\[remote\.(cache\.bytes|sweep\.interval\.ms)\]: Kafka has not`, "Kafka leaves the cache and deletion to a plugin"},
 	{`: log\.(flush\.interval|retention)\.ms="-[0-9]*"`, "-1 is the one way to say without a limit"},
 	{`: min\.insync\.replicas="[^"]*": .*Kafka INVALID_CONFIG, Chronik no error`, "Kafka 4.4 takes it for all brokers only, when eligible leader replicas are on"},
 	{`: log\.cleanup\.policy="delete,delete"`, "a topic may say it twice, in Kafka too"},

@@ -19,6 +19,7 @@ import (
 const (
 	keyLast     = "last"     // index of the newest committed point
 	keyComplete = "complete" // time of the newest complete point that is visible in the store, in ms
+	keyFence    = "fence"    // changes before each sweep of tiered storage; see Node.Pin
 	keyRestored = "restored" // ID of the point from which the cluster was restored
 )
 
@@ -82,8 +83,12 @@ func (c *coordinator) createPoint(
 		return Point{}, nil, err
 	}
 	a.collect(ctx, copies)
-	for _, e := range a.entries {
-		if a.point.Bytes += e.Bytes; e.Failure != "" {
+	for i := range a.entries {
+		e := &a.entries[i]
+		if head := img.Tier(e.Topic, e.Number); head.HasRecords() && !head.Verified {
+			e.Failure = "its leader has not checked tiered storage since the cluster was recovered"
+		}
+		if a.point.Bytes += e.Bytes + tieredBytes(img, e.partitionID); e.Failure != "" {
 			failures = append(failures, e.nameIn(img)+": "+e.Failure)
 		}
 	}
@@ -182,7 +187,11 @@ func (a *attempt) ask(ctx context.Context, leader int32, positions []int) ([]out
 	for _, at := range positions {
 		e := a.entries[at]
 		t, _ := a.img.TopicByID(e.Topic)
-		req.Tasks = append(req.Tasks, task{e, t.Partitions[e.Number].LeaderEpoch})
+		next := task{Copy: e, LeaderEpoch: t.Partitions[e.Number].LeaderEpoch}
+		if head := a.img.Tier(e.Topic, e.Number); head != nil {
+			next.TieredEnd = head.End
+		}
+		req.Tasks = append(req.Tasks, next)
 	}
 	outcomes, err := a.upload(ctx, broker, req)
 	if err == nil && len(outcomes) != len(positions) {
@@ -208,13 +217,14 @@ func (a *attempt) commit(ctx context.Context) error {
 	}
 	ops := []raftmeta.ConfigOp{
 		{Kind: raftmeta.ConfigExpect, Key: keyLast, Value: a.last()},
+		{Kind: raftmeta.ConfigExpect, Key: keyFence, Value: a.img.Config(raftmeta.BackupResource, "")[keyFence]},
 		{Kind: raftmeta.ConfigSet, Key: keyLast, Value: strconv.FormatUint(a.point.Index, 10)},
 	}
 	if mutant.On(mutant.CommitUnfenced) {
 		ops = ops[1:]
 	}
 	if err := a.change(ctx, ops...); errors.Is(err, raftmeta.ErrConfigChanged) {
-		return errors.New("another backup was committed meanwhile")
+		return errors.New("another controller has committed a backup or swept tiered storage meanwhile")
 	} else if err != nil {
 		return fmt.Errorf("commit the backup: %w", err)
 	}

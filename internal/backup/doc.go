@@ -11,6 +11,7 @@
 //	sweep.go        the only code that deletes
 //	verify.go       reads a point back
 //	restore.go      fills the data directory of a new node
+//	tier.go         the records that are in tiered storage
 //	node.go         the schedule, and requests between nodes
 //
 // # Invariants

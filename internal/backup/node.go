@@ -16,6 +16,7 @@ import (
 	"github.com/chronik-stream/chronik/hosting"
 	"github.com/chronik-stream/chronik/internal/budget"
 	"github.com/chronik-stream/chronik/internal/objstore"
+	"github.com/chronik-stream/chronik/internal/tier"
 	"github.com/chronik-stream/chronik/partition"
 	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/settings"
@@ -27,6 +28,7 @@ type Options struct {
 	Store      objstore.Store
 	Meta       *raftmeta.Node
 	Host       *hosting.Host
+	Tier       *tier.Node
 	Settings   *settings.Settings
 	Controller func() int32 // negative if there is none
 	Ready      func() error
@@ -45,6 +47,7 @@ type Node struct {
 	coordinator *coordinator
 	metrics     *metrics
 	wake        chan struct{} // has a token while a run is requested
+	turn        chan struct{} // has a token while a backup runs, or Pin commits its fence
 
 	// Of Run's goroutine.
 	tried, swept time.Time
@@ -92,11 +95,11 @@ type Status struct {
 
 // New makes a Node that does nothing before Run.
 func New(o Options) *Node {
-	n := &Node{o: o, wake: make(chan struct{}, 1)}
+	n := &Node{o: o, wake: make(chan struct{}, 1), turn: make(chan struct{}, 1)}
 	n.metrics = newMetrics(n)
 	n.uploader = &uploader{
 		store: o.Store, image: o.Meta.Image, reach: o.Meta.Reach, memory: o.Memory, uploaded: n.metrics.uploaded,
-		objectBytes: objectBytes, turnLength: turnLength,
+		tier: o.Tier, objectBytes: objectBytes, turnLength: turnLength,
 		replica: func(id partitionID) *partition.Replica {
 			if h := o.Host.Get(hosting.Key(id)); h != nil {
 				return h.Replica

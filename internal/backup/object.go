@@ -31,7 +31,7 @@ func (u *uploader) putObject(ctx context.Context, key string, l *log.Log, from, 
 	var ranges []log.Range
 	var piece []byte
 	for pieces := 0; o.Next < limit && o.Size < u.objectBytes && pieces < maxPieces; pieces++ {
-		view, err := l.Read(o.Next, limit, int(min(pieceBytes, u.objectBytes)), true)
+		view, err := u.read(ctx, l, o.Next, limit)
 		if err != nil {
 			return o, err
 		}
@@ -51,6 +51,9 @@ func (u *uploader) putObject(ctx context.Context, key string, l *log.Log, from, 
 		}
 		_, _ = sum.Write(piece) // a hash does not fail
 		o.Size, o.CRC = o.Size+int64(len(piece)), crc32.Update(o.CRC, castagnoli, piece)
+		if o.Next <= l.StartOffset() && u.tier != nil { // it may be from the cache, which one upload must not fill
+			pieces += maxPieces / 4
+		}
 		ranges = append(ranges, view.Ranges()...)
 	}
 	err := u.store.Put(ctx, key, objstore.Body{Size: o.Size, MD5: [md5.Size]byte(sum.Sum(nil)), Open: func() io.Reader {

@@ -27,14 +27,16 @@ const (
 
 // Restore fills the data directory of one founder of a new cluster.
 type Restore struct {
-	Store   objstore.Store
-	Point   Point
-	Cluster raftmeta.Restoration // without its State
-	NodeID  int32
-	Logs    log.DirOptions // of a directory that is not open
-	RaftDir string
-	Configs map[string]string // that the node was started with
-	Logger  *slog.Logger
+	Store objstore.Store
+	Point Point
+	// Destination is the object store of the new cluster, for tiered records. It is nil if the nodes share none.
+	Destination objstore.Store
+	Cluster     raftmeta.Restoration // without its State and Starts
+	NodeID      int32
+	Logs        log.DirOptions // of a directory that is not open
+	RaftDir     string
+	Configs     map[string]string // that the node was started with
+	Logger      *slog.Logger
 
 	img    *raftmeta.Image
 	loaded atomic.Int64 // bytes
@@ -57,6 +59,10 @@ func (r *Restore) Run(ctx context.Context) error {
 		return err
 	}
 	r.Cluster.State = map[string]string{keyRestored: r.Point.ID()}
+	r.Cluster.Starts = map[raftmeta.TopicPartition]int64{}
+	for _, e := range c.Partitions {
+		r.Cluster.Starts[raftmeta.TopicPartition{TopicID: e.Topic, Partition: e.Number}] = e.Start
+	}
 	r.img = r.Cluster.Image(old)
 	own := slices.DeleteFunc(c.Partitions, func(e entry) bool {
 		t, ok := r.img.TopicByID(e.Topic)
@@ -81,6 +87,10 @@ func (r *Restore) loadAll(ctx context.Context, dir *log.Dir, entries []entry) er
 	if usage, err := dir.Usage(); err == nil && len(dir.Logs()) == 0 && usage.Free < total {
 		return fmt.Errorf("the replicas of this node need %d MiB, and its disk has %d MiB free", total>>20, usage.Free>>20)
 	}
+	for _, e := range entries {
+		total += tieredBytes(r.img, e.partitionID)
+	}
+	slices.SortStableFunc(entries, func(a, b entry) int { return r.rank(a) - r.rank(b) })
 	r.Logger.Info("restoring", "point", r.Point.ID(), "time", r.Point.Time, "partitions", len(entries), "bytes", total)
 	running, stop := context.WithCancel(ctx)
 	var background errgroup.Group
@@ -95,7 +105,11 @@ func (r *Restore) loadAll(ctx context.Context, dir *log.Dir, entries []entry) er
 	loads.SetLimit(parallelRequests)
 	for _, e := range entries {
 		loads.Go(func() error {
-			if _, err := r.load(loading, dir, e); err != nil {
+			_, err := r.load(loading, dir, e)
+			if err == nil {
+				err = r.copyTiered(loading, e.partitionID)
+			}
+			if err != nil {
 				return fmt.Errorf("%s: %w", e.nameIn(r.img), err)
 			}
 			return nil
@@ -104,6 +118,13 @@ func (r *Restore) loadAll(ctx context.Context, dir *log.Dir, entries []entry) er
 	err := loads.Wait()
 	stop()
 	return errors.Join(err, background.Wait())
+}
+
+// rank is this node's place among the replicas of a partition. Each node begins with those that it is first for, so
+// that the others find their tiered records copied.
+func (r *Restore) rank(e entry) int {
+	t, _ := r.img.TopicByID(e.Topic)
+	return slices.Index(t.Partitions[e.Number].Replicas, r.NodeID)
 }
 
 // load makes the log of a partition equal to its copy. A partition that has never had a record needs none.

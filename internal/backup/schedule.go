@@ -131,6 +131,12 @@ func (n *Node) backUp(ctx context.Context, run Run) {
 
 // createPoints goes on after a partial point for as long as that helps.
 func (n *Node) createPoints(ctx context.Context, run *Run) error {
+	select {
+	case n.turn <- struct{}{}:
+		defer func() { <-n.turn }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 	without := distrust{run.Full, n.incomplete}
 	for round := 1; ; round++ {
 		earlier := run.NewBytes

@@ -98,6 +98,10 @@ func (s *memoryStore) Get(ctx context.Context, key string) (io.ReadCloser, error
 	return io.NopCloser(bytes.NewReader(content)), nil
 }
 
+func (s *memoryStore) GetRange(context.Context, string, int64, int64) (io.ReadCloser, error) {
+	return nil, errors.New("backups read whole objects")
+}
+
 func (s *memoryStore) List(ctx context.Context, prefix string) iter.Seq2[objstore.Object, error] {
 	return func(yield func(objstore.Object, error) bool) {
 		objects := s.frozen().objects // the response is old by the time that it arrives

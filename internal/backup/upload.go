@@ -15,6 +15,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/lowprio"
 	"github.com/chronik-stream/chronik/internal/mutant"
 	"github.com/chronik-stream/chronik/internal/objstore"
+	"github.com/chronik-stream/chronik/internal/tier"
 	"github.com/chronik-stream/chronik/partition"
 	"github.com/chronik-stream/chronik/partition/log"
 	"github.com/chronik-stream/chronik/raftmeta"
@@ -43,6 +44,7 @@ type uploadRequest struct {
 type task struct {
 	Copy        entry // so far
 	LeaderEpoch int32 // in the point's metadata
+	TieredEnd   int64 `json:",omitempty"` // there too: the copy needs no record below it
 }
 
 // outcome is what a task has come to. If it is not Done and has no Failure, the same request continues it.
@@ -57,6 +59,7 @@ type uploader struct {
 	image       func() *raftmeta.Image
 	reach       func(context.Context, raftmeta.Committed) error
 	replica     func(partitionID) *partition.Replica // nil if this node has none
+	tier        *tier.Node
 	memory      *budget.Pool
 	uploaded    prometheus.Counter
 	objectBytes int64
@@ -129,12 +132,12 @@ func (u *uploader) extend(ctx context.Context, p Point, t task, began time.Time)
 	if err := awaitCommit(ctx, r, t.LeaderEpoch, cut, began.Add(commitWait)); err != nil {
 		return outcome{}, err
 	}
-	now := stateOf(l, t, cut)
+	now := stateOf(r, t, cut)
 	if now.extends && t.Copy.End == now.cut && t.Copy.Start == now.start {
 		return outcome{t.Copy, true}, nil
 	}
 	lowprio.Enter()
-	next, err := u.upload(ctx, p, t, l, now, began)
+	next, err := u.upload(ctx, p, t, r, now, began)
 	if err == nil && (l.EndOffset() < cut || l.StartOffset() < cut && l.EpochAt(cut-1) != now.lastEpoch) {
 		err = errors.New("the log was truncated during the upload")
 	}
@@ -171,14 +174,15 @@ type logState struct {
 	extends bool
 }
 
-func stateOf(l *log.Log, t task, cut int64) (s logState) {
-	s.start, s.size, s.lastEpoch = l.StartOffset(), l.Size(), l.EpochAt(cut-1)
+func stateOf(r *partition.Replica, t task, cut int64) (s logState) {
+	l, history := r.Log(), r.History()
+	s.start, s.size, s.lastEpoch = max(history.StartOffset(), t.TieredEnd), l.Size(), history.EpochAt(cut-1)
 	s.cut = max(cut, s.start)
 	_, s.compacted = l.Cleaned()
 	s.purged, s.purges = l.Purged()
 	old := t.Copy
 	sameHistory := old.Start <= s.start && s.start <= old.End && old.End <= s.cut &&
-		(old.End == s.start || l.EpochAt(old.End-1) == old.LastEpoch)
+		(old.End == s.start || history.EpochAt(old.End-1) == old.LastEpoch)
 	// A copy that has a record must also get its tombstone or marker, as a follower must (replication.md 10.9).
 	noneMissed := s.purged <= old.End || old.LeaderEpoch == t.LeaderEpoch && old.Purges == s.purges && old.Purged == s.purged
 	s.extends = sameHistory && (noneMissed || mutant.On(mutant.PurgeNotNoticed))
@@ -205,7 +209,10 @@ func (s logState) keep(objects []object, objectBytes int64) []object {
 	return objects
 }
 
-func (u *uploader) upload(ctx context.Context, p Point, t task, l *log.Log, s logState, began time.Time) (entry, error) {
+func (u *uploader) upload(
+	ctx context.Context, p Point, t task, r *partition.Replica, s logState, began time.Time,
+) (entry, error) {
+	l, history := r.Log(), r.History()
 	var objects []object
 	if s.extends {
 		var err error
@@ -224,7 +231,7 @@ func (u *uploader) upload(ctx context.Context, p Point, t task, l *log.Log, s lo
 	merges := e.End < t.Copy.End // then the result is no tail, or it would be uploaded again and again
 	for first := true; e.End < s.cut && (first || time.Since(began) < u.turnLength); first = false {
 		o, err := u.putObject(ctx, p.newKey(e.partitionID, "log"), l, e.End, s.cut)
-		if start := l.StartOffset(); errors.Is(err, log.ErrOffsetOutOfRange) && start > e.End { // retention was faster
+		if start := history.StartOffset(); errors.Is(err, log.ErrOffsetOutOfRange) && start > e.End { // retention was faster
 			objects, e.Start, e.End = nil, start, start
 			continue
 		} else if err != nil {
@@ -233,7 +240,7 @@ func (u *uploader) upload(ctx context.Context, p Point, t task, l *log.Log, s lo
 		o.Tail = o.Size < u.objectBytes && !merges
 		objects, e.End = append(objects, o), o.Next
 	}
-	if e.LastEpoch, e.Bytes = l.EpochAt(e.End-1), sizeOf(objects); len(objects) == 0 {
+	if e.LastEpoch, e.Bytes = history.EpochAt(e.End-1), sizeOf(objects); len(objects) == 0 {
 		return e, nil
 	}
 	e.Manifest = p.newKey(e.partitionID, "manifest")

@@ -37,12 +37,16 @@ func Verify(ctx context.Context, store objstore.Store, p Point, progress func(by
 	checks.SetLimit(parallelUploads)
 	for _, e := range c.Partitions {
 		checks.Go(func() error {
-			err := e.verify(ctx, store, func(o object) {
+			checked := func(bytes int64) {
 				mu.Lock()
 				defer mu.Unlock()
-				report.Objects, report.Bytes = report.Objects+1, report.Bytes+o.Size
+				report.Objects, report.Bytes = report.Objects+1, report.Bytes+bytes
 				progress(report.Bytes)
-			})
+			}
+			err := p.tiered(store, img, e.partitionID).Verify(ctx, checked)
+			if err == nil {
+				err = e.verify(ctx, store, func(o object) { checked(o.Size) })
+			}
 			if err != nil {
 				mu.Lock()
 				defer mu.Unlock()

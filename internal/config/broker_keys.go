@@ -34,6 +34,7 @@ func brokerKeys(topic *Schema) []*Key {
 	keys = append(keys, ingestKeys()...)
 	keys = append(keys, backupKeys()...)
 	keys = append(keys, schemaBrokerKeys()...)
+	keys = append(keys, tierBrokerKeys()...)
 	keys = append(keys, securityKeys()...)
 	keys = append(keys, identityKeys()...)
 	keys = append(keys, absentFeatureKeys()...)

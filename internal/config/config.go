@@ -2,7 +2,8 @@
 // effective value is resolved.
 //
 // An accepted config always takes effect, and an unknown one is rejected. A key for a feature that Chronik lacks exists
-// so that tools can read it, but accepts only the value that turns the feature off (remote.storage.enable=false).
+// so that tools can read it, but accepts only the value that turns the feature off
+// (errors.deadletterqueue.group.enable=false).
 //
 // Values are strings in Kafka's notation. All functions are pure and the schemas are immutable, so everything is safe
 // for concurrent use.

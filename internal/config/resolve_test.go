@@ -130,6 +130,7 @@ func TestTopicConfigDefaults(t *testing.T) {
 	week := 7 * 24 * time.Hour
 	want := TopicConfig{
 		CleanupDelete: true, Retention: week, RetentionBytes: -1,
+		Tier:         TierConfig{LocalRetention: week, LocalRetentionBytes: -1, CopyLagBytes: -1},
 		SegmentBytes: 1 << 30, SegmentMs: week, SegmentIndexBytes: 10 << 20, IndexIntervalBytes: 4096, FileDeleteDelay: time.Minute,
 		MaxMessageBytes: 1048588, MinInsyncReplicas: 1, CompressionType: "producer", GzipLevel: -1, LZ4Level: 9, ZstdLevel: 3,
 		TimestampBeforeMax: math.MaxInt64, TimestampAfterMax: time.Hour, MessageDownconversion: true,
@@ -156,6 +157,9 @@ func TestTopicConfigFields(t *testing.T) {
 		"confluent.key.schema.validation": "true", "confluent.key.subject.name.strategy": "RecordNameStrategy",
 		"confluent.value.schema.validation": "true", "schema.validation.payload": "true",
 		"confluent.value.subject.name.strategy": strategyPackage + TopicRecordNameStrategy,
+
+		"remote.storage.enable": "true", "remote.log.copy.disable": "true", "remote.log.delete.on.disable": "true",
+		"local.retention.ms": "17", "local.retention.bytes": "18", "remote.copy.lag.ms": "19", "remote.copy.lag.bytes": "20",
 	}
 	if err := Topic.ValidateAll(overrides); err != nil {
 		t.Fatal(err)
@@ -169,6 +173,7 @@ func TestTopicConfigFields(t *testing.T) {
 		MaxCompactionLag: 14 * ms, MinCleanableDirtyRatio: 0.25, FlushMode: FlushInterval, FlushMessages: 15, FlushMs: 16 * ms,
 		UncleanLeaderElection: true, UncleanRecovery: RecoveryNone, LeaderThrottled: "0:1,2:3", FollowerThrottled: "*",
 		Schemas: SchemaValidation{RecordNameStrategy, TopicRecordNameStrategy, true},
+		Tier:    TierConfig{true, true, true, 17 * ms, 18, 19 * ms, 20},
 	}
 	if diff := cmp.Diff(want, ResolveTopic(overrides, Layers{}).Topic()); diff != "" {
 		t.Errorf("-want +got:\n%s", diff)

@@ -10,7 +10,6 @@ const (
 	maxInt   = "2147483647"
 	weekInMs = "604800000"
 
-	noTiering     = "tiered storage is not part of this broker"
 	noShareGroups = "share groups are not part of this broker"
 	ownBounds     = "what a batch may expand to is bounded for all topics"
 )
@@ -19,7 +18,7 @@ const (
 // (message.format.version, message.timestamp.difference.max.ms) is unknown here too. segment.bytes keeps
 // the limit of 14 that Kafka had before KIP-1030: Chronik sees no harm in small segments.
 func topicKeys() []*Key {
-	return slices.Concat(retentionKeys(), messageKeys(), storageKeys(), searchTopicKeys(), schemaTopicKeys())
+	return slices.Concat(retentionKeys(), tierTopicKeys(), messageKeys(), storageKeys(), searchTopicKeys(), schemaTopicKeys())
 }
 
 func retentionKeys() []*Key {
@@ -49,17 +48,6 @@ func retentionKeys() []*Key {
 		key("file.delete.delay.ms", TypeLong, "60000",
 			"How long the files of a deleted segment stay on disk, in ms, for readers that still use them.",
 			atLeast(0), from("log.segment.delete.delay.ms")),
-		key("local.retention.ms", TypeLong, "-2",
-			"Retention of the local part of a tiered log, in ms. -2 follows retention.ms.",
-			only(noTiering), from("log.local.retention.ms")),
-		key("local.retention.bytes", TypeLong, "-2",
-			"Size limit of the local part of a tiered log, in bytes. -2 follows retention.bytes.",
-			only(noTiering), from("log.local.retention.bytes")),
-		key("remote.storage.enable", TypeBoolean, "false", "Whether old segments move to remote storage.", only(noTiering)),
-		key("remote.log.copy.disable", TypeBoolean, "false", "Whether copying to remote storage is stopped.", only(noTiering)),
-		key("remote.copy.lag.ms", TypeLong, "0", "How old a segment must be before it is copied to remote storage, in ms.", only(noTiering), from("log.remote.copy.lag.ms")),
-		key("remote.copy.lag.bytes", TypeLong, "-1", "How much newer data must lie behind a segment before it is copied to remote storage, in bytes.", only(noTiering), from("log.remote.copy.lag.bytes")),
-		key("remote.log.delete.on.disable", TypeBoolean, "false", "Whether turning remote storage off deletes what is there.", only(noTiering)),
 	}
 }
 

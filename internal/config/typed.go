@@ -27,6 +27,8 @@ type TopicConfig struct {
 	Retention      time.Duration // NoLimit: forever
 	RetentionBytes int64         // per partition; negative: no limit
 
+	Tier TierConfig
+
 	SegmentBytes int64
 	//lint:ignore ST1011 the key is segment.ms; SegmentBytes stands beside it
 	SegmentMs          time.Duration
@@ -73,6 +75,7 @@ func (r *Resolved) Topic() TopicConfig {
 		CleanupCompact:         slices.Contains(policy, "compact"),
 		Retention:              r.Millis("retention.ms"),
 		RetentionBytes:         r.value("retention.bytes").i,
+		Tier:                   r.tier(),
 		SegmentBytes:           r.value("segment.bytes").i,
 		SegmentMs:              r.Millis("segment.ms"),
 		SegmentJitter:          r.Millis("segment.jitter.ms"),

@@ -155,9 +155,21 @@ func (b *bucket) Put(ctx context.Context, key string, body Body) error {
 	})
 }
 
-func (b *bucket) Get(ctx context.Context, key string) (content io.ReadCloser, err error) {
+func (b *bucket) Get(ctx context.Context, key string) (io.ReadCloser, error) {
+	return b.get(ctx, key, minio.GetObjectOptions{})
+}
+
+func (b *bucket) GetRange(ctx context.Context, key string, offset, length int64) (io.ReadCloser, error) {
+	var options minio.GetObjectOptions
+	if err := options.SetRange(offset, offset+length-1); err != nil {
+		return nil, err
+	}
+	return b.get(ctx, key, options)
+}
+
+func (b *bucket) get(ctx context.Context, key string, options minio.GetObjectOptions) (content io.ReadCloser, err error) {
 	err = b.do(ctx, "read", key, func(ctx context.Context, progress, stop func()) error {
-		body, _, _, err := b.client.GetObject(ctx, b.name, b.prefix+key, minio.GetObjectOptions{})
+		body, _, _, err := b.client.GetObject(ctx, b.name, b.prefix+key, options)
 		if err == nil {
 			content = download{&watchedReader{ctx, body, progress}, body, stop}
 		}

@@ -9,6 +9,7 @@ import (
 	"io"
 	"io/fs"
 	"iter"
+	"math"
 	"os"
 	"path/filepath"
 
@@ -84,7 +85,11 @@ func write(ctx context.Context, f *os.File, body Body) error {
 	return f.Sync()
 }
 
-func (d directory) Get(_ context.Context, key string) (io.ReadCloser, error) {
+func (d directory) Get(ctx context.Context, key string) (io.ReadCloser, error) {
+	return d.GetRange(ctx, key, 0, math.MaxInt64)
+}
+
+func (d directory) GetRange(_ context.Context, key string, offset, length int64) (io.ReadCloser, error) {
 	path, err := d.path(key)
 	if err != nil {
 		return nil, err
@@ -95,7 +100,7 @@ func (d directory) Get(_ context.Context, key string) (io.ReadCloser, error) {
 	} else if err != nil {
 		return nil, err
 	}
-	return f, nil
+	return download{io.NewSectionReader(f, offset, length), f, func() {}}, nil
 }
 
 func (d directory) List(ctx context.Context, prefix string) iter.Seq2[Object, error] {

@@ -21,6 +21,8 @@ type Store interface {
 	Put(ctx context.Context, key string, body Body) error
 	// Get returns the content of an object, or ErrNotFound. The caller closes it.
 	Get(ctx context.Context, key string) (io.ReadCloser, error)
+	// GetRange is Get for length bytes from an offset on. The content ends early if the object does.
+	GetRange(ctx context.Context, key string, offset, length int64) (io.ReadCloser, error)
 	// List yields the objects below a prefix that ends in a slash, in no order. An error ends the list.
 	List(ctx context.Context, prefix string) iter.Seq2[Object, error]
 	// Delete succeeds if the object does not exist.

@@ -37,6 +37,9 @@ type Config struct {
 	// RetentionBytes is how large the log may be; negative: no limit. Not defaulted.
 	RetentionBytes int64
 
+	// Tiered stops Delete at the offset that SetTieredEnd has set.
+	Tiered bool
+
 	// Compact keeps of all records with one key the newest (cleaner).
 	Compact           bool
 	MinCompactionLag  time.Duration // records younger than this stay as they are

@@ -58,6 +58,8 @@ type Log struct {
 	doomed     atomic.Bool // it is being removed: checkpoints leave it out
 	cleaned    atomic.Int64
 
+	tieredEnd atomic.Int64 // see SetTieredEnd
+
 	purgedBelow, purges atomic.Int64 // see Purged
 	purgeCheck          atomic.Pointer[func() bool]
 

@@ -24,6 +24,7 @@ type View struct{ v *view }
 type view struct {
 	ranges   [1]Range
 	file     *handle // nil if the range has a reopeningFile
+	done     func()  // see NewView
 	aborted  []Aborted
 	released atomic.Bool
 }
@@ -72,8 +73,12 @@ func (v View) Bytes(dst []byte) ([]byte, error) {
 
 // Release gives the files back. The ranges must not be used any more. Further calls do nothing.
 func (v View) Release() {
-	if v.v != nil && v.v.file != nil && v.v.released.CompareAndSwap(false, true) {
+	switch {
+	case v.v == nil || !v.v.released.CompareAndSwap(false, true):
+	case v.v.file != nil:
 		v.v.file.release()
+	case v.v.done != nil:
+		v.v.done()
 	}
 }
 

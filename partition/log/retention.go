@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/mutant"
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
@@ -29,6 +30,7 @@ func (d *Dir) retain() error {
 	var errs []error
 	var due []*Log
 	for _, l := range d.openLogs() {
+		l.expireProducers()
 		remove, err := l.expireStart(now)
 		if err != nil {
 			errs = append(errs, fmt.Errorf("retention of %s: %w", l.id, err))
@@ -52,6 +54,16 @@ func (d *Dir) retain() error {
 	return errors.Join(errs...)
 }
 
+func (l *Log) expireProducers() {
+	l.structure.Lock()
+	defer l.structure.Unlock()
+	if l.Failed() == nil {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.expireProducersLocked(l.config().ProducerExpiration)
+	}
+}
+
 // expireStart raises the start above the segments that age and size let go, and above nothing that is
 // not below the high watermark. remove tells whether a segment lies wholly below the start.
 func (l *Log) expireStart(now time.Time) (remove bool, err error) {
@@ -62,7 +74,6 @@ func (l *Log) expireStart(now time.Time) (remove bool, err error) {
 	}
 	cfg := l.config()
 	l.mu.Lock()
-	l.expireProducersLocked(cfg.ProducerExpiration)
 	closed := l.closed
 	l.mu.Unlock()
 	if closed {
@@ -115,6 +126,9 @@ func (l *Log) expiredBelow(cfg *Config, now time.Time) (int64, error) {
 			if next, err = l.rollExpired(s, next); err != nil {
 				return border, err
 			}
+		}
+		if cfg.Tiered && !deleted && next > l.tieredEnd.Load() && !mutant.On(mutant.TierDeletesEarly) {
+			break // it is closed by now, so it will be uploaded
 		}
 		border = next
 	}

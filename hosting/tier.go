@@ -1,0 +1,94 @@
+package hosting
+
+import (
+	"encoding/binary"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/partition"
+	"github.com/chronik-stream/chronik/partition/log"
+	"github.com/chronik-stream/chronik/raftmeta"
+)
+
+// tieredLogConfig is logConfig for a partition that may be tiered. Its log then applies the local retention, and the
+// leader applies retention.* to the whole partition.
+func tieredLogConfig(c *config.TopicConfig, broker *config.BrokerConfig, head *raftmeta.Tier) log.Config {
+	cfg := logConfig(c, broker)
+	if c.Tier.Enabled || head.HasRecords() {
+		cfg.Tiered, cfg.Delete, cfg.Compact = true, true, false
+		cfg.Retention, cfg.RetentionBytes = config.NoLimit, -1
+	}
+	if c.Tier.Enabled {
+		cfg.Retention, cfg.RetentionBytes = c.Tier.LocalRetention, c.Tier.LocalRetentionBytes
+	}
+	return cfg
+}
+
+// setTier tells a replica what the store has of its partition.
+func (r *reconciler) setTier(h *Partition, head *raftmeta.Tier) {
+	switch {
+	case head != nil:
+		h.Replica.SetTier(&partition.Tier{Start: head.Start, End: head.End, Epochs: head.Epochs})
+	case h.Config().Tier.Enabled:
+		h.Replica.SetTier(&partition.Tier{})
+	default:
+		h.Replica.SetTier(nil)
+	}
+	r.replicas.markTiered(h, h.Config().Tier.Enabled || head.HasRecords())
+}
+
+func (s *replicaSet) markTiered(h *Partition, tiered bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if tiered {
+		s.tiered[h.Key] = h
+	} else {
+		delete(s.tiered, h.Key)
+	}
+}
+
+// Tiered returns the replicas that use tiered storage, in no order.
+func (h *Host) Tiered() []*Partition {
+	h.replicas.mu.RLock()
+	defer h.replicas.mu.RUnlock()
+	return slices.Collect(maps.Values(h.replicas.tiered))
+}
+
+// StoredBytes is the size of the partition's records and of their index files, in the log and in the store. Records that
+// are in both count once.
+func (h *Partition) StoredBytes(head *raftmeta.Tier) int64 {
+	l := h.Replica.Log()
+	if !head.HasRecords() {
+		return l.Size() + l.IndexSize()
+	}
+	bytes := head.Log.Bytes + head.Index.Bytes + l.IndexSize()
+	segments, err := l.SegmentsFrom(head.End)
+	if err != nil {
+		return bytes + l.Size()
+	}
+	for _, s := range segments {
+		bytes += s.Bytes
+	}
+	return bytes
+}
+
+// producersTag is the tagged field in which a partition of a Fetch response on the peer port carries
+// partition.Answer.Producers.
+const producersTag = purgeTag + 1
+
+// AppendProducersTag appends that field, with its number and length.
+func AppendProducersTag(dst, snapshot []byte) []byte {
+	return append(binary.AppendUvarint(binary.AppendUvarint(dst, producersTag), uint64(len(snapshot))), snapshot...)
+}
+
+func readProducersTag(tags *kmsg.Tags) (snapshot []byte) {
+	tags.Each(func(tag uint32, value []byte) {
+		if tag == producersTag {
+			snapshot = value
+		}
+	})
+	return snapshot
+}

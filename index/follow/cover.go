@@ -1,0 +1,160 @@
+package follow
+
+import (
+	"context"
+	"io"
+	"math"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/chronik-stream/chronik/index/chunk"
+	"github.com/chronik-stream/chronik/internal/tier"
+	"github.com/chronik-stream/chronik/partition/log"
+)
+
+// Cover says which chunk answers for each offset of a tiered partition. Each offset has at most one.
+type Cover struct {
+	Local   map[*chunk.Part]int64 // the parts of a view that are needed, each from an offset on
+	Stored  []CoveredBy
+	Missing []chunk.Range
+	Err     error // why the list of stored chunks may be out of date
+}
+
+// CoveredBy is a stored chunk that answers from an offset on.
+type CoveredBy struct {
+	From         int64
+	StaleSchemas bool // see chunk.Info
+	*StoredChunk
+}
+
+// Cover completes a view of all local chunks with those in tiered storage. It is nil for a partition that has no
+// records there. It does no I/O.
+func (s *Shard) Cover(view *chunk.View) *Cover {
+	p, ok := s.tiered()
+	if !ok {
+		return nil
+	}
+	set := s.index()
+	a, err := s.refresh(p) // after the view was made, so it has whatever was dropped before
+	c := cover(view, a.chunks, set.Current(), chunk.Range{From: s.origin(set, a, p), End: set.Start()})
+	for i := range c.Stored {
+		c.Stored[i].StaleSchemas = set.StaleSchemas(&c.Stored[i].Summary)
+	}
+	c.Err = err
+	return c
+}
+
+// cover chooses chunks from needed.From on. It prefers a sealed local chunk, then a current stored one,
+// then another stored one. What it finds no chunk for is missing, at least up to needed.End.
+func cover(view *chunk.View, stored []StoredChunk, isCurrent func(*chunk.Summary) bool, needed chunk.Range) *Cover {
+	var sealed, current, outdated, growing candidates
+	for i, p := range slices.Backward(view.Parts) {
+		choose(p.Sealed, &sealed, &growing).add(p.Base, p.End, i)
+	}
+	for i := range stored {
+		choose(isCurrent(&stored[i].Summary), &current, &outdated).add(stored[i].Base, stored[i].End, i)
+	}
+	for _, gap := range view.Missing {
+		needed.End = max(needed.End, gap.End)
+	}
+	c, ranked := &Cover{Local: map[*chunk.Part]int64{}}, []*candidates{&sealed, &current, &outdated, &growing}
+	for at := needed.From; ; {
+		if i := slices.IndexFunc(ranked, func(l *candidates) bool { return l.covers(at) }); i >= 0 {
+			if l := ranked[i]; l == &sealed || l == &growing {
+				c.Local[view.Parts[l.best.index]] = at
+			} else {
+				c.Stored = append(c.Stored, CoveredBy{From: at, StoredChunk: &stored[l.best.index]})
+			}
+			at = ranked[i].best.End
+			continue
+		}
+		next := min(sealed.next(), current.next(), outdated.next(), growing.next())
+		if next == math.MaxInt64 {
+			next = needed.End
+		}
+		if next <= at {
+			return c
+		}
+		c.Missing, at = append(c.Missing, chunk.Range{From: at, End: next}), next
+	}
+}
+
+func choose(first bool, a, b *candidates) *candidates {
+	if first {
+		return a
+	}
+	return b
+}
+
+// candidates are chunks in the order of their first offsets, which are asked about ascending offsets.
+type candidates struct {
+	ahead []candidate
+	best  candidate // of those that have begun, the one that ends last
+}
+
+type candidate struct {
+	chunk.Range
+	index int
+}
+
+func (l *candidates) add(from, end int64, index int) {
+	l.ahead = append(l.ahead, candidate{chunk.Range{From: from, End: end}, index})
+}
+
+func (l *candidates) covers(offset int64) bool {
+	for ; len(l.ahead) > 0 && l.ahead[0].From <= offset; l.ahead = l.ahead[1:] {
+		if l.ahead[0].End > l.best.End {
+			l.best = l.ahead[0]
+		}
+	}
+	return l.best.End > offset
+}
+
+func (l *candidates) next() int64 {
+	if len(l.ahead) == 0 {
+		return math.MaxInt64
+	}
+	return l.ahead[0].From
+}
+
+// Download brings a stored chunk into the node's cache, where it stays until release.
+func (s *Shard) Download(ctx context.Context, c *StoredChunk) (_ *chunk.Part, release func(), _ error) {
+	p := s.keeper.opt.Tier.Partition(s.Partition().Replica.Log().Ident())
+	opened, release, err := p.OpenChunk(ctx, c.object, func(dir string, content io.Reader) (io.Closer, error) {
+		return s.keeper.pool.Unpack(dir, content)
+	})
+	if err != nil {
+		return nil, nil, err
+	}
+	return opened.(*chunk.Unpacked).Part(), release, nil
+}
+
+// manyOffsets of one partition are read in large ranges, and fewer block by block.
+const manyOffsets = 200
+
+// Prefetch has downloads bring the records at offsets into the cache, as far as they are tiered. Errors show when the
+// records are read.
+func (s *Shard) Prefetch(ctx context.Context, downloads *errgroup.Group, offsets []int64) {
+	p, ok := s.tiered()
+	if !ok {
+		return
+	}
+	local := s.Partition().Replica.Log().StartOffset()
+	for _, offset := range offsets {
+		if offset < local && ctx.Err() == nil {
+			downloads.Go(func() error {
+				view, _, _ := p.ReadWait(ctx, batchAt(offset, len(offsets) < manyOffsets))
+				view.Release()
+				return nil
+			})
+		}
+	}
+}
+
+// batchAt asks for the one batch that has a committed record.
+func batchAt(offset int64, single bool) tier.Query {
+	return tier.Query{
+		From: offset, Limit: offset + 1, AtLeastOne: true, Reader: log.Reader{Markers: true, Committed: true}, Single: single,
+	}
+}

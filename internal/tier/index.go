@@ -1,0 +1,129 @@
+package tier
+
+import (
+	"context"
+	"crypto/md5"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/chronik-stream/chronik/internal/objstore"
+	"github.com/chronik-stream/chronik/raftmeta"
+)
+
+// maxOpenChunks bounds the chunks in the cache, because each is open and takes some memory.
+const maxOpenChunks = 512
+
+// Catalog lists the index chunks of a partition. This package stores what the index says of them without reading it.
+type Catalog struct {
+	versioned
+	Chunks []Chunk         `json:"chunks"`
+	Fields json.RawMessage `json:"fields,omitempty"`
+}
+
+// Chunk is the index of the records below End.
+type Chunk struct {
+	Name    string          `json:"name"`
+	End     int64           `json:"end"`
+	Bytes   int64           `json:"bytes"`
+	Summary json.RawMessage `json:"summary"`
+}
+
+// Catalog returns the shared catalog that the head names, or a *Pending.
+func (p Partition) Catalog() (*Catalog, error) {
+	name := p.head.Index.Name
+	if name == "" {
+		return new(Catalog), nil
+	}
+	return decoded(reader{Partition: p}, name, usualListBytes, func(ctx context.Context) (*Catalog, int64, error) {
+		c := new(Catalog)
+		size, err := p.folder.getList(ctx, name, c)
+		return c, size, err
+	})
+}
+
+// UploadsChunks reports whether this node is the first choice for uploading the partition's chunks: the first in-sync
+// follower, because followers do the indexing, or else the leader.
+func (p Partition) UploadsChunks() bool {
+	topic, ok := p.node.o.Meta.Image().TopicByID(p.id.TopicID)
+	if !ok {
+		return false
+	}
+	state := &topic.Partitions[p.id.Partition]
+	at := slices.IndexFunc(state.ISR, func(id int32) bool { return id != state.Leader })
+	return at < 0 || state.ISR[at] == p.node.o.NodeID
+}
+
+// PutChunk uploads a chunk, which counts once CommitCatalog of the same Partition lists it.
+func (p Partition) PutChunk(ctx context.Context, open func() io.Reader) (c Chunk, err error) {
+	if _, err := p.waiting(ctx).manifest(p.head.Log.Name); err != nil { // this node may have another store
+		return c, err
+	}
+	sum := md5.New()
+	if c.Bytes, err = io.Copy(sum, open()); err != nil {
+		return c, err
+	}
+	c.Name = newName(indexFolder, p.head.Index.Seq+1, "chunk")
+	return c, p.node.put(ctx, p.folder, c.Name, objstore.Body{Open: open, Size: c.Bytes, MD5: [md5.Size]byte(sum.Sum(nil))})
+}
+
+// CommitCatalog replaces the catalog that the head names. It fails if another replica was faster.
+func (p Partition) CommitCatalog(ctx context.Context, c *Catalog) error {
+	list := raftmeta.TierList{Seq: p.head.Index.Seq + 1}
+	for _, chunk := range c.Chunks {
+		list.Bytes += chunk.Bytes
+	}
+	if len(c.Chunks) > 0 {
+		list.Name = newName(indexFolder, list.Seq, "catalog")
+		if err := p.folder.putList(ctx, list.Name, c); err != nil {
+			return err
+		}
+	}
+	return p.propose(ctx, &raftmeta.AlterTier{Step: raftmeta.TierCommitIndex, After: p.head.Index.Seq, List: list})
+}
+
+// DropCatalog gives up all chunks, including those that another replica commits meanwhile.
+func (p Partition) DropCatalog(ctx context.Context) error {
+	for ; p.head.Index.Name != ""; p = p.node.Partition(p.id) {
+		if err := p.CommitCatalog(ctx, new(Catalog)); !errors.Is(err, raftmeta.ErrPartitionEpoch) {
+			return err
+		}
+	}
+	return nil
+}
+
+// ReportIndexUpload counts and logs a failure of PutChunk or CommitCatalog, unless it only lost a race.
+func (p Partition) ReportIndexUpload(err error) {
+	if !lostRace(err) {
+		p.node.report("index", "failed to upload a search index to tiered storage; will retry", p.id.String(), err)
+	}
+}
+
+// OpenChunk returns what unpack has made of a chunk, in a new directory of the cache. That stays until release, and is
+// closed when the cache drops it.
+func (p Partition) OpenChunk(
+	ctx context.Context, c Chunk, unpack func(dir string, content io.Reader) (io.Closer, error),
+) (_ io.Closer, release func(), _ error) {
+	n := p.node
+	e, err := p.waiting(ctx).get(n.files, c.Name, max(c.Bytes, n.CacheBytes()/maxOpenChunks),
+		func(ctx context.Context) (loaded, error) {
+			return n.loadFile(func(dir string) (any, error) {
+				content, err := n.download(ctx, p.folder, c.Name, 0, c.Bytes)
+				if err != nil {
+					return nil, err
+				}
+				defer content.Close()
+				opened, err := unpack(dir, content)
+				if err != nil {
+					return nil, fmt.Errorf("%s%s: %w", p.folder.prefix, c.Name, err)
+				}
+				return opened, nil
+			})
+		})
+	if err != nil {
+		return nil, nil, err
+	}
+	return e.value.(io.Closer), func() { n.files.release(e) }, nil
+}

@@ -1,0 +1,73 @@
+package tier
+
+import (
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+)
+
+// logInterval is the shortest time between two log lines about one operation: a store that is down fails them all.
+const logInterval = 10 * time.Second
+
+type metrics struct {
+	uploaded, downloaded     prometheus.Counter
+	waiting, stored, stalled prometheus.Gauge
+	failures                 *prometheus.CounterVec
+
+	mu       sync.Mutex // guards loggedAt
+	loggedAt map[string]time.Time
+}
+
+func newMetrics(n *Node) *metrics {
+	with := promauto.With(n.o.Registerer)
+	counter := func(name, help string) prometheus.Counter {
+		return with.NewCounter(prometheus.CounterOpts{Name: name, Help: help})
+	}
+	gauge := func(name, help string) prometheus.Gauge {
+		return with.NewGauge(prometheus.GaugeOpts{Name: name, Help: help})
+	}
+	with.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "chronik_tier_cache_bytes", Help: "Disk space that downloads from tiered storage take or have reserved.",
+	}, func() float64 { return float64(n.files.size()) })
+	m := &metrics{
+		uploaded:   counter("chronik_tier_uploaded_bytes_total", "Records and index chunks uploaded to tiered storage."),
+		downloaded: counter("chronik_tier_downloaded_bytes_total", "Records and index chunks requested from tiered storage."),
+		stored:     gauge("chronik_tier_stored_bytes", "Records and index chunks in tiered storage, of the partitions that this node leads."),
+		waiting:    gauge("chronik_tier_upload_lag_bytes", "Closed segments that wait for their upload. Rising: the object store is down or too slow."),
+		stalled:    gauge("chronik_tier_upload_stalled_seconds", "Longest time that a partition has had something to upload without success."),
+		failures: with.NewCounterVec(prometheus.CounterOpts{
+			Name: "chronik_tier_failures_total", Help: "Failed operations of tiered storage. The node's log has the reason.",
+		}, []string{"operation"}),
+		loggedAt: map[string]time.Time{},
+	}
+	for _, operation := range []string{"upload", "index", "read", "retention", "sweep"} {
+		m.failures.WithLabelValues(operation)
+	}
+	return m
+}
+
+// report counts a failure, and logs it unless one of its operation was logged recently.
+func (n *Node) report(operation, message, partition string, err error) {
+	m := n.metrics
+	m.failures.WithLabelValues(operation).Inc()
+	m.mu.Lock()
+	due := time.Since(m.loggedAt[operation]) >= logInterval
+	if due {
+		m.loggedAt[operation] = time.Now()
+	}
+	m.mu.Unlock()
+	switch {
+	case due && partition != "":
+		n.o.Logger.Error(message, "log", partition, "err", err)
+	case due:
+		n.o.Logger.Error(message, "err", err)
+	}
+}
+
+func (n *Node) readFailed(err error) {
+	if n.life.Err() == nil {
+		n.report("read", "failed to read from tiered storage", "", err)
+	}
+}

@@ -1,0 +1,25 @@
+//go:build mutant
+
+package tier
+
+import (
+	"testing"
+
+	"github.com/chronik-stream/chronik/internal/mutant"
+)
+
+// TestMutants plays with each seeded bug until an invariant fails.
+func TestMutants(t *testing.T) {
+	defer mutant.Select("")
+	for _, bug := range mutant.OfTiers {
+		mutant.Select(bug)
+		var caught error
+		seed := uint64(0)
+		for ; caught == nil && seed < 1000; seed++ {
+			_, caught = play(t, seed)
+		}
+		if t.Logf("%s, %d seeds: %.150v", bug, seed, caught); caught == nil {
+			t.Errorf("%s is caught by no invariant", bug)
+		}
+	}
+}

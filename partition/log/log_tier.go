@@ -1,0 +1,148 @@
+package log
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/wire/record"
+)
+
+// A log knows nothing of tiered storage except how far it may delete. Its start is the local start (replication.md 22).
+
+// SetTieredEnd lets the retention of a log with Config.Tiered delete records below end. It is 0 after an open.
+func (l *Log) SetTieredEnd(end int64) { l.tieredEnd.Store(end) }
+
+// ApplyRetention deletes now what the next retention check would.
+func (l *Log) ApplyRetention() error {
+	if l.dir.untold() {
+		return nil
+	}
+	remove, err := l.expireStart(l.dir.retentionClock())
+	if err != nil || !remove {
+		return err
+	}
+	if err := l.dir.writeCheckpoints(logStartFile); err != nil {
+		return err
+	}
+	defer l.notify()
+	return l.removeBelowStart()
+}
+
+// Segment describes the offsets [From, Next) of one segment.
+type Segment struct {
+	From, Next int64
+	Bytes      int64
+	Age        time.Duration // of its newest record, as retention counts it
+	Closed     bool
+}
+
+// SegmentsFrom describes the segments that have records, without the batches below offset.
+func (l *Log) SegmentsFrom(offset int64) (found []Segment, _ error) {
+	if err := l.readable(); err != nil {
+		return nil, err
+	}
+	now := l.dir.retentionClock()
+	l.layout.RLock()
+	defer l.layout.RUnlock()
+	end, list := l.end.Load(), l.list()
+	offset = max(offset, l.start.Load())
+	for i := max(0, floorIndex(list, offset)); i < len(list) && max(offset, list[i].base) < end; i++ {
+		d := Segment{From: max(offset, list[i].base), Next: end, Closed: i+1 < len(list)}
+		if d.Closed {
+			d.Next = list[i+1].base
+		}
+		if err := l.describe(list[i], &d, now); err != nil {
+			return nil, fmt.Errorf("describe segment %d of %s: %w", list[i].base, l.id, goneIsClosed(err))
+		}
+		found = append(found, d)
+	}
+	return found, nil
+}
+
+func (l *Log) describe(s *segment, d *Segment, now time.Time) error {
+	largest, err := l.largestTimeOf(s)
+	if err != nil {
+		return err
+	}
+	newest := time.UnixMilli(largest.ts)
+	if largest.ts == record.NoTimestamp {
+		info, err := l.dir.fs.Stat(s.path(logSuffix))
+		if err != nil {
+			return err
+		}
+		newest = info.ModTime()
+	}
+	if d.Age, d.Bytes = now.Sub(newest), s.size.Load(); d.From == s.base {
+		return nil
+	}
+	f, err := s.file.acquire()
+	if err != nil {
+		return err
+	}
+	defer s.file.release()
+	w := s.walk(f, d.Bytes)
+	defer w.done()
+	first, ok, err := s.seek(w, d.From)
+	if d.Bytes -= first.pos; !ok {
+		d.Bytes = 0
+	}
+	return err
+}
+
+// NewView returns a view of whole batches in a file that belongs to no log. The view's Release calls release.
+func NewView(batches Range, aborted []Aborted, release func()) View {
+	return View{&view{ranges: [1]Range{batches}, aborted: aborted, done: release}}
+}
+
+// ProducerSnapshot returns the state of the producers before the batch at offset, for InstallProducers on another
+// replica. It is nil if offset is inside a batch.
+func (l *Log) ProducerSnapshot(offset int64) ([]byte, error) {
+	l.structure.Lock()
+	defer l.structure.Unlock()
+	if err := l.readable(); err != nil {
+		return nil, err
+	}
+	if start, end := l.start.Load(), l.end.Load(); offset < start || offset > end {
+		return nil, fmt.Errorf("%w: %d is not in [%d, %d]", ErrOffsetOutOfRange, offset, start, end)
+	}
+	p, err := l.producersAt(offset)
+	if err != nil {
+		return nil, goneIsClosed(err)
+	}
+	snapshot := p.encodeSnapshot()
+	if _, err := decodeSnapshot(snapshot, offset, l.dir.now()); errors.Is(err, errStateFile) {
+		return nil, nil
+	}
+	return snapshot, nil
+}
+
+// InstallProducers durably gives a log without batches the producers of the records before it. Another log ignores it.
+func (l *Log) InstallProducers(snapshot []byte) error {
+	l.structure.Lock()
+	defer l.structure.Unlock()
+	l.mu.Lock()
+	closed, end := l.closed, l.end.Load()
+	l.mu.Unlock()
+	if closed || l.StartOffset() != end {
+		return nil
+	}
+	producers, err := decodeSnapshot(snapshot, end, l.dir.now())
+	if err == nil {
+		err = l.dir.stateError(vfs.WriteFileAtomic(l.dir.fs, snapshotPath(l.path, end), snapshot))
+	}
+	if err != nil {
+		return fmt.Errorf("install the producers of %s: %w", l.id, err)
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if at, found := slices.BinarySearch(l.snapshots, end); !found {
+		l.snapshots = slices.Insert(l.snapshots, at, end)
+	}
+	l.producers = producers
+	l.countProducersLocked()
+	l.unstable.Store(producers.txns.any())
+	return nil
+}
