@@ -31,7 +31,7 @@ func (b *Broker) newConsole(life context.Context, apiKeys *keys.Keeper) *console
 			return b.cluster.Call(ctx, address, cluster.MethodConsole, body)
 		},
 		Meta: b.meta, Host: b.host, Rights: b.rights, Settings: b.settings, Isolated: b.cluster.Isolated,
-		Budget: b.budget, Tasks: &b.tasks, Now: b.now, Logger: b.logger, Audit: b.audit,
+		Schemas: b.schemas.Of, Budget: b.budget, Tasks: &b.tasks, Now: b.now, Logger: b.logger, Audit: b.audit,
 	})
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/chronik-stream/chronik/httpapi"
 	"github.com/chronik-stream/chronik/httpapi/console"
 	"github.com/chronik-stream/chronik/httpapi/ingest"
+	"github.com/chronik-stream/chronik/httpapi/registry"
 	"github.com/chronik-stream/chronik/httpapi/search"
 	"github.com/chronik-stream/chronik/internal/budget"
 )
@@ -109,6 +110,20 @@ func worstWrites() map[string][]worstRequest {
 	}
 }
 
+// worstOfRegistry has the requests for the schema registry: the densest schemas that the node's memory admits.
+func worstOfRegistry() map[string][]worstRequest {
+	byRoute := map[string][]worstRequest{}
+	for _, route := range registry.Routes() { // most take names, or a small object
+		byRoute[route] = nil
+	}
+	byRoute["POST /registry/compatibility/subjects/{subject}/versions"] = []worstRequest{
+		{"Avro", "", schemaBody(`{"type":"int","p":[` + list(50_000, "0") + `]}`)},
+		{"Protobuf", "", schemaBody(strings.ReplaceAll(list(6000, "message M#{}"), ",", ""), `"schemaType":"PROTOBUF"`)},
+		{"JSON Schema", "", schemaBody(`{"anyOf":[`+list(3000, "{}")+`]}`, `"schemaType":"JSON"`)},
+	}
+	return byRoute
+}
+
 // worstOfConsole has the requests for the routes of package console.
 func worstOfConsole() map[string][]worstRequest {
 	byRoute := map[string][]worstRequest{
@@ -128,6 +143,8 @@ func worstOfConsole() map[string][]worstRequest {
 		"POST group/preview", "POST kafka/{name}", "POST users", "GET why", "GET fields/{topics}", "GET cluster",
 		"GET raft", "GET transactions", "GET tenants", "POST tenants", "PATCH tenants/{tenant}",
 		"DELETE tenants/{tenant}", "GET keys", "POST keys", "DELETE keys", "GET backups", "POST backups",
+		"GET subjects", "GET subjects/{subject}/config", "GET subjects/{subject}/versions",
+		"GET subjects/{subject}/versions/{version}",
 	} {
 		byRoute[strings.Replace(route, " ", " "+consoleAPI, 1)] = nil
 	}
@@ -232,10 +249,11 @@ func TestWorstHTTPRequests(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(25)) // the live heap is known at the end of each cycle
 
 	byRoute, mostValues := worstByRoute(), `{"a":[`+strings.Repeat("[],", 1<<20)+`[]]}`
-	plain := strings.NewReplacer("{topics}", "t", "{topic}", "t", "{id}", "0-0", "{index}", "in", "{name}", "in")
+	maps.Copy(byRoute, worstOfRegistry())
+	plain := strings.NewReplacer("{topics}", "t", "{topic}", "t", "{id}", "0-0", "{index}", "in", "{name}", "in", "{subject}", "in")
 	legal := []int{http.StatusOK, http.StatusCreated, http.StatusRequestEntityTooLarge, http.StatusTooManyRequests}
 	names, variable := list(50_000, "t"), regexp.MustCompile(`\{\w+\}`)
-	for _, route := range slices.Concat(search.Endpoints(), httpapi.Routes(), ingest.Endpoints(), console.Routes()) {
+	for _, route := range slices.Concat(search.Endpoints(), httpapi.Routes(), ingest.Endpoints(), console.Routes(), registry.Routes()) {
 		requests, listed := byRoute[route]
 		if !listed {
 			t.Errorf("%s: list its worst requests in worstByRoute", route)

@@ -19,6 +19,7 @@ import (
 	"github.com/chronik-stream/chronik/httpapi"
 	"github.com/chronik-stream/chronik/httpapi/console"
 	"github.com/chronik-stream/chronik/httpapi/ingest"
+	"github.com/chronik-stream/chronik/httpapi/registry"
 	"github.com/chronik-stream/chronik/httpapi/search"
 	"github.com/chronik-stream/chronik/kafkaapi"
 	"github.com/chronik-stream/chronik/raftmeta"
@@ -214,7 +215,7 @@ func testWebOfTenant(t *testing.T, who *testNode, foreign func(who *testNode, wh
 	until(t, "the records cannot be found", func() bool {
 		return strings.Contains(who.askWeb(http.MethodGet, "/"+who.canary()+"/_search?q="+who.canary()[7:], "").Body.String(), who.canary())
 	})
-	for _, pattern := range slices.Concat(httpapi.Routes(), search.Endpoints(), ingest.Endpoints(), console.Routes()) {
+	for _, pattern := range slices.Concat(httpapi.Routes(), search.Endpoints(), ingest.Endpoints(), console.Routes(), registry.Routes()) {
 		method, path, _ := strings.Cut(pattern, " ")
 		if method == http.MethodDelete {
 			continue // that it is refused is tested with the rest of its kind

@@ -17,6 +17,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/chronik-stream/chronik/internal/confluent"
 )
 
 type consumeCmd struct {
@@ -33,7 +35,12 @@ type consumeCmd struct {
 	Headers   bool   `short:"H" help:"Print the headers before each value." env:"-"`
 	Format    string `help:"Print each record as this layout, such as '%k %v\\n': %t topic, %p partition, %o offset, %d timestamp, %k key, %v value, %h{%k=%v } headers." placeholder:"LAYOUT" env:"-"`
 
-	layout *kgo.RecordFormatter `kong:"-"`
+	Decode bool `xor:"decode" help:"Print Avro, Protobuf and JSON Schema records as JSON. Default on a terminal, except with --json." env:"-"`
+	Raw    bool `xor:"decode" help:"Do not decode them." env:"-"`
+	externalFlags
+
+	layout  *kgo.RecordFormatter `kong:"-"`
+	decoder *recordDecoder       `kong:"-"`
 
 	Uncommitted bool `help:"Print the records of open and aborted transactions, too." env:"-"`
 }
@@ -99,6 +106,9 @@ func (c *consumeCmd) Run(a *app) error {
 	}
 	if err := c.check(a); err != nil {
 		return err
+	}
+	if c.Decode || a.terminal != nil && !a.json && !c.Raw {
+		c.decoder = newRecordDecoder(func() (*confluent.Client, error) { return c.registryFor(a, &c.clientFlags) }, c.Decode)
 	}
 	start := from.kgo()
 	rest, begins, err := c.plan(a, from)
@@ -234,6 +244,10 @@ func (c *consumeCmd) commit(ctx context.Context, client *kgo.Client, out *bufio.
 }
 
 func (c *consumeCmd) print(a *app, out *bufio.Writer, r *kgo.Record) error {
+	r, err := c.decoder.decode(a, r)
+	if err != nil {
+		return err
+	}
 	if a.json {
 		return json.NewEncoder(out).Encode(printable(r))
 	}
@@ -254,7 +268,7 @@ func (c *consumeCmd) print(a *app, out *bufio.Writer, r *kgo.Record) error {
 		}
 		fmt.Fprintf(out, "%s\t", strings.Join(pairs, ","))
 	}
-	_, err := fmt.Fprintf(out, "%s\n", r.Value)
+	_, err = fmt.Fprintf(out, "%s\n", r.Value)
 	return err
 }
 

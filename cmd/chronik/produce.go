@@ -34,6 +34,7 @@ type produceCmd struct {
 	Acks         string   `default:"all" enum:"all,1,0" help:"all, 1 or 0." env:"-"`
 	Compression  string   `default:"none" enum:"none,gzip,snappy,lz4,zstd" help:"none, gzip, snappy, lz4 or zstd." env:"-"`
 	Input        string   `default:"text" enum:"text,bytes,whole,json,csv" help:"text: one record per line, in UTF-8 or UTF-16. bytes: lines that end with a line feed, unchanged. whole: the whole input as one record. json: the output of consume --json. csv: rows as JSON objects, with the header row as keys; the default for a .csv or .tsv file." env:"-"`
+	encodeFlags
 }
 
 func (c *produceCmd) readsStdin() bool { return c.File == "" || c.File == "-" }
@@ -66,17 +67,21 @@ func (c *produceCmd) Run(a *app) error {
 	}
 	defer client.Close()
 	batchBytes.Store(c.batchBytes(a.ctx, client))
+	encoded, err := c.encoding(a)
+	if err != nil {
+		return err
+	}
 	if from == nil {
 		from = a.input() // after a password that came first
 	}
 	sent := newLedger()
-	if err := c.produce(a, client, readInput(func() nextRecord { return c.records(from) }), sent); err != nil {
+	if err := c.produce(a, client, readInput(func() nextRecord { return encoded(c.records(from)) }), sent); err != nil {
 		return c.explained(err, sent)
 	}
 	if a.json {
 		return a.printJSON(map[string]any{"topic": c.Topic, "records": sent.records})
 	}
-	if sent.odd != "" && c.Input == "text" {
+	if sent.odd != "" && c.Input == "text" && c.Schema == "" {
 		fmt.Fprintln(a.stderr, sent.odd)
 	}
 	_, err = fmt.Fprintf(a.stderr, "Produced %s to %s.\n", counted(sent.records, "record"), c.Topic)
@@ -164,6 +169,9 @@ func (c *produceCmd) explained(err error, sent *ledger) error {
 		err = fmt.Errorf("%w\nA limit is reached, such as the tenant's storage_bytes or partitions; "+
 			"the node's log names it", err)
 	}
+	if errors.Is(err, kerr.InvalidRecord) {
+		err = fmt.Errorf("%w\nThe topic may validate schemas (see --schema), or be compacted and need keys", err)
+	}
 	state := sent.state(c.Acks == "0")
 	if c.Input == "csv" {
 		state += " The input must start with the header row again."
@@ -216,7 +224,7 @@ func (c *produceCmd) records(from io.Reader) nextRecord {
 	case c.Input == "json":
 		return lineRecords(from, "text", true, parseRecord)
 	}
-	return lineRecords(from, c.Input, c.KeySeparator != "", c.splitLine)
+	return lineRecords(from, c.Input, c.KeySeparator != "" || c.Schema != "" && !c.Tombstones, c.splitLine)
 }
 
 func (c *produceCmd) splitLine(line []byte) (*kgo.Record, error) {

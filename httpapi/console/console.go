@@ -23,6 +23,7 @@ import (
 	"github.com/chronik-stream/chronik/httpapi/search"
 	"github.com/chronik-stream/chronik/internal/audit"
 	"github.com/chronik-stream/chronik/internal/budget"
+	"github.com/chronik-stream/chronik/internal/serde"
 	"github.com/chronik-stream/chronik/internal/tasks"
 	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/rights"
@@ -71,6 +72,7 @@ type Options struct {
 	Isolated func() bool // the metadata of this node, and so its ACLs, may be stale
 	Budget   *budget.Node
 	Tasks    *tasks.Group
+	Schemas  func(tenant string) serde.Registry // decodes records
 
 	Now    func() time.Time
 	Logger *slog.Logger

@@ -29,6 +29,8 @@ type rawRecord struct {
 	Headers   []header `json:"headers"`
 	Cut       bool     `json:"cut"` // a scan has left out a part of the record
 
+	Decoded *decodedRecord `json:"decoded,omitempty"`
+
 	memory int64 // that a scan has reserved for it
 }
 
@@ -81,7 +83,14 @@ func (c *Console) readRecord(ctx context.Context, q *request) (any, error) {
 	r := reader{c: c, q: q, topic: t, partition: partition}
 	for next := offset; next == offset && err == nil; {
 		next, err = r.fetch(ctx, offset, offset+1, func(rec *record.Record) error {
+			text, err := r.decode(ctx, rec)
+			if err != nil { // the bytes can still be shown
+				text.KeyDecoded, text.ValueDecoded, text.Problem = false, false, err.Error()
+			}
 			size := len(rec.Key) + len(rec.Value)
+			if text.KeyDecoded || text.ValueDecoded {
+				size += len(text.Key) + len(text.Value)
+			}
 			for _, h := range rec.Headers {
 				size += headerBytes + len(h.Key) + len(h.Value)
 			}
@@ -89,6 +98,7 @@ func (c *Console) readRecord(ctx context.Context, q *request) (any, error) {
 				return err
 			}
 			whole, _ := copyOf(rec, partition, math.MaxInt)
+			whole.addDecoded(&text, math.MaxInt)
 			found = &whole
 			return nil
 		})

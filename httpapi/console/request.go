@@ -14,6 +14,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/budget"
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/httpconn"
+	"github.com/chronik-stream/chronik/internal/serde"
 	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/rights"
 )
@@ -38,7 +39,8 @@ type request struct {
 	client   Client
 	image    *raftmeta.Image
 	body     []byte
-	memory   *budget.Meter // of the user's tenant, until the response is sent
+	memory   *budget.Meter  // of the user's tenant, until the response is sent
+	decoder  *serde.Decoder // nil until a record names a schema
 }
 
 func (c *Console) serveRoute(w http.ResponseWriter, r *http.Request, rt *route) {
@@ -119,6 +121,9 @@ func (c *Console) respond(w http.ResponseWriter, q *request, rt *route) ([]byte,
 		c.history.watch(q.login.Tenant)
 	}
 	result, err := rt.serve(c, ctx, q)
+	if q.decoder != nil {
+		q.decoder.Close()
+	}
 	if err != nil {
 		return nil, err
 	}

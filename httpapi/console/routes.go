@@ -56,6 +56,13 @@ var routes = []route{
 
 	{pattern: "POST search/{topics}", access: reads, forward: "/{topics}/_search"},
 	{pattern: "GET fields/{topics}", access: reads, forward: "/{topics}/_field_caps"},
+	{pattern: "GET subjects", access: reads, forward: "/registry/subjects"},
+	{pattern: "GET subjects/{subject}/config", access: reads, forward: "/registry/config/{subject}"},
+	{pattern: "GET subjects/{subject}/versions", access: reads, forward: "/registry/subjects/{subject}/versions"},
+	{
+		pattern: "GET subjects/{subject}/versions/{version}", access: reads,
+		forward: "/registry/subjects/{subject}/versions/{version}",
+	},
 	{pattern: "GET cluster", access: monitors, forward: "/v1/cluster"},
 	{pattern: "GET raft", access: monitors, forward: "/v1/raft"},
 	{pattern: "GET transactions", access: monitors, forward: "/v1/transactions"},

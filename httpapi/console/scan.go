@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/auth"
+	"github.com/chronik-stream/chronik/internal/serde"
 	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/wire/record"
 )
@@ -189,7 +190,7 @@ func (s *scanner) forward(
 ) (matches []rawRecord, cursor int64, err error) {
 	for cursor = sp.from; cursor < sp.to && err == nil && (cursor == sp.from || !spent()); {
 		cursor, err = r.fetch(ctx, cursor, sp.to, func(rec *record.Record) (err error) {
-			if matches, err = s.keep(r, matches, rec); err == nil && len(matches) == s.Limit {
+			if matches, err = s.keep(ctx, r, matches, rec); err == nil && len(matches) == s.Limit {
 				return errEnough
 			}
 			return err
@@ -219,7 +220,7 @@ func (s *scanner) backward(
 				return matches, cursor, nil // a part of a window is of no use
 			}
 			next, err = r.fetch(ctx, next, cursor, func(rec *record.Record) (err error) {
-				if window, err = s.keep(r, window, rec); len(window) > wanted {
+				if window, err = s.keep(ctx, r, window, rec); len(window) > wanted {
 					r.q.memory.Sub(window[0].memory)
 					window, dropped = slices.Delete(window, 0, 1), true
 				}
@@ -239,16 +240,22 @@ func (s *scanner) backward(
 }
 
 // keep appends a record to list if it matches.
-func (s *scanner) keep(r *reader, list []rawRecord, rec *record.Record) ([]rawRecord, error) {
-	if !s.matches(rec) {
+func (s *scanner) keep(ctx context.Context, r *reader, list []rawRecord, rec *record.Record) ([]rawRecord, error) {
+	text, err := r.decode(ctx, rec)
+	if err != nil {
+		s.fail(r.partition, fmt.Errorf("some records are not decoded: %w", err))
+		text = serde.Record{Key: rec.Key, Value: rec.Value}
+	}
+	if !s.matches(&text) {
 		return list, nil
 	}
 	preview, size := copyOf(rec, r.partition, previewBytes)
+	size += preview.addDecoded(&text, previewBytes)
 	preview.memory = recordCopies * int64(size)
 	return append(list, preview), r.q.memory.Add(preview.memory)
 }
 
-func (s *scanner) matches(rec *record.Record) bool {
+func (s *scanner) matches(rec *serde.Record) bool {
 	if len(s.words) == 0 {
 		return true
 	}

@@ -103,8 +103,9 @@ func (d *Decoder) part(
 	if mismatch := d.walk(w, e.Schema, &d.frame); mismatch != nil {
 		return data, false, fmt.Sprintf("it does not match schema %s: %.300s", ref, mismatch), d.memory.Err()
 	}
-	var s string
-	if w.out[0] == '"' && json.Unmarshal(w.out, &s) == nil {
+	if w.out[0] == '"' {
+		var s string
+		_ = json.Unmarshal(w.out, &s) // a walker writes valid JSON
 		w.out = append(w.out[:0], s...)
 	}
 	return w.out, true, "", nil

@@ -311,9 +311,10 @@ func (j *jsonComparison) addObjects(list *constraints, r *subschema) {
 
 // acceptsOtherProperties judges the properties that r does not match by name.
 func (j *jsonComparison) acceptsOtherProperties(r, w *subschema) bool {
-	for name, own := range w.Properties {
+	for name := range w.Properties {
 		for _, demand := range j.propertyOf(r, name) {
-			if demand != r.Properties[name] && !j.accepts(demand, own) {
+			met := func(own *subschema) bool { return j.accepts(demand, own) }
+			if demand != r.Properties[name] && !slices.ContainsFunc(j.propertyOf(w, name), met) {
 				return false
 			}
 		}

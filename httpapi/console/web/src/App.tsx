@@ -9,6 +9,8 @@ import { Header } from "./Header";
 import { useResource } from "./lib/resource";
 import { href, segmentsOf, useUrl } from "./lib/router";
 import { SignIn } from "./SignIn";
+import { SchemasPage } from "./schemas/SchemasPage";
+import { SubjectPage } from "./schemas/SubjectPage";
 import { SearchPage } from "./search/SearchPage";
 import { Session } from "./session";
 import { TopicPage } from "./topics/TopicPage";
@@ -21,10 +23,11 @@ function Screen({ url }: { url: URL }) {
   const [section, name] = segmentsOf(url);
   const [error] = useErrorBoundary();
   if (error) return <Notice tone="bad">The console failed to show this page: {String(error)}</Notice>;
-  const group = url.searchParams.get("name") ?? "";
+  const named = url.searchParams.get("name") ?? "";
   if (section === "" || section === "search") return <SearchPage />;
   if (section === "topics") return name ? <TopicPage name={name} /> : <TopicsPage />;
-  if (section === "groups") return name ? <GroupPage key={group} name={group} /> : <GroupsPage />;
+  if (section === "groups") return name ? <GroupPage key={named} name={named} /> : <GroupsPage />;
+  if (section === "schemas") return name ? <SubjectPage key={named} name={named} /> : <SchemasPage />;
   if (section === "cluster") return <ClusterPage />;
   if (section === "access") return <AccessPage />;
   return (

@@ -13,7 +13,14 @@ import { toast } from "./ui/toast";
 
 function sectionsOf({ can, user }: SessionInfo): string[] {
   const access = can.see_access || can.see_configs || user !== "";
-  return ["search", "topics", "groups", ...(can.see_cluster ? ["cluster"] : []), ...(access ? ["access"] : [])];
+  return [
+    "search",
+    "topics",
+    "groups",
+    "schemas",
+    ...(can.see_cluster ? ["cluster"] : []),
+    ...(access ? ["access"] : []),
+  ];
 }
 
 function jump(sections: string[]) {

@@ -19,6 +19,8 @@ export const sessionEnded = store("");
 interface Failure {
   error?: string | { reason: string; root_cause?: { reason: string }[] };
   session_ended?: boolean;
+  /** The schema registry has this instead of error. */
+  message?: string;
 }
 
 interface CallOptions {
@@ -40,8 +42,8 @@ export async function call<T>(method: string, path: string, options: CallOptions
   });
   const text = await response.text();
   if (response.ok) return (options.exact ? parse(text) : JSON.parse(text)) as T;
-  const { error, session_ended }: Failure = text.startsWith("{") ? JSON.parse(text) : {}; // a proxy may send HTML
-  const reason = typeof error === "object" ? (error.root_cause?.[0] ?? error).reason : error;
+  const { error, message, session_ended }: Failure = text.startsWith("{") ? JSON.parse(text) : {}; // a proxy may send HTML
+  const reason = typeof error === "object" ? (error.root_cause?.[0] ?? error).reason : (error ?? message);
   if (session_ended && reason) sessionEnded.set(reason);
   throw new ApiError(response.status, reason ?? `The request failed with status ${response.status}`);
 }

@@ -188,6 +188,8 @@ export interface RawRecord {
   value: Base64 | null;
   headers: Header[];
   cut: boolean;
+  /** What the schemas of the record make of it. A part that was not decoded is null. */
+  decoded?: { key: Base64 | null; value: Base64 | null; problem: string };
 }
 
 export interface NewRecord {

@@ -7,7 +7,7 @@ import { useResource } from "../lib/resource";
 import { href, topicHref } from "../lib/router";
 import { encodeFilter } from "../search/state";
 import { useSession } from "../session";
-import { Badge, Button, Loaded } from "../ui/basics";
+import { Badge, Button, Loaded, Notice } from "../ui/basics";
 import { openDialog } from "../ui/Dialog";
 import { Icon } from "../ui/Icon";
 import { copy } from "../ui/toast";
@@ -28,7 +28,7 @@ function Facts({ at, record }: { at: Position; record: RawRecord }) {
     Partition: at.partition,
     Offset: at.offset,
     Timestamp: record.timestamp < 0 ? "None" : dateTime(record.timestamp),
-    Key: shown(record.key),
+    Key: shown(record.decoded?.key ?? record.key),
     Size: bytes(record.value === null ? 0 : atob(record.value).length),
   };
   return (
@@ -62,7 +62,9 @@ function Tools({ at, record }: { at: Position; record: RawRecord }) {
   const { can } = useSession();
   const value = () => fromBase64(record.value ?? "");
   const around = { partition: at.partition, start: "offset", at: Math.max(at.offset - 8, 0), mark: idOf(at) };
-  const sameKey = record.key !== null && encodeFilter({ field: "_key", value: keyText(record.key), exclude: false });
+  const key = record.decoded?.key ?? record.key;
+  const text = () => decodeText(fromBase64(record.decoded?.value ?? record.value ?? ""));
+  const sameKey = key !== null && encodeFilter({ field: "_key", value: keyText(key), exclude: false });
   return (
     <div class="actions">
       {sameKey && (
@@ -86,7 +88,7 @@ function Tools({ at, record }: { at: Position; record: RawRecord }) {
         kind="quiet"
         icon="copy"
         label="Copy the value"
-        onClick={() => copy(decodeText(value()) ?? toHex(value()), "the value")}
+        onClick={() => copy(text() ?? toHex(value()), "the value")}
       />
       <Button
         kind="quiet"
@@ -109,6 +111,7 @@ export function RecordDetail({ at, actions }: { at: Position; actions?: FieldAct
       {(found) => (
         <div class="detail">
           <div class="detail-value">
+            {found.decoded?.problem && <Notice tone="warn">Not decoded: {found.decoded.problem}</Notice>}
             {found.value === null ? (
               <>
                 <div class="detail-bar">
@@ -117,7 +120,12 @@ export function RecordDetail({ at, actions }: { at: Position; actions?: FieldAct
                 <p class="muted">The value is null. In a compacted topic, this tombstone deletes the key.</p>
               </>
             ) : (
-              <ValueView value={found.value} actions={actions} tools={<Tools at={at} record={found} />} />
+              <ValueView
+                value={found.value}
+                decoded={found.decoded?.value}
+                actions={actions}
+                tools={<Tools at={at} record={found} />}
+              />
             )}
           </div>
           <Facts at={at} record={found} />

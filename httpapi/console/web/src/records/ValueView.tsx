@@ -69,7 +69,7 @@ function Fields({ object, actions }: { object: JsonObject; actions?: FieldAction
 }
 
 /** Indents the tokens of the text itself, so that numbers, escapes, order and repeated names stay as they were sent. */
-function indent(text: string): string[] {
+export function indent(text: string): string[] {
   const tokens = tokensOf(text);
   let depth = 0;
   const newline = () => `\n${"  ".repeat(Math.min(depth, 40))}`;
@@ -113,18 +113,21 @@ type View = "Fields" | "JSON" | "Text" | "Hex";
 
 export function ValueView({
   value,
+  decoded,
   actions,
   tools,
 }: {
   value: string;
+  /** Replaces the value in every view except Hex. */
+  decoded?: string | null;
   actions?: FieldActions;
   tools: ComponentChildren;
 }) {
   const { bytes, text, json } = useMemo(() => {
     const bytes = fromBase64(value);
-    const text = decodeText(bytes);
+    const text = decodeText(typeof decoded === "string" ? fromBase64(decoded) : bytes);
     return { bytes, text, json: text === undefined ? undefined : tryParse(text) };
-  }, [value]);
+  }, [value, decoded]);
   const views: View[] = [];
   if (isObject(json)) views.push("Fields");
   if (json !== undefined) views.push("JSON");

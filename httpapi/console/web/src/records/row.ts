@@ -38,7 +38,8 @@ export const rowOfHit = ({ _index, _source, fields }: Hit): Row => ({
   source: _source,
 });
 
-function sourceOf({ value, cut }: RawRecord): JsonObject {
+function sourceOf({ value: raw, decoded, cut }: RawRecord): JsonObject {
+  const value = decoded?.value ?? raw;
   if (value === null) return { value };
   const text = decodeText(fromBase64(value), cut);
   if (text === undefined) return { value_base64: value };
@@ -51,7 +52,7 @@ export const rowOfRecord = (topic: string, record: RawRecord): Row => ({
   partition: record.partition,
   offset: record.offset,
   timestamp: record.timestamp < 0 ? undefined : record.timestamp,
-  key: record.key === null ? undefined : keyText(record.key),
+  key: record.key === null ? undefined : keyText(record.decoded?.key ?? record.key),
   source: sourceOf(record),
   cut: record.cut,
 });

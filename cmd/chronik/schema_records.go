@@ -1,0 +1,158 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/chronik-stream/chronik/internal/confluent"
+	"github.com/chronik-stream/chronik/internal/schemaid"
+	"github.com/chronik-stream/chronik/internal/serde"
+)
+
+// externalFlags let produce and consume use another schema registry.
+type externalFlags struct {
+	Registry   string `help:"URL of an external schema registry, which may have USER:PASSWORD@. Default: the cluster's own." placeholder:"URL"`
+	RegistryCA string `name:"registry-ca" help:"CA bundle (PEM) that verifies --registry. Default: the system's CAs." placeholder:"FILE"`
+}
+
+// registryFor returns the registry of a command that has so far used only the Kafka port.
+func (x *externalFlags) registryFor(a *app, f *clientFlags) (*confluent.Client, error) {
+	if x.Registry != "" {
+		return f.otherRegistry(x.Registry, x.RegistryCA)
+	}
+	if _, local := f.localSocket(); !local {
+		if err := f.findHTTP(a); err != nil {
+			return nil, err
+		}
+	}
+	return f.registry(), nil
+}
+
+// recordDecoder decodes what consume prints. It looks for the registry when a record first names a schema.
+type recordDecoder struct {
+	decoder  *serde.Decoder
+	required bool // a registry that fails ends the command, instead of the decoding
+	warned   map[string]bool
+}
+
+const maxWarnings = 20
+
+func newRecordDecoder(registry func() (*confluent.Client, error), required bool) *recordDecoder {
+	registry = sync.OnceValues(registry)
+	find := func(ctx context.Context, ref schemaid.Ref) (serde.Entry, error) {
+		client, err := registry()
+		if err != nil {
+			return serde.Entry{}, err
+		}
+		return client.Find(ctx, ref)
+	}
+	return &recordDecoder{serde.NewDecoder(find, nil), required, map[string]bool{}}
+}
+
+// decode returns r or a decoded copy, which is valid until the next call. A nil recordDecoder decodes nothing.
+func (d *recordDecoder) decode(a *app, r *kgo.Record) (*kgo.Record, error) {
+	if d == nil || d.decoder == nil {
+		return r, nil
+	}
+	var named schemaid.Headers
+	for _, h := range r.Headers {
+		named.Add([]byte(h.Key), h.Value)
+	}
+	decoded, err := d.decoder.Decode(a.ctx, r.Key, r.Value, named)
+	if err != nil && d.required {
+		return nil, fmt.Errorf("failed to get the schema of record %d:%d: %w", r.Partition, r.Offset, err)
+	} else if err != nil {
+		a.note("warning", fmt.Sprintf("records are printed undecoded, because the schema registry failed: %s", err))
+		d.decoder = nil
+		return r, nil
+	}
+	if problem := decoded.Problem; problem != "" && !d.warned[problem] && len(d.warned) < maxWarnings {
+		d.warned[problem] = true
+		a.note("warning", fmt.Sprintf("record %d:%d is not decoded: %s", r.Partition, r.Offset, problem))
+	}
+	text := *r
+	text.Key, text.Value = decoded.Key, decoded.Value
+	return &text, nil
+}
+
+// encodeFlags have produce encode its input.
+type encodeFlags struct {
+	Schema    string `aliases:"value-schema" help:"Encode each value, given as JSON, with a registered schema, such as orders-value. Default version: the latest." placeholder:"SUBJECT[@VERSION]" env:"-"`
+	KeySchema string `help:"The same for keys." placeholder:"SUBJECT[@VERSION]" env:"-"`
+	Message   string `help:"Protobuf message of --schema. Default: its first." placeholder:"NAME" env:"-"`
+	externalFlags
+}
+
+// encoding returns what makes a reader of records encode them.
+func (c *produceCmd) encoding(a *app) (wrap func(nextRecord) nextRecord, _ error) {
+	if c.Schema == "" && c.Message != "" {
+		return nil, wrongUse("--message needs --schema")
+	} else if c.Schema+c.KeySchema == "" {
+		return func(next nextRecord) nextRecord { return next }, nil
+	}
+	registry, err := c.registryFor(a, &c.clientFlags)
+	if err != nil {
+		return nil, err
+	}
+	encodeKey, err := newEncoder(a.ctx, registry, c.KeySchema, "")
+	if err != nil {
+		return nil, fmt.Errorf("--key-schema: %w", err)
+	}
+	encodeValue, err := newEncoder(a.ctx, registry, c.Schema, c.Message)
+	if err != nil {
+		return nil, fmt.Errorf("--schema: %w", err)
+	}
+	return func(next nextRecord) nextRecord {
+		return func() (r *kgo.Record, line int, err error) {
+			if r, line, err = next(); err != nil {
+				return nil, line, err
+			}
+			if r.Key, err = encodeKey(r.Key); err != nil {
+				return nil, line, fmt.Errorf("the key does not match %s: %w", c.KeySchema, err)
+			}
+			if c.Tombstones && len(r.Value) == 0 {
+				return r, line, nil
+			}
+			if r.Value, err = encodeValue(r.Value); err != nil {
+				return nil, line, fmt.Errorf("the value does not match %s: %w", c.Schema, err)
+			}
+			return r, line, nil
+		}
+	}, nil
+}
+
+// newEncoder returns the encoder for SUBJECT[@VERSION]. Null stays null, and a string needs no quotes.
+func newEncoder(
+	ctx context.Context, registry *confluent.Client, given, message string,
+) (func([]byte) ([]byte, error), error) {
+	if given == "" {
+		return func(text []byte) ([]byte, error) { return text, nil }, nil
+	}
+	subject, version := splitVersion(given)
+	var s confluent.Schema
+	if err := registry.Get(ctx, fmt.Sprint(versionsPath(subject), "/", version, "?", confluent.Stored), &s); err != nil {
+		return nil, err
+	}
+	src, _, err := confluent.Resolve(ctx, &s, registry.Version)
+	if err != nil {
+		return nil, err
+	}
+	schema, err := serde.Parse(src)
+	return func(text []byte) ([]byte, error) {
+		if text == nil {
+			return nil, nil
+		}
+		encoded, err := schema.Encode(s.ID, text, message)
+		if err != nil {
+			quoted, _ := json.Marshal(string(text)) // a string cannot fail
+			if encoded, failed := schema.Encode(s.ID, quoted, message); failed == nil {
+				return encoded, nil
+			}
+		}
+		return encoded, err
+	}, err
+}

@@ -1,0 +1,48 @@
+package main
+
+import (
+	"strings"
+	"testing"
+)
+
+// TestSchemasMoveWithTheirRecords goes through the commands on one node, and then to another.
+func TestSchemasMoveWithTheirRecords(t *testing.T) {
+	_, first := node(t)
+	_, second := node(t)
+	on := func(flags []string, stdin, line, want string) string {
+		t.Helper()
+		r := command(t, stdin, append(strings.Fields(line), flags...)...)
+		if !strings.Contains(r.stdout+r.stderr, want) {
+			t.Fatalf("chronik %s: want %q, got %s%s", line, want, r.stdout, r.stderr)
+		}
+		return r.stdout
+	}
+	const key = `{"type":"record","name":"Key","fields":[{"name":"id","type":"int"}]}`
+	const order = `syntax = "proto3"; import "item.proto"; message Other {} message Order { Item item = 1; int32 n = 2; }`
+	const text = "{\"id\":7} {\"item\":{\"name\":\"tea\"},\"n\":0}\n"
+	on(first, `syntax = "proto3"; message Item { string name = 1; }`, "schema register z/item -", "version 1 of z/item, with id 1")
+	on(first, order, "schema register t-value -", "not listed under references")
+	on(first, order, "schema register t-value - --reference item.proto=z/item", "with id 2")
+	on(first, key, "schema register t-key -", "with id 3")
+	on(first, `"int"`, "schema check t-key -", "TYPE_MISMATCH")
+	on(first, "", "schema config t-key --compatibility none", "NONE")
+	on(first, `"int"`, "schema register t-key -", "version 2")
+	on(first, "", "schema delete t-key 2", "Deleted version 2")
+	on(first, "", "schema get t-key", `"name": "Key"`)
+	on(first, "", "topic create t --config search.enable=true", "")
+	const produce = "produce t --schema t-value --message Order --key-schema t-key@1 --key-separator |"
+	on(first, `{"id":"x"}|{}`, produce, `line 1: the key does not match t-key@1: field id: "x" is not a valid int`)
+	on(first, `{"id":7}|{"item":{"name":"tea"}}`, produce, "Produced 1 record")
+	on(first, "", "search t _key.id:7", `"name":"tea"`)
+	on(first, "", "consume t", "\x00\x00\x00\x00\x02")
+
+	on(second, on(first, "", "consume t --json", ""), "produce t --input json", "Produced 1 record")
+	on(second, "", "consume t --decode", "schema 2 is not in the registry")
+	export := on(first, "", "schema export", "")
+	for range 2 {
+		on(second, export, "schema import -", "Imported and verified 4 versions")
+	}
+	on(second, "", "schema export", export)
+	on(second, "", "schema config", "READWRITE")
+	on(second, "", `consume t --decode --format %k\x20%v\n`, text)
+}
