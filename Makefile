@@ -108,6 +108,12 @@ exactly-once: clients ## Transactions of all stock clients in every setting; Kaf
 differential: ## Compare 10,000 generated searches with a real OpenSearch, which micromamba installs; CHRONIK_SEED replays
 	CHRONIK_DIFFERENTIAL=1 $(TEST) -count=1 -v -timeout 40m ./integration/differential $(DIFFERENTIALFLAGS)
 
+.PHONY: schema-test
+schema-test: export CHRONIK_SCHEMAS = 1
+schema-test: ## The schema registry against Confluent's serializers and Avro's Java library, which it installs, and under faults
+	./integration/schemas/setup.sh
+	CHRONIK_AVRO_JARS=$(CURDIR)/.cache/schemas/jars $(TEST) -count=1 -v -p 1 -timeout 20m -bench . ./internal/serde ./internal/schemas ./integration/schemas
+
 bucket-test: ## Back up and tier to real S3 servers, SeaweedFS and rclone, which micromamba installs (one test needs root)
 	CHRONIK_S3=1 $(TEST) -count=1 -v -timeout 20m ./integration/backup
 

@@ -99,6 +99,11 @@ func readProto(name, text string) (protocompile.SearchResult, error) {
 		return protocompile.SearchResult{}, fmt.Errorf("neither a .proto file nor a descriptor in base64: %w", err)
 	}
 	file.Name = &name
+	eachMessage(file.MessageType, func(m *descriptorpb.DescriptorProto) {
+		for _, f := range m.Field { // Python leaves the default out, and the compiler takes that for an empty name
+			f.JsonName = new(cmp.Or(f.GetJsonName(), defaultJSONName(f.GetName())))
+		}
+	})
 	return protocompile.SearchResult{Proto: file}, nil
 }
 

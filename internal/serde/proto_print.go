@@ -50,16 +50,20 @@ func marshalDescriptor(file *descriptorpb.FileDescriptorProto) []byte {
 
 func dropDefaultJSONNames(fields []*descriptorpb.FieldDescriptorProto) {
 	for _, f := range fields {
-		words := strings.Split(f.GetName(), "_")
-		for i := 1; i < len(words); i++ {
-			if words[i] != "" {
-				words[i] = strings.ToUpper(words[i][:1]) + words[i][1:]
-			}
-		}
-		if f.GetJsonName() == strings.Join(words, "") {
+		if f.GetJsonName() == defaultJSONName(f.GetName()) {
 			f.JsonName = nil
 		}
 	}
+}
+
+func defaultJSONName(name string) string {
+	words := strings.Split(name, "_")
+	for i := 1; i < len(words); i++ {
+		if words[i] != "" {
+			words[i] = strings.ToUpper(words[i][:1]) + words[i][1:]
+		}
+	}
+	return strings.Join(words, "")
 }
 
 func (f *protoFile) print() (text string, err error) {

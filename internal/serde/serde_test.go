@@ -3,6 +3,7 @@ package serde
 import (
 	"context"
 	"crypto/sha256"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"strings"
@@ -164,6 +165,7 @@ func TestProtobufTextAndDescriptorAreOneSchema(t *testing.T) {
 		package p; import "confluent/meta.proto";
 		message M { string first_name = 2 [(confluent.field_meta) = {doc: "x"}]; optional int32 n = 1; map<string, M> m = 3; }`)
 	_, want := s.Forms(false)
+	s = mustParse(t, Protobuf, base64.StdEncoding.EncodeToString(want)) // without json_name, as Python sends it
 	for _, serialized := range []bool{true, false} {
 		text, err := s.Format(serialized)
 		if err != nil {

@@ -1,0 +1,19 @@
+#!/usr/bin/env bash
+# Installs Confluent's serializers and Avro's Java library into .cache/schemas, unless they are there.
+set -euo pipefail
+here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
+cache=$here/../../.cache/schemas
+mkdir -p "$cache"
+cd "$cache"
+
+if ! cmp -s "$here/clients/python/requirements.txt" requirements.txt; then
+  python3 -m venv --clear venv
+  venv/bin/pip install -q --disable-pip-version-check --no-deps -r "$here/clients/python/requirements.txt"
+  cp "$here/clients/python/requirements.txt" .
+fi
+if [[ ! -d node_modules ]] || ! cmp -s "$here/clients/node/package-lock.json" package-lock.json; then
+  cp "$here"/clients/node/package*.json .
+  npm ci --silent --ignore-scripts --no-audit --no-fund
+fi
+[[ -d jars ]] || mvn -q -B -f "$here/clients/pom.xml" dependency:copy-dependencies -DoutputDirectory="$PWD/jars"
+(cd "$here/clients/go" && go build -o "$cache/goclient" .)
