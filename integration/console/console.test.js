@@ -407,6 +407,32 @@ test("a page of another origin can neither read nor change anything", async () =
   }
 });
 
+browserTest("schemas show their changes, and records are decoded", "root", async (page) => {
+  const fields = [{ name: "item", type: "string", doc: markup }];
+  for (const more of [[], [{ name: "gift", type: "boolean", default: false }]]) {
+    const response = await fetch(`${origin}/registry/subjects/shop%2Fsales/versions`, {
+      method: "POST",
+      headers: { Authorization: `Basic ${btoa(`root:${password}`)}` },
+      body: JSON.stringify({ schema: JSON.stringify({ type: "record", name: "Sale", fields: [...fields, ...more] }) }),
+    });
+    assert.ok(response.ok, await response.text());
+  }
+  await page.goto("schemas");
+  await page.getByRole("link", { name: "shop/sales" }).click();
+  await page.locator(".diff .added", { hasText: '"gift"' }).waitFor();
+  await see(page, "5 lines added, 0 removed");
+
+  cli("topic", "create", "sales", "--config", "search.enable=true");
+  await produce("sales", 0, [{ value: "\0\0\0\0\x01\x0ckettle" }, { value: "\0\0\0\0\x09" }]);
+  await indexed("sales", 2);
+  for (const path of ["search?topic=sales&q=item:kettle", "topics/sales"]) {
+    await page.goto(path);
+    await page.locator("tr.record", { hasText: "item=kettle" }).waitFor();
+  }
+  await page.goto("search?topic=sales&r=sales/0/1");
+  await see(page, "schema 9 is not in the registry");
+});
+
 browserTest("axe-core finds nothing on any screen, in either theme", "root", async (page) => {
   await page.addInitScript(axe.source);
   const found = [];

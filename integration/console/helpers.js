@@ -117,6 +117,7 @@ const screens = {
   configs: ["topics/orders?tab=configs", "td b"],
   groups: ["groups", "td a"],
   group: ["groups/detail?name=billing", "td a"],
+  schemas: ["schemas", ".card :is(td, .empty)"],
   cluster: ["cluster", ".meter"],
   users: ["access", "td a"],
   acls: ["access?tab=acls", "td b"],
