@@ -140,10 +140,10 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request, e endpoint, q *r
 	if err := h.Ready(); err != nil {
 		return reply{}, &refusal{status: http.StatusServiceUnavailable, kind: "cluster_block_exception", reason: err.Error()}
 	}
+	if !e.onlyReads(r.Method) && foreign.Check(r) != nil {
+		return reply{}, &refusal{status: http.StatusForbidden, kind: index.Forbidden, reason: "cross-origin browser requests are not allowed"}
+	}
 	q.account = func() (Account, error) {
-		if err := foreign.Check(r); err != nil {
-			return nil, &refusal{status: http.StatusForbidden, kind: index.Forbidden, reason: "cross-origin browser requests are not allowed"}
-		}
 		account, err := h.Account(r)
 		if err != nil {
 			return nil, &refusal{status: httpapi.LoginStatus(err), kind: index.Forbidden, reason: err.Error()}
@@ -182,7 +182,7 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request, e endpoint, q *r
 	return answer, err
 }
 
-// foreign are requests that change something and come from web pages of others: browsers send the login along that somebody has typed once.
+// foreign rejects the changes of other origins' pages, to which a browser adds the credentials that its user has typed.
 var foreign = http.NewCrossOriginProtection()
 
 type metrics struct {

@@ -122,3 +122,23 @@ func TestAnswers(t *testing.T) {
 		})
 	}
 }
+
+func TestOtherOriginsChangeNothing(t *testing.T) {
+	h, changes := New(testOptions(testMemory(t))), 0
+	for _, e := range endpoints {
+		for _, method := range strings.Fields(e.methods) {
+			if e.onlyReads(method) {
+				continue
+			}
+			changes++
+			request := method + " " + strings.NewReplacer("{", "", "}", "").Replace(e.path)
+			w := do(h, request+"\nSec-Fetch-Site: same-site\n")
+			if w.Code != http.StatusForbidden || !strings.Contains(w.Body.String(), "cross-origin") {
+				t.Errorf("%s: %d %s", request, w.Code, w.Body)
+			}
+		}
+	}
+	if changes == 0 {
+		t.Error("no endpoint changes anything")
+	}
+}
