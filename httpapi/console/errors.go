@@ -45,6 +45,8 @@ func kafkaError(code int16, message *string) error {
 		return nil
 	case err == kerr.NotCoordinator || err == kerr.CoordinatorNotAvailable:
 		return &codedError{err, "the group has no coordinator at the moment; retry, or check the Cluster page"}
+	case err == kerr.NotController:
+		return &codedError{err, "the cluster has no controller at the moment; retry, or check the Cluster page"}
 	case message != nil && *message != "":
 		return &codedError{err, *message}
 	}

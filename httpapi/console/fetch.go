@@ -17,8 +17,9 @@ import (
 )
 
 const (
-	fetchBytes    = 512 << 10
-	readCommitted = 1
+	fetchBytes       = 512 << 10
+	readCommitted    = 1
+	usualOffsetBytes = 1 << 10
 	// usualBatchBytes is what a batch is first allowed to decompress to. Few need the second attempt.
 	usualBatchBytes = 2 << 20
 )
@@ -33,8 +34,11 @@ type reader struct {
 	topic     *raftmeta.Topic
 	partition int32
 	bytes     int // that have been fetched, or decompressed if that is more
+	// offsetBytes is the size of an offset in the last response. A quota is charged for all that is fetched.
+	offsetBytes int64
 	// throttled is how long the user must wait, once fetch has failed at a quota.
 	throttled time.Duration
+	slowed    bool // a quota has delayed some fetch
 	// skip, unless it is nil, is told of a batch that is too large, and the reader goes on after it.
 	skip func(error)
 }
@@ -49,9 +53,9 @@ func (r *reader) downloads(p *kmsg.FetchResponseTopicPartition, from int64) bool
 // record is valid until visit returns.
 func (r *reader) fetch(ctx context.Context, from, to int64, visit func(*record.Record) error) (next int64, err error) {
 	held := r.q.memory.Used()
-	p, err := r.request(ctx, from)
+	p, err := r.request(ctx, from, to)
 	for err == nil && r.downloads(p, from) {
-		p, err = r.request(ctx, from)
+		p, err = r.request(ctx, from, to)
 	}
 	defer r.q.memory.Sub(r.q.memory.Used() - held) // visit reserves what it keeps
 	if err != nil || p == nil {
@@ -72,6 +76,7 @@ func (r *reader) fetch(ctx context.Context, from, to int64, visit func(*record.R
 			}
 			return next, err
 		}
+		r.offsetBytes = 1 + int64(len(batch))/max(batch.NextOffset()-batch.BaseOffset(), 1)
 		if !aborted.hides(batch) {
 			err = r.each(ctx, batch, func(rec *record.Record) error {
 				if rec.Offset < from || rec.Offset >= to {
@@ -96,10 +101,12 @@ func (r *reader) fetch(ctx context.Context, from, to int64, visit func(*record.R
 	return next, nil
 }
 
-// request returns nil after it has waited out a quota.
-func (r *reader) request(ctx context.Context, from int64) (*kmsg.FetchResponseTopicPartition, error) {
+// request asks for about the offsets [from, to), and gets at least one batch. It returns nil after it has waited out a
+// quota.
+func (r *reader) request(ctx context.Context, from, to int64) (*kmsg.FetchResponseTopicPartition, error) {
+	size := min(min(to-from, fetchBytes)*cmp.Or(r.offsetBytes, usualOffsetBytes), fetchBytes)
 	wanted := kmsg.NewFetchRequestTopicPartition()
-	wanted.Partition, wanted.FetchOffset, wanted.PartitionMaxBytes = r.partition, from, fetchBytes
+	wanted.Partition, wanted.FetchOffset, wanted.PartitionMaxBytes = r.partition, from, int32(size)
 	req := kmsg.NewPtrFetchRequest()
 	req.Version, req.ReplicaID, req.MaxBytes, req.IsolationLevel, req.SessionEpoch = 12, -1, fetchBytes, readCommitted, -1
 	req.Topics = []kmsg.FetchRequestTopic{{Topic: r.topic.Name, Partitions: []kmsg.FetchRequestTopicPartition{wanted}}}
@@ -110,6 +117,7 @@ func (r *reader) request(ctx context.Context, from int64) (*kmsg.FetchResponseTo
 	if err := firstError(reflect.ValueOf(resp)); err != nil {
 		return nil, err
 	}
+	r.slowed = r.slowed || resp.ThrottleMillis > 0
 	if len(resp.Topics) == 1 && len(resp.Topics[0].Partitions) == 1 {
 		return &resp.Topics[0].Partitions[0], nil
 	}

@@ -46,6 +46,8 @@ type scanResult struct {
 	Remaining int64           `json:"remaining"` // offsets beyond the cursor
 	Failures  []string        `json:"failures"`  // partitions or batches that were not read, with the reason
 	WaitMS    int64           `json:"wait_ms"`   // until a quota allows the next scan, if it has ended this one early
+	Slowed    bool            `json:"slowed"`    // by a quota
+	Lost      []string        `json:"lost"`      // the failures that the cursor has moved past
 }
 
 // scanner reads the partitions one after another, and keeps only the best Limit records so far.
@@ -68,6 +70,7 @@ func (c *Console) scan(ctx context.Context, q *request) (any, error) {
 	}
 	s := &scanner{result: scanResult{
 		Records: []rawRecord{}, Cursor: map[int32]int64{}, Ends: map[int32]int64{}, Failures: []string{},
+		Lost: []string{},
 	}}
 	if err := q.decode(&s.scanRequest); err != nil {
 		return nil, err
@@ -83,12 +86,13 @@ func (c *Console) scan(ctx context.Context, q *request) (any, error) {
 		return nil, err
 	}
 	for _, sp := range spans {
-		r := &reader{c: c, q: q, topic: t, partition: sp.partition, skip: func(err error) { s.fail(sp.partition, err) }}
+		r := &reader{c: c, q: q, topic: t, partition: sp.partition, skip: func(err error) { s.lose(sp.partition, err) }}
 		until, share := time.Now().Add(scanTime/time.Duration(len(spans))), scanBytes/len(spans)
 		s.read(ctx, r, sp, func() bool { return r.bytes >= share || time.Now().After(until) })
 		if err := q.memory.Err(); err != nil {
 			return nil, err
 		}
+		s.result.Slowed = s.result.Slowed || r.slowed
 		if s.result.WaitMS = r.throttled.Milliseconds(); r.throttled > 0 {
 			break
 		}
@@ -120,7 +124,7 @@ func (s *scanner) plan(ctx context.Context, c *Console, q *request, t *raftmeta.
 	partitions = slices.DeleteFunc(partitions, func(p int32) bool {
 		missing := found[partitionKey(t.Name, p)].Partitions != 1
 		if missing {
-			s.fail(p, errors.New("its leader is down, or runs a release without the console"))
+			s.fail(p, errors.New("its leader is down, cannot be reached, or runs a release without the console"))
 			if at, ok := s.Cursor[p]; ok {
 				s.result.Cursor[p] = at
 			}
@@ -140,7 +144,7 @@ func (s *scanner) plan(ctx context.Context, c *Console, q *request, t *raftmeta.
 		if s.Backward {
 			sp = span{p, f.Start, at}
 		} else if given, ok := s.Cursor[p]; ok && given < f.Start {
-			s.fail(p, fmt.Errorf("offsets %d to %d were deleted before they were read", given, f.Start-1))
+			s.lose(p, fmt.Errorf("offsets %d to %d were deleted before they were read", given, f.Start-1))
 		}
 		s.result.Cursor[p], s.result.Ends[p] = at, f.Stable
 		if sp.from < sp.to {
@@ -164,10 +168,18 @@ func (s *scanner) position(partition int32, f figures, atTime int64) int64 {
 	return f.Start
 }
 
-func (s *scanner) fail(partition int32, err error) {
+func (s *scanner) fail(partition int32, err error) { addFailure(&s.result.Failures, partition, err) }
+
+// lose is fail for records that the next scan will not read either.
+func (s *scanner) lose(partition int32, err error) {
+	s.fail(partition, err)
+	addFailure(&s.result.Lost, partition, err)
+}
+
+func addFailure(to *[]string, partition int32, err error) {
 	text := fmt.Sprintf("partition %d: %s", partition, err)
-	if len(s.result.Failures) < maxScanPartitions && !slices.Contains(s.result.Failures, text) {
-		s.result.Failures = append(s.result.Failures, text)
+	if len(*to) < maxScanPartitions && !slices.Contains(*to, text) {
+		*to = append(*to, text)
 	}
 }
 

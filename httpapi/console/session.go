@@ -58,6 +58,8 @@ func (c *Console) authenticate(q *request) (authn.Login, error) {
 	case err != nil && byCookie && httpapi.LoginStatus(err) == http.StatusUnauthorized:
 		q.setCookie("")
 		return login, errSessionEnded
+	case err != nil && hasToken(q.Request) && httpapi.LoginStatus(err) == http.StatusUnauthorized:
+		return login, refuse(http.StatusUnauthorized, "the token is expired or invalid; the node's log has the reason")
 	case err != nil:
 		return login, refuse(httpapi.LoginStatus(err), "%s", err)
 	case login.Key != nil && login.Key.Name != keyscope.SessionName:
@@ -192,4 +194,9 @@ func (c *Console) signOut(ctx context.Context, q *request) (any, error) {
 	}
 	q.setCookie("")
 	return struct{}{}, nil
+}
+
+func hasToken(r *http.Request) bool {
+	scheme, _, _ := strings.Cut(r.Header.Get("Authorization"), " ")
+	return strings.EqualFold(scheme, "Bearer")
 }

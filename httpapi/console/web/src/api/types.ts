@@ -43,6 +43,8 @@ export interface ScanResult {
   remaining: number;
   failures: string[];
   wait_ms: number;
+  slowed: boolean;
+  lost: string[];
 }
 
 export interface ProduceRequest {
@@ -188,8 +190,7 @@ export interface RawRecord {
   value: Base64 | null;
   headers: Header[];
   cut: boolean;
-  /** What the schemas of the record make of it. A part that was not decoded is null. */
-  decoded?: { key: Base64 | null; value: Base64 | null; problem: string };
+  decoded?: DecodedRecord | null;
 }
 
 export interface NewRecord {
@@ -339,6 +340,12 @@ export interface TopicPermissions {
 export interface Header {
   name: Base64 | null;
   value: Base64 | null;
+}
+
+export interface DecodedRecord {
+  key: Base64 | null;
+  value: Base64 | null;
+  problem: string;
 }
 
 export interface Assignment {

@@ -3,7 +3,7 @@ import type { ScanRequest, ScanResult, TopicLine } from "../api/types";
 import { count, inputTime, plural } from "../lib/format";
 import { sleep } from "../lib/resource";
 import { replaceParams, setParams, useParams } from "../lib/router";
-import { Card, Empty, Failure, FilterInput, Skeleton } from "../ui/basics";
+import { Card, Empty, Failure, FilterInput, Notice, Skeleton } from "../ui/basics";
 import { toast } from "../ui/toast";
 import { ExportButton } from "./export";
 import { type Batch, Incomplete, More, Skipped, type Source, TailButton, tailRows, useFeed } from "./feed";
@@ -15,6 +15,7 @@ import { type Row, rowOfRecord } from "./row";
 class Scan implements Source {
   scanned = 0;
   remaining = 0;
+  slowed = false;
   private waitMs = 0;
   private cursor: ScanResult["cursor"] = {};
   private ends?: ScanResult["ends"];
@@ -35,7 +36,7 @@ class Scan implements Source {
       toast(`The consumer quota pauses the scan for ${plural(Math.ceil(this.waitMs / 1000), "second")}`);
       await sleep(this.waitMs, signal);
     }
-    const { rows, failures, cursor, ends, scanned, remaining, wait_ms } = await this.scan(
+    const { rows, failures, cursor, ends, scanned, remaining, wait_ms, slowed } = await this.scan(
       { cursor: this.cursor, limit: 50 },
       signal,
     );
@@ -44,17 +45,18 @@ class Scan implements Source {
     this.scanned += scanned;
     this.remaining = remaining;
     this.waitMs = wait_ms;
+    this.slowed = slowed;
     if (wait_ms > 0 && scanned === 0 && failures.length === 0) return this.page(signal);
     return { rows, failures, more: remaining > 0 };
   }
 
   async news(signal: AbortSignal) {
-    const { rows, failures, ends, remaining } = await this.scan(
+    const { rows, failures, lost, ends, remaining } = await this.scan(
       { backward: false, cursor: this.ends, limit: tailRows },
       signal,
     );
     this.ends = { ...this.ends, ...ends };
-    return { rows: rows.reverse(), failures, skipped: remaining };
+    return { rows: rows.reverse(), failures, lost, skipped: remaining };
   }
 }
 
@@ -137,6 +139,7 @@ export function Browser({ topic, withFilter }: { topic: TopicLine; withFilter?: 
       <Failure error={feed.error} stale={feed.rows.length > 0} />
       <Incomplete failures={feed.failures} />
       <Skipped records={feed.skipped} />
+      {scan?.slowed && <Notice tone="accent">A consumer quota slows this scan down.</Notice>}
       <Card
         actions={
           <>

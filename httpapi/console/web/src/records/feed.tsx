@@ -15,8 +15,11 @@ export interface Batch {
 /** Keeps its own position. A call that throws has not moved it. */
 export interface Source {
   page(signal: AbortSignal): Promise<Batch & { more: boolean }>;
-  /** Returns what has arrived since the first page or the last call, newest first. */
-  news(signal: AbortSignal): Promise<Batch & { skipped: number }>;
+  /**
+   * Returns what has arrived since the first page or the last call, newest first. lost has the failures that a later
+   * call will not make up for.
+   */
+  news(signal: AbortSignal): Promise<Batch & { skipped: number; lost: string[] }>;
 }
 
 export interface Feed<S> extends Batch {
@@ -24,6 +27,8 @@ export interface Feed<S> extends Batch {
   source?: S;
   more: boolean;
   skipped: number;
+  /** The failures of the tail's last round. */
+  behind?: string[];
   error?: Error;
   /** The tail has pushed rows out, so the next page would leave a gap. */
   trimmed?: boolean;
@@ -71,12 +76,13 @@ export function useFeed<S extends Source>(open: () => S, key: string, tailing: b
             const known = new Set(old.rows.map(idOf));
             const rows = [...news.rows.filter((row) => !known.has(idOf(row))), ...old.rows];
             const trimmed = old.trimmed || rows.length > maxRows;
-            const failures = union(news.failures, old.failures);
+            const failures = union(news.lost, old.failures);
             return {
               ...old,
               rows: rows.slice(0, maxRows),
               trimmed,
               failures,
+              behind: news.failures,
               skipped: old.skipped + news.skipped,
               error: undefined,
             };
@@ -110,7 +116,8 @@ export function useFeed<S extends Source>(open: () => S, key: string, tailing: b
       setPaging(false);
     }
   };
-  return { ...feed, loading: feed.key !== key, paging, loadMore };
+  const failures = union(feed.behind ?? [], feed.failures);
+  return { ...feed, failures, loading: feed.key !== key, paging, loadMore };
 }
 
 export const Incomplete = ({ failures }: { failures: string[] }) =>

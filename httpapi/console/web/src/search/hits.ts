@@ -8,6 +8,9 @@ import { queryOf, type Search, timeOf } from "./state";
 /** Each is four clauses of a query, which may have 1,024. The others wait for the next round. */
 const partitionsPerRound = 200;
 
+/** Failures that concern only offsets beyond the snapshot, which a later round of the tail searches. */
+const notSearchedYet = /not indexed yet|no leader has confirmed|no replica|: node \d+: /;
+
 /** The hits of one search. All pages see the records of the first one's snapshot. */
 export class Hits implements Source {
   readonly from?: number;
@@ -58,7 +61,7 @@ export class Hits implements Source {
       .filter((p) => p.end > p.from)
       .sort((a, b) => b.end - b.from - (a.end - a.from))
       .slice(0, partitionsPerRound);
-    if (moved.length === 0) return { rows: [], failures: failuresOf(now), skipped: 0 };
+    if (moved.length === 0) return { rows: [], failures: failuresOf(now), lost: [], skipped: 0 };
     const should = moved.map(({ topic, partition, from, end }) => ({
       bool: {
         filter: [
@@ -74,7 +77,9 @@ export class Hits implements Source {
     const searched = new Map(partitionsOf(response._chronik.snapshot).map((p) => [p.id, p.end]));
     for (const { id, from, end } of moved) this.seen.set(id, Math.max(from, Math.min(end, searched.get(id) ?? 0)));
     const { hits, total } = response.hits;
-    return { rows: hits.map(rowOfHit), failures: failuresOf(response), skipped: (total?.value ?? 0) - hits.length };
+    const failures = failuresOf(response);
+    const lost = failures.filter((failure) => !notSearchedYet.test(failure));
+    return { rows: hits.map(rowOfHit), failures, lost, skipped: (total?.value ?? 0) - hits.length };
   }
 }
 
