@@ -91,7 +91,8 @@ func (c *schemaImportCmd) read(a *app) (all *schemaExport, _ error) {
 		return readRegistry(a, from)
 	}
 	text, err := a.readFile(c.Source)
-	if err == nil && (json.Unmarshal(text, &all) != nil || all == nil || all.Schemas == nil || slices.Contains(all.Schemas, nil)) {
+	if err == nil && (json.Unmarshal(text, &all) != nil || all == nil ||
+		all.Schemas == nil || slices.Contains(all.Schemas, nil)) {
 		err = fmt.Errorf("%s is not the output of `chronik schema export`", c.Source)
 	}
 	return all, err

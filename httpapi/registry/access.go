@@ -68,7 +68,9 @@ func (q *request) seesAny(v schemas.View, ids ...int32) bool {
 }
 
 // readable returns a version if the caller may describe its subject, or sees a schema that references it.
-func (q *request) readable(v schemas.View, subject string, number int32, deleted bool) (*raftmeta.SubjectVersion, error) {
+func (q *request) readable(
+	v schemas.View, subject string, number int32, deleted bool,
+) (*raftmeta.SubjectVersion, error) {
 	one, err := v.Version(subject, number, deleted)
 	if err == nil && !q.sees(subject) {
 		var referrers []int32

@@ -1,8 +1,8 @@
 // Package registry serves the REST API of Confluent's schema registry, under /registry on the HTTP port and at the root
 // of a port of its own. Invariants:
 //
-//   - A subject is authorized as a topic: T-key and T-value as T, any other as a topic of its own name. The permission is
-//     checked before the subject is looked for, and lists show only what the caller may describe.
+//   - A subject is authorized as a topic: T-key and T-value as T, any other as a topic of its own name. The permission
+//     is checked before the subject is looked for, and lists show only what the caller may describe.
 //   - Every change, and every attempt that fails, is in the audit log. A registration that changes nothing is not.
 //   - Bodies and responses are reserved from the memory budget, and lists are streamed.
 package registry

@@ -113,7 +113,8 @@ func (q *request) getMode() (any, error) {
 		if own.Mode != "" {
 			return nil
 		}
-		return confluent.Errorf(confluent.NoSubjectMode, "Subject '%.300s' does not have subject-level mode configured", q.subject)
+		return confluent.Errorf(confluent.NoSubjectMode,
+			"Subject '%.300s' does not have subject-level mode configured", q.subject)
 	})
 	return confluent.Mode{Mode: s.Mode}, err
 }

@@ -107,7 +107,9 @@ func (q *request) test() (any, error) {
 }
 
 // withVersions serves a route about all versions of the subject.
-func (q *request) withVersions(deleted bool, do func(schemas.View, []*raftmeta.SubjectVersion) (any, error)) (any, error) {
+func (q *request) withVersions(
+	deleted bool, do func(schemas.View, []*raftmeta.SubjectVersion) (any, error),
+) (any, error) {
 	if err := q.require(auth.Describe, q.subject); err != nil {
 		return nil, err
 	}

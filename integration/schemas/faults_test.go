@@ -130,7 +130,7 @@ func (c *cluster) fault(kill, controller bool) {
 	time.Sleep(time.Second)
 }
 
-// TestTimings reports the figures of docs/schemas.md. The clients share the machine with the three nodes.
+// TestTimings measures registration and lookups. The clients share the machine with the three nodes.
 func TestTimings(t *testing.T) {
 	c := start(t, true)
 	client, fields := c.registry(2), `{"name":"a","type":"string"}`

@@ -7,8 +7,8 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// Delete deletes a version, which may be Latest, or with 0 all of a subject. It returns their numbers. A permanent delete
-// needs a soft one first.
+// Delete deletes a version, which may be Latest, or with 0 all of a subject. It returns their numbers. A permanent
+// delete needs a soft one first.
 func (r *Registry) Delete(
 	ctx context.Context, tenant, subject string, version int32, permanent bool,
 ) (numbers []int32, err error) {

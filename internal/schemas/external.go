@@ -172,7 +172,8 @@ func (x *external) next() (ref schemaid.Ref, l *lookup) {
 func (x *external) fetch(ref schemaid.Ref) (e serde.Entry, _ error) {
 	src, sum, err := x.client.Fetch(x.life, ref)
 	switch e.Sum = sum; {
-	case confluent.Is(err, confluent.TooLarge, confluent.InvalidSchema, confluent.SubjectNotFound, confluent.VersionNotFound):
+	case confluent.Is(err, confluent.TooLarge, confluent.InvalidSchema,
+		confluent.SubjectNotFound, confluent.VersionNotFound):
 		e.Err = err
 	case err != nil:
 		return e, err

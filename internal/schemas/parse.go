@@ -21,8 +21,8 @@ import (
 // parsingCopies is how many bytes the parsers hold for each byte of text.
 const parsingCopies = 100
 
-// parse returns a parsed schema from the cache, or in its turn. The Entry has the schema's own mistake, and no Sum. Only
-// the text of a request is reserved from memory: a schema that was accepted must work on every node.
+// parse returns a parsed schema from the cache, or in its turn. The Entry has the schema's own mistake, and no Sum.
+// Only the text of a request is reserved from memory: a schema that was accepted must work on every node.
 func (r *Registry) parse(
 	ctx context.Context, v View, s *confluent.Schema, strict bool, memory *budget.Pool,
 ) (serde.Entry, error) {

@@ -102,7 +102,8 @@ func (r *Registry) view(tenant string) View { return View{r.o.Meta.Image(), tena
 // Read calls read with the present view, and again with a fresh one if it finds something missing.
 func (r *Registry) Read(ctx context.Context, tenant string, read func(View) error) error {
 	err := read(r.view(tenant))
-	if e, ok := errors.AsType[*confluent.Error](err); !ok || e.Code < confluent.SubjectNotFound || e.Code > confluent.NoSubjectMode {
+	if e, ok := errors.AsType[*confluent.Error](err); !ok ||
+		e.Code < confluent.SubjectNotFound || e.Code > confluent.NoSubjectMode {
 		return err
 	}
 	v, err := r.Fresh(ctx, tenant)
@@ -185,7 +186,8 @@ func proposalError(err error) error {
 		errors.Is(err, raftmeta.ErrUnknownTenant):
 		return confluent.Errorf(confluent.NotPermitted, "The change is not possible: %s", err)
 	}
-	return confluent.Errorf(confluent.Unavailable, "The change was not confirmed, and may still take effect; retry (%s)", err)
+	return confluent.Errorf(confluent.Unavailable,
+		"The change was not confirmed, and may still take effect; retry (%s)", err)
 }
 
 // turnWait is how long parsing waits for its turn.

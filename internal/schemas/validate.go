@@ -96,7 +96,8 @@ func (c *validator) check(p *part, data, header []byte) error {
 	if c.frame, named = schemaid.Open(data, header); !named {
 		return mismatch{fmt.Errorf("the %s has no schema id; use a serializer for the schema registry", p.name)}
 	}
-	if !p.valid || p.ref != c.frame.Ref || p.strategy != config.TopicNameStrategy && p.recordName != p.schema.RecordName(&c.frame) {
+	if !p.valid || p.ref != c.frame.Ref ||
+		p.strategy != config.TopicNameStrategy && p.recordName != p.schema.RecordName(&c.frame) {
 		if err := c.resolve(p); err != nil {
 			return err
 		}
@@ -144,5 +145,6 @@ func (c *validator) resolve(p *part) error {
 			return nil
 		}
 	}
-	return unregistered{fmt.Errorf("the %s has schema %s, which is not a version of subject %.300q", p.name, p.ref, subject)}
+	return unregistered{fmt.Errorf("the %s has schema %s, which is not a version of subject %.300q",
+		p.name, p.ref, subject)}
 }

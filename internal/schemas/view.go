@@ -24,8 +24,8 @@ const maxSubjectBytes = 1024
 // checkSubject accepts the empty subject, which stands for the global settings.
 func checkSubject(subject string) error {
 	switch {
-	case len(subject) > maxSubjectBytes || !utf8.ValidString(subject) || strings.ContainsFunc(subject, unicode.IsControl) ||
-		subject == "." || subject == "..":
+	case len(subject) > maxSubjectBytes || !utf8.ValidString(subject) ||
+		strings.ContainsFunc(subject, unicode.IsControl) || subject == "." || subject == "..":
 		return confluent.Errorf(confluent.InvalidSubject,
 			"The specified subject %.100q is not valid: use at most %d bytes of printable text", subject, maxSubjectBytes)
 	case strings.HasPrefix(subject, ":."):

@@ -10,9 +10,9 @@ import (
 	"github.com/chronik-stream/chronik/internal/tasks"
 )
 
-// freshness catches up with the metadata log for many callers at once. Each catch-up is a Raft entry, and any client can
-// ask for ids that do not exist. A caller joins the next round and never the one under way, which may have begun before
-// the write that the caller must see.
+// freshness catches up with the metadata log for many callers at once. Each catch-up is a Raft entry, and any client
+// can ask for ids that do not exist. A caller joins the next round and never the one under way, which may have begun
+// before the write that the caller must see.
 type freshness struct {
 	life    context.Context
 	catchUp func(context.Context) error

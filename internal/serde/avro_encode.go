@@ -79,7 +79,8 @@ func (e *avroEncoder) union(t *avroType, v *value, path string) error {
 	}
 	var reasons []error
 	for i, branch := range t.branches {
-		if v.kind == objectValue && len(v.members) == 1 && v.members[0].key == branch.String() && try(i, v.members[0]) == nil {
+		if v.kind == objectValue && len(v.members) == 1 && v.members[0].key == branch.String() &&
+			try(i, v.members[0]) == nil {
 			return nil
 		}
 	}

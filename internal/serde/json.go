@@ -16,7 +16,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/schemaid"
 )
 
-// jsonSchema is a JSON Schema of drafts 4 to 2020-12. Formats are annotations, and dynamic references resolve like $ref.
+// jsonSchema is a JSON Schema of drafts 4 to 2020-12. Formats are annotations, and
+// dynamic references resolve like $ref.
 type jsonSchema struct {
 	document *value
 	root     *jsonschema.Schema

@@ -138,7 +138,7 @@ func (c *comparison) report(path, format string, args ...any) {
 	}
 }
 
-// RecordName returns the full name of the type of a record, as RecordNameStrategy uses it. It is empty if there is none.
+// RecordName returns the full name of the type of a record, as RecordNameStrategy uses it. It may be empty.
 func (s *Schema) RecordName(f *schemaid.Frame) string { return s.recordName(f) }
 
 // Encode converts a JSON text to a key or value with the prefix of a schema id. message chooses among the messages of a
