@@ -77,6 +77,16 @@ type Export struct {
 	manifest *manifest
 }
 
+// Exportable counts the chunks at the start of the row that Export can return without more indexing.
+func (s *Set) Exportable() (n int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for n < len(s.row) && s.row[n].completeLocked() && !s.row[n].stale && !s.row[n].outdatedLocked() {
+		n++
+	}
+	return n
+}
+
 // Export returns the chunk that holds offset, if it is sealed and not due to be built again.
 func (s *Set) Export(offset int64) *Export {
 	s.mu.Lock()

@@ -25,8 +25,10 @@ const (
 	// standInAfter is how long a replica leaves an upload to the one whose turn it is.
 	standInAfter   = 15 * time.Second
 	uploadRetry    = 5 * time.Second
-	chunksPerCache = 8
-	maxLearned     = 2000
+	chunksPerCache = 3 // by their input, of which the index is usually a quarter
+	// maxWaitingChunks bounds the disk space of an index that catches up from the store.
+	maxWaitingChunks = 4
+	maxLearned       = 2000
 )
 
 // archive is a catalog as this package reads it. It never changes.
@@ -147,6 +149,12 @@ func (k *Keeper) limitChunks(set *chunk.Set, p Partition) {
 	if k.opt.Tier != nil && p.Replica.IsTiered() {
 		set.SetMaxBytes(min(cmp.Or(k.limits.chunkBytes, math.MaxInt64), k.opt.Tier.CacheBytes()/chunksPerCache))
 	}
+}
+
+// outruns reports whether indexing at an offset has to wait for uploads. Records in the local log never do, so that
+// they stay searchable while the store is down.
+func outruns(set *chunk.Set, p Partition, offset int64) bool {
+	return p.Replica.IsTiered() && offset < p.Replica.Log().StartOffset() && set.Exportable() >= maxWaitingChunks
 }
 
 // archiveAll keeps the indexes of tiered partitions small, one upload at a time.

@@ -181,6 +181,9 @@ func (s *Shard) advance(set *chunk.Set, p Partition, f *feed) (more bool, err er
 	if err := s.keeper.limits.Disk.Check(0); err != nil { // before the log is read in vain
 		return false, err
 	}
+	if f.early = outruns(set, p, r.From); f.early {
+		return true, nil
+	}
 	s.keeper.limitChunks(set, p)
 	f.size(r, s.keeper.queue.Due(s.keeper.opt.Now()))
 	if unwritten := set.Unwritten(r.From); unwritten > 0 && unwritten+min(r.End-r.From, int64(f.maxDocs)) > batchDocs {

@@ -141,7 +141,7 @@ func (s *Shard) tidy(set *chunk.Set, maySeal bool) error {
 	if err := s.purge(set, p.Replica.Log()); err != nil {
 		return err
 	}
-	if maySeal && set.Unsealed() > 0 {
+	if (maySeal || p.Replica.IsTiered()) && set.Unsealed() > 0 { // only a sealed chunk can leave the disk
 		if err := set.Seal(s.life); err != nil {
 			return err
 		}

@@ -58,6 +58,16 @@ func TestTieredBeyondTheDisk(t *testing.T) {
 		next++
 	})
 	read := time.Since(began) - produced
+	for lag := float64(records); lag > 0; { // no deadline for the whole, as long as it goes on
+		s.eventually(func() error {
+			before := lag
+			if lag = s.metric(1, `chronik_search_lag_records{topic="logs"}`); lag >= before {
+				return fmt.Errorf("%.0f records are not indexed", lag)
+			}
+			return nil
+		})
+		time.Sleep(time.Second)
+	}
 	s.awaitCount(1, "logs", records)
 	searched := time.Now()
 	r, err := s.search(1, "logs", `{"track_total_hits":true,"query":{"match":{"text":"u42"}}}`)
@@ -176,7 +186,7 @@ func (s *site) measureReplay(client *kgo.Client, bucket *slowBucket) {
 }
 
 func (s *site) measureSearch(client *kgo.Client, bucket *slowBucket) {
-	const records, cache = 200_000, 10 << 20 // which makes a chunk of 10,000 records
+	const records, cache = 200_000, 4_000_000 // which makes a chunk of 10,000 records
 	s.run(fmt.Sprint("chronik cluster config set remote.cache.bytes=", cache), "chronik topic create logs -c search.enable=true"+tiering,
 		"chronik topic create twin -c search.enable=true")
 	s.produce(client, "logs", 0, 1)
@@ -193,7 +203,7 @@ func (s *site) measureSearch(client *kgo.Client, bucket *slowBucket) {
 	s.run("chronik cluster config set remote.cache.bytes=1000000000")
 	for name, query := range map[string]string{
 		"top 10 for a rare term":   `{"timeout":"10s","query":{"match":{"text":"u42"}}}`,
-		"phrase, 1,000 candidates": `{"timeout":"10s","track_total_hits":true,"query":{"bool":{"must":{"match_phrase":{"_value":"has paid"}},"filter":{"term":{"_key":"k7"}}}}}`,
+		"phrase, 1,333 candidates": `{"timeout":"10s","track_total_hits":true,"query":{"bool":{"must":{"match_phrase":{"_value":"has paid"}},"filter":{"term":{"_key":"k7"}}}}}`,
 	} {
 		testutil.Must(s.t, s.Node(1).Stop(s.bounded())) // empties the cache
 		s.run("chronik serve ")

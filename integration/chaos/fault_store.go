@@ -42,7 +42,7 @@ var tieredConfigs = map[string]string{"remote.storage.enable": "true", "segment.
 
 // StoreKinds are the faults of a run with Config.Tiered.
 func StoreKinds() []FaultKind {
-	return []FaultKind{{"store-down", storeDown(false)}, {"store-down-and-kill", storeDown(true)}}
+	return []FaultKind{{"object store down", storeDown(false)}, {"object store down and a kill", storeDown(true)}}
 }
 
 // storeDown fails every request to the object store. With kill, a node also dies once an upload has failed.

@@ -33,13 +33,16 @@ type Chunk struct {
 
 // Catalog returns the shared catalog that the head names, or a *Pending.
 func (p Partition) Catalog() (*Catalog, error) {
-	name := p.head.Index.Name
+	return reader{Partition: p}.catalog(p.head.Index.Name)
+}
+
+func (r reader) catalog(name string) (*Catalog, error) {
 	if name == "" {
 		return new(Catalog), nil
 	}
-	return decoded(reader{Partition: p}, name, usualListBytes, func(ctx context.Context) (*Catalog, int64, error) {
+	return decoded(r, name, usualListBytes, func(ctx context.Context) (*Catalog, int64, error) {
 		c := new(Catalog)
-		size, err := p.folder.getList(ctx, name, c)
+		size, err := r.folder.getList(ctx, name, c)
 		return c, size, err
 	})
 }
@@ -78,6 +81,9 @@ func (p Partition) CommitCatalog(ctx context.Context, c *Catalog) error {
 	if len(c.Chunks) > 0 {
 		list.Name = newName(indexFolder, list.Seq, "catalog")
 		if err := p.folder.putList(ctx, list.Name, c); err != nil {
+			return err
+		}
+		if _, err := p.waiting(ctx).catalog(list.Name); err != nil { // the next upload then finds it in the cache
 			return err
 		}
 	}
