@@ -22,7 +22,9 @@ func (op *fetchOp) readTiered(f *fetchedPartition, maxBytes int, atLeastOne bool
 	limit := l.StartOffset() // before the head, which then reaches it
 	f.result.View, f.result.Next, f.err = op.api.tier.Partition(l.Ident()).Read(tier.Query{
 		From: max(f.want.Offset, f.result.Next), Limit: limit, MaxBytes: maxBytes, AtLeastOne: atLeastOne,
-		Reader: log.Reader{Markers: op.req.Version >= firstFetchWithMarkers, Committed: op.isolation() == partition.ReadCommitted},
+		Reader: log.Reader{
+			Markers: op.req.Version >= firstFetchWithMarkers, Committed: op.isolation() == partition.ReadCommitted,
+		},
 	})
 	if pending, ok := errors.AsType[*tier.Pending](f.err); ok {
 		f.download, f.err = pending.Done, nil

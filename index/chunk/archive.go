@@ -92,7 +92,8 @@ func (s *Set) Export(offset int64) *Export {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, c := range s.row {
-		if max(c.base, c.state.Low) > offset || offset >= c.end || !c.sealedLocked() || c.dropped || c.stale || c.outdatedLocked() {
+		if max(c.base, c.state.Low) > offset || offset >= c.end ||
+			!c.sealedLocked() || c.dropped || c.stale || c.outdatedLocked() {
 			continue
 		}
 		p := c.partLocked()
@@ -115,7 +116,8 @@ func (s *Set) Export(offset int64) *Export {
 // what was sealed.
 func (e *Export) Open() io.Reader {
 	head, err := e.manifest.marshal()
-	parts := []io.Reader{&fileReader{err: err}, bytes.NewReader(append(binary.BigEndian.AppendUint32(nil, uint32(len(head))), head...))}
+	head = append(binary.BigEndian.AppendUint32(nil, uint32(len(head))), head...)
+	parts := []io.Reader{&fileReader{err: err}, bytes.NewReader(head)}
 	files := e.manifest.Sealed.Files
 	for _, name := range slices.Sorted(maps.Keys(files)) {
 		piece := Piece{Base: e.manifest.Base, File: name, Bytes: files[name].Bytes, CRC32: files[name].CRC32}

@@ -214,7 +214,8 @@ func (s *Shard) meet(set *chunk.Set, reach int64) error {
 // upload commits the chunk that goes on at reach, or a catalog without expired chunks.
 func (s *Shard) upload(ctx context.Context, set *chunk.Set, a *archive, p tier.Partition, reach int64) (bool, error) {
 	head, export := p.Head(), set.Export(reach)
-	if export != nil && (export.End > head.End || export.Epoch != head.Epochs.At(export.End-1) && head.Epochs.At(export.End-1) >= 0) {
+	if export != nil && (export.End > head.End ||
+		export.Epoch != head.Epochs.At(export.End-1) && head.Epochs.At(export.End-1) >= 0) {
 		export = nil // its records are not final, or the log has lost them and align will find out
 	}
 	expired := slices.ContainsFunc(a.chunks, func(c StoredChunk) bool { return c.End <= head.Start })

@@ -34,9 +34,12 @@ func newMetrics(n *Node) *metrics {
 	m := &metrics{
 		uploaded:   counter("chronik_tier_uploaded_bytes_total", "Records and index chunks uploaded to tiered storage."),
 		downloaded: counter("chronik_tier_downloaded_bytes_total", "Records and index chunks requested from tiered storage."),
-		stored:     gauge("chronik_tier_stored_bytes", "Records and index chunks in tiered storage, of the partitions that this node leads."),
-		waiting:    gauge("chronik_tier_upload_lag_bytes", "Closed segments that wait for their upload. Rising: the object store is down or too slow."),
-		stalled:    gauge("chronik_tier_upload_stalled_seconds", "Longest time that a partition has had something to upload without success."),
+		stored: gauge("chronik_tier_stored_bytes",
+			"Records and index chunks in tiered storage, of the partitions that this node leads."),
+		waiting: gauge("chronik_tier_upload_lag_bytes",
+			"Closed segments that wait for their upload. Rising: the object store is down or too slow."),
+		stalled: gauge("chronik_tier_upload_stalled_seconds",
+			"Longest time that a partition has had something to upload without success."),
 		failures: with.NewCounterVec(prometheus.CounterOpts{
 			Name: "chronik_tier_failures_total", Help: "Failed operations of tiered storage. The node's log has the reason.",
 		}, []string{"operation"}),

@@ -295,7 +295,8 @@ func (r reader) downloadBlocks(ctx context.Context, o extent, blocks []block, pa
 			return fmt.Errorf("download %s%s: %w", r.folder.prefix, o.Name, err)
 		}
 		if sum.Sum32() != b.CRC {
-			return r.folder.corrupt(o.Name, fmt.Sprintf("offsets %d to %d do not match their checksum", b.From, blocks[i+1].From-1))
+			return r.folder.corrupt(o.Name,
+				fmt.Sprintf("offsets %d to %d do not match their checksum", b.From, blocks[i+1].From-1))
 		}
 	}
 	return nil
