@@ -433,7 +433,7 @@ browserTest("schemas show their changes, and records are decoded", "root", async
   await see(page, "schema 9 is not in the registry");
 });
 
-browserTest("axe-core finds nothing on any screen, in either theme", "root", async (page) => {
+browserTest("axe-core finds nothing on any screen, in either theme, and each fits a phone", "root", async (page) => {
   await page.addInitScript(axe.source);
   const found = [];
   for (const [name, screen] of Object.entries(screens)) {
@@ -454,6 +454,14 @@ browserTest("axe-core finds nothing on any screen, in either theme", "root", asy
         ),
       );
     }
+    const desktop = page.viewportSize();
+    await page.setViewportSize({ width: 390, height: 800 });
+    const width = await page.evaluate(async () => {
+      await new Promise((painted) => requestAnimationFrame(() => requestAnimationFrame(painted)));
+      return document.documentElement.scrollWidth;
+    });
+    if (width > 390) found.push(`${name} is ${width} px wide on a phone`);
+    await page.setViewportSize(desktop);
   }
   assert.deepEqual(found, []);
 });
