@@ -41,6 +41,7 @@ type choice struct {
 //	has all below need
 //	will have it: a leader that has stopped may be waited for in vain
 //	has no gaps, and not much to catch up with
+//	will not stay outdated: a leader that has stopped does not rebuild for a new config or schema
 //	begins first, where indexes do not begin with the log: one that was lost, or came later, lacks records
 //	goes on with its index, or has all there is: the leader stops once a follower does it
 //	did not let a search wait lately
@@ -56,6 +57,7 @@ func (c *choice) order(replicas []replica) []replica {
 			trueFirst(a.has(c.need), b.has(c.need)),
 			trueFirst(a.has(c.need) || a.Active, b.has(c.need) || b.Active),
 			trueFirst(a.whole(), b.whole()),
+			trueFirst(a.Active || !a.Degraded, b.Active || !b.Degraded),
 			c.compareStart(a.From, b.From),
 			trueFirst(a.current(), b.current()),
 			trueFirst(!a.slow, !b.slow),

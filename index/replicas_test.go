@@ -28,6 +28,7 @@ func TestChoiceOfReplicas(t *testing.T) {
 		"even if that is behind":       {100, []replica{at(1, func(r *replica) { r.Missing = []chunk.Range{{End: 5}} }), at(2, func(r *replica) { r.IndexedTo = 99 })}, 2},
 		"unless it has stopped":        {0, []replica{at(1, func(r *replica) { r.Active, r.IndexedTo = false, 90 }), at(2, good)}, 2},
 		"stopped, but with all":        {0, []replica{at(1, func(r *replica) { r.Active = false }), at(2, good)}, 1},
+		"stopped, and outdated":        {0, []replica{at(1, func(r *replica) { r.Active, r.Degraded = false, true }), at(2, good)}, 2},
 		"unless it is catching up":     {0, []replica{at(1, func(r *replica) { r.Lag = time.Hour }), at(2, good)}, 2},
 		"unless it let a search wait":  {0, []replica{at(1, func(r *replica) { r.slow = true }), at(2, good)}, 2},
 		"then the least lag":           {0, []replica{at(2, func(r *replica) { r.Lag = 3 * time.Second }), at(3, good)}, 3},
