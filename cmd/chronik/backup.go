@@ -209,7 +209,8 @@ func (c *backupVerifyCmd) Run(a *app) error {
 			counted(report.Partitions, "partition"), counted(report.Objects, "object"), byteSize(report.Bytes))
 	}
 	if n := len(report.Problems); n > 0 {
-		return fmt.Errorf("backup %s lacks records of %s; `chronik backup now --full` makes one that does not depend on it\n%s",
+		return fmt.Errorf("backup %s lacks records of %s; `chronik backup now --full` uploads local records "+
+			"again, but a tiered object must be put back or given up: see docs/tiered-storage.md\n%s",
 			point.ID(), counted(n, "partition"), strings.Join(report.Problems[:min(n, 20)], "\n"))
 	}
 	return err

@@ -199,6 +199,36 @@ func TestTieredStoreFails(t *testing.T) {
 	s.awaitCount(1, "logs", records)
 }
 
+// An empty mount point takes uploads, too. The records must stay local until the store is back.
+func TestTieredStoreIsUnmounted(t *testing.T) {
+	store := filepath.Join(t.TempDir(), "store")
+	s := newSite(t, store, 1, quickly(store)...)
+	s.run("chronik serve ", "chronik topic create old -c segment.bytes=100000"+tiering,
+		"chronik topic create new -c segment.bytes=100000"+tiering)
+	client := s.client(kgo.ProducerBatchMaxBytes(8000))
+	const records = 2000
+	s.produce(client, "old", 0, records)
+	s.awaitTiered(client, "old", records)
+
+	testutil.Must(t, os.Rename(store, store+".away"))
+	s.produce(client, "old", records, 2*records)
+	s.produce(client, "new", 0, records)
+	s.eventually(func() error {
+		if s.metric(1, `chronik_tier_failures_total{operation="upload"}`) < 2 {
+			return errors.New("the uploads have not failed")
+		}
+		return nil
+	})
+	if objects, _ := files(store, ".log"); len(objects) > 0 {
+		t.Fatalf("uploaded to the empty mount point: %v", objects)
+	}
+	testutil.Must(t, errors.Join(os.RemoveAll(store), os.Rename(store+".away", store)))
+	s.awaitTiered(client, "old", 2*records)
+	s.awaitTiered(client, "new", records)
+	s.expectLines("old", 2*records)
+	s.expectLines("new", records)
+}
+
 // TestTieredCluster follows the manual on three nodes, adds a replica, and restores a backup beside the cluster.
 func TestTieredCluster(t *testing.T) {
 	skipUnless(t, os.Getenv("CHRONIK_S3") != "", "bucket-test")

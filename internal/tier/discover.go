@@ -33,6 +33,11 @@ func (l *leader) discover(ctx context.Context) error {
 		return err
 	}
 	if m != nil {
+		if m.uploadedEnd > m.End {
+			l.node.o.Logger.Error("the store has records that the recovered log does not reach; their offsets will be "+
+				"reused, and the next sweep deletes them: copy the prefix now if you need them", "log", l.id.String(),
+				"from", m.End, "to", m.uploadedEnd, "store", l.folder.store.String(), "prefix", l.folder.prefix)
+		}
 		return l.commit(ctx, seq, m)
 	}
 	if l.head.HasRecords() {
@@ -92,7 +97,7 @@ func (l *leader) adoptable(ctx context.Context, name string, sizes map[string]in
 		objects = append(objects, above(page.Extents, l.head.Start)...)
 	}
 	if m.Extents = lastRun(objects, sizes); len(m.Extents) > 0 {
-		m.Start = max(m.Start, l.head.Start, m.Extents[0].From)
+		m.Start, m.uploadedEnd = max(m.Start, l.head.Start, m.Extents[0].From), m.Extents[len(m.Extents)-1].Next
 	}
 	for ; len(m.Extents) > 0; m.Extents = m.Extents[:len(m.Extents)-1] {
 		m.End = m.Extents[len(m.Extents)-1].Next
@@ -101,7 +106,7 @@ func (l *leader) adoptable(ctx context.Context, name string, sizes map[string]in
 			return m, nil
 		}
 	}
-	return &manifest{Writer: m.Writer, Start: l.head.Start, End: l.head.Start}, nil
+	return &manifest{Writer: m.Writer, Start: l.head.Start, End: l.head.Start, uploadedEnd: m.uploadedEnd}, nil
 }
 
 // lastRun returns the last objects that exist without one missing in between. A sweep may have deleted the oldest, after

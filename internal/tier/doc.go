@@ -7,6 +7,7 @@
 //	object.go     the format of a log object, and its upload
 //	leader.go     what the leader of a partition uploads and commits
 //	discover.go   its first look into the store, and the one after a rollback
+//	same_store.go the check that the store is still the one with the earlier objects
 //	retention.go  retention.* of a whole partition
 //	read.go       reads by offset; times.go has those by timestamp
 //	index.go      the chunks of search indexes

@@ -2,6 +2,7 @@ package tier
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -137,6 +138,9 @@ func (l *leader) commit(ctx context.Context, seq uint64, m *manifest) (err error
 		if err == nil {
 			_, err = l.waiting(ctx).manifest(list.Name)
 		}
+		if err == nil && l.head.Verified { // discover has just listed the store
+			err = l.checkSameStore(ctx)
+		}
 		if err != nil {
 			return err
 		}
@@ -151,6 +155,9 @@ func (l *leader) upload(ctx context.Context, from, limit int64) error {
 	if err := l.node.checkShared(ctx, l.img, l.topic.Partitions[l.id.Partition].Replicas); err != nil {
 		return err
 	}
+	if err := l.checkSameStore(ctx); err != nil {
+		return err
+	}
 	m, _, err := l.current(ctx)
 	if err != nil {
 		return err
@@ -159,6 +166,9 @@ func (l *leader) upload(ctx context.Context, from, limit int64) error {
 		m.Start = from
 	}
 	object, history, err := l.putObject(ctx, from, limit)
+	if err == nil { // the store may have been unmounted for just that long
+		err = errors.Join(l.checkSameStore(ctx), l.folder.checkExists(ctx, object.Name))
+	}
 	if err != nil {
 		return fmt.Errorf("upload the records from offset %d: %w", from, err)
 	}

@@ -146,6 +146,8 @@ type manifest struct {
 	End     int64          `json:"end"`
 	Epochs  epochs.History `json:"epochs,omitempty"`
 	Extents []extent       `json:"extents"` // pages of the older objects, then the newer objects
+
+	uploadedEnd int64 // of discover: where its objects end, before they are cut to what the log continues
 }
 
 // manifests reads a manifest or a page by its name. The result may be shared.
