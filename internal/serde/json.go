@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/url"
 	"slices"
 	"strings"
 	"sync"
@@ -22,8 +23,10 @@ type jsonSchema struct {
 	document *value
 	root     *jsonschema.Schema
 
-	mu    sync.Mutex // held during a validation; guards steps
-	steps int        // that are left
+	mu     sync.Mutex // held during a validation; guards the rest
+	steps  int        // that are left
+	tried  int        // alternatives; one of another type or value takes no step
+	unsure bool       // a pattern that is not enforced was consulted
 }
 
 const (
@@ -34,16 +37,23 @@ const (
 )
 
 func parseJSONSchema(src Source) (_ *jsonSchema, err error) {
-	s, loader := &jsonSchema{}, &jsonLoader{references: src.References}
-	if s.document, err = loader.parse(src.Text); err != nil {
+	s, loader := &jsonSchema{}, &jsonLoader{references: src.References, documents: map[string]any{}}
+	loader.names = newNameBudget(src)
+	if s.document, err = loader.parse(jsonBase, src.Text); err != nil {
 		return nil, err
 	}
-	c := jsonschema.NewCompiler()
-	c.DefaultDraft(jsonschema.Draft7)
-	c.UseLoader(loader)
-	c.UseRegexpEngine(newPatterns(s).compile)
-	if err = c.AddResource(jsonBase, s.document.native()); err == nil {
-		s.root, err = c.Compile(jsonBase)
+	patterns := newPatterns(s)
+	for again := true; again; again = err != nil && loader.repair(err, src.Strict) {
+		c := jsonschema.NewCompiler()
+		c.DefaultDraft(jsonschema.Draft7)
+		c.UseLoader(loader)
+		c.UseRegexpEngine(patterns.compile)
+		if err = c.AddResource(jsonBase, loader.documents[jsonBase]); err == nil {
+			s.root, err = c.Compile(jsonBase)
+		}
+		if patterns.instructions > maxInstructions {
+			return nil, errPatterns
+		}
 	}
 	if invalid, ok := errors.AsType[*jsonschema.SchemaValidationError](err); ok {
 		path, reason := firstCause(invalid.Err)
@@ -56,7 +66,7 @@ func parseJSONSchema(src Source) (_ *jsonSchema, err error) {
 	} else if err != nil {
 		return nil, errors.New(strings.ReplaceAll(err.Error(), jsonBase, ""))
 	}
-	s.meter(s.root, &jsonschema.Format{Validate: s.step})
+	s.meter(s.root)
 	return s, nil
 }
 
@@ -86,55 +96,85 @@ func (v *value) find(path []string) *value {
 // jsonLoader resolves $ref to references only.
 type jsonLoader struct {
 	references []Reference
+	documents  map[string]any // by URL, with their repairs
 	objects    int
+	repairs    int
+	names      nameBudget
 }
 
 // Load implements jsonschema.URLLoader. A relative name has been resolved against the $id of its referrer.
-func (l *jsonLoader) Load(url string) (any, error) {
-	var best Reference
+func (l *jsonLoader) Load(location string) (any, error) {
+	if document, ok := l.documents[location]; ok {
+		return document, nil
+	}
+	r := l.reference(location)
+	if r.Name == "" {
+		return nil, fmt.Errorf("%.200q is not listed under references", strings.TrimPrefix(location, jsonBase))
+	}
+	if _, err := l.parse(location, r.Text); err != nil {
+		return nil, fmt.Errorf("reference %.200q: %w", r.Name, err)
+	}
+	return l.documents[location], nil
+}
+
+// reference returns the one with the longest name that a URL ends with, or the zero value.
+func (l *jsonLoader) reference(location string) (best Reference) {
+	unescaped, _ := url.PathUnescape(location)
+	location, unescaped = "/"+location, "/"+unescaped
 	for _, r := range l.references {
-		name := strings.TrimLeft(strings.TrimSuffix(r.Name, "#"), "./")
-		if (url == name || strings.HasSuffix(url, "/"+name)) && len(r.Name) > len(best.Name) {
+		name := "/" + strings.TrimLeft(strings.TrimSuffix(r.Name, "#"), "./")
+		if (strings.HasSuffix(location, name) || strings.HasSuffix(unescaped, name)) && len(r.Name) > len(best.Name) {
 			best = r
 		}
 	}
-	if best.Name == "" {
-		return nil, fmt.Errorf("%.200q is not listed under references", strings.TrimPrefix(url, jsonBase))
-	}
-	v, err := l.parse(best.Text)
-	if err != nil {
-		return nil, fmt.Errorf("reference %.200q: %w", best.Name, err)
-	}
-	return v.native(), nil
+	return best
 }
 
-func (l *jsonLoader) parse(text string) (*value, error) {
+func (l *jsonLoader) parse(location, text string) (*value, error) {
 	v, err := parseJSON(text, false)
 	if err != nil {
 		return nil, err
 	}
-	if l.count(v); l.objects > maxSubschemas {
+	if l.count(v, len(location)); l.objects > maxSubschemas {
 		return nil, fmt.Errorf("%w: it has more than %d objects and booleans", ErrTooLarge, maxSubschemas)
 	}
+	if err := l.names.check("paths"); err != nil {
+		return nil, err
+	}
+	l.documents[location] = v.native()
+	eachObject(l.documents[location], l.dropUnknownDialect)
 	return v, nil
 }
 
-func (l *jsonLoader) count(v *value) {
+// count adds up the possible subschemas, and the lengths of their URLs.
+func (l *jsonLoader) count(v *value, path int) {
 	if v.kind == objectValue || v.kind == boolValue {
+		path += len(v.get("$id").string()) + len(v.get("id").string())
 		l.objects++
+		l.names.spend(path)
 	}
 	for _, m := range v.members {
-		l.count(m)
+		l.count(m, path+1+len(m.key))
 	}
 }
 
 // meter has every subschema count its visits. The validator has no budget of its own, and alternatives that refer to
 // each other take exponential time.
-func (s *jsonSchema) meter(sub *jsonschema.Schema, hook *jsonschema.Format) {
-	if sub == nil || sub == anything || sub == nothing || sub.Format == hook {
+func (s *jsonSchema) meter(sub *jsonschema.Schema) {
+	const hook = "here" // a failure reads "... is not valid here"
+	if sub == nil || sub == anything || sub == nothing || sub.Format != nil && sub.Format.Name == hook {
 		return
 	}
-	if sub.Format = hook; sub.RecursiveRef != nil {
+	listed := takeValues(sub)
+	sub.Format = &jsonschema.Format{Name: hook, Validate: func(v any) error {
+		if listed != nil && !listed.has(v, s.spend) {
+			return listed
+		}
+		s.tried += len(sub.AnyOf) + len(sub.OneOf)
+		s.step(v)
+		return nil
+	}}
+	if sub.RecursiveRef != nil {
 		sub.AllOf, sub.RecursiveRef = append(sub.AllOf, sub.RecursiveRef), nil
 	}
 	if sub.DynamicRef != nil {
@@ -149,13 +189,13 @@ func (s *jsonSchema) meter(sub *jsonschema.Schema, hook *jsonschema.Format) {
 	children = slices.AppendSeq(children, maps.Values(sub.PatternProperties))
 	children = slices.AppendSeq(children, maps.Values(dependenciesOf(sub)))
 	for _, child := range children {
-		s.meter(child, hook)
+		s.meter(child)
 	}
 }
 
 var errSteps = fmt.Errorf("%w: validating it takes too many steps", ErrTooLarge)
 
-func (s *jsonSchema) step(v any) error {
+func (s *jsonSchema) step(v any) {
 	switch v := v.(type) {
 	case string:
 		s.spend(1 + len(v)/256)
@@ -166,7 +206,6 @@ func (s *jsonSchema) step(v any) error {
 	default:
 		s.spend(1)
 	}
-	return nil
 }
 
 // spend ends the validation when its steps are used up. The validator cannot be stopped in any other way.
@@ -176,21 +215,24 @@ func (s *jsonSchema) spend(steps int) {
 	}
 }
 
+// errUnsure is the result of a validation that has consulted a pattern that is not enforced. Under "not", "oneOf" or
+// "patternProperties" a match can reject a value, so neither answer of the pattern is safe.
+var errUnsure = errors.New("a pattern is not enforced")
+
 // validate checks a value against a part of s, and returns how many steps that took.
 func (s *jsonSchema) validate(sub *jsonschema.Schema, v any, steps int) (spent int, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	defer func() {
-		if spent = steps - s.steps; recover() != nil {
+		if spent = steps - s.steps + s.tried; recover() != nil {
 			err = errSteps
 		}
 	}()
-	s.steps = steps
-	if err := sub.Validate(v); err != nil {
-		_, err = firstCause(err)
-		return 0, err
+	s.steps, s.tried, s.unsure = steps, 0, false
+	if err = sub.Validate(v); s.unsure {
+		err = errUnsure
 	}
-	return 0, nil
+	return 0, err
 }
 
 func (s *jsonSchema) check(payload []byte, memory *budget.Meter) error {
@@ -203,6 +245,10 @@ func (s *jsonSchema) check(payload []byte, memory *budget.Meter) error {
 	if err == nil {
 		_, err = s.validate(s.root, v.native(), baseSteps+4*len(payload))
 	}
+	if err == errUnsure {
+		return nil
+	}
+	_, err = firstCause(err)
 	return err
 }
 

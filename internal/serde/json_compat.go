@@ -22,7 +22,8 @@ var (
 func (s *jsonSchema) problems(writer language, c *comparison) {
 	j := &jsonComparison{
 		comparison: c, reader: s, writer: writer.(*jsonSchema),
-		assumed: map[[2]*subschema]bool{}, refuted: map[[2]*subschema]bool{},
+		assumed: map[[2]*subschema]bool{}, refuted: map[[2]*subschema]failure{},
+		split: map[*subschema][]*subschema{},
 	}
 	if !j.accepts(s.root, j.writer.root) {
 		c.report(j.path, "%s", j.reason)
@@ -33,11 +34,15 @@ type jsonComparison struct {
 	*comparison
 	reader, writer *jsonSchema // swapped while a "not" or "if" is compared
 
-	assumed, refuted map[[2]*subschema]bool // see avroResolution
-	trail            [][2]*subschema
-	depth            int
-	path, reason     string // of the innermost failure
+	assumed map[[2]*subschema]bool // see avroResolution
+	refuted map[[2]*subschema]failure
+	split   map[*subschema][]*subschema // see byType
+	trail   [][2]*subschema
+	depth   int
+	failure // the innermost one
 }
+
+type failure struct{ path, reason string }
 
 // accepts reports whether r accepts all that w does. nil stands for any document.
 func (j *jsonComparison) accepts(r, w *subschema) bool {
@@ -46,7 +51,10 @@ func (j *jsonComparison) accepts(r, w *subschema) bool {
 	switch {
 	case r == nil || r == anything || j.assumed[pair]:
 		return true
-	case j.refuted[pair] && j.reason != "" || !j.spend(1):
+	case j.refuted[pair].reason != "":
+		j.failure = j.refuted[pair]
+		return false
+	case !j.spend(1):
 		return false
 	}
 	j.assumed[pair], j.trail = true, append(j.trail, pair)
@@ -56,7 +64,7 @@ func (j *jsonComparison) accepts(r, w *subschema) bool {
 	for _, p := range j.trail[mark:] {
 		delete(j.assumed, p)
 	}
-	j.refuted[pair], j.trail = true, j.trail[:mark]
+	j.refuted[pair], j.trail = j.failure, j.trail[:mark]
 	return false
 }
 
@@ -78,7 +86,7 @@ func (j *jsonComparison) acceptsAll(r, w *subschema) bool {
 		}
 	}
 	for _, c := range j.constraintsOf(r) {
-		path, reason := j.path, j.reason
+		before := j.failure
 		j.reason = ""
 		if !j.implied(w, r, c) {
 			if j.reason == "" {
@@ -86,7 +94,7 @@ func (j *jsonComparison) acceptsAll(r, w *subschema) bool {
 			}
 			return false
 		}
-		j.path, j.reason = path, reason
+		j.failure = before
 	}
 	return true
 }
@@ -111,34 +119,57 @@ func (j *jsonComparison) implied(w, r *subschema, c constraint) bool {
 	every := func(parts []*subschema) bool {
 		return len(parts) > 0 && !slices.ContainsFunc(parts, func(part *subschema) bool { return !one(part) })
 	}
-	return typesOf(w)&c.of == 0 || one(w.Ref) || c.follows(w) || j.acceptsValues(r, w) ||
-		slices.ContainsFunc(w.AllOf, one) || every(w.AnyOf) || every(w.OneOf)
+	if typesOf(w)&c.of == 0 || one(w.Ref) {
+		return true
+	}
+	ofRef := j.failure
+	if c.follows(w) || j.acceptsValues(r, w) || slices.ContainsFunc(w.AllOf, one) || every(w.AnyOf) || every(w.OneOf) {
+		return true
+	}
+	if w.Ref != nil && len(w.Properties) == 0 { // the change is in the target, not in the place that refers to it
+		j.failure = ofRef
+	}
+	return false
 }
 
-// valuesOf returns the only documents that s can accept, or nil if it does not list them.
-func valuesOf(s *subschema) []any {
-	if s.Const != nil {
-		return []any{*s.Const}
-	} else if s.Enum != nil {
-		return s.Enum.Values
+// byType reports whether a test holds for w, or for each of the types that it lists.
+func (j *jsonComparison) byType(w *subschema, test func(w *subschema) bool) bool {
+	if test(w) {
+		return true
 	}
-	return nil
+	if j.split[w] == nil && w.Types != nil && len(w.Types.ToStrings()) > 1 {
+		for _, name := range w.Types.ToStrings() {
+			part := *w
+			part.Types = new(jsonschema.Types)
+			part.Types.Add(name)
+			j.split[w] = append(j.split[w], &part)
+		}
+	}
+	return j.split[w] != nil && !slices.ContainsFunc(j.split[w], func(part *subschema) bool { return !test(part) })
 }
 
 // acceptsValues reports whether w lists its values, and r accepts all that w does.
 func (j *jsonComparison) acceptsValues(r, w *subschema) bool {
 	values := valuesOf(w)
 	return values != nil && !slices.ContainsFunc(values, func(v any) bool {
-		return !j.valid(j.reader, r, v) && (j.valid(j.writer, w, v) || !j.spend(1))
+		return j.validate(j.reader, r, v) != nil && (j.mayAccept(j.writer, w, v) || !j.spend(1))
 	})
 }
 
-func (j *jsonComparison) valid(of *jsonSchema, s *subschema, v any) bool {
-	if s == anything || s == nothing || !j.spend(len(valuesOf(s))/64) {
-		return s == anything
+func (j *jsonComparison) validate(of *jsonSchema, s *subschema, v any) error {
+	if s == anything {
+		return nil
+	} else if s == nothing || !j.spend(1) {
+		return errSteps // any error but errUnsure rejects
 	}
 	spent, err := of.validate(s, v, maxSteps-j.steps)
-	return j.spend(1+spent) && err == nil
+	j.spend(1 + spent)
+	return err
+}
+
+func (j *jsonComparison) mayAccept(of *jsonSchema, s *subschema, v any) bool {
+	err := j.validate(of, s, v)
+	return err == nil || err == errUnsure
 }
 
 // constraints collects those of one subschema.
@@ -155,7 +186,11 @@ func never(*subschema) bool { return false }
 func (j *jsonComparison) constraintsOf(r *subschema) (list constraints) {
 	list.add(typesOf(r) == 0, allTypes, "the reader accepts nothing here", never)
 	list.add(typesOf(r) != allTypes, allTypes&^typesOf(r), "TYPE_NARROWED: the writer allows another type", never)
-	list.add(valuesOf(r) != nil, allTypes, "ENUM_ARRAY_NARROWED: the writer allows other values", never)
+	list.add(valuesOf(r) != nil, allTypes, "ENUM_ARRAY_NARROWED: the writer allows other values",
+		func(w *subschema) bool {
+			return valuesOf(w) != nil && j.spend(len(valuesOf(w))) &&
+				!slices.ContainsFunc(listOf(w).keys, func(key string) bool { return !listOf(r).set[key] })
+		})
 	list.add(r.UnevaluatedProperties != nil, objectType, "unevaluatedProperties cannot be compared", never)
 	list.add(r.UnevaluatedItems != nil, arrayType, "unevaluatedItems cannot be compared", never)
 	j.addCombinations(&list, r)
@@ -171,16 +206,22 @@ func (j *jsonComparison) constraintsOf(r *subschema) (list constraints) {
 
 func (j *jsonComparison) addCombinations(list *constraints, r *subschema) {
 	const narrowed = "SUM_TYPE_NARROWED: no alternative of the reader accepts all of one of the writer's"
+	anyOf, oneOf := j.branchesFor(r.AnyOf), j.branchesFor(r.OneOf)
 	list.add(len(r.AnyOf) > 0, allTypes, narrowed, func(w *subschema) bool {
-		return slices.ContainsFunc(r.AnyOf, func(branch *subschema) bool { return j.accepts(branch, w) })
+		return j.byType(w, func(w *subschema) bool {
+			return slices.ContainsFunc(anyOf(w), func(branch *subschema) bool {
+				return typesOf(referenced(branch))&typesOf(referenced(w)) != 0 && j.accepts(branch, w)
+			})
+		})
 	})
 	list.add(len(r.OneOf) > 0, allTypes, narrowed+", or several do", func(w *subschema) bool {
 		if slices.EqualFunc(r.OneOf, w.OneOf, j.equivalent) {
 			return true
 		}
-		j.spend(len(r.OneOf))
-		possible := slices.DeleteFunc(slices.Clone(r.OneOf), func(branch *subschema) bool { return j.disjoint(branch, w) })
-		return len(possible) == 1 && j.accepts(possible[0], w)
+		return j.byType(w, func(w *subschema) bool {
+			possible := slices.DeleteFunc(oneOf(w), func(branch *subschema) bool { return j.disjoint(branch, w) })
+			return len(possible) == 1 && j.accepts(possible[0], w)
+		})
 	})
 	list.add(r.Not != nil, allTypes, "NOT_TYPE_EXTENDED: the reader excludes more than the writer",
 		func(w *subschema) bool { return w.Not != nil && j.acceptedBy(r.Not, w.Not) })
@@ -189,12 +230,43 @@ func (j *jsonComparison) addCombinations(list *constraints, r *subschema) {
 	})
 }
 
+// branchesFor returns a function that lists alternatives, without those that have none of the values that w lists.
+// Thousands of const alternatives would otherwise be compared in pairs.
+func (j *jsonComparison) branchesFor(branches []*subschema) func(w *subschema) []*subschema {
+	var byValue map[string][]*subschema
+	var unlisted []*subschema
+	return func(w *subschema) (found []*subschema) {
+		values := listOf(referenced(w))
+		if values == nil || len(values.keys) != 1 {
+			if j.spend(len(branches)) {
+				found = slices.Clone(branches)
+			}
+			return found
+		}
+		if byValue == nil {
+			byValue = map[string][]*subschema{}
+			for _, branch := range branches {
+				if own := listOf(referenced(branch)); own == nil {
+					unlisted = append(unlisted, branch)
+				} else if j.spend(len(own.keys)) {
+					for _, key := range own.keys {
+						byValue[key] = append(byValue[key], branch)
+					}
+				}
+			}
+		}
+		found = slices.Concat(byValue[values.keys[0]], unlisted)
+		j.spend(len(found))
+		return found
+	}
+}
+
 // disjoint reports whether the types, the values, or a required property tell the documents of two schemas apart.
 func (j *jsonComparison) disjoint(r, w *subschema) bool {
 	r, w = referenced(r), referenced(w)
 	apart := func(r, w *subschema) bool {
 		return typesOf(r)&typesOf(w) == 0 || valuesOf(w) != nil &&
-			!slices.ContainsFunc(valuesOf(w), func(v any) bool { return j.valid(j.reader, r, v) })
+			!slices.ContainsFunc(valuesOf(w), func(v any) bool { return j.mayAccept(j.reader, r, v) })
 	}
 	return apart(r, w) || typesOf(r)&typesOf(w) == objectType &&
 		slices.ContainsFunc(slices.Concat(r.Required, w.Required), func(name string) bool {
@@ -249,10 +321,13 @@ func (j *jsonComparison) addArrays(list *constraints, r *subschema) {
 	list.addCounts(arrayType, "Items", r, func(s *subschema) (low, high *int) { return s.MinItems, s.MaxItems })
 	list.add(r.UniqueItems, arrayType, "UNIQUE_ITEMS_ADDED: the writer allows duplicates",
 		func(w *subschema) bool { return w.UniqueItems })
-	sameCount := func(a, b *int) bool { return a == b || a != nil && b != nil && *a == *b }
-	list.add(r.Contains != nil, arrayType, "the writer does not have this contains", func(w *subschema) bool {
-		return w.Contains != nil && sameCount(r.MinContains, w.MinContains) && sameCount(r.MaxContains, w.MaxContains) &&
-			j.equivalent(r.Contains, w.Contains)
+	least := func(s *subschema) int { return *cmp.Or(s.MinContains, new(1)) }
+	list.add(r.Contains != nil && least(r) > 0, arrayType, "the writer allows fewer items that match contains",
+		func(w *subschema) bool {
+			return w.Contains != nil && least(w) >= least(r) && j.accepts(r.Contains, w.Contains)
+		})
+	list.add(r.MaxContains != nil, arrayType, "the writer allows more items that match contains", func(w *subschema) bool {
+		return w.MaxContains != nil && *w.MaxContains <= *r.MaxContains && j.acceptedBy(r.Contains, w.Contains)
 	})
 	prefix, rest := itemsOf(r)
 	list.add(len(prefix) > 0 || rest != anything, arrayType, "the writer allows other items", func(w *subschema) bool {
@@ -283,10 +358,10 @@ func (j *jsonComparison) addObjects(list *constraints, r *subschema) {
 		const open = "PROPERTY_ADDED_TO_OPEN_CONTENT_MODEL: the writer has no additionalProperties: false, so it allows " +
 			"any value for "
 		list.add(true, objectType, open+name, func(w *subschema) bool {
-			own, reason := j.propertyOf(w, name), j.reason
+			own, before := j.propertyOf(w, name), j.failure
 			ok := slices.ContainsFunc(own, func(one *subschema) bool { return j.accepts(r.Properties[name], one) })
 			if own[0] == anything {
-				j.reason = reason
+				j.failure = before
 			}
 			return ok
 		})
@@ -311,15 +386,15 @@ func (j *jsonComparison) addObjects(list *constraints, r *subschema) {
 
 // acceptsOtherProperties judges the properties that r does not match by name.
 func (j *jsonComparison) acceptsOtherProperties(r, w *subschema) bool {
+	patterns, ownPatterns := patternsOf(r), patternsOf(w)
 	for name := range w.Properties {
-		for _, demand := range j.propertyOf(r, name) {
+		for _, demand := range j.demandsOn(r, name, ownPatterns) {
 			met := func(own *subschema) bool { return j.accepts(demand, own) }
 			if demand != r.Properties[name] && !slices.ContainsFunc(j.propertyOf(w, name), met) {
 				return false
 			}
 		}
 	}
-	patterns, ownPatterns := patternsOf(r), patternsOf(w)
 	rest, ownRest := asSchema(r.AdditionalProperties), asSchema(w.AdditionalProperties)
 	j.spend(len(patterns) * len(ownPatterns))
 	for text, own := range ownPatterns {
@@ -339,18 +414,45 @@ func (j *jsonComparison) acceptsOtherProperties(r, w *subschema) bool {
 	return j.accepts(rest, ownRest)
 }
 
-// propertyOf returns the schemas that s applies to a property. There is at least one.
-func (j *jsonComparison) propertyOf(s *subschema, name string) (all []*subschema) {
+// matching returns the schemas that s is known to apply to a property by its name or by a pattern, and the patterns
+// that may match because they are not enforced.
+func (j *jsonComparison) matching(s *subschema, name string) (sure []*subschema, unsure []*pattern) {
 	if own := s.Properties[name]; own != nil {
-		all = append(all, own)
+		sure = append(sure, own)
 	}
+	j.spend(1 + len(s.PatternProperties))
 	for p, sub := range s.PatternProperties {
-		if p := p.(*pattern); j.spend(p.cost(name)) && p.matches(name) {
-			all = append(all, sub)
+		if p := p.(*pattern); p.regexp == nil {
+			unsure = append(unsure, p)
+		} else if j.spend(p.cost(name)) && p.matches(name) {
+			sure = append(sure, sub)
 		}
 	}
-	if j.spend(1); len(all) == 0 {
-		all = append(all, asSchema(s.AdditionalProperties))
+	return sure, unsure
+}
+
+// propertyOf returns schemas that s is known to apply to a property. There is at least one.
+func (j *jsonComparison) propertyOf(s *subschema, name string) []*subschema {
+	sure, unsure := j.matching(s, name)
+	if len(sure) > 0 {
+		return sure
+	} else if len(unsure) > 0 {
+		return []*subschema{anything}
+	}
+	return []*subschema{asSchema(s.AdditionalProperties)}
+}
+
+// demandsOn returns the schemas that r may apply to a property, except those of patterns that are not enforced and that
+// the writer has too. Those are compared with each other.
+func (j *jsonComparison) demandsOn(r *subschema, name string, ofWriter map[string]*subschema) []*subschema {
+	all, unsure := j.matching(r, name)
+	if len(all) == 0 {
+		all = append(all, asSchema(r.AdditionalProperties))
+	}
+	for _, p := range unsure {
+		if ofWriter[p.text] == nil {
+			all = append(all, r.PatternProperties[p])
+		}
 	}
 	return all
 }

@@ -4,12 +4,20 @@ import (
 	"fmt"
 	"regexp"
 	"regexp/syntax"
+	"unicode/utf8"
 
 	"github.com/santhosh-tekuri/jsonschema/v6"
 )
 
-// maxInstructions bounds the compiled patterns of one schema: a{1000} alone is a thousand.
-const maxInstructions = 100_000
+const (
+	// maxInstructions bounds the compiled patterns of one schema: a{1000} alone is a thousand.
+	maxInstructions = 100_000
+	// maxSplitInstructions bounds one pattern with a repeat above maxRepeat. A larger one is not enforced.
+	maxSplitInstructions = 10_000
+)
+
+var errPatterns = fmt.Errorf("%w: its patterns have more than %d elements once their repeats are written out",
+	ErrTooLarge, maxInstructions)
 
 // patterns compiles the regular expressions of one schema.
 type patterns struct {
@@ -20,28 +28,38 @@ type patterns struct {
 
 func newPatterns(s *jsonSchema) *patterns { return &patterns{schema: s, known: map[string]*pattern{}} }
 
-// pattern matches in linear time. One that needs backtracking, such as a lookahead, has no regexp and matches
-// everything: real schemas have them, and clients enforce them.
+// pattern matches in linear time. One that needs backtracking, such as a lookahead, has no regexp and is not enforced:
+// real schemas have them, and clients enforce them.
 type pattern struct {
+	translation
 	text         string
 	regexp       *regexp.Regexp
 	instructions int
 	schema       *jsonSchema
 }
 
+// compile stops compiling above maxInstructions, which the caller has to check.
 func (p *patterns) compile(text string) (jsonschema.Regexp, error) {
 	if known := p.known[text]; known != nil {
 		return known, nil
 	}
 	one := &pattern{text: text, schema: p.schema}
-	if tree, err := syntax.Parse(text, syntax.Perl); err == nil {
-		one.instructions = instructionsOf(tree)
-		if p.instructions += one.instructions; p.instructions > maxInstructions {
-			return nil, fmt.Errorf("%w: the patterns of the schema are too complex", ErrTooLarge)
-		}
-		one.regexp, _ = regexp.Compile(text) // it has just been parsed
-	}
 	p.known[text] = one
+	if p.instructions > maxInstructions || !one.translate(text) {
+		return one, nil
+	}
+	expression := string(one.out)
+	one.out = nil
+	tree, err := syntax.Parse(expression, syntax.Perl)
+	if err != nil {
+		return one, nil
+	}
+	if one.instructions = instructionsOf(tree); one.split && one.instructions > maxSplitInstructions {
+		return one, nil
+	}
+	if p.instructions += one.instructions; p.instructions <= maxInstructions {
+		one.regexp, _ = regexp.Compile(expression) // it has just been parsed
+	}
 	return one, nil
 }
 
@@ -60,10 +78,22 @@ func (p *pattern) String() string { return p.text }
 
 // MatchString is for the validator, which holds the lock of the schema.
 func (p *pattern) MatchString(s string) bool {
+	if p.regexp == nil || p.split && p.cost(s) > p.schema.steps/2 { // a long repeat is meant for long strings
+		p.schema.spend(1)
+		p.schema.unsure = true
+		return true
+	}
 	p.schema.spend(p.cost(s))
 	return p.matches(s)
 }
 
 func (p *pattern) cost(s string) int { return 1 + len(s)*p.instructions/256 }
 
-func (p *pattern) matches(s string) bool { return p.regexp == nil || p.regexp.MatchString(s) }
+func (p *pattern) matches(s string) bool {
+	if p.length != nil {
+		if n := utf8.RuneCountInString(s); n < p.length.least || p.length.most >= 0 && n > p.length.most {
+			return false
+		}
+	}
+	return p.regexp.MatchString(s)
+}

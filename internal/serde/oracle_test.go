@@ -74,9 +74,6 @@ func FuzzProtobufWalker(f *testing.F) {
 		if err == nil {
 			err = protojson.Unmarshal(got, back)
 		}
-		if err != nil && strings.Contains(err.Error(), "duplicate map key") { // JSON's last one wins, as in Protobuf
-			return
-		}
 		if err != nil || !proto.Equal(back, want) {
 			t.Fatalf("got %s, %v; want %v", got, err, want)
 		}

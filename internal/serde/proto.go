@@ -2,9 +2,7 @@ package serde
 
 import (
 	"cmp"
-	"context"
 	"encoding/base64"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
@@ -13,23 +11,22 @@ import (
 
 	"github.com/bufbuild/protocompile"
 	"github.com/bufbuild/protocompile/linker"
+	"github.com/bufbuild/protocompile/options"
 	"github.com/bufbuild/protocompile/parser"
 	"github.com/bufbuild/protocompile/reporter"
-	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protodesc"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/descriptorpb"
-	"google.golang.org/protobuf/types/dynamicpb"
-
-	"github.com/chronik-stream/chronik/internal/schemaid"
 )
 
 // protoFile is a Protobuf schema.
 type protoFile struct {
 	text     string // .proto, or a FileDescriptorProto in base64
 	file     linker.File
-	messages []*protoMessage // at the top level
+	main     protoreflect.FileDescriptor // see mainFile
+	resolver linker.Resolver             // of file and all that it imports
+	messages []*protoMessage             // at the top level of main
 	printed  func() (string, error)
 }
 
@@ -37,35 +34,121 @@ type protoFile struct {
 const rootFile = "default"
 
 func parseProto(src Source) (*protoFile, error) {
-	texts := map[string]string{}
+	l := protoLinker{texts: map[string]string{}, linked: map[string]linker.File{}, implicit: nameSet{}}
 	for _, r := range src.References {
 		if !strings.HasPrefix(r.Name, wellKnownFiles) {
-			texts[r.Name] = r.Text
+			l.texts[r.Name] = r.Text
 		}
 	}
-	texts[rootFile] = src.Text
-	resolve := protocompile.ResolverFunc(func(name string) (protocompile.SearchResult, error) {
-		text, ok := texts[name]
-		if !ok {
-			if text, ok = builtinProto(name); !ok {
-				return protocompile.SearchResult{}, fmt.Errorf("import %.200q is not listed under references", name)
-			}
-		}
-		return readProto(name, text)
-	})
-	compiler := protocompile.Compiler{Resolver: protocompile.WithStandardImports(resolve), MaxParallelism: 1}
-	files, err := compiler.Compile(context.Background(), rootFile)
+	l.texts[rootFile], l.names = src.Text, newNameBudget(src)
+	file, err := l.link(rootFile)
 	if err != nil {
 		return nil, protoError(err)
 	}
-	f := &protoFile{text: src.Text, file: files[0]}
+	f := &protoFile{text: src.Text, file: file, resolver: l.files.AsResolver()}
+	if f.main = mainFile(file, map[string]bool{}); f.main == nil {
+		f.main = file
+	}
 	if isDescriptor(src.Text) || strings.Contains(src.Text, "map_entry") { // the compiler validates only syntax trees
-		if _, err := protodesc.NewFile(protodesc.ToFileDescriptorProto(f.file), linker.ResolverFromFile(f.file)); err != nil {
+		if _, err := protodesc.NewFile(protodesc.ToFileDescriptorProto(file), linker.ResolverFromFile(file)); err != nil {
 			return nil, err
 		}
 	}
-	f.messages, f.printed = protoPlanner{}.all(f.file.Messages()), sync.OnceValues(f.print)
+	f.messages, f.printed = planProto(f.main, l.files, l.implicit), sync.OnceValues(f.print)
 	return f, nil
+}
+
+// mainFile returns the file whose messages the indexes of a record select: this one, or if it has no messages the first
+// one that it imports publicly and that has some. It is nil if there is none.
+func mainFile(file protoreflect.FileDescriptor, seen map[string]bool) protoreflect.FileDescriptor {
+	if file.Messages().Len() > 0 {
+		return file
+	}
+	seen[file.Path()] = true
+	for i := range file.Imports().Len() {
+		if imported := file.Imports().Get(i); imported.IsPublic && !seen[imported.Path()] {
+			if main := mainFile(imported.FileDescriptor, seen); main != nil {
+				return main
+			}
+		}
+	}
+	return nil
+}
+
+type nameSet map[protoreflect.FullName]bool
+
+// protoLinker compiles a schema and its imports. Unlike protoc it leaves the options that it cannot resolve
+// uninterpreted: Confluent's registry does not compile options, so Connect and ksqlDB do not import their definitions.
+type protoLinker struct {
+	texts    map[string]string
+	linked   map[string]linker.File // nil while its imports are linked
+	files    linker.Files
+	symbols  linker.Symbols
+	names    nameBudget
+	implicit nameSet // the entry messages of fields that were written as map<>
+}
+
+// standardFiles has the files under google/protobuf.
+var standardFiles = protocompile.WithStandardImports(protocompile.CompositeResolver{})
+
+func (l *protoLinker) link(name string) (file linker.File, err error) {
+	file, started := l.linked[name]
+	if file != nil {
+		return file, nil
+	} else if started {
+		return nil, fmt.Errorf("%.200q imports itself", name)
+	}
+	l.linked[name] = nil
+	if text, ok := l.texts[name]; ok {
+		file, err = l.compile(name, text)
+	} else if text, ok := builtinProto(name); ok {
+		file, err = l.compile(name, text)
+	} else if standard, missing := standardFiles.FindFileByPath(name); missing == nil {
+		file, err = linker.NewFileRecursive(standard.Desc)
+	} else {
+		err = fmt.Errorf("import %.200q is not listed under references", name)
+	}
+	if err != nil {
+		return nil, err
+	}
+	l.linked[name], l.files = file, append(l.files, file)
+	return file, nil
+}
+
+func (l *protoLinker) compile(name, text string) (linker.File, error) {
+	parsed, err := l.read(name, text)
+	if err != nil {
+		return nil, err
+	}
+	var imports linker.Files
+	for _, path := range parsed.FileDescriptorProto().Dependency {
+		imported, err := l.link(path)
+		if err != nil {
+			return nil, err
+		}
+		imports = append(imports, imported)
+	}
+	file, err := linker.Link(parsed, imports, &l.symbols, ignoring("unknown extension ", "invalid extension: "))
+	if err != nil && !errors.Is(err, reporter.ErrInvalidSource) {
+		return nil, err
+	}
+	if _, err := options.InterpretOptionsLenient(file); err != nil {
+		return nil, err
+	}
+	err = file.ValidateOptions(reporter.NewHandler(nil), &l.symbols)
+	file.RemoveAST()
+	return file, err
+}
+
+// ignoring returns a handler that skips the errors with one of some phrases. If there were no others, the result is
+// complete and comes with reporter.ErrInvalidSource.
+func ignoring(phrases ...string) *reporter.Handler {
+	return reporter.NewHandler(reporter.NewReporter(func(err reporter.ErrorWithPos) error {
+		if slices.ContainsFunc(phrases, func(p string) bool { return strings.Contains(err.Unwrap().Error(), p) }) {
+			return nil
+		}
+		return err
+	}, nil))
 }
 
 func protoError(err error) error {
@@ -86,9 +169,9 @@ func protoError(err error) error {
 // isDescriptor reports whether a text is base64. Every .proto file has a semicolon or a brace.
 func isDescriptor(text string) bool { return text != "" && !strings.ContainsAny(text, ";{ ") }
 
-func readProto(name, text string) (protocompile.SearchResult, error) {
+func (l *protoLinker) read(name, text string) (parser.Result, error) {
 	if !isDescriptor(text) {
-		return readProtoText(name, text)
+		return l.readText(name, text)
 	}
 	file := &descriptorpb.FileDescriptorProto{}
 	raw, err := base64.StdEncoding.DecodeString(text)
@@ -96,37 +179,38 @@ func readProto(name, text string) (protocompile.SearchResult, error) {
 		err = proto.UnmarshalOptions{RecursionLimit: maxDepth}.Unmarshal(raw, file)
 	}
 	if err != nil {
-		return protocompile.SearchResult{}, fmt.Errorf("neither a .proto file nor a descriptor in base64: %w", err)
+		return nil, fmt.Errorf("neither a .proto file nor a descriptor in base64: %w", err)
 	}
-	file.Name = &name
+	file.Name, file.SourceCodeInfo = &name, nil
 	eachMessage(file.MessageType, func(m *descriptorpb.DescriptorProto) {
 		for _, f := range m.Field { // Python leaves the default out, and the compiler takes that for an empty name
 			f.JsonName = new(cmp.Or(f.GetJsonName(), defaultJSONName(f.GetName())))
 		}
 	})
-	return protocompile.SearchResult{Proto: file}, nil
+	return parser.ResultWithoutAST(file), l.countNames(file)
 }
 
-// readProtoText accepts messages with an explicit map_entry option, which older Java serializers send.
-func readProtoText(name, text string) (protocompile.SearchResult, error) {
+// readText accepts messages with an explicit map_entry option, which older Java serializers send.
+func (l *protoLinker) readText(name, text string) (parser.Result, error) {
 	if err := checkProtoDepth(text); err != nil {
-		return protocompile.SearchResult{}, err
+		return nil, err
 	}
 	tree, err := parser.Parse(name, strings.NewReader(text), reporter.NewHandler(nil))
 	if err != nil {
-		return protocompile.SearchResult{}, err
+		return nil, err
 	}
-	result, err := parser.ResultFromAST(tree, true, reporter.NewHandler(reporter.NewReporter(
-		func(err reporter.ErrorWithPos) error {
-			if strings.Contains(err.Error(), "map_entry option should not be set explicitly") {
-				return nil
-			}
-			return err
-		}, nil)))
-	if !errors.Is(err, reporter.ErrInvalidSource) { // which says that the only errors were those ignored above
-		return protocompile.SearchResult{ParseResult: result}, err
+	unchecked, _ := parser.ResultFromAST(tree, false, ignoring("")) // validating it already builds the full names
+	if err := l.countNames(unchecked.FileDescriptorProto()); err != nil {
+		return nil, err
+	}
+	result, err := parser.ResultFromAST(tree, true, ignoring("map_entry option should not be set explicitly"))
+	if err != nil && !errors.Is(err, reporter.ErrInvalidSource) {
+		return nil, err
 	}
 	file := result.FileDescriptorProto()
+	if l.noteImplicit(protoreflect.FullName(file.GetPackage()), file.MessageType); err == nil {
+		return result, nil
+	}
 	eachMessage(file.MessageType, func(m *descriptorpb.DescriptorProto) {
 		for i, o := range m.GetOptions().GetUninterpretedOption() {
 			if len(o.Name) == 1 && o.Name[0].GetNamePart() == "map_entry" {
@@ -136,7 +220,48 @@ func readProtoText(name, text string) (protocompile.SearchResult, error) {
 			}
 		}
 	})
-	return protocompile.SearchResult{Proto: file}, nil
+	return parser.ResultWithoutAST(file), nil
+}
+
+// countNames spends the lengths of the full names in a file.
+func (l *protoLinker) countNames(file *descriptorpb.FileDescriptorProto) error {
+	if strings.Count(file.GetPackage(), ".") >= maxDepth {
+		return fmt.Errorf("%w: its package is nested deeper than %d levels", ErrTooLarge, maxDepth)
+	}
+	l.countChildren(file.ProtoReflect(), len(file.GetPackage()))
+	return l.names.check("full names")
+}
+
+func (l *protoLinker) countChildren(parent protoreflect.Message, scope int) {
+	if named, ok := parent.Interface().(interface{ GetName() string }); ok {
+		scope += 1 + len(named.GetName())
+	}
+	l.names.spend(scope)
+	eachChild(parent, func(child protoreflect.Message) { l.countChildren(child, scope) })
+}
+
+// eachChild visits the parts of a descriptor.
+func eachChild(m protoreflect.Message, visit func(protoreflect.Message)) {
+	m.Range(func(f protoreflect.FieldDescriptor, v protoreflect.Value) bool {
+		if f.Message() != nil && f.IsList() {
+			for i := range v.List().Len() {
+				visit(v.List().Get(i).Message())
+			}
+		} else if f.Message() != nil && !f.IsMap() {
+			visit(v.Message())
+		}
+		return true
+	})
+}
+
+func (l *protoLinker) noteImplicit(scope protoreflect.FullName, messages []*descriptorpb.DescriptorProto) {
+	for _, m := range messages {
+		name := scope.Append(protoreflect.Name(m.GetName()))
+		if m.GetOptions().GetMapEntry() {
+			l.implicit[name] = true
+		}
+		l.noteImplicit(name, m.NestedType)
+	}
 }
 
 func eachMessage(messages []*descriptorpb.DescriptorProto, visit func(*descriptorpb.DescriptorProto)) {
@@ -167,95 +292,4 @@ func checkProtoDepth(text string) error {
 		}
 	}
 	return nil
-}
-
-var errMessageIndex = errors.New("the schema has no such message")
-
-// message returns the message that the indexes of a frame select, and the payload after them.
-func (f *protoFile) message(frame *schemaid.Frame) (m *protoMessage, payload []byte, err error) {
-	w := walker{in: frame.Payload}
-	if frame.InHeader {
-		w.in = frame.Indexes
-	}
-	count, err := w.long()
-	if frame.InHeader && len(frame.Indexes) == 0 {
-		err = nil
-	}
-	if err != nil || count < 0 || count > maxDepth {
-		return nil, nil, cmp.Or(err, errMessageIndex)
-	}
-	for among := f.messages; m == nil || count > 0; among, count = m.nested, count-1 {
-		index := int64(0) // a count of 0 stands for the first message
-		if count > 0 {
-			if index, err = w.long(); err != nil {
-				return nil, nil, err
-			}
-		}
-		if m = pickMessage(among, index); m == nil {
-			return nil, nil, errMessageIndex
-		}
-	}
-	if frame.InHeader {
-		return m, frame.Payload, nil
-	}
-	return m, w.in, nil
-}
-
-// pickMessage counts the entries of maps among nested messages, as Python does. An index that lands on one is from a
-// client that does not count them.
-func pickMessage(among []*protoMessage, index int64) *protoMessage {
-	if index < 0 || index >= int64(len(among)) {
-		return nil
-	}
-	if !among[index].mapEntry {
-		return among[index]
-	}
-	for _, m := range among {
-		if !m.mapEntry {
-			if index--; index < 0 {
-				return m
-			}
-		}
-	}
-	return nil
-}
-
-func (f *protoFile) recordName(frame *schemaid.Frame) string {
-	m, _, err := f.message(frame)
-	if err != nil {
-		return ""
-	}
-	return string(m.descriptor.FullName())
-}
-
-// encode reads Protobuf's JSON mapping.
-func (f *protoFile) encode(dst []byte, v *value, name string) ([]byte, error) {
-	found := f.file.FindDescriptorByName(protoreflect.FullName(name))
-	if found == nil {
-		found = f.file.FindDescriptorByName(protoreflect.FullName(string(f.file.Package()) + "." + name))
-	}
-	if name == "" && len(f.messages) > 0 {
-		found = f.messages[0].descriptor
-	}
-	descriptor, ok := found.(protoreflect.MessageDescriptor)
-	if !ok {
-		return nil, fmt.Errorf("%w: %q", errMessageIndex, name)
-	}
-	var indexes []int
-	for d := found; d.Parent() != nil; d = d.Parent() {
-		indexes = append(indexes, d.Index())
-	}
-	if slices.Equal(indexes, []int{0}) {
-		indexes = nil
-	}
-	dst = binary.AppendVarint(dst, int64(len(indexes)))
-	for _, index := range slices.Backward(indexes) {
-		dst = binary.AppendVarint(dst, int64(index))
-	}
-	message := dynamicpb.NewMessage(descriptor)
-	reader := protojson.UnmarshalOptions{Resolver: linker.ResolverFromFile(f.file)}
-	if err := reader.Unmarshal(v.append(nil, false), message); err != nil {
-		return nil, err
-	}
-	return proto.MarshalOptions{Deterministic: true}.MarshalAppend(dst, message)
 }

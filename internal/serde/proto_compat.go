@@ -4,17 +4,17 @@ import "google.golang.org/protobuf/reflect/protoreflect"
 
 // problems matches messages by name and fields by number, as Confluent's registry does.
 func (f *protoFile) problems(writer language, c *comparison) {
-	old := writer.(*protoFile).file
-	if old.Package() != f.file.Package() {
-		c.report("package", "PACKAGE_CHANGED: the writer has %q, the reader %q", old.Package(), f.file.Package())
+	now, old := f.main, writer.(*protoFile).main
+	if old.Package() != now.Package() {
+		c.report("package", "PACKAGE_CHANGED: the writer has %q, the reader %q", old.Package(), now.Package())
 		return
 	}
-	protoComparison{c, map[protoreflect.FullName]bool{}}.messages(f.file.Messages(), old.Messages())
+	protoComparison{c, nameSet{}}.messages(now.Messages(), old.Messages())
 }
 
 type protoComparison struct {
 	*comparison
-	seen map[protoreflect.FullName]bool
+	seen nameSet
 }
 
 func (c protoComparison) messages(readers, writers protoreflect.MessageDescriptors) {
@@ -48,6 +48,12 @@ func (c protoComparison) message(reader, writer protoreflect.MessageDescriptor) 
 	}
 	c.seen[writer.FullName()] = true
 	read, written := fieldsByNumber(reader), fieldsByNumber(writer)
+	kept := map[protoreflect.OneofDescriptor]bool{} // the writer's oneofs that the reader has, under any name
+	for number, old := range written {
+		if o, now := oneofOf(old), read[number]; o != nil && !kept[o] {
+			kept[o] = now != nil && oneofOf(now) != nil || reader.Oneofs().ByName(o.Name()) != nil
+		}
+	}
 	for i := range writer.Fields().Len() {
 		old := writer.Fields().Get(i)
 		switch path, now := string(old.FullName()), read[old.Number()]; {
@@ -55,7 +61,7 @@ func (c protoComparison) message(reader, writer protoreflect.MessageDescriptor) 
 			c.field(now, old)
 		case old.Cardinality() == protoreflect.Required:
 			c.report(path, "REQUIRED_FIELD_REMOVED: the reader lacks this required field")
-		case oneofOf(old) != nil && reader.Oneofs().ByName(oneofOf(old).Name()) != nil:
+		case kept[oneofOf(old)]:
 			c.report(path, "ONEOF_FIELD_REMOVED: the reader's oneof lacks this field")
 		}
 	}

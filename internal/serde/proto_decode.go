@@ -1,9 +1,12 @@
 package serde
 
 import (
+	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"time"
 
@@ -28,6 +31,9 @@ type protoEntry struct {
 // protoHead has the ends of the chain of one field. The head of a oneof has the field that is set in first.
 type protoHead struct{ first, last int32 }
 
+// mapMember is a member of a map in walker.out: the bytes [start, end), from its key to its comma.
+type mapMember struct{ start, colon, end int32 }
+
 const entryBytes = 16
 
 var (
@@ -40,7 +46,7 @@ func (f *protoFile) decode(w *walker, frame *schemaid.Frame) error {
 	if err != nil {
 		return err
 	}
-	w.in, w.heads, w.visited = payload, w.heads[:0], 0
+	w.in, w.heads, w.members, w.visited = payload, w.heads[:0], w.members[:0], 0
 	w.entries = append(w.entries[:0], protoEntry{end: int32(len(payload)), next: noEntry})
 	return w.message(m, 0, noEntry, 0)
 }
@@ -150,6 +156,10 @@ func (w *walker) message(m *protoMessage, first, stop int32, depth int) error {
 		err = w.object(m, base, depth)
 	case m.shape == asOnlyField:
 		err = w.onlyField(m, base, depth)
+	case m.shape == asAny:
+		err = w.any(m, base, depth)
+	case m.shape == asFieldMask:
+		err = w.fieldMask(m, base, depth)
 	case m.shape == asDecimal:
 		err = w.decimal(w.bytesOf(w.heads[base].last), int64(int32(w.varint(base+2))))
 	default:
@@ -189,6 +199,76 @@ func (w *walker) onlyField(m *protoMessage, base, depth int) error {
 	return nil
 }
 
+// packedType returns the message that the type URL of an Any names, or nil.
+func (m *protoMessage) packedType(url []byte) *protoMessage {
+	if packed := m.known[string(url[bytes.LastIndexByte(url, '/')+1:])]; packed != nil && !packed.mapEntry {
+		return packed
+	}
+	return nil
+}
+
+// any expands an Any as Protobuf's JSON mapping does. If its type is unknown, or its value is not of that type, it is
+// shown as its two fields.
+func (w *walker) any(m *protoMessage, base, depth int) error {
+	url, start := w.bytesOf(w.heads[base].last), len(w.out)
+	packed := m.packedType(url)
+	if packed == nil {
+		return w.object(m, base, depth)
+	}
+	w.out = append(w.out, `{"@type":`...)
+	if err := w.string(url); err != nil {
+		return err
+	}
+	if packed.shape != asObject {
+		w.out = append(w.out, `,"value":`...)
+	}
+	opening := len(w.out)
+	switch err := w.message(packed, w.heads[base+1].last, noEntry, depth+1); {
+	case err == errOutput:
+		return err
+	case err != nil:
+		w.out = w.out[:start]
+		return w.object(m, base, depth)
+	case packed.shape != asObject:
+		w.out = append(w.out, '}')
+	default: // the fields join "@type"
+		w.out[opening] = ','
+		w.out = closeWith(w.out[:len(w.out)-1], '}')
+	}
+	return nil
+}
+
+// fieldMask writes the paths in camel case, with commas between them. If that would lose anything, the mask is shown as
+// its field.
+func (w *walker) fieldMask(m *protoMessage, base, depth int) error {
+	lower := func(c byte) bool { return c >= 'a' && c <= 'z' }
+	start := len(w.out)
+	w.out = append(w.out, '"')
+	for at := w.heads[base].first; at != noEntry; at = w.entries[at].next {
+		path := w.bytesOf(at)
+		if err := w.room(len(path)); err != nil {
+			return err
+		}
+		ok := protoreflect.FullName(path).IsValid()
+		for i := 0; ok && i < len(path); i++ {
+			c := path[i]
+			if c == '_' && i+1 < len(path) && lower(path[i+1]) {
+				i++
+				c = path[i] - 'a' + 'A'
+			} else {
+				ok = lower(c) || c == '.' || c >= '0' && c <= '9'
+			}
+			w.out = append(w.out, c)
+		}
+		if w.out = append(w.out, ','); !ok {
+			w.out = w.out[:start]
+			return w.object(m, base, depth)
+		}
+	}
+	w.out = closeWith(w.out, '"')
+	return nil
+}
+
 // seconds writes a Timestamp or a Duration. One that is out of range is shown as its fields.
 func (w *walker) seconds(m *protoMessage, base, depth int) error {
 	const mostSeconds = math.MaxInt64/int64(time.Second) - 1
@@ -205,6 +285,7 @@ func (w *walker) seconds(m *protoMessage, base, depth int) error {
 		}
 		if w.out = strconv.AppendInt(w.out, total/1e9, 10); total%1e9 != 0 {
 			w.out = fmt.Appendf(w.out, ".%09d", total%1e9)
+			w.out = bytes.TrimSuffix(bytes.TrimSuffix(w.out, []byte("000")), []byte("000"))
 		}
 		w.out = append(w.out, 's', '"')
 		return nil
@@ -212,7 +293,44 @@ func (w *walker) seconds(m *protoMessage, base, depth int) error {
 	return w.object(m, base, depth)
 }
 
-// mapEntry writes a member of an object.
+// mapField writes a map. Of entries with the same key the last one counts.
+func (w *walker) mapField(entry *protoMessage, head protoHead, depth int) (err error) {
+	base := len(w.members)
+	w.out = append(w.out, '{')
+	for at := head.first; at != noEntry && err == nil; at = w.entries[at].next {
+		w.members = append(w.members, mapMember{start: int32(len(w.out))})
+		err = w.message(entry, at, w.entries[at].next, depth+1)
+		w.out = append(w.out, ',')
+		w.members[len(w.members)-1].end = int32(len(w.out))
+	}
+	if err == nil {
+		w.dropOverwritten(w.members[base:])
+	}
+	w.out, w.members = closeWith(w.out, '}'), w.members[:base]
+	return err
+}
+
+// dropOverwritten removes the members whose key comes again from the end of the output.
+func (w *walker) dropOverwritten(members []mapMember) {
+	if len(members) < 2 {
+		return
+	}
+	start := members[0].start
+	byKey := func(a, b mapMember) int { return bytes.Compare(w.out[a.start:a.colon], w.out[b.start:b.colon]) }
+	slices.SortFunc(members, func(a, b mapMember) int { return cmp.Or(byKey(a, b), cmp.Compare(b.start, a.start)) })
+	kept := slices.CompactFunc(members, func(a, b mapMember) bool { return byKey(a, b) == 0 })
+	if len(kept) == len(members) {
+		return
+	}
+	slices.SortFunc(kept, func(a, b mapMember) int { return cmp.Compare(a.start, b.start) })
+	out := w.out[:start]
+	for _, m := range kept {
+		out = append(out, w.out[m.start:m.end]...)
+	}
+	w.out = out
+}
+
+// mapEntry writes the member of a map that mapField has pushed last.
 func (w *walker) mapEntry(m *protoMessage, base, depth int) error {
 	quote := ""
 	if m.fields[0].kind != protoreflect.StringKind {
@@ -223,6 +341,7 @@ func (w *walker) mapEntry(m *protoMessage, base, depth int) error {
 		return err
 	}
 	w.out = append(append(w.out, quote...), ':')
+	w.members[len(w.members)-1].colon = int32(len(w.out))
 	return w.field(&m.fields[1], w.heads[base+1], depth)
 }
 
@@ -233,12 +352,10 @@ func (w *walker) field(f *protoField, head protoHead, depth int) (err error) {
 	case !f.repeated:
 		_, err = w.scalar(f, w.bytesOf(head.last))
 		return err
+	case f.message != nil && f.message.mapEntry:
+		return w.mapField(f.message, head, depth)
 	}
-	brackets := "[]"
-	if f.message != nil && f.message.mapEntry {
-		brackets = "{}"
-	}
-	w.out = append(w.out, brackets[0])
+	w.out = append(w.out, '[')
 	for at := head.first; at != noEntry && err == nil; at = w.entries[at].next {
 		if f.message == nil {
 			err = w.scalars(f, at)
@@ -247,7 +364,7 @@ func (w *walker) field(f *protoField, head protoHead, depth int) (err error) {
 		err = w.message(f.message, at, w.entries[at].next, depth+1)
 		w.out = append(w.out, ',')
 	}
-	w.out = closeWith(w.out, brackets[1])
+	w.out = closeWith(w.out, ']')
 	return err
 }
 

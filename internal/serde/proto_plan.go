@@ -4,6 +4,7 @@ import (
 	"math"
 	"strings"
 
+	"github.com/bufbuild/protocompile/linker"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
@@ -16,7 +17,10 @@ type protoMessage struct {
 	oneofs     int
 	nested     []*protoMessage
 	mapEntry   bool
+	implicit   bool // an entry that the text of the schema does not declare
+	required   int
 	shape      protoShape
+	known      map[string]*protoMessage // of an Any: the types that it can be expanded to
 }
 
 // protoShape is how a message is shown.
@@ -28,9 +32,13 @@ const (
 	asTimestamp
 	asDuration
 	asDecimal
+	asAny
+	asFieldMask
 )
 
 type protoField struct {
+	descriptor protoreflect.FieldDescriptor
+
 	key      string // the name as JSON
 	number   protowire.Number
 	kind     protoreflect.Kind
@@ -43,8 +51,46 @@ type protoField struct {
 	optional           bool // it has presence, so it is left out unless it is set
 }
 
-// protoPlanner has the messages that are planned. They may be recursive.
-type protoPlanner map[protoreflect.FullName]any
+type protoPlanner struct {
+	messages   map[string]*protoMessage // those that are planned; they may be recursive
+	enums      map[protoreflect.FullName]map[int32]string
+	extensions map[protoreflect.FullName][]protoreflect.FieldDescriptor // by the message that they extend
+	implicit   nameSet
+}
+
+// planProto returns the top-level messages of main, which is one of files.
+func planProto(main protoreflect.FileDescriptor, files linker.Files, implicit nameSet) []*protoMessage {
+	p := protoPlanner{
+		messages: map[string]*protoMessage{}, enums: map[protoreflect.FullName]map[int32]string{},
+		extensions: map[protoreflect.FullName][]protoreflect.FieldDescriptor{}, implicit: implicit,
+	}
+	for _, file := range files {
+		p.findExtensions(file.Extensions(), file.Messages())
+	}
+	top := p.all(main.Messages())
+	if m := p.messages["google.protobuf.Any"]; m != nil {
+		m.known = p.messages
+		for _, file := range files {
+			p.all(file.Messages())
+		}
+		for _, name := range []string{"duration", "empty", "field_mask", "struct", "timestamp", "wrappers"} {
+			if standard, err := standardFiles.FindFileByPath(wellKnownFiles + name + ".proto"); err == nil {
+				p.all(standard.Desc.Messages()) // packing a value needs no import
+			}
+		}
+	}
+	return top
+}
+
+func (p protoPlanner) findExtensions(own protoreflect.ExtensionDescriptors, messages protoreflect.MessageDescriptors) {
+	for i := range own.Len() {
+		extended := own.Get(i).ContainingMessage().FullName()
+		p.extensions[extended] = append(p.extensions[extended], own.Get(i))
+	}
+	for i := range messages.Len() {
+		p.findExtensions(messages.Get(i).Extensions(), messages.Get(i).Messages())
+	}
+}
 
 func (p protoPlanner) all(messages protoreflect.MessageDescriptors) (list []*protoMessage) {
 	for i := range messages.Len() {
@@ -54,16 +100,24 @@ func (p protoPlanner) all(messages protoreflect.MessageDescriptors) (list []*pro
 }
 
 func (p protoPlanner) message(d protoreflect.MessageDescriptor) *protoMessage {
-	if m, ok := p[d.FullName()].(*protoMessage); ok {
+	if m, ok := p.messages[string(d.FullName())]; ok {
 		return m
 	}
 	m := &protoMessage{
 		descriptor: d, byNumber: map[protowire.Number]int32{}, oneofs: d.Oneofs().Len(), mapEntry: d.IsMapEntry(),
+		implicit: p.implicit[d.FullName()],
 	}
-	p[d.FullName()] = m
+	p.messages[string(d.FullName())] = m
 	for i := range d.Fields().Len() {
 		m.fields = append(m.fields, p.field(d.Fields().Get(i)))
-		m.byNumber[m.fields[i].number] = int32(i)
+	}
+	for _, extension := range p.extensions[d.FullName()] {
+		m.fields = append(m.fields, p.field(extension))
+	}
+	for i, f := range m.fields {
+		if m.byNumber[f.number] = int32(i); f.required {
+			m.required++
+		}
 	}
 	m.mapEntry = m.mapEntry && len(m.fields) == 2
 	m.nested, m.shape = p.all(d.Messages()), shapeOf(m)
@@ -74,7 +128,10 @@ func (p protoPlanner) field(d protoreflect.FieldDescriptor) protoField {
 	f := protoField{
 		key: jsonKey(string(d.Name())), number: d.Number(), kind: d.Kind(), wireType: wireTypeOf(d.Kind()), oneof: -1,
 		repeated: d.Cardinality() == protoreflect.Repeated, required: d.Cardinality() == protoreflect.Required,
-		optional: d.HasPresence(),
+		optional: d.HasPresence(), descriptor: d,
+	}
+	if d.IsExtension() {
+		f.key, f.optional = jsonKey(extensionKey(d)), true
 	}
 	if o := d.ContainingOneof(); o != nil {
 		f.oneof = o.Index()
@@ -88,8 +145,11 @@ func (p protoPlanner) field(d protoreflect.FieldDescriptor) protoField {
 	return f
 }
 
+// extensionKey returns the name of an extension in Protobuf's JSON mapping.
+func extensionKey(d protoreflect.FieldDescriptor) string { return "[" + string(d.FullName()) + "]" }
+
 func (p protoPlanner) enum(d protoreflect.EnumDescriptor) map[int32]string {
-	if names, ok := p[d.FullName()].(map[int32]string); ok {
+	if names, ok := p.enums[d.FullName()]; ok {
 		return names
 	}
 	names := map[int32]string{}
@@ -100,7 +160,7 @@ func (p protoPlanner) enum(d protoreflect.EnumDescriptor) map[int32]string {
 	if d.FullName() == "google.protobuf.NullValue" {
 		names[0] = "null"
 	}
-	p[d.FullName()] = names
+	p.enums[d.FullName()] = names
 	return names
 }
 
@@ -126,6 +186,10 @@ func shapeOf(m *protoMessage) protoShape {
 	}
 	switch strings.TrimPrefix(d.ParentFile().Path(), wellKnownFiles) {
 	case d.ParentFile().Path():
+	case "any.proto":
+		return asAny
+	case "field_mask.proto":
+		return asFieldMask
 	case "timestamp.proto":
 		return asTimestamp
 	case "duration.proto":

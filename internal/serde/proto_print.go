@@ -7,9 +7,11 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/bufbuild/protocompile/linker"
 	"github.com/jhump/protoreflect/v2/protoprint"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protodesc"
+	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/descriptorpb"
 )
 
@@ -24,16 +26,75 @@ func (f *protoFile) forms(normalize bool) (string, []byte) {
 	dropDefaultJSONNames(file.Extension)
 	eachMessage(file.MessageType, func(m *descriptorpb.DescriptorProto) {
 		dropDefaultJSONNames(m.Field)
-		if dropDefaultJSONNames(m.Extension); normalize {
-			slices.SortFunc(m.Field, func(a, b *descriptorpb.FieldDescriptorProto) int {
-				return cmp.Compare(a.GetNumber(), b.GetNumber())
+		dropDefaultJSONNames(m.Extension)
+		sortFields(m, normalize)
+		if normalize { // the position of a map<> among nested messages is lost when Java prints the schema
+			slices.SortStableFunc(m.NestedType, func(a, b *descriptorpb.DescriptorProto) int {
+				return strings.Compare(entryName(a), entryName(b))
 			})
 		}
 	})
+	sortUninterpreted(file.ProtoReflect())
 	if normalize && len(file.PublicDependency)+len(file.WeakDependency) == 0 { // those go by position
 		slices.Sort(file.Dependency)
 	}
 	return f.text, marshalDescriptor(file)
+}
+
+// sortFields puts oneofs after the other fields, where Java prints them. With normalize, fields go by their numbers,
+// and oneofs by their first fields.
+func sortFields(m *descriptorpb.DescriptorProto, normalize bool) {
+	rank := func(f *descriptorpb.FieldDescriptorProto) int32 {
+		if normalize {
+			return f.GetNumber()
+		} else if f.OneofIndex == nil || f.GetProto3Optional() {
+			return -1
+		}
+		return f.GetOneofIndex()
+	}
+	slices.SortStableFunc(m.Field, func(a, b *descriptorpb.FieldDescriptorProto) int {
+		return cmp.Compare(rank(a), rank(b))
+	})
+	if !normalize {
+		return
+	}
+	declared, moved := m.OneofDecl, map[int32]*int32{}
+	m.OneofDecl = nil
+	for _, f := range m.Field {
+		if old := f.GetOneofIndex(); f.OneofIndex != nil {
+			if moved[old] == nil {
+				moved[old], m.OneofDecl = new(int32(len(m.OneofDecl))), append(m.OneofDecl, declared[old])
+			}
+			f.OneofIndex = moved[old]
+		}
+	}
+}
+
+// entryName is empty unless a message is the entry of a map.
+func entryName(m *descriptorpb.DescriptorProto) string {
+	if m.GetOptions().GetMapEntry() {
+		return m.GetName()
+	}
+	return ""
+}
+
+// sortUninterpreted makes the order of different options irrelevant, as it is for those that were interpreted.
+func sortUninterpreted(m protoreflect.Message) {
+	if options, ok := m.Interface().(interface {
+		GetUninterpretedOption() []*descriptorpb.UninterpretedOption
+	}); ok {
+		name := func(o *descriptorpb.UninterpretedOption) (text string) {
+			if len(o.Name) > 0 {
+				text = o.Name[0].GetNamePart()
+			}
+			return text
+		}
+		slices.SortStableFunc(options.GetUninterpretedOption(), func(a, b *descriptorpb.UninterpretedOption) int {
+			return strings.Compare(name(a), name(b))
+		})
+		return
+	}
+	eachChild(m, sortUninterpreted)
 }
 
 // descriptor returns a copy whose custom options are bytes, however they were written.
@@ -66,13 +127,36 @@ func defaultJSONName(name string) string {
 	return strings.Join(words, "")
 }
 
+// print declares the entry of a map as a message where it has other messages next to it, so that the text gives them
+// the indexes that they have in the descriptor.
 func (f *protoFile) print() (text string, err error) {
 	defer func() { // as in Parse
 		if p := recover(); p != nil {
 			err = fmt.Errorf("the descriptor cannot be printed: %v", p)
 		}
 	}()
-	return (&protoprint.Printer{Compact: true}).PrintProtoToString(f.file)
+	name := &descriptorpb.UninterpretedOption_NamePart{NamePart: new("map_entry"), IsExtension: new(false)}
+	file, changed := f.descriptor(), false
+	eachMessage(file.MessageType, func(m *descriptorpb.DescriptorProto) {
+		if !slices.ContainsFunc(m.NestedType, func(n *descriptorpb.DescriptorProto) bool { return entryName(n) == "" }) {
+			return
+		}
+		for _, n := range m.NestedType {
+			if entryName(n) != "" { // the printer hides what it recognizes as an entry
+				n.Options.MapEntry, changed = nil, true
+				n.Options.UninterpretedOption = append(n.Options.UninterpretedOption, &descriptorpb.UninterpretedOption{
+					Name: []*descriptorpb.UninterpretedOption_NamePart{name}, IdentifierValue: new("true"),
+				})
+			}
+		}
+	})
+	var printed protoreflect.FileDescriptor = f.file
+	if changed {
+		if printed, err = protodesc.NewFile(file, linker.ResolverFromFile(f.file)); err != nil {
+			return "", err
+		}
+	}
+	return (&protoprint.Printer{Compact: true}).PrintProtoToString(printed)
 }
 
 // NeedsFormatting reports whether a stored text differs from what Format returns.

@@ -70,7 +70,7 @@ var roundTrips = []struct{ schemaType, schema, record string }{
 			google.type.Money price = 4 [(confluent.field_meta) = {doc: "x"}]; repeated E e = 5;
 			message EEntry { option map_entry = true; int32 key = 1; bool value = 2; } repeated MEntry m = 6; enum E { A = 0; }
 			message MEntry { option map_entry = true; int32 key = 1; bool value = 2; } }`,
-		`{"s":{"a":[1,null,"x"]},"w":0,"d":"-1.500000000s","price":{"currency_code":"","units":3,"nanos":0},` +
+		`{"s":{"a":[1,null,"x"]},"w":0,"d":"-1.500s","price":{"currency_code":"","units":3,"nanos":0},` +
 			`"e":["A",7],"m":{"-1":true}}`},
 }
 
@@ -155,7 +155,7 @@ func TestCanonicalFormsAreFrozen(t *testing.T) {
 		_, normal := s.Forms(true)
 		got = append(got, fmt.Sprintf("%.3x", sha256.Sum256(append(exact, normal...))))
 	}
-	if want := "dac59c 8f4e60 8d981f 7367bf 89d540 347a7b"; strings.Join(got, " ") != want {
+	if want := "dac59c cb52fd 8d981f 7367bf 89d540 347a7b"; strings.Join(got, " ") != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }

@@ -20,6 +20,7 @@ type walker struct {
 	// Protobuf only; see scan.
 	entries []protoEntry
 	heads   []protoHead
+	members []mapMember
 	visited int
 }
 

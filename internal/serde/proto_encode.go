@@ -1,0 +1,214 @@
+package serde
+
+import (
+	"cmp"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"math/big"
+	"slices"
+	"strconv"
+	"strings"
+
+	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/types/dynamicpb"
+)
+
+// encode reads Protobuf's JSON mapping, and also what the walker writes where that differs: decimals as numbers, and
+// the fields of an Any, a Timestamp, a Duration or a FieldMask. It leaves scalars to protojson.
+func (f *protoFile) encode(dst []byte, v *value, name string) ([]byte, error) {
+	if name == "" && len(f.messages) > 0 {
+		name = string(f.messages[0].descriptor.FullName())
+	}
+	m, indexes := findMessage(f.messages, name)
+	if m == nil {
+		m, indexes = findMessage(f.messages, string(f.main.Package())+"."+name)
+	}
+	if m == nil {
+		return nil, fmt.Errorf("%w: %q", errMessageIndex, name)
+	}
+	payload, err := f.marshal(m, v)
+	return append(appendIndexes(dst, indexes), payload...), err
+}
+
+// marshal returns the fields in their usual order, so that equal keys have equal bytes.
+func (f *protoFile) marshal(m *protoMessage, v *value) ([]byte, error) {
+	raw, err := f.encodeMessage(m, v)
+	if err != nil {
+		return nil, err
+	}
+	message := dynamicpb.NewMessage(m.descriptor)
+	if err := (proto.UnmarshalOptions{Resolver: f.resolver}).Unmarshal(raw, message); err != nil {
+		return nil, err
+	}
+	return proto.MarshalOptions{Deterministic: true}.Marshal(message)
+}
+
+func (f *protoFile) encodeMessage(m *protoMessage, v *value) ([]byte, error) {
+	switch {
+	case m.shape == asDecimal && v.is(numberValue):
+		return encodeProtoDecimal(m, v.text), nil
+	case m.shape == asOnlyField || !v.is(objectValue):
+		return f.encodeStandard(m, v)
+	case m.shape == asAny && v.get("@type") != nil:
+		return f.encodeAny(m, v)
+	case m.shape != asObject && m.shape != asDecimal:
+		return encodeWellKnownFields(m, v)
+	}
+	var nested []byte
+	scalars, taken := &value{kind: objectValue}, map[protoreflect.Descriptor]bool{}
+	for _, member := range v.members {
+		field := m.fieldNamed(member.key)
+		if field == nil {
+			return nil, fmt.Errorf("%s has no field %.100q", m.descriptor.FullName(), member.key)
+		}
+		absent := member.is(nullValue) && (field.repeated || !field.takesNull())
+		var slot protoreflect.Descriptor = field.descriptor
+		if o := field.descriptor.ContainingOneof(); o != nil && !absent {
+			slot = o
+		}
+		if taken[slot] {
+			return nil, fmt.Errorf("%s is set twice", slot.FullName())
+		}
+		if taken[slot] = true; absent {
+			continue
+		} else if field.message == nil {
+			scalars.members = append(scalars.members, member)
+			continue
+		}
+		raw, err := f.encodeField(field, member)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", member.key, err)
+		}
+		nested = append(nested, raw...)
+	}
+	raw, err := f.encodeStandard(m, scalars)
+	return append(raw, nested...), err
+}
+
+// takesNull reports whether null is a value of the field, and not its absence.
+func (f *protoField) takesNull() bool {
+	return f.enum[0] == "null" || f.message != nil && f.message.descriptor.FullName() == "google.protobuf.Value"
+}
+
+func (m *protoMessage) fieldNamed(name string) *protoField {
+	fields := m.descriptor.Fields()
+	if d := cmp.Or(fields.ByName(protoreflect.Name(name)), fields.ByJSONName(name)); d != nil {
+		return &m.fields[d.Index()]
+	}
+	for i := fields.Len(); i < len(m.fields); i++ {
+		if extensionKey(m.fields[i].descriptor) == name {
+			return &m.fields[i]
+		}
+	}
+	return nil
+}
+
+func (f *protoFile) encodeStandard(m *protoMessage, v *value) ([]byte, error) {
+	message := dynamicpb.NewMessage(m.descriptor)
+	reader := protojson.UnmarshalOptions{Resolver: f.resolver, AllowPartial: true}
+	if err := reader.Unmarshal(v.append(nil, false), message); err != nil {
+		return nil, err
+	}
+	return proto.MarshalOptions{AllowPartial: true}.Marshal(message)
+}
+
+// encodeField encodes a field whose type is a message or a map.
+func (f *protoFile) encodeField(field *protoField, v *value) (dst []byte, _ error) {
+	elements := v.members
+	switch {
+	case !field.repeated:
+		elements = []*value{v}
+	case field.message.mapEntry && !v.is(objectValue):
+		return nil, errors.New("expected an object")
+	case !field.message.mapEntry && !v.is(arrayValue):
+		return nil, errors.New("expected an array")
+	}
+	for _, element := range elements {
+		if field.message.mapEntry {
+			key, content := &value{kind: stringValue, key: "key", text: element.key}, *element
+			if field.message.fields[0].kind == protoreflect.BoolKind && (key.text == "true" || key.text == "false") {
+				key.kind = boolValue
+			}
+			content.key = "value"
+			element = &value{kind: objectValue, members: []*value{key, &content}}
+		}
+		raw, err := f.encodeMessage(field.message, element)
+		if err != nil {
+			return nil, err
+		}
+		if dst = protowire.AppendTag(dst, field.number, field.wireType); field.wireType == protowire.StartGroupType {
+			dst = protowire.AppendGroup(dst, field.number, raw)
+		} else {
+			dst = protowire.AppendBytes(dst, raw)
+		}
+	}
+	return dst, nil
+}
+
+func (f *protoFile) encodeAny(m *protoMessage, v *value) ([]byte, error) {
+	url := v.get("@type").string()
+	packed := m.packedType([]byte(url))
+	if packed == nil {
+		return nil, fmt.Errorf("the schema and its references lack the type %.200q; give type_url, and value in base64", url)
+	}
+	content := &value{kind: objectValue}
+	content.members = slices.DeleteFunc(slices.Clone(v.members), func(m *value) bool { return m.key == "@type" })
+	wrapped := packed.shape != asObject || packed.descriptor.FullName() == "google.protobuf.Empty"
+	if inner := content.get("value"); wrapped && inner != nil && len(content.members) == 1 &&
+		(packed.shape != asDecimal || !inner.is(stringValue)) { // a Decimal has a field of that name
+		content = inner
+	}
+	raw, err := f.marshal(packed, content)
+	return appendBytesField(appendBytesField(nil, 1, []byte(url)), 2, raw), err
+}
+
+func appendBytesField(dst []byte, number protowire.Number, b []byte) []byte {
+	return protowire.AppendBytes(protowire.AppendTag(dst, number, protowire.BytesType), b)
+}
+
+// encodeWellKnownFields encodes a message for which protojson accepts only its special form.
+func encodeWellKnownFields(m *protoMessage, v *value) (dst []byte, _ error) {
+	for _, member := range v.members {
+		field, elements := m.fieldNamed(member.key), []*value{member}
+		if field == nil {
+			return nil, fmt.Errorf("%s has no field %.100q", m.descriptor.FullName(), member.key)
+		} else if field.repeated && member.is(arrayValue) {
+			elements = member.members
+		}
+		for _, element := range elements {
+			n, notInteger := strconv.ParseInt(element.text, 10, 64)
+			raw, notBase64 := base64.StdEncoding.DecodeString(element.text)
+			switch {
+			case field.wireType == protowire.VarintType && notInteger == nil:
+				dst = protowire.AppendVarint(protowire.AppendTag(dst, field.number, field.wireType), uint64(n))
+			case field.kind == protoreflect.StringKind && element.is(stringValue):
+				dst = appendBytesField(dst, field.number, []byte(element.text))
+			case field.kind == protoreflect.BytesKind && element.is(stringValue) && notBase64 == nil:
+				dst = appendBytesField(dst, field.number, raw)
+			default:
+				return nil, fmt.Errorf("%s: invalid value for %s", member.key, field.kind)
+			}
+		}
+	}
+	return dst, nil
+}
+
+// encodeProtoDecimal encodes a JSON number as a confluent.type.Decimal, with the scale that it is written with.
+func encodeProtoDecimal(m *protoMessage, number string) []byte {
+	mantissa, exponent, _ := strings.Cut(strings.ToLower(number), "e")
+	whole, fraction, _ := strings.Cut(mantissa, ".")
+	power, _ := strconv.Atoi(exponent) // 0 if there is none
+	n, _ := new(big.Int).SetString(whole+fraction, 10)
+	size := n.BitLen()/8 + 1
+	if n.Sign() < 0 { // two's complement
+		size = new(big.Int).Not(n).BitLen()/8 + 1
+		n.Add(n, new(big.Int).Lsh(big.NewInt(1), uint(8*size)))
+	}
+	dst := appendBytesField(nil, m.fields[0].number, n.FillBytes(make([]byte, size)))
+	dst = protowire.AppendTag(dst, m.fields[2].number, protowire.VarintType)
+	return protowire.AppendVarint(dst, uint64(len(fraction)-power))
+}
