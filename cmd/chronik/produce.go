@@ -76,6 +76,9 @@ func (c *produceCmd) Run(a *app) error {
 	}
 	sent := newLedger()
 	if err := c.produce(a, client, readInput(func() nextRecord { return encoded(c.records(from)) }), sent); err != nil {
+		if errors.Is(err, kerr.InvalidRecord) { // the client does not pass on the broker's message
+			err = fmt.Errorf("%w\n%s", err, c.demands(c.topicConfigs(a.ctx, client)))
+		}
 		return c.explained(err, sent)
 	}
 	if a.json {
@@ -94,17 +97,49 @@ const defaultBatchBytes = 1048588
 // batchBytes returns the largest batch that the topic takes. It is the default if the topic does not exist yet, or if the
 // user may not describe its configs.
 func (c *produceCmd) batchBytes(ctx context.Context, client *kgo.Client) int32 {
+	if n, err := strconv.Atoi(c.topicConfigs(ctx, client)["max.message.bytes"]); err == nil {
+		return int32(min(max(n, 512), 2*maxLine)) // the least that the client accepts
+	}
+	return defaultBatchBytes
+}
+
+// topicConfigs is empty if the topic cannot be described.
+func (c *produceCmd) topicConfigs(ctx context.Context, client *kgo.Client) map[string]string {
 	ctx, cancel := context.WithTimeout(ctx, min(c.Timeout, 2*time.Second))
 	defer cancel()
 	described, _ := kadm.NewClient(client).DescribeTopicConfigs(ctx, c.Topic)
+	configs := map[string]string{}
 	for _, topic := range described {
 		for _, config := range topic.Configs {
-			if n, err := strconv.Atoi(config.MaybeValue()); config.Key == "max.message.bytes" && err == nil {
-				return int32(min(max(n, 512), 2*maxLine)) // the least that the client accepts
-			}
+			configs[config.Key] = config.MaybeValue()
 		}
 	}
-	return defaultBatchBytes
+	return configs
+}
+
+// demands says what a topic with some configs requires of a record.
+func (c *produceCmd) demands(configs map[string]string) string {
+	var all []string
+	for _, part := range [][2]string{{"key", "--key-schema"}, {"value", "--schema"}} {
+		if !strings.EqualFold(configs["confluent."+part[0]+".schema.validation"], "true") {
+			continue
+		}
+		subject := "the subject " + c.Topic + "-" + part[0]
+		if strategy := configs["confluent."+part[0]+".subject.name.strategy"]; strings.Contains(strategy, "RecordName") {
+			subject = "the subject that " + strategy + " gives"
+		}
+		all = append(all, fmt.Sprintf("each %s must have a schema of %s (see %s)", part[0], subject, part[1]))
+	}
+	if len(all) > 0 && strings.EqualFold(configs["schema.validation.payload"], "true") {
+		all = append(all, "the payload must match its schema")
+	}
+	if strings.Contains(configs["cleanup.policy"], "compact") {
+		all = append(all, "each record must have a key")
+	}
+	if len(all) == 0 {
+		return "The topic may validate schemas (see --schema), or be compacted and need keys"
+	}
+	return "In this topic " + strings.Join(all, ", and ") + "."
 }
 
 // progressEvery is how often a long input shows its progress on a terminal.
@@ -169,9 +204,6 @@ func (c *produceCmd) explained(err error, sent *ledger) error {
 		err = fmt.Errorf("%w\nA limit is reached, such as the tenant's storage_bytes or partitions; "+
 			"the node's log names it", err)
 	}
-	if errors.Is(err, kerr.InvalidRecord) {
-		err = fmt.Errorf("%w\nThe topic may validate schemas (see --schema), or be compacted and need keys", err)
-	}
 	state := sent.state(c.Acks == "0")
 	if c.Input == "csv" {
 		state += " The input must start with the header row again."
@@ -229,6 +261,9 @@ func (c *produceCmd) records(from io.Reader) nextRecord {
 
 func (c *produceCmd) splitLine(line []byte) (*kgo.Record, error) {
 	if c.KeySeparator == "" {
+		if c.Schema != "" && !c.Tombstones && len(bytes.TrimSpace(line)) == 0 {
+			return nil, errors.New("the line is blank") // lineRecords skips it
+		}
 		return &kgo.Record{Value: line}, nil
 	}
 	key, value, ok := bytes.Cut(line, []byte(c.KeySeparator))

@@ -98,11 +98,11 @@ func (c *produceCmd) encoding(a *app) (wrap func(nextRecord) nextRecord, _ error
 	if err != nil {
 		return nil, err
 	}
-	encodeKey, err := newEncoder(a.ctx, registry, c.KeySchema, "")
+	encodeKey, err := newEncoder(a.ctx, registry, c.KeySchema, "", false)
 	if err != nil {
 		return nil, fmt.Errorf("--key-schema: %w", err)
 	}
-	encodeValue, err := newEncoder(a.ctx, registry, c.Schema, c.Message)
+	encodeValue, err := newEncoder(a.ctx, registry, c.Schema, c.Message, c.Input == "csv")
 	if err != nil {
 		return nil, fmt.Errorf("--schema: %w", err)
 	}
@@ -125,9 +125,10 @@ func (c *produceCmd) encoding(a *app) (wrap func(nextRecord) nextRecord, _ error
 	}, nil
 }
 
-// newEncoder returns the encoder for SUBJECT[@VERSION]. Null stays null, and a string needs no quotes.
+// newEncoder returns the encoder for SUBJECT[@VERSION]. Null stays null, and a string needs no quotes. With untyped,
+// the schema decides whether a number in a field is a string.
 func newEncoder(
-	ctx context.Context, registry *confluent.Client, given, message string,
+	ctx context.Context, registry *confluent.Client, given, message string, untyped bool,
 ) (func([]byte) ([]byte, error), error) {
 	if given == "" {
 		return func(text []byte) ([]byte, error) { return text, nil }, nil
@@ -145,6 +146,9 @@ func newEncoder(
 	return func(text []byte) ([]byte, error) {
 		if text == nil {
 			return nil, nil
+		}
+		if untyped {
+			text = schema.QuoteNumbers(text, message)
 		}
 		encoded, err := schema.Encode(s.ID, text, message)
 		if err != nil {

@@ -174,6 +174,7 @@ type foundLine struct {
 	Key       *string           `json:"key"`
 	Source    json.RawMessage   `json:"source"` // the value if it is a JSON object, else {"value": …}
 	Headers   map[string]string `json:"headers,omitempty"`
+	Undecoded string            `json:"undecoded,omitempty"` // why a schema that the record names was not applied
 }
 
 const maxKeyWidth = 32
@@ -200,14 +201,18 @@ func (p *foundPrinter) print(hits []foundRecord) error {
 		if p.key > 0 {
 			fmt.Fprintf(p.out, "%-*s  ", p.key, escape(l.keyText(), ""))
 		}
-		fmt.Fprintln(p.out, mark(escape(valueText(l.Source), ""), hits[i].marked()))
+		text := mark(escape(valueText(l.Source), ""), hits[i].marked())
+		if l.Undecoded != "" {
+			text += "  (not decoded: " + escape(printableText(l.Undecoded), "") + ")"
+		}
+		fmt.Fprintln(p.out, text)
 	}
 	return p.out.Flush()
 }
 
 func (r *foundRecord) line() foundLine {
 	f := &r.Fields
-	l := foundLine{Topic: r.Topic, Source: r.Source}
+	l := foundLine{Topic: r.Topic, Source: r.Source, Undecoded: strings.Join(f.Undecoded, "; ")}
 	if len(f.Partition) > 0 && len(f.Offset) > 0 {
 		l.Partition, l.Offset = f.Partition[0], f.Offset[0]
 	}

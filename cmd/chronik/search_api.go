@@ -22,6 +22,7 @@ type foundRecord struct {
 		Offset    []int64  `json:"_offset"`
 		Timestamp []int64  `json:"_timestamp"`
 		Key       []string `json:"_key"`
+		Undecoded []string `json:"_undecoded"`
 		Headers   []struct {
 			Name  string `json:"name"`
 			Value string `json:"value"`

@@ -2,6 +2,7 @@ package schemas
 
 import (
 	"context"
+	"crypto/subtle"
 	"fmt"
 
 	"github.com/chronik-stream/chronik/internal/confluent"
@@ -53,6 +54,9 @@ func (b builtIn) Find(ctx context.Context, ref schemaid.Ref) (serde.Entry, error
 // cover their content, which depends on the tenant and can change with a permanent delete.
 func (b builtIn) entry(ctx context.Context, v View, s *raftmeta.Schema) (serde.Entry, error) {
 	key := s.Exact
+	if s.Type == serde.Protobuf { // equal schemas number their nested messages differently as text and as a descriptor
+		subtle.XORBytes(key[:], key[:], s.GUID[:])
+	}
 	if len(s.References) > 0 {
 		t, _ := v.Image.Tenant(b.tenant) // its revision tells it from an earlier one of the same name
 		key = digest(string(key[:]), fmt.Sprint(t, v.SchemaRegistry(b.tenant).Generation))

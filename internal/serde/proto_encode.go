@@ -20,18 +20,23 @@ import (
 // encode reads Protobuf's JSON mapping, and also what the walker writes where that differs: decimals as numbers, and
 // the fields of an Any, a Timestamp, a Duration or a FieldMask. It leaves scalars to protojson.
 func (f *protoFile) encode(dst []byte, v *value, name string) ([]byte, error) {
-	if name == "" && len(f.messages) > 0 {
-		name = string(f.messages[0].descriptor.FullName())
-	}
-	m, indexes := findMessage(f.messages, name)
-	if m == nil {
-		m, indexes = findMessage(f.messages, string(f.main.Package())+"."+name)
-	}
+	m, indexes := f.messageNamed(name)
 	if m == nil {
 		return nil, fmt.Errorf("%w: %q", errMessageIndex, name)
 	}
 	payload, err := f.marshal(m, v)
 	return append(appendIndexes(dst, indexes), payload...), err
+}
+
+// messageNamed is findMessage for a name with or without the package. An empty one stands for the first message.
+func (f *protoFile) messageNamed(name string) (*protoMessage, []int64) {
+	if name == "" && len(f.messages) > 0 {
+		name = string(f.messages[0].descriptor.FullName())
+	}
+	if m, indexes := findMessage(f.messages, name); m != nil {
+		return m, indexes
+	}
+	return findMessage(f.messages, string(f.main.Package())+"."+name)
 }
 
 // marshal returns the fields in their usual order, so that equal keys have equal bytes.

@@ -70,6 +70,8 @@ type language interface {
 	decode(w *walker, f *schemaid.Frame) error
 	encode(dst []byte, v *value, message string) ([]byte, error)
 	recordName(f *schemaid.Frame) string
+	// wantsString reports whether a top-level field takes a string and no number.
+	wantsString(message, field string) bool
 }
 
 // Parse compiles a schema. An error names the position of the mistake where that is known.

@@ -1,0 +1,27 @@
+package main
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestProduceWithASchema(t *testing.T) {
+	_, flags := node(t)
+	for _, step := range [][3]string{ // input, command, output
+		{`syntax = "proto3"; message M { string s = 1; int32 n = 2; }`, "schema register t-value -", "with id 1"},
+		{"", "topic create t --config search.enable=true", ""},
+		{"{}\n\n \n{}\n\n", "produce t --schema t-value", "Produced 2 records"},
+		{"s,n\n42,7\n", "produce t --schema t-value --input csv", "Produced 1 record"},
+		{"", "search t n:7", `{"s":"42","n":7}`},
+		{"\x00\x00\x00\x00\x09x", "produce t --input whole", "Produced 1 record"},
+		{"", "search t", "(not decoded: value: schema 9 is not in the registry)"},
+		{"", "search t --json", `"undecoded":"value: schema 9 is not in the registry"`},
+		{"", "topic create v --config confluent.value.schema.validation=true", ""},
+		{"{}", "produce v --schema t-value", "each value must have a schema of the subject v-value"},
+	} {
+		r := command(t, step[0], append(strings.Fields(step[1]), flags...)...)
+		if !strings.Contains(r.stdout+r.stderr, step[2]) {
+			t.Fatalf("chronik %s: want %q, got %s%s", step[1], step[2], r.stdout, r.stderr)
+		}
+	}
+}
