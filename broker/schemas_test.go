@@ -78,10 +78,13 @@ func TestRegistryAPI(t *testing.T) {
 		{"POST /subjects/r/versions", referrer, `"id":4`},
 		{"GET /schemas/ids/4", "", `"references":[{"name":"Order","subject":"a/b","version":1}]`},
 		{"GET /subjects/a%2Fb/versions/1/referencedby", "", "[4]"},
+		{"GET /schemas/ids/4/schema?format=resolved", "", `"items":{"type":"record","name":"Order"`},
 		{"DELETE /subjects/a%2Fb", "", "42206"},
+		{"DELETE /subjects/a%2Fb/versions/1", "", "subject 'a/b'; version 1 is referenced by version 1 of 'r'"},
 		{"DELETE /subjects/r", "", "200 [1]"},
 		{"DELETE /subjects/a%2Fb", "", "200 [1]"},
 		{"DELETE /subjects/a%2Fb?permanent=true", "", "42206"},
+		{"DELETE /subjects/a%2Fb?permanent=true", "", "/referencedby?deleted=true"},
 		{"GET /subjects?deletedOnly=true", "", `["a/b","r"]`},
 
 		{"DELETE /subjects/o/versions/2?permanent=true", "", "40407"},
@@ -96,6 +99,12 @@ func TestRegistryAPI(t *testing.T) {
 		{"GET /schemas/ids/2", "", "40403"},
 		{"POST /subjects/o/versions", v2, `"version":1,"id":5,`},
 
+		{"POST /subjects/o/versions", `{"references":1}`, "references cannot be a JSON number"},
+		{"GET /v1/metadata/id", "", `"kafka-cluster":"` + n.b.meta.Image().ClusterID().String()},
+		{"GET /config/:.:", "", `{"compatibilityLevel":"BACKWARD"}`},
+		{"GET /mode/:.:", "", `{"mode":"READWRITE"}`},
+		{"DELETE /subjects/:.:", "", `{"error_code":404,`},
+		{"PUT /config/o", `{"compatibility":"NONE","validateFields":true}`, "validateFields is not supported"},
 		{"GET /config/o", "", "40408"},
 		{"GET /config/o?defaultToGlobal=true", "", `{"compatibilityLevel":"BACKWARD"}`},
 		{"PUT /config/o", `{"compatibility":"SOME"}`, "42203"},
@@ -121,7 +130,9 @@ func TestRegistryAPI(t *testing.T) {
 	}
 	n.stop()
 	n.start()
-	n.expectRegistry("", "GET /schemas/guids/"+schemaid.GUID(n.b.meta.Image().Schema("", 101).GUID).String(), "", `"id":101`)
+	byGUID := "GET /schemas/guids/" + schemaid.GUID(n.b.meta.Image().Schema("", 101).GUID).String()
+	n.expectRegistry("", byGUID, "", `"id":101`)
+	n.expectRegistry("", byGUID+"/ids", "", `[{"context":".","id":101}]`)
 }
 
 func TestRegistryGuardsEveryRoute(t *testing.T) {

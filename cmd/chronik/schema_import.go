@@ -6,8 +6,10 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
+	"strings"
 
 	"github.com/chronik-stream/chronik/internal/confluent"
 )
@@ -16,6 +18,20 @@ import (
 type schemaExport struct {
 	Schemas []*confluent.Schema         `json:"schemas"`
 	Configs map[string]confluent.Config `json:"configs"` // by subject; "" is the registry
+
+	leftOut map[string]bool // subjects of other contexts
+}
+
+// leavesOut reports, and notes, that a subject is in a context other than the default one. Its ids would collide.
+func (all *schemaExport) leavesOut(subject string) bool {
+	if !strings.HasPrefix(subject, ":.") || strings.HasPrefix(subject, ":.:") {
+		return false
+	}
+	if all.leftOut == nil {
+		all.leftOut = map[string]bool{}
+	}
+	all.leftOut[subject] = true
+	return true
 }
 
 // readSubject returns the versions of a subject as they were registered.
@@ -44,7 +60,7 @@ func readRegistry(a *app, from *confluent.Client) (*schemaExport, error) {
 	if err := from.Get(a.ctx, "/subjects?deleted=true", &subjects); err != nil {
 		return nil, err
 	}
-	for _, subject := range append(subjects, "") {
+	for _, subject := range append(slices.DeleteFunc(subjects, all.leavesOut), "") {
 		var config confluent.Config
 		err := from.Get(a.ctx, "/config"+confluent.Segment(subject), &config)
 		if err == nil {
@@ -103,11 +119,26 @@ func (c *schemaImportCmd) Run(a *app) error {
 	if err != nil {
 		return err
 	}
-	to := c.registry()
-	if err := inImportMode(a.ctx, to, func() error { return all.copyTo(a.ctx, to) }); err != nil {
+	all.Schemas = slices.DeleteFunc(all.Schemas, func(s *confluent.Schema) bool { return all.leavesOut(s.Subject) })
+	maps.DeleteFunc(all.Configs, func(subject string, _ confluent.Config) bool { return all.leavesOut(subject) })
+	leftOut := slices.Sorted(maps.Keys(all.leftOut))
+	if len(leftOut) > 0 {
+		a.note("warning", fmt.Sprintf("contexts are not supported; left out %s: %.1000s",
+			counted(len(leftOut), "subject"), strings.Join(leftOut, ", ")))
+	}
+	run := schemaImport{to: c.registry(), failed: map[confluent.Reference]bool{}}
+	err = inImportMode(a.ctx, run.to, func() error { return run.copy(a.ctx, all) })
+	if err == nil && len(run.failures) > 0 {
+		err = fmt.Errorf("imported and verified %d of %s, with %s:\n  %s", len(all.Schemas)-len(run.failed),
+			counted(len(all.Schemas), "version"), counted(len(run.failures), "failure"), strings.Join(run.failures, "\n  "))
+	}
+	if err != nil {
 		return err
 	} else if a.json {
-		return a.printJSON(map[string]int{"versions": len(all.Schemas)})
+		return a.printJSON(struct {
+			Versions int      `json:"versions"`
+			LeftOut  []string `json:"left_out,omitempty"`
+		}{len(all.Schemas), leftOut})
 	}
 	_, err = fmt.Fprintf(a.stdout, "Imported and verified %s.\n", counted(len(all.Schemas), "version"))
 	return err
@@ -131,34 +162,74 @@ func inImportMode(ctx context.Context, to *confluent.Client, work func() error) 
 	return err
 }
 
-func (all *schemaExport) copyTo(ctx context.Context, to *confluent.Client) error {
+// schemaImport is one run of an import. It goes on after a step that the registry rejects, and stops in an outage.
+type schemaImport struct {
+	to       *confluent.Client
+	failed   map[confluent.Reference]bool // versions that were not imported
+	failures []string
+}
+
+func versionKey(subject string, version int32) confluent.Reference {
+	return confluent.Reference{Subject: subject, Version: version}
+}
+
+// errNotCopied marks a failure of one version that the registry does not report itself.
+var errNotCopied = errors.New("not copied")
+
+// note records the failure of a step, and returns an error if the import must stop.
+func (run *schemaImport) note(step string, err error) error {
+	if confluent.Rejection(err) != 0 || errors.Is(err, errNotCopied) {
+		run.failures = append(run.failures, step+": "+err.Error())
+	} else if err != nil {
+		return fmt.Errorf("%s: %w\nThe import is incomplete; repeat the command when the registry is available", step, err)
+	}
+	return nil
+}
+
+func (run *schemaImport) version(ctx context.Context, s *confluent.Schema) error {
+	for _, r := range s.References { // the registry may have another schema as that version
+		if run.failed[versionKey(r.Subject, r.Version)] {
+			return fmt.Errorf("%w: it references version %d of %s, which failed", errNotCopied, r.Version, r.Subject)
+		}
+	}
+	var got confluent.Schema
+	err := run.to.Call(ctx, http.MethodPost, versionsPath(s.Subject), s, &got)
+	if err == nil && (got.ID != s.ID || got.GUID != "" && got.GUID != cmp.Or(s.GUID, got.GUID)) {
+		return fmt.Errorf("%w: it has id %d and GUID %s here, instead of %d and %s",
+			errNotCopied, got.ID, got.GUID, s.ID, s.GUID)
+	}
+	return err
+}
+
+func (run *schemaImport) copy(ctx context.Context, all *schemaExport) error {
 	ordered := all.referencesFirst()
 	for _, s := range ordered {
-		var got confluent.Schema
-		err := to.Call(ctx, http.MethodPost, versionsPath(s.Subject), s, &got)
-		if err == nil && (got.ID != s.ID || got.GUID != "" && got.GUID != cmp.Or(s.GUID, got.GUID)) {
-			err = fmt.Errorf("it has id %d and GUID %s here, instead of %d and %s", got.ID, got.GUID, s.ID, s.GUID)
-		}
-		if err != nil {
-			return fmt.Errorf("import version %d of %s: %w\nThe versions before it are imported, and the command can be "+
-				"repeated", s.Version, s.Subject, err)
+		if err := run.version(ctx, s); err != nil {
+			run.failed[versionKey(s.Subject, s.Version)] = true
+			if err := run.note(fmt.Sprintf("import version %d of %s", s.Version, s.Subject), err); err != nil {
+				return err
+			}
 		}
 	}
 	for _, s := range slices.Backward(ordered) {
-		if !s.Deleted {
+		if !s.Deleted || run.failed[versionKey(s.Subject, s.Version)] {
 			continue
 		}
-		err := to.Call(ctx, http.MethodDelete, fmt.Sprint(versionsPath(s.Subject), "/", s.Version), nil, nil)
-		if err != nil && !confluent.Is(err, confluent.VersionSoftDeleted) {
-			return fmt.Errorf("soft-delete version %d of %s: %w", s.Version, s.Subject, err)
+		err := run.to.Call(ctx, http.MethodDelete, fmt.Sprint(versionsPath(s.Subject), "/", s.Version), nil, nil)
+		if confluent.Is(err, confluent.VersionSoftDeleted) {
+			continue
+		}
+		if err := run.note(fmt.Sprintf("soft-delete version %d of %s", s.Version, s.Subject), err); err != nil {
+			return err
 		}
 	}
 	for subject, config := range all.Configs {
 		if config == (confluent.Config{}) {
 			continue
 		}
-		if err := to.Call(ctx, http.MethodPut, "/config"+confluent.Segment(subject), config, nil); err != nil {
-			return fmt.Errorf("set the compatibility of subject %q: %w", subject, err)
+		err := run.to.Call(ctx, http.MethodPut, "/config"+confluent.Segment(subject), config, nil)
+		if err := run.note(fmt.Sprintf("set the compatibility of subject %q", subject), err); err != nil {
+			return err
 		}
 	}
 	return nil
@@ -167,11 +238,11 @@ func (all *schemaExport) copyTo(ctx context.Context, to *confluent.Client) error
 func (all *schemaExport) referencesFirst() (ordered []*confluent.Schema) {
 	waiting := map[confluent.Reference]*confluent.Schema{}
 	for _, s := range all.Schemas {
-		waiting[confluent.Reference{Subject: s.Subject, Version: s.Version}] = s
+		waiting[versionKey(s.Subject, s.Version)] = s
 	}
 	var add func(subject string, version int32)
 	add = func(subject string, version int32) {
-		key := confluent.Reference{Subject: subject, Version: version}
+		key := versionKey(subject, version)
 		if s := waiting[key]; s != nil {
 			delete(waiting, key)
 			for _, r := range s.References {

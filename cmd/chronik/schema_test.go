@@ -45,4 +45,25 @@ func TestSchemasMoveWithTheirRecords(t *testing.T) {
 	on(second, "", "schema export", export)
 	on(second, "", "schema config", "READWRITE")
 	on(second, "", `consume t --decode --format %k\x20%v\n`, text)
+
+	// An import goes on after a rejected version, and leaves the version that is here in its place alone.
+	const partial = `{"schemas":[{"subject":":.staging:a","version":1,"id":1,"schema":"\"long\""},
+		{"subject":"bad","version":1,"id":20,"schema":"nonsense"},
+		{"subject":"t-key","version":1,"id":21,"schema":"\"long\"","deleted":true},
+		{"subject":"uses","version":1,"id":22,"schema":"\"Key\"",
+			"references":[{"name":"Key","subject":"t-key","version":1}]},
+		{"subject":"good","version":1,"id":23,"schema":"\"float\""}],"configs":{"good":{"compatibility":"FULL"}}}`
+	r := command(t, partial, append([]string{"schema", "import", "-"}, second...)...)
+	for _, want := range []string{
+		"left out 1 subject: :.staging:a", "1 of 4 versions, with 3 failures", "version 1 of bad: Invalid schema",
+		"version 1 of t-key: Overwrite", "version 1 of uses: not copied",
+	} {
+		if r.code != 1 || !strings.Contains(r.stderr, want) {
+			t.Errorf("import: exit code %d and %s, want 1 and %q", r.code, r.stderr, want)
+		}
+	}
+	on(second, "", "schema get --id 23", "float")
+	on(second, "", "schema config good", "FULL")
+	on(second, "", "schema get t-key", `"name": "Key"`)
+	on(second, "", "schema config", "READWRITE")
 }

@@ -9,6 +9,7 @@ package registry
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -210,7 +211,11 @@ func (q *request) readBody(w http.ResponseWriter) error {
 }
 
 func (q *request) decode(into any) error {
-	if err := json.Unmarshal(q.body, into); err != nil {
+	err := json.Unmarshal(q.body, into)
+	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok { // whose text has Go's names
+		err = fmt.Errorf("%s cannot be a JSON %s", cmp.Or(wrong.Field, "it"), wrong.Value)
+	}
+	if err != nil {
 		return confluent.Errorf(confluent.BadRequest, "The body is not the expected JSON object: %.200s", err)
 	}
 	return nil

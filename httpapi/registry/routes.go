@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/chronik-stream/chronik/internal/confluent"
+	"github.com/chronik-stream/chronik/internal/schemas"
 	"github.com/chronik-stream/chronik/internal/serde"
 )
 
@@ -21,6 +22,7 @@ var routes = []route{
 	{"GET /schemas/ids/{id}/subjects", "", (*request).getSchemaSubjects},
 	{"GET /schemas/ids/{id}/versions", "", (*request).getSchemaVersions},
 	{"GET /schemas/guids/{guid}", "", (*request).getSchemaByGUID},
+	{"GET /schemas/guids/{guid}/ids", "", (*request).getIDsByGUID},
 	{"GET /schemas/types", "", always([]string{serde.JSON, serde.Protobuf, serde.Avro})},
 	{"GET /schemas", "", (*request).listSchemas},
 
@@ -51,11 +53,19 @@ var routes = []route{
 	{"DELETE /mode/{subject}", "AlterSchemaMode", (*request).deleteMode},
 
 	{"GET /contexts", "", always([]string{"."})},
+	{"GET /v1/metadata/id", "", (*request).getClusterID},
 	{"GET /", "", always(struct{}{})},
 }
 
 func always(result any) func(*request) (any, error) {
 	return func(*request) (any, error) { return result, nil }
+}
+
+func (q *request) getClusterID() (any, error) {
+	return q.read(func(v schemas.View) (any, error) {
+		clusters := map[string]string{"kafka-cluster": v.ClusterID().String(), "schema-registry-cluster": "schema-registry"}
+		return map[string]any{"id": "", "scope": map[string]any{"path": []string{}, "clusters": clusters}}, nil
+	})
 }
 
 // Routes returns the patterns of all routes on the HTTP port, for the tests that walk them. No product code calls it.
@@ -90,6 +100,7 @@ func (q *request) match() (*route, error) {
 // fits reports whether a path has a pattern, and sets the variables.
 func (q *request) fits(pattern, path string) bool {
 	q.subject, q.version, q.id = "", "", ""
+	settings := pattern == "config/{subject}" || pattern == "mode/{subject}" // the default context has the global ones
 	for pattern != "" || path != "" {
 		var want, segment string
 		want, pattern, _ = strings.Cut(pattern, "/")
@@ -100,7 +111,7 @@ func (q *request) fits(pattern, path string) bool {
 			return false
 		case want == "{subject}":
 			q.subject = withoutContext(text)
-			if q.subject == "" {
+			if q.subject == "" && (!settings || text != ":.:") {
 				return false
 			}
 		case want == "{version}":

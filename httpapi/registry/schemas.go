@@ -47,13 +47,21 @@ func (q *request) getSchema() (any, error) {
 	})
 }
 
-func (q *request) getSchemaByGUID() (any, error) {
+func (q *request) withGUID(do func(schemas.View, *raftmeta.Schema) (any, error)) (any, error) {
 	guid, err := schemaid.ParseGUID(q.id)
 	if err != nil {
 		return nil, q.schemaNotFound()
 	}
-	return q.withRef(schemaid.Ref{GUID: guid}, func(v schemas.View, s *raftmeta.Schema) (any, error) {
-		return q.message(v, s, nil)
+	return q.withRef(schemaid.Ref{GUID: guid}, do)
+}
+
+func (q *request) getSchemaByGUID() (any, error) {
+	return q.withGUID(func(v schemas.View, s *raftmeta.Schema) (any, error) { return q.message(v, s, nil) })
+}
+
+func (q *request) getIDsByGUID() (any, error) {
+	return q.withGUID(func(_ schemas.View, s *raftmeta.Schema) (any, error) {
+		return []map[string]any{{"context": ".", "id": s.ID}}, nil
 	})
 }
 

@@ -67,7 +67,7 @@ func (q *request) getConfig() (any, error) {
 // unsupportedConfigs are rejected, because a client would rely on their effect.
 var unsupportedConfigs = []string{
 	"alias", "compatibilityGroup", "compatibilityPolicy", "defaultMetadata", "overrideMetadata", "defaultRuleSet",
-	"overrideRuleSet",
+	"overrideRuleSet", "validateFields", "validateRules", "validateNewSchemas",
 }
 
 func (q *request) putConfig() (any, error) {
@@ -77,7 +77,7 @@ func (q *request) putConfig() (any, error) {
 		return nil, err
 	}
 	for _, name := range unsupportedConfigs {
-		if all[name] != nil && all[name] != "" {
+		if all[name] != nil && all[name] != "" && all[name] != false {
 			return nil, confluent.Errorf(confluent.NotPermitted, "The config %s is not supported by this registry", name)
 		}
 	}

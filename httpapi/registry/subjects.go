@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/chronik-stream/chronik/auth"
 	"github.com/chronik-stream/chronik/internal/confluent"
@@ -202,7 +203,38 @@ func (q *request) delete() ([]int32, error) {
 	}
 	numbers, err := q.api.o.Schemas.Delete(q.ctx, q.who.Tenant, q.subject, number, q.flag("permanent"))
 	q.change = fmt.Sprintf("versions=%d, permanent=%t", numbers, q.flag("permanent"))
+	if confluent.Is(err, confluent.Referenced) {
+		_, err = q.read(func(v schemas.View) (any, error) { return nil, q.referenced(v, numbers) })
+	}
 	return numbers, err
+}
+
+// referenced returns the error for versions that cannot be deleted. It names some referrers that the caller sees.
+func (q *request) referenced(v schemas.View, numbers []int32) error {
+	const maxNamed = 5
+	var named []string
+	permanent := q.flag("permanent")
+	for _, number := range numbers {
+		one := v.SubjectVersion(v.Tenant, q.subject, number)
+		if one == nil {
+			continue
+		}
+		for referrer := range v.SchemaReferrers(one) {
+			for use := range v.SchemaUses(v.Tenant, referrer.ID) {
+				goesToo := use.Subject == q.subject && slices.Contains(numbers, use.Version)
+				if len(named) < maxNamed && !goesToo && (permanent || !use.Deleted) && q.sees(use.Subject) {
+					named = append(named, fmt.Sprintf("; version %d is referenced by version %d of '%.300s'",
+						number, use.Version, use.Subject))
+				}
+			}
+		}
+	}
+	advice := "Delete the versions that /referencedby lists first"
+	if permanent {
+		advice = "Permanently delete the versions that /referencedby?deleted=true lists first"
+	}
+	return confluent.Errorf(confluent.Referenced, "One or more references exist to the schema of subject '%.300s'%s. %s",
+		q.subject, strings.Join(named, ""), advice)
 }
 
 func (q *request) deleteSubject() (any, error) { return q.delete() }

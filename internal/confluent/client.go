@@ -8,6 +8,7 @@ import (
 	"crypto/x509"
 	"encoding/binary"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -80,15 +81,37 @@ func (c *Client) Call(ctx context.Context, method, path string, body, result any
 	case err != nil:
 		return fmt.Errorf("read the response of %s: %w", r.URL.Redacted(), err)
 	case resp.StatusCode != http.StatusOK && json.Unmarshal(text, refusal) == nil && refusal.Code != 0:
-		return refusal
+		return &statusError{refusal, resp.StatusCode}
 	case resp.StatusCode != http.StatusOK:
-		return fmt.Errorf("%s did not respond like a schema registry: %s", r.URL.Redacted(), resp.Status)
+		err = fmt.Errorf("%s did not respond like a schema registry: %s", r.URL.Redacted(), resp.Status)
+		if resp.StatusCode == http.StatusNotFound { // a wrong URL, or a proxy that has lost its route
+			return err
+		}
+		return &statusError{err, resp.StatusCode}
 	case int64(len(text)) > c.MaxBytes:
 		return Errorf(TooLarge, "the response of %s exceeds %d bytes", r.URL.Redacted(), c.MaxBytes)
 	case result != nil && json.Unmarshal(text, result) != nil:
 		return fmt.Errorf("%s did not respond like a schema registry: unexpected body", r.URL.Redacted())
 	}
 	return nil
+}
+
+type statusError struct {
+	error
+	status int
+}
+
+func (e *statusError) Unwrap() error { return e.error }
+
+// Rejection returns the HTTP status with which a registry has rejected one request. It is 0 for any other error, such
+// as an outage, which says nothing about the request.
+func Rejection(err error) int {
+	e, ok := errors.AsType[*statusError](err)
+	if !ok || e.status >= http.StatusInternalServerError ||
+		e.status == http.StatusRequestTimeout || e.status == http.StatusTooManyRequests {
+		return 0
+	}
+	return e.status
 }
 
 // Get is Call without a body.
@@ -141,7 +164,9 @@ func SumOf(fingerprint [sha256.Size]byte) schemaid.Sum {
 // Find is Fetch and Parse, as a serde.Find.
 func (c *Client) Find(ctx context.Context, ref schemaid.Ref) (serde.Entry, error) {
 	src, sum, err := c.Fetch(ctx, ref)
-	if err != nil || sum == schemaid.Missing {
+	if Rejection(err) == http.StatusForbidden { // other schemas may be readable
+		return serde.Entry{Err: err}, nil
+	} else if err != nil || sum == schemaid.Missing {
 		return serde.Entry{}, err
 	}
 	schema, err := serde.Parse(src)

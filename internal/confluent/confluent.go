@@ -131,19 +131,20 @@ const (
 	MaxResolvedBytes = 4 << 20
 )
 
-// Resolve collects what a schema references, directly or not. version returns the schema of a reference.
+// Resolve collects what a schema references, directly or not. version returns the schema of a reference. As in
+// Confluent's registry, the first reference of each name counts, so two paths may lead to two versions of a type.
 func Resolve(
 	ctx context.Context, s *Schema, version func(context.Context, Reference) (*Schema, error),
 ) (src serde.Source, bytes int, err error) {
 	src, bytes = serde.Source{Type: s.Language(), Text: s.Text}, len(s.Text)
-	seen := map[Reference]bool{}
+	seen := map[string]bool{}
 	var visit func(references []Reference) error
 	visit = func(references []Reference) error {
 		for _, r := range references {
-			if seen[r] {
+			if seen[r.Name] {
 				continue
 			}
-			if seen[r] = true; len(seen) > MaxReferences {
+			if seen[r.Name] = true; len(seen) > MaxReferences {
 				return Errorf(TooLarge, "Schema is too large: it has more than %d references", MaxReferences)
 			}
 			target, err := version(ctx, r)

@@ -24,7 +24,8 @@ type external struct {
 	client   confluent.Client
 	known    *cache[schemaid.Ref]
 	failures prometheus.Counter
-	sentAt   time.Time // of the goroutine alone
+
+	sentAt, warnedAt time.Time // of the goroutine alone
 
 	mu       sync.Mutex // guards the fields below
 	pending  map[schemaid.Ref]*lookup
@@ -175,6 +176,8 @@ func (x *external) fetch(ref schemaid.Ref) (e serde.Entry, _ error) {
 	case confluent.Is(err, confluent.TooLarge, confluent.InvalidSchema,
 		confluent.SubjectNotFound, confluent.VersionNotFound):
 		e.Err = err
+	case confluent.Rejection(err) != 0:
+		e = x.rejected(ref, err)
 	case err != nil:
 		return e, err
 	case sum != schemaid.Missing:
@@ -182,6 +185,19 @@ func (x *external) fetch(ref schemaid.Ref) (e serde.Entry, _ error) {
 	}
 	x.known.put(ref, e)
 	return e, nil
+}
+
+// rejected returns a missing schema with a reason, so that indexing goes on and the Ref is asked for again. The
+// registry's message can name subjects, and is only for the log.
+func (x *external) rejected(ref schemaid.Ref, err error) serde.Entry {
+	status := confluent.Rejection(err)
+	if x.failures.Inc(); time.Since(x.warnedAt) > missingFor {
+		x.warnedAt = time.Now()
+		x.o.Logger.Warn("the external schema registry rejected a lookup, so records are indexed undecoded; "+
+			"check schema.registry.basic.auth.user.info and its permissions",
+			"url", x.o.Config.URL, "schema", ref.String(), "status", status, "err", fmt.Sprintf("%.300s", err))
+	}
+	return serde.Entry{Err: fmt.Errorf("schema.registry.url responded with %d %s", status, http.StatusText(status))}
 }
 
 // finish fails all waiting lookups with one that has failed: each would take as long to find out.

@@ -6,7 +6,6 @@ import (
 	"crypto/md5"
 	"crypto/sha256"
 	"encoding/binary"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -70,14 +69,18 @@ func (r *Registry) entry(ctx context.Context, v View, s *raftmeta.Schema) (serde
 	return e, err
 }
 
-// Format returns the text of a schema as clients expect it: Protobuf as a .proto file, or as a serialized descriptor.
-func (r *Registry) Format(ctx context.Context, v View, s *raftmeta.Schema, serialized bool) (string, error) {
-	if !serde.NeedsFormatting(s.Type, s.Text, serialized) {
+// Format returns the text of a schema as clients expect it. Protobuf is a .proto file, or with the format "serialized"
+// a descriptor. With "resolved", Avro includes its references.
+func (r *Registry) Format(ctx context.Context, v View, s *raftmeta.Schema, format string) (string, error) {
+	serialized, resolved := format == "serialized", format == "resolved" && s.Type == serde.Avro && len(s.References) > 0
+	if !resolved && !serde.NeedsFormatting(s.Type, s.Text, serialized) {
 		return s.Text, nil
 	}
 	e, err := r.entry(ctx, v, s)
 	if err = errors.Join(err, e.Err); err != nil {
 		return "", err
+	} else if resolved {
+		return e.Schema.Resolved(false), nil
 	}
 	return e.Schema.Format(serialized)
 }
@@ -87,6 +90,9 @@ type candidate struct {
 	raftmeta.Schema
 	parsed    *serde.Schema
 	normalize bool
+
+	annotations
+	canonical, normalized []byte
 }
 
 // A stage says how far a request's schema is trusted.
@@ -126,12 +132,10 @@ func (r *Registry) candidate(
 		reference.Version = target.Version
 		c.References = append(c.References, raftmeta.SchemaReference(*reference))
 	}
-	if c.Metadata, err = annotation(s.Metadata); err == nil {
-		c.RuleSet, err = annotation(s.RuleSet)
-	}
-	if err != nil {
+	if c.annotations, err = readAnnotations(s.Metadata, s.RuleSet); err != nil {
 		return nil, invalid(err)
 	}
+	c.Metadata, c.RuleSet = annotationText(c.metadata), annotationText(c.rules)
 	e, err := r.parse(ctx, v, &s, at == registering, r.o.Budget.Memory)
 	if err != nil {
 		return nil, err
@@ -151,40 +155,26 @@ func invalid(err error) error {
 	return confluent.Errorf(confluent.InvalidSchema, "Invalid schema: %.1000s", err)
 }
 
-// annotation returns metadata or a rule set with sorted keys, and without the members that clients leave null.
-func annotation(raw json.RawMessage) (string, error) {
-	var members map[string]any
-	in := json.NewDecoder(bytes.NewReader(raw))
-	if in.UseNumber(); len(raw) > 0 && in.Decode(&members) != nil {
-		return "", errors.New("metadata and ruleSet must be objects")
-	}
-	for name, member := range members {
-		if member == nil {
-			delete(members, name)
-		}
-	}
-	if len(members) == 0 {
-		return "", nil
-	}
-	text, err := json.Marshal(members)
-	return string(text), err
-}
-
-// identify sets the text to store, the fingerprints and the GUID.
-func (c *candidate) identify() (err error) {
+// fingerprints returns those that the candidate would have with some metadata.
+func (c *candidate) fingerprints(metadata string) (exact, normal [sha256.Size]byte) {
 	fingerprint := func(canonical []byte, references []raftmeta.SchemaReference) [sha256.Size]byte {
-		parts := []string{c.Type, string(canonical), c.Metadata, c.RuleSet}
+		parts := []string{c.Type, string(canonical), metadata, c.RuleSet}
 		for _, r := range references {
 			parts = append(parts, r.Name, r.Subject, fmt.Sprint(r.Version))
 		}
 		return digest(parts...)
 	}
-	text, canonical := c.parsed.Forms(c.normalize && c.Type != serde.Protobuf) // whose text stays as it is
-	_, normal := c.parsed.Forms(true)
 	sorted := slices.SortedFunc(slices.Values(c.References), func(a, b raftmeta.SchemaReference) int {
 		return bytes.Compare([]byte(a.Name), []byte(b.Name))
 	})
-	c.Text, c.Exact, c.Normal = text, fingerprint(canonical, c.References), fingerprint(normal, sorted)
+	return fingerprint(c.canonical, c.References), fingerprint(c.normalized, sorted)
+}
+
+// identify sets the text to store, the fingerprints and the GUID.
+func (c *candidate) identify() (err error) {
+	c.Text, c.canonical = c.parsed.Forms(c.normalize && c.Type != serde.Protobuf) // whose text stays as it is
+	_, c.normalized = c.parsed.Forms(true)
+	c.Exact, c.Normal = c.fingerprints(c.Metadata)
 	if err := c.setGUID(); err != nil {
 		return invalid(err)
 	}
@@ -192,6 +182,7 @@ func (c *candidate) identify() (err error) {
 }
 
 // setGUID follows Confluent: the MD5 of the text that clients get, the references, the metadata and the rules.
+// Confluent reformats a Protobuf schema before that, so there it has another GUID unless it is imported.
 func (c *candidate) setGUID() (err error) {
 	text := c.Text
 	if serde.NeedsFormatting(c.Type, text, false) {
@@ -201,21 +192,81 @@ func (c *candidate) setGUID() (err error) {
 	for _, r := range c.References {
 		content = binary.BigEndian.AppendUint32(append(content, r.Name+r.Subject...), uint32(r.Version))
 	}
-	c.GUID = uuid.ID(md5.Sum(append(content, c.Metadata+c.RuleSet...)))
+	c.GUID = uuid.ID(md5.Sum(c.appendHashed(content)))
 	return err
 }
 
-// equals reports whether a stored schema is the candidate.
-func (c *candidate) equals(s *raftmeta.Schema) bool {
-	return s.Exact == c.Exact || c.normalize && s.Normal == c.Normal
-}
-
-// among returns the newest of some versions that has the candidate, or nil.
+// among returns the newest of some versions that is exactly the candidate, or nil.
 func (c *candidate) among(v View, versions []*raftmeta.SubjectVersion) *raftmeta.SubjectVersion {
 	for _, one := range slices.Backward(versions) {
-		if c.equals(v.Schema(v.Tenant, one.ID)) {
+		if s := v.Schema(v.Tenant, one.ID); s.Exact == c.Exact || c.normalize && s.Normal == c.Normal {
 			return one
 		}
 	}
 	return nil
+}
+
+// find returns the version that a request means, or nil. It tries the request as it is, and then with what it would
+// inherit.
+func (r *Registry) find(
+	ctx context.Context, v View, q *Request, versions []*raftmeta.SubjectVersion,
+) (*raftmeta.SubjectVersion, error) {
+	one, err := r.findSchema(ctx, v, q, q.Schema, versions)
+	if one != nil || err != nil {
+		return one, err
+	}
+	s, inherits := v.inherit(q.Subject, q.Schema)
+	if !inherits {
+		return nil, nil
+	}
+	if a, _ := readAnnotations(s.Metadata, nil); absent(q.Schema.Metadata) && a.metadata.version() != "" {
+		s.Metadata = []byte(a.metadata.withVersion("")) // an older version has its own number
+	}
+	return r.findSchema(ctx, v, q, s, versions)
+}
+
+func (r *Registry) findSchema(
+	ctx context.Context, v View, q *Request, s confluent.Schema, versions []*raftmeta.SubjectVersion,
+) (*raftmeta.SubjectVersion, error) {
+	c, err := r.candidate(ctx, v, q.Subject, s, q.Normalize, looking)
+	if err != nil {
+		return nil, err
+	} else if one := c.among(v, versions); one != nil {
+		return one, nil
+	}
+	for _, one := range slices.Backward(versions) {
+		if same, err := r.equivalent(ctx, v, c, one); err != nil {
+			return nil, err
+		} else if same {
+			return one, nil
+		}
+	}
+	return nil, nil
+}
+
+// equivalent reports whether a version differs from the candidate only by the property confluent:version, or by having
+// references where an Avro candidate has the definitions.
+func (r *Registry) equivalent(
+	ctx context.Context, v View, c *candidate, one *raftmeta.SubjectVersion,
+) (same bool, _ error) {
+	s := v.Schema(v.Tenant, one.ID)
+	inlined := c.Type == serde.Avro && len(c.References) == 0 && len(s.References) > 0
+	if s.Type != c.Type || s.RuleSet != c.RuleSet || s.Metadata == c.Metadata && !inlined {
+		return false, nil
+	} else if s.Metadata != c.Metadata && !c.metadata.matches(storedMetadata(s), one.Version) {
+		return false, nil
+	}
+	if !inlined {
+		exact, normal := c.fingerprints(s.Metadata)
+		return s.Exact == exact || c.normalize && s.Normal == normal, nil
+	}
+	e, err := r.entry(ctx, v, s)
+	if err != nil || e.Err != nil {
+		return false, err
+	}
+	err = r.inTurn(ctx, v.Tenant, func() error {
+		same = e.Schema.Resolved(true) == string(c.normalized)
+		return nil
+	})
+	return same, err
 }

@@ -36,11 +36,14 @@ func (r *Registry) Register(ctx context.Context, q Request) (done Registered, _ 
 		if err := q.Check(v); err != nil {
 			return nil, err
 		}
-		c, err := r.candidate(ctx, v, q.Subject, q.Schema, q.Normalize && q.Schema.ID <= 0, looking)
+		q, at := q, registering // a new attempt starts with the request as it was sent
+		if v.reuseText(&q) {
+			at = looking
+		}
+		one, err := r.registered(ctx, v, &q)
 		if err != nil {
 			return nil, err
-		}
-		if one := c.registered(v, &q); one != nil {
+		} else if one != nil {
 			done = Registered{Schema: v.Schema(v.Tenant, one.ID), Version: one.Version}
 			return nil, nil
 		}
@@ -48,9 +51,9 @@ func (r *Registry) Register(ctx context.Context, q Request) (done Registered, _ 
 			return nil, err
 		}
 		if v.Effective(q.Subject).Mode == confluent.Import || q.Schema.ID > 0 {
-			return c.planImport(v, &q)
+			return r.planImport(ctx, v, &q)
 		}
-		return r.planNew(ctx, v, &q)
+		return r.planNew(ctx, v, &q, at)
 	})
 	if result.Schema != nil {
 		done = Registered{result.Schema, result.Version, true}
@@ -58,18 +61,40 @@ func (r *Registry) Register(ctx context.Context, q Request) (done Registered, _ 
 	return done, err
 }
 
-// registered returns the version that makes a registration unnecessary, or nil. An import may be repeated after it has
-// soft-deleted the version.
-func (c *candidate) registered(v View, q *Request) *raftmeta.SubjectVersion {
+// reuseText gives a request that has only metadata or rules the schema of the latest version.
+func (v View) reuseText(q *Request) bool {
+	s := &q.Schema
+	if s.Text != "" || s.ID > 0 || absent(s.Metadata) && absent(s.RuleSet) {
+		return false
+	}
+	latest, err := v.Version(q.Subject, Latest, false)
+	if err == nil {
+		m := Message(v.Schema(v.Tenant, latest.ID))
+		s.Type, s.Text, s.References = m.Type, m.Text, m.References
+	}
+	return err == nil
+}
+
+// registered returns the version that makes a registration unnecessary, or nil. An import must match exactly, and may
+// be repeated after it has soft-deleted the version.
+func (r *Registry) registered(ctx context.Context, v View, q *Request) (*raftmeta.SubjectVersion, error) {
 	id, number := q.Schema.ID, q.Schema.Version
 	versions, _ := v.Versions(q.Subject, id > 0 && number > 0)
-	return c.among(v, slices.DeleteFunc(versions, func(one *raftmeta.SubjectVersion) bool {
+	versions = slices.DeleteFunc(versions, func(one *raftmeta.SubjectVersion) bool {
 		return id > 0 && one.ID != id || number > 0 && one.Version != number
-	}))
+	})
+	if id <= 0 {
+		return r.find(ctx, v, q, versions)
+	}
+	c, err := r.candidate(ctx, v, q.Subject, q.Schema, false, looking)
+	if err != nil {
+		return nil, err
+	}
+	return c.among(v, versions), nil
 }
 
 // planImport keeps the id, the version, the GUID and the text as they are.
-func (c *candidate) planImport(v View, q *Request) (raftmeta.Command, error) {
+func (r *Registry) planImport(ctx context.Context, v View, q *Request) (raftmeta.Command, error) {
 	switch {
 	case v.Effective(q.Subject).Mode != confluent.Import:
 		return nil, confluent.Errorf(confluent.NotPermitted, "Subject %s is not in import mode; leave out the id", q.Subject)
@@ -77,8 +102,12 @@ func (c *candidate) planImport(v View, q *Request) (raftmeta.Command, error) {
 		return nil, confluent.Errorf(confluent.NotPermitted,
 			"Subject %s is not in read-write mode: in IMPORT mode a schema needs an id", q.Subject)
 	}
+	c, err := r.candidate(ctx, v, q.Subject, q.Schema, false, looking)
+	if err != nil {
+		return nil, err
+	}
 	c.ID, c.Text = q.Schema.ID, q.Schema.Text
-	err := c.setGUID()
+	err = c.setGUID()
 	if q.Schema.GUID != "" {
 		var guid schemaid.GUID
 		guid, err = schemaid.ParseGUID(q.Schema.GUID)
@@ -91,11 +120,12 @@ func (c *candidate) planImport(v View, q *Request) (raftmeta.Command, error) {
 	return &raftmeta.RegisterSchema{Seen: seen, Version: max(q.Schema.Version, 0), Schema: c.Schema}, nil
 }
 
-func (r *Registry) planNew(ctx context.Context, v View, q *Request) (raftmeta.Command, error) {
-	if next := v.Subject(v.Tenant, q.Subject).LastVersion + 1; q.Schema.Version > 0 && q.Schema.Version != next {
+func (r *Registry) planNew(ctx context.Context, v View, q *Request, at stage) (raftmeta.Command, error) {
+	next := v.Subject(v.Tenant, q.Subject).LastVersion + 1
+	if q.Schema.Version > 0 && q.Schema.Version != next {
 		return nil, invalid(fmt.Errorf("version is not one more than previous version: the next one is %d", next))
 	}
-	c, err := r.candidate(ctx, v, q.Subject, q.Schema, q.Normalize, registering)
+	c, err := r.candidate(ctx, v, q.Subject, v.asVersion(q, next), q.Normalize, at)
 	if err != nil {
 		return nil, err
 	}
@@ -174,12 +204,18 @@ func (r *Registry) Test(ctx context.Context, q Request, version int32) ([]string
 			return nil, confluent.Errorf(confluent.VersionNotFound, "Version %d not found.", version)
 		}
 	}
-	c, err := r.candidate(ctx, v, q.Subject, q.Schema, q.Normalize, registering)
-	if err != nil {
+	versions, _ := v.Versions(q.Subject, false)
+	known, err := r.find(ctx, v, &q, versions)
+	if err != nil || known != nil && version == 0 {
 		return nil, err
 	}
-	if versions, _ := v.Versions(q.Subject, false); version == 0 && c.among(v, versions) != nil {
-		return nil, nil
+	at := registering
+	if known != nil {
+		at = looking
+	}
+	c, err := r.candidate(ctx, v, q.Subject, q.Schema, q.Normalize, at)
+	if err != nil {
+		return nil, err
 	}
 	return r.problems(ctx, v, q.Subject, c, only)
 }
@@ -199,12 +235,8 @@ func (r *Registry) Lookup(ctx context.Context, v View, q Request, deleted bool) 
 			return nil, notFound
 		}
 	}
-	c, err := r.candidate(ctx, v, q.Subject, q.Schema, q.Normalize, looking)
-	if err != nil {
-		return nil, err
-	}
-	if one := c.among(v, versions); one != nil {
-		return one, nil
+	if one, err := r.find(ctx, v, &q, versions); one != nil || err != nil {
+		return one, err
 	}
 	return nil, notFound
 }

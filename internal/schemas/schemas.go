@@ -81,7 +81,7 @@ func New(life context.Context, o Options) (_ *Registry, err error) {
 	})
 	failures := metrics.NewCounter(prometheus.CounterOpts{
 		Name: "chronik_schema_external_errors_total",
-		Help: "Failed lookups in the registry at schema.registry.url. Rising: indexing of records with new ids is paused.",
+		Help: "Failed lookups in the registry at schema.registry.url. Rising: new ids pause indexing, or are not decoded.",
 	})
 	if o.Config.URL != "" {
 		if r.external, err = newExternal(life, &o, cacheBytes, failures); err != nil {
@@ -178,8 +178,7 @@ func proposalError(err error) error {
 	case errors.Is(err, raftmeta.ErrLimitExceeded), errors.Is(err, raftmeta.ErrTooLarge):
 		return confluent.Errorf(confluent.TooLarge, "The registry is full: %s", err)
 	case errors.Is(err, raftmeta.ErrSchemaReferenced):
-		return confluent.Errorf(confluent.Referenced,
-			"One or more references exist to the schema; delete the versions that /referencedby lists first")
+		return confluent.Errorf(confluent.Referenced, "One or more references exist to the schema")
 	case errors.Is(err, raftmeta.ErrSchemaConflict):
 		return confluent.Errorf(confluent.NotPermitted, "Overwrite new schema is not permitted: %s", err)
 	case errors.Is(err, raftmeta.ErrSchemaIDsExhausted), errors.Is(err, raftmeta.ErrInvalidRequest),

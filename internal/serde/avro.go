@@ -3,12 +3,12 @@ package serde
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
-
-	"github.com/twmb/avro"
+	"unicode"
 
 	"github.com/chronik-stream/chronik/internal/schemaid"
 )
@@ -57,7 +57,8 @@ type avroType struct {
 	unit            time.Duration // of a date or timestamp
 	decimal, uuid   bool
 	scale           int64
-	variableDecimal bool // Debezium's record of a scale and an unscaled value
+	precision       int64 // 0 if there is no limit
+	variableDecimal bool  // Debezium's record of a scale and an unscaled value
 }
 
 type avroField struct {
@@ -84,12 +85,24 @@ func qualify(name, namespace string) string {
 
 func (t *avroType) recordName(*schemaid.Frame) string { return t.fullName() }
 
-// avroParser builds the tree that the walker reads, and is as lenient as Java's parser without validation. The library
-// judges names, defaults and logical types.
+// avroParser builds the tree that the walker reads. Like Confluent's registry 7, it does not judge namespaces and the
+// defaults of fields: connectors generate invalid ones, and decoding needs neither.
 type avroParser struct {
-	text      string
 	named     map[string]*avroType
 	importing bool
+	strict    bool
+
+	// Of the current document.
+	text  string
+	root  *value
+	ahead map[string]avroDefinition // by full name; nil until a name is used before its definition
+	depth int
+}
+
+// avroDefinition is where a named type is defined, and the namespace around it.
+type avroDefinition struct {
+	*value
+	namespace string
 }
 
 func parseAvro(src Source) (*avroType, error) {
@@ -102,10 +115,11 @@ func parseAvro(src Source) (*avroType, error) {
 			return nil, fmt.Errorf("reference %.200q: %w", r.Name, err)
 		}
 	}
-	p.importing = false
+	p.importing, p.strict = false, src.Strict
 	t, err := p.document(src.Text)
-	if err == nil && src.Strict {
-		_, err = avro.Parse(string(newAvroPrinter(false, true).print(t, "").out))
+	if err == nil && p.ahead != nil { // the stored form has each definition at its first use, which nests deeper
+		stored, _ := t.forms(false)
+		_, err = parseJSON(stored, false)
 	}
 	return t, err
 }
@@ -115,7 +129,7 @@ func (p *avroParser) document(text string) (*avroType, error) {
 	if err != nil {
 		return nil, err
 	}
-	p.text = text
+	p.text, p.root, p.ahead = text, v, nil
 	return p.parse(v, "")
 }
 
@@ -124,6 +138,10 @@ func (p *avroParser) fail(v *value, format string, args ...any) error {
 }
 
 func (p *avroParser) parse(v *value, namespace string) (*avroType, error) {
+	defer func() { p.depth-- }()
+	if p.depth++; p.depth > 2*maxDepth { // a forward reference takes two levels
+		return nil, fmt.Errorf("%w: its types are nested deeper than %d levels", ErrTooLarge, maxDepth)
+	}
 	switch v.kind {
 	case stringValue:
 		return p.byName(v, namespace)
@@ -139,6 +157,11 @@ func (p *avroParser) parse(v *value, namespace string) (*avroType, error) {
 		kind = int(avroRecord)
 	} else if kind < 0 {
 		return p.byName(v.get("type"), namespace)
+	}
+	if p.ahead != nil {
+		if t := p.named[qualify(avroName(v, namespace))]; t != nil && t.definition == v {
+			return t, nil // a forward reference has parsed it
+		}
 	}
 	t := &avroType{kind: avroKind(kind), definition: v}
 	for _, m := range v.members {
@@ -164,7 +187,41 @@ func (p *avroParser) byName(v *value, namespace string) (*avroType, error) {
 	if t := cmp.Or(p.named[qualify(v.text, namespace)], p.named[v.text]); t != nil {
 		return t, nil
 	}
-	return nil, p.fail(v, "undefined type %.200q: define it first, or list its schema under references", v.text)
+	if p.ahead == nil {
+		p.ahead = map[string]avroDefinition{}
+		p.scan(p.root, "")
+	}
+	if d := cmp.Or(p.ahead[qualify(v.text, namespace)], p.ahead[v.text]); d.value != nil {
+		return p.parse(d.value, d.namespace)
+	}
+	return nil, p.fail(v, "undefined type %.200q: define it, or list its schema under references", v.text)
+}
+
+// scan notes the definitions in a type.
+func (p *avroParser) scan(v *value, namespace string) {
+	if v.is(arrayValue) {
+		for _, branch := range v.members {
+			p.scan(branch, namespace)
+		}
+		return
+	}
+	switch v.get("type").string() {
+	case "array":
+		p.scan(v.get("items"), namespace)
+	case "map":
+		p.scan(v.get("values"), namespace)
+	case "record", "error", "enum", "fixed":
+		name, own := avroName(v, namespace)
+		if len(name)+len(own) > maxNameBytes {
+			return
+		}
+		p.ahead[qualify(name, own)] = avroDefinition{v, namespace}
+		if fields := v.get("fields"); fields.is(arrayValue) {
+			for _, f := range fields.members {
+				p.scan(f.get("type"), own)
+			}
+		}
+	}
 }
 
 func (p *avroParser) union(v *value, namespace string) (*avroType, error) {
@@ -193,7 +250,9 @@ func (p *avroParser) complete(t *avroType, v *value, namespace string) (err erro
 	case avroRecord:
 		return p.fields(t, v)
 	case avroEnum:
-		t.symbols, err = p.names(v, "symbols", true)
+		if t.symbols, err = p.names(v, "symbols", true); err == nil && p.strict {
+			return p.checkSymbols(t, v)
+		}
 	case avroFixed:
 		if size := v.get("size"); size.is(numberValue) {
 			if t.size, err = strconv.Atoi(size.text); err == nil && t.size >= 0 {
@@ -220,17 +279,52 @@ func (t *avroType) elementKey() string {
 // maxNameBytes bounds a namespace, which is copied into the full name of every type in it.
 const maxNameBytes = 1024
 
+// avroName returns the simple name and the namespace of a definition.
+func avroName(v *value, enclosing string) (name, namespace string) {
+	name = v.get("name").string()
+	if dot := strings.LastIndexByte(name, '.'); dot >= 0 {
+		return name[dot+1:], name[:dot]
+	} else if own := v.get("namespace"); own.is(stringValue) {
+		return name, own.text
+	}
+	return name, enclosing
+}
+
+const avroNameRule = "invalid name %.200q: use letters, digits and underscores, and no digit first"
+
+func validAvroName(name string) bool {
+	for i, r := range name {
+		if r != '_' && !unicode.IsLetter(r) && (i == 0 || !unicode.IsDigit(r)) {
+			return false
+		}
+	}
+	return true
+}
+
+func (p *avroParser) checkSymbols(t *avroType, v *value) error {
+	seen := map[string]bool{}
+	for _, m := range v.get("symbols").members {
+		if !validAvroName(m.text) {
+			return p.fail(m, avroNameRule, m.text)
+		} else if seen[m.text] {
+			return p.fail(m, "enum %s has the symbol %.200q twice", t, m.text)
+		}
+		seen[m.text] = true
+	}
+	if fallback := v.get("default"); fallback.is(stringValue) && !seen[fallback.text] {
+		return p.fail(fallback, "the default of enum %s is not one of its symbols", t)
+	}
+	return nil
+}
+
 func (p *avroParser) define(t *avroType, v *value, namespace string) (err error) {
-	if own := v.get("namespace"); own.is(stringValue) {
-		namespace = own.text
-	}
-	t.name, t.namespace, t.imported = v.get("name").string(), namespace, p.importing
-	if dot := strings.LastIndexByte(t.name, '.'); dot >= 0 {
-		t.namespace, t.name = t.name[:dot], t.name[dot+1:]
-	}
+	t.name, t.namespace = avroName(v, namespace)
+	t.imported = p.importing
 	switch {
 	case t.name == "" || len(t.name)+len(t.namespace) > maxNameBytes:
 		return p.fail(v, `a %s needs a "name" of at most %d bytes`, avroKinds[t.kind], maxNameBytes)
+	case p.strict && !validAvroName(t.name):
+		return p.fail(v, avroNameRule, t.name)
 	case p.named[t.fullName()] != nil || slices.Contains(avroKinds[:avroRecord], t.fullName()):
 		return p.fail(v, "type %s is already defined", t)
 	}
@@ -263,9 +357,13 @@ func (p *avroParser) fields(t *avroType, v *value) (err error) {
 	}
 	for _, m := range list.members {
 		f := &avroField{name: m.get("name").string(), definition: m, fallback: m.get("default")}
-		switch {
+		switch order := strings.ToLower(m.get("order").string()); {
 		case f.name == "" || m.get("type") == nil:
 			return p.fail(m, `a field needs a "name" and a "type"`)
+		case p.strict && !validAvroName(f.name):
+			return p.fail(m, avroNameRule, f.name)
+		case p.strict && !slices.Contains([]string{"", "ascending", "descending", "ignore"}, order):
+			return p.fail(m, `"order" must be ascending, descending or ignore`)
 		case seen[f.name]:
 			return p.fail(m, "record %s has two fields named %.200q", t, f.name)
 		}
@@ -296,12 +394,8 @@ func (t *avroType) readLogicalType() {
 		t.showAsTime(avroLong, time.Microsecond)
 	case "timestamp-nanos", "local-timestamp-nanos", "io.debezium.time.NanoTimestamp":
 		t.showAsTime(avroLong, time.Nanosecond)
-	case "decimal", "org.apache.kafka.connect.data.Decimal":
-		var err error
-		if scale := cmp.Or(t.definition.get("scale"), t.definition.get("connect.parameters").get("scale")); scale != nil {
-			t.scale, err = strconv.ParseInt(scale.text, 10, 32)
-		}
-		t.decimal = err == nil
+	case "decimal", connectDecimal:
+		t.readDecimal(connect == connectDecimal)
 	case "uuid":
 		t.uuid = t.kind == avroFixed && t.size == len(schemaid.GUID{})
 	case "io.debezium.data.VariableScaleDecimal":
@@ -309,11 +403,37 @@ func (t *avroType) readLogicalType() {
 	}
 	if strings.HasSuffix(connect, ".Envelope") || strings.HasPrefix(connect, "io.debezium.connector.") {
 		for _, f := range t.fields {
-			if f.name == "ts_ms" {
-				f.typ.showAsTime(avroLong, time.Millisecond)
+			if unit := debeziumTimes[f.name]; unit != 0 {
+				f.typ.showAsTime(avroLong, unit)
 			}
 		}
 	}
+}
+
+const connectDecimal = "org.apache.kafka.connect.data.Decimal"
+
+var debeziumTimes = map[string]time.Duration{
+	"ts_ms": time.Millisecond, "ts_us": time.Microsecond, "ts_ns": time.Nanosecond,
+}
+
+// readDecimal accepts any scale from Kafka Connect, whose decimals need no precision.
+func (t *avroType) readDecimal(connect bool) {
+	if t.kind != avroBytes && t.kind != avroFixed {
+		return
+	}
+	var err error
+	if scale := cmp.Or(t.definition.get("scale"), t.definition.get("connect.parameters").get("scale")); scale != nil {
+		t.scale, err = strconv.ParseInt(scale.text, 10, 32)
+	}
+	var precision int64
+	if given := t.definition.get("precision"); given.is(numberValue) {
+		precision, _ = strconv.ParseInt(given.text, 10, 32) // 0 is invalid
+	}
+	fits := t.kind == avroBytes || float64(precision) <= (8*float64(t.size)-1)*math.Log10(2)
+	if precision > 0 && fits && t.scale >= 0 && t.scale <= precision {
+		t.precision = precision
+	}
+	t.decimal = err == nil && (connect || t.precision > 0)
 }
 
 func (t *avroType) showAsTime(kind avroKind, unit time.Duration) {

@@ -15,7 +15,10 @@ var (
 )
 
 func (t *avroType) decode(w *walker, f *schemaid.Frame) error {
-	if t.kind == avroBytes && !t.decimal { // Confluent's serializers write a whole payload of bytes without a length
+	if t.kind == avroBytes { // Confluent's serializers write a whole payload of bytes without a length
+		if t.decimal {
+			return w.decimal(f.Payload, t.scale)
+		}
 		return w.base64(f.Payload)
 	}
 	w.in = f.Payload

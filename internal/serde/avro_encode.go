@@ -18,10 +18,12 @@ import (
 // encode reads JSON as decode writes it. It also accepts a union's value inside an object that names its branch, as in
 // Avro's own JSON encoding, and times as numbers.
 func (t *avroType) encode(dst []byte, v *value, _ string) ([]byte, error) {
-	if t.kind == avroBytes && !t.decimal && v.kind == stringValue { // see decode
-		return base64.StdEncoding.AppendDecode(dst, []byte(v.text))
-	}
 	e := avroEncoder{out: dst}
+	if t.kind == avroBytes { // see decode
+		if b, ok := e.bytesOf(t, v); ok {
+			return append(dst, b...), nil
+		}
+	}
 	err := e.value(t, v, "the value")
 	return e.out, err
 }
@@ -62,6 +64,8 @@ func (t *avroType) describe() string {
 		return fmt.Sprintf("%s (%.200s)", t, strings.Join(t.symbols, ", "))
 	case t.kind == avroUnion:
 		return fmt.Sprintf("union of %.200s", t.branches)
+	case t.decimal && t.precision > 0:
+		return fmt.Sprintf("decimal with at most %d digits before the point and %d after it", t.precision-t.scale, t.scale)
 	case t.decimal:
 		return fmt.Sprintf("decimal with at most %d digits after the point", t.scale)
 	case t.kind == avroBytes || t.kind == avroFixed && !t.uuid:
@@ -84,10 +88,10 @@ func (e *avroEncoder) union(t *avroType, v *value, path string) error {
 			return nil
 		}
 	}
-	for i, branch := range t.branches {
+	for _, i := range t.branchesFor(v) {
 		if err := try(i, v); err == nil {
 			return nil
-		} else if branch.kind != avroNull {
+		} else if t.branches[i].kind != avroNull {
 			reasons = append(reasons, err)
 		}
 	}
@@ -95,6 +99,33 @@ func (e *avroEncoder) union(t *avroType, v *value, path string) error {
 		return reasons[0]
 	}
 	return fmt.Errorf("%s: %.60s is not a valid %s", path, v.append(nil, false), t.describe())
+}
+
+// branchesFor returns the order in which to try the branches of a union: those that would round v come last.
+func (t *avroType) branchesFor(v *value) (order []int) {
+	var rounding []int
+	for i, branch := range t.branches {
+		switch {
+		case branch.kind == avroDouble && rounds(v, 64):
+			rounding = slices.Insert(rounding, 0, i)
+		case branch.kind == avroFloat && rounds(v, 32):
+			rounding = append(rounding, i)
+		default:
+			order = append(order, i)
+		}
+	}
+	return append(order, rounding...)
+}
+
+// rounds reports whether v is a number that would be decoded as another one.
+func rounds(v *value, bits int) bool {
+	if v.kind != numberValue {
+		return false
+	}
+	f, _ := floatOf(v, bits) // an infinity is no Rat
+	given, ok := new(big.Rat).SetString(v.text)
+	kept, finite := new(big.Rat).SetString(strconv.FormatFloat(f, 'g', -1, bits))
+	return !ok || !finite || given.Cmp(kept) != 0
 }
 
 func (e *avroEncoder) record(t *avroType, v *value, path string) error {
@@ -178,7 +209,7 @@ func (e *avroEncoder) scalar(t *avroType, v *value) bool {
 		return false
 	}
 	_, fraction, _ := strings.Cut(v.text, ".")
-	unscaled, ok := unscaledOf(v.text, int64(len(fraction)), 0)
+	unscaled, ok := unscaledOf(v.text, int64(len(fraction)), 0, 0)
 	e.long(int64(len(fraction)))
 	e.sized(unscaled)
 	return ok
@@ -212,7 +243,7 @@ func (e *avroEncoder) bytesOf(t *avroType, v *value) (b []byte, ok bool) {
 		}
 		return b, true
 	case t.decimal && v.kind == numberValue:
-		return unscaledOf(v.text, t.scale, t.size)
+		return unscaledOf(v.text, t.scale, t.precision, t.size)
 	case t.decimal || v.kind != stringValue:
 		return nil, false
 	case t.uuid:
@@ -223,14 +254,18 @@ func (e *avroEncoder) bytesOf(t *avroType, v *value) (b []byte, ok bool) {
 	return b, err == nil
 }
 
-// unscaledOf returns number times 10^scale in two's complement, in at least size bytes. It does not round.
-func unscaledOf(number string, scale int64, size int) ([]byte, bool) {
+// unscaledOf returns number times 10^scale in two's complement, in at least size bytes. It does not round. A
+// precision above 0 limits the digits.
+func unscaledOf(number string, scale, precision int64, size int) ([]byte, bool) {
 	r, ok := new(big.Rat).SetString(number)
 	if !ok || scale < 0 || scale > maxScale || size > maxDecimalBytes {
 		return nil, false
 	}
 	r.Mul(r, new(big.Rat).SetInt(new(big.Int).Exp(big.NewInt(10), big.NewInt(scale), nil)))
 	n := new(big.Int).Set(r.Num())
+	if precision > 0 && int64(len(strings.TrimPrefix(n.String(), "-"))) > precision {
+		return nil, false
+	}
 	negative := n.Sign() < 0
 	if negative {
 		n.Not(n)

@@ -12,6 +12,11 @@ func (t *avroType) forms(normalize bool) (string, []byte) {
 	return string(out), out
 }
 
+// Resolved returns an Avro schema with the types of its references defined in it, as a generated Java class has it.
+func (s *Schema) Resolved(normalize bool) string {
+	return string(newAvroPrinter(normalize, true).print(s.language.(*avroType), "").out)
+}
+
 // avroPrinter writes a comma after each member, and closeWith takes the last one back.
 type avroPrinter struct {
 	out     []byte

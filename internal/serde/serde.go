@@ -38,7 +38,7 @@ type Source struct {
 	Type, Text string
 	// References include indirect ones, each after those that it needs.
 	References []Reference
-	// Strict also rejects mistakes that do not prevent decoding, such as an invalid default. Other registries accept
+	// Strict also rejects mistakes that do not prevent decoding, such as an invalid name. Other registries accept
 	// those, so only a new registration is strict.
 	Strict bool
 }

@@ -118,7 +118,7 @@ func BenchmarkDecode(b *testing.B) {
 func TestInvalidSchemasSayWhere(t *testing.T) {
 	for _, c := range [][3]string{
 		{Avro, "{\"type\":\"array\",\n\"items\":\"Nope\"}", `line 2, column 9: undefined type "Nope"`},
-		{Avro, `{"type":"record","name":"R","fields":[{"name":"a","type":"int","default":"x"}]}`, "default"},
+		{Avro, `{"type":"record","name":"R","fields":[{"name":"a-b","type":"int"}]}`, `column 39: invalid name "a-b"`},
 		{Avro, strings.Repeat("[", 200), "nested deeper"},
 		{Protobuf, proto3 + "\nmessage M { Nope n = 1; }", "line 2, column 13"},
 		{Protobuf, proto3 + `import "other.proto";`, "not listed under references"},

@@ -1,0 +1,118 @@
+package schemas
+
+import (
+	"crypto/md5"
+	"encoding/json"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/chronik-stream/chronik/internal/confluent"
+	"github.com/chronik-stream/chronik/raftmeta"
+)
+
+func requestOf(t *testing.T, subject, text, members string) Request {
+	t.Helper()
+	q := Request{Subject: subject, Schema: confluent.Schema{Text: text}, Check: func(View) error { return nil }}
+	if err := json.Unmarshal([]byte("{"+members+"}"), &q.Schema); err != nil {
+		t.Fatal(err)
+	}
+	return q
+}
+
+func TestWhichVersionARequestMeans(t *testing.T) {
+	const owner, rules = `"metadata":{"properties":{"owner":"a"}}`, `"ruleSet":{"domainRules":[{"name":"r"}]}`
+	const stored = `{"domainRules":[{"name":"r","kind":"TRANSFORM","mode":"WRITEREAD","disabled":false}]}`
+	numbered := func(n int) string { return fmt.Sprintf(`{"properties":{"confluent:version":"%d"}}`, n) }
+	record := func(name, field string) string {
+		return `{"type":"record","name":"` + name + `","fields":[{"name":"f","type":` + field + `}]}`
+	}
+	uses := func(references ...string) string { // each is NAME@VERSION, in the subject NAME
+		for i, r := range references {
+			name, version, _ := strings.Cut(r, "@")
+			references[i] = fmt.Sprintf(`{"name":%q,"subject":%[1]q,"version":%s}`, name, version)
+		}
+		return `"references":[` + strings.Join(references, ",") + "]"
+	}
+	r, _, _ := registryWithOrder(t)
+	for i, c := range []struct {
+		subject, text, members string
+		version                int32
+		isNew                  bool
+		annotations            string
+	}{
+		{"a", `"int"`, owner + "," + rules, 1, true, `{"properties":{"owner":"a"}}` + stored},
+		{"a", `"int"`, "", 1, false, `{"properties":{"owner":"a"}}` + stored},
+		{"a", `"int"`, `"metadata":null,"ruleSet":` + stored, 1, false, `{"properties":{"owner":"a"}}` + stored},
+		{"a", `"long"`, "", 2, true, `{"properties":{"owner":"a"}}` + stored},
+		{"a", "", `"metadata":{"properties":{"n":1}}`, 3, true, `{"properties":{"n":"1"}}` + stored},
+		{"a", `"long"`, `"ruleSet":{}`, 4, true, `{"properties":{"n":"1"}}{}`},
+
+		{"b", `"int"`, `"metadata":` + numbered(1) + "," + rules, 1, true, numbered(1) + stored},
+		{"b", `"long"`, "", 2, true, numbered(2) + stored},
+		{"b", `"int"`, "", 1, false, numbered(1) + stored},
+		{"b", `"long"`, `"metadata":` + numbered(3), 3, true, numbered(3) + stored},
+		{"t-value", order, `"metadata":` + numbered(1), 1, false, ""},
+		{"t-value", order, `"version":2`, 2, true, numbered(2)},
+
+		{"Sh", record("Sh", `"int"`), "", 1, true, ""},
+		{"Sh", record("Sh", `"long"`), "", 2, true, ""},
+		{"A", record("A", `"Sh"`), uses("Sh@1"), 1, true, ""},
+		{"A", record("A", record("Sh", `"int"`)), "", 1, false, ""},
+		{"A", record("A", record("Sh", `"long"`)), "", 2, true, ""},
+		{"B", record("B", `"Sh"`), uses("Sh@2"), 1, true, ""},
+		{"both", `["A","B"]`, uses("A@1", "B@1"), 1, true, ""},
+		{"both", "[" + record("A", record("Sh", `"int"`)) + "," + record("B", `"Sh"`) + "]", "", 1, false, ""},
+	} {
+		q := requestOf(t, c.subject, c.text, c.members)
+		if one, err := r.Lookup(t.Context(), r.view(""), q, false); !c.isNew && (err != nil || one.Version != c.version) {
+			t.Errorf("step %d: the lookup gives %v, %v", i, one, err)
+		}
+		got, err := r.Register(t.Context(), q)
+		if err != nil {
+			t.Fatalf("step %d: %v", i, err)
+		}
+		if got.Version != c.version || got.New != c.isNew || got.Metadata+got.RuleSet != c.annotations {
+			t.Errorf("step %d: version %d, new %t, with %s%s", i, got.Version, got.New, got.Metadata, got.RuleSet)
+		}
+	}
+}
+
+func TestGUIDCoversTheBareValues(t *testing.T) {
+	r, _, _ := registryWithOrder(t)
+	for members, hashed := range map[string]string{
+		"":              "",
+		`"metadata":{}`: "\x01",
+		`"metadata":{"sensitive":["s"],"properties":{"b":"2","a":"1"},"tags":{"f":["Y","X"]}}`: "\x01fXYa1b2s",
+		`"ruleSet":{"domainRules":[{"name":"d","type":"CEL","expr":"e","params":{"k":"v"},"disabled":true}],
+			"migrationRules":[{"name":"m","mode":"UPGRADE"}]}`: "\x01mTRANSFORMUPGRADEdTRANSFORMWRITEREADCELkve\x01",
+	} {
+		got, err := r.Register(t.Context(), requestOf(t, fmt.Sprintf("s%x", hashed), `"int"`, members))
+		if err != nil || [md5.Size]byte(got.GUID) != md5.Sum([]byte(`"int"`+hashed)) {
+			t.Errorf("%s: %v, %v", members, got.Schema, err)
+		}
+	}
+}
+
+func TestAnImportedSchemaIsCompatibleWithItself(t *testing.T) {
+	const invalid = `{"type":"fixed","name":"a-b","size":1}`
+	r, _, _ := registryWithOrder(t)
+	err := r.Configure(t.Context(), "", "i", func(_ View, s *raftmeta.SubjectSettings) error {
+		s.Mode = confluent.Import
+		return nil
+	})
+	if err == nil {
+		_, err = r.Register(t.Context(), requestOf(t, "i", invalid, `"id":9`))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, version := range []int32{0, 1, Latest} {
+		if problems, err := r.Test(t.Context(), requestOf(t, "i", invalid, ""), version); err != nil || problems != nil {
+			t.Errorf("version %d: %v, %v", version, problems, err)
+		}
+	}
+	if _, err := r.Test(t.Context(), requestOf(t, "other", invalid, ""), 0); !confluent.Is(err, confluent.InvalidSchema) {
+		t.Errorf("as a new schema: %v", err)
+	}
+}
