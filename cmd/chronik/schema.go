@@ -148,11 +148,18 @@ func splitVersion(text string) (subject string, version int32) {
 	return strings.TrimSuffix(text, "@latest"), -1
 }
 
+var errEmptySubject = wrongUse("the subject is empty")
+
 // send posts the schema to a path that ends with ? or &.
 func (c *schemaFile) send(a *app, path string, result any) error {
+	if c.Subject == "" {
+		return errEmptySubject
+	}
 	text, err := a.readFile(c.File)
 	if err != nil {
 		return err
+	} else if len(bytes.TrimSpace(text)) == 0 {
+		return errors.New("the schema file is empty")
 	}
 	s := confluent.Schema{Text: string(text), Type: cmp.Or(strings.ToUpper(c.Type), guessSchemaType(c.File, text))}
 	for _, given := range c.Reference {
@@ -164,7 +171,11 @@ func (c *schemaFile) send(a *app, path string, result any) error {
 		s.References = append(s.References, confluent.Reference{Name: name, Subject: subject, Version: version})
 	}
 	err = c.registry().Call(a.ctx, http.MethodPost, fmt.Sprint(path, "normalize=", c.Normalize), s, result)
-	if confluent.Is(err, confluent.InvalidSchema) && c.Type == "" {
+	switch {
+	case !confluent.Is(err, confluent.InvalidSchema):
+	case strings.Contains(err.Error(), "under references"):
+		return fmt.Errorf("%w\nRegister that schema first, and name it with --reference NAME=SUBJECT", err)
+	case c.Type == "":
 		return fmt.Errorf("%w\nIt was read as %s; --type chooses another", err, strings.ToLower(s.Type))
 	}
 	return err
@@ -212,6 +223,9 @@ func (c *schemaCheckCmd) Run(a *app) error {
 	case verdict.Compatible:
 		_, err = fmt.Fprintf(a.stdout, "The schema is compatible with %s.\n", c.Subject)
 	}
+	if err == nil && confluent.Is(c.registry().Get(a.ctx, versionsPath(c.Subject), nil), confluent.SubjectNotFound) {
+		a.note("warning", fmt.Sprintf("subject %s has no versions, so any valid schema is compatible", c.Subject))
+	}
 	if err == nil && !verdict.Compatible {
 		return fmt.Errorf("the schema is incompatible with %s:\n%s", c.Subject, strings.Join(verdict.Messages, "\n"))
 	}
@@ -233,6 +247,9 @@ func (c *schemaConfigCmd) Run(a *app) (err error) {
 	}
 	if c.Mode != "" && err == nil {
 		err = registry.Call(a.ctx, http.MethodPut, "/mode"+subject, mode, nil)
+		if confluent.Is(err, confluent.NotPermitted) && strings.Contains(err.Error(), "force=true") {
+			return errors.New("IMPORT mode is for subjects without versions; `chronik schema import` sets it by itself")
+		}
 	}
 	if err == nil {
 		err = cmp.Or(registry.Get(a.ctx, "/config"+subject+"?defaultToGlobal=true", &config),
@@ -270,6 +287,9 @@ func (c *schemaDeleteCmd) question() string {
 }
 
 func (c *schemaDeleteCmd) Run(a *app) error {
+	if c.Subject == "" {
+		return errEmptySubject
+	}
 	path := "/subjects" + confluent.Segment(c.Subject)
 	if c.Version != "" {
 		path += "/versions" + confluent.Segment(c.Version)

@@ -6,10 +6,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/chronik-stream/chronik/internal/confluent"
 )
@@ -104,9 +106,16 @@ func (c *schemaImportCmd) read(a *app) (all *schemaExport, _ error) {
 		if err != nil {
 			return nil, err
 		}
-		return readRegistry(a, from)
+		if all, err = readRegistry(a, from); err != nil && !strings.Contains(c.Source, "/registry") &&
+			(confluent.Is(err, confluent.NoRoute) || strings.Contains(err.Error(), "like a schema registry")) {
+			err = fmt.Errorf("%w\nOn the HTTP port of a Chronik node, the URL ends with /registry", err)
+		}
+		return all, err
 	}
 	text, err := a.readFile(c.Source)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, errors.New("the source is neither a file nor a URL that begins with http:// or https://")
+	}
 	if err == nil && (json.Unmarshal(text, &all) != nil || all == nil ||
 		all.Schemas == nil || slices.Contains(all.Schemas, nil)) {
 		err = fmt.Errorf("%s is not the output of `chronik schema export`", c.Source)
@@ -126,11 +135,12 @@ func (c *schemaImportCmd) Run(a *app) error {
 		a.note("warning", fmt.Sprintf("contexts are not supported; left out %s: %.1000s",
 			counted(len(leftOut), "subject"), strings.Join(leftOut, ", ")))
 	}
-	run := schemaImport{to: c.registry(), failed: map[confluent.Reference]bool{}}
-	err = inImportMode(a.ctx, run.to, func() error { return run.copy(a.ctx, all) })
+	run := schemaImport{app: a, to: c.registry(), failed: map[confluent.Reference]bool{}}
+	err = inImportMode(a, run.to, func() error { return run.copy(a.ctx, all) })
 	if err == nil && len(run.failures) > 0 {
 		err = fmt.Errorf("imported and verified %d of %s, with %s:\n  %s", len(all.Schemas)-len(run.failed),
-			counted(len(all.Schemas), "version"), counted(len(run.failures), "failure"), strings.Join(run.failures, "\n  "))
+			counted(len(all.Schemas), "version"), counted(len(run.failures), "failure"),
+			strings.Join(run.failures, "\n  "))
 	}
 	if err != nil {
 		return err
@@ -146,24 +156,33 @@ func (c *schemaImportCmd) Run(a *app) error {
 
 // inImportMode restores the mode even if work fails or is interrupted. The registry rejects an id that has other
 // content, so existing subjects are no reason to stop.
-func inImportMode(ctx context.Context, to *confluent.Client, work func() error) error {
+func inImportMode(a *app, to *confluent.Client, work func() error) error {
+	const readWrite = "`chronik schema config --mode readwrite`"
+	ctx := a.ctx
 	var old confluent.Mode
 	if err := to.Get(ctx, "/mode", &old); err != nil {
 		return err
+	}
+	switch old.Mode {
+	case confluent.ReadOnly, confluent.ReadOnlyOverride:
+		return fmt.Errorf("the registry is in %s mode; run %s first", old.Mode, readWrite)
+	case confluent.Import:
+		defer a.note("warning", "the registry was in IMPORT mode before, perhaps from an import that was killed, "+
+			"and accepts no new schemas until you run "+readWrite)
 	}
 	if err := to.Call(ctx, http.MethodPut, "/mode?force=true", confluent.Mode{Mode: confluent.Import}, nil); err != nil {
 		return err
 	}
 	err := work()
 	if failed := to.Call(context.WithoutCancel(ctx), http.MethodPut, "/mode?force=true", old, nil); failed != nil {
-		return errors.Join(err, fmt.Errorf("the registry is still in IMPORT mode: %w\n"+
-			"Run `chronik schema config --mode readwrite`", failed))
+		return errors.Join(err, fmt.Errorf("the registry is still in IMPORT mode: %w\nRun %s", failed, readWrite))
 	}
 	return err
 }
 
 // schemaImport is one run of an import. It goes on after a step that the registry rejects, and stops in an outage.
 type schemaImport struct {
+	app      *app
 	to       *confluent.Client
 	failed   map[confluent.Reference]bool // versions that were not imported
 	failures []string
@@ -181,7 +200,7 @@ func (run *schemaImport) note(step string, err error) error {
 	if confluent.Rejection(err) != 0 || errors.Is(err, errNotCopied) {
 		run.failures = append(run.failures, step+": "+err.Error())
 	} else if err != nil {
-		return fmt.Errorf("%s: %w\nThe import is incomplete; repeat the command when the registry is available", step, err)
+		return fmt.Errorf("%s: %w\nThe import is incomplete; the command can be repeated", step, err)
 	}
 	return nil
 }
@@ -194,16 +213,50 @@ func (run *schemaImport) version(ctx context.Context, s *confluent.Schema) error
 	}
 	var got confluent.Schema
 	err := run.to.Call(ctx, http.MethodPost, versionsPath(s.Subject), s, &got)
-	if err == nil && (got.ID != s.ID || got.GUID != "" && got.GUID != cmp.Or(s.GUID, got.GUID)) {
+	switch {
+	case confluent.Is(err, confluent.NotPermitted) && strings.HasPrefix(err.Error(), "Overwrite"):
+		return fmt.Errorf("%w; %s", err, run.conflict(ctx, s))
+	case err != nil:
+	case got.Deleted && !s.Deleted:
+		return fmt.Errorf("%w: it is soft-deleted here; delete it with --permanent, and import again", errNotCopied)
+	case got.ID != s.ID || got.GUID != "" && got.GUID != cmp.Or(s.GUID, got.GUID):
 		return fmt.Errorf("%w: it has id %d and GUID %s here, instead of %d and %s",
 			errNotCopied, got.ID, got.GUID, s.ID, s.GUID)
 	}
 	return err
 }
 
+// conflict says what is in the way of a version.
+func (run *schemaImport) conflict(ctx context.Context, s *confluent.Schema) string {
+	const remedy = "; `chronik schema delete`, and then the same with --permanent, removes it"
+	if own, err := run.to.Version(ctx, versionKey(s.Subject, s.Version)); err == nil {
+		return fmt.Sprintf("that version exists here, with id %d%s", own.ID, remedy)
+	}
+	var subjects []string
+	if run.to.Get(ctx, fmt.Sprintf("/schemas/ids/%d/subjects?deleted=true", s.ID), &subjects) == nil {
+		return fmt.Sprintf("id %d is a schema of %.300s here%s", s.ID, strings.Join(subjects, ", "), remedy)
+	}
+	return fmt.Sprintf("its id is %d", s.ID)
+}
+
+// configure warns before it replaces a compatibility level.
+func (run *schemaImport) configure(ctx context.Context, subject string, config confluent.Config) error {
+	var old confluent.Config
+	path := "/config" + confluent.Segment(subject)
+	if run.to.Get(ctx, path, &old) == nil && cmp.Or(config.Compatibility, old.Level) != old.Level {
+		run.app.note("warning", fmt.Sprintf("the compatibility level of %s changes from %s to %s",
+			cmp.Or(subject, "the registry"), old.Level, config.Compatibility))
+	}
+	return run.to.Call(ctx, http.MethodPut, path, config, nil)
+}
+
 func (run *schemaImport) copy(ctx context.Context, all *schemaExport) error {
-	ordered := all.referencesFirst()
-	for _, s := range ordered {
+	ordered, shown := all.referencesFirst(), time.Now()
+	for i, s := range ordered {
+		if time.Since(shown) >= 5*progressEvery {
+			shown = time.Now()
+			run.app.note("progress", fmt.Sprintf("%d of %d versions", i, len(ordered)))
+		}
 		if err := run.version(ctx, s); err != nil {
 			run.failed[versionKey(s.Subject, s.Version)] = true
 			if err := run.note(fmt.Sprintf("import version %d of %s", s.Version, s.Subject), err); err != nil {
@@ -227,7 +280,7 @@ func (run *schemaImport) copy(ctx context.Context, all *schemaExport) error {
 		if config == (confluent.Config{}) {
 			continue
 		}
-		err := run.to.Call(ctx, http.MethodPut, "/config"+confluent.Segment(subject), config, nil)
+		err := run.configure(ctx, subject, config)
 		if err := run.note(fmt.Sprintf("set the compatibility of subject %q", subject), err); err != nil {
 			return err
 		}

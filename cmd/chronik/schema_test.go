@@ -66,4 +66,22 @@ func TestSchemasMoveWithTheirRecords(t *testing.T) {
 	on(second, "", "schema config good", "FULL")
 	on(second, "", "schema get t-key", `"name": "Key"`)
 	on(second, "", "schema config", "READWRITE")
+
+	const taken = `{"schemas":[{"subject":"x","version":1,"id":23,"schema":"\"long\""}]}`
+	for _, step := range [][3]string{
+		{taken, "schema import -", "id 23 is a schema of good here"},
+		{`{"schemas":[],"configs":{"good":{"compatibility":"NONE"}}}`, "schema import -", "good changes from FULL to NONE"},
+		{"", "schema delete good", "Deleted"},
+		{partial, "schema import -", "version 1 of good: not copied: it is soft-deleted here"},
+		{"", "schema import localhost:8081", "begins with http://"},
+		{"", "schema config --mode import", "sets it by itself"},
+		{`"int"`, "schema check typo -", "typo has no versions"},
+		{" ", "schema register x -", "file is empty"},
+		{`"Other"`, "schema register x -", "--reference"},
+		{`"Other"`, "schema register x - --reference Other=none", "version latest"},
+		{"", "schema config --mode readonly", "READONLY"},
+		{export, "schema import -", "--mode readwrite` first"},
+	} {
+		on(second, step[0], step[1], step[2])
+	}
 }

@@ -63,7 +63,9 @@ func always(result any) func(*request) (any, error) {
 
 func (q *request) getClusterID() (any, error) {
 	return q.read(func(v schemas.View) (any, error) {
-		clusters := map[string]string{"kafka-cluster": v.ClusterID().String(), "schema-registry-cluster": "schema-registry"}
+		clusters := map[string]string{
+			"kafka-cluster": v.ClusterID().String(), "schema-registry-cluster": "schema-registry",
+		}
 		return map[string]any{"id": "", "scope": map[string]any{"path": []string{}, "clusters": clusters}}, nil
 	})
 }

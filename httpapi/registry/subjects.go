@@ -37,6 +37,7 @@ func (q *request) schemaRequest(o auth.Operation) (r schemas.Request, _ error) {
 	if err := q.decode(&r.Schema); err != nil {
 		return r, err
 	}
+	r.HeldBytes = q.memory.Used()
 	references := r.Schema.References[:min(len(r.Schema.References), confluent.MaxReferences)]
 	for i := range references {
 		references[i].Subject = withoutContext(references[i].Subject)
@@ -71,7 +72,7 @@ func (q *request) register() (any, error) {
 	}
 	return q.read(func(v schemas.View) (any, error) {
 		m, err := q.message(v, done.Schema, nil)
-		m.Version = done.Version
+		m.Version, m.Deleted = done.Version, done.Deleted
 		return m, err
 	})
 }

@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// GUID identifies a schema by its content, in any registry.
+// GUID identifies a schema by its content. Registries that format a schema differently give it different GUIDs.
 type GUID [16]byte
 
 // String returns the form of a UUID.

@@ -57,6 +57,14 @@ func (c *cache[K]) put(key K, entry serde.Entry) {
 	}
 }
 
+func (c *cache[K]) remove(key K) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if old := c.byKey[key]; old != nil {
+		c.removeLocked(old)
+	}
+}
+
 func (c *cache[K]) removeLocked(e *list.Element) {
 	old := c.order.Remove(e).(*cached[K])
 	delete(c.byKey, old.key)

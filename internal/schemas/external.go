@@ -17,25 +17,28 @@ import (
 )
 
 // external implements serde.Registry with the registry at schema.registry.url. One goroutine makes the requests, while
-// there are any. What an id means is taken to be final, and an id that is missing is asked for again.
+// there are any. What an id means is taken to be final, and an id that is missing is asked for again. One id
+// that keeps failing must not hold up the others, so a failure counts for its id, and only several make an outage.
 type external struct {
 	life     context.Context
 	o        *Options
 	client   confluent.Client
 	known    *cache[schemaid.Ref]
+	failed   *cache[schemaid.Ref] // the errors of the Refs whose last lookup failed
 	failures prometheus.Counter
 
 	sentAt, warnedAt time.Time // of the goroutine alone
 
-	mu       sync.Mutex // guards the fields below
-	pending  map[schemaid.Ref]*lookup
-	running  bool
-	failure  error // of the last lookup
-	failedAt time.Time
+	mu      sync.Mutex // guards the fields below
+	pending map[schemaid.Ref]*lookup
+	running bool
+	streak  int   // first lookups of Refs that have failed since the last success
+	failure error // of the last of them
 }
 
 type lookup struct {
 	urgent bool          // a caller waits for it
+	retry  bool          // the last lookup of its Ref failed
 	done   chan struct{} // closed when the fields below are set
 	entry  serde.Entry
 	err    error
@@ -47,14 +50,18 @@ const (
 	maxResponseBytes = 2 << 20
 	maxPending       = 256
 	missingFor       = time.Minute
-	// failedFor is how long lookups fail at once after one has, so that an outage does not hold up each caller.
+	// failedFor is the pause before a failed lookup is repeated.
 	failedFor = 2 * time.Second
+	// outageStreak is the streak from which callers no longer wait, so that an outage does not hold up each of them.
+	outageStreak   = 2
+	maxFailedBytes = 1 << 20
 )
 
 func newExternal(life context.Context, o *Options, cacheBytes int64, failures prometheus.Counter) (*external, error) {
 	do, err := confluent.Transport(o.Config.UserInfo, o.Config.CAFile)
 	x := &external{
 		life: life, o: o, known: newCache[schemaid.Ref](cacheBytes), failures: failures, pending: map[schemaid.Ref]*lookup{},
+		failed: newCache[schemaid.Ref](maxFailedBytes),
 	}
 	x.client = confluent.Client{URL: o.Config.URL, Timeout: requestWait, MaxBytes: maxResponseBytes}
 	x.client.Do = func(r *http.Request) (*http.Response, error) {
@@ -127,24 +134,27 @@ var (
 func (x *external) begin(ref schemaid.Ref, urgent bool) (*lookup, error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	l := x.pending[ref]
+	l, last := x.pending[ref], x.failed.get(ref)
+	urgent = urgent && last == nil
 	switch {
-	case x.failure != nil && time.Since(x.failedAt) < failedFor:
-		return nil, x.failure
+	case last != nil && time.Since(last.added) < failedFor:
+		return nil, last.Err
 	case l != nil:
 	case len(x.pending) >= maxPending || !urgent && len(x.pending) >= maxPending/2:
 		return nil, errQueue
 	case !x.running && !x.o.Tasks.Enter():
 		return nil, errStopping
 	default:
-		l = &lookup{done: make(chan struct{})}
+		l = &lookup{retry: last != nil, done: make(chan struct{})}
 		if x.pending[ref] = l; !x.running {
 			x.running = true
 			go x.run()
 		}
 	}
-	if l.urgent = l.urgent || urgent; x.failure != nil {
-		return nil, x.failure // until a lookup succeeds again
+	if l.urgent = l.urgent || urgent; last != nil {
+		return nil, last.Err // until its lookup succeeds
+	} else if x.streak >= outageStreak {
+		return nil, x.failure // until any lookup succeeds
 	}
 	return l, nil
 }
@@ -169,13 +179,13 @@ func (x *external) next() (ref schemaid.Ref, l *lookup) {
 	return ref, l
 }
 
-// fetch returns an error only if trying again may help.
+// fetch returns an error only if trying again soon may help.
 func (x *external) fetch(ref schemaid.Ref) (e serde.Entry, _ error) {
 	src, sum, err := x.client.Fetch(x.life, ref)
 	switch e.Sum = sum; {
 	case confluent.Is(err, confluent.TooLarge, confluent.InvalidSchema,
 		confluent.SubjectNotFound, confluent.VersionNotFound):
-		e.Err = err
+		e = serde.Entry{Err: err} // missing, so it is asked for again
 	case confluent.Rejection(err) != 0:
 		e = x.rejected(ref, err)
 	case err != nil:
@@ -200,18 +210,28 @@ func (x *external) rejected(ref schemaid.Ref, err error) serde.Entry {
 	return serde.Entry{Err: fmt.Errorf("schema.registry.url responded with %d %s", status, http.StatusText(status))}
 }
 
-// finish fails all waiting lookups with one that has failed: each would take as long to find out.
+// finish ends a lookup. In an outage it also fails the waiting ones: each would take as long to find out.
 func (x *external) finish(ref schemaid.Ref, l *lookup) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	delete(x.pending, ref)
 	close(l.done)
-	if l.err != nil && x.life.Err() == nil {
-		if x.failures.Inc(); x.failure == nil {
-			x.o.Logger.Warn("the external schema registry is not available", "url", x.o.Config.URL, "err", l.err)
+	if l.err == nil {
+		x.failed.remove(ref)
+		x.streak = 0
+		return
+	}
+	x.failed.put(ref, serde.Entry{Err: fmt.Errorf("%.300s", l.err)})
+	if x.life.Err() == nil {
+		if x.failures.Inc(); x.streak == 0 && !l.retry {
+			x.o.Logger.Warn("the external schema registry is not available",
+				"url", x.o.Config.URL, "schema", ref.String(), "err", l.err)
 		}
 	}
-	if x.failure, x.failedAt = l.err, time.Now(); l.err != nil {
+	if !l.retry {
+		x.streak, x.failure = x.streak+1, l.err
+	}
+	if !l.retry && x.streak >= outageStreak || x.life.Err() != nil {
 		for ref, other := range x.pending {
 			other.err = l.err
 			delete(x.pending, ref)

@@ -6,12 +6,58 @@ import (
 	"log/slog"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/chronik-stream/chronik/internal/schemaid"
+	"github.com/chronik-stream/chronik/internal/tasks"
+	"github.com/chronik-stream/chronik/internal/uuid"
+	"github.com/chronik-stream/chronik/raftmeta"
 )
+
+func TestOneFailingIDHoldsUpNoOther(t *testing.T) {
+	_, meta, _ := registryWithOrder(t)
+	for _, cmd := range []raftmeta.Command{
+		&raftmeta.InitCluster{ClusterID: uuid.ID{1}}, &raftmeta.RaiseFeatureLevel{Level: raftmeta.ComparisonLevel},
+	} {
+		if _, err := meta.Propose(t.Context(), cmd); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for body, status := range map[string]int{"": 500, strings.Repeat(" ", maxResponseBytes+1): 200} {
+		synctest.Test(t, func(t *testing.T) {
+			o := &Options{Meta: meta, Logger: slog.New(slog.DiscardHandler), Tasks: new(tasks.Group)}
+			x, _ := newExternal(t.Context(), o, 1<<20, prometheus.NewCounter(prometheus.CounterOpts{Name: "failures"}))
+			var repaired atomic.Bool
+			x.client.Do = func(r *http.Request) (*http.Response, error) {
+				if r.URL.Path == "/schemas/ids/1" && !repaired.Load() {
+					return &http.Response{StatusCode: status, Body: io.NopCloser(strings.NewReader(body))}, nil
+				}
+				return &http.Response{StatusCode: 200, Body: io.NopCloser(strings.NewReader(`{"schema":"\"int\""}`))}, nil
+			}
+			usable := func(id int32) bool {
+				e, _ := x.Find(t.Context(), schemaid.Ref{ID: id})
+				synctest.Wait()
+				return e.Schema != nil
+			}
+			for id := int32(2); id < 10; id++ {
+				if usable(1) || !usable(id) {
+					t.Errorf("status %d: id %d fails with id 1", status, id)
+				}
+				time.Sleep(time.Second)
+			}
+			repaired.Store(true)
+			time.Sleep(missingFor)
+			if usable(1); !usable(1) {
+				t.Errorf("status %d: id 1 is not asked for again", status)
+			}
+		})
+	}
+}
 
 func TestOnlyAnOutagePausesIndexing(t *testing.T) {
 	const denied = `{"error_code":40301,"message":"denied"}`

@@ -21,9 +21,9 @@ import (
 const parsingCopies = 100
 
 // parse returns a parsed schema from the cache, or in its turn. The Entry has the schema's own mistake, and no Sum.
-// Only the text of a request is reserved from memory: a schema that was accepted must work on every node.
+// Only the text of a request q is reserved from memory: a schema that was accepted must work on every node.
 func (r *Registry) parse(
-	ctx context.Context, v View, s *confluent.Schema, strict bool, memory *budget.Pool,
+	ctx context.Context, v View, s *confluent.Schema, strict bool, q *Request,
 ) (serde.Entry, error) {
 	src, size, err := confluent.Resolve(ctx, s, v.referenced)
 	if err != nil {
@@ -40,11 +40,9 @@ func (r *Registry) parse(
 	}
 	var e serde.Entry
 	err = r.inTurn(ctx, v.Tenant, func() error {
-		held, err := memory.Reserve(v.Tenant, parsingCopies*int64(size))
-		if budget.IsPermanent(err) {
-			return confluent.Errorf(confluent.TooLarge, "Schema is too large for the memory of this node: %s", err)
-		} else if err != nil {
-			return confluent.Errorf(confluent.Busy, "%s", err)
+		held, err := r.reserve(q, size)
+		if err != nil {
+			return err
 		}
 		defer held.Release()
 		e.Schema, e.Err = serde.Parse(src)
@@ -52,6 +50,23 @@ func (r *Registry) parse(
 		return nil
 	})
 	return e, err
+}
+
+// reserve returns the memory to parse the text of a request, which may be nil.
+func (r *Registry) reserve(q *Request, textBytes int) (held budget.Reservation, err error) {
+	if q == nil {
+		return held, nil
+	}
+	memory, n := r.o.Budget.Memory, parsingCopies*int64(textBytes)
+	if memory != nil && n+q.HeldBytes > memory.Largest() {
+		return held, confluent.Errorf(confluent.TooLarge,
+			"Schema is too large for the memory of this node: it needs %d bytes, and a request may take %d",
+			n+q.HeldBytes, memory.Largest())
+	}
+	if held, err = memory.Reserve(q.Tenant, n); err != nil {
+		return held, confluent.Errorf(confluent.Busy, "%s", err)
+	}
+	return held, nil
 }
 
 func digest(parts ...string) [sha256.Size]byte {
@@ -107,7 +122,7 @@ const maxAnnotationBytes = 64 << 10
 
 // candidate parses and identifies the schema of a request for a subject.
 func (r *Registry) candidate(
-	ctx context.Context, v View, subject string, s confluent.Schema, normalize bool, at stage,
+	ctx context.Context, v View, q *Request, s confluent.Schema, at stage,
 ) (_ *candidate, err error) {
 	switch {
 	case len(s.Text) > serde.MaxTextBytes:
@@ -119,15 +134,15 @@ func (r *Registry) candidate(
 	case s.Text == "":
 		return nil, invalid(errors.New(`the request has no "schema"`))
 	}
-	c := &candidate{normalize: normalize || v.Effective(subject).Normalize == "true"}
+	c := &candidate{normalize: q.Normalize || v.Effective(q.Subject).Normalize == "true"}
 	c.Tenant, c.Type = v.Tenant, s.Language()
 	s.References = slices.Clone(s.References)
 	for i := range s.References {
 		reference := &s.References[i]
 		target, err := v.Version(reference.Subject, reference.Version, at == looking && reference.Version != Latest)
 		if err != nil || len(reference.Name) > maxSubjectBytes {
-			return nil, invalid(fmt.Errorf("no schema reference found for subject %.200q and version %d",
-				reference.Subject, reference.Version))
+			return nil, invalid(fmt.Errorf("no schema reference found for subject %.200q and version %s",
+				reference.Subject, versionName(reference.Version)))
 		}
 		reference.Version = target.Version
 		c.References = append(c.References, raftmeta.SchemaReference(*reference))
@@ -136,7 +151,7 @@ func (r *Registry) candidate(
 		return nil, invalid(err)
 	}
 	c.Metadata, c.RuleSet = annotationText(c.metadata), annotationText(c.rules)
-	e, err := r.parse(ctx, v, &s, at == registering, r.o.Budget.Memory)
+	e, err := r.parse(ctx, v, &s, at == registering, q)
 	if err != nil {
 		return nil, err
 	} else if e.Err != nil {
@@ -144,6 +159,13 @@ func (r *Registry) candidate(
 	}
 	c.parsed = e.Schema
 	return c, r.inTurn(ctx, v.Tenant, c.identify)
+}
+
+func versionName(number int32) string {
+	if number == Latest {
+		return "latest"
+	}
+	return fmt.Sprint(number)
 }
 
 func invalid(err error) error {
@@ -228,7 +250,7 @@ func (r *Registry) find(
 func (r *Registry) findSchema(
 	ctx context.Context, v View, q *Request, s confluent.Schema, versions []*raftmeta.SubjectVersion,
 ) (*raftmeta.SubjectVersion, error) {
-	c, err := r.candidate(ctx, v, q.Subject, s, q.Normalize, looking)
+	c, err := r.candidate(ctx, v, q, s, looking)
 	if err != nil {
 		return nil, err
 	} else if one := c.among(v, versions); one != nil {

@@ -19,6 +19,7 @@ type Request struct {
 	Tenant, Subject string
 	Schema          confluent.Schema
 	Normalize       bool
+	HeldBytes       int64 // what the request has reserved from the memory budget itself
 	// Check authorizes the request in the view that it is about to be served from.
 	Check func(View) error
 }
@@ -28,10 +29,12 @@ type Registered struct {
 	*raftmeta.Schema
 	Version int32
 	New     bool
+	Deleted bool // only for an import
 }
 
 // Register adds a version, unless the subject has the schema already.
 func (r *Registry) Register(ctx context.Context, q Request) (done Registered, _ error) {
+	q.Normalize = q.Normalize && q.Schema.ID <= 0
 	result, err := r.write(ctx, q.Tenant, q.Subject, func(v View) (raftmeta.Command, error) {
 		if err := q.Check(v); err != nil {
 			return nil, err
@@ -44,7 +47,7 @@ func (r *Registry) Register(ctx context.Context, q Request) (done Registered, _ 
 		if err != nil {
 			return nil, err
 		} else if one != nil {
-			done = Registered{Schema: v.Schema(v.Tenant, one.ID), Version: one.Version}
+			done = Registered{Schema: v.Schema(v.Tenant, one.ID), Version: one.Version, Deleted: one.Deleted}
 			return nil, nil
 		}
 		if err := v.checkWritable(q.Subject); err != nil {
@@ -56,7 +59,7 @@ func (r *Registry) Register(ctx context.Context, q Request) (done Registered, _ 
 		return r.planNew(ctx, v, &q, at)
 	})
 	if result.Schema != nil {
-		done = Registered{result.Schema, result.Version, true}
+		done = Registered{Schema: result.Schema, Version: result.Version, New: true}
 	}
 	return done, err
 }
@@ -86,7 +89,7 @@ func (r *Registry) registered(ctx context.Context, v View, q *Request) (*raftmet
 	if id <= 0 {
 		return r.find(ctx, v, q, versions)
 	}
-	c, err := r.candidate(ctx, v, q.Subject, q.Schema, false, looking)
+	c, err := r.candidate(ctx, v, q, q.Schema, looking)
 	if err != nil {
 		return nil, err
 	}
@@ -100,9 +103,9 @@ func (r *Registry) planImport(ctx context.Context, v View, q *Request) (raftmeta
 		return nil, confluent.Errorf(confluent.NotPermitted, "Subject %s is not in import mode; leave out the id", q.Subject)
 	case q.Schema.ID <= 0:
 		return nil, confluent.Errorf(confluent.NotPermitted,
-			"Subject %s is not in read-write mode: in IMPORT mode a schema needs an id", q.Subject)
+			"Subject %s is not in read-write mode: in IMPORT mode a schema needs an id; "+changeMode, q.Subject)
 	}
-	c, err := r.candidate(ctx, v, q.Subject, q.Schema, false, looking)
+	c, err := r.candidate(ctx, v, q, q.Schema, looking)
 	if err != nil {
 		return nil, err
 	}
@@ -125,7 +128,7 @@ func (r *Registry) planNew(ctx context.Context, v View, q *Request, at stage) (r
 	if q.Schema.Version > 0 && q.Schema.Version != next {
 		return nil, invalid(fmt.Errorf("version is not one more than previous version: the next one is %d", next))
 	}
-	c, err := r.candidate(ctx, v, q.Subject, v.asVersion(q, next), q.Normalize, at)
+	c, err := r.candidate(ctx, v, q, v.asVersion(q, next), at)
 	if err != nil {
 		return nil, err
 	}
@@ -213,7 +216,7 @@ func (r *Registry) Test(ctx context.Context, q Request, version int32) ([]string
 	if known != nil {
 		at = looking
 	}
-	c, err := r.candidate(ctx, v, q.Subject, q.Schema, q.Normalize, at)
+	c, err := r.candidate(ctx, v, &q, q.Schema, at)
 	if err != nil {
 		return nil, err
 	}

@@ -6,8 +6,11 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 
+	"github.com/chronik-stream/chronik/internal/budget"
 	"github.com/chronik-stream/chronik/internal/confluent"
+	"github.com/chronik-stream/chronik/internal/fair"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -91,6 +94,30 @@ func TestGUIDCoversTheBareValues(t *testing.T) {
 		if err != nil || [md5.Size]byte(got.GUID) != md5.Sum([]byte(`"int"`+hashed)) {
 			t.Errorf("%s: %v, %v", members, got.Schema, err)
 		}
+	}
+}
+
+func TestATenantLeavesATurnForOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, release := &Registry{parsing: fair.NewPool(maxParsing), parsers: &gates{}}, make(chan struct{})
+		defer close(release)
+		for range maxParsing {
+			go func() { _ = r.inTurn(t.Context(), "loud", func() error { <-release; return nil }) }()
+		}
+		synctest.Wait()
+		if err := r.inTurn(t.Context(), "quiet", func() error { return nil }); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+func TestASchemaThatCanNeverFitIsNotRetried(t *testing.T) {
+	r, _, _ := registryWithOrder(t)
+	r.o.Budget.Memory = budget.NewPool("test", 1<<20)
+	q := requestOf(t, "s", `"int"`, "")
+	q.HeldBytes = r.o.Budget.Memory.Largest() - 1
+	if _, err := r.Register(t.Context(), q); !confluent.Is(err, confluent.TooLarge) {
+		t.Errorf("got %v", err)
 	}
 }
 

@@ -50,8 +50,9 @@ type Registry struct {
 	fresh    *freshness
 	parsed   *cache[[32]byte]
 	parsing  *fair.Pool // turns to parse or compare
-	writers  *writers
-	external *external // nil if there is none
+	parsers  *gates     // by tenant
+	writers  *gates     // by subject
+	external *external  // nil if there is none
 	rejected prometheus.Counter
 }
 
@@ -67,7 +68,7 @@ func New(life context.Context, o Options) (_ *Registry, err error) {
 	cacheBytes := min(maxCacheBytes, o.Budget.Process.ScalableBytes()/32)
 	r := &Registry{
 		o: o, fresh: &freshness{life: life, catchUp: o.Meta.CatchUp, tasks: o.Tasks}, parsed: newCache[[32]byte](cacheBytes),
-		parsing: fair.NewPool(maxParsing), writers: &writers{},
+		parsing: fair.NewPool(maxParsing), parsers: &gates{}, writers: &gates{},
 	}
 	metrics := promauto.With(o.Registerer)
 	metrics.NewGaugeFunc(prometheus.GaugeOpts{
@@ -81,7 +82,7 @@ func New(life context.Context, o Options) (_ *Registry, err error) {
 	})
 	failures := metrics.NewCounter(prometheus.CounterOpts{
 		Name: "chronik_schema_external_errors_total",
-		Help: "Failed lookups in the registry at schema.registry.url. Rising: new ids pause indexing, or are not decoded.",
+		Help: "Failed lookups in the registry at schema.registry.url. Rising: indexing pauses or does not decode.",
 	})
 	if o.Config.URL != "" {
 		if r.external, err = newExternal(life, &o, cacheBytes, failures); err != nil {
@@ -192,11 +193,16 @@ func proposalError(err error) error {
 // turnWait is how long parsing waits for its turn.
 const turnWait = 10 * time.Second
 
-// inTurn runs work that can take much time and memory.
+// inTurn runs work that can take much time and memory. A tenant has one turn at a time, which leaves one for others.
 func (r *Registry) inTurn(ctx context.Context, tenant string, work func() error) error {
 	ctx, cancel := context.WithTimeout(ctx, turnWait)
 	defer cancel()
-	if ctx.Err() != nil || r.parsing.Take(ctx, tenant, 1) != nil {
+	leave, err := r.parsers.enter(ctx, tenant, "")
+	if err == nil {
+		defer leave()
+		err = r.parsing.Take(ctx, tenant, 1)
+	}
+	if err != nil {
 		return confluent.Errorf(confluent.Busy, "Too many schemas are being checked; retry")
 	}
 	defer r.parsing.Give(1)

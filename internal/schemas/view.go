@@ -134,11 +134,13 @@ func (v View) Effective(subject string) raftmeta.SubjectSettings {
 	}
 }
 
+const changeMode = "change that with PUT /mode, or `chronik schema config [SUBJECT] --mode readwrite`"
+
 func (v View) checkWritable(subject string) error {
 	if !slices.Contains([]string{confluent.ReadOnly, confluent.ReadOnlyOverride}, v.Effective(subject).Mode) {
 		return nil
 	} else if subject == "" {
-		return confluent.Errorf(confluent.NotPermitted, "The registry is in read-only mode; see /mode")
+		return confluent.Errorf(confluent.NotPermitted, "The registry is in read-only mode; "+changeMode)
 	}
-	return confluent.Errorf(confluent.NotPermitted, "Subject %s is in read-only mode; see /mode", subject)
+	return confluent.Errorf(confluent.NotPermitted, "Subject %s is in read-only mode; "+changeMode, subject)
 }

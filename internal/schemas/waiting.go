@@ -71,14 +71,14 @@ func (f *freshness) run(r, last *round) {
 	r.err = f.catchUp(ctx)
 }
 
-// writers lets this node change each subject one request at a time. When a thousand producers start with a new schema,
-// one proposes it and the others find it.
-type writers struct {
+// gates admit one caller at a time for each tenant and subject. When a thousand producers start with a new schema, one
+// proposes it and the others find it.
+type gates struct {
 	mu   sync.Mutex // guards busy
 	busy map[[2]string]chan struct{}
 }
 
-func (w *writers) enter(ctx context.Context, tenant, subject string) (leave func(), _ error) {
+func (w *gates) enter(ctx context.Context, tenant, subject string) (leave func(), _ error) {
 	key, mine := [2]string{tenant, subject}, make(chan struct{})
 	for {
 		w.mu.Lock()

@@ -65,7 +65,8 @@ func (t *avroType) describe() string {
 	case t.kind == avroUnion:
 		return fmt.Sprintf("union of %.200s", t.branches)
 	case t.decimal && t.precision > 0:
-		return fmt.Sprintf("decimal with at most %d digits before the point and %d after it", t.precision-t.scale, t.scale)
+		return fmt.Sprintf("decimal with at most %d digits before the point and %d after it",
+			t.precision-t.scale, t.scale)
 	case t.decimal:
 		return fmt.Sprintf("decimal with at most %d digits after the point", t.scale)
 	case t.kind == avroBytes || t.kind == avroFixed && !t.uuid:

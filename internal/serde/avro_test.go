@@ -20,7 +20,13 @@ func TestWhichAvroSchemasAreNew(t *testing.T) {
 		}
 		return text + fmt.Sprintf(`{"type":"fixed","name":"R%d","size":1}]`, n)
 	}
+	doubling := `{"type":"record","name":"D0","fields":[{"name":"n","type":"int","default":0}]}`
+	for i := range 30 { // its defaults expand to 2^30 values
+		doubling = fmt.Sprintf(`{"type":"record","name":"D%d","fields":[{"name":"a","type":%s,"default":{}},
+			{"name":"b","type":"D%d","default":{}}]}`, i+1, doubling, i)
+	}
 	for _, c := range [][2]string{ // schema, problem
+		{doubling, ""},
 		{`{"type":"record","name":"Größe","namespace":"my-db.public","fields":[]}`, ""},
 		{avroRecordOf(`{"name":"a","type":"string","default":null}`), ""},
 		{avroRecordOf(`{"name":"a","type":["null","int"],"default":"null"}`), ""},
