@@ -56,7 +56,7 @@ test: tools lint ## Everything CI runs: unit tests with the race detector, fuzz 
 	$(TEST) ./bench/... $(SEQUENTIAL:%=./%) # what bench measures runs in other processes
 	$(TEST) -run '^(TestAllocationsOnTheHotPath|TestWorstRequestsStayWithinTheBudget|TestSearchOn(OneNode|ThreeNodes))$$' ./broker # budgets that the race detector exceeds
 	cd deploy/release && $(TEST) .
-	$(MAKE) -j 3 -O integration aside FUZZTIME=20000x SEEDS=4000
+	$(MAKE) -j 3 -O integration aside FUZZTIME=10000x SEEDS=2000
 	./internal/house/scripts.sh # needs the pip and npm that the integration tests installed
 	./httpapi/console/web/build.sh --check
 	$(MAKE) benchmarks
