@@ -47,11 +47,13 @@ func (a *acknowledged) recent() (id int, text string) {
 }
 
 // TestIDsSurviveFaults registers on all nodes while one is killed or partitioned. A lookup that begins after a
-// registration has returned must get that schema or a retriable error, on every node.
+// registration has returned must get that schema or a retriable error, on every node. Porcupine then checks the whole
+// history, which also has failed registrations and lookups of ids that are just being assigned.
 func TestIDsSurviveFaults(t *testing.T) {
 	c := start(t, false)
 	must(t, c.registry(1).SetCompatibility(c.ctx, sr.SetCompatibility{Level: sr.CompatNone})[0].Err)
 	history := &acknowledged{texts: map[int]string{}, ids: map[string]int{}}
+	calls := &callLog{began: time.Now()}
 	var next, found, retriable atomic.Int64
 	ctx, stop := context.WithCancel(c.ctx)
 	var clients sync.WaitGroup
@@ -68,7 +70,7 @@ func TestIDsSurviveFaults(t *testing.T) {
 		client := c.registry(node + 1)
 		repeat(func() { // two nodes often race with one schema
 			text := fmt.Sprintf(`{"type":"fixed","name":"F","size":%d}`, next.Add(1)/2)
-			id, err := client.RegisterSchema(ctx, fmt.Sprint("s", rand.IntN(5)), sr.Schema{Schema: text}, -1, -1)
+			id, err := calls.register(ctx, client, fmt.Sprint("s", rand.IntN(5)), text)
 			if err == nil {
 				if err := history.add(id, text); err != nil {
 					t.Error(err)
@@ -76,8 +78,12 @@ func TestIDsSurviveFaults(t *testing.T) {
 			}
 		})
 		repeat(func() {
+			id, _ := history.recent()
+			_, _ = calls.lookUp(ctx, client, id+1+rand.IntN(3)) // calls has the result
+		})
+		repeat(func() {
 			id, text := history.recent()
-			got, err := client.SchemaByID(ctx, id)
+			got, err := calls.lookUp(ctx, client, id)
 			switch response, _ := errors.AsType[*sr.ResponseError](err); {
 			case id == 0:
 			case err == nil && got.Schema == text:
@@ -104,6 +110,7 @@ func TestIDsSurviveFaults(t *testing.T) {
 	if len(history.texts) < 100 || retriable.Load() == 0 {
 		t.Error("too little has happened to prove anything")
 	}
+	calls.check(t)
 }
 
 // fault kills or partitions the controller or another node for longer than an election takes.

@@ -29,6 +29,8 @@ type cluster struct {
 	t     *testing.T
 	ctx   context.Context
 	kafka *kgo.Client
+
+	binary string
 }
 
 func must(t *testing.T, err error) {
@@ -39,14 +41,23 @@ func must(t *testing.T, err error) {
 }
 
 func start(t *testing.T, direct bool) *cluster {
+	return launch(t, fleet.Options{Binary: build(t), Direct: direct})
+}
+
+func build(t *testing.T) string {
 	if os.Getenv("CHRONIK_SCHEMAS") == "" {
 		t.Skip("installs Confluent's serializers and takes minutes: make schema-test")
 	}
+	binary, err := fleet.Build(t.Context(), "../..", t.TempDir())
+	must(t, err)
+	return binary
+}
+
+func launch(t *testing.T, o fleet.Options) *cluster {
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	t.Cleanup(cancel)
-	binary, err := fleet.Build(ctx, "../..", t.TempDir())
-	must(t, err)
-	f, err := fleet.New(fleet.Options{Binary: binary, Dir: t.TempDir(), Direct: direct})
+	o.Dir = t.TempDir()
+	f, err := fleet.New(o)
 	must(t, err)
 	t.Cleanup(func() { must(t, f.Close()) })
 	must(t, f.Start(ctx))
@@ -54,7 +65,7 @@ func start(t *testing.T, direct bool) *cluster {
 	kafka, err := kgo.NewClient(kgo.SeedBrokers(f.Bootstrap()...))
 	must(t, err)
 	t.Cleanup(kafka.Close)
-	return &cluster{f, t, ctx, kafka}
+	return &cluster{f, t, ctx, kafka, o.Binary}
 }
 
 func (c *cluster) url(node int32) string { return "http://" + c.Node(node).HTTP + "/registry" }
@@ -74,9 +85,18 @@ func (c *cluster) createTopic(name string) {
 	must(c.t, err)
 }
 
+// createPlainTopic creates a searchable topic with one partition and one replica that accepts any record.
+func (c *cluster) createPlainTopic(name string) {
+	_, err := kadm.NewClient(c.kafka).CreateTopic(c.ctx, 1, 1, map[string]*string{"search.enable": new("true")}, name)
+	must(c.t, err)
+}
+
 type hit struct {
 	ID     string         `json:"_id"`
 	Source map[string]any `json:"_source"`
+	Fields struct {
+		Undecoded []string `json:"_undecoded"`
+	}
 }
 
 // search returns the hits of the first complete result, which has all that was acknowledged.
@@ -111,7 +131,7 @@ func TestConfluentSerializers(t *testing.T) {
 		"go":     {cache + "/goclient"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c := &cluster{c.Fleet, t, c.ctx, c.kafka}
+			c := &cluster{c.Fleet, t, c.ctx, c.kafka, c.binary}
 			client := exec.CommandContext(c.ctx, command[0], append(command[1:], c.url(1), c.url(2))...)
 			client.Env, client.Stderr = append(os.Environ(), "NODE_PATH="+cache+"/node_modules"), t.Output()
 			out, err := client.Output()
@@ -137,6 +157,17 @@ func TestConfluentSerializers(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// TestJavaClient runs Confluent's Java client 7.5.3, which Flink's Avro format bundles. The program has the assertions.
+func TestJavaClient(t *testing.T) {
+	c := start(t, true)
+	const classes = "../../.cache/schemas/flink/*:../../.cache/schemas/jars/*" // the latter for SLF4J
+	out, err := exec.CommandContext(c.ctx, "java", "-cp", classes, "clients/java/Client.java",
+		c.url(1), c.url(2), c.url(3)).CombinedOutput()
+	if t.Logf("%s", out); err != nil || !bytes.Contains(out, []byte(" checks passed")) {
+		t.Errorf("the client failed: %v", err)
 	}
 }
 

@@ -81,10 +81,12 @@ func jsonCodec(_ *testing.T, v int) codec {
 	return codec{sr.Schema{Schema: text, Type: sr.TypeJSON}, same, same}
 }
 
+var formats = map[string]func(*testing.T, int) codec{"avro": avroCodec, "protobuf": protoCodec, "json": jsonCodec}
+
 // TestSearchEqualsAScan also covers franz-go's registry client, which registers and frames all records.
 func TestSearchEqualsAScan(t *testing.T) {
 	c := start(t, true)
-	for topic, codecOf := range map[string]func(*testing.T, int) codec{"avro": avroCodec, "protobuf": protoCodec, "json": jsonCodec} {
+	for topic, codecOf := range formats {
 		c.createTopic(topic)
 		must(t, c.registry(1).SetCompatibility(c.ctx, sr.SetCompatibility{Level: sr.CompatNone}, topic+"-value")[0].Err)
 		var ids []int
@@ -96,7 +98,7 @@ func TestSearchEqualsAScan(t *testing.T) {
 		}
 		records := orders(t, topic, ids, codecs)
 		must(t, c.kafka.ProduceSync(c.ctx, records...).FirstErr())
-		c.compare(topic, scan(t, records, codecs))
+		c.compare(topic, scan(t, records, codecs), orderQueries())
 	}
 }
 
@@ -134,8 +136,11 @@ func scan(t *testing.T, records []*kgo.Record, codecs map[int]codec) map[string]
 	return all
 }
 
-func (c *cluster) compare(topic string, all map[string]map[string]any) {
-	queries := map[string]func(map[string]any) bool{
+// queries maps query strings to what they mean for a record of a scan.
+type queries map[string]func(map[string]any) bool
+
+func orderQueries() queries {
+	queries := queries{
 		"*":                           func(map[string]any) bool { return true },
 		"qty:xxx":                     func(o map[string]any) bool { return o["qty"] == "xxx" },
 		"qty:2":                       func(o map[string]any) bool { return o["qty"] == 2.0 },
@@ -150,6 +155,16 @@ func (c *cluster) compare(topic string, all map[string]map[string]any) {
 		queries["name:tea AND "+field+":0"] = func(o map[string]any) bool { return o["name"] == "tea" && o[field] == 0.0 }
 		queries["_exists_:"+field] = func(o map[string]any) bool { return o[field] != nil }
 	}
+	return queries
+}
+
+func (c *cluster) compare(topic string, all map[string]map[string]any, queries queries) {
+	for _, node := range c.Nodes() {
+		c.compareOn(node.ID, topic, all, queries)
+	}
+}
+
+func (c *cluster) compareOn(node int32, topic string, all map[string]map[string]any, queries queries) {
 	for query, matches := range queries {
 		var want, got []string
 		for id, order := range all {
@@ -157,14 +172,14 @@ func (c *cluster) compare(topic string, all map[string]map[string]any) {
 				want = append(want, id)
 			}
 		}
-		for _, h := range c.search(int32(len(query)%3+1), topic, query) {
+		for _, h := range c.search(node, topic, query) {
 			if got = append(got, h.ID); !reflect.DeepEqual(h.Source, all[h.ID]) {
 				c.t.Fatalf("%s %s is %v, and the scan has %v", topic, h.ID, h.Source, all[h.ID])
 			}
 		}
 		slices.Sort(want)
 		if slices.Sort(got); len(want) == 0 || !slices.Equal(got, want) {
-			c.t.Errorf("%s, %s: search finds %d records, the scan %d", topic, query, len(got), len(want))
+			c.t.Errorf("node %d, %s, %s: search finds %d records, the scan %d", node, topic, query, len(got), len(want))
 		}
 	}
 }
