@@ -26,7 +26,7 @@ func (c others) MayRead(who index.Principal, topic string) bool {
 	return who.Scope.Reads(topic) && c.rightsOf(who).May(auth.Read, auth.Topic, topic)
 }
 
-// MayInclude is MayRead for a topic that a pattern matches. The user did not ask for it, so leaving it out is no denial.
+// MayInclude is MayRead for a topic that a pattern matches. It does not audit a denial: the user did not name the topic.
 func (c others) MayInclude(who index.Principal, topic string) bool {
 	may := c.rightsOf(who)
 	return (may.Super() || may.Has(auth.Read, auth.Topic, topic)) && c.MayRead(who, topic)

@@ -35,7 +35,7 @@ type Limiter struct {
 
 type owner struct {
 	address, tenant string
-	known           bool // the tenant is; the default tenant has no name
+	known           bool // a request has set the tenant, which may be the default one
 }
 
 // holding is the connections of one owner, each list with the oldest first.
