@@ -67,7 +67,7 @@ lint: ## gofmt, vet, staticcheck, and apidiff against the last release
 	$(GO) vet ./...
 	$(GO) tool staticcheck ./...
 	./internal/house/apidiff.sh a2363dc
-	$(GO) vet -tags deployed ./integration/deployed && $(GO) tool staticcheck -tags deployed ./integration/deployed
+	$(GO) vet -tags deployed ./integration/deployed/... && $(GO) tool staticcheck -tags deployed ./integration/deployed
 	staticcheck=$$($(GO) tool -n staticcheck) && cd deploy/release && $(GO) vet . && "$$staticcheck" .
 
 integration: clients # one package at a time: they share two cores
@@ -167,7 +167,7 @@ image: build ## Container image from the static binary, without pulling anything
 compose-test: ## Run the compose file in a Docker engine of the test, and restart its nodes under load ROUNDS times (needs root)
 	$(DEPLOYED) -run '^TestCompose$(ONLY)'
 
-.PHONY: dist dist-test kube-test
+.PHONY: dist dist-test kube-test kube-lab
 dist: ## Write archives, deb and rpm packages, images and checksums into dist: the same bytes for the same commit
 	rm -rf dist
 	GOTOOLCHAIN=go1.26.8 $(GO) run -C deploy/release .
@@ -177,8 +177,13 @@ DEPLOYED = $(TEST) -count=1 -v -timeout 0 -tags deployed ./integration/deployed 
 dist-test: dist ## Make it again and compare; install it, and restart three nodes under systemd ROUNDS times (needs root)
 	$(DEPLOYED) -run '^TestDist$(ONLY)'
 
-kube-test: build ## Let Kubernetes' control plane check the manifests, and roll and drain real nodes ROUNDS times (needs root); KUBERNETES=1.35.12 builds that
-	$(DEPLOYED) -run '^TestKube$(ONLY)' $(KUBERNETES:%=-kubernetes %)
+kube-test: ROUNDS = 1
+kube-test: ## Test the operator, chart and manifests on Kubernetes with real kubelets (needs root); ONLY=Rolls picks a scenario
+	$(DEPLOYED) -run '^TestKube$(ONLY)' $(KUBERNETES:%=-kubernetes %) $(KEEP:%=-keep %)
+
+kube-lab: KEEP = 30m
+kube-lab: ## Keep such a Kubernetes with HOSTS nodes up for KEEP, for manual use (needs root)
+	$(DEPLOYED) -run '^TestLab$$' $(KUBERNETES:%=-kubernetes %) -keep $(KEEP) $(HOSTS:%=-hosts %)
 
 tools: ## Check that what the tests need is here
 	@command -v $(GO) >/dev/null || { echo 'Go 1.26 or newer is needed: https://go.dev/dl'; exit 1; }

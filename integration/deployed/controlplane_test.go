@@ -4,36 +4,48 @@ package deployed
 
 import (
 	"bytes"
+	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/json"
 	"flag"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
-
-	"golang.org/x/net/dns/dnsmessage"
 
 	"github.com/chronik-stream/chronik/internal/testca"
 )
 
 const (
-	apiServer = "https://127.0.0.1:6443"
+	apiServer = "https://" + labIP + ":6443"
 	namespace = "streams"
 	core      = "/api/v1/namespaces/" + namespace
 )
 
 var kubernetes = flag.String("kubernetes", "", "release whose control plane is built from its source, such as 1.35.12")
 
-// findKubernetes takes the programs that are on PATH. If some are not, and micromamba is, it installs them in .cache.
+// findKubernetes puts the programs on PATH. If some are missing there, it installs Kubernetes in .cache.
 func findKubernetes(t *testing.T) {
+	path := os.Getenv("PATH") + ":/usr/lib/cni:/opt/cni/bin"
+	t.Setenv("PATH", path)
+	need(t, "apt-get install containerd runc containernetworking-plugins iptables",
+		"containerd", "runc", "host-local", "iptables")
+	programs := strings.Fields("etcd kube-apiserver kube-controller-manager kube-scheduler kube-proxy kubelet kubectl helm")
+	if _, err := try(`type "$@"`, programs...); err != nil {
+		cache := inCheckout(t, ".cache/kubernetes")
+		t.Setenv("PATH", cache+"/bin:"+path)
+		if _, err := try(`type "$@"`, programs...); err != nil {
+			need(t, fmt.Sprint("install it, or put these of Kubernetes 1.34 on PATH: ", programs), "micromamba")
+			sh(t, `micromamba create -y -q -p "$1" -c conda-forge kubernetes-{server,node,client}=1.34.3 \
+				kubernetes-helm=4 etcd`, cache)
+		}
+	}
 	if *kubernetes != "" {
 		built := inCheckout(t, ".cache/kube-"+*kubernetes)
 		build := exec.CommandContext(t.Context(), "./build-kubernetes.sh", *kubernetes, built)
@@ -41,132 +53,106 @@ func findKubernetes(t *testing.T) {
 		must(t, build.Run())
 		t.Setenv("PATH", built+"/bin:"+os.Getenv("PATH"))
 	}
-	programs, cache := []string{"etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubectl"}, inCheckout(t, ".cache/kube")
-	t.Setenv("PATH", os.Getenv("PATH")+":"+cache+"/bin")
-	if _, err := try(`type "$@"`, programs...); err != nil {
-		need(t, fmt.Sprint("install it, or put these of Kubernetes 1.34 on PATH: ", programs), "micromamba")
-		sh(t, `micromamba create -y -q -p "$1" -c conda-forge kubernetes-server=1.34.3 kubernetes-client=1.34.3 etcd`, cache)
+}
+
+// auditPolicy records the requests of the service accounts in audit.log.
+const auditPolicy = `---
+{apiVersion: audit.k8s.io/v1, kind: Policy, omitStages: [RequestReceived],
+  rules: [{level: Metadata, userGroups: ["system:serviceaccounts"]}]}`
+
+// startControlPlane starts Kubernetes with RBAC, and with a namespace that admits only restricted pods.
+func startControlPlane(t *testing.T) *api {
+	authority := testca.Authority(t, "kubernetes")
+	subject := pkix.Name{CommonName: "admin", Organization: []string{"system:masters"}}
+	admin := authority.Issue(t, subject, time.Now().Add(24*time.Hour))
+	authority.Write(t, "kube-ca.pem", "")
+	admin.Write(t, "kube.pem", "kube.key")
+	must(t, os.WriteFile("audit.yaml", []byte(auditPolicy), 0o600))
+	run := func(line string) {
+		words := strings.Fields(line)
+		must(t, start(exec.Command(words[0], words[1:]...), words[0]+".log"))
 	}
+	run(`etcd --data-dir /run/etcd`)
+	run(`kube-apiserver --etcd-servers http://127.0.0.1:2379 --bind-address ` + labIP + ` --advertise-address ` + labIP + `
+		--service-cluster-ip-range ` + serviceRange + ` --cert-dir . --client-ca-file kube-ca.pem --authorization-mode RBAC
+		--service-account-issuer lab --service-account-key-file kube.pem --service-account-signing-key-file kube.key
+		--kubelet-client-certificate kube.pem --kubelet-client-key kube.key --kubelet-preferred-address-types InternalIP
+		--audit-policy-file audit.yaml --audit-log-path audit.log --feature-gates PodTopologyLabelsAdmission=true`)
+	sh(t, `kubectl config set-cluster lab --server $1 --certificate-authority apiserver.crt
+		kubectl config set-credentials admin --client-certificate kube.pem --client-key kube.key
+		kubectl config set-context lab --cluster lab --user admin --namespace $2; kubectl config use-context lab`,
+		apiServer, namespace)
+	await(t, `test -s apiserver.crt; kubectl get --raw /readyz`)
+	const alone = ` --kubeconfig .kube/config --leader-elect=false --secure-port 0`
+	run(`kube-controller-manager --root-ca-file apiserver.crt --kube-api-qps 200 --pvclaimbinder-sync-period 2s` + alone)
+	run(`kube-scheduler` + alone)
+	sh(t, `kubectl create namespace $1; kubectl label namespace $1 pod-security.kubernetes.io/enforce=restricted`, namespace)
+
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM([]byte(sh(t, `cat apiserver.crt`)))
+	return &api{http.Client{Transport: &http.Transport{
+		ForceAttemptHTTP2: true, TLSClientConfig: &tls.Config{RootCAs: roots, Certificates: []tls.Certificate{admin.TLS()}},
+	}}}
 }
 
 // api is a client of the API server.
 type api struct{ http.Client }
 
-// startControlPlane starts Kubernetes with four hosts in a zone each, and a namespace that admits only pods of the restricted security standard.
-func startControlPlane(t *testing.T, dir string) *api {
-	authority := testca.Authority(t, "kubernetes")
-	admin := authority.Issue(t, pkix.Name{CommonName: "admin", Organization: []string{"system:masters"}}, time.Now().Add(24*time.Hour))
-	authority.Write(t, "kube-ca.pem", "")
-	admin.Write(t, "kube.pem", "kube.key")
-	sh(t, `kubectl config set-cluster lab --server $1 --certificate-authority kube-ca.pem
-		kubectl config set-credentials admin --client-certificate kube.pem --client-key kube.key
-		kubectl config set-context lab --cluster lab --user admin --namespace $2; kubectl config use-context lab`, apiServer, namespace)
-	run := func(line string) {
-		words := strings.Fields(line)
-		must(t, start(exec.Command(words[0], words[1:]...), filepath.Join(dir, words[0]+".log")))
-	}
-	run(`etcd --data-dir /run/etcd`)
-	run(`kube-apiserver --etcd-servers http://127.0.0.1:2379 --bind-address 127.0.0.1 --advertise-address ` + labIP + ` --service-cluster-ip-range 10.78.0.0/24
-		--tls-cert-file kube.pem --tls-private-key-file kube.key --client-ca-file kube-ca.pem
-		--service-account-issuer lab --service-account-key-file kube.pem --service-account-signing-key-file kube.key
-		--disable-admission-plugins TaintNodesByCondition --feature-gates PodTopologyLabelsAdmission=true`)
-	await(t, `kubectl get --raw /readyz`)
-	t.Log(sh(t, `kubectl version | grep Server`))
-	const alone = ` --kubeconfig .kube/config --leader-elect=false --secure-port 0`
-	run(`kube-controller-manager --controllers statefulset,disruption,endpointslice,persistentvolume-binder,pvc-protection,serviceaccount,garbagecollector` + alone)
-	run(`kube-scheduler` + alone)
-	sh(t, `kubectl create namespace $1; kubectl label namespace $1 pod-security.kubernetes.io/enforce=restricted
-		for n in 0 1 2 3; do echo "---
-{apiVersion: v1, kind: Node, metadata: {name: host-$n, labels: {kubernetes.io/hostname: host-$n, topology.kubernetes.io/zone: zone-$n}},
-  status: {capacity: {cpu: 4, memory: 16Gi, pods: 10}}}
----
-{apiVersion: v1, kind: PersistentVolume, metadata: {name: disk-$n},
-  spec: {capacity: {storage: 1Ti}, accessModes: [ReadWriteOnce], hostPath: {path: /unused}}}"
-		done | kubectl create -f -`, namespace)
-	await(t, `kubectl get serviceaccount default`)
-	return &api{http.Client{Timeout: time.Minute, Transport: &http.Transport{
-		ForceAttemptHTTP2: true, TLSClientConfig: &tls.Config{RootCAs: authority.Pool(), Certificates: []tls.Certificate{admin.TLS()}},
-	}}}
+// metadata is that of any resource.
+type metadata struct {
+	Name, Namespace, UID, DeletionTimestamp string
+	Labels                                  map[string]string
 }
 
-// call sends a body of JSON, which may be empty, and decodes the answer into answer unless that is nil.
-func (a *api) call(method, path, body string, answer any) error {
-	request, err := http.NewRequest(method, apiServer+path, strings.NewReader(body))
+// send returns the body of a successful response. A PATCH is a JSON merge patch.
+func (a *api) send(ctx context.Context, method, path, body string) (io.ReadCloser, error) {
+	request, err := http.NewRequestWithContext(ctx, method, apiServer+path, strings.NewReader(body))
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if method == http.MethodPatch {
-		request.Header.Set("Content-Type", "application/strategic-merge-patch+json")
+		request.Header.Set("Content-Type", "application/merge-patch+json")
 	}
 	response, err := a.Do(request)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	defer response.Body.Close()
-	text, err := io.ReadAll(response.Body)
-	switch {
-	case response.StatusCode != http.StatusOK:
-		return fmt.Errorf("%s %s: %s", method, path, bytes.TrimSpace(text))
-	case err != nil || answer == nil:
-		return err
+	if response.StatusCode >= http.StatusMultipleChoices {
+		defer response.Body.Close()
+		text, _ := io.ReadAll(response.Body) // the status alone is an error
+		return nil, fmt.Errorf("%s %s: %s: %s", method, path, response.Status, bytes.TrimSpace(text))
 	}
-	return json.Unmarshal(text, answer)
+	return response.Body, nil
 }
 
-// resolvConf is that of pods, and of the test.
-const resolvConf = "nameserver " + labIP + "\nsearch " + namespace + ".svc.cluster.local svc.cluster.local cluster.local\noptions ndots:5\n"
-
-// addresses are the names that Kubernetes' DNS would know, by the endpoints that its controller publishes. SERVICE.kafka.example.org stands for the
-// load balancer of a service.
-func (a *api) addresses() (map[string][]string, error) {
-	var slices struct {
-		Items []struct {
-			Metadata  struct{ Labels map[string]string }
-			Endpoints []struct {
-				Addresses  []string
-				Hostname   string
-				Conditions struct{ Ready bool }
-			}
-		}
+// write sends a JSON body, given as a format and its arguments.
+func (a *api) write(ctx context.Context, method, path, format string, args ...any) error {
+	body, err := a.send(ctx, method, path, fmt.Sprintf(format, args...))
+	if err != nil {
+		return err
 	}
-	err := a.call(http.MethodGet, "/apis/discovery.k8s.io/v1/namespaces/"+namespace+"/endpointslices", "", &slices)
-	names := map[string][]string{}
-	for _, slice := range slices.Items {
-		service := slice.Metadata.Labels["kubernetes.io/service-name"]
-		inside := service + "." + namespace + ".svc.cluster.local."
-		for _, e := range slice.Endpoints {
-			for _, name := range []string{inside, e.Hostname + "." + inside, service + ".kafka.example.org."} {
-				if e.Conditions.Ready {
-					names[name] = append(names[name], e.Addresses...)
-				}
-			}
-		}
-	}
-	return names, err
+	return body.Close()
 }
 
-// serveDNS answers until conn is closed.
-func serveDNS(conn net.PacketConn, lookup func(name string) []string) {
-	for packet := make([]byte, 1500); ; {
-		n, from, err := conn.ReadFrom(packet)
-		if err != nil {
-			return
+// watch calls changed for each resource under path that exists, and for each change, until ctx ends.
+func watch[T any](ctx context.Context, a *api, path string, changed func(resource T, deleted bool)) error {
+	body, err := a.send(ctx, http.MethodGet, path+"?watch=true&resourceVersion=0&timeoutSeconds=86400", "")
+	if err != nil {
+		return err
+	}
+	defer body.Close()
+	for events := json.NewDecoder(body); ; {
+		var event struct {
+			Type   string
+			Object json.RawMessage
 		}
-		var m dnsmessage.Message
-		if m.Unpack(packet[:n]) != nil || len(m.Questions) != 1 {
-			continue
+		if err := events.Decode(&event); err != nil {
+			return fmt.Errorf("watch %s: %w", path, err)
 		}
-		q := m.Questions[0]
-		m.Response, m.Authoritative, m.Additionals, m.RCode = true, true, nil, dnsmessage.RCodeNameError
-		for _, ip := range lookup(q.Name.String()) {
-			if m.RCode = dnsmessage.RCodeSuccess; q.Type == dnsmessage.TypeA {
-				m.Answers = append(m.Answers, dnsmessage.Resource{
-					Header: dnsmessage.ResourceHeader{Name: q.Name, Class: q.Class}, Body: &dnsmessage.AResource{A: [4]byte(net.ParseIP(ip).To4())},
-				})
-			}
+		var resource T
+		if event.Type == "ERROR" || json.Unmarshal(event.Object, &resource) != nil {
+			return fmt.Errorf("watch %s: unexpected event: %s", path, event.Object)
 		}
-		if answer, err := m.Pack(); err == nil {
-			_, _ = conn.WriteTo(answer, from) // the client asks again
-		}
+		changed(resource, event.Type == "DELETED")
 	}
 }

@@ -4,239 +4,198 @@ package deployed
 
 import (
 	"context"
-	"errors"
+	"flag"
 	"fmt"
-	"net"
-	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
 )
 
-// kubelet stands in for those of all hosts. It runs a pod's container by the pod's own args, env, user, volumes and probes: as process 1, in a root
-// that holds only the program and that it cannot write to, and at an address that no pod has had before.
-//
-// It restarts nothing. Whatever would make a real one do so fails the test: an exit that nobody asked for, a liveness probe, the end of the grace.
-type kubelet struct {
-	api   *api
-	dir   string // holds the program
-	names atomic.Pointer[map[string][]string]
-	ended atomic.Int64 // pods that have stopped in order
-	hold  atomic.Bool  // new pods are not started
+var (
+	keep     = flag.Duration("keep", 0, "how long the lab of TestLab, or of a failed TestKube test, stays up")
+	labHosts = flag.Int("hosts", 3, "Kubernetes nodes of TestLab")
+)
+
+// kube is a Kubernetes cluster. Each host has its own namespaces, containerd, kubelet and kube-proxy, and is in its
+// own zone. The test provides what a cloud would: DNS, load balancers, volumes and a registry.
+type kube struct {
+	api  *api
+	dir  string
+	work sync.WaitGroup // ends with the test's context
+
+	mu    sync.Mutex      // guards exits
+	exits map[string]exit // by container ID
 }
 
-// pod is what the kubelet reads of one.
-type pod struct {
-	Metadata struct {
-		Name, UID                  string
-		Labels                     map[string]string
-		DeletionGracePeriodSeconds int // above 0 once it is to go
-	}
-	Spec struct {
-		NodeName        string
-		SecurityContext struct{ RunAsUser, RunAsGroup, FSGroup int }
-		Containers      [1]container
-		Volumes         []struct {
-			Name                  string
-			PersistentVolumeClaim struct{ ClaimName string }
-			Secret                struct{ SecretName string }
+// exit is the end of a container.
+type exit struct {
+	pod, reason string
+	code        int
+	planned     bool // its pod was being deleted
+}
+
+// onKubernetes runs a test in a directory that holds deploy/kubernetes, docs/kubernetes.md and a release in dist.
+// kubectl, helm and chronik use a new cluster with that many hosts. Each prepare runs first, outside the lab.
+func onKubernetes(t *testing.T, hosts int, test func(*kube), prepare ...func(t *testing.T, dir string)) {
+	inSandbox(t, func(dir string) {
+		findKubernetes(t)
+		prepareImages(t, dir)
+		sh(t, `cd "$1"; cp -r --parents deploy/kubernetes docs/kubernetes.md "$2"`, checkout, dir)
+		for _, p := range prepare {
+			p(t, dir)
 		}
-	}
+	}, func(dir string) {
+		syscall.Umask(0o022) // pods are not root
+		t.Chdir(dir)
+		t.Setenv("PATH", dir+"/bin:"+os.Getenv("PATH"))
+		t.Setenv("CHRONIK_BOOTSTRAP_SERVER", "chronik:9092")
+		t.Setenv("CHRONIK_HTTP", "http://chronik:6092")
+		k := &kube{dir: dir, exits: map[string]exit{}}
+		t.Cleanup(k.work.Wait)
+		defer k.explainFailure(t)
+		k.api = startControlPlane(t)
+		k.startRegistry(t)
+		k.startNetwork(t)
+		k.startStorage(t)
+		follow(t, k, "/api/v1/pods", k.podChanged)
+		startHosts(t, hosts)
+		test(k)
+	})
 }
 
-type container struct {
-	Args []string
-	Env  []struct {
-		Name, Value string
-		ValueFrom   struct {
-			FieldRef     struct{ FieldPath string }
-			SecretKeyRef struct{ Name, Key string }
+func startHosts(t *testing.T, count int) {
+	sh(t, `echo 1 >/proc/sys/net/ipv4/ip_forward`) // of the lab's network namespace, which leads nowhere else
+	for h := range host(count) {
+		must(t, h.plug())
+		sh(t, `ip route add 10.79.$1.0/24 via $2; ip -n $3 route add default via $4
+			ip netns exec $3 sh -c 'echo 1 >/proc/sys/net/ipv4/ip_forward'`, fmt.Sprint(h), h.ip(), h.name(), labIP)
+		for other := range h {
+			sh(t, `ip -n $1 route add 10.79.$5.0/24 via $6; ip -n $4 route add 10.79.$2.0/24 via $3`,
+				h.name(), fmt.Sprint(h), h.ip(), other.name(), fmt.Sprint(other), other.ip())
 		}
+		must(t, start(exec.Command("nsenter", "--net="+h.netns(), "sandbox.sh", "host.sh", fmt.Sprint(h), labIP), "hosts.log"))
 	}
-	Ports []struct {
-		Name          string
-		ContainerPort int
-	}
-	VolumeMounts                  []struct{ Name, MountPath string }
-	ReadinessProbe, LivenessProbe probe
+	sh(t, `ip route add $1 via $2`, serviceRange, host(0).ip())
+	await(t, `[ $(kubectl get nodes -o 'jsonpath={range .items[*]}untainted{.spec.taints}{"\n"}{end}' | grep -cx untainted) = $1 ]
+		kubectl get serviceaccount default`, fmt.Sprint(count))
 }
 
-type probe struct {
-	HTTPGet                                         struct{ Scheme, Path, Port string }
-	PeriodSeconds, TimeoutSeconds, FailureThreshold int
-}
-
-func seconds(n int) time.Duration { return time.Duration(n) * time.Second }
-
-// startKubelet runs pods, and DNS for their names, until the test ends.
-func startKubelet(t *testing.T, a *api, dir string) *kubelet {
-	k := &kubelet{api: a, dir: dir}
-	k.names.Store(new(map[string][]string))
-	sh(t, `echo "$1" > resolv.conf; mkdir -p "$(dirname "$(readlink -m /etc/resolv.conf)")"; [ -e /etc/resolv.conf ] || touch /etc/resolv.conf
-		mount --bind resolv.conf /etc/resolv.conf`, resolvConf) // it may be a link into /run, which is empty here
-	dns, err := net.ListenPacket("udp", labIP+":53")
-	must(t, err)
-	var work sync.WaitGroup
-	work.Go(func() { serveDNS(dns, func(name string) []string { return (*k.names.Load())[name] }) })
-	work.Go(func() { k.watch(t, &work) })
-	t.Cleanup(func() { dns.Close(); work.Wait() })
-	return k
-}
-
-func (k *kubelet) watch(t *testing.T, work *sync.WaitGroup) {
-	deletions := map[string]chan time.Duration{} // by the pod's UID; each gets the grace
-	for ; t.Context().Err() == nil; time.Sleep(200 * time.Millisecond) {
-		var pods struct{ Items []pod }
-		names, err := k.api.addresses()
-		if err := errors.Join(err, k.api.call(http.MethodGet, core+"/pods", "", &pods)); err != nil {
+// follow calls changed for each change of the resources under path, until the test ends.
+func follow[T any](t *testing.T, k *kube, path string, changed func(ctx context.Context, resource T, deleted bool) error) {
+	ctx := t.Context()
+	k.work.Go(func() {
+		err := watch(ctx, k.api, path, func(resource T, deleted bool) {
+			if err := changed(ctx, resource, deleted); err != nil && ctx.Err() == nil {
+				t.Log(err) // the resource may be gone; otherwise the test fails while it waits for the effect
+			}
+		})
+		if ctx.Err() == nil {
 			t.Error(err)
-			return
 		}
-		k.names.Store(&names)
-		for _, p := range pods.Items {
-			if deletions[p.Metadata.UID] == nil && p.Spec.NodeName != "" && !k.hold.Load() {
-				h, deleted := host(len(deletions)), make(chan time.Duration, 1)
-				deletions[p.Metadata.UID] = deleted
-				work.Go(func() {
-					if err := k.run(t.Context(), p, h, deleted); err != nil {
-						t.Errorf("pod %s: %v", p.Metadata.Name, err)
-					}
-				})
-			}
-			if deleted := deletions[p.Metadata.UID]; p.Metadata.DeletionGracePeriodSeconds > 0 && len(deleted) < cap(deleted) {
-				deleted <- seconds(p.Metadata.DeletionGracePeriodSeconds)
+	})
+}
+
+type pod struct {
+	Metadata metadata
+	Spec     struct{ NodeName string }
+	Status   struct {
+		ContainerStatuses []struct {
+			State, LastState struct {
+				Terminated struct {
+					ContainerID, Reason string
+					ExitCode            int
+				}
 			}
 		}
 	}
 }
 
-// run is the life of a pod.
-func (k *kubelet) run(ctx context.Context, p pod, h host, deleted <-chan time.Duration) error {
-	cmd, err := k.launch(p, h)
+// podChanged records how containers end, and keeps their logs in pods, because the kubelet deletes them with the pod.
+func (k *kube) podChanged(_ context.Context, p pod, _ bool) error {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for _, c := range p.Status.ContainerStatuses {
+		if end := c.LastState.Terminated; end.ContainerID != "" {
+			k.exits[end.ContainerID] = exit{p.Metadata.Name, end.Reason, end.ExitCode, false}
+		}
+		if end := c.State.Terminated; end.ContainerID != "" {
+			k.exits[end.ContainerID] = exit{p.Metadata.Name, end.Reason, end.ExitCode, p.Metadata.DeletionTimestamp != ""}
+		}
+	}
+	logs, err := filepath.Glob(filepath.Join(k.dir, p.Spec.NodeName, "pods", "*_"+p.Metadata.UID, "*", "*.log"))
 	if err != nil {
 		return err
 	}
-	defer cmd.Process.Kill()
-	exited := make(chan error, 1)
-	go func() { exited <- cmd.Wait() }()
-	c, path := p.Spec.Containers[0], core+"/pods/"+p.Metadata.Name
-	report := func(ready string) error {
-		return k.api.call(http.MethodPatch, path+"/status", fmt.Sprintf(
-			`{"status": {"phase": "Running", "podIP": %q, "conditions": [{"type": "Ready", "status": %q, "lastTransitionTime": %q}]}}`,
-			h.ip(), ready, time.Now().Format(time.RFC3339)), nil)
-	}
-	readiness, liveness := time.Tick(seconds(c.ReadinessProbe.PeriodSeconds)), time.Tick(seconds(c.LivenessProbe.PeriodSeconds))
-	unready, dead := c.ReadinessProbe.FailureThreshold, 0 // failures in a row
-	var graceOver <-chan time.Time
-	for err = report("False"); err == nil; {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-readiness:
-			before := unready
-			if unready = c.failures(c.ReadinessProbe, h, unready); unready == c.ReadinessProbe.FailureThreshold {
-				err = report("False")
-			} else if unready == 0 && before >= c.ReadinessProbe.FailureThreshold {
-				err = report("True")
-			}
-		case <-liveness:
-			if dead = c.failures(c.LivenessProbe, h, dead); dead == c.LivenessProbe.FailureThreshold {
-				return errors.New("its liveness probe has failed")
-			}
-		case grace := <-deleted:
-			deleted, graceOver, err = nil, time.After(grace), cmd.Process.Signal(syscall.SIGTERM)
-		case <-graceOver:
-			return errors.New("it still runs at the end of its grace")
-		case err := <-exited:
-			if err != nil || graceOver == nil {
-				return fmt.Errorf("it has not ended in order: %v", cmd.ProcessState)
-			}
-			k.ended.Add(1)
-			return errors.Join(h.unplug(), k.api.call(http.MethodDelete, path+"?gracePeriodSeconds=0", "", nil))
+	for _, log := range logs {
+		kept := filepath.Join(k.dir, "pods", p.Metadata.Name+"."+p.Metadata.UID[:8]+"."+filepath.Base(log))
+		if err := os.MkdirAll(filepath.Dir(kept), 0o755); err != nil {
+			return err
+		}
+		if err := os.Link(log, kept); err != nil && !os.IsExist(err) && !os.IsNotExist(err) {
+			return err
 		}
 	}
-	return err
+	return nil
 }
 
-// failures probes once, and counts on the failures in a row.
-func (c container) failures(p probe, h host, before int) int {
-	client := http.Client{Timeout: seconds(p.TimeoutSeconds), Transport: &http.Transport{DisableKeepAlives: true}}
-	for _, port := range c.Ports {
-		if port.Name == p.HTTPGet.Port {
-			response, err := client.Get(fmt.Sprint(p.HTTPGet.Scheme, "://", h.ip(), ":", port.ContainerPort, p.HTTPGet.Path))
-			if err == nil && response.Body.Close() == nil && response.StatusCode == http.StatusOK {
-				return 0
-			}
+// cleanExits returns the number of Chronik containers that have ended since the last call. It fails the test for each
+// that crashed, failed its liveness probe or outlasted its grace period.
+func (k *kube) cleanExits(t *testing.T) (count int) {
+	t.Helper()
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for _, e := range k.exits {
+		if strings.Contains(e.pod, "operator") {
+			continue
+		}
+		if count++; e.code != 0 || !e.planned {
+			t.Errorf("pod %s did not stop cleanly: %+v", e.pod, e)
 		}
 	}
-	return before + 1
+	clear(k.exits)
+	return count
 }
 
-func (k *kubelet) launch(p pod, h host) (*exec.Cmd, error) {
-	root, user := filepath.Join(k.dir, h.name()), p.Spec.SecurityContext
-	env, expand, err := k.environment(p, h)
-	if err := errors.Join(err, h.plug(), k.furnish(p, root)); err != nil {
-		return nil, err
+func (k *kube) explainFailure(t *testing.T) {
+	if !t.Failed() {
+		return
 	}
-	cmd := exec.Command("nsenter", "--net="+h.netns(), "unshare", "--root", root, "--mount-proc",
-		fmt.Sprint("--setuid=", user.RunAsUser), fmt.Sprint("--setgid=", user.RunAsGroup), "/chronik")
-	for _, arg := range p.Spec.Containers[0].Args {
-		cmd.Args = append(cmd.Args, expand.Replace(arg))
-	}
-	cmd.Env, cmd.SysProcAttr = env, &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWPID}
-	return cmd, start(cmd, filepath.Join(k.dir, p.Metadata.Name+".log"))
+	t.Log(try(`set +e; exec 2>&1; kubectl get nodes,pods,pvc -A -o wide; kubectl get events -A --field-selector type=Warning | tail -n 20
+		tail -n 5 hosts.log host-0/*.log kube-*.log | cut -c -300; tail -n 20 $(ls -t pods/* | head -n 6) | cut -c -400`))
+	k.stayUp(t)
 }
 
-// environment returns a container's variables, and what replaces $(NAME) by them.
-func (k *kubelet) environment(p pod, h host) (env []string, expand *strings.Replacer, err error) {
-	fields := map[string]string{"metadata.name": p.Metadata.Name, "metadata.namespace": namespace, "status.podIP": h.ip()}
-	for label, value := range p.Metadata.Labels {
-		fields["metadata.labels['"+label+"']"] = value
+// stayUp waits for the time that -keep gives, or until the file enter is deleted.
+func (k *kube) stayUp(t *testing.T) {
+	if *keep == 0 {
+		return
 	}
-	var pairs []string
-	for _, e := range p.Spec.Containers[0].Env {
-		secret, err := k.secret(e.ValueFrom.SecretKeyRef.Name)
-		if err != nil {
-			return nil, nil, err
+	script := fmt.Sprintf(`#!/bin/sh
+ns=/proc/%s/ns
+[ "$(readlink $ns/pid_for_children)" = %q ] || { echo 'the lab has ended' >&2; exit 1; }
+exec nsenter --net=$ns/net --mount=$ns/mnt --pid=$ns/pid_for_children \
+	env -i -C %q TERM="$TERM" HOME=%[3]q TEST_LAB=%[3]q PATH=%q "${@:-bash}"
+`, os.Getenv("SANDBOX_PID"), sh(t, `readlink /proc/self/ns/pid`), k.dir, os.Getenv("PATH"))
+	enter, end := filepath.Join(k.dir, "enter"), time.Now().Add(*keep)
+	must(t, os.WriteFile(enter, []byte(script), 0o700))
+	t.Logf("the lab is up until %s\nrun commands in it with: %s [COMMAND...]\nkubeconfig, valid inside: %s/.kube/config\n"+
+		"end it sooner with: rm %[2]s", end.Format(time.TimeOnly), enter, k.dir)
+	for ; time.Now().Before(end); time.Sleep(time.Second) {
+		if _, err := os.Stat(enter); err != nil {
+			return
 		}
-		value := e.Value + fields[e.ValueFrom.FieldRef.FieldPath] + string(secret[e.ValueFrom.SecretKeyRef.Key]) // the API allows one of them
-		env, pairs = append(env, e.Name+"="+value), append(pairs, "$("+e.Name+")", value)
 	}
-	return env, strings.NewReplacer(pairs...), nil
 }
 
-// secret is empty for an empty name.
-func (k *kubelet) secret(name string) (data map[string][]byte, err error) {
-	var secret struct{ Data map[string][]byte }
-	if name != "" {
-		err = k.api.call(http.MethodGet, core+"/secrets/"+name, "", &secret)
+// TestLab is `make kube-lab`: a cluster for manual use.
+func TestLab(t *testing.T) {
+	if *keep == 0 {
+		t.Skip("make kube-lab runs it")
 	}
-	return secret.Data, err
-}
-
-// furnish makes the root of a container. A claim is a folder that looks like a new ext4 volume.
-func (k *kubelet) furnish(p pod, root string) error {
-	_, failed := try(`mkdir -p "$1"/{dev,etc,proc}; ln chronik "$1"; cp resolv.conf "$1"/etc; touch "$1"/dev/null; mount --bind /dev/null "$1"/dev/null`, root)
-	targets := map[string]string{}
-	for _, mount := range p.Spec.Containers[0].VolumeMounts {
-		targets[mount.Name] = filepath.Join(root, mount.MountPath)
-		failed = errors.Join(failed, os.MkdirAll(targets[mount.Name], 0o755))
-	}
-	for _, v := range p.Spec.Volumes {
-		files, err := k.secret(v.Secret.SecretName)
-		for name, data := range files {
-			err = errors.Join(err, os.WriteFile(filepath.Join(targets[v.Name], name), data, 0o644))
-		}
-		if claim := v.PersistentVolumeClaim.ClaimName; claim != "" {
-			_, err = try(`install -d -g $3 -m 2775 $1 $1/lost+found; mount --bind $1 "$2"`, claim, targets[v.Name], fmt.Sprint(p.Spec.SecurityContext.FSGroup))
-		}
-		failed = errors.Join(failed, err)
-	}
-	return failed
+	onKubernetes(t, *labHosts, func(k *kube) { k.stayUp(t) })
 }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -18,25 +17,8 @@ const (
 	apply     = `kubectl apply --validate=strict --warnings-as-errors `
 	rolledOut = `kubectl rollout status statefulset/chronik --timeout 3m`
 	whole     = `chronik status --check`
+	gossipKey = `kubectl create secret generic chronik-gossip --from-literal key="$(head -c 32 /dev/urandom | base64)"; `
 )
-
-// onKubernetes runs a test in a folder that holds deploy/kubernetes, where kubectl and chronik speak to a Kubernetes of its own.
-func onKubernetes(t *testing.T, test func(*kubelet)) {
-	inLab(t, func(dir string) {
-		findKubernetes(t)
-		sh(t, `cd "$1"; install bin/chronik "$2"; cp -r --parents deploy/kubernetes docs/kubernetes.md "$2"`, checkout, dir)
-	}, func(dir string) {
-		defer showLogs(t, dir)
-		syscall.Umask(0o022) // pods are not root
-		t.Chdir(dir)
-		t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
-		t.Setenv("CHRONIK_BOOTSTRAP_SERVER", "chronik:9092")
-		t.Setenv("CHRONIK_HTTP", "http://chronik:6092")
-		k := startKubelet(t, startControlPlane(t, dir), dir)
-		sh(t, `kubectl create secret generic chronik-gossip --from-literal key="$(head -c 32 /dev/urandom | base64)"`)
-		test(k)
-	})
-}
 
 // refused runs a script that must fail for a reason.
 func refused(t *testing.T, script, reason string) {
@@ -46,19 +28,46 @@ func refused(t *testing.T, script, reason string) {
 	}
 }
 
+// process returns the ID of the first process in a pod's container.
+func process(t *testing.T, pod string) string {
+	t.Helper()
+	return await(t, `id=$(kubectl get pod $1 -o 'jsonpath={.status.containerStatuses[0].containerID}'); test -n "$id"
+		{ grep -ls "${id#*//}" /proc/[0-9]*/cgroup || true; } | cut -d/ -f3 | sort -n | sed -n 1p | grep .`, pod)
+}
+
 func TestKubeManifestsAndOneNode(t *testing.T) {
-	onKubernetes(t, func(*kubelet) {
+	onKubernetes(t, 1, func(k *kube) {
+		t.Log(sh(t, `kubectl version | grep Server; kubelet --version; containerd --version; runc --version | sed -n 1p`))
 		sh(t, `for folder in deploy/kubernetes/{base,overlays/*}; do `+apply+`--dry-run=server -k $folder; done`)
 		refused(t, `kubectl kustomize deploy/kubernetes/base | sed s/fsGroup:/fsgroup:/ | `+apply+`--dry-run=server -f -`, "unknown field")
-		sh(t, apply+`-k deploy/kubernetes/overlays/one; `+rolledOut)
-		sh(t, `chronik topic create t; echo hello | chronik produce t; kubectl rollout restart statefulset/chronik; `+rolledOut)
+		sh(t, gossipKey+apply+`-k deploy/kubernetes/overlays/one; `+rolledOut)
+		const inPod = `kubectl exec -i chronik-0 -- /chronik `
+		sh(t, inPod+`topic create t; echo hello | `+inPod+`produce t; kubectl rollout restart statefulset/chronik; `+rolledOut)
 		same(t, "records", sh(t, `chronik consume t`), "hello")
+		same(t, "containers that stopped", fmt.Sprint(k.cleanExits(t)), "1")
+
+		pid := process(t, "chronik-0")
+		same(t, "the process", sh(t, `echo $(stat -c %u:%g /proc/$1; grep -E '^(CapBnd|NoNewPrivs|Seccomp):' /proc/$1/status)`, pid),
+			"65532:65532 CapBnd: 0000000000000000 NoNewPrivs: 1 Seccomp: 2")
+		refused(t, inPod+`serve --data-dir /elsewhere --{kafka,peer,gossip,http}-listen=127.0.0.1:0`, "read-only file system")
+		same(t, "memory limit", sh(t, `cd /proc/$1/root/sys/fs/cgroup; cat memory.max 2>/dev/null || cat memory/memory.limit_in_bytes`, pid),
+			fmt.Sprint(2<<30))
+		sh(t, `kubectl logs chronik-0 | grep 'chronik ready'`)
+
+		// With the watchdog stopped too, only the probes notice the hang. The edit shortens their 90 s.
+		sh(t, `kubectl patch statefulset chronik -p "$1"; `+rolledOut, `{"spec": {"template": {"spec": {"containers": [{"name": "chronik",
+			"livenessProbe": {"periodSeconds": 2, "timeoutSeconds": 1, "terminationGracePeriodSeconds": 1}}]}}}}`)
+		sh(t, `kill -STOP $(pgrep --ns $1 --nslist pid)`, process(t, "chronik-0"))
+		sh(t, `kubectl wait pod/chronik-0 --timeout 1m --for condition=Ready=false
+			kubectl wait pod/chronik-0 --timeout 1m --for 'jsonpath={.status.containerStatuses[0].restartCount}=1'
+			kubectl wait pod/chronik-0 --timeout 1m --for condition=Ready; kubectl get events | grep 'failed liveness probe'`)
+		same(t, "records after a hang", sh(t, inPod+`consume t`), "hello")
 	})
 }
 
 func TestKubeRolls(t *testing.T) {
-	onKubernetes(t, func(k *kubelet) {
-		sh(t, apply+`-k deploy/kubernetes/overlays/three; `+rolledOut)
+	onKubernetes(t, 4, func(k *kube) {
+		sh(t, gossipKey+apply+`-k deploy/kubernetes/overlays/three; `+rolledOut)
 		await(t, whole)
 		same(t, "racks", sh(t, `chronik cluster brokers | grep -o 'zone-.' | sort -u | wc -l`), "3")
 		brokers := []string{"chronik:9092"}
@@ -67,20 +76,20 @@ func TestKubeRolls(t *testing.T) {
 		holdToTheBar(t, "kubectl drain", brokers, func() { // the next drain does not wait for the pod before: the budget must
 			sh(t, `for host in $(kubectl get pods -o 'jsonpath={..nodeName}'); do kubectl drain $host --timeout 3m; kubectl uncordon $host; done; `+rolledOut)
 		})
-		same(t, "pods that were replaced", fmt.Sprint(k.ended.Load()), fmt.Sprint(6**rounds))
+		same(t, "pods that were replaced", fmt.Sprint(k.cleanExits(t)), fmt.Sprint(6**rounds))
 	})
 }
 
 // TestKubeOperations follows kubernetes.md.
 func TestKubeOperations(t *testing.T) {
-	onKubernetes(t, func(k *kubelet) {
+	onKubernetes(t, 4, func(k *kube) {
 		sh(t, "mkdir mine; sed -n '/^```yaml/,/^```$/{//!p}' docs/kubernetes.md > mine/kustomization.yaml")
-		sh(t, `kubectl kustomize mine | sed s/570s/45s/ | `+apply+`-f -; `+rolledOut)
+		sh(t, gossipKey+`kubectl kustomize mine | sed 's/570s/45s/; s|YOUR-REGISTRY/chronik:vVERSION|chronik:dev|' | `+apply+`-f -; `+rolledOut)
 		await(t, whole)
 		sh(t, `chronik topic create t --partitions 6; seq 100 | chronik produce t`)
 
 		// While one pod is away the budget refuses to evict a second. Deleted all the same, that one serves on until the first is back.
-		k.hold.Store(true)
+		sh(t, `kubectl cordon -l kubernetes.io/hostname`)
 		evict := func(pod string) string {
 			return `echo '{"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": "` + pod + `"}}' | kubectl create --raw ` + core + `/pods/` + pod + `/eviction -f -`
 		}
@@ -88,11 +97,11 @@ func TestKubeOperations(t *testing.T) {
 		await(t, `kubectl get pod chronik-0 | grep Pending`)
 		refused(t, evict("chronik-1"), "disruption budget")
 		sh(t, `kubectl delete pod chronik-1 --wait=false`)
-		await(t, `grep 'serves on' chronik-1.log`)
+		await(t, `grep 'serves on' pods/chronik-1.*`)
 		sh(t, `seq 101 200 | chronik produce t`)
-		k.hold.Store(false)
-		await(t, `[ $(grep -c '^chronik ready' chronik-1.log) = 2 ]`)
-		sh(t, rolledOut+`; ! grep 'before its turn' chronik-1.log`)
+		sh(t, `kubectl uncordon -l kubernetes.io/hostname`)
+		await(t, `[ $(cat pods/chronik-1.* | grep -c 'chronik ready') = 2 ]`)
+		sh(t, rolledOut+`; ! grep 'before its turn' pods/chronik-1.*`)
 
 		sh(t, `kubectl scale statefulset/chronik --replicas 4; `+rolledOut+`; chronik topic create wide --partitions 8`)
 		id := sh(t, `chronik cluster brokers | awk '/chronik-3\./ { print $1 }'`)
@@ -102,7 +111,8 @@ func TestKubeOperations(t *testing.T) {
 		await(t, whole)
 
 		id = sh(t, `chronik cluster brokers | awk '/chronik-1\./ { print $1 }'`) // which loses its volume
-		sh(t, `mv data-chronik-1 lost; kubectl delete pod chronik-1; `+rolledOut+`; timeout 3m chronik cluster drain $1 --wait; chronik cluster remove $1`, id)
+		sh(t, `kubectl delete pvc data-chronik-1 --wait=false; kubectl delete pod chronik-1
+			`+rolledOut+`; timeout 3m chronik cluster drain $1 --wait; chronik cluster remove $1`, id)
 		await(t, whole)
 
 		timeStopOfAll(t, 45*time.Second, func() {
@@ -112,11 +122,12 @@ func TestKubeOperations(t *testing.T) {
 		sh(t, `kubectl scale statefulset/chronik --replicas 3; `+rolledOut)
 		await(t, whole)
 		sh(t, `chronik consume t | sort -n | diff - <(seq 200)`)
+		k.cleanExits(t)
 	})
 }
 
 func TestKubeTLSAndPublic(t *testing.T) {
-	onKubernetes(t, func(*kubelet) {
+	onKubernetes(t, 3, func(k *kube) {
 		const service = "chronik." + namespace + ".svc"
 		for secret, names := range map[string][]string{"chronik-tls": {service, "*." + service, "*.kafka.example.org"}, "chronik-peer-tls": {"*." + service}} {
 			must(t, os.Mkdir(secret, 0o700))
@@ -127,7 +138,7 @@ func TestKubeTLSAndPublic(t *testing.T) {
 		}
 		const inside = ` --tls-ca chronik-tls/ca.crt --bootstrap-server ` + service + `:9092`
 		const outside = ` --tls-ca chronik-tls/ca.crt --bootstrap-server chronik-0.kafka.example.org:9094`
-		sh(t, apply+`-k deploy/kubernetes/overlays/tls; `+rolledOut)
+		sh(t, gossipKey+apply+`-k deploy/kubernetes/overlays/tls; `+rolledOut)
 		sh(t, `chronik topic create t --partitions 3`+inside+`; echo hello | chronik produce t`+inside+`
 			head -c 18 /dev/urandom | base64 > password; chronik user create alice --new-password-file password`+inside)
 		refused(t, `chronik topic list`, "TLS")
@@ -135,5 +146,6 @@ func TestKubeTLSAndPublic(t *testing.T) {
 		sh(t, apply+`-k deploy/kubernetes/overlays/public; `+rolledOut)
 		same(t, "records", sh(t, `chronik consume t --user alice --password-file password`+outside), "hello")
 		refused(t, `chronik topic list`+outside, "SASL")
+		k.cleanExits(t)
 	})
 }

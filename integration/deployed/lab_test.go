@@ -27,9 +27,19 @@ const (
 	labIP    = "10.77.0.1" // of the test itself
 )
 
-// inLab runs prepare, and then test in a second process with namespaces of its own for the network, mounts, processes and cgroups. Both get the same
-// folder. Whatever test starts or mounts ends with that process.
+// inLab runs prepare, and then test in a second process with its own network, mount, pid and cgroup namespaces. Both
+// get the same directory. Whatever test starts or mounts ends with that process.
 func inLab(t *testing.T, prepare, test func(dir string)) {
+	isolated(t, "unshare --net --pid --cgroup --mount-proc --kill-child", syscall.SIGKILL, prepare, test)
+}
+
+// inSandbox is inLab with its own cgroups and read-only kernel settings.
+func inSandbox(t *testing.T, prepare, test func(dir string)) {
+	isolated(t, "unshare --net lab/sandbox.sh", syscall.SIGTERM, prepare, test)
+}
+
+// isolated starts the second process with launcher, which receives the signal stop if this process dies.
+func isolated(t *testing.T, launcher string, stop syscall.Signal, prepare, test func(dir string)) {
 	if dir := os.Getenv("TEST_LAB"); dir != "" && os.Getpid() == 1 {
 		sh(t, `mount -t tmpfs tmpfs /run; ip link set lo up
 			ip link add lab address 02:00:00:00:00:01 type bridge; ip address add $1/16 dev lab; ip link set lab up`, labIP)
@@ -42,10 +52,11 @@ func inLab(t *testing.T, prepare, test func(dir string)) {
 	need(t, "apt-get install util-linux iproute2", "unshare", "nsenter", "ip")
 	dir := t.TempDir()
 	prepare(dir)
-	cmd := exec.Command("unshare", "--net", "--pid", "--cgroup", "--mount-proc", "--kill-child",
-		os.Args[0], "-test.v", "-test.run", "^"+t.Name()+"$", fmt.Sprint("-rounds=", *rounds))
+	words := append(strings.Fields(launcher), os.Args[0], "-test.v", "-test.run", "^"+t.Name()+"$",
+		fmt.Sprint("-rounds=", *rounds), fmt.Sprint("-keep=", *keep), fmt.Sprint("-hosts=", *labHosts))
+	cmd := exec.Command(words[0], words[1:]...)
 	cmd.Env = []string{"TEST_LAB=" + dir, "HOME=" + dir, "PATH=" + os.Getenv("PATH")}
-	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = t.Output(), t.Output(), &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = t.Output(), t.Output(), &syscall.SysProcAttr{Pdeathsig: stop}
 	must(t, cmd.Run())
 }
 
@@ -59,12 +70,6 @@ func (h host) netns() string { return "/run/netns/" + h.name() }
 func (h host) plug() error {
 	_, err := try(`ip netns add $1; ip link add $1 master lab up type veth peer name eth0 netns $1
 		ip -n $1 address add $2/16 dev eth0; ip -n $1 link set eth0 up; ip -n $1 link set lo up`, h.name(), h.ip())
-	return err
-}
-
-// unplug leaves an address at which nothing answers, not even with a refusal.
-func (h host) unplug() error {
-	_, err := try(`ip netns delete $1`, h.name())
 	return err
 }
 
