@@ -67,6 +67,9 @@ type Options struct {
 	AdvertisePort int
 	// Listeners are more ports for Kafka clients, which open once the cluster is at the newest feature level.
 	Listeners []Listener
+	// AdvertiseFile has lines NAME=HOST:PORT that override where clients of Listeners are told to connect. It is read
+	// every second and may be missing. With it, a listener on a wildcard address stays closed until it has an address.
+	AdvertiseFile string
 	// PeerAdvertise is where other nodes connect, host:port. Empty means the address of Peer.
 	PeerAdvertise string
 	// Gossip is the address that discovery listens on, TCP and UDP; port 0 picks a free one. Empty means
@@ -178,6 +181,7 @@ type Broker struct {
 	ports        []*clientPort   // for Kafka clients, the main one first
 	httpTLS      *tlsport.Port   // nil if its clients speak plainly
 	certificates []*tlsport.Port // of all ports
+	advertise    advertiseFile
 	peerTLS      peerTLS
 	noSubject    atomic.Int64    // when a client certificate without a subject was last logged, in seconds
 	principals   principal.Rules // for the certificates of clients

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -80,7 +81,7 @@ func (s Security) within(all *Security) Security {
 type clientPort struct {
 	name     string
 	listener net.Listener
-	host     string // where clients are told to connect
+	host     string // where clients are told to connect; "" if only the advertise file can tell
 	port     int32
 	security Security
 	terms    portTerms
@@ -100,7 +101,11 @@ func (o *Options) ports() []*clientPort {
 	all := []*clientPort{newPort(&Listener{Name: kafkaapi.MainListener, Port: o.Kafka, AdvertiseHost: o.AdvertiseHost, AdvertisePort: o.AdvertisePort}, o.Security)}
 	for i := range o.Listeners {
 		l := &o.Listeners[i]
-		all = append(all, newPort(l, l.Security.within(&o.Security)))
+		p := newPort(l, l.Security.within(&o.Security))
+		if o.AdvertiseFile != "" && net.ParseIP(p.host).IsUnspecified() {
+			p.host = ""
+		}
+		all = append(all, p)
 	}
 	return all
 }
@@ -122,7 +127,9 @@ func describeListeners(ports []*clientPort) map[string]string {
 	var listen, advertise, protocols []string
 	for _, p := range ports {
 		listen = append(listen, p.name+"://"+p.listener.Addr().String())
-		advertise = append(advertise, p.name+"://"+net.JoinHostPort(p.host, strconv.Itoa(int(p.port))))
+		if p.host != "" {
+			advertise = append(advertise, p.name+"://"+net.JoinHostPort(p.host, strconv.Itoa(int(p.port))))
+		}
 		protocols = append(protocols, p.name+":"+p.protocol())
 	}
 	return map[string]string{
@@ -134,15 +141,14 @@ var errEndpointsLater = errors.New("the cluster cannot keep the addresses of sev
 
 // setEndpoints tells the cluster where the listeners of this run are, but for the main one, which its registration names.
 func (b *Broker) setEndpoints(ctx context.Context) error {
-	if len(b.ports) == 1 {
+	img := b.meta.Image()
+	cmd := &raftmeta.SetEndpoints{Broker: b.nodeID, BrokerEpoch: b.brokerEpoch.Load(), Endpoints: b.endpoints()}
+	self, registered := img.Broker(b.nodeID)
+	switch {
+	case len(cmd.Endpoints) == 0, registered && self.Epoch == cmd.BrokerEpoch && slices.Equal(self.Endpoints, cmd.Endpoints):
 		return nil
-	}
-	if b.meta.Image().FeatureLevel() < raftmeta.SecurityLevel {
+	case img.FeatureLevel() < raftmeta.SecurityLevel:
 		return errEndpointsLater
-	}
-	cmd := &raftmeta.SetEndpoints{Broker: b.nodeID, BrokerEpoch: b.brokerEpoch.Load()}
-	for _, p := range b.ports[1:] {
-		cmd.Endpoints = append(cmd.Endpoints, raftmeta.Endpoint{Listener: p.name, Host: p.host, Port: p.port})
 	}
 	return b.propose(ctx, "tell where the listeners are", cmd)
 }
@@ -153,25 +159,30 @@ func (b *Broker) serveBeside(ctx context.Context, p *clientPort) error {
 	defer p.listener.Close() // or the server has, by then
 	changes := b.meta.Subscribe()
 	defer changes.Close()
-	said := false
-	for {
+	var self *raftmeta.Broker // with this listener's address
+	for said := false; ; {
 		_, img, err := changes.Wait(ctx)
 		if err != nil {
 			return nil // the node stops
 		}
-		self, ok := img.Broker(b.nodeID)
+		registered, ok := img.Broker(b.nodeID)
 		if ok {
-			_, ok = self.At(p.name)
+			self, ok = registered.At(p.name)
 		}
 		if ok {
 			break
 		}
-		if err := b.setEndpoints(ctx); err != nil && !said {
+		err = b.setEndpoints(ctx)
+		if _, read := b.advertise.addresses.Load(p.name); err == nil && p.host == "" && !read {
+			err = fmt.Errorf("%s has no address for it", b.options.AdvertiseFile)
+		}
+		if err != nil && !said {
 			said = true
 			b.logger.Warn("a listener is not open yet", "listener", p.name, "err", err)
 		}
 	}
-	b.logger.Info("listener is open", "listener", p.name, "address", p.listener.Addr(), "advertised", net.JoinHostPort(p.host, strconv.Itoa(int(p.port))), "protocol", p.protocol())
+	b.logger.Info("listener is open", "listener", p.name, "address", p.listener.Addr(),
+		"advertised", net.JoinHostPort(self.KafkaHost, strconv.Itoa(int(self.KafkaPort))), "protocol", p.protocol())
 	return b.server.ServePort(ctx, p.listener, b.wirePort(p))
 }
 

@@ -53,6 +53,9 @@ func (b *Broker) serve(ctx context.Context) error {
 	var locally sync.WaitGroup
 	locally.Go(func() { _ = b.server.Serve(serving, b.cluster.Peers().Relayed()) }) // it fails only when the peer port closes
 	locally.Go(func() { _ = b.server.Serve(serving, b.console.Listener()) })        // it cannot fail
+	if b.options.AdvertiseFile != "" {
+		locally.Go(func() { b.watchAdvertiseFile(serving) })
+	}
 	if b.local != nil {
 		locally.Go(func() {
 			if err := b.server.Serve(serving, b.local); err != nil {

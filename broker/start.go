@@ -279,6 +279,7 @@ func (b *Broker) joinCluster(ctx context.Context, identity *identity, loaded fun
 	if err := errors.Join(b.setFirstReplicationFactor(ctx), b.setFirstConfig(ctx), b.setFirstLevel(ctx)); err != nil {
 		return err
 	}
+	b.readAdvertiseFile()
 	if err := b.setEndpoints(ctx); err != nil && !errors.Is(err, errEndpointsLater) {
 		return err
 	}

@@ -59,6 +59,21 @@ type Broker struct {
 	Replicas     int    `json:"replicas"`
 	Coordinators int    `json:"coordinators"` // group coordinator shards
 	Needed       string `json:"needed"`       // why it must not stop now; empty if it may
+
+	Listeners Addresses `json:"listeners,omitempty"` // absent in the responses of older releases
+}
+
+// Addresses is a JSON object with the advertised HOST:PORT of each additional listener, by its name. It is kept as text
+// so that Broker stays comparable.
+type Addresses string
+
+// MarshalJSON returns the object.
+func (a Addresses) MarshalJSON() ([]byte, error) { return []byte(cmp.Or(a, "{}")), nil }
+
+// UnmarshalJSON keeps the object.
+func (a *Addresses) UnmarshalJSON(text []byte) error {
+	*a = Addresses(text)
+	return nil
 }
 
 // ClusterPartition is a partition that somebody should look at. A partition without a leader waits for one

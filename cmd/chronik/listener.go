@@ -72,7 +72,7 @@ func (c *serveCmd) openListeners(a *app, o *broker.Options) (opened []net.Listen
 			return opened, err
 		}
 		opened = append(opened, l.Port)
-		if tcp := l.Port.Addr().(*net.TCPAddr); l.AdvertiseHost == "" && tcp.IP.IsUnspecified() {
+		if tcp := l.Port.Addr().(*net.TCPAddr); l.AdvertiseHost == "" && c.AdvertiseFile == "" && tcp.IP.IsUnspecified() {
 			return opened, wrongUse("--listener %q: %s is a wildcard address: set advertise=HOST:PORT to the one that clients should use", text, l.address)
 		}
 		o.Listeners = append(o.Listeners, l.Listener)

@@ -38,6 +38,7 @@ type serveCmd struct {
 	KafkaAuth       string            `name:"kafka-auth" default:"optional" help:"Whether Kafka clients must authenticate: optional or required. Default: ${default}." placeholder:"WHEN"`
 	HTTPTLS         string            `name:"http-tls" help:"optional (accept HTTPS and HTTP) or required (only /healthz and /readyz answer over HTTP). Default: optional." placeholder:"WHEN"`
 	Listener        []string          `sep:";" help:"Additional port for Kafka clients, with its own addresses and rules; repeatable: 'PUBLIC=0.0.0.0:9094 advertise=b1.example.org:9094 tls=required auth=required'. Clients are told only about listeners with the same name." placeholder:"NAME=HOST:PORT …"`
+	AdvertiseFile   string            `help:"File with lines NAME=HOST:PORT that set where clients of each --listener are told to connect. Reloaded when it changes." placeholder:"FILE"`
 	PeerListen      string            `default:"127.0.0.1:9093" help:"Address for other nodes: Raft, replication, forwarded requests. Default: ${default}." placeholder:"HOST:PORT"`
 	PeerAdvertise   string            `help:"Where other nodes are told to connect. Default: --peer-listen." placeholder:"HOST:PORT"`
 	PeerTLSCert     string            `name:"peer-tls-cert" help:"Certificate for mutual TLS between nodes (PEM). Needs --peer-tls-key and --peer-tls-ca. Reloaded when it changes." placeholder:"FILE"`
@@ -145,7 +146,7 @@ func (c *serveCmd) options(a *app) (o broker.Options, err error) {
 		DataDir: c.DataDir, NodeID: c.NodeID, Rack: c.Rack, Config: c.Set,
 		Gossip: c.GossipListen, GossipAdvertise: c.GossipAdvertise, Join: c.Join, BootstrapExpect: c.BootstrapExpect,
 		PeerAdvertise: c.PeerAdvertise, Logger: logger, Registry: registry, Version: version, AuditLog: c.AuditLog,
-		Console: c.Console, ConsoleHosts: c.ConsoleHost,
+		Console: c.Console, ConsoleHosts: c.ConsoleHost, AdvertiseFile: c.AdvertiseFile,
 	}
 	if o.ObjectStore, o.Restore, err = c.backupOptions(); err != nil {
 		return o, err

@@ -21,6 +21,9 @@ type typeWriter struct {
 }
 
 func (w *typeWriter) nameOf(t reflect.Type) string {
+	if t == reflect.TypeFor[httpapi.Addresses]() {
+		return "Record<string, string>"
+	}
 	switch t.Kind() {
 	case reflect.Bool:
 		return "boolean"

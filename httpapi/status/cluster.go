@@ -2,7 +2,10 @@ package status
 
 import (
 	"cmp"
+	"encoding/json"
+	"net"
 	"slices"
+	"strconv"
 
 	"github.com/chronik-stream/chronik/cluster"
 	"github.com/chronik-stream/chronik/hosting"
@@ -28,6 +31,7 @@ func (s *Node) Cluster() httpapi.Cluster {
 		v.brokers[broker.ID] = &httpapi.Broker{
 			ID: broker.ID, State: stateNames[broker.State], Host: broker.KafkaHost, Port: broker.KafkaPort,
 			PeerAddress: broker.PeerAddress, Rack: broker.Rack, Epoch: broker.Epoch, Draining: broker.Draining, Needed: cmp.Or(stale, needed[broker.ID]),
+			Listeners: addresses(broker.Endpoints),
 		}
 	}
 	for t := range img.AllTopics() {
@@ -52,6 +56,15 @@ func (s *Node) Cluster() httpapi.Cluster {
 		v.out.Lag, v.out.Truncated = v.out.Lag[:httpapi.MaxListed], true
 	}
 	return v.out
+}
+
+func addresses(endpoints []raftmeta.Endpoint) httpapi.Addresses {
+	byName := map[string]string{}
+	for _, e := range endpoints {
+		byName[e.Listener] = net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port)))
+	}
+	text, _ := json.Marshal(byName) // strings always encode
+	return httpapi.Addresses(text)
 }
 
 var stateNames = map[raftmeta.BrokerState]string{

@@ -269,6 +269,7 @@ export interface Broker {
   replicas: number;
   coordinators: number;
   needed: string;
+  listeners?: Record<string, string>;
 }
 
 export interface ClusterCounts {
