@@ -97,11 +97,11 @@ func TestKubeOperations(t *testing.T) {
 		await(t, `kubectl get pod chronik-0 | grep Pending`)
 		refused(t, evict("chronik-1"), "disruption budget")
 		sh(t, `kubectl delete pod chronik-1 --wait=false`)
-		await(t, `grep 'serves on' pods/chronik-1.*`)
+		await(t, `grep 'delaying shutdown' pods/chronik-1.*`)
 		sh(t, `seq 101 200 | chronik produce t`)
 		sh(t, `kubectl uncordon -l kubernetes.io/hostname`)
 		await(t, `[ $(cat pods/chronik-1.* | grep -c 'chronik ready') = 2 ]`)
-		sh(t, rolledOut+`; ! grep 'before its turn' pods/chronik-1.*`)
+		sh(t, rolledOut+`; ! grep 'without a shutdown permit' pods/chronik-1.*`)
 
 		sh(t, `kubectl scale statefulset/chronik --replicas 4; `+rolledOut+`; chronik topic create wide --partitions 8`)
 		id := sh(t, `chronik cluster brokers | awk '/chronik-3\./ { print $1 }'`)
