@@ -13,6 +13,9 @@ SEEDS   ?= 10000
 # lint has vetted everything, and go test would again, for the race detector's builds too.
 TEST := $(GO) test -vet=off
 
+# Kubernetes' libraries take minutes to compile. With the same settings, lint, test, operator and dist share one build.
+OPERATOR := CGO_ENABLED=0 GOFLAGS="$$GOFLAGS -trimpath"
+
 # The race detector makes tests several times as long. It has nothing to find in packages without goroutines, which lint checks, and of
 # the longest tests elsewhere it watches the shorter siblings.
 SEQUENTIAL := index/dsl index/exec index/schema partition/core txn/sim
@@ -25,6 +28,10 @@ help: ## List the targets
 
 build: ## Build bin/chronik, static
 	CGO_ENABLED=0 $(GO) build -trimpath -ldflags '$(LDFLAGS)' -o $(BIN) ./cmd/chronik
+
+.PHONY: operator
+operator: ## Build bin/chronik-operator, static
+	$(OPERATOR) $(GO) build -C deploy/operator -ldflags '$(LDFLAGS)' -o $(CURDIR)/bin/chronik-operator .
 
 run: build ## Run a broker on 127.0.0.1:9092, data in ./data
 	$(BIN) serve
@@ -56,6 +63,7 @@ test: tools lint ## Everything CI runs: unit tests with the race detector, fuzz 
 	$(TEST) ./bench/... $(SEQUENTIAL:%=./%) # what bench measures runs in other processes
 	$(TEST) -run '^(TestAllocationsOnTheHotPath|TestWorstRequestsStayWithinTheBudget|TestSearchOn(OneNode|ThreeNodes))$$' ./broker # budgets that the race detector exceeds
 	cd deploy/release && $(TEST) .
+	cd deploy/operator && $(OPERATOR) $(TEST) ./... # a pass has no goroutines for the race detector to watch
 	$(MAKE) -j 3 -O integration aside FUZZTIME=10000x SEEDS=2000
 	./internal/house/scripts.sh # needs the pip and npm that the integration tests installed
 	./httpapi/console/web/build.sh --check
@@ -69,6 +77,7 @@ lint: ## gofmt, vet, staticcheck, and apidiff against the last release
 	./internal/house/apidiff.sh a2363dc
 	$(GO) vet -tags deployed ./integration/deployed/... && $(GO) tool staticcheck -tags deployed ./integration/deployed
 	staticcheck=$$($(GO) tool -n staticcheck) && cd deploy/release && $(GO) vet . && "$$staticcheck" .
+	staticcheck=$$($(GO) tool -n staticcheck) && cd deploy/operator && $(OPERATOR) $(GO) vet ./... && $(OPERATOR) "$$staticcheck" ./...
 
 integration: clients # one package at a time: they share two cores
 	$(TEST) -count=1 -p 1 -timeout 15m ./integration/...
@@ -90,6 +99,7 @@ sim: ## Play SEEDS seeds of the replication simulator, and a tenth as many of tr
 
 mutants: ## Let the simulator catch every seeded bug
 	$(GO) test -count=1 -tags mutant -run TestMutants ./partition/sim ./txn/sim ./internal/backup ./internal/tier
+	cd deploy/operator && $(GO) test -count=1 -tags mutant -run TestMutants ./internal/plan
 
 fuzz: ## Run every fuzz target for FUZZTIME
 	FUZZTIME=$(FUZZTIME) ./internal/house/fuzz.sh
@@ -168,7 +178,7 @@ compose-test: ## Run the compose file in a Docker engine of the test, and restar
 	$(DEPLOYED) -run '^TestCompose$(ONLY)'
 
 .PHONY: dist dist-test kube-test kube-lab
-dist: ## Write archives, deb and rpm packages, images and checksums into dist: the same bytes for the same commit
+dist: ## Write archives, deb and rpm packages, images, the Helm chart and checksums into dist: the same bytes for the same commit
 	rm -rf dist
 	GOTOOLCHAIN=go1.26.8 $(GO) run -C deploy/release .
 

@@ -19,7 +19,7 @@ var schema = specs.Versioned{SchemaVersion: 2}
 // container is how an image runs. Health checks are Docker's addition to the standard.
 type container struct {
 	oci.ImageConfig
-	Healthcheck healthcheck
+	Healthcheck healthcheck `json:",omitzero"`
 }
 
 type healthcheck struct {
@@ -29,7 +29,7 @@ type healthcheck struct {
 
 // container says what the Dockerfile says; TestImageRunsAsTheDockerfileSays holds the two together.
 func (r release) container() container {
-	return container{
+	c := container{
 		oci.ImageConfig{
 			User:         fmt.Sprint(imageUser, ":", imageUser),
 			ExposedPorts: map[string]struct{}{"9092/tcp": {}, "9093/tcp": {}, "7946/tcp": {}, "7946/udp": {}, "6092/tcp": {}},
@@ -37,12 +37,17 @@ func (r release) container() container {
 			Entrypoint:   []string{"/chronik"},
 			Cmd:          strings.Fields("serve --data-dir /data --kafka-listen 0.0.0.0:9092 --kafka-advertise 127.0.0.1:9092 --http-listen 0.0.0.0:6092"),
 			Labels: map[string]string{
-				oci.AnnotationTitle: "chronik", oci.AnnotationDescription: summary, oci.AnnotationSource: homepage, oci.AnnotationLicenses: licence,
+				oci.AnnotationTitle: r.program(), oci.AnnotationDescription: summary, oci.AnnotationSource: homepage, oci.AnnotationLicenses: licence,
 				oci.AnnotationVersion: r.version, oci.AnnotationRevision: r.commit,
 			},
 		},
 		healthcheck{Test: []string{"CMD", "/chronik", "health"}, Interval: 5 * time.Second, Timeout: 3 * time.Second, StartPeriod: 30 * time.Second},
 	}
+	if r.operator {
+		c.Labels[oci.AnnotationDescription] = "Kubernetes operator for Chronik"
+		return container{ImageConfig: oci.ImageConfig{User: c.User, Entrypoint: []string{"/" + r.program()}, Labels: c.Labels}}
+	}
+	return c
 }
 
 // blob is a part of an image, which is named by its hash.
@@ -62,9 +67,12 @@ func newBlob(mediaType string, data []byte) blob {
 // image is that of one architecture.
 type image struct{ manifest, config, layer blob }
 
-// image holds the program and the licences of files, and an empty /data.
+// image holds the program and the licences of files, and for a node an empty /data.
 func (r release) image(arch string, files []file) (i image) {
-	root := []file{{name: "data/", owner: imageUser}}
+	var root []file
+	if !r.operator {
+		root = append(root, file{name: "data/", owner: imageUser})
+	}
 	for _, f := range files {
 		if f.program || strings.HasPrefix(f.installed, docDir) {
 			root = append(root, f)
@@ -110,6 +118,6 @@ func (r release) ociArchive(images []image) []byte {
 
 // dockerArchive is for `docker load`, whose older releases know neither the OCI layout nor several architectures.
 func (r release) dockerArchive(i image) []byte {
-	manifest := []map[string]any{{"Config": i.config.name, "Layers": []string{i.layer.name}, "RepoTags": []string{"chronik:" + r.tag()}}}
+	manifest := []map[string]any{{"Config": i.config.name, "Layers": []string{i.layer.name}, "RepoTags": []string{r.program() + ":" + r.tag()}}}
 	return r.tar("", []file{i.config.file, i.layer.file, {name: "manifest.json", data: asJSON(manifest)}})
 }

@@ -1,4 +1,4 @@
-// Command release builds a release: archives, deb and rpm packages, images, SBOMs and checksums. `make dist` runs it.
+// Command release builds a release: archives, deb and rpm packages, images, a Helm chart, SBOMs and checksums. `make dist` runs it.
 //
 // One commit and one Go toolchain give the same bytes, in any folder and at any time: every time is the commit's, and no mode, owner or path
 // comes from the machine. It is a module of its own, so that programs that embed a node do not depend on packaging libraries.
@@ -76,7 +76,7 @@ func (r release) assemble(arches []string) (map[string][]byte, error) {
 		}
 		files := append([]file{
 			{name: "chronik", installed: "/usr/bin/chronik", program: true, data: binary},
-			{name: "THIRD-PARTY-LICENSES", installed: docDir + "THIRD-PARTY-LICENSES", data: notices(parts)},
+			{name: "THIRD-PARTY-LICENSES", installed: docDir + "THIRD-PARTY-LICENSES", data: r.notices(parts)},
 		}, common...)
 		name, image := stem+"_linux_"+arch, r.image(arch, files)
 		images = append(images, image)
@@ -90,7 +90,10 @@ func (r release) assemble(arches []string) (map[string][]byte, error) {
 		}
 	}
 	results[stem+".oci.tar"] = r.ociArchive(images)
-	return results, nil
+	if results["chronik-"+r.number()+".tgz"], err = r.chart(); err != nil {
+		return nil, err
+	}
+	return results, r.addOperator(results, arches, work)
 }
 
 // write puts the results into dir, and SHA256SUMS last.

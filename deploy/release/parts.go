@@ -69,9 +69,11 @@ func termsIn(dir string) (terms []byte, err error) {
 }
 
 // notices is what the parts' licences ask to be passed on with them.
-func notices(parts []part) []byte {
-	text := []byte("Chronik contains Go's standard library and these modules, unchanged. `go mod download MODULE@VERSION` fetches the source of one.\n" +
-		"Its web console contains Preact, whose MIT license is at the top of /console/assets/app.js.\n")
+func (r release) notices(parts []part) []byte {
+	text := []byte("Chronik contains Go's standard library and these modules, unchanged. `go mod download MODULE@VERSION` fetches the source of one.\n")
+	if !r.operator {
+		text = append(text, "Its web console contains Preact, whose MIT license is at the top of /console/assets/app.js.\n"...)
+	}
 	for _, p := range parts {
 		text = fmt.Appendf(text, "\n======== %s@%s\n%s", p.path, p.version, p.terms)
 	}
@@ -84,7 +86,11 @@ func (r release) cycloneDX(binary []byte, parts []part) []byte {
 		purl := "pkg:golang/" + path + "@" + strings.ReplaceAll(version, "+", "%2B")
 		return cdx.Component{BOMRef: purl, Type: kind, Name: path, Version: version, PackageURL: purl}
 	}
-	program := component(cdx.ComponentTypeApplication, strings.TrimPrefix(homepage, "https://"), r.version)
+	module := strings.TrimPrefix(homepage, "https://")
+	if r.operator {
+		module += "/" + operatorDir
+	}
+	program := component(cdx.ComponentTypeApplication, module, r.version)
 	program.Licenses = &cdx.Licenses{{License: &cdx.License{ID: licence}}}
 	program.Hashes = &[]cdx.Hash{{Algorithm: cdx.HashAlgoSHA256, Value: fmt.Sprintf("%x", sha256.Sum256(binary))}}
 	var libraries []cdx.Component

@@ -19,6 +19,16 @@ type release struct {
 	version string // v1.2.3
 	commit  string
 	time    time.Time // of the commit
+
+	operator bool // the program is the operator, and root its module
+}
+
+// program is the name of the binary and of its image.
+func (r release) program() string {
+	if r.operator {
+		return "chronik-operator"
+	}
+	return "chronik"
 }
 
 // newRelease reads a checkout. Without a version it names the commit as the go command does.
@@ -72,10 +82,13 @@ func (r release) number() string { return strings.TrimPrefix(r.version, "v") }
 
 // build compiles the program into dir and returns its path. It overrides the variables that would change the bytes.
 func (r release) build(arch, dir string) (string, error) {
-	path := filepath.Join(dir, "chronik-"+arch)
+	path, main := filepath.Join(dir, r.program()+"-"+arch), "./cmd/chronik"
+	if r.operator {
+		main = "."
+	}
 	_, err := r.run([]string{
 		"GOOS=linux", "GOARCH=" + arch, "GOAMD64=v1", "GOARM64=v8.0", "CGO_ENABLED=0", "GOEXPERIMENT=", "GOFIPS140=off", "GOFLAGS=-mod=readonly", "GOWORK=off",
-	}, "go", "build", "-trimpath", "-buildvcs=false", "-ldflags", "-s -w -X main.version="+r.version, "-o", path, "./cmd/chronik")
+	}, "go", "build", "-trimpath", "-buildvcs=false", "-ldflags", "-s -w -X main.version="+r.version, "-o", path, main)
 	return path, err
 }
 

@@ -36,8 +36,11 @@ func TestPackingDependsOnNoTimeFolderOrUmask(t *testing.T) {
 	packAll := func(t *testing.T, umask int) map[string][]byte {
 		defer syscall.Umask(syscall.Umask(umask))
 		results := map[string][]byte{"oci": sample.ociArchive([]image{sample.image("amd64", files)}), "cdx": sample.cycloneDX(nil, nil)}
+		var err error
+		if results["chart"], err = sample.chart(); err != nil {
+			t.Fatal(err)
+		}
 		for format := range packagers {
-			var err error
 			if results[format], err = sample.pack(format, "amd64", files, t.TempDir()); err != nil {
 				t.Fatal(err)
 			}

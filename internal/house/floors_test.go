@@ -80,6 +80,7 @@ var floors = map[string][]string{
 	"bench":          {"bench", "integration", "internal"},
 
 	"deploy/release":      {},
+	"deploy/operator":     {}, // it uses only the Kafka and HTTP APIs
 	"bench/search/engine": {"index/chunk", "index/dsl", "index/exec", "index/schema", "integration"},
 }
 

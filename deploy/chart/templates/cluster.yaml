@@ -1,0 +1,10 @@
+{{- if .Values.createCluster }}
+{{- $spec := deepCopy .Values.cluster }}
+{{- $_ := set $spec "image" ($spec.image | default (include "chronik.image" (list $ "chronik"))) }}
+apiVersion: chronik.stream/v1alpha1
+kind: ChronikCluster
+metadata:
+  name: {{ .Release.Name | quote }}
+  namespace: {{ .Release.Namespace | quote }}
+spec: {{- toYaml $spec | nindent 2 }}
+{{- end }}

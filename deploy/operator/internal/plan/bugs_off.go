@@ -1,0 +1,5 @@
+//go:build !mutant
+
+package plan
+
+func seeded(bug) bool { return false }
