@@ -21,7 +21,8 @@ func (p *planner) replaceBroken() *Action {
 }
 
 // useless reports whether the cluster loses nothing with a pod that is not ready. One that is catching up still votes,
-// and may lead partitions.
+// and may lead partitions. Nodes without a quorum may not respond at all, so a cluster in which no pod is ready and
+// none responds counts as down.
 func (p *planner) useless(pod Pod) bool {
 	switch {
 	case !pod.Running:
