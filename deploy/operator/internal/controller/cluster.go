@@ -29,6 +29,7 @@ type pass struct {
 	set      appsv1.StatefulSet
 	pods     map[int]*corev1.Pod
 	claims   map[int]*corev1.PersistentVolumeClaim
+	services map[string]*corev1.Service // of the listeners
 	observed plan.Observed
 	template corev1.PodTemplateSpec
 
@@ -41,7 +42,7 @@ type pass struct {
 }
 
 func (k *kube) reconcileCluster(ctx context.Context, req reconcile.Request) (reconcile.Result, error) {
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
+	ctx, cancel := context.WithTimeout(ctx, passLimit)
 	defer cancel()
 	c, err := k.findCluster(ctx, req.NamespacedName)
 	if c == nil || err != nil {
@@ -83,16 +84,20 @@ func (p *pass) run(ctx context.Context) (plan.Action, error) {
 	if p.c.Spec.Paused {
 		return plan.Action{Kind: plan.Wait, Phase: plan.Paused, WaitingFor: "spec.paused to be unset"}, nil
 	}
+	if err := p.observeKubernetes(ctx); err != nil {
+		return plan.Action{}, err
+	}
+	// These errors must not keep the cluster from being repaired or its certificates from being renewed. They are
+	// reported when nothing else is left.
+	aside := p.ensureListeners(ctx)
 	for _, step := range []func(context.Context) error{
-		p.observeKubernetes, p.ensureListeners, p.ensureSecrets, p.ensureNetwork, p.ensureConfigMap, p.ensureTemplate,
-		p.ownClaims, p.observeCluster,
+		p.ensureSecrets, p.ensureNetwork, p.ensureConfigMap, p.ensureTemplate, p.ownClaims, p.observeCluster,
 	} {
 		if err := step(ctx); err != nil {
 			return plan.Action{}, err
 		}
 	}
-	// What cannot keep a cluster from being repaired is reported only when nothing else is left.
-	aside := errors.Join(p.rotateCA(ctx), p.configure(ctx))
+	aside = errors.Join(aside, p.rotateCA(ctx), p.configure(ctx))
 	for {
 		action := plan.Next(&p.observed, p.want)
 		if action.Kind == plan.Done {

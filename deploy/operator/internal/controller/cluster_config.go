@@ -14,8 +14,10 @@ import (
 	"github.com/chronik-stream/chronik/deploy/operator/internal/plan"
 )
 
-// minInSyncKey must be the same on all nodes, so brokers read it only from the metadata.
 const minInSyncKey = "min.insync.replicas"
+
+// electionKeys must be the same on all nodes, so they go into the metadata instead of the pods' flags.
+var electionKeys = []string{minInSyncKey, "unclean.leader.election.enable", "unclean.recovery.strategy"}
 
 // configure sets the configs that live in the metadata, and deletes those that the spec no longer has.
 func (p *pass) configure(ctx context.Context) error {
@@ -23,10 +25,13 @@ func (p *pass) configure(ctx context.Context) error {
 		return nil
 	}
 	spec, status, wanted := &p.c.Spec, &p.c.Status, map[string]string{}
-	if value, ok := spec.Config[minInSyncKey]; ok {
-		wanted[minInSyncKey] = string(value)
-	} else if p.replicas() >= 3 {
+	if p.replicas() >= 3 {
 		wanted[minInSyncKey] = "2" // also if the cluster began with one node
+	}
+	for _, key := range electionKeys {
+		if value, ok := spec.Config[key]; ok {
+			wanted[key] = string(value)
+		}
 	}
 	if b := spec.Backup; b != nil {
 		wanted["backup.interval.ms"] = strconv.FormatInt(b.Interval.Milliseconds(), 10)

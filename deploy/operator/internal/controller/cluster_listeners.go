@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -76,20 +77,10 @@ func listenerArguments(c *api.ChronikCluster) (args []string) {
 }
 
 // ensureListeners keeps one Service for each listener and node, because a Kafka client must reach the leader of a
-// partition. The Services of new nodes come before their pods, and those of removed nodes go after them.
-func (p *pass) ensureListeners(ctx context.Context) error {
-	c := p.c
-	var list corev1.ServiceList
-	err := p.List(ctx, &list, client.InNamespace(c.Namespace), client.MatchingLabels(selector(c.Name)))
-	if err != nil {
-		return fmt.Errorf("list services: %w", err)
-	}
-	unwanted := map[string]*corev1.Service{}
-	for i := range list.Items {
-		if s := &list.Items[i]; s.Labels[listenerLabel] != "" && clusterOwner(c).check(s) == nil {
-			unwanted[s.Name] = s
-		}
-	}
+// partition. The Services of new nodes come before their pods, and those of removed nodes go after them. It continues
+// after a failure, and returns the first.
+func (p *pass) ensureListeners(ctx context.Context) (failed error) {
+	c, unwanted := p.c, maps.Clone(p.services)
 	nodes := max(p.replicas(), p.want.Nodes)
 	for node := range p.pods {
 		nodes = max(nodes, node+1)
@@ -97,27 +88,46 @@ func (p *pass) ensureListeners(ctx context.Context) error {
 	for i := range c.Spec.Listeners {
 		for node := range nodes {
 			l := &c.Spec.Listeners[i]
-			name := serviceName(c, l, node)
-			service := unwanted[name]
-			if delete(unwanted, name); service == nil {
-				service = &corev1.Service{}
-				if err := p.load(ctx, clusterOwner(c), name, service); err != nil {
-					return err
-				}
-			}
-			if err := p.save(ctx, clusterOwner(c), service, func() { p.expose(service, l, node) }); err != nil {
-				return err
-			}
+			delete(unwanted, serviceName(c, l, node))
+			e, err := p.ensureService(ctx, l, node)
 			a := address{listener: l, node: node, static: planned(l).Static()}
-			a.host, a.port, a.known = planned(l).Address(node, endpoint(service, podHost(c, node)))
-			p.addresses = append(p.addresses, a)
+			a.host, a.port, a.known = planned(l).Address(node, e)
+			p.addresses, failed = append(p.addresses, a), cmp.Or(failed, err)
 		}
 	}
 	for _, service := range unwanted {
 		if service.DeletionTimestamp == nil {
 			if err := p.Delete(ctx, service, unchanged(service)); client.IgnoreNotFound(err) != nil {
-				return fmt.Errorf("delete Service %s: %w", service.Name, err)
+				failed = cmp.Or(failed, fmt.Errorf("delete Service %s: %w", service.Name, err))
 			}
+		}
+	}
+	return failed
+}
+
+// ensureService returns the Service's endpoint even if it cannot be changed.
+func (p *pass) ensureService(ctx context.Context, l *api.Listener, node int) (plan.Endpoint, error) {
+	name, host := serviceName(p.c, l, node), podHost(p.c, node)
+	service := p.services[name]
+	if service == nil {
+		service = &corev1.Service{}
+		if err := p.load(ctx, clusterOwner(p.c), name, service); err != nil {
+			return plan.Endpoint{PodName: host}, err
+		}
+	}
+	err := p.save(ctx, clusterOwner(p.c), service, func() { p.expose(service, l, node) })
+	return endpoint(service, host), err
+}
+
+func (p *pass) observeServices(ctx context.Context) error {
+	var list corev1.ServiceList
+	if err := p.List(ctx, &list, client.InNamespace(p.c.Namespace), client.MatchingLabels(selector(p.c.Name))); err != nil {
+		return fmt.Errorf("list services: %w", err)
+	}
+	p.services = map[string]*corev1.Service{}
+	for i := range list.Items {
+		if s := &list.Items[i]; s.Labels[listenerLabel] != "" && clusterOwner(p.c).check(s) == nil {
+			p.services[s.Name] = s
 		}
 	}
 	return nil
@@ -160,9 +170,7 @@ func (p *pass) expose(service *corev1.Service, l *api.Listener, node int) {
 func endpoint(service *corev1.Service, podHost string) plan.Endpoint {
 	e := plan.Endpoint{PodName: podHost, HostIP: service.Annotations[hostAnnotation], NodePort: service.Spec.Ports[0].NodePort}
 	if ingress := service.Status.LoadBalancer.Ingress; len(ingress) > 0 {
-		if e.Ingress = ingress[0].Hostname; e.Ingress == "" {
-			e.Ingress = ingress[0].IP
-		}
+		e.Ingress = cmp.Or(ingress[0].Hostname, ingress[0].IP)
 	}
 	return e
 }

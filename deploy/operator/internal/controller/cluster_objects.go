@@ -135,19 +135,31 @@ func (p *pass) ensureTemplate(ctx context.Context) error {
 	o := &p.observed
 	p.template = podTemplate(p.c, max(p.replicas(), p.want.Nodes) > 1)
 	hash := p.template.Annotations[templateAnnotation]
+	restart := p.set.Spec.Template.Annotations[restartAnnotation]
 	for i := range o.Pods {
-		o.Pods[i].Outdated = p.pods[o.Pods[i].Node].Annotations[templateAnnotation] != hash
+		has := p.pods[o.Pods[i].Node].Annotations
+		o.Pods[i].Outdated = has[templateAnnotation] != hash || restart != "" && has[restartAnnotation] != restart
 	}
 	if o.Set == nil || o.Set.Deleting {
 		return nil
 	}
 	err := p.save(ctx, clusterOwner(p.c), &p.set, func() {
-		if p.set.Spec.Template.Annotations[templateAnnotation] != hash {
-			p.set.Spec.Template = p.template
+		if has := &p.set.Spec.Template; has.Annotations[templateAnnotation] != hash || edited(has, &p.template) {
+			if *has = *p.template.DeepCopy(); restart != "" {
+				has.Annotations[restartAnnotation] = restart
+			}
 		}
 	})
 	o.Set.Stale = p.set.Status.ObservedGeneration != p.set.Generation
 	return err
+}
+
+// edited reports whether a template was changed with kubectl. It compares only fields without defaults, which the API
+// server leaves as they are.
+func edited(has, wanted *corev1.PodTemplateSpec) bool {
+	a, b := has.Spec.Containers[0], wanted.Spec.Containers[0]
+	sameValue := func(x, y corev1.EnvVar) bool { return x.Name == y.Name && x.Value == y.Value }
+	return a.Image != b.Image || !slices.Equal(a.Args, b.Args) || !slices.EqualFunc(a.Env, b.Env, sameValue)
 }
 
 // ownClaims makes the claims dependents of the cluster if they are to be deleted with it, and otherwise not. The

@@ -64,7 +64,7 @@ func (p *pass) observeKubernetes(ctx context.Context) (err error) {
 			o.Set.VolumeBytes = template.Spec.Resources.Requests.Storage().Value()
 		}
 	}
-	return nil
+	return p.observeServices(ctx)
 }
 
 // replicas is the number of pods that the StatefulSet has, or will be created with.

@@ -21,7 +21,8 @@ import (
 const (
 	containerName      = "chronik"
 	imageUser          = 65532
-	templateAnnotation = "chronik.stream/template" // a hash of the template that a pod was created from
+	templateAnnotation = "chronik.stream/template"           // a hash of the template that a pod was created from
+	restartAnnotation  = "kubectl.kubernetes.io/restartedAt" // of kubectl rollout restart
 	bootstrapVariable  = "CHRONIK_BOOTSTRAP_EXPECT"
 	objectsDir         = "/objects"
 )
@@ -182,7 +183,9 @@ func arguments(c *api.ChronikCluster, replicated bool) []string {
 		}
 	}
 	maps.Copy(configs, c.Spec.Config)
-	delete(configs, minInSyncKey)
+	for _, key := range electionKeys {
+		delete(configs, key)
+	}
 	configs["super.users"] = api.Value(strings.TrimSuffix(
 		fmt.Sprintf("User:CN=%s;User:%[1]s;User:%s;%s", operatorName, adminUser, configs["super.users"]), ";"))
 	for _, key := range slices.Sorted(maps.Keys(configs)) { // an unescaped semicolon would begin another config

@@ -42,6 +42,9 @@ const (
 	pollDrift   = time.Minute      // topics and users
 )
 
+// passLimit bounds a pass, so that a node that hangs holds a worker only for so long. The next pass continues.
+const passLimit = 2 * time.Minute
+
 // Options configure the operator.
 type Options struct {
 	Namespaces                    []string // empty: all

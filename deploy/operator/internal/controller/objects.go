@@ -53,7 +53,7 @@ func dataOwner(c *api.ChronikCluster) owner {
 
 func userOwner(u *api.ChronikUser) owner {
 	o := newOwner("ChronikUser", u, u.Spec.Cluster)
-	o.labels[userLabel] = u.Name
+	o.labels[userLabel], o.outlived = u.Name, u.Spec.OnDelete == "keep"
 	return o
 }
 

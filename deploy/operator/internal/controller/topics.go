@@ -38,6 +38,8 @@ type topicPass struct {
 }
 
 func (k *kube) reconcileTopics(ctx context.Context, req reconcile.Request) (reconcile.Result, error) {
+	ctx, cancel := context.WithTimeout(ctx, passLimit)
+	defer cancel()
 	var list api.ChronikTopicList
 	if err := k.cached.List(ctx, &list, client.InNamespace(req.Namespace), client.UnsafeDisableDeepCopy); err != nil {
 		return reconcile.Result{}, err
@@ -68,10 +70,7 @@ func (k *kube) reconcileTopics(ctx context.Context, req reconcile.Request) (reco
 		r := api.Clone(&resources[i]) // the cache shares its objects
 		manager := cmp.Or(managers[r.TopicName()], r.Name)
 		managers[r.TopicName()] = manager
-		err := p.reconcile(ctx, r, manager, c != nil)
-		if poll = min(poll, retryAfter(err)); ctx.Err() != nil {
-			break
-		}
+		poll = min(poll, retryAfter(p.reconcile(ctx, r, manager, c != nil)))
 	}
 	return reconcile.Result{RequeueAfter: poll}, nil
 }
@@ -130,14 +129,7 @@ func (p *topicPass) reconcile(ctx context.Context, r *api.ChronikTopic, manager 
 		err = p.delete(ctx, r)
 	}
 	if err == nil {
-		err = p.patch(ctx, r, func() {
-			if finalizes && !deleted {
-				controllerutil.AddFinalizer(r, topicFinalizer)
-			} else {
-				controllerutil.RemoveFinalizer(r, topicFinalizer)
-			}
-		})
-		if err != nil || deleted {
+		if err := p.setFinalizer(ctx, r, finalizes && !deleted); err != nil || deleted {
 			return client.IgnoreNotFound(err)
 		}
 	}
@@ -161,6 +153,19 @@ func (p *topicPass) reconcile(ctx context.Context, r *api.ChronikTopic, manager 
 		return cmp.Or(client.IgnoreNotFound(p.Status().Update(ctx, r)), err)
 	}
 	return err
+}
+
+func (p *topicPass) setFinalizer(ctx context.Context, r *api.ChronikTopic, wanted bool) error {
+	if controllerutil.ContainsFinalizer(r, topicFinalizer) == wanted {
+		return nil
+	}
+	return p.patch(ctx, r, func() {
+		if wanted {
+			controllerutil.AddFinalizer(r, topicFinalizer)
+		} else {
+			controllerutil.RemoveFinalizer(r, topicFinalizer)
+		}
+	})
 }
 
 // manages reports whether a resource has created or adopted a topic.

@@ -54,6 +54,8 @@ func subject(r *api.ChronikUser) string {
 }
 
 func (k *kube) reconcileUsers(ctx context.Context, req reconcile.Request) (reconcile.Result, error) {
+	ctx, cancel := context.WithTimeout(ctx, passLimit)
+	defer cancel()
 	var list api.ChronikUserList
 	if err := k.cached.List(ctx, &list, client.InNamespace(req.Namespace)); err != nil {
 		return reconcile.Result{}, err

@@ -77,6 +77,10 @@ func (p *planner) awaitCluster() *Action {
 			return wait(phase, p.podUnsettled(pod.Node))
 		}
 	}
+	marked := slices.ContainsFunc(p.Claims, func(c Claim) bool { return c.Mark.Stage != "" })
+	if p.Formed && !marked && slices.ContainsFunc(p.Pods, func(pod Pod) bool { return pod.Stuck }) {
+		return wait(Blocked, "this resource to be deleted, and created or restored again: all its volumes are new")
+	}
 	for node := range p.Set.Replicas {
 		if why := p.podUnsettled(node); why != "" {
 			if p.Formed && p.NoQuorum {
