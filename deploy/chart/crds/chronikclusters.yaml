@@ -84,7 +84,8 @@ spec:
                       maxLength: 253
                       pattern: ^([a-z0-9]([-a-z0-9.]*[a-z0-9])?)?$
                 resources:
-                  description: The resources of each node. Avoid a CPU limit, because a throttled node misses heartbeats.
+                  description: >-
+                    The resources of each node. Avoid a CPU limit, because a throttled node misses heartbeats.
                   type: object
                   default: {requests: {cpu: 500m, memory: 2Gi}, limits: {memory: 2Gi}}
                   x-kubernetes-validations:
@@ -112,7 +113,9 @@ spec:
                           pattern: ^[0-9]+([.][0-9]+)?([kMGT]|[KMGT]i)?$
                     limits: *amounts
                 config:
-                  description: Broker configs by Kafka's names, as strings or integers. A change restarts the brokers one at a time.
+                  description: >-
+                    Broker configs by Kafka's names, as strings or integers. A change restarts the brokers one at a
+                    time.
                   type: object
                   maxProperties: 200
                   additionalProperties: {x-kubernetes-int-or-string: true}
@@ -120,7 +123,8 @@ spec:
                     - rule: self.all(k, k.matches('^[a-z][a-z0-9._]*$'))
                       message: keys must be names of broker configs, such as num.partitions
                     - rule: "!('chronik.draining' in self) && !('ssl.principal.mapping.rules' in self)"
-                      message: the operator depends on chronik.draining and ssl.principal.mapping.rules, so they cannot be set
+                      message: >-
+                        the operator depends on chronik.draining and ssl.principal.mapping.rules, so they cannot be set
                     - rule: "!('backup.interval.ms' in self) && !('backup.retention.ms' in self)"
                       message: set the interval and the retention of backups in spec.backup
                 listeners:
@@ -159,7 +163,8 @@ spec:
                         minimum: 1024
                         maximum: 65535
                         x-kubernetes-validations:
-                          - {rule: '!(self in [6092, 7946, 9092, 9093])', message: 'the ports 6092, 7946, 9092 and 9093 are in use'}
+                          - rule: '!(self in [6092, 7946, 9092, 9093])'
+                            message: 'the ports 6092, 7946, 9092 and 9093 are in use'
                       type:
                         description: The type of the Services. Use internal behind your own proxy or ingress.
                         type: string
@@ -167,7 +172,8 @@ spec:
                         enum: [internal, nodePort, loadBalancer]
                       host:
                         description: >-
-                          The host that clients are told to connect to; {node} stands for a pod's ordinal. The default is the
+                          The host that clients are told to connect to; {node} stands for a pod's ordinal. The default
+                          is the
                           address of the pod, of its host, or of its load balancer.
                         type: string
                         maxLength: 200
@@ -179,7 +185,8 @@ spec:
                         maximum: 65535
                       tls: {type: boolean, default: true, description: Whether clients must use TLS.}
                       certificateSecret: &name
-                        description: A Secret with tls.crt and tls.key, in place of a certificate from the operator's CA.
+                        description: >-
+                          A Secret with tls.crt and tls.key, in place of a certificate from the operator's CA.
                         type: string
                         maxLength: 253
                         pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
@@ -189,7 +196,9 @@ spec:
                         maxProperties: 50
                         additionalProperties: {type: string}
                         x-kubernetes-validations: &keys
-                          - rule: self.all(k, k.matches('^([a-z0-9]([-a-z0-9.]*[a-z0-9])?/)?[A-Za-z0-9]([-\\w.]{0,61}[A-Za-z0-9])?$'))
+                          - rule: >-
+                              self.all(k,
+                              k.matches('^([a-z0-9]([-a-z0-9.]*[a-z0-9])?/)?[A-Za-z0-9]([-\\w.]{0,61}[A-Za-z0-9])?$'))
                             message: keys must be names such as example.org/team
                       sourceRanges:
                         description: The networks that the load balancers accept clients from.
@@ -201,7 +210,8 @@ spec:
                   default: {}
                   properties:
                     certificateLifetime:
-                      description: The lifetime of the certificates of nodes and users. They are renewed after two thirds of it.
+                      description: >-
+                        The lifetime of the certificates of nodes and users. They are renewed after two thirds of it.
                       type: string
                       default: 2160h
                       maxLength: 18
@@ -217,7 +227,8 @@ spec:
                       x-kubernetes-validations:
                         - {rule: self >= oldSelf, message: cannot be lowered}
                     caOverlap:
-                      description: How long clients get to read their Secrets again, after each step of replacing the CAs.
+                      description: >-
+                        How long clients get to read their Secrets again, after each step of replacing the CAs.
                       type: string
                       default: 720h
                       maxLength: 18
@@ -243,10 +254,12 @@ spec:
                       description: A PersistentVolumeClaim that all nodes can mount (ReadWriteMany).
                     credentialsSecret:
                       <<: *name
-                      description: A Secret with AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and, optionally, AWS_SESSION_TOKEN.
+                      description: >-
+                        A Secret with AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and, optionally, AWS_SESSION_TOKEN.
                     caSecret:
                       <<: *name
-                      description: A Secret whose ca.crt has the CAs that the nodes trust as clients, in place of the public ones.
+                      description: >-
+                        A Secret whose ca.crt has the CAs that the nodes trust as clients, in place of the public ones.
                 backup:
                   description: The schedule of backups.
                   type: object
@@ -293,7 +306,10 @@ spec:
                     labels: &labels
                       type: object
                       maxProperties: 50
-                      additionalProperties: {type: string, maxLength: 63, pattern: '^([A-Za-z0-9]([-\w.]*[A-Za-z0-9])?)?$'}
+                      additionalProperties:
+                        type: string
+                        maxLength: 63
+                        pattern: '^([A-Za-z0-9]([-\w.]*[A-Za-z0-9])?)?$'
                       x-kubernetes-validations: *keys
                     annotations:
                       type: object
@@ -301,14 +317,20 @@ spec:
                       additionalProperties: {type: string}
                       x-kubernetes-validations: *keys
                     env:
-                      description: Environment variables, such as CHRONIK_LOG_FORMAT. The operator's own flags override them.
+                      description: >-
+                        Environment variables, such as CHRONIK_LOG_FORMAT. The operator's own flags override them.
                       type: object
                       maxProperties: 50
                       additionalProperties: {type: string}
                       x-kubernetes-validations:
-                        - {rule: "self.all(k, k.matches('^[A-Za-z_]\\\\w*$'))", message: keys must be names of variables}
-                        - rule: self.all(k, !k.matches('^CHRONIK_(NODE_ID|JOIN|SET|RACK|LISTENER|GOSSIP_KEY|BOOTSTRAP_EXPECT|RESTORE.*)$'))
-                          message: the operator sets the node ids, racks, listeners, configs, gossip, bootstrap and restore itself
+                        - rule: "self.all(k, k.matches('^[A-Za-z_]\\\\w*$'))"
+                          message: keys must be names of variables
+                        - rule: >-
+                            self.all(k,
+                            !k.matches('^CHRONIK_(NODE_ID|JOIN|SET|RACK|LISTENER|GOSSIP_KEY|BOOTSTRAP_EXPECT|RESTORE.*)$'))
+                          message: >-
+                            the operator sets the node ids, racks, listeners, configs, gossip, bootstrap and restore
+                            itself
                     nodeSelector: *labels
                     tolerations:
                       type: array
@@ -360,7 +382,8 @@ spec:
                   default: auto
                   enum: [auto, manual]
                 volumes:
-                  description: With delete, claims are deleted when their broker is removed, and when this resource is deleted.
+                  description: >-
+                    With delete, claims are deleted when their broker is removed, and when this resource is deleted.
                   type: string
                   default: keep
                   enum: [keep, delete]
@@ -372,7 +395,9 @@ spec:
               default: {observedGeneration: 0} # so that helm --wait does not take a new resource for ready
               properties:
                 observedGeneration: {type: integer, description: The generation of the spec that this status is about.}
-                waitingFor: {type: string, description: What the operator is waiting for. Empty when the resource is ready.}
+                waitingFor:
+                  type: string
+                  description: What the operator is waiting for. Empty when the resource is ready.
                 conditions:
                   type: array
                   x-kubernetes-list-type: map

@@ -60,7 +60,11 @@ spec:
                   x-kubernetes-validations:
                     - rule: self.matches('^[-a-zA-Z0-9._]+$') && !(self in ['.', '..'])
                       message: must have only letters, digits, periods, underscores and hyphens
-                partitions: {type: integer, minimum: 1, maximum: 100000, description: The number of partitions. It can only grow.}
+                partitions:
+                  type: integer
+                  minimum: 1
+                  maximum: 100000
+                  description: The number of partitions. It can only grow.
                 replicas: {type: integer, minimum: 1, maximum: 100, description: The replication factor.}
                 config:
                   description: Topic configs, as strings or integers. A key that is removed here returns to its default.
@@ -83,7 +87,9 @@ spec:
               default: {observedGeneration: 0} # so that helm --wait does not take a new resource for ready
               properties:
                 observedGeneration: {type: integer, description: The generation of the spec that this status is about.}
-                waitingFor: {type: string, description: What the operator is waiting for. Empty when the resource is ready.}
+                waitingFor:
+                  type: string
+                  description: What the operator is waiting for. Empty when the resource is ready.
                 conditions:
                   type: array
                   x-kubernetes-list-type: map

@@ -73,11 +73,18 @@ spec:
                         message: name is required, except for the resource cluster, which has none
                       - rule: self.pattern == 'literal' || self.?name.orValue('*') != '*'
                         message: the pattern prefix needs the beginning of a name
-                      - rule: "!has(self.name) || self.name == '*' || self.resource != 'topic' || self.name.matches('^[-a-zA-Z0-9._]+$')"
-                        message: name must be a topic's name or *; for all names with one beginning, set pattern to prefix
+                      - rule: >-
+                          !has(self.name) || self.name == '*' || self.resource != 'topic' ||
+                          self.name.matches('^[-a-zA-Z0-9._]+$')
+                        message: >-
+                          name must be a topic's name or *; for all names with one beginning, set pattern to prefix
                     properties:
                       resource: {type: string, enum: [topic, group, cluster, transactionalId]}
-                      name: {type: string, minLength: 1, maxLength: 255, description: 'The name of the resource, or * for all.'}
+                      name:
+                        type: string
+                        minLength: 1
+                        maxLength: 255
+                        description: 'The name of the resource, or * for all.'
                       pattern: {type: string, default: literal, enum: [literal, prefix]}
                       operations:
                         type: array
@@ -107,19 +114,23 @@ spec:
                     requestPercentage: *limit
                     controllerMutationRate: *limit
                 onDelete:
-                  description: With revoke, deleting this resource deletes the user's password, API keys, ACLs and quotas.
+                  description: >-
+                    With revoke, deleting this resource deletes the user's password, API keys, ACLs and quotas.
                   type: string
                   default: revoke
                   enum: [revoke, keep]
                 adopt:
-                  description: Lets this resource take over a user that it did not create, and replace its password and ACLs.
+                  description: >-
+                    Lets this resource take over a user that it did not create, and replace its password and ACLs.
                   type: boolean
             status:
               type: object
               default: {observedGeneration: 0} # so that helm --wait does not take a new resource for ready
               properties:
                 observedGeneration: {type: integer, description: The generation of the spec that this status is about.}
-                waitingFor: {type: string, description: What the operator is waiting for. Empty when the resource is ready.}
+                waitingFor:
+                  type: string
+                  description: What the operator is waiting for. Empty when the resource is ready.
                 conditions:
                   type: array
                   x-kubernetes-list-type: map

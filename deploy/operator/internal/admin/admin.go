@@ -93,7 +93,9 @@ func text(s *string) string {
 }
 
 // get requests a path of the HTTP port, decodes a JSON body unless into is nil, and returns the TLS state.
-func get(ctx context.Context, ip string, config *tls.Config, path string, login *Login, into any) (*tls.ConnectionState, error) {
+func get(
+	ctx context.Context, ip string, config *tls.Config, path string, login *Login, into any,
+) (*tls.ConnectionState, error) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	url := "https://" + net.JoinHostPort(ip, strconv.Itoa(HTTPPort)) + path
@@ -104,7 +106,8 @@ func get(ctx context.Context, ip string, config *tls.Config, path string, login 
 	if login != nil {
 		req.SetBasicAuth(login.User, login.Password)
 	}
-	resp, err := (&http.Transport{TLSClientConfig: config, DisableKeepAlives: true}).RoundTrip(req) // no proxy, no redirect
+	transport := &http.Transport{TLSClientConfig: config, DisableKeepAlives: true} // no proxy, no redirects
+	resp, err := transport.RoundTrip(req)
 	if err != nil {
 		return nil, fmt.Errorf("GET %s: %w", path, err)
 	}

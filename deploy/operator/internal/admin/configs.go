@@ -39,7 +39,9 @@ func (c *Conn) configs(
 ) (map[string]map[string]string, error) {
 	var resources []kmsg.DescribeConfigsRequestResource
 	for name, keys := range keys {
-		resources = append(resources, kmsg.DescribeConfigsRequestResource{ResourceType: kind, ResourceName: name, ConfigNames: keys})
+		resources = append(resources, kmsg.DescribeConfigsRequestResource{
+			ResourceType: kind, ResourceName: name, ConfigNames: keys,
+		})
 	}
 	found := map[string]map[string]string{}
 	for chunk := range slices.Chunk(resources, 500) {

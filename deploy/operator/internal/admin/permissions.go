@@ -86,7 +86,9 @@ type Quota map[string]float64
 // Quotas returns the quotas that are for a user alone, by user.
 func (c *Conn) Quotas(ctx context.Context) (map[string]Quota, error) {
 	req := kmsg.NewPtrDescribeClientQuotasRequest()
-	req.Components = []kmsg.DescribeClientQuotasRequestComponent{{EntityType: "user", MatchType: kmsg.QuotasMatchTypeAny}}
+	req.Components = []kmsg.DescribeClientQuotasRequestComponent{
+		{EntityType: "user", MatchType: kmsg.QuotasMatchTypeAny},
+	}
 	req.Strict = true
 	resp, err := request[*kmsg.DescribeClientQuotasResponse](ctx, c, req)
 	if err != nil {
@@ -108,7 +110,9 @@ func (c *Conn) Quotas(ctx context.Context) (map[string]Quota, error) {
 
 // SetQuota changes a user's quota from current to wanted.
 func (c *Conn) SetQuota(ctx context.Context, user string, current, wanted Quota) error {
-	entry := kmsg.AlterClientQuotasRequestEntry{Entity: []kmsg.AlterClientQuotasRequestEntryEntity{{Type: "user", Name: &user}}}
+	entry := kmsg.AlterClientQuotasRequestEntry{
+		Entity: []kmsg.AlterClientQuotasRequestEntryEntity{{Type: "user", Name: &user}},
+	}
 	for key, value := range wanted {
 		if current[key] != value {
 			entry.Ops = append(entry.Ops, kmsg.AlterClientQuotasRequestEntryOp{Key: key, Value: value})

@@ -34,7 +34,9 @@ func (c *Conn) Topics(ctx context.Context) (map[string]Topic, []plan.Broker, err
 	for _, t := range resp.Topics {
 		topic := Topic{ID: t.TopicID}
 		for _, p := range t.Partitions {
-			topic.Partitions = append(topic.Partitions, plan.Partition{Topic: text(t.Topic), Number: p.Partition, Replicas: p.Replicas})
+			topic.Partitions = append(topic.Partitions, plan.Partition{
+				Topic: text(t.Topic), Number: p.Partition, Replicas: p.Replicas,
+			})
 		}
 		topics[text(t.Topic)] = topic
 	}
@@ -53,7 +55,9 @@ type NewTopic struct {
 }
 
 // CreateTopic creates a topic, or only checks that it could.
-func (c *Conn) CreateTopic(ctx context.Context, t NewTopic, dryRun bool) (id TopicID, partitions, replicas int, err error) {
+func (c *Conn) CreateTopic(
+	ctx context.Context, t NewTopic, dryRun bool,
+) (id TopicID, partitions, replicas int, err error) {
 	topic := kmsg.CreateTopicsRequestTopic{
 		Topic: t.Name, NumPartitions: int32(cmp.Or(t.Partitions, -1)), ReplicationFactor: int16(cmp.Or(t.Replicas, -1)),
 	}
@@ -110,7 +114,9 @@ func (c *Conn) Reassign(ctx context.Context, moves []plan.Partition) error {
 	}
 	req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
 	for _, topic := range slices.Sorted(maps.Keys(byTopic)) {
-		req.Topics = append(req.Topics, kmsg.AlterPartitionAssignmentsRequestTopic{Topic: topic, Partitions: byTopic[topic]})
+		req.Topics = append(req.Topics, kmsg.AlterPartitionAssignmentsRequestTopic{
+			Topic: topic, Partitions: byTopic[topic],
+		})
 	}
 	resp, err := request[*kmsg.AlterPartitionAssignmentsResponse](ctx, c, req)
 	if err != nil {
@@ -128,7 +134,8 @@ func (c *Conn) Reassign(ctx context.Context, moves []plan.Partition) error {
 // Reassigning returns the topics that have reassignments in progress. The value is true if one changes the number of
 // replicas.
 func (c *Conn) Reassigning(ctx context.Context) (map[string]bool, error) {
-	resp, err := request[*kmsg.ListPartitionReassignmentsResponse](ctx, c, kmsg.NewPtrListPartitionReassignmentsRequest())
+	req := kmsg.NewPtrListPartitionReassignmentsRequest()
+	resp, err := request[*kmsg.ListPartitionReassignmentsResponse](ctx, c, req)
 	if err != nil {
 		return nil, err
 	}

@@ -90,7 +90,8 @@ func (c *Conn) SetPassword(ctx context.Context, l Login, current Credentials, sa
 func (c *Conn) DeleteCredentials(ctx context.Context, user string, current Credentials) error {
 	req := kmsg.NewPtrAlterUserSCRAMCredentialsRequest()
 	for number := range current {
-		req.Deletions = append(req.Deletions, kmsg.AlterUserSCRAMCredentialsRequestDeletion{Name: user, Mechanism: number})
+		req.Deletions = append(req.Deletions,
+			kmsg.AlterUserSCRAMCredentialsRequestDeletion{Name: user, Mechanism: number})
 	}
 	return c.alterCredentials(ctx, req)
 }

@@ -148,12 +148,15 @@ func (a authority) renewNodes(data map[string][]byte, c *api.ChronikCluster, hos
 	data["ca.crt"], data["peer-ca.crt"], data[gossipKey] = a.bundle(clientCA), a.bundle(peerCA), a[gossipKey]
 	service, lifetime := serviceHost(c), c.Spec.TLS.CertificateLifetime.Duration
 	hosts = append([]string{
-		service, "*." + service, service + ".cluster.local", "*." + service + ".cluster.local", c.Name, c.Name + "." + c.Namespace,
+		service, "*." + service, service + ".cluster.local",
+		"*." + service + ".cluster.local", c.Name, c.Name + "." + c.Namespace,
 		"localhost", "127.0.0.1", // for kubectl port-forward
 	}, hosts...)
 	return errors.Join(
 		a.renew(data, "tls", clientCA, pki.Request{CommonName: c.Name, Hosts: hosts, Lifetime: lifetime}, now),
-		a.renew(data, "peer", peerCA, pki.Request{CommonName: c.Name, Hosts: []string{"*." + service}, Client: true, Lifetime: lifetime}, now),
+		a.renew(data, "peer", peerCA, pki.Request{
+			CommonName: c.Name, Hosts: []string{"*." + service}, Client: true, Lifetime: lifetime,
+		}, now),
 	)
 }
 
@@ -161,7 +164,8 @@ func (a authority) renewNodes(data map[string][]byte, c *api.ChronikCluster, hos
 // and after a restore, when the cluster has no password that the operator knows.
 func (a authority) operatorTLS(c *api.ChronikCluster, now time.Time) (*tls.Config, error) {
 	own := authority{}
-	if err := a.renew(own, "tls", clientCA, pki.Request{CommonName: operatorName, Client: true, Lifetime: time.Hour}, now); err != nil {
+	err := a.renew(own, "tls", clientCA, pki.Request{CommonName: operatorName, Client: true, Lifetime: time.Hour}, now)
+	if err != nil {
 		return nil, err
 	}
 	cert, err := own.pair("tls").Parse()

@@ -51,7 +51,8 @@ func (k *kube) reconcileCluster(ctx context.Context, req reconcile.Request) (rec
 	before := api.Clone(&c.Status)
 	p := &pass{kube: k, c: c, now: time.Now(), want: plan.Wanted{
 		Nodes: c.Spec.Nodes, Restore: c.Spec.Restore != nil, VolumeBytes: c.Spec.Storage.Size.Value(),
-		DeleteVolumes: c.Spec.Volumes == "delete", Rebalance: c.Spec.Rebalance == "auto", Upgrade: c.Spec.Upgrade == "auto",
+		DeleteVolumes: c.Spec.Volumes == "delete", Rebalance: c.Spec.Rebalance == "auto",
+		Upgrade: c.Spec.Upgrade == "auto",
 	}}
 	action, err := p.run(ctx)
 	if p.conn != nil {

@@ -49,11 +49,14 @@ func (p *pass) act(ctx context.Context, a plan.Action) (done string, err error) 
 			p.Delete(ctx, pod, unchanged(pod), client.GracePeriodSeconds(brokenPodGraceSeconds))
 	case plan.GrowClaim:
 		return "Expanded claim " + claim.Name,
-			p.patch(ctx, claim, func() { claim.Spec.Resources.Requests[corev1.ResourceStorage] = p.c.Spec.Storage.Size })
+			p.patch(ctx, claim, func() {
+				claim.Spec.Resources.Requests[corev1.ResourceStorage] = p.c.Spec.Storage.Size
+			})
 	case plan.MarkClaim:
 		return "", p.patch(ctx, claim, func() {
 			claim.Annotations = merged(claim.Annotations, map[string]string{
-				clusterIDAnnotation: a.Mark.Cluster, brokerAnnotation: strconv.Itoa(int(a.Mark.Broker)), stageAnnotation: string(a.Mark.Stage),
+				clusterIDAnnotation: a.Mark.Cluster, brokerAnnotation: strconv.Itoa(int(a.Mark.Broker)),
+				stageAnnotation: string(a.Mark.Stage),
 			})
 		})
 	case plan.DeleteClaim:
@@ -74,7 +77,9 @@ func (p *pass) act(ctx context.Context, a plan.Action) (done string, err error) 
 }
 
 func (p *pass) evict(ctx context.Context, pod *corev1.Pod) error {
-	eviction := &policyv1.Eviction{DeleteOptions: &metav1.DeleteOptions{Preconditions: &metav1.Preconditions{UID: &pod.UID}}}
+	eviction := &policyv1.Eviction{
+		DeleteOptions: &metav1.DeleteOptions{Preconditions: &metav1.Preconditions{UID: &pod.UID}},
+	}
 	err := p.SubResource("eviction").Create(ctx, pod, eviction)
 	if apierrors.IsTooManyRequests(err) {
 		return pending("the disruption budget to allow the eviction of pod " + pod.Name)
@@ -87,7 +92,8 @@ func (p *pass) evict(ctx context.Context, pod *corev1.Pod) error {
 func (p *pass) scale(ctx context.Context, replicas int) error {
 	for node := range replicas {
 		if p.claims[node] == nil {
-			if err := p.load(ctx, dataOwner(p.c), "data-"+podName(p.c, node), &corev1.PersistentVolumeClaim{}); err != nil {
+			err := p.load(ctx, dataOwner(p.c), "data-"+podName(p.c, node), &corev1.PersistentVolumeClaim{})
+			if err != nil {
 				return err
 			}
 		}

@@ -78,12 +78,14 @@ func (p *pass) rotateCA(ctx context.Context) error {
 	case plan.KeepCA:
 		reason, message = "Current", ""
 	case plan.AwaitClients:
-		reason, message = "WaitingForClients", "Waiting until "+authority(p.ca.Data).overlapEnd(p.c).Format(time.RFC3339)+
-			" for clients to read their Secrets again"
+		end := authority(p.ca.Data).overlapEnd(p.c).Format(time.RFC3339)
+		reason, message = "WaitingForClients", "Waiting until "+end+" for clients to read their Secrets again"
 	case plan.AddCA:
-		p.events.Eventf(p.c, nil, corev1.EventTypeNormal, "RotatingCA", "AddCA", "Added a new CA: clients need the new ca.crt")
+		p.events.Eventf(p.c, nil, corev1.EventTypeNormal, "RotatingCA",
+			"AddCA", "Added a new CA: clients need the new ca.crt")
 	case plan.PromoteCA:
-		p.events.Eventf(p.c, nil, corev1.EventTypeNormal, "RotatingCA", "PromoteCA", "The new CA signs all certificates")
+		p.events.Eventf(p.c, nil, corev1.EventTypeNormal,
+			"RotatingCA", "PromoteCA", "The new CA signs all certificates")
 	case plan.DropCA:
 		p.events.Eventf(p.c, nil, corev1.EventTypeNormal, "RotatingCA", "DropCA", "Removed the old CA")
 	}

@@ -121,7 +121,7 @@ func (p *pass) ensureService(ctx context.Context, l *api.Listener, node int) (pl
 
 func (p *pass) observeServices(ctx context.Context) error {
 	var list corev1.ServiceList
-	if err := p.List(ctx, &list, client.InNamespace(p.c.Namespace), client.MatchingLabels(selector(p.c.Name))); err != nil {
+	if err := p.listOf(ctx, p.c, &list); err != nil {
 		return fmt.Errorf("list services: %w", err)
 	}
 	p.services = map[string]*corev1.Service{}
@@ -168,7 +168,9 @@ func (p *pass) expose(service *corev1.Service, l *api.Listener, node int) {
 }
 
 func endpoint(service *corev1.Service, podHost string) plan.Endpoint {
-	e := plan.Endpoint{PodName: podHost, HostIP: service.Annotations[hostAnnotation], NodePort: service.Spec.Ports[0].NodePort}
+	e := plan.Endpoint{
+		PodName: podHost, HostIP: service.Annotations[hostAnnotation], NodePort: service.Spec.Ports[0].NodePort,
+	}
 	if ingress := service.Status.LoadBalancer.Ingress; len(ingress) > 0 {
 		e.Ingress = cmp.Or(ingress[0].Hostname, ingress[0].IP)
 	}

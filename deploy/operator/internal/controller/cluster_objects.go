@@ -20,7 +20,9 @@ import (
 const adminUser = "admin"
 
 // saveSecret is like save for an edit that can fail.
-func (k *kube) saveSecret(ctx context.Context, o owner, secret *corev1.Secret, edit func(map[string][]byte) error) error {
+func (k *kube) saveSecret(
+	ctx context.Context, o owner, secret *corev1.Secret, edit func(map[string][]byte) error,
+) error {
 	data := map[string][]byte{}
 	maps.Copy(data, secret.Data)
 	if err := edit(data); err != nil {
@@ -67,7 +69,9 @@ func (p *pass) ensureSecrets(ctx context.Context) error {
 }
 
 func servicePort(name string, port, target int32) corev1.ServicePort {
-	return corev1.ServicePort{Name: name, Protocol: corev1.ProtocolTCP, Port: port, TargetPort: intstr.FromInt32(target)}
+	return corev1.ServicePort{
+		Name: name, Protocol: corev1.ProtocolTCP, Port: port, TargetPort: intstr.FromInt32(target),
+	}
 }
 
 // ensureNetwork keeps the headless Service, the NetworkPolicy and the disruption budget.
@@ -80,7 +84,8 @@ func (p *pass) ensureNetwork(ctx context.Context) error {
 		s.ClusterIP, s.Selector = corev1.ClusterIPNone, selector(c.Name)
 		s.PublishNotReadyAddresses = true // a node that is catching up, or waiting to stop, still serves
 		s.Ports = []corev1.ServicePort{
-			servicePort("kafka", admin.KafkaPort, admin.KafkaPort), servicePort("https", admin.HTTPPort, admin.HTTPPort),
+			servicePort("kafka", admin.KafkaPort, admin.KafkaPort),
+			servicePort("https", admin.HTTPPort, admin.HTTPPort),
 		}
 	})
 	if err != nil {
@@ -92,12 +97,16 @@ func (p *pass) ensureNetwork(ctx context.Context) error {
 		for _, port := range containerPorts(c) {
 			if port.ContainerPort != admin.PeerPort {
 				open.Ports = append(open.Ports,
-					networkingv1.NetworkPolicyPort{Protocol: new(corev1.ProtocolTCP), Port: new(intstr.FromInt32(port.ContainerPort))})
+					networkingv1.NetworkPolicyPort{
+						Protocol: new(corev1.ProtocolTCP), Port: new(intstr.FromInt32(port.ContainerPort)),
+					})
 			}
 		}
 		policy.Spec = networkingv1.NetworkPolicySpec{
 			PodSelector: pods, PolicyTypes: []networkingv1.PolicyType{networkingv1.PolicyTypeIngress},
-			Ingress: []networkingv1.NetworkPolicyIngressRule{open, {From: []networkingv1.NetworkPolicyPeer{{PodSelector: &pods}}}},
+			Ingress: []networkingv1.NetworkPolicyIngressRule{
+				open, {From: []networkingv1.NetworkPolicyPeer{{PodSelector: &pods}}},
+			},
 		}
 	})
 	if err != nil {

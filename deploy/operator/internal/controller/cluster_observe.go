@@ -13,7 +13,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/chronik-stream/chronik/deploy/operator/internal/admin"
 	"github.com/chronik-stream/chronik/deploy/operator/internal/api"
@@ -38,7 +37,7 @@ func (p *pass) observeKubernetes(ctx context.Context) (err error) {
 		return err
 	}
 	var claims corev1.PersistentVolumeClaimList
-	if err := p.List(ctx, &claims, client.InNamespace(c.Namespace), client.MatchingLabels(selector(c.Name))); err != nil {
+	if err := p.listOf(ctx, c, &claims); err != nil {
 		return fmt.Errorf("list claims: %w", err)
 	}
 	if p.pods, err = p.listPods(ctx, c); err != nil {
@@ -82,7 +81,8 @@ func claimState(node int, claim *corev1.PersistentVolumeClaim, pod *corev1.Pod, 
 	}
 	if broker, err := strconv.ParseInt(claim.Annotations[brokerAnnotation], 10, 32); err == nil {
 		state.Mark = plan.Mark{
-			Cluster: claim.Annotations[clusterIDAnnotation], Broker: int32(broker), Stage: plan.Stage(claim.Annotations[stageAnnotation]),
+			Cluster: claim.Annotations[clusterIDAnnotation], Broker: int32(broker),
+			Stage: plan.Stage(claim.Annotations[stageAnnotation]),
 		}
 	}
 	for _, c := range claim.Status.Conditions {
@@ -169,7 +169,8 @@ func (p *pass) observeCluster(ctx context.Context) (err error) {
 			p.events.Eventf(p.c, nil, corev1.EventTypeWarning, "NewCluster", "Observe",
 				"The nodes have lost the data of cluster %s, and formed cluster %s", was, o.Cluster.ID)
 		}
-		p.c.Status.ClusterID = o.Cluster.ID // the next pass is the first to act on it, after it has changed the ConfigMap
+		// The next pass is the first to act on it, after it has changed the ConfigMap.
+		p.c.Status.ClusterID = o.Cluster.ID
 	}
 	return nil
 }
@@ -210,7 +211,8 @@ func (p *pass) view(ctx context.Context) (*plan.Cluster, error) {
 
 func clusterState(c *api.ChronikCluster, s *admin.State) *plan.Cluster {
 	view := &plan.Cluster{
-		ID: s.ClusterID, Controller: s.Controller, QuorumSafe: s.Votes.Safe, Offline: s.Counts.Offline, Incomplete: s.Counts.Incomplete,
+		ID: s.ClusterID, Controller: s.Controller, QuorumSafe: s.Votes.Safe,
+		Offline: s.Counts.Offline, Incomplete: s.Counts.Incomplete,
 	}
 	lagging := map[int32]bool{}
 	for _, p := range s.UnderReplicated {
@@ -221,7 +223,8 @@ func clusterState(c *api.ChronikCluster, s *admin.State) *plan.Cluster {
 	for _, b := range s.Brokers {
 		view.Brokers = append(view.Brokers, plan.Broker{
 			ID: b.ID, Node: ordinal(b.PeerAddress, c.Name+"-", fmt.Sprint(".", serviceHost(c), ":", admin.PeerPort)),
-			Epoch: b.Epoch, Rack: b.Rack, Active: b.State == "active", Fenced: b.State == "fenced", Draining: b.Draining,
+			Epoch: b.Epoch, Rack: b.Rack, Active: b.State == "active",
+			Fenced: b.State == "fenced", Draining: b.Draining,
 			Lagging: lagging[b.ID], Leaders: b.Leaders, Replicas: b.Replicas, Needed: b.Needed,
 		})
 	}

@@ -68,7 +68,9 @@ func (p *pass) reportNodes() {
 				servers = append(servers, a.String())
 			}
 		}
-		s.Listeners = append(s.Listeners, api.ListenerStatus{Name: l.Name, BootstrapServers: strings.Join(servers, ",")})
+		s.Listeners = append(s.Listeners, api.ListenerStatus{
+			Name: l.Name, BootstrapServers: strings.Join(servers, ","),
+		})
 	}
 	var largest int64
 	for _, claim := range o.Claims {
@@ -86,13 +88,15 @@ func (p *pass) reportCluster() {
 		setCondition(&s.Progress, "Available", false, "Unreachable", tidy(p.observed.Unreachable))
 		return
 	case view.Offline > 0:
-		setCondition(&s.Progress, "Available", false, "PartitionsOffline", fmt.Sprintf("%d partitions have no leader", view.Offline))
+		setCondition(&s.Progress, "Available", false, "PartitionsOffline",
+			fmt.Sprintf("%d partitions have no leader", view.Offline))
 	default:
 		setCondition(&s.Progress, "Available", true, "Serving", "")
 	}
 	if s.FeatureLevel = view.Level; view.SupportedLevel > view.Level {
 		setCondition(&s.Progress, "UpgradePending", true, "FeatureLevelBehind", fmt.Sprintf(
-			"This release supports feature level %d. With spec.upgrade: auto it is raised, which cannot be undone", view.SupportedLevel))
+			"This release supports feature level %d. With spec.upgrade: auto it is raised, which cannot be undone",
+			view.SupportedLevel))
 	} else {
 		setCondition(&s.Progress, "UpgradePending", false, "Current", "")
 	}

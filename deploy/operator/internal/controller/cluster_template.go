@@ -35,8 +35,11 @@ func setSpec(c *api.ChronikCluster, template corev1.PodTemplateSpec) appsv1.Stat
 		VolumeClaimTemplates: []corev1.PersistentVolumeClaim{{
 			ObjectMeta: metav1.ObjectMeta{Name: "data", Labels: clusterOwner(c).labels},
 			Spec: corev1.PersistentVolumeClaimSpec{
-				AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce}, StorageClassName: c.Spec.Storage.Class,
-				Resources: corev1.VolumeResourceRequirements{Requests: corev1.ResourceList{corev1.ResourceStorage: c.Spec.Storage.Size}},
+				AccessModes:      []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce},
+				StorageClassName: c.Spec.Storage.Class,
+				Resources: corev1.VolumeResourceRequirements{
+					Requests: corev1.ResourceList{corev1.ResourceStorage: c.Spec.Storage.Size},
+				},
 			},
 		}},
 	}
@@ -47,14 +50,17 @@ func setSpec(c *api.ChronikCluster, template corev1.PodTemplateSpec) appsv1.Stat
 func podTemplate(c *api.ChronikCluster, replicated bool) corev1.PodTemplateSpec {
 	pod := &c.Spec.Pod
 	t := corev1.PodTemplateSpec{
-		ObjectMeta: metav1.ObjectMeta{Labels: merged(pod.Labels, clusterOwner(c).labels), Annotations: merged(pod.Annotations)},
+		ObjectMeta: metav1.ObjectMeta{
+			Labels: merged(pod.Labels, clusterOwner(c).labels), Annotations: merged(pod.Annotations),
+		},
 		Spec: corev1.PodSpec{
 			TerminationGracePeriodSeconds: new(pod.TerminationGracePeriodSeconds),
 			AutomountServiceAccountToken:  new(false), EnableServiceLinks: new(false),
 			ServiceAccountName: pod.ServiceAccountName, PriorityClassName: pod.PriorityClassName,
 			NodeSelector: pod.NodeSelector, Tolerations: pod.Tolerations,
 			SecurityContext: &corev1.PodSecurityContext{
-				RunAsNonRoot: new(true), RunAsUser: new(int64(imageUser)), RunAsGroup: new(int64(imageUser)), FSGroup: new(int64(imageUser)),
+				RunAsNonRoot: new(true), RunAsUser: new(int64(imageUser)),
+				RunAsGroup: new(int64(imageUser)), FSGroup: new(int64(imageUser)),
 				FSGroupChangePolicy: new(corev1.FSGroupChangeOnRootMismatch), // or each start walks over all segments
 				SeccompProfile:      &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault},
 			},
@@ -78,14 +84,19 @@ func spread(spec *corev1.PodSpec, c *api.ChronikCluster) {
 	pods := &metav1.LabelSelector{MatchLabels: selector(c.Name)}
 	for _, key := range []string{corev1.LabelHostname, corev1.LabelTopologyZone} {
 		spec.TopologySpreadConstraints = append(spec.TopologySpreadConstraints,
-			corev1.TopologySpreadConstraint{TopologyKey: key, MaxSkew: 1, WhenUnsatisfiable: corev1.ScheduleAnyway, LabelSelector: pods})
+			corev1.TopologySpreadConstraint{
+				TopologyKey: key, MaxSkew: 1, WhenUnsatisfiable: corev1.ScheduleAnyway, LabelSelector: pods,
+			})
 	}
 	// A spread constraint ignores hosts without a zone, and so would not separate the pods of a cluster that has none.
-	apart, anti := corev1.PodAffinityTerm{TopologyKey: corev1.LabelHostname, LabelSelector: pods}, &corev1.PodAntiAffinity{}
+	apart := corev1.PodAffinityTerm{TopologyKey: corev1.LabelHostname, LabelSelector: pods}
+	anti := &corev1.PodAntiAffinity{}
 	if c.Spec.Pod.Spread == "required" {
 		anti.RequiredDuringSchedulingIgnoredDuringExecution = []corev1.PodAffinityTerm{apart}
 	} else {
-		anti.PreferredDuringSchedulingIgnoredDuringExecution = []corev1.WeightedPodAffinityTerm{{Weight: 100, PodAffinityTerm: apart}}
+		anti.PreferredDuringSchedulingIgnoredDuringExecution = []corev1.WeightedPodAffinityTerm{
+			{Weight: 100, PodAffinityTerm: apart},
+		}
 	}
 	spec.Affinity = &corev1.Affinity{PodAntiAffinity: anti}
 }
@@ -113,7 +124,9 @@ func addVolumes(spec *corev1.PodSpec, c *api.ChronikCluster) {
 		})
 	}
 	if store := c.Spec.ObjectStore; store != nil && store.Claim != "" {
-		mount(objectsDir[1:], corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: store.Claim}})
+		mount(objectsDir[1:], corev1.VolumeSource{
+			PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: store.Claim},
+		})
 	} else if store != nil && store.CASecret != "" {
 		mount("objects-ca", secret(store.CASecret))
 	}
@@ -124,13 +137,16 @@ func nodeContainer(c *api.ChronikCluster, replicated bool) corev1.Container {
 		return corev1.ProbeHandler{HTTPGet: &corev1.HTTPGetAction{Path: path, Port: intstr.FromInt32(admin.HTTPPort)}}
 	}
 	return corev1.Container{
-		Name: containerName, Image: c.Spec.Image, Args: arguments(c, replicated), Env: environment(c), Ports: containerPorts(c),
+		Name: containerName, Image: c.Spec.Image, Args: arguments(c, replicated),
+		Env: environment(c), Ports: containerPorts(c),
 		ReadinessProbe: &corev1.Probe{ProbeHandler: probe("/readyz?settled=true"), PeriodSeconds: 2, TimeoutSeconds: 2},
 		LivenessProbe: &corev1.Probe{ // it passes during a long recovery too, so there is no startup probe
 			ProbeHandler: probe("/healthz"), TimeoutSeconds: 5, FailureThreshold: 6,
 			TerminationGracePeriodSeconds: new(int64(brokenPodGraceSeconds)),
 		},
-		Resources: corev1.ResourceRequirements{Requests: resources(c.Spec.Resources.Requests), Limits: resources(c.Spec.Resources.Limits)},
+		Resources: corev1.ResourceRequirements{
+			Requests: resources(c.Spec.Resources.Requests), Limits: resources(c.Spec.Resources.Limits),
+		},
 		SecurityContext: &corev1.SecurityContext{
 			AllowPrivilegeEscalation: new(false), ReadOnlyRootFilesystem: new(true),
 			Capabilities: &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}},
@@ -151,7 +167,8 @@ func resources(a api.Amounts) corev1.ResourceList {
 
 func containerPorts(c *api.ChronikCluster) []corev1.ContainerPort {
 	ports := []corev1.ContainerPort{
-		{Name: "kafka", ContainerPort: admin.KafkaPort}, {Name: "peer", ContainerPort: admin.PeerPort}, {Name: "https", ContainerPort: admin.HTTPPort},
+		{Name: "kafka", ContainerPort: admin.KafkaPort}, {Name: "peer", ContainerPort: admin.PeerPort},
+		{Name: "https", ContainerPort: admin.HTTPPort},
 	}
 	for _, l := range c.Spec.Listeners {
 		ports = append(ports, corev1.ContainerPort{ContainerPort: l.Port})
@@ -169,9 +186,11 @@ func arguments(c *api.ChronikCluster, replicated bool) []string {
 		"serve", "--data-dir=/data",
 		"--kafka-listen=0.0.0.0:9092", "--kafka-advertise=" + host + ":9092",
 		"--peer-listen=0.0.0.0:9093", "--peer-advertise=" + host + ":9093",
-		"--gossip-listen=0.0.0.0:7946", "--gossip-advertise=[$(POD_IP)]:7946", // the name may still resolve to the pod before
+		// Gossip uses the IP address, because the name may still resolve to the pod before.
+		"--gossip-listen=0.0.0.0:7946", "--gossip-advertise=[$(POD_IP)]:7946",
 		"--http-listen=0.0.0.0:6092",
-		"--tls-cert=/tls/tls.crt", "--tls-key=/tls/tls.key", "--tls-client-ca=/tls/ca.crt", "--kafka-tls=required", "--kafka-auth=required",
+		"--tls-cert=/tls/tls.crt", "--tls-key=/tls/tls.key", "--tls-client-ca=/tls/ca.crt",
+		"--kafka-tls=required", "--kafka-auth=required",
 		"--peer-tls-cert=/tls/peer.crt", "--peer-tls-key=/tls/peer.key", "--peer-tls-ca=/tls/peer-ca.crt",
 		fmt.Sprintf("--stop-wait=%ds", c.Spec.Pod.TerminationGracePeriodSeconds-10),
 	}
@@ -235,7 +254,9 @@ func environment(c *api.ChronikCluster) (env []corev1.EnvVar) {
 	secret("CHRONIK_GOSSIP_KEY", c.Name+"-nodes", gossipKey, false)
 	for _, name := range []string{bootstrapVariable, "CHRONIK_RESTORE", "CHRONIK_RESTORE_POINT", "CHRONIK_RESTORE_AT"} {
 		from(name, corev1.EnvVarSource{ConfigMapKeyRef: &corev1.ConfigMapKeySelector{
-			LocalObjectReference: corev1.LocalObjectReference{Name: c.Name}, Key: name, Optional: new(name != bootstrapVariable),
+			LocalObjectReference: corev1.LocalObjectReference{Name: c.Name},
+			Key:                  name,
+			Optional:             new(name != bootstrapVariable),
 		}})
 	}
 	values := map[string]string{

@@ -41,7 +41,7 @@ func ordinal(name, prefix, suffix string) int {
 // listPods returns a cluster's pods by node.
 func (k *kube) listPods(ctx context.Context, c *api.ChronikCluster) (map[int]*corev1.Pod, error) {
 	var list corev1.PodList
-	if err := k.List(ctx, &list, client.InNamespace(c.Namespace), client.MatchingLabels(selector(c.Name))); err != nil {
+	if err := k.listOf(ctx, c, &list); err != nil {
 		return nil, fmt.Errorf("list pods: %w", err)
 	}
 	pods := map[int]*corev1.Pod{}
@@ -56,7 +56,9 @@ func (k *kube) listPods(ctx context.Context, c *api.ChronikCluster) (map[int]*co
 var errNoController = errors.New("the nodes have no controller")
 
 // connect returns a connection to the controller, which has the newest metadata.
-func connect(ctx context.Context, c *api.ChronikCluster, pods map[int]*corev1.Pod, config *tls.Config) (*admin.Conn, error) {
+func connect(
+	ctx context.Context, c *api.ChronikCluster, pods map[int]*corev1.Pod, config *tls.Config,
+) (*admin.Conn, error) {
 	var ready, starting []int
 	for _, node := range slices.Sorted(maps.Keys(pods)) {
 		switch pod := pods[node]; {

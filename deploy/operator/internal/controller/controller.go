@@ -89,7 +89,9 @@ func Run(ctx context.Context, kubernetes *rest.Config, options Options) error {
 	if err != nil {
 		return fmt.Errorf("connect to Kubernetes and find the CRDs: %w", err)
 	}
-	live, err := client.New(kubernetes, client.Options{Scheme: scheme, Mapper: m.GetRESTMapper(), HTTPClient: m.GetHTTPClient()})
+	live, err := client.New(kubernetes, client.Options{
+		Scheme: scheme, Mapper: m.GetRESTMapper(), HTTPClient: m.GetHTTPClient(),
+	})
 	if err != nil {
 		return err
 	}

@@ -22,9 +22,11 @@ var start = time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 
 func sampleCluster() *api.ChronikCluster {
 	c := &api.ChronikCluster{ObjectMeta: metav1.ObjectMeta{Name: "c", Namespace: "ns", UID: "cluster"}}
-	c.Spec = api.ClusterSpec{Image: "chronik:dev", Nodes: 3, Pod: api.Pod{TerminationGracePeriodSeconds: 120}, TLS: api.TLS{
-		CertificateLifetime: metav1.Duration{Duration: 90 * day}, CAGeneration: 1, CAOverlap: metav1.Duration{Duration: 30 * day},
-	}}
+	c.Spec = api.ClusterSpec{Image: "chronik:dev", Nodes: 3, Pod: api.Pod{TerminationGracePeriodSeconds: 120}}
+	c.Spec.TLS = api.TLS{
+		CertificateLifetime: metav1.Duration{Duration: 90 * day}, CAGeneration: 1,
+		CAOverlap: metav1.Duration{Duration: 30 * day},
+	}
 	return c
 }
 
@@ -83,7 +85,8 @@ func TestCertificatesStayValid(t *testing.T) {
 			t.Fatal("a client can act as a node")
 		}
 	}
-	if a.rotating() || strings.Contains(string(nodes["ca.crt"]), string(firstCA.Cert)) || renewals < 36 || renewals > 42 {
+	if a.rotating() || strings.Contains(string(nodes["ca.crt"]), string(firstCA.Cert)) || renewals < 36 ||
+		renewals > 42 {
 		t.Errorf("rotating %t, %d renewals; want a new CA, and one renewal in 80 days", a.rotating(), renewals)
 	}
 }
@@ -118,7 +121,8 @@ func TestSecretsChangeOnlyWhenTheyMust(t *testing.T) {
 		t.Error("the nodes' Secret has changed")
 	}
 	must(t, a.renewNodes(nodes, c, append(hosts, "kafka-1.example.org"), start.Add(day)))
-	if pair, err := authority(nodes).pair("tls").Parse(); err != nil || pair.Leaf.VerifyHostname("kafka-1.example.org") != nil {
+	pair, err := authority(nodes).pair("tls").Parse()
+	if err != nil || pair.Leaf.VerifyHostname("kafka-1.example.org") != nil {
 		t.Error("the certificate lacks a new host")
 	}
 }
@@ -198,8 +202,12 @@ func TestTemplateIsStable(t *testing.T) {
 
 func TestArguments(t *testing.T) {
 	c := sampleCluster()
-	c.Spec.Config = map[string]api.Value{"super.users": "User:$(CHRONIK_GOSSIP_KEY)", "log.dirs": "a;chronik.security=open"}
-	c.Spec.Listeners = []api.Listener{{Name: "out", Port: 9094, Type: plan.LoadBalancer, Host: "k{node}.example.org", AdvertisedPort: 443, TLS: true}}
+	c.Spec.Config = map[string]api.Value{
+		"super.users": "User:$(CHRONIK_GOSSIP_KEY)", "log.dirs": "a;chronik.security=open",
+	}
+	c.Spec.Listeners = []api.Listener{
+		{Name: "out", Port: 9094, Type: plan.LoadBalancer, Host: "k{node}.example.org", AdvertisedPort: 443, TLS: true},
+	}
 	args := arguments(c, true)
 	for _, want := range []string{
 		`--set=super.users=User:CN=chronik-operator\;User:chronik-operator\;User:admin\;User:$$(CHRONIK_GOSSIP_KEY)`,
@@ -210,7 +218,9 @@ func TestArguments(t *testing.T) {
 			t.Errorf("%s is not in %q", want, args)
 		}
 	}
-	for _, flag := range []string{"--advertise-file", "--http-tls", "--peer-tls=", "--object-store", "--restore", "--console"} {
+	for _, flag := range []string{
+		"--advertise-file", "--http-tls", "--peer-tls=", "--object-store", "--restore", "--console",
+	} {
 		if strings.Contains(strings.Join(args, " "), flag) {
 			t.Errorf("release 0.2 would not start with %s", flag)
 		}
@@ -218,7 +228,9 @@ func TestArguments(t *testing.T) {
 }
 
 func TestOrdinal(t *testing.T) {
-	for name, want := range map[string]int{"c-12.x": 12, "c-0.x": 0, "c-01.x": -1, "c--1.x": -1, "c-1-0.x": -1, "3": -1, "c-3.y": -1} {
+	for name, want := range map[string]int{
+		"c-12.x": 12, "c-0.x": 0, "c-01.x": -1, "c--1.x": -1, "c-1-0.x": -1, "3": -1, "c-3.y": -1,
+	} {
 		if got := ordinal(name, "c-", ".x"); got != want {
 			t.Errorf("%s: got %d", name, got)
 		}
@@ -226,7 +238,8 @@ func TestOrdinal(t *testing.T) {
 }
 
 func TestACLsOfTheSchemaAreKnown(t *testing.T) {
-	operations := strings.Fields("all read write create delete alter describe describe_configs alter_configs cluster_action idempotent_write")
+	operations := strings.Fields("all read write create delete alter describe " +
+		"describe_configs alter_configs cluster_action idempotent_write")
 	for _, resource := range []string{"topic", "group", "cluster", "transactionalId"} {
 		all := acls([]api.ACL{{Resource: resource, Operations: append(operations, "read"), Permission: "deny"}})
 		for _, a := range all {

@@ -13,9 +13,13 @@ import (
 )
 
 // renewClient brings the data of a client's Secret up to date. A password that is there stays, so a user can set one.
-func (a authority) renewClient(data map[string][]byte, c *api.ChronikCluster, user string, certificate bool, now time.Time) error {
+func (a authority) renewClient(
+	data map[string][]byte, c *api.ChronikCluster, user string, certificate bool, now time.Time,
+) error {
 	bootstrap, trusted := bootstrapServers(c), a.bundle(clientCA)
-	java := []string{"bootstrap.servers", bootstrap, "ssl.truststore.type", "PEM", "ssl.truststore.certificates", string(trusted)}
+	java := []string{
+		"bootstrap.servers", bootstrap, "ssl.truststore.type", "PEM", "ssl.truststore.certificates", string(trusted),
+	}
 	librdkafka := []string{"bootstrap.servers", bootstrap, "ssl.ca.location", "ca.crt"}
 	if certificate {
 		request := pki.Request{CommonName: user, Client: true, Lifetime: c.Spec.TLS.CertificateLifetime.Duration}
@@ -24,7 +28,8 @@ func (a authority) renewClient(data map[string][]byte, c *api.ChronikCluster, us
 		}
 		java = append(java, "security.protocol", "SSL", "ssl.keystore.type", "PEM",
 			"ssl.keystore.certificate.chain", string(data["tls.crt"]), "ssl.keystore.key", string(data["tls.key"]))
-		librdkafka = append(librdkafka, "security.protocol", "SSL", "ssl.certificate.location", "tls.crt", "ssl.key.location", "tls.key")
+		librdkafka = append(librdkafka, "security.protocol", "SSL",
+			"ssl.certificate.location", "tls.crt", "ssl.key.location", "tls.key")
 	} else {
 		password := strings.TrimRight(string(data["password"]), "\r\n") // as echo and editors leave it
 		if password == "" {
@@ -34,8 +39,8 @@ func (a authority) renewClient(data map[string][]byte, c *api.ChronikCluster, us
 			return blocked("the password in the Secret to be one line without control characters")
 		}
 		quote := strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace
-		jaas := fmt.Sprintf(`org.apache.kafka.common.security.scram.ScramLoginModule required username="%s" password="%s";`,
-			user, quote(password))
+		const module = "org.apache.kafka.common.security.scram.ScramLoginModule"
+		jaas := fmt.Sprintf(`%s required username="%s" password="%s";`, module, user, quote(password))
 		data["password"], data["sasl.jaas.config"] = []byte(password), []byte(jaas)
 		sasl := []string{"security.protocol", "SASL_SSL", "sasl.mechanism", "SCRAM-SHA-512"}
 		java = append(append(java, sasl...), "sasl.jaas.config", jaas)

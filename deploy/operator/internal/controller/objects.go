@@ -36,7 +36,8 @@ func selector(cluster string) map[string]string {
 
 func newOwner(kind string, resource client.Object, cluster string) owner {
 	o := owner{namespace: resource.GetNamespace(), labels: selector(cluster), ref: metav1.OwnerReference{
-		APIVersion: api.GroupVersion.String(), Kind: kind, Name: resource.GetName(), UID: resource.GetUID(), Controller: new(true),
+		APIVersion: api.GroupVersion.String(), Kind: kind, Name: resource.GetName(),
+		UID: resource.GetUID(), Controller: new(true),
 	}}
 	o.labels["app.kubernetes.io/name"] = "chronik"
 	return o
@@ -112,6 +113,11 @@ func (k *kube) load(ctx context.Context, o owner, name string, object client.Obj
 	return o.check(object)
 }
 
+// listOf lists the objects that have a cluster's labels.
+func (k *kube) listOf(ctx context.Context, c *api.ChronikCluster, list client.ObjectList) error {
+	return k.List(ctx, list, client.InNamespace(c.Namespace), client.MatchingLabels(selector(c.Name)))
+}
+
 func exists(object client.Object) bool { return object.GetResourceVersion() != "" }
 
 // save lets edit change a loaded object, and creates it or writes what has changed.
@@ -134,7 +140,8 @@ func (k *kube) patch(ctx context.Context, object client.Object, edit func()) err
 	if equality.Semantic.DeepEqual(before, object) {
 		return nil
 	}
-	if err := k.Patch(ctx, object, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{})); err != nil {
+	err := k.Patch(ctx, object, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{}))
+	if err != nil {
 		return fmt.Errorf("change %s %s: %w", kindOf(object), object.GetName(), err)
 	}
 	return nil

@@ -231,7 +231,9 @@ func (p *topicPass) apply(ctx context.Context, r *api.ChronikTopic) error {
 
 // create records its intent first, so that it still knows the topic as its own after a crash.
 func (p *topicPass) create(ctx context.Context, r *api.ChronikTopic) error {
-	topic := admin.NewTopic{Name: r.TopicName(), Partitions: r.Spec.Partitions, Replicas: r.Spec.Replicas, Config: texts(r.Spec.Config)}
+	topic := admin.NewTopic{
+		Name: r.TopicName(), Partitions: r.Spec.Partitions, Replicas: r.Spec.Replicas, Config: texts(r.Spec.Config),
+	}
 	if _, _, _, err := p.CreateTopic(ctx, topic, true); errors.Is(err, kerr.TopicAlreadyExists) {
 		return pending("the topic's metadata")
 	} else if err != nil {
@@ -250,7 +252,8 @@ func (p *topicPass) create(ctx context.Context, r *api.ChronikTopic) error {
 		return err
 	}
 	log.FromContext(ctx).Info("created a topic", "topic", topic.Name)
-	r.Status.Creating, r.Status.TopicID, r.Status.Partitions, r.Status.Replicas = false, id.String(), partitions, replicas
+	r.Status.Creating, r.Status.TopicID = false, id.String()
+	r.Status.Partitions, r.Status.Replicas = partitions, replicas
 	return nil
 }
 

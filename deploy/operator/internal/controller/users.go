@@ -111,7 +111,7 @@ func (p *userPass) readLedger(ctx context.Context, c *api.ChronikCluster) error 
 		return err
 	}
 	if err := json.Unmarshal([]byte(p.stored.Data[ledgerKey]), &p.ledger); err != nil || p.ledger == nil {
-		return blocked("ConfigMap " + p.stored.Name + " to be repaired or deleted: " + ledgerKey + " is not a JSON object of users")
+		return blocked("ConfigMap " + p.stored.Name + " to be repaired or deleted: " + ledgerKey + " is malformed")
 	}
 	return nil
 }
@@ -149,7 +149,7 @@ func (p *userPass) prepare(ctx context.Context, resources []api.ChronikUser) (re
 		case managers[name] != "":
 			rejected[r.Name] = blocked("ChronikUser " + managers[name] + " to be deleted: it manages the same user")
 		case !r.Spec.Adopt && len(p.credentials[name])+len(p.acls["User:"+name])+len(p.quotas[name]) > 0:
-			rejected[r.Name] = blocked("spec.adopt to be true: user " + name + " exists, and this resource did not create it")
+			rejected[r.Name] = blocked("spec.adopt to be true: user " + name + " exists already")
 		default:
 			_, rejected[r.Name] = p.secret(ctx, r)
 		}
@@ -169,7 +169,7 @@ func (p *userPass) prepare(ctx context.Context, resources []api.ChronikUser) (re
 func (p *userPass) observe(ctx context.Context, resources []api.ChronikUser) (err error) {
 	c := p.cluster
 	var secrets corev1.SecretList
-	if err := p.List(ctx, &secrets, client.InNamespace(c.Namespace), client.MatchingLabels(selector(c.Name))); err != nil {
+	if err := p.listOf(ctx, c, &secrets); err != nil {
 		return fmt.Errorf("list secrets: %w", err)
 	}
 	p.secrets = map[string]*corev1.Secret{}
@@ -238,7 +238,8 @@ func (p *userPass) apply(ctx context.Context, r *api.ChronikUser) error {
 	if r.Status.Principal, r.Status.Secret = "User:"+name, secret.Name; certificate {
 		return nil
 	}
-	return p.SetPassword(ctx, admin.Login{User: name, Password: string(secret.Data["password"])}, p.credentials[name], p.authority[saltKey])
+	login := admin.Login{User: name, Password: string(secret.Data["password"])}
+	return p.SetPassword(ctx, login, p.credentials[name], p.authority[saltKey])
 }
 
 // acls expands the ACLs of a spec. The schema admits only names that franz-go parses.
@@ -265,7 +266,8 @@ func acls(rules []api.ACL) (all []admin.ACL) {
 func quota(q api.Quotas) admin.Quota {
 	limits := admin.Quota{
 		"producer_byte_rate": float64(q.ProducerByteRate), "consumer_byte_rate": float64(q.ConsumerByteRate),
-		"request_percentage": float64(q.RequestPercentage), "controller_mutation_rate": float64(q.ControllerMutationRate),
+		"request_percentage":       float64(q.RequestPercentage),
+		"controller_mutation_rate": float64(q.ControllerMutationRate),
 	}
 	maps.DeleteFunc(limits, func(_ string, limit float64) bool { return limit == 0 })
 	return limits

@@ -106,7 +106,8 @@ func (p *planner) awaitHealth() *Action {
 		return wait(Degraded, why)
 	}
 	if n := p.Cluster.Incomplete; n > 0 {
-		return wait(Degraded, fmt.Sprintf("a decision about %d partitions that have lost records: see chronik status", n))
+		return wait(Degraded,
+			fmt.Sprintf("a decision about %d partitions that have lost records: see chronik status", n))
 	}
 	return nil
 }

@@ -33,7 +33,8 @@ func (p *planner) rebalance() *Action {
 			return wait(Rebalancing, "partition reassignments to finish")
 		}
 		if moves := share(p.Cluster, joining); len(moves) > 0 {
-			return Action{Kind: Reassign, Moves: moves}.until(Rebalancing, "%d replicas to move to new brokers", len(moves))
+			return Action{Kind: Reassign, Moves: moves}.until(Rebalancing,
+				"%d replicas to move to new brokers", len(moves))
 		}
 	}
 	mark := Action{Kind: MarkClaim, Node: first.Node, Mark: Mark{first.Mark.Cluster, first.Mark.Broker, Member}}

@@ -13,7 +13,9 @@ func threeToSix() *Cluster {
 		c.Brokers = append(c.Brokers, Broker{ID: id + 1, Rack: fmt.Sprint("zone-", id%3)})
 	}
 	for i := range int32(120) {
-		c.Partitions = append(c.Partitions, Partition{fmt.Sprint(i / 12), i % 12, []int32{i%3 + 1, (i+1)%3 + 1, (i+2)%3 + 1}})
+		c.Partitions = append(c.Partitions, Partition{
+			fmt.Sprint(i / 12), i % 12, []int32{i%3 + 1, (i+1)%3 + 1, (i+2)%3 + 1},
+		})
 	}
 	return c
 }
@@ -23,7 +25,8 @@ func TestShareEvensOutReplicasLeadersAndTopics(t *testing.T) {
 	for moves := share(c, []int32{4, 5, 6}); len(moves) > 0; moves = share(c, []int32{4, 5, 6}) {
 		for _, m := range moves {
 			moved++
-			c.Partitions[slices.IndexFunc(c.Partitions, func(p Partition) bool { return p.Topic == m.Topic && p.Number == m.Number })] = m
+			same := func(p Partition) bool { return p.Topic == m.Topic && p.Number == m.Number }
+			c.Partitions[slices.IndexFunc(c.Partitions, same)] = m
 		}
 	}
 	if moved != 180 {
@@ -59,7 +62,9 @@ func TestSetReplicationFactor(t *testing.T) {
 		}
 		all := loadsOf(c.Brokers, nil)
 		for i, m := range moves {
-			crowded := slices.ContainsFunc(m.Replicas, func(id int32) bool { return all.inRack(m.Replicas, all.of(id)) > (factor+2)/3 })
+			crowded := slices.ContainsFunc(m.Replicas, func(id int32) bool {
+				return all.inRack(m.Replicas, all.of(id)) > (factor+2)/3
+			})
 			if len(m.Replicas) != factor || m.Replicas[0] != topic[i].Replicas[0] || crowded {
 				t.Errorf("factor %d: %v became %v", factor, topic[i].Replicas, m.Replicas)
 			}

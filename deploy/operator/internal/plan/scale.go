@@ -56,7 +56,8 @@ func (p *planner) decommission() (waiting *Action) {
 			return Action{Kind: Drain, Broker: b.ID}.until(phase, "broker %d to be drained", b.ID)
 		case b.Replicas > 0:
 			if cancel := p.stalledMoves(b); len(cancel) > 0 {
-				return Action{Kind: Reassign, Moves: cancel}.until(phase, "reassignments to broker %d to be canceled", b.ID)
+				return Action{Kind: Reassign, Moves: cancel}.until(phase,
+					"reassignments to broker %d to be canceled", b.ID)
 			}
 			if waiting == nil {
 				waiting = wait(phase, p.drainProgress(b))
@@ -93,7 +94,8 @@ func (p *planner) drainProgress(b *Broker) string {
 	case p.Cluster.Offline > 0:
 		return what + "; offline partitions cannot move: see chronik status"
 	}
-	return fmt.Sprintf("%s; if they stay, lower the replication factor of topics with more than %d replicas", what, p.nodes)
+	return fmt.Sprintf("%s; if they stay, lower the replication factor of topics with more than %d replicas",
+		what, p.nodes)
 }
 
 // shrink removes the last pod once its broker is empty.

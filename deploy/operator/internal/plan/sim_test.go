@@ -44,7 +44,8 @@ func play(seed uint64, log func(string, ...any)) error {
 // the operator is an action that is decided and not taken, or time in which none is.
 func playCluster(rng *rand.Rand, log func(string, ...any)) error {
 	w := &world{rng: rng, want: Wanted{Nodes: 3 + rng.IntN(3), VolumeBytes: 1}}
-	w.want.DeleteVolumes, w.want.Rebalance, w.want.Upgrade, w.onlineResize = w.chance(2), !w.chance(4), w.chance(2), w.chance(2)
+	w.want.DeleteVolumes, w.want.Rebalance, w.want.Upgrade = w.chance(2), !w.chance(4), w.chance(2)
+	w.onlineResize = w.chance(2)
 	step := func(disturbed bool) (Kind, error) {
 		w.advance(disturbed)
 		if disturbed && w.chance(4) {
@@ -214,7 +215,8 @@ func playListener(rng *rand.Rand) error {
 		e.NodePort = 30000
 	}
 	routed := map[string]int32{"pod": 9094, "host": e.NodePort, "balancer": 9094}
-	if host, port, known := l.Address(0, e); known && routed[host] != port || !known && e.HostIP != "" && e.NodePort != 0 {
+	host, port, known := l.Address(0, e)
+	if known && routed[host] != port || !known && e.HostIP != "" && e.NodePort != 0 {
 		return fmt.Errorf("%+v with %+v advertises %s:%d (%t)", l, e, host, port, known)
 	}
 	return nil

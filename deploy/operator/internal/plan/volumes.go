@@ -16,7 +16,8 @@ func (p *planner) growVolumes() (waiting *Action) {
 		case c.Refused == "":
 			return Action{Kind: GrowClaim, Node: c.Node}.until(Resizing, "claim %s to be expanded", p.claimName(c.Node))
 		case waiting == nil:
-			waiting = wait(Blocked, "claim "+p.claimName(c.Node)+" to be expanded, which Kubernetes rejects: "+c.Refused)
+			waiting = wait(Blocked,
+				"claim "+p.claimName(c.Node)+" to be expanded, which Kubernetes rejects: "+c.Refused)
 		}
 	}
 	if p.Set.VolumeBytes != p.want.VolumeBytes {
@@ -29,7 +30,8 @@ func (p *planner) finishResize() (waiting *Action) {
 	for _, c := range p.Claims {
 		switch {
 		case c.Capacity >= c.Requested || !c.Bound || c.Deleting || c.Node >= p.nodes:
-		case p.Cluster != nil && (c.ResizePending >= resizePatience || seeded(resizeRestartsAtOnce) && c.ResizePending > 0):
+		case p.Cluster != nil &&
+			(c.ResizePending >= resizePatience || seeded(resizeRestartsAtOnce) && c.ResizePending > 0):
 			return p.restart(c.Node, Resizing)
 		case waiting == nil:
 			waiting = wait(Resizing, "the volume of claim "+p.claimName(c.Node)+" to be expanded")
@@ -88,7 +90,8 @@ func (p *planner) replaceVolumes() *Action {
 	case node < 0:
 		return nil
 	case p.Set.Replicas < 3:
-		return wait(Blocked, "pod "+p.podName(node)+" to be deleted by a user: its claim is deleted, and has the only copy")
+		return wait(Blocked,
+			"pod "+p.podName(node)+" to be deleted by a user: its claim is deleted, and has the only copy")
 	case b == nil || !b.Draining || b.Leaders > 0 || len(p.Cluster.Reassignments) > 0:
 		return wait(Repairing, "partitions to move off pod "+p.podName(node)+", whose claim is deleted")
 	}

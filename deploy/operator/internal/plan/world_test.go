@@ -247,12 +247,16 @@ func (w *world) observe(reachable bool) *Observed {
 		if pod.exists {
 			allReady = allReady && pod.ready
 			o.Pods = append(o.Pods, Pod{
-				Node: node, Scheduled: true, Running: pod.running, Ready: pod.ready, Stuck: !pod.ready && pod.unready > 4,
+				Node: node, Scheduled: true, Running: pod.running,
+				Ready: pod.ready, Stuck: !pod.ready && pod.unready > 4,
 				Terminating: pod.terminating, Outdated: pod.revision != w.wanted,
 			})
 		}
 		if c.exists {
-			claim := Claim{Node: node, Bound: true, Deleting: c.deleting, Requested: c.requested, Capacity: c.capacity, Mark: c.mark}
+			claim := Claim{
+				Node: node, Bound: true, Deleting: c.deleting,
+				Requested: c.requested, Capacity: c.capacity, Mark: c.mark,
+			}
 			if pod.exists && pod.age >= c.resizePending {
 				claim.ResizePending = time.Duration(c.resizePending) * tick
 			}
@@ -272,14 +276,18 @@ func (w *world) observe(reachable bool) *Observed {
 func (w *world) observeCluster() *Cluster {
 	v := &w.view
 	*v = Cluster{
-		ID: "id", QuorumSafe: true, Brokers: v.Brokers[:0], Reassignments: v.Reassignments[:0], Partitions: v.Partitions[:0],
+		ID: "id", QuorumSafe: true, Brokers: v.Brokers[:0],
+		Reassignments: v.Reassignments[:0], Partitions: v.Partitions[:0],
 		Level: w.level, SupportedLevel: w.level,
 	}
 	for _, b := range w.brokers {
 		if !b.registered {
 			continue
 		}
-		state := Broker{ID: b.id, Node: b.node, Epoch: b.epoch, Active: b.up, Fenced: !b.up && !b.unfenced, Draining: b.draining, Replicas: w.replicasOf(b)}
+		state := Broker{
+			ID: b.id, Node: b.node, Epoch: b.epoch, Active: b.up, Fenced: !b.up && !b.unfenced,
+			Draining: b.draining, Replicas: w.replicasOf(b),
+		}
 		for i := range w.partitions {
 			p := &w.partitions[i]
 			state.Lagging = state.Lagging || !b.synced && slices.Contains(p.replicas, b)
@@ -298,7 +306,9 @@ func (w *world) observeCluster() *Cluster {
 			v.Reassignments = append(v.Reassignments, Reassignment{Number: int32(i), Adding: []int32{p.to.id}})
 		}
 		if joining {
-			v.Partitions = append(v.Partitions, Partition{Number: int32(i), Replicas: []int32{p.replicas[0].id, p.replicas[1].id, p.replicas[2].id}})
+			v.Partitions = append(v.Partitions, Partition{
+				Number: int32(i), Replicas: []int32{p.replicas[0].id, p.replicas[1].id, p.replicas[2].id},
+			})
 		}
 	}
 	return v
@@ -317,10 +327,12 @@ func (w *world) mayStop(node int) error {
 		return nil // see planner.useless
 	}
 	for _, other := range w.brokers {
-		if other != w.claims[node].broker && !other.synced && slices.ContainsFunc(w.partitions[:], func(p simPartition) bool {
-			return slices.Contains(p.replicas, other)
-		}) {
-			return fmt.Errorf("node %d is stopped while broker %d of node %d is not in sync", node, other.id, other.node)
+		if other != w.claims[node].broker && !other.synced &&
+			slices.ContainsFunc(w.partitions[:], func(p simPartition) bool {
+				return slices.Contains(p.replicas, other)
+			}) {
+			return fmt.Errorf("node %d is stopped while broker %d of node %d is not in sync",
+				node, other.id, other.node)
 		}
 	}
 	for other, pod := range w.pods {
