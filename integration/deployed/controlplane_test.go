@@ -36,14 +36,14 @@ func findKubernetes(t *testing.T) {
 	t.Setenv("PATH", path)
 	need(t, "apt-get install containerd runc containernetworking-plugins iptables",
 		"containerd", "runc", "host-local", "iptables")
-	programs := strings.Fields("etcd kube-apiserver kube-controller-manager kube-scheduler kube-proxy kubelet kubectl helm")
+	programs := strings.Fields("etcd kube-apiserver kube-controller-manager kube-scheduler kube-proxy kubelet kubectl helm rclone")
 	if _, err := try(`type "$@"`, programs...); err != nil {
 		cache := inCheckout(t, ".cache/kubernetes")
 		t.Setenv("PATH", cache+"/bin:"+path)
 		if _, err := try(`type "$@"`, programs...); err != nil {
 			need(t, fmt.Sprint("install it, or put these of Kubernetes 1.34 on PATH: ", programs), "micromamba")
 			sh(t, `micromamba create -y -q -p "$1" -c conda-forge kubernetes-{server,node,client}=1.34.3 \
-				kubernetes-helm=4 etcd`, cache)
+				kubernetes-helm=4 etcd rclone`, cache)
 		}
 	}
 	if *kubernetes != "" {
@@ -84,7 +84,8 @@ func startControlPlane(t *testing.T) *api {
 		apiServer, namespace)
 	await(t, `test -s apiserver.crt; kubectl get --raw /readyz`)
 	const alone = ` --kubeconfig .kube/config --leader-elect=false --secure-port 0`
-	run(`kube-controller-manager --root-ca-file apiserver.crt --kube-api-qps 200 --pvclaimbinder-sync-period 2s` + alone)
+	run(`kube-controller-manager --root-ca-file apiserver.crt --kube-api-qps 200 --pvclaimbinder-sync-period 2s
+		--flex-volume-plugin-dir /run/volume-plugins` + alone)
 	run(`kube-scheduler` + alone)
 	sh(t, `kubectl create namespace $1; kubectl label namespace $1 pod-security.kubernetes.io/enforce=restricted`, namespace)
 

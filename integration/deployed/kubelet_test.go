@@ -161,6 +161,13 @@ func (k *kube) cleanExits(t *testing.T) (count int) {
 	return count
 }
 
+// forgetExits is for scenarios in which containers crash.
+func (k *kube) forgetExits() {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	clear(k.exits)
+}
+
 func (k *kube) explainFailure(t *testing.T) {
 	if !t.Failed() {
 		return

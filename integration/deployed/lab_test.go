@@ -4,6 +4,7 @@ package deployed
 
 import (
 	"context"
+	"encoding/json"
 	"flag"
 	"fmt"
 	"os"
@@ -95,6 +96,12 @@ func sh(t *testing.T, script string, args ...string) string {
 	return out
 }
 
+// decode is sh for a script that prints JSON.
+func decode(t *testing.T, script string, into any) {
+	t.Helper()
+	must(t, json.Unmarshal([]byte(sh(t, script)), into))
+}
+
 // await is sh for what must succeed within some minutes.
 func await(t *testing.T, script string, args ...string) string {
 	t.Helper()
@@ -127,8 +134,14 @@ func showLogs(t *testing.T, dir string) {
 // holdToTheBar judges rolling restarts.
 func holdToTheBar(t *testing.T, what string, brokers []string, restart func(), options ...kgo.Opt) {
 	t.Helper()
+	measure(t, what, brokers, *rounds, restart, options...)
+}
+
+// measure is holdToTheBar with a number of rounds.
+func measure(t *testing.T, what string, brokers []string, rounds int, restart func(), options ...kgo.Opt) {
+	t.Helper()
 	sh(t, `sync -f "$HOME"`) // or the kernel writes the roots and images of this test in the first round, and every sync of a node waits for that
-	result, err := rolling.Measure(t.Context(), brokers, *rounds, func(int) error {
+	result, err := rolling.Measure(t.Context(), brokers, rounds, func(int) error {
 		restart()
 		return nil
 	}, options...)

@@ -25,7 +25,7 @@ type claim struct {
 // grow. A volume is a directory under volumes that every host can mount. Its size is only a number, and its files
 // outlive the claim.
 func (k *kube) startStorage(t *testing.T) {
-	sh(t, `kubectl create -f - <<<"$1"`, `
+	sh(t, `kubectl create -f - <<<"$1"`, `---
 {apiVersion: storage.k8s.io/v1, kind: StorageClass, provisioner: example.org/lab, allowVolumeExpansion: true,
   metadata: {name: standard, annotations: {storageclass.kubernetes.io/is-default-class: "true"}}}
 ---

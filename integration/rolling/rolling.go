@@ -37,13 +37,14 @@ type Result struct {
 }
 
 // Measure calls restart rounds times, while franz-go writes to a new topic of three replicas, with its defaults (acks=all, idempotent) and any
-// options. restart returns when its nodes serve again. An error means that there is no result; Check judges one.
+// options, which also apply to the clients that create and read the topic.
+// restart returns when its nodes serve again. An error means that there is no result; Check judges one.
 func Measure(ctx context.Context, brokers []string, rounds int, restart func(round int) error, options ...kgo.Opt) (r Result, err error) {
 	if rounds < 1 {
 		return r, errors.New("a measurement takes at least one round")
 	}
 	topic := fmt.Sprint("rolling-", time.Now().UnixNano())
-	if err := create(ctx, brokers, topic); err != nil {
+	if err := create(ctx, brokers, topic, options...); err != nil {
 		return r, fmt.Errorf("create %s: %w", topic, err)
 	}
 	p, err := newProducer(brokers, topic, options)
@@ -76,14 +77,14 @@ func Measure(ctx context.Context, brokers []string, rounds int, restart func(rou
 	}
 	ledger := p.acknowledged()
 	r.Acknowledged, r.Refusals = len(ledger), p.log.refused()
-	r.Lost, err = missing(ctx, brokers, topic, ledger)
+	r.Lost, err = missing(ctx, brokers, topic, ledger, options...)
 	return r, err
 }
 
-func create(ctx context.Context, brokers []string, topic string) error {
+func create(ctx context.Context, brokers []string, topic string, options ...kgo.Opt) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	admin, err := kadm.NewOptClient(kgo.SeedBrokers(brokers...))
+	admin, err := kadm.NewOptClient(append([]kgo.Opt{kgo.SeedBrokers(brokers...)}, options...)...)
 	if err != nil {
 		return err
 	}
@@ -94,10 +95,10 @@ func create(ctx context.Context, brokers []string, topic string) error {
 
 // missing counts the records of the ledger in whose place the topic has others. The producer is still writing, so a log that was cut grows over
 // every place again. It empties the ledger.
-func missing(ctx context.Context, brokers []string, topic string, ledger map[place]string) (lost int, err error) {
+func missing(ctx context.Context, brokers []string, topic string, ledger map[place]string, options ...kgo.Opt) (lost int, err error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	reader, err := kgo.NewClient(kgo.SeedBrokers(brokers...), kgo.ConsumeTopics(topic))
+	reader, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(brokers...), kgo.ConsumeTopics(topic)}, options...)...)
 	if err != nil {
 		return 0, err
 	}
