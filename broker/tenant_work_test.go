@@ -14,10 +14,6 @@ func TestTenantWork(t *testing.T) {
 	n := startNode(t, nil)
 	n.addUser("boss", "right")
 	acme, beta := n.addTenant("acme", map[string]int64{raftmeta.LimitIndexMS: 0}), n.addTenant("beta", nil)
-	for _, of := range []*testNode{acme, beta} {
-		of.createTopic("t", 1, "search.enable", "true")
-		of.raw().produce(9, -1, "t", 0, testBatch(t, nil, "needle in hay"))
-	}
 	const search = "/t/_search?q=needle"
 	says := func(of *testNode, path, text string) func() bool {
 		return func() bool { return strings.Contains(of.askWeb(http.MethodGet, path, "").Body.String(), text) }
@@ -27,8 +23,13 @@ func TestTenantWork(t *testing.T) {
 			t.Fatal(w.Body)
 		}
 	}
+	for _, of := range []*testNode{acme, beta} {
+		of.createTopic("t", 1, "search.enable", "true")
+		// Records that precede the opening of an index count as missing until they are indexed.
+		until(t, "the index is not open", says(of, search, `"failed":0`))
+		of.raw().produce(9, -1, "t", 0, testBatch(t, nil, "needle in hay"))
+	}
 	until(t, "the tenant without limits is not indexed", says(beta, search, "in hay"))
-	until(t, "the index of acme is not open", says(acme, search, `"failed":0`))
 	if w := acme.askWeb(http.MethodGet, search+"&wait=hw&wait_timeout=1s", ""); !strings.Contains(w.Body.String(), "not indexed yet") {
 		t.Errorf("the answer does not say that the index is behind: %s", w.Body)
 	}
