@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"reflect"
 	"runtime/debug"
 	"slices"
 	"strings"
@@ -103,7 +104,7 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 		}
 	}()
 	var c cli
-	parser := newParser(&c, stdout, stderr)
+	parser := newParser(&c, stdout, stderr, onlyServe(args)...)
 	parsed, err := parser.Parse(accustomed(parser.Model, args))
 	a := &app{ctx: ctx, stdin: stdin, stdout: stdout, stderr: stderr, json: c.JSON || slices.Contains(args, "--json"), model: parser.Model}
 	if err == nil {
@@ -118,9 +119,24 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 	return a.end(err)
 }
 
+// onlyServe leaves the other commands out of the parser of `chronik serve`. Describing them all would take a quarter of
+// a node's start time, and some megabytes.
+func onlyServe(args []string) []kong.Option {
+	if len(args) == 0 || args[0] != "serve" {
+		return nil
+	}
+	var others []string
+	for field := range reflect.TypeFor[cli]().Fields() {
+		if _, command := field.Tag.Lookup("cmd"); command && field.Name != "Serve" {
+			others = append(others, field.Name)
+		}
+	}
+	return []kong.Option{kong.IgnoreFields(`^cli\.(` + strings.Join(others, "|") + `)$`)}
+}
+
 // newParser reads command lines into c.
-func newParser(c *cli, stdout, stderr io.Writer) *kong.Kong {
-	parser, err := kong.New(c, append(readers(),
+func newParser(c *cli, stdout, stderr io.Writer, more ...kong.Option) *kong.Kong {
+	parser, err := kong.New(c, append(append(readers(), more...),
 		kong.Name("chronik"),
 		kong.Description("A Kafka-compatible streaming broker in one binary.\n\nStart one with `chronik serve`; any Kafka client can use it at 127.0.0.1:9092."),
 		kong.DefaultEnvars("CHRONIK"),

@@ -5,6 +5,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"os"
@@ -126,7 +127,11 @@ func failedToStart(err error) bool {
 // options opens the listeners, so that a port in use is known before anything is touched.
 func (c *serveCmd) options(a *app) (o broker.Options, err error) {
 	logger := c.logger(a)
-	for _, warning := range unreadVariables(a.model, os.Environ(), true) {
+	unread := unreadVariables(a.model, os.Environ(), true)
+	if len(unread) > 0 { // another command may read them; see onlyServe
+		unread = unreadVariables(newParser(new(cli), io.Discard, io.Discard).Model, os.Environ(), true)
+	}
+	for _, warning := range unread {
 		logger.Warn(warning)
 	}
 	registry := prometheus.NewRegistry()

@@ -31,7 +31,7 @@ type template struct {
 
 const maxPatterns = 100
 
-var validPattern = regexp.MustCompile(`^[a-zA-Z0-9._*-]{1,249}$`)
+var validPattern = regexp.MustCompile(`^[a-zA-Z0-9._*-]+$`)
 
 // values is the form in which the metadata holds a template. See docs/format/metadata.md.
 func (t *template) values() map[string]string {
@@ -226,7 +226,7 @@ func (r *reading) alias(name string, value []byte, ofIndex bool) error {
 
 func (r *reading) readPatterns(value []byte) error {
 	add := func(pattern []byte) error {
-		if len(r.patterns) == maxPatterns || !validPattern.Match(pattern) {
+		if len(r.patterns) == maxPatterns || len(pattern) > 249 || !validPattern.Match(pattern) {
 			return invalid("[index_patterns] takes up to %d patterns of letters, digits, '.', '_', '-' and '*', "+
 				"found [%.100s]", maxPatterns, pattern)
 		}

@@ -26,7 +26,7 @@ const (
 )
 
 // validPattern has the characters of topic names and *. None of the others means anything to path.Match.
-var validPattern = regexp.MustCompile(`^[a-zA-Z0-9._*-]{1,249}$`)
+var validPattern = regexp.MustCompile(`^[a-zA-Z0-9._*-]+$`)
 
 // New returns the scope that reads the topics matching some patterns, in which * is any text.
 func New(topics []string, monitor bool) (Scope, error) {
@@ -35,7 +35,7 @@ func New(topics []string, monitor bool) (Scope, error) {
 		grants = append(grants, monitorGrant)
 	}
 	for _, pattern := range slices.Compact(slices.Sorted(slices.Values(topics))) {
-		if !validPattern.MatchString(pattern) {
+		if len(pattern) > 249 || !validPattern.MatchString(pattern) {
 			return "", fmt.Errorf("%.260q can match no topic: use letters, digits, '.', '_', '-' and the wildcard *", pattern)
 		}
 		grants = append(grants, readGrant+pattern)
