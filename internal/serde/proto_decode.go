@@ -71,16 +71,11 @@ func (w *walker) scan(m *protoMessage, first, stop int32, depth int) (base int, 
 
 func (w *walker) scanPart(m *protoMessage, heads []protoHead, at, end int) error {
 	for at < end {
-		number, wireType, tagBytes := protowire.ConsumeTag(w.in[at:end])
-		if tagBytes < 0 {
+		number, wireType, start, next := nextField(w.in[:end], at)
+		if next < 0 {
 			return errTag
 		}
-		start := at + tagBytes
-		size := protowire.ConsumeFieldValue(number, wireType, w.in[start:end])
-		if size < 0 {
-			return errTag
-		}
-		at = start + size
+		at = next
 		index, known := m.indexOf(number)
 		if !known {
 			continue
@@ -90,9 +85,6 @@ func (w *walker) scanPart(m *protoMessage, heads []protoHead, at, end int) error
 		switch {
 		case e.packed && (wireType != protowire.BytesType || !f.repeated || f.message != nil):
 			return fmt.Errorf("field %d has the wrong wire type", number)
-		case wireType == protowire.BytesType:
-			_, lengthBytes := protowire.ConsumeVarint(w.in[start:at])
-			e.start += int32(lengthBytes)
 		case wireType == protowire.StartGroupType:
 			group, _ := protowire.ConsumeGroup(number, w.in[start:at])
 			e.end = e.start + int32(len(group))
@@ -103,6 +95,33 @@ func (w *walker) scanPart(m *protoMessage, heads []protoHead, at, end int) error
 		w.chain(m, heads, index, e)
 	}
 	return nil
+}
+
+// nextField reads the field at a position. Its value, without a length, is b[start:next]. next is negative if it is
+// malformed.
+func nextField(b []byte, at int) (number protowire.Number, wireType protowire.Type, start, next int) {
+	if tag := b[at]; tag >= 8 && tag < 0x80 && at+1 < len(b) && b[at+1] < 0x80 { // as most fields are
+		switch number, wireType = protowire.Number(tag>>3), protowire.Type(tag&7); {
+		case wireType == protowire.VarintType:
+			return number, wireType, at + 1, at + 2
+		case wireType == protowire.BytesType && at+2+int(b[at+1]) <= len(b):
+			return number, wireType, at + 2, at + 2 + int(b[at+1])
+		}
+	}
+	number, wireType, tagBytes := protowire.ConsumeTag(b[at:])
+	if tagBytes < 0 {
+		return 0, 0, 0, -1
+	}
+	start = at + tagBytes
+	size := protowire.ConsumeFieldValue(number, wireType, b[start:])
+	if size < 0 {
+		return 0, 0, 0, -1
+	}
+	if next = start + size; wireType == protowire.BytesType {
+		_, lengthBytes := protowire.ConsumeVarint(b[start:])
+		start += lengthBytes
+	}
+	return number, wireType, start, next
 }
 
 func (m *protoMessage) indexOf(number protowire.Number) (index int32, ok bool) {

@@ -49,6 +49,9 @@ var errMessageIndex = errors.New("the schema has no such message")
 // message returns the message that the indexes of a frame select, and the payload after them. Another numbering than
 // the schema's own applies only if that selects nothing, or if the payload fits only the other message.
 func (f *protoFile) message(frame *schemaid.Frame) (m *protoMessage, payload []byte, err error) {
+	if !frame.InHeader && len(frame.Payload) > 0 && frame.Payload[0] == 0 && len(f.messages) > 0 && !f.messages[0].mapEntry {
+		return f.messages[0], frame.Payload[1:], nil // the usual case, on which all numberings agree
+	}
 	w := walker{in: frame.Payload}
 	if frame.InHeader {
 		w.in = frame.Indexes

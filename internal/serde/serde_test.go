@@ -6,6 +6,8 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"math/rand/v2"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -248,6 +250,16 @@ func TestCompatibility(t *testing.T) {
 		got := strings.Join(mustParse(t, c[0], c[2]).Problems(mustParse(t, c[0], c[1])), "; ")
 		if !strings.Contains(got, c[3]) || c[3] == "" && got != "" {
 			t.Errorf("%s read by %s: %q, want %q", c[1], c[2], got, c[3])
+		}
+	}
+}
+
+func TestHundredthsAreTheShortestForm(t *testing.T) {
+	chance := rand.New(rand.NewPCG(1, 2))
+	for range 200_000 {
+		f := float64(chance.Int64N(1<<chance.IntN(50))-3) / []float64{1, 10, 100, 1000}[chance.IntN(4)]
+		if got, want := string(appendFloat(nil, f, 64)), strconv.FormatFloat(f, 'f', -1, 64); got != want && f < 1e15 {
+			t.Fatalf("got %s, want %s", got, want)
 		}
 	}
 }

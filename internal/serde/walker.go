@@ -79,6 +79,14 @@ func closeWith(dst []byte, bracket byte) []byte {
 	return append(dst, bracket)
 }
 
+// verbatim has the bytes that stand for themselves in a JSON string.
+var verbatim = func() (table [256]bool) {
+	for c := ' '; c < utf8.RuneSelf; c++ {
+		table[c] = c != '"' && c != '\\'
+	}
+	return table
+}()
+
 // appendString writes a JSON string, with U+FFFD for each byte that is not UTF-8.
 func appendString[T string | []byte](dst []byte, s T) []byte {
 	const hex, short, letters = "0123456789ABCDEF", "\"\\\n\r\t\b\f", `"\nrtbf`
@@ -86,7 +94,7 @@ func appendString[T string | []byte](dst []byte, s T) []byte {
 	start := 0
 	for i := 0; i < len(s); i++ {
 		c := s[i]
-		if c >= ' ' && c < utf8.RuneSelf && c != '"' && c != '\\' {
+		if verbatim[c] {
 			continue
 		}
 		if c >= utf8.RuneSelf {
@@ -123,10 +131,29 @@ func appendFloat(dst []byte, f float64, bits int) []byte {
 		return append(dst, `"Infinity"`...)
 	case math.IsInf(f, -1):
 		return append(dst, `"-Infinity"`...)
+	case bits == 64 && abs >= 0.01 && abs < 1e12 && math.Round(abs*100)/100 == abs:
+		return appendHundredths(dst, f)
 	case abs != 0 && (abs < 1e-6 || abs >= 1e15):
 		return strconv.AppendFloat(dst, f, 'e', -1, bits)
 	}
 	return strconv.AppendFloat(dst, f, 'f', -1, bits)
+}
+
+// appendHundredths writes a number with at most two decimals, such as a price. With at most 15 digits these are its
+// shortest form, so the search for that can be skipped.
+func appendHundredths(dst []byte, f float64) []byte {
+	if f < 0 {
+		dst = append(dst, '-')
+	}
+	n := uint64(math.Round(math.Abs(f) * 100))
+	dst = strconv.AppendUint(dst, n/100, 10)
+	if n%100 != 0 {
+		dst = append(dst, '.', '0'+byte(n/10%10))
+	}
+	if n%10 != 0 {
+		dst = append(dst, '0'+byte(n%10))
+	}
+	return dst
 }
 
 // The times that RFC 3339 can write, in seconds since 1970.
