@@ -167,6 +167,10 @@ bench-tenants: build ## What one tenant notices while another pushes a small nod
 failover-bench: build ## Measure what a producer notices of FAILOVERS faults of each kind, and 1,000 partitions on three nodes
 	$(GO) run ./bench/failover -samples $(FAILOVERS) -fewer $(OTHER_FAULTS) -modes kill,both,pause,cut,restart,partitions $(FAILOVERFLAGS)
 
+.PHONY: bench-stalls
+bench-stalls: clients ## Measure how long Java and librdkafka consumers stall when a node is partitioned from the others: 4 minutes
+	CHRONIK_TIMINGS=1 $(TEST) -count=1 -v -run '^TestTimingsOfStalls$$' ./integration
+
 bench-search: build ## Measure what search costs and how fast it answers, beside OpenSearch and, where cargo is there, beside Tantivy
 	$(GO) run ./bench/search $(SEARCHFLAGS)
 

@@ -21,7 +21,7 @@
 //	method       reports that                              for             used by
 //	Leased       the controller acknowledged a heartbeat   a session       reads of committed offsets
 //	MayBeFenced  the node has lagged behind the controller half a session  fetches that would return out of range or diverging
-//	OutOfTouch   there has been no sign of a Raft leader   a session       acks=all, and Metadata
+//	OutOfTouch   there has been no sign of a Raft leader   a session       acks=all, empty fetches, Metadata, coordinators
 //	Isolated     there has been no sign of a Raft leader   IsolationGrace  all other requests for partitions led here
 //
 // A session is Options.SessionTimeout, 1.2 s. IsolationGrace is 10 s, which outlasts any election.

@@ -22,6 +22,7 @@ package hosting
 import (
 	"context"
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -88,6 +89,7 @@ type Host struct {
 	isr        *isrKeeper
 	reconciler *reconciler
 	outOfTouch func() bool
+	contact    atomic.Pointer[contact]
 }
 
 // New makes a Host that holds nothing before Begin, and copies nothing any more after life.
@@ -102,6 +104,7 @@ func New(life context.Context, o Options) *Host {
 		self: self, logs: o.Logs, replicas: replicas, losses: o.Losses, fetchers: h.fetchers, isr: h.isr,
 		deadlines: o.Deadlines, tasks: o.Tasks, sub: o.Meta.Subscribe(), current: make(chan struct{}),
 	}
+	h.contact.Store(newContact())
 	h.register(o.Registerer)
 	return h
 }
@@ -172,29 +175,5 @@ func (h *Host) mayLack(p *Partition) bool {
 func (h *Host) Close() {
 	for _, p := range h.replicas.all() {
 		p.Replica.Close()
-	}
-}
-
-// touchCheck is how often a node looks whether it is still in touch with the controller.
-const touchCheck = 50 * time.Millisecond
-
-// watchTouch lets nobody wait for an acknowledgement that will not come: when this node has been out of touch for a
-// session, others lead by now what it led, and its followers have left. Clients that are told so look for the new
-// leader at once, instead of when their request times out, after 10 s and more. It ends with ctx.
-func (h *Host) watchTouch(ctx context.Context) error {
-	tick := time.NewTicker(touchCheck)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick.C:
-			if !h.outOfTouch() {
-				continue
-			}
-			for _, p := range h.replicas.all() {
-				p.Replica.GiveUp()
-			}
-		}
 	}
 }

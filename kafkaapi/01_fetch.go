@@ -75,7 +75,7 @@ type fetchOp struct {
 	ending  bool // the wait is over: the next look answers whatever it finds
 	hasty   bool // it ends tellCommitted after there was something to tell
 	timer   *deadline.Entry
-	unwatch func() bool          // stops the end of the connection from ending the wait; may be nil
+	unwatch func()               // stops watching the connection and the contact with the controller; may be nil
 	parked  []*hosting.Partition // where Wake is registered
 
 	downloads []func() bool // each stops a download from waking it
@@ -215,7 +215,8 @@ func (op *fetchOp) done() bool {
 // A parked fetch holds memory, and a client may ask it to wait for 24 days.
 const (
 	maxFetchWait = 5 * time.Minute
-	// briefFetchWait is the longest that a fetch outlives its connection. To watch the connection costs allocations.
+	// briefFetchWait is the longest that a fetch outlives its connection or the contact with the controller. To watch
+	// them costs allocations.
 	briefFetchWait = time.Second
 )
 
@@ -232,7 +233,8 @@ func (op *fetchOp) park(found []fetchedPartition) bool {
 		wait := op.maxWait(found)
 		op.timer = op.api.polls.At(op.r.Received.Add(wait), op.end)
 		if wait > briefFetchWait {
-			op.unwatch = context.AfterFunc(op.r.Context(), op.end)
+			closed, lost := context.AfterFunc(op.r.Context(), op.end), context.AfterFunc(op.api.host.Contact(), op.Wake)
+			op.unwatch = func() { closed(); lost() }
 		}
 	}
 	op.watchDownloadsLocked(found)
@@ -324,7 +326,7 @@ func (op *fetchOp) read(img *raftmeta.Image, who caller, f *fetchedPartition, bu
 		}
 	}
 	switch {
-	case errors.Is(f.err, partition.ErrClosed), op.isAhead(f):
+	case errors.Is(f.err, partition.ErrClosed), op.isAhead(f), op.isStranded(f):
 		f.err = partition.ErrNotLeader
 	case op.isOfAnotherTopic(f):
 		f.err = fmt.Errorf("%w: the reader's records are of an earlier topic of this name", log.ErrOffsetOutOfRange)
@@ -360,6 +362,13 @@ func (op *fetchOp) isAhead(f *fetchedPartition) bool {
 		return false
 	}
 	return op.api.mayBeReplaced(f.host, f.result.Offsets.LeaderEpoch)
+}
+
+// isStranded reports a consumer that would wait here in vain, because new records go to the next leader. Records that
+// this broker has are still served.
+func (op *fetchOp) isStranded(f *fetchedPartition) bool {
+	return op.follower == nil && f.err == nil && f.result.View.Size() == 0 && f.download == nil &&
+		len(f.leader.Replicas) > 1 && op.api.lostContact()
 }
 
 // isOfAnotherTopic tells of a consumer that has records of a later leader than this partition ever had: they were in a topic

@@ -49,7 +49,7 @@ func (a *API) offsetCommit(r *wire.Request) {
 			}
 		}
 	}
-	ctx, cancel := a.bounded(r, 0)
+	ctx, cancel := a.coordinating(r)
 	defer cancel()
 	for i, err := range a.groups.Commit(ctx, commit).Errs {
 		slots[i].ErrorCode = a.codeOf(err)

@@ -22,8 +22,14 @@ const (
 // A group's coordinator is the owner of its shard in what this node has applied. That may lag: the broker
 // it names then knows better, and sends the client back here. If that one lags, it catches up before it
 // answers anything (AwaitOwner). Transactional ids lie in the same shards.
+//
+// Like Metadata it waits while a broker may be dead: clients back off for up to seconds after a wrong answer.
 func (a *API) findCoordinator(r *wire.Request) {
 	req := r.Body.(*kmsg.FindCoordinatorRequest)
+	if a.sendsElsewhere(r) {
+		return
+	}
+	a.livenessProbes.await(r.Context())
 	resp, who := kmsg.NewFindCoordinatorResponse(), a.caller(r)
 	if req.Version >= 4 {
 		for _, key := range req.CoordinatorKeys {

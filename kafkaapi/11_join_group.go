@@ -25,6 +25,7 @@ func (a *API) joinGroup(r *wire.Request) {
 	if req.Version == 0 {
 		rebalance = req.SessionTimeoutMillis
 	}
+	claim := a.park(r)
 	a.groups.Join(groups.JoinRequest{
 		Tenant: r.Session.Tenant, Group: req.Group, Version: req.Version,
 		MemberID: req.MemberID, InstanceID: deref(req.InstanceID),
@@ -32,6 +33,9 @@ func (a *API) joinGroup(r *wire.Request) {
 		SessionTimeout: req.SessionTimeoutMillis, RebalanceTimeout: rebalance,
 		ProtocolType: req.ProtocolType, Protocols: protocols, Reason: deref(req.Reason),
 	}, func(reply groups.JoinReply) {
+		if !claim() {
+			return
+		}
 		if r.Reserve(bytesOfMembers(reply.Members)) != nil { // the leader joins again
 			reply = groups.JoinReply{Err: kerr.CoordinatorLoadInProgress, Generation: -1, MemberID: reply.MemberID}
 		}

@@ -18,7 +18,7 @@ func (a *API) leaveGroup(r *wire.Request) {
 	for _, m := range req.Members {
 		leave.Members = append(leave.Members, groups.LeaveMember{MemberID: m.MemberID, InstanceID: deref(m.InstanceID), Reason: deref(m.Reason)})
 	}
-	ctx, cancel := a.bounded(r, 0)
+	ctx, cancel := a.coordinating(r)
 	defer cancel()
 	reply := a.groups.Leave(ctx, leave)
 	resp := kmsg.NewLeaveGroupResponse()

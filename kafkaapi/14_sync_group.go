@@ -20,7 +20,11 @@ func (a *API) syncGroup(r *wire.Request) {
 	for _, a := range req.GroupAssignment {
 		sync.Assignments = append(sync.Assignments, groups.MemberAssignment{MemberID: a.MemberID, Assignment: a.MemberAssignment})
 	}
+	claim := a.park(r)
 	a.groups.Sync(sync, func(reply groups.SyncReply) {
+		if !claim() {
+			return
+		}
 		resp := kmsg.NewSyncGroupResponse()
 		resp.ErrorCode = a.codeOf(reply.Err)
 		resp.ProtocolType, resp.Protocol = nullable(reply.ProtocolType), nullable(reply.Protocol)

@@ -18,7 +18,7 @@ import (
 func (a *API) initProducerID(r *wire.Request) {
 	req := r.Body.(*kmsg.InitProducerIDRequest)
 	resp := kmsg.NewInitProducerIDResponse()
-	ctx, cancel := a.bounded(r, 0)
+	ctx, cancel := a.coordinating(r)
 	defer cancel()
 	p, err := a.initProducer(ctx, a.caller(r), req)
 	if err != nil {

@@ -20,7 +20,7 @@ import (
 func (a *API) addPartitionsToTxn(r *wire.Request) {
 	req := r.Body.(*kmsg.AddPartitionsToTxnRequest)
 	resp, who := kmsg.NewAddPartitionsToTxnResponse(), a.caller(r)
-	ctx, cancel := a.bounded(r, 0)
+	ctx, cancel := a.coordinating(r)
 	defer cancel()
 	if req.Version >= firstBatchedEnrolment {
 		if resp.ErrorCode = a.codeOf(who.onCluster(auth.ClusterAction)); resp.ErrorCode == 0 {

@@ -12,7 +12,7 @@ import (
 func (a *API) addOffsetsToTxn(r *wire.Request) {
 	req := r.Body.(*kmsg.AddOffsetsToTxnRequest)
 	resp, who := kmsg.NewAddOffsetsToTxnResponse(), a.caller(r)
-	ctx, cancel := a.bounded(r, 0)
+	ctx, cancel := a.coordinating(r)
 	defer cancel()
 	w, err := a.writer(who, req.TransactionalID, raftmeta.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch})
 	if err == nil {

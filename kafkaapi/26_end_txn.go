@@ -13,7 +13,7 @@ import (
 func (a *API) endTxn(r *wire.Request) {
 	req := r.Body.(*kmsg.EndTxnRequest)
 	resp, next := kmsg.NewEndTxnResponse(), raftmeta.NoProducer
-	ctx, cancel := a.bounded(r, 0)
+	ctx, cancel := a.coordinating(r)
 	defer cancel()
 	w, err := a.writer(a.caller(r), req.TransactionalID, raftmeta.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch})
 	if err == nil {

@@ -51,7 +51,7 @@ func (a *API) txnOffsetCommit(r *wire.Request) {
 		}
 		resp.Topics = append(resp.Topics, t)
 	}
-	ctx, cancel := a.bounded(r, 0)
+	ctx, cancel := a.coordinating(r)
 	defer cancel()
 	for i, err := range a.groups.Commit(ctx, commit).Errs {
 		*codes[i] = a.codeOf(errorForVersion(r, err))

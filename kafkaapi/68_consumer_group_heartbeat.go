@@ -14,20 +14,24 @@ import (
 // ConsumerGroupHeartbeat (68), v0-v1. KIP-848, 1082.
 func (a *API) consumerGroupHeartbeat(r *wire.Request) {
 	req, who := r.Body.(*kmsg.ConsumerGroupHeartbeatRequest), a.caller(r)
-	answer := func(reply groups.ConsumerHeartbeatReply) { r.Reply(a.consumerHeartbeatResponse(reply)) }
 	if slices.ContainsFunc(req.SubscribedTopicNames, func(name string) bool { return !who.May(auth.Describe, auth.Topic, name) }) {
-		answer(groups.ConsumerHeartbeatReply{Err: errTopicForbidden})
+		r.Reply(a.consumerHeartbeatResponse(groups.ConsumerHeartbeatReply{Err: errTopicForbidden}))
 		return
 	}
 	keepsGroup(r, a.settings.Broker().ConsumerGroup.With(a.meta.Image().ConfigOf(groupConfigs(who.tenant, req.Group))).SessionTimeout)
 	a.owners.AwaitOwner(who.tenant, req.Group)
+	claim := a.park(r)
 	a.groups.ConsumerHeartbeat(groups.ConsumerHeartbeatRequest{
 		Tenant: who.tenant, Group: req.Group, Version: req.Version, MemberID: req.MemberID, Epoch: req.MemberEpoch,
 		ClientID: r.ClientID, ClientHost: clientHost(r.Session.RemoteAddr),
 		InstanceID: req.InstanceID, Rack: req.RackID, RebalanceTimeout: req.RebalanceTimeoutMillis,
 		Topics: req.SubscribedTopicNames, Regex: req.SubscribedTopicRegex, Assignor: req.ServerAssignor, Owned: ownedPartitions(req.Topics),
 		Sees: func(topic string) bool { return who.Sees(auth.Topic, topic) },
-	}, answer)
+	}, func(reply groups.ConsumerHeartbeatReply) {
+		if claim() {
+			r.Reply(a.consumerHeartbeatResponse(reply))
+		}
+	})
 }
 
 // ownedPartitions keeps null, which says nothing, apart from the empty list.

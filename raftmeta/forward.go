@@ -24,6 +24,8 @@ const (
 	leaderPoll     = 10 * time.Millisecond
 	// forwardWait bounds one attempt to have the leader commit an entry, and the wait to apply it here.
 	forwardWait = 10 * time.Second
+	// forwardPatience is how long an attempt runs before a new leader ends it. A leader that hands over responds sooner.
+	forwardPatience = 500 * time.Millisecond
 	// maxCommitted is how many entries can wait for tell. It does nothing for those that are known by their turn.
 	maxCommitted = 64
 	// farBehind is more entries than can be on their way into the log of a server that keeps up.
@@ -106,11 +108,27 @@ func (n *Node) commitOnce(entry []byte) (any, error) {
 	}
 	ctx, cancel := context.WithTimeout(n.life, forwardWait)
 	defer cancel()
+	defer time.AfterFunc(forwardPatience, func() { n.awaitSuccessor(ctx, leader); cancel() }).Stop()
 	committed, err := n.forward(ctx, leader, entry)
 	if err != nil {
 		return nil, err
 	}
 	return committedBy{leader, committed}, nil
+}
+
+// awaitSuccessor returns when another server leads, or ctx ends. A leader that hangs or is partitioned away neither
+// responds nor closes its connections, and all later proposals of this node wait behind the entry that was sent to it.
+func (n *Node) awaitSuccessor(ctx context.Context, of Server) {
+	for {
+		if leader, known := n.Leader(); known && leader.ID != of.ID {
+			return
+		}
+		select {
+		case <-time.After(leaderPoll):
+		case <-ctx.Done():
+			return
+		}
+	}
 }
 
 // appliedHere waits until this node has applied an entry, and returns what its fsm made of it.

@@ -1,0 +1,137 @@
+package broker
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-stream/chronik/raftmeta"
+)
+
+const longestStall = 3 * time.Second
+
+// keyAt returns a group or transactional id that a node coordinates.
+func (c *virtualCluster) keyAt(node int32) string {
+	var key string
+	c.eventually(2*time.Minute, "the node coordinates nothing", func() bool {
+		for i := range 200 {
+			key = fmt.Sprint("g", i)
+			if c.node(node).b.meta.Image().Shard(raftmeta.ShardOf(defaultTenant, key)).Owner == node {
+				return true
+			}
+		}
+		return false
+	})
+	return key
+}
+
+// longestGap calls try every 50 ms for a period, and returns the longest time without a success.
+func longestGap(period time.Duration, try func(context.Context) bool) (longest time.Duration) {
+	ctx, cancel := context.WithTimeout(context.Background(), period)
+	defer cancel()
+	for last := time.Now(); ctx.Err() == nil; time.Sleep(50 * time.Millisecond) {
+		ok := try(ctx)
+		longest = max(longest, time.Since(last))
+		if ok {
+			last = time.Now()
+		}
+	}
+	return longest
+}
+
+// TestVirtualClientsLeaveAPartitionedBroker uses franz-go's defaults, with which a fetch waits for 5 s. Clients can
+// still reach the broker.
+func TestVirtualClientsLeaveAPartitionedBroker(t *testing.T) {
+	for _, victim := range []struct{ controller, coordinator bool }{{false, true}, {true, true}, {true, false}} {
+		t.Run(fmt.Sprintf("%+v", victim), func(t *testing.T) {
+			virtually(t, func(t *testing.T, c *virtualCluster) {
+				cut := c.controller()
+				if !victim.controller {
+					cut = cut%3 + 1
+				}
+				group := c.keyAt(map[bool]int32{true: cut, false: cut%3 + 1}[victim.coordinator])
+				c.create("u", cut)
+				producer, consumer := c.kafka(), c.kafka(kgo.ConsumerGroup(group), kgo.ConsumeTopics("u"))
+				defer producer.Close()
+				defer consumer.Close()
+				record := func() *kgo.Record { return &kgo.Record{Topic: "u"} }
+				if err := producer.ProduceSync(t.Context(), record()).FirstErr(); err != nil {
+					t.Fatal(err)
+				}
+				first := consumer.PollFetches(t.Context()).Records()[0]
+				time.Sleep(6 * time.Second) // franz-go refreshes its metadata at most every 5 s
+
+				var clients sync.WaitGroup
+				for name, try := range map[string]func(context.Context) bool{
+					"produce": func(ctx context.Context) bool { return producer.ProduceSync(ctx, record()).FirstErr() == nil },
+					"fetch":   func(ctx context.Context) bool { return consumer.PollFetches(ctx).NumRecords() > 0 },
+					"commit":  func(ctx context.Context) bool { return consumer.CommitRecords(ctx, first) == nil },
+				} {
+					clients.Go(func() {
+						gap := longestGap(7*time.Second, try)
+						if t.Logf("%s stalls for %v", name, gap); gap > longestStall {
+							t.Errorf("%s stalls for %v", name, gap)
+						}
+					})
+				}
+				time.Sleep(time.Second)
+				c.cutOff(c.node(cut), true, true)
+				clients.Wait()
+				c.net.heal()
+			})
+		})
+	}
+}
+
+// TestVirtualPartitionedCoordinator sends each request that needs a coordinator just after the partition, when it has
+// to wait, and again when the broker knows.
+func TestVirtualPartitionedCoordinator(t *testing.T) {
+	virtually(t, func(t *testing.T, c *virtualCluster) {
+		cut := c.controller()%3 + 1
+		key := c.keyAt(cut)
+		c.create("u", cut)
+		retriable := func(what string, req kmsg.Request, version int16, code func(kmsg.Response) int16) {
+			resp, err := c.ask(cut, req, version, 2*time.Second)
+			if err != nil {
+				t.Errorf("%s: %v", what, err)
+			} else if got := code(resp); got != kerr.NotCoordinator.Code && got != kerr.CoordinatorNotAvailable.Code {
+				t.Errorf("%s: %v", what, kerr.ErrorForCode(got))
+			}
+		}
+		waiting := []func(){
+			func() {
+				req := &kmsg.JoinGroupRequest{Group: key, SessionTimeoutMillis: 45_000, RebalanceTimeoutMillis: 60_000}
+				req.ProtocolType, req.Protocols = "consumer", []kmsg.JoinGroupRequestProtocol{{Name: "range"}}
+				retriable("join", req, 3, func(r kmsg.Response) int16 { return r.(*kmsg.JoinGroupResponse).ErrorCode })
+			},
+			func() {
+				req := &kmsg.InitProducerIDRequest{TransactionalID: &key, TransactionTimeoutMillis: 60_000}
+				retriable("init", req, 2, func(r kmsg.Response) int16 { return r.(*kmsg.InitProducerIDResponse).ErrorCode })
+			},
+		}
+		c.cutOff(c.node(cut), true, true)
+		for range 2 {
+			var requests sync.WaitGroup
+			for _, send := range waiting {
+				requests.Go(send)
+			}
+			requests.Wait()
+		}
+		retriable("heartbeat", &kmsg.HeartbeatRequest{Group: key}, 2,
+			func(r kmsg.Response) int16 { return r.(*kmsg.HeartbeatResponse).ErrorCode })
+		retriable("end", &kmsg.EndTxnRequest{TransactionalID: key}, 2,
+			func(r kmsg.Response) int16 { return r.(*kmsg.EndTxnResponse).ErrorCode })
+		if _, err := c.ask(cut, &kmsg.FindCoordinatorRequest{CoordinatorKey: key}, 2, time.Second); err == nil {
+			t.Error("the broker names a coordinator from its stale metadata")
+		}
+
+		c.net.heal()
+		c.eventually(10*time.Second, "the contact is not back", func() bool { return c.node(cut).b.host.Contact().Err() == nil })
+	})
+}

@@ -1,0 +1,51 @@
+package kafkaapi
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/chronik-stream/chronik/wire"
+)
+
+// A broker that is partitioned from the others still gets requests, and clients stay with it as long as it responds
+// normally. So once it has lost contact with the controller, it sends them away, also those that are waiting.
+
+func (a *API) lostContact() bool { return a.host.Contact().Err() != nil }
+
+// coordinated wraps the handler of a request that only the coordinator of a group or transaction can serve.
+func (a *API) coordinated(handle func(*wire.Request)) func(*wire.Request) {
+	return func(r *wire.Request) {
+		if a.lostContact() {
+			notCoordinator(r)
+			return
+		}
+		handle(r)
+	}
+}
+
+func notCoordinator(r *wire.Request) { r.Reply(wire.ErrorResponse(r.Body, kerr.NotCoordinator.Code)) }
+
+// coordinating is bounded for such a request: it also ends when the contact is lost.
+func (a *API) coordinating(r *wire.Request) (context.Context, context.CancelFunc) {
+	ctx, cancel := a.bounded(r, 0)
+	stop := context.AfterFunc(a.host.Contact(), cancel)
+	return ctx, func() { stop(); cancel() }
+}
+
+// park is for such a request whose reply comes from a callback. If the contact is lost first, it replies instead. The
+// callback may use r only if claim returns true.
+func (a *API) park(r *wire.Request) (claim func() bool) {
+	return context.AfterFunc(a.host.Contact(), func() { notCoordinator(r) })
+}
+
+// sendsElsewhere resets the connection of a client that asks an out-of-touch broker where to go, and reports whether it
+// did. The client then asks another broker, while a response could send it back here. After the isolation grace period
+// the broker responds with what it knows, so that operators can inspect a cluster without a quorum.
+func (a *API) sendsElsewhere(r *wire.Request) bool {
+	if !a.cluster.OutOfTouch() || a.cluster.Isolated() {
+		return false
+	}
+	r.Reset(errOutOfTouch)
+	return true
+}
