@@ -46,9 +46,14 @@ func (c *controller) init(n *Node) { c.n, c.wake = n, make(chan struct{}, 1) }
 func (c *controller) watch(ctx context.Context) error {
 	ticker := time.NewTicker(leadPoll)
 	defer ticker.Stop()
+	var followed predecessor
 	for {
-		if meta := c.n.metadata(); meta.IsLeader() {
-			c.lead(ctx, meta, meta.Term())
+		meta := c.n.metadata()
+		if leader, known := meta.Leader(); meta.IsLeader() {
+			c.lead(ctx, meta, meta.Term(), followed)
+			followed = predecessor{}
+		} else if known && leader.ID != meta.ServerID() {
+			followed = predecessor{brokerOf(leader.ID), c.n.o.Now().Add(leadPoll - time.Since(meta.LastContact()))}
 		}
 		select {
 		case <-ticker.C:
@@ -59,7 +64,7 @@ func (c *controller) watch(ctx context.Context) error {
 }
 
 // lead is one term as the controller. When it returns, nothing of it runs any more.
-func (c *controller) lead(ctx context.Context, meta *raftmeta.Node, number uint64) {
+func (c *controller) lead(ctx context.Context, meta *raftmeta.Node, number uint64, after predecessor) {
 	ready, cancel := context.WithTimeout(ctx, barrierTimeout)
 	err := meta.Barrier(ready)
 	cancel()
@@ -67,7 +72,7 @@ func (c *controller) lead(ctx context.Context, meta *raftmeta.Node, number uint6
 		return
 	}
 	t := newTerm(ctx, c, meta, number)
-	c.begin()
+	c.begin(after)
 	defer c.finish()
 	defer t.close()
 	c.n.log.Info("this node is the controller", "term", number)
@@ -81,10 +86,11 @@ func (c *controller) lead(ctx context.Context, meta *raftmeta.Node, number uint6
 
 func stillLeads(meta *raftmeta.Node, term uint64) bool { return meta.IsLeader() && meta.Term() == term }
 
-func (c *controller) begin() {
+func (c *controller) begin(after predecessor) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.live, c.audits = newLiveness(c.n.o.SessionTimeout), newAudits()
+	c.live.predecessor = after
 	c.n.metrics.controller.Set(1)
 }
 

@@ -8,12 +8,29 @@ import (
 
 // liveness is the controller's judgement of who is alive (replication.md 5.3, 5.6). It has no clock and no
 // goroutine: it is told what was heard, and asked what follows. A new controller starts a new one, so every
-// session starts afresh with it (4.4).
+// session starts afresh with it, except that of its predecessor (4.4).
 type liveness struct {
 	timeout  time.Duration // SessionTimeout
 	sessions map[int32]*session
 	looked   time.Time // when step was called last
 	turned   time.Time // when giveTurn looked last
+
+	predecessor predecessor // until the first sessions have begun
+}
+
+// predecessor is the last Raft leader that a node followed. The zero value is none.
+type predecessor struct {
+	broker int32
+	heard  time.Time
+}
+
+// sessionStart counts the silence that caused the election against the old controller, so that its clients do not wait
+// for an election and then for a whole session. If it is alive, it has half a session to find the new one.
+func (p predecessor) sessionStart(broker int32, now time.Time, timeout time.Duration) time.Time {
+	if p.heard.IsZero() || broker != p.broker {
+		return now
+	}
+	return now.Add(-min(max(now.Sub(p.heard), 0), timeout/2))
 }
 
 // session is what is known of one registered run of a broker.
@@ -67,7 +84,7 @@ func (l *liveness) follow(im *raftmeta.Image, now time.Time) {
 		seen++
 		s := l.sessions[b.ID]
 		if s == nil || s.epoch != b.Epoch {
-			s = &session{epoch: b.Epoch, heard: now}
+			s = &session{epoch: b.Epoch, heard: l.predecessor.sessionStart(b.ID, now, l.timeout)}
 			l.sessions[b.ID] = s
 		}
 		if b.State != raftmeta.ShuttingDown {
@@ -76,6 +93,7 @@ func (l *liveness) follow(im *raftmeta.Image, now time.Time) {
 			s.stopping, s.shutdownIndex = now, im.Index()
 		}
 	}
+	l.predecessor = predecessor{}
 	if seen == len(l.sessions) {
 		return
 	}

@@ -310,3 +310,17 @@ func TestMinorityOfFingerprintsIsFound(t *testing.T) {
 		t.Errorf("%d indexes are kept", len(a.byIndex))
 	}
 }
+
+func TestSilenceBeforeTheElectionCountsAgainstTheOldController(t *testing.T) {
+	const session = 1200 * time.Millisecond
+	now := time.Unix(1000, 0)
+	for silent, want := range map[time.Duration]time.Duration{-time.Second: 0, 0: 0, session / 4: session / 4, time.Hour: session / 2} {
+		old := predecessor{broker: 2, heard: now.Add(-silent)}
+		if got := now.Sub(old.sessionStart(2, now, session)); got != want {
+			t.Errorf("after %v of silence the session began %v ago, want %v", silent, got, want)
+		}
+		if !old.sessionStart(3, now, session).Equal(now) || !(predecessor{}).sessionStart(0, now, session).Equal(now) {
+			t.Error("another broker does not get a whole session")
+		}
+	}
+}

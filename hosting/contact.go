@@ -23,7 +23,7 @@ func newContact() *contact {
 // brokers have probably taken over its partitions and groups by then. It returns a new one after the contact is back.
 func (h *Host) Contact() context.Context { return h.contact.Load().ctx }
 
-// watchTouch ends Contact, and fails the writes that wait for followers that have left. Their clients then look for the
+// watchTouch ends Contact, fails the writes that wait for followers, and wakes parked fetches. Their clients then look for the
 // new leader at once, instead of after a request timeout of 10 s or more. It runs until ctx ends.
 func (h *Host) watchTouch(ctx context.Context) error {
 	tick := time.NewTicker(touchCheck)

@@ -75,7 +75,7 @@ type fetchOp struct {
 	ending  bool // the wait is over: the next look answers whatever it finds
 	hasty   bool // it ends tellCommitted after there was something to tell
 	timer   *deadline.Entry
-	unwatch func()               // stops watching the connection and the contact with the controller; may be nil
+	unwatch func() bool          // stops the end of the connection from ending the wait; may be nil
 	parked  []*hosting.Partition // where Wake is registered
 
 	downloads []func() bool // each stops a download from waking it
@@ -215,8 +215,7 @@ func (op *fetchOp) done() bool {
 // A parked fetch holds memory, and a client may ask it to wait for 24 days.
 const (
 	maxFetchWait = 5 * time.Minute
-	// briefFetchWait is the longest that a fetch outlives its connection or the contact with the controller. To watch
-	// them costs allocations.
+	// briefFetchWait is the longest that a fetch outlives its connection. To watch the connection costs allocations.
 	briefFetchWait = time.Second
 )
 
@@ -233,8 +232,7 @@ func (op *fetchOp) park(found []fetchedPartition) bool {
 		wait := op.maxWait(found)
 		op.timer = op.api.polls.At(op.r.Received.Add(wait), op.end)
 		if wait > briefFetchWait {
-			closed, lost := context.AfterFunc(op.r.Context(), op.end), context.AfterFunc(op.api.host.Contact(), op.Wake)
-			op.unwatch = func() { closed(); lost() }
+			op.unwatch = context.AfterFunc(op.r.Context(), op.end)
 		}
 	}
 	op.watchDownloadsLocked(found)

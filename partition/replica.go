@@ -209,13 +209,17 @@ func (r *Replica) Resign(epoch core.LeaderEpoch) {
 }
 
 // GiveUp tells all who wait for an acknowledgement that this replica may not lead any more, ErrNotLeader, while
-// nothing is known: their batches may yet be committed, here or under the next leader. The role stays.
+// nothing is known: their batches may yet be committed, here or under the next leader. It also wakes those that wait for
+// records, so that they can leave too. The role stays.
 func (r *Replica) GiveUp() {
 	r.mu.Lock()
-	waiters := r.core.TakeWaiting()
+	waiters, woken := r.core.TakeWaiting(), r.wakers.take()
 	r.mu.Unlock()
 	for _, e := range waiters {
 		e.waiter.Acked(e.appended, ErrNotLeader)
+	}
+	for _, w := range woken {
+		w.Wake()
 	}
 }
 
