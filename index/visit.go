@@ -53,7 +53,7 @@ type piece struct {
 	of   int // of visit.parts
 
 	fixed   bool                // info.End must not grow with the part, because another chunk may answer from there on
-	stored  *follow.StoredChunk // in tiered storage; part is nil until it is downloaded
+	stored  *follow.StoredChunk // in tiered storage; part is nil until it is opened
 	mapping *schema.Mapping     // of the topic, for a stored chunk
 }
 
@@ -196,7 +196,7 @@ func (v *visit) order(pieces []piece) {
 	}
 	sorts := v.search.Sort
 	if len(sorts) == 0 && v.search.Size > 0 { // by score, where the lowest offset wins a tie; log lines have many
-		slices.SortStableFunc(v.pieces, func(a, b piece) int { return cmp.Or(a.of-b.of, cmp.Compare(a.info.Base, b.info.Base)) })
+		slices.SortStableFunc(pieces, func(a, b piece) int { return cmp.Or(a.of-b.of, cmp.Compare(a.info.Base, b.info.Base)) })
 		return
 	}
 	if len(sorts) > 0 && (sorts[0].Field == "_offset" || sorts[0].Field == "_doc") {
@@ -223,7 +223,8 @@ type looking struct {
 	skip   func(*piece) bool
 	look   func(context.Context, *piece, *exec.Chunk) error
 	cancel context.CancelFunc
-	next   atomic.Int64 // of visit.pieces
+	pieces []piece
+	next   atomic.Int64 // of pieces
 }
 
 // each calls look for every chunk that skip does not exclude, for several at a time if they take long. Both functions
@@ -231,17 +232,16 @@ type looking struct {
 func (v *visit) each(ctx context.Context, skip func(*piece) bool, look func(context.Context, *piece, *exec.Chunk) error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	l := &looking{skip: skip, look: look, cancel: cancel}
-	v.eachLocal(ctx, l)
+	v.eachLocal(ctx, &looking{skip: skip, look: look, cancel: cancel, pieces: v.pieces})
 	if len(v.stored) > 0 {
-		v.eachStored(ctx, l)
+		v.eachStored(ctx, &looking{skip: skip, look: look, cancel: cancel, pieces: v.stored})
 	}
 }
 
 func (v *visit) eachLocal(ctx context.Context, l *looking) {
 	var running sync.WaitGroup
 	defer running.Wait()
-	for p, first := v.nextPiece(l), true; p != nil; p, first = v.nextPiece(l), false {
+	for p, first := l.take(), true; p != nil; p, first = l.take(), false {
 		if err := v.s.gate.chunks.Take(ctx, p.from.Partition().Tenant, 1); err != nil {
 			v.noteFailure(p, err)
 			continue
@@ -262,10 +262,10 @@ func (v *visit) eachLocal(ctx context.Context, l *looking) {
 	}
 }
 
-// nextPiece returns a chunk that is not taken yet, or nil.
-func (v *visit) nextPiece(l *looking) *piece {
-	if at := l.next.Add(1) - 1; at < int64(len(v.pieces)) {
-		return &v.pieces[at]
+// take returns a chunk that is not taken yet, or nil.
+func (l *looking) take() *piece {
+	if at := l.next.Add(1) - 1; at < int64(len(l.pieces)) {
+		return &l.pieces[at]
 	}
 	return nil
 }
@@ -274,7 +274,7 @@ func (v *visit) nextPiece(l *looking) *piece {
 func (v *visit) takeTurn(ctx context.Context, l *looking, p *piece) {
 	began := time.Now()
 	defer func() { v.work.Add(int64(time.Since(began))) }()
-	for ; p != nil; p = v.nextPiece(l) {
+	for ; p != nil; p = l.take() {
 		if !l.skip(p) {
 			v.s.metrics.visited.Inc()
 			if err := v.withChunk(ctx, p, l.look); err != nil && v.noteFailure(p, err) {
@@ -297,6 +297,17 @@ func (v *visit) withChunk(ctx context.Context, p *piece, look func(context.Conte
 			err = &exec.PanicError{Value: value, Stack: debug.Stack()}
 		}
 	}()
+	var aside func(wait func())
+	if p.fixed || p.stored != nil {
+		aside = func(wait func()) { v.aside(ctx, p.from.Partition().Tenant, wait) }
+	}
+	if p.stored != nil {
+		release, err := v.openStored(ctx, p, aside)
+		if err != nil {
+			return err
+		}
+		defer release()
+	}
 	reader, err := p.part.Open(ctx)
 	if err != nil {
 		return err
@@ -309,9 +320,7 @@ func (v *visit) withChunk(ctx context.Context, p *piece, look func(context.Conte
 	p.info.EventTimes = p.part.EventTimes
 	records := p.from.Cursor()
 	defer records.Close()
-	if p.fixed || p.stored != nil {
-		records.Aside = func(wait func()) { v.aside(ctx, p.from.Partition().Tenant, wait) }
-	}
+	records.Aside = aside
 	defer memory.Release()
 	return look(ctx, p, &exec.Chunk{
 		Info: p.info, Reader: reader.IndexReader, Numbers: reader.Numbers, Fields: p.part.Fields,

@@ -3,6 +3,7 @@ package index
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -13,8 +14,8 @@ import (
 )
 
 const (
-	// parallelChunks bounds the chunks from tiered storage that one search downloads or holds at a time.
-	parallelChunks = 6
+	// parallelChunks bounds the chunks from tiered storage that one search reads at a time.
+	parallelChunks = 24
 	// parallelBlocks bounds its downloads of records.
 	parallelBlocks = 16
 )
@@ -42,57 +43,63 @@ func (v *visit) addStored(f *finished, c *follow.Cover, of piece, mapping *schem
 	}
 }
 
-// eachStored is each for the chunks in tiered storage. A download takes no place at the gate, so a slow store does not
-// delay searches of local data. The first chunk may be all that the search needs, so it begins with one at a time, and
-// each that it needs allows one more.
+// eachStored is each for the chunks in tiered storage. A turn that waits for a download gives up its place at the gate,
+// so the next turn starts, and a slow store does not delay searches of local data. The first chunks may be all that a
+// sorted search needs, so that begins with two turns at a time, and each that ends allows one more.
 func (v *visit) eachStored(ctx context.Context, l *looking) {
-	places := make(chan struct{}, parallelChunks)
-	places <- struct{}{}
+	turns := make(chan struct{}, parallelChunks)
+	var allowed atomic.Int32
+	add := func() { turns <- struct{}{} }
+	widen := func() {
+		if allowed.Add(1) <= parallelChunks {
+			add()
+		}
+	}
+	for i := 0; i < parallelChunks && (i < 2 || len(v.search.Sort) == 0); i++ {
+		widen()
+	}
 	var running sync.WaitGroup
 	defer running.Wait()
-	for i, started := 0, 0; i < len(v.stored); i++ {
-		p := &v.stored[i]
-		<-places // its holder ends with ctx
+	for p, first := l.take(), true; p != nil; p, first = l.take(), false {
+		<-turns // its holder ends with ctx
 		if l.skip(p) {
-			places <- struct{}{}
+			add()
 			continue
 		}
-		started++
-		widen := started < parallelChunks
-		running.Go(func() {
-			if err := v.lookAtStored(ctx, l, p); err != nil && v.noteFailure(p, err) {
-				l.cancel()
-			}
-			if places <- struct{}{}; widen {
-				places <- struct{}{}
-			}
+		if err := v.s.gate.chunks.Take(ctx, p.from.Partition().Tenant, 1); err != nil {
+			v.noteFailure(p, err)
+			add()
+			continue
+		}
+		turn := func() {
+			v.takeTurn(ctx, l, p)
+			v.s.gate.chunks.Give(1)
+			add()
+			widen()
+		}
+		if first && len(v.search.Aggs) == 0 && v.s.gate.isIdle() && p.from.HasOpen(p.stored) {
+			turn()
+			continue
+		}
+		running.Add(1)
+		v.spawn(func() {
+			defer running.Done()
+			turn()
 		})
 	}
 }
 
-func (v *visit) lookAtStored(ctx context.Context, l *looking, p *piece) error {
-	if err := ctx.Err(); err != nil {
-		return err
+// openStored sets the part of a stored chunk.
+func (v *visit) openStored(ctx context.Context, p *piece, aside func(wait func())) (release func(), err error) {
+	if p.part, release, err = p.from.OpenStored(ctx, p.stored, aside); err != nil {
+		return nil, err
 	}
-	part, release, err := p.from.Download(ctx, p.stored)
-	if err != nil {
-		return err
-	}
-	defer release()
-	if p.part = part; part.Mapping.String() != p.mapping.String() && !p.plan.Reads(part.Mapping) {
+	if part := p.part; part.Mapping.String() != p.mapping.String() && !p.plan.Reads(part.Mapping) {
 		v.mu.Lock()
+		defer v.mu.Unlock()
 		v.parts[p.of].fail(earlierConfig, part.Base, part.End-1)
-		v.mu.Unlock()
 	}
-	if err := v.s.gate.chunks.Take(ctx, p.from.Partition().Tenant, 1); err != nil {
-		return err
-	}
-	defer v.s.gate.chunks.Give(1)
-	lowprio.Enter()
-	began := time.Now()
-	defer func() { v.work.Add(int64(time.Since(began))) }()
-	v.s.metrics.visited.Inc()
-	return v.withChunk(ctx, p, l.look)
+	return release, nil
 }
 
 // spawn runs a turn with a low priority. One that may wait for tiered storage does not get a thread of the crew: with all
@@ -108,8 +115,10 @@ func (v *visit) spawn(turn func()) {
 	}()
 }
 
-// aside gives up the place at the gate while a search of a chunk waits for records from tiered storage.
+// aside gives up the place at the gate while a search of a chunk waits for tiered storage. That is not work.
 func (v *visit) aside(ctx context.Context, tenant string, wait func()) {
+	began := time.Now()
+	defer func() { v.work.Add(-int64(time.Since(began))) }()
 	v.s.gate.chunks.Give(1)
 	wait()
 	// The holders of places only compute, each until its own deadline.

@@ -68,6 +68,8 @@ var Alerts = []Alert{
 		"The newest complete backup of JOB is older than three intervals"},
 	{"ChronikTieringStalled", ticket, `chronik_tier_upload_stalled_seconds > seconds(1m)`, 10 * time.Minute,
 		"INSTANCE cannot upload to tiered storage, so its disk fills up"},
+	{"ChronikTieredObjectsMissing", page, `chronik_tier_missing_objects > 0`, 6 * time.Minute,
+		"INSTANCE finds that the object store has lost tiered records"},
 	{"ChronikCertificateEnds", ticket, `chronik_tls_expiry_seconds < 14 * 86400`, 5 * time.Minute,
 		"The certificate of LISTENER on INSTANCE expires within 14 days"},
 	{"ChronikHandlerBug", ticket,

@@ -137,6 +137,15 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot upload to tiered storage, so its disk fills up"
           runbook_url: https://github.com/chronik-stream/chronik/blob/main/docs/runbooks/ChronikTieringStalled.md
+      - alert: ChronikTieredObjectsMissing
+        expr: >-
+          chronik_tier_missing_objects > 0
+        for: 6m
+        labels:
+          severity: page
+        annotations:
+          summary: "{{ $labels.instance }} finds that the object store has lost tiered records"
+          runbook_url: https://github.com/chronik-stream/chronik/blob/main/docs/runbooks/ChronikTieredObjectsMissing.md
       - alert: ChronikCertificateEnds
         expr: >-
           chronik_tls_expiry_seconds < 14 * 86400

@@ -3,32 +3,24 @@ package chunk
 import (
 	"bytes"
 	"context"
-	"encoding/binary"
-	"errors"
 	"fmt"
 	"hash/crc32"
 	"io"
-	"maps"
-	"os"
-	"path/filepath"
 	"slices"
-
-	"github.com/blevesearch/bleve/v2/index/scorch"
-	index "github.com/blevesearch/bleve_index_api"
 
 	"github.com/chronik-stream/chronik/index/inverted"
 	"github.com/chronik-stream/chronik/index/schema"
 	"github.com/chronik-stream/chronik/internal/schemaid"
 )
 
-// In tiered storage a sealed chunk is one object: the length of its chunk.json in four bytes, that file, and then the
-// files of its index by name.
+// In tiered storage a sealed chunk is one object: a head, and then its segment. remote.go reads it.
 
 // Summary is what a search needs to know of a chunk in tiered storage to leave it out.
 type Summary struct {
 	Base         int64           `json:"base"`
 	End          int64           `json:"end"`
-	Layout       uint32          `json:"layout"` // see Set.Layout
+	HeadBytes    int64           `json:"head_bytes"` // of the object; set by Export.Prepare
+	Layout       uint32          `json:"layout"`     // see Set.Layout
 	Docs         int64           `json:"docs"`
 	Omitted      Range           `json:"omitted,omitzero"`
 	MinTimestamp int64           `json:"min_timestamp"`
@@ -75,6 +67,8 @@ type Export struct {
 
 	set      *Set
 	manifest *manifest
+	head     []byte
+	segment  Piece // zero without documents
 }
 
 // Exportable counts the chunks at the start of the row that Export can return without more indexing.
@@ -112,18 +106,68 @@ func (s *Set) Export(offset int64) *Export {
 	return nil
 }
 
-// Open returns the object. Reading fails with Gone if the chunk changes meanwhile, and with Corrupt if a file is not
+// Prepare makes the head of the object, and must precede Open. It fails with Gone if the chunk has changed.
+func (e *Export) Prepare(ctx context.Context) error {
+	view, err := e.set.Acquire(e.Base, e.End)
+	if err != nil {
+		return err
+	}
+	defer view.Release()
+	if len(view.Parts) != 1 || !view.Parts[0].Sealed || view.Parts[0].Docs != e.Docs {
+		return Gone
+	}
+	r, err := view.Parts[0].Open(ctx)
+	if err != nil {
+		return err
+	}
+	defer r.Close()
+	h := &head{}
+	if h.Manifest, err = e.manifest.marshal(); err != nil {
+		return err
+	}
+	if e.Docs > 0 {
+		if err := guarded(func() error { return e.describe(r, h) }); err != nil {
+			return err
+		}
+	}
+	e.head, err = h.marshal()
+	e.HeadBytes = int64(len(e.head))
+	return err
+}
+
+// describe notes the segment that r reads in h.
+func (e *Export) describe(r *Reader, h *head) error {
+	content, err := contentOf(r.IndexReader, decodeState)
+	if err != nil {
+		return err
+	}
+	if len(content.segments) != 1 || content.memory > 0 || content.state.Docs != e.Docs {
+		return Gone
+	}
+	file, sealed := e.manifest.Sealed.Files[content.segments[0]]
+	if !sealed {
+		return Gone
+	}
+	e.segment = Piece{Base: e.manifest.Base, File: content.segments[0], Bytes: file.Bytes, CRC32: file.CRC32}
+	snapshot, err := inverted.Of(r.IndexReader)
+	if err != nil {
+		return err
+	}
+	var data []byte
+	h.Bytes, h.PageBytes = int(file.Bytes), pageBytes(file.Bytes)
+	if h.Outline, data, err = snapshot.Outline(h.PageBytes); err != nil {
+		return err
+	}
+	for page := range slices.Chunk(data, h.PageBytes) { // if data is corrupt, so is what Open reads, and that fails
+		h.Sums = append(h.Sums, crc32.ChecksumIEEE(page))
+	}
+	return nil
+}
+
+// Open returns the object. Reading fails with Gone if the chunk changes meanwhile, and with Corrupt if the segment is not
 // what was sealed.
 func (e *Export) Open() io.Reader {
-	head, err := e.manifest.marshal()
-	head = append(binary.BigEndian.AppendUint32(nil, uint32(len(head))), head...)
-	parts := []io.Reader{&fileReader{err: err}, bytes.NewReader(head)}
-	files := e.manifest.Sealed.Files
-	for _, name := range slices.Sorted(maps.Keys(files)) {
-		piece := Piece{Base: e.manifest.Base, File: name, Bytes: files[name].Bytes, CRC32: files[name].CRC32}
-		parts = append(parts, &fileReader{set: e.set, next: piece})
-	}
-	return io.MultiReader(parts...)
+	return io.MultiReader(bytes.NewReader(e.head), &fileReader{set: e.set, next: e.segment})
 }
 
 // fileReader reads one file of a sealed chunk.
@@ -181,85 +225,3 @@ func (s *Set) DropBefore(ctx context.Context, offset int64) error {
 	}
 	return s.DeleteBefore(ctx, to)
 }
-
-// Unpacked is a chunk from tiered storage that is ready to be searched.
-type Unpacked struct {
-	info    Info
-	reader  index.IndexReader
-	numbers *inverted.Budget
-}
-
-// Unpack writes an object of Export.Open into a new directory, verifies it and opens it.
-func (p *Pool) Unpack(dir string, object io.Reader) (*Unpacked, error) {
-	o, err := readOffer(object)
-	if err != nil {
-		return nil, err
-	}
-	if err := os.Mkdir(dir, 0o750); err != nil {
-		return nil, err
-	}
-	m := o.manifest
-	for _, name := range slices.Sorted(maps.Keys(m.Sealed.Files)) {
-		if err := unpackFile(filepath.Join(dir, name), object, m.Sealed.Files[name]); err != nil {
-			return nil, err
-		}
-	}
-	if _, err := checkBolt(dir); err != nil {
-		return nil, err
-	}
-	h, err := openHandle(&Options{Pool: p}, dir, true, func(*handle, error) {})
-	if err != nil {
-		return nil, err
-	}
-	defer h.close(closeLimit) // its reader outlives it, and needs no descriptor
-	if err := h.holds(m.Sealed.State); err != nil {
-		return nil, err
-	}
-	part := Part{chunk: &chunk{set: new(Set), base: m.Base}}
-	part.describe(m.Sealed.State, schema.MadeMapping(m.Config, m.Mapping).With(m.Sealed.State.Learned), m.End, true)
-	reader, err := h.reader()
-	return &Unpacked{part.Info, reader, p.numbers}, err
-}
-
-var errCorruptObject = errors.New("the object is corrupt; rebuild the topic's index")
-
-func readOffer(object io.Reader) (*Offer, error) {
-	var size uint32
-	if err := binary.Read(object, binary.BigEndian, &size); err != nil {
-		return nil, err
-	}
-	head, err := io.ReadAll(io.LimitReader(object, int64(min(size, manifestLimit))))
-	if err != nil {
-		return nil, err
-	}
-	o, err := ParseOffer(head)
-	if err != nil {
-		return nil, fmt.Errorf("%v: %w", err, errCorruptObject)
-	}
-	return o, nil
-}
-
-func unpackFile(path string, object io.Reader, want fileSum) (err error) {
-	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, f.Close()) }()
-	sum := crc32.NewIEEE()
-	n, err := io.Copy(io.MultiWriter(f, sum), io.LimitReader(object, want.Bytes))
-	if err == nil && (fileSum{n, sum.Sum32()}) != want {
-		err = fmt.Errorf("%s does not match its CRC: %w", filepath.Base(path), errCorruptObject)
-	}
-	return err
-}
-
-// Part returns the chunk as a part that belongs to no View.
-func (u *Unpacked) Part() *Part { return &Part{Info: u.info, unpacked: u} }
-
-func (u *Unpacked) open() *Reader {
-	u.reader.(*scorch.IndexSnapshot).AddRef() // Close takes it back
-	return &Reader{u.reader, u.numbers}
-}
-
-// Close unmaps the files once the readers of its parts are closed too.
-func (u *Unpacked) Close() error { return u.reader.Close() }

@@ -53,7 +53,7 @@ type Part struct {
 	chunk  *chunk
 	reader index.IndexReader // of a chunk that is being built, as it was when the view was made
 
-	unpacked *Unpacked // instead of chunk, for one from tiered storage
+	remote func(context.Context) *Reader // instead of chunk, for one from tiered storage
 }
 
 // Acquire gives a view of what touches the offsets in [from, end). Parts may hold more than that.
@@ -161,8 +161,8 @@ type Reader struct {
 // damage in segments that was not found so far, or fault in memory that maps them: run it under recover, with
 // debug.SetPanicOnFault.
 func (p *Part) Open(ctx context.Context) (*Reader, error) {
-	if p.unpacked != nil {
-		return p.unpacked.open(), nil
+	if p.remote != nil {
+		return p.remote(ctx), nil
 	}
 	if p.reader != nil {
 		p.reader.(*scorch.IndexSnapshot).AddRef() // Close takes it back

@@ -32,6 +32,7 @@ var layouts = []layout{
 	{name: "no field indexed", size: 1 << 20, configs: map[string]string{schema.KeyFields: "_value:text"}},
 	{name: "nothing indexed", size: 1 << 20, configs: map[string]string{schema.KeyFields: "other:long"}},
 	{name: "release 0.2", size: 5, release: "layout=6 "},
+	{name: "in tiered storage", size: 1 << 20, how: sparse},
 }
 
 // open indexes values, and returns the mapping that a coordinator has of a topic that indexes every field.
@@ -221,7 +222,7 @@ func TestLayoutsAgree(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		values := rapid.SliceOfN(record, 1, 8).Draw(t, "records")
 		m, first := layouts[0].open(t, values)
-		l := layouts[rapid.SampledFrom([]int{1, 2, 3, 4, 6}).Draw(t, "layout")]
+		l := layouts[rapid.SampledFrom([]int{1, 2, 3, 4, 6, 7}).Draw(t, "layout")]
 		_, other := l.open(t, values)
 		for _, template := range templates {
 			given := scalar.Filter(func(v string) bool { return v != "null" })

@@ -147,7 +147,11 @@ func (p *Plan) statistics(ctx context.Context, c *Chunk, direct *inverted.Snapsh
 }
 
 func recovered(err *error) {
-	if v := recover(); v != nil {
+	switch v := recover().(type) {
+	case nil:
+	case inverted.LoadError:
+		*err = v.Err
+	default:
 		*err = &PanicError{v, debug.Stack()}
 	}
 }

@@ -46,10 +46,11 @@ const (
 	sealed           // in one, its numbers being kept
 	crowded          // in one, without room for its numbers
 	foreign          // in Bleve's own format, which only Bleve reads
+	sparse           // in tiered storage: each search gets only the bytes that it asks for
 )
 
 // storages are drawn from. Writing files takes time, so most chunks are in memory.
-var storages = []storage{inMemory, sealed, foreign, inMemory, onDisk, foreign, inMemory, crowded}
+var storages = []storage{inMemory, sealed, foreign, inMemory, onDisk, foreign, inMemory, crowded, sparse}
 
 // openChunk indexes records in a few batches so that there are several segments, and deletes some. Where the chunk lies depends on
 // what is in it.
@@ -134,18 +135,22 @@ func openRecords(t cleanTB, m *schema.Mapping, info Info, records []schema.Recor
 	}
 	c.Learned = builder.Learned()
 	c.Record = func(_ context.Context, offset int64) (*schema.Record, error) {
-		for _, r := range records {
-			if r.Offset == offset {
-				return &r, nil
+		for i := range records {
+			if records[i].Offset == offset {
+				return new(records[i]), nil
 			}
 		}
 		return nil, nil
 	}
+	reader := c.Reader
 	t.Cleanup(func() {
-		if err := errors.Join(c.Reader.Close(), idx.Close()); err != nil {
+		if err := errors.Join(reader.Close(), idx.Close()); err != nil {
 			t.Error(err)
 		}
 	})
+	if how == sparse {
+		makeSparse(t, c)
+	}
 	return c
 }
 
@@ -204,7 +209,7 @@ func trySearch(s *dsl.Search, m *schema.Mapping, chunks ...*Chunk) (*Plan, *Part
 	stats := NewStatistics()
 	if plan.NeedsStatistics() {
 		for _, c := range chunks {
-			one, err := plan.Statistics(ctx, c)
+			one, err := plan.Statistics(ctx, cold(c))
 			if err != nil {
 				return nil, nil, err
 			}
@@ -220,7 +225,7 @@ func trySearch(s *dsl.Search, m *schema.Mapping, chunks ...*Chunk) (*Plan, *Part
 		if plan.Prune(c.Info) {
 			continue
 		}
-		part, err := plan.Run(ctx, c, stats, nil)
+		part, err := plan.Run(ctx, cold(c), stats, nil)
 		if err != nil {
 			return nil, nil, err
 		}

@@ -229,6 +229,9 @@ func (s *Shard) upload(ctx context.Context, set *chunk.Set, a *archive, p tier.P
 	var add *StoredChunk
 	var learned []schema.Field
 	if export != nil {
+		if err := export.Prepare(ctx); err != nil {
+			return false, err
+		}
 		object, err := p.PutChunk(ctx, export.Open)
 		if err != nil {
 			return false, err

@@ -118,16 +118,37 @@ func (l *candidates) next() int64 {
 	return l.ahead[0].From
 }
 
-// Download brings a stored chunk into the node's cache, where it stays until release.
-func (s *Shard) Download(ctx context.Context, c *StoredChunk) (_ *chunk.Part, release func(), _ error) {
-	p := s.keeper.opt.Tier.Partition(s.Partition().Replica.Log().Ident())
-	opened, release, err := p.OpenChunk(ctx, c.object, func(dir string, content io.Reader) (io.Closer, error) {
-		return s.keeper.pool.Unpack(dir, content)
-	})
+// HasOpen reports whether OpenStored would not have to wait.
+func (s *Shard) HasOpen(c *StoredChunk) bool { return s.store().HasChunk(c.object) }
+
+func (s *Shard) store() tier.Partition {
+	return s.keeper.opt.Tier.Partition(s.Partition().Replica.Log().Ident())
+}
+
+// OpenStored opens a stored chunk in the node's cache, where it stays until release. It and the part's readers call aside
+// to run each wait for a download.
+func (s *Shard) OpenStored(
+	ctx context.Context, c *StoredChunk, aside func(wait func()),
+) (_ *chunk.Part, release func(), err error) {
+	p, pool := s.store(), s.keeper.pool
+	download := func(ctx context.Context, offset, length int64, read func(io.Reader) error) error {
+		return p.ReadChunk(ctx, c.object, offset, length, read)
+	}
+	var opened io.Closer
+	open := func() {
+		opened, release, err = p.OpenChunk(ctx, c.object, func(ctx context.Context, path string) (io.Closer, error) {
+			return pool.OpenRemote(ctx, path, &c.Summary, download)
+		})
+	}
+	if p.HasChunk(c.object) {
+		open()
+	} else {
+		aside(open)
+	}
 	if err != nil {
 		return nil, nil, err
 	}
-	return opened.(*chunk.Unpacked).Part(), release, nil
+	return opened.(*chunk.Remote).Part(aside), release, nil
 }
 
 // manyOffsets of one partition are read in large ranges, and fewer block by block.

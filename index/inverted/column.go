@@ -31,6 +31,7 @@ func (s *Snapshot) Column(field string) *Column {
 	c := &Column{}
 	for _, part := range s.parts {
 		if f := part.Field(field); f != nil && f.Flags&HasValues != 0 {
+			f.needValues()
 			c.parts = append(c.parts, columnPart{Field: f, first: uint64(part.first), end: uint64(part.first) + uint64(part.docs), before: c.ordinals})
 			c.ordinals += f.Terms
 		}
@@ -121,6 +122,9 @@ func (c *Column) Prefetch(ordinals []uint32) {
 	sum := c.fetched
 	for _, ordinal := range ordinals {
 		p := c.partOf(uint64(ordinal))
+		if p.sparse != nil {
+			continue
+		}
 		at := int(binary.LittleEndian.Uint32(p.blocks[(uint64(ordinal)-p.before-1)/BlockTerms*blockEntry:]))
 		for end := min(at+lines*line, len(p.dictionary)); at < end; at += line {
 			sum += p.dictionary[at]

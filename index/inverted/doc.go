@@ -10,5 +10,5 @@
 //     was made from is closed. Numbers are copies and stay valid.
 //
 // Bleve keeps the list of segments and schedules their merges. It sees a segment as a File, or as a Memory until the
-// segment is on disk.
+// segment is on disk. A Sparse is a segment in tiered storage, which is read without Bleve.
 package inverted

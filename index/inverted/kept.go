@@ -95,7 +95,7 @@ func (b *Budget) numbers(s *Snapshot, field string, reads uint64, parse reader) 
 // column gives the numbers of a field of one segment. They are kept if the segment is.
 func (b *Budget) column(f *Field, reads uint64, kept bool, parse reader) (*column, error) {
 	if kept {
-		if c, due := b.ask(&f.kept, reads, f.docs); !due {
+		if c, due := b.ask(f.kept, reads, f.docs); !due {
 			return c, nil
 		}
 	} else if !worth(reads, f.docs) {
@@ -103,7 +103,7 @@ func (b *Budget) column(f *Field, reads uint64, kept bool, parse reader) (*colum
 	}
 	c, err := f.column(parse)
 	if err == nil && kept {
-		b.add(&f.kept, c)
+		b.add(f.kept, c)
 	}
 	return c, err
 }

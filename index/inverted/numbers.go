@@ -220,6 +220,8 @@ func (f *Field) column(read reader) (*column, error) {
 	if f.Flags&HasMany != 0 {
 		return nil, nil
 	}
+	f.needValues()
+	f.need(f.at.dictionary, f.at.lengths)
 	values := make([]int64, f.Terms+1) // by place; each is parsed once
 	values[0] = noNumber
 	least, greatest := int64(math.MaxInt64), int64(math.MinInt64)

@@ -134,6 +134,7 @@ func (r *Range) Next(doc uint64) (found uint64, ok bool) {
 	for ; len(r.parts) > 0; r.parts = r.parts[1:] {
 		p := &r.parts[0]
 		first := uint64(p.first)
+		p.field.needValues()
 		for at := max(doc, first) - first; at < p.field.docs; at++ {
 			if p.field.Flags&HasMany == 0 {
 				if at = p.field.values.next(at, p.field.docs, p.low, p.high); at == p.field.docs {

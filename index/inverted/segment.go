@@ -1,6 +1,7 @@
 package inverted
 
 import (
+	"cmp"
 	"encoding/binary"
 	"slices"
 	"sort"
@@ -49,9 +50,12 @@ type Segment struct {
 	docs   uint32
 	first  int64 // id of the first document
 	ids    Packed
+	tail   int      // where the ids begin, which the directory and the footer follow
 	fields []*Field // by name
 	plain  Field    // one that no document has
 	kept   bool     // it is on disk, and lives for some time: searches may keep what they read of it
+
+	loading *loading // nil unless it is one search's view of a Sparse
 }
 
 // Field is what a segment has of a field.
@@ -67,11 +71,31 @@ type Field struct {
 	lengths    Packed
 	starts     Packed
 	values     Packed
-	kept       keptField
+	kept       *keptField
+	at         sections
+
+	sparse *sparseField // nil if all of the segment can be read
 }
+
+// sections are the positions in the segment where the parts of a field begin. Each ends where the next begins.
+type sections struct{ lists, dictionary, blocks, lengths, starts, values, end int }
 
 // Open reads what a segment has. data stays as it is while the segment is in use.
 func Open(data []byte) (*Segment, error) {
+	s, err := openDirectory(data)
+	if err != nil {
+		return nil, err
+	}
+	for _, f := range s.fields {
+		if err := cmp.Or(f.readLengths(data), f.readValues(data)); err != nil {
+			return nil, err
+		}
+	}
+	return s, nil
+}
+
+// openDirectory reads only the bytes from Segment.tail on.
+func openDirectory(data []byte) (*Segment, error) {
 	if len(data) < footerSize {
 		return nil, ErrFormat
 	}
@@ -89,7 +113,7 @@ func Open(data []byte) (*Segment, error) {
 	if size > directory || s.first < 0 {
 		return nil, ErrFormat
 	}
-	s.plain.docs = uint64(s.docs)
+	s.plain.docs, s.tail = uint64(s.docs), int(directory-size)
 	var err error
 	if s.ids, err = readPacked(data[directory-size:directory], uint64(s.docs)); err != nil {
 		return nil, err
@@ -114,31 +138,42 @@ func (s *Segment) readField(in *source) (*Field, error) {
 		return nil, ErrFormat
 	}
 	rest := source{data: s.data[at:]}
-	f.lists = rest.data
-	rest.take(in.number())
-	f.dictionary = rest.take(in.number())
-	f.blocks = rest.take(blockEntry * ((f.Terms + BlockTerms - 1) / BlockTerms))
-	lengths, starts, values := rest.take(in.number()), rest.take(in.number()), rest.take(in.number())
-	if in.bad || rest.bad {
-		return nil, ErrFormat
+	f.lists, f.kept = rest.data, new(keptField)
+	section := func(begin *int, size uint64) []byte {
+		*begin = len(s.data) - len(rest.data)
+		return rest.take(size)
 	}
-	var err error
+	section(&f.at.lists, in.number())
+	f.dictionary = section(&f.at.dictionary, in.number())
+	f.blocks = section(&f.at.blocks, blockEntry*f.blockCount())
+	section(&f.at.lengths, in.number())
+	section(&f.at.starts, in.number())
+	section(&f.at.values, in.number())
+	section(&f.at.end, 0)
+	return f, cmp.Or(in.err(), rest.err())
+}
+
+func (f *Field) blockCount() uint64 { return (f.Terms + BlockTerms - 1) / BlockTerms }
+
+func (f *Field) readLengths(data []byte) (err error) {
 	if f.Flags&HasLengths != 0 {
-		if f.lengths, err = readPacked(lengths, f.docs); err != nil {
-			return nil, err
-		}
+		f.lengths, err = readPacked(data[f.at.lengths:f.at.starts], f.docs)
 	}
+	return err
+}
+
+func (f *Field) readValues(data []byte) (err error) {
 	count := f.docs
 	if f.Flags&HasMany != 0 {
-		if f.starts, err = readPacked(starts, f.docs+1); err != nil {
-			return nil, err
+		if f.starts, err = readPacked(data[f.at.starts:f.at.values], f.docs+1); err != nil {
+			return err
 		}
 		count = f.starts.At(f.docs)
 	}
 	if f.Flags&HasValues != 0 {
-		f.values, err = readPacked(values, count)
+		f.values, err = readPacked(data[f.at.values:f.at.end], count)
 	}
-	return f, err
+	return err
 }
 
 // Docs is how many documents the segment has, deleted ones included.
@@ -152,6 +187,9 @@ func (s *Segment) Field(name string) *Field {
 	at := sort.Search(len(s.fields), func(i int) bool { return s.fields[i].Name >= name })
 	if at == len(s.fields) || s.fields[at].Name != name {
 		return nil
+	}
+	if s.loading != nil {
+		return s.loading.field(s.fields[at])
 	}
 	return s.fields[at]
 }
@@ -180,12 +218,13 @@ func (f *Field) Length(doc uint32) uint32 {
 	if f.Flags&HasLengths == 0 {
 		return 0
 	}
+	f.needLengths()
 	return uint32(f.lengths.At(uint64(doc)))
 }
 
 // Values appends the places of the values of a document among the terms, from 1.
 func (f *Field) Values(doc uint32, to []uint32) []uint32 {
-	switch {
+	switch f.needValues(); {
 	case f.Flags&HasValues == 0:
 		return to
 	case f.Flags&HasMany == 0:

@@ -28,6 +28,9 @@ func NewSnapshot() *Snapshot { return &Snapshot{whole: true} }
 
 // Of is what r reads. Segments of Bleve's own format are an ErrFormat: only Bleve reads them.
 func Of(r index.IndexReader) (*Snapshot, error) {
+	if sparse, ok := r.(*sparseReader); ok {
+		return sparse.snapshot()
+	}
 	bleve, ok := r.(*scorch.IndexSnapshot)
 	if !ok {
 		return nil, ErrFormat
@@ -263,6 +266,7 @@ func (p *Postings) ReadCounts(n int, to *Counts) {
 		clear(to.Lengths[:n])
 		return
 	}
+	l.field.needLengths()
 	l.field.lengths.gather(p.Docs[:n], l.part.first, to.Lengths[:n])
 }
 

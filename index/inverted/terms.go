@@ -46,9 +46,12 @@ func (f *Field) Stored() *Terms {
 // From is All from the first term on that is not below one; ok says that there is any. t stands on it.
 func (f *Field) From(term []byte) (t *Terms, ok bool, err error) {
 	t = f.All()
-	blocks := int(f.Terms+BlockTerms-1) / BlockTerms
-	above := sort.Search(blocks, func(block int) bool {
-		first := t.seekBlock(uint64(block))
+	low, high := 0, int(f.blockCount())
+	if f.sparse != nil {
+		low, high = f.needAround(term)
+	}
+	above := low + sort.Search(high-low, func(block int) bool {
+		first := t.seekBlock(uint64(low + block))
 		if f.Flags&HexTerms != 0 {
 			t.text = hex.AppendEncode(t.text[:0], first)
 			first = t.text
@@ -99,13 +102,21 @@ func (t *Terms) Next() (ok bool, err error) {
 
 // seekBlock returns the first term of a block as it is stored, and leaves t.in behind it.
 func (t *Terms) seekBlock(block uint64) []byte {
-	at := uint64(binary.LittleEndian.Uint32(t.field.blocks[blockEntry*block:]))
+	if t.field.sparse != nil {
+		t.field.needBlock(block)
+	}
+	at := uint64(t.field.blockAt(block))
 	if at > uint64(len(t.field.dictionary)) {
 		t.in = source{bad: true}
 		return nil
 	}
 	t.in.data = t.field.dictionary[at:]
 	return t.in.take(t.in.number())
+}
+
+// blockAt returns where a block begins in the dictionary.
+func (f *Field) blockAt(block uint64) uint32 {
+	return binary.LittleEndian.Uint32(f.blocks[blockEntry*block:])
 }
 
 // open reads the first term of a block.
@@ -181,6 +192,7 @@ func (t *Terms) Documents() List {
 		l.doc = uint32(t.doc)
 		return l
 	}
+	t.field.need(t.field.at.lists+int(t.list), t.field.at.lists+int(t.next))
 	l.heads.data = t.field.lists[t.list:]
 	if l.long = t.Docs > BlockDocs; l.long {
 		rest := l.heads

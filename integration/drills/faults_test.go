@@ -2,6 +2,7 @@ package drills
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -17,23 +18,24 @@ const (
 )
 
 var drills = map[string]drill{
-	"ChronikNodeNotReady":      {fault: killWith("1,2,3"), shows: `(?s)connection refused.*\n3 .*fenced`},
-	"ChronikPartitionsOffline": {fault: killWith("3"), shows: `(?s)1 without a leader.*"orders"`},
-	"ChronikBelowMinISR":       {fault: killWith("1,3"), shows: `(?s)1 under min.insync.replicas.*"orders"`},
-	"ChronikNoController":      {fault: loseMajority, shows: `"controller":-1`},
-	"ChronikUnderReplicated":   {fault: cutOff, shows: `(?s)1 under-replicated.*"orders"`, byHand: func(s *site) { s.Links().Heal() }},
-	"ChronikDirectoryFailed":   {fault: turnReadOnly, shows: `read-only file system`, byHand: func(s *site) { must(s.t, fleet.Unmount(s.replica())) }},
-	"ChronikDiskFull":          {diskBytes: smallDisk, fault: fillDisk, shows: `(?s) (9\d|100)%.*orders-0`},
-	"ChronikDiskFillsUp":       {diskBytes: smallDisk, fault: fillSlowly, shows: `(?s) [6-9]\d%.*orders-0`},
-	"ChronikPartitionDamaged":  {fault: damageSegment, shows: `a segment is corrupt.*orders-0`},
-	"ChronikRecordsMissing":    {fault: loseReplica, shows: `"topic": "orders"`},
-	"ChronikNodeNotSettled":    {fault: forgetThrottle, shows: `(?s)not in sync yet: 1.*throttled.rate=1000 `},
-	"ChronikSearchBehind":      {fault: starveIndex, shows: `search.cpu.percent=1 `},
-	"ChronikGroupFallsBehind":  {fault: stopConsumer, shows: `(?s)Members: +0.*orders +0 +10 +100 +90`},
-	"ChronikBackupStale":       {fault: blockStore, shows: `not a directory`, byHand: func(s *site) { must(s.t, os.Remove(s.store())) }},
-	"ChronikTieringStalled":    {fault: blockTiering, shows: `operation="upload"\} [1-9]`, byHand: func(s *site) { must(s.t, os.Remove(s.store())) }},
-	"ChronikCertificateEnds":   {fault: shortCertificate, shows: `will expire`},
-	"ChronikHandlerBug":        {buggy: true, fault: meetBug, shows: `panics_total\{listener="PLAINTEXT"\} [1-9]`},
+	"ChronikNodeNotReady":         {fault: killWith("1,2,3"), shows: `(?s)connection refused.*\n3 .*fenced`},
+	"ChronikPartitionsOffline":    {fault: killWith("3"), shows: `(?s)1 without a leader.*"orders"`},
+	"ChronikBelowMinISR":          {fault: killWith("1,3"), shows: `(?s)1 under min.insync.replicas.*"orders"`},
+	"ChronikNoController":         {fault: loseMajority, shows: `"controller":-1`},
+	"ChronikUnderReplicated":      {fault: cutOff, shows: `(?s)1 under-replicated.*"orders"`, byHand: func(s *site) { s.Links().Heal() }},
+	"ChronikDirectoryFailed":      {fault: turnReadOnly, shows: `read-only file system`, byHand: func(s *site) { must(s.t, fleet.Unmount(s.replica())) }},
+	"ChronikDiskFull":             {diskBytes: smallDisk, fault: fillDisk, shows: `(?s) (9\d|100)%.*orders-0`},
+	"ChronikDiskFillsUp":          {diskBytes: smallDisk, fault: fillSlowly, shows: `(?s) [6-9]\d%.*orders-0`},
+	"ChronikPartitionDamaged":     {fault: damageSegment, shows: `a segment is corrupt.*orders-0`},
+	"ChronikRecordsMissing":       {fault: loseReplica, shows: `"topic": "orders"`},
+	"ChronikNodeNotSettled":       {fault: forgetThrottle, shows: `(?s)not in sync yet: 1.*throttled.rate=1000 `},
+	"ChronikSearchBehind":         {fault: starveIndex, shows: `search.cpu.percent=1 `},
+	"ChronikGroupFallsBehind":     {fault: stopConsumer, shows: `(?s)Members: +0.*orders +0 +10 +100 +90`},
+	"ChronikBackupStale":          {fault: blockStore, shows: `not a directory`, byHand: func(s *site) { must(s.t, os.Remove(s.store())) }},
+	"ChronikTieringStalled":       {fault: blockTiering, shows: `operation="upload"\} [1-9]`, byHand: func(s *site) { must(s.t, os.Remove(s.store())) }},
+	"ChronikTieredObjectsMissing": {fault: expireObject, shows: `missing_objects [1-9]`, byHand: func(s *site) { must(s.t, os.Rename(filepath.Join(s.dir, "lost"), s.vars["LOST"])) }},
+	"ChronikCertificateEnds":      {fault: shortCertificate, shows: `will expire`},
+	"ChronikHandlerBug":           {buggy: true, fault: meetBug, shows: `panics_total\{listener="PLAINTEXT"\} [1-9]`},
 }
 
 // replica is the victim's directory of the topic.
@@ -140,6 +142,23 @@ func blockTiering(s *site) {
 	s.create("1,2,3", "")
 	must(s.t, os.WriteFile(s.store(), nil, 0o600))
 	s.run("chronik topic alter $TOPIC --set remote.storage.enable=true")
+}
+
+func expireObject(s *site) {
+	s.create("1,2,3", "")
+	s.run("chronik cluster config set remote.sweep.interval.ms=500")
+	s.run("chronik topic alter $TOPIC --set remote.storage.enable=true --set segment.ms=100")
+	await(s.t, "an upload", func() error {
+		s.produce(1)
+		objects, err := filepath.Glob(filepath.Join(s.store(), "tier/*/*/0/log/*.log"))
+		if len(objects) < 2 { // the first is committed then
+			return fmt.Errorf("the store has %v: %v", objects, err)
+		}
+		s.vars["LOST"] = objects[0]
+		return nil
+	})
+	must(s.t, os.Rename(s.vars["LOST"], filepath.Join(s.dir, "lost")))
+	s.produce(1) // a partition that does not change is checked only once an hour
 }
 
 func stopConsumer(s *site) {

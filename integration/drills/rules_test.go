@@ -88,6 +88,10 @@ var ruleCases = map[string][]ruleCase{
 		fires("uploads fail", 12, "chronik_tier_upload_stalled_seconds@a 0+60x30"),
 		silent("uploads are slow", 60, "chronik_tier_upload_stalled_seconds@a 20x60"),
 	},
+	"ChronikTieredObjectsMissing": {
+		fires("a lifecycle rule", 8, "chronik_tier_missing_objects@a 3x30", "chronik_tier_missing_objects@b 0x30"),
+		silent("one sweep races with another", 30, "chronik_tier_missing_objects@a 0 1x4 0x30"),
+	},
 	"ChronikCertificateEnds": {
 		fires("13 days", 5, "chronik_tls_expiry_seconds@a 1123200-60x5"),
 		silent("15 days", 5, "chronik_tls_expiry_seconds@a 1296000-60x5"),

@@ -111,6 +111,14 @@ func (c *cache) has(key string) bool {
 	return c.entries[key] != nil
 }
 
+// ready reports whether an entry is there.
+func (c *cache) ready(key string) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	e := c.entries[key]
+	return e != nil && e.pending == nil
+}
+
 func (c *cache) release(e *entry) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

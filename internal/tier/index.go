@@ -1,6 +1,7 @@
 package tier
 
 import (
+	"cmp"
 	"context"
 	"crypto/md5"
 	"encoding/json"
@@ -107,21 +108,16 @@ func (p Partition) ReportIndexUpload(err error) {
 	}
 }
 
-// OpenChunk returns what unpack has made of a chunk, in a new directory of the cache. That stays until release, and is
-// closed when the cache drops it.
+// OpenChunk returns what open has made of a chunk, with a new file of the cache. That stays until release, and is closed
+// when the cache drops it. Room for the whole chunk is reserved, so that a search never runs out of it halfway.
 func (p Partition) OpenChunk(
-	ctx context.Context, c Chunk, unpack func(dir string, content io.Reader) (io.Closer, error),
+	ctx context.Context, c Chunk, open func(ctx context.Context, path string) (io.Closer, error),
 ) (_ io.Closer, release func(), _ error) {
 	n := p.node
 	e, err := p.waiting(ctx).get(n.files, c.Name, max(c.Bytes, n.CacheBytes()/maxOpenChunks),
 		func(ctx context.Context) (loaded, error) {
-			return n.loadFile(func(dir string) (any, error) {
-				content, err := n.download(ctx, p.folder, c.Name, 0, c.Bytes)
-				if err != nil {
-					return nil, err
-				}
-				defer content.Close()
-				opened, err := unpack(dir, content)
+			return n.loadFile(func(path string) (any, error) {
+				opened, err := open(ctx, path)
 				if err != nil {
 					return nil, fmt.Errorf("%s%s: %w", p.folder.prefix, c.Name, err)
 				}
@@ -132,4 +128,30 @@ func (p Partition) OpenChunk(
 		return nil, nil, err
 	}
 	return e.value.(io.Closer), func() { n.files.release(e) }, nil
+}
+
+// HasChunk reports whether OpenChunk would not have to wait.
+func (p Partition) HasChunk(c Chunk) bool { return p.node.files.ready(p.folder.prefix + c.Name) }
+
+// ReadChunk passes a range of a chunk to read.
+func (p Partition) ReadChunk(ctx context.Context, c Chunk, offset, length int64, read func(io.Reader) error) error {
+	n := p.node
+	if err := n.ranges.Take(ctx, p.id.Tenant, 1); err != nil {
+		return err
+	}
+	defer n.ranges.Give(1)
+	content, err := n.download(ctx, p.folder, c.Name, offset, length)
+	if err == nil {
+		defer content.Close()
+		err = read(content)
+	}
+	if err == nil || ctx.Err() != nil {
+		return cmp.Or(ctx.Err(), err)
+	}
+	// Without %w: a deadline of the store is not that of the search.
+	err = fmt.Errorf("read %s%s: %v", p.folder.prefix, c.Name, err)
+	if offset > 0 { // the cache reports a failure of OpenChunk
+		n.readFailed(err)
+	}
+	return err
 }

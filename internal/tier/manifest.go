@@ -60,7 +60,7 @@ func (f folder) list(ctx context.Context) (map[string]int64, error) {
 		if err != nil {
 			return nil, err
 		}
-		sizes[strings.TrimPrefix(o.Key, f.prefix)] = o.Size
+		sizes[strings.Clone(strings.TrimPrefix(o.Key, f.prefix))] = o.Size
 	}
 	return sizes, nil
 }

@@ -14,6 +14,7 @@ const logInterval = 10 * time.Second
 type metrics struct {
 	uploaded, downloaded     prometheus.Counter
 	waiting, stored, stalled prometheus.Gauge
+	missing                  prometheus.Gauge
 	failures                 *prometheus.CounterVec
 
 	mu       sync.Mutex // guards loggedAt
@@ -40,6 +41,8 @@ func newMetrics(n *Node) *metrics {
 			"Closed segments that wait for their upload. Rising: the object store is down or too slow."),
 		stalled: gauge("chronik_tier_upload_stalled_seconds",
 			"Longest time that a partition has had something to upload without success."),
+		missing: gauge("chronik_tier_missing_objects",
+			"Objects with records that the controller's last sweep did not find in the object store."),
 		failures: with.NewCounterVec(prometheus.CounterOpts{
 			Name: "chronik_tier_failures_total", Help: "Failed operations of tiered storage. The node's log has the reason.",
 		}, []string{"operation"}),

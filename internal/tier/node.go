@@ -19,6 +19,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/budget"
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/deadline"
+	"github.com/chronik-stream/chronik/internal/fair"
 	"github.com/chronik-stream/chronik/internal/objstore"
 	"github.com/chronik-stream/chronik/internal/pace"
 	"github.com/chronik-stream/chronik/internal/tasks"
@@ -31,6 +32,7 @@ const (
 	tick            = time.Second
 	proposalWait    = 30 * time.Second
 	parallelExpires = 8
+	parallelRanges  = 64
 	maxListMemory   = 64 << 20
 )
 
@@ -86,6 +88,7 @@ type Node struct {
 	end          context.CancelFunc
 	loads        tasks.Group
 	lists, files *cache
+	ranges       *fair.Pool // downloads of parts of chunks
 	fileNames    atomic.Int64
 	diskBytes    func() int64
 	up, down     pace.Flow
@@ -98,7 +101,7 @@ func New(o Options) (*Node, error) {
 	}
 	n := &Node{
 		o: o, sizes: sizes{object: 128 << 20, block: 64 << 10, span: 8 << 20, page: 256},
-		started: o.Now(), ticking: time.Now(),
+		started: o.Now(), ticking: time.Now(), ranges: fair.NewPool(parallelRanges),
 	}
 	n.sharing.seenBy = map[int32]int64{}
 	n.diskBytes = sync.OnceValue(func() int64 { return n.disk().Total })
@@ -116,7 +119,14 @@ func (n *Node) Run(ctx context.Context) error {
 	work.Go(func() { n.every(ctx, "log.retention.check.interval.ms", func() { n.expireAll(ctx) }) })
 	work.Go(func() {
 		var last map[partitionKey]swept
-		n.every(ctx, "remote.sweep.interval.ms", func() { last = n.sweepIfController(ctx, last) })
+		n.every(ctx, "remote.sweep.interval.ms", func() {
+			last = n.sweepIfController(ctx, last)
+			missing := 0
+			for _, s := range last {
+				missing += s.missing
+			}
+			n.metrics.missing.Set(float64(missing))
+		})
 	})
 	work.Wait()
 	n.loads.Stop(n.end)
@@ -161,7 +171,7 @@ func (n *Node) sweepIfController(ctx context.Context, last map[partitionKey]swep
 	}
 	next, err := n.sweep(ctx, last)
 	if err != nil && ctx.Err() == nil {
-		n.report("sweep", "failed to delete expired objects of tiered storage; will retry", "", err)
+		n.report("sweep", "the sweep of tiered storage failed; will retry", "", err)
 	}
 	return next
 }

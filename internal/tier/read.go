@@ -206,8 +206,8 @@ func (r reader) readSpan(q *Query) (_ log.View, found bool, _ error) {
 		q.From = q.Limit
 		return log.View{}, false, nil
 	}
-	if next := s.end().From; !q.Single && next < q.Limit && r.node.files.quiet(r.node.spanBytes()) {
-		r.readAhead(next)
+	if !q.Single {
+		r.readAhead(s.end().From, q.Limit)
 	}
 	batches, aborted, found, err := s.find(q)
 	if err != nil || batches.Len == 0 {
@@ -217,10 +217,32 @@ func (r reader) readSpan(q *Query) (_ log.View, found bool, _ error) {
 	return log.NewView(batches, aborted, s.close), true, nil
 }
 
-// readAhead takes the next step toward having the span of an offset.
-func (r reader) readAhead(offset int64) {
-	if s, _ := (reader{Partition: r.Partition}).spanFrom(offset, false); s != nil { // its own read reports an error
-		s.close()
+// spansAhead is how many downloads a consumer has running. One would leave it waiting for each request's latency.
+const spansAhead = 4
+
+// readAhead starts to download the spans from an offset on, as far as their footers are there. The reads of those spans
+// report errors.
+func (r reader) readAhead(offset, limit int64) {
+	r, files := reader{Partition: r.Partition}, r.node.files
+	for range spansAhead {
+		if offset >= limit || !files.quiet(r.node.spanBytes()) {
+			return
+		}
+		o, ok, _ := r.objectFrom(offset)
+		if !ok {
+			return
+		}
+		f, err := r.footer(o)
+		if err != nil {
+			return
+		}
+		first, last := f.around(f.blockOf(offset), r.node.spanBytes())
+		if !files.has(r.folder.prefix + spanName(o, first, last)) {
+			if e, err := r.blocks(o, f, first, last); err == nil {
+				files.release(e)
+			}
+		}
+		offset = f.blocks[last].From
 	}
 }
 
@@ -253,14 +275,11 @@ func (r reader) spanFrom(offset int64, single bool) (*span, error) {
 
 func (r reader) span(o extent, f *footer, at int, single bool) (*span, error) {
 	s, files := &span{footer: f}, r.node.files
-	name := func() string { return fmt.Sprintf("%s:%d-%d", o.Name, s.first, s.last) }
-	if s.first, s.last = f.around(at, r.node.spanBytes()); single && !files.has(r.folder.prefix+name()) {
+	s.first, s.last = f.around(at, r.node.spanBytes())
+	if single && !files.has(r.folder.prefix+spanName(o, s.first, s.last)) {
 		s.first, s.last = at, at+1
 	}
-	blocks := f.blocks[s.first : s.last+1]
-	e, err := r.get(files, name(), s.end().Pos-s.begin().Pos, func(ctx context.Context) (loaded, error) {
-		return r.node.loadFile(func(path string) (any, error) { return path, r.downloadBlocks(ctx, o, blocks, path) })
-	})
+	e, err := r.blocks(o, f, s.first, s.last)
 	if err != nil {
 		return nil, err
 	}
@@ -274,6 +293,16 @@ func (r reader) span(o extent, f *footer, at int, single bool) (*span, error) {
 		files.release(e)
 	}
 	return s, nil
+}
+
+func spanName(o extent, first, last int) string { return fmt.Sprintf("%s:%d-%d", o.Name, first, last) }
+
+// blocks returns the entry of the cache with the blocks [first, last) of an object.
+func (r reader) blocks(o extent, f *footer, first, last int) (*entry, error) {
+	blocks, size := f.blocks[first:last+1], f.blocks[last].Pos-f.blocks[first].Pos
+	return r.get(r.node.files, spanName(o, first, last), size, func(ctx context.Context) (loaded, error) {
+		return r.node.loadFile(func(path string) (any, error) { return path, r.downloadBlocks(ctx, o, blocks, path) })
+	})
 }
 
 // downloadBlocks writes all blocks but the last to a new file, and verifies them.

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/chronik-stream/chronik/internal/mutant"
+	"github.com/chronik-stream/chronik/internal/objstore"
 	"github.com/chronik-stream/chronik/internal/uuid"
 	"github.com/chronik-stream/chronik/partition/log"
 	"github.com/chronik-stream/chronik/raftmeta"
@@ -131,6 +132,7 @@ type swept struct {
 	// waiting stands for the uncommitted objects, which have not changed since.
 	waiting [2]int64
 	since   time.Time
+	missing int // objects with records that should be in the store
 }
 
 // sweep deletes the garbage of all partitions.
@@ -170,6 +172,9 @@ func (p Partition) sweep(ctx context.Context, s *swept) error {
 		return p.propose(ctx, &raftmeta.AlterTier{Step: raftmeta.TierRemove})
 	}
 	needed, err := s.claim.references(ctx, p.folder)
+	if errors.Is(err, objstore.ErrNotFound) && p.isCurrent() {
+		s.missing = max(s.missing, 1) // a list
+	}
 	if err != nil {
 		return err
 	}
@@ -199,8 +204,35 @@ func (p Partition) sweep(ctx context.Context, s *swept) error {
 			return err
 		}
 	}
+	if s.missing, err = p.checkComplete(needed, sizes); err != nil {
+		return err
+	}
 	if waiting[0] == 0 && (s.claim.alive || !deleted) {
 		s.at = time.Now()
 	}
 	return nil
+}
+
+// checkComplete fails if the store lacks a log object that is needed, so that an operator learns of it before a reader or
+// a restore does.
+func (p Partition) checkComplete(needed map[string]bool, sizes map[string]int64) (int, error) {
+	missing, first := 0, ""
+	for name := range needed {
+		if _, exists := sizes[name]; !exists && strings.HasSuffix(name, ".log") {
+			if missing++; first == "" || name < first {
+				first = name
+			}
+		}
+	}
+	if missing == 0 || !p.isCurrent() {
+		return 0, nil
+	}
+	return missing, fmt.Errorf("%s lacks %d objects with records, such as %s%s: put them back, or give them up with "+
+		"`chronik topic delete-records`", p.folder.store, missing, p.folder.prefix, first)
+}
+
+// isCurrent reports whether the head still starts where it did. Otherwise another sweep may have deleted objects rightly.
+func (p Partition) isCurrent() bool {
+	now := p.node.Partition(p.id).head
+	return now.Start == p.head.Start && now.HasRecords()
 }
