@@ -37,48 +37,60 @@ func (l *load) advance(t *testing.T, by int64) acknowledged {
 
 // TestDisasterRecovery follows the manual: three nodes under load lose all their disks, and three new ones restore.
 func TestDisasterRecovery(t *testing.T) {
-	eachStore(t, func(t *testing.T, store string) {
-		old := newSite(t, store, 3)
-		old.run(manual(t, "Choose an object store")...)
-		old.run("chronik status --check",
-			"chronik topic create input --partitions 1 --config search.enable=true",
-			fmt.Sprint("chronik topic create ledger --partitions ", partitions),
-			"chronik topic create state --partitions 1 --config cleanup.policy=compact --config segment.ms=100 --config delete.retention.ms=1",
-			"chronik topic create idle --partitions 2",
-			"chronik tenant create acme",
-			"echo 'a long password' | chronik user create alice --super --tenant acme --new-password-file - -b "+old.socket(),
-			"chronik topic create orders --tenant acme -b "+old.socket(),
-			"echo 'an order' | chronik produce orders --tenant acme -b "+old.socket())
-		l := startLoad(old)
-		early := l.advance(t, 30)
-		old.run(manual(t, "Make backups")...)
-		first := old.points()[0]
-		l.advance(t, 30)
-		old.run("chronik backup now")
-		late := l.advance(t, 30)
-		old.run("chronik backup now")
+	eachStore(t, func(t *testing.T, store string) { recoverFromDisaster(t, store, "") })
+}
 
-		// A rehearsal of the first point, on one node, beside the running cluster.
-		rehearsal := newSite(t, store, 1)
-		rehearsal.run(`chronik serve --restore "$STORE" --restore-point ` + first)
-		rehearsal.check(early)
-		rehearsal.run("chronik topic create fits-one-node")
-		testutil.Must(t, rehearsal.Close())
+// TestDisasterRecoveryWithTiering has most of the searchable and the transactional records only in the store.
+func TestDisasterRecoveryWithTiering(t *testing.T) {
+	skipUnless(t, os.Getenv("CHRONIK_S3") != "", "bucket-test")
+	eachStore(t, func(t *testing.T, store string) { recoverFromDisaster(t, store, tiering+"-c segment.ms=500") })
+}
 
-		for _, n := range old.Nodes() {
-			testutil.Must(t, n.Kill())
-			testutil.Must(t, n.Wipe())
-		}
-		l.stop()
-		restored := newSite(t, store, 3)
-		restored.run(manual(t, "Restore")...)
-		restored.check(late)
+func recoverFromDisaster(t *testing.T, store, configs string) {
+	old := newSite(t, store, 3)
+	old.run(manual(t, "Choose an object store")...)
+	old.run("chronik status --check",
+		"chronik topic create input --partitions 1 --config search.enable=true"+configs,
+		fmt.Sprint("chronik topic create ledger --partitions ", partitions, configs),
+		"chronik topic create state --partitions 1 --config cleanup.policy=compact --config segment.ms=100 --config delete.retention.ms=1",
+		"chronik topic create idle --partitions 2",
+		"chronik tenant create acme",
+		"echo 'a long password' | chronik user create alice --super --tenant acme --new-password-file - -b "+old.socket(),
+		"chronik topic create orders --tenant acme -b "+old.socket(),
+		"echo 'an order' | chronik produce orders --tenant acme -b "+old.socket())
+	l := startLoad(old)
+	early := l.advance(t, 30)
+	if configs != "" {
+		old.awaitTiered(old.client(), "input", early.input)
+		old.awaitTiered(old.client(), "ledger", early.ledger)
+	}
+	old.run(manual(t, "Make backups")...)
+	first := old.points()[0]
+	l.advance(t, 30)
+	old.run("chronik backup now")
+	late := l.advance(t, 30)
+	old.run("chronik backup now")
 
-		// The flag does no harm at a restart, but a store with two clusters needs a choice.
-		testutil.Must(t, restored.Node(2).Kill())
-		testutil.Must(t, restored.Node(2).Start(restored.bounded()))
-		newSite(t, store, 1, "--restore", store).failsToStart("several clusters")
-	})
+	// A rehearsal of the first point, on one node, beside the running cluster.
+	rehearsal := newSite(t, store, 1)
+	rehearsal.run(`chronik serve --restore "$STORE" --restore-point ` + first)
+	rehearsal.check(early)
+	rehearsal.run("chronik topic create fits-one-node")
+	testutil.Must(t, rehearsal.Close())
+
+	for _, n := range old.Nodes() {
+		testutil.Must(t, n.Kill())
+		testutil.Must(t, n.Wipe())
+	}
+	l.stop()
+	restored := newSite(t, store, 3)
+	restored.run(manual(t, "Restore")...)
+	restored.check(late)
+
+	// The flag does no harm at a restart, but a store with two clusters needs a choice.
+	testutil.Must(t, restored.Node(2).Kill())
+	testutil.Must(t, restored.Node(2).Start(restored.bounded()))
+	newSite(t, store, 1, "--restore", store).failsToStart("several clusters")
 }
 
 func (s *site) socket() string { return filepath.Join(s.Node(1).DataDir, "admin.sock") }
