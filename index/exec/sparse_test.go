@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"reflect"
-	"sync"
 	"testing"
 
 	index "github.com/blevesearch/bleve_index_api"
@@ -23,7 +22,7 @@ type remoteSegment struct {
 	err     error
 }
 
-var remoteSegments sync.Map // by *Chunk
+var remoteSegments = map[*Chunk]*remoteSegment{}
 
 func makeSparse(t cleanTB, c *Chunk) {
 	snapshot, err := inverted.Of(c.Reader)
@@ -36,8 +35,8 @@ func makeSparse(t cleanTB, c *Chunk) {
 			t.Fatal(err)
 		}
 	}
-	remoteSegments.Store(c, r)
-	t.Cleanup(func() { remoteSegments.Delete(c) })
+	remoteSegments[c] = r
+	t.Cleanup(func() { delete(remoteSegments, c) })
 	c.Reader = r.reader()
 }
 
@@ -66,8 +65,8 @@ func (r *remoteSegment) reader() index.IndexReader {
 
 // cold forgets what a sparse chunk has loaded.
 func cold(c *Chunk) *Chunk {
-	if r, ok := remoteSegments.Load(c); ok {
-		c.Reader = r.(*remoteSegment).reader()
+	if r := remoteSegments[c]; r != nil {
+		c.Reader = r.reader()
 	}
 	return c
 }
@@ -116,8 +115,7 @@ func TestSparseAgreesWithWhole(t *testing.T) {
 				}
 			}
 		}
-		found, _ := remoteSegments.Load(remote)
-		origin, rare := found.(*remoteSegment), parse(t, `{"query":{"match":{"msg":"u42"}}}`)
+		origin, rare := remoteSegments[remote], parse(t, `{"query":{"match":{"msg":"u42"}}}`)
 		if _, found := search(t, rare, m, remote); found.Total == 0 || origin.loaded > len(origin.data)/20 {
 			t.Errorf("%d hits for a rare term take %d of %d bytes", found.Total, origin.loaded, len(origin.data))
 		}
