@@ -172,7 +172,11 @@ func TestTieredStoreFails(t *testing.T) {
 		for _, path := range paths {
 			data, err := os.ReadFile(path)
 			testutil.Must(t, err)
-			data[7] ^= 1 // of the first batch's offset, which its own CRC does not cover
+			if strings.HasSuffix(path, ".chunk") {
+				data[40] ^= 1 // of the head
+			} else {
+				data[7] ^= 1 // of the first batch's offset, which its own CRC does not cover
+			}
 			testutil.Must(t, os.WriteFile(path, data, 0o600))
 		}
 	}
