@@ -1,7 +1,9 @@
 package inverted_test
 
 import (
+	"encoding/binary"
 	"errors"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -12,65 +14,83 @@ import (
 	"github.com/chronik-stream/chronik/index/schema"
 )
 
-// FuzzSegment reads a segment in which some bytes are others, and merges it. Whatever they say, that ends, and stays inside.
-func FuzzSegment(f *testing.F) {
-	values := make([]map[string]any, 1100)
+func sampleSegment(t testing.TB, docs int) []byte {
+	values := make([]map[string]any, docs)
 	for i := range values {
 		values[i] = map[string]any{"n": i % 300, "tag": []string{"x", "y"}[:i%3], "text": "disk full, disk gone", "said": "disk disk"}
 	}
-	path := filepath.Join(f.TempDir(), "s")
-	if err := written(f, 0, values).ours.Persist(path); err != nil {
-		f.Fatal(err)
+	path := filepath.Join(t.TempDir(), "s")
+	if err := written(t, 0, values).ours.Persist(path); err != nil {
+		t.Fatal(err)
 	}
 	whole, err := os.ReadFile(path)
 	if err != nil {
-		f.Fatal(err)
+		t.Fatal(err)
 	}
+	return whole
+}
+
+// FuzzSegment reads a segment in which some bytes are others, and merges it. Whatever they say, that ends, and stays inside.
+func FuzzSegment(f *testing.F) {
+	whole := sampleSegment(f, 1100)
 	many := slices.Repeat([]byte{0xff}, 9)
 	f.Add(uint32(0), []byte{0})
 	f.Add(uint32(len(whole)-300), []byte{0xff, 0xff, 0xff})
 	f.Add(uint32(len(whole)/2), append(many, 1))
 	f.Add(uint32(len(whole)-20), many[:8])
 	f.Add(uint32(13044), []byte("0")) // puts the documents of a term out of order
-	f.Fuzz(func(t *testing.T, at uint32, bytes []byte) {
-		data := slices.Clone(whole)
-		copy(data[int(at)%len(data):], bytes)
-		segment, err := inverted.Open(data)
-		if err != nil {
-			return
+	f.Fuzz(func(t *testing.T, at uint32, bytes []byte) { readCorrupt(t, whole, at, bytes) })
+}
+
+// Sums of stored numbers must not wrap around, wherever such a number stands.
+func TestLargestNumbersAnywhereInASegment(t *testing.T) {
+	whole := sampleSegment(t, 140)
+	for at := range uint32(len(whole)) {
+		for _, number := range []uint64{math.MaxUint64, math.MaxUint64 - 20, math.MaxInt64, math.MaxUint32} {
+			readCorrupt(t, whole, at, binary.AppendUvarint(nil, number))
 		}
-		s := inverted.NewSnapshot()
-		if err := s.Add(segment, nil); err != nil {
-			t.Fatal(err)
+	}
+}
+
+// readCorrupt overwrites bytes of a segment and reads all of it.
+func readCorrupt(t *testing.T, whole []byte, at uint32, bytes []byte) {
+	data := slices.Clone(whole)
+	copy(data[int(at)%len(data):], bytes)
+	segment, err := inverted.Open(data)
+	if err != nil {
+		return
+	}
+	s := inverted.NewSnapshot()
+	if err := s.Add(segment, nil); err != nil {
+		t.Fatal(err)
+	}
+	for field, term := range map[string]string{"tag": "x", "text": "disk", "said": "disk", "n": schema.LongTerm(7), "_timestamp": ""} {
+		if p, err := s.Postings(field, []byte(term)); err == nil {
+			readAll(t, p)
 		}
-		for field, term := range map[string]string{"tag": "x", "text": "disk", "said": "disk", "n": schema.LongTerm(7), "_timestamp": ""} {
-			if p, err := s.Postings(field, []byte(term)); err == nil {
-				readAll(t, p)
-			}
-			if p, err := s.Postings(field, []byte(term)); err == nil && p.Skip(uint64(at)%1100) == nil {
-				readAll(t, p)
-			}
-			visited := 0
-			_ = s.EachTerm(field, func([]byte, uint64) error {
-				if visited++; visited > len(data) {
-					return errors.New("more terms than bytes")
-				}
-				return nil
-			})
-			if visited > len(data) {
-				t.Fatal("a dictionary does not end")
-			}
-			_, _ = inverted.NewBudget(1<<20).Numbers(s, field, s.Docs(), schema.LongOf)
-			c := s.Column(field)
-			for doc := range s.Docs() {
-				_, _ = c.Terms(doc)
-			}
+		if p, err := s.Postings(field, []byte(term)); err == nil && p.Skip(uint64(at)%1100) == nil {
+			readAll(t, p)
 		}
-		var merged counter
-		if _, _, _ = invert.Merge([]*inverted.Segment{segment}, nil, &merged, nil); int(merged) > 100*len(data) {
-			t.Fatalf("%d bytes were merged into %d", len(data), merged)
+		visited := 0
+		_ = s.EachTerm(field, func([]byte, uint64) error {
+			if visited++; visited > len(data) {
+				return errors.New("more terms than bytes")
+			}
+			return nil
+		})
+		if visited > len(data) {
+			t.Fatal("a dictionary does not end")
 		}
-	})
+		_, _ = inverted.NewBudget(1<<20).Numbers(s, field, s.Docs(), schema.LongOf)
+		c := s.Column(field)
+		for doc := range s.Docs() {
+			_, _ = c.Terms(doc)
+		}
+	}
+	var merged counter
+	if _, _, _ = invert.Merge([]*inverted.Segment{segment}, nil, &merged, nil); int(merged) > 100*len(data) {
+		t.Fatalf("%d bytes were merged into %d", len(data), merged)
+	}
 }
 
 type counter int

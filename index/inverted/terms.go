@@ -94,7 +94,7 @@ func (t *Terms) Next() (ok bool, err error) {
 	} else {
 		t.doc += int64(step>>1) ^ -int64(step&1)
 	}
-	if t.in.bad || t.Docs == 0 || t.Docs > t.field.docs || t.next > uint64(len(t.field.lists)) {
+	if t.in.bad || t.Docs == 0 || t.Docs > t.field.docs || t.next < t.list || t.next > uint64(len(t.field.lists)) {
 		return false, ErrFormat
 	}
 	return true, nil
