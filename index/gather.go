@@ -61,6 +61,7 @@ func (s *Searcher) newGathering(ctx context.Context, r Request) (*gathering, err
 	if len(g.search.Options.Indices) > 0 {
 		patterns = g.search.Options.Indices
 	}
+	s.expect(ctx, r.Who, patterns...)
 	if g.topics, err = s.resolve(r.Who, patterns, g.search.Options); err != nil {
 		return nil, err
 	}

@@ -43,6 +43,38 @@ func (s *Searcher) resolve(who Principal, patterns []string, options dsl.Options
 	return slices.DeleteFunc(slices.Clone(all), func(t *Topic) bool { return !chosen[t] }), nil
 }
 
+// laggingCluster is a Cluster whose topics may be older than those of another node.
+type laggingCluster interface {
+	CatchUp(context.Context)
+}
+
+// expect lets this node learn of the named topics, which another node may have created a moment ago. It disregards the
+// topics that the user may not read, so that the delay does not reveal which of them exist.
+func (s *Searcher) expect(ctx context.Context, who Principal, patterns ...string) {
+	lagging, ok := s.o.Cluster.(laggingCluster)
+	if !ok {
+		return
+	}
+	all := s.o.Cluster.Topics(who.Tenant)
+	for _, pattern := range patterns {
+		if pattern == "_all" || strings.HasPrefix(pattern, "-") || strings.Contains(pattern, "*") {
+			continue
+		}
+		name := strings.Trim(pattern, `"`)
+		if !slices.ContainsFunc(all, func(t *Topic) bool { return t.Name == name }) && s.mayInclude(who, name) {
+			lagging.CatchUp(ctx)
+			return
+		}
+	}
+}
+
+func (s *Searcher) mayInclude(who Principal, topic string) bool {
+	if filter, ok := s.o.Cluster.(topicFilter); ok {
+		return filter.MayInclude(who, topic)
+	}
+	return s.o.Cluster.MayRead(who, topic)
+}
+
 // anonymous is the name of a Principal that has not authenticated.
 const anonymous = "User:ANONYMOUS"
 
@@ -67,12 +99,8 @@ func (s *Searcher) named(who Principal, all []*Topic, pattern string, options ds
 		}
 		return nil, err
 	}
-	mayRead := s.o.Cluster.MayRead
-	if filter, ok := s.o.Cluster.(topicFilter); ok {
-		mayRead = filter.MayInclude
-	}
 	for _, t := range all {
-		if schema.Matches(pattern, t.Name) && mayRead(who, t.Name) {
+		if schema.Matches(pattern, t.Name) && s.mayInclude(who, t.Name) {
 			named = append(named, t)
 		}
 	}
@@ -87,7 +115,8 @@ func (s *Searcher) named(who Principal, all []*Topic, pattern string, options ds
 }
 
 // topic is the topic of that name.
-func (s *Searcher) topic(who Principal, name string) (*Topic, error) {
+func (s *Searcher) topic(ctx context.Context, who Principal, name string) (*Topic, error) {
+	s.expect(ctx, who, `"`+name+`"`)
 	return s.topicOf(who, s.o.Cluster.Topics(who.Tenant), name)
 }
 
@@ -126,6 +155,7 @@ type ShardStatus struct {
 // Topics tells of the topics that patterns name, as Request.Topics does, and that who may read. The error is a *dsl.Error for a
 // named topic that is not there or must not be read.
 func (s *Searcher) Topics(ctx context.Context, who Principal, patterns []string, options dsl.Options) ([]TopicStatus, error) {
+	s.expect(ctx, who, patterns...)
 	topics, err := s.resolve(who, patterns, options)
 	if err != nil {
 		return nil, err
@@ -155,7 +185,7 @@ func (s *Searcher) statusOf(t *Topic) TopicStatus {
 
 // Document reads one record from the log; nil if it is not there.
 func (s *Searcher) Document(ctx context.Context, who Principal, topic string, partition int32, offset int64, source dsl.Source) (*Hit, error) {
-	t, err := s.topic(who, topic)
+	t, err := s.topic(ctx, who, topic)
 	if err != nil || partition < 0 || int(partition) >= len(t.Partitions) || offset < 0 {
 		return nil, err
 	}
@@ -205,7 +235,7 @@ func (s *Searcher) readers(t *Topic, partition int32, offset int64) (nodes []int
 
 // Rebuild has the indexes of a topic built again on all nodes.
 func (s *Searcher) Rebuild(ctx context.Context, who Principal, topic string) error {
-	t, err := s.topic(who, topic)
+	t, err := s.topic(ctx, who, topic)
 	if err != nil {
 		return err
 	}

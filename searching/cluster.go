@@ -22,6 +22,8 @@ func (c others) Exists(tenant, topic string) bool {
 	return ok
 }
 
+func (c others) CatchUp(ctx context.Context) { c.n.fresh.Try(ctx) }
+
 func (c others) MayRead(who index.Principal, topic string) bool {
 	return who.Scope.Reads(topic) && c.rightsOf(who).May(auth.Read, auth.Topic, topic)
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/audit"
 	"github.com/chronik-stream/chronik/internal/budget"
 	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/fresh"
 	"github.com/chronik-stream/chronik/internal/serde"
 	"github.com/chronik-stream/chronik/internal/tasks"
 	"github.com/chronik-stream/chronik/internal/tier"
@@ -63,6 +64,7 @@ type Options struct {
 type Node struct {
 	o        Options
 	settings *inForce
+	fresh    *fresh.Metadata
 	topics   *topics
 	keeper   *follow.Keeper
 	searcher *index.Searcher
@@ -85,6 +87,7 @@ func New(life context.Context, o Options) (*Node, error) {
 	n := &Node{
 		o: o, settings: &inForce{settings: o.Settings, maxOpen: o.MaxOpen - o.MaxOpen/2}, topics: newTopics(o.Meta),
 		life: life, due: make(chan struct{}, 1), kept: map[hosting.Key]bool{}, wanted: map[hosting.Key]bool{},
+		fresh: fresh.New(life, o.Tasks, o.Meta.CatchUp),
 	}
 	waits := new(schedulerWaits)
 	keeper, err := follow.New(follow.Options{

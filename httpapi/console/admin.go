@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"reflect"
 	"strconv"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -61,7 +60,7 @@ func (c *Console) adminRequest(ctx context.Context, q *request) (any, error) {
 		return nil, err
 	}
 	if api.access == changes {
-		c.catchUp(ctx)
+		c.fresh.Try(ctx)
 	}
 	return resp, firstError(reflect.ValueOf(resp))
 }
@@ -73,13 +72,6 @@ func findAdminAPI(name string) (adminAPI, error) {
 		}
 	}
 	return adminAPI{}, refuse(http.StatusNotFound, "the console does not send %.100s requests", name)
-}
-
-// catchUp lets the user's next request see a change that another broker has made.
-func (c *Console) catchUp(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
-	defer cancel()
-	_ = c.o.Meta.CatchUp(ctx) // otherwise the change shows with the app's next refresh
 }
 
 // firstError returns the first error code anywhere in a Kafka response.

@@ -23,6 +23,7 @@ import (
 	"github.com/chronik-stream/chronik/httpapi/search"
 	"github.com/chronik-stream/chronik/internal/audit"
 	"github.com/chronik-stream/chronik/internal/budget"
+	"github.com/chronik-stream/chronik/internal/fresh"
 	"github.com/chronik-stream/chronik/internal/serde"
 	"github.com/chronik-stream/chronik/internal/tasks"
 	"github.com/chronik-stream/chronik/raftmeta"
@@ -96,6 +97,7 @@ type Console struct {
 	opening chan struct{} // has a token while an unusually large batch is decompressed
 	pipes   *pipeListener
 	history *history
+	fresh   *fresh.Metadata
 	mux     func() *http.ServeMux // built on first use
 }
 
@@ -104,6 +106,7 @@ func New(life context.Context, o Options) *Console {
 	c := &Console{
 		o: o, life: life, turns: budget.NewPool("console_requests", maxRequests), opening: make(chan struct{}, 1),
 		pipes:   newPipeListener(),
+		fresh:   fresh.New(life, o.Tasks, o.Meta.CatchUp),
 		history: newHistory(min(maxHistoryBytes, o.Budget.Process.ScalableBytes()/64)),
 	}
 	c.mux = sync.OnceValue(c.newMux)

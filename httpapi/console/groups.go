@@ -157,11 +157,11 @@ type offsetLine struct {
 const maxOffsets = 10_000
 
 // group checks the permission first, so that a user without it cannot tell whether the group exists.
-func (q *request) group(o auth.Operation, name string) (*raftmeta.Group, error) {
+func (c *Console) group(ctx context.Context, q *request, o auth.Operation, name string) (*raftmeta.Group, error) {
 	if err := q.require(o, auth.Group, name); err != nil {
 		return nil, err
 	}
-	g, ok := q.image.Group(q.login.Tenant, name)
+	g, ok := find(ctx, c, q, (*raftmeta.Image).Group, name)
 	if !ok {
 		return nil, refuse(http.StatusNotFound, "no such group: %.255s", name)
 	}
@@ -169,7 +169,7 @@ func (q *request) group(o auth.Operation, name string) (*raftmeta.Group, error) 
 }
 
 func (c *Console) describeGroup(ctx context.Context, q *request) (any, error) {
-	g, err := q.group(auth.Describe, q.URL.Query().Get("name"))
+	g, err := c.group(ctx, q, auth.Describe, q.URL.Query().Get("name"))
 	if err != nil {
 		return nil, err
 	}

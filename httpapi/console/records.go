@@ -65,7 +65,7 @@ const (
 
 // readRecord returns the whole record with the id partition-offset.
 func (c *Console) readRecord(ctx context.Context, q *request) (any, error) {
-	t, err := q.topic(auth.Read, q.PathValue("topic"))
+	t, err := c.topic(ctx, q, auth.Read, q.PathValue("topic"))
 	if err != nil {
 		return nil, err
 	}
@@ -137,7 +137,7 @@ func (c *Console) produce(ctx context.Context, q *request) (_ any, err error) {
 	if !c.acceptsRecords() {
 		return nil, refuse(http.StatusForbidden, "producing over HTTP is turned off [http.ingest.enable]")
 	}
-	t, err := q.topic(auth.Write, q.PathValue("topic"))
+	t, err := c.topic(ctx, q, auth.Write, q.PathValue("topic"))
 	if err != nil {
 		return nil, err
 	}

@@ -213,13 +213,25 @@ func (q *request) can(o auth.Operation, kind auth.Kind, name string) bool {
 }
 
 // topic checks the permission first, so that a user without it cannot tell whether the topic exists.
-func (q *request) topic(o auth.Operation, name string) (*raftmeta.Topic, error) {
+func (c *Console) topic(ctx context.Context, q *request, o auth.Operation, name string) (*raftmeta.Topic, error) {
 	if err := q.require(o, auth.Topic, name); err != nil {
 		return nil, err
 	}
-	t, ok := q.image.Topic(q.login.Tenant, name)
+	t, ok := find(ctx, c, q, (*raftmeta.Image).Topic, name)
 	if !ok {
 		return nil, refuse(http.StatusNotFound, "no such topic: %.255s", name)
 	}
 	return t, nil
+}
+
+// find looks a name up in the request's image, and after a miss in a fresh one, which the request then uses.
+func find[T any](
+	ctx context.Context, c *Console, q *request, in func(*raftmeta.Image, string, string) (T, bool), name string,
+) (T, bool) {
+	if found, ok := in(q.image, q.login.Tenant, name); ok {
+		return found, true
+	}
+	c.fresh.Try(ctx)
+	q.image = c.o.Meta.Image()
+	return in(q.image, q.login.Tenant, name)
 }

@@ -45,7 +45,7 @@ func (c *Console) previewReset(ctx context.Context, q *request) (any, error) {
 	if !slices.Contains([]string{"earliest", "latest", "time", "offset", "shift"}, asked.To) {
 		return nil, invalid("to must be earliest, latest, time, offset or shift")
 	}
-	g, t, err := q.groupAndTopic(asked.Group, asked.Topic)
+	g, t, err := c.groupAndTopic(ctx, q, asked.Group, asked.Topic)
 	if err != nil {
 		return nil, err
 	}
@@ -110,7 +110,7 @@ func (c *Console) reset(ctx context.Context, q *request) (any, error) {
 	if err := q.decode(&plan); err != nil {
 		return nil, err
 	}
-	g, t, err := q.groupAndTopic(plan.Group, plan.Topic)
+	g, t, err := c.groupAndTopic(ctx, q, plan.Group, plan.Topic)
 	if err != nil {
 		return nil, err
 	}
@@ -146,7 +146,7 @@ func (c *Console) commit(ctx context.Context, q *request, g *raftmeta.Group, t k
 	if err != nil {
 		return err
 	}
-	c.catchUp(ctx)
+	c.fresh.Try(ctx)
 	for _, t := range resp.Topics {
 		if len(t.Partitions) > 0 && t.Partitions[0].ErrorCode == kerr.UnknownMemberID.Code {
 			return refuse(http.StatusConflict, "the group has active members: stop them first; nothing was reset")
@@ -155,9 +155,11 @@ func (c *Console) commit(ctx context.Context, q *request, g *raftmeta.Group, t k
 	return firstError(reflect.ValueOf(resp))
 }
 
-func (q *request) groupAndTopic(group, topic string) (g *raftmeta.Group, t *raftmeta.Topic, err error) {
-	if g, err = q.group(auth.Read, group); err == nil {
-		t, err = q.topic(auth.Read, topic)
+func (c *Console) groupAndTopic(
+	ctx context.Context, q *request, group, topic string,
+) (g *raftmeta.Group, t *raftmeta.Topic, err error) {
+	if g, err = c.group(ctx, q, auth.Read, group); err == nil {
+		t, err = c.topic(ctx, q, auth.Read, topic)
 	}
 	return g, t, err
 }

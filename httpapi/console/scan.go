@@ -64,7 +64,7 @@ type span struct {
 }
 
 func (c *Console) scan(ctx context.Context, q *request) (any, error) {
-	t, err := q.topic(auth.Read, q.PathValue("topic"))
+	t, err := c.topic(ctx, q, auth.Read, q.PathValue("topic"))
 	if err != nil {
 		return nil, err
 	}

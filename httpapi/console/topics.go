@@ -139,7 +139,7 @@ type partitionLine struct {
 }
 
 func (c *Console) describeTopic(ctx context.Context, q *request) (any, error) {
-	t, err := q.topic(auth.Describe, q.PathValue("topic"))
+	t, err := c.topic(ctx, q, auth.Describe, q.PathValue("topic"))
 	if err != nil {
 		return nil, err
 	}

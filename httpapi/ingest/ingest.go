@@ -26,6 +26,7 @@ import (
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/internal/audit"
 	"github.com/chronik-stream/chronik/internal/budget"
+	"github.com/chronik-stream/chronik/internal/fresh"
 	"github.com/chronik-stream/chronik/internal/tasks"
 	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/rights"
@@ -78,13 +79,14 @@ type Options struct {
 type handler struct {
 	Options
 	life    context.Context
+	fresh   *fresh.Metadata
 	metrics metrics
 	turns   [256]atomic.Uint32 // the next partition for records without a key, by the first byte of the topic id
 }
 
 // New returns the handler for the requests that Serves accepts. Requests end with life.
 func New(life context.Context, o Options) http.Handler {
-	return &handler{Options: o, life: life, metrics: newMetrics(o.Registerer)}
+	return &handler{Options: o, life: life, fresh: fresh.New(life, o.Tasks, o.Meta.CatchUp), metrics: newMetrics(o.Registerer)}
 }
 
 // request is what an endpoint is given.

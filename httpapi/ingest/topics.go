@@ -130,7 +130,7 @@ func (h *handler) createDataStream(ctx context.Context, q *request) (reply, erro
 const describedCost = 8 << 10
 
 // dataStreams describes topics as data streams with one backing index.
-func (h *handler) dataStreams(_ context.Context, q *request) (reply, error) {
+func (h *handler) dataStreams(ctx context.Context, q *request) (reply, error) {
 	if err := q.accept("expand_wildcards"); err != nil {
 		return reply{}, err
 	}
@@ -138,6 +138,7 @@ func (h *handler) dataStreams(_ context.Context, q *request) (reply, error) {
 	if err != nil {
 		return reply{}, err
 	}
+	h.fresh.Try(ctx) // another node may just have created a topic
 	img := h.Meta.Image()
 	for _, name := range patterns {
 		if strings.Contains(name, "*") {

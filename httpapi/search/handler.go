@@ -16,6 +16,7 @@ import (
 	"github.com/chronik-stream/chronik/index"
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/internal/budget"
+	"github.com/chronik-stream/chronik/internal/fresh"
 )
 
 // Searcher is what this package needs of an index.Searcher, whose methods say what they promise.
@@ -175,7 +176,7 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request, e endpoint, q *r
 	limits := q.settings.Request
 	ctx, cancel := context.WithTimeout(r.Context(), limits.MaxTimeout+limits.MaxWaitTimeout+5*time.Second)
 	defer cancel()
-	answer, err := e.serve(h, ctx, q)
+	answer, err := e.serve(h, fresh.Once(ctx), q)
 	if refused := (*dsl.Error)(nil); h.Who != nil && r.Header.Get("Authorization") == "" && errors.As(err, &refused) && refused.Type == index.Forbidden {
 		err = &refusal{status: http.StatusUnauthorized, kind: refused.Type, reason: refused.Reason + ": log in"}
 	}

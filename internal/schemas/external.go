@@ -143,7 +143,7 @@ func (x *external) begin(ref schemaid.Ref, urgent bool) (*lookup, error) {
 	case len(x.pending) >= maxPending || !urgent && len(x.pending) >= maxPending/2:
 		return nil, errQueue
 	case !x.running && !x.o.Tasks.Enter():
-		return nil, errStopping
+		return nil, errors.New("the node is stopping")
 	default:
 		l = &lookup{retry: last != nil, done: make(chan struct{})}
 		if x.pending[ref] = l; !x.running {

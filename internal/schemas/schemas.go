@@ -23,6 +23,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/confluent"
 	"github.com/chronik-stream/chronik/internal/fair"
+	"github.com/chronik-stream/chronik/internal/fresh"
 	"github.com/chronik-stream/chronik/internal/tasks"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
@@ -47,7 +48,7 @@ type Options struct {
 // Registry has the registries of all tenants. It is safe for concurrent use.
 type Registry struct {
 	o        Options
-	fresh    *freshness
+	fresh    *fresh.Metadata
 	parsed   *cache[[32]byte]
 	parsing  *fair.Pool // turns to parse or compare
 	parsers  *gates     // by tenant
@@ -67,7 +68,7 @@ const (
 func New(life context.Context, o Options) (_ *Registry, err error) {
 	cacheBytes := min(maxCacheBytes, o.Budget.Process.ScalableBytes()/32)
 	r := &Registry{
-		o: o, fresh: &freshness{life: life, catchUp: o.Meta.CatchUp, tasks: o.Tasks}, parsed: newCache[[32]byte](cacheBytes),
+		o: o, fresh: fresh.New(life, o.Tasks, o.Meta.CatchUp), parsed: newCache[[32]byte](cacheBytes),
 		parsing: fair.NewPool(maxParsing), parsers: &gates{}, writers: &gates{},
 	}
 	metrics := promauto.With(o.Registerer)
@@ -116,7 +117,7 @@ func (r *Registry) Read(ctx context.Context, tenant string, read func(View) erro
 
 // Fresh returns a view with everything that was committed before the call.
 func (r *Registry) Fresh(ctx context.Context, tenant string) (View, error) {
-	if err := r.fresh.wait(ctx); err != nil {
+	if err := r.fresh.CatchUp(ctx); err != nil {
 		return View{}, confluent.Errorf(confluent.Unavailable,
 			"This node cannot reach the metadata quorum; retry, or use another node (%s)", err)
 	}

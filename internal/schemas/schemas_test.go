@@ -3,11 +3,7 @@ package schemas
 import (
 	"context"
 	"errors"
-	"sync"
-	"sync/atomic"
 	"testing"
-	"testing/synctest"
-	"time"
 
 	"github.com/chronik-stream/chronik/internal/budget"
 	"github.com/chronik-stream/chronik/internal/config"
@@ -70,30 +66,6 @@ func TestANodeThatLagsNeverSaysMissing(t *testing.T) {
 			t.Errorf("produce, partitioned %t: %v", meta.partitioned, err)
 		}
 	}
-}
-
-func TestCallersShareACatchUpThatBeginsAfterThem(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var begun, ended atomic.Int32
-		f := &freshness{life: t.Context(), tasks: new(tasks.Group), catchUp: func(context.Context) error {
-			begun.Add(1)
-			time.Sleep(5 * time.Millisecond)
-			ended.Add(1)
-			return nil
-		}}
-		var callers sync.WaitGroup
-		for range 100 {
-			time.Sleep(time.Millisecond)
-			callers.Go(func() {
-				if before := begun.Load(); f.wait(t.Context()) != nil || ended.Load() <= before {
-					t.Error("a caller was served by a catch-up that had begun before it")
-				}
-			})
-		}
-		if callers.Wait(); begun.Load() > 7 {
-			t.Errorf("%d catch-ups in 100 ms", begun.Load())
-		}
-	})
 }
 
 func BenchmarkValidate(b *testing.B) {
