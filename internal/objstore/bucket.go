@@ -8,9 +8,11 @@ import (
 	"fmt"
 	"io"
 	"iter"
+	"math/rand/v2"
 	"net/http"
 	"net/url"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -25,18 +27,37 @@ const (
 	// patience is how long a request may make no progress. It includes the time that a store takes to acknowledge the
 	// last bytes of an upload.
 	patience = 20 * time.Second
-	attempts = 3
-	backoff  = 500 * time.Millisecond
+	// attempts are few, because most callers try again by themselves. persistentAttempts span about a minute.
+	attempts, persistentAttempts = 3, 10
+	backoff, maxBackoff          = 500 * time.Millisecond, 10 * time.Second
+	// idleConnections is about what a cold search uses at once.
+	idleConnections = 64
 )
+
+type persistentKey struct{}
+
+// Persistent returns a context whose requests outlast a short outage of a bucket. It is for long work that a failure ends.
+func Persistent(ctx context.Context) context.Context {
+	return context.WithValue(ctx, persistentKey{}, true)
+}
+
+// mayRetry waits before another attempt, if there is to be one. The jitter keeps nodes that a store has throttled apart.
+func (b *bucket) mayRetry(ctx context.Context, attempt int) bool {
+	if attempt >= persistentAttempts || attempt >= attempts && ctx.Value(persistentKey{}) == nil {
+		return false
+	}
+	wait := min(b.backoff<<(attempt-1), maxBackoff)
+	return deadline.Sleep(ctx, wait*3/4+rand.N(wait/2)) == nil
+}
 
 // bucket is a prefix in an S3 bucket. It sends each object with one plain PUT: multipart uploads leave hidden parts
 // behind, and streaming signatures and trailing checksums are missing from many compatible stores.
 type bucket struct {
-	client       *minio.Core
-	credentials  *credentials.Credentials
-	name, prefix string // the prefix is empty or ends in a slash
-	location     string
-	patience     time.Duration
+	client            *minio.Core
+	credentials       *credentials.Credentials
+	name, prefix      string // the prefix is empty or ends in a slash
+	location          string
+	patience, backoff time.Duration
 }
 
 func openBucket(location string) (Store, error) {
@@ -56,7 +77,7 @@ func openBucket(location string) (Store, error) {
 			return nil, fmt.Errorf("unknown parameter %.40q: there are endpoint, region, credentials and addressing", name)
 		}
 	}
-	b := &bucket{name: u.Host, location: location, patience: patience}
+	b := &bucket{name: u.Host, location: location, patience: patience, backoff: backoff}
 	if prefix := strings.Trim(u.Path, "/"); prefix != "" {
 		b.prefix = prefix + "/"
 	}
@@ -86,8 +107,14 @@ func (b *bucket) connect(query url.Values) (err error) {
 	if !known {
 		return errors.New("the parameter addressing must be path or virtual, or be left out")
 	}
+	secure := endpoint.Scheme == "https"
+	transport, err := minio.DefaultTransport(secure)
+	if err != nil {
+		return err
+	}
+	transport.MaxIdleConnsPerHost = idleConnections
 	b.client, err = minio.NewCore(endpoint.Host, &minio.Options{
-		Creds: b.credentials, Secure: endpoint.Scheme == "https", BucketLookup: lookup, MaxRetries: 1,
+		Creds: b.credentials, Secure: secure, Transport: onlyS3{transport}, BucketLookup: lookup, MaxRetries: 1,
 		Region: cmp.Or(query.Get("region"), os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"),
 			s3utils.GetRegionFromURL(*endpoint), "us-east-1"),
 	})
@@ -107,19 +134,25 @@ func (b *bucket) do(ctx context.Context, act, key string, request func(ctx conte
 		if cause := context.Cause(watched); cause != nil && !errors.Is(cause, context.Canceled) {
 			err = cause
 		}
-		stop()
-		if attempt < attempts && isTransient(err) {
-			err = deadline.Sleep(ctx, backoff<<(attempt-1))
+		if stop(); isTransient(err) && b.mayRetry(ctx, attempt) {
+			err = nil
+		} else if ctx.Err() != nil {
+			err = context.Cause(ctx)
 		}
 	}
-	return fmt.Errorf("%s s3://%s/%s%s at %s: %w", act, b.name, b.prefix, key, b.client.EndpointURL(), explain(err))
+	return b.failure(act, key, explain(err))
+}
+
+func (b *bucket) failure(act, key string, err error) error {
+	return fmt.Errorf("%s s3://%s/%s%s at %s: %w", act, b.name, b.prefix, key, b.client.EndpointURL(), err)
 }
 
 // checkCredentials prevents anonymous requests, whose rejection would not say what is missing.
 func (b *bucket) checkCredentials() error {
 	found, err := b.credentials.GetWithContext(&credentials.CredContext{Client: &http.Client{Timeout: b.patience}})
-	if err == nil && found.AccessKeyID == "" {
-		return errors.New("no credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_SHARED_CREDENTIALS_FILE")
+	if err == nil && (found.AccessKeyID == "" || found.SecretAccessKey == "") {
+		return errors.New("no credentials: set both AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or check that " +
+			"AWS_SHARED_CREDENTIALS_FILE can be read and has the profile that AWS_PROFILE names")
 	}
 	return err
 }
@@ -127,7 +160,8 @@ func (b *bucket) checkCredentials() error {
 func isTransient(err error) bool {
 	response := minio.ToErrorResponse(err)
 	return response.StatusCode == 0 || response.StatusCode >= 500 || response.StatusCode == http.StatusTooManyRequests ||
-		response.Code == "RequestTimeout" || response.Code == "BadDigest"
+		response.StatusCode == http.StatusRequestTimeout ||
+		slices.Contains([]string{"RequestTimeout", "BadDigest", "OperationAborted"}, response.Code)
 }
 
 func explain(err error) error {
@@ -136,6 +170,9 @@ func explain(err error) error {
 		return ErrNotFound
 	case response.Code == minio.NoSuchBucket:
 		return errors.New("the bucket does not exist: create it first")
+	case response.StatusCode/100 == 3:
+		return fmt.Errorf("the store redirects the request (%s): set region=%s or another endpoint", response.Code,
+			cmp.Or(response.Region, "NAME"))
 	case response.StatusCode == http.StatusForbidden:
 		return fmt.Errorf("%s: %w Check the credentials, the region, the clock and the bucket's policy", response.Code, err)
 	case response.Code != "":
@@ -156,44 +193,18 @@ func (b *bucket) Put(ctx context.Context, key string, body Body) error {
 }
 
 func (b *bucket) Get(ctx context.Context, key string) (io.ReadCloser, error) {
-	return b.get(ctx, key, minio.GetObjectOptions{})
+	return b.download(ctx, key, 0, toTheEnd)
 }
 
 func (b *bucket) GetRange(ctx context.Context, key string, offset, length int64) (io.ReadCloser, error) {
-	var options minio.GetObjectOptions
-	if err := options.SetRange(offset, offset+length-1); err != nil {
-		return nil, err
-	}
-	return b.get(ctx, key, options)
+	return b.download(ctx, key, offset, offset+length)
 }
 
-func (b *bucket) get(ctx context.Context, key string, options minio.GetObjectOptions) (content io.ReadCloser, err error) {
-	err = b.do(ctx, "read", key, func(ctx context.Context, progress, stop func()) error {
-		body, _, _, err := b.client.GetObject(ctx, b.name, b.prefix+key, options)
-		if err == nil {
-			content = download{&watchedReader{ctx, body, progress}, body, stop}
-		}
-		return err
-	})
-	return content, err
-}
-
-type download struct {
-	io.Reader
-	body io.Closer
-	stop func()
-}
-
-func (d download) Close() error {
-	defer d.stop()
-	return d.body.Close()
-}
-
-// List continues after the last key if a request fails.
+// List continues after the last key if a request fails, for as long as that gets further.
 func (b *bucket) List(ctx context.Context, prefix string) iter.Seq2[Object, error] {
 	return func(yield func(Object, error) bool) {
 		options := minio.ListObjectsOptions{Prefix: b.prefix + prefix, Recursive: true}
-		err := b.do(ctx, "list", prefix, func(ctx context.Context, progress, stop func()) error {
+		list := func(ctx context.Context, progress, stop func()) error {
 			defer stop()
 			for o := range b.client.ListObjectsIter(ctx, b.name, options) {
 				if o.Err != nil {
@@ -207,9 +218,15 @@ func (b *bucket) List(ctx context.Context, prefix string) iter.Seq2[Object, erro
 				progress()
 			}
 			return ctx.Err() // the iterator ends silently with its context
-		})
-		if err != nil {
-			yield(Object{}, err)
+		}
+		for {
+			before := options.StartAfter
+			if err := b.do(ctx, "list", prefix, list); err == nil {
+				return
+			} else if options.StartAfter == before || ctx.Err() != nil {
+				yield(Object{}, err)
+				return
+			}
 		}
 	}
 }

@@ -12,24 +12,28 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/chronik-stream/chronik/internal/vfs"
 )
 
 // directory keeps each object in a file. A crash can leave a file whose name is a key plus ".tmp" and a random text.
 // It is listed like an object, so that it can be deleted like one.
-type directory string
+type directory struct {
+	root string
+	*mount
+}
 
 // maxReserve is the most that Put leaves free. It is above the reserve of a node, which may share the file system.
 const maxReserve = 1 << 30
 
-func (d directory) String() string { return string(d) }
+func (d directory) String() string { return d.root }
 
 func (d directory) path(key string) (string, error) {
 	if !filepath.IsLocal(key) {
 		return "", fmt.Errorf("%q is not a valid key", key)
 	}
-	return filepath.Join(string(d), filepath.FromSlash(key)), nil
+	return filepath.Join(d.root, filepath.FromSlash(key)), nil
 }
 
 func (d directory) Put(ctx context.Context, key string, body Body) error {
@@ -37,11 +41,18 @@ func (d directory) Put(ctx context.Context, key string, body Body) error {
 	if err != nil {
 		return err
 	}
+	content := body.Open()
+	return d.call(ctx, func(ctx context.Context, progress func()) error {
+		return d.put(path, &watchedReader{ctx, content, progress}, body)
+	})
+}
+
+func (d directory) put(path string, content io.Reader, body Body) error {
 	f, err := create(path + ".tmp" + rand.Text())
 	if err != nil {
 		return err
 	}
-	err = errors.Join(write(ctx, f, body), f.Close())
+	err = errors.Join(write(f, content, body), f.Close())
 	if err == nil {
 		err = os.Rename(f.Name(), path)
 	}
@@ -49,7 +60,7 @@ func (d directory) Put(ctx context.Context, key string, body Body) error {
 		return errors.Join(err, os.Remove(f.Name()))
 	}
 	for dir := filepath.Dir(path); ; dir = filepath.Dir(dir) { // any of them may be new
-		if err := (vfs.OS{}).SyncDir(dir); err != nil || dir == string(d) {
+		if err := (vfs.OS{}).SyncDir(dir); err != nil || dir == d.root {
 			return err
 		}
 	}
@@ -68,14 +79,14 @@ func create(path string) (f *os.File, err error) {
 	return f, err
 }
 
-func write(ctx context.Context, f *os.File, body Body) error {
+func write(f *os.File, content io.Reader, body Body) error {
 	usage, err := vfs.OS{}.Usage(filepath.Dir(f.Name()))
 	if reserve := min(usage.Total/10, maxReserve); err == nil && usage.Free-body.Size < reserve {
 		return fmt.Errorf("the file system of the object store is nearly full: %d MiB are free, and %d MiB must stay free",
 			usage.Free>>20, reserve>>20)
 	}
 	sum := md5.New()
-	n, err := io.Copy(io.MultiWriter(f, sum), &watchedReader{ctx: ctx, from: body.Open(), progress: func() {}})
+	n, err := io.Copy(io.MultiWriter(f, sum), content)
 	switch {
 	case err != nil:
 		return err
@@ -89,52 +100,112 @@ func (d directory) Get(ctx context.Context, key string) (io.ReadCloser, error) {
 	return d.GetRange(ctx, key, 0, math.MaxInt64)
 }
 
-func (d directory) GetRange(_ context.Context, key string, offset, length int64) (io.ReadCloser, error) {
+func (d directory) GetRange(ctx context.Context, key string, offset, length int64) (io.ReadCloser, error) {
 	path, err := d.path(key)
 	if err != nil {
 		return nil, err
 	}
-	f, err := os.Open(path)
+	var f *os.File // if the call is abandoned, the garbage collector closes it
+	err = d.call(ctx, func(context.Context, func()) (err error) {
+		f, err = os.Open(path)
+		return err
+	})
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("%s: %w", path, ErrNotFound)
 	} else if err != nil {
 		return nil, err
 	}
-	return download{io.NewSectionReader(f, offset, length), f, func() {}}, nil
+	return &fileReader{ctx: ctx, mount: d.mount, content: io.NewSectionReader(f, offset, length), Closer: f}, nil
+}
+
+// fileReader reads into a buffer of its own, because an abandoned call may still write to it.
+type fileReader struct {
+	io.Closer
+	ctx     context.Context
+	mount   *mount
+	content io.Reader
+	buffer  []byte
+	err     error
+}
+
+func (r *fileReader) Read(p []byte) (int, error) {
+	if r.err != nil {
+		return 0, r.err
+	}
+	if want := min(len(p), 1<<20); len(r.buffer) < want {
+		r.buffer = make([]byte, want)
+	}
+	var n int
+	var readErr error
+	if r.err = r.mount.run(r.ctx, func(context.Context, func()) error {
+		n, readErr = r.content.Read(r.buffer[:min(len(p), len(r.buffer))])
+		return nil
+	}); r.err != nil {
+		return 0, r.err
+	}
+	return copy(p, r.buffer[:n]), readErr
 }
 
 func (d directory) List(ctx context.Context, prefix string) iter.Seq2[Object, error] {
 	return func(yield func(Object, error) bool) {
-		err := fs.WalkDir(os.DirFS(string(d)), filepath.Clean(prefix), func(key string, entry fs.DirEntry, err error) error {
-			var info fs.FileInfo
-			if err == nil && !entry.IsDir() {
-				info, err = entry.Info()
-			}
-			switch {
-			case errors.Is(err, fs.ErrNotExist): // never created, or just deleted
-			case err != nil:
+		for pending := []string{filepath.Clean(prefix)}; len(pending) > 0; {
+			folder := pending[len(pending)-1]
+			var objects []Object
+			var folders []string
+			if err := d.call(ctx, func(ctx context.Context, progress func()) (err error) {
+				objects, folders, err = d.readFolder(ctx, folder, progress)
 				return err
-			case info != nil && !yield(Object{key, info.Size()}, nil):
-				return fs.SkipAll
+			}); err != nil {
+				yield(Object{}, fmt.Errorf("list %s: %w", d, err))
+				return
 			}
-			return ctx.Err()
-		})
-		if err != nil {
-			yield(Object{}, fmt.Errorf("list %s: %w", d, err))
+			for _, o := range objects {
+				if !yield(o, nil) {
+					return
+				}
+			}
+			slices.Reverse(folders)
+			pending = append(pending[:len(pending)-1], folders...)
 		}
 	}
 }
 
-func (d directory) Delete(_ context.Context, key string) error {
+// readFolder passes over what was never created, or has just been deleted.
+func (d directory) readFolder(
+	ctx context.Context, folder string, progress func(),
+) (objects []Object, folders []string, _ error) {
+	entries, err := fs.ReadDir(os.DirFS(d.root), folder)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, nil, err
+	}
+	for _, entry := range entries {
+		key := filepath.Join(folder, entry.Name())
+		if entry.IsDir() {
+			folders = append(folders, key)
+		} else if info, err := entry.Info(); err == nil {
+			objects = append(objects, Object{key, info.Size()})
+		} else if !errors.Is(err, fs.ErrNotExist) {
+			return nil, nil, err
+		}
+		if progress(); ctx.Err() != nil {
+			break
+		}
+	}
+	return objects, folders, context.Cause(ctx)
+}
+
+func (d directory) Delete(ctx context.Context, key string) error {
 	path, err := d.path(key)
 	if err != nil {
 		return err
 	}
-	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	for dir := filepath.Dir(path); dir != string(d) && os.Remove(dir) == nil; { // as far as they are empty
-		dir = filepath.Dir(dir)
-	}
-	return nil
+	return d.call(ctx, func(context.Context, func()) error {
+		if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		for dir := filepath.Dir(path); dir != d.root && os.Remove(dir) == nil; { // as far as they are empty
+			dir = filepath.Dir(dir)
+		}
+		return nil
+	})
 }

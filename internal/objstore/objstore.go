@@ -52,7 +52,7 @@ func Bytes(b []byte) Body {
 // ErrNotFound means that the store is reachable and does not have the object.
 var ErrNotFound = errors.New("the object does not exist")
 
-// Open returns the store at s3://BUCKET/PREFIX or in a directory. It does no I/O.
+// Open returns the store at s3://BUCKET/PREFIX or in a directory. It makes no request, and creates nothing.
 func Open(location string) (Store, error) {
 	scheme, _, isURL := strings.Cut(location, "://")
 	switch {
@@ -60,7 +60,10 @@ func Open(location string) (Store, error) {
 		return nil, errors.New("the location is empty: give s3://BUCKET/PREFIX or a directory")
 	case !isURL:
 		root, err := filepath.Abs(location)
-		return directory(root), err
+		if err != nil {
+			return nil, err
+		}
+		return directory{root, mountOf(root, deviceOf)}, nil
 	case strings.EqualFold(scheme, "s3"):
 		return openBucket(location)
 	}

@@ -1,10 +1,14 @@
 package objstore
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -51,6 +55,7 @@ func serving(t *testing.T, handle func(n int32, w http.ResponseWriter, r *http.R
 	if err != nil {
 		t.Fatal(err)
 	}
+	store.(*bucket).backoff = time.Millisecond
 	return store.(*bucket), requests
 }
 
@@ -88,4 +93,138 @@ func TestNoRequestWithoutCredentials(t *testing.T) {
 	if _, err := b.Get(t.Context(), "key"); err == nil || !strings.Contains(err.Error(), "no credentials") || requests.Load() > 0 {
 		t.Errorf("%d requests, %v", requests.Load(), err)
 	}
+}
+
+// use makes each kind of request.
+func use(ctx context.Context, s Store) map[string]error {
+	errs := map[string]error{"put": s.Put(ctx, "a/key", Bytes([]byte("content"))), "list": nil}
+	_, errs["get"] = read(s.Get(ctx, "a/key"))
+	_, errs["range"] = read(s.GetRange(ctx, "a/key", 2, 3))
+	for _, err := range s.List(ctx, "a/") {
+		errs["list"] = err
+	}
+	errs["delete"] = s.Delete(ctx, "a/key")
+	return errs
+}
+
+func read(content io.ReadCloser, err error) (string, error) {
+	if err != nil {
+		return "", err
+	}
+	defer content.Close()
+	data, err := io.ReadAll(content)
+	return string(data), err
+}
+
+func expectAll(t *testing.T, errs map[string]error, want string) {
+	t.Helper()
+	for request, err := range errs {
+		if err == nil || errors.Is(err, ErrNotFound) || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v, want %q", request, err, want)
+		}
+	}
+}
+
+func TestOtherServersAreNotTakenForS3(t *testing.T) {
+	for want, handle := range map[string]http.HandlerFunc{
+		"404 is not that of an S3 server": http.NotFound,
+		"200 is not that of an S3 server": func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "<html></html>") },
+		"region=eu-west-1": func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("X-Amz-Bucket-Region", "eu-west-1")
+			w.WriteHeader(http.StatusMovedPermanently)
+		},
+	} {
+		b, _ := serving(t, func(_ int32, w http.ResponseWriter, r *http.Request) { handle(w, r) })
+		expectAll(t, use(t.Context(), b), want)
+	}
+}
+
+const alphabet = "abcdefghijklmnopqrstuvwxyz"
+
+func serveAlphabet(w http.ResponseWriter, r *http.Request) {
+	http.ServeContent(w, r, "", time.Unix(1e9, 0), strings.NewReader(alphabet))
+}
+
+func TestAnIgnoredRangeIsNamed(t *testing.T) {
+	b, _ := serving(t, func(_ int32, w http.ResponseWriter, r *http.Request) {
+		r.Header.Del("Range")
+		serveAlphabet(w, r)
+	})
+	if got, err := read(b.GetRange(t.Context(), "key", 0, 3)); got != "abc" || err != nil {
+		t.Errorf("from the start: %q, %v", got, err)
+	}
+	_, err := read(b.GetRange(t.Context(), "key", 2, 3))
+	expectAll(t, map[string]error{"from the middle": err}, "ignores the Range header")
+}
+
+// breaking ends the connection after some bytes of a longer body.
+type breaking struct {
+	http.ResponseWriter
+	after int
+}
+
+func (w breaking) Write(p []byte) (int, error) {
+	n, err := w.ResponseWriter.Write(p[:min(len(p), w.after)])
+	if n < len(p) {
+		w.ResponseWriter.(http.Flusher).Flush()
+		panic(http.ErrAbortHandler)
+	}
+	return n, err
+}
+
+func TestABrokenDownloadContinues(t *testing.T) {
+	b, _ := serving(t, func(_ int32, w http.ResponseWriter, r *http.Request) { serveAlphabet(breaking{w, 4}, r) })
+	if got, err := read(b.Get(t.Context(), "key")); got != alphabet || err != nil {
+		t.Errorf("whole: %q, %v", got, err)
+	}
+	if got, err := read(b.GetRange(t.Context(), "key", 3, 20)); got != alphabet[3:23] || err != nil {
+		t.Errorf("range: %q, %v", got, err)
+	}
+	b, requests := serving(t, func(_ int32, w http.ResponseWriter, r *http.Request) { serveAlphabet(breaking{w, 0}, r) })
+	if _, err := read(b.Get(t.Context(), "key")); err == nil || requests.Load() != attempts {
+		t.Errorf("without progress: %d requests, %v", requests.Load(), err)
+	}
+}
+
+func TestAPersistentRequestOutlastsThrottling(t *testing.T) {
+	b, _ := serving(t, func(n int32, w http.ResponseWriter, r *http.Request) {
+		if n < 8 {
+			w.WriteHeader(http.StatusServiceUnavailable)
+			return
+		}
+		serveAlphabet(w, r)
+	})
+	if got, err := read(b.Get(Persistent(t.Context()), "key")); got != alphabet {
+		t.Errorf("%q, %v", got, err)
+	}
+}
+
+func TestAnUnmountedDirectoryIsNotAnEmptyStore(t *testing.T) {
+	point, mounted := t.TempDir(), true
+	root := filepath.Join(point, "store")
+	store := directory{root, mountOf(root, func(path string) (uint64, error) {
+		if mounted && strings.HasPrefix(path, point) {
+			return 2, nil
+		}
+		return 1, nil
+	})}
+	mounted = false
+	expectAll(t, use(t.Context(), store), "no longer mounted")
+	mounted = true
+	for request, err := range use(t.Context(), store) {
+		if err != nil {
+			t.Errorf("%s, mounted again: %v", request, err)
+		}
+	}
+}
+
+func TestAHungDirectoryIsGivenUp(t *testing.T) {
+	root, back := t.TempDir(), make(chan struct{})
+	defer close(back)
+	store := directory{root, &mount{point: root, patience: time.Millisecond, calls: make(chan struct{}, 2)}}
+	store.device = func(string) (uint64, error) {
+		<-back
+		return 0, os.ErrClosed
+	}
+	expectAll(t, use(t.Context(), store), "no response for 1ms")
 }

@@ -1,0 +1,48 @@
+package objstore
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+)
+
+// onlyS3 rejects the responses of proxies and web servers that minio-go would take for those of an S3 server. To it,
+// any 404 means that an object does not exist, and any 200 that it was stored. Data is deleted on the strength of both.
+type onlyS3 struct{ http.RoundTripper }
+
+func (t onlyS3) RoundTrip(r *http.Request) (*http.Response, error) {
+	response, err := t.RoundTripper.RoundTrip(r)
+	if err != nil {
+		return nil, err
+	}
+	if err := checkResponse(r, response); err != nil {
+		_ = response.Body.Close() // it was only read
+		return nil, err
+	}
+	return response, nil
+}
+
+func checkResponse(r *http.Request, response *http.Response) error {
+	foreign := false
+	switch ranged := r.Header.Get("Range"); {
+	case response.StatusCode == http.StatusNotFound:
+		body, err := io.ReadAll(io.LimitReader(response.Body, 64<<10))
+		if err = errors.Join(err, response.Body.Close()); err != nil {
+			return err
+		}
+		response.Body, foreign = io.NopCloser(bytes.NewReader(body)), !bytes.Contains(body, []byte("<Code>"))
+	case response.StatusCode/100 != 2:
+	case strings.HasPrefix(response.Header.Get("Content-Type"), "text/html") && response.ContentLength != 0:
+		foreign = true // some stores give an empty response this type
+	case ranged != "" && !strings.HasPrefix(ranged, "bytes=0-") && response.StatusCode != http.StatusPartialContent:
+		return errors.New("the store, or a proxy before it, ignores the Range header")
+	}
+	if foreign {
+		return fmt.Errorf("the response with status %d is not that of an S3 server: check the endpoint and any proxy",
+			response.StatusCode)
+	}
+	return nil
+}
