@@ -81,8 +81,8 @@ func (b *Broker) restore(ctx context.Context, source restoreSource, f cluster.Fo
 	}
 	err = r.Run(ctx)
 	if errors.Is(err, objstore.ErrNotFound) || errors.Is(err, backup.ErrCorrupt) {
-		err = fmt.Errorf("%w; put the object back, or find an intact point with `chronik backup verify ID` and restore that "+
-			"into empty data directories", err)
+		err = fmt.Errorf("%w; the point may have expired meanwhile. Put the object back, or find an intact point with "+
+			"`chronik backup verify ID` and restore that into empty data directories", err)
 	}
 	return wrap("restore "+point.ID(), err)
 }

@@ -5,6 +5,7 @@ import (
 	"compress/gzip"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 
@@ -87,7 +88,11 @@ func getCompressed(ctx context.Context, store objstore.Store, key string, read f
 		return err
 	}
 	defer content.Close()
-	r, err := gzip.NewReader(content)
+	packed, err := io.ReadAll(content) // first, so that a failed download is not taken for corruption
+	if err != nil {
+		return err
+	}
+	r, err := gzip.NewReader(bytes.NewReader(packed))
 	if err == nil {
 		err = read(r)
 	}
@@ -95,9 +100,14 @@ func getCompressed(ctx context.Context, store objstore.Store, key string, read f
 		_, err = io.Copy(io.Discard, r) // the checksum comes last
 	}
 	if err != nil {
-		return fmt.Errorf("object %s is corrupt or could not be read: %w", key, err)
+		return fmt.Errorf("object %s is %w: %v", key, ErrCorrupt, err)
 	}
 	return nil
+}
+
+// isLost reports whether an object is missing or corrupt, so that another attempt to read it would not help.
+func isLost(err error) bool {
+	return errors.Is(err, objstore.ErrNotFound) || errors.Is(err, ErrCorrupt)
 }
 
 func putJSON(ctx context.Context, store objstore.Store, key string, v any) error {

@@ -46,6 +46,7 @@ type coordinator struct {
 // distrust names the copies of the previous point that have to be uploaded again.
 type distrust struct {
 	all        bool
+	missing    bool // those that have lost an object, which costs a listing to find out
 	partitions map[partitionID]bool
 }
 
@@ -122,11 +123,18 @@ func (a *attempt) previousCopies(ctx context.Context, without distrust) (map[par
 		return copies, nil
 	}
 	c, err := previous.readCatalog(ctx, a.store)
-	if err != nil && !errors.Is(err, objstore.ErrNotFound) { // another store, or one that was emptied
+	if isLost(err) { // it may be another store, or one that was emptied
+		return copies, nil
+	}
+	var incomplete map[partitionID]bool
+	if err == nil && without.missing {
+		incomplete, err = previous.incomplete(ctx, a.store)
+	}
+	if err != nil {
 		return nil, fmt.Errorf("%w; `chronik backup now --full` does not need it", err)
 	}
 	for _, e := range c.Partitions {
-		if e.Failure = ""; !without.partitions[e.partitionID] {
+		if e.Failure = ""; !without.partitions[e.partitionID] && !incomplete[e.partitionID] {
 			copies[e.partitionID] = e
 		}
 	}
@@ -214,6 +222,9 @@ func (a *attempt) count(done int, bytes int64) {
 func (a *attempt) commit(ctx context.Context) error {
 	if err := putJSON(ctx, a.store, a.point.catalogKey(), catalog{formatVersion, a.entries}); err != nil {
 		return err
+	}
+	if _, err := a.point.readCatalog(ctx, a.store); err != nil {
+		return fmt.Errorf("read the backup back: %w", err)
 	}
 	ops := []raftmeta.ConfigOp{
 		{Kind: raftmeta.ConfigExpect, Key: keyLast, Value: a.last()},

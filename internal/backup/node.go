@@ -72,6 +72,8 @@ type Run struct {
 	Point    *Point   `json:"point,omitempty"`
 	Failed   int      `json:"failed_partitions,omitempty"`
 	Problems []string `json:"problems,omitempty"` // why it failed, or the first partitions that did
+
+	requested bool // by an operator, and not by the schedule
 }
 
 // The states of a Run.

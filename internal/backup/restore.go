@@ -50,6 +50,7 @@ func RestoredFrom(img *raftmeta.Image) string {
 // Run loads this node's replicas, and then writes the first snapshot of the metadata log. So a node with a metadata log
 // has all its records. After an error or a crash, another Run continues.
 func (r *Restore) Run(ctx context.Context) error {
+	ctx = objstore.Persistent(ctx)
 	old, err := r.Point.readMetadata(ctx, r.Store)
 	if err != nil {
 		return err

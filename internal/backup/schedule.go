@@ -48,7 +48,7 @@ func (n *Node) control(m message) []Run {
 	defer n.mu.Unlock()
 	if m.Start {
 		if n.requested == nil {
-			n.requested = &Run{ID: rand.Text(), State: Waiting}
+			n.requested = &Run{ID: rand.Text(), State: Waiting, requested: true}
 		}
 		n.requested.Full = n.requested.Full || m.Full
 		select {
@@ -137,7 +137,7 @@ func (n *Node) createPoints(ctx context.Context, run *Run) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	without := distrust{run.Full, n.incomplete}
+	without := distrust{all: run.Full, missing: run.requested, partitions: n.incomplete}
 	for round := 1; ; round++ {
 		earlier := run.NewBytes
 		point, failures, err := n.coordinator.createPoint(ctx, without, func(done, all int, bytes int64) {

@@ -42,19 +42,22 @@ func sweep(ctx context.Context, store objstore.Store, cluster uuid.ID, expiry ti
 	if err != nil || !ok {
 		return 0, err
 	}
-	oldest := points[at]
-	needed, lost, err := oldest.references(ctx, store)
-	if err == nil && len(lost) > 0 { // later points may still need the objects that they listed
-		err = fmt.Errorf("%d manifests are missing, so nothing is deleted until it expires", len(lost))
-	}
+	needed, err := points[at].needs(ctx, store)
 	if err != nil {
-		return 0, fmt.Errorf("point %s: %w", oldest.ID(), err)
+		return 0, err
 	}
-	for _, p := range points[:at] { // first, so that a point that is listed is whole
-		if err := store.Delete(ctx, p.marker()); err != nil {
-			return 0, err
+	var locked error
+	for i, p := range points[:at] { // first, so that a point that is listed is whole
+		// A retention policy of the bucket may keep points for longer. What only the earlier ones needed can still go.
+		if locked = store.Delete(ctx, p.marker()); locked != nil {
+			if needed, err = p.needs(ctx, store); err != nil {
+				return 0, errors.Join(locked, err)
+			}
+			at = i
+			break
 		}
 	}
+	oldest := points[at]
 	deletes, ctx := errgroup.WithContext(ctx)
 	deletes.SetLimit(parallelRequests)
 	for o, err := range store.List(ctx, oldest.dataPrefix()) {
@@ -68,7 +71,19 @@ func sweep(ctx context.Context, store objstore.Store, cluster uuid.ID, expiry ti
 			deletes.Go(func() error { return store.Delete(ctx, o.Key) })
 		}
 	}
-	return deleted, deletes.Wait()
+	return deleted, errors.Join(locked, deletes.Wait())
+}
+
+// needs returns the keys of all objects of a point, and fails unless it is sure of them.
+func (p Point) needs(ctx context.Context, store objstore.Store) (map[string]partitionID, error) {
+	needed, lost, err := p.references(ctx, store)
+	if err == nil && len(lost) > 0 { // later points may still need the objects that they listed
+		err = fmt.Errorf("%d manifests are missing or corrupt, so nothing is deleted until it expires", len(lost))
+	}
+	if err != nil {
+		return nil, fmt.Errorf("point %s: %w", p.ID(), err)
+	}
+	return needed, nil
 }
 
 // references returns the keys of all objects of a point. If manifests are missing, it also returns their partitions.
@@ -89,7 +104,7 @@ func (p Point) references(ctx context.Context, store objstore.Store) (keys map[s
 			objects, err := e.readObjects(ctx, store)
 			mu.Lock()
 			defer mu.Unlock()
-			if errors.Is(err, objstore.ErrNotFound) {
+			if isLost(err) {
 				lost = append(lost, e.partitionID)
 				return nil
 			}

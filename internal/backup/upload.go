@@ -216,7 +216,9 @@ func (u *uploader) upload(
 	var objects []object
 	if s.extends {
 		var err error
-		if objects, err = t.Copy.readObjects(ctx, u.store); err != nil && !errors.Is(err, objstore.ErrNotFound) {
+		if objects, err = t.Copy.readObjects(ctx, u.store); isLost(err) {
+			objects = nil
+		} else if err != nil {
 			return entry{}, err
 		}
 	}
