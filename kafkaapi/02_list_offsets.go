@@ -4,10 +4,12 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/chronik-stream/chronik/auth"
 	"github.com/chronik-stream/chronik/hosting"
@@ -27,7 +29,7 @@ const (
 	earliestPendingUpload  = -6 // v11, KIP-1023
 )
 
-// ListOffsets (2), v0-v11. KIP-79, 207, 405, 734, 1005, 1023.
+// ListOffsets (2), v0-v11. KIP-79, 207, 405, 734, 1005, 1023, 1075.
 func (a *API) listOffsets(r *wire.Request) {
 	req := r.Body.(*kmsg.ListOffsetsRequest)
 	resp := kmsg.NewListOffsetsResponse()
@@ -45,10 +47,9 @@ func (a *API) listOffsets(r *wire.Request) {
 	}
 	for _, rt := range req.Topics {
 		t := kmsg.NewListOffsetsResponseTopic()
-		t.Topic = rt.Topic
+		t.Topic, t.Partitions = rt.Topic, slices.Grow(t.Partitions, len(rt.Partitions)) // so that no answer moves
 		topic, topicErr := a.resolve(img, who, auth.Describe, topicRef{name: rt.Topic})
 		for _, rp := range rt.Partitions {
-			var p kmsg.ListOffsetsResponseTopicPartition
 			err := topicErr
 			switch asked[rt.Topic][rp.Partition] {
 			case 0:
@@ -58,19 +59,35 @@ func (a *API) listOffsets(r *wire.Request) {
 				asked[rt.Topic][rp.Partition] = 0
 				err = refuse(kerr.InvalidRequest, "the request names a partition twice")
 			}
-			if err == nil {
-				p, err = a.listOffset(&times, topic, req, &rp)
-			}
-			if err != nil {
-				p = kmsg.NewListOffsetsResponseTopicPartition()
+			t.Partitions = append(t.Partitions, kmsg.NewListOffsetsResponseTopicPartition())
+			p := &t.Partitions[len(t.Partitions)-1]
+			if p.Partition = rp.Partition; err != nil {
 				p.ErrorCode = a.codeOf(err)
+			} else if times.mayDownload(img, topic, &rp) {
+				times.running.Go(func() error {
+					a.answerOffset(p, &times, topic, req, &rp)
+					return nil
+				})
+			} else {
+				a.answerOffset(p, &times, topic, req, &rp)
 			}
-			p.Partition = rp.Partition
-			t.Partitions = append(t.Partitions, p)
 		}
 		resp.Topics = append(resp.Topics, t)
 	}
+	_ = times.running.Wait() // every partition answers for itself
 	r.Reply(&resp)
+}
+
+func (a *API) answerOffset(
+	p *kmsg.ListOffsetsResponseTopicPartition, times *timeLookups, topic *raftmeta.Topic, req *kmsg.ListOffsetsRequest,
+	rp *kmsg.ListOffsetsRequestTopicPartition,
+) {
+	if found, err := a.listOffset(times, topic, req, rp); err != nil {
+		p.ErrorCode = a.codeOf(err)
+	} else {
+		*p = found
+		p.Partition = rp.Partition
+	}
 }
 
 func (a *API) listOffset(
@@ -205,29 +222,46 @@ func oldStyleOffsets(
 	return list, nil
 }
 
-// timeLookups finds offsets by timestamp for one request. Those in tiered storage share its deadline.
+// timeLookups finds offsets by timestamp for one request. Those in tiered storage run side by side (KIP-1075), and share
+// its deadline.
 type timeLookups struct {
-	api    *API
-	r      *wire.Request
-	ctx    context.Context // nil until a partition is tiered
-	cancel context.CancelFunc
+	api     *API
+	r       *wire.Request
+	running errgroup.Group
+	begin   sync.Once
+	ctx     context.Context // nil until a partition is tiered
+	cancel  context.CancelFunc
 }
 
-// tieredWait is below the request timeout of common clients, so that they get an error which says what has failed.
-const tieredWait = 20 * time.Second
+const (
+	// tieredWait is below the request timeout of common clients, so that they get an error which says what has failed.
+	tieredWait      = 20 * time.Second
+	parallelLookups = 8
+)
+
+func (t *timeLookups) mayDownload(img *raftmeta.Image, topic *raftmeta.Topic, rp *kmsg.ListOffsetsRequestTopicPartition) bool {
+	if rp.Timestamp < 0 && rp.Timestamp != maxTimestamp || !img.Tier(topic.ID, rp.Partition).HasRecords() {
+		return false
+	}
+	t.begin.Do(t.start)
+	return true
+}
 
 func (t *timeLookups) tiered(h *hosting.Partition) bool {
 	if !h.Config().Tier.Enabled && !t.api.meta.Image().Tier(h.Key.Topic, h.Key.Number).HasRecords() {
 		return false
 	}
-	if t.ctx == nil {
-		wait := int32(tieredWait.Milliseconds())
-		if req := t.r.Body.(*kmsg.ListOffsetsRequest); req.Version >= 10 && req.TimeoutMillis > 0 {
-			wait = min(wait, req.TimeoutMillis)
-		}
-		t.ctx, t.cancel = t.api.bounded(t.r, wait)
-	}
+	t.begin.Do(t.start)
 	return true
+}
+
+func (t *timeLookups) start() {
+	wait := int32(tieredWait.Milliseconds())
+	if req := t.r.Body.(*kmsg.ListOffsetsRequest); req.Version >= 10 && req.TimeoutMillis > 0 {
+		wait = min(wait, req.TimeoutMillis)
+	}
+	t.ctx, t.cancel = t.api.bounded(t.r, wait)
+	t.running.SetLimit(parallelLookups)
 }
 
 func (t *timeLookups) offsetFor(h *hosting.Partition, ts, limit int64) (log.TimedOffset, bool, error) {
