@@ -66,7 +66,8 @@ func TestTieredFigures(t *testing.T) {
 			createBucket(t, address)
 			bucket := new(slowBucket)
 			store := bucket.serve(t, address)
-			s := newSite(t, store, 1, "--object-store", store, "--set", "search.cpu.percent=200")
+			s := newSite(t, store, 1, "--object-store", store, "--set", "search.cpu.percent=200",
+				"--set", "log.retention.check.interval.ms=1000")
 			s.run("chronik serve ")
 			measure(s, s.client(kgo.ProducerBatchCompression(kgo.NoCompression())), bucket)
 		})

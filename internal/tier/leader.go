@@ -95,7 +95,7 @@ func uploadLimit(segments []log.Segment, stable int64, c config.TierConfig) (lim
 	}
 	for _, s := range segments {
 		newer -= s.Bytes
-		byAge := c.CopyLag == 0 || c.CopyLag > 0 && s.Age >= c.CopyLag
+		byAge := c.CopyLag == 0 || c.CopyLag > 0 && s.LocalAge >= c.CopyLag
 		bySize := c.CopyLagBytes >= 0 && newer >= c.CopyLagBytes
 		if !s.Closed || s.Next > stable || !byAge && !bySize {
 			break

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/vfs"
-	"github.com/chronik-stream/chronik/wire/record"
 )
 
 // A log knows nothing of tiered storage except how far it may delete. Its start is the local start (replication.md 22).
@@ -15,12 +14,13 @@ import (
 // SetTieredEnd lets the retention of a log with Config.Tiered delete records below end. It is 0 after an open.
 func (l *Log) SetTieredEnd(end int64) { l.tieredEnd.Store(end) }
 
-// ApplyRetention deletes now what the next retention check would.
+// ApplyRetention deletes now the closed segments that the next retention check would. It does not roll the active one:
+// called every second, that would make an object of each second's records.
 func (l *Log) ApplyRetention() error {
 	if l.dir.untold() {
 		return nil
 	}
-	remove, err := l.expireStart(l.dir.retentionClock())
+	remove, err := l.expireStart(l.dir.retentionClock(), false)
 	if err != nil || !remove {
 		return err
 	}
@@ -36,6 +36,7 @@ type Segment struct {
 	From, Next int64
 	Bytes      int64
 	Age        time.Duration // of its newest record, as retention counts it
+	LocalAge   time.Duration // as local retention counts it
 	Closed     bool
 }
 
@@ -67,15 +68,13 @@ func (l *Log) describe(s *segment, d *Segment, now time.Time) error {
 	if err != nil {
 		return err
 	}
-	newest := time.UnixMilli(largest.ts)
-	if largest.ts == record.NoTimestamp {
-		info, err := l.dir.fs.Stat(s.path(logSuffix))
-		if err != nil {
-			return err
-		}
-		newest = info.ModTime()
+	if d.Age, err = l.ageOf(s, largest.ts, now, false); err != nil {
+		return err
 	}
-	if d.Age, d.Bytes = now.Sub(newest), s.size.Load(); d.From == s.base {
+	if d.LocalAge, err = l.ageOf(s, largest.ts, now, true); err != nil {
+		return err
+	}
+	if d.Bytes = s.size.Load(); d.From == s.base {
 		return nil
 	}
 	f, err := s.file.acquire()

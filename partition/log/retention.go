@@ -31,7 +31,7 @@ func (d *Dir) retain() error {
 	var due []*Log
 	for _, l := range d.openLogs() {
 		l.expireProducers()
-		remove, err := l.expireStart(now)
+		remove, err := l.expireStart(now, true)
 		if err != nil {
 			errs = append(errs, fmt.Errorf("retention of %s: %w", l.id, err))
 		}
@@ -66,7 +66,7 @@ func (l *Log) expireProducers() {
 
 // expireStart raises the start above the segments that age and size let go, and above nothing that is
 // not below the high watermark. remove tells whether a segment lies wholly below the start.
-func (l *Log) expireStart(now time.Time) (remove bool, err error) {
+func (l *Log) expireStart(now time.Time, roll bool) (remove bool, err error) {
 	l.structure.Lock()
 	defer l.structure.Unlock()
 	if l.Failed() != nil {
@@ -80,7 +80,7 @@ func (l *Log) expireStart(now time.Time) (remove bool, err error) {
 		return false, nil
 	}
 	if cfg.Delete {
-		start, err := l.expiredBelow(cfg, now)
+		start, err := l.expiredBelow(cfg, now, roll)
 		if err != nil {
 			return false, err
 		}
@@ -93,8 +93,8 @@ func (l *Log) expireStart(now time.Time) (remove bool, err error) {
 }
 
 // expiredBelow is the offset below which everything has expired, at a segment's border. If that is all
-// of the log, the active segment is rolled, so that it can go too.
-func (l *Log) expiredBelow(cfg *Config, now time.Time) (int64, error) {
+// of the log, roll has the active segment rolled, so that it can go too.
+func (l *Log) expiredBelow(cfg *Config, now time.Time, roll bool) (int64, error) {
 	list, hw := l.list(), l.hw.Load()
 	excess := int64(-1)
 	if cfg.RetentionBytes >= 0 {
@@ -103,7 +103,7 @@ func (l *Log) expiredBelow(cfg *Config, now time.Time) (int64, error) {
 	border := list[0].base
 	for i, s := range list {
 		size := s.size.Load()
-		if size == 0 {
+		if size == 0 || i == len(list)-1 && !roll {
 			break
 		}
 		old, err := l.expired(s, cfg, now)
@@ -146,15 +146,21 @@ func (l *Log) expired(s *segment, cfg *Config, now time.Time) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	newest := time.UnixMilli(largest.ts)
-	if largest.ts == record.NoTimestamp {
-		info, err := l.dir.fs.Stat(s.path(logSuffix))
-		if err != nil {
-			return false, err
-		}
-		newest = info.ModTime()
+	age, err := l.ageOf(s, largest.ts, now, cfg.Tiered)
+	return age > cfg.Retention, err
+}
+
+// ageOf goes by the largest timestamp of a segment, or by its last write if it has none. So does the local age if that
+// timestamp is in the future: as in Kafka, it must not keep the segments of a tiered topic on the disk.
+func (l *Log) ageOf(s *segment, largest int64, now time.Time, local bool) (time.Duration, error) {
+	if largest != record.NoTimestamp && (!local || largest <= now.UnixMilli()) {
+		return now.Sub(time.UnixMilli(largest)), nil
 	}
-	return now.Sub(newest) > cfg.Retention, nil
+	info, err := l.dir.fs.Stat(s.path(logSuffix))
+	if err != nil {
+		return 0, err
+	}
+	return now.Sub(info.ModTime()), nil
 }
 
 // rollExpired closes the active segment s unless it has grown past end, and returns its end or, if it

@@ -182,3 +182,28 @@ func TestRetentionFreesAnActiveSegmentOfDeletedRecords(t *testing.T) {
 		}
 	}
 }
+
+func TestLocalRetention(t *testing.T) {
+	cfg := testConfig()
+	cfg.Retention, cfg.Tiered = time.Minute, true
+	w, _ := newTestWorld(t, cfg)
+	w.now = time.Now() // as the Mem's own clock
+	w.d.started = w.now
+	appendTimed(t, w.l, w.now.Add(3*time.Hour), 100)
+	must(t, w.l.Roll())
+	appendTimed(t, w.l, w.now.Add(-time.Hour), 100)
+	must(t, w.sync())
+	w.l.hw.Store(2)
+	w.l.SetTieredEnd(1)
+	w.now = w.now.Add(time.Hour)
+	segments, err := w.l.SegmentsFrom(0)
+	if must(t, err); segments[0].Age >= 0 || segments[0].LocalAge < time.Minute {
+		t.Errorf("a segment with a future timestamp: %+v", segments[0])
+	}
+	if must(t, w.l.ApplyRetention()); w.l.StartOffset() != 1 || len(w.l.list()) != 1 {
+		t.Errorf("the log starts at %d with %d segments, want only the active one", w.l.StartOffset(), len(w.l.list()))
+	}
+	if must(t, w.d.retain()); len(w.l.list()) != 2 {
+		t.Error("the retention check has not rolled the expired active segment")
+	}
+}
