@@ -246,6 +246,7 @@ func TestDamageBelowTheSyncedMarkQuarantines(t *testing.T) {
 		"shorter": good[:len(good)/2],
 		"empty":   nil,
 		"flipped": flipped(good, len(good)/2),
+		"offset":  flipped(good, 5), // of the first batch, which the CRC does not cover
 	} {
 		t.Run(kind, func(t *testing.T) {
 			c := &logWorld{m: w.m.CrashKeepAll(), cfg: w.cfg, now: w.now, history: w.clone()}

@@ -51,6 +51,9 @@ func (l *Log) recover(saved savedOffsets, fresh bool) error {
 	r := &recovery{savedOffsets: saved, sequence: sequence{lastEpoch: -1}, log: l, fresh: fresh}
 	err := r.run()
 	var corrupt *CorruptError
+	if errors.Is(err, errIndexInvalid) { // recovery indexes what it reads, so the headers in the log are out of order
+		err = &CorruptError{File: l.path, Err: err}
+	}
 	if !errors.As(err, &corrupt) {
 		return err
 	}
@@ -322,14 +325,21 @@ func (r *recovery) scanSegment(s *segment) error {
 	if pos > 0 {
 		r.end = s.base // rises with the first batch; what came before it is below the recovery point
 	}
-	for pos < size {
+	jumped := false // the last batch left a gap in what was synced
+	for start := pos; pos < size; {
 		b, err := r.check(w, pos)
 		if errors.Is(err, ErrCorrupt) {
+			// The CRC does not cover the base offset. An intact batch behind such a gap shows that the gap is corruption,
+			// and that this is synced data, not a torn tail.
+			if next, headerErr := w.at(pos); jumped && headerErr == nil && next.header.BaseOffset() < r.synced && w.verify(next) == nil {
+				return err
+			}
 			return r.tear(s, w, pos, err)
 		}
 		if err != nil {
 			return err
 		}
+		jumped = r.end < r.synced && b.header.BaseOffset() > r.end && (pos > start || start == 0)
 		if err := s.noteAppended(b.header, pos); err != nil {
 			return err
 		}

@@ -433,5 +433,16 @@ func (w *batchWalker) withMarker(b batchAt) (record.Batch, error) {
 	if !b.header.IsControl() {
 		return b.header, nil
 	}
-	return w.whole(b, nil, maxMarkerBytes)
+	batch, err := w.whole(b, nil, maxMarkerBytes)
+	if err != nil {
+		return nil, err
+	}
+	// Below the recovery point nothing has verified it, and one flipped bit turns an abort into a commit.
+	if err = batch.Check(); err == nil {
+		_, _, err = parseMarker(batch)
+	}
+	if err != nil {
+		return nil, w.seg.corrupt(b.pos, err)
+	}
+	return batch, nil
 }
