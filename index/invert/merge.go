@@ -184,7 +184,7 @@ func (m *merger) open(name string) (inverted.Flags, error) {
 			flags, alike, size = flags|p.field.Flags, alike&p.field.Flags, size+p.field.DictionaryBytes()
 		}
 	}
-	flags = flags&^inverted.HexTerms | alike
+	flags = flags&^(inverted.HexTerms|inverted.Bounded) | alike
 	if flags&inverted.HasLengths != 0 {
 		flags |= inverted.Bounded // also if the segments are older
 	}
