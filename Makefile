@@ -4,6 +4,7 @@ BIN     := bin/chronik
 VERSION := $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
 LDFLAGS := -s -w -X main.version=$(VERSION)
 FUZZTIME ?= 10s
+VARIANTS ?= 30000
 FAILOVERS ?= 100
 OTHER_FAULTS ?= $(FAILOVERS)
 CYCLES  ?= 1000
@@ -21,7 +22,7 @@ OPERATOR := CGO_ENABLED=0 GOFLAGS="$$GOFLAGS -trimpath"
 SEQUENTIAL := index/dsl index/exec index/schema partition/core txn/sim
 LONG := ^(TestVirtual(Random|Retention|Restarts|Stall|Blackout|Return|Ready|RecoveryByHand|PowerModeOS|IdleCluster)|TestCleaner(Crash|AgainstModel)|TestCrashOfTheJournal|TestBombsStayInTheirCap|TestWorstRequestsStayWithinTheBudget)$$
 
-.PHONY: help build run cluster demo compose-test test test-short lint integration aside benchmarks hours clients sim mutants fuzz chaos drills exactly-once security-matrix virtual bench bench-quick bench-security failover-bench bench-search image tools clean
+.PHONY: help build run cluster demo compose-test test test-short lint integration aside benchmarks hours clients sim mutants fuzz fuzz-seeded chaos drills exactly-once security-matrix virtual bench bench-quick bench-security failover-bench bench-search image tools clean
 
 help: ## List the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-12s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -64,7 +65,7 @@ test: tools lint ## Everything CI runs: unit tests with the race detector, fuzz 
 	$(TEST) -run '^(TestAllocationsOnTheHotPath|TestWorstRequestsStayWithinTheBudget|TestSearchOn(OneNode|ThreeNodes))$$' ./broker # budgets that the race detector exceeds
 	cd deploy/release && $(TEST) .
 	cd deploy/operator && $(OPERATOR) $(TEST) ./... # a pass has no goroutines for the race detector to watch
-	$(MAKE) -j 3 -O integration aside FUZZTIME=10000x SEEDS=2000
+	$(MAKE) -j 3 -O integration aside SEEDS=2000
 	./internal/house/scripts.sh # needs the pip and npm that the integration tests installed
 	./httpapi/console/web/build.sh --check
 	$(MAKE) benchmarks
@@ -72,6 +73,7 @@ test: tools lint ## Everything CI runs: unit tests with the race detector, fuzz 
 lint: ## gofmt, vet, staticcheck, and apidiff against the last release
 	@test -z "$$(gofmt -l $$(git ls-files '*.go'))" || { gofmt -l $$(git ls-files '*.go'); echo 'run gofmt'; exit 1; }
 	@! git grep -nE '^\s*go \w|\.Go\b|"sync' -- $(SEQUENTIAL:%='%/*.go') || { echo 'these packages are tested without the race detector: see SEQUENTIAL'; exit 1; }
+	@! git grep -n 'f\.Fuzz(' -- '*_test.go' || { echo 'call chance.Fuzz, or fuzz-seeded runs only the corpus'; exit 1; }
 	$(GO) vet ./...
 	$(GO) tool staticcheck ./...
 	./internal/house/apidiff.sh a2363dc
@@ -83,7 +85,7 @@ integration: clients # one package at a time: they share two cores
 	$(TEST) -count=1 -p 1 -timeout 15m ./integration/...
 
 aside: # what minds no delay has the time that the integration tests leave
-	$$(chrt --idle 0 echo chrt --idle 0 || echo nice -n 19) $(MAKE) fuzz hours sim mutants
+	$$(chrt --idle 0 echo chrt --idle 0 || echo nice -n 19) $(MAKE) fuzz-seeded hours sim mutants
 
 benchmarks: # each once, so that they keep working
 	$(TEST) -count=1 -short -run '^$$' -bench . -benchtime 1x $$(grep -rl --include='*_test.go' '^func Benchmark' . | xargs -n1 dirname | sort -u) >/dev/null
@@ -101,8 +103,11 @@ mutants: ## Let the simulator catch every seeded bug
 	$(GO) test -count=1 -tags mutant -run TestMutants ./partition/sim ./txn/sim ./internal/backup ./internal/tier
 	cd deploy/operator && $(GO) test -count=1 -tags mutant -run TestMutants ./internal/plan
 
-fuzz: ## Run every fuzz target for FUZZTIME
+fuzz: ## Run every fuzz target for FUZZTIME, guided by coverage
 	FUZZTIME=$(FUZZTIME) ./internal/house/fuzz.sh
+
+fuzz-seeded: ## Run every fuzz target on mutations of its corpus that depend only on CHRONIK_SEED
+	CHRONIK_VARIANTS=$(VARIANTS) $(TEST) -count=1 -run '^Fuzz' $$(git grep -l '^func Fuzz.*F) {' -- '*_test.go' | xargs -n1 dirname | sort -u | sed 's,^,./,')
 
 chaos: ## Break three nodes CYCLES times under load (needs root), on CLUSTERS at once; CHRONIK_SEED replays
 	CHRONIK_CHAOS_TIERED=1 CHRONIK_CHAOS_CYCLES=$(CYCLES) CHRONIK_CHAOS_CLUSTERS=$(CLUSTERS) $(GO) test -count=1 -v -timeout 0 -run '^(TestChaos|TestAdminIsLinearizable|TestWhatIsTakenStaysTaken)$$' ./integration/chaos

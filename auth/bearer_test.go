@@ -13,6 +13,8 @@ import (
 
 	"github.com/go-jose/go-jose/v4"
 	"github.com/go-jose/go-jose/v4/jwt"
+
+	"github.com/chronik-stream/chronik/internal/chance"
 )
 
 // noon is when the tokens of these tests are judged.
@@ -154,7 +156,7 @@ func FuzzBearer(f *testing.F) {
 	i := newIssuer(f)
 	f.Add("n,,\x01auth=Bearer " + i.sign(jose.ES256, i.key, map[string]any{"sub": "alice"}) + "\x01\x01")
 	f.Add("n,a=x=2C,\x01auth=Bearer a.b.c\x01\x01")
-	f.Fuzz(func(t *testing.T, message string) {
+	chance.Fuzz(f, func(t *testing.T, message string) {
 		if _, done, err := Begin(Bearer, Means{Tokens: i.tokens()}).Step(t.Context(), []byte(message)); done || err != ErrFailed {
 			t.Errorf("%q logs in: %v", message, err)
 		}

@@ -4,6 +4,8 @@ import (
 	"encoding/base64"
 	"strings"
 	"testing"
+
+	"github.com/chronik-stream/chronik/internal/chance"
 )
 
 func TestParseKey(t *testing.T) {
@@ -22,7 +24,7 @@ func FuzzParseKey(f *testing.F) {
 	for _, seed := range []string{"ApiKey aWQ6c2VjcmV0", "ApiKey ", "ApiKey aWQ6Og==", "Bearer x", " ", "ApiKey \x00"} {
 		f.Add(seed)
 	}
-	f.Fuzz(func(t *testing.T, header string) {
+	chance.Fuzz(f, func(t *testing.T, header string) {
 		id, secret, ok := ParseKey(header)
 		if !ok {
 			return

@@ -13,6 +13,7 @@ import (
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/follow"
 	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/internal/chance"
 	"github.com/chronik-stream/chronik/internal/uuid"
 )
 
@@ -86,7 +87,7 @@ func FuzzMessages(f *testing.F) {
 	for i, m := range messages() {
 		f.Add(uint8(i), encode(nil, m))
 	}
-	f.Fuzz(func(t *testing.T, kind uint8, data []byte) {
+	chance.Fuzz(f, func(t *testing.T, kind uint8, data []byte) {
 		all := messages()
 		m := empty(all[int(kind)%len(all)])
 		if decode(data, m) != nil {
@@ -108,7 +109,7 @@ func FuzzServe(f *testing.F) {
 			f.Add(encode([]byte{wireVersion, kindOf(m)}, m))
 		}
 	}
-	f.Fuzz(func(t *testing.T, data []byte) {
+	chance.Fuzz(f, func(t *testing.T, data []byte) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		if answer, err := w.nodes[1].searcher.Serve(ctx, data); err == nil && len(answer) > MaxMessage {

@@ -11,6 +11,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/hashicorp/raft"
 	"pgregory.net/rapid"
+
+	"github.com/chronik-stream/chronik/internal/chance"
 )
 
 type fatalfer interface {
@@ -234,7 +236,7 @@ func FuzzSnapshotRestore(f *testing.F) {
 	f.Add(snapshotOf(f, worldForFuzzing()))
 	f.Add(snapshotOf(f, exampleImage(f)))
 	f.Add([]byte(snapshotMagic + "\x01\x01\xff\xff\xff\x7f"))
-	f.Fuzz(func(t *testing.T, data []byte) {
+	chance.Fuzz(f, func(t *testing.T, data []byte) {
 		im, err := readSnapshot(bytes.NewReader(data))
 		if err == nil {
 			snapshotAndBack(t, im)

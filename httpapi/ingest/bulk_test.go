@@ -21,6 +21,7 @@ import (
 
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/internal/budget"
+	"github.com/chronik-stream/chronik/internal/chance"
 )
 
 const indexAction = `{"index":{}}`
@@ -280,7 +281,7 @@ func FuzzBulk(f *testing.F) {
 	w := newWorld(f, "auto.create.topics.enable", "false")
 	w.discard = true
 	w.expect("PUT /t", "", 200, "")
-	f.Fuzz(func(t *testing.T, text []byte) {
+	chance.Fuzz(f, func(t *testing.T, text []byte) {
 		s := scanner{in: text}
 		value := s.value(0)
 		valid := s.end() == nil

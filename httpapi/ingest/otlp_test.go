@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/chronik-stream/chronik/internal/chance"
 )
 
 // exportOf returns a request with log records of one resource and scope.
@@ -131,7 +133,7 @@ func FuzzOTLP(f *testing.F) {
 		f.Add(seed)
 	}
 	w := newWorld(f)
-	f.Fuzz(func(t *testing.T, body string) {
+	chance.Fuzz(f, func(t *testing.T, body string) {
 		w.t = t
 		clear(w.logs)
 		for _, media := range []string{jsonMedia, protobufMedia} {

@@ -12,6 +12,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/chronik-stream/chronik/internal/chance"
 )
 
 var testNow = time.Date(2026, 3, 14, 15, 9, 26, 535_000_000, time.UTC)
@@ -21,7 +23,7 @@ func FuzzParseQueryString(f *testing.F) {
 		f.Add(seed, false)
 		f.Add(seed, true)
 	}
-	f.Fuzz(func(t *testing.T, text string, and bool) {
+	chance.Fuzz(f, func(t *testing.T, text string, and bool) {
 		options := QueryStringOptions{Fields: []string{"msg"}}
 		if and {
 			options.Operator = And
@@ -73,7 +75,7 @@ func FuzzParseSimpleQueryString(f *testing.F) {
 		f.Add(seed, uint16(allSimpleFlags))
 		f.Add(seed, uint16(flagPhrase|flagPrefix))
 	}
-	f.Fuzz(func(t *testing.T, text string, flags uint16) {
+	chance.Fuzz(f, func(t *testing.T, text string, flags uint16) {
 		p := &parser{limits: DefaultLimits()}
 		o := p.stringOptions()
 		o.flags = simpleFlags(flags)
@@ -102,7 +104,7 @@ func FuzzParseSearch(f *testing.F) {
 	for _, c := range queryCases {
 		f.Add([]byte(`{"query":`+c.body+`}`), "")
 	}
-	f.Fuzz(func(t *testing.T, body []byte, parameters string) {
+	chance.Fuzz(f, func(t *testing.T, body []byte, parameters string) {
 		values, err := url.ParseQuery(parameters)
 		if err != nil {
 			values = nil

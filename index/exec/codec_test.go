@@ -11,6 +11,7 @@ import (
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/exec/brute"
 	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/internal/chance"
 )
 
 // wireSearch has one aggregation of each shape.
@@ -111,7 +112,7 @@ func FuzzDecodePartial(f *testing.F) {
 	f.Add(part.Append(nil, s))
 	f.Add(plan.Nothing().Append(nil, s))
 	f.Add([]byte{version, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x7f})
-	f.Fuzz(func(t *testing.T, data []byte) {
+	chance.Fuzz(f, func(t *testing.T, data []byte) {
 		p, err := DecodePartial(s, DefaultLimits(), data)
 		if err != nil {
 			return
@@ -135,7 +136,7 @@ func FuzzDecodeStatistics(f *testing.F) {
 	s.terms[fieldTerm{"msg", "disk"}] = 2
 	f.Add(s.Append(nil))
 	f.Add([]byte{version, 0xff, 0xff, 0x03})
-	f.Fuzz(func(t *testing.T, data []byte) {
+	chance.Fuzz(f, func(t *testing.T, data []byte) {
 		s, err := DecodeStatistics(data)
 		if err != nil {
 			return

@@ -7,6 +7,7 @@ import (
 
 	"github.com/chronik-stream/chronik/index/exec/brute"
 	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/internal/chance"
 )
 
 func TestHighlights(t *testing.T) {
@@ -51,7 +52,7 @@ func FuzzHighlight(f *testing.F) {
 	m := testMapping(f, "msg:text")
 	f.Add("Disk full, disk swapped; the disk is gone", 10, 3)
 	f.Add("ÄÖ disk \xff\x00 dısk İstanbul", 1, 0)
-	f.Fuzz(func(t *testing.T, text string, size, fragments int) {
+	chance.Fuzz(f, func(t *testing.T, text string, size, fragments int) {
 		if size < 0 || fragments < 0 {
 			return
 		}

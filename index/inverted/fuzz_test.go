@@ -12,6 +12,7 @@ import (
 	"github.com/chronik-stream/chronik/index/invert"
 	"github.com/chronik-stream/chronik/index/inverted"
 	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/internal/chance"
 )
 
 func sampleSegment(t testing.TB, docs int) []byte {
@@ -39,7 +40,7 @@ func FuzzSegment(f *testing.F) {
 	f.Add(uint32(len(whole)/2), append(many, 1))
 	f.Add(uint32(len(whole)-20), many[:8])
 	f.Add(uint32(13044), []byte("0")) // puts the documents of a term out of order
-	f.Fuzz(func(t *testing.T, at uint32, bytes []byte) { readCorrupt(t, whole, at, bytes) })
+	chance.Fuzz(f, func(t *testing.T, at uint32, bytes []byte) { readCorrupt(t, whole, at, bytes) })
 }
 
 // Sums of stored numbers must not wrap around, wherever such a number stands.
@@ -48,6 +49,16 @@ func TestLargestNumbersAnywhereInASegment(t *testing.T) {
 	for at := range uint32(len(whole)) {
 		for _, number := range []uint64{math.MaxUint64, math.MaxUint64 - 20, math.MaxInt64, math.MaxUint32} {
 			readCorrupt(t, whole, at, binary.AppendUvarint(nil, number))
+		}
+	}
+}
+
+// A flag must not be trusted to agree with the other flags, or a count with its data.
+func TestEveryBitOfASegmentFlipped(t *testing.T) {
+	whole := sampleSegment(t, 140)
+	for at, b := range whole {
+		for bit := range 8 {
+			readCorrupt(t, whole, uint32(at), []byte{b ^ 1<<bit})
 		}
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/chronik-stream/chronik/internal/chance"
 )
 
 // FuzzTerm asks for any text in a field of any kind: a term that comes is in the range from the text to
@@ -20,7 +22,7 @@ func FuzzTerm(f *testing.F) {
 	}
 	f.Add(strings.Repeat("long", MaxKeyword))
 	f.Add("x" + strings.Repeat("ß", MaxKeyword))
-	f.Fuzz(func(t *testing.T, text string) {
+	chance.Fuzz(f, func(t *testing.T, text string) {
 		for kind := Keyword; kind <= Timestamp; kind++ {
 			field := Field{Path: "f", Kind: kind}
 			term, some, err := field.Term(text)
@@ -61,7 +63,7 @@ func FuzzFields(f *testing.F) {
 	f.Add("level:keyword,msg:text(analyzer=en,positions=true),latency_ms:long,ts:date,user.id:keyword,_value:text")
 	f.Add("a:text(,)b:ip")
 	f.Add(" x : text ( positions = false ) ")
-	f.Fuzz(func(t *testing.T, raw string) {
+	chance.Fuzz(f, func(t *testing.T, raw string) {
 		fields, err := ParseFields(raw)
 		if err != nil {
 			return

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/chronik-stream/chronik/internal/chance"
 )
 
 // leafList is a visitor that notes all it is shown.
@@ -84,7 +86,7 @@ func FuzzScan(f *testing.F) {
 	} {
 		f.Add([]byte(seed))
 	}
-	f.Fuzz(func(t *testing.T, in []byte) {
+	chance.Fuzz(f, func(t *testing.T, in []byte) {
 		got, ok := scanAll(in)
 		want, tooDeep, valid := oracle(in)
 		if valid && tooDeep {

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Runs every fuzz target of the module for FUZZTIME (default 10s), as many packages side by side as there are cores. A number
-# of inputs (20000x) is what CI wants: with a duration Go's fuzzer now and then reports its own deadline as the target's failure.
+# of inputs (20000x) is more reliable: with a duration Go's fuzzer now and then reports its own deadline as the target's failure.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 

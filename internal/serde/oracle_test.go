@@ -17,6 +17,8 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/dynamicpb"
+
+	"github.com/chronik-stream/chronik/internal/chance"
 )
 
 // FuzzAvroWalker: what the walker writes means to the library what the bytes do, and the walker reads all that the
@@ -28,7 +30,7 @@ func FuzzAvroWalker(f *testing.F) {
 	ours, theirs := mustParse(f, Avro, text), avro.MustParse(text)
 	f.Add([]byte("\x01\x02\x04hi\x02\x02k\x03\x04\x02\x04\x00\x00\x02x\x02\x01"))
 	f.Add([]byte("\x00\x04\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00"))
-	f.Fuzz(func(t *testing.T, payload []byte) {
+	chance.Fuzz(f, func(t *testing.T, payload []byte) {
 		got, err := decode(ours, payload)
 		var record any
 		if rest, failed := theirs.Decode(payload, &record); failed != nil || len(rest) > 0 {
@@ -62,7 +64,7 @@ func FuzzProtobufWalker(f *testing.F) {
 	descriptor := ours.language.(*protoFile).messages[0].descriptor
 	f.Add([]byte("\x12\x01x\x08\x7f\x1a\x02\x08\x01\x1a\x02\x20\x03\x22\x02\x01\x02\x20\x05\x32\x02\x08\x01\x28\x01\x32\x00"))
 	f.Add([]byte("\x3a\x00\x3a\x02\x58\x00\x42\x04\x10\x01\x08\x02\x4d\x00\x00\x80\x3f\x52\x01\xff\x78\x03\x61aaaaaaaa"))
-	f.Fuzz(func(t *testing.T, payload []byte) {
+	chance.Fuzz(f, func(t *testing.T, payload []byte) {
 		got, err := decode(ours, append([]byte{0}, payload...))
 		want, back := dynamicpb.NewMessage(descriptor), dynamicpb.NewMessage(descriptor)
 		if err == nil && !json.Valid(got) {

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/chronik-stream/chronik/internal/chance"
 )
 
 // epochModel is the history as one epoch per offset: the most naive form.
@@ -131,7 +133,7 @@ func FuzzEpochsDecode(f *testing.F) {
 	f.Add([]byte("0\n2\n0 0\n4 1099511627776\n"))
 	f.Add([]byte("0\n2\n4 0\n0 10\n"))
 	f.Add([]byte("0\n1\n1 -1\n"))
-	f.Fuzz(func(t *testing.T, data []byte) {
+	chance.Fuzz(f, func(t *testing.T, data []byte) {
 		c, err := decodeEpochs(data)
 		if err != nil {
 			if !errors.Is(err, errStateFile) {

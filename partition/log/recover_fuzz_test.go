@@ -1,11 +1,13 @@
 package log
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"path/filepath"
 	"testing"
 
+	"github.com/chronik-stream/chronik/internal/chance"
 	"github.com/chronik-stream/chronik/internal/vfs"
 	"github.com/chronik-stream/chronik/wire/record"
 )
@@ -34,7 +36,7 @@ func FuzzRecoverSegment(f *testing.F) {
 	f.Add(append(good[:len(good):len(good)], make([]byte, 300)...), index[:5], times, uint16(3))
 	f.Add(good, times, index, uint16(5))
 	f.Add([]byte{}, index, times, uint16(1))
-	f.Fuzz(func(t *testing.T, data, index, times []byte, point uint16) {
+	chance.Fuzz(f, func(t *testing.T, data, index, times []byte, point uint16) {
 		m, dir := testDir(t)
 		id := Ident{Topic: "topic", Partition: 0, TopicID: testIdent.TopicID}
 		must(t, writePartitionMetadata(m, dir, id.TopicID))
@@ -63,6 +65,10 @@ func FuzzRecoverSegment(f *testing.F) {
 		}
 		m = m.CrashLoseAll()
 		again := open()
+		both := min(len(data), len(good))
+		if errors.Is(again.Failed(), ErrQuarantined) && point > 0 && !bytes.Equal(data[:both], good[:both]) {
+			return // a start after a crash distrusts more of the index, so it reads more and can find corruption that was there before
+		}
 		if again.EndOffset() != l.EndOffset() || readValid(t, again, int64(point)) != got {
 			t.Fatalf("first recovery ended at %d, second at %d", l.EndOffset(), again.EndOffset())
 		}
@@ -91,14 +97,14 @@ func readValid(t *testing.T, l *Log, verified int64) (size int) {
 			if err == nil && b.NextOffset() <= from {
 				err = fmt.Errorf("%w: [%d, %d) read at %d", record.ErrCorrupt, b.BaseOffset(), b.NextOffset(), from)
 			}
-			if from < verified && err != nil {
+			if err == nil {
+				err = b.Check()
+			}
+			if from < verified && (err != nil || b.BaseOffset() > from) { // the CRC does not cover the base offset
 				from = verified
 				break
 			}
 			must(t, err)
-			if err := b.Check(); b.NextOffset() > verified {
-				must(t, err)
-			}
 			from, data = b.NextOffset(), rest
 		}
 	}

@@ -8,6 +8,8 @@ import (
 	"hash/crc32"
 	"io"
 	"testing"
+
+	"github.com/chronik-stream/chronik/internal/chance"
 )
 
 // Fuzzed bytes get good checksums where a CRC would stop everything behind it from being reached.
@@ -24,9 +26,15 @@ func sealAll(buf []byte) {
 			binary.BigEndian.PutUint32(raw[posLegacyCRC:], crc32.ChecksumIEEE(raw[posMagic:]))
 		case len(raw) >= HeaderSize:
 			Batch(raw).Seal()
+			assignOffset(raw)
 		}
 		buf = rest
 	}
+}
+
+// assignOffset gives b a base offset that a log can have assigned. What a producer sends there is overwritten.
+func assignOffset(b Batch) {
+	binary.BigEndian.PutUint64(b, uint64(b.BaseOffset())%(1<<62))
 }
 
 // oneOf says that an error is one that callers know.
@@ -56,7 +64,7 @@ func seedBatches(f *testing.F, add func(batch []byte)) {
 // FuzzBatchCheck opens anything that looks like a batch. What opens can be built again, and reads the same.
 func FuzzBatchCheck(f *testing.F) {
 	seedBatches(f, func(batch []byte) { f.Add(batch) })
-	f.Fuzz(func(t *testing.T, data []byte) {
+	chance.Fuzz(f, func(t *testing.T, data []byte) {
 		b, _, err := Next(bytes.Clone(data))
 		if err != nil {
 			oneOf(t, err, ErrCorrupt, ErrIncomplete)
@@ -67,6 +75,7 @@ func FuzzBatchCheck(f *testing.F) {
 			oneOf(t, err, ErrCorrupt, ErrInvalid)
 			return
 		}
+		assignOffset(b)
 		if b.Codec() == None {
 			agree(t, b)
 		}
@@ -95,7 +104,7 @@ func FuzzValidateProduce(f *testing.F) {
 		f.Add(legacySet(f, 0, codec, simpleRecords(3, 0)), int16(1), uint8(0))
 		f.Add(legacySet(f, 1, codec, simpleRecords(3, 0)), int16(2), uint8(3))
 	}
-	f.Fuzz(func(t *testing.T, data []byte, version int16, flags uint8) {
+	chance.Fuzz(f, func(t *testing.T, data []byte, version int16, flags uint8) {
 		rules := plainRules()
 		rules.Limits.MaxBytes = 1 << 20
 		rules.Compacted = flags&1 != 0
@@ -159,7 +168,7 @@ func FuzzLegacySet(f *testing.F) {
 			f.Add(append(set, set[:len(set)-3]...))
 		}
 	}
-	f.Fuzz(func(t *testing.T, set []byte) {
+	chance.Fuzz(f, func(t *testing.T, set []byte) {
 		set = bytes.Clone(set)
 		sealAll(set)
 		lim := Limits{MaxBytes: 1 << 20}
@@ -200,7 +209,7 @@ func FuzzDecompress(f *testing.F) {
 	for _, codec := range allCodecs {
 		f.Add(int8(codec), compressed(f, codec, src), uint16(5000))
 	}
-	f.Fuzz(func(t *testing.T, c int8, packed []byte, most uint16) {
+	chance.Fuzz(f, func(t *testing.T, c int8, packed []byte, most uint16) {
 		codec, limit := Codec(c), max(1, int(most))
 		out, err := Decompress(codec, packed, nil, Limits{MaxBytes: limit})
 		if err != nil {
@@ -249,7 +258,7 @@ func FuzzDownConvert(f *testing.F) {
 		log = append(log, batch...)
 	})
 	f.Add(log, uint8(1), int64(11), uint16(700))
-	f.Fuzz(func(t *testing.T, log []byte, magic uint8, from int64, maxBytes uint16) {
+	chance.Fuzz(f, func(t *testing.T, log []byte, magic uint8, from int64, maxBytes uint16) {
 		log = bytes.Clone(log)
 		sealAll(log)
 		lim := Limits{MaxBytes: 1 << 20}

@@ -368,7 +368,7 @@ func agree(t tester, b Batch) {
 	if ok != (err == nil) {
 		t.Fatalf("skim says %v, each %v", ok, err)
 	}
-	if !ok || seen.overflows(b.BaseTimestamp()) {
+	if !ok || seen.overflows(b.BaseTimestamp()) || b.IsLogAppendTime() { // produce rejects all three
 		return
 	}
 	newest := NoTimestamp
