@@ -37,6 +37,7 @@ func (s *Searcher) searchHere(ctx context.Context, q *question) (*finding, error
 			return nil, err
 		}
 	}
+	s.awaitCatalogs(ctx, q)
 	v := s.newVisit(q, search, memory)
 	defer v.release()
 	if err := memory.Err(); err != nil {

@@ -18,7 +18,37 @@ const (
 	parallelChunks = 24
 	// parallelBlocks bounds its downloads of records.
 	parallelBlocks = 16
+	// catalogWait is short, because the local chunks can answer while the store is down.
+	catalogWait = time.Second
 )
+
+// awaitCatalogs lets the lists of stored chunks arrive, as they must after a start.
+func (s *Searcher) awaitCatalogs(ctx context.Context, q *question) {
+	if !s.o.Keeper.Tiers() {
+		return
+	}
+	var downloads []<-chan struct{}
+	for _, t := range q.Topics {
+		for _, partition := range t.Partitions {
+			if shard := s.o.Keeper.Shard(follow.ID{Topic: t.ID, Partition: partition}); shard != nil {
+				if done := shard.Downloading(); done != nil {
+					downloads = append(downloads, done)
+				}
+			}
+		}
+	}
+	if len(downloads) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, catalogWait)
+	defer cancel()
+	for _, done := range downloads {
+		select {
+		case <-done:
+		case <-ctx.Done():
+		}
+	}
+}
 
 // addStored adds the chunks in tiered storage that may have hits.
 func (v *visit) addStored(f *finished, c *follow.Cover, of piece, mapping *schema.Mapping) {

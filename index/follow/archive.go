@@ -262,7 +262,8 @@ func (s *Shard) addArchive(st *Status, set *chunk.Set) {
 	}
 	for _, c := range a.chunks {
 		if c.End > st.From && c.Base < set.Start() {
-			st.Chunks, st.Docs, st.IndexBytes = st.Chunks+1, st.Docs+c.Docs, st.IndexBytes+c.object.Bytes
+			docs := min(c.Docs, c.End-st.From) // not the deleted ones; too many if markers are among the rest
+			st.Chunks, st.Docs, st.IndexBytes = st.Chunks+1, st.Docs+docs, st.IndexBytes+c.object.Bytes
 			st.Degraded = st.Degraded || c.Omitted.From < c.Omitted.End
 		}
 	}

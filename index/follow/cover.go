@@ -2,6 +2,7 @@ package follow
 
 import (
 	"context"
+	"errors"
 	"io"
 	"math"
 	"slices"
@@ -43,6 +44,18 @@ func (s *Shard) Cover(view *chunk.View) *Cover {
 	}
 	c.Err = err
 	return c
+}
+
+// Downloading returns a channel that is closed once Cover has the newest list of stored chunks, or has failed to get
+// it. It is nil if there is nothing to wait for.
+func (s *Shard) Downloading() <-chan struct{} {
+	if p, ok := s.tiered(); ok {
+		_, err := s.refresh(p)
+		if pending, ok := errors.AsType[*tier.Pending](err); ok {
+			return pending.Done.Done()
+		}
+	}
+	return nil
 }
 
 // cover chooses chunks from needed.From on. It prefers a sealed local chunk, then a current stored one,
@@ -134,17 +147,9 @@ func (s *Shard) OpenStored(
 	download := func(ctx context.Context, offset, length int64, read func(io.Reader) error) error {
 		return p.ReadChunk(ctx, c.object, offset, length, read)
 	}
-	var opened io.Closer
-	open := func() {
-		opened, release, err = p.OpenChunk(ctx, c.object, func(ctx context.Context, path string) (io.Closer, error) {
-			return pool.OpenRemote(ctx, path, &c.Summary, download)
-		})
-	}
-	if p.HasChunk(c.object) {
-		open()
-	} else {
-		aside(open)
-	}
+	opened, release, err := p.OpenChunk(ctx, c.object, aside, func(ctx context.Context, path string) (io.Closer, error) {
+		return pool.OpenRemote(ctx, path, &c.Summary, download)
+	})
 	if err != nil {
 		return nil, nil, err
 	}

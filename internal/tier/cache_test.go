@@ -3,6 +3,7 @@ package tier
 import (
 	"context"
 	"fmt"
+	"io"
 	"log/slog"
 	"math/rand/v2"
 	"sync"
@@ -11,6 +12,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/chance"
+	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/testutil"
 	"github.com/chronik-stream/chronik/partition/log"
 )
@@ -54,9 +57,46 @@ func TestThousandReadersStayWithinTheCache(t *testing.T) {
 
 func FuzzFooter(f *testing.F) {
 	f.Add((&footer{[]block{{From: 3, MaxTime: 5}, {From: 9, Pos: 100}}, []log.Aborted{{ProducerID: 1, First: 4, Marker: 12}}}).encode())
-	f.Fuzz(func(t *testing.T, data []byte) {
+	chance.Fuzz(f, func(t *testing.T, data []byte) {
 		if decoded, err := decodeFooter(data); err == nil && string(decoded.encode()) != string(data) {
 			t.Errorf("%x is encoded as %x", data, decoded.encode())
 		}
+	})
+}
+
+func TestSearchesLeaveRoomForRecords(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const cacheBytes, chunkBytes = 9000, 2250
+		n, err := New(Options{
+			CacheDir: t.TempDir(), Now: time.Now, Logger: slog.New(slog.DiscardHandler),
+			Config: func() *config.Resolved {
+				return config.ResolveBroker(config.Layers{Static: map[string]string{"remote.cache.bytes": "9000000"}})
+			},
+		})
+		testutil.Must(t, err)
+		defer n.loads.Stop(n.end)
+		n.diskBytes = func() int64 { return 10 * cacheBytes }
+		p := Partition{node: n}
+		var searches sync.WaitGroup
+		for i := range 8 {
+			searches.Go(func() {
+				_, release, err := p.OpenChunk(t.Context(), Chunk{Name: fmt.Sprint("chunk", i), Bytes: chunkBytes},
+					func(wait func()) { wait() }, func(context.Context, string) (io.Closer, error) { return io.NopCloser(nil), nil })
+				if err != nil {
+					t.Error(err)
+					return
+				}
+				defer release()
+				time.Sleep(time.Millisecond)
+				records, err := p.waiting(t.Context()).get(n.files, fmt.Sprint("records", i), 100,
+					func(context.Context) (loaded, error) { return loaded{}, nil })
+				if err != nil {
+					t.Error(err)
+					return
+				}
+				n.files.release(records)
+			})
+		}
+		searches.Wait()
 	})
 }

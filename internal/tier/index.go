@@ -108,13 +108,47 @@ func (p Partition) ReportIndexUpload(err error) {
 	}
 }
 
+// The chunks that searches are reading take at most half of the cache, counted in thousandths. A search also needs room
+// for records, and would otherwise wait for what it holds itself, and keep consumers waiting too.
+const cacheShares, chunkShares = 1000, 500
+
 // OpenChunk returns what open has made of a chunk, with a new file of the cache. That stays until release, and is closed
-// when the cache drops it. Room for the whole chunk is reserved, so that a search never runs out of it halfway.
+// when the cache drops it. Room for the whole chunk is reserved, so that a search never runs out of it halfway. Each
+// wait runs in aside.
 func (p Partition) OpenChunk(
-	ctx context.Context, c Chunk, open func(ctx context.Context, path string) (io.Closer, error),
-) (_ io.Closer, release func(), _ error) {
+	ctx context.Context, c Chunk, aside func(wait func()), open func(ctx context.Context, path string) (io.Closer, error),
+) (_ io.Closer, release func(), err error) {
 	n := p.node
-	e, err := p.waiting(ctx).get(n.files, c.Name, max(c.Bytes, n.CacheBytes()/maxOpenChunks),
+	cacheBytes := max(n.CacheBytes(), 1)
+	cost := max(c.Bytes, cacheBytes/maxOpenChunks)
+	shares := min(cost*cacheShares/cacheBytes+1, chunkShares)
+	if !n.reading.Try(shares) {
+		if aside(func() { err = n.reading.Take(ctx, p.id.Tenant, shares) }); err != nil {
+			return nil, nil, fmt.Errorf("waiting for room in the cache: %w", err)
+		}
+	}
+	var e *entry
+	get := func() { e, err = p.chunkEntry(ctx, c, cost, open) }
+	if p.HasChunk(c) {
+		get()
+	} else {
+		aside(get)
+	}
+	if err != nil {
+		n.reading.Give(shares)
+		return nil, nil, err
+	}
+	return e.value.(io.Closer), func() {
+		n.files.release(e)
+		n.reading.Give(shares)
+	}, nil
+}
+
+func (p Partition) chunkEntry(
+	ctx context.Context, c Chunk, cost int64, open func(ctx context.Context, path string) (io.Closer, error),
+) (*entry, error) {
+	n := p.node
+	return p.waiting(ctx).get(n.files, c.Name, cost,
 		func(ctx context.Context) (loaded, error) {
 			return n.loadFile(func(path string) (any, error) {
 				opened, err := open(ctx, path)
@@ -124,13 +158,9 @@ func (p Partition) OpenChunk(
 				return opened, nil
 			})
 		})
-	if err != nil {
-		return nil, nil, err
-	}
-	return e.value.(io.Closer), func() { n.files.release(e) }, nil
 }
 
-// HasChunk reports whether OpenChunk would not have to wait.
+// HasChunk reports whether OpenChunk would not have to wait for a download.
 func (p Partition) HasChunk(c Chunk) bool { return p.node.files.ready(p.folder.prefix + c.Name) }
 
 // ReadChunk passes a range of a chunk to read.

@@ -89,6 +89,7 @@ type Node struct {
 	loads        tasks.Group
 	lists, files *cache
 	ranges       *fair.Pool // downloads of parts of chunks
+	reading      *fair.Pool // of chunkShares
 	fileNames    atomic.Int64
 	diskBytes    func() int64
 	up, down     pace.Flow
@@ -101,7 +102,7 @@ func New(o Options) (*Node, error) {
 	}
 	n := &Node{
 		o: o, sizes: sizes{object: 128 << 20, block: 64 << 10, span: 8 << 20, page: 256},
-		started: o.Now(), ticking: time.Now(), ranges: fair.NewPool(parallelRanges),
+		started: o.Now(), ticking: time.Now(), ranges: fair.NewPool(parallelRanges), reading: fair.NewPool(chunkShares),
 	}
 	n.sharing.seenBy = map[int32]int64{}
 	n.diskBytes = sync.OnceValue(func() int64 { return n.disk().Total })
