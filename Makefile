@@ -132,7 +132,7 @@ schema-test: ## The schema registry against Confluent's serializers and Avro's J
 bucket-test: ## Back up and tier to real S3 servers, SeaweedFS and rclone, which micromamba installs (one test needs root)
 	CHRONIK_S3=1 $(TEST) -count=1 -v -timeout 20m ./integration/backup
 
-bench-tier: ## Measure tiered storage against SeaweedFS, with 30 ms added to each request: about 5 minutes
+bench-tier: ## Measure tiered storage against SeaweedFS, with 30 ms added to each request: about 10 minutes
 	CHRONIK_S3=1 CHRONIK_TIER_BENCH=1 $(TEST) -count=1 -v -timeout 20m -p 1 -run '^Test(TieredFigures|MillionObjects)$$' ./integration/backup ./internal/tier
 
 shippers: ## Run real log shippers and export tools against a node; installs them, and compiles the OpenTelemetry Collector (needs root)

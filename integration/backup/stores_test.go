@@ -64,9 +64,9 @@ func freePort(t *testing.T) string {
 	return port
 }
 
-func launch(t *testing.T, name string, args ...string) {
-	cmd := exec.Command(program(t, name), args...)
-	cmd.Dir = t.TempDir()
+func launch(t *testing.T, dir string, command ...string) {
+	cmd := exec.Command(command[0], command[1:]...)
+	cmd.Dir = dir
 	cmd.Env = append(os.Environ(), "HOME="+cmd.Dir, "AWS_EC2_METADATA_DISABLED=true")
 	server, err := fleet.Launch(cmd, filepath.Join(t.TempDir(), "log"))
 	testutil.Must(t, err)
@@ -78,22 +78,32 @@ func launch(t *testing.T, name string, args ...string) {
 	})
 }
 
-func startSeaweedFS(t *testing.T) string {
+func startSeaweedFS(t *testing.T) string { return startSeaweedFSIn(t, t.TempDir()) }
+
+// startDistantSeaweedFS stands in for a store on other machines: it does not use the node's disk, and gets only idle CPU.
+func startDistantSeaweedFS(t *testing.T) string {
+	dir, err := os.MkdirTemp("/dev/shm", "chronik-store")
+	testutil.Must(t, err)
+	t.Cleanup(func() { testutil.Must(t, os.RemoveAll(dir)) })
+	return startSeaweedFSIn(t, dir, "chrt", "--idle", "0")
+}
+
+func startSeaweedFSIn(t *testing.T, dir string, wrapper ...string) string {
 	port := freePort(t)
 	args := []string{
-		"server", "-s3", "-dir=.", "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-master.telemetry=false", "-s3.port.iceberg=0",
+		program(t, "weed"), "server", "-s3", "-dir=.", "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-master.telemetry=false", "-s3.port.iceberg=0",
 		"-master.volumeSizeLimitMB=256", "-volume.max=20", "-s3.port=" + port, "-s3.port.grpc=" + freePort(t),
 	}
 	for _, part := range []string{"master", "volume", "filer"} {
 		args = append(args, fmt.Sprintf("-%s.port=%s", part, freePort(t)), fmt.Sprintf("-%s.port.grpc=%s", part, freePort(t)))
 	}
-	launch(t, "weed", args...)
+	launch(t, dir, append(wrapper, args...)...)
 	return "127.0.0.1:" + port
 }
 
 func startRclone(t *testing.T) string {
 	address := "127.0.0.1:" + freePort(t)
-	launch(t, "rclone", "serve", "s3", ".", "--addr", address, "--auth-key", accessKey+","+secretKey)
+	launch(t, t.TempDir(), program(t, "rclone"), "serve", "s3", ".", "--addr", address, "--auth-key", accessKey+","+secretKey)
 	return address
 }
 

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -28,6 +29,18 @@ type slowBucket struct {
 	puts, gets            atomic.Int64
 	chunkGets, chunkBytes atomic.Int64
 	hung                  atomic.Bool
+	paced                 atomic.Bool // each download gets 100 MB/s, about what one connection to a cloud's store does
+}
+
+type pacedWriter struct {
+	http.ResponseWriter
+	due time.Time
+}
+
+func (w *pacedWriter) Write(p []byte) (int, error) {
+	w.due = w.due.Add(time.Duration(len(p)) * 10 * time.Nanosecond)
+	time.Sleep(time.Until(w.due))
+	return w.ResponseWriter.Write(p)
 }
 
 func (b *slowBucket) serve(t *testing.T, address string) (location string) {
@@ -47,6 +60,9 @@ func (b *slowBucket) serve(t *testing.T, address string) (location string) {
 				b.chunkBytes.Add(last - first + 1)
 			}
 		}
+		if b.paced.Load() {
+			w = &pacedWriter{w, time.Now()}
+		}
 		proxy.ServeHTTP(w, r)
 	}))
 	t.Cleanup(func() { b.hung.Store(false); server.Close() })
@@ -62,7 +78,11 @@ func TestTieredFigures(t *testing.T) {
 		"produce": (*site).measureProduce, "replay": (*site).measureReplay, "search": (*site).measureSearch,
 	} {
 		t.Run(name, func(t *testing.T) {
-			address := startSeaweedFS(t)
+			start := startSeaweedFS
+			if name == "produce" {
+				start = startDistantSeaweedFS
+			}
+			address := start(t)
 			createBucket(t, address)
 			bucket := new(slowBucket)
 			store := bucket.serve(t, address)
@@ -74,9 +94,9 @@ func TestTieredFigures(t *testing.T) {
 	}
 }
 
-// measureProduce lets the three cases take turns, because this machine's disk is not equally fast all the time.
+// measureProduce lets the three cases take turns, and compares within a round, because a virtual machine's speed drifts.
 func (s *site) measureProduce(client *kgo.Client, bucket *slowBucket) {
-	const rounds, segments = 7, " -c segment.bytes=33554432 "
+	const rounds, segments = 15, " -c segment.bytes=33554432 "
 	var plain, uploading, hung []time.Duration
 	for i := range rounds {
 		run := func(topic, configs string) time.Duration {
@@ -92,12 +112,18 @@ func (s *site) measureProduce(client *kgo.Client, bucket *slowBucket) {
 		hung = append(hung, run("hung", tiered))
 		bucket.hung.Store(false)
 	}
-	ratio := func(to []time.Duration) float64 { return float64(median(to)) / float64(median(plain)) }
+	ratio := func(to []time.Duration) float64 {
+		ratios := make([]float64, rounds)
+		for i := range ratios {
+			ratios[i] = float64(to[i]) / float64(plain[i])
+		}
+		return median(ratios)
+	}
 	s.t.Logf("produce p99 at 20 MB/s: %v untiered; %.2f times that uploading, %.2f with the bucket hung\n%v\n%v\n%v",
 		median(plain), ratio(uploading), ratio(hung), plain, uploading, hung)
 }
 
-func median(of []time.Duration) time.Duration { return slices.Sorted(slices.Values(of))[len(of)/2] }
+func median[T cmp.Ordered](of []T) T { return slices.Sorted(slices.Values(of))[len(of)/2] }
 
 func (s *site) p99(client *kgo.Client, topic string) time.Duration {
 	var mu sync.Mutex
@@ -137,10 +163,28 @@ func (s *site) measureReplay(client *kgo.Client, bucket *slowBucket) {
 	puts := bucket.puts.Load()
 	s.run("chronik topic alter bulk --set local.retention.bytes=0 --set remote.log.copy.disable=false")
 	s.awaitTiered(client, "bulk", records)
-	puts, gets, began := bucket.puts.Load()-puts, bucket.gets.Load(), time.Now()
-	s.consume("bulk", records, func(*kgo.Record) {}, kgo.FetchMaxPartitionBytes(8<<20))
-	replay, gets := gib*1024/time.Since(began).Seconds(), bucket.gets.Load()-gets
+	s.t.Logf("%.0f PUTs per GiB", float64(bucket.puts.Load()-puts)/gib)
+	s.downloadRate() // the store's first read is slower than later ones
+	for _, paced := range []bool{false, true} {
+		bucket.paced.Store(paced)
+		var replays, downloads []float64
+		var gets int64
+		for range 3 {
+			testutil.Must(s.t, s.Node(1).Stop(s.bounded())) // empties the cache
+			s.run("chronik serve ")
+			s.awaitTiered(client, "bulk", records)
+			before, began := bucket.gets.Load(), time.Now()
+			s.consume("bulk", records, func(*kgo.Record) {}, kgo.FetchMaxPartitionBytes(8<<20))
+			replays, gets = append(replays, gib*1024/time.Since(began).Seconds()), bucket.gets.Load()-before
+			downloads = append(downloads, s.downloadRate())
+		}
+		s.t.Logf("100 MB/s per connection: %t; %.0f GETs per GiB; replay %.0f MiB/s, plain download %.0f MiB/s", paced,
+			float64(gets)/gib, median(replays), median(downloads))
+	}
+}
 
+// downloadRate reads the large objects one after the other, and returns the MiB per second.
+func (s *site) downloadRate() float64 {
 	store, err := objstore.Open(s.store)
 	testutil.Must(s.t, err)
 	bytes, began := int64(0), time.Now()
@@ -153,8 +197,7 @@ func (s *site) measureReplay(client *kgo.Client, bucket *slowBucket) {
 			bytes += n
 		}
 	}
-	s.t.Logf("per GiB: %.0f PUTs, %.0f GETs; replay %.0f MiB/s, plain download %.0f MiB/s", float64(puts)/gib, float64(gets)/gib,
-		replay, float64(bytes>>20)/time.Since(began).Seconds())
+	return float64(bytes>>20) / time.Since(began).Seconds()
 }
 
 func (s *site) measureSearch(client *kgo.Client, bucket *slowBucket) {
