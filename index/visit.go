@@ -34,6 +34,7 @@ type visit struct {
 	nothing []*exec.Partial // what no chunk at all has to say, by topic
 	pieces  []piece         // in the order in which to look at them
 	stored  []piece         // the same of those in tiered storage, which come after the local ones
+	waiting chan struct{}   // signals that a turn waits for tiered storage; nil without stored chunks
 	tiered  bool            // some partition has records there
 	work    atomic.Int64    // nanoseconds in chunks
 

@@ -66,7 +66,9 @@ func (v *visit) addStored(f *finished, c *follow.Cover, of piece, mapping *schem
 			v.s.metrics.pruned.Inc()
 			continue
 		}
-		f.Skipped = false
+		if f.Skipped = false; v.waiting == nil {
+			v.waiting = make(chan struct{}, 1)
+		}
 		if v.stored = append(v.stored, p); stored.StaleSchemas {
 			f.fail(staleSchemas, stored.Base, stored.End-1)
 		}
@@ -108,7 +110,7 @@ func (v *visit) eachStored(ctx context.Context, l *looking) {
 			widen()
 		}
 		if first && len(v.search.Aggs) == 0 && v.s.gate.isIdle() && p.from.HasOpen(p.stored) {
-			turn()
+			v.alone(&running, turn)
 			continue
 		}
 		running.Add(1)
@@ -116,6 +118,24 @@ func (v *visit) eachStored(ctx context.Context, l *looking) {
 			defer running.Done()
 			turn()
 		})
+	}
+}
+
+// alone starts a turn, and returns when it has ended or waits for a download. One turn often finishes a search of cached
+// chunks, which is cheaper than a thread for each.
+func (v *visit) alone(running *sync.WaitGroup, turn func()) {
+	select {
+	case <-v.waiting: // from an earlier phase of the search
+	default:
+	}
+	ended := make(chan struct{})
+	running.Go(func() {
+		defer close(ended)
+		turn()
+	})
+	select {
+	case <-ended:
+	case <-v.waiting:
 	}
 }
 
@@ -150,6 +170,10 @@ func (v *visit) aside(ctx context.Context, tenant string, wait func()) {
 	began := time.Now()
 	defer func() { v.work.Add(-int64(time.Since(began))) }()
 	v.s.gate.chunks.Give(1)
+	select {
+	case v.waiting <- struct{}{}:
+	default:
+	}
 	wait()
 	// The holders of places only compute, each until its own deadline.
 	_ = v.s.gate.chunks.Take(context.WithoutCancel(ctx), tenant, 1)
