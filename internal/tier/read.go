@@ -199,6 +199,9 @@ func (storageError) Is(target error) bool { return target == partition.ErrStorag
 // readSpan looks into one span. If that has nothing for the reader, it moves q.From past it.
 func (r reader) readSpan(q *Query) (_ log.View, found bool, _ error) {
 	s, err := r.spanFrom(q.From, q.Single)
+	if _, pending := err.(*Pending); pending && !q.Single {
+		r.readAhead(q.From, q.Limit)
+	}
 	if err != nil {
 		return log.View{}, false, err
 	}
@@ -218,7 +221,7 @@ func (r reader) readSpan(q *Query) (_ log.View, found bool, _ error) {
 }
 
 // spansAhead is how many downloads a consumer has running. One would leave it waiting for each request's latency.
-const spansAhead = 4
+const spansAhead = 6
 
 // readAhead starts to download the spans from an offset on, as far as their footers are there. The reads of those spans
 // report errors.
@@ -237,6 +240,11 @@ func (r reader) readAhead(offset, limit int64) {
 			return
 		}
 		first, last := f.around(f.blockOf(offset), r.node.spanBytes())
+		if o.Next < limit && o.Bytes-f.blocks[last].Pos <= spansAhead*r.node.spanBytes() {
+			if next, ok, _ := r.objectFrom(o.Next); ok {
+				_, _ = r.footer(next) // or the downloads would pause at the end of each object
+			}
+		}
 		if !files.has(r.folder.prefix + spanName(o, first, last)) {
 			if e, err := r.blocks(o, f, first, last); err == nil {
 				files.release(e)
