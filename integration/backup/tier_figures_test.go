@@ -164,6 +164,11 @@ func (s *site) measureReplay(client *kgo.Client, bucket *slowBucket) {
 	s.run("chronik topic alter bulk --set local.retention.bytes=0 --set remote.log.copy.disable=false")
 	s.awaitTiered(client, "bulk", records)
 	s.t.Logf("%.0f PUTs per GiB", float64(bucket.puts.Load()-puts)/gib)
+	replay := func() float64 {
+		began := time.Now()
+		s.consume("bulk", records, func(*kgo.Record) {}, kgo.FetchMaxPartitionBytes(8<<20))
+		return gib * 1024 / time.Since(began).Seconds()
+	}
 	s.downloadRate() // the store's first read is slower than later ones
 	for _, paced := range []bool{false, true} {
 		bucket.paced.Store(paced)
@@ -173,14 +178,19 @@ func (s *site) measureReplay(client *kgo.Client, bucket *slowBucket) {
 			testutil.Must(s.t, s.Node(1).Stop(s.bounded())) // empties the cache
 			s.run("chronik serve ")
 			s.awaitTiered(client, "bulk", records)
-			before, began := bucket.gets.Load(), time.Now()
-			s.consume("bulk", records, func(*kgo.Record) {}, kgo.FetchMaxPartitionBytes(8<<20))
-			replays, gets = append(replays, gib*1024/time.Since(began).Seconds()), bucket.gets.Load()-before
+			before := bucket.gets.Load()
+			replays = append(replays, replay())
+			gets = bucket.gets.Load() - before
 			downloads = append(downloads, s.downloadRate())
 		}
 		s.t.Logf("100 MB/s per connection: %t; %.0f GETs per GiB; replay %.0f MiB/s, plain download %.0f MiB/s", paced,
 			float64(gets)/gib, median(replays), median(downloads))
 	}
+	var cached []float64
+	for range 3 {
+		cached = append(cached, replay())
+	}
+	s.t.Logf("replay from the cache %.0f MiB/s", median(cached))
 }
 
 // downloadRate reads the large objects one after the other, and returns the MiB per second.
