@@ -1,0 +1,68 @@
+package backup
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/chronik-stream/chronik/internal/testutil"
+)
+
+// The lookups of one request run side by side, and each must answer for its own partition.
+func TestTieredOffsetsOfManyPartitions(t *testing.T) {
+	const partitions, each = 20, 30
+	store := t.TempDir()
+	s := newSite(t, store, 1, quickly(store)...)
+	s.run("chronik serve ", fmt.Sprint("chronik topic create wide --partitions ", partitions, tiering))
+	client := s.client(kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	var records []*kgo.Record
+	for i := range partitions * each { // partition p reaches firstTime at offset p
+		p, offset := i/each, i%each
+		records = append(records, &kgo.Record{Topic: "wide", Partition: int32(p), Timestamp: firstTime.Add(time.Duration(offset-p) * time.Second)})
+	}
+	testutil.Must(t, client.ProduceSync(s.bounded(), records...).FirstErr())
+	expect := func(ts int64, want func(partition int32) int64) error {
+		listed, err := kadm.NewClient(client).ListOffsetsAfterMilli(s.bounded(), ts, "wide")
+		for p := range int32(partitions) {
+			if got := listed["wide"][p]; err != nil || got.Err != nil || got.Offset != want(p) {
+				return fmt.Errorf("partition %d at %d: %+v, %v; want offset %d", p, ts, got, err, want(p))
+			}
+		}
+		return nil
+	}
+	s.eventually(func() error { return expect(-4, func(int32) int64 { return each }) }) // nothing is local
+	testutil.Must(t, expect(firstTime.UnixMilli(), func(p int32) int64 { return int64(p) }))
+}
+
+func TestTieredDocumentCountAfterDeleteRecords(t *testing.T) {
+	const records, deleted = 8000, 1000
+	store := t.TempDir()
+	s := newSite(t, store, 1, quickly(store, "--set", "remote.cache.bytes=1048576")...)
+	s.run("chronik serve ", "chronik topic create logs -c search.enable=true -c segment.bytes=100000"+tiering)
+	client := s.client(kgo.ProducerBatchMaxBytes(8000))
+	s.produce(client, "logs", 0, records)
+	s.awaitTiered(client, "logs", records)
+	s.eventually(func() error {
+		if !s.hasDropped(1) {
+			return fmt.Errorf("the first chunk is still local")
+		}
+		return nil
+	})
+	s.run(fmt.Sprint("chronik topic delete-records logs --before ", deleted))
+	s.eventually(func() error {
+		resp, err := http.Get("http://" + s.Node(1).HTTP + "/_cat/indices/logs?format=json")
+		testutil.Must(t, err)
+		defer resp.Body.Close()
+		var indices []map[string]any
+		testutil.Must(t, json.NewDecoder(resp.Body).Decode(&indices))
+		if len(indices) != 1 || indices[0]["docs.count"] != fmt.Sprint(records-deleted) {
+			return fmt.Errorf("%v, want %d documents", indices, records-deleted)
+		}
+		return nil
+	})
+}
