@@ -55,7 +55,11 @@ func startLoad(s *site) *load {
 	session := newCopier(s, "first")
 	context.AfterFunc(ctx, session.Client().Close) // or it would retry for a minute after the cluster is gone
 	clients.Go(func() {
-		for copyOne(ctx, session) == nil {
+		for {
+			if err := copyOne(ctx, session); err != nil {
+				s.t.Logf("the copier ends after %d transactions: %v", l.ledger.Load(), err)
+				return
+			}
 			l.ledger.Add(1)
 		}
 	})

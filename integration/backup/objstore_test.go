@@ -38,6 +38,11 @@ func TestStoresAgree(t *testing.T) {
 				t.Errorf("%s: read %d of %d bytes: %v", key, len(got), len(content), err)
 			}
 		}
+		part, err := store.GetRange(ctx, "a/b/large", 1003, 4)
+		testutil.Must(t, err)
+		if got, err := io.ReadAll(part); errors.Join(err, part.Close()) != nil || string(got) != "3456" {
+			t.Errorf("a range is %.20q: %v", got, err)
+		}
 		changed := objstore.Bytes([]byte("summed"))
 		changed.Open = func() io.Reader { return strings.NewReader("stored") }
 		if err := store.Put(ctx, "c/changed", changed); err == nil {

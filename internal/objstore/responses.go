@@ -27,7 +27,8 @@ func (t onlyS3) RoundTrip(r *http.Request) (*http.Response, error) {
 
 func checkResponse(r *http.Request, response *http.Response) error {
 	foreign := false
-	switch ranged := r.Header.Get("Range"); {
+	first, _, _ := strings.Cut(strings.TrimPrefix(r.Header.Get("Range"), "bytes="), "-")
+	switch {
 	case response.StatusCode == http.StatusNotFound:
 		body, err := io.ReadAll(io.LimitReader(response.Body, 64<<10))
 		if err = errors.Join(err, response.Body.Close()); err != nil {
@@ -37,7 +38,8 @@ func checkResponse(r *http.Request, response *http.Response) error {
 	case response.StatusCode/100 != 2:
 	case strings.HasPrefix(response.Header.Get("Content-Type"), "text/html") && response.ContentLength != 0:
 		foreign = true // some stores give an empty response this type
-	case ranged != "" && !strings.HasPrefix(ranged, "bytes=0-") && response.StatusCode != http.StatusPartialContent:
+	case first != "" && first != "0" && !strings.HasPrefix(response.Header.Get("Content-Range"), "bytes "+first+"-"):
+		// The status does not tell: rclone sends a range with 200.
 		return errors.New("the store, or a proxy before it, ignores the Range header")
 	}
 	if foreign {
