@@ -104,18 +104,11 @@ const (
 
 // comparison finds the first difference between two outcomes.
 type comparison struct {
-	// untyped is the search, if our side may not have its fields in the index. It then cannot know that "missing": "7"
-	// stands for a number (docs/search.md).
-	untyped string
-	rules   map[Rule]bool // that were needed; nil if none may be used
+	rules map[Rule]bool // that were needed; nil if none may be used
 }
 
 // diff returns an empty string if ours and theirs are equal.
 func (c comparison) diff(path string, ours, theirs any) string {
-	if text, is := ours.(string); is && theirs == json.Number(text) && strings.HasSuffix(path, "/key") &&
-		strings.Contains(c.untyped, `"missing":"`+text+`"`) {
-		return ""
-	}
 	switch a := ours.(type) {
 	case obj:
 		if b, is := theirs.(obj); is {

@@ -103,11 +103,7 @@ func (n tally) compareLayouts(t *testing.T, s Search, l layout, got, want answer
 		return
 	}
 	n["layouts: compared"]++
-	var c comparison
-	if l.configs != nil {
-		c.untyped = s.Body
-	}
-	if d := c.diff("", got.pages, want.pages); d != "" {
+	if d := (comparison{}).diff("", got.pages, want.pages); d != "" {
 		n["layouts: DIFFERENT"]++
 		t.Errorf("layout %s differs from the default at %s\n%s", l.name, d, s.Body)
 	}
