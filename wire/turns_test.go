@@ -32,7 +32,11 @@ func TestTurns(t *testing.T) {
 		if waited := after(t.Context(), "greedy"); waited != turnLength*3/4 {
 			t.Errorf("waited %v, want until the turns of the blocked handlers run out", waited)
 		}
-		if handlers.Wait(); len(all.of) != 0 {
+		handlers.Wait()
+		synctest.Wait() // for the timers, which end turns on goroutines of their own
+		all.mu.Lock()
+		defer all.mu.Unlock()
+		if len(all.of) != 0 {
 			t.Errorf("tenants without requests are remembered: %v", all.of)
 		}
 	})
