@@ -22,6 +22,7 @@ type aggPlan struct {
 	subs    []aggPlan
 
 	filter  termFilter   // of terms
+	untyped bool         // of terms: the keys depend on the field's kind, which only the records can tell
 	sorts   []sortKey    // of top_hits
 	metrics []aggPlan    // of top_metrics: they have the fields
 	sources []sourcePlan // of composite
@@ -51,6 +52,7 @@ func (c *compiler) agg(n dsl.NamedAgg) (p aggPlan, err error) {
 		include, includeErr := c.keyMatcher(p.field, a.Include)
 		exclude, excludeErr := c.keyMatcher(p.field, a.Exclude)
 		p.filter, err = termFilter{include, exclude}, cmp.Or(err, includeErr, excludeErr)
+		p.untyped = quotesMissing(a) && p.known && p.shown == 0 && !c.mapping.mapping.ListsAll()
 	case dsl.TopHitsAgg:
 		err = c.top(&p, a)
 	case dsl.CompositeAgg:
@@ -184,4 +186,8 @@ func (c *compiler) dynamicAggField(p *aggPlan, name string, missing dsl.Value, t
 
 func unsureAggs(aggs []aggPlan) bool {
 	return slices.ContainsFunc(aggs, func(p aggPlan) bool { return slices.ContainsFunc(p.filters, unsure) || unsureAggs(p.subs) })
+}
+
+func untypedAggs(aggs []aggPlan) bool {
+	return slices.ContainsFunc(aggs, func(p aggPlan) bool { return p.untyped || untypedAggs(p.subs) })
 }

@@ -3,6 +3,7 @@ package exec
 import (
 	"bytes"
 	"cmp"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -73,10 +74,16 @@ func compareTermKeys(a, b string) int {
 
 func isNumeric(k schema.Kind) bool { return k == schema.Long || k == schema.Double }
 
-// joinEqualTerms gives the buckets that stand for one value the key of its number or boolean, unless all keys are
-// strings: "20" becomes 20, and so does the 20.0 that a node of an earlier release sends.
-func (s *state) joinEqualTerms(named dsl.NamedAgg) {
-	onlyText := true
+// quotesMissing reports whether the missing value of a is a number or boolean in quotes, as Grafana sends it.
+func quotesMissing(a dsl.TermsAgg) bool {
+	_, scalar := schema.ScalarTerm(a.Missing.Text)
+	return scalar && a.Missing.Kind == dsl.String
+}
+
+// joinEqualTerms gives the buckets that stand for one value the key of its number or boolean: "20" becomes 20, and so
+// does the 20.0 that a node of an earlier release sends. If all keys are strings they stay strings, unless typed is set.
+func (s *state) joinEqualTerms(named dsl.NamedAgg, typed bool) {
+	onlyText := !typed
 	for key := range s.buckets {
 		onlyText = onlyText && schema.Kind(key[0]) == schema.Keyword
 	}
@@ -135,11 +142,18 @@ func anyAgg(aggs []dsl.NamedAgg, test func(dsl.Agg) bool) bool {
 	return slices.ContainsFunc(aggs, func(a dsl.NamedAgg) bool { return test(a.Agg) || anyAgg(a.Aggs, test) })
 }
 
-// collectZeros notes, for each aggregation with min_doc_count 0, the terms that the chunk has in any record. That
-// reopens the columns, so it first takes what they know about the kinds of their fields.
-func (r *run) collectZeros(plans []aggPlan, kinds []shown) error {
+// surveyTerms notes what terms aggregations need to know about all records of the chunk, matching or not: the terms
+// for min_doc_count 0, and the kind of an untyped field. That reopens the columns, so it first takes what they know
+// about the kinds of their fields.
+func (r *run) surveyTerms(plans []aggPlan, kinds []shown) error {
 	r.noteDates(plans, kinds)
 	for i := range plans {
+		if plans[i].untyped && kinds[i].kind == 0 {
+			var err error
+			if kinds[i].kind, err = r.scalarKind(&plans[i]); err != nil {
+				return err
+			}
+		}
 		if wantsZeros(plans[i].agg) {
 			zeros := zeroSet{agg: plans[i].agg.(dsl.TermsAgg), keys: map[string]bool{}}
 			if err := r.eachTerm(&plans[i], func(term []byte) error { return zeros.add(&plans[i], term, r.limits) }); err != nil {
@@ -147,12 +161,29 @@ func (r *run) collectZeros(plans []aggPlan, kinds []shown) error {
 			}
 			kinds[i].zeros = zeros.first()
 		}
-		if err := r.collectZeros(plans[i].subs, kinds[i].inside); err != nil {
+		if err := r.surveyTerms(plans[i].subs, kinds[i].inside); err != nil {
 			return err
 		}
 	}
 	return nil
 }
+
+// scalarKind returns the kind of the first value of an aggregation's field that is not a string, or 0 if there is none.
+func (r *run) scalarKind(p *aggPlan) (kind schema.Kind, err error) {
+	var key []byte
+	err = r.eachTerm(p, func(term []byte) error {
+		if key = p.field.AppendTyped(key[:0], term); schema.Kind(key[0]) == schema.Keyword {
+			return nil
+		}
+		return errFound
+	})
+	if err == errFound {
+		return schema.Kind(key[0]), nil
+	}
+	return 0, err
+}
+
+var errFound = errors.New("found") // ends a visit
 
 // eachTerm visits the terms of an aggregation's field in all documents, some perhaps more than once.
 func (r *run) eachTerm(p *aggPlan, visit func(term []byte) error) error {

@@ -198,6 +198,26 @@ func TestDynamicFields(t *testing.T) {
 	}
 }
 
+// A quoted missing value takes the type of its field, also where only the records know that type.
+func TestQuotedMissingValue(t *testing.T) {
+	values := []string{`{"x":1,"n":7,"s":"7","b":false}`, `{"x":2,"n":"8"}`, `{"x":3}`}
+	for _, l := range layouts {
+		indexed, chunks := l.open(t, values)
+		for name, m := range map[string]*schema.Mapping{"known": indexed, "unknown": chunks[0].Mapping} {
+			for _, c := range []struct{ query, field, missing, want string }{
+				{"x:3", "n", "9", "lterms"}, {"x:2", "n", "9", "lterms"}, {"_offset:2", "n", "9", "lterms"}, {"x:3", "b", "true", "lterms"},
+				{"x:3", "s", "9", "sterms"}, {"x:3", "n", "none", "sterms"}, {"x:3", "nowhere", "9", "sterms"},
+			} {
+				body := fmt.Sprintf(`{"size":0,"query":{"query_string":{"query":%q}},"aggs":{"a":{"terms":{"field":%q,"missing":%q}}}}`,
+					c.query, c.field, c.missing)
+				if got := strings.Replace(outcomeOf(t, body, m, chunks), "dterms", "lterms", 1); !strings.HasPrefix(got, c.want+"#a") {
+					t.Errorf("layout %q, type %s: %v: %s", l.name, name, c, got)
+				}
+			}
+		}
+	}
+}
+
 // The index and the records are two implementations of every query, sort and aggregation on a Dynamic field.
 func TestLayoutsAgree(t *testing.T) {
 	scalars := []string{`0`, `7`, `-7`, `7.0`, `7.5`, `1e3`, `9007199254740993`, `"7"`, `"007"`, `"7.50"`, `true`, `"true"`, `null`, `""`, `"-"`,

@@ -198,7 +198,7 @@ func (p *Plan) Prune(c Info) bool {
 	if from >= to {
 		return true
 	}
-	return excludes(p.program.query, &c) && !anyAgg(p.search.Aggs, wantsZeros)
+	return excludes(p.program.query, &c) && !anyAgg(p.search.Aggs, wantsZeros) && !untypedAggs(p.program.aggs)
 }
 
 // excludes says that no record of the chunk matches n.

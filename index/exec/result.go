@@ -238,7 +238,7 @@ func (f *finisher) terms(r *AggResult, p part, a dsl.TermsAgg) {
 	for _, key := range p.zeros {
 		p.ensure([]byte(key))
 	}
-	p.joinEqualTerms(p.named)
+	p.joinEqualTerms(p.named, quotesMissing(a) && (isNumeric(p.kind) || p.kind == schema.Boolean || isDate(p.kind)))
 	r.SumOtherDocCount, r.DocCountErrorUpperBound = p.other, p.missed
 	if p.unsure {
 		r.DocCountErrorUpperBound = -1

@@ -510,7 +510,7 @@ func (r *run) finish() (*Partial, error) {
 	}
 	var err error
 	if r.docs > 0 {
-		err = r.collectZeros(r.program.aggs, r.found.kinds)
+		err = r.surveyTerms(r.program.aggs, r.found.kinds)
 	}
 	r.found.aggs = r.states
 	truncateAggs(r.plan.search.Aggs, r.states, math.MaxInt) // only what the request says
