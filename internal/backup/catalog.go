@@ -88,21 +88,32 @@ func getCompressed(ctx context.Context, store objstore.Store, key string, read f
 		return err
 	}
 	defer content.Close()
-	packed, err := io.ReadAll(content) // first, so that a failed download is not taken for corruption
-	if err != nil {
-		return err
-	}
-	r, err := gzip.NewReader(bytes.NewReader(packed))
+	packed := &download{Reader: content}
+	r, err := gzip.NewReader(packed)
 	if err == nil {
 		err = read(r)
 	}
 	if err == nil {
 		_, err = io.Copy(io.Discard, r) // the checksum comes last
 	}
-	if err != nil {
+	if packed.err == nil && err != nil {
 		return fmt.Errorf("object %s is %w: %v", key, ErrCorrupt, err)
 	}
-	return nil
+	return packed.err
+}
+
+// download keeps the error of a read, so that a failed download is not taken for corruption.
+type download struct {
+	io.Reader
+	err error
+}
+
+func (d *download) Read(p []byte) (int, error) {
+	n, err := d.Reader.Read(p)
+	if err != nil && err != io.EOF {
+		d.err = err
+	}
+	return n, err
 }
 
 // isLost reports whether an object is missing or corrupt, so that another attempt to read it would not help.
