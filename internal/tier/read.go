@@ -1,6 +1,7 @@
 package tier
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"io"
 	"os"
 	"sort"
+	"sync"
 
 	"github.com/chronik-stream/chronik/internal/objstore"
 	"github.com/chronik-stream/chronik/internal/uuid"
@@ -325,10 +327,12 @@ func (r reader) downloadBlocks(ctx context.Context, o extent, blocks []block, pa
 		return err
 	}
 	defer func() { err = errors.Join(err, file.Close()) }()
-	buf := make([]byte, 128<<10)
+	out := spanWriters.Get().(*bufio.Writer)
+	defer spanWriters.Put(out)
+	out.Reset(struct{ io.Writer }{file}) // without the file's ReadFrom, which would bypass the buffer
 	for i, b := range blocks[:len(blocks)-1] {
 		sum := crc32.New(castagnoli)
-		if _, err := io.CopyBuffer(io.MultiWriter(file, sum), io.LimitReader(content, blocks[i+1].Pos-b.Pos), buf); err != nil {
+		if _, err := out.ReadFrom(io.TeeReader(io.LimitReader(content, blocks[i+1].Pos-b.Pos), sum)); err != nil {
 			return fmt.Errorf("download %s%s: %w", r.folder.prefix, o.Name, err)
 		}
 		if sum.Sum32() != b.CRC {
@@ -336,8 +340,12 @@ func (r reader) downloadBlocks(ctx context.Context, o extent, blocks []block, pa
 				fmt.Sprintf("offsets %d to %d do not match their checksum", b.From, blocks[i+1].From-1))
 		}
 	}
-	return nil
+	return out.Flush()
 }
+
+// spanWriters make the writes to the cache large and aligned. The kernel then takes far fewer steps to allocate their
+// pages than for the pieces that a download arrives in.
+var spanWriters = sync.Pool{New: func() any { return bufio.NewWriterSize(nil, 256<<10) }}
 
 // header returns that of the batch at a position of the object. It is valid until the next call.
 func (s *span) header(pos int64) (record.Batch, error) {
