@@ -3,6 +3,7 @@ package wire
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
 	"encoding/binary"
 	"errors"
 	"net"
@@ -247,7 +248,9 @@ func (f *frameReader) readPlain() error {
 			return err
 		}
 		n, err := f.nc.Read(f.cur.b[f.w:])
-		f.w += n
+		if f.w += n; n >= leastRead {
+			f.readArrived()
+		}
 		return readError(n, err)
 	}
 	f.drop()
@@ -263,6 +266,25 @@ func (f *frameReader) readPlain() error {
 	}
 	f.w += copy(f.cur.b[f.w:], f.small[:n])
 	return nil
+}
+
+// readArrived fills the buffer with the TLS records that are there already, as one read of a plain connection does.
+func (f *frameReader) readArrived() {
+	secured, ok := f.nc.(*tls.Conn)
+	if !ok {
+		return
+	}
+	below, ok := secured.NetConn().(interface{ Poll(on bool) })
+	if !ok {
+		return
+	}
+	below.Poll(true)
+	defer below.Poll(false)
+	for err := error(nil); err == nil && f.w < len(f.cur.b); { // an error other than the timeout comes again
+		var n int
+		n, err = secured.Read(f.cur.b[f.w:])
+		f.w += n
+	}
 }
 
 func readError(n int, err error) error {

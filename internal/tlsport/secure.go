@@ -34,9 +34,13 @@ func (p *Port) Secure(ctx context.Context, nc net.Conn) (net.Conn, error) {
 	case first != Handshake:
 		return nil, ErrPlain
 	}
+	raw, err := nc.(syscall.Conn).SyscallConn() // FirstByte has checked the type
+	if err != nil {
+		return nil, err
+	}
 	turn := &turnConn{Conn: nc, turns: p.turns}
 	turn.take()
-	conn := tls.Server(&gatherConn{Conn: turn}, p.loaded.Load().config)
+	conn := tls.Server(newPollConn(&gatherConn{Conn: turn}, raw), p.loaded.Load().config)
 	err = conn.HandshakeContext(ctx)
 	turn.give()
 	if err != nil {
