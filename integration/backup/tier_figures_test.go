@@ -20,6 +20,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	benchload "github.com/chronik-stream/chronik/bench/load"
 	"github.com/chronik-stream/chronik/internal/objstore"
 	"github.com/chronik-stream/chronik/internal/testutil"
 )
@@ -164,33 +165,48 @@ func (s *site) measureReplay(client *kgo.Client, bucket *slowBucket) {
 	s.run("chronik topic alter bulk --set local.retention.bytes=0 --set remote.log.copy.disable=false")
 	s.awaitTiered(client, "bulk", records)
 	s.t.Logf("%.0f PUTs per GiB", float64(bucket.puts.Load()-puts)/gib)
-	replay := func() float64 {
+	// The raw consumer drops the bytes, as the download does. franz-go keeps and decodes them, on the same cores.
+	raw := func() { s.consumeRaw("bulk", records) }
+	decoding := func() { s.consume("bulk", records, func(*kgo.Record) {}, kgo.FetchMaxPartitionBytes(8<<20)) }
+	rate := func(replay func()) float64 {
 		began := time.Now()
-		s.consume("bulk", records, func(*kgo.Record) {}, kgo.FetchMaxPartitionBytes(8<<20))
+		replay()
 		return gib * 1024 / time.Since(began).Seconds()
 	}
 	s.downloadRate() // the store's first read is slower than later ones
-	for _, paced := range []bool{false, true} {
-		bucket.paced.Store(paced)
+	for _, c := range []struct {
+		name   string
+		replay func()
+		paced  bool
+	}{{"raw consumer", raw, false}, {"franz-go", decoding, false}, {"franz-go, 100 MB/s per connection", decoding, true}} {
+		bucket.paced.Store(c.paced)
 		var replays, downloads []float64
 		var gets int64
-		for range 3 {
+		for range 5 {
 			testutil.Must(s.t, s.Node(1).Stop(s.bounded())) // empties the cache
 			s.run("chronik serve ")
 			s.awaitTiered(client, "bulk", records)
 			before := bucket.gets.Load()
-			replays = append(replays, replay())
+			replays = append(replays, rate(c.replay))
 			gets = bucket.gets.Load() - before
 			downloads = append(downloads, s.downloadRate())
 		}
-		s.t.Logf("100 MB/s per connection: %t; %.0f GETs per GiB; replay %.0f MiB/s, plain download %.0f MiB/s", paced,
-			float64(gets)/gib, median(replays), median(downloads))
+		s.t.Logf("%s: %.0f GETs per GiB; replay %.0f MiB/s, plain download %.0f MiB/s\n%.0f\n%.0f", c.name,
+			float64(gets)/gib, median(replays), median(downloads), replays, downloads)
 	}
-	var cached []float64
-	for range 3 {
-		cached = append(cached, replay())
+}
+
+// consumeRaw reads the first n records with the consumer of the benchmarks beside Kafka, which checks each batch's offsets.
+func (s *site) consumeRaw(topic string, n int64) {
+	ctx := s.bounded()
+	consumer, err := benchload.StartConsumer(ctx, benchload.ConsumeOptions{
+		Addr: s.Node(1).Kafka, Topic: topic, Partitions: 1, Consumers: 1, PartitionMaxBytes: 8 << 20, Sent: new(benchload.Batch), Limit: time.Minute,
+	})
+	testutil.Must(s.t, err)
+	read, err := consumer.StopAt([]int64{n})
+	if testutil.Must(s.t, err); read.Total.Records != n {
+		s.t.Fatalf("read %d records, want %d", read.Total.Records, n)
 	}
-	s.t.Logf("replay from the cache %.0f MiB/s", median(cached))
 }
 
 // downloadRate reads the large objects one after the other, and returns the MiB per second.
