@@ -96,22 +96,27 @@ func TestTieredFigures(t *testing.T) {
 }
 
 // measureProduce lets the three cases take turns, and compares within a round, because a virtual machine's speed drifts.
+// The order rotates, and no case deletes segments: a deletion delays syncs by more than an upload does.
 func (s *site) measureProduce(client *kgo.Client, bucket *slowBucket) {
-	const rounds, segments = 15, " -c segment.bytes=33554432 "
+	const rounds, tiered = 15, " -c remote.storage.enable=true"
 	var plain, uploading, hung []time.Duration
-	for i := range rounds {
-		run := func(topic, configs string) time.Duration {
-			topic += fmt.Sprint(i)
-			s.run("chronik topic create " + topic + segments + configs)
-			defer s.run("chronik topic delete "+topic, "sync")
-			return s.p99(client, topic)
+	cases := []struct {
+		topic, configs string
+		p99s           *[]time.Duration
+	}{{"plain", "", &plain}, {"uploading", tiered, &uploading}, {"hung", tiered, &hung}}
+	for i := range rounds * len(cases) {
+		c := cases[(i+i/len(cases))%len(cases)]
+		topic := fmt.Sprint(c.topic, i)
+		s.run("chronik topic create " + topic + " -c segment.bytes=33554432 -c file.delete.delay.ms=0" + c.configs)
+		bucket.hung.Store(c.topic == "hung")
+		puts := bucket.puts.Load()
+		*c.p99s = append(*c.p99s, s.p99(client, topic))
+		if c.topic == "uploading" && bucket.puts.Load() == puts {
+			s.t.Errorf("nothing of %s was uploaded while it was measured", topic)
 		}
-		tiered := strings.Replace(tiering, "bytes=0", "bytes=1", 1)
-		plain = append(plain, run("plain", "-c retention.bytes=1 -c file.delete.delay.ms=0"))
-		uploading = append(uploading, run("uploading", tiered))
-		bucket.hung.Store(true)
-		hung = append(hung, run("hung", tiered))
+		s.run("chronik topic delete " + topic)
 		bucket.hung.Store(false)
+		s.run("sleep 0.5", "sync")
 	}
 	ratio := func(to []time.Duration) float64 {
 		ratios := make([]float64, rounds)
