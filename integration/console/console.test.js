@@ -48,7 +48,8 @@ browserTest("a new user signs in, loads the sample and finds a record", "", asyn
   assert.doesNotMatch(await page.innerText(".sidebar"), /\.keyword/);
   assert.ok(await page.getByTitle("Show the top values of _key").isEnabled());
   await page.getByRole("combobox", { name: "Search" }).pressSequentially("timeo");
-  await page.locator("tr.record mark").first().waitFor();
+  await page.locator("tr.record mark").getByText("timeo", { exact: true }).first().waitFor();
+  await rows(page, 50); // those below the window come when the typing has stopped
   const plot = await page.locator(".brush").boundingBox();
   await page.mouse.move(plot.x + plot.width / 4, plot.y + 20);
   await page.mouse.down();

@@ -6,6 +6,7 @@ import { hrefWith, setParams, useParams } from "../lib/router";
 import { ExportButton, maxExported } from "../records/export";
 import { Incomplete, More, Skipped, useFeed } from "../records/feed";
 import { RecordTable } from "../records/RecordTable";
+import type { Row } from "../records/row";
 import type { FieldActions } from "../records/ValueView";
 import { Badge, Button, Card, Empty, Failure, Notice, Skeleton } from "../ui/basics";
 import { copy } from "../ui/toast";
@@ -69,6 +70,15 @@ function NoHits({ search, fields, hint, tailing }: { search: Search; fields?: Fi
   );
 }
 
+/** The least height of a row, in pixels. */
+const rowHeight = 34;
+
+/** Leaves out the rows below the window while the user types, because drawing rows is most of a keystroke's time. */
+function useVisibleFirst(rows: Row[], searched: string | undefined, allNeeded: boolean): Row[] {
+  const typing = useResource(async () => true, [searched], { delay: 300 }).loading;
+  return typing && !allNeeded && scrollY === 0 ? rows.slice(0, Math.ceil(innerHeight / rowHeight)) : rows;
+}
+
 export function Results({ search, fields, tailing }: { search: Search; fields?: Fields; tailing: boolean }) {
   const params = useParams();
   const many = isPattern(search.topic);
@@ -82,10 +92,11 @@ export function Results({ search, fields, tailing }: { search: Search; fields?: 
 
   const key = stringify(search);
   const feed = useFeed(() => new Hits(search), key, tailing);
-  // The delay lets a user who types go on, without a count of all records for each letter.
+  const rows = useVisibleFirst(feed.rows, feed.source?.asked.text, params.has("r"));
+  // The delay lets the rows come first, and saves a count of all records for each letter that a user types.
   const aggregated = [facets.map((name) => exactField(fields, name)), by && exactField(fields, by)];
   const overview = useResource((signal) => loadOverview(search, fields, facets, by, signal), [key, aggregated], {
-    delay: 60,
+    delay: 100,
     every: tailing ? 3000 : undefined,
   });
   const share = () =>
@@ -167,8 +178,8 @@ export function Results({ search, fields, tailing }: { search: Search; fields?: 
           <div class="rows" aria-busy={feed.loading}>
             {feed.rows.length > 0 && (
               <RecordTable
-                rows={feed.rows}
-                words={wordsOf(search.text)}
+                rows={rows}
+                words={wordsOf(answered.text)}
                 columns={columns}
                 withTopic={many}
                 actions={actions}
