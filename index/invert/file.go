@@ -83,8 +83,7 @@ func (f *file) addField(name string, flags inverted.Flags, start int, d *diction
 	f.part(at)
 
 	f.count++
-	f.fields = binary.AppendUvarint(f.fields, uint64(len(name)))
-	f.fields = append(append(f.fields, name...), byte(flags))
+	f.fields = append(appendSized(f.fields, bytesOf(name)), byte(flags))
 	f.fields = binary.AppendUvarint(f.fields, uint64(d.terms))
 	f.fields = binary.AppendUvarint(f.fields, uint64(start))
 	f.fields = append(f.fields, f.sizes...)

@@ -184,6 +184,9 @@ var value = rapid.Custom(func(t *rapid.T) map[string]any {
 			v[field.name] = field.make()
 		}
 	}
+	if rapid.IntRange(0, 9).Draw(t, "dated") == 9 { // only segments without one store the time once
+		v["@timestamp"] = "2026-01-31T12:00:00Z"
+	}
 	return v
 })
 

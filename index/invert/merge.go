@@ -147,6 +147,9 @@ func (m *merger) names() (names []string) {
 
 // field writes one field of all documents.
 func (m *merger) field(name string) error {
+	if m.keepPrefixed(name) {
+		return nil
+	}
 	flags, err := m.open(name)
 	if err != nil {
 		return err

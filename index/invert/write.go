@@ -12,7 +12,7 @@ func (b *builder) write() (*inverted.Memory, error) {
 	docs := len(b.ids)
 	byName := func(a, b *Column) int { return cmp.Compare(a.name, b.name) }
 	for _, c := range slices.SortedFunc(slices.Values(b.columns), byName) {
-		if len(c.entries) > 0 {
+		if len(c.entries) > 0 && !b.writePrefixed(c) {
 			b.writeColumn(c, docs)
 		}
 	}

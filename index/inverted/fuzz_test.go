@@ -39,7 +39,7 @@ func FuzzSegment(f *testing.F) {
 	f.Add(uint32(len(whole)-300), []byte{0xff, 0xff, 0xff})
 	f.Add(uint32(len(whole)/2), append(many, 1))
 	f.Add(uint32(len(whole)-20), many[:8])
-	f.Add(uint32(13044), []byte("0")) // puts the documents of a term out of order
+	f.Add(uint32(9126), []byte("0")) // puts the documents of a term out of order
 	chance.Fuzz(f, func(t *testing.T, at uint32, bytes []byte) { readCorrupt(t, whole, at, bytes) })
 }
 

@@ -12,7 +12,7 @@ const (
 	// Version is that of the format, as Bleve and a chunk's manifest name it.
 	Version = 1
 	// FooterVersion is what new segments have in their footer. Release 0.2 wrote Version there. It cannot read Spliced
-	// dictionaries, Bounded lists or bitmaps, so it rejects a new segment and indexes its records again.
+	// dictionaries, Bounded lists, Prefixed fields or bitmaps, so it rejects a new segment and indexes its records again.
 	FooterVersion = 2
 	// MaxDocs is how many documents a segment may have.
 	MaxDocs = 1<<31 - 1
@@ -36,6 +36,7 @@ const (
 	HasPlaces                    // where terms stand in a document
 	Spliced                      // a long term can share its end with the one before, and have hex digits in half a byte each
 	Bounded                      // each block of a long list has the least length of its documents
+	Prefixed                     // in the directory only: it is another field with a prefix before each term
 )
 
 // In a Spliced dictionary, these bits of a long term's code say how it is stored.
@@ -73,6 +74,8 @@ type Field struct {
 	values     Packed
 	kept       *keptField
 	at         sections
+	source     string // see Source
+	prefix     []byte
 
 	sparse *sparseField // nil if all of the segment can be read
 }
@@ -128,13 +131,39 @@ func openDirectory(data []byte) (*Segment, error) {
 	if !slices.IsSortedFunc(s.fields, func(a, b *Field) int { return strings.Compare(a.Name, b.Name) }) {
 		return nil, ErrFormat
 	}
-	return s, in.err()
+	return s, cmp.Or(in.err(), s.resolvePrefixed())
 }
 
+// resolvePrefixed gives each Prefixed field the bytes and the flags of its source.
+func (s *Segment) resolvePrefixed() error {
+	for _, f := range s.fields {
+		if f.Flags != Prefixed {
+			continue
+		}
+		source := s.Field(f.source)
+		if source == nil || source.Flags != HexTerms|HasValues || len(source.prefix) > 0 || len(f.prefix) == 0 {
+			return ErrFormat
+		}
+		own := *f
+		*f = *source
+		f.Name, f.source, f.prefix, f.kept = own.Name, own.source, own.prefix, new(keptField)
+	}
+	return nil
+}
+
+// Source returns the name of the field whose bytes f shares, and what f has before each term of it, as a dictionary
+// would store that. The prefix is empty if f has bytes of its own.
+func (f *Field) Source() (name string, prefix []byte) { return f.source, f.prefix }
+
 func (s *Segment) readField(in *source) (*Field, error) {
-	f := &Field{Name: string(in.take(in.number())), Flags: Flags(in.byte()), Terms: in.number(), docs: uint64(s.docs)}
+	f := &Field{Name: string(in.take(in.number())), Flags: Flags(in.byte()), docs: uint64(s.docs)}
+	if f.Flags == Prefixed {
+		f.source, f.prefix = string(in.take(in.number())), slices.Clone(in.take(in.number()))
+		return f, in.err()
+	}
+	f.Terms = in.number()
 	at := in.number()
-	if in.bad || at > uint64(len(s.data)) || f.Terms > uint64(len(s.data)) {
+	if in.bad || f.Flags&Prefixed != 0 || at > uint64(len(s.data)) || f.Terms > uint64(len(s.data)) {
 		return nil, ErrFormat
 	}
 	rest := source{data: s.data[at:]}

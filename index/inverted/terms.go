@@ -53,7 +53,7 @@ func (f *Field) From(term []byte) (t *Terms, ok bool, err error) {
 	above := low + sort.Search(high-low, func(block int) bool {
 		first := t.seekBlock(uint64(low + block))
 		if f.Flags&HexTerms != 0 {
-			t.text = hex.AppendEncode(t.text[:0], first)
+			t.text = hex.AppendEncode(hex.AppendEncode(t.text[:0], f.prefix), first)
 			first = t.text
 		}
 		return bytes.Compare(first, term) > 0
@@ -100,7 +100,7 @@ func (t *Terms) Next() (ok bool, err error) {
 	return true, nil
 }
 
-// seekBlock returns the first term of a block as it is stored, and leaves t.in behind it.
+// seekBlock returns the first term of a block as it is stored, without a prefix, and leaves t.in behind it.
 func (t *Terms) seekBlock(block uint64) []byte {
 	if t.field.sparse != nil {
 		t.field.needBlock(block)
@@ -121,7 +121,7 @@ func (f *Field) blockAt(block uint64) uint32 {
 
 // open reads the first term of a block.
 func (t *Terms) open(block uint64) {
-	t.written = append(t.written[:0], t.seekBlock(block)...)
+	t.written = append(append(t.written[:0], t.field.prefix...), t.seekBlock(block)...)
 	t.next, t.doc, t.left = t.in.number(), 0, min(BlockTerms, t.field.Terms-block*BlockTerms)
 }
 
@@ -134,7 +134,7 @@ func (t *Terms) read() {
 	if shared == short {
 		shared += t.in.number()
 	}
-	switch {
+	switch shared += uint64(len(t.field.prefix)); {
 	case shared > uint64(len(t.written)):
 		t.in.bad = true
 	case rest < short:
