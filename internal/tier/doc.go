@@ -5,6 +5,7 @@
 //
 //	manifest.go   names and lists of objects
 //	object.go     the format of a log object, and its upload
+//	gentle.go     the pauses of an upload
 //	leader.go     what the leader of a partition uploads and commits
 //	discover.go   its first look into the store, and the one after a rollback
 //	same_store.go the check that the store is still the one with the earlier objects
