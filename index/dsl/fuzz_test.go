@@ -158,7 +158,7 @@ func checkAggs(t *testing.T, aggs []NamedAgg, depth int) {
 		if a.Name == "" || a.Agg == nil || a.Agg.Type() == "" {
 			t.Fatalf("an aggregation without a name or a type: %s", dump(a))
 		}
-		for _, order := range ordersOf(a.Agg) {
+		for _, order := range a.Orders() {
 			if len(order.Path) == 0 || strings.Contains(order.Path[0], ">") {
 				t.Fatalf("an unresolved order: %s", dump(order))
 			}

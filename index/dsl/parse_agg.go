@@ -86,7 +86,7 @@ func (p *parser) namedAgg(named option, depth int) NamedAgg {
 		p.fail(named.at, IllegalArgument, "aggregation [%s] of type [%s] cannot accept sub-aggregations", named.name, agg.Agg.Type())
 	}
 	p.resolvePipelines(named.at, agg.Agg, agg.Aggs)
-	orders := ordersOf(agg.Agg)
+	orders := agg.Orders()
 	for i := range orders {
 		p.resolveOrder(named, &orders[i], agg.Aggs)
 	}

@@ -32,8 +32,9 @@ func total(orders []BucketOrder, standard BucketOrder) []BucketOrder {
 	return append(orders, BucketOrder{Path: []string{"_key"}})
 }
 
-func ordersOf(a Agg) []BucketOrder {
-	switch a := a.(type) {
+// Orders returns the orders of the aggregation's buckets, if a request can choose them.
+func (n NamedAgg) Orders() []BucketOrder {
+	switch a := n.Agg.(type) {
 	case TermsAgg:
 		return a.Order
 	case HistogramAgg:

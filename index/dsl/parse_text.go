@@ -128,6 +128,8 @@ func (p *parser) multiMatch(clause string, n node) Query {
 	}
 	if kind == "phrase" || kind == "phrase_prefix" {
 		p.phraseHasNo(n, clause, kind, t.match)
+	} else if kind == "bool_prefix" && t.slop > 0 {
+		p.fail(n.at, IllegalArgument, "[slop] not allowed for type [bool_prefix]")
 	}
 	q := p.overFields(n.at, fields, tieBreaker(kind, tie), func(field string) Query { return t.on(field, kind) })
 	return f.around(lenient(q, t.lenient || isAll(fields)))

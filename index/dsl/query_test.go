@@ -143,6 +143,7 @@ var refusedQueries = []struct{ body, kind, says string }{
 	{`{"multi_match":{"fields":["a"]}}`, ParsingException, "[query]"},
 	{`{"multi_match":{"query":"x","type":"cross_fields"}}`, IllegalArgument, "[cross_fields]"},
 	{`{"multi_match":{"query":"x","type":"phrase","fuzziness":1}}`, IllegalArgument, "[phrase]"},
+	{`{"multi_match":{"query":"x","type":"bool_prefix","slop":1}}`, IllegalArgument, "[slop]"},
 	{`{"multi_match":{"query":"x","fields":["a^high"]}}`, ParsingException, "[a^high]"},
 	{`{"bool":{"musst":[]}}`, ParsingException, "[musst]"},
 	{`{"bool":{"must":"x"}}`, ParsingException, "must be an object"},

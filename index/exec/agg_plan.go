@@ -88,8 +88,10 @@ func (c *compiler) agg(n dsl.NamedAgg) (p aggPlan, err error) {
 	if err != nil {
 		return p, err
 	}
-	p.subs, err = c.aggs(n.Aggs)
-	return p, err
+	if p.subs, err = c.aggs(n.Aggs); err != nil {
+		return p, err
+	}
+	return p, c.checkTopOrders(n)
 }
 
 // inMillis reads a date in the format and the time zone of its aggregation. Any other value stays as it is.

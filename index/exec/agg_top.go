@@ -2,6 +2,7 @@ package exec
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"math"
 	"slices"
@@ -27,6 +28,30 @@ func (c *compiler) top(p *aggPlan, a dsl.TopHitsAgg) (err error) {
 			metric.known = false
 		}
 		p.metrics = append(p.metrics, metric)
+	}
+	return nil
+}
+
+// checkTopOrders rejects an order of buckets by a field of top_metrics that has no numbers, which would have no effect.
+func (c *compiler) checkTopOrders(n dsl.NamedAgg) error {
+	for _, order := range n.Orders() {
+		by := n
+		for _, name := range order.Path {
+			at := slices.IndexFunc(by.Aggs, func(sub dsl.NamedAgg) bool { return sub.Name == name })
+			if at < 0 {
+				break
+			}
+			by = by.Aggs[at]
+		}
+		top, ok := by.Agg.(dsl.TopHitsAgg)
+		if !ok {
+			continue
+		}
+		field := cmp.Or(order.Metric, top.Search.DocvalueFields[0].Field)
+		if c.aggField(&aggPlan{agg: top}, by.Name, field, dsl.Value{}, numberKind) != nil {
+			return refusef(dsl.IllegalArgument, "[%s] cannot be ordered by [%s] of [%s]: the field has no numbers or dates",
+				n.Name, field, by.Name)
+		}
 	}
 	return nil
 }

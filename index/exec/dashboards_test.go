@@ -149,3 +149,23 @@ func TestCompositeKeysMustSurviveTheirFormat(t *testing.T) {
 		}
 	}
 }
+
+func TestOrderByTopMetrics(t *testing.T) {
+	values := []string{`{"g":"a","n":1,"h":"z"}`, `{"g":"b","n":"9","h":"m"}`, `{"g":"c","n":5,"h":"y"}`}
+	const top = `"m":{"top_metrics":{"metrics":[{"field":"h"},{"field":"h.keyword"},{"field":"n"}],"sort":{"_offset":"desc"}}}`
+	const inner = `"aggs":{` + top + `,"f":{"filter":{"match_all":{}},"aggs":{` + top + `}}}`
+	for _, l := range layouts[:3] {
+		m, chunks := l.open(t, values)
+		for agg, want := range map[string]string{
+			`"terms":{"field":"g","size":1,"order":{"m.n":"desc"}}`:        `sterms#a [b `,
+			`"terms":{"field":"g","size":1,"order":{"f>m.n":"desc"}}`:      `sterms#a [b `,
+			`"terms":{"field":"g","order":{"m.h":"asc"}}`:                  "rejected: [a] cannot be ordered by [h] of [m]",
+			`"terms":{"field":"g","order":{"f>m[h.keyword]":"asc"}}`:       "rejected: [a] cannot be ordered by [h.keyword] of [m]",
+			`"histogram":{"field":"n","interval":5,"order":{"m.h":"asc"}}`: "rejected: [a] cannot be ordered by [h] of [m]",
+		} {
+			if got := outcomeOf(t, `{"size":0,"aggs":{"a":{`+agg+`,`+inner+`}}}`, m, chunks); !strings.HasPrefix(got, want) {
+				t.Errorf("%s: %s:\n%s, want\n%s", l.name, agg, got, want)
+			}
+		}
+	}
+}
