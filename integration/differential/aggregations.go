@@ -52,6 +52,11 @@ func (g *generator) aggregations(depth int, top bool) obj {
 			}
 		}
 	}
+	for _, agg := range all { // in an empty bucket, OpenSearch adds the offset twice
+		if h, ok := agg.(obj)["date_histogram"].(obj); ok && !top && !g.free && h["extended_bounds"] != nil {
+			delete(h, "offset")
+		}
+	}
 	return all
 }
 

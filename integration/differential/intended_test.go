@@ -51,4 +51,16 @@ func TestIntendedDifferences(t *testing.T) {
 			}
 		}
 	}
+
+	// The second bucket of the outer histogram is empty.
+	s := Search{Body: `{"size":0,"aggs":{"a":{"histogram":{"field":"seq","interval":0.5},"aggs":{"b":{"date_histogram":{` +
+		`"field":"at","fixed_interval":"3d","offset":"+6h","format":"yyyy-MM-dd HH:mm",` +
+		`"extended_bounds":{"min":"2026-01-14 00:00","max":"2026-01-18 00:00"}}}}}}}`}
+	for i, want := range map[index]string{topic: "2026-01-16 06:00", reference: "2026-01-13 12:00"} {
+		second := func(of any, name string) obj { return of.(obj)[name].(obj)["buckets"].(list)[1].(obj) }
+		inner := second(second(i.search(t, s, s.Body).pages[0].(obj)["aggregations"], "a"), "b")
+		if inner["key_as_string"] != want {
+			t.Errorf("the second bucket of an empty date_histogram at %s is %v, want %s", i, inner, want)
+		}
+	}
 }
