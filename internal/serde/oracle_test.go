@@ -60,10 +60,11 @@ func sameJSON(a, b []byte) bool {
 func FuzzProtobufWalker(f *testing.F) {
 	ours := mustParse(f, Protobuf, proto3+`message M { int32 i = 1; string s = 2; M m = 3; repeated sint64 r = 4;
 		oneof o { uint64 u = 5; M n = 6; } repeated M ms = 7; map<int32, E> map = 8; repeated float f = 9; bytes b = 10;
-		optional bool t = 11; sfixed64 x = 12; sint32 z = 15; enum E { A = 0; B = 1; } }`)
+		optional bool t = 11; sfixed64 x = 12; map<string, string> tags = 14; sint32 z = 15; enum E { A = 0; B = 1; } }`)
 	descriptor := ours.language.(*protoFile).messages[0].descriptor
 	f.Add([]byte("\x12\x01x\x08\x7f\x1a\x02\x08\x01\x1a\x02\x20\x03\x22\x02\x01\x02\x20\x05\x32\x02\x08\x01\x28\x01\x32\x00"))
 	f.Add([]byte("\x3a\x00\x3a\x02\x58\x00\x42\x04\x10\x01\x08\x02\x4d\x00\x00\x80\x3f\x52\x01\xff\x78\x03\x61aaaaaaaa"))
+	f.Add([]byte("\x72\x06\x0a\x01b\x12\x01x\x72\x06\x12\x01y\x0a\x01a\x72\x05\x0a\x01b\x12\x00\x72\x02\x0a\x00\x28\xff\xff\x01"))
 	chance.Fuzz(f, func(t *testing.T, payload []byte) {
 		got, err := decode(ours, append([]byte{0}, payload...))
 		want, back := dynamicpb.NewMessage(descriptor), dynamicpb.NewMessage(descriptor)

@@ -100,12 +100,18 @@ func (w *walker) scanPart(m *protoMessage, heads []protoHead, at, end int) error
 // nextField reads the field at a position. Its value, without a length, is b[start:next]. next is negative if it is
 // malformed.
 func nextField(b []byte, at int) (number protowire.Number, wireType protowire.Type, start, next int) {
-	if tag := b[at]; tag >= 8 && tag < 0x80 && at+1 < len(b) && b[at+1] < 0x80 { // as most fields are
+	if tag := b[at]; tag >= 8 && tag < 0x80 && at+1 < len(b) { // as most fields are
 		switch number, wireType = protowire.Number(tag>>3), protowire.Type(tag&7); {
-		case wireType == protowire.VarintType:
-			return number, wireType, at + 1, at + 2
-		case wireType == protowire.BytesType && at+2+int(b[at+1]) <= len(b):
+		case wireType == protowire.BytesType && b[at+1] < 0x80 && at+2+int(b[at+1]) <= len(b):
 			return number, wireType, at + 2, at + 2 + int(b[at+1])
+		case wireType == protowire.Fixed64Type && at+9 <= len(b):
+			return number, wireType, at + 1, at + 9
+		case wireType == protowire.VarintType:
+			for next = at + 1; next < min(len(b), at+10); next++ { // a tenth byte could overflow
+				if b[next] < 0x80 {
+					return number, wireType, at + 1, next + 1
+				}
+			}
 		}
 	}
 	number, wireType, tagBytes := protowire.ConsumeTag(b[at:])
@@ -199,7 +205,13 @@ func (w *walker) object(m *protoMessage, base, depth int) error {
 			continue
 		}
 		w.out = append(w.out, f.key...)
-		if err := w.field(f, head, depth); err != nil {
+		var err error
+		if f.kind == protoreflect.StringKind && !f.repeated { // the most common field saves two calls
+			err = w.string(w.bytesOf(head.last))
+		} else {
+			err = w.field(f, head, depth)
+		}
+		if err != nil {
 			return err
 		}
 		w.out = append(w.out, ',')
@@ -295,7 +307,7 @@ func (w *walker) seconds(m *protoMessage, base, depth int) error {
 	switch {
 	case nanos <= -1e9 || nanos >= 1e9:
 	case m.shape == asTimestamp && seconds >= firstSecond && seconds <= lastSecond && nanos >= 0:
-		w.out = append(time.Unix(seconds, nanos).UTC().AppendFormat(append(w.out, '"'), time.RFC3339Nano), '"')
+		w.out = appendInstant(w.out, time.Unix(seconds, nanos).UTC())
 		return nil
 	case m.shape == asDuration && seconds >= -mostSeconds && seconds <= mostSeconds:
 		total := seconds*1e9 + nanos
@@ -318,7 +330,11 @@ func (w *walker) mapField(entry *protoMessage, head protoHead, depth int) (err e
 	w.out = append(w.out, '{')
 	for at := head.first; at != noEntry && err == nil; at = w.entries[at].next {
 		w.members = append(w.members, mapMember{start: int32(len(w.out))})
-		err = w.message(entry, at, w.entries[at].next, depth+1)
+		if key, value, ok := entry.stringPair(w.bytesOf(at)); ok && depth+1 < maxDepth {
+			err = w.stringMember(key, value)
+		} else {
+			err = w.message(entry, at, w.entries[at].next, depth+1)
+		}
 		w.out = append(w.out, ',')
 		w.members[len(w.members)-1].end = int32(len(w.out))
 	}
@@ -329,13 +345,38 @@ func (w *walker) mapField(entry *protoMessage, head protoHead, depth int) (err e
 	return err
 }
 
+// stringPair reads an entry of a map of strings without a scan, if it is a short key and then a short value, as most are.
+func (m *protoMessage) stringPair(b []byte) (key, value []byte, ok bool) {
+	const keyTag, valueTag = 1<<3 | byte(protowire.BytesType), 2<<3 | byte(protowire.BytesType)
+	if m.fields[0].kind != protoreflect.StringKind || m.fields[1].kind != protoreflect.StringKind ||
+		len(b) < 4 || len(b) >= 0x80 || b[0] != keyTag || int(b[1]) > len(b)-4 {
+		return nil, nil, false
+	}
+	key, rest := b[2:2+b[1]], b[2+b[1]:]
+	return key, rest[2:], rest[0] == valueTag && int(rest[1]) == len(rest)-2
+}
+
+// stringMember is mapEntry for two strings.
+func (w *walker) stringMember(key, value []byte) error {
+	if err := w.string(key); err != nil {
+		return err
+	}
+	w.out = append(w.out, ':')
+	w.members[len(w.members)-1].colon = int32(len(w.out))
+	return w.string(value)
+}
+
 // dropOverwritten removes the members whose key comes again from the end of the output.
 func (w *walker) dropOverwritten(members []mapMember) {
-	if len(members) < 2 {
+	byKey := func(a, b mapMember) int { return bytes.Compare(w.out[a.start:a.colon], w.out[b.start:b.colon]) }
+	ascending := true
+	for i := 1; ascending && i < len(members); i++ {
+		ascending = byKey(members[i-1], members[i]) < 0
+	}
+	if ascending {
 		return
 	}
 	start := members[0].start
-	byKey := func(a, b mapMember) int { return bytes.Compare(w.out[a.start:a.colon], w.out[b.start:b.colon]) }
 	slices.SortFunc(members, func(a, b mapMember) int { return cmp.Or(byKey(a, b), cmp.Compare(b.start, a.start)) })
 	kept := slices.CompactFunc(members, func(a, b mapMember) bool { return byKey(a, b) == 0 })
 	if len(kept) == len(members) {

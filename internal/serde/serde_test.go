@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/chronik-stream/chronik/internal/budget"
 	"github.com/chronik-stream/chronik/internal/schemaid"
@@ -260,6 +261,17 @@ func TestHundredthsAreTheShortestForm(t *testing.T) {
 		f := float64(chance.Int64N(1<<chance.IntN(50))-3) / []float64{1, 10, 100, 1000}[chance.IntN(4)]
 		if got, want := string(appendFloat(nil, f, 64)), strconv.FormatFloat(f, 'f', -1, 64); got != want && f < 1e15 {
 			t.Fatalf("got %s, want %s", got, want)
+		}
+	}
+}
+
+func TestInstantsAreRFC3339(t *testing.T) {
+	for seconds := int64(firstSecond); seconds <= lastSecond; seconds += (lastSecond - firstSecond) / 9973 {
+		for _, nanos := range []int64{0, 1, 100, 5e8, 120e6, 999_999_999, 1_001_000} {
+			at := time.Unix(seconds, nanos).UTC()
+			if got, want := appendInstant([]byte("x"), at), `x"`+at.Format(time.RFC3339Nano)+`"`; string(got) != want {
+				t.Fatalf("got %s, want %s", got, want)
+			}
 		}
 	}
 }

@@ -48,6 +48,17 @@ func (w *walker) string(s []byte) error {
 	if w.room(worstEscape*len(s)) != nil && w.room(escapedBytes(s)) != nil {
 		return errOutput
 	}
+	// Most strings are short and need no escape, and then one loop is faster than a check and a copy.
+	if out := w.out[len(w.out):cap(w.out)]; len(s) <= 32 && len(out) >= len(s)+2 {
+		plain, inner := true, out[1:][:len(s)]
+		for i, c := range s {
+			inner[i], plain = c, plain && verbatim[c]
+		}
+		if plain {
+			out[0], out[len(s)+1], w.out = '"', '"', w.out[:len(w.out)+len(s)+2]
+			return nil
+		}
+	}
 	w.out = appendString(w.out, s)
 	return nil
 }
@@ -161,15 +172,40 @@ const firstSecond, lastSecond = -62135596800, 253402300799
 
 // appendTime writes a count of units since 1970 as RFC 3339, or as that number if it is out of range.
 func appendTime(dst []byte, n int64, unit time.Duration) []byte {
-	layout, seconds, nanos := time.DateOnly, n*86400, int64(0) // a date is an int32
+	seconds, nanos := n*86400, int64(0) // a date is an int32
 	if unit <= time.Second {
 		perSecond := int64(time.Second / unit)
-		layout, seconds, nanos = time.RFC3339Nano, n/perSecond, n%perSecond*int64(unit)
+		seconds, nanos = n/perSecond, n%perSecond*int64(unit)
 	}
 	if seconds < firstSecond || seconds > lastSecond || seconds == firstSecond && nanos < 0 {
 		return strconv.AppendInt(dst, n, 10)
 	}
-	return append(time.Unix(seconds, nanos).UTC().AppendFormat(append(dst, '"'), layout), '"')
+	if unit <= time.Second {
+		return appendInstant(dst, time.Unix(seconds, nanos).UTC())
+	}
+	return append(time.Unix(seconds, 0).UTC().AppendFormat(append(dst, '"'), time.DateOnly), '"')
+}
+
+// appendInstant writes a time in UTC as a string in RFC3339Nano. AppendFormat takes a tenth of a record's decoding.
+func appendInstant(dst []byte, t time.Time) []byte {
+	const blank = `"0000-00-00T00:00:00.000000000`
+	dst = append(dst, blank...)
+	text := (*[len(blank)]byte)(dst[len(dst)-len(blank):])
+	pair := func(at, n int) { text[at], text[at+1] = '0'+byte(uint(n)/10%10), '0'+byte(uint(n)%10) }
+	year, month, day := t.Date()
+	hour, minute, second := t.Clock()
+	pair(1, year/100)
+	pair(3, year)
+	pair(6, int(month))
+	pair(9, day)
+	pair(12, hour)
+	pair(15, minute)
+	pair(18, second)
+	end := len(blank) - len(".000000000")
+	for at, rest := end+1, uint(t.Nanosecond()); rest > 0; at, rest = at+1, rest%1e8*10 {
+		text[at], end = '0'+byte(rest/1e8), at+1
+	}
+	return append(dst[:len(dst)-len(blank)+end], 'Z', '"')
 }
 
 // A larger decimal is shown as its bytes. PostgreSQL allows 1,000 digits.
