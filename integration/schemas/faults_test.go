@@ -1,11 +1,14 @@
 package schemas
 
 import (
+	"bufio"
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"net"
 	"net/http"
 	"slices"
 	"sync"
@@ -153,13 +156,23 @@ func TestTimings(t *testing.T) {
 	t.Logf("register after 100 versions, FULL_TRANSITIVE: p50 %v", percentile(times[100:], 50))
 
 	const connections, length = 64, 2 * time.Second
-	web := &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: connections}}
+	// An http.Client takes as much CPU as the node, so each reader writes to its connection itself.
+	request, err := http.NewRequest(http.MethodGet, c.url(2)+"/schemas/ids/10", nil)
+	must(t, err)
+	var sent bytes.Buffer
+	must(t, request.Write(&sent))
 	each, end := make([][]time.Duration, connections), time.Now().Add(length)
 	var readers sync.WaitGroup
 	for i := range each {
+		conn, err := net.Dial("tcp", request.Host)
+		must(t, err)
+		must(t, conn.SetDeadline(end.Add(time.Minute)))
 		readers.Go(func() {
+			defer conn.Close()
+			in := bufio.NewReader(conn)
 			for began := time.Now(); began.Before(end); began = time.Now() {
-				resp, err := web.Get(c.url(2) + "/schemas/ids/10")
+				_, _ = conn.Write(sent.Bytes()) // the read fails too
+				resp, err := http.ReadResponse(in, request)
 				if err != nil || resp.StatusCode != http.StatusOK {
 					t.Error(resp, err)
 					return
