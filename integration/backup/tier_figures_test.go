@@ -44,9 +44,22 @@ func (w *pacedWriter) Write(p []byte) (int, error) {
 	return w.ResponseWriter.Write(p)
 }
 
+// proxyBuffers are large, because the proxy only stands for a network, and takes its CPU time from the node.
+type proxyBuffers struct{ pool sync.Pool }
+
+func (p *proxyBuffers) Put(b []byte) { p.pool.Put(&b) }
+
+func (p *proxyBuffers) Get() []byte {
+	if b, ok := p.pool.Get().(*[]byte); ok {
+		return *b
+	}
+	return make([]byte, 512<<10)
+}
+
 func (b *slowBucket) serve(t *testing.T, address string) (location string) {
 	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: address})
 	proxy.Transport, proxy.ErrorHandler = &http.Transport{MaxIdleConnsPerHost: 64}, func(http.ResponseWriter, *http.Request, error) {}
+	proxy.BufferPool = new(proxyBuffers)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		for time.Sleep(30 * time.Millisecond); b.hung.Load(); {
 			time.Sleep(10 * time.Millisecond)
@@ -254,23 +267,28 @@ func (s *site) measureSearch(client *kgo.Client, bucket *slowBucket) {
 		"top 10 for a rare term":   `{"timeout":"10s","query":{"match":{"text":"u42"}}}`,
 		"phrase, 1,000 candidates": `{"timeout":"10s","track_total_hits":true,"query":{"bool":{"must":{"match_phrase":{"_value":"has paid"}},"filter":{"match":{"text":"u1 u2 u3 u4 u5 u6 u7 u8 u9 u10 u11 u12"}}}}}`,
 	} {
-		testutil.Must(s.t, s.Node(1).Stop(s.bounded())) // empties the cache
-		s.run("chronik serve ")
-		s.eventually(func() error {
-			_, err := s.search(1, "logs", `{"size":0,"query":{"range":{"_timestamp":{"gt":"now+1h"}}}}`)
-			return err
-		})
 		run := func(topic string) (hits int, took time.Duration) {
 			began := time.Now()
 			r, err := s.search(1, topic, query)
 			testutil.Must(s.t, err)
 			return r.Hits.Total.Value, time.Since(began)
 		}
-		gets, chunkGets, chunkBytes := bucket.gets.Load(), bucket.chunkGets.Load(), bucket.chunkBytes.Load()
-		hits, cold := run("logs")
+		var hits int
+		var gets, chunkGets, chunkBytes int64
+		cold := make([]time.Duration, 5)
+		for i := range cold {
+			testutil.Must(s.t, s.Node(1).Stop(s.bounded())) // empties the cache
+			s.run("chronik serve ")
+			s.eventually(func() error {
+				_, err := s.search(1, "logs", `{"size":0,"query":{"range":{"_timestamp":{"gt":"now+1h"}}}}`)
+				return err
+			})
+			gets, chunkGets, chunkBytes = bucket.gets.Load(), bucket.chunkGets.Load(), bucket.chunkBytes.Load()
+			hits, cold[i] = run("logs")
+		}
 		chunkGets, chunkBytes = bucket.chunkGets.Load()-chunkGets, bucket.chunkBytes.Load()-chunkBytes
-		s.t.Logf("%s, cold: %d hits in %v; %d GETs for %d KiB of chunks, %d GETs for records", name, hits, cold, chunkGets,
-			chunkBytes>>10, bucket.gets.Load()-gets-chunkGets)
+		s.t.Logf("%s, cold: %d hits in %v; %d GETs for %d KiB of chunks, %d GETs for records\n%v", name, hits, median(cold),
+			chunkGets, chunkBytes>>10, bucket.gets.Load()-gets-chunkGets, cold)
 		var again, local []time.Duration
 		gets = bucket.gets.Load()
 		for range 21 {
