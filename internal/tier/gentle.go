@@ -10,7 +10,8 @@ import (
 )
 
 // An upload at full speed keeps a core busy for whole time slices, and a produce request that meets it waits for
-// milliseconds, even if the upload has a lower priority. A step takes about 0.2 ms, and the steps add up to 100 MB/s.
+// milliseconds, even if the upload has a lower priority. A step takes about 0.2 ms, and each of
+// the two passes over an object gets about 100 MB/s.
 const (
 	gentleStepBytes = 128 << 10
 	gentlePause     = time.Millisecond
