@@ -44,7 +44,7 @@ func (c *compiler) checkTopOrders(n dsl.NamedAgg) error {
 			by = by.Aggs[at]
 		}
 		top, ok := by.Agg.(dsl.TopHitsAgg)
-		if !ok {
+		if !ok || order.Path[0] == "_count" || order.Path[0] == "_key" { // even if an aggregation has such a name
 			continue
 		}
 		field := cmp.Or(order.Metric, top.Search.DocvalueFields[0].Field)

@@ -153,7 +153,7 @@ func TestCompositeKeysMustSurviveTheirFormat(t *testing.T) {
 func TestOrderByTopMetrics(t *testing.T) {
 	values := []string{`{"g":"a","n":1,"h":"z"}`, `{"g":"b","n":"9","h":"m"}`, `{"g":"c","n":5,"h":"y"}`}
 	const top = `"m":{"top_metrics":{"metrics":[{"field":"h"},{"field":"h.keyword"},{"field":"n"}],"sort":{"_offset":"desc"}}}`
-	const inner = `"aggs":{` + top + `,"f":{"filter":{"match_all":{}},"aggs":{` + top + `}}}`
+	const inner = `"aggs":{"_key":{"top_hits":{}},` + top + `,"f":{"filter":{"match_all":{}},"aggs":{` + top + `}}}`
 	for _, l := range layouts[:3] {
 		m, chunks := l.open(t, values)
 		for agg, want := range map[string]string{

@@ -27,6 +27,9 @@ func appendSized(out, text []byte) []byte {
 
 // writePrefixed writes c as a reference, if that is possible. The source with the shortest terms is never one itself.
 func (b *builder) writePrefixed(c *Column) bool {
+	if c.flags() != numberFlags { // or a wide record would compare all pairs of its fields
+		return false
+	}
 	var source *Column
 	var prefix []byte
 	for _, other := range b.columns {
@@ -52,8 +55,7 @@ func (c *Column) prefixTo(other *Column) []byte {
 		rest, found := bytes.CutPrefix(c.textOf(&c.terms[i]), prefix)
 		ok = found && bytes.Equal(rest, other.textOf(&other.terms[i]))
 	}
-	if !ok || !slices.Equal(c.entries, other.entries) || !slices.Equal(c.docs, other.docs) ||
-		c.flags() != numberFlags || other.flags() != numberFlags {
+	if !ok || !slices.Equal(c.entries, other.entries) || !slices.Equal(c.docs, other.docs) || other.flags() != numberFlags {
 		return nil
 	}
 	return prefix
