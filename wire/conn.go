@@ -42,7 +42,8 @@ type conn struct {
 	used     bool           // a request came that is no ApiVersions
 	guest    *time.Timer    // ends the connection unless it logs in; nil if it has, or need not
 	tokens   func(*Request) // takes the next frames, which are no requests; see Request.Tokens
-	endTurn  func()         // of the request at hand, if it is large; see turns
+	endTurn  func()         // of the request at hand, if it is large; see budget.Turns
+	activeAt time.Time      // see noteActive
 
 	out replyWriter // belongs to who has set writing
 
@@ -218,6 +219,7 @@ func (c *conn) request(frame []byte) (end *closeError) {
 		c.welcome(r)
 	}
 	c.used = c.used || h.key != int16(kmsg.ApiVersions)
+	c.noteActive(r)
 	r.api = api
 	if end := c.enqueue(r); end != nil {
 		r.drop()

@@ -29,7 +29,7 @@ type Server struct {
 	apis     [kmsg.MaxKey + 1]*servedAPI
 	budget   *budget.Pool    // of request buffers
 	memory   *budget.Pool    // for requests in progress; nil for no limit
-	turns    turns           // of large requests; used only with memory
+	turns    *budget.Turns   // of large requests; nil without memory
 	metrics  *metrics        // of Options.Listener
 	ctx      context.Context // of all connections
 	cancel   context.CancelFunc
@@ -72,7 +72,7 @@ func NewServer(o Options) *Server {
 	}
 	if o.Budget != nil {
 		s.budget, s.memory = o.Budget.NewPool("request_buffer_bytes", o.RequestMemory), o.Budget.Memory
-		s.turns = turns{perTenant: max(o.Budget.Process.CPUs/2, 1), of: map[string]*tenantTurns{}}
+		s.turns = o.Budget.Turns
 	} else {
 		s.budget = budget.NewPool("request_buffer_bytes", o.RequestMemory)
 	}

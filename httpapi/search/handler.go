@@ -68,6 +68,7 @@ type handler struct {
 	Options
 	bodies  quota // what the bodies of all requests may take together
 	memory  *budget.Pool
+	turns   *budget.Turns
 	metrics metrics
 }
 
@@ -79,7 +80,7 @@ func New(o Options) http.Handler {
 	h := &handler{Options: o, metrics: newMetrics(o.Registerer)}
 	h.bodies.left.Store(allBodies)
 	if o.Budget != nil {
-		h.memory = o.Budget.Memory
+		h.memory, h.turns = o.Budget.Memory, o.Budget.Turns
 	}
 	return h
 }
@@ -170,6 +171,9 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request, e endpoint, q *r
 	defer release()
 	if err := q.memory.Add(e.cost(q)); err != nil {
 		return reply{}, err
+	}
+	if h.turns.Active(q.who.Tenant); h.turns.Flooding(q.who.Tenant) {
+		defer h.turns.Take(r.Context(), q.who.Tenant, budget.TurnLength)()
 	}
 
 	// A search has deadlines of its own, which answer with what there is; this one is for what they do not see.

@@ -36,6 +36,8 @@ type Node struct {
 	Process Process
 	// Memory is for bytes that are held while a request, a search or a batch of indexing is in progress.
 	Memory *Pool
+	// Turns are for the requests that keep a core busy.
+	Turns *Turns
 
 	options    Options
 	rejections *prometheus.CounterVec
@@ -58,6 +60,7 @@ func New(o Options) *Node {
 		Help: "Reservations that a budget rejected. Rising: a tenant is at its share, or the node is too small.",
 	}, []string{"resource"})
 	n.Memory = n.NewPool("memory", o.Process.MemoryBytes/100*memoryPercent)
+	n.Turns = newTurns(n.Memory, o.Process.CPUs)
 	return n
 }
 

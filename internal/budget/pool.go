@@ -208,14 +208,12 @@ func (r *Reservation) Set(n int64) {
 }
 
 // Crowded reports whether the tenant holds more than half of its share.
-func (r *Reservation) Crowded() bool {
-	p := r.pool
-	if p == nil {
-		return false
-	}
+func (r *Reservation) Crowded() bool { return r.pool != nil && r.pool.crowded(r.tenant) }
+
+func (p *Pool) crowded(tenant string) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	held := p.tenants[r.tenant]
+	held := p.tenants[tenant]
 	return held > Share(p.limit, p.used-held)/2
 }
 

@@ -1,0 +1,147 @@
+package budget
+
+import (
+	"context"
+	"sync"
+	"time"
+)
+
+const (
+	// TurnLength is the usual limit of a turn. A request that takes longer may be waiting instead of computing.
+	TurnLength = 100 * time.Millisecond
+	// turnPatience is the longest wait for a turn.
+	turnPatience = 5 * time.Second
+	// pauseFactor is how many times its length the pause after a turn of a flooding tenant lasts.
+	pauseFactor = 19
+	// floodLinger is how long a tenant counts as flooding after it last held too much memory. Its queued searches hold
+	// none, so the memory alone would end the throttling at once.
+	floodLinger = 5 * time.Second
+	// activeLinger is how long a tenant counts as active after Turns.Active.
+	activeLinger = 10 * time.Second
+)
+
+// Turns keeps the expensive requests of one tenant from occupying all cores, where the small requests of other tenants
+// would queue behind them. They take turns on half of the cores.
+//
+// That is not enough against a flood, whose garbage keeps the collector running on every core. A tenant floods the
+// node if it holds more than half of its share of the memory while another tenant is active. Each of its turns is then
+// followed by a pause.
+//
+// The default tenant takes no turns. The methods are safe for concurrent use, and do nothing on a nil Turns.
+type Turns struct {
+	memory    *Pool
+	perTenant int
+
+	mu     sync.Mutex              // guards the fields below, and those of tenantTurns; it comes before Pool.mu
+	of     map[string]*tenantTurns // only tenants that have a turn or wait for one
+	recent [2]activity             // of two different tenants, the latest first
+}
+
+type tenantTurns struct {
+	taken     chan struct{}
+	users     int
+	crowdedAt time.Time
+}
+
+type activity struct {
+	tenant string
+	at     time.Time
+}
+
+func newTurns(memory *Pool, cpus int) *Turns {
+	return &Turns{memory: memory, perTenant: max(cpus/2, 1), of: map[string]*tenantTurns{}}
+}
+
+// Active notes that a tenant produces, consumes or searches. One call a second is enough.
+func (t *Turns) Active(tenant string) {
+	if t == nil {
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.recent[0].tenant != tenant {
+		t.recent[1] = t.recent[0]
+	}
+	t.recent[0] = activity{tenant, time.Now()}
+}
+
+// Flooding reports whether a tenant floods the node. Its requests of unknown cost should then take turns too.
+func (t *Turns) Flooding(tenant string) bool {
+	if t == nil || tenant == "" {
+		return false
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	other, own := t.recent[0], t.of[tenant]
+	if other.tenant == tenant {
+		other = t.recent[1]
+	}
+	if time.Since(other.at) > activeLinger {
+		return false
+	}
+	crowded := t.memory.crowded(tenant)
+	if own == nil {
+		return crowded
+	}
+	if crowded {
+		own.crowdedAt = time.Now()
+	}
+	return time.Since(own.crowdedAt) < floodLinger
+}
+
+// Take waits for a turn, which lasts until end is called or length has passed. If ctx ends first, or after some
+// seconds, the caller goes on without one: fairness is no reason to fail a request.
+func (t *Turns) Take(ctx context.Context, tenant string, length time.Duration) (end func()) {
+	if t == nil || tenant == "" {
+		return func() {}
+	}
+	ctx, cancel := context.WithTimeout(ctx, turnPatience)
+	defer cancel()
+	own := t.join(tenant)
+	select {
+	case own.taken <- struct{}{}:
+	case <-ctx.Done():
+		t.leave(tenant)
+		return func() {}
+	}
+	began := time.Now()
+	release := func() {
+		<-own.taken
+		t.leave(tenant)
+	}
+	finish := func() {
+		if t.Flooding(tenant) {
+			time.AfterFunc(pauseFactor*min(time.Since(began), length), release)
+		} else {
+			release()
+		}
+	}
+	timer := time.AfterFunc(length, finish)
+	return func() {
+		if timer.Stop() {
+			finish()
+		}
+	}
+}
+
+func (t *Turns) join(tenant string) *tenantTurns {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	own := t.of[tenant]
+	if own == nil {
+		own = &tenantTurns{taken: make(chan struct{}, t.perTenant)}
+		t.of[tenant] = own
+	}
+	if own.users++; t.memory.crowded(tenant) {
+		own.crowdedAt = time.Now()
+	}
+	return own
+}
+
+func (t *Turns) leave(tenant string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.of[tenant].users--; t.of[tenant].users == 0 {
+		delete(t.of, tenant)
+	}
+}
