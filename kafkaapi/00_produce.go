@@ -219,6 +219,7 @@ func (a *API) appendValid(
 	}
 	if err == nil {
 		a.metrics.produced(w.topic.Tenant, size, int(appended.Next-appended.Base))
+		h.Replica.Log().Pace()
 	}
 	return err
 }

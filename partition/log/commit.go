@@ -138,7 +138,7 @@ func (d *Dir) commit(logs []*Log) {
 	started, all := time.Now(), len(logs)
 	d.syncing.Store(&started)
 	defer d.syncing.Store(nil)
-	d.writeback.committed(&started)
+	d.writeback.committed(&started, logs)
 	for len(logs) > directSyncs {
 		n := d.journal.commit(logs)
 		for _, l := range logs[:n] {

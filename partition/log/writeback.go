@@ -21,7 +21,15 @@ const (
 type writeback struct {
 	wanted     atomic.Bool
 	lastCommit atomic.Pointer[time.Time]
+	syncers    atomic.Pointer[syncers]
 	queue      chan writebackRange // when it is full, the kernel does the work later
+}
+
+// syncers says whose logs have had a group commit in the current period, which lasts writebackLinger.
+type syncers struct {
+	since   time.Time
+	tenant  string
+	several bool // other tenants too
 }
 
 type writebackRange struct {
@@ -29,9 +37,45 @@ type writebackRange struct {
 	from, to int64
 }
 
-func (w *writeback) committed(at *time.Time) {
+// committed is called by the goroutine that commits, and by no other.
+func (w *writeback) committed(at *time.Time, logs []*Log) {
 	w.lastCommit.Store(at)
 	w.wanted.Store(true)
+	for _, l := range logs {
+		switch s := w.syncers.Load(); {
+		case s == nil || at.Sub(s.since) > writebackLinger:
+			w.syncers.Store(&syncers{since: *at, tenant: l.id.Tenant})
+		case s.several:
+			return
+		case s.tenant != l.id.Tenant:
+			w.syncers.Store(&syncers{s.since, s.tenant, true})
+		}
+	}
+}
+
+// othersSync reports whether the logs of another tenant are being synced.
+func (w *writeback) othersSync(tenant string) bool {
+	s := w.syncers.Load()
+	return s != nil && w.wanted.Load() && (s.several || s.tenant != tenant)
+}
+
+// Pace is called by a producer after an append, without a lock. Writeback alone does not slow a producer that is faster
+// than the disk, and every sync then waits for the backlog. So while another tenant's logs are being synced, Pace syncs
+// this log after each step. The default tenant is exempt, and so is mode Sync, whose acknowledgments wait anyway.
+func (l *Log) Pace() {
+	if l.id.Tenant == "" || l.config().FlushMode == Sync || !l.dir.writeback.othersSync(l.id.Tenant) {
+		return
+	}
+	l.mu.Lock()
+	var unsynced int64
+	if !l.closed && l.Failed() == nil {
+		s := l.activeLocked()
+		unsynced = s.size.Load() - s.syncedSize
+	}
+	l.mu.Unlock()
+	if unsynced >= writebackBytes {
+		l.commitNow()
+	}
 }
 
 // expire is called regularly, so that appends need no clock.
