@@ -30,6 +30,7 @@ var phases = []struct {
 	name string
 	run  func(g greedy, ctx context.Context, window time.Duration) error
 }{
+	{"only computes, and sends nothing", greedy.compute},
 	{"fills every budget", greedy.fill},
 	{"retries at every limit", greedy.retry},
 	{"floods the node with large requests", greedy.flood},
@@ -64,6 +65,18 @@ func (g greedy) run(ctx context.Context, name string, window time.Duration) erro
 		}
 	}
 	return fmt.Errorf("no phase is called %q", name)
+}
+
+// compute is the control: it shows what the greedy client costs the quiet tenant just by sharing the machine. It keeps
+// one core busy for half of the time.
+func (greedy) compute(_ context.Context, window time.Duration) error {
+	const step = 10 * time.Millisecond
+	for range window / (2 * step) {
+		for began := time.Now(); time.Since(began) < step; {
+		}
+		time.Sleep(step)
+	}
+	return nil
 }
 
 // fill grows one resource after another as fast as it can, and gives the indexer the largest documents that it takes.

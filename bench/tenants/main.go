@@ -2,9 +2,10 @@
 // runs it. It needs root, to mount the node's disk.
 //
 // The node has 512 MiB of memory, 1,024 file descriptors and an ext4 file system of 1 GiB. Neither tenant has a limit or
-// a quota, except by --limits. The quiet tenant produces with acks=all, commits offsets and searches, at a steady rate. The greedy tenant
+// a quota, except by --limits. The quiet tenant commits offsets, searches, and produces with acks=all in two ways: with a
+// stock producer, which has Kafka's default linger.ms, and directly, with one request for each record. The greedy tenant
 // goes through the phases in greedy.go. Its client runs in a process with the lowest priority, because it stands for
-// one on another machine. At the end the node is killed, and must restart with all of the quiet tenant's records.
+// one on another machine. At the end the node is killed, and must restart with all of the direct producer's records.
 package main
 
 import (
@@ -19,6 +20,7 @@ import (
 
 	"github.com/chronik-stream/chronik/bench/bar"
 	"github.com/chronik-stream/chronik/bench/host"
+	"github.com/chronik-stream/chronik/bench/load"
 )
 
 // allowedSlowdown is how many times its p99 on an otherwise idle node the quiet tenant may see.
@@ -66,11 +68,15 @@ func measure(ctx context.Context, o options, stdout, stderr io.Writer) (err erro
 	}
 	defer q.close()
 
-	alone := q.during(ctx, func() { time.Sleep(o.window) })
+	// A stall of the machine in the baseline would make every phase pass, so the better of two counts.
+	alone, again := q.during(ctx, func() { time.Sleep(o.window) }), q.during(ctx, func() { time.Sleep(o.window) })
+	failed := append(alone.errors, again.errors...)
+	if again.stock.Quantile(0.99) < alone.stock.Quantile(0.99) {
+		alone = again
+	}
 	table := fmt.Sprintf("%s\n\n", host.Describe(o.bin, n.disk, "node and clients share the cores")) +
-		"| the greedy tenant | seconds | errors | produce p50 | p99 | commit p99 | search p99 | produce p99 to idle | |\n" +
-		"| --- | --: | --: | --: | --: | --: | --: | --: | --- |\n" + row("is idle", alone, alone)
-	failed := alone.errors
+		"| the greedy tenant | seconds | errors | stock producer p99 | direct producer p50 | p99 | commit p99 | search p99 |\n" +
+		"| --- | --: | --: | --: | --: | --: | --: | --: |\n" + row("is idle", alone, alone)
 	for _, p := range phases {
 		fmt.Fprintln(stderr, "the greedy tenant", p.name)
 		seen := q.during(ctx, func() { err = runGreedy(ctx, n.addresses, p.name, o.window, stderr) })
@@ -87,7 +93,7 @@ func measure(ctx context.Context, o options, stdout, stderr io.Writer) (err erro
 	if err := errors.Join(n.restart(ctx), q.verify(ctx)); err != nil {
 		return fmt.Errorf("after kill -9: %w", err)
 	}
-	fmt.Fprintf(stdout, "After kill -9, the node restarted with all %d records of the quiet tenant.\n", q.acknowledged)
+	fmt.Fprintf(stdout, "After kill -9, the node restarted with all %d records of the direct producer.\n", q.acknowledged)
 	return errors.Join(failed[:min(len(failed), 10)]...)
 }
 
@@ -104,9 +110,12 @@ func runGreedy(ctx context.Context, at addresses, phase string, window time.Dura
 
 func row(name string, seen, alone *observed) string {
 	ms := func(d time.Duration) string { return fmt.Sprintf("%.2f ms", d.Seconds()*1000) }
-	ratio := float64(seen.produce.Quantile(0.99)) / float64(alone.produce.Quantile(0.99))
-	_, verdict := bar.AtMost(allowedSlowdown).Judge(ratio)
-	return fmt.Sprintf("| %s | %.0f | %d | %s | %s | %s | %s | %.2f | %s |\n", name, seen.took.Seconds(), len(seen.errors),
-		ms(seen.produce.Quantile(0.5)), ms(seen.produce.Quantile(0.99)), ms(seen.commit.Quantile(0.99)),
-		ms(seen.search.Quantile(0.99)), ratio, verdict)
+	judged := func(seen, alone *load.Hist) string {
+		ratio := float64(seen.Quantile(0.99)) / float64(alone.Quantile(0.99))
+		_, verdict := bar.AtMost(allowedSlowdown).Judge(ratio)
+		return fmt.Sprintf("%s (%.2fx, %s)", ms(seen.Quantile(0.99)), ratio, verdict)
+	}
+	return fmt.Sprintf("| %s | %.0f | %d | %s | %s | %s | %s | %s |\n", name, seen.took.Seconds(), len(seen.errors),
+		judged(&seen.stock, &alone.stock), ms(seen.direct.Quantile(0.5)), judged(&seen.direct, &alone.direct),
+		ms(seen.commit.Quantile(0.99)), ms(seen.search.Quantile(0.99)))
 }

@@ -4,30 +4,42 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"github.com/chronik-stream/chronik/bench/load"
 )
 
-const quietTopic = "orders"
+const (
+	quietTopic = "orders"   // of the direct producer
+	stockTopic = "payments" // of the stock producer
+
+	producePace = 5 * time.Millisecond
+	// stockLinger is the default linger.ms of the Java client and of librdkafka.
+	stockLinger = 5 * time.Millisecond
+)
 
 // quiet is the tenant whose latency is measured.
 type quiet struct {
 	addresses
 	producer, committer *conn
-	acknowledged        int64
+	stock               *kgo.Client
+	acknowledged        int64 // to producer
 }
 
 // observed is what the quiet tenant saw in one phase.
 type observed struct {
-	produce, commit, search load.Hist
-	took                    time.Duration
+	direct, commit, search load.Hist
+	took                   time.Duration
 
-	mu     sync.Mutex // guards errors
+	mu     sync.Mutex // guards the fields below
+	stock  load.Hist
 	errors []error
 }
 
@@ -39,7 +51,12 @@ func newQuiet(ctx context.Context, at addresses) (q *quiet, err error) {
 	if q.committer, err = at.dial(quietTenant); err != nil {
 		return nil, errors.Join(err, q.producer.Close())
 	}
-	if err = q.producer.createTopic(quietTopic, 1, "search.enable=true"); err == nil {
+	q.stock, err = kgo.NewClient(kgo.SeedBrokers(at.kafka), kgo.DefaultProduceTopic(stockTopic), kgo.ProducerLinger(stockLinger),
+		kgo.SASL(plain.Auth{User: quietTenant + "/" + userName, Pass: password}.AsMechanism()), kgo.RecordRetries(0))
+	if err != nil {
+		return nil, errors.Join(err, q.producer.Close(), q.committer.Close())
+	}
+	if err = errors.Join(q.producer.createTopic(quietTopic, 1, "search.enable=true"), q.producer.createTopic(stockTopic, 1)); err == nil {
 		err = errors.Join(q.during(ctx, func() { time.Sleep(time.Second) }).errors...) // warms up
 	}
 	if err != nil {
@@ -49,13 +66,17 @@ func newQuiet(ctx context.Context, at addresses) (q *quiet, err error) {
 	return q, nil
 }
 
-func (q *quiet) close() { _, _ = q.producer.Close(), q.committer.Close() }
+func (q *quiet) close() {
+	_, _ = q.producer.Close(), q.committer.Close()
+	q.stock.Close()
+}
 
 // during works until phase returns.
 func (q *quiet) during(ctx context.Context, phase func()) *observed {
 	seen, began, done := new(observed), time.Now(), make(chan struct{})
 	var clients sync.WaitGroup
-	clients.Go(func() { seen.repeat("produce", &seen.produce, 5*time.Millisecond, done, q.produce) })
+	clients.Go(func() { seen.repeat("produce", &seen.direct, producePace, done, q.produce) })
+	clients.Go(func() { q.produceStock(ctx, seen, done) })
 	clients.Go(func() {
 		seen.repeat("commit", &seen.commit, 97*time.Millisecond, done, func() error {
 			return q.committer.commit("billing", quietTopic, 1, time.Now().UnixMilli(), "")
@@ -82,6 +103,36 @@ func (q *quiet) produce() error {
 	return err
 }
 
+// produceStock hands records to the stock producer until done, without waiting for earlier ones.
+func (q *quiet) produceStock(ctx context.Context, seen *observed, done <-chan struct{}) {
+	var pending sync.WaitGroup
+	defer pending.Wait()
+	for {
+		select {
+		case <-done:
+			return
+		case <-time.After(rand.N(2 * producePace)): // a fixed pace would always meet the direct producer, or never
+		}
+		began := time.Now()
+		pending.Add(1)
+		q.stock.Produce(ctx, &kgo.Record{Value: []byte("paid")}, func(_ *kgo.Record, err error) {
+			defer pending.Done()
+			seen.note("the stock producer", err)
+			seen.mu.Lock()
+			defer seen.mu.Unlock()
+			seen.stock.Record(time.Since(began))
+		})
+	}
+}
+
+func (o *observed) note(what string, err error) {
+	if err != nil {
+		o.mu.Lock()
+		defer o.mu.Unlock()
+		o.errors = append(o.errors, fmt.Errorf("%s of the quiet tenant: %w", what, err))
+	}
+}
+
 // repeat sends a request at an interval until done. A request that takes longer also counts for those that were due
 // meanwhile, or a stall would weigh as little as one slow request.
 func (o *observed) repeat(what string, into *load.Hist, interval time.Duration, done <-chan struct{}, request func() error) {
@@ -94,11 +145,7 @@ func (o *observed) repeat(what string, into *load.Hist, interval time.Duration, 
 		case <-tick.C:
 		}
 		began := time.Now()
-		if err := request(); err != nil {
-			o.mu.Lock()
-			o.errors = append(o.errors, fmt.Errorf("%s of the quiet tenant: %w", what, err))
-			o.mu.Unlock()
-		}
+		o.note(what, request())
 		took := time.Since(began)
 		for into.Record(took); took > 2*interval; into.Record(took) {
 			took -= interval
