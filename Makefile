@@ -144,8 +144,8 @@ examples: clients ## Type the README of each example, those with Java too (needs
 	$(TEST) -count=1 -v -timeout 20m -run '^Test(Examples|Demo|MigrationPage)$$' ./integration
 
 soak: MINUTES = 80
-soak: ## Add MINUTES under load and faults to docs/soak.tsv, and say what its hours allow; RELEASE=TAG starts over
-	$(GO) run ./bench/soak --minutes $(MINUTES) --release '$(RELEASE)'
+soak: ## Add MINUTES under load and faults, on CLUSTERS at once, to docs/soak.tsv, and say what its hours allow; RELEASE=TAG starts over
+	$(GO) run ./bench/soak --minutes $(MINUTES) --clusters $(CLUSTERS) --release '$(RELEASE)'
 
 week: ## One broker through seven days of virtual time, and a little more: 10 to 20 minutes
 	CHRONIK_VIRTUAL_TIME=171h $(TEST) -count=1 -v -timeout 0 -cpu 1 -run '^TestVirtualWeek$$' ./broker

@@ -5,8 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
+	"log"
 	"math"
 	"path/filepath"
 	"strconv"
@@ -94,10 +94,10 @@ func bytesIn(dir string) (sum float64) {
 }
 
 // judgeAgeing takes three or more readings of nodes that ran all the while.
-func judgeAgeing(readings []reading, out io.Writer) (err error) {
+func judgeAgeing(readings []reading, out *log.Logger) (err error) {
 	first, last := readings[0], readings[len(readings)-1]
 	say := func(ok bool, format string, args ...any) {
-		if fmt.Fprintf(out, format+"\n", args...); !ok {
+		if out.Printf(format, args...); !ok {
 			err = errors.Join(err, fmt.Errorf(format, args...))
 		}
 	}

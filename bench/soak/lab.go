@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
+	"log"
 	"math/rand/v2"
 	"sync"
 	"time"
@@ -24,7 +24,7 @@ const (
 // lab is a cluster with its clients.
 type lab struct {
 	dir         string
-	log         io.Writer
+	log         *log.Logger
 	fleet       *fleet.Fleet
 	watch       watch
 	clients     sync.WaitGroup
@@ -32,7 +32,7 @@ type lab struct {
 }
 
 // openLab goes on with the data in dir, if there are any. It returns when each probe has had a success.
-func openLab(ctx context.Context, binary, dir string, log io.Writer) (*lab, error) {
+func openLab(ctx context.Context, binary, dir string, log *log.Logger) (*lab, error) {
 	f, err := fleet.New(fleet.Options{Binary: binary, Dir: dir, Nodes: nodes, Settings: hurried, Flags: []string{"--watchdog", "1s"}})
 	if err != nil {
 		return nil, err
@@ -109,7 +109,7 @@ func (l *lab) strike(ctx context.Context, kind int, victim *fleet.Node, s *slice
 		return fmt.Errorf("%s: %w", faults[kind].name, err)
 	}
 	s.costs[kind] = append(s.costs[kind], cost(gaps))
-	fmt.Fprintf(l.log, "%s costs %.2f s %v\n", faults[kind].name, cost(gaps), gaps)
+	l.log.Printf("%s costs %.2f s %v", faults[kind].name, cost(gaps), gaps)
 	return nil
 }
 
@@ -125,6 +125,6 @@ func (l *lab) leaveAlone(ctx context.Context, d time.Duration, s *slice) (readin
 		return reading{}, fmt.Errorf("nothing explains %v: see the logs in %s", gaps, l.dir)
 	}
 	s.hours, s.stalls = s.hours+d.Hours(), s.stalls+cost(gaps)
-	fmt.Fprintf(l.log, "%.2f hours %v\n", s.hours, gaps)
+	l.log.Printf("%.2f hours %v", s.hours, gaps)
 	return read(ctx, l.fleet)
 }

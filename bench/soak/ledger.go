@@ -15,14 +15,15 @@ import (
 // slice is one run, and a line of the ledger.
 type slice struct {
 	commit      string
-	hours       float64                // in which nothing was broken on purpose
+	clusters    int                    // that ran at once
+	hours       float64                // of all clusters, in which nothing was broken on purpose
 	stalls      float64                // seconds of gaps in those hours while the machine stood still
 	unexplained int                    // other gaps, and whatever else failed
 	costs       [len(faults)][]float64 // seconds of gaps of each fault, by its kind
 }
 
 func header() string {
-	text := "commit\thours\tstall_seconds\tunexplained"
+	text := "commit\tclusters\thours\tstall_seconds\tunexplained"
 	for _, f := range faults {
 		text += "\t" + f.name + "_seconds"
 	}
@@ -30,7 +31,7 @@ func header() string {
 }
 
 func (s slice) String() string {
-	text := fmt.Sprintf("%s\t%.3f\t%.2f\t%d", s.commit, s.hours, s.stalls, s.unexplained)
+	text := fmt.Sprintf("%s\t%d\t%.3f\t%.2f\t%d", s.commit, s.clusters, s.hours, s.stalls, s.unexplained)
 	for _, costs := range s.costs {
 		var each []string
 		for _, c := range costs {
@@ -51,8 +52,8 @@ func parseSlice(line string) (s slice, err error) {
 		err = cmp.Or(err, wrong)
 		return n
 	}
-	s = slice{commit: columns[0], hours: number(columns[1]), stalls: number(columns[2]), unexplained: int(number(columns[3]))}
-	for kind, column := range columns[4:] {
+	s = slice{commit: columns[0], clusters: int(number(columns[1])), hours: number(columns[2]), stalls: number(columns[3]), unexplained: int(number(columns[4]))}
+	for kind, column := range columns[5:] {
 		for text := range strings.SplitSeq(column, ",") {
 			if text != "-" {
 				s.costs[kind] = append(s.costs[kind], number(text))

@@ -24,6 +24,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	f := flag.NewFlagSet("soak", flag.ContinueOnError)
 	f.SetOutput(stderr)
 	minutes := f.Int("minutes", 80, "length of this slice; 0 only prints what the ledger says")
+	clusters := f.Int("clusters", 1, "how many clusters run at once; their hours add up")
 	release := f.String("release", "", "tag or commit to run; default that of the last slice. Hours of one do not count for another")
 	path := f.String("ledger", "docs/soak.tsv", "where slices are kept; "+pageName+" beside it gets their statement")
 	dir := f.String("dir", ".cache/soak", "where binary, data and logs stay from one slice to the next")
@@ -33,6 +34,9 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	length := time.Duration(*minutes) * time.Minute
 	if length != 0 && length < shortest {
 		return fmt.Errorf("--minutes %d: it takes %v to see how nodes age", *minutes, shortest)
+	}
+	if *clusters < 1 {
+		return fmt.Errorf("--clusters %d: must be at least 1", *clusters)
 	}
 	ledger, err := readLedger(*path)
 	if err != nil {
@@ -49,13 +53,12 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 		if err != nil {
 			return err
 		}
-		l, err := openLab(ctx, binary, home, stderr)
-		if err != nil {
-			return err
+		earlier := ledger
+		keep := func(s slice) error {
+			ledger = append(earlier, s)
+			return publish(*path, ledger)
 		}
-		ledger = append(ledger, slice{commit: commit})
-		keep := func() error { return publish(*path, ledger) }
-		failed = errors.Join(l.soak(ctx, length, &ledger[len(ledger)-1], keep), l.close())
+		failed = soakClusters(ctx, binary, home, length, &tally{commit: commit, keep: keep, parts: make([]slice, *clusters)}, stderr)
 	}
 	_, err = fmt.Fprintln(stdout, weekOf(ledger, commit))
 	return errors.Join(failed, err)

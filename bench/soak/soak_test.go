@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"log"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -16,7 +17,7 @@ import (
 )
 
 func sliceOf(commit string, hours, stalls float64, unexplained int) slice {
-	s := slice{commit: commit, hours: hours, stalls: stalls, unexplained: unexplained}
+	s := slice{commit: commit, clusters: 1, hours: hours, stalls: stalls, unexplained: unexplained}
 	for kind := range s.costs {
 		s.costs[kind] = slices.Repeat([]float64{2}, 8) // 29 a week: 58 s
 	}
@@ -24,14 +25,17 @@ func sliceOf(commit string, hours, stalls float64, unexplained int) slice {
 }
 
 func TestWhatSlicesAllow(t *testing.T) {
+	together := sliceOf("a", 12, 0, 0)
+	together.clusters = 4
 	for want, ledger := range map[string][]slice{
+		"took 5.0 hours by the clock":      {sliceOf("a", 2, 0, 0), together},
 		"less than 833 s of gaps (99.86 %": {sliceOf("a", 5, 0, 0), sliceOf("b", 100, 0, 0), sliceOf("a", 3, 0, 0)},
 		"that takes 12 such hours":         {sliceOf("a", 11, 0, 0)},
 		"So 99.9 % holds":                  {sliceOf("a", 12, 0, 0)},
-		"and 1.0 real hours":               {sliceOf("a", 100, 0, 0), sliceOf("a", 5, 0, 1), sliceOf("a", 1, 0, 0)},
+		"and 1.0 cluster hours":            {sliceOf("a", 100, 0, 0), sliceOf("a", 5, 0, 1), sliceOf("a", 1, 0, 0)},
 		"it has no hours":                  {sliceOf("a", 100, 0, 1)},
 		"costs more than it allows":        {sliceOf("a", 168, 600, 0)},
-		`"kill" 0 times`:                   {{commit: "a", hours: 100}},
+		`"kill" 0 times`:                   {{commit: "a", clusters: 1, hours: 100}},
 	} {
 		path := filepath.Join(t.TempDir(), "soak.tsv")
 		if err := writeLedger(path, ledger); err != nil {
@@ -41,6 +45,20 @@ func TestWhatSlicesAllow(t *testing.T) {
 		if got := weekOf(read, "a").String(); err != nil || !reflect.DeepEqual(read, ledger) || !strings.Contains(got, want) {
 			t.Errorf("%v is read as %v (%v) and says %q, want %q", ledger, read, err, got, want)
 		}
+	}
+}
+
+func TestClustersShareASlice(t *testing.T) {
+	var kept slice
+	sum := tally{commit: "a", keep: func(s slice) error { kept = s; return nil }, parts: make([]slice, 2)}
+	if err := errors.Join(sum.update(0, sliceOf("", 1, 1, 0)), sum.update(1, sliceOf("", 2, 2, 0)), sum.update(0, sliceOf("", 3, 4, 0))); err != nil {
+		t.Fatal(err)
+	}
+	if kept.clusters != 2 || kept.hours != 5 || kept.stalls != 6 || len(kept.costs[0]) != 16 {
+		t.Errorf("the sum is %v", kept)
+	}
+	if err := sum.update(0, sliceOf("", 3, 4, 1)); err != nil || weekOf([]slice{kept}, "a").hours != 0 {
+		t.Errorf("after one cluster has failed, hours still count: %v (%v)", kept, err)
 	}
 }
 
@@ -89,7 +107,7 @@ func TestLab(t *testing.T) {
 		t.Fatal(err)
 	}
 	inLab := func(do func(*lab)) {
-		l, err := openLab(t.Context(), binary, dir, t.Output())
+		l, err := openLab(t.Context(), binary, dir, log.New(t.Output(), "", 0))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -133,7 +151,7 @@ func TestAgeing(t *testing.T) {
 			}
 			readings = append(readings, reading{time.Unix(60*int64(minute), 0), [nodes]map[string]float64{node, node, node}})
 		}
-		return judgeAgeing(readings, io.Discard)
+		return judgeAgeing(readings, log.New(io.Discard, "", 0))
 	}
 	if good, slow, leaky := judge(1.1, 0.1), judge(0.9, 0), judge(1.1, 0.5); good != nil || slow == nil || leaky == nil {
 		t.Errorf("good: %v; slow wheels: %v; a leak: %v", good, slow, leaky)

@@ -20,8 +20,9 @@ const (
 
 // week is what the slices of one commit say about seven days.
 type week struct {
-	slice         // all of them together; hours and stalls are those after the last that had something unexplained
-	known float64 // seconds: an upper bound for a week's faults
+	slice           // all of them together; hours and stalls are those after the last that had something unexplained
+	elapsed float64 // those hours by the clock: less, if clusters ran at once
+	known   float64 // seconds: an upper bound for a week's faults
 }
 
 func weekOf(ledger []slice, commit string) week {
@@ -30,8 +31,9 @@ func weekOf(ledger []slice, commit string) week {
 		if s.commit != commit {
 			continue
 		}
-		if w.hours, w.stalls = w.hours+s.hours, w.stalls+s.stalls; s.unexplained > 0 {
-			w.hours, w.stalls = 0, 0
+		w.hours, w.stalls, w.elapsed = w.hours+s.hours, w.stalls+s.stalls, w.elapsed+s.hours/float64(s.clusters)
+		if s.unexplained > 0 {
+			w.hours, w.stalls, w.elapsed = 0, 0, 0
 		}
 		for kind := range s.costs {
 			w.costs[kind] = append(w.costs[kind], s.costs[kind]...)
@@ -69,8 +71,11 @@ func (w week) String() string {
 	known, stalls, unknown := math.Ceil(w.known), math.Ceil(w.stalls*weekHours/w.hours), math.Ceil(unknownInOneHour/w.hours)
 	total := known + stalls + unknown
 	text := fmt.Sprintf("With 95 %% confidence an average week of commit %s, under this load and these faults, has less than %.0f s of gaps (%.2f %% uptime).\n"+
-		"That is from %d faults and %.1f real hours: %.0f s for the faults, %.0f s while the machine stalls, and %.0f s for faults not yet seen, at %d s each.\n",
+		"That is from %d faults and %.1f cluster hours: %.0f s for the faults, %.0f s while the machine stalls, and %.0f s for faults not yet seen, at %d s each.\n",
 		w.commit, total, math.Floor(10_000-10*total/allowed)/100, samples, math.Floor(w.hours*10)/10, known, stalls, unknown, unknownSeconds)
+	if w.elapsed < w.hours {
+		text += fmt.Sprintf("Several clusters ran at once, so those hours took %.1f hours by the clock.\n", math.Floor(w.elapsed*10)/10)
+	}
 	switch left := allowed - known - stalls; {
 	case total <= allowed:
 		return text + "So 99.9 % holds."
