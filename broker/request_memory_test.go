@@ -2,11 +2,20 @@ package broker
 
 import (
 	"fmt"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/chronik-stream/chronik/httpapi"
+	"github.com/chronik-stream/chronik/httpapi/console"
+	"github.com/chronik-stream/chronik/httpapi/ingest"
+	"github.com/chronik-stream/chronik/httpapi/registry"
+	"github.com/chronik-stream/chronik/httpapi/search"
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
@@ -122,6 +131,30 @@ func TestClientsGetKafkasCodesAtTheLimitsOfTheMetadata(t *testing.T) {
 		}
 		if len(codes) != 1 || codes[0] != c.want.Code || n.rejections(c.resource) != 1 {
 			t.Errorf("%s: codes %v and %v rejections, want %v", c.resource, codes, n.rejections(c.resource), c.want)
+		}
+	}
+}
+
+func TestDeletingOverHTTPWorksWithoutMemory(t *testing.T) {
+	n := &testNode{t: t, dir: t.TempDir()}
+	n.start()
+	n.createTopic("t", 1)
+	n.expectWeb("", "PUT /_index_template/x", `{"index_patterns":"x*"}`, http.StatusOK, "")
+	n.expectRegistry("", "POST /subjects/s/versions", schemaBody(`"int"`), "200")
+
+	all, _ := n.b.budget.Memory.Reserve("", 0)
+	all.Set(n.b.budget.Memory.Limit())
+	defer all.Release()
+	n.expectWeb("", "GET /_index_template/x", "", http.StatusTooManyRequests, "circuit_breaking_exception")
+
+	n.expectWeb("", "DELETE /_index_template/x", "", http.StatusOK, "acknowledged")
+	n.expectRegistry("", "DELETE /subjects/s", "", "200 [1]")
+	n.expectConsole("POST kafka/DeleteTopics", `{"TopicNames":["t"],"TimeoutMillis":5000}`, http.StatusOK, "")
+	variable := regexp.MustCompile(`\{\w+\}`)
+	for _, route := range slices.Concat(search.Endpoints(), httpapi.Routes(), ingest.Endpoints(), console.Routes(), registry.Routes()) {
+		_, path, _ := strings.Cut(variable.ReplaceAllString(route, "1"), " ")
+		if w := n.askAs(http.MethodDelete, path, "", "{}"); w.Code == http.StatusTooManyRequests {
+			t.Errorf("DELETE %s: %s", path, w.Body)
 		}
 	}
 }

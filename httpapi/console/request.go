@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"io"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/chronik-stream/chronik/auth"
@@ -54,6 +55,9 @@ func (c *Console) serveRoute(w http.ResponseWriter, r *http.Request, rt *route) 
 		return
 	}
 	defer q.memory.Release()
+	if r.Method == http.MethodDelete || strings.HasPrefix(r.PathValue("name"), "Delete") { // see adminAPIs
+		q.memory.Deleting()
+	}
 	body, err := c.respond(w, q, rt)
 	if err != nil {
 		sendError(w, err)

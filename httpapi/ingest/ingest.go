@@ -161,6 +161,9 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request, e *endpoint, q *
 		return reply{}, err
 	}
 	q.memory, q.limit = h.Memory.Meter(q.who.Tenant), h.Settings.Resolved().Int("http.ingest.max.request.bytes")
+	if r.Method == http.MethodDelete {
+		q.memory.Deleting()
+	}
 	if err := q.memory.Add(requestCost); err != nil {
 		return reply{}, err
 	}
@@ -170,8 +173,10 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request, e *endpoint, q *
 	ctx, cancel := context.WithTimeout(r.Context(), maxWait)
 	defer cancel()
 	defer context.AfterFunc(h.life, cancel)()
-	if wait := q.producer.Throttle(ctx); wait > 0 {
-		return reply{}, overQuota(wait)
+	if r.Method != http.MethodDelete { // deleting works at every limit
+		if wait := q.producer.Throttle(ctx); wait > 0 {
+			return reply{}, overQuota(wait)
+		}
 	}
 	q.started = h.Now()
 	return e.serve(h, ctx, q)

@@ -153,6 +153,9 @@ func (a *api) admit(q *request, rt *route) (err error) {
 		return confluent.Errorf(confluent.Code(httpapi.LoginStatus(err)), "%s", err)
 	}
 	q.may, q.memory = a.o.Rights.Of(q.who), a.o.Memory.Meter(q.who.Tenant)
+	if q.Method == http.MethodDelete {
+		q.memory.Deleting()
+	}
 	judged := q.who.Tenant != "" || a.o.Settings.Broker().Security == config.SecurityEnforcing
 	switch {
 	case a.o.LoginRequired && q.who.Principal == rights.Anonymous:

@@ -164,6 +164,9 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request, e endpoint, q *r
 		return reply{}, refuse(index.Forbidden, "this API key is read-only")
 	}
 	q.memory = h.memory.Meter(q.who.Tenant)
+	if r.Method == http.MethodDelete {
+		q.memory.Deleting()
+	}
 	var release func()
 	if q.body, release, err = h.readBody(w, r, q.settings.RequestBytes, q.memory); err != nil {
 		return reply{}, err

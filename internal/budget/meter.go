@@ -30,6 +30,18 @@ func (p *Pool) Meter(tenant string) *Meter {
 	return &Meter{held: Reservation{pool: p, tenant: tenant}, family: new(atomic.Int64)}
 }
 
+// deletionAllowance is the memory that a request which deletes something gets even if its tenant has none left. The
+// limit on connections bounds the sum.
+const deletionAllowance = 4 * meterStep
+
+// Deleting reserves deletionAllowance, beyond the limit if necessary. Call it before Add.
+func (m *Meter) Deleting() {
+	if m != nil {
+		m.held.Set(deletionAllowance)
+		m.share()
+	}
+}
+
 // Fork returns an empty Meter of the same pool and tenant, for another goroutine of the same work. It may be called
 // while m is in use.
 func (m *Meter) Fork() *Meter {
