@@ -30,6 +30,9 @@ func TestCRDsMatchTheTypes(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		if !strings.HasPrefix(string(text), "---\n") {
+			t.Errorf("the file of %s does not begin with ---; Helm 3 joins the files without separators", kind.Name())
+		}
 		var crd struct {
 			Spec struct {
 				Group    string
