@@ -77,6 +77,7 @@ func startControlPlane(t *testing.T) *api {
 		--service-cluster-ip-range ` + serviceRange + ` --cert-dir . --client-ca-file kube-ca.pem --authorization-mode RBAC
 		--service-account-issuer lab --service-account-key-file kube.pem --service-account-signing-key-file kube.key
 		--kubelet-client-certificate kube.pem --kubelet-client-key kube.key --kubelet-preferred-address-types InternalIP
+		--enable-admission-plugins OwnerReferencesPermissionEnforcement
 		--audit-policy-file audit.yaml --audit-log-path audit.log --feature-gates PodTopologyLabelsAdmission=true`)
 	sh(t, `kubectl config set-cluster lab --server $1 --certificate-authority apiserver.crt
 		kubectl config set-credentials admin --client-certificate kube.pem --client-key kube.key
