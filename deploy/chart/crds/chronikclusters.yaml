@@ -417,7 +417,7 @@ spec:
                 clusterID: {type: string}
                 featureLevel: {type: integer}
                 readyNodes: {type: integer}
-                volumeSize: {type: string, maxLength: 32, description: The largest size that a bound claim requests.}
+                volumeSize: {type: string, maxLength: 32, description: The largest size that a claim has been granted.}
                 bootstrapServers: {type: string}
                 nodes:
                   type: array

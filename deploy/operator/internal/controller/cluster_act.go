@@ -48,7 +48,7 @@ func (p *pass) act(ctx context.Context, a plan.Action) (done string, err error) 
 		return "Deleted pod " + pod.Name + ", which was not serving",
 			p.Delete(ctx, pod, unchanged(pod), client.GracePeriodSeconds(brokenPodGraceSeconds))
 	case plan.GrowClaim:
-		return "Expanded claim " + claim.Name,
+		return "Set the size of claim " + claim.Name,
 			p.patch(ctx, claim, func() {
 				claim.Spec.Resources.Requests[corev1.ResourceStorage] = p.c.Spec.Storage.Size
 			})

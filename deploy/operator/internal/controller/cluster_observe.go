@@ -52,6 +52,7 @@ func (p *pass) observeKubernetes(ctx context.Context) (err error) {
 	}
 	for _, node := range slices.Sorted(maps.Keys(p.claims)) {
 		claim := claimState(node, p.claims[node], p.pods[node], p.now)
+		claim.Inherited = p.claims[node].CreationTimestamp.Before(&c.CreationTimestamp)
 		o.Claims, o.Formed = append(o.Claims, claim), o.Formed || claim.Mark.Stage != "" && !claim.Deleting
 	}
 	for _, node := range slices.Sorted(maps.Keys(p.pods)) {
@@ -86,6 +87,10 @@ func claimState(node int, claim *corev1.PersistentVolumeClaim, pod *corev1.Pod, 
 		}
 	}
 	for _, c := range claim.Status.Conditions {
+		if c.Type == corev1.PersistentVolumeClaimControllerResizeError ||
+			c.Type == corev1.PersistentVolumeClaimNodeResizeError {
+			state.ResizeError = c.Message
+		}
 		// A pod that was created since then has had its restart.
 		if c.Type == corev1.PersistentVolumeClaimFileSystemResizePending && c.Status == corev1.ConditionTrue &&
 			pod != nil && pod.CreationTimestamp.Before(&c.LastTransitionTime) {

@@ -75,7 +75,7 @@ func (p *pass) reportNodes() {
 	var largest int64
 	for _, claim := range o.Claims {
 		if claim.Bound && claim.Node < p.replicas() {
-			largest = max(largest, claim.Requested)
+			largest = max(largest, min(claim.Requested, claim.Capacity)) // an expansion can still fail
 		}
 	}
 	s.VolumeSize = resource.NewQuantity(largest, p.c.Spec.Storage.Size.Format).String()

@@ -11,6 +11,7 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
@@ -144,14 +145,22 @@ func nodeContainer(c *api.ChronikCluster, replicated bool) corev1.Container {
 			ProbeHandler: probe("/healthz"), TimeoutSeconds: 5, FailureThreshold: 6,
 			TerminationGracePeriodSeconds: new(int64(brokenPodGraceSeconds)),
 		},
-		Resources: corev1.ResourceRequirements{
-			Requests: resources(c.Spec.Resources.Requests), Limits: resources(c.Spec.Resources.Limits),
-		},
+		Resources: requirements(c.Spec.Resources),
 		SecurityContext: &corev1.SecurityContext{
 			AllowPrivilegeEscalation: new(false), ReadOnlyRootFilesystem: new(true),
 			Capabilities: &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}},
 		},
 	}
+}
+
+// requirements fills in what a spec omits, because the CRD's default applies only if it omits everything. Without a
+// memory limit, a broker would size its budgets for the whole host. Kubernetes derives a missing request from its limit.
+func requirements(r api.Resources) corev1.ResourceRequirements {
+	r.Limits.Memory = cmp.Or(r.Limits.Memory, r.Requests.Memory, new(resource.MustParse("2Gi")))
+	if r.Requests.CPU == nil && r.Limits.CPU == nil {
+		r.Requests.CPU = new(resource.MustParse("500m"))
+	}
+	return corev1.ResourceRequirements{Requests: resources(r.Requests), Limits: resources(r.Limits)}
 }
 
 func resources(a api.Amounts) corev1.ResourceList {

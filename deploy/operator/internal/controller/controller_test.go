@@ -10,6 +10,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/chronik-stream/chronik/deploy/operator/internal/api"
@@ -189,7 +190,7 @@ func TestOwnersRejectForeignObjects(t *testing.T) {
 func TestTemplateIsStable(t *testing.T) {
 	c := sampleCluster()
 	hash := func() string { return podTemplate(c, true).Annotations[templateAnnotation] }
-	const want = "9a2c6d99964f4e7e"
+	const want = "ec23d949c88fa9dd"
 	c.Spec.Nodes, c.Spec.Volumes, c.Spec.Upgrade, c.Spec.TLS.CAGeneration = 5, "delete", "auto", 2
 	c.Spec.Config = map[string]api.Value{minInSyncKey: "3"}
 	if got := hash(); got != want {
@@ -247,5 +248,34 @@ func TestACLsOfTheSchemaAreKnown(t *testing.T) {
 				t.Errorf("%s: %+v of %d", resource, a, len(all))
 			}
 		}
+	}
+}
+
+func TestEveryNodeHasAMemoryLimit(t *testing.T) {
+	amount := func(text string) *resource.Quantity { return new(resource.MustParse(text)) }
+	for _, c := range []struct {
+		spec                    api.Resources
+		cpuRequest, memoryLimit string
+	}{
+		{api.Resources{}, "500m", "2Gi"},
+		{api.Resources{Requests: api.Amounts{CPU: amount("2")}}, "2", "2Gi"},
+		{api.Resources{Requests: api.Amounts{Memory: amount("8Gi")}}, "500m", "8Gi"},
+		{api.Resources{Requests: api.Amounts{Memory: amount("1Gi")}, Limits: api.Amounts{Memory: amount("4Gi")}}, "500m", "4Gi"},
+		{api.Resources{Limits: api.Amounts{CPU: amount("250m")}}, "0", "2Gi"}, // 500m would exceed the limit
+	} {
+		got := requirements(c.spec)
+		if got.Requests.Cpu().String() != c.cpuRequest || got.Limits.Memory().String() != c.memoryLimit {
+			t.Errorf("%+v: got %v, want a request of %s and a limit of %s", c.spec, got, c.cpuRequest, c.memoryLimit)
+		}
+	}
+}
+
+func TestResizeErrorIsObserved(t *testing.T) {
+	claim := &corev1.PersistentVolumeClaim{}
+	claim.Status.Conditions = []corev1.PersistentVolumeClaimCondition{{
+		Type: corev1.PersistentVolumeClaimControllerResizeError, Status: corev1.ConditionTrue, Message: "quota exceeded",
+	}}
+	if got := claimState(0, claim, nil, start).ResizeError; got != "quota exceeded" {
+		t.Errorf("the resize error is %q", got)
 	}
 }

@@ -77,6 +77,8 @@ type Claim struct {
 	Bound, Deleting     bool
 	Requested, Capacity int64
 	Refused             string        // why Kubernetes has just rejected its expansion
+	ResizeError         string        // why the storage driver could not expand it
+	Inherited           bool          // it is older than the resource, so it may have another storage class
 	ResizePending       time.Duration // how long the running pod has had FileSystemResizePending
 	Mark                Mark
 }

@@ -8,11 +8,17 @@ const resizePatience = 10 * time.Minute
 
 func (p *planner) claimName(node int) string { return "data-" + p.podName(node) }
 
-// growVolumes expands the claims, then replaces the StatefulSet, whose claim template is immutable.
+// growVolumes expands the claims, then replaces the StatefulSet, whose claim template is immutable. It also
+// lowers a request that the spec has taken back before the volume grew.
 func (p *planner) growVolumes() (waiting *Action) {
 	for _, c := range p.Claims {
 		switch {
-		case c.Requested >= p.want.VolumeBytes || !c.Bound || c.Deleting || c.Node >= p.nodes:
+		case c.Deleting || c.Node >= p.nodes:
+		case !c.Bound:
+			if waiting == nil {
+				waiting = p.unboundClaim(c)
+			}
+		case c.Requested == p.want.VolumeBytes || min(c.Requested, c.Capacity) >= p.want.VolumeBytes:
 		case c.Refused == "":
 			return Action{Kind: GrowClaim, Node: c.Node}.until(Resizing, "claim %s to be expanded", p.claimName(c.Node))
 		case waiting == nil:
@@ -26,6 +32,16 @@ func (p *planner) growVolumes() (waiting *Action) {
 	return waiting
 }
 
+// unboundClaim reports a claim that gets no volume, and may not be what the spec asks for. Its size and class are
+// immutable until it is bound, and the StatefulSet reuses it, so correcting the spec does not help.
+func (p *planner) unboundClaim(c Claim) *Action {
+	if pod := p.Pod(c.Node); pod == nil || !pod.Stuck || !c.Inherited && c.Requested == p.want.VolumeBytes {
+		return nil
+	}
+	return wait(Blocked, "claim "+p.claimName(c.Node)+" to get a volume. It is from an earlier spec: "+
+		"delete it and pod "+p.podName(c.Node)+" to apply the current size and class")
+}
+
 func (p *planner) finishResize() (waiting *Action) {
 	for _, c := range p.Claims {
 		switch {
@@ -33,6 +49,10 @@ func (p *planner) finishResize() (waiting *Action) {
 		case p.Cluster != nil &&
 			(c.ResizePending >= resizePatience || seeded(resizeRestartsAtOnce) && c.ResizePending > 0):
 			return p.restart(c.Node, Resizing)
+		case c.Capacity >= p.want.VolumeBytes && c.ResizePending == 0: // the spec no longer asks for it
+		case c.ResizeError != "":
+			waiting = wait(Blocked, "the volume of claim "+p.claimName(c.Node)+" to be expanded, which fails: "+
+				c.ResizeError)
 		case waiting == nil:
 			waiting = wait(Resizing, "the volume of claim "+p.claimName(c.Node)+" to be expanded")
 		}
