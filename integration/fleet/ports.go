@@ -7,6 +7,7 @@ import (
 	"net"
 	"strconv"
 	"sync"
+	"syscall"
 )
 
 // Ports are chosen below the range from which Linux takes those of outgoing connections (32768 and up): the port of a
@@ -45,6 +46,9 @@ func FreeAddress(ip string) (string, error) {
 }
 
 func probe(address string) error {
+	// A process that is forked meanwhile would hold the sockets, and so the port, until it has called exec.
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
 	l, err := net.Listen("tcp", address)
 	if err != nil {
 		return err
