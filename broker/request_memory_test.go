@@ -158,3 +158,22 @@ func TestDeletingOverHTTPWorksWithoutMemory(t *testing.T) {
 		}
 	}
 }
+
+func TestProducingConsumingAndSearchingThrottleAnotherTenantsFlood(t *testing.T) {
+	for name, work := range map[string]func(n *testNode){
+		"produce": func(n *testNode) { n.raw().produce(9, 1, "t", 0, testBatch(t, nil, "a")) },
+		"fetch":   func(n *testNode) { n.raw().ask(fetchRequest("t", [16]byte{}, 0, 0), 12) },
+		"search":  func(n *testNode) { n.askAs(http.MethodGet, "/_search", "", "") },
+	} {
+		n := startSmallNode(t, nil)
+		n.createTopic("t", 1)
+		flood, err := n.b.budget.Memory.Reserve("greedy", n.b.budget.Memory.Most())
+		if err != nil || n.b.budget.Turns.Flooding("greedy") {
+			t.Fatalf("a tenant that is alone on the node is throttled, or gets no memory: %v", err)
+		}
+		if work(n); !n.b.budget.Turns.Flooding("greedy") {
+			t.Errorf("a %s does not throttle the other tenant", name)
+		}
+		flood.Release()
+	}
+}
