@@ -51,6 +51,7 @@ func (b *Broker) dirOptions() log.DirOptions {
 		ProducerMemory:     b.budget.NewPool("producer_state_bytes", b.budget.Process.ScalableBytes()/producersPart),
 		Segments:           b.budget.NewPool("segments", b.maxSegments()),
 		CleanerDedupeBytes: min(maxDedupeBytes, b.budget.Process.MemoryBytes/dedupePart),
+		PromisedBytes:      b.budget.PromisedDisk,
 	}
 }
 

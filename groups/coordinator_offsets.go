@@ -157,6 +157,8 @@ func (c *Coordinator) refusal(e *entry, req CommitRequest, err error) error {
 		return errNotCoordinator
 	case errors.Is(err, raftmeta.ErrLimitExceeded):
 		return err
+	case errors.Is(err, raftmeta.ErrDiskFull): // the Store logs it, at a limited rate
+		return clientError(err)
 	case errors.Is(err, raftmeta.ErrTooLarge): // a retry would fail again
 		return errInvalidCommitOffsetSize
 	case !errors.Is(err, raftmeta.ErrUnknownMember) && !errors.Is(err, raftmeta.ErrIllegalGeneration):

@@ -27,7 +27,8 @@ func (c *Coordinator) persist(ctx context.Context, j job) {
 	if err != nil {
 		c.metrics.saveFailures.Inc()
 	}
-	if err != nil && !errors.Is(err, raftmeta.ErrLimitExceeded) { // the Store logs those, at a limited rate
+	// The Store logs its limits, at a limited rate.
+	if err != nil && !errors.Is(err, raftmeta.ErrLimitExceeded) && !errors.Is(err, raftmeta.ErrDiskFull) {
 		c.opts.Logger.Warn("cannot save group", "tenant", e.key.tenant, "group", e.key.id, "err", err)
 	}
 	switch {

@@ -85,7 +85,6 @@ func (e *edit) overOldLimit(r resource, more int, limit int64) bool {
 type admission struct {
 	image     func() *Image
 	memory    int64
-	diskFull  func() bool // may be nil
 	reporters [resources]*budget.Reporter
 
 	mu         sync.Mutex       // guards the fields below
@@ -113,9 +112,6 @@ func (a *admission) admit(tenant string, cmd Command) (reserved usage, err error
 	g, err := a.image().growthOf(cmd)
 	for r := range g.usage {
 		reserved[r] = max(g.usage[r], 0)
-	}
-	if err == nil {
-		err = a.checkDisk(cmd, reserved)
 	}
 	if err != nil || reserved == (usage{}) {
 		return usage{}, err
@@ -199,21 +195,4 @@ func (n *Node) HasManyTransactionalIDs(tenant string) bool {
 	held := im.usageOf(tenant)[txnIDBytes]
 	others := im.usage[txnIDBytes] - held
 	return 2*held > shareOf(txnIDBytes, im.limitsOf(a.memory)[txnIDBytes], others, im.tenants.Len(), false)
-}
-
-// checkDisk keeps the last free space for what an operator needs to free more: deletes and config changes. Commits of
-// existing offsets continue too, unless they carry metadata, with which they would fill the Raft log quickly.
-func (a *admission) checkDisk(cmd Command, growth usage) error {
-	const largeCommit = 4 << 10
-	growth[configBytes] = 0
-	text := 0
-	if commit, ok := cmd.(*CommitOffsets); ok {
-		for i := range commit.Offsets {
-			text += len(commit.Offsets[i].Metadata)
-		}
-	}
-	if (growth != usage{} || text > largeCommit) && a.diskFull != nil && a.diskFull() {
-		return ErrDiskFull
-	}
-	return nil
 }

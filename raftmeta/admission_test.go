@@ -152,7 +152,10 @@ func TestWeightsCoverTheHeap(t *testing.T) {
 
 // openSmall opens a node with this much scalable memory, two tenants, and a topic for each.
 func openSmall(t *testing.T, dir string, memory int64) *Node {
-	o := aloneOptions(t, dir)
+	return openWithTenants(t, aloneOptions(t, dir), memory)
+}
+
+func openWithTenants(t *testing.T, o Options, memory int64) *Node {
 	o.Budget = budget.New(budget.Options{Process: budget.Process{MemoryBytes: memory / 3 * 4}})
 	n := openReady(t, o)
 	if n.Image().TopicCount() > 0 {
@@ -258,25 +261,6 @@ func TestAFullTableOfQuotasCanShrinkAtTheNewLevel(t *testing.T) {
 		im.featureLevel = level
 		if err := rejection(t, im, &AlterQuotas{[]Quota{quota}}); err != want {
 			t.Errorf("a removal at level %d: %v, want %v", level, err, want)
-		}
-	}
-}
-
-func TestAFullDiskTakesOnlyWhatFreesIt(t *testing.T) {
-	full := &admission{diskFull: func() bool { return true }}
-	for name, c := range map[string]struct {
-		cmd    Command
-		growth usage
-		want   error
-	}{
-		"a new topic":         {&CreateTopic{}, usage{partitionReplicas: 1}, ErrDiskFull},
-		"a large commit":      {&CommitOffsets{Offsets: []CommittedOffset{{Metadata: string(make([]byte, 5000))}}}, usage{}, ErrDiskFull},
-		"a commit":            {&CommitOffsets{Offsets: []CommittedOffset{{}}}, usage{}, nil},
-		"a shorter retention": {&SetTopicConfig{}, usage{configBytes: 100}, nil},
-		"a delete":            {&DeleteTopic{}, usage{}, nil},
-	} {
-		if err := full.checkDisk(c.cmd, c.growth); !errors.Is(err, c.want) {
-			t.Errorf("%s: %v, want %v", name, err, c.want)
 		}
 	}
 }

@@ -16,12 +16,17 @@ const (
 	// snapshotRest is the pause after a snapshot, as a multiple of the time that it took. It keeps large metadata from
 	// being written without a break.
 	snapshotRest = 2
+	// snapshotRetry is the least pause after one that has failed.
+	snapshotRetry = 5 * time.Second
+	// entryOverhead is what the store adds to an entry.
+	entryOverhead = 128
 )
 
 // compactor bounds the Raft log by bytes. The library counts entries only, and 26,000 entries of 1 MiB fill a disk. A
 // nil compactor does nothing. Except for due and raft, its fields belong to the goroutine that applies the log.
 type compactor struct {
-	limit    int64
+	limit    int64 // less if the disk is short of space
+	disk     *diskSpace
 	trailing uint64
 	due      chan struct{}             // holds a token when a snapshot is due
 	raft     atomic.Pointer[raft.Raft] // nil while the library starts
@@ -31,8 +36,12 @@ type compactor struct {
 	recentBytes int64 // their sum, at most limit
 }
 
-func newCompactor(limit int64, trailing uint64) *compactor {
-	return &compactor{limit: limit, trailing: trailing, due: make(chan struct{}, 1)}
+func newCompactor(limit int64, trailing uint64, disk *diskSpace) *compactor {
+	c := &compactor{limit: limit, disk: disk, trailing: trailing, due: make(chan struct{}, 1)}
+	if disk != nil {
+		disk.requestSnapshot = c.request
+	}
+	return c
 }
 
 // applied counts entries that the state machine has applied.
@@ -40,20 +49,30 @@ func (c *compactor) applied(logs []*raft.Log) {
 	if c == nil {
 		return
 	}
+	limit, added := c.limit, int64(0)
 	for _, log := range logs {
 		c.recent = append(c.recent, len(log.Data))
 		c.recentBytes += int64(len(log.Data))
-		c.newBytes += int64(len(log.Data))
+		added += int64(len(log.Data)) + entryOverhead
 	}
-	for c.recentBytes > c.limit || uint64(len(c.recent)) > c.trailing {
+	if c.newBytes += added; c.disk != nil {
+		c.disk.update(func() { c.disk.applied += added })
+		limit = min(limit, c.disk.backlogLimit()/2)
+	}
+	for c.recentBytes > limit || uint64(len(c.recent)) > c.trailing {
 		c.recentBytes -= int64(c.recent[0])
 		c.recent = c.recent[1:]
 	}
-	if c.newBytes >= c.limit {
-		select {
-		case c.due <- struct{}{}:
-		default:
-		}
+	if c.newBytes >= limit {
+		c.request()
+	}
+}
+
+// request makes a snapshot due. Any goroutine may call it.
+func (c *compactor) request() {
+	select {
+	case c.due <- struct{}{}:
+	default:
 	}
 }
 
@@ -85,11 +104,14 @@ func (n *Node) snapshotWhenDue(c *compactor) {
 			return
 		}
 		start := time.Now()
-		if err := n.Snapshot(n.life); err != nil && n.life.Err() == nil {
+		err := n.Snapshot(n.life)
+		rest := snapshotRest * time.Since(start)
+		if err != nil && n.life.Err() == nil {
 			n.log.Warn("failed to compact the metadata log; will retry", "err", err)
+			rest = max(rest, snapshotRetry)
 		}
 		select {
-		case <-time.After(snapshotRest * time.Since(start)):
+		case <-time.After(rest):
 		case <-n.life.Done():
 			return
 		}

@@ -45,12 +45,12 @@ func TestLogIsCompactedByBytes(t *testing.T) {
 }
 
 func TestCompactorKeepsEntriesByCountAndBytes(t *testing.T) {
-	c := newCompactor(100, 3)
+	c := newCompactor(100<<10, 3, nil)
 	for _, step := range []struct {
-		size, kept int
+		size, kept int // KiB; entries
 		due        bool
 	}{{10, 1, false}, {10, 2, false}, {10, 3, false}, {10, 3, false}, {85, 2, true}, {101, 0, true}, {1, 1, false}} {
-		c.applied([]*raft.Log{{Data: make([]byte, step.size)}})
+		c.applied([]*raft.Log{{Data: make([]byte, step.size<<10)}})
 		if due := len(c.due) > 0; len(c.recent) != step.kept || due != step.due {
 			t.Fatalf("%+v: %d entries stay, due = %v", step, len(c.recent), due)
 		}

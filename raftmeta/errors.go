@@ -149,7 +149,7 @@ var (
 	// ErrOutcomeUnknown means that the command may have been committed, may be later, or never
 	// (replication.md 4.3). Retry only what its preconditions make safe.
 	ErrOutcomeUnknown = errors.New("outcome of the proposal is unknown")
-	// ErrDiskFull means that the command was not proposed, because it would grow the metadata on a full disk.
+	// ErrDiskFull means that the command was not proposed, because the disk has no room for it.
 	ErrDiskFull = errors.New("this broker's disk is full; delete data or enlarge the disk")
 	// ErrNotLeader means that the command was not proposed: this node does not lead the Raft group.
 	ErrNotLeader = errors.New("not the Raft leader")

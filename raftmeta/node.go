@@ -82,7 +82,8 @@ func Open(o Options) (*Node, error) {
 	if o.Forward != nil {
 		n.outcomes, n.committed = newOutcomes(), make(chan committedBy, maxCommitted)
 	}
-	if err := n.startRaft(&o); err != nil {
+	disk := newDiskSpace(o.diskUsage, o.Budget)
+	if err := n.startRaft(&o, disk); err != nil {
 		n.end()
 		return nil, errors.Join(err, closeTransport(n.transport), inner.Close())
 	}
@@ -90,16 +91,16 @@ func Open(o Options) (*Node, error) {
 		n.waits.Go(n.tellAll)
 	}
 	n.proposals = newProposals(n.Image, n.commit, n.appliedHere, n.metrics, o.inFlight)
-	n.proposals.admission = newAdmission(n.Image, o.Budget)
-	if n.proposals.admission != nil {
-		n.proposals.admission.diskFull = o.DiskFull
-	}
+	n.proposals.admission, n.proposals.disk = newAdmission(n.Image, o.Budget), disk
 	return n, nil
 }
 
-func (n *Node) startRaft(o *Options) error {
+func (n *Node) startRaft(o *Options, disk *diskSpace) error {
 	config := o.raftConfig()
 	snapshots, err := openSnapshots(o.Dir, config.Logger)
+	if err == nil {
+		snapshots, err = meterSnapshots(snapshots, o.Dir, disk)
+	}
 	if err != nil {
 		return err
 	}
@@ -108,7 +109,7 @@ func (n *Node) startRaft(o *Options) error {
 	if err := n.bootstrap(o, config, snapshots); err != nil {
 		return err
 	}
-	compact := newCompactor(o.logBytes, o.TrailingLogs)
+	compact := newCompactor(o.logBytes, o.TrailingLogs, disk)
 	machine := &fsm{feed: n.feed, metrics: n.metrics, fatal: o.Fatal, recent: n.outcomes, compact: compact}
 	err = contained(func() (err error) {
 		n.raft, err = raft.NewRaft(config, machine, n.store, n.store, snapshots, n.transport)

@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/chronik-stream/chronik/internal/budget"
+	"github.com/chronik-stream/chronik/internal/vfs"
 )
 
 // Options configures a Node. A zero field means its default.
@@ -46,10 +47,8 @@ type Options struct {
 	// store failed, or the log holds a command of a newer release. It must not return. Default: log and
 	// exit with status 1.
 	Fatal func(error)
-	// Budget is that of the node, from whose memory the limits of the metadata follow. Nil sets no limits.
+	// Budget is that of the node, from whose memory the limits of the metadata follow. Nil sets no limits, also of disk space.
 	Budget *budget.Node
-	// DiskFull reports whether the disk is so full that the metadata must not grow. It applies with a Budget, and may be nil.
-	DiskFull func() bool
 	// Logger gets what an operator should know. Nil discards.
 	Logger *slog.Logger
 	// Registerer gets the metrics. Nil keeps them unregistered.
@@ -59,6 +58,8 @@ type Options struct {
 	wrapStore func(store) store // tests make the store fail
 	logBytes  int64             // tests compact sooner; default defaultLogBytes
 	inFlight  int               // benchmarks compare; default maxInFlight
+
+	diskUsage func() (vfs.Usage, error) // tests fill the disk; default that of Dir
 
 	commitTimeout time.Duration // tests let the leader be slow to say what is committed; default 10 ms
 }
@@ -134,6 +135,9 @@ func (o Options) withDefaults() Options {
 	}
 	if o.logBytes == 0 {
 		o.logBytes = defaultLogBytes
+	}
+	if dir := o.Dir; o.diskUsage == nil {
+		o.diskUsage = func() (vfs.Usage, error) { return vfs.OS{}.Usage(dir) }
 	}
 	if o.inFlight == 0 {
 		o.inFlight = maxInFlight

@@ -53,6 +53,7 @@ type proposals struct {
 	applied   func(committedBy) (any, error)  // waits for that response
 	metrics   *metrics
 	admission *admission
+	disk      *diskSpace
 	room      *fair.Pool // bytes
 	senders   sync.WaitGroup
 
@@ -82,6 +83,13 @@ func (p *proposals) propose(ctx context.Context, cmd Command) (Result, error) {
 		p.metrics.rejected.Inc()
 		return Result{}, err
 	}
+	written, err := p.disk.admit(p.image(), one.tenant, cmd, int64(len(command)), one.growth)
+	if err != nil {
+		p.admission.release(one.tenant, one.growth)
+		p.metrics.rejected.Inc()
+		return Result{}, err
+	}
+	defer written()
 	if err := p.room.Take(ctx, one.tenant, one.weight); err != nil {
 		p.admission.release(one.tenant, one.growth)
 		return Result{}, p.notProposed(fmt.Errorf("wait for room in the proposal queue: %w", err))

@@ -9,6 +9,7 @@ package budget
 
 import (
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -41,6 +42,7 @@ type Node struct {
 
 	options    Options
 	rejections *prometheus.CounterVec
+	promised   atomic.Int64 // see PromiseDisk
 }
 
 // New derives the budgets of a node from the limits of its process.
@@ -61,6 +63,10 @@ func New(o Options) *Node {
 	}, []string{"resource"})
 	n.Memory = n.NewPool("memory", o.Process.MemoryBytes/100*memoryPercent)
 	n.Turns = newTurns(n.Memory, o.Process.CPUs)
+	promauto.With(o.Registerer).NewCounterFunc(prometheus.CounterOpts{
+		Name: "chronik_budget_throttle_seconds_total",
+		Help: "Pauses between the large requests of tenants that flood the node. Rising: a tenant is being throttled.",
+	}, func() float64 { return time.Duration(n.Turns.paused.Load()).Seconds() })
 	return n
 }
 

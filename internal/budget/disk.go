@@ -14,6 +14,17 @@ var ErrDiskReserve = errors.New("free disk space is at the reserve; delete data 
 // DiskReserve returns the free space that is kept for the metadata log and for deletions, on a disk of total bytes.
 func DiskReserve(total int64) int64 { return min(total/20, 512<<20) }
 
+// PromiseDisk sets the free space that the metadata needs for its next snapshots, in addition to the reserve.
+func (n *Node) PromiseDisk(bytes int64) { n.promised.Store(bytes) }
+
+// PromisedDisk returns that space, which writers must count as used. It is 0 for a nil Node.
+func (n *Node) PromisedDisk() int64 {
+	if n == nil {
+		return 0
+	}
+	return n.promised.Load()
+}
+
 // Disk admits background writes to one file system. They stop where producers resume, a quarter above the reserve, so
 // that background work alone never gets a producer rejected. A nil Disk has no limit.
 type Disk struct {
@@ -24,8 +35,13 @@ type Disk struct {
 	pending int64      // admitted, and perhaps not written yet
 }
 
-// NewDisk returns the Disk of the file system whose size and free space usage returns.
-func (n *Node) NewDisk(resource string, usage func() (vfs.Usage, error)) *Disk {
+// NewDisk returns the Disk of the file system whose size and free space measure returns.
+func (n *Node) NewDisk(resource string, measure func() (vfs.Usage, error)) *Disk {
+	usage := func() (vfs.Usage, error) {
+		u, err := measure()
+		u.Free = max(u.Free-n.PromisedDisk(), 0)
+		return u, err
+	}
 	gauge := func(of func(vfs.Usage) int64) func() int64 {
 		return func() int64 {
 			u, _ := usage() // after an error the gauge is 0

@@ -3,6 +3,7 @@ package budget
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -31,6 +32,7 @@ const (
 type Turns struct {
 	memory    *Pool
 	perTenant int
+	paused    atomic.Int64 // the sum of all pauses, as a Duration
 
 	mu     sync.Mutex              // guards the fields below, and those of tenantTurns; it comes before Pool.mu
 	of     map[string]*tenantTurns // only tenants that have a turn or wait for one
@@ -111,7 +113,9 @@ func (t *Turns) Take(ctx context.Context, tenant string, length time.Duration) (
 	}
 	finish := func() {
 		if t.Flooding(tenant) {
-			time.AfterFunc(pauseFactor*min(time.Since(began), length), release)
+			pause := pauseFactor * min(time.Since(began), length)
+			t.paused.Add(int64(pause))
+			time.AfterFunc(pause, release)
 		} else {
 			release()
 		}

@@ -73,6 +73,9 @@ func TestPauseAfterTheTurnsOfAFlood(t *testing.T) {
 				time.Sleep(work)
 				end()
 				began := time.Now()
+				if counted := time.Duration(all.paused.Load()); counted != c.pause {
+					t.Errorf("the metric has %v, want %v", counted, c.pause)
+				}
 				if all.Take(t.Context(), c.tenant, TurnLength)(); time.Since(began) != c.pause {
 					t.Errorf("the next turn came after %v, want %v", time.Since(began), c.pause)
 				}

@@ -44,6 +44,8 @@ type DirOptions struct {
 	// SoftFreeBytes is the free space below which producers are refused, so that replication, metadata
 	// and deletion can go on. Default 5 % of the disk, at most 512 MiB. Negative: no limit.
 	SoftFreeBytes int64
+	// PromisedBytes returns the free space that counts as used, because another writer depends on it. Nil: none.
+	PromisedBytes func() int64
 	// ProducerMemory bounds the state of idempotent producers in all logs. Nil sets no limit.
 	ProducerMemory *budget.Pool
 	// Segments bounds the closed segments of all logs, which cost memory and inodes however small they are. Nil sets no limit.

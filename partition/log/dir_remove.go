@@ -176,7 +176,7 @@ func (d *Dir) unlinkDue() {
 	now := d.now()
 	d.mu.Lock()
 	var due []string
-	rest, urgent := d.unlinks[:0], d.full.Load() || len(d.unlinks) > maxUnlinks
+	rest, urgent := d.unlinks[:0], d.full.Load() || d.space.heavy.Load() != nil || len(d.unlinks) > maxUnlinks
 	for _, u := range d.unlinks {
 		if u.due.After(now) && !urgent {
 			rest = append(rest, u)
@@ -192,6 +192,12 @@ func (d *Dir) unlinkDue() {
 			d.logger.Warn("a deleted file could not be unlinked; the next start tries again", "path", path, "err", err)
 		}
 	}
+}
+
+func (d *Dir) hasUnlinks() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return len(d.unlinks) > 0
 }
 
 func compareIdents(a, b Ident) int {

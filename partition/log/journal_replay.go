@@ -27,6 +27,7 @@ func (j *journal) create() error {
 	}
 	var made [2]vfs.File
 	for i, name := range journalFiles {
+		j.dir.space.free.Add(-j.size) // or writers would take that much of the reserve before the next reading
 		f, err := j.createFile(filepath.Join(j.dir.path, name))
 		if err != nil {
 			if i > 0 {

@@ -46,6 +46,9 @@ func (d *Dir) checkSpace() error {
 	if err != nil {
 		return err
 	}
+	if promised := d.options.PromisedBytes; promised != nil {
+		usage.Free = max(usage.Free-promised(), 0)
+	}
 	limit := cmp.Or(d.options.SoftFreeBytes, budget.DiskReserve(usage.Total))
 	d.space.free.Store(usage.Free)
 	d.space.reserve.Store(limit)
@@ -81,6 +84,11 @@ func (d *Dir) findHeavyTenants(free int64) {
 		if heavy[tenant] = size > max(total/int64(len(sizes)), free); heavy[tenant] && !d.isHeavy(tenant) {
 			d.logger.Warn("the disk is nearly full; rejecting the producers of a tenant that stores more than the average",
 				"tenant", tenant, "tenant_bytes", size, "free_bytes", free)
+		}
+	}
+	if before := d.space.heavy.Load(); before != nil && d.hasUnlinks() { // what a tenant has deleted still takes space
+		for tenant, was := range *before {
+			heavy[tenant] = heavy[tenant] || was
 		}
 	}
 	d.space.heavy.Store(&heavy)
@@ -148,12 +156,6 @@ func (d *Dir) preallocate(f vfs.File, n int64) error {
 		return nil
 	}
 	return f.Preallocate(n)
-}
-
-// NearlyFull reports whether only the half of the reserve is left that is kept for the metadata log.
-func (d *Dir) NearlyFull() bool {
-	reserve := d.space.reserve.Load()
-	return reserve > 0 && d.space.free.Load() < reserve/2 && d.checkSpace() == nil && d.space.free.Load() < reserve/2
 }
 
 // newLogBytes is what the directory and the first files of a partition take.

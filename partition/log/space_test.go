@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
+	"time"
 
 	"github.com/chronik-stream/chronik/internal/uuid"
 	"github.com/chronik-stream/chronik/internal/vfs"
@@ -121,5 +122,30 @@ func TestViewsDoNotTakeAllDescriptors(t *testing.T) {
 		if got, err := view.Bytes(nil); err != nil || !bytes.Equal(got, want[i]) {
 			t.Errorf("view %d reads %x, %v; want %x", i, got, err, want[i])
 		}
+	}
+}
+
+func TestPromisedSpaceCountsAsUsed(t *testing.T) {
+	m := testMem(t)
+	c := openCompacted(t, m)
+	c.dir.options.SoftFreeBytes, c.dir.options.PromisedBytes = testReserve, func() int64 { return 2 * testReserve }
+	if leaveFree(t, m, c.dir, 3*testReserve-1); !c.dir.full.Load() {
+		t.Error("producers may take the promised space")
+	}
+	if leaveFree(t, m, c.dir, 4*testReserve); c.dir.full.Load() {
+		t.Error("producers do not resume")
+	}
+}
+
+func TestATenantStaysHeavyUntilItsDeletedFilesAreGone(t *testing.T) {
+	d := openCompacted(t, testMem(t)).dir
+	d.space.heavy.Store(&map[string]bool{"greedy": true})
+	d.unlinkLater(time.Hour, "/data/log/deleted")
+	if d.findHeavyTenants(testReserve); !d.isHeavy("greedy") {
+		t.Error("the tenant may write again before its space is free")
+	}
+	d.unlinkDue()
+	if d.findHeavyTenants(testReserve); d.isHeavy("greedy") {
+		t.Error("the deleted files wait for their delay on a nearly full disk")
 	}
 }

@@ -1,0 +1,165 @@
+package raftmeta
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/budget"
+	"github.com/chronik-stream/chronik/internal/vfs"
+)
+
+const (
+	testDisk    = 256 << 20
+	testReserve = testDisk / 20
+)
+
+// smallDisk is a disk of testDisk bytes, of which a directory may take room.
+type smallDisk struct {
+	dir  string
+	room atomic.Int64
+}
+
+func (d *smallDisk) free() int64 {
+	free := d.room.Load()
+	_ = filepath.WalkDir(d.dir, func(path string, _ fs.DirEntry, _ error) error { // files come and go meanwhile
+		if info, err := os.Stat(path); err == nil {
+			free -= info.Sys().(*syscall.Stat_t).Blocks * 512
+		}
+		return nil
+	})
+	return free
+}
+
+func (d *smallDisk) leave(free int64) { d.room.Add(free - d.free()) }
+
+func openOnSmallDisk(t *testing.T, free int64) (*Node, *smallDisk) {
+	d := &smallDisk{dir: t.TempDir()}
+	d.room.Store(testDisk)
+	o := aloneOptions(t, d.dir)
+	o.diskUsage = func() (vfs.Usage, error) { return vfs.Usage{Total: testDisk, Free: d.free()}, nil }
+	n := openWithTenants(t, o, 4<<30)
+	d.leave(free)
+	return n, d
+}
+
+// textCommit is a commit with about bytes of metadata.
+func textCommit(tenant, group string, bytes int) Command {
+	commit := commitOf(group, numberedID(tenant, -1), 0)
+	commit.Tenant, commit.Offsets[0].Metadata = tenant, strings.Repeat("x", bytes)
+	return commit
+}
+
+func textConfig(bytes int) Command {
+	return &SetTopicConfig{ID: numberedID("greedy", -1), Change: ConfigChange{
+		Ops: []ConfigOp{{Kind: ConfigSet, Key: "key", Value: strings.Repeat("x", bytes)}},
+	}}
+}
+
+func TestATenantCannotFillTheDiskWithMetadata(t *testing.T) {
+	commands := map[string]func(i int) Command{
+		"new offsets":     func(i int) Command { return textCommit("greedy", fmt.Sprint(i), 30<<10) },
+		"the same offset": func(int) Command { return textCommit("greedy", "g", 30<<10) },
+		"large configs":   func(int) Command { return textConfig(200 << 10) },
+		"partitions": func(i int) Command {
+			return &CreateTopic{
+				ID: numberedID("greedy", i), Tenant: "greedy", Name: fmt.Sprint(i), Assignments: slices.Repeat([][]int32{{1}}, 20),
+			}
+		},
+	}
+	// The least that must stay free: the tenant must not stop the others' producers, nor ever the Raft log.
+	for start, least := range map[int64]int64{2 * testReserve: testReserve, testReserve / 2 * 11 / 10: testReserve / 8} {
+		for name, command := range commands {
+			t.Run(fmt.Sprint(name, " with ", start, " free"), func(t *testing.T) {
+				n, disk := openOnSmallDisk(t, start)
+				mustPropose(t, n, textCommit("other", "g", 0))
+				for i := range 500 {
+					replicas := n.Image().usage[partitionReplicas]
+					if _, err := n.Propose(testContext(t), command(i)); err != nil && !errors.Is(err, ErrDiskFull) {
+						t.Fatal(err)
+					}
+					disk.room.Add((replicas - n.Image().usage[partitionReplicas]) * replicaDiskBytes)
+					if free := disk.free(); free < least {
+						t.Fatalf("%d bytes are free after %d commands, want %d", free, i, least)
+					}
+				}
+				mustPropose(t, n, textCommit("other", "g", 0))
+				mustPropose(t, n, &DeleteTopic{ID: numberedID("greedy", -1)})
+			})
+		}
+	}
+}
+
+func TestAFullDiskTakesOnlyWhatFreesIt(t *testing.T) {
+	n, disk := openOnSmallDisk(t, testDisk)
+	mustPropose(t, n, textCommit("greedy", "g", 2*smallCommand))
+	disk.leave(testReserve / 3)
+	for _, c := range []struct {
+		name string
+		cmd  Command
+		want error
+	}{
+		{"a new topic", &CreateTopic{ID: testID(7), Name: "new", Assignments: [][]int32{{1}}}, ErrDiskFull},
+		{"a new tenant", &PutTenant{Tenant{Name: "new"}}, ErrDiskFull},
+		{"a large commit", textCommit("greedy", "g", 2*smallCommand), ErrDiskFull},
+		{"a large config", textConfig(2 * smallCommand), ErrDiskFull},
+		{"a commit", textCommit("greedy", "g", 0), nil},
+		{"a shorter retention", textConfig(10), nil},
+		{"a delete", &DeleteTopic{ID: numberedID("greedy", -1)}, nil},
+	} {
+		if _, err := n.Propose(testContext(t), c.cmd); !errors.Is(err, c.want) {
+			t.Errorf("%s: %v, want %v", c.name, err, c.want)
+		}
+	}
+}
+
+func TestLogStopsGrowingWhileNoSnapshotFits(t *testing.T) {
+	const state = 100 * 30 << 10
+	n, disk := openOnSmallDisk(t, testDisk)
+	for i := range 100 {
+		mustPropose(t, n, textCommit("greedy", fmt.Sprint(i), 30<<10))
+	}
+	if err := n.Snapshot(testContext(t)); err != nil {
+		t.Fatal(err)
+	}
+	if promised := n.proposals.disk.node.PromisedDisk(); promised < 2*state || promised > 3*state {
+		t.Errorf("%d bytes are promised for two more snapshots of %d", promised, state)
+	}
+	disk.leave(state) // another program has filled it
+	var err error
+	for i := 0; err == nil && i < 2000; i++ {
+		_, err = n.Propose(testContext(t), textConfig(smallCommand-100))
+	}
+	if failed := n.Snapshot(testContext(t)); !errors.Is(err, ErrDiskFull) || failed == nil || disk.free() <= 0 {
+		t.Fatalf("commands end with %v and a snapshot with %v; %d bytes are free", err, failed, disk.free())
+	}
+	mustPropose(t, n, &DeleteTopic{ID: numberedID("other", -1)})
+
+	disk.leave(testReserve) // enough for a snapshot, but not for a larger backlog
+	for ctx := testContext(t); err != nil; time.Sleep(50 * time.Millisecond) {
+		if _, err = n.Propose(ctx, textConfig(10)); ctx.Err() != nil {
+			t.Fatalf("commands do not resume: %v", err)
+		}
+	}
+}
+
+func TestUnfinishedSnapshotsAreRemovedAtStart(t *testing.T) {
+	o := aloneOptions(t, t.TempDir())
+	o.Budget = budget.New(budget.Options{})
+	left := filepath.Join(o.Dir, "snapshots", "1-2-3"+unfinishedSuffix)
+	if err := os.MkdirAll(left, 0o750); err != nil {
+		t.Fatal(err)
+	}
+	openReady(t, o)
+	if _, err := os.Stat(left); !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("%s: %v", left, err)
+	}
+}
