@@ -29,6 +29,12 @@ func TestKubeOperatorValidation(t *testing.T) {
 		refused(t, `helm install chronik `+chart+` --set clustr.nodes=3`, "clustr")
 		refused(t, `helm install chronik `+chart+` --set cluster.nodes=2`, "two nodes survive no failure")
 
+		sh(t, `helm install second `+chart+` --set operator.enabled=false --set 'cluster.config.num\.partitons=6'
+			for value in cluster.resources.requests.memory=4Gi 'cluster.config.num\.partitons=null' cluster=null; do
+				helm upgrade second `+chart+` --reset-then-reuse-values --set "$value"
+			done
+			helm template second `+chart+` --set-json 'cluster.restore={}' | grep 'restore: {}'`)
+
 		cluster := func(name, spec string) string { return resource("Cluster", name, "image: chronik, "+spec) }
 		topic := func(name, spec string) string { return resource("Topic", name, "cluster: old, "+spec) }
 		user := func(name, spec string) string { return resource("User", name, "cluster: old, "+spec) }
@@ -95,7 +101,23 @@ func TestKubeOperatorFirstSteps(t *testing.T) {
 				request, namespace), "no")
 		}
 		o.checkUsers(t)
+		o.checkMistakes(t)
 	})
+}
+
+// checkMistakes wants to be told about a namespace that cannot be read, a name that is taken and a deleted CA.
+func (o *operated) checkMistakes(t *testing.T) {
+	o.checkRBAC(t)
+	sh(t, `kubectl patch deployment chronik-operator --type json \
+		-p '[{"op": "add", "path": "/spec/template/spec/containers/0/args/-", "value": "--namespaces=gone"}]'`)
+	await(t, `kubectl logs deployment/chronik-operator | grep 'read namespace gone'`)
+	sh(t, `kubectl rollout undo deployment/chronik-operator; kubectl rollout status deployment/chronik-operator`)
+	o.audit.next(t) // has the denied requests
+
+	sh(t, apply+`-f - <<<"$1"`, resource("User", "chronik-ca", "cluster: chronik"))
+	await(t, `kubectl get chronikuser/chronik-ca -o 'jsonpath={.status.waitingFor}' | grep 'another name'`)
+	sh(t, `kubectl delete secret chronik-ca`)
+	await(t, `kubectl get events | grep NewCA`)
 }
 
 // checkUsers uses the Secrets of ChronikUsers.

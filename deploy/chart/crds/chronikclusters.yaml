@@ -86,9 +86,10 @@ spec:
                       pattern: ^([a-z0-9]([-a-z0-9.]*[a-z0-9])?)?$
                 resources:
                   description: >-
-                    The resources of each node. Avoid a CPU limit, because a throttled node misses heartbeats.
+                    The resources of each node. The memory limit defaults to the request or to 2Gi, and the CPU request
+                    to the limit or to 500m. Avoid a CPU limit, because a throttled node misses heartbeats.
                   type: object
-                  default: {requests: {cpu: 500m, memory: 2Gi}, limits: {memory: 2Gi}}
+                  default: {}
                   x-kubernetes-validations:
                     - rule: >-
                         !self.?requests.?cpu.hasValue() || !self.?limits.?cpu.hasValue() ||

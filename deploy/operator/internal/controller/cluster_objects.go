@@ -60,10 +60,15 @@ func (p *pass) ensureSecrets(ctx context.Context) error {
 			return err
 		}
 	}
+	lostCA := len(p.ca.Data) == 0 && len(p.admin.Data)+len(p.nodes.Data) > 0
 	for _, s := range secrets {
 		if err := p.saveSecret(ctx, s.owner, s.secret, s.edit); err != nil {
 			return err
 		}
+	}
+	if lostCA {
+		p.events.Eventf(c, nil, corev1.EventTypeWarning, "NewCA", "Observe",
+			"Secret %s-ca was missing, so the cluster has new CAs. Clients must read their Secret again", c.Name)
 	}
 	return nil
 }

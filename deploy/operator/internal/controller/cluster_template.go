@@ -153,8 +153,9 @@ func nodeContainer(c *api.ChronikCluster, replicated bool) corev1.Container {
 	}
 }
 
-// requirements fills in what a spec omits, because the CRD's default applies only if it omits everything. Without a
-// memory limit, a broker would size its budgets for the whole host. Kubernetes derives a missing request from its limit.
+// requirements fills in what a spec omits. A default in the CRD would be stored, and conflict with later changes.
+// Without a memory limit, a broker would size its budgets for the whole host. Kubernetes derives a missing request from
+// its limit.
 func requirements(r api.Resources) corev1.ResourceRequirements {
 	r.Limits.Memory = cmp.Or(r.Limits.Memory, r.Requests.Memory, new(resource.MustParse("2Gi")))
 	if r.Requests.CPU == nil && r.Limits.CPU == nil {

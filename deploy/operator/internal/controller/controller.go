@@ -95,6 +95,12 @@ func Run(ctx context.Context, kubernetes *rest.Config, options Options) error {
 	if err != nil {
 		return err
 	}
+	// The cache would wait minutes for a namespace that it cannot read, while the operator seems ready.
+	for _, namespace := range options.Namespaces {
+		if err := live.List(ctx, &api.ChronikClusterList{}, client.InNamespace(namespace), client.Limit(1)); err != nil {
+			return fmt.Errorf("read namespace %s; if it was deleted, remove it from operator.namespaces: %w", namespace, err)
+		}
+	}
 	k := &kube{live, m.GetCache(), m.GetEventRecorder(operatorName)}
 	err = errors.Join(k.register(m), m.AddHealthzCheck("ping", healthz.Ping), m.AddReadyzCheck("ping", healthz.Ping))
 	if err != nil {

@@ -141,9 +141,11 @@ func TestClientSettingsEscapeThePassword(t *testing.T) {
 			t.Errorf("%s does not end with %q:\n%s", key, want, data[key])
 		}
 	}
-	data["password"] = []byte("secret\nssl.ca.location=mine")
-	if err := a.renewClient(data, c, "alice", false, start); err == nil || strings.Contains(err.Error(), "secret") {
-		t.Errorf("a password of two lines: %v", err)
+	for _, password := range []string{"secret\nssl.ca.location=mine", " secret", "secret "} {
+		data["password"] = []byte(password)
+		if err := a.renewClient(data, c, "alice", false, start); err == nil || strings.Contains(err.Error(), "secret") {
+			t.Errorf("password %q: %v", password, err)
+		}
 	}
 }
 

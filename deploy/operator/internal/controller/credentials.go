@@ -35,8 +35,8 @@ func (a authority) renewClient(
 		if password == "" {
 			password = rand.Text()
 		}
-		if strings.ContainsFunc(password, func(r rune) bool { return r < ' ' }) {
-			return blocked("the password in the Secret to be one line without control characters")
+		if strings.ContainsFunc(password, func(r rune) bool { return r < ' ' }) || strings.Trim(password, " ") != password {
+			return blocked("the password in the Secret to be one line, without control characters or spaces at its ends")
 		}
 		quote := strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace
 		const module = "org.apache.kafka.common.security.scram.ScramLoginModule"

@@ -71,8 +71,8 @@ func (o owner) check(object client.Object) error {
 		foreign = foreign || labels[key] != o.labels[key]
 	}
 	if foreign {
-		return blocked(fmt.Sprintf("%s %s to be deleted or renamed: it does not belong to this %s",
-			kindOf(object), object.GetName(), o.ref.Kind))
+		return blocked(fmt.Sprintf("this %s to be created with another name: %s %s exists, and does not belong to it",
+			o.ref.Kind, kindOf(object), object.GetName()))
 	}
 	return nil
 }

@@ -110,8 +110,8 @@ func (p *planner) replaceVolumes() *Action {
 	case node < 0:
 		return nil
 	case p.Set.Replicas < 3:
-		return wait(Blocked,
-			"pod "+p.podName(node)+" to be deleted by a user: its claim is deleted, and has the only copy")
+		return wait(Blocked, "pod "+p.podName(node)+" to be deleted by a user, which loses all data: "+
+			"its claim is deleted, and has the only copy. Make a backup first")
 	case b == nil || !b.Draining || b.Leaders > 0 || len(p.Cluster.Reassignments) > 0:
 		return wait(Repairing, "partitions to move off pod "+p.podName(node)+", whose claim is deleted")
 	}
