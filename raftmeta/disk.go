@@ -3,6 +3,7 @@ package raftmeta
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/chronik-stream/chronik/internal/budget"
@@ -12,51 +13,58 @@ import (
 // The process ends if a write to the Raft log fails, so clients must not be able to fill the disk through it:
 //
 //   - The space that the next snapshots need is promised to them. All other writers count it as used.
-//   - The entries that no snapshot covers yet, the backlog, may take a part of the free space. Beyond it, client commands
-//     wait for a snapshot, large ones first.
+//   - The entries that no snapshot covers yet, the backlog, may take a part of the free space. Beyond it, the commands
+//     of the tenants that have caused it are rejected until a snapshot is written.
 //   - The metadata stops growing at half of the reserve, and that of one tenant before it stops the others' producers.
 //   - A snapshot fails before it takes the space that the log needs.
 //
-// Deletions and the cluster's own commands are always admitted.
+// The cluster's own commands, and the deletion of a topic or a tenant, are always admitted.
 
 const (
-	// backlogPart of the free space, or of the reserve if that is more, is the backlog at which large commands are
-	// rejected. Small ones have twice as much, and a snapshot is due at half.
+	// backlogPart of the free space, or of the reserve if that is more, is the limit of the backlog. A snapshot is due
+	// at half of it.
 	backlogPart = 16
 	minBacklog  = 512 << 10
-	// smallCommand is the most bytes of a small command, and of the metadata of a commit on a full disk.
-	smallCommand = 4 << 10
+	// A tenant that has added less than lightPart of the limit to the backlog goes on up to lightFactor times the limit.
+	lightPart, lightFactor = 8, 4
+	// maxTextOnFullDisk is the most metadata of a commit below half of the reserve.
+	maxTextOnFullDisk = 4 << 10
 	// snapshotCopies are on the disk while one is written.
 	snapshotCopies = snapshotsKept + 1
-	// replicaDiskBytes is about what an empty partition takes.
-	replicaDiskBytes = 16 << 10
+	// replicaDiskBytes is about what an empty partition takes, and replicaSnapshotBytes its part of a snapshot.
+	replicaDiskBytes, replicaSnapshotBytes = 16 << 10, 128
 )
 
 // diskSpace accounts for the disk space of the Raft log and its snapshots. A nil diskSpace has no limit.
 type diskSpace struct {
 	usage    func() (vfs.Usage, error)
+	image    func() *Image
 	node     *budget.Node
 	reporter *budget.Reporter
 	// requestSnapshot is the compactor's, which would otherwise wait for the entries that are being rejected.
 	requestSnapshot func()
 
-	mu      sync.Mutex // guards the fields below
-	applied int64      // bytes of all entries that this process has applied
-	covered int64      // the part of applied that is in a snapshot
-	queued  int64      // admitted, and not applied yet
-	newest  int64      // size of the newest snapshot
-	stored  int64      // bytes of all snapshots, including one that is being written
+	mu      sync.Mutex       // guards the fields below
+	applied int64            // bytes of all entries that this process has applied
+	covered snapshotPoint    // of the newest snapshot
+	queued  int64            // admitted, and not applied yet
+	added   map[string]int64 // by tenant: admitted since the newest snapshot ended
+	newest  int64            // size of the newest snapshot
+	stored  int64            // bytes of all snapshots, including one that is being written
 }
 
-func newDiskSpace(usage func() (vfs.Usage, error), node *budget.Node) *diskSpace {
+// snapshotPoint is diskSpace.applied and the sizeBound of the metadata when a snapshot began.
+type snapshotPoint struct{ applied, sizeBound int64 }
+
+func newDiskSpace(usage func() (vfs.Usage, error), image func() *Image, node *budget.Node) *diskSpace {
 	if node == nil {
 		return nil
 	}
-	d := &diskSpace{usage: usage, node: node}
+	d := &diskSpace{usage: usage, image: image, node: node, added: map[string]int64{}}
 	d.reporter = node.NewReporter("metadata_disk", d.backlogLimit, func() int64 {
 		d.mu.Lock()
 		defer d.mu.Unlock()
-		return d.applied - d.covered
+		return d.backlogLocked()
 	})
 	return d
 }
@@ -72,8 +80,22 @@ func (d *diskSpace) update(change func()) {
 	d.node.PromiseDisk(max(snapshotCopies*d.nextSnapshotLocked()-d.stored, 0))
 }
 
-// nextSnapshotLocked estimates the size of the next snapshot: a command adds about its own size at most.
-func (d *diskSpace) nextSnapshotLocked() int64 { return d.newest + d.applied - d.covered }
+func (d *diskSpace) backlogLocked() int64 { return d.applied - d.covered.applied + d.queued }
+
+// nextSnapshotLocked estimates the size of the next snapshot. A command adds about its own size at most.
+func (d *diskSpace) nextSnapshotLocked() int64 {
+	grown := max(d.image().usage.sizeBound()-d.covered.sizeBound, 0)
+	return d.newest + min(grown, d.applied-d.covered.applied)
+}
+
+// sizeBound is at least the size of these objects in a snapshot. Usage counts heap, which can be ten times as much.
+func (u usage) sizeBound() int64 {
+	bytes := u[partitionReplicas] * replicaSnapshotBytes
+	for r := groupBytes; r <= schemaBytes; r++ {
+		bytes += u[r]
+	}
+	return bytes
+}
 
 // free returns the free space that is not promised. A disk that cannot be measured counts as large and empty.
 func (d *diskSpace) free() (free, reserve int64) {
@@ -89,37 +111,40 @@ func (d *diskSpace) backlogLimit() int64 { return backlogLimit(d.free()) }
 func backlogLimit(free, reserve int64) int64 { return max(max(free, reserve)/backlogPart, minBacklog) }
 
 // admit checks a command that encodes to size bytes and adds growth. The caller calls done when it has its answer.
-func (d *diskSpace) admit(im *Image, tenant string, cmd Command, size int64, growth usage) (done func(), err error) {
-	if d == nil || !usesDisk(cmd) {
+func (d *diskSpace) admit(tenant string, cmd Command, size int64, growth usage) (done func(), err error) {
+	class := classOf(cmd)
+	if d == nil || class == unlimited {
 		return func() {}, nil
 	}
+	im := d.image()
 	free, reserve := d.free()
-	backlogShare := backlogLimit(free, reserve)
-	if size <= smallCommand {
-		backlogShare *= 2
-		switch cmd.(type) {
-		case *SetTopicConfig, *SetConfig: // a shorter retention frees space
-			growth = usage{}
-		}
-	}
+	limit := backlogLimit(free, reserve)
 	// A tenant leaves half of what remains before indexing stops, but a small one goes on as long as any can.
 	tenantShare := max((free-reserve-reserve/4)/2, reserve/16)
+	exceeded := budget.ExceededError{Tenant: tenant, Requested: size, Share: limit, Limit: limit}
 
 	d.mu.Lock()
-	backlog := d.applied - d.covered + d.queued
+	if class == freeing {
+		growth, exceeded.Share = usage{}, 2*limit
+	}
+	if d.added[tenant]+size < limit/lightPart {
+		exceeded.Share = lightFactor * limit
+	}
+	exceeded.Held = d.backlogLocked()
 	held := im.diskBytesOf(tenant, growth, d.nextSnapshotLocked()+d.queued+size)
-	exceeded := budget.ExceededError{Tenant: tenant, Requested: size, Held: backlog, Share: backlogShare, Limit: backlogShare}
 	switch {
-	case free < reserve/2 && (growth != usage{} || offsetMetadataBytes(cmd) > smallCommand):
+	case free < reserve/2 && (growth != usage{} || offsetMetadataBytes(cmd) > maxTextOnFullDisk),
+		size > limit: // every node can admit one command beyond the limit
 		err = ErrDiskFull
-	case backlog > backlogShare:
+	case exceeded.Held > exceeded.Share:
 		d.requestSnapshot()
-		err = fmt.Errorf("%w: the metadata log waits for a snapshot", ErrDiskFull)
+		err = fmt.Errorf("%w, or retry when the metadata log has been compacted", ErrDiskFull)
 	case held > tenantShare && im.tenants.Len() > 0:
 		exceeded.Held, exceeded.Share = held, tenantShare
-		err = fmt.Errorf("%w: the rest is kept for tenants with less metadata", ErrDiskFull)
+		err = fmt.Errorf("%w; the rest is kept for tenants with less metadata", ErrDiskFull)
 	default:
 		d.queued += size
+		d.added[tenant] += size + entryOverhead
 	}
 	d.mu.Unlock()
 	if err != nil {
@@ -130,7 +155,6 @@ func (d *diskSpace) admit(im *Image, tenant string, cmd Command, size int64, gro
 }
 
 // diskBytesOf estimates the disk space of a tenant's partitions or of its other metadata, whichever growth adds to.
-// Usage counts heap, which can be ten times the encoded size, so the size of a whole snapshot caps it.
 func (im *Image) diskBytesOf(tenant string, growth usage, snapshotBytes int64) int64 {
 	if growth == (usage{}) {
 		return 0
@@ -139,33 +163,58 @@ func (im *Image) diskBytesOf(tenant string, growth usage, snapshotBytes int64) i
 	if growth[partitionReplicas] > 0 {
 		return u[partitionReplicas] * replicaDiskBytes / int64(max(im.brokers.Len(), 1))
 	}
-	var heap int64
-	for r := groupBytes; r <= schemaBytes; r++ {
-		heap += u[r]
-	}
-	return snapshotCopies * min(heap, snapshotBytes)
+	return snapshotCopies * min(u.sizeBound(), snapshotBytes)
 }
 
-// usesDisk reports whether a client can repeat cmd at will without removing anything.
-func usesDisk(cmd Command) bool {
-	switch x := cmd.(type) {
-	case *CreateTopic, *CreatePartitions, *SetTopicConfig, *CommitOffsets, *StageOffsets, *InitTxn, *EnrolTxn,
-		*PutToken, *PutTenant, *RegisterSchema, *SetSubjectSettings, *Reassign:
-		return true
-	case *SetConfig:
-		return x.Type != BrokerResource && (!x.Change.Replace || len(x.Change.Ops) > 0)
-	case *PutGroup:
-		return len(x.Group.Members) > 0
-	case *AlterConsumerGroup:
-		return len(x.Put) > 0
-	case *AlterUser:
-		return len(x.Put) > 0
-	case *AlterACLs:
-		return len(x.Add) > 0
-	case *AlterQuotas:
-		return slices.ContainsFunc(x.Changes, Quota.setsLimit)
+// diskClass says how long a command is admitted on a disk that fills up.
+type diskClass int
+
+const (
+	unlimited diskClass = iota // the cluster's own, or bounded by what other commands were admitted for
+	freeing                    // it may free space, but a client can also send it in vain, as often as it likes
+	adding
+)
+
+func classOf(cmd Command) diskClass {
+	addsIf := func(adds bool) diskClass {
+		if adds {
+			return adding
+		}
+		return freeing
 	}
-	return false
+	switch x := cmd.(type) {
+	case *CreateTopic, *CreatePartitions, *CommitOffsets, *StageOffsets, *InitTxn, *EnrolTxn, *PutToken, *PutTenant,
+		*RegisterSchema, *SetSubjectSettings, *Reassign:
+		return adding
+	case *DeleteGroup, *DeleteOffsets, *RemoveTokens, *DeleteSchemas:
+		return freeing
+	case *SetTopicConfig:
+		return addsIf(slices.ContainsFunc(x.Change.Ops, func(op ConfigOp) bool { return op.adds() && !op.setsRetention() }))
+	case *SetConfig:
+		if x.Type != BrokerResource && x.Type != BackupResource {
+			return addsIf(slices.ContainsFunc(x.Change.Ops, ConfigOp.adds))
+		}
+	case *PutGroup:
+		return addsIf(len(x.Group.Members) > 0)
+	case *AlterConsumerGroup:
+		return addsIf(len(x.Put) > 0)
+	case *AlterUser:
+		return addsIf(len(x.Put) > 0)
+	case *AlterACLs:
+		return addsIf(len(x.Add) > 0)
+	case *AlterQuotas:
+		return addsIf(slices.ContainsFunc(x.Changes, Quota.setsLimit))
+	}
+	return unlimited
+}
+
+func (op ConfigOp) adds() bool { return op.Kind != ConfigDelete }
+
+// setsRetention reports whether op sets one of the numbers that decide when a topic's segments are deleted.
+func (op ConfigOp) setsRetention() bool {
+	const maxNumberBytes = 32
+	return op.Kind == ConfigSet && len(op.Value) <= maxNumberBytes &&
+		(strings.Contains(op.Key, "retention.") || strings.HasPrefix(op.Key, "segment."))
 }
 
 func offsetMetadataBytes(cmd Command) (bytes int) {

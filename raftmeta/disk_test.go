@@ -4,8 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -64,11 +66,36 @@ func textConfig(bytes int) Command {
 	}}
 }
 
+func groupConfig(group string, kind ConfigOpKind) Command {
+	return &SetConfig{Type: GroupResource, Tenant: "greedy", Name: group, Change: ConfigChange{
+		Ops: []ConfigOp{{Kind: kind, Key: "key", Value: "1"}},
+	}}
+}
+
+// A command without a class would be admitted without a limit.
+func TestCommandsOfTenantsHaveADiskClass(t *testing.T) {
+	bounded := []string{"EndTxn", "DeleteTopic"} // by the transactions and topics that exist
+	for k := range math.MaxUint8 {
+		cmd := newCommand(kind(k))
+		if cmd == nil || classOf(cmd) != unlimited {
+			continue
+		}
+		command := reflect.TypeOf(cmd).Elem()
+		if _, ofTenant := command.FieldByName("Tenant"); ofTenant && !slices.Contains(bounded, command.Name()) {
+			t.Errorf("%T needs a case in classOf", cmd)
+		}
+	}
+}
+
 func TestATenantCannotFillTheDiskWithMetadata(t *testing.T) {
 	commands := map[string]func(i int) Command{
 		"new offsets":     func(i int) Command { return textCommit("greedy", fmt.Sprint(i), 30<<10) },
 		"the same offset": func(int) Command { return textCommit("greedy", "g", 30<<10) },
 		"large configs":   func(int) Command { return textConfig(200 << 10) },
+		"small configs":   func(i int) Command { return groupConfig(fmt.Sprintf("%03500d", i), ConfigSet) },
+		"deletions in vain": func(int) Command {
+			return &RemoveTokens{Tenant: "greedy", IDs: slices.Repeat([]string{strings.Repeat("x", 30_000)}, 10)}
+		},
 		"partitions": func(i int) Command {
 			return &CreateTopic{
 				ID: numberedID("greedy", i), Tenant: "greedy", Name: fmt.Sprint(i), Assignments: slices.Repeat([][]int32{{1}}, 20),
@@ -87,11 +114,13 @@ func TestATenantCannotFillTheDiskWithMetadata(t *testing.T) {
 						t.Fatal(err)
 					}
 					disk.room.Add((replicas - n.Image().usage[partitionReplicas]) * replicaDiskBytes)
+					if i%10 == 0 {
+						mustPropose(t, n, textCommit("other", "g", 0))
+					}
 					if free := disk.free(); free < least {
 						t.Fatalf("%d bytes are free after %d commands, want %d", free, i, least)
 					}
 				}
-				mustPropose(t, n, textCommit("other", "g", 0))
 				mustPropose(t, n, &DeleteTopic{ID: numberedID("greedy", -1)})
 			})
 		}
@@ -100,7 +129,7 @@ func TestATenantCannotFillTheDiskWithMetadata(t *testing.T) {
 
 func TestAFullDiskTakesOnlyWhatFreesIt(t *testing.T) {
 	n, disk := openOnSmallDisk(t, testDisk)
-	mustPropose(t, n, textCommit("greedy", "g", 2*smallCommand))
+	mustPropose(t, n, textCommit("greedy", "g", 2*maxTextOnFullDisk))
 	disk.leave(testReserve / 3)
 	for _, c := range []struct {
 		name string
@@ -109,10 +138,14 @@ func TestAFullDiskTakesOnlyWhatFreesIt(t *testing.T) {
 	}{
 		{"a new topic", &CreateTopic{ID: testID(7), Name: "new", Assignments: [][]int32{{1}}}, ErrDiskFull},
 		{"a new tenant", &PutTenant{Tenant{Name: "new"}}, ErrDiskFull},
-		{"a large commit", textCommit("greedy", "g", 2*smallCommand), ErrDiskFull},
-		{"a large config", textConfig(2 * smallCommand), ErrDiskFull},
+		{"a large commit", textCommit("greedy", "g", 2*maxTextOnFullDisk), ErrDiskFull},
+		{"a config", textConfig(10), ErrDiskFull},
 		{"a commit", textCommit("greedy", "g", 0), nil},
-		{"a shorter retention", textConfig(10), nil},
+		{"a group's config", groupConfig("g", ConfigSet), ErrDiskFull},
+		{"its removal", groupConfig("g", ConfigDelete), nil},
+		{"a shorter retention", &SetTopicConfig{ID: numberedID("greedy", -1), Change: ConfigChange{
+			Ops: []ConfigOp{{Key: "retention.ms", Value: "1"}},
+		}}, nil},
 		{"a delete", &DeleteTopic{ID: numberedID("greedy", -1)}, nil},
 	} {
 		if _, err := n.Propose(testContext(t), c.cmd); !errors.Is(err, c.want) {
@@ -133,10 +166,11 @@ func TestLogStopsGrowingWhileNoSnapshotFits(t *testing.T) {
 	if promised := n.proposals.disk.node.PromisedDisk(); promised < 2*state || promised > 3*state {
 		t.Errorf("%d bytes are promised for two more snapshots of %d", promised, state)
 	}
+	mustPropose(t, n, textConfig(maxTextOnFullDisk))
 	disk.leave(state) // another program has filled it
 	var err error
 	for i := 0; err == nil && i < 2000; i++ {
-		_, err = n.Propose(testContext(t), textConfig(smallCommand-100))
+		_, err = n.Propose(testContext(t), textConfig(maxTextOnFullDisk))
 	}
 	if failed := n.Snapshot(testContext(t)); !errors.Is(err, ErrDiskFull) || failed == nil || disk.free() <= 0 {
 		t.Fatalf("commands end with %v and a snapshot with %v; %d bytes are free", err, failed, disk.free())

@@ -3,6 +3,8 @@ package raftmeta
 import (
 	"errors"
 	"fmt"
+
+	"github.com/chronik-stream/chronik/internal/budget"
 )
 
 // Rejection is a command's definite no: it changed nothing, and never will. The values
@@ -150,7 +152,7 @@ var (
 	// (replication.md 4.3). Retry only what its preconditions make safe.
 	ErrOutcomeUnknown = errors.New("outcome of the proposal is unknown")
 	// ErrDiskFull means that the command was not proposed, because the disk has no room for it.
-	ErrDiskFull = errors.New("this broker's disk is full; delete data or enlarge the disk")
+	ErrDiskFull = budget.ErrDiskReserve
 	// ErrNotLeader means that the command was not proposed: this node does not lead the Raft group.
 	ErrNotLeader = errors.New("not the Raft leader")
 	// ErrTooLarge means that the command was not proposed: encoded it exceeds MaxCommandBytes, or one

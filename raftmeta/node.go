@@ -82,7 +82,7 @@ func Open(o Options) (*Node, error) {
 	if o.Forward != nil {
 		n.outcomes, n.committed = newOutcomes(), make(chan committedBy, maxCommitted)
 	}
-	disk := newDiskSpace(o.diskUsage, o.Budget)
+	disk := newDiskSpace(o.diskUsage, n.Image, o.Budget)
 	if err := n.startRaft(&o, disk); err != nil {
 		n.end()
 		return nil, errors.Join(err, closeTransport(n.transport), inner.Close())

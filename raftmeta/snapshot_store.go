@@ -64,14 +64,14 @@ func (s *meteredSnapshots) Create(
 		return nil, err
 	}
 	sink := &meteredSink{SnapshotSink: inner, store: s}
-	s.disk.update(func() { sink.covers = s.disk.applied })
+	s.disk.update(func() { sink.covers = snapshotPoint{s.disk.applied, s.disk.image().usage.sizeBound()} })
 	return sink, nil
 }
 
 type meteredSink struct {
 	raft.SnapshotSink
 	store  *meteredSnapshots
-	covers int64 // diskSpace.applied when it began
+	covers snapshotPoint
 	taken  int64 // written, and room
 	room   int64 // what may be written before the free space is read again
 	ended  bool
@@ -98,7 +98,11 @@ func (s *meteredSink) Write(p []byte) (int, error) {
 func (s *meteredSink) Close() error {
 	err := s.SnapshotSink.Close()
 	if d := s.store.disk; err == nil && !s.ended {
-		d.update(func() { d.covered = max(d.covered, s.covers) })
+		d.update(func() {
+			if clear(d.added); s.covers.applied >= d.covered.applied { // a received snapshot may have overtaken it
+				d.covered = s.covers
+			}
+		})
 	}
 	return errors.Join(err, s.end())
 }

@@ -114,6 +114,8 @@ func (h *handler) propose(ctx context.Context, cmd raftmeta.Command) error {
 	switch _, err := h.Meta.Propose(ctx, cmd); {
 	case errors.Is(err, raftmeta.ErrLimitExceeded):
 		return invalid("%v", err)
+	case errors.Is(err, raftmeta.ErrDiskFull):
+		return unavailable("%v", err)
 	case err != nil:
 		return unavailable("the change may not have been stored: %v", err)
 	}

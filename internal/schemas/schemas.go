@@ -179,6 +179,8 @@ func proposalError(err error) error {
 			"The schema registry needs feature level 4: upgrade all nodes, then run `chronik cluster upgrade`")
 	case errors.Is(err, raftmeta.ErrLimitExceeded), errors.Is(err, raftmeta.ErrTooLarge):
 		return confluent.Errorf(confluent.TooLarge, "The registry is full: %s", err)
+	case errors.Is(err, raftmeta.ErrDiskFull):
+		return confluent.Errorf(confluent.Unavailable, "The change was rejected: %s", err)
 	case errors.Is(err, raftmeta.ErrSchemaReferenced):
 		return confluent.Errorf(confluent.Referenced, "One or more references exist to the schema")
 	case errors.Is(err, raftmeta.ErrSchemaConflict):
