@@ -249,7 +249,11 @@ func TestEveryEndpointReservesAndCanBeTurnedOff(t *testing.T) {
 	fill := strings.NewReplacer("{", "", "}", "")
 	for _, e := range endpoints {
 		for method := range strings.FieldsSeq(e.methods) {
-			tight.expect(method+" "+fill.Replace(e.path), "", 413, "")
+			if method == "DELETE" { // it has an allowance, and finds nothing to delete
+				tight.expect(method+" "+fill.Replace(e.path), "", 404, "")
+			} else {
+				tight.expect(method+" "+fill.Replace(e.path), "", 413, "")
+			}
 			if e.name != handshake {
 				off.expect(method+" "+fill.Replace(e.path), "", 403, "")
 			}

@@ -218,8 +218,8 @@ func TestEveryEndpointReserves(t *testing.T) {
 			t.Fatalf("%s has no cost", e.path)
 		}
 		for method := range strings.FieldsSeq(e.methods) {
-			if w := do(h, method+" "+fill.Replace(e.path)); w.Code != 429 {
-				t.Errorf("%s %s: status %d, want 429", method, e.path, w.Code)
+			if w := do(h, method+" "+fill.Replace(e.path)); (w.Code == 429) == (method == "DELETE") {
+				t.Errorf("%s %s: status %d, want 429 for all but deletions", method, e.path, w.Code)
 			}
 		}
 	}
