@@ -38,7 +38,9 @@ type Fault struct {
 	apply func(ctx context.Context) error
 	// bites is nil once the fault has shown an effect. It is asked again and again while the fault lasts.
 	bites func(ctx context.Context) error
-	heal  func(ctx context.Context) error
+	// latency is how long the cluster is configured to tolerate the fault, so that no effect can show. Mostly 0.
+	latency time.Duration
+	heal    func(ctx context.Context) error
 	// proves is like bites, but asked when the cluster has recovered: some effects show only then. May be nil.
 	proves func(ctx context.Context) error
 }

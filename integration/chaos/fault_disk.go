@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/chronik-stream/chronik/integration/fleet"
 )
@@ -41,6 +42,7 @@ func fullDisk(_ context.Context, w *World, _ *rand.Rand) (*Fault, error) {
 			}
 			return w.outOfISR(ctx, n.ID)
 		},
+		latency: 10 * time.Second, // replica.lag.time.max.ms
 		heal: func(ctx context.Context) error {
 			if err := os.Remove(filler); err != nil {
 				return err

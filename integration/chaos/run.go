@@ -206,7 +206,7 @@ func (r *run) cycle(ctx context.Context, s Step) (bit bool, err error) {
 // hold lets the fault last for as long as drawn, and longer if it has not shown an effect by then. It returns why not.
 func (r *run) hold(ctx context.Context, f *Fault, hold time.Duration) error {
 	began := time.Now()
-	ctx, cancel := context.WithTimeout(ctx, hold+biteDeadline)
+	ctx, cancel := context.WithTimeout(ctx, hold+f.latency+biteDeadline)
 	defer cancel()
 	err := fleet.Eventually(ctx, func() error { return f.bites(ctx) })
 	_ = deadline.Sleep(ctx, hold-time.Since(began))
