@@ -96,8 +96,10 @@ func Run(ctx context.Context, kubernetes *rest.Config, options Options) error {
 		return err
 	}
 	// The cache would wait minutes for a namespace that it cannot read, while the operator seems ready.
+	check, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
 	for _, namespace := range options.Namespaces {
-		if err := live.List(ctx, &api.ChronikClusterList{}, client.InNamespace(namespace), client.Limit(1)); err != nil {
+		if err := live.List(check, &api.ChronikClusterList{}, client.InNamespace(namespace), client.Limit(1)); err != nil {
 			return fmt.Errorf("read namespace %s; if it was deleted, remove it from operator.namespaces: %w", namespace, err)
 		}
 	}
