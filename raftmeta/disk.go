@@ -71,9 +71,6 @@ func newDiskSpace(usage func() (vfs.Usage, error), image func() *Image, node *bu
 
 // update changes the accounts under the lock.
 func (d *diskSpace) update(change func()) {
-	if d == nil {
-		return
-	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	change()

@@ -137,6 +137,8 @@ func (k *Keeper) put(ctx context.Context, t raftmeta.Tenant, change httpapi.Tena
 		return refuse(http.StatusConflict, "%v: try again", err)
 	case errors.Is(err, raftmeta.ErrLimitExceeded):
 		return refuse(http.StatusConflict, "%v", err)
+	case errors.Is(err, raftmeta.ErrDiskFull):
+		return refuse(http.StatusServiceUnavailable, "%v", err)
 	case errors.Is(err, raftmeta.ErrLevelTooLow):
 		return refuse(http.StatusConflict, "the cluster cannot keep tenants yet: when all nodes run this release, run `chronik cluster upgrade`")
 	}
