@@ -58,8 +58,11 @@ func (n *node) mount(ctx context.Context) error {
 		return err
 	}
 	err := command(ctx, "mount", "--mkdir", "-o", "loop", image, n.disk)
-	n.mounted = err == nil
-	return err
+	if n.mounted = err == nil; err != nil {
+		return err
+	}
+	// Otherwise the image has a page cache of its own, and each sync writes out all of it, which no disk does.
+	return command(ctx, "sh", "-c", `losetup --direct-io=on "$(findmnt -no SOURCE "$1")"`, "sh", n.disk)
 }
 
 func (n *node) choosePorts(context.Context) (err error) {
