@@ -42,6 +42,7 @@ type Node struct {
 
 	options    Options
 	rejections *prometheus.CounterVec
+	retries    *retries
 	promised   atomic.Int64 // see PromiseDisk
 }
 
@@ -56,16 +57,16 @@ func New(o Options) *Node {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
-	n := &Node{Process: o.Process, options: o}
+	n := &Node{Process: o.Process, options: o, retries: newRetries()}
 	n.rejections = promauto.With(o.Registerer).NewCounterVec(prometheus.CounterOpts{
 		Name: "chronik_budget_rejections_total",
 		Help: "Reservations that a budget rejected. Rising: a tenant is at its share, or the node is too small.",
 	}, []string{"resource"})
 	n.Memory = n.NewPool("memory", o.Process.MemoryBytes/100*memoryPercent)
-	n.Turns = newTurns(n.Memory, o.Process.CPUs)
+	n.Turns = newTurns(n.Memory, n.retries, o.Process.CPUs)
 	promauto.With(o.Registerer).NewCounterFunc(prometheus.CounterOpts{
 		Name: "chronik_budget_throttle_seconds_total",
-		Help: "Pauses between the large requests of tenants that flood the node. Rising: a tenant is being throttled.",
+		Help: "Pauses between the large requests of tenants that flood the node or retry at a limit. Rising: a tenant is being throttled.",
 	}, func() float64 { return time.Duration(n.Turns.paused.Load()).Seconds() })
 	return n
 }

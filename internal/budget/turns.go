@@ -26,13 +26,14 @@ const (
 //
 // That is not enough against a flood, whose garbage keeps the collector running on every core. A tenant floods the
 // node if it holds more than half of its share of the memory while another tenant is active. Each of its turns is then
-// followed by a pause.
+// followed by a pause. So are those of a tenant that keeps retrying at a limit: a rejected request makes garbage too.
 //
 // The default tenant takes no turns. The methods are safe for concurrent use, and do nothing on a nil Turns.
 type Turns struct {
 	memory    *Pool
 	perTenant int
 	paused    atomic.Int64 // the sum of all pauses, as a Duration
+	retries   *retries
 
 	mu     sync.Mutex              // guards the fields below, and those of tenantTurns; it comes before Pool.mu
 	of     map[string]*tenantTurns // only tenants that have a turn or wait for one
@@ -50,8 +51,8 @@ type activity struct {
 	at     time.Time
 }
 
-func newTurns(memory *Pool, cpus int) *Turns {
-	return &Turns{memory: memory, perTenant: max(cpus/2, 1), of: map[string]*tenantTurns{}}
+func newTurns(memory *Pool, retries *retries, cpus int) *Turns {
+	return &Turns{memory: memory, retries: retries, perTenant: max(cpus/2, 1), of: map[string]*tenantTurns{}}
 }
 
 // Active notes that a tenant produces, consumes or searches. One call a second is enough.
@@ -74,14 +75,10 @@ func (t *Turns) Flooding(tenant string) bool {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	other, own := t.recent[0], t.of[tenant]
-	if other.tenant == tenant {
-		other = t.recent[1]
-	}
-	if time.Since(other.at) > activeLinger {
+	if !t.otherActiveLocked(tenant) {
 		return false
 	}
-	crowded := t.memory.crowded(tenant)
+	own, crowded := t.of[tenant], t.memory.crowded(tenant)
 	if own == nil {
 		return crowded
 	}
@@ -89,6 +86,25 @@ func (t *Turns) Flooding(tenant string) bool {
 		own.crowdedAt = time.Now()
 	}
 	return time.Since(own.crowdedAt) < floodLinger
+}
+
+// throttled reports whether a pause follows the tenant's turns. Retries alone do not make its searches take turns:
+// a tenant whose producers are rejected must still be able to look at its data.
+func (t *Turns) throttled(tenant string) bool {
+	if t.Flooding(tenant) {
+		return true
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.otherActiveLocked(tenant) && t.retries.retrying(tenant)
+}
+
+func (t *Turns) otherActiveLocked(tenant string) bool {
+	other := t.recent[0]
+	if other.tenant == tenant {
+		other = t.recent[1]
+	}
+	return time.Since(other.at) <= activeLinger
 }
 
 // Take waits for a turn, which lasts until end is called or length has passed. If ctx ends first, or after some
@@ -112,7 +128,7 @@ func (t *Turns) Take(ctx context.Context, tenant string, length time.Duration) (
 		t.leave(tenant)
 	}
 	finish := func() {
-		if t.Flooding(tenant) {
+		if t.throttled(tenant) {
 			pause := pauseFactor * min(time.Since(began), length)
 			t.paused.Add(int64(pause))
 			time.AfterFunc(pause, release)

@@ -10,7 +10,7 @@ import (
 
 func TestTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		all := newTurns(NewPool("memory", 1000), 4)
+		all := newTurns(NewPool("memory", 1000), newRetries(), 4)
 		after := func(ctx context.Context, tenant string) time.Duration {
 			began := time.Now()
 			all.Take(ctx, tenant, TurnLength)()
@@ -61,7 +61,7 @@ func TestPauseAfterTheTurnsOfAFlood(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				memory := NewPool("memory", 1000)
-				all := newTurns(memory, 2)
+				all := newTurns(memory, newRetries(), 2)
 				if _, err := memory.Reserve(c.tenant, c.holds); err != nil {
 					t.Fatal(err)
 				}
@@ -89,7 +89,7 @@ func TestPauseAfterTheTurnsOfAFlood(t *testing.T) {
 func TestThrottlingEndsAfterAFlood(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		memory := NewPool("memory", 1000)
-		all := newTurns(memory, 2)
+		all := newTurns(memory, newRetries(), 2)
 		burst, err := memory.Reserve("greedy", 700)
 		if err != nil {
 			t.Fatal(err)
@@ -105,4 +105,49 @@ func TestThrottlingEndsAfterAFlood(t *testing.T) {
 			t.Errorf("throttled for %v, want %v", took, floodLinger)
 		}
 	})
+}
+
+func TestPauseAfterTheTurnsOfATenantThatRetries(t *testing.T) {
+	const work = 2 * time.Millisecond
+	for name, c := range map[string]struct {
+		rejected   string
+		rejections int
+		interval   time.Duration
+		idle       time.Duration // after the last rejection
+		active     string
+		pause      time.Duration
+	}{
+		"retries":            {"greedy", 20, 100 * time.Millisecond, 0, "quiet", pauseFactor * work},
+		"a few rejections":   {"greedy", 10, 0, 0, "quiet", 0},
+		"one a second":       {"greedy", 100, time.Second, 0, "quiet", 0},
+		"has stopped":        {"greedy", 10_000, 0, floodLinger, "quiet", 0},
+		"alone":              {"greedy", 100, 0, 0, "greedy", 0},
+		"the other retrying": {"quiet", 100, 0, 0, "quiet", 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				node := New(Options{Process: Process{MemoryBytes: 1 << 20, CPUs: 2}})
+				sessions := node.NewPool("sessions", 100)
+				for range c.rejections {
+					time.Sleep(c.interval)
+					if _, err := sessions.Reserve(c.rejected, 100); err == nil {
+						t.Fatal("a tenant got more than its share")
+					}
+				}
+				time.Sleep(c.idle)
+				node.Turns.Active(c.active)
+				end := node.Turns.Take(t.Context(), "greedy", TurnLength)
+				time.Sleep(work)
+				end()
+				began := time.Now()
+				if node.Turns.Take(t.Context(), "greedy", TurnLength)(); time.Since(began) != c.pause {
+					t.Errorf("the next turn came after %v, want %v", time.Since(began), c.pause)
+				}
+				if node.Turns.Flooding("greedy") {
+					t.Error("the tenant's searches would take turns too")
+				}
+				synctest.Wait()
+			})
+		})
+	}
 }
