@@ -49,7 +49,7 @@ func (c *compactor) applied(logs []*raft.Log) {
 	if c == nil {
 		return
 	}
-	limit, added := c.limit, int64(0)
+	dueAt, kept, added := c.limit, c.limit, int64(0)
 	for _, log := range logs {
 		c.recent = append(c.recent, len(log.Data))
 		c.recentBytes += int64(len(log.Data))
@@ -57,13 +57,15 @@ func (c *compactor) applied(logs []*raft.Log) {
 	}
 	if c.newBytes += added; c.disk != nil {
 		c.disk.update(func() { c.disk.applied += added })
-		limit = min(limit, c.disk.backlogLimit()/2)
+		// What stays must cover the entries in flight, or the slowest follower would need every snapshot.
+		backlog := c.disk.backlogLimit()
+		dueAt, kept = min(dueAt, backlog/2), min(kept, 2*backlog)
 	}
-	for c.recentBytes > limit || uint64(len(c.recent)) > c.trailing {
+	for c.recentBytes > kept || uint64(len(c.recent)) > c.trailing {
 		c.recentBytes -= int64(c.recent[0])
 		c.recent = c.recent[1:]
 	}
-	if c.newBytes >= limit {
+	if c.newBytes >= dueAt {
 		c.request()
 	}
 }

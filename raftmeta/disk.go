@@ -1,10 +1,11 @@
 package raftmeta
 
 import (
-	"fmt"
+	"context"
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/chronik-stream/chronik/internal/budget"
 	"github.com/chronik-stream/chronik/internal/vfs"
@@ -14,7 +15,9 @@ import (
 //
 //   - The space that the next snapshots need is promised to them. All other writers count it as used.
 //   - The entries that no snapshot covers yet, the backlog, may take a part of the free space. Beyond it, the commands
-//     of the tenants that have caused it are rejected until a snapshot is written.
+//     of the tenants that have caused it wait for a snapshot, and are rejected if none is written in time.
+//   - raft.db takes several times that part, because it also holds the entries that stay after a snapshot and those
+//     that other nodes have admitted meanwhile. trimmedStore returns the space that it no longer uses.
 //   - The metadata stops growing at half of the reserve, and that of one tenant before it stops the others' producers.
 //   - A snapshot fails before it takes the space that the log needs.
 //
@@ -23,8 +26,10 @@ import (
 const (
 	// backlogPart of the free space, or of the reserve if that is more, is the limit of the backlog. A snapshot is due
 	// at half of it.
-	backlogPart = 16
-	minBacklog  = 512 << 10
+	backlogPart = 64
+	minBacklog  = 64 << 10
+	// backlogPatience is the longest that a command waits for the backlog to shrink.
+	backlogPatience = 2 * time.Second
 	// A tenant that has added less than lightPart of the limit to the backlog goes on up to lightFactor times the limit.
 	lightPart, lightFactor = 8, 4
 	// maxTextOnFullDisk is the most metadata of a commit below half of the reserve.
@@ -34,6 +39,18 @@ const (
 	// replicaDiskBytes is about what an empty partition takes, and replicaSnapshotBytes its part of a snapshot.
 	replicaDiskBytes, replicaSnapshotBytes = 16 << 10, 128
 )
+
+// diskError is ErrDiskFull on a disk that is not at its reserve yet.
+type diskError string
+
+const (
+	errTooLargeForDisk diskError = "the change is too large for the free disk space; send it in smaller parts, or free up the disk"
+	errBacklogFull     diskError = "the metadata log has used its share of the free disk space; retry, or free up the disk"
+	errTenantDiskShare diskError = "the tenant's metadata has used its share of the free disk space; delete some, or free up the disk"
+)
+
+func (e diskError) Error() string { return string(e) }
+func (diskError) Unwrap() error   { return ErrDiskFull }
 
 // diskSpace accounts for the disk space of the Raft log and its snapshots. A nil diskSpace has no limit.
 type diskSpace struct {
@@ -51,6 +68,7 @@ type diskSpace struct {
 	added   map[string]int64 // by tenant: admitted since the newest snapshot ended
 	newest  int64            // size of the newest snapshot
 	stored  int64            // bytes of all snapshots, including one that is being written
+	changed chan struct{}    // closed by the next update; nil unless a command waits
 }
 
 // snapshotPoint is diskSpace.applied and the sizeBound of the metadata when a snapshot began.
@@ -74,6 +92,10 @@ func (d *diskSpace) update(change func()) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	change()
+	if d.changed != nil {
+		close(d.changed)
+		d.changed = nil
+	}
 	d.node.PromiseDisk(max(snapshotCopies*d.nextSnapshotLocked()-d.stored, 0))
 }
 
@@ -108,47 +130,72 @@ func (d *diskSpace) backlogLimit() int64 { return backlogLimit(d.free()) }
 func backlogLimit(free, reserve int64) int64 { return max(max(free, reserve)/backlogPart, minBacklog) }
 
 // admit checks a command that encodes to size bytes and adds growth. The caller calls done when it has its answer.
-func (d *diskSpace) admit(tenant string, cmd Command, size int64, growth usage) (done func(), err error) {
-	class := classOf(cmd)
-	if d == nil || class == unlimited {
+func (d *diskSpace) admit(ctx context.Context, tenant string, cmd Command, size int64, growth usage) (done func(), err error) {
+	if d == nil || classOf(cmd) == unlimited {
 		return func() {}, nil
 	}
+	exceeded, changed, err := d.reserve(tenant, cmd, size, growth)
+	if changed != nil {
+		ctx, cancel := context.WithTimeout(ctx, backlogPatience)
+		defer cancel()
+		for changed != nil && ctx.Err() == nil {
+			select {
+			case <-changed:
+				exceeded, changed, err = d.reserve(tenant, cmd, size, growth)
+			case <-ctx.Done():
+			}
+		}
+	}
+	if err != nil {
+		d.reporter.Report(new(exceeded))
+		return nil, err
+	}
+	return func() { d.update(func() { d.queued -= size }) }, nil
+}
+
+// reserve is one attempt of admit. If only the backlog is in the way, changed says when to try again.
+func (d *diskSpace) reserve(
+	tenant string, cmd Command, size int64, growth usage,
+) (exceeded budget.ExceededError, changed <-chan struct{}, err error) {
 	im := d.image()
 	free, reserve := d.free()
 	limit := backlogLimit(free, reserve)
 	// A tenant leaves half of what remains before indexing stops, but a small one goes on as long as any can.
 	tenantShare := max((free-reserve-reserve/4)/2, reserve/16)
-	exceeded := budget.ExceededError{Tenant: tenant, Requested: size, Share: limit, Limit: limit}
+	exceeded = budget.ExceededError{Tenant: tenant, Requested: size, Share: limit, Limit: limit}
 
 	d.mu.Lock()
-	if class == freeing {
+	defer d.mu.Unlock()
+	if classOf(cmd) == freeing {
 		growth, exceeded.Share = usage{}, 2*limit
 	}
-	if d.added[tenant]+size < limit/lightPart {
+	light := d.added[tenant]+size < limit/lightPart
+	if light {
 		exceeded.Share = lightFactor * limit
 	}
 	exceeded.Held = d.backlogLocked()
 	held := im.diskBytesOf(tenant, growth, d.nextSnapshotLocked()+d.queued+size)
 	switch {
-	case free < reserve/2 && (growth != usage{} || offsetMetadataBytes(cmd) > maxTextOnFullDisk),
-		size > limit: // every node can admit one command beyond the limit
-		err = ErrDiskFull
-	case exceeded.Held > exceeded.Share:
-		d.requestSnapshot()
-		err = fmt.Errorf("%w, or retry when the metadata log has been compacted", ErrDiskFull)
+	case free < reserve/2 && (growth != usage{} || offsetMetadataBytes(cmd) > maxTextOnFullDisk):
+		return exceeded, nil, ErrDiskFull
+	case size > limit:
+		return exceeded, nil, errTooLargeForDisk
+	case exceeded.Held > exceeded.Share,
+		!light && d.queued+size > limit: // the other nodes do not see what is queued here
+		if exceeded.Held > exceeded.Share {
+			d.requestSnapshot()
+		}
+		if d.changed == nil {
+			d.changed = make(chan struct{})
+		}
+		return exceeded, d.changed, errBacklogFull
 	case held > tenantShare && im.tenants.Len() > 0:
 		exceeded.Held, exceeded.Share = held, tenantShare
-		err = fmt.Errorf("%w; the rest is kept for tenants with less metadata", ErrDiskFull)
-	default:
-		d.queued += size
-		d.added[tenant] += size + entryOverhead
+		return exceeded, nil, errTenantDiskShare
 	}
-	d.mu.Unlock()
-	if err != nil {
-		d.reporter.Report(&exceeded)
-		return nil, err
-	}
-	return func() { d.update(func() { d.queued -= size }) }, nil
+	d.queued += size
+	d.added[tenant] += size + entryOverhead
+	return exceeded, nil, nil
 }
 
 // diskBytesOf estimates the disk space of a tenant's partitions or of its other metadata, whichever growth adds to.

@@ -10,6 +10,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -108,12 +109,13 @@ func TestATenantCannotFillTheDiskWithMetadata(t *testing.T) {
 			t.Run(fmt.Sprint(name, " with ", start, " free"), func(t *testing.T) {
 				n, disk := openOnSmallDisk(t, start)
 				mustPropose(t, n, textCommit("other", "g", 0))
-				for i := range 500 {
+				for i, logged := 0, int64(0); i < 500 && logged < start; i++ { // or until the log has carried all that was free
 					replicas := n.Image().usage[partitionReplicas]
 					if _, err := n.Propose(testContext(t), command(i)); err != nil && !errors.Is(err, ErrDiskFull) {
 						t.Fatal(err)
 					}
 					disk.room.Add((replicas - n.Image().usage[partitionReplicas]) * replicaDiskBytes)
+					n.proposals.disk.update(func() { logged = n.proposals.disk.applied })
 					if i%10 == 0 {
 						mustPropose(t, n, textCommit("other", "g", 0))
 					}
@@ -124,6 +126,53 @@ func TestATenantCannotFillTheDiskWithMetadata(t *testing.T) {
 				mustPropose(t, n, &DeleteTopic{ID: numberedID("greedy", -1)})
 			})
 		}
+	}
+}
+
+// Entries of many sizes fragment raft.db, and concurrent ones are admitted before any of them is applied.
+func TestAFloodOfLargeChangesGivesItsSpaceBack(t *testing.T) {
+	const start, clients = 2 * testReserve, 18 // where the producers of the largest tenant stop
+	n, disk := openOnSmallDisk(t, start)
+	var greedy sync.WaitGroup
+	for client := range clients {
+		greedy.Go(func() {
+			for i := range 5 {
+				missing := &RemoveTokens{Tenant: "greedy", IDs: slices.Repeat([]string{strings.Repeat("x", 20_000)}, 1+(client+7*i)%40)}
+				if _, err := n.Propose(testContext(t), missing); err != nil && !errors.Is(err, errBacklogFull) {
+					t.Error(err)
+				}
+				if _, err := n.Propose(testContext(t), textCommit("other", "g", 0)); err != nil {
+					t.Errorf("another tenant: %v", err)
+				}
+				if free := disk.free(); free < testReserve*5/4 {
+					t.Errorf("%d bytes are free, which stops indexing", free)
+				}
+			}
+		})
+	}
+	greedy.Wait()
+	if err := n.Snapshot(testContext(t)); err != nil {
+		t.Fatal(err)
+	}
+	if kept := start - disk.free(); kept > testReserve/4 {
+		t.Errorf("the log keeps %d bytes", kept)
+	}
+}
+
+func TestARemovalThatExceedsTheBacklogIsSplit(t *testing.T) {
+	n, disk := openOnSmallDisk(t, testDisk)
+	all := &AlterACLs{}
+	for i := range 1000 {
+		all.Add = append(all.Add, ACL{Tenant: "greedy", Principal: "User:u", Host: "*", Name: fmt.Sprintf("%0600d", i)})
+	}
+	mustPropose(t, n, all)
+	disk.leave(testReserve)
+	if _, err := n.Propose(testContext(t), all); !errors.Is(err, errTooLargeForDisk) || !errors.Is(err, ErrDiskFull) {
+		t.Errorf("adding them again: %v", err)
+	}
+	mustPropose(t, n, &AlterACLs{Remove: all.Add})
+	if left := n.Image().usageOf("greedy")[securityBytes]; left != 0 {
+		t.Errorf("%d bytes of ACLs are left", left)
 	}
 }
 
@@ -163,12 +212,19 @@ func TestLogStopsGrowingWhileNoSnapshotFits(t *testing.T) {
 	if err := n.Snapshot(testContext(t)); err != nil {
 		t.Fatal(err)
 	}
-	if promised := n.proposals.disk.node.PromisedDisk(); promised < 2*state || promised > 3*state {
-		t.Errorf("%d bytes are promised for two more snapshots of %d", promised, state)
+	stored, err := n.snapshots.List()
+	if err != nil {
+		t.Fatal(err)
+	}
+	accounted := n.proposals.disk.node.PromisedDisk()
+	for _, snapshot := range stored {
+		accounted += snapshot.Size
+	}
+	if accounted < 3*state || accounted > 4*state {
+		t.Errorf("%d bytes are stored or promised for three snapshots of %d", accounted, state)
 	}
 	mustPropose(t, n, textConfig(maxTextOnFullDisk))
 	disk.leave(state) // another program has filled it
-	var err error
 	for i := 0; err == nil && i < 2000; i++ {
 		_, err = n.Propose(testContext(t), textConfig(maxTextOnFullDisk))
 	}

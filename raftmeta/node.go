@@ -65,12 +65,8 @@ func Open(o Options) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	if o.wrapStore != nil {
-		inner = o.wrapStore(inner)
-	}
 	n := &Node{
 		id:      raft.ServerID(o.ServerID),
-		store:   &guardedStore{store: inner, fatal: o.Fatal},
 		forward: o.Forward,
 		feed:    newFeed(),
 		metrics: newMetrics(o.Registerer),
@@ -83,6 +79,13 @@ func Open(o Options) (*Node, error) {
 		n.outcomes, n.committed = newOutcomes(), make(chan committedBy, maxCommitted)
 	}
 	disk := newDiskSpace(o.diskUsage, n.Image, o.Budget)
+	if disk != nil {
+		inner = newTrimmedStore(inner, o.Dir, disk.backlogLimit, o.Logger)
+	}
+	if o.wrapStore != nil {
+		inner = o.wrapStore(inner)
+	}
+	n.store = &guardedStore{store: inner, fatal: o.Fatal}
 	if err := n.startRaft(&o, disk); err != nil {
 		n.end()
 		return nil, errors.Join(err, closeTransport(n.transport), inner.Close())

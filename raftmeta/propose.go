@@ -83,7 +83,7 @@ func (p *proposals) propose(ctx context.Context, cmd Command) (Result, error) {
 		p.metrics.rejected.Inc()
 		return Result{}, err
 	}
-	written, err := p.disk.admit(one.tenant, cmd, int64(len(command)), one.growth)
+	written, err := p.disk.admit(ctx, one.tenant, cmd, int64(len(command)), one.growth)
 	if err != nil {
 		p.admission.release(one.tenant, one.growth)
 		p.metrics.rejected.Inc()

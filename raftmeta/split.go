@@ -10,7 +10,8 @@ import (
 // error, some of them may have taken effect.
 func (p *proposals) proposeInParts(ctx context.Context, cmd Command) (Result, error) {
 	result, err := p.propose(ctx, cmd)
-	if !errors.Is(err, ErrTooLarge) && !errors.Is(err, ErrTooManyQuotas) { // the latter counts removals, too
+	// ErrTooManyQuotas counts removals, too.
+	if !errors.Is(err, ErrTooLarge) && !errors.Is(err, errTooLargeForDisk) && !errors.Is(err, ErrTooManyQuotas) {
 		return result, err
 	}
 	first, second, ok := splitRemoval(cmd)

@@ -8,6 +8,7 @@ import (
 	"hash/fnv"
 	"io"
 	"io/fs"
+	"math"
 	"os"
 	"syscall"
 )
@@ -37,13 +38,15 @@ const (
 
 var errStorePage = errors.New("a page is damaged")
 
-// storePages is an unopened raft.db.
+// storePages is a raft.db that no transaction is changing.
 type storePages struct {
 	f        io.ReaderAt
 	size     int64
 	pageSize int64
 	end      uint64 // first page that was never used
 	seen     map[uint64]bool
+	// hasFreeList is set if pages outside the tree hold a list of the free ones, which this release never writes.
+	hasFreeList bool
 }
 
 // checkStore returns an error if the library must not open the file. One that is missing or empty is new.
@@ -63,12 +66,18 @@ func checkStore(name string) (err error) {
 	if info.IsDir() {
 		return &fs.PathError{Op: "read", Path: name, Err: syscall.EISDIR}
 	}
-	p := storePages{f: f, size: info.Size(), seen: map[uint64]bool{}}
+	_, err = readStorePages(f, info.Size())
+	return err
+}
+
+// readStorePages checks all pages that the newest root reaches.
+func readStorePages(f io.ReaderAt, size int64) (*storePages, error) {
+	p := &storePages{f: f, size: size, seen: map[uint64]bool{}}
 	root, err := p.findRoot()
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return p.checkTree(root, 0, bounds{})
+	return p, p.checkTree(root, 0, bounds{})
 }
 
 // findRoot reads the two versions of the root as the library chooses between them.
@@ -90,6 +99,7 @@ func (p *storePages) findRoot() (root uint64, err error) {
 			if txid := u64(m[48:]); !found || txid > newest {
 				newest, found = txid, true
 				p.pageSize, root, p.end = pageSize, u64(m[16:]), u64(m[40:])
+				p.hasFreeList = u64(m[32:]) != math.MaxUint64
 			}
 		}
 		if found {
