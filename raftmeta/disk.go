@@ -2,6 +2,7 @@ package raftmeta
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"sync"
@@ -147,7 +148,9 @@ func (d *diskSpace) admit(ctx context.Context, tenant string, cmd Command, size 
 		}
 	}
 	if err != nil {
-		d.reporter.Report(new(exceeded))
+		if _, _, split := splitRemoval(cmd); !split || !errors.Is(err, errTooLargeForDisk) { // its parts may still fit
+			d.reporter.Report(new(exceeded))
+		}
 		return nil, err
 	}
 	return func() { d.update(func() { d.queued -= size }) }, nil
@@ -180,11 +183,10 @@ func (d *diskSpace) reserve(
 		return exceeded, nil, ErrDiskFull
 	case size > limit:
 		return exceeded, nil, errTooLargeForDisk
-	case exceeded.Held > exceeded.Share,
-		!light && d.queued+size > limit: // the other nodes do not see what is queued here
-		if exceeded.Held > exceeded.Share {
-			d.requestSnapshot()
-		}
+	case exceeded.Held > exceeded.Share:
+		d.requestSnapshot()
+		fallthrough
+	case !light && d.queued+size > limit: // the other nodes do not see what is queued here
 		if d.changed == nil {
 			d.changed = make(chan struct{})
 		}

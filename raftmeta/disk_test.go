@@ -16,6 +16,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/chronik-stream/chronik/internal/budget"
 	"github.com/chronik-stream/chronik/internal/vfs"
 )
@@ -170,7 +172,21 @@ func TestARemovalThatExceedsTheBacklogIsSplit(t *testing.T) {
 	if _, err := n.Propose(testContext(t), all); !errors.Is(err, errTooLargeForDisk) || !errors.Is(err, ErrDiskFull) {
 		t.Errorf("adding them again: %v", err)
 	}
+	metrics := prometheus.NewRegistry()
+	none := func() int64 { return 0 }
+	n.proposals.disk.reporter = budget.New(budget.Options{Registerer: metrics}).NewReporter("metadata_disk", none, none)
 	mustPropose(t, n, &AlterACLs{Remove: all.Add})
+	families, err := metrics.Gather()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, family := range families {
+		for _, m := range family.GetMetric() {
+			if count := m.GetCounter().GetValue(); count > 0 {
+				t.Errorf("%s is %v after a removal that succeeded", family.GetName(), count)
+			}
+		}
+	}
 	if left := n.Image().usageOf("greedy")[securityBytes]; left != 0 {
 		t.Errorf("%d bytes of ACLs are left", left)
 	}
