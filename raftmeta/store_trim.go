@@ -15,7 +15,7 @@ import (
 const trimSlack = 2
 
 // trimmedStore returns the free pages of raft.db to a disk that is short of space. bbolt never shrinks its file, and
-// large entries fragment it to ten times their size, so one burst of them would keep that space for good.
+// large entries fragment it to ten times their size, so one burst of them would hold that space permanently.
 type trimmedStore struct {
 	store store // not embedded: every method must take mu
 	name  string
