@@ -3,6 +3,7 @@ package broker
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -114,8 +115,8 @@ func TestTheNewCoordinatorKnowsThatItIs(t *testing.T) {
 		beat := kmsg.NewPtrHeartbeatRequest()
 		beat.Group, beat.MemberID = "g", "m"
 		code := conns[to].ask(beat, 4).(*kmsg.HeartbeatResponse).ErrorCode
-		if now := nodes[0].b.meta.Image().Shard(shard); now.Owner != to || now.Epoch != before.Epoch+1 {
-			continue // the balancer has moved it on
+		if slices.ContainsFunc(nodes, func(n *testNode) bool { return n.b.meta.Image().Shard(shard).Epoch > before.Epoch+1 }) {
+			continue // the balancer has moved it on, which any node may learn first
 		}
 		tried++
 		if code != kerr.UnknownMemberID.Code {

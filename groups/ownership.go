@@ -11,8 +11,9 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// ownerWait bounds how long a client waits to hear that its group is coordinated elsewhere.
-const ownerWait = 500 * time.Millisecond
+// ownerWait bounds how long a client waits to hear that its group is coordinated elsewhere. It is nearly a broker's
+// session: one that lags less is healthy, and the controller may move groups to it.
+const ownerWait = time.Second
 
 // Ownership keeps a Coordinator at the shards that its broker owns (replication.md 18.1). It follows the change stream by
 // itself: whoever opens logs takes a while, and clients of groups that have moved here are waiting.
@@ -72,15 +73,22 @@ func (s *Ownership) CatchUp() {
 // no longer than ownerWait.
 func (s *Ownership) AwaitOwner(tenant string, groups ...string) {
 	elsewhere := func(group string) bool { return s.coordinator.Owns(tenant, group) == errNotCoordinator }
-	for round := 0; round < 2 && slices.ContainsFunc(groups, elsewhere); round++ { // the first may have begun before the request came
-		_, err, _ := s.asking.Do("", func() (any, error) {
-			ctx, cancel := context.WithTimeout(context.Background(), ownerWait/2)
-			defer cancel()
-			return nil, s.meta.CatchUp(ctx)
-		})
-		if err != nil {
-			return // without a controller nobody knows better
-		}
-		s.CatchUp()
+	if !slices.ContainsFunc(groups, elsewhere) {
+		return
 	}
+	timeout := time.After(ownerWait)
+	for round := 0; round < 2 && slices.ContainsFunc(groups, elsewhere); round++ { // the first may have begun before the request came
+		select {
+		case <-s.asking.DoChan("", s.askController):
+			s.CatchUp() // also after an error: the move may have arrived anyway
+		case <-timeout:
+			return
+		}
+	}
+}
+
+func (s *Ownership) askController() (any, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), ownerWait)
+	defer cancel()
+	return nil, s.meta.CatchUp(ctx)
 }
