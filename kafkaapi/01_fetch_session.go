@@ -167,24 +167,29 @@ func (s *fetchSessions) createLocked(peer *wire.Session, req *kmsg.FetchRequest,
 	}
 	session := &fetchSession{
 		owner: fetcherOf(peer), epoch: 1, usesIDs: req.Version >= firstFetchWithIDs, lastUsed: s.now(),
-		partition: map[sessionKey]*wantedPartition{},
 	}
+	var bytes int64
+	for _, w := range full {
+		bytes += sessionKey{w.topic, w.number}.bytes()
+	}
+	if !s.reserveLocked(session, bytes) { // first: a client without a session asks for one with every fetch
+		return fetchPlan{wanted: full}
+	}
+	session.partition = map[sessionKey]*wantedPartition{}
 	for session.id == 0 || s.byID[session.id] != nil {
 		session.id = rand.Int32N(1<<31 - 1)
 	}
 	for _, w := range full {
 		session.put(w)
 	}
-	if !s.reserveLocked(session) {
-		return fetchPlan{wanted: full}
-	}
+	session.memory.Shrink(bytes - session.bytes) // for partitions that were named twice
 	s.byID[session.id] = session
 	return s.planLocked(session, false)
 }
 
 // reserveLocked finds memory for a new session, if need be that of idle ones.
-func (s *fetchSessions) reserveLocked(session *fetchSession) (ok bool) {
-	if session.memory, ok = s.memory.Try(session.owner.tenant, session.bytes); ok {
+func (s *fetchSessions) reserveLocked(session *fetchSession, bytes int64) (ok bool) {
+	if session.memory, ok = s.memory.Try(session.owner.tenant, bytes); ok {
 		return true
 	}
 	for _, other := range s.byID {
@@ -192,7 +197,7 @@ func (s *fetchSessions) reserveLocked(session *fetchSession) (ok bool) {
 			s.removeLocked(other)
 		}
 	}
-	return session.memory.Grow(session.bytes) == nil
+	return session.memory.Grow(bytes) == nil
 }
 
 func (s *fetchSessions) makeRoomLocked() bool {

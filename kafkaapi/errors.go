@@ -114,8 +114,7 @@ func (a *API) codeOf(err error) int16 {
 	if err == nil {
 		return 0
 	}
-	var own *kerr.Error
-	if errors.As(err, &own) {
+	if own, ok := errors.AsType[*kerr.Error](err); ok {
 		return own.Code
 	}
 	for _, c := range codes {
