@@ -29,7 +29,11 @@ type coder struct {
 	decoding bool
 	version  byte // of the command's encoding
 	err      error
+	// spill, if set, takes what is encoded so far whenever a list has made that more than spillBytes.
+	spill func([]byte)
 }
+
+const spillBytes = 256 << 10
 
 // finish ends decoding: everything must have been consumed.
 func (c *coder) finish() error {
@@ -205,6 +209,10 @@ func list[T any](c *coder, v *[]T, size int, each func(*coder, *T)) {
 	for i := range *v {
 		if each(c, &(*v)[i]); c.err != nil {
 			return
+		}
+		if c.spill != nil && len(c.buf) > spillBytes {
+			c.spill(c.buf)
+			c.buf = c.buf[:0]
 		}
 	}
 }

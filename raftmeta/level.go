@@ -1,6 +1,10 @@
 package raftmeta
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+	"sync"
+)
 
 // The feature level is Kafka's metadata.version: it says which commands the log may hold and what they mean, so
 // that nodes of two releases can work side by side (replication.md 3). A node that finds a command it does not
@@ -50,12 +54,21 @@ func (im *Image) prepare(cmd Command) ([]byte, error) {
 	if x, ok := cmd.(leveled); ok && x.level() > im.featureLevel {
 		return nil, fmt.Errorf("%w: it is %d, and %T needs %d", ErrLevelTooLow, im.featureLevel, cmd, x.level())
 	}
-	command, err := appendCommand(nil, cmd)
-	if err == nil && len(command) > MaxCommandBytes {
-		err = fmt.Errorf("%w: %d bytes", ErrTooLarge, len(command))
+	buffer := commandBuffers.Get().(*[]byte)
+	command, err := appendCommand((*buffer)[:0], cmd)
+	if err != nil {
+		return nil, err
 	}
-	return command, err
+	if len(command) > MaxCommandBytes {
+		return nil, fmt.Errorf("%w: %d bytes", ErrTooLarge, len(command))
+	}
+	*buffer = command
+	defer commandBuffers.Put(buffer)
+	return slices.Clone(command), nil
 }
+
+// commandBuffers are for encoding. A new buffer that grows to a command's size leaves four times that as garbage.
+var commandBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
 // RaiseFeatureLevel lets the cluster use what came with a later level. It is ErrUnsupportedLevel while a
 // registered broker does not know that, be it up or down.

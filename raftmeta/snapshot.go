@@ -87,10 +87,10 @@ func (r *sequenceRecord) fields(c *coder) {
 
 // snapshotWriter writes records and sums them up. The first error sticks.
 type snapshotWriter struct {
-	w   *bufio.Writer
-	crc uint32
-	buf []byte
-	err error
+	w     *bufio.Writer
+	crc   uint32
+	coder coder
+	err   error
 }
 
 func (s *snapshotWriter) write(b []byte) {
@@ -100,16 +100,25 @@ func (s *snapshotWriter) write(b []byte) {
 	}
 }
 
+// record writes one record. A large one is encoded twice, first only for its length: a buffer for a group of 128 MiB
+// would be outside of every budget.
 func (s *snapshotWriter) record(kind byte, fields func(c *coder)) {
-	c := coder{buf: s.buf[:0]}
-	fields(&c)
-	if s.err == nil {
-		s.err = c.err
-	}
-	s.buf = c.buf
+	spilled := 0
+	s.encode(fields, func(b []byte) { spilled += len(b) })
 	head := [binary.MaxVarintLen64 + 1]byte{kind}
-	s.write(head[:1+binary.PutUvarint(head[1:], uint64(len(c.buf)))])
-	s.write(c.buf)
+	s.write(head[:1+binary.PutUvarint(head[1:], uint64(spilled+len(s.coder.buf)))])
+	if spilled > 0 {
+		s.encode(fields, s.write)
+	}
+	s.write(s.coder.buf)
+}
+
+// encode leaves what it has not spilled in the coder's buffer.
+func (s *snapshotWriter) encode(fields func(c *coder), spill func([]byte)) {
+	s.coder = coder{buf: s.coder.buf[:0], spill: spill}
+	if fields(&s.coder); s.err == nil {
+		s.err = s.coder.err
+	}
 }
 
 // writeSnapshot writes an image to w. It holds no lock and takes as long as it takes.

@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/chronik-stream/chronik/internal/vfs"
 )
 
 // meteredSnapshots keeps a diskSpace informed of the snapshots that a node writes or receives, and keeps them from
@@ -89,9 +91,20 @@ func (s *meteredSink) Write(p []byte) (int, error) {
 			return 0, ErrDiskFull
 		}
 		d.update(func() { d.stored += s.room })
+		s.startWriteback()
 	}
 	s.room -= size
 	return s.SnapshotSink.Write(p)
+}
+
+// startWriteback sends what is written so far to the disk. The final sync would otherwise queue the whole snapshot ahead
+// of the producers' syncs. The library does not share its descriptor, and a failure only loses this hint.
+func (s *meteredSink) startWriteback() {
+	name := filepath.Join(s.store.dir, s.ID()+unfinishedSuffix, "state.bin")
+	if f, err := (vfs.OS{}).OpenFile(name, os.O_RDONLY); err == nil {
+		vfs.StartWriteback(f, 0, s.taken)
+		_ = f.Close()
+	}
 }
 
 // Close implements raft.SnapshotSink.
