@@ -42,7 +42,8 @@ type conn struct {
 	used     bool           // a request came that is no ApiVersions
 	guest    *time.Timer    // ends the connection unless it logs in; nil if it has, or need not
 	tokens   func(*Request) // takes the next frames, which are no requests; see Request.Tokens
-	endTurn  func()         // of the request at hand, if it is large; see budget.Turns
+	endTurn  func(int64)    // of the request at hand, if it is large; see budget.Turns
+	turnUsed int64          // the memory of that request, which another goroutine may release before the turn ends
 	activeAt time.Time      // see noteActive
 
 	out replyWriter // belongs to who has set writing
@@ -189,7 +190,7 @@ func (c *conn) request(frame []byte) (end *closeError) {
 	}
 	defer func() {
 		if c.endTurn != nil {
-			c.endTurn()
+			c.endTurn(c.turnUsed)
 			c.endTurn = nil
 		}
 		if p := recover(); p != nil {

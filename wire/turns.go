@@ -19,7 +19,10 @@ const (
 // awaitTurn is called when a request has reserved more memory. The connection ends the turn after the handler.
 func (r *Request) awaitTurn() {
 	c := r.conn
-	if r.reserved < largeRequestBytes || r.tenant == "" || c.endTurn != nil {
+	if c.turnUsed = r.reserved; r.Size > 1<<maxClass && c.srv.turns.Flooding(r.tenant) {
+		c.turnUsed += int64(r.Size) // its buffer is not pooled
+	}
+	if c.turnUsed < largeRequestBytes || r.tenant == "" || c.endTurn != nil {
 		return
 	}
 	c.flush() // earlier replies need not wait

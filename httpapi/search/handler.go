@@ -176,7 +176,7 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request, e endpoint, q *r
 		return reply{}, err
 	}
 	if h.turns.Active(q.who.Tenant); h.turns.Flooding(q.who.Tenant) {
-		defer h.turns.Take(r.Context(), q.who.Tenant, budget.TurnLength)()
+		defer h.turns.Take(r.Context(), q.who.Tenant, budget.TurnLength)(0)
 	}
 
 	// A search has deadlines of its own, which answer with what there is; this one is for what they do not see.

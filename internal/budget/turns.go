@@ -10,8 +10,12 @@ import (
 const (
 	// TurnLength is the usual limit of a turn. A request that takes longer may be waiting instead of computing.
 	TurnLength = 100 * time.Millisecond
-	// turnPatience is the longest wait for a turn.
-	turnPatience = 5 * time.Second
+	// turnPatience is the longest wait for a turn: half of the default request timeout of Kafka's clients. It exceeds
+	// sharePause, or the requests that fill a tenant's share would give up together, and all run at once.
+	turnPatience = 15 * time.Second
+	// sharePause is the least pause after turns that have used as much memory as a tenant may hold. That much garbage
+	// causes a collection, whose cost does not show in the length of the turns.
+	sharePause = 10 * time.Second
 	// pauseFactor is how many times its length the pause after a turn of a flooding tenant lasts.
 	pauseFactor = 19
 	// floodLinger is how long a tenant counts as flooding after it last held too much memory. Its queued searches hold
@@ -38,12 +42,15 @@ type Turns struct {
 	mu     sync.Mutex              // guards the fields below, and those of tenantTurns; it comes before Pool.mu
 	of     map[string]*tenantTurns // only tenants that have a turn or wait for one
 	recent [2]activity             // of two different tenants, the latest first
+
+	changesPaidAt map[string]time.Time // by tenant; see PaceChange
 }
 
 type tenantTurns struct {
 	taken     chan struct{}
 	users     int
 	crowdedAt time.Time
+	used      atomic.Int64 // bytes that no pause has followed yet; work that outlasts its turn adds to the next one
 }
 
 type activity struct {
@@ -52,7 +59,10 @@ type activity struct {
 }
 
 func newTurns(memory *Pool, retries *retries, cpus int) *Turns {
-	return &Turns{memory: memory, retries: retries, perTenant: max(cpus/2, 1), of: map[string]*tenantTurns{}}
+	return &Turns{
+		memory: memory, retries: retries, perTenant: max(cpus/2, 1),
+		of: map[string]*tenantTurns{}, changesPaidAt: map[string]time.Time{},
+	}
 }
 
 // Active notes that a tenant produces, consumes or searches. One call a second is enough.
@@ -66,6 +76,16 @@ func (t *Turns) Active(tenant string) {
 		t.recent[1] = t.recent[0]
 	}
 	t.recent[0] = activity{tenant, time.Now()}
+}
+
+// Shared reports whether another tenant is active, so that the bulk work of this one should be paced.
+func (t *Turns) Shared(tenant string) bool {
+	if t == nil || tenant == "" {
+		return false
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.otherActiveLocked(tenant)
 }
 
 // Flooding reports whether a tenant floods the node. Its requests of unknown cost should then take turns too.
@@ -91,12 +111,7 @@ func (t *Turns) Flooding(tenant string) bool {
 // throttled reports whether a pause follows the tenant's turns. Retries alone do not make its searches take turns:
 // a tenant whose producers are rejected must still be able to look at its data.
 func (t *Turns) throttled(tenant string) bool {
-	if t.Flooding(tenant) {
-		return true
-	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.otherActiveLocked(tenant) && t.retries.retrying(tenant)
+	return t.Flooding(tenant) || t.Shared(tenant) && t.retries.retrying(tenant)
 }
 
 func (t *Turns) otherActiveLocked(tenant string) bool {
@@ -109,9 +124,11 @@ func (t *Turns) otherActiveLocked(tenant string) bool {
 
 // Take waits for a turn, which lasts until end is called or length has passed. If ctx ends first, or after some
 // seconds, the caller goes on without one: fairness is no reason to fail a request.
-func (t *Turns) Take(ctx context.Context, tenant string, length time.Duration) (end func()) {
+//
+// The caller must call end once, with the memory that the work has used if it knows that.
+func (t *Turns) Take(ctx context.Context, tenant string, length time.Duration) (end func(bytes int64)) {
 	if t == nil || tenant == "" {
-		return func() {}
+		return func(int64) {}
 	}
 	ctx, cancel := context.WithTimeout(ctx, turnPatience)
 	defer cancel()
@@ -120,7 +137,7 @@ func (t *Turns) Take(ctx context.Context, tenant string, length time.Duration) (
 	case own.taken <- struct{}{}:
 	case <-ctx.Done():
 		t.leave(tenant)
-		return func() {}
+		return func(int64) {}
 	}
 	began := time.Now()
 	release := func() {
@@ -128,8 +145,9 @@ func (t *Turns) Take(ctx context.Context, tenant string, length time.Duration) (
 		t.leave(tenant)
 	}
 	finish := func() {
+		usedFor := time.Duration(float64(sharePause) * min(float64(own.used.Swap(0))/float64(t.memory.Largest()), 1))
 		if t.throttled(tenant) {
-			pause := pauseFactor * min(time.Since(began), length)
+			pause := max(pauseFactor*min(time.Since(began), length), usedFor)
 			t.paused.Add(int64(pause))
 			time.AfterFunc(pause, release)
 		} else {
@@ -137,8 +155,8 @@ func (t *Turns) Take(ctx context.Context, tenant string, length time.Duration) (
 		}
 	}
 	timer := time.AfterFunc(length, finish)
-	return func() {
-		if timer.Stop() {
+	return func(bytes int64) {
+		if own.used.Add(bytes); timer.Stop() {
 			finish()
 		}
 	}

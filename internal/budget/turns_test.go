@@ -13,13 +13,13 @@ func TestTurns(t *testing.T) {
 		all := newTurns(NewPool("memory", 1000), newRetries(), 4)
 		after := func(ctx context.Context, tenant string) time.Duration {
 			began := time.Now()
-			all.Take(ctx, tenant, TurnLength)()
+			all.Take(ctx, tenant, TurnLength)(0)
 			return time.Since(began)
 		}
 		var handlers sync.WaitGroup
 		for range 2 {
 			end := all.Take(t.Context(), "greedy", TurnLength)
-			handlers.Go(func() { time.Sleep(time.Minute); end() })
+			handlers.Go(func() { time.Sleep(time.Minute); end(0) })
 		}
 		impatient, cancel := context.WithTimeout(t.Context(), TurnLength/4)
 		defer cancel()
@@ -71,12 +71,12 @@ func TestPauseAfterTheTurnsOfAFlood(t *testing.T) {
 				time.Sleep(c.idle)
 				end := all.Take(t.Context(), c.tenant, TurnLength)
 				time.Sleep(work)
-				end()
+				end(0)
 				began := time.Now()
 				if counted := time.Duration(all.paused.Load()); counted != c.pause {
 					t.Errorf("the metric has %v, want %v", counted, c.pause)
 				}
-				if all.Take(t.Context(), c.tenant, TurnLength)(); time.Since(began) != c.pause {
+				if all.Take(t.Context(), c.tenant, TurnLength)(0); time.Since(began) != c.pause {
 					t.Errorf("the next turn came after %v, want %v", time.Since(began), c.pause)
 				}
 				synctest.Wait()
@@ -99,7 +99,7 @@ func TestThrottlingEndsAfterAFlood(t *testing.T) {
 			end := all.Take(t.Context(), "greedy", TurnLength)
 			burst.Release()
 			time.Sleep(time.Millisecond)
-			end()
+			end(0)
 		}
 		if took := time.Since(began); took < floodLinger || took > floodLinger+TurnLength {
 			t.Errorf("throttled for %v, want %v", took, floodLinger)
@@ -138,15 +138,44 @@ func TestPauseAfterTheTurnsOfATenantThatRetries(t *testing.T) {
 				node.Turns.Active(c.active)
 				end := node.Turns.Take(t.Context(), "greedy", TurnLength)
 				time.Sleep(work)
-				end()
+				end(0)
 				began := time.Now()
-				if node.Turns.Take(t.Context(), "greedy", TurnLength)(); time.Since(began) != c.pause {
+				if node.Turns.Take(t.Context(), "greedy", TurnLength)(0); time.Since(began) != c.pause {
 					t.Errorf("the next turn came after %v, want %v", time.Since(began), c.pause)
 				}
 				if node.Turns.Flooding("greedy") {
 					t.Error("the tenant's searches would take turns too")
 				}
 				synctest.Wait()
+			})
+		})
+	}
+}
+
+// The requests that fill a tenant's share all get a turn, spaced by the memory that they use.
+func TestAFloodIsSpreadOverTime(t *testing.T) {
+	for name, work := range map[string]time.Duration{"quick": 0, "longer than a turn": 2 * time.Millisecond} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				const requests = 10
+				memory := NewPool("memory", 1000)
+				all := newTurns(memory, newRetries(), 2)
+				if _, err := memory.Reserve("greedy", memory.Largest()); err != nil {
+					t.Fatal(err)
+				}
+				all.Active("quiet")
+				began := time.Now()
+				var handlers sync.WaitGroup
+				for range requests {
+					handlers.Go(func() {
+						end := all.Take(t.Context(), "greedy", time.Millisecond)
+						time.Sleep(work)
+						end(memory.Largest() / requests)
+					})
+				}
+				if handlers.Wait(); time.Since(began) < sharePause*8/10 || time.Since(began) > sharePause {
+					t.Errorf("they took %v, want nearly %v", time.Since(began), sharePause)
+				}
 			})
 		})
 	}
