@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"log/slog"
 
+	"github.com/chronik-stream/chronik/internal/uuid"
 	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/settings"
 )
@@ -30,6 +31,8 @@ type Options struct {
 	Settings *settings.Settings
 	// Reconcile returns when this node's replicas and settings match the committed metadata.
 	Reconcile func()
+	// AwaitReplicas waits for the new replicas of a topic that Reconcile has only queued.
+	AwaitReplicas func(ctx context.Context, topic uuid.ID)
 	// LimitReached is called when a limit of a tenant rejects a change.
 	LimitReached func(tenant, limit string)
 	// CheckStore returns why the object store cannot hold tiered topics. nil accepts any.

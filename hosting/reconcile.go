@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/chronik-stream/chronik/internal/budget"
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/deadline"
 	"github.com/chronik-stream/chronik/internal/tasks"
@@ -32,6 +33,8 @@ type reconciler struct {
 	deadlines *deadline.Queue
 	tasks     *tasks.Group
 	sub       *raftmeta.Subscription
+	turns     *budget.Turns
+	creations *creations
 
 	suspectReason string        // why the directory of the logs may lack records; empty if it is the one that this node had
 	indexes       Indexes       // there from begin on
@@ -75,8 +78,7 @@ func (r *reconciler) run(ctx context.Context) error {
 }
 
 // catchUp makes the node match everything that was committed before the call, as far as the change
-// stream names it. A handler that has proposed something calls it before it answers, so that what its
-// client was told is in force here: a created partition is led, a deleted one is gone, a config acts.
+// stream names it.
 func (r *reconciler) catchUp() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -142,10 +144,9 @@ func (r *reconciler) everything(img *raftmeta.Image) {
 	_ = work.Wait() // a partition that fails is logged, and stays without a replica
 }
 
-// topic makes this node hold its share of a topic. A partition that fails is answered for with its error
-// and tried again later.
+// topic makes this node hold its share of a topic, except for the new replicas that it queues; see creations.
 func (r *reconciler) topic(img *raftmeta.Image, t *raftmeta.Topic) {
-	cfg := r.settings.Topic(t)
+	cfg, shared := r.settings.Topic(t), r.turns.Shared(t.Tenant)
 	var work errgroup.Group
 	work.SetLimit(parallelOpens) // new directories are synced together
 	for i := range t.Partitions {
@@ -154,18 +155,25 @@ func (r *reconciler) topic(img *raftmeta.Image, t *raftmeta.Topic) {
 			r.moved(t, key)
 			continue
 		}
-		if r.matches(img, t, key, cfg) {
+		if r.matches(img, t, key, cfg) || shared && r.queueIfNew(t, key) {
 			continue
 		}
 		work.Go(func() error {
-			err := r.partition(img, t, key, cfg)
-			if news := r.replicas.fail(key, err); news && err != nil {
-				r.logger.Error("a partition is not served and will be tried again", "topic", t.Name, "partition", i, "every", retryOpen, "err", err)
-			}
-			return err
+			r.serve(img, t, key, cfg)
+			return nil
 		})
 	}
-	if work.Wait() != nil {
+	_ = work.Wait() // serve handles the errors
+}
+
+// serve reconciles one partition. If that fails, its requests get the error until a later attempt succeeds.
+func (r *reconciler) serve(img *raftmeta.Image, t *raftmeta.Topic, key Key, cfg *config.TopicConfig) {
+	err := r.partition(img, t, key, cfg)
+	if news := r.replicas.fail(key, err); news && err != nil {
+		r.logger.Error("a partition is not served and will be tried again",
+			"topic", t.Name, "partition", key.Number, "every", retryOpen, "err", err)
+	}
+	if err != nil {
 		r.retryLater(t.ID)
 	}
 }

@@ -69,6 +69,7 @@ func newRig(t *testing.T) *rig {
 	for id := int32(1); id <= 2; id++ {
 		r.epochs[id] = r.commit(&raftmeta.RegisterBroker{
 			ID: id, Incarnation: uuid.ID{byte(id)}, StorageIDs: []uuid.ID{{byte(id)}}, KafkaHost: "host", KafkaPort: id,
+			Levels: raftmeta.SupportedLevels,
 		}).BrokerEpoch
 		r.commit(&raftmeta.ActivateBroker{ID: id, Epoch: r.epochs[id]})
 	}

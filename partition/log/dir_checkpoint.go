@@ -34,6 +34,7 @@ type checkpoint struct {
 	changed atomic.Bool             // since it was written
 	written map[checkpointKey]int64 // guarded by checkpoints.writing
 	lines   []byte                  // written, encoded, or nil; see listNew. Guarded by checkpoints.writing
+	buffer  []byte                  // reused for the file while lines is set. Guarded by checkpoints.writing
 	closed  map[checkpointKey]int64 // of logs that are not open; guarded by Dir.mu
 	value   func(l *Log) int64      // 0 is left out, but for zeroes
 }
@@ -149,7 +150,7 @@ func (d *Dir) writeCheckpoints(names ...string) error {
 			c.changed.Store(true)
 			return fmt.Errorf("write checkpoint: %w", d.stateError(err))
 		}
-		c.written, c.lines = offsets, nil
+		c.written, c.lines, c.buffer = offsets, nil, nil
 	}
 	return nil
 }

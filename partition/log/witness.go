@@ -184,8 +184,8 @@ func (d *Dir) appendUnlisted() (done bool, _ error) {
 	for _, l := range logs {
 		lines = appendCheckpointLine(lines, l.key, c.value(l))
 	}
-	data := append(appendTextHeader(nil, len(c.written)+len(logs)), lines...)
-	if err := vfs.WriteFileAtomic(d.fs, c.path, data); err != nil {
+	c.buffer = append(appendTextHeader(c.buffer[:0], len(c.written)+len(logs)), lines...)
+	if err := vfs.WriteFileAtomic(d.fs, c.path, c.buffer); err != nil {
 		c.changed.Store(true)
 		return false, fmt.Errorf("write checkpoint: %w", d.stateError(err))
 	}
