@@ -98,10 +98,12 @@ func share(c *Cluster, joining []int32) (moves []Partition) {
 		topic  string
 		broker int32
 	}
-	held := map[holding]int{}
+	held, led := map[holding]int{}, map[holding]int{}
 	for _, p := range left {
-		for _, id := range p.Replicas {
-			held[holding{p.Topic, id}]++
+		for at, id := range p.Replicas {
+			if held[holding{p.Topic, id}]++; at == 0 {
+				led[holding{p.Topic, id}]++
+			}
 		}
 	}
 	for len(moves) < maxMoves && len(joining) > 0 {
@@ -113,10 +115,12 @@ func share(c *Cluster, joining []int32) (moves []Partition) {
 				if from.replicas < to.replicas+2 || !all.mayMove(p.Replicas, from, to) {
 					continue
 				}
-				// The fullest broker gives first, of the topic that it has most of, and a leader if it can spare one.
+				// The fullest broker gives first, of the topic that it has most of, and a leader if it can spare one,
+				// both in total and of that topic.
 				score := [3]int{from.replicas, held[holding{p.Topic, id}] - held[holding{p.Topic, to.id}]}
 				if at == 0 {
-					score[2] = 2*(from.preferred-to.preferred) - 3
+					ofTopic := led[holding{p.Topic, id}] - led[holding{p.Topic, to.id}]
+					score[2] = min(2*(from.preferred-to.preferred)-3, 2*ofTopic-1)
 				}
 				if index < 0 || slices.Compare(score[:], best[:]) > 0 {
 					index, position, best = i, at, score
@@ -133,6 +137,10 @@ func share(c *Cluster, joining []int32) (moves []Partition) {
 		to.add(position, 1)
 		held[holding{move.Topic, from}]--
 		held[holding{move.Topic, to.id}]++
+		if position == 0 {
+			led[holding{move.Topic, from}]--
+			led[holding{move.Topic, to.id}]++
+		}
 		move.Replicas = slices.Clone(move.Replicas)
 		move.Replicas[position] = to.id
 		moves, left = append(moves, move), slices.Delete(left, index, index+1)

@@ -20,15 +20,40 @@ func threeToSix() *Cluster {
 	return c
 }
 
-func TestShareEvensOutReplicasLeadersAndTopics(t *testing.T) {
-	c, moved := threeToSix(), 0
-	for moves := share(c, []int32{4, 5, 6}); len(moves) > 0; moves = share(c, []int32{4, 5, 6}) {
+func shareAll(c *Cluster, joining ...int32) (moved int) {
+	for moves := share(c, joining); len(moves) > 0; moves = share(c, joining) {
 		for _, m := range moves {
 			moved++
 			same := func(p Partition) bool { return p.Topic == m.Topic && p.Number == m.Number }
 			c.Partitions[slices.IndexFunc(c.Partitions, same)] = m
 		}
 	}
+	return moved
+}
+
+// The largest topic moves first, and usually has most of the traffic.
+func TestShareDoesNotSkewALargeTopic(t *testing.T) {
+	const large, small = 36, 60
+	for factor := 1; factor <= 3; factor++ {
+		c := &Cluster{Brokers: []Broker{{ID: 1}, {ID: 2}, {ID: 3}, {ID: 4}}}
+		for i := range int32(large + small) {
+			replicas := []int32{i%3 + 1, (i+1)%3 + 1, (i+2)%3 + 1}[:factor]
+			c.Partitions = append(c.Partitions, Partition{fmt.Sprint(max(i, large-1)), i, replicas})
+		}
+		shareAll(c, 4)
+		for _, partitions := range [][]Partition{c.Partitions[:large], c.Partitions} {
+			for _, l := range loadsOf(c.Brokers, partitions) {
+				if even := len(partitions) / 4; l.replicas > factor*even+1 || l.preferred > even+1 {
+					t.Errorf("factor %d: of %d partitions, broker %+v", factor, len(partitions), l)
+				}
+			}
+		}
+	}
+}
+
+func TestShareEvensOutReplicasLeadersAndTopics(t *testing.T) {
+	c := threeToSix()
+	moved := shareAll(c, 4, 5, 6)
 	if moved != 180 {
 		t.Errorf("%d replicas moved, want half of 360", moved)
 	}
