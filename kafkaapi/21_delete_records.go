@@ -129,7 +129,9 @@ func (a *API) deleteBefore(
 	if offset < 0 || offset > offsets.HighWatermark {
 		return nil, -1, fmt.Errorf("%w: delete before %d, high watermark is %d", log.ErrOffsetOutOfRange, offset, offsets.HighWatermark)
 	}
-	if h.Config().Tier.Enabled || a.meta.Image().Tier(topic.ID, number).HasRecords() {
+	if head := a.meta.Image().Tier(topic.ID, number); head != nil && head.Start >= offset {
+		a.host.CatchUp() // no limit applies to the command below, so a client must not be able to repeat it in vain
+	} else if h.Config().Tier.Enabled || head.HasRecords() {
 		_, err := a.meta.Propose(ctx, &raftmeta.AlterTier{
 			TopicID: topic.ID, Partition: number, Step: raftmeta.TierRaiseStart, LeaderEpoch: offsets.LeaderEpoch, Start: offset,
 		})

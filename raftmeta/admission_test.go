@@ -50,7 +50,7 @@ func TestGrowthBoundsWhatACommandAdds(t *testing.T) {
 			g, _ := im.growthOf(cmd)
 			next, _, _ := Apply(im, index, 7, cmd)
 			for r, added := range next.usage.minus(im.usage).minus(exempt(cmd)) {
-				if added > max(g.usage[r], 0) {
+				if resource(r) != heapOnly && added > max(g.usage[r], 0) {
 					t.Fatalf("%T added %d %s, growthOf says %d", cmd, added, resourceInfo[r].unit, g.usage[r])
 				}
 			}
@@ -138,15 +138,15 @@ func TestWeightsCoverTheHeap(t *testing.T) {
 			decoded, _ := decodeCommand(encoded) // which shares no memory with the others
 			im = applyAll(t, im, decoded)
 		}
-		taken, weight := heap()-before, im.usage[partitionReplicas]*bytesPerReplica
-		for _, bytes := range im.usage[groupBytes:aclCount] {
-			weight += bytes
-		}
+		taken, weight := heap()-before, im.usage[partitionReplicas]*bytesPerReplica+im.usage.heapBytes()
 		t.Logf("%s: %d bytes of heap, weight %d", name, taken, weight)
 		if taken > weight {
 			t.Errorf("%s take more heap than they weigh", name)
 		}
-		runtime.KeepAlive(im)
+		var snapshot strings.Builder
+		if err := writeSnapshot(&snapshot, im); err != nil || int64(snapshot.Len()) > im.usage.sizeBound() {
+			t.Errorf("%s take %d bytes of a snapshot, and their bound is %d (error: %v)", name, snapshot.Len(), im.usage.sizeBound(), err)
+		}
 	}
 }
 

@@ -51,9 +51,10 @@ func (c *compactor) applied(logs []*raft.Log) {
 	}
 	dueAt, kept, added := c.limit, c.limit, int64(0)
 	for _, log := range logs {
-		c.recent = append(c.recent, len(log.Data))
-		c.recentBytes += int64(len(log.Data))
-		added += int64(len(log.Data)) + entryOverhead
+		size := len(log.Data) + entryOverhead
+		c.recent = append(c.recent, size)
+		c.recentBytes += int64(size)
+		added += int64(size)
 	}
 	if c.newBytes += added; c.disk != nil {
 		c.disk.update(func() { c.disk.applied += added })

@@ -108,13 +108,9 @@ func (d *diskSpace) nextSnapshotLocked() int64 {
 	return d.newest + min(grown, d.applied-d.covered.applied)
 }
 
-// sizeBound is at least the size of these objects in a snapshot. Usage counts heap, which can be ten times as much.
+// sizeBound is at least the size of these objects in a snapshot.
 func (u usage) sizeBound() int64 {
-	bytes := u[partitionReplicas] * replicaSnapshotBytes
-	for r := groupBytes; r <= schemaBytes; r++ {
-		bytes += u[r]
-	}
-	return bytes
+	return u[partitionReplicas]*replicaSnapshotBytes + u.heapBytes() - u[heapOnly]
 }
 
 // free returns the free space that is not promised. A disk that cannot be measured counts as large and empty.
@@ -154,6 +150,12 @@ func (d *diskSpace) admit(ctx context.Context, tenant string, cmd Command, size 
 		return nil, err
 	}
 	return func() { d.update(func() { d.queued -= size }) }, nil
+}
+
+// admitCatchUp is admit for an entry without commands. Any client can cause one, by naming a topic that does not exist.
+// They have an account of their own, under a name that no tenant can have.
+func (d *diskSpace) admitCatchUp(ctx context.Context) (done func(), err error) {
+	return d.admit(ctx, "(catch-up)", nil, entryOverhead, usage{})
 }
 
 // reserve is one attempt of admit. If only the backlog is in the way, changed says when to try again.
@@ -209,6 +211,7 @@ func (im *Image) diskBytesOf(tenant string, growth usage, snapshotBytes int64) i
 	if growth[partitionReplicas] > 0 {
 		return u[partitionReplicas] * replicaDiskBytes / int64(max(im.brokers.Len(), 1))
 	}
+	u[partitionReplicas] = 0
 	return snapshotCopies * min(u.sizeBound(), snapshotBytes)
 }
 
@@ -217,10 +220,11 @@ type diskClass int
 
 const (
 	unlimited diskClass = iota // the cluster's own, or bounded by what other commands were admitted for
-	freeing                    // it may free space, but a client can also send it in vain, as often as it likes
+	freeing                    // it adds no metadata, but a client can also send it in vain, as often as it likes
 	adding
 )
 
+// classOf takes nil for the entry without commands by which a node catches up.
 func classOf(cmd Command) diskClass {
 	addsIf := func(adds bool) diskClass {
 		if adds {
@@ -232,7 +236,7 @@ func classOf(cmd Command) diskClass {
 	case *CreateTopic, *CreatePartitions, *CommitOffsets, *StageOffsets, *InitTxn, *EnrolTxn, *PutToken, *PutTenant,
 		*RegisterSchema, *SetSubjectSettings, *Reassign:
 		return adding
-	case *DeleteGroup, *DeleteOffsets, *RemoveTokens, *DeleteSchemas:
+	case *DeleteGroup, *DeleteOffsets, *RemoveTokens, *DeleteSchemas, *EndTxn, *ElectLeader, nil:
 		return freeing
 	case *SetTopicConfig:
 		return addsIf(slices.ContainsFunc(x.Change.Ops, func(op ConfigOp) bool { return op.adds() && !op.setsRetention() }))

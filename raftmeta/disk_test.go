@@ -75,18 +75,61 @@ func groupConfig(group string, kind ConfigOpKind) Command {
 	}}
 }
 
-// A command without a class would be admitted without a limit.
+// A command without a class would be admitted without a limit, so each needs a reason why no tenant can repeat it.
 func TestCommandsOfTenantsHaveADiskClass(t *testing.T) {
-	bounded := []string{"EndTxn", "DeleteTopic"} // by the transactions and topics that exist
+	bounded := slices.Concat(
+		// Brokers and the controller decide when to send these.
+		strings.Fields(`InitCluster RegisterBroker RegisterAfterCrash ActivateBroker FenceBroker BeginShutdown SetEndpoints
+			AlterPartition RecoverLeader ElectCompared ReportDamage MoveShard TendTxns ConfirmDeletion RemoveTenant`),
+		// Only the cluster's administrators can cause these.
+		strings.Fields(`RaiseFeatureLevel RemoveBroker SetDraining BeginBackup`),
+		// Each takes a topic that exists, tiered records to delete, or a whole block of producer ids.
+		strings.Fields(`DeleteTopic AlterTier AllocateProducerIDs`),
+	)
 	for k := range math.MaxUint8 {
 		cmd := newCommand(kind(k))
-		if cmd == nil || classOf(cmd) != unlimited {
-			continue
-		}
-		command := reflect.TypeOf(cmd).Elem()
-		if _, ofTenant := command.FieldByName("Tenant"); ofTenant && !slices.Contains(bounded, command.Name()) {
+		if cmd != nil && classOf(cmd) == unlimited && !slices.Contains(bounded, reflect.TypeOf(cmd).Elem().Name()) {
 			t.Errorf("%T needs a case in classOf", cmd)
 		}
+	}
+}
+
+// The store's overhead is all that the smallest entries take.
+func TestEntriesThatChangeNothingCannotFillTheDisk(t *testing.T) {
+	const start, clients = testReserve / 4, 64
+	for name, c := range map[string]struct {
+		each int
+		cmd  Command
+	}{
+		"catch-ups":            {160, nil},
+		"ends of transactions": {3, &EndTxn{TxnRequest: TxnRequest{Tenant: "greedy", ID: strings.Repeat("x", 30_000)}}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n, disk := openOnSmallDisk(t, start)
+			var greedy sync.WaitGroup
+			for range clients {
+				greedy.Go(func() {
+					for i := range c.each {
+						if c.cmd != nil {
+							_, _ = n.Propose(testContext(t), c.cmd) // there is no such transaction
+						} else if err := n.CatchUp(testContext(t)); err != nil && !errors.Is(err, errBacklogFull) {
+							t.Error(err)
+						}
+						if i%20 == 0 && disk.free() < start/8 {
+							t.Errorf("%d bytes are free", disk.free())
+						}
+					}
+				})
+			}
+			greedy.Wait()
+			mustPropose(t, n, &DeleteTopic{ID: numberedID("greedy", -1)})
+			if err := n.Snapshot(testContext(t)); err != nil {
+				t.Fatal(err)
+			}
+			if kept := start - disk.free(); kept > start/3 {
+				t.Errorf("the log keeps %d bytes", kept)
+			}
+		})
 	}
 }
 
@@ -268,4 +311,33 @@ func TestUnfinishedSnapshotsAreRemovedAtStart(t *testing.T) {
 	if _, err := os.Stat(left); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("%s: %v", left, err)
 	}
+}
+
+// Offsets take ten times as much heap as disk, and must not be charged for another tenant's part of the snapshot.
+func TestAQuietTenantKeepsItsShareOfTheDisk(t *testing.T) {
+	n, disk := openOnSmallDisk(t, testDisk)
+	const partitions = 600
+	topic := numberedID("other", 1)
+	mustPropose(t, n, &CreateTopic{ID: topic, Tenant: "other", Name: "wide", Assignments: slices.Repeat([][]int32{{1}}, partitions)})
+	commit := func(group string) Command {
+		all := commitOf(group, topic, 0)
+		all.Tenant, all.Offsets = "other", slices.Repeat(all.Offsets, partitions)
+		for p := range all.Offsets {
+			all.Offsets[p].Partition = int32(p)
+		}
+		return all
+	}
+	mustPropose(t, n, commit("first"))
+	for i := range 20 {
+		mustPropose(t, n, textCommit("greedy", fmt.Sprint(i), 30<<10))
+	}
+	if err := n.Snapshot(testContext(t)); err != nil {
+		t.Fatal(err)
+	}
+	disk.leave(testReserve * 5 / 4)
+	if _, err := n.Propose(testContext(t), textCommit("greedy", "more", 0)); !errors.Is(err, errTenantDiskShare) {
+		t.Errorf("the greedy tenant: %v", err)
+	}
+	mustPropose(t, n, commit("second"))
+	mustPropose(t, n, &AlterACLs{Add: []ACL{{Tenant: "other", Principal: "User:u", Host: "*", Name: "wide"}}})
 }

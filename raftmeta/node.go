@@ -95,6 +95,9 @@ func Open(o Options) (*Node, error) {
 	}
 	n.proposals = newProposals(n.Image, n.commit, n.appliedHere, n.metrics, o.inFlight)
 	n.proposals.admission, n.proposals.disk = newAdmission(n.Image, o.Budget), disk
+	if o.Budget != nil {
+		n.proposals.turns = o.Budget.Turns
+	}
 	return n, nil
 }
 
@@ -279,7 +282,12 @@ func (n *Node) Barrier(ctx context.Context) error {
 // CatchUp returns once this node has applied everything that was committed before the call, on whichever node. It commits an
 // entry without commands for it, so it fails like Propose where no leader is to be had.
 func (n *Node) CatchUp(ctx context.Context) error {
-	err := n.ask(ctx, func() raft.Future {
+	done, err := n.proposals.disk.admitCatchUp(ctx)
+	if err != nil {
+		return fmt.Errorf("catch up: %w", err)
+	}
+	defer done()
+	err = n.ask(ctx, func() raft.Future {
 		return futureOf(func() error {
 			response, err := n.apply(beginEntry(stamp{}))
 			_, err = entryOutcomes(response, err, 0)

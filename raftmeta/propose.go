@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/chronik-stream/chronik/internal/budget"
 	"github.com/chronik-stream/chronik/internal/fair"
 	"github.com/chronik-stream/chronik/internal/invariant"
 )
@@ -54,6 +55,7 @@ type proposals struct {
 	metrics   *metrics
 	admission *admission
 	disk      *diskSpace
+	turns     *budget.Turns
 	room      *fair.Pool // bytes
 	senders   sync.WaitGroup
 
@@ -83,6 +85,7 @@ func (p *proposals) propose(ctx context.Context, cmd Command) (Result, error) {
 		p.metrics.rejected.Inc()
 		return Result{}, err
 	}
+	p.turns.PaceChange(ctx, one.tenant, max(int64(len(command)), one.growth.heapBytes()))
 	written, err := p.disk.admit(ctx, one.tenant, cmd, int64(len(command)), one.growth)
 	if err != nil {
 		p.admission.release(one.tenant, one.growth)

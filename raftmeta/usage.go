@@ -18,11 +18,14 @@ const (
 	tokenCount
 	txnIDCount
 	resources // their number
+
+	// heapOnly has no limit. It is the part of the bytes above that a snapshot does not store, such as the nodes of trees.
+	heapOnly = resources
 )
 
 // usage is an amount of each resource. It is derived from the objects of an image, so it is neither in a snapshot nor
 // in the state sum, and a release may change the weights below.
-type usage [resources]int64
+type usage [heapOnly + 1]int64
 
 func (u usage) plus(v usage) usage {
 	for r := range u {
@@ -36,6 +39,14 @@ func (u usage) minus(v usage) usage {
 		u[r] -= v[r]
 	}
 	return u
+}
+
+// heapBytes is the sum of the resources that are measured in bytes.
+func (u usage) heapBytes() (bytes int64) {
+	for r := groupBytes; r <= schemaBytes; r++ {
+		bytes += u[r]
+	}
+	return bytes
 }
 
 // usageOf returns what the objects of a tenant use.
@@ -103,14 +114,16 @@ func configUsage(name string, values map[string]string) usage {
 	for key, value := range values {
 		n += 96 + lengthOf(key) + coarse(len(value))
 	}
-	return usage{configBytes: n}
+	return usage{configBytes: n, heapOnly: treeEntry}
 }
 
 // tenantUsage is charged to the default tenant. It includes what a node keeps beside the image: metrics and quotas.
 var tenantUsage = usage{configBytes: 4 << 10}
 
 // emptyGroupUsage includes the coordinator's state of the group.
-func emptyGroupUsage(id string) usage { return usage{groupBytes: 1536 + 2*lengthOf(id)} }
+func emptyGroupUsage(id string) usage {
+	return usage{groupBytes: 1536 + 2*lengthOf(id), heapOnly: 1024}
+}
 
 // headUsage is that of a group without its Consumers.
 func (g *Group) headUsage() usage {
@@ -176,14 +189,16 @@ func (g *Group) memberWeight() int64 {
 }
 
 func offsetUsage(group string, o *CommittedOffset) usage {
-	return usage{groupBytes: treeEntry + 96 + lengthOf(group) + coarse(len(o.Metadata))}
+	return usage{groupBytes: treeEntry + 96 + lengthOf(group) + coarse(len(o.Metadata)), heapOnly: treeEntry - 16}
 }
 
 // topicOfGroupUsage is that of an entry of Image.offsetGroups.
-func topicOfGroupUsage(group string) usage { return usage{groupBytes: treeEntry + lengthOf(group)} }
+func topicOfGroupUsage(group string) usage {
+	return usage{groupBytes: treeEntry + lengthOf(group), heapOnly: treeEntry}
+}
 
 func txnIDUsage(id string) usage {
-	return usage{txnIDCount: 1, txnIDBytes: treeEntry + 256 + 2*lengthOf(id)}
+	return usage{txnIDCount: 1, txnIDBytes: treeEntry + 256 + 2*lengthOf(id), heapOnly: treeEntry}
 }
 
 func enrolledUsage(partitions []TopicPartition, groups []string) usage {
@@ -205,7 +220,7 @@ func (t *Transaction) usage() usage {
 
 // emptyUserUsage has room for two credentials, and for two of the last password.
 func emptyUserUsage(name string) usage {
-	return usage{securityBytes: treeEntry + 1024 + 2*lengthOf(name)}
+	return usage{securityBytes: treeEntry + 1024 + 2*lengthOf(name), heapOnly: treeEntry}
 }
 
 func saltUsage(credentials []Credential) (u usage) {
@@ -223,7 +238,7 @@ func (u *User) usage() usage {
 }
 
 func (a *ACL) usage() usage {
-	return usage{aclCount: 1, securityBytes: treeEntry + 192 + 2*lengthOf(a.Principal, a.Host, a.Name)}
+	return usage{aclCount: 1, securityBytes: treeEntry + 192 + 2*lengthOf(a.Principal, a.Host, a.Name), heapOnly: treeEntry}
 }
 
 func (x *Token) usage() usage {
@@ -232,9 +247,10 @@ func (x *Token) usage() usage {
 	}
 	n := treeEntry + 320 + lengthOf(x.ID, x.ID, x.Name, x.Owner, x.Requester) + weightOfNames(x.Renewers)
 	n += int64(len(x.Metadata) + 256*len(x.Credentials))
-	return usage{tokenCount: 1, securityBytes: n}.plus(saltUsage(x.Credentials))
+	return usage{tokenCount: 1, securityBytes: n, heapOnly: treeEntry}.plus(saltUsage(x.Credentials))
 }
 
 func (e *QuotaEntity) usage() usage {
-	return usage{quotaCount: 1, securityBytes: treeEntry + 256 + 2*lengthOf(e.User.Name, e.Client.Name, e.IP.Name)}
+	names := lengthOf(e.User.Name, e.Client.Name, e.IP.Name)
+	return usage{quotaCount: 1, securityBytes: treeEntry + 256 + 2*names, heapOnly: treeEntry}
 }

@@ -2,6 +2,7 @@ package backup
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"testing"
@@ -54,6 +55,15 @@ func TestTieredDocumentCountAfterDeleteRecords(t *testing.T) {
 		return nil
 	})
 	s.run(fmt.Sprint("chronik topic delete-records logs --before ", deleted))
+	const repeats, commands = 200, `chronik_raftmeta_proposals_total{outcome="committed"}`
+	before := s.metric(1, commands)
+	for range repeats {
+		again, err := kadm.NewClient(client).DeleteRecords(s.bounded(), kadm.Offsets{"logs": {0: {Topic: "logs", At: deleted}}})
+		testutil.Must(t, errors.Join(err, again.Error()))
+	}
+	if added := s.metric(1, commands) - before; added >= repeats {
+		t.Errorf("repeating the deletion added %.0f commands to the metadata log", added)
+	}
 	s.eventually(func() error {
 		resp, err := http.Get("http://" + s.Node(1).HTTP + "/_cat/indices/logs?format=json")
 		testutil.Must(t, err)
