@@ -87,6 +87,7 @@ func (c *conn) useLocked(nc net.Conn) {
 	o := &c.srv.o
 	c.nc = nc
 	c.in = newFrameReader(nc, c.srv.budget, c, o.FirstRequestBytes, o.MaxRequestBytes, o.Strict)
+	c.in.spare = c.srv.spare
 	c.out = replyWriter{nc: nc, raw: c.in.raw, timeout: o.WriteTimeout}
 }
 
@@ -243,7 +244,11 @@ func (r *Request) decode(api *API, body []byte) *closeError {
 	if err != nil {
 		return r.rejected(closedBadRequest, err)
 	}
-	if err := r.Await(api.memoryFor(size) + int64(len(r.ClientID))); err != nil {
+	memory := api.memoryFor(size) + int64(len(r.ClientID))
+	if memory >= largeRequestBytes && r.abandoned() {
+		return r.rejected(closedByClient, errAbandoned)
+	}
+	if err := r.Await(memory); err != nil {
 		return r.rejected(closedNoMemory, err) // an error response would need the decoded request
 	}
 	if api.Raw {

@@ -23,6 +23,8 @@ const (
 	leastRead = 4 << 10
 	// smallRead is what a connection without a descriptor waits with while it holds no buffer.
 	smallRead = 512
+	// spareRead is the buffer of a connection whose tenant has used up its share; see spareRoom.
+	spareRead = 8 << 10
 
 	lengthSize = 4 // of a frame's length prefix
 )
@@ -32,14 +34,16 @@ const (
 //
 // Memory follows bytes that came, not bytes that were announced: a frame's buffer starts with readSize
 // and doubles as it fills, so a giant frame that never comes costs nothing. A connection that has
-// completed a frame of some size gets that much at once. While nothing is there to be read, an idle
-// connection holds no buffer, and one that stopped within a frame holds little more than what it sent.
+// completed a frame of some size gets that much at once, and so does any whose tenant holds a quarter of
+// its share. While nothing is there to be read, an idle connection holds no buffer, and one that stopped
+// within a frame holds little more than what it sent.
 //
 // All methods belong to the connection's reader goroutine.
 type frameReader struct {
 	nc     net.Conn
 	raw    syscall.RawConn // of a TCP connection, else nil
 	pool   *budget.Pool
+	spare  *budget.Pool // for spareRoom; nil for none
 	clock  readClock
 	strict bool
 
@@ -322,11 +326,28 @@ func (f *frameReader) room() bool {
 			return true
 		}
 	}
+	if goal < f.need && !f.pool.Ample(f.clock.tenant(), int64(chunkSize(goal))) {
+		goal = f.need // or parts of frames could fill the share, and each would wait for the others
+	}
 	if !f.takeBudget(chunkSize(goal)) {
-		return false
+		return f.spareRoom()
 	}
 	f.moveTo(goal)
 	return true
+}
+
+// spareRoom is room for a small frame, so that heartbeats and deletions do not queue behind their tenant's large ones.
+func (f *frameReader) spareRoom() (ok bool) {
+	if f.spare == nil || f.need > spareRead {
+		return false
+	}
+	if f.cur != nil && f.r+f.need <= len(f.cur.b) && f.w < len(f.cur.b) {
+		return true
+	}
+	if f.credit, ok = f.spare.Try(f.clock.tenant(), spareRead); ok {
+		f.moveTo(spareRead)
+	}
+	return ok
 }
 
 // takeBudget takes n bytes into credit, from which moveTo takes them.

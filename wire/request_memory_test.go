@@ -3,7 +3,9 @@ package wire
 import (
 	"errors"
 	"io"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -59,6 +61,8 @@ func TestSmallRequestsNeedNoBudget(t *testing.T) {
 	bubble(t, Options{Budget: node}, echo, func(t *testing.T, b *bubbled) {
 		all, _ := node.Memory.Reserve("", node.Memory.Largest())
 		defer all.Release()
+		buffers, _ := b.budget.Reserve("", b.budget.Largest())
+		defer buffers.Release()
 		c, start := b.dial(), time.Now()
 		go c.trySend(heartbeats(0, 1000)) // together they exceed the allowance
 		c.expectEcho(0, 1000)
@@ -103,4 +107,28 @@ func TestRequestsFitTheMemoryOfTheProcess(t *testing.T) {
 			t.Errorf("with %d bytes: requests of %d in buffers of %d", memory, o.MaxRequestBytes, o.RequestMemory)
 		}
 	}
+}
+
+// The frames arrive side by side, and their first halves alone exceed the budget.
+func TestPartialFramesDoNotWaitForEachOther(t *testing.T) {
+	const clients, size = 32, 4 << 20
+	req := produce(9, make([]byte, size-1000))
+	reply := func(r *Request) { r.Reply(ErrorResponse(r.Body, 0)) }
+	bubble(t, Options{MaxRequestBytes: size, RequestMemory: 3 * size}, reply, func(t *testing.T, b *bubbled) {
+		whole := frame(req, 0)
+		var all sync.WaitGroup
+		for range clients {
+			c := b.dial()
+			all.Go(func() {
+				for piece := range slices.Chunk(whole, readSize) {
+					c.trySend(piece)
+					time.Sleep(time.Millisecond)
+				}
+				if _, err := c.tryReceive(req, 0); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		all.Wait()
+	})
 }

@@ -28,6 +28,7 @@ type Server struct {
 	o        Options
 	apis     [kmsg.MaxKey + 1]*servedAPI
 	budget   *budget.Pool    // of request buffers
+	spare    *budget.Pool    // of small request buffers beyond budget; nil without memory
 	memory   *budget.Pool    // for requests in progress; nil for no limit
 	turns    *budget.Turns   // of large requests; nil without memory
 	metrics  *metrics        // of Options.Listener
@@ -72,7 +73,7 @@ func NewServer(o Options) *Server {
 	}
 	if o.Budget != nil {
 		s.budget, s.memory = o.Budget.NewPool("request_buffer_bytes", o.RequestMemory), o.Budget.Memory
-		s.turns = o.Budget.Turns
+		s.spare, s.turns = o.Budget.NewPool("spare_request_buffer_bytes", o.RequestMemory/8), o.Budget.Turns
 	} else {
 		s.budget = budget.NewPool("request_buffer_bytes", o.RequestMemory)
 	}

@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"errors"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -31,6 +32,21 @@ func (r *Request) awaitTurn() {
 		length = waitingTurnLength
 	}
 	c.endTurn = c.srv.turns.Take(c.readCtx, r.tenant, length)
+}
+
+var errAbandoned = errors.New("the client of a throttled tenant has closed its connection")
+
+// abandoned reports whether a flooding tenant's client has stopped waiting. Serving its backlog would keep the tenant
+// throttled long after the flood. A produce with acks=0 may be sent without waiting, so produces are always served.
+func (r *Request) abandoned() (gone bool) {
+	c := r.conn
+	if r.Key == int16(kmsg.Produce) || !c.srv.turns.Flooding(r.tenant) {
+		return false
+	}
+	if raw := rawConn(innermost(c.nc)); raw != nil {
+		_ = raw.Control(func(fd uintptr) { gone = hungUp(fd) }) // the next read reports an error
+	}
+	return gone
 }
 
 // noteActive tells the turns, at most once a second, that the tenant produces or consumes. Other requests do not count:

@@ -217,6 +217,17 @@ func (p *Pool) crowded(tenant string) bool {
 	return held > Share(p.limit, p.used-held)/2
 }
 
+// Ample reports whether a tenant would hold at most a quarter of its share with n more.
+func (p *Pool) Ample(tenant string, n int64) bool {
+	if p == nil {
+		return true
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	held := p.tenants[tenant]
+	return held+n <= Share(p.limit, p.used-held)/4
+}
+
 // Merge takes over another reservation. Unless r holds nothing, both must be of the same pool and tenant.
 func (r *Reservation) Merge(other Reservation) {
 	other.n += r.n
