@@ -27,8 +27,8 @@ const fetchGrace = 5 * time.Second
 const fetchVersion = 18
 
 // leaderSource is another broker as the source of the partitions that it leads: one stream of fetches
-// over its peer port, in an incremental session (KIP-227), so that a fetch of a thousand quiet partitions
-// costs what the busy ones cost. It is used by one goroutine, its Fetcher's.
+// over its peer port, in an incremental session (KIP-227), so that a fetch of a thousand partitions
+// sends only the busy ones. It is used by one goroutine, its Fetcher's.
 type leaderSource struct {
 	*fetchers
 	leader int32

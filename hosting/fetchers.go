@@ -15,6 +15,9 @@ import (
 // of it (replication.md 10.1), and one for what still has to catch up with it, which must not make the
 // acknowledgements of the others wait. The reconciler alone assigns; a stream lives as long as it has
 // something to do.
+//
+// Each fetch costs both brokers a look at every partition of its stream, even at the idle ones. So a tenant has at most
+// mainReplicas in the first stream, and the rest in a third one, where they do not slow down the small tenants.
 type fetchers struct {
 	self
 	replicas *replicaSet
@@ -24,15 +27,26 @@ type fetchers struct {
 
 	mu      sync.Mutex // guards the fields below
 	streams map[streamKey]*fetchStream
-	of      map[*partition.Replica]streamKey // which stream copies it
+	of      map[*partition.Replica]tenantStream // which stream copies it
+	inMain  map[tenantStream]int                // replicas in main streams; not of the default tenant
 	running sync.WaitGroup
 }
 
 // streamKey names a stream.
 type streamKey struct {
-	leader  int32
-	catchUp bool // of replicas outside the ISR
+	leader   int32
+	catchUp  bool // of replicas outside the ISR
+	overflow bool // of the replicas in the ISR that exceed mainReplicas
 }
+
+const mainReplicas = 64
+
+type tenantStream struct {
+	tenant string
+	streamKey
+}
+
+func (s tenantStream) limited() bool { return s.tenant != "" && !s.catchUp && !s.overflow }
 
 type fetchStream struct {
 	fetcher *partition.Fetcher
@@ -40,26 +54,33 @@ type fetchStream struct {
 }
 
 func newFetchers(life context.Context, self self, replicas *replicaSet, link func(address string) *cluster.Link) *fetchers {
-	return &fetchers{self: self, life: life, replicas: replicas, link: link, streams: map[streamKey]*fetchStream{}, of: map[*partition.Replica]streamKey{}}
+	return &fetchers{
+		self: self, life: life, replicas: replicas, link: link,
+		streams: map[streamKey]*fetchStream{}, of: map[*partition.Replica]tenantStream{}, inMain: map[tenantStream]int{},
+	}
 }
 
-// assign lets a replica copy in the stream of key. anew says that it has begun to follow in another epoch;
-// otherwise nothing happens to one that is in that stream already.
+// assign lets a replica copy in the stream of key, or in its overflow. anew says that it has begun to follow in another
+// epoch; otherwise nothing happens to one that is in that stream already.
 func (f *fetchers) assign(h *Partition, t *raftmeta.Topic, key streamKey, anew bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	old, assigned := f.of[h.Replica]
+	to, assigned := f.of[h.Replica]
 	switch {
-	case assigned && old == key && !anew:
-		return
-	case assigned && old != key:
+	case !assigned || to.leader != key.leader || to.catchUp != key.catchUp:
 		f.removeLocked(h.Replica)
+		to = tenantStream{t.Tenant, key}
+		if to.overflow = f.inMain[to] >= mainReplicas; to.limited() {
+			f.inMain[to]++
+		}
+		f.of[h.Replica] = to
+	case !anew:
+		return
 	}
-	s := f.streams[key]
+	s := f.streams[to.streamKey]
 	if s == nil {
-		s = f.startLocked(key)
+		s = f.startLocked(to.streamKey)
 	}
-	f.of[h.Replica] = key
 	s.fetcher.Add(h.Replica, fmt.Sprintf("%s-%d", t.Name, h.Key.Number))
 }
 
@@ -71,16 +92,21 @@ func (f *fetchers) unassign(r *partition.Replica) {
 }
 
 func (f *fetchers) removeLocked(r *partition.Replica) {
-	key, ok := f.of[r]
+	from, ok := f.of[r]
 	if !ok {
 		return
 	}
 	delete(f.of, r)
-	s := f.streams[key]
+	if from.limited() {
+		if f.inMain[from]--; f.inMain[from] == 0 {
+			delete(f.inMain, from)
+		}
+	}
+	s := f.streams[from.streamKey]
 	s.fetcher.Remove(r)
 	if s.fetcher.Len() == 0 {
 		s.stop()
-		delete(f.streams, key)
+		delete(f.streams, from.streamKey)
 	}
 }
 

@@ -305,7 +305,7 @@ func (r *reconciler) role(img *raftmeta.Image, t *raftmeta.Topic, h *Partition) 
 		h.Replica.Resign(core.LeaderEpoch(p.LeaderEpoch))
 	default:
 		anew := h.Replica.Follow(core.Leadership{Epoch: core.LeaderEpoch(p.LeaderEpoch), Unclean: core.LeaderEpoch(p.UncleanEpoch)})
-		r.fetchers.assign(h, t, streamKey{p.Leader, !slices.Contains(p.ISR, r.id)}, anew)
+		r.fetchers.assign(h, t, streamKey{leader: p.Leader, catchUp: !slices.Contains(p.ISR, r.id)}, anew)
 	}
 	return nil
 }
