@@ -140,12 +140,13 @@ func (r *reconciler) create(step []creation) (took time.Duration) {
 	var work sync.WaitGroup
 	opened := false
 	for _, one := range step {
-		t, ok := img.TopicByID(one.key.Topic)
-		if !ok || !slices.Contains(t.Partitions[one.key.Number].Replicas, r.id) || r.replicas.get(t.ID, one.key.Number) != nil {
+		key := one.key
+		t, ok := img.TopicByID(key.Topic)
+		if !ok || !slices.Contains(t.Partitions[key.Number].Replicas, r.id) || r.replicas.get(t.ID, key.Number) != nil {
 			continue
 		}
 		opened = true
-		work.Go(func() { r.serve(img, t, one.key, r.settings.Topic(t)) })
+		work.Go(func() { r.serve(img, t, key, r.settings.Topic(t)) })
 	}
 	if work.Wait(); opened {
 		took = r.now().Sub(began)

@@ -19,7 +19,7 @@ const (
 	txnIDCount
 	resources // their number
 
-	// heapOnly has no limit. It is the part of the bytes above that a snapshot does not store, such as the nodes of trees.
+	// heapOnly has no limit. It is the part of the bytes above that a snapshot does not store, such as tree nodes.
 	heapOnly = resources
 )
 
@@ -238,7 +238,8 @@ func (u *User) usage() usage {
 }
 
 func (a *ACL) usage() usage {
-	return usage{aclCount: 1, securityBytes: treeEntry + 192 + 2*lengthOf(a.Principal, a.Host, a.Name), heapOnly: treeEntry}
+	names := lengthOf(a.Principal, a.Host, a.Name)
+	return usage{aclCount: 1, securityBytes: treeEntry + 192 + 2*names, heapOnly: treeEntry}
 }
 
 func (x *Token) usage() usage {

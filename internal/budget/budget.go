@@ -66,7 +66,7 @@ func New(o Options) *Node {
 	n.Turns = newTurns(n.Memory, n.retries, o.Process.CPUs)
 	promauto.With(o.Registerer).NewCounterFunc(prometheus.CounterOpts{
 		Name: "chronik_budget_throttle_seconds_total",
-		Help: "Delays of the large requests and metadata changes of tenants that crowd out others. Rising: a tenant is being throttled.",
+		Help: "Delays of large requests and metadata changes on a shared node. Rising: a tenant is being throttled.",
 	}, func() float64 { return time.Duration(n.Turns.paused.Load()).Seconds() })
 	return n
 }
