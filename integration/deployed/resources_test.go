@@ -34,6 +34,8 @@ func TestKubeOperatorValidation(t *testing.T) {
 				helm upgrade second `+chart+` --reset-then-reuse-values --set "$value"
 			done
 			helm template second `+chart+` --set-json 'cluster.restore={}' | grep 'restore: {}'`)
+		sh(t, `helm upgrade --install chronik `+chart+` --set createCluster=false`)
+		refused(t, `helm install third `+chart, "operator.enabled=false")
 
 		cluster := func(name, spec string) string { return resource("Cluster", name, "image: chronik, "+spec) }
 		topic := func(name, spec string) string { return resource("Topic", name, "cluster: old, "+spec) }
@@ -163,8 +165,15 @@ func TestKubeOperatorDeletion(t *testing.T) {
 		same(t, "cluster ID after a new helm install", status(t, ".clusterID"), id)
 		sh(t, intact)
 
-		sh(t, `kubectl delete chronikcluster/chronik --timeout 1m`)
+		// The operator does not see the moment without a cluster.
+		create(t, resource("Topic", "stale", "cluster: chronik"), resource("User", "stale", "cluster: chronik"))
+		sh(t, `kubectl scale deployment/chronik-operator --replicas 0
+			kubectl wait pods -l app.kubernetes.io/name=chronik-operator --for delete --timeout 1m
+			kubectl delete chronikcluster/chronik --timeout 1m`)
 		await(t, claims+` | { ! grep .; }`)
+		sh(t, apply+`-f - <<<"$1"; kubectl scale deployment/chronik-operator --replicas 1
+			kubectl wait chroniktopic/stale chronikuser/stale --for condition=Ready=false --timeout 2m`,
+			resource("Cluster", "chronik", "image: chronik, paused: true"))
 	})
 }
 

@@ -1,6 +1,13 @@
-{{- /* The names are fixed, so Helm rejects a second operator for a namespace. */}}
+{{- /* The names are fixed, so a namespace cannot get a second operator. */}}
 {{- if .Values.operator.enabled }}
 {{- $namespaces := prepend .Values.operator.namespaces .Release.Namespace | uniq }}
+{{- range $namespaces }}
+{{- $role := lookup "rbac.authorization.k8s.io/v1" "Role" . "chronik-operator" }}
+{{- $owner := dig "metadata" "annotations" "meta.helm.sh/release-name" $.Release.Name $role }}
+{{- if ne $owner $.Release.Name }}
+{{- fail (printf "the operator of release %s already serves namespace %s; add --set operator.enabled=false" $owner .) }}
+{{- end }}
+{{- end }}
 apiVersion: v1
 kind: ServiceAccount
 metadata:

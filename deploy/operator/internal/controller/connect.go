@@ -117,6 +117,10 @@ func (k *kube) findCluster(ctx context.Context, key client.ObjectKey) (*api.Chro
 	return c, err
 }
 
+// hasStarted reports whether a cluster, which may be nil, has ever formed. If not, a topic or user that is ready has
+// that status from an earlier cluster of the same name.
+func hasStarted(c *api.ChronikCluster) bool { return c != nil && c.Status.ClusterID != "" }
+
 // open connects to a cluster, which may be nil. If it cannot, the error says what topics and users are waiting for.
 func (k *kube) open(ctx context.Context, c *api.ChronikCluster, name string) (*session, error) {
 	switch {
@@ -124,7 +128,7 @@ func (k *kube) open(ctx context.Context, c *api.ChronikCluster, name string) (*s
 		return nil, blocked("ChronikCluster " + name + " to be created in this namespace")
 	case c.Spec.Paused:
 		return nil, pending("ChronikCluster " + name + " to be resumed")
-	case c.Status.ClusterID == "":
+	case !hasStarted(c):
 		return nil, pending("ChronikCluster " + name + " to start")
 	}
 	var secret corev1.Secret

@@ -70,7 +70,7 @@ func (k *kube) reconcileTopics(ctx context.Context, req reconcile.Request) (reco
 		r := api.Clone(&resources[i]) // the cache shares its objects
 		manager := cmp.Or(managers[r.TopicName()], r.Name)
 		managers[r.TopicName()] = manager
-		poll = min(poll, retryAfter(p.reconcile(ctx, r, manager, c != nil)))
+		poll = min(poll, retryAfter(p.reconcile(ctx, r, manager, c)))
 	}
 	return reconcile.Result{RequeueAfter: poll}, nil
 }
@@ -122,8 +122,8 @@ func texts(config map[string]api.Value) map[string]string {
 }
 
 // reconcile handles one resource, and returns what it is waiting for.
-func (p *topicPass) reconcile(ctx context.Context, r *api.ChronikTopic, manager string, clusterExists bool) error {
-	finalizes, deleted := plan.Finalizes(r.Spec.OnDelete == "delete", clusterExists), r.DeletionTimestamp != nil
+func (p *topicPass) reconcile(ctx context.Context, r *api.ChronikTopic, manager string, c *api.ChronikCluster) error {
+	finalizes, deleted := plan.Finalizes(r.Spec.OnDelete == "delete", c != nil), r.DeletionTimestamp != nil
 	var err error
 	if deleted && finalizes && controllerutil.ContainsFinalizer(r, topicFinalizer) {
 		err = p.delete(ctx, r)
@@ -136,7 +136,7 @@ func (p *topicPass) reconcile(ctx context.Context, r *api.ChronikTopic, manager 
 	before := api.Clone(&r.Status)
 	switch {
 	case deleted:
-	case p.unavailable != nil && clusterExists && upToDate(&r.Status.Progress, r.Generation):
+	case p.unavailable != nil && hasStarted(c) && upToDate(&r.Status.Progress, r.Generation):
 		return p.unavailable // an outage does not rewrite every topic
 	case p.unavailable != nil:
 		err = p.unavailable

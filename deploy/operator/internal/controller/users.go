@@ -89,7 +89,7 @@ func (k *kube) reconcileUsers(ctx context.Context, req reconcile.Request) (recon
 	poll := retryAfter(failed)
 	for i := range resources {
 		r := &resources[i]
-		if apierrors.IsConflict(failed) || failed != nil && c != nil && upToDate(&r.Status.Progress, r.Generation) {
+		if apierrors.IsConflict(failed) || failed != nil && hasStarted(c) && upToDate(&r.Status.Progress, r.Generation) {
 			continue // an outage does not rewrite every user
 		}
 		before, err := api.Clone(&r.Status), cmp.Or(failed, rejected[r.Name])
