@@ -16,10 +16,12 @@ import (
 // because a follower that does not exist yet lags.
 const creationPatience = 8 * time.Second
 
+// maxCreations bounds the queue. The limits of the metadata do not, because the replicas of a deleted topic stay in it
+// until their turn. Further replicas are created at once, which makes their tenant wait.
+const maxCreations = 20_000
+
 // creations queues the new replicas of tenants that share the node with an active one. Creating a log takes several
 // syncs. Thousands in one reconciliation would saturate the disk, and delay other tenants' leader changes until the end.
-//
-// A replica is queued at most once, and the limits of the metadata bound their number.
 type creations struct {
 	added chan struct{} // holds one token
 
@@ -44,16 +46,20 @@ func newCreations() *creations {
 	return &creations{added: make(chan struct{}, 1), topics: map[uuid.ID]*pendingTopic{}}
 }
 
-func (c *creations) add(one creation) {
+// add queues a replica at most once. It reports false if the queue is full.
+func (c *creations) add(one creation) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	t := c.topics[one.key.Topic]
+	if t != nil && t.numbers[one.key.Number] {
+		return true
+	}
+	if c.queue.Len() >= maxCreations {
+		return false
+	}
 	if t == nil {
 		t = &pendingTopic{numbers: map[int32]bool{}, done: make(chan struct{})}
 		c.topics[one.key.Topic] = t
-	}
-	if t.numbers[one.key.Number] {
-		return
 	}
 	t.numbers[one.key.Number] = true
 	c.queue.Push(one.tenant, 1, one)
@@ -61,6 +67,7 @@ func (c *creations) add(one creation) {
 	case c.added <- struct{}{}:
 	default:
 	}
+	return true
 }
 
 // take returns the next step, which hurries more the longer the next replica has waited: first one replica and a pause,
@@ -112,8 +119,7 @@ func (r *reconciler) queueIfNew(t *raftmeta.Topic, key Key) bool {
 	if h, err := r.replicas.find(key); h != nil || err != nil {
 		return false
 	}
-	r.creations.add(creation{key, t.Tenant, r.now()})
-	return true
+	return r.creations.add(creation{key, t.Tenant, r.now()})
 }
 
 // runCreations works off the queue until ctx ends. A pause lasts as long as the step before it.

@@ -104,3 +104,14 @@ func TestStepsOfCreations(t *testing.T) {
 		t.Error("another tenant waits for the whole queue")
 	}
 }
+
+func TestAReplicaIsCreatedAtOnceIfTheQueueIsFull(t *testing.T) {
+	r := newSharedRig(t)
+	for number := range int32(maxCreations) { // of a deleted topic
+		r.reconciler.creations.add(creation{Key{uuid.ID{6}, number}, "acme", time.Now()})
+	}
+	r.queueTopic(7, 1, 1)
+	if queued := r.reconciler.creations.queue.Len(); queued != maxCreations || r.state() != "7: leader; log 7" {
+		t.Errorf("%d replicas are queued, and the node has %q", queued, r.state())
+	}
+}
