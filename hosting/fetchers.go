@@ -60,9 +60,9 @@ func newFetchers(life context.Context, self self, replicas *replicaSet, link fun
 	}
 }
 
-// assign lets a replica copy in the stream of key, or in its overflow. anew says that it has begun to follow in another
-// epoch; otherwise nothing happens to one that is in that stream already.
-func (f *fetchers) assign(h *Partition, t *raftmeta.Topic, key streamKey, anew bool) {
+// assign adds a replica to the stream of key, or to its overflow. If the replica is already there, assign does nothing
+// unless it follows in a new leader epoch.
+func (f *fetchers) assign(h *Partition, t *raftmeta.Topic, key streamKey, newEpoch bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	to, assigned := f.of[h.Replica]
@@ -74,7 +74,7 @@ func (f *fetchers) assign(h *Partition, t *raftmeta.Topic, key streamKey, anew b
 			f.inMain[to]++
 		}
 		f.of[h.Replica] = to
-	case !anew:
+	case !newEpoch:
 		return
 	}
 	s := f.streams[to.streamKey]

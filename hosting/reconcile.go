@@ -304,8 +304,8 @@ func (r *reconciler) role(img *raftmeta.Image, t *raftmeta.Topic, h *Partition) 
 		r.fetchers.unassign(h.Replica)
 		h.Replica.Resign(core.LeaderEpoch(p.LeaderEpoch))
 	default:
-		anew := h.Replica.Follow(core.Leadership{Epoch: core.LeaderEpoch(p.LeaderEpoch), Unclean: core.LeaderEpoch(p.UncleanEpoch)})
-		r.fetchers.assign(h, t, streamKey{leader: p.Leader, catchUp: !slices.Contains(p.ISR, r.id)}, anew)
+		newEpoch := h.Replica.Follow(core.Leadership{Epoch: core.LeaderEpoch(p.LeaderEpoch), Unclean: core.LeaderEpoch(p.UncleanEpoch)})
+		r.fetchers.assign(h, t, streamKey{leader: p.Leader, catchUp: !slices.Contains(p.ISR, r.id)}, newEpoch)
 	}
 	return nil
 }
