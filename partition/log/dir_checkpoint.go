@@ -33,8 +33,7 @@ type checkpoint struct {
 	zeroes  bool                    // logs at offset 0 are listed too
 	changed atomic.Bool             // since it was written
 	written map[checkpointKey]int64 // guarded by checkpoints.writing
-	lines   []byte                  // written, encoded, or nil; see listNew. Guarded by checkpoints.writing
-	buffer  []byte                  // reused for the file while lines is set. Guarded by checkpoints.writing
+	added   newLogs                 // of knownEndFile only; written includes them
 	closed  map[checkpointKey]int64 // of logs that are not open; guarded by Dir.mu
 	value   func(l *Log) int64      // 0 is left out, but for zeroes
 }
@@ -70,7 +69,12 @@ func (d *Dir) loadCheckpoints() error {
 			return fmt.Errorf("read checkpoint: %w", err)
 		}
 		c.written = offsets
-		maps.Copy(c.closed, offsets)
+		if name == knownEndFile {
+			if err := d.loadNew(c); err != nil {
+				return err
+			}
+		}
+		maps.Copy(c.closed, c.written)
 	}
 	return nil
 }
@@ -143,14 +147,18 @@ func (d *Dir) writeCheckpoints(names ...string) error {
 		}
 		c.changed.Store(false) // a change from here on will be seen, or be written twice
 		offsets := d.collect(c)
-		if maps.Equal(offsets, c.written) {
+		if !c.added.exists && maps.Equal(offsets, c.written) {
 			continue
 		}
-		if err := writeCheckpoint(d.fs, c.path, offsets); err != nil {
+		err := writeCheckpoint(d.fs, c.path, offsets)
+		if err == nil {
+			err = d.removeNew(c)
+		}
+		if err != nil {
 			c.changed.Store(true)
 			return fmt.Errorf("write checkpoint: %w", d.stateError(err))
 		}
-		c.written, c.lines, c.buffer = offsets, nil, nil
+		c.written = offsets
 	}
 	return nil
 }

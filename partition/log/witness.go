@@ -140,62 +140,6 @@ func (d *Dir) checkpointPath(name string) string {
 // lack stay as they are.
 func (d *Dir) untold() bool { return d.options.Witness != "" && !d.told.Load() }
 
-// witnessNew has a log that was just created listed before its first record counts.
-func (d *Dir) witnessNew(l *Log) error {
-	if !l.created || d.untold() || d.options.Witness == "" {
-		return nil
-	}
-	d.mu.Lock()
-	d.saved.unlisted = append(d.saved.unlisted, l)
-	d.mu.Unlock()
-	return d.listed.wait()
-}
-
-// listNew adds the logs that wait for it to knownEndFile. It runs for every few new logs, so it appends to the lines
-// of the last write: to collect, sort and encode all logs each time would make the creation of many quadratic.
-func (d *Dir) listNew() error {
-	done, err := d.appendUnlisted()
-	if !done && err == nil {
-		err = d.writeCheckpoints(knownEndFile)
-	}
-	d.saved.listingFailed.Store(err != nil)
-	return err
-}
-
-// appendUnlisted reports whether the file now lists all logs that were created. If not, it has to be written in full.
-func (d *Dir) appendUnlisted() (done bool, _ error) {
-	d.saved.writing.Lock()
-	defer d.saved.writing.Unlock()
-	d.mu.Lock()
-	logs := d.saved.unlisted
-	d.saved.unlisted = nil
-	d.mu.Unlock()
-	c := d.saved.files[knownEndFile]
-	stale := func(l *Log) bool { _, listed := c.written[l.key]; return listed || l.doomed.Load() }
-	if c.written == nil || d.saved.listingFailed.Load() || d.Failed() != nil || slices.ContainsFunc(logs, stale) {
-		return false, nil
-	}
-	if c.lines == nil {
-		for key, offset := range c.written {
-			c.lines = appendCheckpointLine(c.lines, key, offset)
-		}
-	}
-	lines := c.lines
-	for _, l := range logs {
-		lines = appendCheckpointLine(lines, l.key, c.value(l))
-	}
-	c.buffer = append(appendTextHeader(c.buffer[:0], len(c.written)+len(logs)), lines...)
-	if err := vfs.WriteFileAtomic(d.fs, c.path, c.buffer); err != nil {
-		c.changed.Store(true)
-		return false, fmt.Errorf("write checkpoint: %w", d.stateError(err))
-	}
-	for _, l := range logs {
-		c.written[l.key] = c.value(l) // it has no records yet, so this is what was encoded
-	}
-	c.lines = lines
-	return true, nil
-}
-
 // Lack says what a log may have lost, though nothing that is there is wrong: files are gone, or an older copy of them is
 // back. The log serves the rest. Its owner has it filled from others, or says aloud that nobody can (replication.md 14.4).
 type Lack struct {
