@@ -37,19 +37,30 @@ func (t *term) compareLogs(ctx context.Context) {
 	c := comparison{term: t}
 	ticker := time.NewTicker(compareInterval)
 	defer ticker.Stop()
-	for seen := uint64(0); ; {
+	sub := t.meta.Subscribe()
+	defer sub.Close()
+	for {
 		select {
 		case <-ticker.C:
 		case <-ctx.Done():
 			return
 		}
-		if im := t.meta.Image(); im.Index() != seen || len(c.waits) > 0 {
-			seen = im.Index()
+		changes, _, _ := sub.Take()
+		if im := t.meta.Image(); len(c.waits) > 0 || mayAwaitComparison(changes, im) {
 			for some := range slices.Chunk(c.due(im), maxCompared) {
 				c.decide(ctx, im, some)
 			}
 		}
 	}
+}
+
+// mayAwaitComparison reports whether changes can have left a partition waiting. It spares most changes a walk over all
+// partitions.
+func mayAwaitComparison(changes raftmeta.Changes, im *raftmeta.Image) bool {
+	return changes.All || changes.Brokers || slices.ContainsFunc(changes.Topics, func(id uuid.ID) bool {
+		t, ok := im.TopicByID(id)
+		return ok && slices.ContainsFunc(t.Partitions, func(p raftmeta.Partition) bool { return im.AwaitsComparison(&p) })
+	})
 }
 
 // due updates the waits, and returns the partitions whose logs are to be asked for, ordered by topic.
