@@ -52,8 +52,8 @@ func (k *isrKeeper) look(h *Partition) {
 // run proposes until ctx ends, and returns when nothing of it is under way.
 func (k *isrKeeper) run(ctx context.Context) error {
 	defer k.running.Wait()
-	for {
-		timer := time.NewTimer(k.settings.Broker().ReplicaLagTimeMax / isrChecks)
+	for checked := time.Now(); ; { // followers that join, however often, must not put off the check for lag
+		timer := time.NewTimer(k.settings.Broker().ReplicaLagTimeMax/isrChecks - time.Since(checked))
 		select {
 		case <-ctx.Done():
 			timer.Stop()
@@ -63,6 +63,7 @@ func (k *isrKeeper) run(ctx context.Context) error {
 			k.propose(ctx, k.take())
 		case <-timer.C:
 			k.propose(ctx, k.replicas.all())
+			checked = time.Now()
 		}
 	}
 }
