@@ -85,7 +85,9 @@ func (r *reconciler) catchUp() {
 	if changes, img, ok := r.sub.Take(); ok {
 		r.apply(changes, img)
 		r.saveLosses()
-		r.indexes.Look()
+		if changes.All || changes.Brokers || len(changes.Configs)+len(changes.Topics) > 0 { // not for every group
+			r.indexes.Look()
+		}
 	}
 }
 

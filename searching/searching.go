@@ -7,6 +7,7 @@ import (
 	"context"
 	"log/slog"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
@@ -21,6 +22,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/audit"
 	"github.com/chronik-stream/chronik/internal/budget"
 	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/deadline"
 	"github.com/chronik-stream/chronik/internal/fresh"
 	"github.com/chronik-stream/chronik/internal/serde"
 	"github.com/chronik-stream/chronik/internal/tasks"
@@ -75,12 +77,24 @@ type Node struct {
 	mu   sync.Mutex // held while the keeper is told, so that a replica that is being closed is not kept again
 	kept map[hosting.Key]bool
 
-	wanted map[hosting.Key]bool // align's; reused, because it runs every second
+	wanted map[hosting.Key]bool // align's; reused, because it runs often
+	led    []ledPartition       // align's
 	swept  bool                 // align's: indexes that nobody needs any more are gone
 }
 
 // lookInterval is how often a leader looks whether its followers can do without its index.
 const lookInterval = time.Second
+
+// alignPause follows align, for each partition that it has visited. Changes add up meanwhile, so that creating many
+// topics does not visit all partitions for each.
+const alignPause = 50 * time.Microsecond
+
+// ledPartition is led here and has followers. Whether it is indexed here depends on their progress, which no change of
+// the metadata announces.
+type ledPartition struct {
+	topic *index.Topic
+	key   hosting.Key
+}
 
 // New opens the indexes. Searches end with life.
 func New(life context.Context, o Options) (*Node, error) {
@@ -150,9 +164,16 @@ func (n *Node) Run(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 		case <-tick.C:
-			n.align()
+			if !n.swept || n.topics.changed() {
+				n.align()
+				break
+			}
+			for _, p := range n.led {
+				n.keep(p.topic, p.key)
+			}
 		case <-n.due:
 			n.align()
+			_ = deadline.Sleep(ctx, min(time.Duration(len(n.wanted))*alignPause, lookInterval)) // the loop checks ctx
 		}
 	}
 	return work.Wait()
@@ -170,11 +191,16 @@ func (n *Node) Look() {
 func (n *Node) align() {
 	wanted := n.wanted
 	clear(wanted)
+	n.led = nil
 	for _, t := range n.topics.all() {
 		for number := range int32(len(t.Partitions)) {
 			key := hosting.Key{Topic: t.ID, Number: number}
-			if n.keep(t, key) {
-				wanted[key] = true
+			if !n.keep(t, key) {
+				continue
+			}
+			wanted[key] = true
+			if r := t.Partitions[number]; r.Leader == n.o.NodeID && !slices.Equal(r.ISR, []int32{r.Leader}) {
+				n.led = append(n.led, ledPartition{t, key})
 			}
 		}
 	}

@@ -19,6 +19,7 @@ type topics struct {
 	sub      *raftmeta.Subscription
 	byID     map[uuid.ID]*index.Topic
 	byTenant map[string][]*index.Topic // by name; replaced, never changed
+	unseen   bool                      // there are changes that all has not returned
 }
 
 func newTopics(meta *raftmeta.Node) *topics {
@@ -40,10 +41,19 @@ func (s *topics) all() (topics []*index.Topic) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.catchUpLocked()
+	s.unseen = false
 	for _, list := range s.byTenant {
 		topics = append(topics, list...)
 	}
 	return topics
+}
+
+// changed reports whether all would return something else than the last time.
+func (s *topics) changed() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.catchUpLocked()
+	return s.unseen
 }
 
 func (s *topics) catchUpLocked() {
@@ -68,6 +78,7 @@ func (s *topics) catchUpLocked() {
 		changed = changed || known || s.byID[id] != nil
 	}
 	if changed {
+		s.unseen = true
 		s.listLocked()
 	}
 }
