@@ -49,10 +49,12 @@ type Peer interface {
 
 // Copy copies what peers have and indexes on this node lack, until ctx ends. peers lists who may have it, the best first.
 func (k *Keeper) Copy(ctx context.Context, peers func(Partition) []Peer) {
+	var round int64
 	k.tick(ctx, func() {
+		round++
 		for copied := true; copied; {
 			copied = false
-			for _, s := range k.Shards() {
+			for _, s := range k.toVisit(round) {
 				copied = s.copyNext(ctx, peers) || copied
 			}
 		}
@@ -108,7 +110,7 @@ func (s *Shard) lacks(set *chunk.Set, p Partition) (ranges []chunk.Range) {
 		all = append(all, chunk.Range{From: next, End: end})
 	}
 	for _, r := range all {
-		if r.End-r.From > s.keeper.opt.copyFrom || sizeOf(l, r) > batchBytes {
+		if r.End-r.From > s.keeper.opt.copyFrom || l.Size() > batchBytes && sizeOf(l, r) > batchBytes {
 			ranges = append(ranges, r)
 		}
 	}

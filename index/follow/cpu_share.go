@@ -5,8 +5,9 @@ import (
 	"runtime"
 	runtimemetrics "runtime/metrics"
 	"sync"
-	"syscall"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 const (
@@ -16,18 +17,12 @@ const (
 
 	// background is what Bleve's goroutines, which write and merge segments, take for each second of a batch.
 	background = 0.8
-
-	// saved is how much of a share that was not used is kept for later: a batch of 1,000 records at the default share.
-	// With none a few records would wait for the rest of those before them, though most of the share is unused. With
-	// more, producers would feel the burst.
-	saved = 250 * time.Millisecond
 )
 
-// cpuShare keeps indexing to its share of the CPU: work that took more is followed by a rest.
+// cpuShare is how much of the CPU indexing may use. The queue enforces it.
 type cpuShare struct {
 	settings  func() Settings
 	cpus      int       // of the process; 0 means those of the machine
-	account   account   // of Keeper.takeTurns alone
 	collector collector // of Keeper.watch alone
 
 	mu     sync.Mutex
@@ -39,22 +34,6 @@ func (b *cpuShare) left() float64 {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.factor
-}
-
-// account is the CPU time that indexing may use at once. It fills as time goes by, and is below zero after work that
-// took more than there was.
-type account struct {
-	left time.Duration
-	at   time.Time // of the last call of pay
-}
-
-// pay takes out what work has used that ended now, and returns how long to rest until nothing is owed. cores is the
-// share.
-func (a *account) pay(now time.Time, used time.Duration, cores float64) (rest time.Duration) {
-	earned := cores * float64(min(now.Sub(a.at), time.Minute)) // a batch does not take longer
-	a.left = min(a.left+time.Duration(earned), time.Duration(cores*float64(saved))) - used
-	a.at = now
-	return max(0, time.Duration(float64(-a.left)/cores))
 }
 
 func newCPUShare(settings func() Settings) *cpuShare { return &cpuShare{settings: settings, factor: 1} }
@@ -70,16 +49,39 @@ func (b *cpuShare) cores() float64 {
 // whole process has used. On a machine that others keep busy work lasts long, and indexing is not to be punished for it.
 func (k *Keeper) meter() (used func() time.Duration) {
 	began, cpu := k.opt.Now(), cpuTime()
-	return func() time.Duration { return max(0, min(k.opt.Now().Sub(began), cpuTime()-cpu)) }
+	return func() time.Duration {
+		return max(0, min(k.opt.Now().Sub(began), cpuTime()-cpu))
+	}
 }
 
-// cpuTime is what the process has used so far.
-func cpuTime() time.Duration {
-	var u syscall.Rusage
-	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
+// Upper bounds of the work that other goroutines do while a batch waits for them.
+const (
+	maxBatchCost = time.Millisecond
+	maxDocCost   = 100 * time.Microsecond
+	maxByteCost  = time.Microsecond
+)
+
+// batchMeter is meter for the next turn of f, on a goroutine that is locked to its thread. In a busy process meter
+// counts the work of others, so that one record could cost seconds of rest. The result is therefore also bounded by
+// this thread's CPU time and the size of the batch.
+func (k *Keeper) batchMeter(f *feed) (used func() time.Duration) {
+	whole, thread := k.meter(), threadTime()
+	return func() time.Duration {
+		others := maxBatchCost + time.Duration(f.docs)*maxDocCost + time.Duration(f.bytes)*maxByteCost
+		return min(whole(), threadTime()-thread+others)
+	}
+}
+
+// cpuTime is what the process has used so far, and threadTime the calling thread.
+func cpuTime() time.Duration    { return readClock(unix.CLOCK_PROCESS_CPUTIME_ID) }
+func threadTime() time.Duration { return readClock(unix.CLOCK_THREAD_CPUTIME_ID) }
+
+func readClock(clock int32) time.Duration {
+	var t unix.Timespec
+	if err := unix.ClockGettime(clock, &t); err != nil {
 		return 0
 	}
-	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
+	return time.Duration(t.Nano())
 }
 
 // adjust is called once a second: the share halves while the broker's requests wait or the garbage collector takes a large

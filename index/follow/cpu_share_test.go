@@ -1,31 +1,11 @@
 package follow
 
 import (
+	"runtime"
+	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 )
-
-// With 0.4 cores a batch that took 120 ms of CPU is paid for after 300 ms.
-func TestWorkIsPaidForByRest(t *testing.T) {
-	const cores = 0.4
-	now := time.Now()
-	var a account
-	pay := func(after, used, want time.Duration) {
-		t.Helper()
-		now = now.Add(after)
-		if rest := a.pay(now, used, cores); rest.Round(time.Millisecond) != want {
-			t.Errorf("rest %v, want %v", rest, want)
-		}
-	}
-	pay(0, 100*time.Millisecond, 0) // what was saved
-	pay(0, 40*time.Millisecond, 100*time.Millisecond)
-	pay(100*time.Millisecond, 20*time.Millisecond, 50*time.Millisecond)
-	pay(50*time.Millisecond, 0, 0)
-	pay(100*time.Millisecond, 40*time.Millisecond, 0)                    // the share has paid while it worked
-	pay(time.Hour, 120*time.Millisecond, 50*time.Millisecond)            // no more is saved than at first
-	pay(300*time.Millisecond, 120*time.Millisecond, 50*time.Millisecond) // and that is the share
-}
 
 func TestShareHalvesWhileOthersWaitAndComesBackSlowly(t *testing.T) {
 	b := newCPUShare(func() Settings { return Settings{CPUPercent: 40, Yield: 5 * time.Millisecond} })
@@ -69,18 +49,23 @@ func TestCollectingEndsWithinLinger(t *testing.T) {
 	}
 }
 
-func TestALargerShareEndsARest(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		began := time.Now()
-		k := &Keeper{opt: Options{Now: time.Now}, cpu: newCPUShare(func() Settings {
-			if time.Since(began) < 3*time.Second {
-				return Settings{CPUPercent: 1}
-			}
-			return Settings{CPUPercent: 100}
-		})}
-		k.rest(t.Context(), time.Duration(k.cpu.cores()*float64(200*time.Second)))
-		if took := time.Since(began); took < 3*time.Second || took > 5*time.Second {
-			t.Errorf("a rest of 200 s, of which all but three count a hundredfold, takes %v", took)
+func TestABatchIsNotChargedForOtherWork(t *testing.T) {
+	const other = 100 * time.Millisecond
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	k, f := &Keeper{opt: Options{Now: time.Now}}, &feed{docs: 1, bytes: 100}
+	used, whole := k.batchMeter(f), k.meter()
+	var busy sync.WaitGroup
+	busy.Go(func() {
+		for whole() < other {
+			runtime.Gosched()
 		}
 	})
+	busy.Wait()
+	if got := used(); got > other/2 {
+		t.Errorf("one record costs %v", got)
+	}
+	if f.docs, f.bytes = batchDocs, batchBytes; used() < other {
+		t.Errorf("a full batch costs %v, less than the work that it has waited for", used())
+	}
 }

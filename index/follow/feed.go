@@ -36,6 +36,7 @@ type feed struct {
 	epoch    int32 // of what records come from
 	borders  []int64
 	docs     int
+	bytes    int   // of the documents
 	early    bool  // nothing was indexed, since the last batch has to reach the disk first, or a download runs
 	newest   int64 // timestamp of the last batch of the log, in ms
 }
@@ -267,6 +268,7 @@ func (f *feed) commit(to int64) error {
 	if err := f.memory.Add(min(int64(f.keptBytes()), f.memory.Most()/8)); err != nil {
 		return err
 	}
+	f.bytes += f.keptBytes()
 	done, err := f.set.Index(f.shard.life, chunk.Batch{
 		From: f.from, To: to, Records: f.records, Epoch: f.epoch, LastStable: f.visible, Border: f.isBorder(to),
 		Backlog: f.maxDocs == catchUpDocs && to < f.end, Omitted: f.omitted, Memory: f.memory,

@@ -114,6 +114,8 @@ type Keeper struct {
 	queue   *queue        // whose turn it is: all that are behind take turns, however much some are
 	jobs    chan struct{} // says that todo has grown, or that a job ended
 	memory  atomic.Int64  // of all chunks that are being built
+	round   atomic.Int64  // counts the rounds of keepHouse
+	serials atomic.Int64  // the last Shard.serial
 	sending chan struct{} // held by who sends a piece of a chunk to another node
 
 	leftOutAt time.Time // of takeTurns alone; see leaveOut

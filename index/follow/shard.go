@@ -22,6 +22,9 @@ type Shard struct {
 	end    context.CancelFunc
 	reads  gate // whoever reads the replica
 
+	serial      int64        // immutable; spreads idle shards over the rounds of upkeep
+	activeUntil atomic.Int64 // a Keeper.round
+
 	recovered int64                          // immutable; see Recovered
 	mapping   atomic.Pointer[schema.Mapping] // the last result of Mapping, which every search asks for
 	archive   atomic.Pointer[archive]        // the newest that was read; nil if the partition is not tiered
@@ -55,7 +58,7 @@ type Shard struct {
 }
 
 func newShard(k *Keeper, p Partition) *Shard {
-	s := &Shard{keeper: k, id: p.ID, partition: p, purged: -1}
+	s := &Shard{keeper: k, id: p.ID, partition: p, purged: -1, serial: k.serials.Add(1)}
 	if o := p.Replica.Offsets(); o.HighWatermark < o.End {
 		s.recovered = o.End
 	}
@@ -156,12 +159,14 @@ func (s *Shard) lag() (p Partition, records int64, age time.Duration) {
 
 // Mapping is what its documents look like, with the fields that its chunks learned.
 func (s *Shard) Mapping() *schema.Mapping {
-	mapping := schema.NewMapping(s.Partition().Config)
-	learned := s.archivedFields(s.index().Learned(mapping), mapping)
-	if last := s.mapping.Load(); last != nil && last.Config().Equal(mapping.Config()) && slices.Equal(last.Learned(), learned) {
-		return last
+	mapping := s.mapping.Load()
+	if config := s.Partition().Config; mapping == nil || !mapping.Config().Equal(config) {
+		mapping = schema.NewMapping(config)
 	}
-	mapping = mapping.With(learned)
+	learned := s.archivedFields(s.index().Learned(mapping), mapping)
+	if !slices.Equal(mapping.Learned(), learned) {
+		mapping = mapping.With(learned)
+	}
 	s.mapping.Store(mapping)
 	return mapping
 }

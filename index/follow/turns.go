@@ -3,10 +3,10 @@ package follow
 import (
 	"context"
 	"errors"
+	"runtime"
 	"time"
 
 	"github.com/chronik-stream/chronik/index/chunk"
-	"github.com/chronik-stream/chronik/internal/deadline"
 	"github.com/chronik-stream/chronik/internal/lowprio"
 	"github.com/chronik-stream/chronik/partition"
 )
@@ -35,6 +35,7 @@ func (a alarm) Wake() { a.shard.call() }
 // call gives the shard a turn as soon as its linger allows.
 func (s *Shard) call() {
 	now := s.keeper.opt.Now()
+	s.stir()
 	s.mu.Lock()
 	if s.behind.IsZero() {
 		s.behind = now
@@ -50,17 +51,18 @@ func (s *Shard) call() {
 // takeTurns indexes one batch after the other until ctx ends.
 func (k *Keeper) takeTurns(ctx context.Context) {
 	lowprio.Enter()
+	runtime.LockOSThread() // for batchMeter, even where the priority stays the same
 	f := &feed{}
 	for ctx.Err() == nil {
-		s, wait, due := k.queue.Next(k.opt.Now())
-		if !due {
+		s, wait := k.queue.Next(k.opt.Now(), k.cpu.cores())
+		if s == nil {
 			k.await(ctx, wait)
 			continue
 		}
 		if s.life.Err() != nil {
 			continue
 		}
-		used, tenant := k.meter(), s.Partition().Tenant
+		used, tenant := k.batchMeter(f), s.Partition().Tenant
 		inDebt := k.opt.Allowance.Debt(tenant) > 0
 		s.turn(f, used, inDebt)
 		cost := time.Duration(float64(used()) * (1 + background))
@@ -68,17 +70,7 @@ func (k *Keeper) takeTurns(ctx context.Context) {
 		if !inDebt {
 			k.opt.Allowance.Spend(tenant, cost)
 		}
-		k.rest(ctx, cost)
-	}
-}
-
-// rest pays for work. The share may change meanwhile, so a long rest is worked out anew each second.
-func (k *Keeper) rest(ctx context.Context, cost time.Duration) {
-	for ; ; cost = 0 {
-		left := k.cpu.account.pay(k.opt.Now(), cost, k.cpu.cores())
-		if deadline.Sleep(ctx, min(left, time.Second)) != nil || left <= time.Second {
-			return
-		}
+		k.queue.Charge(tenant, cost, k.opt.Now(), k.cpu.cores())
 	}
 }
 
@@ -111,6 +103,7 @@ func (s *Shard) turn(f *feed, used func() time.Duration, inDebt bool) {
 		return
 	}
 	began, seen := k.opt.Now(), p.Replica.Offsets().HighWatermark
+	s.stir()
 	held := p.Active && inDebt
 	p.Active = p.Active && !held
 	more, err := s.advance(set, p, f)
@@ -150,7 +143,7 @@ func collecting(linger time.Duration, docs int, cost time.Duration, cores float6
 // advance brings the index in line with its log, and then one batch further. more says that there is more to index
 // now.
 func (s *Shard) advance(set *chunk.Set, p Partition, f *feed) (more bool, err error) {
-	f.docs, f.early = 0, false
+	f.docs, f.bytes, f.early = 0, 0, false
 	if !s.reads.enter() {
 		return false, nil
 	}

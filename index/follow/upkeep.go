@@ -70,7 +70,7 @@ func (k *Keeper) keepHouse(ctx context.Context) {
 				debug.FreeOSMemory()
 			}
 		}()
-		for _, s := range k.Shards() {
+		for _, s := range k.toVisit(k.round.Add(1)) {
 			set := s.index()
 			if set.CloseIdle(now) {
 				closed++
@@ -79,6 +79,7 @@ func (k *Keeper) keepHouse(ctx context.Context) {
 			if !s.untidy(set) {
 				continue
 			}
+			s.stir()
 			used := k.meter()
 			if err := s.tidy(set, !k.opt.Now().Before(rest)); err != nil && s.life.Err() == nil && !atLimit(err) {
 				k.opt.Logger.Warn("upkeep of an index", "partition", s.name(), "err", err)
@@ -113,8 +114,7 @@ func (m *idleMemory) due(now time.Time, closed int) bool {
 	return true
 }
 
-// untidy reports whether tidy may have something to do. It makes no system call: it runs every second for every
-// partition, and most are idle.
+// untidy reports whether tidy may have something to do. It makes no system call: it runs for idle partitions too.
 func (s *Shard) untidy(set *chunk.Set) bool {
 	p := s.Partition()
 	return p.Replica.Offsets().Start > set.Start() || s.needsPurge(p.Replica.Log()) || set.Unsealed() > 0 ||
