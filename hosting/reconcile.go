@@ -111,11 +111,7 @@ func (r *reconciler) apply(changes raftmeta.Changes, img *raftmeta.Image) {
 		r.everything(img) // a broker default may be part of any topic's config
 		return
 	}
-	for _, id := range changes.Topics {
-		if _, ok := img.TopicByID(id); !ok {
-			r.gone(img, id) // first: another topic may have the name by now, and with it the directories
-		}
-	}
+	r.gone(img, changes.Topics) // first: another topic may have the name by now, and with it the directories
 	for _, id := range changes.Topics {
 		if t, ok := img.TopicByID(id); ok {
 			r.topic(img, t)
@@ -127,14 +123,11 @@ func (r *reconciler) apply(changes raftmeta.Changes, img *raftmeta.Image) {
 func (r *reconciler) everything(img *raftmeta.Image) {
 	r.trust = false
 	defer func() { r.trust = true }()
-	for _, h := range r.replicas.all() {
-		if _, ok := img.TopicByID(h.Key.Topic); !ok {
-			r.gone(img, h.Key.Topic)
-		}
-	}
+	var deleted []uuid.ID
 	for t := range img.Tombstones() {
-		r.gone(img, t.ID)
+		deleted = append(deleted, t.ID)
 	}
+	r.gone(img, deleted)
 	var work errgroup.Group
 	work.SetLimit(parallelOpens)
 	for t := range img.AllTopics() {
@@ -367,28 +360,37 @@ func viewOf(img *raftmeta.Image, t *raftmeta.Topic, p *raftmeta.Partition) core.
 	}
 }
 
-// gone removes the replicas of a deleted topic and tells the metadata that this node holds none any
+// gone removes the replicas of the deleted topics among ids, and tells the metadata that this node holds none any
 // more. A topic that is merely absent is left alone: absence is no reason to delete (replication.md 13.4).
-func (r *reconciler) gone(img *raftmeta.Image, id uuid.ID) {
-	tombstone, ok := img.Tombstone(id)
-	if !ok || !slices.Contains(tombstone.Pending, r.id) {
-		return
-	}
-	for number := range tombstone.Partitions {
-		r.losses.forget(Key{id, number})
-		h := r.replicas.remove(Key{id, number})
-		if h == nil {
+func (r *reconciler) gone(img *raftmeta.Image, ids []uuid.ID) {
+	deleted := map[uuid.ID]bool{}
+	for _, id := range ids {
+		tombstone, ok := img.Tombstone(id)
+		if !ok || !slices.Contains(tombstone.Pending, r.id) {
 			continue
 		}
-		r.fetchers.unassign(h.Replica)
-		r.indexes.Drop(h.Key)
-		h.Replica.Close()
+		deleted[id] = true
+		for number := range tombstone.Partitions {
+			r.losses.forget(Key{id, number})
+			if h := r.replicas.remove(Key{id, number}); h != nil {
+				r.fetchers.unassign(h.Replica)
+				r.indexes.Drop(h.Key)
+				h.Replica.Close()
+			}
+		}
 	}
-	if err := r.logs.RemoveTopic(id); err != nil {
-		r.logger.Error("the files of a deleted topic could not be removed", "topic", tombstone.Name, "err", err)
-		return // not confirmed: tried again at the next start
+	if len(deleted) == 0 {
+		return
 	}
-	r.tasks.Go(func() { r.confirm(id) })
+	errs := r.logs.RemoveTopics(deleted)
+	for id := range deleted {
+		if err := errs[id]; err != nil {
+			tombstone, _ := img.Tombstone(id)
+			r.logger.Error("the files of a deleted topic could not be removed", "topic", tombstone.Name, "err", err)
+			continue // not confirmed: tried again at the next start
+		}
+		r.tasks.Go(func() { r.confirm(id) })
+	}
 }
 
 // confirm runs on its own goroutine: the proposal waits for the disk, the reconciler should not.

@@ -26,6 +26,7 @@ type cleaner struct {
 	dedupBytes int64
 	budget     *ioBudget
 	turn       chan struct{} // holds a token while no compaction runs
+	writing    sync.Mutex    // held while file is written
 
 	mu        sync.Mutex // guards the fields below
 	cleanedTo map[checkpointKey]int64
@@ -229,7 +230,28 @@ func (c *cleaner) lower(l *Log, end int64) error {
 	return c.writeCheckpoint()
 }
 
+// forget drops logs that are about to be removed from the checkpoint, with one write. If that fails they stay, so that
+// lower tries again and reports it.
+func (c *cleaner) forget(logs []*Log) {
+	dropped := map[checkpointKey]int64{}
+	c.mu.Lock()
+	for _, l := range logs {
+		if offset, ok := c.cleanedTo[l.key]; ok {
+			dropped[l.key] = offset
+			delete(c.cleanedTo, l.key)
+		}
+	}
+	c.mu.Unlock()
+	if len(dropped) > 0 && c.writeCheckpoint() != nil {
+		c.mu.Lock()
+		maps.Copy(c.cleanedTo, dropped)
+		c.mu.Unlock()
+	}
+}
+
 func (c *cleaner) writeCheckpoint() error {
+	c.writing.Lock()
+	defer c.writing.Unlock()
 	c.mu.Lock()
 	offsets := maps.Clone(c.cleanedTo)
 	c.mu.Unlock()

@@ -7,7 +7,10 @@ import (
 	"io/fs"
 	"path/filepath"
 	"strings"
+	"sync"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/chronik-stream/chronik/internal/uuid"
 )
@@ -63,15 +66,24 @@ func (d *Dir) SetAside(l *Log) error {
 
 // RemoveTopic removes every log of a topic id, open or not.
 func (d *Dir) RemoveTopic(id uuid.ID) error {
-	return d.removeAll(func(log Ident) bool { return log.TopicID == id })
+	return d.RemoveTopics(map[uuid.ID]bool{id: true})[id]
+}
+
+// RemoveTopics is RemoveTopic for many, and returns the errors by topic. It writes the checkpoints, which list all
+// logs, once instead of once for each topic.
+func (d *Dir) RemoveTopics(ids map[uuid.ID]bool) map[uuid.ID]error {
+	return d.removeAll(func(log Ident) bool { return ids[log.TopicID] })
 }
 
 // RemovePartition removes the log of one partition of a topic id, open or not.
 func (d *Dir) RemovePartition(id uuid.ID, partition int32) error {
-	return d.removeAll(func(log Ident) bool { return log.TopicID == id && log.Partition == partition })
+	return d.removeAll(func(log Ident) bool { return log.TopicID == id && log.Partition == partition })[id]
 }
 
-func (d *Dir) removeAll(doomed func(Ident) bool) error {
+// parallelRemovals is how many logs share one sync of their parent directory.
+const parallelRemovals = 16
+
+func (d *Dir) removeAll(doomed func(Ident) bool) map[uuid.ID]error {
 	d.mu.Lock()
 	var open []*Log
 	for _, l := range d.logs {
@@ -88,14 +100,29 @@ func (d *Dir) removeAll(doomed func(Ident) bool) error {
 		}
 	}
 	d.mu.Unlock()
-	var errs []error
+	var (
+		work errgroup.Group
+		mu   sync.Mutex // guards errs
+		errs = map[uuid.ID]error{}
+	)
+	note := func(id Ident, err error) error {
+		mu.Lock()
+		defer mu.Unlock()
+		if err != nil {
+			errs[id.TopicID] = errors.Join(errs[id.TopicID], err)
+		}
+		return nil
+	}
+	work.SetLimit(parallelRemovals)
+	d.cleaner.forget(open)
 	for _, l := range open {
-		errs = append(errs, d.Remove(l))
+		work.Go(func() error { return note(l.id, d.Remove(l)) })
 	}
 	for _, f := range closed {
-		errs = append(errs, d.discard(f.ident.key(), f.path, 0))
+		work.Go(func() error { return note(f.ident, d.discard(f.ident.key(), f.path, 0)) })
 	}
-	return errors.Join(errs...)
+	_ = work.Wait() // note keeps the errors
+	return errs
 }
 
 // discard moves a directory out of the way to be unlinked later. The checkpoints forget it first: after a crash they would
