@@ -74,7 +74,17 @@ func (OS) Usage(name string) (Usage, error) {
 	if err := unix.Statfs(name, &st); err != nil {
 		return Usage{}, &fs.PathError{Op: "statfs", Path: name, Err: err}
 	}
-	return Usage{Total: int64(st.Blocks) * st.Bsize, Free: int64(st.Bavail) * st.Bsize}, nil
+	return usageOf(&st), nil
+}
+
+// usageOf counts a file system as being as full as its inode table, once half of that is used. Otherwise small files
+// could take the last inode while the reserve looks untouched. File systems that do not count inodes report 0.
+func usageOf(st *unix.Statfs_t) Usage {
+	u := Usage{Total: int64(st.Blocks) * st.Bsize, Free: int64(st.Bavail) * st.Bsize}
+	if st.Ffree > 0 && st.Ffree < st.Files/2 {
+		u.Free = min(u.Free, int64(float64(u.Total)*float64(st.Ffree)/float64(st.Files)))
+	}
+	return u
 }
 
 func (f osFile) ReadAt(p []byte, off int64) (int, error)  { return f.f.ReadAt(p, off) }

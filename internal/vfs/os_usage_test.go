@@ -1,0 +1,23 @@
+package vfs
+
+import (
+	"testing"
+
+	"golang.org/x/sys/unix"
+)
+
+func TestScarceInodesCountAsScarceSpace(t *testing.T) {
+	for _, c := range []struct{ blocks, inodes, freeInodes, want uint64 }{
+		{900, 100, 60, 900},
+		{900, 100, 10, 100},
+		{50, 100, 10, 50},
+		{900, 0, 0, 900},
+		{900, 100, 0, 900},
+		{900, 100, 1<<64 - 1, 900},
+	} {
+		got := usageOf(&unix.Statfs_t{Bsize: 1, Blocks: 1000, Bavail: c.blocks, Files: c.inodes, Ffree: c.freeInodes})
+		if got != (Usage{Total: 1000, Free: int64(c.want)}) {
+			t.Errorf("%+v: %+v", c, got)
+		}
+	}
+}
