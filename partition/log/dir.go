@@ -252,8 +252,15 @@ func (d *Dir) Close() error {
 	}
 	var work errgroup.Group
 	work.SetLimit(parallelSyncs)
+	var unfinished atomic.Bool // a log is synced, but has to be recovered
 	for _, l := range d.openLogs() {
-		work.Go(func() error { return l.close(l.Failed() == nil) })
+		work.Go(func() error {
+			if l.Failed() == nil && l.recovery.Load() < l.end.Load() && !d.maySnapshot() {
+				unfinished.Store(true)
+				return errors.Join(l.Sync(), l.close(false))
+			}
+			return l.close(l.Failed() == nil)
+		})
 	}
 	err = errors.Join(err, work.Wait(), d.journal.close())
 	if failed := d.Failed(); failed != nil {
@@ -262,7 +269,10 @@ func (d *Dir) Close() error {
 		}
 		return errors.Join(failed, d.lock.Close())
 	}
-	if err == nil {
+	if err == nil && unfinished.Load() {
+		d.logger.Warn("the disk is too full for producer snapshots; all records are synced, and the next start recovers the logs")
+		err = d.writeCheckpoints(checkpointFiles...)
+	} else if err == nil {
 		err = d.writeStopped()
 	}
 	return errors.Join(err, d.lock.Close())

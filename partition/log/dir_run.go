@@ -141,7 +141,7 @@ func (d *Dir) advanceLagging(ctx context.Context) error {
 	}
 	slices.SortFunc(logs, func(a, b lagging) int { return cmp.Compare(b.lag, a.lag) })
 	for _, next := range logs[:min(len(logs), advancesPerCheckpoint)] {
-		if ctx.Err() != nil {
+		if ctx.Err() != nil || !d.maySnapshot() {
 			break
 		}
 		err = errors.Join(err, next.log.advanceRecoveryPoint(true))

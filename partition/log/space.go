@@ -15,7 +15,7 @@ import (
 // Writers stop in this order as the disk fills up, and each resumes by itself:
 //
 //	free < 10 %          producers of the tenants that store more than the average, if there are several
-//	free < reserve       producers, preallocation
+//	free < reserve       producers; a little earlier preallocation, and producer snapshots at the end of a log
 //	free < reserve / 2   followers, compaction, new partitions
 //	never                markers of open transactions, checkpoints, deletion
 //
@@ -42,12 +42,9 @@ func (d *Dir) checkSpace() error {
 		d.space.reserve.Store(0)
 		return nil
 	}
-	usage, err := d.Usage()
+	usage, err := d.unpromised()
 	if err != nil {
 		return err
-	}
-	if promised := d.options.PromisedBytes; promised != nil {
-		usage.Free = max(usage.Free-promised(), 0)
 	}
 	limit := cmp.Or(d.options.SoftFreeBytes, budget.DiskReserve(usage.Total))
 	d.space.free.Store(usage.Free)
@@ -160,6 +157,33 @@ func (d *Dir) preallocate(f vfs.File, n int64) error {
 
 // newLogBytes is what the directory and the first files of a partition take.
 const newLogBytes = 32 << 10
+
+// snapshotBytes is an estimate of what a log adds when its recovery point moves to its end.
+const snapshotBytes = 16 << 10
+
+// maySnapshot reports whether there is room to move a recovery point to the end of its log. That only shortens the next
+// start, so it must not get producers rejected.
+func (d *Dir) maySnapshot() bool {
+	d.readFree()
+	return d.mayPreallocate(snapshotBytes)
+}
+
+// readFree renews the estimate of the free space before files are created, whose cost in blocks and inodes depends on
+// the file system.
+func (d *Dir) readFree() {
+	if usage, err := d.unpromised(); err == nil { // maintenance reports an error
+		d.space.free.Store(usage.Free)
+	}
+}
+
+// unpromised is Usage without the space that the metadata is going to need.
+func (d *Dir) unpromised() (vfs.Usage, error) {
+	usage, err := d.Usage()
+	if promised := d.options.PromisedBytes; promised != nil {
+		usage.Free = max(usage.Free-promised(), 0)
+	}
+	return usage, err
+}
 
 // cleanerFS is the file system of a Dir on which compaction stops at the reserve.
 type cleanerFS struct {

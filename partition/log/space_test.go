@@ -149,3 +149,47 @@ func TestATenantStaysHeavyUntilItsDeletedFilesAreGone(t *testing.T) {
 		t.Error("the deleted files wait for their delay on a nearly full disk")
 	}
 }
+
+func TestSnapshotsDoNotUseTheReserve(t *testing.T) {
+	w, rng := newTestWorld(t, testConfig())
+	w.d.options.SoftFreeBytes = testReserve
+	must(t, w.append(rng))
+	must(t, w.sync())
+	must(t, w.append(rng))
+	leaveFree(t, w.m, w.d, testReserve+1)
+	end := w.l.EndOffset()
+	must(t, w.d.advanceLagging(t.Context()))
+	must(t, w.d.Close())
+	if _, err := w.m.Stat(snapshotPath(w.l.path, end)); err == nil {
+		t.Error("a snapshot was written")
+	}
+	w.m = w.m.CrashLoseAll()
+	must(t, w.open())
+	if w.l.EndOffset() != end || w.l.Lacks() != nil {
+		t.Errorf("the log ends at %d of %d, and lacks %v", w.l.EndOffset(), end, w.l.Lacks())
+	}
+	must(t, w.checkReads(rng))
+}
+
+func TestAHeavyTenantIsKnownRightAfterAStart(t *testing.T) {
+	w, rng := newTestWorld(t, testConfig())
+	for w.l.Size() < 64<<10 {
+		must(t, w.append(rng))
+	}
+	small := Ident{Tenant: "small", Topic: "t", TopicID: uuid.ID{9}}
+	_, err := w.d.Open(small, w.cfg)
+	must(t, err)
+	must(t, w.d.Close())
+	leaveFree(t, w.m, w.d, 6<<10)
+	w.options.SoftFreeBytes = 1 << 10
+	d, err := w.openDir()
+	must(t, err)
+	for _, id := range []Ident{w.id, small} {
+		_, err := d.Open(id, w.cfg)
+		must(t, err)
+	}
+	must(t, d.Registered())
+	if !d.isHeavy(w.id.Tenant) || d.isHeavy(small.Tenant) {
+		t.Errorf("heavy tenants: %v", d.space.heavy.Load())
+	}
+}

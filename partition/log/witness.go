@@ -98,6 +98,7 @@ func (d *Dir) Registered() error {
 		}
 	}
 	d.told.Store(true)
+	_ = d.checkSpace() // the tenants' sizes are known only now; maintenance reports an error
 	return d.writeCheckpoints(slices.Concat([]string{logStartFile}, witnessFiles)...)
 }
 
