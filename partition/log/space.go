@@ -15,7 +15,8 @@ import (
 // Writers stop in this order as the disk fills up, and each resumes by itself:
 //
 //	free < 10 %          producers of the tenants that store more than the average, if there are several
-//	free < reserve       producers; a little earlier preallocation, and producer snapshots at the end of a log
+//	free < 2 * reserve   producer snapshots at the end of a log
+//	free < reserve       producers, preallocation
 //	free < reserve / 2   followers, compaction, new partitions
 //	never                markers of open transactions, checkpoints, deletion
 //
@@ -162,10 +163,11 @@ const newLogBytes = 32 << 10
 const snapshotBytes = 16 << 10
 
 // maySnapshot reports whether there is room to move a recovery point to the end of its log. That only shortens the next
-// start, so it must not get producers rejected.
+// start, so it stops well before indexing and producers do.
 func (d *Dir) maySnapshot() bool {
 	d.readFree()
-	return d.mayPreallocate(snapshotBytes)
+	free, reserve := d.freeAfter(snapshotBytes)
+	return free >= 2*reserve
 }
 
 // readFree renews the estimate of the free space before files are created, whose cost in blocks and inodes depends on
