@@ -256,6 +256,7 @@ type Guard func(leaderEpoch int32) (log.AppendOptions, error)
 
 // AppendIf is Append unless guard, which may be nil, returns an error.
 func (r *Replica) AppendIf(batch []byte, acks Acks, waiter AckWaiter, guard Guard) (log.Appended, error) {
+	r.log.AwaitRoom() // before the lock, which logMoved needs for the group commit to end
 	r.mu.Lock()
 	var options log.AppendOptions
 	err := r.core.MayAppend(acks == AcksAll)
@@ -267,7 +268,7 @@ func (r *Replica) AppendIf(batch []byte, acks Acks, waiter AckWaiter, guard Guar
 		return log.Appended{}, err
 	}
 	r.cutLocked(options.BackupPoint)
-	options.LeaderEpoch = int32(r.core.Epoch())
+	options.LeaderEpoch, options.HasRoom = int32(r.core.Epoch()), true
 	appended, err := r.log.Append(batch, options)
 	if err != nil {
 		r.mu.Unlock()

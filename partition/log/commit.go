@@ -27,6 +27,8 @@ type commitQueue struct {
 	mu      sync.Mutex // guards the fields below and commitState of every log
 	pending []*Log
 	blocked []*Log // could not be synced for want of space; tried again by maintenance
+	// unsynced counts each tenant's logs that are pending or in the commit under way.
+	unsynced map[string]int
 }
 
 // commitState is a log's place in the commitQueue.
@@ -37,7 +39,7 @@ type commitState struct {
 }
 
 func newCommitQueue() *commitQueue {
-	return &commitQueue{wake: make(chan struct{}, 1), due: deadline.New()}
+	return &commitQueue{wake: make(chan struct{}, 1), due: deadline.New(), unsynced: map[string]int{}}
 }
 
 // add queues a log for the next commit.
@@ -47,6 +49,7 @@ func (q *commitQueue) add(l *Log) {
 	if !queued {
 		l.commit.queued = true
 		q.pending = append(q.pending, l)
+		q.unsynced[l.id.Tenant]++
 	}
 	q.mu.Unlock()
 	if !queued {
@@ -86,6 +89,23 @@ func (q *commitQueue) take(logs []*Log) []*Log {
 	clear(q.pending)
 	q.pending = q.pending[:0]
 	return logs
+}
+
+// finish ends the commit of the logs that take returned.
+func (q *commitQueue) finish(logs []*Log) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for _, l := range logs {
+		if q.unsynced[l.id.Tenant]--; q.unsynced[l.id.Tenant] == 0 {
+			delete(q.unsynced, l.id.Tenant)
+		}
+	}
+}
+
+func (q *commitQueue) unsyncedOf(tenant string) int {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.unsynced[tenant]
 }
 
 // block remembers a log whose sync found no space.
@@ -138,6 +158,7 @@ func (d *Dir) commit(logs []*Log) {
 	started, all := time.Now(), len(logs)
 	d.syncing.Store(&started)
 	defer d.syncing.Store(nil)
+	defer d.commits.finish(logs)
 	d.writeback.committed(&started, logs)
 	for len(logs) > directSyncs {
 		n := d.journal.commit(logs)

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"sync"
-	"time"
 
 	"github.com/chronik-stream/chronik/internal/vfs"
 )
@@ -18,7 +17,7 @@ var errSegmentGone = errors.New("segment is gone")
 type fileCache struct {
 	fs   vfs.FS
 	max  int
-	most int // see awaitRoom; 0 is no bound
+	most int // see Log.AwaitRoom; 0 is no bound
 
 	mu   sync.Mutex // guards the fields below and those of every handle that say so
 	open int
@@ -72,16 +71,6 @@ func (h *handle) acquire() (vfs.File, error) {
 	return f, nil
 }
 
-// awaitRoom waits while most files are open and all in use. It is for appends, which keep their file until the next group
-// commit: that needs some more descriptors to end, and a burst of writes to more partitions than the process may have files
-// would take them all. Readers must not wait here: one fetch holds the files of all its partitions until it is answered.
-func (c *fileCache) awaitRoom() {
-	began := time.Now()
-	for c.most > 0 && c.crowded() && time.Since(began) < roomPatience {
-		time.Sleep(roomPause)
-	}
-}
-
 // mayHold reports whether a view may keep the file of h open. A fetch has a view of each of its partitions until its
 // client has taken the response, so a few wide fetches could otherwise take every descriptor of the process.
 func (h *handle) mayHold() bool {
@@ -113,15 +102,11 @@ func (r reopeningFile) ReadAt(p []byte, off int64) (int, error) {
 	return f.ReadAt(p, off)
 }
 
-const (
-	roomPatience = 5 * time.Second
-	roomPause    = time.Millisecond
-)
-
+// crowded reports whether the most files are open, and all of them are in use.
 func (c *fileCache) crowded() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.open >= c.most && c.idle.next == &c.idle
+	return c.most > 0 && c.open >= c.most && c.idle.next == &c.idle
 }
 
 // adopt makes f, which was just opened, the file of h, with one reference.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"time"
 
 	"github.com/chronik-stream/chronik/internal/invariant"
 	"github.com/chronik-stream/chronik/wire/record"
@@ -23,6 +24,8 @@ type AppendOptions struct {
 	// BackupPoint is that of the metadata by which a transactional batch or a marker was judged. The log ignores it; see
 	// partition.Replica.Cut.
 	BackupPoint uint64
+	// HasRoom says that the caller has called Log.AwaitRoom, so Append does not.
+	HasRoom bool
 
 	// awaited marks a decided marker whose transaction is open in this log. Consumers wait for it, so it is written even
 	// at a limit. Other markers are not exempt, or empty transactions could fill the disk.
@@ -55,6 +58,9 @@ type appendSet struct {
 // ErrClosed, ErrUnexpectedOffset, those of the producer rules, or record.ErrCorrupt. A write that fails
 // for want of space is cut off again; any other failure of the disk fails the directory.
 func (l *Log) Append(batch []byte, o AppendOptions) (Appended, error) {
+	if !o.HasRoom {
+		l.AwaitRoom()
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	o.awaited = o.Decided && l.endsOpenTransactionLocked(batch)
@@ -67,6 +73,27 @@ func (l *Log) Append(batch []byte, o AppendOptions) (Appended, error) {
 		}
 	}
 	return l.appendLocked(batch, o)
+}
+
+const (
+	roomPatience = 5 * time.Second
+	roomPause    = time.Millisecond
+	// A tenant waits for room only if its unsynced logs hold more than 1/roomPart of MaxOpenFiles.
+	roomPart = 8
+)
+
+// AwaitRoom waits for a group commit if descriptors are short and the log's tenant holds many. An append keeps its file
+// open until it is synced, so a burst of writes to many partitions could otherwise take every descriptor. The group
+// commit locks logs and calls their listeners, so the caller must not hold a lock that either needs.
+func (l *Log) AwaitRoom() {
+	d := l.dir
+	short := func() bool { return d.files.crowded() && d.commits.unsyncedOf(l.id.Tenant) > d.files.max/roomPart }
+	if l.config().FlushMode != Sync || !short() {
+		return
+	}
+	for began := time.Now(); short() && time.Since(began) < roomPatience; {
+		time.Sleep(roomPause)
+	}
 }
 
 func (l *Log) endsOpenTransactionLocked(marker []byte) bool {
@@ -211,9 +238,6 @@ func (l *Log) checkProducerLocked(b record.Batch, before []byte, o AppendOptions
 // writeLocked puts bytes at the end of the active segment. After an error the file ends where it did.
 func (l *Log) writeLocked(data []byte) error {
 	s := l.activeLocked()
-	if l.config().FlushMode == Sync && !s.pinned {
-		l.dir.files.awaitRoom()
-	}
 	f, err := s.file.acquire()
 	if err != nil {
 		return err
