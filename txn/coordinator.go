@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"runtime"
 	"sync"
 	"time"
 
@@ -12,7 +13,9 @@ import (
 
 	"github.com/chronik-stream/chronik/cluster"
 	"github.com/chronik-stream/chronik/hosting"
+	"github.com/chronik-stream/chronik/internal/budget"
 	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/fair"
 	"github.com/chronik-stream/chronik/internal/tasks"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
@@ -37,10 +40,11 @@ type Coordinator struct {
 	o       Options
 	life    context.Context
 	metrics *metrics
+	rounds  *budget.Pool // of markers, under way
+	appends *fair.Pool   // one turn for each core; see markersPerTurn
 
 	mu      sync.Mutex // guards the fields below; nobody waits under it
 	endings map[Key]*ending
-	rounds  int // under way
 }
 
 // ErrUnavailable means that the metadata log or the coordinator has not answered. The request may take effect all the same, and is safe to repeat.
@@ -49,6 +53,7 @@ var ErrUnavailable = errors.New("the coordinator of the transaction is not avail
 // New makes the coordinator of a node whose metadata log is open. No marker is sent after life.
 func New(life context.Context, o Options) *Coordinator {
 	c := &Coordinator{o: o, life: life, endings: map[Key]*ending{}}
+	c.rounds, c.appends = budget.NewPool("marker_rounds", maxRounds), fair.NewPool(int64(runtime.GOMAXPROCS(0)))
 	c.metrics = newMetrics(o.Registerer, c)
 	return c
 }

@@ -19,13 +19,36 @@ const (
 	requestWait = 500 * time.Millisecond
 	// maxRounds bounds the transactions whose markers are under way. Others have their turn when the coordinator tends them.
 	maxRounds = 4096
+	// markersPerTurn is how many markers a leader appends for one transaction before it turns to another tenant.
+	markersPerTurn = 16
+	// pausePerMarker and maxPause bound the pause between the rounds of a transaction that makes no progress.
+	pausePerMarker, maxPause = 10 * time.Millisecond, 5 * time.Second
 )
 
 // ending is how far the markers of a decided transaction have come. They are sent in rounds, each to the leaders of that moment.
 type ending struct {
-	begun   uint64
-	missing []raftmeta.TopicPartition // replaced, never changed
-	round   chan struct{}             // closed when the round under way is over; nil between rounds
+	begun             uint64
+	missing           []raftmeta.TopicPartition // replaced, never changed
+	round             chan struct{}             // closed when the round under way is over; nil between rounds
+	progressed, tried time.Time                 // when missing last shrank, and when the last round ended
+}
+
+// pauses reports whether the next round should wait. Markers can fail for hours, as on a full disk, and each attempt
+// costs CPU for every partition.
+func (e *ending) pauses(now time.Time) bool {
+	pause := min(e.tried.Sub(e.progressed)/4, time.Duration(len(e.missing))*pausePerMarker, maxPause)
+	return now.Sub(e.tried).Abs() < pause
+}
+
+// retry is mark, unless the transaction pauses.
+func (c *Coordinator) retry(t *raftmeta.Transaction, now time.Time) {
+	c.mu.Lock()
+	e := c.endings[KeyOf(t)]
+	pauses := e != nil && e.begun == t.Begun && e.pauses(now)
+	c.mu.Unlock()
+	if !pauses {
+		c.mark(t)
+	}
 }
 
 // mark begins a round for a decided transaction, and returns the one that is under way. It is nil if there is none.
@@ -34,14 +57,17 @@ func (c *Coordinator) mark(t *raftmeta.Transaction) <-chan struct{} {
 	defer c.mu.Unlock()
 	e := c.endings[KeyOf(t)]
 	if e == nil || e.begun < t.Begun {
-		e = &ending{begun: t.Begun, missing: t.Partitions}
+		e = &ending{begun: t.Begun, missing: t.Partitions, progressed: c.o.Now()}
 		c.endings[KeyOf(t)] = e
 	}
-	if e.begun != t.Begun || e.round != nil || len(e.missing) == 0 || c.rounds >= maxRounds {
+	if e.begun != t.Begun || e.round != nil || len(e.missing) == 0 {
 		return e.round
 	}
+	held, ok := c.rounds.Try(t.Tenant, 1)
+	if !ok {
+		return nil
+	}
 	e.round = make(chan struct{})
-	c.rounds++
 	partitions := e.missing
 	c.o.Tasks.Go(func() {
 		missing := c.sendMarkers(t, partitions)
@@ -49,7 +75,10 @@ func (c *Coordinator) mark(t *raftmeta.Transaction) <-chan struct{} {
 		defer c.mu.Unlock()
 		close(e.round)
 		e.missing, e.round = missing, nil
-		c.rounds--
+		if e.tried = c.o.Now(); len(missing) < len(partitions) {
+			e.progressed = e.tried
+		}
+		held.Release()
 	})
 	return e.round
 }
@@ -135,11 +164,15 @@ func (c *Coordinator) writeMarkers(ctx context.Context, order Order, partitions 
 		return partitions
 	}
 	outcomes := make([]chan error, len(partitions))
-	for i, p := range partitions {
-		if h := c.o.Host.Get(hosting.Key{Topic: p.TopicID, Number: p.Partition}); h != nil {
-			outcomes[i] = make(chan error, 1)
-			order.Mark(c.o.Meta.Image, p, h.Replica, c.o.Now(), func(err error) { outcomes[i] <- err })
+	for from := 0; from < len(partitions) && c.appends.Take(ctx, order.Tenant, 1) == nil; from += markersPerTurn {
+		for i := from; i < min(from+markersPerTurn, len(partitions)); i++ {
+			p := partitions[i]
+			if h := c.o.Host.Get(hosting.Key{Topic: p.TopicID, Number: p.Partition}); h != nil {
+				outcomes[i] = make(chan error, 1)
+				order.Mark(c.o.Meta.Image, p, h.Replica, c.o.Now(), func(err error) { outcomes[i] <- err })
+			}
 		}
+		c.appends.Give(1)
 	}
 	for i, outcome := range outcomes {
 		if outcome == nil || await(ctx, outcome) != nil {

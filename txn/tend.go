@@ -42,7 +42,7 @@ func (c *Coordinator) Run(ctx context.Context) error {
 		}
 		chores, unmarked := Duties(img, c.o.NodeID, now, c.isMarked)
 		for _, t := range unmarked {
-			c.mark(t)
+			c.retry(t, now)
 		}
 		if after := c.o.Config().IDExpiration; len(expiries) == 0 && now.Sub(looked) >= min(expireEvery, after) {
 			expiries, looked = expired(img, c.o.NodeID, now, after, c.o.Meta.HasManyTransactionalIDs), now

@@ -124,9 +124,23 @@ func (p *Pool) Wait(ctx context.Context, tenant string, n int64) (Reservation, e
 	return Reservation{pool: p, tenant: tenant}, p.reject(tenant, n)
 }
 
+// shareLocked is the most that a tenant may hold now. What Set has given another tenant beyond the largest share does
+// not count, or that tenant would lock out all others.
+func (p *Pool) shareLocked(tenant string) int64 {
+	others := p.used - p.tenants[tenant]
+	if largest := p.Largest(); others > largest {
+		for other, held := range p.tenants {
+			if other != tenant {
+				others -= max(held-largest, 0)
+			}
+		}
+	}
+	return Share(p.limit, others)
+}
+
 func (p *Pool) takeLocked(tenant string, n int64) bool {
 	held := p.tenants[tenant]
-	if n > Share(p.limit, p.used-held)-held {
+	if n > p.shareLocked(tenant)-held {
 		return false
 	}
 	p.tenants[tenant] = held + n
@@ -156,7 +170,7 @@ func (p *Pool) reject(tenant string, n int64) error {
 	held := p.tenants[tenant]
 	err := &ExceededError{
 		Resource: p.reporter.resource, Tenant: tenant,
-		Requested: n, Held: held, Share: Share(p.limit, p.used-held), Limit: p.limit,
+		Requested: n, Held: held, Share: p.shareLocked(tenant), Limit: p.limit,
 	}
 	p.mu.Unlock()
 	p.reporter.Report(err)
@@ -214,7 +228,7 @@ func (p *Pool) crowded(tenant string) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	held := p.tenants[tenant]
-	return held > Share(p.limit, p.used-held)/2
+	return held > p.shareLocked(tenant)/2
 }
 
 // Ample reports whether a tenant would hold at most a quarter of its share with n more.
@@ -225,7 +239,7 @@ func (p *Pool) Ample(tenant string, n int64) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	held := p.tenants[tenant]
-	return held+n <= Share(p.limit, p.used-held)/4
+	return held+n <= p.shareLocked(tenant)/4
 }
 
 // Merge takes over another reservation. Unless r holds nothing, both must be of the same pool and tenant.

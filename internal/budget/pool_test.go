@@ -100,3 +100,16 @@ func TestTryIsSilentAndDoesNotOvertake(t *testing.T) {
 		first.Release()
 	})
 }
+
+func TestATenantBeyondTheLimitLeavesTheOthersTheirShare(t *testing.T) {
+	p := NewPool("test", 160)
+	greedy, _ := p.Reserve("greedy", 0)
+	greedy.Set(1000)
+	other, err := p.Reserve("other", 30)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if other.Grow(1) == nil || greedy.Grow(1) == nil {
+		t.Error("a tenant got more than its share")
+	}
+}

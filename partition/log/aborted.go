@@ -68,7 +68,7 @@ func (l *Log) follow(p *producerStates, s *segment, b record.Batch, now time.Tim
 		s.aborted.add(t)
 		l.hasAborted.Store(true)
 	}
-	return p.update(b, now)
+	return l.updateProducers(p, b, now)
 }
 
 // abortedIn lists the transactions that may have aborted records in [from, end), by their markers. These can lie any number of

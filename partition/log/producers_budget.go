@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/chronik-stream/chronik/wire/record"
 )
 
 const (
@@ -25,6 +27,18 @@ func (l *Log) admitProducerLocked() error {
 			ErrTooManyProducers, crowdedExpiration, err)
 	}
 	return nil
+}
+
+// updateProducers takes a batch into p. A marker cannot be rejected, so the state of a producer that has only a marker
+// here expires at once unless memory is ample. It holds no sequence number and no transaction, and the metadata fences
+// transactional batches without it (replication.md 17.4).
+func (l *Log) updateProducers(p *producerStates, b record.Batch, now time.Time) error {
+	onlyMarker := b.IsControl() && p.producers[b.ProducerID()] == nil
+	err := p.update(b, now)
+	if onlyMarker && !l.dir.options.ProducerMemory.Ample(l.id.Tenant, int64(len(p.producers))*producerBytes) {
+		delete(p.producers, b.ProducerID())
+	}
+	return err
 }
 
 // countProducersLocked makes the reservation match the state. State that a leader sent or recovery found is never

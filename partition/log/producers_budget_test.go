@@ -85,3 +85,32 @@ func TestProducerStateHasABudget(t *testing.T) {
 	}
 	must(t, send(w.l, 6, 0))
 }
+
+func TestMarkersOfUnknownProducersStayWithinTheBudget(t *testing.T) {
+	for name, o := range map[string]AppendOptions{
+		"coordinator": {Decided: true}, "operator": {}, "follower": {Replicated: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w, _ := newTestWorld(t, testConfig())
+			reopen := func() {
+				w.options.ProducerMemory = budget.NewPool("producer_state_bytes", 32*producerBytes)
+				w.m = w.m.CrashLoseAll()
+				must(t, w.open())
+			}
+			reopen()
+			for id := range int64(100) {
+				b := marker(t, id, record.Producer{ID: id}, record.Marker{})
+				b.Stamp(id, 0)
+				_, err := w.l.Append(b, o)
+				must(t, err)
+			}
+			must(t, w.l.Sync())
+			for _, when := range []string{"after the markers", "after a crash"} {
+				if pool := w.options.ProducerMemory; pool.Used() == 0 || pool.Used() > pool.Largest()/4 {
+					t.Errorf("%s: %d of %d bytes are in use", when, pool.Used(), pool.Largest())
+				}
+				reopen()
+			}
+		})
+	}
+}

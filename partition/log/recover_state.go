@@ -423,7 +423,7 @@ func (l *Log) producersAt(offset int64) (producerStates, error) {
 		if err != nil {
 			return err
 		}
-		return p.update(batch, now)
+		return l.updateProducers(&p, batch, now)
 	})
 	return p, err
 }
