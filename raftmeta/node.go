@@ -26,6 +26,7 @@ type Node struct {
 	transport raft.Transport
 	feed      *feed
 	proposals *proposals
+	catchUps  *catchUps
 	forward   Forward          // nil in a cluster of one
 	outcomes  *outcomes        // nil without forward
 	committed chan committedBy // by the leader for this server, which may not know it yet; see tellAll
@@ -66,13 +67,14 @@ func Open(o Options) (*Node, error) {
 		return nil, err
 	}
 	n := &Node{
-		id:      raft.ServerID(o.ServerID),
-		forward: o.Forward,
-		feed:    newFeed(),
-		metrics: newMetrics(o.Registerer),
-		log:     o.Logger,
-		dead:    make(chan struct{}),
-		closed:  make(chan struct{}),
+		id:       raft.ServerID(o.ServerID),
+		forward:  o.Forward,
+		feed:     newFeed(),
+		catchUps: newCatchUps(),
+		metrics:  newMetrics(o.Registerer),
+		log:      o.Logger,
+		dead:     make(chan struct{}),
+		closed:   make(chan struct{}),
 	}
 	n.life, n.end = context.WithCancel(context.Background())
 	if o.Forward != nil {
@@ -275,27 +277,6 @@ func (n *Node) Barrier(ctx context.Context) error {
 	}
 	if err != nil {
 		return fmt.Errorf("barrier: %w", err)
-	}
-	return nil
-}
-
-// CatchUp returns once this node has applied everything that was committed before the call, on whichever node. It commits an
-// entry without commands for it, so it fails like Propose where no leader is to be had.
-func (n *Node) CatchUp(ctx context.Context) error {
-	done, err := n.proposals.disk.admitCatchUp(ctx)
-	if err != nil {
-		return fmt.Errorf("catch up: %w", err)
-	}
-	defer done()
-	err = n.ask(ctx, func() raft.Future {
-		return futureOf(func() error {
-			response, err := n.apply(beginEntry(stamp{}))
-			_, err = entryOutcomes(response, err, 0)
-			return err
-		})
-	})
-	if err != nil {
-		return fmt.Errorf("catch up: %w", err)
 	}
 	return nil
 }
