@@ -315,7 +315,7 @@ func (b *Broker) initServices(background, requests context.Context) (err error) 
 	}
 	b.tenants = tenants.New(tenants.Options{
 		NodeID: b.nodeID, Meta: b.meta, Cluster: b.cluster, Host: b.host, Groups: b.groups, Now: b.now, Logger: b.logger, Registerer: b.options.Registry,
-		IndexDir: indexDir, Index: b.searching.IndexOf,
+		IndexDir: indexDir, Index: b.searching.IndexOf, Budget: b.budget,
 	})
 	b.api = kafkaapi.New(requests, kafkaapi.Options{
 		NodeID: b.nodeID, Epoch: b.brokerEpoch.Load, Rack: b.options.Rack, Levels: b.options.levels, Settings: b.settings, Rights: b.rights, Quotas: b.quotas,

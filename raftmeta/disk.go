@@ -39,6 +39,8 @@ const (
 	snapshotCopies = snapshotsKept + 1
 	// replicaDiskBytes is about what an empty partition takes, and replicaSnapshotBytes its part of a snapshot.
 	replicaDiskBytes, replicaSnapshotBytes = 16 << 10, 128
+	// replicaInodes is about what a partition with one segment and a search index takes.
+	replicaInodes = 10
 )
 
 // diskError is ErrDiskFull on a disk that is not at its reserve yet.
@@ -48,6 +50,7 @@ const (
 	errTooLargeForDisk diskError = "the change is too large for the free disk space; send it in smaller parts, or free up the disk"
 	errBacklogFull     diskError = "the metadata log has used its share of the free disk space; retry, or free up the disk"
 	errTenantDiskShare diskError = "the tenant's metadata has used its share of the free disk space; delete some, or free up the disk"
+	errTenantInodes    diskError = "the tenant's partitions have used their share of the inodes; delete topics, or enlarge the disk"
 )
 
 func (e diskError) Error() string { return string(e) }
@@ -62,14 +65,15 @@ type diskSpace struct {
 	// requestSnapshot is the compactor's, which would otherwise wait for the entries that are being rejected.
 	requestSnapshot func()
 
-	mu      sync.Mutex       // guards the fields below
-	applied int64            // bytes of all entries that this process has applied
-	covered snapshotPoint    // of the newest snapshot
-	queued  int64            // admitted, and not applied yet
-	added   map[string]int64 // by tenant: admitted since the newest snapshot ended
-	newest  int64            // size of the newest snapshot
-	stored  int64            // bytes of all snapshots, including one that is being written
-	changed chan struct{}    // closed by the next update; nil unless a command waits
+	mu       sync.Mutex       // guards the fields below
+	applied  int64            // bytes of all entries that this process has applied
+	covered  snapshotPoint    // of the newest snapshot
+	queued   int64            // admitted, and not applied yet
+	added    map[string]int64 // by tenant: admitted since the newest snapshot ended
+	replicas map[string]int64 // by tenant: admitted, and not applied yet
+	newest   int64            // size of the newest snapshot
+	stored   int64            // bytes of all snapshots, including one that is being written
+	changed  chan struct{}    // closed by the next update; nil unless a command waits
 }
 
 // snapshotPoint is diskSpace.applied and the sizeBound of the metadata when a snapshot began.
@@ -79,7 +83,7 @@ func newDiskSpace(usage func() (vfs.Usage, error), image func() *Image, node *bu
 	if node == nil {
 		return nil
 	}
-	d := &diskSpace{usage: usage, image: image, node: node, added: map[string]int64{}}
+	d := &diskSpace{usage: usage, image: image, node: node, added: map[string]int64{}, replicas: map[string]int64{}}
 	d.reporter = node.NewReporter("metadata_disk", d.backlogLimit, func() int64 {
 		d.mu.Lock()
 		defer d.mu.Unlock()
@@ -149,7 +153,14 @@ func (d *diskSpace) admit(ctx context.Context, tenant string, cmd Command, size 
 		}
 		return nil, err
 	}
-	return func() { d.update(func() { d.queued -= size }) }, nil
+	return func() { d.update(func() { d.queueLocked(tenant, -size, -growth[partitionReplicas]) }) }, nil
+}
+
+func (d *diskSpace) queueLocked(tenant string, size, replicas int64) {
+	d.queued += size
+	if d.replicas[tenant] += replicas; d.replicas[tenant] == 0 {
+		delete(d.replicas, tenant)
+	}
 }
 
 // admitCatchUp is admit for an entry without commands. Any client can cause one, by naming a topic that does not exist.
@@ -162,15 +173,28 @@ func (d *diskSpace) admitCatchUp(ctx context.Context) (done func(), err error) {
 func (d *diskSpace) reserve(
 	tenant string, cmd Command, size int64, growth usage,
 ) (exceeded budget.ExceededError, changed <-chan struct{}, err error) {
-	im := d.image()
 	free, reserve := d.free()
 	limit := backlogLimit(free, reserve)
 	// A tenant leaves half of what remains before indexing stops, but a small one goes on as long as any can.
 	tenantShare := max((free-reserve-reserve/4)/2, reserve/16)
 	exceeded = budget.ExceededError{Tenant: tenant, Requested: size, Share: limit, Limit: limit}
+	replicas, inodes := growth[partitionReplicas], int64(0)
+	if replicas > 0 {
+		u, _ := d.usage() // a disk that cannot be measured has no limit
+		inodes = u.Inodes
+	}
 
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	im := d.image() // under the lock, so that it has the replicas that are no longer queued
+	if replicas > 0 {
+		growth[partitionReplicas] += d.replicas[tenant]
+	}
+	if inodes > 0 && im.tenants.Len() > 0 {
+		if use := im.inodesOf(tenant, growth[partitionReplicas], inodes); use.Held+use.Requested > use.Share {
+			return use, nil, errTenantInodes
+		}
+	}
 	if classOf(cmd) == freeing {
 		growth, exceeded.Share = usage{}, 2*limit
 	}
@@ -197,9 +221,20 @@ func (d *diskSpace) reserve(
 		exceeded.Held, exceeded.Share = held, tenantShare
 		return exceeded, nil, errTenantDiskShare
 	}
-	d.queued += size
+	d.queueLocked(tenant, size, replicas)
 	d.added[tenant] += size + entryOverhead
 	return exceeded, nil, nil
+}
+
+// inodesOf estimates how many of a node's inodes a tenant's replicas take, and how many some more would.
+func (im *Image) inodesOf(tenant string, more, limit int64) budget.ExceededError {
+	inodes := func(replicas int64) int64 { return replicas * replicaInodes / int64(max(im.brokers.Len(), 1)) }
+	held := im.usageOf(tenant)[partitionReplicas]
+	others := inodes(im.usage[partitionReplicas] - held)
+	return budget.ExceededError{
+		Tenant: tenant, Requested: inodes(more), Held: inodes(held), Limit: limit,
+		Share: shareOf(partitionReplicas, limit, others, im.tenants.Len(), false),
+	}
 }
 
 // diskBytesOf estimates the disk space of a tenant's partitions or of its other metadata, whichever growth adds to.

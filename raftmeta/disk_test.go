@@ -341,3 +341,28 @@ func TestAQuietTenantKeepsItsShareOfTheDisk(t *testing.T) {
 	mustPropose(t, n, commit("second"))
 	mustPropose(t, n, &AlterACLs{Add: []ACL{{Tenant: "other", Principal: "User:u", Host: "*", Name: "wide"}}})
 }
+
+func TestATenantHasAShareOfTheInodes(t *testing.T) {
+	o := aloneOptions(t, t.TempDir())
+	o.diskUsage = func() (vfs.Usage, error) {
+		return vfs.Usage{Total: testDisk, Free: testDisk, Inodes: 100 * replicaInodes}, nil
+	}
+	n := openWithTenants(t, o, 4<<30)
+	topic := func(tenant string, partitions int) Command {
+		return &CreateTopic{
+			ID: numberedID(tenant, partitions), Tenant: tenant, Name: fmt.Sprint(partitions),
+			Assignments: slices.Repeat([][]int32{{1}}, partitions),
+		}
+	}
+	mustPropose(t, n, topic("greedy", 30))
+	inFlight, err := n.proposals.disk.admit(t.Context(), "greedy", topic("greedy", 31), 1, usage{partitionReplicas: 31})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := n.Propose(testContext(t), topic("greedy", 20)); !errors.Is(err, errTenantInodes) {
+		t.Errorf("beyond the share: %v", err)
+	}
+	inFlight()
+	mustPropose(t, n, topic("greedy", 20))
+	mustPropose(t, n, topic("other", 20))
+}

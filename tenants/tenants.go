@@ -21,6 +21,7 @@ import (
 	"github.com/chronik-stream/chronik/groups"
 	"github.com/chronik-stream/chronik/hosting"
 	"github.com/chronik-stream/chronik/httpapi"
+	"github.com/chronik-stream/chronik/internal/budget"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -34,6 +35,8 @@ type Options struct {
 	// IndexDir holds the search indexes, and Index returns the status of one, or nil. Without Index they do not count.
 	IndexDir string
 	Index    func(hosting.Key) *httpapi.Index
+	// Budget, if not nil, gets the size of each tenant's indexes.
+	Budget *budget.Node
 
 	Now        func() time.Time
 	Logger     *slog.Logger
@@ -99,11 +102,11 @@ func (k *Keeper) Run(ctx context.Context) error {
 
 func (k *Keeper) look(ctx context.Context) {
 	img := k.o.Meta.Image()
-	stored := map[string]int64{}
+	stored, indexed := map[string]int64{}, map[string]int64{}
 	limited := false
 	k.indexes.nextRound()
 	for t := range img.Tenants() {
-		stored[t.Name] = k.storedHere(img, t.Name)
+		stored[t.Name], indexed[t.Name] = k.storedHere(img, t.Name)
 		_, storage := t.Limits[raftmeta.LimitStorageBytes]
 		_, connections := t.Limits[raftmeta.LimitConnections]
 		limited = limited || storage || connections
@@ -111,7 +114,11 @@ func (k *Keeper) look(ctx context.Context) {
 			k.o.Groups.Forget(t.Name)
 		}
 	}
+	if len(stored) > 0 { // the default tenant has no limits, but it shares the disk with the others
+		_, indexed[""] = k.storedHere(img, "")
+	}
 	k.stored.Store(&stored)
+	k.o.Budget.SetIndexBytes(indexed)
 	if limited {
 		others := k.askOthers(ctx)
 		k.others.Store(&others)
@@ -121,7 +128,7 @@ func (k *Keeper) look(ctx context.Context) {
 
 // storedHere counts a partition's log where it is led, and its search index on every node that has one: the followers
 // usually do, and the leader does not.
-func (k *Keeper) storedHere(img *raftmeta.Image, tenant string) (bytes int64) {
+func (k *Keeper) storedHere(img *raftmeta.Image, tenant string) (bytes, ofIndexes int64) {
 	now := k.o.Now()
 	for t := range img.Topics(tenant) {
 		for i := range t.Partitions {
@@ -129,13 +136,13 @@ func (k *Keeper) storedHere(img *raftmeta.Image, tenant string) (bytes int64) {
 			if h == nil {
 				continue
 			}
-			bytes += k.indexes.of(h.Key, now)
+			ofIndexes += k.indexes.of(h.Key, now)
 			if t.Partitions[i].Leader == k.o.NodeID {
 				bytes += h.StoredBytes(img.Tier(t.ID, int32(i)))
 			}
 		}
 	}
-	return bytes
+	return bytes + ofIndexes, ofIndexes
 }
 
 // here is what each tenant uses on this node.

@@ -176,6 +176,9 @@ func (s *Shard) reserve(set *chunk.Set, o *chunk.Offer) error {
 	if err := set.Accepts(o); err != nil {
 		return err
 	}
+	if err := s.checkDisk(o.Bytes, 0); err != nil {
+		return err
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.copying = chunk.Range{From: o.Base, End: o.End}

@@ -261,7 +261,7 @@ func (f *feed) commit(to int64) error {
 	}
 	// The disk gets less than the input, but also what other batches have not persisted yet.
 	k := f.shard.keeper
-	if err := k.limits.Disk.Check(int64(f.keptBytes()) + k.memory.Load()); err != nil {
+	if err := f.shard.checkDisk(int64(f.keptBytes()), k.memory.Load()); err != nil {
 		return err
 	}
 	defer f.memory.Rewind(f.memory.Used())

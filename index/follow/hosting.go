@@ -224,7 +224,7 @@ func (s *Shard) open() error {
 		Logger: k.opt.Logger, Now: k.opt.Now, MaxBytes: k.limits.chunkBytes,
 	}
 	if vfs.Missing(vfs.OS{}, options.Dir) { // an index that exists must open, to be searched and to shrink
-		if err := k.limits.Disk.Check(0); err != nil {
+		if err := s.checkDisk(0, 0); err != nil {
 			return err
 		}
 	}

@@ -45,6 +45,16 @@ func newLimits(o *Options) limits {
 	return l
 }
 
+// checkDisk fails with budget.ErrDiskReserve unless n more bytes fit into the tenant's share of the disk, and into the
+// disk together with the unpersisted bytes of all tenants.
+func (s *Shard) checkDisk(n, unpersisted int64) error {
+	disk := s.keeper.limits.Disk
+	if p := s.Partition(); !p.Replica.Log().AdmitIndex(n) {
+		return disk.Reject(p.Tenant, n)
+	}
+	return disk.Check(n + unpersisted)
+}
+
 // atLimit reports whether err only says that a budget is used up. The budget has logged that, for all partitions.
 func atLimit(err error) bool {
 	var exceeded *budget.ExceededError

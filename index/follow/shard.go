@@ -210,7 +210,7 @@ func (s *Shard) progressed() {
 // Rebuild has the whole index built again. The old one answers meanwhile, except for its chunks in tiered storage: they
 // are given up, because a rebuild is also the remedy for a corrupt one.
 func (s *Shard) Rebuild(ctx context.Context) error {
-	if err := s.keeper.limits.Disk.Check(0); err != nil {
+	if err := s.checkDisk(0, 0); err != nil {
 		return err
 	}
 	if p, ok := s.tiered(); ok {

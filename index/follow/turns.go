@@ -171,7 +171,7 @@ func (s *Shard) advance(set *chunk.Set, p Partition, f *feed) (more bool, err er
 	if err := s.makeRoom(set); err != nil {
 		return false, err
 	}
-	if err := s.keeper.limits.Disk.Check(0); err != nil { // before the log is read in vain
+	if err := s.checkDisk(0, 0); err != nil { // before the log is read in vain
 		return false, err
 	}
 	if f.early = outruns(set, p, r.From); f.early {

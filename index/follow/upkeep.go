@@ -153,7 +153,7 @@ func (s *Shard) tidy(set *chunk.Set, maySeal bool) error {
 	if len(stale) == 0 {
 		return nil
 	}
-	if err := s.keeper.limits.Disk.Check(0); err != nil {
+	if err := s.checkDisk(0, 0); err != nil {
 		return err
 	}
 	s.keeper.metrics.rebuilds.WithLabelValues("stale").Inc()

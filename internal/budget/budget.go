@@ -43,7 +43,8 @@ type Node struct {
 	options    Options
 	rejections *prometheus.CounterVec
 	retries    *retries
-	promised   atomic.Int64 // see PromiseDisk
+	promised   atomic.Int64                     // see PromiseDisk
+	indexBytes atomic.Pointer[map[string]int64] // by tenant
 }
 
 // New derives the budgets of a node from the limits of its process.

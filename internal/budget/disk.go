@@ -25,6 +25,21 @@ func (n *Node) PromisedDisk() int64 {
 	return n.promised.Load()
 }
 
+// SetIndexBytes publishes the size of each tenant's search indexes on this node. It does nothing on a nil Node.
+func (n *Node) SetIndexBytes(byTenant map[string]int64) {
+	if n != nil {
+		n.indexBytes.Store(&byTenant)
+	}
+}
+
+// IndexBytes returns the last published size of a tenant's search indexes.
+func (n *Node) IndexBytes(tenant string) int64 {
+	if byTenant := n.indexBytes.Load(); byTenant != nil {
+		return (*byTenant)[tenant]
+	}
+	return 0
+}
+
 // Disk admits background writes to one file system. They stop where producers resume, a quarter above the reserve, so
 // that background work alone never gets a producer rejected. A nil Disk has no limit.
 type Disk struct {
@@ -86,6 +101,14 @@ func (d *Disk) Check(n int64) error {
 		done()
 	}
 	return err
+}
+
+// Reject reports a write of n bytes that exceeds its tenant's share of the disk, and returns ErrDiskReserve.
+func (d *Disk) Reject(tenant string, n int64) error {
+	if d != nil {
+		d.reporter.Report(&ExceededError{Resource: d.reporter.resource, Tenant: tenant, Requested: n})
+	}
+	return ErrDiskReserve
 }
 
 func (d *Disk) done(n int64) {

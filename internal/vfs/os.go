@@ -81,8 +81,12 @@ func (OS) Usage(name string) (Usage, error) {
 // could take the last inode while the reserve looks untouched. File systems that do not count inodes report 0.
 func usageOf(st *unix.Statfs_t) Usage {
 	u := Usage{Total: int64(st.Blocks) * st.Bsize, Free: int64(st.Bavail) * st.Bsize}
-	if st.Ffree > 0 && st.Ffree < st.Files/2 {
-		u.Free = min(u.Free, int64(float64(u.Total)*float64(st.Ffree)/float64(st.Files)))
+	if st.Ffree == 0 || st.Ffree > st.Files {
+		return u
+	}
+	u.Inodes = max(int64(st.Files), 0)
+	if free := int64(float64(u.Total) * float64(st.Ffree) / float64(st.Files)); st.Ffree < st.Files/2 && free < u.Free {
+		u.Free, u.FewInodes = free, true
 	}
 	return u
 }

@@ -16,7 +16,7 @@ func TestScarceInodesCountAsScarceSpace(t *testing.T) {
 		{900, 100, 1<<64 - 1, 900},
 	} {
 		got := usageOf(&unix.Statfs_t{Bsize: 1, Blocks: 1000, Bavail: c.blocks, Files: c.inodes, Ffree: c.freeInodes})
-		if got != (Usage{Total: 1000, Free: int64(c.want)}) {
+		if got.Total != 1000 || got.Free != int64(c.want) || got.FewInodes != (c.want < c.blocks) {
 			t.Errorf("%+v: %+v", c, got)
 		}
 	}

@@ -39,8 +39,12 @@ type FS interface {
 	Usage(name string) (Usage, error)
 }
 
-// Usage is in bytes. Free is what an unprivileged writer can still use.
-type Usage struct{ Total, Free int64 }
+// Usage describes a file system.
+type Usage struct {
+	Total, Free int64 // bytes; Free is what an unprivileged writer can still use
+	Inodes      int64 // in all; 0 if the file system does not count them
+	FewInodes   bool  // Free is lowered, because inodes are scarcer than blocks
+}
 
 // File is an open file. ReadAt and WriteAt may be called concurrently on different ranges; WriteAt
 // writes everything or returns an error, with an unknown part of the range written.

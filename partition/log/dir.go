@@ -46,6 +46,8 @@ type DirOptions struct {
 	SoftFreeBytes int64
 	// PromisedBytes returns the free space that counts as used, because another writer depends on it. Nil: none.
 	PromisedBytes func() int64
+	// IndexBytes returns the size of a tenant's search indexes on the same disk. Nil: none.
+	IndexBytes func(tenant string) int64
 	// ProducerMemory bounds the state of idempotent producers in all logs. Nil sets no limit.
 	ProducerMemory *budget.Pool
 	// Segments bounds the closed segments of all logs, which cost memory and inodes however small they are. Nil sets no limit.

@@ -394,8 +394,7 @@ func (d *Dir) isUnused(f foundLog) (bool, error) {
 // nobody.
 func (l *Log) create() error {
 	d := l.dir
-	d.readFree()
-	if err := d.admitWrite(newLogBytes); err != nil {
+	if err := l.admitCreation(); err != nil {
 		return err
 	}
 	if err := d.forgetDurably(l.key); err != nil {

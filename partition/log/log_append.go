@@ -117,7 +117,7 @@ func (l *Log) appendLocked(batch []byte, o AppendOptions) (Appended, error) {
 	if set.batches == 0 {
 		return Appended{Base: set.base, Next: set.base, StartOffset: l.start.Load(), MaxTimestamp: record.NoTimestamp}, nil
 	}
-	if err := l.dir.admitAppend(set.bytes, o); err != nil {
+	if err := l.admitAppendLocked(set.bytes, o); err != nil {
 		return Appended{}, err
 	}
 	if err := l.rollIfDueLocked(&set, o); err != nil {
@@ -142,7 +142,7 @@ func (l *Log) writableLocked(o AppendOptions) error {
 		return fmt.Errorf("%w: free space is below the limit", ErrDiskFull)
 	case !o.Replicated && !o.awaited && l.dir.isHeavy(l.id.Tenant):
 		l.dir.metrics.diskFull.Inc()
-		return fmt.Errorf("%w: the rest is kept for tenants that store less; delete data or enlarge the disk", ErrDiskFull)
+		return errTenantShare
 	}
 	return nil
 }

@@ -40,6 +40,8 @@ type segment struct {
 	// size counts the bytes of whole batches in the file; readers go no further. It is changed under
 	// Log.mu, and read by anybody.
 	size atomic.Int64
+	// preallocated is set before the segment is published. It is 0 for a segment of an earlier run.
+	preallocated int64
 
 	damaged    atomic.Pointer[[]damage] // what readers must not get, in order; see condemn
 	readFailed atomic.Bool              // a read of it has failed, and had it scrubbed
@@ -108,7 +110,7 @@ func createSegment(l *Log, base int64) (*segment, error) {
 		return nil, err
 	}
 	if cfg := l.config(); cfg.Preallocate {
-		if err := l.dir.preallocate(f, cfg.SegmentBytes); err != nil {
+		if err := l.dir.preallocate(s, f, cfg.SegmentBytes); err != nil {
 			return nil, errors.Join(err, f.Close(), s.fs.Remove(s.path(logSuffix)))
 		}
 	}

@@ -14,9 +14,10 @@ import (
 
 // Writers stop in this order as the disk fills up, and each resumes by itself:
 //
-//	free < 10 %          producers of the tenants that store more than the average, if there are several
+//	free < 20 %          preallocation
+//	free < 10 %          the writers of heavy tenants; see space_tenants.go
 //	free < 2 * reserve   producer snapshots at the end of a log
-//	free < reserve       producers, preallocation
+//	free < reserve       producers
 //	free < reserve / 2   followers, compaction, new partitions
 //	never                markers of open transactions, checkpoints, deletion
 //
@@ -54,7 +55,7 @@ func (d *Dir) checkSpace() error {
 	if usage.Free >= usage.Total/sharedPart {
 		d.space.heavy.Store(nil)
 	} else if usage.Free >= limit || d.space.heavy.Load() == nil { // below the reserve, every write comes here
-		d.findHeavyTenants(usage.Free)
+		d.findHeavyTenants(usage)
 	}
 	switch {
 	case usage.Free < limit && d.full.CompareAndSwap(false, true):
@@ -64,37 +65,6 @@ func (d *Dir) checkSpace() error {
 		d.logger.Info("there is free space again; producers are accepted", "path", d.path, "free_bytes", usage.Free)
 	}
 	return nil
-}
-
-// sharedPart is the last part of the disk, which one tenant cannot take from the others.
-const sharedPart = 10
-
-// findHeavyTenants notes the tenants whose logs are larger than the average of all tenants on this disk. A tenant
-// with less than the free space is not why the disk is full.
-func (d *Dir) findHeavyTenants(free int64) {
-	sizes, total := map[string]int64{}, int64(0)
-	for _, l := range d.openLogs() {
-		size := l.Size()
-		sizes[l.id.Tenant], total = sizes[l.id.Tenant]+size, total+size
-	}
-	heavy := map[string]bool{}
-	for tenant, size := range sizes {
-		if heavy[tenant] = size > max(total/int64(len(sizes)), free); heavy[tenant] && !d.isHeavy(tenant) {
-			d.logger.Warn("the disk is nearly full; rejecting the producers of a tenant that stores more than the average",
-				"tenant", tenant, "tenant_bytes", size, "free_bytes", free)
-		}
-	}
-	if before := d.space.heavy.Load(); before != nil && d.hasUnlinks() { // what a tenant has deleted still takes space
-		for tenant, was := range *before {
-			heavy[tenant] = heavy[tenant] || was
-		}
-	}
-	d.space.heavy.Store(&heavy)
-}
-
-func (d *Dir) isHeavy(tenant string) bool {
-	heavy := d.space.heavy.Load()
-	return heavy != nil && (*heavy)[tenant]
 }
 
 // freeAfter subtracts a write of n bytes, and returns what is free after it, and the reserve.
@@ -119,18 +89,27 @@ func (d *Dir) admitWrite(n int64) error {
 	return nil
 }
 
-// admitAppend is admitWrite for batches. Markers that consumers may wait for are always admitted.
-func (d *Dir) admitAppend(batches []byte, o AppendOptions) error {
-	if o.awaited || o.Replicated && onlyMarkers(batches) {
-		return nil
+// admitWrite is Dir.admitWrite for a write that adds to the data of the log's tenant.
+func (l *Log) admitWrite(n int64) error {
+	if l.dir.exceedsShare(l.id.Tenant, n) {
+		l.dir.metrics.diskFull.Inc()
+		return errTenantShare
 	}
-	return d.admitWrite(int64(len(batches)))
+	return l.dir.admitWrite(n)
 }
 
-func onlyMarkers(batches []byte) bool {
+// admitAppendLocked is admitWrite for batches. Markers that consumers may wait for are always admitted.
+func (l *Log) admitAppendLocked(batches []byte, o AppendOptions) error {
+	if o.awaited || o.Replicated && l.areAwaitedMarkersLocked(batches) {
+		return nil
+	}
+	return l.admitWrite(int64(len(batches)))
+}
+
+func (l *Log) areAwaitedMarkersLocked(batches []byte) bool {
 	for len(batches) > 0 {
 		b, rest, err := record.Next(batches)
-		if err != nil || !b.IsControl() {
+		if err != nil || !b.IsControl() || !l.endsOpenTransactionLocked(b) {
 			return false
 		}
 		batches = rest
@@ -138,21 +117,22 @@ func onlyMarkers(batches []byte) bool {
 	return true
 }
 
-// mayPreallocate reports whether n bytes can be set aside without getting producers rejected. If not, the segment
-// grows as it is written.
+// mayPreallocate reports whether n bytes can be set aside without getting any tenant's producers rejected. If not, the
+// segment grows as it is written.
 func (d *Dir) mayPreallocate(n int64) bool {
 	free, reserve := d.freeAfter(n)
-	return free >= reserve+reserve/4
+	return reserve == 0 || free >= max(reserve+reserve/4, 2*d.space.shared.Load())
 }
 
-// preallocate reserves n bytes for a file if there is room. Calls take turns, because a new reading of the free space
+// preallocate reserves n bytes for the file of s if there is room. Calls take turns, because a new reading of the free space
 // does not show what another call is about to take.
-func (d *Dir) preallocate(f vfs.File, n int64) error {
+func (d *Dir) preallocate(s *segment, f vfs.File, n int64) error {
 	d.space.preallocating.Lock()
 	defer d.space.preallocating.Unlock()
 	if d.checkSpace() != nil || !d.mayPreallocate(n) {
 		return nil
 	}
+	s.preallocated = n
 	return f.Preallocate(n)
 }
 

@@ -1,0 +1,92 @@
+package log
+
+import (
+	"fmt"
+
+	"github.com/chronik-stream/chronik/internal/vfs"
+)
+
+// sharedPart is the last part of the disk, which one tenant cannot take from the others. There, the producers of the
+// heavy tenants stop. Their followers, indexes and new replicas stop a little later, so that they can take in what
+// their producers have written, but before any writer of another tenant does.
+const sharedPart = 10
+
+var errTenantShare = fmt.Errorf("%w: the rest is kept for tenants that store less; delete data or enlarge the disk",
+	ErrDiskFull)
+
+// findHeavyTenants notes the tenants that take more of this disk than the average of all tenants on it. A tenant with
+// less than the free space is not why the disk is full.
+func (d *Dir) findHeavyTenants(usage vfs.Usage) {
+	sizes, total := map[string]int64{}, int64(0)
+	for _, l := range d.openLogs() {
+		size := l.footprint(usage)
+		if _, counted := sizes[l.id.Tenant]; !counted && d.options.IndexBytes != nil && !usage.FewInodes {
+			size += d.options.IndexBytes(l.id.Tenant)
+		}
+		sizes[l.id.Tenant], total = sizes[l.id.Tenant]+size, total+size
+	}
+	heavy := map[string]bool{}
+	for tenant, size := range sizes {
+		if heavy[tenant] = size > max(total/int64(len(sizes)), usage.Free); heavy[tenant] && !d.isHeavy(tenant) {
+			d.logger.Warn("the disk is nearly full; rejecting the producers of a tenant that stores more than the average",
+				"tenant", tenant, "tenant_bytes", size, "free_bytes", usage.Free, "few_inodes", usage.FewInodes)
+		}
+	}
+	if before := d.space.heavy.Load(); before != nil && d.hasUnlinks() { // what a tenant has deleted still takes space
+		for tenant, was := range *before {
+			heavy[tenant] = heavy[tenant] || was
+		}
+	}
+	d.space.heavy.Store(&heavy)
+}
+
+// footprint estimates the bytes that a log takes from usage.Free, through its blocks or through its inodes.
+func (l *Log) footprint(usage vfs.Usage) int64 {
+	const filesPerLog, filesPerSegment, blockBytes = 3, 4, 4 << 10
+	list := l.list()
+	files := int64(filesPerLog + filesPerSegment*len(list))
+	if usage.FewInodes {
+		return files * (usage.Total / max(usage.Inodes, 1))
+	}
+	size := files * blockBytes / 2
+	for _, s := range list {
+		size += max(s.size.Load(), s.preallocated)
+	}
+	return size
+}
+
+func (d *Dir) isHeavy(tenant string) bool {
+	heavy := d.space.heavy.Load()
+	return heavy != nil && (*heavy)[tenant]
+}
+
+// exceedsShare reports whether n more bytes of a tenant would take the space that is kept for the others.
+func (d *Dir) exceedsShare(tenant string, n int64) bool {
+	return d.isHeavy(tenant) && d.takesSharedSpace(n)
+}
+
+func (d *Dir) takesSharedSpace(n int64) bool {
+	reserve := d.space.reserve.Load()
+	return reserve > 0 && d.space.free.Load()-n < max(d.space.shared.Load()/2, reserve/5*8)
+}
+
+// admitCreation is admitWrite for a new log. While a node starts, it does not know the heavy tenants yet, so the new
+// replicas of all tenants wait. One that replaces a lost directory does not, because the node must report the loss.
+func (l *Log) admitCreation() error {
+	d := l.dir
+	d.readFree()
+	starting := d.options.Witness != "" && !d.told.Load()
+	if starting && l.id.Tenant != "" && l.lack == nil && d.takesSharedSpace(newLogBytes) {
+		return errTenantShare
+	}
+	return l.admitWrite(newLogBytes)
+}
+
+// AdmitIndex reports whether the log's tenant may add n bytes to a search index on the same disk, and counts them.
+func (l *Log) AdmitIndex(n int64) bool {
+	if l.dir.exceedsShare(l.id.Tenant, n) {
+		return false
+	}
+	l.dir.freeAfter(n)
+	return true
+}
