@@ -141,3 +141,35 @@ func TestPassingErrorsFailNothing(t *testing.T) {
 		}
 	}
 }
+
+func TestIndexesOfClosedSegmentFilesHoldNoDescriptors(t *testing.T) {
+	const files, segments = 1000, 50
+	fsys := &fewFiles{FS: vfs.NewMem(), left: files}
+	open := func() *Log {
+		d, err := OpenDir(DirOptions{Path: "/data", FS: fsys, MaxOpenFiles: 2})
+		must(t, err)
+		l, err := d.Open(testIdent, Config{SegmentBytes: 100})
+		must(t, err)
+		return l
+	}
+	l := open()
+	for id := range int64(segments) {
+		_, err := l.Append(producedBatch(t, 0, record.Producer{ID: id}, 1, false), AppendOptions{})
+		must(t, err)
+	}
+	must(t, l.dir.Close())
+	for name, use := range map[string]func(*segment) error{
+		"check":        func(s *segment) error { s.indexesUsable(); return nil },
+		"largest time": func(s *segment) error { _, err := s.largestTime(); return err },
+		"sync":         (*segment).syncIndexes,
+	} {
+		l = open()
+		for _, s := range l.list() {
+			must(t, use(s))
+		}
+		if used := files - fsys.left; len(l.list()) < segments || used > 8 {
+			t.Errorf("%s: %d descriptors for %d segments", name, used, len(l.list()))
+		}
+		must(t, l.dir.Close())
+	}
+}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"sync"
+	"sync/atomic"
 
 	"github.com/chronik-stream/chronik/internal/vfs"
 )
@@ -39,7 +40,8 @@ type handle struct {
 	// relieved closes what else is open and not in use, and opens nothing for that. It is called under any locks.
 	relieved func()
 
-	opening sync.Mutex // held while the file is opened, so that it is opened once
+	opening sync.Mutex  // held while the file is opened, so that it is opened once
+	isOpen  atomic.Bool // f is not nil
 
 	// guarded by cache.mu
 	f          vfs.File
@@ -114,6 +116,7 @@ func (h *handle) adopt(f vfs.File) {
 	c := h.cache
 	c.mu.Lock()
 	h.f, h.refs = f, 1
+	h.isOpen.Store(true)
 	c.open++
 	victims := c.evictLocked(c.max)
 	c.mu.Unlock()
@@ -184,6 +187,7 @@ type victim struct {
 func (h *handle) closeLocked() victim {
 	v := victim{h, h.f, h.evicted}
 	h.f = nil
+	h.isOpen.Store(false)
 	h.cache.open--
 	return v
 }

@@ -37,8 +37,9 @@ var errIndexInvalid = errors.New("invalid index")
 // whole entries (no preallocated tail of zeros as with Kafka's mapped files).
 type entryFile struct {
 	fs       vfs.FS
-	entry    int   // bytes per entry
-	maxCount int64 // entries the file may have
+	entry    int     // bytes per entry
+	maxCount int64   // entries the file may have
+	segment  *handle // the file that is indexed; nil if the caller closes the index itself
 
 	mu        sync.Mutex // guards the fields below; held during I/O, which is short
 	name      string
@@ -71,6 +72,16 @@ func (x *entryFile) open(fsys vfs.FS, name string, entry int, maxBytes int64) er
 	return nil
 }
 
+// unlock ends an operation. The file cache counts only segment files, and closes their indexes with them. So an index
+// keeps its descriptor and read buffer only while its segment is open: retention, for one, reads indexes alone.
+func (x *entryFile) unlock() {
+	if x.f != nil && x.segment != nil && !x.segment.isOpen.Load() {
+		x.scratch, x.readTo = nil, 0
+		_ = x.closeHandleLocked() // as with a segment: a sync would say the same
+	}
+	x.mu.Unlock()
+}
+
 // exists reports whether the file was there when the index was opened. A segment whose index is
 // missing has to rebuild it.
 func (x *entryFile) exists() bool { return x.found }
@@ -78,14 +89,14 @@ func (x *entryFile) exists() bool { return x.found }
 // full reports whether no further entry may be appended: time to roll the segment.
 func (x *entryFile) full() bool {
 	x.mu.Lock()
-	defer x.mu.Unlock()
+	defer x.unlock()
 	return x.count >= x.maxCount
 }
 
 // entries is the number of entries.
 func (x *entryFile) entries() int64 {
 	x.mu.Lock()
-	defer x.mu.Unlock()
+	defer x.unlock()
 	return x.count
 }
 
@@ -138,7 +149,7 @@ func (x *entryFile) flushLocked() error {
 // after the caller's SyncDir.
 func (x *entryFile) sync() error {
 	x.mu.Lock()
-	defer x.mu.Unlock()
+	defer x.unlock()
 	if err := x.flushLocked(); err != nil {
 		return err
 	}
@@ -155,7 +166,7 @@ func (x *entryFile) sync() error {
 // release writes all entries and gives back the handle and the memory. The index stays usable.
 func (x *entryFile) release() error {
 	x.mu.Lock()
-	defer x.mu.Unlock()
+	defer x.unlock()
 	err := x.flushLocked()
 	if err == nil {
 		x.tail, x.tailStart, x.scratch, x.readTo = nil, x.count, nil, 0
@@ -168,7 +179,7 @@ func (x *entryFile) spare() {
 	if !x.mu.TryLock() {
 		return
 	}
-	defer x.mu.Unlock()
+	defer x.unlock()
 	if x.f != nil && x.flushLocked() == nil {
 		_ = x.closeHandleLocked() // as with a segment: a sync would say the same
 	}
@@ -192,7 +203,7 @@ func (x *entryFile) close() error { return x.release() }
 // discard gives back the handle and forgets what was not written; for files about to be removed.
 func (x *entryFile) discard() error {
 	x.mu.Lock()
-	defer x.mu.Unlock()
+	defer x.unlock()
 	x.tail = nil
 	x.tailStart, x.count = x.written, x.written
 	return x.closeHandleLocked()
@@ -228,7 +239,7 @@ func (x *entryFile) truncateLocked(count int64) error {
 // reset drops all entries, for a rebuild.
 func (x *entryFile) reset() error {
 	x.mu.Lock()
-	defer x.mu.Unlock()
+	defer x.unlock()
 	return x.truncateLocked(0)
 }
 
@@ -348,7 +359,7 @@ func openOffsetIndex(fsys vfs.FS, name string, base, maxBytes int64) (*offsetInd
 // further, and full tells the segment to roll.
 func (x *offsetIndex) append(offset, pos int64) error {
 	x.mu.Lock()
-	defer x.mu.Unlock()
+	defer x.unlock()
 	if x.count >= x.maxCount {
 		return nil
 	}
@@ -393,7 +404,7 @@ func (x *offsetIndex) decode(entry []byte) (offset, pos int64) {
 // offset is not above it, or 0.
 func (x *offsetIndex) lookup(offset int64) (pos int64, err error) {
 	x.mu.Lock()
-	defer x.mu.Unlock()
+	defer x.unlock()
 	n, err := x.countLocked(func(entry []byte) bool {
 		at, _ := x.decode(entry)
 		return at <= offset
@@ -409,7 +420,7 @@ func (x *offsetIndex) lookup(offset int64) (pos int64, err error) {
 // last returns the last entry; ok is false if there is none.
 func (x *offsetIndex) last() (offset, pos int64, ok bool, err error) {
 	x.mu.Lock()
-	defer x.mu.Unlock()
+	defer x.unlock()
 	if x.count == 0 {
 		return 0, 0, false, nil
 	}
@@ -424,7 +435,7 @@ func (x *offsetIndex) last() (offset, pos int64, ok bool, err error) {
 // truncateTo drops the entries at or above offset.
 func (x *offsetIndex) truncateTo(offset int64) error {
 	x.mu.Lock()
-	defer x.mu.Unlock()
+	defer x.unlock()
 	n, err := x.countLocked(func(entry []byte) bool {
 		at, _ := x.decode(entry)
 		return at < offset
@@ -440,7 +451,7 @@ func (x *offsetIndex) truncateTo(offset int64) error {
 // so it is cheap enough for every start; it does not prove the entries in between.
 func (x *offsetIndex) sanity(fileSize int64) error {
 	x.mu.Lock()
-	defer x.mu.Unlock()
+	defer x.unlock()
 	if err := x.wholeLocked(); err != nil || x.count == 0 {
 		return err
 	}

@@ -92,7 +92,7 @@ func (l *Log) syncBelow(p advancePlan) error {
 		if err := s.syncIndexes(); err != nil {
 			return l.dir.stateError(err)
 		}
-		s.spareIndexes() // the segment's own file may be closed by now, and nobody would close these with it
+		s.spareIndexes() // they are not needed again soon
 	}
 	for _, offset := range slices.Sorted(maps.Keys(p.snapshots)) {
 		if err := vfs.WriteFileAtomic(l.dir.fs, snapshotPath(l.path, offset), p.snapshots[offset]); err != nil {

@@ -88,6 +88,7 @@ func newSegment(l *Log, base int64) (*segment, error) {
 	if s.times, err = openTimeIndex(s.fs, s.path(timeIndexSuffix), base, cfg.SegmentIndexBytes); err != nil {
 		return nil, err
 	}
+	s.offsets.segment, s.times.segment = s.file, s.file
 	return s, nil
 }
 

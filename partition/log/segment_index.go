@@ -161,6 +161,6 @@ func (x *entryFile) prefix(good func(entry, before []byte) bool) (int64, error) 
 // keep drops all but the first count entries, and an incomplete one at the end.
 func (x *entryFile) keep(count int64) error {
 	x.mu.Lock()
-	defer x.mu.Unlock()
+	defer x.unlock()
 	return x.truncateLocked(count)
 }

@@ -40,7 +40,7 @@ func (x *timeIndex) seal(ts, offset int64) error {
 
 func (x *timeIndex) add(ts, offset, limit int64) error {
 	x.mu.Lock()
-	defer x.mu.Unlock()
+	defer x.unlock()
 	if err := x.learnLastLocked(); err != nil {
 		return err
 	}
@@ -86,7 +86,7 @@ func (x *timeIndex) decode(entry []byte) (ts, offset int64) {
 // (record.NoTimestamp, base of the segment).
 func (x *timeIndex) lookup(ts int64) (entryTS, offset int64, err error) {
 	x.mu.Lock()
-	defer x.mu.Unlock()
+	defer x.unlock()
 	n, err := x.countLocked(func(entry []byte) bool {
 		at, _ := x.decode(entry)
 		return at <= ts
@@ -100,7 +100,7 @@ func (x *timeIndex) lookup(ts int64) (entryTS, offset int64, err error) {
 // last returns the last entry, or (record.NoTimestamp, base of the segment) if there is none.
 func (x *timeIndex) last() (ts, offset int64, err error) {
 	x.mu.Lock()
-	defer x.mu.Unlock()
+	defer x.unlock()
 	return x.atLocked(x.count - 1)
 }
 
@@ -119,7 +119,7 @@ func (x *timeIndex) atLocked(i int64) (ts, offset int64, err error) {
 // truncateTo drops the entries at or above offset.
 func (x *timeIndex) truncateTo(offset int64) error {
 	x.mu.Lock()
-	defer x.mu.Unlock()
+	defer x.unlock()
 	n, err := x.countLocked(func(entry []byte) bool {
 		_, at := x.decode(entry)
 		return at < offset
@@ -135,7 +135,7 @@ func (x *timeIndex) truncateTo(offset int64) error {
 // entries.
 func (x *timeIndex) sanity(end int64) error {
 	x.mu.Lock()
-	defer x.mu.Unlock()
+	defer x.unlock()
 	if err := x.wholeLocked(); err != nil || x.count == 0 {
 		return err
 	}
