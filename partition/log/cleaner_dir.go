@@ -162,7 +162,7 @@ func (c *cleaner) compact(ctx context.Context, l *Log) (CleanStats, error) {
 		return CleanStats{}, fmt.Errorf("compact %s: %w", l.id, err)
 	}
 	run := &compaction{
-		fs:             cleanerFS{c.dir.fs, c.dir},
+		fs:             cleanerFS{c.dir.fs, l},
 		dir:            l.path,
 		cfg:            compactionConfigOf(l.config()),
 		dedupBytes:     c.dedupBytes,

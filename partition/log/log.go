@@ -85,6 +85,7 @@ type Log struct {
 	unflushed      int64 // records since the last sync (flush.messages)
 	producers      producerStates
 	producerMemory budget.Reservation // for producers
+	producerCount  atomic.Int64       // of producers; may be read without the lock
 	segmentCount   budget.Reservation // for closed segments
 	snapshots      []int64            // offsets of the producer snapshots on disk
 	pending        map[int64][]byte   // snapshots taken when segments were closed, not on disk yet

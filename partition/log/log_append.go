@@ -86,14 +86,26 @@ const (
 // open until it is synced, so a burst of writes to many partitions could otherwise take every descriptor. The group
 // commit locks logs and calls their listeners, so the caller must not hold a lock that either needs.
 func (l *Log) AwaitRoom() {
-	d := l.dir
-	short := func() bool { return d.files.crowded() && d.commits.unsyncedOf(l.id.Tenant) > d.files.max/roomPart }
-	if l.config().FlushMode != Sync || !short() {
+	if l.config().FlushMode != Sync || !l.lacksRoom() {
 		return
 	}
-	for began := time.Now(); short() && time.Since(began) < roomPatience; {
+	for began := time.Now(); l.lacksRoom() && time.Since(began) < roomPatience; {
 		time.Sleep(roomPause)
 	}
+}
+
+func (l *Log) lacksRoom() bool {
+	d := l.dir
+	if !d.files.crowded() {
+		return false
+	}
+	if d.commits.unsyncedOf(l.id.Tenant) > d.files.max/roomPart {
+		return true
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	list := l.list()
+	return len(list) > 1 && list[len(list)-2].pinned // with small segments, one log can hold many files
 }
 
 func (l *Log) endsOpenTransactionLocked(marker []byte) bool {
@@ -326,6 +338,13 @@ func (l *Log) rollIfDueLocked(set *appendSet, o AppendOptions) error {
 	}
 	if !due {
 		return nil
+	}
+	switch err := l.admitSnapshotLocked(); {
+	case err == nil:
+	case !o.awaited:
+		return err
+	case set.next-1-s.base <= math.MaxInt32 && s.size.Load()+int64(len(set.bytes)) <= maxSegmentBytes:
+		return nil // the marker cannot wait, so the segment grows instead
 	}
 	if !o.Replicated && !o.awaited {
 		defer l.countSegmentsLocked()

@@ -48,7 +48,27 @@ func (l *Log) countProducersLocked() {
 		l.producerMemory.Release()
 		return
 	}
+	l.producerCount.Store(int64(len(l.producers.producers)))
 	l.producerMemory.Set(int64(len(l.producers.producers)) * producerBytes)
+}
+
+// maxPendingSnapshotBytes bounds the snapshots of one log that wait in memory, if there are several.
+const maxPendingSnapshotBytes = 256 << 10
+
+var errRollsTooFast = fmt.Errorf("%w: segments roll faster than the state of their producers can be saved; "+
+	"retry, or raise segment.bytes and segment.ms", ErrDiskFull)
+
+// admitSnapshotLocked checks the producer snapshot that a roll adds. It can be far larger than the segment.
+func (l *Log) admitSnapshotLocked() error {
+	each, pending := int64(len(l.producers.producers))*snapshotEntrySize, int64(len(l.pending))
+	switch {
+	case each <= snapshotBytes:
+		return nil
+	case pending > 1 && pending*each > maxPendingSnapshotBytes:
+		l.dir.wakeMaintenance(l)
+		return errRollsTooFast
+	}
+	return l.admitWrite(each)
 }
 
 // expireProducersLocked forgets the producers that have been idle for expiration, or sooner if memory is short.

@@ -114,3 +114,30 @@ func TestMarkersOfUnknownProducersStayWithinTheBudget(t *testing.T) {
 		})
 	}
 }
+
+func TestSnapshotsOfRolledSegmentsDoNotPileUp(t *testing.T) {
+	const producers = 1000
+	w, _ := newTestWorld(t, Config{})
+	send := func(id int64) error {
+		_, err := w.l.Append(producedBatch(t, 0, record.Producer{ID: id}, 1, true), AppendOptions{})
+		return err
+	}
+	for id := range int64(producers) {
+		must(t, send(id))
+	}
+	w.l.SetConfig(Config{SegmentBytes: 100})
+	var err error
+	for id := int64(producers); err == nil && id < producers+10; id++ {
+		err = send(id)
+	}
+	if !errors.Is(err, errRollsTooFast) {
+		t.Fatalf("%d snapshots wait: %v", len(w.l.pending), err)
+	}
+	pending := len(w.l.pending)
+	_, err = w.l.Append(marker(t, 0, record.Producer{}, record.Marker{}), AppendOptions{Decided: true})
+	if err != nil || len(w.l.pending) != pending {
+		t.Errorf("a marker: %v; %d snapshots wait, and %d did before", err, len(w.l.pending), pending)
+	}
+	must(t, w.d.advanceRolled(t.Context()))
+	must(t, send(2*producers))
+}

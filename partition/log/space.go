@@ -167,10 +167,10 @@ func (d *Dir) unpromised() (vfs.Usage, error) {
 	return usage, err
 }
 
-// cleanerFS is the file system of a Dir on which compaction stops at the reserve.
+// cleanerFS is the file system on which the compaction of a log stops at the reserve, or at its tenant's share.
 type cleanerFS struct {
 	vfs.FS
-	dir *Dir
+	log *Log
 }
 
 // OpenFile implements vfs.FS.
@@ -179,17 +179,17 @@ func (c cleanerFS) OpenFile(name string, flag int) (vfs.File, error) {
 	if err != nil || !strings.HasSuffix(name, logSuffix+cleanedSuffix) {
 		return f, err
 	}
-	return admittedFile{f, c.dir}, nil
+	return admittedFile{f, c.log}, nil
 }
 
 type admittedFile struct {
 	vfs.File
-	dir *Dir
+	log *Log
 }
 
 // WriteAt implements vfs.File.
 func (f admittedFile) WriteAt(p []byte, off int64) (int, error) {
-	if err := f.dir.admitWrite(int64(len(p))); err != nil {
+	if err := f.log.admitWrite(int64(len(p))); err != nil {
 		return 0, err
 	}
 	return f.File.WriteAt(p, off)

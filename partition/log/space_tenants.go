@@ -7,8 +7,8 @@ import (
 )
 
 // sharedPart is the last part of the disk, which one tenant cannot take from the others. There, the producers of the
-// heavy tenants stop. Their followers, indexes and new replicas stop a little later, so that they can take in what
-// their producers have written, but before any writer of another tenant does.
+// heavy tenants stop. Their followers, indexes, compaction and new replicas stop a little later, so that they can take
+// in what their producers have written, but before any writer of another tenant does.
 const sharedPart = 10
 
 var errTenantShare = fmt.Errorf("%w: the rest is kept for tenants that store less; delete data or enlarge the disk",
@@ -48,7 +48,7 @@ func (l *Log) footprint(usage vfs.Usage) int64 {
 	if usage.FewInodes {
 		return files * (usage.Total / max(usage.Inodes, 1))
 	}
-	size := files * blockBytes / 2
+	size := files*blockBytes/2 + int64(len(list))*l.producerCount.Load()*snapshotEntrySize
 	for _, s := range list {
 		size += max(s.size.Load(), s.preallocated)
 	}

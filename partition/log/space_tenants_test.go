@@ -3,6 +3,7 @@ package log
 import (
 	"errors"
 	"fmt"
+	"os"
 	"testing"
 
 	"github.com/chronik-stream/chronik/internal/budget"
@@ -62,6 +63,15 @@ func TestNoWriterOfAHeavyTenantStopsTheOthers(t *testing.T) {
 				return err
 			}
 			return write(l, records, AppendOptions{Replicated: true})
+		},
+		"compaction": func(d *sharedDisk, i int) error {
+			if write(d.greedy, records, AppendOptions{}) == nil {
+				return nil
+			}
+			f, err := cleanerFS{d.fs, d.greedy}.OpenFile(fmt.Sprint("/", i, logSuffix, cleanedSuffix), os.O_CREATE|os.O_RDWR)
+			must(t, err)
+			_, err = f.WriteAt(records, 0)
+			return errors.Join(err, f.Close())
 		},
 		"index": func(d *sharedDisk, i int) error {
 			const bytes = 4 << 10
