@@ -18,12 +18,14 @@ import (
 // BenchmarkIdleSearchablePartitions reports what a node costs once each of its partitions has indexed a record and
 // nothing more happens. Run it with -benchtime 1x.
 func BenchmarkIdleSearchablePartitions(b *testing.B) {
-	const settle, measure = 15 * time.Second, 5 * time.Second // indexes close after 10 s
+	// The node is idle once it has built and closed each index, and moved each recovery point, which it does for 32
+	// logs every 5 s.
+	const perLog, settle, measure = 160 * time.Millisecond, 15 * time.Second, 20 * time.Second
 	for _, partitions := range onceAndTenfold(100) {
 		b.Run(fmt.Sprintf("partitions=%d", partitions), func(b *testing.B) {
 			for range b.N {
 				fillSearchable(b, benchNode(b), int32(partitions))
-				time.Sleep(settle + time.Duration(partitions)*10*time.Millisecond)
+				time.Sleep(settle + time.Duration(partitions)*perLog)
 				before := processCPU(b)
 				time.Sleep(measure)
 				b.ReportMetric(100*float64(processCPU(b)-before)/float64(measure), "%core")
