@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"runtime/debug"
 	"sync"
@@ -344,10 +345,23 @@ func checkIndex(ctx context.Context, o *Options, dir string) (c content, err err
 	defer h.close(closeLimit)
 	c, err = h.content()
 	if err == nil && c.none { // scorch goes on without segments if it cannot open all of any list
-		err = errors.New("no list of segments can be opened")
+		err = errors.Join(errors.New("no list of segments can be opened"), openTogether(dir, list.segments))
 	}
 	if err != nil {
 		return c, damaged(dir, err)
 	}
 	return c, nil
+}
+
+// openTogether returns the error that scorch hides if it cannot open segments, such as a lack of descriptors.
+func openTogether(dir string, segments []string) error {
+	for _, name := range segments {
+		f, err := os.Open(filepath.Join(dir, filepath.Base(name)))
+		if err == nil {
+			defer f.Close()
+		} else if !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	return nil
 }
