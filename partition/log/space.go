@@ -124,8 +124,8 @@ func (d *Dir) mayPreallocate(n int64) bool {
 	return reserve == 0 || free >= max(reserve+reserve/4, 2*d.space.shared.Load())
 }
 
-// preallocate reserves n bytes for the file of s if there is room. Calls take turns, because a new reading of the free space
-// does not show what another call is about to take.
+// preallocate reserves n bytes for the file of s if there is room. Calls take turns, because a new reading of the
+// free space does not show what another call is about to take.
 func (d *Dir) preallocate(s *segment, f vfs.File, n int64) error {
 	d.space.preallocating.Lock()
 	defer d.space.preallocating.Unlock()
