@@ -75,8 +75,7 @@ func (d *Dir) takesSharedSpace(n int64) bool {
 func (l *Log) admitCreation() error {
 	d := l.dir
 	d.readFree()
-	starting := d.options.Witness != "" && !d.told.Load()
-	if starting && l.id.Tenant != "" && l.lack == nil && d.takesSharedSpace(newLogBytes) {
+	if d.untold() && l.id.Tenant != "" && l.lack == nil && d.takesSharedSpace(newLogBytes) {
 		return errTenantShare
 	}
 	return l.admitWrite(newLogBytes)
