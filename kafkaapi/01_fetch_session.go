@@ -231,7 +231,9 @@ func (s *fetchSessions) planLocked(session *fetchSession, incremental bool) fetc
 func (f *fetchSession) put(w *wantedPartition) {
 	key := sessionKey{w.topic, w.number}
 	if known := f.partition[key]; known != nil {
-		w.toldHW, w.toldStart = known.toldHW, known.toldStart
+		if w.CurrentEpoch == known.CurrentEpoch { // a follower drops a response that arrives after the epoch has changed
+			w.toldHW, w.toldStart = known.toldHW, known.toldStart
+		}
 		w.topic = known.topic // the same name, in the memory that the key keeps
 		*known = *w
 		return
@@ -288,8 +290,8 @@ func (p *fetchPlan) skip(w *wantedPartition, out fetchOutcome) bool {
 		return true
 	}
 	known.toldHW, known.toldStart = out.offsets.HighWatermark, out.offsets.Start
-	if out.code != 0 {
-		known.toldHW = -1 // an error is repeated until it is gone, and its end is news too
+	if out.code != 0 || out.diverging != nil {
+		known.toldHW = -1 // the client takes no offsets from such a response (replication.md 8.4)
 	}
 	return false
 }
