@@ -5,6 +5,7 @@
 //	tenant's use <= 3/4 * (limit - use of all other tenants)
 //
 // So no tenant can exhaust a pool: one greedy tenant leaves a quarter of it, and a second one a quarter of that.
+// Another tenant counts with at most 3/4 of the limit, even if Reservation.Set has given it more.
 package budget
 
 import (
