@@ -39,11 +39,11 @@ type Turns struct {
 	paused    atomic.Int64 // the sum of all pauses, as a Duration
 	retries   *retries
 
+	changes, connections *pacer
+
 	mu     sync.Mutex              // guards the fields below, and those of tenantTurns; it comes before Pool.mu
 	of     map[string]*tenantTurns // only tenants that have a turn or wait for one
 	recent [2]activity             // of two different tenants, the latest first
-
-	changesPaidAt map[string]time.Time // by tenant; see PaceChange
 }
 
 type tenantTurns struct {
@@ -61,7 +61,7 @@ type activity struct {
 func newTurns(memory *Pool, retries *retries, cpus int) *Turns {
 	return &Turns{
 		memory: memory, retries: retries, perTenant: max(cpus/2, 1),
-		of: map[string]*tenantTurns{}, changesPaidAt: map[string]time.Time{},
+		of: map[string]*tenantTurns{}, changes: newPacer(), connections: newPacer(),
 	}
 }
 
