@@ -114,6 +114,7 @@ type API struct {
 	txns    *txn.Coordinator
 
 	memory         *budget.Pool // nil for no limit
+	turns          *budget.Turns
 	schemas        *schemas.Registry
 	sessions       *fetchSessions
 	peerSessions   *fetchSessions
@@ -156,7 +157,7 @@ func New(life context.Context, o Options) *API {
 	a.peerSessions = newFetchSessions(a.now, func() int { return maxPeerSessions })
 	a.schemas = o.Schemas
 	if o.Budget != nil {
-		a.memory = o.Budget.Memory
+		a.memory, a.turns = o.Budget.Memory, o.Budget.Turns
 		a.sessions.memory = o.Budget.NewPool("fetch_session_bytes", o.Budget.Process.ScalableBytes()/32)
 	}
 	a.producerIDs = newProducerIDs(a.reserveProducerIDs)

@@ -1,4 +1,4 @@
-// Package lowprio runs background work in low-priority threads, so that it yields to requests.
+// Package lowprio runs background work in low-priority threads or in short steps, so that it yields to requests.
 package lowprio
 
 import (

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+
+	"github.com/chronik-stream/chronik/internal/lowprio"
 )
 
 const (
@@ -64,7 +66,7 @@ func (d *Dir) runMaintenance(ctx context.Context) {
 			d.unlinkDue()
 			d.commits.retryBlocked()
 			d.writeback.expire()
-			err = d.checkSpace()
+			err = d.checkSpaceWith(new(lowprio.Scan))
 		case <-checkpoint.C:
 			err = errors.Join(d.advanceLagging(ctx), d.writeChanged())
 		case <-retention.C:

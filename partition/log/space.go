@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/chronik-stream/chronik/internal/budget"
+	"github.com/chronik-stream/chronik/internal/lowprio"
 	"github.com/chronik-stream/chronik/internal/vfs"
 	"github.com/chronik-stream/chronik/wire/record"
 )
@@ -39,7 +40,10 @@ type space struct {
 
 // checkSpace reads the free space. It rejects producers while that is below the reserve, and accepts them again when
 // there is a quarter more, so that it does not flap.
-func (d *Dir) checkSpace() error {
+func (d *Dir) checkSpace() error { return d.checkSpaceWith(nil) }
+
+// checkSpaceWith is checkSpace for a caller that holds no lock and can pause.
+func (d *Dir) checkSpaceWith(scan *lowprio.Scan) error {
 	if d.options.SoftFreeBytes < 0 {
 		d.space.reserve.Store(0)
 		return nil
@@ -52,17 +56,17 @@ func (d *Dir) checkSpace() error {
 	d.space.free.Store(usage.Free)
 	d.space.reserve.Store(limit)
 	d.space.shared.Store(usage.Total / sharedPart)
-	if usage.Free >= usage.Total/sharedPart {
-		d.space.heavy.Store(nil)
-	} else if usage.Free >= limit || d.space.heavy.Load() == nil { // below the reserve, every write comes here
-		d.findHeavyTenants(usage)
-	}
 	switch {
 	case usage.Free < limit && d.full.CompareAndSwap(false, true):
 		d.logger.Error("free space is below the limit; producers are refused",
 			"path", d.path, "free_bytes", usage.Free, "limit_bytes", limit)
 	case usage.Free >= limit+limit/4 && d.full.CompareAndSwap(true, false):
 		d.logger.Info("there is free space again; producers are accepted", "path", d.path, "free_bytes", usage.Free)
+	}
+	if usage.Free >= usage.Total/sharedPart {
+		d.space.heavy.Store(nil)
+	} else if usage.Free >= limit || d.space.heavy.Load() == nil { // below the reserve, every write comes here
+		d.findHeavyTenants(usage, scan)
 	}
 	return nil
 }

@@ -3,6 +3,7 @@ package log
 import (
 	"fmt"
 
+	"github.com/chronik-stream/chronik/internal/lowprio"
 	"github.com/chronik-stream/chronik/internal/vfs"
 )
 
@@ -16,9 +17,10 @@ var errTenantShare = fmt.Errorf("%w: the rest is kept for tenants that store les
 
 // findHeavyTenants notes the tenants that take more of this disk than the average of all tenants on it. A tenant with
 // less than the free space is not why the disk is full.
-func (d *Dir) findHeavyTenants(usage vfs.Usage) {
+func (d *Dir) findHeavyTenants(usage vfs.Usage, scan *lowprio.Scan) {
 	sizes, total := map[string]int64{}, int64(0)
 	for _, l := range d.openLogs() {
+		scan.Next()
 		size := l.footprint(usage)
 		if _, counted := sizes[l.id.Tenant]; !counted && d.options.IndexBytes != nil && !usage.FewInodes {
 			size += d.options.IndexBytes(l.id.Tenant)
