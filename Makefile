@@ -166,7 +166,7 @@ bench-quick: build ## The main ratios to Apache Kafka in some minutes
 bench-security: build ## What ACLs, quotas and TLS cost the broker, and TLS beside Kafka, which Maven fetches: some 6 minutes
 	$(GO) run ./bench --security --kafka $(BENCHFLAGS)
 
-bench-tenants: build ## What one tenant notices while another pushes a small node to its limits: 3 minutes (needs root)
+bench-tenants: build ## What one tenant notices while another pushes a small node to its limits: 5 minutes (needs root)
 	$(GO) run ./bench/tenants $(TENANTSFLAGS)
 
 failover-bench: build ## Measure what a producer notices of FAILOVERS faults of each kind, and 1,000 partitions on three nodes

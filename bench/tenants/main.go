@@ -1,5 +1,5 @@
 // Command tenants measures what one tenant notices while another pushes a small node to its limits. `make bench-tenants`
-// runs it. It needs root, to mount the node's disk.
+// runs it. It needs root, to mount the node's disk and to create a cgroup.
 //
 // The node has 512 MiB of memory, 1,024 file descriptors and an ext4 file system of 1 GiB. Neither tenant has a limit or
 // a quota, except by --limits. The quiet tenant commits offsets, searches, and produces with acks=all in two ways: with a
@@ -15,7 +15,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
 	"time"
 
 	"github.com/chronik-stream/chronik/bench/bar"
@@ -42,7 +41,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	f.SetOutput(stderr)
 	f.StringVar(&o.bin, "bin", "bin/chronik", "the broker")
 	f.StringVar(&o.dir, "dir", os.TempDir(), "where the disk image is created")
-	f.DurationVar(&o.window, "window", 20*time.Second, "length of each phase that does not end by itself")
+	f.DurationVar(&o.window, "window", time.Minute, "length of each phase that does not end by itself")
 	f.StringVar(&o.limits, "limits", "", "of the greedy tenant, such as 'request_ms=100 produce_bytes=20MB'")
 	f.StringVar(&phaseName, "greedy", "", "internal: be the greedy tenant in this phase")
 	f.StringVar(&at.kafka, "kafka", "", "internal: the node's Kafka address")
@@ -68,8 +67,9 @@ func measure(ctx context.Context, o options, stdout, stderr io.Writer) (err erro
 	}
 	defer q.close()
 
-	// A stall of the machine in the baseline would make every phase pass, so the better of two counts.
-	alone, again := q.during(ctx, func() { time.Sleep(o.window) }), q.during(ctx, func() { time.Sleep(o.window) })
+	// A stall of the machine in the baseline would make every phase pass, so the better half counts.
+	half := func() { time.Sleep(o.window / 2) }
+	alone, again := q.during(ctx, half), q.during(ctx, half)
 	failed := append(alone.errors, again.errors...)
 	if again.stock.Quantile(0.99) < alone.stock.Quantile(0.99) {
 		alone = again
@@ -102,10 +102,7 @@ func runGreedy(ctx context.Context, at addresses, phase string, window time.Dura
 	if err != nil {
 		return err
 	}
-	cmd := exec.CommandContext(ctx, "chrt", "--idle", "0",
-		self, "--greedy", phase, "--kafka", at.kafka, "--http", at.http, "--window", window.String())
-	cmd.Stderr = stderr
-	return cmd.Run()
+	return runIdle(ctx, stderr, self, "--greedy", phase, "--kafka", at.kafka, "--http", at.http, "--window", window.String())
 }
 
 func row(name string, seen, alone *observed) string {
@@ -117,5 +114,5 @@ func row(name string, seen, alone *observed) string {
 	}
 	return fmt.Sprintf("| %s | %.0f | %d | %s | %s | %s | %s | %s |\n", name, seen.took.Seconds(), len(seen.errors),
 		judged(&seen.stock, &alone.stock), ms(seen.direct.Quantile(0.5)), judged(&seen.direct, &alone.direct),
-		ms(seen.commit.Quantile(0.99)), ms(seen.search.Quantile(0.99)))
+		judged(&seen.commit, &alone.commit), judged(&seen.search, &alone.search))
 }
