@@ -33,6 +33,39 @@ func TestAProducerThatComesEarlyWaits(t *testing.T) {
 	<-done
 }
 
+// A producer with stale metadata has five requests in flight, which block its other partitions on that connection.
+func TestVirtualStaleProducerWaitsAtMostOnce(t *testing.T) {
+	const wait = 100 * time.Millisecond
+	for name, test := range map[string]struct {
+		replicas []int32 // node 1 is the leader before
+		asked    int32
+		waits    time.Duration
+	}{
+		"a follower":             {[]int32{1, 2}, 2, 1},
+		"a follower was removed": {[]int32{1, 2}, 3, 0},
+		"the leader was removed": {[]int32{2, 3}, 1, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			virtually(t, func(t *testing.T, c *virtualCluster) {
+				move := &raftmeta.Reassign{TopicID: c.node(1).hosted("t").Key.Topic, Replicas: test.replicas}
+				if _, err := c.running()[0].meta.Propose(t.Context(), move); err != nil {
+					t.Fatal(err)
+				}
+				time.Sleep(5 * time.Second)
+				began := time.Now()
+				for range 5 {
+					if _, err := c.produce(test.asked, "t", nil, time.Second, "a"); err != errKafka(kerr.NotLeaderForPartition.Code) {
+						t.Fatalf("produce: %v", err)
+					}
+				}
+				if took := time.Since(began); took/wait != test.waits {
+					t.Errorf("five requests took %v, want %d waits of %v", took, test.waits, wait)
+				}
+			})
+		})
+	}
+}
+
 // TestEveryRefusalNamesALeader while the lead goes to and fro. Without a name franz-go waits for metadata, up to 5 s.
 func TestEveryRefusalNamesALeader(t *testing.T) {
 	nodes := startCluster(t, 3, nil)

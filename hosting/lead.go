@@ -2,6 +2,7 @@ package hosting
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/chronik-stream/chronik/raftmeta"
@@ -23,16 +24,34 @@ func (h *Host) ComesToLead(ctx context.Context, key Key, until time.Time) bool {
 
 // isToLead tells whether the metadata make this node the leader, which it may not have become yet.
 func (h *Host) isToLead(img *raftmeta.Image, key Key) bool {
-	topic, ok := img.TopicByID(key.Topic)
-	return ok && int(key.Number) < len(topic.Partitions) && topic.Partitions[key.Number].Leader == h.id
+	p := partitionIn(img, key)
+	return p != nil && p.Leader == h.id
 }
 
-// awaitLead waits a little for the metadata to make this node the leader.
+// awaitLead waits a little for the metadata to make this node the leader. The wait blocks the connection, where a client
+// with stale metadata has up to five requests in flight, so at most one of them may wait in vain.
 func (h *Host) awaitLead(ctx context.Context, key Key, until time.Time) bool {
-	if p := h.Get(key); p != nil {
-		if resigned := p.resigned.Load(); resigned != nil && h.now().Sub(*resigned) < lateAfter {
+	replica := h.Get(key)
+	if replica != nil {
+		if at := replica.notLeadingAt.Load(); at != nil && h.now().Sub(*at) < lateAfter {
 			return false
 		}
 	}
-	return h.meta.Await(ctx, until, func(img *raftmeta.Image) bool { return h.isToLead(img, key) })
+	if p := partitionIn(h.meta.Image(), key); p != nil && !slices.Contains(p.Replicas, h.id) {
+		return false // a node replicates a partition before it leads it
+	}
+	leads := h.meta.Await(ctx, until, func(img *raftmeta.Image) bool { return h.isToLead(img, key) })
+	if !leads && replica != nil {
+		replica.notLeadingAt.Store(new(h.now()))
+	}
+	return leads
+}
+
+// partitionIn returns nil if the image does not have the partition.
+func partitionIn(img *raftmeta.Image, key Key) *raftmeta.Partition {
+	topic, ok := img.TopicByID(key.Topic)
+	if !ok || int(key.Number) >= len(topic.Partitions) {
+		return nil
+	}
+	return &topic.Partitions[key.Number]
 }

@@ -27,7 +27,7 @@ type Partition struct {
 	lack    *log.Lack // the reconciler's: what it lacks, until it has a role
 	leads   bool      // the reconciler's: it has made the replica the leader
 
-	resigned atomic.Pointer[time.Time] // when this node last stopped to lead the partition
+	notLeadingAt atomic.Pointer[time.Time] // when this node last resigned, or a producer last waited in vain for it to lead
 }
 
 // Config is what the partition acts on now.
@@ -36,7 +36,7 @@ func (h *Partition) Config() *config.TopicConfig { return h.config.Load() }
 // became notes whether the replica leads now.
 func (h *Partition) became(leader bool, now time.Time) {
 	if h.leads && !leader {
-		h.resigned.Store(&now)
+		h.notLeadingAt.Store(&now)
 	}
 	h.leads = leader
 }
