@@ -14,7 +14,7 @@ import (
 // assignment interval, so that a fleet which starts together is not dealt partitions anew for each member.
 func (c *consumerGroup) retarget(now time.Time, fx *effects) {
 	if c.epoch == c.targetEpoch && !c.hashed {
-		if c.hashed = c.hashTopics() == c.topicsHash; !c.hashed {
+		if c.hashed = hashTopics(c.wanted(slices.Collect(maps.Values(c.members)))) == c.topicsHash; !c.hashed {
 			c.nextEpoch(cause{what: "a subscribed topic was created, deleted or given more partitions"}, fx)
 		}
 	}
@@ -27,14 +27,15 @@ func (c *consumerGroup) retarget(now time.Time, fx *effects) {
 		former[i] = m.Target
 	}
 	c.assignor = c.vote()
-	for i, target := range assignors[c.assignor](c.wanted(members), former) {
+	topics := c.wanted(members)
+	for i, target := range assignors[c.assignor](topics, former) {
 		if slices.SortFunc(target, partition.Compare); !slices.Equal(target, former[i]) {
 			members[i].Target = target
 			c.changed(members[i], raftmeta.TargetPart)
 		}
 	}
 	c.targetEpoch, c.assignedAt, c.unsaved.head = c.epoch, now, true
-	c.topicsHash, c.hashed = c.hashTopics(), true
+	c.topicsHash, c.hashed = hashTopics(topics), true
 	fx.rebalances++
 }
 
@@ -71,28 +72,48 @@ func (c *consumerGroup) subscription() map[string]struct{} {
 
 // wanted returns the topics that exist and have subscribers, by name.
 func (c *consumerGroup) wanted(members []*reader) (topics []wantedTopic) {
-	subscribers := map[string][]int{}
+	byName := map[string]*wantedTopic{} // nil for a topic that does not exist
+	var subscribed []string             // by the previous member; the next one usually has the same subscription
+	var existing []*wantedTopic         // among subscribed
 	for i, m := range members {
-		for _, name := range c.topicsOf(m) {
-			subscribers[name] = append(subscribers[name], i)
+		if names := c.topicsOf(m); !slices.Equal(names, subscribed) {
+			subscribed, existing = names, c.appendExisting(existing[:0], names, byName)
+		}
+		for _, t := range existing {
+			t.subscribers = append(t.subscribers, i)
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(subscribers)) {
-		if t, ok := c.topics.Topic(name); ok {
-			topics = append(topics, wantedTopic{t.ID, int32(len(t.Partitions)), subscribers[name]})
+	for _, name := range slices.Sorted(maps.Keys(byName)) {
+		if t := byName[name]; t != nil {
+			topics = append(topics, *t)
 		}
 	}
 	return topics
 }
 
+// appendExisting appends the named topics that exist. It looks up only those that byName lacks, and adds them there.
+func (c *consumerGroup) appendExisting(dst []*wantedTopic, names []string, byName map[string]*wantedTopic) []*wantedTopic {
+	for _, name := range names {
+		wanted, known := byName[name]
+		if !known {
+			if t, ok := c.topics.Topic(name); ok {
+				wanted = &wantedTopic{id: t.ID, partitions: int32(len(t.Partitions))}
+			}
+			byName[name] = wanted
+		}
+		if wanted != nil {
+			dst = append(dst, wanted)
+		}
+	}
+	return dst
+}
+
 // hashTopics stands for all that an assignor looks at in the subscribed topics. It is saved with the targets, so the
 // next coordinator can tell whether they still hold.
-func (c *consumerGroup) hashTopics() (sum uint64) {
-	for name := range c.subscription() {
-		if t, ok := c.topics.Topic(name); ok {
-			digest := sha256.Sum256(binary.BigEndian.AppendUint32(t.ID[:], uint32(len(t.Partitions))))
-			sum += binary.BigEndian.Uint64(digest[:])
-		}
+func hashTopics(topics []wantedTopic) (sum uint64) {
+	for _, t := range topics {
+		digest := sha256.Sum256(binary.BigEndian.AppendUint32(t.id[:], uint32(t.partitions)))
+		sum += binary.BigEndian.Uint64(digest[:])
 	}
 	return sum
 }
