@@ -24,7 +24,11 @@ type fsm struct {
 	recent  *outcomes  // for forwarded entries; nil in a cluster of one
 	compact *compactor // nil while no log is written
 	halted  error      // set when the log cannot be applied any further
+
+	scratch []byte // for the next batch's edit; growing a new one allocates five times its size
 }
+
+const keptScratchBytes = 256 << 10
 
 var _ raft.BatchingFSM = (*fsm)(nil)
 
@@ -41,6 +45,7 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	responses := make([]any, len(logs))
 	var applied []entryOutcome
 	e := newEdit(f.feed.image.Load())
+	e.scratch = f.scratch
 	for i, log := range logs {
 		if log.Type != raft.LogCommand {
 			continue // a change of the Raft configuration, which the library keeps itself
@@ -60,6 +65,9 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 		e = f.feed.capture(e)
 	}
 	f.feed.publish(e.done(), &e.dirty)
+	if cap(e.scratch) <= keptScratchBytes {
+		f.scratch = e.scratch
+	}
 	f.compact.applied(logs)
 	if f.recent != nil {
 		f.recent.note(applied, logs[len(logs)-1].Index)

@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"math"
 	"os"
+	"slices"
 	"syscall"
 )
 
@@ -45,6 +46,7 @@ type storePages struct {
 	pageSize int64
 	end      uint64 // first page that was never used
 	seen     map[uint64]bool
+	buffers  [maxStoreDepth + 1][]byte // by depth, because the bounds of a page point into the pages above it
 	// hasFreeList is set if pages outside the tree hold a list of the free ones, which this release never writes.
 	hasFreeList bool
 }
@@ -136,7 +138,8 @@ func (p *storePages) checkTree(id uint64, depth int, keys bounds) error {
 	if binary.LittleEndian.Uint64(header) != id || id+more >= p.end || size > maxStorePage {
 		return bad("it is another one")
 	}
-	page := make([]byte, size)
+	p.buffers[depth] = slices.Grow(p.buffers[depth], int(size))
+	page := p.buffers[depth][:size:size]
 	if _, err := p.f.ReadAt(page, int64(id)*p.pageSize); err != nil {
 		return err
 	}

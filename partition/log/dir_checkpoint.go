@@ -163,10 +163,11 @@ func (d *Dir) writeCheckpoints(names ...string) error {
 	return nil
 }
 
+// collect returns what a checkpoint should hold. The caller holds checkpoints.writing.
 func (d *Dir) collect(c *checkpoint) map[checkpointKey]int64 {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	offsets := make(map[checkpointKey]int64, len(d.logs)+len(c.closed))
+	offsets := make(map[checkpointKey]int64, len(c.written))
 	maps.Copy(offsets, c.closed)
 	for key, l := range d.logs {
 		if l == nil || l.doomed.Load() {
