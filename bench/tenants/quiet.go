@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 
@@ -19,6 +20,10 @@ import (
 const (
 	quietTopic = "orders"   // of the direct producer
 	stockTopic = "payments" // of the stock producer
+
+	// searchMatches is how many records every search counts. If it counted the producer's, its cost would grow from
+	// phase to phase, whatever the other tenant does.
+	searchMatches = 3000
 
 	producePace = 5 * time.Millisecond
 	// stockLinger is the default linger.ms of the Java client and of librdkafka.
@@ -56,7 +61,9 @@ func newQuiet(ctx context.Context, at addresses) (q *quiet, err error) {
 	if err != nil {
 		return nil, errors.Join(err, q.producer.Close(), q.committer.Close())
 	}
-	if err = errors.Join(q.producer.createTopic(quietTopic, 1, "search.enable=true"), q.producer.createTopic(stockTopic, 1)); err == nil {
+	err = errors.Join(q.producer.createTopic(quietTopic, 1, "search.enable=true"), q.producer.createTopic(stockTopic, 1),
+		q.produce(`{"level":"warn"}`, searchMatches))
+	if err == nil {
 		err = errors.Join(q.during(ctx, func() { time.Sleep(time.Second) }).errors...) // warms up
 	}
 	if err != nil {
@@ -75,7 +82,9 @@ func (q *quiet) close() {
 func (q *quiet) during(ctx context.Context, phase func()) *observed {
 	seen, began, done := new(observed), time.Now(), make(chan struct{})
 	var clients sync.WaitGroup
-	clients.Go(func() { seen.repeat("produce", &seen.direct, producePace, done, q.produce) })
+	clients.Go(func() {
+		seen.repeat("produce", &seen.direct, producePace, done, func() error { return q.produce(`{"level":"info"}`, 1) })
+	})
 	clients.Go(func() { q.produceStock(ctx, seen, done) })
 	clients.Go(func() {
 		seen.repeat("commit", &seen.commit, 97*time.Millisecond, done, func() error {
@@ -84,7 +93,7 @@ func (q *quiet) during(ctx context.Context, phase func()) *observed {
 	})
 	clients.Go(func() {
 		seen.repeat("search", &seen.search, 103*time.Millisecond, done, func() error {
-			_, err := q.search(ctx, quietTenant, "/"+quietTopic+"/_count?q=level:info", "")
+			_, err := q.search(ctx, quietTenant, "/"+quietTopic+"/_count?q=level:warn", "")
 			return err
 		})
 	})
@@ -95,10 +104,10 @@ func (q *quiet) during(ctx context.Context, phase func()) *observed {
 	return seen
 }
 
-func (q *quiet) produce() error {
-	err := q.producer.produce(quietTopic, load.BatchOf([][]byte{[]byte(`{"level":"info"}`)}, time.Now().UnixMilli()).Bytes)
+func (q *quiet) produce(value string, count int) error {
+	err := q.producer.produce(quietTopic, load.BatchOf(slices.Repeat([][]byte{[]byte(value)}, count), time.Now().UnixMilli()).Bytes)
 	if err == nil {
-		q.acknowledged++
+		q.acknowledged += int64(count)
 	}
 	return err
 }
