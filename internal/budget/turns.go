@@ -10,9 +10,11 @@ import (
 const (
 	// TurnLength is the usual limit of a turn. A request that takes longer may be waiting instead of computing.
 	TurnLength = 100 * time.Millisecond
-	// turnPatience is the longest wait for a turn: half of the default request timeout of Kafka's clients. It exceeds
-	// sharePause, or the requests that fill a tenant's share would give up together, and all run at once.
+	// turnPatience is the longest wait for a turn: half of the default request timeout of Kafka's clients.
 	turnPatience = 15 * time.Second
+	// overdueAfter is the wait after which a request no longer waits for pauses, only for other overdue requests.
+	// Otherwise the requests of a burst would give up together, and all run at once. It exceeds sharePause.
+	overdueAfter = turnPatience - 2*time.Second
 	// sharePause is the least pause after turns that have used as much memory as a tenant may hold. That much garbage
 	// causes a collection, whose cost does not show in the length of the turns.
 	sharePause = 10 * time.Second
@@ -48,6 +50,7 @@ type Turns struct {
 
 type tenantTurns struct {
 	taken     chan struct{}
+	overdue   chan struct{} // turns that no pause follows
 	users     int
 	crowdedAt time.Time
 	used      atomic.Int64 // bytes that no pause has followed yet; work that outlasts its turn adds to the next one
@@ -130,14 +133,9 @@ func (t *Turns) Take(ctx context.Context, tenant string, length time.Duration) (
 	if t == nil || tenant == "" {
 		return func(int64) {}
 	}
-	ctx, cancel := context.WithTimeout(ctx, turnPatience)
-	defer cancel()
 	own := t.join(tenant)
-	select {
-	case own.taken <- struct{}{}:
-	case <-ctx.Done():
-		t.leave(tenant)
-		return func(int64) {}
+	if !acquire(ctx, own.taken, overdueAfter) {
+		return t.takeOverdue(ctx, tenant, own)
 	}
 	began := time.Now()
 	release := func() {
@@ -162,12 +160,39 @@ func (t *Turns) Take(ctx context.Context, tenant string, length time.Duration) (
 	}
 }
 
+func (t *Turns) takeOverdue(ctx context.Context, tenant string, own *tenantTurns) (end func(int64)) {
+	if !acquire(ctx, own.overdue, turnPatience-overdueAfter) {
+		t.leave(tenant)
+		return func(int64) {}
+	}
+	release := func() {
+		<-own.overdue
+		t.leave(tenant)
+	}
+	timer := time.AfterFunc(TurnLength, release)
+	return func(int64) {
+		if timer.Stop() {
+			release()
+		}
+	}
+}
+
+func acquire(ctx context.Context, slots chan<- struct{}, patience time.Duration) bool {
+	select {
+	case slots <- struct{}{}:
+		return true
+	case <-time.After(patience):
+	case <-ctx.Done():
+	}
+	return false
+}
+
 func (t *Turns) join(tenant string) *tenantTurns {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	own := t.of[tenant]
 	if own == nil {
-		own = &tenantTurns{taken: make(chan struct{}, t.perTenant)}
+		own = &tenantTurns{taken: make(chan struct{}, t.perTenant), overdue: make(chan struct{}, 1)}
 		t.of[tenant] = own
 	}
 	if own.users++; t.memory.crowded(tenant) {

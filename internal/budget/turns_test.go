@@ -180,3 +180,26 @@ func TestAFloodIsSpreadOverTime(t *testing.T) {
 		})
 	}
 }
+
+func TestOverdueRequestsRunOneAtATime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const work, requests = 30 * time.Millisecond, 100
+		all, began := newTurns(NewPool("memory", 1000), newRetries(), 2), time.Now()
+		defer all.Take(t.Context(), "greedy", time.Hour)(0)
+		waits := make(chan time.Duration, requests)
+		var handlers sync.WaitGroup
+		for range requests {
+			handlers.Go(func() {
+				defer all.Take(t.Context(), "greedy", TurnLength)(0)
+				waits <- time.Since(began)
+				time.Sleep(work)
+			})
+		}
+		handlers.Wait()
+		for i := range time.Duration(requests) {
+			if got, want := <-waits, min(overdueAfter+i*work, turnPatience); got != want {
+				t.Fatalf("request %d waited %v, want %v", i, got, want)
+			}
+		}
+	})
+}
