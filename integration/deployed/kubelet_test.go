@@ -36,18 +36,7 @@ type kube struct {
 type exit struct {
 	pod, reason string
 	code        int
-	planned     bool   // its pod was being deleted
-	log         string // the file with the output of its pod's first container
-}
-
-// clean reports whether the node was asked to stop, and has the documented exit code: 0, or that of SIGTERM if it was
-// still starting. A drain evicts such a pod when it has just moved to the host that is drained next.
-func (e exit) clean() bool {
-	if e.code != 128+int(syscall.SIGTERM) {
-		return e.planned && e.code == 0
-	}
-	output, err := os.ReadFile(e.log)
-	return e.planned && err == nil && !strings.Contains(string(output), "chronik ready node=")
+	planned     bool // its pod was being deleted
 }
 
 // onKubernetes runs a test in a directory that holds deploy/kubernetes, docs/kubernetes.md and a release in dist.
@@ -130,13 +119,12 @@ type pod struct {
 func (k *kube) podChanged(_ context.Context, p pod, _ bool) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	prefix := filepath.Join(k.dir, "pods", p.Metadata.Name+"."+p.Metadata.UID[:8]+".")
 	for _, c := range p.Status.ContainerStatuses {
 		if end := c.LastState.Terminated; end.ContainerID != "" {
-			k.exits[end.ContainerID] = exit{p.Metadata.Name, end.Reason, end.ExitCode, false, prefix + "0.log"}
+			k.exits[end.ContainerID] = exit{p.Metadata.Name, end.Reason, end.ExitCode, false}
 		}
 		if end := c.State.Terminated; end.ContainerID != "" {
-			k.exits[end.ContainerID] = exit{p.Metadata.Name, end.Reason, end.ExitCode, p.Metadata.DeletionTimestamp != "", prefix + "0.log"}
+			k.exits[end.ContainerID] = exit{p.Metadata.Name, end.Reason, end.ExitCode, p.Metadata.DeletionTimestamp != ""}
 		}
 	}
 	logs, err := filepath.Glob(filepath.Join(k.dir, p.Spec.NodeName, "pods", "*_"+p.Metadata.UID, "*", "*.log"))
@@ -144,7 +132,7 @@ func (k *kube) podChanged(_ context.Context, p pod, _ bool) error {
 		return err
 	}
 	for _, log := range logs {
-		kept := prefix + filepath.Base(log)
+		kept := filepath.Join(k.dir, "pods", p.Metadata.Name+"."+p.Metadata.UID[:8]+"."+filepath.Base(log))
 		if err := os.MkdirAll(filepath.Dir(kept), 0o755); err != nil {
 			return err
 		}
@@ -165,7 +153,7 @@ func (k *kube) cleanExits(t *testing.T) (count int) {
 		if strings.Contains(e.pod, "operator") {
 			continue
 		}
-		if count++; !e.clean() {
+		if count++; e.code != 0 || !e.planned {
 			t.Errorf("pod %s did not stop cleanly: %+v", e.pod, e)
 		}
 	}
