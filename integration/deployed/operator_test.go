@@ -132,11 +132,14 @@ func (o *operated) scale(t *testing.T) {
 	o.cleanExits(t)
 }
 
-// evict drains one host after the other without waiting for the pods: the disruption budget must do that.
+// evict drains one host after the other without waiting for the evicted pods: the disruption budget must do that.
+// It waits only for a pod that has moved to the next host, because a node that is still starting exits with code 143.
 func (o *operated) evict(t *testing.T) {
 	o.planned(t, "kubectl drain", func() {
 		before := podIDs(t)
 		sh(t, `for host in $(kubectl get pods `+brokerPods+` -o 'jsonpath={..nodeName}' | xargs -n 1 | sort -u); do
+				kubectl cordon $host
+				kubectl wait pods `+brokerPods+` --field-selector spec.nodeName=$host --for condition=Ready --timeout 3m
 				kubectl drain $host --timeout 3m; kubectl uncordon $host
 			done`)
 		awaitPods(t)
