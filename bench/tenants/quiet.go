@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -64,6 +65,9 @@ func newQuiet(ctx context.Context, at addresses) (q *quiet, err error) {
 	err = errors.Join(q.producer.createTopic(quietTopic, 1, "search.enable=true"), q.producer.createTopic(stockTopic, 1),
 		q.produce(`{"level":"warn"}`, searchMatches))
 	if err == nil {
+		_, err = q.search(ctx, quietTenant, "/"+quietTopic+"/_refresh", "")
+	}
+	if err == nil {
 		err = errors.Join(q.during(ctx, func() { time.Sleep(time.Second) }).errors...) // warms up
 	}
 	if err != nil {
@@ -92,16 +96,26 @@ func (q *quiet) during(ctx context.Context, phase func()) *observed {
 		})
 	})
 	clients.Go(func() {
-		seen.repeat("search", &seen.search, 103*time.Millisecond, done, func() error {
-			_, err := q.search(ctx, quietTenant, "/"+quietTopic+"/_count?q=level:warn", "")
-			return err
-		})
+		seen.repeat("search", &seen.search, 103*time.Millisecond, done, func() error { return q.count(ctx) })
 	})
 	phase()
 	close(done)
 	clients.Wait()
 	seen.took = time.Since(began)
 	return seen
+}
+
+// count checks the result too, because an incomplete search would look fast.
+func (q *quiet) count(ctx context.Context) error {
+	text, err := q.search(ctx, quietTenant, "/"+quietTopic+"/_count?q=level:warn", "")
+	if err != nil {
+		return err
+	}
+	var got struct{ Count int }
+	if json.Unmarshal(text, &got) != nil || got.Count != searchMatches {
+		return fmt.Errorf("got %.200s, want a count of %d", text, searchMatches)
+	}
+	return nil
 }
 
 func (q *quiet) produce(value string, count int) error {
