@@ -257,8 +257,9 @@ func (n *Node) heartbeatAnswer(resp *kmsg.BrokerHeartbeatResponse, sent time.Tim
 	return nil
 }
 
-// errDiverged stops a node (replication.md 4.2, I20). Its files stay for whoever wants to know why.
-var errDiverged = errors.New("the metadata of this node differ from what the other nodes agree on")
+// errDiverged stops a node (replication.md 4.2, I20). Its files stay for diagnosis.
+var errDiverged = errors.New("the metadata of this node differ from what the other nodes agree on: " +
+	"move its data directory aside and replace the node (docs/recovery.md)")
 
 // Leave is the orderly goodbye (replication.md 5.6). It returns when the controller lets the broker stop, or
 // with ctx's error when that takes longer. Run must be running. In either case others hear by gossip that

@@ -23,6 +23,7 @@ type fsm struct {
 	fatal   func(error)
 	recent  *outcomes  // for forwarded entries; nil in a cluster of one
 	compact *compactor // nil while no log is written
+	base    *logBase   // nil while no log is written
 	halted  error      // set when the log cannot be applied any further
 
 	scratch []byte // for the next batch's edit; growing a new one allocates five times its size
@@ -110,6 +111,9 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 	im, err := readSnapshot(r)
 	if closeErr := r.Close(); err == nil {
 		err = closeErr
+	}
+	if err == nil && f.base != nil {
+		err = f.base.restored(r)
 	}
 	if err != nil {
 		return err

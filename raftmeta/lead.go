@@ -49,7 +49,7 @@ func (n *Node) LastContact() time.Time {
 	if n.IsLeader() {
 		return time.Now()
 	}
-	return n.raft.LastContact()
+	return n.inbox.lastContact(n.raft)
 }
 
 // Progress is how far a server's log goes.

@@ -23,7 +23,8 @@ type Node struct {
 	raft      *raft.Raft
 	snapshots raft.SnapshotStore
 	store     store
-	transport raft.Transport
+	transport transport
+	inbox     *inbox
 	feed      *feed
 	proposals *proposals
 	catchUps  *catchUps
@@ -118,15 +119,18 @@ func (n *Node) startRaft(o *Options, disk *diskSpace) error {
 		return err
 	}
 	compact := newCompactor(o.logBytes, o.TrailingLogs, disk)
-	machine := &fsm{feed: n.feed, metrics: n.metrics, fatal: o.Fatal, recent: n.outcomes, compact: compact}
+	base := &logBase{SnapshotStore: snapshots, log: n.store}
+	n.inbox = newInbox(n.transport, base)
+	machine := &fsm{feed: n.feed, metrics: n.metrics, fatal: o.Fatal, recent: n.outcomes, compact: compact, base: base}
 	err = contained(func() (err error) {
-		n.raft, err = raft.NewRaft(config, machine, n.store, n.store, snapshots, n.transport)
+		n.raft, err = raft.NewRaft(config, machine, n.store, n.store, base, n.inbox)
 		return err
 	})
 	if err != nil {
 		return damaged(o.Dir, err)
 	}
 	compact.raft.Store(n.raft)
+	n.inbox.start(n.raft)
 	n.waits.Go(func() { n.snapshotWhenDue(compact) })
 	n.standIfAlone(config)
 	return nil
@@ -179,7 +183,7 @@ func (n *Node) standIfAlone(config *raft.Config) {
 	})
 }
 
-func openTransport(o *Options, config *raft.Config) raft.Transport {
+func openTransport(o *Options, config *raft.Config) transport {
 	switch {
 	case o.transport != nil:
 		return o.transport

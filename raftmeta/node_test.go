@@ -403,14 +403,3 @@ func TestOptionsReportAllMistakes(t *testing.T) {
 		t.Error("opened without a directory")
 	}
 }
-
-func TestHeartbeatAfterCloseIsNotFatal(t *testing.T) {
-	inner, err := openStore(t.TempDir())
-	if err != nil {
-		t.Fatal(err)
-	}
-	g := &guardedStore{store: inner, fatal: func(err error) { t.Errorf("fatal: %v", err) }}
-	if err := errors.Join(g.Close(), g.SetUint64([]byte("CurrentTerm"), 2)); err != nil {
-		t.Error(err)
-	}
-}

@@ -54,7 +54,7 @@ type Options struct {
 	// Registerer gets the metrics. Nil keeps them unregistered.
 	Registerer prometheus.Registerer
 
-	transport raft.Transport    // tests connect nodes in one process; takes the place of Stream
+	transport transport         // tests connect nodes in one process; takes the place of Stream
 	wrapStore func(store) store // tests make the store fail
 	logBytes  int64             // tests compact sooner; default defaultLogBytes
 	inFlight  int               // benchmarks compare; default maxInFlight

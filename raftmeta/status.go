@@ -63,8 +63,8 @@ func (n *Node) serverStatus(server raft.Server, leader raft.ServerID) ServerStat
 	switch {
 	case server.ID == n.id:
 		contact = 0
-	case server.ID == leader && !n.raft.LastContact().IsZero():
-		contact = time.Since(n.raft.LastContact()).Milliseconds()
+	case server.ID == leader && !n.LastContact().IsZero():
+		contact = time.Since(n.LastContact()).Milliseconds()
 	}
 	return ServerStatus{
 		ID: string(server.ID), Address: string(server.Address),

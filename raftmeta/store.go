@@ -96,13 +96,6 @@ type guardedStore struct {
 	store
 	fatal  func(error)
 	failed atomic.Pointer[error]
-	closed atomic.Bool
-}
-
-// Close comes after the library's shutdown.
-func (g *guardedStore) Close() error {
-	g.closed.Store(true)
-	return g.store.Close()
 }
 
 func (g *guardedStore) write(act string, do func() error) error {
@@ -135,14 +128,6 @@ func (g *guardedStore) Set(key, value []byte) error {
 	return g.write("set", func() error { return g.store.Set(key, value) })
 }
 
-// SetUint64 ignores a failure after Close. The library handles heartbeats on the transport's goroutines, which its shutdown
-// does not wait for, and stores a new leader's term there. That term may be lost: the node has not voted or taken an
-// entry in it.
 func (g *guardedStore) SetUint64(key []byte, value uint64) error {
-	return g.write("set", func() error {
-		if err := g.store.SetUint64(key, value); err != nil && !g.closed.Load() {
-			return err
-		}
-		return nil
-	})
+	return g.write("set", func() error { return g.store.SetUint64(key, value) })
 }
