@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -289,5 +290,17 @@ func (n *testNode) propose(cmd raftmeta.Command) {
 		if !errors.Is(err, raftmeta.ErrOutcomeUnknown) || deadline.Sleep(ctx, 10*time.Millisecond) != nil {
 			n.t.Fatalf("%T: %v", cmd, err)
 		}
+	}
+}
+
+func TestControllerDoesNotMoveToAFencedBroker(t *testing.T) {
+	n := startNode(t, nil)
+	n.propose(&raftmeta.RegisterBroker{ID: 2, Incarnation: uuid.ID{2}, StorageIDs: []uuid.ID{{2}}, Levels: raftmeta.SupportedLevels})
+	req := kmsg.NewPtrElectLeadersRequest()
+	req.Topics = []kmsg.ElectLeadersRequestTopic{{Topic: MetadataLog, Partitions: []int32{0}}}
+	req.UnknownTags.Set(ControllerTag, binary.BigEndian.AppendUint32(nil, 2))
+	p := n.raw().ask(req, 2).(*kmsg.ElectLeadersResponse).Topics[0].Partitions[0]
+	if p.ErrorCode != kerr.PreferredLeaderNotAvailable.Code || !strings.Contains(*p.ErrorMessage, "broker 2 is fenced") {
+		t.Errorf("got %+v, want an error that says that the broker is fenced", p)
 	}
 }

@@ -72,6 +72,9 @@ func (a *API) wantedController(req *kmsg.ElectLeadersRequest) (*raftmeta.Server,
 	if id == a.nodeID && a.meta.IsLeader() {
 		return nil, refuse(kerr.ElectionNotNeeded, fmt.Sprintf("broker %d is the controller", id))
 	}
+	if broker.State == raftmeta.Fenced { // repeated attempts would block all metadata changes (replication.md 4.13)
+		return nil, refuse(kerr.PreferredLeaderNotAvailable, fmt.Sprintf("broker %d is fenced: choose an active one", id))
+	}
 	members, err := a.meta.Members()
 	if err != nil {
 		return nil, err
