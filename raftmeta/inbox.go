@@ -1,6 +1,7 @@
 package raftmeta
 
 import (
+	"io"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -22,6 +23,8 @@ type inbox struct {
 	base     *logBase
 	requests chan raft.RPC             // to the library's main loop
 	answered atomic.Pointer[time.Time] // the last heartbeat that the library did not see
+	term     atomic.Uint64             // the highest of a heartbeat that has waited for the main loop
+	raft     atomic.Pointer[raft.Raft] // nil while the library starts
 
 	closing sync.Once
 	closed  chan struct{}
@@ -41,20 +44,48 @@ func (in *inbox) SetHeartbeatHandler(func(raft.RPC)) {}
 
 // start delivers requests to r until Close.
 func (in *inbox) start(r *raft.Raft) {
-	in.transport.SetHeartbeatHandler(func(rpc raft.RPC) { in.heartbeat(rpc, r) })
+	in.raft.Store(r)
+	in.transport.SetHeartbeatHandler(in.heartbeat)
 	in.running.Go(func() {
 		for {
 			select {
 			case rpc := <-in.transport.Consumer():
-				if request, ok := rpc.Command.(*raft.AppendEntriesRequest); ok {
-					rpc.Command = in.corrected(*request)
-				}
-				in.deliver(rpc)
+				in.receive(rpc)
 			case <-in.closed:
 				return
 			}
 		}
 	})
+}
+
+func (in *inbox) receive(rpc raft.RPC) {
+	r := in.raft.Load()
+	// The log may lack the entries through this one. They are committed, so they match those of every later leader.
+	covered := min(in.base.index.Load(), r.AppliedIndex())
+	switch request := rpc.Command.(type) {
+	case *raft.AppendEntriesRequest:
+		rpc.Command = correctAppend(*request, covered)
+	case *raft.InstallSnapshotRequest:
+		if request.LastLogIndex < covered { // the library would go back to it, and then miss the entries after it
+			_, err := io.Copy(io.Discard, rpc.Reader)
+			term := r.CurrentTerm()
+			rpc.Respond(&raft.InstallSnapshotResponse{Term: term, Success: request.Term == term}, err)
+			return
+		}
+	}
+	in.deliver(rpc)
+}
+
+func correctAppend(request raft.AppendEntriesRequest, covered uint64) *raft.AppendEntriesRequest {
+	// The library would commit up to the end of its own log, where a deposed leader's entries may still be.
+	last := request.PrevLogEntry + uint64(len(request.Entries))
+	request.LeaderCommitIndex = min(request.LeaderCommitIndex, last)
+	// The library would look for covered entries in the log, reject the request, and receive snapshots endlessly.
+	if request.PrevLogEntry <= covered {
+		request.Entries = request.Entries[min(covered, last)-request.PrevLogEntry:]
+		request.PrevLogEntry, request.PrevLogTerm = 0, 0
+	}
+	return &request
 }
 
 func (in *inbox) deliver(rpc raft.RPC) {
@@ -66,14 +97,15 @@ func (in *inbox) deliver(rpc raft.RPC) {
 
 // heartbeat responds in place of a busy main loop if the term stays the same. Otherwise a slow sync on the followers
 // would cost the leader its lease.
-func (in *inbox) heartbeat(rpc raft.RPC, r *raft.Raft) {
+func (in *inbox) heartbeat(rpc raft.RPC) {
 	select {
 	case in.requests <- rpc:
 		return
 	default:
 	}
-	request, ok := rpc.Command.(*raft.AppendEntriesRequest)
-	if !ok || request.Term != r.CurrentTerm() || r.State() != raft.Follower {
+	r, request := in.raft.Load(), rpc.Command.(*raft.AppendEntriesRequest)
+	if request.Term != r.CurrentTerm() || r.State() != raft.Follower {
+		raiseTo(&in.term, request.Term)
 		in.deliver(rpc)
 		return
 	}
@@ -84,24 +116,28 @@ func (in *inbox) heartbeat(rpc raft.RPC, r *raft.Raft) {
 	}, nil)
 }
 
-// lastContact is when r or the inbox last heard from a leader.
-func (in *inbox) lastContact(r *raft.Raft) time.Time {
-	last := r.LastContact()
+// lastContact is when the library or the inbox last heard from a leader.
+func (in *inbox) lastContact() time.Time {
+	last := in.raft.Load().LastContact()
 	if answered := in.answered.Load(); answered != nil && answered.After(last) {
 		return *answered
 	}
 	return last
 }
 
-func (in *inbox) corrected(request raft.AppendEntriesRequest) *raft.AppendEntriesRequest {
-	// The library would commit up to the end of its own log, where a deposed leader's entries may still be.
-	request.LeaderCommitIndex = min(request.LeaderCommitIndex, request.PrevLogEntry+uint64(len(request.Entries)))
-	// If its log reaches the snapshot's last entry, the library looks for that entry only in the log. It would reject
-	// the request, and receive the same snapshot again and again.
-	if in.base.endsAt(request.PrevLogEntry, request.PrevLogTerm) {
-		request.PrevLogEntry, request.PrevLogTerm = 0, 0
+// superseded reports whether there is a newer leader than the main loop knows, which a stalled disk may block for long.
+func (in *inbox) superseded() bool { return in.term.Load() > in.raft.Load().CurrentTerm() }
+
+// AppendEntries sends nothing for a past term. The library may have read the request's entries while a new leader
+// replaced them, so they could be a mix of two logs.
+func (in *inbox) AppendEntries(
+	id raft.ServerID, target raft.ServerAddress, request *raft.AppendEntriesRequest, response *raft.AppendEntriesResponse,
+) error {
+	if r := in.raft.Load(); r != nil && request.Term < r.CurrentTerm() {
+		*response = raft.AppendEntriesResponse{Term: r.CurrentTerm()} // which ends the replication
+		return nil
 	}
-	return &request
+	return in.transport.AppendEntries(id, target, request, response)
 }
 
 // Close is called by the library's shutdown.
@@ -109,4 +145,10 @@ func (in *inbox) Close() error {
 	in.closing.Do(func() { close(in.closed) })
 	in.running.Wait()
 	return in.transport.Close()
+}
+
+func raiseTo(value *atomic.Uint64, least uint64) {
+	for old := value.Load(); old < least && !value.CompareAndSwap(old, least); {
+		old = value.Load()
+	}
 }

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -58,7 +59,7 @@ func (f *follower) send(request raft.AppendEntriesRequest, count uint64) {
 	f.t.Helper()
 	request.RPCHeader = leaderHeader
 	for i := range count {
-		request.Entries = append(request.Entries, &raft.Log{Index: request.PrevLogEntry + 1 + i, Term: request.Term, Type: raft.LogNoop})
+		request.Entries = append(request.Entries, &raft.Log{Index: request.PrevLogEntry + 1 + i, Term: request.Term, Type: raft.LogBarrier})
 	}
 	var response raft.AppendEntriesResponse
 	if err := f.leader.AppendEntries(f.id, f.transport.LocalAddr(), &request, &response); err != nil || !response.Success {
@@ -184,7 +185,64 @@ func TestHeartbeatAfterCloseIsNotFatal(t *testing.T) {
 		t.Fatal(err)
 	}
 	request := &raft.AppendEntriesRequest{RPCHeader: leaderHeader, Term: 2}
-	if f.inbox.heartbeat(raft.RPC{Command: request}, f.raft); f.Term() != 0 {
+	if f.inbox.heartbeat(raft.RPC{Command: request}); f.Term() != 0 {
 		t.Errorf("the term of a closed node changed to %d", f.Term())
+	}
+}
+
+// A leader that has lost a response repeats what the follower may have compacted since.
+func TestFollowerSkipsWhatItsOwnSnapshotCovers(t *testing.T) {
+	o := aloneOptions(t, t.TempDir())
+	o.TrailingLogs = 1
+	f := openFollower(t, o)
+	f.send(raft.AppendEntriesRequest{Term: 1, LeaderCommitIndex: 4}, 6)
+	for ctx := testContext(t); f.Stats().Snapshot.Index != 4; {
+		if err := f.Snapshot(ctx); err != nil {
+			t.Fatal(err)
+		}
+	}
+	f.wantLog("map[5:1 6:1]")
+	if f.install(1, Committed{Index: 2, Term: 1}); f.raft.AppliedIndex() != 4 {
+		t.Errorf("an old snapshot took the follower back to entry %d", f.raft.AppliedIndex())
+	}
+	for count := range uint64(6) {
+		f.send(raft.AppendEntriesRequest{Term: 1, PrevLogEntry: 2, PrevLogTerm: 1}, count)
+	}
+	f.wantLog("map[5:1 6:1 7:1]")
+	f.send(raft.AppendEntriesRequest{Term: 2, PrevLogEntry: 4, PrevLogTerm: 1}, 1)
+	f.wantLog("map[5:2]")
+}
+
+func TestLeaderWithAStalledDiskLearnsOfItsSuccessor(t *testing.T) {
+	var stall atomic.Bool
+	syncing, synced := make(chan struct{}), make(chan struct{})
+	o := aloneOptions(t, t.TempDir())
+	o.wrapStore = func(s store) store {
+		return hookedStore{s, func() {
+			if stall.Swap(false) {
+				close(syncing)
+				<-synced
+			}
+		}}
+	}
+	n := openReady(t, o)
+	stall.Store(true)
+	n.raft.Barrier(0)
+	<-syncing
+
+	term, response := n.Term(), make(chan raft.RPCResponse, 1)
+	go n.inbox.heartbeat(raft.RPC{Command: &raft.AppendEntriesRequest{RPCHeader: leaderHeader, Term: term + 1}, RespChan: response})
+	for ctx := testContext(t); n.IsLeader() && ctx.Err() == nil; {
+		time.Sleep(time.Millisecond)
+	}
+	if _, known := n.Leader(); known || n.IsLeader() {
+		t.Error("the node still acts as the leader")
+	}
+	close(synced)
+	<-response
+	var rejected raft.AppendEntriesResponse
+	err := n.inbox.AppendEntries("other", "other", &raft.AppendEntriesRequest{Term: term}, &rejected)
+	if err != nil || rejected.Success || rejected.Term <= term {
+		t.Errorf("replicating for a past term: got %+v and %v, want a rejection with the new term", rejected, err)
 	}
 }

@@ -32,8 +32,9 @@ func (n *Node) ProposeAsLeader(ctx context.Context, cmd Command) (Result, error)
 	return outcomes[0].result, outcomes[0].err
 }
 
-// ConfirmLead returns once a majority has taken this node for the leader since the call, which IsLeader cannot promise: a
-// node that was paused leads by its own account until it hears of its successor.
+// ConfirmLead returns once enough servers have responded to this node as their leader. IsLeader alone stays true on a
+// paused node until it hears of its successor. It is no proof, as Barrier is: the library also counts nonvoters, and
+// responses that were in flight at the call.
 func (n *Node) ConfirmLead(ctx context.Context) error {
 	if err := n.ask(ctx, func() raft.Future { return n.raft.VerifyLeader() }); err != nil {
 		return fmt.Errorf("confirm the lead: %w", err)
@@ -49,7 +50,7 @@ func (n *Node) LastContact() time.Time {
 	if n.IsLeader() {
 		return time.Now()
 	}
-	return n.inbox.lastContact(n.raft)
+	return n.inbox.lastContact()
 }
 
 // Progress is how far a server's log goes.

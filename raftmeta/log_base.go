@@ -12,8 +12,16 @@ import (
 // logBase is a snapshot store that keeps the log consistent with the snapshot that was restored last.
 type logBase struct {
 	raft.SnapshotStore
-	log  raft.LogStore
-	last atomic.Pointer[raft.SnapshotMeta]
+	log   raft.LogStore
+	index atomic.Uint64 // of the newest snapshot that was begun or restored
+}
+
+// Create implements raft.SnapshotStore.
+func (b *logBase) Create(
+	version raft.SnapshotVersion, index, term uint64, c raft.Configuration, cIndex uint64, t raft.Transport,
+) (raft.SnapshotSink, error) {
+	raiseTo(&b.index, index)
+	return b.SnapshotStore.Create(version, index, term, c, cIndex, t)
 }
 
 // openedSnapshot carries a snapshot's position to the state machine, which the library gives only a reader.
@@ -49,7 +57,7 @@ func (b *logBase) restored(r io.ReadCloser) error {
 	if err != nil {
 		return fmt.Errorf("align the metadata log with snapshot %s: %w", snapshot.meta.ID, err)
 	}
-	b.last.Store(snapshot.meta)
+	raiseTo(&b.index, snapshot.meta.Index)
 	return nil
 }
 
@@ -60,10 +68,4 @@ func (b *logBase) deleteThrough(index uint64) error {
 		return err
 	}
 	return b.log.DeleteRange(first, index)
-}
-
-// endsAt reports whether this is the last entry of the restored snapshot.
-func (b *logBase) endsAt(index, term uint64) bool {
-	last := b.last.Load()
-	return last != nil && last.Index == index && last.Term == term
 }

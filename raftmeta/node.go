@@ -349,10 +349,13 @@ func (n *Node) Ready(ctx context.Context) error {
 }
 
 // IsLeader reports whether this node leads the Raft group, as far as it knows.
-func (n *Node) IsLeader() bool { return n.raft.State() == raft.Leader }
+func (n *Node) IsLeader() bool { return n.raft.State() == raft.Leader && !n.inbox.superseded() }
 
 // Leader is the server that leads the group, as far as this node knows; ok is false if there is none.
 func (n *Node) Leader() (s Server, ok bool) {
+	if n.inbox.superseded() {
+		return Server{}, false
+	}
 	address, id := n.raft.LeaderWithID()
 	return Server{ID: string(id), Address: string(address)}, id != ""
 }
