@@ -75,6 +75,9 @@ type handler struct {
 // allBodies bounds the bodies that are held at once.
 const allBodies = 128 << 20
 
+// smallDeleteBytes is the largest body of a DELETE request that is never throttled.
+const smallDeleteBytes = 16 << 10
+
 // New makes the handler of everything at the root of the HTTP port that has no handler of its own.
 func New(o Options) http.Handler {
 	h := &handler{Options: o, metrics: newMetrics(o.Registerer)}
@@ -140,7 +143,7 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 func (h *handler) serve(w http.ResponseWriter, r *http.Request, e endpoint, q *request) (reply, error) {
 	if err := h.Ready(); err != nil {
-		return reply{}, &refusal{status: http.StatusServiceUnavailable, kind: "cluster_block_exception", reason: err.Error()}
+		return reply{}, unavailable(err)
 	}
 	if !e.onlyReads(r.Method) && foreign.Check(r) != nil {
 		return reply{}, &refusal{status: http.StatusForbidden, kind: index.Forbidden, reason: "cross-origin browser requests are not allowed"}
@@ -155,7 +158,7 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request, e endpoint, q *r
 	var err error
 	if h.Who != nil {
 		if q.who, err = h.Who(r); errors.Is(err, ErrOutOfTouch) {
-			return reply{}, &refusal{status: http.StatusServiceUnavailable, kind: "cluster_block_exception", reason: err.Error()}
+			return reply{}, unavailable(err)
 		} else if err != nil {
 			return reply{}, &refusal{status: httpapi.LoginStatus(err), kind: index.Forbidden, reason: err.Error()}
 		}
@@ -175,7 +178,8 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request, e endpoint, q *r
 	if err := q.memory.Add(e.cost(q)); err != nil {
 		return reply{}, err
 	}
-	if h.turns.Active(q.who.Tenant); h.turns.Flooding(q.who.Tenant) {
+	smallDelete := r.Method == http.MethodDelete && len(q.body) <= smallDeleteBytes
+	if h.turns.Active(q.who.Tenant); !smallDelete && h.turns.Flooding(q.who.Tenant) {
 		defer h.turns.Take(r.Context(), q.who.Tenant, budget.TurnLength)(0)
 	}
 
@@ -184,10 +188,17 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request, e endpoint, q *r
 	ctx, cancel := context.WithTimeout(r.Context(), limits.MaxTimeout+limits.MaxWaitTimeout+5*time.Second)
 	defer cancel()
 	answer, err := e.serve(h, fresh.Once(ctx), q)
+	if stopping := h.Ready(); stopping != nil && e.onlyReads(r.Method) {
+		return reply{}, unavailable(stopping) // indexes and logs may have closed meanwhile; another node has the full result
+	}
 	if refused := (*dsl.Error)(nil); h.Who != nil && r.Header.Get("Authorization") == "" && errors.As(err, &refused) && refused.Type == index.Forbidden {
 		err = &refusal{status: http.StatusUnauthorized, kind: refused.Type, reason: refused.Reason + ": log in"}
 	}
 	return answer, err
+}
+
+func unavailable(cause error) error {
+	return &refusal{status: http.StatusServiceUnavailable, kind: "cluster_block_exception", reason: cause.Error()}
 }
 
 // foreign rejects the changes of other origins' pages, to which a browser adds the credentials that its user has typed.

@@ -232,3 +232,44 @@ func TestIndentedSizeIsAnUpperBound(t *testing.T) {
 		}
 	}
 }
+
+func TestReadsThatAShutdownInterruptsAreRetriable(t *testing.T) {
+	var stopping error
+	o := testOptions(testMemory(t))
+	o.Ready = func() error { return stopping }
+	o.Who = func(*http.Request) (index.Principal, error) {
+		stopping = errors.New("the node is stopping")
+		return index.Principal{}, nil
+	}
+	h := New(o)
+	fill := strings.NewReplacer("{topics}", "logs", "{topic}", "logs", "{id}", "0-0")
+	for _, e := range endpoints {
+		for method := range strings.FieldsSeq(e.methods) {
+			stopping = nil
+			if w := do(h, method+" "+fill.Replace(e.path)); (w.Code == http.StatusServiceUnavailable) != e.onlyReads(method) {
+				t.Errorf("%s %s: %d %s", method, e.path, w.Code, w.Body)
+			}
+		}
+	}
+}
+
+func TestSmallDeletesAreNotThrottled(t *testing.T) {
+	o := testOptions(testMemory(t))
+	o.Who = func(*http.Request) (index.Principal, error) { return index.Principal{Tenant: "greedy"}, nil }
+	synctest.Test(t, func(t *testing.T) {
+		o.Budget = budget.New(budget.Options{Process: budget.Process{MemoryBytes: 1 << 30, CPUs: 1}})
+		h := New(o)
+		if _, err := o.Budget.Memory.Reserve("greedy", o.Budget.Memory.Most()*3/4); err != nil {
+			t.Fatal(err)
+		}
+		defer o.Budget.Turns.Take(t.Context(), "greedy", time.Hour)(0)
+		for _, size := range []int{0, smallDeleteBytes + 1} {
+			o.Budget.Turns.Active("other")
+			began := time.Now()
+			do(h, "DELETE /_search/scroll/_all\n"+strings.Repeat(" ", size))
+			if waited := time.Since(began); (waited > 0) != (size > 0) {
+				t.Errorf("a DELETE of %d bytes waited %v", size, waited)
+			}
+		}
+	})
+}
