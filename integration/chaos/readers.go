@@ -178,10 +178,15 @@ func readWhole(ctx context.Context, seeds []string, p Partition) ([]Read, error)
 	}
 	defer cl.Close()
 	var log []Read
+	began, lastRecord := time.Now(), time.Now() // they tell a slow or late read from a stuck one
 	for len(log) == 0 || log[len(log)-1].Offset < end-1 {
 		fetches := cl.PollFetches(ctx)
 		if err := errors.Join(ctx.Err(), fetches.Err()); err != nil {
-			return nil, fmt.Errorf("reading %v, %d records of %d: %w", p, len(log), end, err)
+			return nil, fmt.Errorf("reading %v, %d records of %d in %.1f s, none in the last %.1f s: %w",
+				p, len(log), end, time.Since(began).Seconds(), time.Since(lastRecord).Seconds(), err)
+		}
+		if !fetches.Empty() {
+			lastRecord = time.Now()
 		}
 		for it := fetches.RecordIter(); !it.Done(); {
 			rec := it.Next()
