@@ -57,6 +57,10 @@ func (n *node) mount(ctx context.Context) error {
 	if err := command(ctx, "mkfs.ext4", "-q", "-m", "0", "-E", "lazy_itable_init=0,lazy_journal_init=0", image, diskSize); err != nil {
 		return err
 	}
+	// Fill the image's holes. The first write to each would also wait for the file system that holds the image.
+	if err := command(ctx, "dd", "if="+image, "of="+image, "bs=1M", "conv=notrunc,fsync"); err != nil {
+		return err
+	}
 	err := command(ctx, "mount", "--mkdir", "-o", "loop", image, n.disk)
 	if n.mounted = err == nil; err != nil {
 		return err
