@@ -11,8 +11,9 @@ const (
 	// largeChangeBytes is the size from which a change of the metadata is paced. Ordinary commits, rebalances and
 	// transactions are smaller.
 	largeChangeBytes = 32 << 10
-	// changeBytesPerSecond is the rate of one tenant's large changes. Applying one allocates about ten times its size.
-	changeBytesPerSecond = 2 << 20
+	// changeBytesPerSecond is the rate of one tenant's large changes. Applying one allocates about ten times its size,
+	// and the offset commits of other tenants wait behind it in the metadata log.
+	changeBytesPerSecond = 1 << 20
 	// connectionsPerSecond is the rate of a throttled tenant's new connections.
 	connectionsPerSecond = 20
 	// paceBurst is how far a tenant may be ahead of a rate without waiting.
