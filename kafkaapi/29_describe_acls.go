@@ -1,6 +1,8 @@
 package kafkaapi
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/wire"
@@ -22,8 +24,11 @@ func (a *API) describeACLs(r *wire.Request) {
 		kind, pattern byte
 		name          string
 	}
-	at := map[resource]int{} // index in resp.Resources
-	for acl := range filter.find(a.meta.Image(), r.Session.Tenant) {
+	// Growing a large response step by step would allocate several times its size.
+	found := slices.Collect(filter.find(a.meta.Image(), r.Session.Tenant))
+	resp.Resources = slices.Grow(resp.Resources, len(found))
+	at := make(map[resource]int, len(found)) // index in resp.Resources
+	for _, acl := range found {
 		of := resource{acl.Resource, acl.Pattern, acl.Name}
 		i, seen := at[of]
 		if !seen {

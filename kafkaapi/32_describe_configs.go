@@ -25,6 +25,9 @@ func (a *API) describeConfigs(r *wire.Request) {
 		res.Configs = []kmsg.DescribeConfigsResponseResourceConfig{}
 		values, err := a.resolveConfig(who, asked.ResourceType, asked.ResourceName)
 		res.ErrorCode, res.ErrorMessage = a.codeOf(err), messageOf(err)
+		if len(asked.ConfigNames) == 0 {
+			res.Configs = slices.Grow(res.Configs, len(values))
+		}
 		for _, v := range values {
 			if len(asked.ConfigNames) == 0 || slices.Contains(asked.ConfigNames, v.Name) {
 				res.Configs = append(res.Configs, describeConfig(v, req))
