@@ -82,9 +82,9 @@ func (m *metrics) indexed(done chunk.Indexed) {
 
 // account adds to the metrics, and to the memory in use, what has changed in an index since the last call.
 func (s *Shard) account(set *chunk.Set) {
-	now := set.Stats()
+	// Several goroutines call this. The lock orders their snapshots, because a counter panics on a negative difference.
 	s.mu.Lock()
-	was := s.counted
+	was, now := s.counted, set.Stats()
 	s.counted = now
 	s.mu.Unlock()
 	m := s.keeper.metrics
