@@ -107,7 +107,6 @@ func (r *reconciler) everythingNow() {
 func (r *reconciler) apply(changes raftmeta.Changes, img *raftmeta.Image) {
 	affects := func(key raftmeta.ConfigKey) bool { return key.Type != raftmeta.BackupResource }
 	if changes.All || slices.ContainsFunc(changes.Configs, affects) {
-		r.settings.Reload()
 		r.everything(img) // a broker default may be part of any topic's config
 		return
 	}
@@ -119,8 +118,10 @@ func (r *reconciler) apply(changes raftmeta.Changes, img *raftmeta.Image) {
 	}
 }
 
-// everything drops replicas of topics that are no more, whose names others may have by now, and compares all topics.
+// everything covers any change that its caller took from the stream. It reloads the configs, drops the replicas of
+// deleted topics, whose names others may have by now, and compares all topics.
 func (r *reconciler) everything(img *raftmeta.Image) {
+	r.settings.Reload()
 	r.trust = false
 	defer func() { r.trust = true }()
 	var deleted []uuid.ID

@@ -198,3 +198,19 @@ func TestReconcilerConfirmsADeletion(t *testing.T) {
 		return ok && slices.Equal(tombstone.Pending, []int32{2})
 	})
 }
+
+func TestConfigChangeTakesEffect(t *testing.T) {
+	for name, reconcile := range map[string]func(*Host){"CatchUp": (*Host).CatchUp, "Registered": (*Host).Registered} {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t)
+			op := raftmeta.ConfigOp{Kind: raftmeta.ConfigSet, Key: "default.replication.factor", Value: "3"}
+			r.commit(&raftmeta.SetConfig{
+				Type: raftmeta.BrokerResource, Name: settings.Bootstrap, Change: raftmeta.ConfigChange{Ops: []raftmeta.ConfigOp{op}},
+			})
+			reconcile(r.Host)
+			if got := r.settings.Broker().DefaultReplicationFactor; got != 3 {
+				t.Errorf("default.replication.factor = %d, want 3", got)
+			}
+		})
+	}
+}
