@@ -22,6 +22,26 @@ func (b *Broker) nameCluster(ctx context.Context, identity *identity) error {
 	return err
 }
 
+// resumeBootstrap finds the founders again if they all stopped before the first registration, so that the cluster still
+// gets its initial configs.
+func (b *Broker) resumeBootstrap() error {
+	if len(b.founders) > 0 {
+		return nil
+	}
+	for broker := range b.meta.Image().Brokers() {
+		if !broker.Incarnation.IsZero() { // a restore lists brokers that have not registered
+			return nil
+		}
+	}
+	members, err := b.meta.Members()
+	for _, m := range members {
+		if m.Voter {
+			b.founders = append(b.founders, m.Server)
+		}
+	}
+	return err
+}
+
 // setFirstConfig lets a cluster of three or more begin with acks that mean two replicas (replication.md 20);
 // topics with fewer replicas are not held to more than they have. It comes after the registration, so that
 // what an operator changes afterwards is not undone by a proposal that was on its way for long.
@@ -41,7 +61,7 @@ func (b *Broker) setFirstConfig(ctx context.Context) error {
 const minInsyncReplicas = "min.insync.replicas"
 
 // setFirstReplicationFactor makes three replicas the default of a cluster that three or more nodes bootstrap. Clusters
-// of earlier releases keep the default that they have.
+// of earlier releases keep the default that they have. It comes before the registration, which ends resumeBootstrap.
 func (b *Broker) setFirstReplicationFactor(ctx context.Context) error {
 	if len(b.founders) == 0 || b.options.BootstrapExpect < 3 {
 		return nil

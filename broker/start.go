@@ -269,6 +269,12 @@ func (b *Broker) joinCluster(ctx context.Context, identity *identity, loaded fun
 	if err := b.checkRestored(identity); err != nil {
 		return err
 	}
+	if err := b.resumeBootstrap(); err != nil {
+		return err
+	}
+	if err := b.setFirstReplicationFactor(ctx); err != nil {
+		return err
+	}
 	b.settings.Reload()
 	b.host.Begin(b.searching)
 	if err := b.register(ctx, identity); err != nil {
@@ -276,7 +282,7 @@ func (b *Broker) joinCluster(ctx context.Context, identity *identity, loaded fun
 	}
 	b.meta.SetProposer(b.nodeID, b.brokerEpoch.Load())
 	b.cluster.SetBroker(b.brokerEpoch.Load())
-	if err := errors.Join(b.setFirstReplicationFactor(ctx), b.setFirstConfig(ctx), b.setFirstLevel(ctx)); err != nil {
+	if err := errors.Join(b.setFirstConfig(ctx), b.setFirstLevel(ctx)); err != nil {
 		return err
 	}
 	b.readAdvertiseFile()

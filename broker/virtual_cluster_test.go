@@ -86,6 +86,18 @@ func startVirtual(t *testing.T, seed uint64, config map[string]string, tune ...f
 
 func startVirtualOf(t *testing.T, nodes int32, seed uint64, config map[string]string, tune ...func(*Options)) *virtualCluster {
 	t.Helper()
+	c := newVirtual(t, nodes, seed, config, tune...)
+	for _, n := range c.nodes {
+		n.launch()
+	}
+	for _, n := range c.nodes {
+		n.await()
+	}
+	return c
+}
+
+// newVirtual returns a cluster whose nodes have not started.
+func newVirtual(t *testing.T, nodes int32, seed uint64, config map[string]string, tune ...func(*Options)) *virtualCluster {
 	own := map[string]string{"log.journal.bytes": "131072"} // so little that it is filled and freed all the time
 	maps.Copy(own, config)
 	c := &virtualCluster{t: t, net: newVirtualNet(), rng: rand.New(rand.NewPCG(seed, 0)), config: own, tune: tune}
@@ -95,10 +107,6 @@ func startVirtualOf(t *testing.T, nodes int32, seed uint64, config map[string]st
 	for id := int32(1); id <= nodes; id++ {
 		n := &virtualNode{c: c, id: id, disk: vfs.NewMem(), dir: filepath.Join(base, fmt.Sprint("node-", id))}
 		c.nodes = append(c.nodes, n)
-		n.launch()
-	}
-	for _, n := range c.nodes {
-		n.await()
 	}
 	return c
 }
