@@ -146,3 +146,36 @@ func TestVirtualPartitionedCoordinator(t *testing.T) {
 		c.eventually(10*time.Second, "the contact is not back", func() bool { return c.node(cut).b.host.Contact().Err() == nil })
 	})
 }
+
+// TestVirtualLookupsAroundAPartition asks for leaders and coordinators before any broker knows of a partition. Both
+// followers are partitioned twice, because an earlier partition must not change the outcome.
+func TestVirtualLookupsAroundAPartition(t *testing.T) {
+	virtually(t, func(t *testing.T, c *virtualCluster) {
+		for round := range 4 {
+			cut := (c.controller()+int32(round/2))%3 + 1
+			c.cutOff(c.node(cut), true, true)
+			time.Sleep(500 * time.Millisecond)
+			var requests sync.WaitGroup
+			for _, req := range []kmsg.Request{&kmsg.MetadataRequest{}, &kmsg.FindCoordinatorRequest{CoordinatorKey: "g"}} {
+				requests.Go(func() {
+					began := time.Now()
+					if _, err := c.ask(cut, req, 2, 5*time.Second); err == nil || time.Since(began) > time.Second {
+						t.Errorf("round %d: %T at the partitioned broker ends after %v with %v", round, req, time.Since(began), err)
+					}
+				})
+			}
+			for _, other := range []int32{cut%3 + 1, (cut+1)%3 + 1} {
+				requests.Go(func() {
+					resp, err := c.ask(other, &kmsg.MetadataRequest{}, 2, 5*time.Second)
+					if err != nil || len(resp.(*kmsg.MetadataResponse).Brokers) != 2 {
+						t.Errorf("round %d: broker %d does not wait until %d is fenced: %+v, %v", round, other, cut, resp, err)
+					}
+				})
+			}
+			requests.Wait()
+			time.Sleep(6 * time.Second)
+			c.net.heal()
+			time.Sleep(30 * time.Second)
+		}
+	})
+}

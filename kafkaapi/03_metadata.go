@@ -33,10 +33,9 @@ const (
 // this same answer with its leader.
 func (a *API) metadata(r *wire.Request) {
 	req := r.Body.(*kmsg.MetadataRequest)
-	if a.sendsElsewhere(r) {
+	if !a.awaitLeaders(r) {
 		return
 	}
-	a.livenessProbes.await(r.Context())
 	resp := kmsg.NewMetadataResponse()
 	who := a.caller(r)
 	topics := a.metadataTopics(r, who, req)

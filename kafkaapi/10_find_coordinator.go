@@ -26,10 +26,9 @@ const (
 // Like Metadata it waits while a broker may be dead: clients back off for up to seconds after a wrong answer.
 func (a *API) findCoordinator(r *wire.Request) {
 	req := r.Body.(*kmsg.FindCoordinatorRequest)
-	if a.sendsElsewhere(r) {
+	if !a.awaitLeaders(r) {
 		return
 	}
-	a.livenessProbes.await(r.Context())
 	resp, who := kmsg.NewFindCoordinatorResponse(), a.caller(r)
 	if req.Version >= 4 {
 		for _, key := range req.CoordinatorKeys {

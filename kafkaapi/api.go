@@ -162,7 +162,8 @@ func New(life context.Context, o Options) *API {
 	}
 	a.producerIDs = newProducerIDs(a.reserveProducerIDs)
 	a.livenessProbes = &livenessProbes{
-		nodeID: o.NodeID, meta: o.Meta, link: o.Cluster.Peers().Link, tasks: o.Tasks, now: o.Now, life: life, of: map[int32]*livenessProbe{},
+		nodeID: o.NodeID, meta: o.Meta, link: o.Cluster.Peers().Link, tasks: o.Tasks, now: o.Now, life: life,
+		contact: o.Host.Contact, of: map[int32]*livenessProbe{},
 	}
 	a.metrics = newMetrics(o.Registerer, a)
 	return a

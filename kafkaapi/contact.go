@@ -39,6 +39,16 @@ func (a *API) park(r *wire.Request) (claim func() bool) {
 	return context.AfterFunc(a.host.Contact(), func() { notCoordinator(r) })
 }
 
+// awaitLeaders waits until this broker can tell a client where to go. It returns false if it has sent the client
+// elsewhere instead, before or after the wait.
+func (a *API) awaitLeaders(r *wire.Request) bool {
+	if a.sendsElsewhere(r) {
+		return false
+	}
+	a.livenessProbes.await(r.Context())
+	return !a.sendsElsewhere(r)
+}
+
 // sendsElsewhere resets the connection of a client that asks an out-of-touch broker where to go, and reports whether it
 // did. The client then asks another broker, while a response could send it back here. After the isolation grace period
 // the broker responds with what it knows, so that operators can inspect a cluster without a quorum.

@@ -2,6 +2,7 @@ package kafkaapi
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -27,6 +28,8 @@ type livenessProbes struct {
 	now    func() time.Time
 	life   context.Context // ends all questions
 
+	contact func() context.Context // see hosting.Host.Contact
+
 	mu sync.Mutex // guards the fields below
 	of map[int32]*livenessProbe
 }
@@ -40,10 +43,12 @@ type livenessProbe struct {
 	next     chan struct{} // closed by the outcome of the question that is put next; nil while nobody wants one
 }
 
-// suspicion is of one run of a broker, which has not answered since.
+// suspicion is of one run of a broker, which has not answered since. It ends with the outage that explains it: when
+// that broker is fenced, or this one regains contact. Otherwise responses would not wait during the next outage.
 type suspicion struct {
-	run   int64 // its broker epoch
-	since time.Time
+	run     int64 // its broker epoch
+	contact context.Context
+	since   time.Time
 }
 
 const (
@@ -65,7 +70,7 @@ func (v *livenessProbes) close() {
 }
 
 // await returns when every broker that is active has given a sign of life since the call, is active no more, or has
-// been silent for too long to be waited for. It ends with ctx.
+// been silent for too long to be waited for. It ends with ctx, and when this broker turns out to be the partitioned one.
 func (v *livenessProbes) await(ctx context.Context) {
 	var outcomes []<-chan struct{}
 	for other := range v.meta.Image().Brokers() {
@@ -73,12 +78,28 @@ func (v *livenessProbes) await(ctx context.Context) {
 			outcomes = append(outcomes, v.ask(other.ID))
 		}
 	}
-	for _, outcome := range outcomes {
+	brokers, lost := len(outcomes)+1, v.contact().Done()
+	for len(outcomes) > 0 {
 		select {
-		case <-outcome:
+		case <-outcomes[0]:
+			outcomes = outcomes[1:]
+		case <-lost:
+			if outcomes = slices.DeleteFunc(outcomes, isClosed); 2*len(outcomes) >= brokers {
+				return
+			}
+			lost = nil // most brokers respond, so the election is only slow
 		case <-ctx.Done():
 			return
 		}
+	}
+}
+
+func isClosed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
 	}
 }
 
@@ -125,8 +146,8 @@ func (v *livenessProbes) question(broker int32, one *livenessProbe, heard func()
 	if !active {
 		return
 	}
-	if one.suspicion.run != known.Epoch || one.suspicion.since.IsZero() {
-		one.suspicion = suspicion{known.Epoch, now}
+	if contact := v.contact(); one.suspicion.run != known.Epoch || one.suspicion.contact != contact {
+		one.suspicion = suspicion{known.Epoch, contact, now}
 	}
 	left := suspectFor - now.Sub(one.suspicion.since)
 	if left <= 0 {
@@ -148,6 +169,9 @@ func (v *livenessProbes) question(broker int32, one *livenessProbe, heard func()
 		case <-ctx.Done():
 		case <-time.After(signPause):
 		}
+	}
+	if _, active := v.active(broker); !active {
+		one.suspicion = suspicion{}
 	}
 }
 

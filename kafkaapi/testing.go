@@ -6,7 +6,7 @@ import "time"
 func (a *API) Doubt(broker int32, run int64, since time.Time) {
 	a.livenessProbes.mu.Lock()
 	defer a.livenessProbes.mu.Unlock()
-	a.livenessProbes.of[broker] = &livenessProbe{suspicion: suspicion{run, since}}
+	a.livenessProbes.of[broker] = &livenessProbe{suspicion: suspicion{run, a.host.Contact(), since}}
 }
 
 // Needs are the rights that each API asks for, by key, for the test of all of them. No product code calls it.
