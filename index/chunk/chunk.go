@@ -150,7 +150,7 @@ func (c *chunk) writable(ctx context.Context) (*handle, error) {
 	if err != nil {
 		return nil, err
 	}
-	if h, err = openHandle(&s.opt, dir, false, c.failedAsync); err != nil {
+	if h, err = c.openAt(dir, found.state, false); err != nil {
 		return nil, err
 	}
 	if found.none {
@@ -255,13 +255,9 @@ func (c *chunk) openSealed(ctx context.Context) (*handle, error) {
 		return nil, damaged(dir, err)
 	}
 	c.verified = true
-	h, err := openHandle(&s.opt, dir, true, c.failedAsync)
+	h, err := c.openAt(dir, want, true)
 	if err != nil {
 		return nil, err
-	}
-	if err := h.holds(want); err != nil {
-		s.abandon(h.close(closeLimit))
-		return nil, damaged(dir, err)
 	}
 	s.mu.Lock()
 	c.handle = h

@@ -59,7 +59,7 @@
 //
 // Bleve and bbolt verify no checksums and trust the lengths that they read, so a flipped bit could crash the process
 // at every start. Before an index is opened for writing, all of it is therefore verified: root.bolt page
-// by page (checkBolt), each segment against its CRC, and then the number of documents against the checkpoint.
+// by page (checkBolt), each segment against its CRC, and then the newest snapshot's documents against its checkpoint.
 // A sealed one is compared with chunk.json: root.bolt whenever it is opened, segments the first time, and by
 // Scrub from then on.
 // What does not match, and any open that panics or fails by itself, is quarantined and becomes a range of

@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
-	"os"
 	"path/filepath"
 	"runtime/debug"
 	"sync"
@@ -72,6 +70,7 @@ type handle struct {
 	unwritten   atomic.Int64 // documents in them
 
 	merges mergeDelay
+	writes writePause
 
 	mu     sync.Mutex // guards closed: a reader of a closed scorch would be a nil that is not nil
 	closed bool
@@ -95,8 +94,13 @@ func init() {
 		case scorch.EventKindBatchIntroductionStart, scorch.EventKindPurgerCheck, scorch.EventKindPreMergeCheck:
 			lowprio.Enter()
 		}
-		if h, ok := handles.Load(e.Scorch); ok && e.Kind == scorch.EventKindPreMergeCheck {
-			h.(*handle).merges.wait()
+		if h, ok := handles.Load(e.Scorch); ok {
+			switch e.Kind {
+			case scorch.EventKindPreMergeCheck:
+				h.(*handle).merges.wait()
+			case scorch.EventKindPersisterProgress:
+				h.(*handle).writes.wait()
+			}
 		}
 		return true
 	}
@@ -136,7 +140,7 @@ func openHandle(o *Options, dir string, readOnly bool, onFailure func(*handle, e
 		"forceSegmentType": invert.Plugin{}.Type(), "forceSegmentVersion": int(invert.Plugin{}.Version()),
 		"segmentConfig":          map[string]any{invert.AdmitKey: invert.Admit(o.Pool.admitMerge)},
 		"scorchMergePlanOptions": map[string]any{"MaxSegmentSize": maxMergedDocs},
-		"scorchPersisterOptions": map[string]any{"PersisterNapTimeMSec": o.PersistEvery.Milliseconds(), "PersisterNapUnderNumFiles": 1000},
+		"scorchPersisterOptions": map[string]any{"PersisterNapTimeMSec": 0, "PersisterNapUnderNumFiles": 1000},
 	}
 	if readOnly {
 		config["read_only"] = true
@@ -147,6 +151,7 @@ func openHandle(o *Options, dir string, readOnly bool, onFailure func(*handle, e
 	}
 	h = &handle{
 		scorch: opened.(*scorch.Scorch), dir: dir, readOnly: readOnly, dead: make(chan struct{}), onFailure: onFailure,
+		writes: newWritePause(o.PersistEvery),
 	}
 	handles.Store(dir, h)
 	if err := h.scorch.Open(); err != nil {
@@ -178,6 +183,7 @@ func (h *handle) close(limit time.Duration) error {
 	handles.CompareAndDelete(h.dir, h)
 	handles.Delete(h.scorch)
 	h.merges.set(0)
+	h.writes.end()
 	return within(limit, nil, h.scorch.Close)
 }
 
@@ -199,6 +205,9 @@ func (h *handle) apply(ctx context.Context, batch *index.Batch, docs int64, dura
 	})
 	// Once begun it is not given up with the context: nobody would know whether it was applied.
 	err := within(limit, nil, func() error { return h.scorch.Batch(batch) })
+	if durable || h.unwritten.Load() >= enoughToWrite {
+		h.writes.end()
+	}
 	if err != nil || !durable {
 		return err
 	}
@@ -316,52 +325,4 @@ func (h *handle) content() (c content, err error) {
 	defer r.Close()
 	err = guarded(func() error { c, err = contentOf(r, decodeState); return err })
 	return c, err
-}
-
-// checkIndex reads all that an index consists of before Bleve sees it, and then what it holds. What a crash left
-// is sound. A damaged segment would kill the merger, or the process: on opening one, Bleve allocates whatever
-// its bytes ask for. Segments that root.bolt does not name are what a crash left, and nothing.
-func checkIndex(ctx context.Context, o *Options, dir string) (c content, err error) {
-	list, err := checkBolt(dir)
-	if err != nil {
-		return c, damaged(dir, err)
-	}
-	if list.values == 0 {
-		return content{none: true}, nil
-	}
-	for _, name := range list.segments {
-		_, matches, err := sumFile(ctx, filepath.Join(dir, filepath.Base(name)), nil)
-		if err == nil && !matches {
-			err = fmt.Errorf("%s does not match its CRC", name)
-		}
-		if err != nil && !errors.Is(err, fs.ErrNotExist) { // an old list may name it
-			return c, damaged(dir, err)
-		}
-	}
-	h, err := openHandle(o, dir, true, func(*handle, error) {})
-	if err != nil {
-		return c, err
-	}
-	defer h.close(closeLimit)
-	c, err = h.content()
-	if err == nil && c.none { // scorch goes on without segments if it cannot open all of any list
-		err = errors.Join(errors.New("no list of segments can be opened"), openTogether(dir, list.segments))
-	}
-	if err != nil {
-		return c, damaged(dir, err)
-	}
-	return c, nil
-}
-
-// openTogether returns the error that scorch hides if it cannot open segments, such as a lack of descriptors.
-func openTogether(dir string, segments []string) error {
-	for _, name := range segments {
-		f, err := os.Open(filepath.Join(dir, filepath.Base(name)))
-		if err == nil {
-			defer f.Close()
-		} else if !errors.Is(err, fs.ErrNotExist) {
-			return err
-		}
-	}
-	return nil
 }

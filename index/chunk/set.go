@@ -66,8 +66,8 @@ type Options struct {
 	// Default 50k.
 	TrimDocs int64
 
-	// PersistEvery is how long batches collect in memory before they are written. To write and merge a file for each
-	// adds a quarter to what 2,000 records a second cost. What must be durable waits that long, and a crash loses it: it is indexed again. Default 250 ms.
+	// PersistEvery is how long small batches collect in memory before they are written. After a crash they are indexed
+	// again. Flush does not wait for it. Default 1 s.
 	PersistEvery time.Duration
 
 	// AtStep is called between the steps of what a crash may cut short. Tests look at the directory then, or stop there.
@@ -94,7 +94,7 @@ func (o *Options) setDefaults() {
 	setDefault(&o.MaxBytes, math.MaxInt64)
 	setDefault(&o.RebuildShare, 30)
 	setDefault(&o.TrimDocs, 50_000)
-	setDefault(&o.PersistEvery, 250*time.Millisecond)
+	setDefault(&o.PersistEvery, time.Second)
 	setDefault(&o.SealTimeout, 5*time.Minute)
 	setDefault(&o.BatchTimeout, time.Minute)
 }
@@ -352,16 +352,28 @@ func (s *Set) chunks(olds bool) (list []*chunk) {
 
 // Unwritten is how many documents and deletions a crash would take from the chunk that goes on at offset.
 func (s *Set) Unwritten(offset int64) int64 {
+	if h := s.handleAt(offset); h != nil {
+		return h.unwritten.Load()
+	}
+	return 0
+}
+
+// StartWrite starts to write what Unwritten counts, and does not wait for the disk.
+func (s *Set) StartWrite(offset int64) {
+	if h := s.handleAt(offset); h != nil {
+		h.writes.end()
+	}
+}
+
+// handleAt returns the open index of the chunk that goes on at offset, or nil.
+func (s *Set) handleAt(offset int64) *handle {
 	c := s.at(offset)
 	if c == nil {
-		return 0
+		return nil
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if c.handle == nil {
-		return 0
-	}
-	return c.handle.unwritten.Load()
+	return c.handle
 }
 
 // Flush makes durable all that is indexed.

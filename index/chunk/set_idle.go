@@ -1,7 +1,6 @@
 package chunk
 
 import (
-	"fmt"
 	"path/filepath"
 	"time"
 )
@@ -77,13 +76,9 @@ func (c *chunk) unpark(readOnly bool) (*handle, error) {
 	if _, err := checkBolt(dir); err != nil {
 		return nil, damaged(dir, err)
 	}
-	h, err := openHandle(&s.opt, dir, readOnly, c.failedAsync)
+	h, err := c.openAt(dir, want, readOnly)
 	if err != nil {
 		return nil, err
-	}
-	if err := h.holds(want); err != nil {
-		s.abandon(h.close(closeLimit))
-		return nil, damaged(dir, err)
 	}
 	c.parked = readOnly
 	s.mu.Lock()
@@ -91,13 +86,4 @@ func (c *chunk) unpark(readOnly bool) (*handle, error) {
 	s.mu.Unlock()
 	c.touch(h)
 	return h, nil
-}
-
-// holds fails unless the index is at the checkpoint of want.
-func (h *handle) holds(want state) error {
-	found, err := h.content()
-	if err == nil && (found.none && want.Docs > 0 || !found.none && found.state.Checkpoint != want.Checkpoint) {
-		err = fmt.Errorf("it is at %d, not at %d", found.state.Next, want.Next)
-	}
-	return err
 }

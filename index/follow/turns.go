@@ -181,6 +181,7 @@ func (s *Shard) advance(set *chunk.Set, p Partition, f *feed) (more bool, err er
 	f.size(r, s.keeper.queue.Due(s.keeper.opt.Now()))
 	if unwritten := set.Unwritten(r.From); unwritten > 0 && unwritten+min(r.End-r.From, int64(f.maxDocs)) > batchDocs {
 		f.early = true // a crash is not to take more than a batch
+		set.StartWrite(r.From)
 		return true, nil
 	}
 	if err := f.run(s, set, p, r, visible); err != nil {

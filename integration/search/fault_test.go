@@ -12,6 +12,9 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/blevesearch/bleve/v2/util"
+	"go.etcd.io/bbolt"
+
 	"github.com/chronik-stream/chronik/integration/fleet"
 )
 
@@ -46,10 +49,12 @@ func flip(path string, rng *rand.Rand) error {
 }
 
 // damage does something to one file of every index that has one whose name is like pattern. An index without its root.bolt is a
-// new one, and not damaged.
+// new one, and not damaged. A node need not notice damage to an unused file or page, so the first index that uses a
+// segment has that one damaged.
 func damage(pattern string, how func(path string, rng *rand.Rand) error) func(*fleet.Node, *rand.Rand) error {
 	return func(n *fleet.Node, rng *rand.Rand) error {
 		indexes, err := filepath.Glob(filepath.Join(indexDir(n), "*", "0*", "index"))
+		noticeable := false
 		for _, dir := range indexes {
 			files, globErr := filepath.Glob(filepath.Join(dir, pattern))
 			files = slices.DeleteFunc(files, func(path string) bool {
@@ -57,12 +62,42 @@ func damage(pattern string, how func(path string, rng *rand.Rand) error) func(*f
 				return err != nil || info.Size() == 0
 			})
 			err = errors.Join(err, globErr)
+			if !noticeable && len(files) > 0 {
+				used, usedErr := usedSegments(dir)
+				if err = errors.Join(err, usedErr); len(used) > 0 {
+					files, noticeable = used, true
+				}
+			}
 			if len(files) > 0 {
 				err = errors.Join(err, how(files[rng.IntN(len(files))], rng))
 			}
 		}
 		return err
 	}
+}
+
+// usedSegments lists the files of the newest snapshot of an index.
+func usedSegments(dir string) (files []string, err error) {
+	db, err := bbolt.Open(filepath.Join(dir, "root.bolt"), 0, &bbolt.Options{ReadOnly: true, Timeout: catchUpTime})
+	if err != nil {
+		return nil, err
+	}
+	defer db.Close()
+	err = db.View(func(tx *bbolt.Tx) error {
+		snapshots := tx.Bucket(util.BoltSnapshotsBucket)
+		if snapshots == nil {
+			return nil
+		}
+		epoch, _ := snapshots.Cursor().Last()
+		newest := snapshots.Bucket(epoch)
+		return newest.ForEachBucket(func(segment []byte) error {
+			if name := newest.Bucket(segment).Get(util.BoltPathKey); name != nil {
+				files = append(files, filepath.Join(dir, string(name)))
+			}
+			return nil
+		})
+	})
+	return files, err
 }
 
 // onDisk says whether a node has written some of its indexes, so that there is something to damage. What it has always led it may
