@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"net"
 	"sync"
+	"syscall"
+	"time"
 )
 
 // Links is the network between the nodes: it owns the address that each advertises to the others.
@@ -47,8 +49,17 @@ func (l *Links) add(id int32, ip, target string) (advertise string, err error) {
 	return advertise, nil
 }
 
-// up opens the door of a node that is being started.
+// up starts the proxy's listener for a node that is being started. It waits for the port, because a process that was
+// forked before down holds the previous listener until it has called exec.
 func (l *Links) up(id int32) error {
+	for deadline := time.Now().Add(10 * time.Second); ; time.Sleep(10 * time.Millisecond) {
+		if err := l.listen(id); !errors.Is(err, syscall.EADDRINUSE) || time.Now().After(deadline) {
+			return err
+		}
+	}
+}
+
+func (l *Links) listen(id int32) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	d := l.doors[id]
@@ -57,7 +68,7 @@ func (l *Links) up(id int32) error {
 	}
 	listener, err := net.Listen("tcp", d.address)
 	if err != nil {
-		return fmt.Errorf("the way to node %d: %w", id, err)
+		return fmt.Errorf("proxy of node %d: %w", id, err)
 	}
 	d.listener = listener
 	l.work.Go(func() { l.accept(id, d.target, listener) })
