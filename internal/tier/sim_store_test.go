@@ -21,9 +21,12 @@ import (
 
 var errInjected = errors.New("injected failure")
 
+// maxLateness bounds how long after its failure a request takes effect, in virtual time.
+const maxLateness = 6 * time.Second
+
 // network delays and fails requests. One that has failed may take effect later.
 type network struct {
-	late sync.WaitGroup
+	late sync.WaitGroup // running brokers add to it, so stop them before waiting
 
 	mu  sync.Mutex
 	rng *rand.Rand // nil makes it reliable
@@ -53,7 +56,7 @@ func (n *network) do(ctx context.Context, effect func()) error {
 		effect()
 		return nil
 	}
-	if delay := time.Duration(n.roll(int(6 * time.Second))); n.roll(3) != 0 {
+	if delay := time.Duration(n.roll(int(maxLateness))); n.roll(3) != 0 {
 		n.late.Go(func() { time.Sleep(delay); effect() })
 	}
 	return errInjected

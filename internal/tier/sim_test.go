@@ -59,7 +59,7 @@ func play(t *testing.T, seed uint64) (read int, err error) {
 			}
 		}
 		w.net.heal()
-		w.net.late.Wait()
+		time.Sleep(maxLateness)
 		if w.ok() {
 			read += w.settle()
 		}
