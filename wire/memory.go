@@ -8,8 +8,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/budget"
 )
 
-// Buffers come in classes of powers of two, from 512 B to 4 MiB. Larger ones are rare enough to be
-// left to the garbage collector.
+// Buffers come in classes of powers of two, from 512 B to 4 MiB. Larger ones have their exact size: see largeChunks.
 const (
 	minClass = 9
 	maxClass = 22
@@ -30,7 +29,7 @@ type chunk struct {
 func newChunk(n int) *chunk {
 	class := classFor(n)
 	if class > maxClass {
-		c := &chunk{b: make([]byte, n)}
+		c := releasedLarge.take(n)
 		c.refs.Store(1)
 		return c
 	}
@@ -73,7 +72,9 @@ func (c *chunk) release() {
 	}
 	c.paid.Release()
 	// b may have been replaced by a longer slice of any capacity: file it under the class it can serve.
-	if class := bits.Len(uint(cap(c.b))) - 1; class >= minClass && class <= maxClass {
+	if cap(c.b) > 1<<maxClass {
+		releasedLarge.put(c)
+	} else if class := bits.Len(uint(cap(c.b))) - 1; class >= minClass {
 		c.b = c.b[:1<<class]
 		chunkPools[class].Put(c)
 	}
