@@ -49,8 +49,8 @@ func (c *consumerGroup) named(partitions []partition) (topics []TopicPartitions)
 	return topics
 }
 
-// describe shows each member in the classic form too, for tools that know no other.
-func (c *consumerGroup) describe() Description {
+// describe with encoded shows each member in the classic form too, for tools that know no other.
+func (c *consumerGroup) describe(encoded bool) Description {
 	d := Description{
 		Type: ConsumerType, State: c.state(), ProtocolType: consumerProtocolType, Protocol: cmp.Or(c.assignor, "uniform"), Epoch: c.epoch, TargetEpoch: c.targetEpoch,
 	}
@@ -64,12 +64,15 @@ func (c *consumerGroup) describe() Description {
 		case m.hasTarget() && !m.Classic():
 			x.Epoch = c.targetEpoch
 		}
-		subscription := kmsg.ConsumerMemberMetadata{Topics: c.topicsOf(m)}
-		metadata := make([]byte, 0, 16+bytesOf(subscription.Topics...)+len(subscription.Topics))
-		d.Members = append(d.Members, MemberDescription{
-			MemberID: m.ID, InstanceID: m.InstanceID, ClientID: m.ClientID, ClientHost: m.ClientHost,
-			Metadata: subscription.AppendTo(metadata), Assignment: encodeAssignment(x.Assigned), Consumer: x,
-		})
+		member := MemberDescription{
+			MemberID: m.ID, InstanceID: m.InstanceID, ClientID: m.ClientID, ClientHost: m.ClientHost, Consumer: x,
+		}
+		if encoded {
+			subscription := kmsg.ConsumerMemberMetadata{Topics: c.topicsOf(m)}
+			metadata := make([]byte, 0, 16+bytesOf(subscription.Topics...)+len(subscription.Topics))
+			member.Metadata, member.Assignment = subscription.AppendTo(metadata), encodeAssignment(x.Assigned)
+		}
+		d.Members = append(d.Members, member)
 	}
 	return d
 }

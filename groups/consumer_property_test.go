@@ -336,7 +336,7 @@ func (w *mixedWorld) check() {
 	}
 	saved, _ := w.table.latest().Group("", "g")
 	w.step(func(*effects) {})
-	if stored, have := DescribeSaved(w.table.latest(), saved), w.g.describe(); !reflect.DeepEqual(stored, have) {
+	if stored, have := DescribeSaved(w.table.latest(), saved), w.g.describe(true); !reflect.DeepEqual(stored, have) {
 		w.t.Fatalf("-stored +in memory:\n%s", cmp.Diff(stored, have))
 	}
 	a := w.apps[w.rng.IntN(len(w.apps))]

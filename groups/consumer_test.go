@@ -3,6 +3,7 @@ package groups
 import (
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 	"sync"
@@ -199,6 +200,20 @@ func TestAnExpressionFollowsTheTopics(t *testing.T) {
 	})
 }
 
+func TestSkipEncodedKeepsTheRestOfADescription(t *testing.T) {
+	inRig(t, func(t *testing.T, r *rig) {
+		follow(t, 12, r.beater("a"))
+		want := r.coordinator().Describe(DescribeRequest{Group: "g"})
+		if m := want.Members[0]; len(m.Metadata) == 0 || len(m.Assignment) == 0 {
+			t.Fatalf("the classic form is missing: %+v", m)
+		}
+		want.Members[0].Metadata, want.Members[0].Assignment = nil, nil
+		if got := r.coordinator().Describe(DescribeRequest{Group: "g", SkipEncoded: true}); !reflect.DeepEqual(got, want) {
+			t.Errorf("got %+v, want %+v", got, want)
+		}
+	})
+}
+
 func TestAGroupHasConfigsAndAnAssignorOfItsOwn(t *testing.T) {
 	inRig(t, func(t *testing.T, r *rig) {
 		a := r.beater("a")
@@ -291,7 +306,7 @@ func FuzzClassicMember(f *testing.F) {
 			{ID: "m", Protocols: []raftmeta.GroupProtocol{{Name: "mine", Metadata: subscription}}, Assignment: assignment},
 		}}, time.Time{})
 		if err := g.upgrade(time.Time{}, around, &effects{}); (err == nil) != (g.consumers != nil) || g.size() != 1 {
-			t.Fatalf("%v, and the group is %+v", err, g.describe())
+			t.Fatalf("%v, and the group is %+v", err, g.describe(true))
 		}
 	})
 }

@@ -23,11 +23,11 @@ func (c *Coordinator) Describe(req DescribeRequest) Description {
 		defer e.mu.Unlock()
 		if e.g.state != Dead {
 			c.refreshLocked(e)
-			return e.g.describe()
+			return e.g.describe(!req.SkipEncoded)
 		}
 	}
 	if saved, ok := c.opts.Store.Group(key.tenant, key.id); ok {
-		return DescribeSaved(c.opts.Store.Image(), saved) // only looked at, so not kept
+		return describeSaved(c.opts.Store.Image(), saved, !req.SkipEncoded) // only looked at, so not kept
 	}
 	d := Description{State: Dead}
 	if req.Version >= 6 {
@@ -40,11 +40,15 @@ func (c *Coordinator) Describe(req DescribeRequest) Description {
 // DescribeSaved is what any broker can tell of a group from what the Store has: its last completed
 // generation. Its coordinator knows better.
 func DescribeSaved(img *raftmeta.Image, saved *raftmeta.Group) Description {
+	return describeSaved(img, saved, true)
+}
+
+func describeSaved(img *raftmeta.Image, saved *raftmeta.Group, encoded bool) Description {
 	g := restoreGroup(saved, time.Time{})
 	if g.consumers != nil {
 		g.consumers.topics = img.Catalog(saved.Tenant)
 	}
-	return g.describe()
+	return g.describe(encoded)
 }
 
 // ListSaved is the same for a line of a list.

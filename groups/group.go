@@ -345,9 +345,9 @@ func (g *group) size() int {
 
 // describe shows the group as DescribeGroups does: what only makes sense together, protocol,
 // metadata and assignments, is there only in Stable.
-func (g *group) describe() Description {
+func (g *group) describe(encoded bool) Description {
 	if g.consumers != nil {
-		return g.consumers.describe()
+		return g.consumers.describe(encoded)
 	}
 	d := Description{Type: ClassicType, State: g.state, ProtocolType: g.protocolType, Members: make([]MemberDescription, 0, len(g.order))}
 	if g.state == Stable {

@@ -157,6 +157,9 @@ type DescribeRequest struct {
 	Tenant  string
 	Group   string
 	Version int16 // 6 and up are told GROUP_ID_NOT_FOUND (KIP-1043); before, an unknown group is Dead
+	// SkipEncoded leaves out the Metadata and Assignment of members that have a Consumer, which says the same.
+	// For a large group, encoding them takes megabytes.
+	SkipEncoded bool
 }
 
 // Description answers a DescribeRequest. A classic group has Protocol, Metadata and Assignment only in Stable.

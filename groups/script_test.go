@@ -370,7 +370,7 @@ func (s *script) state() {
 }
 
 func (s *script) describe() {
-	d := s.g.describe()
+	d := s.g.describe(true)
 	s.printf("%v %s/%s", d.State, d.ProtocolType, d.Protocol)
 	for _, m := range d.Members {
 		s.printf("  %s instance=%q client=%q metadata=%d bytes assignment=%q", show(m.MemberID), m.InstanceID, m.ClientID, len(m.Metadata), m.Assignment)

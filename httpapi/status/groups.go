@@ -40,7 +40,7 @@ const describeVersion = 6
 
 func (s *Node) Group(name string) (httpapi.GroupDetail, bool) {
 	img := s.meta.Image()
-	d := s.groups.Describe(groups.DescribeRequest{Tenant: s.tenant, Group: name, Version: describeVersion})
+	d := s.groups.Describe(groups.DescribeRequest{Tenant: s.tenant, Group: name, Version: describeVersion, SkipEncoded: true})
 	if d.Err != nil {
 		saved, ok := img.Group(s.tenant, name)
 		if !ok {
