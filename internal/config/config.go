@@ -124,7 +124,8 @@ var ErrUnknownKey = errors.New("unknown config")
 type Schema struct {
 	kind  string // "topic", "broker", "group"
 	keys  map[string]*Key
-	order []*Key // by name
+	order []*Key         // by name
+	index map[string]int // into order
 	cross []crossRule
 }
 
@@ -139,15 +140,15 @@ var (
 
 // newSchema panics on a table that contradicts itself; that is seen when the package is loaded.
 func newSchema(kind string, keys []*Key, cross ...crossRule) *Schema {
-	s := &Schema{kind: kind, keys: make(map[string]*Key, len(keys)), cross: cross}
+	s := &Schema{kind: kind, keys: make(map[string]*Key, len(keys)), index: make(map[string]int, len(keys)), cross: cross}
 	for _, k := range keys {
 		if s.keys[k.Name] != nil {
 			panic("config: two keys " + k.Name)
 		}
 		s.keys[k.Name] = k
 	}
-	for _, name := range slices.Sorted(maps.Keys(s.keys)) {
-		s.order = append(s.order, s.keys[name])
+	for i, name := range slices.Sorted(maps.Keys(s.keys)) {
+		s.order, s.index[name] = append(s.order, s.keys[name]), i
 	}
 	return s
 }

@@ -51,7 +51,6 @@ func (v Value) Shown() *string {
 type Resolved struct {
 	schema *Schema
 	values []Value // as schema.order
-	index  map[string]int
 }
 
 // ResolveTopic gives the configuration of a topic: its own overrides, before what the broker sets.
@@ -88,14 +87,14 @@ func ResolveBroker(b Layers) *Resolved {
 }
 
 func (s *Schema) resolve(settings func(*Key) []Setting) *Resolved {
-	r := &Resolved{schema: s, values: make([]Value, len(s.order)), index: make(map[string]int, len(s.order))}
+	r := &Resolved{schema: s, values: make([]Value, len(s.order))}
 	for i, k := range s.order {
 		v := Value{Key: k, Synonyms: settings(k), Source: SourceDefault}
 		if v.Null = len(v.Synonyms) == 0; !v.Null {
 			v.Value, v.Source = v.Synonyms[0].effective, v.Synonyms[0].Source
 			v.parsed, _ = parse(k.Type, v.Value) // it was checked on its way here
 		}
-		r.values[i], r.index[k.Name] = v, i
+		r.values[i] = v
 	}
 	return r
 }
@@ -144,7 +143,7 @@ func (r *Resolved) Values() []Value { return r.values }
 
 // Get finds one key.
 func (r *Resolved) Get(name string) (Value, bool) {
-	i, ok := r.index[name]
+	i, ok := r.schema.index[name]
 	if !ok {
 		return Value{}, false
 	}

@@ -262,7 +262,7 @@ func (r *Resolved) Broker() BrokerConfig {
 }
 
 func (r *Resolved) value(name string) value {
-	i, ok := r.index[name]
+	i, ok := r.schema.index[name]
 	if !ok {
 		panic("config: a " + r.schema.kind + " has no config " + name)
 	}
