@@ -1,13 +1,14 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/chronik-stream/chronik/cluster"
-	"github.com/chronik-stream/chronik/internal/uuid"
 	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/settings"
 )
@@ -22,69 +23,105 @@ func (b *Broker) nameCluster(ctx context.Context, identity *identity) error {
 	return err
 }
 
-// resumeBootstrap finds the founders again if they all stopped before the first registration, so that the cluster still
-// gets its initial configs.
-func (b *Broker) resumeBootstrap() error {
-	if len(b.founders) > 0 {
-		return nil
+// A new cluster gets its initial configs and feature level in several entries, some of them only after the founders have
+// registered. The nodes may stop between any two, so the metadata lists the founders until all is done, and each node that
+// starts meanwhile continues.
+const (
+	pendingBootstrap = "bootstrap.pending" // a broker resource, which earlier releases store and ignore
+	foundersKey      = "founders"          // their Raft server IDs
+)
+
+const minInsyncReplicas = "min.insync.replicas"
+
+// beginBootstrap comes before the registration. In a new cluster it lists the founders, and with three or more makes three
+// replicas the default. Clusters of earlier releases keep the default that they have.
+func (b *Broker) beginBootstrap(ctx context.Context) error {
+	founders, err := b.findFounders()
+	if err != nil || len(founders) == 0 {
+		return err
+	}
+	if len(founders) >= 3 {
+		op := raftmeta.ConfigOp{Kind: raftmeta.ConfigSet, Key: "default.replication.factor", Value: "3"}
+		if err := b.changeConfig(ctx, settings.Bootstrap, op); err != nil {
+			return err
+		}
+	}
+	op := raftmeta.ConfigOp{Kind: raftmeta.ConfigSet, Key: foundersKey, Value: strings.Join(founders, ",")}
+	return b.changeConfig(ctx, pendingBootstrap, op)
+}
+
+// findFounders returns their server IDs if this node has just formed the cluster, or no broker has registered yet.
+func (b *Broker) findFounders() (ids []string, err error) {
+	for _, founder := range b.founders {
+		ids = append(ids, founder.ID)
+	}
+	if len(ids) > 0 {
+		return ids, nil
 	}
 	for broker := range b.meta.Image().Brokers() {
-		if !broker.Incarnation.IsZero() { // a restore lists brokers that have not registered
-			return nil
+		if hasRegistered(broker) {
+			return nil, nil
 		}
 	}
 	members, err := b.meta.Members()
 	for _, m := range members {
 		if m.Voter {
-			b.founders = append(b.founders, m.Server)
+			ids = append(ids, m.Server.ID)
 		}
 	}
-	return err
+	return ids, err
 }
 
-// setFirstConfig lets a cluster of three or more begin with acks that mean two replicas (replication.md 20);
-// topics with fewer replicas are not held to more than they have. It comes after the registration, so that
-// what an operator changes afterwards is not undone by a proposal that was on its way for long.
-func (b *Broker) setFirstConfig(ctx context.Context) error {
-	if len(b.founders) == 0 || b.options.BootstrapExpect < 3 || b.meta.Image().Config(raftmeta.BrokerResource, "") != nil {
+// hasRegistered is false for a broker that only a restore has listed.
+func hasRegistered(broker *raftmeta.Broker) bool { return !broker.Incarnation.IsZero() }
+
+// finishBootstrap comes after the registration, and before the node serves clients.
+func (b *Broker) finishBootstrap(ctx context.Context) error {
+	img := b.meta.Image()
+	listed := img.Config(raftmeta.BrokerResource, pendingBootstrap)[foundersKey]
+	if listed == "" {
 		return nil
 	}
-	minISR := b.options.Config[minInsyncReplicas]
-	if minISR == "" {
-		minISR = "2"
+	founders := strings.Split(listed, ",")
+	// With three or more, acks=all means two replicas (replication.md 20). This comes after the registration, so that a
+	// delayed proposal does not undo what an operator has changed.
+	if len(founders) >= 3 && img.Config(raftmeta.BrokerResource, "") == nil {
+		minISR := cmp.Or(b.options.Config[minInsyncReplicas], "2")
+		op := raftmeta.ConfigOp{Kind: raftmeta.ConfigSet, Key: minInsyncReplicas, Value: minISR}
+		if err := b.changeConfig(ctx, "", op); err != nil {
+			return err
+		}
 	}
-	return b.propose(ctx, "set "+minInsyncReplicas, &raftmeta.SetConfig{
-		Type: raftmeta.BrokerResource, Change: raftmeta.ConfigChange{Ops: []raftmeta.ConfigOp{{Kind: raftmeta.ConfigSet, Key: minInsyncReplicas, Value: minISR}}},
-	})
+	if !allRegistered(img, founders) {
+		return nil // the last one to register continues
+	}
+	// A founder of an earlier release sets the level but leaves the list, and a later upgrade must not raise it again.
+	if len(b.founders) > 0 || img.FeatureLevel() == raftmeta.FirstLevel {
+		if err := b.setFirstLevel(ctx, img); err != nil {
+			return err
+		}
+	}
+	return b.changeConfig(ctx, pendingBootstrap, raftmeta.ConfigOp{Kind: raftmeta.ConfigDelete, Key: foundersKey})
 }
 
-const minInsyncReplicas = "min.insync.replicas"
-
-// setFirstReplicationFactor makes three replicas the default of a cluster that three or more nodes bootstrap. Clusters
-// of earlier releases keep the default that they have. It comes before the registration, which ends resumeBootstrap.
-func (b *Broker) setFirstReplicationFactor(ctx context.Context) error {
-	if len(b.founders) == 0 || b.options.BootstrapExpect < 3 {
-		return nil
+// allRegistered reports whether each server has registered as a broker.
+func allRegistered(img *raftmeta.Image, servers []string) bool {
+	registered := map[string]bool{}
+	for broker := range img.Brokers() {
+		for _, dir := range broker.StorageIDs {
+			registered[cluster.ServerID(broker.ID, dir)] = hasRegistered(broker)
+		}
 	}
-	op := raftmeta.ConfigOp{Kind: raftmeta.ConfigSet, Key: "default.replication.factor", Value: "3"}
-	return b.propose(ctx, "set "+op.Key, &raftmeta.SetConfig{
-		Type: raftmeta.BrokerResource, Name: settings.Bootstrap, Change: raftmeta.ConfigChange{Ops: []raftmeta.ConfigOp{op}},
-	})
+	return !slices.ContainsFunc(servers, func(id string) bool { return !registered[id] })
 }
 
-// setFirstLevel lets a new cluster begin at the newest feature level that all its founders know. The last of them
-// to register finds all the others and does it; if it dies over that, raising the level is left to the operator.
-func (b *Broker) setFirstLevel(ctx context.Context) error {
-	img, newest, registered := b.meta.Image(), b.options.levels.Max, 0
+// setFirstLevel raises the feature level to the newest that all brokers support.
+func (b *Broker) setFirstLevel(ctx context.Context, img *raftmeta.Image) error {
+	newest := b.options.levels.Max
 	for broker := range img.Brokers() {
 		newest = min(newest, broker.Levels.Max)
-		if slices.ContainsFunc(b.founders, func(founder raftmeta.Server) bool {
-			return slices.ContainsFunc(broker.StorageIDs, func(dir uuid.ID) bool { return founder.ID == cluster.ServerID(broker.ID, dir) })
-		}) {
-			registered++
-		}
 	}
-	if len(b.founders) == 0 || registered < len(b.founders) || newest <= img.FeatureLevel() {
+	if newest <= img.FeatureLevel() {
 		return nil
 	}
 	err := b.propose(ctx, "set the feature level", &raftmeta.RaiseFeatureLevel{Level: newest})
@@ -92,4 +129,10 @@ func (b *Broker) setFirstLevel(ctx context.Context) error {
 		return nil
 	}
 	return err
+}
+
+func (b *Broker) changeConfig(ctx context.Context, resource string, op raftmeta.ConfigOp) error {
+	return b.propose(ctx, "change "+op.Key, &raftmeta.SetConfig{
+		Type: raftmeta.BrokerResource, Name: resource, Change: raftmeta.ConfigChange{Ops: []raftmeta.ConfigOp{op}},
+	})
 }

@@ -269,10 +269,7 @@ func (b *Broker) joinCluster(ctx context.Context, identity *identity, loaded fun
 	if err := b.checkRestored(identity); err != nil {
 		return err
 	}
-	if err := b.resumeBootstrap(); err != nil {
-		return err
-	}
-	if err := b.setFirstReplicationFactor(ctx); err != nil {
+	if err := b.beginBootstrap(ctx); err != nil {
 		return err
 	}
 	b.settings.Reload()
@@ -282,7 +279,7 @@ func (b *Broker) joinCluster(ctx context.Context, identity *identity, loaded fun
 	}
 	b.meta.SetProposer(b.nodeID, b.brokerEpoch.Load())
 	b.cluster.SetBroker(b.brokerEpoch.Load())
-	if err := errors.Join(b.setFirstConfig(ctx), b.setFirstLevel(ctx)); err != nil {
+	if err := b.finishBootstrap(ctx); err != nil {
 		return err
 	}
 	b.readAdvertiseFile()
@@ -329,6 +326,7 @@ func (b *Broker) proposeUntil(ctx context.Context, what string, cmd raftmeta.Com
 		bounded, cancel := context.WithTimeout(ctx, defaultWait)
 		result, err := b.meta.Propose(bounded, cmd)
 		cancel()
+		b.logger.Debug("proposed a metadata change", "what", what, "err", err)
 		var rejected raftmeta.Rejection
 		if err == nil || ctx.Err() != nil || errors.As(err, &rejected) || errors.Is(err, raftmeta.ErrClosed) {
 			return result, wrap(what, err)
