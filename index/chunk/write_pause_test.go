@@ -74,3 +74,26 @@ func TestMergedSegmentsAreRemovedUnderSteadyLoad(t *testing.T) {
 		}
 	})
 }
+
+// The node stops indexing for lack of disk space, and syncs every batch for lack of memory, by this figure.
+func TestWrittenSegmentsDoNotCountAsMemory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o := testOptions(t, t.TempDir())
+		o.MaxDocs, o.PersistEvery = 100_000, time.Second
+		s := open(t, o)
+		idle := func() int64 {
+			time.Sleep(time.Minute)
+			synctest.Wait()
+			return s.Stats().MemoryBytes
+		}
+		addDocs(t, s, 1)
+		addDocs(t, s, 1)
+		small := idle()
+		for range 10 {
+			addDocs(t, s, 2000)
+		}
+		if large := idle(); large > small+4096 {
+			t.Errorf("an idle index takes %d bytes with 2 documents, and %d with 20,002", small, large)
+		}
+	})
+}

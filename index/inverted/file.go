@@ -72,6 +72,10 @@ func OpenFile(path string) (*File, error) {
 // Path is where the file lies.
 func (f *File) Path() string { return f.path }
 
+// Size is the heap that writing the segment would free, which is none: a file is mapped. Bleve adds these up to the memory
+// in use.
+func (f *File) Size() int { return 0 }
+
 // AddRef adds a reference.
 func (f *File) AddRef() { f.refs.Add(1) }
 
