@@ -45,11 +45,11 @@ func newLimits(o *Options) limits {
 	return l
 }
 
-// checkDisk fails with budget.ErrDiskReserve unless n more bytes fit into the tenant's share of the disk, and into the
-// disk together with the unpersisted bytes of all tenants.
+// checkDisk fails with budget.ErrDiskReserve unless n more bytes fit into the tenant's share of the disk and into the
+// disk. Both count the unpersisted bytes of all tenants, so that a heavy tenant stops before the others.
 func (s *Shard) checkDisk(n, unpersisted int64) error {
 	disk := s.keeper.limits.Disk
-	if p := s.Partition(); !p.Replica.Log().AdmitIndex(n) {
+	if p := s.Partition(); !p.Replica.Log().AdmitIndex(n, unpersisted) {
 		return disk.Reject(p.Tenant, n)
 	}
 	return disk.Check(n + unpersisted)

@@ -84,8 +84,9 @@ func (l *Log) admitCreation() error {
 }
 
 // AdmitIndex reports whether the log's tenant may add n bytes to a search index on the same disk, and counts them.
-func (l *Log) AdmitIndex(n int64) bool {
-	if l.dir.exceedsShare(l.id.Tenant, n) {
+// pending is what all indexes have been admitted and not written yet.
+func (l *Log) AdmitIndex(n, pending int64) bool {
+	if l.dir.exceedsShare(l.id.Tenant, n+pending) {
 		return false
 	}
 	l.dir.freeAfter(n)

@@ -73,9 +73,19 @@ func TestNoWriterOfAHeavyTenantStopsTheOthers(t *testing.T) {
 			_, err = f.WriteAt(records, 0)
 			return errors.Join(err, f.Close())
 		},
+		"index with unwritten batches": func(d *sharedDisk, i int) error {
+			const bytes, pending = 4 << 10, sharedDiskBytes / 64
+			if !d.greedy.AdmitIndex(bytes, pending) {
+				d.indexBytes += pending
+				must(t, vfs.WriteFileAtomic(d.fs, "/unwritten", make([]byte, pending)))
+				return errTenantShare
+			}
+			d.indexBytes += bytes
+			return vfs.WriteFileAtomic(d.fs, fmt.Sprint("/index-", i), make([]byte, bytes))
+		},
 		"index": func(d *sharedDisk, i int) error {
 			const bytes = 4 << 10
-			if !d.greedy.AdmitIndex(bytes) {
+			if !d.greedy.AdmitIndex(bytes, 0) {
 				return errTenantShare
 			}
 			d.indexBytes += bytes
@@ -93,7 +103,7 @@ func TestNoWriterOfAHeavyTenantStopsTheOthers(t *testing.T) {
 				t.Errorf("stops with %v and %d bytes free", err, usage.Free)
 			}
 			must(t, write(d.quiet, records, AppendOptions{}))
-			if !d.quiet.AdmitIndex(1) {
+			if !d.quiet.AdmitIndex(1, 0) {
 				t.Error("the other tenant's index stops")
 			}
 		})
