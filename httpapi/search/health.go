@@ -18,7 +18,7 @@ import (
 // The states of a topic, by Elasticsearch's names, from the worst to the best.
 const (
 	red    = "red"    // a partition has no index on any node: its records are not found
-	yellow = "yellow" // no node has a complete and current index of a partition
+	yellow = "yellow" // no node has a complete index of a partition
 	green  = "green"
 )
 
