@@ -115,11 +115,14 @@ func (r *remedied) Error() string {
 }
 func (r *remedied) Unwrap() error { return r.err }
 
-// stopFor ends the process when the metadata log cannot be used any further.
+// stopFor ends the process when the metadata log cannot be used any further. Run does not return then, so stopFor also
+// prints the last line that the command line prints for an error of Run.
 func (b *Broker) stopFor(err error) {
 	if errors.Is(err, raftmeta.ErrCorrupt) {
 		err = &raftmeta.DamagedError{File: b.raftDir(), Err: err}
 	}
-	b.logger.Error("the metadata log cannot be used any further, stopping", "err", b.withRemedy(err))
+	err = b.withRemedy(err)
+	b.logger.Error("the metadata log cannot be used any further, stopping", "err", err)
+	fmt.Fprintf(os.Stderr, "chronik: %v\n", err)
 	os.Exit(1)
 }

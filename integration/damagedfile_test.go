@@ -1,6 +1,7 @@
 package integration
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -136,6 +137,8 @@ func damages(t *testing.T, file string) []damage {
 	pages := info.Size() / diskPage
 	if filepath.Base(file) != "raft.db" {
 		pages = 0 // one is enough
+	} else {
+		list = append(list, damage{"an entry that cannot be decoded", corruptTopicName})
 	}
 	for page := range pages + 1 {
 		at := page * diskPage
@@ -150,6 +153,20 @@ func damages(t *testing.T, file string) []damage {
 		}})
 	}
 	return list
+}
+
+// corruptTopicName makes the name of a topic longer than the entry that creates it. The pages stay valid, so the node
+// notices only when it applies the entry.
+func corruptTopicName(file string) error {
+	data, err := os.ReadFile(file)
+	if err != nil {
+		return err
+	}
+	name := []byte("\x05plain")
+	if !bytes.Contains(data, name) {
+		return errors.New("the metadata log does not name the topic")
+	}
+	return os.WriteFile(file, bytes.ReplaceAll(data, name, []byte("\x7fplain")), 0o600)
 }
 
 func overwrite(file string, at int64, change func(old []byte) []byte) error {
