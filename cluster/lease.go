@@ -15,10 +15,10 @@ import (
 // different rates, and an operator may move things at any time. Epochs decide who is right, this bounds for
 // how long somebody can be wrong and not know (replication.md 1, 5.5).
 //
-// The controller has its own word, for as long as Raft's lease lets it lead. That of a former controller
-// counts no more: what it told itself after the others had elected another proves nothing.
+// The controller has the lease while most voters have recently accepted it as their leader. Raft's own state is not
+// enough, because a paused controller is still the leader by that when it resumes.
 func (n *Node) Leased() bool {
-	if meta := n.metadata(); meta != nil && meta.IsLeader() {
+	if meta := n.metadata(); meta != nil && meta.LedWithin(n.o.SessionTimeout) {
 		return true
 	}
 	sent := n.broker.leased.Load()

@@ -61,7 +61,7 @@ func (c *cluster) start(t *testing.T, id string) {
 	}
 	c.transports[id] = transport
 	o := c.options[id]
-	o.transport = transport
+	o.transport = &delayingTransport{InmemTransport: transport}
 	n, err := Open(o)
 	if err != nil {
 		t.Fatal(err)

@@ -26,6 +26,8 @@ type inbox struct {
 	term     atomic.Uint64             // the highest of a heartbeat that has waited for the main loop
 	raft     atomic.Pointer[raft.Raft] // nil while the library starts
 
+	confirmed confirmations
+
 	closing sync.Once
 	closed  chan struct{}
 	running sync.WaitGroup
@@ -137,7 +139,12 @@ func (in *inbox) AppendEntries(
 		*response = raft.AppendEntriesResponse{Term: r.CurrentTerm()} // which ends the replication
 		return nil
 	}
-	return in.transport.AppendEntries(id, target, request, response)
+	sent := time.Now()
+	err := in.transport.AppendEntries(id, target, request, response)
+	if err == nil && response.Term == request.Term {
+		in.confirmed.add(id, sent)
+	}
+	return err
 }
 
 // Close is called by the library's shutdown.

@@ -32,16 +32,6 @@ func (n *Node) ProposeAsLeader(ctx context.Context, cmd Command) (Result, error)
 	return outcomes[0].result, outcomes[0].err
 }
 
-// ConfirmLead returns once enough servers have responded to this node as their leader. IsLeader alone stays true on a
-// paused node until it hears of its successor. It is no proof, as Barrier is: the library also counts nonvoters, and
-// responses that were in flight at the call.
-func (n *Node) ConfirmLead(ctx context.Context) error {
-	if err := n.ask(ctx, func() raft.Future { return n.raft.VerifyLeader() }); err != nil {
-		return fmt.Errorf("confirm the lead: %w", err)
-	}
-	return nil
-}
-
 // ServerID is this node's Raft identity.
 func (n *Node) ServerID() string { return string(n.id) }
 
