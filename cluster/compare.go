@@ -8,12 +8,13 @@ import (
 	"sync"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/deadline"
 	"github.com/chronik-stream/chronik/internal/uuid"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
 const (
-	// compareInterval is how often the controller looks for partitions that await a comparison of their logs.
+	// compareInterval is how often, at most, the controller looks for partitions that await a comparison of their logs.
 	compareInterval = 100 * time.Millisecond
 	// maxCompared is how many partitions one call asks for. Its response stays below maxCall.
 	maxCompared = 2000
@@ -35,15 +36,15 @@ type comparisonWait struct {
 
 func (t *term) compareLogs(ctx context.Context) {
 	c := comparison{term: t}
-	ticker := time.NewTicker(compareInterval)
-	defer ticker.Stop()
 	sub := t.meta.Subscribe()
 	defer sub.Close()
-	for {
-		select {
-		case <-ticker.C:
-		case <-ctx.Done():
-			return
+	for deadline.Sleep(ctx, compareInterval) == nil {
+		if len(c.waits) == 0 { // only a change of the metadata can start one
+			select {
+			case <-sub.Changed():
+			case <-ctx.Done():
+				return
+			}
 		}
 		changes, _, _ := sub.Take()
 		if im := t.meta.Image(); len(c.waits) > 0 || mayAwaitComparison(changes, im) {

@@ -30,7 +30,7 @@ type controller struct {
 }
 
 const (
-	// leadPoll is how often a node looks whether it leads the Raft group, and a controller what is due.
+	// leadPoll is how often a node checks whether it leads the Raft group, and a busy controller what is due.
 	leadPoll = 20 * time.Millisecond
 	// barrierTimeout bounds the wait of a new leader for its own log.
 	barrierTimeout = 10 * time.Second
@@ -101,8 +101,8 @@ func (c *controller) finish() {
 	c.n.metrics.controller.Set(0)
 }
 
-// step is what is due now.
-func (c *controller) step(im *raftmeta.Image) []action {
+// step returns what is due now, and the time until the next step.
+func (c *controller) step(im *raftmeta.Image) ([]action, time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if audit := im.Audit(); audit.Index > 0 {
@@ -110,7 +110,8 @@ func (c *controller) step(im *raftmeta.Image) []action {
 	}
 	now := c.n.o.Now()
 	c.live.giveTurn(im, c.n.Votes, now)
-	return c.live.step(im, now)
+	actions := c.live.step(im, now)
+	return actions, c.live.interval(im, now)
 }
 
 // refused takes the word of a probe.
@@ -223,19 +224,24 @@ func (t *term) over() bool { return t.ctx.Err() != nil || !stillLeads(t.meta, t.
 
 // run steps until the term is over.
 func (t *term) run() {
-	ticker := time.NewTicker(leadPoll)
-	defer ticker.Stop()
+	next := time.NewTimer(leadPoll)
+	defer next.Stop()
 	balance := time.NewTicker(t.c.n.o.BalanceInterval)
 	defer balance.Stop()
 	uneven := false // since a broker joined
 	for !t.over() {
 		im := t.meta.Image()
-		for _, a := range t.c.step(im) {
+		actions, interval := t.c.step(im)
+		for _, a := range actions {
 			t.act(a)
 		}
 		t.probeAll(im)
+		if uneven {
+			interval = leadPoll
+		}
+		next.Reset(interval)
 		select {
-		case <-ticker.C:
+		case <-next.C:
 		case <-t.c.wake:
 		case <-balance.C:
 			t.balance(t.meta.Image())

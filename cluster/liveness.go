@@ -179,6 +179,18 @@ func (l *liveness) step(im *raftmeta.Image, now time.Time) []action {
 	return actions
 }
 
+// interval returns the time from a step to the next. It is long only while every broker is active, wants to stay, and
+// has half its session left, because timers are most of an idle node's CPU time.
+func (l *liveness) interval(im *raftmeta.Image, now time.Time) time.Duration {
+	for b := range im.Brokers() {
+		s := l.sessions[b.ID]
+		if _, _, due := s.verdict(b, now, l.timeout/2); due || s.wantShutdown || b.State != raftmeta.Active {
+			return leadPoll
+		}
+	}
+	return l.timeout / 8 // half of what forgive takes for a pause
+}
+
 // forgive does not count as silence the time in which nobody listened here: after a pause of this process,
 // the heartbeats of all others wait in its sockets (replication.md 12).
 func (l *liveness) forgive(now time.Time) {

@@ -166,6 +166,45 @@ func TestSilenceFences(t *testing.T) {
 	s.expect("1 ActivateBroker ready")
 }
 
+func TestLongIntervalsDoNotDelayFencing(t *testing.T) {
+	for offset := time.Duration(0); offset < 200*time.Millisecond; offset += 37 * time.Millisecond {
+		s := newScript(t)
+		s.active(1)
+		s.expect("")
+		s.after(offset)
+		s.beat(1)
+		heard := s.now
+		if got := s.live.interval(s.image(), s.now); got <= leadPoll {
+			t.Fatalf("a healthy cluster is checked every %v", got)
+		}
+		for s.due() == "" && s.now.Sub(heard) < time.Minute {
+			s.after(s.live.interval(s.image(), s.now))
+		}
+		if late := s.now.Sub(heard) - s.live.timeout; late <= 0 || late > leadPoll {
+			t.Errorf("fenced %v after the session ended", late)
+		}
+		s.expect("1 FenceBroker silent")
+	}
+}
+
+func TestIntervalIsShortWhileABrokerStartsOrStops(t *testing.T) {
+	for name, prepare := range map[string]func(*script){
+		"starts":               func(s *script) { s.register(2) },
+		"wants to be fenced":   func(s *script) { s.beat(1, wantFence) },
+		"waits for a permit":   func(s *script) { s.beat(1, wantShutdown, func(in *sound) { in.patient = true }) },
+		"refuses a connection": func(s *script) { s.live.refuse(1, s.epoch(1)) },
+	} {
+		s := newScript(t)
+		s.active(1)
+		s.expect("")
+		prepare(s)
+		s.due()
+		if got := s.live.interval(s.image(), s.now); got != leadPoll {
+			t.Errorf("a broker %s: the next step is in %v", name, got)
+		}
+	}
+}
+
 func TestNewControllerStartsAllSessionsAfresh(t *testing.T) {
 	s := newScript(t)
 	s.active(1)

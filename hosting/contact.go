@@ -6,7 +6,7 @@ import (
 )
 
 // touchCheck is how often a node checks that it is still in touch with the controller.
-const touchCheck = 50 * time.Millisecond
+const touchCheck = 100 * time.Millisecond
 
 // contact is one period in which this node is in touch with the controller.
 type contact struct {

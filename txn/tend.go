@@ -11,6 +11,8 @@ import (
 const (
 	// tendEvery is how often the unfinished transactions are looked at: how late a timeout comes, and how soon markers are sent again.
 	tendEvery = 100 * time.Millisecond
+	// idleTendEvery replaces it while the cluster has no transactional ids.
+	idleTendEvery = time.Second
 	// expireEvery is how often all ids are, unless they expire sooner than that.
 	expireEvery = time.Minute
 	// choresAtOnce fit into a command, however long their ids are.
@@ -38,8 +40,10 @@ func (c *Coordinator) Run(ctx context.Context) error {
 			c.abortOrphans(ctx, img)
 		}
 		if img.TransactionCount() == 0 {
+			tick.Reset(idleTendEvery)
 			continue
 		}
+		tick.Reset(tendEvery)
 		chores, unmarked := Duties(img, c.o.NodeID, now, c.isMarked)
 		for _, t := range unmarked {
 			c.retry(t, now)

@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/chronik-stream/chronik/internal/deadline"
 	"github.com/chronik-stream/chronik/internal/lowprio"
 )
 
@@ -92,13 +93,10 @@ const shortestRest = 100 * time.Millisecond
 // restCleaner waits for the interval between two rounds of the cleaner, and sees soon when that changes. It reports false when ctx
 // has ended.
 func (d *Dir) restCleaner(ctx context.Context) bool {
-	tick := time.NewTicker(shortestRest)
-	defer tick.Stop()
 	for began := time.Now(); ; {
-		select {
-		case <-ctx.Done():
+		left := d.options.CleanerInterval() - time.Since(began)
+		if deadline.Sleep(ctx, min(max(left, shortestRest), maintenanceTick)) != nil {
 			return false
-		case <-tick.C:
 		}
 		if time.Since(began) >= d.options.CleanerInterval() {
 			return true
