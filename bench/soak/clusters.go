@@ -8,6 +8,7 @@ import (
 	"log"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -37,16 +38,34 @@ func (t *tally) update(cluster int, part slice) error {
 	return t.keep(sum)
 }
 
+// barrier returns a function that blocks until it has been called n times.
+func barrier(n int) func(context.Context) error {
+	var arrived atomic.Int64
+	open := make(chan struct{})
+	return func(ctx context.Context) error {
+		if arrived.Add(1) == int64(n) {
+			close(open)
+		}
+		select {
+		case <-open:
+			return nil
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
 // soakClusters runs one cluster for each part of t, in a directory under home. The first failure stops all of them.
 func soakClusters(ctx context.Context, binary, home string, length time.Duration, t *tally, out io.Writer) error {
 	all, ctx := errgroup.WithContext(ctx)
+	awaitOthers := barrier(len(t.parts))
 	for i := range t.parts {
 		name := fmt.Sprint("cluster-", i+1)
 		all.Go(func() error {
 			l, err := openLab(ctx, binary, filepath.Join(home, name), log.New(out, name+": ", 0))
 			if err == nil {
 				var s slice
-				err = errors.Join(l.soak(ctx, length, &s, func() error { return t.update(i, s) }), l.close())
+				err = errors.Join(l.soak(ctx, length, &s, awaitOthers, func() error { return t.update(i, s) }), l.close())
 			}
 			if err != nil {
 				return fmt.Errorf("%s: %w", name, err)

@@ -70,7 +70,7 @@ func (l *lab) settle(ctx context.Context) ([]gap, error) {
 
 // soak fills in s. The faults come first, so that the nodes then run for long without a start, which would hide a leak. It calls keep after each
 // change of s, so that what was seen counts however the slice ends: with ctx, or with the machine.
-func (l *lab) soak(ctx context.Context, length time.Duration, s *slice, keep func() error) (err error) {
+func (l *lab) soak(ctx context.Context, length time.Duration, s *slice, awaitOthers func(context.Context) error, keep func() error) (err error) {
 	defer func() {
 		if err != nil && ctx.Err() == nil {
 			s.unexplained++
@@ -85,6 +85,9 @@ func (l *lab) soak(ctx context.Context, length time.Duration, s *slice, keep fun
 		if err := keep(); err != nil {
 			return err
 		}
+	}
+	if err := l.endFaults(ctx, awaitOthers, s); err != nil {
+		return err
 	}
 	var readings []reading
 	for time.Until(end) > time.Minute || len(readings) < 2*warmUp {
@@ -111,6 +114,21 @@ func (l *lab) strike(ctx context.Context, kind int, victim *fleet.Node, s *slice
 	s.costs[kind] = append(s.costs[kind], cost(gaps))
 	l.log.Printf("%s costs %.2f s %v", faults[kind].name, cost(gaps), gaps)
 	return nil
+}
+
+// endFaults waits until no cluster restarts nodes any more, which takes the CPU from all of them. The wait adds no hours,
+// and its gaps count for the last fault.
+func (l *lab) endFaults(ctx context.Context, awaitOthers func(context.Context) error, s *slice) error {
+	if err := awaitOthers(ctx); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	gaps, err := l.watch.take(ctx)
+	costs := s.costs[len(faults)-1]
+	costs[len(costs)-1] += cost(gaps)
+	l.log.Printf("waiting for the other clusters costs %.2f s %v", cost(gaps), gaps)
+	return err
 }
 
 func (l *lab) leaveAlone(ctx context.Context, d time.Duration, s *slice) (reading, error) {

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/chronik-stream/chronik/integration/fleet"
@@ -60,6 +61,24 @@ func TestClustersShareASlice(t *testing.T) {
 	if err := sum.update(0, sliceOf("", 3, 4, 1)); err != nil || weekOf([]slice{kept}, "a").hours != 0 {
 		t.Errorf("after one cluster has failed, hours still count: %v (%v)", kept, err)
 	}
+}
+
+func TestHoursBeginAfterTheFaultsOfAllClusters(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := &lab{log: log.New(t.Output(), "", 0), watch: watch{last: map[string]time.Time{}}}
+		succeeded, awaitOthers := l.watch.add("commit"), barrier(2)
+		go func() { // another cluster starves this one until its own faults end
+			time.Sleep(3 * time.Second)
+			_ = awaitOthers(t.Context())
+			succeeded()
+		}()
+		var s slice
+		s.costs[len(faults)-1] = []float64{4, 5}
+		err := l.endFaults(t.Context(), awaitOthers, &s)
+		if got := s.costs[len(faults)-1]; err != nil || got[0] != 4 || got[1] != 8 || s.hours != 0 {
+			t.Errorf("%+v: %v", s, err)
+		}
+	})
 }
 
 func TestThePageSaysWhatTheLedgerDoes(t *testing.T) {
@@ -131,7 +150,7 @@ func TestLab(t *testing.T) {
 		ctx, interrupt := context.WithCancel(t.Context())
 		defer interrupt()
 		var s, kept slice
-		err = l.soak(ctx, shortest, &s, func() error { kept = s; interrupt(); return nil })
+		err = l.soak(ctx, shortest, &s, barrier(1), func() error { kept = s; interrupt(); return nil })
 		if !errors.Is(err, context.Canceled) || len(kept.costs[0]) != 1 || kept.unexplained != 0 {
 			t.Errorf("a slice that ends after its first fault keeps %v: %v", kept, err)
 		}
