@@ -78,13 +78,14 @@ func (OS) Usage(name string) (Usage, error) {
 }
 
 // usageOf counts a file system as being as full as its inode table, once half of that is used. Otherwise small files
-// could take the last inode while the reserve looks untouched. File systems that do not count inodes report 0.
+// could take the last inode while the reserve looks untouched. A file system that does not count inodes reports
+// none at all, or more free ones than it has, or, with FUSE, only those in use.
 func usageOf(st *unix.Statfs_t) Usage {
 	u := Usage{Total: int64(st.Blocks) * st.Bsize, Free: int64(st.Bavail) * st.Bsize}
-	if st.Ffree == 0 || st.Ffree > st.Files {
+	if int64(st.Files) <= 0 || st.Ffree > st.Files || st.Ffree == 0 && st.Type == unix.FUSE_SUPER_MAGIC {
 		return u
 	}
-	u.Inodes = max(int64(st.Files), 0)
+	u.Inodes, u.FreeInodes = int64(st.Files), int64(st.Ffree)
 	if free := int64(float64(u.Total) * float64(st.Ffree) / float64(st.Files)); st.Ffree < st.Files/2 && free < u.Free {
 		u.Free, u.FewInodes = free, true
 	}

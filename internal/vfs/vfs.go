@@ -43,6 +43,7 @@ type FS interface {
 type Usage struct {
 	Total, Free int64 // bytes; Free is what an unprivileged writer can still use
 	Inodes      int64 // in all; 0 if the file system does not count them
+	FreeInodes  int64 // of those
 	FewInodes   bool  // Free is lowered, because inodes are scarcer than blocks
 }
 

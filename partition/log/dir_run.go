@@ -67,6 +67,7 @@ func (d *Dir) runMaintenance(ctx context.Context) {
 			d.unlinkDue()
 			d.commits.retryBlocked()
 			d.writeback.expire()
+			d.forgetExpectedFiles()
 			err = d.checkSpaceWith(new(lowprio.Scan))
 		case <-checkpoint.C:
 			err = errors.Join(d.advanceLagging(ctx), d.writeChanged())

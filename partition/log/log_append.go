@@ -339,11 +339,15 @@ func (l *Log) rollIfDueLocked(set *appendSet, o AppendOptions) error {
 	if !due {
 		return nil
 	}
+	mayGrow := set.next-1-s.base <= math.MaxInt32 && s.size.Load()+int64(len(set.bytes)) <= maxSegmentBytes
+	if mayGrow && !l.dir.admitFiles(filesPerSegment, rollReserves) {
+		return nil // a larger segment needs no inode
+	}
 	switch err := l.admitSnapshotLocked(); {
 	case err == nil:
 	case !o.awaited:
 		return err
-	case set.next-1-s.base <= math.MaxInt32 && s.size.Load()+int64(len(set.bytes)) <= maxSegmentBytes:
+	case mayGrow:
 		return nil // the marker cannot wait, so the segment grows instead
 	}
 	if !o.Replicated && !o.awaited {

@@ -163,12 +163,12 @@ func (l *Log) ageOf(s *segment, largest int64, now time.Time, local bool) (time.
 	return now.Sub(info.ModTime()), nil
 }
 
-// rollExpired closes the active segment s unless it has grown past end, and returns its end or, if it
-// did grow, its base.
+// rollExpired closes the active segment s unless it has grown past end or inodes are scarce, and returns its end or, if it
+// stays active, its base.
 func (l *Log) rollExpired(s *segment, end int64) (int64, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.activeLocked() != s || l.end.Load() != end {
+	if l.activeLocked() != s || l.end.Load() != end || !l.dir.admitFiles(filesPerSegment, expiryReserves) {
 		return s.base, nil
 	}
 	return end, l.rollLocked(end)
