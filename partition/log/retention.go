@@ -163,8 +163,8 @@ func (l *Log) ageOf(s *segment, largest int64, now time.Time, local bool) (time.
 	return now.Sub(info.ModTime()), nil
 }
 
-// rollExpired closes the active segment s unless it has grown past end or inodes are scarce, and returns its end or, if it
-// stays active, its base.
+// rollExpired closes the active segment s and returns its end. If s has grown past end, or inodes are scarce, it stays
+// active and the result is its base.
 func (l *Log) rollExpired(s *segment, end int64) (int64, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
