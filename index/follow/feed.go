@@ -259,13 +259,13 @@ func (f *feed) commit(to int64) error {
 	if to == f.from && !f.isBorder(to) {
 		return nil
 	}
+	defer f.memory.Rewind(f.memory.Used())
+	if err := f.memory.Add(min(int64(f.keptBytes()), f.memory.Most()/8)); err != nil {
+		return err
+	}
 	// The disk gets less than the input, but also what other batches have not persisted yet.
 	k := f.shard.keeper
 	if err := f.shard.checkDisk(int64(f.keptBytes()), k.memory.Load()); err != nil {
-		return err
-	}
-	defer f.memory.Rewind(f.memory.Used())
-	if err := f.memory.Add(min(int64(f.keptBytes()), f.memory.Most()/8)); err != nil {
 		return err
 	}
 	f.bytes += f.keptBytes()

@@ -49,10 +49,13 @@ func newLimits(o *Options) limits {
 // disk. Both count the unpersisted bytes of all tenants, so that a heavy tenant stops before the others.
 func (s *Shard) checkDisk(n, unpersisted int64) error {
 	disk := s.keeper.limits.Disk
-	if p := s.Partition(); !p.Replica.Log().AdmitIndex(n, unpersisted) {
+	if err := disk.Check(n + unpersisted); err != nil {
+		return err
+	}
+	if p := s.Partition(); !p.Replica.Log().AdmitIndex(n, unpersisted) { // last, because it counts what it admits
 		return disk.Reject(p.Tenant, n)
 	}
-	return disk.Check(n + unpersisted)
+	return nil
 }
 
 // atLimit reports whether err only says that a budget is used up. The budget has logged that, for all partitions.

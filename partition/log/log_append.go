@@ -339,10 +339,16 @@ func (l *Log) rollIfDueLocked(set *appendSet, o AppendOptions) error {
 	if !due {
 		return nil
 	}
-	mayGrow := set.next-1-s.base <= math.MaxInt32 && s.size.Load()+int64(len(set.bytes)) <= maxSegmentBytes
-	if mayGrow && !l.dir.admitFiles(filesPerSegment, rollReserves) {
-		return nil // a larger segment needs no inode
+	if set.next-1-s.base > math.MaxInt32 || s.size.Load()+int64(len(set.bytes)) > maxSegmentBytes {
+		return l.rollWithinLimitsLocked(base, o, false)
 	}
+	// A larger segment needs no inode, so the append goes on without the roll.
+	_, err := l.rollIfInodesAllowLocked(rollReserves, func() error { return l.rollWithinLimitsLocked(base, o, true) })
+	return err
+}
+
+// rollWithinLimitsLocked is rollLocked for an append. mayGrow says that the active segment could take its batches.
+func (l *Log) rollWithinLimitsLocked(base int64, o AppendOptions, mayGrow bool) error {
 	switch err := l.admitSnapshotLocked(); {
 	case err == nil:
 	case !o.awaited:

@@ -20,6 +20,7 @@ type metrics struct {
 	journalled  prometheus.Counter
 	journalFull prometheus.Counter
 	rolls       prometheus.Counter
+	postponed   prometheus.Counter
 	deleted     prometheus.Counter
 	compactions prometheus.Counter
 	torn        prometheus.Counter
@@ -69,6 +70,7 @@ func newMetrics(reg prometheus.Registerer, d *Dir) *metrics {
 		journalled:  counter("chronik_log_journal_commits_total", "Group commits that the commit journal took with one sync."),
 		journalFull: counter("chronik_log_journal_full_total", "Group commits that found no room in the journal and synced each partition by itself. Rising fast: the disk is slow, or log.journal.bytes too low."),
 		rolls:       counter("chronik_log_rolled_segments_total", "Segments closed."),
+		postponed:   counter("chronik_log_postponed_rolls_total", "Attempts to roll a segment that were postponed. Rising: the file system has few free inodes."),
 		deleted:     counter("chronik_log_deleted_segments_total", "Segments removed by retention or record deletion."),
 		compactions: counter("chronik_log_compactions_total", "Segments written by compaction, each in place of one or more."),
 		torn:        counter("chronik_log_torn_bytes_total", "Bytes of unfinished writes that recovery cut off."),

@@ -168,10 +168,13 @@ func (l *Log) ageOf(s *segment, largest int64, now time.Time, local bool) (time.
 func (l *Log) rollExpired(s *segment, end int64) (int64, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.activeLocked() != s || l.end.Load() != end || !l.dir.admitFiles(filesPerSegment, expiryReserves) {
+	if l.activeLocked() != s || l.end.Load() != end {
 		return s.base, nil
 	}
-	return end, l.rollLocked(end)
+	if rolled, err := l.rollIfInodesAllowLocked(expiryReserves, func() error { return l.rollLocked(end) }); !rolled {
+		return s.base, err
+	}
+	return end, nil
 }
 
 // removeBelowStart removes the segments that lie wholly below the start, which is on disk by now.

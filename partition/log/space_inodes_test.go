@@ -1,8 +1,16 @@
 package log
 
 import (
+	"bytes"
+	"errors"
+	"log/slog"
+	"strings"
+	"syscall"
 	"testing"
 
+	"github.com/prometheus/client_golang/prometheus/testutil"
+
+	"github.com/chronik-stream/chronik/internal/budget"
 	"github.com/chronik-stream/chronik/internal/vfs"
 	"github.com/chronik-stream/chronik/wire/record"
 )
@@ -66,5 +74,90 @@ func TestABurstOfSmallWritesLeavesTheReserveOfInodes(t *testing.T) {
 				t.Error("it does not resume")
 			}
 		})
+	}
+}
+
+// appendFullSegment makes a roll due in a log with tinySegments, unless that is empty.
+func appendFullSegment(t *testing.T, l *Log, p record.Producer) error {
+	_, err := l.Append(producedBatch(t, 0, p, 1, true), AppendOptions{})
+	return err
+}
+
+var tinySegments = Config{SegmentBytes: 100}
+
+func TestRejectedRollsDoNotPostponeThoseOfOtherTenants(t *testing.T) {
+	plain := record.Producer{ID: record.NoProducer}
+	produce := func(l *Log) error { return appendFullSegment(t, l, plain) }
+	failCreation := func(m *vfs.Mem, _ *Log) {
+		m.OnOp(func(op vfs.Op) error {
+			if strings.Contains(op.Name, "greedy") && strings.HasSuffix(op.Name, "1"+logSuffix) {
+				return syscall.ENOSPC
+			}
+			return nil
+		})
+	}
+	for name, c := range map[string]struct {
+		prepare func(*vfs.Mem, *Log)
+		roll    func(*Log) error
+		want    error
+	}{
+		"segment limit": {roll: produce, want: ErrDiskFull, prepare: func(_ *vfs.Mem, l *Log) {
+			for produce(l) == nil {
+			}
+		}},
+		"pending snapshots": {roll: produce, want: errRollsTooFast, prepare: func(_ *vfs.Mem, l *Log) {
+			l.SetConfig(Config{})
+			for id := range int64(1000) {
+				must(t, appendFullSegment(t, l, record.Producer{ID: id}))
+			}
+			l.SetConfig(tinySegments)
+			for produce(l) == nil {
+			}
+		}},
+		"failed creation": {roll: produce, want: ErrDiskFull, prepare: failCreation},
+		"failed creation at expiry": {want: ErrDiskFull, prepare: failCreation, roll: func(l *Log) error {
+			_, err := l.rollExpired(l.list()[0], l.EndOffset())
+			return err
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := vfs.NewMem()
+			d, err := OpenDir(DirOptions{Path: "/log", FS: &laggingInodes{m, 900}, Segments: budget.NewPool("segments", 40)})
+			must(t, err)
+			defer func() { must(t, d.Close()) }()
+			greedy, err := (&sharedDisk{Dir: d}).openOf("greedy", 0, tinySegments)
+			must(t, err)
+			quiet, err := (&sharedDisk{Dir: d}).openOf("quiet", 0, tinySegments)
+			must(t, err)
+			must(t, errors.Join(produce(greedy), produce(quiet)))
+			c.prepare(m, greedy)
+			for retry := range 1000 {
+				if err := c.roll(greedy); !errors.Is(err, c.want) {
+					t.Fatalf("retry %d: %v, want %v", retry, err, c.want)
+				}
+			}
+			must(t, produce(quiet))
+			if len(quiet.list()) != 2 {
+				t.Errorf("the other tenant's log has %d segments, want 2", len(quiet.list()))
+			}
+		})
+	}
+}
+
+func TestPostponedRollsAreCountedAndLoggedOnce(t *testing.T) {
+	var logged bytes.Buffer
+	d, err := OpenDir(DirOptions{
+		Path: "/log", FS: &laggingInodes{vfs.NewMem(), 102}, Logger: slog.New(slog.NewTextHandler(&logged, nil)),
+	})
+	must(t, err)
+	defer func() { must(t, d.Close()) }()
+	l, err := (&sharedDisk{Dir: d}).openOf("quiet", 0, tinySegments)
+	must(t, err)
+	for range 4 {
+		must(t, appendFullSegment(t, l, record.Producer{ID: record.NoProducer}))
+	}
+	postponed, warnings := testutil.ToFloat64(d.metrics.postponed), strings.Count(logged.String(), "few free inodes")
+	if postponed != 3 || warnings != 1 {
+		t.Errorf("%v postponed rolls and %d warnings, want 3 and 1", postponed, warnings)
 	}
 }

@@ -84,7 +84,7 @@ func (l *Log) admitCreation() error {
 }
 
 // AdmitIndex reports whether the log's tenant may add n bytes to a search index on the same disk, and counts them.
-// pending is what all indexes have been admitted and not written yet.
+// pending is what all indexes have been admitted and not written yet. The caller checks its other limits first.
 func (l *Log) AdmitIndex(n, pending int64) bool {
 	if l.dir.exceedsShare(l.id.Tenant, n+pending) || !l.dir.admitFiles(min(n, 1)*filesPerIndexBatch, indexReserves) {
 		return false
