@@ -204,7 +204,8 @@ func TestCrashOfTheJournal(t *testing.T) {
 	})
 	once := []string{"sync", "free", "roll", "advance", "checkpoint", "epoch", "truncate", "replace"}
 	steps := slices.Concat(once, slices.Repeat([]string{"append", "commit"}, 12))
-	for w.m.Ops() < operations && failed == nil {
+	records := uint64(operations / 60)
+	for w.m.Ops() < operations || w.d.journal.sequence < records && w.m.Ops() < 5*operations { // some seeds commit rarely
 		step := steps[rng.IntN(len(steps))]
 		t.Logf("operation %d: %s", w.m.Ops(), step)
 		if err := w.step(step, rng); err != nil {
@@ -214,7 +215,7 @@ func TestCrashOfTheJournal(t *testing.T) {
 			t.Fatalf("seed %d, during %s: %v", seed, step, failed)
 		}
 	}
-	if w.d.journal.sequence < uint64(operations/60) {
+	if w.d.journal.sequence < records {
 		t.Errorf("seed %d: the journal has only %d records", seed, w.d.journal.sequence)
 	}
 }
