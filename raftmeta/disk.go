@@ -50,7 +50,7 @@ const (
 	errTooLargeForDisk diskError = "the change is too large for the free disk space; send it in smaller parts, or free up the disk"
 	errBacklogFull     diskError = "the metadata log has used its share of the free disk space; retry, or free up the disk"
 	errTenantDiskShare diskError = "the tenant's metadata has used its share of the free disk space; delete some, or free up the disk"
-	errTenantInodes    diskError = "the tenant has used its share of the inodes; delete topics, or enlarge the disk"
+	errTenantInodes    diskError = "the partitions would exceed the tenant's share of the inodes; create fewer, delete topics, or enlarge the disk"
 )
 
 func (e diskError) Error() string { return string(e) }
