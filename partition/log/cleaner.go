@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/vfs"
@@ -57,6 +58,7 @@ type dirtiness struct {
 	cleanBytes int64
 	dirtyBytes int64
 	overdue    bool // a record has been dirty for more than max.compaction.lag.ms
+	merge      bool // a run is needed to merge segments, even if none is dirty: see cleaner.assess
 }
 
 // ratio is the dirty share of all bytes that may be compacted.
@@ -69,7 +71,7 @@ func (d dirtiness) ratio() float64 {
 
 // due tells whether the log should be compacted now.
 func (d dirtiness) due(cfg compactionConfig) bool {
-	return d.dirtyBytes > 0 && (d.overdue || d.ratio() >= cfg.minDirtyRatio)
+	return d.merge || d.dirtyBytes > 0 && (d.overdue || d.ratio() >= cfg.minDirtyRatio)
 }
 
 // assess measures a log whose sealed segments are given in order. cleanedTo is the cleaner's checkpoint
@@ -145,7 +147,7 @@ func (c *compaction) run(ctx context.Context, segments []sealedSegment, d dirtin
 		return c.stats, fmt.Errorf("map keys: %w", err)
 	}
 	c.stats.Keys = keys.len()
-	if mappedTo == d.from {
+	if mappedTo == d.from && !d.merge {
 		return c.stats, nil
 	}
 	filter := &batchFilter{
@@ -221,6 +223,14 @@ func (c *compaction) scan(ctx context.Context, s sealedSegment, fn func(b record
 	return err
 }
 
+// maxGroupSegments keeps a swap's manifest below maxManifestBytes, and bounds the time for which the swap blocks readers.
+const maxGroupSegments = 1000
+
+// canMerge reports whether a run up to end would leave fewer segments, even if it removed no record.
+func canMerge(segments []sealedSegment, end int64, cfg compactionConfig) bool {
+	return slices.ContainsFunc(groupSegments(segments, end, cfg), func(group []sealedSegment) bool { return len(group) > 1 })
+}
+
 // groupSegments cuts the segments that begin below end into runs that fit one segment: by size, and
 // because an index entry holds an offset as 31 bits above its segment's base.
 func groupSegments(segments []sealedSegment, end int64, cfg compactionConfig) [][]sealedSegment {
@@ -231,7 +241,8 @@ func groupSegments(segments []sealedSegment, end int64, cfg compactionConfig) []
 			segments = segments[:i]
 			break
 		}
-		if i > start && (size+s.size > cfg.segmentBytes || s.next-segments[start].base > math.MaxInt32) {
+		full := size+s.size > cfg.segmentBytes || i-start == maxGroupSegments
+		if i > start && (full || s.next-segments[start].base > math.MaxInt32) {
 			groups = append(groups, segments[start:i])
 			start, size = i, 0
 		}

@@ -122,6 +122,13 @@ func (c *cleaner) refusal(l *Log) error {
 	return c.refused[l]
 }
 
+// isShortOfSegments reports whether rolls are stopped, or may soon be, by the tenant's limit of segments or by inodes.
+func (l *Log) isShortOfSegments() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.segmentCount.Crowded() || l.dir.postponesRolls()
+}
+
 // assess measures one log.
 func (c *cleaner) assess(l *Log) ([]sealedSegment, dirtiness, error) {
 	segments, err := l.sealedSegments()
@@ -132,7 +139,11 @@ func (c *cleaner) assess(l *Log) ([]sealedSegment, dirtiness, error) {
 	cleanedTo := c.cleanedTo[l.key]
 	c.mu.Unlock()
 	stable := min(l.HighWatermark(), l.FirstUnstableOffset())
-	d := assess(segments, cleanedTo, stable, compactionConfigOf(l.config()), c.dir.retentionClock())
+	cfg := compactionConfigOf(l.config())
+	d := assess(segments, cleanedTo, stable, cfg, c.dir.retentionClock())
+	// A run groups segments by their old sizes, so those that it empties are merged by the next run. That one waits for
+	// a new closed segment, which may never come at a limit.
+	d.merge = d.to >= d.from && l.isShortOfSegments() && canMerge(segments, d.to, cfg)
 	return segments, d, nil
 }
 
@@ -154,7 +165,7 @@ func (c *cleaner) compact(ctx context.Context, l *Log) (CleanStats, error) {
 		return CleanStats{}, ErrClosed
 	}
 	segments, d, err := c.assess(l)
-	if err != nil || d.to <= d.from {
+	if err != nil || d.to <= d.from && !d.merge {
 		return CleanStats{DirtyFrom: d.from, CleanedTo: d.from}, err
 	}
 	txns, err := l.txnFilterBelow(d.to)

@@ -452,7 +452,7 @@ func TestAssess(t *testing.T) {
 	} {
 		cfg := compactionConfig{minLag: c.minLag, maxLag: c.maxLag, minDirtyRatio: 0.5}
 		got := assess(segments, c.cleanedTo, c.stable, cfg, testNow)
-		want := dirtiness{c.from, c.to, c.cleanBytes, c.dirtyBytes, c.overdue}
+		want := dirtiness{from: c.from, to: c.to, cleanBytes: c.cleanBytes, dirtyBytes: c.dirtyBytes, overdue: c.overdue}
 		if got != want || got.due(cfg) != c.due {
 			t.Errorf("%s: %+v, due %v; want %+v", c.name, got, got.due(cfg), want)
 		}

@@ -87,6 +87,7 @@ type Log struct {
 	producerMemory budget.Reservation // for producers
 	producerCount  atomic.Int64       // of producers; may be read without the lock
 	segmentCount   budget.Reservation // for closed segments
+	countedFiles   int64              // in space.files
 	snapshots      []int64            // offsets of the producer snapshots on disk
 	pending        map[int64][]byte   // snapshots taken when segments were closed, not on disk yet
 
@@ -210,6 +211,7 @@ func (l *Log) setSegmentsLocked(list []*segment) {
 
 // countSegmentsLocked charges the closed segments to the tenant. The active one comes with the partition.
 func (l *Log) countSegmentsLocked() {
+	l.countFilesLocked()
 	if l.closed {
 		l.segmentCount.Release()
 		return

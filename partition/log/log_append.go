@@ -151,6 +151,7 @@ func (l *Log) writableLocked(o AppendOptions) error {
 	case l.truncating:
 		return fmt.Errorf("%w: the log is being truncated", ErrUnexpectedOffset)
 	case !o.Replicated && !o.awaited && l.dir.full.Load():
+		l.dir.metrics.diskFull.Inc()
 		return fmt.Errorf("%w: free space is below the limit", ErrDiskFull)
 	case !o.Replicated && !o.awaited && l.dir.isHeavy(l.id.Tenant):
 		l.dir.metrics.diskFull.Inc()
@@ -343,7 +344,8 @@ func (l *Log) rollIfDueLocked(set *appendSet, o AppendOptions) error {
 		return l.rollWithinLimitsLocked(base, o, false)
 	}
 	// A larger segment needs no inode, so the append goes on without the roll.
-	_, err := l.rollIfInodesAllowLocked(rollReserves, func() error { return l.rollWithinLimitsLocked(base, o, true) })
+	h := l.dir.space.files.rollHeadroom(l.id.Tenant)
+	_, err := l.rollIfInodesAllowLocked(h, func() error { return l.rollWithinLimitsLocked(base, o, true) })
 	return err
 }
 

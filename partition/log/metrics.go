@@ -77,7 +77,7 @@ func newMetrics(reg prometheus.Registerer, d *Dir) *metrics {
 		quarantined: counter("chronik_log_quarantined_total", "Partitions with corruption in synced data. Above 0: the disk loses data."),
 		scrubbed:    counter("chronik_log_scrubbed_bytes_total", "Bytes of closed segments that were read to check for corruption."),
 		damaged:     counter("chronik_log_damaged_segments_total", "Closed segments found to be corrupt. Above 0: the disk loses data."),
-		diskFull:    counter("chronik_log_no_space_total", "Writes that failed on a full disk and were rolled back."),
+		diskFull:    counter("chronik_log_no_space_total", "Writes that were rejected or rolled back for lack of disk space."),
 	}
 }
 

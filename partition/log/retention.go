@@ -171,7 +171,7 @@ func (l *Log) rollExpired(s *segment, end int64) (int64, error) {
 	if l.activeLocked() != s || l.end.Load() != end {
 		return s.base, nil
 	}
-	if rolled, err := l.rollIfInodesAllowLocked(expiryReserves, func() error { return l.rollLocked(end) }); !rolled {
+	if rolled, err := l.rollIfInodesAllowLocked(expiryHeadroom, func() error { return l.rollLocked(end) }); !rolled {
 		return s.base, err
 	}
 	return end, nil

@@ -35,6 +35,7 @@ type space struct {
 	shared  atomic.Int64                    // the free space that is kept for the smaller tenants
 	heavy   atomic.Pointer[map[string]bool] // the tenants that must not use it; nil while more is free
 
+	files            tenantFiles
 	expectedFiles    atomic.Int64 // see space_inodes.go
 	nextPostponedLog atomic.Int64 // the Dir.elapsed from which a postponed roll is logged again
 

@@ -1,36 +1,82 @@
 package log
 
-import "time"
+import (
+	"sync"
+	"time"
+)
 
 // The size of a write says nothing about its inodes: one small record to each partition can roll every log and add a
 // segment to every index. Most of those files are created later, in the background. So they count as used from their
 // admission, and are forgotten over the next seconds, by when the file system shows them. Meanwhile some count twice,
 // which is why the count only delays other files, and never rejects a producer.
 const (
+	filesPerLog        = 3 // its directory, metadata and leader epochs
 	filesPerSegment    = 4 // the batches, two indexes and a producer snapshot
 	filesPerIndexBatch = 2 // its segment, and the result of a merge
 )
 
-// The inodes that each creator of files leaves free, in multiples of the reserve.
-const (
-	rollReserves   = 2
-	indexReserves  = 1.25
-	expiryReserves = 0.5 // of an active segment, whose files go only after those of the next one have come
+// headroom is the free inodes that a creator of files must leave.
+type headroom struct {
+	reserves float64 // in multiples of the reserve
+	files    int64   // in addition
+}
+
+var (
+	indexHeadroom  = headroom{reserves: 1.25}
+	expiryHeadroom = headroom{reserves: 0.5} // of an active segment, whose files go only after those of the next one have come
 )
+
+// tenantFiles estimates the files of each tenant's logs.
+type tenantFiles struct {
+	mu     sync.Mutex
+	counts map[string]int64 // only of tenants that have logs
+}
+
+func (f *tenantFiles) add(tenant string, n int64) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.counts == nil {
+		f.counts = map[string]int64{}
+	}
+	if f.counts[tenant] += n; f.counts[tenant] == 0 {
+		delete(f.counts, tenant)
+	}
+}
+
+// rollHeadroom keeps a tenant's logs at three quarters of the inodes that the others leave, like budget.Share. Without
+// that, one tenant would stop the rolls of all, and with them their compaction and retention.
+func (f *tenantFiles) rollHeadroom(tenant string) headroom {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if tenant == "" && len(f.counts) == 1 { // no other tenant needs room, but the indexes do
+		return headroom{reserves: 2}
+	}
+	return headroom{reserves: indexHeadroom.reserves, files: f.counts[tenant] / 3}
+}
+
+// countFilesLocked charges the files of the log to its tenant.
+func (l *Log) countFilesLocked() {
+	files := int64(0)
+	if !l.closed {
+		files = int64(filesPerLog + filesPerSegment*len(l.list()))
+	}
+	l.dir.space.files.add(l.id.Tenant, files-l.countedFiles)
+	l.countedFiles = files
+}
 
 // postponedLogInterval is the least time between two warnings about postponed rolls.
 const postponedLogInterval = time.Minute
 
-// admitFiles reports whether n more files leave that many reserves of inodes free, and if so counts them. A caller that
+// admitFiles reports whether n more files leave the headroom, and if so counts them. A caller that
 // then creates none must call returnFiles, or the retries of one client would delay the files of all.
-func (d *Dir) admitFiles(n int64, reserves float64) bool {
+func (d *Dir) admitFiles(n int64, h headroom) bool {
 	expected := d.space.expectedFiles.Add(n)
 	usage, err := d.Usage()
 	if err != nil || usage.Inodes == 0 { // maintenance reports an error
 		return true
 	}
-	freePart := float64(usage.FreeInodes-expected) / float64(usage.Inodes)
-	if freePart < 0.5 && freePart*float64(usage.Total) < reserves*float64(d.space.reserve.Load()) {
+	freePart := float64(usage.FreeInodes-expected-h.files) / float64(usage.Inodes)
+	if usage.FreeInodes-expected < usage.Inodes/2 && freePart*float64(usage.Total) < h.reserves*float64(d.space.reserve.Load()) {
 		d.returnFiles(n)
 		return false
 	}
@@ -45,9 +91,9 @@ func (d *Dir) forgetExpectedFiles() {
 	d.space.expectedFiles.Add(n*3/4 - n)
 }
 
-// rollIfInodesAllowLocked calls roll unless a new segment would leave less than that many reserves of inodes free.
-func (l *Log) rollIfInodesAllowLocked(reserves float64, roll func() error) (rolled bool, err error) {
-	if !l.dir.admitFiles(filesPerSegment, reserves) {
+// rollIfInodesAllowLocked calls roll unless a new segment would leave less than the headroom.
+func (l *Log) rollIfInodesAllowLocked(h headroom, roll func() error) (rolled bool, err error) {
+	if !l.dir.admitFiles(filesPerSegment, h) {
 		l.reportPostponedRoll()
 		return false, nil
 	}
@@ -64,7 +110,10 @@ func (l *Log) reportPostponedRoll() {
 	d.metrics.postponed.Inc()
 	now, due := int64(d.elapsed()), d.space.nextPostponedLog.Load()
 	if now >= due && d.space.nextPostponedLog.CompareAndSwap(due, now+int64(postponedLogInterval)) {
-		d.logger.Warn("the file system has few free inodes, so segments are not rolled; delete data or add inodes",
-			"path", d.path, "log", l.id.String())
+		d.logger.Warn("too few free inodes are left for this tenant to roll a segment; delete data or add inodes",
+			"path", d.path, "tenant", l.id.Tenant, "log", l.id.String())
 	}
 }
+
+// postponesRolls reports whether a roll was postponed within about the last minute.
+func (d *Dir) postponesRolls() bool { return int64(d.elapsed()) < d.space.nextPostponedLog.Load() }

@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
 	"github.com/chronik-stream/chronik/internal/budget"
+	"github.com/chronik-stream/chronik/internal/uuid"
 	"github.com/chronik-stream/chronik/internal/vfs"
 	"github.com/chronik-stream/chronik/wire/record"
 )
@@ -32,17 +33,20 @@ func TestABurstOfSmallWritesLeavesTheReserveOfInodes(t *testing.T) {
 		_, err := l.Append(b, AppendOptions{})
 		must(t, err)
 	}
+	roll := func(l *Log) bool {
+		before := len(l.list())
+		write(l)
+		return len(l.list()) > before
+	}
 	batchBytes := int64(len(producedBatch(t, 0, record.Producer{ID: record.NoProducer}, 100, false)))
 	for name, c := range map[string]struct {
 		create func(*Log) (created bool)
+		tenant string
 		want   int
 	}{
-		"rolls": {want: (200 - 100) / filesPerSegment, create: func(l *Log) bool {
-			before := len(l.list())
-			write(l)
-			return len(l.list()) > before
-		}},
-		"index batches": {want: (200 - 63) / filesPerIndexBatch, create: func(l *Log) bool { return l.AdmitIndex(10, 0) }},
+		"rolls without tenants": {want: (200 - 100) / filesPerSegment, create: roll},
+		"rolls of a tenant":     {tenant: "greedy", want: 25, create: roll}, // 200 - 4*25 leaves 63 and a third of its 103 files
+		"index batches":         {want: (200 - 63) / filesPerIndexBatch, create: func(l *Log) bool { return l.AdmitIndex(10, 0) }},
 		"expired segments": {want: (200 - 25) / filesPerSegment, create: func(l *Log) bool {
 			before := len(l.list())
 			_, err := l.rollExpired(l.list()[before-1], l.EndOffset())
@@ -56,7 +60,7 @@ func TestABurstOfSmallWritesLeavesTheReserveOfInodes(t *testing.T) {
 			d, err := OpenDir(DirOptions{Path: "/log", FS: &laggingInodes{vfs.NewMem(), 200}})
 			must(t, err)
 			defer func() { must(t, d.Close()) }()
-			l, err := (&sharedDisk{Dir: d}).openOf("greedy", 0, Config{SegmentBytes: batchBytes})
+			l, err := d.Open(Ident{Tenant: c.tenant, Topic: "t", TopicID: uuid.ID{1}}, Config{SegmentBytes: batchBytes})
 			must(t, err)
 			write(l)
 			created := 0
@@ -147,7 +151,7 @@ func TestRejectedRollsDoNotPostponeThoseOfOtherTenants(t *testing.T) {
 func TestPostponedRollsAreCountedAndLoggedOnce(t *testing.T) {
 	var logged bytes.Buffer
 	d, err := OpenDir(DirOptions{
-		Path: "/log", FS: &laggingInodes{vfs.NewMem(), 102}, Logger: slog.New(slog.NewTextHandler(&logged, nil)),
+		Path: "/log", FS: &laggingInodes{vfs.NewMem(), 66}, Logger: slog.New(slog.NewTextHandler(&logged, nil)),
 	})
 	must(t, err)
 	defer func() { must(t, d.Close()) }()
@@ -159,5 +163,34 @@ func TestPostponedRollsAreCountedAndLoggedOnce(t *testing.T) {
 	postponed, warnings := testutil.ToFloat64(d.metrics.postponed), strings.Count(logged.String(), "few free inodes")
 	if postponed != 3 || warnings != 1 {
 		t.Errorf("%v postponed rolls and %d warnings, want 3 and 1", postponed, warnings)
+	}
+}
+
+func TestOneTenantLeavesInodesForTheRollsOfAnother(t *testing.T) {
+	for _, greedy := range []string{"greedy", ""} {
+		disk := &laggingInodes{vfs.NewMem(), 1000}
+		d, err := OpenDir(DirOptions{Path: "/log", FS: disk})
+		must(t, err)
+		var logs []*Log
+		for i, tenant := range []string{greedy, "quiet"} {
+			l, err := d.Open(Ident{Tenant: tenant, Topic: "t", TopicID: uuid.ID{1, byte(i)}}, tinySegments)
+			must(t, err)
+			logs = append(logs, l)
+		}
+		for _, l := range logs {
+			for range 300 {
+				must(t, appendFullSegment(t, l, record.Producer{ID: record.NoProducer}))
+				disk.free = int64(1000 - filesPerSegment*(len(logs[0].list())+len(logs[1].list())))
+				d.space.expectedFiles.Store(0)
+			}
+		}
+		// Three quarters of 937 inodes, and three quarters of the rest.
+		if first, second := len(logs[0].list()), len(logs[1].list()); first != 175 || second != 44 {
+			t.Errorf("tenant %q has %d segments and the other %d, want 175 and 44", greedy, first, second)
+		}
+		must(t, d.Close())
+		if left := d.space.files.counts; len(left) > 0 {
+			t.Errorf("closed logs still count: %v", left)
+		}
 	}
 }

@@ -44,7 +44,7 @@ func (d *Dir) findHeavyTenants(usage vfs.Usage, scan *lowprio.Scan) {
 
 // footprint estimates the bytes that a log takes from usage.Free, through its blocks or through its inodes.
 func (l *Log) footprint(usage vfs.Usage) int64 {
-	const filesPerLog, blockBytes = 3, 4 << 10
+	const blockBytes = 4 << 10
 	list := l.list()
 	files := int64(filesPerLog + filesPerSegment*len(list))
 	if usage.FewInodes {
@@ -86,7 +86,7 @@ func (l *Log) admitCreation() error {
 // AdmitIndex reports whether the log's tenant may add n bytes to a search index on the same disk, and counts them.
 // pending is what all indexes have been admitted and not written yet. The caller checks its other limits first.
 func (l *Log) AdmitIndex(n, pending int64) bool {
-	if l.dir.exceedsShare(l.id.Tenant, n+pending) || !l.dir.admitFiles(min(n, 1)*filesPerIndexBatch, indexReserves) {
+	if l.dir.exceedsShare(l.id.Tenant, n+pending) || !l.dir.admitFiles(min(n, 1)*filesPerIndexBatch, indexHeadroom) {
 		return false
 	}
 	l.dir.freeAfter(n)
