@@ -24,6 +24,8 @@ type inbox struct {
 	requests chan raft.RPC             // to the library's main loop
 	answered atomic.Pointer[time.Time] // the last heartbeat that the library did not see
 	term     atomic.Uint64             // the highest of a heartbeat that has waited for the main loop
+	seen     atomic.Uint64             // the highest term of another server's request or response
+	led      atomic.Uint64             // the last term in which this node was the leader
 	raft     atomic.Pointer[raft.Raft] // nil while the library starts
 
 	confirmed confirmations
@@ -45,9 +47,10 @@ func (in *inbox) Consumer() <-chan raft.RPC { return in.requests }
 func (in *inbox) SetHeartbeatHandler(func(raft.RPC)) {}
 
 // start delivers requests to r until Close.
-func (in *inbox) start(r *raft.Raft) {
+func (in *inbox) start(r *raft.Raft, config *raft.Config) {
 	in.raft.Store(r)
 	in.transport.SetHeartbeatHandler(in.heartbeat)
+	in.running.Go(func() { in.reelect(config) })
 	in.running.Go(func() {
 		for {
 			select {
@@ -65,9 +68,13 @@ func (in *inbox) receive(rpc raft.RPC) {
 	// The log may lack the entries through this one. They are committed, so they match those of every later leader.
 	covered := min(in.base.index.Load(), r.AppliedIndex())
 	switch request := rpc.Command.(type) {
+	case *raft.RequestVoteRequest:
+		raiseTo(&in.seen, request.Term)
 	case *raft.AppendEntriesRequest:
+		raiseTo(&in.seen, request.Term)
 		rpc.Command = correctAppend(*request, covered)
 	case *raft.InstallSnapshotRequest:
+		raiseTo(&in.seen, request.Term)
 		if request.LastLogIndex < covered { // the library would go back to it, and then miss the entries after it
 			_, err := io.Copy(io.Discard, rpc.Reader)
 			term := r.CurrentTerm()
@@ -100,12 +107,13 @@ func (in *inbox) deliver(rpc raft.RPC) {
 // heartbeat responds in place of a busy main loop if the term stays the same. Otherwise a slow sync on the followers
 // would cost the leader its lease.
 func (in *inbox) heartbeat(rpc raft.RPC) {
+	r, request := in.raft.Load(), rpc.Command.(*raft.AppendEntriesRequest)
+	raiseTo(&in.seen, request.Term)
 	select {
 	case in.requests <- rpc:
 		return
 	default:
 	}
-	r, request := in.raft.Load(), rpc.Command.(*raft.AppendEntriesRequest)
 	if request.Term != r.CurrentTerm() || r.State() != raft.Follower {
 		raiseTo(&in.term, request.Term)
 		in.deliver(rpc)
@@ -140,11 +148,14 @@ func (in *inbox) AppendEntries(
 		return nil
 	}
 	sent := time.Now()
-	err := in.transport.AppendEntries(id, target, request, response)
-	if err == nil && response.Term == request.Term {
+	if err := in.transport.AppendEntries(id, target, request, response); err != nil {
+		return err
+	}
+	raiseTo(&in.seen, response.Term)
+	if response.Term == request.Term {
 		in.confirmed.add(id, sent)
 	}
-	return err
+	return nil
 }
 
 // Close is called by the library's shutdown.

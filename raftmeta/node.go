@@ -130,7 +130,7 @@ func (n *Node) startRaft(o *Options, disk *diskSpace) error {
 		return damaged(o.Dir, err)
 	}
 	compact.raft.Store(n.raft)
-	n.inbox.start(n.raft)
+	n.inbox.start(n.raft, config)
 	n.waits.Go(func() { n.snapshotWhenDue(compact) })
 	n.standIfAlone(config)
 	return nil

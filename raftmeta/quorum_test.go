@@ -25,6 +25,11 @@ func (d *delayingTransport) AppendEntries(
 	return err
 }
 
+// AppendEntriesPipeline offers none, like the network transport. A pipeline would bypass the delay.
+func (*delayingTransport) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (raft.AppendPipeline, error) {
+	return nil, raft.ErrPipelineReplicationNotSupported
+}
+
 // A paused leader finds old responses in its sockets when it resumes. They must not confirm it.
 func TestAResponseInFlightDoesNotConfirmTheLeader(t *testing.T) {
 	c := newCluster(t)
