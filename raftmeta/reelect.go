@@ -67,7 +67,7 @@ func (in *inbox) stillFollowed(heartbeat raft.AppendEntriesRequest, timeout time
 			others = append(others, s)
 		}
 	}
-	if !isVoter {
+	if !isVoter || len(others) == 0 { // the only voter cannot have lost its lease
 		return false
 	}
 	accepted := make(chan struct{}, len(others))
