@@ -55,10 +55,12 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 		}
 		earlier := ledger
 		keep := func(s slice) error {
-			ledger = append(earlier, s)
-			return publish(*path, ledger)
+			return publish(*path, append(earlier, s))
 		}
 		failed = soakClusters(ctx, binary, home, length, &tally{commit: commit, keep: keep, parts: make([]slice, *clusters)}, stderr)
+		if ledger, err = readLedger(*path); err != nil {
+			return errors.Join(failed, err)
+		}
 	}
 	_, err = fmt.Fprintln(stdout, weekOf(ledger, commit))
 	return errors.Join(failed, err)

@@ -32,6 +32,10 @@ func publish(ledgerPath string, ledger []slice) error {
 	if !found {
 		return fmt.Errorf("%s has no place for the statement: give it a block that begins with %s", path, opening)
 	}
+	// The file has rounded figures, and later statements are computed from those.
+	if ledger, err = readLedger(ledgerPath); err != nil {
+		return err
+	}
 	statement := weekOf(ledger, ledger[len(ledger)-1].commit).String()
 	return vfs.WriteFileAtomic(vfs.OS{}, path, []byte(before+opening+"\n"+statement+closing+after))
 }

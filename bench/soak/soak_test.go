@@ -109,6 +109,18 @@ func TestThePageFollowsTheLedger(t *testing.T) {
 	}
 }
 
+func TestThePageUsesTheRoundedFigures(t *testing.T) {
+	dir := t.TempDir()
+	page := filepath.Join(dir, pageName)
+	if err := os.WriteFile(page, []byte("```text\n```\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	err := publish(filepath.Join(dir, "soak.tsv"), []slice{sliceOf("a", 2.8999999, 0, 0)}) // a sum of minutes
+	if got, _ := os.ReadFile(page); err != nil || !strings.Contains(string(got), "2.9 cluster hours") {
+		t.Errorf("the page says %q (%v), want 2.9 cluster hours", got, err)
+	}
+}
+
 func TestStallsExplainTheirOwnTimeOnly(t *testing.T) {
 	of := func(probe string, from, to int64) gap { return gap{probe, time.Unix(from, 0), time.Unix(to, 0)} }
 	gaps := []gap{of("commit", 10, 15), of("search", 10, 12), of("search", 12, 14), of(machine, 0, 13)}
