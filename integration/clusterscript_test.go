@@ -5,8 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -15,6 +13,9 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/chronik-stream/chronik/integration/fleet"
+	"github.com/chronik-stream/chronik/internal/testutil"
 )
 
 // ctrlCDeadline is how long a person at a terminal may wait for the prompt, on a machine that runs other tests.
@@ -26,7 +27,9 @@ func TestClusterScript(t *testing.T) {
 	if isReference() {
 		t.Skip("the script starts chronik")
 	}
-	dir, first := t.TempDir(), freePorts(t)
+	dir := t.TempDir()
+	first, err := fleet.FreePorts("127.0.0.1", 204) // four for each of three nodes, 100 apart
+	testutil.Must(t, err)
 	all := fmt.Sprintf("127.0.0.1:%d,127.0.0.1:%d,127.0.0.1:%d", first, first+100, first+200)
 
 	s := startScript(t, dir, first)
@@ -148,26 +151,4 @@ func chronikCLI(t *testing.T, stdin string, args ...string) string {
 		t.Fatalf("chronik %s: %v: %s", strings.Join(args, " "), err, stderr.String())
 	}
 	return string(out)
-}
-
-// freePorts is a port from which deploy/cluster.sh finds all that it takes free: four for each of three nodes.
-func freePorts(t *testing.T) int {
-	t.Helper()
-	for range 100 {
-		first := 10_000 + rand.IntN(20_000) // below the ports of outgoing connections
-		free := true
-		for i := range 12 {
-			l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", first+100*(i/4)+i%4))
-			if err != nil {
-				free = false
-				break
-			}
-			l.Close()
-		}
-		if free {
-			return first
-		}
-	}
-	t.Fatal("no free ports for three nodes")
-	return 0
 }

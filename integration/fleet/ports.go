@@ -10,39 +10,88 @@ import (
 	"syscall"
 )
 
-// Ports are chosen below the range from which Linux takes those of outgoing connections (32768 and up): the port of a
-// node that is down must not be given to a client in the meantime.
+// The port of a node that is down, or not yet started, must stay free. So ports come from below the range that Linux
+// uses for outgoing connections (32768 and up), and from blocks that no other test process uses.
 const (
-	firstPort = 10000
-	lastPort  = 32000
+	firstPort  = 10000
+	blockSize  = 250
+	portBlocks = 88
 )
 
-// taken are the ports that this process has given out, so that two nodes on one address do not get the same.
-var taken struct {
-	sync.Mutex
-	addresses map[string]bool
+var ports = portPool{first: firstPort, blocks: portBlocks}
+
+// FreeAddress returns an address on ip that is free for TCP and UDP. No other call gets it while this process runs,
+// not even a call in another process.
+func FreeAddress(ip string) (string, error) {
+	port, err := FreePorts(ip, 1)
+	if err != nil {
+		return "", err
+	}
+	return net.JoinHostPort(ip, strconv.Itoa(port)), nil
 }
 
-// FreeAddress is an address on ip that nobody listens on, neither by TCP nor by UDP, for who must know it before it is opened. It is
-// given out once.
-func FreeAddress(ip string) (string, error) {
-	taken.Lock()
-	defer taken.Unlock()
-	if taken.addresses == nil {
-		taken.addresses = map[string]bool{}
+// FreePorts is like FreeAddress for n consecutive ports, at most 250. It returns the first.
+func FreePorts(ip string, n int) (int, error) { return ports.take(ip, n) }
+
+// portPool hands out each port once, from blocks that it has reserved.
+type portPool struct {
+	first, blocks int
+
+	mu     sync.Mutex
+	unused map[string]portRange // by IP: the rest of the newest block
+	locks  []net.Listener       // the garbage collector would close them
+}
+
+type portRange struct{ from, to int }
+
+func (p *portPool) take(ip string, n int) (int, error) {
+	if n < 1 || n > blockSize {
+		return 0, fmt.Errorf("%d consecutive ports: ask for 1 to %d", n, blockSize)
 	}
-	var last error
-	for range 200 {
-		address := net.JoinHostPort(ip, strconv.Itoa(firstPort+rand.IntN(lastPort-firstPort)))
-		if taken.addresses[address] {
-			continue
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.unused == nil {
+		p.unused = map[string]portRange{}
+	}
+	r := p.unused[ip]
+	defer func() { p.unused[ip] = r }()
+	for free := 0; free < n; {
+		if r.from == r.to {
+			block, err := p.reserve(ip)
+			if err != nil {
+				return 0, err
+			}
+			r, free = block, 0
 		}
-		if last = probe(address); last == nil {
-			taken.addresses[address] = true
-			return address, nil
+		err := probe(net.JoinHostPort(ip, strconv.Itoa(r.from)))
+		r.from++
+		switch {
+		case err == nil:
+			free++
+		case errors.Is(err, syscall.EADDRINUSE):
+			free = 0
+		default:
+			return 0, err
 		}
 	}
-	return "", fmt.Errorf("no free port on %s: %w", ip, last)
+	return r.from - n, nil
+}
+
+// reserve locks a block by binding an abstract Unix socket. Like a port, the socket's name belongs to the network
+// namespace, and the kernel releases it when the process ends.
+func (p *portPool) reserve(ip string) (portRange, error) {
+	for _, block := range rand.Perm(p.blocks) {
+		from := p.first + block*blockSize
+		lock, err := net.Listen("unix", fmt.Sprintf("@chronik-test-ports/%s/%d", ip, from))
+		if err == nil {
+			p.locks = append(p.locks, lock)
+			return portRange{from, from + blockSize}, nil
+		}
+		if !errors.Is(err, syscall.EADDRINUSE) {
+			return portRange{}, fmt.Errorf("reserve ports on %s: %w", ip, err)
+		}
+	}
+	return portRange{}, fmt.Errorf("no free port on %s: running tests have reserved them all", ip)
 }
 
 func probe(address string) error {
