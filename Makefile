@@ -173,7 +173,7 @@ failover-bench: build ## Measure what a producer notices of FAILOVERS faults of 
 	$(GO) run ./bench/failover -samples $(FAILOVERS) -fewer $(OTHER_FAULTS) -modes kill,both,pause,cut,restart,partitions $(FAILOVERFLAGS)
 
 .PHONY: bench-stalls
-bench-stalls: clients ## Measure how long Java and librdkafka consumers stall when a node is partitioned from the others: 4 minutes
+bench-stalls: clients ## Measure how long Java and librdkafka consumers stall when a node is partitioned from the others: 7 minutes
 	CHRONIK_TIMINGS=1 $(TEST) -count=1 -v -run '^TestTimingsOfStalls$$' ./integration
 
 bench-search: build ## Measure what search costs and how fast it answers, beside OpenSearch and, where cargo is there, beside Tantivy

@@ -179,3 +179,26 @@ func TestVirtualLookupsAroundAPartition(t *testing.T) {
 		}
 	})
 }
+
+// TestVirtualJavaCannotReconnectToAPartitionedBroker checks who gets a response to ApiVersions as a partition goes on.
+func TestVirtualJavaCannotReconnectToAPartitionedBroker(t *testing.T) {
+	virtually(t, func(t *testing.T, c *virtualCluster) {
+		cut := c.controller()%3 + 1
+		check := func(when string, node int32, software string, want bool) {
+			req := &kmsg.ApiVersionsRequest{ClientSoftwareName: software, ClientSoftwareVersion: "1"}
+			if _, err := c.ask(node, req, 3, time.Second); (err == nil) != want {
+				t.Errorf("%s, ApiVersions of %s at node %d: %v; want a response: %v", when, software, node, err, want)
+			}
+		}
+		const java = "apache-kafka-java"
+		check("before the partition", cut, java, true)
+		c.cutOff(c.node(cut), true, true)
+		time.Sleep(2 * time.Second)
+		check("after the session timeout", cut, java, false)
+		check("after the session timeout", cut, "kgo", true)
+		check("after the session timeout", cut%3+1, java, true)
+		time.Sleep(10 * time.Second)
+		check("after the grace period", cut, java, true)
+		c.net.heal()
+	})
+}

@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -146,7 +147,8 @@ type watchedGroup struct {
 	cl          *kgo.Client
 	adm         *kadm.Client
 	stopWriting func()
-	stop        map[int]func() // by seat
+	stop        map[int]func()        // by seat
+	only        atomic.Pointer[int32] // if set, the one partition that gets records
 
 	mu    sync.Mutex             // guards the fields below
 	has   map[int]map[int32]bool // by seat: its partitions, and whether it has read from each lately
@@ -171,7 +173,9 @@ func watchGroup(t *testing.T, seeds []string, partitions int) *watchedGroup {
 	g.stopWriting = repeatUntilStopped(t, pace.Stop, func(ctx context.Context) {
 		var records []*kgo.Record
 		for p := range int32(partitions) {
-			records = append(records, &kgo.Record{Topic: g.name, Partition: p})
+			if only := g.only.Load(); only == nil || *only == p {
+				records = append(records, &kgo.Record{Topic: g.name, Partition: p})
+			}
 		}
 		if err := cl.ProduceSync(ctx, records...).FirstErr(); err != nil && ctx.Err() == nil {
 			t.Errorf("produce: %v", err)

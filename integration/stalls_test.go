@@ -2,6 +2,7 @@ package integration
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"strings"
 	"sync"
@@ -50,7 +51,6 @@ func TestTimingsOfStalls(t *testing.T) {
 	if os.Getenv("CHRONIK_TIMINGS") == "" {
 		t.Skip("a benchmark: make bench-stalls")
 	}
-	const bar, cutFor, topic = 3 * time.Second, 6 * time.Second, "orders"
 	for _, c := range []struct {
 		name, protocol string
 		member         groupMember
@@ -58,39 +58,70 @@ func TestTimingsOfStalls(t *testing.T) {
 		{"java", "range", javaMember}, {"java", "consumer", javaMember},
 		{"librdkafka", "range", librdkafkaMember}, {"librdkafka", "consumer", librdkafkaMember},
 	} {
-		t.Run(c.name+" "+c.protocol, func(t *testing.T) {
-			f, err := fleet.New(fleet.Options{Binary: brokerBinary(t), Dir: t.TempDir()})
-			testutil.Must(t, err)
-			t.Cleanup(func() { _ = f.Close() })
-			testutil.Must(t, f.Start(t.Context()))
-			g, seen := watchGroup(t, f.Bootstrap(), 3), &gaps{last: map[string]time.Time{}, longest: map[string]time.Duration{}}
-			defer g.stopWriting()
-			defer c.member(g, c.protocol, func(what string, partition int32, _ int64) {
-				if what == "read" {
-					seen.note("read " + string('0'+partition))
-				}
-			})()
-			defer watchCommits(t, f, topic, seen)()
-			for _, victim := range f.Nodes() {
-				g.await(func(ctx context.Context) error { return victim.Check(ctx) })
-				_, err := g.adm.ElectLeaders(t.Context(), kadm.ElectPreferredReplica, nil)
-				testutil.Must(t, err)
-				time.Sleep(8 * time.Second) // the member has joined, and has found the leaders again
-				seen.take("")
-				for _, other := range f.Others(victim.ID) {
-					f.Links().SetBoth(victim.ID, other.ID, fleet.Condition{Cut: true})
-				}
-				time.Sleep(cutFor)
-				read, partitions := seen.take("read")
-				commit, committed := seen.take("commit")
-				f.Links().Heal()
-				t.Logf("node %d: reads stall for %.2f s, commits for %.2f s", victim.ID, read.Seconds(), commit.Seconds())
-				if partitions != 3 || committed != 1 || max(read, commit) > bar {
-					t.Errorf("above the bar of %v, or not all is read (%d partitions) and committed", bar, partitions)
-				}
-			}
-		})
+		t.Run(c.name+" "+c.protocol+" busy", func(t *testing.T) { measureStalls(t, c.member, c.protocol, false) })
+		t.Run(c.name+" "+c.protocol+" quiet", func(t *testing.T) { measureStalls(t, c.member, c.protocol, true) })
 	}
+}
+
+// measureStalls runs one consumer. With quiet, only the partition of the partitioned node gets records, so the consumer's
+// fetches wait at the other nodes, and its other requests wait behind them.
+func measureStalls(t *testing.T, member groupMember, protocol string, quiet bool) {
+	const bar, cutFor, partitions = 3 * time.Second, 6 * time.Second, 3
+	f, err := fleet.New(fleet.Options{Binary: brokerBinary(t), Dir: t.TempDir()})
+	testutil.Must(t, err)
+	t.Cleanup(func() { _ = f.Close() })
+	testutil.Must(t, f.Start(t.Context()))
+	g, seen := watchGroup(t, f.Bootstrap(), partitions), &gaps{last: map[string]time.Time{}, longest: map[string]time.Duration{}}
+	defer g.stopWriting()
+	defer member(g, protocol, func(what string, partition int32, _ int64) {
+		if what == "read" {
+			seen.note(fmt.Sprint("read ", partition))
+		}
+	})()
+	defer watchCommits(t, f, g.name, seen)()
+	for _, victim := range f.Nodes() {
+		g.await(func(ctx context.Context) error { return victim.Check(ctx) })
+		_, err := g.adm.ElectLeaders(t.Context(), kadm.ElectPreferredReplica, nil)
+		testutil.Must(t, err)
+		reads, want := "read", partitions
+		if quiet {
+			led := partitionLedBy(g, f, victim.ID)
+			g.only.Store(&led)
+			reads, want = fmt.Sprint("read ", led), 1
+		}
+		time.Sleep(8 * time.Second) // the member has joined, and has found the leaders again
+		seen.take("")
+		cutAt := time.Now()
+		for _, other := range f.Others(victim.ID) {
+			f.Links().SetBoth(victim.ID, other.ID, fleet.Condition{Cut: true})
+		}
+		time.Sleep(cutFor)
+		read, readFrom := seen.take(reads)
+		commit, committed := seen.take("commit")
+		f.Links().Heal()
+		t.Logf("node %d: reads stall for %.2f s, commits for %.2f s", victim.ID, read.Seconds(), commit.Seconds())
+		if readFrom != want || committed != 1 || max(read, commit) > bar {
+			t.Errorf("after the partition at %s: above the bar of %v, or not all is read (%d partitions) and committed",
+				cutAt.Format(time.StampMilli), bar, readFrom)
+			for _, n := range f.Nodes() {
+				t.Logf("node %d:\n%s", n.ID, n.LogTail(30))
+			}
+		}
+	}
+}
+
+func partitionLedBy(g *watchedGroup, f *fleet.Fleet, node int32) (led int32) {
+	g.await(func(ctx context.Context) error {
+		all, err := f.Topic(ctx, g.name)
+		for _, p := range all {
+			if p.Leader == node {
+				led = p.Partition
+				return nil
+			}
+		}
+		return fmt.Errorf("node %d leads none of %+v: %v", node, all, err)
+	})
+	return led
 }
 
 // watchCommits notes each time that the committed offsets of a group have advanced.

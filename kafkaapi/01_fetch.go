@@ -57,7 +57,17 @@ func (a *API) startFetch(r *wire.Request, sessions *fetchSessions, limits *quota
 		return
 	}
 	op := &fetchOp{api: a, r: r, req: req, plan: plan, limits: limits, follower: follower}
+	r.SetPoll(op)
 	op.run()
+}
+
+// interrupting wraps the handler of a request with which a consumer finds its leader, coordinator or position. Responses go
+// in order, so each of these would otherwise add the wait of a parked fetch to a failover.
+func interrupting(handle func(*wire.Request)) func(*wire.Request) {
+	return func(r *wire.Request) {
+		handle(r)
+		r.InterruptPolls()
+	}
 }
 
 // fetchOp is one Fetch request from its first look at the logs to its answer.
@@ -179,7 +189,7 @@ func (op *fetchOp) hasten() {
 	}
 	op.hasty = true
 	op.api.polls.Stop(op.timer)
-	op.timer = op.api.polls.At(op.api.now().Add(tellCommitted), op.end)
+	op.timer = op.api.polls.At(op.api.now().Add(tellCommitted), op.Interrupt)
 }
 
 // abandon ends a request whose connection is gone.
@@ -230,9 +240,9 @@ func (op *fetchOp) park(found []fetchedPartition) bool {
 	op.state = fetchParked
 	if op.timer == nil {
 		wait := op.maxWait(found)
-		op.timer = op.api.polls.At(op.r.Received.Add(wait), op.end)
+		op.timer = op.api.polls.At(op.r.Received.Add(wait), op.Interrupt)
 		if wait > briefFetchWait {
-			op.unwatch = context.AfterFunc(op.r.Context(), op.end)
+			op.unwatch = context.AfterFunc(op.r.Context(), op.Interrupt)
 		}
 	}
 	op.watchDownloadsLocked(found)
@@ -255,8 +265,8 @@ func (op *fetchOp) park(found []fetchedPartition) bool {
 // Wake implements partition.Waker.
 func (op *fetchOp) Wake() { op.resume(false) }
 
-// end is the deadline's call.
-func (op *fetchOp) end() { op.resume(true) }
+// Interrupt implements wire.Poll. The deadline and the end of the connection call it too.
+func (op *fetchOp) Interrupt() { op.resume(true) }
 
 func (op *fetchOp) resume(ending bool) {
 	op.mu.Lock()

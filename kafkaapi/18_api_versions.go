@@ -17,7 +17,12 @@ var softwareName = regexp.MustCompile(`^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9]
 
 // ApiVersions (18), v0-v5. KIP-35, 511, 584, 1242. Requests of a newer version never come here: the
 // connection answers them in the layout of v0.
-func (a *API) apiVersions(r *wire.Request) { answerVersions(r, a.served, a.levels, a) }
+func (a *API) apiVersions(r *wire.Request) {
+	if r.Body.(*kmsg.ApiVersionsRequest).ClientSoftwareName == javaClient && a.sendsElsewhere(r) {
+		return
+	}
+	answerVersions(r, a.served, a.levels, a)
+}
 
 // answerVersions does without an API while the node has no metadata, which other brokers do not wait for.
 func answerVersions(r *wire.Request, served []wire.Range, levels raftmeta.Levels, a *API) {

@@ -29,11 +29,11 @@ func (a *API) all() []guarded {
 	return []guarded{
 		{produce, onEach(auth.Write, auth.Topic)},
 		{answers(kmsg.Fetch, 18, a.fetch), onEach(auth.Read, auth.Topic)},
-		{answers(kmsg.ListOffsets, 11, a.listOffsets), onEach(auth.Describe, auth.Topic)},
-		{waits(kmsg.Metadata, 13, a.metadata), onEach(auth.Describe, auth.Topic)}, // it may create topics
+		{answers(kmsg.ListOffsets, 11, interrupting(a.listOffsets)), onEach(auth.Describe, auth.Topic)},
+		{waits(kmsg.Metadata, 13, interrupting(a.metadata)), onEach(auth.Describe, auth.Topic)}, // it may create topics
 		{waits(kmsg.OffsetCommit, 10, a.coordinated(a.offsetCommit)), onGroup(auth.Read).andEach(auth.Read, auth.Topic)},
 		{answers(kmsg.OffsetFetch, 10, a.offsetFetch), onEach(auth.Describe, auth.Group).andEach(auth.Describe, auth.Topic)},
-		{waits(kmsg.FindCoordinator, 6, a.findCoordinator), onEach(auth.Describe, auth.Group)},
+		{waits(kmsg.FindCoordinator, 6, interrupting(a.findCoordinator)), onEach(auth.Describe, auth.Group)},
 		{answers(kmsg.JoinGroup, 9, a.coordinated(a.joinGroup)), onGroup(auth.Read)},
 		{answers(kmsg.Heartbeat, 4, a.coordinated(a.heartbeat)), onGroup(auth.Read)},
 		{waits(kmsg.LeaveGroup, 5, a.coordinated(a.leaveGroup)), onGroup(auth.Read)},
@@ -46,7 +46,7 @@ func (a *API) all() []guarded {
 		{waits(kmsg.DeleteTopics, 6, a.deleteTopics), onEach(auth.Delete, auth.Topic)},
 		{waits(kmsg.DeleteRecords, 2, a.deleteRecords), onEach(auth.Delete, auth.Topic)},
 		{waits(kmsg.InitProducerID, 5, a.initProducerID), onEach(auth.Write, auth.Topic)},
-		{answers(kmsg.OffsetForLeaderEpoch, 4, a.offsetForLeaderEpoch), onEach(auth.Describe, auth.Topic)},
+		{answers(kmsg.OffsetForLeaderEpoch, 4, interrupting(a.offsetForLeaderEpoch)), onEach(auth.Describe, auth.Topic)},
 		{waits(kmsg.AddPartitionsToTxn, 5, a.coordinated(a.addPartitionsToTxn)), onEach(auth.Write, auth.TransactionalID).andEach(auth.Write, auth.Topic)}, // from v4 on: ClusterAction
 		{waits(kmsg.AddOffsetsToTxn, 4, a.coordinated(a.addOffsetsToTxn)), onEach(auth.Write, auth.TransactionalID).andEach(auth.Read, auth.Group)},
 		{waits(kmsg.EndTxn, 5, a.coordinated(a.endTxn)), onEach(auth.Write, auth.TransactionalID)},

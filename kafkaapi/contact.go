@@ -11,6 +11,11 @@ import (
 // A broker that is partitioned from the others still gets requests, and clients stay with it as long as it responds
 // normally. So once it has lost contact with the controller, it sends them away, also those that are waiting.
 
+// javaClient asks for metadata at the connected broker with the fewest requests in flight. That is the partitioned one,
+// where its fetches fail at once, so that broker must not let it reconnect. Other clients are let in: some take a failed
+// ApiVersions for a TLS mismatch or an old broker.
+const javaClient = "apache-kafka-java"
+
 func (a *API) lostContact() bool { return a.host.Contact().Err() != nil }
 
 // coordinated wraps the handler of a request that only the coordinator of a group or transaction can serve.

@@ -37,6 +37,7 @@ type Request struct {
 	claimed atomic.Bool
 
 	watch    func(kmsg.Response) // see OnReply
+	poll     Poll                // see SetPoll
 	expected int                 // see ExpectReply
 	throttle time.Duration       // see Throttle
 

@@ -1,0 +1,25 @@
+package wire
+
+// Poll is a request that waits for news, and may be answered without any.
+type Poll interface {
+	// Interrupt ends the wait. It must not block, and has no effect once the request is answered.
+	Interrupt()
+}
+
+// SetPoll lets later requests of the connection interrupt this one. Only inside Handle.
+func (r *Request) SetPoll(p Poll) { r.poll = p }
+
+// InterruptPolls interrupts the connection's unanswered polls, whose responses go before this request's. Only inside Handle.
+func (r *Request) InterruptPolls() {
+	var polls []Poll
+	r.conn.mu.Lock()
+	for queued := r.conn.head; queued != nil; queued = queued.next {
+		if queued.poll != nil && !queued.ready {
+			polls = append(polls, queued.poll)
+		}
+	}
+	r.conn.mu.Unlock()
+	for _, p := range polls {
+		p.Interrupt()
+	}
+}
