@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	iradix "github.com/hashicorp/go-immutable-radix/v2"
+	"github.com/chronik-stream/chronik/internal/radix"
 )
 
 // ACL says what a principal may do, or may not. Its numbers are those of Kafka's protocol; who acts on it says what they mean.
@@ -40,7 +40,7 @@ func aclRest(c *coder, a *ACL) {
 }
 
 // ACLs are those of all tenants at one moment. What is == holds the same.
-type ACLs struct{ tree *iradix.Tree[*ACL] }
+type ACLs struct{ tree *radix.Tree[*ACL] }
 
 // ACLs are those of this image.
 func (im *Image) ACLs() ACLs { return ACLs{im.acls} }

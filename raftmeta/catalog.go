@@ -3,8 +3,7 @@ package raftmeta
 import (
 	"iter"
 
-	iradix "github.com/hashicorp/go-immutable-radix/v2"
-
+	"github.com/chronik-stream/chronik/internal/radix"
 	"github.com/chronik-stream/chronik/internal/uuid"
 )
 
@@ -12,7 +11,7 @@ import (
 // that are == hold the same topics.
 type Catalog struct {
 	tenant       string
-	byName, byID *iradix.Tree[*Topic]
+	byName, byID *radix.Tree[*Topic]
 }
 
 // Catalog returns the topics of a tenant.

@@ -3,9 +3,8 @@ package raftmeta
 import (
 	"math"
 
-	iradix "github.com/hashicorp/go-immutable-radix/v2"
-
 	"github.com/chronik-stream/chronik/internal/invariant"
+	"github.com/chronik-stream/chronik/internal/radix"
 	"github.com/chronik-stream/chronik/internal/uuid"
 )
 
@@ -50,11 +49,11 @@ type edit struct {
 
 // table is one tree of the image, opened for writing by the first write.
 type table[T any] struct {
-	tree *iradix.Tree[T]
-	txn  *iradix.Txn[T]
+	tree *radix.Tree[T]
+	txn  *radix.Txn[T]
 }
 
-func (t *table[T]) root() *iradix.Node[T] {
+func (t *table[T]) root() *radix.Node[T] {
 	if t.txn != nil {
 		return t.txn.Root()
 	}
@@ -68,18 +67,18 @@ func (t *table[T]) set(key []byte, v T) (T, bool) { return t.write().Insert(key,
 
 func (t *table[T]) remove(key []byte) (T, bool) { return t.write().Delete(key) }
 
-func (t *table[T]) write() *iradix.Txn[T] {
+func (t *table[T]) write() *radix.Txn[T] {
 	if t.txn == nil {
 		t.txn = t.tree.Txn()
 	}
 	return t.txn
 }
 
-func (t *table[T]) commit() *iradix.Tree[T] {
+func (t *table[T]) commit() *radix.Tree[T] {
 	if t.txn == nil {
 		return t.tree
 	}
-	return t.txn.CommitOnly()
+	return t.txn.Commit()
 }
 
 func newEdit(im *Image) *edit {
@@ -417,9 +416,7 @@ func (e *edit) removeOffsets(tenant, group string, topic uuid.ID) {
 // removeTopicOffsets drops the committed offsets of a topic in all groups (I26).
 func (e *edit) removeTopicOffsets(topic uuid.ID) {
 	var groups []GroupKey
-	it := e.offsetGroups.root().Iterator()
-	it.SeekPrefix(topic[:])
-	for key, _, ok := it.Next(); ok; key, _, ok = it.Next() {
+	for key := range e.offsetGroups.root().All(topic[:]) {
 		tenant, group := splitTopicGroupKey(key)
 		groups = append(groups, GroupKey{tenant, group})
 	}

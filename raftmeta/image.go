@@ -4,8 +4,7 @@ import (
 	"iter"
 	"maps"
 
-	iradix "github.com/hashicorp/go-immutable-radix/v2"
-
+	"github.com/chronik-stream/chronik/internal/radix"
 	"github.com/chronik-stream/chronik/internal/uuid"
 )
 
@@ -28,31 +27,31 @@ type Image struct {
 	usage          usage               // of all tenants
 	sum            stateSum            // of every object below; kept up to date with each change
 
-	topics     *iradix.Tree[*Topic]            // nameKey
-	topicIDs   *iradix.Tree[*Topic]            // id: the same topics
-	normalised *iradix.Tree[*Topic]            // nameKey with '.' as '_': the same topics
-	tombstones *iradix.Tree[*Tombstone]        // id
-	brokers    *iradix.Tree[*Broker]           // brokerKey
-	sequences  *iradix.Tree[uint64]            // brokerKey: of the last stamped entry of the registered run, if any
-	configs    *iradix.Tree[map[string]string] // configKey; no empty maps
-	groups     *iradix.Tree[*Group]            // nameKey
-	offsets    *iradix.Tree[CommittedOffset]   // offsetKey
-	users      *iradix.Tree[*User]             // nameKey
-	acls       *iradix.Tree[*ACL]              // aclKey
-	tokens     *iradix.Tree[*Token]            // nameKey, by id
-	quotas     *iradix.Tree[*Quota]            // entityKey
-	tenants    *iradix.Tree[*Tenant]           // name
-	txns       *iradix.Tree[*Transaction]      // nameKey
-	unfinished *iradix.Tree[*Transaction]      // nameKey: some of the same
-	staged     *iradix.Tree[string]            // offsetKey and transactional id, for each StagedOffset: that id
-	tiers      *iradix.Tree[*Tier]             // tierKey
+	topics     *radix.Tree[*Topic]            // nameKey
+	topicIDs   *radix.Tree[*Topic]            // id: the same topics
+	normalised *radix.Tree[*Topic]            // nameKey with '.' as '_': the same topics
+	tombstones *radix.Tree[*Tombstone]        // id
+	brokers    *radix.Tree[*Broker]           // brokerKey
+	sequences  *radix.Tree[uint64]            // brokerKey: of the last stamped entry of the registered run, if any
+	configs    *radix.Tree[map[string]string] // configKey; no empty maps
+	groups     *radix.Tree[*Group]            // nameKey
+	offsets    *radix.Tree[CommittedOffset]   // offsetKey
+	users      *radix.Tree[*User]             // nameKey
+	acls       *radix.Tree[*ACL]              // aclKey
+	tokens     *radix.Tree[*Token]            // nameKey, by id
+	quotas     *radix.Tree[*Quota]            // entityKey
+	tenants    *radix.Tree[*Tenant]           // name
+	txns       *radix.Tree[*Transaction]      // nameKey
+	unfinished *radix.Tree[*Transaction]      // nameKey: some of the same
+	staged     *radix.Tree[string]            // offsetKey and transactional id, for each StagedOffset: that id
+	tiers      *radix.Tree[*Tier]             // tierKey
 	// offsetGroups counts, per topicGroupKey, the partitions of a topic for which a group has an offset:
 	// it finds the offsets that vanish with a topic without a walk over those of all groups.
-	offsetGroups *iradix.Tree[int]
+	offsetGroups *radix.Tree[int]
 	// partitionCounts has the partitions of all topics of each tenant but "".
-	partitionCounts *iradix.Tree[int64]
-	aclRevisions    *iradix.Tree[Revision] // tenant
-	usages          *iradix.Tree[usage]    // tenant; none is zero
+	partitionCounts *radix.Tree[int64]
+	aclRevisions    *radix.Tree[Revision] // tenant
+	usages          *radix.Tree[usage]    // tenant; none is zero
 	registry        schemaTrees
 }
 
@@ -60,30 +59,30 @@ type Image struct {
 func newImage() *Image {
 	return &Image{
 		shards:       noShards(),
-		topics:       iradix.New[*Topic](),
-		topicIDs:     iradix.New[*Topic](),
-		normalised:   iradix.New[*Topic](),
-		tombstones:   iradix.New[*Tombstone](),
-		brokers:      iradix.New[*Broker](),
-		sequences:    iradix.New[uint64](),
-		configs:      iradix.New[map[string]string](),
-		groups:       iradix.New[*Group](),
-		offsets:      iradix.New[CommittedOffset](),
-		users:        iradix.New[*User](),
-		acls:         iradix.New[*ACL](),
-		tokens:       iradix.New[*Token](),
-		quotas:       iradix.New[*Quota](),
-		tenants:      iradix.New[*Tenant](),
-		txns:         iradix.New[*Transaction](),
-		unfinished:   iradix.New[*Transaction](),
-		staged:       iradix.New[string](),
-		tiers:        iradix.New[*Tier](),
-		offsetGroups: iradix.New[int](),
+		topics:       radix.New[*Topic](),
+		topicIDs:     radix.New[*Topic](),
+		normalised:   radix.New[*Topic](),
+		tombstones:   radix.New[*Tombstone](),
+		brokers:      radix.New[*Broker](),
+		sequences:    radix.New[uint64](),
+		configs:      radix.New[map[string]string](),
+		groups:       radix.New[*Group](),
+		offsets:      radix.New[CommittedOffset](),
+		users:        radix.New[*User](),
+		acls:         radix.New[*ACL](),
+		tokens:       radix.New[*Token](),
+		quotas:       radix.New[*Quota](),
+		tenants:      radix.New[*Tenant](),
+		txns:         radix.New[*Transaction](),
+		unfinished:   radix.New[*Transaction](),
+		staged:       radix.New[string](),
+		tiers:        radix.New[*Tier](),
+		offsetGroups: radix.New[int](),
 
-		partitionCounts: iradix.New[int64](),
-		aclRevisions:    iradix.New[Revision](),
+		partitionCounts: radix.New[int64](),
+		aclRevisions:    radix.New[Revision](),
 		loginRevision:   newRevision(),
-		usages:          iradix.New[usage](),
+		usages:          radix.New[usage](),
 		assigned:        new(map[int32]assigned),
 		registry:        newSchemaTrees(),
 	}
@@ -182,11 +181,10 @@ func (im *Image) ConfigNames(tenant string, t ResourceType) []string {
 }
 
 // configKeys lists the resources whose names begin with that of first.
-func configKeys(root *iradix.Node[map[string]string], first ConfigKey) (keys []ConfigKey) {
-	root.WalkPrefix(appendConfigKey(nil, first), func(key []byte, _ map[string]string) bool {
+func configKeys(root *radix.Node[map[string]string], first ConfigKey) (keys []ConfigKey) {
+	for key := range root.All(appendConfigKey(nil, first)) {
 		keys = append(keys, splitConfigKey(key))
-		return false
-	})
+	}
 	return keys
 }
 
@@ -230,11 +228,9 @@ func (im *Image) Users(tenant string) iter.Seq[*User] {
 func (im *Image) DecoyKey() DecoyKey { return im.decoyKey }
 
 // values iterates over what lies under a prefix, by key.
-func values[T any](root *iradix.Node[T], prefix []byte) iter.Seq[T] {
+func values[T any](root *radix.Node[T], prefix []byte) iter.Seq[T] {
 	return func(yield func(T) bool) {
-		it := root.Iterator()
-		it.SeekPrefix(prefix)
-		for _, v, ok := it.Next(); ok; _, v, ok = it.Next() {
+		for _, v := range root.All(prefix) {
 			if !yield(v) {
 				return
 			}

@@ -6,7 +6,7 @@ import (
 	"math"
 	"slices"
 
-	iradix "github.com/hashicorp/go-immutable-radix/v2"
+	"github.com/chronik-stream/chronik/internal/radix"
 )
 
 // Quota is how much somebody may have. One without limits does not exist.
@@ -117,7 +117,7 @@ func limitFields(c *coder, l *QuotaLimit) {
 }
 
 // Quotas are those of all tenants at one moment. What is == holds the same.
-type Quotas struct{ tree *iradix.Tree[*Quota] }
+type Quotas struct{ tree *radix.Tree[*Quota] }
 
 // Quotas are those of this image.
 func (im *Image) Quotas() Quotas { return Quotas{im.quotas} }

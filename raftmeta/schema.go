@@ -5,8 +5,7 @@ import (
 	"iter"
 	"strings"
 
-	iradix "github.com/hashicorp/go-immutable-radix/v2"
-
+	"github.com/chronik-stream/chronik/internal/radix"
 	"github.com/chronik-stream/chronik/internal/uuid"
 )
 
@@ -66,19 +65,19 @@ type SchemaReference struct {
 
 // schemaTrees is the part of an image with all registries. The last three are derived from the others.
 type schemaTrees struct {
-	registries *iradix.Tree[*SchemaRegistry] // nameKey without a name
-	subjects   *iradix.Tree[*Subject]        // nameKey
-	versions   *iradix.Tree[*SubjectVersion] // versionKey
-	schemas    *iradix.Tree[*Schema]         // idKey
-	digests    *iradix.Tree[*Schema]         // digestKey and id, for GUID and Exact
-	uses       *iradix.Tree[*SubjectVersion] // idKey, subject and version
-	referrers  *iradix.Tree[*Schema]         // versionKey and id, for each reference
+	registries *radix.Tree[*SchemaRegistry] // nameKey without a name
+	subjects   *radix.Tree[*Subject]        // nameKey
+	versions   *radix.Tree[*SubjectVersion] // versionKey
+	schemas    *radix.Tree[*Schema]         // idKey
+	digests    *radix.Tree[*Schema]         // digestKey and id, for GUID and Exact
+	uses       *radix.Tree[*SubjectVersion] // idKey, subject and version
+	referrers  *radix.Tree[*Schema]         // versionKey and id, for each reference
 }
 
 func newSchemaTrees() schemaTrees {
 	return schemaTrees{
-		iradix.New[*SchemaRegistry](), iradix.New[*Subject](), iradix.New[*SubjectVersion](), iradix.New[*Schema](),
-		iradix.New[*Schema](), iradix.New[*SubjectVersion](), iradix.New[*Schema](),
+		radix.New[*SchemaRegistry](), radix.New[*Subject](), radix.New[*SubjectVersion](), radix.New[*Schema](),
+		radix.New[*Schema](), radix.New[*SubjectVersion](), radix.New[*Schema](),
 	}
 }
 
@@ -108,7 +107,7 @@ func appendUseKey(dst []byte, v *SubjectVersion) []byte {
 func validSubject(name string) bool { return name != "" && !strings.Contains(name, "\x00") }
 
 // firstOf returns the value with the lowest key under a prefix, or nil.
-func firstOf[T any](root *iradix.Node[*T], prefix []byte) *T {
+func firstOf[T any](root *radix.Node[*T], prefix []byte) *T {
 	for v := range values(root, prefix) {
 		return v
 	}
@@ -120,7 +119,7 @@ func (im *Image) SchemaRegistry(tenant string) SchemaRegistry {
 	return registryIn(im.registry.registries.Root(), tenant)
 }
 
-func registryIn(root *iradix.Node[*SchemaRegistry], tenant string) SchemaRegistry {
+func registryIn(root *radix.Node[*SchemaRegistry], tenant string) SchemaRegistry {
 	var buf [keyBuffer]byte
 	if r, ok := root.Get(appendNameKey(buf[:0], tenant, "")); ok {
 		return *r
@@ -133,7 +132,7 @@ func (im *Image) Subject(tenant, name string) Subject {
 	return subjectIn(im.registry.subjects.Root(), tenant, name)
 }
 
-func subjectIn(root *iradix.Node[*Subject], tenant, name string) Subject {
+func subjectIn(root *radix.Node[*Subject], tenant, name string) Subject {
 	var buf [keyBuffer]byte
 	if s, ok := root.Get(appendNameKey(buf[:0], tenant, name)); ok {
 		return *s

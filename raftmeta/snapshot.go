@@ -135,8 +135,7 @@ func writeSnapshot(w io.Writer, im *Image) error {
 			s.record(recordSequence, r.fields)
 		}
 	}
-	it := im.configs.Root().Iterator()
-	for k, v, ok := it.Next(); ok; k, v, ok = it.Next() {
+	for k, v := range im.configs.Root().All(nil) {
 		key := splitConfigKey(k)
 		s.record(recordConfig, func(c *coder) { configFields(c, &key, &v) })
 	}

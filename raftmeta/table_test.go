@@ -448,8 +448,7 @@ func checkImage(t *rapid.T, im *Image) {
 	for x := range im.Tombstones() {
 		e.putTombstone(x)
 	}
-	it := im.configs.Root().Iterator()
-	for k, v, ok := it.Next(); ok; k, v, ok = it.Next() {
+	for k, v := range im.configs.Root().All(nil) {
 		e.putConfig(splitConfigKey(k), v)
 	}
 	for g := range im.AllGroups() {

@@ -4,9 +4,8 @@ import (
 	"maps"
 	"slices"
 
-	iradix "github.com/hashicorp/go-immutable-radix/v2"
-
 	"github.com/chronik-stream/chronik/internal/mutant"
+	"github.com/chronik-stream/chronik/internal/radix"
 	"github.com/chronik-stream/chronik/internal/uuid"
 )
 
@@ -29,7 +28,7 @@ func (im *Image) OffsetIsStaged(tenant, group string, topic uuid.ID, partition i
 	return im.staged.Len() > 0 && hasPrefix(im.staged.Root(), appendOffsetKey(nil, tenant, group, topic, partition))
 }
 
-func hasPrefix[T any](root *iradix.Node[T], prefix []byte) bool {
+func hasPrefix[T any](root *radix.Node[T], prefix []byte) bool {
 	for range values(root, prefix) {
 		return true
 	}
