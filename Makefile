@@ -189,7 +189,7 @@ compose-test: ## Run the compose file in a Docker engine of the test, and restar
 .PHONY: dist dist-test kube-test kube-lab
 dist: ## Write archives, deb and rpm packages, images, the Helm chart and checksums into dist: the same bytes for the same commit
 	rm -rf dist
-	GOTOOLCHAIN=go1.26.8 $(GO) run -C deploy/release .
+	GOTOOLCHAIN=go1.26.12 $(GO) run -C deploy/release .
 
 DEPLOYED = $(TEST) -count=1 -v -timeout 0 -tags deployed ./integration/deployed $(ROUNDS:%=-rounds %)
 
