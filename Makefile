@@ -66,17 +66,17 @@ test: tools lint ## Everything CI runs: unit tests with the race detector, fuzz 
 	cd deploy/release && $(TEST) .
 	cd deploy/operator && $(OPERATOR) $(TEST) ./... # a pass has no goroutines for the race detector to watch
 	$(MAKE) -j 3 -O integration aside SEEDS=2000
-	./internal/house/scripts.sh # needs the pip and npm that the integration tests installed
+	./internal/testkit/repocheck/scripts.sh # needs the pip and npm that the integration tests installed
 	./httpapi/console/web/build.sh --check
 	$(MAKE) benchmarks
 
 lint: ## gofmt, vet, staticcheck, and apidiff against the last release
 	@test -z "$$(gofmt -l $$(git ls-files '*.go'))" || { gofmt -l $$(git ls-files '*.go'); echo 'run gofmt'; exit 1; }
 	@! git grep -nE '^\s*go \w|\.Go\b|"sync' -- $(SEQUENTIAL:%='%/*.go') || { echo 'these packages are tested without the race detector: see SEQUENTIAL'; exit 1; }
-	@! git grep -n 'f\.Fuzz(' -- '*_test.go' || { echo 'call chance.Fuzz, or fuzz-seeded runs only the corpus'; exit 1; }
+	@! git grep -n 'f\.Fuzz(' -- '*_test.go' || { echo 'call testutil.Fuzz, or fuzz-seeded runs only the corpus'; exit 1; }
 	$(GO) vet ./...
 	$(GO) tool staticcheck ./...
-	./internal/house/apidiff.sh a2363dc
+	./internal/testkit/repocheck/apidiff.sh a2363dc
 	$(GO) vet -tags deployed ./integration/deployed/... && $(GO) tool staticcheck -tags deployed ./integration/deployed
 	staticcheck=$$($(GO) tool -n staticcheck) && cd deploy/release && $(GO) vet . && "$$staticcheck" .
 	staticcheck=$$($(GO) tool -n staticcheck) && cd deploy/operator && $(OPERATOR) $(GO) vet ./... && $(OPERATOR) "$$staticcheck" ./...
@@ -97,14 +97,14 @@ clients: # that the integration tests use
 	./integration/setup.sh
 
 sim: ## Play SEEDS seeds of the replication simulator, and a tenth as many of transactions, and fewer of backups and tiered storage
-	CHRONIK_SIM_SEEDS=$(SEEDS) $(TEST) -count=1 -timeout 0 -v -run TestSeeds ./partition/sim ./txn/sim ./internal/backup ./internal/tier
+	CHRONIK_SIM_SEEDS=$(SEEDS) $(TEST) -count=1 -timeout 0 -v -run TestSeeds ./partition/sim ./txn/sim ./internal/storage/backup ./internal/storage/tier
 
 mutants: ## Let the simulator catch every seeded bug
-	$(GO) test -count=1 -tags mutant -run TestMutants ./partition/sim ./txn/sim ./internal/backup ./internal/tier
+	$(GO) test -count=1 -tags mutant -run TestMutants ./partition/sim ./txn/sim ./internal/storage/backup ./internal/storage/tier
 	cd deploy/operator && $(GO) test -count=1 -tags mutant -run TestMutants ./internal/plan
 
 fuzz: ## Run every fuzz target for FUZZTIME, guided by coverage
-	FUZZTIME=$(FUZZTIME) ./internal/house/fuzz.sh
+	FUZZTIME=$(FUZZTIME) ./internal/testkit/repocheck/fuzz.sh
 
 fuzz-seeded: ## Run every fuzz target on mutations of its corpus that depend only on CHRONIK_SEED
 	CHRONIK_VARIANTS=$(VARIANTS) $(TEST) -count=1 -run '^Fuzz' $$(git grep -l '^func Fuzz.*F) {' -- '*_test.go' | xargs -n1 dirname | sort -u | sed 's,^,./,')
@@ -127,13 +127,13 @@ differential: ## Compare 10,000 generated searches with a real OpenSearch, which
 schema-test: export CHRONIK_SCHEMAS = 1
 schema-test: ## The schema registry against Confluent's serializers and Avro's Java library, which it installs, and under faults
 	./integration/schemas/setup.sh
-	CHRONIK_AVRO_JARS=$(CURDIR)/.cache/schemas/jars $(TEST) -count=1 -v -p 1 -timeout 20m -bench . ./internal/serde ./internal/schemas ./integration/schemas
+	CHRONIK_AVRO_JARS=$(CURDIR)/.cache/schemas/jars $(TEST) -count=1 -v -p 1 -timeout 20m -bench . ./internal/schemas/serde ./internal/schemas ./integration/schemas
 
 bucket-test: ## Back up and tier to real S3 servers, SeaweedFS and rclone, which micromamba installs (one test needs root)
 	CHRONIK_S3=1 $(TEST) -count=1 -v -timeout 20m ./integration/backup
 
 bench-tier: ## Measure tiered storage against SeaweedFS, with 30 ms added to each request: about 10 minutes
-	CHRONIK_S3=1 CHRONIK_TIER_BENCH=1 $(TEST) -count=1 -v -timeout 20m -p 1 -run '^Test(TieredFigures|MillionObjects)$$' ./integration/backup ./internal/tier
+	CHRONIK_S3=1 CHRONIK_TIER_BENCH=1 $(TEST) -count=1 -v -timeout 20m -p 1 -run '^Test(TieredFigures|MillionObjects)$$' ./integration/backup ./internal/storage/tier
 
 shippers: ## Run real log shippers and export tools against a node; installs them, and compiles the OpenTelemetry Collector (needs root)
 	./integration/shippers/setup.sh

@@ -14,7 +14,7 @@ import (
 	"github.com/go-jose/go-jose/v4"
 	"github.com/go-jose/go-jose/v4/jwt"
 
-	"github.com/chronik-stream/chronik/internal/chance"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 // noon is when the tokens of these tests are judged.
@@ -156,7 +156,7 @@ func FuzzBearer(f *testing.F) {
 	i := newIssuer(f)
 	f.Add("n,,\x01auth=Bearer " + i.sign(jose.ES256, i.key, map[string]any{"sub": "alice"}) + "\x01\x01")
 	f.Add("n,a=x=2C,\x01auth=Bearer a.b.c\x01\x01")
-	chance.Fuzz(f, func(t *testing.T, message string) {
+	testutil.Fuzz(f, func(t *testing.T, message string) {
 		if _, done, err := Begin(Bearer, Means{Tokens: i.tokens()}).Step(t.Context(), []byte(message)); done || err != ErrFailed {
 			t.Errorf("%q logs in: %v", message, err)
 		}

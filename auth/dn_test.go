@@ -11,7 +11,7 @@ import (
 	"testing"
 	"unicode/utf8"
 
-	"github.com/chronik-stream/chronik/internal/chance"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 var writeNames = flag.Bool("write-names", false, "write testdata/names.hex for testdata/Names.java, which makes names.golden of it")
@@ -95,7 +95,7 @@ func FuzzDistinguishedName(f *testing.F) {
 	for _, der := range [][]byte{nil, {0x30, 0}, {0x30, 0x80}, {0x30, 2, 0x31, 0}} {
 		f.Add(der)
 	}
-	chance.Fuzz(f, func(t *testing.T, der []byte) {
+	testutil.Fuzz(f, func(t *testing.T, der []byte) {
 		name, err := DistinguishedName(der)
 		if err != nil && name != "" || !utf8.ValidString(name) {
 			t.Errorf("%x: %q, %v", der, name, err)

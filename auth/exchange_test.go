@@ -15,7 +15,7 @@ import (
 	"github.com/xdg-go/scram"
 	"pgregory.net/rapid"
 
-	"github.com/chronik-stream/chronik/internal/chance"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 // few iterations derive the passwords of tests: it is not their strength that is tested.
@@ -298,7 +298,7 @@ func FuzzExchange(f *testing.F) {
 	}
 	users := people{}
 	users.add(f, "alice", "a password that nobody guesses", SCRAM256)
-	chance.Fuzz(f, func(t *testing.T, first, second []byte) {
+	testutil.Fuzz(f, func(t *testing.T, first, second []byte) {
 		if as, name, password, err := splitPlain(first); err == nil && as+"\x00"+name+"\x00"+string(password) != string(first) {
 			t.Fatalf("%q is %q, %q and a password", first, as, name) // a derivation for each would take too long
 		}

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/chronik-stream/chronik/internal/chance"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 func TestParseKey(t *testing.T) {
@@ -24,7 +24,7 @@ func FuzzParseKey(f *testing.F) {
 	for _, seed := range []string{"ApiKey aWQ6c2VjcmV0", "ApiKey ", "ApiKey aWQ6Og==", "Bearer x", " ", "ApiKey \x00"} {
 		f.Add(seed)
 	}
-	chance.Fuzz(f, func(t *testing.T, header string) {
+	testutil.Fuzz(f, func(t *testing.T, header string) {
 		id, secret, ok := ParseKey(header)
 		if !ok {
 			return

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/auth"
-	"github.com/chronik-stream/chronik/internal/audit"
+	"github.com/chronik-stream/chronik/internal/security/audit"
 )
 
 // notAdmitted is the reason when admit rejects valid credentials.

@@ -16,7 +16,7 @@ import (
 	"github.com/chronik-stream/chronik/bench/bar"
 	"github.com/chronik-stream/chronik/bench/host"
 	"github.com/chronik-stream/chronik/bench/load"
-	"github.com/chronik-stream/chronik/internal/testca"
+	"github.com/chronik-stream/chronik/internal/testkit/testca"
 )
 
 // A machine's speed changes by more from one second to the next than rights and quotas may cost. So two brokers run side by side, an open

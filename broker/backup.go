@@ -9,9 +9,9 @@ import (
 	"path/filepath"
 
 	"github.com/chronik-stream/chronik/httpapi"
-	"github.com/chronik-stream/chronik/internal/audit"
-	"github.com/chronik-stream/chronik/internal/backup"
-	"github.com/chronik-stream/chronik/internal/objstore"
+	"github.com/chronik-stream/chronik/internal/security/audit"
+	"github.com/chronik-stream/chronik/internal/storage/backup"
+	"github.com/chronik-stream/chronik/internal/storage/objstore"
 	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/rights"
 )

@@ -17,24 +17,24 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/chronik-stream/chronik/authn"
+	"github.com/chronik-stream/chronik/broker/internal/bundle"
 	"github.com/chronik-stream/chronik/cluster"
 	"github.com/chronik-stream/chronik/groups"
 	"github.com/chronik-stream/chronik/hosting"
 	"github.com/chronik-stream/chronik/httpapi/console"
 	"github.com/chronik-stream/chronik/httpapi/status"
-	"github.com/chronik-stream/chronik/internal/audit"
-	"github.com/chronik-stream/chronik/internal/backup"
-	"github.com/chronik-stream/chronik/internal/budget"
-	"github.com/chronik-stream/chronik/internal/bundle"
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/deadline"
+	"github.com/chronik-stream/chronik/internal/limits/budget"
 	"github.com/chronik-stream/chronik/internal/loglevel"
-	"github.com/chronik-stream/chronik/internal/objstore"
-	"github.com/chronik-stream/chronik/internal/principal"
 	"github.com/chronik-stream/chronik/internal/schemas"
+	"github.com/chronik-stream/chronik/internal/security/audit"
+	"github.com/chronik-stream/chronik/internal/security/principal"
+	"github.com/chronik-stream/chronik/internal/security/tlsport"
+	"github.com/chronik-stream/chronik/internal/storage/backup"
+	"github.com/chronik-stream/chronik/internal/storage/objstore"
+	"github.com/chronik-stream/chronik/internal/storage/tier"
 	"github.com/chronik-stream/chronik/internal/tasks"
-	"github.com/chronik-stream/chronik/internal/tier"
-	"github.com/chronik-stream/chronik/internal/tlsport"
 	"github.com/chronik-stream/chronik/internal/uuid"
 	"github.com/chronik-stream/chronik/internal/vfs"
 	"github.com/chronik-stream/chronik/kafkaapi"
@@ -139,7 +139,7 @@ const (
 	stopWait = 10 * time.Second
 )
 
-// Broker is one node: the rooms of the house, and what they share. Run starts it, serves, and stops it.
+// Broker is one node: its components and what they share. Run starts it, serves, and stops it.
 type Broker struct {
 	options    Options
 	logger     *slog.Logger

@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/chronik-stream/chronik/broker/internal/bundle"
 	"github.com/chronik-stream/chronik/cluster"
-	"github.com/chronik-stream/chronik/internal/bundle"
 )
 
 // bundleWait is how long a node may take for its part of a bundle.

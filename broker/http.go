@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/httpapi"
-	"github.com/chronik-stream/chronik/internal/httpconn"
+	"github.com/chronik-stream/chronik/internal/limits/httpconn"
 	"github.com/chronik-stream/chronik/internal/localsocket"
-	"github.com/chronik-stream/chronik/internal/tlsport"
+	"github.com/chronik-stream/chronik/internal/security/tlsport"
 )
 
 // startHTTP serves health and metrics from the first moment on, so that an orchestrator can tell a node

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/chronik-stream/chronik/httpapi"
-	"github.com/chronik-stream/chronik/internal/audit"
+	"github.com/chronik-stream/chronik/internal/security/audit"
 	"github.com/chronik-stream/chronik/rights"
 )
 

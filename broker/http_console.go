@@ -10,8 +10,8 @@ import (
 	"github.com/chronik-stream/chronik/authn"
 	"github.com/chronik-stream/chronik/cluster"
 	"github.com/chronik-stream/chronik/httpapi/console"
-	"github.com/chronik-stream/chronik/internal/httpconn"
-	"github.com/chronik-stream/chronik/internal/tlsport"
+	"github.com/chronik-stream/chronik/internal/limits/httpconn"
+	"github.com/chronik-stream/chronik/internal/security/tlsport"
 	"github.com/chronik-stream/chronik/keys"
 	"github.com/chronik-stream/chronik/rights"
 )

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/chronik-stream/chronik/internal/testutil"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 var pageHeader = http.Header{"Accept-Language": {"en"}}

@@ -12,7 +12,7 @@ import (
 	"github.com/chronik-stream/chronik/httpapi"
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/deadline"
-	"github.com/chronik-stream/chronik/internal/httpconn"
+	"github.com/chronik-stream/chronik/internal/limits/httpconn"
 	"github.com/chronik-stream/chronik/keys"
 	"github.com/chronik-stream/chronik/rights"
 )

@@ -20,7 +20,7 @@ import (
 	"github.com/chronik-stream/chronik/httpapi/ingest"
 	"github.com/chronik-stream/chronik/httpapi/registry"
 	"github.com/chronik-stream/chronik/httpapi/search"
-	"github.com/chronik-stream/chronik/internal/budget"
+	"github.com/chronik-stream/chronik/internal/limits/budget"
 )
 
 // worstMemory is the memory of the node that gets the worst requests. Without its budget most of them take gigabytes.

@@ -3,7 +3,7 @@ package broker
 import (
 	"testing"
 
-	"github.com/chronik-stream/chronik/internal/budget"
+	"github.com/chronik-stream/chronik/internal/limits/budget"
 	"github.com/chronik-stream/chronik/kafkaapi"
 )
 

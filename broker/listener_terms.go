@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/chronik-stream/chronik/auth"
-	"github.com/chronik-stream/chronik/internal/principal"
+	"github.com/chronik-stream/chronik/internal/security/principal"
 	"github.com/chronik-stream/chronik/kafkaapi"
 	"github.com/chronik-stream/chronik/raftmeta"
 )

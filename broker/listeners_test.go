@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/internal/testca"
+	"github.com/chronik-stream/chronik/internal/testkit/testca"
 )
 
 // withListener gives a node the listener INSIDE, and returns its address.

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/internal/testca"
+	"github.com/chronik-stream/chronik/internal/testkit/testca"
 )
 
 // commitAt commits an offset of partition 0, and tells whether the node took it.

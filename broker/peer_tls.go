@@ -15,7 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
 	"github.com/chronik-stream/chronik/internal/deadline"
-	"github.com/chronik-stream/chronik/internal/tlsport"
+	"github.com/chronik-stream/chronik/internal/security/tlsport"
 	"github.com/chronik-stream/chronik/internal/vfs"
 )
 

@@ -6,8 +6,8 @@ import (
 	"net/http"
 
 	"github.com/chronik-stream/chronik/httpapi/registry"
-	"github.com/chronik-stream/chronik/internal/confluent"
 	"github.com/chronik-stream/chronik/internal/schemas"
+	"github.com/chronik-stream/chronik/internal/schemas/confluent"
 	"github.com/chronik-stream/chronik/rights"
 )
 

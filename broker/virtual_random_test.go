@@ -13,7 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/chronik-stream/chronik/internal/chance"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 // randomMinutes is how much virtual time faults are injected in one run.
@@ -28,7 +28,7 @@ func TestVirtualRandom(t *testing.T) {
 	if testing.Short() || raceEnabled { // the race detector's own stack grows with all bubbles, until its process dies
 		budget = 0 // one run
 	}
-	seed, runs := chance.Seed(t), 1<<30
+	seed, runs := testutil.Seed(t), 1<<30
 	if text := os.Getenv("CHRONIK_VIRTUAL_SEEDS"); text != "" {
 		runs, budget = number(t, text), 1<<62
 	}

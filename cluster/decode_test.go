@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/chronik-stream/chronik/internal/chance"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 	"github.com/chronik-stream/chronik/internal/uuid"
 	"github.com/chronik-stream/chronik/internal/vfs"
 )
@@ -193,7 +193,7 @@ func TestMemberFitsIntoGossip(t *testing.T) {
 
 func FuzzReadFoundation(f *testing.F) {
 	f.Add(testFoundation().append(nil))
-	chance.Fuzz(f, func(t *testing.T, b []byte) {
+	testutil.Fuzz(f, func(t *testing.T, b []byte) {
 		x, err := readFoundation(b)
 		if err != nil {
 			return
@@ -208,7 +208,7 @@ func FuzzReadFoundation(f *testing.F) {
 func FuzzReadMember(f *testing.F) {
 	m := member{identity: identity{1, uuid.ID{1}}, peerAddress: "h:1"}
 	f.Add(m.append(nil))
-	chance.Fuzz(f, func(t *testing.T, b []byte) {
+	testutil.Fuzz(f, func(t *testing.T, b []byte) {
 		x, err := readMember(b)
 		if err != nil {
 			return
@@ -222,7 +222,7 @@ func FuzzReadMember(f *testing.F) {
 func FuzzReadAnswer(f *testing.F) {
 	f.Add([]byte{byte(codeOK), 1, 2})
 	f.Add(appendCallError(nil, ErrRefused))
-	chance.Fuzz(f, func(t *testing.T, b []byte) {
+	testutil.Fuzz(f, func(t *testing.T, b []byte) {
 		body, err := readAnswer(b)
 		if err == nil && (len(b) == 0 || b[0] != byte(codeOK) || len(body) != len(b)-1) {
 			t.Errorf("%x is taken for an answer", b)

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/chronik-stream/chronik/internal/chance"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 	"github.com/chronik-stream/chronik/internal/uuid"
 )
 
@@ -31,7 +31,7 @@ func TestNodeAloneFoundsAtOnce(t *testing.T) {
 }
 
 func TestThreeNodesFormOneCluster(t *testing.T) {
-	seed := chance.Seed(t)
+	seed := testutil.Seed(t)
 	order := rand.New(rand.NewPCG(seed, 0)).Perm(3)
 	var places []*place
 	for _, i := range order {
@@ -143,7 +143,7 @@ func comeBack(t *testing.T, h *host) net.Listener {
 // TestMoreNodesThanFounders lets five nodes that expect three meet at random: one group forms, and the
 // others join it.
 func TestMoreNodesThanFounders(t *testing.T) {
-	seed := chance.Seed(t)
+	seed := testutil.Seed(t)
 	random := rand.New(rand.NewPCG(seed, 0))
 	ctx := testContext(t)
 	var hosts []*host

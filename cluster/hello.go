@@ -8,7 +8,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/tlsport"
+	"github.com/chronik-stream/chronik/internal/security/tlsport"
 	"github.com/chronik-stream/chronik/internal/uuid"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/chronik-stream/chronik/internal/chance"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 	"github.com/chronik-stream/chronik/internal/uuid"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
@@ -301,7 +301,7 @@ func TestOnlyChangesAreWritten(t *testing.T) {
 func FuzzClassicMember(f *testing.F) {
 	f.Add(subscriptionOf("logs"), encodeAssignment([]TopicPartitions{{Topic: "logs", Partitions: []int32{1, 1, 0}}}))
 	around := surroundings{newTable().latest().Catalog(""), DefaultConfig().Consumer}
-	chance.Fuzz(f, func(t *testing.T, subscription, assignment []byte) {
+	testutil.Fuzz(f, func(t *testing.T, subscription, assignment []byte) {
 		g := restoreGroup(&raftmeta.Group{Generation: 1, ProtocolType: "consumer", Protocol: "mine", Members: []raftmeta.GroupMember{
 			{ID: "m", Protocols: []raftmeta.GroupProtocol{{Name: "mine", Metadata: subscription}}, Assignment: assignment},
 		}}, time.Time{})

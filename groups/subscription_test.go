@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/internal/chance"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 // FuzzDecodeSubscription: no input does harm, and whatever a full decoder accepts is read alike.
@@ -20,7 +20,7 @@ func FuzzDecodeSubscription(f *testing.F) {
 	full.OwnedPartitions = []kmsg.ConsumerMemberMetadataOwnedPartition{{Topic: "a", Partitions: []int32{1, 2}}}
 	f.Add(full.AppendTo(nil))
 	f.Add(full.AppendTo(nil)[:20])
-	chance.Fuzz(f, func(t *testing.T, b []byte) {
+	testutil.Fuzz(f, func(t *testing.T, b []byte) {
 		got, err := decodeSubscription(b)
 		var want kmsg.ConsumerMemberMetadata
 		if want.ReadFrom(b) != nil || want.Version < 0 {

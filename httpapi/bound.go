@@ -6,8 +6,8 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/budget"
-	"github.com/chronik-stream/chronik/internal/fair"
+	"github.com/chronik-stream/chronik/internal/limits/budget"
+	"github.com/chronik-stream/chronik/internal/limits/fair"
 )
 
 // bound is what limits the memory of a route. The zero value is none, which no route may have.

@@ -7,7 +7,7 @@ import (
 	"mime"
 	"net/http"
 
-	"github.com/chronik-stream/chronik/internal/httpconn"
+	"github.com/chronik-stream/chronik/internal/limits/httpconn"
 )
 
 // Tenants keeps the clusters within the cluster. An error may be a Refusal.

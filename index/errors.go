@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/chronik-stream/chronik/index/dsl"
-	"github.com/chronik-stream/chronik/internal/budget"
+	"github.com/chronik-stream/chronik/internal/limits/budget"
 )
 
 // The types of a *dsl.Error that this package adds, as Elasticsearch calls them.

@@ -4,8 +4,8 @@ import (
 	"sync"
 
 	"github.com/chronik-stream/chronik/index/follow"
-	"github.com/chronik-stream/chronik/internal/fair"
-	"github.com/chronik-stream/chronik/internal/lowprio"
+	"github.com/chronik-stream/chronik/internal/limits/fair"
+	"github.com/chronik-stream/chronik/internal/limits/lowprio"
 )
 
 // gate lets as many chunks of a node be searched at once as it has cores: more would only make all of them slower.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/chronik-stream/chronik/index/follow"
 	"github.com/chronik-stream/chronik/index/schema"
-	"github.com/chronik-stream/chronik/internal/lowprio"
+	"github.com/chronik-stream/chronik/internal/limits/lowprio"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/follow"
 	"github.com/chronik-stream/chronik/index/schema"
-	"github.com/chronik-stream/chronik/internal/chance"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 	"github.com/chronik-stream/chronik/internal/uuid"
 )
 
@@ -87,7 +87,7 @@ func FuzzMessages(f *testing.F) {
 	for i, m := range messages() {
 		f.Add(uint8(i), encode(nil, m))
 	}
-	chance.Fuzz(f, func(t *testing.T, kind uint8, data []byte) {
+	testutil.Fuzz(f, func(t *testing.T, kind uint8, data []byte) {
 		all := messages()
 		m := empty(all[int(kind)%len(all)])
 		if decode(data, m) != nil {
@@ -109,7 +109,7 @@ func FuzzServe(f *testing.F) {
 			f.Add(encode([]byte{wireVersion, kindOf(m)}, m))
 		}
 	}
-	chance.Fuzz(f, func(t *testing.T, data []byte) {
+	testutil.Fuzz(f, func(t *testing.T, data []byte) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		if answer, err := w.nodes[1].searcher.Serve(ctx, data); err == nil && len(answer) > MaxMessage {

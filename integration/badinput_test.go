@@ -14,14 +14,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/internal/chance"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 // TestBadInput sends what no client should: whatever comes, the process lives, others are served meanwhile, its memory
 // stays bounded, and nothing bad is stored. The cases share one broker, so that what one leaves behind the next one meets.
 func TestBadInput(t *testing.T) {
 	b := startBroker(t)
-	rng := rand.New(rand.NewPCG(chance.Seed(t), 0))
+	rng := rand.New(rand.NewPCG(testutil.Seed(t), 0))
 	served := startNeighbour(t, b)
 	files := b.openFiles(t)
 	t.Run("Frames", func(t *testing.T) { testBadFrames(t, b, rng) })

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/integration/fleet"
-	"github.com/chronik-stream/chronik/internal/testutil"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 // ctrlCDeadline is how long a person at a terminal may wait for the prompt, on a machine that runs other tests.

@@ -16,8 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/chronik-stream/chronik/internal/chance"
 	"github.com/chronik-stream/chronik/internal/deadline"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 const (
@@ -49,7 +49,7 @@ func intEnv(t *testing.T, name string, short, whole int) int {
 // missing, doubled, moved or out of order, and no committed offset has gone back. CHRONIK_KILLS sets how often.
 func TestCrash(t *testing.T) {
 	kills := intEnv(t, "CHRONIK_KILLS", 5, 50)
-	rng := rand.New(rand.NewPCG(chance.Seed(t), 0))
+	rng := rand.New(rand.NewPCG(testutil.Seed(t), 0))
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute+time.Duration(kills)*5*time.Second)
 	defer cancel()
 	b := startBroker(t)

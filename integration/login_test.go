@@ -19,7 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/chronik-stream/chronik/integration/fleet"
-	"github.com/chronik-stream/chronik/internal/testca"
+	"github.com/chronik-stream/chronik/internal/testkit/testca"
 )
 
 // login is what a client needs for a broker where nobody may do anything without one: a name, a password, and whom to trust.

@@ -23,7 +23,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/chronik-stream/chronik/integration/fleet"
-	"github.com/chronik-stream/chronik/internal/testca"
+	"github.com/chronik-stream/chronik/internal/testkit/testca"
 )
 
 // TestSecuringARunningCluster takes three nodes under load from open to TLS on every port, authentication and enforced

@@ -20,7 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/oauth"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
-	"github.com/chronik-stream/chronik/internal/testca"
+	"github.com/chronik-stream/chronik/internal/testkit/testca"
 )
 
 // TestWaysWithoutAPassword runs a row of the matrix for each, on a node that enforces ACLs. PLAIN and both kinds of SCRAM have theirs in

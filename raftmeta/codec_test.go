@@ -15,8 +15,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
-	"github.com/chronik-stream/chronik/internal/chance"
-	"github.com/chronik-stream/chronik/internal/epochs"
+	"github.com/chronik-stream/chronik/internal/storage/epochs"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 	"github.com/chronik-stream/chronik/internal/uuid"
 )
 
@@ -221,7 +221,7 @@ func FuzzCommand(f *testing.F) {
 	}
 	f.Add([]byte{entryPlain, 0xff, 0xff, 0xff, 0xff, 0x0f})
 	f.Add([]byte{entryPlain, 18, byte(kindInitCluster), 1})
-	chance.Fuzz(f, func(t *testing.T, entry []byte) {
+	testutil.Fuzz(f, func(t *testing.T, entry []byte) {
 		s, commands, err := decodeEntry(entry)
 		if err != nil {
 			if !errors.Is(err, ErrCorrupt) && !errors.Is(err, ErrUnsupportedCommand) {

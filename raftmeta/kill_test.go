@@ -12,7 +12,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/chronik-stream/chronik/internal/chance"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 // victimEnv makes the test binary the process that TestKilledNodeKeepsWhatItAnswered kills.
@@ -71,7 +71,7 @@ func runVictim(dir string) error {
 
 func TestKilledNodeKeepsWhatItAnswered(t *testing.T) {
 	dir := t.TempDir()
-	seed := chance.Seed(t)
+	seed := testutil.Seed(t)
 	random := rand.New(rand.NewPCG(seed, 0))
 	rounds := 6
 	if testing.Short() {

@@ -12,7 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 	"pgregory.net/rapid"
 
-	"github.com/chronik-stream/chronik/internal/chance"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 type fatalfer interface {
@@ -236,7 +236,7 @@ func FuzzSnapshotRestore(f *testing.F) {
 	f.Add(snapshotOf(f, worldForFuzzing()))
 	f.Add(snapshotOf(f, exampleImage(f)))
 	f.Add([]byte(snapshotMagic + "\x01\x01\xff\xff\xff\x7f"))
-	chance.Fuzz(f, func(t *testing.T, data []byte) {
+	testutil.Fuzz(f, func(t *testing.T, data []byte) {
 		im, err := readSnapshot(bytes.NewReader(data))
 		if err == nil {
 			snapshotAndBack(t, im)

@@ -5,8 +5,8 @@ import (
 	"iter"
 
 	"github.com/chronik-stream/chronik/internal/config"
-	"github.com/chronik-stream/chronik/internal/epochs"
 	"github.com/chronik-stream/chronik/internal/mutant"
+	"github.com/chronik-stream/chronik/internal/storage/epochs"
 	"github.com/chronik-stream/chronik/internal/uuid"
 )
 

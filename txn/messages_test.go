@@ -4,7 +4,7 @@ import (
 	"reflect"
 	"testing"
 
-	"github.com/chronik-stream/chronik/internal/chance"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -13,7 +13,7 @@ func FuzzMessages(f *testing.F) {
 	key, partitions := Key{"tenant", "id"}, []raftmeta.TopicPartition{{TopicID: [16]byte{1}, Partition: 2}}
 	f.Add(enrolment{key, raftmeta.Producer{ID: 3, Epoch: 4}, partitions, []string{"group"}}.appendTo(nil))
 	f.Add(appendOrder(nil, Order{key, 5, raftmeta.Committed{Index: 6, Term: 7}}, partitions))
-	chance.Fuzz(f, func(t *testing.T, body []byte) {
+	testutil.Fuzz(f, func(t *testing.T, body []byte) {
 		if e, err := readEnrolment(body); err == nil {
 			if again, err := readEnrolment(e.appendTo(nil)); err != nil || !reflect.DeepEqual(again, e) {
 				t.Errorf("%+v is read as %+v, %v", e, again, err)

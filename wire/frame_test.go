@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"pgregory.net/rapid"
 
-	"github.com/chronik-stream/chronik/internal/budget"
-	"github.com/chronik-stream/chronik/internal/chance"
+	"github.com/chronik-stream/chronik/internal/limits/budget"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 // scriptConn is a connection whose reads return given pieces, then io.EOF.
@@ -239,7 +239,7 @@ func TestFirstRequestMayBeLarge(t *testing.T) {
 func TestGarbage(t *testing.T) {
 	s := startServer(t, Options{FirstRequestBytes: 1 << 10}, heartbeatAPI(echo))
 	good := s.dial()
-	seed := chance.Seed(t)
+	seed := testutil.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	for id := range int32(100) {
 		noise := make([]byte, 1+rng.IntN(200))

@@ -11,9 +11,9 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/chronik-stream/chronik/internal/budget"
-	"github.com/chronik-stream/chronik/internal/testca"
-	"github.com/chronik-stream/chronik/internal/testutil"
+	"github.com/chronik-stream/chronik/internal/limits/budget"
+	"github.com/chronik-stream/chronik/internal/testkit/testca"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 // arrivingConn is one end of a TLS connection. After the handshake, it collects what is written, and its bytes arrive

@@ -10,8 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/internal/budget"
-	"github.com/chronik-stream/chronik/internal/chance"
+	"github.com/chronik-stream/chronik/internal/limits/budget"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 // FuzzFrame cuts any stream into frames twice, in one read and in many, and compares.
@@ -20,7 +20,7 @@ func FuzzFrame(f *testing.F) {
 	f.Add([]byte{0, 0, 0, 8, 1, 2, 3, 4, 5, 6, 7, 8, 0, 0}, 1)
 	f.Add([]byte{0xFF, 0xFF, 0xFF, 0xFF}, 3)
 	f.Add([]byte("GET / HTTP/1.1\r\n\r\n"), 100)
-	chance.Fuzz(f, func(t *testing.T, stream []byte, cut int) {
+	testutil.Fuzz(f, func(t *testing.T, stream []byte, cut int) {
 		cut = max(1, cut)
 		if len(stream) == 0 {
 			return
@@ -61,7 +61,7 @@ func FuzzHeader(f *testing.F) {
 		req.SetVersion(version)
 		f.Add(frame(req, 1)[lengthSize:])
 	})
-	chance.Fuzz(f, func(t *testing.T, frame []byte) {
+	testutil.Fuzz(f, func(t *testing.T, frame []byte) {
 		if len(frame) < headerSize {
 			return
 		}
@@ -95,7 +95,7 @@ func FuzzRequest(f *testing.F) {
 		f.Add(key, version, req.AppendTo(nil))
 	})
 	f.Add(int16(12), int16(4), append([]byte{1, 0, 0, 0, 0, 1, 0}, binary.AppendUvarint(nil, 1<<32-1)...))
-	chance.Fuzz(f, func(t *testing.T, key, version int16, body []byte) {
+	testutil.Fuzz(f, func(t *testing.T, key, version int16, body []byte) {
 		req := kmsg.RequestForKey(key)
 		if req == nil || version < 0 || version > req.MaxVersion() {
 			return
@@ -116,7 +116,7 @@ func FuzzConn(f *testing.F) {
 	f.Add(heartbeats(0, 3))
 	f.Add(append(heartbeats(0, 1), 0xFF, 0xFF, 0xFF, 0xFF))
 	f.Add(append(heartbeats(0, 1), 0, 0, 0, 10, 0, 18, 0x7F, 0xFF, 0, 0, 0, 1, 0xFF, 0xFF))
-	chance.Fuzz(f, func(t *testing.T, stream []byte) {
+	testutil.Fuzz(f, func(t *testing.T, stream []byte) {
 		s := newTestServer(t, Options{Strict: true}, errorAPIs(everything(), func(int32) bool { return false })...)
 		ours, theirs := net.Pipe()
 		c := newConn(s, theirs, "", 0, &servedPort{metrics: s.metrics})

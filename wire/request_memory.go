@@ -5,7 +5,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/budget"
+	"github.com/chronik-stream/chronik/internal/limits/budget"
 )
 
 // A request holds memory from before it is decoded until its reply is written. The first bytes of each connection are

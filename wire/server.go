@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/internal/budget"
+	"github.com/chronik-stream/chronik/internal/limits/budget"
 )
 
 // Backoff of failed accepts: out of descriptors is an error that only time and closed connections end.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/internal/testutil"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 // holding answers a heartbeat at once, and has the next one wait for its correlation id in seconds.

@@ -8,8 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/internal/budget"
-	"github.com/chronik-stream/chronik/internal/testutil"
+	"github.com/chronik-stream/chronik/internal/limits/budget"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 func TestRequestsOfAClientThatHasLeft(t *testing.T) {

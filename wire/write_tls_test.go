@@ -8,8 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/testca"
-	"github.com/chronik-stream/chronik/internal/testutil"
+	"github.com/chronik-stream/chronik/internal/testkit/testca"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 // TestTLSWriteEndsAtItsFirstTimeout: a tls.Conn repeats a timeout at once, so another attempt would spin.

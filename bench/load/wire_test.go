@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"pgregory.net/rapid"
 
-	"github.com/chronik-stream/chronik/internal/chance"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 // body checks size and header of a request frame and returns what follows.
@@ -196,7 +196,7 @@ func FuzzFetchResponse(f *testing.F) {
 	f.Add(good)
 	f.Add(good[:len(good)-7])
 	f.Add(bytes.Replace(good, []byte("topic"), []byte("\xff\xff\xff\xffc"), 1))
-	chance.Fuzz(f, func(t *testing.T, said []byte) {
+	testutil.Fuzz(f, func(t *testing.T, said []byte) {
 		c := offline(t, sent, 3, said)
 		err := c.response()
 		if c.bytes.Load() > int64(len(said)) {

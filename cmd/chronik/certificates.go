@@ -8,8 +8,8 @@ import (
 	"crypto/x509"
 	"fmt"
 
+	"github.com/chronik-stream/chronik/internal/security/tlsport"
 	"github.com/chronik-stream/chronik/internal/textfile"
-	"github.com/chronik-stream/chronik/internal/tlsport"
 )
 
 // readKeyPair is tls.LoadX509KeyPair for files that people have saved.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/integration/fleet"
-	"github.com/chronik-stream/chronik/internal/testca"
+	"github.com/chronik-stream/chronik/internal/testkit/testca"
 )
 
 // TestHangups: SIGHUP brings new certificates, but that of a terminal that closes ends the node.

@@ -7,7 +7,7 @@ import (
 	"runtime/metrics"
 	"syscall"
 
-	"github.com/chronik-stream/chronik/internal/budget"
+	"github.com/chronik-stream/chronik/internal/limits/budget"
 )
 
 // tuneRuntime sets what Go's runtime should be told of a broker, where the operator has not: GOMAXPROCS, GOGC and GOMEMLIMIT

@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"context"
 
-	"github.com/chronik-stream/chronik/internal/schemaid"
-	"github.com/chronik-stream/chronik/internal/serde"
+	"github.com/chronik-stream/chronik/internal/schemas/schemaid"
+	"github.com/chronik-stream/chronik/internal/schemas/serde"
 	"github.com/chronik-stream/chronik/wire/record"
 )
 

@@ -4,7 +4,7 @@ import (
 	"mime"
 	"net/http"
 
-	"github.com/chronik-stream/chronik/internal/httpconn"
+	"github.com/chronik-stream/chronik/internal/limits/httpconn"
 )
 
 // policy lets a page load its own files and call its own origin. It allows no inline script or style, and no HTML

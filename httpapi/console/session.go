@@ -14,7 +14,7 @@ import (
 	"github.com/chronik-stream/chronik/httpapi"
 	"github.com/chronik-stream/chronik/httpapi/search"
 	"github.com/chronik-stream/chronik/internal/config"
-	"github.com/chronik-stream/chronik/internal/keyscope"
+	"github.com/chronik-stream/chronik/internal/security/keyscope"
 	"github.com/chronik-stream/chronik/rights"
 )
 

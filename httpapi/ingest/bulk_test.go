@@ -20,8 +20,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/chronik-stream/chronik/index/dsl"
-	"github.com/chronik-stream/chronik/internal/budget"
-	"github.com/chronik-stream/chronik/internal/chance"
+	"github.com/chronik-stream/chronik/internal/limits/budget"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 const indexAction = `{"index":{}}`
@@ -285,7 +285,7 @@ func FuzzBulk(f *testing.F) {
 	w := newWorld(f, "auto.create.topics.enable", "false")
 	w.discard = true
 	w.expect("PUT /t", "", 200, "")
-	chance.Fuzz(f, func(t *testing.T, text []byte) {
+	testutil.Fuzz(f, func(t *testing.T, text []byte) {
 		s := scanner{in: text}
 		value := s.value(0)
 		valid := s.end() == nil

@@ -9,7 +9,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"github.com/chronik-stream/chronik/internal/chance"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 // exportOf returns a request with log records of one resource and scope.
@@ -133,7 +133,7 @@ func FuzzOTLP(f *testing.F) {
 		f.Add(seed)
 	}
 	w := newWorld(f)
-	chance.Fuzz(f, func(t *testing.T, body string) {
+	testutil.Fuzz(f, func(t *testing.T, body string) {
 		w.t = t
 		clear(w.logs)
 		for _, media := range []string{jsonMedia, protobufMedia} {

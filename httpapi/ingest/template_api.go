@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/chronik-stream/chronik/auth"
-	"github.com/chronik-stream/chronik/internal/audit"
+	"github.com/chronik-stream/chronik/internal/security/audit"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 

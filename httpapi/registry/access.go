@@ -4,8 +4,8 @@ import (
 	"strings"
 
 	"github.com/chronik-stream/chronik/auth"
-	"github.com/chronik-stream/chronik/internal/confluent"
 	"github.com/chronik-stream/chronik/internal/schemas"
+	"github.com/chronik-stream/chronik/internal/schemas/confluent"
 	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/rights"
 )

@@ -9,8 +9,8 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/confluent"
 	"github.com/chronik-stream/chronik/internal/schemas"
+	"github.com/chronik-stream/chronik/internal/schemas/confluent"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 

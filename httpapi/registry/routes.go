@@ -5,9 +5,9 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/chronik-stream/chronik/internal/confluent"
 	"github.com/chronik-stream/chronik/internal/schemas"
-	"github.com/chronik-stream/chronik/internal/serde"
+	"github.com/chronik-stream/chronik/internal/schemas/confluent"
+	"github.com/chronik-stream/chronik/internal/schemas/serde"
 )
 
 type route struct {

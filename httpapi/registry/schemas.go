@@ -4,9 +4,9 @@ import (
 	"strconv"
 
 	"github.com/chronik-stream/chronik/auth"
-	"github.com/chronik-stream/chronik/internal/confluent"
-	"github.com/chronik-stream/chronik/internal/schemaid"
 	"github.com/chronik-stream/chronik/internal/schemas"
+	"github.com/chronik-stream/chronik/internal/schemas/confluent"
+	"github.com/chronik-stream/chronik/internal/schemas/schemaid"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/index/dsl"
-	"github.com/chronik-stream/chronik/internal/keyscope"
+	"github.com/chronik-stream/chronik/internal/security/keyscope"
 )
 
 // Account is a user who sends a request, with a password or an API key.

@@ -15,8 +15,8 @@ import (
 	"github.com/chronik-stream/chronik/httpapi"
 	"github.com/chronik-stream/chronik/index"
 	"github.com/chronik-stream/chronik/index/dsl"
-	"github.com/chronik-stream/chronik/internal/budget"
 	"github.com/chronik-stream/chronik/internal/fresh"
+	"github.com/chronik-stream/chronik/internal/limits/budget"
 )
 
 // Searcher is what this package needs of an index.Searcher, whose methods say what they promise.

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/keyscope"
+	"github.com/chronik-stream/chronik/internal/security/keyscope"
 )
 
 // scopedAccount is an Account that can create keys with a scope.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/chronik-stream/chronik/index/invert"
 	"github.com/chronik-stream/chronik/index/schema"
-	"github.com/chronik-stream/chronik/internal/budget"
+	"github.com/chronik-stream/chronik/internal/limits/budget"
 )
 
 // makeBuilder gives c a builder that knows the fields of its documents, unless it has one. The caller holds the gate.

@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/testutil"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 func TestAMissingSegmentDoesNotRollTheIndexBack(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/chronik-stream/chronik/internal/chance"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 // damages are what may happen to a file while nobody looks.
@@ -96,7 +96,7 @@ func TestFlipsInAnIndexBeingBuilt(t *testing.T) {
 	l := &modelLog{end: 70}
 	l.catchUp(t, s)
 	closeSet(t, s)
-	seed := chance.Seed(t)
+	seed := testutil.Seed(t)
 	random := rand.New(rand.NewPCG(seed, 0))
 	for _, file := range files(t, sound) {
 		for range 6 {

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/chronik-stream/chronik/index/schema"
-	"github.com/chronik-stream/chronik/internal/chance"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 // truncate is an unclean election: the log goes on from offset with other records.
@@ -220,7 +220,7 @@ func TestRemoveAll(t *testing.T) {
 
 // Whatever is done in whatever order, with crashes between: the index has what the log has.
 func TestRandomWorkAgreesWithTheLog(t *testing.T) {
-	seed := chance.Seed(t)
+	seed := testutil.Seed(t)
 	for i := range uint64(4) {
 		t.Run(fmt.Sprint(seed+i), func(t *testing.T) { randomWork(t, rand.New(rand.NewPCG(seed+i, 0))) })
 	}

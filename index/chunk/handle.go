@@ -17,7 +17,7 @@ import (
 	segment "github.com/blevesearch/scorch_segment_api/v2"
 
 	"github.com/chronik-stream/chronik/index/invert"
-	"github.com/chronik-stream/chronik/internal/lowprio"
+	"github.com/chronik-stream/chronik/internal/limits/lowprio"
 )
 
 // DamagedError says that an index cannot be believed. Nothing but building it again helps.

@@ -9,7 +9,7 @@ import (
 	index "github.com/blevesearch/bleve_index_api"
 
 	"github.com/chronik-stream/chronik/index/inverted"
-	"github.com/chronik-stream/chronik/internal/budget"
+	"github.com/chronik-stream/chronik/internal/limits/budget"
 )
 
 // Pool is what the Sets of a node share: the limits on open chunks, of which the one not used for longest is closed

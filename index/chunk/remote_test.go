@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/chronik-stream/chronik/index/inverted"
-	"github.com/chronik-stream/chronik/internal/testutil"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 // TestRemote reads an exported chunk whose object is intact, cut short, or has one bit flipped.

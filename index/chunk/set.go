@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/index/schema"
-	"github.com/chronik-stream/chronik/internal/schemaid"
+	"github.com/chronik-stream/chronik/internal/schemas/schemaid"
 )
 
 var (

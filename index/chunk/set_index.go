@@ -6,8 +6,8 @@ import (
 	"fmt"
 
 	"github.com/chronik-stream/chronik/index/schema"
-	"github.com/chronik-stream/chronik/internal/budget"
-	"github.com/chronik-stream/chronik/internal/schemaid"
+	"github.com/chronik-stream/chronik/internal/limits/budget"
+	"github.com/chronik-stream/chronik/internal/schemas/schemaid"
 )
 
 // Batch is what one call of Index adds: the records of [From, To) that are to be found, in order.

@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/chronik-stream/chronik/internal/budget"
+	"github.com/chronik-stream/chronik/internal/limits/budget"
 )
 
 // Seal makes final what is complete, or has to be after SetConfig, one chunk after the other: one segment, known CRCs, opened to read only.

@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"github.com/chronik-stream/chronik/index/schema"
-	"github.com/chronik-stream/chronik/internal/schemaid"
+	"github.com/chronik-stream/chronik/internal/schemas/schemaid"
 )
 
 // Checkpoint says how far a chunk has come, and by whose log.

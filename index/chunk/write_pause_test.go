@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/index/schema"
-	"github.com/chronik-stream/chronik/internal/testutil"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 // addDocs indexes one batch and waits until Bleve is idle.

@@ -7,7 +7,7 @@ import (
 	"time"
 	_ "time/tzdata" // time zones by name, also in an image without them
 
-	"github.com/chronik-stream/chronik/internal/localtime"
+	"github.com/chronik-stream/chronik/index/internal/localtime"
 )
 
 // DefaultDateFormat is how dates are read and shown where the client says nothing.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/localtime"
+	"github.com/chronik-stream/chronik/index/internal/localtime"
 )
 
 // A date format is one or more of these, joined by ||. Dates are read by the first that fits and shown by

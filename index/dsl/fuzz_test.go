@@ -13,7 +13,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/chronik-stream/chronik/internal/chance"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 var testNow = time.Date(2026, 3, 14, 15, 9, 26, 535_000_000, time.UTC)
@@ -23,7 +23,7 @@ func FuzzParseQueryString(f *testing.F) {
 		f.Add(seed, false)
 		f.Add(seed, true)
 	}
-	chance.Fuzz(f, func(t *testing.T, text string, and bool) {
+	testutil.Fuzz(f, func(t *testing.T, text string, and bool) {
 		options := QueryStringOptions{Fields: []string{"msg"}}
 		if and {
 			options.Operator = And
@@ -75,7 +75,7 @@ func FuzzParseSimpleQueryString(f *testing.F) {
 		f.Add(seed, uint16(allSimpleFlags))
 		f.Add(seed, uint16(flagPhrase|flagPrefix))
 	}
-	chance.Fuzz(f, func(t *testing.T, text string, flags uint16) {
+	testutil.Fuzz(f, func(t *testing.T, text string, flags uint16) {
 		p := &parser{limits: DefaultLimits()}
 		o := p.stringOptions()
 		o.flags = simpleFlags(flags)
@@ -104,7 +104,7 @@ func FuzzParseSearch(f *testing.F) {
 	for _, c := range queryCases {
 		f.Add([]byte(`{"query":`+c.body+`}`), "")
 	}
-	chance.Fuzz(f, func(t *testing.T, body []byte, parameters string) {
+	testutil.Fuzz(f, func(t *testing.T, body []byte, parameters string) {
 		values, err := url.ParseQuery(parameters)
 		if err != nil {
 			values = nil

@@ -8,7 +8,7 @@ import (
 
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/schema"
-	"github.com/chronik-stream/chronik/internal/budget"
+	"github.com/chronik-stream/chronik/internal/limits/budget"
 )
 
 // version is the first byte of what goes to a peer. A peer that writes another one is not understood.

@@ -11,7 +11,7 @@ import (
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/exec/brute"
 	"github.com/chronik-stream/chronik/index/schema"
-	"github.com/chronik-stream/chronik/internal/chance"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 // wireSearch has one aggregation of each shape.
@@ -112,7 +112,7 @@ func FuzzDecodePartial(f *testing.F) {
 	f.Add(part.Append(nil, s))
 	f.Add(plan.Nothing().Append(nil, s))
 	f.Add([]byte{version, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x7f})
-	chance.Fuzz(f, func(t *testing.T, data []byte) {
+	testutil.Fuzz(f, func(t *testing.T, data []byte) {
 		p, err := DecodePartial(s, DefaultLimits(), data)
 		if err != nil {
 			return
@@ -136,7 +136,7 @@ func FuzzDecodeStatistics(f *testing.F) {
 	s.terms[fieldTerm{"msg", "disk"}] = 2
 	f.Add(s.Append(nil))
 	f.Add([]byte{version, 0xff, 0xff, 0x03})
-	chance.Fuzz(f, func(t *testing.T, data []byte) {
+	testutil.Fuzz(f, func(t *testing.T, data []byte) {
 		s, err := DecodeStatistics(data)
 		if err != nil {
 			return

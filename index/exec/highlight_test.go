@@ -7,7 +7,7 @@ import (
 
 	"github.com/chronik-stream/chronik/index/exec/brute"
 	"github.com/chronik-stream/chronik/index/schema"
-	"github.com/chronik-stream/chronik/internal/chance"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 func TestHighlights(t *testing.T) {
@@ -52,7 +52,7 @@ func FuzzHighlight(f *testing.F) {
 	m := testMapping(f, "msg:text")
 	f.Add("Disk full, disk swapped; the disk is gone", 10, 3)
 	f.Add("ÄÖ disk \xff\x00 dısk İstanbul", 1, 0)
-	chance.Fuzz(f, func(t *testing.T, text string, size, fragments int) {
+	testutil.Fuzz(f, func(t *testing.T, text string, size, fragments int) {
 		if size < 0 || fragments < 0 {
 			return
 		}

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/chronik-stream/chronik/index/dsl"
-	"github.com/chronik-stream/chronik/internal/budget"
+	"github.com/chronik-stream/chronik/internal/limits/budget"
 )
 
 // Limits bounds what one search may cost a chunk. An error names the limit by its setting's name.

@@ -9,12 +9,12 @@ import (
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/schema"
 	"github.com/chronik-stream/chronik/integration/differential"
-	"github.com/chronik-stream/chronik/internal/chance"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 // A running node cannot be told where to end its chunks, so this part of the differential test is here.
 func TestGeneratedSearchesDoNotDependOnChunks(t *testing.T) {
-	data := differential.NewData(chance.Seed(t), 60, false)
+	data := differential.NewData(testutil.Seed(t), 60, false)
 	m, one := layouts[0].open(t, data.Documents)
 	_, many := layout{size: 7}.open(t, data.Documents)
 	compared := 0

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/index/dsl"
-	"github.com/chronik-stream/chronik/internal/localtime"
+	"github.com/chronik-stream/chronik/index/internal/localtime"
 )
 
 // rounding cuts time into the buckets of a date histogram. An interval of the calendar begins when the clocks of

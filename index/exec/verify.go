@@ -10,8 +10,8 @@ import (
 
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/schema"
-	"github.com/chronik-stream/chronik/internal/budget"
 	"github.com/chronik-stream/chronik/internal/invariant"
+	"github.com/chronik-stream/chronik/internal/limits/budget"
 )
 
 // Verifier decides from records whether they match, where the index cannot (Plan.NeedsVerify). One goroutine uses

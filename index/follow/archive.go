@@ -11,7 +11,7 @@ import (
 
 	"github.com/chronik-stream/chronik/index/chunk"
 	"github.com/chronik-stream/chronik/index/schema"
-	"github.com/chronik-stream/chronik/internal/tier"
+	"github.com/chronik-stream/chronik/internal/storage/tier"
 )
 
 // The index of a tiered partition follows its records into the object store. A replica uploads its sealed chunks in

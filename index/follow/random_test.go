@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/chance"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 	"github.com/chronik-stream/chronik/partition"
 	"github.com/chronik-stream/chronik/partition/core"
 	"github.com/chronik-stream/chronik/partition/log"
@@ -25,7 +25,7 @@ func TestIndexesHoldWhatTheirLogsHold(t *testing.T) {
 	if testing.Short() {
 		seeds = 1
 	}
-	first := chance.Seed(t)
+	first := testutil.Seed(t)
 	for i := range uint64(seeds) {
 		t.Run(fmt.Sprint(first+i), func(t *testing.T) {
 			w := newWorld(t, log.Config{SegmentBytes: 4 << 10, Compact: (first+i)%2 == 0, DeleteRetention: time.Hour})

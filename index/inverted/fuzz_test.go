@@ -12,7 +12,7 @@ import (
 	"github.com/chronik-stream/chronik/index/invert"
 	"github.com/chronik-stream/chronik/index/inverted"
 	"github.com/chronik-stream/chronik/index/schema"
-	"github.com/chronik-stream/chronik/internal/chance"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 func sampleSegment(t testing.TB, docs int) []byte {
@@ -40,7 +40,7 @@ func FuzzSegment(f *testing.F) {
 	f.Add(uint32(len(whole)/2), append(many, 1))
 	f.Add(uint32(len(whole)-20), many[:8])
 	f.Add(uint32(9126), []byte("0")) // puts the documents of a term out of order
-	chance.Fuzz(f, func(t *testing.T, at uint32, bytes []byte) { readCorrupt(t, whole, at, bytes) })
+	testutil.Fuzz(f, func(t *testing.T, at uint32, bytes []byte) { readCorrupt(t, whole, at, bytes) })
 }
 
 // Sums of stored numbers must not wrap around, wherever such a number stands.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/chronik-stream/chronik/internal/chance"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 // FuzzTerm asks for any text in a field of any kind: a term that comes is in the range from the text to
@@ -22,7 +22,7 @@ func FuzzTerm(f *testing.F) {
 	}
 	f.Add(strings.Repeat("long", MaxKeyword))
 	f.Add("x" + strings.Repeat("ß", MaxKeyword))
-	chance.Fuzz(f, func(t *testing.T, text string) {
+	testutil.Fuzz(f, func(t *testing.T, text string) {
 		for kind := Keyword; kind <= Timestamp; kind++ {
 			field := Field{Path: "f", Kind: kind}
 			term, some, err := field.Term(text)
@@ -63,7 +63,7 @@ func FuzzFields(f *testing.F) {
 	f.Add("level:keyword,msg:text(analyzer=en,positions=true),latency_ms:long,ts:date,user.id:keyword,_value:text")
 	f.Add("a:text(,)b:ip")
 	f.Add(" x : text ( positions = false ) ")
-	chance.Fuzz(f, func(t *testing.T, raw string) {
+	testutil.Fuzz(f, func(t *testing.T, raw string) {
 		fields, err := ParseFields(raw)
 		if err != nil {
 			return

@@ -10,7 +10,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/chronik-stream/chronik/internal/chance"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 // leafList is a visitor that notes all it is shown.
@@ -86,7 +86,7 @@ func FuzzScan(f *testing.F) {
 	} {
 		f.Add([]byte(seed))
 	}
-	chance.Fuzz(f, func(t *testing.T, in []byte) {
+	testutil.Fuzz(f, func(t *testing.T, in []byte) {
 		got, ok := scanAll(in)
 		want, tooDeep, valid := oracle(in)
 		if valid && tooDeep {

@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-
-	"github.com/chronik-stream/chronik/internal/intern"
 )
 
 // layout counts the versions of the documents' layout: terms, levels of Cover, analyzers, and what is counted of them. It is part of
@@ -32,7 +30,7 @@ type Mapping struct {
 
 // mappings holds the mappings that are in use, by name. A mapping can take hundreds of kilobytes, so all partitions and
 // chunks of a topic must share one.
-var mappings intern.Table[Mapping]
+var mappings internTable[Mapping]
 
 // NewMapping is the mapping that config makes, without learned fields.
 func NewMapping(config Config) *Mapping {
@@ -43,7 +41,7 @@ func NewMapping(config Config) *Mapping {
 		m.name = name
 		return m
 	}
-	if m := mappings.Get(fmt.Sprint(name, " ", config.MaxFields, " ", config.Linger, " ", config.Start), build); m.config.Equal(config) {
+	if m := mappings.get(fmt.Sprint(name, " ", config.MaxFields, " ", config.Linger, " ", config.Start), build); m.config.Equal(config) {
 		return m
 	}
 	return build() // the name does not tell all configs apart

@@ -5,7 +5,7 @@ import (
 
 	"github.com/blevesearch/bleve/v2/document"
 
-	"github.com/chronik-stream/chronik/internal/budget"
+	"github.com/chronik-stream/chronik/internal/limits/budget"
 )
 
 // What a record costs from the moment it is read until its segment is written. These are upper estimates that include

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/chronik-stream/chronik/internal/objstore"
-	"github.com/chronik-stream/chronik/internal/testutil"
+	"github.com/chronik-stream/chronik/internal/storage/objstore"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 // TestStoresAgree holds each kind of store to the contract of objstore.Store.

@@ -21,8 +21,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	benchload "github.com/chronik-stream/chronik/bench/load"
-	"github.com/chronik-stream/chronik/internal/objstore"
-	"github.com/chronik-stream/chronik/internal/testutil"
+	"github.com/chronik-stream/chronik/internal/storage/objstore"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 // slowBucket adds 30 ms to each request to an S3 server, and counts them.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/integration/fleet"
-	"github.com/chronik-stream/chronik/internal/chance"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 // changesBetween two faults must be acknowledged, so that each of them meets a history that it could break.
@@ -17,7 +17,7 @@ const changesBetween = 15
 // cut off, and looks for an order that explains all answers; what was acknowledged is there in the end (I21).
 func TestAdminIsLinearizable(t *testing.T) {
 	w, ctx := newWorld(t, 3)
-	s := chance.Seed(t)
+	s := testutil.Seed(t)
 	load, err := StartWorkload(ctx, w.Fleet.Bootstrap(), nil, nil, w.Ledger, rand.New(rand.NewPCG(s, 0)))
 	if err != nil {
 		t.Fatal(err)

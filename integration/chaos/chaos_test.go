@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/integration/fleet"
-	"github.com/chronik-stream/chronik/internal/chance"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 // smallDisk holds a round's data of one node some times over.
@@ -99,7 +99,7 @@ func TestChaos(t *testing.T) {
 			t.Fatalf("CHRONIK_CHAOS_ONLY: not all of %q are faults", only)
 		}
 	}
-	n, clusters, seed := countFrom(t, "CHRONIK_CHAOS_CYCLES", len(kinds)), countFrom(t, "CHRONIK_CHAOS_CLUSTERS", 1), chance.Seed(t)
+	n, clusters, seed := countFrom(t, "CHRONIK_CHAOS_CYCLES", len(kinds)), countFrom(t, "CHRONIK_CHAOS_CLUSTERS", 1), testutil.Seed(t)
 	var running sync.WaitGroup
 	for i := range clusters {
 		running.Go(func() {

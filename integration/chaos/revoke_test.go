@@ -20,7 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/chronik-stream/chronik/integration/fleet"
-	"github.com/chronik-stream/chronik/internal/chance"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 // TestWhatIsTakenStaysTaken deletes users and tenants and turns ACLs on and off while the controller is killed, hangs and is cut off. What was
@@ -28,7 +28,7 @@ import (
 // nobody gets in.
 func TestWhatIsTakenStaysTaken(t *testing.T) {
 	w, ctx := newWorld(t, 3)
-	seed := chance.Seed(t)
+	seed := testutil.Seed(t)
 	o := &office{T: t, World: w, password: filepath.Join(t.TempDir(), "password")}
 	if err := os.WriteFile(o.password, []byte("right"), 0o600); err != nil {
 		t.Fatal(err)

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/chronik-stream/chronik/internal/chance"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 var (
@@ -142,7 +142,7 @@ func (n tally) compareWithReference(t *testing.T, s Search, got, want answer) {
 
 // eachDataSet runs a test for several seeds in parallel, and logs and returns the sum of their tallies.
 func eachDataSet(t *testing.T, sets int, test func(t *testing.T, seed uint64, n tally)) tally {
-	first, tallies, sum := chance.Seed(t), make([]tally, sets), tally{}
+	first, tallies, sum := testutil.Seed(t), make([]tally, sets), tally{}
 	t.Run("seed", func(t *testing.T) {
 		for i := range tallies {
 			tallies[i] = tally{}

@@ -5,7 +5,7 @@ import (
 	"net"
 	"testing"
 
-	"github.com/chronik-stream/chronik/internal/testutil"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 // poolIP is used by no node, so these tests can use up its ports.

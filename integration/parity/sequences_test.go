@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/internal/chance"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
@@ -38,7 +38,7 @@ type sentBatch struct {
 }
 
 func askSequences(s *session) {
-	seed := chance.Seed(s.t)
+	seed := testutil.Seed(s.t)
 	for i := range uint64(sequences) {
 		name := fmt.Sprint("sequence-", i)
 		q := &sequence{rng: rand.New(rand.NewPCG(seed, i)), topic: s.name(name), idempotent: record.Producer{ID: 1 << 40}}

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/integration/fleet"
-	"github.com/chronik-stream/chronik/internal/chance"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 // catchUpTime is within which a node that lives again has all in its indexes.
@@ -23,7 +23,7 @@ const batchRecords = 1000
 // TestSearchSurvives kills nodes and damages their indexes while records come in and every node is asked for them. Each kind of
 // fault comes once; CHRONIK_SEARCH_FAULTS=200 has more of them, CHRONIK_SEED others.
 func TestSearchSurvives(t *testing.T) {
-	seed, count := chance.Seed(t), int(setting(t, "CHRONIK_SEARCH_FAULTS", uint64(len(faults))))
+	seed, count := testutil.Seed(t), int(setting(t, "CHRONIK_SEARCH_FAULTS", uint64(len(faults))))
 	rng := rand.New(rand.NewPCG(seed, 1))
 	l := &load{cluster: startCluster(t, 3, numbered, "search.cpu.percent=200"), whole: map[int32]int{}}
 	if err := l.append(t.Context(), partitions*3*batchRecords); err != nil {

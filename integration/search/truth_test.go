@@ -16,7 +16,7 @@ import (
 	"github.com/chronik-stream/chronik/index/exec/brute"
 	"github.com/chronik-stream/chronik/integration/corpus"
 	"github.com/chronik-stream/chronik/integration/fleet"
-	"github.com/chronik-stream/chronik/internal/chance"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 // setting reads a number of a test from its environment.
@@ -41,7 +41,7 @@ func TestSearchesFindWhatAScanDoes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	every, seed := int(setting(t, "CHRONIK_SEARCH_EVERY", 10)), chance.Seed(t)
+	every, seed := int(setting(t, "CHRONIK_SEARCH_EVERY", 10)), testutil.Seed(t)
 	t.Logf("every package of %d of %s", every, set.Origin)
 	var packages []corpus.Package
 	for i := 0; i < len(set.Packages); i += every {

@@ -4,8 +4,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/jwks"
-	"github.com/chronik-stream/chronik/internal/principal"
+	"github.com/chronik-stream/chronik/internal/security/jwks"
+	"github.com/chronik-stream/chronik/internal/security/principal"
 )
 
 const (

@@ -14,7 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
-	"github.com/chronik-stream/chronik/internal/chance"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 var update = flag.Bool("update", false, "write the golden files")
@@ -348,7 +348,7 @@ func FuzzValidate(f *testing.F) {
 	f.Add("retention.ms", "-9223372036854775809")
 	f.Add("min.cleanable.dirty.ratio", "0x1p-2")
 	f.Add("cleanup.policy", ",,\x00,delete")
-	chance.Fuzz(f, func(t *testing.T, name, raw string) {
+	testutil.Fuzz(f, func(t *testing.T, name, raw string) {
 		for _, s := range schemas {
 			k, ok := s.Lookup(name)
 			if !ok || s.Validate(name, raw) != nil {

@@ -1,7 +1,7 @@
 // Package loglevel changes the log level of each package at run time.
 //
-// A line belongs to the logger named after the top-level directory of the code that wrote it, so all packages can share
-// one slog.Logger. That logger's level applies, or else Root's, or else the underlying handler's.
+// A line belongs to the logger named after the feature or the top-level directory of the code that wrote it, so all
+// packages can share one slog.Logger. That logger's level applies, or else its parent's, or else the underlying handler's.
 package loglevel
 
 import (
@@ -19,7 +19,17 @@ import (
 const Root = "root"
 
 // Loggers can be given a level. Other packages follow Root.
-var Loggers = []string{Root, "broker", "cluster", "groups", "hosting", "httpapi", "index", "internal", "kafkaapi", "partition", "raftmeta", "rights", "searching", "tenants", "txn", "wire"}
+var Loggers = []string{
+	Root, "backup", "broker", "cluster", "groups", "hosting", "httpapi", "index", "internal", "kafkaapi", "partition",
+	"raftmeta", "rights", "schemas", "searching", "tenants", "tier", "txn", "wire",
+}
+
+// features has the directories of the loggers whose parent is "internal". The parent of the others is Root.
+var features = map[string]string{
+	"backup":  "internal/storage/backup",
+	"schemas": "internal/schemas",
+	"tier":    "internal/storage/tier",
+}
 
 // Names are Kafka's names of levels, from the most talkative on. They lie a step apart, as those of slog do.
 var Names = []string{"TRACE", "DEBUG", "INFO", "WARN", "ERROR", "FATAL", "OFF"}
@@ -94,7 +104,11 @@ func (l *Levels) Of(logger string) string {
 
 func (l *Levels) passes(ctx context.Context, logger string, level slog.Level) bool {
 	set := *l.set.Load()
-	for _, name := range [...]string{logger, Root} {
+	parent := Root
+	if features[logger] != "" {
+		parent = "internal"
+	}
+	for _, name := range [...]string{logger, parent, Root} {
 		if s, ok := set[name]; ok {
 			if least := s.at(l.now()); least != nil {
 				return level >= least.Level()
@@ -123,7 +137,8 @@ func (h handler) Enabled(ctx context.Context, level slog.Level) bool {
 }
 
 func (h handler) Handle(ctx context.Context, r slog.Record) error {
-	if !h.levels.passes(ctx, loggerOf(r.PC), r.Level) {
+	frame, _ := runtime.CallersFrames([]uintptr{r.PC}).Next()
+	if !h.levels.passes(ctx, loggerOf(frame.Function), r.Level) {
 		return nil
 	}
 	return h.next.Handle(ctx, r)
@@ -137,12 +152,17 @@ func (h handler) WithGroup(name string) slog.Handler {
 	return handler{h.levels, h.next.WithGroup(name)}
 }
 
-// loggerOf makes "partition" of a place in github.com/chronik-stream/chronik/partition/log.(*Log).Roll.
-func loggerOf(pc uintptr) string {
-	frame, _ := runtime.CallersFrames([]uintptr{pc}).Next()
-	name, ours := strings.CutPrefix(frame.Function, "github.com/chronik-stream/chronik/")
-	if end := strings.IndexAny(name, "/."); ours && end > 0 {
-		return name[:end]
+// loggerOf returns "partition" for the function github.com/chronik-stream/chronik/partition/log.(*Log).Roll.
+func loggerOf(function string) string {
+	name, ours := strings.CutPrefix(function, "github.com/chronik-stream/chronik/")
+	end := strings.IndexAny(name, "/.")
+	if !ours || end <= 0 {
+		return Root
 	}
-	return Root
+	for logger, dir := range features {
+		if strings.HasPrefix(name, dir) {
+			return logger
+		}
+	}
+	return name[:end]
 }

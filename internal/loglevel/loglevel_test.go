@@ -44,3 +44,24 @@ func TestLevels(t *testing.T) {
 		t.Errorf("a line that nobody wants allocates %v times", n)
 	}
 }
+
+func TestFeatureLoggersInheritFromInternal(t *testing.T) {
+	for function, want := range map[string]string{
+		"internal/storage/backup.(*Node).Run": "backup",
+		"internal/storage/tier.(*Node).Run":   "tier",
+		"internal/schemas/confluent.Get":      "schemas",
+		"internal/vfs.Open":                   "internal",
+		"partition/log.(*Log).Roll":           "partition",
+	} {
+		if got := loggerOf("github.com/chronik-stream/chronik/" + function); got != want {
+			t.Errorf("%s writes to the logger %q, want %q", function, got, want)
+		}
+	}
+	levels := New(slog.DiscardHandler, time.Now)
+	levels.Set(map[string]slog.Leveler{Root: slog.LevelError, "internal": slog.LevelDebug, "tier": slog.LevelWarn}, 0)
+	for logger, want := range map[string]string{"backup": "DEBUG", "tier": "WARN", "wire": "ERROR"} {
+		if got := levels.Of(logger); got != want {
+			t.Errorf("%s has the level %s, want %s", logger, got, want)
+		}
+	}
+}

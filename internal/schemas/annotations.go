@@ -8,7 +8,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/chronik-stream/chronik/internal/confluent"
+	"github.com/chronik-stream/chronik/internal/schemas/confluent"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/serde"
+	"github.com/chronik-stream/chronik/internal/schemas/serde"
 )
 
 // cache keeps the most recently used entries within a number of bytes. It always keeps the newest one.

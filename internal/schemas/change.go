@@ -3,7 +3,7 @@ package schemas
 import (
 	"context"
 
-	"github.com/chronik-stream/chronik/internal/confluent"
+	"github.com/chronik-stream/chronik/internal/schemas/confluent"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 

@@ -14,7 +14,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/chronik-stream/chronik/internal/chance"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 	"github.com/chronik-stream/chronik/internal/vfs"
 	"github.com/chronik-stream/chronik/wire/record"
 )
@@ -256,7 +256,7 @@ func FuzzAbortedFiles(f *testing.F) {
 		f.Add([]byte(seed), false)
 	}
 	w, index, checkpoint := abortedOnDisk(f)
-	chance.Fuzz(f, func(t *testing.T, data []byte, inIndex bool) {
+	testutil.Fuzz(f, func(t *testing.T, data []byte, inIndex bool) {
 		after := w.after(w.m.CrashKeepAll())
 		must(t, vfs.WriteFileAtomic(after.m, map[bool]string{true: index, false: checkpoint}[inIndex], data))
 		must(t, after.open())

@@ -9,7 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
-	"github.com/chronik-stream/chronik/internal/chance"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 	"github.com/chronik-stream/chronik/internal/vfs"
 )
 
@@ -62,7 +62,7 @@ func FuzzCheckpointDecode(f *testing.F) {
 	f.Add([]byte("0\n2\n@acme/orders 0 1\norders 10 7\n"))
 	f.Add([]byte("0\n0\n"))
 	f.Add([]byte("0\n1\nt 0 9223372036854775808\n"))
-	chance.Fuzz(f, func(t *testing.T, data []byte) {
+	testutil.Fuzz(f, func(t *testing.T, data []byte) {
 		offsets, err := decodeCheckpoint(data)
 		if err != nil {
 			if !errors.Is(err, errStateFile) {

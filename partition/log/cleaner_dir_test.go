@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/chronik-stream/chronik/internal/chance"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 	"github.com/chronik-stream/chronik/internal/uuid"
 	"github.com/chronik-stream/chronik/internal/vfs"
 	"github.com/chronik-stream/chronik/wire/record"
@@ -147,7 +147,7 @@ func (c *compactedLog) check(t interface{ Fatal(...any) }) (records int) {
 func TestCompactLog(t *testing.T) {
 	m := testMem(t)
 	c := openCompacted(t, m)
-	seed := chance.Seed(t)
+	seed := testutil.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	c.write(t, c.log, rng, 60)
 	before := c.check(t)
@@ -176,7 +176,7 @@ func TestCompactLog(t *testing.T) {
 }
 
 func TestCompactLogCrash(t *testing.T) {
-	seed := chance.Seed(t)
+	seed := testutil.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	m := testMem(t)
 	c := openCompacted(t, m)

@@ -17,7 +17,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/chronik-stream/chronik/internal/chance"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 	"github.com/chronik-stream/chronik/internal/vfs"
 	"github.com/chronik-stream/chronik/wire/record"
 )
@@ -328,7 +328,7 @@ func TestCleanerAgainstModel(t *testing.T) {
 // A crash at any operation of a cleaning leaves a log that reads like the one before, and that can be
 // cleaned.
 func TestCleanerCrash(t *testing.T) {
-	seed := chance.Seed(t)
+	seed := testutil.Seed(t)
 	rounds := 12
 	if testing.Short() {
 		rounds = 3

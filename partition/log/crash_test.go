@@ -5,7 +5,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"github.com/chronik-stream/chronik/internal/chance"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 	"github.com/chronik-stream/chronik/internal/vfs"
 )
 
@@ -50,7 +50,7 @@ func TestCrashAtEveryOperation(t *testing.T) {
 	}
 	for _, mode := range []FlushMode{Sync, OS} {
 		t.Run(fmt.Sprintf("mode=%d", mode), func(t *testing.T) {
-			seed := chance.Seed(t)
+			seed := testutil.Seed(t)
 			rng, crashes := rand.New(rand.NewPCG(seed, 0)), rand.New(rand.NewPCG(seed, 1))
 			cfg := testConfig()
 			cfg.FlushMode = mode

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/chronik-stream/chronik/internal/deadline"
-	"github.com/chronik-stream/chronik/internal/lowprio"
+	"github.com/chronik-stream/chronik/internal/limits/lowprio"
 )
 
 const (

@@ -15,7 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/goleak"
 
-	"github.com/chronik-stream/chronik/internal/chance"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 	"github.com/chronik-stream/chronik/internal/uuid"
 	"github.com/chronik-stream/chronik/internal/vfs"
 )
@@ -172,7 +172,7 @@ func logBytes(t testing.TB, m *vfs.Mem, dir string) (size int64) {
 func TestUnfinishedCreationIsTakenUp(t *testing.T) {
 	m := vfs.NewMem()
 	d := openTestDir(t, m)
-	rng := rand.New(rand.NewPCG(chance.Seed(t), 0))
+	rng := rand.New(rand.NewPCG(testutil.Seed(t), 0))
 	id := Ident{"acme", "a", 0, uuid.ID{1}}
 	m.OnOp(func(op vfs.Op) error {
 		if !op.Kind.Mutates() {

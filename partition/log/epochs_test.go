@@ -8,7 +8,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/chronik-stream/chronik/internal/chance"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 // epochModel is the history as one epoch per offset: the most naive form.
@@ -133,7 +133,7 @@ func FuzzEpochsDecode(f *testing.F) {
 	f.Add([]byte("0\n2\n0 0\n4 1099511627776\n"))
 	f.Add([]byte("0\n2\n4 0\n0 10\n"))
 	f.Add([]byte("0\n1\n1 -1\n"))
-	chance.Fuzz(f, func(t *testing.T, data []byte) {
+	testutil.Fuzz(f, func(t *testing.T, data []byte) {
 		c, err := decodeEpochs(data)
 		if err != nil {
 			if !errors.Is(err, errStateFile) {

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/chronik-stream/chronik/internal/chance"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 	"github.com/chronik-stream/chronik/internal/vfs"
 )
 
@@ -184,7 +184,7 @@ func TestCrashOfTheJournal(t *testing.T) {
 	if testing.Short() || raceEnabled {
 		operations = 300
 	}
-	seed := chance.Seed(t)
+	seed := testutil.Seed(t)
 	rng, crashes := rand.New(rand.NewPCG(seed, 0)), rand.New(rand.NewPCG(seed, 1))
 	w, err := newJournalWorld(5, 2+int(seed%2)*100)
 	must(t, err)

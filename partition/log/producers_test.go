@@ -11,7 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
-	"github.com/chronik-stream/chronik/internal/chance"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 	"github.com/chronik-stream/chronik/internal/vfs"
 	"github.com/chronik-stream/chronik/wire/record"
 )
@@ -268,7 +268,7 @@ func FuzzSnapshotDecode(f *testing.F) {
 		must(f, p.update(producedBatch(f, int64(i), record.Producer{ID: 7, Epoch: 1, Sequence: int32(i)}, 1, i > 5), testNow))
 		f.Add(p.encodeSnapshot())
 	}
-	chance.Fuzz(f, func(t *testing.T, data []byte) {
+	testutil.Fuzz(f, func(t *testing.T, data []byte) {
 		if data = slices.Clone(data); len(data) >= snapshotHeaderSize {
 			fixSnapshotCRC(data)
 		}

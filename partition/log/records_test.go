@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/chronik-stream/chronik/internal/chance"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
@@ -29,7 +29,7 @@ func recordOffsets(t *testing.T, v View) (offsets []int64) {
 // TestReadRecordsOfCompactedLogs reads random logs from each offset: either the first batch has the next record, or
 // there is none up to where the reader is sent.
 func TestReadRecordsOfCompactedLogs(t *testing.T) {
-	seed := chance.Seed(t)
+	seed := testutil.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	passed := 0
 	for range 20 {

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/chronik-stream/chronik/internal/chance"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 	"github.com/chronik-stream/chronik/internal/vfs"
 	"github.com/chronik-stream/chronik/wire/record"
 )
@@ -36,7 +36,7 @@ func FuzzRecoverSegment(f *testing.F) {
 	f.Add(append(good[:len(good):len(good)], make([]byte, 300)...), index[:5], times, uint16(3))
 	f.Add(good, times, index, uint16(5))
 	f.Add([]byte{}, index, times, uint16(1))
-	chance.Fuzz(f, func(t *testing.T, data, index, times []byte, point uint16) {
+	testutil.Fuzz(f, func(t *testing.T, data, index, times []byte, point uint16) {
 		m, dir := testDir(t)
 		id := Ident{Topic: "topic", Partition: 0, TopicID: testIdent.TopicID}
 		must(t, writePartitionMetadata(m, dir, id.TopicID))

@@ -3,7 +3,7 @@ package log
 import (
 	"fmt"
 
-	"github.com/chronik-stream/chronik/internal/lowprio"
+	"github.com/chronik-stream/chronik/internal/limits/lowprio"
 	"github.com/chronik-stream/chronik/internal/vfs"
 )
 

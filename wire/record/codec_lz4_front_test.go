@@ -8,7 +8,7 @@ import (
 
 	"github.com/pierrec/lz4/v4"
 
-	"github.com/chronik-stream/chronik/internal/chance"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 func lz4InBlocks(t testing.TB, src []byte, size lz4.BlockSize) []byte {
@@ -86,7 +86,7 @@ func FuzzLZ4Front(f *testing.F) {
 		f.Add(text, uint16(len(text)))
 		f.Add(lz4InBlocks(f, text, lz4.Block4Mb), uint16(20_000))
 	}
-	chance.Fuzz(f, func(t *testing.T, data []byte, room uint16) {
+	testutil.Fuzz(f, func(t *testing.T, data []byte, room uint16) {
 		for _, frame := range [][]byte{data, lz4InBlocks(t, data, lz4.Block256Kb)} {
 			whole, err := Decompress(LZ4, frame, nil, Limits{MaxBytes: 1 << 20})
 			front := newLZ4Front(frame)

@@ -9,7 +9,7 @@ import (
 	"io"
 	"testing"
 
-	"github.com/chronik-stream/chronik/internal/chance"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 // Fuzzed bytes get good checksums where a CRC would stop everything behind it from being reached.
@@ -64,7 +64,7 @@ func seedBatches(f *testing.F, add func(batch []byte)) {
 // FuzzBatchCheck opens anything that looks like a batch. What opens can be built again, and reads the same.
 func FuzzBatchCheck(f *testing.F) {
 	seedBatches(f, func(batch []byte) { f.Add(batch) })
-	chance.Fuzz(f, func(t *testing.T, data []byte) {
+	testutil.Fuzz(f, func(t *testing.T, data []byte) {
 		b, _, err := Next(bytes.Clone(data))
 		if err != nil {
 			oneOf(t, err, ErrCorrupt, ErrIncomplete)
@@ -104,7 +104,7 @@ func FuzzValidateProduce(f *testing.F) {
 		f.Add(legacySet(f, 0, codec, simpleRecords(3, 0)), int16(1), uint8(0))
 		f.Add(legacySet(f, 1, codec, simpleRecords(3, 0)), int16(2), uint8(3))
 	}
-	chance.Fuzz(f, func(t *testing.T, data []byte, version int16, flags uint8) {
+	testutil.Fuzz(f, func(t *testing.T, data []byte, version int16, flags uint8) {
 		rules := plainRules()
 		rules.Limits.MaxBytes = 1 << 20
 		rules.Compacted = flags&1 != 0
@@ -168,7 +168,7 @@ func FuzzLegacySet(f *testing.F) {
 			f.Add(append(set, set[:len(set)-3]...))
 		}
 	}
-	chance.Fuzz(f, func(t *testing.T, set []byte) {
+	testutil.Fuzz(f, func(t *testing.T, set []byte) {
 		set = bytes.Clone(set)
 		sealAll(set)
 		lim := Limits{MaxBytes: 1 << 20}
@@ -209,7 +209,7 @@ func FuzzDecompress(f *testing.F) {
 	for _, codec := range allCodecs {
 		f.Add(int8(codec), compressed(f, codec, src), uint16(5000))
 	}
-	chance.Fuzz(f, func(t *testing.T, c int8, packed []byte, most uint16) {
+	testutil.Fuzz(f, func(t *testing.T, c int8, packed []byte, most uint16) {
 		codec, limit := Codec(c), max(1, int(most))
 		out, err := Decompress(codec, packed, nil, Limits{MaxBytes: limit})
 		if err != nil {
@@ -258,7 +258,7 @@ func FuzzDownConvert(f *testing.F) {
 		log = append(log, batch...)
 	})
 	f.Add(log, uint8(1), int64(11), uint16(700))
-	chance.Fuzz(f, func(t *testing.T, log []byte, magic uint8, from int64, maxBytes uint16) {
+	testutil.Fuzz(f, func(t *testing.T, log []byte, magic uint8, from int64, maxBytes uint16) {
 		log = bytes.Clone(log)
 		sealAll(log)
 		lim := Limits{MaxBytes: 1 << 20}

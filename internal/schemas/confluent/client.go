@@ -1,0 +1,174 @@
+package confluent
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/schemas/schemaid"
+	"github.com/chronik-stream/chronik/internal/schemas/serde"
+)
+
+// Client calls a schema registry.
+type Client struct {
+	URL      string
+	Do       func(*http.Request) (*http.Response, error)
+	Timeout  time.Duration // of one request
+	MaxBytes int64         // of one response
+}
+
+// Transport returns a Client.Do for another registry. It follows no redirect, so credentials go only to the given URL.
+// userInfo is USER:PASSWORD. Both may be empty.
+func Transport(userInfo, caFile string) (func(*http.Request) (*http.Response, error), error) {
+	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, IdleConnTimeout: 10 * time.Second}
+	if caFile != "" {
+		pem, err := os.ReadFile(caFile)
+		if err != nil {
+			return nil, err
+		}
+		transport.TLSClientConfig = &tls.Config{RootCAs: x509.NewCertPool()}
+		if !transport.TLSClientConfig.RootCAs.AppendCertsFromPEM(pem) {
+			return nil, fmt.Errorf("%s has no certificate in PEM format", caFile)
+		}
+	}
+	client := &http.Client{
+		Transport: transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}
+	return func(r *http.Request) (*http.Response, error) {
+		if user, password, _ := strings.Cut(userInfo, ":"); userInfo != "" {
+			r.SetBasicAuth(user, password)
+		}
+		return client.Do(r)
+	}, nil
+}
+
+// Call sends body, unless it is nil, and decodes the response into result, unless that is nil. The registry's own
+// errors are *Error.
+func (c *Client) Call(ctx context.Context, method, path string, body, result any) error {
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	var sent bytes.Buffer
+	if body != nil {
+		if err := json.NewEncoder(&sent).Encode(body); err != nil {
+			return err
+		}
+	}
+	r, err := http.NewRequestWithContext(ctx, method, strings.TrimSuffix(c.URL, "/")+path, &sent)
+	if err != nil {
+		return err
+	}
+	r.Header.Set("Content-Type", ContentType)
+	r.Header.Set("Accept", ContentType+", application/json")
+	resp, err := c.Do(r)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = resp.Body.Close() }() // it was read, or given up
+	text, err := io.ReadAll(io.LimitReader(resp.Body, c.MaxBytes+1))
+	switch refusal := new(Error); {
+	case err != nil:
+		return fmt.Errorf("read the response of %s: %w", r.URL.Redacted(), err)
+	case resp.StatusCode != http.StatusOK && json.Unmarshal(text, refusal) == nil && refusal.Code != 0:
+		return &statusError{refusal, resp.StatusCode}
+	case resp.StatusCode != http.StatusOK:
+		err = fmt.Errorf("%s did not respond like a schema registry: %s", r.URL.Redacted(), resp.Status)
+		if resp.StatusCode == http.StatusNotFound { // a wrong URL, or a proxy that has lost its route
+			return err
+		}
+		return &statusError{err, resp.StatusCode}
+	case int64(len(text)) > c.MaxBytes:
+		return Errorf(TooLarge, "the response of %s exceeds %d bytes", r.URL.Redacted(), c.MaxBytes)
+	case result != nil && json.Unmarshal(text, result) != nil:
+		return fmt.Errorf("%s did not respond like a schema registry: unexpected body", r.URL.Redacted())
+	}
+	return nil
+}
+
+type statusError struct {
+	error
+	status int
+}
+
+func (e *statusError) Unwrap() error { return e.error }
+
+// Rejection returns the HTTP status with which a registry has rejected one request. It is 0 for any other error, such
+// as an outage, which says nothing about the request.
+func Rejection(err error) int {
+	e, ok := errors.AsType[*statusError](err)
+	if !ok || e.status >= http.StatusInternalServerError ||
+		e.status == http.StatusRequestTimeout || e.status == http.StatusTooManyRequests {
+		return 0
+	}
+	return e.status
+}
+
+// Get is Call without a body.
+func (c *Client) Get(ctx context.Context, path string, result any) error {
+	return c.Call(ctx, http.MethodGet, path, nil, result)
+}
+
+// Segment returns a subject as part of a path, with its slash.
+func Segment(subject string) string {
+	if subject == "" {
+		return ""
+	}
+	return "/" + url.PathEscape(subject)
+}
+
+// Stored asks Chronik for a Protobuf schema as it was registered, because printing a descriptor can reorder its nested
+// messages. Other registries ignore it.
+const Stored = "format=stored"
+
+// Version returns a version of a subject, even a soft-deleted one.
+func (c *Client) Version(ctx context.Context, r Reference) (*Schema, error) {
+	s := new(Schema)
+	return s, c.Get(ctx, fmt.Sprintf("/subjects%s/versions/%d?deleted=true&%s", Segment(r.Subject), r.Version, Stored), s)
+}
+
+// Fetch returns a schema with its references. The Sum is schemaid.Missing only if the registry has said
+// so with the code SchemaNotFound: any other 404 may come from a proxy or a wrong URL.
+func (c *Client) Fetch(ctx context.Context, ref schemaid.Ref) (src serde.Source, sum schemaid.Sum, err error) {
+	path := "/schemas/ids/"
+	if ref.ID == 0 {
+		path = "/schemas/guids/"
+	}
+	var s Schema
+	switch err = c.Get(ctx, path+ref.String()+"?"+Stored, &s); {
+	case Is(err, SchemaNotFound), ref.ID == 0 && Is(err, NoRoute): // a registry from before GUIDs
+		return src, schemaid.Missing, nil
+	case err == nil && s.Text == "":
+		return src, 0, fmt.Errorf("%s did not respond like a schema registry: no schema", c.URL)
+	case err == nil:
+		src, _, err = Resolve(ctx, &s, c.Version)
+	}
+	return src, SumOf(sha256.Sum256(fmt.Append(nil, src))), err
+}
+
+// SumOf shortens a fingerprint to a Sum that is neither of the special ones.
+func SumOf(fingerprint [sha256.Size]byte) schemaid.Sum {
+	return schemaid.Sum(binary.BigEndian.Uint64(fingerprint[:])>>1 | 1)
+}
+
+// Find is Fetch and Parse, as a serde.Find.
+func (c *Client) Find(ctx context.Context, ref schemaid.Ref) (serde.Entry, error) {
+	src, sum, err := c.Fetch(ctx, ref)
+	if Rejection(err) == http.StatusForbidden { // other schemas may be readable
+		return serde.Entry{Err: err}, nil
+	} else if err != nil || sum == schemaid.Missing {
+		return serde.Entry{}, err
+	}
+	schema, err := serde.Parse(src)
+	return serde.Entry{Sum: sum, Schema: schema, Err: err}, nil
+}

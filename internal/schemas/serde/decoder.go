@@ -1,0 +1,158 @@
+package serde
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+
+	"github.com/chronik-stream/chronik/internal/limits/budget"
+	"github.com/chronik-stream/chronik/internal/schemas/schemaid"
+)
+
+// Entry is what a registry has for a Ref. The zero value says that it has nothing.
+type Entry struct {
+	Sum    schemaid.Sum
+	Schema *Schema
+	Err    error // why there is no Schema although the registry has one
+}
+
+// Find looks up a schema. An error says that the registry cannot tell at the moment.
+type Find func(context.Context, schemaid.Ref) (Entry, error)
+
+// Registry has the schemas of one tenant.
+type Registry interface {
+	schemaid.Registry
+	// Find may miss a schema that another node has just registered.
+	Find(context.Context, schemaid.Ref) (Entry, error)
+	// Refresh returns when Find sees all that was registered before the call.
+	Refresh(context.Context) error
+}
+
+// Decoder converts records to text. It is for one goroutine and one piece of work, because it remembers lookups.
+type Decoder struct {
+	find   Find
+	memory *budget.Meter
+
+	known      map[schemaid.Ref]Entry
+	frame      schemaid.Frame
+	key, value walker
+}
+
+const (
+	// maxKnown bounds the schemas that a Decoder keeps alive.
+	maxKnown = 64
+	// firstLimit is what the JSON of a record may take without a reservation.
+	firstLimit = 128 << 10
+)
+
+// NewDecoder returns a Decoder that counts large records in memory, which it takes over. memory may be nil.
+func NewDecoder(find Find, memory *budget.Meter) *Decoder {
+	return &Decoder{find: find, memory: memory, known: map[schemaid.Ref]Entry{}}
+}
+
+// Close releases the memory.
+func (d *Decoder) Close() { d.memory.Release() }
+
+// Record is a decoded record, valid until the next call of its Decoder. A decoded string is its text without quotes,
+// and anything else is JSON. A key or value that was not decoded is as it came.
+type Record struct {
+	Key, Value               []byte
+	KeyDecoded, ValueDecoded bool
+	// Problem says why a key or value that names a schema was not decoded.
+	Problem string
+}
+
+// Decode decodes the key and the value if they name a schema that they match to their last byte. An error is that of
+// the registry or of the memory budget, and never caused by the bytes of the record.
+func (d *Decoder) Decode(ctx context.Context, key, value []byte, h schemaid.Headers) (r Record, err error) {
+	if d.memory.Used() > 0 || d.memory.Err() != nil {
+		d.key, d.value = walker{}, walker{}
+		d.memory.Rewind(0)
+	}
+	var ofKey string
+	if r.Key, r.KeyDecoded, ofKey, err = d.part(ctx, &d.key, key, h.Key); err != nil {
+		return r, err
+	}
+	r.Value, r.ValueDecoded, r.Problem, err = d.part(ctx, &d.value, value, h.Value)
+	// Many binary numbers look like the prefix of an id, so a key is blamed only next to a value that has a schema.
+	if r.Problem != "" {
+		r.Problem = "value: " + r.Problem
+	} else if ofKey != "" && (r.ValueDecoded || h.Key != nil) {
+		r.Problem = "key: " + ofKey
+	}
+	return r, err
+}
+
+func (d *Decoder) part(
+	ctx context.Context, w *walker, data, header []byte,
+) (text []byte, decoded bool, problem string, err error) {
+	var named bool
+	if d.frame, named = schemaid.Open(data, header); !named {
+		return data, false, "", nil
+	}
+	ref := d.frame.Ref
+	e, err := d.lookup(ctx, ref)
+	switch {
+	case err != nil:
+		return nil, false, "", err
+	case e.Err != nil:
+		return data, false, fmt.Sprintf("schema %s cannot be used: %.300s", ref, e.Err), nil
+	case e.Schema == nil:
+		return data, false, "schema " + ref.String() + " is not in the registry", nil
+	}
+	if mismatch := d.walk(w, e.Schema, &d.frame); mismatch != nil {
+		return data, false, fmt.Sprintf("it does not match schema %s: %.300s", ref, mismatch), d.memory.Err()
+	}
+	if w.out[0] == '"' {
+		var s string
+		_ = json.Unmarshal(w.out, &s) // a walker writes valid JSON
+		w.out = append(w.out[:0], s...)
+	}
+	return w.out, true, "", nil
+}
+
+func (d *Decoder) lookup(ctx context.Context, ref schemaid.Ref) (Entry, error) {
+	e, ok := d.known[ref]
+	if ok {
+		return e, nil
+	}
+	e, err := d.find(ctx, ref)
+	if err == nil {
+		if len(d.known) == maxKnown {
+			clear(d.known)
+		}
+		d.known[ref] = e
+	}
+	return e, err
+}
+
+// walk decodes with growing limits, each reserved first: how large the JSON is shows only by writing it.
+func (d *Decoder) walk(w *walker, s *Schema, f *schemaid.Frame) error {
+	const growth, copies = 4, 3 // a slice that grows, and Protobuf's entries
+	most := outputLimit(len(f.Payload))
+	for w.limit = min(firstLimit, most); ; {
+		w.out = w.out[:0]
+		err := s.decode(w, f)
+		if err == nil {
+			err = w.room(0)
+		}
+		if err != errOutput || w.limit == most {
+			return err
+		}
+		next := min(growth*w.limit, most)
+		if err := d.memory.Add(copies * int64(next-w.limit)); err != nil {
+			return err
+		}
+		w.limit = next
+	}
+}
+
+// Check returns why a key or value does not match its schema. Unlike Decode, it also applies the rules of a JSON
+// Schema. An error of the memory budget is an *budget.ExceededError.
+func (d *Decoder) Check(s *Schema, f *schemaid.Frame) error {
+	defer d.memory.Rewind(0)
+	if j, ok := s.language.(*jsonSchema); ok {
+		return j.check(f.Payload, d.memory)
+	}
+	return d.walk(&d.value, s, f)
+}

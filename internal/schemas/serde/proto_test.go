@@ -1,0 +1,207 @@
+package serde
+
+import (
+	"encoding/base64"
+	"strings"
+	"testing"
+
+	"github.com/chronik-stream/chronik/internal/schemas/schemaid"
+)
+
+func formatted(t *testing.T, s *Schema, serialized bool) *Schema {
+	t.Helper()
+	text, err := s.Format(serialized)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return mustParse(t, Protobuf, text)
+}
+
+func sameSchema(a, b *Schema, normalize bool) bool {
+	_, first := a.Forms(normalize)
+	_, second := b.Forms(normalize)
+	return string(first) == string(second)
+}
+
+func TestProtobufOptionsNeedNotResolve(t *testing.T) {
+	for _, text := range []string{ // # is a digit
+		`message M { int32 a = 1 [(confluent.field_meta) = {params: [{key: "scale", value: "#"}]}]; }`,
+		`package io.confluent.x; import "confluent/meta.proto"; message M { option (confluent.message_meta).doc = "#"; }`,
+		`import "confluent/meta.proto"; message M { int32 a = 1 [(confluent.field_meta) = {newer: #}]; }`,
+		`option (scalapb.options) = {[a.b]: #}; option java_package = "x"; message M {}`,
+		`option unheard_of = #; message M {}`,
+		`message M { oneof o { option (x) = #; int32 a = 1 [(M) = 1, deprecated = true]; } }`,
+		`message M { map<string, E> m = 1 [(x).y = -#]; message N {} enum E { option (x) = 1.5; A = 0 [(y) = B]; } }`,
+		`message M {} service S { rpc Get(M) returns (M) { option (google.api.http) = {get: "/#"}; } }`,
+	} {
+		s, err := Parse(Source{Type: Protobuf, Text: proto3 + strings.ReplaceAll(text, "#", "1"), Strict: true})
+		if err != nil {
+			t.Errorf("%s: %v", text, err)
+			continue
+		}
+		if sameSchema(s, mustParse(t, Protobuf, proto3+strings.ReplaceAll(text, "#", "2")), true) {
+			t.Errorf("%s: the option is not part of the identity", text)
+		}
+		if d := formatted(t, s, true); !sameSchema(s, d, false) || !sameSchema(s, formatted(t, d, false), false) {
+			t.Errorf("%s: formatting gives another schema", text)
+		}
+	}
+}
+
+func TestProtobufImportCycle(t *testing.T) {
+	_, err := Parse(Source{Type: Protobuf, Text: `import "a";`, References: []Reference{{"a", `import "a";`}}})
+	if err == nil || !strings.Contains(err.Error(), "imports itself") {
+		t.Error(err)
+	}
+}
+
+func TestProtobufIdentity(t *testing.T) {
+	const a, b = "optional int32 a = 1;", "optional int32 b = 2;"
+	const o, p = "oneof o { bool c = 3; }", "oneof p { bool d = 4; }"
+	const m, n = "map<int32, int32> m = 5;", "message N {}"
+	for _, c := range []struct {
+		first, second string
+		exact, normal bool
+	}{
+		{a + o + b, a + b + o, true, true},
+		{o + a + p + m, a + m + o + p, true, true},
+		{o + p, p + o, false, true},
+		{a + b, b + a, false, true},
+		{m + n, n + m, false, true},
+		{n + "message O {}", "message O {}" + n, false, false},
+		{o, "bool c = 3;", false, false},
+		{"option (x) = 1; option (y) = 2;", "option (y) = 2; option (x) = 1;", true, true},
+	} {
+		first := mustParse(t, Protobuf, proto3+"message M {"+c.first+"}")
+		second := mustParse(t, Protobuf, proto3+"message M {"+c.second+"}")
+		if exact, normal := sameSchema(first, second, false), sameSchema(first, second, true); exact != c.exact ||
+			normal != c.normal {
+			t.Errorf("%s and %s: equal %t, when normalized %t", c.first, c.second, exact, normal)
+		}
+	}
+}
+
+func TestIndexesNextToAMap(t *testing.T) {
+	text := mustParse(t, Protobuf, proto3+`message O { map<string, string> m = 1;
+		message A { string a = 1; } message B { string b = 1; int32 n = 2; } message C { int32 c = 1; } }`)
+	descriptor := formatted(t, text, true)
+	served := formatted(t, descriptor, false)
+	if !sameSchema(text, descriptor, false) || !sameSchema(text, served, false) {
+		t.Error("the three forms are not one schema")
+	}
+	for _, c := range []struct {
+		index                   byte
+		payload, text, declared string
+	}{
+		{0, "\x0a\x01x", "O.A", "O.A"},
+		{1, "\x0a\x01x", "O.B", "O.A"}, // fits both
+		{1, "\x10\x01", "O.B", "O.B"},
+		{2, "\x0a\x01x", "O.B", "O.B"},
+		{2, "\x08\x01", "O.C", "O.C"},
+		{2, "\x78\x01", "O.C", "O.B"}, // fits neither
+		{3, "", "O.C", "O.C"},
+		{4, "", "", ""},
+	} {
+		frame := &schemaid.Frame{Payload: append([]byte{4, 0, 2 * c.index}, c.payload...)}
+		for s, want := range map[*Schema]string{text: c.text, descriptor: c.declared, served: c.declared} {
+			if got := s.RecordName(frame); got != want {
+				t.Errorf("%q selects %q, want %q in %s", frame.Payload, got, want, s.language.(*protoFile).text)
+			}
+		}
+	}
+	for s, want := range map[*Schema]string{text: "\x04\x00\x02", descriptor: "\x04\x00\x04", served: "\x04\x00\x04"} {
+		if got, err := s.Encode(1, []byte("{}"), "O.B"); err != nil || string(got[5:]) != want {
+			t.Errorf("encoded as %q, %v; want %q", got, err, want)
+		}
+	}
+}
+
+func TestProtobufReadsWhatItWrites(t *testing.T) {
+	s := mustParse(t, Protobuf, `package p; import "ref.proto"; import "google/protobuf/any.proto";
+		import "google/protobuf/timestamp.proto"; import "google/protobuf/field_mask.proto";
+		import "google/protobuf/struct.proto"; import "confluent/type/decimal.proto";
+		message M { optional google.protobuf.Any any = 1; optional google.protobuf.Timestamp at = 2;
+			optional google.protobuf.FieldMask mask = 3; optional confluent.type.Decimal d = 4; optional Maps maps = 5;
+			optional group G = 6 { required int32 n = 1; } oneof o { M x = 7; M y = 8; }
+			optional google.protobuf.Value v = 9; extensions 100 to 200; }
+		message Maps { map<bool, google.protobuf.Any> m = 1; extend M { repeated int32 list = 101; } }
+		extend M { optional string e = 100; optional M more = 102; }`,
+		Reference{"ref.proto", proto3 + "package r; message Pay { string who = 1; }"})
+	for _, record := range []string{
+		`{"any":{"@type":"type.googleapis.com/r.Pay","who":"alice"}}`,
+		`{"any":{"@type":"t/p.M"}}`,
+		`{"any":{"@type":"t/p.M","any":{"@type":"t/google.protobuf.Timestamp","value":"2026-01-31T12:00:00Z"}}}`,
+		`{"any":{"@type":"t/confluent.type.Decimal","value":1.50}}`,
+		`{"any":{"type_url":"t/Unknown","value":"CgF4"}}`,
+		`{"any":{"type_url":"t/r.Pay","value":"/w=="}}`,
+		`{"any":{"type_url":"","value":""}}`,
+		`{"maps":{"m":{"true":{"@type":"t/r.Pay","who":""}}}}`,
+		`{"at":{"seconds":999999999999,"nanos":0},"mask":{"paths":["a.B"]}}`,
+		`{"mask":"a.fooBar,c"}`, `{"mask":""}`, `{"any":{"@type":"t/google.protobuf.FieldMask","value":"a"}}`,
+		`{"any":{"@type":"t/google.protobuf.Duration","value":"1.000001s"}}`,
+		`{"d":-1.28}`, `{"d":128}`, `{"d":0.00}`, `{"d":5e3}`, `{"g":{"n":1},"x":{},"v":null}`,
+		`{"[p.e]":"x","[p.more]":{"[p.Maps.list]":[1]}}`,
+	} {
+		raw, err := s.Encode(1, []byte(record), "")
+		if err != nil {
+			t.Errorf("%s: %v", record, err)
+		} else if got, err := decode(s, raw[5:]); err != nil || string(got) != record {
+			t.Errorf("got  %s, %v\nwant %s", got, err, record)
+		}
+	}
+	for _, record := range []string{
+		`{"x":{},"y":{}}`, `{"nope":1}`, `{"g":{}}`, `{"x":1}`, `{"maps":{"m":[]}}`, `{"any":{"@type":"t/Unknown"}}`,
+		`{"at":{"seconds":"x"}}`, `[]`,
+	} {
+		if raw, err := s.Encode(1, []byte(record), ""); err == nil {
+			t.Errorf("%s is encoded as %s", record, base64.StdEncoding.EncodeToString(raw))
+		}
+	}
+}
+
+func TestLastMapEntryWins(t *testing.T) {
+	s := mustParse(t, Protobuf, proto3+"message M { map<int32, M> m = 1; }")
+	entry := func(key, content string) string {
+		return string(appendBytesField(nil, 1, appendBytesField([]byte(key), 2, []byte(content))))
+	}
+	one, two := entry("\x08\x01", ""), entry("\x08\x02", "")
+	for payload, want := range map[string]string{
+		two + one:                              `{"m":{"2":{"m":{}},"1":{"m":{}}}}`,
+		one + two + entry("\x08\x01", two+two): `{"m":{"2":{"m":{}},"1":{"m":{"2":{"m":{}}}}}}`,
+		entry("", one) + entry("\x08\x00", ""): `{"m":{"0":{"m":{}}}}`,
+	} {
+		if got, err := decode(s, []byte("\x00"+payload)); err != nil || string(got) != want {
+			t.Errorf("got %s, %v; want %s", got, err, want)
+		}
+	}
+}
+
+func TestOnlyPublicImports(t *testing.T) {
+	wrapper := func(field string) *Schema {
+		return mustParse(t, Protobuf, proto3+`import public "a";`,
+			Reference{"b", proto3 + "package c; message F {" + field + "}"}, Reference{"a", proto3 + `import public "b";`})
+	}
+	s := wrapper("string a = 1;")
+	raw, err := s.Encode(1, []byte(`{"a":"x"}`), "F")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, err := decode(s, raw[5:]); string(got) != `{"a":"x"}` {
+		t.Errorf("got %s, %v", got, err)
+	}
+	if len(wrapper("int32 a = 1;").Problems(s)) == 0 {
+		t.Error("a changed type is compatible")
+	}
+}
+
+func TestRenamedOneof(t *testing.T) {
+	writer := mustParse(t, Protobuf, proto3+"message M { oneof o { bool a = 1; bool b = 2; } }")
+	for reader, compatible := range map[string]bool{
+		"oneof p { bool a = 1; bool b = 2; }": true, "": true,
+		"oneof p { bool a = 1; }": false, "oneof o { bool c = 3; }": false,
+	} {
+		if got := mustParse(t, Protobuf, proto3+"message M {"+reader+"}").Problems(writer); compatible != (len(got) == 0) {
+			t.Errorf("%s: %q", reader, got)
+		}
+	}
+}

@@ -1,0 +1,166 @@
+package backup
+
+import (
+	"bytes"
+	"compress/gzip"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/chronik-stream/chronik/internal/storage/objstore"
+	"github.com/chronik-stream/chronik/internal/uuid"
+	"github.com/chronik-stream/chronik/raftmeta"
+)
+
+// formatVersion is that of catalogs and of all that they refer to.
+const formatVersion = 1
+
+// catalog lists the partitions of a point.
+type catalog struct {
+	Version    int     `json:"version"`
+	Partitions []entry `json:"partitions"`
+}
+
+type partitionID struct {
+	Topic  uuid.ID `json:"topic"`
+	Number int32   `json:"partition"`
+}
+
+// entry is the copy of one partition: the records in [Start, End).
+type entry struct {
+	partitionID
+	Start     int64  `json:"start"`
+	End       int64  `json:"end"`
+	LastEpoch int32  `json:"last_epoch"`         // the leader epoch of the record before End
+	Manifest  string `json:"manifest,omitempty"` // empty if there are no records
+	Bytes     int64  `json:"bytes"`              // of the manifest's objects
+
+	// Purged and Purges are what log.Log.Purged returned to the leader of LeaderEpoch.
+	Purged      int64 `json:"purged,omitempty"`
+	Purges      int64 `json:"purges,omitempty"`
+	LeaderEpoch int32 `json:"leader_epoch"`
+
+	// Failure says why the copy does not reach the cut. It makes the point partial.
+	Failure string `json:"failure,omitempty"`
+}
+
+// manifest lists the objects of a partition in order. Each continues where the one before ends.
+type manifest struct {
+	Objects []object `json:"objects"`
+}
+
+// object holds the batches of the offsets [From, Next), as the log stores them.
+type object struct {
+	Key  string `json:"key"`
+	From int64  `json:"from"`
+	Next int64  `json:"next"`
+	Size int64  `json:"size"`
+	CRC  uint32 `json:"crc32c"` // of all bytes: the CRC of a batch does not cover its offset
+	// Tail marks a small object that ends at a cut. Runs of them are uploaded again as one.
+	Tail bool `json:"tail,omitempty"`
+}
+
+func sizeOf(objects []object) (size int64) {
+	for _, o := range objects {
+		size += o.Size
+	}
+	return size
+}
+
+// putCompressed stores what write writes, with gzip, whose checksum getCompressed verifies.
+func putCompressed(ctx context.Context, store objstore.Store, key string, write func(io.Writer) error) error {
+	var packed bytes.Buffer
+	w, _ := gzip.NewWriterLevel(&packed, gzip.BestSpeed) // the level is valid
+	if err := write(w); err != nil {
+		return err
+	}
+	if err := w.Close(); err != nil {
+		return err
+	}
+	return store.Put(ctx, key, objstore.Bytes(packed.Bytes()))
+}
+
+func getCompressed(ctx context.Context, store objstore.Store, key string, read func(io.Reader) error) error {
+	content, err := store.Get(ctx, key)
+	if err != nil {
+		return err
+	}
+	defer content.Close()
+	packed := &download{Reader: content}
+	r, err := gzip.NewReader(packed)
+	if err == nil {
+		err = read(r)
+	}
+	if err == nil {
+		_, err = io.Copy(io.Discard, r) // the checksum comes last
+	}
+	if packed.err == nil && err != nil {
+		return fmt.Errorf("object %s is %w: %v", key, ErrCorrupt, err)
+	}
+	return packed.err
+}
+
+// download keeps the error of a read, so that a failed download is not taken for corruption.
+type download struct {
+	io.Reader
+	err error
+}
+
+func (d *download) Read(p []byte) (int, error) {
+	n, err := d.Reader.Read(p)
+	if err != nil && err != io.EOF {
+		d.err = err
+	}
+	return n, err
+}
+
+// isLost reports whether an object is missing or corrupt, so that another attempt to read it would not help.
+func isLost(err error) bool {
+	return errors.Is(err, objstore.ErrNotFound) || errors.Is(err, ErrCorrupt)
+}
+
+func putJSON(ctx context.Context, store objstore.Store, key string, v any) error {
+	return putCompressed(ctx, store, key, func(w io.Writer) error { return json.NewEncoder(w).Encode(v) })
+}
+
+func getJSON(ctx context.Context, store objstore.Store, key string, v any) error {
+	return getCompressed(ctx, store, key, func(r io.Reader) error { return json.NewDecoder(r).Decode(v) })
+}
+
+func (p Point) readCatalog(ctx context.Context, store objstore.Store) (c catalog, err error) {
+	if err = getJSON(ctx, store, p.catalogKey(), &c); err == nil && c.Version != formatVersion {
+		err = fmt.Errorf("point %s has format %d, and this release reads %d: use a newer one", p.ID(), c.Version, formatVersion)
+	}
+	return c, err
+}
+
+func (p Point) readMetadata(ctx context.Context, store objstore.Store) (img *raftmeta.Image, _ error) {
+	err := getCompressed(ctx, store, p.metadataKey(), func(r io.Reader) (err error) {
+		img, err = raftmeta.ReadImage(r)
+		return err
+	})
+	return img, err
+}
+
+func (e *entry) readObjects(ctx context.Context, store objstore.Store) ([]object, error) {
+	if e.Manifest == "" {
+		return nil, nil
+	}
+	var m manifest
+	err := getJSON(ctx, store, e.Manifest, &m)
+	return m.Objects, err
+}
+
+// nameIn is the name of a partition for people.
+func (id partitionID) nameIn(img *raftmeta.Image) string {
+	t, ok := img.TopicByID(id.Topic)
+	switch {
+	case !ok:
+		return fmt.Sprintf("%s:%d", id.Topic, id.Number)
+	case t.Tenant != "":
+		return fmt.Sprintf("%s/%s:%d", t.Tenant, t.Name, id.Number)
+	}
+	return fmt.Sprintf("%s:%d", t.Name, id.Number)
+}

@@ -1,0 +1,148 @@
+package backup
+
+import (
+	"bufio"
+	"context"
+	"crypto/md5"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"slices"
+
+	"github.com/chronik-stream/chronik/internal/storage/objstore"
+	"github.com/chronik-stream/chronik/partition/log"
+	"github.com/chronik-stream/chronik/wire/record"
+)
+
+const (
+	// pieceBytes is how much of an object is in memory at a time, unless one batch is larger.
+	pieceBytes = 1 << 20
+	// maxPieces ends an object of tiny segments early, because each piece keeps its file open.
+	maxPieces = 96
+)
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+// putObject uploads batches from an offset on, below limit. It reads them twice: once to verify and sum them, and once
+// as the body, so that a large object needs little memory.
+func (u *uploader) putObject(ctx context.Context, key string, l *log.Log, from, limit int64) (object, error) {
+	o, sum := object{Key: key, From: from, Next: from}, md5.New()
+	var ranges []log.Range
+	var piece []byte
+	for pieces := 0; o.Next < limit && o.Size < u.objectBytes && pieces < maxPieces; pieces++ {
+		view, err := u.read(ctx, l, o.Next, limit)
+		if err != nil {
+			return o, err
+		}
+		defer view.Release()
+		if view.Size() == 0 {
+			return o, fmt.Errorf("the log has no batch from offset %d to %d", o.Next, limit)
+		}
+		memory, err := u.memory.Wait(ctx, memoryHolder, int64(view.Size()))
+		if err != nil {
+			return o, err
+		}
+		if piece, err = view.Bytes(piece[:0]); err == nil {
+			o.Next, err = checkBatches(piece)
+		}
+		if memory.Release(); err != nil {
+			return o, err
+		}
+		_, _ = sum.Write(piece) // a hash does not fail
+		o.Size, o.CRC = o.Size+int64(len(piece)), crc32.Update(o.CRC, castagnoli, piece)
+		if o.Next <= l.StartOffset() && u.tier != nil { // it may be from the cache, which one upload must not fill
+			pieces += maxPieces / 4
+		}
+		ranges = append(ranges, view.Ranges()...)
+	}
+	err := u.store.Put(ctx, key, objstore.Body{Size: o.Size, MD5: [md5.Size]byte(sum.Sum(nil)), Open: func() io.Reader {
+		parts := make([]io.Reader, len(ranges))
+		for i, r := range ranges {
+			parts[i] = io.NewSectionReader(r.File, r.Off, r.Len)
+		}
+		return io.MultiReader(parts...)
+	}})
+	if err == nil {
+		u.uploaded.Add(float64(o.Size))
+	}
+	return o, err
+}
+
+// memoryHolder has the share of the memory budget that backups use, so that no tenant can starve them.
+const memoryHolder = "(backup)"
+
+// checkBatches returns the offset after the last batch.
+func checkBatches(batches []byte) (next int64, _ error) {
+	for len(batches) > 0 {
+		b, rest, err := record.Next(batches)
+		if err != nil {
+			return 0, err
+		}
+		if err := b.Check(); err != nil {
+			return 0, fmt.Errorf("batch at offset %d: %w", b.BaseOffset(), err)
+		}
+		next, batches = b.NextOffset(), rest
+	}
+	return next, nil
+}
+
+// ErrCorrupt marks an object that another download would not repair.
+var ErrCorrupt = errors.New("corrupt")
+
+// read passes the batches of an object to take, in pieces that it may not keep. The checksum of the object comes last,
+// so after an error the caller must discard what it has taken.
+func (o object) read(ctx context.Context, store objstore.Store, take func(batches []byte) error) error {
+	content, err := store.Get(ctx, o.Key)
+	if err != nil {
+		return err
+	}
+	defer content.Close()
+	in, crc := bufio.NewReader(content), uint32(0)
+	var piece []byte
+	for left := o.Size; left > 0; left -= int64(len(piece)) {
+		if piece, err = o.readPiece(in, piece[:0], left); err == nil {
+			crc = crc32.Update(crc, castagnoli, piece)
+			err = take(piece)
+		}
+		if err != nil {
+			return fmt.Errorf("object %s: %w", o.Key, err)
+		}
+	}
+	if crc != o.CRC {
+		return fmt.Errorf("object %s: %w: its checksum is %08x, want %08x", o.Key, ErrCorrupt, crc, o.CRC)
+	}
+	return nil
+}
+
+// readPiece appends whole, verified batches of at most left bytes. None of them ends beyond the object.
+func (o object) readPiece(in *bufio.Reader, piece []byte, left int64) ([]byte, error) {
+	for len(piece) < pieceBytes && int64(len(piece)) < left {
+		header, err := in.Peek(record.HeaderSize)
+		if err != nil {
+			return nil, endsEarly(err)
+		}
+		at, size := len(piece), record.Batch(header).Size()
+		if size < record.HeaderSize || int64(at)+int64(size) > left {
+			return nil, fmt.Errorf("%w: a batch claims %d bytes", ErrCorrupt, size)
+		}
+		if next := record.Batch(header).NextOffset(); next > o.Next || next <= o.From {
+			return nil, fmt.Errorf("%w: a batch ends at offset %d, outside of (%d, %d]", ErrCorrupt, next, o.From, o.Next)
+		}
+		piece = slices.Grow(piece, size)[:at+size]
+		if _, err := io.ReadFull(in, piece[at:]); err != nil {
+			return nil, endsEarly(err)
+		}
+	}
+	if _, err := checkBatches(piece); err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrCorrupt, err)
+	}
+	return piece, nil
+}
+
+func endsEarly(err error) error {
+	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+		return errors.New("it is truncated, or the download was cut off")
+	}
+	return err
+}

@@ -1,0 +1,267 @@
+package tier
+
+import (
+	lru "container/list"
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/deadline"
+	"github.com/chronik-stream/chronik/internal/limits/budget"
+	"github.com/chronik-stream/chronik/internal/limits/fair"
+	"github.com/chronik-stream/chronik/internal/tasks"
+)
+
+const (
+	parallelLoads = 32
+	maxLoads      = 2048 // running and waiting; a tenant gets its share of them
+	maxEntries    = 20_000
+	// queueWait bounds the wait for a turn and for room. The store's own deadlines bound the download.
+	queueWait = 20 * time.Second
+	roomPoll  = 10 * time.Millisecond
+	// pickUpTime protects a new entry until its reader has come back, and keeps an error for as long.
+	pickUpTime = time.Second
+)
+
+var errBusy = errors.New("too many downloads from tiered storage are waiting")
+
+// Pending is the error of a read that has started a download. The same read gets further once Done has ended.
+type Pending struct{ Done context.Context }
+
+func (*Pending) Error() string { return "a download from tiered storage is in progress" }
+
+// item says how to get an entry of a cache.
+type item struct {
+	key, tenant string
+	cost        int64 // is reserved before load is called
+	load        func(context.Context) (loaded, error)
+}
+
+// loaded is the content of an entry.
+type loaded struct {
+	value any
+	cost  int64  // replaces the estimate, unless it is 0
+	free  func() // may be nil
+}
+
+type entry struct {
+	key     string
+	pending *Pending // nil once the load has ended
+	loaded
+	err       error
+	refs      int
+	idle      *lru.Element // while refs is 0
+	keepUntil time.Time
+}
+
+// cache holds downloads within a limit, and drops those that were used longest ago. A download outlives the read that
+// started it, so a client that gives up and asks again makes progress.
+type cache struct {
+	life    context.Context
+	tasks   *tasks.Group
+	limit   func(used int64) int64
+	advice  string // for when there is no room
+	failed  func(error)
+	queue   *budget.Pool
+	running *fair.Pool
+
+	mu      sync.Mutex // guards the fields below and those of the entries
+	entries map[string]*entry
+	idle    lru.List // of *entry, the oldest first
+	used    int64
+	loads   int
+}
+
+func (n *Node) newCache(limit func(used int64) int64, advice string) *cache {
+	return &cache{
+		life: n.life, tasks: &n.loads, limit: limit, advice: advice, failed: n.readFailed,
+		queue: budget.NewPool("downloads", maxLoads), running: fair.NewPool(parallelLoads), entries: map[string]*entry{},
+	}
+}
+
+// get returns an entry that stays until release, or a *Pending, or why the download has just failed.
+func (c *cache) get(it item) (*entry, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	e := c.entries[it.key]
+	if e != nil && e.err != nil && time.Now().After(e.keepUntil) {
+		c.removeLocked(e)
+		e = nil
+	}
+	switch {
+	case e == nil:
+		return nil, c.startLocked(it)
+	case e.pending != nil:
+		return nil, e.pending
+	case e.err != nil:
+		return nil, e.err
+	}
+	if e.refs++; e.refs == 1 {
+		c.idle.Remove(e.idle)
+	}
+	return e, nil
+}
+
+// has reports whether an entry is there or on its way.
+func (c *cache) has(key string) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.entries[key] != nil
+}
+
+// ready reports whether an entry is there.
+func (c *cache) ready(key string) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	e := c.entries[key]
+	return e != nil && e.pending == nil
+}
+
+func (c *cache) release(e *entry) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if e.refs--; e.refs == 0 {
+		e.idle, e.keepUntil = c.idle.PushBack(e), time.Time{}
+	}
+}
+
+// forget is release for an entry that turned out to be unusable, so that the next read downloads it again.
+func (c *cache) forget(e *entry) {
+	c.mu.Lock()
+	e.refs--
+	last := e.refs == 0
+	if last {
+		delete(c.entries, e.key)
+	}
+	c.mu.Unlock()
+	if last {
+		c.discard(e)
+	}
+}
+
+func (c *cache) startLocked(it item) error {
+	place, ok := c.queue.Try(it.tenant, 1)
+	if !ok || !c.tasks.Enter() {
+		place.Release()
+		return errBusy
+	}
+	done, finish := context.WithCancel(context.Background())
+	e := &entry{key: it.key, pending: &Pending{done}}
+	c.entries[it.key] = e
+	c.loads++
+	go func() {
+		defer c.tasks.Leave()
+		defer finish()
+		defer place.Release()
+		content, err := c.load(it)
+		if err != nil {
+			c.failed(err)
+		}
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.loads--
+		e.pending, e.loaded, e.err = nil, content, err
+		e.idle, e.keepUntil = c.idle.PushBack(e), time.Now().Add(pickUpTime)
+	}()
+	return e.pending
+}
+
+// load returns content whose cost is counted in used.
+func (c *cache) load(it item) (loaded, error) {
+	queued, cancel := context.WithTimeout(c.life, queueWait)
+	defer cancel()
+	if c.running.Take(queued, it.tenant, 1) != nil {
+		return loaded{}, errBusy
+	}
+	defer c.running.Give(1)
+	for !c.reserve(it.cost) {
+		if limit := c.limit(c.size()); it.cost > limit || deadline.Sleep(queued, roomPoll) != nil {
+			return loaded{}, fmt.Errorf("no room for %d bytes in a cache of %d: %s", it.cost, max(limit, 0), c.advice)
+		}
+	}
+	content, err := it.load(c.life)
+	if err != nil {
+		content = loaded{}
+	} else if content.cost == 0 {
+		content.cost = it.cost
+	}
+	c.count(content.cost - it.cost)
+	return content, err
+}
+
+func (c *cache) count(bytes int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.used += bytes
+}
+
+func (c *cache) size() int64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.used
+}
+
+// quiet reports whether there is time and room to read ahead by so many bytes.
+func (c *cache) quiet(bytes int64) bool {
+	c.mu.Lock()
+	loads, used := c.loads, c.used
+	c.mu.Unlock()
+	return loads < parallelLoads/2 && int64(loads+1)*bytes <= c.limit(used)/4
+}
+
+// reserve makes room for cost and counts it, or reports false. Space is counted until its file is gone.
+func (c *cache) reserve(cost int64) bool {
+	for limit := c.limit(c.size()); ; {
+		c.mu.Lock()
+		if c.used+cost <= limit && c.idle.Len() < maxEntries {
+			c.used += cost
+			c.mu.Unlock()
+			return true
+		}
+		victim := c.victimLocked(time.Now())
+		if victim == nil || cost > max(limit, 0) {
+			c.mu.Unlock()
+			return false
+		}
+		c.removeLocked(victim)
+		c.mu.Unlock()
+		c.discard(victim)
+	}
+}
+
+func (c *cache) victimLocked(now time.Time) *entry {
+	for at := c.idle.Front(); at != nil; at = at.Next() {
+		if e := at.Value.(*entry); !now.Before(e.keepUntil) {
+			return e
+		}
+	}
+	return nil
+}
+
+func (c *cache) removeLocked(e *entry) {
+	c.idle.Remove(e.idle)
+	delete(c.entries, e.key)
+}
+
+func (c *cache) discard(e *entry) {
+	if e.free != nil {
+		e.free()
+	}
+	c.count(-e.cost)
+}
+
+// clear drops all entries that are not in use.
+func (c *cache) clear() {
+	c.mu.Lock()
+	var all []*entry
+	for c.idle.Len() > 0 {
+		all = append(all, c.idle.Front().Value.(*entry))
+		c.removeLocked(all[len(all)-1])
+	}
+	c.mu.Unlock()
+	for _, e := range all {
+		c.discard(e)
+	}
+}

@@ -1,0 +1,125 @@
+package tier
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/chronik-stream/chronik/internal/mutant"
+	"github.com/chronik-stream/chronik/internal/storage/objstore"
+	"github.com/chronik-stream/chronik/partition"
+)
+
+// discover verifies a head. After a rollback of the metadata, the store can have records that the head has forgotten and
+// that no log has any more. The leader adopts the newest manifest, as far as its objects exist and its log
+// continues it.
+func (l *leader) discover(ctx context.Context) error {
+	sizes, err := l.folder.list(ctx)
+	if err != nil {
+		return err
+	}
+	seq := l.seq()
+	for name := range sizes {
+		if used, ok := seqOf(name); ok && strings.HasPrefix(name, logFolder) {
+			seq = max(seq, used+1)
+		}
+	}
+	m, err := l.newest(ctx, sizes)
+	if err != nil {
+		return err
+	}
+	if m != nil {
+		if m.uploadedEnd > m.End {
+			l.node.o.Logger.Error("the store has records that the recovered log does not reach; their offsets will be "+
+				"reused, and the next sweep deletes them: copy the prefix now if you need them", "log", l.id.String(),
+				"from", m.End, "to", m.uploadedEnd, "store", l.folder.store.String(), "prefix", l.folder.prefix)
+		}
+		return l.commit(ctx, seq, m)
+	}
+	if l.head.HasRecords() {
+		return fmt.Errorf("%s lacks objects of the offsets %d to %d below %s: check --object-store and put them back, "+
+			"or give them up with `chronik topic delete-records`", l.folder.store, l.head.Start, l.head.End-1, l.folder.prefix)
+	}
+	return l.commit(ctx, seq, &manifest{Start: l.head.Start, End: l.head.Start})
+}
+
+// newest returns the best manifest of the highest number, or nil. Of those with one number, at most one was committed,
+// and a later leader would have known of it. So it is by the last writer, all of whose manifests are true.
+func (l *leader) newest(ctx context.Context, sizes map[string]int64) (best *manifest, _ error) {
+	var bestSeq uint64
+	for _, name := range newestManifests(sizes) {
+		seq, _ := seqOf(name)
+		if seq < bestSeq || mutant.On(mutant.TierTrustsRollback) && name != l.head.Log.Name {
+			continue
+		}
+		switch m, err := l.adoptable(ctx, name, sizes); {
+		case errors.Is(err, objstore.ErrNotFound), errors.Is(err, ErrCorrupt):
+		case err != nil:
+			return nil, err
+		case best == nil || cmp.Or(cmp.Compare(m.Writer, best.Writer), cmp.Compare(m.End, best.End)) > 0:
+			best, bestSeq = m, seq
+		}
+	}
+	return best, nil
+}
+
+func newestManifests(sizes map[string]int64) []string {
+	names := slices.DeleteFunc(slices.Sorted(maps.Keys(sizes)), func(name string) bool {
+		return !strings.HasSuffix(name, ".manifest")
+	})
+	slices.SortStableFunc(names, func(a, b string) int {
+		first, _ := seqOf(a)
+		second, _ := seqOf(b)
+		return cmp.Compare(second, first)
+	})
+	return names
+}
+
+// adoptable returns the part of a manifest that the log continues, without pages.
+func (l *leader) adoptable(ctx context.Context, name string, sizes map[string]int64) (*manifest, error) {
+	read := l.folder.manifests(ctx)
+	m, err := read(name)
+	if err != nil {
+		return nil, err
+	}
+	var objects []extent
+	for _, e := range above(m.Extents, l.head.Start) {
+		page := &manifest{Extents: []extent{e}}
+		if _, exists := sizes[e.Name]; exists && e.isPage() {
+			if page, err = read(e.Name); err != nil {
+				return nil, err
+			}
+		}
+		objects = append(objects, above(page.Extents, l.head.Start)...)
+	}
+	if m.Extents = lastRun(objects, sizes); len(m.Extents) > 0 {
+		m.Start, m.uploadedEnd = max(m.Start, l.head.Start, m.Extents[0].From), m.Extents[len(m.Extents)-1].Next
+	}
+	for ; len(m.Extents) > 0; m.Extents = m.Extents[:len(m.Extents)-1] {
+		m.End = m.Extents[len(m.Extents)-1].Next
+		if (&partition.Tier{Start: m.Start, End: m.End, Epochs: m.Epochs}).ContinuedBy(l.log) {
+			m.Epochs = m.Epochs.Within(m.Start, m.End)
+			return m, nil
+		}
+	}
+	return &manifest{Writer: m.Writer, Start: l.head.Start, End: l.head.Start, uploadedEnd: m.uploadedEnd}, nil
+}
+
+// lastRun returns the last objects that exist without one missing in between. A sweep may have deleted the oldest, after
+// a deletion that only the lost metadata had, and the newest, if the manifest was never committed.
+func lastRun(objects []extent, sizes map[string]int64) []extent {
+	exists := func(i int) bool { return sizes[objects[i].Name] == objects[i].Bytes+objects[i].FooterBytes }
+	end := len(objects)
+	for end > 0 && !exists(end-1) {
+		end--
+	}
+	first := end
+	for first > 0 && exists(first-1) {
+		first--
+	}
+	return objects[first:end]
+}

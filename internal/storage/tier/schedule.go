@@ -1,0 +1,148 @@
+package tier
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/limits/fair"
+	"github.com/chronik-stream/chronik/internal/limits/lowprio"
+	"github.com/chronik-stream/chronik/partition"
+	"github.com/chronik-stream/chronik/partition/log"
+)
+
+const (
+	parallelUploads = 4
+	longestBackoff  = 10 * time.Second
+)
+
+// scheduler gives the partitions that this node leads turns of one duty each, fairly between tenants. One goroutine owns
+// it. A job belongs to its worker while it runs.
+type scheduler struct {
+	node    *Node
+	jobs    map[*partition.Replica]*job
+	queue   fair.Queue[*job] // has each job at most once
+	running int
+	piledUp bool // at the last survey, a partition had more than one segment to upload
+	done    chan *job
+}
+
+type job struct {
+	replica Replica
+	latest  Replica // with the config of the last survey
+	busy    bool    // queued or running
+	trimmed int64   // see leader.due
+	err     error   // of the last duty
+
+	waiting      backlog
+	stalledSince time.Time // when a duty became due or the last one succeeded; zero while there is none
+	retryAt      time.Time
+	backoff      time.Duration
+}
+
+func newScheduler(n *Node) *scheduler {
+	return &scheduler{node: n, done: make(chan *job, parallelUploads)}
+}
+
+func (s *scheduler) run(ctx context.Context) {
+	ticker := time.NewTicker(tick)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			for ; s.running > 0; s.running-- {
+				<-s.done
+			}
+			return
+		case <-ticker.C:
+			s.survey()
+		case j := <-s.done:
+			s.running--
+			s.finish(ctx, j)
+		}
+		for ; s.running < parallelUploads && s.queue.Len() > 0; s.running++ {
+			go s.work(ctx, s.queue.Pop())
+		}
+		s.node.behind.Store(s.piledUp || s.queue.Len() > 0)
+	}
+}
+
+// survey applies local retention, queues the partitions that have a duty, and sets the gauges.
+func (s *scheduler) survey() {
+	n, replicas := s.node, s.node.o.Replicas()
+	if len(replicas) == 0 && len(s.jobs) == 0 {
+		return
+	}
+	n.files.reserve(0) // its limit may have shrunk
+	jobs := map[*partition.Replica]*job{}
+	var waiting, stored int64
+	var stalled time.Duration
+	s.piledUp = false
+	for _, r := range replicas {
+		if err := r.Log().ApplyRetention(); err != nil && !errors.Is(err, log.ErrClosed) {
+			n.report("retention", "failed to delete uploaded segments; will retry", r.Log().Ident().String(), err)
+		}
+		j, l := s.jobs[r.Replica], n.leading(r)
+		if l == nil {
+			continue
+		}
+		if j == nil {
+			j = &job{trimmed: -1}
+		}
+		if jobs[r.Replica], j.latest = j, r; j.busy {
+			_, j.waiting = l.due(new(int64))
+		} else {
+			j.replica = r
+			s.consider(j, l)
+		}
+		s.piledUp = s.piledUp || j.waiting.segments > 1
+		if waiting, stored = waiting+j.waiting.bytes, stored+l.head.Log.Bytes+l.head.Index.Bytes; !j.stalledSince.IsZero() {
+			stalled = max(stalled, time.Since(j.stalledSince))
+		}
+	}
+	s.jobs = jobs
+	n.metrics.waiting.Set(float64(waiting))
+	n.metrics.stored.Set(float64(stored))
+	n.metrics.stalled.Set(stalled.Seconds())
+}
+
+func (s *scheduler) consider(j *job, l *leader) {
+	var next duty
+	if next, j.waiting = l.due(&j.trimmed); next == nil {
+		j.stalledSince = time.Time{}
+		return
+	}
+	if j.stalledSince.IsZero() {
+		j.stalledSince = time.Now()
+	}
+	if j.busy = !time.Now().Before(j.retryAt); j.busy {
+		s.queue.Push(l.id.Tenant, max(min(j.waiting.bytes, s.node.sizes.object), pieceBytes), j)
+	}
+}
+
+// work decides again what is due, because the job may have waited.
+func (s *scheduler) work(ctx context.Context, j *job) {
+	defer func() { s.done <- j }()
+	lowprio.Enter()
+	j.err = partition.ErrNotLeader
+	if l := s.node.leading(j.replica); l != nil {
+		if next, _ := l.due(&j.trimmed); next != nil {
+			j.err = next(ctx)
+		}
+	}
+}
+
+func (s *scheduler) finish(ctx context.Context, j *job) {
+	j.busy, j.replica = false, j.latest
+	switch l := s.node.leading(j.replica); {
+	case l == nil || ctx.Err() != nil || errors.Is(j.err, partition.ErrNotLeader) || lostRace(j.err):
+	case j.err == nil:
+		j.stalledSince, j.backoff = time.Time{}, 0
+		s.consider(j, l)
+	default:
+		j.backoff = min(max(2*j.backoff, tick/2), longestBackoff)
+		j.retryAt = time.Now().Add(j.backoff)
+		s.node.report("upload", "failed to upload to tiered storage; the records stay on the local disk",
+			l.id.String(), j.err)
+	}
+}

@@ -1,0 +1,252 @@
+package tier
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
+	"github.com/chronik-stream/chronik/partition"
+	"github.com/chronik-stream/chronik/partition/log"
+	"github.com/chronik-stream/chronik/raftmeta"
+	"github.com/chronik-stream/chronik/wire/record"
+)
+
+func TestSeeds(t *testing.T) {
+	first, seeds, read := testutil.Seed(t), 2, 0
+	if n, err := strconv.Atoi(os.Getenv("CHRONIK_SIM_SEEDS")); err == nil {
+		seeds = max(n/500, seeds)
+	}
+	for seed := first; seed < first+uint64(seeds); seed++ {
+		records, err := play(t, seed)
+		if err != nil {
+			t.Fatalf("seed %d: %v", seed, err)
+		}
+		read += records
+	}
+	if t.Logf("%d seeds, %d records read from the store", seeds, read); read < 100*seeds {
+		t.Error("too little was tiered")
+	}
+}
+
+// play runs a minute of load and faults, and returns how many records its checks have read from the store.
+func play(t *testing.T, seed uint64) (read int, err error) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, seed)
+		var old *raftmeta.Image
+		for step := 1; step <= 600 && w.ok(); step++ {
+			time.Sleep(100 * time.Millisecond)
+			switch w.locked(w.step); {
+			case step == 350:
+				w.locked(func() { old = w.img })
+			case step == 450 && seed%2 == 0:
+				w.rollBack(old)
+			case step%60 == 0:
+				read += w.verify()
+			case w.rng.IntN(60) == 0:
+				b := w.brokers[w.rng.IntN(2)]
+				b.stop()
+				b.start()
+			}
+		}
+		w.net.heal()
+		time.Sleep(maxLateness)
+		if w.ok() {
+			read += w.settle()
+		}
+		for _, b := range w.brokers {
+			b.stop()
+		}
+		w.net.late.Wait()
+		err = w.broken
+	})
+	return read, err
+}
+
+func (w *world) locked(do func()) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	do()
+}
+
+func (w *world) ok() (ok bool) {
+	w.locked(func() { ok = w.broken == nil })
+	return ok
+}
+
+func (w *world) step() {
+	switch roll := w.rng.IntN(200); {
+	case roll < 120:
+		w.produce()
+	case roll < 130:
+		w.endTransactions()
+	case roll < 190:
+		w.replicate()
+	case roll < 193 && w.head() != nil && w.head().Verified:
+		w.elect()
+	case roll < 195 && w.head() != nil && w.head().Verified:
+		w.backups = append(w.backups[max(len(w.backups)-2, 0):], w.img)
+	case roll == 195 && w.head().HasRecords(): // DeleteRecords
+		offsets := w.leader().replica.Offsets()
+		w.must(&raftmeta.AlterTier{
+			TopicID: ident.TopicID, Step: raftmeta.TierRaiseStart, LeaderEpoch: offsets.LeaderEpoch,
+			Start: offsets.Start + w.rng.Int64N((w.head().End-offsets.Start)/3+1),
+		})
+		w.leader().hear()
+	}
+}
+
+// settle checks that a quiet store comes to have exactly the referenced objects, and none after the topic's deletion.
+func (w *world) settle() (read int) {
+	w.locked(func() { w.backups = nil; w.endTransactions() })
+	time.Sleep(30 * time.Second)
+	for _, b := range w.brokers { // a new controller looks at every partition
+		b.stop()
+		b.start()
+	}
+	time.Sleep(abandonedAfter + 10*time.Second)
+	read = w.verify()
+	w.locked(func() {
+		f := folderOf(w.store.frozen(), w.img.ClusterID(), ident.TopicID, 0)
+		sizes, _ := f.list(context.Background())
+		needed, err := claim{head: w.head(), alive: true}.references(context.Background(), f)
+		delete(needed, "")
+		if have, want := slices.Sorted(maps.Keys(sizes)), slices.Sorted(maps.Keys(needed)); err != nil || !slices.Equal(have, want) {
+			w.fail("the store has %v, want %v (%v)", have, want, err)
+		}
+		if total := w.leader().replica.Log().Size() + w.head().Log.Bytes; total > 20_000 {
+			w.fail("retention has left %d bytes", total)
+		}
+		w.must(&raftmeta.DeleteTopic{ID: ident.TopicID})
+	})
+	time.Sleep(3 * time.Second)
+	w.locked(func() {
+		sizes, _ := folderOf(w.store.frozen(), w.img.ClusterID(), ident.TopicID, 0).list(context.Background())
+		if len(sizes) > 0 || w.head() != nil {
+			w.fail("a deleted topic has left %v and %v", sizes, w.head())
+		}
+	})
+	return read
+}
+
+// moment is metadata that does not change.
+type moment struct {
+	Metadata
+	img *raftmeta.Image
+}
+
+func (m moment) Image() *raftmeta.Image { return m.img }
+
+// verify reads the partition as a consumer does, and checks the backups. Virtual time stands still meanwhile.
+func (w *world) verify() (read int) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	ctx, store, l := context.Background(), w.store.frozen(), w.leader()
+	for _, img := range w.backups {
+		if err := (Stored{store, img.ClusterID(), img.Tier(ident.TopicID, 0)}).Verify(ctx, func(int64) {}); err != nil {
+			w.fail("a backup: %w", err)
+		}
+	}
+	if head := w.head(); head == nil || !head.Verified {
+		return 0
+	}
+	l.hear()
+	n := w.newNode(0, store, moment{img: w.img}, l.replica)
+	defer n.loads.Stop(n.end)
+	offsets := l.replica.Offsets()
+	if offsets.Start > w.deleted {
+		w.fail("the partition begins at %d, and only records below %d were deleted", offsets.Start, w.deleted)
+	}
+	want := append(slices.Clone(w.settled), l.values[min(len(w.settled), len(l.values)):]...)
+	var times []log.TimedOffset
+	for at := offsets.Start; at < offsets.LastStable && w.broken == nil; {
+		maxBytes := w.rng.IntN(700)
+		got, err := l.replica.Read(partition.ReadRequest{
+			From: at, MaxBytes: maxBytes, AtLeastOne: true, Isolation: partition.ReadCommitted, Markers: true,
+			CurrentEpoch: partition.AnyEpoch, LastFetchedEpoch: partition.AnyEpoch,
+		})
+		tiered := errors.Is(err, partition.ErrTiered)
+		if tiered {
+			got.View, _, err = n.Partition(ident).ReadWait(ctx, Query{
+				From: at, Limit: l.replica.Log().StartOffset(), MaxBytes: maxBytes, AtLeastOne: true,
+				Reader: log.Reader{Markers: true, Committed: true}, Single: w.rng.IntN(4) == 0,
+			})
+		}
+		if err != nil || got.View.Size() == 0 {
+			w.fail("no record at offset %d: %v", at, err)
+			break
+		}
+		next, err := compare(got.View, at, want, &times)
+		if w.check(err); tiered {
+			read += int(next - at)
+		}
+		at = next
+	}
+	if w.broken == nil && len(times) > 0 {
+		w.verifyTimes(n, times, offsets.LastStable)
+	}
+	return read
+}
+
+// compare checks that a view continues at an offset with the wanted values, and that it names the aborted ones.
+func compare(view log.View, at int64, want []string, times *[]log.TimedOffset) (int64, error) {
+	defer view.Release()
+	batches, err := view.Bytes(nil)
+	for len(batches) > 0 && err == nil {
+		var b record.Batch
+		if b, batches, err = record.Next(batches); err != nil {
+			break
+		}
+		err = b.Each(record.Limits{}, func(r *record.Record) error {
+			value := string(r.Value)
+			if b.IsControl() {
+				value = ""
+			}
+			switch {
+			case r.Offset < at:
+				return nil
+			case r.Offset != at || value != want[at]:
+				return fmt.Errorf("offset %d has %q, want %q at %d", r.Offset, value, want[at], at)
+			case log.SetOf(view.Aborted()).Has(b) != strings.HasPrefix(value, "aborted"):
+				return fmt.Errorf("%q comes with the aborted transactions %v", value, view.Aborted())
+			}
+			at, *times = at+1, append(*times, log.TimedOffset{Offset: r.Offset, Timestamp: r.Timestamp, LeaderEpoch: b.LeaderEpoch()})
+			return nil
+		})
+	}
+	return at, err
+}
+
+// verifyTimes compares lookups by time and by epoch with a scan of all records.
+func (w *world) verifyTimes(n *Node, all []log.TimedOffset, limit int64) {
+	r, ctx := w.leader().replica, context.Background()
+	largest := all[0]
+	for i, at := range all {
+		if at.Timestamp > largest.Timestamp {
+			largest = at
+		}
+		if i > 0 && at.LeaderEpoch != all[i-1].LeaderEpoch {
+			if _, end := r.History().EpochEnd(all[i-1].LeaderEpoch); end != at.Offset || r.History().EpochAt(end) != at.LeaderEpoch {
+				w.fail("epoch %d ends at %d, want %d", all[i-1].LeaderEpoch, end, at.Offset)
+			}
+		}
+	}
+	if got, _, err := n.MaxTimestamp(ctx, r.Log(), limit); err != nil || got != largest {
+		w.fail("the largest timestamp is %v (%v), want %v", got, err, largest)
+	}
+	for _, ts := range []int64{0, all[w.rng.IntN(len(all))].Timestamp, all[w.rng.IntN(len(all))].Timestamp + 1, math.MaxInt64} {
+		first := slices.IndexFunc(all, func(at log.TimedOffset) bool { return at.Timestamp >= ts })
+		if got, found, err := n.OffsetForTime(ctx, r.Log(), ts, limit); err != nil || found != (first >= 0) || found && got != all[first] {
+			w.fail("the first record from %d on is %v (%v), want the one at position %d", ts, got, err, first)
+		}
+	}
+}

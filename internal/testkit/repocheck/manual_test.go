@@ -1,0 +1,89 @@
+package repocheck
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// vagueWords hide the actor, or replace a term that readers would search for. Passing is a floor, not good writing.
+var vagueWords = regexp.MustCompile(`(?i)\b(whoever|somebody|nobody|everybody|anybody|mend(s|ed|ing)?|anew|but\s+for|for\s+good|` +
+	`for\s+want\s+of|(stands?|stood)\s+still|speaks?\s+plainly)\b`)
+
+func TestTextUsesStandardTerms(t *testing.T) {
+	check := func(where, text string) {
+		for _, word := range vagueWords.FindAllString(text, -1) {
+			t.Errorf("%s: %q: name the actor, or use the term of Kafka's documentation", where, word)
+		}
+	}
+	for _, page := range markdown(t) {
+		check(page, readPage(t, page))
+	}
+	eachGoFile(t, func(path string) {
+		if strings.HasSuffix(path, "_test.go") || strings.HasPrefix(path, "integration") || strings.Contains(path, "/sim/") {
+			return
+		}
+		files := token.NewFileSet()
+		file, err := parser.ParseFile(files, filepath.Join(repoRoot, path), nil, parser.ParseComments|parser.SkipObjectResolution)
+		if err != nil {
+			t.Fatal(err)
+		}
+		check(path+", package comment", file.Doc.Text())
+		ast.Inspect(file, func(n ast.Node) bool { // help texts, errors, log messages, and the help of configs and metrics
+			if literal, ok := n.(*ast.BasicLit); ok && literal.Kind == token.STRING {
+				check(files.Position(literal.Pos()).String(), literal.Value)
+			}
+			return true
+		})
+	})
+}
+
+func TestSearchTermsFindTheirPage(t *testing.T) {
+	for page, terms := range map[string][]string{
+		"authentication": {"authentication", "mTLS", "OIDC", "JWT"},
+		"authorization":  {"authorization", "permission", "audit log"},
+		"tls":            {"certificate rotation"},
+		"quotas":         {"rate limit"},
+		"tenants":        {"multi-tenancy"},
+		"operations":     {"graceful shutdown", "decommission", "rolling restart"},
+		"recovery":       {"quorum", "corruption", "disaster recovery", "backup"},
+		"reliability":    {"high availability", "failover"},
+		"queries":        {"pagination", "wildcard", "BM25"},
+		"benchmarks":     {"benchmark"},
+	} {
+		text := strings.ToLower(readPage(t, "docs/"+page+".md"))
+		for _, term := range terms {
+			if !strings.Contains(text, strings.ToLower(term)) {
+				t.Errorf("docs/%s.md does not mention %q", page, term)
+			}
+		}
+	}
+}
+
+var generatedTable = regexp.MustCompile(`(?s)<!-- [\w-]+:begin -->.*?:end -->`)
+
+func TestManualIsShortAndListed(t *testing.T) {
+	readme := readPage(t, "README.md")
+	for page, limit := range map[string]int{"README.md": 150, "KNOWN_ISSUES.md": 80} {
+		if lines := strings.Count(readPage(t, page), "\n"); lines >= limit {
+			t.Errorf("%s has %d lines, want fewer than %d", page, lines, limit)
+		}
+	}
+	internals := []string{"docs/architecture.md", "docs/replication.md", "docs/testing.md"}
+	for _, page := range markdown(t) {
+		if filepath.Dir(page) != "docs" {
+			continue
+		}
+		if !strings.Contains(readme, "("+page+")") {
+			t.Errorf("the README does not list %s", page)
+		}
+		if size := len(generatedTable.ReplaceAllString(readPage(t, page), "")); size > 12_000 && !slices.Contains(internals, page) {
+			t.Errorf("%s has %d hand-written bytes: split it", page, size)
+		}
+	}
+}
