@@ -6,7 +6,7 @@ import (
 	"sync"
 
 	"github.com/chronik-stream/chronik/cluster"
-	"github.com/chronik-stream/chronik/internal/pace"
+	"github.com/chronik-stream/chronik/internal/limits/rate"
 	"github.com/chronik-stream/chronik/partition"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
@@ -23,7 +23,7 @@ type fetchers struct {
 	replicas *replicaSet
 	link     func(address string) *cluster.Link // to the peer port of another broker
 	life     context.Context                    // ends all streams
-	copying  pace.Flow                          // of what throttled replicas copy
+	copying  rate.Bucket                        // of what throttled replicas copy
 
 	mu      sync.Mutex // guards the fields below
 	streams map[streamKey]*fetchStream

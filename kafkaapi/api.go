@@ -26,8 +26,8 @@ import (
 	"github.com/chronik-stream/chronik/hosting"
 	"github.com/chronik-stream/chronik/internal/deadline"
 	"github.com/chronik-stream/chronik/internal/limits/budget"
+	"github.com/chronik-stream/chronik/internal/limits/rate"
 	"github.com/chronik-stream/chronik/internal/loglevel"
-	"github.com/chronik-stream/chronik/internal/pace"
 	"github.com/chronik-stream/chronik/internal/schemas"
 	"github.com/chronik-stream/chronik/internal/security/audit"
 	"github.com/chronik-stream/chronik/internal/storage/tier"
@@ -118,7 +118,7 @@ type API struct {
 	schemas        *schemas.Registry
 	sessions       *fetchSessions
 	peerSessions   *fetchSessions
-	sending        pace.Flow // of what is sent from here to throttled replicas
+	sending        rate.Bucket // of what is sent from here to throttled replicas
 	producerIDs    *producerIDs
 	livenessProbes *livenessProbes // of the other brokers
 	polls          *deadline.Queue // of parked fetches

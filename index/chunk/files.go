@@ -15,6 +15,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/chronik-stream/chronik/internal/limits/rate"
 	"github.com/chronik-stream/chronik/internal/vfs"
 )
 
@@ -78,7 +79,7 @@ func removeOldQuarantined(parent string) error {
 
 // sumFiles reads the files of an index and says what they are. Each segment must match the CRC that ends it, or be
 // one of the known ones.
-func sumFiles(ctx context.Context, dir string, known map[string]fileSum, pace *pace) (map[string]fileSum, error) {
+func sumFiles(ctx context.Context, dir string, known map[string]fileSum, limit *rate.Limiter) (map[string]fileSum, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return nil, err
@@ -92,7 +93,7 @@ func sumFiles(ctx context.Context, dir string, known map[string]fileSum, pace *p
 				continue
 			}
 		}
-		sum, matches, err := sumFile(ctx, filepath.Join(dir, e.Name()), pace)
+		sum, matches, err := sumFile(ctx, filepath.Join(dir, e.Name()), limit)
 		if err != nil {
 			return nil, err
 		}
@@ -105,7 +106,7 @@ func sumFiles(ctx context.Context, dir string, known map[string]fileSum, pace *p
 }
 
 // sumFile reads one file. matches says that its last four bytes are the CRC of all before, as in a segment.
-func sumFile(ctx context.Context, path string, pace *pace) (sum fileSum, matches bool, err error) {
+func sumFile(ctx context.Context, path string, limit *rate.Limiter) (sum fileSum, matches bool, err error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return sum, false, err
@@ -132,7 +133,7 @@ func sumFile(ctx context.Context, path string, pace *pace) (sum fileSum, matches
 		if err != nil {
 			return sum, false, err
 		}
-		if err := pace.wait(ctx, n); err != nil {
+		if err := limit.Wait(ctx, n); err != nil {
 			return sum, false, err
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/chronik-stream/chronik/internal/limits/budget"
+	"github.com/chronik-stream/chronik/internal/limits/rate"
 )
 
 // Seal makes final what is complete, or has to be after SetConfig, one chunk after the other: one segment, known CRCs, opened to read only.
@@ -210,7 +211,7 @@ func (s *Set) Scrub(ctx context.Context, bytesPerSecond int64) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(s.life, cancel)()
-	p := &pace{bytesPerSecond: bytesPerSecond}
+	p := rate.NewLimiter(float64(bytesPerSecond))
 	for _, c := range s.chunks(true) {
 		if err := c.scrub(ctx, p); err != nil {
 			return err
@@ -219,7 +220,7 @@ func (s *Set) Scrub(ctx context.Context, bytesPerSecond int64) error {
 	return nil
 }
 
-func (c *chunk) scrub(ctx context.Context, p *pace) error {
+func (c *chunk) scrub(ctx context.Context, p *rate.Limiter) error {
 	s := c.set
 	s.mu.Lock()
 	dir, files, dropped := filepath.Join(c.dir, indexName), c.files, c.dropped

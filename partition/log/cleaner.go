@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/limits/rate"
 	"github.com/chronik-stream/chronik/internal/vfs"
 	"github.com/chronik-stream/chronik/wire/record"
 )
@@ -112,7 +113,7 @@ type compaction struct {
 	dir            string
 	cfg            compactionConfig
 	dedupBytes     int64 // most memory for the offset map
-	budget         *ioBudget
+	budget         *rate.Limiter
 	now            time.Time
 	newest         map[int64]int64 // see batchFilter
 	txns           txnFilter

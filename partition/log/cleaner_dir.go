@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/limits/rate"
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
@@ -24,7 +25,7 @@ type cleaner struct {
 	dir        *Dir
 	file       string // the checkpoint
 	dedupBytes int64
-	budget     *ioBudget
+	budget     *rate.Limiter
 	turn       chan struct{} // holds a token while no compaction runs
 	writing    sync.Mutex    // held while file is written
 
@@ -42,7 +43,7 @@ func newCleaner(d *Dir, path string, dedupBytes int64, bytesPerSecond float64) (
 		dir:        d,
 		file:       filepath.Join(path, cleanerCheckpoint),
 		dedupBytes: dedupBytes,
-		budget:     newIOBudget(bytesPerSecond, d.now),
+		budget:     rate.NewLimiter(bytesPerSecond),
 		turn:       make(chan struct{}, 1),
 		refused:    map[*Log]error{},
 	}

@@ -6,8 +6,6 @@ import (
 	"math/rand/v2"
 	"strconv"
 	"testing"
-	"testing/synctest"
-	"time"
 
 	"pgregory.net/rapid"
 
@@ -46,27 +44,6 @@ func TestOffsetMapAgainstModel(t *testing.T) {
 			t.Fatalf("%d keys, want %d", m.len(), len(model))
 		}
 	})
-}
-
-func TestIOBudgetSpreadsBytes(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		b := newIOBudget(1000, time.Now)
-		start := time.Now()
-		for range 5 {
-			must(t, b.take(background, 500))
-		}
-		if took := time.Since(start); took != 2*time.Second {
-			t.Errorf("the fifth half-second began after %v", took)
-		}
-		ctx, cancel := context.WithTimeout(background, 100*time.Millisecond)
-		defer cancel()
-		if err := b.take(ctx, 1); !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("take with a deadline: %v", err)
-		}
-	})
-	if b := newIOBudget(0, time.Now); b != nil || b.take(background, 1<<30) != nil {
-		t.Error("no limit is a limit")
-	}
 }
 
 // A map too small for all keys takes several runs, each of which gets further.

@@ -8,6 +8,7 @@ import (
 	"math"
 	"os"
 
+	"github.com/chronik-stream/chronik/internal/limits/rate"
 	"github.com/chronik-stream/chronik/internal/vfs"
 	"github.com/chronik-stream/chronik/wire/record"
 )
@@ -18,7 +19,7 @@ const cleanerBufferBytes = 512 << 10
 
 // batchScanner reads the batches of a file in order, verifying each.
 type batchScanner struct {
-	budget *ioBudget
+	budget *rate.Limiter
 	buf    []byte
 }
 
@@ -30,7 +31,7 @@ func (s *batchScanner) scan(ctx context.Context, f vfs.File, from, to int64, fn 
 	}
 	for from < to {
 		chunk := s.buf[:min(int64(len(s.buf)), to-from)]
-		if err := s.budget.take(ctx, len(chunk)); err != nil {
+		if err := s.budget.Wait(ctx, len(chunk)); err != nil {
 			return err
 		}
 		if n, err := f.ReadAt(chunk, from); n < len(chunk) {
@@ -128,7 +129,7 @@ func newCleanedSegment(fsys vfs.FS, dir string, base int64, cfg compactionConfig
 }
 
 // add notes the batch that was appended to s.buf, from at on, and writes when there is enough.
-func (s *cleanedSegment) add(ctx context.Context, at int, budget *ioBudget) error {
+func (s *cleanedSegment) add(ctx context.Context, at int, budget *rate.Limiter) error {
 	b := record.Batch(s.buf[at:])
 	pos := s.size
 	if pos > math.MaxInt32-int64(len(b)) {
@@ -154,8 +155,8 @@ func (s *cleanedSegment) add(ctx context.Context, at int, budget *ioBudget) erro
 	return s.write(ctx, budget)
 }
 
-func (s *cleanedSegment) write(ctx context.Context, budget *ioBudget) error {
-	if err := budget.take(ctx, len(s.buf)); err != nil {
+func (s *cleanedSegment) write(ctx context.Context, budget *rate.Limiter) error {
+	if err := budget.Wait(ctx, len(s.buf)); err != nil {
 		return err
 	}
 	if _, err := s.log.WriteAt(s.buf, s.size-int64(len(s.buf))); err != nil {
@@ -166,7 +167,7 @@ func (s *cleanedSegment) write(ctx context.Context, budget *ioBudget) error {
 }
 
 // finish writes and syncs everything and closes the files.
-func (s *cleanedSegment) finish(ctx context.Context, budget *ioBudget) error {
+func (s *cleanedSegment) finish(ctx context.Context, budget *rate.Limiter) error {
 	if err := s.write(ctx, budget); err != nil {
 		return err
 	}

@@ -41,7 +41,7 @@ func OpenDir(o DirOptions) (*Dir, error) {
 		files:      newFileCache(o.FS, o.MaxOpenFiles),
 		commits:    newCommitQueue(),
 		writeback:  writeback{queue: make(chan writebackRange, writebackQueue)},
-		scrubber:   newScrubber(o.ScrubBytesPerSecond, o.Now),
+		scrubber:   newScrubber(o.ScrubBytesPerSecond),
 		haveRolled: make(chan struct{}, 1),
 		logs:       map[checkpointKey]*Log{},
 		found:      map[checkpointKey]foundLog{},

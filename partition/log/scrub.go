@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/limits/rate"
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
@@ -26,7 +27,7 @@ const (
 // scrubber looks for bits that have flipped in segments that nobody writes any more (replication.md 14.5). What it
 // reads passes through the page cache, but is read once and so is the first to be dropped.
 type scrubber struct {
-	budget   *ioBudget // of the passes; nil: there are none
+	budget   *rate.Limiter // of the passes; nil: there are none
 	suspects chan suspected
 	passed   atomic.Int64 // Dir.elapsed at the end of the last whole pass
 }
@@ -37,8 +38,8 @@ type suspected struct {
 	base int64
 }
 
-func newScrubber(bytesPerSecond float64, now func() time.Time) *scrubber {
-	return &scrubber{budget: newIOBudget(bytesPerSecond, now), suspects: make(chan suspected, maxSuspects)}
+func newScrubber(bytesPerSecond float64) *scrubber {
+	return &scrubber{budget: rate.NewLimiter(bytesPerSecond), suspects: make(chan suspected, maxSuspects)}
 }
 
 // runScrub makes one pass after the other until ctx ends.
@@ -94,7 +95,7 @@ func (d *Dir) Scrub(ctx context.Context) error { return d.scrub(ctx, nil) }
 
 // scrub makes one pass. It goes through the segments in random order and keeps no record of where it is: a node that is
 // restarted every day reads others each day, and has come to all of them before long.
-func (d *Dir) scrub(ctx context.Context, budget *ioBudget) error {
+func (d *Dir) scrub(ctx context.Context, budget *rate.Limiter) error {
 	var closed []suspected
 	for _, l := range d.openLogs() {
 		list := l.list()
@@ -114,7 +115,7 @@ func (d *Dir) scrub(ctx context.Context, budget *ioBudget) error {
 
 // scrub reads the segment that begins at base, if the log still has it, and keeps what is damaged from readers. No lock
 // is held while it reads: what happens to the log meanwhile shows afterwards.
-func (l *Log) scrub(ctx context.Context, base int64, budget *ioBudget) error {
+func (l *Log) scrub(ctx context.Context, base int64, budget *rate.Limiter) error {
 	r, err := l.beginReading(base)
 	if err != nil || r == nil {
 		return err
@@ -174,7 +175,7 @@ func (l *Log) beginReading(base int64) (*reading, error) {
 }
 
 // run goes through all batches. An error says that they could not be read for other reasons than damage.
-func (r *reading) run(ctx context.Context, budget *ioBudget) (found []damage, _ error) {
+func (r *reading) run(ctx context.Context, budget *rate.Limiter) (found []damage, _ error) {
 	before, unpaid := int64(0), int64(0) // before is where the batch before pos begins
 	for pos := int64(0); pos < r.walker.end; {
 		b, err := r.check(r.walker, pos)
@@ -196,7 +197,7 @@ func (r *reading) run(ctx context.Context, budget *ioBudget) (found []damage, _ 
 		before, pos = pos, next
 		if unpaid >= scrubStep || pos >= r.walker.end {
 			r.log.dir.metrics.scrubbed.Add(float64(unpaid))
-			if err := budget.take(ctx, int(unpaid)); err != nil {
+			if err := budget.Wait(ctx, int(unpaid)); err != nil {
 				return nil, err
 			}
 			unpaid = 0

@@ -20,7 +20,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/deadline"
 	"github.com/chronik-stream/chronik/internal/limits/budget"
 	"github.com/chronik-stream/chronik/internal/limits/fair"
-	"github.com/chronik-stream/chronik/internal/pace"
+	"github.com/chronik-stream/chronik/internal/limits/rate"
 	"github.com/chronik-stream/chronik/internal/storage/objstore"
 	"github.com/chronik-stream/chronik/internal/tasks"
 	"github.com/chronik-stream/chronik/internal/vfs"
@@ -92,7 +92,7 @@ type Node struct {
 	reading      *fair.Pool // of chunkShares
 	fileNames    atomic.Int64
 	diskBytes    func() int64
-	up, down     pace.Flow
+	up, down     rate.Bucket
 	behind       atomic.Bool // uploads must run at full speed to catch up
 }
 
@@ -191,15 +191,15 @@ func lostRace(err error) bool {
 }
 
 // throttle waits until a flow is below the rate of a config, and counts bytes.
-func (n *Node) throttle(ctx context.Context, flow *pace.Flow, key string, bytes int64) error {
+func (n *Node) throttle(ctx context.Context, flow *rate.Bucket, key string, bytes int64) error {
 	for {
-		rate := int64(n.o.Config().Int(key))
-		if rate == math.MaxInt64 {
+		limit := int64(n.o.Config().Int(key))
+		if limit == math.MaxInt64 {
 			return nil
 		}
-		pause := flow.Pause(rate, time.Now())
+		pause := flow.Pause(limit, time.Now())
 		if pause == 0 {
-			flow.Take(bytes, rate, time.Now())
+			flow.Take(bytes, limit, time.Now())
 			return nil
 		}
 		if err := deadline.Sleep(ctx, min(pause, tick)); err != nil {
