@@ -6,6 +6,8 @@ import (
 	"context"
 	"net/http"
 	"slices"
+
+	"github.com/chronik-stream/chronik/internal/jsonlex"
 )
 
 // action is what a line of _bulk asks for.
@@ -146,8 +148,8 @@ func (d *delivery) readBulk() error {
 // startsItem reports whether a line in the place of a document is the next action, because the document is missing. A
 // document may look like an action too, so it is one only if the line after it is not.
 func startsItem(line []byte, after lines) bool {
-	s := scanner{in: line}
-	if !s.open('{', '}') || !slices.Contains(actionNames, string(s.key())) || parseAction(line, actionLine{}).malformed {
+	s := jsonlex.New(line)
+	if !s.Open('{', '}') || !slices.Contains(actionNames, string(s.Key())) || parseAction(line, actionLine{}).malformed {
 		return false
 	}
 	next := after.next()
@@ -167,7 +169,7 @@ func (d *delivery) addDocument(line *actionLine, document []byte, number int) er
 	case len(line.id) > maxID:
 		it.failure = invalid("id is too long: it has %d bytes, %d are allowed", len(line.id), maxID)
 	default:
-		if err := checkObject(document); err != nil {
+		if err := jsonlex.CheckObject(document); err != nil {
 			it.failure = fail(http.StatusBadRequest, "document_parsing_exception", "failed to parse: %v", err)
 		}
 	}
@@ -193,21 +195,21 @@ type actionLine struct {
 }
 
 func parseAction(text []byte, a actionLine) actionLine {
-	s, actions := scanner{in: text}, 0
-	for more := s.open('{', '}'); more; more = s.next('}') {
-		known := slices.Index(actionNames, string(s.key()))
-		if known < 0 || s.peek() != '{' {
-			s.value(1) // such as "attempts" of winston-elasticsearch
+	s, actions := jsonlex.New(text), 0
+	for more := s.Open('{', '}'); more; more = s.Next('}') {
+		known := slices.Index(actionNames, string(s.Key()))
+		if known < 0 || s.Peek() != '{' {
+			s.Value(1) // such as "attempts" of winston-elasticsearch
 			continue
 		}
 		a.action, actions = action(known), actions+1
-		for more := s.open('{', '}'); more; more = s.next('}') {
-			if key, value := s.key(), s.value(2); value != nil && string(value) != "null" {
+		for more := s.Open('{', '}'); more; more = s.Next('}') {
+			if key, value := s.Key(), s.Value(2); value != nil && string(value) != "null" {
 				a.failure = cmp.Or(a.failure, a.set(key, value))
 			}
 		}
 	}
-	switch err := s.end(); {
+	switch err := s.End(); {
 	case err != nil:
 		a.failure, a.malformed = invalid("%v", err), true
 	case actions != 1:
@@ -229,7 +231,7 @@ func (a *actionLine) set(key, value []byte) *failure {
 	case "routing", "_routing":
 		to = &a.routing
 	case "pipeline":
-		return checkPipeline(scalar(value))
+		return checkPipeline(jsonlex.Scalar(value))
 	case "_type", "op_type", "require_alias", "require_data_stream", "dynamic_templates", "list_executed_pipelines":
 		return nil
 	case "timestamp", "_timestamp": // elasticdump and helpers.reindex copy it from a hit; a record's is the time of arrival
@@ -240,7 +242,7 @@ func (a *actionLine) set(key, value []byte) *failure {
 	if value[0] == '{' || value[0] == '[' {
 		return invalid("action parameter [%s] must be a string", key)
 	}
-	if text := scalar(value); len(text) > 0 {
+	if text := jsonlex.Scalar(value); len(text) > 0 {
 		*to = text
 	}
 	return nil

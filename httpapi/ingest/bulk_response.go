@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strconv"
 	"time"
+
+	"github.com/chronik-stream/chronik/internal/jsonlex"
 )
 
 // fields is a set of the members that the result of an item can have. filter_path is turned into one for each request,
@@ -54,7 +56,7 @@ func (d *delivery) responseBytes() int {
 	for i := range d.items {
 		it := &d.items[i]
 		if size += resultBytes + len(it.destination.quoted); it.failure != nil {
-			size += quotedSize([]byte(it.failure.reason))
+			size += jsonlex.QuotedSize([]byte(it.failure.reason))
 		}
 	}
 	return size
@@ -121,10 +123,10 @@ func appendResult(out []byte, it *item, kept fields) []byte {
 	if it.failure != nil && kept&(typeField|reasonField) != 0 {
 		out = append(appendKey(out, "error"), '{')
 		if kept&typeField != 0 {
-			out = appendQuoted(appendKey(out, "type"), []byte(it.failure.kind))
+			out = jsonlex.AppendQuoted(appendKey(out, "type"), []byte(it.failure.kind))
 		}
 		if kept&reasonField != 0 {
-			out = appendQuoted(appendKey(out, "reason"), []byte(it.failure.reason))
+			out = jsonlex.AppendQuoted(appendKey(out, "reason"), []byte(it.failure.reason))
 		}
 		out = append(out, '}')
 	}

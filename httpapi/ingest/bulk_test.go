@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/chronik-stream/chronik/index/dsl"
+	"github.com/chronik-stream/chronik/internal/jsonlex"
 	"github.com/chronik-stream/chronik/internal/limits/budget"
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
@@ -274,7 +275,7 @@ func TestPathsOfOtherAPIsAreLeftAlone(t *testing.T) {
 	}
 }
 
-// FuzzBulk compares the scanner with encoding/json, and checks that any body gets a well-formed response.
+// FuzzBulk compares the lexer with encoding/json, and checks that any body gets a well-formed response.
 func FuzzBulk(f *testing.F) {
 	for _, seed := range []string{
 		`{"a":[1,-0.5e+3,true,null,{"b":"\ud83d\ude00\n\/ and more than eight bytes"}]}`, `"\ud83d\u0041\\"`, `{"a":01}`,
@@ -286,20 +287,20 @@ func FuzzBulk(f *testing.F) {
 	w.discard = true
 	w.expect("PUT /t", "", 200, "")
 	testutil.Fuzz(f, func(t *testing.T, text []byte) {
-		s := scanner{in: text}
-		value := s.value(0)
-		valid := s.end() == nil
-		if valid != json.Valid(text) && s.problem != "nested too deeply" {
+		s := jsonlex.New(text)
+		value := s.Value(0)
+		valid := s.End() == nil
+		if valid != json.Valid(text) && !strings.HasPrefix(fmt.Sprint(s.End()), "nested too deeply") {
 			t.Fatalf("%q: valid is %v", text, valid)
 		}
 		var want string
 		if valid && utf8.Valid(text) && value[0] == '"' &&
-			json.Unmarshal(text, &want) == nil && string(scalar(value)) != want {
-			t.Fatalf("%q means %q, not %q", text, want, scalar(value))
+			json.Unmarshal(text, &want) == nil && string(jsonlex.Scalar(value)) != want {
+			t.Fatalf("%q means %q, not %q", text, want, jsonlex.Scalar(value))
 		}
-		quoted := appendQuoted(nil, text)
+		quoted := jsonlex.AppendQuoted(nil, text)
 		err := json.Unmarshal(quoted, &want)
-		if err != nil || want != strings.ToValidUTF8(string(text), "\uFFFD") || len(quoted) > quotedSize(text) {
+		if err != nil || want != strings.ToValidUTF8(string(text), "\uFFFD") || len(quoted) > jsonlex.QuotedSize(text) {
 			t.Fatalf("%q is quoted as %s: %v", text, quoted, err)
 		}
 		w.t = t

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/chronik-stream/chronik/index/dsl"
+	"github.com/chronik-stream/chronik/internal/jsonlex"
 	"github.com/chronik-stream/chronik/internal/murmur"
 	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/wire/record"
@@ -84,7 +85,7 @@ func (d *delivery) add(it item, topic, routing []byte) error {
 	if d.last == nil || d.last.name != string(topic) {
 		if d.last = d.destinations[string(topic)]; d.last == nil {
 			_ = d.memory.Add(destinationCost + 8*int64(len(topic)))
-			d.last = &destination{name: string(topic), quoted: appendQuoted(nil, topic)}
+			d.last = &destination{name: string(topic), quoted: jsonlex.AppendQuoted(nil, topic)}
 			d.destinations[d.last.name] = d.last
 		}
 	}

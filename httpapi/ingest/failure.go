@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/chronik-stream/chronik/index/dsl"
+	"github.com/chronik-stream/chronik/internal/jsonlex"
 	"github.com/chronik-stream/chronik/internal/limits/budget"
 )
 
@@ -101,7 +102,7 @@ func (e *endpoint) failed(q *request, f *failure) reply {
 	if e.name == otlp {
 		return q.otlpFailure(f)
 	}
-	cause := appendQuoted(append(appendQuoted([]byte(`"type":`), []byte(f.kind)), `,"reason":`...), []byte(f.reason))
+	cause := jsonlex.AppendQuoted(append(jsonlex.AppendQuoted([]byte(`"type":`), []byte(f.kind)), `,"reason":`...), []byte(f.reason))
 	body := fmt.Appendf(nil, `{"error":{"root_cause":[{%s}],%[1]s},"status":%d}`, cause, f.status)
 	return reply{status: f.status, body: body, wait: f.wait}
 }

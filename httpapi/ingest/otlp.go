@@ -7,6 +7,8 @@ import (
 	"net/http"
 
 	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/chronik-stream/chronik/internal/jsonlex"
 )
 
 // otlpTopic gets the logs of a request whose path names no topic.
@@ -61,7 +63,7 @@ func (q *request) otlpSuccess(rejected int, why *failure) reply {
 		r.media = protobufMedia
 	case rejected > 0:
 		r.body = fmt.Appendf(nil, `{"partialSuccess":{"rejectedLogRecords":"%d","errorMessage":%s}}`,
-			rejected, appendQuoted(nil, why.text()))
+			rejected, jsonlex.AppendQuoted(nil, why.text()))
 	default:
 		r.body = []byte("{}")
 	}
@@ -73,7 +75,7 @@ func (q *request) otlpFailure(f *failure) reply {
 	if q.isProtobuf() {
 		return reply{status: f.status, media: protobufMedia, body: appendField(nil, 2, f.text()), wait: f.wait}
 	}
-	return reply{status: f.status, body: fmt.Appendf(nil, `{"message":%s}`, appendQuoted(nil, f.text())), wait: f.wait}
+	return reply{status: f.status, body: fmt.Appendf(nil, `{"message":%s}`, jsonlex.AppendQuoted(nil, f.text())), wait: f.wait}
 }
 
 func appendField(dst []byte, number protowire.Number, value []byte) []byte {

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/chronik-stream/chronik/internal/jsonlex"
 )
 
 // The numbers of the fields of opentelemetry.proto.logs.v1 and common.v1 that are read.
@@ -277,8 +279,8 @@ func (f *flattener) key(name string, n int) bool {
 }
 
 func (f *flattener) text(name string, text []byte) {
-	if len(text) > 0 && f.key(name, quotedSize(text)) {
-		f.out = appendQuoted(f.out, text)
+	if len(text) > 0 && f.key(name, jsonlex.QuotedSize(text)) {
+		f.out = jsonlex.AppendQuoted(f.out, text)
 	}
 }
 
@@ -311,8 +313,8 @@ func (f *flattener) attribute(key, pair []byte) {
 }
 
 func (f *flattener) pair(key, pair []byte, depth int) {
-	if f.room(quotedSize(key)) {
-		f.out = append(appendQuoted(appendComma(f.out), key), ':')
+	if f.room(jsonlex.QuotedSize(key)) {
+		f.out = append(jsonlex.AppendQuoted(appendComma(f.out), key), ':')
 		f.value(f.last(pair, pairValue), depth)
 	}
 }
@@ -331,7 +333,7 @@ func (f *flattener) value(message []byte, depth int) {
 	size := 0
 	switch v.number {
 	case anyString:
-		size = quotedSize(v.bytes)
+		size = jsonlex.QuotedSize(v.bytes)
 	case anyBytes:
 		size = 2 * len(v.bytes)
 	}
@@ -340,7 +342,7 @@ func (f *flattener) value(message []byte, depth int) {
 	}
 	switch v.number {
 	case anyString:
-		f.out = appendQuoted(f.out, v.bytes)
+		f.out = jsonlex.AppendQuoted(f.out, v.bytes)
 	case anyBool:
 		f.out = strconv.AppendBool(f.out, v.value != 0)
 	case anyInt:

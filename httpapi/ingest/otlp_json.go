@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 
+	"github.com/chronik-stream/chronik/internal/jsonlex"
 	"github.com/chronik-stream/chronik/internal/limits/budget"
 )
 
@@ -68,16 +69,16 @@ func newRequestType() messageType {
 // transcoder rewrites OTLP's JSON as protobuf, so that one flattener serves both encodings. Integers become varints
 // even where the protocol has a fixed size, which flattener does not mind.
 type transcoder struct {
-	scanner
+	jsonlex.Lexer
 	memory *budget.Meter
 	out    []byte
 }
 
 func transcode(memory *budget.Meter, body []byte) ([]byte, error) {
-	t := transcoder{scanner: scanner{in: body}, memory: memory}
+	t := transcoder{Lexer: jsonlex.New(body), memory: memory}
 	t.room(len(body) / 2)
 	t.message(requestType, 0)
-	if err := t.end(); err != nil && memory.Err() == nil {
+	if err := t.End(); err != nil && memory.Err() == nil {
 		return nil, invalid("the body is not an ExportLogsServiceRequest: %v", err)
 	}
 	return t.out, memory.Err()
@@ -88,23 +89,23 @@ func (t *transcoder) room(n int) bool {
 	const tagAndNumber = 16
 	var err error
 	if t.out, err = ensure(t.memory, t.out, n+tagAndNumber); err != nil {
-		t.fail("out of memory")
+		t.Fail("out of memory")
 	}
-	return t.problem == ""
+	return !t.Failed()
 }
 
 func (t *transcoder) message(of messageType, depth int) {
-	if depth == maxDepth {
-		t.fail("nested too deeply")
+	if depth == jsonlex.MaxDepth {
+		t.Fail("nested too deeply")
 	}
-	for more := t.open('{', '}'); more; more = t.next('}') {
-		switch f, known := of[string(camelCase(t.key()))]; {
-		case !known || t.peek() == 'n':
-			t.value(depth)
+	for more := t.Open('{', '}'); more; more = t.Next('}') {
+		switch f, known := of[string(camelCase(t.Key()))]; {
+		case !known || t.Peek() == 'n':
+			t.Value(depth)
 		case f.encoding == asMessage:
 			t.nested(f, depth)
 		case f.encoding == asMessages:
-			for more := t.open('[', ']'); more; more = t.next(']') {
+			for more := t.Open('[', ']'); more; more = t.Next(']') {
 				t.nested(f, depth)
 			}
 		default:
@@ -156,10 +157,10 @@ func (t *transcoder) nested(f jsonField, depth int) {
 
 func (t *transcoder) scalar(f jsonField) {
 	var text []byte
-	if f.encoding <= asBase64 || t.peek() == '"' {
-		text = t.text()
+	if f.encoding <= asBase64 || t.Peek() == '"' {
+		text = t.Text()
 	} else {
-		text = t.value(0)
+		text = t.Value(0)
 	}
 	if !t.room(len(text)) {
 		return
@@ -175,7 +176,7 @@ func (t *transcoder) scalar(f jsonField) {
 		t.out = protowire.AppendVarint(protowire.AppendTag(t.out, f.number, protowire.VarintType), n)
 	}
 	if err != nil {
-		t.fail("a value of the wrong form ends")
+		t.Fail("a value of the wrong form ends")
 	}
 }
 
@@ -184,12 +185,12 @@ func appendDecoded(dst []byte, e encoding, text []byte) ([]byte, error) {
 	case asHex:
 		return hex.AppendDecode(dst, text)
 	case asBase64:
-		if text = bytes.TrimRight(unescaped(text), "="); bytes.ContainsAny(text, "-_") {
+		if text = bytes.TrimRight(jsonlex.Unescaped(text), "="); bytes.ContainsAny(text, "-_") {
 			return base64.RawURLEncoding.AppendDecode(dst, text)
 		}
 		return base64.RawStdEncoding.AppendDecode(dst, text)
 	}
-	return appendUnescaped(dst, text), nil
+	return jsonlex.AppendUnescaped(dst, text), nil
 }
 
 // numberOf returns the bits that protobuf has for a number or a boolean.

@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 
+	"github.com/chronik-stream/chronik/internal/jsonlex"
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
@@ -142,7 +143,7 @@ func FuzzOTLP(f *testing.F) {
 			}
 		}
 		for _, value := range w.values(otlpTopic, 0) {
-			if !json.Valid([]byte(value)) || checkObject([]byte(value)) != nil {
+			if !json.Valid([]byte(value)) || jsonlex.CheckObject([]byte(value)) != nil {
 				t.Fatalf("record %q", value)
 			}
 		}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/chronik-stream/chronik/admin"
 	"github.com/chronik-stream/chronik/index/dsl"
+	"github.com/chronik-stream/chronik/internal/jsonlex"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -108,7 +109,7 @@ func (q *request) read(visit func(r *reading, path string, value []byte) error) 
 	if err := q.memory.Add(2 * int64(len(q.body))); err != nil { // a value is copied when it is read
 		return nil, err
 	}
-	if err := checkObject(q.body); err != nil {
+	if err := jsonlex.CheckObject(q.body); err != nil {
 		return nil, invalid("the body is malformed: %v", err)
 	}
 	if r.walk("", q.body, visit); r.err != nil {
@@ -125,10 +126,10 @@ func (q *request) read(visit func(r *reading, path string, value []byte) error) 
 const maxPathKeys = 8
 
 func (r *reading) walk(prefix string, text []byte, visit func(*reading, string, []byte) error) {
-	s := scanner{in: text}
-	for more := s.open('{', '}'); more && r.err == nil; more = s.next('}') {
-		key, value := s.key(), s.value(0)
-		path := prefix + string(unescaped(key))
+	s := jsonlex.New(text)
+	for more := s.Open('{', '}'); more && r.err == nil; more = s.Next('}') {
+		key, value := s.Key(), s.Value(0)
+		path := prefix + string(jsonlex.Unescaped(key))
 		if len(path) > 2*maxName {
 			r.err = invalid("[%.100s] is too long for a key", path)
 			return
@@ -178,7 +179,7 @@ func (q *request) readTemplate() (*template, error) {
 		case "mappings":
 			return r.ignore(path)
 		case "composed_of":
-			if s := (scanner{in: value}); s.open('[', ']') {
+			if s := jsonlex.New(value); s.Open('[', ']') {
 				return invalid("[composed_of] is not supported: there are no component templates")
 			}
 		case "data_stream", "version", "_meta", "deprecated", "allow_auto_create", "ignore_missing_component_templates":
@@ -200,11 +201,11 @@ func (r *reading) setting(name string, value []byte) (err error) {
 	case name == "number_of_shards":
 		r.partitions, err = integer(name, value, 1, admin.MaxPartitions)
 	case name == "lifecycle.name":
-		if r.policy = string(scalar(value)); len(r.policy) >= maxName {
+		if r.policy = string(jsonlex.Scalar(value)); len(r.policy) >= maxName {
 			return invalid("[%s] is too long", name)
 		}
 	case name == "default_pipeline" || name == "final_pipeline":
-		if f := checkPipeline(scalar(value)); f != nil {
+		if f := checkPipeline(jsonlex.Scalar(value)); f != nil {
 			return f
 		}
 	default: // number_of_replicas too: shippers send 0, which would give up the cluster's durability
@@ -215,9 +216,9 @@ func (r *reading) setting(name string, value []byte) (err error) {
 
 // alias accepts only the write alias of a new index.
 func (r *reading) alias(name string, value []byte, ofIndex bool) error {
-	s := scanner{in: value}
-	if !ofIndex || r.writeAlias != "" || !s.open('{', '}') ||
-		string(s.key()) != "is_write_index" || string(s.value(0)) != "true" || s.next('}') {
+	s := jsonlex.New(value)
+	if !ofIndex || r.writeAlias != "" || !s.Open('{', '}') ||
+		string(s.Key()) != "is_write_index" || string(s.Value(0)) != "true" || s.Next('}') {
 		return invalid("alias [%s] is not supported: a topic has only one name", name)
 	}
 	r.writeAlias = name
@@ -234,11 +235,11 @@ func (r *reading) readPatterns(value []byte) error {
 		return nil
 	}
 	if value[0] != '[' {
-		return add(scalar(value))
+		return add(jsonlex.Scalar(value))
 	}
-	s := scanner{in: value}
-	for more := s.open('[', ']'); more; more = s.next(']') {
-		if err := add(scalar(s.value(0))); err != nil {
+	s := jsonlex.New(value)
+	for more := s.Open('[', ']'); more; more = s.Next(']') {
+		if err := add(jsonlex.Scalar(s.Value(0))); err != nil {
 			return err
 		}
 	}
@@ -273,7 +274,7 @@ func (q *request) readPolicy() (*template, error) {
 
 // integer reads a number, which may be quoted.
 func integer(name string, value []byte, least, most int) (int, error) {
-	n, err := strconv.Atoi(string(scalar(value)))
+	n, err := strconv.Atoi(string(jsonlex.Scalar(value)))
 	if err != nil || n < least || n > most {
 		return 0, invalid("[%s] must be a whole number from %d to %d, found [%.100s]", name, least, most, value)
 	}
@@ -281,7 +282,7 @@ func integer(name string, value []byte, least, most int) (int, error) {
 }
 
 func age(name string, value []byte) (time.Duration, error) {
-	d, ok := dsl.ParseDuration(string(scalar(value)))
+	d, ok := dsl.ParseDuration(string(jsonlex.Scalar(value)))
 	if !ok {
 		return 0, invalid("[%s] must be a duration like 12h or 30d, found [%.100s]", name, value)
 	}

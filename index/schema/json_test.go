@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/chronik-stream/chronik/internal/jsonlex"
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
@@ -35,7 +36,7 @@ func oracle(in []byte) (leaves leafList, tooDeep, ok bool) {
 	dec.UseNumber()
 	deepest := 0
 	readValue(dec, nil, 0, &deepest, &leaves)
-	return leaves, deepest > maxDepth, true
+	return leaves, deepest > jsonlex.MaxDepth, true
 }
 
 func readValue(dec *json.Decoder, keys []string, depth int, deepest *int, leaves *leafList) {

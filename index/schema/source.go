@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/chronik-stream/chronik/internal/jsonlex"
 )
 
 // Source is the _source of a record: a JSON object. A value that is one comes as it is. JSON of another type
@@ -54,8 +56,8 @@ func FilterSource(source []byte, includes, excludes []string) []byte {
 	if len(includes) == 0 && len(excludes) == 0 || !isJSON(source) {
 		return source
 	}
-	f := sourceFilter{includes: includes, excludes: excludes, scanner: scanner{in: source, keepPath: true}}
-	f.scanner.space()
+	f := sourceFilter{includes: includes, excludes: excludes}
+	f.scanner = scanner{lex: jsonlex.New(source), keepPath: true}
 	if !f.value(len(includes) == 0) {
 		return []byte("{}")
 	}
@@ -72,20 +74,15 @@ type sourceFilter struct {
 // value copies the next value, as far as it is included or something below it is, and says whether there
 // was any.
 func (f *sourceFilter) value(included bool) bool {
-	s := &f.scanner
-	s.space()
-	switch c := s.peek(); {
-	case c == '{':
-		return f.members('}', included, f.member)
-	case c == '[':
-		return f.members(']', included, f.element)
-	case s.pos == len(s.in):
-		return false
+	switch f.scanner.lex.Peek() {
+	case '{':
+		return f.members('{', '}', included, f.member)
+	case '[':
+		return f.members('[', ']', included, f.element)
 	}
-	start := s.pos
-	s.value(nil)
+	text := f.scanner.lex.Value(0)
 	if included {
-		f.out = append(f.out, s.in[start:s.pos]...)
+		f.out = append(f.out, text...)
 	}
 	return included
 }
@@ -107,13 +104,12 @@ func (f *sourceFilter) element(included bool) bool {
 	})
 }
 
-// members copies an object or an array, from the bracket at hand to end.
-func (f *sourceFilter) members(end byte, included bool, copyNext func(bool) bool) bool {
-	s, start := &f.scanner, len(f.out)
-	f.out = append(f.out, s.peek())
-	s.pos++
+// members copies an object or an array, which has the brackets begin and end.
+func (f *sourceFilter) members(begin, end byte, included bool, copyNext func(bool) bool) bool {
+	l, start := &f.scanner.lex, len(f.out)
+	f.out = append(f.out, begin)
 	first := len(f.out)
-	for s.space(); !s.take(end) && s.pos < len(s.in); s.space() {
+	for more := l.Open(begin, end); more; more = l.Next(end) {
 		before := len(f.out)
 		if before > first {
 			f.out = append(f.out, ',')
@@ -121,8 +117,6 @@ func (f *sourceFilter) members(end byte, included bool, copyNext func(bool) bool
 		if !copyNext(included) {
 			f.out = f.out[:before]
 		}
-		s.space()
-		s.take(',')
 	}
 	if len(f.out) == first && !included {
 		f.out = f.out[:start]
@@ -135,15 +129,12 @@ func (f *sourceFilter) members(end byte, included bool, copyNext func(bool) bool
 // member copies a key and its value.
 func (f *sourceFilter) member(included bool) bool {
 	s, outer := &f.scanner, len(f.scanner.path)
-	defer func() { s.path, s.keys = s.path[:outer], s.keys-1 }()
-	start := s.pos
-	key, _ := s.string(true)
-	s.pushKey(key)
-	f.out = append(append(f.out, s.in[start:s.pos]...), ':')
-	s.space()
-	s.take(':')
+	defer s.popKey(outer)
+	key := s.lex.Key()
+	f.out = append(append(append(f.out, '"'), key...), '"', ':')
+	s.pushKey(s.decode(key))
 	if matchesWithin(f.excludes, s.path, outer) {
-		s.value(nil)
+		s.lex.Value(0)
 		return false
 	}
 	return f.value(included || matchesWithin(f.includes, s.path, outer))

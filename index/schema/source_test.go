@@ -8,10 +8,12 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
+
+	"github.com/chronik-stream/chronik/internal/jsonlex"
 )
 
 func TestSource(t *testing.T) {
-	deep := strings.Repeat(`{"a":`, maxDepth+1) + "1" + strings.Repeat("}", maxDepth+1)
+	deep := strings.Repeat(`{"a":`, jsonlex.MaxDepth+1) + "1" + strings.Repeat("}", jsonlex.MaxDepth+1)
 	for _, c := range []struct {
 		format      Format
 		value, want string
