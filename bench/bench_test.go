@@ -8,7 +8,6 @@ import (
 	"flag"
 	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -18,25 +17,18 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/chronik-stream/chronik/bench/load"
+	"github.com/chronik-stream/chronik/integration/fleet"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// buildBroker builds the binary under test.
-func buildBroker(t *testing.T) string {
-	t.Helper()
-	bin := filepath.Join(t.TempDir(), "chronik")
-	build := exec.Command("go", "build", "-o", bin, "../cmd/chronik")
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("build the broker: %v\n%s", err, out)
-	}
-	return bin
-}
-
 // The whole program against the real broker, with windows too short for figures: every quick
 // experiment is verified and reported.
 func TestSmoke(t *testing.T) {
-	bin := buildBroker(t)
+	bin, err := fleet.Build(t.Context(), "..", t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
 	t.Run("bench", func(t *testing.T) { smokeBench(t, bin) })
 	t.Run("verification has teeth", func(t *testing.T) { smokeVerify(t, bin) })
 	t.Run("against itself", func(t *testing.T) { smokeMatch(t, bin) })

@@ -18,9 +18,8 @@ import (
 )
 
 const (
-	readyDeadline = 2 * time.Minute // a start may have to scan a large log
-	stopDeadline  = 5 * time.Minute // Kafka with 10,000 partitions takes more than half a one
-	troubleBytes  = 4 << 10
+	stopDeadline = 5 * time.Minute // Kafka with 10,000 partitions takes more than half a one
+	troubleBytes = 4 << 10
 )
 
 // product is a broker that can be measured: a program with the command line of `chronik serve`.
@@ -57,7 +56,7 @@ func (p product) with(settings []string) product {
 type broker struct {
 	product
 	dir  string // holds data/ and the log
-	args []string
+	spec fleet.Spec
 	pin  bool // to the first core
 
 	addr    string
@@ -71,12 +70,11 @@ func newBroker(p product, mode flushMode, parent string, pin bool, at member, mo
 		return nil, fmt.Errorf("make the broker's directory: %w", err)
 	}
 	b := &broker{product: p, dir: dir, pin: pin}
-	b.args = []string{"serve", "--data-dir", filepath.Join(dir, "data"), "--log-level", "warn",
-		"--kafka-listen", at.kafka, "--http-listen", "127.0.0.1:0", "--peer-listen", at.peer, "--gossip-listen", at.gossip}
-	for _, s := range append([]string{p.modes[mode], "log.segment.delete.delay.ms=100"}, p.settings...) { // one run's data is not to stay for the next
-		b.args = append(b.args, "--set", s)
+	b.spec = fleet.Spec{
+		Program: []string{p.bin}, DataDir: filepath.Join(dir, "data"), Kafka: at.kafka, Peer: at.peer, Gossip: at.gossip, Env: p.env,
+		Settings: append([]string{p.modes[mode], "log.segment.delete.delay.ms=100"}, p.settings...), // so one run's data is gone before the next
+		Flags:    append([]string{"--log-level", "warn"}, more...),
 	}
-	b.args = append(b.args, more...)
 	return b, nil
 }
 
@@ -84,24 +82,16 @@ func (b *broker) logPath() string { return filepath.Join(b.dir, "broker.log") }
 
 // Start implements Target.
 func (b *broker) Start(ctx context.Context) (time.Duration, error) {
-	cmd := exec.Command(b.bin, b.args...)
-	cmd.Env = append(os.Environ(), b.env...)
 	began := time.Now()
 	err := startPinned(b.pin, func() (err error) {
-		b.process, err = fleet.Launch(cmd, b.logPath())
+		b.process, err = b.spec.Start(ctx, b.logPath())
 		return err
 	})
 	if err != nil {
 		return 0, fmt.Errorf("start the broker: %w", err)
 	}
-	ctx, cancel := context.WithTimeout(ctx, readyDeadline)
-	defer cancel()
-	ready, err := b.process.AwaitReady(ctx)
 	took := time.Since(began)
-	if err != nil {
-		return 0, errors.Join(fmt.Errorf("start the broker: %w", err), b.Kill())
-	}
-	b.addr = ready["kafka"]
+	b.addr = b.spec.Kafka
 	if slices.ContainsFunc(b.env, func(v string) bool { return strings.HasPrefix(v, "CHRONIK_TLS_CERT=") }) {
 		b.addr = load.TLS + b.addr
 	}

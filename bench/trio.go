@@ -20,7 +20,7 @@ type member struct {
 	far                 string // where others reach it for replication, if not directly
 }
 
-var alone = member{id: 1, kafka: "127.0.0.1:0", peer: "127.0.0.1:0", gossip: "127.0.0.1:0"}
+var alone = member{id: 1}
 
 // trio is three brokers that form a cluster. Clients connect to the first, so topics are made such that it leads all partitions:
 // the load generator follows no leaders.

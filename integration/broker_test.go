@@ -30,7 +30,7 @@ type broker struct {
 	dir  string   // holds data/ and a log file per start
 	args []string // what every start adds to the addresses
 
-	kafka, peer, gossip, http string // host:port; port 0 until the first start has chosen
+	kafka, peer, gossip, http string // host:port; empty until the first start
 
 	proc    *fleet.Process
 	starts  int
@@ -41,7 +41,7 @@ type broker struct {
 // broker config, "key=value".
 func startBroker(t testing.TB, settings ...string) *broker {
 	t.Helper()
-	b := &broker{dir: t.TempDir(), kafka: "127.0.0.1:0", peer: "127.0.0.1:0", gossip: "127.0.0.1:0", http: "127.0.0.1:0"}
+	b := &broker{dir: t.TempDir()}
 	for _, s := range append([]string{"group.initial.rebalance.delay.ms=0"}, settings...) {
 		b.args = append(b.args, "--set", s)
 	}
@@ -54,33 +54,19 @@ func startBroker(t testing.TB, settings ...string) *broker {
 func (b *broker) start(t testing.TB) {
 	t.Helper()
 	began := time.Now()
-	fields, err := b.launch(t.Context(), brokerBinary(t))
-	if err != nil {
-		t.Fatalf("start %d of the broker: %v\n%s", b.starts, err, b.logTail())
+	if err := b.launch(t.Context(), brokerBinary(t)); err != nil {
+		t.Fatalf("start %d of the broker: %v", b.starts, err)
 	}
 	b.readyIn = time.Since(began)
-	for name, address := range map[string]*string{"kafka": &b.kafka, "peer": &b.peer, "gossip": &b.gossip, "http": &b.http} {
-		if said, ok := fields[name]; ok {
-			*address = said
-		}
-	}
 }
 
-// launch starts the process and waits for its ready line, whose fields it returns.
-func (b *broker) launch(ctx context.Context, bin string) (map[string]string, error) {
+// launch starts a program and waits until it is ready.
+func (b *broker) launch(ctx context.Context, program ...string) (err error) {
 	b.starts++
-	args := []string{"serve", "--data-dir", b.dataDir(), "--kafka-listen", b.kafka}
-	if !isReference() {
-		args = append(args, "--peer-listen", b.peer, "--gossip-listen", b.gossip, "--http-listen", b.http)
-	}
-	var err error
-	b.proc, err = fleet.Launch(exec.Command(bin, append(args, b.args...)...), filepath.Join(b.dir, fmt.Sprintf("broker-%03d.log", b.starts)))
-	if err != nil {
-		return nil, err
-	}
-	ctx, cancel := context.WithTimeout(ctx, readyDeadline)
-	defer cancel()
-	return b.proc.AwaitReady(ctx)
+	s := fleet.Spec{Program: program, DataDir: b.dataDir(), Kafka: b.kafka, Peer: b.peer, Gossip: b.gossip, HTTP: b.http, Flags: b.args}
+	b.proc, err = s.Start(ctx, filepath.Join(b.dir, fmt.Sprintf("broker-%03d.log", b.starts)))
+	b.kafka, b.peer, b.gossip, b.http = s.Kafka, s.Peer, s.Gossip, s.HTTP
+	return err
 }
 
 func (b *broker) dataDir() string { return filepath.Join(b.dir, "data") }

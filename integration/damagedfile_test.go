@@ -186,7 +186,7 @@ var crashed = regexp.MustCompile(`(?m)^panic|^fatal error|^goroutine \d|unexpect
 
 // startDamaged starts a broker on a copy of dir in which one file is damaged, and judges what becomes of it.
 func startDamaged(t *testing.T, dir, file string, d damage) error {
-	b := &broker{dir: t.TempDir(), kafka: "127.0.0.1:0", peer: "127.0.0.1:0", gossip: "127.0.0.1:0", http: "127.0.0.1:0"}
+	b := &broker{dir: t.TempDir()}
 	if err := os.CopyFS(b.dataDir(), os.DirFS(dir)); err != nil {
 		return err
 	}
@@ -195,9 +195,9 @@ func startDamaged(t *testing.T, dir, file string, d damage) error {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
-	_, err := b.launch(ctx, brokerBinary(t))
+	err := b.launch(ctx, brokerBinary(t))
 	if err != nil && ctx.Err() != nil {
-		return errors.Join(errors.New("it hangs"), b.proc.Kill(), errors.New(b.logTail()))
+		return errors.Join(errors.New("it hangs"), err)
 	}
 	served := err == nil
 	if served {

@@ -3,8 +3,6 @@ package integration
 import (
 	"context"
 	"fmt"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -19,21 +17,14 @@ func TestFewDescriptors(t *testing.T) {
 		t.Skip("Kafka keeps every segment open")
 	}
 	const partitions, limit = 400, 256
-	limited := filepath.Join(t.TempDir(), "limited")
-	script := fmt.Sprintf("#!/bin/sh\nulimit -n %d\nexec '%s' \"$@\"\n", limit, brokerBinary(t))
-	if err := os.WriteFile(limited, []byte(script), 0o755); err != nil {
-		t.Fatal(err)
-	}
-	b := &broker{dir: t.TempDir(), kafka: "127.0.0.1:0", peer: "127.0.0.1:0", gossip: "127.0.0.1:0", http: "127.0.0.1:0"}
+	b := &broker{dir: t.TempDir()}
 	t.Cleanup(func() { b.end(t) })
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	for run := range 2 {
-		fields, err := b.launch(ctx, limited)
-		if err != nil {
-			t.Fatalf("run %d: %v\n%s", run, err, b.logTail())
+		if err := b.launch(ctx, "prlimit", fmt.Sprintf("--nofile=%d", limit), brokerBinary(t)); err != nil {
+			t.Fatalf("run %d: %v", run, err)
 		}
-		b.kafka, b.http = fields["kafka"], fields["http"]
 		if !strings.Contains(b.logTail(), "this process may open few files") {
 			t.Errorf("run %d: the log does not tell of the limit", run)
 		}

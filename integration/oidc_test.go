@@ -31,7 +31,7 @@ func TestOpenIDProvider(t *testing.T) {
 	}
 	p := newProvider(t)
 	stop := p.start("first")
-	b := &broker{dir: t.TempDir(), kafka: "127.0.0.1:0", peer: "127.0.0.1:0", gossip: "127.0.0.1:0", http: "127.0.0.1:0"}
+	b := &broker{dir: t.TempDir()}
 	for _, setting := range []string{
 		"sasl.oauthbearer.jwks.endpoint.url=https://" + p.address + "/jwks",
 		"sasl.oauthbearer.expected.issuer=https://" + p.address, "sasl.oauthbearer.expected.audience=urn:chronik",

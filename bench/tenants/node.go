@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/chronik-stream/chronik/integration/fleet"
 )
@@ -33,7 +32,7 @@ type node struct {
 	addresses
 	bin, dir, disk string
 	mounted        bool
-	listen         []string // flags
+	spec           fleet.Spec
 	limits         []string // of the greedy tenant
 	process        *fleet.Process
 }
@@ -44,7 +43,11 @@ func newNode(ctx context.Context, o options) (*node, error) {
 		return nil, err
 	}
 	n := &node{bin: o.bin, limits: strings.Fields(o.limits), dir: dir, disk: filepath.Join(dir, "disk")}
-	for _, step := range []func(context.Context) error{n.mount, n.choosePorts, n.start, n.createTenants} {
+	n.spec = fleet.Spec{
+		Program: []string{"prlimit", fmt.Sprintf("--data=%d", memoryBytes), fmt.Sprintf("--nofile=%d", descriptors), o.bin},
+		DataDir: filepath.Join(n.disk, "data"),
+	}
+	for _, step := range []func(context.Context) error{n.mount, n.start, n.createTenants} {
 		if err := step(ctx); err != nil {
 			return nil, errors.Join(err, n.close())
 		}
@@ -69,31 +72,10 @@ func (n *node) mount(ctx context.Context) error {
 	return command(ctx, "sh", "-c", `losetup --direct-io=on "$(findmnt -no SOURCE "$1")"`, "sh", n.disk)
 }
 
-func (n *node) choosePorts(context.Context) (err error) {
-	for name, address := range map[string]*string{"kafka": &n.kafka, "http": &n.http, "peer": new(""), "gossip": new("")} {
-		if *address, err = fleet.FreeAddress("127.0.0.1"); err != nil {
-			return err
-		}
-		n.listen = append(n.listen, "--"+name+"-listen", *address)
-	}
-	return nil
-}
-
 func (n *node) start(ctx context.Context) (err error) {
-	args := []string{
-		fmt.Sprintf("--data=%d", memoryBytes), fmt.Sprintf("--nofile=%d", descriptors),
-		n.bin, "serve", "--data-dir", filepath.Join(n.disk, "data"),
-	}
-	n.process, err = fleet.Launch(exec.Command("prlimit", append(args, n.listen...)...), filepath.Join(n.dir, "node.log"))
-	if err != nil {
-		return err
-	}
-	ctx, cancel := context.WithTimeout(ctx, time.Minute)
-	defer cancel()
-	if _, err := n.process.AwaitReady(ctx); err != nil {
-		return fmt.Errorf("%w\n%s", err, n.process.LogTail(20))
-	}
-	return nil
+	n.process, err = n.spec.Start(ctx, filepath.Join(n.dir, "node.log"))
+	n.addresses = addresses{n.spec.Kafka, n.spec.HTTP}
+	return err
 }
 
 func (n *node) createTenants(ctx context.Context) error {

@@ -14,7 +14,7 @@ func Build(ctx context.Context, root, dir string) (string, error) {
 		return filepath.Abs(given)
 	}
 	path := filepath.Join(dir, "chronik")
-	cmd := exec.CommandContext(ctx, "go", "build", "-o", path, "./cmd/chronik")
+	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-o", path, "./cmd/chronik")
 	cmd.Dir = root
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := cmd.CombinedOutput(); err != nil {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"sync/atomic"
@@ -59,7 +58,7 @@ func (n *Node) Launch() error {
 		}
 	}
 	n.lives++
-	p, err := Launch(exec.Command(n.fleet.options.Binary, n.args()...), filepath.Join(n.dir, fmt.Sprintf("node-%d-life-%03d.log", n.ID, n.lives)))
+	p, err := Launch(n.spec().command(), filepath.Join(n.dir, fmt.Sprintf("node-%d-life-%03d.log", n.ID, n.lives)))
 	if err != nil {
 		return err
 	}
@@ -75,21 +74,20 @@ func (n *Node) Launch() error {
 	return nil
 }
 
-func (n *Node) args() []string {
-	args := []string{"serve", "--data-dir", n.DataDir, "--node-id", strconv.Itoa(int(n.ID)),
-		"--kafka-listen", n.Kafka, "--peer-listen", n.Peer, "--gossip-listen", n.Gossip, "--http-listen", n.HTTP,
-		"--peer-advertise", n.peerAdvertise, "--rack", fmt.Sprintf("rack-%d", n.ID)}
+func (n *Node) spec() *Spec {
+	o := n.fleet.options
+	flags := []string{"--node-id", strconv.Itoa(int(n.ID)), "--peer-advertise", n.peerAdvertise, "--rack", fmt.Sprintf("rack-%d", n.ID)}
 	if len(n.fleet.nodes) > 1 {
-		args = append(args, "--join", n.fleet.gossip(), "--bootstrap-expect", strconv.Itoa(len(n.fleet.nodes)))
+		flags = append(flags, "--join", n.fleet.gossip(), "--bootstrap-expect", strconv.Itoa(len(n.fleet.nodes)))
 	}
-	for _, s := range n.fleet.options.Settings {
-		args = append(args, "--set", s)
-	}
-	args = append(args, n.fleet.options.Flags...)
+	flags = append(flags, o.Flags...)
 	if n.flags != nil {
-		args = append(args, *n.flags...)
+		flags = append(flags, *n.flags...)
 	}
-	return args
+	return &Spec{
+		Program: []string{o.Binary}, DataDir: n.DataDir, Kafka: n.Kafka, Peer: n.Peer, Gossip: n.Gossip, HTTP: n.HTTP,
+		Settings: o.Settings, Flags: flags,
+	}
 }
 
 // AddFlags gives this node further arguments, from its next start on.

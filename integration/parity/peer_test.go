@@ -1,14 +1,12 @@
 package parity
 
 import (
-	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"testing"
@@ -21,7 +19,6 @@ import (
 )
 
 const (
-	startDeadline  = 2 * time.Minute
 	answerDeadline = 30 * time.Second
 	largestAnswer  = 64 << 20
 )
@@ -47,30 +44,20 @@ var settings = []string{"--set", "auto.create.topics.enable=false", "--set", "gr
 func startPeer(t *testing.T, name, binary string, flags []string) *peer {
 	t.Helper()
 	dir := t.TempDir()
-	args := append([]string{"serve", "--data-dir", filepath.Join(dir, "data"), "--node-id", "1"}, slices.Concat(settings, flags)...)
-	for _, flag := range []string{"--kafka-listen", "--peer-listen", "--gossip-listen", "--http-listen"} {
-		address, err := fleet.FreeAddress("127.0.0.1")
-		if err != nil {
-			t.Fatal(err)
-		}
-		args = append(args, flag, address)
+	spec := fleet.Spec{
+		Program: []string{binary}, DataDir: filepath.Join(dir, "data"),
+		Flags: slices.Concat([]string{"--node-id", "1"}, settings, flags),
 	}
-	process, err := fleet.Launch(exec.Command(binary, args...), filepath.Join(dir, name+".log"))
+	process, err := spec.Start(t.Context(), filepath.Join(dir, name+".log"))
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("%s: %v", name, err)
 	}
 	t.Cleanup(func() {
 		if err := process.Kill(); err != nil {
 			t.Error(err)
 		}
 	})
-	ctx, cancel := context.WithTimeout(t.Context(), startDeadline)
-	defer cancel()
-	ready, err := process.AwaitReady(ctx)
-	if err != nil {
-		t.Fatalf("%s: %v\n%s", name, err, process.LogTail(20))
-	}
-	p := &peer{name: name, addr: ready["kafka"], ids: map[string][16]byte{}, format: kmsg.NewRequestFormatter(kmsg.FormatterClientID("parity"))}
+	p := &peer{name: name, addr: spec.Kafka, ids: map[string][16]byte{}, format: kmsg.NewRequestFormatter(kmsg.FormatterClientID("parity"))}
 	t.Cleanup(p.hangUp)
 	if err := p.learnVersions(); err != nil {
 		t.Fatalf("%s: %v", name, err)
