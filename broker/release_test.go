@@ -21,7 +21,7 @@ import (
 // TestADirectoryOfEachReleaseOpensWhole opens a data directory that the release's own binary wrote (testdata/release.sh),
 // with open and sealed index chunks. The second start reads what this release made of it.
 func TestADirectoryOfEachReleaseOpensWhole(t *testing.T) {
-	for _, release := range []string{"bf47705", "a2363dc"} {
+	for _, release := range []string{"bf47705", "a2363dc", "eacab0f"} {
 		t.Run(release, func(t *testing.T) {
 			n := &testNode{t: t, dir: t.TempDir()}
 			if err := unpack(filepath.Join("testdata", release+".tar.gz"), n.dir); err != nil {
@@ -31,17 +31,51 @@ func TestADirectoryOfEachReleaseOpensWhole(t *testing.T) {
 			for range 2 {
 				n.start()
 				n.holdsTheRelease()
-				if release == "a2363dc" {
+				if release != "bf47705" {
 					n.holdsFormat2()
+				}
+				if release == "eacab0f" {
+					n.holdsFormat3()
 				}
 				n.stop()
 			}
-			// The index segments of format 1 are rebuilt in the background. Those of format 2 are used as they are.
-			if now := sealedSegments(t, n.dir); release == "a2363dc" && !slices.Equal(now, sealed) {
+			// The index segments of format 1 are rebuilt in the background. Later ones are used as they are.
+			if now := sealedSegments(t, n.dir); release != "bf47705" && !slices.Equal(now, sealed) {
 				t.Errorf("the sealed segments were %v, and are %v", sealed, now)
 			}
 		})
 	}
+}
+
+// TestBackupOfFormat3Restores restores the backup in the fixture's object store into a new node.
+func TestBackupOfFormat3Restores(t *testing.T) {
+	old := t.TempDir()
+	if err := unpack(filepath.Join("testdata", "eacab0f.tar.gz"), old); err != nil {
+		t.Fatal(err)
+	}
+	n := &testNode{t: t, dir: t.TempDir(), options: Options{Restore: Restore{From: filepath.Join(old, "objects")}}}
+	n.start()
+	if got := n.partitionValues("plain", 2); len(got) != 200 || got[199] != "plain-2-5-40" {
+		t.Errorf("plain-2 has %d records %.200v", len(got), got)
+	}
+	n.holdsFormat2()
+	n.holdsFormat3()
+}
+
+func (n *testNode) holdsFormat3() {
+	n.t.Helper()
+	n.expectRegistry("", "GET /subjects/orders-value/versions/1", "", `\"name\":\"item\"`)
+	n.finds("orders", "item:coffee", "0-1")
+	values := n.valuesAfter("cold", 0, 0) // the first ones are only in the object store
+	for i, value := range values {
+		if !strings.Contains(value, fmt.Sprintf("request %d of", i+1)) {
+			n.t.Fatalf("offset %d of the tiered topic has %s", i, value)
+		}
+	}
+	if len(values) != 60 {
+		n.t.Errorf("the tiered topic has %d records, want 60", len(values))
+	}
+	n.finds("cold", "ms:(20 OR 590)", "0-1", "0-58")
 }
 
 // sealedSegments lists the segment files of the sealed index chunks. There must be some.
@@ -137,10 +171,16 @@ func (n *testNode) holdsTheRelease() {
 }
 
 // partitionValues is what a consumer gets that reads a partition of this node from its start.
-func (n *testNode) partitionValues(topic string, partition int32) (values []string) {
+func (n *testNode) partitionValues(topic string, partition int32) []string {
+	n.t.Helper()
+	return n.valuesAfter(topic, partition, n.b.host.Get(hosting.Key{Topic: n.topicID(topic), Number: partition}).Replica.Offsets().Start)
+}
+
+// valuesAfter returns the values from an offset up to the high watermark.
+func (n *testNode) valuesAfter(topic string, partition int32, from int64) (values []string) {
 	n.t.Helper()
 	c, id := n.raw(), n.topicID(topic)
-	for from := n.b.host.Get(hosting.Key{Topic: id, Number: partition}).Replica.Offsets().Start; ; {
+	for {
 		got := c.ask(fetchRequest(topic, id, partition, from), 12).(*kmsg.FetchResponse).Topics[0].Partitions[0]
 		if got.ErrorCode != 0 {
 			n.t.Fatalf("fetch %s-%d at %d: code %d", topic, partition, from, got.ErrorCode)

@@ -42,7 +42,23 @@ if "$chronik" tenant --help >/dev/null 2>&1; then
   seq 2 | "$chronik" produce plain --tenant shop --partition 0 -b "$dir/admin.sock"
 fi
 
-sleep 20 # for compaction and sealing
+if "$chronik" schema --help >/dev/null 2>&1; then
+  format3=1
+  echo '{"type":"record","name":"Order","fields":[{"name":"item","type":"string"}]}' >"$dir/order.avsc"
+  "$chronik" schema register orders-value "$dir/order.avsc"
+  rm "$dir/order.avsc"
+  "$chronik" topic create orders --partitions 1 -c retention.ms=-1 -c search.enable=true
+  printf '{"item":"%s"}\n' tea coffee | "$chronik" produce orders --schema orders-value
+  "$chronik" topic create cold --partitions 1 -c retention.ms=-1 -c search.enable=true -c remote.storage.enable=true \
+    -c segment.bytes=1500 -c local.retention.bytes=0 -c file.delete.delay.ms=0
+  for i in 0 1 2 3; do requests $((i * 15 + 1)) $((i * 15 + 15)) | produce -t cold; done
+fi
+
+sleep 20 # for compaction, sealing and uploads
+if [[ -n ${format3-} ]]; then
+  [[ ! -e $dir/log/cold-0/00000000000000000000.log ]] # only the object store has the first records
+  "$chronik" backup now
+fi
 kill $node && wait $node
 grep -rq '"sealed"' "$dir/index"
 tar -C "$dir" --sort=name --owner=0 --group=0 --numeric-owner -cf - . | gzip -9 >"$archive"
