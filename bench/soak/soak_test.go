@@ -29,14 +29,13 @@ func TestWhatSlicesAllow(t *testing.T) {
 	together := sliceOf("a", 12, 0, 0)
 	together.clusters = 4
 	for want, ledger := range map[string][]slice{
-		"took 5.0 hours by the clock":      {sliceOf("a", 2, 0, 0), together},
-		"less than 833 s of gaps (99.86 %": {sliceOf("a", 5, 0, 0), sliceOf("b", 100, 0, 0), sliceOf("a", 3, 0, 0)},
-		"that takes 12 such hours":         {sliceOf("a", 11, 0, 0)},
-		"So 99.9 % holds":                  {sliceOf("a", 12, 0, 0)},
-		"and 1.0 cluster hours":            {sliceOf("a", 100, 0, 0), sliceOf("a", 5, 0, 1), sliceOf("a", 1, 0, 0)},
-		"it has no hours":                  {sliceOf("a", 100, 0, 1)},
-		"costs more than it allows":        {sliceOf("a", 168, 600, 0)},
-		`"kill" 0 times`:                   {{commit: "a", clusters: 1, hours: 100}},
+		"took 5.0 hours by the clock": {sliceOf("a", 2, 0, 0), together},
+		"ran for 8.0 cluster hours":   {sliceOf("a", 5, 0, 0), sliceOf("b", 100, 0, 0), sliceOf("a", 3, 0, 0)},
+		"would cost about 58 s":       {sliceOf("a", 11, 0, 0)},
+		"ran for 1.0 cluster hours":   {sliceOf("a", 100, 0, 0), sliceOf("a", 5, 0, 1), sliceOf("a", 1, 0, 0)},
+		"it has no hours":             {sliceOf("a", 100, 0, 1)},
+		"the machine would add 600 s": {sliceOf("a", 168, 600, 0)},
+		`"kill" 0 times`:              {{commit: "a", clusters: 1, hours: 100}},
 	} {
 		path := filepath.Join(t.TempDir(), "soak.tsv")
 		if err := writeLedger(path, ledger); err != nil {

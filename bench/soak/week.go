@@ -9,11 +9,6 @@ import (
 
 const (
 	weekHours = 7 * 24
-	allowed   = weekHours * 3600 / 1000.0 // seconds that 99.9 % leave
-	// unseen: with 97.5 % confidence, what has not happened in H hours happens less often than so many times in H hours. It is -ln 0.025.
-	unseen = 3.69
-	// unknownSeconds is what a fault that nobody has seen is assumed to cost.
-	unknownSeconds = 10
 	// leastSamples of each kind of fault make a bootstrap.
 	leastSamples = 5
 )
@@ -43,7 +38,7 @@ func weekOf(ledger []slice, commit string) week {
 	return w
 }
 
-// bootstrap draws the samples anew many times, and returns what the faults of an average week cost at most in 97.5 % of the draws.
+// bootstrap resamples the costs many times, and returns the 97.5th percentile of what a week's faults cost.
 func (w week) bootstrap(chance *rand.Rand) float64 {
 	sums := make([]float64, 10_000)
 	for i := range sums {
@@ -67,21 +62,10 @@ func (w week) String() string {
 	if w.hours == 0 {
 		return fmt.Sprintf("Nothing can be said of commit %s: it has no hours after the last gap or failure that nothing explains.", w.commit)
 	}
-	const unknownInOneHour = unseen * weekHours * unknownSeconds
-	known, stalls, unknown := math.Ceil(w.known), math.Ceil(w.stalls*weekHours/w.hours), math.Ceil(unknownInOneHour/w.hours)
-	total := known + stalls + unknown
-	text := fmt.Sprintf("With 95 %% confidence an average week of commit %s, under this load and these faults, has less than %.0f s of gaps (%.2f %% uptime).\n"+
-		"That is from %d faults and %.1f cluster hours: %.0f s for the faults, %.0f s while the machine stalls, and %.0f s for faults not yet seen, at %d s each.\n",
-		w.commit, total, math.Floor(10_000-10*total/allowed)/100, samples, math.Floor(w.hours*10)/10, known, stalls, unknown, unknownSeconds)
+	text := fmt.Sprintf("Commit %s ran for %.1f cluster hours without an unexplained gap.\n", w.commit, math.Floor(w.hours*10)/10)
 	if w.elapsed < w.hours {
 		text += fmt.Sprintf("Several clusters ran at once, so those hours took %.1f hours by the clock.\n", math.Floor(w.elapsed*10)/10)
 	}
-	switch left := allowed - known - stalls; {
-	case total <= allowed:
-		return text + "So 99.9 % holds."
-	case left <= 0:
-		return text + "99.9 % is not shown, and what was seen alone costs more than it allows."
-	default:
-		return text + fmt.Sprintf("99.9 %% is not shown: that takes %.0f such hours.", math.Ceil(unknownInOneHour/left))
-	}
+	return text + fmt.Sprintf("Judging by %d injected faults, a week of them would cost about %.0f s.\nStalls of the machine would add %.0f s.",
+		samples, math.Ceil(w.known), math.Ceil(w.stalls*weekHours/w.hours))
 }

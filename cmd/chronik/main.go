@@ -138,7 +138,7 @@ func onlyServe(args []string) []kong.Option {
 func newParser(c *cli, stdout, stderr io.Writer, more ...kong.Option) *kong.Kong {
 	parser, err := kong.New(c, append(append(readers(), more...),
 		kong.Name("chronik"),
-		kong.Description("A Kafka-compatible streaming broker in one binary.\n\nStart one with `chronik serve`; any Kafka client can use it at 127.0.0.1:9092."),
+		kong.Description("A Kafka-compatible streaming broker whose topics you can search, in one binary.\n\nStart one with `chronik serve`; any Kafka client can use it at 127.0.0.1:9092."),
 		kong.DefaultEnvars("CHRONIK"),
 		kong.Vars{"stop_wait": defaultStopWait()},
 		kong.Writers(stdout, stderr),

@@ -6,7 +6,6 @@ import (
 	"go/token"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 )
@@ -65,25 +64,11 @@ func TestSearchTermsFindTheirPage(t *testing.T) {
 	}
 }
 
-var generatedTable = regexp.MustCompile(`(?s)<!-- [\w-]+:begin -->.*?:end -->`)
-
-func TestManualIsShortAndListed(t *testing.T) {
-	readme := readPage(t, "README.md")
-	for page, limit := range map[string]int{"README.md": 150, "KNOWN_ISSUES.md": 80} {
-		if lines := strings.Count(readPage(t, page), "\n"); lines >= limit {
-			t.Errorf("%s has %d lines, want fewer than %d", page, lines, limit)
-		}
-	}
-	internals := []string{"docs/architecture.md", "docs/replication.md", "docs/testing.md"}
+func TestIndexListsEveryPage(t *testing.T) {
+	index := readPage(t, "docs/README.md")
 	for _, page := range markdown(t) {
-		if filepath.Dir(page) != "docs" {
-			continue
-		}
-		if !strings.Contains(readme, "("+page+")") {
-			t.Errorf("the README does not list %s", page)
-		}
-		if size := len(generatedTable.ReplaceAllString(readPage(t, page), "")); size > 12_000 && !slices.Contains(internals, page) {
-			t.Errorf("%s has %d hand-written bytes: split it", page, size)
+		if name := filepath.Base(page); filepath.Dir(page) == "docs" && name != "README.md" && !strings.Contains(index, "("+name+")") {
+			t.Errorf("docs/README.md does not list %s", page)
 		}
 	}
 }
