@@ -24,14 +24,14 @@ type Metadata interface {
 	CheckReplicas(tenant string, more int) error
 }
 
-// Options are what a Service may touch. All except CheckStore are required.
+// Options are what a Service may touch. All except AwaitReplicas and CheckStore are required.
 type Options struct {
 	NodeID   int32
 	Meta     Metadata
 	Settings *settings.Settings
 	// Reconcile returns when this node's replicas and settings match the committed metadata.
 	Reconcile func()
-	// AwaitReplicas waits for the new replicas of a topic that Reconcile has only queued.
+	// Deprecated: AwaitReplicas is not called, because Reconcile creates the replicas.
 	AwaitReplicas func(ctx context.Context, topic uuid.ID)
 	// LimitReached is called when a limit of a tenant rejects a change.
 	LimitReached func(tenant, limit string)

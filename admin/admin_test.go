@@ -36,8 +36,7 @@ func newWorld(t *testing.T, level uint16) *world {
 	config.Follow(w.Image)
 	w.Service = New(Options{
 		NodeID: 1, Meta: w, Settings: config, Reconcile: config.Reload, Logger: slog.New(slog.DiscardHandler),
-		AwaitReplicas: func(context.Context, uuid.ID) {},
-		LimitReached:  func(tenant, limit string) { w.limits = append(w.limits, tenant+" "+limit) },
+		LimitReached: func(tenant, limit string) { w.limits = append(w.limits, tenant+" "+limit) },
 	})
 	return w
 }

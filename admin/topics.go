@@ -270,7 +270,7 @@ func (b *Batch) createTopic(ctx context.Context, cmd *raftmeta.CreateTopic) (*ra
 		}
 		return planned, nil
 	}
-	result, err := b.commit(ctx, cmd.ID, cmd)
+	result, err := b.commit(ctx, cmd)
 	if err != nil {
 		return nil, err
 	}
@@ -278,12 +278,11 @@ func (b *Batch) createTopic(ctx context.Context, cmd *raftmeta.CreateTopic) (*ra
 	return result.Topic, nil
 }
 
-func (b *Batch) commit(ctx context.Context, topic uuid.ID, cmd raftmeta.Command) (raftmeta.Result, error) {
+func (b *Batch) commit(ctx context.Context, cmd raftmeta.Command) (raftmeta.Result, error) {
 	result, err := b.s.o.Meta.Propose(ctx, cmd)
 	switch {
 	case err == nil:
 		b.s.o.Reconcile()
-		b.s.o.AwaitReplicas(ctx, topic)
 	case errors.Is(err, raftmeta.ErrTenantFull):
 		b.s.o.LimitReached(b.tenant, raftmeta.LimitPartitions)
 	}
@@ -299,7 +298,7 @@ func (b *Batch) AddPartitions(ctx context.Context, name string, total int, assig
 			err, counted = b.count(len(cmd.Assignments)), true
 		}
 		if err == nil && !b.dryRun {
-			_, err = b.commit(ctx, cmd.ID, cmd)
+			_, err = b.commit(ctx, cmd)
 		}
 		return err
 	})

@@ -262,7 +262,7 @@ func (b *Broker) initServices(background, requests context.Context) (err error) 
 	b.host = hosting.New(background, hosting.Options{
 		NodeID: b.nodeID, Epoch: b.brokerEpoch.Load, Meta: b.meta, Settings: b.settings, LogDir: b.logDirPath, Logs: b.logs, Losses: b.losses,
 		Link: b.cluster.Peers().Link, OutOfTouch: b.cluster.OutOfTouch, Deadlines: b.deadlines, Tasks: &b.tasks,
-		Turns: b.budget.Turns, Now: b.now, Logger: b.logger, Registerer: b.options.Registry,
+		Now: b.now, Logger: b.logger, Registerer: b.options.Registry,
 	})
 	if b.tier, err = b.newTier(); err != nil {
 		return err

@@ -11,7 +11,9 @@ import (
 
 func TestALargeTenantOverflowsIntoAnotherStream(t *testing.T) {
 	const each = mainReplicas + 10
-	r := newSharedRig(t)
+	r := newRig(t)
+	r.commit(&raftmeta.RaiseFeatureLevel{Level: raftmeta.ComparisonLevel})
+	r.commit(&raftmeta.PutTenant{Tenant: raftmeta.Tenant{Name: "acme"}})
 	expect := func(want map[streamKey]int) {
 		t.Helper()
 		r.Registered()

@@ -10,13 +10,13 @@
 //
 // # Goroutines
 //
-// Run starts one each for the reconciler, its queue of new replicas, ISR changes, corruption reports and the contact
-// with the controller, and one per fetch stream. All end with its context.
+// Run starts one each for the reconciler, ISR changes, corruption reports and the contact with the
+// controller, and one per fetch stream. All end with its context.
 //
 // # Locks
 //
 // reconciler.mu is held for a whole reconciliation, including disk I/O. Below it come fetchers.mu, replicaSet.mu,
-// creations.mu, Losses.mu and isrKeeper.mu, which are never nested.
+// Losses.mu and isrKeeper.mu, which are never nested.
 package hosting
 
 import (
@@ -51,7 +51,7 @@ type Options struct {
 	OutOfTouch func() bool                        // whether others may lead by now what this node leads; see cluster.Node
 	Deadlines  *deadline.Queue
 	Tasks      *tasks.Group
-	Turns      *budget.Turns // says whose new replicas are paced; nil for none
+	Turns      *budget.Turns // Deprecated: it has no effect.
 
 	Now        func() time.Time
 	Logger     *slog.Logger
@@ -106,7 +106,6 @@ func New(life context.Context, o Options) *Host {
 	h.reconciler = &reconciler{
 		self: self, logs: o.Logs, replicas: replicas, losses: o.Losses, fetchers: h.fetchers, isr: h.isr,
 		deadlines: o.Deadlines, tasks: o.Tasks, sub: o.Meta.Subscribe(), current: make(chan struct{}),
-		turns: o.Turns, creations: newCreations(),
 	}
 	h.contact.Store(newContact())
 	h.register(o.Registerer)
@@ -119,7 +118,6 @@ func (h *Host) Run(ctx context.Context) error {
 	work.Go(func() error { return h.isr.run(ctx) })
 	work.Go(func() error { return h.reconciler.run(ctx) })
 	work.Go(func() error { return h.reconciler.watchDamage(ctx) })
-	work.Go(func() error { return h.reconciler.runCreations(ctx) })
 	work.Go(func() error { return h.watchTouch(ctx) })
 	err := work.Wait()
 	h.fetchers.wait()
@@ -133,13 +131,13 @@ func (h *Host) Begin(indexes Indexes) { h.reconciler.begin(indexes) }
 func (h *Host) Registered() { h.reconciler.everythingNow() }
 
 // CatchUp makes the node match everything that was committed before the call. A handler that has proposed a change
-// calls it before it responds, so that the change is in effect here. New replicas also need AwaitReplicas.
+// calls it before it responds, so that the change is in effect here.
 func (h *Host) CatchUp() { h.reconciler.catchUp() }
 
-// AwaitReplicas waits, after CatchUp, until this node has created its replicas of a topic, or ctx ends.
-func (h *Host) AwaitReplicas(ctx context.Context, topic uuid.ID) {
-	h.reconciler.creations.await(ctx, topic)
-}
+// AwaitReplicas returns at once.
+//
+// Deprecated: CatchUp creates the replicas.
+func (h *Host) AwaitReplicas(context.Context, uuid.ID) {}
 
 // Find returns the replica of a partition, or why there is none; both are nil if it was never tried.
 func (h *Host) Find(key Key) (*Partition, error) { return h.replicas.find(key) }

@@ -8,7 +8,6 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
-	"github.com/chronik-stream/chronik/internal/limits/lowprio"
 	"github.com/chronik-stream/chronik/partition/core"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
@@ -89,9 +88,7 @@ func (k *isrKeeper) propose(ctx context.Context, list []*Partition) {
 		}
 		return core.BrokerEpoch(known.Epoch), known.State == raftmeta.Active
 	}
-	var scan lowprio.Scan
 	for _, h := range list {
-		scan.Next()
 		change, due := h.Replica.ProposeISR(k.now(), k.settings.Broker().ReplicaLagTimeMax, broker)
 		if !due {
 			continue

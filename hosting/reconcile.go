@@ -11,7 +11,6 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/deadline"
-	"github.com/chronik-stream/chronik/internal/limits/budget"
 	"github.com/chronik-stream/chronik/internal/tasks"
 	"github.com/chronik-stream/chronik/internal/uuid"
 	"github.com/chronik-stream/chronik/partition"
@@ -33,8 +32,6 @@ type reconciler struct {
 	deadlines *deadline.Queue
 	tasks     *tasks.Group
 	sub       *raftmeta.Subscription
-	turns     *budget.Turns
-	creations *creations
 
 	suspectReason string        // why the directory of the logs may lack records; empty if it is the one that this node had
 	indexes       Indexes       // there from begin on
@@ -140,9 +137,9 @@ func (r *reconciler) everything(img *raftmeta.Image) {
 	_ = work.Wait() // a partition that fails is logged, and stays without a replica
 }
 
-// topic makes this node hold its share of a topic, except for the new replicas that it queues; see creations.
+// topic makes this node hold its share of a topic.
 func (r *reconciler) topic(img *raftmeta.Image, t *raftmeta.Topic) {
-	cfg, shared := r.settings.Topic(t), r.turns.Shared(t.Tenant)
+	cfg := r.settings.Topic(t)
 	var work errgroup.Group
 	work.SetLimit(parallelOpens) // new directories are synced together
 	for i := range t.Partitions {
@@ -151,7 +148,7 @@ func (r *reconciler) topic(img *raftmeta.Image, t *raftmeta.Topic) {
 			r.moved(t, key)
 			continue
 		}
-		if r.matches(img, t, key, cfg) || shared && r.queueIfNew(t, key) {
+		if r.matches(img, t, key, cfg) {
 			continue
 		}
 		work.Go(func() error {

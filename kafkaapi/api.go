@@ -114,7 +114,6 @@ type API struct {
 	txns    *txn.Coordinator
 
 	memory         *budget.Pool // nil for no limit
-	turns          *budget.Turns
 	schemas        *schemas.Registry
 	sessions       *fetchSessions
 	peerSessions   *fetchSessions
@@ -150,14 +149,14 @@ func New(life context.Context, o Options) *API {
 	}
 	a.admin = admin.New(admin.Options{
 		NodeID: o.NodeID, Meta: o.Meta, Settings: o.Settings,
-		Reconcile: o.Host.CatchUp, AwaitReplicas: o.Host.AwaitReplicas,
+		Reconcile:    o.Host.CatchUp,
 		LimitReached: o.Quotas.Rejected, CheckStore: o.Tier.CheckStore, Logger: o.Logger,
 	})
 	a.sessions = newFetchSessions(a.now, func() int { return a.settings.Broker().FetchSessionSlots })
 	a.peerSessions = newFetchSessions(a.now, func() int { return maxPeerSessions })
 	a.schemas = o.Schemas
 	if o.Budget != nil {
-		a.memory, a.turns = o.Budget.Memory, o.Budget.Turns
+		a.memory = o.Budget.Memory
 		a.sessions.memory = o.Budget.NewPool("fetch_session_bytes", o.Budget.Process.ScalableBytes()/32)
 	}
 	a.producerIDs = newProducerIDs(a.reserveProducerIDs)

@@ -8,7 +8,6 @@ import (
 
 	"github.com/chronik-stream/chronik/admin"
 	"github.com/chronik-stream/chronik/internal/config"
-	"github.com/chronik-stream/chronik/internal/limits/lowprio"
 	"github.com/chronik-stream/chronik/internal/uuid"
 	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/wire"
@@ -26,13 +25,7 @@ type estimate struct {
 	bytes   int64
 	encoded int64 // of bytes, about what the encoded response takes
 	limit   int64
-	adds    int
-	scan    *lowprio.Scan // nil unless the estimate is long and its tenant floods the node
 }
-
-// longEstimate is the number of additions after which a flooding tenant's estimate goes on in short steps. It comes
-// before the request's turn, so nothing else throttles it.
-const longEstimate = 1024
 
 // What the parts of a response take, as structs and encoded.
 const (
@@ -55,10 +48,6 @@ func (a *API) estimate(r *wire.Request, add func(*estimate)) (memory, encoded in
 
 // add counts entries of a response, and texts in them.
 func (e *estimate) add(entries int, texts ...string) {
-	if e.adds++; e.adds == longEstimate && e.api.turns.Flooding(e.tenant) {
-		e.scan = new(lowprio.Scan)
-	}
-	e.scan.Next()
 	e.bytes += entryBytes * int64(entries)
 	e.encoded += entryBytes / 8 * int64(entries)
 	for _, text := range texts {

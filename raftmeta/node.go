@@ -98,9 +98,6 @@ func Open(o Options) (*Node, error) {
 	}
 	n.proposals = newProposals(n.Image, n.commit, n.appliedHere, n.metrics, o.inFlight)
 	n.proposals.admission, n.proposals.disk = newAdmission(n.Image, o.Budget), disk
-	if o.Budget != nil {
-		n.proposals.turns = o.Budget.Turns
-	}
 	return n, nil
 }
 

@@ -11,7 +11,6 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/chronik-stream/chronik/internal/invariant"
-	"github.com/chronik-stream/chronik/internal/limits/budget"
 	"github.com/chronik-stream/chronik/internal/limits/fair"
 )
 
@@ -55,7 +54,6 @@ type proposals struct {
 	metrics   *metrics
 	admission *admission
 	disk      *diskSpace
-	turns     *budget.Turns
 	room      *fair.Pool // bytes
 	senders   sync.WaitGroup
 
@@ -85,7 +83,6 @@ func (p *proposals) propose(ctx context.Context, cmd Command) (Result, error) {
 		p.metrics.rejected.Inc()
 		return Result{}, err
 	}
-	p.turns.PaceChange(ctx, one.tenant, max(int64(len(command)), one.growth.heapBytes()))
 	written, err := p.disk.admit(ctx, one.tenant, cmd, int64(len(command)), one.growth)
 	if err != nil {
 		p.admission.release(one.tenant, one.growth)

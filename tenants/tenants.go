@@ -22,7 +22,6 @@ import (
 	"github.com/chronik-stream/chronik/hosting"
 	"github.com/chronik-stream/chronik/httpapi"
 	"github.com/chronik-stream/chronik/internal/limits/budget"
-	"github.com/chronik-stream/chronik/internal/limits/lowprio"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -104,10 +103,10 @@ func (k *Keeper) Run(ctx context.Context) error {
 func (k *Keeper) look(ctx context.Context) {
 	img := k.o.Meta.Image()
 	stored, indexed := map[string]int64{}, map[string]int64{}
-	limited, scan := false, new(lowprio.Scan)
+	limited := false
 	k.indexes.nextRound()
 	for t := range img.Tenants() {
-		stored[t.Name], indexed[t.Name] = k.storedHere(img, t.Name, scan)
+		stored[t.Name], indexed[t.Name] = k.storedHere(img, t.Name)
 		_, storage := t.Limits[raftmeta.LimitStorageBytes]
 		_, connections := t.Limits[raftmeta.LimitConnections]
 		limited = limited || storage || connections
@@ -116,7 +115,7 @@ func (k *Keeper) look(ctx context.Context) {
 		}
 	}
 	if len(stored) > 0 { // the default tenant has no limits, but it shares the disk with the others
-		_, indexed[""] = k.storedHere(img, "", scan)
+		_, indexed[""] = k.storedHere(img, "")
 	}
 	k.stored.Store(&stored)
 	k.o.Budget.SetIndexBytes(indexed)
@@ -129,7 +128,7 @@ func (k *Keeper) look(ctx context.Context) {
 
 // storedHere counts a partition's log where it is led, and its search index on every node that has one: the followers
 // usually do, and the leader does not.
-func (k *Keeper) storedHere(img *raftmeta.Image, tenant string, scan *lowprio.Scan) (bytes, ofIndexes int64) {
+func (k *Keeper) storedHere(img *raftmeta.Image, tenant string) (bytes, ofIndexes int64) {
 	now := k.o.Now()
 	for t := range img.Topics(tenant) {
 		for i := range t.Partitions {
@@ -137,7 +136,6 @@ func (k *Keeper) storedHere(img *raftmeta.Image, tenant string, scan *lowprio.Sc
 			if h == nil {
 				continue
 			}
-			scan.Next()
 			ofIndexes += k.indexes.of(h.Key, now)
 			if t.Partitions[i].Leader == k.o.NodeID {
 				bytes += h.StoredBytes(img.Tier(t.ID, int32(i)))

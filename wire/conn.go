@@ -45,7 +45,6 @@ type conn struct {
 	endTurn  func(int64)    // of the request at hand, if it is large; see budget.Turns
 	turnUsed int64          // the memory of that request, which another goroutine may release before the turn ends
 	activeAt time.Time      // see noteActive
-	paced    bool           // see paceOnce
 
 	out replyWriter // belongs to who has set writing
 
@@ -215,7 +214,6 @@ func (c *conn) request(frame []byte) (end *closeError) {
 	if err != nil {
 		return r.rejected(closedBadRequest, err)
 	}
-	c.paceOnce(r)
 	if end := r.decode(&api.API, body); end != nil {
 		return end
 	}

@@ -57,11 +57,3 @@ func (c *conn) noteActive(r *Request) {
 		c.srv.turns.Active(r.tenant)
 	}
 }
-
-// paceOnce counts the connection against its tenant, which is first known with the request after authentication.
-func (c *conn) paceOnce(r *Request) {
-	if r.tenant != "" && !c.paced {
-		c.paced = true
-		c.srv.turns.PaceConnection(c.readCtx, r.tenant)
-	}
-}

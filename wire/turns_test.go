@@ -51,27 +51,3 @@ func TestRequestsOfAClientThatHasLeft(t *testing.T) {
 		})
 	}
 }
-
-func TestReconnectingInAFloodIsPaced(t *testing.T) {
-	node := smallNode()
-	authenticate := func(r *Request) {
-		r.UpdateSession(func(s *Session) { s.Tenant = "greedy" })
-		echo(r)
-	}
-	bubble(t, Options{Budget: node}, authenticate, func(t *testing.T, b *bubbled) {
-		held, err := node.Memory.Reserve("greedy", node.Memory.Largest()*3/4)
-		testutil.Must(t, err)
-		defer held.Release()
-		node.Turns.Active("quiet")
-		began := time.Now()
-		for range 31 {
-			client := b.dial()
-			client.send(heartbeats(0, 5))
-			client.expectEcho(0, 5)
-			testutil.Must(t, client.nc.Close())
-		}
-		if took := time.Since(began); took != time.Second {
-			t.Errorf("31 connections took %v, want 11 at once and then 20 a second, whatever they send", took)
-		}
-	})
-}

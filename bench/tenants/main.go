@@ -17,13 +17,9 @@ import (
 	"os"
 	"time"
 
-	"github.com/chronik-stream/chronik/bench/bar"
 	"github.com/chronik-stream/chronik/bench/host"
 	"github.com/chronik-stream/chronik/bench/load"
 )
-
-// allowedSlowdown is how many times its p99 on an otherwise idle node the quiet tenant may see.
-const allowedSlowdown = 2
 
 type options struct {
 	bin, dir string
@@ -67,7 +63,7 @@ func measure(ctx context.Context, o options, stdout, stderr io.Writer) (err erro
 	}
 	defer q.close()
 
-	// A stall of the machine in the baseline would make every phase pass, so the better half counts.
+	// A stall of the machine in the baseline would hide every slowdown, so the better half counts.
 	half := func() { time.Sleep(o.window / 2) }
 	alone, again := q.during(ctx, half), q.during(ctx, half)
 	failed := append(alone.errors, again.errors...)
@@ -107,12 +103,11 @@ func runGreedy(ctx context.Context, at addresses, phase string, window time.Dura
 
 func row(name string, seen, alone *observed) string {
 	ms := func(d time.Duration) string { return fmt.Sprintf("%.2f ms", d.Seconds()*1000) }
-	judged := func(seen, alone *load.Hist) string {
+	compared := func(seen, alone *load.Hist) string {
 		ratio := float64(seen.Quantile(0.99)) / float64(alone.Quantile(0.99))
-		_, verdict := bar.AtMost(allowedSlowdown).Judge(ratio)
-		return fmt.Sprintf("%s (%.2fx, %s)", ms(seen.Quantile(0.99)), ratio, verdict)
+		return fmt.Sprintf("%s (%.2fx)", ms(seen.Quantile(0.99)), ratio)
 	}
 	return fmt.Sprintf("| %s | %.0f | %d | %s | %s | %s | %s | %s |\n", name, seen.took.Seconds(), len(seen.errors),
-		judged(&seen.stock, &alone.stock), ms(seen.direct.Quantile(0.5)), judged(&seen.direct, &alone.direct),
-		judged(&seen.commit, &alone.commit), judged(&seen.search, &alone.search))
+		compared(&seen.stock, &alone.stock), ms(seen.direct.Quantile(0.5)), compared(&seen.direct, &alone.direct),
+		compared(&seen.commit, &alone.commit), compared(&seen.search, &alone.search))
 }

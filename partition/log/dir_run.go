@@ -10,7 +10,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/chronik-stream/chronik/internal/deadline"
-	"github.com/chronik-stream/chronik/internal/limits/lowprio"
 )
 
 const (
@@ -68,7 +67,7 @@ func (d *Dir) runMaintenance(ctx context.Context) {
 			d.commits.retryBlocked()
 			d.writeback.expire()
 			d.forgetExpectedFiles()
-			err = d.checkSpaceWith(new(lowprio.Scan))
+			err = d.checkSpace()
 		case <-checkpoint.C:
 			err = errors.Join(d.advanceLagging(ctx), d.writeChanged())
 		case <-retention.C:

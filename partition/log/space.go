@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 
 	"github.com/chronik-stream/chronik/internal/limits/budget"
-	"github.com/chronik-stream/chronik/internal/limits/lowprio"
 	"github.com/chronik-stream/chronik/internal/vfs"
 	"github.com/chronik-stream/chronik/wire/record"
 )
@@ -44,10 +43,7 @@ type space struct {
 
 // checkSpace reads the free space. It rejects producers while that is below the reserve, and accepts them again when
 // there is a quarter more, so that it does not flap.
-func (d *Dir) checkSpace() error { return d.checkSpaceWith(nil) }
-
-// checkSpaceWith is checkSpace for a caller that holds no lock and can pause.
-func (d *Dir) checkSpaceWith(scan *lowprio.Scan) error {
+func (d *Dir) checkSpace() error {
 	if d.options.SoftFreeBytes < 0 {
 		d.space.reserve.Store(0)
 		return nil
@@ -70,7 +66,7 @@ func (d *Dir) checkSpaceWith(scan *lowprio.Scan) error {
 	if usage.Free >= usage.Total/sharedPart {
 		d.space.heavy.Store(nil)
 	} else if usage.Free >= limit || d.space.heavy.Load() == nil { // below the reserve, every write comes here
-		d.findHeavyTenants(usage, scan)
+		d.findHeavyTenants(usage)
 	}
 	return nil
 }

@@ -3,7 +3,6 @@ package log
 import (
 	"fmt"
 
-	"github.com/chronik-stream/chronik/internal/limits/lowprio"
 	"github.com/chronik-stream/chronik/internal/vfs"
 )
 
@@ -17,10 +16,9 @@ var errTenantShare = fmt.Errorf("%w: the rest is kept for tenants that store les
 
 // findHeavyTenants notes the tenants that take more of this disk than the average of all tenants on it. A tenant with
 // less than the free space is not why the disk is full.
-func (d *Dir) findHeavyTenants(usage vfs.Usage, scan *lowprio.Scan) {
+func (d *Dir) findHeavyTenants(usage vfs.Usage) {
 	sizes, total := map[string]int64{}, int64(0)
 	for _, l := range d.openLogs() {
-		scan.Next()
 		size := l.footprint(usage)
 		if _, counted := sizes[l.id.Tenant]; !counted && d.options.IndexBytes != nil && !usage.FewInodes {
 			size += d.options.IndexBytes(l.id.Tenant)

@@ -118,7 +118,7 @@ func TestTheScarceResourceDecidesWhichTenantIsHeavy(t *testing.T) {
 		must(t, err)
 	}
 	for _, fewInodes := range []bool{false, true} {
-		d.findHeavyTenants(vfs.Usage{Total: sharedDiskBytes, Free: 1, Inodes: 100, FewInodes: fewInodes}, nil)
+		d.findHeavyTenants(vfs.Usage{Total: sharedDiskBytes, Free: 1, Inodes: 100, FewInodes: fewInodes})
 		if d.isHeavy("many-files") != fewInodes || d.isHeavy("greedy") == fewInodes || d.isHeavy("quiet") {
 			t.Errorf("few inodes: %v; heavy tenants: %v", fewInodes, d.space.heavy.Load())
 		}

@@ -43,7 +43,6 @@ type Node struct {
 
 	options    Options
 	rejections *prometheus.CounterVec
-	retries    *retries
 	promised   atomic.Int64                     // see PromiseDisk
 	indexBytes atomic.Pointer[map[string]int64] // by tenant
 }
@@ -59,16 +58,16 @@ func New(o Options) *Node {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
-	n := &Node{Process: o.Process, options: o, retries: newRetries()}
+	n := &Node{Process: o.Process, options: o}
 	n.rejections = promauto.With(o.Registerer).NewCounterVec(prometheus.CounterOpts{
 		Name: "chronik_budget_rejections_total",
 		Help: "Reservations that a budget rejected. Rising: a tenant is at its share, or the node is too small.",
 	}, []string{"resource"})
 	n.Memory = n.NewPool("memory", o.Process.MemoryBytes/100*memoryPercent)
-	n.Turns = newTurns(n.Memory, n.retries, o.Process.CPUs)
+	n.Turns = newTurns(n.Memory, o.Process.CPUs)
 	promauto.With(o.Registerer).NewCounterFunc(prometheus.CounterOpts{
 		Name: "chronik_budget_throttle_seconds_total",
-		Help: "Delays of large requests and metadata changes on a shared node. Rising: a tenant is being throttled.",
+		Help: "Delays of large requests and searches on a shared node. Rising: a tenant is being throttled.",
 	}, func() float64 { return time.Duration(n.Turns.paused.Load()).Seconds() })
 	return n
 }

@@ -19,7 +19,6 @@ type Reporter struct {
 	now        func() time.Time
 	logger     *slog.Logger
 	rejections prometheus.Counter
-	retries    *retries
 
 	mu       sync.Mutex // guards loggedAt
 	loggedAt time.Time
@@ -36,7 +35,6 @@ func (n *Node) NewReporter(resource string, limit, used func() int64) *Reporter 
 	gauge("chronik_budget_used", "Reserved part of a budget of this node, in the unit of its resource.", used)
 	return &Reporter{
 		resource: resource, now: n.options.Now, logger: n.options.Logger, rejections: n.rejections.WithLabelValues(resource),
-		retries: n.retries,
 	}
 }
 
@@ -50,7 +48,6 @@ func (r *Reporter) Report(e *ExceededError) {
 	}
 	r.mu.Unlock()
 	r.rejections.Inc()
-	r.retries.noteRejection(e.Tenant)
 	if due {
 		r.logger.Warn("resource budget exceeded", "resource", r.resource, "tenant", e.Tenant,
 			"requested", e.Requested, "held", e.Held, "share", e.Share, "limit", e.Limit)

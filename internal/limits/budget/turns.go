@@ -10,11 +10,11 @@ import (
 const (
 	// TurnLength is the usual limit of a turn. A request that takes longer may be waiting instead of computing.
 	TurnLength = 100 * time.Millisecond
-	// turnPatience is the longest wait for a turn: half of the default request timeout of Kafka's clients.
-	turnPatience = 15 * time.Second
+	// maxTurnWait is the longest wait for a turn: half of the default request timeout of Kafka's clients.
+	maxTurnWait = 15 * time.Second
 	// overdueAfter is the wait after which a request no longer waits for pauses, only for other overdue requests.
 	// Otherwise the requests of a burst would give up together, and all run at once. It exceeds sharePause.
-	overdueAfter = turnPatience - 2*time.Second
+	overdueAfter = maxTurnWait - 2*time.Second
 	// sharePause is the least pause after turns that have used as much memory as a tenant may hold. That much garbage
 	// causes a collection, whose cost does not show in the length of the turns.
 	sharePause = 10 * time.Second
@@ -32,16 +32,13 @@ const (
 //
 // That is not enough against a flood, whose garbage keeps the collector running on every core. A tenant floods the
 // node if it holds more than half of its share of the memory while another tenant is active. Each of its turns is then
-// followed by a pause. So are those of a tenant that keeps retrying at a limit: a rejected request makes garbage too.
+// followed by a pause.
 //
 // The default tenant takes no turns. The methods are safe for concurrent use, and do nothing on a nil Turns.
 type Turns struct {
 	memory    *Pool
 	perTenant int
 	paused    atomic.Int64 // the sum of all pauses, as a Duration
-	retries   *retries
-
-	changes, connections *pacer
 
 	mu     sync.Mutex              // guards the fields below, and those of tenantTurns; it comes before Pool.mu
 	of     map[string]*tenantTurns // only tenants that have a turn or wait for one
@@ -61,11 +58,8 @@ type activity struct {
 	at     time.Time
 }
 
-func newTurns(memory *Pool, retries *retries, cpus int) *Turns {
-	return &Turns{
-		memory: memory, retries: retries, perTenant: max(cpus/2, 1),
-		of: map[string]*tenantTurns{}, changes: newPacer(), connections: newPacer(),
-	}
+func newTurns(memory *Pool, cpus int) *Turns {
+	return &Turns{memory: memory, perTenant: max(cpus/2, 1), of: map[string]*tenantTurns{}}
 }
 
 // Active notes that a tenant produces, consumes or searches. One call a second is enough.
@@ -79,16 +73,6 @@ func (t *Turns) Active(tenant string) {
 		t.recent[1] = t.recent[0]
 	}
 	t.recent[0] = activity{tenant, time.Now()}
-}
-
-// Shared reports whether another tenant is active, so that the bulk work of this one should be paced.
-func (t *Turns) Shared(tenant string) bool {
-	if t == nil || tenant == "" {
-		return false
-	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.otherActiveLocked(tenant)
 }
 
 // Flooding reports whether a tenant floods the node. Its requests of unknown cost should then take turns too.
@@ -109,12 +93,6 @@ func (t *Turns) Flooding(tenant string) bool {
 		own.crowdedAt = time.Now()
 	}
 	return time.Since(own.crowdedAt) < floodLinger
-}
-
-// throttled reports whether a pause follows the tenant's turns. Retries alone do not make its searches take turns:
-// a tenant whose producers are rejected must still be able to look at its data.
-func (t *Turns) throttled(tenant string) bool {
-	return t.Flooding(tenant) || t.Shared(tenant) && t.retries.retrying(tenant)
 }
 
 func (t *Turns) otherActiveLocked(tenant string) bool {
@@ -144,7 +122,7 @@ func (t *Turns) Take(ctx context.Context, tenant string, length time.Duration) (
 	}
 	finish := func() {
 		usedFor := time.Duration(float64(sharePause) * min(float64(own.used.Swap(0))/float64(t.memory.Largest()), 1))
-		if t.throttled(tenant) {
+		if t.Flooding(tenant) {
 			pause := max(pauseFactor*min(time.Since(began), length), usedFor)
 			t.paused.Add(int64(pause))
 			time.AfterFunc(pause, release)
@@ -154,14 +132,15 @@ func (t *Turns) Take(ctx context.Context, tenant string, length time.Duration) (
 	}
 	timer := time.AfterFunc(length, finish)
 	return func(bytes int64) {
-		if own.used.Add(bytes); timer.Stop() {
+		own.used.Add(bytes)
+		if timer.Stop() {
 			finish()
 		}
 	}
 }
 
 func (t *Turns) takeOverdue(ctx context.Context, tenant string, own *tenantTurns) (end func(int64)) {
-	if !acquire(ctx, own.overdue, turnPatience-overdueAfter) {
+	if !acquire(ctx, own.overdue, maxTurnWait-overdueAfter) {
 		t.leave(tenant)
 		return func(int64) {}
 	}
@@ -177,11 +156,11 @@ func (t *Turns) takeOverdue(ctx context.Context, tenant string, own *tenantTurns
 	}
 }
 
-func acquire(ctx context.Context, slots chan<- struct{}, patience time.Duration) bool {
+func acquire(ctx context.Context, slots chan<- struct{}, limit time.Duration) bool {
 	select {
 	case slots <- struct{}{}:
 		return true
-	case <-time.After(patience):
+	case <-time.After(limit):
 	case <-ctx.Done():
 	}
 	return false
@@ -195,7 +174,8 @@ func (t *Turns) join(tenant string) *tenantTurns {
 		own = &tenantTurns{taken: make(chan struct{}, t.perTenant), overdue: make(chan struct{}, 1)}
 		t.of[tenant] = own
 	}
-	if own.users++; t.memory.crowded(tenant) {
+	own.users++
+	if t.memory.crowded(tenant) {
 		own.crowdedAt = time.Now()
 	}
 	return own
@@ -204,7 +184,8 @@ func (t *Turns) join(tenant string) *tenantTurns {
 func (t *Turns) leave(tenant string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.of[tenant].users--; t.of[tenant].users == 0 {
+	t.of[tenant].users--
+	if t.of[tenant].users == 0 {
 		delete(t.of, tenant)
 	}
 }

@@ -10,7 +10,7 @@ import (
 
 func TestTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		all := newTurns(NewPool("memory", 1000), newRetries(), 4)
+		all := newTurns(NewPool("memory", 1000), 4)
 		after := func(ctx context.Context, tenant string) time.Duration {
 			began := time.Now()
 			all.Take(ctx, tenant, TurnLength)(0)
@@ -61,7 +61,7 @@ func TestPauseAfterTheTurnsOfAFlood(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				memory := NewPool("memory", 1000)
-				all := newTurns(memory, newRetries(), 2)
+				all := newTurns(memory, 2)
 				if _, err := memory.Reserve(c.tenant, c.holds); err != nil {
 					t.Fatal(err)
 				}
@@ -89,7 +89,7 @@ func TestPauseAfterTheTurnsOfAFlood(t *testing.T) {
 func TestThrottlingEndsAfterAFlood(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		memory := NewPool("memory", 1000)
-		all := newTurns(memory, newRetries(), 2)
+		all := newTurns(memory, 2)
 		burst, err := memory.Reserve("greedy", 700)
 		if err != nil {
 			t.Fatal(err)
@@ -107,51 +107,6 @@ func TestThrottlingEndsAfterAFlood(t *testing.T) {
 	})
 }
 
-func TestPauseAfterTheTurnsOfATenantThatRetries(t *testing.T) {
-	const work = 2 * time.Millisecond
-	for name, c := range map[string]struct {
-		rejected   string
-		rejections int
-		interval   time.Duration
-		idle       time.Duration // after the last rejection
-		active     string
-		pause      time.Duration
-	}{
-		"retries":            {"greedy", 20, 100 * time.Millisecond, 0, "quiet", pauseFactor * work},
-		"a few rejections":   {"greedy", 10, 0, 0, "quiet", 0},
-		"one a second":       {"greedy", 100, time.Second, 0, "quiet", 0},
-		"has stopped":        {"greedy", 10_000, 0, floodLinger, "quiet", 0},
-		"alone":              {"greedy", 100, 0, 0, "greedy", 0},
-		"the other retrying": {"quiet", 100, 0, 0, "quiet", 0},
-	} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				node := New(Options{Process: Process{MemoryBytes: 1 << 20, CPUs: 2}})
-				sessions := node.NewPool("sessions", 100)
-				for range c.rejections {
-					time.Sleep(c.interval)
-					if _, err := sessions.Reserve(c.rejected, 100); err == nil {
-						t.Fatal("a tenant got more than its share")
-					}
-				}
-				time.Sleep(c.idle)
-				node.Turns.Active(c.active)
-				end := node.Turns.Take(t.Context(), "greedy", TurnLength)
-				time.Sleep(work)
-				end(0)
-				began := time.Now()
-				if node.Turns.Take(t.Context(), "greedy", TurnLength)(0); time.Since(began) != c.pause {
-					t.Errorf("the next turn came after %v, want %v", time.Since(began), c.pause)
-				}
-				if node.Turns.Flooding("greedy") {
-					t.Error("the tenant's searches would take turns too")
-				}
-				synctest.Wait()
-			})
-		})
-	}
-}
-
 // The requests that fill a tenant's share all get a turn, spaced by the memory that they use.
 func TestAFloodIsSpreadOverTime(t *testing.T) {
 	for name, work := range map[string]time.Duration{"quick": 0, "longer than a turn": 2 * time.Millisecond} {
@@ -159,7 +114,7 @@ func TestAFloodIsSpreadOverTime(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				const requests = 10
 				memory := NewPool("memory", 1000)
-				all := newTurns(memory, newRetries(), 2)
+				all := newTurns(memory, 2)
 				if _, err := memory.Reserve("greedy", memory.Largest()); err != nil {
 					t.Fatal(err)
 				}
@@ -184,7 +139,7 @@ func TestAFloodIsSpreadOverTime(t *testing.T) {
 func TestOverdueRequestsRunOneAtATime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const work, requests = 30 * time.Millisecond, 100
-		all, began := newTurns(NewPool("memory", 1000), newRetries(), 2), time.Now()
+		all, began := newTurns(NewPool("memory", 1000), 2), time.Now()
 		defer all.Take(t.Context(), "greedy", time.Hour)(0)
 		waits := make(chan time.Duration, requests)
 		var handlers sync.WaitGroup
@@ -197,7 +152,7 @@ func TestOverdueRequestsRunOneAtATime(t *testing.T) {
 		}
 		handlers.Wait()
 		for i := range time.Duration(requests) {
-			if got, want := <-waits, min(overdueAfter+i*work, turnPatience); got != want {
+			if got, want := <-waits, min(overdueAfter+i*work, maxTurnWait); got != want {
 				t.Fatalf("request %d waited %v, want %v", i, got, want)
 			}
 		}

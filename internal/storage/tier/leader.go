@@ -50,24 +50,18 @@ func (l *leader) propose(ctx context.Context, cmd *raftmeta.AlterTier) error {
 // duty is one step of a leader's work. A nil duty means that there is nothing to do.
 type duty func(context.Context) error
 
-// backlog is what waits for an upload.
-type backlog struct {
-	bytes    int64
-	segments int
-}
-
 // due returns what the leader has to do next. trimmed is the start for which the manifest is known to list no expired
 // object. It makes no request to the store.
-func (l *leader) due(trimmed *int64) (_ duty, waiting backlog) {
+func (l *leader) due(trimmed *int64) (_ duty, waiting int64) {
 	tier := l.config.Tier
 	if l.head.HasRecords() && config.DeletesTier(l.topic.Config) {
-		return l.disable, backlog{}
+		return l.disable, 0
 	}
 	from, limit := l.uploadFrom(), int64(0)
 	if tier.Enabled && !tier.CopyDisabled {
 		segments, err := l.log.SegmentsFrom(from)
 		if err != nil {
-			return func(context.Context) error { return err }, backlog{}
+			return func(context.Context) error { return err }, 0
 		}
 		stable := l.offsets.LastStable
 		if mutant.On(mutant.TierPassesStable) {
@@ -83,18 +77,18 @@ func (l *leader) due(trimmed *int64) (_ duty, waiting backlog) {
 	case from < limit:
 		return func(ctx context.Context) error { return l.upload(ctx, from, limit) }, waiting
 	case l.head.Index.Name != "" && !config.Searchable(l.topic.Config):
-		return l.DropCatalog, backlog{}
+		return l.DropCatalog, 0
 	case l.head.HasRecords() && *trimmed != l.head.Start:
-		return func(ctx context.Context) error { return l.trim(ctx, trimmed) }, backlog{}
+		return func(ctx context.Context) error { return l.trim(ctx, trimmed) }, 0
 	}
-	return nil, backlog{}
+	return nil, 0
 }
 
 func (l *leader) uploadFrom() int64 { return max(l.head.End, l.log.StartOffset()) }
 
 // uploadLimit returns the end of the segments that are due for an upload, and their size. They are closed and below the
 // last stable offset, so the fate of each of their transactions is known.
-func uploadLimit(segments []log.Segment, stable int64, c config.TierConfig) (limit int64, waiting backlog) {
+func uploadLimit(segments []log.Segment, stable int64, c config.TierConfig) (limit int64, waiting int64) {
 	newer := int64(0)
 	for _, s := range segments {
 		newer += s.Bytes
@@ -106,7 +100,7 @@ func uploadLimit(segments []log.Segment, stable int64, c config.TierConfig) (lim
 		if !s.Closed || s.Next > stable || !byAge && !bySize {
 			break
 		}
-		limit, waiting = s.Next, backlog{waiting.bytes + s.Bytes, waiting.segments + 1}
+		limit, waiting = s.Next, waiting+s.Bytes
 	}
 	return limit, waiting
 }

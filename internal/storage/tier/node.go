@@ -93,7 +93,6 @@ type Node struct {
 	fileNames    atomic.Int64
 	diskBytes    func() int64
 	up, down     rate.Bucket
-	behind       atomic.Bool // uploads must run at full speed to catch up
 }
 
 // New makes a Node that uploads nothing before Run.

@@ -109,15 +109,11 @@ type draft struct {
 	epochs     epochs.History
 	sum        hash.Hash
 	views      []log.View
-	gently     func(io.Reader) io.Reader
-	buffer     []byte
 }
 
 // add verifies and notes batches that continue the object.
 func (d *draft) add(batches []byte) error {
-	if _, err := io.CopyBuffer(d.sum, d.gently(bytes.NewReader(batches)), d.buffer); err != nil {
-		return err
-	}
+	_, _ = d.sum.Write(batches) // a hash does not fail
 	for len(batches) > 0 {
 		b, rest, err := record.Next(batches)
 		if err == nil {
@@ -155,7 +151,7 @@ func (d *draft) finish() objstore.Body {
 				parts = append(parts, io.NewSectionReader(r.File, r.Off, r.Len))
 			}
 		}
-		return d.gently(io.MultiReader(append(parts, bytes.NewReader(encoded))...))
+		return io.MultiReader(append(parts, bytes.NewReader(encoded))...)
 	}}
 }
 
@@ -166,8 +162,6 @@ func (l *leader) putObject(ctx context.Context, from, limit int64) (extent, epoc
 	d := &draft{
 		extent:     extent{Name: newName(logFolder, l.seq(), "log"), From: from, Next: from, MaxTime: record.NoTimestamp},
 		blockBytes: n.sizes.block, aborted: map[int64]log.Aborted{}, epochs: l.head.Epochs, sum: md5.New(),
-		gently: func(r io.Reader) io.Reader { return &gentleReader{ctx: ctx, from: r, behind: &n.behind} },
-		buffer: make([]byte, 8<<10),
 	}
 	var piece []byte
 	for d.Next < limit && d.Bytes < n.sizes.object && len(d.views) < maxPieces && len(d.aborted) < maxAborted {

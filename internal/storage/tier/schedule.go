@@ -23,7 +23,6 @@ type scheduler struct {
 	jobs    map[*partition.Replica]*job
 	queue   fair.Queue[*job] // has each job at most once
 	running int
-	piledUp bool // at the last survey, a partition had more than one segment to upload
 	done    chan *job
 }
 
@@ -34,7 +33,7 @@ type job struct {
 	trimmed int64   // see leader.due
 	err     error   // of the last duty
 
-	waiting      backlog
+	waiting      int64     // bytes that are due for an upload
 	stalledSince time.Time // when a duty became due or the last one succeeded; zero while there is none
 	retryAt      time.Time
 	backoff      time.Duration
@@ -63,7 +62,6 @@ func (s *scheduler) run(ctx context.Context) {
 		for ; s.running < parallelUploads && s.queue.Len() > 0; s.running++ {
 			go s.work(ctx, s.queue.Pop())
 		}
-		s.node.behind.Store(s.piledUp || s.queue.Len() > 0)
 	}
 }
 
@@ -77,7 +75,6 @@ func (s *scheduler) survey() {
 	jobs := map[*partition.Replica]*job{}
 	var waiting, stored int64
 	var stalled time.Duration
-	s.piledUp = false
 	for _, r := range replicas {
 		if err := r.Log().ApplyRetention(); err != nil && !errors.Is(err, log.ErrClosed) {
 			n.report("retention", "failed to delete uploaded segments; will retry", r.Log().Ident().String(), err)
@@ -95,8 +92,7 @@ func (s *scheduler) survey() {
 			j.replica = r
 			s.consider(j, l)
 		}
-		s.piledUp = s.piledUp || j.waiting.segments > 1
-		if waiting, stored = waiting+j.waiting.bytes, stored+l.head.Log.Bytes+l.head.Index.Bytes; !j.stalledSince.IsZero() {
+		if waiting, stored = waiting+j.waiting, stored+l.head.Log.Bytes+l.head.Index.Bytes; !j.stalledSince.IsZero() {
 			stalled = max(stalled, time.Since(j.stalledSince))
 		}
 	}
@@ -116,7 +112,7 @@ func (s *scheduler) consider(j *job, l *leader) {
 		j.stalledSince = time.Now()
 	}
 	if j.busy = !time.Now().Before(j.retryAt); j.busy {
-		s.queue.Push(l.id.Tenant, max(min(j.waiting.bytes, s.node.sizes.object), pieceBytes), j)
+		s.queue.Push(l.id.Tenant, max(min(j.waiting, s.node.sizes.object), pieceBytes), j)
 	}
 }
 
