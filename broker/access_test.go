@@ -12,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/auth"
-	"github.com/chronik-stream/chronik/httpapi"
 	"github.com/chronik-stream/chronik/kafkaapi"
 	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/rights"
@@ -249,11 +248,8 @@ func TestTheHTTPPortHasTheSameRights(t *testing.T) {
 		if user != "" {
 			req.SetBasicAuth(user, password)
 		}
-		if _, status, _ := n.b.admitWeb(req, httpapi.OfCluster); path[:4] == "/v1/" {
-			return max(status, 200)
-		}
 		w := httptest.NewRecorder()
-		n.b.searching.ServeHTTP(w, req)
+		n.b.web.ServeHTTP(w, req)
 		return w.Code
 	}
 	describe, read := kafkaapi.Right{Operation: auth.Describe, Kind: auth.Cluster}, kafkaapi.Right{Operation: auth.Read, Kind: auth.Topic}

@@ -21,10 +21,12 @@ import (
 	"github.com/chronik-stream/chronik/cluster"
 	"github.com/chronik-stream/chronik/groups"
 	"github.com/chronik-stream/chronik/hosting"
+	"github.com/chronik-stream/chronik/httpapi"
 	"github.com/chronik-stream/chronik/httpapi/console"
 	"github.com/chronik-stream/chronik/httpapi/status"
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/deadline"
+	"github.com/chronik-stream/chronik/internal/httpport"
 	"github.com/chronik-stream/chronik/internal/limits/budget"
 	"github.com/chronik-stream/chronik/internal/loglevel"
 	"github.com/chronik-stream/chronik/internal/schemas"
@@ -167,9 +169,7 @@ type Broker struct {
 	owners    *groups.Ownership
 	searching *searching.Node
 	api       *kafkaapi.API
-	ingest    http.Handler
 	schemas   *schemas.Registry
-	schemaAPI http.Handler
 	console   *console.Console
 	status    *status.Node
 	tenants   *tenants.Keeper
@@ -185,7 +185,7 @@ type Broker struct {
 	peerTLS      peerTLS
 	noSubject    atomic.Int64    // when a client certificate without a subject was last logged, in seconds
 	principals   principal.Rules // for the certificates of clients
-	web          http.Handler    // of the HTTP port and the local socket
+	web          *httpport.Port  // of the HTTP port and the local socket
 	local        net.Listener    // in the data directory; nil if there can be none
 	server       *wire.Server
 	peerServer   *wire.Server
@@ -252,7 +252,7 @@ func newBroker(o Options) (*Broker, error) {
 	b.logger = slog.New(slog.NewMultiHandler(b.logLevels.Handler(), slog.NewTextHandler(&b.lastLines, nil)))
 	b.budget = budget.New(budget.Options{Process: o.process, Now: o.Now, Logger: b.logger, Registerer: o.Registry})
 	b.files = shareFiles(b.budget.Process)
-	b.web = b.linkingKafka(b.newWeb())
+	b.web = httpport.New(httpapi.Options{Health: &b.health, Metrics: withTotals(o.Registry), Memory: b.budget.Memory, Bundle: b.bundleOfAll})
 	return b, nil
 }
 
@@ -289,8 +289,16 @@ func (b *Broker) initServices(background, requests context.Context) (err error) 
 		Image: b.meta.Image, Rights: b.rights, Tokens: b.settings.Broker().Tokens,
 		Now: b.now, Logger: b.logger, Audit: b.audit, Registerer: b.options.Registry,
 	})
+	gate := &httpport.Gate{
+		Authn: b.authn, Rights: b.rights, Settings: b.settings,
+		LoginRequired: b.requiresLogin(), AnonymousSearch: b.options.Security.AnonymousSearch,
+	}
 	apiKeys := keys.New(keys.Options{
-		Meta: b.meta, Login: b.webUser, Rights: b.rights, IsSuper: func(principal string) bool { return rights.SuperUsers(b.settings.Layers())[principal] },
+		Login: func(r *http.Request) (keys.Login, error) {
+			login, err := gate.User(r)
+			return keys.Login(login), err
+		},
+		Meta: b.meta, Rights: b.rights, IsSuper: func(principal string) bool { return rights.SuperUsers(b.settings.Layers())[principal] },
 		Now: b.now, Audit: b.audit,
 	})
 	b.quotas = quota.New(quota.Options{
@@ -299,7 +307,11 @@ func (b *Broker) initServices(background, requests context.Context) (err error) 
 			b.cluster.AskOthers(ctx, cluster.MethodWants, take)
 		}, Logger: b.logger, Registerer: b.options.Registry,
 	})
-	if err := b.initSchemas(requests); err != nil {
+	b.schemas, err = schemas.New(requests, schemas.Options{
+		Meta: b.meta, Config: b.settings.Resolved().SchemaRegistry(), Budget: b.budget, Tasks: &b.tasks,
+		Logger: b.logger, Registerer: b.options.Registry,
+	})
+	if err != nil {
 		return err
 	}
 	indexDir := filepath.Join(b.options.DataDir, "index")
@@ -307,7 +319,7 @@ func (b *Broker) initServices(background, requests context.Context) (err error) 
 		NodeID: b.nodeID, Version: b.options.Version, Dir: indexDir, MaxOpen: b.files.chunks,
 		Budget: b.budget, Schemas: b.schemas.Of, Tier: b.tier,
 		Epoch: b.brokerEpoch.Load, Meta: b.meta, Settings: b.settings, Host: b.host, Ready: b.health.Ready, Call: b.callSearch, Tasks: &b.tasks,
-		Isolated: b.cluster.Isolated, Who: b.webCaller, Account: apiKeys.Account, Rights: b.rights, Searching: b.quotas.Searching, Indexing: b.quotas.Indexing,
+		Isolated: b.cluster.Isolated, Who: gate.Searcher, Account: apiKeys.Account, Rights: b.rights, Searching: b.quotas.Searching, Indexing: b.quotas.Indexing,
 		Now: b.now, Logger: b.logger, Audit: b.audit, Registerer: b.options.Registry,
 	})
 	if err != nil {
@@ -324,13 +336,12 @@ func (b *Broker) initServices(background, requests context.Context) (err error) 
 		Budget: b.budget, Tier: b.tier,
 		Deadlines: b.deadlines, Tasks: &b.tasks, Now: b.now, Logger: b.logger, LogLevels: b.logLevels, Audit: b.audit, Registerer: b.options.Registry,
 	})
-	b.ingest = b.newIngest(requests)
 	b.backups = b.newBackups()
-	b.console = b.newConsole(requests, apiKeys)
 	b.status = status.New(status.Options{
 		NodeID: b.nodeID, Meta: b.meta, Cluster: b.cluster, Host: b.host, Groups: b.groups, Txns: b.txns, Index: b.searching.IndexOf,
 		MaxGroups: func() int { return b.settings.Broker().MetricsMaxGroups }, Now: b.now, Registerer: b.options.Registry,
 	})
+	b.openHTTP(requests, gate, apiKeys)
 	close(b.open)
 	return nil
 }

@@ -6,88 +6,105 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"time"
+	"slices"
 
+	"github.com/chronik-stream/chronik/cluster"
 	"github.com/chronik-stream/chronik/httpapi"
+	"github.com/chronik-stream/chronik/httpapi/console"
+	"github.com/chronik-stream/chronik/httpapi/ingest"
+	"github.com/chronik-stream/chronik/httpapi/registry"
+	"github.com/chronik-stream/chronik/internal/endpoint"
+	"github.com/chronik-stream/chronik/internal/httpport"
 	"github.com/chronik-stream/chronik/internal/limits/httpconn"
-	"github.com/chronik-stream/chronik/internal/localsocket"
 	"github.com/chronik-stream/chronik/internal/security/tlsport"
+	"github.com/chronik-stream/chronik/keys"
+	"github.com/chronik-stream/chronik/rights"
 )
 
-// startHTTP serves health and metrics from the first moment on, so that an orchestrator can tell a node
-// that is recovering from one that hangs. The returned function ends it.
+// ingestClientID is the client id of records that arrive over HTTP, for quotas and the audit log.
+const ingestClientID = "http"
+
+// startHTTP serves health and metrics from the start, so that an orchestrator can tell a node that is recovering from
+// one that hangs.
 func (b *Broker) startHTTP() (stop func() error) {
 	if b.options.HTTP == nil && b.options.SchemaRegistry == nil {
 		return func() error { return nil }
 	}
-	limiter := httpconn.New(b.budget, b.files.http) // for both ports together
-	stopWeb := b.serveHTTP(b.options.HTTP, b.web, limiter)
-	stopRegistry := b.serveHTTP(b.options.SchemaRegistry, http.HandlerFunc(b.serveRegistryPort), limiter)
+	server := httpport.Server{
+		Limiter: httpconn.New(b.budget, b.files.http), TLS: b.httpTLS, RequireTLS: b.options.Security.HTTPTLS == "required",
+		Hosts: b.ownHosts(), StopWait: stopWait,
+	}
+	stopWeb := server.Serve(b.options.HTTP, b.web)
+	stopRegistry := server.Serve(b.options.SchemaRegistry, http.HandlerFunc(b.web.ServeRegistry))
 	return func() error { return errors.Join(stopRegistry(), stopWeb()) }
 }
 
-// serveHTTP serves a port, which may be nil, with the node's TLS settings.
-func (b *Broker) serveHTTP(port net.Listener, handler http.Handler, limiter *httpconn.Limiter) (stop func() error) {
+// openHTTP makes the APIs of the HTTP port. Requests end with life.
+func (b *Broker) openHTTP(life context.Context, gate *httpport.Gate, apiKeys *keys.Keeper) {
+	b.console = console.New(life, console.Options{
+		Mode: b.options.Console, Loopback: isLoopback(b.options.HTTP), Hosts: b.ownHosts(), LoginRequired: gate.LoginRequired,
+		NodeID: b.nodeID, Version: b.options.Version, KafkaAddress: b.kafkaAddress(),
+		Encrypted: httpport.IsEncrypted, Login: gate.User, Account: apiKeys.Account, Port: b.web,
+		Client: func(who rights.Caller, clientID string) console.Client { return b.api.NewProducer(who, clientID) },
+		Call: func(ctx context.Context, address string, body []byte) ([]byte, error) {
+			return b.cluster.Call(ctx, address, cluster.MethodConsole, body)
+		},
+		Meta: b.meta, Host: b.host, Rights: b.rights, Settings: b.settings, Isolated: b.cluster.Isolated,
+		Schemas: b.schemas.Of, Budget: b.budget, Tasks: &b.tasks, Now: b.now, Logger: b.logger, Audit: b.audit,
+	})
+	b.web.Open(httpport.APIs{
+		Gate: gate, Console: b.console, Search: b.searching, Tenants: b.tenants, Backups: b.backups, Audit: b.audit,
+		Status: func(tenant string) httpapi.Source { return b.status.In(tenant) },
+		Registry: registry.New(life, registry.Options{
+			Schemas: b.schemas, Who: gate.Caller, Rights: b.rights, Settings: b.settings, Isolated: b.cluster.Isolated,
+			Memory: b.budget.Memory, Tasks: &b.tasks, Audit: b.audit, Registerer: b.options.Registry,
+		}),
+		Ingest: ingest.New(life, ingest.Options{
+			Who: gate.Caller, Rights: b.rights, Await: b.searching.Await,
+			Producer: func(who rights.Caller) ingest.Producer { return b.api.NewProducer(who, ingestClientID) },
+			Meta:     b.meta, Isolated: b.cluster.Isolated, Settings: b.settings, Memory: b.budget.Memory, Tasks: &b.tasks,
+			Now: b.now, Logger: b.logger, Audit: b.audit, Registerer: b.options.Registry,
+		}),
+		Link: func() endpoint.Link {
+			return endpoint.Link{Cluster: endpoint.Fingerprint(b.meta.Image().ClusterID().String()), Address: b.kafkaAddress()}
+		},
+	})
+}
+
+// requiresLogin reports whether a Kafka port of this node rejects anonymous clients. The HTTP port must not be a way
+// around it.
+func (b *Broker) requiresLogin() bool {
+	return slices.ContainsFunc(b.ports, func(p *clientPort) bool {
+		return p.security.KafkaAuth == "required" || p.security.ClientCert == "required"
+	})
+}
+
+// ownHosts are the names under which a browser may reach the HTTP port without TLS.
+func (b *Broker) ownHosts() []string {
+	hosts := slices.Clone(b.options.ConsoleHosts)
+	for _, p := range b.ports {
+		hosts = append(hosts, p.host)
+	}
+	return hosts
+}
+
+// isLoopback reports whether a port, which may be nil, is out of reach for other machines.
+func isLoopback(port net.Listener) bool {
 	if port == nil {
-		return func() error { return nil }
+		return true
 	}
-	web := &http.Server{
-		Handler:           withoutRebinding(handler, b.ownHosts()),
-		ReadHeaderTimeout: 10 * time.Second, WriteTimeout: time.Minute, IdleTimeout: 2 * time.Minute,
-	}
-	port = limiter.Attach(web, port)
-	if b.httpTLS != nil {
-		port = b.httpTLS.Listener(port)
-	}
-	if b.options.Security.HTTPTLS == "required" {
-		requireHTTPS(web)
-	}
-	rememberConns(web)
-	done := make(chan error, 1)
-	go func() { done <- web.Serve(port) }()
-	return func() error {
-		bounded, cancel := context.WithTimeout(context.Background(), stopWait)
-		defer cancel()
-		err := web.Shutdown(bounded)
-		if e := <-done; !errors.Is(e, http.ErrServerClosed) {
-			err = errors.Join(err, e)
-		}
-		return err
-	}
+	tcp, ok := port.Addr().(*net.TCPAddr)
+	return ok && tcp.IP.IsLoopback()
 }
 
-// newWeb makes what answers HTTP. What is behind it is there once the node is ready.
-func (b *Broker) newWeb() http.Handler {
-	return withCallerSlot(httpapi.New(httpapi.Options{
-		Health: &b.health, Metrics: withTotals(b.options.Registry), Admit: b.admitWeb, Bundle: b.bundleOfAll,
-		Memory:  b.budget.Memory,
-		Source:  func(tenant string) httpapi.Source { return b.status.In(tenant) },
-		Tenants: func() httpapi.Tenants { return auditedTenants{b.tenants, b.audit} },
-		Backups: func() httpapi.Backups { return webBackups{b.backups, b.audit} },
-		Search:  http.HandlerFunc(b.serveOtherPaths),
-	}))
-}
-
-// localRequest marks the context of HTTP requests that came by the local socket.
-type localRequest struct{}
-
-// serveLocally answers HTTP on a connection to the local socket until the connection or serving ends, and then returns
+// serveLocally serves HTTP on a connection to the local socket until the connection or serving ends, and then returns
 // io.EOF. It leaves a Kafka connection alone: its first byte belongs to a length, and no length is large enough to begin
 // with a letter. The wait for that byte ends with ctx.
 func (b *Broker) serveLocally(ctx, serving context.Context, nc net.Conn) error {
-	if first, err := tlsport.FirstByte(ctx, nc); err != nil || first < 'A' || first > 'Z' {
+	first, err := tlsport.FirstByte(ctx, nc)
+	if err != nil || first < 'A' || first > 'Z' {
 		return err
 	}
-	web := &http.Server{
-		Handler: b.relaying(serving, b.web), ReadHeaderTimeout: 10 * time.Second, WriteTimeout: time.Minute,
-		ConnContext: func(ctx context.Context, _ net.Conn) context.Context {
-			return context.WithValue(ctx, localRequest{}, true)
-		},
-	}
-	web.SetKeepAlivesEnabled(false)
-	one := localsocket.One(nc)
-	stop := context.AfterFunc(serving, func() { _ = one.Close() })
-	defer stop()
-	_ = web.Serve(one) // it ends with the connection
+	b.web.ServeLocal(serving, nc, b.dialBroker)
 	return io.EOF
 }

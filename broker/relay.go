@@ -4,23 +4,8 @@ import (
 	"context"
 	"fmt"
 	"net"
-	"net/http"
 	"strconv"
-
-	"github.com/chronik-stream/chronik/internal/endpoint"
-	"github.com/chronik-stream/chronik/internal/localsocket"
 )
-
-// relaying lets the clients of the local socket reach the other brokers, until ctx ends.
-func (b *Broker) relaying(ctx context.Context, next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.Method == http.MethodConnect {
-			localsocket.Relay(ctx, w, r.Host, b.dialBroker)
-			return
-		}
-		next.ServeHTTP(w, r)
-	})
-}
 
 // dialBroker connects to the broker that advertises a Kafka address. It returns nil for this one.
 func (b *Broker) dialBroker(ctx context.Context, address string) (net.Conn, error) {
@@ -52,15 +37,4 @@ func (b *Broker) httpAddress() string {
 		return ""
 	}
 	return b.options.HTTP.Addr().String()
-}
-
-// linkingKafka tells clients of /readyz where the Kafka port is.
-func (b *Broker) linkingKafka(next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == "/readyz" && b.isOpen() {
-			cluster := endpoint.Fingerprint(b.meta.Image().ClusterID().String())
-			w.Header().Set(endpoint.Header, endpoint.Link{Cluster: cluster, Address: b.kafkaAddress()}.String())
-		}
-		next.ServeHTTP(w, r)
-	})
 }

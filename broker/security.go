@@ -5,9 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"io"
 	"net"
-	"net/http"
 	"path/filepath"
 	"sync"
 
@@ -38,6 +36,9 @@ type Security struct {
 	// HTTPTLS is "optional" or "required": then only /healthz and /readyz answer over plain HTTP. Default "optional".
 	// It has no meaning for a Listener.
 	HTTPTLS string
+	// AnonymousSearch lets HTTP clients search without credentials although the node requires authentication. Enforced
+	// ACLs still apply, to User:ANONYMOUS. It has no meaning for a Listener.
+	AnonymousSearch bool
 }
 
 // maxLengthBesideTLS is the announced length of a frame from which on it begins like TLS.
@@ -187,25 +188,4 @@ func (b *Broker) runTLS(ctx context.Context) error {
 	tlsport.Run(ctx, b.certificates, b.options.Reload)
 	migration.Wait()
 	return nil
-}
-
-// requireHTTPS makes a server reject plain HTTP before it looks at credentials. Health checks stay available, because
-// probes usually cannot verify a certificate.
-func requireHTTPS(web *http.Server) {
-	type connKey struct{}
-	web.ConnContext = func(ctx context.Context, nc net.Conn) context.Context {
-		return context.WithValue(ctx, connKey{}, nc)
-	}
-	next := web.Handler
-	web.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		nc, _ := r.Context().Value(connKey{}).(net.Conn)
-		reads := r.Method == http.MethodGet || r.Method == http.MethodHead
-		if path := r.URL.EscapedPath(); tlsport.IsTLS(nc) || reads && (path == "/healthz" || path == "/readyz") {
-			next.ServeHTTP(w, r)
-			return
-		}
-		w.Header().Set("Content-Type", "application/json")
-		w.WriteHeader(http.StatusForbidden)
-		_, _ = io.WriteString(w, `{"error": "this port requires TLS: use https://"}`+"\n") // the client may be gone
-	})
 }

@@ -90,7 +90,8 @@ func TestMonitoringNeedsAPermissionOnceThereAreTenants(t *testing.T) {
 			}
 		}
 	}
-	expect("without tenants", map[string]int{"": http.StatusOK, basic("bob"): http.StatusOK})
+	expect("without tenants", map[string]int{basic("bob"): http.StatusOK})
+	n.expectWeb("", "GET /metrics", "", http.StatusOK, "")
 	n.propose(&raftmeta.PutTenant{Tenant: raftmeta.Tenant{Name: "acme"}})
 	for _, mode := range []string{"open", "observing", "enforcing"} {
 		change := raftmeta.ConfigChange{Ops: []raftmeta.ConfigOp{{Key: "chronik.security", Value: mode}}}

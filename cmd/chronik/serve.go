@@ -36,7 +36,8 @@ type serveCmd struct {
 	TLSKey          string            `name:"tls-key" help:"Private key of --tls-cert (PEM, not encrypted)." placeholder:"FILE"`
 	TLSClientCA     string            `name:"tls-client-ca" help:"CA bundle (PEM) for client certificate authentication (mTLS)." placeholder:"FILE"`
 	KafkaTLS        string            `name:"kafka-tls" help:"off, optional (accept TLS and plaintext) or required. Default: optional with --tls-cert, otherwise off." placeholder:"WHEN"`
-	KafkaAuth       string            `name:"kafka-auth" default:"optional" help:"Whether Kafka clients must authenticate: optional or required. Default: ${default}." placeholder:"WHEN"`
+	KafkaAuth       string            `name:"kafka-auth" default:"optional" help:"Whether Kafka and HTTP clients must authenticate: optional or required. Default: ${default}." placeholder:"WHEN"`
+	AnonymousSearch bool              `help:"Let HTTP clients search without credentials although authentication is required. Enforced ACLs still apply, to User:ANONYMOUS."`
 	HTTPTLS         string            `name:"http-tls" help:"optional (accept HTTPS and HTTP) or required (only /healthz and /readyz answer over HTTP). Default: optional." placeholder:"WHEN"`
 	Listener        []string          `sep:";" help:"Additional port for Kafka clients, with its own addresses and rules; repeatable: 'PUBLIC=0.0.0.0:9094 advertise=b1.example.org:9094 tls=required auth=required'. Clients are told only about listeners with the same name." placeholder:"NAME=HOST:PORT …"`
 	AdvertiseFile   string            `help:"File with lines NAME=HOST:PORT that set where clients of each --listener are told to connect. Reloaded when it changes." placeholder:"FILE"`
@@ -159,7 +160,7 @@ func (c *serveCmd) options(a *app) (o broker.Options, err error) {
 	o.TurnWait, o.Hurry = max(0, c.StopWait-stopReserve), secondSignal(a.ctx)
 	o.Security = broker.Security{
 		CertFile: c.TLSCert, KeyFile: c.TLSKey, ClientCAFile: c.TLSClientCA,
-		KafkaTLS: c.KafkaTLS, KafkaAuth: c.KafkaAuth, HTTPTLS: c.HTTPTLS,
+		KafkaTLS: c.KafkaTLS, KafkaAuth: c.KafkaAuth, HTTPTLS: c.HTTPTLS, AnonymousSearch: c.AnonymousSearch,
 	}
 	o.PeerSecurity = broker.PeerSecurity{CertFile: c.PeerTLSCert, KeyFile: c.PeerTLSKey, CAFile: c.PeerTLSCA, Mode: c.PeerTLS}
 	if err := errors.Join(o.Security.Check(), o.PeerSecurity.Check()); err != nil {

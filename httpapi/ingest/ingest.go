@@ -57,7 +57,7 @@ type Metadata interface {
 type Options struct {
 	// Who authenticates a request. An error is status 401, or 503 if it is Temporary.
 	Who func(*http.Request) (rights.Caller, error)
-	// LoginRequired rejects anonymous callers whatever the ACLs say, as a Kafka port of the node does.
+	// LoginRequired rejects anonymous callers whatever the ACLs say, for a Who that accepts them.
 	LoginRequired bool
 	Rights        *rights.Judge
 	Producer      func(rights.Caller) Producer

@@ -42,7 +42,7 @@ type Options struct {
 	Schemas *schemas.Registry
 	// Who authenticates a request.
 	Who func(*http.Request) (rights.Caller, error)
-	// LoginRequired rejects anonymous callers whatever the ACLs say, as a Kafka port of the node does.
+	// LoginRequired rejects anonymous callers whatever the ACLs say, for a Who that accepts them.
 	LoginRequired bool
 	Rights        *rights.Judge
 	Settings      *settings.Settings

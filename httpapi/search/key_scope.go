@@ -27,6 +27,12 @@ func (e endpoint) onlyReads(method string) bool {
 		e.name == "scroll" || e.name == "pit"
 }
 
+// OnlyReads reports whether a request is for an endpoint that changes nothing.
+func OnlyReads(r *http.Request) bool {
+	e, _, err := find(r)
+	return err == nil && e.onlyReads(r.Method)
+}
+
 // role is the part of Elasticsearch's role descriptor that a scope can express.
 type role struct {
 	Cluster []string    `json:"cluster"`

@@ -89,10 +89,12 @@ var components = map[string]component{
 		internal/schemas internal/schemas/schemaid internal/schemas/serde internal/schemas/confluent`},
 	"httpapi/console": {5, `auth authn rights httpapi httpapi/search hosting cluster settings partition raftmeta wire/record docs
 		internal/schemas/schemaid internal/schemas/serde`},
+	"internal/httpport": {5, `auth authn rights settings raftmeta internal/storage/backup internal/schemas/confluent
+		httpapi httpapi/console httpapi/ingest httpapi/registry httpapi/search`},
 
 	"broker": {6, `authn auth rights quota kafkaapi keys searching tenants hosting groups txn settings cluster partition/log raftmeta wire
-		httpapi httpapi/console httpapi/ingest httpapi/registry httpapi/status
-		internal/schemas internal/schemas/schemaid internal/schemas/confluent
+		httpapi httpapi/console httpapi/ingest httpapi/registry httpapi/status internal/httpport
+		internal/schemas internal/schemas/schemaid
 		internal/storage/tier internal/storage/backup internal/storage/objstore`},
 
 	"cmd": {top, `auth broker partition/log wire/record internal/storage/backup internal/storage/objstore

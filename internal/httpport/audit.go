@@ -1,0 +1,88 @@
+package httpport
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/chronik-stream/chronik/httpapi"
+	"github.com/chronik-stream/chronik/internal/security/audit"
+	"github.com/chronik-stream/chronik/raftmeta"
+	"github.com/chronik-stream/chronik/rights"
+)
+
+// callerKey is the context key of a *rights.Caller, which Gate.admit fills in for the audit log.
+type callerKey struct{}
+
+// note writes a change to the audit log, and returns err, its outcome.
+func (a *APIs) note(ctx context.Context, act, resource, change string, err error) error {
+	e := audit.Entry{Act: act, Resource: resource, Change: change, Outcome: "ok"}
+	if who, ok := ctx.Value(callerKey{}).(*rights.Caller); ok {
+		e.Principal, e.Address = who.Principal, who.Address
+	}
+	if err != nil {
+		e.Outcome = fmt.Sprintf("%.500s", err)
+	}
+	a.Audit.Note(e)
+	return err
+}
+
+// auditedTenants does not embed the interface, so that a new method cannot bypass the log unnoticed.
+type auditedTenants struct{ apis *APIs }
+
+func (t auditedTenants) Tenants(ctx context.Context) []httpapi.Tenant {
+	return t.apis.Tenants.Tenants(ctx)
+}
+
+func (t auditedTenants) Create(ctx context.Context, c httpapi.TenantChange) error {
+	return t.apis.note(ctx, "CreateTenant", "tenant "+c.Name, describe(c), t.apis.Tenants.Create(ctx, c))
+}
+
+func (t auditedTenants) Change(ctx context.Context, c httpapi.TenantChange) error {
+	return t.apis.note(ctx, "AlterTenant", "tenant "+c.Name, describe(c), t.apis.Tenants.Change(ctx, c))
+}
+
+func (t auditedTenants) Delete(ctx context.Context, name string) error {
+	return t.apis.note(ctx, "DeleteTenant", "tenant "+name, "", t.apis.Tenants.Delete(ctx, name))
+}
+
+func describe(c httpapi.TenantChange) string {
+	var changes []string
+	if c.State != "" {
+		changes = append(changes, "state="+c.State)
+	}
+	for _, name := range slices.Sorted(maps.Keys(c.Limits)) {
+		if limit := c.Limits[name]; limit == nil {
+			changes = append(changes, "remove "+name)
+		} else {
+			changes = append(changes, fmt.Sprintf("%s=%d", name, *limit))
+		}
+	}
+	return strings.Join(changes, ", ")
+}
+
+type auditedBackups struct{ apis *APIs }
+
+func (b auditedBackups) Status(ctx context.Context) (any, error) {
+	return withStatus(b.apis.Backups.Status(ctx))
+}
+
+func (b auditedBackups) Runs(ctx context.Context) (any, error) {
+	return withStatus(b.apis.Backups.Runs(ctx))
+}
+
+func (b auditedBackups) Start(ctx context.Context, full bool) (any, error) {
+	run, err := b.apis.Backups.Start(ctx, full)
+	return withStatus(run, b.apis.note(ctx, "StartBackup", "cluster", fmt.Sprint("full=", full), err))
+}
+
+func withStatus(result any, err error) (any, error) {
+	if errors.Is(err, raftmeta.ErrLevelTooLow) {
+		return nil, &httpapi.Refusal{Status: http.StatusConflict, Text: err.Error()}
+	}
+	return result, err
+}
