@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/chronik-stream/chronik/internal/security/aclpattern"
 	"github.com/chronik-stream/chronik/internal/security/audit"
 	"github.com/chronik-stream/chronik/rights"
 	"github.com/chronik-stream/chronik/wire"
@@ -151,9 +152,7 @@ func changesOf(req kmsg.Request, resp kmsg.Response) []changed {
 
 // ruleText is an ACL in words: ALLOW User:alice READ from * on topic orders*.
 func ruleText(permission kmsg.ACLPermissionType, who string, what kmsg.ACLOperation, host string, kind kmsg.ACLResourceType, pattern kmsg.ACLResourcePatternType, name string) string {
-	if pattern == kmsg.ACLResourcePatternTypePrefixed {
-		name += "*"
-	}
+	name = aclpattern.Pattern{Name: name, Prefixed: pattern == kmsg.ACLResourcePatternTypePrefixed}.String()
 	return fmt.Sprintf("%s %s %s from %s on %s %s", permission, who, what, host, strings.ToLower(kind.String()), name)
 }
 

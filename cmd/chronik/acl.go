@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -12,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/auth"
+	"github.com/chronik-stream/chronik/internal/security/aclpattern"
 )
 
 type aclCmd struct {
@@ -26,49 +26,39 @@ type aclResources struct {
 	Topic           []string `complete:"topic" help:"Topic name. A trailing * makes it a prefix; * alone matches all." placeholder:"NAME" env:"-"`
 	Group           []string `complete:"group" help:"Consumer group name, prefix* or *." placeholder:"NAME" env:"-"`
 	TransactionalID []string `name:"transactional-id" help:"Transactional id, prefix* or *." placeholder:"NAME" env:"-"`
+	UserResource    []string `help:"User whose delegation tokens the operation is about, such as User:bob." placeholder:"NAME" env:"-"`
+	DelegationToken []string `help:"Id of a delegation token, or *." placeholder:"ID" env:"-"`
 	Cluster         bool     `help:"The cluster resource." env:"-"`
 }
 
-// aclResource is one of them, in Kafka's terms.
+// aclResource is one of them, as it was typed.
 type aclResource struct {
-	kind    kmsg.ACLResourceType
-	pattern kmsg.ACLResourcePatternType
-	name    string
+	kind kmsg.ACLResourceType
+	text string
 }
 
 func (r *aclResources) all() (list []aclResource) {
-	add := func(kind kmsg.ACLResourceType, names []string) {
-		for _, name := range names {
-			pattern := kmsg.ACLResourcePatternTypeLiteral
-			if beginning, cut := strings.CutSuffix(name, "*"); cut && beginning != "" {
-				name, pattern = beginning, kmsg.ACLResourcePatternTypePrefixed
-			}
-			list = append(list, aclResource{kind, pattern, name})
+	add := func(kind kmsg.ACLResourceType, texts ...string) {
+		for _, text := range texts {
+			list = append(list, aclResource{kind, text})
 		}
 	}
-	add(kmsg.ACLResourceTypeTopic, r.Topic)
-	add(kmsg.ACLResourceTypeGroup, r.Group)
-	add(kmsg.ACLResourceTypeTransactionalId, r.TransactionalID)
+	add(kmsg.ACLResourceTypeTopic, r.Topic...)
+	add(kmsg.ACLResourceTypeGroup, r.Group...)
+	add(kmsg.ACLResourceTypeTransactionalId, r.TransactionalID...)
+	add(kmsg.ACLResourceTypeUser, r.UserResource...)
+	add(kmsg.ACLResourceTypeDelegationToken, r.DelegationToken...)
 	if r.Cluster {
-		list = append(list, aclResource{kmsg.ACLResourceTypeCluster, kmsg.ACLResourcePatternTypeLiteral, auth.TheCluster})
+		add(kmsg.ACLResourceTypeCluster, auth.TheCluster)
 	}
 	return list
 }
 
-// impossibleInTopics matches a character that no topic name has.
-var impossibleInTopics = regexp.MustCompile(`[^a-zA-Z0-9._-]`)
-
-// check rejects a pattern that can never match as the user means it. A DENY with it would deny nothing.
-func (r aclResource) check() error {
-	switch {
-	case r.name == "*" && r.pattern == kmsg.ACLResourcePatternTypeLiteral:
-		return nil
-	case r.name == "" || strings.Contains(r.name, "*"):
-		return wrongUse("%q would never match: an ACL names one resource, a prefix followed by *, or * for all", r.name)
-	case r.kind == kmsg.ACLResourceTypeTopic && impossibleInTopics.MatchString(r.name):
-		return wrongUse("--topic %q would never match: topic names contain only letters, digits, '.', '_' and '-'", r.name)
+func patternType(p aclpattern.Pattern) kmsg.ACLResourcePatternType {
+	if p.Prefixed {
+		return kmsg.ACLResourcePatternTypePrefixed
 	}
-	return nil
+	return kmsg.ACLResourcePatternTypeLiteral
 }
 
 // principalOf completes the name of a user.
@@ -118,8 +108,9 @@ func (c *aclCreateCmd) Run(a *app) error {
 	a.warnOfOddUser(c.Principal)
 	req := kmsg.NewPtrCreateACLsRequest()
 	for _, r := range resources {
-		if err := r.check(); err != nil {
-			return err
+		pattern, err := aclpattern.ParseNew(r.text, r.kind == kmsg.ACLResourceTypeTopic)
+		if err != nil {
+			return wrongUse("%w", err)
 		}
 		for _, text := range c.Operations {
 			operation, err := kmsg.ParseACLOperation(text)
@@ -127,7 +118,7 @@ func (c *aclCreateCmd) Run(a *app) error {
 				return wrongUse("unknown operation %q: see --help", text)
 			}
 			acl := kmsg.NewCreateACLsRequestCreation()
-			acl.ResourceType, acl.ResourcePatternType, acl.ResourceName = r.kind, r.pattern, r.name
+			acl.ResourceType, acl.ResourcePatternType, acl.ResourceName = r.kind, patternType(pattern), pattern.Name
 			acl.Principal, acl.Host, acl.Operation, acl.PermissionType = principalOf(c.Principal), c.Host, operation, kmsg.ACLPermissionTypeAllow
 			if c.Deny {
 				acl.PermissionType = kmsg.ACLPermissionTypeDeny
@@ -166,12 +157,11 @@ type aclLine struct {
 	rule auth.Rule
 }
 
-func (l *aclLine) about() string {
-	if l.Prefixed {
-		return strings.ToLower(l.Resource) + " " + l.Name + "*"
-	}
-	return strings.ToLower(l.Resource) + " " + l.Name
+func (l *aclLine) pattern() aclpattern.Pattern {
+	return aclpattern.Pattern{Name: l.Name, Prefixed: l.Prefixed}
 }
+
+func (l *aclLine) about() string { return strings.ToLower(l.Resource) + " " + l.pattern().String() }
 
 type aclListCmd struct {
 	clientFlags
@@ -187,19 +177,34 @@ func (c *aclListCmd) Run(a *app) error {
 		if a.json {
 			return a.printJSON(lines)
 		}
+		if i := slices.IndexFunc(lines, func(l aclLine) bool { return l.rule.Kind == auth.Topic && !l.pattern().CanMatchTopic() }); i >= 0 {
+			a.note("warning", fmt.Sprintf("ACLs such as that on %s have no effect, because no topic can have that name; "+
+				"delete them, and create them again with `chronik acl create`", lines[i].about()))
+		}
 		return a.printTable(tableOfACLs(lines))
 	})
 }
 
-// listACLs are those about a user, or all if that is "".
+// listACLs returns the ACLs of a user, or all if that is "". A Kafka client can store principals of other types, such as
+// Group:staff: if there are ACLs for exactly that text, they are meant.
 func listACLs(ctx context.Context, client *kgo.Client, user string) ([]aclLine, error) {
+	if user == "" {
+		return describeACLs(ctx, client, nil)
+	}
+	if user != principalOf(user) && strings.Contains(user, ":") {
+		lines, err := describeACLs(ctx, client, &user)
+		if err != nil || len(lines) > 0 {
+			return lines, err
+		}
+	}
+	return describeACLs(ctx, client, new(principalOf(user)))
+}
+
+func describeACLs(ctx context.Context, client *kgo.Client, principal *string) ([]aclLine, error) {
 	req := kmsg.NewPtrDescribeACLsRequest()
 	req.ResourceType, req.ResourcePatternType = kmsg.ACLResourceTypeAny, kmsg.ACLResourcePatternTypeAny
 	req.Operation, req.PermissionType = kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
-	if user != "" {
-		principal := principalOf(user)
-		req.Principal = &principal
-	}
+	req.Principal = principal
 	resp, err := req.RequestWith(ctx, client)
 	if err != nil {
 		return nil, err
@@ -249,19 +254,29 @@ func (c *aclDeleteCmd) Run(a *app) error {
 		return wrongUse("select the ACLs with --topic, --group, --cluster or --all")
 	}
 	if len(resources) == 0 {
-		resources = []aclResource{{kmsg.ACLResourceTypeAny, kmsg.ACLResourcePatternTypeAny, ""}}
+		resources = []aclResource{{kind: kmsg.ACLResourceTypeAny}}
 	}
 	req := kmsg.NewPtrDeleteACLsRequest()
 	for _, r := range resources {
 		f := kmsg.NewDeleteACLsRequestFilter()
-		f.ResourceType, f.ResourcePatternType, f.Principal = r.kind, r.pattern, &principal
+		f.ResourceType, f.ResourcePatternType, f.Principal = r.kind, kmsg.ACLResourcePatternTypeAny, &principal
 		f.Operation, f.PermissionType = kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
-		if r.name != "" {
-			f.ResourceName = &r.name
+		if r.kind != kmsg.ACLResourceTypeAny && r.kind != kmsg.ACLResourceTypeCluster {
+			pattern := aclpattern.Parse(r.text)
+			f.ResourcePatternType, f.ResourceName = patternType(pattern), &pattern.Name
 		}
 		req.Filters = append(req.Filters, f)
 	}
 	return c.onCluster(a, func(ctx context.Context, client *kgo.Client) error {
+		if principal != c.Principal && strings.Contains(c.Principal, ":") {
+			lines, err := listACLs(ctx, client, c.Principal)
+			if err != nil {
+				return err
+			}
+			if len(lines) > 0 {
+				principal = lines[0].Principal // the filters point to it
+			}
+		}
 		resp, err := req.RequestWith(ctx, client)
 		if err != nil {
 			return err
@@ -274,7 +289,8 @@ func (c *aclDeleteCmd) Run(a *app) error {
 			deleted += len(result.MatchingACLs)
 		}
 		if deleted == 0 {
-			return fmt.Errorf("no ACL matches, so nothing was deleted. `chronik acl list %s` shows the ACLs; a prefix needs its *", c.Principal)
+			return fmt.Errorf("no ACL matches, so nothing was deleted. `chronik acl list %s` shows the ACLs: "+
+				"give the name as it is shown there, with its * or its double quotes", c.Principal)
 		}
 		if a.json {
 			return a.printJSON(map[string]int{"deleted": deleted})

@@ -14,6 +14,7 @@ import (
 
 	"github.com/chronik-stream/chronik/auth"
 	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/security/aclpattern"
 )
 
 type aclWhyCmd struct {
@@ -170,7 +171,8 @@ func (c *aclWhyCmd) print(a *app, q *question, d *decision) error {
 func (c *aclWhyCmd) remedy(q *question) string {
 	to := "--cluster"
 	if q.kind != auth.Cluster {
-		to = fmt.Sprintf("--%s %s", strings.ToLower(q.kind.String()), shellQuoted(q.name))
+		flag := strings.ReplaceAll(strings.ToLower(q.kind.String()), "_", "-")
+		to = fmt.Sprintf("--%s %s", flag, shellQuoted(aclpattern.Pattern{Name: q.name}.String()))
 	}
 	return fmt.Sprintf("%s %s %s", shellQuoted(strings.TrimPrefix(q.principal, "User:")), strings.ToLower(q.operation.String()), to)
 }

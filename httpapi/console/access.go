@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/auth"
+	"github.com/chronik-stream/chronik/internal/security/aclpattern"
 	"github.com/chronik-stream/chronik/rights"
 )
 
@@ -66,6 +67,43 @@ type acl struct {
 	Kind       string `json:"kind"`
 	Pattern    string `json:"pattern"`
 	Name       string `json:"name"`
+	Text       string `json:"text"` // the name and the pattern, as the CLI shows them
+}
+
+func patternText(name string, kind kmsg.ACLResourcePatternType) string {
+	return aclpattern.Pattern{Name: name, Prefixed: kind == kmsg.ACLResourcePatternTypePrefixed}.String()
+}
+
+// readPatterns takes the resource names of new ACLs as a user has typed them.
+func readPatterns(req *kmsg.CreateACLsRequest) error {
+	for i := range req.Creations {
+		c := &req.Creations[i]
+		pattern, err := aclpattern.ParseNew(c.ResourceName, c.ResourceType == kmsg.ACLResourceTypeTopic)
+		if err != nil {
+			return invalid("%.500s", err)
+		}
+		c.ResourceName = pattern.Name
+		if pattern.Prefixed {
+			c.ResourcePatternType = kmsg.ACLResourcePatternTypePrefixed
+		}
+	}
+	return nil
+}
+
+// withPatterns adds the text of each resource to a response.
+func withPatterns(resp *kmsg.DescribeACLsResponse) any {
+	type resource struct {
+		kmsg.DescribeACLsResponseResource
+		Text string
+	}
+	var resources []resource
+	for _, r := range resp.Resources {
+		resources = append(resources, resource{r, patternText(r.ResourceName, r.ResourcePatternType)})
+	}
+	return struct {
+		*kmsg.DescribeACLsResponse
+		Resources []resource
+	}{resp, resources}
 }
 
 // why takes the decision from the authorizer itself, and looks for the ACLs that explain it.
@@ -117,6 +155,7 @@ func (c *Console) why(ctx context.Context, q *request) (any, error) {
 				d.Because, d.ACLs = "acl", append(d.ACLs, acl{
 					a.Principal, a.Host, a.PermissionType.String(), a.Operation.String(),
 					r.ResourceType.String(), r.ResourcePatternType.String(), r.ResourceName,
+					patternText(r.ResourceName, r.ResourcePatternType),
 				})
 			}
 		}

@@ -54,6 +54,11 @@ func (c *Console) adminRequest(ctx context.Context, q *request) (any, error) {
 	if err := q.decode(req); err != nil {
 		return nil, err
 	}
+	if create, ok := req.(*kmsg.CreateACLsRequest); ok {
+		if err := readPatterns(create); err != nil {
+			return nil, err
+		}
+	}
 	req.SetVersion(api.version)
 	resp, err := ask[kmsg.Response](ctx, c, q, int32(broker), req)
 	if err != nil {
@@ -62,7 +67,11 @@ func (c *Console) adminRequest(ctx context.Context, q *request) (any, error) {
 	if api.access == changes {
 		c.fresh.Try(ctx)
 	}
-	return resp, firstError(reflect.ValueOf(resp))
+	err = firstError(reflect.ValueOf(resp))
+	if described, ok := resp.(*kmsg.DescribeACLsResponse); ok {
+		return withPatterns(described), err
+	}
+	return resp, err
 }
 
 func findAdminAPI(name string) (adminAPI, error) {

@@ -20,11 +20,9 @@ import {
 } from "./entries";
 
 async function create(values: Values, data: FormData) {
-  const resource = resourceOf(values);
-  const pattern = resource.kind === "CLUSTER" ? "LITERAL" : values("pattern");
   const acl = {
-    ...resource,
-    pattern,
+    ...resourceOf(values),
+    pattern: "LITERAL", // the node reads a trailing * as a prefix
     principal: principalOf(values("user")),
     host: values("host"),
     permission: values("permission"),
@@ -43,8 +41,7 @@ const CreateAcl = () => (
       <Input label="Host" name="host" required defaultValue="*" hint="An address, a network, or *" />
     </div>
     <div class="columns">
-      <ResourceInputs />
-      <Select label="Pattern" name="pattern" options={optionsOf(["LITERAL", "PREFIXED"])} />
+      <ResourceInputs hint="A name, a prefix followed by *, or * for all" />
     </div>
     <fieldset>
       <legend>Operations</legend>
@@ -138,7 +135,7 @@ export function Acls() {
         {(all) => (
           <Table<Acl>
             label="ACLs"
-            rows={all.filter((acl) => acl.principal.includes(match) || acl.name.includes(match))}
+            rows={all.filter((acl) => acl.principal.includes(match) || acl.text.includes(match))}
             empty="No ACLs. An operation is allowed if an ACL allows it and none denies it."
             columns={[
               ...aclColumns,

@@ -24,7 +24,7 @@ export const resourceOf = (values: Values) => ({
   name: values("kind") === "CLUSTER" ? "kafka-cluster" : values("name"),
 });
 
-export function ResourceInputs() {
+export function ResourceInputs({ hint }: { hint?: string }) {
   const [kind, setKind] = useState("TOPIC");
   return (
     <>
@@ -35,13 +35,13 @@ export function ResourceInputs() {
         onChange={setKind}
         options={optionsOf(["TOPIC", "GROUP", "TRANSACTIONAL_ID", "CLUSTER"])}
       />
-      <Input label="Resource name" name="name" required disabled={kind === "CLUSTER"} />
+      <Input label="Resource name" name="name" required hint={hint} disabled={kind === "CLUSTER"} />
     </>
   );
 }
 
 /** An ACL as CreateAcls and DeleteAcls have it. */
-export const entryOf = (acl: Acl) => ({
+export const entryOf = (acl: Omit<Acl, "text">) => ({
   ResourceType: acl.kind,
   ResourceName: acl.name,
   ResourcePatternType: acl.pattern,
@@ -55,7 +55,7 @@ type Entry = ReturnType<typeof entryOf>;
 
 export async function listAcls(signal: AbortSignal): Promise<Acl[]> {
   const any = { ResourceType: "ANY", ResourcePatternType: "ANY", Operation: "ANY", PermissionType: "ANY" };
-  const { Resources } = await kafka<{ Resources: (Entry & { ACLs: Entry[] })[] | null }>(
+  const { Resources } = await kafka<{ Resources: (Entry & { Text: string; ACLs: Entry[] })[] | null }>(
     "DescribeACLs",
     any,
     undefined,
@@ -66,6 +66,7 @@ export async function listAcls(signal: AbortSignal): Promise<Acl[]> {
       kind: r.ResourceType,
       name: r.ResourceName,
       pattern: r.ResourcePatternType,
+      text: r.Text,
       principal: a.Principal,
       host: a.Host,
       operation: a.Operation,
@@ -92,7 +93,7 @@ export const aclColumns: Column<Acl>[] = [
     title: "Resource",
     cell: (a) => (
       <>
-        <span class="muted">{label(a.kind)}</span> <span class="breakable">{a.name}</span>{" "}
+        <span class="muted">{label(a.kind)}</span> <span class="breakable">{a.text}</span>{" "}
         {a.pattern === "PREFIXED" && <Badge>prefix</Badge>}
       </>
     ),

@@ -246,6 +246,7 @@ export interface Acl {
   kind: string;
   pattern: string;
   name: string;
+  text: string;
 }
 
 export interface Votes {
