@@ -67,7 +67,7 @@ type Options struct {
 	// address of Kafka.
 	AdvertiseHost string
 	AdvertisePort int
-	// Listeners are more ports for Kafka clients, which open once the cluster is at the newest feature level.
+	// Listeners are more ports for Kafka clients, which open once the cluster is at feature level 2.
 	Listeners []Listener
 	// AdvertiseFile has lines NAME=HOST:PORT that override where clients of Listeners are told to connect. It is read
 	// every second and may be missing. With it, a listener on a wildcard address stays closed until it has an address.

@@ -100,8 +100,8 @@ func (b *clusterTools) everybody(ctx context.Context) error {
 // features lets kafka-features see the cluster's level, leave it as it is, and fail to raise it to what no release knows.
 func (b *clusterTools) features(ctx context.Context) error {
 	err := errors.Join(
-		b.expect(ctx, []string{featureLevel, "SupportedMinVersion: 1", "FinalizedVersionLevel: 4", "transaction.version"}, kafkaFeatures, "describe"),
-		b.expect(ctx, []string{featureLevel + " was upgraded to 4."}, kafkaFeatures, "upgrade", "--feature", featureLevel+"=4"),
+		b.expect(ctx, []string{featureLevel, "SupportedMinVersion: 1", "FinalizedVersionLevel: 5", "transaction.version"}, kafkaFeatures, "describe"),
+		b.expect(ctx, []string{featureLevel + " was upgraded to 5."}, kafkaFeatures, "upgrade", "--feature", featureLevel+"=5"),
 	)
 	out, failure := b.call(ctx, kafkaFeatures, "upgrade", "--feature", featureLevel+"=1000")
 	if want := "Could not upgrade " + featureLevel + " to 1000."; failure == nil || !strings.Contains(out, want) {

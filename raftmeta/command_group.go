@@ -1,6 +1,7 @@
 package raftmeta
 
 import (
+	"math"
 	"slices"
 
 	"github.com/chronik-stream/chronik/internal/mutant"
@@ -90,6 +91,7 @@ func (x *DeleteGroup) apply(e *edit) (Result, error) {
 
 func (e *edit) deleteGroup(g *Group) {
 	e.removeOffsets(g.Tenant, g.ID, uuid.ID{})
+	e.dropStaged(g.Tenant, appendOffsetPrefix(nil, g.Tenant, g.ID), func(o StagedOffset) bool { return o.Group == g.ID })
 	e.removeGroup(g)
 }
 
@@ -204,7 +206,7 @@ type DeleteOffsets struct {
 }
 
 // OffsetKey names a committed offset no younger than CommittedAt (ms since the epoch; the greatest
-// value takes any).
+// value takes any, and those that are staged).
 type OffsetKey struct {
 	TopicID     uuid.ID
 	Partition   int32
@@ -232,10 +234,17 @@ func (x *DeleteOffsets) apply(e *edit) (Result, error) {
 	if g, ok := e.group(x.Tenant, x.Group); x.IfEmpty && ok && g.HasMembers() {
 		return Result{}, ErrNonEmptyGroup
 	}
+	deleted := map[TopicPartition]bool{} // by a client; an expiry leaves staged offsets, which are in use
 	for _, k := range x.Offsets {
 		if o, ok := e.offset(x.Tenant, x.Group, k.TopicID, k.Partition); ok && o.CommittedAt <= k.CommittedAt {
 			e.removeOffset(x.Tenant, x.Group, o)
 		}
+		if k.CommittedAt == math.MaxInt64 {
+			deleted[TopicPartition{k.TopicID, k.Partition}] = true
+		}
 	}
+	e.dropStaged(x.Tenant, appendOffsetPrefix(nil, x.Tenant, x.Group), func(o StagedOffset) bool {
+		return o.Group == x.Group && deleted[TopicPartition{o.TopicID, o.Partition}]
+	})
 	return Result{}, nil
 }

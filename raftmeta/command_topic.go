@@ -131,6 +131,7 @@ func (e *edit) deleteTopic(t *Topic) {
 	}
 	e.removeTopic(t)
 	e.removeTopicOffsets(t.ID)
+	e.dropStaged(t.Tenant, appendNameKey(nil, t.Tenant, ""), func(o StagedOffset) bool { return o.TopicID == t.ID })
 	e.putTombstone(&Tombstone{
 		ID: t.ID, Tenant: t.Tenant, Name: t.Name, Partitions: int32(len(t.Partitions)), Pending: hosts,
 	})

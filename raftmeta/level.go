@@ -28,8 +28,11 @@ const (
 	// and tokens. API keys can have a scope, and SetConfig a ConfigExpect or a TemplateResource. It also brought
 	// backups, the schema registry and tiered storage.
 	ComparisonLevel = 4
+	// IntegrityLevel makes the deletion of offsets, a group or a topic also drop the offsets that open transactions have
+	// staged for it.
+	IntegrityLevel = 5
 	// newestLevel is the last that this release knows.
-	newestLevel = ComparisonLevel
+	newestLevel = IntegrityLevel
 )
 
 // SupportedLevels are those that this release knows.

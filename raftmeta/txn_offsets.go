@@ -156,3 +156,25 @@ func (e *edit) overtakeStaged(tenant, group string, offsets []CommittedOffset, s
 		e.putTxn(&next)
 	}
 }
+
+// dropStaged removes staged offsets that are being deleted, so that a later commit does not bring them back. It looks
+// at the transactions that have staged any under a prefix of the key.
+//
+// Below IntegrityLevel it does nothing: older releases keep these offsets, and all nodes must apply an entry alike.
+func (e *edit) dropStaged(tenant string, prefix []byte, deleted func(StagedOffset) bool) {
+	if e.base.featureLevel < IntegrityLevel {
+		return
+	}
+	ids := map[string]bool{}
+	for id := range values(e.staged.root(), prefix) {
+		ids[id] = true
+	}
+	for _, id := range slices.Sorted(maps.Keys(ids)) {
+		next := *e.txn(tenant, id)
+		if !slices.ContainsFunc(next.Offsets, deleted) {
+			continue
+		}
+		next.Offsets = append([]StagedOffset(nil), slices.DeleteFunc(slices.Clone(next.Offsets), deleted)...)
+		e.putTxn(&next)
+	}
+}

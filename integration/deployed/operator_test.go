@@ -231,7 +231,7 @@ func (o *operated) upgrade(t *testing.T) {
 		same(t, "version", sh(t, versions), sh(t, `chronik version`))
 		same(t, "feature level, and whether an upgrade is pending", status(t, ".featureLevel")+" "+status(t, pending), "3 True")
 		change(t, `{upgrade: auto}`)
-		same(t, "the same with upgrade: auto", status(t, ".featureLevel")+" "+status(t, pending), "4 False")
+		same(t, "the same with upgrade: auto", status(t, ".featureLevel")+" "+status(t, pending), "5 False")
 		healthy(t, 3)
 	}, o.login...)
 	same(t, "containers that stopped", fmt.Sprint(o.cleanExits(t)), "3")
