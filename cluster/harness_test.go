@@ -77,6 +77,7 @@ type place struct {
 	directory uuid.ID
 	cluster   uuid.ID
 	hasState  bool
+	rack      string
 	options   func(*Options)
 }
 
@@ -205,7 +206,7 @@ func (h *host) register(ctx context.Context) error {
 	}
 	registration := &raftmeta.RegisterBroker{
 		ID: h.place.node, Incarnation: incarnation, StorageIDs: []uuid.ID{h.place.directory},
-		KafkaHost: "127.0.0.1", KafkaPort: 9092, PeerAddress: h.Peers().Address(),
+		KafkaHost: "127.0.0.1", KafkaPort: 9092, PeerAddress: h.Peers().Address(), Rack: h.place.rack, Levels: raftmeta.SupportedLevels,
 	}
 	if previous, ok := h.meta.Image().Broker(h.place.node); ok {
 		registration.Previous = previous.Epoch

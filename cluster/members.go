@@ -26,7 +26,7 @@ const (
 	maxJoinPause = 320 * time.Millisecond
 )
 
-// keepMembers has the Raft group follow the servers' health while the term lasts; see seats.
+// keepMembers has the Raft group follow the servers' health while the term lasts; see voterPolicy.
 func (t *term) keepMembers(ctx context.Context) {
 	voterPolicy := newVoterPolicy(t.meta.ServerID(), t.c.n.o.Voters, t.c.n.o.PromoteAfter)
 	voterPolicy.registered = func(broker int32) bool {
@@ -45,6 +45,7 @@ func (t *term) keepMembers(ctx context.Context) {
 		if err != nil || t.over() {
 			continue
 		}
+		voterPolicy.racks = votingRacks(t.meta.Image())
 		voterPolicy.observe(members, t.c.n.askHealth(ctx, t.meta, members), t.c.n.o.Now())
 		if change, ok := voterPolicy.next(); ok && !t.over() {
 			t.c.n.changeVoter(ctx, t.meta, members, change)
@@ -118,19 +119,20 @@ func (n *Node) changeVoter(ctx context.Context, meta *raftmeta.Node, decidedFor 
 		return
 	}
 	var err error
-	what := "promote"
-	if change.remove {
-		what = "remove"
-		err = meta.RemoveServer(ctx, change.server.ID)
-	} else {
+	switch change.act {
+	case promote:
 		err = meta.Promote(ctx, change.server)
+	case demote:
+		err = meta.Demote(ctx, change.server.ID)
+	case remove:
+		err = meta.RemoveServer(ctx, change.server.ID)
 	}
 	if err != nil {
-		n.log.Warn("the Raft group was not changed", "change", what, "server", change.server.ID, "err", err)
+		n.log.Warn("the Raft group was not changed", "change", change.act, "server", change.server.ID, "err", err)
 		return
 	}
-	n.metrics.membershipMoves.WithLabelValues(what).Inc()
-	n.log.Info("the Raft group changed", "change", what, "server", change.server.ID, "reason", change.reason)
+	n.metrics.membershipMoves.WithLabelValues(change.act).Inc()
+	n.log.Info("the Raft group changed", "change", change.act, "server", change.server.ID, "reason", change.reason)
 }
 
 // Join asks until this server is in the Raft group at its present address, as a follower without a vote if
@@ -304,7 +306,7 @@ func (n *Node) replaceServer(ctx context.Context, meta *raftmeta.Node, members [
 	if err := meta.RemoveServer(ctx, gone.ID); err != nil {
 		return err
 	}
-	n.metrics.membershipMoves.WithLabelValues("remove").Inc()
+	n.metrics.membershipMoves.WithLabelValues(remove).Inc()
 	n.log.Info("the Raft group changed", "change", "remove", "server", gone.ID, "reason", "its address belongs to another server now")
 	return nil
 }

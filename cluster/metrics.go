@@ -45,7 +45,7 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 			Buckets: prometheus.ExponentialBuckets(0.0002, 3, 11)}, []string{"method"}),
 		callErrors: counters("rpc_errors_total", "Failed internal requests to other nodes. Rising: a node is unreachable or rejects them.", "method"),
 		membershipMoves: counters("membership_changes_total",
-			"Changes of the Raft group that this node made as its leader: servers added, promoted and removed.", "change"),
+			"Changes of the Raft group that this node made as its leader: servers added, promoted, demoted and removed.", "change"),
 	}
 }
 

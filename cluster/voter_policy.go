@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -13,8 +14,12 @@ import (
 // server the moment it looks dead, wants the raft.Raft that raftmeta keeps to itself, and keeps goroutines
 // that outlive a term. Its hook for another policy is all of what is here.
 //
-//   - The number of voters aimed at is odd: 1, 3 or 5, as many as there are servers that keep up. A second
-//     or fourth vote would make the majority larger and survive no more failures.
+//   - One, three or five servers vote, spread over the racks; see chooseVoters. A second or fourth vote would make
+//     the majority larger and survive no more failures.
+//   - A vote moves to another rack only while all voters keep up. The new voter is promoted before the old one is
+//     demoted, so the group never tolerates fewer failures in between.
+//   - A surplus voter is demoted only after no server has joined or left for some time, because the gap that a
+//     removal leaves is often filled soon.
 //   - While the number is odd, a further vote makes the majority larger. A server gets it after it has kept up
 //     for some time: should it fail the next moment, the group would be worse off than without it.
 //   - While the number is even, a voter is missing, and a further vote leaves the majority as it is. The first
@@ -39,6 +44,8 @@ type voterPolicy struct {
 	servers      map[string]*serverRecord
 	// registered tells whether the table knows a broker; nil takes all for registered.
 	registered func(broker int32) bool
+	racks      map[int32]string // by broker
+	changed    time.Time        // when a server last joined or left, as far as this leader has seen
 }
 
 type serverRecord struct {
@@ -56,9 +63,15 @@ const removedAfter = 30 * time.Second
 
 type voterChange struct {
 	server raftmeta.Server
-	remove bool // else promote
+	act    string // promote, demote or remove; the label of a metric
 	reason string
 }
+
+const (
+	promote = "promote"
+	demote  = "demote"
+	remove  = "remove"
+)
 
 func newVoterPolicy(self string, voters int, promoteAfter time.Duration) *voterPolicy {
 	return &voterPolicy{self: self, voters: voters, promoteAfter: promoteAfter, servers: map[string]*serverRecord{}}
@@ -69,6 +82,9 @@ func (s *voterPolicy) observe(members []raftmeta.Member, well map[string]bool, n
 	s.now, s.members = now, members
 	for _, m := range members {
 		r := s.servers[m.ID]
+		if r == nil {
+			s.changed = now
+		}
 		if r == nil || r.well != well[m.ID] {
 			r = &serverRecord{well: well[m.ID], since: now, known: r != nil && r.known}
 			s.servers[m.ID] = r
@@ -78,24 +94,27 @@ func (s *voterPolicy) observe(members []raftmeta.Member, well map[string]bool, n
 	for id := range s.servers {
 		if !slices.ContainsFunc(members, func(m raftmeta.Member) bool { return m.ID == id }) {
 			delete(s.servers, id)
+			s.changed = now
 		}
 	}
 }
 
 // next is the one change that is due, if any.
 func (s *voterPolicy) next() (voterChange, bool) {
-	votes, well := 0, 0
+	votes, well, allWell := 0, 0, true
 	for _, m := range s.members {
 		if m.Voter {
 			votes++
+			allWell = allWell && s.isWell(m)
 		}
-		if m.Voter && s.servers[m.ID].well || s.stable(m) {
+		if m.Voter && s.isWell(m) || s.stable(m) {
 			well++
 		}
 	}
-	if votes%2 == 0 && votes < s.voters {
-		if m, ok := s.candidate(func(m raftmeta.Member) bool { return s.servers[m.ID].well }); ok {
-			return voterChange{m.Server, false, "a voter is missing, and it has caught up"}, true
+	if votes%2 == 0 {
+		size, missing, _ := s.compare(s.isWell)
+		if size > votes {
+			return voterChange{missing[0].Server, promote, "a voter is missing, and it has caught up"}, true
 		}
 	}
 	for _, voter := range []bool{true, false} { // dead voters first: they cost the group its safety, the others only tidiness
@@ -104,30 +123,99 @@ func (s *voterPolicy) next() (voterChange, bool) {
 				continue
 			}
 			if reason := s.superfluous(m); reason != "" && s.mayRemove(m) {
-				return voterChange{m.Server, true, reason}, true
+				return voterChange{m.Server, remove, reason}, true
 			}
 		}
 	}
-	if votes < odd(min(s.voters, well)) {
-		if m, ok := s.candidate(s.stable); ok {
-			return voterChange{m.Server, false, "it keeps up"}, true
-		}
+	size, missing, surplus := s.compare(s.stable)
+	switch {
+	case size > votes && size <= well:
+		return voterChange{missing[0].Server, promote, "it keeps up"}, true
+	case size == votes && len(missing) > 0 && allWell:
+		return voterChange{missing[0].Server, promote, "its rack has too few voters"}, true
+	case size >= votes || s.now.Sub(s.changed) < s.promoteAfter:
+	case votes == 2 && len(s.members) > 2: // the third is expected back, and one voter would keep only one copy of the log
+	case (allWell || !s.isWell(surplus[0])) && s.mayRemove(surplus[0]):
+		return voterChange{surplus[0].Server, demote, "the group or its rack has too many voters"}, true
 	}
 	return voterChange{}, false
 }
 
-// candidate is the server with the lowest node id of those that have no vote and are fit for one.
-func (s *voterPolicy) candidate(fit func(raftmeta.Member) bool) (first raftmeta.Member, ok bool) {
-	for _, m := range s.members {
-		if !m.Voter && fit(m) && (!ok || brokerOf(m.ID) < brokerOf(first.ID)) {
-			first, ok = m, true
+// compare chooses the best voters among the present ones and the servers that are fit. It returns their number, those
+// of them that have no vote yet, and the voters that were not chosen, the least useful first.
+//
+// Within the racks' shares, the order of preference is this node, present voters, servers that keep up, and low node
+// ids. So the leader is never demoted, and no vote moves without a gain.
+func (s *voterPolicy) compare(fit func(raftmeta.Member) bool) (size int, missing, surplus []raftmeta.Member) {
+	pool := slices.DeleteFunc(slices.Clone(s.members), func(m raftmeta.Member) bool { return !m.Voter && !fit(m) })
+	rank := func(m raftmeta.Member) int {
+		return slices.Index([]bool{m.ID == s.self, m.Voter && s.isWell(m), m.Voter, true}, true)
+	}
+	slices.SortStableFunc(pool, func(a, b raftmeta.Member) int {
+		return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(brokerOf(a.ID), brokerOf(b.ID)))
+	})
+	racks := make([]string, len(pool))
+	for i, m := range pool {
+		racks[i] = s.racks[brokerOf(m.ID)]
+	}
+	chosen := chooseVoters(racks, s.voters)
+	for _, i := range chosen {
+		if !pool[i].Voter {
+			missing = append(missing, pool[i])
 		}
 	}
-	return first, ok
+	for i, m := range slices.Backward(pool) {
+		if m.Voter && !slices.Contains(chosen, i) {
+			surplus = append(surplus, m)
+		}
+	}
+	return len(chosen), missing, surplus
+}
+
+// chooseVoters takes the racks of servers in order of preference, and returns the indexes of those that should vote:
+// an odd number up to limit, each from the rack that has the fewest so far. It takes fewer if only then the quorum
+// survives the loss of any rack:
+//
+//	a a b b c   five
+//	a a a b c   three, because rack a would have three of five
+//	a a a b b   five; two racks cannot survive the loss of either
+func chooseVoters(racks []string, limit int) (chosen []int) {
+	votes, most, safe := map[string]int{}, 0, 0
+	for len(chosen) < min(odd(limit), odd(len(racks)), len(racks)) {
+		next := -1
+		for i, rack := range racks {
+			if !slices.Contains(chosen, i) && (next < 0 || votes[rack] < votes[racks[next]]) {
+				next = i
+			}
+		}
+		chosen = append(chosen, next)
+		votes[racks[next]]++
+		most = max(most, votes[racks[next]])
+		if len(chosen)%2 == 1 && 2*most < len(chosen) {
+			safe = len(chosen)
+		}
+	}
+	return chosen[:cmp.Or(safe, len(chosen))]
+}
+
+// votingRacks returns the racks of the brokers, or none while one runs a release before IntegrityLevel. Such a node
+// expects five voters among five brokers, and with three it would report that no node may stop, which would block the
+// rolling upgrade.
+func votingRacks(im *raftmeta.Image) map[int32]string {
+	racks := map[int32]string{}
+	for b := range im.Brokers() {
+		if b.Levels.Max < raftmeta.IntegrityLevel {
+			return nil
+		}
+		racks[b.ID] = b.Rack
+	}
+	return racks
 }
 
 // odd is the largest odd number up to n, at least 1.
 func odd(n int) int { return max(1, n-1+n%2) }
+
+func (s *voterPolicy) isWell(m raftmeta.Member) bool { return s.servers[m.ID].well }
 
 func (s *voterPolicy) stable(m raftmeta.Member) bool {
 	r := s.servers[m.ID]

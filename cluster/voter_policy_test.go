@@ -76,6 +76,11 @@ func TestSeats(t *testing.T) {
 		{"1v+ 2v+ 3v+ 4bv+ 5bn+", 0, "promote 5b"},
 		{"1v+ 2v+ 3v+ 4v- 5n+", 0, "promote 5"},
 		{"1v+ 2v+ 3v+ 4n+ 5n+", short, ""}, // nobody is missing: the majority would become larger
+		// A removal has left an even number, and no server fills the gap.
+		{"1v+ 2v+ 3v+ 4v+", short, ""},
+		{"1v+ 2v+ 3v+ 4v+", long, "demote 4"},
+		{"1v+ 2v- 3v+ 4v+", long, "demote 2"},
+		{"2v+ 1v+", long, "demote 1"}, // never the leader
 	} {
 		group := parseElectorate(c.group)
 		s := newVoterPolicy(group.members[0].ID, 5, 10*time.Second)
@@ -85,10 +90,7 @@ func TestSeats(t *testing.T) {
 		s.observe(group.members, group.well, start.Add(c.lasts))
 		got := ""
 		if change, ok := s.next(); ok {
-			got = "promote"
-			if change.remove {
-				got = "remove"
-			}
+			got = change.act
 			id, err := parseServerID(change.server.ID)
 			if err != nil {
 				t.Fatal(err)
@@ -167,8 +169,8 @@ func TestSeatsKeepAMajority(t *testing.T) {
 				switch {
 				case m.ID != change.server.ID:
 					rest = append(rest, m)
-				case !change.remove:
-					rest = append(rest, raftmeta.Member{Server: m.Server, Voter: true})
+				case change.act != remove:
+					rest = append(rest, raftmeta.Member{Server: m.Server, Voter: change.act == promote})
 				}
 			}
 			group.members = rest

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -13,7 +14,9 @@ type Votes struct {
 	Up      []int32 // vote, and their brokers are active
 	Away    []int32 // have a vote that nobody casts: the broker is down, was removed, or runs on another directory
 	Waiting []int32 // active brokers without a vote
-	Wanted  int     // how many should vote in a cluster of this size
+	Wanted  int     // how many should vote in a cluster of this size, with these racks
+	// CriticalRacks are those whose loss would leave no quorum. It is empty if all brokers are in one rack.
+	CriticalRacks []string
 }
 
 // Votes tells who votes in the Raft group.
@@ -31,11 +34,13 @@ func (n *Node) Votes() Votes {
 
 func votesOf(members []raftmeta.Member, im *raftmeta.Image, limit int) Votes {
 	var v Votes
-	brokers := 0
-	for range im.Brokers() {
-		brokers++
+	var racks []string
+	voting, votes := votingRacks(im), map[string]int{}
+	for b := range im.Brokers() {
+		racks = append(racks, voting[b.ID])
+		votes[b.Rack] = 0
 	}
-	v.Wanted = odd(min(limit, brokers))
+	v.Wanted = max(1, len(chooseVoters(racks, limit)))
 	for _, m := range members {
 		id, err := parseServerID(m.ID)
 		if err != nil {
@@ -43,6 +48,9 @@ func votesOf(members []raftmeta.Member, im *raftmeta.Image, limit int) Votes {
 		}
 		b, known := im.Broker(id.node)
 		here := known && b.State == raftmeta.Active && slices.Contains(b.StorageIDs, id.directory)
+		if known && m.Voter {
+			votes[b.Rack]++
+		}
 		switch {
 		case m.Voter && here:
 			v.Up = append(v.Up, id.node)
@@ -54,6 +62,11 @@ func votesOf(members []raftmeta.Member, im *raftmeta.Image, limit int) Votes {
 	}
 	for _, list := range [][]int32{v.Up, v.Away, v.Waiting} {
 		slices.Sort(list)
+	}
+	for _, rack := range slices.Sorted(maps.Keys(votes)) {
+		if len(votes) > 1 && 2*votes[rack] >= len(v.Up)+len(v.Away) {
+			v.CriticalRacks = append(v.CriticalRacks, rack)
+		}
 	}
 	return v
 }

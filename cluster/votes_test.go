@@ -123,11 +123,11 @@ func TestDisksLostOneAfterTheOther(t *testing.T) {
 				return
 			}
 			at := slices.IndexFunc(group.members, func(m raftmeta.Member) bool { return m.ID == change.server.ID })
-			if change.remove {
+			if change.act == remove {
 				group.members = slices.Delete(slices.Clone(group.members), at, at+1)
 			} else {
 				group.members = slices.Clone(group.members)
-				group.members[at].Voter = true
+				group.members[at].Voter = change.act == promote
 			}
 		}
 		for range 8 {

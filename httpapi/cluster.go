@@ -43,6 +43,8 @@ type Votes struct {
 	Waiting []int32 `json:"waiting"` // are up, and have no vote
 	Wanted  int     `json:"wanted"`  // how many should vote in a cluster of this size
 	Safe    bool    `json:"safe"`    // the next node may be stopped, or lost
+	// CriticalRacks are those whose loss would leave no quorum, in a cluster with several racks.
+	CriticalRacks []string `json:"critical_racks,omitempty"`
 }
 
 // Broker is a registered broker and how much it carries.

@@ -41,6 +41,13 @@ func (n *Node) Promote(ctx context.Context, s Server) error {
 	})
 }
 
+// Demote takes a server's vote. It goes on following the log.
+func (n *Node) Demote(ctx context.Context, id string) error {
+	return n.change(ctx, "demote a server", func() raft.Future {
+		return n.raft.DemoteVoter(raft.ServerID(id), 0, 0)
+	})
+}
+
 // RemoveServer takes a server out of the group.
 func (n *Node) RemoveServer(ctx context.Context, id string) error {
 	return n.change(ctx, "remove a server", func() raft.Future {

@@ -185,11 +185,12 @@ func (s *clusterState) troubles() []string {
 
 // warnings lists risks that do not make a cluster unhealthy.
 func (s *clusterState) warnings() []string {
-	if s.SingleReplicaTopics == 0 || len(s.Brokers) < 2 {
-		return []string{}
+	list := append([]string{}, s.Votes.warnings(s.Brokers)...)
+	if s.SingleReplicaTopics > 0 && len(s.Brokers) > 1 {
+		list = append(list, fmt.Sprintf("topics with a single replica: %d. They lose their records if one disk fails; add replicas with `chronik topic alter --replication-factor`",
+			s.SingleReplicaTopics))
 	}
-	return []string{fmt.Sprintf("topics with a single replica: %d. They lose their records if one disk fails; add replicas with `chronik topic alter --replication-factor`",
-		s.SingleReplicaTopics)}
+	return list
 }
 
 func (s *clusterState) table() *table {

@@ -77,6 +77,30 @@ type voteState struct {
 	Waiting []int32 `json:"waiting"`
 	Wanted  int     `json:"wanted"`
 	Safe    bool    `json:"safe"`
+
+	CriticalRacks []string `json:"critical_racks,omitempty"`
+}
+
+// warnings are not troubles, so that they do not hold up a rolling restart, which may be what fixes them.
+func (v *voteState) warnings(brokers []brokerState) (list []string) {
+	if v == nil {
+		return nil
+	}
+	racks := map[string]bool{}
+	for _, b := range brokers {
+		racks[b.Rack] = true
+	}
+	remedy := "The controller moves the votes once all nodes are up and run this release"
+	if len(racks) < 3 {
+		remedy = "Add a node in a third rack"
+	}
+	for _, rack := range v.CriticalRacks {
+		list = append(list, fmt.Sprintf("rack %q has half of the voters or more, so its loss stops the cluster. %s", rack, remedy))
+	}
+	if voters := len(v.Up) + len(v.Away); voters > 0 && voters%2 == 0 {
+		list = append(list, fmt.Sprintf("%d voters survive no more failures than %d. The controller adds or removes a vote once all nodes are up", voters, voters-1))
+	}
+	return list
 }
 
 func (v *voteState) String() string {

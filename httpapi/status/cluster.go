@@ -21,7 +21,10 @@ func (s *Node) Cluster() httpapi.Cluster {
 		ClusterID: img.ClusterID().String(), Node: s.nodeID, Controller: s.cluster.Controller(), Topics: img.TopicCount(),
 		UnderReplicated: []httpapi.ClusterPartition{}, Offline: []httpapi.ClusterPartition{},
 		UnderMinISR: []httpapi.ClusterPartition{}, Reassignments: []httpapi.ClusterPartition{},
-		Votes: &httpapi.Votes{Up: shown(votes.Up), Away: shown(votes.Away), Waiting: shown(votes.Waiting), Wanted: votes.Wanted, Safe: votes.Safe()},
+		Votes: &httpapi.Votes{
+			Up: shown(votes.Up), Away: shown(votes.Away), Waiting: shown(votes.Waiting), Wanted: votes.Wanted, Safe: votes.Safe(),
+			CriticalRacks: votes.CriticalRacks,
+		},
 	}
 	needed, stale := cluster.Needed(img, votes), ""
 	if v.out.Controller < 0 || s.cluster.OutOfTouch() {

@@ -255,6 +255,7 @@ export interface Votes {
   waiting: number[];
   wanted: number;
   safe: boolean;
+  critical_racks?: string[];
 }
 
 export interface Broker {
