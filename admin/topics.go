@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/placement"
 	"github.com/chronik-stream/chronik/internal/uuid"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
@@ -103,14 +104,14 @@ type Batch struct {
 	tenant  string
 	dryRun  bool
 	charge  func(partitions int) error
-	placer  *placer
+	placer  *placement.Placer
 	planned int // partitions of a dry run
 }
 
 // NewBatch begins a request. A dry run validates, and changes nothing. Otherwise charge is called once for each topic
 // with its number of new partitions, and can reject them.
 func (s *Service) NewBatch(tenant string, dryRun bool, charge func(partitions int) error) *Batch {
-	return &Batch{s: s, tenant: tenant, dryRun: dryRun, charge: charge, placer: newPlacer(s.o.Meta.Image())}
+	return &Batch{s: s, tenant: tenant, dryRun: dryRun, charge: charge, placer: placement.ForImage(s.o.Meta.Image())}
 }
 
 // PlanTopic validates a topic and places its replicas. The returned function creates it, and may run on any goroutine.
@@ -135,7 +136,7 @@ func (b *Batch) retry(ctx context.Context, change func() error) error {
 	again := false
 	return b.s.Retry(ctx, dependsOnImage, func() error {
 		if again {
-			b.placer = newPlacer(b.s.o.Meta.Image())
+			b.placer = placement.ForImage(b.s.o.Meta.Image())
 		}
 		again = true
 		return change()
@@ -201,7 +202,7 @@ func (b *Batch) planTopic(t NewTopic) (*raftmeta.CreateTopic, error) {
 
 // place chooses the replicas of a new topic, or checks the given ones.
 func (b *Batch) place(t NewTopic) ([][]int32, error) {
-	brokers := b.placer.brokers()
+	brokers := b.placer.Brokers()
 	if len(t.Assignments) > 0 {
 		if t.Partitions != Default || t.ReplicationFactor != Default {
 			return nil, reject(ErrInvalidRequest,
@@ -232,7 +233,7 @@ func (b *Batch) place(t NewTopic) ([][]int32, error) {
 	if err := b.s.o.Meta.CheckReplicas(b.tenant, partitions*factor); err != nil { // before placing takes time and memory
 		return nil, err
 	}
-	return b.placer.place(partitions, factor), nil
+	return b.placer.Place(partitions, factor), nil
 }
 
 func orderAssignments(given []Assignment, brokers []int32) ([][]int32, error) {
@@ -309,7 +310,7 @@ func (b *Batch) planPartitions(name string, total int, added [][]int32) (*raftme
 	if err != nil {
 		return nil, err
 	}
-	have, factor, brokers := len(topic.Partitions), topic.ReplicationFactor(), b.placer.brokers()
+	have, factor, brokers := len(topic.Partitions), topic.ReplicationFactor(), b.placer.Brokers()
 	switch {
 	case total <= have:
 		return nil, reject(raftmeta.ErrInvalidPartitions,
@@ -326,7 +327,7 @@ func (b *Batch) planPartitions(name string, total int, added [][]int32) (*raftme
 		return nil, reject(ErrInvalidReplicationFactor,
 			"the topic has %d replicas each, there are %d brokers", factor, len(brokers))
 	case added == nil:
-		added = b.placer.place(total-have, factor)
+		added = b.placer.Place(total-have, factor)
 	case len(added) != total-have:
 		return nil, reject(raftmeta.ErrInvalidAssignment,
 			"%d assignments are given for %d new partitions", len(added), total-have)

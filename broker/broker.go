@@ -29,6 +29,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/httpport"
 	"github.com/chronik-stream/chronik/internal/limits/budget"
 	"github.com/chronik-stream/chronik/internal/loglevel"
+	"github.com/chronik-stream/chronik/internal/placement"
 	"github.com/chronik-stream/chronik/internal/schemas"
 	"github.com/chronik-stream/chronik/internal/security/audit"
 	"github.com/chronik-stream/chronik/internal/security/principal"
@@ -252,7 +253,10 @@ func newBroker(o Options) (*Broker, error) {
 	b.logger = slog.New(slog.NewMultiHandler(b.logLevels.Handler(), slog.NewTextHandler(&b.lastLines, nil)))
 	b.budget = budget.New(budget.Options{Process: o.process, Now: o.Now, Logger: b.logger, Registerer: o.Registry})
 	b.files = shareFiles(b.budget.Process)
-	b.web = httpport.New(httpapi.Options{Health: &b.health, Metrics: withTotals(o.Registry), Memory: b.budget.Memory, Bundle: b.bundleOfAll})
+	b.web = httpport.New(httpapi.Options{
+		Health: &b.health, Metrics: withTotals(o.Registry), Memory: b.budget.Memory, Bundle: b.bundleOfAll,
+		Rebalance: func() any { return placement.PlanFor(b.meta.Image()) },
+	})
 	return b, nil
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/chronik-stream/chronik/internal/placement"
 	"github.com/chronik-stream/chronik/internal/uuid"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
@@ -153,7 +154,7 @@ func overloaded(im *raftmeta.Image, owned map[int32][]int32, least int) (from in
 
 // drain moves replicas off brokers that are to be emptied.
 func drain(im *raftmeta.Image) []move {
-	draining, held := map[int32]bool{}, map[int32]int{}
+	draining := map[int32]bool{}
 	for b := range im.Brokers() {
 		if b.Draining {
 			draining[b.ID] = true
@@ -166,21 +167,19 @@ func drain(im *raftmeta.Image) []move {
 	for t := range im.AllTopics() {
 		for i := range t.Partitions {
 			p := &t.Partitions[i]
-			for _, id := range p.Replicas {
-				held[id]++
-			}
 			if slices.ContainsFunc(p.Removing, func(id int32) bool { return draining[id] }) {
 				onTheWay++
 			}
 		}
 	}
 	var moves []move
+	placer := placement.ForImage(im)
 	for t := range im.AllTopics() {
 		for i := range t.Partitions {
 			if onTheWay >= maxDraining {
 				return moves
 			}
-			target, ok := drained(im, &t.Partitions[i], draining, held)
+			target, ok := drained(placer, &t.Partitions[i], draining)
 			if !ok {
 				continue
 			}
@@ -194,43 +193,20 @@ func drain(im *raftmeta.Image) []move {
 	return moves
 }
 
-// drained is where a partition should go: whoever is to be emptied is replaced, one at a time and at the end
-// of the list, so that the lead goes to a replica that has the records already. Without anybody to take the
-// place it goes to the end itself, which is enough to lead no more. held is kept up to date.
-func drained(im *raftmeta.Image, p *raftmeta.Partition, draining map[int32]bool, held map[int32]int) ([]int32, bool) {
+// drained returns where a partition should go. One draining broker at a time is replaced, at the end of the list, so
+// that a replica that has the records already becomes the leader. If no broker can replace it, it moves to the end
+// itself, and so stops leading.
+func drained(placer *placement.Placer, p *raftmeta.Partition, draining map[int32]bool) ([]int32, bool) {
 	at := slices.IndexFunc(p.Replicas, func(id int32) bool { return draining[id] })
 	if at < 0 || p.Reassigning() || p.Leader == raftmeta.NoLeader {
 		return nil, false
 	}
 	leaving := p.Replicas[at]
 	rest := slices.Delete(slices.Clone(p.Replicas), at, at+1)
-	if heir, ok := leastLoaded(im, p.Replicas, held); ok {
-		held[heir]++
-		held[leaving]--
+	heir, ok := placer.Replace(p.Replicas, leaving)
+	if ok {
 		return append(rest, heir), true
 	}
 	staysFirst := at == 0 && len(rest) > 0 && !draining[rest[0]]
 	return append(rest, leaving), staysFirst
-}
-
-// leastLoaded is the broker with the fewest replicas that takes things on and has none of this partition; one
-// in a rack of its own goes before all others.
-func leastLoaded(im *raftmeta.Image, replicas []int32, held map[int32]int) (heir int32, ok bool) {
-	racks := map[string]bool{"": true}
-	for _, id := range replicas {
-		if b, known := im.Broker(id); known && !b.Draining {
-			racks[b.Rack] = true
-		}
-	}
-	best := false // the heir so far has a rack of its own
-	for b := range im.Brokers() {
-		if !takesOn(im, b.ID) || slices.Contains(replicas, b.ID) {
-			continue
-		}
-		own := !racks[b.Rack]
-		if !ok || own && !best || own == best && held[b.ID] < held[heir] {
-			heir, best, ok = b.ID, own, true
-		}
-	}
-	return heir, ok
 }

@@ -17,7 +17,7 @@ const (
 	// byState routes describe the state of the node, whose size the metadata limits bound. A few responses are built at
 	// a time, and each is reserved from the memory budget until its client has taken it.
 	byState bound = iota + 1
-	// byBundle is byState with turns of its own, because a bundle takes seconds.
+	// byBundle is byState with turns of its own, because a bundle or a rebalance plan can take seconds.
 	byBundle
 	// byStore is byState with turns of its own, because an object store can be slow.
 	byStore

@@ -166,7 +166,7 @@ type GroupOffset struct {
 	Metadata  string `json:"metadata,omitempty"`
 }
 
-// Options are what the HTTP port shows. All of it is needed, except Memory.
+// Options are what the HTTP port shows. All of it is needed, except Memory and Rebalance.
 type Options struct {
 	Health  Health
 	Source  func(tenant string) Source // called once the node is ready
@@ -176,6 +176,8 @@ type Options struct {
 	Memory  *budget.Pool                          // holds responses until they are sent; nil is no limit
 	Search  http.Handler                          // has every path that is not this package's
 	Bundle  func(context.Context) ([]byte, error) // a zip archive about all nodes
+	// Rebalance returns the reassignments that would balance the cluster, to be sent as JSON.
+	Rebalance func() any
 	// Admit tells in which tenant whoever sends a request is, and whether they may see or do what it is about; if not, why, with a status.
 	Admit func(r *http.Request, of Scope) (tenant string, status int, why string)
 }
@@ -208,6 +210,7 @@ var routes = []route{
 	{"GET /v1/cluster", OfCluster, false, byState, func(s *server, w http.ResponseWriter, _ *http.Request, tenant string) {
 		write(w, http.StatusOK, s.Source(tenant).Cluster())
 	}},
+	{"GET /v1/cluster/rebalance", OfCluster, false, byBundle, (*server).rebalance},
 	{"GET /v1/topics", OfTenant, false, byState, func(s *server, w http.ResponseWriter, _ *http.Request, tenant string) {
 		write(w, http.StatusOK, map[string]any{"topics": orEmpty(s.Source(tenant).Topics())})
 	}},
@@ -285,6 +288,14 @@ func (s *server) bundle(w http.ResponseWriter, r *http.Request, _ string) {
 	}
 	w.Header().Set("Content-Type", "application/zip")
 	_, _ = w.Write(packed) // the peer went away: there is nobody to tell
+}
+
+func (s *server) rebalance(w http.ResponseWriter, _ *http.Request, _ string) {
+	if s.Rebalance == nil {
+		fail(w, http.StatusNotFound, "this node does not plan rebalances")
+		return
+	}
+	write(w, http.StatusOK, s.Rebalance())
 }
 
 func check(state func() error) http.HandlerFunc {

@@ -117,6 +117,7 @@ func (f *httpFlags) read(ctx context.Context, wait time.Duration, path string) (
 // clusterState is what the command line needs of GET /v1/cluster.
 type clusterState struct {
 	ClusterID  string        `json:"cluster_id"`
+	Node       int32         `json:"node"` // that has responded
 	Controller int32         `json:"controller"`
 	Votes      *voteState    `json:"votes"` // nil from a node of an older release
 	Brokers    []brokerState `json:"brokers"`

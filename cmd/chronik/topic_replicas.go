@@ -1,13 +1,13 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/chronik-stream/chronik/internal/placement"
 )
 
 // setReplicationFactor starts the reassignments that give each partition of a topic so many replicas.
@@ -41,49 +41,20 @@ func (f *clientFlags) setReplicationFactor(ctx context.Context, a *app, adm *kad
 	})
 }
 
-// planReplicas returns the new replicas of the partitions that have more or fewer than factor. The leader and replicas
-// in sync stay first. A new replica goes to a rack that the partition is not in yet, then to the least used broker.
+// planReplicas returns the new replicas of the partitions that have more or fewer than factor.
 func planReplicas(partitions []kadm.PartitionDetail, brokers kadm.BrokerDetails, factor int) map[int32][]int32 {
-	load, racks := map[int32]int{}, map[int32]string{}
+	var sites []placement.Broker
 	for _, b := range brokers {
-		racks[b.NodeID] = said(b.Rack)
+		sites = append(sites, placement.Broker{ID: b.NodeID, Rack: said(b.Rack)})
+	}
+	placer, plan := placement.New(sites), map[int32][]int32{}
+	for _, p := range partitions {
+		placer.Count([]placement.Partition{{Replicas: p.Replicas}})
 	}
 	for _, p := range partitions {
-		for _, id := range p.Replicas {
-			load[id]++
-		}
-	}
-	plan := map[int32][]int32{}
-	for _, p := range partitions {
-		replicas := slices.Clone(p.Replicas)
-		for len(replicas) > factor {
-			drop := slices.MinFunc(replicas, func(a, b int32) int {
-				return cmp.Or(rank(a == p.Leader, b == p.Leader), rank(slices.Contains(p.ISR, a), slices.Contains(p.ISR, b)), load[b]-load[a])
-			})
-			replicas, load[drop] = slices.DeleteFunc(replicas, func(id int32) bool { return id == drop }), load[drop]-1
-		}
-		for len(replicas) < factor {
-			sharesRack := func(id int32) bool {
-				return racks[id] != "" && slices.ContainsFunc(replicas, func(other int32) bool { return racks[other] == racks[id] })
-			}
-			free := slices.DeleteFunc(brokers.NodeIDs(), func(id int32) bool { return slices.Contains(replicas, id) })
-			add := slices.MinFunc(free, func(a, b int32) int { return cmp.Or(rank(sharesRack(a), sharesRack(b)), load[a]-load[b]) })
-			replicas, load[add] = append(replicas, add), load[add]+1
-		}
 		if len(p.Replicas) != factor {
-			plan[p.Partition] = replicas
+			plan[p.Partition] = placer.Resize(p.Replicas, factor, p.Leader, p.ISR)
 		}
 	}
 	return plan
-}
-
-// rank orders false before true.
-func rank(a, b bool) int {
-	switch {
-	case a == b:
-		return 0
-	case b:
-		return -1
-	}
-	return 1
 }

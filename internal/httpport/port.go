@@ -42,7 +42,7 @@ type Port struct {
 	apis   atomic.Pointer[APIs]
 }
 
-// New takes Health, Metrics, Memory and Bundle from o. The node must not report that it is ready before Open.
+// New takes Health, Metrics, Memory, Bundle and Rebalance from o. The node must not report that it is ready before Open.
 func New(o httpapi.Options) *Port {
 	p := &Port{health: o.Health}
 	o.Admit, o.Search = p.admit, http.HandlerFunc(p.route)

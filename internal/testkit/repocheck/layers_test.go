@@ -49,7 +49,8 @@ var components = map[string]component{
 	"raftmeta":       {2, "internal/storage/epochs"},
 	"auth":           {2, ""},
 
-	"cluster":               {3, "raftmeta wire"},
+	"internal/placement":    {3, "raftmeta"},
+	"cluster":               {3, "raftmeta wire internal/placement"},
 	"settings":              {3, "raftmeta"},
 	"quota":                 {3, "raftmeta"},
 	"rights":                {3, "auth settings raftmeta"},
@@ -69,7 +70,7 @@ var components = map[string]component{
 		internal/schemas/schemaid internal/schemas/serde`},
 	"index": {4, "index/chunk index/dsl index/exec index/follow index/schema"},
 
-	"admin":   {5, "rights index/schema settings raftmeta"},
+	"admin":   {5, "rights index/schema settings raftmeta internal/placement"},
 	"authn":   {5, "auth rights raftmeta"},
 	"keys":    {5, "auth rights httpapi/search index index/dsl raftmeta"},
 	"tenants": {5, "httpapi hosting groups cluster raftmeta"},
@@ -93,11 +94,11 @@ var components = map[string]component{
 		httpapi httpapi/console httpapi/ingest httpapi/registry httpapi/search`},
 
 	"broker": {6, `authn auth rights quota kafkaapi keys searching tenants hosting groups txn settings cluster partition/log raftmeta wire
-		httpapi httpapi/console httpapi/ingest httpapi/registry httpapi/status internal/httpport
+		httpapi httpapi/console httpapi/ingest httpapi/registry httpapi/status internal/httpport internal/placement
 		internal/schemas internal/schemas/schemaid
 		internal/storage/tier internal/storage/backup internal/storage/objstore`},
 
-	"cmd": {top, `auth broker partition/log wire/record internal/storage/backup internal/storage/objstore
+	"cmd": {top, `auth broker internal/placement partition/log wire/record internal/storage/backup internal/storage/objstore
 		internal/schemas/schemaid internal/schemas/serde internal/schemas/confluent`},
 	"internal/testkit":    {top, ""},
 	"partition/sim":       {top, "partition/core raftmeta"},

@@ -12,6 +12,8 @@ package plan
 import (
 	"fmt"
 	"time"
+
+	"github.com/chronik-stream/chronik/deploy/operator/internal/placement"
 )
 
 // Wanted is the part of a cluster's spec that decisions depend on.
@@ -128,11 +130,7 @@ type Broker struct {
 }
 
 // Partition is a partition and its replicas, the preferred leader first.
-type Partition struct {
-	Topic    string
-	Number   int32
-	Replicas []int32
-}
+type Partition = placement.Partition
 
 // Reassignment is one in progress.
 type Reassignment struct {

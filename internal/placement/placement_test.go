@@ -1,4 +1,4 @@
-package admin
+package placement
 
 import (
 	"fmt"
@@ -10,19 +10,15 @@ import (
 	"pgregory.net/rapid"
 )
 
-// emptySites is a placer over an empty cluster: one entry for each broker, its rack.
-func emptySites(racks []string) *placer {
-	p := &placer{together: map[[2]int32]int{}}
-	byName := map[string]*rack{}
+// inRacks has one broker for each entry, with ids from 1.
+func inRacks(racks []string) (brokers []Broker) {
 	for i, name := range racks {
-		if byName[name] == nil {
-			byName[name] = &rack{}
-		}
-		byName[name].sites++
-		p.sites = append(p.sites, &site{id: int32(i + 1), rack: byName[name]})
+		brokers = append(brokers, Broker{ID: int32(i + 1), Rack: name})
 	}
-	return p
+	return brokers
 }
+
+func emptySites(racks []string) *Placer { return New(inRacks(racks)) }
 
 func spreadOf(counts map[int32]int, brokers int) int {
 	for id := range brokers {
@@ -46,8 +42,8 @@ func TestPlacementIsEven(t *testing.T) {
 		leaders, replicas := map[int32]int{}, map[int32]int{}
 		for topic := range rapid.IntRange(1, 3).Draw(t, "topics") {
 			partitions := rapid.IntRange(1, 60).Draw(t, "partitions")
-			assignments := p.place(partitions, factor)
-			if diff := cmp.Diff(assignments, again.place(partitions, factor)); diff != "" {
+			assignments := p.Place(partitions, factor)
+			if diff := cmp.Diff(assignments, again.Place(partitions, factor)); diff != "" {
 				t.Fatalf("the same place gets other replicas: %s", diff)
 			}
 			if len(assignments) != partitions {
@@ -75,7 +71,7 @@ func TestPlacementKeepsRacksApart(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		names := rapid.SliceOfN(rapid.SampledFrom([]string{"", "a", "b", "c", "d"}), 1, 12).Draw(t, "racks of brokers")
 		factor := rapid.IntRange(1, len(names)).Draw(t, "factor")
-		for _, members := range emptySites(names).place(rapid.IntRange(1, 40).Draw(t, "partitions"), factor) {
+		for _, members := range emptySites(names).Place(rapid.IntRange(1, 40).Draw(t, "partitions"), factor) {
 			checkMembers(t, members, names, factor)
 		}
 	})
@@ -101,7 +97,7 @@ func checkMembers(t *rapid.T, members []int32, racks []string, factor int) {
 // TestPlacementVariesFollowers: a failed broker's partitions are taken over by several others.
 func TestPlacementVariesFollowers(t *testing.T) {
 	second := map[int32]map[int32]bool{}
-	for _, members := range emptySites(make([]string, 6)).place(60, 3) {
+	for _, members := range emptySites(make([]string, 6)).Place(60, 3) {
 		if second[members[0]] == nil {
 			second[members[0]] = map[int32]bool{}
 		}
@@ -119,21 +115,21 @@ func TestPlacementVariesFollowers(t *testing.T) {
 func TestPlacementFillsWhatIsEmpty(t *testing.T) {
 	p := emptySites(make([]string, 4))
 	for range 10 {
-		p.sites[0].take(true)
-		p.sites[1].take(false)
+		p.sites[0].add(1, true)
+		p.sites[1].add(1, false)
 	}
 	p.sites[2].draining = true
-	for i, members := range p.place(6, 1) {
+	for i, members := range p.Place(6, 1) {
 		if members[0] != 4 {
 			t.Errorf("partition %d went to %v, broker 4 holds nothing", i, members)
 		}
 	}
-	for _, members := range p.place(8, 3) {
+	for _, members := range p.Place(8, 3) {
 		if slices.Contains(members, 3) {
 			t.Errorf("%v includes the broker that drains", members)
 		}
 	}
-	for _, members := range p.place(8, 4) {
+	for _, members := range p.Place(8, 4) {
 		if !slices.Contains(members, 3) || members[0] == 3 {
 			t.Errorf("%v: the broker that drains holds a replica that nobody else can, and leads nothing", members)
 		}
@@ -147,7 +143,7 @@ func TestPlacementLeavesFencedBrokersForLast(t *testing.T) {
 	for factor := 1; factor <= len(racks); factor++ {
 		p := emptySites(racks)
 		p.sites[1].fenced = true
-		for _, members := range p.place(20, factor) {
+		for _, members := range p.Place(20, factor) {
 			if members[0] == 2 || slices.Contains(members, 2) != (factor == len(racks)) {
 				t.Fatalf("with broker 2 down a partition of %d replicas is on %v", factor, members)
 			}

@@ -1,0 +1,1 @@
+../../../../internal/placement/placement.go

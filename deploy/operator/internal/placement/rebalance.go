@@ -1,0 +1,1 @@
+../../../../internal/placement/rebalance.go

@@ -1,0 +1,302 @@
+// Package placement decides which brokers hold a partition: for new partitions, for another replication factor, for a
+// drain and for a rebalance. Replicas go to distinct brokers in as many racks as possible, and then to the least
+// loaded. Every decision is a pure function of its input.
+//
+// The operator's module links to placement.go and rebalance.go, so those import only the standard library.
+package placement
+
+import (
+	"cmp"
+	"slices"
+)
+
+// Broker is a place for replicas. Brokers without a rack are together in one.
+type Broker struct {
+	ID                int32
+	Rack              string
+	Replicas, Leaders int  // that it has; see also Placer.Count
+	Fenced            bool // gets replicas only where no active broker is left
+	Draining          bool // gets replicas only where no other broker is left
+	Stopping          bool // gets none
+}
+
+// Partition has its preferred leader first.
+type Partition struct {
+	Topic    string
+	Number   int32
+	Replicas []int32
+}
+
+// Placer counts what it has placed, so that the partitions of one request do not all land in the same place.
+type Placer struct {
+	sites []*site // that can get replicas, by id
+	byID  map[int32]*site
+	// together counts how often the Placer has put two brokers into one partition. The fewer, the more
+	// brokers share what a failed one has led.
+	together map[[2]int32]int
+}
+
+// site is a broker with its load.
+type site struct {
+	id               int32
+	rack             *rack
+	fenced, draining bool
+	// leaders are the partitions that prefer this broker, not those that it happens to lead: after a
+	// restart it leads none, and should not be given all new ones for that.
+	leaders  int
+	replicas int
+}
+
+// rack is a failure domain.
+type rack struct {
+	sites    int
+	replicas int // on all its sites
+}
+
+// New returns a Placer for some brokers.
+func New(brokers []Broker) *Placer {
+	p := &Placer{byID: map[int32]*site{}, together: map[[2]int32]int{}}
+	racks := map[string]*rack{}
+	for _, b := range brokers {
+		if racks[b.Rack] == nil {
+			racks[b.Rack] = &rack{}
+		}
+		s := &site{id: b.ID, rack: racks[b.Rack], fenced: b.Fenced, draining: b.Draining, replicas: b.Replicas, leaders: b.Leaders}
+		p.byID[b.ID] = s
+		if !b.Stopping {
+			s.rack.sites++
+			s.rack.replicas += s.replicas
+			p.sites = append(p.sites, s)
+		}
+	}
+	slices.SortFunc(p.sites, func(a, b *site) int { return cmp.Compare(a.id, b.id) })
+	return p
+}
+
+// Count adds partitions to the load of their brokers.
+func (p *Placer) Count(partitions []Partition) {
+	for _, partition := range partitions {
+		for i, s := range p.sitesOf(partition.Replicas) {
+			s.add(1, i == 0)
+		}
+	}
+}
+
+// sitesOf takes an unknown broker for one that is down, in a rack of its own.
+func (p *Placer) sitesOf(ids []int32) []*site {
+	members := make([]*site, len(ids))
+	for i, id := range ids {
+		if p.byID[id] == nil {
+			p.byID[id] = &site{id: id, rack: &rack{}, fenced: true}
+		}
+		members[i] = p.byID[id]
+	}
+	return members
+}
+
+func idsOf(sites []*site) []int32 {
+	ids := make([]int32, len(sites))
+	for i, s := range sites {
+		ids[i] = s.id
+	}
+	return ids
+}
+
+func (s *site) add(n int, leads bool) {
+	s.replicas += n
+	s.rack.replicas += n
+	if leads {
+		s.leaders += n
+	}
+}
+
+func (s *site) available() bool { return !s.fenced && !s.draining }
+
+// Brokers returns those that can get replicas.
+func (p *Placer) Brokers() []int32 { return idsOf(p.sites) }
+
+// Place gives each of some new partitions factor replicas, at most one for each broker. The first of each
+// is its preferred leader.
+func (p *Placer) Place(partitions, factor int) [][]int32 {
+	chosen := make([][]*site, partitions)
+	for i := range chosen {
+		chosen[i] = p.choose(factor)
+	}
+	p.evenLeaders(chosen)
+	assignments := make([][]int32, partitions)
+	for i, sites := range chosen {
+		assignments[i] = idsOf(sites)
+	}
+	return assignments
+}
+
+// Resize returns factor replicas for a partition; there must be that many brokers. It never drops the leader. Of the
+// others it drops those that are not in sync first, and then those that share a rack.
+func (p *Placer) Resize(replicas []int32, factor int, leader int32, inSync []int32) []int32 {
+	members := p.sitesOf(replicas)
+	for len(members) > factor {
+		drop := slices.MinFunc(members, func(a, b *site) int {
+			return cmp.Or(
+				order(a.id == leader, b.id == leader),
+				order(slices.Contains(inSync, a.id), slices.Contains(inSync, b.id)),
+				cmp.Compare(inRack(members, b.rack), inRack(members, a.rack)),
+				cmp.Compare(b.replicas, a.replicas),
+			)
+		})
+		drop.add(-1, false)
+		members = slices.DeleteFunc(members, func(s *site) bool { return s == drop })
+	}
+	return idsOf(p.grow(members, factor))
+}
+
+// Replace returns the broker that should take over a replica from one that is draining, if an active one can.
+func (p *Placer) Replace(replicas []int32, leaving int32) (int32, bool) {
+	staying := slices.DeleteFunc(p.sitesOf(replicas), func(s *site) bool { return s.draining })
+	heir := p.best(staying)
+	if heir == nil || !heir.available() {
+		return 0, false
+	}
+	heir.add(1, false)
+	p.byID[leaving].add(-1, false)
+	return heir.id, true
+}
+
+// best returns the site for one more replica of a partition, or nil if all have one.
+func (p *Placer) best(members []*site) (best *site) {
+	for _, s := range p.sites {
+		if !slices.Contains(members, s) && (best == nil || p.compare(s, best, members) < 0) {
+			best = s
+		}
+	}
+	return best
+}
+
+func (p *Placer) grow(members []*site, factor int) []*site {
+	for len(members) < factor {
+		best := p.best(members)
+		for _, m := range members {
+			p.together[pairOf(m, best)]++
+		}
+		best.add(1, false)
+		members = append(members, best)
+	}
+	return members
+}
+
+// choose takes the sites of one partition one after the other, and lets that lead which leads least.
+func (p *Placer) choose(factor int) []*site {
+	members := p.grow(nil, factor)
+	least := slices.MinFunc(members, func(a, b *site) int {
+		return cmp.Or(order(a.fenced, b.fenced), order(a.draining, b.draining), cmp.Compare(a.leaders, b.leaders))
+	})
+	lead(members, least)
+	least.leaders++
+	return members
+}
+
+// compare orders sites for the next member of a partition. A rack is taken by its load for each of its
+// sites, and only in it the site: choosing the idlest site of all could leave it alone in its rack, and
+// its rack behind.
+//
+//	racks a b c of two, factor 2   by site: a1 b1, a2 b2, c1 a1   by rack: a1 b1, c1 a2, b2 c2
+func (p *Placer) compare(a, b *site, members []*site) int {
+	return cmp.Or(
+		order(a.fenced, b.fenced),
+		order(a.draining, b.draining),
+		cmp.Compare(inRack(members, a.rack), inRack(members, b.rack)),
+		cmp.Compare(a.rack.replicas*b.rack.sites, b.rack.replicas*a.rack.sites),
+		cmp.Compare(a.replicas, b.replicas),
+		cmp.Compare(p.met(a, members), p.met(b, members)),
+		cmp.Compare(a.leaders, b.leaders),
+		cmp.Compare(a.id, b.id),
+	)
+}
+
+// order puts false before true.
+func order(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case b:
+		return -1
+	}
+	return 1
+}
+
+func inRack(members []*site, r *rack) (n int) {
+	for _, m := range members {
+		if m.rack == r {
+			n++
+		}
+	}
+	return n
+}
+
+func (p *Placer) met(s *site, members []*site) (n int) {
+	for _, m := range members {
+		n += p.together[pairOf(s, m)]
+	}
+	return n
+}
+
+func pairOf(a, b *site) [2]int32 { return [2]int32{min(a.id, b.id), max(a.id, b.id)} }
+
+// lead moves a member to the front, where the preferred leader stands.
+func lead(members []*site, leader *site) {
+	at := slices.Index(members, leader)
+	members[0], members[at] = members[at], members[0]
+}
+
+// evenLeaders hands leaderships on until no broker prefers two more than another could take over from it,
+// directly or through others. With replicas that differ by one at most between brokers, leaders then do
+// too: if every replica were a share of its partition's leader, every broker would have as good as the
+// same, and shares can be made whole along such chains.
+func (p *Placer) evenLeaders(partitions [][]*site) {
+	for {
+		slices.SortStableFunc(p.sites, func(a, b *site) int { return cmp.Compare(b.leaders, a.leaders) })
+		if !slices.ContainsFunc(p.sites, func(s *site) bool { return p.relieve(s, partitions) }) {
+			break
+		}
+	}
+	slices.SortFunc(p.sites, func(a, b *site) int { return cmp.Compare(a.id, b.id) })
+}
+
+// relieve finds the shortest chain of partitions along which a site can give one leadership away, and
+// does so. It reports whether there was one.
+func (p *Placer) relieve(from *site, partitions [][]*site) bool {
+	if from.leaders-p.sites[len(p.sites)-1].leaders < 2 {
+		return false // no site has that many fewer
+	}
+	led := map[*site][][]*site{}
+	for _, members := range partitions {
+		led[members[0]] = append(led[members[0]], members)
+	}
+	via := map[*site][]*site{from: nil} // the partition through which a site was reached
+	for queue := []*site{from}; len(queue) > 0; queue = queue[1:] {
+		for _, members := range led[queue[0]] {
+			for _, s := range members[1:] {
+				if _, seen := via[s]; seen {
+					continue
+				}
+				via[s] = members
+				if s.leaders <= from.leaders-2 && s.available() {
+					handOn(via, s)
+					from.leaders--
+					s.leaders++
+					return true
+				}
+				queue = append(queue, s)
+			}
+		}
+	}
+	return false
+}
+
+// handOn lets each site of a chain that ends in s take over from the one before.
+func handOn(via map[*site][]*site, s *site) {
+	for via[s] != nil {
+		before := via[s][0]
+		lead(via[s], s)
+		s = before
+	}
+}
