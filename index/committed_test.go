@@ -2,6 +2,7 @@ package index
 
 import (
 	"net/url"
+	"strings"
 	"testing"
 	"time"
 
@@ -116,6 +117,24 @@ func TestEarlierReleaseLacksUnnamedFields(t *testing.T) {
 		if a := w.nodes[1].search(body); a.Partial() != partial {
 			t.Errorf("%s: partial = %t, want %t: %+v", body, a.Partial(), partial, a.Shards)
 		}
+	}
+}
+
+// Release 0.1 does not check phrases on texts without positions, so its hits must not be shown.
+func TestEarlierReleaseIsNotAskedForPhrases(t *testing.T) {
+	w := newWorld(t, 2)
+	topic := w.topic("logs", "_value:text", []int32{2})
+	w.append(topic, 0, lines(0, 10)...)
+	w.indexed()
+	s := w.nodes[1].searcher
+	s.peers.mu.Lock()
+	s.peers.known[2] = &knowledge{
+		asked: time.Now().Add(time.Hour), shards: map[follow.ID]follow.Status{{Topic: topic.ID}: {IndexedTo: 10}},
+	}
+	s.peers.mu.Unlock()
+	a := w.nodes[1].search(`{"query":{"match_phrase":{"_value":"level info"}}}`)
+	if !a.Partial() || len(a.Hits) > 0 || !strings.Contains(a.Shards[0].Failure, "release 0.1") {
+		t.Errorf("%d hits from %+v", len(a.Hits), a.Shards)
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -230,15 +231,21 @@ func (g *gathering) aim() (all bool) {
 				need, known = needed(g.search, t.Name, partition, commits)
 			}
 			one.need, one.unconfirmed = need, !known
+			failure := "no replica that is in sync has an index of it"
 			for j := range replicas {
-				replicas[j].outdated = g.outdated(t, replicas[j].node)
+				r := &replicas[j]
+				r.outdated = g.outdated(t, r.node)
+				if plan := g.plans[t.Name]; plan != nil && plan.NeedsVerify() && g.s.peers.of(r.node).earlier() {
+					// Such a node returns hits that it has not checked against their records.
+					r.known, failure = false, fmt.Sprintf("node %d runs release 0.1, which cannot serve this search; upgrade it", r.node)
+				}
 			}
 			c := choice{
 				self: g.s.o.Cluster.NodeID(), id: one.id, need: one.need, preference: g.search.Options.Preference,
 				latest: t.Config.Start == schema.StartLatest,
 			}
 			if one.replicas = c.order(replicas); !one.next() {
-				one.finished, all = finished{Absent: true, Failure: "no replica that is in sync has an index of it"}, false
+				one.finished, all = finished{Absent: true, Failure: failure}, false
 			}
 			g.targets = append(g.targets, one)
 		}

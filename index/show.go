@@ -13,9 +13,6 @@ import (
 
 // show makes the answer of what was found, with the records of the page.
 func (g *gathering) show(ctx context.Context, found *exec.Partial) (*Answer, error) {
-	if err := g.confirm(ctx, found); err != nil {
-		return nil, err
-	}
 	a := &Answer{Search: g.search, MaxScore: found.MaxScore}
 	page := found.Hits[min(g.search.From, len(found.Hits)):]
 	page = page[:min(g.search.Size, len(page))]
