@@ -104,13 +104,13 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 		}
 	}()
 	var c cli
-	parser := newParser(&c, stdout, stderr, onlyServe(args)...)
+	parser := newParser(&c, stdout, stderr, onlyCommand(args)...)
 	parsed, err := parser.Parse(accustomed(parser.Model, args))
 	a := &app{ctx: ctx, stdin: stdin, stdout: stdout, stderr: stderr, json: c.JSON || slices.Contains(args, "--json"), model: parser.Model}
 	if err == nil {
 		if parsed.Selected().Name != "serve" { // which has a log for that
 			a.guardTerminals()
-			for _, warning := range unreadVariables(parser.Model, os.Environ(), false) {
+			for _, warning := range a.environmentWarnings(false) {
 				a.note("warning", warning)
 			}
 		}
@@ -119,17 +119,25 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 	return a.end(err)
 }
 
-// onlyServe leaves the other commands out of the parser of `chronik serve`. Describing them all would take a quarter of
-// a node's start time, and some megabytes.
-func onlyServe(args []string) []kong.Option {
-	if len(args) == 0 || args[0] != "serve" {
+// onlyCommand leaves the other commands out of the parser if the first argument names one. Describing all of them takes
+// more time than the rest of a command's start, and some megabytes.
+func onlyCommand(args []string) []kong.Option {
+	if len(args) == 0 || args[0] == "man" || args[0] == "complete" { // these describe the others
 		return nil
 	}
 	var others []string
+	named := false
 	for field := range reflect.TypeFor[cli]().Fields() {
-		if _, command := field.Tag.Lookup("cmd"); command && field.Name != "Serve" {
+		_, command := field.Tag.Lookup("cmd")
+		switch {
+		case command && strings.ToLower(field.Name) == args[0]:
+			named = true
+		case command:
 			others = append(others, field.Name)
 		}
+	}
+	if !named {
+		return nil
 	}
 	return []kong.Option{kong.IgnoreFields(`^cli\.(` + strings.Join(others, "|") + `)$`)}
 }

@@ -5,7 +5,6 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"net"
 	"os"
@@ -128,11 +127,7 @@ func failedToStart(err error) bool {
 // options opens the listeners, so that a port in use is known before anything is touched.
 func (c *serveCmd) options(a *app) (o broker.Options, err error) {
 	logger := c.logger(a)
-	unread := unreadVariables(a.model, os.Environ(), true)
-	if len(unread) > 0 { // another command may read them; see onlyServe
-		unread = unreadVariables(newParser(new(cli), io.Discard, io.Discard).Model, os.Environ(), true)
-	}
-	for _, warning := range unread {
+	for _, warning := range a.environmentWarnings(true) {
 		logger.Warn(warning)
 	}
 	registry := prometheus.NewRegistry()

@@ -2,9 +2,12 @@ package main
 
 import (
 	"fmt"
+	"io"
+	"os"
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/alecthomas/kong"
 
@@ -13,6 +16,16 @@ import (
 
 // kubernetes is what it sets in every container beside a service called chronik, or chronik-kafka.
 var kubernetes = regexp.MustCompile(`_SERVICE_(HOST|PORT(_\w+)?)$|_PORT(_\d+_(TCP|UDP|SCTP)(_(PROTO|PORT|ADDR))?)?$`)
+
+var allCommands = sync.OnceValue(func() *kong.Application { return newParser(new(cli), io.Discard, io.Discard).Model })
+
+// environmentWarnings is unreadVariables for this process. It describes all commands only if this one leaves a variable unread.
+func (a *app) environmentWarnings(all bool) []string {
+	if len(unreadVariables(a.model, os.Environ(), true)) == 0 {
+		return nil
+	}
+	return unreadVariables(allCommands(), os.Environ(), all)
+}
 
 // unreadVariables tells of each variable of the environment that seems to be meant for a flag and is read by none. Values are not
 // repeated: they may be secret. Without all, those are left out that resemble nothing: scripts around the program have their own.
