@@ -141,11 +141,11 @@ func TestATenantStaysHeavyUntilItsDeletedFilesAreGone(t *testing.T) {
 	d := openCompacted(t, testMem(t)).dir
 	d.space.heavy.Store(&map[string]bool{"greedy": true})
 	d.unlinkLater(time.Hour, "/data/log/deleted")
-	if d.findHeavyTenants(vfs.Usage{Free: testReserve}, nil); !d.isHeavy("greedy") {
+	if d.findHeavyTenants(vfs.Usage{Free: testReserve}); !d.isHeavy("greedy") {
 		t.Error("the tenant may write again before its space is free")
 	}
 	d.unlinkDue()
-	if d.findHeavyTenants(vfs.Usage{Free: testReserve}, nil); d.isHeavy("greedy") {
+	if d.findHeavyTenants(vfs.Usage{Free: testReserve}); d.isHeavy("greedy") {
 		t.Error("the deleted files wait for their delay on a nearly full disk")
 	}
 }
