@@ -11,28 +11,44 @@ CYCLES  ?= 1000
 CLUSTERS ?= 1
 SEEDS   ?= 10000
 
-# lint has vetted everything, and go test would again, for the race detector's builds too.
+# Every build but the race detector's has the same flags, so that build, lint, the tests and dist share one cache.
+export CGO_ENABLED := 0
+export GOFLAGS := $(filter-out -trimpath,$(shell $(GO) env GOFLAGS)) -trimpath
+
+# Vetting is left to lint, which does it once.
 TEST := $(GO) test -vet=off
+# SUITE runs tests of real nodes, with the binary that build has made. They share the cores, so one package at a time.
+SUITE = CHRONIK_BIN=$${CHRONIK_BIN:-$(CURDIR)/$(BIN)} $(TEST) -count=1 -p 1 -timeout 25m
+UNITS = $$($(GO) list ./... | grep -v -e /integration -e /bench)
 
-# Kubernetes' libraries take minutes to compile. With the same settings, lint, test, operator and dist share one build.
-OPERATOR := CGO_ENABLED=0 GOFLAGS="$$GOFLAGS -trimpath"
-
-# The race detector makes tests several times as long. It has nothing to find in packages without goroutines, which lint checks, and of
-# the longest tests elsewhere it watches the shorter siblings.
+# The race detector makes tests several times as long. It skips the SEQUENTIAL packages, which have no goroutines (lint
+# checks that), and the LONG tests, whose shorter siblings it runs. test-long runs those without it.
 SEQUENTIAL := index/dsl index/exec index/schema partition/core txn/sim
-LONG := ^(TestVirtual(Random|Retention|Restarts|Stall|Blackout|Return|Ready|RecoveryByHand|PowerModeOS|IdleCluster)|TestCleaner(Crash|AgainstModel)|TestCrashOfTheJournal|TestBombsStayInTheirCap|TestWorstRequestsStayWithinTheBudget)$$
+RACED = $$($(GO) list ./... | grep -v -e /integration -e /bench $(SEQUENTIAL:%=-e %$$))
+LONG := TestVirtual(Random|Retention|Restarts|Stall|Blackout|Return|Ready|RecoveryByHand|PowerModeOS|IdleCluster)
+LONG := $(LONG)|TestCleaner(Crash|AgainstModel)|TestCrashOfTheJournal|TestBombsStayInTheirCap|TestWorstRequestsStayWithinTheBudget
+LONG := $(LONG)|TestEveryBitOfASegmentFlipped|TestLargestNumbersAnywhereInASegment
+# `make test` leaves the LONG tests to test-long, and these to test-race.
+SLOW := TestVirtual(ClientsLeaveAPartitionedBroker|LookupsAroundAPartition|InterruptedBootstrap|PartLost|SharedQuota)
 
-.PHONY: help build run cluster demo compose-test test test-short lint integration aside benchmarks hours clients sim mutants fuzz fuzz-seeded chaos drills exactly-once security-matrix virtual bench bench-quick bench-security failover-bench bench-search image tools clean
+AREAS := test-replication test-clients test-search test-console test-deploy test-bench
+
+# The same random numbers every time, so that only a change turns a run red. For others: make test CHRONIK_SEED=$RANDOM
+test test-all test-race $(AREAS): export CHRONIK_SEED ?= 1
+test test-all test-race $(AREAS): export RAPID_SEED = $(CHRONIK_SEED)
+
+.PHONY: help build run cluster demo compose-test lint integration aside benchmarks hours clients sim mutants fuzz fuzz-seeded chaos drills exactly-once security-matrix virtual bench bench-quick bench-security failover-bench bench-search image tools clean
+.PHONY: test test-short test-all test-race test-long test-background test-modules lint-scripts $(AREAS)
 
 help: ## List the targets
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-12s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-17s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 build: ## Build bin/chronik, static
-	CGO_ENABLED=0 $(GO) build -trimpath -ldflags '$(LDFLAGS)' -o $(BIN) ./cmd/chronik
+	$(GO) build -ldflags '$(LDFLAGS)' -o $(BIN) ./cmd/chronik
 
 .PHONY: operator
 operator: ## Build bin/chronik-operator, static
-	$(OPERATOR) $(GO) build -C deploy/operator -ldflags '$(LDFLAGS)' -o $(CURDIR)/bin/chronik-operator .
+	$(GO) build -C deploy/operator -ldflags '$(LDFLAGS)' -o $(CURDIR)/bin/chronik-operator .
 
 run: build ## Run a broker on 127.0.0.1:9092, data in ./data
 	$(BIN) serve
@@ -53,45 +69,80 @@ bench-console: clients ## Time the console in Chromium on 1 million records and 
 demo: build ## Start a broker, produce and consume with stock clients, show it
 	./docs/demo.sh
 
-test-short: lint ## The developer's loop: vet and unit tests, some minutes; less where little has changed
-	$(TEST) -short $$($(GO) list ./... | grep -v /integration)
+test: tools build ## Unit tests, and Go clients against real nodes; needs only Go
+	$(TEST) -short -p 3 -parallel 3 -skip '^($(LONG)|$(SLOW))$$' $(UNITS)
+	$(SUITE) -short -p 2 -run '^Test(ClientsOnThreeNodes|TransactionsOnThreeNodes|Crash|SearchSurvives|DisasterRecovery)$$' \
+		./integration ./integration/search ./integration/backup
 
-# The same random numbers every time, so that what turns a run red is the change. Others: make test CHRONIK_SEED=$RANDOM
-test: export CHRONIK_SEED ?= 1
-test: export RAPID_SEED = $(CHRONIK_SEED)
-test: tools lint ## Everything CI runs: unit tests with the race detector, fuzz corpora, stock clients
-	$(TEST) -race -timeout 20m -skip '$(LONG)' $$($(GO) list ./... | grep -v -e /integration -e /bench $(SEQUENTIAL:%=-e %$$))
-	$(TEST) ./bench/... $(SEQUENTIAL:%=./%) # what bench measures runs in other processes
-	$(TEST) -run '^(TestAllocationsOnTheHotPath|TestWorstRequestsStayWithinTheBudget|TestSearchOn(OneNode|ThreeNodes))$$' ./broker # budgets that the race detector exceeds
+test-short: lint test ## The linters and `make test`
+
+test-all: test ## All that CI runs: `make test`, the linters, the race detector and every area (needs root)
+	$(MAKE) -j 2 -O integration test-background
+	$(MAKE) test-race test-bench lint-scripts
+
+test-replication: build test-long ## Replication and storage: simulators, seeded bugs, crashes, chaos, backups (needs root)
+	$(MAKE) sim mutants SEEDS=2000
+	$(SUITE) ./integration/chaos ./integration/backup ./integration/rolling ./integration/fleet
+
+test-clients: build fuzz-seeded ## The protocol: stock clients, Apache Kafka beside Chronik, the manual's commands (needs root)
+	./integration/setup.sh clients
+	$(SUITE) ./integration ./integration/parity ./integration/schemas
+
+test-search: build ## Search and ingest under faults, against scans and the requests of log shippers
+	./integration/setup.sh search
+	$(SUITE) ./integration/search ./integration/differential ./integration/shippers ./integration/corpus
+
+test-console: build ## The web console in Chromium
+	./integration/setup.sh console
+	$(SUITE) ./integration/console
+	$(MAKE) lint-scripts
+
+test-deploy: build test-modules ## The operator, the packages, and the alerts in Prometheus
+	./integration/setup.sh monitoring
+	$(SUITE) ./integration/drills
+
+test-bench: build benchmarks ## Run the benchmarks briefly, so that they keep working
+	./integration/setup.sh search
+	$(SUITE) -p 2 ./bench/...
+
+test-race: ## The unit tests with the race detector (needs a C compiler)
+	CGO_ENABLED=1 $(TEST) -race -parallel 1 -timeout 30m -skip '^($(LONG))$$' $(RACED)
+
+test-long: # the LONG tests, and the crash tests in full
+	$(TEST) -timeout 30m -run '^($(LONG)|TestCrashAtEveryOperation|TestCrashWhileForming)$$' \
+		./partition/log ./wire/record ./cluster ./broker ./index/inverted
+
+test-modules: # the operator's decisions have no goroutines for the race detector to watch
 	cd deploy/release && $(TEST) .
-	cd deploy/operator && $(OPERATOR) $(TEST) ./... # a pass has no goroutines for the race detector to watch
-	$(MAKE) -j 3 -O integration aside SEEDS=2000
-	./internal/testkit/repocheck/scripts.sh # needs the pip and npm that the integration tests installed
-	./httpapi/console/web/build.sh --check
-	$(MAKE) benchmarks
+	cd deploy/operator && $(TEST) ./...
 
-lint: ## gofmt, vet, staticcheck, and apidiff against the last release
+test-background: # work that no delay disturbs, in the CPU time that the integration tests leave
+	$$(chrt --idle 0 echo chrt --idle 0 || echo nice -n 19) $(MAKE) lint test-modules fuzz-seeded test-long sim mutants SEEDS=2000
+
+hours: test-long
+aside: test-background
+
+lint: ## gofmt, vet, staticcheck, and apidiff against the releases
 	@test -z "$$(gofmt -l $$(git ls-files '*.go'))" || { gofmt -l $$(git ls-files '*.go'); echo 'run gofmt'; exit 1; }
 	@! git grep -nE '^\s*go \w|\.Go\b|"sync' -- $(SEQUENTIAL:%='%/*.go') || { echo 'these packages are tested without the race detector: see SEQUENTIAL'; exit 1; }
 	@! git grep -n 'f\.Fuzz(' -- '*_test.go' || { echo 'call testutil.Fuzz, or fuzz-seeded runs only the corpus'; exit 1; }
 	$(GO) vet ./...
 	$(GO) tool staticcheck ./...
-	./internal/testkit/repocheck/apidiff.sh a2363dc
+	./internal/testkit/repocheck/apidiff.sh a2363dc eacab0f
 	$(GO) vet -tags deployed ./integration/deployed/... && $(GO) tool staticcheck -tags deployed ./integration/deployed
 	staticcheck=$$($(GO) tool -n staticcheck) && cd deploy/release && $(GO) vet . && "$$staticcheck" .
-	staticcheck=$$($(GO) tool -n staticcheck) && cd deploy/operator && $(OPERATOR) $(GO) vet ./... && $(OPERATOR) "$$staticcheck" ./...
+	staticcheck=$$($(GO) tool -n staticcheck) && cd deploy/operator && $(GO) vet ./... && "$$staticcheck" ./...
 
-integration: clients # one package at a time: they share two cores
-	$(TEST) -count=1 -p 1 -timeout 25m ./integration/...
+lint-scripts: # the Python, JavaScript and TypeScript files, and whether the console's bundle is current
+	./integration/setup.sh scripts
+	./internal/testkit/repocheck/scripts.sh
+	./httpapi/console/web/build.sh --check
 
-aside: # what minds no delay has the time that the integration tests leave
-	$$(chrt --idle 0 echo chrt --idle 0 || echo nice -n 19) $(MAKE) fuzz-seeded hours sim mutants
+integration: build clients
+	$(SUITE) ./integration/...
 
 benchmarks: # each once, so that they keep working
 	$(TEST) -count=1 -short -run '^$$' -bench . -benchtime 1x $$(grep -rl --include='*_test.go' '^func Benchmark' . | xargs -n1 dirname | sort -u) >/dev/null
-
-hours: # the crash tests in full, and what LONG names: the race detector runs a part of them
-	$(TEST) -timeout 30m -run '$(LONG)|^(TestCrashAtEveryOperation|TestCrashWhileForming)$$' ./partition/log ./wire/record ./cluster ./broker
 
 clients: # that the integration tests use
 	./integration/setup.sh
@@ -100,8 +151,8 @@ sim: ## Play SEEDS seeds of the replication simulator, and a tenth as many of tr
 	CHRONIK_SIM_SEEDS=$(SEEDS) $(TEST) -count=1 -timeout 0 -v -run TestSeeds ./partition/sim ./txn/sim ./internal/storage/backup ./internal/storage/tier
 
 mutants: ## Let the simulator catch every seeded bug
-	$(GO) test -count=1 -tags mutant -run TestMutants ./partition/sim ./txn/sim ./internal/storage/backup ./internal/storage/tier
-	cd deploy/operator && $(GO) test -count=1 -tags mutant -run TestMutants ./internal/plan
+	$(TEST) -count=1 -tags mutant -run TestMutants ./partition/sim ./txn/sim ./internal/storage/backup ./internal/storage/tier
+	cd deploy/operator && $(TEST) -count=1 -tags mutant -run TestMutants ./internal/plan
 
 fuzz: ## Run every fuzz target for FUZZTIME, guided by coverage
 	FUZZTIME=$(FUZZTIME) ./internal/testkit/repocheck/fuzz.sh

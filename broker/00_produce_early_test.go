@@ -68,6 +68,7 @@ func TestVirtualStaleProducerWaitsAtMostOnce(t *testing.T) {
 
 // TestEveryRefusalNamesALeader while the lead goes to and fro. Without a name franz-go waits for metadata, up to 5 s.
 func TestEveryRefusalNamesALeader(t *testing.T) {
+	t.Parallel()
 	nodes := startCluster(t, 3, nil)
 	nodes[0].createReplicated("t", 1, 3)
 	id := nodes[0].topicID("t")

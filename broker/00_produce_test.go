@@ -87,6 +87,7 @@ func TestIdempotentProducer(t *testing.T) {
 // TestAcksNone sends produces without acknowledgement before a request with one: no bytes may come for
 // them, or every later correlation id is off by one. On an error the connection is the message.
 func TestAcksNone(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, nil)
 	n.createTopic("t", 1)
 	c := n.raw()

@@ -21,6 +21,7 @@ func (c *rawConn) deleteRecords(topic string, timeoutMillis int32) kmsg.DeleteRe
 // TestDeletedRecordsAreGoneEverywhere: success means that no replica has them any more, whichever leads next. One that does
 // not delete them in time makes it a timeout, and one that is down is not waited for.
 func TestDeletedRecordsAreGoneEverywhere(t *testing.T) {
+	t.Parallel()
 	nodes := startCluster(t, 3, map[string]string{"replica.lag.time.max.ms": "60000"})
 	const topics = 5
 	for i := range topics {

@@ -80,6 +80,7 @@ func (n *testNode) finalized() int16 {
 // TestUpgradeNodeByNode: a founder of this release keeps the cluster at its level until it is replaced by the next
 // release and an operator raises the level. From then on this release stays outside.
 func TestUpgradeNodeByNode(t *testing.T) {
+	t.Parallel()
 	nodes := startCluster(t, 3, nil, func(o *Options) {
 		if o.levels = nextRelease; o.NodeID == 3 {
 			o.levels = raftmeta.SupportedLevels
@@ -123,6 +124,7 @@ func TestUpgradeNodeByNode(t *testing.T) {
 }
 
 func TestClusterBeginsAtTheNewestLevelOfItsFounders(t *testing.T) {
+	t.Parallel()
 	for _, n := range startCluster(t, 3, nil, func(o *Options) { o.levels = nextRelease }) {
 		until(t, "the cluster is at an older level", func() bool { return n.finalized() == int16(nextRelease.Max) })
 	}

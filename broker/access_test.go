@@ -76,6 +76,7 @@ var silent = map[string]bool{"ElectLeaders-v0": true, "DescribeLogDirs-v0": true
 // TestAccessMatrix sends each version of each API what succeeds, as a user with all the rights that the API says it needs, with none, and
 // with all but one.
 func TestAccessMatrix(t *testing.T) {
+	t.Parallel()
 	n := enforcing(t)
 	needs := kafkaapi.Needs()
 	for _, r := range n.ranges() {

@@ -66,6 +66,7 @@ func TestAdvertiseFileKeepsTheLastValidAddress(t *testing.T) {
 
 // TestAdvertiseFile starts a node before its address is known, and then changes the address while it runs.
 func TestAdvertiseFile(t *testing.T) {
+	t.Parallel()
 	path := filepath.Join(t.TempDir(), "advertise")
 	n := &testNode{t: t, dir: t.TempDir(), options: Options{AdvertiseFile: path}}
 	inside := n.withListener(func(l *Listener) { l.Port = wildcard{l.Port} })

@@ -125,6 +125,7 @@ func (n *testNode) reassign(t *testing.T, topic string, partition int32, replica
 
 // TestReassignments walks one through its life, as far as one broker can see it.
 func TestReassignments(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, nil)
 	n.createTopic("t", 2)
 	stranger := n.activeStranger()
@@ -175,6 +176,7 @@ func TestReassignments(t *testing.T) {
 
 // TestAddedPartitionsHaveAsManyReplicas as those that the topic has.
 func TestAddedPartitionsHaveAsManyReplicas(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, nil)
 	n.createTopic("t", 1)
 	stranger := n.activeStranger()
@@ -191,6 +193,7 @@ func TestAddedPartitionsHaveAsManyReplicas(t *testing.T) {
 }
 
 func TestUnregisterBroker(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, nil)
 	n.createTopic("t", 1)
 	remove := func(id int32, want int16) {
@@ -215,6 +218,7 @@ func TestUnregisterBroker(t *testing.T) {
 
 // TestDraining: the config stands for the state of the broker, and placement heeds it.
 func TestDraining(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, nil)
 	stranger := "77"
 	n.activeStranger()

@@ -13,6 +13,7 @@ import (
 // TestConsumersReadInTheirRack: a leader sends a consumer to a replica in its rack that has what is asked for
 // (KIP-392), and that replica serves what it knows to be committed.
 func TestConsumersReadInTheirRack(t *testing.T) {
+	t.Parallel()
 	nodes := startCluster(t, 3, map[string]string{"replica.selector.class": "org.apache.kafka.common.replica.RackAwareReplicaSelector"})
 	nodes[0].createReplicated("t", 1, 3)
 	until(t, "not every node knows the topic", func() bool { return nodes[1].b.meta.Image().TopicCount()+nodes[2].b.meta.Image().TopicCount() == 2 })
@@ -44,6 +45,7 @@ func TestConsumersReadInTheirRack(t *testing.T) {
 
 // TestAReassignedReplicaMoves: a partition moves to another broker while it serves, and leaves nothing behind.
 func TestAReassignedReplicaMoves(t *testing.T) {
+	t.Parallel()
 	nodes := startCluster(t, 3, nil)
 	nodes[0].createReplicated("t", 1, 2)
 	until(t, "not every node knows the topic", func() bool { return nodes[1].b.meta.Image().TopicCount()+nodes[2].b.meta.Image().TopicCount() == 2 })

@@ -76,6 +76,7 @@ func nodeOf(t *testing.T, nodes []*testNode, id int32) *testNode {
 // TestAThirdNodeTakesOver: what is acknowledged is on all in-sync replicas, any node takes admin requests,
 // and when the leader stops another serves the same records.
 func TestAThirdNodeTakesOver(t *testing.T) {
+	t.Parallel()
 	nodes := startCluster(t, 3, nil)
 	for i, n := range nodes { // each creates a topic through itself
 		n.createReplicated(fmt.Sprint("t", i), 3, 3)
@@ -131,6 +132,7 @@ func TestAThirdNodeTakesOver(t *testing.T) {
 // TestADamagedReplicaIsCopiedAnew: what was lost below the point that was known to be on disk comes back
 // from the leader, and nobody counts on the replica meanwhile (I31).
 func TestADamagedReplicaIsCopiedAnew(t *testing.T) {
+	t.Parallel()
 	nodes := startCluster(t, 3, nil)
 	nodes[0].createReplicated("t", 1, 3)
 	until(t, "not every node knows the topic", func() bool { return nodes[1].b.meta.Image().TopicCount()+nodes[2].b.meta.Image().TopicCount() == 2 })

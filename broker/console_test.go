@@ -185,6 +185,7 @@ func TestConsoleScansReturnEachRecordOnce(t *testing.T) {
 }
 
 func TestConsoleScansGoOnAfterABatchThatIsTooLarge(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, nil)
 	n.createTopic("t", 1)
 	client, err := kgo.NewClient(kgo.SeedBrokers(n.addr), kgo.ProducerBatchCompression(kgo.ZstdCompression()),

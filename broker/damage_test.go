@@ -52,6 +52,7 @@ func (n *testNode) read(topic string, id uuid.ID, offset int64) (values []string
 // TestBitRotIsRepaired: a replica in which a bit has flipped leaves the in-sync set, and the lead to another, and is copied
 // anew. Meanwhile nobody gets the damaged batch, and in the end all replicas are the same, byte by byte (I31).
 func TestBitRotIsRepaired(t *testing.T) {
+	t.Parallel()
 	for _, role := range []string{"follower", "leader"} {
 		t.Run(role, func(t *testing.T) {
 			nodes := startCluster(t, 3, nil)

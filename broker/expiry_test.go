@@ -37,6 +37,7 @@ func (c *rawConn) plainLogin(user, password string) (code int16, life time.Durat
 // TestLoginsExpire (KIP-368): a client that logs in again in time notices nothing, on the same connection; one that does not is
 // disconnected with its next request; and nobody becomes somebody else.
 func TestLoginsExpire(t *testing.T) {
+	t.Parallel()
 	const life = time.Second
 	n := startNode(t, map[string]string{"connections.max.reauth.ms": "1000"})
 	n.addUser("alice", "right")

@@ -68,6 +68,7 @@ func TestLostGroupsAreNotAnsweredFor(t *testing.T) {
 // TestGroupsMoveWhileLogsAreOpened: a reconcile that is under way keeps nobody from hearing that his group
 // has moved.
 func TestGroupsMoveWhileLogsAreOpened(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, map[string]string{"group.initial.rebalance.delay.ms": "60000"})
 	stranger := n.activeStranger()
 	join := kmsg.NewPtrJoinGroupRequest()
@@ -94,6 +95,7 @@ func TestGroupsMoveWhileLogsAreOpened(t *testing.T) {
 // TestTheNewCoordinatorKnowsThatItIs: whoever has heard of a move finds the group at its new coordinator, even if that has not
 // applied the move yet.
 func TestTheNewCoordinatorKnowsThatItIs(t *testing.T) {
+	t.Parallel()
 	nodes := startCluster(t, 3, nil)
 	shard := raftmeta.ShardOf(defaultTenant, "g")
 	conns := map[int32]*rawConn{}

@@ -124,6 +124,7 @@ func TestIngestObeysTopicConfigsAndQuotas(t *testing.T) {
 }
 
 func TestIngestInTenants(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, nil)
 	n.addUser("boss", "right")
 	n.addTenant("acme", map[string]int64{raftmeta.LimitPartitions: 2})
@@ -146,6 +147,7 @@ func TestIngestInTenants(t *testing.T) {
 
 // Every node takes every partition's records, and with refresh every node finds them at once.
 func TestIngestOnThreeNodes(t *testing.T) {
+	t.Parallel()
 	nodes := startCluster(t, 3, map[string]string{"num.partitions": "3"})
 	var body strings.Builder
 	for i := range 30 {

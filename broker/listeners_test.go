@@ -95,6 +95,7 @@ func TestListeners(t *testing.T) {
 
 // TestABrokerWithoutTheListener is not there for clients of that, and what it leads has no leader that they can reach.
 func TestABrokerWithoutTheListener(t *testing.T) {
+	t.Parallel()
 	port, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -131,6 +132,7 @@ func TestABrokerWithoutTheListener(t *testing.T) {
 
 // TestWhereTheLeaderIsNow: whoever asks the wrong broker for a partition hears the address that the leader has on their own listener.
 func TestWhereTheLeaderIsNow(t *testing.T) {
+	t.Parallel()
 	inside := map[int32]int32{} // port by broker
 	nodes := startCluster(t, 3, nil, func(o *Options) {
 		port, err := net.Listen("tcp", "127.0.0.1:0")

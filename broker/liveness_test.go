@@ -45,6 +45,7 @@ func (c *rawConn) knownBrokers() (ids []int32) {
 
 // TestMetadataWaitForASilentBroker: a client that asks who leads is not told of a broker that is about to be fenced.
 func TestMetadataWaitForASilentBroker(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, nil)
 	c := n.raw()
 	n.silentBroker(9)
@@ -66,6 +67,7 @@ func TestDoubtDoesNotLastForEver(t *testing.T) {
 
 // TestALeaderOutOfTouchSendsClientsAway: alone it cannot know who leads by now.
 func TestALeaderOutOfTouchSendsClientsAway(t *testing.T) {
+	t.Parallel()
 	nodes := startCluster(t, 3, nil)
 	nodes[0].createReplicated("t", 1, 3)
 	i := slices.IndexFunc(nodes, func(n *testNode) bool { return n.b.nodeID == nodes[0].partitionOn("t", 0).Leader })
@@ -97,6 +99,7 @@ func TestALeaderOutOfTouchSendsClientsAway(t *testing.T) {
 
 // TestARefusalNamesTheLeader: clients go there without asking for metadata first (KIP-951).
 func TestARefusalNamesTheLeader(t *testing.T) {
+	t.Parallel()
 	nodes := startCluster(t, 3, nil)
 	nodes[0].createReplicated("t", 1, 3)
 	until(t, "not every node has the replica", func() bool {

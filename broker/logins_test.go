@@ -259,6 +259,7 @@ func (n *testNode) unpackedBundle() string {
 // TestNoSecretIsKept: passwords, delegation tokens, API keys, and what is as good as one of them, are nowhere in the data directory, the log, the
 // metrics, the answers that list them, or a debug bundle.
 func TestNoSecretIsKept(t *testing.T) {
+	t.Parallel()
 	const canary, wrong = "canary-3f9a-right", "canary-3f9a-wrong"
 	var said bytes.Buffer
 	n := &testNode{t: t, dir: t.TempDir(), logTo: slog.New(slog.NewTextHandler(&said, &slog.HandlerOptions{Level: slog.LevelDebug}))}

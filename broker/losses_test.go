@@ -15,6 +15,7 @@ import (
 // TestALoneNodeSaysWhatIsMissing: a node that has lost records, and has nobody to ask for them, serves the rest. It says so after
 // each start, until somebody removes the list.
 func TestALoneNodeSaysWhatIsMissing(t *testing.T) {
+	t.Parallel()
 	for _, test := range []struct {
 		name, lost, missing string // lost is a pattern below the data directory
 		left                int    // of 40 records; -1: some

@@ -97,6 +97,7 @@ func TestLagIsBounded(t *testing.T) {
 }
 
 func TestOnlyTheLeaderCountsLag(t *testing.T) {
+	t.Parallel()
 	nodes := startCluster(t, 3, nil)
 	nodes[0].createReplicated("t", 1, 3)
 	leader := func() *testNode { return nodeOf(t, nodes, nodes[0].partitionOn("t", 0).Leader) }

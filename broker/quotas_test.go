@@ -58,6 +58,7 @@ func TestProducerQuota(t *testing.T) {
 
 // TestConsumerQuota: who has read too much gets empty answers for a while, with and without a fetch session, and then the rest.
 func TestConsumerQuota(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, nil)
 	n.createTopic("there", 1)
 	for range 4 {
@@ -174,6 +175,7 @@ func TestMutationQuota(t *testing.T) {
 
 // TestQuotasKeepGroups: a connection with a member of a group waits for a third of its session at most.
 func TestQuotasKeepGroups(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, map[string]string{"group.initial.rebalance.delay.ms": "0", "group.min.session.timeout.ms": "300"})
 	n.createTopic("there", 1)
 	n.limit(raftmeta.ProducerByteRate, 1)
@@ -220,6 +222,7 @@ func TestConnectionQuota(t *testing.T) {
 // TestProducerOutwaitsALimitOfConnections: it has lost its connections, and is refused new ones for a while. If one for metadata ends in
 // order, franz-go gives up the records that it has not sent yet.
 func TestProducerOutwaitsALimitOfConnections(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, nil)
 	n.createTopic("there", 1) // its connection stays
 	allow := func(connections string) {

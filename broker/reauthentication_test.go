@@ -53,6 +53,7 @@ func TestReauthentication(t *testing.T) {
 
 // TestLoginsReturnSpreadOut: who logs in at one moment is not asked back at one moment, and never too late.
 func TestLoginsReturnSpreadOut(t *testing.T) {
+	t.Parallel()
 	const connections, life = 1000, time.Hour
 	n := startNode(t, map[string]string{"connections.max.reauth.ms": "3600000"})
 	n.addUser("alice", "right")

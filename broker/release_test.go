@@ -21,6 +21,7 @@ import (
 // TestADirectoryOfEachReleaseOpensWhole opens a data directory that the release's own binary wrote (testdata/release.sh),
 // with open and sealed index chunks. The second start reads what this release made of it.
 func TestADirectoryOfEachReleaseOpensWhole(t *testing.T) {
+	t.Parallel()
 	for _, release := range []string{"bf47705", "a2363dc", "eacab0f"} {
 		t.Run(release, func(t *testing.T) {
 			n := &testNode{t: t, dir: t.TempDir()}

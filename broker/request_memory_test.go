@@ -103,6 +103,7 @@ func TestAParkedFetchEndsWithItsConnection(t *testing.T) {
 }
 
 func TestClientsGetKafkasCodesAtTheLimitsOfTheMetadata(t *testing.T) {
+	t.Parallel()
 	n := startSmallNode(t, nil)
 	n.createTopic("there", 2)
 	create := plausible(n, int16(kmsg.CreateTopics), 7).(*kmsg.CreateTopicsRequest)
@@ -160,6 +161,7 @@ func TestDeletingOverHTTPWorksWithoutMemory(t *testing.T) {
 }
 
 func TestProducingConsumingAndSearchingThrottleAnotherTenantsFlood(t *testing.T) {
+	t.Parallel()
 	for name, work := range map[string]func(n *testNode){
 		"produce": func(n *testNode) { n.raw().produce(9, 1, "t", 0, testBatch(t, nil, "a")) },
 		"fetch":   func(n *testNode) { n.raw().ask(fetchRequest("t", [16]byte{}, 0, 0), 12) },

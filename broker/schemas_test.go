@@ -45,6 +45,7 @@ func avroString(id int32, text string) string {
 }
 
 func TestRegistryAPI(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, nil)
 	v1, v2 := schemaBody(avroOrder("")), schemaBody(avroOrder(`,{"name":"n","type":"int","default":0}`))
 	bad := schemaBody(avroOrder(`,{"name":"m","type":"int"}`))
@@ -189,6 +190,7 @@ func TestRegistryGuardsEveryRoute(t *testing.T) {
 
 // TestSearchFollowsTheRegistry: between a change of what an id means and the new index, a search is never wrong.
 func TestSearchFollowsTheRegistry(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, nil)
 	n.createTopic("t", 1, "search.enable", "true")
 	n.expectRegistry("", "POST /subjects/t-value/versions", schemaBody(avroOrder("")), `"id":1`)
@@ -222,6 +224,7 @@ func TestSearchFollowsTheRegistry(t *testing.T) {
 }
 
 func TestSearchWithAnExternalRegistry(t *testing.T) {
+	t.Parallel()
 	var down atomic.Bool
 	var failed atomic.Int32
 	other := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -92,6 +92,7 @@ func (w *team) goOn() {
 // TestSecurityStepByStep brings a cluster of nodes that know no users to one that enforces ACLs, node by node and client by client, while
 // they work.
 func TestSecurityStepByStep(t *testing.T) {
+	t.Parallel()
 	nodes := startCluster(t, 3, nil, func(o *Options) { o.levels = raftmeta.Levels{Min: raftmeta.FirstLevel, Max: raftmeta.FirstLevel} })
 	nodes[0].createReplicated("orders", 3, 3, "min.insync.replicas", "2")
 	inSync := func() bool {

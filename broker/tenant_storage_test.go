@@ -8,6 +8,7 @@ import (
 )
 
 func TestTenantStorageCountsIndexes(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, nil)
 	n.addUser("boss", "right")
 	acme := n.addTenant("acme", nil)

@@ -11,6 +11,7 @@ import (
 
 // TestTenantWork: a tenant at its limits is not indexed and not answered, another one is, and a higher limit counts at once.
 func TestTenantWork(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, nil)
 	n.addUser("boss", "right")
 	acme, beta := n.addTenant("acme", map[string]int64{raftmeta.LimitIndexMS: 0}), n.addTenant("beta", nil)

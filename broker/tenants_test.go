@@ -119,6 +119,7 @@ func renamed(v reflect.Value, id [16]byte, name string, nameID [16]byte) (found 
 // TestTwoTenants has two tenants and the default one with the same names, and asks all that can be asked. Nobody ever sees what only
 // another has; and what another has looks like what nobody has, byte for byte.
 func TestTwoTenants(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, map[string]string{"group.initial.rebalance.delay.ms": "0", "auto.create.topics.enable": "false"})
 	n.addUser("boss", "right")
 	acme, beta := n.addTenant("acme", nil), n.addTenant("beta", nil)
@@ -254,6 +255,7 @@ func testWebOfTenant(t *testing.T, who *testNode, foreign func(who *testNode, wh
 
 // TestTenantLimits goes to each limit that this package judges, and on to what operators do with tenants.
 func TestTenantLimits(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, nil)
 	n.addUser("boss", "right")
 	acme := n.addTenant("acme", map[string]int64{raftmeta.LimitPartitions: 2})

@@ -41,6 +41,7 @@ func (n *testNode) committedFrom(topic string, from int64, version int16) string
 
 // TestNobodyReadsWhatWasAborted: no version of Fetch, from no offset, and no search; also over segments and restarts.
 func TestNobodyReadsWhatWasAborted(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, nil)
 	n.createTopic("t", 1, "search.enable", "true")
 	good, bad := n.transactor("good", time.Minute), n.transactor("bad", time.Minute)
@@ -216,6 +217,7 @@ func TestOffsetsCountWithTheirTransaction(t *testing.T) {
 }
 
 func TestTransactionsTimeOutAndIDsExpire(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, nil)
 	n.createTopic("t", 1)
 	p := n.transactor("x", time.Millisecond)
@@ -236,6 +238,7 @@ func TestTransactionsTimeOutAndIDsExpire(t *testing.T) {
 
 // TestTransactionEndsByItself although a topic is deleted, a partition has no leader, and the coordinator goes before the markers are written.
 func TestTransactionEndsByItself(t *testing.T) {
+	t.Parallel()
 	nodes := startCluster(t, 3, nil)
 	first, leader := nodes[0], nodes[1]
 	for i, name := range []string{"t", "deleted"} {

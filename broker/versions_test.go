@@ -12,6 +12,7 @@ import (
 // TestEveryVersionOfEveryAPI sends each served version of each API a request that names real things, and
 // checks that the answer is that request's, decodes in exactly its length, and carries no error.
 func TestEveryVersionOfEveryAPI(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, map[string]string{"group.initial.rebalance.delay.ms": "0"})
 	n.createTopic("there", 2)
 	for i := range 5 {

@@ -21,7 +21,7 @@ import (
 // `make run`, the second all else, `make demo`, too. Then the same commands meet the three nodes of `make cluster`. It has a network of its
 // own, so the default ports are free, and needs root for that.
 //
-// Left out are `make test`, which runs this test, and docker-compose, which needs a container engine: `make compose-test` runs it. Kafka's
+// Left out are `make test`, which CI runs first, and docker-compose, which needs a container engine: `make compose-test` runs it. Kafka's
 // tools and Python's client are those of setup.sh, not downloaded.
 func TestREADME(t *testing.T) {
 	if isReference() {

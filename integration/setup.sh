@@ -1,11 +1,15 @@
 #!/usr/bin/env bash
-# Installs the clients of the integration matrix into .cache/integration of this repository. Each part leaves a stamp
-# named after the hash of what pins it, so a second run costs milliseconds and a changed pin installs again.
+# Installs what the slow suites need into .cache/integration of this repository. Each part leaves a stamp named after the
+# hash of what pins it, so a second run costs milliseconds and a changed pin installs again.
+# Usage: setup.sh [clients|search|console|monitoring|scripts]...   The default is all of them.
 set -euo pipefail
 
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 cache=$(dirname "$here")/.cache/integration
 mkdir -p "$cache"
+
+areas=" ${*:-clients search console monitoring scripts} "
+wants() { [[ $areas =~ \ ($1)\  ]]; }
 
 log=$cache/setup.log
 : >"$log"
@@ -39,16 +43,22 @@ part() {
 # apt's packages live outside the cache, so they are looked for and never stamped.
 apt_packages() {
   local missing=()
-  command -v kcat >/dev/null || missing+=(kcat)
-  command -v java >/dev/null && command -v javac >/dev/null || missing+=(default-jdk-headless)
-  compgen -G '/usr/lib/*/rsyslog/omkafka.so' >/dev/null || missing+=(rsyslog rsyslog-kafka)
-  [[ -z ${CHRONIK_ALL_EXAMPLES:-} ]] || compgen -G '/usr/lib/postgresql/*/bin/postgres' >/dev/null || missing+=(postgresql)
-  command -v "${CHRONIK_CHROMIUM:-chromium}" >/dev/null || missing+=(chromium)
-  command -v mvn >/dev/null || missing+=(maven)
-  command -v node >/dev/null || missing+=(nodejs)
-  command -v npm >/dev/null || missing+=(npm)
-  command -v python3 >/dev/null || missing+=(python3)
-  python3 -c 'import venv, ensurepip' 2>/dev/null || missing+=(python3-venv)
+  if wants clients; then
+    command -v kcat >/dev/null || missing+=(kcat)
+    command -v java >/dev/null && command -v javac >/dev/null || missing+=(default-jdk-headless)
+    [[ -z ${CHRONIK_ALL_EXAMPLES:-} ]] || compgen -G '/usr/lib/postgresql/*/bin/postgres' >/dev/null || missing+=(postgresql)
+    command -v mvn >/dev/null || missing+=(maven)
+    compgen -G '/usr/lib/*/rsyslog/omkafka.so' >/dev/null || missing+=(rsyslog rsyslog-kafka)
+  fi
+  if wants console; then
+    command -v "${CHRONIK_CHROMIUM:-chromium}" >/dev/null || missing+=(chromium)
+  fi
+  if wants 'clients|console|scripts'; then
+    command -v node >/dev/null || missing+=(nodejs)
+    command -v npm >/dev/null || missing+=(npm)
+    command -v python3 >/dev/null || missing+=(python3)
+    python3 -c 'import venv, ensurepip' 2>/dev/null || missing+=(python3-venv)
+  fi
   ((${#missing[@]})) || return 0
   echo "integration: installing ${missing[*]} from Debian" >&2
   local sudo=()
@@ -129,13 +139,21 @@ unpack_prometheus() {
 }
 
 apt_packages
-package_lists
-hash prometheus promtool 2>/dev/null || part prometheus /etc/os-release -- unpack_prometheus
-part gosearch "$here"/clients/go/* -- gosearch
-part venv "$here/clients/python/requirements.txt" -- venv "$cache/venv" "$here/clients/python/requirements.txt"
-part venv-legacy "$here/clients/python/requirements-legacy.txt" -- venv "$cache/venv-legacy" "$here/clients/python/requirements-legacy.txt"
-part node "$here/clients/node/package-lock.json" -- node_modules "$here/clients/node" "$cache/node"
-part console "$here/console/package-lock.json" -- node_modules "$here/console" "$cache/console"
-part jars "$here/clients/java/pom.xml" -- jars
-part other-jars "$here/clients/java/pom.xml" -- other_jars
-part classes "$here/clients/java/pom.xml" "$here"/clients/java/src/*.java -- classes
+if wants search; then
+  package_lists
+fi
+if wants monitoring; then
+  hash prometheus promtool 2>/dev/null || part prometheus /etc/os-release -- unpack_prometheus
+fi
+if wants console; then
+  part console "$here/console/package-lock.json" -- node_modules "$here/console" "$cache/console"
+fi
+if wants clients; then
+  part gosearch "$here"/clients/go/* -- gosearch
+  part venv "$here/clients/python/requirements.txt" -- venv "$cache/venv" "$here/clients/python/requirements.txt"
+  part venv-legacy "$here/clients/python/requirements-legacy.txt" -- venv "$cache/venv-legacy" "$here/clients/python/requirements-legacy.txt"
+  part node "$here/clients/node/package-lock.json" -- node_modules "$here/clients/node" "$cache/node"
+  part jars "$here/clients/java/pom.xml" -- jars
+  part other-jars "$here/clients/java/pom.xml" -- other_jars
+  part classes "$here/clients/java/pom.xml" "$here"/clients/java/src/*.java -- classes
+fi

@@ -34,7 +34,7 @@ func transactingClients(t *testing.T) []transactingClient {
 	}
 }
 
-// exactlyOnceInFull says that `make exactly-once` runs, which has time for more than `make test`.
+// exactlyOnceInFull says that `make exactly-once` runs, which has time for more than `make test-clients`.
 func exactlyOnceInFull() bool { return os.Getenv("CHRONIK_EXACTLY_ONCE") != "" }
 
 func TestTransactionsOnOneNode(t *testing.T) {

@@ -1,5 +1,5 @@
 // Package drills tries the alerts, dashboards and runbooks of deploy/observe with a real Prometheus on live clusters.
-// The drills themselves need root and some minutes: `make drills`. All else here is part of `make test`.
+// The drills themselves need root and some minutes: `make drills`. All else here is part of `make test-deploy`.
 package drills
 
 import (
