@@ -281,3 +281,25 @@ func TestResizeErrorIsObserved(t *testing.T) {
 		t.Errorf("the resize error is %q", got)
 	}
 }
+
+func TestACLNamesAreReadAsInTheCLI(t *testing.T) {
+	read := []string{"read"}
+	star := acls([]api.ACL{{Resource: "group", Name: "shop*", Pattern: "literal", Operations: read}})
+	prefix := acls([]api.ACL{{Resource: "group", Name: "shop", Pattern: "prefix", Operations: read}})
+	if star[0] != prefix[0] {
+		t.Errorf("shop* is %+v, want %+v", star, prefix)
+	}
+}
+
+// A deletion that applies waits for the cluster, which is unavailable here. One that does not is done at once.
+func TestDeletionOlderThanTheClusterKeepsTheTopic(t *testing.T) {
+	c, r := &api.ChronikCluster{}, &api.ChronikTopic{}
+	c.CreationTimestamp, r.Status.TopicID = metav1.Unix(1000, 0), "id"
+	p := &topicPass{unavailable: pending("the cluster")}
+	for at, applies := range map[int64]bool{999: false, 1000: false, 1001: true} {
+		r.DeletionTimestamp = new(metav1.Unix(at, 0))
+		if err := p.delete(t.Context(), r, c); (err != nil) != applies {
+			t.Errorf("deleted at %d: %v", at, err)
+		}
+	}
+}

@@ -126,7 +126,7 @@ func (p *topicPass) reconcile(ctx context.Context, r *api.ChronikTopic, manager 
 	finalizes, deleted := plan.Finalizes(r.Spec.OnDelete == "delete", c != nil), r.DeletionTimestamp != nil
 	var err error
 	if deleted && finalizes && controllerutil.ContainsFinalizer(r, topicFinalizer) {
-		err = p.delete(ctx, r)
+		err = p.delete(ctx, r, c)
 	}
 	if err == nil {
 		if err := p.setFinalizer(ctx, r, finalizes && !deleted); err != nil || deleted {
@@ -173,7 +173,11 @@ func manages(r *api.ChronikTopic, topic admin.Topic) bool {
 	return r.Status.Creating || r.Status.TopicID == topic.ID.String()
 }
 
-func (p *topicPass) delete(ctx context.Context, r *api.ChronikTopic) error {
+func (p *topicPass) delete(ctx context.Context, r *api.ChronikTopic, c *api.ChronikCluster) error {
+	if !plan.Deletes(r.DeletionTimestamp.Time, c.CreationTimestamp.Time) {
+		log.FromContext(ctx).Info("keeping a topic whose resource was deleted before the ChronikCluster was created", "topic", r.TopicName())
+		return nil
+	}
 	if r.Status.TopicID == "" && !r.Status.Creating {
 		return nil
 	}

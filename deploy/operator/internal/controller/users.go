@@ -17,6 +17,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/log"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
+	"github.com/chronik-stream/chronik/deploy/operator/internal/aclpattern"
 	"github.com/chronik-stream/chronik/deploy/operator/internal/admin"
 	"github.com/chronik-stream/chronik/deploy/operator/internal/api"
 )
@@ -245,10 +246,11 @@ func (p *userPass) apply(ctx context.Context, r *api.ChronikUser) error {
 // acls expands the ACLs of a spec. The schema admits only names that franz-go parses.
 func acls(rules []api.ACL) (all []admin.ACL) {
 	for _, rule := range rules {
-		a := admin.ACL{Name: rule.Name, Host: rule.Host, Pattern: kmsg.ACLResourcePatternTypeLiteral}
+		pattern := aclpattern.Parse(rule.Name)
+		a := admin.ACL{Name: pattern.Name, Host: rule.Host, Pattern: kmsg.ACLResourcePatternTypeLiteral}
 		a.Resource, _ = kmsg.ParseACLResourceType(rule.Resource)
 		a.Permission, _ = kmsg.ParseACLPermissionType(rule.Permission)
-		if rule.Pattern == "prefix" {
+		if rule.Pattern == "prefix" || pattern.Prefixed {
 			a.Pattern = kmsg.ACLResourcePatternTypePrefixed
 		}
 		if a.Resource == kmsg.ACLResourceTypeCluster {

@@ -1,0 +1,1 @@
+../../../../internal/security/aclpattern/aclpattern.go
