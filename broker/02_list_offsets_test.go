@@ -59,12 +59,7 @@ func TestListOffsetsFindsWhatCannotBeOpened(t *testing.T) {
 	n.createTopic("t", 1)
 	c := n.raw()
 	c.produce(9, -1, "t", 0, timedBatch(t, record.None, 100))
-	nonsense := timedBatch(t, record.LZ4, 200, 300)
-	clear(nonsense.Payload())
-	nonsense.Seal()
-	if got := c.produce(9, -1, "t", 0, nonsense); got.ErrorCode != 0 {
-		t.Fatalf("compressed batches are stored unopened: code %d", got.ErrorCode)
-	}
+	n.storeUndecodable("t", 200, 300)
 	c.produce(9, -1, "t", 0, timedBatch(t, record.None, 400))
 	for ts, want := range map[int64]int64{100: 0, 150: 1, 300: 1, 301: 3, 400: 3} {
 		if got := c.listByTime("t", ts); got.ErrorCode != 0 || got.Offset != want {

@@ -132,6 +132,7 @@ type Options struct {
 	gossip     cluster.GossipTransport                                              // see cluster.Options
 	bootID     string                                                               // default the kernel's
 	levels     raftmeta.Levels                                                      // default those of this release
+	exit       func(error)                                                          // default ends the process; see stopFor
 	process    budget.Process                                                       // default the limits of this process
 }
 
@@ -196,6 +197,7 @@ type Broker struct {
 	lastLines    bundle.Log // of the log
 	bundling     sync.Mutex // held while a debug bundle is gathered
 
+	clockAhead  atomic.Int64      // see checkClock
 	brokerEpoch atomic.Int64      // of this run's registration, 0 before
 	founders    []raftmeta.Server // of the cluster, if this node forms it in this run
 	endWaiting  func()            // set by startServices

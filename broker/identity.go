@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/chronik-stream/chronik/internal/storage/trailer"
 	"github.com/chronik-stream/chronik/internal/uuid"
 	"github.com/chronik-stream/chronik/internal/vfs"
 )
@@ -49,6 +50,9 @@ func loadIdentity(fsys vfs.FS, dataDir string, wanted int32) (identity, error) {
 	if wanted != 0 && wanted != id.nodeID {
 		return identity{}, fmt.Errorf("data directory %s belongs to node %d, not %d: use another directory or node id", dataDir, id.nodeID, wanted)
 	}
+	if _, summed, _ := trailer.Comment.Verify(data); !summed {
+		_ = id.save(fsys, dataDir) // the old file stays valid, and the next start tries again
+	}
 	return id, nil
 }
 
@@ -71,6 +75,9 @@ func newIdentity(fsys vfs.FS, dataDir string, wanted int32) (identity, error) {
 }
 
 func parseIdentity(text string) (identity, error) {
+	if _, _, err := trailer.Comment.Verify([]byte(text)); err != nil {
+		return identity{}, err
+	}
 	values := map[string]string{}
 	lines := bufio.NewScanner(strings.NewReader(text))
 	for lines.Scan() {
@@ -112,7 +119,7 @@ func (id identity) save(fsys vfs.FS, dataDir string) error {
 	if !id.clusterID.IsZero() {
 		text += fmt.Sprintf("cluster.id=%s\n", id.clusterID)
 	}
-	if err := vfs.WriteFileAtomic(fsys, filepath.Join(dataDir, identityFile), []byte(text)); err != nil {
+	if err := vfs.WriteFileAtomic(fsys, filepath.Join(dataDir, identityFile), trailer.Comment.Append([]byte(text))); err != nil {
 		return fmt.Errorf("write identity of the data directory: %w", err)
 	}
 	return nil

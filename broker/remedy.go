@@ -123,6 +123,10 @@ func (b *Broker) stopFor(err error) {
 	}
 	err = b.withRemedy(err)
 	b.logger.Error("the metadata log cannot be used any further, stopping", "err", err)
+	if b.options.exit != nil {
+		b.options.exit(err)
+		return
+	}
 	fmt.Fprintf(os.Stderr, "chronik: %v\n", err)
 	os.Exit(1)
 }

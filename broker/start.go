@@ -389,6 +389,7 @@ func (b *Broker) register(ctx context.Context, identity *identity) error {
 		}
 		if !errors.Is(err, raftmeta.ErrDuplicateBroker) && !errors.Is(err, raftmeta.ErrStaleBrokerEpoch) {
 			if err == nil {
+				b.checkClock()
 				err = b.logs.Registered() // before a replica gets its role
 			}
 			b.brokerEpoch.Store(registered.BrokerEpoch)

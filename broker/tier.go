@@ -11,7 +11,7 @@ import (
 
 func (b *Broker) newTier() (*tier.Node, error) {
 	node, err := tier.New(tier.Options{
-		NodeID: b.nodeID, Store: b.store, PrivateStore: b.options.ObjectStore == "",
+		NodeID: b.nodeID, Store: b.store, PrivateStore: b.options.ObjectStore == "", ClockAhead: b.clockLead,
 		CacheDir: filepath.Join(b.options.DataDir, "cache"), Meta: b.meta, Config: b.settings.Resolved,
 		Replicas: func() (replicas []tier.Replica) {
 			for _, h := range b.host.Tiered() {

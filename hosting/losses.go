@@ -1,6 +1,7 @@
 package hosting
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"errors"
@@ -14,6 +15,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/storage/trailer"
 	"github.com/chronik-stream/chronik/internal/uuid"
 	"github.com/chronik-stream/chronik/internal/vfs"
 	"github.com/chronik-stream/chronik/partition/log"
@@ -24,6 +26,9 @@ const (
 	LossesFile     = "missing-records.json"
 	maxLossesBytes = 64 << 20
 )
+
+// lossesTrailer is the last field of the list's last object.
+var lossesTrailer = trailer.Format{Prefix: ",\n    \"crc32c\": \"", Suffix: "\"\n  }\n]\n"}
 
 // Loss is a replica that was found to lack records.
 type Loss struct {
@@ -57,6 +62,10 @@ func OpenLosses(fsys vfs.FS, dataDir string, logger *slog.Logger) (*Losses, erro
 		return s, nil
 	}
 	var list []Loss
+	summed := false
+	if err == nil {
+		_, summed, err = lossesTrailer.Verify(data)
+	}
 	if err == nil {
 		err = json.Unmarshal(data, &list)
 	}
@@ -68,8 +77,9 @@ func OpenLosses(fsys vfs.FS, dataDir string, logger *slog.Logger) (*Losses, erro
 		s.of[Key{topic, list[i].Partition}] = list[i]
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%s, which lists the partitions that lack records, cannot be read: %w: repair it, or remove it if you know which they are", s.path, err)
+		return nil, fmt.Errorf("%s, which lists the partitions that lack records, cannot be read: %w: repair it and remove its field crc32c, or remove the file if you know which they are", s.path, err)
 	}
+	s.unsaved = !summed
 	if n := len(s.served()); n > 0 {
 		logger.Warn("partitions lack records that no replica had: remove the file that lists them to accept the loss", "partitions", n, "file", s.path)
 	}
@@ -138,7 +148,7 @@ func (s *Losses) save() error {
 	}
 	data, err := json.MarshalIndent(inNameOrder(maps.Values(s.of)), "", "  ")
 	if err == nil {
-		err = vfs.WriteFileAtomic(s.fs, s.path, append(data, '\n'))
+		err = vfs.WriteFileAtomic(s.fs, s.path, lossesTrailer.Append(bytes.TrimSuffix(data, []byte("\n  }\n]"))))
 	}
 	if err != nil {
 		return fmt.Errorf("write the list of replicas that lack records: %w", err)

@@ -156,7 +156,7 @@ func testBadBatches(t *testing.T, b *broker) {
 		return x.bytes()
 	}
 	const anyCode = 0
-	both, compacted := []string{"strict", "strict-compact"}, []string{"strict-compact"}
+	both := []string{"strict", "strict-compact"}
 	cases := map[string]struct {
 		records []byte
 		code    int16 // anyCode: some code that is not 0
@@ -176,9 +176,9 @@ func testBadBatches(t *testing.T, b *broker) {
 		"a control batch":                 {with(func(x *batch) { x.attributes = 1 << 5 }), codeInvalidRecord, both},
 		"an unknown codec":                {with(func(x *batch) { x.attributes = 7 }), anyCode, both},
 		"a record longer than the batch":  {with(func(x *batch) { x.payload = batchRecord(nil, 1<<20, []byte("short")) }), anyCode, both},
-		// A compressed batch is believed by its header unless the topic's rules make the broker open it, as compaction does.
-		"gzip that is none": {with(func(x *batch) { x.attributes = 1 }), anyCode, compacted},
-		"zstd that is none": {with(func(x *batch) { x.attributes = 4 }), anyCode, compacted},
+		// The broker opens the first compressed batches of a connection.
+		"gzip that is none": {with(func(x *batch) { x.attributes = 1 }), anyCode, both},
+		"zstd that is none": {with(func(x *batch) { x.attributes = 4 }), anyCode, both},
 	}
 	for name, c := range cases {
 		for _, topic := range c.topics {

@@ -158,7 +158,7 @@ func (op *produceOp) appendOne(p *producedPart) error {
 		return err
 	}
 	size := len(p.records)
-	valid, err := op.api.validate(op.r, p.records, op.r.Version, produceRules(h.Config(), op.api.now()))
+	valid, err := op.validate(p.records, h.Config())
 	if err != nil {
 		return err
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/chronik-stream/chronik/internal/mutant"
+	"github.com/chronik-stream/chronik/internal/storage/batches"
 	"github.com/chronik-stream/chronik/partition/core"
 	"github.com/chronik-stream/chronik/partition/log"
 	"github.com/chronik-stream/chronik/wire/record"
@@ -129,30 +130,24 @@ func (r *Replica) truncate(diverging core.EpochEnd) error {
 }
 
 // appendReplicated verifies and appends. A batch that fails its CRC is not stored: it is fetched again.
-func (r *Replica) appendReplicated(batches []byte) error {
-	if len(batches) == 0 {
+func (r *Replica) appendReplicated(data []byte) error {
+	if len(data) == 0 {
 		return nil
 	}
 	r.mu.Lock()
 	epoch := r.core.Epoch()
 	r.mu.Unlock()
-	for rest := batches; len(rest) > 0; {
-		b, after, err := record.Next(rest)
-		if err != nil {
-			return fmt.Errorf("replicated batch: %w", err)
-		}
-		if err := b.Check(); err != nil {
-			return fmt.Errorf("replicated batch at offset %d: %w", b.BaseOffset(), err)
-		}
-		if core.LeaderEpoch(b.LeaderEpoch()) > epoch {
-			return fmt.Errorf("%w: replicated batch at offset %d is of leader epoch %d, the leader's is %d", record.ErrCorrupt, b.BaseOffset(), b.LeaderEpoch(), epoch)
-		}
-		rest = after
+	sequence := batches.From(0)
+	if err := sequence.Verify(data); err != nil {
+		return fmt.Errorf("replicated batches: %w", err)
 	}
-	if err := r.alignStart(record.Batch(batches).BaseOffset()); err != nil {
+	if core.LeaderEpoch(sequence.Epoch) > epoch {
+		return fmt.Errorf("%w: replicated batch before offset %d is of leader epoch %d, the leader's is %d", record.ErrCorrupt, sequence.End, sequence.Epoch, epoch)
+	}
+	if err := r.alignStart(record.Batch(data).BaseOffset()); err != nil {
 		return err
 	}
-	_, err := r.log.Append(batches, log.AppendOptions{Replicated: true})
+	_, err := r.log.Append(data, log.AppendOptions{Replicated: true})
 	return err
 }
 

@@ -104,11 +104,40 @@ func (r *Replica) ReadForFollower(q FollowerRead) (ReadResult, error) {
 		if below > q.From {
 			result.Purge = core.Purge{Below: below, Count: count}
 		}
+		if count == before && r.isStuck(&q) {
+			if _, err := result.View.Bytes(nil); err != nil {
+				result.View.Release()
+				return ReadResult{Offsets: result.Offsets}, err
+			}
+		}
 		if count == before {
 			return result, nil
 		}
 		result.View.Release()
 	}
+}
+
+// stuckAfter is how long a follower may ask for the same batches before the leader verifies them.
+const stuckAfter = time.Second
+
+// askedSince is the offset from which a follower was sent batches last, and since when.
+type askedSince struct {
+	from  int64
+	since time.Time
+}
+
+// isStuck reports, once in stuckAfter, that a follower does not take the batches that it gets. It rejects corrupt ones
+// and cannot say so, and the leader sends them without reading them.
+func (r *Replica) isStuck(q *FollowerRead) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	last, known := r.asked[q.Replica]
+	same := known && last.from == q.From
+	stuck := same && q.Now.Sub(last.since) >= stuckAfter
+	if stuck || !same {
+		r.asked[q.Replica] = askedSince{q.From, q.Now}
+	}
+	return stuck
 }
 
 // localOffsetsLocked is what followers are told: they copy only the local log.

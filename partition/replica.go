@@ -83,8 +83,9 @@ type Replica struct {
 	tails  wakers                  // wait for the log end: followers
 	isrDue func()                  // see OnISR
 
-	starts map[int32]int64 // while this replica leads: where the logs of its followers start, as they said in this epoch
-	start  int64           // where its own log starts, as far as waiting followers were woken for it
+	starts map[int32]int64      // while this replica leads: where the logs of its followers start, as they said in this epoch
+	asked  map[int32]askedSince // while this replica leads: see isStuck
+	start  int64                // where its own log starts, as far as waiting followers were woken for it
 
 	cut cut // for the newest backup that this replica has heard of
 
@@ -145,7 +146,7 @@ func (r *Replica) Lead(self int32, view core.View, now time.Time) error {
 	}
 	r.mu.Lock()
 	r.core.Lead(self, view, now)
-	r.starts, r.openBeforeStart = map[int32]int64{}, false
+	r.starts, r.asked, r.openBeforeStart = map[int32]int64{}, map[int32]askedSince{}, false
 	r.mu.Unlock()
 	r.logMoved() // alone in the ISR, the leader's own durable end is the high watermark
 	if view.Recovering {

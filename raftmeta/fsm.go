@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -25,6 +26,8 @@ type fsm struct {
 	compact *compactor // nil while no log is written
 	base    *logBase   // nil while no log is written
 	halted  error      // set when the log cannot be applied any further
+
+	appended atomic.Int64 // see Node.LastAppended; Unix ms, 0 if unknown
 
 	scratch []byte // for the next batch's edit; growing a new one allocates five times its size
 }
@@ -65,6 +68,7 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 		applied = append(applied, entryOutcome{log.Index, outcomes})
 		e = f.feed.capture(e)
 	}
+	f.appended.Store(max(logs[len(logs)-1].AppendedAt.UnixMilli(), 0))
 	f.feed.publish(e.done(), &e.dirty)
 	if cap(e.scratch) <= keptScratchBytes {
 		f.scratch = e.scratch
@@ -96,6 +100,14 @@ func applyEntry(e *edit, log *raft.Log) ([]outcome, error) {
 	return outcomes, nil
 }
 
+// LastAppended returns the Raft leader's time when it appended the entry that this node applied last, or the zero time.
+func (n *Node) LastAppended() time.Time {
+	if ms := n.machine.appended.Load(); ms > 0 {
+		return time.UnixMilli(ms)
+	}
+	return time.Time{}
+}
+
 // Snapshot captures the image, which costs nothing.
 func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 	if f.halted != nil {
@@ -119,6 +131,7 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 		return err
 	}
 	f.metrics.restores.Inc()
+	f.appended.Store(0)
 	f.feed.publish(im, &dirtySet{all: true})
 	if f.recent != nil {
 		f.recent.note(nil, im.Index())

@@ -12,7 +12,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 )
 
@@ -26,6 +25,7 @@ type Node struct {
 	transport transport
 	inbox     *inbox
 	feed      *feed
+	machine   *fsm
 	proposals *proposals
 	catchUps  *catchUps
 	forward   Forward          // nil in a cluster of one
@@ -103,10 +103,15 @@ func Open(o Options) (*Node, error) {
 
 func (n *Node) startRaft(o *Options, disk *diskSpace) error {
 	config := o.raftConfig()
-	snapshots, err := openSnapshots(o.Dir, config.Logger)
-	if err == nil {
-		snapshots, err = meterSnapshots(snapshots, o.Dir, disk)
+	verified, err := openSnapshots(o.Dir, config.Logger)
+	if err != nil {
+		return err
 	}
+	if err := verified.repair(n.store, o.Logger); err != nil {
+		return err
+	}
+	verified.fatal = o.Fatal
+	snapshots, err := meterSnapshots(verified, o.Dir, disk)
 	if err != nil {
 		return err
 	}
@@ -118,9 +123,9 @@ func (n *Node) startRaft(o *Options, disk *diskSpace) error {
 	compact := newCompactor(o.logBytes, o.TrailingLogs, disk)
 	base := &logBase{SnapshotStore: snapshots, log: n.store}
 	n.inbox = newInbox(n.transport, base)
-	machine := &fsm{feed: n.feed, metrics: n.metrics, fatal: o.Fatal, recent: n.outcomes, compact: compact, base: base}
+	n.machine = &fsm{feed: n.feed, metrics: n.metrics, fatal: o.Fatal, recent: n.outcomes, compact: compact, base: base}
 	err = contained(func() (err error) {
-		n.raft, err = raft.NewRaft(config, machine, n.store, n.store, base, n.inbox)
+		n.raft, err = raft.NewRaft(config, n.machine, n.store, n.store, base, n.inbox)
 		return err
 	})
 	if err != nil {
@@ -145,17 +150,6 @@ func contained(do func() error) (err error) {
 		}
 	}()
 	return do()
-}
-
-func openSnapshots(dir string, logger hclog.Logger) (raft.SnapshotStore, error) {
-	if logger == nil {
-		logger = hclog.NewNullLogger()
-	}
-	snapshots, err := raft.NewFileSnapshotStoreWithLogger(dir, snapshotsKept, logger)
-	if err != nil {
-		return nil, fmt.Errorf("open the snapshots in %s: %w", dir, err)
-	}
-	return snapshots, nil
 }
 
 // standIfAlone lets the only voter of a group begin its election at once, instead of first waiting for a
@@ -205,8 +199,8 @@ func closeTransport(t raft.Transport) error {
 
 // HasState tells whether dir holds a metadata log, which is never bootstrapped again.
 func HasState(dir string) (bool, error) {
-	_, err := os.Stat(filepath.Join(dir, storeFile))
-	if errors.Is(err, fs.ErrNotExist) {
+	info, err := os.Stat(filepath.Join(dir, storeFile))
+	if errors.Is(err, fs.ErrNotExist) || err == nil && info.Size() == 0 && !info.IsDir() { // term and vote are gone, too
 		return false, nil
 	}
 	if err != nil {

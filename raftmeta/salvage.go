@@ -12,7 +12,6 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/hashicorp/go-msgpack/v2/codec"
 	"github.com/hashicorp/raft"
 )
 
@@ -74,7 +73,7 @@ const maxGap = 1 << 20
 
 // readableSnapshot names the newest snapshot that can be restored by its last entry; both are 0 if there is none.
 func readableSnapshot(dir string) (index, term uint64, err error) {
-	if _, err := os.Stat(filepath.Join(dir, "snapshots")); errors.Is(err, fs.ErrNotExist) {
+	if _, err := os.Stat(filepath.Join(dir, snapshotsDir)); errors.Is(err, fs.ErrNotExist) {
 		return 0, 0, nil // and it is not made
 	}
 	snapshots, err := openSnapshots(dir, nil)
@@ -155,13 +154,8 @@ func collectEntries(page []byte, found map[uint64]*raft.Log) {
 
 // decodeLog reads an entry as the store writes it.
 func decodeLog(value []byte) (entry *raft.Log, err error) {
-	defer func() {
-		if r := recover(); r != nil {
-			err = fmt.Errorf("%w: %v", ErrCorrupt, r)
-		}
-	}()
 	entry = new(raft.Log)
-	if err := codec.NewDecoderBytes(value, new(codec.MsgpackHandle)).Decode(entry); err != nil {
+	if _, err := decodeStored(value, entry); err != nil {
 		return nil, err
 	}
 	if entry.Type == raft.LogCommand {

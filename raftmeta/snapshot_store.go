@@ -21,7 +21,7 @@ type meteredSnapshots struct {
 }
 
 func meterSnapshots(inner raft.SnapshotStore, dir string, disk *diskSpace) (raft.SnapshotStore, error) {
-	s := &meteredSnapshots{inner, filepath.Join(dir, "snapshots"), disk}
+	s := &meteredSnapshots{inner, filepath.Join(dir, snapshotsDir), disk}
 	entries, err := os.ReadDir(s.dir)
 	for _, e := range entries {
 		if strings.HasSuffix(e.Name(), unfinishedSuffix) { // left by a crash

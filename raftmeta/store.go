@@ -7,11 +7,8 @@ import (
 	"path/filepath"
 	"sync/atomic"
 	"syscall"
-	"time"
 
 	"github.com/hashicorp/raft"
-	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
-	"go.etcd.io/bbolt"
 )
 
 // store is the Raft log and the stable values (term and vote) in one.
@@ -24,9 +21,7 @@ type store interface {
 // storeFile lies in Options.Dir, beside the directory "snapshots".
 const storeFile = "raft.db"
 
-// openStore opens the bbolt file, whose lock keeps a second process out. Every write is synced; the
-// free list is not written with each transaction but rebuilt when opening, and kept as a map, because
-// a log that is cut at its head makes it large.
+// openStore verifies and opens the bbolt file, whose lock keeps a second process out.
 func openStore(dir string) (store, error) {
 	if err := os.MkdirAll(dir, 0o750); err != nil {
 		return nil, fmt.Errorf("create Raft directory: %w", err)
@@ -35,20 +30,9 @@ func openStore(dir string) (store, error) {
 	if err := checkStore(name); err != nil {
 		return nil, damaged(name, err)
 	}
-	options := *bbolt.DefaultOptions
-	options.Timeout = time.Second
-	options.NoFreelistSync = true
-	options.FreelistType = bbolt.FreelistMapType
-	var s *raftboltdb.BoltStore
-	err := contained(func() (err error) {
-		s, err = raftboltdb.New(raftboltdb.Options{Path: name, BoltOptions: &options})
-		return err
-	})
-	if errors.Is(err, errPanicked) {
-		return nil, damaged(name, err)
-	}
+	s, err := openBoltStore(name)
 	if err != nil {
-		return nil, fmt.Errorf("open %s: %w", name, err)
+		return nil, err
 	}
 	for _, name := range []string{dir, filepath.Dir(dir)} { // the file's name, and the directory's
 		if err := syncDir(name); err != nil {
@@ -71,7 +55,7 @@ func (e *DamagedError) Unwrap() error { return e.Err }
 // damaged makes a *DamagedError of what is wrong with a file, unless it could not even be read.
 func damaged(name string, err error) error {
 	var system syscall.Errno
-	if errors.As(err, &system) && system != syscall.EIO {
+	if _, named := errors.AsType[*DamagedError](err); named || errors.As(err, &system) && system != syscall.EIO {
 		return err
 	}
 	return &DamagedError{name, err}
@@ -110,6 +94,18 @@ func (g *guardedStore) write(act string, do func() error) error {
 	g.failed.Store(&err)
 	g.fatal(err)
 	return err
+}
+
+// read ends the process on corruption. The library would log it and retry forever, or panic without naming the file.
+func (g *guardedStore) read(err error) error {
+	if _, corrupt := errors.AsType[*DamagedError](err); corrupt && g.failed.CompareAndSwap(nil, &err) {
+		g.fatal(err)
+	}
+	return err
+}
+
+func (g *guardedStore) GetLog(index uint64, log *raft.Log) error {
+	return g.read(g.store.GetLog(index, log))
 }
 
 func (g *guardedStore) StoreLog(log *raft.Log) error {

@@ -16,7 +16,7 @@ import (
 
 // The library that keeps raft.db trusts its pages: on a damaged one it ends the process with a dump of its goroutines, or
 // runs for ever. So the pages are read once before it opens the file, as it would find them, and with the bounds that it
-// does not check. What a page holds beyond its structure has no checksum.
+// does not check. What the pages hold is verified by boltStore.
 //
 // A file is a sequence of pages. Pages 0 and 1 are two versions of the root, the valid one with the larger transaction
 // counts. From there on it is a tree of pages, whose leaves hold keys with values or with the roots of further trees.
@@ -82,9 +82,10 @@ func readStorePages(f io.ReaderAt, size int64) (*storePages, error) {
 	return p, p.checkTree(root, 0, bounds{})
 }
 
-// findRoot reads the two versions of the root as the library chooses between them.
+// findRoot returns the newer version of the root. Both must be valid: each is written within one sector, so a crash does
+// not tear it, and the library would silently undo the last transaction, which may be a vote or an acknowledged entry.
 func (p *storePages) findRoot() (root uint64, err error) {
-	newest, found := uint64(0), false
+	newest, found := uint64(0), 0
 	for _, pageSize := range []int64{int64(os.Getpagesize()), 4 << 10, 16 << 10, 64 << 10} {
 		for i := range int64(2) {
 			b := make([]byte, pageHeader+metaBytes)
@@ -98,18 +99,19 @@ func (p *storePages) findRoot() (root uint64, err error) {
 			if u32(m) != metaMagic || u32(m[4:]) != metaVersion || u64(m[56:]) != sum.Sum64() || int64(u32(m[8:])) != pageSize {
 				continue
 			}
-			if txid := u64(m[48:]); !found || txid > newest {
-				newest, found = txid, true
+			found++
+			if txid := u64(m[48:]); found == 1 || txid > newest {
+				newest = txid
 				p.pageSize, root, p.end = pageSize, u64(m[16:]), u64(m[40:])
 				p.hasFreeList = u64(m[32:]) != math.MaxUint64
 			}
 		}
-		if found {
+		if found > 0 {
 			break
 		}
 	}
-	if !found {
-		return 0, fmt.Errorf("%w: neither of the first two can be the root", errStorePage)
+	if found < 2 {
+		return 0, fmt.Errorf("%w: one of the first two, which name the root", errStorePage)
 	}
 	if int64(p.end) > p.size/p.pageSize {
 		return 0, fmt.Errorf("%w: the file ends after %d bytes, it had %d pages of %d", errStorePage, p.size, p.end, p.pageSize)

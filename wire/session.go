@@ -45,6 +45,8 @@ type Session struct {
 	Limits any
 	// MaxThrottle is the longest time for which the connection may be left unread because of that. The zero value: as long as it takes.
 	MaxThrottle time.Duration
+	// BatchTrust counts the compressed batches that were found to be right. It belongs to the handler of Produce.
+	BatchTrust int
 
 	RemoteAddr, LocalAddr net.Addr
 	Encrypted             bool   // Options.Secure has made it so

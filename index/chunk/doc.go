@@ -12,7 +12,7 @@
 //   - A chunk's documents and its checkpoint are written in one batch. Whatever a crash leaves, the index has
 //     exactly the documents below the checkpoint.
 //   - Every offset is indexed by one chunk, or served by one while another is built to replace it.
-//   - A record that has no document because it is too large lies within Info.Omitted of its chunk.
+//   - A record that has no document because it is too large or cannot be decoded lies within Info.Omitted of its chunk.
 //   - What is sealed is read only. To delete from it, it is unsealed first and sealed again after.
 //
 // # What the owner does

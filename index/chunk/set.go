@@ -213,8 +213,8 @@ func (s *Set) Stale() []Range {
 	return stale
 }
 
-// Degraded reports whether a chunk that serves searches has an earlier mapping or layout, or lacks records that were too
-// large to index.
+// Degraded reports whether a chunk that serves searches has an earlier mapping or layout, or lacks records that could
+// not be indexed.
 func (s *Set) Degraded() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

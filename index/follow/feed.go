@@ -159,8 +159,8 @@ func (f *feed) isBorder(offset int64) bool {
 	return found
 }
 
-// take adds the records of one batch of the log. Markers and aborted records are not for readers. What cannot be opened is left out: a
-// producer may have sent anything.
+// take adds the records of one batch of the log. Markers and aborted records are not for readers. What cannot be opened is left out, and
+// makes searches incomplete: a producer may have sent anything.
 func (f *feed) take(b record.Batch, end int64) error {
 	if b.LeaderEpoch() != f.epoch { // what is indexed at once is of one epoch
 		if err := f.commit(f.at); err != nil {
@@ -194,12 +194,13 @@ func (f *feed) takeRecords(b record.Batch, end int64) error {
 	switch {
 	case failed != nil:
 		return failed
-	case errors.Is(err, record.ErrTooLarge), budget.IsPermanent(err): // consumers can read these, so they are missing
+	case errors.Is(err, record.ErrTooLarge), budget.IsPermanent(err):
 		f.omitted = f.omitted.Cover(chunk.Range{From: next, End: min(b.NextOffset(), end)})
 		f.shard.leaveOut("too_large", next, int(b.Count())-read, err)
 	case atLimit(err):
 		return err
 	case err != nil:
+		f.omitted = f.omitted.Cover(chunk.Range{From: next, End: min(b.NextOffset(), end)})
 		f.shard.leaveOut("unreadable", next, int(b.Count())-read, err)
 	}
 	return nil

@@ -207,6 +207,7 @@ func rebooted(path, boot string) error {
 		return err
 	}
 	run["bootId"] = boot
+	delete(run, "crc32c")
 	if data, err = json.Marshal(run); err != nil {
 		return err
 	}

@@ -75,6 +75,7 @@ func (l *Log) saveAborted() error {
 		return fmt.Errorf("save aborted transactions: %w", err)
 	}
 	l.abortedSaved = checkpoint
+	l.dir.changed(knownAbortFile)
 	return nil
 }
 

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/chronik-stream/chronik/internal/storage/trailer"
 	"github.com/chronik-stream/chronik/internal/vfs"
 )
 
@@ -25,6 +26,34 @@ const (
 // errStateFile says that a small state file cannot be believed. Its caller treats it as absent:
 // rebuild it or ask the leader, never take it for empty (replication.md 2.2).
 var errStateFile = errors.New("invalid state file")
+
+// Kafka's text format has no comments, so a checksum is one more entry, which release 0.3 accepts and does not act on.
+const (
+	// checksumTopic is no valid name and sorts before all that are. Release 0.3 therefore moves its line to the front
+	// when it rewrites a checkpoint, and the outdated checksum is no trailer any more.
+	checksumTopic = "!crc32c"
+	// checksumOffsets begin here, beyond the end of any log.
+	checksumOffsets = 9_000_000_000_000_000_000
+)
+
+var (
+	checkpointTrailer = trailer.Format{Prefix: checksumTopic + " 0 900000000", Suffix: "\n"}
+	epochsTrailer     = trailer.Format{Prefix: "2147483647 900000000", Suffix: "\n"}
+	manifestTrailer   = trailer.Format{Prefix: "900000000", Suffix: "\n"}
+)
+
+// verifyState is trailer.Format.Verify, with errStateFile for a mismatch.
+func verifyState(f trailer.Format, file []byte) (content []byte, summed bool, err error) {
+	content, summed, err = f.Verify(file)
+	if err != nil {
+		err = fmt.Errorf("%w: %w", errStateFile, err)
+	}
+	return content, summed, err
+}
+
+// addChecksum rewrites a file of a release that wrote no checksums. After a failure the old file is still valid, and
+// the next start tries again.
+func addChecksum(fsys vfs.FS, name string, file []byte) { _ = vfs.WriteFileAtomic(fsys, name, file) }
 
 // checkpointKey names a partition as the topic column of a checkpoint does: "topic" for the default
 // tenant and "@tenant/topic" for others.
@@ -48,7 +77,8 @@ func writeCheckpoint(fsys vfs.FS, name string, offsets map[checkpointKey]int64) 
 }
 
 // readCheckpoint reads what writeCheckpoint wrote. A file with a single doubtful byte is errStateFile
-// as a whole, because its other lines may be just as wrong. A missing file is fs.ErrNotExist.
+// as a whole, because its other lines may be just as wrong. A missing file is fs.ErrNotExist. A file without a checksum
+// gets one.
 func readCheckpoint(fsys vfs.FS, name string) (map[checkpointKey]int64, error) {
 	data, err := vfs.ReadFile(fsys, name, maxCheckpointBytes)
 	if err != nil {
@@ -58,10 +88,16 @@ func readCheckpoint(fsys vfs.FS, name string) (map[checkpointKey]int64, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
+	if _, summed, _ := checkpointTrailer.Verify(data); !summed && len(offsets) > 0 {
+		addChecksum(fsys, name, encodeCheckpoint(offsets))
+	}
 	return offsets, nil
 }
 
 func encodeCheckpoint(offsets map[checkpointKey]int64) []byte {
+	if len(offsets) == 0 {
+		return appendTextHeader(nil, 0) // the same as no file, so there is nothing to protect
+	}
 	keys := make([]checkpointKey, 0, len(offsets))
 	for key := range offsets {
 		keys = append(keys, key)
@@ -69,11 +105,11 @@ func encodeCheckpoint(offsets map[checkpointKey]int64) []byte {
 	slices.SortFunc(keys, func(a, b checkpointKey) int {
 		return cmp.Or(strings.Compare(a.topic, b.topic), cmp.Compare(a.partition, b.partition))
 	})
-	out := appendTextHeader(nil, len(keys))
+	out := appendTextHeader(nil, len(keys)+1)
 	for _, key := range keys {
 		out = appendCheckpointLine(out, key, offsets[key])
 	}
-	return out
+	return checkpointTrailer.Append(out)
 }
 
 func appendCheckpointLine(out []byte, key checkpointKey, offset int64) []byte {
@@ -101,6 +137,11 @@ func decodeCheckpoint(data []byte) (map[checkpointKey]int64, error) {
 		return nil
 	})
 	if err != nil {
+		return nil, err
+	}
+	delete(offsets, checkpointKey{topic: checksumTopic})
+	_, _, err = verifyState(checkpointTrailer, data)
+	if err != nil && len(offsets) > 0 { // release 0.3 may have removed all other lines
 		return nil, err
 	}
 	return offsets, nil

@@ -20,7 +20,7 @@ func TestCheckpointBytes(t *testing.T) {
 		{checkpointTopic("acme", "orders"), 0}: 1,
 		{checkpointTopic("", "a.b"), 0}:        0,
 	})
-	want := "0\n4\n@acme/orders 0 1\na.b 0 0\norders 2 123456789012\norders 10 7\n"
+	want := "0\n5\n@acme/orders 0 1\na.b 0 0\norders 2 123456789012\norders 10 7\n!crc32c 0 9000000003439296577\n"
 	if string(got) != want {
 		t.Errorf("got %q\nwant %q", got, want)
 	}

@@ -50,6 +50,7 @@ type sealedSegment struct {
 	largestTime int64 // largest timestamp of its records in ms, record.NoTimestamp if unknown
 	firstTime   int64 // largest timestamp of its first batch
 	generation  int64 // Log.generation when it was listed: a truncation since then voids it
+	corrupt     bool  // it has known corruption, so compaction leaves it as it is
 }
 
 // dirtiness says how much a log would gain by compaction (Kafka's LogToClean).
@@ -124,6 +125,10 @@ type compaction struct {
 	// purgedBelow is batchFilter's.
 	replace func(group []sealedSegment, cleanedTo, purgedBelow int64) error
 
+	// checkEpoch is segment.checkPlace and report is Log.judgeRead, for the segment that begins at base. Both may be nil.
+	checkEpoch func(base int64, header record.Batch, pos int64) error
+	report     func(base int64, err error)
+
 	scanner batchScanner
 	out     []byte
 	stats   CleanStats
@@ -163,6 +168,10 @@ func (c *compaction) run(ctx context.Context, segments []sealedSegment, d dirtin
 		stats:           &c.stats,
 	}
 	for _, group := range groupSegments(segments, mappedTo, c.cfg) {
+		if group[0].corrupt { // it may hold values and transactions that later tombstones and markers are about
+			filter.keepTombstones, filter.txns.allInSync = true, false
+			continue
+		}
 		if err := c.cleanGroup(ctx, group, filter); err != nil {
 			return c.stats, fmt.Errorf("clean segment %d and %d more: %w", group[0].base, len(group)-1, err)
 		}
@@ -182,8 +191,12 @@ func (c *compaction) mapKeys(ctx context.Context, keys *offsetMap, segments []se
 		if s.base >= d.to {
 			break
 		}
+		if s.corrupt {
+			mappedTo = s.next
+			continue
+		}
 		err := c.scan(ctx, s, func(b record.Batch) error {
-			if b.LastOffset() < d.from || b.IsControl() || c.txns.aborted.Has(b) {
+			if b.LastOffset() < d.from || b.IsControl() || c.txns.aborted.Has(b) || !opens(b) {
 				return nil
 			}
 			return b.Each(cleanerLimits, func(r *record.Record) error {
@@ -209,6 +222,11 @@ func (c *compaction) mapKeys(ctx context.Context, keys *offsetMap, segments []se
 	return mappedTo, nil
 }
 
+// opens reports whether all records of b can be read. Produce has walked those of an uncompressed batch.
+func opens(b record.Batch) bool {
+	return b.Codec() == record.None || b.Each(cleanerLimits, func(*record.Record) error { return nil }) == nil
+}
+
 // scan reads one segment.
 func (c *compaction) scan(ctx context.Context, s sealedSegment, fn func(b record.Batch) error) (err error) {
 	f, err := c.fs.OpenFile(segmentPath(c.dir, s.base, ".log"), os.O_RDONLY)
@@ -217,8 +235,23 @@ func (c *compaction) scan(ctx context.Context, s sealedSegment, fn func(b record
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
 	c.scanner.budget = c.budget
-	err = c.scanner.scan(ctx, f, 0, s.size, func(b record.Batch, _ int64) error { return fn(b) })
+	epoch := int32(-1)
+	err = c.scanner.scan(ctx, f, 0, s.size, func(b record.Batch, pos int64) error {
+		if b.BaseOffset() < s.base || b.NextOffset() > s.next {
+			return fmt.Errorf("%w at byte %d: offsets from %d on are not in [%d, %d)", ErrCorrupt, pos, b.BaseOffset(), s.base, s.next)
+		}
+		if b.LeaderEpoch() != epoch && c.checkEpoch != nil {
+			if err := c.checkEpoch(s.base, b, pos); err != nil {
+				return err
+			}
+		}
+		epoch = b.LeaderEpoch()
+		return fn(b)
+	})
 	if err != nil && !errors.Is(err, errStop) {
+		if c.report != nil {
+			c.report(s.base, err)
+		}
 		return fmt.Errorf("segment %d: %w", s.base, err)
 	}
 	return err
@@ -242,7 +275,7 @@ func groupSegments(segments []sealedSegment, end int64, cfg compactionConfig) []
 			segments = segments[:i]
 			break
 		}
-		full := size+s.size > cfg.segmentBytes || i-start == maxGroupSegments
+		full := size+s.size > cfg.segmentBytes || i-start == maxGroupSegments || s.corrupt || segments[start].corrupt
 		if i > start && (full || s.next-segments[start].base > math.MaxInt32) {
 			groups = append(groups, segments[start:i])
 			start, size = i, 0

@@ -184,6 +184,8 @@ func (c *cleaner) compact(ctx context.Context, l *Log) (CleanStats, error) {
 		txns:           txns,
 		keepTombstones: !l.mayPurge(),
 		replace:        l.replaceSegments,
+		checkEpoch:     l.checkPlaceIn,
+		report:         l.reportIn,
 	}
 	started := c.dir.now()
 	stats, err := run.run(ctx, segments, d)
@@ -197,8 +199,12 @@ func (c *cleaner) compact(ctx context.Context, l *Log) (CleanStats, error) {
 	return stats, c.checkpoint(l, segments[0].generation, stats.CleanedTo)
 }
 
-// noteFailure keeps the cleaner from reading a log again and again whose bytes it cannot work with.
+// noteFailure keeps the cleaner from reading a log again and again whose bytes it cannot work with. Corruption
+// on the disk was reported, and the next run passes over it.
 func (c *cleaner) noteFailure(l *Log, err error) {
+	if errors.Is(err, ErrCorrupt) {
+		return
+	}
 	if errors.Is(err, record.ErrCorrupt) || errors.Is(err, record.ErrInvalid) || errors.Is(err, record.ErrTooLarge) || errors.Is(err, record.ErrUnsupported) {
 		c.mu.Lock()
 		c.refused[l] = err

@@ -72,8 +72,9 @@ func (f *batchFilter) expired(b record.Batch) bool {
 
 func (f *batchFilter) applyToRecords(dst []byte, b record.Batch, hold bool) ([]byte, error) {
 	kept, freshTombstone, err := f.judge(b)
-	if err != nil {
-		return dst, err
+	if err != nil { // its CRC is right, so it was produced like this, and it must not block the rest
+		f.stats.RecordsKept += int64(b.Count())
+		return append(dst, b...), nil
 	}
 	f.stats.RecordsKept += int64(kept)
 	switch {

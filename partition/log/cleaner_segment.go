@@ -9,6 +9,7 @@ import (
 	"os"
 
 	"github.com/chronik-stream/chronik/internal/limits/rate"
+	"github.com/chronik-stream/chronik/internal/storage/batches"
 	"github.com/chronik-stream/chronik/internal/vfs"
 	"github.com/chronik-stream/chronik/wire/record"
 )
@@ -19,13 +20,15 @@ const cleanerBufferBytes = 512 << 10
 
 // batchScanner reads the batches of a file in order, verifying each.
 type batchScanner struct {
-	budget *rate.Limiter
-	buf    []byte
+	budget   *rate.Limiter
+	buf      []byte
+	sequence batches.Sequence
 }
 
 // scan calls fn with the batches that begin in [from, to) of f, which must end on a batch's border.
 // A batch is valid until fn returns.
 func (s *batchScanner) scan(ctx context.Context, f vfs.File, from, to int64, fn func(b record.Batch, pos int64) error) error {
+	s.sequence = batches.From(0)
 	if len(s.buf) == 0 {
 		s.buf = make([]byte, cleanerBufferBytes)
 	}
@@ -36,11 +39,11 @@ func (s *batchScanner) scan(ctx context.Context, f vfs.File, from, to int64, fn 
 		}
 		if n, err := f.ReadAt(chunk, from); n < len(chunk) {
 			if err == nil || errors.Is(err, io.EOF) {
-				err = io.ErrUnexpectedEOF
+				err = fmt.Errorf("%w: %w", ErrCorrupt, io.ErrUnexpectedEOF)
 			}
 			return fmt.Errorf("read at %d: %w", from, err)
 		}
-		used, err := eachBatch(chunk, from, fn)
+		used, err := s.eachBatch(chunk, from, fn)
 		if err != nil {
 			return err
 		}
@@ -49,24 +52,21 @@ func (s *batchScanner) scan(ctx context.Context, f vfs.File, from, to int64, fn 
 			continue
 		}
 		if err := s.growFor(chunk, to-from); err != nil {
-			return fmt.Errorf("batch at %d: %w", from, err)
+			return fmt.Errorf("%w at byte %d: %w", ErrCorrupt, from, err)
 		}
 	}
 	return nil
 }
 
 // eachBatch hands out the whole batches at the front of chunk and returns their size.
-func eachBatch(chunk []byte, pos int64, fn func(b record.Batch, pos int64) error) (used int64, err error) {
+func (s *batchScanner) eachBatch(chunk []byte, pos int64, fn func(b record.Batch, pos int64) error) (used int64, err error) {
 	for rest := chunk; len(rest) > 0; {
-		b, after, err := record.Next(rest)
+		b, after, err := s.sequence.Next(rest)
 		if errors.Is(err, record.ErrIncomplete) {
 			return used, nil
 		}
-		if err == nil {
-			err = b.Check()
-		}
 		if err != nil {
-			return used, fmt.Errorf("batch at %d: %w", pos+used, err)
+			return used, fmt.Errorf("%w at byte %d: %w", ErrCorrupt, pos+used, err)
 		}
 		if err := fn(b, pos+used); err != nil {
 			return used, err

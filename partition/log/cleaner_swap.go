@@ -18,9 +18,10 @@ import (
 // manifest go. So a log is always wholly before or wholly after the swap of a group.
 //
 //	00000000000000000000.swap    0            version
-//	                             2            segments replaced
-//	                             0            their base offsets; the new segment has the
-//	                             1500         first one's
+//	                             3            lines that follow
+//	                             0            base offsets of the replaced segments; the new
+//	                             1500         segment has the first one's
+//	                             900000000…   checksum
 const (
 	cleanedSuffix    = ".cleaned"
 	swapSuffix       = ".swap"
@@ -44,13 +45,13 @@ func writeManifest(fsys vfs.FS, dir string, bases []int64) error {
 	if err := fsys.SyncDir(dir); err != nil {
 		return fmt.Errorf("write swap manifest: %w", err)
 	}
-	out := appendTextHeader(nil, len(bases))
+	out := appendTextHeader(nil, len(bases)+1)
 	for _, base := range bases {
 		out = strconv.AppendInt(out, base, 10)
 		out = append(out, '\n')
 	}
 	name := segmentPath(dir, bases[0], swapSuffix)
-	if err := vfs.WriteFileAtomic(fsys, name, out); err != nil {
+	if err := vfs.WriteFileAtomic(fsys, name, manifestTrailer.Append(out)); err != nil {
 		err = fmt.Errorf("write swap manifest: %w", err)
 		return errors.Join(err, removeIfThere(fsys, name), fsys.SyncDir(dir))
 	}
@@ -71,9 +72,14 @@ func decodeManifest(data []byte) ([]int64, error) {
 		if err == nil && len(bases) > 0 && base <= bases[len(bases)-1] {
 			err = fmt.Errorf("%w: segment %d after %d", errStateFile, base, bases[len(bases)-1])
 		}
-		bases = append(bases, base)
+		if base < checksumOffsets {
+			bases = append(bases, base)
+		}
 		return err
 	})
+	if err == nil {
+		_, _, err = verifyState(manifestTrailer, data)
+	}
 	if err == nil && len(bases) == 0 {
 		err = fmt.Errorf("%w: no segments", errStateFile)
 	}

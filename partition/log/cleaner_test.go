@@ -116,6 +116,7 @@ func (w *cleanerWorld) grow(t interface{ Fatal(...any) }, d *rand.Rand, n int) {
 		for range 1 + d.IntN(8) {
 			if d.IntN(15) == 0 {
 				b := marker(t, w.end, record.Producer{ID: 50}, record.Marker{Commit: true})
+				b.Stamp(w.end, int32(w.end/64))
 				w.remember(b)
 				w.written[w.end] = record.Record{Offset: -1} // not looked at
 				w.end++

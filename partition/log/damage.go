@@ -95,8 +95,8 @@ func (s *segment) withheld(w *batchWalker, offset int64, b batchAt, ok bool) err
 	return nil
 }
 
-// judgeRead says what a failed read of s means. Where the disk gave nothing back, or not what was written, the segment is
-// scrubbed, once in this run (replication.md 15.4).
+// judgeRead is where every reader of s reports its error. If the disk returned nothing, or not what was written, the
+// segment is scrubbed, and what that finds starts the repair (replication.md 14.5). It does not block.
 func (l *Log) judgeRead(s *segment, err error) error {
 	if errors.Is(err, syscall.EIO) {
 		err = fmt.Errorf("%w: %w", ErrCorrupt, err)

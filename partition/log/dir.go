@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/chronik-stream/chronik/internal/limits/budget"
+	"github.com/chronik-stream/chronik/internal/limits/rate"
 	"github.com/chronik-stream/chronik/internal/uuid"
 	"github.com/chronik-stream/chronik/internal/vfs"
 )
@@ -32,6 +33,8 @@ type DirOptions struct {
 	Now        func() time.Time
 	Logger     *slog.Logger          // nil discards
 	Registerer prometheus.Registerer // nil leaves metrics unregistered
+	// ClockAhead returns how far Now was ahead of the cluster's time at the start. Retention subtracts it. Nil: not at all.
+	ClockAhead func() time.Duration
 	// BootID identifies this run of the kernel (/proc/sys/kernel/random/boot_id); empty is unknown. As
 	// long as it stays the same, written bytes survive the death of the process unsynced.
 	BootID string
@@ -120,6 +123,7 @@ type Dir struct {
 	saved      *checkpoints
 	cleaner    *cleaner
 	scrubber   *scrubber
+	allowance  rate.Bucket // see walkToServe
 	names      nameSyncer  // of path
 	listed     nameSyncer  // of the witness
 	told       atomic.Bool // the cluster knows of this run: see witness.go

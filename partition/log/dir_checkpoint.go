@@ -17,7 +17,7 @@ const syncedFile = "synced-offset-checkpoint"
 
 // checkpointFiles are the offset checkpoints of a directory, and those outside of it (witness.go), in the order in which they are
 // written: where records are known to be synced, the start below them must be known too.
-var checkpointFiles = []string{logStartFile, recoveryPointFile, syncedFile, highWatermarkFile, knownEndFile, knownStartFile, knownSegmentFile}
+var checkpointFiles = []string{logStartFile, recoveryPointFile, syncedFile, highWatermarkFile, knownEndFile, knownStartFile, knownSegmentFile, knownAbortFile}
 
 // checkpoints is what the checkpoint files hold, and what they are to hold.
 type checkpoints struct {
@@ -53,6 +53,12 @@ func (d *Dir) loadCheckpoints() error {
 		knownEndFile:      func(l *Log) int64 { return l.synced.Load() },
 		knownStartFile:    func(l *Log) int64 { return l.start.Load() },
 		knownSegmentFile:  func(l *Log) int64 { return l.newest.Load() },
+		knownAbortFile: func(l *Log) int64 {
+			if l.hasAborted.Load() {
+				return 1
+			}
+			return 0
+		},
 	}
 	d.saved = &checkpoints{files: map[string]*checkpoint{}}
 	for _, name := range checkpointFiles {
@@ -93,6 +99,7 @@ func (d *Dir) savedOf(key checkpointKey) savedOffsets {
 	knownEnd, listed := d.saved.files[knownEndFile].closed[key]
 	return savedOffsets{
 		listed:        listed,
+		aborted:       d.saved.files[knownAbortFile].closed[key] > 0,
 		knownSegment:  d.saved.files[knownSegmentFile].closed[key],
 		knownEnd:      knownEnd,
 		recovery:      d.saved.files[recoveryPointFile].closed[key],

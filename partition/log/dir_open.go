@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/storage/trailer"
 	"github.com/chronik-stream/chronik/internal/uuid"
 	"github.com/chronik-stream/chronik/internal/vfs"
 )
@@ -138,7 +139,14 @@ func (d *Dir) loadID() (first bool, err error) {
 	case err != nil:
 		return false, err
 	default:
-		if d.id, err = parseID(string(data)); err == nil {
+		_, summed, err := trailer.Comment.Verify(data)
+		if err == nil {
+			d.id, err = parseID(string(data))
+		}
+		if err == nil {
+			if !summed {
+				addChecksum(d.fs, name, encodeID(d.id))
+			}
 			return false, nil
 		}
 		d.logger.Error("the log directory's id is corrupt; generated a new one, and its replicas must catch up before they can lead", "file", name, "err", err)
@@ -146,10 +154,14 @@ func (d *Dir) loadID() (first bool, err error) {
 	if d.id, err = uuid.New(nil); err != nil {
 		return false, err
 	}
-	if err := vfs.WriteFileAtomic(d.fs, name, fmt.Appendf(nil, "version=1\ndirectory.id=%s\n", d.id)); err != nil {
+	if err := vfs.WriteFileAtomic(d.fs, name, encodeID(d.id)); err != nil {
 		return false, err
 	}
 	return first, d.fs.SyncDir(filepath.Dir(filepath.Clean(d.path)))
+}
+
+func encodeID(id uuid.ID) []byte {
+	return trailer.Comment.Append(fmt.Appendf(nil, "version=1\ndirectory.id=%s\n", id))
 }
 
 func parseID(properties string) (uuid.ID, error) {
@@ -270,8 +282,8 @@ func (d *Dir) parentOf(id Ident) string {
 // Open opens the log of a partition, making it if it is not there, and recovers it. When Open returns, what
 // the log holds is on disk; in mode os that may take the kernel longer. Several logs may be opened at once. A
 // directory of that name which belongs to another topic id is moved aside, and one of this id that was moved
-// aside is taken back; one with data that names no topic id is an error. A damaged log is opened too, but
-// quarantined: see Log.Failed. An error says that the disk could not be used, or that the log is open already.
+// aside is taken back. A corrupt log is opened too, but quarantined, and so is one with a corrupt topic id:
+// see Log.Failed. An error says that the disk could not be used, or that the log is open already.
 func (d *Dir) Open(id Ident, cfg Config) (*Log, error) {
 	if id.Topic == "" || id.TopicID.IsZero() || id.Partition < 0 || strings.ContainsAny(id.Tenant+id.Topic, `/\`) {
 		return nil, fmt.Errorf("open log: %+v names no partition", id)
@@ -332,8 +344,9 @@ func (d *Dir) open(id Ident, cfg Config, found foundLog, there bool) (*Log, erro
 		if err != nil {
 			return nil, err
 		}
-		if !usable && !found.known { // nobody can tell whose data that is: not ours to hide behind an empty log
-			return nil, fmt.Errorf("%w: %s holds data, but its %s names no topic id", errStateFile, found.path, partitionMetadataFile)
+		if !usable && (!found.known || isCorruptCopy(found.ident.TopicID, id.TopicID)) { // an empty log would hide the data
+			l.quarantineFor(corruptTopicID(found.path, id.TopicID), d.savedOf(l.key))
+			return l, nil
 		}
 		if !usable {
 			if err := d.moveStray(found); err != nil {

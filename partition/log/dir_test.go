@@ -375,7 +375,7 @@ func TestOnRealFiles(t *testing.T) {
 	}
 }
 
-// TestDataWithoutATopicIDIsNotReplaced: it is an error, not an empty log.
+// TestDataWithoutATopicIDIsNotReplaced: the log is quarantined, not empty.
 func TestDataWithoutATopicIDIsNotReplaced(t *testing.T) {
 	w, rng := newTestWorld(t, testConfig())
 	must(t, w.append(rng))
@@ -383,8 +383,9 @@ func TestDataWithoutATopicIDIsNotReplaced(t *testing.T) {
 	must(t, w.d.Close())
 	path := w.l.path
 	must(t, w.m.Remove(filepath.Join(path, partitionMetadataFile)))
-	if err := w.open(); !errors.Is(err, errStateFile) {
-		t.Errorf("Open = %v", err)
+	must(t, w.open())
+	if err := w.l.Failed(); !errors.Is(err, errStateFile) || !errors.Is(err, ErrQuarantined) {
+		t.Errorf("Failed = %v", err)
 	}
 	must(t, w.d.Close())
 	must(t, writePartitionMetadata(w.m, path, testIdent.TopicID))

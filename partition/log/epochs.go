@@ -140,29 +140,33 @@ func (c *epochCache) save(fsys vfs.FS, dir string) error {
 	return nil
 }
 
-// loadEpochs reads the leader-epoch-checkpoint of a log directory. Errors: fs.ErrNotExist, and
-// errStateFile for contents that cannot be right.
-func loadEpochs(fsys vfs.FS, dir string) (epochCache, error) {
-	data, err := vfs.ReadFile(fsys, filepath.Join(dir, epochFile), maxEpochBytes)
+// loadEpochs reads the leader-epoch-checkpoint of a log directory, and reports whether it has a checksum. Errors:
+// fs.ErrNotExist, and errStateFile for contents that cannot be right.
+func loadEpochs(fsys vfs.FS, dir string) (c epochCache, summed bool, err error) {
+	name := filepath.Join(dir, epochFile)
+	data, err := vfs.ReadFile(fsys, name, maxEpochBytes)
 	if err != nil {
-		return epochCache{}, fmt.Errorf("load leader epochs: %w", err)
+		return epochCache{}, false, fmt.Errorf("load leader epochs: %w", err)
 	}
-	c, err := decodeEpochs(data)
+	_, summed, err = verifyState(epochsTrailer, data)
+	if err == nil {
+		c, err = decodeEpochs(data)
+	}
 	if err != nil {
-		return epochCache{}, fmt.Errorf("load leader epochs of %s: %w", dir, err)
+		return epochCache{}, false, fmt.Errorf("%s: %w", name, err)
 	}
-	return c, nil
+	return c, summed, nil
 }
 
 func (c *epochCache) encode() []byte {
-	out := appendTextHeader(nil, len(c.entries))
+	out := appendTextHeader(nil, len(c.entries)+1)
 	for _, e := range c.entries {
 		out = strconv.AppendInt(out, int64(e.epoch), 10)
 		out = append(out, ' ')
 		out = strconv.AppendInt(out, e.start, 10)
 		out = append(out, '\n')
 	}
-	return out
+	return epochsTrailer.Append(out)
 }
 
 func decodeEpochs(data []byte) (epochCache, error) {
@@ -175,6 +179,9 @@ func decodeEpochs(data []byte) (epochCache, error) {
 		start, err := parseNumber(fields[1], 64)
 		if err != nil {
 			return err
+		}
+		if start >= checksumOffsets {
+			return nil
 		}
 		if last, at, ok := c.latest(); ok && (int32(epoch) <= last || start <= at) {
 			return fmt.Errorf("%w: epoch %d at %d after %d at %d", errStateFile, epoch, start, last, at)

@@ -114,17 +114,17 @@ func TestEpochsAssign(t *testing.T) {
 
 func TestEpochsFile(t *testing.T) {
 	m, dir := testDir(t)
-	if _, err := loadEpochs(m, dir); !errors.Is(err, fs.ErrNotExist) {
+	if _, _, err := loadEpochs(m, dir); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("missing file: %v", err)
 	}
 	c := epochCache{[]epochEntry{{0, 0}, {4, 1 << 40}}}
 	must(t, c.save(m, dir))
-	got, err := loadEpochs(m.CrashLoseAll(), dir)
+	got, _, err := loadEpochs(m.CrashLoseAll(), dir)
 	must(t, err)
 	if !slices.Equal(got.entries, c.entries) {
 		t.Errorf("loaded %v", got.entries)
 	}
-	if want := "0\n2\n0 0\n4 1099511627776\n"; string(c.encode()) != want {
+	if want := "0\n3\n0 0\n4 1099511627776\n2147483647 9000000003835871506\n"; string(c.encode()) != want {
 		t.Errorf("encoded %q, want %q", c.encode(), want)
 	}
 }

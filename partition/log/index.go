@@ -400,21 +400,23 @@ func (x *offsetIndex) decode(entry []byte) (offset, pos int64) {
 	return x.base + int64(binary.BigEndian.Uint32(entry)), int64(binary.BigEndian.Uint32(entry[4:]))
 }
 
-// lookup returns a position at or before the batch that holds offset: that of the last entry whose
-// offset is not above it, or 0.
-func (x *offsetIndex) lookup(offset int64) (pos int64, err error) {
+// entryFor returns the last entry whose offset is not above the given one, or position 0. The batch that holds the offset
+// lies there or later.
+func (x *offsetIndex) entryFor(offset int64) (last, pos int64, err error) {
+	return x.lastWhere(func(at, _ int64) bool { return at <= offset })
+}
+
+// lastWhere returns the last entry of the prefix for which below holds, or position 0.
+func (x *offsetIndex) lastWhere(below func(offset, pos int64) bool) (offset, pos int64, err error) {
 	x.mu.Lock()
 	defer x.unlock()
-	n, err := x.countLocked(func(entry []byte) bool {
-		at, _ := x.decode(entry)
-		return at <= offset
-	})
+	n, err := x.countLocked(func(entry []byte) bool { return below(x.decode(entry)) })
 	if err != nil || n == 0 {
-		return 0, err
+		return 0, 0, err
 	}
 	entry, err := x.entryLocked(n - 1)
-	_, pos = x.decode(entry[:])
-	return pos, err
+	offset, pos = x.decode(entry[:])
+	return offset, pos, err
 }
 
 // last returns the last entry; ok is false if there is none.

@@ -135,7 +135,7 @@ func TestOffsetIndexAgainstModel(t *testing.T) {
 			},
 			"": func(t *rapid.T) {
 				at := rapid.Int64Range(base, next+10).Draw(t, "lookup")
-				got, err := x.lookup(at)
+				_, got, err := x.entryFor(at)
 				must(t, err)
 				want := int64(0)
 				if i := lastBelow(model, at); i >= 0 {
@@ -259,7 +259,7 @@ func TestIndexLookupDoesNotAllocate(t *testing.T) {
 		must(t, x.append(i*10, i*4096))
 	}
 	if n := testing.AllocsPerRun(100, func() {
-		if _, err := x.lookup(99_990); err != nil {
+		if _, _, err := x.entryFor(99_990); err != nil {
 			t.Fatal(err)
 		}
 	}); n != 0 {
@@ -282,7 +282,7 @@ func BenchmarkIndexLookup(b *testing.B) {
 		b.Run(c.name, func(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
-				if _, err := x.lookup(c.at); err != nil {
+				if _, _, err := x.entryFor(c.at); err != nil {
 					b.Fatal(err)
 				}
 			}

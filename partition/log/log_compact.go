@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/chronik-stream/chronik/internal/invariant"
+	"github.com/chronik-stream/chronik/wire/record"
 )
 
 // sealedSegments lists what may be compacted: the segments that are closed and on disk with all that
@@ -16,17 +17,46 @@ func (l *Log) sealedSegments() ([]sealedSegment, error) {
 	var sealed []sealedSegment
 	for i := 0; i+1 < len(list) && list[i+1].base <= l.recovery.Load(); i++ {
 		s := list[i]
+		if len(s.damages()) > 0 {
+			if l.hasAborted.Load() {
+				break // a run forgets the aborted transactions before its end, and this segment would keep their records
+			}
+			sealed = append(sealed, sealedSegment{base: s.base, next: list[i+1].base, size: s.size.Load(), generation: l.generation, corrupt: true})
+			continue
+		}
 		largest, err := s.largestTime()
 		if err != nil {
 			return nil, err
 		}
 		first, err := s.firstBatchTime()
 		if err != nil {
-			return nil, err
+			return nil, l.judgeRead(s, err)
 		}
 		sealed = append(sealed, sealedSegment{base: s.base, next: list[i+1].base, size: s.size.Load(), largestTime: largest.ts, firstTime: first, generation: l.generation})
 	}
 	return sealed, nil
+}
+
+// segmentAt returns the segment that begins at base, or nil.
+func (l *Log) segmentAt(base int64) *segment {
+	list := l.list()
+	if i := floorIndex(list, base); i >= 0 && list[i].base == base {
+		return list[i]
+	}
+	return nil
+}
+
+func (l *Log) checkPlaceIn(base int64, header record.Batch, pos int64) error {
+	if s := l.segmentAt(base); s != nil {
+		return s.checkPlace(header, pos)
+	}
+	return nil
+}
+
+func (l *Log) reportIn(base int64, err error) {
+	if s := l.segmentAt(base); s != nil {
+		_ = l.judgeRead(s, err) // the caller returns the error
+	}
 }
 
 // firstBatchTime reads the largest timestamp of the first batch.

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/chronik-stream/chronik/internal/storage/batches"
 	"github.com/chronik-stream/chronik/internal/vfs"
 )
 
@@ -23,8 +24,9 @@ type View struct{ v *view }
 
 type view struct {
 	ranges   [1]Range
-	file     *handle // nil if the range has a reopeningFile
-	done     func()  // see NewView
+	file     *handle  // nil if the range has a reopeningFile
+	done     func()   // see NewView
+	segment  *segment // nil for a file that belongs to no log
 	aborted  []Aborted
 	released atomic.Bool
 }
@@ -53,22 +55,42 @@ func (v View) Aborted() []Aborted {
 	return v.v.aborted
 }
 
-// Bytes appends the batches to dst and returns the result.
+// Bytes appends the batches to dst and returns the result. It verifies them; if they are corrupt, the error is ErrCorrupt,
+// and the log starts its repair.
 func (v View) Bytes(dst []byte) ([]byte, error) {
-	for _, r := range v.Ranges() {
-		at := len(dst)
-		dst = slices.Grow(dst, int(r.Len))[:at+int(r.Len)]
-		if n, err := r.File.ReadAt(dst[at:], r.Off); int64(n) < r.Len {
-			if errors.Is(err, errReopen) {
-				return dst[:at], err
-			}
-			if err == nil || errors.Is(err, io.EOF) {
-				err = io.ErrUnexpectedEOF
-			}
-			return dst[:at], fmt.Errorf("read batches: %w: %w", ErrCorrupt, err)
-		}
+	if v.v == nil {
+		return dst, nil
 	}
-	return dst, nil
+	at, size := len(dst), v.Size()
+	dst = slices.Grow(dst, size)[:at+size]
+	err := v.v.copyTo(dst[at:])
+	if err == nil {
+		return dst, nil
+	}
+	if s := v.v.segment; s != nil {
+		err = s.log.judgeRead(s, err)
+	}
+	return dst[:at], err
+}
+
+func (v *view) copyTo(data []byte) error {
+	r := v.ranges[0]
+	n, err := r.File.ReadAt(data, r.Off)
+	switch {
+	case n == len(data) && v.segment != nil:
+		return v.segment.verifyCopy(data, r.Off)
+	case n == len(data):
+		sequence := batches.From(0)
+		err = sequence.Verify(data)
+	case errors.Is(err, errReopen):
+		return err
+	case err == nil || errors.Is(err, io.EOF):
+		err = io.ErrUnexpectedEOF
+	}
+	if err != nil {
+		return fmt.Errorf("read batches: %w: %w", ErrCorrupt, err)
+	}
+	return nil
 }
 
 // Release gives the files back. The ranges must not be used any more. Further calls do nothing.
@@ -158,7 +180,7 @@ func (s *segment) read(q *search) (_ View, found bool, err error) {
 			s.file.release()
 		}
 	}()
-	w := s.walk(f, s.size.Load())
+	w := s.walkToServe(f, q.maxBytes)
 	defer w.done()
 	first, ok, err := s.seek(w, q.from)
 	if err == nil {
@@ -178,16 +200,23 @@ func (s *segment) read(q *search) (_ View, found bool, err error) {
 	}
 	pos, next := first.pos, first.next()
 	if next-pos < q.maxBytes {
-		if next, err = s.extend(w, next, min(s.soundUntil(next, w.end), pos+q.maxBytes), q.limit); err != nil {
-			return View{}, false, err
-		}
+		next, err = s.extend(w, next, min(s.soundUntil(next, w.end), pos+q.maxBytes), q.limit)
+	}
+	if err == nil && next == w.border && next < s.soundUntil(next, w.end) && !w.thorough {
+		_, err = w.step(next) // only the next header shows that the length of the last batch is right
+	}
+	if err != nil {
+		return View{}, false, err
+	}
+	if verified := s.headersVerified.Load(); pos <= verified && verified < min(next, s.inherited) {
+		s.headersVerified.Store(next)
 	}
 	held := s.file
 	if keep = held.mayHold(); !keep {
 		f, held = reopeningFile{f, held}, nil
 	}
 	ranges := [1]Range{{File: f, Off: pos, Len: next - pos}}
-	return View{&view{ranges: ranges, file: held, aborted: q.abortedBefore(w, next)}}, true, nil
+	return View{&view{ranges: ranges, file: held, segment: s, aborted: q.abortedBefore(w, next)}}, true, nil
 }
 
 // abortedBefore is View.Aborted for the batches from q.from up to a border in the segment of w.
@@ -199,7 +228,9 @@ func (q *search) abortedBefore(w *batchWalker, border int64) []Aborted {
 	if after := floorIndex(q.judged, w.seg.base) + 1; after < len(q.judged) {
 		end = min(end, q.judged[after].base)
 	}
-	if border < w.seg.soundUntil(border, w.end) {
+	if border == w.border { // the header that follows is not verified
+		end = min(end, w.sequence.End)
+	} else if border < w.seg.soundUntil(border, w.end) {
 		if b, err := w.at(border); err == nil {
 			end = min(end, b.header.BaseOffset())
 		}
@@ -209,14 +240,15 @@ func (q *search) abortedBefore(w *batchWalker, border int64) []Aborted {
 	return found
 }
 
-// extend returns the largest border of a batch in [pos, most] that has no batch of limit or above before
-// it. pos is a border. Over longer stretches the index says from where on to look.
+// extend returns the largest border of a batch in [pos, most] that has no batch of limit or above before it. pos is a
+// border. Over longer stretches of headers that need no check, the index says from where on to look.
 func (s *segment) extend(w *batchWalker, pos, most, limit int64) (int64, error) {
-	if most-pos > 2*s.interval {
+	unverified := pos < s.inherited && s.headersVerified.Load() < min(most, s.inherited)
+	if most-pos > 2*s.interval && !w.thorough && !unverified {
 		pos = max(pos, s.borderBefore(w, most, limit))
 	}
 	for pos < most {
-		b, err := w.at(pos)
+		b, err := w.step(pos)
 		if err != nil {
 			return 0, err
 		}
@@ -234,16 +266,8 @@ func (s *segment) borderBefore(w *batchWalker, most, limit int64) int64 {
 	if !s.indexesUsable() {
 		return 0
 	}
-	bySize, err1 := s.offsets.floor(most)
-	byOffset, err2 := s.offsets.lookup(limit - 1)
-	if err1 != nil || err2 != nil {
-		return 0
-	}
-	border := min(bySize, byOffset)
-	if border >= w.end {
-		return 0
-	}
-	if _, err := w.at(border); err != nil {
+	last, border, err := s.offsets.lastWhere(func(offset, pos int64) bool { return offset < limit && pos <= most })
+	if err != nil || border == 0 || border >= w.end || w.checkEntry(last, border) != nil {
 		return 0 // going there step by step shows what is wrong
 	}
 	return border

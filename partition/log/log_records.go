@@ -53,7 +53,7 @@ func (s *segment) hasRecord(w *batchWalker, b batchAt, q *search) (bool, error) 
 	h := b.header
 	switch {
 	case h.Count() == 0, h.IsControl() && !q.Markers:
-		return false, nil
+		return false, w.verify(b) // one flipped bit could make it look so
 	case !q.Markers && h.IsTransactional() && SetOf(abortedIn(q.judged, h.BaseOffset(), h.NextOffset())).Has(h):
 		return false, nil
 	case q.from <= h.BaseOffset(), h.Count() > h.LastOffsetDelta():

@@ -56,7 +56,7 @@ func (l *Log) SegmentsFrom(offset int64) (found []Segment, _ error) {
 			d.Next = list[i+1].base
 		}
 		if err := l.describe(list[i], &d, now); err != nil {
-			return nil, fmt.Errorf("describe segment %d of %s: %w", list[i].base, l.id, goneIsClosed(err))
+			return nil, fmt.Errorf("describe segment %d of %s: %w", list[i].base, l.id, l.judgeRead(list[i], err))
 		}
 		found = append(found, d)
 	}

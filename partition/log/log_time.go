@@ -25,17 +25,11 @@ func (l *Log) OffsetForTime(ts, limit int64) (at TimedOffset, ok bool, err error
 		if err != nil || largest.ts < ts {
 			return false, err
 		}
-		start := from
-		if s.indexesUsable() { // all up to the entry's offset is older than ts
-			entryTS, offset, err := s.times.lookup(ts - 1)
-			if err != nil {
-				return false, err
-			}
-			if entryTS != record.NoTimestamp {
-				start = max(start, offset+1)
-			}
+		start, err := s.searchFrom(ts)
+		if err != nil {
+			return false, err
 		}
-		at, ok, err = s.findRecord(start, limit, func(r *record.Record) bool {
+		at, ok, err = s.findRecord(max(start, from), limit, func(r *record.Record) bool {
 			return r.Timestamp >= ts && r.Offset >= from && r.Offset < limit
 		}, func(h record.Batch) bool { return h.MaxTimestamp() >= ts })
 		return ok, err
@@ -84,19 +78,13 @@ func (l *Log) eachSegment(limit int64, fn func(s *segment, from, limit int64) (s
 	for i := max(0, floorIndex(list, from)); i < len(list) && list[i].base < limit; i++ {
 		stop, err := fn(list[i], from, limit)
 		if err != nil {
-			return fmt.Errorf("search segment %d of %s: %w", list[i].base, l.id, goneIsClosed(err))
+			return fmt.Errorf("search segment %d of %s: %w", list[i].base, l.id, l.judgeRead(list[i], err))
 		}
 		if stop {
 			return nil
 		}
 	}
 	return nil
-}
-
-func (l *Log) largestTimeOf(s *segment) (timeAt, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return s.largestTime()
 }
 
 // findRecord returns the first record that match accepts in the batches which contain or follow the
@@ -107,7 +95,7 @@ func (s *segment) findRecord(from, limit int64, match func(r *record.Record) boo
 		return at, false, err
 	}
 	defer s.file.release()
-	w := s.walk(f, s.size.Load())
+	w := s.walkToServe(f, 0)
 	defer w.done()
 	var buf []byte
 	for b, more, err := s.seek(w, from); ; b, more, err = w.after(b) {
@@ -160,7 +148,7 @@ func (w *batchWalker) after(b batchAt) (next batchAt, ok bool, err error) {
 	if b.next() >= w.end {
 		return batchAt{}, false, nil
 	}
-	next, err = w.at(b.next())
+	next, err = w.step(b.next())
 	return next, err == nil, err
 }
 

@@ -114,28 +114,28 @@ func (l *Log) findCut(offset int64) (logCut, error) {
 	defer w.done()
 	b, ok, err := s.seek(w, offset)
 	if err != nil {
-		return logCut{}, err
+		return logCut{}, l.judgeRead(s, err)
 	}
 	cut := logCut{keep: i + 1, pos: w.end}
 	if ok {
 		cut.pos = b.pos
 	}
 	cut.end, err = s.endAt(w, cut.pos)
-	return cut, err
+	return cut, l.judgeRead(s, err)
 }
 
 // endAt is the offset after the last batch before pos, or the segment's base.
 func (s *segment) endAt(w *batchWalker, pos int64) (int64, error) {
 	at := int64(0)
 	if pos > 0 && s.indexesUsable() {
-		var err error
-		if at, err = s.offsets.floor(pos - 1); err != nil {
-			return 0, err
+		last, indexed, err := s.offsets.floor(pos - 1)
+		if err == nil && indexed > 0 && w.checkEntry(last, indexed) == nil {
+			at = indexed
 		}
 	}
 	end := s.base
 	for at < pos {
-		b, err := w.at(at)
+		b, err := w.step(at)
 		if err != nil {
 			return 0, err
 		}

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/chronik-stream/chronik/internal/mutant"
 	"github.com/chronik-stream/chronik/internal/uuid"
 	"github.com/chronik-stream/chronik/internal/vfs"
 )
@@ -51,6 +52,25 @@ func decodePartitionMetadata(data []byte) (uuid.ID, error) {
 		return uuid.ID{}, fmt.Errorf("%w: not a version 0 with a topic id: %.80q", errStateFile, data)
 	}
 	return id, nil
+}
+
+// isCorruptCopy reports whether found is wanted with a few bits changed. partition.metadata has no room for a checksum
+// that release 0.3 would accept, but the metadata log has a verified copy, and random ids share next to no bytes.
+func isCorruptCopy(found, wanted uuid.ID) bool {
+	const minShared = 10
+	shared := 0
+	for i, b := range wanted {
+		if b != 0 && b == found[i] {
+			shared++
+		}
+	}
+	return shared >= minShared && !mutant.On(mutant.TopicIDUnchecked)
+}
+
+func corruptTopicID(dir string, wanted uuid.ID) error {
+	return &CorruptError{File: filepath.Join(dir, partitionMetadataFile), Err: fmt.Errorf(
+		`%w: it names no topic id, or a corrupt one; if no other replica has the records, write the lines "version: 0" and "topic_id: %s" to it, and restart the node`,
+		errStateFile, wanted)}
 }
 
 // cleanShutdown is the content of the marker that a clean stop leaves in a data directory, in

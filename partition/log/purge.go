@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/chronik-stream/chronik/internal/storage/trailer"
 	"github.com/chronik-stream/chronik/internal/vfs"
 )
 
@@ -16,7 +17,7 @@ import (
 // log remembers how far it lacks such batches, and its followers compare that with their own end (replication.md 10.9).
 const (
 	purgedFile     = "purged-offset" // in the log's directory; missing means 0
-	maxPurgedBytes = 32
+	maxPurgedBytes = 64
 )
 
 // Purged returns an offset from which on the log has all of its tombstones and markers, and how many compactions have
@@ -43,28 +44,35 @@ func (l *Log) savePurged(below int64) error {
 	if closed { // the directory may belong to another log by now
 		return ErrClosed
 	}
-	if err := vfs.WriteFileAtomic(l.dir.fs, filepath.Join(l.path, purgedFile), fmt.Appendf(nil, "%d\n", below)); err != nil {
+	if err := vfs.WriteFileAtomic(l.dir.fs, filepath.Join(l.path, purgedFile), encodePurged(below)); err != nil {
 		return fmt.Errorf("save the purged offset of %s: %w", l.id, l.dir.stateError(err))
 	}
 	l.purgedBelow.Store(below)
 	return nil
 }
 
+// encodePurged makes a file that release 0.3 takes for corrupt, which is safe: see loadPurged.
+func encodePurged(below int64) []byte { return trailer.Comment.Append(fmt.Appendf(nil, "%d\n", below)) }
+
 // loadPurged reads the offset at the end of a recovery. If the file is corrupt, anything that the cleaner can have
 // reached may be purged.
 func (l *Log) loadPurged() error {
-	data, err := vfs.ReadFile(l.dir.fs, filepath.Join(l.path, purgedFile), maxPurgedBytes)
+	name := filepath.Join(l.path, purgedFile)
+	data, err := vfs.ReadFile(l.dir.fs, name, maxPurgedBytes)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	if _, unreadable := errors.AsType[*fs.PathError](err); unreadable {
 		return err
 	}
+	data, summed, mismatch := trailer.Comment.Verify(data)
 	text, whole := strings.CutSuffix(string(data), "\n")
 	below, err := strconv.ParseInt(text, 10, 64)
-	if err != nil || !whole || below < 0 {
+	if err != nil || mismatch != nil || !whole || below < 0 {
 		below = l.hw.Load()
 		l.dir.logger.Warn("corrupt file; followers that are behind will be rebuilt", "log", l.id.String(), "file", purgedFile)
+	} else if !summed {
+		addChecksum(l.dir.fs, name, encodePurged(below))
 	}
 	l.purgedBelow.Store(below)
 	return nil

@@ -21,6 +21,7 @@ type savedOffsets struct {
 
 	// What the witness says.
 	listed   bool // the log had a directory
+	aborted  bool // it had aborted transactions
 	knownEnd int64
 	// knownSegment is where the newest segment begins.
 	knownSegment int64
@@ -48,6 +49,7 @@ type recovery struct {
 // an error is one of the disk, and says nothing about the log.
 func (l *Log) recover(saved savedOffsets, fresh bool) error {
 	saved.synced = max(saved.synced, saved.recovery)
+	l.hasAborted.Store(saved.aborted)
 	r := &recovery{savedOffsets: saved, sequence: sequence{lastEpoch: -1}, log: l, fresh: fresh}
 	err := r.run()
 	var corrupt *CorruptError
@@ -57,6 +59,12 @@ func (l *Log) recover(saved savedOffsets, fresh bool) error {
 	if !errors.As(err, &corrupt) {
 		return err
 	}
+	l.quarantineFor(err, saved)
+	return nil
+}
+
+// quarantineFor ends the opening of a corrupt log. Its checkpoints keep their values.
+func (l *Log) quarantineFor(err error, saved savedOffsets) {
 	cause := fmt.Errorf("%w: %w", ErrQuarantined, err)
 	l.quarantine.Store(&cause)
 	l.start.Store(saved.start)
@@ -66,7 +74,6 @@ func (l *Log) recover(saved savedOffsets, fresh bool) error {
 	l.hw.Store(saved.highWatermark)
 	l.dir.metrics.quarantined.Inc()
 	l.dir.logger.Error("log is corrupt in synced data and is not served", "log", l.id.String(), "err", err)
-	return nil
 }
 
 func (r *recovery) run() error {
@@ -237,6 +244,7 @@ func openSegment(l *Log, base int64) (*segment, error) {
 		return nil, s.corrupt(maxSegmentBytes, fmt.Errorf("%w: file of %d bytes", record.ErrTooLarge, info.Size()))
 	}
 	s.size.Store(info.Size())
+	s.inherited = info.Size()
 	return s, nil
 }
 
@@ -300,6 +308,7 @@ func (r *recovery) scan(list []*segment) ([]*segment, leftover) {
 func (r *recovery) scanSegment(s *segment) error {
 	size, clean := s.size.Load(), r.log.dir.previous.Clean
 	s.checked, s.largestOK = indexGood, true
+	s.timeVerified.Store(true)
 	s.syncedSize = size
 	if size == 0 {
 		if s.offsets.exists() || s.times.exists() {
@@ -339,7 +348,16 @@ func (r *recovery) scanSegment(s *segment) error {
 		if err != nil {
 			return err
 		}
-		jumped = r.end < r.synced && b.header.BaseOffset() > r.end && (pos > start || start == 0)
+		afterGap := b.header.BaseOffset() > r.end && (pos > start || start == 0)
+		if afterGap && !r.mayFollowGap(w, b) {
+			cause := s.corrupt(pos, fmt.Errorf("%w: base offset %d after %d", record.ErrCorrupt, b.header.BaseOffset(), r.end))
+			r.dropEpochsFrom(b.header.BaseOffset())
+			return r.tear(s, w, pos, cause)
+		}
+		if afterGap && s == r.log.activeLocked() && r.end >= r.synced && r.gap == nil && !r.log.config().Compact {
+			r.gap = gap(r.end, b.header.BaseOffset()) // nothing confirms its base offset, so the replica is rebuilt
+		}
+		jumped = afterGap && r.end < r.synced
 		if err := s.noteAppended(b.header, pos); err != nil {
 			return err
 		}
@@ -350,6 +368,25 @@ func (r *recovery) scanSegment(s *segment) error {
 		pos = b.next()
 	}
 	return nil
+}
+
+// mayFollowGap reports whether compaction can explain the gap before b. If not, its base offset is corrupt, and would
+// move the end of the log. A batch ends before the next segment and the next batch. In the active segment, which
+// compaction never rewrites, it also cannot reach across the synced offset.
+func (r *recovery) mayFollowGap(w *batchWalker, b batchAt) bool {
+	list := r.log.list()
+	if next := floorIndex(list, w.seg.base) + 1; next < len(list) {
+		return b.header.NextOffset() <= list[next].base
+	}
+	if r.end < r.synced {
+		return b.header.NextOffset() <= r.synced
+	}
+	next, err := w.at(b.next())
+	return err != nil || next.header.BaseOffset() >= b.header.NextOffset() || w.verify(next) != nil
+}
+
+func (r *recovery) dropEpochsFrom(offset int64) {
+	r.epochs = slices.DeleteFunc(r.epochs, func(e epochEntry) bool { return e.start >= offset })
 }
 
 // check verifies the batch at pos and that it continues the log, and notes a new leader epoch.

@@ -2,6 +2,7 @@ package log
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"math"
 	"slices"
@@ -19,7 +20,7 @@ func (s *segment) trustIndexes(w *batchWalker, point int64, clean bool) error {
 	entries := s.offsets.entries() + s.times.entries()
 	s.syncedIndex = entries
 	if clean && s.offsets.sanity(w.end) == nil && s.times.sanity(point) == nil {
-		if last, _, ok, err := s.offsets.last(); err == nil && (!ok || last < point) {
+		if last, _, ok, err := s.offsets.last(); err == nil && (!ok || last < point) && s.checkLastTime(w) == nil && s.checked != indexBad {
 			return nil
 		}
 	}
@@ -47,16 +48,8 @@ func (s *segment) trustIndexes(w *batchWalker, point int64, clean bool) error {
 // torn entry can look like one of a lower time.
 func (s *segment) dropUntrueTimes(w *batchWalker) error {
 	for s.times.entries() > 0 {
-		ts, at, err := s.times.last()
-		if err != nil {
+		if err := s.checkLastTime(w); !errors.Is(err, errIndexInvalid) {
 			return err
-		}
-		b, ok, err := s.seek(w, at)
-		if err != nil {
-			return err
-		}
-		if ok && b.header.LastOffset() == at && b.header.MaxTimestamp() == ts {
-			return nil
 		}
 		if err := s.times.keep(s.times.entries() - 1); err != nil {
 			return err
@@ -64,6 +57,15 @@ func (s *segment) dropUntrueTimes(w *batchWalker) error {
 		s.times.known = false
 	}
 	return nil
+}
+
+// checkLastTime is checkTimeEntry for the last entry, if there is one.
+func (s *segment) checkLastTime(w *batchWalker) error {
+	ts, at, err := s.times.last()
+	if err == nil && s.times.entries() > 0 {
+		_, err = s.checkTimeEntry(w, timeAt{ts, at})
+	}
+	return err
 }
 
 // resealIndexes restores the last time entry of a segment that was closed at the very recovery point: the
@@ -270,8 +272,11 @@ func (l *Log) markUnsynced(offset int64) {
 // only in the file, one at the very end of the log included.
 func (r *recovery) recoverEpochs() error {
 	l := r.log
-	epochs, err := loadEpochs(l.dir.fs, l.path)
+	epochs, summed, err := loadEpochs(l.dir.fs, l.path)
 	found := r.epochs
+	if errors.Is(err, errStateFile) {
+		l.dir.logger.Warn("rebuilding the leader epochs from the log", "log", l.id.String(), "err", err)
+	}
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, errStateFile) {
 		err = nil
 		if !r.complete {
@@ -281,7 +286,13 @@ func (r *recovery) recoverEpochs() error {
 	if err != nil {
 		return err
 	}
-	changed := epochs.truncateFrom(r.end + 1)
+	for _, e := range found {
+		known := epochs.epochAt(e.start)
+		if summed && known >= 0 && e.epoch != known && l.start.Load() <= e.start && e.start < r.synced { // the file is synced first
+			return &CorruptError{File: l.path, Err: fmt.Errorf("%w: leader epoch %d at offset %d, which is of epoch %d", record.ErrCorrupt, e.epoch, e.start, known)}
+		}
+	}
+	changed := epochs.truncateFrom(r.end+1) || !summed && len(epochs.entries) > 0
 	for i, e := range found {
 		until := r.end
 		if i+1 < len(found) {

@@ -14,6 +14,9 @@ import (
 // delete anything (I34). A clock that is corrected ahead by right delays deletion until the next start.
 func (d *Dir) retentionClock() time.Time {
 	ticked := d.started.Add(d.elapsed())
+	if ahead := d.options.ClockAhead; ahead != nil {
+		ticked = ticked.Add(-ahead())
+	}
 	if now := d.now(); now.Before(ticked) {
 		return now
 	}
@@ -140,9 +143,7 @@ func (l *Log) expired(s *segment, cfg *Config, now time.Time) (bool, error) {
 	if cfg.Retention < 0 {
 		return false, nil
 	}
-	l.mu.Lock()
-	largest, err := s.largestTime()
-	l.mu.Unlock()
+	largest, err := l.largestTimeOf(s)
 	if err != nil {
 		return false, err
 	}

@@ -118,12 +118,16 @@ func (d *Dir) scrub(ctx context.Context, budget *rate.Limiter) error {
 func (l *Log) scrub(ctx context.Context, base int64, budget *rate.Limiter) error {
 	r, err := l.beginReading(base)
 	if err != nil || r == nil {
+		if s := l.segmentAt(base); s != nil {
+			s.readFailed.Store(false) // the next failed read asks again
+		}
 		return err
 	}
 	defer r.seg.file.release()
 	defer r.walker.done()
 	found, err := r.run(ctx, budget)
 	if err != nil || len(found) == 0 || !l.condemn(r.seg, found, r.generation) {
+		r.seg.readFailed.Store(len(r.seg.damages()) > 0) // a false alarm must not hide later corruption
 		return err
 	}
 	l.dir.metrics.damaged.Inc()
@@ -182,7 +186,7 @@ func (r *reading) run(ctx context.Context, budget *rate.Limiter) (found []damage
 		next := b.next()
 		switch {
 		case err == nil:
-			if err := r.checkEpoch(b); err != nil {
+			if err := r.seg.checkEpoch(b.header, pos, &r.epochs, r.start); err != nil {
 				found = append(found, damage{pos, next, err})
 			}
 			r.end, r.lastEpoch = b.header.NextOffset(), b.header.LeaderEpoch()
@@ -208,15 +212,6 @@ func (r *reading) run(ctx context.Context, budget *rate.Limiter) (found []damage
 		found = append(found, damage{before, r.walker.end, r.seg.corrupt(before, err)})
 	}
 	return found, nil
-}
-
-// checkEpoch compares a batch's leader epoch, which no CRC covers, with the log's history. That begins with the log.
-func (r *reading) checkEpoch(b batchAt) error {
-	base, epoch := b.header.BaseOffset(), b.header.LeaderEpoch()
-	if known := r.epochs.epochAt(base); base >= r.start && epoch != known {
-		return r.seg.corrupt(b.pos, fmt.Errorf("%w: leader epoch %d at offset %d, which is of epoch %d", record.ErrCorrupt, epoch, base, known))
-	}
-	return nil
 }
 
 // extent tells which bytes go with a batch at pos that failed its check, the one before it being at before.

@@ -30,6 +30,7 @@ const (
 // segment is one file of batches, named by the offset at which it begins, with its indexes. The last
 // one of a log is active: only it grows. Offsets of a segment are [base, base of the next).
 type segment struct {
+	log     *Log
 	base    int64
 	dir     string
 	fs      vfs.FS
@@ -45,6 +46,11 @@ type segment struct {
 
 	damaged    atomic.Pointer[[]damage] // what readers must not get, in order; see condemn
 	readFailed atomic.Bool              // a read of it has failed, and had it scrubbed
+
+	// The bytes [0, inherited) were there when the segment was opened. Reads have checked all headers below headersVerified.
+	inherited       int64
+	headersVerified atomic.Int64
+	timeVerified    atomic.Bool // largest comes from the batches, or was compared with them
 
 	interval int64       // index.interval.bytes when the segment was opened
 	sealed   atomic.Bool // it gets no more appends, so that its indexes can be rebuilt while it is read
@@ -75,7 +81,7 @@ type timeAt struct{ ts, offset int64 }
 // newSegment describes a segment whose files exist or are about to.
 func newSegment(l *Log, base int64) (*segment, error) {
 	cfg := l.config()
-	s := &segment{base: base, dir: l.path, fs: l.dir.fs, interval: cfg.IndexIntervalBytes, created: l.dir.now(), firstTime: record.NoTimestamp}
+	s := &segment{log: l, base: base, dir: l.path, fs: l.dir.fs, interval: cfg.IndexIntervalBytes, created: l.dir.now(), firstTime: record.NoTimestamp}
 	s.largest = timeAt{record.NoTimestamp, base}
 	if cfg.SegmentJitter > 0 {
 		s.jitter = rand.N(cfg.SegmentJitter)
@@ -116,6 +122,7 @@ func createSegment(l *Log, base int64) (*segment, error) {
 		}
 	}
 	s.checked, s.largestOK = indexGood, true
+	s.timeVerified.Store(true)
 	s.file.adopt(f)
 	s.file.release()
 	return s, nil

@@ -37,6 +37,7 @@ func (s *segment) indexesUsable() bool {
 		return true
 	}
 	if err := s.rebuildIndexes(); err != nil {
+		_ = s.log.judgeRead(s, err) // it succeeds once the corrupt batches are known
 		return false
 	}
 	s.checked = indexGood
@@ -75,7 +76,7 @@ func (s *segment) rebuildIndexes() error {
 	defer w.done()
 	since, largest := int64(0), timeAt{record.NoTimestamp, s.base}
 	for pos := s.pastDamage(0); pos < w.end; {
-		b, err := w.at(pos)
+		b, err := w.step(pos)
 		if err != nil {
 			return err
 		}

@@ -8,6 +8,7 @@ import (
 	"math"
 	"sync"
 
+	"github.com/chronik-stream/chronik/internal/storage/batches"
 	"github.com/chronik-stream/chronik/internal/vfs"
 	"github.com/chronik-stream/chronik/wire/record"
 )
@@ -32,6 +33,15 @@ type batchWalker struct {
 
 	buf    []byte
 	lo, hi int64 // buf holds the bytes [lo, hi) of the file
+
+	// See step.
+	sequence batches.Sequence // of the batches before border
+	border   int64
+	indexed  int64                   // position of a batch whose offsets the index has confirmed
+	header   [record.HeaderSize]byte // of the batch that step returned last
+	serving  bool                    // see walkToServe
+	thorough bool
+	read     int64 // bytes, from the file
 }
 
 // batchAt is a batch in a segment. The header's payload is not there: only what comes before it.
@@ -55,11 +65,15 @@ func (s *segment) scan(f vfs.File, end int64) *batchWalker {
 }
 
 func (w *batchWalker) over(s *segment, f vfs.File, end int64) *batchWalker {
-	w.seg, w.f, w.end, w.lo, w.hi = s, f, end, 0, 0
+	*w = batchWalker{seg: s, f: f, end: end, buf: w.buf, sequence: batches.From(s.base)}
 	return w
 }
 
 func (w *batchWalker) done() {
+	if w.thorough {
+		d := w.seg.log.dir
+		d.allowance.Take(w.read+walkBufferBytes, verifiedBytesPerSecond, d.now())
+	}
 	w.seg, w.f = nil, nil
 	if len(w.buf) == walkBufferBytes {
 		walkers.Put(w)
@@ -74,7 +88,7 @@ func (w *batchWalker) bytes(pos int64, n int) ([]byte, error) {
 	if pos < w.lo || pos+int64(n) > w.hi {
 		want := min(int64(len(w.buf)), w.end-pos)
 		got, err := w.f.ReadAt(w.buf[:want], pos)
-		w.lo, w.hi = pos, pos+int64(got)
+		w.lo, w.hi, w.read = pos, pos+int64(got), w.read+int64(got)
 		if got < n {
 			if err == nil || errors.Is(err, io.EOF) {
 				return nil, w.seg.corrupt(pos, io.ErrUnexpectedEOF)
@@ -97,11 +111,12 @@ func (w *batchWalker) at(pos int64) (batchAt, error) {
 		return batchAt{}, err
 	}
 	b := batchAt{header: record.Batch(header), pos: pos, size: int64(record.Batch(header).Size())}
-	switch h := b.header; {
-	case h.Magic() != 2:
-		return batchAt{}, w.seg.corrupt(pos, fmt.Errorf("%w: magic %d", record.ErrCorrupt, h.Magic()))
-	case b.size < record.HeaderSize, h.LastOffsetDelta() < 0, h.BaseOffset() < w.seg.base, h.BaseOffset()-w.seg.base > math.MaxInt32-int64(h.LastOffsetDelta()):
-		return batchAt{}, w.seg.corrupt(pos, fmt.Errorf("%w: %d bytes, base offset %d, last offset delta %d", record.ErrCorrupt, b.size, h.BaseOffset(), h.LastOffsetDelta()))
+	if err := batches.From(w.seg.base).Check(b.header); err != nil {
+		return batchAt{}, w.seg.corrupt(pos, err)
+	}
+	switch {
+	case b.header.LastOffset()-w.seg.base > math.MaxInt32:
+		return batchAt{}, w.seg.corrupt(pos, fmt.Errorf("%w: offset %d does not fit the segment", record.ErrCorrupt, b.header.LastOffset()))
 	case b.next() > w.end:
 		return batchAt{}, w.seg.corrupt(pos, record.ErrIncomplete)
 	}
@@ -150,8 +165,8 @@ func (q *sequence) check(w *batchWalker, pos int64) (batchAt, error) {
 		return b, err
 	}
 	b.header = header
-	if base, epoch := header.BaseOffset(), header.LeaderEpoch(); base < q.end || epoch < q.lastEpoch {
-		return b, w.seg.corrupt(pos, fmt.Errorf("%w: base offset %d and leader epoch %d after %d and %d", record.ErrCorrupt, base, epoch, q.end, q.lastEpoch))
+	if err := (batches.Sequence{End: q.end, Epoch: q.lastEpoch}).Check(header); err != nil {
+		return b, w.seg.corrupt(pos, err)
 	}
 	return b, nil
 }
@@ -185,22 +200,38 @@ func (s *segment) seek(w *batchWalker, offset int64) (b batchAt, ok bool, err er
 
 // seekFrom is seek from the border pos on.
 func (s *segment) seekFrom(w *batchWalker, pos, offset int64) (b batchAt, ok bool, err error) {
+	passed := int64(-1) // position of the last batch that ends below offset
 	for pos = s.pastDamage(pos); pos < w.end; pos = s.pastDamage(b.next()) {
-		if b, err = w.at(pos); err != nil {
+		if b, err = w.step(pos); err != nil {
 			return batchAt{}, false, err
 		}
-		if b.header.LastOffset() >= offset {
-			return b, true, nil
+		if ok = b.header.LastOffset() >= offset; ok {
+			break
 		}
+		passed = pos
 	}
-	return batchAt{}, false, nil
+	if w.serving && passed >= 0 && (!ok || b.header.BaseOffset() > offset) {
+		err = w.verifyAt(passed) // the reader skips offsets, and only the CRC shows that this batch does not have them
+	}
+	if err != nil || !ok {
+		return batchAt{}, false, err
+	}
+	return b, true, nil
+}
+
+func (w *batchWalker) verifyAt(pos int64) error {
+	b, err := w.at(pos)
+	if err != nil {
+		return err
+	}
+	return w.verify(b)
 }
 
 func (s *segment) startFor(w *batchWalker, offset int64) (int64, error) {
 	if !s.indexesUsable() {
 		return 0, nil
 	}
-	pos, err := s.offsets.lookup(offset)
+	last, pos, err := s.offsets.entryFor(offset)
 	if err == nil && (pos == 0 || pos >= w.end) {
 		return 0, nil
 	}
@@ -208,10 +239,7 @@ func (s *segment) startFor(w *batchWalker, offset int64) (int64, error) {
 		return pos, nil // the entry is right, what it leads to is not
 	}
 	if err == nil {
-		var b batchAt
-		if b, err = w.at(pos); err == nil && b.header.LastOffset() > offset {
-			err = fmt.Errorf("%w: entry for %d leads to %d", errIndexInvalid, offset, b.header.LastOffset())
-		}
+		err = w.checkEntry(last, pos)
 	}
 	switch {
 	case err == nil:
@@ -221,6 +249,19 @@ func (s *segment) startFor(w *batchWalker, offset int64) (int64, error) {
 		return 0, nil
 	}
 	return 0, err
+}
+
+// checkEntry compares an entry of the offset index with its batch. Neither has a checksum, so each vouches for the other.
+func (w *batchWalker) checkEntry(lastOffset, pos int64) error {
+	b, err := w.at(pos)
+	if err != nil {
+		return err
+	}
+	if b.header.LastOffset() != lastOffset {
+		return fmt.Errorf("%w: entry for %d leads to %d", errIndexInvalid, lastOffset, b.header.LastOffset())
+	}
+	w.indexed = pos
+	return nil
 }
 
 // beyond returns the position of the first index entry that lies behind pos, or 0.
@@ -239,18 +280,7 @@ func (x *offsetIndex) beyond(pos int64) (int64, error) {
 	return at, err
 }
 
-// floor returns the position of the last index entry that lies at or before pos, or 0.
-func (x *offsetIndex) floor(pos int64) (int64, error) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	n, err := x.countLocked(func(entry []byte) bool {
-		_, at := x.decode(entry)
-		return at <= pos
-	})
-	if err != nil || n == 0 {
-		return 0, err
-	}
-	entry, err := x.entryLocked(n - 1)
-	_, at := x.decode(entry[:])
-	return at, err
+// floor returns the last index entry that lies at or before pos, or position 0.
+func (x *offsetIndex) floor(pos int64) (offset, at int64, err error) {
+	return x.lastWhere(func(_, at int64) bool { return at <= pos })
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/storage/trailer"
 	"github.com/chronik-stream/chronik/internal/vfs"
 )
 
@@ -123,7 +124,8 @@ func (d *Dir) expireDir(path string) error {
 	case err != nil:
 		return err
 	case since.IsZero() || since.After(now):
-		err := vfs.WriteFileAtomic(d.fs, filepath.Join(path, asideFile), fmt.Appendf(nil, "%s %s\n", filepath.Base(path), now.UTC().Format(time.RFC3339)))
+		line := fmt.Appendf(nil, "%s %s\n", filepath.Base(path), now.UTC().Format(time.RFC3339))
+		err := vfs.WriteFileAtomic(d.fs, filepath.Join(path, asideFile), trailer.Comment.Append(line))
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil // it was taken back just now
 		}
@@ -153,6 +155,10 @@ func (d *Dir) asideSince(path string) (since time.Time, _ error) {
 	}
 	if err != nil {
 		return since, err
+	}
+	data, summed, err := trailer.Comment.Verify(data)
+	if err != nil || !summed {
+		return since, nil // the week begins again
 	}
 	text, own := strings.CutPrefix(string(data), filepath.Base(path)+" ")
 	if at, err := time.Parse(time.RFC3339, strings.TrimSpace(text)); own && err == nil {

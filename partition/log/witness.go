@@ -8,13 +8,14 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/chronik-stream/chronik/internal/storage/trailer"
 	"github.com/chronik-stream/chronik/internal/uuid"
 	"github.com/chronik-stream/chronik/internal/vfs"
 )
 
 // A directory that has lost something, or is an older copy of itself, can look whole: its checkpoints are lost or old with
 // it. So two others are asked what it held. The cluster knows which run of the node took part last, and the directory has to
-// know that run too. And a witness, two checkpoints outside of the directory, lists the logs with their offsets.
+// know that run too. And a witness, the checkpoints outside of the directory, lists the logs with their offsets.
 //
 // Between the start and the moment in which the cluster has been told what may be missing the witness stays as it is: a crash
 // in between must not make anybody forget.
@@ -27,10 +28,15 @@ const (
 	// knownSegmentFile has the first offset of the newest segment. It is written when a log begins one: that one may hold records
 	// which no other checkpoint knows of yet.
 	knownSegmentFile = "known-segment-offset-checkpoint"
+	// knownAbortFile has 1 for a log with aborted transactions. Without it, the loss of all their files would look like none.
+	knownAbortFile = "known-abort-offset-checkpoint"
 )
 
+// runTrailer is the last field of the JSON object.
+var runTrailer = trailer.Format{Prefix: `,"crc32c":"`, Suffix: `"}`}
+
 // witnessFiles are kept outside of the directory.
-var witnessFiles = []string{knownEndFile, knownStartFile, knownSegmentFile}
+var witnessFiles = []string{knownEndFile, knownStartFile, knownSegmentFile, knownAbortFile}
 
 // runInfo is what a run leaves for the next one to judge it by.
 type runInfo struct {
@@ -47,25 +53,35 @@ type runInfo struct {
 
 // loadRun reads what the last run has left. Of one that left nothing nothing is known.
 func (d *Dir) loadRun() (before runInfo, _ error) {
-	data, err := vfs.ReadFile(d.fs, filepath.Join(d.path, runFile), maxRunBytes)
+	name := filepath.Join(d.path, runFile)
+	data, err := vfs.ReadFile(d.fs, name, maxRunBytes)
 	if errors.Is(err, fs.ErrNotExist) {
 		return runInfo{Unused: true}, nil
 	}
 	if err != nil {
 		return before, fmt.Errorf("read run file: %w", err)
 	}
-	if json.Unmarshal(data, &before) != nil {
-		before = runInfo{}
+	_, summed, err := runTrailer.Verify(data)
+	if err == nil {
+		err = json.Unmarshal(data, &before)
+	}
+	switch {
+	case err != nil:
+		d.logger.Error("the record of the last run is corrupt; replicas must catch up before they can lead", "file", name, "err", err)
+		return runInfo{}, nil
+	case !summed:
+		addChecksum(d.fs, name, before.encode())
 	}
 	return before, nil
 }
 
+func (r runInfo) encode() []byte {
+	data, _ := json.Marshal(r) // strings, numbers and booleans cannot fail
+	return runTrailer.Append(data[:len(data)-1])
+}
+
 func (d *Dir) writeRun() error {
-	data, err := json.Marshal(d.run)
-	if err != nil {
-		return err
-	}
-	return vfs.WriteFileAtomic(d.fs, filepath.Join(d.path, runFile), data)
+	return vfs.WriteFileAtomic(d.fs, filepath.Join(d.path, runFile), d.run.encode())
 }
 
 // Unused tells whether no run has taken part in a cluster with this directory: it was made by this run, or by one that did

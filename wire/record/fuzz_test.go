@@ -151,7 +151,7 @@ func mustBeStorable(t tester, v Validated, rules Rules) {
 		}
 	}
 	if rules.LogAppendTime {
-		return // the bit is refused from a producer
+		return // the second time would set it again
 	}
 	again, err := ValidateProduce(b, 9, rules)
 	if err != nil || &again.Batch[0] != &b[0] {

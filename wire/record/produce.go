@@ -21,6 +21,8 @@ type Rules struct {
 	Codec      Codec
 	Level      int // as in Compress
 
+	Inspect bool // open a compressed batch even if its header is plausible
+
 	Limits Limits // for the batches that must be opened
 }
 
@@ -36,14 +38,15 @@ type Validated struct {
 	Count        int32 // records; also the number of offsets they take
 	MaxTimestamp int64 // ms, or NoTimestamp
 	AppendTime   int64 // what the response says: NoTimestamp unless Rules.LogAppendTime
+	Repaired     bool  // the offset deltas or the largest timestamp were wrong
 }
 
 // ValidateProduce checks the records of one partition in a produce request of the given version, and
 // makes of them the batch to store. Every error is a *ProduceError.
 //
-// A compressed batch is opened only if the rules cannot be decided by its header: for null keys on a
-// compacted topic, for a finite BeforeMax, for another codec; and if it has a form that some clients cannot read, to give
-// it another one. Otherwise its header is believed; that is where Kafka spends most of its time on the produce path. An
+// A compressed batch is opened for Rules.Inspect, and if the rules cannot be decided by its header: for null keys on a
+// compacted topic, for a finite BeforeMax, for another codec, for timestamps that are implausible or not allowed; and if it
+// has a form that some clients cannot read, to give it another one. Otherwise its header is believed. An
 // uncompressed one is always walked, which is cheap, and proves its count, offsets and largest timestamp. Neither
 // allocates if the batch is stored as it came.
 //
@@ -76,7 +79,7 @@ func (r Rules) Opens(records []byte) bool {
 		return first != nil
 	}
 	b := Batch(first)
-	return r.recodes(b) || b.Codec() != None && (r.readsRecords() || r.tooNew(max(b.BaseTimestamp(), b.MaxTimestamp())))
+	return r.recodes(b) || b.Codec() != None && r.readsRecords(b)
 }
 
 // recodes reports whether b cannot be stored in the form in which it is compressed.
@@ -84,8 +87,12 @@ func (r Rules) recodes(b Batch) bool {
 	return r.ForceCodec && r.Codec != b.Codec() || !portable(b.Codec(), b.Payload())
 }
 
-// readsRecords reports whether the rules cannot be decided by the header of a batch.
-func (r Rules) readsRecords() bool { return r.Compacted || r.limitsAge() }
+// readsRecords reports whether the header of b is not enough. Sarama up to 1.45.0 leaves the largest timestamp unset.
+func (r Rules) readsRecords(b Batch) bool {
+	newest := b.MaxTimestamp()
+	doubtful := newest == NoTimestamp || newest < b.BaseTimestamp() || r.tooNew(newest)
+	return r.Inspect || r.Compacted || r.limitsAge() || doubtful && !r.LogAppendTime
+}
 
 // minEntry is the least that a length field may say: what follows it in an empty entry of magic 0.
 const minEntry = 14
@@ -123,14 +130,15 @@ func validateBatch(b Batch, apiVersion int16, rules Rules) (Validated, error) {
 	if err := b.checkHeader(apiVersion); err != nil {
 		return Validated{}, err
 	}
-	if err := rules.checkHeaderTime(b); err != nil {
-		return Validated{}, err
+	if b.IsLogAppendTime() { // as in Kafka, the topic alone decides the timestamp type
+		binary.BigEndian.PutUint16(b[posAttributes:], uint16(b.Attributes()&^attrLogAppendTime))
+		b.Seal()
 	}
-	b, err := rules.applyToRecords(b)
+	b, repaired, err := rules.applyToRecords(b)
 	if err != nil {
 		return Validated{}, err
 	}
-	v := Validated{Batch: b, Count: b.Count(), AppendTime: NoTimestamp}
+	v := Validated{Batch: b, Count: b.Count(), AppendTime: NoTimestamp, Repaired: repaired}
 	if rules.LogAppendTime {
 		b.SetLogAppendTime(rules.Now)
 		v.AppendTime = rules.Now
@@ -159,28 +167,8 @@ func (b Batch) checkHeader(apiVersion int16) error {
 		return refuse(ErrUnsupported, "codec %d", b.Codec())
 	case b.Codec() == Zstd && apiVersion < 7:
 		return refuse(ErrUnsupported, "zstd needs produce version 7, not %d", apiVersion)
-	case b.IsLogAppendTime():
-		return refuse(ErrTimestamp, "producers cannot set the timestamp type LogAppendTime")
 	}
 	return nil
-}
-
-// checkHeaderTime is the limit on times to come, for which the header's largest time is enough. If
-// that is past the limit the records are opened, to name those at fault.
-func (r Rules) checkHeaderTime(b Batch) error {
-	newest := max(b.BaseTimestamp(), b.MaxTimestamp())
-	if r.LogAppendTime || !r.tooNew(newest) {
-		return nil
-	}
-	e := refuse(ErrTimestamp, "timestamp %d is outside the range that the topic allows", newest)
-	err := b.eachProduced(r.Limits, func(i int, rec *Record) error {
-		r.blameTime(e, i, rec.Timestamp)
-		return nil
-	})
-	if err != nil {
-		return refuseRecords(err)
-	}
-	return e
 }
 
 func (r Rules) tooNew(t int64) bool {
@@ -203,36 +191,36 @@ func (r Rules) blameTime(e *ProduceError, i int, t int64) {
 }
 
 // applyToRecords opens b as far as the rules need it, and rebuilds it if it cannot be stored as it is.
-func (r Rules) applyToRecords(b Batch) (Batch, error) {
+func (r Rules) applyToRecords(b Batch) (_ Batch, repaired bool, _ error) {
 	recode := r.recodes(b)
-	if b.Codec() != None && !recode && !r.readsRecords() {
-		return b, nil
+	if b.Codec() != None && !recode && !r.readsRecords(b) {
+		return b, false, nil
 	}
 	s := getScratch()
 	defer s.release()
 	raw, err := s.open(b.Codec(), b.Payload(), r.Limits)
 	if err != nil {
-		return nil, refuseRecords(err)
+		return nil, false, refuseRecords(err)
 	}
 	base := b.BaseTimestamp()
 	seen, ok := skimRecords(raw, b.Count(), NoTimestamp-base)
 	if !ok || seen.overflows(base) {
-		return nil, refuse(ErrInvalid, "the batch does not hold its %d records exactly", b.Count())
+		return nil, false, refuse(ErrInvalid, "the batch does not hold its %d records exactly", b.Count())
 	}
 	if err := r.checkSeen(b, seen, base); err != nil {
-		return nil, err
+		return nil, false, err
 	}
 	target := b.Codec()
 	if r.ForceCodec {
 		target = r.Codec
 	}
+	wrongTime := seen.newest(base) != b.MaxTimestamp() && !r.LogAppendTime
 	if !seen.dense || recode {
-		return r.rebuild(b, raw, seen, target)
+		b, err = r.rebuild(b, raw, seen, target)
+	} else if wrongTime {
+		b.setMaxTimestamp(seen.newest(base))
 	}
-	if newest := seen.newest(base); newest != b.MaxTimestamp() && !r.LogAppendTime {
-		b.setMaxTimestamp(newest)
-	}
-	return b, nil
+	return b, wrongTime || !seen.dense, err
 }
 
 // newest is the largest time of the records that were seen.

@@ -109,7 +109,6 @@ func TestBatchesThatAreRefused(t *testing.T) {
 		{"codec 5", sealed(t, None, func(b Batch) { b[posAttributes+1] = 5 }), 9, ErrUnsupported},
 		{"zstd in v6", zstd, 6, ErrUnsupported},
 		{"zstd in v2", zstd, 2, ErrUnsupported},
-		{"log append time", build(t, Spec{LogAppendTime: true}, simpleRecords(1, 0)), 9, ErrTimestamp},
 		{"record longer than the batch", sealed(t, None, func(b Batch) { b[HeaderSize] = 0x7e }), 9, ErrInvalid},
 		{"record that ends early", sealed(t, None, func(b Batch) { b[len(b)-1] = 2 }), 9, ErrInvalid},
 	} {
@@ -202,18 +201,23 @@ func TestHeaderThatLiesAboutTimes(t *testing.T) {
 	}
 	v, err := validate(lie(None, testNow-100), 9, plainRules())
 	mustEqual(t, "put right", [...]any{err, v.MaxTimestamp, v.Batch.Check()}, [...]any{nil, testNow + 2, nil})
-	v, err = validate(lie(Gzip, testNow-100), 9, plainRules())
-	mustEqual(t, "believed", [...]any{err, v.MaxTimestamp}, [...]any{nil, testNow - 100})
-	compacted := plainRules()
-	compacted.Compacted = true
-	v, err = validate(lie(Gzip, testNow-100), 9, compacted)
-	mustEqual(t, "opened anyway", [...]any{err, v.MaxTimestamp, v.Batch.Check()}, [...]any{nil, testNow + 2, nil})
-	reaching := plainRules()
+	compacted, inspected, reaching := plainRules(), plainRules(), plainRules()
+	compacted.Compacted, inspected.Inspect = true, true
 	reaching.BeforeMax = testNow // to 1970, so that nothing can be older
-	v, err = validate(lie(Gzip, testNow-100), 9, reaching)
-	mustEqual(t, "believed", [...]any{err, v.MaxTimestamp}, [...]any{nil, testNow - 100})
-	e := mustRefuse(t, lie(Gzip, math.MaxInt64), 9, plainRules(), ErrTimestamp)
-	mustEqual(t, "record errors", len(e.RecordErrors), 0)
+	for _, codec := range []Codec{Gzip, Snappy, LZ4, Zstd} {
+		for _, time := range []int64{NoTimestamp, 0, testNow - 100, math.MaxInt64} {
+			v, err = validate(lie(codec, time), 9, plainRules())
+			mustEqual(t, "implausible", [...]any{err, v.MaxTimestamp, v.Batch.Check(), v.Repaired}, [...]any{nil, testNow + 2, nil, true})
+		}
+		for _, rules := range []Rules{compacted, inspected} {
+			v, err = validate(lie(codec, testNow+1), 9, rules)
+			mustEqual(t, "opened anyway", [...]any{err, v.MaxTimestamp, v.Batch.Check(), v.Repaired}, [...]any{nil, testNow + 2, nil, true})
+		}
+		for _, rules := range []Rules{plainRules(), reaching} {
+			v, err = validate(lie(codec, testNow+1), 9, rules)
+			mustEqual(t, "believed", [...]any{err, v.MaxTimestamp, v.Repaired}, [...]any{nil, testNow + 1, false})
+		}
+	}
 	wrap := sealed(t, None, func(b Batch) { binary.BigEndian.PutUint64(b[posBaseTimestamp:], math.MaxInt64) })
 	rules := plainRules()
 	rules.AfterMax = math.MaxInt64
@@ -247,6 +251,11 @@ func TestCompactedTopicsNeedKeys(t *testing.T) {
 			t.Errorf("%v without keys on another topic: %v", codec, err)
 		}
 	}
+}
+
+func TestProducersCannotSetLogAppendTime(t *testing.T) {
+	v, err := validate(sealed(t, None, func(b Batch) { b[posAttributes+1] |= attrLogAppendTime }), 9, plainRules())
+	mustEqual(t, "cleared", [...]any{err, v.Batch.IsLogAppendTime(), v.Batch.Check()}, [...]any{nil, false, nil})
 }
 
 func TestLogAppendTime(t *testing.T) {
@@ -368,7 +377,7 @@ func agree(t tester, b Batch) {
 	if ok != (err == nil) {
 		t.Fatalf("skim says %v, each %v", ok, err)
 	}
-	if !ok || seen.overflows(b.BaseTimestamp()) || b.IsLogAppendTime() { // produce rejects all three
+	if !ok || seen.overflows(b.BaseTimestamp()) || b.IsLogAppendTime() { // produce rejects or changes these
 		return
 	}
 	newest := NoTimestamp

@@ -83,6 +83,9 @@ func (r *Reader) advance(offset int64) error {
 	if err := rest.next(int(r.read), r.count, rec, r.line); err != nil {
 		return err
 	}
+	if r.dense {
+		rec.Offset = r.line.baseOffset + int64(r.read) // as in Each
+	}
 	if rec.Offset <= before {
 		return fmt.Errorf("%w: record %d has offset %d after %d", ErrCorrupt, r.read, rec.Offset, before)
 	}

@@ -170,7 +170,8 @@ func (o *opener) release() {
 }
 
 // Each calls fn with every record of the batch, in the order of their offsets, which rise and lie
-// in [BaseOffset, LastOffset]. Control batches are read like others. The record and all it points to
+// in [BaseOffset, LastOffset]. If each of these offsets has a record, they are numbered by position, because some
+// producers write wrong offset deltas. Control batches are read like others. The record and all it points to
 // are valid only until fn returns: they alias the batch, or a buffer of at most lim's size if the
 // batch is compressed. An error of fn ends the walk and is returned as it is.
 //
@@ -195,6 +196,9 @@ func (b Batch) Each(lim Limits, fn func(*Record) error) error {
 func (c *cursor) each(count int32, t timeline, rec *Record, fn func(*Record) error) error {
 	last := int64(-1)
 	return c.eachIndexed(count, t, rec, func(i int, rec *Record) error {
+		if count-1 == t.lastDelta {
+			rec.Offset = t.baseOffset + int64(i)
+		}
 		delta := rec.Offset - t.baseOffset
 		if delta <= last || delta > int64(t.lastDelta) {
 			return fmt.Errorf("%w: record %d has offset delta %d after %d, the batch ends at %d",

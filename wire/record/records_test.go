@@ -182,13 +182,17 @@ func TestEachIsStrict(t *testing.T) {
 		mustEqual(t, "error", err, nil)
 		return b
 	}
+	withGap := func(b Batch) Batch { // two offsets for one record, so that its position does not tell which it has
+		b[posLastOffsetDelta+3] = 1
+		return b
+	}
 	for name, b := range map[string]Batch{
 		"one record more than counted":    count(good(), 2),
 		"one record less than counted":    count(good(), 4),
 		"bytes after no records":          count(good(), 0),
 		"record cut short":                good()[:100],
-		"offset beyond the last":          withPayload(12, 0, 0, 2, 1, 1, 0),
-		"negative offset delta":           withPayload(12, 0, 0, 1, 1, 1, 0),
+		"offset beyond the last":          withGap(withPayload(12, 0, 0, 4, 1, 1, 0)),
+		"negative offset delta":           withGap(withPayload(12, 0, 0, 1, 1, 1, 0)),
 		"length too long":                 withPayload(14, 0, 0, 0, 1, 1, 0),
 		"length too short":                withPayload(10, 0, 0, 0, 1, 1, 0),
 		"negative length":                 withPayload(1, 0, 0, 0, 1, 1, 0),
@@ -208,6 +212,7 @@ func TestEachIsStrict(t *testing.T) {
 		}
 	}
 	mustEqual(t, "the good one", len(good().all(t)), 3)
+	mustEqual(t, "numbered by position", withPayload(12, 0, 0, 2, 1, 1, 0).all(t)[0].Offset, int64(0))
 	mustEqual(t, "the smallest", len(withPayload(12, 0, 0, 0, 1, 1, 0).all(t)), 1)
 }
 

@@ -10,6 +10,7 @@ import (
 	"io"
 	"slices"
 
+	"github.com/chronik-stream/chronik/internal/storage/batches"
 	"github.com/chronik-stream/chronik/internal/storage/objstore"
 	"github.com/chronik-stream/chronik/partition/log"
 	"github.com/chronik-stream/chronik/wire/record"
@@ -30,6 +31,7 @@ func (u *uploader) putObject(ctx context.Context, key string, l *log.Log, from, 
 	o, sum := object{Key: key, From: from, Next: from}, md5.New()
 	var ranges []log.Range
 	var piece []byte
+	sequence := batches.From(0)
 	for pieces := 0; o.Next < limit && o.Size < u.objectBytes && pieces < maxPieces; pieces++ {
 		view, err := u.read(ctx, l, o.Next, limit)
 		if err != nil {
@@ -44,11 +46,12 @@ func (u *uploader) putObject(ctx context.Context, key string, l *log.Log, from, 
 			return o, err
 		}
 		if piece, err = view.Bytes(piece[:0]); err == nil {
-			o.Next, err = checkBatches(piece)
+			err = sequence.Verify(piece)
 		}
 		if memory.Release(); err != nil {
 			return o, err
 		}
+		o.Next = sequence.End
 		_, _ = sum.Write(piece) // a hash does not fail
 		o.Size, o.CRC = o.Size+int64(len(piece)), crc32.Update(o.CRC, castagnoli, piece)
 		if o.Next <= l.StartOffset() && u.tier != nil { // it may be from the cache, which one upload must not fill
@@ -72,27 +75,12 @@ func (u *uploader) putObject(ctx context.Context, key string, l *log.Log, from, 
 // memoryHolder has the share of the memory budget that backups use, so that no tenant can starve them.
 const memoryHolder = "(backup)"
 
-// checkBatches returns the offset after the last batch.
-func checkBatches(batches []byte) (next int64, _ error) {
-	for len(batches) > 0 {
-		b, rest, err := record.Next(batches)
-		if err != nil {
-			return 0, err
-		}
-		if err := b.Check(); err != nil {
-			return 0, fmt.Errorf("batch at offset %d: %w", b.BaseOffset(), err)
-		}
-		next, batches = b.NextOffset(), rest
-	}
-	return next, nil
-}
-
 // ErrCorrupt marks an object that another download would not repair.
 var ErrCorrupt = errors.New("corrupt")
 
 // read passes the batches of an object to take, in pieces that it may not keep. The checksum of the object comes last,
-// so after an error the caller must discard what it has taken.
-func (o object) read(ctx context.Context, store objstore.Store, take func(batches []byte) error) error {
+// so after an error the caller must discard what it has taken. The batches must continue sequence.
+func (o object) read(ctx context.Context, store objstore.Store, sequence *batches.Sequence, take func([]byte) error) error {
 	content, err := store.Get(ctx, o.Key)
 	if err != nil {
 		return err
@@ -101,7 +89,7 @@ func (o object) read(ctx context.Context, store objstore.Store, take func(batche
 	in, crc := bufio.NewReader(content), uint32(0)
 	var piece []byte
 	for left := o.Size; left > 0; left -= int64(len(piece)) {
-		if piece, err = o.readPiece(in, piece[:0], left); err == nil {
+		if piece, err = o.readPiece(in, piece[:0], left, sequence); err == nil {
 			crc = crc32.Update(crc, castagnoli, piece)
 			err = take(piece)
 		}
@@ -116,7 +104,7 @@ func (o object) read(ctx context.Context, store objstore.Store, take func(batche
 }
 
 // readPiece appends whole, verified batches of at most left bytes. None of them ends beyond the object.
-func (o object) readPiece(in *bufio.Reader, piece []byte, left int64) ([]byte, error) {
+func (o object) readPiece(in *bufio.Reader, piece []byte, left int64, sequence *batches.Sequence) ([]byte, error) {
 	for len(piece) < pieceBytes && int64(len(piece)) < left {
 		header, err := in.Peek(record.HeaderSize)
 		if err != nil {
@@ -134,7 +122,7 @@ func (o object) readPiece(in *bufio.Reader, piece []byte, left int64) ([]byte, e
 			return nil, endsEarly(err)
 		}
 	}
-	if _, err := checkBatches(piece); err != nil {
+	if err := sequence.Verify(piece); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}
 	return piece, nil

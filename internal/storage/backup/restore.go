@@ -13,6 +13,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/deadline"
+	"github.com/chronik-stream/chronik/internal/storage/batches"
 	"github.com/chronik-stream/chronik/internal/storage/objstore"
 	"github.com/chronik-stream/chronik/partition/log"
 	"github.com/chronik-stream/chronik/raftmeta"
@@ -168,12 +169,12 @@ func (r *Restore) loadObject(ctx context.Context, l *log.Log, o object, first bo
 	for attempt := 1; ; attempt++ {
 		begun := false
 		var logErr error
-		err = o.read(ctx, r.Store, func(batches []byte) error {
+		err = o.read(ctx, r.Store, new(batches.From(0)), func(piece []byte) error {
 			if !begun {
-				begun, logErr = true, rewind(l, o, record.Batch(batches).BaseOffset(), first)
+				begun, logErr = true, rewind(l, o, record.Batch(piece).BaseOffset(), first)
 			}
 			if logErr == nil {
-				_, logErr = l.Append(batches, log.AppendOptions{Replicated: true})
+				_, logErr = l.Append(piece, log.AppendOptions{Replicated: true})
 			}
 			return logErr
 		})

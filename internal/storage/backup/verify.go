@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/chronik-stream/chronik/internal/storage/batches"
 	"github.com/chronik-stream/chronik/internal/storage/objstore"
 )
 
@@ -65,8 +66,9 @@ func (e *entry) verify(ctx context.Context, store objstore.Store, checked func(o
 	if err != nil {
 		return err
 	}
+	sequence := batches.From(0) // across objects, as the restored log demands
 	for _, o := range objects {
-		if err := o.read(ctx, store, func([]byte) error { return nil }); err != nil {
+		if err := o.read(ctx, store, &sequence, func([]byte) error { return nil }); err != nil {
 			return err
 		}
 		checked(o)

@@ -65,6 +65,7 @@ type Options struct {
 	Memory      *budget.Pool
 	MemoryBytes int64 // of the process
 	Now         func() time.Time
+	ClockAhead  func() time.Duration // as in log.DirOptions; may be nil
 	Logger      *slog.Logger
 	Registerer  prometheus.Registerer
 }
@@ -150,7 +151,11 @@ func (n *Node) every(ctx context.Context, key string, do func()) {
 
 // expireAll takes the earlier of the wall clock and the elapsed time, so that a clock that jumps deletes nothing (I34).
 func (n *Node) expireAll(ctx context.Context) {
-	now := time.UnixMilli(min(n.o.Now().UnixMilli(), n.started.Add(time.Since(n.ticking)).UnixMilli()))
+	ticked := n.started.Add(time.Since(n.ticking))
+	if n.o.ClockAhead != nil {
+		ticked = ticked.Add(-n.o.ClockAhead())
+	}
+	now := time.UnixMilli(min(n.o.Now().UnixMilli(), ticked.UnixMilli()))
 	var work errgroup.Group
 	work.SetLimit(parallelExpires)
 	for _, r := range n.o.Replicas() {

@@ -15,6 +15,7 @@ import (
 	"slices"
 	"sort"
 
+	"github.com/chronik-stream/chronik/internal/storage/batches"
 	"github.com/chronik-stream/chronik/internal/storage/epochs"
 	"github.com/chronik-stream/chronik/internal/storage/objstore"
 	"github.com/chronik-stream/chronik/partition/log"
@@ -103,6 +104,7 @@ func (f *footer) abortedIn(from, end int64) (found []log.Aborted) {
 // draft is a log object that is being put together from a log.
 type draft struct {
 	extent
+	sequence   batches.Sequence
 	blockBytes int64
 	blocks     []block
 	aborted    map[int64]log.Aborted // by marker
@@ -112,14 +114,11 @@ type draft struct {
 }
 
 // add verifies and notes batches that continue the object.
-func (d *draft) add(batches []byte) error {
-	_, _ = d.sum.Write(batches) // a hash does not fail
-	for len(batches) > 0 {
-		b, rest, err := record.Next(batches)
-		if err == nil {
-			err = b.Check()
-		}
-		if err == nil && (b.NextOffset() <= d.Next || d.Bytes > 0 && b.BaseOffset() < d.Next) {
+func (d *draft) add(piece []byte) error {
+	_, _ = d.sum.Write(piece) // a hash does not fail
+	for len(piece) > 0 {
+		b, rest, err := d.sequence.Next(piece)
+		if err == nil && b.NextOffset() <= d.Next {
 			err = fmt.Errorf("a batch begins at offset %d", b.BaseOffset())
 		}
 		if err != nil {
@@ -132,7 +131,7 @@ func (d *draft) add(batches []byte) error {
 		last.MaxTime, last.CRC = max(last.MaxTime, b.MaxTimestamp()), crc32.Update(last.CRC, castagnoli, b)
 		d.epochs = d.epochs.With(b.LeaderEpoch(), max(b.BaseOffset(), d.Next))
 		d.Next, d.Bytes, d.MaxTime = b.NextOffset(), d.Bytes+int64(len(b)), max(d.MaxTime, b.MaxTimestamp())
-		batches = rest
+		piece = rest
 	}
 	return nil
 }
@@ -162,6 +161,7 @@ func (l *leader) putObject(ctx context.Context, from, limit int64) (extent, epoc
 	d := &draft{
 		extent:     extent{Name: newName(logFolder, l.seq(), "log"), From: from, Next: from, MaxTime: record.NoTimestamp},
 		blockBytes: n.sizes.block, aborted: map[int64]log.Aborted{}, epochs: l.head.Epochs, sum: md5.New(),
+		sequence: batches.From(0),
 	}
 	var piece []byte
 	for d.Next < limit && d.Bytes < n.sizes.object && len(d.views) < maxPieces && len(d.aborted) < maxAborted {

@@ -38,14 +38,15 @@ var components = map[string]component{
 
 	"wire/record":                {1, ""},
 	"wire":                       {1, "wire/record"},
-	"partition/log":              {1, "wire/record"},
+	"internal/storage/batches":   {1, "wire/record"},
+	"partition/log":              {1, "wire/record internal/storage/batches"},
 	"internal/storage/objstore":  {1, ""},
 	"internal/schemas/schemaid":  {1, ""},
 	"internal/schemas/serde":     {1, "internal/schemas/schemaid"},
 	"internal/schemas/confluent": {1, "internal/schemas/schemaid internal/schemas/serde"},
 
 	"partition/core": {2, ""},
-	"partition":      {2, "partition/core partition/log wire/record internal/storage/epochs"},
+	"partition":      {2, "partition/core partition/log wire/record internal/storage/batches internal/storage/epochs"},
 	"raftmeta":       {2, "internal/storage/epochs"},
 	"auth":           {2, ""},
 
@@ -54,7 +55,7 @@ var components = map[string]component{
 	"settings":              {3, "raftmeta"},
 	"quota":                 {3, "raftmeta"},
 	"rights":                {3, "auth settings raftmeta"},
-	"internal/storage/tier": {3, "partition partition/log raftmeta wire/record internal/storage/epochs internal/storage/objstore"},
+	"internal/storage/tier": {3, "partition partition/log raftmeta wire/record internal/storage/batches internal/storage/epochs internal/storage/objstore"},
 
 	"hosting":        {4, "settings cluster partition partition/core partition/log raftmeta"},
 	"groups":         {4, "raftmeta"},
@@ -76,7 +77,7 @@ var components = map[string]component{
 	"tenants": {5, "httpapi hosting groups cluster raftmeta"},
 	"internal/schemas": {5, `raftmeta wire/record
 		internal/schemas/schemaid internal/schemas/serde internal/schemas/confluent`},
-	"internal/storage/backup": {5, `internal/storage/tier internal/storage/objstore
+	"internal/storage/backup": {5, `internal/storage/tier internal/storage/objstore internal/storage/batches
 		hosting settings cluster partition partition/log raftmeta wire/record`},
 	"kafkaapi": {5, `internal/schemas internal/storage/tier admin authn auth rights quota hosting groups txn settings cluster
 		partition partition/core partition/log raftmeta wire wire/record`},

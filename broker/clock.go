@@ -1,0 +1,21 @@
+package broker
+
+import "time"
+
+// maxClockLead is how far a node's clock may be ahead of the controller's without a correction.
+const maxClockLead = time.Minute
+
+// checkClock compares this node's clock with the controller's, which has just appended the registration. Retention ignores
+// a clock that jumps while the node runs. One that is wrong from the start would delete the records of all replicas.
+func (b *Broker) checkClock() {
+	appended := b.meta.LastAppended()
+	ahead := b.now().Sub(appended)
+	if appended.IsZero() || b.meta.IsLeader() || ahead < maxClockLead {
+		return
+	}
+	b.clockAhead.Store(int64(ahead))
+	b.logger.Error("this node's clock is ahead of the controller's; retention uses the earlier one until a restart: synchronize the clocks",
+		"ahead", ahead.Round(time.Second))
+}
+
+func (b *Broker) clockLead() time.Duration { return time.Duration(b.clockAhead.Load()) }

@@ -1,0 +1,58 @@
+package kafkaapi
+
+import (
+	"errors"
+	"math"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/wire/record"
+)
+
+// Kafka decompresses every batch to validate it, which is most of its produce path. A client that writes headers or offset
+// deltas wrongly does so from its first batches on. So Chronik decompresses the first batches of each connection, and all
+// batches of a connection that has sent a wrong one.
+const (
+	// trustedAt is the wire.Session.BatchTrust from which headers are believed.
+	trustedAt = 64
+	// A batch of one record earns 1. It cannot show wrong offset deltas, or a timestamp of the wrong record.
+	trustPerBatch = 16
+	neverTrusted  = math.MinInt
+	// maxHeaderSkew is how far the largest timestamp of a trusted header may be from the clock.
+	maxHeaderSkew = time.Hour
+)
+
+// validate is API.validate for a client's records.
+func (op *produceOp) validate(records []byte, cfg *config.TopicConfig) (record.Validated, error) {
+	now, trust := op.api.now(), &op.r.Session.BatchTrust
+	rules := produceRules(cfg, now)
+	b, _, err := record.Next(records)
+	if err != nil || b.Codec() == record.None {
+		return op.api.validate(op.r, records, op.r.Version, rules)
+	}
+	rules.Inspect = *trust < trustedAt || isSkewed(b, cfg, now)
+	valid, err := op.api.validate(op.r, records, op.r.Version, rules)
+	switch {
+	case !rules.Inspect:
+	case errors.Is(err, record.ErrTooLarge), errors.Is(err, errNoMemoryToOpen): // no reason to reject a plausible batch
+		rules.Inspect = false
+		return op.api.validate(op.r, records, op.r.Version, rules)
+	case valid.Repaired, errors.Is(err, record.ErrInvalid):
+		*trust = neverTrusted
+	case err == nil && valid.Count > 1:
+		*trust += trustPerBatch
+	case err == nil:
+		*trust++
+	}
+	return valid, err
+}
+
+// isSkewed reports whether a wrong largest timestamp in the header would matter to retention. If a header that passes
+// is wrong all the same, its records still stay for half of retention.ms.
+func isSkewed(b record.Batch, cfg *config.TopicConfig, now time.Time) bool {
+	skew := maxHeaderSkew
+	if cfg.Retention >= 0 {
+		skew = min(skew, cfg.Retention/2)
+	}
+	return !cfg.LogAppendTime && now.Sub(time.UnixMilli(b.MaxTimestamp())).Abs() > skew
+}
