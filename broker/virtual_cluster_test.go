@@ -102,8 +102,8 @@ func newVirtual(t *testing.T, nodes int32, seed uint64, config map[string]string
 	maps.Copy(own, config)
 	c := &virtualCluster{t: t, net: newVirtualNet(), rng: rand.New(rand.NewPCG(seed, 0)), config: own, tune: tune}
 	c.client = c.net.boot(clientIP)
+	base := t.TempDir() // removed after the nodes have stopped
 	t.Cleanup(c.end)
-	base := t.TempDir()
 	for id := int32(1); id <= nodes; id++ {
 		n := &virtualNode{c: c, id: id, disk: vfs.NewMem(), dir: filepath.Join(base, fmt.Sprint("node-", id))}
 		c.nodes = append(c.nodes, n)

@@ -90,7 +90,7 @@ func keptDir(t *testing.T) string {
 func TestChaos(t *testing.T) {
 	kinds := Kinds()
 	if tiered {
-		kinds = append(kinds, StoreKinds()...)
+		kinds = slices.Concat(kinds, StoreKinds(), corruptionFaults())
 	}
 	if text := os.Getenv("CHRONIK_CHAOS_ONLY"); text != "" {
 		only := strings.Split(text, ",")
