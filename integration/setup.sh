@@ -150,6 +150,7 @@ if wants console; then
 fi
 if wants clients; then
   part gosearch "$here"/clients/go/* -- gosearch
+  part sarama "$here"/clients/sarama/* -- go build -C "$here/clients/sarama" -o "$cache/sarama" .
   part venv "$here/clients/python/requirements.txt" -- venv "$cache/venv" "$here/clients/python/requirements.txt"
   part venv-legacy "$here/clients/python/requirements-legacy.txt" -- venv "$cache/venv-legacy" "$here/clients/python/requirements-legacy.txt"
   part node "$here/clients/node/package-lock.json" -- node_modules "$here/clients/node" "$cache/node"

@@ -56,7 +56,7 @@ var known = []knownDifference{
 	{`EndTxn v5: (after the timeout|aborted, and the answer lost): ErrorCode: Kafka INVALID_TXN_STATE, Chronik PRODUCER_FENCED`,
 		"a commit that loses against an abort is fenced: Kafka Streams recovers from that, and dies of the other"},
 	{`EndTxn.*after an operator's abort: ErrorCode: Kafka no error, Chronik (INVALID_PRODUCER_EPOCH|PRODUCER_FENCED)`, "the whole transaction is aborted, so that no half is committed"},
-	{`Produce.*(after a gap|a gap in the sequence|a retry): .*LogStartOffset: Kafka \d+, Chronik -1`, "producers need it with UNKNOWN_PRODUCER_ID only"},
+	{`Produce.*(after a gap|a gap in the sequence|a retry|(an unset last|a count|the attribute control)[^:]*): .*LogStartOffset: Kafka \d+, Chronik -1`, "producers need it with UNKNOWN_PRODUCER_ID only"},
 	{`(transaction\.max\.timeout|transactional\.id\.expiration)\.ms(\]\.ReadOnly|=".*Kafka INVALID_REQUEST, Chronik no error)`, "Chronik needs no restart to change them"},
 
 	// Values that one takes and the other does not.

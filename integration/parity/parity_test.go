@@ -35,6 +35,7 @@ func TestParity(t *testing.T) {
 	for _, s.age = range []string{"oldest", "newest"} { // after the others: Kafka has another topic from here on
 		askAboutTransactions(s)
 	}
+	askAboutOddBatches(s)
 	askEveryConfig(s) // in the newest version alone
 	for i, row := range known {
 		if !s.needed[i] {
