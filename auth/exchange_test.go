@@ -122,8 +122,8 @@ func TestWhoKnowsThePasswordLogsIn(t *testing.T) {
 	})
 }
 
-// TestNobodyLearnsWhoExists: a user that does not exist has a salt that stays the same, and fails only with the proof.
-func TestNobodyLearnsWhoExists(t *testing.T) {
+// TestLoginDoesNotRevealWhichUsersExist: a user that does not exist has a salt that stays the same, and fails only with the proof.
+func TestLoginDoesNotRevealWhichUsersExist(t *testing.T) {
 	users := people{}
 	users.add(t, "alice", "right", SCRAM256)
 	seen := map[string]string{}

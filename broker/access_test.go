@@ -210,8 +210,8 @@ func TestOnlySuperUsersAlterSecurity(t *testing.T) {
 	}
 }
 
-// TestEnforcingNeedsSomebodyWhoCanEndIt: a cluster cannot be closed to everybody.
-func TestEnforcingNeedsSomebodyWhoCanEndIt(t *testing.T) {
+// TestEnforcingRequiresASuperUser: a cluster cannot be closed to everybody.
+func TestEnforcingRequiresASuperUser(t *testing.T) {
 	n := startNode(t, nil)
 	alter := func(changes ...string) int16 {
 		req := kmsg.NewPtrIncrementalAlterConfigsRequest()

@@ -129,9 +129,9 @@ func TestAThirdNodeTakesOver(t *testing.T) {
 	})
 }
 
-// TestADamagedReplicaIsCopiedAnew: what was lost below the point that was known to be on disk comes back
+// TestCorruptReplicaIsRebuilt: what was lost below the point that was known to be on disk comes back
 // from the leader, and nobody counts on the replica meanwhile (I31).
-func TestADamagedReplicaIsCopiedAnew(t *testing.T) {
+func TestCorruptReplicaIsRebuilt(t *testing.T) {
 	t.Parallel()
 	nodes := startCluster(t, 3, nil)
 	nodes[0].createReplicated("t", 1, 3)

@@ -39,8 +39,8 @@ func (n *testNode) committedFrom(topic string, from int64, version int16) string
 	}
 }
 
-// TestNobodyReadsWhatWasAborted: no version of Fetch, from no offset, and no search; also over segments and restarts.
-func TestNobodyReadsWhatWasAborted(t *testing.T) {
+// TestAbortedRecordsAreNeverRead: no version of Fetch, from no offset, and no search; also over segments and restarts.
+func TestAbortedRecordsAreNeverRead(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, nil)
 	n.createTopic("t", 1, "search.enable", "true")

@@ -317,9 +317,9 @@ func TestLeaveIsOrderly(t *testing.T) {
 	awaitState(t, next, leader.place.node, raftmeta.Fenced)
 }
 
-// TestWipedNodeIsSomebodyElse: a voter comes back on an empty directory at its old address. Its old self
+// TestWipedNodeIsANewServer: a voter comes back on an empty directory at its old address. Its old self
 // never answers again, and it gets a vote of its own.
-func TestWipedNodeIsSomebodyElse(t *testing.T) {
+func TestWipedNodeIsANewServer(t *testing.T) {
 	places := []*place{newPlace(t, 1), newPlace(t, 2), newPlace(t, 3)}
 	hosts := startAll(t, 3, places...)
 	activate(t, hosts...)

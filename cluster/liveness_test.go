@@ -216,8 +216,8 @@ func TestNewControllerStartsAllSessionsAfresh(t *testing.T) {
 	s.expect("1 FenceBroker silent")
 }
 
-// TestPauseOfTheControllerIsNobodysSilence: it did not listen, and must not fence everybody for it.
-func TestPauseOfTheControllerIsNobodysSilence(t *testing.T) {
+// TestControllerPauseFencesNoBroker: it did not listen, and must not fence everybody for it.
+func TestControllerPauseFencesNoBroker(t *testing.T) {
 	s := newScript(t)
 	s.active(1)
 	s.expect("")

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// TestSlowCallsOfTheBrokerAreInNobodysWay keeps more of them waiting than links can carry.
-func TestSlowCallsOfTheBrokerAreInNobodysWay(t *testing.T) {
+// TestSlowBrokerCallsDoNotBlockOthers keeps more of them waiting than links can carry.
+func TestSlowBrokerCallsDoNotBlockOthers(t *testing.T) {
 	hosts := startAll(t, 1, newPlace(t, 1))
 	h, address := hosts[0], hosts[0].Peers().Address()
 	ctx, cancel := context.WithCancel(testContext(t))

@@ -128,7 +128,7 @@ func TestARemovedBrokerGivesUpItsSeatAtOnce(t *testing.T) {
 	}
 }
 
-func TestServerThatFaltersStartsAnew(t *testing.T) {
+func TestUnhealthyServerRestartsItsWait(t *testing.T) {
 	group := parseElectorate("1v+ 2n+ 3n+")
 	s := newVoterPolicy(group.members[0].ID, 5, 10*time.Second)
 	start := time.Now()

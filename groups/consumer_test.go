@@ -245,7 +245,7 @@ func TestAGroupThatCannotMigrateStaysAsItIs(t *testing.T) {
 	}
 }
 
-func TestNobodyHearsOfAFailedWrite(t *testing.T) {
+func TestMembersNeverSeeAFailedWrite(t *testing.T) {
 	for _, failure := range []error{errLost, raftmeta.ErrOutcomeUnknown, raftmeta.ErrNotLeader} {
 		inRig(t, func(t *testing.T, r *rig) {
 			a, b := r.beater("a"), r.beater("b")

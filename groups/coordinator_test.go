@@ -272,8 +272,8 @@ func TestHangingSaveIsGivenUp(t *testing.T) {
 	})
 }
 
-// TestEndAnswersEverybody stops the coordinator while joins, syncs and commits wait, some for a save.
-func TestEndAnswersEverybody(t *testing.T) {
+// TestShutdownCompletesAllRequests stops the coordinator while joins, syncs and commits wait, some for a save.
+func TestShutdownCompletesAllRequests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, newMemStore())
 		j := r.loner(t, "busy")

@@ -23,8 +23,8 @@ const (
 	noiseOfTime = 20 * time.Millisecond // that a busy machine adds to anything
 )
 
-// TestStrangersDisturbNobody: on a port that demands logins those who never do cost others neither time nor the node its memory.
-func TestStrangersDisturbNobody(t *testing.T) {
+// TestUnauthenticatedClientsDoNotDisturbOthers: on a port that demands logins those who never do cost others neither time nor the node its memory.
+func TestUnauthenticatedClientsDoNotDisturbOthers(t *testing.T) {
 	if isReference() {
 		t.Skip("the reference knows neither --kafka-auth nor admin.sock")
 	}

@@ -162,8 +162,8 @@ func TestABusyPartitionHidesNoEnd(t *testing.T) {
 	}
 }
 
-// TestAGroupBeyondTheEndBeginsAnew, also if it takes longer than quiet to let a member in.
-func TestAGroupBeyondTheEndBeginsAnew(t *testing.T) {
+// TestGroupOffsetBeyondTheEndIsReset, also if it takes longer than quiet to let a member in.
+func TestGroupOffsetBeyondTheEndIsReset(t *testing.T) {
 	flags, _ := nodeOn(t, t.TempDir(), func(o *broker.Options) { o.Config["group.initial.rebalance.delay.ms"] = "3000" })
 	with := func(args ...string) []string { return append(args, flags...) }
 	ok(t, "", with("topic", "create", "t", "--partitions", "1")...)

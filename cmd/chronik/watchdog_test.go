@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-func TestStandsStill(t *testing.T) {
+func TestWatcherDetectsAHang(t *testing.T) {
 	const limit = time.Second
 	for _, c := range []struct {
 		name   string

@@ -110,7 +110,7 @@ func TestAnOpenTransactionIsNoLag(t *testing.T) {
 }
 
 // Records that come while a batch is indexed are found without others after them.
-func TestNobodyWaitsForTheNextRecord(t *testing.T) {
+func TestIndexingDoesNotWaitForTheNextRecord(t *testing.T) {
 	w := newWorld(t, log.Config{})
 	w.alone = true
 	s := w.run(Settings{CPUPercent: 10_000})
@@ -232,7 +232,7 @@ func TestMemoryHasABound(t *testing.T) {
 
 // Whoever is being sealed, which takes minutes, holds up no other partition, and not its own next records either. That holds also where
 // memory is short.
-func TestSealingHoldsNobodyUp(t *testing.T) {
+func TestSealingDoesNotBlockIndexing(t *testing.T) {
 	w := newWorld(t, log.Config{})
 	w.small = true
 	began, release := make(chan struct{}), make(chan struct{})

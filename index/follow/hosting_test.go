@@ -38,7 +38,7 @@ func TestReleaseKeepsTheIndexAndDropRemovesIt(t *testing.T) {
 	eventually(t, func() (bool, error) { return true, gone(w.keeper.dir(w.id)) })
 }
 
-func TestSweepRemovesWhatNobodyKeeps(t *testing.T) {
+func TestSweepRemovesOrphanedIndexes(t *testing.T) {
 	w := newWorld(t, log.Config{})
 	w.run(Settings{})
 	stray := w.keeper.dir(ID{uuid.ID{7}, 3})

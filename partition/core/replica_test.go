@@ -23,9 +23,9 @@ func (l fixedLog) EpochEnd(epoch LeaderEpoch) EpochEnd {
 	return EpochEnd{l.epoch, l.end}
 }
 
-// TestAFollowerSendsNobodyBack (I18, KIP-392): a consumer that has read further than this follower holds,
+// TestFollowerNeverRewindsAConsumer (I18, KIP-392): a consumer that has read further than this follower holds,
 // or in a later epoch, is told nothing. Its history does not part from the leader's.
-func TestAFollowerSendsNobodyBack(t *testing.T) {
+func TestFollowerNeverRewindsAConsumer(t *testing.T) {
 	r := NewReplica[int](fixedLog{epoch: 3, end: 10})
 	r.StartAt(8)
 	r.Follow(Leadership{Epoch: 4, Unclean: AnyEpoch})
@@ -44,9 +44,9 @@ func TestAFollowerSendsNobodyBack(t *testing.T) {
 	}
 }
 
-// TestAnEarlierLeaderSendsNobodyBack (I18): a leader that has been replaced and does not know it yet tells a consumer that
+// TestStaleLeaderNeverRewindsAConsumer (I18): a leader that has been replaced and does not know it yet tells a consumer that
 // has read from the next one nothing of where their histories part.
-func TestAnEarlierLeaderSendsNobodyBack(t *testing.T) {
+func TestStaleLeaderNeverRewindsAConsumer(t *testing.T) {
 	r := NewReplica[int](fixedLog{epoch: 3, end: 10})
 	r.Lead(1, View{Replicas: []int32{1}, ISR: []int32{1}, LeaderEpoch: 3, MinISR: 1}, time.Unix(1, 0))
 	q := Read{From: 12, CurrentEpoch: 3, LastFetchedEpoch: 4}

@@ -48,7 +48,7 @@ func TestEqualParts(t *testing.T) {
 	})
 }
 
-func TestNewcomersStarveNobody(t *testing.T) {
+func TestNewTenantsDoNotStarveOthers(t *testing.T) {
 	var q Queue[string]
 	q.Push("large", 100, "large")
 	for i := range 101 {

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// TestANamedPipeHoldsUpNobody: nobody ever writes to it.
-func TestANamedPipeHoldsUpNobody(t *testing.T) {
+// TestNamedPipeDoesNotBlockRefresh: nobody ever writes to it.
+func TestNamedPipeDoesNotBlockRefresh(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "keys")
 	if err := syscall.Mkfifo(path, 0o600); err != nil {
 		t.Fatal(err)
