@@ -7,8 +7,8 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// AskOthers puts a question to all other brokers that are not fenced, at once, and gives take what they answer, one answer at a time. Whoever has
-// not answered when ctx ends has said nothing.
+// AskOthers sends a request to all other unfenced brokers in parallel and passes their responses to take, one at a
+// time. Brokers that have not responded when ctx ends are ignored.
 func (n *Node) AskOthers(ctx context.Context, method Method, take func(broker int32, answer []byte)) {
 	meta := n.metadata()
 	if meta == nil {

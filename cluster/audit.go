@@ -18,8 +18,8 @@ const auditsKept = 16
 
 func newAudits() *audits { return &audits{byIndex: map[uint64]map[int32]raftmeta.Hash{}} }
 
-// note takes one broker's fingerprint. It returns the brokers that differ from what more than half of all
-// brokers report for that index; with no such majority, differ says that some disagree all the same.
+// note records one broker's fingerprint. It returns the brokers whose fingerprint differs from the one that a majority
+// of all brokers reported for that index. Without such a majority, differ reports whether any of them disagree.
 func (a *audits) note(broker int32, audit raftmeta.Audit, brokers int) (minority []int32, differ bool) {
 	reports := a.byIndex[audit.Index]
 	if reports == nil {

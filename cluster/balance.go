@@ -9,13 +9,13 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// What follows is what the controller wishes beyond what must be: pure functions of the table, looked at
-// again every BalanceInterval. Each lists a bounded number of commands; the rest is found the next time.
+// The functions below propose optional balancing changes. They are pure functions of the metadata image, evaluated
+// every BalanceInterval. Each returns a bounded number of commands, and the next round finds the rest.
 const (
 	maxElections = 50 // leaders moved per round: each makes its clients look for the new one
 	maxMoves     = 8  // coordinator shards with groups moved per round: each makes them look for theirs
-	// maxDraining is how many partitions move off draining brokers at a time. More would be done sooner,
-	// and leave less of the network to everybody else.
+	// maxDraining is how many partitions are reassigned from draining brokers at a time. A higher limit would finish
+	// sooner but leave less bandwidth for other traffic.
 	maxDraining = 5
 )
 
@@ -43,7 +43,7 @@ func (t *term) balance(im *raftmeta.Image) {
 	t.wish(moves)
 }
 
-// wish proposes moves, and tells whether all are on their way now that were not before.
+// wish proposes moves, and reports whether all of them were newly submitted.
 func (t *term) wish(moves []move) (all bool) {
 	all = true
 	for _, m := range moves {
@@ -52,7 +52,7 @@ func (t *term) wish(moves []move) (all bool) {
 	return all
 }
 
-// takesOn tells whether a broker may get something to lead.
+// takesOn reports whether a broker is eligible for new leaderships.
 func takesOn(im *raftmeta.Image, id int32) bool {
 	b, ok := im.Broker(id)
 	return ok && b.State == raftmeta.Active && !b.Draining
@@ -81,9 +81,9 @@ func preferredLeaders(im *raftmeta.Image) []move {
 	return moves
 }
 
-// evenShards moves coordinator shards until no broker that takes them on has two more than another, and
-// those that do not have none. Those without groups go first and all at once, since nobody notices: a new cluster is
-// even before the first clients come.
+// evenShards moves coordinator shards until the counts of the eligible brokers differ by at most one and the other
+// brokers have none. Shards without groups move first and all at once, since no client is affected, so a new cluster is
+// balanced before its first clients arrive.
 func evenShards(im *raftmeta.Image) []move {
 	owned := map[int32][]int32{}
 	var able []int32
@@ -137,8 +137,8 @@ func shardsWithGroups(im *raftmeta.Image) map[int32]bool {
 
 type shardKey int32
 
-// overloaded finds who should give a shard away: a broker that takes none on before one that has two more
-// than least. A shard without an owner gets one from the table.
+// overloaded finds the broker that should give up a shard: preferably an ineligible one, otherwise one that has at
+// least two more than least. A shard without an owner gets one from the metadata state machine.
 func overloaded(im *raftmeta.Image, owned map[int32][]int32, least int) (from int32, found bool) {
 	for b := range im.Brokers() {
 		switch have := len(owned[b.ID]); {

@@ -11,19 +11,19 @@ import (
 	"github.com/chronik-stream/chronik/internal/vfs"
 )
 
-// bootstrapVotes keeps a node's word about which cluster it founds (replication.md 4.8). It is a two-phase commit
-// in which the proposer, the first founder of a list, decides:
+// bootstrapVotes stores this node's vote on which cluster to bootstrap (replication.md 4.8). Bootstrapping is a
+// two-phase commit decided by the proposer, the first node on the list of initial voters:
 //
-//   - The proposer asks all others to pledge. Each writes the list to its disk, and from then on refuses
-//     every other.
-//   - When all have, the proposer pledges itself, last. That write is the decision: the list is founded.
-//     Before it, nothing is; no other write or message matters.
-//   - A founder in doubt asks the proposer. "Founded" lets it bootstrap. "Abandoned" releases it, and is
-//     true for ever, because a proposer that has forgotten an attempt never takes it up again: the next one
-//     has another cluster id. While the proposer does not answer, the founder waits.
+//   - The proposer asks all the others to vote. Each writes the list to its disk, and from then on rejects any other
+//     list.
+//   - When all have voted, the proposer votes last. That write is the commit point: it creates the cluster, and no
+//     other write or message does.
+//   - A voter that does not know the outcome asks the proposer. "Founded" lets it bootstrap. "Abandoned" releases its
+//     vote and is final, because a proposer never resumes a forgotten attempt: the next one has a different cluster ID.
+//     The voter waits for as long as the proposer does not respond.
 //
-// Two lists that share a founder cannot both get its word, so two groups cannot form from them. A node that
-// has a cluster gives its word to nobody.
+// A node that is on two lists of initial voters votes for only one of them, so the lists cannot form two Raft groups. A
+// node that already belongs to a cluster never votes.
 type bootstrapVotes struct {
 	fs     vfs.FS
 	file   string
@@ -33,15 +33,15 @@ type bootstrapVotes struct {
 	crash  func(line string) error
 
 	busy    chan struct{} // holds a token while the fields below are in use, also across a write
-	given   *foundation   // what is on disk
+	given   *foundation   // the vote on disk
 	attempt *foundation   // proposed by this node, not decided
-	refuses bool          // every request for a pledge: this node has a cluster, or is about to join one
+	refuses bool          // reject all vote requests: this node has a cluster, or is about to join one
 }
 
 // bootstrapVoteFile holds the accepted voter set. It is never removed, because other initial voters may ask late.
 const bootstrapVoteFile = "pledge"
 
-// maxBootstrapVoteFile bounds it: 15 founders with addresses of 255 bytes.
+// maxBootstrapVoteFile bounds the vote file: 15 initial voters with addresses of 255 bytes.
 const maxBootstrapVoteFile = 8 << 10
 
 func openBootstrapVotes(o *Options) (*bootstrapVotes, error) {
@@ -56,7 +56,7 @@ func openBootstrapVotes(o *Options) (*bootstrapVotes, error) {
 	case err != nil:
 		return nil, fmt.Errorf("read the pledge: %w", err)
 	}
-	// A torn file is no pledge: it was replaced atomically, so this is damage, and guessing could found a
+	// The file is replaced atomically, so an unreadable one is corrupt, not torn. Guessing the vote could bootstrap a
 	// second cluster.
 	if p.given, err = readFoundation(data); err != nil {
 		return nil, fmt.Errorf("the pledge in %s is damaged: %w. What to do: if this node belongs to a cluster, or never joined one, remove the file", p.file, err)
@@ -78,7 +78,7 @@ func (p *bootstrapVotes) with(ctx context.Context, step func() error) error {
 	}
 }
 
-// current is the pledge that was given, nil for none.
+// current returns this node's bootstrap vote, or nil if it has not voted.
 func (p *bootstrapVotes) current(ctx context.Context) (given *foundation, err error) {
 	err = p.with(ctx, func() error { given = p.given; return nil })
 	return given, err
@@ -111,7 +111,7 @@ func (p *bootstrapVotes) accept(ctx context.Context, f *foundation) error {
 	})
 }
 
-// write makes a pledge durable.
+// write makes a bootstrap vote durable.
 func (p *bootstrapVotes) write(f *foundation) error {
 	if err := p.crash("before the pledge of " + p.self.String()); err != nil {
 		return err
@@ -150,7 +150,7 @@ func (p *bootstrapVotes) decide(ctx context.Context, f *foundation) (founded boo
 	return founded, err
 }
 
-// abandon ends an attempt for good.
+// abandon permanently ends a bootstrap attempt.
 func (p *bootstrapVotes) abandon(ctx context.Context, f *foundation) error {
 	return p.with(ctx, func() error {
 		if p.attempt == f {
@@ -167,7 +167,7 @@ const (
 	outcomeFounded
 )
 
-// outcome is what became of an attempt that this node may have proposed.
+// outcome returns the result of a bootstrap attempt that this node may have proposed.
 func (p *bootstrapVotes) outcome(ctx context.Context, clusterID uuid.ID) (outcome byte, err error) {
 	err = p.with(ctx, func() error {
 		switch {
@@ -198,7 +198,7 @@ func (p *bootstrapVotes) release(ctx context.Context, f *foundation) error {
 	})
 }
 
-// refuseFromNow makes this node refuse pledges from now on. It reports false if it has given its word.
+// refuseFromNow makes this node reject all further vote requests. It reports false if the node has already voted.
 func (p *bootstrapVotes) refuseFromNow(ctx context.Context) (free bool, err error) {
 	err = p.with(ctx, func() error {
 		if free = p.given == nil; free {

@@ -37,7 +37,7 @@ func TestLateNodesFollowAndThenVote(t *testing.T) {
 	activate(t, hosts[1:]...)
 }
 
-// Whoever joins gets its share of the coordinators at once, as moving them later costs their groups something.
+// A new broker gets its share of the coordinator shards immediately, because moving them later disrupts their groups.
 func TestJoinedBrokersCoordinate(t *testing.T) {
 	rarely := func(o *Options) { o.BalanceInterval = time.Hour }
 	var places []*place

@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// maxAnswer bounds an answer on the peer port: a fetch of replica.fetch.response.max.bytes and one batch.
+// maxAnswer bounds a response on the peer port: a fetch of replica.fetch.response.max.bytes plus one batch.
 const maxAnswer = 256 << 20
 
 // A request on a dead connection has an unknown outcome, so a connection is not trusted after a pause: the peer may
@@ -38,7 +38,7 @@ type Link struct {
 	conn net.Conn
 	used time.Time // when the last response arrived
 	next int32
-	buf  []byte // of the last answer
+	buf  []byte // holds the last response
 
 	mu   sync.Mutex // guards open
 	open net.Conn   // conn, for Close to interrupt
@@ -53,9 +53,9 @@ func (p *Peers) Link(address string) *Link {
 // Address is where the link leads.
 func (l *Link) Address() string { return l.address }
 
-// Do sends a request in the version that it has, and returns the answer; the answer's byte slices are
-// valid until the next call. With ErrNotSent nothing was sent. After an error the connection is gone, and
-// with it whatever the other side kept for it. It waits for ctx.
+// Do sends a request in the version that it specifies, and returns the response, whose byte slices are valid until the
+// next call. ErrNotSent means that nothing was sent. After an error the connection is closed, and any state that the
+// peer kept for it is lost. Do waits until ctx ends at the latest.
 func (l *Link) Do(ctx context.Context, req kmsg.Request) (resp kmsg.Response, err error) {
 	select {
 	case l.busy <- struct{}{}:
@@ -92,7 +92,7 @@ func (l *Link) verify(ctx context.Context) {
 	}
 }
 
-// Connected tells whether the last request left a connection behind.
+// Connected reports whether the connection is still open after the last request.
 func (l *Link) Connected() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -163,7 +163,7 @@ func (l *Link) readFrame() ([]byte, error) {
 	if n < 4 || n > maxAnswer {
 		return nil, fmt.Errorf("answer of %d bytes", n)
 	}
-	const step = 1 << 20 // what is believed at once of a length that only claims to come
+	const step = 1 << 20 // how much to allocate at a time for a length that is only claimed
 	l.buf = l.buf[:0]
 	for len(l.buf) < n {
 		at := len(l.buf)

@@ -16,9 +16,9 @@ import (
 	"github.com/chronik-stream/chronik/wire"
 )
 
-// controller is what the Raft leader does besides: it judges who is alive, and proposes what follows. It
-// acts only after a barrier in its term and stops at the first sign that the term is over (replication.md
-// 4.4, I23). All it knows is memory; the next controller learns it anew.
+// controller is the additional role of the Raft leader: it tracks which brokers are alive and proposes the resulting
+// changes. It acts only after a barrier in its term and stops at the first sign that the term is over
+// (replication.md 4.4, I23). Its state is only in memory, and the next controller rebuilds it.
 type controller struct {
 	n    *Node
 	wake chan struct{} // holds a token when a step is due at once
@@ -30,7 +30,8 @@ type controller struct {
 }
 
 const (
-	// leadPoll is how often a node checks whether it leads the Raft group, and a busy controller what is due.
+	// leadPoll is how often a node checks whether it leads the Raft group, and how often a busy controller checks for
+	// due work.
 	leadPoll = 20 * time.Millisecond
 	// barrierTimeout bounds the wait of a new leader for its own log.
 	barrierTimeout = 10 * time.Second
@@ -63,7 +64,7 @@ func (c *controller) watch(ctx context.Context) error {
 	}
 }
 
-// lead is one term as the controller. When it returns, nothing of it runs any more.
+// lead runs one term as the controller. When it returns, all work of that term has stopped.
 func (c *controller) lead(ctx context.Context, meta *raftmeta.Node, number uint64, after predecessor) {
 	ready, cancel := context.WithTimeout(ctx, barrierTimeout)
 	err := meta.Barrier(ready)
@@ -76,7 +77,7 @@ func (c *controller) lead(ctx context.Context, meta *raftmeta.Node, number uint6
 	defer c.finish()
 	defer t.close()
 	c.n.log.Info("this node is the controller", "term", number)
-	c.n.broker.beatNow() // its own heartbeat was refused until now, and a start waits for one
+	c.n.broker.beatNow() // its own heartbeats were rejected until now, and startup waits for one
 	t.running.Go(func() { t.keepMembers(t.ctx) })
 	t.running.Go(func() { t.recoverPartitions(t.ctx) })
 	t.running.Go(func() { t.compareLogs(t.ctx) })
@@ -101,7 +102,7 @@ func (c *controller) finish() {
 	c.n.metrics.controller.Set(0)
 }
 
-// step returns what is due now, and the time until the next step.
+// step returns the actions that are due now, and the time until the next step.
 func (c *controller) step(im *raftmeta.Image) ([]action, time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -114,7 +115,7 @@ func (c *controller) step(im *raftmeta.Image) ([]action, time.Duration) {
 	return actions, c.live.interval(im, now)
 }
 
-// refused takes the word of a probe.
+// refused records that a liveness probe's connection to a broker was refused.
 func (c *controller) refused(broker int32, epoch int64) {
 	c.mu.Lock()
 	news := c.live != nil && c.live.refuse(broker, epoch)
@@ -152,7 +153,7 @@ func (c *controller) noteLocked(broker int32, audit raftmeta.Audit, im *raftmeta
 	return slices.Contains(minority, broker)
 }
 
-// serveHeartbeat answers a broker. It only reads and writes memory, so it may run on the reader.
+// serveHeartbeat handles a broker's heartbeat. It only touches memory, so it may run on the connection's reader.
 func (n *Node) serveHeartbeat(r *wire.Request) {
 	r.Reply(n.controller.heartbeat(r.Body.(*kmsg.BrokerHeartbeatRequest)))
 }
@@ -255,7 +256,7 @@ func (t *term) run() {
 	}
 }
 
-// act proposes what follows from who is alive.
+// act proposes a command that results from a change in broker liveness.
 func (t *term) act(a action) {
 	t.propose(a.broker, a.command, func(err error) {
 		if err != nil {
@@ -317,7 +318,7 @@ func (t *term) proposeNow(ctx context.Context, command raftmeta.Command) error {
 	return err
 }
 
-// nameOf is what the log calls a command, such as FenceBroker.
+// nameOf returns a command's name for log messages, such as FenceBroker.
 func nameOf(command raftmeta.Command) string {
 	return strings.TrimPrefix(fmt.Sprintf("%T", command), "*raftmeta.")
 }

@@ -17,14 +17,14 @@ import (
 // Formation is how a node gets into a Raft group.
 type Formation struct {
 	ClusterID uuid.ID
-	// Founders are the first voters, for raftmeta.Options.Bootstrap. Nil: the group exists, and the node
-	// is in it or joins it.
+	// Founders are the initial voters, for raftmeta.Options.Bootstrap. It is nil if the Raft group already exists, and
+	// the node is a member or will join it.
 	Founders []raftmeta.Server
-	// Restore is what the founders have agreed to start from.
+	// Restore is the state that the initial voters agreed to start from.
 	Restore Restore
 }
 
-// Brokers describes the founders as far as is known before they register, by ascending id.
+// Brokers returns what is known about the initial voters before they register, in ascending ID order.
 func (f Formation) Brokers() (brokers []raftmeta.Broker) {
 	for _, s := range f.Founders {
 		id, _ := parseServerID(s.ID) // this package has made it
@@ -38,19 +38,20 @@ func (f Formation) Brokers() (brokers []raftmeta.Broker) {
 var ErrLogLost = errors.New("the data directory has lost the metadata log")
 
 const (
-	// formPoll is how often Form looks again without news.
+	// formPoll is how often Form checks again when gossip reports no change.
 	formPoll = 250 * time.Millisecond
-	// formUnchanged is how long the candidates must have been the same: who starts a moment later is in.
+	// formUnchanged is how long the set of candidates must be stable, so that a node that starts a moment later is
+	// included.
 	formUnchanged = 500 * time.Millisecond
-	// bootstrapVoteTimeout bounds one question during the forming.
+	// bootstrapVoteTimeout bounds one request during bootstrap.
 	bootstrapVoteTimeout = 3 * time.Second
-	// formReport is how often a node that waits says what for.
+	// formReport is how often a waiting node logs what it is waiting for.
 	formReport = 30 * time.Second
 )
 
-// Form blocks until it is known how this node gets into a Raft group (replication.md 4.8). The peer port
-// must be served already. It fails when another node runs under this node's id, when this node's
-// directory belongs to another cluster than the nodes to join, and when the pledge cannot be kept.
+// Form blocks until it has determined how this node enters a Raft group (replication.md 4.8). The peer port must
+// already be served. Form fails if another node runs with this node's ID, if this node's directory belongs to a
+// different cluster than the nodes to join, or if the bootstrap vote cannot be kept.
 func (n *Node) Form(ctx context.Context) (Formation, error) {
 	ctx, cancel := n.whileOpen(ctx)
 	defer cancel()
@@ -71,8 +72,8 @@ func (n *Node) form(ctx context.Context) (Formation, error) {
 	case n.o.HasState && n.o.ClusterID.IsZero() && given != nil:
 		return Formation{ClusterID: given.clusterID}, nil // the id was not written down before a crash
 	case !n.o.HasState && !n.o.ClusterID.IsZero() && (given != nil || n.alone()):
-		// A founder writes the cluster's id down only once its log is there. To found the same cluster once
-		// more, as the same server, could undo what it has voted for (replication.md 4.7, I24).
+		// An initial voter records the cluster ID only after its Raft log exists. Bootstrapping the same cluster again
+		// as the same server could undo its earlier votes (replication.md 4.7, I24).
 		return Formation{}, fmt.Errorf("%w of cluster %s", ErrLogLost, n.o.ClusterID)
 	case n.o.HasState, given == nil && !n.o.ClusterID.IsZero():
 		return Formation{ClusterID: n.o.ClusterID}, nil
@@ -98,7 +99,7 @@ func (n *Node) form(ctx context.Context) (Formation, error) {
 	}
 }
 
-// alone tells whether this node is to be a cluster of one: nobody else is expected or to be joined.
+// alone reports whether this node is configured as a single-node cluster: it neither expects nor joins other nodes.
 func (n *Node) alone() bool {
 	others := slices.DeleteFunc(slices.Clone(n.o.Join), func(a string) bool { return a == n.gossip.address() })
 	return n.o.BootstrapExpect == 1 && len(others) == 0
@@ -139,7 +140,7 @@ func (n *Node) newFoundation(others []member) (*foundation, error) {
 	return f, nil
 }
 
-// formStep does what is possible now; done says that the formation is known.
+// formStep makes whatever progress is possible now. done reports that the formation is known.
 func (n *Node) formStep(ctx context.Context, w *formWait) (f Formation, done bool, err error) {
 	if err := n.refusal(); err != nil {
 		return f, false, err
@@ -191,8 +192,8 @@ func (n *Node) formStep(ctx context.Context, w *formWait) (f Formation, done boo
 	return n.founded(list), true, nil
 }
 
-// candidates are the others that wait for as many founders as this node, lowest first. One that is pledged
-// counts: it may be released, and says no itself if not.
+// candidates returns the other nodes that expect as many initial voters as this node, lowest first. A node that has
+// already voted is included: its vote may be released, and otherwise it rejects the request itself.
 func (n *Node) candidates(members []member) []member {
 	return slices.DeleteFunc(members, func(m member) bool {
 		return m.standing == standingFormed || m.expect != n.o.BootstrapExpect
@@ -222,8 +223,8 @@ func (n *Node) formed(ctx context.Context, members []member) (uuid.ID, error) {
 	return id, nil
 }
 
-// attempt asks all other founders for their word, and founds the cluster if it gets it from all. failure says
-// why it did not; the next attempt may.
+// attempt requests the votes of all other initial voters, and bootstraps the cluster if it gets all of them. Otherwise
+// failure gives the reason, and a later attempt may succeed.
 func (n *Node) attempt(ctx context.Context, f *foundation) (founded bool, failure, err error) {
 	if began, err := n.bootstrapVotes.propose(ctx, f); err != nil || !began {
 		return false, nil, err
@@ -253,8 +254,8 @@ func (n *Node) attempt(ctx context.Context, f *foundation) (founded bool, failur
 	return founded, nil, err
 }
 
-// resolve finds out whether the list that this node is pledged to was founded. It releases the pledge if
-// the proposer has abandoned it.
+// resolve finds out whether the list that this node voted for was committed. It releases the vote if the proposer
+// abandoned the attempt.
 func (n *Node) resolve(ctx context.Context, f *foundation, members []member) (founded bool, err error) {
 	if f.proposer().identity == n.self {
 		return true, nil
@@ -280,7 +281,7 @@ func (n *Node) resolve(ctx context.Context, f *foundation, members []member) (fo
 	return answer[0] == outcomeFounded, nil
 }
 
-// reach is where a founder is now: its address may have changed since the list was made.
+// reach returns an initial voter's current address, which may have changed since the list was made.
 func (n *Node) reach(x founder) string {
 	if address, ok := n.gossip.find(x.identity); ok {
 		return address
@@ -306,13 +307,13 @@ func (n *Node) serveBootstrapVote(ctx context.Context, body []byte) ([]byte, err
 
 func (n *Node) serveOutcome(ctx context.Context, body []byte) ([]byte, error) {
 	if len(body) != 16+identityBytes || readIdentity(body[16:]) != n.self {
-		return nil, fmt.Errorf("%w: this is %s", ErrRefused, n.self) // somebody else has this address now
+		return nil, fmt.Errorf("%w: this is %s", ErrRefused, n.self) // the request was meant for an earlier node at this address
 	}
 	outcome, err := n.bootstrapVotes.outcome(ctx, uuid.ID(body[:16]))
 	return []byte{outcome}, err
 }
 
-// refuse keeps why this node must stay outside, for Open and Form to return.
+// refuse records why this node cannot join, for Open and Form to return.
 func (n *Node) refuse(err error) { n.refused.CompareAndSwap(nil, &err) }
 
 func (n *Node) refusal() error {
@@ -322,7 +323,7 @@ func (n *Node) refusal() error {
 	return nil
 }
 
-// formWait remembers between the steps of Form what was seen and said.
+// formWait remembers what Form has seen and logged between steps.
 type formWait struct {
 	node  *Node
 	seen  []member
@@ -331,7 +332,7 @@ type formWait struct {
 	said  time.Time
 }
 
-// unchanged tells whether the candidates have been the same for long enough.
+// unchanged reports whether the set of candidates has been stable for long enough.
 func (w *formWait) unchanged(candidates []member) bool {
 	now := w.node.o.Now()
 	same := slices.EqualFunc(w.seen, candidates, func(a, b member) bool { return a.identity == b.identity })
@@ -341,7 +342,7 @@ func (w *formWait) unchanged(candidates []member) bool {
 	return now.Sub(w.since) >= formUnchanged
 }
 
-// report logs what is waited for, when that is news and from time to time.
+// report logs what the node is waiting for, whenever that changes and periodically.
 func (w *formWait) report(text string) {
 	now := w.node.o.Now()
 	if text == w.text && now.Sub(w.said) < formReport {

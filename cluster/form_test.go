@@ -153,7 +153,7 @@ func TestMoreNodesThanFounders(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		join = []string{h.GossipAddress()} // a chain: nobody knows all from the start
+		join = []string{h.GossipAddress()} // a chain: no node knows all the others at the start
 		hosts = append(hosts, h)
 	}
 	formed := make(chan Formation, len(hosts))

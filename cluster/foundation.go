@@ -10,9 +10,9 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// foundation is a cluster that is to be: its id and who founds it, sorted. The first founder proposes it.
-// A cluster id is drawn for each attempt, so it names the attempt too: two foundations with the same id are
-// the same.
+// foundation is a proposed cluster: its ID and its sorted initial voters, the first of which is the proposer. Each
+// attempt generates a random cluster ID, so the ID also identifies the attempt: two foundations with the same ID are
+// equal.
 type foundation struct {
 	clusterID uuid.ID
 	founders  []founder
@@ -22,7 +22,7 @@ type foundation struct {
 // Restore names the backup from which a new cluster starts. The zero value is none.
 type Restore struct {
 	Point string // at most 255 bytes
-	At    int64  // the proposer's time in ms since the epoch, so that all founders compute the same metadata
+	At    int64  // the proposer's time in Unix ms, so that all initial voters compute the same metadata
 }
 
 type founder struct {
@@ -36,7 +36,7 @@ func (f *foundation) holds(id identity) bool {
 	return slices.ContainsFunc(f.founders, func(x founder) bool { return x.identity == id })
 }
 
-// servers are the founders as the Raft group's first voters.
+// servers returns the initial voters as Raft servers.
 func (f *foundation) servers() []raftmeta.Server {
 	var list []raftmeta.Server
 	for _, x := range f.founders {
@@ -56,10 +56,10 @@ var (
 	castagnoli    = crc32.MakeTable(crc32.Castagnoli)
 )
 
-// append encodes a foundation, for a request and for the file alike: version, cluster id [16], founders
-// uint8, of each node id int32, directory id [16], length of the address uvarint and the address, and at
-// the end a CRC-32C of what comes before. Version 2 has the restore before that: its point like an address, and its time
-// int64.
+// append encodes a foundation, for both requests and the file: version, cluster ID [16], number of initial voters
+// uint8, then for each voter its node ID int32, directory ID [16], address length uvarint and address, and finally a
+// CRC-32C of all preceding bytes. Version 2 adds the restore before the CRC: its point, encoded like an address, and
+// its time int64.
 func (f *foundation) append(dst []byte) []byte {
 	start := len(dst)
 	dst = append(append(dst, foundationVersion), f.clusterID[:]...)

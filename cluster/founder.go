@@ -7,8 +7,9 @@ import (
 	"github.com/chronik-stream/chronik/internal/vfs"
 )
 
-// FounderOf tells from the pledge in a data directory who it is, for a node that cannot trust what else it wrote down of
-// that: the pledge has a checksum. It is known if the directory has helped to found a cluster, alone or as node nodeID.
+// FounderOf reads a node's identity from the bootstrap vote in its data directory. The vote has a checksum, so it helps
+// a node that cannot trust its other identity files. known is true if the directory took part in bootstrapping a
+// cluster, alone or as node nodeID.
 func FounderOf(fsys vfs.FS, dataDir string, nodeID int32) (node int32, directory, cluster uuid.ID, known bool) {
 	data, err := vfs.ReadFile(fsys, filepath.Join(dataDir, bootstrapVoteFile), maxBootstrapVoteFile)
 	if err != nil {

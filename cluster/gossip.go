@@ -15,11 +15,11 @@ import (
 	"github.com/chronik-stream/chronik/internal/uuid"
 )
 
-// gossip tells nodes of each other, and no more: it fences, elects and removes nobody (replication.md 4.9).
-// memberlist calls its Notify methods under its own lock, so they only write down what they heard.
+// gossip is used only for discovery: it never fences, elects or removes a node (replication.md 4.9). memberlist calls
+// the Notify methods while holding its own lock, so they only record the event.
 type gossip struct {
 	list    *memberlist.Memberlist
-	telling sync.Mutex // held while memberlist takes over what this node says: it stands no two at once
+	telling sync.Mutex // held while memberlist updates this node's metadata, which is not safe concurrently
 	logger  *slog.Logger
 	metrics *metrics
 
@@ -27,8 +27,8 @@ type gossip struct {
 	self     member
 	runs     map[string]member // of others, that are alive; by name
 	lost     map[int32]string  // gossip addresses of nodes that went silent, to be looked for again
-	taken    *member           // somebody else who runs under this node's id
-	foreign  *member           // somebody of another cluster, among those that were to be joined
+	taken    *member           // another node that runs with this node's ID
+	foreign  *member           // a node of another cluster, found among the join addresses
 	stale    map[uuid.ID]bool  // directories that others believe alive under this node's id, and are not
 	shunned  map[identity]bool // have been reported in the log
 	news     chan struct{}     // closed when members change
@@ -76,7 +76,7 @@ func openGossip(o *Options, self member, m *metrics) (*gossip, error) {
 	config.SecretKey = o.GossipKey
 	config.Logger = logger
 	config.Delegate, config.Events, config.Merge, config.Alive = g, g, g, g
-	// A handful of nodes on one network: look often, and tell everybody at once.
+	// A cluster is a few nodes on one network, so probe often and gossip to all of them at once.
 	config.ProbeInterval, config.ProbeTimeout = 500*time.Millisecond, 300*time.Millisecond
 	config.SuspicionMaxTimeoutMult = 2
 	config.GossipInterval, config.GossipNodes = 100*time.Millisecond, 4
@@ -89,8 +89,8 @@ func openGossip(o *Options, self member, m *metrics) (*gossip, error) {
 	return g, nil
 }
 
-// advertiseGossip resolves an advertised address, which memberlist wants as an IP. Port 0, or no address,
-// stands for what is listened on.
+// advertiseGossip resolves an advertised address to the IP that memberlist requires. Port 0 or an empty address
+// defaults to the listener's.
 func advertiseGossip(address string, bound int) (string, int, error) {
 	if address == "" {
 		return "", bound, nil
@@ -112,7 +112,7 @@ func advertiseGossip(address string, bound int) (string, int, error) {
 // address is where others send to.
 func (g *gossip) address() string { return g.list.LocalNode().Address() }
 
-// view is who is known to be alive, by node id, this node left out. news is closed when that changes.
+// view returns the other nodes that are known to be alive, by node ID. news is closed when that changes.
 func (g *gossip) view() (members []member, news <-chan struct{}) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -130,7 +130,7 @@ func (g *gossip) latestLocked() map[int32]member {
 	return latest
 }
 
-// find is where a node was last heard of.
+// find returns a node's last known address.
 func (g *gossip) find(id identity) (address string, ok bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -138,7 +138,7 @@ func (g *gossip) find(id identity) (address string, ok bool) {
 	return m.peerAddress, ok && m.directory == id.directory
 }
 
-// tell changes what this node says of itself.
+// tell changes the metadata that this node gossips about itself.
 func (g *gossip) tell(change func(*member)) {
 	g.mu.Lock()
 	old := g.self
@@ -154,7 +154,8 @@ func (g *gossip) tell(change func(*member)) {
 	}
 }
 
-// leave says goodbye, so that nobody wonders. It may be called more than once.
+// leave announces that this node is leaving, so that the others do not suspect a failure. It may be called more than
+// once.
 func (g *gossip) leave(timeout time.Duration) error {
 	g.mu.Lock()
 	again := g.departed
@@ -218,7 +219,7 @@ func (g *gossip) shunLocked(m member, what string) {
 	g.logger.Warn(what, "node", m.node, "directory", m.directory, "cluster", m.clusterID, "peer", m.peerAddress)
 }
 
-// memberOf reads what a run says of itself, which its name must agree with.
+// memberOf decodes the metadata that an incarnation gossips, which must match its name.
 func memberOf(node *memberlist.Node) (member, error) {
 	m, err := readMember(node.Meta)
 	if err != nil {
@@ -230,8 +231,8 @@ func memberOf(node *memberlist.Node) (member, error) {
 	return m, nil
 }
 
-// NotifyMerge implements memberlist.MergeDelegate: it is asked on both sides when a node joins, and hears
-// the newcomer about the members or the members about the newcomer. Whoever is told no stays outside.
+// NotifyMerge implements memberlist.MergeDelegate. It is called on both sides of a join: on the existing member with
+// the new node, and on the new node with the existing members. An error rejects the join.
 func (g *gossip) NotifyMerge(nodes []*memberlist.Node) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -278,7 +279,7 @@ func (g *gossip) heard(node *memberlist.Node, what string) {
 	g.changedLocked()
 }
 
-// NotifyLeave implements memberlist.EventDelegate: a run said goodbye, or went silent.
+// NotifyLeave implements memberlist.EventDelegate: an incarnation left or stopped responding.
 func (g *gossip) NotifyLeave(node *memberlist.Node) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

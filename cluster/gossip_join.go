@@ -12,10 +12,10 @@ import (
 const (
 	joinBackoff    = 200 * time.Millisecond
 	maxJoinBackoff = 5 * time.Second
-	// rejoinInterval is how often members that went silent, and addresses of Join that nobody answers
-	// from, are looked for again: after a partition each side has given up on the other.
+	// rejoinInterval is how often to retry members that went silent and Join addresses that do not respond. After a
+	// network partition, each side has given up on the other.
 	rejoinInterval = 5 * time.Second
-	// firstJoin is how long Open waits to learn whether somebody objects to this node.
+	// firstJoin is how long Open waits to learn whether another node rejects this one.
 	firstJoin = 3 * time.Second
 )
 
@@ -46,7 +46,7 @@ func (n *Node) keepJoined(ctx context.Context, first chan<- error) {
 	}
 }
 
-// reportJoin logs how the search goes when that is news, and returns what it said.
+// reportJoin logs the status of the search for other nodes if it has changed, and returns that status.
 func (n *Node) reportJoin(said string, err error) string {
 	now := ""
 	switch {
@@ -65,7 +65,8 @@ func (n *Node) reportJoin(said string, err error) string {
 	return now
 }
 
-// joinOnce calls everybody who is not heard of at present. A refusal for good is kept for refusal.
+// joinOnce tries to join every address that is currently missing from gossip. A permanent rejection is recorded, and
+// refusal returns it.
 func (n *Node) joinOnce(ctx context.Context) error {
 	var errs []error
 	for _, address := range n.gossip.missing(n.o.Join) {
@@ -96,8 +97,8 @@ func (g *gossip) missing(join []string) []string {
 	return slices.DeleteFunc(addresses, func(a string) bool { return here[a] })
 }
 
-// judgeJoin finds out what a failed join means. Gossip may remember a node that is no more, so who is said
-// to run under this node's id is asked on its peer port: a wiped node must be able to come back.
+// judgeJoin interprets a failed join. Gossip may remember a node that no longer exists, so a node that reportedly has
+// this node's ID is checked on its peer port. Otherwise a wiped node could not return.
 func (n *Node) judgeJoin(ctx context.Context, err error) error {
 	taken, foreign := n.gossip.objections()
 	switch {
@@ -126,7 +127,7 @@ func (g *gossip) objections() (taken, foreign *member) {
 	return taken, foreign
 }
 
-// bury remembers that a directory under this node's id is not alive, whatever others say.
+// bury records that another directory with this node's ID is dead, regardless of what gossip reports.
 func (g *gossip) bury(m member) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -8,9 +8,9 @@ import (
 	"time"
 )
 
-// gossipLog brings memberlist's lines to slog. What an operator must know of members is logged by gossip
-// itself; of the library's own lines only errors are news, and those not more than one in errorPause, for
-// it writes one per lost packet.
+// gossipLog forwards memberlist's log lines to slog. gossip itself logs what an operator needs to know about members.
+// Of the library's lines only errors matter, and at most one per errorPause, because it writes one for every lost
+// packet.
 type gossipLog struct {
 	to *slog.Logger
 

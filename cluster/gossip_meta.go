@@ -8,7 +8,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/uuid"
 )
 
-// standing is how far a node is on its way into a cluster, as it tells the others by gossip.
+// standing is a node's progress toward joining a cluster, which it publishes by gossip.
 type standing uint8
 
 const (
@@ -17,8 +17,9 @@ const (
 	standingFormed                 // belongs to a cluster
 )
 
-// member is what a run of a node tells of itself by gossip. Each run goes by a name of its own: memberlist
-// would not let a node come back at another address before its last run counts as dead, some seconds later.
+// member is the metadata that one incarnation of a node gossips about itself. Each incarnation has its own name,
+// because memberlist would not let a node return at another address until its previous incarnation is declared dead,
+// several seconds later.
 type member struct {
 	identity
 	run         uint64 // when it started, by its clock; of two runs of a node the later is believed

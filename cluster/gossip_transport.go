@@ -14,7 +14,7 @@ import (
 // GossipTransport is how gossip travels: single packets, and connections.
 type GossipTransport = memberlist.NodeAwareTransport
 
-// gossipTransport is memberlist's own, but for calls that come from the address it listens on; see
+// gossipTransport is memberlist's transport, except that outgoing connections originate from the listen address. See
 // Peers.dialer.
 type gossipTransport struct {
 	*memberlist.NetTransport
@@ -61,8 +61,8 @@ func openGossipTransport(host string, port int, logger *log.Logger) (*gossipTran
 // maxStreams bounds the open TCP connections to the gossip port. An exchange takes milliseconds.
 const maxStreams = 32
 
-// forward hands connections to memberlist, which sets no limit on them, until Shutdown. memberlist does not say when it
-// has closed one, so each is closed, perhaps again, once maxStreams newer ones have come.
+// forward hands connections to memberlist until Shutdown. memberlist neither limits them nor reports when it closes
+// one, so forward closes each one, perhaps a second time, once maxStreams newer ones have arrived.
 func (t *gossipTransport) forward() {
 	var open pendingConns
 	for {

@@ -14,20 +14,20 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// brokerState is what this node's heartbeats say of its broker.
+// brokerState is the state of the broker that this node's heartbeats report.
 type brokerState struct {
 	contact atomic.Pointer[time.Time] // last contact with a Raft leader; nil before Run
-	leased  atomic.Pointer[time.Time] // when the last heartbeat was sent that another node answered as the controller; see Leased
+	leased  atomic.Pointer[time.Time] // send time of the last heartbeat that a remote controller acknowledged; see Leased
 	known   atomic.Pointer[time.Time] // see current; nil for never
 
-	learning atomic.Pointer[knowledge] // what is to be applied for known to be later; nil for nothing
+	learning atomic.Pointer[knowledge] // the index to apply before known advances; nil if none
 
 	mu       sync.Mutex // guards the fields below
 	epoch    int64      // of the registration, -1 before
 	loaded   bool
 	unwell   string
 	leaving  bool
-	patient  bool          // it leaves when it is its turn
+	patient  bool          // it waits for a shutdown permit before leaving
 	released chan struct{} // closed when the controller lets this broker stop
 	free     bool          // released is closed
 	kick     chan struct{} // holds a token when a heartbeat is due at once
@@ -52,13 +52,13 @@ func (b *brokerState) beatNow() {
 	}
 }
 
-// SetBroker says under which broker epoch this run is registered: heartbeats begin.
+// SetBroker sets the broker epoch with which this incarnation registered, and starts the heartbeats.
 func (n *Node) SetBroker(epoch int64) { n.broker.change(func() { n.broker.epoch = epoch }) }
 
-// SetLoaded says that the logs are loaded: heartbeats stop asking to stay fenced.
+// SetLoaded records that the logs are loaded, so heartbeats stop asking to stay fenced.
 func (n *Node) SetLoaded() { n.broker.change(func() { n.broker.loaded = true }) }
 
-// Unwell says why this broker should be fenced although it is alive, or with "" that it is well again
+// Unwell sets the reason why this broker should be fenced although it is alive. An empty reason marks it healthy again
 // (replication.md 5.4).
 func (n *Node) Unwell(reason string) {
 	n.broker.change(func() {
@@ -69,10 +69,10 @@ func (n *Node) Unwell(reason string) {
 	})
 }
 
-// auditTag is the tagged field of a heartbeat that carries the sender's last fingerprint: log index uint64,
-// hash [32]. divergedTag in the answer, with no content, says that the sender's state differs from what the
-// others agree on; indexTag carries the log index uint64 that the controller has applied. patientTag in a heartbeat,
-// with no content, says that its sender waits for its turn to shut down. Kafka's own tags are far below.
+// Private tagged fields of heartbeats, numbered far above Kafka's own. In a request, auditTag carries the sender's last
+// fingerprint (log index uint64, hash [32]), and the empty patientTag means that the sender is waiting for a shutdown
+// permit. In a response, the empty divergedTag means that the sender's state differs from the majority's, and indexTag
+// carries the log index uint64 that the controller has applied.
 const (
 	auditTag    = 10_000
 	patientTag  = 10_001
@@ -135,7 +135,7 @@ func (n *Node) touchedAt(at time.Time) {
 	}
 }
 
-// watchContact notes when Raft itself heard from a leader, or leads.
+// watchContact records when Raft last had contact with a leader, or was the leader itself.
 func (n *Node) watchContact(meta *raftmeta.Node) {
 	if last := meta.LastContact(); !last.IsZero() {
 		n.touchedAt(n.o.Now().Add(-time.Since(last)))
@@ -170,7 +170,7 @@ func (n *Node) beat(ctx context.Context) error {
 	}
 }
 
-// reportBeat counts a heartbeat, logs when the outcome is news, and returns what it said.
+// reportBeat counts a heartbeat, logs its outcome if that has changed, and returns the outcome's text.
 func (n *Node) reportBeat(ctx context.Context, said string, err error) string {
 	if err == nil {
 		n.metrics.heartbeats.WithLabelValues("answered").Inc()
@@ -195,12 +195,12 @@ func (n *Node) sendHeartbeat(ctx context.Context, meta *raftmeta.Node, to *Link,
 	if !ok {
 		return to, errors.New("the Raft group has no leader")
 	}
-	ctx, cancel := context.WithTimeout(ctx, n.o.SessionTimeout/2) // one lost answer must not cost the session
+	ctx, cancel := context.WithTimeout(ctx, n.o.SessionTimeout/2) // one lost response must not cost the session
 	defer cancel()
 	if leader.ID == meta.ServerID() {
 		sent := n.o.Now()
 		answer := n.controller.heartbeat(req)
-		if err := meta.ConfirmLead(ctx); err != nil { // then what this node tells itself proves nothing (I18)
+		if err := meta.ConfirmLead(ctx); err != nil { // without leadership, its response to itself proves nothing (I18)
 			return to, err
 		}
 		return to, n.heartbeatAnswer(answer, sent)
@@ -221,7 +221,7 @@ func (n *Node) sendHeartbeat(ctx context.Context, meta *raftmeta.Node, to *Link,
 	return to, n.heartbeatAnswer(answer, sent)
 }
 
-// heartbeatAnswer does what the controller says.
+// heartbeatAnswer acts on the controller's response to a heartbeat.
 func (n *Node) heartbeatAnswer(resp *kmsg.BrokerHeartbeatResponse, sent time.Time) error {
 	err := kerr.ErrorForCode(resp.ErrorCode)
 	switch {
@@ -242,8 +242,8 @@ func (n *Node) heartbeatAnswer(resp *kmsg.BrokerHeartbeatResponse, sent time.Tim
 			heard.index, _, _ = readUint64(value)
 		}
 	})
-	if heard.index > 0 { // else the controller did not say how far it is, and this node cannot know as much
-		n.current() // makes room, if what was heard before is applied
+	if heard.index > 0 { // without the controller's index, this node cannot know that it is current
+		n.current() // frees the slot if the previous index has been applied
 		n.learn(heard)
 	}
 	if resp.ShouldShutdown {
@@ -261,9 +261,9 @@ func (n *Node) heartbeatAnswer(resp *kmsg.BrokerHeartbeatResponse, sent time.Tim
 var errDiverged = errors.New("the metadata of this node differ from what the other nodes agree on: " +
 	"move its data directory aside and replace the node (docs/recovery.md)")
 
-// Leave is the orderly goodbye (replication.md 5.6). It returns when the controller lets the broker stop, or
-// with ctx's error when that takes longer. Run must be running. In either case others hear by gossip that
-// this node leaves, and a Raft leadership is handed on.
+// Leave performs a graceful shutdown (replication.md 5.6). It returns when the controller allows the broker to stop, or
+// with ctx's error if that takes too long. Run must be running. In either case the node announces by gossip that it is
+// leaving, and transfers Raft leadership if it has it.
 func (n *Node) Leave(ctx context.Context) error {
 	n.broker.mu.Lock()
 	registered, released := n.broker.epoch >= 0, n.broker.released

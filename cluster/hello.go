@@ -12,11 +12,11 @@ import (
 	"github.com/chronik-stream/chronik/internal/uuid"
 )
 
-// Every connection on the peer port begins with a hello in each direction. It says which cluster and which
-// node is at either end, and for Raft also whom the caller means: an address can change hands, and a voter
-// must never answer for the one that lived there before (I24).
+// Every connection on the peer port begins with a hello in each direction. It identifies the cluster and the node at
+// each end, and for Raft also the intended recipient: an address can be reused, and a voter must never respond in place
+// of the address's previous owner (I24).
 //
-//	hello   kind, version, cluster id [16], from: node int32, directory [16], to: the same, zero for whoever it is
+//	hello   kind, version, cluster id [16], from: node int32, directory [16], to: the same, or zero for any node
 //	answer  code, cluster id [16], node int32, directory [16]
 const (
 	helloVersion  = 1
@@ -25,7 +25,7 @@ const (
 	answerBytes   = 1 + 16 + identityBytes
 )
 
-// Answers to a hello.
+// Response codes for a hello.
 const (
 	helloOK byte = iota
 	helloOtherCluster
@@ -34,7 +34,7 @@ const (
 	helloNotFormed
 )
 
-// What a hello can be refused with.
+// Errors with which a hello can be rejected.
 var (
 	// ErrOtherCluster means that a node belongs to another cluster and will have nothing to do with this one.
 	ErrOtherCluster = errors.New("the node at the other end belongs to another cluster")
@@ -62,9 +62,9 @@ func (h *hello) append(dst []byte) []byte {
 	return appendIdentity(appendIdentity(dst, h.from), h.to)
 }
 
-// judge says what a hello is answered with, by a node that is own of cluster clusterID. A node that has
-// no cluster yet talks only to others that have none; one that has a cluster listens to those, for they
-// may want to join, but Raft and relays are for members.
+// judge chooses the response to a hello for the node own in cluster clusterID. A node without a cluster talks only to
+// other nodes without one. A node with a cluster also accepts those, since they may want to join, but only members may
+// use Raft and relays.
 func (h *hello) judge(version byte, clusterID uuid.ID, own identity) (byte, error) {
 	raft := h.kind == kindRaft
 	membersOnly := raft || h.kind == kindRelay
@@ -81,7 +81,7 @@ func (h *hello) judge(version byte, clusterID uuid.ID, own identity) (byte, erro
 	return helloOK, nil
 }
 
-// hello reads a caller's hello and answers it.
+// hello reads a caller's hello and responds to it.
 func (p *Peers) hello(conn net.Conn) (kind byte, err error) {
 	if err := conn.SetDeadline(time.Now().Add(helloTimeout)); err != nil {
 		return 0, err
@@ -91,7 +91,7 @@ func (p *Peers) hello(conn net.Conn) (kind byte, err error) {
 		return 0, fmt.Errorf("read hello: %w", err)
 	}
 	if in[0] == tlsport.Handshake {
-		_, _ = conn.Write([]byte("no TLS")) // not a TLS record, which tells the caller
+		_, _ = conn.Write([]byte("no TLS")) // not a TLS record, so the caller learns that TLS is off
 		return 0, errNoPeerTLS
 	}
 	h := hello{
@@ -110,13 +110,13 @@ func (p *Peers) hello(conn net.Conn) (kind byte, err error) {
 	return h.kind, conn.SetDeadline(time.Time{})
 }
 
-// introduction is what the other end of a connection said of itself.
+// introduction is how the other end of a connection identified itself.
 type introduction struct {
 	identity
 	clusterID uuid.ID
 }
 
-// sayHello is the caller's part. The introduction is also returned with a refusal.
+// sayHello performs the caller's side of the hello. It returns the introduction even if the hello is rejected.
 func (p *Peers) sayHello(conn net.Conn, deadline time.Time, kind byte, to identity) (introduction, error) {
 	if err := conn.SetDeadline(deadline); err != nil {
 		return introduction{}, err

@@ -8,8 +8,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/uuid"
 )
 
-// identity is who a node is: the broker id that the operator gave it, and the data directory that it runs
-// on. A node with a new directory is somebody else: what the old one knew and promised is not there.
+// identity identifies a node by the broker ID that the operator assigned and by its data directory. A node with a new
+// directory is a different node, because it lacks the old one's data and votes.
 type identity struct {
 	node      int32
 	directory uuid.ID

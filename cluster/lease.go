@@ -6,14 +6,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Leased tells whether the controller can hardly have given to others what this broker has: it answered a
-// heartbeat that was sent less than SessionTimeout ago, and it fences for silence no earlier than that after
-// it heard the last one. A successor starts all sessions afresh, later still.
+// Leased reports whether the controller is very unlikely to have reassigned this broker's roles. The controller
+// acknowledged a heartbeat that was sent less than SessionTimeout ago, and it fences a silent broker no sooner than
+// SessionTimeout after its last heartbeat. A new controller restarts all sessions, which ends them even later.
 //
-// It is for reads whose answer must not be outdated, by a broker that is cut off or was paused and does not
-// know yet that others have taken over. Nothing that is written may depend on it: clocks may run at
-// different rates, and an operator may move things at any time. Epochs decide who is right, this bounds for
-// how long somebody can be wrong and not know (replication.md 1, 5.5).
+// The lease guards reads that must not be stale on a broker that is partitioned or was paused, and does not yet know
+// that other brokers have taken over. No write may depend on it: clocks may run at different rates, and an operator may
+// move things at any time. Epochs ensure correctness; the lease only bounds how long a broker can be out of date
+// without knowing it (replication.md 1, 5.5).
 //
 // The controller has the lease while most voters have recently accepted it as their leader. Raft's own state is not
 // enough, because a paused controller is still the leader by that when it resumes.
@@ -25,7 +25,7 @@ func (n *Node) Leased() bool {
 	return sent != nil && n.o.Now().Sub(*sent) < n.o.SessionTimeout
 }
 
-// renew takes the controller's answer to a heartbeat that was sent at a time for what it says of the lease.
+// renew updates the lease from the controller's response to the heartbeat sent at the given time.
 func (b *brokerState) renew(sent time.Time, resp *kmsg.BrokerHeartbeatResponse) {
 	switch {
 	case resp.ErrorCode != 0:

@@ -6,9 +6,9 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// liveness is the controller's judgement of who is alive (replication.md 5.3, 5.6). It has no clock and no
-// goroutine: it is told what was heard, and asked what follows. A new controller starts a new one, so every
-// session starts afresh with it, except that of its predecessor (4.4).
+// liveness is the controller's view of which brokers are alive (replication.md 5.3, 5.6). It has no clock and no
+// goroutine: the caller feeds it heartbeats and asks for the resulting actions. A new controller starts with a new
+// liveness, so every session restarts, except that of the previous controller (4.4).
 type liveness struct {
 	timeout  time.Duration // SessionTimeout
 	sessions map[int32]*session
@@ -33,7 +33,7 @@ func (p predecessor) sessionStart(broker int32, now time.Time, timeout time.Dura
 	return now.Add(-min(max(now.Sub(p.heard), 0), timeout/2))
 }
 
-// session is what is known of one registered run of a broker.
+// session is the state of one registered incarnation of a broker.
 type session struct {
 	epoch        int64
 	heard        time.Time // of the last heartbeat, or when the session began
@@ -41,15 +41,15 @@ type session struct {
 	applied      int64     // index of the metadata log that the broker has applied
 	wantFence    bool
 	wantShutdown bool
-	patient      bool // it waits for its turn to shut down
+	patient      bool // it is waiting for a shutdown permit
 	hasTurn      bool
 	refused      bool // its peer port refused a connection since the last heartbeat: the process is gone
 
 	stopping      time.Time // when it was first seen shutting down
-	shutdownIndex uint64    // of the metadata that say so
+	shutdownIndex uint64    // metadata index that shows the shutdown
 }
 
-// stopLimit is how long a broker that shuts down waits for the others to have heard of it.
+// stopLimit is how long a broker that is shutting down waits for the others to learn of it.
 const stopLimit = 5 * time.Second
 
 func newLiveness(timeout time.Duration) *liveness {
@@ -66,7 +66,7 @@ type sound struct {
 	patient      bool
 }
 
-// judgement is the answer to a heartbeat. Of stale and unknown at most one is set, and then nothing else.
+// judgement is the result of a heartbeat. At most one of stale and unknown is set, and then no other field is.
 type judgement struct {
 	unknown        bool // the broker has not registered
 	stale          bool // another run of it has
@@ -77,7 +77,7 @@ type judgement struct {
 	due            bool // something follows from it: step
 }
 
-// follow brings the sessions in line with who is registered.
+// follow updates the sessions to match the registered brokers.
 func (l *liveness) follow(im *raftmeta.Image, now time.Time) {
 	seen := 0
 	for b := range im.Brokers() {
@@ -104,7 +104,7 @@ func (l *liveness) follow(im *raftmeta.Image, now time.Time) {
 	}
 }
 
-// hear takes a heartbeat.
+// hear processes a heartbeat.
 func (l *liveness) hear(im *raftmeta.Image, in sound, now time.Time) judgement {
 	l.follow(im, now)
 	b, ok := im.Broker(in.broker)
@@ -125,7 +125,7 @@ func (l *liveness) hear(im *raftmeta.Image, in sound, now time.Time) judgement {
 	return judgement{fenced: b.State == raftmeta.Fenced, caughtUp: in.applied >= b.Epoch, due: due, shouldShutdown: letGo}
 }
 
-// refuse notes that a broker's peer port refused a connection. It reports whether that is news.
+// refuse records that a broker's peer port refused a connection. It reports whether that was not already known.
 func (l *liveness) refuse(broker int32, epoch int64) bool {
 	s := l.sessions[broker]
 	if s == nil || s.epoch != epoch || s.refused {
@@ -135,9 +135,9 @@ func (l *liveness) refuse(broker int32, epoch int64) bool {
 	return true
 }
 
-// mayStop tells whether a broker that wants to shut down may. What it still leads then, nobody else can
-// lead: the table handed the rest over when it began. The others should have heard, so that they do not
-// wait for it; but they cannot hold it for ever.
+// mayStop reports whether a broker that asked to shut down may stop now. By then it leads only partitions that no other
+// broker can lead, because the rest were handed over when the shutdown began. The other brokers should have learned of
+// the shutdown, so that they do not wait for this one, but they cannot delay it indefinitely.
 func (l *liveness) mayStop(im *raftmeta.Image, b *raftmeta.Broker, s *session, now time.Time) bool {
 	switch {
 	case b.State == raftmeta.Fenced:
@@ -158,15 +158,15 @@ func (l *liveness) mayStop(im *raftmeta.Image, b *raftmeta.Broker, s *session, n
 	return true
 }
 
-// action is a command that follows from who is alive.
+// action is a command that results from a change in broker liveness.
 type action struct {
 	broker  int32
 	command raftmeta.Command
 	reason  string
 }
 
-// step lists what follows at now. Until the table shows it, each step lists it again: proposing it twice
-// does no harm.
+// step returns the actions that are due at now. Each step repeats an action until the metadata image reflects it, since
+// proposing it twice is harmless.
 func (l *liveness) step(im *raftmeta.Image, now time.Time) []action {
 	l.forgive(now)
 	l.follow(im, now)
@@ -191,8 +191,8 @@ func (l *liveness) interval(im *raftmeta.Image, now time.Time) time.Duration {
 	return l.timeout / 8 // half of what forgive takes for a pause
 }
 
-// forgive does not count as silence the time in which nobody listened here: after a pause of this process,
-// the heartbeats of all others wait in its sockets (replication.md 12).
+// forgive excludes the time during which this process was paused from each broker's session timeout. After a pause, the
+// other brokers' heartbeats are still waiting in its sockets (replication.md 12).
 func (l *liveness) forgive(now time.Time) {
 	pause := now.Sub(l.looked)
 	first := l.looked.IsZero()
@@ -207,7 +207,7 @@ func (l *liveness) forgive(now time.Time) {
 	}
 }
 
-// verdict is what should become of a broker.
+// verdict decides which command, if any, a broker's state calls for.
 func (s *session) verdict(b *raftmeta.Broker, now time.Time, timeout time.Duration) (raftmeta.Command, string, bool) {
 	silent := now.Sub(s.heard) > timeout
 	fence := &raftmeta.FenceBroker{ID: b.ID, Epoch: b.Epoch}

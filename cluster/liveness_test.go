@@ -209,14 +209,15 @@ func TestNewControllerStartsAllSessionsAfresh(t *testing.T) {
 	s := newScript(t)
 	s.active(1)
 	s.expect("")
-	s.after(time.Hour) // while somebody else was the controller
+	s.after(time.Hour) // while another node was the controller
 	s.live = newLiveness(1200 * time.Millisecond)
 	s.expect("")
 	s.listen(1201 * time.Millisecond)
 	s.expect("1 FenceBroker silent")
 }
 
-// TestControllerPauseFencesNoBroker: it did not listen, and must not fence everybody for it.
+// TestControllerPauseFencesNoBroker checks that a paused controller does not fence brokers for heartbeats that it
+// failed to read.
 func TestControllerPauseFencesNoBroker(t *testing.T) {
 	s := newScript(t)
 	s.active(1)

@@ -15,7 +15,7 @@ import (
 const (
 	// healthInterval is how often the Raft leader asks every server how far its log goes.
 	healthInterval = time.Second
-	// healthTimeout bounds one such question; a server that does not answer by then is not well.
+	// healthTimeout bounds one health check. A server that does not respond in time is unhealthy.
 	healthTimeout = time.Second
 	// changeTimeout bounds one change of the Raft group.
 	changeTimeout = 10 * time.Second
@@ -53,7 +53,7 @@ func (t *term) keepMembers(ctx context.Context) {
 	}
 }
 
-// askHealth tells which servers keep up with this one.
+// askHealth reports which servers are keeping up with this one.
 func (n *Node) askHealth(ctx context.Context, meta *raftmeta.Node, members []raftmeta.Member) map[string]bool {
 	own := meta.Progress()
 	well := make([]bool, len(members))
@@ -65,7 +65,7 @@ func (n *Node) askHealth(ctx context.Context, meta *raftmeta.Node, members []raf
 			return nil
 		})
 	}
-	_ = asking.Wait() // nobody returns an error
+	_ = asking.Wait() // the goroutines never return an error
 	health := map[string]bool{}
 	for i, m := range members {
 		health[m.ID] = well[i]
@@ -94,7 +94,7 @@ func (n *Node) progressOf(ctx context.Context, s raftmeta.Server) (p raftmeta.Pr
 	return p, nil
 }
 
-// serveHealth says how far this server's log goes, if it is the server that is meant.
+// serveHealth returns the progress of this server's log, if it is the server that the request names.
 func (n *Node) serveHealth(_ context.Context, body []byte) ([]byte, error) {
 	meta := n.metadata()
 	if meta == nil || string(body) != meta.ServerID() {
@@ -104,8 +104,8 @@ func (n *Node) serveHealth(_ context.Context, body []byte) ([]byte, error) {
 	return appendUint64(appendUint64(nil, p.Term), p.LastIndex), nil
 }
 
-// changeVoter makes a change, if the group still is the one that it was decided for: a server may have been let in,
-// in the place of another, while this node asked who is well.
+// changeVoter applies a change if the Raft configuration is still the one that it was decided for. A server may have
+// replaced another during the health checks.
 func (n *Node) changeVoter(ctx context.Context, meta *raftmeta.Node, decidedFor []raftmeta.Member, change voterChange) {
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
@@ -167,8 +167,8 @@ func (n *Node) Join(ctx context.Context) error {
 	}
 }
 
-// joinGroup is one try. That its own log has this server in the group proves nothing before a leader is heard
-// from: it may have been removed meanwhile, and nobody would tell it.
+// joinGroup makes one attempt to join the Raft group. Until a leader is heard from, being a member according to the
+// local log proves nothing: this server may have been removed without being notified.
 func (n *Node) joinGroup(ctx context.Context, meta *raftmeta.Node) error {
 	own := raftmeta.Server{ID: meta.ServerID(), Address: n.peers.Address()}
 	members, err := meta.Members()
@@ -214,7 +214,8 @@ func (n *Node) whoToAsk(members []raftmeta.Member) []string {
 	return list
 }
 
-// The first byte of AddServer: whether who gets it may pass it on to the leader. Once is enough.
+// The first byte of AddServer specifies whether the recipient may forward the request to the leader. It is forwarded at
+// most once.
 const (
 	mustLead   byte = 0
 	mayForward byte = 1
@@ -245,8 +246,8 @@ func (n *Node) serveAddServer(ctx context.Context, body []byte) ([]byte, error) 
 	return n.Call(ctx, n.addressOf(leader), MethodAddServer, append([]byte{mustLead}, body[1:]...))
 }
 
-// noLeader says what the group waits for. It may wait for ever, and whoever starts a node on an empty directory then
-// sees nothing but that.
+// noLeader returns an error that explains what the Raft group is waiting for. The wait may never end, and this error is
+// all that an operator sees after starting a node on an empty directory.
 func (n *Node) noLeader(meta *raftmeta.Node) error {
 	members, err := meta.Members()
 	if err != nil {
@@ -256,8 +257,8 @@ func (n *Node) noLeader(meta *raftmeta.Node) error {
 		raftmeta.ErrNotLeader, voterIDs(members))
 }
 
-// addServer changes the Raft group, one server at a time. A node id is taken while the server that has it
-// answers; when it does not, its directory was replaced, and at the latest its address is free.
+// addServer changes the Raft group, one server at a time. A node ID is in use as long as the server that has it
+// responds. If it does not, its directory was replaced, or at least its address is free.
 func (n *Node) addServer(ctx context.Context, meta *raftmeta.Node, who identity, s raftmeta.Server) error {
 	select {
 	case n.changing <- struct{}{}:
@@ -291,7 +292,7 @@ func (n *Node) addServer(ctx context.Context, meta *raftmeta.Node, who identity,
 	return nil
 }
 
-// answers tells whether a server is still the one at its address.
+// answers reports whether a server is still the one at its address.
 func (n *Node) answers(ctx context.Context, s raftmeta.Server, id identity) bool {
 	met, _ := n.peers.introduce(ctx, n.addressOf(s))
 	return met.identity == id

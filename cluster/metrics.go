@@ -49,7 +49,7 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 	}
 }
 
-// showContact makes a metric of the last contact with a Raft leader, which each turn of beat notes.
+// showContact exports the time of the last contact with a Raft leader, which each iteration of beat records.
 func (n *Node) showContact() {
 	promauto.With(n.o.Registerer).NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "chronik_cluster_contact_age_seconds",

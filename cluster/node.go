@@ -16,10 +16,10 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// Node is this node among the others. Its life goes in this order: Open, Register what the broker answers,
-// serve Peers().Kafka() with APIs, Form, open the metadata node with what Form found, Attach it, Run, Join,
-// and once the broker has registered SetBroker and SetLoaded; then Leave and Close. All methods may be
-// called from any goroutine, but for Register.
+// Node is this node's membership in the cluster. Use it in this order: call Open, Register the broker's RPC handlers,
+// serve Peers().Kafka() with APIs, call Form, open the metadata node with Form's result, Attach it, then call Run and
+// Join. Once the broker has registered, call SetBroker and SetLoaded. To stop, call Leave and Close. All methods except
+// Register may be called from any goroutine.
 type Node struct {
 	o       Options
 	self    identity
@@ -45,9 +45,9 @@ type Node struct {
 	closing sync.Once
 }
 
-// Open listens on the peer port and for gossip, and looks for the others. It fails when one of them runs
-// under the same node id on another directory, or belongs to another cluster; if nobody answers at once the
-// search goes on, and Form fails instead.
+// Open listens on the peer and gossip ports and starts looking for other nodes. It fails if one of them has the same
+// node ID with a different directory, or belongs to another cluster. If no node responds right away, the search
+// continues in the background and Form returns such an error instead.
 func Open(o Options) (*Node, error) {
 	o = o.withDefaults()
 	if err := o.Validate(); err != nil {
@@ -113,7 +113,7 @@ func (n *Node) openGossip() error {
 	return err
 }
 
-// lookAround starts the search for the others, and waits for a moment whether anybody objects.
+// lookAround starts looking for other nodes, and waits briefly to see whether one of them rejects this node.
 func (n *Node) lookAround() error {
 	first := make(chan error, 1)
 	n.running.Go(func() { n.keepJoined(n.life, first) })
@@ -168,8 +168,8 @@ func (n *Node) Forward(ctx context.Context, leader raftmeta.Server, entry []byte
 	return raftmeta.Committed{Index: index, Term: term}, nil
 }
 
-// addressOf is where a server of the Raft group is now: where gossip heard of it, for its committed address
-// may be that of an earlier run.
+// addressOf returns the current address of a server in the Raft group. It prefers gossip, because the committed address
+// may be that of an earlier incarnation.
 func (n *Node) addressOf(s raftmeta.Server) string {
 	if id, err := parseServerID(s.ID); err == nil {
 		if address, ok := n.find(id); ok {
@@ -213,16 +213,16 @@ func (n *Node) Controller() int32 {
 	return brokerOf(leader.ID)
 }
 
-// Isolated tells whether this node has had no contact with a Raft leader for IsolationGrace. It then must
-// not serve what it leads any more (replication.md 5.5).
+// Isolated reports whether this node has had no contact with a Raft leader for IsolationGrace. It must then stop
+// serving the partitions that it leads (replication.md 5.5).
 func (n *Node) Isolated() bool { return n.outOfTouchFor(n.o.IsolationGrace) }
 
-// OutOfTouch tells whether this node has had no contact with a Raft leader for a whole session: the others have
-// fenced it by now, most likely, and lead what it led.
+// OutOfTouch reports whether this node has had no contact with a Raft leader for a whole session. By then it has most
+// likely been fenced, and other brokers lead its partitions.
 func (n *Node) OutOfTouch() bool { return n.outOfTouchFor(n.o.SessionTimeout) }
 
-// outOfTouchFor asks Raft before it says so: heartbeats notice a contact up to a session late when they still wait for a
-// controller that has died, and a new leader would be taken for one that is cut off.
+// outOfTouchFor checks with Raft before it returns true. Heartbeats that are still waiting for a dead controller can
+// notice a contact up to a session late, so a new leader could otherwise be considered partitioned.
 func (n *Node) outOfTouchFor(limit time.Duration) bool {
 	if n.broker.contact.Load() == nil {
 		return false // not started: nothing is served yet
@@ -258,7 +258,7 @@ func (n *Node) whileOpen(ctx context.Context) (context.Context, context.CancelFu
 	return ctx, func() { stop(); cancel() }
 }
 
-// Close ends the node: gossip, the peer port, and every call. It does not say goodbye; see Leave.
+// Close stops gossip, the peer port, and all calls. It does not notify the other nodes; see Leave.
 func (n *Node) Close() error {
 	var err error
 	n.closing.Do(func() {

@@ -26,10 +26,10 @@ type Options struct {
 	DirectoryID uuid.ID
 	// ClusterID is zero if the directory belongs to no cluster yet.
 	ClusterID uuid.ID
-	// HasState says that the Raft store of this directory holds something: it is never bootstrapped again.
+	// HasState means that this directory's Raft store is not empty, so it is never bootstrapped again.
 	HasState bool
 
-	// DataDir takes the pledge, one small file. Required.
+	// DataDir holds the bootstrap vote, one small file. Required.
 	DataDir string
 	// FS is where DataDir lies. Default the operating system's.
 	FS vfs.FS
@@ -38,7 +38,8 @@ type Options struct {
 	// connect, HOST:PORT; default the listener's address.
 	PeerListener  net.Listener
 	PeerAdvertise string
-	// MaxGreeting bounds the connections to the peer port that have not said hello yet. Default and at most 256.
+	// MaxGreeting bounds the connections to the peer port that have not yet sent a hello. The default and maximum is
+	// 256.
 	MaxGreeting int
 	// TLS is for both ends of a connection between nodes, which prove themselves to each other. Nil is
 	// plain TCP.
@@ -84,8 +85,9 @@ type Options struct {
 	// ComparisonTimeout is how long the controller waits after a crash for replicas that are down, before it elects a
 	// leader from the logs that it could compare. Default 30 s.
 	ComparisonTimeout time.Duration
-	// OperatorElects says of which topics a partition whose candidates all may have lost records is left to an
-	// operator. The controller's answer counts. Default none: it gives them leaders by itself.
+	// OperatorElects reports whether an operator must elect the leader of a topic's partition when all candidates may
+	// have lost records. Only the controller's result matters. By default the controller elects all such leaders
+	// itself.
 	OperatorElects func(t *raftmeta.Topic) bool
 	// Voters is how many servers vote in the Raft group at most; others only follow. It is odd. More
 	// survive more failures at once and make every decision slower. Default 5.
@@ -145,7 +147,7 @@ func (o *Options) Validate() error {
 	return nil
 }
 
-// withDefaults fills in what is zero.
+// withDefaults replaces zero fields with their defaults.
 func (o Options) withDefaults() Options {
 	setDefault(&o.FS, vfs.FS(vfs.OS{}))
 	setDefault(&o.GossipListen, "127.0.0.1:0")

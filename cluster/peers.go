@@ -18,7 +18,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/uuid"
 )
 
-// Kinds of connection on the peer port; the first byte of a connection tells which.
+// The kinds of connection on the peer port, identified by a connection's first byte.
 const (
 	kindRaft  byte = 'R' // the Raft library's own protocol
 	kindKafka byte = 'K' // Kafka's protocol, with the APIs that brokers use among themselves
@@ -28,12 +28,12 @@ const (
 const (
 	helloTimeout = 5 * time.Second
 	dialTimeout  = 2 * time.Second
-	// maxGreeting bounds the connections that have not said hello yet.
+	// maxGreeting bounds the connections that have not yet sent a hello.
 	maxGreeting = 256
 )
 
-// Peers is a node's peer port: one listener for Raft and for Kafka's protocol between brokers, and the
-// way to the peer ports of others. Nodes of different clusters refuse each other (replication.md 4.8).
+// Peers is a node's peer port: one listener for Raft and for the inter-broker Kafka protocol, plus the dialer for other
+// nodes' peer ports. Nodes of different clusters reject each other (replication.md 4.8).
 type Peers struct {
 	listener  net.Listener
 	advertise string
@@ -79,7 +79,7 @@ func newPeers(
 	return p
 }
 
-// SetClusterID says which cluster the node belongs to, from the moment on when it knows.
+// SetClusterID sets the cluster that the node belongs to, once that is known.
 func (p *Peers) SetClusterID(id uuid.ID) { p.clusterID.Store(&id) }
 
 // Address is where other nodes connect.
@@ -143,8 +143,8 @@ func (p *Peers) greet(accepted net.Conn) {
 	}
 }
 
-// dial opens a connection of one kind to another node's peer port: to the node that is meant, or with the
-// zero identity to whoever answers there.
+// dial opens a connection of the given kind to another node's peer port. It succeeds only if the intended node
+// responds; the zero identity accepts any node.
 func (p *Peers) dial(ctx context.Context, kind byte, address string, to identity) (net.Conn, introduction, error) {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
@@ -168,8 +168,8 @@ func (p *Peers) dial(ctx context.Context, kind byte, address string, to identity
 // dialFrom calls from the address that the node listens on, if it is a particular one: a host with several
 // addresses then shows the others the one by which they know this node.
 //
-// Each call looks its name up by itself. A net.Resolver would let it wait for a look-up that is under way, and one that began while the
-// node's container was down has gone to a server outside, which may take seconds or never answer.
+// Each call does its own name lookup. A shared net.Resolver would make it wait for a lookup in progress, and one that
+// began while the node's container was down goes to an external server, which may take seconds or never respond.
 func dialFrom(listening net.Addr, like *net.Resolver) func(ctx context.Context, network, address string) (net.Conn, error) {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		dialer := net.Dialer{Resolver: &net.Resolver{PreferGo: like.PreferGo, StrictErrors: like.StrictErrors, Dial: like.Dial}}
@@ -180,7 +180,7 @@ func dialFrom(listening net.Addr, like *net.Resolver) func(ctx context.Context, 
 	}
 }
 
-// introduce asks who answers at an address. What is known of it is also returned with a refusal.
+// introduce identifies the node at an address. It returns what it learned even if the hello is rejected.
 func (p *Peers) introduce(ctx context.Context, address string) (introduction, error) {
 	conn, met, err := p.dial(ctx, kindKafka, address, identity{})
 	if err != nil {
@@ -205,8 +205,8 @@ type advertised string
 func (advertised) Network() string  { return "tcp" }
 func (a advertised) String() string { return string(a) }
 
-// Dial implements raft.StreamLayer. raftmeta asks for HOST:PORT/SERVER-ID. The server is looked for where
-// it was last heard of, for its committed address may be that of an earlier run.
+// Dial implements raft.StreamLayer. raftmeta passes HOST:PORT/SERVER-ID. Dial uses the server's last known address,
+// because its committed address may be that of an earlier incarnation.
 func (s stream) Dial(target raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
@@ -227,8 +227,8 @@ func (s stream) Dial(target raft.ServerAddress, timeout time.Duration) (net.Conn
 	return s.p.library.add(conn), nil
 }
 
-// connSet closes connections for a library that forgets them: Raft's transport leaves those that it keeps
-// for later, and those that it reads from, to whoever made them.
+// connSet tracks connections so that they can be closed. Raft's transport closes neither its pooled connections nor the
+// ones that it reads from.
 type connSet struct {
 	mu     sync.Mutex // guards the fields below
 	open   map[*ownedConn]struct{}
@@ -254,7 +254,8 @@ func (s *connSet) add(conn net.Conn) net.Conn {
 	return owned
 }
 
-// Read reports the end of a connection that this side closed as an end, which to the library is no error.
+// Read reports a connection that this side closed as a normal end of input, which the library does not treat as an
+// error.
 func (c *ownedConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	if errors.Is(err, net.ErrClosed) {
@@ -293,7 +294,7 @@ func newAcceptQueue(addr net.Addr, shared <-chan struct{}) *acceptQueue {
 	return &acceptQueue{addr: addr, conns: make(chan net.Conn), shared: shared, closed: make(chan struct{})}
 }
 
-// offer hands a connection to Accept, and reports false if nobody takes it in time.
+// offer hands a connection to Accept, and reports false if it is not accepted in time.
 func (q *acceptQueue) offer(conn net.Conn) bool {
 	timer := time.NewTimer(helloTimeout)
 	defer timer.Stop()

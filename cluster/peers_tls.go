@@ -94,7 +94,7 @@ func (p *Peers) openTLS(ctx context.Context, address string) (net.Conn, error) {
 	}
 	secured := tls.Client(conn, config)
 	if err := secured.HandshakeContext(ctx); err != nil {
-		_ = conn.Close() // the handshake's error says more
+		_ = conn.Close() // the handshake's error is more useful
 		if _, notTLS := errors.AsType[tls.RecordHeaderError](err); notTLS {
 			err = errPlaintextPeer
 		}

@@ -18,9 +18,9 @@ const probePause = 100 * time.Millisecond
 // closes its connections one after the other, and its port is still open when the first of them is gone.
 const probeSoon = 5 * time.Millisecond
 
-// probe holds a connection to the peer port of one run of a broker, and does nothing with it: when the
-// process dies, its kernel closes the connection and refuses the next. Both together are death, and are
-// seen at once. Anything else, a lost packet or a paused process, is for the heartbeats to judge.
+// probe holds an idle connection to the peer port of one broker incarnation. When the process dies, its kernel closes
+// the connection and refuses the next one. Together these prove immediately that the process is dead. Heartbeats detect
+// all other failures, such as lost packets or a paused process.
 type probe struct {
 	epoch  int64
 	cancel context.CancelFunc
@@ -83,7 +83,7 @@ func (n *Node) holdConnection(ctx context.Context, broker int32) error {
 	since := time.Now()
 	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
 	defer stop()
-	_, _ = io.Copy(io.Discard, io.LimitReader(conn, 1)) // nobody sends anything; it returns when the connection ends
+	_, _ = io.Copy(io.Discard, io.LimitReader(conn, 1)) // no data is sent; this returns when the connection closes
 	_ = conn.Close()
 	if time.Since(since) < probePause {
 		return errProbe

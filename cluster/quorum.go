@@ -14,7 +14,7 @@ type QuorumServer struct {
 	Broker    int32
 	Directory uuid.ID
 	Voter     bool
-	LastIndex int64 // of its log; -1: it has not answered
+	LastIndex int64 // of its log; -1: it did not respond
 }
 
 // Quorum lists the servers of the Raft group, and asks each how far its log goes. Any node can: it needs no leader.
@@ -33,7 +33,7 @@ func (n *Node) Quorum(ctx context.Context) ([]QuorumServer, error) {
 			return nil
 		})
 	}
-	_ = asking.Wait() // nobody returns an error
+	_ = asking.Wait() // the goroutines never return an error
 	return servers, nil
 }
 

@@ -128,8 +128,8 @@ func furthest(replicas []int32, ends []logEnd) (broker int32, ok bool) {
 	return best.broker, true
 }
 
-// logEnds asks the replicas. It returns nil unless all suspected ones answer: the one that does not may hold
-// what the rest have lost.
+// logEnds asks the replicas for their log ends. It returns nil unless all suspect replicas respond, because a silent
+// one may hold records that the others lost.
 func (n *Node) logEnds(ctx context.Context, p suspectPartition) []logEnd {
 	ctx, cancel := context.WithTimeout(ctx, logEndTimeout)
 	defer cancel()

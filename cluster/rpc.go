@@ -22,11 +22,11 @@ const (
 	MethodPropose                 // commit an entry of commands as the Raft leader
 	MethodAddServer               // let a server into the Raft group, or have its new address
 	MethodPledge                  // give one's word to found a cluster
-	MethodOutcome                 // what became of a pledge
+	MethodOutcome                 // the outcome of a bootstrap attempt
 	MethodHealth                  // how far a server's log goes
-	// MethodLogEnd asks for the end of a replica's log, to choose a leader among replicas that all may have
-	// lost something (replication.md 11.4). The broker serves it. Body: topic id [16], partition int32.
-	// Answer: epoch of the last batch int32, -1 for none, log end offset int64. Integers are big-endian.
+	// MethodLogEnd requests the end of a replica's log, to choose a leader among replicas that may all have lost
+	// records (replication.md 11.4). The broker serves it. Request: topic ID [16], partition int32. Response: epoch of
+	// the last batch int32, or -1 for none, and log end offset int64. Integers are big-endian.
 	MethodLogEnd
 	MethodEnrol   // asks the coordinator of a transaction to enrol partitions; see package txn
 	MethodMarkers // asks the leader of partitions for the markers that end one
@@ -75,7 +75,7 @@ func (m Method) String() string {
 }
 
 const (
-	// maxCall bounds the body of a call, and its answer: the largest entry is one large command, and a little.
+	// maxCall bounds the body of a request or response. The largest entry is one large command plus some overhead.
 	maxCall = raftmeta.MaxCommandBytes + 64<<10
 	// firstCall is how large the first request on a connection may be: the server wants to see a good one
 	// before it takes the size of a larger one on trust.
@@ -84,7 +84,7 @@ const (
 
 // What a call can come to, besides the errors of raftmeta that keep their meaning on the way.
 var (
-	// ErrRefused means that the other node understood and said no; the text says why.
+	// ErrRefused means that the other node understood the request and rejected it. The error text gives the reason.
 	ErrRefused = errors.New("refused")
 	// ErrBusy means that nothing was done, and the same call may succeed a little later.
 	ErrBusy = errors.New("busy, try again")
@@ -94,8 +94,8 @@ var (
 	errAnswer = errors.New("an answer of another form than it should have")
 )
 
-// callCode is how an error of a handler travels: the first byte of the answer, 0 for none. The numbers of
-// raftmeta.Rejection follow codeRejection in a byte of their own.
+// callCode encodes a handler's error as the first byte of the response, or 0 for success. codeRejection is followed by
+// one more byte with the raftmeta.Rejection.
 type callCode byte
 
 const (
@@ -132,7 +132,7 @@ func appendCallError(dst []byte, err error) []byte {
 	return append(append(dst, byte(code)), text[:min(len(text), maxErrorText)]...)
 }
 
-// readAnswer splits an answer into its body or its error.
+// readAnswer decodes a response into its body or its error.
 func readAnswer(answer []byte) ([]byte, error) {
 	if len(answer) == 0 {
 		return nil, errors.New("an empty answer")
@@ -159,10 +159,10 @@ type remoteError struct {
 func (e *remoteError) Error() string { return e.text }
 func (e *remoteError) Unwrap() error { return e.sentinel }
 
-// Call sends a private request to the peer port at address and waits for its answer, which is the
-// caller's. The error is ErrNotSent if there was no connection, what the handler returned (ErrRefused,
-// ErrBusy, ErrUnknownMethod, a raftmeta.Rejection, raftmeta.ErrNotLeader, raftmeta.ErrOutcomeUnknown or a
-// text), or anything else when it is not known whether the request was handled.
+// Call sends a private request to the peer port at address and waits for the response, which the caller then owns. The
+// error is ErrNotSent if there was no connection, or the handler's error (ErrRefused, ErrBusy, ErrUnknownMethod, a
+// raftmeta.Rejection, raftmeta.ErrNotLeader, raftmeta.ErrOutcomeUnknown or a message). After any other error it is
+// unknown whether the request was handled.
 func (n *Node) Call(ctx context.Context, address string, method Method, body []byte) ([]byte, error) {
 	if len(body) > maxCall {
 		return nil, fmt.Errorf("%w: a body of %d bytes", ErrNotSent, len(body))

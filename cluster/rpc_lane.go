@@ -2,8 +2,9 @@ package cluster
 
 import "time"
 
-// lane is what calls of one kind share, on both ends. No call may be in the way of one that it waits for: an enrolment waits for
-// markers, and both for the metadata. What else the broker asks of others may take as long as a search.
+// lane holds the resources that calls of one kind share, on both ends. Separate lanes keep a call from blocking one
+// that it waits for: an enrollment waits for markers, and both wait for the metadata. The broker's other calls may take
+// as long as a search.
 type lane struct {
 	links   *linkPool
 	serving *gate
@@ -11,13 +12,13 @@ type lane struct {
 }
 
 const (
-	// linksPerPeer is how many calls to one node can be on their way at once; more wait for their turn.
+	// linksPerPeer is how many calls to one node can be in flight at once. Further calls wait.
 	linksPerPeer       = 4
 	brokerLinksPerPeer = 32
 	txnLinksPerPeer    = 64
-	// maxServing bounds the calls that are handled at once; more are told to come again.
+	// maxServing bounds the calls that are handled at once. Further callers are asked to retry.
 	maxServing = 256
-	// callTimeout is longer than an election and a commit, so that an answer is worth waiting for.
+	// callTimeout is longer than an election plus a commit, so that a call can outlast a leader change.
 	callTimeout = 15 * time.Second
 	// brokerCallTimeout is for calls that forgot a deadline: the broker has its own, up to search.max.timeout.
 	brokerCallTimeout = 15 * time.Minute

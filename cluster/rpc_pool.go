@@ -21,7 +21,7 @@ type linkPool struct {
 
 type peerLinks struct {
 	slots chan struct{} // a token for each link that is lent
-	users int           // who wait for a token or have one
+	users int           // callers that hold or wait for a token
 	idle  []*Link       // the one used last at the end
 	lent  map[*Link]struct{}
 }
@@ -30,7 +30,7 @@ func newLinkPool(p *Peers, perPeer int) *linkPool {
 	return &linkPool{peers: p, perPeer: perPeer, byAddr: map[string]*peerLinks{}}
 }
 
-// take lends a link to address. It waits for its turn, until ctx ends.
+// take borrows a link to address. It waits until one is free or ctx ends.
 func (p *linkPool) take(ctx context.Context, address string) (*Link, error) {
 	p.mu.Lock()
 	if p.closed {

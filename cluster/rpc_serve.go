@@ -17,11 +17,11 @@ const (
 	keyBrokerHeartbeat = 63
 )
 
-// Handler answers a private request. body is valid until it returns; the answer must not be changed after.
-// ctx ends with the connection, and a while after the request came.
+// Handler handles a private request. body is valid until it returns, and the response must not be modified afterward.
+// ctx ends when the connection closes or the request times out.
 type Handler func(ctx context.Context, body []byte) ([]byte, error)
 
-// Register says who answers a method. All methods are registered before the peer port is served.
+// Register sets the handler of a method. Register all methods before the peer port is served.
 func (n *Node) Register(method Method, handle func(ctx context.Context, body []byte) ([]byte, error)) {
 	n.handlers[method] = handle
 }
@@ -120,7 +120,7 @@ func (g *gate) leave() {
 	g.running.Done()
 }
 
-// close turns everybody away who comes from now on, and waits for those inside.
+// close rejects new calls and waits for those in progress.
 func (g *gate) close() {
 	g.mu.Lock()
 	g.shut = true

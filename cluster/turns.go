@@ -9,18 +9,20 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// A node that is to stop may ask for its turn first, and serve on until the cluster can do without it (replication.md 5.6). The node keeps the
-// time: when it can wait no longer it stops asking, and is let go like any other.
+// A node that is about to stop may first request a shutdown permit, and keep serving until the cluster can do without
+// it (replication.md 5.6). The node enforces the timeout: when it can wait no longer, it stops requesting the permit
+// and shuts down like any other node.
 
 const (
-	// turnPoll is how often the controller looks whose turn it is, which takes a pass over all partitions, and a node whether it has come.
+	// turnPoll is how often the controller decides which broker gets the shutdown permit, which takes a pass over all
+	// partitions, and how often a node checks whether it has the permit.
 	turnPoll = 100 * time.Millisecond
-	// turnNotice is how often a node that waits says what for.
+	// turnNotice is how often a waiting node logs what it is waiting for.
 	turnNotice = 10 * time.Second
 )
 
-// Needed tells of each broker that must not stop now why, in words for an operator. What is as good as it gets holds nobody: a partition of
-// one replica, a cluster of two nodes.
+// Needed returns the brokers that must not stop now, each with a reason for the operator. Setups that have no
+// redundancy to wait for block no broker: a partition with one replica, or a cluster of two nodes.
 func Needed(im *raftmeta.Image, votes Votes) map[int32]string {
 	needed := map[int32]string{}
 	if voters := max(len(votes.Up)+len(votes.Away), votes.Wanted); voters >= 3 && len(votes.Up)-1 <= voters/2 {
@@ -45,8 +47,9 @@ func Needed(im *raftmeta.Image, votes Votes) map[int32]string {
 	return needed
 }
 
-// giveTurn lets one of the brokers go that ask. It trusts the table only when that says all that is known here: every active broker was heard by
-// this controller, and nothing is due, as the stop of the one before is until it is applied.
+// giveTurn grants the shutdown permit to one of the brokers that requested it. It trusts the metadata image only when
+// that reflects everything known here: this controller has had a heartbeat from every active broker, and no action is
+// due. The previous broker's stop is such an action until it is applied.
 func (l *liveness) giveTurn(im *raftmeta.Image, votes func() Votes, now time.Time) {
 	if now.Sub(l.turned) < turnPoll {
 		return

@@ -8,11 +8,12 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// voterPolicy decides who votes in the Raft group (replication.md 4.7). It has no clock and no goroutine.
+// voterPolicy decides which servers are voters in the Raft group (replication.md 4.7). It has no clock and no
+// goroutine.
 //
-// hashicorp's raft-autopilot is not used for this: it has no bound for the number of voters, removes a
-// server the moment it looks dead, wants the raft.Raft that raftmeta keeps to itself, and keeps goroutines
-// that outlive a term. Its hook for another policy is all of what is here.
+// This does not use HashiCorp's raft-autopilot, which has no limit on the number of voters, removes a server as soon as
+// it looks dead, needs the raft.Raft that raftmeta keeps private, and runs goroutines that outlive a term. Its hook for
+// a custom policy would need all of this code anyway.
 //
 //   - One, three or five servers vote, spread over the racks; see chooseVoters. A second or fourth vote would make
 //     the majority larger and survive no more failures.
@@ -22,16 +23,17 @@ import (
 //     removal leaves is often filled soon.
 //   - While the number is odd, a further vote makes the majority larger. A server gets it after it has kept up
 //     for some time: should it fail the next moment, the group would be worse off than without it.
-//   - While the number is even, a voter is missing, and a further vote leaves the majority as it is. The first
-//     server that has caught up gets it at once, for until then one more failure may stop the cluster for good.
+//   - While the number of voters is even, one is missing, and adding it does not change the size of the majority. The
+//     first server that has caught up is promoted immediately, because until then one more failure could stop the
+//     cluster permanently.
 //   - A dead voter keeps its vote for three days: it may be a machine in repair, and each removal takes the
 //     group closer to losing its majority. An operator can remove it any time. It goes at once when its node
 //     is back on another directory and has caught up, for then it never comes back (its node id is taken), and
 //     when its broker is removed: its vote only makes majorities harder, and another server may be waiting for it.
-//   - Nobody is removed unless most of the remaining voters keep up.
+//   - No server is removed unless a majority of the remaining voters is keeping up.
 //
-// One change at a time: what follows is decided on what the group has become. A node that lost its directory so
-// takes its seat again in two steps, whoever is the controller by then:
+// Only one change is made at a time, and the next one is based on the resulting configuration. A node that lost its
+// directory therefore becomes a voter again in two steps, even if the controller changes in between:
 //
 //	1v- 2v+ 3v+ 1bn+   remove 1: the majority was 2 of the 2 that are left, and still is
 //	2v+ 3v+ 1bn+       promote 1b: the majority is 2 of 3
@@ -42,7 +44,7 @@ type voterPolicy struct {
 	now          time.Time
 	members      []raftmeta.Member
 	servers      map[string]*serverRecord
-	// registered tells whether the table knows a broker; nil takes all for registered.
+	// registered reports whether a broker is in the metadata image. If it is nil, all brokers count as registered.
 	registered func(broker int32) bool
 	racks      map[int32]string // by broker
 	changed    time.Time        // when a server last joined or left, as far as this leader has seen
@@ -51,14 +53,14 @@ type voterPolicy struct {
 type serverRecord struct {
 	well  bool
 	since time.Time // when well became what it is, as far as this leader has seen
-	known bool      // the table has had its broker since this leader looks
+	known bool      // this leader has seen its broker in the metadata image
 }
 
 // deadAfter is how long a server must have been away before it is removed without being asked.
 const deadAfter = 72 * time.Hour
 
-// removedAfter is how long a server whose broker nobody has seen registered must have been away: one that joins is in
-// the group a moment before it registers.
+// removedAfter is how long a server must be absent before it is removed if its broker was never seen registered. A
+// joining server enters the Raft group shortly before it registers.
 const removedAfter = 30 * time.Second
 
 type voterChange struct {
@@ -77,7 +79,7 @@ func newVoterPolicy(self string, voters int, promoteAfter time.Duration) *voterP
 	return &voterPolicy{self: self, voters: voters, promoteAfter: promoteAfter, servers: map[string]*serverRecord{}}
 }
 
-// observe takes one round of questions.
+// observe records the results of one round of health checks.
 func (s *voterPolicy) observe(members []raftmeta.Member, well map[string]bool, now time.Time) {
 	s.now, s.members = now, members
 	for _, m := range members {
@@ -226,7 +228,7 @@ func (s *voterPolicy) isRegistered(m raftmeta.Member) bool {
 	return s.registered == nil || s.registered(brokerOf(m.ID))
 }
 
-// superfluous says why a server should go, "" if it should not.
+// superfluous returns the reason to remove a server, or "" if it should stay.
 func (s *voterPolicy) superfluous(m raftmeta.Member) string {
 	r := s.servers[m.ID]
 	if r.well || m.ID == s.self {
@@ -254,7 +256,7 @@ func (s *voterPolicy) mayRemove(m raftmeta.Member) bool {
 	return !m.Voter || safeWithout(s.members, well, m.ID)
 }
 
-// safeWithout tells whether most of the voters that remain without one keep up.
+// safeWithout reports whether a majority of the voters other than gone is keeping up.
 func safeWithout(members []raftmeta.Member, well map[string]bool, gone string) bool {
 	voters, reachable := 0, 0
 	for _, m := range members {

@@ -75,7 +75,7 @@ func TestSeats(t *testing.T) {
 		{"1v+ 2v+ 4n- 3v- 3bn+ 4bn+", 0, "remove 3"}, // a dead voter before a dead server without a vote
 		{"1v+ 2v+ 3v+ 4bv+ 5bn+", 0, "promote 5b"},
 		{"1v+ 2v+ 3v+ 4v- 5n+", 0, "promote 5"},
-		{"1v+ 2v+ 3v+ 4n+ 5n+", short, ""}, // nobody is missing: the majority would become larger
+		{"1v+ 2v+ 3v+ 4n+ 5n+", short, ""}, // no voter is missing: one more would enlarge the majority
 		// A removal has left an even number, and no server fills the gap.
 		{"1v+ 2v+ 3v+ 4v+", short, ""},
 		{"1v+ 2v+ 3v+ 4v+", long, "demote 4"},
@@ -142,8 +142,8 @@ func TestUnhealthyServerRestartsItsWait(t *testing.T) {
 	}
 }
 
-// TestSeatsKeepAMajority: whatever happens, no change leaves most voters unwell that were not before, there
-// are never more voters than allowed, and with everybody well it comes to rest with an odd number of votes.
+// TestSeatsKeepAMajority checks that no change turns a healthy majority of voters into an unhealthy one, that there are
+// never more voters than allowed, and that a healthy group settles on an odd number of voters.
 func TestSeatsKeepAMajority(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		n := rapid.IntRange(1, 8).Draw(t, "servers")

@@ -12,14 +12,14 @@ import (
 // Votes are the voters of the Raft group, by node id, as far as this node knows the group and its brokers.
 type Votes struct {
 	Up      []int32 // vote, and their brokers are active
-	Away    []int32 // have a vote that nobody casts: the broker is down, was removed, or runs on another directory
+	Away    []int32 // voters whose broker is down, was removed, or runs on another directory
 	Waiting []int32 // active brokers without a vote
 	Wanted  int     // how many should vote in a cluster of this size, with these racks
 	// CriticalRacks are those whose loss would leave no quorum. It is empty if all brokers are in one rack.
 	CriticalRacks []string
 }
 
-// Votes tells who votes in the Raft group.
+// Votes returns the status of the Raft group's voters.
 func (n *Node) Votes() Votes {
 	meta := n.metadata()
 	if meta == nil {
@@ -71,7 +71,8 @@ func votesOf(members []raftmeta.Member, im *raftmeta.Image, limit int) Votes {
 	return v
 }
 
-// Safe tells whether the group can lose as many voters as a cluster of its size should: one of three, two of five.
+// Safe reports whether the group can lose as many voters as a cluster of its size should tolerate: one of three, or two
+// of five.
 func (v Votes) Safe() bool {
 	majority := (len(v.Up)+len(v.Away))/2 + 1
 	return len(v.Up)-majority >= v.Wanted/2
@@ -81,9 +82,10 @@ func (v Votes) Safe() bool {
 // older releases, gives it after PromoteAfter.
 const voterWait = 20 * time.Second
 
-// AwaitSeat returns when this server votes or the group needs no vote of it. A node that comes back on an empty
-// directory is not ready before that: whoever restarts one node after the other waits for the ready one, and the next
-// stop would leave the group without a majority, for good if that node's directory is lost, too.
+// AwaitSeat waits, for at most voterWait, until this server is a voter or the Raft group does not need it as one. A
+// node that returns with an empty directory is not ready before then. A rolling restart proceeds when a node is ready,
+// and stopping the next node too early would leave the group without a majority, permanently so if that node's
+// directory is lost too.
 func (n *Node) AwaitSeat(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, voterWait)
 	defer cancel()
@@ -107,8 +109,8 @@ func (n *Node) AwaitSeat(ctx context.Context) {
 // voterPoll is how often a start looks whether this node has its vote.
 const voterPoll = 20 * time.Millisecond
 
-// promotionDue tells whether a server without a vote is about to get one: a voter is missing, or this server's node votes
-// on a directory that it has lost. See seats.
+// promotionDue reports whether a nonvoter is about to be promoted, because a voter is missing or because this server's
+// node is a voter with a directory that it has lost. See voterPolicy.
 func promotionDue(members []raftmeta.Member, self identity) bool {
 	votes, due := 0, false
 	for _, m := range members {

@@ -126,7 +126,7 @@ func (g *group) ownWeight() int64 {
 	return groupWeight + int64(len(g.id))
 }
 
-// weight is what a group holds of Options.Memory at most.
+// weight is an upper bound for a group's use of Options.Memory.
 func (g *group) weight() int64 {
 	n := g.ownWeight()
 	for _, m := range g.order {
@@ -158,8 +158,8 @@ func (c *consumerGroup) matchesWith(ev *beatEvent) (n int) {
 	return n
 }
 
-// bounded returns a claim that is no longer than what m holds, except for a few partitions. Those are enough to tell
-// that the two differ.
+// bounded limits a claim to the number of partitions that m holds plus a few, which is enough to show that the two
+// differ.
 func (owned claim) bounded(m *reader) claim {
 	if len(owned) <= len(m.Held)+maxForeignClaims {
 		return owned

@@ -45,9 +45,9 @@ func assignRanges(topics []wantedTopic, former [][]partition) [][]partition {
 // maxLevellingRounds bounds the search for balance among members with different subscriptions.
 const maxLevellingRounds = 16
 
-// assignUniformly gives all members about as many partitions, and moves as few as that takes. With equal
-// subscriptions there is one pool, and both are exact. Otherwise the pools are levelled in turns, each against what the
-// members have of the others, until none changes.
+// assignUniformly gives all members about the same number of partitions, moving as few as possible. With equal
+// subscriptions there is one pool, and the result is optimal in both respects. Otherwise it balances each pool in turn,
+// taking into account what the members have from the other pools, until none changes.
 func assignUniformly(topics []wantedTopic, former [][]partition) [][]partition {
 	pools, load := poolsOf(topics, former), make([]int, len(former))
 	for _, p := range pools {
@@ -164,7 +164,7 @@ func (p *pool) deal(targets [][]partition) {
 	}
 }
 
-// loadQueue is a heap with the least loaded seat on top; among equals one that would else lose a partition.
+// loadQueue is a heap with the least loaded member on top. Ties go to a member that would otherwise lose a partition.
 type loadQueue []*memberLoad
 
 func (q loadQueue) Less(i, j int) bool {

@@ -31,7 +31,8 @@ func drawAssignment(t *rapid.T, equal bool) (topics []wantedTopic, former [][]pa
 	return topics, former
 }
 
-// dealtOnce checks that each partition has gone to one of its subscribers, and nothing else to anybody.
+// dealtOnce checks that each partition is assigned to exactly one of its subscribers, and that nothing else is
+// assigned.
 func dealtOnce(t *rapid.T, topics []wantedTopic, targets [][]partition) map[partition]int {
 	owner, left := map[partition]int{}, 0
 	for m, target := range targets {

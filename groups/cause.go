@@ -11,7 +11,7 @@ import (
 // maxReasonBytes bounds what a client may write into the log, as Apache Kafka does.
 const maxReasonBytes = 255
 
-// cause says why the members of a group have to join again, and which member that is due to.
+// cause describes why a group rebalances, and which member triggered it.
 type cause struct {
 	what                 string // what happened
 	memberID, instanceID string

@@ -10,7 +10,7 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// surroundings is what a group of the consumer protocol has to know of the cluster.
+// surroundings is the cluster state that a group of the consumer protocol depends on.
 type surroundings struct {
 	topics raftmeta.Catalog
 	config config.ConsumerGroup
@@ -20,10 +20,10 @@ type surroundings struct {
 //
 //	a member's epoch <= targetEpoch <= epoch
 //
-// epoch rises when members, subscriptions or topics change; targetEpoch follows when the assignor has run; and each
-// member follows, by its own heartbeats, once it has given up what is no longer its target.
+// epoch increases when members, subscriptions or topics change. targetEpoch catches up when the assignor has run. Each
+// member catches up through its own heartbeats, once it has revoked the partitions that are no longer in its target.
 //
-// It changes in memory first, and holds back its answers until the Store has the change: see saveConsumers.
+// It changes in memory first, and holds back its responses until the Store has the change: see saveConsumers.
 type consumerGroup struct {
 	surroundings
 
@@ -52,7 +52,7 @@ type reader struct {
 	owes  time.Time // when it is removed unless it has given up partitions, or joined or synced; zero if it owes nothing
 	told  bool      // this coordinator has sent it the partitions that it has now
 
-	claimed claim     // what it last said that it has; nil if it has not to this coordinator
+	claimed claim     // the partitions that it last reported; nil if it has not reported to this coordinator
 	asked   time.Time // when it was last sent partitions, or asked for its own
 }
 
@@ -62,7 +62,7 @@ func newConsumerGroup() *consumerGroup {
 	}
 }
 
-// see tells the group how things are now. It comes before every step.
+// see updates the group's view of the cluster. Call it before every step.
 func (c *consumerGroup) see(now time.Time, s surroundings) {
 	if s.config.SessionTimeout < c.config.SessionTimeout {
 		c.lookBy(now)
@@ -71,7 +71,7 @@ func (c *consumerGroup) see(now time.Time, s surroundings) {
 	c.surroundings = s
 }
 
-// insert adds a member whose id, instance id and partitions nobody else has.
+// insert adds a member whose ID, instance ID and partitions no other member has.
 func (c *consumerGroup) insert(now time.Time, d raftmeta.Consumer) *reader {
 	m := &reader{Consumer: d, heard: now}
 	c.members[m.ID] = m
@@ -114,8 +114,8 @@ func (c *consumerGroup) count(p *raftmeta.ConsumerProfile, delta int) {
 	}
 }
 
-// admit lets a member in under an id: the one that has the id already, the successor of a static one, which inherits
-// its partitions without anybody noticing, or a new one.
+// admit returns the member for an ID. That is the existing member with this ID, the replacement of a static member,
+// which inherits its partitions without a rebalance, or a new member.
 func (c *consumerGroup) admit(now time.Time, id string, p raftmeta.ConsumerProfile, fx *effects) (*reader, error) {
 	m, former := c.members[id], c.statics[p.InstanceID]
 	switch {
@@ -137,7 +137,7 @@ func (c *consumerGroup) admit(now time.Time, id string, p raftmeta.ConsumerProfi
 	return m, nil
 }
 
-// setProfile takes over what a member says about itself. Another address alone is not worth a write.
+// setProfile stores the profile that a member reported. A new address alone does not cause a write.
 func (c *consumerGroup) setProfile(m *reader, p raftmeta.ConsumerProfile, fx *effects) {
 	sameSize := len(p.ClientID) <= max(len(m.ClientID), usualClientID) // or the Store has to count it
 	m.ClientID, m.ClientHost = p.ClientID, p.ClientHost
@@ -154,7 +154,7 @@ func (c *consumerGroup) setProfile(m *reader, p raftmeta.ConsumerProfile, fx *ef
 	switch {
 	case !sameWishes:
 		c.nextEpoch(m.because("a member subscribes to other topics", ""), fx)
-		c.assignedAt = time.Time{} // clients refuse partitions of topics that they do not want
+		c.assignedAt = time.Time{} // clients reject partitions of topics that they do not subscribe to
 	case c.epoch == c.targetEpoch && c.vote() != c.assignor:
 		c.nextEpoch(m.because("most members want another assignor", ""), fx)
 	}
@@ -263,7 +263,7 @@ func (m *reader) because(what, reason string) cause {
 	return cause{what: what, memberID: m.ID, instanceID: m.InstanceID, clientID: m.ClientID, clientHost: m.ClientHost, reason: reason}
 }
 
-// checkCommit tells whether a member may commit. The Store asks the same of what it has.
+// checkCommit checks whether a member may commit. The Store runs the same check on the saved state.
 func (c *consumerGroup) checkCommit(e *commitEvent) error {
 	m, err := c.find(e.memberID, e.instanceID)
 	switch {
@@ -279,7 +279,7 @@ func (c *consumerGroup) checkCommit(e *commitEvent) error {
 	return errStaleMemberEpoch
 }
 
-// checkFetch tells whether a member that asks for offsets knows which partitions it has.
+// checkFetch checks that a member that fetches offsets knows its current assignment.
 func (c *consumerGroup) checkFetch(memberID string, epoch int32) error {
 	m, err := c.find(memberID, "")
 	if err == nil && !m.Classic() && !c.isCurrent(m, epoch) {

@@ -8,9 +8,9 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// A member of the classic protocol in a group of the consumer protocol is a follower whose leader is the coordinator.
-// Its generation is its member epoch. A heartbeat tells it when to join; the join says what it owns, moves it
-// towards its target and is answered without waiting for others; the sync fetches the partitions.
+// A classic member in a group of the consumer protocol acts as a follower whose leader is the coordinator. Its
+// generation is its member epoch. A heartbeat response asks it to rejoin. The join reports what it owns, moves it
+// toward its target, and completes without waiting for other members. The sync then fetches its partitions.
 
 // joinConsumers handles a JoinGroup.
 func (g *group) joinConsumers(now time.Time, e *joinEvent, fx *effects) {
@@ -45,7 +45,8 @@ func (g *group) joinConsumers(now time.Time, e *joinEvent, fx *effects) {
 	c.answerOnceSaved(e, func() { e.reply(r) })
 }
 
-// checkJoin reads what a member says in its join. The classic members need a protocol in common, for the day when they are alone.
+// checkJoin decodes and validates a member's join. The classic members must have a protocol in common, in case they
+// become the only members.
 func (c *consumerGroup) checkJoin(e *joinEvent, pending bool) (p raftmeta.ConsumerProfile, owned claim, err error) {
 	if e.MemberID != "" && (!pending || e.InstanceID != "") {
 		if _, err := c.findClassic(e.MemberID, e.InstanceID); err != nil {
@@ -95,7 +96,7 @@ func (c *consumerGroup) hearClassic(now time.Time, memberID, instanceID string, 
 		return nil, err
 	case generation > m.Epoch:
 		return nil, errIllegalGeneration
-	case generation < m.Epoch: // it has missed the answer to its join, and need not drop its partitions for that
+	case generation < m.Epoch: // it missed the response to its join, which need not cost it its partitions
 		return nil, errRebalanceInProgress
 	}
 	m.heard = now

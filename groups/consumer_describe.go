@@ -9,7 +9,7 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// ConsumerDescription is what only a member of a group of the consumer protocol has. Slices are shared.
+// ConsumerDescription holds the member details that exist only in a group of the consumer protocol. Slices are shared.
 type ConsumerDescription struct {
 	Classic          bool // it speaks the classic protocol
 	Epoch            int32

@@ -11,7 +11,7 @@ import (
 // maxBatchBytes is about where further heartbeats stop sharing a write, far below the largest command.
 const maxBatchBytes = 256 << 10
 
-// unsaved is how a consumerGroup differs from what the Store has, and who waits to hear of it.
+// unsaved holds a consumerGroup's changes that are not yet in the Store, and the responses that wait for them.
 type unsaved struct {
 	revision       uint64 // that the Store has, or will have after the write in flight
 	head, patterns bool
@@ -43,20 +43,21 @@ func bytesOf(texts ...string) (n int) {
 	return n
 }
 
-// answerOnceSaved holds back the answer to an event until all that it may tell of is durable.
+// answerOnceSaved holds back the response to an event until all state that it may reveal is durable.
 func (c *consumerGroup) answerOnceSaved(to event, deliver func()) {
 	c.unsaved.answers = append(c.unsaved.answers, heldAnswer{to, deliver})
 }
 
-// sharesWrite tells whether ev may take effect before what is unsaved goes to the Store. So all heartbeats that came
-// during one write need only one more.
+// sharesWrite reports whether ev may take effect before the unsaved changes are written. This lets all heartbeats that
+// arrive during one write share the next.
 func (g *group) sharesWrite(ev event) bool {
 	_, ok := ev.(*beatEvent)
 	return ok && g.state != Dead && g.consumers != nil && g.consumers.unsaved.bytes < maxBatchBytes
 }
 
-// saveConsumers ends a step of a group of the consumer protocol: it writes what has changed, and answers when that is
-// durable, or at once if nothing has. After a failure the group is ahead of the Store, and leaves memory.
+// saveConsumers ends a step of a group of the consumer protocol. It writes the changes and responds when they are
+// durable, or immediately if there are none. After a failure the group is ahead of the Store, and is dropped from
+// memory.
 func (g *group) saveConsumers(now time.Time, fx *effects) {
 	c := g.consumers
 	if c == nil || g.op != nil || g.state == Dead {
@@ -114,7 +115,8 @@ func (c *consumerGroup) change(u *unsaved) *raftmeta.AlterConsumerGroup {
 	return x
 }
 
-// restoreConsumers goes on from what the Store has, which is all that any member was told. Only the clocks start anew.
+// restoreConsumers rebuilds a group from the Store, which has everything that was sent to any member. Only the timers
+// restart.
 func restoreConsumers(s *raftmeta.Group, now time.Time) *consumerGroup {
 	c := newConsumerGroup()
 	c.epoch, c.targetEpoch, c.topicsHash, c.assignor = s.Generation, s.Consumer.TargetEpoch, s.Consumer.TopicsHash, s.Protocol

@@ -37,8 +37,8 @@ func (e *beatEvent) refuse(err error, fx *effects) {
 
 func (e *beatEvent) apply(g *group, now time.Time, fx *effects) {
 	if g.consumers == nil {
-		// The group may have gone back to the classic protocol because this member was silent. It joins anew
-		// upon UNKNOWN_MEMBER_ID, whereas GROUP_ID_NOT_FOUND would end its application.
+		// The group may have reverted to the classic protocol because this member was silent. UNKNOWN_MEMBER_ID makes
+		// the member rejoin, whereas GROUP_ID_NOT_FOUND would be fatal to its application.
 		err := errUnknownMemberID
 		if e.Epoch == joinEpoch {
 			err = g.upgrade(now, e.around, fx)
@@ -89,14 +89,15 @@ func (c *consumerGroup) beat(now time.Time, e *beatEvent, fx *effects) ConsumerH
 	if !m.told || e.Epoch < m.Epoch || e.full() {
 		r.Assignment, m.told, m.asked = m.assigned(), true, now
 	} else if !m.holdsJust(m.claimed) && now.Sub(m.asked) >= r.Interval/2 {
-		r.Assignment = m.assigned() // until it is confirmed: librdkafka does not say when it has missed an answer
+		r.Assignment = m.assigned() // resent until confirmed: librdkafka does not report a missed response
 	}
 	return r
 }
 
-// hasNothingToConfirm tells whether m is to give up only partitions that it never said it had. Clients report changes, and to one that was
-// given a partition and lost it between two reports nothing has changed: it would be waited for until its rebalance timeout.
-// Its silence proves nothing, as it may be taking the partition up just now. But after errSayAll it says what it has.
+// hasNothingToConfirm reports whether m must revoke only partitions that it never reported owning. Clients report only
+// changes, and a client that gained and lost a partition between two reports sees none, so the group would wait for it
+// until its rebalance timeout. Its silence proves nothing, since it may be starting on the partition right now. After
+// errSayAll, however, it reports everything that it owns.
 func (m *reader) hasNothingToConfirm() bool {
 	return m.revoking() && !slices.ContainsFunc(m.Held, func(h raftmeta.HeldPartition) bool { return h.Revoking && has(m.claimed, h.TopicPartition) })
 }
@@ -106,7 +107,7 @@ func (c *consumerGroup) sender(now time.Time, e *beatEvent, fx *effects) (*reade
 	var instanceID string
 	setIfSaid(&instanceID, e.InstanceID)
 	if e.Epoch == joinEpoch {
-		// A static member of the classic protocol never says that it leaves.
+		// A static member of the classic protocol never announces that it is leaving.
 		if former := c.statics[instanceID]; former != nil && former.ID != e.MemberID && !former.Away && !former.Classic() {
 			return nil, refuse(errUnreleasedInstanceID, "another member has this instance id: close it, or wait for the end of its session")
 		}
@@ -124,8 +125,9 @@ func (c *consumerGroup) sender(now time.Time, e *beatEvent, fx *effects) (*reade
 	return nil, refuse(errFencedMemberEpoch, "the member is not in epoch %d: it must give up its partitions and join again", e.Epoch)
 }
 
-// missedAnswer tells whether the member merely has not heard of its new epoch, and reads nothing that is not its own.
-// One that does not say what it reads has confirmed every revocation already, or its epoch would not have risen.
+// missedAnswer reports whether the member has only missed the response with its new epoch, and consumes no partition
+// that it does not own. A member that does not report its partitions has already confirmed every revocation, or its
+// epoch would not have increased.
 func (m *reader) missedAnswer(e *beatEvent) bool {
 	return !m.Away && e.Epoch == m.PreviousEpoch && !slices.ContainsFunc(e.Owned, func(p partition) bool {
 		_, held := m.Holds(p)
@@ -133,7 +135,7 @@ func (m *reader) missedAnswer(e *beatEvent) bool {
 	})
 }
 
-// profile returns p with what the heartbeat says.
+// profile returns p updated with the heartbeat's fields.
 func (e *beatEvent) profile(p raftmeta.ConsumerProfile) raftmeta.ConsumerProfile {
 	p.ClientID, p.ClientHost = e.ClientID, e.ClientHost
 	setIfSaid(&p.Rack, e.Rack)
@@ -148,7 +150,7 @@ func (e *beatEvent) profile(p raftmeta.ConsumerProfile) raftmeta.ConsumerProfile
 	return p
 }
 
-// full tells whether the request says everything, as a client does when it joins and after any error.
+// full reports whether the request has all fields set, as a client sends it when joining and after any error.
 func (r *ConsumerHeartbeatRequest) full() bool {
 	return r.RebalanceTimeout >= 0 && (r.Topics != nil || r.Regex != nil) && r.Owned != nil
 }

@@ -27,7 +27,7 @@ func (g *group) upgrade(now time.Time, around surroundings, fx *effects) error {
 	}
 	c := newConsumerGroup()
 	c.surroundings = around
-	c.epoch = max(g.generation, g.floor, 1) // a new group is in epoch 1 before anybody joins, as in Kafka
+	c.epoch = max(g.generation, g.floor, 1) // as in Kafka, a new group is in epoch 1 before its first join
 	c.targetEpoch = c.epoch
 	if err := c.adopt(now, g); err != nil {
 		return refuse(errGroupIDNotFound, "the classic members of the group cannot be taken over, stop them first: %v", err)
@@ -46,15 +46,16 @@ func (g *group) upgrade(now time.Time, around surroundings, fx *effects) error {
 	return nil
 }
 
-// become replaces g by next, but for what is under way.
+// become replaces g with next, but keeps g's floor and its work in progress.
 func (g *group) become(next *group) {
 	next.floor, next.pending, next.queued, next.commits = g.floor, g.pending, g.queued, g.commits
 	*g = *next
 }
 
-// adopt takes over the members of a classic group, except those whose first join is open: they have nothing, and join anew.
-// A member holds what it was assigned. It also holds what it owned when it last joined, unless that has gone to another:
-// a cooperative consumer keeps its partitions through a round, and gives up the lost ones only after it.
+// adopt takes over the members of a classic group, except those whose first join is pending: they own nothing and will
+// rejoin. A member holds the partitions that it was assigned. It also holds those that it owned at its last join,
+// unless they went to another member, because a cooperative consumer keeps its partitions during a rebalance and gives
+// up the lost ones only afterward.
 func (c *consumerGroup) adopt(now time.Time, g *group) error {
 	claims := map[*reader]claim{}
 	for _, old := range g.order {
@@ -152,13 +153,14 @@ func encodeAssignment(topics []TopicPartitions) []byte {
 	return a.AppendTo(nil)
 }
 
-// onlyClassics tells whether the group is on its way back to the classic protocol.
+// onlyClassics reports whether the group is converting back to the classic protocol.
 func (c *consumerGroup) onlyClassics() bool {
 	return c.config.Downgrade && c.classics > 0 && c.classics == len(c.members)
 }
 
-// mayDowngrade tells whether it has arrived. A classic group has one generation, so all members must have reached the group epoch:
-// one that is behind would hear ILLEGAL_GENERATION, and lose its partitions without a last commit.
+// mayDowngrade reports whether the group can convert to the classic protocol now. A classic group has one generation,
+// so all members must have reached the group epoch. A member that is behind would get ILLEGAL_GENERATION and lose its
+// partitions without a final commit.
 func (c *consumerGroup) mayDowngrade() bool {
 	if !c.onlyClassics() {
 		return false
@@ -171,8 +173,9 @@ func (c *consumerGroup) mayDowngrade() bool {
 	return true
 }
 
-// downgrade makes the group a classic one once that is durable. It is saved without leader and protocol, so it begins with a round that finds them, also at
-// another coordinator. join, unless nil, is what an empty group does this for.
+// downgrade converts the group to a classic one once that is durable. It is saved without a leader or protocol, so it
+// starts with a rebalance that selects them, even on another coordinator. join, if not nil, is the request that makes
+// an empty group convert.
 func (g *group) downgrade(join *joinEvent, fx *effects) {
 	c := g.consumers
 	next := g.snapshot()
@@ -187,7 +190,7 @@ func (g *group) downgrade(join *joinEvent, fx *effects) {
 			g.queued = slices.Insert(g.queued, 0, event(join))
 		}
 		if err != nil {
-			return // the group leaves memory, and refuses what is queued
+			return // the group is dropped from memory, and rejects the queued events
 		}
 		g.become(restoreGroup(next, now))
 		if len(next.Members) > 0 {

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// patternRefresh is how often an expression is matched although no topic has changed: rights may have.
+	// patternRefresh is how often an expression is reevaluated even if no topic changed, because permissions may have.
 	patternRefresh = time.Minute
 	// maxPatternSize bounds the instructions of a compiled expression, and with them the time of a match.
 	maxPatternSize = 1 << 15
@@ -24,14 +24,14 @@ type pattern struct {
 	subscribers int
 	topics      []string // ascending; none until it was matched
 
-	// One member's rights decide for as long as it subscribes: were it whoever calls, topics that only some may
-	// see would come and go for ever.
+	// One member's permissions are used for as long as it subscribes. If each caller's permissions were used, topics
+	// that only some members may see would be added and removed endlessly.
 	matchedBy string
 	matchedAt time.Time
 	matchedIn raftmeta.Catalog
 }
 
-// match is what an expression stands for, to one member.
+// match is the result of matching an expression for one member.
 type match struct {
 	regex  string
 	topics []string

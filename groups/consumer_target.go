@@ -10,8 +10,8 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// retarget notices topics that have changed, and runs the assignor if the targets are outdated: at most once in an
-// assignment interval, so that a fleet which starts together is not dealt partitions anew for each member.
+// retarget detects changed topics and runs the assignor if the target assignment is outdated. It runs at most once per
+// assignment interval, so that many members starting together do not each trigger a new assignment.
 func (c *consumerGroup) retarget(now time.Time, fx *effects) {
 	if c.epoch == c.targetEpoch && !c.hashed {
 		if c.hashed = hashTopics(c.wanted(slices.Collect(maps.Values(c.members)))) == c.topicsHash; !c.hashed {
@@ -108,8 +108,8 @@ func (c *consumerGroup) appendExisting(dst []*wantedTopic, names []string, byNam
 	return dst
 }
 
-// hashTopics stands for all that an assignor looks at in the subscribed topics. It is saved with the targets, so the
-// next coordinator can tell whether they still hold.
+// hashTopics hashes everything about the subscribed topics that an assignor uses. The hash is saved with the targets,
+// so that the next coordinator can check whether they are still valid.
 func hashTopics(topics []wantedTopic) (sum uint64) {
 	for _, t := range topics {
 		digest := sha256.Sum256(binary.BigEndian.AppendUint32(t.id[:], uint32(t.partitions)))
@@ -118,10 +118,11 @@ func hashTopics(topics []wantedTopic) (sum uint64) {
 	return sum
 }
 
-// claim is what a member says that it has: ascending, or nil if it does not say.
+// claim lists the partitions that a member reports owning, in ascending order. It is nil if the member did not report
+// them.
 type claim []partition
 
-// mayOwn tells whether the member may still read p.
+// mayOwn reports whether the member may still be consuming p.
 func (owned claim) mayOwn(p partition) bool { return owned == nil || has(owned, p) }
 
 func has(set []partition, p partition) bool {
@@ -129,9 +130,9 @@ func has(set []partition, p partition) bool {
 	return ok
 }
 
-// reconcile takes m as far towards its target as it can go. It gives up partitions before it gets any, and gets only what
-// nobody holds. A revocation is never taken back, not even if the target returns the partition: the member may be
-// in the middle of it. believed is the epoch that the member has spoken under.
+// reconcile moves m as close to its target assignment as possible. The member gives up partitions before it gets new
+// ones, and gets only partitions that no other member holds. A revocation is never canceled, even if the target returns
+// the partition, because the member may be in the middle of revoking it. believed is the epoch that the member sent.
 func (c *consumerGroup) reconcile(now time.Time, m *reader, believed int32, owned claim) {
 	// The epoch of a member that joins is written whatever it gets: it ends those under which the member spoke before.
 	if m.hasTarget() && believed > 0 ||
@@ -187,14 +188,14 @@ func byPartition(a, b raftmeta.HeldPartition) int { return a.Compare(b.TopicPart
 
 func (m *reader) revoking() bool { return slices.ContainsFunc(m.Held, isRevoking) }
 
-// hasTarget tells whether m has all that it is to have, and nothing else.
+// hasTarget reports whether m holds exactly its target assignment.
 func (m *reader) hasTarget() bool { return m.holdsJust(m.Target) }
 
 func (m *reader) holdsJust(these []partition) bool {
 	return slices.EqualFunc(m.Held, these, func(h raftmeta.HeldPartition, p partition) bool { return !h.Revoking && h.TopicPartition == p })
 }
 
-// assigned returns what m is told to read. It is not nil.
+// assigned returns the assignment to send to m. It is never nil.
 func (m *reader) assigned() []partition {
 	list := make([]partition, 0, len(m.Held))
 	for _, h := range m.Held {

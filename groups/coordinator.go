@@ -18,16 +18,16 @@ var errClosed = errors.New("group coordinator has stopped")
 
 // Coordinator serves the groups that this node coordinates. Its methods may be called by many goroutines at once.
 //
-// Join, Sync and both heartbeats never wait for anything but a lock held for microseconds, so a connection's
-// reader may call them. The methods with a context may wait for the Store. Replies are called without
-// a lock, from whatever goroutine brought the answer about; they must not block. A reply to a
-// connection that is gone must be harmless: a member stays until its session ends, connection or not.
+// Join, Sync and both heartbeats wait only for a lock that is held for microseconds, so a connection's reader may call
+// them. The methods that take a context may wait for the Store. Reply callbacks are called without a lock, on the
+// goroutine that produced the response, and must not block. Replying to a closed connection must be harmless, because a
+// member stays until its session expires, with or without a connection.
 //
-// It serves the groups of the shards that SetShards gave it, none at first. For any other group it
-// answers NOT_COORDINATOR, upon which a client asks anew who coordinates it.
+// It serves the groups in the shards that SetShards assigned to it, initially none. For any other group it returns
+// NOT_COORDINATOR, which makes the client look up the coordinator again.
 //
-// Before Run the answers are right but nothing is saved and no time passes; after Run has ended every
-// answer is COORDINATOR_NOT_AVAILABLE.
+// Before Run, responses are correct, but nothing is saved and no timers fire. After Run has ended, every request gets
+// COORDINATOR_NOT_AVAILABLE.
 type Coordinator struct {
 	opts      Options
 	metrics   *metrics
@@ -84,8 +84,8 @@ func (c *Coordinator) shard(key groupKey) *shard {
 	return &c.shards[raftmeta.ShardOf(key.tenant, key.id)]
 }
 
-// find returns the group's entry, from memory or else from the Store. It is nil if the group is not
-// coordinated here, which the error then says, or if there is no such group and create is false.
+// find returns the group's entry from memory, or else from the Store. It returns nil and an error if the group is not
+// coordinated here. It also returns nil if the group does not exist and create is false.
 func (c *Coordinator) find(key groupKey, create bool) (*entry, error) {
 	s := c.shard(key)
 	s.mu.Lock()
@@ -96,8 +96,8 @@ func (c *Coordinator) find(key groupKey, create bool) (*entry, error) {
 	if e := s.groups[key]; e != nil {
 		return e, nil
 	}
-	// Asked under the shard's lock: were it not, an answer from before another call created, saved
-	// and dropped this group could be put in the place of what the Store has now.
+	// Read the Store under the shard's lock. Otherwise another call could create, save and drop this group in between,
+	// and the stale result would replace the saved state.
 	g := newGroup(key.tenant, key.id)
 	if saved, ok := c.opts.Store.Group(key.tenant, key.id); ok {
 		g = restoreGroup(saved, c.opts.Now())

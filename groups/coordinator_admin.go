@@ -37,8 +37,8 @@ func (c *Coordinator) Describe(req DescribeRequest) Description {
 	return d
 }
 
-// DescribeSaved is what any broker can tell of a group from what the Store has: its last completed
-// generation. Its coordinator knows better.
+// DescribeSaved describes a group's last completed generation from the Store, which any broker can do. The group's
+// coordinator has newer information.
 func DescribeSaved(img *raftmeta.Image, saved *raftmeta.Group) Description {
 	return describeSaved(img, saved, true)
 }
@@ -74,7 +74,7 @@ func (c *Coordinator) List(tenant string, filter ListFilter) []Listing {
 			list = append(list, l)
 		}
 	}
-	// What is in memory is newer than what is saved.
+	// The state in memory is newer than the saved state.
 	for _, e := range c.loaded() {
 		if e.key.tenant == tenant {
 			e.mu.Lock()
@@ -105,7 +105,7 @@ func (c *Coordinator) Delete(ctx context.Context, tenant, group string) error {
 	return c.await(ctx, groupKey{tenant, group}, func(reply func(error)) event { return &deleteEvent{reply: reply} })
 }
 
-// await submits an event that is answered with an error or nil, and waits for that.
+// await submits an event whose result is an error or nil, and waits for the result.
 func (c *Coordinator) await(ctx context.Context, key groupKey, ev func(reply func(error)) event) error {
 	done := make(chan error, 1)
 	if !c.submit(key, false, ev(func(err error) { done <- err })) {

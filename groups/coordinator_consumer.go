@@ -14,7 +14,8 @@ const (
 	maxSubscriptionBytes = 1 << 20
 )
 
-// ConsumerHeartbeatRequest is one ConsumerGroupHeartbeat. What is nil or negative is as the member last said it.
+// ConsumerHeartbeatRequest is one ConsumerGroupHeartbeat. Fields that are nil or negative keep the value that the
+// member last sent.
 type ConsumerHeartbeatRequest struct {
 	Tenant     string
 	Group      string
@@ -32,11 +33,11 @@ type ConsumerHeartbeatRequest struct {
 	Assignor         *string
 	Owned            []raftmeta.TopicPartition
 
-	// Sees tells which topics a regular expression may match for this caller. It is used during the call only.
+	// Sees reports whether a regular expression may match a topic for this caller. It is used only during the call.
 	Sees func(topic string) bool
 }
 
-// ConsumerHeartbeatReply answers a ConsumerHeartbeatRequest.
+// ConsumerHeartbeatReply is the response to a ConsumerHeartbeatRequest.
 type ConsumerHeartbeatReply struct {
 	Err        error // its text is for the client
 	MemberID   string
@@ -66,7 +67,7 @@ func (c *Coordinator) prepareBeat(key groupKey, ev *beatEvent) error {
 	if err := ev.check(ev.around.config.Assignors); err != nil {
 		return err
 	}
-	// A broker that is cut off would tell members that all is well, while its successor gives their partitions away.
+	// A partitioned broker would keep confirming members' assignments while its successor reassigns their partitions.
 	if !c.opts.Leased() {
 		return errNotCoordinator
 	}
@@ -87,7 +88,7 @@ func (c *Coordinator) prepareBeat(key groupKey, ev *beatEvent) error {
 	return err
 }
 
-// check refuses a request that is wrong whatever the state of its group.
+// check rejects a request that is invalid regardless of its group's state.
 func (r *ConsumerHeartbeatRequest) check(assignors []string) error {
 	blank := func(s *string) bool { return s != nil && strings.TrimSpace(*s) == "" }
 	long := func(s *string) bool { return s != nil && len(*s) > maxTextBytes }
@@ -111,7 +112,7 @@ func (r *ConsumerHeartbeatRequest) check(assignors []string) error {
 	return nil
 }
 
-// askConsumers puts a question to a group if it is of the consumer protocol.
+// askConsumers calls ask on a group if it uses the consumer protocol.
 func (c *Coordinator) askConsumers(key groupKey, ask func(*consumerGroup) error) error {
 	e, err := c.lock(key, false)
 	if e == nil {
@@ -130,7 +131,8 @@ func (c *Coordinator) surroundings(key groupKey) surroundings {
 	return surroundings{img.Catalog(key.tenant), c.opts.Config().Consumer.With(overrides)}
 }
 
-// refreshLocked tells a group of the consumer protocol its surroundings. Under its lock they only get newer.
+// refreshLocked updates the surroundings of a group of the consumer protocol. The group's lock ensures that they never
+// go back in time.
 func (c *Coordinator) refreshLocked(e *entry) {
 	if g := e.g.consumers; g != nil {
 		g.see(c.opts.Now(), c.surroundings(e.key))

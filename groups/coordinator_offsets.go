@@ -9,8 +9,8 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// Commit handles an OffsetCommit; it returns when the offsets are durable. If ctx ends before the
-// Store answers, whether they are is unknown. The empty group id is allowed, as in Kafka.
+// Commit handles an OffsetCommit, and returns when the offsets are durable. If ctx ends before the Store responds, the
+// outcome is unknown. As in Kafka, the group ID may be empty.
 func (c *Coordinator) Commit(ctx context.Context, req CommitRequest) CommitReply {
 	reply := CommitReply{Errs: make([]error, len(req.Offsets))}
 	ev := req.event()
@@ -73,7 +73,7 @@ func (c *Coordinator) beginCommit(ctx context.Context, req CommitRequest, ev *co
 	}
 }
 
-// abandonCommit gives up on a commit that waits for its turn, or returns a grant that came too late.
+// abandonCommit cancels a queued commit, or releases a grant that came too late.
 func (c *Coordinator) abandonCommit(e *entry, ev *commitEvent) {
 	e.mu.Lock()
 	var fx effects
@@ -108,7 +108,7 @@ func (c *Coordinator) storeOffsets(ctx context.Context, e *entry, req CommitRequ
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	defer context.AfterFunc(e.tenure.ctx, cancel)() // who loses the shard does not keep its clients
+	defer context.AfterFunc(e.tenure.ctx, cancel)() // losing the shard releases its waiting clients
 	store := c.opts.Store.CommitOffsets
 	if req.Stage != nil {
 		store = req.Stage
@@ -133,8 +133,8 @@ func (c *Coordinator) storeOffsets(ctx context.Context, e *entry, req CommitRequ
 	return stored
 }
 
-// longer tells whether a text has more than limit characters as Java counts them, whatever the name of
-// offset.metadata.max.bytes says: one above U+FFFF counts twice.
+// longer reports whether text has more than limit characters. Despite its name, offset.metadata.max.bytes counts
+// characters as Java does, so one above U+FFFF counts twice.
 func longer(text string, limit int) bool {
 	if len(text) <= limit {
 		return false
@@ -146,8 +146,8 @@ func longer(text string, limit int) bool {
 	return n > limit
 }
 
-// refusal is what a client hears about a commit that the Store did not take. If the group changed since the commit
-// was admitted, the group says best how: a replaced static member hears that it is fenced.
+// refusal returns the client error for a commit that the Store rejected. If the group changed after the commit was
+// admitted, the group gives the most precise error: for example, a replaced static member learns that it is fenced.
 func (c *Coordinator) refusal(e *entry, req CommitRequest, err error) error {
 	switch {
 	case deposed(err):
@@ -184,20 +184,20 @@ func (c *Coordinator) refusal(e *entry, req CommitRequest, err error) error {
 	return cmp.Or(refusal, clientError(err))
 }
 
-// Fetch handles one group of an OffsetFetch. There is no difference between a group that committed
-// nothing and one that does not exist. Only the owner can tell that an offset was never committed, as
-// what it has applied holds everything that earlier owners acknowledged (replication.md 18.4).
+// Fetch handles one group of an OffsetFetch. A group that has committed nothing looks the same as one that does not
+// exist. Only the owner can know that an offset was never committed, because it has applied everything that earlier
+// owners acknowledged (replication.md 18.4).
 //
-// A broker that was cut off or paused may own a shard by what it has applied, while another one already
-// acknowledges commits to it. So without a lease it answers NOT_COORDINATOR, upon which every client asks
-// around who else is; to COORDINATOR_NOT_AVAILABLE, which says it better, the Java consumer does not listen
-// here. All else that a group is asked for either changes it, which Apply fences, or says nothing that a
-// later answer could contradict.
+// A broker that was partitioned or paused may still own a shard according to its metadata, while another broker already
+// acknowledges commits to it. Without a lease, Fetch therefore returns NOT_COORDINATOR, which makes every client look
+// up the coordinator. COORDINATOR_NOT_AVAILABLE would be more accurate, but the Java consumer does not handle it here.
+// Every other request either changes the group, which Apply fences, or returns nothing that a later response could
+// contradict.
 func (c *Coordinator) Fetch(req FetchRequest) FetchReply {
 	if err := c.Owns(req.Tenant, req.Group); err != nil {
 		return FetchReply{Err: err}
 	}
-	if !c.opts.Leased() { // asked before anything is read: what is read then is as of now or later
+	if !c.opts.Leased() { // checked before reading, so that the data is at least as new as the check
 		c.metrics.unleased.Inc()
 		return FetchReply{Err: errNotCoordinator}
 	}

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// Run drives deadlines, saves, the loading of gained shards and the expiry of offsets until ctx ends. When
-// it returns everybody who waited has an answer. It may be called once.
+// Run drives deadlines, saves, the loading of newly owned shards, and offset expiry until ctx ends. When it returns,
+// every waiting request has received a response. Call it only once.
 func (c *Coordinator) Run(ctx context.Context) error {
 	c.persister.start(ctx)
 	var others sync.WaitGroup
@@ -42,9 +42,9 @@ func (c *Coordinator) tickLoop(ctx context.Context) {
 	}
 }
 
-// schedule arranges that g, the group of e, is ticked at its deadline or before. A heartbeat moves the deadline back and
-// does not tell the agenda: the tick then comes too early and schedules the next one. So a heartbeat costs nothing here,
-// and a group one tick for each session timeout.
+// schedule arranges for g, the group of e, to be ticked no later than its deadline. A heartbeat extends the deadline
+// without updating the agenda, so the tick comes early and schedules the next one. A heartbeat therefore costs nothing
+// here, and a group costs one tick per session timeout.
 func (c *Coordinator) schedule(e *entry, g *group) {
 	if at := g.deadline(); !at.IsZero() {
 		c.timers.Add(e, at)
@@ -64,7 +64,7 @@ func (c *Coordinator) tick(e *entry) {
 	c.unlock(e, before, &fx)
 }
 
-// close answers everybody who waits. Run's context has ended.
+// close responds to all waiting requests. It is called after Run's context has ended.
 func (c *Coordinator) close() {
 	c.closed.Store(true)
 	c.persister.stop()

@@ -11,7 +11,7 @@ import (
 // from the Store again.
 var errReadAgain = errors.New("the state of the group is to be read again")
 
-// persist carries out one operation on the Store and tells its group.
+// persist performs one operation on the Store and passes the outcome to its group.
 func (c *Coordinator) persist(ctx context.Context, j job) {
 	e := j.entry
 	if e.tenure.over() {
@@ -37,15 +37,15 @@ func (c *Coordinator) persist(ctx context.Context, j job) {
 	case j.op.leavesDoubt(err):
 		c.drop(e, errReadAgain)
 		if j.op.kind == opAlter && !errors.Is(err, raftmeta.ErrUnknownTenant) {
-			c.find(e.key, false) // sessions must end although nobody asks
+			c.find(e.key, false) // reload it, so that sessions expire even without requests
 		}
 	default:
 		c.endOperation(e, err)
 	}
 }
 
-// deposed tells whether the Store says that the tenure is over: the shard has another owner, or the broker
-// another run.
+// deposed reports whether a Store error means that the tenure is over: the shard has another owner, or the broker has a
+// newer incarnation.
 func deposed(err error) bool {
 	return errors.Is(err, raftmeta.ErrStaleCoordinator) || errors.Is(err, raftmeta.ErrSuperseded)
 }
@@ -75,7 +75,7 @@ func (c *Coordinator) write(ctx context.Context, e *entry, op *operation) error 
 	}
 }
 
-// endOperation tells a group the outcome of its operation, unless the group has gone meanwhile.
+// endOperation passes an operation's outcome to its group, unless the group has been dropped in the meantime.
 func (c *Coordinator) endOperation(e *entry, err error) {
 	e.mu.Lock()
 	if e.gone {

@@ -134,7 +134,7 @@ func TestRestartKeepsStable(t *testing.T) {
 		time.Sleep(20 * time.Second)
 		for range 3 {
 			r.halt()
-			time.Sleep(2 * testSession) // longer than any session: nobody may be blamed for it
+			time.Sleep(2 * testSession) // longer than any session, but no member may expire because of it
 			r.start()
 			time.Sleep(20 * time.Second)
 		}
@@ -142,7 +142,7 @@ func TestRestartKeepsStable(t *testing.T) {
 		if g, _ := r.store.Group("", "g"); g.Generation != 1 || r.store.saved("g") != 1 {
 			t.Errorf("generation = %d after restarts, want 1; saved %d times", g.Generation, r.store.saved("g"))
 		}
-		// The sessions run without anybody touching the group.
+		// Sessions expire even if no request touches the group.
 		a.kill()
 		b.kill()
 		r.halt()
@@ -209,7 +209,7 @@ func TestQueueIsBounded(t *testing.T) {
 		if diff := cmp.Diff(map[error]int{nil: maxQueued + 1}, tally()); diff != "" {
 			t.Errorf("answered syncs (-want +got):\n%s", diff)
 		}
-		// Somebody who leaves does not wait longer than the context.
+		// A leaving member waits no longer than its context allows.
 		done := make(chan error, 1)
 		r.coordinator().Join(JoinRequest{
 			Group: "g", MemberID: j.MemberID, SessionTimeout: 10_000, ProtocolType: "consumer", Protocols: []raftmeta.GroupProtocol{{Name: "range"}},

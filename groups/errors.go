@@ -35,7 +35,7 @@ var (
 	errUnsupportedVersion        error = kerr.UnsupportedVersion
 )
 
-// refusal is one of these errors with a message that tells a person what to do about it.
+// refusal wraps one of these errors with a message that explains to the user what to do.
 type refusal struct {
 	reason error
 	text   string

@@ -7,20 +7,20 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// maxQueued bounds what waits in one group for an operation on the Store. Past it requests are
-// refused with an error upon which clients back off and repeat.
+// maxQueued bounds the events that wait in one group for an operation on the Store. Further requests are rejected with
+// an error that makes clients back off and retry.
 const maxQueued = 16 << 10
 
 // event is something that may change a group.
 type event interface {
 	// apply takes effect on g, which has no operation in flight and is not Dead.
 	apply(g *group, now time.Time, fx *effects)
-	// refuse answers instead of apply.
+	// refuse fails the event with err, and is called instead of apply.
 	refuse(err error, fx *effects)
 }
 
-// effects is what a step of a group asks for. The caller starts op, and makes the replies once it
-// holds no lock.
+// effects collects the side effects of a group's step. The caller starts op, and sends the replies once it holds no
+// lock.
 type effects struct {
 	replies []func()
 	op      *operation // to carry out; then endOperation must be called
@@ -49,7 +49,7 @@ func (fx *effects) deliver() {
 	}
 }
 
-// opKind is what an operation does to the Store.
+// opKind is the kind of change that an operation makes in the Store.
 type opKind uint8
 
 const (
@@ -67,14 +67,14 @@ type operation struct {
 	change      *raftmeta.AlterConsumerGroup // for opAlter
 	repeats     bool                         // for opSave: after a failure finish has the same saved again
 	keys        []raftmeta.OffsetKey         // for opDeleteOffsets
-	ifNoOffsets bool                         // for opDeleteGroup: refuse if it has offsets after all
+	ifNoOffsets bool                         // for opDeleteGroup: fail if the group has offsets after all
 	// finish turns the outcome into state and replies. It starts no other operation.
 	finish func(now time.Time, err error, fx *effects)
 }
 
-// leavesDoubt reports whether after this outcome nobody knows what the Store has of the group, so that the
-// one in memory is worth nothing. A save that is repeated until it is certain leaves no such doubt, and
-// offsets are no part of the group.
+// leavesDoubt reports whether this outcome leaves the group's state in the Store unknown, which makes the state in
+// memory unusable. That does not apply to a save that is retried until its outcome is known, or to offsets, which are
+// not part of the group.
 func (op *operation) leavesDoubt(err error) bool {
 	switch op.kind {
 	case opSave:
@@ -108,8 +108,8 @@ func (g *group) start(op *operation, fx *effects) {
 	fx.op = op
 }
 
-// endOperation ends the one in flight with its outcome and takes up what waited for it. The time
-// that it took counts for nobody's session: queued events come before expiry.
+// endOperation completes the operation in flight with its outcome, and processes the events that waited for it. Its
+// duration does not count against any session, because queued events are processed before expiry.
 func (g *group) endOperation(now time.Time, err error, fx *effects) {
 	op := g.op
 	g.op = nil
@@ -136,13 +136,13 @@ func (g *group) endOperation(now time.Time, err error, fx *effects) {
 	g.tick(now, fx)
 }
 
-// close answers everybody who waits with what err means for clients: the group goes out of memory. An operation in
-// flight counts as failed; what it comes to does not matter here any more.
+// close prepares the group to be dropped from memory, and fails all waiting requests with the client error for err. An
+// operation in flight is treated as failed, since its real outcome no longer matters here.
 func (g *group) close(now time.Time, err error, fx *effects) {
 	if op := g.op; op != nil {
 		g.op = nil
 		op.finish(now, err, fx)
-		fx.begun = nil // whoever reads the group next goes on from what is saved
+		fx.begun = nil // the next load of the group continues from the saved state
 	}
 	refusal := clientError(err)
 	for _, m := range g.order {
@@ -156,8 +156,8 @@ func (g *group) close(now time.Time, err error, fx *effects) {
 	g.state = Dead
 }
 
-// tick does what is due at now. It may be called at any time, and does nothing while an operation is
-// in flight: endOperation calls it then.
+// tick does the work that is due at now. It may be called at any time. It does nothing while an operation is in flight,
+// because endOperation calls it afterward.
 func (g *group) tick(now time.Time, fx *effects) {
 	if g.op != nil || g.state == Dead {
 		return

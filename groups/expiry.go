@@ -22,9 +22,9 @@ func (c *Coordinator) sweepLoop(ctx context.Context) {
 	}
 }
 
-// sweep removes expired offsets, groups that are empty and have none, and from memory the groups that
-// nobody used lately; all that only in shards that this broker owns. One group at a time: nothing waits for
-// this, and the Store has better to do.
+// sweep removes expired offsets and empty groups without offsets, and evicts idle groups from memory, in the shards
+// that this broker owns. It handles one group at a time, because nothing waits for it and the Store has more urgent
+// work.
 func (c *Coordinator) sweep(ctx context.Context) {
 	var keys []groupKey
 	for g := range c.opts.Store.AllGroups() {
@@ -103,7 +103,7 @@ func (c *Coordinator) expiry(g *group, now time.Time, reply func(error)) (event,
 //   - in an Empty group, the end of its last member, or the commit if that came later: an
 //     administrator's reset of a group long idle must not vanish at the next sweep, as it would if
 //     only the group's age counted;
-//   - in a Stable consumer group, for topics that nobody there subscribes to, the commit;
+//   - in a Stable consumer group, for topics that no member subscribes to, the commit;
 //   - in a group that never had members, the commit.
 //
 // A group that rebalances loses none, and neither does one whose subscription cannot be read. An

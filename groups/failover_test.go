@@ -19,9 +19,9 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// TestFailover moves a group between three brokers that learn of it late, while writes are slow, get lost,
-// arrive late or fail, and consumers crash, restart, and commit all along. It checks I42 and I43 after every
-// entry of the log, I44 whenever somebody is told an assignment, and that all is well soon after it ends.
+// TestFailover moves a group between three brokers that learn of each move late. Meanwhile writes are slow, get lost,
+// arrive late or fail, and consumers crash, restart and keep committing. It checks I42 and I43 after every log entry,
+// I44 whenever a member receives an assignment, and that the group recovers soon after the faults stop.
 func TestFailover(t *testing.T) {
 	fewerChecks(t, 15)
 	rapid.Check(t, func(rt *rapid.T) {

@@ -9,9 +9,9 @@ import (
 )
 
 const (
-	// newMemberJoinTimeout ends the wait of a first join. Such a member has no session yet, and a
-	// client that gave up and asks anew would otherwise leave one dead member per attempt in the
-	// round, none of which could ever be told apart from a live one.
+	// newMemberJoinTimeout limits how long a first join waits. Such a member has no session yet, so a client that gives
+	// up and retries would otherwise leave one dead member per attempt in the rebalance, indistinguishable from a live
+	// one.
 	newMemberJoinTimeout = 5 * time.Minute
 	// minRoundExtension keeps a round that waits for silent static members from spinning when every
 	// member asked for a rebalance timeout of 0.
@@ -37,10 +37,10 @@ type group struct {
 	statics  map[string]*member   // those with an instance id, by it
 	support  map[string]int       // protocol name -> how many members offer it
 	pending  map[string]time.Time // member ids given out for KIP-394 -> when they lapse
-	awaiting int                  // members with a join to answer
+	awaiting int                  // members with a pending join
 
-	// consumers is set while the group is of the consumer protocol. Then it has no classic members above, generation is the
-	// group epoch, and state says no more than whether anybody is there: Empty or Stable.
+	// consumers is set while the group uses the consumer protocol. The group then has no classic members, generation is
+	// the group epoch, and state only shows whether it has members: Empty or Stable.
 	consumers *consumerGroup
 
 	round  round     // while PreparingRebalance
@@ -58,9 +58,9 @@ type group struct {
 // round is one PreparingRebalance.
 type round struct {
 	deadline time.Time
-	// An initial round, the first of an empty group, does not end when all known members joined but
-	// after a delay, and again after the same delay whenever somebody came meanwhile, until
-	// remaining is used up. A fleet that starts together so ends up in one generation.
+	// An initial rebalance, the first of an empty group, does not end when all known members have joined. It ends after
+	// a delay, which is repeated if a member joined in the meantime, until remaining is used up. Members that start
+	// together therefore end up in one generation.
 	initial   bool
 	grew      bool
 	delay     time.Duration
@@ -79,11 +79,11 @@ type member struct {
 	assignment []byte
 
 	expires time.Time // when the session ends; see expirable
-	fresh   bool      // its first join is not answered yet
+	fresh   bool      // its first join is still pending
 	synced  bool      // asked for its assignment in this generation
 
-	join func(JoinReply) // the join to answer, or nil
-	sync func(SyncReply) // the sync to answer, or nil
+	join func(JoinReply) // replies to the pending join, or nil
+	sync func(SyncReply) // replies to the pending sync, or nil
 }
 
 func newGroup(tenant, id string) *group {
@@ -93,8 +93,8 @@ func newGroup(tenant, id string) *group {
 	}
 }
 
-// expirable reports whether the session clock of m runs. It stands while the coordinator owes m an
-// answer, as the client cannot heartbeat before it has one; but see newMemberJoinTimeout.
+// expirable reports whether m's session timer is running. The timer is paused while m waits for a response, because the
+// client cannot send heartbeats until then; but see newMemberJoinTimeout.
 func (m *member) expirable() bool { return m.fresh || m.join == nil && m.sync == nil }
 
 func (m *member) renew(now time.Time) {
@@ -112,7 +112,7 @@ func (m *member) metadata(protocol string) []byte {
 	return nil
 }
 
-// offers reports whether m would say nothing new with these protocols.
+// offers reports whether these protocols equal the ones that m already offers.
 func (m *member) offers(protocols []raftmeta.GroupProtocol) bool {
 	return sameProtocols(m.protocols, protocols)
 }
@@ -123,8 +123,8 @@ func sameProtocols(these, those []raftmeta.GroupProtocol) bool {
 	})
 }
 
-// check tells whether the member may speak: nil, UNKNOWN_MEMBER_ID, or FENCED_INSTANCE_ID if another
-// member has taken its instance id (KIP-345).
+// check validates a member's identity. It returns nil, UNKNOWN_MEMBER_ID, or FENCED_INSTANCE_ID if another member has
+// taken its instance ID (KIP-345).
 func (g *group) check(memberID, instanceID string) error {
 	if instanceID != "" {
 		owner := g.statics[instanceID]
@@ -168,8 +168,8 @@ func (g *group) heartbeat(now time.Time, memberID, instanceID string, generation
 	return nil
 }
 
-// supports reports whether a member with these protocols can be in the group: the type is the
-// group's, and some protocol is offered by everybody. Whoever comes first sets both.
+// supports reports whether a member with these protocols can join: the protocol type must match the group's, and all
+// members must have a protocol in common. The first member determines both.
 func (g *group) supports(protocolType string, protocols []raftmeta.GroupProtocol) bool {
 	if g.state == Empty {
 		return protocolType != "" && len(protocols) > 0
@@ -231,7 +231,7 @@ func (g *group) insert(m *member) {
 	g.setProtocols(m, protocols)
 }
 
-// forget takes m out of every table. Its waiters must have been answered.
+// forget removes m from all of the group's indexes. Its pending requests must already have been completed.
 func (g *group) forget(m *member) {
 	g.setProtocols(m, nil)
 	delete(g.members, m.id)
@@ -247,8 +247,8 @@ func (g *group) forget(m *member) {
 	}
 }
 
-// remove takes m out of the group, for the cause why, and the others learn of it. What m waits for is
-// answered with UNKNOWN_MEMBER_ID, upon which a client that is still there joins anew.
+// remove removes m from the group for the given cause and notifies the other members. Any request that m is waiting on
+// fails with UNKNOWN_MEMBER_ID, which makes a live client rejoin.
 func (g *group) remove(now time.Time, m *member, why cause, fx *effects) {
 	g.answerJoin(now, m, joinError(errUnknownMemberID, ""), fx)
 	g.answerSync(now, m, SyncReply{Err: errUnknownMemberID}, fx)
@@ -270,16 +270,15 @@ func (g *group) rebalanceTimeout() time.Duration {
 	return longest
 }
 
-// setJoin makes reply what m waits for. A join that it replaces, whose connection is most likely
-// gone, is told to join again.
+// setJoin makes reply m's pending join. An earlier pending join, whose connection is most likely closed, gets a
+// response that asks it to rejoin.
 func (g *group) setJoin(now time.Time, m *member, reply func(JoinReply), fx *effects) {
 	g.answerJoin(now, m, joinError(errRebalanceInProgress, m.id), fx)
 	m.join = reply
 	g.awaiting++
 }
 
-// answerJoin answers the join that m waits for, if there is one. From then on the session clock runs
-// again, for a full session.
+// answerJoin responds to m's pending join, if there is one, and restarts its session timer with a full session.
 func (g *group) answerJoin(now time.Time, m *member, r JoinReply, fx *effects) {
 	if m.join == nil {
 		return

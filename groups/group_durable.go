@@ -11,10 +11,10 @@ import (
 // Store still has its last members, which costs no more than their sessions after a restart.
 const emptySaveRetry = time.Second
 
-// restoreGroup makes a group of what the Store has. With members it is Stable, as no round is
-// ever saved, and each member gets a full session (replication.md 18.2): it may have sent heartbeats
-// all along while there was no coordinator to hear them. The Store knows nothing of a round that did not
-// end in a save, so its members are refused and join again.
+// restoreGroup rebuilds a group from the Store. A group with members is Stable, because a rebalance in progress is
+// never saved. Each member gets a full session (replication.md 18.2), since it may have been sending heartbeats while
+// there was no coordinator. The Store has no record of a rebalance that did not end in a save, so the members of such a
+// generation are rejected and rejoin.
 func restoreGroup(s *raftmeta.Group, now time.Time) *group {
 	g := newGroup(s.Tenant, s.ID)
 	g.generation = s.Generation
@@ -81,8 +81,8 @@ func replaceDurable(d *raftmeta.GroupMember, e *joinEvent) {
 	d.Protocols = e.Protocols
 }
 
-// becomeEmpty ends a round in which nobody is left. The group is empty whether or not that can be
-// saved now: there is nobody to refuse it to.
+// becomeEmpty ends a rebalance that has no members left. The group becomes empty even if that cannot be saved now,
+// because there is no request to reject.
 func (g *group) becomeEmpty(now time.Time, fx *effects) {
 	g.state = Empty
 	g.protocol, g.leader = "", ""
@@ -122,14 +122,14 @@ func (g *group) unused() bool {
 	return g.state == Dead || g.saved < 0 && g.generation == 0 && g.idle()
 }
 
-// idle reports whether g is Empty and owes nothing to anybody, so that if the Store has it, the
-// Store's is as good.
+// idle reports whether g is Empty and has nothing pending, so that the copy in the Store, if there is one, is
+// equivalent.
 func (g *group) idle() bool {
 	return g.state == Empty && g.op == nil && len(g.pending) == 0 && g.commits == 0 && g.retryAt.IsZero()
 }
 
-// clientError is what clients hear when the Store returns err. What it has against a request they hear as it
-// is. After anything else COORDINATOR_NOT_AVAILABLE makes them look for the coordinator again and retry.
+// clientError maps a Store error to the error for clients. A rejection of the request itself is passed through. Any
+// other error becomes COORDINATOR_NOT_AVAILABLE, which makes clients look up the coordinator and retry.
 func clientError(err error) error {
 	switch {
 	case err == nil:

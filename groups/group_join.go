@@ -48,8 +48,8 @@ func (e *joinEvent) apply(g *group, now time.Time, fx *effects) {
 	g.advanceRound(now, fx)
 }
 
-// admits reports whether there is room for the joining member. In a round those who joined count and
-// not those who are known: if the limit fell below the group's size, the last to rejoin must go.
+// admits reports whether there is room for the joining member. During a rebalance only the members that have rejoined
+// count, so if the limit was lowered below the group's size, the last to rejoin are removed.
 func (g *group) admits(memberID string, maxSize int) bool {
 	m := g.members[memberID]
 	switch g.state {
@@ -62,8 +62,8 @@ func (g *group) admits(memberID string, maxSize int) bool {
 	}
 }
 
-// joinNew handles a member that has no id. From version 4 on a dynamic one gets an id and must come
-// again with it, so that a join whose answer was lost leaves no member behind (KIP-394).
+// joinNew handles a member without an ID. From version 4 on, a dynamic member gets an ID and must rejoin with it, so
+// that a join whose response was lost leaves no member behind (KIP-394).
 func (g *group) joinNew(now time.Time, e *joinEvent, fx *effects) {
 	switch old := g.statics[e.InstanceID]; {
 	case old != nil:
@@ -87,7 +87,7 @@ func (g *group) requireMemberID(now time.Time, e *joinEvent, fx *effects) {
 	fx.join(e.reply, joinError(errMemberIDRequired, e.newID))
 }
 
-// joinKnown handles a member that says which one it is.
+// joinKnown handles a join that has a member ID.
 func (g *group) joinKnown(now time.Time, e *joinEvent, fx *effects) {
 	if _, ok := g.pending[e.MemberID]; ok && e.InstanceID == "" {
 		g.addMember(now, e, e.MemberID, fx)
@@ -98,9 +98,9 @@ func (g *group) joinKnown(now time.Time, e *joinEvent, fx *effects) {
 		return
 	}
 	m := g.members[e.MemberID]
-	// An unchanged member that repeats its join, perhaps because the answer was lost, gets the same
-	// answer again instead of a round for everybody. The leader of a Stable group is the exception:
-	// its join is how it asks for a new assignment, after it saw new partitions for example.
+	// An unchanged member that repeats its join, perhaps because the response was lost, gets the same response without
+	// a rebalance. The leader of a Stable group is the exception: it rejoins to request a new assignment, for example
+	// after seeing new partitions.
 	if m.offers(e.Protocols) && (g.state == CompletingRebalance || g.state == Stable && m.id != g.leader) {
 		m.renew(now)
 		fx.join(e.reply, g.joined(m))
@@ -134,17 +134,17 @@ func (g *group) addMember(now time.Time, e *joinEvent, id string, fx *effects) {
 	g.prepareRebalance(now, e.initialDelay, m.because("a new member joined", e.Reason), fx)
 }
 
-// update takes over what the member says about itself in a join.
+// update stores the member's details from a join.
 func (g *group) update(m *member, e *joinEvent) {
 	m.clientID, m.clientHost = e.ClientID, e.ClientHost
 	m.session, m.rebalance = e.session(), e.rebalance()
 	g.setProtocols(m, e.Protocols)
 }
 
-// replaceStatic lets a restarted static member take the place of its former self (KIP-345). In Stable
-// nobody else notices, provided the vote comes out the same; the new id must be durable before its
-// owner learns it, or it would be unknown after a restart of the coordinator. A save of this generation
-// that may yet arrive would undo that, so then the next generation begins.
+// replaceStatic lets a restarted static member replace its previous instance (KIP-345). In Stable, the other members
+// are unaffected as long as the same protocol is selected. The new ID must be durable before the member learns it, or
+// it would be unknown after a coordinator restart. A delayed save of this generation could overwrite it, so if one is
+// possible the next generation begins.
 func (g *group) replaceStatic(now time.Time, e *joinEvent, old *member, fx *effects) {
 	if g.state != Stable || g.generation <= g.floor || g.voteWith(old, e.Protocols) != g.protocol {
 		m := g.takeOver(now, e, old, fx)
@@ -173,9 +173,9 @@ func (g *group) replaceStatic(now time.Time, e *joinEvent, old *member, fx *effe
 	}}, fx)
 }
 
-// returned is the reply to a static member that took its place back in a Stable group. If it leads it
-// must not assign anew, as nobody would hear of that. Version 9 says so (KIP-814). Before, it is told
-// the leader's former id, so that it takes itself for a follower.
+// returned builds the reply to a static member that rejoined a Stable group. If it is the leader it must not compute a
+// new assignment, which would never be distributed. Version 9 has a flag for that (KIP-814). Older versions get the
+// leader's former ID, so that the member considers itself a follower.
 func (g *group) returned(m *member, formerLeader string, version int16) JoinReply {
 	r := g.joined(m)
 	if version >= 9 {
@@ -186,8 +186,8 @@ func (g *group) returned(m *member, formerLeader string, version int16) JoinRepl
 	return r
 }
 
-// takeOver puts the joining static member in the place of old, with old's assignment. Whoever still
-// waits under the old id is fenced.
+// takeOver replaces old with the joining static member, which gets old's assignment. Requests still waiting under the
+// old ID are fenced.
 func (g *group) takeOver(now time.Time, e *joinEvent, old *member, fx *effects) *member {
 	g.answerJoin(now, old, joinError(errFencedInstanceID, old.id), fx)
 	g.answerSync(now, old, SyncReply{Err: errFencedInstanceID}, fx)
@@ -214,8 +214,8 @@ func (g *group) voteWith(m *member, protocols []raftmeta.GroupProtocol) string {
 	return g.vote()
 }
 
-// prepareRebalance begins a round, unless one is under way, and notes its cause for the log. Members that
-// wait for an assignment which will not come are told to join.
+// prepareRebalance starts a rebalance, unless one is in progress, and records its cause for the log. Members that are
+// waiting for an assignment, which will no longer come, are asked to rejoin.
 func (g *group) prepareRebalance(now time.Time, initialDelay time.Duration, why cause, fx *effects) {
 	if g.state == PreparingRebalance {
 		return
@@ -237,8 +237,8 @@ func (g *group) prepareRebalance(now time.Time, initialDelay time.Duration, why 
 	g.advanceRound(now, fx)
 }
 
-// advanceRound ends the round if it is time: an initial one after its delays, any other when all
-// members joined and nobody holds an unused id, or else at its deadline.
+// advanceRound ends the join phase if it is due. An initial rebalance ends after its delays. Any other ends when all
+// members have joined and no issued member ID is unused, or else at its deadline.
 func (g *group) advanceRound(now time.Time, fx *effects) {
 	if g.state != PreparingRebalance {
 		return
@@ -287,7 +287,7 @@ func (g *group) completeJoin(now time.Time, fx *effects) {
 	}
 }
 
-// electJoined makes sure that the leader is somebody who joined, if anybody did.
+// electJoined ensures that the leader is a member that has joined, if there is one.
 func (g *group) electJoined() bool {
 	if g.members[g.leader].join != nil {
 		return true

@@ -21,8 +21,7 @@ func (e *leaveEvent) apply(g *group, now time.Time, fx *effects) {
 	fx.replies = append(fx.replies, func() { e.reply(r) })
 }
 
-// leaveReply asks leave about each member. Before version 3 the answer of the one member is that of
-// the request.
+// leaveReply calls leave for each member. Before version 3, the single member's error is the request's error.
 func leaveReply(req LeaveRequest, leave func(LeaveMember) error) LeaveReply {
 	var r LeaveReply
 	for _, m := range req.Members {
@@ -61,7 +60,7 @@ func (g *group) leave(now time.Time, who LeaveMember, fx *effects) error {
 	return nil
 }
 
-// deleteEvent removes an Empty group for good, by DeleteGroups or because it fell out of use.
+// deleteEvent permanently removes an Empty group, because of DeleteGroups or because it expired.
 type deleteEvent struct {
 	ifNoOffsets bool // it fell out of use: spare it if it has offsets after all
 	reply       func(error)
@@ -75,7 +74,7 @@ func (e *deleteEvent) apply(g *group, now time.Time, fx *effects) {
 		e.refuse(errNonEmptyGroup, fx)
 		return
 	}
-	if g.saved < 0 && g.floor == 0 { // only member ids were given out, and the Store has never heard of it
+	if g.saved < 0 && g.floor == 0 { // only member IDs were issued, and the group was never saved
 		g.state = Dead
 		fx.answer(e.reply, nil)
 		return

@@ -7,8 +7,8 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// commitEvent asks whether offsets may be committed. Whoever gets nil must call endCommit when the
-// Store has answered.
+// commitEvent asks whether offsets may be committed. A caller that gets nil must call endCommit when the Store has
+// responded.
 type commitEvent struct {
 	memberID     string
 	instanceID   string
@@ -16,8 +16,8 @@ type commitEvent struct {
 	offsets      []raftmeta.CommittedOffset
 	beforeEpochs bool // the request is of a version that knows no member epochs
 	staged       bool // within a transaction
-	abandoned    bool // nobody waits for the answer any more
-	granted      bool // the answer was nil
+	abandoned    bool // the caller has stopped waiting for the result
+	granted      bool // the result was nil
 
 	asMember     string // and asGeneration: under which the Store takes it, once granted; see standing
 	asGeneration int32
@@ -50,14 +50,15 @@ func (g *group) beginCommit(now time.Time, e *commitEvent) error {
 	return err
 }
 
-// standing is the member and generation under which the Store takes a commit. It knows only what was saved, and must
-// refuse what comes after the next save (I43). A member of a generation that was overtaken before it was saved still owns
-// what it had, and has read on: such a commit goes in the name of a member that the Store knows.
+// standing returns the member and generation under which the Store accepts a commit. The Store knows only the saved
+// state, and must reject a commit that arrives after the next save (I43). A member of a generation that was superseded
+// before being saved still owns its partitions and has kept consuming, so its commit is made in the name of a member
+// that the Store knows.
 func (g *group) standing(e *commitEvent) (memberID string, generation int32) {
 	switch {
 	case e.generation >= 0 && g.consumers != nil:
 		return e.memberID, e.generation
-	case e.generation < 0 || g.witness == "": // nobody is a member, or nobody was yet when the group was saved
+	case e.generation < 0 || g.witness == "": // not from a member, or the group was empty when it was saved
 		return "", -1
 	case e.generation == g.saved:
 		return e.memberID, e.generation
@@ -65,8 +66,8 @@ func (g *group) standing(e *commitEvent) (memberID string, generation int32) {
 	return g.witness, g.saved
 }
 
-// checkCommit tells whether the member may commit, and renews its session. From outside the group
-// (negative generation) only while nobody is in it.
+// checkCommit checks whether the member may commit, and renews its session. A commit from outside the group (negative
+// generation) is allowed only while the group is empty.
 //
 // During PreparingRebalance members may still commit what they processed, also in a generation that never became
 // Stable: cooperative consumers keep what they own through it.
@@ -147,7 +148,7 @@ func (e *deleteOffsetsEvent) apply(g *group, _ time.Time, fx *effects) {
 	}}, fx)
 }
 
-// expireEvent removes offsets that nobody used for long, and not what was committed after that was seen.
+// expireEvent removes offsets that have long been unused. It spares offsets that were committed after the check.
 type expireEvent struct {
 	keys  []raftmeta.OffsetKey
 	reply func(error)

@@ -8,7 +8,7 @@ type syncEvent struct {
 	reply func(SyncReply)
 }
 
-// refuse never says COORDINATOR_LOAD_IN_PROGRESS: old clients do not expect it here.
+// refuse never returns COORDINATOR_LOAD_IN_PROGRESS, because old clients do not expect it here.
 func (e *syncEvent) refuse(err error, fx *effects) {
 	if err == errCoordinatorLoadInProgress {
 		err = errRebalanceInProgress
@@ -55,7 +55,7 @@ func (g *group) checkSync(e *syncEvent) error {
 	return nil
 }
 
-// endSyncWait stops the clock of those who never sync once nobody is left to wait for.
+// endSyncWait cancels the sync timeout once all members have synced.
 func (g *group) endSyncWait() {
 	for _, m := range g.order {
 		if !m.synced {
@@ -69,9 +69,10 @@ func (g *group) synced(m *member) SyncReply {
 	return SyncReply{ProtocolType: g.protocolType, Protocol: g.protocol, Assignment: m.assignment}
 }
 
-// saveAssignment makes the leader's assignment durable, then Stable, then known. Members that the
-// leader forgot get nothing. If it cannot be saved nobody hears of it: those who wait are sent back,
-// and the group begins another round, whose generation no saved one can be confused with.
+// saveAssignment makes the leader's assignment durable, then moves the group to Stable, and only then sends the
+// assignment to the members. Members that the leader omitted get an empty one. If the save fails, no member sees the
+// assignment: waiting members must rejoin, and the group starts a rebalance whose generation cannot be confused with a
+// saved one.
 func (g *group) saveAssignment(list []MemberAssignment, fx *effects) {
 	assigned := make(map[string][]byte, len(list))
 	for _, a := range list {

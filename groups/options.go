@@ -34,7 +34,8 @@ type Config struct {
 	OffsetsRetentionCheckInterval time.Duration
 	// OffsetMetadataMaxBytes bounds the text a client may attach to an offset (offset.metadata.max.bytes).
 	OffsetMetadataMaxBytes int
-	// Consumer is for groups of the consumer protocol, unless their own configs say otherwise (group.consumer.*).
+	// Consumer holds the defaults for groups of the consumer protocol, which group configs can override
+	// (group.consumer.*).
 	Consumer config.ConsumerGroup
 }
 
@@ -54,15 +55,15 @@ func DefaultConfig() Config {
 	}
 }
 
-// Options is what a Coordinator is made of. A zero field means its default, if it has one.
+// Options configures a Coordinator. A zero field means its default, if it has one.
 type Options struct {
 	// Store keeps groups and offsets. Required.
 	Store Store
 	// TopicName resolves the id of a committed offset, for the check whether a Stable group still
 	// subscribes to the topic. It must not block. Required.
 	TopicName func(tenant string, id uuid.ID) (name string, ok bool)
-	// Leased tells whether this broker may still count as the owner of its shards although it has not
-	// looked: see Coordinator.Fetch. It is asked at every use and must not block. Default always.
+	// Leased reports whether this broker may assume that it still owns its shards without checking: see
+	// Coordinator.Fetch. It is called on every use and must not block. By default it is always true.
 	Leased func() bool
 	// Admit returns an error if the Store has no room for a new member of a group, whose ids and subscription have
 	// some bytes. It must not block. Default always nil.
@@ -81,8 +82,8 @@ type Options struct {
 	// NewMemberID makes a unique member id that starts with the prefix: the client id, or the
 	// instance id of a static member. Default prefix + "-" + a random version 4 UUID.
 	NewMemberID func(prefix string) string
-	// SaveTimeout bounds one write to the Store on behalf of a group. While it lasts the group
-	// stands still. Default 10 s.
+	// SaveTimeout bounds one write to the Store on behalf of a group. The group is blocked during the write. Default 10
+	// s.
 	SaveTimeout time.Duration
 	// MaxConcurrentSaves bounds the writes in flight for all groups together. More let the Store
 	// merge more of them into one disk write. Default 256.

@@ -11,21 +11,22 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// ownerWait bounds how long a client waits to hear that its group is coordinated elsewhere. It is nearly a broker's
-// session: one that lags less is healthy, and the controller may move groups to it.
+// ownerWait bounds how long a client waits to learn that its group is coordinated elsewhere. It is almost a broker
+// session, because a broker that lags less is healthy, and the controller may move groups to it.
 const ownerWait = time.Second
 
-// Ownership keeps a Coordinator at the shards that its broker owns (replication.md 18.1). It follows the change stream by
-// itself: whoever opens logs takes a while, and clients of groups that have moved here are waiting.
+// Ownership keeps a Coordinator's shards in sync with those that its broker owns (replication.md 18.1). It has its own
+// subscription to metadata changes, because the reconciler can be slow opening logs while clients of the groups that
+// moved here are waiting.
 type Ownership struct {
 	broker      int32
 	epoch       func() int64 // of the broker's registration
 	meta        *raftmeta.Node
 	coordinator *Coordinator
 	sub         *raftmeta.Subscription
-	mu          sync.Mutex // held while the coordinator is told, so that what it hears only gets newer
+	mu          sync.Mutex // held while updating the coordinator, so that updates arrive in order
 
-	asking singleflight.Group // of one key: those who wait in AwaitOwner ask the controller together
+	asking singleflight.Group // has one key: concurrent AwaitOwner calls share a request to the controller
 }
 
 // NewOwnership makes that of a broker whose registration has an epoch, 0 before there is one.
@@ -46,8 +47,8 @@ func (s *Ownership) Run(ctx context.Context) error {
 	}
 }
 
-// CatchUp tells the coordinator of every move that was committed before the call. What an earlier run of
-// this broker owned is not this one's.
+// CatchUp updates the coordinator with every shard move that was committed before the call. Shards of an earlier
+// incarnation of this broker do not belong to this one.
 func (s *Ownership) CatchUp() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -66,11 +67,11 @@ func (s *Ownership) CatchUp() {
 	s.coordinator.SetShards(owned)
 }
 
-// AwaitOwner returns when this broker knows whether it coordinates the groups of a request. Who named it may
-// have applied a move that is still on its way here, and a client that hears NOT_COORDINATOR from the right
-// broker goes round in a circle, sarama only three times. So a refusal counts only once everything that was
-// committed before has been applied, or nobody can say what that is. However many groups there are, it takes
-// no longer than ownerWait.
+// AwaitOwner waits until this broker knows whether it coordinates the groups of a request. The broker that directed the
+// client here may have applied a move that this broker has not applied yet. A client that gets NOT_COORDINATOR from the
+// correct broker has to retry, and sarama does so only three times. A request is therefore rejected only after all
+// previously committed entries have been applied, or if the commit index cannot be determined. The wait is at most
+// ownerWait, regardless of the number of groups.
 func (s *Ownership) AwaitOwner(tenant string, groups ...string) {
 	elsewhere := func(group string) bool { return s.coordinator.Owns(tenant, group) == errNotCoordinator }
 	if !slices.ContainsFunc(groups, elsewhere) {

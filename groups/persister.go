@@ -16,7 +16,7 @@ type persister struct {
 	ctx     context.Context
 	jobs    []job
 	workers int
-	stopped bool           // no worker may start any more
+	stopped bool           // no more workers may start
 	wg      sync.WaitGroup // the workers
 }
 

@@ -65,7 +65,7 @@ func (w *world) lose(t *rapid.T) {
 	w.putDown()
 }
 
-// part decides about a save that nobody waits for any more.
+// part decides whether an abandoned save is applied now or arrives late.
 func (w *world) part(t *rapid.T, op *operation) {
 	if s := w.send(op); rapid.Bool().Draw(t, "arrived") {
 		w.keep(s)

@@ -12,9 +12,8 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// TestGroupProperties lets badly behaved members, a slow and failing store and a restarting
-// coordinator loose on one group, checks the invariants after every step, and at the end lets
-// everybody behave: the group must become Stable.
+// TestGroupProperties runs one group with misbehaving members, a slow and failing store, and a restarting coordinator,
+// and checks the invariants after every step. At the end all faults stop, and the group must become Stable.
 func TestGroupProperties(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w := &world{
@@ -75,7 +74,7 @@ type world struct {
 
 	saved    *raftmeta.Group
 	doubts   doubts
-	top      int32             // the highest generation that anybody was told
+	top      int32             // the highest generation sent to any member
 	assigned map[string]string // generation/member -> assignment told
 }
 
@@ -368,7 +367,7 @@ func (w *world) restart(t *rapid.T) {
 	w.reload()
 }
 
-// closeGroup takes the group out of memory: everybody has an answer.
+// closeGroup drops the group from memory. Every waiting request must get a response.
 func (w *world) closeGroup() {
 	w.step(func(fx *effects) { w.g.close(w.now, errClosed, fx) })
 	for _, c := range w.clients {
@@ -459,7 +458,7 @@ func (w *world) checkWaiters(t *rapid.T, awaiting, syncing int) {
 	}
 }
 
-// becomeStable: everybody behaves and the store works; the group must become Stable.
+// becomeStable runs well-behaved members on a working store. The group must become Stable.
 func (w *world) becomeStable() {
 	w.maxSize = len(w.clients)
 	for _, c := range w.clients {

@@ -26,7 +26,7 @@ type JoinRequest struct {
 	Reason           string                   // why the client joins, in its words (KIP-800); for the log
 }
 
-// JoinReply answers a JoinRequest. With an error Generation is -1 and the strings but MemberID are
+// JoinReply is the response to a JoinRequest. With an error, Generation is -1 and all strings except MemberID are
 // empty. The slices are shared and must not be modified.
 type JoinReply struct {
 	Err            error
@@ -39,7 +39,7 @@ type JoinReply struct {
 	Members        []JoinMember // only for the leader
 }
 
-// JoinMember is what the leader is told about a member.
+// JoinMember describes a member to the group's leader.
 type JoinMember struct {
 	MemberID   string
 	InstanceID string
@@ -60,13 +60,13 @@ type SyncRequest struct {
 	Assignments  []MemberAssignment // only from the leader
 }
 
-// MemberAssignment is what the leader gives to one member, opaque to the coordinator.
+// MemberAssignment is the leader's assignment for one member. It is opaque to the coordinator.
 type MemberAssignment struct {
 	MemberID   string
 	Assignment []byte
 }
 
-// SyncReply answers a SyncRequest. Assignment is shared and must not be modified.
+// SyncReply is the response to a SyncRequest. Assignment is shared and must not be modified.
 type SyncReply struct {
 	Err          error
 	ProtocolType string
@@ -91,32 +91,32 @@ type LeaveRequest struct {
 	Members []LeaveMember
 }
 
-// LeaveMember names who leaves: by member id, or by instance id alone, which is how an administrator
-// removes a static member.
+// LeaveMember identifies a leaving member by member ID, or by instance ID alone, which is how an administrator removes
+// a static member.
 type LeaveMember struct {
 	MemberID   string
 	InstanceID string
 	Reason     string // why, in the client's words (KIP-800); for the log
 }
 
-// LeaveReply answers a LeaveRequest. Before version 3 Err is the one member's.
+// LeaveReply is the response to a LeaveRequest. Before version 3, Err is the single member's error.
 type LeaveReply struct {
 	Err     error
 	Members []LeaveMemberReply // as requested, in order; nil if the request failed as a whole
 }
 
-// LeaveMemberReply says what became of one LeaveMember.
+// LeaveMemberReply is the result for one LeaveMember.
 type LeaveMemberReply struct {
 	LeaveMember
 	Err error
 }
 
-// CommitRequest is one OffsetCommit, its topic names already resolved; the caller answers for those
-// that are unknown.
+// CommitRequest is one OffsetCommit with its topic names already resolved. The caller reports the errors for unknown
+// topics.
 type CommitRequest struct {
 	Tenant     string
 	Group      string
-	Version    int16 // 9 and up are told GROUP_ID_NOT_FOUND
+	Version    int16 // 9 and later get GROUP_ID_NOT_FOUND
 	MemberID   string
 	InstanceID string
 	Generation int32 // negative for a commit from outside the group
@@ -125,11 +125,12 @@ type CommitRequest struct {
 	Retention int64
 	// Offsets are what to commit. CommittedAt and ExpiresAt are set by the coordinator.
 	Offsets []raftmeta.CommittedOffset
-	// Stage, if set, takes the place of Store.CommitOffsets: the offsets are a part of a transaction. What it rejects, the client hears.
+	// Stage, if set, replaces Store.CommitOffsets, for offsets that are part of a transaction. Its rejections are
+	// passed to the client.
 	Stage func(context.Context, raftmeta.CommitOffsets) ([]error, error)
 }
 
-// CommitReply answers a CommitRequest: an error or nil for each of its offsets, in order.
+// CommitReply is the response to a CommitRequest. It has an error or nil for each offset, in order.
 type CommitReply struct {
 	Errs []error
 }
@@ -140,12 +141,12 @@ type FetchRequest struct {
 	Group  string
 	All    bool        // everything the group committed; Keys is ignored (KIP-88)
 	Keys   []OffsetKey // otherwise these
-	// A member of the consumer protocol says who it is.
+	// A member of the consumer protocol identifies itself with these fields.
 	MemberID    string
 	MemberEpoch int32
 }
 
-// FetchReply answers a FetchRequest. Without All the offsets are aligned with the request's keys, and
+// FetchReply is the response to a FetchRequest. Without All, the offsets are in the order of the request's keys, and
 // one that was never committed has offset and leader epoch -1.
 type FetchReply struct {
 	Err     error
@@ -156,14 +157,14 @@ type FetchReply struct {
 type DescribeRequest struct {
 	Tenant  string
 	Group   string
-	Version int16 // 6 and up are told GROUP_ID_NOT_FOUND (KIP-1043); before, an unknown group is Dead
-	// SkipEncoded leaves out the Metadata and Assignment of members that have a Consumer, which says the same.
+	Version int16 // 6 and later get GROUP_ID_NOT_FOUND (KIP-1043); before that, an unknown group is Dead
+	// SkipEncoded omits the Metadata and Assignment of members that have a Consumer, which holds the same information.
 	// For a large group, encoding them takes megabytes.
 	SkipEncoded bool
 }
 
-// Description answers a DescribeRequest. A classic group has Protocol, Metadata and Assignment only in Stable.
-// Byte slices are shared and must not be modified.
+// Description is the response to a DescribeRequest. A classic group has Protocol, Metadata and Assignment only in
+// Stable. Byte slices are shared and must not be modified.
 type Description struct {
 	Err          error
 	Message      string // for an error; may be empty

@@ -154,7 +154,7 @@ func (c *consumer) session(ctx context.Context) {
 		}
 		err := c.r.coordinator().Heartbeat(HeartbeatRequest{Group: "g", MemberID: c.id, InstanceID: c.instance, Generation: c.generation})
 		if err == kerr.CoordinatorNotAvailable || err == kerr.NotCoordinator {
-			continue // the next heartbeat goes to whoever coordinates then
+			continue // the next heartbeat goes to the current coordinator
 		}
 		if err != nil {
 			c.failed(err)

@@ -28,13 +28,12 @@ type tenure struct {
 
 func (t *tenure) over() bool { return t.ctx.Err() != nil }
 
-// SetShards tells which shards this broker owns, and in which epoch, by an image that it has applied
-// (replication.md 18.1). Calls come one after another, from images that only get newer.
+// SetShards sets the shards that this broker owns, and their epochs, from an applied metadata image
+// (replication.md 18.1). Calls must be sequential and in image order.
 //
-// A shard that is lost, or owned in another epoch than before, is dropped from memory: everybody who
-// waits in its groups hears NOT_COORDINATOR before SetShards returns, and writes in flight come to
-// nothing, as the Store refuses their epoch. A shard that is gained starts from what the Store has.
-// Nothing is waited for.
+// A shard that is lost, or is now owned in a different epoch, is dropped from memory. All requests waiting in its
+// groups get NOT_COORDINATOR before SetShards returns, and writes in flight have no effect, because the Store rejects
+// their epoch. A newly owned shard is loaded from the Store. SetShards does not block.
 func (c *Coordinator) SetShards(owned map[int32]int32) {
 	changed, groups := 0, 0
 	for i := range c.shards {
@@ -65,7 +64,7 @@ func (c *Coordinator) SetShards(owned map[int32]int32) {
 // one.
 func (s *shard) changeLocked(epoch int32, mine bool) (dropped map[groupKey]*entry) {
 	if s.fenced && epoch == s.epoch {
-		mine = false // the image is older than what the Store said
+		mine = false // the Store has already reported a newer state than this image
 	}
 	if t := s.tenure; t != nil {
 		if mine && t.epoch == epoch {
@@ -86,7 +85,7 @@ func (s *shard) changeLocked(epoch int32, mine bool) (dropped map[groupKey]*entr
 	return dropped
 }
 
-// fence ends a tenure that the Store says is over, ahead of the image that will say so.
+// fence ends a tenure that the Store reports as over, before the metadata image shows it.
 func (c *Coordinator) fence(s *shard, t *tenure) {
 	s.mu.Lock()
 	var dropped map[groupKey]*entry
@@ -104,8 +103,8 @@ func (c *Coordinator) dropAll(groups map[groupKey]*entry) {
 	}
 }
 
-// drop takes a group out of memory in whatever state it is, and answers everybody who waits in it with
-// what err means for clients. What the Store has of it, it keeps.
+// drop removes a group from memory in any state, and fails its waiting requests with the client error for err. The
+// Store is not changed.
 func (c *Coordinator) drop(e *entry, err error) {
 	var fx effects
 	e.mu.Lock()
@@ -133,7 +132,8 @@ func (s *shard) markUncertain(e *entry, generation int32) {
 	s.floors[e.key] = max(s.floors[e.key], generation)
 }
 
-// floorLocked is the generation in doubt of a group of which the Store has saved; 0 for none.
+// floorLocked returns a group's generation whose save has an unknown outcome, given the generation that the Store has
+// saved. It returns 0 if there is none.
 func (s *shard) floorLocked(key groupKey, saved int32) int32 {
 	floor := s.floors[key]
 	if floor != 0 && saved > floor {
@@ -143,8 +143,8 @@ func (s *shard) floorLocked(key groupKey, saved int32) int32 {
 	return floor
 }
 
-// Owns tells whether the group is coordinated here: nil, NOT_COORDINATOR, or after the end
-// COORDINATOR_NOT_AVAILABLE.
+// Owns checks whether the group is coordinated here. It returns nil, NOT_COORDINATOR, or COORDINATOR_NOT_AVAILABLE
+// after shutdown.
 func (c *Coordinator) Owns(tenant, group string) error {
 	s := c.shard(groupKey{tenant, group})
 	s.mu.Lock()
@@ -174,8 +174,8 @@ func (c *Coordinator) loadLoop(ctx context.Context) {
 	}
 }
 
-// load takes into memory the groups that have members, so that their sessions run although nobody asks
-// for them. All others can wait until somebody does.
+// load loads the groups that have members, so that their sessions expire even without requests. Other groups are loaded
+// on demand.
 func (c *Coordinator) load(ctx context.Context) {
 	for g := range c.opts.Store.AllGroups() {
 		if ctx.Err() != nil {

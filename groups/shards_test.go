@@ -92,8 +92,8 @@ func assign(group string, leader, follower JoinReply) SyncRequest {
 	}}
 }
 
-// TestLostShardAnswersAtOnce: whoever waits in a group learns at once that it has moved, whatever it waits
-// for, and nothing that was under way has an effect.
+// TestLostShardAnswersAtOnce checks that every waiting request learns immediately that its group has moved, and that no
+// operation in flight takes effect.
 func TestLostShardAnswersAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cl := newCluster(t)
@@ -255,8 +255,8 @@ func TestStaleCoordinator(t *testing.T) {
 	})
 }
 
-// TestUnknownOutcome of a save: the group is read again, so that whoever asks once more is served what
-// was saved after all, without a rebalance.
+// TestUnknownOutcome checks that the group is reloaded after a save with an unknown outcome. If the save succeeded, a
+// member that retries gets the saved state without a rebalance.
 func TestUnknownOutcome(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, newMemStore())
@@ -303,7 +303,7 @@ func TestLateSave(t *testing.T) {
 			t.Errorf("late save: %v", err)
 		}
 
-		// Another one comes before anybody joins again.
+		// Another late save arrives before any member rejoins.
 		late.Group.Generation = j.Generation + 1
 		r.store.must(late)
 		if got := r.commit("g", j.MemberID, j.Generation, bothTopics...); !slices.Equal(got, []error{raftmeta.ErrIllegalGeneration, raftmeta.ErrIllegalGeneration}) {
@@ -315,8 +315,8 @@ func TestLateSave(t *testing.T) {
 	})
 }
 
-// TestRegainWithinEpoch: nobody else can have had the shard, so all goes on as it was saved, and what was
-// under way when it was put down cannot be mistaken for what comes after.
+// TestRegainWithinEpoch regains a shard that no other broker can have owned. The group continues from its saved state,
+// and operations from before the shard was dropped cannot be confused with later ones.
 func TestRegainWithinEpoch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, newMemStore())
@@ -357,7 +357,7 @@ func TestExpiryKeepsToOwnedShards(t *testing.T) {
 	})
 }
 
-// TestLateExpirySparesWhatCameAfter: an expiry of unknown outcome arrives when somebody has committed again.
+// TestLateExpirySparesWhatCameAfter delivers an expiry with an unknown outcome after a client has committed again.
 func TestLateExpirySparesWhatCameAfter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := newMemStore()

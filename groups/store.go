@@ -8,10 +8,10 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// Store keeps what must survive the coordinator: the metadata log. The calls that read answer from what
-// is applied here, from memory, at once: they run under locks. The calls that write return after the
-// change is committed and applied here, and may take as long as a disk write and a round trip; they are
-// never called under a lock. Values that go in or come out are shared and must not be modified.
+// Store holds the state that must survive the coordinator, in the metadata log. Reads return locally applied state from
+// memory without blocking, and are called under locks. Writes return after the change is committed and applied locally,
+// which may take a disk write and a round trip, and are never called under a lock. Arguments and results are shared and
+// must not be modified.
 //
 // Every write carries the coordinator epoch of the tenure in which its group was loaded, and what it
 // checks it checks when it is applied. An error is a raftmeta.Rejection, upon which nothing has changed;
@@ -40,7 +40,7 @@ type Store interface {
 	// CommitOffsets stores offsets. The second result is for the whole request. The first is aligned with
 	// the offsets and may be nil when every one was stored.
 	CommitOffsets(ctx context.Context, cmd raftmeta.CommitOffsets) ([]error, error)
-	// DeleteOffsets removes offsets of a group. Removing none is no error.
+	// DeleteOffsets removes offsets of a group. It is not an error if none exist.
 	DeleteOffsets(ctx context.Context, cmd raftmeta.DeleteOffsets) error
 }
 

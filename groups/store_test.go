@@ -77,7 +77,7 @@ func (t *table) saved(group string) int {
 	return t.saves[groupKey{"", group}]
 }
 
-// put saves a group on behalf of whoever owns it.
+// put saves a group on behalf of its current coordinator.
 func (t *table) put(g raftmeta.Group) {
 	t.must(&raftmeta.PutGroup{CoordEpoch: t.latest().Shard(raftmeta.ShardOf(g.Tenant, g.ID)).Epoch, Group: g})
 }

@@ -41,13 +41,14 @@ type Coordinator struct {
 	life    context.Context
 	metrics *metrics
 	rounds  *budget.Pool // of markers, under way
-	appends *fair.Pool   // one turn for each core; see markersPerTurn
+	appends *fair.Pool   // one slot per core; see markersPerTurn
 
-	mu      sync.Mutex // guards the fields below; nobody waits under it
+	mu      sync.Mutex // guards the fields below; never held while waiting
 	endings map[Key]*ending
 }
 
-// ErrUnavailable means that the metadata log or the coordinator has not answered. The request may take effect all the same, and is safe to repeat.
+// ErrUnavailable means that the metadata log or the coordinator did not respond. The request may still take effect, and
+// is safe to retry.
 var ErrUnavailable = errors.New("the coordinator of the transaction is not available")
 
 // New makes the coordinator of a node whose metadata log is open. No marker is sent after life.
@@ -58,8 +59,8 @@ func New(life context.Context, o Options) *Coordinator {
 	return c
 }
 
-// Init gives an id to a new instance of a producer, which says raftmeta.NoProducer, or a new epoch to the one that has it. What was
-// open is aborted by then, in all partitions.
+// Init gives a producer ID to a new producer instance, which passes raftmeta.NoProducer, or a new epoch to the producer
+// that has the ID. When it returns, any open transaction has been aborted in all partitions.
 func (c *Coordinator) Init(ctx context.Context, key Key, p raftmeta.Producer, timeout time.Duration) (raftmeta.Producer, error) {
 	for range 2 {
 		cmd := &raftmeta.InitTxn{Timeout: int32(timeout.Milliseconds())}
@@ -118,7 +119,7 @@ func (c *Coordinator) propose(ctx context.Context, key Key, p raftmeta.Producer,
 	return result.Txn, nil
 }
 
-// unlessRefused makes ErrUnavailable of an error that says nothing about the request.
+// unlessRefused converts an error that is not a verdict on the request to ErrUnavailable.
 func unlessRefused(err error) error {
 	var rejection raftmeta.Rejection
 	if err == nil || errors.Is(err, raftmeta.ErrLevelTooLow) || errors.Is(err, raftmeta.ErrTooLarge) || errors.As(err, &rejection) && rejection != raftmeta.ErrSuperseded {
@@ -127,7 +128,8 @@ func unlessRefused(err error) error {
 	return fmt.Errorf("%w: %v", ErrUnavailable, err)
 }
 
-// Current is t as its coordinator knows it: complete as soon as its markers are, which the table learns a little later.
+// Current returns t as its coordinator sees it: complete as soon as its markers are, which the metadata image reflects
+// a little later.
 func (c *Coordinator) Current(t *raftmeta.Transaction) *raftmeta.Transaction {
 	if t.Decided() && c.isMarked(t) {
 		return t.Completed(t.Begun)
@@ -135,7 +137,7 @@ func (c *Coordinator) Current(t *raftmeta.Transaction) *raftmeta.Transaction {
 	return t
 }
 
-// call puts a question to another broker.
+// call sends a request to another broker.
 func (c *Coordinator) call(ctx context.Context, broker int32, method cluster.Method, body []byte) ([]byte, error) {
 	to, ok := c.o.Meta.Image().Broker(broker)
 	if !ok {

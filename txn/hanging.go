@@ -19,8 +19,8 @@ type Hold struct {
 	From      int64         // offset of its first record
 	Records   int64         // committed ones from there on
 	Age       time.Duration // since it began; of a hanging one, since the time in its last batch
-	// Hanging says that no coordinator is going to end it. The partition has lost its marker after that was committed: by an unclean
-	// election, or a loss of power where nothing is synced (replication.md 17.8).
+	// Hanging means that no coordinator will end the transaction. The partition lost its marker after the marker was
+	// committed, through an unclean election or a power loss without syncs (replication.md 17.8).
 	Hanging bool
 }
 
@@ -67,8 +67,9 @@ func byProducer(img *raftmeta.Image) map[int64]*raftmeta.Transaction {
 	return found
 }
 
-// Force ends a transaction for an operator, who names one of its partitions; this node leads it. A hanging one gets the marker. One that a
-// coordinator knows is aborted as a whole, for its producer could else commit the rest: any other wish about it is refused.
+// Force ends a transaction for an operator, who names one of its partitions that this node leads. A hanging transaction
+// gets the marker. One that a coordinator knows is aborted as a whole, because its producer could otherwise commit the
+// rest; any other request for it is rejected.
 func (c *Coordinator) Force(ctx context.Context, h *hosting.Partition, producer raftmeta.Producer, m record.Marker) error {
 	batch, err := record.AppendMarker(nil, record.Producer{ID: producer.ID, Epoch: producer.Epoch}, m, c.o.Now().UnixMilli())
 	if err != nil {

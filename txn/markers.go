@@ -12,14 +12,15 @@ import (
 )
 
 const (
-	// markerWait is how long a leader waits for its followers before it says which markers are committed. It is longer than it takes to
-	// fence a dead one.
+	// markerWait is how long a leader waits for its followers before it reports which markers are committed. It is
+	// longer than it takes to fence a dead follower.
 	markerWait = 2 * time.Second
 	// requestWait is how long a producer's request waits for the markers of its last transaction.
 	requestWait = 500 * time.Millisecond
-	// maxRounds bounds the transactions whose markers are under way. Others have their turn when the coordinator tends them.
+	// maxRounds bounds the transactions whose markers are in flight. The others wait for the coordinator's periodic
+	// pass.
 	maxRounds = 4096
-	// markersPerTurn is how many markers a leader appends for one transaction before it turns to another tenant.
+	// markersPerTurn is how many markers a leader appends for one transaction before it yields to another tenant.
 	markersPerTurn = 16
 	// pausePerMarker and maxPause bound the pause between the rounds of a transaction that makes no progress.
 	pausePerMarker, maxPause = 10 * time.Millisecond, 5 * time.Second
@@ -104,7 +105,7 @@ func (c *Coordinator) awaitMarkers(ctx context.Context, t *raftmeta.Transaction)
 	return c.isMarked(t) || c.o.Meta.Image().Transaction(t.Tenant, t.ID).IsPast(t.Begun)
 }
 
-// forgetEndings drops what the table knows by now.
+// forgetEndings drops the endings that the metadata image now reflects.
 func (c *Coordinator) forgetEndings() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -147,7 +148,7 @@ func (c *Coordinator) orderMarkers(ctx context.Context, leader int32, order Orde
 	return missing
 }
 
-// ServeMarkers answers cluster.MethodMarkers.
+// ServeMarkers handles cluster.MethodMarkers.
 func (c *Coordinator) ServeMarkers(ctx context.Context, body []byte) ([]byte, error) {
 	order, partitions, err := readOrder(body)
 	if err != nil {

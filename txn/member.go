@@ -21,7 +21,8 @@ func (c *Coordinator) Join(ctx context.Context, w Writer, partitions []raftmeta.
 	if w.Implicit {
 		return c.enrolFromHere(ctx, enrolment{w.Key, w.Producer, partitions, nil})
 	}
-	// The producer has enrolled them itself, and is mostly here before the news. To ask how far its coordinator is takes no entry of the log.
+	// The producer enrolled them itself, and usually arrives before the metadata does. Asking its coordinator for its
+	// applied index needs no log entry.
 	if c.enrolFromHere(ctx, enrolment{Key: w.Key}) == nil {
 		img := c.o.Meta.Image()
 		if !slices.ContainsFunc(partitions, func(p raftmeta.TopicPartition) bool { return w.Admitted(img, p) != nil }) {
@@ -31,7 +32,7 @@ func (c *Coordinator) Join(ctx context.Context, w Writer, partitions []raftmeta.
 	return unlessRefused(c.o.Meta.CatchUp(ctx))
 }
 
-// Stage makes a commit of offsets, which the coordinator of their group has judged, a part of w's transaction. It returns
+// Stage adds an offset commit, which the group coordinator has validated, to w's transaction. It returns
 // raftmeta.Result.OffsetErrors.
 func (c *Coordinator) Stage(ctx context.Context, w Writer, commit raftmeta.CommitOffsets) ([]error, error) {
 	cmd := &raftmeta.StageOffsets{CommitOffsets: commit, TxnID: w.ID, Producer: w.Producer, Enrol: w.Implicit}
@@ -46,7 +47,8 @@ func (c *Coordinator) Stage(ctx context.Context, w Writer, commit raftmeta.Commi
 	return result.OffsetErrors, err
 }
 
-// enrolment is what a broker asks of a coordinator for a producer. An empty one only asks how far the coordinator's table is.
+// enrolment is a broker's request to a coordinator on behalf of a producer. An empty one only asks for the
+// coordinator's applied metadata index.
 type enrolment struct {
 	Key
 	producer   raftmeta.Producer
@@ -86,7 +88,7 @@ func (c *Coordinator) enrolHere(ctx context.Context, e enrolment) error {
 	return c.Enrol(ctx, e.Key, e.producer, e.partitions, e.groups)
 }
 
-// ServeEnrol answers cluster.MethodEnrol.
+// ServeEnrol handles cluster.MethodEnrol.
 func (c *Coordinator) ServeEnrol(ctx context.Context, body []byte) ([]byte, error) {
 	e, err := readEnrolment(body)
 	if err == nil {

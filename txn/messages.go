@@ -6,7 +6,7 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// What brokers say to each other, in Kafka's primitive types:
+// The messages between brokers, in Kafka's primitive types:
 //
 //	cluster.MethodEnrol    tenant, id, producer id, epoch, [partition], [group]  ->  position
 //	cluster.MethodMarkers  tenant, id, begun, position, [partition]              ->  [partition] that still lack theirs

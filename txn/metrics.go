@@ -36,7 +36,7 @@ func (m *metrics) count(before, after *raftmeta.Transaction) {
 	}
 }
 
-// gauges are counted when somebody asks.
+// gauges computes its values when the metrics are collected.
 type gauges struct{ c *Coordinator }
 
 var (

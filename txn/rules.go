@@ -17,7 +17,7 @@ type Key struct{ Tenant, ID string }
 // KeyOf is that of t.
 func KeyOf(t *raftmeta.Transaction) Key { return Key{t.Tenant, t.ID} }
 
-// Shard says who coordinates the id.
+// Shard returns the coordinator shard of the transactional ID.
 func (k Key) Shard(img *raftmeta.Image) raftmeta.Shard {
 	return img.Shard(raftmeta.ShardOf(k.Tenant, k.ID))
 }
@@ -30,7 +30,8 @@ type Writer struct {
 	Implicit bool
 }
 
-// Admitted tells why the table does not let w write to a partition: raftmeta.ErrNotEnrolled, or what is wrong with the producer.
+// Admitted checks whether the metadata image allows w to write to a partition. It returns raftmeta.ErrNotEnrolled, or
+// an error about the producer.
 func (w Writer) Admitted(img *raftmeta.Image, p raftmeta.TopicPartition) error {
 	t := img.Transaction(w.Tenant, w.ID)
 	if err := t.Check(w.Producer); err != nil && (t == nil || !mutant.On(mutant.BatchEpochUnchecked)) {
@@ -43,8 +44,9 @@ func (w Writer) Admitted(img *raftmeta.Image, p raftmeta.TopicPartition) error {
 	return raftmeta.ErrNotEnrolled
 }
 
-// Guard lets a batch of w into a partition only if a marker will follow it (replication.md 17.4). The table may lag, but it is as new as the
-// last marker in the log: whoever wrote that had applied the decision, and was leader by that table, so any later leader has applied it too.
+// Guard admits a batch from w to a partition only if a marker will follow it (replication.md 17.4). The metadata image
+// may lag, but it is at least as new as the last marker in the log: the broker that wrote the marker had applied the
+// decision and was the leader in that image, so any later leader has applied the decision too.
 func (w Writer) Guard(image func() *raftmeta.Image, p raftmeta.TopicPartition) partition.Guard {
 	return func(leaderEpoch int32) (log.AppendOptions, error) {
 		img := image()
@@ -55,7 +57,8 @@ func (w Writer) Guard(image func() *raftmeta.Image, p raftmeta.TopicPartition) p
 	}
 }
 
-// leads refuses a replica whose role lags behind its table: it would write by what its successor need not know.
+// leads rejects a replica whose role lags behind its metadata image, because it would write based on state that its
+// successor may not have.
 func leads(img *raftmeta.Image, p raftmeta.TopicPartition, leaderEpoch int32) error {
 	if found := partitionOf(img, p); found == nil || found.LeaderEpoch != leaderEpoch {
 		return partition.ErrNotLeader
@@ -71,7 +74,7 @@ func partitionOf(img *raftmeta.Image, p raftmeta.TopicPartition) *raftmeta.Parti
 	return &topic.Partitions[p.Partition]
 }
 
-// ByLeader sorts partitions by who leads them, raftmeta.NoLeader included. Those of deleted topics are left out.
+// ByLeader groups partitions by leader, including raftmeta.NoLeader. Partitions of deleted topics are omitted.
 func ByLeader(img *raftmeta.Image, partitions []raftmeta.TopicPartition) map[int32][]raftmeta.TopicPartition {
 	led := map[int32][]raftmeta.TopicPartition{}
 	for _, p := range partitions {
@@ -82,7 +85,8 @@ func ByLeader(img *raftmeta.Image, partitions []raftmeta.TopicPartition) map[int
 	return led
 }
 
-// Order asks leaders for the markers of a decided transaction. It does not say how that has ended: their tables do.
+// Order asks leaders to write the markers of a decided transaction. It does not carry the outcome, which they read from
+// their metadata image.
 type Order struct {
 	Key
 	Begun uint64             // which transaction
@@ -149,8 +153,9 @@ type acked func(error)
 
 func (f acked) Acked(_ log.Appended, err error) { f(err) }
 
-// Duties is what the unfinished transactions of a coordinator need at a time, whoever coordinated them before (replication.md 17.7): chores,
-// and markers for those that marked does not know to have them all.
+// Duties returns the work that a coordinator's unfinished transactions need at time now, including those inherited from
+// another coordinator (replication.md 17.7): the chores to propose, and the transactions that marked does not report as
+// having all their markers.
 func Duties(img *raftmeta.Image, self int32, now time.Time, marked func(*raftmeta.Transaction) bool) (chores []raftmeta.Chore, unmarked []*raftmeta.Transaction) {
 	for t := range img.UnfinishedTransactions() {
 		switch {
@@ -170,7 +175,7 @@ func Duties(img *raftmeta.Image, self int32, now time.Time, marked func(*raftmet
 	return chores, unmarked
 }
 
-// Some producers take a new id for each transaction. Before they fill the table, ids expire sooner.
+// Some producers use a new ID for each transaction. IDs expire sooner when their number approaches the limit.
 const (
 	crowded           = raftmeta.MaxTransactions / 2
 	crowdedExpiration = time.Hour

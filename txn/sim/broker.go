@@ -136,7 +136,7 @@ func (b *broker) propose(id string, cmd raftmeta.Command) (raftmeta.Result, erro
 		b.busy++
 		b.spawn(func() {
 			b.sleep(50 * time.Millisecond)
-			_, _ = arrive() // nobody waits for it any more
+			_, _ = arrive() // the caller has stopped waiting for it
 			b.busy--
 		})
 		return raftmeta.Result{}, txn.ErrUnavailable
