@@ -6,10 +6,11 @@ import (
 	"time"
 )
 
-// The node that a tenant sends a search to counts the work of all nodes on it: the time in chunks, without that of waiting for a turn, and the
-// time of reading records. A search that has begun is never refused halfway.
+// The node that receives a tenant's search accounts for the work of all nodes on it: the time spent in chunks,
+// excluding waits for a time slice, and the time spent reading records. A search that has started is never rejected
+// partway.
 
-// LimitError says that the searches of a tenant have cost more than its limit allows.
+// LimitError means that a tenant's searches have exceeded its limit.
 type LimitError struct {
 	Wait time.Duration // until the next one is taken
 }
@@ -18,7 +19,7 @@ func (e *LimitError) Error() string {
 	return fmt.Sprintf("the searches of this tenant have used up its limit [search_ms]: try again in %v, or ask an operator for more", e.Wait.Round(time.Millisecond))
 }
 
-// admit refuses a tenant in debt.
+// admit rejects a tenant that is in debt.
 func (s *Searcher) admit(who Principal) error {
 	if debt := s.o.Allowance.Debt(who.Tenant); debt > 0 {
 		return &LimitError{debt}
@@ -26,10 +27,10 @@ func (s *Searcher) admit(who Principal) error {
 	return nil
 }
 
-// billedQuestion is a question whose answer says what it has cost. Nodes of releases without tenants do not know it.
+// billedQuestion is a request whose response includes its cost. Releases without tenants do not support it.
 type billedQuestion struct{ question }
 
-// billedFinding is that answer.
+// billedFinding is the response to a billedQuestion.
 type billedFinding struct{ finding }
 
 func (f *billedFinding) code(c *coder) {
@@ -45,8 +46,8 @@ func (s *Searcher) billHere(ctx context.Context, q *billedQuestion) (*billedFind
 	return &billedFinding{*f}, nil
 }
 
-// askFor has a node search at the cost of a tenant. Without an answer the cost is the time that it took, or searches that fail at a
-// limit or are given up would be free.
+// askFor runs a search on a node and charges it to a tenant. Without a response, the elapsed time is charged. Otherwise
+// searches that hit a limit or are canceled would be free.
 func (s *Searcher) askFor(ctx context.Context, tenant string, node int32, q *question) (*finding, error) {
 	if tenant == "" {
 		return ask[finding](ctx, s, node, q)

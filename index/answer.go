@@ -9,11 +9,11 @@ import (
 	"github.com/chronik-stream/chronik/index/schema"
 )
 
-// Answer is what a search found.
+// Answer is the result of a search.
 type Answer struct {
 	Search *dsl.Search // what was asked for
 	Took   time.Duration
-	// TimedOut says that the time was up before all was looked at; then shards are missing, too.
+	// TimedOut means that the search ran out of time before it covered everything. Some shards are then incomplete too.
 	TimedOut bool
 
 	Total    int64
@@ -33,7 +33,7 @@ type Answer struct {
 	Snapshot []dsl.PartitionOffset // sent back as max_offset, it lets later pages see the same records
 }
 
-// Partial says whether something is missing.
+// Partial reports whether the result is incomplete.
 func (a *Answer) Partial() bool {
 	return a.TimedOut || slices.ContainsFunc(a.Shards, func(s Shard) bool { return s.Failure != "" })
 }
@@ -55,11 +55,11 @@ type Hit struct {
 	Undecoded string   // why the key or value was not decoded with the schema that it names
 }
 
-// Shard is the part that a partition had in an answer.
+// Shard describes one partition's contribution to a result.
 type Shard struct {
 	Topic         string
 	Partition     int32
-	Node          int32 // who answered for it; -1: nobody
+	Node          int32 // the node that responded for it; -1: none
 	IndexedTo     int64
 	HighWatermark int64
 	Lag           time.Duration

@@ -19,10 +19,10 @@ type coder struct {
 	failed  bool // reading only: from then on all is zero
 }
 
-// message is what goes between nodes.
+// message is a request or response that is sent between nodes.
 type message interface{ code(c *coder) }
 
-// encode only reads m: questions to several nodes share what is in them.
+// encode does not modify m, because requests to several nodes share data.
 func encode(dst []byte, m message) []byte {
 	c := coder{buf: dst}
 	m.code(&c)

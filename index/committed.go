@@ -32,7 +32,7 @@ func (r *commitReport) code(c *coder) {
 	}
 }
 
-// reportsCommits is listed under sureNode by the nodes that answer askingCommits.
+// reportsCommits is listed under sureNode by the nodes that support askingCommits.
 const reportsCommits = "commits"
 
 // reportsCommits reports whether the node runs a release after 0.2.
@@ -89,7 +89,7 @@ func (k *knowledge) commit(id follow.ID, leads bool) (follow.Commit, bool) {
 const unknownEpoch = -1
 
 // committed returns the highest offset that any replica knows to be committed. It is confirmed if nothing above it was
-// acknowledged: a leader says so, and no replica has seen a later leader epoch.
+// acknowledged, which holds if a leader reports that and no replica has seen a later leader epoch.
 func committed(commits []follow.Commit) (offset int64, confirmed bool) {
 	latest := int32(unknownEpoch)
 	for _, c := range commits {
@@ -100,8 +100,8 @@ func committed(commits []follow.Commit) (offset int64, confirmed bool) {
 	})
 }
 
-// checkCommitted fails if the replica has records at offsets, which are sorted, and cannot tell whether they are
-// committed. Treating them as absent would deny records that were acknowledged.
+// checkCommitted fails if the replica has records at the sorted offsets but does not know whether they are committed.
+// Treating them as absent could hide acknowledged records.
 func checkCommitted(shard *follow.Shard, offsets []int64) error {
 	o := shard.Partition().Replica.Offsets()
 	at, _ := slices.BinarySearch(offsets, o.HighWatermark)

@@ -10,8 +10,9 @@ import (
 // caughtUp is the lag up to which a follower's index counts as being in step with the log.
 const caughtUp = 2 * time.Second
 
-// Indexes says whether this node is to go on indexing a partition of which it has a replica (follow.Partition.Active). It does
-// not block. Whoever asks about once a second gets an answer from what the other nodes said in the last second or two.
+// Indexes reports whether this node should keep indexing a partition of which it has a replica
+// (follow.Partition.Active). It does not block. If it is called about once a second, the result reflects what the other
+// nodes reported in the last second or two.
 func (s *Searcher) Indexes(t *Topic, partition int32) bool {
 	self, r := s.o.Cluster.NodeID(), t.Partitions[partition]
 	if r.Leader != self || len(r.ISR) == 1 && r.ISR[0] == self {
@@ -23,9 +24,10 @@ func (s *Searcher) Indexes(t *Topic, partition int32) bool {
 	return indexes(r, func(node int32) (follow.Status, bool) { return s.status(id, node) })
 }
 
-// indexes says whether the leader of a partition is to index it. Followers always do, and spare the leader the work; it goes on
-// only until the index of one that is in sync has caught up with the log, or with its own. The second is so that a leader that has
-// stopped does not begin again when a follower falls behind a burst: its own index would be further behind.
+// indexes reports whether a partition's leader should index it. Followers always index, which spares the leader the
+// work. The leader continues only until an in-sync follower's index has caught up with the log or with the leader's own
+// index. The second condition keeps a leader that has stopped from restarting when a follower falls behind in a burst,
+// since its own index would be further behind.
 //
 //	leader at 900, follower at 200 of 1000, a minute behind    goes on
 //	leader at 1000, follower at 990 of 1000, 0.2 s behind      stops

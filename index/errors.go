@@ -16,10 +16,10 @@ const (
 	CircuitBreaking = "circuit_breaking_exception" // the search does not fit into a node's memory budget: status 429
 )
 
-// ErrBusy says that too many searches wait on the nodes that are asked; a later one may be answered.
+// ErrBusy means that too many searches are queued on the nodes involved. A retry may succeed.
 var ErrBusy = errors.New("too many searches wait (search.max.queue)")
 
-// PartialError is an answer that is incomplete although the request forbids it.
+// PartialError carries an incomplete result for a request that forbids partial results.
 type PartialError struct{ Answer *Answer }
 
 func (e *PartialError) Error() string { return "not all partitions could be searched" }

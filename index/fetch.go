@@ -194,7 +194,7 @@ func (s *Searcher) readFrom(ctx context.Context, node int32, q *reading, take fu
 	return nil
 }
 
-// rest is what of parts an answer leaves to be asked for.
+// rest returns the parts that still have to be requested after a response.
 func rest(parts []offsets, a *reads) ([]offsets, error) {
 	if a.Next < 0 || a.Next > int64(len(parts)) {
 		return nil, errMessage
@@ -205,7 +205,7 @@ func rest(parts []offsets, a *reads) ([]offsets, error) {
 	}
 	at, _ := slices.BinarySearch(left[0].Offsets, a.Offset)
 	if a.Next == 0 && at == 0 {
-		return nil, errMessage // it would go on for ever
+		return nil, errMessage // it would loop forever
 	}
 	left[0].Offsets = left[0].Offsets[at:]
 	return left, nil

@@ -34,8 +34,8 @@ func (g *gate) isIdle() bool {
 	return g.cores > 1 && searches <= 1 && g.chunks.Used()+g.reads.Used() == 1
 }
 
-// enter admits a search, which leaves again, or says that too many wait. Where other tenants have filled the queue, one is still let in up to
-// an equal part of it.
+// enter admits a search, which must leave afterward, or fails if too many are waiting. If other tenants have filled the
+// queue, a tenant is still admitted up to an equal share of it.
 func (g *gate) enter(tenant string, queue int) error {
 	g.mu.Lock()
 	g.searches++
@@ -59,7 +59,7 @@ func (g *gate) leave(tenant string) {
 	}
 }
 
-// tenantOf is whose topics a question is about.
+// tenantOf returns the tenant that owns the topics of a request.
 func (s *Searcher) tenantOf(q *question) string {
 	for _, t := range q.Topics {
 		for _, partition := range t.Partitions {

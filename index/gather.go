@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	// answerGrace is how long after the deadline of a search the nodes' answers are still taken: they send what they have
-	// found until then.
+	// answerGrace is how long after a search's deadline the nodes' responses are still accepted. They send what they
+	// have found by the deadline.
 	answerGrace = 500 * time.Millisecond
 	// fetchGrace is how long after it the records of a page may take.
 	fetchGrace = 2 * time.Second
@@ -28,7 +28,7 @@ const (
 	fieldCost     = 400
 )
 
-// gathering is a search that this node answers for all.
+// gathering is a search that this node coordinates.
 type gathering struct {
 	s        *Searcher
 	tenant   string
@@ -47,7 +47,7 @@ type gathering struct {
 	misfit    error // why the search fits no topic, if it waits for records that may change that
 }
 
-// newGathering reads a request, and finds out which nodes may answer it.
+// newGathering parses a request, and determines which nodes can serve it.
 func (s *Searcher) newGathering(ctx context.Context, r Request) (*gathering, error) {
 	g := &gathering{s: s, tenant: r.Who.Tenant, settings: s.settings(), raw: r.Raw}
 	g.settings.Chunk.Memory = r.Memory
@@ -108,7 +108,7 @@ func (g *gathering) waitAndPlan(ctx context.Context) error {
 	return g.misfit
 }
 
-// oneTopicWhereNoneIsNamed refuses offsets that could be those of several topics.
+// oneTopicWhereNoneIsNamed rejects offsets that could refer to more than one topic.
 func oneTopicWhereNoneIsNamed(search *dsl.Search, topics []*Topic) error {
 	unnamed := func(p dsl.PartitionOffset) bool { return p.Topic == "" }
 	if len(topics) > 1 && (slices.ContainsFunc(search.MinOffset, unnamed) || slices.ContainsFunc(search.MaxOffset, unnamed)) {
@@ -196,8 +196,8 @@ func (g *gathering) unknown() (names []string) {
 	return names
 }
 
-// stillUnknown is unknown after the search. The plans are older than the answer: while the search waited for the
-// indexes, they may have learned the field.
+// stillUnknown is unknown, reevaluated after the search. The plans are older than the result, and the indexes may have
+// learned a field while the search waited for them.
 func (g *gathering) stillUnknown(ctx context.Context) []string {
 	names := g.unknown()
 	if len(names) == 0 {
@@ -214,7 +214,7 @@ func (g *gathering) stillUnknown(ctx context.Context) []string {
 	return names
 }
 
-// aim lists the partitions to search, and chooses a replica for each. It says whether there is one for all.
+// aim lists the partitions to search and chooses a replica for each. It reports whether all of them have one.
 func (g *gathering) aim() (all bool) {
 	g.targets, all = nil, true
 	for _, t := range g.topics {
@@ -268,7 +268,7 @@ func (g *gathering) outdated(t *Topic, node int32) bool {
 	return !plan.Reads(made.With(k.learned[t.ID])) || len(plan.DynamicFields()) > 0 || plan.UsesEventTime()
 }
 
-// wanted says whether a search is about a partition.
+// wanted reports whether a search includes a partition.
 func wanted(search *dsl.Search, partition int32, partitions int) bool {
 	if search.Partitions != nil && !slices.Contains(search.Partitions, partition) {
 		return false
@@ -277,7 +277,7 @@ func wanted(search *dsl.Search, partition int32, partitions int) bool {
 	return len(search.Options.Routing) == 0 || slices.ContainsFunc(search.Options.Routing, belongs)
 }
 
-// replicas is what is known of the replicas of a partition.
+// replicas returns the known state of a partition's replicas.
 func (s *Searcher) replicas(t *Topic, partition int32) (all []replica) {
 	id := follow.ID{Topic: t.ID, Partition: partition}
 	for _, node := range t.Partitions[partition].ISR {
@@ -288,7 +288,8 @@ func (s *Searcher) replicas(t *Topic, partition int32) (all []replica) {
 	return all
 }
 
-// status is how far the index of a partition is on a node, which is not known if there is none, or nobody has asked.
+// status returns the progress of a partition's index on a node. It is unknown if there is no such index or the node has
+// not been polled.
 func (s *Searcher) status(id follow.ID, node int32) (st follow.Status, known bool) {
 	if node == s.o.Cluster.NodeID() {
 		if shard := s.o.Keeper.Shard(id); shard != nil {
@@ -421,7 +422,7 @@ func (g *gathering) ask(ctx context.Context, e *errand, q *question) (*finding, 
 	return f, nil
 }
 
-// reply is what scatter wants to know of a finding, which take adds to the others.
+// reply converts a finding for scatter. take merges the finding with the others.
 func (g *gathering) reply(f *finding, take func()) *reply {
 	return &reply{parts: f.Parts, keep: func() {
 		take()

@@ -12,15 +12,15 @@ import (
 	"github.com/chronik-stream/chronik/internal/uuid"
 )
 
-// question is a search as a node is asked it: the request as it came, and the partitions wanted of that node.
+// question is the search request to one node: the original request, and the partitions to search on that node.
 type question struct {
 	Now        int64         // ns since 1970: what "now" means in it
-	Left       time.Duration // clocks differ, so what is left travels, and no deadline
+	Left       time.Duration // the remaining time rather than a deadline, because clocks differ
 	Raw        dsl.Raw
 	Topics     []topicPart
 	Counting   bool   // for the statistics that scores need, and not for hits
 	Statistics []byte // of all nodes together, as package exec writes them; nil: each chunk scores by its own
-	Spare      bool   // another node is at it, and slow: to be refused where searches wait already
+	Spare      bool   // a hedge against a slow node; rejected if searches are already queued
 
 	search *dsl.Search // Raw as it was parsed, on the node that it came to
 	alone  bool        // no other node takes part, so this one gathers the Statistics itself
@@ -66,7 +66,7 @@ func codeFields(c *coder, fields *[]schema.Field) {
 	})
 }
 
-// finding is what a node found.
+// finding is one node's search result.
 type finding struct {
 	Parts    []finished // one for each partition that was asked for, in that order
 	Found    []byte     // a Partial, or Statistics, as package exec writes them, of all partitions that are not Absent
@@ -78,7 +78,7 @@ type finding struct {
 // finished is how a partition was searched.
 type finished struct {
 	Absent        bool   // not at all: another replica may do it
-	Failure       string // what is missing, and why; empty: nothing
+	Failure       string // what is missing, and why; empty if complete
 	Skipped       bool   // no chunk could have a hit
 	End           int64  // records below were looked at
 	IndexedTo     int64
@@ -100,12 +100,12 @@ func (f *finding) code(c *coder) {
 	c.bool(&f.TimedOut)
 }
 
-// asking is the question for a report.
+// asking is the request for a report.
 type asking struct{}
 
 func (*asking) code(*coder) {}
 
-// report is what a node says of its indexes.
+// report is the status of a node's indexes.
 type report struct {
 	Shards  []shardReport
 	Learned []learnedFields // of topics whose records teach fields
@@ -156,7 +156,7 @@ func codeStatus(c *coder, s *follow.Status) {
 	c.int64(&s.InputBytes)
 }
 
-// waiting asks a node to answer once the indexes have come so far, or no later than after Left.
+// waiting asks a node to respond once its indexes have reached the given offsets, or after Left at the latest.
 type waiting struct {
 	Left    time.Duration
 	Offsets []partitionOffset
@@ -175,7 +175,7 @@ func (w *waiting) code(c *coder) {
 	})
 }
 
-// waited says whether all of them have.
+// waited reports whether all of them were reached.
 type waited struct{ All bool }
 
 func (w *waited) code(c *coder) { c.bool(&w.All) }
@@ -202,10 +202,11 @@ func (r *reading) code(c *coder) {
 	c.bool(&r.Values)
 }
 
-// reads is as much of the answer as fits into a message.
+// reads holds as many of the requested records as fit in a message.
 type reads struct {
 	Records []readRecord
-	// The answer goes on with the records from offset Offset of Parts[Next] on. Next beyond the last part: it is whole.
+	// The remaining records start at offset Offset of Parts[Next]. If Next is past the last part, the response is
+	// complete.
 	Next   int64
 	Offset int64
 }
@@ -247,8 +248,8 @@ type rebuilding struct{ Topic uuid.ID }
 
 func (r *rebuilding) code(c *coder) { c.id(&r.Topic) }
 
-// offering asks a node for the sealed chunk of a partition that holds an offset, and offered is what chunk.ParseOffer reads;
-// nil: there is none.
+// offering asks a node for the sealed chunk of a partition that holds an offset. offered is the response, for
+// chunk.ParseOffer; nil means that there is none.
 type (
 	offering partitionOffset
 	offered  struct{ Chunk []byte }
@@ -283,7 +284,7 @@ func (p *copying) code(c *coder) {
 
 func (p *copied) code(c *coder) { c.bytes(&p.Data) }
 
-// done is the answer that says no more than that.
+// done is an empty response.
 type done struct{}
 
 func (*done) code(*coder) {}

@@ -46,7 +46,8 @@ func newMetrics(r prometheus.Registerer) *metrics {
 	}
 }
 
-// limitOf is the setting that a refusal names, as all do that are for a limit; empty: it has another reason.
+// limitOf returns the setting that a rejection names, as all rejections for a limit do. It returns "" for other
+// rejections.
 func limitOf(refusal *dsl.Error) string {
 	for part := range strings.SplitSeq(refusal.Reason, "[") {
 		name, _, closed := strings.Cut(part, "]")

@@ -8,10 +8,10 @@ import (
 	"github.com/chronik-stream/chronik/index/exec"
 )
 
-// maxCall is how long a node works on one question. What asks on its behalf gives up after 15 s.
+// maxCall is how long a node works on one request. The calls that it makes for the request give up after 15 s.
 const maxCall = 12 * time.Second
 
-// searchHere answers a question as far as this node's indexes go.
+// searchHere runs a search request on this node's indexes.
 func (s *Searcher) searchHere(ctx context.Context, q *question) (*finding, error) {
 	settings := s.settings()
 	if q.Spare {
@@ -83,7 +83,7 @@ func (v *visit) count(ctx context.Context) *exec.Statistics {
 	return all
 }
 
-// find runs the search, and leaves out chunks that cannot change its answer any more.
+// find runs the search, skipping chunks that can no longer change the result.
 func (v *visit) find(ctx context.Context, shared *exec.Statistics, limits exec.Limits) ([]byte, error) {
 	found, err := exec.Merge(v.search, limits, v.nothing...)
 	if err != nil {
@@ -117,7 +117,7 @@ func (v *visit) find(ctx context.Context, shared *exec.Statistics, limits exec.L
 			return err
 		}
 		found = merged
-		c.Memory.Release() // what is left of the run is part of found now
+		c.Memory.Release() // the run's remaining memory now belongs to found
 		v.memory.Sub(counted)
 		counted = found.Bytes()
 		return v.memory.Add(counted)

@@ -14,14 +14,14 @@ import (
 
 const (
 	pollEvery    = time.Second
-	pollFor      = 10 * time.Second      // after the last time that somebody needed it
+	pollFor      = 10 * time.Second      // after the result was last needed
 	maxAge       = 3 * time.Second       // of what a search relies on
 	freshAge     = 50 * time.Millisecond // of what it relies on where something seems to be missing
 	reportWithin = time.Second           // or the node counts as one without indexes until the next poll
 	slowFor      = 5 * time.Second       // a node that let a search wait is asked last
 )
 
-// peers is what this node knows of the indexes on others. Who needs a node has it polled for a while.
+// peers caches the status of the indexes on other nodes. A node is polled for a while after it was last needed.
 type peers struct {
 	ask func(ctx context.Context, node int32) (*commitReport, error)
 
@@ -31,10 +31,10 @@ type peers struct {
 	hung   map[int32]time.Time // when a node let a search wait the last time
 }
 
-// knowledge is what a node said of itself. It is immutable.
+// knowledge is the status that a node reported. It is immutable.
 type knowledge struct {
 	asked   time.Time
-	shards  map[follow.ID]follow.Status // nil: it did not answer
+	shards  map[follow.ID]follow.Status // nil: it did not respond
 	learned map[uuid.ID][]schema.Field
 	commits map[follow.ID]follow.Commit
 }
@@ -43,7 +43,7 @@ func newPeers(ask func(ctx context.Context, node int32) (*commitReport, error)) 
 	return &peers{ask: ask, known: map[int32]*knowledge{}, needed: map[int32]time.Time{}, hung: map[int32]time.Time{}}
 }
 
-// of is what is known of a node; nil: nothing.
+// of returns the known status of a node, or nil.
 func (p *peers) of(node int32) *knowledge {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -57,7 +57,7 @@ func (p *peers) hangs(node int32) {
 	p.hung[node] = time.Now()
 }
 
-// slow says whether a node has let a search wait lately.
+// slow reports whether a node has recently delayed a search.
 func (p *peers) slow(node int32) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -115,7 +115,7 @@ func (p *peers) due() (nodes []int32) {
 	return nodes
 }
 
-// poll asks nodes, all at once. If the caller gives up, that says nothing of them.
+// poll requests reports from nodes in parallel. If the caller gives up, that does not count against them.
 func (p *peers) poll(caller context.Context, nodes []int32) {
 	ctx, cancel := context.WithTimeout(caller, reportWithin)
 	defer cancel()
@@ -160,7 +160,7 @@ func (k *knowledge) take(r *commitReport) {
 	}
 }
 
-// report is what this node says of its own indexes.
+// report returns the status of this node's indexes.
 func (s *Searcher) report() *report {
 	r := &report{}
 	learned := map[uuid.ID][]schema.Field{}
@@ -178,11 +178,12 @@ func (s *Searcher) report() *report {
 	return r
 }
 
-// sureNode stands among the topics of a report for what the node itself can do: it finds nothing that its records do not confirm, and
-// takes places in search_after. The release before says nothing there, and understands no other way to say it.
+// sureNode is a fake topic ID that carries a node's feature flags in a report: the node returns only hits that its
+// records confirm, and accepts positions in search_after. The previous release does not send it, and its reports have
+// no other field for such flags.
 var sureNode uuid.ID
 
-// current says whether all nodes that may answer for topics are sureNodes.
+// current reports whether all nodes that may serve topics report sureNode.
 func (s *Searcher) current(topics []*Topic) bool {
 	return !slices.ContainsFunc(s.others(topics), func(node int32) bool {
 		return s.peers.of(node).earlier()
@@ -211,8 +212,8 @@ func union(fields, more []schema.Field) []schema.Field {
 	return schema.Union(fields, more)
 }
 
-// received returns a peer's learned fields as this release lists them. Earlier ones send them in any order, and a
-// boolean without the Analyzer that tells it from a mapped field.
+// received normalizes a peer's learned fields. Earlier releases send them in any order, and send a boolean without the
+// Analyzer that distinguishes it from a mapped field.
 func received(fields []schema.Field) []schema.Field {
 	byPath := func(a, b schema.Field) int { return strings.Compare(a.Path, b.Path) }
 	earlier := func(f schema.Field) bool { return f.Kind != 0 && f.Analyzer == "" && !f.IsHeader() }

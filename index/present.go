@@ -20,10 +20,10 @@ type presenter struct {
 	extractor   *schema.Extractor // nil: no fields are asked for
 	fields      []dsl.FieldFormat // without patterns
 	inOrder     int               // how many of them are in the order of the record; those of docvalue_fields follow
-	unmapped    []string          // patterns of those that are wanted from the value where they are no fields
+	unmapped    []string          // patterns of the paths to extract from the value if they are not fields
 	unlisted    []dsl.FieldFormat // patterns that can match fields that the mapping does not list
 	highlighter *exec.Highlighter // nil: nothing is to be marked
-	whole       *schema.Extractor // tells what the index has left out; nil if it cannot leave out anything
+	whole       *schema.Extractor // finds what the index omitted; nil if it cannot omit anything
 }
 
 func newPresenter(search *dsl.Search, plan *exec.Plan, mapping *schema.Mapping, memory *budget.Meter) *presenter {
@@ -118,7 +118,7 @@ func (p *presenter) present(found *exec.Hit, r *schema.Record) *Hit {
 		p.addUnlisted(h, r)
 	}
 	for _, f := range slices.Concat(p.search.Fields, p.search.DocvalueFields) {
-		switch f.Field { // those of every record that an answer does not have under fields anyway
+		switch f.Field { // built-in fields that a response does not list under fields anyway
 		case "_index":
 			h.addField(f.Field, found.Topic)
 		case schema.IDField:

@@ -12,21 +12,21 @@ import (
 	"github.com/chronik-stream/chronik/index/follow"
 )
 
-// tolerableLag is how old the oldest record without an index may be before an answer counts as incomplete. It is above
-// every search.linger.ms: what is younger is on its way, and only not yet visible.
+// tolerableLag is how old the oldest unindexed record may be before a result counts as incomplete. It is greater than
+// every search.linger.ms, so younger records are simply not visible yet.
 const tolerableLag = 15 * time.Second
 
-// replica is a node that is in sync for a partition, and what is known of its index.
+// replica is an in-sync replica of a partition, with the known state of its index.
 type replica struct {
 	node  int32
-	known bool // the node said that it has one
+	known bool // the node reported that it has an index
 	slow  bool // the node has let a search wait lately
 
 	outdated bool // see gathering.outdated
 	follow.Status
 }
 
-// choice is what decides between the replicas of a partition.
+// choice holds the criteria for choosing among a partition's replicas.
 type choice struct {
 	self       int32
 	id         follow.ID

@@ -25,7 +25,7 @@ type target struct {
 	id       follow.ID
 	need     int64     // offsets below are to be in the index; the search has waited for that, or tried to
 	replicas []replica // that may still be asked, best first
-	node     int32     // who is asked; nobody, if there is none left
+	node     int32     // the node to ask; a placeholder if none is left
 	busy     bool      // the last that was asked has too many searches
 	unread   bool      // records of hits could not be read
 
@@ -33,7 +33,7 @@ type target struct {
 	finished
 }
 
-// next turns to the replica after the one that was asked.
+// next advances to the next replica.
 func (t *target) next() bool {
 	if len(t.replicas) == 0 {
 		return false
@@ -43,30 +43,30 @@ func (t *target) next() bool {
 	return true
 }
 
-// refused notes that the node that was asked did not answer.
+// refused records that the chosen node failed to respond.
 func (t *target) refused(err error) {
 	t.finished = finished{Absent: true, Failure: fmt.Sprintf("node %d: %v", t.node, err)}
 	t.busy = errors.Is(err, ErrBusy)
 }
 
-// errand is a question to one node about its targets.
+// errand is a request to one node for its targets.
 type errand struct {
 	node    int32
 	targets []*target
-	spare   bool // another node has been asked, and may still answer
+	spare   bool // another node has been asked, and may still respond
 
 	over  bool
 	reply *reply
 	err   error
 }
 
-// reply is what a node says to an errand.
+// reply is a node's response to an errand.
 type reply struct {
 	parts []finished // one for each target
 	keep  func()     // makes what was found part of the search; called for at most one reply about each target
 }
 
-// scattering is one round of questions to all nodes of a search.
+// scattering is one round of requests to all nodes of a search.
 type scattering struct {
 	s   *Searcher
 	ask func(context.Context, *errand) (*reply, error) // perhaps twice about a target, at the same time
@@ -75,9 +75,9 @@ type scattering struct {
 	refusal *dsl.Error
 }
 
-// scatter has every node asked once for all of its targets, all nodes at the same time, but for targets that are Absent already. What
-// a node leaves Absent, or all of its targets if it fails or lets wait, is asked for once more on other replicas. An error is a
-// *dsl.Error: another node would say the same.
+// scatter sends each node one request for all of its targets, in parallel, and skips targets that are already Absent.
+// Targets that a node leaves Absent, or all of its targets if it fails or is slow, are retried once on other replicas.
+// A returned error is a *dsl.Error, which any other node would also return.
 func (s *Searcher) scatter(ctx context.Context, targets []*target, ask func(context.Context, *errand) (*reply, error)) error {
 	round := &scattering{s: s, ask: ask}
 	byNode := map[int32][]*target{}
@@ -101,7 +101,7 @@ func (s *Searcher) scatter(ctx context.Context, targets []*target, ask func(cont
 	return nil
 }
 
-// run gets answers for the targets of first.
+// run gets results for the targets of first.
 func (r *scattering) run(ctx context.Context, first *errand) {
 	replicated := slices.ContainsFunc(first.targets, func(t *target) bool { return len(t.replicas) > 0 })
 	if !replicated && first.node == r.s.o.Cluster.NodeID() { // there is no other node to ask, so it needs no goroutine
@@ -112,7 +112,7 @@ func (r *scattering) run(ctx context.Context, first *errand) {
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
 	defer running.Wait()
-	defer cancel() // of who is not needed any more
+	defer cancel() // cancels the requests that are no longer needed
 	answers := make(chan func(), 1+len(first.targets))
 	start := func(e *errand) {
 		running.Go(func() {
@@ -144,8 +144,8 @@ func (r *scattering) run(ctx context.Context, first *errand) {
 	r.takeOver(append([]*errand{first}, others...)...)
 }
 
-// race waits for a whole answer, of first or of the others together, or else until all have answered or the time is up. It returns
-// those whose answers count.
+// race waits for a complete result, from first or from the others together, or else until all have responded or the
+// time is up. It returns the errands whose results are used.
 func (r *scattering) race(ctx context.Context, first *errand, others []*errand, answers <-chan func()) []*errand {
 	for range 1 + len(others) {
 		if (<-answers)(); whole(first.targets, first) || whole(first.targets, others...) {
@@ -164,7 +164,7 @@ func (r *scattering) race(ctx context.Context, first *errand, others []*errand, 
 
 var errSlow = errors.New("it did not answer in time")
 
-// takeOver adds what errands found to the answer. Where one has failed, those after it may have succeeded.
+// takeOver adds the errands' findings to the result. If one has failed, later ones may have succeeded.
 func (r *scattering) takeOver(errands ...*errand) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -176,7 +176,7 @@ func (r *scattering) takeOver(errands ...*errand) {
 		}
 		for j, t := range e.targets {
 			if e.err != nil && e.spare {
-				continue // what is wrong with the first matters more
+				continue // the first one's failure is more important
 			}
 			if i > 0 {
 				t.next()
@@ -199,7 +199,8 @@ func impatience(ctx context.Context) <-chan time.Time {
 	return time.After(time.Until(deadline) / patience)
 }
 
-// elsewhere are errands to other replicas for what e has not answered, or not yet. A refusal is an answer.
+// elsewhere returns errands to other replicas for the targets that e has not served yet. A rejection is final, and is
+// not retried.
 func (e *errand) elsewhere() (others []*errand) {
 	if refusal := (*dsl.Error)(nil); errors.As(e.err, &refusal) {
 		return nil
@@ -219,7 +220,7 @@ func (e *errand) elsewhere() (others []*errand) {
 	return others
 }
 
-// whole says whether errands have answered for all targets, with nothing missing.
+// whole reports whether errands have complete results for all targets.
 func whole(targets []*target, errands ...*errand) bool {
 	answered := 0
 	for _, e := range errands {

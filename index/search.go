@@ -19,7 +19,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/uuid"
 )
 
-// Principal is who asks. Its rights to read topics are the broker's.
+// Principal identifies the caller. The broker decides which topics it may read.
 type Principal struct {
 	Tenant, Name string
 	Address      netip.Addr
@@ -36,22 +36,23 @@ type Topic struct {
 	ReplicationFactor int
 }
 
-// Replicas is who has a partition.
+// Replicas lists the nodes that have a partition.
 type Replicas struct {
-	Leader int32   // -1: nobody
+	Leader int32   // -1: none
 	ISR    []int32 // brokers that are up and in sync, the leader among them
 }
 
-// Cluster is what the package needs of the node that it is part of. Only Call blocks.
+// Cluster is the interface to the node that this package runs in. Only Call blocks.
 type Cluster interface {
 	NodeID() int32
 	// Topics lists the topics of a tenant that can be searched, by name. The list is not changed.
 	Topics(tenant string) []*Topic
-	// Exists tells a topic that is not searchable from one that is not there.
+	// Exists distinguishes a topic that is not searchable from one that does not exist.
 	Exists(tenant, topic string) bool
-	// MayRead says whether who has the right READ on the topic.
+	// MayRead reports whether who has the READ permission on the topic.
 	MayRead(who Principal, topic string) bool
-	// Call hands body to Serve on another node. Bodies and answers have at most MaxMessage bytes. The answer is the caller's.
+	// Call passes body to Serve on another node. Requests and responses are at most MaxMessage bytes. The caller owns
+	// the response.
 	Call(ctx context.Context, node int32, body []byte) ([]byte, error)
 }
 
@@ -60,7 +61,7 @@ type Options struct {
 	Cluster    Cluster
 	Keeper     *follow.Keeper
 	Allowance  follow.Allowance // for searches; nil is follow.Unlimited
-	Budget     *budget.Node     // of memory and threads; nil is no limit, and all cores
+	Budget     *budget.Node     // for memory and threads; nil means no limit, and all cores
 	Settings   func() Settings
 	Now        func() time.Time
 	Logger     *slog.Logger
@@ -71,12 +72,12 @@ type Options struct {
 type Settings struct {
 	Request dsl.Limits
 	Chunk   exec.Limits
-	Queue   int // search.max.queue: searches that wait for their turn on this node; more are refused; default 128
-	// AnswerBytes is search.max.response.bytes: what the records of one answer may take; default 32 MiB.
+	Queue   int // search.max.queue: searches queued on this node; more are rejected; default 128
+	// AnswerBytes is search.max.response.bytes, the limit for the records in one response. Default 32 MiB.
 	AnswerBytes int
 }
 
-// Searcher answers searches on one node, and its part of those that other nodes were asked.
+// Searcher coordinates the searches that this node receives, and runs its part of those that other nodes coordinate.
 type Searcher struct {
 	o       Options
 	memory  *budget.Pool
@@ -137,8 +138,8 @@ type Request struct {
 	Now    time.Time // what "now" means in dates; zero is the present
 }
 
-// Search answers a search or a count. An error is a *dsl.Error for what the client did wrong, ErrBusy, a *LimitError, or a *PartialError
-// where the request forbids partial answers.
+// Search runs a search or a count. The error is a *dsl.Error for a client's mistake, ErrBusy, a *LimitError, or a
+// *PartialError if the request forbids partial results.
 func (s *Searcher) Search(ctx context.Context, r Request) (*Answer, error) {
 	started := time.Now()
 	if r.Memory == nil {

@@ -12,12 +12,12 @@ import (
 // MaxMessage bounds what nodes send each other at once.
 const MaxMessage = 4 << 20
 
-// wireVersion is the first byte of every message. Nodes of different versions do not understand each other, and say so:
-// what only the others have is missing until all run the same one.
+// wireVersion is the first byte of every message. Nodes of different versions reject each other's messages, so data
+// that only the others have is missing until all run the same version.
 const wireVersion = 1
 
-// questions has one row for each message that asks something of a node. The place of a row is the second byte of the
-// message, so a row stays where it is, and the next one goes to the end.
+// questions has one row for each request type. A row's index is the second byte of the message, so never move a row,
+// and add new ones at the end.
 var questions = []askable{
 	1: asked(func(s *Searcher, _ context.Context, _ *asking) (*report, error) { return s.report(), nil }),
 	2: asked(func(s *Searcher, ctx context.Context, q *waiting) (*waited, error) { return s.waitHere(ctx, q), nil }),
@@ -32,14 +32,14 @@ var questions = []askable{
 	9: asked[askingCommits]((*Searcher).commitsHere),
 }
 
-// askable is how a node reads a question and answers it.
+// askable defines how a node decodes and handles one request type.
 type askable struct {
 	empty  func() message
 	is     func(message) bool
 	answer func(context.Context, *Searcher, message) (message, error)
 }
 
-// asked is the row of the question Q, which here answers.
+// asked returns the row for the request type Q, with here as its handler.
 func asked[Q, A any](here func(*Searcher, context.Context, *Q) (*A, error)) askable {
 	return askable{
 		empty: func() message { return any(new(Q)).(message) },
@@ -51,7 +51,7 @@ func asked[Q, A any](here func(*Searcher, context.Context, *Q) (*A, error)) aska
 	}
 }
 
-// kindOf is the place of q in questions.
+// kindOf returns the index of q's type in questions.
 func kindOf(q message) byte {
 	kind := slices.IndexFunc(questions, func(a askable) bool { return a.is != nil && a.is(q) })
 	if kind < 0 {
@@ -60,7 +60,7 @@ func kindOf(q message) byte {
 	return byte(kind)
 }
 
-// ask puts a question to a node, perhaps this one. The answer is an A.
+// ask sends a request to a node, which may be this one. The response has type A.
 func ask[A any](ctx context.Context, s *Searcher, node int32, q message) (*A, error) {
 	if node == s.o.Cluster.NodeID() {
 		a, err := questions[kindOf(q)].answer(ctx, s, q)
@@ -81,7 +81,7 @@ func ask[A any](ctx context.Context, s *Searcher, node int32, q message) (*A, er
 	return a, decodeAnswer(data, any(a).(message))
 }
 
-// Serve answers another node. Its body is valid until Serve returns.
+// Serve handles a request from another node. body is valid until Serve returns.
 func (s *Searcher) Serve(ctx context.Context, body []byte) ([]byte, error) {
 	if len(body) < 2 || body[0] != wireVersion {
 		return nil, errMessage
@@ -102,7 +102,7 @@ func (s *Searcher) Serve(ctx context.Context, body []byte) ([]byte, error) {
 	return data, nil
 }
 
-// outcome is how an answer begins.
+// outcome is the header of a response.
 type outcome struct {
 	Version byte
 	Busy    bool

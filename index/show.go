@@ -11,7 +11,7 @@ import (
 	"github.com/chronik-stream/chronik/index/schema"
 )
 
-// show makes the answer of what was found, with the records of the page.
+// show builds the Answer from the merged result, with the records of the page.
 func (g *gathering) show(ctx context.Context, found *exec.Partial) (*Answer, error) {
 	a := &Answer{Search: g.search, MaxScore: found.MaxScore}
 	page := found.Hits[min(g.search.From, len(found.Hits)):]
@@ -44,7 +44,7 @@ func (g *gathering) show(ctx context.Context, found *exec.Partial) (*Answer, err
 			a.Snapshot = append(a.Snapshot, dsl.PartitionOffset{Topic: t.topic.Name, Partition: t.id.Partition, Offset: seen(g.search, t)})
 		}
 	}
-	if !a.Partial() { // or what is missing may have them
+	if !a.Partial() { // otherwise the missing partitions may have them
 		a.Unknown = g.stillUnknown(ctx)
 	}
 	return a, nil
@@ -141,8 +141,9 @@ func (g *gathering) page(ctx context.Context, s *dsl.Search, hits []exec.Hit) (s
 	return shown, gone, nil
 }
 
-// tied says that records may have equal sort keys. Then the place of each stands behind its sort values, as Elasticsearch does it for a
-// point in time: sent back as search_after, it leads to the next page without a gap. A node of the release before would refuse it.
+// tied reports whether records may have equal sort keys. In that case each record's position is appended to its sort
+// values, as Elasticsearch does for a point in time, so that passing them as search_after gives the next page without a
+// gap. A node of the previous release would reject it.
 func (g *gathering) tied() bool {
 	unique := func(s dsl.Sort) bool {
 		switch s.Field {
@@ -158,7 +159,7 @@ func (g *gathering) tied() bool {
 	return len(g.search.Sort) > 0 && !slices.ContainsFunc(g.search.Sort, unique) && g.s.current(g.topics)
 }
 
-// unread says that the records of a partition could not be read, which is not to say that they are gone.
+// unread reports whether a partition's records could not be read, which does not mean that they are gone.
 func (g *gathering) unread(id follow.ID) bool {
 	return slices.ContainsFunc(g.targets, func(t *target) bool { return t.id == id && t.unread })
 }

@@ -83,7 +83,7 @@ type topicFilter interface {
 	MayInclude(who Principal, topic string) bool
 }
 
-// named is what one name or pattern stands for.
+// named returns the topics that one name or pattern refers to.
 func (s *Searcher) named(who Principal, all []*Topic, pattern string, options dsl.Options) (named []*Topic, err error) {
 	if pattern == "_all" {
 		pattern = "*"
@@ -120,7 +120,7 @@ func (s *Searcher) topic(ctx context.Context, who Principal, name string) (*Topi
 	return s.topicOf(who, s.o.Cluster.Topics(who.Tenant), name)
 }
 
-// topicOf is the topic of that name among all. Whoever must not read it does not learn whether it is there.
+// topicOf finds the named topic in all. A principal that may not read the topic does not learn whether it exists.
 func (s *Searcher) topicOf(who Principal, all []*Topic, name string) (*Topic, error) {
 	if !who.Scope.Reads(name) {
 		return nil, refusef(Forbidden, "topic [%s] is outside the scope of this API key", name)
@@ -152,8 +152,8 @@ type ShardStatus struct {
 	follow.Status
 }
 
-// Topics tells of the topics that patterns name, as Request.Topics does, and that who may read. The error is a *dsl.Error for a
-// named topic that is not there or must not be read.
+// Topics returns the status of the topics that match patterns, as in Request.Topics, and that who may read. The error
+// is a *dsl.Error if a named topic does not exist or may not be read.
 func (s *Searcher) Topics(ctx context.Context, who Principal, patterns []string, options dsl.Options) ([]TopicStatus, error) {
 	s.expect(ctx, who, patterns...)
 	topics, err := s.resolve(who, patterns, options)

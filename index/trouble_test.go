@@ -157,7 +157,8 @@ func TestSpareQuestions(t *testing.T) {
 	}
 }
 
-// TestWipedIndex removes the index under a node: until it is built again nobody takes its silence for an answer.
+// TestWipedIndex removes the index of a running node. Until it is rebuilt, its empty result must not be treated as
+// complete.
 func TestWipedIndex(t *testing.T) {
 	w := newWorld(t, 2)
 	logs := w.topic("logs", "level:keyword,msg:text,n:long", []int32{2})

@@ -26,15 +26,15 @@ const (
 	earlierConfig = "offsets %d to %d are still indexed by an earlier config of the topic"
 )
 
-// visit is a question on its way through the chunks of this node.
+// visit is a request in progress on this node's chunks.
 type visit struct {
 	s       *Searcher
 	search  *dsl.Search
 	views   []*chunk.View
-	nothing []*exec.Partial // what no chunk at all has to say, by topic
+	nothing []*exec.Partial // the result of searching no chunks, by topic
 	pieces  []piece         // in the order in which to look at them
 	stored  []piece         // the same of those in tiered storage, which come after the local ones
-	waiting chan struct{}   // signals that a turn waits for tiered storage; nil without stored chunks
+	waiting chan struct{}   // signals that a time slice waits for tiered storage; nil without stored chunks
 	tiered  bool            // some partition has records there
 	work    atomic.Int64    // nanoseconds in chunks
 
@@ -53,12 +53,12 @@ type piece struct {
 	from *follow.Shard
 	of   int // of visit.parts
 
-	fixed   bool                // info.End must not grow with the part, because another chunk may answer from there on
+	fixed   bool                // info.End must not grow with the part, because another chunk may serve the offsets after it
 	stored  *follow.StoredChunk // in tiered storage; part is nil until it is opened
 	mapping *schema.Mapping     // of the topic, for a stored chunk
 }
 
-// newVisit finds the chunks that a question is about. The caller releases them.
+// newVisit finds the chunks that a request covers. The caller releases them.
 func (s *Searcher) newVisit(q *question, search *dsl.Search, memory *budget.Meter) *visit {
 	v := &visit{s: s, search: search, memory: memory}
 	for i := 0; i < len(q.Topics) && memory.Err() == nil; i++ {
@@ -84,9 +84,9 @@ func (v *visit) addTopic(t *topicPart) {
 			v.parts = append(v.parts, finished{Absent: true, Failure: "the node has no index of it"})
 			continue
 		}
-		if plan == nil { // all shards of a topic have one config, but for the moment in which it changes
+		if plan == nil { // all shards of a topic have the same config, except while it changes
 			mapping = schema.NewMapping(shard.Partition().Config).With(schema.Union(received(t.Learned), taught(shard)))
-			// Who asks has judged the search: what does not fit here fits another topic.
+			// The coordinating node has validated the search, so a value that does not fit here fits another topic.
 			limits := v.s.settings().Chunk
 			limits.Memory = v.memory
 			made, err := exec.NewPartPlan(v.search, t.Name, mapping, limits)
@@ -101,7 +101,7 @@ func (v *visit) addTopic(t *topicPart) {
 	}
 }
 
-// addShard adds the chunks of a partition, and says what is known to be missing of it.
+// addShard adds the chunks of a partition, and returns what is known to be missing from it.
 func (v *visit) addShard(shard *follow.Shard, plan *exec.Plan, mapping *schema.Mapping, info exec.Info) finished {
 	status := shard.Status() // before the view, which then has all that the status promises
 	view, err := shard.Acquire(0, math.MaxInt64)
@@ -150,7 +150,7 @@ func (v *visit) addShard(shard *follow.Shard, plan *exec.Plan, mapping *schema.M
 			f.fail(earlierConfig, part.Base, part.End-1)
 		}
 	}
-	info.MinTimestamp, info.MaxTimestamp, info.Untimed = 0, math.MaxInt64, true // nothing is known of what is missing
+	info.MinTimestamp, info.MaxTimestamp, info.Untimed = 0, math.MaxInt64, true // nothing is known about the missing records
 	info.EventTimes, info.LogStart = schema.TimeSpan{}, start
 	matters := func(from, end int64) bool {
 		info.Base, info.End = from, end
@@ -182,7 +182,7 @@ func (v *visit) addShard(shard *follow.Shard, plan *exec.Plan, mapping *schema.M
 	return f
 }
 
-// fail adds what is missing of a partition. The first reason is enough for a client.
+// fail records that part of a partition is missing. The first reason is enough for a client.
 func (f *finished) fail(format string, args ...any) {
 	f.Skipped = false
 	if f.Failure == "" {
@@ -215,11 +215,11 @@ func (v *visit) order(pieces []piece) {
 	slices.SortStableFunc(pieces, newest)
 }
 
-// turnLength is how long a thread takes chunk after chunk, before it lets other searches have their turn. A thread takes
-// longer to wake than most chunks take to search.
+// turnLength is how long a thread keeps taking chunks before it yields to other searches. Waking a thread takes longer
+// than searching most chunks.
 const turnLength = 3 * time.Millisecond
 
-// looking is what each does with a chunk.
+// looking defines the work that each does on a chunk.
 type looking struct {
 	skip   func(*piece) bool
 	look   func(context.Context, *piece, *exec.Chunk) error
@@ -271,7 +271,7 @@ func (l *looking) take() *piece {
 	return nil
 }
 
-// takeTurn looks at p, and at further chunks until the turn is over.
+// takeTurn processes p, and then further chunks until the time slice is over.
 func (v *visit) takeTurn(ctx context.Context, l *looking, p *piece) {
 	began := time.Now()
 	defer func() { v.work.Add(int64(time.Since(began))) }()
@@ -288,8 +288,8 @@ func (v *visit) takeTurn(ctx context.Context, l *looking, p *piece) {
 	}
 }
 
-// withChunk opens a chunk for look. Damage that nobody has found so far may make that panic, or fault in mapped memory:
-// then this chunk has failed, and nothing else.
+// withChunk opens a chunk and calls look. Undetected corruption may cause a panic or a fault in mapped memory, which
+// fails only this chunk.
 func (v *visit) withChunk(ctx context.Context, p *piece, look func(context.Context, *piece, *exec.Chunk) error) (err error) {
 	memory := v.memory.Fork()
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
@@ -330,7 +330,7 @@ func (v *visit) withChunk(ctx context.Context, p *piece, look func(context.Conte
 	})
 }
 
-// noteFailure notes that a chunk could not be searched. final says that no other need be.
+// noteFailure records that a chunk could not be searched. final means that the remaining chunks can be skipped.
 func (v *visit) noteFailure(p *piece, err error) (final bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()

@@ -18,7 +18,7 @@ const (
 	parallelChunks = 24
 	// parallelBlocks bounds its downloads of records.
 	parallelBlocks = 16
-	// catalogWait is short, because the local chunks can answer while the store is down.
+	// catalogWait is short, because the local chunks can serve searches while the store is down.
 	catalogWait = time.Second
 )
 
@@ -75,9 +75,9 @@ func (v *visit) addStored(f *finished, c *follow.Cover, of piece, mapping *schem
 	}
 }
 
-// eachStored is each for the chunks in tiered storage. A turn that waits for a download gives up its place at the gate,
-// so the next turn starts, and a slow store does not delay searches of local data. The first chunks may be all that a
-// sorted search needs, so that begins with two turns at a time, and each that ends allows one more.
+// eachStored is each for the chunks in tiered storage. A time slice that waits for a download gives up its slot at the
+// gate, so the next one starts, and a slow store does not delay searches of local data. A sorted search may need only
+// the first chunks, so it starts with two time slices at once, and each one that ends allows one more.
 func (v *visit) eachStored(ctx context.Context, l *looking) {
 	turns := make(chan struct{}, parallelChunks)
 	var allowed atomic.Int32
@@ -121,8 +121,8 @@ func (v *visit) eachStored(ctx context.Context, l *looking) {
 	}
 }
 
-// alone starts a turn, and returns when it has ended or waits for a download. One turn often finishes a search of cached
-// chunks, which is cheaper than a thread for each.
+// alone starts a time slice, and returns when it has ended or waits for a download. One time slice often finishes a
+// search of cached chunks, which is cheaper than a thread for each.
 func (v *visit) alone(running *sync.WaitGroup, turn func()) {
 	select {
 	case <-v.waiting: // from an earlier phase of the search
@@ -152,8 +152,8 @@ func (v *visit) openStored(ctx context.Context, p *piece, aside func(wait func()
 	return release, nil
 }
 
-// spawn runs a turn with a low priority. One that may wait for tiered storage does not get a thread of the crew: with all
-// of those waiting to get their places back, the holders of the places could never start.
+// spawn runs a time slice at low priority. One that may wait for tiered storage does not get a thread of the crew: if
+// all of those were waiting to get their slots back, the holders of the slots could never start.
 func (v *visit) spawn(turn func()) {
 	if !v.tiered {
 		v.s.gate.crew.Go(turn)

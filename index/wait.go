@@ -78,7 +78,7 @@ func (g *gathering) settleNeeds(ctx context.Context) (all bool) {
 	return all
 }
 
-// reached says whether the chosen replicas have what the search needs, now or within waitStep.
+// reached reports whether the chosen replicas have what the search needs, now or within waitStep.
 func (g *gathering) reached(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, waitStep)
 	defer cancel()
@@ -99,7 +99,7 @@ func (g *gathering) reached(ctx context.Context) bool {
 				}
 			}
 			missing.Store(true)
-			<-ctx.Done() // what is wrong with the node may pass
+			<-ctx.Done() // the node's problem may be temporary
 		})
 	}
 	waits.Wait()

@@ -38,7 +38,7 @@ type world struct {
 
 	mu     sync.Mutex // guards the fields below
 	topics []*Topic
-	secret string                                                       // a topic that nobody may read
+	secret string                                                       // a topic that no principal may read
 	broken func(ctx context.Context, from, to int32, body []byte) error // nil: the network works
 }
 
@@ -160,7 +160,7 @@ func (n *node) Call(ctx context.Context, to int32, body []byte) ([]byte, error) 
 	return answer, err
 }
 
-// breakNetwork has every call go through how first; nil mends it.
+// breakNetwork passes every call through how first. nil restores the network.
 func (w *world) breakNetwork(how func(ctx context.Context, from, to int32, body []byte) error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -15,7 +15,7 @@ import (
 
 // In tiered storage a sealed chunk is one object: a head, and then its segment. remote.go reads it.
 
-// Summary is what a search needs to know of a chunk in tiered storage to leave it out.
+// Summary holds what a search needs in order to skip a chunk in tiered storage.
 type Summary struct {
 	Base         int64           `json:"base"`
 	End          int64           `json:"end"`

@@ -37,11 +37,11 @@ const (
 
 var le = binary.LittleEndian
 
-// checkBolt looks through root.bolt before anybody maps it into memory. Its pages have no checksums, bbolt
-// trusts the page numbers in them, and where those lead out of the file the process dies: a fault in a
-// goroutine of scorch cannot be recovered from. It gives the names of the segments that scorch may open, since
-// a damaged one is as deadly: scorch allocates what it says. A missing or empty file is no damage, only a new
-// index, and no list at all.
+// checkBolt validates root.bolt before it is memory-mapped. Its pages have no checksums and bbolt trusts the page
+// numbers in them. One that points outside the file crashes the process, because a fault in a scorch goroutine cannot
+// be recovered. checkBolt returns the names of the segments that scorch may open, since a corrupt segment is just as
+// fatal: scorch allocates whatever size it claims. A missing or empty file is a new index, not corruption, and returns
+// no list.
 func checkBolt(dir string) (list *boltCheck, err error) {
 	data, err := vfs.ReadFile(vfs.OS{}, filepath.Join(dir, boltName), boltLimit)
 	if errors.Is(err, fs.ErrNotExist) || err == nil && len(data) == 0 {
@@ -64,7 +64,7 @@ func checkBoltBytes(data []byte) (*boltCheck, error) {
 	return b, b.freelist(free)
 }
 
-// boltCheck walks the pages of one file. Every page is met once, so it ends whatever they say.
+// boltCheck walks the pages of one file. It visits each page only once, so it terminates regardless of their contents.
 type boltCheck struct {
 	data     []byte
 	pageSize int
@@ -74,7 +74,7 @@ type boltCheck struct {
 	segments []string // values that name one
 }
 
-// newBoltCheck reads the newer valid meta page. One of the two may be torn: that is what they are two for.
+// newBoltCheck reads the newer of the valid meta pages. There are two because one may be torn.
 func newBoltCheck(data []byte) (b *boltCheck, root, free uint64, err error) {
 	pageSize := os.Getpagesize()
 	var best []byte

@@ -10,9 +10,9 @@ import (
 	"slices"
 )
 
-// checkIndex reads all that an index consists of before Bleve sees it, and then what it holds. What a crash left
-// is sound. A damaged segment would kill the merger, or the process: on opening one, Bleve allocates whatever
-// its bytes ask for. Segments that root.bolt does not name are what a crash left, and nothing.
+// checkIndex verifies all files of an index before Bleve opens it, and then its contents. The state after a crash is
+// valid. A corrupt segment would kill the merger or the process, because Bleve allocates whatever size its bytes claim.
+// Segments that root.bolt does not name are leftovers of a crash, and are ignored.
 func checkIndex(ctx context.Context, o *Options, dir string) (c content, err error) {
 	list, err := checkBolt(dir)
 	if err != nil {

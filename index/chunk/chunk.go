@@ -30,13 +30,13 @@ type chunk struct {
 	config  schema.Config
 	format  format
 
-	// gate is held by the one who opens, closes, writes or moves the index, or changes the chunk's place in
-	// the row. It comes after Set.writer and before Set.mu.
+	// gate is held while opening, closing, writing or moving the index, or changing the chunk's position in the list.
+	// It is acquired after Set.writer and before Set.mu.
 	gate     gate
 	builder  *schema.Builder // behind gate; nil until there is something to build
 	panics   int             // behind gate: how often goroutines of Bleve died over it
 	verified bool            // behind gate: its segments were read since it was sealed, or since the start
-	parked   bool            // behind gate: it was closed with everything on disk, so state is what it holds
+	parked   bool            // guarded by gate: closed with everything on disk, so state matches its contents
 	careful  bool            // behind gate: Bleve failed to persist, so the next batch waits until it has
 
 	// The fields below are guarded by Set.mu.
@@ -45,12 +45,12 @@ type chunk struct {
 	state    state
 	files    map[string]fileSum // of a sealed chunk; nil of any other
 	handle   *handle            // nil while closed
-	old      *chunk             // sealed, over the same range: it answers until this one is sealed
+	old      *chunk             // a sealed chunk of the same range that serves searches until this one is sealed
 	refs     int                // of views and of work that reads the files
-	dropped  bool               // not in the row any more
+	dropped  bool               // no longer in the list
 	removed  bool               // its directory goes with the last reference
 	sealing  context.CancelFunc // ends the merge in progress; nil if there is none
-	stale    bool               // to be built again, though it answers well
+	stale    bool               // to be rebuilt, although its results are correct
 	usedAt   time.Time          // when it was last read or written
 	retained int64              // bytes that builder keeps
 	seen     *decoded           // of the last view, if the chunk is being built
@@ -61,10 +61,10 @@ type chunk struct {
 // format is that of the segments of a chunk, as the manifest has it. Bleve goes on with the one that an index was begun with.
 type format struct{ segments, zap uint32 }
 
-// newest is what new chunks have.
+// newest is the format of new chunks.
 var newest = format{segments: inverted.Version}
 
-// outdatedLocked says that c would look different if it were made now.
+// outdatedLocked reports whether c would be different if it were built now.
 func (c *chunk) outdatedLocked() bool {
 	return c.mapping.String() != c.set.mapping.String() || c.format != newest || c.decodedOtherwise(&c.state)
 }
@@ -127,8 +127,8 @@ func (c *chunk) rewrite(change func()) error {
 	return err
 }
 
-// writable gives the handle of a chunk that is being built, and opens it if it is closed. By then state says
-// what the index holds: less than before if it was closed over a failure.
+// writable returns the handle of a chunk that is being built, opening it if necessary. Afterward state matches the
+// index's contents, which may be less than before if it was closed because of a failure.
 func (c *chunk) writable(ctx context.Context) (*handle, error) {
 	s := c.set
 	s.mu.Lock()
@@ -164,9 +164,9 @@ func (c *chunk) writable(ctx context.Context) (*handle, error) {
 	return h, nil
 }
 
-// read gives a reader, of whatever kind of handle the chunk has or needs. The reader is taken before the pool
-// hears of the handle: from then on another may have it closed. If that happened to one that was found open,
-// the next is opened here.
+// read returns a reader on whichever kind of handle the chunk has or needs. The reader is taken before the handle is
+// added to the pool, which may close it at any time after that. If a handle that was found open has been closed, read
+// opens a new one.
 func (c *chunk) read(ctx context.Context) (*Reader, error) {
 	s := c.set
 	s.mu.Lock()
@@ -244,8 +244,8 @@ func (c *chunk) reopen(ctx context.Context) (h *handle, r index.IndexReader, err
 	return h, r, err
 }
 
-// openSealed opens the index to read. It is what it was when it was sealed, or damaged. All of it is read the
-// first time (1.8 GB/s).
+// openSealed opens the index read-only. It must be unchanged since it was sealed, or it is corrupt. The first call
+// reads all of it (1.8 GB/s).
 func (c *chunk) openSealed(ctx context.Context) (*handle, error) {
 	s := c.set
 	s.mu.Lock()
@@ -265,7 +265,7 @@ func (c *chunk) openSealed(ctx context.Context) (*handle, error) {
 	return h, nil
 }
 
-// closeHandle closes the index, whoever reads it. The caller holds the gate.
+// closeHandle closes the index, even if it has readers. The caller holds the gate.
 func (c *chunk) closeHandle() error {
 	c.set.mu.Lock()
 	h := c.handle
@@ -314,8 +314,8 @@ func (c *chunk) flush(ctx context.Context, h *handle) error {
 // deleteBatch is how many deletions are committed together.
 const deleteBatch = 5000
 
-// deleteIDs deletes the documents among ids that are there, durably. also is what else a batch changes; the
-// last one commits all of it.
+// deleteIDs durably deletes the documents among ids that exist. also makes each batch's other state changes, and the
+// last batch commits all of them.
 func (c *chunk) deleteIDs(ctx context.Context, h *handle, ids []string, also func(st *state, gone int64, last bool)) error {
 	for {
 		part := ids[:min(len(ids), deleteBatch)]

@@ -14,7 +14,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
-// damages are what may happen to a file while nobody looks.
+// damages lists the ways in which a file can be silently corrupted.
 var damages = map[string]func(path string) error{
 	"first byte": func(path string) error { return flip(path, 0) },
 	"middle":     func(path string) error { return flip(path, 0.5) },

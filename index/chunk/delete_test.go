@@ -448,7 +448,7 @@ func TestPartOfAChunkThatWentBackFails(t *testing.T) {
 	}
 }
 
-// A truncation that fails halfway is finished by whoever writes next, before anything else.
+// A truncation that fails partway is completed at the start of the next write.
 func TestFailedTruncationIsFinished(t *testing.T) {
 	for _, offset := range []int64{250, 310} {
 		t.Run(fmt.Sprint(offset), func(t *testing.T) {

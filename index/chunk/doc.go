@@ -7,13 +7,13 @@
 //
 // Invariants:
 //
-//   - The row has no holes. Each chunk begins where the one before ends, and the last is open at its end. What
-//     is not known is a chunk that has not come to its end: Pending.
+//   - The list of chunks has no gaps. Each chunk begins where the previous one ends, and the last is open-ended. A
+//     range that is not indexed is represented by an incomplete chunk: see Pending.
 //   - A chunk's documents and its checkpoint are written in one batch. Whatever a crash leaves, the index has
 //     exactly the documents below the checkpoint.
 //   - Every offset is indexed by one chunk, or served by one while another is built to replace it.
 //   - A record that has no document because it is too large or cannot be decoded lies within Info.Omitted of its chunk.
-//   - What is sealed is read only. To delete from it, it is unsealed first and sealed again after.
+//   - A sealed chunk is read-only. To delete from it, it is unsealed and then sealed again.
 //
 // # What the owner does
 //
@@ -25,14 +25,14 @@
 //
 // # On disk
 //
-// DIR/<base, 20 digits>-<n> holds one chunk: index/ is Bleve's, chunk.json says what it is (manifest). n grows
-// with every directory made, so of two with one base the larger n is the newer. new-… is on its way here
-// from another node, del-… on its way out. bad-… was found corrupt; the newest is kept for diagnosis.
+// DIR/<base, 20 digits>-<n> holds one chunk: index/ belongs to Bleve, and chunk.json is the manifest. n increases with
+// every new directory, so of two with the same base, the one with the larger n is newer. new-… is being copied from
+// another node, and del-… is being deleted. bad-… was found corrupt; the newest is kept for diagnosis.
 //
 // # What a crash leaves
 //
-// A batch is visible before it is on disk (unsafe_batch). After a crash Next is what was on disk, less than it
-// was, and the owner indexes the rest again.
+// A batch is searchable before it is on disk (unsafe_batch). After a crash, Next goes back to what was on disk, and the
+// owner reindexes the rest.
 //
 //	create    the directory without chunk.json and index is removed
 //	roll      1 the next chunk is made   2 chunk.json of the one before gets its end
@@ -65,9 +65,9 @@
 // What does not match, and any open that panics or fails by itself, is quarantined and becomes a range of
 // Pending. Errors of the machine, such as too few descriptors, are returned instead.
 //
-// An error in a goroutine of Bleve closes the index, since they would try again without end, and opens it
-// again at what is on disk. So a full disk costs some batches and not the chunk. A memory fault in such a goroutine
-// is unrecoverable: a segment that is truncated while it is mapped, or a disk that cannot read it.
+// An error in one of Bleve's goroutines, which would retry forever, closes the index and reopens it from disk. A full
+// disk therefore costs a few batches, not the chunk. A memory fault in such a goroutine is unrecoverable; it occurs if
+// a segment is truncated while mapped, or if the disk cannot read it.
 //
 // # Goroutines and locks
 //

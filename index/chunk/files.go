@@ -22,7 +22,7 @@ import (
 // Directories beside the chunks of a row. Neither is part of it.
 const (
 	removedPrefix     = "del-" // being removed; the next Open goes on with it
-	quarantinedPrefix = "bad-" // damaged; the newest one is kept for whoever wants to know why
+	quarantinedPrefix = "bad-" // corrupt; the newest one is kept for diagnosis
 	copiedPrefix      = "new-" // on its way here from another node; the next Open removes it
 )
 
@@ -53,7 +53,7 @@ func moveAside(dir, prefix string) (string, error) {
 	return aside, vfs.OS{}.SyncDir(filepath.Clean(parent))
 }
 
-// removeOldQuarantined keeps the newest quarantined chunk of parent but for which disks would fill.
+// removeOldQuarantined removes all quarantined chunks in parent except the newest, so that they do not fill the disk.
 func removeOldQuarantined(parent string) error {
 	entries, err := os.ReadDir(parent)
 	if err != nil {
@@ -77,8 +77,8 @@ func removeOldQuarantined(parent string) error {
 	return err
 }
 
-// sumFiles reads the files of an index and says what they are. Each segment must match the CRC that ends it, or be
-// one of the known ones.
+// sumFiles reads the files of an index and returns their checksums. Each segment must match its trailing CRC, or be one
+// of the known ones.
 func sumFiles(ctx context.Context, dir string, known map[string]fileSum, limit *rate.Limiter) (map[string]fileSum, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
@@ -105,7 +105,7 @@ func sumFiles(ctx context.Context, dir string, known map[string]fileSum, limit *
 	return sums, nil
 }
 
-// sumFile reads one file. matches says that its last four bytes are the CRC of all before, as in a segment.
+// sumFile reads one file. matches reports whether its last four bytes are the CRC of the rest, as in a segment.
 func sumFile(ctx context.Context, path string, limit *rate.Limiter) (sum fileSum, matches bool, err error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -141,9 +141,9 @@ func sumFile(ctx context.Context, path string, limit *rate.Limiter) (sum fileSum
 	return sum, len(tail) == 4 && binary.BigEndian.Uint32(tail) == body.Sum32(), nil
 }
 
-// checkSealed compares an index with what was sealed, before Bleve opens it. quickly is without reading the
-// segments: only that all files are there and as long as they were, and that root.bolt, which decides what the
-// others mean, is what it was.
+// checkSealed compares an index with its sealed state before Bleve opens it. With quickly, it does not read the
+// segments. It then only checks that all files exist with the same lengths, and that root.bolt, which determines how
+// the others are interpreted, is unchanged.
 func checkSealed(ctx context.Context, dir string, files map[string]fileSum, quickly bool) error {
 	for name, want := range files {
 		info, err := os.Stat(filepath.Join(dir, name))

@@ -20,7 +20,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/limits/lowprio"
 )
 
-// DamagedError says that an index cannot be believed. Nothing but building it again helps.
+// DamagedError means that an index is corrupt. The only remedy is to rebuild it.
 type DamagedError struct {
 	Dir string
 	Err error
@@ -29,8 +29,8 @@ type DamagedError struct {
 func (e *DamagedError) Error() string { return fmt.Sprintf("index %s is damaged: %v", e.Dir, e.Err) }
 func (e *DamagedError) Unwrap() error { return e.Err }
 
-// damaged makes a *DamagedError of err, unless it says something of the machine instead. Bleve does not wrap
-// all errors; what it swallows is told apart in checkIndex.
+// damaged wraps err in a *DamagedError, unless it indicates a problem with the machine. Bleve does not wrap all errors;
+// checkIndex distinguishes the ones that it hides.
 func damaged(dir string, err error) error {
 	for _, machine := range []error{
 		syscall.EMFILE, syscall.ENFILE, syscall.ENOMEM, syscall.ENOSPC, syscall.EDQUOT, syscall.EROFS,
@@ -51,7 +51,7 @@ func isDamaged(err error) bool {
 // errStuck is for calls of Bleve that did not come back in time. Its goroutine may be lost with them.
 var errStuck = errors.New("bleve does not answer")
 
-// errHandleClosed is what readers get of a handle that was closed beside them. They take the next one.
+// errHandleClosed is returned to readers of a handle that was closed concurrently. They retry with the next handle.
 var errHandleClosed = errors.New("handle is closed")
 
 // handle is one opened index. Its readers are snapshots and outlive it: what they map stays mapped until they
@@ -76,8 +76,8 @@ type handle struct {
 	closed bool
 }
 
-// handles finds the handle that a goroutine of scorch complains about. Bleve knows callbacks by name, in a map
-// that is to be filled by init, and tells them the path.
+// handles finds the handle for an error from a scorch goroutine. Bleve looks up callbacks by name, in a map that init
+// must fill, and passes them the path.
 var handles sync.Map // dir or *scorch.Scorch -> *handle
 
 const callbackName = "chronik/index/chunk"
@@ -88,7 +88,7 @@ func init() {
 			h.(*handle).fail(err)
 		}
 	}
-	// These are told on the goroutines that write batches, segments and merged segments, before they begin.
+	// These events fire on the goroutines that write batches, segments and merged segments, before they start.
 	scorch.RegistryEventCallbacks[callbackName] = func(e scorch.Event) bool {
 		switch e.Kind {
 		case scorch.EventKindBatchIntroductionStart, scorch.EventKindPurgerCheck, scorch.EventKindPreMergeCheck:
@@ -106,8 +106,8 @@ func init() {
 	}
 }
 
-// fail says that the index is to be closed. A persister or merger that meets an error tries again at once, and
-// for ever, so it is called often.
+// fail marks the index to be closed. It is called often, because a persister or merger that hits an error retries
+// immediately and forever.
 func (h *handle) fail(err error) {
 	h.failed.Do(func() {
 		h.failure = err
@@ -120,9 +120,9 @@ func (h *handle) fail(err error) {
 // would only rewrite the documents once more. Bleve leaves a segment alone once it has half as many.
 const maxMergedDocs = 120_000
 
-// openHandle opens the index in dir. Damage is mostly met as a panic, by a fault in mapped memory or by an
-// error, and all are a *DamagedError. After a panic bbolt's lock on the file stays held by this process, so
-// the directory cannot be opened again before the next start.
+// openHandle opens the index in dir. Corruption shows up as a panic, a fault in mapped memory or an error, and each is
+// returned as a *DamagedError. After a panic, this process keeps holding bbolt's file lock, so the directory cannot be
+// reopened until the next start.
 func openHandle(o *Options, dir string, readOnly bool, onFailure func(*handle, error)) (h *handle, err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
@@ -203,7 +203,7 @@ func (h *handle) apply(ctx context.Context, batch *index.Batch, docs int64, dura
 		h.unwritten.Add(-docs)
 		persisted <- err
 	})
-	// Once begun it is not given up with the context: nobody would know whether it was applied.
+	// A batch that has started is not canceled with the context, because it would be unknown whether it was applied.
 	err := within(limit, nil, func() error { return h.scorch.Batch(batch) })
 	if durable || h.unwritten.Load() >= enoughToWrite {
 		h.writes.end()
@@ -228,7 +228,7 @@ func (h *handle) apply(ctx context.Context, batch *index.Batch, docs int64, dura
 	}
 }
 
-// merge makes one segment of all that are on disk. Bleve does not say whether it did.
+// merge merges all segments on disk into one. Bleve does not report whether it succeeded.
 func (h *handle) merge(ctx context.Context, limit time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
@@ -275,7 +275,7 @@ func guarded(f func() error) (err error) {
 	return f()
 }
 
-// content is what a snapshot of an index holds.
+// content describes the contents of an index snapshot.
 type content struct {
 	state    state
 	none     bool     // no state: an index without documents

@@ -41,7 +41,7 @@ type manifest struct {
 	Sealed *seal `json:"sealed,omitempty"`
 }
 
-// seal is what is fixed of a chunk that nobody writes any more.
+// seal holds the final properties of a chunk that is no longer written.
 type seal struct {
 	State state              `json:"state"`
 	Files map[string]fileSum `json:"files"` // of indexName, by name

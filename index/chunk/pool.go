@@ -12,9 +12,9 @@ import (
 	"github.com/chronik-stream/chronik/internal/limits/budget"
 )
 
-// Pool is what the Sets of a node share: the limits on open chunks, of which the one not used for longest is closed
-// first, the memory for their times and numbers, the budgets of merges, and the goroutine on which Bleve analyses. A
-// Pool outlives its Sets.
+// Pool holds the resources that a node's Sets share: the limits on open chunks, enforced by closing the least recently
+// used one, the memory for their timestamps and numbers, the merge budgets, and Bleve's analysis goroutine. A Pool
+// outlives its Sets.
 type Pool struct {
 	limits   Limits
 	analysis *index.AnalysisQueue
@@ -36,8 +36,8 @@ type Limits struct {
 	Unsealed    int   // other open chunks, usually one for each partition in use; default no limit
 	NumberBytes int64 // cached times and numbers; default and at most 64 MiB
 
-	Memory *budget.Pool // for merges; nil is no limit
-	Disk   *budget.Disk // for merges and copies; nil is no limit
+	Memory *budget.Pool // for merges; nil means no limit
+	Disk   *budget.Disk // for merges and copies; nil means no limit
 }
 
 // DefaultMaxOpen is how many sealed chunks a node keeps open. One costs a descriptor, 20 to 60 KiB and a
@@ -65,7 +65,7 @@ func NewLimitedPool(limits Limits) *Pool {
 // Close ends the Pool's goroutine. All Sets that use it are closed by then.
 func (p *Pool) Close() { p.analysis.Close() }
 
-// Open says how many sealed chunks are open.
+// Open returns the number of open sealed chunks.
 func (p *Pool) Open() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()

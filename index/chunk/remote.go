@@ -146,7 +146,7 @@ func (r *Remote) create(h *head) (err error) {
 	})
 }
 
-// Close may be called once no search reads the chunk any more.
+// Close may be called once no search is reading the chunk.
 func (r *Remote) Close() error {
 	if r.sparse != nil {
 		r.sparse.Close()

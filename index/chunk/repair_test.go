@@ -138,8 +138,8 @@ func TestIndexOfAnotherTopicIsRemoved(t *testing.T) {
 	}
 }
 
-// A topic that nobody writes to any more gets its new mapping, too.
-// A chunk that an older version of us began is built again, however often it is written to and opened before.
+// A topic that is no longer written to also gets its new mapping. A chunk that an older release started is rebuilt, no
+// matter how often it is written to and reopened first.
 func TestOldLayoutStaysKnown(t *testing.T) {
 	dir, l := builtRow(t)
 	names, err := filepath.Glob(filepath.Join(dir, "0*"))

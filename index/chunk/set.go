@@ -18,8 +18,8 @@ import (
 var (
 	// ErrClosed is returned by a Set after Close, and by parts of its views.
 	ErrClosed = errors.New("index is closed")
-	// ErrNotNext says that a batch does not begin where the index goes on. After any error of Index, ask
-	// Next and Pending again: the index may have had to go back.
+	// ErrNotNext means that a batch does not start where the index continues. After any error from Index, check Next
+	// and Pending again, because the index may have rolled back.
 	ErrNotNext = errors.New("batch does not begin at the next offset")
 )
 
@@ -46,7 +46,7 @@ type Options struct {
 	Start   int64 // where a row without any chunk begins
 	Logger  *slog.Logger
 	Now     func() time.Time
-	// Schemas tells when a chunk is stale because its records would be decoded differently now. It may be nil.
+	// Schemas detects chunks that are stale because their records would now be decoded differently. It may be nil.
 	Schemas schemaid.Registry
 
 	// A chunk ends at the border of a log segment once it has RollDocs documents or RollBytes of input, and
@@ -105,13 +105,13 @@ func setDefault[T ~int64](v *T, to T) {
 	}
 }
 
-// Set is the index of one replica: a row of chunks without gaps, the last of which is open at its end. All
-// methods may be called by any goroutine. Those that write wait for each other, but for Seal and Scrub, which
-// go on beside them.
+// Set is the index of one replica: a gapless sequence of chunks, the last of which is open-ended. All methods may be
+// called from any goroutine. Methods that write are serialized, except Seal and Scrub, which run concurrently with
+// them.
 type Set struct {
 	opt Options // Config behind mu
 
-	writer gate            // held by whoever changes the row or indexes; comes first
+	writer gate            // held while indexing or changing the list of chunks; acquired first
 	life   context.Context // ends with Close
 	end    context.CancelFunc
 	tasks  sync.WaitGroup // goroutines that heal and remove
@@ -124,7 +124,7 @@ type Set struct {
 	stats   Stats
 }
 
-// Stats is what a Set has done since it was opened, and has now.
+// Stats holds a Set's current state and its counters since it was opened.
 type Stats struct {
 	Chunks, Sealed, Open int   // now
 	Docs                 int64 // now
@@ -139,7 +139,7 @@ type Stats struct {
 	Seals, SealErrors  int64
 	SealTime           time.Duration
 	Removed            int64            // chunks dropped with the log's start, by truncation or replaced
-	Quarantined        map[string]int64 // chunks found damaged, by how
+	Quarantined        map[string]int64 // corrupt chunks, by how they were detected
 	AsyncErrors        int64            // indexes closed because a goroutine of Bleve failed
 	Abandoned          int64            // calls of Bleve that never came back, goroutines lost with them
 	Scrubbed, ScrubBad int64            // chunks
@@ -148,8 +148,7 @@ type Stats struct {
 // Next is the offset to index next.
 func (s *Set) Next() int64 { return s.Checkpoint().Next }
 
-// Checkpoint says how far the index has come. What is below its Next and not yet on disk is indexed again
-// after a crash.
+// Checkpoint returns the index's progress. Records below its Next that are not yet on disk are reindexed after a crash.
 func (s *Set) Checkpoint() Checkpoint {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -184,8 +183,8 @@ func (s *Set) Start() int64 {
 	return max(s.row[0].base, s.row[0].state.Low)
 }
 
-// Pending lists what else is to be indexed than what comes at Next: first the gaps, then what is built again
-// while an old chunk answers, each newest first. A range begins at the offset to index next in it (Batch.From).
+// Pending lists the ranges to index besides the records at Next: first the gaps, then the ranges that are being rebuilt
+// while an old chunk serves them, each newest first. A range starts at the next offset to index in it (Batch.From).
 func (s *Set) Pending() []Range {
 	again := s.ranges(func(c *chunk) bool { return c.end != openEnd && !c.completeLocked() && c.old != nil })
 	return slices.Concat(s.Missing(), again)
@@ -196,9 +195,10 @@ func (s *Set) Missing() []Range {
 	return s.ranges(func(c *chunk) bool { return c.end != openEnd && !c.completeLocked() && c.old == nil })
 }
 
-// Stale lists, newest first, the ranges of chunks that are worth building again (Rebuild): their mapping is not the topic's any more,
-// their segments have an older format, or compaction took much of them. What is being built is not listed before it is sealed, but for
-// the last chunk: it may never get the batch that ends it.
+// Stale lists, newest first, the ranges of the chunks that are worth rebuilding (Rebuild): their mapping is no longer
+// the topic's, their segments have an older format, or compaction removed many of their records. A chunk under
+// construction is not listed until it is sealed. The last chunk is the exception, because it may never get the batch
+// that ends it.
 func (s *Set) Stale() []Range {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -338,7 +338,7 @@ func (s *Set) begin(ctx context.Context) error {
 	return err
 }
 
-// chunks lists the row, or with olds also what still answers in place of a chunk being built.
+// chunks lists the set's chunks. With olds, it includes the old chunks that still serve ranges being rebuilt.
 func (s *Set) chunks(olds bool) (list []*chunk) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -389,7 +389,8 @@ func (s *Set) Flush(ctx context.Context) error {
 	return errs
 }
 
-// MakeRoom writes what chunks hold in memory, but waits for nobody who works at one: sealing a chunk takes minutes, and writes it, too.
+// MakeRoom flushes the data that chunks hold in memory. It skips busy chunks: sealing one takes minutes, and flushes it
+// too.
 func (s *Set) MakeRoom(ctx context.Context) error {
 	var errs error
 	for _, c := range s.chunks(false) {

@@ -11,10 +11,10 @@ import (
 	"github.com/chronik-stream/chronik/internal/vfs"
 )
 
-// Refusal says in a word why a chunk of another replica is not copied.
+// Refusal is a one-word reason why another replica's chunk is not copied.
 type Refusal string
 
-// The reasons to refuse a chunk. After any of them its records are indexed here.
+// The reasons to reject a chunk. In each case its records are indexed locally instead.
 const (
 	OtherTopic   Refusal = "topic"   // of the same name, perhaps
 	OtherMapping Refusal = "mapping" // its documents have another form, by config or by version
@@ -62,8 +62,8 @@ func ParseOffer(data []byte) (*Offer, error) {
 // known is where o begins to know all: retention may have taken what comes before.
 func (o *Offer) known() int64 { return max(o.Base, o.manifest.Sealed.State.Low) }
 
-// Accepts says whether o could be copied now; otherwise the error is a Refusal. Whether the log is the same that o was
-// made from is the owner's to know.
+// Accepts checks whether o could be copied now, and returns a Refusal if not. The owner must check that o was built
+// from the same log.
 func (s *Set) Accepts(o *Offer) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -103,9 +103,9 @@ func (s *Set) roomLocked(o *Offer) (*chunk, error) {
 	return nil, Overlaps
 }
 
-// Copy takes in a sealed chunk of another replica, where otherwise its records would have to be indexed. read gets the
-// pieces of its files, as Set.Read gives them there: what is not exactly what was sealed is refused. Until all is there and on
-// disk the row is as it was, and others may write to it, but not within o.
+// Copy imports a sealed chunk from another replica, instead of indexing its records. read fetches the pieces of its
+// files from that replica's Set.Read; data that differs from what was sealed is rejected. The set is unchanged until
+// everything is on disk, and may be written concurrently, but not within o's range.
 func (s *Set) Copy(ctx context.Context, o *Offer, read func(context.Context, Piece) ([]byte, error)) error {
 	written, full := s.opt.Pool.limits.Disk.Reserve(o.Bytes)
 	if full != nil {
@@ -228,8 +228,8 @@ func (s *Set) takeIn(ctx context.Context, o *Offer, dir string) error {
 	return s.discard(c)
 }
 
-// place puts on disk what is to stand in the place of c, or behind it: the copy that is in dir, and what is left to index
-// after it. The caller holds the gate of c.
+// place writes to disk the chunks that replace or follow c: the copy in dir, and the range left to index after it. The
+// caller holds c's gate.
 func (s *Set) place(c *chunk, row []*chunk, dir string) error {
 	copied, name := row[0], row[0].dir
 	for _, rest := range row[1:] {

@@ -68,7 +68,7 @@ func (s *Set) dropWithOld(c *chunk) error {
 	return err
 }
 
-// cut ends the last chunk at offset. First chunk.json says so: from then on Open goes on with it.
+// cut truncates the last chunk at offset. It records that in chunk.json first, so that Open can finish the job.
 func (s *Set) cut(ctx context.Context, c *chunk, offset int64) error {
 	c, err := s.keepOld(c)
 	if err != nil {
@@ -86,7 +86,7 @@ func (s *Set) cut(ctx context.Context, c *chunk, offset int64) error {
 	return s.append(offset, openEnd)
 }
 
-// keepOld gives up building c where an old chunk still answers.
+// keepOld abandons building c if an old chunk still serves its range.
 func (s *Set) keepOld(c *chunk) (*chunk, error) {
 	s.mu.Lock()
 	old := c.old
@@ -101,8 +101,8 @@ func (s *Set) keepOld(c *chunk) (*chunk, error) {
 	return old, s.drop(c)
 }
 
-// modify writes to a chunk once chunk.json says that it is not sealed, and ends at end. What was sealed is sealed
-// again; if that fails it is left to Seal.
+// modify writes to a chunk after recording in chunk.json that it is unsealed and ends at end. A chunk that was sealed
+// is sealed again; if that fails, Seal retries later.
 func (s *Set) modify(ctx context.Context, c *chunk, end int64, write func(h *handle) error) error {
 	s.mu.Lock()
 	if c.sealing != nil {
@@ -189,9 +189,9 @@ func (c *chunk) trim(ctx context.Context, h *handle) error {
 	})
 }
 
-// DeleteBefore forgets what is below offset, the new start of the log. Chunks that end there go as a whole; of
-// one that begins before it and ends after it documents are deleted, without getting their space back. After a
-// crash call it again with the log's start.
+// DeleteBefore deletes everything below offset, the new log start offset. Chunks that end by then are removed entirely.
+// In a chunk that spans the offset, documents are deleted without reclaiming their space. After a crash, call it again
+// with the log start offset.
 func (s *Set) DeleteBefore(ctx context.Context, offset int64) error {
 	if err := s.begin(ctx); err != nil {
 		return err
@@ -298,9 +298,9 @@ func (s *Set) retainIn(ctx context.Context, c *chunk, within Range, offsets []in
 	})
 }
 
-// Rebuild makes the chunks that r touches be indexed again: their ranges come up in Pending. The old ones answer until
-// they are replaced, so one that is still being built ends here, is sealed first, and comes up in Stale then. A part of
-// r before Start is added to the index.
+// Rebuild schedules the chunks that overlap r for reindexing, so their ranges appear in Pending. The old chunks serve
+// searches until they are replaced. A chunk that is still being built therefore ends here, is sealed first, and then
+// appears in Stale. Any part of r before Start is added to the index.
 func (s *Set) Rebuild(ctx context.Context, r Range) error {
 	if err := s.begin(ctx); err != nil {
 		return err

@@ -12,8 +12,8 @@ import (
 // again all the same.
 const maxPanics = 3
 
-// failedAsync is told by scorch that persisting, merging or introducing failed. Its loops try again without a
-// pause, so the index must be closed, but not here: closing waits for them.
+// failedAsync is called by scorch when persisting, merging or introducing fails. Its loops retry without pausing, so
+// the index must be closed, but not on this goroutine, because closing waits for those loops.
 func (c *chunk) failedAsync(h *handle, cause error) {
 	s := c.set
 	s.mu.Lock()
@@ -59,9 +59,8 @@ func (c *chunk) heal(h *handle, cause error) {
 	}
 }
 
-// quarantine takes c out of the row and puts an empty chunk in its place, to be filled from the log. First the
-// new one is on disk, then the old one is renamed: if the process dies between, c is met again, and so is its
-// damage. The caller holds the gate.
+// quarantine replaces c with an empty chunk, which is then filled from the log. The new chunk is written before the old
+// one is renamed, so after a crash in between, c and its corruption are found again. The caller holds the gate.
 func (c *chunk) quarantine(how string, cause error) {
 	s := c.set
 	s.mu.Lock()
@@ -98,7 +97,7 @@ func (c *chunk) quarantine(how string, cause error) {
 	}
 }
 
-// placeLocked is the chunk in the row at whose place c answers: itself, or the one that is to replace it.
+// placeLocked returns the chunk in the list whose range c serves: c itself, or the chunk that will replace it.
 func (s *Set) placeLocked(c *chunk) *chunk {
 	for _, r := range s.row {
 		if r == c || r.old == c {
@@ -108,8 +107,8 @@ func (s *Set) placeLocked(c *chunk) *chunk {
 	return nil
 }
 
-// drop removes a chunk that is not to be in the row any more. It may be called again after an error. No context ends
-// it: once c has left the row, nobody else closes its index, and the next Open would find that locked.
+// drop removes a chunk from the set. It may be called again after an error. It takes no context: once c has left the
+// list, nothing else would close its index, and the next Open would find the index locked.
 func (s *Set) drop(c *chunk) error {
 	s.mu.Lock()
 	if c.sealing != nil {

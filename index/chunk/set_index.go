@@ -10,7 +10,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/schemas/schemaid"
 )
 
-// Batch is what one call of Index adds: the records of [From, To) that are to be found, in order.
+// Batch is the input of one Index call: the searchable records in [From, To), in order.
 type Batch struct {
 	From    int64 // Set.Next, or where a range of Pending begins
 	To      int64
@@ -24,14 +24,14 @@ type Batch struct {
 	// Omitted covers records of [From, To) that the caller could not read within its memory budget. Searches that they
 	// could match are incomplete.
 	Omitted Range
-	// Memory counts what documents take until they are written. A record that can never fit is omitted; if one does not
-	// fit now, Index fails after committing those before it. nil is no limit.
+	// Memory accounts for documents until they are written. A record that can never fit is omitted. If one does not fit
+	// now, Index fails after committing the records before it. nil means no limit.
 	Memory *budget.Meter
-	// Schemas says what the schema ids in the records meant when they were decoded.
+	// Schemas records what the schema IDs in the records resolved to when they were decoded.
 	Schemas schemaid.Uses
 }
 
-// Indexed says what became of a batch.
+// Indexed is the result of indexing a batch.
 type Indexed struct {
 	Docs     int
 	Skipped  schema.Skipped
@@ -39,8 +39,8 @@ type Indexed struct {
 	TooLarge int // records that were omitted because they can never fit into Batch.Memory
 }
 
-// Index adds a batch. It can be searched when Index returns, and is on disk some time after that. If Index
-// fails, the index may have gone back to what is on disk: ask Next and Pending again, after a while.
+// Index adds a batch. The batch is searchable when Index returns, and reaches the disk some time later. If Index fails,
+// the index may have rolled back to its state on disk: wait a while, then check Next and Pending again.
 func (s *Set) Index(ctx context.Context, b Batch) (Indexed, error) {
 	if err := s.begin(ctx); err != nil {
 		return Indexed{}, err
@@ -115,8 +115,8 @@ func (c *chunk) index(ctx context.Context, b Batch) (Indexed, error) {
 	return done, nil
 }
 
-// A piece of a batch is what becomes documents at once. Until those are written they take some 12 times the memory of
-// ordinary records, and hundreds of times that of others.
+// A piece is the part of a batch that is converted to documents at once. Until they are written, documents take about
+// 12 times the memory of ordinary records, and hundreds of times that of unusual ones.
 const (
 	pieceRecords = 10_000
 	pieceBytes   = 6 << 20
@@ -176,7 +176,7 @@ func size(r *schema.Record) int64 {
 	return int64(n)
 }
 
-// full says that c is to end where it is. One that replaces another ends where that did.
+// full reports whether c should end at its current offset. A chunk that replaces another ends where that one did.
 func (c *chunk) full(border bool) bool {
 	s := c.set
 	s.mu.Lock()
@@ -188,7 +188,7 @@ func (c *chunk) full(border bool) bool {
 		border && (c.state.Docs >= s.opt.RollDocs || c.state.InputBytes >= s.opt.RollBytes)
 }
 
-// retired says that c is the last chunk, and that the next one will look different.
+// retired reports whether c is the last chunk and the next one will be built differently.
 func (c *chunk) retired() bool {
 	c.set.mu.Lock()
 	defer c.set.mu.Unlock()

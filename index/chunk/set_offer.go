@@ -8,8 +8,8 @@ import (
 // PieceBytes is how much of a file Read gives at once.
 const PieceBytes = 1 << 20
 
-// Piece is what a file of a sealed chunk has from At on, up to PieceBytes. The file is named by what it is, too: a chunk
-// may have another in its place by the next piece, and nobody gets halves of both.
+// Piece is up to PieceBytes of a sealed chunk's file, starting at At. The file is identified by its content as well as
+// its name, because the chunk may replace it between two pieces, and the receiver must not get parts of both.
 type Piece struct {
 	Base  int64 // of the chunk
 	File  string

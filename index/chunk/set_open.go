@@ -14,9 +14,9 @@ import (
 	"github.com/chronik-stream/chronik/index/schema"
 )
 
-// Open opens the row in Dir and repairs it: what is damaged, missing or twice becomes a range of Pending.
-// An error is one of the machine, or of ctx, never of what was found. Indexes that were being built are read
-// whole (1.8 GB/s), sealed ones only once they are needed.
+// Open opens the chunks in Dir and repairs the set: corrupt, missing and duplicate ranges are added to Pending. It
+// fails only because of the machine or ctx, never because of the data. Indexes that were being built are read in full
+// (1.8 GB/s), and sealed ones only when needed.
 func Open(ctx context.Context, o Options) (*Set, error) {
 	o.setDefaults()
 	if _, twice := openDirs.LoadOrStore(o.Dir, true); twice {
@@ -31,8 +31,8 @@ func Open(ctx context.Context, o Options) (*Set, error) {
 	return s, nil
 }
 
-// openDirs are the directories of the Sets of this process. A second Set would find them locked, which it could
-// not tell from damage; other processes are kept out by the lock on the data directory.
+// openDirs holds the directories of this process's Sets. A second Set would find them locked, which it could not
+// distinguish from corruption. The lock on the data directory keeps other processes out.
 var openDirs sync.Map
 
 func (s *Set) recover(ctx context.Context) error {
@@ -96,7 +96,7 @@ func (s *Set) scan() (found []*chunk, start int64, err error) {
 	return found, start, nil
 }
 
-// load reads chunk.json. ours says that there was a chunk of this row, even if it cannot be read.
+// load reads chunk.json. ours reports whether the directory held a chunk of this set, even an unreadable one.
 func (s *Set) load(dir string, base int64, n int) (c *chunk, ours bool, err error) {
 	if !exists(filepath.Join(dir, manifestName)) && !exists(filepath.Join(dir, indexName)) {
 		return nil, false, os.RemoveAll(dir) // creating it was cut short
@@ -152,7 +152,7 @@ func (s *Set) pair(found []*chunk) (left []*chunk, err error) {
 			err = errors.Join(err, removeAll(before, before.old))
 		case before.files != nil && before.end == c.end:
 			c.old = before
-		case before.old != nil && before.old.end == c.end: // before was being built, was damaged, and c took its place
+		case before.old != nil && before.old.end == c.end: // before was found corrupt while being built, and c replaced it
 			c.old = before.old
 			err = errors.Join(err, removeAll(before))
 		default:

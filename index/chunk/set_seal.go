@@ -13,8 +13,9 @@ import (
 	"github.com/chronik-stream/chronik/internal/limits/rate"
 )
 
-// Seal makes final what is complete, or has to be after SetConfig, one chunk after the other: one segment, known CRCs, opened to read only.
-// It is the merge of a whole chunk, so it takes seconds of CPU. Indexing goes on beside it.
+// Seal finalizes the chunks that are complete or were ended by SetConfig, one at a time. A sealed chunk has one segment
+// and known CRCs, and is opened read-only. Sealing merges a whole chunk, so it takes seconds of CPU. Indexing continues
+// concurrently.
 func (s *Set) Seal(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -29,7 +30,7 @@ func (s *Set) Seal(ctx context.Context) error {
 	return errs
 }
 
-// Unsealed says how many chunks Seal would seal.
+// Unsealed returns the number of chunks that Seal would seal.
 func (s *Set) Unsealed() (n int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -41,8 +42,8 @@ func (s *Set) Unsealed() (n int) {
 	return n
 }
 
-// retire ends the chunk that is being written if its mapping is not the topic's any more. So does Index, but the next
-// batch may be far off, and until it comes nobody could build the chunk again.
+// retire ends the active chunk if its mapping is no longer the topic's. Index does the same, but the next batch may be
+// a long way off, and the chunk could not be rebuilt until then.
 func (s *Set) retire(ctx context.Context) error {
 	s.mu.Lock()
 	c := s.row[len(s.row)-1]
@@ -86,7 +87,7 @@ func (c *chunk) sealIfComplete(ctx context.Context) error {
 	}
 	err := c.seal(merging, nil)
 	if err != nil && merging.Err() != nil && ctx.Err() == nil {
-		return nil // it gives way to one who drops the chunk, or deletes from it
+		return nil // it yields to a call that drops the chunk or deletes from it
 	}
 	if isDamaged(err) {
 		c.quarantine("seal", err)
@@ -103,8 +104,9 @@ func (c *chunk) sealIfComplete(ctx context.Context) error {
 	return nil
 }
 
-// seal merges and seals. Until chunk.json says so the chunk is as it was, only merged. The caller holds the
-// gate. known are the files of an earlier seal: segments never change, so those need not be read again.
+// seal merges and seals the chunk. Until chunk.json is updated, the chunk is merged but otherwise unchanged. The caller
+// holds the gate. known lists the files of an earlier seal, which need not be read again because segments are
+// immutable.
 func (c *chunk) seal(ctx context.Context, known map[string]fileSum) error {
 	h, err := c.writable(ctx)
 	if err != nil {
@@ -144,7 +146,7 @@ func (c *chunk) seal(ctx context.Context, known map[string]fileSum) error {
 	return c.finish(ctx, known)
 }
 
-// finish closes the index, reads what is on disk, and seals that. The caller holds the gate.
+// finish closes the index, reads its files from disk, and seals them. The caller holds the gate.
 func (c *chunk) finish(ctx context.Context, known map[string]fileSum) error {
 	s := c.set
 	if err := c.closeHandle(); err != nil {
@@ -205,8 +207,9 @@ func removeStrays(dir string, segments []string) error {
 	return err
 }
 
-// Scrub reads all files of sealed chunks, at bytesPerSecond (0 is no limit), and quarantines what is not what
-// was sealed. Bleve itself never looks at a CRC. After a start it also saves the first queries from doing that.
+// Scrub reads all files of the sealed chunks at bytesPerSecond (0 means no limit), and quarantines chunks that have
+// changed since they were sealed. Bleve itself never checks a CRC. After a start, Scrub also saves the first queries
+// from doing this check.
 func (s *Set) Scrub(ctx context.Context, bytesPerSecond int64) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -246,7 +249,7 @@ func (c *chunk) scrub(ctx context.Context, p *rate.Limiter) error {
 	}
 	defer c.gate.leave()
 	s.mu.Lock()
-	same := !c.dropped && maps.Equal(files, c.files) // nobody wrote to it meanwhile
+	same := !c.dropped && maps.Equal(files, c.files) // it was not written to in the meantime
 	s.mu.Unlock()
 	switch {
 	case same && err == nil:

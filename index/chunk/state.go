@@ -12,21 +12,21 @@ import (
 	"github.com/chronik-stream/chronik/internal/schemas/schemaid"
 )
 
-// Checkpoint says how far a chunk has come, and by whose log.
+// Checkpoint records a chunk's progress, and which log history it was built from.
 type Checkpoint struct {
 	Next       int64 `json:"next"`        // the offset to index next: everything below it is in the index
 	Epoch      int32 `json:"epoch"`       // leader epoch of the record before Next
 	LastStable int64 `json:"last_stable"` // the log's last stable offset when this was indexed
 }
 
-// EpochStart says that the records from From on, up to the next EpochStart, are of the leader epoch Epoch.
+// EpochStart means that the records from From up to the next EpochStart belong to the leader epoch Epoch.
 type EpochStart struct {
 	Epoch int32 `json:"epoch"`
 	From  int64 `json:"from"`
 }
 
-// state is what a chunk knows of its documents. It is written in the same batch as they are, so whatever a
-// crash leaves, the two agree.
+// state is a chunk's metadata about its documents. It is written in the same batch as the documents, so the two are
+// consistent after any crash.
 type state struct {
 	Checkpoint
 	Low          int64           `json:"low"`           // documents below it were deleted with the log's start

@@ -15,7 +15,7 @@ import (
 	"github.com/chronik-stream/chronik/index/schema"
 )
 
-// Info is what can be known of a chunk without opening it.
+// Info describes a chunk without opening it.
 type Info struct {
 	Base, End  int64 // it knows all of [Base, End)
 	Sealed     bool  // End is as far as it goes: from now on it can only lose documents
@@ -23,11 +23,11 @@ type Info struct {
 	Docs       int64
 	InputBytes int64
 	Omitted    Range // covers the records that were left out of the index; see Batch.Omitted
-	// StaleSchemas says that schemas were added or removed which its records name. It is built again then.
+	// StaleSchemas means that schemas that its records refer to were added or removed. The chunk is then rebuilt.
 	StaleSchemas bool
 
-	// The timestamps of its documents in ms since 1970, both included; documents without one do not count.
-	// Min is above Max if there is none. Untimed says that one or more have none.
+	// The inclusive range of its documents' timestamps, in Unix ms, ignoring documents without one. Min is greater than
+	// Max if there are none. Untimed means that at least one document has no timestamp.
 	MinTimestamp, MaxTimestamp int64
 	Untimed                    bool
 	EventTimes                 schema.TimeSpan // the same of @timestamp; mostly unknown in a chunk of an earlier release
@@ -156,10 +156,9 @@ type Reader struct {
 	Numbers *inverted.Budget // has room for numbers of its segments
 }
 
-// Open gives a reader, which the caller closes; Open is not called after Release. It may have to open the chunk first. An error concerns this
-// chunk only; if the chunk is damaged it is on its way to be built again. What a reader does may panic over
-// damage in segments that was not found so far, or fault in memory that maps them: run it under recover, with
-// debug.SetPanicOnFault.
+// Open returns a reader, which the caller must close. Do not call Open after Release. It may have to open the chunk
+// first. An error affects only this chunk, and a corrupt chunk is scheduled for a rebuild. Undetected corruption in a
+// segment may make the reader panic or fault in mapped memory, so use it under recover, with debug.SetPanicOnFault.
 func (p *Part) Open(ctx context.Context) (*Reader, error) {
 	if p.remote != nil {
 		return p.remote(ctx), nil

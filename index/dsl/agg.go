@@ -124,7 +124,7 @@ type (
 	}
 )
 
-// MetricOp says which figure a MetricAgg is, by Elasticsearch's name.
+// MetricOp is the metric that a MetricAgg computes, by its Elasticsearch name.
 type MetricOp string
 
 const (

@@ -56,7 +56,7 @@ type (
 // AutoUnits are the units of auto_date_histogram, ascending.
 var AutoUnits = []string{"second", "minute", "hour", "day", "month", "year"}
 
-// PipelineOp says which PipelineAgg it is, by Elasticsearch's name.
+// PipelineOp is the type of a PipelineAgg, by its Elasticsearch name.
 type PipelineOp string
 
 // The pipeline aggregations.
@@ -78,7 +78,7 @@ func (a PipelineAgg) IsParent() bool {
 	return a.Op == Derivative || a.Op == CumulativeSum || a.Op == SerialDiff
 }
 
-// GapPolicy says what a bucket without records, or without a value, counts as.
+// GapPolicy specifies how to treat a bucket that has no records or no value.
 type GapPolicy string
 
 // The gap policies.

@@ -10,7 +10,7 @@ import (
 	"github.com/chronik-stream/chronik/index/internal/localtime"
 )
 
-// DefaultDateFormat is how dates are read and shown where the client says nothing.
+// DefaultDateFormat is used to parse and format dates if the client specifies no format.
 const DefaultDateFormat = "strict_date_optional_time||epoch_millis"
 
 // Dates reads the bounds of a range over a date field: the records wanted are those within [low, high], in
@@ -74,7 +74,7 @@ func Zone(name string) (*time.Location, bool) {
 		}
 		return offsetZone(seconds), true
 	case strings.EqualFold(name, "local"):
-		return nil, false // a node's own zone would give each node its own answer
+		return nil, false // the local time zone would give different results on each node
 	}
 	location, err := time.LoadLocation(name)
 	return location, err == nil

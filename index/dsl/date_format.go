@@ -131,7 +131,7 @@ func (f isoFormat) parse(text string, zone *time.Location, up bool) (time.Time, 
 	return d.in(zone, finest, up)
 }
 
-// clock reads hour:minute:second.fraction, ending wherever a part does, and says which was the last.
+// clock parses hour:minute:second.fraction, which may end after any part, and returns the last part that it read.
 func (c *dateCursor) clock(d *dateParts) (finest int) {
 	if d.hour = c.number(2); !c.next(':') {
 		return hourPart
@@ -152,8 +152,8 @@ type dateParts struct{ year, month, day, hour, minute, second, nanos int }
 // wholeDate is a date of which nothing is known.
 var wholeDate = dateParts{1970, 1, 1, 0, 0, 0, 0}
 
-// in is the beginning of a date whose parts are known down to finest, or its end if up. It refuses what is on no
-// calendar; time.Date would make March 2 of February 30.
+// in returns the start of a date whose parts are known down to finest, or its end if up is set. It rejects dates that
+// do not exist, whereas time.Date would turn February 30 into March 2.
 func (d dateParts) in(zone *time.Location, finest int, up bool) (time.Time, bool) {
 	if up {
 		d.fill(finest)
@@ -233,7 +233,7 @@ func (c *dateCursor) fraction() int {
 	return n
 }
 
-// zone is what the date itself says, or else the one given.
+// zone returns the time zone in the date itself, or else the given one.
 func (c *dateCursor) zone(given *time.Location) *time.Location {
 	if c.next('Z') {
 		return time.UTC

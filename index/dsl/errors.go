@@ -5,14 +5,14 @@ import (
 	"fmt"
 )
 
-// The types of an Error, as Elasticsearch calls them. All answer with status 400.
+// The types of an Error, as Elasticsearch names them. All result in status 400.
 const (
 	ParsingException = "parsing_exception"          // a clause or option is unknown or malformed
 	IllegalArgument  = "illegal_argument_exception" // it is understood, and not allowed
 	TooManyClauses   = "too_many_clauses"           // a limit on the number of clauses is passed
 )
 
-// Error says why a request is refused, in the client's terms.
+// Error explains why a request is rejected, in the client's terms.
 type Error struct {
 	Type, Reason string
 	Line, Col    int // where in the JSON, from 1; 0: nowhere
@@ -29,7 +29,7 @@ func refusef(kind, format string, args ...any) *Error {
 	return &Error{Type: kind, Reason: fmt.Sprintf(format, args...)}
 }
 
-// reason is what an error says without its type.
+// reason returns an error's message without its type.
 func reason(err error) string {
 	var e *Error
 	if errors.As(err, &e) {

@@ -1,7 +1,7 @@
 package dsl
 
-// Leaf is a query on one field. Every type with a Field is one: what is no Leaf and holds no other nodes either is
-// refused when a search is planned.
+// Leaf is a query on one field. Every type with a Field is a Leaf. A query that is neither a Leaf nor contains other
+// nodes is rejected when the search is planned.
 type Leaf interface {
 	Query
 	FieldName() string        // its Field, which may be a pattern; see ExpandFields

@@ -141,7 +141,8 @@ func (p *parser) metricOption(o option, field *string, missing *Value, format *s
 	}
 }
 
-// valueFormat is how figures are shown. Whether they are dates only the field tells, so it is a date's format.
+// valueFormat parses the format of an aggregation's values. Only the field determines whether they are dates, so it is
+// parsed as a date format.
 func (p *parser) valueFormat(o option) string { return p.dateFormat(o) }
 
 func (p *parser) needsField(kind string, n node, field string) {

@@ -17,7 +17,7 @@ func (p *parser) termsAgg(kind string, n node) Agg {
 			p.bucketCount(o.node, kind, a.Size)
 		case "shard_size":
 			a.ShardSize = p.integer(o, 1, math.MaxInt32)
-			p.bucketCount(o.node, kind, a.ShardSize/2) // more than are shown, for their counts to be right
+			p.bucketCount(o.node, kind, a.ShardSize/2) // more than are shown, so that their counts are accurate
 		case "min_doc_count":
 			a.MinDocCount = p.integer(o, 0, math.MaxInt32)
 		case "include":
@@ -390,7 +390,7 @@ func (p *parser) compression(digest option, compression float64) float64 {
 	return compression
 }
 
-// has says whether metric, like 95 or 95.0, is one of the percentiles.
+// has reports whether metric, like 95 or 95.0, is one of the percentiles.
 func (a PercentilesAgg) has(metric string) bool {
 	percent, err := strconv.ParseFloat(metric, 64)
 	return err == nil && slices.Contains(a.Percents, percent)

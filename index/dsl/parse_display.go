@@ -38,7 +38,7 @@ func (p *parser) paths(o option) []string {
 	return paths
 }
 
-// storedFields says whether the list names _source. Nothing else is stored, so it changes no more than that.
+// storedFields reports whether the list names _source. No other field is stored, so the list has no other effect.
 func (p *parser) storedFields(o option) (source bool) {
 	names := p.paths(o)
 	if slices.Contains(names, "_none_") {

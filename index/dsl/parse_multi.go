@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// ParseMultiSearch reads an _msearch: pairs of lines, a header that may be empty and a search's body. The
-// URL's parameters hold for every search whose header does not say otherwise. One that is wrong fails them
-// all, as in Elasticsearch.
+// ParseMultiSearch parses an _msearch, which consists of pairs of lines: a header, which may be empty, and a search
+// body. The URL parameters apply to every search unless its header overrides them. As in Elasticsearch, one invalid
+// search fails them all.
 func ParseMultiSearch(values url.Values, body []byte, limits Limits, now time.Time) ([]*Search, error) {
 	shared, err := multiOptions(values, limits)
 	if err != nil {

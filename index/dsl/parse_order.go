@@ -77,7 +77,7 @@ func (p *parser) resolveOrder(named option, order *BucketOrder, inside []NamedAg
 	}
 }
 
-// findAgg is the aggregation that a step names, and what the step says behind its name.
+// findAgg returns the aggregation that a step names, and the rest of the step after the name.
 func findAgg(aggs []NamedAgg, step string) (found NamedAgg, rest string, ok bool) {
 	for _, a := range aggs {
 		behind, is := strings.CutPrefix(step, a.Name)

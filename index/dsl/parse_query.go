@@ -97,7 +97,7 @@ type frame struct{ boost float64 }
 
 func newFrame() frame { return frame{boost: 1} }
 
-// common reads the options that every clause has, and refuses what is no option at all.
+// common parses the options that every clause has, and rejects unknown options.
 func (p *parser) common(f *frame, o option) {
 	switch o.name {
 	case "boost":
@@ -158,7 +158,7 @@ func (p *parser) fieldClause(clause string, n node, mains ...string) (field stri
 	return field, options
 }
 
-// fieldName refuses a pattern where Elasticsearch takes none: it would silently name no field there.
+// fieldName rejects a pattern where Elasticsearch does not support one, because it would silently match no field.
 func (p *parser) fieldName(clause, name string, at int) string {
 	if name == "" || strings.Contains(name, "*") {
 		p.fail(at, ParsingException, "[%s] needs the name of one field, found [%s]", clause, name)
@@ -166,7 +166,7 @@ func (p *parser) fieldName(clause, name string, at int) string {
 	return name
 }
 
-// constantRewrite accepts the ways of scoring many terms that mean what is done here: all alike.
+// constantRewrite accepts the rewrite methods that match Chronik's behavior, in which all terms score the same.
 func (p *parser) constantRewrite(o option) {
 	p.only(o, "constant_score", "constant_score_boolean", "constant_score_blended")
 }

@@ -42,7 +42,7 @@ func (p *parser) searchBody(body []byte) *Search {
 	return b.s
 }
 
-// checkWhole checks what only the whole request can tell.
+// checkWhole runs the checks that need the whole request.
 func (p *parser) checkWhole(s *Search) (*Search, error) {
 	if p.err == nil && s.From > p.limits.MaxResultWindow-s.Size {
 		p.err = refusef(IllegalArgument, "Result window is too large, from + size must be less than or equal to: [%d] but was [%d]: "+
@@ -50,7 +50,7 @@ func (p *parser) checkWhole(s *Search) (*Search, error) {
 	}
 	if s.Options.TotalHitsAsInt && s.TrackTotalHits == nil {
 		all := TrackAll
-		s.TrackTotalHits = &all // a number alone cannot say that there are more
+		s.TrackTotalHits = &all // a bare number cannot express a lower bound
 	}
 	if limit := s.TrackTotalHits; p.err == nil && s.Options.TotalHitsAsInt && *limit != 0 && *limit != TrackAll {
 		p.err = refusef(IllegalArgument,
@@ -161,7 +161,7 @@ func (b *bodyReader) display(o option) {
 	}
 }
 
-// chronik reads what Elasticsearch does not have, and refuses the rest.
+// chronik parses the options that Elasticsearch does not have, and rejects all others.
 func (b *bodyReader) chronik(o option) {
 	p, s := b.p, b.s
 	switch o.name {
@@ -181,7 +181,7 @@ func (b *bodyReader) chronik(o option) {
 // window reads from or size, whose sum checkWhole checks.
 func (p *parser) window(o option) int { return p.integer(o, 0, math.MaxInt32) }
 
-// timeout reads a duration within a limit. Elasticsearch's -1, no timeout, is refused: there always is one.
+// timeout parses a duration up to a limit. Elasticsearch's -1 for no timeout is rejected, because there always is one.
 func (p *parser) timeout(o option, most time.Duration, setting string) time.Duration {
 	d := p.duration(o)
 	if d > most {
@@ -257,7 +257,7 @@ func (p *parser) sort(key option) Sort {
 			p.unknown(o)
 		}
 	}
-	if mode != nil { // of a field's several values; this is what holds anyway
+	if mode != nil { // for multi-valued fields; only the default is accepted
 		if s.Desc {
 			p.only(*mode, "max")
 		} else {

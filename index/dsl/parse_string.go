@@ -5,7 +5,7 @@ import (
 	"unicode/utf8"
 )
 
-// stringOptions are what query_string and simple_query_string say beside their text.
+// stringOptions holds the options of query_string and simple_query_string other than the query text.
 type stringOptions struct {
 	slop               int          // of phrases that give none
 	fields             []fieldBoost // never empty
@@ -135,7 +135,8 @@ type stringLeaves struct {
 	o  stringOptions
 }
 
-// over is a leaf over the fields of s. Where nobody named a field, those that cannot have the value do not matter.
+// over builds a leaf query over the fields of s. If the query named no field, fields that cannot hold the value are
+// ignored.
 func (l stringLeaves) over(s scope, on func(field string) Query) Query {
 	q := l.p.overFields(l.at, s.fields, tieBreaker(l.o.kind, l.o.tie), on)
 	return lenient(q, l.o.lenient || !l.o.strict && !s.explicit && isAll(s.fields))
@@ -156,7 +157,7 @@ func (l stringLeaves) phrase(s scope, text string, slop int) Query {
 	})
 }
 
-// folded refuses what an analyzer of the client's own would have to fold.
+// folded rejects a term that a client-specified analyzer would have to fold.
 func (l stringLeaves) folded(s scope, on func(field string) Query) Query {
 	if l.o.analyzer != "" {
 		l.p.fail(l.at, IllegalArgument, "an [analyzer] cannot be given with a query string that has wildcards, ranges, regular expressions or fuzzy words")
@@ -174,7 +175,7 @@ func (l stringLeaves) fuzzy(s scope, text string, fuzziness Fuzziness) Query {
 	})
 }
 
-// readable refuses what the parsers of texts rely on not to meet.
+// readable rejects input that the query text parsers assume they never see.
 func (p *parser) readable(at int, text string) bool {
 	switch {
 	case len(text) > p.limits.MaxStringBytes:
@@ -187,7 +188,7 @@ func (p *parser) readable(at int, text string) bool {
 	return false
 }
 
-// finish makes the clause out of what the text said.
+// finish builds the clause from the parsed text.
 func (l stringLeaves) finish(q Query) Query {
 	if l.o.minimumShouldMatch != "" {
 		q = withMinimum(q, l.o.minimumShouldMatch)

@@ -136,7 +136,7 @@ func (p *parser) bound(o option) Value {
 	return p.value(o)
 }
 
-// legacyBound makes of from or to what gt and gte, or lt and lte, would say.
+// legacyBound converts from or to into the equivalent gt or gte, or lt or lte.
 func (p *parser) legacyBound(n node, bound Value, open bool, opened, closed *Value) {
 	switch {
 	case bound.Kind == None && open && closed.Kind != None: // {"gte": 1, "include_lower": false}

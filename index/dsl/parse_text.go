@@ -16,7 +16,7 @@ func (p *parser) match(clause string, n node) Query {
 	return f.around(lenient(t.on(field, strings.TrimPrefix(clause, "match_")), t.lenient))
 }
 
-// textClause is what match and multi_match have in common.
+// textClause holds the options that match and multi_match have in common.
 type textClause struct {
 	match        Match // without Field and PrefixLength
 	prefixLength int
@@ -26,7 +26,7 @@ type textClause struct {
 
 func (p *parser) textClause() textClause { return textClause{prefixLength: p.limits.MinPrefixLength} }
 
-// matchOption reads an option of match, and says whether it was one.
+// matchOption parses an option of match, and reports whether o was one.
 func (p *parser) matchOption(t *textClause, o option) bool {
 	switch o.name {
 	case "query":
@@ -144,7 +144,7 @@ func (p *parser) multiMatchType(o option) string {
 	return "best_fields"
 }
 
-// phraseHasNo refuses the options that count or bend single terms.
+// phraseHasNo rejects the options that apply to individual terms, such as the operator and fuzziness.
 func (p *parser) phraseHasNo(n node, clause, kind string, m Match) {
 	if m.Operator != Or || m.MinimumShouldMatch != "" || m.Fuzziness != (Fuzziness{}) {
 		p.fail(n.at, IllegalArgument, "[%s] operator, minimum_should_match and fuzziness are not allowed for type [%s]", clause, kind)

@@ -9,8 +9,8 @@ import (
 	"unicode/utf8"
 )
 
-// ParseRequest reads a search from its URL's parameters and its body, either of which may be empty. What the
-// URL says replaces the same of the body, but for q: a query in both is refused.
+// ParseRequest parses a search from its URL parameters and its body, either of which may be empty. URL parameters
+// override the body, except q: a request with a query in both is rejected.
 //
 //	q=error+AND+level:warn  df=msg  default_operator=AND  from size sort=level,_timestamp:desc  timeout=2s
 //	after=2026-01-01T00:00:00Z before=now-1h  only _timestamp in [after, before), date math too
@@ -23,8 +23,8 @@ func ParseRequest(values url.Values, body []byte, limits Limits, now time.Time) 
 	return p.checkWhole(s)
 }
 
-// ParseCountRequest reads a count, whose body has a query and what is Chronik's own, no more. The Search that
-// it makes counts all hits and returns none.
+// ParseCountRequest parses a count request, whose body may contain only a query and Chronik's own options. The
+// resulting Search counts all hits and returns none.
 func ParseCountRequest(values url.Values, body []byte, limits Limits, now time.Time) (*Search, error) {
 	p := &parser{body: body, limits: limits, now: now}
 	s := p.newSearch()
@@ -51,8 +51,7 @@ type urlReader struct {
 	after, before *option
 }
 
-// read goes through the parameters in the order of their names, so that of several mistakes always the same
-// one is told.
+// read processes the parameters in name order, so that a request with several mistakes always gets the same error.
 func (u *urlReader) read(values url.Values, option func(*urlReader, option)) {
 	if len(values) == 0 || u.p.err != nil {
 		return
@@ -224,7 +223,7 @@ func (u *urlReader) times() {
 	}
 }
 
-// requestOption reads what is said beside a search, and says whether it was that.
+// requestOption parses an option that accompanies a search, and reports whether o was one.
 func (p *parser) requestOption(to *Options, o option) bool {
 	o = present(o, "ignore_unavailable", "allow_no_indices", "allow_partial_search_results", "typed_keys", "rest_total_hits_as_int",
 		"pretty", "human", "request_cache", "ccs_minimize_roundtrips", "ignore_throttled", "error_trace")
@@ -244,7 +243,7 @@ func (p *parser) requestOption(to *Options, o option) bool {
 	case "expand_wildcards":
 		p.expandWildcards(o)
 	case "request_cache", "ccs_minimize_roundtrips", "ignore_throttled":
-		p.boolean(o) // how Elasticsearch would go about it; no answer depends on it
+		p.boolean(o) // an execution hint for Elasticsearch that affects no result
 	case "batched_reduce_size", "pre_filter_shard_size", "max_concurrent_shard_requests", "max_concurrent_searches":
 		p.integer(o, 1, 1<<30)
 	default:
@@ -253,7 +252,7 @@ func (p *parser) requestOption(to *Options, o option) bool {
 	return true
 }
 
-// answerOption reads how the answer is to look.
+// answerOption parses an option that controls the format of the response.
 func (p *parser) answerOption(to *Options, o option) bool {
 	switch o.name {
 	case "typed_keys":
@@ -263,7 +262,7 @@ func (p *parser) answerOption(to *Options, o option) bool {
 	case "pretty":
 		to.Pretty = p.boolean(o)
 	case "human":
-		p.boolean(o) // no answer has figures to show twice
+		p.boolean(o) // no response has values with a second, readable form
 	case "error_trace":
 		p.only(o, "false")
 	case "format":

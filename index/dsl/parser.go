@@ -36,7 +36,7 @@ func (p *parser) bad(o option, format string, args ...any) {
 	p.fail(o.at, ParsingException, "[%s] %s: %s", o.clause, o.name, fmt.Sprintf(format, args...))
 }
 
-// unsupported refuses an option that Elasticsearch has, for the reason given.
+// unsupported rejects an Elasticsearch option with the given reason.
 func (p *parser) unsupported(o option, reason string) {
 	p.fail(o.at, IllegalArgument, "[%s] %s [%s] is not supported: %s", o.clause, o.name, o.describe(), reason)
 }
@@ -45,7 +45,7 @@ func (p *parser) unknown(o option) {
 	p.fail(o.at, ParsingException, "[%s] unknown option [%s]", o.clause, o.name)
 }
 
-// only accepts an option whose value says what holds anyway.
+// only accepts an option only with a value that matches Chronik's fixed behavior.
 func (p *parser) only(o option, accepted ...string) {
 	for _, value := range accepted {
 		if strings.EqualFold(o.text, value) && o.kind != '{' && o.kind != '[' {

@@ -171,8 +171,8 @@ func (ConstantScore) isQuery()     {}
 func (Boosted) isQuery()           {}
 func (Lenient) isQuery()           {}
 
-// Required is how many clauses of Should must match. Beside Must or Filter the default is none: they only score.
-// Otherwise it is at least one, whatever MinimumShouldMatch says.
+// Required returns how many Should clauses must match. With Must or Filter, the default is none, and they only affect
+// the score. Otherwise it is at least one, regardless of MinimumShouldMatch.
 func (b Bool) Required() int {
 	switch {
 	case len(b.Should) == 0:
@@ -183,7 +183,7 @@ func (b Bool) Required() int {
 	return max(1, b.MinimumShouldMatch.Count(len(b.Should)))
 }
 
-// open says that there are no bounds: what is left to ask is Exists.
+// open reports whether the range has no bounds, which makes it equivalent to Exists.
 func (r Range) open() bool {
 	return r.GT.Kind == None && r.GTE.Kind == None && r.LT.Kind == None && r.LTE.Kind == None
 }

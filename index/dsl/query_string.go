@@ -21,10 +21,10 @@ type QueryStringOptions struct {
 // What has no blanks is one word where Lucene would see a part of the syntax: an address with a port, a URL, a time, std::vector
 // and a path, unless it could be a regular expression (typed).
 //
-// Like Lucene it has no precedence among AND, OR and NOT: AND makes both its neighbours required, NOT the
-// next one prohibited, OR leaves them as they are. So "a AND b OR c" requires a and b, and c only adds to
-// the score; parentheses say what else is meant. Words side by side are one text to the field's analyzer.
-// An empty text matches nothing.
+// Like Lucene, it has no precedence among AND, OR and NOT: AND makes both of its neighbors required, NOT prohibits the
+// next clause, and OR changes nothing. So "a AND b OR c" requires a and b, and c only adds to the score; use
+// parentheses for any other meaning. Adjacent words are passed to the field's analyzer as one text. An empty text
+// matches nothing.
 func ParseQueryString(text string, options QueryStringOptions, limits Limits) (Query, error) {
 	p := &parser{limits: limits}
 	o := p.stringOptions()
@@ -34,7 +34,7 @@ func ParseQueryString(text string, options QueryStringOptions, limits Limits) (Q
 	}
 	q := p.parseQueryString(0, text, o)
 	if p.err != nil {
-		p.err.Line, p.err.Col = 0, 0 // the text is no body
+		p.err.Line, p.err.Col = 0, 0 // the text is not a request body
 		return nil, p.err
 	}
 	return q, nil
@@ -106,7 +106,7 @@ func (s *stringParser) next(c byte) bool {
 	return true
 }
 
-// inWord says whether a word that reaches i goes on there.
+// inWord reports whether a word that reaches i continues there.
 func (s *stringParser) inWord(i int) bool {
 	if i >= len(s.text) || strings.HasPrefix(s.text[i:], "\u3000") {
 		return false
@@ -227,7 +227,7 @@ func (s *stringParser) group(in scope) Query {
 	return q
 }
 
-// field consumes a name and a colon, if that is what comes.
+// field consumes a name and a colon, if they come next.
 func (s *stringParser) field(in scope) (name string, ok bool) {
 	if name := numberField(s.rest()); name != "" && !in.explicit {
 		s.pos += len(name) + len(":")

@@ -8,7 +8,7 @@ import (
 // term is a phrase, a range, a regular expression or words, with what may stand behind each.
 func (s *stringParser) term(in scope, together bool) Query {
 	switch {
-	case typed(s.rest()) != "": // [::1]:80 is no range
+	case typed(s.rest()) != "": // [::1]:80 is not a range
 	case s.next('"'):
 		return s.boosted(s.phraseTerm(in))
 	case s.next('['):
@@ -154,7 +154,8 @@ func (s *stringParser) phraseTerm(in scope) Query {
 	return s.phrase(in, text, slop)
 }
 
-// beginsRegexp says whether a regular expression is next, which ends with a slash and the word: /var/log does not.
+// beginsRegexp reports whether a regular expression comes next. Its closing slash must end the word, so /var/log is not
+// one.
 func (s *stringParser) beginsRegexp() bool {
 	if !strings.HasPrefix(s.rest(), "/") {
 		return false

@@ -37,27 +37,27 @@ type Search struct {
 	Timeout    time.Duration
 	Partitions []int32 // search only these, of every topic; nil: all
 
-	MinOffset         []PartitionOffset // answer only after the record at this offset is visible
+	MinOffset         []PartitionOffset // respond only after the record at this offset is visible
 	MaxOffset         []PartitionOffset // see only the records before this offset: the snapshot of an earlier page
-	WaitHighWatermark bool              // answer only after the high watermarks at arrival are visible
-	WaitTimeout       time.Duration     // for MinOffset and WaitHighWatermark; then the answer is partial
+	WaitHighWatermark bool              // respond only after the high watermarks at arrival are visible
+	WaitTimeout       time.Duration     // for MinOffset and WaitHighWatermark; after it the result is partial
 }
 
 // TrackAll as TrackTotalHits counts every hit.
 const TrackAll = math.MaxInt
 
-// Options are what a client says beside the search itself: in the URL, or in a header line of _msearch.
+// Options holds what a client specifies besides the search itself, in the URL or in a header line of _msearch.
 type Options struct {
 	Indices           []string // header line only: names, patterns, exclusions. Empty: those of the URL
 	IgnoreUnavailable bool     // a named topic that is missing is skipped
 	ForbidNoIndices   bool     // a pattern without topics is an error (allow_no_indices=false)
-	ForbidPartial     bool     // allow_partial_search_results=false: 503 rather than an incomplete answer
+	ForbidPartial     bool     // allow_partial_search_results=false: 503 instead of a partial result
 	Preference        string   // the same string goes to the same replicas
 	Routing           []string // keys: search only the partitions they belong to
 	LocalStatistics   bool     // search_type=query_then_fetch: skip the gathering of term statistics
-	TypedKeys         bool     // answer: aggregation names carry their type, as in sterms#level
-	TotalHitsAsInt    bool     // answer: hits.total is a number
-	Pretty            bool     // answer: indented JSON
+	TypedKeys         bool     // response: aggregation names carry their type, as in sterms#level
+	TotalHitsAsInt    bool     // response: hits.total is a number
+	Pretty            bool     // response: indented JSON
 }
 
 // Sort is one sort key.

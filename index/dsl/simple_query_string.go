@@ -52,8 +52,8 @@ func (p *parser) simpleFlags(o option) simpleFlags {
 //
 //	error +warn | fatal  -debug  "a phrase"  err*  eror~1  (a | b) c
 //
-// No text fails for its syntax: an operator that makes no sense where it stands is left out. Clauses join
-// from left to right, as in Lucene: "a + b | c" is (a and b) or c.
+// There are no syntax errors: a misplaced operator is ignored. Clauses combine from left to right, as in Lucene, so "a
+// + b | c" is (a and b) or c.
 type simpleParser struct {
 	stringLeaves
 	text    string
@@ -242,7 +242,7 @@ func (s *simpleParser) slop(end int) int {
 	return n
 }
 
-// edits reads ~2. What is no number is no distance.
+// edits parses an edit distance such as ~2. Anything other than a number is not a distance.
 func (s *simpleParser) edits(end int) (n int, given bool) {
 	start := s.pos + 1
 	for s.pos++; s.pos < end && !s.finished(s.pos); s.pos++ {
@@ -257,7 +257,7 @@ func (s *simpleParser) edits(end int) (n int, given bool) {
 	return max(n, 0), true
 }
 
-// finished says that no token goes on at i.
+// finished reports whether a token ends at i.
 func (s *simpleParser) finished(i int) bool {
 	switch s.text[i] {
 	case '"':
@@ -306,7 +306,7 @@ func (s *simpleParser) token(state *simpleState) {
 	}
 }
 
-// endsToken says that the tilde at pos is followed by nothing but digits: a~b is a word.
+// endsToken reports whether only digits follow the tilde at pos. For example, a~b is a single word.
 func (s *simpleParser) endsToken(end int) bool {
 	i := s.pos + 1
 	for i < end && s.text[i] >= '0' && s.text[i] <= '9' {

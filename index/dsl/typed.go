@@ -7,11 +7,11 @@ import (
 	"time"
 )
 
-// maxTyped bounds what is looked at for each word.
+// maxTyped bounds the bytes that are examined for each word.
 const maxTyped = 1024
 
-// typed is what text begins with if it has colons and yet names no field: an address, a URL, a time, or a name like
-// std::vector. It ends with the next blank, or with what closes a clause. Else it is empty.
+// typed returns the start of text if that contains colons but does not name a field: an address, a URL, a time, or a
+// name like std::vector. It ends at the next space or at a character that closes a clause. Otherwise typed returns "".
 func typed(text string) string {
 	text = text[:min(len(text), maxTyped)]
 	if end := strings.IndexAny(text, " \t\n\r\u3000)\"^"); end >= 0 {
@@ -24,7 +24,7 @@ func typed(text string) string {
 	return text
 }
 
-// isTyped judges text by what it is, and by name, the part before its first colon.
+// isTyped decides this from text and from name, the part before its first colon.
 func isTyped(name, text string) bool {
 	rest := text[len(name)+1:]
 	if _, err := netip.ParseAddr(text); err == nil {
@@ -48,8 +48,8 @@ func isTyped(name, text string) bool {
 	return strings.HasPrefix(rest, ":") && name != "" && len(rest) > 1
 }
 
-// numberField returns the name before the colon if text begins with two numbers like 12:30, and else an empty string.
-// That is a field if the topic has one of that name, and otherwise a time, which only package exec can tell.
+// numberField returns the name before the colon if text begins with two numbers like 12:30, and otherwise "". The name
+// is a field if the topic has such a field; otherwise the text is a time. Only package exec can decide that.
 func numberField(text string) string {
 	name, value, _ := strings.Cut(typed(text), ":")
 	if strings.Trim(name, "0123456789") != "" || strings.Trim(value, "0123456789.") != "" {

@@ -87,7 +87,7 @@ type noCollector struct{}
 func (noCollector) collect(uint64, *state) error      { return nil }
 func (noCollector) collectWhole(*state) (bool, error) { return true, nil }
 
-// bucketKeys says how an aggregation sorts documents into buckets.
+// bucketKeys returns the function by which an aggregation sorts documents into buckets.
 func (r *run) bucketKeys(p *aggPlan, values fieldValues) (keyer, error) {
 	switch a := p.agg.(type) {
 	case dsl.TermsAgg:
@@ -113,7 +113,7 @@ type fieldValues struct {
 	missing [][]byte
 }
 
-// each calls take for every value of a document, and says how often it is there.
+// each calls take for every value of a document, with the number of times that it occurs.
 func (v fieldValues) each(doc uint64, take func(term []byte, times int64)) error {
 	terms, err := v.terms(doc)
 	if err != nil {

@@ -22,7 +22,7 @@ type aggPlan struct {
 	subs    []aggPlan
 
 	filter  termFilter   // of terms
-	untyped bool         // of terms: the keys depend on the field's kind, which only the records can tell
+	untyped bool         // for terms: the keys depend on the field's kind, which only the records reveal
 	sorts   []sortKey    // of top_hits
 	metrics []aggPlan    // of top_metrics: they have the fields
 	sources []sourcePlan // of composite

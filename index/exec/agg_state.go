@@ -11,7 +11,7 @@ import (
 	"github.com/chronik-stream/chronik/index/schema"
 )
 
-// state is what one aggregation has seen so far. Which parts are in use depends on the aggregation.
+// state is the accumulated state of one aggregation. Which fields are used depends on the aggregation.
 type state struct {
 	buckets map[string]*bucket
 	other   int64 // documents in the buckets that were dropped
@@ -129,7 +129,7 @@ func keyFloat(key string) float64 { return fromSortableBits(binary.BigEndian.Uin
 
 func numberKey(n int) []byte { return binary.BigEndian.AppendUint16(nil, uint16(n)) }
 
-// validKey says that key is one of the aggregation's.
+// validKey reports whether key is a valid key for the aggregation.
 func validKey(agg dsl.Agg, key string) bool {
 	switch a := agg.(type) {
 	case dsl.TermsAgg, dsl.CompositeAgg:
@@ -298,7 +298,7 @@ func compareEntries(a, b *entry, i int, o *dsl.BucketOrder, byKey func(a, b stri
 	return c
 }
 
-// figure is what an order asks of a bucket.
+// figure returns the value by which an order sorts a bucket.
 func (b *bucket) figure(aggs []dsl.NamedAgg, o dsl.BucketOrder) float64 {
 	switch o.Path[0] {
 	case "_count":

@@ -368,8 +368,8 @@ func trimAggs(aggs []dsl.NamedAgg, states []*state) {
 	}
 }
 
-// truncateAggs drops all but the first keep buckets of terms, or as many as shard_size says, and all of a composite
-// aggregation that cannot be on its page.
+// truncateAggs keeps only the first keep buckets of a terms aggregation, or shard_size buckets if that is set. It also
+// drops the buckets of a composite aggregation that cannot be on its page.
 func truncateAggs(aggs []dsl.NamedAgg, states []*state, keep int) {
 	for i, named := range aggs {
 		s := states[i]

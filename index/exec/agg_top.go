@@ -146,7 +146,7 @@ func firstHits(hits []Hit, n int) []Hit {
 
 // TopHits is the result of top_hits or top_metrics.
 type TopHits struct {
-	Search   *dsl.Search // says what to show of the hits
+	Search   *dsl.Search // specifies what to show of the hits
 	Total    int64
 	MaxScore float64 // NaN: none
 	Hits     []Hit

@@ -10,15 +10,15 @@ import (
 	"github.com/chronik-stream/chronik/internal/limits/budget"
 )
 
-// Info is what is known of a chunk without opening it.
+// Info describes a chunk without opening it.
 type Info struct {
 	Topic     string
 	Partition int32
 	Base, End int64 // it has the records of [Base, End) that were committed
 	LogStart  int64 // records below are deleted, even if the chunk still has them
 
-	// The least and the greatest timestamp of its records; Min > Max: no record has one. Untimed says that one
-	// or more have none.
+	// The minimum and maximum timestamps of its records. Min > Max means that no record has one. Untimed means that at
+	// least one record has none.
 	MinTimestamp, MaxTimestamp int64
 	Untimed                    bool
 
@@ -34,16 +34,17 @@ type Chunk struct {
 
 	Earlier bool // schema.Mapping.Earlier
 
-	// Counted is shared by the chunks of an answer, so that they stop counting once they have enough hits together. It
+	// Counted is shared by the chunks of one search, so that they stop counting once they have enough hits together. It
 	// never exceeds their total. It may be nil.
 	Counted counter
-	// LosesTies says that no record of the chunk is wanted whose sort key only equals that of the last hit so far.
+	// LosesTies means that records whose sort key only equals that of the last hit so far are not wanted from this
+	// chunk.
 	LosesTies bool
 
 	// Mapping made its documents, and has Learned. If it is nil, the mapping of the plan did.
 	Mapping *schema.Mapping
 
-	Memory  *budget.Meter    // counts what a run allocates, its result included; nil is no limit
+	Memory  *budget.Meter    // counts what a run allocates, its result included; nil means no limit
 	Numbers *inverted.Budget // has room for numbers of the chunk
 
 	// Record reads a record of the chunk, which is good until the next call; nil where it is gone. It is asked where the index alone
@@ -51,7 +52,7 @@ type Chunk struct {
 	Record func(ctx context.Context, offset int64) (*schema.Record, error)
 }
 
-// share says how many of something.
+// share classifies how many items of a set match.
 type share int
 
 const (
@@ -76,7 +77,7 @@ func timeTerm(f schema.Field, ms int64) []byte {
 	return []byte(schema.DateTerm(ms))
 }
 
-// times says how many records match n, as far as their span tells.
+// times classifies how many records match n, based only on the chunk's time span.
 func (c *Info) times(n rangeNode) share {
 	earliest, latest, ok := c.span(n.field)
 	if !ok {

@@ -35,8 +35,7 @@ var clauses = []dsl.Query{
 	dsl.Lenient{Query: dsl.Term{Field: "level", Value: brute.Str("warn")}},
 }
 
-// TestEveryClauseMatches: whoever adds a type to package dsl and forgets it somewhere on the way to the records
-// hears of it here.
+// TestEveryClauseMatches fails if a type is added to package dsl but not handled at every stage of query execution.
 func TestEveryClauseMatches(t *testing.T) {
 	known := map[string]bool{}
 	for _, q := range clauses {

@@ -66,8 +66,8 @@ func appendString(dst []byte, s string) []byte {
 	return append(binary.AppendUvarint(dst, uint64(len(s))), s...)
 }
 
-// DecodePartial reads what Append wrote for the same search. What data claims to hold is believed only as far as
-// data reaches, and no more buckets are made than one answer may hold.
+// DecodePartial decodes what Append wrote for the same search. Lengths in data are trusted only up to its actual size,
+// and it creates no more buckets than one result may hold.
 func DecodePartial(s *dsl.Search, limits Limits, data []byte) (*Partial, error) {
 	r := reader{rest: data, buckets: liveBuckets * limits.MaxBuckets, memory: limits.Memory}
 	if r.byte() != version {

@@ -84,8 +84,8 @@ func (o *opener) indexColumn(f schema.Field) (*column, error) {
 	return c, nil
 }
 
-// terms are the values of a document, valid until the next one is read. A document has each value once: what is
-// indexed is a set.
+// terms returns a document's values, which are valid until the next document is read. Each value occurs once, because
+// the index stores a set.
 func (c *column) terms(doc uint64) ([][]byte, error) {
 	if c.read && c.doc == doc {
 		return c.values, nil
@@ -140,7 +140,8 @@ func (c *column) ask(doc uint64) ([][]byte, error) {
 	return c.values, nil
 }
 
-// numbers are the values of f as whole numbers, for who is about to read those of so many documents. It is nil where column has to do.
+// numbers returns the values of f as integers, for a caller that is about to read the given number of documents. It
+// returns nil if the caller must use column instead.
 func (o *opener) numbers(f schema.Field, reads uint64) (*inverted.Numbers, error) {
 	if _, own := ownFields[f.Path]; own || o.direct == nil || o.made.Coverage(f) != schema.Indexed {
 		return nil, nil

@@ -17,9 +17,9 @@ type compiler struct {
 	search  *dsl.Search
 	limits  Limits
 
-	// part says that this is for a part of what is searched: a chunk, or one of several topics. Its fields may be of other kinds
-	// than those of the others: then a value that does not fit is in none of its records, and a field that cannot be aggregated
-	// has no values.
+	// part means that this compiles for one part of a search: a chunk, or one of several topics. Its fields may have
+	// different kinds than those of other parts. A value that does not fit then matches none of its records, and a
+	// field that cannot be aggregated has no values.
 	part bool
 }
 
@@ -75,7 +75,7 @@ func (c *compiler) node(q dsl.Query) (node, error) {
 	return n, err
 }
 
-// around is what wrap makes of a query.
+// around compiles a query and applies wrap to the result.
 func (c *compiler) around(q dsl.Query, wrap func(node) node) (node, error) {
 	inner, err := c.node(q)
 	if _, dropped := inner.(droppedNode); dropped || err != nil {
@@ -84,7 +84,7 @@ func (c *compiler) around(q dsl.Query, wrap func(node) node) (node, error) {
 	return wrap(inner), nil
 }
 
-// nodes are those of queries, but for what is left out.
+// nodes compiles queries, skipping those that compile to nothing.
 func (c *compiler) nodes(queries []dsl.Query) ([]node, error) {
 	nodes := make([]node, 0, len(queries))
 	for _, q := range queries {
@@ -120,7 +120,8 @@ func (c *compiler) boolean(q dsl.Bool) (node, error) {
 	return b, nil
 }
 
-// lenient is what q.Query means, but nothing where a value does not fit. A limit that is passed stays an error.
+// lenient compiles q.Query, but matches nothing where a value does not fit its field. Exceeding a limit is still an
+// error.
 func (c *compiler) lenient(q dsl.Lenient) (node, error) {
 	if inner := leniently(q.Query); inner != nil {
 		return c.node(inner)
@@ -158,7 +159,7 @@ func leniently(q dsl.Query) dsl.Query {
 	return nil
 }
 
-// misfitError says that a value does not fit its field.
+// misfitError means that a value does not fit its field.
 type misfitError struct{ refusal *dsl.Error }
 
 func (e *misfitError) Error() string { return e.refusal.Error() }
@@ -197,7 +198,7 @@ func (c *compiler) exists(q dsl.Exists) node {
 	if f, ok := c.mapping.mapping.Resolve(q.Field); ok && f.Words() { // an object with leaves that were not learned
 		below := schema.Below(q.Field)
 		var inRecords node = fieldNode{below, existsNode{[]schema.Field{below}}}
-		if _, isLeaf := c.mapping.mapping.Field(q.Field); isLeaf { // the index answers for most records
+		if _, isLeaf := c.mapping.mapping.Field(q.Field); isLeaf { // the index decides this for most records
 			inRecords = boolNode{filter: []node{inRecords, boolNode{mustNot: slices.Clone(nodes)}}}
 		}
 		nodes = append(nodes, inRecords)
@@ -310,7 +311,7 @@ func (c *compiler) on(f schema.Field, q dsl.Query) (node, error) {
 	return nil, notKnown(q)
 }
 
-// notKnown refuses a kind of query that was forgotten here: it must not seem to match nothing.
+// notKnown rejects a query type that is not handled here, so that it does not silently match nothing.
 func notKnown(q dsl.Query) error { return refusef(dsl.ParsingException, "query %T is not known", q) }
 
 // spelled is the terms of f that a pattern matches. Only terms that are text have a spelling to match.
@@ -379,7 +380,7 @@ func (c *compiler) date(f schema.Field, text string) (node, error) {
 
 func (c *compiler) terms(f schema.Field, q dsl.Terms) (node, error) {
 	any := anyTermNode{field: f}
-	var spans []node // what is no single term: networks, dates
+	var spans []node // values that are not single terms: networks, dates
 	for _, v := range q.Values {
 		if err := c.limits.Memory.Add(textBytes(f, "", v.Text)); err != nil {
 			return nil, err

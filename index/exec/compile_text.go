@@ -48,7 +48,7 @@ func (c *compiler) match(f schema.Field, q dsl.Match) (node, error) {
 	return boolNode{should: words, atLeast: max(1, q.MinimumShouldMatch.Count(len(words)))}, nil
 }
 
-// unbroken sorts the tokens of text into those that no blank parts: what is typed without blanks is one thing, like
+// unbroken groups the tokens of text that no space separates. Text typed without spaces is one unit, like
 // connection-timeout, user@example.com or a path.
 func unbroken(text string, tokens analysis.TokenStream) (words []analysis.TokenStream) {
 	end := 0 // of the token before
@@ -116,7 +116,8 @@ func (c *compiler) fuzzy(f schema.Field, text string, fuzziness dsl.Fuzziness, p
 	return patternNode{f, p}, err
 }
 
-// beginning is what web-1* asks of a text: its words but for the last, and how that begins.
+// beginning compiles a prefix query such as web-1* on a text field. All words except the last must match exactly, and
+// the last one is a prefix.
 func (c *compiler) beginning(f schema.Field, q dsl.Prefix) (node, error) {
 	tokens := f.Analyze([]byte(q.Value))
 	number := strings.HasSuffix(q.Value, ".") && len(q.Value) > 1 && unicode.IsDigit(rune(q.Value[len(q.Value)-2])) // 10.0.*

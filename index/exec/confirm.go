@@ -5,10 +5,11 @@ import (
 	"slices"
 )
 
-// Where the index alone cannot decide hits, their records do. To read one means to unpack its batch, so the records are asked about
-// as few hits as can be: all are collected first, and the best are confirmed from the first on until there are enough. Most are
-// right, for who types "remote-control" finds few texts with both words apart. Where they are not, the chunk is searched once more, and
-// each record is read when its turn comes, batch after batch.
+// When the index alone cannot decide whether a document is a hit, its record does. Reading a record means unpacking its
+// batch, so as few as possible are read: all candidates are collected first, and then confirmed from the best one down
+// until there are enough. Most candidates are real hits, because a user who searches for "remote-control" finds few
+// texts with the two words apart. Otherwise the chunk is searched again, and each record is read as it is reached,
+// batch by batch.
 
 // room is how many hits are collected.
 func (r *run) room() int {
@@ -18,8 +19,8 @@ func (r *run) room() int {
 	return r.size
 }
 
-// confirm leaves of the hits the first ones that their records confirm. enough says that no hit is wanted that was not collected, and
-// confirm returns false if there may be such now.
+// confirm keeps the first hits that their records confirm. enough means that all wanted hits were collected. confirm
+// returns false if wanted hits may now be missing.
 func (r *run) confirm(enough bool) (bool, error) {
 	full, sure := len(r.top) == r.room(), 0
 	slices.SortFunc(r.top, func(a, b Hit) int { return compareHits(&a, &b) })

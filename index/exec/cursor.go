@@ -24,7 +24,7 @@ type cursor interface {
 	cost() uint64
 }
 
-// chooser is a cursor that is faster at leaving out documents than whoever seeks one after the other.
+// chooser is a cursor that can skip documents faster than a caller that seeks to each one.
 type chooser interface {
 	cursor
 
@@ -38,7 +38,7 @@ type leftOut struct {
 	docs int64
 	best float64 // score; of no meaning without docs
 
-	exactly int64 // beyond so many nobody wants to know how many there are
+	exactly int64 // an exact count is not needed above this number
 	more    bool  // there may be others than docs
 
 	all           counter // Chunk.Counted, or nil
@@ -150,8 +150,8 @@ func (c *everyCursor) seek(target uint64) (uint64, error) {
 	return c.doc, nil
 }
 
-// allOf walks the documents that all of its cursors have; there is at least one. Their scores add up, but for those
-// of filters.
+// allOf iterates over the documents that are in all of its cursors, of which there is at least one. It sums the scores
+// of the cursors that are not filters.
 type allOf struct {
 	scored []cursor
 	order  []cursor // also the filters, the rarest first

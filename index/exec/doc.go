@@ -1,13 +1,13 @@
 // Package exec runs a search over chunks, which are Bleve indexes over ranges of a partition, and merges
 // their results. It has no access to the disk, the network or logs. Invariants:
 //
-//   - A Plan is made once per topic and search, and is safe for goroutines. A Partial is what one chunk, or
-//     any number of them merged, found; merging is associative, and its order never shows in a result.
+//   - A Plan is built once per topic and search, and is safe for concurrent use. A Partial is the result of one chunk,
+//     or of several merged. Merging is associative, and its order never affects a result.
 //   - Hits have a total order: their sort key, then topic, partition and offset. A sort key is bytes that
 //     compare like what they stand for, so merging needs no schema.
 //   - Scores are comparable across chunks once their Statistics are merged: BM25 from the counts of all of
 //     them, with nothing that depends on a chunk's own size.
-//   - A chunk may only be skipped (Prune, Done) where its records could not change the answer.
+//   - A chunk may be skipped (Prune, Done) only if its records cannot change the result.
 //   - What a search would expand to is bounded before it is read, by Limits; passing one is a *dsl.Error
 //     that names it.
 //   - Memory that a request or the records can multiply is added to a Meter first; memory.go has the costs.

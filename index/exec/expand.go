@@ -252,8 +252,8 @@ func (o *opener) pattern(n patternNode, scores bool) (cursor, error) {
 	return newBestOf(cursors, 0), nil
 }
 
-// rangeOf opens the documents with a value in an interval. Whole prefixes answer for all but the documents at its
-// two ends, which are looked at. Where that would take too many terms every value is looked at.
+// rangeOf opens the documents with a value in an interval. Whole prefixes cover all documents except those at the two
+// ends, which are checked individually. If that would take too many terms, every value is checked.
 func (o *opener) rangeOf(n rangeNode) (cursor, error) {
 	f := n.field
 	switch some := o.chunk.times(n); {

@@ -210,7 +210,7 @@ func (m *marking) matches(v recordValue) []span {
 	return kept
 }
 
-// wantedTerms says which terms a leaf looks for.
+// wantedTerms returns a predicate for the terms that a leaf searches for.
 func wantedTerms(n node) func(term string) bool {
 	switch n := n.(type) {
 	case termNode:
@@ -281,7 +281,7 @@ func (m *marking) encode(text string) string {
 	return text
 }
 
-// beginning is what is shown of a field in which nothing matches: its first words, as far as NoMatchSize reaches.
+// beginning returns the fragment for a field without a match: its first words, up to NoMatchSize.
 func (m *marking) beginning(values []recordValue) []string {
 	if m.ask.NoMatchSize == 0 || len(values) == 0 {
 		return nil

@@ -12,10 +12,10 @@ type Limits struct {
 	MaxExpansions int // search.max.expansions: terms that one prefix, wildcard, regexp, fuzzy or range stands for
 	MaxLeaves     int // search.max.leaf.terms: terms read for all of a search, per chunk
 	MaxDictionary int // search.max.leading.wildcard.terms: a pattern without a fixed beginning looks at all of these
-	MaxBuckets    int // search.max.buckets: of one answer
+	MaxBuckets    int // search.max.buckets: per response
 
-	// Memory counts what a plan, a decoded Partial, a highlight or a result allocates; nil is no limit. A run uses
-	// Chunk.Memory instead. Its error is returned as it is.
+	// Memory accounts for what a plan, a decoded Partial, a highlight or a result allocates; nil means no limit. A run
+	// uses Chunk.Memory instead. Its error is returned unchanged.
 	Memory *budget.Meter
 }
 

@@ -131,7 +131,7 @@ func checkHits(t *rapid.T, s *dsl.Search, plan *Plan, found *Partial, got []Hit,
 	for i, h := range got {
 		same := h.Partition == want[i].Partition && h.Offset == want[i].Offset
 		if !same && len(s.Sort) == 0 && near(h.Score, want[i].Score) {
-			return // a tie but for the last digits
+			return // a tie, apart from rounding
 		}
 		if !same {
 			t.Fatalf("hit %d is %d-%d, not %s: %s", i, h.Partition, h.Offset, want[i].ID(), show(s))

@@ -5,9 +5,8 @@ import (
 	"slices"
 )
 
-// node is a query whose fields and values are those of one topic. It is what cursors are opened from, what
-// a record is checked against (Verifier), and where the words to highlight come from. The types here are all
-// there are.
+// node is a query compiled for the fields and values of one topic. Nodes are used to open cursors, to check records
+// (Verifier), and to find the words to highlight. This file defines all node types.
 type node interface {
 	matchedBy(x *recordReader) bool // whether the record that x has read matches
 }
@@ -124,7 +123,7 @@ func visit(n node, positive bool, do func(node)) {
 	}
 }
 
-// unsure says that the index alone cannot decide n: there is a phrase over a text without positions.
+// unsure reports whether the index alone cannot decide n, because it has a phrase on a text field without positions.
 func unsure(n node) bool {
 	found := false
 	visit(n, false, func(n node) {

@@ -45,8 +45,8 @@ func (o *opener) close() {
 	}
 }
 
-// certainty says what to open for a phrase that the index cannot decide: all documents that may match, or only
-// those that surely do, of which there are none.
+// certainty selects what to open for a phrase that the index cannot decide: all documents that may match, or only those
+// that certainly do, of which there are none.
 type certainty bool
 
 const (
@@ -54,7 +54,7 @@ const (
 	surely certainty = true
 )
 
-// open opens the documents of n. Without scores, what the cursor says of them is meaningless.
+// open opens a cursor over the documents of n. Unless scores is set, the cursor's scores are meaningless.
 func (o *opener) open(n node, scores bool, how certainty) (cursor, error) {
 	if err := cmp.Or(o.ctx.Err(), o.limits.Memory.Add(cursorCost)); err != nil {
 		return nil, err

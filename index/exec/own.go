@@ -24,7 +24,7 @@ var ownFields = map[string]schema.Field{
 	placeField:     {Path: placeField, Kind: schema.Keyword},
 }
 
-// notSearched are names that mean something elsewhere in a search, or in its answer.
+// notSearched lists names that have another meaning in a search or its response.
 var notSearched = []string{scoreKey, docKey, "_source", "_headers", "_type"}
 
 // ownTerm is the term of an own field for the record at a place.
@@ -48,7 +48,7 @@ type ownNode struct {
 	node  node
 }
 
-// own is what a leaf on an own field means. All records of a plan are of one topic.
+// own compiles a leaf on a built-in field. All records of a plan belong to one topic.
 func (c *compiler) own(f schema.Field, leaf node) node {
 	n := ownNode{f, leaf}
 	switch leaf.(type) {

@@ -26,7 +26,7 @@ func compareHits(a, b *Hit) int {
 	return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.Offset, b.Offset))
 }
 
-// Partial is what part of a topic's chunks found.
+// Partial is the result from some of a topic's chunks.
 type Partial struct {
 	Total    int64 // hits that were counted
 	AtLeast  bool  // there may be more, as not all was looked at
@@ -37,8 +37,8 @@ type Partial struct {
 	kinds    []shown
 }
 
-// Stop says that chunks were left out which could not have changed the hits (Plan.Done): the total is a lower
-// bound now.
+// Stop records that chunks that could not have changed the hits were skipped (Plan.Done), so the total is now a lower
+// bound.
 func (p *Partial) Stop() { p.AtLeast = true }
 
 // Last is the sort key of the last hit, if there are as many as are wanted: no other that sorts behind it will be one of
@@ -59,8 +59,8 @@ func (p *Partial) WinsTies(chunk Info) bool {
 	return compareHits(last, &Hit{Topic: chunk.Topic, Partition: chunk.Partition, Offset: chunk.Base, Key: last.Key}) < 0
 }
 
-// Merge is what several parts found together. Parts may come from different topics and chunks of one search.
-// The parts must not be used any more.
+// Merge combines the results of several parts, which may come from different topics and chunks of one search. The parts
+// must not be used afterward.
 func Merge(s *dsl.Search, limits Limits, parts ...*Partial) (*Partial, error) {
 	all := &Partial{MaxScore: math.NaN(), kinds: unknownKinds(s.Aggs)}
 	for _, p := range parts {

@@ -13,13 +13,13 @@ import (
 
 // pattern is the terms that have something in common.
 type pattern interface {
-	// score is what a term scores, 0 if it does not match.
+	// score returns a term's score, or 0 if it does not match.
 	score(term string) float64
 
 	// candidates lists the terms of a dictionary that match, and perhaps others.
 	candidates(r index.IndexReader, field string) (index.FieldDict, error)
 
-	// anchored says that terms that match have a fixed beginning, so that not all of a dictionary is looked at.
+	// anchored reports whether matching terms have a fixed prefix, so that only part of a dictionary is scanned.
 	anchored() bool
 
 	// start returns that beginning.

@@ -128,7 +128,7 @@ func (p *phraseCheck) accept(doc uint64) (bool, error) {
 	return p.narrow(false), nil
 }
 
-// narrow keeps the beginnings of phrases that the next term agrees with, and says whether any are left.
+// narrow keeps the phrase starts that the next term continues, and reports whether any are left.
 func (p *phraseCheck) narrow(first bool) bool {
 	if first {
 		p.starts = append(p.starts, p.next...)

@@ -40,8 +40,8 @@ func (c *checked) choose(target uint64, least float64, left *leftOut) (_ uint64,
 	}
 }
 
-// lead is the rarest word of a phrase. Its list has the lengths of the texts, and so tells which of them cannot be among
-// the best. The lists of the other words need not be read for those.
+// lead is the rarest word of a phrase. Its list has the text lengths, which show which texts cannot be among the best.
+// The other words' lists need not be read for those.
 type lead struct {
 	*termCursor
 	of  *checked

@@ -8,7 +8,7 @@ import (
 	"github.com/chronik-stream/chronik/index/schema"
 )
 
-// verdict is what is known of the value with an ordinal.
+// verdict records what is known about the value with a given ordinal.
 type verdict uint8
 
 const (
@@ -119,8 +119,9 @@ func (j *phraseJudge) judgeOne(ordinal uint64) (v verdict, err error) {
 	return v, err
 }
 
-// judgeBlock judges an ordinal, and those of its block of the dictionary that plainly have the phrase. If the phrase is
-// in the start that all of them share, as in the messages of one log statement, every value with that start has it.
+// judgeBlock checks an ordinal, along with those in its dictionary block that obviously contain the phrase. If the
+// phrase is in a prefix that values share, as in the messages of one log statement, every value with that prefix
+// contains it.
 func (j *phraseJudge) judgeBlock(ordinal uint64) error {
 	first := true
 	err := j.values.direct.Walk(ordinal, true, func(other uint64, term []byte) {

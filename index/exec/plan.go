@@ -32,8 +32,8 @@ type program struct {
 	aggs    []aggPlan
 	group   *aggPlan // has the field of collapse; nil: none
 
-	// unsure says that the index alone cannot decide all documents: there is a phrase on a text without positions. all says that
-	// then every one is to be decided, and not only those that may be shown.
+	// unsure means that the index alone cannot decide all documents, because there is a phrase on a text field without
+	// positions. all means that every such document must be decided, not only those that may be shown.
 	unsure, all bool
 }
 
@@ -43,7 +43,8 @@ func NewPlan(search *dsl.Search, topic string, mapping *schema.Mapping, limits L
 	return newPlan(&Plan{search: search, mapping: mapping, topic: topic, limits: limits})
 }
 
-// NewPartPlan is NewPlan for one of several topics whose fields may be of other kinds, where another is what the search fits.
+// NewPartPlan is NewPlan for one of several topics whose fields may have different kinds, when the search is valid for
+// another of them.
 func NewPartPlan(search *dsl.Search, topic string, mapping *schema.Mapping, limits Limits) (*Plan, error) {
 	return newPlan(&Plan{search: search, mapping: mapping, topic: topic, limits: limits, part: true})
 }
@@ -148,7 +149,7 @@ func (p *Plan) Unknown() []string {
 	return slices.Compact(names)
 }
 
-// scores says that hits need a score.
+// scores reports whether hits need a score.
 func (p *Plan) scores() bool { return needsScores(p.search) }
 
 func needsScores(s *dsl.Search) bool {
@@ -159,13 +160,13 @@ func needsScores(s *dsl.Search) bool {
 	})
 }
 
-// NeedsStatistics says that Run wants the Statistics of all chunks of the answer, merged.
+// NeedsStatistics reports whether Run needs the merged Statistics of all chunks in the search.
 func (p *Plan) NeedsStatistics() bool {
 	return p.scores() && !p.search.Options.LocalStatistics && len(weighedTerms(p.program.query)) > 0
 }
 
-// NeedsVerify says that the index alone cannot decide all hits. Chunks that can read their records (Chunk.Record) give none that do
-// not match. What others give must be checked (Verifier).
+// NeedsVerify reports whether the index alone cannot decide all hits. Chunks that can read their records (Chunk.Record)
+// return only real matches. Hits from other chunks must be checked (Verifier).
 func (p *Plan) NeedsVerify() bool {
 	return unsure(p.program.query) || p.program.post != nil && unsure(p.program.post)
 }
@@ -189,7 +190,7 @@ func (p *Plan) visible(c *Info) (from, to int64) {
 	return from, max(from, to)
 }
 
-// Prune says that a chunk has no hit, which its offsets and timestamps tell.
+// Prune reports whether a chunk's offsets and timestamps show that it has no hit.
 func (p *Plan) Prune(c Info) bool {
 	if p.search.Partitions != nil && !slices.Contains(p.search.Partitions, c.Partition) {
 		return true
@@ -201,7 +202,7 @@ func (p *Plan) Prune(c Info) bool {
 	return excludes(p.program.query, &c) && !anyAgg(p.search.Aggs, wantsZeros) && !untypedAggs(p.program.aggs)
 }
 
-// excludes says that no record of the chunk matches n.
+// excludes reports whether no record of the chunk matches n.
 func excludes(n node, c *Info) bool {
 	excluded := func(n node) bool { return excludes(n, c) }
 	switch n := n.(type) {
@@ -235,9 +236,9 @@ func excludes(n node, c *Info) bool {
 	return false
 }
 
-// Done says that no record of the chunk next can change the answer, found being that of chunks so far. It is about
-// next alone: whoever visits chunks in the order of the sort, say from the newest to the oldest, leaves out those
-// of which it holds, and says so (Partial.Stop).
+// Done reports whether no record in the chunk next can change the result, given the result found in the chunks so far.
+// It applies only to next. A caller that visits chunks in sort order, for example newest first, skips each chunk for
+// which it is true, and records that with Partial.Stop.
 func (p *Plan) Done(found *Partial, next Info) bool {
 	if len(p.search.Aggs) > 0 || p.search.MinScore != nil || !p.counted(found.Total) {
 		return false
@@ -247,13 +248,13 @@ func (p *Plan) Done(found *Partial, next Info) bool {
 		return false
 	}
 	if size == 0 {
-		return p.search.TrackTotalHits != nil // without hits the total is all there is to say
+		return p.search.TrackTotalHits != nil // without hits, the total is the whole result
 	}
 	best, ok := p.bestKey(next)
 	return ok && compareKeys(found.Hits[size-1].Key[:min(len(best), len(found.Hits[size-1].Key))], best) < 0
 }
 
-// counted says that the total need not be counted any further.
+// counted reports whether the total need not be counted any further.
 func (p *Plan) counted(total int64) bool {
 	limit := p.search.TrackTotalHits
 	return limit == nil || *limit == 0 || *limit != dsl.TrackAll && total > int64(*limit)

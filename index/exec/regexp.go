@@ -14,7 +14,7 @@ import (
 //	. [a-z] [^a-z] ( ) | ? * + {n,m}    as everywhere
 //	@ "text" \d \w \s \x                any text; text as it is; classes; x as it is
 //
-// The operators # ~ & <1-9> (nothing, complement, intersection, numbers) are refused: nothing here has them.
+// The operators # ~ & <1-9> (empty, complement, intersection, numeric range) are not supported, and are rejected.
 func newRegexp(text string, fold bool, memory *budget.Meter) (pattern, error) {
 	if err := checkPattern(text); err != nil {
 		return nil, err

@@ -135,7 +135,7 @@ func (g *program) needsCompounds() bool {
 	})
 }
 
-// counts says that an aggregation counts values, and not documents.
+// counts reports whether an aggregation counts values rather than documents.
 func counts(aggs []aggPlan) bool {
 	return slices.ContainsFunc(aggs, func(p aggPlan) bool {
 		switch a := p.agg.(type) {

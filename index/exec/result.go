@@ -10,10 +10,10 @@ import (
 	"github.com/chronik-stream/chronik/index/schema"
 )
 
-// AggResult is what an aggregation comes to. Which parts are in use its Type tells.
+// AggResult is the result of an aggregation. Its Type determines which fields are used.
 type AggResult struct {
 	Name string
-	Type string // as in the answer's typed keys: sterms, lterms, dterms, date_histogram, filter, avg, …
+	Type string // as in the response's typed keys: sterms, lterms, dterms, date_histogram, filter, avg, …
 	Meta json.RawMessage
 
 	Value       Number       // of min, max, sum, avg, value_count, cardinality
@@ -60,7 +60,7 @@ type Bucket struct {
 	Aggs     []AggResult
 }
 
-// Aggregations is what the aggregations of a search come to. The error is a *dsl.Error.
+// Aggregations returns the results of a search's aggregations. The error is a *dsl.Error.
 func Aggregations(s *dsl.Search, limits Limits, p *Partial) ([]AggResult, error) {
 	f := finisher{limits: limits, left: limits.MaxBuckets}
 	results := f.all(s.Aggs, p.aggs, p.kinds)
@@ -88,7 +88,7 @@ func (f *finisher) all(aggs []dsl.NamedAgg, states []*state, kinds []shown) []Ag
 	results := make([]AggResult, len(aggs))
 	for i, a := range aggs {
 		if f.left < 0 {
-			return nil // there will be no answer
+			return nil // the search will fail
 		}
 		s := newState(a.Agg)
 		if i < len(states) {
@@ -100,7 +100,7 @@ func (f *finisher) all(aggs []dsl.NamedAgg, states []*state, kinds []shown) []Ag
 	return results
 }
 
-// fits counts memory, and reports whether there can still be an answer.
+// fits accounts for memory, and reports whether the search can still succeed.
 func (f *finisher) fits(bytes int) bool {
 	if f.limits.Memory.Add(int64(bytes)) != nil {
 		f.left = -1
@@ -210,7 +210,7 @@ func (f *finisher) bucket(p part, b *bucket) Bucket {
 		b = &bucket{}
 	}
 	if !f.fits(resultCost) {
-		return Bucket{DocCount: b.docs} // there will be no answer
+		return Bucket{DocCount: b.docs} // the search will fail
 	}
 	return Bucket{DocCount: b.docs, Aggs: f.all(p.named.Aggs, b.subs, p.inside)}
 }

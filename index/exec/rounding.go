@@ -7,8 +7,8 @@ import (
 	"github.com/chronik-stream/chronik/index/internal/localtime"
 )
 
-// rounding cuts time into the buckets of a date histogram. An interval of the calendar begins when the clocks of
-// its time zone say so; a fixed one is counted in local time, so that 12 hours begin at midnight and noon.
+// rounding divides time into the buckets of a date histogram. A calendar interval starts according to its time zone. A
+// fixed interval is counted in local time, so 12-hour buckets start at midnight and noon.
 type rounding struct {
 	unit   dsl.CalendarUnit
 	fixed  int64 // ms; 0: unit

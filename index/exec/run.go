@@ -16,7 +16,7 @@ import (
 // checkEvery is after how many hits a deadline is looked at.
 const checkEvery = 1024
 
-// PanicError is a panic while a chunk was searched: it is damaged, or we are wrong about it.
+// PanicError reports a panic while searching a chunk, caused by corruption or by a bug.
 type PanicError struct {
 	Value any
 	Stack []byte
@@ -24,9 +24,9 @@ type PanicError struct {
 
 func (e *PanicError) Error() string { return fmt.Sprintf("panic in an index chunk: %v", e.Value) }
 
-// Run searches one chunk. stats is what NeedsStatistics asks for; nil: the chunk scores by its own. Hits that sort behind
-// last, which is the Last of other chunks, are not wanted; nil: all are. It ends early with ctx, and then, as after any
-// error, there is no result.
+// Run searches one chunk. stats holds the statistics that NeedsStatistics calls for; if it is nil, the chunk scores
+// with its own. Hits that sort after last, the Last of other chunks, are skipped; nil skips none. Run stops early when
+// ctx ends. After any error there is no result.
 func (p *Plan) Run(ctx context.Context, c *Chunk, stats *Statistics, last []byte) (found *Partial, err error) {
 	defer recovered(&err)
 	direct, err := inverted.Of(c.Reader)
@@ -71,8 +71,8 @@ func (p *Plan) run(ctx context.Context, c *Chunk, direct *inverted.Snapshot, sta
 	return r.finish()
 }
 
-// search collects the documents of the query in a stretch that is so wide, and forgets those of a search before. enough
-// says that no others are wanted.
+// search collects the query's documents in a window of the given width, and discards those of a previous search. enough
+// reports that no others are needed.
 func (r *run) search(wide int) (enough bool, err error) {
 	r.top, r.leaves, r.found.Total, r.found.AtLeast, r.found.MaxScore, r.passed = r.top[:0], 0, 0, false, math.NaN(), false
 	r.least, r.limited = r.floor, false
@@ -103,20 +103,21 @@ func (r *run) search(wide int) (enough bool, err error) {
 	return s.enough || len(r.top) == r.size, err
 }
 
-// justCounts says that all documents of the chunk are to be counted, and nothing else is left to do.
+// justCounts reports whether the only remaining work is to count all documents of the chunk.
 func (r *run) justCounts() bool {
 	_, all := r.program.query.(allNode)
 	return (all && !r.bounded() || r.whole(r.query) && !r.plan.scores()) && r.size == 0 && r.post == nil && r.plan.search.MinScore == nil &&
 		!slices.ContainsFunc(r.aggs, func(c collector) bool { return c != nil })
 }
 
-// bounded says that not all records of the chunk are seen.
+// bounded reports whether only some of the chunk's records are visible.
 func (r *run) bounded() bool {
 	from, to := r.plan.visible(&r.chunk.Info)
 	return from > r.chunk.Base || to < r.chunk.End
 }
 
-// Nothing is what no chunk at all has to say: without it, an answer from no chunks would not know dates from numbers.
+// Nothing returns the result of searching no chunks. Without it, such a result could not distinguish dates from
+// numbers.
 func (p *Plan) Nothing() *Partial {
 	return &Partial{MaxScore: math.NaN(), size: p.window(), aggs: newStates(p.program.aggs), kinds: shownKinds(p.program.aggs)}
 }
@@ -223,7 +224,8 @@ func (p *Plan) newRun(ctx context.Context, c *Chunk, direct *inverted.Snapshot) 
 	return r, nil
 }
 
-// open opens what is needed of a chunk beside the query, which is narrowed to what inside has, unless that is nil.
+// open opens the parts of a chunk that are needed besides the query. Unless inside is nil, the query is restricted to
+// its documents.
 func (r *run) open(inside cursor) (err error) {
 	if inside != nil {
 		r.narrow(inside)
@@ -342,7 +344,7 @@ func (r *run) next(query chooser, doc uint64) (uint64, error) {
 	return doc, err
 }
 
-// enough says that nothing is left to find: there are no hits to show, and counting has come far enough.
+// enough reports whether the search can stop: there are no hits to show, and the count is high enough.
 func (r *run) enough() bool {
 	limit := r.plan.search.TrackTotalHits
 	return r.size == 0 && len(r.aggs) == 0 && limit != nil && r.plan.counted(r.found.Total)
@@ -389,7 +391,7 @@ func (r *run) count(score float64) {
 	r.found.MaxScore = maxScore(r.found.MaxScore, score)
 }
 
-// wants says whether a hit may be one of the first, and leaves its key behind.
+// wants reports whether a hit may be among the top hits, and stores its key.
 func (r *run) wants(doc uint64, score float64) (bool, error) {
 	if r.size == 0 || score < r.least || r.limited && r.beyond(doc) {
 		return false, nil
@@ -409,7 +411,8 @@ func (r *run) wants(doc uint64, score float64) (bool, error) {
 	return len(r.top) < r.room() || compareKeys(r.key, r.top[0].Key) <= 0, nil
 }
 
-// beyond says that a document sorts behind the last of the hits, by the first key alone: it spares making the keys of most.
+// beyond reports whether a document sorts after the last hit by the first key alone. This avoids building the keys of
+// most documents.
 func (r *run) beyond(doc uint64) bool {
 	v, ok := r.sorts[0].numbers.At(doc)
 	if r.program.sorts[0].desc {
@@ -418,8 +421,8 @@ func (r *run) beyond(doc uint64) bool {
 	return ok && v > r.limit
 }
 
-// behind says whether the hit whose key is at hand comes after the one that search_after names. Of those with equal keys only the
-// places tell.
+// behind reports whether the hit with the current key comes after the one that search_after names. Hits with equal keys
+// are ordered by their position.
 func (r *run) behind(doc uint64) (bool, error) {
 	place := r.plan.search.AfterPlace
 	if c := compareKeys(r.key, r.program.after); c != 0 || place == nil {
@@ -470,7 +473,7 @@ func (r *run) keep(doc uint64, score float64) error {
 	return nil
 }
 
-// bestFirst says that hits sort by score before all else, the best one first.
+// bestFirst reports whether hits sort primarily by descending score.
 func (r *run) bestFirst() bool { return r.program.sorts[0].score && r.program.sorts[0].desc }
 
 // appendKey appends the sort key of a document.
@@ -513,7 +516,7 @@ func (r *run) finish() (*Partial, error) {
 		err = r.surveyTerms(r.program.aggs, r.found.kinds)
 	}
 	r.found.aggs = r.states
-	truncateAggs(r.plan.search.Aggs, r.states, math.MaxInt) // only what the request says
+	truncateAggs(r.plan.search.Aggs, r.states, math.MaxInt) // only to the sizes that the request specifies
 	trimAggs(r.plan.search.Aggs, r.states)
 	return &r.found, cmp.Or(r.limits.Memory.Err(), err)
 }

@@ -80,8 +80,8 @@ func offsets(p *Partial) (offsets []int64) {
 	return offsets
 }
 
-// Newest first, one chunk fills the page and the others are never opened, unless somebody wants to know how many
-// hits there are.
+// When sorting newest first, one chunk fills the page and the others are never opened, unless the request asks for the
+// total number of hits.
 func TestNewestFirstStopsEarly(t *testing.T) {
 	m := testMapping(t, brute.Fields)
 	chunks, _ := logChunks(t, m, 4, 20)

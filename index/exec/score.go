@@ -35,7 +35,7 @@ func (m *bm25) score(freq, length uint32) float64 {
 	return m.weight * tf / (tf + m.lengthened(length))
 }
 
-// most is what no document scores more than. nil has every document score 1.
+// most returns an upper bound for the scores. With a nil receiver, every document scores 1.
 func (m *bm25) most() float64 {
 	if m == nil {
 		return 1
@@ -53,9 +53,9 @@ func (m *bm25) scoreNorm(freq uint64, norm float64) float64 {
 	return m.score(uint32(freq), uint32(math.Round(1/(norm*norm))))
 }
 
-// Statistics are what the scores of a search depend on beside the record itself: how many records have a field,
-// how long it is, and how many have a term. Those of all chunks of an answer are merged before the first one is
-// searched, so that they all score alike.
+// Statistics holds what scores depend on besides the record itself: how many records have a field, its length, and how
+// many records have a term. The statistics of all chunks in a search are merged before the first chunk is searched, so
+// that all of them score consistently.
 type Statistics struct {
 	fields map[string]schema.FieldCount
 	terms  map[fieldTerm]uint64 // records that have it
@@ -79,7 +79,7 @@ func (s *Statistics) Merge(other *Statistics) {
 	}
 }
 
-// Equal says whether both counted the same.
+// Equal reports whether both have the same counts.
 func (s *Statistics) Equal(other *Statistics) bool {
 	return maps.Equal(s.fields, other.fields) && maps.Equal(s.terms, other.terms)
 }
@@ -102,7 +102,7 @@ func (s *Statistics) weigh(f schema.Field, term string) *bm25 {
 	return m
 }
 
-// weighed says that terms of f score by how rare they are. Numbers, dates and addresses do not.
+// weighed reports whether terms of f score by their rarity. Numbers, dates and addresses do not.
 func weighed(f schema.Field) bool {
 	return f.Kind == schema.Text || f.Kind == schema.Keyword || f.Kind == schema.Boolean
 }

@@ -11,8 +11,9 @@ const (
 	registers    = 1 << registerBits
 )
 
-// sketch estimates how many different hashes it was given: exactly up to a number of them (but for collisions of
-// 64 bits), then by HyperLogLog. Equal sets give equal sketches, in whatever order and parts they came.
+// sketch estimates the number of distinct hashes added to it. It is exact up to a threshold, apart from 64-bit
+// collisions, and uses HyperLogLog above that. Equal sets give equal sketches, regardless of insertion order and
+// merging.
 type sketch struct {
 	exactly   int
 	hashes    map[uint64]struct{} // nil once there were more than exactly
@@ -62,7 +63,7 @@ func (s *sketch) merge(o *sketch) {
 	}
 }
 
-// estimate is how many there were. Few among many registers are told from how many stayed empty.
+// estimate returns the number of distinct hashes. A small number is estimated from how many registers stayed empty.
 func (s *sketch) estimate() int64 {
 	if s.hashes != nil {
 		return int64(len(s.hashes))

@@ -43,7 +43,7 @@ func sortNumbers(numbers []float64) {
 		from, to = to, from
 	}
 	if !slices.IsSorted(from) {
-		slices.Sort(from) // it is quick for what is nearly sorted
+		slices.Sort(from) // fast for nearly sorted input
 	}
 	for i, key := range from {
 		numbers[i] = fromSortableBits(key)

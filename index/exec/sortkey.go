@@ -12,7 +12,7 @@ import (
 	"github.com/chronik-stream/chronik/index/schema"
 )
 
-// The sort keys that are no fields.
+// The sort keys that are not fields.
 const (
 	scoreKey = "_score"
 	docKey   = "_doc"
@@ -34,7 +34,7 @@ type sortKey struct {
 	offset       bool
 	desc         bool
 	missingFirst bool
-	missing      []byte // part for records without the field; nil: as missingFirst says
+	missing      []byte // key part for records without the field; nil: according to missingFirst
 	format       string
 	literal      bool // a string sorts as text even if it is a number
 	eventTime    bool // it is @timestamp, even if another field stands in for that
@@ -124,7 +124,7 @@ func (k *sortKey) kind() byte {
 		return offsetKind
 	case k.eventTime, k.field.Kind == schema.Dynamic && k.format != "":
 		return byte(schema.Date)
-	case k.field.Kind == schema.Dynamic: // of an integer or a date, which search_after cannot tell apart
+	case k.field.Kind == schema.Dynamic: // an integer or a date, which search_after cannot distinguish
 		return byte(schema.Long)
 	}
 	return byte(k.field.Kind)
@@ -321,7 +321,7 @@ func afterKey(keys []sortKey, values []dsl.Value) (key []byte, err error) {
 	return key, nil
 }
 
-// number is what a key begins with, to the precision of a float64. ok is false where that is no number.
+// number returns the number at the start of a key, with float64 precision. ok is false if it is not a number.
 func (k *sortKey) number(key []byte) (v float64, ok bool) {
 	const head = 1 + 1 + 8
 	if len(key) < head || key[0] != present {

@@ -40,7 +40,7 @@ func SortValues(s *dsl.Search, h *Hit) ([]any, error) {
 	return values, nil
 }
 
-// sortValue reads a part behind its first byte, and says how long it is.
+// sortValue decodes a key part after its first byte, and returns its length.
 func sortValue(part []byte, s dsl.Sort) (v any, n int, err error) {
 	if s.Desc {
 		part = slices.Clone(part)

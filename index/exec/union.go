@@ -43,8 +43,8 @@ func membersOf(cursors []cursor) []member {
 	return members
 }
 
-// mostOf is what no document of c scores more than. ok is false where that is not known, and where c must not run ahead of whoever
-// walks a union: it looks at columns and records, which others share.
+// mostOf returns an upper bound for the scores of c's documents. ok is false if the bound is unknown, or if c must not
+// run ahead of the union's position because it reads columns and records that other cursors share.
 func mostOf(c cursor) (most float64, ok bool) {
 	switch c := c.(type) {
 	case emptyCursor, *setCursor, *wholeCursor:

@@ -30,8 +30,8 @@ func (p *Plan) NewVerifier() *Verifier {
 	return &Verifier{p, newRecordReader(p.topic, p.mapping, fieldsOf(nodes), p.limits.Memory)}
 }
 
-// Matches says whether the record of a partition matches the query and the post filter. The result is void
-// if Limits.Memory has an error afterwards.
+// Matches reports whether the record of a partition matches the query and the post filter. The result is void if
+// Limits.Memory has an error afterwards.
 func (v *Verifier) Matches(partition int32, r *schema.Record) bool {
 	v.record.read(partition, r)
 	return v.record.matches(v.plan.program.query) && (v.plan.program.post == nil || v.record.matches(v.plan.program.post))
@@ -46,7 +46,7 @@ type decider struct {
 	there  bool // it is not gone
 }
 
-// newDecider makes one that can decide nodes, and what is inside them.
+// newDecider returns a decider for nodes and their descendants.
 func (o *opener) newDecider(nodes ...node) *decider {
 	return &decider{opener: o, record: newRecordReader(o.chunk.Topic, o.mapping, fieldsOf(nodes), o.limits.Memory)}
 }
@@ -58,7 +58,7 @@ func filtersOf(aggs []aggPlan) (nodes []node) {
 	return nodes
 }
 
-// holds says whether a document matches all nodes.
+// holds reports whether a document matches all nodes.
 func (d *decider) holds(doc uint64, nodes ...node) (bool, error) {
 	offset, err := d.opener.offset(doc)
 	if err != nil {
@@ -178,7 +178,7 @@ func (x *recordReader) of(f schema.Field) []recordValue {
 	return values
 }
 
-// any says whether a term of f is one that is wanted.
+// any reports whether some term of f is wanted.
 func (x *recordReader) any(f schema.Field, wanted func(term string) bool) bool {
 	return slices.ContainsFunc(x.of(f), func(v recordValue) bool {
 		if f.Kind != schema.Text {

@@ -19,7 +19,7 @@ type wholeCollector interface {
 	collectWhole(s *state) (done bool, err error)
 }
 
-// whole says that c has all documents of the chunk.
+// whole reports whether c has all documents of the chunk.
 func (r *run) whole(c cursor) bool {
 	switch c := c.(type) {
 	case *wholeCursor:

@@ -10,7 +10,7 @@ type Allowance interface {
 	Spend(tenant string, work time.Duration)
 }
 
-// Unlimited is the Allowance that holds nobody to anything.
+// Unlimited is an Allowance that imposes no limits.
 type Unlimited struct{}
 
 // Debt implements Allowance.

@@ -22,7 +22,7 @@ import (
 // catalog nor the local index, for example after a change of the mapping, is indexed again from the tiered records.
 
 const (
-	// standInAfter is how long a replica leaves an upload to the one whose turn it is.
+	// standInAfter is how long a replica leaves an upload to the replica that is responsible for it.
 	standInAfter   = 15 * time.Second
 	uploadRetry    = 5 * time.Second
 	chunksPerCache = 3 // by their input, of which the index is usually a quarter

@@ -2,8 +2,8 @@ package follow
 
 import "github.com/chronik-stream/chronik/partition"
 
-// Commit is what a replica knows about the end of the committed records of its partition. A high watermark alone is
-// only a lower bound: after a crash it restarts from a checkpoint, and on a follower it trails the leader's.
+// Commit holds what a replica knows about the end of its partition's committed records. A high watermark alone is only
+// a lower bound: after a crash it restarts from a checkpoint, and on a follower it trails the leader's.
 type Commit struct {
 	ID
 	LeaderEpoch int32
@@ -46,8 +46,8 @@ func (s *Shard) Commit() Commit {
 	}
 }
 
-// Recovered returns the end of the records that lay above the high watermark when the shard was created, or 0. They
-// may have been acknowledged long before a crash, so Status.Lag does not tell how long they have been missing.
+// Recovered returns the end of the records that were above the high watermark when the shard was created, or 0. They
+// may have been acknowledged long before a crash, so Status.Lag does not show how long they have been missing.
 func (s *Shard) Recovered() int64 {
 	if s.recovered == 0 {
 		return 0

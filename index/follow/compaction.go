@@ -16,7 +16,8 @@ func (s *Shard) purge(set *chunk.Set, l *log.Log) error {
 		return nil
 	}
 	swaps, _ := l.Cleaned()
-	// A turn that began before the swap may have read what is gone. It has ended once busy is ours, and below next.
+	// A time slice that began before the swap may have read removed records. Once busy is acquired, it has ended, below
+	// next.
 	s.busy.Lock()
 	next, cuts := set.Next(), s.cuts
 	s.busy.Unlock()

@@ -11,14 +11,16 @@ import (
 	"github.com/chronik-stream/chronik/partition/log"
 )
 
-// An index that is far behind, as that of a new replica, copies what other replicas have sealed: a chunk of 64k records
-// is there after a second, and takes five of CPU to build. Chunk by chunk, from the front, one at a time on a node. The
-// partition goes on indexing up to where the copy begins, and from its end on when it is there; its newest records wait
-// for that, and searches go to the replica that it copies from. All others have their turns as ever.
+// An index that is far behind, such as a new replica's, copies chunks that other replicas have sealed. Copying a chunk
+// of 64k records takes a second, and building it takes five seconds of CPU. Chunks are copied in offset order, one at a
+// time per node. The partition keeps indexing up to the start of the copy, and continues from its end once it is
+// complete. Its newest records wait until then, and searches go to the source replica. Other partitions get their time
+// slices as usual.
 //
-// A chunk is right for this log if the record before its end has the same leader epoch here: then the logs are the same
-// up to there. It must have a document for every offset. So it lacks nothing that this log may have, whatever compaction
-// took from the other one; logs that are compacted now are not worth the search for such a chunk.
+// A chunk is valid for this log if the record before its end has the same leader epoch here, because the logs are then
+// identical up to that point. It must have a document for every offset, so that it lacks nothing that this log may
+// have, whatever compaction removed from the other log. For logs that are currently compacted, it is not worth
+// searching for such a chunk.
 //
 // Whatever goes wrong leaves the index as it was, and the records are indexed after all:
 //
@@ -35,7 +37,7 @@ const (
 	copyGrace    = 10 * time.Second
 	offerWithin  = 2 * time.Second
 	pieceWithin  = 10 * time.Second
-	offerAgain   = 5  // rounds of upkeep after nobody had anything to copy
+	offerAgain   = 5  // upkeep rounds to wait after no peer had anything to copy
 	failureAgain = 60 // and after a copy that failed
 )
 
@@ -47,7 +49,8 @@ type Peer interface {
 	Read(ctx context.Context, p chunk.Piece) ([]byte, error)
 }
 
-// Copy copies what peers have and indexes on this node lack, until ctx ends. peers lists who may have it, the best first.
+// Copy copies the chunks that peers have and this node's indexes lack, until ctx ends. peers lists the possible
+// sources, best first.
 func (k *Keeper) Copy(ctx context.Context, peers func(Partition) []Peer) {
 	var round int64
 	k.tick(ctx, func() {
@@ -95,7 +98,7 @@ func (s *Shard) copyNext(ctx context.Context, peers func(Partition) []Peer) (cop
 	return false
 }
 
-// lacks lists the gaps, and what is not indexed yet, as far as it takes more than a turn to index them.
+// lacks lists the gaps and the unindexed ranges that would take more than one time slice to index.
 func (s *Shard) lacks(set *chunk.Set, p Partition) (ranges []chunk.Range) {
 	if !p.Active || !s.reads.enter() {
 		return nil
@@ -158,10 +161,10 @@ func (s *Shard) ask(ctx context.Context, peer Peer, at int64) (*chunk.Offer, err
 	return o, err
 }
 
-// errHistory says that a chunk was made from records that this log does not have.
+// errHistory means that a chunk was made from records that this log does not have.
 const errHistory = chunk.Refusal("history")
 
-// reserve keeps turns from indexing what is being copied. None is at it: busy is held.
+// reserve keeps time slices from indexing the range being copied. None is running, because busy is held.
 func (s *Shard) reserve(set *chunk.Set, o *chunk.Offer) error {
 	s.busy.Lock()
 	defer s.busy.Unlock()
@@ -210,8 +213,8 @@ func (s *Shard) copy(ctx context.Context, set *chunk.Set, peer Peer, o *chunk.Of
 	return err
 }
 
-// refuse counts a chunk that was not copied. What is wrong with a chunk is a matter of course while configs and versions
-// change; what is wrong with a peer or a disk is worth a line.
+// refuse counts a chunk that was not copied. Unsuitable chunks are normal while configs and versions change, so only
+// problems with a peer or a disk are logged.
 func (s *Shard) refuse(err error) {
 	reason := chunk.Refusal("failed")
 	if !errors.As(err, &reason) && !atLimit(err) {
@@ -220,7 +223,7 @@ func (s *Shard) refuse(err error) {
 	s.keeper.metrics.copyRefused.WithLabelValues(string(reason)).Inc()
 }
 
-// besideCopy is what of r comes before what is being copied, if that is in it.
+// besideCopy returns the part of r before the range being copied, if r contains that range.
 func (s *Shard) besideCopy(r chunk.Range) chunk.Range {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -230,7 +233,7 @@ func (s *Shard) besideCopy(r chunk.Range) chunk.Range {
 	return r
 }
 
-// spread waits until n bytes since began are no more than the rate allows.
+// spread waits until copying n bytes since began is within the rate limit.
 func (k *Keeper) spread(ctx context.Context, began time.Time, n int) {
 	due := time.Duration(float64(n) / (copyRate * k.cpu.left()) * float64(time.Second))
 	_ = deadline.Sleep(ctx, due-k.opt.Now().Sub(began))

@@ -14,7 +14,7 @@ import (
 	"github.com/chronik-stream/chronik/partition/log"
 )
 
-// Cover says which chunk answers for each offset of a tiered partition. Each offset has at most one.
+// Cover specifies which chunk serves each offset of a tiered partition. Each offset has at most one.
 type Cover struct {
 	Local   map[*chunk.Part]int64 // the parts of a view that are needed, each from an offset on
 	Stored  []CoveredBy
@@ -22,7 +22,7 @@ type Cover struct {
 	Err     error // why the list of stored chunks may be out of date
 }
 
-// CoveredBy is a stored chunk that answers from an offset on.
+// CoveredBy is a stored chunk that serves searches from an offset on.
 type CoveredBy struct {
 	From         int64
 	StaleSchemas bool // see chunk.Info

@@ -12,10 +12,10 @@ import (
 
 const (
 	leastShare   = 0.05 // of the machine's budget is always left, or the index would never catch up
-	recoverShare = 0.05 // comes back each second once nobody waits
+	recoverShare = 0.05 // regained each second once requests no longer wait
 	gcLimit      = 0.25 // part of the CPU that the garbage collector may take before indexing yields
 
-	// background is what Bleve's goroutines, which write and merge segments, take for each second of a batch.
+	// background is the CPU time that Bleve's goroutines, which write and merge segments, use per second of a batch.
 	background = 0.8
 )
 
@@ -23,13 +23,13 @@ const (
 type cpuShare struct {
 	settings  func() Settings
 	cpus      int       // of the process; 0 means those of the machine
-	collector collector // of Keeper.watch alone
+	collector collector // used only by Keeper.watch
 
 	mu     sync.Mutex
-	factor float64 // what is left of the configured share, [leastShare, 1]
+	factor float64 // the remaining fraction of the configured share, [leastShare, 1]
 }
 
-// left is what part of the configured share there is now: less than all while producers have to wait.
+// left returns the fraction of the configured share that is available now. It is below 1 while producers have to wait.
 func (b *cpuShare) left() float64 {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -61,9 +61,9 @@ const (
 	maxByteCost  = time.Microsecond
 )
 
-// batchMeter is meter for the next turn of f, on a goroutine that is locked to its thread. In a busy process meter
-// counts the work of others, so that one record could cost seconds of rest. The result is therefore also bounded by
-// this thread's CPU time and the size of the batch.
+// batchMeter is meter for f's next time slice, on a goroutine that is locked to its thread. In a busy process, meter
+// also counts other work, so one record could cause a pause of seconds. The result is therefore also bounded by this
+// thread's CPU time and the size of the batch.
 func (k *Keeper) batchMeter(f *feed) (used func() time.Duration) {
 	whole, thread := k.meter(), threadTime()
 	return func() time.Duration {
@@ -72,7 +72,7 @@ func (k *Keeper) batchMeter(f *feed) (used func() time.Duration) {
 	}
 }
 
-// cpuTime is what the process has used so far, and threadTime the calling thread.
+// cpuTime returns the CPU time that the process has used, and threadTime that of the calling thread.
 func cpuTime() time.Duration    { return readClock(unix.CLOCK_PROCESS_CPUTIME_ID) }
 func threadTime() time.Duration { return readClock(unix.CLOCK_THREAD_CPUTIME_ID) }
 

@@ -179,7 +179,7 @@ func (c *Cursor) find(offset int64) (r *record.Record, err error) {
 	return r, err
 }
 
-// unlessUnreadable is err, unless it says that nobody can open a batch: then that has no documents either.
+// unlessUnreadable returns err, unless err means that a batch cannot be decoded. Such a batch has no documents.
 func unlessUnreadable(err error) error {
 	if errors.Is(err, record.ErrCorrupt) || errors.Is(err, record.ErrUnsupported) {
 		return nil

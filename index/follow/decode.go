@@ -10,23 +10,24 @@ import (
 	"github.com/chronik-stream/chronik/internal/schemas/serde"
 )
 
-// decoder turns the keys and values that name a schema into text, for one turn or one Cursor. Both decode in the same
-// way, so the index and the records that a search reads agree. The zero value is ready, and allocates nothing until it
-// meets such a record.
+// decoder converts keys and values that name a schema to text, for one time slice or one Cursor. Both decode in the
+// same way, so the index and the records that a search reads agree. The zero value is ready to use, and allocates
+// nothing until it sees such a record.
 type decoder struct {
 	shard    *Shard
 	registry serde.Registry
 	decoder  *serde.Decoder
 
-	// A turn also notes what the ids meant, and makes sure that this node is not just behind when one is missing.
+	// Indexing also records what the IDs resolved to, and checks that a schema is not missing just because this node is
+	// behind.
 	indexing  bool
 	uses      schemaid.Uses
 	refreshed bool
-	until     time.Time // all partitions wait while a turn does
+	until     time.Time // all partitions wait while a time slice does
 }
 
 const (
-	lookupWait  = time.Second // of a turn, for all its schemas together; then it is tried again
+	lookupWait  = time.Second // per time slice, for all its schemas; then it is retried
 	refreshWait = 5 * time.Second
 	// maxMisses is how many missing ids of a partition are worth catching up for: binary data often begins like an id.
 	// An id that is missed wrongly makes its chunk stale, so this costs time and not results.
@@ -87,7 +88,7 @@ func (d *decoder) isNewMiss(ref schemaid.Ref) bool {
 	return len(d.shard.missed) < maxMisses && !slices.Contains(d.shard.missed, ref)
 }
 
-// refreshFor catches up if a schema is missing. Once is enough for a turn: it has read its records before.
+// refreshFor catches up if a schema is missing. Once per time slice is enough, because its records were read earlier.
 func (d *decoder) refreshFor(ctx context.Context, ref schemaid.Ref) error {
 	if sum, _ := d.registry.Peek(ref); sum != schemaid.Missing || d.refreshed || !d.isNewMiss(ref) {
 		return nil

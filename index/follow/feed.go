@@ -14,7 +14,7 @@ import (
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
-// feed carries records from a log to its index, in memory that it uses again for every turn.
+// feed moves records from a log to its index, reusing its buffers for every time slice.
 type feed struct {
 	maxDocs, maxBytes int   // of one batch of the index
 	end               int64 // of what waits to be indexed
@@ -25,7 +25,7 @@ type feed struct {
 	headers []schema.Header
 	records []schema.Record
 
-	// The turn.
+	// The current time slice.
 	shard    *Shard
 	set      *chunk.Set
 	memory   *budget.Meter // of the partition's tenant
@@ -41,7 +41,7 @@ type feed struct {
 	newest   int64 // timestamp of the last batch of the log, in ms
 }
 
-// size chooses how much a turn may take.
+// size chooses how much a time slice may index.
 func (f *feed) size(r chunk.Range, crowded bool) {
 	f.maxDocs, f.maxBytes, f.end = batchDocs, batchBytes, r.End
 	if r.End-r.From > farBehind && !crowded {
@@ -124,7 +124,7 @@ func (f *feed) read(l *log.Log) (next int64, err error) {
 	return f.visible, nil
 }
 
-// missing finds out why nothing can be read: there may be nothing any more, or the log was just cut.
+// missing finds out why nothing can be read: the records may be gone, or the log may just have been truncated.
 func (f *feed) missing(l *log.Log) (gone bool, err error) {
 	if end := l.EndOffset(); end < f.visible {
 		return false, fmt.Errorf("the log ends at %d, and not at %d any more", end, f.visible)
@@ -144,8 +144,8 @@ func (f *feed) missing(l *log.Log) (gone bool, err error) {
 	return true, nil
 }
 
-// offerBorder lets the chunk end where the batch begins, if a new segment of the log has begun there since: when the
-// batch before was indexed nobody knew that it was the last of its segment.
+// offerBorder lets the chunk end at the start of this batch if a new log segment starts there. When the previous batch
+// was indexed, it was not yet known to be the last of its segment.
 func (f *feed) offerBorder() error {
 	if f.shard.offered == f.from || !f.isBorder(f.from) {
 		return nil
@@ -162,7 +162,7 @@ func (f *feed) isBorder(offset int64) bool {
 // take adds the records of one batch of the log. Markers and aborted records are not for readers. What cannot be opened is left out, and
 // makes searches incomplete: a producer may have sent anything.
 func (f *feed) take(b record.Batch, end int64) error {
-	if b.LeaderEpoch() != f.epoch { // what is indexed at once is of one epoch
+	if b.LeaderEpoch() != f.epoch { // records that are indexed together have the same epoch
 		if err := f.commit(f.at); err != nil {
 			return err
 		}
@@ -255,7 +255,7 @@ func (f *feed) keep(p []byte) []byte {
 	return f.arena[at:len(f.arena):len(f.arena)]
 }
 
-// commit indexes the records that wait, and says that there are no others below to.
+// commit indexes the pending records, and records that there are no others below to.
 func (f *feed) commit(to int64) error {
 	if to == f.from && !f.isBorder(to) {
 		return nil
@@ -288,7 +288,7 @@ func (f *feed) commit(to int64) error {
 	return nil
 }
 
-// maxIdle is how much memory is kept between turns. A hostile batch may have needed more.
+// maxIdle is how much memory is kept between time slices. A malicious batch may have needed more.
 const maxIdle = 4 * catchUpBytes
 
 func (f *feed) reset() {

@@ -47,14 +47,14 @@ type Options struct {
 	Now        func() time.Time
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer
-	// Waiting tells how long requests of the broker waited of late before somebody served them. It is asked once a
-	// second. nil: they never wait.
+	// Waiting returns how long the broker's requests recently waited before being served. It is called once a second.
+	// nil means that they never wait.
 	Waiting func() time.Duration
 	// Allowance is for indexing: the indexes of a tenant in debt fall behind. nil is Unlimited.
 	Allowance Allowance
-	// Budget bounds the memory of indexing, and stops it at the disk reserve. nil is no limit.
+	// Budget bounds the memory of indexing, and stops it at the disk reserve. nil means no limit.
 	Budget *budget.Node
-	// MaxUnsealed is the most unsealed chunks that the process has descriptors for. 0 is no limit.
+	// MaxUnsealed is the most unsealed chunks that the process has descriptors for. 0 means no limit.
 	MaxUnsealed int
 	// Schemas returns the registry that decodes a tenant's records. nil decodes nothing.
 	Schemas func(tenant string) serde.Registry
@@ -73,7 +73,7 @@ type Settings struct {
 	CPUPercent  int           // search.cpu.percent: of one core per two cores; default 40
 	Yield       time.Duration // search.yield.ms: requests that wait longer than this halve the share; default 5 ms
 	MemoryBytes int64         // search.memory.bytes: unpersisted documents of all partitions; default 256 MiB
-	MaxOpen     int           // search.max.open.chunks; default 256; as it is when the Keeper is made
+	MaxOpen     int           // search.max.open.chunks; default 256; fixed when the Keeper is created
 }
 
 func (s Settings) withDefaults() Settings {
@@ -89,7 +89,7 @@ func (s Settings) withDefaults() Settings {
 	return s
 }
 
-// ID names a partition for good: a topic that is created again has another one.
+// ID identifies a partition permanently. A recreated topic has different IDs.
 type ID struct {
 	Topic     uuid.ID
 	Partition int32
@@ -101,29 +101,29 @@ type Partition struct {
 	Tenant, Topic string
 	Replica       *partition.Replica
 	Config        schema.Config
-	Active        bool // whether this node is to go on indexing it; otherwise it keeps and answers from what it has
+	Active        bool // whether this node keeps indexing it; otherwise it only serves what it has
 }
 
-// Keeper has the indexes of a node.
+// Keeper manages the indexes of a node.
 type Keeper struct {
 	opt     Options
 	limits  limits
 	pool    *chunk.Pool
 	metrics *metrics
 	cpu     *cpuShare
-	queue   *queue        // whose turn it is: all that are behind take turns, however much some are
-	jobs    chan struct{} // says that todo has grown, or that a job ended
+	queue   *queue        // the schedule: all lagging shards alternate, regardless of their lag
+	jobs    chan struct{} // signals that todo has grown, or that a job ended
 	memory  atomic.Int64  // of all chunks that are being built
 	round   atomic.Int64  // counts the rounds of keepHouse
 	serials atomic.Int64  // the last Shard.serial
-	sending chan struct{} // held by who sends a piece of a chunk to another node
+	sending chan struct{} // held while sending a piece of a chunk to another node
 
 	leftOutAt time.Time // of takeTurns alone; see leaveOut
 
 	mu     sync.Mutex // guards the fields below
 	shards map[ID]*Shard
 	todo   []job       // at most two for each call of Keep, Release and Drop
-	busy   map[ID]bool // somebody opens or closes it
+	busy   map[ID]bool // being opened or closed
 }
 
 // New makes a Keeper, which works while Run runs.
@@ -170,8 +170,8 @@ func New(o Options) (*Keeper, error) {
 
 func (k *Keeper) settings() Settings { return k.opt.Settings().withDefaults() }
 
-// Run indexes until ctx ends, and then closes all indexes. What is not flushed closeTimeout after that is indexed again
-// by the next Run.
+// Run indexes until ctx ends, and then closes all indexes. Data that is not flushed within closeTimeout is reindexed by
+// the next Run.
 func (k *Keeper) Run(ctx context.Context) error {
 	closing, cancel := context.WithCancel(context.WithoutCancel(ctx)) // ends closeTimeout after ctx
 	defer cancel()
@@ -188,8 +188,8 @@ func (k *Keeper) Run(ctx context.Context) error {
 	return nil
 }
 
-// Keep makes a partition be indexed as p says from now on. It does not block: opening happens in Run. The same p again
-// changes nothing.
+// Keep starts or updates the indexing of a partition as p specifies. It does not block, because Run opens the index.
+// Repeating the same p has no effect.
 func (k *Keeper) Keep(p Partition) {
 	k.mu.Lock()
 	s := k.shards[p.ID]
@@ -211,8 +211,8 @@ func (k *Keeper) Drop(id ID) {
 	}
 }
 
-// Release ends what Keep began and leaves the index on the disk, because the replica is to be closed. It returns when
-// nothing reads the replica any more.
+// Release undoes Keep before the replica is closed, and leaves the index on disk. It returns once the replica is no
+// longer being read.
 func (k *Keeper) Release(id ID) {
 	if s := k.forget(id, false); s != nil {
 		s.end()

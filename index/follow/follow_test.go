@@ -230,8 +230,8 @@ func TestMemoryHasABound(t *testing.T) {
 	}
 }
 
-// Whoever is being sealed, which takes minutes, holds up no other partition, and not its own next records either. That holds also where
-// memory is short.
+// Sealing a chunk takes minutes, but blocks neither other partitions nor new records of the same partition, even when
+// memory is low.
 func TestSealingDoesNotBlockIndexing(t *testing.T) {
 	w := newWorld(t, log.Config{})
 	w.small = true

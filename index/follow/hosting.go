@@ -60,7 +60,7 @@ func (k *Keeper) host(ctx, closing context.Context) {
 	}
 }
 
-// nextJob takes the first job of a partition that nobody works at.
+// nextJob takes the first job whose partition is not busy.
 func (k *Keeper) nextJob() (j job, ok bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -152,7 +152,7 @@ func (k *Keeper) close(ctx context.Context) {
 	k.pool.Close()
 }
 
-// todoAll does all jobs, without opening anything any more.
+// todoAll runs all remaining jobs, without opening any more indexes.
 func (k *Keeper) todoAll(ctx context.Context) {
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
@@ -191,8 +191,8 @@ func parseDir(name string) (id ID, ok bool) {
 	return ID{topic, int32(partition)}, err == nil && numErr == nil && partition >= 0
 }
 
-// Sweep removes the indexes on disk that Keep was not called for. The metadata must be current: what is removed has
-// to be built again.
+// Sweep removes the indexes on disk for which Keep was not called. The metadata must be current, because an index that
+// is removed by mistake has to be rebuilt.
 func (k *Keeper) Sweep() error {
 	entries, err := os.ReadDir(k.opt.Dir)
 	if err != nil {
@@ -239,7 +239,7 @@ func (s *Shard) open() error {
 	behind := s.timeAt(set.Next())
 	s.mu.Lock()
 	if s.set = set; s.behind.IsZero() || behind.Before(s.behind) {
-		s.behind = behind // a lost index is not of today only because nobody has missed it so far
+		s.behind = behind // a lost index has been lagging since before the loss was noticed
 	}
 	if set.Next() == set.Start() {
 		s.initial = o.LastStable
@@ -251,7 +251,7 @@ func (s *Shard) open() error {
 	return nil
 }
 
-// close closes the index once nobody writes to it.
+// close closes the index once it has no writer.
 func (s *Shard) close(ctx context.Context) error {
 	s.end()
 	s.Partition().Replica.Forget(alarm{s})
@@ -263,7 +263,7 @@ func (s *Shard) close(ctx context.Context) error {
 	s.account(set)
 	s.progressed()
 	if ctx.Err() != nil {
-		return nil // what is not on disk is indexed again
+		return nil // unflushed data is reindexed
 	}
 	return err
 }

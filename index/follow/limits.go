@@ -11,8 +11,8 @@ import (
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
-// limits is what indexing may take of the node. Batches and merges reserve from the memory pool. What stays in memory
-// between them has fixed parts of the process's memory.
+// limits holds the node resources that indexing may use. Batches and merges reserve from the memory pool. Data that
+// stays in memory between them gets fixed fractions of the process's memory.
 type limits struct {
 	chunk.Limits
 	unpersistedBytes int64 // the most that Settings.MemoryBytes can mean
@@ -58,7 +58,8 @@ func (s *Shard) checkDisk(n, unpersisted int64) error {
 	return nil
 }
 
-// atLimit reports whether err only says that a budget is used up. The budget has logged that, for all partitions.
+// atLimit reports whether err only means that a budget is exhausted. The budget has already logged that for all
+// partitions.
 func atLimit(err error) bool {
 	var exceeded *budget.ExceededError
 	return errors.Is(err, budget.ErrDiskReserve) || errors.As(err, &exceeded)

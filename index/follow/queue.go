@@ -74,7 +74,7 @@ func (q *queue) Charge(tenant string, cost time.Duration, now time.Time, cores f
 	q.account(tenant).owes += cost
 }
 
-// Due reports whether a shard waits for its turn.
+// Due reports whether a shard is waiting for a time slice.
 func (q *queue) Due(now time.Time) bool { return len(q.isDue) > 0 || q.Agenda.Due(now) }
 
 // admit moves the shards that are due to their accounts, and returns the Agenda's wait for the next one.

@@ -210,7 +210,7 @@ func (w *world) flip(random *rand.Rand) {
 	w.t.Logf("a bit of %s was flipped", strings.TrimPrefix(name, w.path))
 }
 
-// copyDir copies what is on the disk at a moment in which somebody writes to it.
+// copyDir copies a directory while it is being written to.
 func copyDir(t testing.TB, from string) string {
 	t.Helper()
 	to := t.TempDir()

@@ -20,7 +20,7 @@ type Shard struct {
 	id     ID
 	life   context.Context // ends with Drop, Release and Run
 	end    context.CancelFunc
-	reads  gate // whoever reads the replica
+	reads  gate // entered while reading the replica
 
 	serial      int64        // immutable; spreads idle shards over the rounds of upkeep
 	activeUntil atomic.Int64 // a Keeper.round
@@ -29,32 +29,32 @@ type Shard struct {
 	mapping   atomic.Pointer[schema.Mapping] // the last result of Mapping, which every search asks for
 	archive   atomic.Pointer[archive]        // the newest that was read; nil if the partition is not tiered
 
-	// Of Keeper.archiveAll alone.
+	// Used only by Keeper.archiveAll.
 	uploadAt time.Time // no upload before this
 	dueSince time.Time // since when this replica could change the catalog named dueFor
 	dueFor   string
 
-	// busy is held by whoever changes the index, during I/O. A partition that is being tidied up misses its turn: the
-	// others do not wait for it.
+	// busy is held while the index is changed, including during I/O. A partition under maintenance skips its time
+	// slice, so that the others do not wait for it.
 	busy    sync.Mutex
 	offered int64          // behind busy: the last border of a segment that was offered to the chunk
 	cuts    int            // behind busy: how often the index was truncated
 	missed  []schemaid.Ref // behind busy: ids that were missing although this node had caught up
 	purged  int64          // of the upkeep alone: log.Cleaned when the index was compared with the log; -1 if it never was
-	copyAt  time.Time      // of Keeper.Copy alone: no look at other nodes before this
+	copyAt  time.Time      // used only by Keeper.Copy: other nodes are not asked before this time
 
 	mu        sync.Mutex // guards the fields below; never held across I/O
 	partition Partition
 	set       *chunk.Set    // nil until it is open
 	reopenAt  time.Time     // when to try again to open it; zero if nothing failed
-	moved     chan struct{} // closed when the index has gone on; nil if nobody waits for that
+	moved     chan struct{} // closed when the index advances; nil if there are no waiters
 	behind    time.Time     // the oldest record that is not in the index is about of this time; zero if there is none
-	rest      time.Time     // no turn before this
-	trouble   string        // the last error of a turn, so that it is logged once
+	rest      time.Time     // no time slice before this
+	trouble   string        // the last indexing error, so that it is logged only once
 	turns     int
 	counted   chunk.Stats // what the metrics know of it
 	initial   int64       // the end of the records that were there when the index was opened empty
-	copying   chunk.Range // comes from another node, so no turn indexes it; empty if nothing does
+	copying   chunk.Range // being copied from another node, so it is not indexed; may be empty
 }
 
 func newShard(k *Keeper, p Partition) *Shard {
@@ -66,7 +66,7 @@ func newShard(k *Keeper, p Partition) *Shard {
 	return s
 }
 
-// adopt takes over what the metadata say, and reports whether that is news to an open index.
+// adopt applies the partition's metadata, and reports whether that changes anything for an open index.
 func (s *Shard) adopt(p Partition) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -100,7 +100,7 @@ func (s *Shard) nameLocked() string {
 	return log.Ident{Tenant: s.partition.Tenant, Topic: s.partition.Topic, Partition: s.id.Partition}.String()
 }
 
-// Partition is what Keep was last called with.
+// Partition returns the argument of the last Keep call.
 func (s *Shard) Partition() Partition {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -110,11 +110,11 @@ func (s *Shard) Partition() Partition {
 // Status is how far a shard is, all of one moment.
 type Status struct {
 	From          int64         // the index begins here: search.start, or the log's start
-	IndexedTo     int64         // everything below is in the index, but for Missing
+	IndexedTo     int64         // all lower offsets are indexed, except Missing
 	HighWatermark int64         // what could be: the last stable offset where that is lower
 	Lag           time.Duration // the age of the oldest record that is not in the index yet; 0 if there is none
 	Active        bool
-	Missing       []chunk.Range // gaps that are being built again, and what is left of the first indexing; newest first
+	Missing       []chunk.Range // gaps being rebuilt, and the rest of the initial indexing; newest first
 	Degraded      bool          // some searches are incomplete: see chunk.Set.Degraded
 	Chunks        int
 	Docs          int64
@@ -122,7 +122,7 @@ type Status struct {
 	InputBytes    int64
 }
 
-// Status tells how far the shard is. It costs no I/O.
+// Status returns the shard's progress. It does no I/O.
 func (s *Shard) Status() Status {
 	set := s.index()
 	stats, missing := set.Stats(), set.Missing()
@@ -157,7 +157,7 @@ func (s *Shard) lag() (p Partition, records int64, age time.Duration) {
 	return p, records, age
 }
 
-// Mapping is what its documents look like, with the fields that its chunks learned.
+// Mapping returns the mapping of the shard's documents, including the fields that its chunks learned.
 func (s *Shard) Mapping() *schema.Mapping {
 	mapping := s.mapping.Load()
 	if config := s.Partition().Config; mapping == nil || !mapping.Config().Equal(config) {
@@ -197,7 +197,7 @@ func (s *Shard) Wait(ctx context.Context, offset int64) error {
 	}
 }
 
-// progressed wakes who waits.
+// progressed wakes the waiters.
 func (s *Shard) progressed() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -207,8 +207,8 @@ func (s *Shard) progressed() {
 	}
 }
 
-// Rebuild has the whole index built again. The old one answers meanwhile, except for its chunks in tiered storage: they
-// are given up, because a rebuild is also the remedy for a corrupt one.
+// Rebuild rebuilds the whole index. The old index serves searches in the meantime, except for its chunks in tiered
+// storage. Those are abandoned, because a rebuild is also the remedy for a corrupt one.
 func (s *Shard) Rebuild(ctx context.Context) error {
 	if err := s.checkDisk(0, 0); err != nil {
 		return err

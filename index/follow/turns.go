@@ -14,25 +14,26 @@ import (
 const (
 	batchDocs  = 1000
 	batchBytes = 1 << 20
-	// Larger batches cost less for each document, and make the other partitions wait longer. So they are for those who
-	// are far behind while nobody else waits.
+	// Larger batches cost less per document but make other partitions wait longer. They are used only for a partition
+	// that is far behind while no other partition is waiting.
 	catchUpDocs  = 10_000
 	catchUpBytes = 4 << 20
 	farBehind    = 5000
 
-	retryAfter = time.Second           // after a turn that failed
-	passAfter  = 20 * time.Millisecond // after a turn that came too early: somebody else changes the index, or it is not on disk yet
-	// debtAfter follows a turn of a tenant in debt. It is the same for all its partitions, so that they keep their order and none starves.
+	retryAfter = time.Second           // after a time slice that failed
+	passAfter  = 20 * time.Millisecond // after a time slice in which the index was busy or not on disk yet
+	// debtAfter is the pause after a time slice of a tenant in debt. It is the same for all of the tenant's partitions,
+	// so that they keep their order and none starves.
 	debtAfter = 250 * time.Millisecond
 )
 
-// alarm is the waker of a shard: its partition has news.
+// alarm wakes a shard when its partition changes.
 type alarm struct{ shard *Shard }
 
 // Wake implements partition.Waker.
 func (a alarm) Wake() { a.shard.call() }
 
-// call gives the shard a turn as soon as its linger allows.
+// call schedules a time slice for the shard as soon as its linger allows.
 func (s *Shard) call() {
 	now := s.keeper.opt.Now()
 	s.stir()
@@ -89,8 +90,8 @@ func (k *Keeper) await(ctx context.Context, wait time.Duration) {
 	}
 }
 
-// turn indexes one batch, and arranges for the next turn. used measures what it costs. For a tenant in debt it indexes nothing, but
-// the index still loses what the log has lost.
+// turn indexes one batch and schedules the next time slice. used measures its cost. For a tenant in debt it indexes
+// nothing, but still removes from the index what was removed from the log.
 func (s *Shard) turn(f *feed, used func() time.Duration, inDebt bool) {
 	k := s.keeper
 	if !s.busy.TryLock() {
@@ -140,7 +141,7 @@ func collecting(linger time.Duration, docs int, cost time.Duration, cores float6
 	return pause
 }
 
-// advance brings the index in line with its log, and then one batch further. more says that there is more to index
+// advance reconciles the index with its log, and then indexes one batch. more reports whether there is more to index
 // now.
 func (s *Shard) advance(set *chunk.Set, p Partition, f *feed) (more bool, err error) {
 	f.docs, f.bytes, f.early = 0, 0, false
@@ -153,7 +154,7 @@ func (s *Shard) advance(set *chunk.Set, p Partition, f *feed) (more bool, err er
 		return false, err
 	}
 	visible := p.Replica.Offsets().Visible(partition.ReadCommitted)
-	if !s.Partition().Active { // after the offsets: a turn must not index what arrived after the shard lost its role
+	if !s.Partition().Active { // after the offsets, so that nothing is indexed that arrived after the shard lost its role
 		return false, nil
 	}
 	r, live := s.besideCopy(chunk.Range{From: set.Next(), End: visible}), true
@@ -229,11 +230,10 @@ func (s *Shard) await(p Partition, seen int64) {
 	defer s.reads.leave()
 	if !p.Replica.WakeAbove(seen, alarm{s}) && p.Replica.Offsets().HighWatermark > seen {
 		s.call()
-	} // without a role the replica wakes nobody: see Keeper.watch
+	} // a replica without a role wakes no waiters: see Keeper.watch
 }
 
-// makeRoom sees to it that what is not on disk stays within its bound: the partition whose turn it is writes its own
-// part first.
+// makeRoom keeps the unflushed data within its limit. The partition that has the time slice flushes its own data first.
 func (s *Shard) makeRoom(set *chunk.Set) error {
 	k := s.keeper
 	if k.memory.Load() <= min(k.settings().MemoryBytes, k.limits.unpersistedBytes) {
@@ -267,8 +267,8 @@ func (s *Shard) note(err error) {
 	}
 }
 
-// leaveOut counts and logs records that are not in the index. A producer can cause that at will, so the log has at most
-// one line in leaveOutLog. Only the goroutine that gives turns calls it.
+// leaveOut counts and logs records that are not indexed. A producer can cause that at will, so it logs at most one line
+// per leaveOutLog. Only the scheduling goroutine calls it.
 func (s *Shard) leaveOut(reason string, offset int64, records int, err error) {
 	k := s.keeper
 	k.metrics.skipped.WithLabelValues(reason).Add(float64(records))

@@ -46,8 +46,8 @@ func (k *Keeper) watch() {
 	}
 }
 
-// lags says that a shard needs a turn that nobody may have called for: neither a replica without a role does, nor one
-// that was cut.
+// lags reports whether a shard needs a time slice that may not have been requested. Neither a replica without a role
+// nor a truncated one requests it.
 func (s *Shard) lags(set *chunk.Set) bool {
 	if !s.reads.enter() {
 		return false
@@ -121,8 +121,8 @@ func (s *Shard) untidy(set *chunk.Set) bool {
 		p.Active && len(set.Stale()) > 0
 }
 
-// tidy follows the log's start and its compaction, seals what is complete if it may, and begins to build again what is
-// stale.
+// tidy applies changes of the log start offset and compaction, seals complete chunks if allowed, and starts rebuilding
+// stale ones.
 func (s *Shard) tidy(set *chunk.Set, maySeal bool) error {
 	if !s.reads.enter() {
 		return nil
@@ -162,7 +162,7 @@ func (s *Shard) tidy(set *chunk.Set, maySeal bool) error {
 	return set.Rebuild(s.life, stale[0])
 }
 
-// scrub reads what is sealed again and again, slowly.
+// scrub slowly and continuously rereads the sealed chunks.
 func (k *Keeper) scrub(ctx context.Context) {
 	for ctx.Err() == nil {
 		for _, s := range k.Shards() {

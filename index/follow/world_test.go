@@ -56,7 +56,7 @@ type world struct {
 	small    bool    // chunks of some dozen documents, and upkeep without delay
 	inactive bool
 	alone    bool                   // no upkeep
-	atStep   func(dir, step string) // nil: nobody stops there; see chunk.Options.AtStep
+	atStep   func(dir, step string) // optional hook; see chunk.Options.AtStep
 
 	link   func(Peer) Peer // what lies between this node and its peer
 	budget *budget.Node

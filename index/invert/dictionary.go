@@ -220,7 +220,7 @@ func widthOf(numbers []uint32, least uint32) int {
 	return bits.Len32(all)
 }
 
-// isHex says that a term consists of whole bytes as hex digits.
+// isHex reports whether a term consists of whole bytes as hex digits.
 func isHex(term []byte) bool {
 	for _, c := range term {
 		if !hexDigits[c] { // a table, because a comparison could not be predicted

@@ -109,7 +109,7 @@ func (f *file) finish(ids []uint64) error {
 	return f.flush(0)
 }
 
-// values is what a field has for each document.
+// values holds a field's data for each document.
 type values struct {
 	lengths []uint32
 	starts  []uint32 // and where the last end; only where a document has several

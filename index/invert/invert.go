@@ -11,7 +11,8 @@ import (
 	"github.com/chronik-stream/chronik/index/inverted"
 )
 
-// Field is what the fields of a document have to be, each of another name. It is analysed.
+// Field is the interface that a document's fields must implement. They must have distinct names, and are already
+// analyzed.
 type Field interface {
 	index.Field
 
@@ -19,7 +20,7 @@ type Field interface {
 	// values here, of which only the first of equal ones counts.
 	Terms() []string
 
-	// Places says where each of Terms stands. It is nil unless the options include term vectors.
+	// Places returns the position of each of Terms. It is nil unless the options include term vectors.
 	Places() []index.TokenLocation
 }
 

@@ -83,10 +83,10 @@ type mergePart struct {
 	field  *inverted.Field // nil: it has none of that name
 	terms  *inverted.Terms
 	head   uint64   // of terms.Term
-	places []uint32 // new ones of the terms, from 1; 0: nobody has it any more
+	places []uint32 // new term numbers, from 1; 0: no document has the term anymore
 }
 
-// skip leaves out dropped documents, and says whether there are others.
+// skip skips dropped documents, and reports whether any documents are left.
 func (p *mergePart) skip() bool {
 	for ; p.next < p.Docs(); p.next++ {
 		if p.dropped == nil || !p.dropped.Contains(p.next) {

@@ -86,11 +86,11 @@ func (Plugin) MergeUsing(segments []segment.Segment, drops []*roaring.Bitmap, pa
 		return nil, 0, err
 	}
 	defer func() {
-		if closing := f.Close(); err == nil { // Bleve compares errors, so what is one stays as it is
+		if closing := f.Close(); err == nil { // Bleve compares errors, so they are not wrapped
 			err = closing
 		}
 		if err != nil {
-			_ = os.Remove(path) // the error says more
+			_ = os.Remove(path) // the earlier error is more useful
 		}
 	}()
 	numbers, size, err = Merge(insides, drops, f, closed)

@@ -106,7 +106,7 @@ func (c *Column) invert(p *postings) {
 	}
 	c.sortTerms(p.order, p.spare, 0)
 	at := uint32(0)
-	for _, s := range p.order { // last is not needed any more: it becomes where the next entry goes
+	for _, s := range p.order { // last is no longer needed, and is reused as the next entry's position
 		c.terms[s.id].last = at
 		at += c.terms[s.id].docs
 	}

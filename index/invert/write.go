@@ -41,7 +41,7 @@ func (b *builder) writeColumn(c *Column, docs int) {
 			}
 		}
 		b.dictionary.add(c.textOf(t), l)
-		t.last = uint32(place) + 1 // of no other use any more
+		t.last = uint32(place) + 1 // the field is reused, since its old value is no longer needed
 	}
 	c.collect(&b.values, flags, docs)
 	b.file.addField(c.name, flags, b.dictionary.start, &b.dictionary, &b.values)

@@ -150,7 +150,7 @@ func (c *Column) Between(ordinal uint64, lo, hi []byte) (from, end uint64, err e
 	return p.before + from + 1, p.before + max(from, end) + 1, cmp.Or(fromErr, endErr)
 }
 
-// NoOrdinal stands for a document of which Ordinal says that it has no single value.
+// NoOrdinal marks a document for which Ordinal reports no single value.
 const NoOrdinal = math.MaxUint32
 
 // OrdinalsOf is Ordinal for ascending documents. Ordinals must be below NoOrdinal.

@@ -29,7 +29,7 @@ func (m *Memory) Persist(path string) error {
 		err = f.Sync()
 	}
 	if err = errors.Join(err, f.Close()); err != nil {
-		_ = os.Remove(path) // the error above says more
+		_ = os.Remove(path) // the error above is more useful
 	}
 	return err
 }
@@ -40,7 +40,7 @@ func (m *Memory) Close() error  { return nil }
 func (m *Memory) AddRef()       {}
 func (m *Memory) DecRef() error { return nil }
 
-// File is a segment on disk, as Bleve wants it. It is unmapped when nobody refers to it.
+// File is an on-disk segment that implements Bleve's interface. It is unmapped when its last reference is released.
 type File struct {
 	view
 	path   string
@@ -54,7 +54,7 @@ func OpenFile(path string) (*File, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer f.Close() // what is mapped stays
+	defer f.Close() // the mapping stays valid
 	mapped, err := mmap.Map(f, mmap.RDONLY, 0)
 	if err != nil {
 		return nil, err

@@ -15,7 +15,7 @@ func ID(number int64) string {
 	return string(id[8-n:])
 }
 
-// ParseID is the inverse of ID; ok says that id is one.
+// ParseID is the inverse of ID. ok reports whether id is valid.
 func ParseID(id []byte) (number int64, ok bool) {
 	if len(id) == 0 || len(id) > 1+8 || int(id[0]) != len(id)-1 {
 		return 0, false

@@ -35,10 +35,10 @@ type keptField struct {
 	place  *lru.Element // in Budget.used; nil without numbers
 }
 
-// free gives back what is held for a field of a segment that goes.
+// free releases the memory held for a field of a segment that is being closed.
 func (f *keptField) free() {
 	if f.budget == nil {
-		return // nobody has asked
+		return // it was never used
 	}
 	f.budget.mu.Lock()
 	defer f.budget.mu.Unlock()
@@ -58,11 +58,11 @@ func (f *keptField) drop() {
 const (
 	// inARow is how many values are read in the time that one takes which is looked for.
 	inARow = 16
-	// fewDocs are read at once, whoever asks.
+	// fewDocs is the number of documents up to which all values are always read at once.
 	fewDocs = 4000
 )
 
-// worth says that reading all values of a field costs no more than to look for so many.
+// worth reports whether reading all values of a field costs no more than the given number of lookups.
 func worth(reads, docs uint64) bool { return inARow*reads >= docs || docs <= fewDocs }
 
 // Numbers gives those of a field, for a search that is about to read them of so many documents. It is nil where they are not worth
@@ -108,7 +108,7 @@ func (b *Budget) column(f *Field, reads uint64, kept bool, parse reader) (*colum
 	return c, err
 }
 
-// ask is what is there of a field. due says that nothing is, and that all of it should be read now.
+// ask returns a field's cached column. due means that there is none, and that the whole field should be read now.
 func (b *Budget) ask(f *keptField, reads, docs uint64) (c *column, due bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -36,7 +36,7 @@ type List struct {
 	places   source
 }
 
-// head says what a block consists of.
+// head describes the contents of a block.
 type head struct {
 	last     int64  // document; unknown if the list has one block
 	count    uint64 // of documents
@@ -186,7 +186,7 @@ func (l *List) Skip(target uint32) error {
 	return nil
 }
 
-// Bound says what is known of the documents of a block without reading them. Neither value is below 1.
+// Bound describes the documents of a block without reading them. Both values are at least 1.
 type Bound struct {
 	Freq   uint32 // none has the term more often
 	Length uint32 // none has fewer terms in the field, if that is a text

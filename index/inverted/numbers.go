@@ -84,7 +84,7 @@ func (n *Numbers) Next(doc uint64, low, high int64) (found uint64, ok bool) {
 	return 0, false
 }
 
-// AtMost is no less than how many documents have a number from low to high.
+// AtMost returns an upper bound for the number of documents with a value from low to high.
 func (n *Numbers) AtMost(low, high int64) (docs uint64) {
 	for i := range n.parts {
 		for _, s := range n.parts[i].spans {
@@ -99,7 +99,7 @@ func (n *Numbers) AtMost(low, high int64) (docs uint64) {
 // column is the numbers of one segment.
 type column struct {
 	least  int64
-	narrow []uint32 // what each value is above the least one; none: there is no value
+	narrow []uint32 // each value's distance from the minimum; none: there is no value
 	wide   []int64  // the values themselves, where narrow has no room; noNumber: there is none
 	spans  []span   // of every spanDocs documents
 }

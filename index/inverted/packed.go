@@ -15,7 +15,7 @@ type Packed struct{ heads, bits []byte }
 const (
 	packedBlock = 512
 	packedHead  = 16
-	behind      = 8 // bytes that may be read behind what is packed
+	behind      = 8 // bytes that may be read past the packed data
 
 	maxPacked = 1 << 40
 )
@@ -37,7 +37,7 @@ func readPacked(data []byte, count uint64) (p Packed, err error) {
 	return p, nil
 }
 
-// At is the number at a place, which is below the count that readPacked was told.
+// At returns the number at a position, which must be below the count passed to readPacked.
 func (p *Packed) At(place uint64) uint64 {
 	head := p.heads[place/packedBlock*packedHead:][:packedHead]
 	where := binary.LittleEndian.Uint64(head[8:])

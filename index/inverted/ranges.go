@@ -100,8 +100,8 @@ func (s *Snapshot) Range(field string, lo, end []byte) (*Range, error) {
 	return r, nil
 }
 
-// Count counts all documents of the range by the dictionary, and stops once they are more than most. It returns 0 if the
-// dictionary cannot tell, because a document is deleted or has several values.
+// Count counts the documents in the range from the dictionary, and stops once there are more than most. It returns 0 if
+// the dictionary is not enough, because a document is deleted or has several values.
 func (r *Range) Count(most int64) (docs int64, err error) {
 	if slices.ContainsFunc(r.all, func(p rangePart) bool { return p.deleted != nil || p.field.Flags&HasMany != 0 }) {
 		return 0, nil

@@ -11,8 +11,9 @@ import (
 const (
 	// Version is that of the format, as Bleve and a chunk's manifest name it.
 	Version = 1
-	// FooterVersion is what new segments have in their footer. Release 0.2 wrote Version there. It cannot read Spliced
-	// dictionaries, Bounded lists, Prefixed fields or bitmaps, so it rejects a new segment and indexes its records again.
+	// FooterVersion is the version in the footer of new segments. Release 0.2 wrote Version there. It cannot read
+	// Spliced dictionaries, Bounded lists, Prefixed fields or bitmaps, so it rejects a new segment and reindexes its
+	// records.
 	FooterVersion = 2
 	// MaxDocs is how many documents a segment may have.
 	MaxDocs = 1<<31 - 1
@@ -25,7 +26,7 @@ const (
 	blockEntry = 4
 )
 
-// Flags say what a segment has of a field.
+// Flags specify which data a segment stores for a field.
 type Flags uint8
 
 const (
@@ -39,7 +40,7 @@ const (
 	Prefixed                     // in the directory only: it is another field with a prefix before each term
 )
 
-// In a Spliced dictionary, these bits of a long term's code say how it is stored.
+// In a Spliced dictionary, these bits of a long term's code specify how it is stored.
 const (
 	SplicedTail = 1 << iota
 	SplicedHex
@@ -59,7 +60,7 @@ type Segment struct {
 	loading *loading // nil unless it is one search's view of a Sparse
 }
 
-// Field is what a segment has of a field.
+// Field is a segment's data for one field.
 type Field struct {
 	Name  string
 	Flags Flags

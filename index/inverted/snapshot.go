@@ -26,7 +26,8 @@ type part struct {
 // NewSnapshot is one without segments.
 func NewSnapshot() *Snapshot { return &Snapshot{whole: true} }
 
-// Of is what r reads. Segments of Bleve's own format are an ErrFormat: only Bleve reads them.
+// Of returns the snapshot that r reads. Segments in Bleve's own format cause ErrFormat, because only Bleve can read
+// them.
 func Of(r index.IndexReader) (*Snapshot, error) {
 	if sparse, ok := r.(*sparseReader); ok {
 		return sparse.snapshot()
@@ -61,7 +62,7 @@ func (s *Snapshot) Add(segment *Segment, deleted *roaring.Bitmap) error {
 	return nil
 }
 
-// Whole says that nothing is deleted: the documents are those below Docs.
+// Whole reports whether no document is deleted, so that all numbers below Docs are documents.
 func (s *Snapshot) Whole() bool { return s.whole }
 
 // Segments is how many there are. A chunk that is sealed has one.
@@ -243,7 +244,7 @@ func (p *Postings) Freq(at int) uint32 {
 	return p.lists[0].Freq(at)
 }
 
-// Length is how many terms a document of the block has in the field, 0 if that is no text.
+// Length returns how many terms a document of the block has in the field, or 0 if it is not a text field.
 func (p *Postings) Length(at int) uint32 {
 	l := &p.lists[0]
 	return l.field.Length(p.Docs[at] - l.part.first)
@@ -284,8 +285,8 @@ func (p *Postings) Skip(target uint64) error {
 // Bound returns that of the block.
 func (p *Postings) Bound() Bound { return boundOf(p.lists[0].width, p.lists[0].shortest) }
 
-// SkipWhile has Next leave out blocks for which unwanted is true, though perhaps not all, and returns how many
-// documents they have. The block at hand cannot be read any more.
+// SkipWhile makes Next skip blocks for which unwanted is true, though perhaps not all of them, and returns how many
+// documents they have. The current block can no longer be read.
 func (p *Postings) SkipWhile(unwanted func(Bound) bool) (docs uint64, err error) {
 	for len(p.lists) > 0 && p.lists[0].part.deleted == nil {
 		n, err := p.lists[0].skipWhile(unwanted)

@@ -6,12 +6,13 @@ import (
 	"math/bits"
 )
 
-// ErrFormat says that a segment is not as this package knows them: another version, or damage.
+// ErrFormat means that a segment has an unknown format: it is from another version, or corrupt.
 var ErrFormat = errors.New("the segment has a format that is not known")
 
-// source reads numbers one after the other. Past the end, or where none is, it turns bad, and gives zeros from then on.
+// source reads numbers sequentially. After the end or an invalid number it is marked bad, and returns zeros from then
+// on.
 type source struct {
-	data []byte // what is left
+	data []byte // the unread bytes
 	bad  bool
 }
 

@@ -11,7 +11,7 @@ import (
 // file with holes, and each read is preceded by a call of need that fills them. A hole reads as zeros, so a missing call
 // gives wrong results. Reads may pass the end of what they need, but ignore those bytes.
 
-// Outline is what a Sparse has from the start.
+// Outline is the data that a Sparse has from the start.
 type Outline struct {
 	Tail    []byte              `json:"tail"`              // of the segment: ids, directory and footer
 	Deleted []byte              `json:"deleted,omitempty"` // a Roaring bitmap of documents

@@ -16,7 +16,7 @@ type Terms struct {
 
 	field   *Field
 	quiet   bool   // Term is not needed
-	in      source // what is left of the block
+	in      source // the rest of the block
 	left    uint64 // terms of the block that follow
 	written []byte // Term as the dictionary has it
 	text    []byte // Term, where that is another
@@ -43,7 +43,8 @@ func (f *Field) Stored() *Terms {
 	return t
 }
 
-// From is All from the first term on that is not below one; ok says that there is any. t stands on it.
+// From is like All, but starts at the first term that is not below term, and positions t on it. ok reports whether
+// there is one.
 func (f *Field) From(term []byte) (t *Terms, ok bool, err error) {
 	t = f.All()
 	low, high := 0, int(f.blockCount())
@@ -202,7 +203,7 @@ func (t *Terms) Documents() List {
 	return l
 }
 
-// Find gives the documents that have a term; ok says that there are any.
+// Find returns the documents that have a term. ok reports whether there are any.
 func (f *Field) Find(term []byte) (l List, ok bool, err error) {
 	t, ok, err := f.From(term)
 	if !ok || !bytes.Equal(t.Term, term) {

@@ -24,7 +24,7 @@ func (t *Terms) skip(n uint64) {
 // skipShort does what pair and read do, for up to n terms whose lengths take a byte each, and returns how many it read.
 // It has no branch on whether a term is spliced, which could not be predicted.
 func (t *Terms) skipShort(n uint64) (done uint64) {
-	const longest = 128 + 2*piece // what is shared, a middle and a tail
+	const longest = 128 + 2*piece // the shared prefix, a middle and a tail
 	data, size := t.in.data, uint64(len(t.written))
 	if size > longest || t.field.Flags&Spliced == 0 {
 		return 0

@@ -10,7 +10,7 @@ import (
 	segment "github.com/blevesearch/scorch_segment_api/v2"
 )
 
-// IDField is what Bleve calls the ids of documents.
+// IDField is Bleve's name for the document ID field.
 const IDField = "_id"
 
 // view is a segment as Bleve reads it: one document at a time, for what no Snapshot is needed for.
@@ -19,7 +19,7 @@ type view struct {
 	*Segment
 }
 
-// noBytes is what Bleve is told of bytes read and written: nobody asks it for them.
+// noBytes stubs out Bleve's counters of bytes read and written, which are never used.
 type noBytes struct{}
 
 func (noBytes) BytesRead() uint64     { return 0 }
@@ -74,7 +74,7 @@ func (v view) Dictionary(field string) (segment.TermDictionary, error) {
 	return dictionary{&v.plain}, nil
 }
 
-// visited is what VisitDocValues has open from call to call.
+// visited holds the state that VisitDocValues keeps open between calls.
 type visited struct {
 	noBytes
 	of      *Segment
@@ -199,7 +199,7 @@ func (d idDictionary) AutomatonIterator(a segment.Automaton, from, end []byte) s
 	}, next: func() error { doc++; return nil }}
 }
 
-// postings is the documents of a term but for some.
+// postings lists the documents of a term, minus those in except.
 type postings struct {
 	noBytes
 	list   List
@@ -267,7 +267,7 @@ func (i *postingsIterator) Number() uint64    { return uint64(i.docs[i.at]) }
 func (i *postingsIterator) Frequency() uint64 { return uint64(i.list.Freq(i.at)) }
 func (i *postingsIterator) Size() int         { return 0 }
 
-// Norm is the length of the field as Bleve has it, 0 if the field is no text.
+// Norm returns the field's length in Bleve's form, or 0 if it is not a text field.
 func (i *postingsIterator) Norm() float64 {
 	length := i.list.field.Length(i.docs[i.at])
 	if length == 0 {

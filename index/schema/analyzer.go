@@ -50,7 +50,7 @@ const earlierSuffix = "@5"
 // Analyzers lists the analyzers that a text may have.
 func Analyzers() []string { return slices.Clone(analyzerNames) }
 
-// IsAnalyzer says whether name is one of Analyzers.
+// IsAnalyzer reports whether name is one of Analyzers.
 func IsAnalyzer(name string) bool { return slices.Contains(analyzerNames, name) }
 
 // analyzers keeps one of each, built when first asked for, Bleve's originals among them. All are safe for goroutines.

@@ -113,7 +113,7 @@ func (a *assembly) sharedTexts(values []value) (texts [][]byte) {
 	return texts
 }
 
-// addFieldSets makes the field that says which others there are.
+// addFieldSets builds the field that lists a document's other fields.
 func (a *assembly) addFieldSets(b *Builder) {
 	sets := len(a.terms)
 	if a.terms = b.appendFieldSets(a.terms); len(a.terms) > sets {

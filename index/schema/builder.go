@@ -21,14 +21,14 @@ const NoTimestamp = -1
 // 100 MiB while it is indexed.
 const maxValues = 1 << 19
 
-// Record is what is indexed of a record.
+// Record holds the parts of a record that are indexed.
 type Record struct {
 	Offset    int64
 	Timestamp int64  // ms since 1970, or NoTimestamp
 	Key       []byte // nil is null, here and in Value
 	Value     []byte
 	Headers   []Header
-	// Undecoded says why a key or value that names a schema is still as it was produced. It is not indexed.
+	// Undecoded explains why a key or value that names a schema was not decoded. Such data is not indexed.
 	Undecoded string
 }
 
@@ -40,7 +40,7 @@ type Reason uint8
 
 const (
 	WrongType     Reason = iota // it does not fit the kind of its field
-	TooLong                     // no value any more: releases before cut no keywords
+	TooLong                     // no longer used: earlier releases did not truncate keywords
 	TooManyValues               // of one field
 	TooManyFields               // search.max.fields are learned; searches read the value from the record
 	BadName                     // of a header or a path; searches read the value from the record if they can name it
@@ -59,8 +59,8 @@ func (r Reason) String() string { return reasonNames[r] }
 // Skipped counts, by Reason, the values of one record that are not in its document.
 type Skipped [reasons]int
 
-// Builder turns records into documents. It learns fields under search.dynamic and search.headers, and then
-// knows them for all records to come. One goroutine uses it; the documents are free of it.
+// Builder converts records to documents. It learns fields under search.dynamic and search.headers, and remembers them
+// for later records. It is not safe for concurrent use. The documents do not reference it.
 type Builder struct {
 	mapping   *Mapping
 	plans     []plan
@@ -81,7 +81,7 @@ type Builder struct {
 
 	whole bool // nothing is cut: the values are to be shown, and not indexed
 
-	memory *budget.Meter // counts what is collected; after its error nothing more is
+	memory *budget.Meter // accounts for collected data; collection stops after its error
 
 	// One record's state, used again for the next.
 	buf       []byte  // what values point into
@@ -118,7 +118,7 @@ type plan struct {
 
 	start, placed int  // of its values in the document at hand (assemble)
 	firstValue    int  // of the record at hand, if it has any
-	ignored       bool // the document at hand says already that a value is left out
+	ignored       bool // the current document already records that a value was omitted
 }
 
 // value is buf[start:end] as a value of a plan. Prefixes of its term follow behind end.
@@ -180,7 +180,7 @@ func (b *Builder) addMapped(f Field) {
 		b.objects = append(b.objects, at)
 	case f.View == keywordView:
 		b.root.add(f.Path, at)
-		b.root.add(f.Path+keywordSuffix, at) // a chunk that did not learn this path cannot tell the two apart
+		b.root.add(f.Path+keywordSuffix, at) // a chunk that did not learn this path cannot distinguish the two
 	default:
 		if b.root.add(f.Path, at); f == eventTime {
 			b.event = at
@@ -225,7 +225,7 @@ func (b *Builder) EventTime() (ms int64, ok bool) {
 	return b.eventTime, b.event != none && b.count[b.event] > 0
 }
 
-// Build makes the document of r, which keeps nothing of it, and says what of r is missing there.
+// Build returns the document for r, which does not reference r, and reports what it omitted.
 func (b *Builder) Build(r *Record) (*document.Document, Skipped) {
 	b.collect(r)
 	return b.assemble(r.Offset), b.skipped
@@ -330,8 +330,8 @@ func (b *Builder) addValue(v []byte) {
 	}
 }
 
-// addRange takes what was appended to buf from start on as a value. maxValues bounds those of mapped fields, which
-// say so in IgnoredField. Only the size of the record and b.memory bound the others.
+// addRange adds the bytes appended to buf since start as a value. maxValues bounds the values of mapped fields, and
+// IgnoredField records an overflow. Other values are bounded only by the record's size and b.memory.
 func (b *Builder) addRange(plan, start int) (added bool) {
 	p := &b.plans[plan]
 	if b.count[plan] == maxValues && plan != b.value && p.set != "" {
@@ -367,7 +367,7 @@ func (b *Builder) keeps(p *plan, text []byte) bool {
 	return true
 }
 
-// ignore notes that a value of a field is not in the document, and has the document say so.
+// ignore counts a field's value as omitted, and records that in the document.
 func (b *Builder) ignore(plan int, why Reason) {
 	b.skipped[why]++
 	if p := &b.plans[plan]; !p.ignored {

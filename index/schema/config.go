@@ -21,7 +21,7 @@ const (
 	KeyStart     = "search.start"
 )
 
-// Format says how a record's value is read.
+// Format specifies how a record's value is parsed.
 type Format string
 
 const (
@@ -31,7 +31,7 @@ const (
 	FormatNone Format = "none" // not at all: key, headers and metadata only
 )
 
-// Start says where indexing begins when a topic that has records becomes searchable.
+// Start specifies where indexing begins when a topic that has records becomes searchable.
 type Start string
 
 const (
@@ -45,13 +45,13 @@ const (
 	maxLinger    = 10 * time.Second
 )
 
-// Config is what a topic's search configs say.
+// Config holds a topic's parsed search configs.
 type Config struct {
 	Fields    []Field // sorted by path, each path once
 	Format    Format
 	Headers   bool
 	Key       bool
-	Dynamic   bool // every field of a JSON value is indexed, as search.fields says with a '*'
+	Dynamic   bool // every field of a JSON value is indexed, as set by '*' in search.fields
 	MaxFields int  // that Dynamic and Headers may add together, per chunk; searches read others from the records
 	Linger    time.Duration
 	Start     Start

@@ -119,8 +119,8 @@ func (f *Field) setOption(option string) error {
 	return nil
 }
 
-// checkPath says why path cannot name a field. What the notation needs for itself is excluded, and '#',
-// which separates the names of second fields.
+// checkPath returns an error if path cannot name a field. It excludes the characters that the config syntax uses, and
+// '#', which separates the names of secondary fields.
 func checkPath(path string) error {
 	switch {
 	case len(path) == 0 || len(path) > maxPath || !utf8.ValidString(path):

@@ -5,7 +5,7 @@ import (
 	index "github.com/blevesearch/bleve_index_api"
 )
 
-// FieldCount is what scores need to know of a field in many documents.
+// FieldCount holds a field's statistics over many documents, for scoring.
 type FieldCount struct {
 	Docs  int64 `json:"docs"`  // that have it
 	Terms int64 `json:"terms"` // in all of them together
@@ -22,5 +22,5 @@ func Count(doc *document.Document, counts map[string]FieldCount) {
 	})
 }
 
-// isCounted is false for a field that only says something about other fields.
+// isCounted is false for a field that only describes other fields.
 func isCounted(o index.FieldIndexingOptions) bool { return !o.SkipFreqNorm() || o.IncludeDocValues() }

@@ -1,7 +1,7 @@
 package schema
 
-// The second field of a Ranged one holds, of each term, its first digits at two or three levels. The digit in
-// front says how many follow, so that the prefixes of one level stand side by side in the dictionary:
+// The secondary field of a Ranged field holds the leading digits of each term, at two or three levels. The first digit
+// gives the number of digits that follow, so that the prefixes of one level are adjacent in the dictionary:
 //
 //	latency_ms     800000000000012c                             300 ms
 //	latency_ms#r   e80000000000001  c800000000000  a8000000000  buckets of 256, 65,536 and 16.8M
@@ -37,13 +37,13 @@ func (f Field) digits() int {
 	return wideDigits
 }
 
-// Interval is the terms t with Lo <= t < End. An empty End is no bound.
+// Interval is the set of terms t with Lo <= t < End. An empty End means no upper bound.
 type Interval struct{ Lo, End string }
 
-// Empty says that no term lies in i.
+// Empty reports whether no term lies in i.
 func (i Interval) Empty() bool { return i.End != "" && i.Lo >= i.End }
 
-// Contains says whether term lies in i.
+// Contains reports whether term lies in i.
 func (i Interval) Contains(term []byte) bool {
 	return string(term) >= i.Lo && (i.End == "" || string(term) < i.End)
 }
@@ -51,10 +51,9 @@ func (i Interval) Contains(term []byte) bool {
 // Span is the terms from First to Last of RangeName, both included. All of them have the same length.
 type Span struct{ First, Last string }
 
-// Cover says which documents of a Ranged field have a term in an interval: those with any term of Whole in
-// RangeName, and of those with a term of Edges there, the ones that have a doc value in the interval. Edges are at
-// most two. Between First and Last only the dictionary knows which terms exist; a range without a bound spans
-// many that do not.
+// Cover describes the documents of a Ranged field that have a term in an interval: those with any term of Whole in
+// RangeName, plus those with a term of Edges there and a doc value in the interval. There are at most two Edges. Only
+// the dictionary knows which terms exist between First and Last; an unbounded range spans many that do not.
 type Cover struct {
 	Whole []Span
 	Edges []string

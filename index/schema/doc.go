@@ -5,7 +5,8 @@
 //     What a record holds is read from the record again (Source, Texts).
 //   - A mapped field has one Kind. A value that does not fit it is left out of the document and counted (Skipped); it
 //     never fails the record. Any other JSON path is a Dynamic field, whose terms do not depend on other records.
-//   - What a chunk does not index of a Dynamic field or a header, its records have, and Mapping.Coverage says so.
+//   - Values of a Dynamic field or a header that a chunk does not index are still in its records, and Mapping.Coverage
+//     reports that.
 //   - Terms of numbers, dates and addresses have a fixed width and sort like what they stand for. Where a
 //     field is Ranged, its RangeName holds the leading digits of each term as terms of their own (Cover).
 //   - Every term of a field with doc values is valid UTF-8: Bleve separates doc values by the byte 0xff.

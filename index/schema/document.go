@@ -11,8 +11,8 @@ import (
 	"github.com/chronik-stream/chronik/index/invert"
 )
 
-// Options say what an index has of a field. Values can be had by document, too; texts have lengths, for scores. What says something of
-// other fields has neither, and does not count as a field (Count).
+// These options specify what an index stores for a field. Values can also be read by document, and texts have lengths
+// for scoring. A field that describes other fields has neither, and is not counted (Count).
 const (
 	sharedOptions = index.IndexField | index.SkipFreqNorm
 	valueOptions  = index.IndexField | index.DocValues

@@ -6,8 +6,8 @@ import (
 	"unsafe"
 )
 
-// A Dynamic field has no type of its own. Each term says what its value is, so a value is indexed the same way whatever
-// other records hold, and the terms of one type are adjacent and in order:
+// A Dynamic field has no type of its own. Each term encodes its value's type, so a value is indexed the same way
+// regardless of other records, and the terms of one type are adjacent and in order:
 //
 //	200                      c069                    a number, see number.appendTerm
 //	"200"                    qc069 200               a string that is a number: that number, and the string
@@ -24,7 +24,7 @@ const (
 	booleanTag = 'y'
 )
 
-// View tells apart the fields that share a Path. The zero value is a field whose name in the index is its Path.
+// View distinguishes the fields that share a Path. The zero value is a field whose name in the index is its Path.
 type View uint8
 
 const (

@@ -16,8 +16,8 @@ const (
 	timestampDigits = 12 // enough until the year 10889
 	ipDigits        = 32
 
-	// MaxKeyword is the length in bytes up to which a keyword, key or header is indexed as it is. A longer one is cut there and
-	// told apart by a hash (KeyTerm).
+	// MaxKeyword is the maximum length in bytes of a keyword, key or header that is indexed unchanged. A longer one is
+	// truncated and distinguished by a hash (KeyTerm).
 	MaxKeyword = 1024
 
 	maxTimestamp = 1<<(4*timestampDigits) - 1
@@ -56,9 +56,9 @@ func KeyText(value []byte) string {
 	return "0x" + hex.EncodeToString(value)
 }
 
-// KeyTerm is the term of a keyword, key or header value: its KeyText, but what is longer than MaxKeyword is cut there,
-// at a character, and carries 16 bytes of the value's SHA-256. So values have equal terms only if they are equal,
-// or if one is text that spells the other's digits or term.
+// KeyTerm returns the term of a keyword, key or header value. That is its KeyText, except that a text longer than
+// MaxKeyword is truncated at a character boundary and gets 16 bytes of the value's SHA-256. Values therefore have equal
+// terms only if they are equal, or if one is a text that spells out the other's digits or term.
 func KeyTerm(value []byte) string {
 	text := KeyText(value)
 	if len(text) <= MaxKeyword || isCutTerm(text) {
@@ -77,15 +77,15 @@ func hashSuffix(value []byte) string {
 	return cutMark + hex.EncodeToString(sum[:hashDigits/2])
 }
 
-// isCutTerm tells whether text is the term of a longer value, as an aggregation shows it. Who searches for that means the
-// longer value.
+// isCutTerm reports whether text is the truncated term of a longer value, as an aggregation shows it. A search for such
+// a term means the longer value.
 func isCutTerm(text string) bool {
 	cut := len(text) - len(cutMark) - hashDigits
 	return cut > MaxKeyword-utf8.UTFMax && cut <= MaxKeyword &&
 		strings.HasPrefix(text[cut:], cutMark) && strings.Trim(text[cut+len(cutMark):], lowerHex) == ""
 }
 
-// The inverses; ok says that term is one of its kind.
+// These functions decode terms. ok reports whether term is of the expected kind.
 
 func ParseLong(term []byte) (v int64, ok bool) {
 	u, ok := parseHex(term, wideDigits)

@@ -13,8 +13,8 @@ type Extractor struct {
 	counted int64 // bytes of the record read last; see Within
 }
 
-// NewExtractor makes an Extractor of the fields of m with those names. Names that are no field are ignored:
-// records have no such values.
+// NewExtractor returns an Extractor for the named fields of m. Names that are not fields are ignored, since records
+// have no such values.
 func (m *Mapping) NewExtractor(paths ...string) *Extractor {
 	named := map[string]Field{}
 	var fields []Field
@@ -76,8 +76,8 @@ func (x *Extractor) Read(r *Record) {
 	x.counted = memory.Used() - before
 }
 
-// Each calls take for the values of f in the order of the record. Of a Text, text is what is analyzed and term is the
-// same. Of a Dynamic field, text is the value as written. Of other kinds, both are the term.
+// Each calls take for the values of f in record order. For a Text, text and term are both the text to analyze. For a
+// Dynamic field, text is the value as written. For other kinds, both are the term.
 func (x *Extractor) Each(f Field, take func(text, term string)) {
 	b, collected := x.builder, f.extracted()
 	for _, v := range b.values {
@@ -102,8 +102,8 @@ func (x *Extractor) Each(f Field, take func(text, term string)) {
 	}
 }
 
-// Texts gives the values of the field path in the order of the record: of a Text what is analysed, one by one;
-// of the other kinds their terms.
+// Texts returns the values of the field path in record order: the texts to analyze for a Text, and the terms for other
+// kinds.
 func (x *Extractor) Texts(path string) (texts []string) {
 	if f, ok := x.named[path]; ok {
 		x.Each(f, func(text, _ string) { texts = append(texts, text) })

@@ -7,8 +7,8 @@ import (
 	"github.com/blevesearch/bleve/v2/analysis"
 )
 
-// foldCase is term in one case, so that words that differ in nothing else are one: STRASSE is straße, ΟΔΟΣ is οδός but for the
-// accent. In Turkish I is the capital of ı, and İ that of i. It may overwrite term.
+// foldCase folds the case of term, so that words that differ only in case are equal: STRASSE matches straße, and ΟΔΟΣ
+// matches οδός apart from the accent. In Turkish, I is the capital of ı, and İ that of i. It may overwrite term.
 func foldCase(term []byte, turkish bool) []byte {
 	at := 0
 	for at < len(term) && term[at] < utf8.RuneSelf && !(turkish && term[at] == 'I') {

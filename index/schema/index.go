@@ -9,9 +9,8 @@ import (
 	keyword "github.com/blevesearch/bleve/v2/analysis/analyzer/keyword"
 )
 
-// IndexMapping is what Bleve is to know of the documents: to score by BM25, and for queries of its own that
-// analyse text, by which analyzer. It is never asked to map a document. A field that it does not know is a
-// keyword, so learned ones need no place in it.
+// IndexMapping returns what Bleve needs to know about the documents: to score with BM25, and which analyzer its own
+// text queries use. It is never used to map a document. An unknown field is a keyword, so learned fields need no entry.
 func (m *Mapping) IndexMapping() mapping.IndexMapping {
 	im := mapping.NewIndexMapping()
 	im.ScoringModel = index.BM25Scoring

@@ -8,7 +8,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/jsonlex"
 )
 
-// leafKind is the JSON type of a scalar. A null is no leaf: it is as if the key were not there.
+// leafKind is the JSON type of a scalar. A null is not a leaf, and is treated like a missing key.
 type leafKind uint8
 
 const (
@@ -23,8 +23,8 @@ type visitor interface {
 	leaf(n *node, path []byte, kind leafKind, text []byte)
 }
 
-// node is a place on the way from the top of a value to mapped paths; nil leads to none. An array is no
-// place of its own: its elements are where it is.
+// node is a position on the way from the root of a value to the mapped paths; nil leads to none. An array has no
+// position of its own, so its elements share the array's.
 type node struct {
 	children map[string]*node
 	plans    []int // of the mapped paths that end here

@@ -3,7 +3,8 @@ package schema
 // Decodes reports whether keys and values that name a schema are decoded before they are read.
 func (c Config) Decodes() bool { return c.readsJSON() }
 
-// addKeyFields adds the leaves of a key that is a JSON object as the fields _key.NAME. They are no words of ValueField.
+// addKeyFields adds the leaves of a key that is a JSON object as the fields _key.NAME. They are not added to
+// ValueField.
 func (b *Builder) addKeyFields(key []byte) {
 	if !b.keyFields || !beginsObject(key) || !isJSON(key) {
 		return

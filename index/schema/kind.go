@@ -73,13 +73,14 @@ var eventTime = Field{Path: eventTimePath, Kind: Date, View: eventView}
 // IsEventTime reports whether f is @timestamp, as Mapping.Resolve returns it for JSON values.
 func (f Field) IsEventTime() bool { return f.View == eventView }
 
-// Ranged says whether the field has a second one, RangeName, that makes ranges cheap. See Cover.
+// Ranged reports whether the field has a secondary field, RangeName, that makes range queries cheap. See Cover.
 func (f Field) Ranged() bool { return len(f.levels()) > 0 }
 
 // RangeName is the name in the index of the field that holds the prefixes of f's terms.
 func (f Field) RangeName() string { return f.Path + rangeSuffix }
 
-// RepeatName is the name in the index of the field that says which values of f a document has more than once: see Repeats.
+// RepeatName returns the index name of the field that records which values of f a document has more than once. See
+// Repeats.
 func (f Field) RepeatName() string {
 	if f.Kind == Dynamic {
 		return repeatsPrefix + f.Path
@@ -110,7 +111,7 @@ const (
 	keywordAnalyzer = "keyword"
 )
 
-// DocValues says whether the field can be sorted by and aggregated.
+// DocValues reports whether the field can be sorted by and aggregated.
 func (f Field) DocValues() bool { return f.Kind != Text }
 
 // Fold is text in the case of f's terms, for the start of a word or a pattern, which cannot be analysed.
@@ -124,7 +125,7 @@ func (f Field) Fold(text string) string {
 	return strings.ToLower(text) // as all other analyzers do
 }
 
-// String is the field as search.fields would name it, without what is default.
+// String returns the field in the syntax of search.fields, omitting defaults.
 func (f Field) String() string {
 	options := ""
 	if f.Kind == Text && f.Analyzer != DefaultAnalyzer {

@@ -79,7 +79,8 @@ func isReserved(path string) bool {
 		(path == ValueField || slices.Contains(reservedPaths, path) || strings.HasPrefix(path, HeaderPrefix))
 }
 
-// Coverage says for which documents of a chunk the index has the values of a field. The records have the others.
+// Coverage specifies for which of a chunk's documents the index has a field's values. The other values are only in the
+// records.
 type Coverage uint8
 
 const (
@@ -114,8 +115,8 @@ func (m *Mapping) Coverage(f Field) Coverage {
 	return Indexed
 }
 
-// EventTimeStandIn returns a field that has the values of @timestamp in a chunk of the previous layout, which has
-// no such field of its own. counts is what the chunk has counted. ok is false if only the records have them.
+// EventTimeStandIn returns a field with the values of @timestamp for a chunk of the previous layout, which lacks that
+// field. counts holds the chunk's field counts. ok is false if only the records have the values.
 func (m *Mapping) EventTimeStandIn(counts map[string]FieldCount) (f Field, ok bool) {
 	if !m.previous {
 		return f, false

@@ -5,7 +5,7 @@ import (
 	"strconv"
 )
 
-// addJSON adds the leaves of v. If v is no JSON it says so, and nothing was added or learned.
+// addJSON adds the leaves of v. If v is not JSON, it returns false, and nothing is added or learned.
 func (b *Builder) addJSON(v []byte) bool {
 	before := b.mark()
 	b.scanner.visitor = b
@@ -215,7 +215,7 @@ func (b *Builder) rollback(to mark) {
 	}
 }
 
-// beginsObject says whether v may be a JSON object.
+// beginsObject reports whether v may be a JSON object.
 func beginsObject(v []byte) bool {
 	v = bytes.TrimLeft(v, " \t\r\n")
 	return len(v) > 0 && v[0] == '{'

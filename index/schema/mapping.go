@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// layout counts the versions of the documents' layout: terms, levels of Cover, analyzers, and what is counted of them. It is part of
-// Mapping.String, so that a chunk made by other code is known as such.
+// layout is the version of the document layout: terms, levels of Cover, analyzers, and statistics. It is part of
+// Mapping.String, so that chunks built with another layout are recognized.
 const layout = 7
 
 // Chunks of these layouts serve searches until they are built again.
@@ -44,7 +44,7 @@ func NewMapping(config Config) *Mapping {
 	if m := mappings.get(fmt.Sprint(name, " ", config.MaxFields, " ", config.Linger, " ", config.Start), build); m.config.Equal(config) {
 		return m
 	}
-	return build() // the name does not tell all configs apart
+	return build() // the name does not distinguish all configs
 }
 
 // With is m with the fields that a Builder learned (Builder.Learned) in place of those it had.
@@ -148,8 +148,8 @@ func (c Config) name() string {
 		c.Format, c.Key, c.Headers, c.Dynamic, limit, strings.Join(fields, ","))
 }
 
-// DiffersInFields says that the documents of m and other, which may be Earlier, differ in nothing but which fields they have: what
-// both know is the same.
+// DiffersInFields reports whether the documents of m and other, which may be Earlier, differ only in which fields they
+// have. The fields that both have are the same.
 func (m *Mapping) DiffersInFields(other *Mapping) bool {
 	rest := func(c Config) string {
 		c.Fields, c.Key, c.Dynamic, c.MaxFields = nil, false, false, 0
@@ -203,7 +203,7 @@ func (m *Mapping) Summary(f Field) (learned Field, ok bool) {
 // ListsAll reports whether the records have no fields beside those of Fields, as far as they are indexed.
 func (m *Mapping) ListsAll() bool { return m.config.Dynamic && len(m.learned) < m.config.MaxFields }
 
-// Dynamic says that the index has fields that the config does not name.
+// Dynamic reports whether the index has fields that the config does not name.
 func (m *Mapping) Dynamic() bool { return m.config.Dynamic }
 
 // Fields lists the mapped and the learned fields, sorted by path.
@@ -213,7 +213,7 @@ func (m *Mapping) Fields() []Field {
 	return fields
 }
 
-// Learned lists the fields that With gave m, but for those that are mapped, sorted by path.
+// Learned lists the fields that With added to m, excluding explicitly mapped ones, sorted by path.
 func (m *Mapping) Learned() []Field { return m.learned }
 
 // HasDefaultFields reports whether the pattern "*" stands for mapped fields only. See Expand.
@@ -226,8 +226,8 @@ func (m *Mapping) HasPositions() bool {
 	return slices.ContainsFunc(m.config.Fields, func(f Field) bool { return f.Positions })
 }
 
-// Expand is the paths of the fields that pattern means, sorted: those it matches, with '*' for any text. "*"
-// alone stands for what is searched by default: ValueField where it is mapped, or else every Text, or else all.
+// Expand returns the sorted paths of the fields that pattern matches, where '*' matches any text. "*" alone means the
+// default search fields: ValueField if it is mapped, or else every Text, or else all fields.
 func (m *Mapping) Expand(pattern string) (paths []string) {
 	_, whole := m.byPath[ValueField]
 	if whole && pattern == "*" {

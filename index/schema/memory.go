@@ -8,8 +8,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/limits/budget"
 )
 
-// What a record costs from the moment it is read until its segment is written. These are upper estimates that include
-// the growth of slices; TestEstimateCoversAllocations compares them with what is allocated.
+// The memory that a record needs from when it is read until its segment is written. These are upper estimates that
+// include the growth of slices; TestEstimateCoversAllocations compares them with actual allocations.
 const (
 	recordByteCost = 8   // the scanner's copies; a byte that is not UTF-8 becomes three
 	valueCost      = 280 // the value, its term, and its entries in the segment builder

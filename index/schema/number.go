@@ -105,8 +105,8 @@ func (d decimal) int64() (v int64, clamped bool) {
 	return int64(d.whole), false
 }
 
-// floor is the largest whole number that is not above d; before says that d lies below all of them and
-// after that it lies above.
+// floor returns the largest int64 that is not above d. before means that d is below all int64 values, and after that it
+// is above all of them.
 func (d decimal) floor() (v int64, before, after bool) {
 	v, clamped := d.int64()
 	if d.negative && !clamped && d.fraction {
@@ -127,7 +127,7 @@ func parseDouble(text string) (v float64, ok bool) {
 	return v, err == nil
 }
 
-// decimalDigits refuses the words, hex digits and underscores that strconv reads too.
+// decimalDigits rejects the words, hex digits and underscores that strconv would also accept.
 func decimalDigits(text string) bool {
 	for i := range len(text) {
 		if c := text[i]; (c < '0' || c > '9') && c != '.' && c != '-' && c != '+' && c != 'e' && c != 'E' {

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// FieldsField says which fields a document has. A term for each of them would be a seventh of what there is to index of a
-// log line, and most records of a topic have the same few fields: so all names of a document are one term.
+// FieldsField records which fields a document has. One term per field would be a seventh of the indexing work for a log
+// line, and most records of a topic have the same few fields, so all field names of a document form one term.
 //
 //	\0level\0msg\0user.id\0
 //
@@ -17,7 +17,7 @@ const maxSets = 64
 // setEnd stands around each name of a set, and in no name.
 const setEnd = "\x00"
 
-// HasField says whether documents with that term of FieldsField have the field path.
+// HasField reports whether documents with that term of FieldsField have the field path.
 func HasField(term, path string) bool { return strings.Contains(term, setEnd+path+setEnd) }
 
 // fieldSets knows the terms of FieldsField by the plans of a document, in the order met; "" where the names are too long to

@@ -5,13 +5,14 @@ import (
 	"strconv"
 )
 
-// Bleve keeps the values of a document as a set. To a sum or an average [4, 4, 5] is not [4, 5], so a document with equal numbers
-// has a second field, RepeatName, that says how many there are of each: the term of the value, and 8 hex digits.
+// Bleve stores a document's values as a set, but [4, 4, 5] and [4, 5] have different sums and averages. A document with
+// equal numbers therefore has a secondary field, RepeatName, with the count of each: the value's term followed by 8 hex
+// digits.
 //
 //	key     8000000000000004 8000000000000005
 //	key#n   800000000000000400000002
 //
-// Texts and keywords have none: of them nobody counts more than the documents, as in Elasticsearch.
+// Text and keyword fields have none, because only their documents are counted, as in Elasticsearch.
 const repeatDigits = 8
 
 func (f Field) repeats() string {

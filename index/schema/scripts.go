@@ -45,7 +45,7 @@ func (everyScript) Tokenize(input []byte) analysis.TokenStream {
 	return found
 }
 
-// cut is t in parts that are no longer than maxToken. All of them stand for the whole.
+// cut splits t into parts of at most maxToken bytes. Each part represents the whole token.
 func cut(t *analysis.Token) (parts analysis.TokenStream) {
 	for term := t.Term; len(term) > 0; {
 		end := min(len(term), maxToken)
@@ -111,5 +111,5 @@ func extent(first rune, rest []byte) (n int) {
 	return n
 }
 
-// isFlagHalf says whether r is one of the letters that make a flag in pairs.
+// isFlagHalf reports whether r is a regional indicator, two of which form a flag.
 func isFlagHalf(r rune) bool { return 0x1f1e6 <= r && r <= 0x1f1ff }

@@ -71,8 +71,7 @@ type sourceFilter struct {
 	out                []byte
 }
 
-// value copies the next value, as far as it is included or something below it is, and says whether there
-// was any.
+// value copies the parts of the next value that are included, and reports whether there were any.
 func (f *sourceFilter) value(included bool) bool {
 	switch f.scanner.lex.Peek() {
 	case '{':
@@ -159,11 +158,11 @@ func matchesAny(patterns []string, path []byte) bool {
 	return slices.ContainsFunc(patterns, func(p string) bool { return matches(p, text) })
 }
 
-// Matches says whether pattern, with '*' for any text, is text: of fields as of topics.
+// Matches reports whether pattern matches text, where '*' matches any text. It is used for both fields and topics.
 func Matches(pattern, text string) bool { return matches(pattern, text) }
 
-// matches says whether pattern, with '*' for any text, is text. After a mismatch only the last '*' needs to
-// take more: what an earlier one could take, the last can.
+// matches reports whether pattern matches text, where '*' matches any text. After a mismatch only the last '*' needs to
+// consume more, because it can match anything that an earlier one could.
 func matches(pattern, text string) bool {
 	p, star, resume := 0, -1, 0
 	for t := 0; t < len(text); {

@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// ValueError says that a value of a query does not fit its field's kind.
+// ValueError means that a value of a query does not fit its field's kind.
 type ValueError struct {
 	Field Field
 	Value string
@@ -18,10 +18,10 @@ func (e *ValueError) Error() string {
 	return fmt.Sprintf("field [%s] of kind %s: %q is no such value", e.Field.Path, e.Field.Kind, e.Value)
 }
 
-// Term is the term that records with the value text hold in f, where text is a JSON scalar as written, a
-// string without its quotes and escapes. Dates are ISO 8601 or ms since 1970. Where some says false the value
-// fits the kind and yet no record can hold it, like 1.5 in a Long. The error is a *ValueError. The text of a Text
-// is analysed instead (Analyze). For a Dynamic field, text is a string; ScalarTerm has the other values.
+// Term returns the term that f has for the value text, which is a JSON scalar as written, or a string without its
+// quotes and escapes. Dates are ISO 8601 or Unix ms. If some is false, the value fits the kind but no record can have
+// it, like 1.5 in a Long. The error is a *ValueError. For a Text, use Analyze instead. For a Dynamic field, text is a
+// string; use ScalarTerm for other values.
 func (f Field) Term(text string) (term string, some bool, err error) {
 	switch f.Kind {
 	case Dynamic:
@@ -203,8 +203,8 @@ func (f Field) Number(term []byte) (v float64, ok bool) {
 	return 0, false
 }
 
-// Value is what term stands for: an int64 of a Long, Date or Timestamp, a float64, a bool, else a string. A
-// term that f cannot hold comes as the string it is. An integer of a Dynamic field that needs it is a uint64.
+// Value decodes term: to an int64 for a Long, Date or Timestamp, to a float64, to a bool, or else to a string. A term
+// that f cannot hold is returned as a string. An integer of a Dynamic field is a uint64 if necessary.
 func (f Field) Value(term []byte) any {
 	switch f.Kind {
 	case Dynamic:
@@ -236,7 +236,8 @@ func parseIP(text string) (netip.Addr, bool) {
 	return a, err == nil && a.Zone() == ""
 }
 
-// PrefixRange is the addresses of a network like 10.0.0.0/8 as terms of an IP field; ok says that text is one.
+// PrefixRange returns the addresses of a network like 10.0.0.0/8 as terms of an IP field. ok reports whether text is a
+// network.
 func PrefixRange(text string) (i Interval, ok bool) {
 	p, err := netip.ParsePrefix(text)
 	if err != nil {

@@ -58,8 +58,8 @@ func mayStartTime(prefix string) bool {
 		})
 }
 
-// parseEventTime reads a value of @timestamp. The size of a number tells its unit: each unit covers the years from 1973
-// to 5138. Smaller and negative numbers are ms, as in Elasticsearch.
+// parseEventTime parses a value of @timestamp. A number's magnitude determines its unit, with each unit covering the
+// years 1973 to 5138. Smaller and negative numbers are ms, as in Elasticsearch.
 func parseEventTime(leaf leafKind, text string) (ms int64, ok bool) {
 	if ms, ok := ParseTime(text); ok {
 		return ms, true
@@ -85,7 +85,7 @@ func parseEventTime(leaf leafKind, text string) (ms int64, ok bool) {
 	return int64(d.whole), true
 }
 
-// TimeSpan is the earliest and the latest of some times, in ms since 1970. The zero value says nothing about them.
+// TimeSpan is the earliest and the latest of some times, in Unix ms. The zero value means unknown.
 type TimeSpan struct {
 	Known bool  `json:"known"`
 	Min   int64 `json:"min"`

@@ -7,14 +7,14 @@ import (
 	"github.com/blevesearch/bleve/v2/analysis"
 )
 
-// maxToken is the length in bytes at which a run of letters and digits is cut into several tokens, as in
-// Elasticsearch's standard tokenizer: a base64 blob is no word.
+// maxToken is the length in bytes at which a run of letters and digits is split into several tokens, as in
+// Elasticsearch's standard tokenizer. A base64 blob is not a word.
 const maxToken = 255
 
-// tokenizer makes tokens of runs of letters, digits and '_', in one case (foldCase). Text is first cut at every other
-// ASCII character, but for a point between two digits: addresses, decimals and versions are words, as in Elasticsearch. Pieces of
-// ASCII are tokens; the rest goes through Unicode's rules for words (everyScript), piece by piece, so that what a letter with an
-// accent does to its own word it does not do to its neighbours:
+// tokenizer makes case-folded (foldCase) tokens from runs of letters, digits and '_'. It first splits the text at every
+// other ASCII character, except a period between two digits, so addresses, decimals and versions are single words, as
+// in Elasticsearch. ASCII pieces are tokens. Other pieces go through Unicode word segmentation (everyScript) one at a
+// time, so that an accented letter affects only its own word and not its neighbors:
 //
 //	GET /café/v1.2?x_id=7 from 10.0.0.1:80   ->   get café v1.2 x_id 7 from 10.0.0.1 80
 type tokenizer struct {
@@ -37,7 +37,7 @@ func (t tokenizer) Tokenize(input []byte) analysis.TokenStream {
 	return w.tokens
 }
 
-// class says of each byte what it is to the tokenizer.
+// class maps each byte to its class in the tokenizer.
 var class = func() (c [256]byte) {
 	for b := range c {
 		switch {
@@ -88,7 +88,7 @@ func (w *words) next() bool {
 	return w.start < w.end
 }
 
-// isPoint says whether the separator at i stands between two digits, and is a point.
+// isPoint reports whether the separator at i is a period between two digits.
 func (w *words) isPoint(i int) bool {
 	return w.input[i] == '.' && !w.earlier && i > w.start && i+1 < len(w.input) && isDigit(w.input[i-1]) && isDigit(w.input[i+1])
 }

@@ -2,8 +2,8 @@ package schema
 
 import "encoding/json"
 
-// Unmapped is the leaves of source, a JSON object, whose paths a pattern matches and are no field of m: by path, in the order of the
-// record. A number stays as it is written. A path of more than maxSourcePath bytes matches nothing.
+// Unmapped returns the leaves of source, a JSON object, whose paths match a pattern and are not fields of m. They are
+// grouped by path, in record order. Numbers stay as written. A path longer than maxSourcePath bytes matches nothing.
 func (m *Mapping) Unmapped(source []byte, patterns []string) map[string][]any {
 	u := &unmapped{mapping: m, patterns: patterns, found: map[string][]any{}}
 	s := scanner{visitor: u, all: true, keepPath: true}

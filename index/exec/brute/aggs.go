@@ -122,7 +122,7 @@ type group struct {
 	records []*Record
 }
 
-// AggsOf is what aggregations over records come to, as text.
+// AggsOf returns the results of aggregations over records, as text.
 func (m *Model) AggsOf(aggs []dsl.NamedAgg, records []*Record, indent string) string {
 	var out strings.Builder
 	for _, a := range aggs {

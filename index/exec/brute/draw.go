@@ -18,7 +18,7 @@ var (
 	Stamps     = []int64{0, 4096, 4095, 1767225600000, 1767225600001, 1767225604096, 1767312000000, 1770000000000, 1772000000000}
 )
 
-// Drawer draws with names that tell what for.
+// Drawer generates random values, labeled with their purpose.
 type Drawer struct{ T *rapid.T }
 
 // Of draws one of options, N a number within [low, high], and Chance is true that often.

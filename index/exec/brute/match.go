@@ -18,7 +18,7 @@ import (
 type Model struct {
 	Indexed []*Record       // without those deleted from the index
 	Deleted []*Record       // from the index; scores count them still
-	Starts  map[int32]int64 // of the log, by partition: what is below is not found
+	Starts  map[int32]int64 // log start offsets by partition; lower offsets are not found
 
 	frequencies map[frequency]float64 // once counted
 	expressions map[string]*regexp.Regexp
@@ -39,7 +39,7 @@ const (
 	ofLength            // their terms
 )
 
-// Match says whether r matches q, and what it scores.
+// Match reports whether r matches q, and returns its score.
 func (m *Model) Match(q dsl.Query, r *Record) (bool, float64) {
 	yes := func(ok bool) (bool, float64) { return ok, oneIf(ok) }
 	switch q := q.(type) {
@@ -115,7 +115,7 @@ func oneIf(ok bool) float64 {
 	return 0
 }
 
-// folds says whether what a query string has for a field is to be folded as the field's texts are.
+// folds reports whether a query string's value for a field is case-folded like the field's text.
 func folds(asked bool, field string, r *Record) bool {
 	return asked && r.Kinds.Of(field) == schema.Text
 }
@@ -141,7 +141,7 @@ func anyString(r *Record, field string, ok func(string) bool) bool {
 	return slices.ContainsFunc(r.field(field).terms, ok)
 }
 
-// Glob says whether pattern, with * and ?, is s.
+// Glob reports whether pattern, with * and ?, matches s.
 func Glob(pattern, s string) bool {
 	switch {
 	case pattern == "":
@@ -323,7 +323,7 @@ func (m *Model) matchText(q dsl.Match, r *Record) (bool, float64) {
 	return found >= need, sum
 }
 
-// thing is what was typed without blanks: its words side by side, or each of them nearly.
+// thing matches text that was typed without spaces: its words must be adjacent, or each match fuzzily.
 func (m *Model) thing(q dsl.Match, words []string, r *Record) (bool, float64) {
 	if len(words) > 1 && q.Fuzziness == (dsl.Fuzziness{}) {
 		return m.phrase(q.Field, words, false, r)

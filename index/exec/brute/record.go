@@ -56,7 +56,7 @@ type Record struct {
 	fields map[string]*values // of Doc, once read
 }
 
-// Doc is the value of a drawn record.
+// Doc is the value of a generated record.
 type Doc struct {
 	Level []string  `json:"level,omitempty"`
 	Msg   []string  `json:"msg,omitempty"`
@@ -103,7 +103,7 @@ func (v *values) addText(text string) {
 
 var none values
 
-// field is what r has in a field.
+// field returns r's values for a field.
 func (r *Record) field(name string) *values {
 	if r.fields == nil {
 		r.read()

@@ -7,7 +7,7 @@ import (
 	"github.com/chronik-stream/chronik/index/schema"
 )
 
-// Typed are the parts of a text between blanks: each is one thing to who types it.
+// Typed splits a text at spaces. The user thinks of each part as one unit.
 func Typed(text string) [][]string {
 	var all [][]string
 	for _, thing := range strings.Fields(text) {
@@ -18,8 +18,8 @@ func Typed(text string) [][]string {
 	return all
 }
 
-// Words are the terms of a text, the test's own way. What is not ASCII is left to the analyzer. A point between digits is a
-// part of the word.
+// Words splits a text into terms, independently of the real tokenizer. Non-ASCII text is left to the analyzer. A period
+// between digits is part of the word.
 func Words(text string) (words []string) {
 	word, ascii := "", true
 	runes := []rune(strings.ToLower(text) + " ")
