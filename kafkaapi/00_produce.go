@@ -23,12 +23,12 @@ import (
 
 // Produce (0), v0-v13. KIP-98, 110, 467, 516, 890, 951.
 //
-// The handler appends every partition before it returns, so that the requests of one connection reach
-// the log in their order; the answer follows when the acknowledgements are in. Sets of magic 0 and 1
-// (below v3) are converted to a batch of magic 2. What transactions add is in 00_produce_txn.go.
+// The handler appends to every partition before it returns, so that a connection's requests reach the log in order. The
+// response follows when the acknowledgments are in. Message sets of magic 0 and 1 (below v3) are converted to a batch
+// of magic 2. Transactions are handled in 00_produce_txn.go.
 //
-// Request and answer are taken apart and put together by hand (00_produce_codec.go), and what a request needs is used
-// again: small requests are many, and this is half of what they cost.
+// The request and response are decoded and encoded by hand (00_produce_codec.go), and per-request state is reused.
+// Small requests are frequent, and this work is half of their cost.
 func (a *API) produce(r *wire.Request) {
 	op := produceOps.Get().(*produceOp)
 	op.api, op.r = a, r
@@ -49,7 +49,7 @@ func (a *API) produce(r *wire.Request) {
 
 var produceOps = sync.Pool{New: func() any { return new(produceOp) }}
 
-// produceOp is one Produce request from its appends to its answer.
+// produceOp is one Produce request, from its appends to its response.
 type produceOp struct {
 	api     *API
 	r       *wire.Request
@@ -60,7 +60,7 @@ type produceOp struct {
 
 	mu      sync.Mutex // guards the fields below
 	parts   []producedPart
-	brokers []*raftmeta.Broker // that lead what parts say is led elsewhere
+	brokers []*raftmeta.Broker // the leaders that parts redirect the client to
 	pending int                // acknowledgements still out, plus one while partitions are being appended
 	sent    bool               // late acknowledgements no longer matter
 	timer   *deadline.Entry
@@ -72,8 +72,8 @@ type producedTopic struct {
 	parts    int
 }
 
-// producedPart is one partition of the request and of the answer. Until its batch is acknowledged it says
-// REQUEST_TIMED_OUT, which is what remains true if nothing comes.
+// producedPart is one partition of the request and of the response. Until its batch is acknowledged its code is
+// REQUEST_TIMED_OUT, which stands if no acknowledgment comes.
 type producedPart struct {
 	op      *produceOp
 	topic   *raftmeta.Topic // nil if there is none
@@ -83,14 +83,14 @@ type producedPart struct {
 	code        int16
 	base, start int64
 	appendTime  int64
-	refused     *producedError      // what else there is to say of an error, or nil
+	refused     *producedError      // details of an error, or nil
 	leader      *raftmeta.Partition // set where the client should go elsewhere (KIP-951)
 }
 
-// codeTimedOut is what a partition says that nothing was heard of.
+// codeTimedOut is the code of a partition that has not been acknowledged.
 var codeTimedOut = kerr.RequestTimedOut.Code
 
-// producedError is what an answer says of an error besides its code.
+// producedError holds the details of an error in a response, besides its code.
 type producedError struct {
 	message string
 	records []record.RecordError
@@ -118,7 +118,7 @@ func (p *producedPart) Acked(appended log.Appended, err error) {
 	op.countDone()
 }
 
-// appendAll appends every partition, or answers it with rejected if that is not nil.
+// appendAll appends to every partition, or fails each with rejected if that is not nil.
 func (op *produceOp) appendAll(rejected error) {
 	op.pending = 1 + len(op.parts)
 	img, tenant, next := op.api.meta.Image(), op.r.Session.Tenant, 0
@@ -239,7 +239,7 @@ func (a *API) validate(
 	return valid, err
 }
 
-// refuse answers a partition with err.
+// refuse fails a partition with err.
 func (op *produceOp) refuse(p *producedPart, err error) {
 	p.code, p.appendTime = op.api.codeOf(errorForVersion(op.r, err)), record.NoTimestamp
 	p.refused = &producedError{message: err.Error()}
@@ -255,9 +255,9 @@ func (op *produceOp) refuse(p *producedPart, err error) {
 	op.countDone()
 }
 
-// pointLocked tells the client who leads the partition by now, and where that is (KIP-951): it goes there at
-// once, and need not ask for metadata, which clients do at intervals of seconds. This node, which has just
-// refused, is no such answer, unless it has come to lead since the request came.
+// pointLocked adds the partition's current leader and its address to the response (KIP-951). The client goes there
+// immediately instead of refreshing its metadata, which clients do only every few seconds. This node, which just
+// rejected the batch, is named only if it became the leader after the request arrived.
 func (op *produceOp) pointLocked(p *producedPart) {
 	img := op.api.meta.Image()
 	topic, ok := img.TopicByID(p.topic.ID)
@@ -275,7 +275,8 @@ func (op *produceOp) pointLocked(p *producedPart) {
 	}
 }
 
-// countDone counts one partition as done; the last one sends the answer. Who calls it must not use op any more.
+// countDone marks one partition as done, and sends the response after the last one. The caller must not use op
+// afterward.
 func (op *produceOp) countDone() {
 	op.mu.Lock()
 	op.pending--
@@ -303,7 +304,7 @@ func (op *produceOp) free() {
 	produceOps.Put(op)
 }
 
-// arm gives up the appender's hold on the answer, and bounds the wait for what is still out.
+// arm releases the appender's hold on the response, and starts the timeout for the outstanding acknowledgments.
 func (op *produceOp) arm() {
 	op.mu.Lock()
 	if op.pending > 1 {
@@ -313,11 +314,11 @@ func (op *produceOp) arm() {
 	op.countDone()
 }
 
-// ownSync is what the leader's disk has for a batch before a client's timeout may end the wait for followers.
+// ownSync is how long the leader's disk gets to sync a batch before a client's timeout may end the wait for followers.
 const ownSync = 500 * time.Millisecond
 
-// ackWait is how long the acknowledgements may take. The client's timeout is for followers: an answer that came before the
-// leader's own disk is done would say of a record that is in the log that it may not be.
+// ackWait returns how long the acknowledgments may take. The client's timeout applies to followers. A response sent
+// before the leader's own sync is done would report a record that is in the log as possibly missing.
 func (op *produceOp) ackWait() time.Duration {
 	for i := range op.parts {
 		p := &op.parts[i]
@@ -338,8 +339,8 @@ func (op *produceOp) timeOut() {
 	}
 }
 
-// finishSilently ends a request with acks=0: no answer, ever. A client that cannot be told of an error
-// learns of it by the loss of the connection, as with Kafka.
+// finishSilently ends a request with acks=0, which never gets a response. As in Kafka, an error closes the connection,
+// because there is no other way to report it.
 func (op *produceOp) finishSilently() {
 	defer op.free()
 	for i := range op.parts {

@@ -17,7 +17,7 @@ import (
 // The first versions of Produce with a property that both directions need to know.
 const (
 	produceFlexible  = 9
-	produceEndpoints = 10 // can say where a broker is
+	produceEndpoints = 10 // can carry broker addresses
 	produceTopicIDs  = 13
 )
 
@@ -110,7 +110,7 @@ func (p *producedPart) appendTo(b []byte, version int16) []byte {
 	if p.leader == nil {
 		return append(b, 0) // no tags
 	}
-	b = append(b, 1, 0) // one tag, number 0: who leads now
+	b = append(b, 1, 0) // one tag, number 0: the current leader
 	return appendLeader(b, p.leader)
 }
 
@@ -149,7 +149,7 @@ func appendArrayLen(b []byte, n int, flexible bool) []byte {
 	return kbin.AppendArrayLen(b, n)
 }
 
-// appendLeader writes the value of an optional field that says who leads a partition, with its length.
+// appendLeader writes the length and value of the tagged field for a partition's current leader.
 func appendLeader(b []byte, p *raftmeta.Partition) []byte {
 	b = append(b, 4+4+1)
 	b = kbin.AppendInt32(b, p.Leader)

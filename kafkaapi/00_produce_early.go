@@ -9,10 +9,12 @@ import (
 )
 
 const (
-	// earlyWait is how long a producer waits for a leader that does not know of it yet, or of the topic: about what the
-	// metadata log takes to reach a busy broker. Raft alone takes up to 20 ms to tell of a commit, and a refusal costs franz-go up to 5 s.
+	// earlyWait is how long a Produce waits on a leader that does not yet know of its leadership or of the topic. It is
+	// about the time that the metadata log takes to reach a busy broker. Raft alone takes up to 20 ms to announce a
+	// commit, and a rejection costs franz-go up to 5 s.
 	earlyWait = 100 * time.Millisecond
-	// silentWait is how long it waits for a topic with acks=0. It cannot be told to try again: what is refused is lost.
+	// silentWait is how long a Produce with acks=0 waits for a topic. Its producer cannot be asked to retry, so
+	// rejected records are lost.
 	silentWait = 2 * time.Second
 )
 
@@ -24,8 +26,8 @@ func (op *produceOp) untilKnown() time.Time {
 	return op.r.Received.Add(earlyWait)
 }
 
-// awaitTopic finds a topic that this node may not have heard of yet: whoever created it, or was told of it by another
-// node, can be here before the news.
+// awaitTopic finds a topic that this node may not know yet. A client that created the topic, or learned of it from
+// another node, can arrive before the metadata does.
 func (a *API) awaitTopic(ctx context.Context, who caller, ref topicRef, until time.Time) (topic *raftmeta.Topic, err error) {
 	a.meta.Await(ctx, until, func(img *raftmeta.Image) bool {
 		topic, err = a.resolve(img, who, auth.Write, ref)

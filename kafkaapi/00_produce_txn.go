@@ -14,15 +14,16 @@ import (
 // produceEnrols is the first version of Produce whose senders leave it to the leader to enrol its partitions (KIP-890).
 const produceEnrols = 12
 
-// producedTxn is what a Produce request has to do with a transaction.
+// producedTxn is the transactional state of a Produce request.
 type producedTxn struct {
 	id     []byte                           // in the request; gone when the handler returns
 	joined map[raftmeta.TopicPartition]bool // the coordinator was asked about these
-	failed error                            // and said this
+	failed error                            // the error that it returned
 }
 
-// guardOf returns what judges a transactional batch when it is appended. For the first one in a partition it waits for the coordinator, and
-// so does the connection: the producer's next batches must not pass this one.
+// guardOf returns the guard that validates a transactional batch when it is appended. For the first batch in a
+// partition it waits for the coordinator and blocks the connection, because the producer's next batches must not
+// overtake this one.
 func (op *produceOp) guardOf(h *hosting.Partition, batch record.Batch) (partition.Guard, error) {
 	a, who := op.api, op.api.caller(op.r)
 	w := txn.Writer{

@@ -41,9 +41,9 @@ func (a *API) fetch(r *wire.Request) {
 	a.startFetch(r, a.sessions, limits, nil)
 }
 
-// tellCommitted is how long a follower's fetch that has no other news than the high watermark waits for records to go with it. What
-// moved the watermark were acks, and whoever waited for one sends the next batch now: answered at once, the fetch would not be there
-// for it, and the batch would wait for the follower's next one, a whole way there and back.
+// tellCommitted is how long a follower's fetch waits for records when only the high watermark has changed. The
+// watermark's advance released acks, so those producers are about to send their next batch. If the fetch returned
+// immediately, that batch would have to wait a full round trip for the follower's next fetch.
 const tellCommitted = time.Millisecond
 
 // startFetch serves a consumer, or with follower the replicas of another broker.
@@ -70,7 +70,7 @@ func interrupting(handle func(*wire.Request)) func(*wire.Request) {
 	}
 }
 
-// fetchOp is one Fetch request from its first look at the logs to its answer.
+// fetchOp is one Fetch request, from its first read of the logs to its response.
 type fetchOp struct {
 	api  *API
 	r    *wire.Request
@@ -82,8 +82,8 @@ type fetchOp struct {
 
 	mu      sync.Mutex // guards the fields below
 	state   fetchState
-	ending  bool // the wait is over: the next look answers whatever it finds
-	hasty   bool // it ends tellCommitted after there was something to tell
+	ending  bool // the wait is over: the next read responds with whatever it finds
+	hasty   bool // it ends tellCommitted after there was a change to report
 	timer   *deadline.Entry
 	unwatch func() bool          // stops the end of the connection from ending the wait; may be nil
 	parked  []*hosting.Partition // where Wake is registered
@@ -99,24 +99,24 @@ const (
 	fetchDone
 )
 
-// fetchedPartition is what one look found in one partition.
+// fetchedPartition is the result of one read of one partition.
 type fetchedPartition struct {
 	want   *wantedPartition
 	host   *hosting.Partition
 	result partition.ReadResult
-	leader raftmeta.Partition // who leads, for clients that came to the wrong place
+	leader raftmeta.Partition // the leader, for clients that came to the wrong broker
 	// preferred is the broker that the client should read from, -1 for this one.
 	preferred int32
 	err       error
 	download  context.Context // ends when tiered storage has the records ready; nil if none are awaited
 }
 
-// run looks until the request is answered or parked. It is called by the connection's reader, and
-// again by whoever wakes a parked request, on a goroutine of its own.
+// run checks the partitions until the request is completed or parked. The connection's reader calls it first, and each
+// wake-up of a parked request calls it again on a new goroutine.
 func (op *fetchOp) run() {
 	for {
 		if op.follower != nil && op.r.Context().Err() != nil {
-			op.abandon() // what a cut-off fetch asked for tells nothing of where its follower is now
+			op.abandon() // an interrupted fetch no longer shows its follower's position
 			return
 		}
 		found := op.look()
@@ -137,10 +137,10 @@ func (op *fetchOp) run() {
 	}
 }
 
-// complete decides whether what a look found is the answer.
+// complete reports whether the result of a read should be sent as the response.
 func (op *fetchOp) complete(found []fetchedPartition) bool {
 	bytes, readable := 0, false
-	moved := false // there are no records for a follower, but news of what is committed or deleted
+	moved := false // no records for a follower, but the high watermark or log start offset changed
 	for i := range found {
 		f := &found[i]
 		if f.err != nil && op.follower == nil && waitsBeside(f.err) {
@@ -169,8 +169,9 @@ func (op *fetchOp) complete(found []fetchedPartition) bool {
 	return false
 }
 
-// waitsBeside tells of errors of one partition that do not end the wait for the others: all that the client can do is ask
-// again, and it would at once. A follower has to, since it may have heard of a new topic before its leader.
+// waitsBeside reports whether a partition's error should not end the wait for the other partitions. With these errors
+// the client can only retry, and would do so immediately. A follower has to retry, since it may learn of a new topic
+// before its leader does.
 func waitsBeside(err error) bool {
 	for _, lasting := range []error{kerr.UnknownTopicOrPartition, kerr.UnknownTopicID, kerr.UnsupportedCompressionType, partition.ErrStorage} {
 		if errors.Is(err, lasting) {
@@ -234,7 +235,7 @@ const (
 func (op *fetchOp) park(found []fetchedPartition) bool {
 	op.mu.Lock()
 	defer op.mu.Unlock()
-	if op.ending { // nobody would wake it: the deadline comes once
+	if op.ending { // nothing would wake it: the deadline fires only once
 		return false
 	}
 	op.state = fetchParked
@@ -273,20 +274,20 @@ func (op *fetchOp) resume(ending bool) {
 	defer op.mu.Unlock()
 	op.ending = op.ending || ending
 	if op.state != fetchParked {
-		return // the look under way, or the answer, has it
+		return // the read in progress, or the response, covers it
 	}
 	op.state = fetchLooking
 	op.api.tasks.Go(op.run)
 }
 
-// fetchBudget is what is left of a response's size while partitions are read in the request's order.
+// fetchBudget is the remaining size of a response while partitions are read in request order.
 type fetchBudget struct {
 	bytes int
 	empty bool // nothing is in it yet, so the next batch goes in however large (KIP-74)
 }
 
 func (op *fetchOp) look() []fetchedPartition {
-	img, who := op.api.meta.Image(), op.api.caller(op.r) // again with each look: a right may be gone
+	img, who := op.api.meta.Image(), op.api.caller(op.r) // on every read, because a permission may have been revoked
 	budget := fetchBudget{bytes: op.api.settings.Broker().FetchMaxBytes, empty: true}
 	if op.limits != nil {
 		budget.bytes = min(budget.bytes, op.limits.AtOnce(raftmeta.ConsumerByteRate))
@@ -354,7 +355,7 @@ func (op *fetchOp) readRequest(f *fetchedPartition, from int64, maxBytes int, at
 	}
 }
 
-// isolation is how far a consumer may see. Those that know nothing of transactions get what is committed, and no more.
+// isolation returns how far a consumer may read. Clients that predate transactions get only committed records.
 func (op *fetchOp) isolation() partition.Isolation {
 	if op.req.Version < firstFetchWithMarkers {
 		return partition.ReadCommitted
@@ -362,8 +363,9 @@ func (op *fetchOp) isolation() partition.Isolation {
 	return partition.Isolation(op.req.IsolationLevel)
 }
 
-// isAhead tells of a consumer that would be sent back, because it has read further than this log goes or in a history that
-// parts from it, by a replica that others may have replaced: it comes from the next leader, and is right (I18).
+// isAhead reports whether a replica that may have been replaced would rewind a consumer, because the consumer has read
+// past this log's end or has a diverging history. Such a consumer comes from the next leader, and its position is valid
+// (I18).
 func (op *fetchOp) isAhead(f *fetchedPartition) bool {
 	beyond := errors.Is(f.err, log.ErrOffsetOutOfRange) && f.want.Offset > f.result.Offsets.End
 	if op.follower != nil || !beyond && f.result.Diverging == nil {
@@ -379,15 +381,15 @@ func (op *fetchOp) isStranded(f *fetchedPartition) bool {
 		len(f.leader.Replicas) > 1 && op.api.lostContact()
 }
 
-// isOfAnotherTopic tells of a consumer that has records of a later leader than this partition ever had: they were in a topic
-// of the same name that is gone. It has to begin anew, as its reset policy says. Told that the epoch is unknown, it would ask
-// for ever.
+// isOfAnotherTopic reports whether a consumer has records from a later leader epoch than this partition ever had. They
+// came from a deleted topic of the same name, so the consumer must start over according to its reset policy. If it got
+// an unknown-epoch error, it would retry forever.
 func (op *fetchOp) isOfAnotherTopic(f *fetchedPartition) bool {
 	return op.follower == nil && errors.Is(f.err, partition.ErrLaterHistory) && !op.api.mayBeReplaced(f.host, f.result.Offsets.LeaderEpoch)
 }
 
-// mayBeReplaced tells whether others may know more of a partition by now than a replica that answered in a leader epoch. Ask
-// it after the answer is there: it judges by the metadata of a node that is up to date.
+// mayBeReplaced reports whether other brokers may now have newer data for a partition than a replica that responded in
+// a leader epoch. Call it after the result has been read, because it relies on this node's metadata being current.
 func (a *API) mayBeReplaced(h *hosting.Partition, epoch int32) bool {
 	if a.cluster.MayBeFenced() {
 		return true
@@ -407,7 +409,7 @@ func (op *fetchOp) topic(img *raftmeta.Image, who caller, ref topicRef) (*raftme
 	return nil, errUnknownTopicID
 }
 
-// zstdNeedsNewer tells whether a client of Fetch version may not be sent what the topic stores.
+// zstdNeedsNewer reports whether the topic's compression requires a newer Fetch version than the client's.
 func zstdNeedsNewer(h *hosting.Partition, version int16) bool {
 	return version < 10 && h.Config().CompressionType == record.Zstd.String()
 }
@@ -434,7 +436,7 @@ func (op *fetchOp) answer(found []fetchedPartition) {
 	op.r.ReplyParts(enc.finish(op.r.ThrottleMillis()), func() { release(found) })
 }
 
-// outcome is one partition's part of the answer, with records converted for clients that need it.
+// outcome returns one partition's part of the response, with records converted for clients that need it.
 func (op *fetchOp) outcome(f *fetchedPartition) fetchOutcome {
 	out := fetchOutcome{partition: f.want.number, offsets: f.result.Offsets, diverging: f.result.Diverging, purge: f.result.Purge, preferred: f.preferred}
 	switch {
@@ -457,7 +459,7 @@ func (op *fetchOp) outcome(f *fetchedPartition) fetchOutcome {
 		out.offsets = partition.Offsets{Start: -1, HighWatermark: -1, LastStable: -1}
 	}
 	if out.code == kerr.NotLeaderForPartition.Code || out.code == kerr.FencedLeaderEpoch.Code {
-		if f.leader.Leader != op.api.nodeID { // which has just refused
+		if f.leader.Leader != op.api.nodeID { // which has just rejected the fetch
 			if out.endpoint = op.api.leaderSeen(op.r, f.leader.Leader); out.endpoint != nil {
 				out.leader = &f.leader
 			}
@@ -469,15 +471,15 @@ func (op *fetchOp) outcome(f *fetchedPartition) fetchOutcome {
 // firstFetchWithMarkers is the first version whose clients read batches of magic 2, and go on behind control batches.
 const firstFetchWithMarkers = 4
 
-// passes tells of a partition with no more records for now, whose reader is not at the end: compaction or deletion has
-// left nothing in between.
+// passes reports whether a partition has no records to return although its reader is not at the end, because compaction
+// or deletion left nothing in between.
 func (op *fetchOp) passes(f *fetchedPartition) bool {
 	return op.req.Version >= firstFetchWithMarkers && f.result.View.Size() == 0 && f.result.Next > f.want.Offset
 }
 
-// passage makes a control batch that ends where the reader should go on. Every client goes on behind one, and none shows
-// it to its user. An empty answer would leave the reader where it is, and it would wait for an end that it never reaches;
-// an empty batch, such as compaction leaves, makes many clients ask again at once.
+// passage builds a control batch that ends where the reader should continue. Every client skips a control batch without
+// showing it to the application. An empty response would leave the reader waiting for an end that it never reaches, and
+// an empty batch, such as compaction leaves, makes many clients refetch immediately.
 func passage(f *fetchedPartition) ([]byte, error) {
 	batch, err := record.AppendMarker(nil, record.Producer{ID: record.NoProducer, Epoch: -1}, record.Marker{Commit: true}, record.NoTimestamp)
 	if err != nil {
@@ -538,7 +540,7 @@ type wantedPartition struct {
 	LogStart         int64 // of the follower that asks
 	MaxBytes         int32
 
-	// What the session last told the client of the partition.
+	// The offsets that the session last sent to the client for this partition.
 	toldHW, toldStart int64
 }
 

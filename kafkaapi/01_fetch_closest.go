@@ -9,9 +9,9 @@ import (
 // firstFetchFromFollower is the oldest Fetch whose clients can be sent to a follower (KIP-392).
 const firstFetchFromFollower = 11
 
-// closest is the follower that a consumer in rack should read from, or -1 for this broker. Like Kafka's
-// RackAwareReplicaSelector it takes a replica in the consumer's rack that has what is asked for, the one
-// that is furthest, and the leader if that is there itself.
+// closest returns the follower that a consumer in rack should read from, or -1 for this broker. Like Kafka's
+// RackAwareReplicaSelector, it picks the most up-to-date replica in the consumer's rack that has the requested offset,
+// or the leader if it is in that rack.
 func (a *API) closest(img *raftmeta.Image, f *fetchedPartition, rack, listener string) int32 {
 	if rack == "" || rack == a.rack || f.leader.Leader != a.nodeID || !a.settings.Broker().RackAwareFetch {
 		return -1

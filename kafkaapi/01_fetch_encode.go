@@ -44,17 +44,18 @@ type fetchEncoder struct {
 	inTopic   int // partitions of the current topic
 	topicMark int // the part that will hold the current topic's partition count
 
-	// All that is not a record lies in buf, in the order in which it was written; a part may come earlier in the answer.
+	// buf holds everything except records, in the order in which it was written. A part may come earlier in the
+	// response.
 	buf    []byte
 	from   int // where the piece begins that is being written
 	parts  []wire.Part
 	pieces []piece
 }
 
-// piece is what a part gets of fetchEncoder.buf once that does not move any more.
+// piece is the range of fetchEncoder.buf that a part gets once the buffer can no longer move.
 type piece struct{ part, from, to int }
 
-// usualPartition is about what a partition takes in an answer, besides its records.
+// usualPartition is the approximate size of a partition in a response, without its records.
 const usualPartition = 64
 
 func newFetchEncoder(version int16, sessionID int32, partitions int) *fetchEncoder {
@@ -218,7 +219,7 @@ func (e *fetchEncoder) finish(throttleMillis int32) []wire.Part {
 	return e.parts
 }
 
-// firstFetchWithEndpoints is the first version that can say where a broker is.
+// firstFetchWithEndpoints is the first version that can carry broker addresses.
 const firstFetchWithEndpoints = 16
 
 func (e *fetchEncoder) head(throttleMillis int32) {

@@ -14,11 +14,11 @@ import (
 
 // Fetch sessions (KIP-227): a client names its partitions once, and from then on only what changed.
 //
-// A session is tied to the connection's tenant and principal and used by one request at a time: its epoch counts
-// the requests, so a second one at the same epoch is refused before it touches anything. When all slots
-// are taken a new session replaces the one longest unused, if that has been idle for minSessionIdle;
-// else the fetch is served without a session, which is always legal. So it is if the session does not fit the memory
-// for sessions. One that outgrows it is dropped, upon which its client begins with a full fetch again.
+// A session is tied to the connection's tenant and principal, and is used by one request at a time. Its epoch counts
+// the requests, so a second request with the same epoch is rejected before it changes anything. When all slots are
+// taken, a new session replaces the least recently used one if that has been idle for minSessionIdle. Otherwise the
+// fetch is served without a session, which is always legal. The same happens if the session does not fit in the memory
+// for sessions. A session that outgrows that memory is dropped, and its client starts over with a full fetch.
 type fetchSessions struct {
 	now    func() time.Time
 	slots  func() int   // max.incremental.fetch.session.cache.slots
@@ -30,9 +30,9 @@ type fetchSessions struct {
 
 const (
 	minSessionIdle = 2 * time.Minute
-	// sessionPartitionBytes is what a session takes for a partition, besides the name of its topic.
+	// sessionPartitionBytes is a session's memory per partition, excluding the topic name.
 	sessionPartitionBytes = 256
-	// fetchedBytes is what a request takes for each partition that it reads.
+	// fetchedBytes is a request's memory for each partition that it reads.
 	fetchedBytes = 768
 )
 
@@ -48,7 +48,7 @@ type fetchSession struct {
 	memory    budget.Reservation // for the most that they have taken: a map does not shrink
 }
 
-// fetchOwner is who may go on with a session.
+// fetchOwner identifies the client that may continue a session.
 type fetchOwner struct{ tenant, principal string }
 
 func fetcherOf(peer *wire.Session) fetchOwner { return fetchOwner{peer.Tenant, peer.Principal} }
@@ -58,7 +58,7 @@ type sessionKey struct {
 	number int32
 }
 
-// fetchPlan is what one request reads: partitions in order, and how its answer may be shortened.
+// fetchPlan lists the partitions that one request reads, in order, and how its response may be shortened.
 type fetchPlan struct {
 	wanted      []*wantedPartition
 	sessionID   int32
@@ -71,7 +71,7 @@ func newFetchSessions(now func() time.Time, slots func() int) *fetchSessions {
 	return &fetchSessions{now: now, slots: slots, byID: map[int32]*fetchSession{}}
 }
 
-// open finds what req wants read. A code other than 0 is the whole answer.
+// open determines what req asks to read. A nonzero code is the whole response.
 func (s *fetchSessions) open(peer *wire.Session, req *kmsg.FetchRequest) (fetchPlan, int16) {
 	if req.Version < 7 || req.SessionEpoch <= 0 {
 		full := fullFetch(req)
@@ -217,8 +217,8 @@ func (s *fetchSessions) makeRoomLocked() bool {
 	return true
 }
 
-// planLocked copies what the session wants: a look at the logs happens without the lock. Each request
-// begins one partition further, so that those at the front cannot take every answer for themselves.
+// planLocked copies the session's partitions, because the logs are read without the lock. Each request starts one
+// partition further on, so that the first partitions cannot fill every response.
 func (s *fetchSessions) planLocked(session *fetchSession, incremental bool) fetchPlan {
 	wanted := make([]wantedPartition, len(session.order))
 	for i := range wanted {
@@ -227,7 +227,7 @@ func (s *fetchSessions) planLocked(session *fetchSession, incremental bool) fetc
 	return fetchPlan{wanted: pointersTo(wanted), sessionID: session.id, incremental: incremental, sessions: s, session: session}
 }
 
-// put adds a partition or changes what is wanted of it.
+// put adds a partition or updates its fetch parameters.
 func (f *fetchSession) put(w *wantedPartition) {
 	key := sessionKey{w.topic, w.number}
 	if known := f.partition[key]; known != nil {
@@ -272,8 +272,8 @@ func (f *fetchSession) update(req *kmsg.FetchRequest) {
 	}
 }
 
-// skip tells whether out may be left out of the answer because the client knows all that it says, and
-// otherwise remembers that it was told.
+// skip reports whether out can be omitted from the response because the client already has its contents. Otherwise it
+// records that out was sent.
 func (p *fetchPlan) skip(w *wantedPartition, out fetchOutcome) bool {
 	if p.session == nil {
 		return false

@@ -2,7 +2,8 @@ package kafkaapi
 
 import "testing"
 
-// A deadline comes once. If it does so between a look and the parking, nobody would wake the fetch again.
+// A deadline fires only once. If it fires after the check but before the fetch is parked, nothing would wake the fetch
+// again.
 func TestFetchWhoseTimeIsOverIsNotParked(t *testing.T) {
 	op := &fetchOp{state: fetchLooking}
 	op.Interrupt() // during a look

@@ -47,13 +47,13 @@ func (a *API) listOffsets(r *wire.Request) {
 	}
 	for _, rt := range req.Topics {
 		t := kmsg.NewListOffsetsResponseTopic()
-		t.Topic, t.Partitions = rt.Topic, slices.Grow(t.Partitions, len(rt.Partitions)) // so that no answer moves
+		t.Topic, t.Partitions = rt.Topic, slices.Grow(t.Partitions, len(rt.Partitions)) // so that no entry of the response moves
 		topic, topicErr := a.resolve(img, who, auth.Describe, topicRef{name: rt.Topic})
 		for _, rp := range rt.Partitions {
 			err := topicErr
 			switch asked[rt.Topic][rp.Partition] {
 			case 0:
-				continue // it was answered with the first of several questions
+				continue // a duplicate, already handled with its first occurrence
 			case 1:
 			default:
 				asked[rt.Topic][rp.Partition] = 0
@@ -74,7 +74,7 @@ func (a *API) listOffsets(r *wire.Request) {
 		}
 		resp.Topics = append(resp.Topics, t)
 	}
-	_ = times.running.Wait() // every partition answers for itself
+	_ = times.running.Wait() // each partition reports its own error
 	r.Reply(&resp)
 }
 
@@ -184,8 +184,8 @@ func needVersion(have int16, need int, timestamp int64) error {
 	return refuse(kerr.UnsupportedVersion, fmt.Sprintf("timestamp %d has no meaning in this version", timestamp))
 }
 
-// oldStyleOffsets answers v0: offsets at which segments start, and the visible end, newest first, at
-// most as many as asked. A time, as opposed to -1 and -2, selects by the segments' last change.
+// oldStyleOffsets serves v0. It returns the segment base offsets and the visible end, newest first, up to the requested
+// number. A timestamp other than -1 and -2 selects segments by their modification time.
 func oldStyleOffsets(
 	times *timeLookups, h *hosting.Partition, rp *kmsg.ListOffsetsRequestTopicPartition, visible int64,
 ) ([]int64, error) {
@@ -234,7 +234,7 @@ type timeLookups struct {
 }
 
 const (
-	// tieredWait is below the request timeout of common clients, so that they get an error which says what has failed.
+	// tieredWait is below the request timeout of common clients, so that they get an error that explains the failure.
 	tieredWait      = 20 * time.Second
 	parallelLookups = 8
 )

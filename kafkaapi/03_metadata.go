@@ -17,8 +17,8 @@ import (
 // notAsked stands in a response for authorized operations that the request did not ask for.
 const notAsked int32 = math.MinInt32
 
-// Operations that are valid for a resource, as a bit for each ACL operation (KIP-430). While the cluster is open everybody may do them
-// all.
+// The operations that are valid for each resource type, with one bit per ACL operation (KIP-430). While ACLs are not
+// enforced, every client may perform all of them.
 const (
 	topicOperations   int32 = 1<<3 | 1<<4 | 1<<5 | 1<<6 | 1<<7 | 1<<8 | 1<<10 | 1<<11
 	clusterOperations int32 = 1<<5 | 1<<7 | 1<<8 | 1<<9 | 1<<10 | 1<<11 | 1<<12
@@ -29,8 +29,8 @@ const (
 //
 // While a leader may be dead the response waits; see livenessProbes.
 //
-// A topic named in vain is created if the request and auto.create.topics.enable allow it, and is in
-// this same answer with its leader.
+// An unknown topic is created if the request and auto.create.topics.enable allow it, and appears in the same response
+// with its leader.
 func (a *API) metadata(r *wire.Request) {
 	req := r.Body.(*kmsg.MetadataRequest)
 	if !a.awaitLeaders(r) {
@@ -65,10 +65,10 @@ func (a *API) metadata(r *wire.Request) {
 	r.Reply(&resp)
 }
 
-// controllerFor is the broker that clients are to take for the controller: the leader of the metadata log as long as it is
-// among the active brokers, of which they are told. Else it is this broker or any other, as every broker passes on what
-// the controller decides (KIP-590). Between two leaders an id of -1 would be true, and there are clients that give up
-// at it (kafkajs 2.2.4).
+// controllerFor returns the broker to advertise as the controller. That is the leader of the metadata log if it is
+// among the active brokers in the response. Otherwise it is this broker or any other, since every broker forwards
+// requests to the controller (KIP-590). During an election -1 would be accurate, but some clients give up on it
+// (kafkajs 2.2.4).
 func controllerFor(listener string, img *raftmeta.Image, leader, self int32) int32 {
 	id := int32(-1)
 	for broker := range img.Brokers() {

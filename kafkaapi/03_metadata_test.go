@@ -7,8 +7,8 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// TestControllerFor: clients are told of a controller among the brokers that they are told of, whoever leads the
-// metadata log or nobody.
+// TestControllerFor checks that the advertised controller is one of the advertised brokers, whichever node leads the
+// metadata log, and even if none does.
 func TestControllerFor(t *testing.T) {
 	im := raftmeta.NewImage()
 	apply := func(index uint64, cmd raftmeta.Command) {

@@ -15,8 +15,8 @@ import (
 
 // OffsetFetch (9), v0-v10. KIP-88, 211, 320, 447, 709, 848.
 //
-// Up to v7 the request is about one group, from v8 on about many. Both are answered from one reading of
-// a group: what was never committed has offset -1, in an unknown group too.
+// Up to v7 the request covers one group, and from v8 on many. Both are served from a single read of each group. A
+// partition without a commit has offset -1, even in an unknown group.
 func (a *API) offsetFetch(r *wire.Request) {
 	req := r.Body.(*kmsg.OffsetFetchRequest)
 	resp, who := kmsg.NewOffsetFetchResponse(), a.caller(r)

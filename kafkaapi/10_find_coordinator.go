@@ -19,11 +19,12 @@ const (
 
 // FindCoordinator (10), v0-v6. KIP-98, 699, 932.
 //
-// A group's coordinator is the owner of its shard in what this node has applied. That may lag: the broker
-// it names then knows better, and sends the client back here. If that one lags, it catches up before it
-// answers anything (AwaitOwner). Transactional ids lie in the same shards.
+// A group's coordinator is the owner of its shard in this node's metadata. If that metadata is stale, the named broker
+// rejects the client, which asks again. If the named broker is the one that lags, it catches up before it responds
+// (AwaitOwner). Transactional IDs use the same shards.
 //
-// Like Metadata it waits while a broker may be dead: clients back off for up to seconds after a wrong answer.
+// Like Metadata, it waits while a broker may be dead, because clients back off for up to several seconds after a wrong
+// response.
 func (a *API) findCoordinator(r *wire.Request) {
 	req := r.Body.(*kmsg.FindCoordinatorRequest)
 	if !a.awaitLeaders(r) {

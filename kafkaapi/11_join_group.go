@@ -43,7 +43,7 @@ func (a *API) joinGroup(r *wire.Request) {
 	})
 }
 
-// bytesOfMembers is what the members take in the response to a group's leader.
+// bytesOfMembers returns the size of the members in the response to a group's leader.
 func bytesOfMembers(members []groups.JoinMember) (n int64) {
 	for _, m := range members {
 		n += entryBytes + textCopies*int64(len(m.MemberID)+len(m.InstanceID)+len(m.Metadata))

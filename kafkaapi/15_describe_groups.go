@@ -10,7 +10,8 @@ import (
 
 // DescribeGroups (15), v0-v6. KIP-345, 430, 1043.
 //
-// A group of the consumer protocol is shown as if it were classic. Kafka says that there is none, which blinds older tools.
+// A group of the consumer protocol is shown as if it were classic. Kafka reports that it does not exist, which hides it
+// from older tools.
 func (a *API) describeGroups(r *wire.Request) {
 	req := r.Body.(*kmsg.DescribeGroupsRequest)
 	resp, who := kmsg.NewDescribeGroupsResponse(), a.caller(r)

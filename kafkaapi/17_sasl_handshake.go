@@ -10,8 +10,9 @@ import (
 	"github.com/chronik-stream/chronik/wire"
 )
 
-// SaslHandshake (17), v0-v1. KIP-43, 152. It chooses how to log in. After v1 the client goes on with SaslAuthenticate, after v0 with bare
-// tokens. A connection logs in once, or again before its login expires.
+// SaslHandshake (17), v0-v1. KIP-43, 152. It selects the SASL mechanism. After v1 the client continues with
+// SaslAuthenticate, and after v0 with bare tokens. A connection authenticates once, or again before its authentication
+// expires.
 func (a *API) saslHandshake(r *wire.Request) {
 	req := r.Body.(*kmsg.SASLHandshakeRequest)
 	resp := kmsg.NewSASLHandshakeResponse()
@@ -33,7 +34,8 @@ func (a *API) saslHandshake(r *wire.Request) {
 	r.Reply(&resp)
 }
 
-// bareToken takes a token without a request around it. There is no place for an error in the answer: the connection ends.
+// bareToken handles a token that is not wrapped in a request. The response has no field for an error, so an error
+// closes the connection.
 func (a *API) bareToken(r *wire.Request) {
 	a.takeToken(r, r.Raw, func(token []byte, err error) {
 		if err != nil {

@@ -15,8 +15,8 @@ import (
 // What a client may call itself (KIP-511).
 var softwareName = regexp.MustCompile(`^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?$`)
 
-// ApiVersions (18), v0-v5. KIP-35, 511, 584, 1242. Requests of a newer version never come here: the
-// connection answers them in the layout of v0.
+// ApiVersions (18), v0-v5. KIP-35, 511, 584, 1242. Requests of a newer version never get here, because the connection
+// responds to them in the v0 layout.
 func (a *API) apiVersions(r *wire.Request) {
 	if r.Body.(*kmsg.ApiVersionsRequest).ClientSoftwareName == javaClient && a.sendsElsewhere(r) {
 		return
@@ -52,12 +52,13 @@ func answerVersions(r *wire.Request, served []wire.Range, levels raftmeta.Levels
 // shortened returns as much of a text as a connection may keep.
 func shortened(text string) string { return strings.Clone(text[:min(len(text), 255)]) }
 
-// checkHandshake returns the code for what a client says of itself and of whom it means to talk to.
+// checkHandshake validates the client's software name and the broker that it expects to reach, and returns an error
+// code.
 func checkHandshake(req *kmsg.ApiVersionsRequest, s *wire.Session, a *API) int16 {
 	if req.Version >= 3 && !(softwareName.MatchString(req.ClientSoftwareName) && softwareName.MatchString(req.ClientSoftwareVersion)) {
 		return kerr.InvalidRequest.Code
 	}
-	if req.Version < 5 || a == nil || s.Principal == rights.Local { // who comes by the local socket has no way to the other brokers
+	if req.Version < 5 || a == nil || s.Principal == rights.Local { // a client on the local socket cannot reach the other brokers
 		return 0
 	}
 	named, numbered := req.ClusterID != nil, req.NodeID >= 0
@@ -70,7 +71,7 @@ func checkHandshake(req *kmsg.ApiVersionsRequest, s *wire.Session, a *API) int16
 	return 0
 }
 
-// isClusterID tells whether some tenant sees the cluster under this id. The client has not logged in yet.
+// isClusterID reports whether some tenant sees the cluster under this ID. The client has not authenticated yet.
 func isClusterID(img *raftmeta.Image, id string) bool {
 	if id == img.ClusterID().String() {
 		return true

@@ -21,7 +21,7 @@ const concurrentProposals = 64
 
 // CreateTopics (19), v0-v7. KIP-4, 108, 464, 525, 599.
 //
-// A success is answered when the partitions have leaders, because clients produce right after it.
+// Success is reported only once the partitions have leaders, because clients produce right afterward.
 func (a *API) createTopics(r *wire.Request) {
 	req := r.Body.(*kmsg.CreateTopicsRequest)
 	resp := kmsg.NewCreateTopicsResponse()
@@ -65,7 +65,7 @@ func (a *API) createTopics(r *wire.Request) {
 			return nil
 		})
 	}
-	_ = work.Wait() // every topic answers for itself
+	_ = work.Wait() // each topic reports its own error
 	a.holdMutations(r, counted)
 	r.Reply(&resp)
 }
@@ -86,7 +86,7 @@ func newTopic(rt *kmsg.CreateTopicsRequestTopic) admin.NewTopic {
 	return t
 }
 
-// describeCreated fills in what v5 and later tell of a created topic.
+// describeCreated fills in the details that v5 and later return for a created topic.
 func (a *API) describeCreated(t *kmsg.CreateTopicsResponseTopic, topic *raftmeta.Topic) {
 	t.TopicID = topic.ID
 	t.NumPartitions = int32(len(topic.Partitions))
@@ -98,13 +98,13 @@ func (a *API) describeCreated(t *kmsg.CreateTopicsResponseTopic, topic *raftmeta
 	}
 }
 
-// autoCreateWait bounds the creation of topics that one Metadata request names. Clients wait longer for its answer, and may
-// have asked for other topics.
+// autoCreateWait bounds the creation of the topics that one Metadata request names. It is shorter than clients'
+// timeouts, since they may also have asked for other topics.
 const autoCreateWait = 5 * time.Second
 
-// autoCreate makes a topic that a Metadata request named in vain, with the broker's defaults. What keeps the cluster from
-// it for a moment is no fault of the topic: the client hears what it hears while a leader is chosen, and asks again. Any
-// other code many clients take for final, and fail what they were given to send.
+// autoCreate creates an unknown topic that a Metadata request named, with the broker's defaults. A temporary problem of
+// the cluster is reported like a leader election in progress, so that the client retries. Many clients treat any other
+// code as final, and fail their pending records.
 func (a *API) autoCreate(r *wire.Request, name string) (*raftmeta.Topic, error) {
 	ctx, cancel := context.WithDeadline(r.Context(), r.Received.Add(autoCreateWait))
 	defer cancel()

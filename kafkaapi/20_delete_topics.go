@@ -49,7 +49,7 @@ func (a *API) deleteTopics(r *wire.Request) {
 			return nil
 		})
 	}
-	_ = work.Wait() // every topic answers for itself
+	_ = work.Wait() // each topic reports its own error
 	a.holdMutations(r, counted)
 	r.Reply(&resp)
 }
@@ -85,7 +85,7 @@ func (a *API) deleteTopic(ctx context.Context, who caller, count func(partitions
 		}
 		if err != nil {
 			if _, missing := a.find(img, who.tenant, ref); missing != nil && who.Has(auth.Describe, auth.Topic, ref.name) {
-				return missing // who may know of a topic may know that there is none
+				return missing // a caller that may describe a topic may learn that it does not exist
 			}
 			return err
 		}

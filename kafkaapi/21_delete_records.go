@@ -20,9 +20,9 @@ import (
 
 // DeleteRecords (21), v0-v2. KIP-107. Offset -1 stands for the high watermark.
 //
-// Success means that nobody gets the records any more, whoever leads next: each replica that is up, or may lead
-// without catching up first, has deleted them, durably. One that is down otherwise does so on its return, before it is
-// in sync. What is not done by the end of the request's timeout is answered with REQUEST_TIMED_OUT, and goes on.
+// Success means that the records can no longer be read, whichever replica leads next: every replica that is up, or may
+// lead without catching up first, has durably deleted them. Any other replica deletes them when it returns, before it
+// rejoins the ISR. A deletion that is unfinished at the request's timeout gets REQUEST_TIMED_OUT, and continues.
 func (a *API) deleteRecords(r *wire.Request) {
 	req := r.Body.(*kmsg.DeleteRecordsRequest)
 	resp := kmsg.NewDeleteRecordsResponse()
@@ -68,8 +68,8 @@ type recordDeletion struct {
 	err    error
 }
 
-// deletionPoll is how often a request looks whether the followers have deleted, too: they are told at once, and it
-// takes them two writes.
+// deletionPoll is how often a request checks whether the followers have also deleted the records. They are notified
+// immediately, and need two writes.
 const deletionPoll = 5 * time.Millisecond
 
 // awaitDeletion waits until a deletion holds on every replica that counts.

@@ -14,7 +14,8 @@ import (
 
 // InitProducerId (22), v0-v5. KIP-98, 360, 588, 890.
 //
-// Without a transactional id every call gets a new producer id with epoch 0. With one it fences whoever had that before.
+// Without a transactional ID, every call gets a new producer ID with epoch 0. With one, the call fences the previous
+// producer with that transactional ID.
 func (a *API) initProducerID(r *wire.Request) {
 	req := r.Body.(*kmsg.InitProducerIDRequest)
 	resp := kmsg.NewInitProducerIDResponse()
@@ -52,12 +53,12 @@ func (a *API) initProducer(ctx context.Context, who caller, req *kmsg.InitProduc
 	return p, err
 }
 
-// producerIDs hands out ids from a block that the metadata log reserved for this broker. What is left of
-// a block when the process ends is never used (I37).
+// producerIDs hands out IDs from a block that the metadata log reserved for this broker. IDs left in a block when the
+// process ends are never used (I37).
 type producerIDs struct {
 	reserve func(ctx context.Context) (raftmeta.ProducerIDBlock, error)
 
-	turn  chan struct{} // holds one token; who has it may use block, also while a new one is reserved
+	turn  chan struct{} // holds one token; its holder may use block, even while reserving a new one
 	block raftmeta.ProducerIDBlock
 }
 

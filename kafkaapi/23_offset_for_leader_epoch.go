@@ -28,7 +28,8 @@ func (a *API) peerOffsetForLeaderEpoch(r *wire.Request) {
 	a.answerEpochEnds(r, r.Body.(*kmsg.OffsetForLeaderEpochRequest), false)
 }
 
-// answerEpochEnds answers clients only where no other leader can know more: they take what they are told for a loss (I18).
+// answerEpochEnds serves clients only if no other leader can have newer data, because they interpret a shorter log as
+// data loss (I18).
 func (a *API) answerEpochEnds(r *wire.Request, req *kmsg.OffsetForLeaderEpochRequest, client bool) {
 	resp := kmsg.NewOffsetForLeaderEpochResponse()
 	img, who := a.meta.Image(), caller{tenant: r.Session.Tenant}

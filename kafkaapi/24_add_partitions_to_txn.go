@@ -15,8 +15,8 @@ import (
 
 // AddPartitionsToTxn (24), v0-v5. KIP-98, 588, 890.
 //
-// All partitions of a transaction are enrolled, or none. From v4 on a request is about many transactions, and may only ask; Kafka's brokers send
-// that, so it needs their right, and no other.
+// Either all partitions of a transaction are added, or none. From v4 on, a request covers many transactions and may be
+// verify-only. Kafka's brokers send those versions, so they require the inter-broker permission and no other.
 func (a *API) addPartitionsToTxn(r *wire.Request) {
 	req := r.Body.(*kmsg.AddPartitionsToTxnRequest)
 	resp, who := kmsg.NewAddPartitionsToTxnResponse(), a.caller(r)

@@ -9,7 +9,8 @@ import (
 
 // EndTxn (26), v0-v5. KIP-98, 588, 890.
 //
-// The answer comes when the outcome is durable; readers see it when the markers have followed. From v5 on it has the producer's next epoch.
+// The response is sent when the outcome is durable. Readers see the outcome once the markers have been written. From v5
+// on, the response has the producer's next epoch.
 func (a *API) endTxn(r *wire.Request) {
 	req := r.Body.(*kmsg.EndTxnRequest)
 	resp, next := kmsg.NewEndTxnResponse(), raftmeta.NoProducer

@@ -15,7 +15,8 @@ import (
 
 // TxnOffsetCommit (28), v0-v6. KIP-98, 320, 447, 890, 1319.
 //
-// It comes to the coordinator of the group, which judges the member. From v5 on it enrols the group.
+// It is sent to the group's coordinator, which validates the member. From v5 on, it also adds the group to the
+// transaction.
 func (a *API) txnOffsetCommit(r *wire.Request) {
 	req := r.Body.(*kmsg.TxnOffsetCommitRequest)
 	resp, who := kmsg.NewTxnOffsetCommitResponse(), a.caller(r)

@@ -14,7 +14,7 @@ import (
 	"github.com/chronik-stream/chronik/wire"
 )
 
-// AlterConfigs (33), v0-v2. KIP-133. It replaces all overrides of a resource: what is left out goes.
+// AlterConfigs (33), v0-v2. KIP-133. It replaces all overrides of a resource, so omitted ones are removed.
 func (a *API) alterConfigs(r *wire.Request) {
 	req := r.Body.(*kmsg.AlterConfigsRequest)
 	edits := make([]configEdit, len(req.Resources))
@@ -46,7 +46,7 @@ func replacingChange(configs []kmsg.AlterConfigsRequestResourceConfig) (raftmeta
 	return change, nil
 }
 
-// configEdit is what a request asks of one resource, and why it was refused if it was.
+// configEdit is the requested change to one resource, and the error if it was rejected.
 type configEdit struct {
 	target configTarget
 	change raftmeta.ConfigChange
@@ -60,8 +60,8 @@ type configTarget struct {
 	name string
 }
 
-// alterConfigsOf carries out the edits of a request one by one and notes the error of each. A resource
-// named twice is left alone: which of the two was meant is anybody's guess.
+// alterConfigsOf applies the edits of a request one by one and records the error of each. A resource that is named
+// twice is left unchanged, because the request is ambiguous.
 func (a *API) alterConfigsOf(r *wire.Request, edits []configEdit, validateOnly bool) {
 	named := map[configTarget]int{}
 	for i := range edits {

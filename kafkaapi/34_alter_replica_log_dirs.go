@@ -17,7 +17,7 @@ var (
 func (a *API) alterReplicaLogDirs(r *wire.Request) {
 	req := r.Body.(*kmsg.AlterReplicaLogDirsRequest)
 	resp := kmsg.NewAlterReplicaLogDirsResponse()
-	places := map[string]int{} // of topics in the answer: several directories may name one
+	places := map[string]int{} // positions of topics in the response: several directories may name one
 	for _, dir := range req.Dirs {
 		for _, rt := range dir.Topics {
 			at, ok := places[rt.Topic]
@@ -36,7 +36,8 @@ func (a *API) alterReplicaLogDirs(r *wire.Request) {
 	r.Reply(&resp)
 }
 
-// canBeIn tells why a replica cannot be in a directory. Only who may act in all tenants asks, and of no tenant's topics.
+// canBeIn returns an error if a replica cannot be in a directory. Only cluster-wide administrators can ask, and not
+// about a tenant's topics.
 func (a *API) canBeIn(dir, topic string, partition int32) error {
 	switch {
 	case dir != a.logDir:

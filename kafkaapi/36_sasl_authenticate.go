@@ -30,8 +30,9 @@ func (a *API) saslAuthenticate(r *wire.Request) {
 	})
 }
 
-// comeBack is the time within which a client is told to log in again: up to a tenth before its login expires, in whole seconds and for each
-// connection another one. After a restart all clients log in at once, and not every one of them draws lots for the next time.
+// comeBack returns the time within which a client is asked to reauthenticate. It is up to a tenth shorter than the
+// authentication's lifetime, in whole seconds, and differs for each connection. After a restart all clients
+// authenticate at once, and not all of them add their own jitter.
 func comeBack(life time.Duration, s *wire.Session) time.Duration {
 	const steps, stride = 1024, 633 // the golden section: neighbours lie far apart
 	return life - (life / 10 / steps * time.Duration(s.ConnID*stride%steps)).Truncate(time.Second)

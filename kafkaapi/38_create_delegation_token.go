@@ -12,8 +12,9 @@ import (
 	"github.com/chronik-stream/chronik/wire"
 )
 
-// CreateDelegationToken (38), v0-v3. KIP-48, 373. Everybody may have tokens of their own; one for somebody else needs the right
-// CREATE_TOKENS on that user. The answer is the only place where the HMAC, which is the token's password, ever appears.
+// CreateDelegationToken (38), v0-v3. KIP-48, 373. Any user may create their own tokens. Creating one for another user
+// requires the CREATE_TOKENS permission on that user. The HMAC, which is the token's password, appears only in this
+// response.
 func (a *API) createDelegationToken(r *wire.Request) {
 	req := r.Body.(*kmsg.CreateDelegationTokenRequest)
 	resp := kmsg.NewCreateDelegationTokenResponse()
@@ -84,7 +85,8 @@ func (a *API) newToken(r *wire.Request, owner string, req *kmsg.CreateDelegation
 	return &token, secret, a.putToken(ctx, &raftmeta.PutToken{Token: token, OfUser: a.isPasswordOf(r.Session, owner)})
 }
 
-// isPasswordOf tells whether a principal logs in with a password, as far as one can know: then tokens end with the user.
+// isPasswordOf reports whether a principal authenticates with a password, as far as is known. If so, its tokens are
+// revoked when the user is deleted.
 func (a *API) isPasswordOf(s *wire.Session, principal string) bool {
 	name, _ := strings.CutPrefix(principal, userType+":")
 	l, _ := s.Login.(*login)
@@ -94,7 +96,7 @@ func (a *API) isPasswordOf(s *wire.Session, principal string) bool {
 
 const userType = "User"
 
-// splitPrincipal is "User" and "alice" for User:alice. Who has not logged in is User:ANONYMOUS.
+// splitPrincipal splits User:alice into "User" and "alice". An unauthenticated client is User:ANONYMOUS.
 func splitPrincipal(principal string) (kind, name string) {
 	kind, name, _ = strings.Cut(cmp.Or(principal, "User:ANONYMOUS"), ":")
 	return kind, name

@@ -26,7 +26,7 @@ func (a *API) renewDelegationToken(r *wire.Request) {
 	r.Reply(&resp)
 }
 
-// atMost is what a request wants, in ms, within a limit. 0 and less is what those want who do not care.
+// atMost caps a requested duration in ms at limit. A value of 0 or less means no preference, and gives the limit.
 func atMost(limit time.Duration, wanted int64) time.Duration {
 	if wanted <= 0 || wanted >= limit.Milliseconds() {
 		return limit

@@ -10,8 +10,9 @@ import (
 	"github.com/chronik-stream/chronik/wire"
 )
 
-// DescribeDelegationToken (41), v0-v3. KIP-48, 373. It leaves out the tokens of others, but for whoever may renew them, or has the right
-// to describe the token, or DESCRIBE_TOKENS on its owner. It has no HMAC to tell, for none is kept.
+// DescribeDelegationToken (41), v0-v3. KIP-48, 373. It omits other users' tokens, unless the caller may renew the
+// token, has permission to describe it, or has DESCRIBE_TOKENS on its owner. The response has no HMAC, because none is
+// stored.
 func (a *API) describeDelegationToken(r *wire.Request) {
 	req := r.Body.(*kmsg.DescribeDelegationTokenRequest)
 	resp := kmsg.NewDescribeDelegationTokenResponse()

@@ -22,9 +22,8 @@ const MetadataLog = "__cluster_metadata"
 // the controller, as an int32. Without it the voter that knows most does. Kafka ignores it.
 const ControllerTag = 10_000
 
-// electController moves the lead of the metadata log to another voter. Raft lets only the leader hand it
-// over, so others answer NOT_CONTROLLER, and the caller goes to the broker that Metadata calls the
-// controller.
+// electController transfers leadership of the metadata log to another voter. Only the Raft leader can do that, so other
+// brokers return NOT_CONTROLLER, and the caller goes to the controller that Metadata names.
 func (a *API) electController(ctx context.Context, number int32, req *kmsg.ElectLeadersRequest) error {
 	switch {
 	case number != 0:

@@ -19,9 +19,8 @@ const (
 	electUnclean
 )
 
-// ElectLeaders (43), v0-v2. KIP-183, 460. No list of topics asks for all partitions that need an
-// election, and answers with those alone. The topic MetadataLog stands for the metadata log itself: its
-// leader is the controller.
+// ElectLeaders (43), v0-v2. KIP-183, 460. Without a topic list, it covers all partitions that need an election, and
+// returns only those. The topic MetadataLog stands for the metadata log itself, whose leader is the controller.
 func (a *API) electLeaders(r *wire.Request) {
 	req := r.Body.(*kmsg.ElectLeadersRequest)
 	resp := kmsg.NewElectLeadersResponse()
@@ -50,7 +49,7 @@ func (a *API) electLeaders(r *wire.Request) {
 		}
 		resp.Topics = append(resp.Topics, kmsg.ElectLeadersResponseTopic{Topic: rt.Topic, Partitions: partitions})
 	}
-	_ = work.Wait() // every partition answers for itself
+	_ = work.Wait() // each partition reports its own error
 	a.host.CatchUp()
 	if req.Topics == nil {
 		resp.Topics = withoutNeedless(resp.Topics)

@@ -13,8 +13,8 @@ import (
 	"github.com/chronik-stream/chronik/wire"
 )
 
-// AlterPartitionReassignments (45), v0-v1. KIP-455, 860. It answers once the moves are under way; they end
-// when the new replicas are in sync (replication.md 13.1). A null list of replicas cancels.
+// AlterPartitionReassignments (45), v0-v1. KIP-455, 860. It responds once the reassignments have started. They complete
+// when the new replicas are in sync (replication.md 13.1). A null replica list cancels a reassignment.
 func (a *API) alterPartitionAssignments(r *wire.Request) {
 	req := r.Body.(*kmsg.AlterPartitionAssignmentsRequest)
 	resp := kmsg.NewAlterPartitionAssignmentsResponse()
@@ -39,7 +39,7 @@ func (a *API) alterPartitionAssignments(r *wire.Request) {
 		}
 		resp.Topics = append(resp.Topics, kmsg.AlterPartitionAssignmentsResponseTopic{Topic: rt.Topic, Partitions: partitions})
 	}
-	_ = work.Wait() // every partition answers for itself
+	_ = work.Wait() // each partition reports its own error
 	a.host.CatchUp()
 	r.Reply(&resp)
 }
@@ -66,7 +66,7 @@ func (a *API) reassign(ctx context.Context, who caller, name string, rp kmsg.Alt
 	return nil
 }
 
-// checkTarget judges the replicas that a partition shall have.
+// checkTarget validates the target replicas of a partition.
 func checkTarget(img *raftmeta.Image, p *raftmeta.Partition, target []int32, otherFactor bool) error {
 	if len(target) == 0 {
 		return refuse(kerr.InvalidReplicaAssignment, "a partition needs a replica; null, not an empty list, cancels a reassignment")

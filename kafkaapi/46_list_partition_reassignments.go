@@ -9,8 +9,8 @@ import (
 	"github.com/chronik-stream/chronik/wire"
 )
 
-// ListPartitionReassignments (46), v0. KIP-455. It lists what is under way and nothing else: partitions that
-// do not move or do not exist are left out. No list of topics asks for all.
+// ListPartitionReassignments (46), v0. KIP-455. It lists only reassignments in progress, and omits partitions that are
+// not being reassigned or do not exist. Without a topic list, it covers all topics.
 func (a *API) listPartitionReassignments(r *wire.Request) {
 	req := r.Body.(*kmsg.ListPartitionReassignmentsRequest)
 	resp := kmsg.NewListPartitionReassignmentsResponse()

@@ -77,7 +77,7 @@ func quotaChange(tenant string, entry *kmsg.AlterClientQuotasRequestEntry) (chan
 		if slices.ContainsFunc(change.Limits, func(l raftmeta.QuotaLimit) bool { return l.Key == key }) {
 			return change, refuse(kerr.InvalidRequest, op.Key+" is given twice")
 		}
-		if ok { // nobody has one of a kind that is not there
+		if ok { // a quota of an unknown kind cannot exist, so there is nothing to remove
 			change.Limits = append(change.Limits, limit)
 		}
 	}
@@ -107,7 +107,7 @@ func quotaEntity(tenant string, parts []kmsg.AlterClientQuotasRequestEntryEntity
 		return e, refuse(kerr.InvalidRequest, "a quota is for a user, a client id, or both; or for an address")
 	case e.IP.Name != "" && !isAddress:
 		return e, refuse(kerr.InvalidRequest, fmt.Sprintf("%q is not an IP address; host names are not resolved", e.IP.Name))
-	case e.IP.Given && tenant != "": // it is judged before anybody knows the tenant
+	case e.IP.Given && tenant != "": // IP quotas apply before the tenant is known
 		return e, refuse(kerr.ClusterAuthorizationFailed, "quotas of addresses are for the whole cluster")
 	}
 	e.IP.Name = address

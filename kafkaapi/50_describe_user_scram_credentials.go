@@ -8,8 +8,8 @@ import (
 	"github.com/chronik-stream/chronik/wire"
 )
 
-// DescribeUserScramCredentials (50), v0. KIP-554. It tells who can log in and by which mechanisms, and nothing that helps to guess
-// passwords. No names mean all users.
+// DescribeUserScramCredentials (50), v0. KIP-554. It lists the users and their mechanisms, but nothing that helps to
+// guess passwords. Without names, it lists all users.
 func (a *API) describeUserScramCredentials(r *wire.Request) {
 	req := r.Body.(*kmsg.DescribeUserSCRAMCredentialsRequest)
 	resp := kmsg.NewDescribeUserSCRAMCredentialsResponse()

@@ -50,7 +50,7 @@ func (a *API) alterUserScramCredentials(r *wire.Request) {
 			return nil
 		})
 	}
-	_ = work.Wait() // every user has an answer of its own
+	_ = work.Wait() // each user has its own result
 	resp := kmsg.NewAlterUserSCRAMCredentialsResponse()
 	for _, change := range changes {
 		result := kmsg.NewAlterUserSCRAMCredentialsResponseResult()
@@ -63,7 +63,7 @@ func (a *API) alterUserScramCredentials(r *wire.Request) {
 	r.Reply(&resp)
 }
 
-// userChange is what a request wants of one user.
+// userChange is the requested change to one user.
 type userChange struct {
 	command raftmeta.AlterUser
 	named   map[raftmeta.ScramMechanism]bool
@@ -111,14 +111,15 @@ func (c *userChange) fail(code *kerr.Error, text string) {
 	}
 }
 
-// VerifierTag is the tagged field of a credential (KIP-482) that has its stored key, and behind that its server key, in place of a salted password. So
-// users come from another cluster, where nobody knows their passwords.
+// VerifierTag is a credential's tagged field (KIP-482) that holds the stored key followed by the server key, instead of
+// a salted password. It is used to import users from another cluster without knowing their passwords.
 const VerifierTag = 10_001
 
 // More tagged fields of a credential.
 const (
-	// SaltTag of a user in DescribeUserScramCredentials has the answer tell the salts, under the same number. Anybody hears them who begins a
-	// login, and a new password that is to count beside the old one has to be derived with them.
+	// SaltTag, set on a user in DescribeUserScramCredentials, requests the salts, which the response carries under the
+	// same tag. They are not secret, since any client that starts authenticating gets them. A new password must be
+	// derived with them if the old one is to stay valid.
 	SaltTag = 10_002
 	// KeepOldTag has the old password count for so many milliseconds more, eight bytes, the highest first.
 	KeepOldTag = 10_003
@@ -126,7 +127,7 @@ const (
 	EndLoginsTag = 10_004
 )
 
-// maxKeepOld is longer than anybody takes to tell all clients of a new password.
+// maxKeepOld is more than enough time to roll out a new password to all clients.
 const maxKeepOld = 90 * 24 * time.Hour
 
 // put adds a credential whose mechanism is known.
@@ -140,7 +141,7 @@ func (c *userChange) put(u *kmsg.AlterUserSCRAMCredentialsRequestUpsertion) {
 		case tag == VerifierTag:
 			keys = slices.Clone(value)
 		case tag == KeepOldTag && len(value) != 8:
-			keepOld = math.MaxUint64 // which is refused
+			keepOld = math.MaxUint64 // which is rejected
 		case tag == KeepOldTag:
 			keepOld = binary.BigEndian.Uint64(value)
 		case tag == EndLoginsTag:

@@ -12,11 +12,11 @@ import (
 	"github.com/chronik-stream/chronik/wire"
 )
 
-// peerListener is how the answer calls the port on which the servers of the metadata log talk to each other.
+// peerListener is the listener name that the response uses for the port between the servers of the metadata log.
 const peerListener = "PEER"
 
-// DescribeQuorum (55), v0-v2. KIP-595, 836, 853. It describes the Raft group of the metadata log as the one partition of the topic
-// MetadataLog. Any node answers: it asks all servers how far they are.
+// DescribeQuorum (55), v0-v2. KIP-595, 836, 853. It describes the metadata log's Raft group as the only partition of
+// the topic MetadataLog. Any node can serve it, by asking all servers for their progress.
 func (a *API) describeQuorum(r *wire.Request) {
 	req := r.Body.(*kmsg.DescribeQuorumRequest)
 	resp := kmsg.NewDescribeQuorumResponse()
@@ -64,7 +64,7 @@ func (a *API) describeRaft(r *wire.Request, state *kmsg.DescribeQuorumResponseTo
 	return nil
 }
 
-// quorumReplica tells of a server that has answered just now, or has not.
+// quorumReplica describes a server, which may or may not have just responded.
 func quorumReplica(s *cluster.QuorumServer, leads bool, committed int64, now time.Time) kmsg.DescribeQuorumResponseTopicPartitionReplicaState {
 	replica := kmsg.NewDescribeQuorumResponseTopicPartitionReplicaState()
 	replica.ReplicaID, replica.ReplicaDirectoryID, replica.LogEndOffset = s.Broker, s.Directory, -1

@@ -16,11 +16,11 @@ import (
 // take metadata.version for a release of Kafka.
 const FeatureLevel = "chronik.metadata.version"
 
-// upgradeOnly is the type of an update that is no downgrade, since v1.
+// upgradeOnly is the update type that forbids a downgrade, since v1.
 const upgradeOnly int8 = 1
 
-// UpdateFeatures (57), v0-v2. KIP-584, 778. All updates of a request are made or none. There is one level to raise,
-// and none to lower: what was written at a level cannot be undone, so both kinds of downgrade are refused.
+// UpdateFeatures (57), v0-v2. KIP-584, 778. Either all updates of a request are applied, or none. There is one feature
+// level, and it can only be raised. Data written at a level cannot be undone, so both kinds of downgrade are rejected.
 func (a *API) updateFeatures(r *wire.Request) {
 	req := r.Body.(*kmsg.UpdateFeaturesRequest)
 	resp := kmsg.NewUpdateFeaturesResponse()
@@ -74,8 +74,8 @@ func levelFor(img *raftmeta.Image, feature string, version int16) (level int16, 
 	return 0, "there is no such feature, only " + FeatureLevel + " and those that come with it"
 }
 
-// refusedUpdate says why the feature level cannot be set, nothing if it can. The table judges again; but nodes of
-// before there were feature levels would stop at the question.
+// refusedUpdate returns why the feature level cannot be set, or "" if it can. The metadata state machine checks this
+// again, but nodes that predate feature levels would stop on the command.
 func refusedUpdate(img *raftmeta.Image, level int16, upgrade bool) string {
 	current := int16(img.FeatureLevel())
 	switch {

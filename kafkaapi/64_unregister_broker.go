@@ -13,8 +13,8 @@ import (
 	"github.com/chronik-stream/chronik/wire"
 )
 
-// UnregisterBroker (64), v0. KIP-631. Kafka forgets a broker that still has replicas, which then miss for
-// ever; here they have to be elsewhere first.
+// UnregisterBroker (64), v0. KIP-631. Kafka unregisters a broker that still has replicas, which are then missing
+// permanently. Here they must be reassigned first.
 func (a *API) unregisterBroker(r *wire.Request) {
 	req := r.Body.(*kmsg.UnregisterBrokerRequest)
 	resp := kmsg.NewUnregisterBrokerResponse()
@@ -43,7 +43,7 @@ func (a *API) removeBroker(ctx context.Context, id int32) error {
 	return nil
 }
 
-// inUse says what keeps a broker from being removed.
+// inUse describes what prevents a broker from being removed.
 func inUse(img *raftmeta.Image, id int32) string {
 	replicas, example := 0, ""
 	for t := range img.AllTopics() {

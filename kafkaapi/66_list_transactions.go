@@ -50,7 +50,7 @@ func (a *API) listTransactions(r *wire.Request) {
 	r.Reply(&resp)
 }
 
-// idMatcher tells whether a whole id matches an expression. The empty one takes all.
+// idMatcher returns a function that reports whether a whole ID matches pattern. The empty pattern matches all IDs.
 func idMatcher(pattern string) (func(string) bool, error) {
 	if pattern == "" {
 		return func(string) bool { return true }, nil

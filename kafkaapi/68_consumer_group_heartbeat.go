@@ -34,7 +34,7 @@ func (a *API) consumerGroupHeartbeat(r *wire.Request) {
 	})
 }
 
-// ownedPartitions keeps null, which says nothing, apart from the empty list.
+// ownedPartitions preserves the difference between null, which means not reported, and the empty list.
 func ownedPartitions(topics []kmsg.ConsumerGroupHeartbeatRequestTopic) []raftmeta.TopicPartition {
 	if topics == nil {
 		return nil
@@ -62,8 +62,9 @@ func (a *API) consumerHeartbeatResponse(reply groups.ConsumerHeartbeatReply) *km
 	return resp
 }
 
-// withholds tells whether ApiVersions is silent about an API of the consumer protocol, as it is until all brokers serve them. A
-// client that saw them on one broker would try them on a coordinator of an older release, instead of using the classic protocol.
+// withholds reports whether ApiVersions omits an API of the consumer protocol, which it does until all brokers serve
+// them. A client that saw them on one broker would try them on a coordinator of an older release, instead of using the
+// classic protocol.
 func (a *API) withholds(key kmsg.Key) bool {
 	return (key == kmsg.ConsumerGroupHeartbeat || key == kmsg.ConsumerGroupDescribe) && a.meta.Image().FeatureLevel() < raftmeta.TransactionLevel
 }

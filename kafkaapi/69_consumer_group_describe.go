@@ -52,7 +52,8 @@ func (a *API) describeConsumerGroup(who caller, name string) (d groups.Descripti
 	return d, who.onAssignedTopics(d)
 }
 
-// onAssignedTopics refuses the description of a group of the consumer protocol that names a topic which the caller may not know of.
+// onAssignedTopics denies the description of a group of the consumer protocol if it names a topic that the caller may
+// not describe.
 func (c caller) onAssignedTopics(d groups.Description) error {
 	hidden := func(t groups.TopicPartitions) bool { return !c.May(auth.Describe, auth.Topic, t.Topic) }
 	for _, m := range d.Members {

@@ -15,19 +15,19 @@ import (
 	"github.com/chronik-stream/chronik/wire"
 )
 
-// caller is who sends a request, and what they may do.
+// caller is the sender of a request, with its permissions.
 type caller struct {
 	tenant string
 	rights.Rights
 }
 
-// knownRights is what a connection remembers of earlier authorizations.
+// knownRights is a connection's cache of earlier authorizations.
 type knownRights struct {
 	memo      rights.Memo
 	lastWrite writePermit // only inside a handler
 }
 
-// writePermit says that a session may write to a topic, for as long as neither the metadata nor the configs change.
+// writePermit records that a session may write to a topic. It is valid until the metadata or the configs change.
 type writePermit struct {
 	session  *wire.Session
 	topic    uuid.ID
@@ -44,7 +44,8 @@ func (a *API) caller(r *wire.Request) caller {
 	return caller{s.Tenant, a.rights.Recall(rights.Caller{Tenant: s.Tenant, Principal: s.Principal, Address: addressOf(s.RemoteAddr)}, memo)}
 }
 
-// What is refused. Rights come before existence: who may not know of a topic hears the same whether there is one or not.
+// Authorization errors. Permissions are checked before existence, so a caller that may not describe a topic gets the
+// same error whether or not it exists.
 var (
 	errTopicForbidden   = refuse(kerr.TopicAuthorizationFailed, "not authorized for this operation on the topic")
 	errGroupForbidden   = refuse(kerr.GroupAuthorizationFailed, "not authorized for this operation on the group")
@@ -119,7 +120,8 @@ func (c caller) onCluster(o auth.Operation) error {
 	return nil
 }
 
-// mayCreate tells whether a topic of this name may be created: the right to create any is one on the cluster.
+// mayCreate checks whether the caller may create a topic of this name. The permission to create any topic is granted on
+// the cluster resource.
 func (c caller) mayCreate(topic string) error {
 	if c.Has(auth.Create, auth.Cluster, auth.TheCluster) || c.May(auth.Create, auth.Topic, topic) {
 		return nil
@@ -127,7 +129,7 @@ func (c caller) mayCreate(topic string) error {
 	return &denial{errTopicForbidden, Right{auth.Create, auth.Topic}}
 }
 
-// onConfigs judges who wants to see or alter configs of a resource. The topic among them is judged when it is resolved.
+// onConfigs authorizes describing or altering a resource's configs. A topic is authorized when it is resolved.
 func (c caller) onConfigs(o auth.Operation, of configTarget) error {
 	switch of.kind {
 	case kmsg.ConfigResourceTypeTopic:
@@ -152,14 +154,14 @@ type Right struct {
 	Kind      auth.Kind
 }
 
-// need is what an API demands.
+// need is the set of permissions that an API requires.
 type need struct {
 	first *Right  // is asked before the handler begins
 	each  []Right // the handler asks for, for each thing that the request names
-	whole bool    // it is about the whole cluster: nobody in a tenant may
+	whole bool    // it affects the whole cluster, so it is denied within a tenant
 }
 
-// anybody may ask, also who has not logged in.
+// This value marks an API that any client may call, even before authenticating.
 var anybody = need{}
 
 func onEach(o auth.Operation, kind auth.Kind) need { return need{each: []Right{{o, kind}}} }
@@ -185,7 +187,7 @@ type guarded struct {
 	need
 }
 
-// guard has a request refused before its handler sees it.
+// guard wraps an API so that unauthorized requests are rejected before they reach its handler.
 func (a *API) guard(g guarded) wire.API {
 	handle := g.Handle
 	g.Handle = func(r *wire.Request) {
@@ -205,7 +207,7 @@ func (a *API) guard(g guarded) wire.API {
 	return g.API
 }
 
-// refuse tells why a request is not done, as far as that does not depend on what the handler finds in it.
+// refuse returns the reason to reject a request, for the checks that do not depend on the request's contents.
 func (a *API) refuse(r *wire.Request, n need) error {
 	switch {
 	case n.whole && r.Session.Tenant != "":

@@ -13,7 +13,7 @@ import (
 	"github.com/chronik-stream/chronik/rights"
 )
 
-// checkACL refuses what would never match, or never mean anything.
+// checkACL rejects an ACL that could never match or have any effect.
 func checkACL(a *raftmeta.ACL, level uint16) error {
 	kind, name, typed := auth.Kind(a.Resource), "", false
 	if _, name, typed = strings.Cut(a.Principal, ":"); !typed || name == "" {
@@ -39,7 +39,7 @@ func checkACL(a *raftmeta.ACL, level uint16) error {
 	return nil
 }
 
-// aclFilter finds ACLs. What is null is any.
+// aclFilter selects ACLs. A null field matches anything.
 type aclFilter struct {
 	resource              kmsg.ACLResourceType
 	pattern               kmsg.ACLResourcePatternType
@@ -48,7 +48,7 @@ type aclFilter struct {
 	permission            kmsg.ACLPermissionType
 }
 
-// check refuses a filter of a newer protocol: it may mean less than what it would find.
+// check rejects a filter from a newer protocol, which might be meant to match fewer ACLs than it would here.
 func (f *aclFilter) check() error {
 	any := f.resource == kmsg.ACLResourceTypeAny || auth.Kind(f.resource).Known()
 	any = any && f.pattern >= kmsg.ACLResourcePatternTypeAny && f.pattern <= kmsg.ACLResourcePatternTypePrefixed
@@ -67,8 +67,8 @@ func (f *aclFilter) matches(a *raftmeta.ACL) bool {
 		is(f.principal, a.Principal) && is(f.host, a.Host) && f.matchesName(a)
 }
 
-// matchesName knows two kinds of filters beside those for literal names and for beginnings: any, for what is called so, and match, for all
-// that is about a resource of that name.
+// matchesName supports two pattern types besides literal and prefixed: any, which matches ACLs with exactly this name,
+// and match, which matches all ACLs that apply to a resource of this name.
 func (f *aclFilter) matchesName(a *raftmeta.ACL) bool {
 	switch {
 	case f.pattern == kmsg.ACLResourcePatternTypeLiteral || f.pattern == kmsg.ACLResourcePatternTypePrefixed:
@@ -98,7 +98,7 @@ func (f *aclFilter) find(img *raftmeta.Image, tenant string) iter.Seq[*raftmeta.
 	}
 }
 
-// needsUpgrade says what to do where the cluster cannot keep what a newer release brought.
+// needsUpgrade returns an error that explains what to do when the cluster cannot yet store data from a newer release.
 func needsUpgrade(what string) error {
 	return refuse(kerr.UnsupportedVersion, "the cluster cannot keep "+what+" yet: when all nodes run this release, run `chronik cluster upgrade`")
 }

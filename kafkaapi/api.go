@@ -62,7 +62,7 @@ type Options struct {
 	Logs    *log.Dir
 	Tier    *tier.Node
 	Groups  *groups.Coordinator
-	Owners  *groups.Ownership // tells whether Groups coordinates a group
+	Owners  *groups.Ownership // knows whether Groups coordinates a group
 	Txns    *txn.Coordinator
 
 	// Budget is that of the node, for responses, decompression and fetch sessions. Nil sets no limit.
@@ -80,15 +80,15 @@ type Options struct {
 	Registerer prometheus.Registerer
 }
 
-// Tenants tells whether a tenant other than the default one has room for more.
+// Tenants enforces the limits of tenants other than the default one.
 type Tenants interface {
 	// Enter counts a connection until leave is called. An error is for people, as that of MayStore.
 	Enter(tenant string) (leave func(), err error)
-	// MayStore tells why records are refused.
+	// MayStore returns an error if the tenant's records must be rejected.
 	MayStore(tenant string) error
 }
 
-// API answers requests. Its handlers are in the numbered files.
+// API serves Kafka requests. Its handlers are in the numbered files.
 type API struct {
 	nodeID   int32
 	epoch    func() int64
@@ -117,7 +117,7 @@ type API struct {
 	schemas        *schemas.Registry
 	sessions       *fetchSessions
 	peerSessions   *fetchSessions
-	sending        rate.Bucket // of what is sent from here to throttled replicas
+	sending        rate.Bucket // limits the bytes sent from here to throttled replicas
 	producerIDs    *producerIDs
 	livenessProbes *livenessProbes // of the other brokers
 	polls          *deadline.Queue // of parked fetches
@@ -139,7 +139,7 @@ const (
 	maxPeerSessions = 1000
 )
 
-// New makes the API of a node whose metadata log is open. No question is put to other brokers after life.
+// New returns the API of a node whose metadata log is open. It sends no requests to other brokers after life ends.
 func New(life context.Context, o Options) *API {
 	a := &API{
 		nodeID: o.NodeID, epoch: o.Epoch, rack: o.Rack, levels: o.Levels, served: advertised(), settings: o.Settings, rights: o.Rights, quotas: o.Quotas, tenants: o.Tenants,
@@ -176,7 +176,7 @@ func (a *API) Run(ctx context.Context) error {
 	return work.Wait()
 }
 
-// EndPolls answers all fetches that wait for news. Later ones still wait.
+// EndPolls completes all fetches that are waiting for data. Later fetches still wait.
 func (a *API) EndPolls() { a.polls.Expire() }
 
 // Close ends the connections to other brokers, after life and all tasks have ended.

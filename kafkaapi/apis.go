@@ -8,9 +8,9 @@ import (
 	"github.com/chronik-stream/chronik/wire"
 )
 
-// List is what this broker serves to clients, and from it alone the answer to ApiVersions and the table in
-// docs/apis.md are made: what is not here is not advertised. Each API says up to which version its handler knows what a client
-// means; that the library can decode a newer one is no reason to advertise it.
+// List returns the APIs that this broker serves to clients. The ApiVersions response and the table in docs/apis.md are
+// generated from it alone, so an API that is not listed is not advertised. Each API declares the highest version whose
+// semantics its handler implements. That the library can decode a newer version is not a reason to advertise it.
 //
 // Every API is served from version 0 on, also where Kafka 4 dropped the old ones: clients of the 0.8
 // days send them, and libraries that never look at a minimum (kafka-go, kafkajs, kafka-python 2.0) too.
@@ -22,7 +22,7 @@ func (a *API) List() []wire.API {
 	return list
 }
 
-// all has, for each API, whatever a caller needs: who adds one has to say it.
+// all pairs each API with the permissions that it requires, so a new API cannot be added without them.
 func (a *API) all() []guarded {
 	produce := answers(kmsg.Produce, 13, a.produce)
 	produce.Raw = true
@@ -61,7 +61,7 @@ func (a *API) all() []guarded {
 		{answers(kmsg.DescribeLogDirs, 5, a.describeLogDirs), onCluster(auth.Describe)},
 		{waits(kmsg.SASLAuthenticate, 2, a.saslAuthenticate), anybody}, // a password takes CPU
 		{waits(kmsg.CreatePartitions, 3, a.createPartitions), onEach(auth.Alter, auth.Topic)},
-		{waits(kmsg.CreateDelegationToken, 3, a.createDelegationToken), anybody}, // who may what with whose tokens say the handlers
+		{waits(kmsg.CreateDelegationToken, 3, a.createDelegationToken), anybody}, // the handlers authorize access to tokens
 		{waits(kmsg.RenewDelegationToken, 2, a.renewDelegationToken), anybody},
 		{waits(kmsg.ExpireDelegationToken, 2, a.expireDelegationToken), anybody},
 		{answers(kmsg.DescribeDelegationToken, 3, a.describeDelegationToken), anybody},
@@ -89,7 +89,7 @@ func (a *API) all() []guarded {
 	}
 }
 
-// answers is an API whose handler returns soon: it holds up what its connection has sent behind the request.
+// answers declares an API whose handler returns quickly. The handler blocks the connection's later requests.
 func answers(key kmsg.Key, newest int16, handle func(*wire.Request)) wire.API {
 	return wire.API{Key: int16(key), Max: newest, Handle: handle}
 }
@@ -101,7 +101,7 @@ func waits(key kmsg.Key, newest int16, handle func(*wire.Request)) wire.API {
 	return api
 }
 
-// advertised is what ApiVersions says of List, on the peer port too.
+// advertised returns the versions of List that ApiVersions reports, on the peer port too.
 func advertised() []wire.Range {
 	registry, err := wire.NewRegistry((*API)(nil).List())
 	if err != nil {
@@ -110,8 +110,9 @@ func advertised() []wire.Range {
 	return registry.Ranges()
 }
 
-// Peer is what is served to other brokers, who connect before this node has its metadata: until then api returns nil, and they
-// may ask for nothing but the versions. What clients may ask is not there, and what is there clients may not ask.
+// Peer returns the APIs served to other brokers. They may connect before this node has its metadata; until then api
+// returns nil, and only ApiVersions is served. The peer APIs and the client APIs are separate: neither port serves the
+// other's.
 func Peer(levels raftmeta.Levels, api func() *API) []wire.API {
 	once := func(serve func(*API, *wire.Request)) func(*wire.Request) {
 		return func(r *wire.Request) {

@@ -59,7 +59,8 @@ func outcome(code int16) string {
 	return "ok"
 }
 
-// changesOf is what a request was to change, nil for those that by their nature change nothing that people would ask about later.
+// changesOf lists the resources that a request tried to change. It returns nil for request types that change nothing
+// worth auditing.
 func changesOf(req kmsg.Request, resp kmsg.Response) []changed {
 	list := []changed{}
 	add := func(code int16, format string, args ...any) {

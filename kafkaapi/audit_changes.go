@@ -12,7 +12,7 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// requested is what a request asks for, by the resources that changesOf names.
+// requested holds the changes that a request asks for, by the resources that changesOf names.
 type requested map[string][]string
 
 // maxRequested bounds the items of one resource. The audit log shortens long lines anyway.
@@ -24,7 +24,8 @@ func (r requested) add(resource, format string, args ...any) {
 	}
 }
 
-// requestedBy describes the changes in a request, without secrets. It is empty where the resource says everything.
+// requestedBy describes the changes in a request, without secrets. It is empty if the resource alone describes the
+// change.
 func requestedBy(req kmsg.Request) (r requested, dryRun bool) {
 	r = requested{}
 	switch req := req.(type) {

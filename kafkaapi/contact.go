@@ -44,8 +44,8 @@ func (a *API) park(r *wire.Request) (claim func() bool) {
 	return context.AfterFunc(a.host.Contact(), func() { notCoordinator(r) })
 }
 
-// awaitLeaders waits until this broker can tell a client where to go. It returns false if it has sent the client
-// elsewhere instead, before or after the wait.
+// awaitLeaders waits until this broker can direct a client to the leaders. It returns false if it has sent the client
+// to another broker instead, before or after the wait.
 func (a *API) awaitLeaders(r *wire.Request) bool {
 	if a.sendsElsewhere(r) {
 		return false

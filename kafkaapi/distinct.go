@@ -1,7 +1,7 @@
 package kafkaapi
 
-// distinct keeps the first of the elements with one name, and tells which names came more than once. A request that names a thing
-// twice gets one answer for it, in most APIs that it was asked twice.
+// distinct keeps the first element with each name, and reports which names were repeated. A request that names
+// something twice gets one result for it, which in most APIs is an error about the duplicate.
 func distinct[E any, N comparable](list []E, name func(*E) N) (kept []E, repeated map[N]bool) {
 	seen := make(map[N]bool, len(list))
 	kept, repeated = make([]E, 0, len(list)), map[N]bool{}

@@ -15,8 +15,7 @@ import (
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
-// codes is the only place where an error becomes a Kafka code. The first match counts, so what is
-// specific comes first.
+// codes is the only place where an error becomes a Kafka code. The first match wins, so specific errors come first.
 var codes = []struct {
 	err  error
 	code *kerr.Error
@@ -123,14 +122,14 @@ func (a *API) codeOf(err error) int16 {
 		}
 	}
 	var file *fs.PathError
-	if errors.As(err, &file) { // what the system refuses may work the next time, or elsewhere
+	if errors.As(err, &file) { // a failed system call may succeed on a retry, or on another broker
 		return kerr.KafkaStorageError.Code
 	}
 	a.logger.Error("an error has no wire code, the client gets UNKNOWN_SERVER_ERROR", "err", err)
 	return kerr.UnknownServerError.Code
 }
 
-// refusal is a Kafka code with the sentence that tells a person what to do about it.
+// refusal is a Kafka code with a message that explains to the user what to do.
 type refusal struct {
 	code *kerr.Error
 	text string
@@ -139,7 +138,7 @@ type refusal struct {
 func (r *refusal) Error() string { return r.text }
 func (r *refusal) Unwrap() error { return r.code }
 
-// refuse makes the error of a request that is well-formed but cannot be done.
+// refuse returns the error for a request that is well-formed but cannot be carried out.
 func refuse(code *kerr.Error, text string) error { return &refusal{code, text} }
 
 // messageOf is the text that newer versions of a response carry beside the code; nil without an error.

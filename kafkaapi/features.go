@@ -19,8 +19,8 @@ var kafkaFeatures = []kafkaFeature{
 	{"transaction.version", 2, raftmeta.TransactionLevel},
 }
 
-// addFeatures tells which feature levels this release knows and, once there are metadata, at which the cluster
-// is. The epoch is the position in their log: clients keep the answer of the largest.
+// addFeatures adds the feature levels that this release supports and, once metadata is available, the cluster's level.
+// The epoch is the index in the metadata log, and clients keep the response with the highest one.
 func addFeatures(resp *kmsg.ApiVersionsResponse, version int16, levels raftmeta.Levels, a *API) {
 	resp.SupportedFeatures = []kmsg.ApiVersionsResponseSupportedFeature{{
 		Name: FeatureLevel, MinVersion: int16(levels.Min), MaxVersion: int16(levels.Max),

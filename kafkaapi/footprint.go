@@ -12,8 +12,8 @@ import (
 	"github.com/chronik-stream/chronik/wire"
 )
 
-// footprint is the most memory that a request of an API takes. The size of a request says little about it: four bytes
-// can name a group with megabytes of offsets, any number of times.
+// footprint is the maximum memory that a request of an API needs. A request's size is a poor guide: four bytes can name
+// a group with megabytes of offsets, any number of times.
 type footprint struct {
 	// element is for each array element of the request; see wire.API.ElementBytes.
 	element int
@@ -112,11 +112,11 @@ func (a *API) reserve(g guarded) guarded {
 	return g
 }
 
-// rejectForMemory answers a request that got no memory. If a retry can help, it closes the connection: every client
-// retries after that, whereas no error code is retriable in all APIs.
+// rejectForMemory fails a request that got no memory. If a retry can help, it closes the connection, because every
+// client retries after that, whereas no error code is retriable in all APIs.
 func rejectForMemory(r *wire.Request, err error) {
 	if neverFits(err) {
-		// A response that has no place for an error would say that there are no topics, for example.
+		// A response without an error field would be misread, for example as an empty list of topics.
 		resp := wire.ErrorResponse(r.Body, kerr.PolicyViolation.Code)
 		if !bytes.Equal(resp.AppendTo(nil), wire.ErrorResponse(r.Body, 0).AppendTo(nil)) {
 			r.Reply(resp)

@@ -182,8 +182,8 @@ func (e *estimate) pattern(regex string, most int64) {
 	}
 }
 
-// placedBytes is what a new partition takes while its replicas are chosen and proposed. A request plans one topic at a
-// time, and the limits of the metadata bound those that it has proposed.
+// placedBytes is a new partition's memory while its replicas are chosen and proposed. A request plans one topic at a
+// time, and the metadata's limits bound the topics that it has already proposed.
 const placedBytes = 512
 
 var topicKeys, groupKeys, brokerKeys = len(config.Topic.Keys()), len(config.Group.Keys()), len(config.Broker.Keys())

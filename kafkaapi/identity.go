@@ -16,9 +16,9 @@ import (
 
 var errLoginRevoked = errors.New("the user or token of this connection was deleted or revoked")
 
-// enter counts a connection that has logged in, until it ends.
+// enter counts an authenticated connection until it ends.
 func (a *API) enter(r *wire.Request, tenant string) error {
-	if tenant == r.Session.Tenant { // the default one, or a certificate or an earlier login has counted it
+	if tenant == r.Session.Tenant { // the default tenant, or already counted for a certificate or an earlier authentication
 		return nil
 	}
 	leave, err := a.tenants.Enter(tenant)
@@ -30,7 +30,7 @@ func (a *API) enter(r *wire.Request, tenant string) error {
 	return nil
 }
 
-// checkTenant tells why a connection must end, because of what has become of its tenant.
+// checkTenant returns an error if the state of a connection's tenant requires closing it.
 func (a *API) checkTenant(s *wire.Session) error {
 	if s.Tenant == "" {
 		return nil
@@ -42,7 +42,7 @@ func (a *API) checkTenant(s *wire.Session) error {
 	return nil
 }
 
-// checkStorage refuses records beyond what a tenant may store.
+// checkStorage rejects records once a tenant has reached its storage limit.
 func (a *API) checkStorage(tenant string) error {
 	if err := a.tenants.MayStore(tenant); err != nil {
 		a.quotas.Rejected(tenant, raftmeta.LimitStorageBytes)
@@ -59,7 +59,7 @@ func (a *API) loggerOf(tenant string) *slog.Logger {
 	return a.logger.With("tenant", tenant)
 }
 
-// isLocal tells whether a connection came by the local socket, and has not logged in as somebody else.
+// isLocal reports whether a connection uses the local socket and has not authenticated as another user.
 func isLocal(s *wire.Session) bool { return s.Principal == rights.Local }
 
 // findAnywhere finds a topic for the APIs about the whole cluster, which are not served in tenants: super users name one of a tenant as

@@ -36,7 +36,7 @@ func atListener(listener string, b *raftmeta.Broker) (seen *raftmeta.Broker, ok 
 	return b.At(listener)
 }
 
-// isMain tells whether somebody came by the main listener, or from another broker.
+// isMain reports whether listener is the main listener or the one for other brokers.
 func isMain(listener string) bool { return listener == MainListener || listener == peerListener }
 
 // leaderSeen is the broker that leads something, nil if the client cannot reach it.
@@ -49,7 +49,7 @@ func (a *API) leaderSeen(r *wire.Request, id int32) *raftmeta.Broker {
 	return leader
 }
 
-// reachable tells whether clients of a listener can reach the broker of an id, as far as that is registered.
+// reachable reports whether clients of a listener can reach the broker with this ID, according to its registration.
 func reachable(listener string, img *raftmeta.Image, id int32) bool {
 	b, ok := img.Broker(id)
 	if ok {
@@ -58,7 +58,7 @@ func reachable(listener string, img *raftmeta.Image, id int32) bool {
 	return ok
 }
 
-// leaderFor is whom clients of a listener are told to lead a partition, and the error beside it.
+// leaderFor returns the partition leader to advertise to clients of a listener, and the accompanying error code.
 func leaderFor(listener string, img *raftmeta.Image, p *raftmeta.Partition) (leader int32, code int16) {
 	switch {
 	case p.Leader == raftmeta.NoLeader:

@@ -13,20 +13,20 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// livenessProbes asks the other brokers for a sign of life before this one tells a client that they lead.
+// livenessProbes checks that other brokers are alive before this broker advertises them as leaders.
 //
-// It matters because of how clients look for a new leader. One whose connection breaks asks any other broker for
-// metadata, within a millisecond. If the answer still names the dead broker, many do not ask again for a while:
-// franz-go for 5 s, librdkafka for 1 s. So the answer waits for the metadata log to say what has become of the
-// broker, which takes some milliseconds, or an election if it was the controller. It costs the answers of a healthy
-// cluster one round trip, which all share that are asked for at the same time.
+// This matters because of how clients find a new leader. A client whose connection breaks asks another broker for
+// metadata within a millisecond. If the response still names the dead broker, many clients do not ask again for a
+// while: franz-go for 5 s, librdkafka for 1 s. So the response waits until the metadata log shows the broker's fate,
+// which takes a few milliseconds, or an election if it was the controller. In a healthy cluster this costs one round
+// trip, which concurrent requests share.
 type livenessProbes struct {
 	nodeID int32
 	meta   *raftmeta.Node
 	link   func(address string) *cluster.Link
 	tasks  *tasks.Group // of the examiners
 	now    func() time.Time
-	life   context.Context // ends all questions
+	life   context.Context // ends all probes
 
 	contact func() context.Context // see hosting.Host.Contact
 
@@ -40,11 +40,11 @@ type livenessProbe struct {
 	suspicion suspicion
 
 	examined bool          // an examiner is at work
-	next     chan struct{} // closed by the outcome of the question that is put next; nil while nobody wants one
+	next     chan struct{} // closed when the next probe finishes; nil while there are no waiters
 }
 
-// suspicion is of one run of a broker, which has not answered since. It ends with the outage that explains it: when
-// that broker is fenced, or this one regains contact. Otherwise responses would not wait during the next outage.
+// suspicion marks one incarnation of a broker that has stopped responding. It ends with the outage that explains it,
+// when that broker is fenced or this one regains contact. Otherwise responses would not wait during the next outage.
 type suspicion struct {
 	run     int64 // its broker epoch
 	contact context.Context
@@ -52,11 +52,11 @@ type suspicion struct {
 }
 
 const (
-	// suspectFor is how long a silent broker delays answers: about two sessions, for an election of the controller
-	// and then for the broker's. One that the controller still finds alive after that, this node is alone in not
-	// reaching, and what the metadata say of it stands.
+	// suspectFor is how long a silent broker delays responses. It is about two sessions: one for a controller election,
+	// and one for the broker's session. If the controller still considers the broker alive after that, only this node
+	// cannot reach it, and the metadata stands.
 	suspectFor = 2400 * time.Millisecond
-	// signPause is how long after a question that failed the next one comes.
+	// signPause is the delay between a failed probe and the next.
 	signPause = 20 * time.Millisecond
 )
 
@@ -69,8 +69,8 @@ func (v *livenessProbes) close() {
 	}
 }
 
-// await returns when every broker that is active has given a sign of life since the call, is active no more, or has
-// been silent for too long to be waited for. It ends with ctx, and when this broker turns out to be the partitioned one.
+// await waits until every active broker has responded to a probe since the call, is no longer active, or has been
+// silent too long to wait for. It also returns when ctx ends, or when this broker turns out to be the partitioned one.
 func (v *livenessProbes) await(ctx context.Context) {
 	var outcomes []<-chan struct{}
 	for other := range v.meta.Image().Brokers() {
@@ -103,7 +103,7 @@ func isClosed(c <-chan struct{}) bool {
 	}
 }
 
-// ask has a question put to a broker. What it returns is closed by the outcome.
+// ask requests a probe of a broker. The returned channel is closed when the probe has an outcome.
 func (v *livenessProbes) ask(broker int32) <-chan struct{} {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -122,7 +122,7 @@ func (v *livenessProbes) ask(broker int32) <-chan struct{} {
 	return one.next
 }
 
-// examine puts questions until nobody wants to know any more.
+// examine sends probes until no caller is waiting for a result.
 func (v *livenessProbes) examine(broker int32, one *livenessProbe) {
 	for {
 		v.mu.Lock()
@@ -137,8 +137,8 @@ func (v *livenessProbes) examine(broker int32, one *livenessProbe) {
 	}
 }
 
-// question puts one, again until there is an answer or it has become pointless, and calls heard at the latest when
-// it returns.
+// question probes a broker until it responds or probing has become pointless. It calls heard no later than when it
+// returns.
 func (v *livenessProbes) question(broker int32, one *livenessProbe, heard func()) {
 	defer heard()
 	now := v.now()
@@ -151,7 +151,7 @@ func (v *livenessProbes) question(broker int32, one *livenessProbe, heard func()
 	}
 	left := suspectFor - now.Sub(one.suspicion.since)
 	if left <= 0 {
-		heard() // the question is put all the same: the answer would end the doubt
+		heard() // probe anyway, because a response would clear the suspicion
 		left = suspectFor
 	}
 	ctx, cancel := context.WithTimeout(v.life, left)
@@ -198,7 +198,7 @@ func (v *livenessProbes) watch(ctx context.Context, cancel context.CancelFunc, o
 	}
 }
 
-// answers asks once, and once more if a connection of earlier turns out to be gone.
+// answers sends one probe, and a second one if an earlier connection turns out to be closed.
 func (v *livenessProbes) answers(ctx context.Context, one *livenessProbe, address string) bool {
 	if one.link != nil && one.link.Address() != address {
 		one.link.Close()

@@ -30,7 +30,8 @@ func (a *API) offered(s *wire.Session) []auth.Mechanism {
 	return offered
 }
 
-// mayBegin says whether a connection may log in now: once, unless its login expires. Then it goes on as it has begun.
+// mayBegin reports whether a connection may authenticate now. It may do so only once, unless its authentication
+// expires, and must then use the same mechanism.
 func mayBegin(s *wire.Session, m auth.Mechanism) bool {
 	before, ok := s.Login.(*login)
 	return !ok || before.exchange == nil && before.mechanism == m && !s.Expires.IsZero()
@@ -55,8 +56,8 @@ func (a *API) beginLogin(r *wire.Request, m auth.Mechanism) {
 	r.UpdateSession(func(s *wire.Session) { s.Login = l })
 }
 
-// takeToken continues the login of a connection and calls answer, perhaps later. An answer with an error is the last on
-// the connection. The token is overwritten, because it may hold a password.
+// takeToken continues a connection's authentication and calls answer, possibly later. A response with an error is the
+// last on the connection. The token is overwritten, because it may hold a password.
 func (a *API) takeToken(r *wire.Request, token []byte, answer func(token []byte, err error)) {
 	l := r.Session.Login.(*login)
 	enter := func(tenant string) error { return a.enter(r, tenant) }

@@ -17,10 +17,11 @@ import (
 type topicRef struct {
 	name string
 	id   uuid.ID
-	byID bool // also where the id is zero, which nobody has
+	byID bool // also set for the zero ID, which matches no topic
 }
 
-// find finds the topic of a request, whoever asks; see resolve. Those of other tenants do not exist for it.
+// find looks up the topic of a request without authorizing the caller; see resolve. It does not see other tenants'
+// topics.
 func (a *API) find(img *raftmeta.Image, tenant string, ref topicRef) (*raftmeta.Topic, error) {
 	if ref.byID || !ref.id.IsZero() {
 		if t, ok := img.TopicByID(ref.id); ok && t.Tenant == tenant {
@@ -39,7 +40,7 @@ func (a *API) retryPlan(ctx context.Context, plan func() error) error {
 	return a.admin.Retry(ctx, dependsOnMetadata, plan)
 }
 
-// dependsOnMetadata reports whether a refusal could be due to metadata that are out of date, and not to a request that is wrong in itself.
+// dependsOnMetadata reports whether a rejection could be caused by stale metadata rather than by an invalid request.
 func dependsOnMetadata(err error) bool {
 	for _, refusal := range []error{kerr.UnknownTopicOrPartition, kerr.UnknownTopicID, kerr.InvalidReplicationFactor, kerr.InvalidReplicaAssignment} {
 		if errors.Is(err, refusal) {

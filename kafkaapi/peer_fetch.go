@@ -19,7 +19,7 @@ import (
 // firstPeerFetch is the oldest Fetch that carries a follower's broker epoch (KIP-903).
 const firstPeerFetch = 15
 
-// notOpen refuses another broker what it cannot have, or not yet.
+// notOpen is the code for a peer's request that is not allowed, or not yet.
 var notOpen = kerr.InvalidRequest.Code
 
 // follower is the broker whose replicas a Fetch on the peer port is for.
@@ -28,8 +28,8 @@ type follower struct {
 	epoch int64 // of the run that asks
 }
 
-// peerFetch serves Fetch on the peer port: the same request, the same waiting and the same bytes as for a
-// consumer, but up to the log end, and what it asks for tells how far the follower is (replication.md 10.2).
+// peerFetch serves Fetch on the peer port. The request, the waiting and the bytes are the same as for a consumer, but
+// it reads up to the log end, and the fetch offset reports the follower's progress (replication.md 10.2).
 func (a *API) peerFetch(r *wire.Request) {
 	req := r.Body.(*kmsg.FetchRequest)
 	f := &follower{id: req.ReplicaState.ID, epoch: req.ReplicaState.Epoch}
@@ -46,8 +46,8 @@ func (a *API) peerFetch(r *wire.Request) {
 	a.startFetch(r, a.peerSessions, nil, f)
 }
 
-// checkRun refuses an earlier run of a broker than the one that is registered (I11). A later one than
-// this node has heard of is let in: the ISR it may join is judged where the registration is known.
+// checkRun rejects a broker incarnation that is older than the registered one (I11). One that is newer than this node
+// knows is accepted, because the metadata log, which has the registration, validates its entry into the ISR.
 func (a *API) checkRun(f *follower) error {
 	if known, ok := a.meta.Image().Broker(f.id); ok && f.epoch < known.Epoch && !mutant.On(mutant.OldRunFetch) {
 		return raftmeta.ErrStaleBrokerEpoch
@@ -55,8 +55,8 @@ func (a *API) checkRun(f *follower) error {
 	return nil
 }
 
-// read takes a follower's fetch of one partition. A throttled one tells how far it is all the same, and gets no records while the
-// rate does not allow it.
+// read serves a follower's fetch of one partition. A throttled fetch still reports the follower's progress, but gets no
+// records while it exceeds the rate.
 func (f *follower) read(a *API, p *fetchedPartition, maxBytes int, atLeastOne bool, now time.Time) (partition.ReadResult, error) {
 	limit := a.settings.Broker().LeaderThrottle
 	throttled := limit != math.MaxInt64 && !slices.Contains(p.leader.ISR, f.id) && p.host.Config().LeaderThrottled.Has(p.want.number, a.nodeID)

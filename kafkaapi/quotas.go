@@ -16,9 +16,9 @@ import (
 	"github.com/chronik-stream/chronik/wire"
 )
 
-// meter holds the callers of an API to their share of this node's time. Where nobody has a quota, that costs one comparison.
+// meter enforces request time quotas on the callers of an API. If no quotas exist, it costs one comparison.
 func (a *API) meter(api wire.API) wire.API {
-	if a == nil || api.Key == int16(kmsg.SASLHandshake) || api.Key == int16(kmsg.SASLAuthenticate) { // a login is slow on purpose
+	if a == nil || api.Key == int16(kmsg.SASLHandshake) || api.Key == int16(kmsg.SASLAuthenticate) { // authentication is deliberately slow
 		return api
 	}
 	handle := api.Handle
@@ -45,7 +45,7 @@ func (a *API) meter(api wire.API) wire.API {
 // workOfWaiting bounds what counts as work of a request that waits for a disk or for other nodes.
 const workOfWaiting = time.Millisecond
 
-// limits finds what the caller is held to, nil if nobody has a quota. Only inside the handler.
+// limits returns the caller's quota limits, or nil if no quotas exist. Call it only inside the handler.
 func (a *API) limits(r *wire.Request) *quota.Limits {
 	s := r.Session
 	found, _ := s.Limits.(*quota.Limits)
@@ -116,7 +116,7 @@ var errTenantRate = refuse(kerr.RequestTimedOut, "the tenant exceeds its limit p
 // mutations counts the partitions that a request creates and deletes. Its methods may be called from any goroutine.
 type mutations struct {
 	limits *quota.Limits
-	strict bool // the client knows how to go on after a refusal
+	strict bool // the client can handle a rejection
 }
 
 // mutations begins to count for a request whose clients understand THROTTLING_QUOTA_EXCEEDED from a version on.
@@ -124,7 +124,7 @@ func (a *API) mutations(r *wire.Request, understoodFrom int16) mutations {
 	return mutations{a.limits(r), r.Version >= understoodFrom}
 }
 
-// notUnderstood is for answers without a place for the refusal.
+// notUnderstood is for responses that have no field for the rejection.
 const notUnderstood = math.MaxInt16
 
 func (m mutations) add(partitions int) error {
@@ -153,7 +153,7 @@ func (m mutations) once() func(partitions int) error {
 
 var errTooManyMutations = refuse(kerr.ThrottlingQuotaExceeded, "the quota controller_mutation_rate is used up for now: try again after the throttle time in this response")
 
-// holdMutations has the caller wait until all that was added has come due, before it is answered.
+// holdMutations delays the response until the quota covers all mutations that were added.
 func (a *API) holdMutations(r *wire.Request, m mutations) {
 	a.hold(r, m.limits, raftmeta.ControllerMutationRate, m.limits.Debt(raftmeta.ControllerMutationRate, time.Now()))
 }
@@ -166,22 +166,23 @@ func keepsGroup(r *wire.Request, session time.Duration) {
 	}
 }
 
-// mayKeepGroup is keepsGroup for who does not say how long its session is: it is the shortest that there may be, unless the connection
-// has said more.
+// mayKeepGroup is keepsGroup for a request that does not state its session timeout. It assumes the shortest allowed
+// one, unless the connection has already stated one.
 func (a *API) mayKeepGroup(r *wire.Request) {
 	if r.Session.MaxThrottle == 0 {
 		keepsGroup(r, a.settings.Broker().GroupMinSessionTimeout)
 	}
 }
 
-// throttled answers a fetch of a client that has taken more than it may: at once, and with nothing. It reports whether it did.
+// throttled sends an immediate, empty response to a fetch from a client that has exceeded its quota. It reports whether
+// it did.
 func (a *API) throttled(r *wire.Request, limits *quota.Limits, req *kmsg.FetchRequest) bool {
 	debt := limits.Debt(raftmeta.ConsumerByteRate, time.Now())
 	if debt == 0 {
 		return false
 	}
 	a.hold(r, limits, raftmeta.ConsumerByteRate, debt)
-	if req.Version == 0 { // it cannot say why it is empty, and some clients take that for broken
+	if req.Version == 0 { // v0 cannot explain an empty response, and some clients treat it as an error
 		return false
 	}
 	resp := kmsg.NewFetchResponse()

@@ -9,12 +9,13 @@ import (
 	"github.com/chronik-stream/chronik/wire"
 )
 
-// Terms are those on which a connection may log in. The zero value allows everything.
+// Terms restrict how a connection may authenticate. The zero value allows everything.
 type Terms struct {
-	// Tenant is the only one to log in to, as the listener or the server name of TLS has chosen it. That proves nothing, so nothing is served
-	// before a login. With "" the login chooses.
+	// Tenant is the only tenant that the client may authenticate to, as selected by the listener or the TLS server
+	// name. That is not proof of identity, so nothing is served before authentication. If it is "", authentication
+	// selects the tenant.
 	Tenant string
-	// Mechanisms are the only ones to log in by; none means all.
+	// Mechanisms lists the allowed SASL mechanisms. Empty means all.
 	Mechanisms []auth.Mechanism
 }
 

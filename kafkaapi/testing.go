@@ -2,14 +2,14 @@ package kafkaapi
 
 import "time"
 
-// Doubt lets a run of another broker have been silent since a time, for tests of whole nodes. No product code calls it.
+// Doubt marks an incarnation of another broker as silent since the given time. It is only for tests of whole nodes.
 func (a *API) Doubt(broker int32, run int64, since time.Time) {
 	a.livenessProbes.mu.Lock()
 	defer a.livenessProbes.mu.Unlock()
 	a.livenessProbes.of[broker] = &livenessProbe{suspicion: suspicion{run, a.host.Contact(), since}}
 }
 
-// Needs are the rights that each API asks for, by key, for the test of all of them. No product code calls it.
+// Needs returns the permissions that each API requires, by key. It is only for the test that covers all APIs.
 func Needs() map[int16][]Right {
 	needs := map[int16][]Right{}
 	for _, g := range (*API)(nil).all() {
@@ -21,7 +21,7 @@ func Needs() map[int16][]Right {
 	return needs
 }
 
-// AboutTheCluster tells of each API, by key, whether it is refused outside the default tenant.
+// AboutTheCluster reports for each API, by key, whether it is denied outside the default tenant.
 func AboutTheCluster() map[int16]bool {
 	about := map[int16]bool{}
 	for _, g := range (*API)(nil).all() {

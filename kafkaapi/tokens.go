@@ -23,8 +23,9 @@ import (
 // a token by it alone, and nothing has to be kept to find the token.
 const hmacBytes = 64
 
-// mayHandleTokens says why a connection may not ask for anything about tokens. It has to have logged in, and not by a token, which could
-// prolong its own life so. What carries a secret is for connections that nobody else can read.
+// mayHandleTokens returns an error if a connection may not send token requests. The connection must be authenticated,
+// and not with a token, which could otherwise extend its own lifetime. Requests that carry a secret also require a
+// confidential connection.
 func mayHandleTokens(s *wire.Session, secret bool) error {
 	l, _ := s.Login.(*login)
 	switch {
@@ -36,12 +37,12 @@ func mayHandleTokens(s *wire.Session, secret bool) error {
 	return nil
 }
 
-// isPrivate tells whether nobody on the way can read a connection.
+// isPrivate reports whether a connection is safe from eavesdropping.
 func isPrivate(s *wire.Session) bool {
 	return s.Encrypted || s.Principal == rights.Local || addressOf(s.RemoteAddr).IsLoopback()
 }
 
-// giveSecret gives a token its id, and what is kept of the secret that it returns.
+// giveSecret sets a token's ID and the stored form of a new secret, and returns the secret.
 func (a *API) giveSecret(ctx context.Context, token *raftmeta.Token) (hmac []byte, err error) {
 	id, err := uuid.New(nil)
 	if err != nil {
@@ -62,7 +63,7 @@ func tokenOf(hmac []byte) string {
 	return id.String()
 }
 
-// ownToken finds the token of a request that its sender may change. It overwrites what is secret of the HMAC.
+// ownToken finds a request's token, if the sender may change it. It overwrites the secret part of the HMAC.
 func (a *API) ownToken(r *wire.Request, hmac []byte) (*raftmeta.Token, error) {
 	if err := mayHandleTokens(r.Session, true); err != nil {
 		return nil, err
@@ -79,7 +80,7 @@ func (a *API) ownToken(r *wire.Request, hmac []byte) (*raftmeta.Token, error) {
 	return token, nil
 }
 
-// controls tells whether somebody may renew and end a token.
+// controls reports whether a principal may renew and expire a token.
 func controls(token *raftmeta.Token, principal string) bool {
 	return principal == token.Owner || principal == token.Requester || slices.Contains(token.Renewers, principal)
 }
@@ -100,8 +101,8 @@ func (a *API) putToken(ctx context.Context, put *raftmeta.PutToken) error {
 	return err
 }
 
-// removeExpired removes what has expired from the metadata, as long as this node is the controller, until ctx ends. Nobody can log in with it
-// anyway.
+// removeExpired removes expired entries from the metadata while this node is the controller, until ctx ends. They can
+// no longer be used to authenticate anyway.
 func (a *API) removeExpired(ctx context.Context) error {
 	tick := time.NewTicker(a.settings.Broker().Delegation.CheckInterval)
 	defer tick.Stop()

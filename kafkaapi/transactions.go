@@ -46,7 +46,8 @@ func (a *API) awaitCoordinator(key txn.Key) error {
 	return nil
 }
 
-// The first versions that know PRODUCER_FENCED (KIP-588) and TRANSACTION_ABORTABLE (KIP-890). What is not named never does.
+// The first versions that support PRODUCER_FENCED (KIP-588) and TRANSACTION_ABORTABLE (KIP-890). APIs that are not
+// listed never do.
 var (
 	knowsFenced    = map[kmsg.Key]int16{kmsg.InitProducerID: 4, kmsg.AddPartitionsToTxn: 2, kmsg.AddOffsetsToTxn: 2, kmsg.EndTxn: 2}
 	knowsAbortable = map[kmsg.Key]int16{kmsg.Produce: 11, kmsg.AddPartitionsToTxn: 5, kmsg.TxnOffsetCommit: 4}

@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// maxElements bounds the array elements and tagged fields of one request, all levels together. A
-// million is what Kafka 4.4 takes in one array.
+// maxElements bounds the array elements and tagged fields of one request, across all levels. Kafka 4.4 accepts a
+// million in one array.
 const maxElements = 1_000_000
 
 // checkBody walks over a request's body before kmsg decodes it. kmsg takes array lengths up to the
@@ -25,7 +25,7 @@ func checkBody(key, version int16, body []byte) (bodySize, error) {
 	return w.size, w.Err()
 }
 
-// bodySize is what decides how much memory a request takes once it is decoded.
+// bodySize holds the counts that determine a decoded request's memory.
 type bodySize struct {
 	elements       int // of all arrays, and tagged fields
 	strings, bytes int // the lengths of all fields of these types

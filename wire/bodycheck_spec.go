@@ -5,8 +5,8 @@ import "github.com/twmb/franz-go/pkg/kmsg"
 // never is the first flexible version of a request that has none.
 const never = 1 << 14
 
-// bodySpecs says, for every request kmsg knows, which bytes may follow which: the first flexible version
-// and the fields in the order of the wire, in this notation:
+// bodySpecs describes the layout of every request that kmsg knows: the first flexible version, and the fields in wire
+// order, in this notation:
 //
 //	b h i l u     1, 2, 4, 8, 16 bytes (bool and int8; int16; int32; int64 and float64; uuid)
 //	s d           string, bytes; null or not

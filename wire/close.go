@@ -11,7 +11,7 @@ import (
 // ErrServerClosed is why a connection ended that Shutdown closed.
 var ErrServerClosed = errors.New("the server is shutting down")
 
-// closeReason says in one word why a connection ended; it is the label of the metric.
+// closeReason is a one-word reason why a connection ended. It is used as a metric label.
 type closeReason uint8
 
 const (
@@ -39,8 +39,8 @@ func (r closeReason) String() string {
 	}[r]
 }
 
-// orderly tells whether the replies to earlier requests still go out. They do when only what the peer
-// sends is over; they cannot when the peer is gone or does not take them.
+// orderly reports whether replies to earlier requests are still sent. They are if only the peer's input has ended, but
+// not if the peer is gone or does not read them.
 func (r closeReason) orderly() bool {
 	switch r {
 	case closedBadRequest, closedUnsupported, closedByHandler, closedByPanic, closedNoMemory, closedShutdown, closedFrameTimeout, closedNoLogin:
@@ -59,11 +59,12 @@ type closeError struct {
 func (e *closeError) Error() string { return e.err.Error() }
 func (e *closeError) Unwrap() error { return e.err }
 
-// reset breaks the connection. That is how a node that cannot serve ends those which have had no answer yet: see Request.Reset.
+// reset aborts the connection. A node that cannot serve uses it for connections that have not had a response yet: see
+// Request.Reset.
 func reset(nc net.Conn) {
 	if tcp, ok := innermost(nc).(*net.TCPConn); ok {
-		_ = tcp.SetLinger(0) // without it the end is an orderly one
-		_ = tcp.Close()      // here, or TLS would announce an orderly one first
+		_ = tcp.SetLinger(0) // without this the close is graceful
+		_ = tcp.Close()      // close here, or TLS would announce a graceful close first
 	}
 }
 

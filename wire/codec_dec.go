@@ -14,15 +14,15 @@ var (
 	errNegative = errors.New("negative length")
 )
 
-// Dec reads Kafka's primitive types off B, in the compact form of KIP-482 when Flexible. The first
-// failure sticks: later calls return zero values, and Err tells. Byte slices alias B.
+// Dec reads Kafka's primitive types from B, in the compact form of KIP-482 if Flexible is set. The first failure is
+// sticky: later calls return zero values, and Err returns it. Byte slices alias B.
 type Dec struct {
 	B        []byte
 	Flexible bool
 	err      error
 }
 
-// Err is the first failure, or nil. Bytes left over are no failure.
+// Err returns the first failure, or nil. Leftover bytes are not a failure.
 func (d *Dec) Err() error { return d.err }
 
 func (d *Dec) fail(err error) {

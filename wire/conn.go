@@ -14,10 +14,10 @@ import (
 // coalesceBytes of replies are written at once even if more requests wait in the buffer.
 const coalesceBytes = 32 << 10
 
-// conn is one connection. Its reader goroutine reads requests, calls the handlers, and writes the
-// replies that are ready when it would otherwise wait; its writer goroutine, started with the first
-// reply that was not made inside Handle, writes those that become ready later. Whoever writes has set
-// writing, and writes until nothing is ready.
+// conn is one connection. Its reader goroutine reads requests, calls the handlers, and writes the replies that are
+// ready when it would otherwise wait. Its writer goroutine, started by the first reply that was not made inside Handle,
+// writes the replies that become ready later. The goroutine that writes sets writing, and continues until no reply is
+// ready.
 type conn struct {
 	srv  *Server
 	port *servedPort // by which it came
@@ -39,14 +39,14 @@ type conn struct {
 	deadline time.Time      // of reads, as last set by the reader
 	clientID string         // of the last request
 	good     bool           // a good request came
-	used     bool           // a request came that is no ApiVersions
-	guest    *time.Timer    // ends the connection unless it logs in; nil if it has, or need not
-	tokens   func(*Request) // takes the next frames, which are no requests; see Request.Tokens
-	endTurn  func(int64)    // of the request at hand, if it is large; see budget.Turns
-	turnUsed int64          // the memory of that request, which another goroutine may release before the turn ends
+	used     bool           // a request other than ApiVersions has arrived
+	guest    *time.Timer    // closes the connection unless it authenticates; nil if it has, or need not
+	tokens   func(*Request) // handles the next frames, which are not requests; see Request.Tokens
+	endTurn  func(int64)    // for the current request, if it is large; see budget.Turns
+	turnUsed int64          // that request's memory, which another goroutine may release before the time slice ends
 	activeAt time.Time      // see noteActive
 
-	out replyWriter // belongs to who has set writing
+	out replyWriter // owned by the goroutine that set writing
 
 	space      chan struct{} // holds one token: look at the queue again; to the reader
 	wakeWriter chan struct{} // holds one token
@@ -119,7 +119,7 @@ func (c *conn) finish(end *closeError) {
 		<-writerDone
 	}
 	c.in.close()
-	c.port.metrics.inFlight.Sub(float64(c.count)) // nobody else is left
+	c.port.metrics.inFlight.Sub(float64(c.count)) // no other goroutine uses c anymore
 	c.port.metrics.closed[end.reason].Inc()
 }
 
@@ -148,9 +148,9 @@ func (c *conn) readLoop() *closeError {
 	}
 }
 
-// beforeRead does what must come before the next request is read or, if it is there already, taken:
-// write what is ready, unless more is coming and little is ready, and wait while the connection has too
-// much in flight. It returns the reason if nothing more is to be read.
+// beforeRead runs before the next request is read, or taken from the buffer. It writes the ready replies, unless they
+// are small and more requests are coming, and waits while the connection has too much in flight. It returns a reason if
+// reading must stop.
 func (c *conn) beforeRead() *closeError {
 	for {
 		c.mu.Lock()
@@ -288,8 +288,8 @@ func (c *conn) welcome(r *Request) {
 	r.Session, c.session = &s, &s
 }
 
-// unserved answers a request whose key or version is not served, where the client can understand an
-// answer, and else ends the connection as Kafka does. Its body is not looked at.
+// unserved handles a request whose key or version is not served. It responds if the client could understand a response,
+// and otherwise closes the connection, as Kafka does. It does not parse the body.
 func (c *conn) unserved(r *Request, api *servedAPI, frame []byte) *closeError {
 	clientID, _, _ := header{key: r.Key, version: r.Version}.readRest(frame)
 	c.named(r, clientID)
@@ -382,7 +382,7 @@ func (c *conn) stoppedOr(err error) *closeError {
 	return socketClosed(err)
 }
 
-// abort ends the connection at once. What is in the queue is dropped, and so are the answers to come.
+// abort closes the connection immediately. Queued replies and future ones are dropped.
 func (c *conn) abort(end *closeError) {
 	c.mu.Lock()
 	if c.closed {

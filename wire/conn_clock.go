@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// The read deadline of the socket is moved rarely: setting it for each request would cost as much as a
-// small handler. It stands at or before the time when something may be due; when it passes, readTimeout
-// finds out what is due by lastRead and lastWrite, and sets the next one.
+// The socket's read deadline is rarely moved, because setting it for each request would cost as much as a small
+// handler. It is set at or before the time when a timeout may be due. When it passes, readTimeout uses lastRead and
+// lastWrite to find out which one is due, and sets the next deadline.
 
 // longAgo makes a read return at once.
 var longAgo = time.Unix(1, 0)
@@ -82,5 +82,5 @@ func (c *conn) setReadDeadline(t time.Time) {
 // interruptLocked wakes the reader from a read.
 func (c *conn) interruptLocked() { c.setDeadlineLocked(longAgo) }
 
-// setDeadlineLocked ignores the error: it says that the socket is closed, which the next read sees.
+// setDeadlineLocked ignores the error, which means that the socket is closed. The next read detects that.
 func (c *conn) setDeadlineLocked(t time.Time) { _ = c.nc.SetReadDeadline(t) }

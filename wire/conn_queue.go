@@ -2,8 +2,8 @@ package wire
 
 import "time"
 
-// enqueue gives a request its place in the order of replies, unless the connection has been stopped
-// since it was read: then nobody would write its reply, so it must not take effect.
+// enqueue reserves a request's position in the reply order. It fails if the connection was stopped after the request
+// was read: the reply would never be written, so the request must not take effect.
 func (c *conn) enqueue(r *Request) *closeError {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -23,9 +23,8 @@ func (c *conn) enqueue(r *Request) *closeError {
 	return nil
 }
 
-// publish makes an answer known. It wakes the writer if the answer is the next to go, unless the
-// reader is about to write it: that saves the hop to another goroutine for each request that is
-// answered inside its handler.
+// publish marks a response as ready. It wakes the writer if the response is next in order, unless the reader is about
+// to write it. That saves a goroutine switch for each request that is completed inside its handler.
 func (c *conn) publish(r *Request) {
 	r.took.Store(int64(time.Since(r.started)))
 	c.mu.Lock()
@@ -104,8 +103,8 @@ func (c *conn) flush() {
 	c.mu.Unlock()
 }
 
-// takeLocked takes the run of ready requests off the head of the queue. If a Close is among them, the
-// run ends there, and it and all behind it are cut off; cut holds those of them that were answered.
+// takeLocked removes the consecutive ready requests from the head of the queue. If one of them is a Close, the batch
+// ends there, and it and all later requests are dropped; cut holds the dropped requests that had a response.
 func (c *conn) takeLocked() (batch, cut *Request) {
 	var last *Request
 	for r := c.head; r != nil && r.ready && r.closing == nil; r = r.next {

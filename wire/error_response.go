@@ -7,10 +7,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// ErrorResponse makes the response to a request that failed as a whole: every place for an error that
-// the schema has and the request names (each partition of a Produce, each topic of a Metadata, each
-// group of a DescribeGroups) holds code, as Kafka's getErrorResponse does. What a successful answer
-// would have filled has the value that means nothing: -1 for offsets and nodes, null for records.
+// ErrorResponse builds the response to a request that failed as a whole. Like Kafka's getErrorResponse, it sets code in
+// every error field that the schema has for the items in the request (each partition of a Produce, each topic of a
+// Metadata, each group of a DescribeGroups). Result fields get their empty values: -1 for offsets and nodes, and null
+// for records.
 //
 // It walks both structs by reflection and is not for the hot path. A request that names nothing (a
 // Metadata for all topics, a DescribeLogDirs before v3) yields a response without a place for the code.
@@ -22,14 +22,14 @@ func ErrorResponse(req kmsg.Request, code int16) kmsg.Response {
 	return resp
 }
 
-// mirror fills a response from the request it answers.
+// mirror fills a response from its request.
 type mirror struct {
 	key, version int16
 	code         int16
 }
 
-// identities are the fields by which an element of a response says which element of the request it is
-// about. Others that happen to have the same name (Timestamp, LeaderEpoch) are results.
+// identities lists the fields that tie an element of a response to an element of the request. Other fields that happen
+// to have the same name in both (Timestamp, LeaderEpoch) are results.
 var identities = []string{
 	"Topic", "TopicID", "Partition", "Group", "GroupID", "Key", "ResourceType", "ResourceName", "ProducerID",
 	"TransactionalID", "Type", "Name", "Feature", "ID",
@@ -48,10 +48,10 @@ var mirrored = map[int16]map[string][]string{
 	77: {"Groups": {"GroupIDs"}},
 }
 
-// topOnly tells for which arrays Kafka leaves the error to the level above.
+// topOnly reports whether Kafka sets the error only on the level above this array.
 func (m *mirror) topOnly(field string) bool {
 	switch m.key {
-	case 1: // Fetch: without names there is nothing to say per partition
+	case 1: // Fetch: without names there are no per-partition results
 		return m.version >= 13
 	case 9: // OffsetFetch
 		return field == "Topics" && m.version >= 2
@@ -144,7 +144,7 @@ func (m *mirror) identify(dst, src reflect.Value) {
 	}
 }
 
-// holdsErrors tells whether an array of t has places for errors, at this level or below.
+// holdsErrors reports whether an array of t has error fields, at this level or below.
 func holdsErrors(t reflect.Type) bool {
 	if t.Kind() != reflect.Struct {
 		return false

@@ -21,7 +21,7 @@ const (
 	readSize = 64 << 10
 	// leastRead is the least room for which a read into the end of a buffer is worth its system call.
 	leastRead = 4 << 10
-	// smallRead is what a connection without a descriptor waits with while it holds no buffer.
+	// smallRead is the size of the read with which a connection without a descriptor waits while it holds no buffer.
 	smallRead = 512
 	// spareRead is the buffer of a connection whose tenant has used up its share; see spareRoom.
 	spareRead = 8 << 10
@@ -65,10 +65,10 @@ type frameReader struct {
 
 // readClock is the frameReader's view of its connection's time limits.
 type readClock interface {
-	// parking is called before a wait for more bytes; midFrame tells that a frame has begun. It sees to
-	// it that readTimeout will be called in time.
+	// parking is called before waiting for more bytes. midFrame means that a frame has begun. It ensures that
+	// readTimeout will be called in time.
 	parking(midFrame bool)
-	// mustWake tells whether parking has something to do.
+	// mustWake reports whether parking has something to do.
 	mustWake(midFrame bool) bool
 	// readTimeout is called when the deadline passed: nil means to go on waiting.
 	readTimeout(midFrame bool) error
@@ -136,7 +136,7 @@ func (f *frameReader) next() (frame []byte, err error) {
 	}
 }
 
-// hasFrame tells whether next would return without reading.
+// hasFrame reports whether next would return without reading.
 func (f *frameReader) hasFrame() bool {
 	have := f.w - f.r
 	if have < lengthSize {
@@ -147,9 +147,9 @@ func (f *frameReader) hasFrame() bool {
 	return !ok || have >= lengthSize+n
 }
 
-// allowed judges an announced length. Clients of the days before ApiVersions begin a connection to a
-// partition leader with a Produce, which may be as large as their batches; everything else that comes
-// first is small. peek is how many bytes of the frame are needed to tell which it is, or to have it.
+// allowed validates an announced frame length. Clients that predate ApiVersions begin a connection to a partition
+// leader with a Produce, which may be as large as their batches; every other first request is small. peek is how many
+// bytes of the frame are needed to identify it, or to have all of it.
 func (f *frameReader) allowed(n int) (ok bool, peek int) {
 	switch have := f.w - f.r - lengthSize; {
 	case n < f.least || n > f.most:
@@ -170,7 +170,7 @@ func (f *frameReader) announced() int {
 	return int(int32(binary.BigEndian.Uint32(f.cur.b[f.r:])))
 }
 
-// badLength says what is wrong with a length, and what the bytes may be instead of Kafka's protocol.
+// badLength returns an error for an invalid length, with a guess at which other protocol the bytes may be.
 func (f *frameReader) badLength(n int) error {
 	first := f.cur.b[f.r:f.w]
 	hint := ""
@@ -362,7 +362,7 @@ func (f *frameReader) takeBudget(n int) bool {
 	return ok
 }
 
-// moveTo goes on in a new chunk for n bytes, paid from credit, taking along what is not yet taken.
+// moveTo switches to a new chunk for n bytes, charged to credit, and copies the unread bytes to it.
 func (f *frameReader) moveTo(n int) {
 	next := newChunk(n)
 	f.credit.Shrink(f.credit.Size() - int64(len(next.b)))
@@ -375,8 +375,8 @@ func (f *frameReader) moveTo(n int) {
 	f.cur, f.r, f.w = next, 0, w
 }
 
-// waitForMemory takes the budget that room did not get. Its end is somebody else's choice, so it has a
-// deadline: connections that each hold half a frame and wait for the rest would otherwise wait for ever.
+// waitForMemory waits for the memory budget that room could not get. The wait depends on other connections, so it has a
+// deadline. Otherwise connections that each hold half a frame could wait for each other forever.
 func (f *frameReader) waitForMemory() error {
 	ctx, cancel := f.clock.memoryWait()
 	defer cancel()

@@ -213,7 +213,7 @@ func TestClientIDMayBeNull(t *testing.T) {
 	}
 }
 
-// TestHeaderTagsAreSkipped: nobody defined one yet, but a client may send them.
+// TestHeaderTagsAreSkipped covers header tags, which a client may send although none is defined yet.
 func TestHeaderTagsAreSkipped(t *testing.T) {
 	s := startServer(t, Options{}, heartbeatAPI(echo))
 	c := s.dial()
@@ -225,7 +225,8 @@ func TestHeaderTagsAreSkipped(t *testing.T) {
 	c.expectEcho(0, 1)
 }
 
-// TestFirstRequestMayBeLarge: where everybody is welcome, the first request of a connection may be as large as any.
+// TestFirstRequestMayBeLarge checks that, without authentication, a connection's first request may be as large as any
+// other.
 func TestFirstRequestMayBeLarge(t *testing.T) {
 	s := startServer(t, Options{}, heartbeatAPI(echo))
 	c := s.dial()

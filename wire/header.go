@@ -11,8 +11,8 @@ const headerSize = 8
 // maxHeaderTags bounds the tagged fields of a request header. Kafka has never defined one.
 const maxHeaderTags = 64
 
-// header is a request header. Its first 8 bytes mean the same in every version, so they can be read,
-// and answered to, before it is known whether the key and version are served.
+// header is a request header. Its first 8 bytes are the same in every version, so they can be read and responded to
+// before it is known whether the key and version are served.
 type header struct {
 	key, version  int16
 	correlationID int32
@@ -57,9 +57,9 @@ const (
 	keyAPIVersions        = 18
 )
 
-// appendResponseHeader appends a frame's length, 0 for now, and the response header: v1 with its empty
-// tagged fields if the body is flexible, else v0. ApiVersions has v0 always: its client cannot know yet
-// which version the broker answers in.
+// appendResponseHeader appends a placeholder for the frame length, and the response header: v1 with empty tagged fields
+// if the body is flexible, otherwise v0. ApiVersions always uses v0, because its client cannot yet know the version of
+// the response.
 func appendResponseHeader(b []byte, key int16, correlationID int32, flexible bool) []byte {
 	b = append(b, 0, 0, 0, 0)
 	b = binary.BigEndian.AppendUint32(b, uint32(correlationID))

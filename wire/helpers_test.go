@@ -71,7 +71,7 @@ func (s *Server) serveUntilEnd(t testing.TB, ln net.Listener) {
 	})
 }
 
-// finish waits until all connections have ended, after which the metrics stand still.
+// finish waits until all connections have ended, after which the metrics no longer change.
 func (s *testServer) finish() {
 	s.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), patience)

@@ -9,18 +9,19 @@ import (
 	"time"
 )
 
-// lingerTimeout and lingerBytes bound the reading after the last reply of an orderly end: closing a
-// socket with unread bytes resets it, and some systems then discard replies the client had not read.
+// lingerTimeout and lingerBytes bound the reading after the last reply of a graceful close. Closing a socket with
+// unread bytes resets it, and some systems then discard replies that the client has not read.
 const (
 	lingerTimeout = 100 * time.Millisecond
 	lingerBytes   = 1 << 20
 )
 
-// linger says that no more replies come and reads on for a moment. The caller closes nc then.
+// linger shuts down the write side and keeps reading briefly. The caller then closes nc.
 //
-// A client that has not hung up by then does not watch its idle connections. If the server shuts down, the close resets such a connection, so
-// that the next write fails, and the client dials anew at once. Without that the write succeeds and its answer fails, for which franz-go backs
-// off: 250 ms for the first node that has restarted, 500 ms for the next, and so on. A reset drops what has not arrived, so it needs all to have.
+// A client that has not disconnected by then does not monitor its idle connections. During shutdown, the close resets
+// such a connection, so that the client's next write fails and it reconnects immediately. Otherwise the write would
+// succeed and the read would fail, which makes franz-go back off: 250 ms for the first restarted node, 500 ms for the
+// next, and so on. A reset discards undelivered data, so it is used only if everything has arrived.
 func linger(nc net.Conn, byShutdown bool) {
 	tcp, ok := innermost(nc).(*net.TCPConn)
 	if !ok {

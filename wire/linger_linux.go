@@ -6,7 +6,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// allArrived tells whether the peer has acknowledged every byte that was written before CloseWrite.
+// allArrived reports whether the peer has acknowledged every byte that was written before CloseWrite.
 func allArrived(tcp *net.TCPConn) (arrived bool) {
 	raw, err := tcp.SyscallConn()
 	return err == nil && raw.Control(func(fd uintptr) {

@@ -4,5 +4,5 @@ package wire
 
 import "net"
 
-// allArrived: elsewhere nobody tells.
+// allArrived always returns false, because other systems do not report this.
 func allArrived(*net.TCPConn) bool { return false }

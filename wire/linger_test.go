@@ -90,7 +90,8 @@ func isReset(fd uintptr) bool {
 	return n > 0
 }
 
-// TestLastReplyOutlivesTheServer: the client reads it late, and has sent more, which nobody handles.
+// TestLastReplyOutlivesTheServer has the client read the last reply late, after sending more requests that are never
+// handled.
 func TestLastReplyOutlivesTheServer(t *testing.T) {
 	const size = 150 << 10
 	col := newCollector()

@@ -43,8 +43,8 @@ func (l *logLimit) line(log *slog.Logger, level slog.Level, msg string, args ...
 	log.Log(context.Background(), level, msg, args...)
 }
 
-// logClosed tells why a connection ended. The ends that are part of a client's life are for debugging
-// only; a panic was logged with its stack already.
+// logClosed logs why a connection ended. Normal client disconnects are logged only at debug level. A panic has already
+// been logged with its stack.
 func (s *Server) logClosed(c *conn, end *closeError) {
 	level := slog.LevelWarn
 	switch end.reason {

@@ -44,7 +44,7 @@ func TestBadRequestsAreNamedOnce(t *testing.T) {
 	}
 	s.finish()
 	lines := strings.Split(strings.TrimSpace(out.String()), "\n")
-	if len(lines) > 3 { // more only if the machine stood still for seconds
+	if len(lines) > 3 { // more only if the machine stalled for seconds
 		t.Errorf("%d lines for 5 bad requests", len(lines))
 	}
 	for _, want := range []string{"4321", "tester", "reason=unsupported", "127.0.0.1"} {

@@ -10,15 +10,16 @@ import (
 const (
 	// handshakeTimeout bounds Options.Secure.
 	handshakeTimeout = 10 * time.Second
-	// loginTimeout bounds the time until a login, where one is demanded.
+	// loginTimeout bounds the time until a client has authenticated, if that is required.
 	loginTimeout = 30 * time.Second
 	// loginBytes bounds a frame until then.
 	loginBytes = 64 << 10
-	// maxGuests is how many connections may have yet to log in. One more ends the oldest of the address that has most.
+	// maxGuests limits the connections that have not authenticated yet. One more closes the oldest from the address
+	// that has the most.
 	maxGuests = 2000
 )
 
-// beforeLogin says what may be asked by who has not logged in.
+// beforeLogin reports whether an API may be used before authentication.
 func beforeLogin(key int16) bool {
 	return key == keyAPIVersions || key == int16(kmsg.SASLHandshake) || key == int16(kmsg.SASLAuthenticate)
 }
@@ -62,7 +63,7 @@ func (c *conn) secure() (Peer, *closeError) {
 	return peer, nil
 }
 
-// receiveGuest narrows the limits of a connection that must log in first.
+// receiveGuest tightens the limits of a connection that must authenticate first.
 func (c *conn) receiveGuest() {
 	c.in.limit = min(c.in.limit, loginBytes)
 	c.in.most = c.in.limit
@@ -74,8 +75,8 @@ func (c *conn) receiveGuest() {
 	}
 }
 
-// loginFrame takes a frame of a connection that has yet to log in, or does so by bare tokens. All others go without it: the stack that a
-// connection has needed once is its own for long.
+// loginFrame handles a frame of a connection that has not authenticated yet, or is doing so with bare tokens. Other
+// connections bypass it, because a goroutine keeps a stack that has grown for a long time.
 func (c *conn) loginFrame(frame []byte) (end *closeError) {
 	switch {
 	case c.tokens != nil:
@@ -91,7 +92,7 @@ func (c *conn) loginFrame(frame []byte) (end *closeError) {
 	return end
 }
 
-// admit lifts the limits after the login.
+// admit lifts the limits after authentication.
 func (c *conn) admit() {
 	c.forgetGuest()
 	c.in.limit, c.in.most = c.srv.o.MaxRequestBytes, c.srv.o.MaxRequestBytes
@@ -108,7 +109,7 @@ func (c *conn) forgetGuest() {
 	delete(c.srv.guests, c)
 }
 
-// addGuest notes a connection that has yet to log in, and returns the one that has to make room for it, if one has.
+// addGuest registers an unauthenticated connection. It returns the connection to evict to make room, if any.
 func (s *Server) addGuest(c *conn) *conn {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -130,8 +131,9 @@ func (s *Server) addGuest(c *conn) *conn {
 	return out
 }
 
-// Tokens hands the next frames to handle, which are no requests but bare tokens: Request.Raw has them, and they are answered
-// with ReplyToken. It is how clients log in after version 0 of SaslHandshake. nil goes back to requests. Only inside Handle.
+// Tokens passes the next frames to handle as bare tokens instead of requests. Request.Raw holds each token, and
+// ReplyToken responds to it. Clients authenticate this way after version 0 of SaslHandshake. nil switches back to
+// requests. Call it only inside Handle.
 func (r *Request) Tokens(handle func(*Request)) {
 	r.conn.tokens = handle
 	if r.conn.in.least = headerSize; handle != nil {
@@ -159,7 +161,7 @@ func (c *conn) token(frame []byte) (end *closeError) {
 	return nil
 }
 
-// ReplyToken answers a bare token with another.
+// ReplyToken responds to a bare token with another token.
 func (r *Request) ReplyToken(token []byte) {
 	if !r.claim("ReplyToken") {
 		return
@@ -172,7 +174,7 @@ func (r *Request) ReplyToken(token []byte) {
 	r.conn.publish(r)
 }
 
-// Last says that the connection ends with the answer to this request, which may still come later.
+// Last closes the connection after the response to this request, which may still be sent later.
 func (r *Request) Last(reason error) {
 	r.conn.stopReading(&closeError{closedByHandler, reason})
 }

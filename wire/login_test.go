@@ -14,7 +14,7 @@ import (
 
 func handshakeAPI(handle func(*Request)) API { return API{Key: 17, Max: 1, Handle: handle} }
 
-// startGuarded serves heartbeats to whoever has logged in, which takes a handshake.
+// startGuarded starts a server that serves heartbeats only to authenticated clients. Authentication takes a handshake.
 func startGuarded(t *testing.T, o Options) *testServer {
 	t.Helper()
 	o.LoginFirst, o.Strict = true, true
@@ -48,7 +48,7 @@ func TestNothingIsServedBeforeALogin(t *testing.T) {
 	c.receive(handshakeRequest(""), 0)
 	c.expectEcho(1, 3)
 
-	c = s.dial() // a Produce may be large where nobody has to log in
+	c = s.dial() // a Produce may be large if authentication is not required
 	c.send([]byte{0, 2, 0, 0, 0, 0, 0, 9, 0, 0, 0, 0})
 	c.closed()
 	s.finish()

@@ -16,8 +16,8 @@ const (
 
 var chunkPools [maxClass + 1]sync.Pool
 
-// chunk is a pooled buffer. Who holds a reference may read it; only its first owner writes to it, past
-// what others can see.
+// chunk is a pooled buffer. Any holder of a reference may read it. Only its first owner writes to it, past the bytes
+// that others can see.
 type chunk struct {
 	b      []byte
 	refs   atomic.Int32

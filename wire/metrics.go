@@ -10,8 +10,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/limits/budget"
 )
 
-// metrics of one listener. What is counted per request is resolved to its labels when the server is
-// made: a label look-up for each request would show in the profile.
+// metrics holds the metrics of one listener. Per-request metrics are resolved to their labels when the server is
+// created, because a label lookup for each request would show up in the profile.
 type metrics struct {
 	connections   prometheus.Gauge
 	accepted      prometheus.Counter
@@ -106,7 +106,7 @@ func labelled(reg prometheus.Registerer, listener string) prometheus.Registerer 
 	return prometheus.WrapRegistererWith(prometheus.Labels{"listener": listener}, reg)
 }
 
-// observe records the phases of a request that was written, or took its turn, at now.
+// observe records the phases of a request whose reply was written, or skipped, at now.
 func (m *apiMetrics) observe(r *Request, now time.Time) {
 	m.requests.Inc()
 	m.queue.Observe(r.started.Sub(r.Received).Seconds())

@@ -14,18 +14,18 @@ import (
 
 // Options configures a Server. A zero field means its default, except Registry, which is required.
 type Options struct {
-	// Registry holds what is served.
+	// Registry holds the served APIs.
 	Registry *Registry
 	// Listener names the Kafka listener, for Session.Listener and the metrics. Default "PLAINTEXT".
 	Listener string
 
-	// MaxConnections and MaxConnectionsPerIP refuse connections above them, of all addresses and of one. They are asked at each
-	// new connection, so they may change; those that are there stay. Default no limit.
+	// MaxConnections and MaxConnectionsPerIP limit the connections in total and per address. They are called for each
+	// new connection, so the limits may change; existing connections stay open. By default there is no limit.
 	MaxConnections, MaxConnectionsPerIP func() int
 
 	// Connections gives each address a share of the descriptors for connections. Default no limit.
 	Connections *budget.Pool
-	// Admit, if it is set, says which limit forbids another connection from an address now, "" if none does.
+	// Admit, if set, returns the limit that forbids another connection from an address now, or "" if there is none.
 	Admit func(remote net.Addr) (refused string)
 
 	// Secure, if it is set, meets each new connection first, on a goroutine of that connection. It returns what to go on
@@ -35,15 +35,15 @@ type Options struct {
 	// a handler has set Session.Principal.
 	LoginFirst bool
 
-	// MaxInFlight bounds the requests of one connection that are read and not yet answered; at the
-	// bound, reading stops. More pipelining costs memory. Default 100.
+	// MaxInFlight bounds a connection's requests that have been read but have no response yet. At the limit, reading
+	// stops. More pipelining costs memory. Default 100.
 	MaxInFlight int
 	// MaxInFlightBytes bounds the bytes of those requests and of their waiting replies. One request may
 	// exceed it. Default 64 MiB.
 	MaxInFlightBytes int64
 
-	// FirstRequestBytes bounds a frame, unless it is a Produce, until the connection has sent one good
-	// request. It is for listeners that have yet to learn who a client is. Default MaxRequestBytes.
+	// FirstRequestBytes bounds any frame except a Produce until the connection has sent one valid request. It is for
+	// listeners that have not yet identified the client. Default MaxRequestBytes.
 	FirstRequestBytes int
 	// MaxRequestBytes bounds every later frame (socket.request.max.bytes). Default 100 MiB.
 	MaxRequestBytes int
@@ -68,12 +68,12 @@ type Options struct {
 	// Registerer gets the metrics, with the label listener. Default none.
 	Registerer prometheus.Registerer
 
-	// Strict is for tests: a handler that answers a request twice panics instead of being logged, and
-	// request buffers are overwritten when they are released, so that use after release shows.
+	// Strict is for tests. A handler that responds to a request twice panics instead of being logged, and request
+	// buffers are overwritten on release, to expose any use after release.
 	Strict bool
 }
 
-// Peer is what Options.Secure has learned of a client. The zero value is nothing.
+// Peer is the client identity that Options.Secure established. The zero value means unknown.
 type Peer struct {
 	Tenant, Principal string // whom it has proved to be
 	Terms             any    // for Session.Terms
@@ -81,7 +81,7 @@ type Peer struct {
 	Gone              func() // is called when the connection has ended; it may be nil
 }
 
-// Port is what Options say of their one listener, for a server that has several.
+// Port holds the per-listener settings of Options, for a server with several listeners.
 type Port struct {
 	Listener   string
 	Secure     func(ctx context.Context, nc net.Conn) (secured net.Conn, peer Peer, err error)

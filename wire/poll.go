@@ -1,8 +1,8 @@
 package wire
 
-// Poll is a request that waits for news, and may be answered without any.
+// Poll is a request that waits for data, and may be completed without any.
 type Poll interface {
-	// Interrupt ends the wait. It must not block, and has no effect once the request is answered.
+	// Interrupt ends the wait. It must not block, and has no effect once the request has a response.
 	Interrupt()
 }
 

@@ -11,8 +11,8 @@ import (
 type API struct {
 	Key, Min, Max int16
 
-	// Waits is for a Handle that returns only when a change is on disk or replicated: what is owed to
-	// earlier requests is sent before it is called.
+	// Waits marks a Handle that returns only when a change is on disk or replicated. Pending replies to earlier
+	// requests are sent before it is called.
 	Waits bool
 
 	// Raw is for a Handle that takes the body apart by itself: Request.Raw has it, and Request.Body is nil.
@@ -23,22 +23,21 @@ type API struct {
 	// Request.Reserve. Default 1 KiB.
 	ElementBytes int
 
-	// Handle is called on the connection's reader goroutine, one request after another. When it
-	// returns, the request has its place in the order of effects (a Produce is appended); the answer
-	// may be given inside it or later from any goroutine. It must not wait for anything slower than
-	// an append: until it returns, nothing else is read from the connection, and answers that were
-	// made inside earlier calls may still wait to be written together with this one, unless Waits is set.
+	// Handle is called on the connection's reader goroutine, one request at a time. When it returns, the request's
+	// effects are ordered (a Produce is appended). The response may be given inside Handle, or later from any
+	// goroutine. Handle must not wait for anything slower than an append: until it returns, nothing else is read from
+	// the connection, and responses from earlier calls may be held back to be written together with this one, unless
+	// Waits is set.
 	//
-	// It must see to it that the request is answered exactly once: see Request.
+	// It must ensure that the request is completed exactly once: see Request.
 	Handle func(*Request)
 }
 
-// Range says which versions of a key are served, both ends included.
+// Range is the inclusive range of served versions for an API key.
 type Range struct{ Key, Min, Max int16 }
 
-// Registry holds the served APIs. It does not change after NewRegistry and may be used by several
-// servers and goroutines. The answer to ApiVersions is generated from it, so that what is advertised
-// cannot drift from what is handled.
+// Registry holds the served APIs. It is immutable after NewRegistry, and may be shared by servers and goroutines. The
+// ApiVersions response is generated from it, so the advertised APIs cannot drift from the handled ones.
 type Registry struct {
 	apis   []API // sorted by key
 	byKey  [kmsg.MaxKey + 1]*API
@@ -79,7 +78,7 @@ func checkAPI(a *API) error {
 	return nil
 }
 
-// Ranges lists what is served, sorted by key. The caller must not change it.
+// Ranges lists the served versions, sorted by key. The caller must not modify the result.
 func (r *Registry) Ranges() []Range { return r.ranges }
 
 // Lookup finds an API by its key.

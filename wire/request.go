@@ -14,9 +14,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/vfs"
 )
 
-// Request is one request on a connection. Its exported fields do not change after Handle returned and
-// may be read from any goroutine, with the exception that Raw and Body's byte slices live only as long as
-// Hold says; Body's strings are copies.
+// Request is one request on a connection. Its exported fields do not change after Handle has returned, and may be read
+// from any goroutine. Raw and Body's byte slices are valid only as long as Hold documents; Body's strings are copies.
 //
 // It gets exactly one of Reply, ReplyBody, ReplyParts, NoReply, Close and Reset. A second one is a bug of the handler: it
 // has no effect but a log line, or a panic with Options.Strict. All of them may be called from any
@@ -32,7 +31,7 @@ type Request struct {
 	Received      time.Time // when its last bytes were read
 
 	conn    *conn
-	api     *servedAPI // nil if the server answers by itself
+	api     *servedAPI // nil if the server responds by itself
 	started time.Time  // when Handle was called
 	claimed atomic.Bool
 
@@ -41,12 +40,12 @@ type Request struct {
 	expected int                 // see ExpectReply
 	throttle time.Duration       // see Throttle
 
-	// They belong to the handler, and to the connection once the request is answered; see Reserve.
-	tenant   string // when the request was read; a login changes that of the session
+	// These belong to the handler, and to the connection once the request has a response; see Reserve.
+	tenant   string // as of when the request was read; authentication changes the session's
 	memory   budget.Reservation
 	reserved int64 // memory and allowed together
 
-	// Set by the one who claimed the request, before it publishes it.
+	// Set by the goroutine that claimed the request, before it publishes the reply.
 	took      atomic.Int64 // ns from started
 	reply     *chunk       // a whole frame
 	parts     []Part       // or what follows the header of a frame
@@ -60,7 +59,7 @@ type Request struct {
 	next    *Request
 	allowed int64 // of the connection's allowance
 	ready   bool  // published
-	dropped bool  // cut off by an earlier Close
+	dropped bool  // dropped because of an earlier Close
 }
 
 // Part is a piece of a hand-encoded body: Bytes, or if File is set the range [Off, Off+Len) of it. The
@@ -81,7 +80,7 @@ func (p *Part) size() int64 {
 // Started is when Handle was called.
 func (r *Request) Started() time.Time { return r.started }
 
-// Took is the time from Started to the answer, or to now if there is none yet.
+// Took returns the time from Started to the response, or to now if there is none yet.
 func (r *Request) Took() time.Duration {
 	if took := r.took.Load(); took > 0 {
 		return time.Duration(took)
@@ -99,11 +98,10 @@ func (r *Request) UpdateSession(change func(*Session)) {
 	r.Session, r.conn.session = &s, &s
 }
 
-// OnReply has watch see what Reply answers, before that is sent. Only inside Handle.
+// OnReply calls watch with the response that is passed to Reply, before it is sent. Call it only inside Handle.
 func (r *Request) OnReply(watch func(kmsg.Response)) { r.watch = watch }
 
-// Reply answers with a response, which it sets to the request's version. The response is encoded
-// before Reply returns.
+// Reply sends a response, after setting it to the request's version. The response is encoded before Reply returns.
 func (r *Request) Reply(resp kmsg.Response) {
 	resp.SetVersion(r.Version)
 	if throttled, ok := resp.(kmsg.SetThrottleResponse); ok && r.throttle > 0 {
@@ -157,13 +155,13 @@ func (r *Request) sizeHint() int {
 	return max(r.expected, int(r.api.replySize.Load()))
 }
 
-// ExpectReply tells about how large the reply will be, within what was reserved. A buffer that grows to megabytes
-// leaves five times its size in garbage. Only inside Handle.
+// ExpectReply gives the approximate size of the reply, which must be within the reservation. A buffer that grows to
+// megabytes leaves five times its size in garbage. Call it only inside Handle.
 func (r *Request) ExpectReply(bytes int) { r.expected = bytes }
 
-// ReplyParts answers with a body that the caller encoded, without any header. The parts must not
-// change until release (may be nil) is called: once, when they are written or dropped, from any
-// goroutine, which it must not block.
+// ReplyParts responds with a body that the caller encoded, without a header. The parts must not change until release,
+// which may be nil, is called. It is called once, from any goroutine, when they have been written or dropped, and must
+// not block.
 func (r *Request) ReplyParts(parts []Part, release func()) {
 	if !r.claim("ReplyParts") {
 		if release != nil {
@@ -190,7 +188,8 @@ func (r *Request) ReplyParts(parts []Part, release func()) {
 	r.conn.publish(r)
 }
 
-// NoReply ends a request that has no answer (a Produce with acks=0); it takes its turn without bytes.
+// NoReply completes a request that has no response (a Produce with acks=0). It keeps its position in the reply order,
+// but writes nothing.
 func (r *Request) NoReply() {
 	if r.claim("NoReply") {
 		r.conn.publish(r)
@@ -209,8 +208,9 @@ func (r *Request) Close(reason error) {
 	}
 }
 
-// Reset breaks the connection, as the death of this process would: the client tries another broker. An orderly end
-// means something else to some: franz-go takes one before the first answer for a lack of credentials, and gives up.
+// Reset aborts the connection as a crash of this process would, so that the client tries another broker. Some clients
+// interpret a graceful close differently: before the first response, franz-go takes it for missing credentials and
+// gives up.
 func (r *Request) Reset(reason error) {
 	if r.claim("Reset") {
 		r.closing = &closeError{resetByHandler, reason}
@@ -232,7 +232,7 @@ func (r *Request) Hold() (release func()) {
 	}
 }
 
-// claim makes sure of one answer per request.
+// claim ensures that a request gets only one response.
 func (r *Request) claim(how string) bool {
 	if r.claimed.CompareAndSwap(false, true) {
 		return true
@@ -249,10 +249,10 @@ func (r *Request) claim(how string) bool {
 
 var errClosedByHandler = errors.New("closed by the handler")
 
-// violation is what a handler's bug panics with in Strict mode; it is not recovered.
+// violation is the panic value for a handler bug in Strict mode. It is not recovered.
 type violation string
 
-// drop gives back what the answer holds, when it was written or will not be.
+// drop releases the response's resources once it has been written or abandoned.
 func (r *Request) drop() {
 	if r.reply != nil {
 		r.reply.release()

@@ -38,8 +38,8 @@ func (a *API) memoryFor(size bodySize) int64 {
 	return n
 }
 
-// Reserve reserves n more bytes of memory until the reply is written, or fails at once. Only the goroutine that is to
-// answer the request may call it, before it does. The error is a *budget.ExceededError.
+// Reserve reserves n more bytes of memory until the reply is written, or fails immediately. Only the goroutine that
+// will respond to the request may call it, before it responds. The error is a *budget.ExceededError.
 func (r *Request) Reserve(n int64) error {
 	if r.tryReserve(n) {
 		return nil
@@ -49,8 +49,8 @@ func (r *Request) Reserve(n int64) error {
 	return err
 }
 
-// Await is Reserve, except that it waits some seconds for other requests to end. A large request of a tenant also
-// waits for its turn. Only inside Handle.
+// Await is like Reserve, but waits a few seconds for other requests to finish. A tenant's large request also waits for
+// a time slice. Call it only inside Handle.
 func (r *Request) Await(n int64) error {
 	err := r.awaitMemory(n)
 	if err == nil {
@@ -63,7 +63,7 @@ func (r *Request) awaitMemory(n int64) error {
 	if r.tryReserve(n) {
 		return nil
 	}
-	r.conn.flush() // the replies that wait here may hold what is missing
+	r.conn.flush() // the pending replies may hold the missing memory
 	ctx, cancel := context.WithTimeout(r.conn.readCtx, memoryPatience)
 	defer cancel()
 	if r.reserved+n <= connAllowance && r.awaitAllowance(ctx, n) {

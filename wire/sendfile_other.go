@@ -10,7 +10,7 @@ import (
 // sendfile is for Linux; elsewhere ranges go through the buffer.
 func sendfile(syscall.RawConn, *os.File, int64, int64) (int64, error) { return 0, errNoSendfile }
 
-// sendMore cannot say elsewhere that more follows.
+// sendMore cannot signal on other systems that more data follows.
 func sendMore(to syscall.RawConn, p []byte) (sent int, err error) {
 	var writeErr error
 	err = to.Write(func(fd uintptr) bool {

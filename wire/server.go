@@ -44,12 +44,12 @@ type Server struct {
 	listeners map[net.Listener]struct{}
 	conns     map[*conn]struct{}
 	perIP     map[string]int
-	guests    map[*conn]struct{} // of conns, those that have yet to log in
+	guests    map[*conn]struct{} // the conns that have not authenticated yet
 
 	descriptors map[string]*budget.Reservation // of Options.Connections, by address
 }
 
-// servedAPI is an API with what is kept about it.
+// servedAPI is an API with the server's state for it.
 type servedAPI struct {
 	API
 	replySize atomic.Int32 // of the last kmsg reply, to choose the buffer of the next
@@ -106,7 +106,7 @@ func (s *Server) ServePort(ctx context.Context, ln net.Listener, p Port) error {
 	return s.serve(ctx, ln, &servedPort{p, newMetrics(s.o.Registerer, p.Listener, s.o.Registry.apis)})
 }
 
-// servedPort is a Port with what is counted of it.
+// servedPort is a Port with its metrics.
 type servedPort struct {
 	Port
 	metrics *metrics

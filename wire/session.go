@@ -16,32 +16,32 @@ import (
 	"time"
 )
 
-// Session is what is known of the peer. A Session does not change once a request carries it, so that
-// goroutines may read it at any time; handlers change it for later requests with
-// Request.UpdateSession.
+// Session holds what is known about the peer. It is immutable once a request carries it, so any goroutine may read it.
+// Handlers change it for later requests with Request.UpdateSession.
 type Session struct {
 	Principal string // "" until authenticated
 	Tenant    string // "" is the default tenant
 	Listener  string // Options.Listener of the server that accepted the connection
 	ClientID  string // of the first request; Request.ClientID has the current one
 
-	// From ApiVersions v3+, "" if the client did not say.
+	// From ApiVersions v3+, or "" if the client did not send them.
 	ClientSoftwareName, ClientSoftwareVersion string
 
-	// Terms are those on which the client may log in, as Options.Secure has set them for the handlers.
+	// Terms restrict how the client may authenticate. Options.Secure sets them for the handlers.
 	Terms any
-	// Login is how far a login is. It belongs to the handlers that log in.
+	// Login is the state of authentication. It belongs to the SASL handlers.
 	Login any
-	// Expires is until when the login counts. From then on only another one is served. The zero value: it counts as long as the connection.
+	// Expires is when the authentication expires. After that, only reauthentication is served. The zero value means
+	// that it is valid for the life of the connection.
 	Expires time.Time
 
-	// Ended tells whether the login has ended since, for another reason. It is asked before each request, and
-	// from any goroutine by handlers that have waited. nil: it never does.
+	// Ended reports whether the authentication has since been revoked. It is called before each request, and from any
+	// goroutine by handlers that have waited. nil means that it is never revoked.
 	Ended func() bool
 
-	// Rights is what the client was found to be allowed. It belongs to the handlers that judge.
+	// Rights caches the client's permissions. It belongs to the handlers that authorize requests.
 	Rights any
-	// Limits is what the client is held to. It belongs to the handlers that count.
+	// Limits holds the client's quotas. It belongs to the handlers that enforce them.
 	Limits any
 	// MaxThrottle is the longest time for which the connection may be left unread because of that. The zero value: as long as it takes.
 	MaxThrottle time.Duration

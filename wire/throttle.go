@@ -7,8 +7,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Throttle has the answer say that the client shall wait for d, and nothing read from the connection for as long, whatever the client
-// does. Session.MaxThrottle bounds it. Of several calls the longest counts. Only inside Handle, and before the answer.
+// Throttle sets the response's throttle time to d, and stops reading from the connection for that long, whatever the
+// client does. Session.MaxThrottle bounds it. With several calls, the longest applies. Call it only inside Handle,
+// before responding.
 func (r *Request) Throttle(d time.Duration) {
 	if most := r.Session.MaxThrottle; most > 0 {
 		d = min(d, most)
@@ -19,13 +20,13 @@ func (r *Request) Throttle(d time.Duration) {
 	}
 }
 
-// ThrottleMillis is what the answer says of Throttle. A body that encodes itself has to.
+// ThrottleMillis returns the throttle time for the response. A handler that encodes its own body must include it.
 func (r *Request) ThrottleMillis() int32 {
 	return int32((r.throttle + time.Millisecond - 1) / time.Millisecond)
 }
 
-// rest leaves the connection unread for as long as a handler has asked for. What a peer has sent that hung up meanwhile is read at once,
-// so that nobody keeps what belongs to a connection that is gone.
+// rest pauses reading from the connection for as long as a handler requested. If the peer disconnects in the meantime,
+// its remaining data is read immediately, so that a dead connection does not hold resources.
 func (c *conn) rest() {
 	until := c.muted
 	c.muted = time.Time{}

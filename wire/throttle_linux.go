@@ -2,5 +2,5 @@ package wire
 
 import "golang.org/x/sys/unix"
 
-// peerClosed is the event that the peer sends no more. That all is closed is always told.
+// peerClosed is the poll event for a peer that has stopped sending. A full close is always reported.
 const peerClosed = unix.POLLRDHUP

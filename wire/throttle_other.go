@@ -2,5 +2,5 @@
 
 package wire
 
-// peerClosed: elsewhere that is told without being asked for.
+// peerClosed is 0 because other systems report this event without being asked.
 const peerClosed = 0

@@ -10,14 +10,14 @@ import (
 )
 
 const (
-	// largeRequestBytes is the reservation from which a request takes turns: a fetch of about 1,000 partitions.
-	// Decoding and answering it keeps a core busy for milliseconds.
+	// largeRequestBytes is the reservation from which a request needs a time slice: a fetch of about 1,000 partitions.
+	// Decoding and serving it keeps a core busy for milliseconds.
 	largeRequestBytes = 512 << 10
-	// waitingTurnLength is the limit of a turn for an API that Waits.
+	// waitingTurnLength limits the time slice of an API that Waits.
 	waitingTurnLength = 10 * time.Millisecond
 )
 
-// awaitTurn is called when a request has reserved more memory. The connection ends the turn after the handler.
+// awaitTurn is called when a request has reserved more memory. The connection ends the time slice after the handler.
 func (r *Request) awaitTurn() {
 	c := r.conn
 	if c.turnUsed = r.reserved; r.Size > 1<<maxClass && c.srv.turns.Flooding(r.tenant) {
@@ -49,8 +49,8 @@ func (r *Request) abandoned() (gone bool) {
 	return gone
 }
 
-// noteActive tells the turns, at most once a second, that the tenant produces or consumes. Other requests do not count:
-// until a connection has authenticated, they seem to be the default tenant's.
+// noteActive notifies the scheduler, at most once a second, that the tenant is producing or consuming. Other requests
+// do not count, because they appear to be the default tenant's until a connection has authenticated.
 func (c *conn) noteActive(r *Request) {
 	if (r.Key == int16(kmsg.Produce) || r.Key == int16(kmsg.Fetch)) && c.lastRead.Sub(c.activeAt) > time.Second {
 		c.activeAt = c.lastRead

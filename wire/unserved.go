@@ -8,13 +8,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// unservedResponse answers a request whose key or version is not served: nil if there is no answer that
-// its client could read, and the connection must be closed.
+// unservedResponse builds the response to a request whose key or version is not served. It returns nil if the client
+// could not read any response, and the connection must be closed.
 //
-// A version of ApiVersions that is too new gets the layout of v0, which every client reads, with our
-// range, so that the client comes again with the right one (KIP-511). Any other key gets its own
-// schema with UNSUPPORTED_VERSION on top, if kmsg knows the version and the schema has that place: Java's
-// admin client has fallbacks for that code, and none for a closed connection.
+// An ApiVersions request that is too new gets the v0 layout, which every client can read, with our version range, so
+// that the client retries with a supported version (KIP-511). Any other key gets its own schema with a top-level
+// UNSUPPORTED_VERSION, if kmsg knows the version and the schema has that field. Java's admin client has fallbacks for
+// that code, but none for a closed connection.
 func unservedResponse(key, version int16, api *servedAPI) kmsg.Response {
 	if key == keyAPIVersions && api != nil {
 		if version < api.Min {

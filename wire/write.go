@@ -170,7 +170,7 @@ func (w *replyWriter) file(f vfs.File, off, n int64) error {
 	return nil
 }
 
-// errNoSendfile says that a file cannot be sent that way, as some file systems have it.
+// errNoSendfile means that a file cannot be sent that way, as some file systems have it.
 var errNoSendfile = errors.New("sendfile is not supported here")
 
 // sendfile sends a range and returns how much of it went out, also with an error.
@@ -209,8 +209,8 @@ func (w *replyWriter) flush() error {
 	return w.send(p)
 }
 
-// send writes p. While more of the batch is to follow, the kernel is told so (MSG_MORE): it then does
-// not send a short segment, whose acknowledgement the peer may delay (golang/go #45256).
+// send writes p. If more of the batch follows, it sets MSG_MORE, so that the kernel does not send a short segment whose
+// acknowledgment the peer may delay (golang/go #45256).
 func (w *replyWriter) send(p []byte) error {
 	if err := w.arm(); err != nil {
 		return err
@@ -267,8 +267,8 @@ func (w *replyWriter) setDeadline() error {
 	return w.nc.SetWriteDeadline(w.deadline)
 }
 
-// afterSend judges the outcome of a write: a deadline that passed is an error only if the peer took
-// nothing for the whole of the timeout.
+// afterSend interprets the outcome of a write. An expired deadline is an error only if the peer accepted nothing during
+// the whole timeout.
 func (w *replyWriter) afterSend(progress bool, err error) error {
 	if !errors.Is(err, os.ErrDeadlineExceeded) {
 		return err

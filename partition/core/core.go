@@ -18,8 +18,8 @@ type (
 	BrokerEpoch    int64 // counts the registrations of brokers: a later run of a broker has a larger one
 )
 
-// View is what the metadata says of a partition. A leader adopts one only by applying the entry that
-// holds it, in log order (replication.md 9.4).
+// View is a partition's state in the metadata. A leader adopts a view only by applying the entry that holds it, in log
+// order (replication.md 9.4).
 type View struct {
 	Replicas, ISR  []int32
 	LeaderEpoch    LeaderEpoch
@@ -46,9 +46,9 @@ type Change struct {
 // noOffset stands for a position that was not reported in this leader epoch.
 const noOffset int64 = -1
 
-// follower is what a leader knows of one follower, in this leader epoch only.
+// follower is the leader's state for one follower, valid only in this leader epoch.
 type follower struct {
-	end         int64       // its fetch offset: its log end, durable as its flush mode says; noOffset before the first fetch
+	end         int64       // its fetch offset: its log end, durable per its flush mode; noOffset before the first fetch
 	brokerEpoch BrokerEpoch // of that fetch
 	lastFetch   time.Time
 	endAtFetch  int64 // the leader's end at that fetch
@@ -62,23 +62,23 @@ type Leader struct {
 	start     int64 // the log end when the epoch began (LESO)
 	hw        int64
 	proposed  []int32 // ISR of the proposal in flight, nil if there is none
-	refused   bool    // it was refused and is to be withdrawn: see Refused
+	refused   bool    // it was rejected and must be withdrawn: see Refused
 	followers map[int32]*follower
 }
 
-// Known is what a replica has, and how much of that it knows to be committed.
+// Known is a replica's log end offset and high watermark.
 type Known struct{ End, HW int64 }
 
-// Lead begins an epoch: self leads the partition of view from the end of its log on. Its high watermark is what it knew
-// as a follower, which may be less than what an earlier leader has shown (replication.md 8.3).
+// Lead starts an epoch in which self leads the partition of view, from the end of its log on. Its high watermark is the
+// one that it had as a follower, which may be lower than what an earlier leader exposed (replication.md 8.3).
 func Lead(self int32, view View, known Known, now time.Time) *Leader {
 	l := &Leader{self: self, view: view, start: known.End, hw: known.HW, followers: make(map[int32]*follower, len(view.Replicas))}
 	l.expect(now)
 	return l
 }
 
-// expect starts tracking new replicas, with no known position: what a follower said in an earlier epoch does not
-// count. A member of the ISR has the full time to show up.
+// expect starts tracking new replicas with an unknown position, because a follower's fetches in earlier epochs do not
+// count. An ISR member gets the full lag time for its first fetch.
 func (l *Leader) expect(now time.Time) {
 	for _, id := range l.view.Replicas {
 		if id != l.self && l.followers[id] == nil {
@@ -119,14 +119,14 @@ func (l *Leader) Start() int64 { return l.start }
 // HighWatermark is the first offset that is not known to be committed.
 func (l *Leader) HighWatermark() int64 { return l.hw }
 
-// KnowsHW tells whether the leader knows the true high watermark: from the moment on when everything
-// that it found in its log is committed. Before, an earlier leader may have shown more (replication.md 8.3).
+// KnowsHW reports whether the leader knows the true high watermark, which it does once everything that it found in its
+// log is committed. Until then, an earlier leader may have exposed a higher one (replication.md 8.3).
 func (l *Leader) KnowsHW() bool { return l.hw >= l.start || mutant.On(mutant.HWKnownAtOnce) }
 
-// UnderMin tells whether too few replicas are in sync to commit anything.
+// UnderMin reports whether too few replicas are in sync to commit anything.
 func (l *Leader) UnderMin() bool { return len(l.view.ISR) < l.view.MinISR }
 
-// RefusesAppend tells whether a batch with acks=all must be refused before it is written (7.1).
+// RefusesAppend reports whether a batch with acks=all must be rejected before it is written (7.1).
 func (l *Leader) RefusesAppend() bool { return l.UnderMin() && !mutant.On(mutant.AppendBelowMin) }
 
 // Fetched notes a follower's fetch in this epoch, without divergence: it has everything below q.From. end is the
@@ -137,7 +137,7 @@ func (l *Leader) Fetched(q *Fetch, end int64) error {
 		return ErrNotReplica
 	}
 	if f.end != noOffset && q.BrokerEpoch < f.brokerEpoch && !mutant.On(mutant.OldRunFetch) {
-		return ErrNotReplica // an earlier run of the broker, heard late (I11)
+		return ErrNotReplica // a delayed fetch from an earlier incarnation of the broker (I11)
 	}
 	switch {
 	case q.From >= end:
@@ -149,11 +149,11 @@ func (l *Leader) Fetched(q *Fetch, end int64) error {
 	return nil
 }
 
-// Advance raises the high watermark to what every member of the maximal ISR has, and reports whether it
-// rose. own is what the leader itself may count: its end, or in mode sync its durable end.
+// Advance raises the high watermark to the lowest log end in the maximal ISR, and reports whether it rose. own is the
+// leader's log end, or its durable end in flush mode sync.
 func (l *Leader) Advance(own int64) bool {
 	if l.UnderMin() && !mutant.On(mutant.HWBelowMin) {
-		return false // I10: those who left would miss what is committed now
+		return false // I10: replicas that left the ISR would miss what is committed now
 	}
 	low := own
 	for _, id := range l.view.Replicas {
@@ -169,8 +169,8 @@ func (l *Leader) Advance(own int64) bool {
 	return false
 }
 
-// counts tells whether the high watermark waits for a follower: while a change of the ISR is in flight
-// that is whoever is in sync before or after it (maximal ISR, replication.md 9.2).
+// counts reports whether the high watermark waits for a follower. While an ISR change is in flight, it waits for the
+// members of both the old and the new ISR (maximal ISR, replication.md 9.2).
 func (l *Leader) counts(id int32) bool {
 	if mutant.On(mutant.HWIgnoresFollowers) {
 		return false
@@ -185,13 +185,13 @@ func (l *Leader) counts(id int32) bool {
 	return committed || proposed
 }
 
-// Broker tells of a broker whether it may be in sync, and in which run: it is active in the metadata.
+// Broker returns a broker's epoch, and whether it is active in the metadata and may therefore be in the ISR.
 type Broker func(id int32) (epoch BrokerEpoch, active bool)
 
-// Propose returns the change of the ISR that is due, if any: it removes followers that have lagged for longer
-// than lag, and adds those that may join (mayJoin). From here on, before anything is sent, the high watermark
-// waits for the old and the new members. There is one proposal in flight at most, until Adopt ends it. One that was
-// refused is followed by its withdrawal.
+// Propose returns the ISR change that is due, if any. It removes followers that have lagged for longer than lag, and
+// adds those that may join (mayJoin). From this point, before anything is sent, the high watermark waits for both the
+// old and the new members. At most one proposal is in flight, until Adopt ends it. A rejected proposal is followed by
+// its withdrawal.
 func (l *Leader) Propose(end int64, now time.Time, lag time.Duration, broker Broker) (Change, bool) {
 	switch {
 	case l.refused:
@@ -244,7 +244,7 @@ func (l *Leader) mayJoin(id int32, epoch BrokerEpoch, active bool) bool {
 	}.met()
 }
 
-// joinRules says which of the rules (a) to (e) a follower meets.
+// joinRules records which of the rules (a) to (e) a follower meets.
 type joinRules struct{ reachesHW, reachesEpochStart, fetched, active, sameRun bool }
 
 // inOrder is set in the order of order.
@@ -258,20 +258,19 @@ func inOrder(order, set []int32) []int32 {
 	return out
 }
 
-// MayJoin tells whether a follower outside the ISR looks ready to be proposed: a cheap test after a fetch.
+// MayJoin reports whether a follower outside the ISR looks ready to be proposed. It is a cheap check after a fetch.
 func (l *Leader) MayJoin(id int32) bool {
 	f := l.followers[id]
 	return l.proposed == nil && f != nil && !slices.Contains(l.view.ISR, id) && f.end >= max(l.hw, l.start)
 }
 
-// Refused notes that a proposal was definitely not accepted, when the partition was at partitionEpoch. If
-// that is the epoch adopted here, the next Propose withdraws it; otherwise the entry that changed the epoch
-// is on its way, and Adopt ends the proposal.
+// Refused records that a proposal was definitely rejected while the partition was at partitionEpoch. If that is the
+// epoch adopted here, the next Propose withdraws the proposal. Otherwise the entry that changed the epoch is on its
+// way, and Adopt ends the proposal.
 //
-// The refusal itself ends nothing. A copy of the proposal may still be on its way, from a call whose
-// outcome was unknown, and be accepted at the same partition epoch: a member that was refused because it
-// was fenced may be active again when the copy arrives. Who is proposed therefore counts until the
-// partition epoch has moved on, which a withdrawal brings about.
+// The rejection does not end the proposal. A copy from a call with an unknown outcome may still be in flight, and be
+// accepted at the same partition epoch: a member that was rejected because it was fenced may be active again when the
+// copy arrives. The proposed members therefore count until the partition epoch has changed, which a withdrawal ensures.
 func (l *Leader) Refused(partitionEpoch PartitionEpoch) {
 	if partitionEpoch != l.view.PartitionEpoch || l.proposed == nil {
 		return

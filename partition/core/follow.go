@@ -6,7 +6,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/mutant"
 )
 
-// FetchPosition is what a follower asks its leader for next.
+// FetchPosition is the position of a follower's next fetch.
 type FetchPosition struct {
 	Epoch     LeaderEpoch // of the leadership that it follows
 	From      int64       // its log end
@@ -14,8 +14,8 @@ type FetchPosition struct {
 	Start     int64
 }
 
-// FetchPosition tells where to go on; ok is false while the replica does not follow, or while something
-// that it appended is not durable as the flush mode demands: a fetch reports what is safe here.
+// FetchPosition returns the position for the next fetch. ok is false while the replica is not a follower, or while
+// appended data is not yet as durable as the flush mode requires, because a fetch reports what is safely stored here.
 func (r *Replica[W]) FetchPosition() (p FetchPosition, ok bool) {
 	end := r.log.EndOffset()
 	if !r.following || r.log.DurableOffset() < end {
@@ -24,8 +24,8 @@ func (r *Replica[W]) FetchPosition() (p FetchPosition, ok bool) {
 	return FetchPosition{Epoch: r.epoch, From: end, LastEpoch: r.log.LatestEpoch(), Start: r.log.StartOffset()}, true
 }
 
-// CheckAnswer finds out whether the fetch from an offset in a leader epoch is still the one that matters
-// (KAFKA-13207). The role must not change until its answer is in the log.
+// CheckAnswer checks that the fetch from an offset in a leader epoch is still current (KAFKA-13207). The role must not
+// change until the response is in the log.
 func (r *Replica[W]) CheckAnswer(epoch LeaderEpoch, from int64) error {
 	stale := r.epoch != epoch || r.log.EndOffset() != from
 	if !r.following || stale && !mutant.On(mutant.StaleAnswerAppended) {
@@ -34,8 +34,8 @@ func (r *Replica[W]) CheckAnswer(epoch LeaderEpoch, from int64) error {
 	return nil
 }
 
-// Truncation is the offset to which the shell cuts the log, after an answer that checks out and diverges;
-// then it calls Truncated. ErrWouldLoseCommitted forbids it.
+// Truncation returns the offset to which the shell truncates the log after a valid, diverging response. The shell then
+// calls Truncated. ErrWouldLoseCommitted forbids the truncation.
 func (r *Replica[W]) Truncation(diverging EpochEnd) (to int64, _ error) {
 	to = max(TruncateTo(r.log.EpochEnd, diverging, r.hw), r.log.StartOffset())
 	if to < r.hw && !r.MayLoseAcknowledged() {
@@ -54,9 +54,9 @@ func (r *Replica[W]) MayLoseAcknowledged() bool { return r.uncleanEpoch > r.log.
 // Truncated notes that the log was cut.
 func (r *Replica[W]) Truncated() { r.hw = min(r.hw, r.log.EndOffset()) }
 
-// Restarts tells whether this replica begins anew at the leader's log start, after the fetch that asked was out of
-// range: retention has overtaken it, or it is empty and the leader, elected uncleanly, does not
-// reach as far (10.6). Any other log that is too long is for the epochs to judge.
+// Restarts reports whether this replica must restart at the leader's log start offset after the fetch at asked was out
+// of range. Either retention has overtaken the replica, or it is empty and an uncleanly elected leader's log ends
+// before it (10.6). Any other log that is too long is truncated by comparing epochs.
 func (r *Replica[W]) Restarts(asked FetchPosition, leaderStart int64) bool {
 	return leaderStart > asked.From || r.log.StartOffset() == asked.From
 }
@@ -64,8 +64,8 @@ func (r *Replica[W]) Restarts(asked FetchPosition, leaderStart int64) bool {
 // Restarted notes that the log is empty and goes on at start.
 func (r *Replica[W]) Restarted(start int64) { r.hw = start }
 
-// FollowHW takes over what the leader knows to be committed, after an answer that was appended normally (8.4), and
-// reports whether the high watermark rose.
+// FollowHW adopts the leader's high watermark after a response that was appended normally (8.4), and reports whether
+// the high watermark rose.
 func (r *Replica[W]) FollowHW(leader int64) bool {
 	hw := min(leader, r.log.EndOffset())
 	if mutant.On(mutant.FollowerHWPastEnd) {

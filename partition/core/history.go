@@ -8,14 +8,14 @@ type EpochEnd struct {
 	End   int64
 }
 
-// History answers for a log's leader epochs: the largest one that is not above epoch, and where it ends:
-// at the start of the next, or at the log end for the newest. An epoch before all history is answered
-// with itself and the start of the oldest; without history the answer is (-1, -1).
+// History looks up a log's leader epochs. It returns the largest epoch that is not above epoch, and its end: the start
+// of the next epoch, or the log end for the newest. For an epoch before all history, it returns that epoch and the
+// start of the oldest. Without history it returns (-1, -1).
 type History func(epoch LeaderEpoch) EpochEnd
 
-// Diverges judges a fetch from offset by a reader whose last record is of lastEpoch: if the leader's own
-// log does not hold that history, it returns the point to go back to (replication.md 10.2). Such a
-// fetch is answered with that point and nothing else, and changes nothing that the leader knows.
+// Diverges checks a fetch from offset by a reader whose last record has lastEpoch. If the leader's log does not contain
+// that history, it returns the point to go back to (replication.md 10.2). The response to such a fetch contains only
+// that point, and the fetch does not change the leader's state.
 func Diverges(leader History, lastEpoch LeaderEpoch, offset int64) (EpochEnd, bool) {
 	if mutant.On(mutant.NoDivergenceCheck) {
 		return EpochEnd{}, false
@@ -24,8 +24,8 @@ func Diverges(leader History, lastEpoch LeaderEpoch, offset int64) (EpochEnd, bo
 	return last, last.Epoch < lastEpoch || last.End < offset
 }
 
-// TruncateTo is the offset to which a follower cuts its log when the leader has answered with diverging
-// (replication.md 10.3). It asks again from there until nothing diverges.
+// TruncateTo returns the offset to which a follower truncates its log when the leader has responded with diverging
+// (replication.md 10.3). The follower fetches again from there until the logs no longer diverge.
 func TruncateTo(own History, diverging EpochEnd, hw int64) int64 {
 	if mutant.On(mutant.TruncateToHW) {
 		return hw

@@ -2,8 +2,8 @@ package core
 
 import "github.com/chronik-stream/chronik/internal/mutant"
 
-// Purge says how far compaction has removed tombstones and transaction markers from a leader's log, at the moment at
-// which it read the batches of a response (replication.md 10.9).
+// Purge describes how far compaction had removed tombstones and transaction markers from a leader's log when the leader
+// read the batches of a response (replication.md 10.9).
 type Purge struct {
 	Below int64 // the log is complete from this offset on
 	Count int64 // of the compactions that have removed some; comparable within one leader epoch only

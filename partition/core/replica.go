@@ -15,9 +15,10 @@ var (
 	ErrFencedEpoch       = errors.New("leader epoch is older than the partition's")
 	ErrUnknownEpoch      = errors.New("leader epoch is newer than this broker knows")
 	ErrNotEnoughReplicas = errors.New("fewer replicas in sync than min.insync.replicas")
-	// ErrNotReplica refuses the fetch of a broker that has no place in the partition, or of an earlier run.
+	// ErrNotReplica rejects a fetch from a broker that is not a replica of the partition, or from an earlier
+	// incarnation.
 	ErrNotReplica = errors.New("the broker holds no replica of this partition")
-	// ErrNotFollower means that the replica does not follow in the epoch of the call any more.
+	// ErrNotFollower means that the replica is no longer a follower in the epoch of the call.
 	ErrNotFollower = errors.New("the replica does not follow in this epoch")
 	// ErrWouldLoseCommitted means that the leader's history contradicts records which this replica knows
 	// to be committed, and that no unclean election explains it (replication.md 10.5).
@@ -25,33 +26,34 @@ var (
 	// ErrOutdated means that a follower may have missed a tombstone or a transaction marker (replication.md 10.9).
 	ErrOutdated         = errors.New("compaction has removed tombstones or transaction markers that this replica has not fetched")
 	ErrOffsetOutOfRange = errors.New("offset is not in the log")
-	// ErrLaterHistory is an ErrUnknownEpoch: the reader has records of a later leader than this replica has heard of. Where
-	// there has been none, they are of an earlier topic of that name.
+	// ErrLaterHistory is an ErrUnknownEpoch: the reader has records from a later leader epoch than this replica knows.
+	// If no such epoch has existed, they are from an earlier topic of the same name.
 	ErrLaterHistory = fmt.Errorf("%w: the reader has records of a later leader", ErrUnknownEpoch)
 )
 
-// AnyEpoch is the epoch of whoever does not know one.
+// AnyEpoch is the epoch of a caller that does not know the leader epoch.
 const AnyEpoch LeaderEpoch = -1
 
-// Log is what the protocol asks of a replica's log. Only the shell changes the log.
+// Log is the protocol's view of a replica's log. Only the shell changes the log.
 type Log interface {
 	StartOffset() int64
 	EndOffset() int64
-	// DurableOffset is what this replica may count: in mode sync the end of what is on disk, else the end.
+	// DurableOffset is the offset that this replica may report: the durable end in flush mode sync, otherwise the log
+	// end.
 	DurableOffset() int64
 	LatestEpoch() LeaderEpoch // AnyEpoch without records
 	EpochEnd(epoch LeaderEpoch) EpochEnd
 }
 
-// Replica is one replica's place in the protocol: its role, leader epoch and high watermark, and who
-// waits for an acknowledgement, each a W. The shell tells it what the metadata says and what came over
-// the network, does to the log what the answers demand, and serialises the calls.
+// Replica is one replica's protocol state: its role, leader epoch and high watermark, and the requests that wait for an
+// acknowledgment, each a W. The shell passes it metadata changes and network messages, applies its decisions to the
+// log, and serializes the calls.
 type Replica[W any] struct {
 	log          Log
 	leader       *Leader // nil unless this replica leads
 	following    bool
 	closed       bool
-	epoch        LeaderEpoch // the newest one heard of
+	epoch        LeaderEpoch // the newest one seen
 	uncleanEpoch LeaderEpoch // see Leadership
 	source       *copySource // see AcceptPurge
 	hw           int64
@@ -65,13 +67,13 @@ func NewReplica[W any](log Log) *Replica[W] { return &Replica[W]{log: log} }
 // StartAt sets the high watermark that the log's checkpoint remembers, before the replica has a role.
 func (r *Replica[W]) StartAt(hw int64) { r.hw = hw }
 
-// Leader is what is known while this replica leads, else nil.
+// Leader returns the leader state, or nil if this replica is not the leader.
 func (r *Replica[W]) Leader() *Leader { return r.leader }
 
-// Following tells whether this replica follows.
+// Following reports whether this replica is a follower.
 func (r *Replica[W]) Following() bool { return r.following }
 
-// Epoch is the newest leader epoch heard of.
+// Epoch returns the newest leader epoch that this replica has seen.
 func (r *Replica[W]) Epoch() LeaderEpoch { return r.epoch }
 
 // HighWatermark is the first offset that this replica does not know to be committed.
@@ -80,8 +82,8 @@ func (r *Replica[W]) HighWatermark() int64 { return r.hw }
 // KnowsHW is false for a new leader that does not know the true high watermark yet.
 func (r *Replica[W]) KnowsHW() bool { return r.leader == nil || r.leader.KnowsHW() }
 
-// Adopt takes over what view says of the epoch that this replica leads in already. Otherwise known is
-// false, and the shell goes on with StepDown, writes the epoch down, and then calls Lead (10.7).
+// Adopt applies view if this replica already leads in its epoch. Otherwise known is false, and the shell calls
+// StepDown, records the epoch, and then calls Lead (10.7).
 func (r *Replica[W]) Adopt(view View, now time.Time) (known bool, _ error) {
 	switch {
 	case view.LeaderEpoch < r.epoch:
@@ -99,12 +101,12 @@ func (r *Replica[W]) Lead(self int32, view View, now time.Time) {
 	r.leader = Lead(self, view, Known{End: r.log.EndOffset(), HW: r.hw}, now)
 }
 
-// IsNews tells whether Follow with this epoch changes anything.
+// IsNews reports whether Follow with this epoch changes anything.
 func (r *Replica[W]) IsNews(epoch LeaderEpoch) bool {
 	return !r.closed && epoch >= r.epoch && !(r.following && r.epoch == epoch)
 }
 
-// Leadership is what a follower knows of the leader that it follows.
+// Leadership describes the leader that a follower follows.
 type Leadership struct {
 	Epoch LeaderEpoch
 	// Unclean is the epoch of the newest unclean election, AnyEpoch if there was none: what a log holds of earlier
@@ -120,8 +122,8 @@ func (r *Replica[W]) Follow(leader Leadership) {
 // Resign notes, after StepDown, that the partition has no leader in epoch.
 func (r *Replica[W]) Resign(epoch LeaderEpoch) { r.epoch = max(r.epoch, epoch) }
 
-// StepDown ends leading and following and returns who waits in vain: what they appended may survive
-// under the next leader, or not (7.3).
+// StepDown stops leading or following, and returns the waiters that will get no acknowledgment. Their records may or
+// may not survive under the next leader (7.3).
 func (r *Replica[W]) StepDown(closing bool) []W {
 	r.leader, r.following, r.closed = nil, false, r.closed || closing
 	if mutant.On(mutant.AckInAnotherEpoch) && !closing {
@@ -130,10 +132,10 @@ func (r *Replica[W]) StepDown(closing bool) []W {
 	return r.TakeWaiting()
 }
 
-// TakeWaiting removes and returns all who wait for an acknowledgement.
+// TakeWaiting removes and returns all waiters for an acknowledgment.
 func (r *Replica[W]) TakeWaiting() []W { return append(r.durable.takeAll(), r.committed.takeAll()...) }
 
-// MayAppend judges a produce request before anything is written (7.1).
+// MayAppend validates a produce request before anything is written (7.1).
 func (r *Replica[W]) MayAppend(all bool) error {
 	switch {
 	case r.leader == nil:
@@ -183,8 +185,8 @@ func (r *Replica[W]) Advance() bool {
 	return true
 }
 
-// CheckEpoch judges the epoch that a request claims to be the current one. It comes before leadership, so
-// that a stale client learns that it is stale.
+// CheckEpoch validates a request's current leader epoch. It is checked before leadership, so that a stale client learns
+// that it is stale.
 func (r *Replica[W]) CheckEpoch(current LeaderEpoch) error {
 	switch {
 	case current != AnyEpoch && current < r.epoch:
@@ -197,16 +199,16 @@ func (r *Replica[W]) CheckEpoch(current LeaderEpoch) error {
 
 // Fetch is a follower's fetch.
 type Fetch struct {
-	Replica          int32       // who asks
+	Replica          int32       // the fetching replica
 	BrokerEpoch      BrokerEpoch // of the run that asks; the caller has checked that it is not stale
-	From             int64       // its log end, durable as its flush mode says
+	From             int64       // its log end, durable per its flush mode
 	CurrentEpoch     LeaderEpoch
 	LastFetchedEpoch LeaderEpoch // of its last record, AnyEpoch without one
 	Now              time.Time
 }
 
-// AcceptFetch judges a follower's fetch, and notes how far the follower is if it is good. A refused or
-// diverging one changes nothing; diverging is where the histories part (10.2). Whoever accepts one calls
+// AcceptFetch validates a follower's fetch and, if it is valid, records the follower's progress. A rejected or
+// diverging fetch changes nothing; diverging is the point where the logs diverge (10.2). After an accepted fetch, call
 // Advance.
 func (r *Replica[W]) AcceptFetch(q *Fetch) (diverging *EpochEnd, _ error) {
 	switch {
@@ -251,11 +253,11 @@ type Read struct {
 	From             int64
 	CurrentEpoch     LeaderEpoch // AnyEpoch to skip the check
 	LastFetchedEpoch LeaderEpoch // AnyEpoch to skip the check
-	FromFollower     bool        // a follower may answer (KIP-392)
+	FromFollower     bool        // a follower may serve it (KIP-392)
 }
 
-// CheckHistory judges what a client says of its history: one that has records of a later leader than this replica knows
-// of must not be compared with it. It would take the answer for a loss (I18).
+// CheckHistory validates a client's last fetched epoch. A client with records from a later leader than this replica
+// knows must not be compared with this log, because it would interpret the response as data loss (I18).
 func (r *Replica[W]) CheckHistory(lastEpoch LeaderEpoch) error {
 	if lastEpoch > r.epoch && !mutant.On(mutant.EarlierLeaderCompares) {
 		return ErrLaterHistory
@@ -263,9 +265,9 @@ func (r *Replica[W]) CheckHistory(lastEpoch LeaderEpoch) error {
 	return nil
 }
 
-// MayRead judges a client's fetch at one moment: a log that is truncated between two looks would send a
-// reader away that is right. A reader at the end gets nothing, and so does one that a follower has
-// nothing to show: it may be ahead of this log, which must not be taken for a history that parts (I18).
+// MayRead validates a client's fetch atomically, because a truncation between two checks would reject a valid reader. A
+// reader at the end gets no records. Neither does one for which a follower has nothing: it may be ahead of this log,
+// which must not be mistaken for divergence (I18).
 func (r *Replica[W]) MayRead(q *Read) (diverging *EpochEnd, _ error) {
 	if err := r.CheckEpoch(q.CurrentEpoch); err != nil {
 		return nil, err

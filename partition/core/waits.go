@@ -1,8 +1,7 @@
 package core
 
-// waits holds those who wait for an offset, in the order of the offsets. Appends queue up in offset
-// order; only the ack of a duplicate may come behind a later one, and then waits a little longer than it
-// must.
+// waits holds the waiters for offsets, in offset order. Appends are queued in offset order. Only the ack of a duplicate
+// may be queued behind a later offset, and then waits slightly longer than necessary.
 type waits[W any] struct{ entries []wait[W] }
 
 type wait[W any] struct {

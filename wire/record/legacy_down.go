@@ -93,8 +93,8 @@ func (d *downConverter) wrap(b Batch) error {
 	return nil
 }
 
-// appendEntries appends b's records from the given offset on, with base subtracted from theirs. last
-// is the last of them, but for the timestamp, which is the largest.
+// appendEntries appends b's records from the given offset on, subtracting base from their offsets. last is the last
+// entry, except that its timestamp is the largest of them all.
 func (d *downConverter) appendEntries(dst []byte, b Batch, base, from int64) (out []byte, last entry, err error) {
 	start, newest := len(dst), NoTimestamp
 	err = b.Each(d.lim, func(rec *Record) error {

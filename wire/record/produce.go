@@ -31,9 +31,9 @@ const noLimit = math.MaxInt64
 
 // Validated is what may be appended.
 type Validated struct {
-	// Batch is one batch of magic 2 and base offset 0, ready for the log but for Stamp. It aliases the
-	// records that were validated, with their header changed in place where the rules ask for it; or
-	// it is new memory, if it had to be rebuilt. It is nil if a request below v3 had nothing to append.
+	// Batch is one batch with magic 2 and base offset 0, which needs only Stamp to be ready for the log. It aliases the
+	// validated records, with the header changed in place where the rules require it, or is newly allocated if it had
+	// to be rebuilt. It is nil if a request below v3 had nothing to append.
 	Batch        Batch
 	Count        int32 // records; also the number of offsets they take
 	MaxTimestamp int64 // ms, or NoTimestamp
