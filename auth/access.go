@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// Operation is what somebody does to a resource, by its number in Kafka's protocol.
+// Operation is an action on a resource, numbered as in the Kafka protocol.
 type Operation int8
 
 // The operations.
@@ -83,7 +83,7 @@ func (o Operation) Known() bool { return o >= All && o < operations }
 // Known tells whether there is such a kind.
 func (k Kind) Known() bool { return k >= Topic && k < kinds }
 
-// Rule allows or denies an operation on some resources. Whom it is about is known to whoever has it.
+// Rule allows or denies an operation on some resources. It does not name a principal: the holder of the rule knows it.
 type Rule struct {
 	Kind      Kind
 	Name      string // AnyName: all
@@ -92,8 +92,8 @@ type Rule struct {
 	Deny      bool
 }
 
-// Access is what somebody may do, by Kafka's rules: what is denied is not allowed, whatever else allows it, and what nothing
-// allows is not either. It never changes. nil may do everything.
+// Access is a principal's set of permissions, evaluated as in Kafka: a deny rule overrides any allow rule, and an
+// operation that no rule allows is denied. Access is immutable. A nil Access allows everything.
 type Access struct {
 	parts []*ruleSet // its rules are those of all together
 	ruled *Access    // with allow.everyone.if.no.acl.found: the resources that have an ACL for any principal
@@ -115,7 +115,8 @@ type verdicts struct {
 	lengths  []int // of the prefixes, ascending
 }
 
-// Compile makes the Access of somebody whom rules are about. With ruled, everybody may do everything to what that has no rule about.
+// Compile builds a principal's Access from the rules that apply to it. If ruled is not nil, every operation is allowed
+// on resources for which ruled has no rule.
 func Compile(rules iter.Seq[Rule], ruled *Access) *Access {
 	set := new(ruleSet)
 	for r := range rules {

@@ -17,7 +17,8 @@ import (
 	"unicode/utf8"
 )
 
-// ErrFailed is the one answer to every login that fails. Why it did is nobody's business before the login.
+// ErrFailed is the only error that a client gets for a failed authentication. An unauthenticated client must not learn
+// the cause.
 var ErrFailed = errors.New("the user name or the password is wrong")
 
 // Mechanism is a way to log in, by its SASL name.
@@ -27,12 +28,12 @@ type Mechanism string
 const (
 	SCRAM256 Mechanism = "SCRAM-SHA-256"
 	SCRAM512 Mechanism = "SCRAM-SHA-512"
-	Plain    Mechanism = "PLAIN"       // it sends the password itself: only for connections that nobody can read
+	Plain    Mechanism = "PLAIN"       // sends the password itself, so the connection must be confidential
 	Bearer   Mechanism = "OAUTHBEARER" // and so does this with a token
 )
 
-// CheckName says why nobody may have this user name, nil if somebody may. The refused ones are kept for names that
-// say more than who somebody is.
+// CheckName returns an error if name is not a valid user name. Names that begin with @ or contain / are reserved,
+// because those characters have a special meaning in principals.
 func CheckName(name string) error {
 	switch {
 	case name == "":

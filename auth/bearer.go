@@ -32,7 +32,8 @@ type Tokens struct {
 	Mismatch func()
 }
 
-// signatures are those by a private key. With a shared one, whoever checks tokens could make them.
+// signatures lists the accepted algorithms, which are all asymmetric. With a shared key, any service that verifies
+// tokens could also forge them.
 var signatures = []jose.SignatureAlgorithm{
 	jose.RS256, jose.RS384, jose.RS512, jose.PS256, jose.PS384, jose.PS512, jose.ES256, jose.ES384, jose.ES512, jose.EdDSA,
 }

@@ -141,7 +141,7 @@ func TestTokensThatLogIn(t *testing.T) {
 	}
 }
 
-// Where the keys cannot be read nobody knows whether the token is good. That passes.
+// If the keys cannot be read, the token cannot be verified. That failure is temporary.
 func TestTokensWithoutKeys(t *testing.T) {
 	i, gone := newIssuer(t), errors.New("gone")
 	tokens := i.tokens()

@@ -11,13 +11,14 @@ const (
 	freeFailures = 4
 	firstDelay   = 100 * time.Millisecond
 	mostDelay    = 5 * time.Second
-	// forgetAfter a time without a failure an address begins anew.
+	// forgetAfter is how long an address must go without a failure before its count is reset.
 	forgetAfter = 10 * time.Minute
 	maxLimited  = 10_000
 )
 
-// Brake slows down who guesses passwords. It counts failures by address and never by user: else anybody could lock
-// out anybody. The addresses of an IPv6 network (/64) are one, for they are one customer's.
+// Brake is a login rate limiter that slows down password guessing. It counts failures by address, never by user, so
+// that an attacker cannot lock a user out. All addresses in an IPv6 /64 network count as one, because they belong to
+// one customer.
 type Brake struct {
 	mu     sync.Mutex // guards the field below
 	failed map[netip.Addr]failures
@@ -59,7 +60,8 @@ func (b *Brake) Succeeded(from netip.Addr) {
 	delete(b.failed, network(from))
 }
 
-// makeRoom forgets who has rested and, if all are busy, whoever rested longest.
+// makeRoom drops the addresses without a recent failure. If the table is still full, it drops the address whose last
+// failure is the oldest.
 func (b *Brake) makeRoom(now time.Time) {
 	var oldest netip.Addr
 	last := now

@@ -37,7 +37,8 @@ func TestBrake(t *testing.T) {
 	}
 }
 
-// TestBrakeIsBounded: whoever has many addresses does not fill the memory, nor free one that guesses on.
+// TestBrakeIsBounded checks that an attacker with many addresses can neither exhaust memory nor evict an address that
+// keeps guessing.
 func TestBrakeIsBounded(t *testing.T) {
 	b, now := &Brake{}, time.Unix(1_000_000, 0)
 	guesser := netip.MustParseAddr("192.0.2.1")

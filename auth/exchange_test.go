@@ -99,7 +99,8 @@ func login(t fatalfer, users Users, m Mechanism, name, password, as string) (ans
 
 var t0 = context.Background()
 
-// TestWhoKnowsThePasswordLogsIn with any name and password, and nobody else.
+// TestWhoKnowsThePasswordLogsIn checks, for arbitrary names and passwords, that only the correct password
+// authenticates.
 func TestWhoKnowsThePasswordLogsIn(t *testing.T) {
 	text := rapid.StringMatching(`[a-z,=ä😀 "']{1,8}`)
 	rapid.Check(t, func(t *rapid.T) {
@@ -242,7 +243,7 @@ func TestAPasswordIsDerivedOnce(t *testing.T) {
 	match := func(v Verifier, password Secret) error {
 		ctx, cancel := context.WithCancel(t0)
 		cancel()
-		p.turns <- struct{}{} // whoever must derive has to wait, and finds that there is no time
+		p.turns <- struct{}{} // a call that must derive a key now has to wait, and sees the canceled context
 		defer func() { <-p.turns }()
 		_, err := p.Match(ctx, SCRAM256, v, password)
 		return err

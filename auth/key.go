@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Hash is what is kept of a secret that nobody can guess, as one of 32 random bytes. A password needs a Verifier.
+// Hash returns the stored form of an unguessable secret, such as 32 random bytes. Use a Verifier for a password.
 func (s Secret) Hash() [sha256.Size]byte { return sha256.Sum256([]byte(s)) }
 
 // ParseKey takes the header Authorization of an API key apart: ApiKey, and the base64 form of ID:SECRET.

@@ -100,7 +100,7 @@ func (p *Passwords) remember(id [sha256.Size]byte) {
 			}
 		}
 		if len(p.right) >= maxRemembered {
-			clear(p.right) // everybody pays once more
+			clear(p.right) // every user pays for one more key derivation
 		}
 	}
 	p.right[id] = now

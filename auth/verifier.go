@@ -20,8 +20,9 @@ const (
 // SaltBytes is the length of the salts that Chronik draws.
 const SaltBytes = 24
 
-// Verifier is what is kept of a password for one SCRAM mechanism (RFC 5802). It proves that somebody knows the
-// password, and does not help to log in. Whoever has it can try passwords, each at the price of a derivation.
+// Verifier is the stored form of a password for one SCRAM mechanism (RFC 5802). It can verify that a client knows the
+// password, but cannot be used to authenticate. An attacker who steals it can guess passwords at the cost of one key
+// derivation per guess.
 type Verifier struct {
 	Salt       []byte
 	Iterations int
@@ -65,8 +66,8 @@ func (m Mechanism) salted(password Secret, salt []byte, iterations int) ([]byte,
 	return salted, nil
 }
 
-// FromSalted makes the verifier of a salted password, which is as good as the password itself: whoever has it can
-// log in. The caller overwrites it.
+// FromSalted builds the verifier of a salted password. A salted password is enough to authenticate, so it is as
+// sensitive as the password itself, and the caller overwrites it.
 func (m Mechanism) FromSalted(salted, salt []byte, iterations int) Verifier {
 	client := m.mac(salted, "Client Key")
 	stored := m.hash()()
@@ -91,8 +92,8 @@ func (m Mechanism) match(v *Verifier, password Secret) *Verifier {
 	return nil
 }
 
-// decoy is the verifier of a user that does not exist: nobody has its password, and whoever asks again, wherever,
-// finds the same salt. As with real users there are some with few and some with many iterations.
+// decoy returns a fake verifier for a user that does not exist. No password matches it, and its salt is the same on
+// every attempt and every broker. As with real users, some decoys have few iterations and some have many.
 func (m Mechanism) decoy(key []byte, name string) Verifier {
 	draw := func(what string) []byte {
 		h := hmac.New(sha512.New, key)

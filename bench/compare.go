@@ -108,7 +108,7 @@ func (c *contender) keep(ctx context.Context, w *workload) (Target, error) {
 	return t, nil
 }
 
-// forget ends the broker that lives on, if there is one: after a failure nobody knows what state it is in.
+// forget stops the broker that was kept running, if there is one, because its state is unknown after a failure.
 func (c *contender) forget(w *workload) error {
 	t := c.kept[w.kind()]
 	if t == nil {
@@ -134,7 +134,7 @@ func (c *contender) warm(ctx context.Context, w *workload) (float64, error) {
 	}
 }
 
-// closeBut ends the brokers that live on, but for one kind.
+// closeBut stops the brokers that were kept running, except the one of the needed kind.
 func (c *contender) closeBut(needed kind) error {
 	var errs []error
 	for k, t := range c.kept {

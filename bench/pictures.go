@@ -8,7 +8,7 @@ import (
 	"github.com/chronik-stream/chronik/bench/chart"
 )
 
-// Colours of the two, for whoever sees them or not.
+// The colors of the two brokers, chosen so that color-blind readers can distinguish them.
 const (
 	ourColor   = "#0b62a4"
 	theirColor = "#c8500a"

@@ -12,7 +12,7 @@ type flushMode string
 const (
 	flushOS   flushMode = "os"    // in the page cache
 	flushSync flushMode = "sync"  // on the disk
-	flushAsIs flushMode = "as is" // of a broker that somebody else has started
+	flushAsIs flushMode = "as is" // for a broker that bench did not start
 )
 
 // Target is a broker under measurement, or a cluster: processes on this machine, with their data. It is used from one
@@ -36,7 +36,7 @@ type Target interface {
 	Trouble() string
 }
 
-// errNotOurs is what a broker that somebody else has started cannot be made to do.
+// errNotOurs is returned for operations that work only on a broker that bench started.
 var errNotOurs = errors.New("this broker was not started by bench")
 
 // external is a broker that was running before: it can be measured, not restarted.

@@ -12,7 +12,7 @@ import (
 	"github.com/chronik-stream/chronik/integration/fleet"
 )
 
-// member is where one broker listens. Port 0 picks a free one, which will do where nobody else has to know it.
+// member holds the ports of one broker. Port 0 picks a free one, which is fine if no other process needs to know it.
 type member struct {
 	id                  int
 	kafka, peer, gossip string

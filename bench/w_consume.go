@@ -110,7 +110,7 @@ type endToEndCase struct {
 	configs    map[string]string // of the topic
 }
 
-// besideCatchUpCase is the same while somebody else reads an old topic as fast as the broker can.
+// besideCatchUpCase is endToEndCase while another consumer reads an old topic as fast as the broker can serve it.
 type besideCatchUpCase struct{ endToEndCase }
 
 func (b besideCatchUpCase) run(ctx context.Context, l *lab, t Target, w *workload) ([]Row, error) {

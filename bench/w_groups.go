@@ -38,7 +38,7 @@ func (g groupsCase) begin(ctx context.Context, l *lab, t Target) (o load.Produce
 	return o, crowd, err
 }
 
-// rebalanceCase is a crowd of groups whose members all join at once: first when nobody was there before, then again and again.
+// rebalanceCase runs many groups whose members all join at once: first into empty groups, then repeatedly.
 type rebalanceCase struct{ groups, members int }
 
 func (c rebalanceCase) run(ctx context.Context, l *lab, t Target, w *workload) (rows []Row, err error) {

@@ -120,7 +120,7 @@ func milliseconds(d time.Duration) float64 { return float64(d) / float64(time.Mi
 type lab struct {
 	o         options
 	newTarget func(*workload) (Target, error)
-	log       io.Writer // progress, for whoever waits
+	log       io.Writer // receives progress messages
 }
 
 // runAll runs the experiments one after the other. It goes on after a failure, which becomes a row.

@@ -17,7 +17,8 @@ import (
 	"github.com/chronik-stream/chronik/rights"
 )
 
-// enforcing starts a node with the topic "there" on which whoever has not logged in may do everything, and alice nothing.
+// enforcing starts a node that enforces ACLs and has the topic "there". Unauthenticated clients may do everything, and
+// alice may do nothing.
 func enforcing(t *testing.T) *testNode {
 	n := startNode(t, map[string]string{"chronik.security": "enforcing", "super.users": "User:root;User:ANONYMOUS", "group.initial.rebalance.delay.ms": "0"})
 	n.addUser("alice", "right")
@@ -164,7 +165,8 @@ func TestRightsAreRevokedAtOnce(t *testing.T) {
 	}
 }
 
-// TestOnlySuperUsersAlterSecurity: whoever may alter all else cannot make themselves one, nor take the password of one.
+// TestOnlySuperUsersAlterSecurity checks that a user who may alter everything else can neither become a super user nor
+// change a super user's password.
 func TestOnlySuperUsersAlterSecurity(t *testing.T) {
 	n := enforcing(t)
 	n.addUser("root", "right")
@@ -210,7 +212,7 @@ func TestOnlySuperUsersAlterSecurity(t *testing.T) {
 	}
 }
 
-// TestEnforcingRequiresASuperUser: a cluster cannot be closed to everybody.
+// TestEnforcingRequiresASuperUser checks that enforcing ACLs cannot lock all users out of the cluster.
 func TestEnforcingRequiresASuperUser(t *testing.T) {
 	n := startNode(t, nil)
 	alter := func(changes ...string) int16 {

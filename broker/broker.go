@@ -92,8 +92,9 @@ type Options struct {
 	Join []string
 	// BootstrapExpect is how many new nodes must have met before they form a cluster. Default 1.
 	BootstrapExpect int
-	// AuditLog is a file for a JSON line about each login by a password or token, each change of the metadata that a client asks for, and
-	// what ACLs refuse; "stderr" is the standard error. Empty: nobody writes that down.
+	// AuditLog is the path of a file that gets one JSON line for each authentication by password or token, each
+	// metadata change that a client requests, and each operation that ACLs deny. "stderr" means standard error. Empty
+	// disables the audit log.
 	AuditLog string
 	// TurnWait is how long the node serves on after the end of Run's context, while the cluster cannot do without it. 0: it does not ask.
 	TurnWait time.Duration
@@ -181,7 +182,7 @@ type Broker struct {
 
 	audit        *audit.Log      // nil if there is none
 	ports        []*clientPort   // for Kafka clients, the main one first
-	httpTLS      *tlsport.Port   // nil if its clients speak plainly
+	httpTLS      *tlsport.Port   // nil if HTTP clients use plaintext
 	certificates []*tlsport.Port // of all ports
 	advertise    advertiseFile
 	peerTLS      peerTLS

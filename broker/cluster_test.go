@@ -129,8 +129,8 @@ func TestAThirdNodeTakesOver(t *testing.T) {
 	})
 }
 
-// TestCorruptReplicaIsRebuilt: what was lost below the point that was known to be on disk comes back
-// from the leader, and nobody counts on the replica meanwhile (I31).
+// TestCorruptReplicaIsRebuilt checks that data lost below the offset known to be durable is restored from the leader,
+// and that the cluster does not rely on the replica in the meantime (I31).
 func TestCorruptReplicaIsRebuilt(t *testing.T) {
 	t.Parallel()
 	nodes := startCluster(t, 3, nil)

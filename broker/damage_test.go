@@ -49,8 +49,8 @@ func (n *testNode) read(topic string, id uuid.ID, offset int64) (values []string
 	return valuesFrom(n.t, 12, got.RecordBatches, offset), got.ErrorCode
 }
 
-// TestBitRotIsRepaired: a replica in which a bit has flipped leaves the in-sync set, and the lead to another, and is copied
-// anew. Meanwhile nobody gets the damaged batch, and in the end all replicas are the same, byte by byte (I31).
+// TestBitRotIsRepaired checks that a replica with a flipped bit leaves the ISR, gives up leadership, and is rebuilt. No
+// client receives the corrupt batch, and in the end all replicas are identical byte for byte (I31).
 func TestBitRotIsRepaired(t *testing.T) {
 	t.Parallel()
 	for _, role := range []string{"follower", "leader"} {
@@ -125,7 +125,8 @@ func (n *testNode) batches(topic string) (all []byte) {
 	return all
 }
 
-// TestDamageWithoutAnotherReplica: where nobody can take over, everything but the damaged batch is served.
+// TestDamageWithoutAnotherReplica checks that everything except the corrupt batch is served if no other replica can
+// take over.
 func TestDamageWithoutAnotherReplica(t *testing.T) {
 	n := startNode(t, nil)
 	n.createReplicated("t", 1, 1, smallSegments...)

@@ -16,8 +16,8 @@ import (
 	"github.com/chronik-stream/chronik/broker"
 )
 
-// TestProgramsThatEmbedANode is what a Go program could write against the first release, with every option and method that there was.
-// It has to compile and run as it is: whoever must change a line here breaks somebody's program.
+// TestProgramsThatEmbedANode is a Go program written against the first release, using every option and method of that
+// release. It must compile and run unchanged: a change that requires an edit here breaks users' programs.
 func TestProgramsThatEmbedANode(t *testing.T) {
 	listen := func() net.Listener {
 		l, err := net.Listen("tcp", "127.0.0.1:0")

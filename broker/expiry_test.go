@@ -34,8 +34,8 @@ func (c *rawConn) plainLogin(user, password string) (code int16, life time.Durat
 	return resp.ErrorCode, time.Duration(resp.SessionLifetimeMillis) * time.Millisecond
 }
 
-// TestLoginsExpire (KIP-368): a client that logs in again in time notices nothing, on the same connection; one that does not is
-// disconnected with its next request; and nobody becomes somebody else.
+// TestLoginsExpire covers KIP-368. A client that reauthenticates in time keeps its connection, and one that does not is
+// disconnected at its next request. Reauthentication cannot change the principal.
 func TestLoginsExpire(t *testing.T) {
 	t.Parallel()
 	const life = time.Second

@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// TestReasonsOfClientsReachTheLog: what JoinGroup and LeaveGroup say of themselves (KIP-800) is there for whoever
-// asks why a group rebalances.
+// TestReasonsOfClientsReachTheLog checks that the reasons in JoinGroup and LeaveGroup (KIP-800) are logged, so that an
+// operator can see why a group rebalances.
 func TestReasonsOfClientsReachTheLog(t *testing.T) {
 	var log lockedText
 	n := &testNode{t: t, dir: t.TempDir(), logTo: slog.New(slog.NewTextHandler(&log, nil))}

@@ -65,8 +65,8 @@ func TestLostGroupsAreNotAnsweredFor(t *testing.T) {
 	}
 }
 
-// TestGroupsMoveWhileLogsAreOpened: a reconcile that is under way keeps nobody from hearing that his group
-// has moved.
+// TestGroupsMoveWhileLogsAreOpened checks that a reconcile in progress does not delay notifying members that their
+// group has moved.
 func TestGroupsMoveWhileLogsAreOpened(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, map[string]string{"group.initial.rebalance.delay.ms": "60000"})
@@ -92,8 +92,8 @@ func TestGroupsMoveWhileLogsAreOpened(t *testing.T) {
 	})
 }
 
-// TestTheNewCoordinatorKnowsThatItIs: whoever has heard of a move finds the group at its new coordinator, even if that has not
-// applied the move yet.
+// TestTheNewCoordinatorKnowsThatItIs checks that a client that learned of a move finds the group at its new
+// coordinator, even if that broker has not applied the move yet.
 func TestTheNewCoordinatorKnowsThatItIs(t *testing.T) {
 	t.Parallel()
 	nodes := startCluster(t, 3, nil)
@@ -104,7 +104,7 @@ func TestTheNewCoordinatorKnowsThatItIs(t *testing.T) {
 	}
 	tried := 0
 	for range 60 {
-		// The node that proposes the move has applied it as soon as anybody.
+		// The node that proposes the move applies it no later than any other node.
 		before := nodes[0].b.meta.Image().Shard(shard)
 		to := before.Owner%3 + 1
 		_, err := nodes[0].b.meta.Propose(t.Context(), &raftmeta.MoveShard{Shard: shard, Epoch: before.Epoch, To: to})

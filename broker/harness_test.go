@@ -62,7 +62,7 @@ type testNode struct {
 	loose   bool         // what comes in is not checked as strictly as tests want it
 	client  string       // id of the clients that ask it; default "raw"
 	b       *Broker
-	tenant  string // of its super user root, as whom it is asked; "": nobody in particular
+	tenant  string // requests are sent as this tenant's super user root; "": anonymously
 	ready   chan *Broker
 	done    chan error
 	stop    func()

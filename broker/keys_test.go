@@ -13,7 +13,7 @@ import (
 	"github.com/chronik-stream/chronik/kafkaapi"
 )
 
-// ask sends a request to the search API as whoever the header Authorization says.
+// ask sends a request to the search API with the given Authorization header.
 func (n *testNode) ask(method, path, authorization, body string) *httptest.ResponseRecorder {
 	n.t.Helper()
 	r := httptest.NewRequestWithContext(n.t.Context(), method, path, strings.NewReader(body))
@@ -48,7 +48,8 @@ func basic(user string) string {
 	return r.Header.Get("Authorization")
 }
 
-// TestAPIKeys: a key may do what its owner may, but make keys, until somebody ends it, or its owner.
+// TestAPIKeys checks that a key has its owner's permissions, except to create keys, until it is revoked or its owner is
+// deleted.
 func TestAPIKeys(t *testing.T) {
 	n := enforcing(t)
 	n.addUser("bob", "right")

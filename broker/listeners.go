@@ -17,8 +17,9 @@ import (
 	"github.com/chronik-stream/chronik/wire"
 )
 
-// Listener is one more port for Kafka clients, beside Options.Kafka, which is the listener PLAINTEXT. Whoever comes by it is told where all
-// brokers have the listener of this name, and sees nothing of those that have none.
+// Listener is an additional port for Kafka clients, besides Options.Kafka, which is the listener PLAINTEXT. A client
+// that connects through it receives each broker's address for the listener of the same name, and does not see brokers
+// that lack one.
 type Listener struct {
 	// Name is that of the listener on all nodes: capitals, digits, - and _.
 	Name string
@@ -85,7 +86,7 @@ type clientPort struct {
 	port     int32
 	security Security
 	terms    portTerms
-	tls      *tlsport.Port // nil if it speaks plainly
+	tls      *tlsport.Port // nil for a plaintext listener
 }
 
 func newPort(l *Listener, security Security) *clientPort {
@@ -139,7 +140,8 @@ func describeListeners(ports []*clientPort) map[string]string {
 
 var errEndpointsLater = errors.New("the cluster cannot keep the addresses of several listeners yet: when all nodes run this release, run `chronik cluster upgrade`")
 
-// setEndpoints tells the cluster where the listeners of this run are, but for the main one, which its registration names.
+// setEndpoints publishes the addresses of this incarnation's listeners, except the main listener, which is part of the
+// broker's registration.
 func (b *Broker) setEndpoints(ctx context.Context) error {
 	img := b.meta.Image()
 	cmd := &raftmeta.SetEndpoints{Broker: b.nodeID, BrokerEpoch: b.brokerEpoch.Load(), Endpoints: b.endpoints()}
@@ -153,8 +155,8 @@ func (b *Broker) setEndpoints(ctx context.Context) error {
 	return b.propose(ctx, "tell where the listeners are", cmd)
 }
 
-// serveBeside serves a listener beside the main one, as soon as the cluster knows where it is: nobody could be told before. Clients that come
-// earlier wait.
+// serveBeside serves an additional listener once the cluster knows its address, which cannot be advertised before then.
+// Clients that connect earlier wait.
 func (b *Broker) serveBeside(ctx context.Context, p *clientPort) error {
 	defer p.listener.Close() // or the server has, by then
 	changes := b.meta.Subscribe()

@@ -130,7 +130,8 @@ func TestABrokerWithoutTheListener(t *testing.T) {
 	}
 }
 
-// TestWhereTheLeaderIsNow: whoever asks the wrong broker for a partition hears the address that the leader has on their own listener.
+// TestWhereTheLeaderIsNow checks that a client that asks the wrong broker for a partition gets the leader's address on
+// the client's own listener.
 func TestWhereTheLeaderIsNow(t *testing.T) {
 	t.Parallel()
 	inside := map[int32]int32{} // port by broker

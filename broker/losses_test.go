@@ -12,8 +12,8 @@ import (
 	"github.com/chronik-stream/chronik/httpapi"
 )
 
-// TestALoneNodeSaysWhatIsMissing: a node that has lost records, and has nobody to ask for them, serves the rest. It says so after
-// each start, until somebody removes the list.
+// TestALoneNodeSaysWhatIsMissing checks that a node that lost records and has no peer to restore them from serves the
+// rest. It reports the loss after each start until an operator removes the list.
 func TestALoneNodeSaysWhatIsMissing(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {

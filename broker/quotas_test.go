@@ -101,7 +101,8 @@ func TestConsumerQuota(t *testing.T) {
 	}
 }
 
-// TestTenantFlow: the clients of a tenant share its limits of bytes, whoever they are, and nobody else has them.
+// TestTenantFlow checks that all clients of a tenant share its byte rate limits, and that the limits apply to no other
+// client.
 func TestTenantFlow(t *testing.T) {
 	n := startNode(t, nil)
 	n.addUser("boss", "right")

@@ -80,8 +80,8 @@ var metadataParts = []string{"pledge", raftDirName}
 // forgottenSuffix is what they are called afterwards.
 const forgottenSuffix = ".forgotten"
 
-// ForgetMetadata makes a stopped node join its cluster anew at the next start, with the partitions that it
-// has and the metadata of the others. Its own are moved aside. After an error the same call goes on.
+// ForgetMetadata makes a stopped node rejoin its cluster at the next start. The node keeps its partitions and gets the
+// metadata from the other nodes; its own metadata is moved aside. After an error, call it again to resume.
 func ForgetMetadata(dataDir string) error {
 	return withStoppedNode(dataDir, func(id identity) error {
 		if id.clusterID.IsZero() {

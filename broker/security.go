@@ -20,7 +20,8 @@ import (
 	"github.com/chronik-stream/chronik/wire"
 )
 
-// Security says how clients reach this node, and whether those of Kafka must say who they are. The zero value is plain TCP for everybody.
+// Security configures how clients connect to this node, and whether Kafka clients must authenticate. The zero value is
+// plaintext TCP without authentication.
 type Security struct {
 	// CertFile and KeyFile are PEM files of this node's certificate. They are read again when their content changes. With them the HTTP
 	// port serves HTTPS, too.
@@ -121,8 +122,8 @@ func (b *Broker) openPort(o tlsport.Options) (*tlsport.Port, error) {
 	return port, err
 }
 
-// LocalSocket is the name of a socket in the data directory. It serves what the Kafka port serves, to the owner of the directory, who needs no
-// login: so there is always somebody who can make users.
+// LocalSocket is the name of a Unix socket in the data directory. It serves the same APIs as the Kafka port to the
+// directory's owner, without authentication, so there is always a way to create users.
 const LocalSocket = "admin.sock"
 
 // listenLocally opens the local socket. A directory where there can be none is no reason not to start.

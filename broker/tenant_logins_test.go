@@ -72,7 +72,8 @@ func (n *testNode) expectArrivals(all map[string]arrival) {
 	}
 }
 
-// TestWaysIntoATenant: listeners and server names choose a tenant, and let nobody in who has proved to be of another.
+// TestWaysIntoATenant checks that listeners and server names select a tenant, and reject clients that authenticated to
+// another tenant.
 func TestWaysIntoATenant(t *testing.T) {
 	config, issue := issuer(t)
 	ours, theirs, files, later := testca.Authority(t, "ours"), testca.Authority(t, "acme"), t.TempDir(), time.Now().Add(time.Hour)

@@ -116,8 +116,9 @@ func renamed(v reflect.Value, id [16]byte, name string, nameID [16]byte) (found 
 	return found
 }
 
-// TestTwoTenants has two tenants and the default one with the same names, and asks all that can be asked. Nobody ever sees what only
-// another has; and what another has looks like what nobody has, byte for byte.
+// TestTwoTenants uses the same names in two tenants and the default tenant, and sends every kind of request. No tenant
+// sees another tenant's resources, and the response for such a resource is identical to the response for one that does
+// not exist.
 func TestTwoTenants(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, map[string]string{"group.initial.rebalance.delay.ms": "0", "auto.create.topics.enable": "false"})

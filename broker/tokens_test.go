@@ -49,7 +49,7 @@ func tokenLogins(token *kmsg.CreateDelegationTokenResponse) []sasl.Mechanism {
 	return []sasl.Mechanism{login.AsSha256Mechanism(), login.AsSha512Mechanism()}
 }
 
-// createToken asks for a token, for somebody else if owner says so, and lets others renew it.
+// createToken requests a token, on behalf of owner if one is given, and allows other users to renew it.
 func (c *rawConn) createToken(version int16, life time.Duration, owner string, renewers ...string) *kmsg.CreateDelegationTokenResponse {
 	c.t.Helper()
 	req := kmsg.NewPtrCreateDelegationTokenRequest()

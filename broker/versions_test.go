@@ -196,7 +196,7 @@ func plausible(n *testNode, key, version int16) kmsg.Request {
 // a login and a token that is there.
 var expected = map[int16]bool{25: true, 24: true, 79: true, 34: true, 64: true, 62: true}
 
-// errorsIn lists the error codes of an answer, wherever they stand, but for the expected ones.
+// errorsIn lists the unexpected error codes in a response, at any depth.
 func errorsIn(resp kmsg.Response) []int16 {
 	var found []int16
 	walkErrorCodes(resp, func(code int16) {

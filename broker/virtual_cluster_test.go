@@ -20,7 +20,7 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// inBubble runs a test in virtual time: it passes only while everybody waits, and then at once.
+// inBubble runs a test in virtual time, which advances only when all goroutines are blocked, and then instantly.
 func inBubble(t *testing.T, f func(t *testing.T)) {
 	t.Helper()
 	if raceEnabled {
@@ -281,7 +281,7 @@ func (c *virtualCluster) between(a, b *virtualNode, there, back bool) {
 	c.net.setWay(virtualIP(b.id), virtualIP(a.id), back)
 }
 
-// stall cuts a node off from everybody, also from clients, as one that is paused seems to be.
+// stall partitions a node from all other nodes and from clients, so that it appears to be paused.
 func (c *virtualCluster) stall(n *virtualNode, stalled bool) {
 	c.cutOff(n, stalled, stalled)
 	c.net.setWay(virtualIP(n.id), clientIP, !stalled)

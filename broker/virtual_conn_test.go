@@ -30,7 +30,7 @@ type segment struct {
 	err  error // io.EOF, or a reset
 }
 
-// maxHalf is what a connection holds that nobody reads.
+// maxHalf is how many unread bytes a connection buffers.
 const maxHalf = 256 << 20
 
 func newHalf(n *virtualNet, w way) *half { return &half{net: n, way: w, news: make(chan struct{})} }
@@ -209,7 +209,7 @@ func (g *virtualGossip) WriteTo(b []byte, address string) (time.Time, error) {
 		return now, err
 	}
 	packet := &memberlist.Packet{Buf: append([]byte(nil), b...), From: &net.UDPAddr{IP: g.addr.IP, Port: g.addr.Port}}
-	go func() { // not time.AfterFunc: under the race detector each that fires in a bubble costs its runtime a stack frame for good
+	go func() { // not time.AfterFunc: under the race detector, each one that fires in a bubble leaks a stack frame
 		time.Sleep(virtualLatency)
 		m.deliver(packet, host)
 	}()

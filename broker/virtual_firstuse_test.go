@@ -28,8 +28,8 @@ func (c *virtualCluster) firstUse(of int32, topic string) (leader int32, err err
 	}
 }
 
-// TestVirtualFirstUse: a producer names a topic that nobody created, and sends its first record to the leader that it
-// is told of. That takes it, though the metadata may reach it later than the producer.
+// TestVirtualFirstUse has a producer name a topic that does not exist and send its first record to the advertised
+// leader. The leader accepts it, even if the producer gets the metadata first.
 func TestVirtualFirstUse(t *testing.T) {
 	virtually(t, func(t *testing.T, c *virtualCluster) {
 		var all sync.WaitGroup

@@ -23,7 +23,7 @@ func TestVirtualControllerCrash(t *testing.T) {
 			p.sequence = 0
 			c.mustProduce(topic, p, time.Second, "0")
 			c.node(controller).crash()
-			// The crashed broker is in the ISR until somebody decides that it is not.
+			// The crashed broker stays in the ISR until the leader or the controller removes it.
 			c.mustProduce(topic, p, 3*time.Second, "1")
 			if c.leader(topic) != controller%3+1 {
 				t.Errorf("the leader has changed, and was well")

@@ -16,7 +16,7 @@ import (
 // logDir is the directory of the logs on the node's disk.
 func (n *virtualNode) logDir() string { return filepath.Join(n.dir, "log") }
 
-// lose removes what lies at a path, for good.
+// lose permanently deletes the file or directory at path.
 func (n *virtualNode) lose(path string) {
 	n.c.t.Helper()
 	if err := errors.Join(n.disk.RemoveAll(path), n.disk.SyncDir(filepath.Dir(path))); err != nil {

@@ -41,8 +41,8 @@ func newVirtualNet() *virtualNet {
 	}
 }
 
-// virtualMachine is one life of a machine, or of the one process on it: what a crash leaves behind is cut
-// off for good, so that the goroutines which cannot be killed reach nobody.
+// virtualMachine is one incarnation of a machine, or of its only process. A crash disconnects it permanently, so that
+// its goroutines, which cannot be killed, can no longer reach anything.
 type virtualMachine struct {
 	net       *virtualNet
 	ip        string

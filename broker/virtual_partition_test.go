@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// TestVirtualPartition: a leader that is cut off acknowledges nothing to acks=all, is replaced by one of the
-// others, and refuses its clients when its grace is over; healed, it gives up what nobody else has.
+// TestVirtualPartition checks that a partitioned leader acknowledges nothing with acks=all, is replaced, and rejects
+// its clients after its grace period. Once the network heals, it truncates the records that no other replica has.
 func TestVirtualPartition(t *testing.T) {
 	for _, test := range []struct {
 		name     string

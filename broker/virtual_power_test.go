@@ -129,7 +129,7 @@ func (c *virtualCluster) cutPower(victims ...*virtualNode) {
 		if left--; left != 0 {
 			return nil
 		}
-		for _, m := range machines { // first: what is written from now on is acknowledged by nobody
+		for _, m := range machines { // first, so that no write from here on is acknowledged
 			m.die(powerLost)
 		}
 		var after []*vfs.Mem
@@ -156,9 +156,9 @@ func (c *virtualCluster) cutPower(victims ...*virtualNode) {
 	}
 }
 
-// TestVirtualPowerModeOS: where nothing is synced before it is acknowledged, the loss of one machine's power
-// still loses nothing: its replica is suspect and stays out until it caught up, whoever led. Of a blackout
-// survives a common prefix, from which the replicas go on together (replication.md 11.4, 14.2).
+// TestVirtualPowerModeOS acknowledges writes without syncing them. A power loss on one machine still loses nothing: its
+// replica, leader or not, is suspect and stays out of the ISR until it has caught up. After a power loss on all
+// machines a common prefix survives, and the replicas continue from it (replication.md 11.4, 14.2).
 func TestVirtualPowerModeOS(t *testing.T) {
 	virtually(t, func(t *testing.T, c *virtualCluster) {
 		c.create("u", 1, "flush.mode", "os")
@@ -197,8 +197,8 @@ func TestVirtualPowerModeOS(t *testing.T) {
 	})
 }
 
-// TestVirtualRecoveryByHand: with unclean.recovery.strategy=None nobody but an operator gives a leader to a partition
-// of which all replicas may have lost records. One that overrides it recovers by itself.
+// TestVirtualRecoveryByHand checks that with unclean.recovery.strategy=None only an operator can elect a leader for a
+// partition whose replicas may all have lost records. A topic that overrides the config recovers automatically.
 func TestVirtualRecoveryByHand(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := startVirtual(t, 1, map[string]string{"unclean.recovery.strategy": "None", "log.flush.mode": "os"})

@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// TestVirtualSharedQuota: with quota.scope=cluster a client that could take much more gets the limit over all brokers together, whoever
-// leads its partitions, and never more while one of them is cut off or dies.
+// TestVirtualSharedQuota checks that with quota.scope=cluster a fast client gets its limit in total across all brokers,
+// wherever its partitions' leaders are, and never more while a broker is partitioned or crashes.
 func TestVirtualSharedQuota(t *testing.T) {
 	const limit = 500_000
 	inBubble(t, func(t *testing.T) {

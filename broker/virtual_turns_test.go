@@ -59,7 +59,7 @@ func TestVirtualTurns(t *testing.T) {
 	}, "follower.replication.throttled.replicas", "*")
 }
 
-// TestVirtualTurnNeverComes: node 3 is gone for good, and node 1 is to stop.
+// TestVirtualTurnNeverComes stops node 1 while node 3 is permanently gone.
 func TestVirtualTurnNeverComes(t *testing.T) {
 	for name, end := range map[string]struct {
 		by          func(c *virtualCluster, hurry func())

@@ -53,7 +53,7 @@ func TestSegmentAge(t *testing.T) {
 	}
 }
 
-// TestZeroIsNoDefault: a config that somebody has set to zero is not taken for one that nobody has set.
+// TestZeroIsNoDefault checks that a config set to zero is not treated as unset.
 func TestZeroIsNoDefault(t *testing.T) {
 	zero := map[string]string{"index.interval.bytes": "0", "file.delete.delay.ms": "0", "min.cleanable.dirty.ratio": "0", "flush.ms": "0", "flush.mode": "interval"}
 	if err := config.Topic.ValidateAll(zero); err != nil {

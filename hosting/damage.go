@@ -12,9 +12,9 @@ import (
 // damageCheck is how often the replicas are asked whether a scrub has found damage.
 const damageCheck = time.Second
 
-// watchDamage has others take over from replicas whose log is damaged (replication.md 14.5). Until the metadata say that
-// they have, such a replica goes on with all but the damaged batches; then the reconciler has it copied anew. It also
-// rebuilds outdated replicas, and ends with ctx.
+// watchDamage makes other replicas take over from those with a corrupt log (replication.md 14.5). Until the metadata
+// shows the takeover, such a replica keeps serving everything except the corrupt batches; then the reconciler rebuilds
+// it. watchDamage also rebuilds outdated replicas. It runs until ctx ends.
 func (r *reconciler) watchDamage(ctx context.Context) error {
 	tick := time.NewTicker(damageCheck)
 	defer tick.Stop()
@@ -36,8 +36,8 @@ func (r *reconciler) watchDamage(ctx context.Context) error {
 	}
 }
 
-// reportDamage takes a replica out of the in-sync set, and out of the lead, if somebody else is in sync. Otherwise it is
-// tried again with the next look.
+// reportDamage removes a replica from the ISR, and from leadership, if another replica is in sync. Otherwise the next
+// check retries.
 func (r *reconciler) reportDamage(ctx context.Context, h *Partition) {
 	t, ok := r.meta.Image().TopicByID(h.Key.Topic)
 	if !ok || int(h.Key.Number) >= len(t.Partitions) {

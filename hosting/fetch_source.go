@@ -127,7 +127,7 @@ func sleep(ctx context.Context, d time.Duration) {
 	}
 }
 
-// connect makes the link, anew if the leader has moved.
+// connect creates the link to the leader, or recreates it if the leader has moved.
 func (s *leaderSource) connect() error {
 	broker, ok := s.meta.Image().Broker(s.leader)
 	if !ok || broker.PeerAddress == "" {

@@ -55,14 +55,14 @@ func (r *reconciler) lackOf(l *log.Log, t *raftmeta.Topic, key Key) *log.Lack {
 	return lack
 }
 
-// isHoled tells whether a replica has to be copied anew, and can be: nobody counts on it. One that lacks only its newest
-// records gets them by following.
+// isHoled reports whether a replica must be rebuilt, and can be because the cluster does not rely on it. A replica that
+// lacks only its newest records gets them through normal replication.
 func (r *reconciler) isHoled(h *Partition, p *raftmeta.Partition) bool {
 	return h.lack != nil && h.lack.Hole && r.canBeReplaced(p)
 }
 
-// endLack says what has become of a lack, once a replica has its role: whoever follows gets what the leader has. Whoever
-// leads was elected because no other replica can have more, and goes on without.
+// endLack resolves a replica's missing records once it has a role. A follower gets what the leader has. A leader was
+// elected because no other replica can have more, so it continues without the records.
 func (r *reconciler) endLack(t *raftmeta.Topic, h *Partition) {
 	switch p := &t.Partitions[h.Key.Number]; {
 	case h.lack == nil || p.Leader == raftmeta.NoLeader:
@@ -71,7 +71,7 @@ func (r *reconciler) endLack(t *raftmeta.Topic, h *Partition) {
 		r.logger.Error("a partition is served without records that it had: no replica has them", "topic", t.Name, "partition", h.Key.Number, "missing", h.lack.What)
 		r.losses.serve(h.Key)
 	case h.lack.Hole:
-		return // it is copied anew as soon as nobody counts on it
+		return // it is rebuilt as soon as the cluster no longer relies on it
 	default:
 		r.losses.forget(h.Key)
 	}

@@ -86,7 +86,7 @@ func OpenLosses(fsys vfs.FS, dataDir string, logger *slog.Logger) (*Losses, erro
 	return s, nil
 }
 
-// pending is what a replica lacked when the last run ended, if nobody has filled it since and it has not led.
+// pending returns what a replica lacked when the last incarnation ended, unless it has since been restored or has led.
 func (s *Losses) pending(key Key) *log.Lack {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -37,7 +37,7 @@ type reconciler struct {
 	indexes       Indexes       // there from begin on
 	current       chan struct{} // closed when this node has applied all that was committed before its start
 
-	mu    sync.Mutex // held while the node is brought up to date, by whoever does it
+	mu    sync.Mutex // held while the node is being reconciled with the metadata
 	trust bool       // what was applied to a replica still holds; guarded by mu
 
 	retrying sync.Map // ids of the topics that have a retry pending: each has one at most
@@ -257,20 +257,20 @@ func (r *reconciler) partition(img *raftmeta.Image, t *raftmeta.Topic, key Key, 
 	return nil
 }
 
-// canBeReplaced tells whether a damaged replica can be copied anew: somebody else leads, and nobody counts
-// on this one.
+// canBeReplaced reports whether a corrupt replica can be rebuilt: another broker leads, and the cluster does not rely
+// on this replica.
 func (r *reconciler) canBeReplaced(p *raftmeta.Partition) bool {
 	return p.Leader != raftmeta.NoLeader && p.Leader != r.id &&
 		!slices.Contains(p.ISR, r.id) && !slices.Contains(p.ELR, r.id)
 }
 
-// hasLeft tells whether a replica that was found damaged while it runs can be copied anew. Its leader may still have it in
-// mind as one that is complete, and propose it for the ISR, but only in an epoch in which it has fetched.
+// hasLeft reports whether a replica that was found corrupt while running can be rebuilt. Its leader may still consider
+// it complete and propose it for the ISR, but only in an epoch in which the replica has fetched.
 func (r *reconciler) hasLeft(h *Partition, p *raftmeta.Partition) bool {
 	return h.Replica.Log().Damaged() != nil && r.canBeReplaced(p) && p.LeaderEpoch > h.Replica.Offsets().LeaderEpoch
 }
 
-// replace begins a damaged replica anew, empty and outside the ISR; what was damaged stays on the disk for a week.
+// replace recreates a corrupt replica, empty and outside the ISR. The corrupt files stay on disk for a week.
 func (r *reconciler) replace(img *raftmeta.Image, t *raftmeta.Topic, damaged *Partition, cfg *config.TopicConfig) error {
 	r.replicas.remove(damaged.Key)
 	r.losses.forget(damaged.Key)

@@ -78,8 +78,8 @@ func (a *Addresses) UnmarshalJSON(text []byte) error {
 	return nil
 }
 
-// ClusterPartition is a partition that somebody should look at. A partition without a leader waits for one
-// of ISR and ELR; where both are empty, its replicas may lack what was acknowledged.
+// ClusterPartition is a partition that needs an operator's attention. A partition without a leader waits for a member
+// of its ISR or ELR. If both are empty, its replicas may lack acknowledged records.
 type ClusterPartition struct {
 	Tenant       string  `json:"tenant,omitempty"`
 	Topic        string  `json:"topic"`

@@ -29,7 +29,7 @@ type Health interface {
 	Settled() error
 }
 
-// Source is the node as somebody of a tenant sees it, once it is ready. Its methods may be called from any goroutine.
+// Source is one tenant's view of a node that is ready. Its methods may be called from any goroutine.
 type Source interface {
 	Raft() Raft
 	Cluster() Cluster
@@ -110,7 +110,7 @@ type Partition struct {
 // Index is what makes a partition searchable on this node.
 type Index struct {
 	From      int64 `json:"from"`       // the offset at which it begins
-	IndexedTo int64 `json:"indexed_to"` // records below can be found, but for those of Rebuilding
+	IndexedTo int64 `json:"indexed_to"` // lower offsets are searchable, except those in Rebuilding
 	LagMS     int64 `json:"lag_ms"`     // age of the oldest record that cannot be found yet
 	// Active is false where another replica goes on with its index; this one answers for what it has.
 	Active     bool  `json:"active"`
@@ -178,7 +178,8 @@ type Options struct {
 	Bundle  func(context.Context) ([]byte, error) // a zip archive about all nodes
 	// Rebalance returns the reassignments that would balance the cluster, to be sent as JSON.
 	Rebalance func() any
-	// Admit tells in which tenant whoever sends a request is, and whether they may see or do what it is about; if not, why, with a status.
+	// Admit authorizes a request for a scope. It returns the caller's tenant, or an HTTP status and the reason for
+	// denial.
 	Admit func(r *http.Request, of Scope) (tenant string, status int, why string)
 }
 
@@ -201,7 +202,7 @@ type route struct {
 	serve   func(s *server, w http.ResponseWriter, r *http.Request, tenant string)
 }
 
-// routes are all but those of health, which tell nobody anything.
+// routes lists all routes except the health checks, which reveal nothing.
 var routes = []route{
 	{"GET /metrics", OfCluster, true, byState, func(s *server, w http.ResponseWriter, r *http.Request, _ string) { s.metrics.ServeHTTP(w, r) }},
 	{"GET /v1/raft", OfCluster, false, byState, func(s *server, w http.ResponseWriter, _ *http.Request, tenant string) {
@@ -287,7 +288,7 @@ func (s *server) bundle(w http.ResponseWriter, r *http.Request, _ string) {
 		return
 	}
 	w.Header().Set("Content-Type", "application/zip")
-	_, _ = w.Write(packed) // the peer went away: there is nobody to tell
+	_, _ = w.Write(packed) // on error the client is gone, so there is nowhere to report it
 }
 
 func (s *server) rebalance(w http.ResponseWriter, _ *http.Request, _ string) {
@@ -378,5 +379,5 @@ func write(w http.ResponseWriter, status int, v any) {
 	w.WriteHeader(status)
 	enc := json.NewEncoder(w)
 	enc.SetIndent("", "  ")
-	_ = enc.Encode(v) // the peer went away: there is nobody to tell
+	_ = enc.Encode(v) // on error the client is gone, so there is nowhere to report it
 }

@@ -112,8 +112,8 @@ func readChange(w http.ResponseWriter, r *http.Request) (c TenantChange, ok bool
 	return c, true
 }
 
-// fromElsewhere tells whether a browser sends a change on behalf of a page of somebody else. Such pages reach the loopback of whoever looks
-// at them, also under a name of their own that leads there.
+// fromElsewhere reports whether a browser sent a modifying request on behalf of another site. Such a site can reach the
+// visitor's loopback interface, even under its own host name through DNS rebinding.
 func fromElsewhere(r *http.Request) bool {
 	if http.NewCrossOriginProtection().Check(r) != nil {
 		return true

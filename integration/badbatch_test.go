@@ -292,7 +292,7 @@ func testBombs(t *testing.T, b *broker) {
 	}
 }
 
-// resetPeak makes VmHWM start anew and returns it, in kB.
+// resetPeak resets VmHWM and returns it, in kB.
 func resetPeak(t *testing.T, b *broker) int64 {
 	t.Helper()
 	if err := os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", b.proc.PID()), []byte("5"), 0); err != nil {

@@ -100,7 +100,8 @@ func (s *clusterScript) printed(t *testing.T) string {
 	return string(text)
 }
 
-// interrupt is Ctrl-C: a terminal sends SIGINT to the whole process group. Nobody of it may be left.
+// interrupt simulates Ctrl-C, for which a terminal sends SIGINT to the whole process group. No process of the group may
+// survive.
 func (s *clusterScript) interrupt(t *testing.T) {
 	t.Helper()
 	began := time.Now()

@@ -76,7 +76,7 @@ func (b *clusterTools) readBack(ctx context.Context) error {
 	return verifyStored(ctx, b.addr, moved, "none", b.t0, fidelity{})
 }
 
-// everybody looks for all three nodes in what tools print of the cluster.
+// This check expects all three nodes in the tools' description of the cluster.
 func (b *clusterTools) everybody(ctx context.Context) error {
 	var racks, logDirs, endpoints []string
 	for _, n := range b.fleet.Nodes() {
@@ -146,7 +146,8 @@ func (b *clusterTools) reassign(ctx context.Context) error {
 	)
 }
 
-// move executes a plan with a throttle that holds nobody up, and waits until --verify is content, which also takes the throttle back.
+// move executes a plan with a throttle too high to slow it down, and waits until --verify succeeds, which also removes
+// the throttle.
 func (b *clusterTools) move(ctx context.Context, first, second string) error {
 	plan, err := b.plan(first, second)
 	if err != nil {

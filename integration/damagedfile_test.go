@@ -38,7 +38,7 @@ func TestDamagedFiles(t *testing.T) {
 			})
 		}
 	}
-	_ = work.Wait() // nobody returns an error
+	_ = work.Wait() // the goroutines never return an error
 }
 
 // fillDirectory makes a broker write all that it can write, and stops it.

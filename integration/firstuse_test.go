@@ -10,8 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// TestTopicOnFirstUse lets a producer name a topic that nobody created, once with and once without
-// auto.create.topics.enable.
+// TestTopicOnFirstUse has a producer name a topic that does not exist, with and without auto.create.topics.enable.
 func TestTopicOnFirstUse(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()

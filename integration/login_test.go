@@ -22,7 +22,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/testkit/testca"
 )
 
-// login is what a client needs for a broker where nobody may do anything without one: a name, a password, and whom to trust.
+// login is what a client needs for a broker that requires authentication: a name, a password, and the CA to trust.
 type login struct {
 	User, Password string
 	CA             string // a PEM file
@@ -88,7 +88,8 @@ func newLogin(t *testing.T) (l *login, flags []string) {
 	return l, flags
 }
 
-// addUser makes a user whose password is derived in as few steps as may be: each process of Kafka's tools derives it anew for each broker.
+// addUser creates a user with the minimum number of SCRAM iterations, because each process of Kafka's tools derives the
+// key again for each broker.
 func addUser(t *testing.T, addr string, l *login) {
 	t.Helper()
 	admin, err := newFranz(addr)

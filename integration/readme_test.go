@@ -17,9 +17,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// TestREADME types what the README says, in its order, as somebody with two terminals does who has never seen Chronik: the first runs
-// `make run`, the second all else, `make demo`, too. Then the same commands meet the three nodes of `make cluster`. It has a network of its
-// own, so the default ports are free, and needs root for that.
+// TestREADME runs the README's commands in order, as a new user with two terminals would: the first runs `make run`,
+// and the second runs everything else, including `make demo`. It then runs the same commands against the three nodes of
+// `make cluster`. It uses its own network, so that the default ports are free, which requires root.
 //
 // Left out are `make test`, which CI runs first, and docker-compose, which needs a container engine: `make compose-test` runs it. Kafka's
 // tools and Python's client are those of setup.sh, not downloaded.

@@ -48,7 +48,8 @@ func shellSteps(t *testing.T, page string) (steps []shellStep) {
 
 var anyTime = regexp.MustCompile(`\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z`)
 
-// TestSearchPage runs docs/search.md: each command prints what the page says, but for the time of day.
+// TestSearchPage runs docs/search.md and checks that each command prints what the page shows, apart from the time of
+// day.
 func TestSearchPage(t *testing.T) {
 	if isReference() {
 		t.Skip("Kafka does not search")

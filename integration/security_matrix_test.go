@@ -72,7 +72,7 @@ func startTenants(t *testing.T, tenants ...string) (b *broker, addrs []string) {
 	b.args = append(b.args, flags...)
 	b.start(t)
 	for _, addr := range addrs {
-		addUser(t, addr, l) // anew, with the password that is cheap to derive
+		addUser(t, addr, l) // again, with the password that is cheap to derive
 	}
 	return b, addrs
 }

@@ -12,7 +12,8 @@ import (
 	"github.com/chronik-stream/chronik/integration/fleet"
 )
 
-// TestANodeThatStartsTurnsClientsAway: alone of three it cannot get ready, and keeps nobody waiting for that.
+// TestANodeThatStartsTurnsClientsAway starts one node of three, which cannot become ready. It must reject clients
+// instead of keeping them waiting.
 func TestANodeThatStartsTurnsClientsAway(t *testing.T) {
 	if isReference() {
 		t.Skip("the reference is one broker")

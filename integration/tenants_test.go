@@ -23,8 +23,8 @@ for line in sys.stdin:
 producer.close()
 `
 
-// TestTwoTenantsAtOnce has stock clients of two tenants do the same at the same time, with the same names of users, topics and groups. Nobody
-// meets what the other has written. Then one tenant is deleted, and the other does not notice.
+// TestTwoTenantsAtOnce runs stock clients of two tenants concurrently, with the same user, topic and group names.
+// Neither tenant sees the other's data. Then one tenant is deleted, and the other is unaffected.
 func TestTwoTenantsAtOnce(t *testing.T) {
 	if isReference() {
 		t.Skip("tenants are chronik's")
@@ -104,7 +104,7 @@ func TestTwoTenantsAtOnce(t *testing.T) {
 	if out := run(t, "", chronik, "cluster", "reassign", "orders", "--replicas", "1", "--wait", "--tenant", "acme", "-b", socket); !strings.Contains(out, "started: 4") {
 		t.Errorf("moves in a tenant: %q", out)
 	}
-	logs := func(tenant string) []string { // but for those that were renamed, and are removed a little later
+	logs := func(tenant string) []string { // excludes renamed logs, which are removed a little later
 		found, err := filepath.Glob(filepath.Join(b.dataDir(), "log", "@"+tenant, "orders-?"))
 		if err != nil {
 			t.Fatal(err)

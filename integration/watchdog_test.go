@@ -30,7 +30,7 @@ func TestWatchdog(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer client.Close()
-	// Alive it stays, however long nobody asks for anything.
+	// The node stays alive no matter how long it is idle.
 	if err := client.SetReadDeadline(time.Now().Add(4 * limit)); err != nil {
 		t.Fatal(err)
 	}

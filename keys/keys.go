@@ -133,7 +133,8 @@ func explained(err error) error {
 	return err
 }
 
-// all are the keys that a query finds, of those that somebody may see: their own, and all with the right to describe the cluster.
+// all returns the keys that match a query and that the caller may see: their own, or all keys if they have permission
+// to describe the cluster.
 func (a *account) all(q search.KeyQuery) (found []*raftmeta.Token) {
 	now, others := a.o.Now().UnixMilli(), a.may.Sees(auth.Cluster, auth.TheCluster)
 	onlyItself := a.login.Key != nil && a.login.Key.Name != keyscope.SessionName // a session stands for its user

@@ -56,7 +56,7 @@ func TestARetryIsNotHeldUp(t *testing.T) {
 	}
 }
 
-// quietSource has no news for anybody, and tells what it is asked for.
+// quietSource never returns data, and reports the requests that it receives.
 type quietSource chan []Want
 
 func (s quietSource) Fetch(ctx context.Context, wants []Want, _ time.Duration) ([]Got, error) {

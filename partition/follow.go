@@ -19,9 +19,10 @@ var (
 // FetchPosition is what a follower asks its leader for next.
 type FetchPosition = core.FetchPosition
 
-// fetchPosition tells where to go on; ok is false while the replica does not follow, or while something
-// that it appended is not durable as the flush mode demands: a fetch reports what is safe here. Then w is woken when more
-// of it is durable. It is registered without another look: whoever raises the durable end in this moment waits for the lock.
+// fetchPosition returns the position for the next fetch. ok is false while the replica is not a follower, or while
+// appended data is not yet as durable as the flush mode requires, because a fetch reports what is safely stored here.
+// In that case w is woken when more data is durable. No second check is needed after registering w: a goroutine that is
+// raising the durable end offset at that moment waits for the lock.
 func (r *Replica) fetchPosition(w Waker) (p FetchPosition, ok bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -182,7 +183,7 @@ func (r *Replica) followStart(leader int64) error {
 	return r.log.DeleteBefore(start)
 }
 
-// restarts tells whether this replica begins anew, after a fetch that the leader found out of range.
+// restarts reports whether this replica must restart its log after a fetch that the leader found out of range.
 func (r *Replica) restarts(a *Answer) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -7,9 +7,9 @@ import (
 	"github.com/chronik-stream/chronik/partition/core"
 )
 
-// ProposeISR returns the change of the in-sync replicas that is due, if this replica leads and none is in
-// flight. Whoever gets one sends it until the outcome is definite, and says ProposalRefused if that is no. The
-// change itself takes effect only through Lead, with the view that the metadata came to (replication.md 9.4).
+// ProposeISR returns the ISR change that is due, if this replica leads and no change is in flight. The caller must
+// resend it until the outcome is definite, and call ProposalRefused if it was rejected. The change takes effect only
+// through Lead, with the view from the resulting metadata (replication.md 9.4).
 func (r *Replica) ProposeISR(now time.Time, lag time.Duration, broker core.Broker) (core.Change, bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -66,8 +66,8 @@ func (l protocolLog) EpochEnd(epoch core.LeaderEpoch) core.EpochEnd {
 
 // Replica is one replica of one partition. Its methods may be called from any goroutine.
 //
-// It leads, follows or does neither; Lead, Follow and Resign, called by whoever applies the metadata in
-// order, say which. The protocol itself is in package core.
+// It is a leader, a follower, or neither, as set by Lead, Follow and Resign, which the caller invokes in metadata
+// order. The protocol itself is in package core.
 type Replica struct {
 	log *log.Log // immutable; its own locks come after mu
 
@@ -166,8 +166,8 @@ func (r *Replica) adopt(view core.View, now time.Time) (known bool, _ error) {
 	return known, err
 }
 
-// startEpoch writes the epoch down. Without followers there is nobody who could learn of it before the
-// first batch makes it durable.
+// startEpoch records the new leader epoch. Without followers, no replica can learn of the epoch before the first batch
+// makes it durable.
 func (r *Replica) startEpoch(view core.View) error {
 	purged, _ := r.log.Purged() // beyond the end if an unclean election has interrupted a rebuild
 	if err := r.log.SetPurged(min(purged, r.log.EndOffset())); err != nil {
@@ -224,7 +224,7 @@ func (r *Replica) GiveUp() {
 	}
 }
 
-// Close ends the replica's service for good, before its log is closed or removed.
+// Close permanently stops the replica. Call it before closing or removing its log.
 func (r *Replica) Close() {
 	r.role.Lock()
 	defer r.role.Unlock()
@@ -310,8 +310,8 @@ func (r *Replica) logMoved() {
 	wake(woken)
 }
 
-// advanceLocked raises the high watermark as far as the replicas that count allow. Whoever raises it must
-// wake those it returns, and answer core's TakeAcked, once the lock is released.
+// advanceLocked raises the high watermark as far as the maximal ISR allows. After releasing the lock, the caller must
+// wake the returned wakers and complete the requests from core's TakeAcked.
 func (r *Replica) advanceLocked() (woken []Waker) {
 	if !r.core.Advance() {
 		return nil

@@ -103,8 +103,8 @@ func batch(t *testing.T, values ...string) []byte {
 	return out
 }
 
-// TestAnAckMeansDurable holds the disk's sync back: nothing is acknowledged and the high watermark stands
-// still until it is done (I29).
+// TestAnAckMeansDurable blocks the disk's sync. Until it completes, nothing is acknowledged and the high watermark does
+// not advance (I29).
 func TestAnAckMeansDurable(t *testing.T) {
 	for _, acks := range []Acks{AcksAll, AcksLeader} {
 		t.Run(fmt.Sprint(acks), func(t *testing.T) {

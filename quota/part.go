@@ -14,18 +14,19 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// A limit that is for the whole cluster is dealt out by need. Five times a second each broker whose clients have such a limit asks the
-// others what they want of it, and allows what is then left for it, if nobody gets less than another that wants as much. So the parts
-// add up to the whole, and nobody decides for the others. Who begins to take has its fair part at once; the others hear of it with their next
-// question. Who does not answer may take as much as it would get.
+// A cluster-wide limit is divided by demand. Five times a second, each broker whose clients have such a limit asks the
+// other brokers for their demand, and computes its own max-min fair share. The shares therefore add up to the limit
+// without a central authority. A broker that starts using the limit gets its fair share immediately, and the others
+// learn of it with their next request. A broker that does not respond is assumed to use the whole share that it would
+// get.
 
 const (
 	dealEvery = 200 * time.Millisecond
 	// fresh is how old an answer may be.
 	fresh = time.Second
-	// onItsOwn is how long a broker may serve that is in touch with nobody.
+	// onItsOwn is how long a broker may keep serving without contact with any other broker.
 	onItsOwn = 10 * time.Second
-	// more is how much more somebody is given than they take, so that they can take more.
+	// more is the factor by which a share exceeds current usage, so that usage can grow.
 	more = 1.1
 	// keepParts is how long an unused part is kept, so that a client cannot get a new burst by reconnecting.
 	keepParts = time.Minute
@@ -39,7 +40,7 @@ type part struct {
 	bucket *bucket
 	bits   atomic.Uint64 // of the float64: how much of the limit may be taken here
 	taken  atomic.Int64  // since the last deal, in nanoseconds of the whole limit
-	short  atomic.Bool   // somebody had to wait since
+	short  atomic.Bool   // a client was throttled since then
 	want   float64       // guarded by Keeper.mu: how much of the limit is wanted here
 	used   time.Time     // guarded by Keeper.mu
 
@@ -66,7 +67,7 @@ func (p *part) note(seconds float64, short bool) {
 	}
 }
 
-// fair is what of 1 is left for one, by what the others want: nobody gets less than another that wants as much.
+// fair returns this broker's max-min fair share of 1, given the demands of the others.
 func fair(others []float64) float64 {
 	slices.Sort(others)
 	left, sharers := 1.0, float64(len(others)+1)

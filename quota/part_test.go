@@ -14,8 +14,8 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// TestFair: what brokers take of their parts is never more than the whole, everybody may have a fair one, and what is wanted is given where
-// it is there.
+// TestFair checks that brokers never use more than the whole limit together, that each can get a fair share, and that
+// demand is met when capacity is available.
 func TestFair(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		wants := rapid.SliceOfN(rapid.Float64Range(0, 1), 1, 8).Draw(t, "wants")

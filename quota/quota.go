@@ -94,7 +94,7 @@ func New(o Options) *Keeper {
 
 func (k *Keeper) clock(now time.Time) int64 { return int64(now.Sub(k.began)) }
 
-// Any reports whether clients of a tenant may have limits at all. It is for whoever counts nothing otherwise.
+// Any reports whether a tenant's clients can have limits at all. Callers use it to skip accounting.
 func (k *Keeper) Any(tenant string) bool { return tenant != "" || !k.o.Image().Quotas().Empty() }
 
 // Of finds what a client is held to. found is what it was before, or nil, and is returned while it holds.
@@ -168,7 +168,7 @@ func choose(quotas raftmeta.Quotas, c Client, key raftmeta.QuotaKey) (*raftmeta.
 	return nil, 0
 }
 
-// named puts the client's names where a quota is for anybody's.
+// named fills in the client's user name and client ID where a quota entity has a default.
 func named(e raftmeta.QuotaEntity, c Client) raftmeta.QuotaEntity {
 	if e.User.Given {
 		e.User.Name = c.User

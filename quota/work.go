@@ -9,8 +9,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promauto"
 )
 
-// Work holds tenants to a limit of milliseconds of work a second, on all brokers together. What work costs is known afterwards, so
-// whoever does some asks for the Debt first, and Spends later. The methods may be called from any goroutine.
+// Work limits each tenant's milliseconds of work per second across all brokers. The cost of work is known only
+// afterward, so check Debt before the work and call Spend after it. The methods may be called from any goroutine.
 type Work struct {
 	keeper  *Keeper
 	name    string // of the limit

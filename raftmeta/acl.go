@@ -98,7 +98,7 @@ func (e *edit) encodedACL(a *ACL) []byte {
 	return e.encoded(recordACL, func(c *coder) { aclFields(c, a) })
 }
 
-// putACL is no news to anybody who reconciles: whoever judges a request looks at the image.
+// putACL does not notify reconcilers, because authorization reads the image directly.
 func (e *edit) putACL(a *ACL) {
 	key := appendACLKey(nil, a)
 	if _, ok := e.acls.get(key); ok {

@@ -9,8 +9,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/uuid"
 )
 
-// Changes names what may differ from the image seen before; what each became, and whether it still
-// exists, the image tells. Offsets are not in it: nobody reconciles by them.
+// Changes lists what may differ from the previously seen image. Read the image for each item's new state and whether it
+// still exists. Offsets are not included, because no reconciler uses them.
 type Changes struct {
 	All     bool        // anything may have changed; the rest is empty
 	Brokers bool        // some broker

@@ -83,7 +83,7 @@ func (c *cluster) leader(t *testing.T) *Node {
 	return nil
 }
 
-// propose retries as a proposer with safe preconditions does, on whoever leads.
+// propose sends a command to the current leader, and retries as a proposer with safe preconditions would.
 func (c *cluster) propose(t *testing.T, cmd Command) Result {
 	t.Helper()
 	ctx := testContext(t)

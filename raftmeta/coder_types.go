@@ -57,7 +57,7 @@ func brokerFields(c *coder, b *Broker) {
 	if !c.decoding && !b.Levels.firstOnly() || c.decoding && len(c.buf) > 0 {
 		levelsFields(c, &b.Levels)
 	}
-	if !c.decoding && len(b.Endpoints) > 0 || c.decoding && len(c.buf) > 0 { // whoever has some knows more than the first level
+	if !c.decoding && len(b.Endpoints) > 0 || c.decoding && len(c.buf) > 0 { // a broker with endpoints supports more than the first level
 		endpointsFields(c, &b.Endpoints)
 	}
 }

@@ -95,9 +95,9 @@ func encodable(config map[string]string) bool {
 	return len(config) <= maxItems
 }
 
-// SetTopicConfig changes the overrides of a topic. A change of min.insync.replicas judges the
-// eligible leaders anew in the same entry (replication.md 9.5), and one of
-// unclean.leader.election.enable the partitions without a leader.
+// SetTopicConfig changes a topic's overrides. In the same entry, a change of min.insync.replicas reevaluates the
+// eligible leaders (replication.md 9.5), and a change of unclean.leader.election.enable reevaluates the leaderless
+// partitions.
 type SetTopicConfig struct {
 	ID     uuid.ID
 	Change ConfigChange

@@ -63,7 +63,7 @@ func (x *AlterPartition) apply(e *edit) (Result, error) {
 	next.setISR(isr, nil, e.minInSync(t, len(p.Replicas)))
 	next.Recovering = x.Recovering
 	if !e.isActive(x.Leader) {
-		e.leaveISR(t, &next, x.Leader) // it shuts down, and now somebody can lead in its place
+		e.leaveISR(t, &next, x.Leader) // it is shutting down, and another replica can now lead
 	}
 	if !e.electAndCount(t, p, &next) {
 		next.PartitionEpoch++
@@ -108,7 +108,7 @@ func (x *AlterPartition) checkISR(e *edit, p *Partition) error {
 			continue
 		}
 		if !ok || b.Epoch != m.BrokerEpoch || b.State != Active && m.ID != x.Leader {
-			return ErrIneligibleReplica // a leader that shuts down is in the ISR as long as nobody else is
+			return ErrIneligibleReplica // a leader that is shutting down stays in the ISR while it is the only member
 		}
 	}
 	return nil
@@ -191,9 +191,9 @@ func (x *RecoverLeader) apply(e *edit) (Result, error) {
 	return e.changePartition(t, x.Partition, next), nil
 }
 
-// ReportDamage is a broker's word that bytes of its replica are not what was written (replication.md 14.5). The
-// replica leaves the ISR and the eligible leaders, and somebody in sync takes over if it led. If nobody else is in
-// sync it stays: a leader that serves all but the damaged batches is better than none.
+// ReportDamage is a broker's report that its replica is corrupt (replication.md 14.5). The replica leaves the ISR and
+// the eligible leaders, and an in-sync replica takes over if it was the leader. If no other replica is in sync, it
+// stays: a leader that serves everything except the corrupt batches is better than none.
 //
 // The leader epoch counts even if the leader stays. So the leader forgets how far the replica was, and cannot take
 // it back before that has asked for records in the new epoch, which it does with another log.

@@ -7,9 +7,9 @@ import (
 	"github.com/chronik-stream/chronik/internal/uuid"
 )
 
-// Reassign moves a partition to other replicas (KIP-455, replication.md 13.1). Those that it has now and
-// the target hold it together until the new ones are in sync, so that nothing is dropped before it is
-// replaced. Where nobody is added, it may be complete in the same entry.
+// Reassign moves a partition to other replicas (KIP-455, replication.md 13.1). Both the current and the target replicas
+// hold the partition until the new ones are in sync, so that no replica is dropped before it is replaced. If no replica
+// is added, the reassignment may complete in the same entry.
 //
 //	{1 2 3} to {3 4}: replicas={3 4 1 2} adding={4} removing={1 2}, then, with 4 in sync, replicas={3 4}
 //

@@ -86,8 +86,8 @@ func ValidTopicName(name string) bool {
 	return true
 }
 
-// newPartitions makes partitions of their replicas: those that are active are in sync, and the first of
-// them that does not drain leads. A partition that nobody could lead is refused, as Kafka does.
+// newPartitions builds partitions from their replica assignments. The active replicas form the ISR, and the first one
+// that is not draining leads. As in Kafka, a partition without a possible leader is rejected.
 func (e *edit) newPartitions(assignments [][]int32) ([]Partition, error) {
 	partitions := make([]Partition, len(assignments))
 	for i, replicas := range assignments {

@@ -81,8 +81,8 @@ func (s *ConsumerState) Holds(p TopicPartition) (HeldPartition, bool) {
 	return HeldPartition{}, false
 }
 
-// MayCommit tells whether the member may commit offsets under an epoch. An epoch that is over is still good for
-// the partitions that it has held ever since (KIP-1251): nobody else can have read on in them.
+// MayCommit reports whether the member may commit offsets with the given epoch. An earlier epoch is still valid for the
+// partitions that the member has held ever since (KIP-1251), because no other member can have consumed them.
 func (s *ConsumerState) MayCommit(epoch int32, offsets []CommittedOffset, targetEpoch int32) bool {
 	if s.Away || epoch > targetEpoch {
 		return false
@@ -93,7 +93,7 @@ func (s *ConsumerState) MayCommit(epoch int32, offsets []CommittedOffset, target
 	})
 }
 
-// HasMembers tells whether anybody is in the group, of whichever protocol.
+// HasMembers reports whether the group has members of either protocol.
 func (g *Group) HasMembers() bool { return len(g.Members) > 0 || len(g.consumers()) > 0 }
 
 func (g *Group) consumers() []*Consumer {

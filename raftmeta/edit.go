@@ -282,7 +282,7 @@ func (e *edit) encodedSequence(broker int32, sequence uint64) []byte {
 	return e.encoded(recordSequence, r.fields)
 }
 
-// putSequence is no news to anybody who reconciles.
+// putSequence does not notify reconcilers.
 func (e *edit) putSequence(broker int32, sequence uint64) {
 	if old, ok := e.sequences.set(appendBrokerKey(nil, broker), sequence); ok {
 		e.base.sum.subtract(e.encodedSequence(broker, old))

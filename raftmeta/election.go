@@ -77,9 +77,8 @@ func (e *edit) eachPartition(t *Topic, alter func(number int, p *Partition)) []P
 	return next
 }
 
-// electAndCount completes a change of one partition from old to p: it elects a leader if there is none and
-// anybody may lead, ends a reassignment that has done its work, and counts the epochs. It reports
-// whether anything changed at all.
+// electAndCount completes the change of one partition from old to p. It elects a leader if there is none and a replica
+// is eligible, ends a finished reassignment, and increments the epochs. It reports whether anything changed.
 func (e *edit) electAndCount(t *Topic, old, p *Partition) bool {
 	if p.Leader == NoLeader {
 		e.elect(t, p)
@@ -91,7 +90,7 @@ func (e *edit) electAndCount(t *Topic, old, p *Partition) bool {
 	}
 	reassigned := old.Reassigning() && !p.Reassigning() || len(minus(old.Replicas, p.Replicas)) > 0
 	if (reassigned || p.Leader != old.Leader) && !mutant.On(mutant.ElectKeepsEpoch) {
-		p.LeaderEpoch++ // once, whatever came together: nobody has seen what lay between
+		p.LeaderEpoch++ // only once for combined changes: intermediate states are never visible
 	}
 	p.PartitionEpoch++
 	return true
@@ -233,9 +232,9 @@ func (e *edit) isActive(id int32) bool {
 	return ok && b.State == Active
 }
 
-// setISR replaces the ISR and computes what follows for the eligible leaders (replication.md 9.5). With
-// at least min in sync nobody else is needed: everything committed is on the ISR. Below that the high
-// watermark stands still, so who leaves the ISR still has all of it and stays eligible, suspects aside.
+// setISR replaces the ISR and updates the eligible leaders (replication.md 9.5). With at least min replicas in sync, no
+// others are needed, because the ISR has everything that is committed. Below that the high watermark does not advance,
+// so a replica that leaves the ISR still has all committed records and stays eligible, unless it is suspect.
 //
 //	elr' = (elr ∪ old) \ new \ suspects
 //	lke' = (lke ∪ elr ∪ old) \ new \ elr'
@@ -256,9 +255,9 @@ func (p *Partition) setISR(isr, suspects []int32, minISR int) {
 	}
 }
 
-// reconfigure is a change for eachTopic after a change of config. Where the ISR has become large enough
-// the eligible leaders are dropped; nobody is added, for nobody else is known to have everything. A
-// partition that waits for a leader may get one now.
+// reconfigure is the change that eachTopic applies after a config change. If the ISR is now large enough, the eligible
+// leaders are dropped. None are added, because no other replica is known to have all committed records. A leaderless
+// partition may get a leader now.
 func (e *edit) reconfigure(t *Topic) []Partition {
 	return e.eachPartition(t, func(_ int, p *Partition) {
 		if len(p.ISR) >= e.minInSync(t, len(p.Replicas)) {

@@ -234,7 +234,7 @@ func TestSuspectPartition(t *testing.T) {
 	1 is back              leader=1@2 isr=[1] elr=[] lke=[2] pe=4`)
 }
 
-// Where the topic allows it, anybody leads rather than nobody, and it shows.
+// If the topic allows it, any replica is elected rather than none, and the election is marked as unclean.
 func TestUncleanElection(t *testing.T) {
 	unclean := func(v string) ConfigChange { return ConfigChange{Ops: []ConfigOp{{Key: uncleanKey, Value: v}}} }
 	s := newScript(t, []int32{1, 2, 3}, nil)
@@ -348,7 +348,7 @@ func TestDamagedReplicaLeaves(t *testing.T) {
 	another run !broker epoch is stale leader=2@3 isr=[2] elr=[] lke=[1] pe=3`)
 }
 
-// A broker that drains leads only what nobody else can.
+// A draining broker leads only partitions that no other broker can lead.
 func TestDrainingLeadsLast(t *testing.T) {
 	s := newScript(t, []int32{1, 2, 3}, nil)
 	s.do("2 drains", &SetDraining{2, true})
@@ -361,7 +361,7 @@ func TestDrainingLeadsLast(t *testing.T) {
 	3 dies                 leader=2@2 isr=[2] elr=[] lke=[] pe=2`)
 }
 
-// Lowering min.insync.replicas makes the ISR sufficient, so nobody outside it needs to be remembered.
+// Lowering min.insync.replicas makes the ISR sufficient, so no replica outside it needs to stay eligible.
 func TestLoweredMinClearsEligible(t *testing.T) {
 	set := func(v string) ConfigChange { return ConfigChange{Ops: []ConfigOp{{Key: minInSyncKey, Value: v}}} }
 	s := newScript(t, []int32{1, 2, 3}, nil)

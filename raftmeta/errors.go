@@ -38,7 +38,7 @@ const (
 	ErrStaleCoordinator                          // NOT_COORDINATOR
 	ErrUnknownGroup                              // GROUP_ID_NOT_FOUND
 	ErrNonEmptyGroup                             // NON_EMPTY_GROUP
-	ErrGroupHasOffsets                           // an expiry came too late: somebody committed
+	ErrGroupHasOffsets                           // an expiry came too late: a client has committed since
 	ErrUnknownMember                             // UNKNOWN_MEMBER_ID
 	ErrIllegalGeneration                         // ILLEGAL_GENERATION
 	ErrInvalidRequest                            // INVALID_REQUEST: no proposer of ours would send it

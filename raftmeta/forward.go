@@ -161,8 +161,8 @@ func (n *Node) tellAll() {
 	}
 }
 
-// awaitEntry waits for an entry that the news of its commit has overtaken, unless there is later news. It polls: the library tells
-// nobody when its last index rises.
+// awaitEntry waits for an entry whose commit notification arrived before the entry itself, unless a later notification
+// comes. It polls, because the Raft library does not signal when its last index advances.
 func (n *Node) awaitEntry(index uint64) (there bool) {
 	for end := time.Now().Add(entryWait); n.raft.LastIndex() < index; time.Sleep(time.Millisecond) {
 		if len(n.committed) > 0 || time.Now().After(end) {

@@ -213,7 +213,7 @@ func (im *Image) Offsets(tenant, group string) iter.Seq[CommittedOffset] {
 	return values(im.offsets.Root(), appendOffsetPrefix(nil, tenant, group))
 }
 
-// User finds somebody who can log in with a password.
+// User looks up a user that authenticates with a password.
 func (im *Image) User(tenant, name string) (*User, bool) {
 	var buf [keyBuffer]byte
 	return im.users.Root().Get(appendNameKey(buf[:0], tenant, name))

@@ -8,9 +8,9 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// ProposeAsLeader is Propose for the controller: it goes through this node's own Raft leadership or fails
-// with ErrNotLeader, and is never forwarded. A decision of a leader that has lost its office must not reach
-// the log by way of its successor, who judges anew (replication.md 4.4, I23).
+// ProposeAsLeader is Propose for the controller. It uses this node's own Raft leadership or fails with ErrNotLeader,
+// and is never forwarded. A deposed leader's decision must not reach the log through its successor, which makes its own
+// decisions (replication.md 4.4, I23).
 func (n *Node) ProposeAsLeader(ctx context.Context, cmd Command) (Result, error) {
 	command, err := n.Image().prepare(cmd)
 	if err != nil {

@@ -19,11 +19,11 @@ type Options struct {
 	// Dir is the Raft store's own directory: raft.db and snapshots/. It is created. Required. The Raft
 	// library names files itself, so this is the operating system's file system and not internal/vfs.
 	Dir string
-	// ServerID is this server's Raft identity: node id and storage id, so that a wiped voter comes back
-	// as somebody else and can never vote twice (replication.md 4.7). Required.
+	// ServerID is this server's Raft identity. It combines the node ID and the storage ID, so that a wiped voter
+	// returns as a different server and can never vote twice (replication.md 4.7). Required.
 	ServerID string
-	// Stream carries Raft's RPCs. It is asked to dial HOST:PORT/SERVER-ID, and must reach nobody but that
-	// server: another one may live at the address by now. Nil makes a server that nobody can reach: a cluster of one.
+	// Stream carries Raft's RPCs. It is asked to dial HOST:PORT/SERVER-ID and must connect only to that server, since
+	// another one may have the address by now. If it is nil, the server is unreachable and forms a single-node cluster.
 	Stream raft.StreamLayer
 	// Forward reaches the server that leads, for proposals made on this one. Without it they fail with
 	// ErrNotLeader anywhere but on the leader.
@@ -77,7 +77,7 @@ type Timeouts struct {
 	Lease     time.Duration // without a majority for this long, a leader steps down; at most Heartbeat
 }
 
-// AloneTimeouts are for a server that is the only voter: nobody else can want to lead.
+// AloneTimeouts are for a server that is the only voter, and so has no competing candidates.
 var AloneTimeouts = Timeouts{Heartbeat: 20 * time.Millisecond, Election: 20 * time.Millisecond, Lease: 20 * time.Millisecond}
 var clusterTimeouts = Timeouts{Heartbeat: 400 * time.Millisecond, Election: 400 * time.Millisecond, Lease: 250 * time.Millisecond}
 
@@ -160,8 +160,8 @@ func (o *Options) raftConfig() *raft.Config {
 	// each time. The library's default is 50 ms. What a follower proposed itself it learns earlier (Node.tell).
 	c.CommitTimeout = o.commitTimeout
 	c.MaxAppendEntries = 512
-	// The queue in front of the library is ours: proposals are coalesced before. A buffer behind it would
-	// only hold entries that nobody answers when the library shuts down.
+	// Proposals are already queued and coalesced before they reach the library. Its own buffer would only hold entries
+	// that never get a response when it shuts down.
 	c.BatchApplyCh = false
 	c.SnapshotThreshold = o.SnapshotThreshold
 	c.SnapshotInterval = o.SnapshotInterval

@@ -35,7 +35,7 @@ type proposal struct {
 	weight  int64
 	growth  usage       // reserved by admission
 	answer  chan answer // holds one
-	// taken decides between the caller who gives up and the sender: whoever sets it first.
+	// taken settles the race between a caller that gives up and the sender. The first to set it wins.
 	taken atomic.Bool
 }
 

@@ -9,7 +9,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/radix"
 )
 
-// Quota is how much somebody may have. One without limits does not exist.
+// Quota holds the limits of one entity. A quota without limits does not exist.
 type Quota struct {
 	Entity QuotaEntity
 	Limits []QuotaLimit // by key, ascending
@@ -122,7 +122,7 @@ type Quotas struct{ tree *radix.Tree[*Quota] }
 // Quotas are those of this image.
 func (im *Image) Quotas() Quotas { return Quotas{im.quotas} }
 
-// Empty reports whether nobody has a quota.
+// Empty reports whether there are no quotas.
 func (q Quotas) Empty() bool { return q.tree.Len() == 0 }
 
 // In iterates over those of a tenant.
@@ -208,7 +208,7 @@ func (e *edit) encodedQuota(q *Quota) []byte {
 	return e.encoded(recordQuota, func(c *coder) { quotaFields(c, q) })
 }
 
-// putQuota is no news to anybody who reconciles: whoever counts a request looks at the image.
+// putQuota does not notify reconcilers, because request accounting reads the image directly.
 func (e *edit) putQuota(q *Quota) {
 	if old, ok := e.quotas.set(appendEntityKey(nil, &q.Entity), q); ok {
 		e.base.sum.subtract(e.encodedQuota(old))

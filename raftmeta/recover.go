@@ -31,9 +31,9 @@ func Examine(dir string, logger *slog.Logger) (r Remains, err error) {
 	return d.read()
 }
 
-// Recover makes one server the only voter of its group, from what its directory holds: for the day on
-// which a majority of the voters is gone for good. The server must be a member and not be running, and no
-// other may ever come back with the log that it has: two groups would then each be the cluster.
+// Recover makes one server the only voter of its group, using the contents of its directory. Use it when a majority of
+// the voters is permanently lost. The server must be a member and must not be running. No other server may ever return
+// with its old log, or two groups would each act as the cluster.
 //
 // Entries that may not have been committed count as committed, and those that only lost servers held are
 // lost: see AfterRollback. It returns the table that the server then starts from. After an error nothing has changed, or the

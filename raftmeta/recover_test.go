@@ -8,8 +8,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// TestRecoverAfterLosingTheMajority: two of three die for good. The third cannot lead, until it is told that
-// it is alone; then it leads with the table that it had, and new servers join it.
+// TestRecoverAfterLosingTheMajority permanently loses two of three servers. The third cannot lead until Recover makes
+// it the only voter. It then leads with the metadata that it had, and new servers join it.
 func TestRecoverAfterLosingTheMajority(t *testing.T) {
 	c := newCluster(t)
 	for _, cmd := range []Command{&InitCluster{testID(200)}, &RegisterBroker{ID: 1, Incarnation: testID(100)}} {

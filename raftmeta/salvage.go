@@ -162,7 +162,7 @@ func decodeLog(value []byte) (entry *raft.Log, err error) {
 		_, _, err = decodeEntry(entry.Data)
 	}
 	if errors.Is(err, ErrUnsupportedCommand) {
-		err = nil // of a newer release: whoever applies it judges
+		err = nil // from a newer release: checked when it is applied
 	}
 	return entry, err
 }

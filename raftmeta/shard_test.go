@@ -76,7 +76,7 @@ func TestShardsFollowTheirOwners(t *testing.T) {
 	1 is active      1:64@288`)
 }
 
-// What a former owner proposes has no effect, whether another owns the shard now or nobody does (I43).
+// A former owner's proposals have no effect, whether the shard now has another owner or none (I43).
 func TestFormerCoordinatorIsFenced(t *testing.T) {
 	im := worldForFuzzing()
 	put := &PutGroup{firstOwner, Group{ID: "g", Generation: 2}}

@@ -271,7 +271,7 @@ func readSnapshot(r io.Reader) (*Image, error) {
 		return nil, fmt.Errorf("%w: snapshot header", ErrCorrupt)
 	}
 	e := newEdit(newImage())
-	e.dirty.all = true // nobody asks, so nothing needs to be remembered
+	e.dirty.all = true // there are no subscribers yet, so skip tracking changes
 	for {
 		kind, body, err := s.record()
 		if err != nil {

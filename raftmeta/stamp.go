@@ -5,11 +5,11 @@ import "fmt"
 // stamp numbers an entry of commands: the run of the broker that proposes it, and the entry's place among
 // all of that run.
 //
-// A broker that does not learn what became of an entry sends the next one all the same, by another
-// connection or to another leader, and the old one may arrive last: an offset commit of 10 behind an
-// acknowledged 20 would take the group back (I42). So the table remembers the last sequence of each
-// registered run, and an entry that comes behind a later one of its run, or behind a later registration of
-// its broker, changes nothing. Whoever proposed it has heard that its outcome is unknown, or is dead.
+// A broker that does not learn an entry's outcome still sends the next one, over another connection or to another
+// leader, and the old one may arrive last. An offset commit of 10 after an acknowledged 20 would then move the group
+// backward (I42). The metadata therefore records the last sequence of each registered incarnation. An entry has no
+// effect if it arrives after a later entry of its incarnation, or after a later registration of its broker. Its
+// proposer has either been told that the outcome is unknown, or is dead.
 //
 // Without a stamp go what a run proposes before it is registered, and what the controller proposes through
 // its own Raft leadership, which cannot come late. All of it carries preconditions of its own or is the same

@@ -72,10 +72,10 @@ func syncDir(name string) error {
 	return nil
 }
 
-// guardedStore ends the process on the first failed write or sync (replication.md 4.5). The Raft
-// library would only step down and go on with a store whose content nobody knows: after a failed sync
-// the kernel may drop the dirty pages and call the next sync a success. If fatal returns, as it does
-// in tests, every later write fails as the first did.
+// guardedStore ends the process on the first failed write or sync (replication.md 4.5). The Raft library would only
+// step down and continue with a store whose contents are unknown: after a failed sync, the kernel may drop the dirty
+// pages and report success for the next sync. If fatal returns, as it does in tests, every later write fails with the
+// first error.
 type guardedStore struct {
 	store
 	fatal  func(error)

@@ -91,7 +91,7 @@ func readAll(t *testing.T, name string, s store) {
 		t.Errorf("%s: %v", name, err)
 	}
 	for i := first; i <= last && last-first < 1000; i++ {
-		_ = s.GetLog(i, new(raft.Log)) // an entry may be damaged: whoever applies it finds out
+		_ = s.GetLog(i, new(raft.Log)) // an entry may be corrupt, which is detected when it is applied
 	}
 }
 

@@ -23,7 +23,7 @@ func newFeed() *feed {
 	return f
 }
 
-// publish makes an image current, then tells who waits for it: whoever is woken sees at least this one.
+// publish makes an image current and then wakes the waiters, so each of them sees at least this image.
 func (f *feed) publish(im *Image, dirty *dirtySet) {
 	f.image.Store(im)
 	if dirty.empty() {
@@ -60,8 +60,8 @@ func (f *feed) close() {
 	}
 }
 
-// Subscription tells one reconciler what changed since it last asked. Changes add up until they are
-// taken, in bounded memory, so a slow reader delays nobody and misses nothing.
+// Subscription reports to one reconciler what has changed since it last asked. Changes accumulate in bounded memory
+// until they are taken, so a slow reader blocks nothing and misses nothing.
 type Subscription struct {
 	feed   *feed
 	signal chan struct{} // holds a token while pending may be non-empty
@@ -104,7 +104,7 @@ func (s *Subscription) Wait(ctx context.Context) (Changes, *Image, error) {
 	}
 }
 
-// Changed has a token when there may be something to Take. Whoever receives it must.
+// Changed returns a channel that is signaled when there may be changes. After receiving from it, call Take.
 func (s *Subscription) Changed() <-chan struct{} { return s.signal }
 
 // Take is Wait without waiting; ok is false if nothing changed. Whatever was committed before the call

@@ -605,8 +605,8 @@ func checkEpochs(t *rapid.T, p, q *Partition, cmd Command) {
 	}
 }
 
-// checkElection: whoever leads without having been a candidate does so by an unclean election that was
-// allowed, and which shows (I3, I17).
+// checkElection checks that a replica that was not a candidate leads only after an unclean election that was allowed
+// and is marked as such (I3, I17).
 func checkElection(t *rapid.T, im *Image, topic *Topic, p, q *Partition, cmd Command) {
 	candidates := slices.Concat(p.ISR, p.ELR)
 	if x, ok := cmd.(*AlterPartition); ok { // by a leader that shuts down

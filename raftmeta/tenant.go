@@ -22,7 +22,7 @@ type TenantState uint8
 // The states of a tenant. Nothing leads out of the last one.
 const (
 	TenantActive    TenantState = iota
-	TenantSuspended             // nobody may log in; all that it has stays
+	TenantSuspended             // authentication is blocked; all data is kept
 	TenantDeleting              // what it has goes, and nothing new comes
 )
 
@@ -102,8 +102,8 @@ func (t *Tenant) valid() bool {
 	return ValidTenantName(t.Name)
 }
 
-// PutTenant creates a tenant, or changes one. Its Revision is that which the proposer saw, 0 for a new tenant: if
-// somebody else was faster, it is ErrTenantChanged.
+// PutTenant creates or changes a tenant. Its Revision is the one that the proposer saw, or 0 for a new tenant. It fails
+// with ErrTenantChanged if the tenant has changed since.
 type PutTenant struct {
 	Tenant Tenant
 }
@@ -132,9 +132,9 @@ func (x *PutTenant) apply(e *edit) (Result, error) {
 	return Result{}, nil
 }
 
-// RemoveTenant removes some of what a tenant has that is being deleted; once nothing is left, and no broker holds files
-// of its topics, the tenant itself. Whoever wants it gone repeats the command until it is. ErrTenantHasFiles says
-// that brokers are still to confirm.
+// RemoveTenant removes some of the resources of a tenant that is being deleted. Once none are left, and no broker holds
+// files of its topics, it removes the tenant itself. The caller repeats the command until then. ErrTenantHasFiles means
+// that some brokers have yet to confirm.
 type RemoveTenant struct {
 	Name string
 }
@@ -227,7 +227,8 @@ func (e *edit) checkPartitions(tenant string, more int) error {
 	return nil
 }
 
-// countPartitions follows what is judged by checkPartitions. It is made of the topics, so nobody stores it.
+// countPartitions maintains the count that checkPartitions checks. It is derived from the topics, so it is not
+// persisted.
 func (e *edit) countPartitions(tenant string, change int) {
 	if tenant == "" || change == 0 {
 		return
@@ -245,7 +246,7 @@ func (e *edit) encodedTenant(t *Tenant) []byte {
 	return e.encoded(recordTenant, func(c *coder) { tenantFields(c, t) })
 }
 
-// putTenant is no news to anybody who reconciles: whoever judges a request looks at the image.
+// putTenant does not notify reconcilers, because request handling reads the image directly.
 func (e *edit) putTenant(t *Tenant) {
 	if old, ok := e.tenants.set([]byte(t.Name), t); ok {
 		e.base.sum.subtract(e.encodedTenant(old))

@@ -55,7 +55,8 @@ func TestTenantRules(t *testing.T) {
 	}
 }
 
-// TestDeletedTenant: whoever repeats RemoveTenant gets there, and others of the same names keep what they have.
+// TestDeletedTenant checks that repeating RemoveTenant eventually removes the tenant, and that other tenants keep their
+// resources of the same names.
 func TestDeletedTenant(t *testing.T) {
 	acl := exampleACL(2)
 	acl.Tenant = "acme"

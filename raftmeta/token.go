@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// Token is a secret that somebody has made so that programs log in as its owner without a password: a delegation token of Kafka, or an
-// API key. The secret is not kept, only what tells whether somebody has it.
+// Token is a credential with which programs authenticate as its owner without a password: a Kafka delegation token or
+// an API key. The secret itself is not stored, only the data needed to verify it.
 type Token struct {
 	Tenant, ID string
 	Key        bool     // an API key
@@ -188,7 +188,7 @@ func (e *edit) encodedToken(t *Token) []byte {
 	return e.encoded(recordToken, func(c *coder) { tokenFields(c, t) })
 }
 
-// putToken is no news to anybody who reconciles: a login looks at the image.
+// putToken does not notify reconcilers, because authentication reads the image directly.
 func (e *edit) putToken(t *Token) {
 	old, ok := e.tokens.set(appendNameKey(nil, t.Tenant, t.ID), t)
 	if ok {

@@ -174,7 +174,7 @@ func (e *edit) encodedTxn(t *Transaction) []byte {
 	return e.encoded(recordTransaction, func(c *coder) { txnFields(c, t) })
 }
 
-// putTxn is no news to anybody who reconciles: there are thousands in a second.
+// putTxn does not notify reconcilers, because there are thousands of changes per second.
 func (e *edit) putTxn(t *Transaction) {
 	key := appendNameKey(nil, t.Tenant, t.ID)
 	change := t.usage()

@@ -76,7 +76,7 @@ type BrokerState uint8
 const (
 	Fenced BrokerState = iota
 	Active
-	ShuttingDown // leads what nobody else can, and enters no ISR
+	ShuttingDown // leads only what no other broker can, and joins no ISR
 )
 
 // ResourceType tells what a dynamic config belongs to, numbered as on the wire.

@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// User is somebody who can log in with a password. One without credentials does not exist.
+// User is an account that authenticates with a password. A user without credentials does not exist.
 type User struct {
 	Tenant, Name string
 	Credentials  []Credential // by mechanism, ascending
@@ -36,8 +36,9 @@ const (
 	ScramSHA512 ScramMechanism = 2
 )
 
-// DecoyKey makes the salts of users that do not exist, so that nobody learns by a login who does. The first command
-// about a user brings it, and it stays: with another key those salts would change, and those of users would not.
+// DecoyKey generates the salts of users that do not exist, so that an authentication attempt does not reveal which
+// users exist. The first user command sets it, and it never changes: with a new key the fake salts would change while
+// the real ones would not.
 type DecoyKey [32]byte
 
 func (k DecoyKey) isZero() bool { return k == DecoyKey{} }
@@ -121,7 +122,7 @@ type AlterUser struct {
 	DecoyKey     DecoyKey // random; counts if the cluster has none
 	// KeepOldUntil has the credentials that Put replaces count until then, in milliseconds since 1970. 0: they end.
 	KeepOldUntil int64
-	// EndLogins ends the connections, tokens and API keys that somebody may have got with the old password.
+	// EndLogins revokes the connections, tokens and API keys that may have been obtained with the old password.
 	EndLogins bool
 }
 
@@ -216,7 +217,7 @@ func (e *edit) encodedUser(u *User) []byte {
 	return e.encoded(recordUser, func(c *coder) { userFields(c, u) })
 }
 
-// putUser is no news to anybody who reconciles: a login looks at the image.
+// putUser does not notify reconcilers, because authentication reads the image directly.
 func (e *edit) putUser(u *User) {
 	old, ok := e.users.set(appendNameKey(nil, u.Tenant, u.Name), u)
 	if ok {

@@ -27,7 +27,7 @@ import (
 
 // Principals that Kafka's ACLs know by a name of their own.
 const (
-	Anonymous = "User:ANONYMOUS" // whoever has not logged in
+	Anonymous = "User:ANONYMOUS" // an unauthenticated client
 	Everybody = "User:*"
 )
 
@@ -40,12 +40,12 @@ func Operator(user string) string { return operating + user }
 // Operates tells whether a principal is one of Operator.
 func Operates(principal string) bool { return strings.HasPrefix(principal, operating) }
 
-// Local is who comes by the local socket, which only the owner of the data directory can: a super user whom nobody can lock out. No user
-// can have this name.
+// Local is the principal of clients on the local socket, which only the owner of the data directory can use. It is a
+// super user that cannot be locked out. No user can have this name.
 const Local = "User:@local"
 
-// Caller is who asks. Outside the default tenant ACLs always count, and whoever an ACL gives all operations on the cluster is a super
-// user there.
+// Caller identifies the sender of a request. Outside the default tenant, ACLs are always enforced, and a principal with
+// all operations on the cluster resource is a super user of its tenant.
 type Caller struct {
 	Tenant    string
 	Principal string // "" has not logged in
@@ -159,9 +159,9 @@ func RuleOf(a *raftmeta.ACL) (r auth.Rule, ok bool) {
 	return r, known && (a.Pattern == Literal || a.Pattern == Prefixed) && (a.Permission == Deny || a.Permission == Allow)
 }
 
-// SuperUsers are the principals that may do everything, which the config lists with semicolons between them: names of certificates hold
-// commas. They are those that were altered, and those that this node was started with. So whoever may
-// start a node can always help.
+// SuperUsers returns the principals that may do everything. The config separates them with semicolons, because
+// certificate names contain commas. The result combines the dynamic config with this node's static config, so an
+// operator who can start a node can always regain access.
 func SuperUsers(l config.Layers) map[string]bool {
 	super := map[string]bool{}
 	for _, layer := range []map[string]string{l.Static, l.DynamicDefault, l.Dynamic} {
@@ -180,7 +180,8 @@ type Rights struct {
 	observing bool
 }
 
-// Super tells whether nothing is refused, whatever it is: to a super user, and to anybody while the cluster does not enforce ACLs.
+// Super reports whether every operation is allowed. That is true for a super user, and for all callers while the
+// cluster does not enforce ACLs.
 func (r Rights) Super() bool { return r.observing || r.access == nil }
 
 // MayAsSuper reports whether the caller may do what is reserved for super users, and notes it if not.

@@ -7,14 +7,14 @@ import (
 	"time"
 )
 
-// schedulerWaits tells how long goroutines waited for a processor. Requests are served by goroutines of their own, so it
-// is what they wait before somebody serves them.
+// schedulerWaits measures how long goroutines waited for a processor. Requests are served by goroutines, so this is
+// also how long they wait before being served.
 type schedulerWaits struct {
 	mu   sync.Mutex // guards last
 	last []uint64   // the counts at the last look
 }
 
-// p99 is what one of a hundred waited longer than since the last call. It is 0 where nobody waited.
+// p99 returns the 99th percentile of the waits since the last call, or 0 if there were none.
 func (w *schedulerWaits) p99() time.Duration {
 	sample := []runtime.Sample{{Name: "/sched/latencies:seconds"}}
 	runtime.Read(sample)

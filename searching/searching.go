@@ -79,7 +79,7 @@ type Node struct {
 
 	wanted map[hosting.Key]bool // align's; reused, because it runs often
 	led    []ledPartition       // align's
-	swept  bool                 // align's: indexes that nobody needs any more are gone
+	swept  bool                 // align's: unused indexes have been removed
 }
 
 // lookInterval is how often a leader looks whether its followers can do without its index.

@@ -19,7 +19,7 @@ var limits = []string{
 	raftmeta.LimitSearchMS, raftmeta.LimitIndexMS, raftmeta.LimitRequestMS, raftmeta.LimitSchemaBytes,
 }
 
-// States by what people call them. Nobody asks for the last one by name: see Delete.
+// The user-facing names of the states. The last one cannot be requested by name: see Delete.
 const (
 	active    = "active"
 	suspended = "suspended"

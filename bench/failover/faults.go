@@ -25,8 +25,8 @@ var faults = map[string]fault{
 	"restart": {whole: true, strike: stop, heal: start},
 }
 
-// watchdog ends a node that stands still. Without it, the node's kernel goes on taking what clients send, and they wait for
-// their own timeouts.
+// watchdog is how long a node may hang before it is killed. Otherwise the node's kernel keeps accepting what clients
+// send, and they wait for their own timeouts.
 const watchdog = 800 * time.Millisecond
 
 func kill(_ context.Context, _ *fleet.Fleet, victim *fleet.Node) error { return victim.Kill() }

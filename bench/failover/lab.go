@@ -204,8 +204,8 @@ func (l *lab) sample(ctx context.Context) (s sample, err error) {
 // steadyAcks are how many acknowledgements in a row say that a producer runs as usual.
 const steadyAcks = 20
 
-// aim chooses a partition whose leader fits the fault, turns the producers to it and waits until they run as usual. If the
-// leader has moved meanwhile it begins anew.
+// aim chooses a partition whose leader suits the fault, points the producers at it, and waits until they run normally.
+// It starts over if the leader moved in the meantime.
 func (l *lab) aim(ctx context.Context) (at fleet.Partition, err error) {
 	ctx, cancel := context.WithTimeout(ctx, aimTimeout)
 	defer cancel()

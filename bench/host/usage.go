@@ -13,7 +13,7 @@ type Usage struct {
 	Broker  time.Duration // of the broker's processes
 	Self    time.Duration // of this process
 	Machine time.Duration // of everything, time stolen by the hypervisor included
-	Calls   int64         // system calls of the broker that read or write, but for sendfile
+	Calls   int64         // the broker's read and write system calls, excluding sendfile
 	Disks   Traffic       // of everything
 }
 

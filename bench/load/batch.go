@@ -196,8 +196,8 @@ func checkBatch(whole []byte) error {
 	return nil
 }
 
-// sameBatch tells whether whole is sent, but for what a broker and Stamp may change: base offset,
-// leader epoch, and with a stamp the stamp and the CRC.
+// sameBatch reports whether whole equals sent, ignoring the fields that a broker and Stamp may change: the base offset,
+// the leader epoch and, if stamped, the stamp and the CRC.
 func sameBatch(whole []byte, sent *Batch, stamped bool) bool {
 	if len(whole) != len(sent.Bytes) || !bytes.Equal(whole[posLength:prefixSize], sent.Bytes[posLength:prefixSize]) {
 		return false

@@ -147,8 +147,7 @@ func TestStampIsTheStartOfTheFirstValue(t *testing.T) {
 	}
 }
 
-// Whatever byte of a batch changes on its way, somebody notices, but for the offset and the epoch, which
-// the broker writes.
+// A change to any byte of a batch in transit is detected, except in the offset and the epoch, which the broker writes.
 func TestEveryChangedByteIsNoticed(t *testing.T) {
 	sent := newTestBatch(t, BatchSpec{ValueBytes: 20, BatchBytes: 300})
 	for at := range sent.Bytes {

@@ -8,7 +8,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// Whoever gets which offset, and in whatever order: complete ledgers add up.
+// Complete ledgers add up, regardless of which producer gets which offset and in what order.
 func TestLedgerOfACorrectBroker(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		records := rapid.IntRange(1, 200).Draw(rt, "records per batch")

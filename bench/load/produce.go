@@ -54,7 +54,7 @@ type Producer struct {
 
 // ProduceResult is what a producer did in its whole life, verified, and the latencies of its window.
 type ProduceResult struct {
-	Ends    []int64 // end offset of each partition, if it was empty and nobody else wrote
+	Ends    []int64 // end offset of each partition, if it was empty and had no other producer
 	Latency Hist    // from send, or intended send, to response; responses inside the window only
 }
 

@@ -40,7 +40,8 @@ type member struct {
 	topic      string
 }
 
-// StartRebalancer connects every member to its coordinator. Nobody joins before Rebalance. The caller must call Close.
+// StartRebalancer connects every member to its coordinator. No member joins until Rebalance is called. The caller must
+// call Close.
 func StartRebalancer(ctx context.Context, o RebalanceOptions) (*Rebalancer, error) {
 	r := &Rebalancer{}
 	for i := range o.Groups * o.Members {
@@ -84,7 +85,7 @@ func (r *Rebalancer) each(ctx context.Context, atOnce int, do func(context.Conte
 	return all.Wait()
 }
 
-// settle joins until everybody is there: those who come late make a new generation.
+// settle rejoins until all members are in the group. A member that joins late starts a new generation.
 func (m *member) settle(ctx context.Context, round int) error {
 	for {
 		whole, err := m.join(ctx, round)
@@ -92,7 +93,7 @@ func (m *member) settle(ctx context.Context, round int) error {
 			err = m.awaitNext(ctx)
 		}
 		switch {
-		case errors.Is(err, kerr.UnknownMemberID): // a coordinator that has moved knows nobody who was about to join
+		case errors.Is(err, kerr.UnknownMemberID): // a new coordinator does not know the members that were still joining
 			m.id = ""
 		case !errors.Is(err, kerr.RebalanceInProgress):
 			return err
@@ -131,7 +132,7 @@ func (m *member) join(ctx context.Context, round int) (whole bool, err error) {
 func (m *member) sync(ctx context.Context, members []kmsg.JoinGroupResponseMember) (whole bool, err error) {
 	req := kmsg.NewPtrSyncGroupRequest()
 	req.Version, req.Group, req.Generation, req.MemberID = 3, m.group, m.generation, m.id
-	for _, other := range members { // none, but for the leader
+	for _, other := range members { // empty unless this member is the leader
 		a := kmsg.NewSyncGroupRequestGroupAssignment()
 		a.MemberID, a.MemberAssignment = other.MemberID, assignment(other.MemberID, len(members))
 		req.GroupAssignment = append(req.GroupAssignment, a)

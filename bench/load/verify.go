@@ -12,9 +12,9 @@ import (
 // ErrVerify is a topic that does not hold what was acknowledged.
 var ErrVerify = errors.New("the topic does not hold what was sent")
 
-// Sample compares what a topic holds with what o's producers sent: the end offsets must be ends, and at
-// so many places spread over each partition the batch there must be intact and, but for offset, epoch
-// and stamp, byte for byte the one that was sent to this partition.
+// Sample compares a topic's contents with what o's producers sent. The end offsets must equal ends. It also samples the
+// given number of batches, spread over each partition: each must be intact and, apart from its offset, epoch and stamp,
+// identical to the batch that was sent to that partition.
 func Sample(ctx context.Context, o ProduceOptions, ends []int64, places int) (err error) {
 	c, err := Dial(ctx, o.Addr)
 	if err != nil {

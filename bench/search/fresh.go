@@ -19,7 +19,7 @@ import (
 // sampleEvery is a mean: the moments are random, or they would keep step with the indexer's linger.
 const sampleEvery = 50 * time.Millisecond
 
-// sample is a record that somebody looks for.
+// sample is a record that the probe searches for.
 type sample struct {
 	key    string
 	offset int64
@@ -116,8 +116,8 @@ func (p *probe) send(ctx context.Context, window time.Duration) error {
 	return p.lab.kafka.Flush(ctx)
 }
 
-// find looks for the samples of a partition, one after the other. The node answers when its index has come to the sample's
-// offset, which hurries nobody, and the answer has to have the record.
+// find searches for the samples of a partition, one at a time. The node responds once its index has reached the
+// sample's offset, and the response must contain the record. The waiting search does not speed up indexing.
 func (p *probe) find(ctx context.Context, partition int) error {
 	for s := range p.out[partition] {
 		path := fmt.Sprintf("/%s/_search?size=0&partition=%d&q=_key:%%22%s%%22&min_offset=%d:%d&wait_timeout=10s&timeout=20s",

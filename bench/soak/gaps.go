@@ -79,7 +79,7 @@ func cost(gaps []gap) (worst float64) {
 	return worst
 }
 
-// explained tells whether none of them would be a gap without the time in which the machine stood still.
+// explained reports whether every gap would be too short to count without the time during which the machine stalled.
 func explained(gaps []gap) bool {
 	for _, g := range gaps {
 		left := g.length()

@@ -74,7 +74,7 @@ func (l *lab) soak(ctx context.Context, length time.Duration, s *slice, awaitOth
 	defer func() {
 		if err != nil && ctx.Err() == nil {
 			s.unexplained++
-			err = errors.Join(err, keep()) // a bad slice, too: nobody may choose which ones count
+			err = errors.Join(err, keep()) // keep bad slices too, so that the results cannot be cherry-picked
 		}
 	}()
 	end := time.Now().Add(length)

@@ -17,7 +17,7 @@ type slice struct {
 	commit      string
 	clusters    int                    // that ran at once
 	hours       float64                // of all clusters, in which nothing was broken on purpose
-	stalls      float64                // seconds of gaps in those hours while the machine stood still
+	stalls      float64                // seconds of gaps in those hours while the machine was stalled
 	unexplained int                    // other gaps, and whatever else failed
 	costs       [len(faults)][]float64 // seconds of gaps of each fault, by its kind
 }

@@ -28,7 +28,7 @@ type aclWhyCmd struct {
 	Host      string `help:"IP address of the client. Default: one that no ACL names." placeholder:"ADDRESS" env:"-"`
 }
 
-// question is what somebody wants to do, and from where.
+// question describes an operation that a principal wants to perform, and from which host.
 type question struct {
 	principal string
 	operation auth.Operation
@@ -65,7 +65,7 @@ func (c *aclWhyCmd) question() (*question, error) {
 	return q, nil
 }
 
-// decision is why somebody may do something, or not.
+// decision explains why an operation is allowed or denied.
 type decision struct {
 	Allowed bool      `json:"allowed"`
 	Because string    `json:"because"` // super_user, acl, no_acl

@@ -115,7 +115,8 @@ func isTLSFailure(err error) bool {
 		op != nil && op.Op == "remote error" // an alert
 }
 
-// hungUp says whether somebody was there and closed the connection. A node does that for some seconds while it does not know who leads.
+// hungUp reports whether the peer accepted the connection and then closed it. A node does that for a few seconds while
+// it does not know the leader.
 func hungUp(err error) bool { return errors.Is(err, syscall.ECONNRESET) || errors.Is(err, io.EOF) }
 
 // admin calls do with an administrative client.

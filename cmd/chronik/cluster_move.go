@@ -51,7 +51,7 @@ func (c *clusterDrainCmd) Run(a *app) error {
 	})
 }
 
-// set alters the config. It goes to whoever is up: the broker itself may be dead.
+// set alters the config. The request goes to any live broker, because the affected broker may be down.
 func (c *clusterDrainCmd) set(ctx context.Context, client *kgo.Client) error {
 	value := strconv.FormatBool(!c.Undo)
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()

@@ -92,8 +92,8 @@ func (p plan) exists(ctx context.Context, adm *kadm.Client) error {
 	return nil
 }
 
-// unmarshalOnce is json.Unmarshal for what people write: a name that an object has twice is refused, for nobody knows which is meant,
-// and errors speak of the text.
+// unmarshalOnce is json.Unmarshal for hand-written input. It rejects duplicate keys in an object as ambiguous, and its
+// errors refer to the input text.
 func unmarshalOnce(text []byte, into any) error {
 	var wrong *json.UnmarshalTypeError
 	if err := json.Unmarshal(text, into); errors.As(err, &wrong) {

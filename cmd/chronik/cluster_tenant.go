@@ -6,8 +6,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 )
 
-// overall has do ask for elections or moves. With --tenant adm is in that tenant, where nobody may: then do gets a client of the same operator
-// in the default tenant.
+// overall calls do with a client that may request elections and reassignments. With --tenant, adm belongs to that
+// tenant, where these are not allowed, so do gets a client for the same operator in the default tenant.
 func (f *clientFlags) overall(ctx context.Context, a *app, adm *kadm.Client, do func(context.Context, *kadm.Client) error) error {
 	if f.Tenant == "" {
 		return do(ctx, adm)

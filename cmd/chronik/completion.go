@@ -59,7 +59,7 @@ type completeCmd struct {
 	Words []string `arg:"" optional:""`
 }
 
-// answerTab is how long somebody who has pressed Tab waits for a node.
+// answerTab is how long tab completion waits for a node.
 const answerTab = time.Second
 
 func (c *completeCmd) Run(a *app) error {

@@ -198,7 +198,7 @@ func (c *consumeCmd) consume(
 		}
 		switch silence := time.Since(heard); {
 		case took || c.Follow:
-			heard, asked = time.Now(), false // only now: whoever takes the output may be slow
+			heard, asked = time.Now(), false // only now, because the reader of the output may be slow
 		case silence < quiet:
 		case silence > c.Timeout:
 			return c.giveUp(a, rest, mine)

@@ -29,7 +29,8 @@ func (w *tripwire) Write(p []byte) (int, error) {
 	return w.Builder.Write(p)
 }
 
-// TestSilenceIsNotTheEnd: a node stands still while it is read. The output is whole, or the exit code says that it is not.
+// TestSilenceIsNotTheEnd has a node hang while it is being read. Either the output is complete, or the exit code
+// reports that it is not.
 func TestSilenceIsNotTheEnd(t *testing.T) {
 	address, err := fleet.FreeAddress("127.0.0.1")
 	if err != nil {
@@ -62,7 +63,8 @@ func TestSilenceIsNotTheEnd(t *testing.T) {
 	}
 }
 
-// TestEndsWithoutRecords: the last offsets hold nothing to print. Nobody waits for --timeout, which is longer than the test may take.
+// TestEndsWithoutRecords covers last offsets that hold nothing to print. The command must not wait for --timeout, which
+// is longer than the test may take.
 func TestEndsWithoutRecords(t *testing.T) {
 	_, flags := node(t)
 	with := func(args ...string) []string { return append(args, flags...) }
@@ -113,7 +115,8 @@ func TestEndsWithoutRecords(t *testing.T) {
 	}
 }
 
-// TestMemberEndsWithItsShare: what another member holds is not this one's to read, but a group that lets nobody in is no end.
+// TestMemberEndsWithItsShare checks that a member does not wait for partitions assigned to other members, but does not
+// treat a group that it cannot join as fully read.
 func TestMemberEndsWithItsShare(t *testing.T) {
 	_, flags := node(t)
 	with := func(args ...string) []string { return append(args, flags...) }

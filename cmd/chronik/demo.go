@@ -95,7 +95,7 @@ func showShop(ctx context.Context, a *app, kafka, web string) error {
 	fmt.Fprintf(a.stdout, demoHints, kafka, web)
 	for n := demoOrders; deadline.Sleep(ctx, demoPace) == nil; n++ {
 		for _, r := range sale(n, time.Now(), chance) {
-			client.Produce(ctx, r, nil) // whoever deletes a topic to see what happens does not end the demo
+			client.Produce(ctx, r, nil) // errors are ignored, so that deleting a topic does not end the demo
 		}
 	}
 	return nil

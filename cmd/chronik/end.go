@@ -53,8 +53,9 @@ func secondSignal(ctx context.Context) <-chan struct{} {
 // lastWords is how long a command that was interrupted may take to say how far it came.
 const lastWords = time.Second
 
-// do runs the command. After an interruption nobody waits for it, whatever it waits for itself: a terminal, or a node that does not
-// answer. A node is different, it stops in order, and its watchdog stays until it has.
+// do runs the command. After an interrupt it does not wait for the command, which may be blocked on a terminal or an
+// unresponsive node. A command that runs a node is the exception: it shuts down gracefully, and its watchdog keeps
+// running until it has.
 func (a *app) do(parsed *kong.Context) error {
 	if name := parsed.Selected().Name; name == "serve" || name == "demo" || name == "watch" {
 		return parsed.Run(a)

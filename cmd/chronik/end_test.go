@@ -28,7 +28,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// promptBack is how long somebody at a terminal waits for the prompt, on a machine that runs other tests.
+// promptBack is how long the prompt may take to return, on a machine that is running other tests.
 const promptBack = 10 * time.Second
 
 // process is a command that runs, with its standard error.
@@ -70,7 +70,7 @@ func (p *process) endsWith(t *testing.T, code int) {
 	}
 }
 
-// terminal opens a new one: what is written to keyboard arrives as if somebody typed it.
+// terminal opens a new pseudo-terminal. Bytes written to keyboard arrive as typed input.
 func terminal(t *testing.T) (keyboard, screen *os.File) {
 	t.Helper()
 	keyboard, err := os.OpenFile("/dev/ptmx", os.O_RDWR|syscall.O_NOCTTY, 0)

@@ -74,7 +74,7 @@ func (f *httpFlags) do(req *http.Request) (*http.Response, error) {
 // maxHTTP bounds what is read of an HTTP answer.
 const maxHTTP = 64 << 20
 
-// noHTTP is what to do when nobody answers.
+// noHTTP is the advice to print when no node responds.
 const noHTTP = "Is a node running? Start it with `chronik serve`, or name another with --http"
 
 // get decodes what a node answers to a path.

@@ -9,8 +9,8 @@ import (
 	"syscall"
 )
 
-// beInit runs this command again as a child, and ends as that does. It is for process 1 of a container, which nobody in there can kill, not even
-// its watchdog.
+// beInit reruns this command as a child process and exits as the child does. It is for PID 1 of a container, which no
+// process in the container can kill, not even the watchdog.
 func beInit(ctx context.Context) error {
 	signals, ended := make(chan os.Signal, 4), make(chan os.Signal, 1)
 	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT)

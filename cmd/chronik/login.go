@@ -28,7 +28,7 @@ type loginFlags struct {
 	TLSCert      string `name:"tls-cert" help:"Client certificate (PEM) for mTLS authentication." placeholder:"FILE"`
 	TLSKey       string `name:"tls-key" help:"Private key of --tls-cert, PEM." placeholder:"FILE"`
 
-	known auth.Secret `kong:"-"` // once somebody was asked for it
+	known auth.Secret `kong:"-"` // set once the user has been prompted
 }
 
 // systemCAs is the value of --tls-ca for the certificate authorities of the operating system.
@@ -37,7 +37,7 @@ const systemCAs = "system"
 // localUser follows the name of a tenant in that of the owner of the data directory, who needs no password at the local socket.
 const localUser = "/@local"
 
-// name is what somebody logs in as.
+// name returns the user name to authenticate with.
 func (f *loginFlags) name() (string, error) {
 	switch {
 	case f.Tenant == "":

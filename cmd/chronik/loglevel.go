@@ -65,7 +65,8 @@ func (c *logLevelCmd) Run(a *app) error {
 	return errors.Join(append(failed, printLevels(a, levels))...)
 }
 
-// lasts is 0 where levels are only taken away: nobody wants those back ten minutes later.
+// lasts returns how long the change applies. It is 0 if the command only removes levels, which should not come back ten
+// minutes later.
 func (c *logLevelCmd) lasts() time.Duration {
 	if slices.ContainsFunc(c.Levels, func(arg string) bool { return !strings.HasSuffix(arg, "=") }) {
 		return c.For
@@ -73,7 +74,7 @@ func (c *logLevelCmd) lasts() time.Duration {
 	return 0
 }
 
-// change is what each broker is asked, but for its name.
+// change builds the resource to send to each broker, without the broker's name.
 func (c *logLevelCmd) change() (r kmsg.IncrementalAlterConfigsRequestResource, _ error) {
 	if c.For < 0 {
 		return r, wrongUse("--for %v: give a time such as 10m, or 0", c.For)

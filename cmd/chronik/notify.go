@@ -29,7 +29,8 @@ func (c *serveCmd) notifying(ctx context.Context, o broker.Options, ready func(*
 		return broker.Run(ctx, o, ready)
 	}
 	if c.BootstrapExpect > 1 && !broker.InCluster(c.DataDir) {
-		// Founders serve only once they have met, and whoever starts them one after the other would wait for the first forever.
+		// Initial voters serve only after they have found each other, so a tool that starts them one at a time would
+		// wait forever for the first.
 		notify(o.Logger, socket, "READY=1\nSTATUS=looking for the other nodes")
 	} else {
 		notify(o.Logger, socket, "STATUS=opening the data, and waiting for a majority of the cluster")

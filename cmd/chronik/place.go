@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// place is where in a topic somebody wants to be, as --from and --to name it: an end, an offset, or a time. A number alone is
-// always an offset, however much it looks like a time, for scripts pass offsets.
+// place is a position in a topic, as given by --from and --to: the start or end, an offset, or a time. A bare number is
+// always an offset, even if it looks like a timestamp, because scripts pass offsets.
 type place struct {
 	earliest, latest bool
 	offset           int64 // -1 if it is a time

@@ -94,7 +94,7 @@ func scanWhole(data []byte, atEOF bool) (advance int, token []byte, err error) {
 	return len(data), data, nil
 }
 
-// ledger knows which lines are stored, so that whoever produces a file that fails half-way can go on from there.
+// ledger tracks which lines are stored, so that the user can resume if producing a file fails partway.
 type ledger struct {
 	read    int           // the last line that was given to the client or skipped
 	records int           // that were given to the client

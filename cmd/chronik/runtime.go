@@ -13,8 +13,9 @@ import (
 // tuneRuntime sets what Go's runtime should be told of a broker, where the operator has not: GOMAXPROCS, GOGC and GOMEMLIMIT
 // in the environment win.
 //
-//   - A goroutine that waits for the disk keeps its P until the runtime notices. With a P for each core, two syncs hold up all
-//     requests, and a busy indexer does so for 10 ms at a time; with more, the kernel gives the cores to whoever can use them.
+//   - A goroutine that waits for the disk keeps its P until the runtime notices. With one P per core, two syncs block
+//     all requests, and a busy indexer blocks them for 10 ms at a time. With more Ps, the kernel gives the cores to the
+//     threads that can use them.
 //   - The live heap is some ten megabytes, since the page cache holds the records. To collect it less often costs little
 //     memory and saves a third of the CPU of indexing. The limit is for small containers, where that could be too much.
 //     A node with much metadata collects sooner: see gcPercent.

@@ -63,8 +63,8 @@ func (c *searchCmd) Run(a *app) error {
 	return errors.Join(c.explained(a.ctx, c.Timeout, c.Topic, err), out.out.Flush())
 }
 
-// values are the parameters that all requests of a command share. Whoever has produced something and looks for it finds
-// it: a search waits until what is there when it comes can be found.
+// values returns the parameters that all requests of a command share. They give the user read-your-writes: a search
+// waits until the records that exist when it arrives are searchable.
 func (c *searchCmd) values(a *app, now time.Time) (url.Values, error) {
 	values := url.Values{"wait": {"hw"}}
 	if c.Query != "" {

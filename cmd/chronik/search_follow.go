@@ -22,8 +22,8 @@ const (
 	lostPause = time.Second
 )
 
-// tail prints matches as they come, each once. What it has seen of a partition is an offset: an answer says up to which
-// one it has looked, and the next search begins there, whoever answers it.
+// tail prints each match once, as it arrives. It tracks one offset per partition: each response reports how far it
+// searched, and the next search starts there, on any node.
 type tail struct {
 	*searchCmd
 	a      *app
@@ -60,7 +60,8 @@ func (c *searchCmd) follow(a *app, values url.Values, out *foundPrinter) error {
 	return nil
 }
 
-// begin prints what there is. It waits for a whole answer: where a partition is missing, nobody knows what is new there.
+// begin prints the existing matches. It waits for a complete response, because without a partition's offset it could
+// not know which of that partition's records are new.
 func (t *tail) begin() error {
 	for t.a.ctx.Err() == nil {
 		found, err := t.page(t.a, t.values, t.out)

@@ -162,7 +162,7 @@ func setSuperUser(ctx context.Context, adm *kadm.Client, principal string, super
 	return true, setForAll(ctx, adm, config.SuperUsers, strings.Join(list, ";"))
 }
 
-// allowEverything makes a super user of a tenant: whoever has all rights on the cluster is one there.
+// allowEverything makes a principal a super user of a tenant, by granting it all operations on the cluster resource.
 func allowEverything(ctx context.Context, adm *kadm.Client, principal string) error {
 	created, err := adm.CreateACLs(ctx, kadm.NewACLs().ResourcePatternType(kadm.ACLPatternLiteral).Allow(principal).Clusters().Operations(kadm.OpAll))
 	if err != nil {

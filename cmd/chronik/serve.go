@@ -270,7 +270,7 @@ func (c *serveCmd) logger(a *app) *slog.Logger {
 	return slog.New(slog.NewTextHandler(a.stderr, options))
 }
 
-// listen opens a port. guarded says that nobody is served there who has not logged in.
+// listen opens a port. guarded means that the port serves only authenticated clients.
 func listen(ctx context.Context, logger *slog.Logger, flag, address string, guarded bool) (net.Listener, error) {
 	l, err := new(net.ListenConfig).Listen(ctx, "tcp", address)
 	if errors.Is(err, syscall.EADDRINUSE) {

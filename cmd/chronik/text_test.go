@@ -101,7 +101,7 @@ func TestLedgerSaysWhereToGoOn(t *testing.T) {
 	}
 }
 
-// TestProduceThatFailsHalfWay: the message says which lines are stored, so that somebody can go on from there.
+// TestProduceThatFailsHalfWay checks that the error message lists the stored lines, so that the user can resume.
 func TestProduceThatFailsHalfWay(t *testing.T) {
 	_, flags := node(t)
 	with := func(args ...string) []string { return append(args, flags...) }

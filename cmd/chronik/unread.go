@@ -15,8 +15,9 @@ import (
 
 // unread is what a reader of a topic has yet to get before it may stop.
 //
-// Its last offsets may hold no record: compacted away, deleted, aborted, or behind an open transaction. A consumer of franz-go is as silent about
-// that as about a leader that is away, so whoever hears nothing asks the leaders with dropEmpty.
+// The last offsets of a partition may hold no readable record: they may be compacted, deleted, aborted, or behind an
+// open transaction. A franz-go consumer is silent in that case, just as when a leader is down, so a caller that
+// receives nothing uses dropEmpty to ask the leaders.
 type unread struct {
 	topic       string
 	group       string // or ""

@@ -30,7 +30,8 @@ type newPassword struct {
 	NewPasswordFile string `help:"File with the new password; - prompts for it. Default: generate one and show it once." placeholder:"FILE" env:"-"`
 }
 
-// choose returns the password and what it costs to try one: nobody guesses one that was drawn.
+// choose returns the password and its SCRAM iteration count. A random password cannot be guessed, so it needs only the
+// minimum.
 func (p *newPassword) choose(a *app, user string) (password auth.Secret, iterations int32, err error) {
 	if p.NewPasswordFile == "" {
 		return auth.Secret(rand.Text()), auth.LeastIterations, nil

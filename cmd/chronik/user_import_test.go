@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// TestUsersComeFromKafka with the passwords that they have there, which nobody tells. testdata/kafka-users.txt is what the tools of Apache Kafka
-// 4.4 print of a cluster with alice and bob.
+// TestUsersComeFromKafka imports users with their existing passwords, without knowing them. testdata/kafka-users.txt is
+// the output of Apache Kafka 4.4's tools for a cluster with alice and bob.
 func TestUsersComeFromKafka(t *testing.T) {
 	text, err := os.ReadFile("testdata/kafka-users.txt")
 	if err != nil {

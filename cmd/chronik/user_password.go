@@ -61,8 +61,8 @@ func (c *userPasswordCmd) Run(a *app) error {
 // scramMechanisms by their numbers in Kafka's protocol.
 var scramMechanisms = map[int8]auth.Mechanism{1: auth.SCRAM256, 2: auth.SCRAM512}
 
-// replace gives the new password. One that is to count beside the old one is derived as that was: until a client has proved one of them, nobody
-// knows which it has.
+// replace sets the new password. If the old password stays valid, the new one is derived with the same salt and
+// iterations, because the server must send those before it knows which password the client has.
 func (c *userPasswordCmd) replace(ctx context.Context, client *kgo.Client, password auth.Secret, iterations int32) error {
 	credentials, err := derivations(ctx, client, c.Name)
 	if err != nil {

@@ -12,13 +12,13 @@ import (
 	"time"
 )
 
-// A process that stands still keeps its connections: the kernel goes on taking what clients send, and they wait for their
-// own timeouts of 20 s and more, though the cluster has had another leader for long. Only the end of the process closes the
-// connections, so with --watchdog a second, small process of this program ends it.
+// A hung process keeps its connections open. The kernel keeps accepting what clients send, and they wait for their own
+// timeouts of 20 s or more, long after the cluster has elected another leader. The connections close only when the
+// process exits, so with --watchdog a second, small process of this program kills it.
 //
-// The node writes a byte to the watcher's standard input beats times a limit. The watcher counts its own wake-ups without a
-// byte, not the time: when the whole machine stood still, the node gets its chance to go on. When the node ends, so does its
-// standard input, and with it the watcher.
+// The node writes a byte to the watcher's standard input several times per limit (see beats). The watcher counts its
+// own wake-ups without a byte, not elapsed time, so the node gets a chance to continue after the whole machine has
+// stalled. When the node exits, the watcher's standard input closes and the watcher exits too.
 
 // beats is how often a node shows that it is alive, within the limit.
 const beats = 10

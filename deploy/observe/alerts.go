@@ -18,7 +18,7 @@ type Alert struct {
 }
 
 const (
-	page   = "page"   // somebody has to get up
+	page   = "page"   // wakes the on-call engineer
 	ticket = "ticket" // it can wait for the morning
 )
 

@@ -200,7 +200,7 @@ func (w *writer) buckets(r *exec.AggResult, a *index.Answer) {
 	w.close(brackets[1])
 }
 
-// bucketKey writes the key, but for filters and keyed ranges, whose name is all the key they have.
+// bucketKey writes a bucket's key. It skips filters and keyed ranges, whose name is their only key.
 func (w *writer) bucketKey(r *exec.AggResult, b *exec.Bucket) {
 	named := r.Type == "filters" || r.Type == "range" || r.Type == "date_range"
 	if b.Key == nil || r.Keyed && named {

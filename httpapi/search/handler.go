@@ -31,8 +31,8 @@ type Searcher interface {
 type Options struct {
 	Searcher Searcher // not called before Ready
 	Ready    func() error
-	// Who says who sends a request. An error means that its credentials are wrong: 401. Nil: everybody is
-	// the zero Principal.
+	// Who authenticates a request. An error means that the credentials are invalid, and results in 401. If Who is nil,
+	// every caller is the zero Principal.
 	Who func(*http.Request) (index.Principal, error)
 	// Account is who sends a request that only a user can. An error means that there are no credentials, or wrong ones: 401.
 	Account    func(*http.Request) (Account, error)

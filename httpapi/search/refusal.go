@@ -37,8 +37,7 @@ func refuse(kind, format string, args ...any) error {
 	return &dsl.Error{Type: kind, Reason: fmt.Sprintf(format, args...)}
 }
 
-// refusalOf is the only place where an error becomes a status. ok is false for one that is nobody's fault but
-// ours.
+// refusalOf is the only place where an error becomes an HTTP status. ok is false for an internal error.
 func refusalOf(err error) (r *refusal, ok bool) {
 	var refused *dsl.Error
 	var partial *index.PartialError

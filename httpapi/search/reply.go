@@ -53,7 +53,8 @@ func formOf(values url.Values) (form, error) {
 	return f, nil
 }
 
-// filter leaves of an answer what filter_path names. A refusal is never filtered: nobody would know it for one.
+// filter keeps only the parts of a response that filter_path names. An error response is never filtered, because the
+// client could no longer recognize it.
 func (f form) filter(r reply) (reply, error) {
 	if r.text || len(f.includes)+len(f.excludes) == 0 {
 		return r, nil
@@ -107,7 +108,7 @@ func (h *handler) send(w http.ResponseWriter, r *http.Request, f form, answer re
 	_ = http.NewResponseController(w).SetWriteDeadline(h.Now().Add(transferTime)) // not every writer has one
 	w.WriteHeader(answer.status)
 	if r.Method != http.MethodHead {
-		_, _ = w.Write(body) // the peer went away: there is nobody to tell
+		_, _ = w.Write(body) // on error the client is gone, so there is nowhere to report it
 	}
 }
 

@@ -16,7 +16,7 @@ const MethodIncomplete = cluster.MethodIncomplete
 // incompleteWait bounds the wait for the other nodes: what one that hangs has to say is left out.
 const incompleteWait = time.Second
 
-// incomplete lists the partitions of this node that lack records for good.
+// incomplete lists this node's partitions that have permanently lost records.
 func (s *Node) incomplete() []httpapi.Incomplete {
 	list := []httpapi.Incomplete{}
 	for _, l := range s.host.Lost() {

@@ -29,7 +29,7 @@ type Options struct {
 	Registerer prometheus.Registerer
 }
 
-// Node tells of one, as somebody of a tenant sees it. It implements httpapi.Source.
+// Node reports the status of a node as one tenant sees it. It implements httpapi.Source.
 type Node struct {
 	tenant  string
 	nodeID  int32

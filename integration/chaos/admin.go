@@ -85,7 +85,7 @@ func (a *adminLoad) do(ctx context.Context, r *router, o AdminOp) {
 	case err == nil:
 		o.read(answer)
 	case errors.As(err, &dial) && dial.Op == "dial":
-		o.Result = NotDone // nobody was asked
+		o.Result = NotDone // no request was sent
 	}
 	a.ledger.SawAdmin(o)
 }

@@ -199,9 +199,9 @@ func CheckAdmin(ops []AdminOp, patience time.Duration) []Violation {
 	return found
 }
 
-// telling leaves out what cannot decide anything, as the search grows with every operation that may happen at any time: reads
-// without an answer, what was not done, and values that were perhaps written and that nobody has read. The latter are unique,
-// so an order with such a write is one without it.
+// telling drops the operations that cannot affect the verdict, because the search grows with every operation that may
+// take effect at any time. These are reads without a response, operations that were not done, and uncertain writes
+// whose value was never read. Values are unique, so an order is valid with such a write only if it is valid without it.
 func telling(ops []AdminOp) []AdminOp {
 	read := map[string]bool{}
 	for _, o := range ops {
@@ -221,8 +221,9 @@ func telling(ops []AdminOp) []AdminOp {
 	return left
 }
 
-// operations is the history as porcupine takes it. What is of unknown result may still take effect at any later time. What is
-// done is so for all brokers before it is answered, but for the broker that answers no sooner than then.
+// operations converts the history to porcupine's format. An operation with an unknown result may take effect at any
+// later time. A completed write takes effect for the cluster before its response, but the responding broker may reflect
+// it only from the time of the response.
 func operations(history []AdminOp) []porcupine.Operation {
 	var all []porcupine.Operation
 	for i, o := range history {

@@ -88,7 +88,7 @@ func (r *router) refresh(ctx context.Context) error {
 			continue
 		}
 		if known, ok := r.ids[*t.Topic]; ok && known != t.TopicID {
-			r.forgetLocked(*t.Topic) // it is another topic now, whose epochs begin anew
+			r.forgetLocked(*t.Topic) // this is a new topic, whose epochs start over
 		}
 		r.ids[*t.Topic] = t.TopicID
 		for _, p := range t.Partitions {

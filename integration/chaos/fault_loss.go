@@ -116,7 +116,7 @@ func olderLogs(ctx context.Context, w *World, rng *rand.Rand) (*Fault, error) {
 	}
 	kill := f.apply
 	f.apply = func(ctx context.Context) error {
-		for _, n := range w.Fleet.Nodes() { // whoever leads in the end
+		for _, n := range w.Fleet.Nodes() { // regardless of which node ends up as the leader
 			if err := errors.Join(n.Kill(), copyLogs(n)); err != nil {
 				return err
 			}

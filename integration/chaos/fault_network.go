@@ -54,7 +54,7 @@ func isolate(at aim, w ways) drawFault {
 		held := f.bites
 		f.bites = func(ctx context.Context) error { return errors.Join(held(ctx), t.noticed(ctx)) }
 		if w == onlyTo {
-			// Whoever it still reaches has no reason to replace it, except for what it does not answer.
+			// Nodes that it still reaches have no reason to replace it, other than its missing responses.
 			f.bites = held
 		}
 		return f, nil

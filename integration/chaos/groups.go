@@ -201,7 +201,8 @@ func (w *Workload) committed(ctx context.Context, adm *kadm.Client, t Topic, bys
 	return nil
 }
 
-// SettledOffsets asks for the offsets of every group when nobody is cut off any more: whoever answers must know the present.
+// SettledOffsets fetches the offsets of every group after all network partitions have healed, so every response must be
+// up to date.
 func (w *Workload) SettledOffsets(ctx context.Context) error {
 	cl, err := kgo.NewClient(clientOptions(w.seeds)...)
 	if err != nil {

@@ -81,8 +81,8 @@ type CommittedSeen struct {
 	Offset     int64
 	By         string
 	Start, End time.Duration
-	// Bystander says that whoever asked is no member of the group. A coordinator that is cut off tells bystanders what it
-	// knows until it notices (replication.md 5.5); no member can have joined there since.
+	// Bystander means that the client is not a member of the group. A partitioned coordinator serves such clients stale
+	// offsets until it notices the partition (replication.md 5.5), but no member can have joined it since.
 	Bystander bool
 }
 

@@ -99,7 +99,7 @@ func (w *Workload) complainOfFetch(p Partition, at int64, err error) bool {
 	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
 		return false
 	}
-	// Anything else is temporary; the client has said so by giving it up, so begin anew.
+	// Any other error is temporary. The client has stopped retrying it, so start over.
 	return !kerr.IsRetriable(err)
 }
 

@@ -23,9 +23,9 @@ import (
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
-// TestWhatIsTakenStaysTaken deletes users and tenants and turns ACLs on and off while the controller is killed, hangs and is cut off. What was
-// acknowledged holds on every node once the cluster is whole again, and after all nodes have been started anew: nothing comes back, and
-// nobody gets in.
+// TestWhatIsTakenStaysTaken deletes users and tenants and turns ACLs on and off while the controller is killed, hangs,
+// or is partitioned. Acknowledged changes must hold on every node once the cluster has healed, and after all nodes have
+// restarted: nothing deleted reappears, and revoked access stays revoked.
 func TestWhatIsTakenStaysTaken(t *testing.T) {
 	w, ctx := newWorld(t, 3)
 	seed := testutil.Seed(t)
@@ -86,7 +86,7 @@ type office struct {
 	*testing.T
 	*World
 	password string
-	enforced bool     // ACLs count, so that nobody in particular may see the topic secret
+	enforced bool     // ACLs are enforced, so anonymous clients cannot see the topic secret
 	gone     []string // users
 	tenants  []string // that are gone
 }
@@ -138,7 +138,7 @@ func (o *office) check(ctx context.Context, there ...string) {
 	}
 }
 
-// checkGone has somebody try until the answer is that there is nobody of that name.
+// checkGone retries authenticating as user until the node rejects the credentials.
 func (o *office) checkGone(ctx context.Context, n *fleet.Node, user string) {
 	o.Helper()
 	if err := fleet.Eventually(ctx, func() error {

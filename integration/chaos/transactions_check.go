@@ -79,7 +79,7 @@ func (b *txnBook) heldAt(p Partition, stable int64, more time.Duration) {
 	b.held[txnPlace{p, stable}] += more
 }
 
-// check holds the book, which nobody writes to any more, against what the topics have in the end.
+// check compares the book, which is no longer being written, with the final contents of the topics.
 func (b *txnBook) check(source, copied string, final txnReads) (found []Violation) {
 	report := func(invariant string, p Partition, format string, args ...any) {
 		found = append(found, Violation{Invariant: invariant, Partition: p, Text: fmt.Sprintf(format, args...)})

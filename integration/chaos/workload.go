@@ -110,7 +110,7 @@ func (w *Workload) Drain(ctx context.Context) error {
 // Stop ends all clients and waits for them.
 func (w *Workload) Stop() {
 	w.reading()
-	_ = w.writers.Wait() // Drain has told, or nobody asks any more
+	_ = w.writers.Wait() // Drain has reported the error, or it no longer matters
 	_ = w.readers.Wait()
 	for _, end := range w.closing {
 		end()

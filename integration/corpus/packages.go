@@ -44,7 +44,7 @@ func (p *Package) JSON() []byte {
 
 // Set is a package set.
 type Set struct {
-	Origin   string // for whoever reads a figure
+	Origin   string // shown to readers of the results
 	Packages []Package
 }
 

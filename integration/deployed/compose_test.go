@@ -92,7 +92,8 @@ func restartByCompose(t *testing.T) {
 	awaitHealthy(t)
 }
 
-// startEngine starts a Docker engine of the lab. The cgroups are mounted anew, so that its containers stay below those of the test.
+// startEngine starts one of the lab's Docker engines. It remounts the cgroups, so that the containers stay under the
+// test's cgroups.
 func startEngine(t *testing.T, dir string, flags []string) {
 	sh(t, `mount -t tmpfs tmpfs /etc/docker; mount -t tmpfs tmpfs /sys/fs/cgroup; cd /sys/fs/cgroup
 		first=$(cut -d: -f2 /proc/self/cgroup)

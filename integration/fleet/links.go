@@ -36,7 +36,7 @@ func newLinks() *Links {
 		open: map[*connection]struct{}{}}
 }
 
-// add makes a door for a node. It is closed: nobody lives behind it yet.
+// add creates a proxy for a node. It starts out closed, because the node is not running yet.
 func (l *Links) add(id int32, ip, target string) (advertise string, err error) {
 	advertise, err = FreeAddress(ip)
 	if err != nil {

@@ -162,7 +162,8 @@ func (n *Node) Stop(ctx context.Context) error {
 	return nil
 }
 
-// Pause stops the process as SIGSTOP does: its sockets stay open and nobody answers. It returns when every thread stands.
+// Pause stops the process as SIGSTOP does: its sockets stay open, but it does not respond. It returns when every thread
+// has stopped.
 func (n *Node) Pause() error {
 	p := n.process.Load()
 	if err := p.Signal(syscall.SIGSTOP); err != nil {

@@ -28,7 +28,7 @@ func askAboutGroups(s *session) {
 
 // awaitCoordinator waits until Kafka has made the topic in which it keeps groups.
 func (s *session) awaitCoordinator() {
-	for deadline := time.Now().Add(answerDeadline); ; time.Sleep(50 * time.Millisecond) { // it tells nobody when it is ready
+	for deadline := time.Now().Add(answerDeadline); ; time.Sleep(50 * time.Millisecond) { // Kafka does not signal when it is ready
 		req := kmsg.NewPtrOffsetFetchRequest()
 		req.Version, req.Group = 7, s.name("any")
 		find := kmsg.NewPtrFindCoordinatorRequest()

@@ -27,7 +27,7 @@ const (
 type peer struct {
 	name   string
 	addr   string
-	user   string // who logs in on each connection, with the password "right"; "": nobody
+	user   string // authenticates each connection, with the password "right"; "": none
 	ranges map[int16]versions
 	format *kmsg.RequestFormatter
 	conn   net.Conn // nil after it was closed: the next question opens one

@@ -198,7 +198,7 @@ func (s *session) rule(rules []rule) {
 			}
 		}
 		deadline := time.Now().Add(answerDeadline)
-		for there := -1; there != len(rules); time.Sleep(2 * time.Millisecond) { // Kafka tells nobody when it goes by them
+		for there := -1; there != len(rules); time.Sleep(2 * time.Millisecond) { // Kafka does not signal when the ACLs take effect
 			list.Version = 3
 			resp, err := p.ask(list)
 			if err != nil || time.Now().After(deadline) {

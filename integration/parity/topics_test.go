@@ -56,7 +56,7 @@ func (s *session) create(topics ...kmsg.CreateTopicsRequestTopic) {
 			if time.Now().After(deadline) {
 				s.t.Fatalf("%s has no leaders for %s after %v", p.name, topics[0].Topic, answerDeadline)
 			}
-			time.Sleep(20 * time.Millisecond) // Kafka tells nobody when it is ready
+			time.Sleep(20 * time.Millisecond) // Kafka does not signal when it is ready
 		}
 	}
 }

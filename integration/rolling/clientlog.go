@@ -17,7 +17,8 @@ const maxTrace = 200
 // traced are the lines that tell of errors and of new leaders.
 var traced = regexp.MustCompile(`^(produce request failed|produced .*\([A-Z_]+:|retrying request|metadata update triggered|moving producing partition)`)
 
-// clientLog is a kgo.Logger: franz-go tells nobody else of an error that it retries. TestRestartThatHurts fails if its words change.
+// clientLog is a kgo.Logger, because franz-go reports the errors that it retries only in its log. TestRestartThatHurts
+// fails if the messages change.
 type clientLog struct {
 	mu       sync.Mutex
 	refusals int

@@ -146,7 +146,7 @@ func (l *load) replays(t *testing.T, n *fleet.Node) {
 	}
 }
 
-// loseAll takes the indexes of all nodes at once. Nobody can then answer, and whoever is asked has to say so.
+// loseAll removes the indexes of all nodes at once. No node can then serve a search, and each must report that.
 func (l *load) loseAll(t *testing.T) {
 	t.Helper()
 	for _, n := range l.Nodes() {

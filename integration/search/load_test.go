@@ -124,7 +124,7 @@ func (l *load) findOne(ctx context.Context, n *fleet.Node, rng *rand.Rand) error
 	return nil
 }
 
-// countAll counts all records: those that were acknowledged before, and none that nobody sent.
+// countAll counts all records. The count must include those acknowledged earlier, and must not exceed those sent.
 func (l *load) countAll(ctx context.Context, n *fleet.Node) error {
 	l.mu.Lock()
 	least, need := 0, []string{}

@@ -62,14 +62,14 @@ type Key struct {
 	Name       string
 	Type       Type
 	Default    string // canonical; "" if HasDefault is false
-	HasDefault bool   // false: the value is null until somebody sets one
+	HasDefault bool   // false: the value is null until it is set
 	Doc        string
 	Valid      string // what Validate accepts, for people: "[-1,...]", "[delete, compact]"
 	Sensitive  bool   // never shown, not in errors either
 	ReadOnly   bool   // cannot be altered while the broker runs; only broker keys
 	PerBroker  bool   // can be altered for one broker only, and not set at start; only broker keys
-	// Flag names the command-line flag that decides this key. The broker reports it as a static value;
-	// nobody may set it by its name.
+	// Flag names the command-line flag that sets this key. The broker reports it as a static value, and it cannot be
+	// set by name.
 	Flag string
 	// Synonyms are the broker keys that give the value if this key itself is not set, from most to least
 	// specific.
@@ -196,7 +196,7 @@ func (s *Schema) ValidateStatic(values map[string]string) error {
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		switch k := s.keys[name]; {
 		case k == nil:
-		case name == protocolMap && values[name] == k.Default: // with one listener it could say nothing else, so somebody may say it
+		case name == protocolMap && values[name] == k.Default: // accepted, because it is the only possible value with one listener
 		case k.Flag != "":
 			errs = append(errs, fmt.Errorf("config %s: cannot be set by name, use %s", name, k.Flag))
 		case k.PerBroker:

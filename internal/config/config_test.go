@@ -104,8 +104,7 @@ func TestTablesAreConsistent(t *testing.T) {
 	}
 }
 
-// A topic's default is what its broker synonyms say when nobody set anything, or the two tables would
-// tell different stories.
+// A topic config's default must equal the default of its broker synonyms, or the two tables would disagree.
 func TestTopicAndBrokerDefaultsAgree(t *testing.T) {
 	for _, r := range []*Resolved{ResolveTopic(nil, Layers{}), ResolveGroup(nil, Layers{})} {
 		for _, e := range r.Values() {

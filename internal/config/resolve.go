@@ -30,7 +30,7 @@ func (s Setting) Shown() *string {
 type Value struct {
 	*Key
 	Value  string // canonical; "" if Null
-	Null   bool   // nobody set it, and it has no default
+	Null   bool   // it is not set and has no default
 	Source Source
 	// Synonyms are all places that give a value, from most to least specific. The first is the effective
 	// one. Empty if Null.

@@ -144,5 +144,5 @@ var aboutTopics = func() map[string]bool {
 	return about
 }()
 
-// IsAboutTopics tells whether a broker config is of use to whoever has topics, and says nothing of the cluster beside.
+// IsAboutTopics reports whether a broker config is relevant to topic owners and reveals nothing else about the cluster.
 func IsAboutTopics(name string) bool { return aboutTopics[name] }

@@ -55,8 +55,8 @@ func (a *Agenda[K]) Drop(k K) {
 	}
 }
 
-// Next takes out who is due first, if its time has come. Otherwise due is false, and wait how long that lasts; negative:
-// nobody waits.
+// Next removes and returns the earliest key if it is due. Otherwise due is false, and wait is the time until it is due,
+// or negative if the agenda is empty.
 func (a *Agenda[K]) Next(now time.Time) (k K, wait time.Duration, due bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -71,12 +71,12 @@ func (a *Agenda[K]) Next(now time.Time) (k K, wait time.Duration, due bool) {
 	return k, 0, true
 }
 
-// Due says whether the time of somebody has come.
+// Due reports whether any key is due.
 func (a *Agenda[K]) Due(now time.Time) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return len(a.dates) > 0 && !a.dates[0].at.After(now)
 }
 
-// Sooner has a token when somebody may be due before what Next said last.
+// Sooner returns a channel that is signaled when a key may be due earlier than Next last reported.
 func (a *Agenda[K]) Sooner() <-chan struct{} { return a.sooner }

@@ -45,7 +45,7 @@ func (t *reader) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// readMark looks at no more bytes than it must: somebody may be typing them.
+// readMark reads as few bytes as possible, because the input may be interactive.
 func (t *reader) readMark() error {
 	for _, mark := range []struct {
 		bytes string

@@ -75,12 +75,11 @@ func (e *PartialWrite) Error() string {
 // Unwrap gives the cause.
 func (e *PartialWrite) Unwrap() error { return e.Err }
 
-// OnOp installs a hook, in place of any other; nil removes it. It is called before every read and every
-// mutating operation, by the goroutine that asked for it and without any lock of m: it may call m,
-// block, or be called concurrently. An error makes the operation fail with it (errors.Is finds it) and
-// have no effect, but for two: an OpWrite failing with *PartialWrite writes a part, and a failed OpSync
-// behaves as the kernel does: the unsynced bytes stay readable and count as clean. A later Sync
-// succeeds without making them durable.
+// OnOp installs a hook, replacing any other; nil removes it. The hook is called before every read and every mutating
+// operation, on the calling goroutine and without any of m's locks, so it may call m, block, or be called concurrently.
+// If it returns an error, the operation fails with that error (errors.Is finds it) and has no effect, with two
+// exceptions. An OpWrite that fails with *PartialWrite writes part of its data. A failed OpSync behaves as in the
+// kernel: the unsynced bytes stay readable and count as clean, and a later Sync succeeds without making them durable.
 func (m *Mem) OnOp(hook func(op Op) error) { m.hook.Store(&hook) }
 
 // Ops counts the mutating operations so far, failed ones included. Inside a hook it counts the operation

@@ -9,9 +9,9 @@ import (
 	"time"
 )
 
-// Passing tells whether a call did nothing for want of something that others give back: a file descriptor, memory, a
-// moment without signals. The same call can succeed the next time. What a sync lacked on its way is never known, but it
-// has its descriptor.
+// Passing reports whether err is transient: the call did nothing because file descriptors or memory ran out, or a
+// signal interrupted it, and a retry can succeed. A failed sync is not transient, because its effect is unknown, unless
+// it only lacked a descriptor.
 func Passing(err error) bool {
 	if errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) {
 		return true
@@ -26,11 +26,11 @@ func Passing(err error) bool {
 // NoSpace tells whether an error says that the disk or a quota is full.
 func NoSpace(err error) bool { return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) }
 
-// Patient is an FS for whoever must not be stopped by a shortage that passes. Calls that need a descriptor are tried
-// again for some seconds while there is none.
+// Patient is an FS for callers that must survive a temporary shortage of file descriptors. Calls that need a descriptor
+// are retried for several seconds.
 type Patient struct {
 	FS
-	// Relieve closes files that nobody uses at the moment.
+	// Relieve closes files that are not currently in use.
 	Relieve func()
 }
 

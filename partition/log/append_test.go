@@ -205,7 +205,7 @@ func TestTransactionsHoldBackTheLogsStableOffset(t *testing.T) {
 	}
 }
 
-// TestAppendDoesNotAllocate, but for the first index entries.
+// TestAppendDoesNotAllocate allows allocations only for the first index entries.
 func TestAppendDoesNotAllocate(t *testing.T) {
 	cfg := Config{FlushMode: OS, Retention: -1, RetentionBytes: -1}
 	d, err := OpenDir(DirOptions{Path: t.TempDir()})

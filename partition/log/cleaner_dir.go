@@ -18,9 +18,9 @@ import (
 // defaultDedupeBytes is log.cleaner.dedupe.buffer.size: room for 4.4 million keys a run.
 const defaultDedupeBytes = 128 << 20
 
-// cleaner compacts the logs of a directory, one at a time, and remembers how far it came in each. A Dir
-// has one, made by newCleaner when it is opened, in its field cleaner; its maintenance calls cleanDue,
-// and whoever cuts, resets or removes a log calls lower before.
+// cleaner compacts the logs of a directory one at a time, and remembers its progress in each. Each Dir has one in its
+// cleaner field, created by newCleaner when the Dir is opened. The Dir's maintenance calls cleanDue. Call lower before
+// truncating, resetting or removing a log.
 type cleaner struct {
 	dir        *Dir
 	file       string // the checkpoint

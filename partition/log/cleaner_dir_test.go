@@ -74,7 +74,7 @@ func (c *compactedLog) write(t interface{ Fatal(...any) }, l *Log, rng *rand.Ran
 	l.SetHighWatermark(l.EndOffset())
 }
 
-// TestCleanedCountsWhatReadersMiss: a count that stands still means that no record has gone.
+// TestCleanedCountsWhatReadersMiss checks that an unchanged count means that no record was removed.
 func TestCleanedCountsWhatReadersMiss(t *testing.T) {
 	c := openCompacted(t, testMem(t))
 	rng := rand.New(rand.NewPCG(1, 1))

@@ -5,8 +5,8 @@ import (
 	"unsafe"
 )
 
-// keyHash stands for a key. Two keys of one hash would be taken for one, and the older record lost:
-// with 128 bits of SHA-256 nobody finds such a pair, not even who chooses the keys.
+// keyHash represents a key. Two keys with the same hash would be treated as one, and the older record would be lost.
+// With 128 bits of SHA-256, finding such a pair is infeasible, even for an attacker who chooses the keys.
 type keyHash [16]byte
 
 func hashKey(key []byte) keyHash {

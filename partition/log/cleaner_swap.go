@@ -110,7 +110,7 @@ func finishSwap(fsys vfs.FS, dir string, bases []int64) error {
 }
 
 func swapNames(fsys vfs.FS, dir string, bases []int64) error {
-	for _, base := range bases { // made anew afterwards, or by the next start: see abortedCheckpoint
+	for _, base := range bases { // rebuilt afterward, or at the next start: see abortedCheckpoint
 		if err := removeIfThere(fsys, segmentPath(dir, base, txnIndexSuffix)); err != nil {
 			return fmt.Errorf("remove compacted segment: %w", err)
 		}

@@ -26,7 +26,7 @@ type commitQueue struct {
 
 	mu      sync.Mutex // guards the fields below and commitState of every log
 	pending []*Log
-	blocked []*Log // could not be synced for want of space; tried again by maintenance
+	blocked []*Log // not synced because the disk was full; maintenance retries them
 	// unsynced counts each tenant's logs that are pending or in the commit under way.
 	unsynced map[string]int
 }
@@ -132,8 +132,8 @@ func (q *commitQueue) retryBlocked() {
 	}
 }
 
-// runCommits commits until ctx ends. It is the only goroutine that calls listeners, but for methods
-// that say so.
+// runCommits commits until ctx ends. It is the only goroutine that calls listeners, except where a method documents
+// otherwise.
 func (d *Dir) runCommits(ctx context.Context) {
 	var logs []*Log
 	for {
@@ -204,7 +204,7 @@ func (l *Log) commitNow() {
 	l.notify()
 }
 
-// flush syncs what was appended. A log that cannot be synced for want of space is tried again.
+// flush syncs appended data. If the disk is full, the sync is retried later.
 func (l *Log) flush() {
 	if err := l.syncData(); err != nil && l.Failed() == nil {
 		l.dir.commits.block(l)

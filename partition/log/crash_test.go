@@ -16,7 +16,7 @@ func (w *logWorld) checkRecovered(mostStart int64) error {
 	if err := l.Failed(); err != nil {
 		return err
 	}
-	// What was removed or emptied on purpose looks lost until the next checkpoint. Nobody counts on it.
+	// A log that was deliberately removed or emptied looks lost until the next checkpoint. Nothing relies on it.
 	if lack := l.Lacks(); lack != nil && !l.created && l.EndOffset() > l.StartOffset() {
 		return fmt.Errorf("false alarm: %s", lack.What)
 	}
@@ -123,7 +123,7 @@ func (w *logWorld) after(left *vfs.Mem) *logWorld {
 func (w *logWorld) goOn(rng *rand.Rand) error {
 	w.start = w.l.StartOffset()
 	w.cut(w.l.EndOffset())
-	if w.end() != w.l.EndOffset() { // it begins anew above all that was written
+	if w.end() != w.l.EndOffset() { // it restarts above everything that was written
 		w.batches = nil
 	}
 	w.epoch = max(w.epoch, w.l.LatestEpoch())

@@ -174,8 +174,8 @@ func (d *Dir) fail(cause error) error {
 	return d.Failed()
 }
 
-// stateError judges an error of writing or renaming files: for want of space, descriptors or memory nothing was done,
-// and the operation can be tried again. Anything else fails the directory.
+// stateError classifies an error from writing or renaming files. If disk space, descriptors or memory ran out, nothing
+// was changed and the operation can be retried. Any other error fails the directory.
 func (d *Dir) stateError(err error) error {
 	switch {
 	case err == nil, errors.Is(err, ErrDirFailed), errors.Is(err, ErrDiskFull):

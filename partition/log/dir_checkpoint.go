@@ -35,7 +35,7 @@ type checkpoint struct {
 	written map[checkpointKey]int64 // guarded by checkpoints.writing
 	added   newLogs                 // of knownEndFile only; written includes them
 	closed  map[checkpointKey]int64 // of logs that are not open; guarded by Dir.mu
-	value   func(l *Log) int64      // 0 is left out, but for zeroes
+	value   func(l *Log) int64      // 0 is omitted, unless zeroes is set
 }
 
 // loadCheckpoints reads the files. One that is missing or cannot be believed says nothing about any log.

@@ -129,8 +129,8 @@ func (d *Dir) loadMeta(clean bool) error {
 	return d.writeRun()
 }
 
-// loadID reads the storage id from meta.properties, Kafka's directory.id, or chooses it for a directory
-// that has none. One that is damaged is chosen anew, too: the directory then counts as another disk.
+// loadID reads the storage ID, Kafka's directory.id, from meta.properties, or generates one if the directory has none.
+// A corrupt ID is also replaced, and the directory then counts as a different disk.
 func (d *Dir) loadID() (first bool, err error) {
 	name := filepath.Join(d.path, metaFile)
 	data, err := vfs.ReadFile(d.fs, name, maxMetaBytes)
@@ -323,7 +323,7 @@ func (d *Dir) Open(id Ident, cfg Config) (*Log, error) {
 	return l, nil
 }
 
-// release closes a log that nobody has been given, so that it can be opened again.
+// release closes a log that was never handed out, so that it can be opened again.
 func (d *Dir) release(l *Log) error {
 	err := l.close(false)
 	d.mu.Lock()
@@ -403,8 +403,7 @@ func (d *Dir) isUnused(f foundLog) (bool, error) {
 	return true, nil
 }
 
-// create makes a new log. The topic id is written last: until it is there, the directory belongs to
-// nobody.
+// create creates a new log. The topic ID is written last: until then, the directory belongs to no topic.
 func (l *Log) create() error {
 	d := l.dir
 	if err := l.admitCreation(); err != nil {

@@ -39,9 +39,8 @@ func (d *Dir) Remove(l *Log) error {
 	return d.cleaner.lower(l, 0)
 }
 
-// SetAside takes a damaged log out of service and keeps its directory for a week, renamed, for whoever wants
-// to know what happened: the next Open of the partition begins with an empty log, which its owner fills from
-// a peer (replication.md 14.4).
+// SetAside takes a corrupt log out of service, renames its directory, and keeps it for a week for diagnosis. The next
+// Open of the partition starts with an empty log, which its owner replicates from a peer (replication.md 14.4).
 func (d *Dir) SetAside(l *Log) error {
 	if err := l.close(false); err != nil && !errors.Is(err, ErrQuarantined) {
 		return fmt.Errorf("set log %s aside: %w", l.id, err)

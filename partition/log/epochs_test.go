@@ -152,8 +152,8 @@ func FuzzEpochsDecode(f *testing.F) {
 	})
 }
 
-// TestForgottenEpochDoesNotComeBack: a leader wrote down its epoch and wrote nothing in it, followed
-// again, and was killed before the file was written anew (found by the simulator).
+// TestForgottenEpochDoesNotComeBack covers a leader that recorded its epoch, wrote nothing in it, became a follower
+// again, and was killed before the file was rewritten (found by the simulator).
 func TestForgottenEpochDoesNotComeBack(t *testing.T) {
 	cfg := testConfig()
 	cfg.FlushMode = OS

@@ -372,7 +372,7 @@ func TestRunCommitsAndStops(t *testing.T) {
 	}
 }
 
-// TestCleanStartReadsFewHeaders: however much a log holds, and whoever wrote it.
+// TestCleanStartReadsFewHeaders must hold regardless of the log's size and of which producers wrote it.
 func TestCleanStartReadsFewHeaders(t *testing.T) {
 	cfg := testConfig()
 	cfg.SegmentBytes = 64 << 20
@@ -396,8 +396,9 @@ func TestCleanStartReadsFewHeaders(t *testing.T) {
 	must(t, w.d.Close())
 }
 
-// TestKillInModeOSLeavesTheDiskAlone: a start after kill -9 does not wait until gigabytes are written that nobody was
-// promised. The recovery point passes what was closed before soon, as without the kill.
+// TestKillInModeOSLeavesTheDiskAlone checks that a start after kill -9 does not wait to sync gigabytes that were never
+// promised to be durable. The recovery point soon passes the segments that were already closed, as it would without the
+// kill.
 func TestKillInModeOSLeavesTheDiskAlone(t *testing.T) {
 	cfg := testConfig()
 	cfg.FlushMode = OS

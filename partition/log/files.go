@@ -192,8 +192,8 @@ func (h *handle) closeLocked() victim {
 	return v
 }
 
-// relieve closes some files that are not in use, for another one that cannot be opened: the process has no descriptor
-// left, or the system has none. Whoever opens that one may hold the lock of an index.
+// relieve closes some unused files when the process or the system has run out of descriptors, so that another file can
+// be opened. The caller may hold an index's lock.
 func (c *fileCache) relieve() {
 	c.mu.Lock()
 	victims := c.evictLocked(c.open - relieved)
@@ -218,8 +218,8 @@ func (c *fileCache) evictLocked(keep int) []victim {
 	return victims
 }
 
-// closeAll closes files. An error of close says nothing about written bytes that sync would not also
-// say: a file with bytes that a sync has promised to somebody is in use until then.
+// closeAll closes files and ignores errors. An error from close reveals nothing about written bytes that a sync would
+// not, and a file that is waiting for a sync stays in use until that is done.
 func closeAll(victims []victim) {
 	for _, v := range victims {
 		_ = v.f.Close()

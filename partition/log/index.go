@@ -174,7 +174,7 @@ func (x *entryFile) release() error {
 	return errors.Join(err, x.closeHandleLocked())
 }
 
-// spare closes the file if it is open and nobody uses the index, and takes no lock that it would have to wait for.
+// spare closes the file if it is open and the index is not in use. It never waits for a lock.
 func (x *entryFile) spare() {
 	if !x.mu.TryLock() {
 		return
@@ -197,7 +197,7 @@ func (x *entryFile) closeHandleLocked() error {
 	return nil
 }
 
-// close is release. It exists for the reader: after it nobody uses the index.
+// close is the same as release. The name shows that the index is not used afterward.
 func (x *entryFile) close() error { return x.release() }
 
 // discard gives back the handle and forgets what was not written; for files about to be removed.

@@ -24,8 +24,8 @@ const (
 // other are synced one by one, and then that one is free. What a crash leaves in them is written to the segments again before any log
 // is opened.
 //
-// A replay knows nothing of what has happened to a segment since. Whoever is about to change one otherwise than at its end
-// calls forget first.
+// A replay knows nothing about later changes to a segment. Call forget before changing a segment in any way other than
+// appending.
 type journal struct {
 	dir  *Dir
 	size int64         // of each file; 0: there is no journal
@@ -158,8 +158,8 @@ func (j *journal) commit(logs []*Log) int {
 	return len(tails)
 }
 
-// takeTail returns what was appended to l if that is all it has to sync, and no more than most bytes. Whoever takes it makes
-// it durable, and releases the segment's file.
+// takeTail returns the data appended to l, if that is all that l has to sync and it is at most most bytes. The caller
+// must make it durable and release the segment's file.
 func (l *Log) takeTail(most int64) (t logTail, ok bool) {
 	if !l.saving.TryLock() {
 		return t, false // leader epochs are on their way to the disk, or the log is given up
@@ -260,7 +260,7 @@ func (j *journal) free(due func() bool) error {
 			return err
 		}
 		j.mu.Lock()
-		j.unsynced = j.unsynced[:len(j.unsynced)-1] // nobody else changes it before all are synced
+		j.unsynced = j.unsynced[:len(j.unsynced)-1] // nothing else changes the list until all are synced
 		j.mu.Unlock()
 	}
 	return nil
@@ -281,7 +281,7 @@ func (j *journal) nextUnsynced() (*segment, error) {
 	first := j.files[full].first
 	j.files[full].first = 0
 	j.beginLocked()
-	err := j.writeLocked() // before anything in the file is overwritten, the disk must know that nobody needs it
+	err := j.writeLocked() // mark the file as obsolete on disk before overwriting any of it
 	if err != nil {
 		j.files[full].first = first
 	}

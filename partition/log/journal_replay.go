@@ -10,7 +10,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/vfs"
 )
 
-// journalFiles are named so that nobody takes them for a log. They stay when the broker stops.
+// journalFiles have names that cannot be mistaken for a log. They remain when the broker stops.
 var journalFiles = [2]string{"commit-journal-0", "commit-journal-1"}
 
 // create makes the files, unless they are there: full of zeroes, since space that was never written is no faster than a file
@@ -53,7 +53,7 @@ func (j *journal) createFile(name string) (f vfs.File, err error) {
 	zeroes := make([]byte, min(j.size, 1<<20))
 	for pos := int64(0); pos < j.size && err == nil; pos += int64(len(zeroes)) {
 		if _, err = f.WriteAt(zeroes[:min(int64(len(zeroes)), j.size-pos)], pos); err == nil {
-			err = f.Sync() // in steps, so that nobody else's sync has to wait for all of it
+			err = f.Sync() // in steps, so that other syncs do not wait for the whole file
 		}
 	}
 	if err == nil {

@@ -54,9 +54,9 @@ type appendSet struct {
 // stamps offsets and leader epoch into batch itself, and keeps no reference to it. The records are
 // durable once DurableOffset has passed Appended.Next.
 //
-// On an error nothing was appended: ErrRecordListTooLarge, ErrDiskFull, ErrDirFailed, ErrQuarantined,
-// ErrClosed, ErrUnexpectedOffset, those of the producer rules, or record.ErrCorrupt. A write that fails
-// for want of space is cut off again; any other failure of the disk fails the directory.
+// On an error nothing was appended. The errors are ErrRecordListTooLarge, ErrDiskFull, ErrDirFailed, ErrQuarantined,
+// ErrClosed, ErrUnexpectedOffset, those of the producer rules, and record.ErrCorrupt. A write that fails because the
+// disk is full is truncated away; any other disk failure fails the directory.
 func (l *Log) Append(batch []byte, o AppendOptions) (Appended, error) {
 	if !o.HasRoom {
 		l.AwaitRoom()

@@ -9,7 +9,7 @@ import "github.com/chronik-stream/chronik/wire/record"
 // maxPassed is how many batches without records one read passes over: it holds up those who replace segments.
 const maxPassed = 100_000
 
-// Reader says what somebody makes of transactions.
+// Reader describes how a reader handles transactions.
 type Reader struct {
 	// Markers says that it knows what they mean: they count as records.
 	Markers bool
@@ -47,8 +47,8 @@ func (s *segment) passEmpty(w *batchWalker, b batchAt, q *search) (_ batchAt, ok
 	return b, ok, nil
 }
 
-// hasRecord tells whether b has a record at or behind q.from. The header says so, but for a batch that lost records to
-// compaction and is read from the middle. One that cannot be opened was produced like that, and is the reader's to judge.
+// hasRecord reports whether b has a record at or after q.from. The header is enough to decide, except for a compacted
+// batch that is read from the middle. A batch that cannot be decoded was produced that way, and is left to the reader.
 func (s *segment) hasRecord(w *batchWalker, b batchAt, q *search) (bool, error) {
 	h := b.header
 	switch {

@@ -277,8 +277,8 @@ func (l *Log) reopenTail(s *segment, size int64) error {
 	return nil
 }
 
-// Reset empties the log, durably, and lets it begin anew at offset: for a follower whom the leader's
-// retention has overtaken (replication.md 10.6).
+// Reset durably empties the log and restarts it at offset. It is for a follower that the leader's retention has
+// overtaken (replication.md 10.6).
 func (l *Log) Reset(offset int64) error {
 	if offset < 0 {
 		return fmt.Errorf("%w: %d", ErrOffsetOutOfRange, offset)

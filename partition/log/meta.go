@@ -28,9 +28,9 @@ func writePartitionMetadata(fsys vfs.FS, dir string, topicID uuid.ID) error {
 	return nil
 }
 
-// readPartitionMetadata tells which topic owns a log directory. Errors: fs.ErrNotExist, and
-// errStateFile for contents that cannot be right; without an id a directory belongs to nobody and
-// must not be served (replication.md 13.4).
+// readPartitionMetadata returns the ID of the topic that owns a log directory. It fails with fs.ErrNotExist, or with
+// errStateFile for invalid contents. A directory without an ID has no owner and must not be served
+// (replication.md 13.4).
 func readPartitionMetadata(fsys vfs.FS, dir string) (uuid.ID, error) {
 	name := filepath.Join(dir, partitionMetadataFile)
 	data, err := vfs.ReadFile(fsys, name, maxMetaBytes)

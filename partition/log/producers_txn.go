@@ -12,8 +12,8 @@ import (
 // unstableTxns are the transactions that readers of committed records may have to wait for (replication.md 8.5).
 type unstableTxns struct {
 	open []int64 // their first offsets, ascending
-	// ended have a marker that may not be committed yet. Both offsets ascend: one that began later than another, and ended sooner, holds
-	// nobody back by itself.
+	// ended lists the transactions whose marker may not be committed yet. Both offsets ascend: a transaction that began
+	// after another and ended before it never holds back the last stable offset on its own.
 	ended []endedTxn
 }
 
@@ -91,8 +91,8 @@ func (p *producerStates) updateMarker(b record.Batch, now time.Time) error {
 	return nil
 }
 
-// checkMarker tells whether a marker that nobody vouches for may be written: it is neither of an older producer epoch
-// nor of an older coordinator (replication.md 17.6).
+// checkMarker checks whether an unverified marker may be written. It must come from neither an older producer epoch nor
+// an older coordinator (replication.md 17.6).
 func (p *producerStates) checkMarker(b record.Batch) error {
 	s := p.producers[b.ProducerID()]
 	marker, ok, err := parseMarker(b)

@@ -157,7 +157,7 @@ func (r *recovery) openSegments() ([]*segment, error) {
 	if len(list) > 0 {
 		return list, nil
 	}
-	// A new log has no segment, and its first one is created here. Otherwise somebody has taken them all.
+	// A new log has no segments, and its first one is created here. If data had been synced, all segments were lost.
 	if r.synced > r.start {
 		return nil, &CorruptError{File: l.path, Err: fmt.Errorf("%w: no segments, but everything below offset %d was synced", record.ErrCorrupt, r.synced)}
 	}
@@ -292,7 +292,7 @@ func (r *recovery) scan(list []*segment) ([]*segment, leftover) {
 		}
 		if r.torn {
 			more := i+1 < len(list) && list[i+1].size.Load() > 0
-			if more && r.log.dir.sameBoot { // nobody writes to a segment that is closed: see passGap
+			if more && r.log.dir.sameBoot { // a closed segment is never written to: see passGap
 				r.torn, r.suspected = false, false
 				continue
 			}

@@ -37,7 +37,7 @@ func (s *segment) trustIndexes(w *batchWalker, point int64, clean bool) error {
 	if err == nil {
 		err = s.dropUntrueTimes(w)
 	}
-	if err != nil || s.checked == indexBad { // a torn entry passed for a good one: the scan makes all anew
+	if err != nil || s.checked == indexBad { // a torn entry looked valid, so the scan rebuilds both indexes
 		s.checked = indexGood
 		return errors.Join(s.offsets.reset(), s.times.reset())
 	}

@@ -207,8 +207,8 @@ func (l *Log) removeBelowStart() error {
 	return l.deleteSegments(gone, list[n].base)
 }
 
-// deleteSegments renames the files of segments that are in the list no more, and has them unlinked
-// later. Snapshots below border go with them, but for the newest.
+// deleteSegments renames the files of segments that are no longer in the list, and schedules them to be unlinked. It
+// also removes the snapshots below border, except the newest.
 func (l *Log) deleteSegments(gone []*segment, border int64) error {
 	var names []string
 	l.layout.Lock()

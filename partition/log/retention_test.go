@@ -59,7 +59,7 @@ func TestRetentionByTime(t *testing.T) {
 	}
 }
 
-// TestRetentionRollsTheActiveSegment: a topic that nobody writes to empties too.
+// TestRetentionRollsTheActiveSegment checks that retention also empties a topic that is no longer written to.
 func TestRetentionRollsTheActiveSegment(t *testing.T) {
 	cfg := testConfig()
 	cfg.Retention = time.Hour
@@ -148,7 +148,7 @@ func TestRetentionBySize(t *testing.T) {
 	}
 }
 
-// TestProducersExpire: a producer that is silent for too long starts anew.
+// TestProducersExpire checks that a producer that is idle for too long starts from scratch.
 func TestProducersExpire(t *testing.T) {
 	cfg := testConfig()
 	cfg.ProducerExpiration = time.Hour

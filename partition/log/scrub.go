@@ -24,8 +24,8 @@ const (
 	maxSuspects = 64
 )
 
-// scrubber looks for bits that have flipped in segments that nobody writes any more (replication.md 14.5). What it
-// reads passes through the page cache, but is read once and so is the first to be dropped.
+// scrubber looks for flipped bits in closed segments (replication.md 14.5). Its reads go through the page cache, but
+// each page is read only once and is therefore evicted first.
 type scrubber struct {
 	budget   *rate.Limiter // of the passes; nil: there are none
 	suspects chan suspected
@@ -217,7 +217,7 @@ func (r *reading) run(ctx context.Context, budget *rate.Limiter) (found []damage
 // extent tells which bytes go with a batch at pos that failed its check, the one before it being at before.
 func (r *reading) extent(before, pos int64, cause error) damage {
 	w := r.walker
-	if b, err := w.at(pos); err == nil && w.verify(b) == nil { // good by itself: one of the two is not where it belongs, and nobody can tell which
+	if b, err := w.at(pos); err == nil && w.verify(b) == nil { // valid by itself: one of the two is misplaced, but it is unknown which
 		return damage{before, b.next(), cause}
 	}
 	if header, err := w.bytes(pos, record.HeaderSize); err == nil {

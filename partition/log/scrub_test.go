@@ -68,9 +68,9 @@ func (w *logWorld) readAround(t *testing.T) (withheld int) {
 	return withheld
 }
 
-// TestScrubFindsEveryFlippedBit flips one bit in each byte of a closed segment, or in some if time is short. It is found wherever it is, and costs the
-// readers the batch that it is in, with a neighbour where nobody can tell which of the two is wrong, or what the index does
-// not lead to (I31).
+// TestScrubFindsEveryFlippedBit flips one bit in each byte of a closed segment, or in a sample if time is short. Every
+// flip must be detected. Readers lose the affected batch, a neighbor too if it is unknown which of the two is corrupt,
+// or batches that the index cannot reach (I31).
 func TestScrubFindsEveryFlippedBit(t *testing.T) {
 	w, name := damagedWorld(t)
 	first := w.l.list()[0]

@@ -38,8 +38,8 @@ type segment struct {
 	offsets *offsetIndex
 	times   *timeIndex
 	aborted abortList
-	// size counts the bytes of whole batches in the file; readers go no further. It is changed under
-	// Log.mu, and read by anybody.
+	// size is the number of bytes in complete batches; readers stop there. It is written under Log.mu, and may be read
+	// without a lock.
 	size atomic.Int64
 	// preallocated is set before the segment is published. It is 0 for a segment of an earlier run.
 	preallocated int64
@@ -136,7 +136,7 @@ func (s *segment) path(suffix string) string { return segmentPath(s.dir, s.base,
 // releaseIndexes gives back the handles of the indexes. What it fails to write is rebuilt by recovery.
 func (s *segment) releaseIndexes() { _ = errors.Join(s.offsets.release(), s.times.release()) }
 
-// spareIndexes closes the files of the indexes that are open, unless somebody uses the index.
+// spareIndexes closes the open files of the indexes that are not in use.
 func (s *segment) spareIndexes() {
 	s.offsets.spare()
 	s.times.spare()

@@ -62,7 +62,7 @@ func (s *segment) saneIndexes() bool {
 	return s.offsets.sanity(size) == nil && s.times.sanity(math.MaxInt64) == nil
 }
 
-// rebuildIndexes makes both indexes anew from the headers of the file.
+// rebuildIndexes rebuilds both indexes from the batch headers in the file.
 func (s *segment) rebuildIndexes() error {
 	f, err := s.file.acquire()
 	if err != nil {

@@ -20,8 +20,9 @@ const (
 	maxAsideBytes = 1 << 10
 )
 
-// Disown moves aside the directory of a log whose topic nobody knows. It is kept for a week, and comes back if the log is
-// opened by then, with what the checkpoints say of it, unless another log had the name in between. An open log stays.
+// Disown moves aside the directory of a log whose topic is unknown. The directory is kept for a week. If the log is
+// opened within that time, it is restored along with its checkpoint entries, unless another log has used the name in
+// between. An open log is not moved.
 func (d *Dir) Disown(id Ident) error {
 	d.mu.Lock()
 	found, there := d.found[id.key()]
@@ -115,8 +116,8 @@ func (d *Dir) expireAside() error {
 	return errors.Join(errs...)
 }
 
-// expireDir has one directory removed if its time has come. The week begins when it is seen here first, and anew if the
-// clock has gone back behind that.
+// expireDir schedules a directory for removal once its week is over. The week starts when the directory is first seen
+// here, and restarts if the clock goes back before that time.
 func (d *Dir) expireDir(path string) error {
 	now := d.retentionClock()
 	since, err := d.asideSince(path)

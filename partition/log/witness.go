@@ -17,8 +17,8 @@ import (
 // it. So two others are asked what it held. The cluster knows which run of the node took part last, and the directory has to
 // know that run too. And a witness, the checkpoints outside of the directory, lists the logs with their offsets.
 //
-// Between the start and the moment in which the cluster has been told what may be missing the witness stays as it is: a crash
-// in between must not make anybody forget.
+// After a start, the external checkpoint stays unchanged until the cluster has been notified of what may be missing, so
+// that a crash in between does not erase the evidence.
 const (
 	runFile      = "chronik.run"
 	maxRunBytes  = 4 << 10
@@ -157,8 +157,9 @@ func (d *Dir) checkpointPath(name string) string {
 // lack stay as they are.
 func (d *Dir) untold() bool { return d.options.Witness != "" && !d.told.Load() }
 
-// Lack says what a log may have lost, though nothing that is there is wrong: files are gone, or an older copy of them is
-// back. The log serves the rest. Its owner has it filled from others, or says aloud that nobody can (replication.md 14.4).
+// Lack describes what a log may have lost even though its remaining data is valid: files are missing, or were replaced
+// by an older copy. The log serves the rest. Its owner restores the records from other replicas, or reports that none
+// has them (replication.md 14.4).
 type Lack struct {
 	What string // for people
 	// Hole: it is not missing at the end of the log, so that following a leader does not bring it back.

@@ -145,7 +145,7 @@ func (w *logWorld) makeBatch(rng *rand.Rand) (record.Batch, error) {
 		spec.Producer, spec.Transactional = &record.Producer{ID: id, Epoch: 1, Sequence: w.history.next[id]}, true
 		if s := w.l.producers.producers[id]; s != nil && s.txnFirst >= 0 && rng.IntN(3) > 0 {
 			return record.AppendMarker(nil, *spec.Producer, record.Marker{Commit: rng.IntN(3) == 0}, w.now.UnixMilli()+w.end())
-		} else if s != nil { // a log that began anew may know it by a marker alone
+		} else if s != nil { // a log that was reset may know the producer only from a marker
 			spec.Producer.Sequence = record.AddSequence(s.lastSeq(), 1)
 		}
 	}

@@ -313,7 +313,7 @@ func (r *replica) moved() {
 	}
 }
 
-// syncLater makes what was appended durable after a while; in mode os nobody waits for that.
+// syncLater makes appended data durable after a delay. In flush mode os, nothing waits for it.
 func (r *replica) syncLater() {
 	if !r.log.syncMode || r.log.syncing {
 		return

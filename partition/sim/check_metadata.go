@@ -87,7 +87,7 @@ func (w *world) checkElection(pt *part, old, next *raftmeta.Partition, cmd raftm
 	if next.Leader == old.Leader || next.Leader == raftmeta.NoLeader {
 		return
 	}
-	fromELR := slices.Contains(old.ELR, next.Leader) && len(next.ISR) == 1 // nobody in sync is active
+	fromELR := slices.Contains(old.ELR, next.Leader) && len(next.ISR) == 1 // no ISR member is active
 	_, joined := cmd.(*raftmeta.AlterPartition)
 	w.must(slices.Contains(old.ISR, next.Leader) || fromELR || joined && slices.Contains(next.ISR, next.Leader),
 		"I17", "b%d is elected for p%d out of isr %v and elr %v", next.Leader, pt.index, old.ISR, old.ELR)
@@ -119,7 +119,8 @@ func (w *world) checkMove(pt *part, old, next *raftmeta.Partition, least int) {
 	}
 }
 
-// checkDrop (I25, I28): a broker deletes its files of a partition that lives only when nobody counts on it.
+// checkDrop (I25, I28) checks that a broker deletes its files of an existing partition only when the cluster does not
+// rely on them.
 func (w *world) checkDrop(b *broker, pt *part) {
 	w.must(!slices.Contains(pt.now.ISR, b.id) && !slices.Contains(pt.now.ELR, b.id), "I25", "b%d deletes its replica of p%d, isr is %v and elr %v", b.id, pt.index, pt.now.ISR, pt.now.ELR)
 }

@@ -9,7 +9,7 @@ import (
 // record is one batch of one record. Its value is what producer and seq say.
 type record struct {
 	epoch    core.LeaderEpoch
-	producer int32 // noProducer in the gap before a log that began anew
+	producer int32 // noProducer in the gap before a log that was reset
 	seq      int32
 }
 

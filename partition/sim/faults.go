@@ -161,7 +161,7 @@ func (w *world) crash(b *broker, how kind) {
 	}
 	away := 600 * time.Millisecond
 	if w.chance(0.3) {
-		away = 50 * time.Millisecond // nobody may have noticed
+		away = 50 * time.Millisecond // short enough that it may go unnoticed
 	}
 	w.after(w.about(away), func() { w.restart(b) })
 }

@@ -174,7 +174,7 @@ func (r *replica) truncate(diverging core.EpochEnd) bool {
 	return to < end
 }
 
-// restart begins anew where the leader's log starts: retention has overtaken this replica.
+// restart resets the log to the leader's log start offset, because retention has overtaken this replica.
 func (r *replica) restart(asked *core.FetchPosition, a *got) bool {
 	if r.core.CheckAnswer(asked.Epoch, asked.From) != nil {
 		return false

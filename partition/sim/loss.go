@@ -21,7 +21,7 @@ func (b *broker) keepCopy(r *replica) {
 func (l *diskLog) clone() *diskLog {
 	c := *l
 	c.records, c.epochs, c.savedEpochs = slices.Clone(l.records), slices.Clone(l.epochs), slices.Clone(l.savedEpochs)
-	c.sequences = map[int32]*sequences{} // made anew when the copy is used
+	c.sequences = map[int32]*sequences{} // rebuilt when the copy is used
 	c.removed = maps.Clone(l.removed)
 	return &c
 }

@@ -43,8 +43,8 @@ func (pt *part) state(im *raftmeta.Image) (*raftmeta.Topic, *raftmeta.Partition)
 	return t, &t.Partitions[pt.number]
 }
 
-// errNoOutcome is a proposal of which nobody will hear again: Raft refused it to a controller whose term
-// is over, or its answer was lost.
+// errNoOutcome means that a proposal's outcome will never be reported: Raft rejected it because the controller's term
+// is over, or the response was lost.
 var errNoOutcome = errors.New("no outcome")
 
 // commit applies a command that the controller of term wants committed.
@@ -137,7 +137,7 @@ func (c *controller) tick() {
 	c.w.after(c.w.about(tickEvery), c.tick)
 }
 
-// judge fences whoever is silent, and activates whoever is back and has caught up with the metadata.
+// judge fences silent brokers, and activates those that are back and have caught up with the metadata.
 func (c *controller) judge() {
 	w := c.w
 	for b := range w.meta.latest().Brokers() {
@@ -204,7 +204,7 @@ func (c *controller) propose(cmd raftmeta.Command) {
 	c.w.after(c.w.about(3*time.Millisecond), func() { c.w.commit(term, cmd) })
 }
 
-// move has another node become controller: it knows nobody's silence, and gives all a full session.
+// move makes another node the controller. It has no heartbeat history, so it gives every broker a full session.
 func (c *controller) move() {
 	w := c.w
 	w.meta.term++

@@ -9,7 +9,7 @@ import (
 // lastEvents is how much of a run a violation shows.
 const lastEvents = 60
 
-// trace remembers what happened, as numbers: text is made only when somebody reads it.
+// trace records events as numbers, and formats them only when they are read.
 type trace struct {
 	all   bool // keep everything
 	notes []note

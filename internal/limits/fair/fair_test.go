@@ -11,7 +11,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestEqualParts: whatever went before, two tenants that wait get the same but for a piece of each, and each in its own order.
+// TestEqualParts checks that, regardless of history, two waiting tenants get equal shares to within one item each, and
+// that each tenant's items stay in order.
 func TestEqualParts(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		const most = 100

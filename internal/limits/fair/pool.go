@@ -5,8 +5,8 @@ import (
 	"sync"
 )
 
-// Pool lends an amount of something. While nobody waits one tenant may have all of it; what comes back goes to the tenants that wait, in
-// equal parts. Its methods may be called from any goroutine.
+// Pool is a weighted semaphore that is fair among tenants. While there are no waiters, one tenant may hold all of it.
+// Released capacity goes to the waiting tenants in equal shares. Its methods may be called from any goroutine.
 type Pool struct {
 	size int64
 
@@ -24,7 +24,7 @@ type waiter struct {
 // NewPool makes one that has size to lend.
 func NewPool(size int64) *Pool { return &Pool{size: size} }
 
-// Try takes n if it is there and nobody waits.
+// Try acquires n if it is available and there are no waiters.
 func (p *Pool) Try(n int64) bool {
 	p.mu.Lock()
 	ok := p.waiting.Len() == 0 && p.used+n <= p.size

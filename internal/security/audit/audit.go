@@ -38,11 +38,11 @@ type Entry struct {
 const Stderr = "stderr"
 
 const (
-	// queued is how many lines may wait for the disk. What does not fit is counted, and holds up nobody.
+	// queued is how many lines may wait for the disk. Further lines are dropped and counted, so callers never block.
 	queued = 10_000
 	// maxClientBytes and maxResourceBytes bound what these lines take.
 	maxClientBytes, maxResourceBytes = 255, 2048
-	// lookEvery is how often the file is looked for, which somebody may have renamed.
+	// lookEvery is how often to check whether the file has been renamed.
 	lookEvery = time.Second
 	// complainEvery is how often the log of the node hears that this one is in trouble.
 	complainEvery = time.Minute
@@ -187,8 +187,8 @@ func (l *Log) complain(err error) {
 	}
 }
 
-// look opens the file, also if there is another under its name, or none: whoever keeps logs short renames them. Until that succeeds the
-// lines go on in the old one.
+// look opens the file, and reopens it if log rotation has renamed or replaced it. Until that succeeds, lines go to the
+// old file.
 func (l *Log) look() {
 	if l.path == Stderr {
 		l.file = os.Stderr

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// TestNamedPipeDoesNotBlockRefresh: nobody ever writes to it.
+// TestNamedPipeDoesNotBlockRefresh uses a pipe that never has a writer.
 func TestNamedPipeDoesNotBlockRefresh(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "keys")
 	if err := syscall.Mkfifo(path, 0o600); err != nil {

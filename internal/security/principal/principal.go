@@ -65,7 +65,8 @@ func template(java string, groups int) string {
 	})
 }
 
-// Name is what the first rule that fits the whole subject makes of it. Without one, nobody is to be let in.
+// Name maps a subject to a name, using the first rule that matches the whole subject. If no rule matches, ok is false
+// and the client must be rejected.
 func (rules Rules) Name(subject string) (name string, ok bool) {
 	for _, r := range rules {
 		if r.subject == nil {

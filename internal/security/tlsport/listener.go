@@ -34,7 +34,7 @@ type lateConn struct {
 	port *Port
 	once sync.Once
 	err  error
-	tls  atomic.Pointer[tls.Conn] // nil if the client speaks plainly; Close may come at any time
+	tls  atomic.Pointer[tls.Conn] // nil if the client uses plaintext; Close may be called at any time
 }
 
 func (c *lateConn) met() (net.Conn, error) {

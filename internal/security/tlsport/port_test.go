@@ -120,7 +120,7 @@ func TestOnePortForBoth(t *testing.T) {
 	}
 }
 
-// TestAServerThatKnowsNothingOfTLS serves both, and stops while somebody has said nothing.
+// TestAServerThatKnowsNothingOfTLS serves both TLS and plaintext clients, and stops while one client has sent nothing.
 func TestAServerThatKnowsNothingOfTLS(t *testing.T) {
 	ca := testca.Authority(t, "ca")
 	o := testOptions(t, io.Discard)

@@ -22,8 +22,9 @@ var ErrPlain = errors.New("this port requires TLS, and the client used plaintext
 // Handshake is the first byte of TLS. As the first byte of a length it would announce 352 MiB.
 const Handshake = 0x16
 
-// Secure finds out what a client speaks, and shakes hands with it. It returns nc itself if that is to stay plain. After an error nc is of
-// no use; whoever speaks plainly to a port that demands TLS has not got a byte: some clients take an alert for a length.
+// Secure detects whether a client uses TLS and performs the handshake. It returns nc itself if the connection stays
+// plaintext. After an error, nc is unusable. A plaintext client on a port that requires TLS is sent nothing, because
+// some clients would read a TLS alert as a message length.
 func (p *Port) Secure(ctx context.Context, nc net.Conn) (net.Conn, error) {
 	first, err := FirstByte(ctx, nc)
 	switch {

@@ -146,7 +146,7 @@ type moment struct {
 
 func (m moment) Image() *raftmeta.Image { return m.img }
 
-// verify reads the partition as a consumer does, and checks the backups. Virtual time stands still meanwhile.
+// verify reads the partition as a consumer does, and checks the backups. Virtual time does not advance meanwhile.
 func (w *world) verify() (read int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
