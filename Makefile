@@ -11,9 +11,11 @@ CYCLES  ?= 1000
 CLUSTERS ?= 1
 SEEDS   ?= 10000
 
-# Every build but the race detector's has the same flags, so that build, lint, the tests and dist share one cache.
+# Every build but the race detector's has the same flags, so that build, lint, the tests and dist share one cache. The linker
+# drops the debug information anyway, and generating it takes a sixth of the compile time.
+FLAGS := -trimpath -gcflags=all=-dwarf=false
 export CGO_ENABLED := 0
-export GOFLAGS := $(filter-out -trimpath,$(shell $(GO) env GOFLAGS)) -trimpath
+export GOFLAGS := $(filter-out $(FLAGS),$(shell $(GO) env GOFLAGS)) $(FLAGS)
 
 # Vetting is left to lint, which does it once.
 TEST := $(GO) test -vet=off
@@ -28,8 +30,10 @@ RACED = $$($(GO) list ./... | grep -v -e /integration -e /bench $(SEQUENTIAL:%=-
 LONG := TestVirtual(Random|Retention|Restarts|Stall|Blackout|Return|Ready|RecoveryByHand|PowerModeOS|IdleCluster)
 LONG := $(LONG)|TestCleaner(Crash|AgainstModel)|TestCrashOfTheJournal|TestBombsStayInTheirCap|TestWorstRequestsStayWithinTheBudget
 LONG := $(LONG)|TestEveryBitOfASegmentFlipped|TestLargestNumbersAnywhereInASegment
+LONG := $(LONG)|TestLargestObjectsSurviveASnapshot|TestSnapshotWithAGroupOfOver256MiBOpens
 # `make test` leaves the LONG tests to test-long, and these to test-race.
 SLOW := TestVirtual(ClientsLeaveAPartitionedBroker|LookupsAroundAPartition|InterruptedBootstrap|PartLost|SharedQuota)
+SLOW := $(SLOW)|TestATenantCannotFillTheDiskWithMetadata
 
 AREAS := test-replication test-clients test-search test-console test-deploy test-bench
 
@@ -43,8 +47,9 @@ test test-all test-race $(AREAS): export RAPID_SEED = $(CHRONIK_SEED)
 help: ## List the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-17s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
+# Fewer garbage collections save the compiler a seventh of its time.
 build: ## Build bin/chronik, static
-	$(GO) build -ldflags '$(LDFLAGS)' -o $(BIN) ./cmd/chronik
+	GOGC=400 GOMEMLIMIT=1GiB $(GO) build -ldflags '$(LDFLAGS)' -o $(BIN) ./cmd/chronik
 
 .PHONY: operator
 operator: ## Build bin/chronik-operator, static
@@ -110,7 +115,7 @@ test-race: ## The unit tests with the race detector (needs a C compiler)
 
 test-long: # the LONG tests, and the crash tests in full
 	$(TEST) -timeout 30m -run '^($(LONG)|TestCrashAtEveryOperation|TestCrashWhileForming)$$' \
-		./partition/log ./wire/record ./cluster ./broker ./index/inverted
+		./partition/log ./wire/record ./cluster ./broker ./index/inverted ./raftmeta
 
 test-modules: # the operator's decisions have no goroutines for the race detector to watch
 	cd deploy/release && $(TEST) .
