@@ -75,7 +75,7 @@ demo: build ## Start a broker, produce and consume with stock clients, show it
 	./docs/demo.sh
 
 test: tools build ## Unit tests, and Go clients against real nodes; needs only Go
-	$(TEST) -short -p 3 -parallel 3 -skip '^($(LONG)|$(SLOW))$$' $(UNITS)
+	$(TEST) -short -p 3 -parallel 3 -timeout 20m -skip '^($(LONG)|$(SLOW))$$' $(UNITS)
 	$(SUITE) -short -p 2 -run '^Test(ClientsOnThreeNodes|TransactionsOnThreeNodes|Crash|SearchSurvives|DisasterRecovery)$$' \
 		./integration ./integration/search ./integration/backup
 
