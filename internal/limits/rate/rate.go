@@ -65,16 +65,18 @@ func NewLimiter(bytesPerSecond float64) *Limiter {
 	return &Limiter{perSecond: int64(math.Ceil(bytesPerSecond))}
 }
 
-// Wait counts bytes, and blocks until the bytes before them are paid for. It returns the error of ctx if that has ended.
+// Wait blocks until the earlier bytes are paid for, and then counts these. It returns the error of ctx if that has ended.
 func (l *Limiter) Wait(ctx context.Context, bytes int) error {
 	if l == nil {
 		return ctx.Err()
 	}
-	now := time.Now()
-	pause := l.bucket.Pause(l.perSecond, now)
-	l.bucket.Take(int64(bytes), l.perSecond, now)
-	if pause == 0 {
-		return ctx.Err()
+	for ctx.Err() == nil {
+		pause := l.bucket.Pause(l.perSecond, time.Now())
+		if pause == 0 {
+			l.bucket.Take(int64(bytes), l.perSecond, time.Now())
+			break
+		}
+		_ = deadline.Sleep(ctx, pause) // fails only when ctx ends
 	}
-	return deadline.Sleep(ctx, pause)
+	return ctx.Err()
 }
