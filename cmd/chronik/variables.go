@@ -74,10 +74,10 @@ func instead(name string, known []string) string {
 	return fmt.Sprintf(": did you mean %s?", near)
 }
 
-// plain is a name without what people write differently.
-func plain(name string) string {
-	return strings.ToLower(strings.NewReplacer("_", "", "-", "", ".", "").Replace(name))
-}
+var withoutSeparators = strings.NewReplacer("_", "", "-", "", ".", "")
+
+// plain returns a name in lower case and without separators.
+func plain(name string) string { return strings.ToLower(withoutSeparators.Replace(name)) }
 
 // edits counts the letters that must be added, removed or changed to make b of a.
 func edits(a, b string) int {
