@@ -127,10 +127,11 @@ test-background: # work that no delay disturbs, in the CPU time that the integra
 hours: test-long
 aside: test-background
 
-lint: ## gofmt, vet, staticcheck, and apidiff against the releases
+lint: ## gofmt, style, vet, staticcheck, and apidiff against the releases
 	@test -z "$$(gofmt -l $$(git ls-files '*.go'))" || { gofmt -l $$(git ls-files '*.go'); echo 'run gofmt'; exit 1; }
 	@! git grep -nE '^\s*go \w|\.Go\b|"sync' -- $(SEQUENTIAL:%='%/*.go') || { echo 'these packages are tested without the race detector: see SEQUENTIAL'; exit 1; }
 	@! git grep -n 'f\.Fuzz(' -- '*_test.go' || { echo 'call testutil.Fuzz, or fuzz-seeded runs only the corpus'; exit 1; }
+	$(TEST) -count=1 -run '^TestHeadersHaveNoSideEffects$$' ./internal/testkit/repocheck
 	$(GO) vet ./...
 	$(GO) tool staticcheck ./...
 	./internal/testkit/repocheck/apidiff.sh a2363dc eacab0f

@@ -57,7 +57,8 @@ func (s *Service) RemoveSuperUser(ctx context.Context, principal string) (remove
 	err = s.Retry(ctx, dependsOnImage, func() error {
 		img := s.o.Meta.Image()
 		old := img.Config(raftmeta.BrokerResource, "")
-		if removed = slices.Contains(config.Principals(old[config.SuperUsers]), principal); !removed {
+		removed = slices.Contains(config.Principals(old[config.SuperUsers]), principal)
+		if !removed {
 			return nil
 		}
 		change := resolveSuperUsers(old, raftmeta.ConfigChange{Ops: []raftmeta.ConfigOp{subtract}})

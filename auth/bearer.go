@@ -79,7 +79,8 @@ func splitBearer(message string) (as, token string, ok bool) {
 		return "", "", false
 	}
 	if head[1] != "" {
-		if as, ok = saslName(head[1], "a="); !ok {
+		as, ok = saslName(head[1], "a=")
+		if !ok {
 			return "", "", false
 		}
 	}
@@ -126,7 +127,8 @@ func (t *Tokens) check(ctx context.Context, token string) (name string, until ti
 	if err := t.checkClaims(claims, all); err != nil {
 		return "", until, err
 	}
-	if name, err = t.userOf(all); err != nil {
+	name, err = t.userOf(all)
+	if err != nil {
 		return "", until, err
 	}
 	return name, claims.Expiry.Time().Add(t.Skew), nil

@@ -70,7 +70,8 @@ func TestTokensThatLogIn(t *testing.T) {
 	claims := func(change ...any) map[string]any {
 		c := map[string]any{"iss": "https://id", "aud": "chronik", "sub": "alice", "exp": noon.Unix() + 60}
 		for at := 0; at < len(change); at += 2 {
-			if c[change[at].(string)] = change[at+1]; change[at+1] == nil {
+			c[change[at].(string)] = change[at+1]
+			if change[at+1] == nil {
 				delete(c, change[at].(string))
 			}
 		}

@@ -26,7 +26,8 @@ func TestBrake(t *testing.T) {
 	for range 10 {
 		b.Failed(from, now)
 	}
-	if b.Succeeded(from); b.Failed(from, now) != 0 {
+	b.Succeeded(from)
+	if b.Failed(from, now) != 0 {
 		t.Error("a success does not end the row")
 	}
 	for range 5 {

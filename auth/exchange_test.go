@@ -262,7 +262,8 @@ func TestAPasswordIsDerivedOnce(t *testing.T) {
 	if v, _ := SCRAM256.Derive("new", nil, few); match(v, "right") == nil {
 		t.Error("the old password is remembered")
 	}
-	if now = now.Add(rememberFor); match(v, "right") == nil {
+	now = now.Add(rememberFor)
+	if match(v, "right") == nil {
 		t.Error("it is remembered for ever")
 	}
 }

@@ -61,7 +61,8 @@ func newWorld(t *testing.T) *world {
 func (w *world) apply(cmd raftmeta.Command) {
 	w.t.Helper()
 	var err error
-	if w.img, _, err = raftmeta.Apply(w.img, w.img.Index()+1, 1, cmd); err != nil {
+	w.img, _, err = raftmeta.Apply(w.img, w.img.Index()+1, 1, cmd)
+	if err != nil {
 		w.t.Fatalf("%T: %v", cmd, err)
 	}
 }
@@ -152,7 +153,8 @@ func TestHTTP(t *testing.T) {
 		if c.want.Principal == "" && err != auth.ErrFailed {
 			t.Errorf("%s %s: %v, want a failure", c.scheme, c.credentials, err)
 		}
-		if c.want.Address = addressOf(r); c.want.Principal != "" && (err != nil || login.Caller != c.want) {
+		c.want.Address = addressOf(r)
+		if c.want.Principal != "" && (err != nil || login.Caller != c.want) {
 			t.Errorf("%s %s: %+v, %v", c.scheme, c.credentials, login.Caller, err)
 		}
 		if got := w.IsRestricted(r); got != c.restricted {

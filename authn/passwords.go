@@ -71,7 +71,8 @@ func (a *Authenticator) CheckKey(
 		reason = "API key " + key.ID + " has expired"
 	default:
 		a.limiter.Succeeded(from)
-		if err = a.admit(rights.Caller{Tenant: tenant, Principal: key.Owner}, identity{tenant: tenant}); err != nil {
+		err = a.admit(rights.Caller{Tenant: tenant, Principal: key.Owner}, identity{tenant: tenant})
+		if err != nil {
 			a.logFailure("login failed", attempt, "the tenant is suspended or deleted")
 		}
 		return key, 0, err

@@ -73,7 +73,8 @@ func catalogue() []workload {
 		w.Bars = map[string]bar.Bar{p50: {Value: 1, Stretch: 0.7}, p99: {Value: 1, Stretch: 0.5}, p999: {Value: 1, Stretch: 0.33}}
 		w.Main = rate == 50_000
 		add(w, e, flushOS)
-		if w.Main = false; rate <= 50_000 {
+		w.Main = false
+		if rate <= 50_000 {
 			add(w, e, flushSync)
 		}
 	}

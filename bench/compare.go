@@ -102,7 +102,8 @@ func (c *contender) keep(ctx context.Context, w *workload) (Target, error) {
 		return nil, err
 	}
 	c.kept[w.kind()] = t
-	if _, err = t.Start(ctx); err != nil {
+	_, err = t.Start(ctx)
+	if err != nil {
 		return nil, errors.Join(err, c.forget(w))
 	}
 	return t, nil
@@ -212,7 +213,8 @@ func (m *match) run(ctx context.Context, w *workload) ([]comparison, error) {
 	for len(quiet) < want && len(quiet)+len(noisy) < 2*want {
 		var theirs []Row
 		if !w.Alone {
-			if theirs, err = rival.run(ctx, w); err != nil {
+			theirs, err = rival.run(ctx, w)
+			if err != nil {
 				return nil, err
 			}
 		}

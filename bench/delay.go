@@ -69,7 +69,8 @@ func (d *farDoor) carry(from, to net.Conn) {
 				continue
 			}
 			time.Sleep(time.Until(c.due))
-			if _, err = to.Write(c.bytes); err != nil {
+			_, err = to.Write(c.bytes)
+			if err != nil {
 				_ = from.Close()
 			}
 		}

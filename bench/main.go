@@ -54,7 +54,8 @@ func bench(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	}
 	var chosen []workload
 	if !o.Security { // it has its own cases
-		if chosen, err = choose(o); err != nil {
+		chosen, err = choose(o)
+		if err != nil {
 			return err
 		}
 	}
@@ -199,7 +200,8 @@ func (o *options) settle() {
 		}
 		return long
 	}
-	if o.Cut = o.Window != 0; !o.Cut {
+	o.Cut = o.Window != 0
+	if !o.Cut {
 		o.Window = pick(10*time.Second, 4*time.Second)
 		if o.Quick && o.paired() { // it is measured several times
 			o.Window = 2500 * time.Millisecond
@@ -214,7 +216,8 @@ func (o *options) settle() {
 	} else if o.Pairs == 0 {
 		o.Pairs = 5
 	}
-	if o.Starts = 5; o.paired() {
+	o.Starts = 5
+	if o.paired() {
 		o.Starts = 1 // for each pair
 	}
 	if o.FillBytes == 0 && o.Quick {

@@ -71,7 +71,8 @@ func measureSecurity(ctx context.Context, o options, machine host.Machine, stdou
 		ratios := make([]float64, p.pairs*o.Pairs)
 		for i := range ratios {
 			var err error
-			if ratios[i], err = p.pair(ctx, o, i%2); err != nil {
+			ratios[i], err = p.pair(ctx, o, i%2)
+			if err != nil {
 				return fmt.Errorf("%s, %s: %w", p.id, p.name, err)
 			}
 			fmt.Fprintf(stderr, "%s, %s: %.3f\n", p.id, p.name, ratios[i])
@@ -136,7 +137,8 @@ type side struct {
 func (p price) pair(ctx context.Context, o options, secured int) (ratio float64, err error) {
 	var sides [2]side
 	for i := range sides {
-		if sides[i], err = p.open(ctx, o, chronik(o.Bin), i == secured); err != nil {
+		sides[i], err = p.open(ctx, o, chronik(o.Bin), i == secured)
+		if err != nil {
 			return 0, err
 		}
 		defer func() { err = errors.Join(err, sides[i].stop()) }()
@@ -155,7 +157,8 @@ func (p price) open(ctx context.Context, o options, of product, secured bool) (s
 		return s, err
 	}
 	remove := func() error { return errors.Join(b.Kill(), os.RemoveAll(b.dir)) } // a graceful stop would sync all data
-	if err = p.start(ctx, b, secured); err == nil {
+	err = p.start(ctx, b, secured)
+	if err == nil {
 		s, err = p.begin(ctx, o, b)
 	}
 	if err != nil {
@@ -174,7 +177,8 @@ func takeTurns(ctx context.Context, sides [2]side, turns int) (costs [2]float64,
 	var cpu [2]time.Duration
 	var before [2]int64
 	for i, s := range sides {
-		if cpu[i], err = exactCPU(s.pid); err != nil {
+		cpu[i], err = exactCPU(s.pid)
+		if err != nil {
 			return costs, err
 		}
 		before[i] = s.progress().Bytes
@@ -184,7 +188,8 @@ func takeTurns(ctx context.Context, sides [2]side, turns int) (costs [2]float64,
 		for _, s := range sides {
 			s.load.Resume()
 			err := stream{}.pause(ctx, turnLength)
-			if s.load.Pause(); err != nil {
+			s.load.Pause()
+			if err != nil {
 				return costs, err
 			}
 		}
@@ -205,7 +210,8 @@ func (p price) start(ctx context.Context, b *broker, secured bool) error {
 	if secured && p.tls {
 		cert, key := filepath.Join(b.dir, "node.pem"), filepath.Join(b.dir, "node.key")
 		var made outcome
-		if testca.Authority(&made, "bench").Write(&made, cert, key); made.err != nil {
+		testca.Authority(&made, "bench").Write(&made, cert, key)
+		if made.err != nil {
 			return made.err
 		}
 		b.product = b.with([]string{"CHRONIK_TLS_CERT=" + cert, "CHRONIK_TLS_KEY=" + key, "CHRONIK_KAFKA_TLS=required"})

@@ -61,7 +61,8 @@ func (p price) rounds(ctx context.Context, o options, kafka product) (ours, thei
 	o.Warmup = maxCompile + 2*time.Duration(rounds)*p.window // the load must last that long
 	var sides [2]side
 	for i, product := range []product{chronik(o.Bin), kafka} {
-		if sides[i], err = p.open(ctx, o, product.with(boundedLogs), true); err != nil {
+		sides[i], err = p.open(ctx, o, product.with(boundedLogs), true)
+		if err != nil {
 			return nil, nil, err
 		}
 		defer func() { err = errors.Join(err, sides[i].stop()) }()

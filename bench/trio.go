@@ -41,7 +41,8 @@ func newTrio(p product, mode flushMode, parent string, delay time.Duration) (t *
 	for id := 1; id <= 3; id++ {
 		m := member{id: id}
 		for _, address := range []*string{&m.kafka, &m.peer, &m.gossip, &m.replication} {
-			if *address, err = fleet.FreeAddress("127.0.0.1"); err != nil {
+			*address, err = fleet.FreeAddress("127.0.0.1")
+			if err != nil {
 				return t, err
 			}
 		}

@@ -75,10 +75,12 @@ func (c coldCase) run(ctx context.Context, l *lab, t Target, w *workload) ([]Row
 
 // begin fills a topic and lets the consumers loose on it.
 func (c catchUpCase) begin(ctx context.Context, l *lab, t Target) (o load.ProduceOptions, ends []int64, consumer *load.Consumer, err error) {
-	if o, err = fillCase.begin(ctx, l, t); err != nil {
+	o, err = fillCase.begin(ctx, l, t)
+	if err != nil {
 		return o, nil, nil, err
 	}
-	if ends, err = fill(ctx, o, l.o.FillBytes); err != nil {
+	ends, err = fill(ctx, o, l.o.FillBytes)
+	if err != nil {
 		return o, nil, nil, err
 	}
 	consumer, err = load.StartConsumer(ctx, load.ConsumeOptions{

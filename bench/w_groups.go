@@ -31,7 +31,8 @@ func (g groupsCase) run(ctx context.Context, l *lab, t Target, w *workload) ([]R
 
 // begin lets the groups loose on a topic of their own.
 func (g groupsCase) begin(ctx context.Context, l *lab, t Target) (o load.ProduceOptions, crowd *load.Committer, err error) {
-	if o, err = (produceCase{valueBytes: 100, partitions: 1}).begin(ctx, l, t); err != nil {
+	o, err = (produceCase{valueBytes: 100, partitions: 1}).begin(ctx, l, t)
+	if err != nil {
 		return o, nil, err
 	}
 	crowd, err = load.StartCommitter(ctx, load.CommitOptions{Addr: o.Addr, Topic: o.Topic, Groups: g.groups, Rate: g.rate, Limit: o.Limit})

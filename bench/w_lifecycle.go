@@ -36,7 +36,8 @@ func (s emptyStartCase) run(ctx context.Context, l *lab, t Target, w *workload) 
 		}
 		r, f, runErr := s.once(ctx, l, fresh)
 		ready, first = append(ready, r), append(first, f)
-		if err = errors.Join(runErr, fresh.Close()); err != nil {
+		err = errors.Join(runErr, fresh.Close())
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -48,7 +49,8 @@ func (s emptyStartCase) run(ctx context.Context, l *lab, t Target, w *workload) 
 
 func (s emptyStartCase) once(ctx context.Context, l *lab, t Target) (ready, first time.Duration, err error) {
 	began := time.Now()
-	if ready, err = t.Start(ctx); err != nil {
+	ready, err = t.Start(ctx)
+	if err != nil {
 		return 0, 0, err
 	}
 	o, err := firstProduce(l, t)

@@ -114,7 +114,8 @@ func awaitStable(ctx context.Context, admin *kadm.Client, topic string, want int
 		if err == nil && sum == want {
 			return nil
 		}
-		if err = errors.Join(err, deadline.Sleep(ctx, 20*time.Millisecond)); err != nil || sum > want {
+		err = errors.Join(err, deadline.Sleep(ctx, 20*time.Millisecond))
+		if err != nil || sum > want {
 			return errors.Join(fmt.Errorf("%d records and markers are stable, %d were committed", sum, want), err)
 		}
 	}

@@ -84,7 +84,8 @@ func TestEveryRefusalNamesALeader(t *testing.T) {
 			producers.Go(func() {
 				for ctx.Err() == nil {
 					if p := c.produce(11, int16(1-2*acks), "t", 0, testBatch(t, nil, "a")); p.ErrorCode == kerr.NotLeaderForPartition.Code {
-						if refusals.Add(1); p.CurrentLeader.LeaderID < 0 {
+						refusals.Add(1)
+						if p.CurrentLeader.LeaderID < 0 {
 							t.Errorf("node %d names no leader: %s", n.b.nodeID, deref(p.ErrorMessage))
 						}
 					}

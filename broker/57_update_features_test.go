@@ -82,7 +82,8 @@ func (n *testNode) finalized() int16 {
 func TestUpgradeNodeByNode(t *testing.T) {
 	t.Parallel()
 	nodes := startCluster(t, 3, nil, func(o *Options) {
-		if o.levels = nextRelease; o.NodeID == 3 {
+		o.levels = nextRelease
+		if o.NodeID == 3 {
 			o.levels = raftmeta.SupportedLevels
 		}
 	})

@@ -90,7 +90,8 @@ var advertisedHost = regexp.MustCompile(`^[\w.:-]{1,253}$`)
 // parseAdvertiseFile reads lines of the form NAME=HOST:PORT. It skips those for other listeners than ports.
 func parseAdvertiseFile(text string, ports []*clientPort) (found []raftmeta.Endpoint, err error) {
 	for i, line := range strings.Split(text, "\n") {
-		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
+		line = strings.TrimSpace(line)
+		if line == "" || line[0] == '#' {
 			continue
 		}
 		name, address, _ := strings.Cut(line, "=")

@@ -271,7 +271,8 @@ func (b *Broker) initServices(background, requests context.Context) (err error) 
 		Link: b.cluster.Peers().Link, OutOfTouch: b.cluster.OutOfTouch, Deadlines: b.deadlines, Tasks: &b.tasks,
 		Now: b.now, Logger: b.logger, Registerer: b.options.Registry,
 	})
-	if b.tier, err = b.newTier(); err != nil {
+	b.tier, err = b.newTier()
+	if err != nil {
 		return err
 	}
 	b.groups, err = groups.New(groups.Options{

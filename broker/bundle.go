@@ -31,7 +31,8 @@ func (b *Broker) bundleOfAll(ctx context.Context) ([]byte, error) {
 	for i, one := range brokers {
 		asking.Go(func() {
 			p := &parts[i]
-			if p.Node = one.ID; one.ID == b.nodeID {
+			p.Node = one.ID
+			if one.ID == b.nodeID {
 				p.Archive, p.Err = b.ownBundle(ctx, nil)
 			} else {
 				p.Archive, p.Err = b.cluster.Call(ctx, one.PeerAddress, cluster.MethodBundle, nil)

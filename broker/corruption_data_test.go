@@ -200,14 +200,16 @@ func (n *virtualNode) consume(topic string) (list []stored, _ error) {
 		if p.ErrorCode != 0 {
 			return nil, errKafka(p.ErrorCode)
 		}
-		if end = p.LastStableOffset; len(p.RecordBatches) == 0 || end < h.Replica.Log().EndOffset() {
+		end = p.LastStableOffset
+		if len(p.RecordBatches) == 0 || end < h.Replica.Log().EndOffset() {
 			return nil, fmt.Errorf("at offset %d, the stable offset is %d", from, end)
 		}
 		var aborted []log.Aborted
 		for _, a := range p.AbortedTransactions { // each has one record, and its marker follows
 			aborted = append(aborted, log.Aborted{ProducerID: a.ProducerID, First: a.FirstOffset, Marker: a.FirstOffset + 1})
 		}
-		if list, from, err = committedIn(list, p.RecordBatches, log.SetOf(aborted), from); err != nil {
+		list, from, err = committedIn(list, p.RecordBatches, log.SetOf(aborted), from)
+		if err != nil {
 			return nil, err
 		}
 	}

@@ -184,10 +184,12 @@ func (s *specimen) verify(c *virtualCluster, v *victim) {
 	for _, n := range c.nodes {
 		var err error
 		for began := time.Now(); ; time.Sleep(500 * time.Millisecond) {
-			if v.lead(); n == v.virtualNode && v.stopped.Load() != nil {
+			v.lead()
+			if n == v.virtualNode && v.stopped.Load() != nil {
 				break
 			}
-			if err = s.verifyNode(n); err == nil {
+			err = s.verifyNode(n)
+			if err == nil {
 				break
 			}
 			if c.t.Failed() || time.Since(began) > time.Minute {

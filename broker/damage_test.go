@@ -97,7 +97,8 @@ func TestBitRotIsRepaired(t *testing.T) {
 				return code == 0 && slices.Contains(got, want[len(want)-1])
 			})
 			// What was on its way when the leader epoch rose was sent again, and this producer is not idempotent.
-			if got = slices.Compact(got); !slices.Equal(got, want) {
+			got = slices.Compact(got)
+			if !slices.Equal(got, want) {
 				t.Errorf("read %q, want %q", got, want)
 			}
 			until(t, "the replicas differ", func() bool {

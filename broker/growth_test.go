@@ -41,7 +41,8 @@ func benchNode(b *testing.B) *kgo.Broker {
 	}
 	b.Cleanup(func() {
 		client.Close()
-		if cancel(); <-done != nil {
+		cancel()
+		if <-done != nil {
 			b.Error("the node did not stop cleanly")
 		}
 	})

@@ -25,7 +25,8 @@ func TestRebindingOnTheRealPort(t *testing.T) {
 		r.Host, r.Header, r.Close = "foreign.local", header, true
 		response, err := http.DefaultClient.Do(r)
 		testutil.Must(t, err)
-		if response.Body.Close(); response.StatusCode != http.StatusForbidden {
+		response.Body.Close()
+		if response.StatusCode != http.StatusForbidden {
 			t.Errorf("%s: status %d", request, response.StatusCode)
 		}
 	}

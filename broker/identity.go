@@ -94,11 +94,13 @@ func parseIdentity(text string) (identity, error) {
 		return identity{}, fmt.Errorf("node.id %q is not a node id", values["node.id"])
 	}
 	id := identity{nodeID: int32(nodeID)}
-	if id.directoryID, err = uuid.Parse(values["directory.id"]); err != nil {
+	id.directoryID, err = uuid.Parse(values["directory.id"])
+	if err != nil {
 		return identity{}, fmt.Errorf("directory.id: %w", err)
 	}
 	if cluster := values["cluster.id"]; cluster != "" {
-		if id.clusterID, err = uuid.Parse(cluster); err != nil {
+		id.clusterID, err = uuid.Parse(cluster)
+		if err != nil {
 			return identity{}, fmt.Errorf("cluster.id: %w", err)
 		}
 	}

@@ -71,7 +71,8 @@ func TestListeners(t *testing.T) {
 		}
 		cluster := c.ask(plausible(n, int16(kmsg.DescribeCluster), 1), 1).(*kmsg.DescribeClusterResponse)
 		hear(cluster.Brokers[0].Host, cluster.Brokers[0].Port)
-		if heard = slices.Compact(heard); len(heard) != 1 || heard[0] != want {
+		heard = slices.Compact(heard)
+		if len(heard) != 1 || heard[0] != want {
 			t.Errorf("by %s one hears of %v, want %s", address, heard, want)
 		}
 	}

@@ -58,7 +58,8 @@ type peerTLS struct {
 
 func (b *Broker) openPeerTLS() (err error) {
 	s, state := &b.options.PeerSecurity, &b.peerTLS
-	switch state.config = b.options.PeerTLS; {
+	state.config = b.options.PeerTLS
+	switch {
 	case state.config != nil && s.CertFile != "":
 		return errors.New("options PeerTLS and PeerSecurity exclude each other")
 	case state.config != nil:

@@ -44,7 +44,8 @@ func TestProducerQuota(t *testing.T) {
 	if wait := resp.ThrottleMillis; wait < 350 || wait > 500 || resp.Topics[0].Partitions[0].ErrorCode != 0 {
 		t.Errorf("half a second's worth beyond the burst: %+v", resp)
 	}
-	if c.produce(9, 1, "there", 0, batch); time.Since(start) < 350*time.Millisecond {
+	c.produce(9, 1, "there", 0, batch)
+	if time.Since(start) < 350*time.Millisecond {
 		t.Errorf("the next request was read after %v", time.Since(start))
 	}
 	if n.metric("chronik_quota_throttled_seconds_total") < 0.7 || n.metric("chronik_wire_throttles_total") < 1 {
@@ -84,7 +85,8 @@ func TestConsumerQuota(t *testing.T) {
 				req.SessionID, req.SessionEpoch = resp.SessionID, req.SessionEpoch+1
 			}
 			if len(resp.Topics) == 0 {
-				if empty++; resp.ThrottleMillis == 0 {
+				empty++
+				if resp.ThrottleMillis == 0 {
 					t.Error("an empty answer does not say why")
 				}
 				continue

@@ -18,7 +18,8 @@ func (b *Broker) dialBroker(ctx context.Context, address string) (net.Conn, erro
 			continue
 		}
 		var conn net.Conn
-		if conn, err = b.cluster.Peers().DialRelay(ctx, other.PeerAddress); err == nil {
+		conn, err = b.cluster.Peers().DialRelay(ctx, other.PeerAddress)
+		if err == nil {
 			return conn, nil
 		}
 		err = fmt.Errorf("broker %d is down or runs an earlier release; use a Kafka address instead: %w", other.ID, err)

@@ -217,7 +217,8 @@ func unpack(archive, dir string) error {
 			err = os.MkdirAll(path, 0o750)
 		} else {
 			var data []byte
-			if data, err = io.ReadAll(files); err == nil {
+			data, err = io.ReadAll(files)
+			if err == nil {
 				err = os.WriteFile(path, data, 0o640)
 			}
 		}

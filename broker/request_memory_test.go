@@ -173,7 +173,8 @@ func TestProducingConsumingAndSearchingThrottleAnotherTenantsFlood(t *testing.T)
 		if err != nil || n.b.budget.Turns.Flooding("greedy") {
 			t.Fatalf("a tenant that is alone on the node is throttled, or gets no memory: %v", err)
 		}
-		if work(n); !n.b.budget.Turns.Flooding("greedy") {
+		work(n)
+		if !n.b.budget.Turns.Flooding("greedy") {
 			t.Errorf("a %s does not throttle the other tenant", name)
 		}
 		flood.Release()

@@ -44,7 +44,8 @@ func (b *Broker) findRestoreSource(ctx context.Context, id identity) (source res
 	if slices.ContainsFunc(entries, fs.DirEntry.IsDir) && vfs.Missing(b.options.FS, filepath.Join(b.options.DataDir, "pledge")) {
 		return source, fmt.Errorf("restore: %s has partitions: use an empty data directory", b.logDirPath)
 	}
-	if source.store, err = objstore.Open(o.From); err != nil {
+	source.store, err = objstore.Open(o.From)
+	if err != nil {
 		return source, fmt.Errorf("restore: %w", err)
 	}
 	point, err := backup.Choice{ID: o.Point, At: o.At}.Find(ctx, source.store)

@@ -76,14 +76,16 @@ func (s *Security) usesTLS() bool { return s.CertFile != "" && s.KafkaTLS != "of
 
 // openTLS reads the certificates of the ports for clients, where there are to be any.
 func (b *Broker) openTLS() (err error) {
-	if b.principals, err = principal.Parse(b.settings.Broker().PrincipalRules); err != nil {
+	b.principals, err = principal.Parse(b.settings.Broker().PrincipalRules)
+	if err != nil {
 		return err
 	}
 	if err := b.openPeerTLS(); err != nil {
 		return err
 	}
 	if s := &b.options.Security; s.CertFile != "" {
-		if b.httpTLS, err = b.openPort(tlsport.Options{Cert: s.CertFile, Key: s.KeyFile, Plain: true, Listener: "HTTP"}); err != nil {
+		b.httpTLS, err = b.openPort(tlsport.Options{Cert: s.CertFile, Key: s.KeyFile, Plain: true, Listener: "HTTP"})
+		if err != nil {
 			return err
 		}
 	}
@@ -102,7 +104,8 @@ func (b *Broker) openTLS() (err error) {
 		if s.ClientCert == "off" {
 			files.ClientCA = ""
 		}
-		if p.tls, err = b.openPort(files); err != nil {
+		p.tls, err = b.openPort(files)
+		if err != nil {
 			return err
 		}
 	}
@@ -160,7 +163,8 @@ func (b *Broker) secure(ctx, serving context.Context, nc net.Conn) (net.Conn, wi
 // meet meets a new connection of a Kafka client.
 func (b *Broker) meet(ctx context.Context, p *clientPort, nc net.Conn) (secured net.Conn, peer wire.Peer, err error) {
 	if p.tls != nil {
-		if nc, err = p.tls.Secure(ctx, nc); err != nil {
+		nc, err = p.tls.Secure(ctx, nc)
+		if err != nil {
 			return nil, peer, err
 		}
 	}

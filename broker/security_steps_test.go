@@ -147,7 +147,8 @@ func TestSecurityStepByStep(t *testing.T) {
 	w.work(nodes, "alice")
 	w.goOn()
 	before := refused()
-	if w.goOn(); refused() != before {
+	w.goOn()
+	if refused() != before {
 		t.Error("something of alice would be refused")
 	}
 	alter(nodes[0].login("root"), "chronik.security", "enforcing")

@@ -150,7 +150,8 @@ func (b *Broker) giveUpAlone(ctx context.Context, giveUp func()) {
 			return
 		case <-tick.C:
 		}
-		if missed++; b.cluster.Controller() >= 0 {
+		missed++
+		if b.cluster.Controller() >= 0 {
 			missed = 0
 		}
 	}

@@ -46,7 +46,8 @@ func (b *Broker) run(ctx context.Context, ready func(*Broker)) (err error) {
 		return err
 	}
 	if b.options.AuditLog != "" {
-		if b.audit, err = audit.New(b.options.AuditLog, b.nodeID, b.now, b.logger, b.options.Registry); err != nil {
+		b.audit, err = audit.New(b.options.AuditLog, b.nodeID, b.now, b.logger, b.options.Registry)
+		if err != nil {
 			return err
 		}
 	}
@@ -68,7 +69,8 @@ func (b *Broker) run(ctx context.Context, ready func(*Broker)) (err error) {
 			return err
 		}
 	}
-	if b.losses, err = hosting.OpenLosses(b.options.FS, b.options.DataDir, b.logger); err != nil {
+	b.losses, err = hosting.OpenLosses(b.options.FS, b.options.DataDir, b.logger)
+	if err != nil {
 		return err
 	}
 

@@ -220,7 +220,8 @@ func TestRulesNameCertificates(t *testing.T) {
 		if resp, err := kmsg.NewPtrDescribeClientQuotasRequest().RequestWith(t.Context(), client.SeedBrokers()[0]); err == nil {
 			got = resp.ErrorCode
 		}
-		if client.Close(); got != want {
+		client.Close()
+		if got != want {
 			t.Errorf("%v: %d, want %d", who, got, want)
 		}
 	}
@@ -244,7 +245,8 @@ func TestOperatorsInATenant(t *testing.T) {
 	for path, want := range map[string]int{"/metrics": http.StatusForbidden, "/v1/tenants": http.StatusForbidden, "/v1/topics": http.StatusOK} {
 		req, w := httptest.NewRequestWithContext(t.Context(), http.MethodGet, path, nil), httptest.NewRecorder()
 		req.SetBasicAuth("acme/@boss", "right")
-		if n.b.web.ServeHTTP(w, req); w.Code != want {
+		n.b.web.ServeHTTP(w, req)
+		if w.Code != want {
 			t.Errorf("%s: status %d, want %d", path, w.Code, want)
 		}
 	}

@@ -51,7 +51,8 @@ func TestTenantWork(t *testing.T) {
 	if !says(acme, "/t/_doc/0-0", "search_ms")() || !says(beta, search, "in hay")() {
 		t.Error("the limit does not bind acme's reads of a record, or binds beta")
 	}
-	if limit(`"search_ms":1000`); !says(acme, search, "in hay")() {
+	limit(`"search_ms":1000`)
+	if !says(acme, search, "in hay")() {
 		t.Error("a debt outlasts its limit")
 	}
 }

@@ -104,12 +104,14 @@ func renamed(v reflect.Value, id [16]byte, name string, nameID [16]byte) (found 
 			}
 		}
 	case reflect.Array:
-		if found = v.Interface() == any(id); found {
+		found = v.Interface() == any(id)
+		if found {
 			v.Set(reflect.ValueOf(nameID))
 		}
 	case reflect.String:
 		s := v.String()
-		if found = s == "there" || s == "simple" || strings.HasPrefix(s, "txn-") || strings.HasPrefix(s, "gone-") || strings.HasPrefix(s, "wider-"); found {
+		found = s == "there" || s == "simple" || strings.HasPrefix(s, "txn-") || strings.HasPrefix(s, "gone-") || strings.HasPrefix(s, "wider-")
+		if found {
 			v.SetString(name)
 		}
 	}
@@ -142,7 +144,8 @@ func TestTwoTenants(t *testing.T) {
 			var asAcme []byte
 			for _, who := range all {
 				req := plausible(who, r.Key, v)
-				if req.SetVersion(v); who == acme {
+				req.SetVersion(v)
+				if who == acme {
 					asAcme = req.AppendTo(nil)
 				}
 				resp := who.raw().ask(req, v)
@@ -176,7 +179,8 @@ func TestTwoTenants(t *testing.T) {
 					continue
 				}
 				answer, _ := probe(other.canary(), other.topicID(other.canary()))
-				if answer = bytes.ReplaceAll(answer, []byte(other.canary()), []byte(nowhere)); !bytes.Equal(answer, none) {
+				answer = bytes.ReplaceAll(answer, []byte(other.canary()), []byte(nowhere))
+				if !bytes.Equal(answer, none) {
 					t.Errorf("%s answers %q where %q has something, %q where nobody has", what, answer, other.tenant, none)
 				}
 			}
@@ -186,7 +190,8 @@ func TestTwoTenants(t *testing.T) {
 		members := kmsg.NewPtrDescribeGroupsRequest()
 		members.Groups = []string{"join-11-9"} // that all have joined
 		answer := who.raw().ask(members, 5).AppendTo(nil)
-		if foreign(who, "DescribeGroups", answer); !bytes.Contains(answer, []byte(who.client)) {
+		foreign(who, "DescribeGroups", answer)
+		if !bytes.Contains(answer, []byte(who.client)) {
 			t.Errorf("%q does not see its own member: %q", who.tenant, answer)
 		}
 		testWebOfTenant(t, who, foreign)

@@ -166,7 +166,8 @@ func TestTokensOfOthers(t *testing.T) {
 	}
 	n.alterUsers(nil, kmsg.AlterUserSCRAMCredentialsRequestDeletion{Name: "bob", Mechanism: 1})
 	for how, c := range map[string]*rawConn{"a password": bob, "a token": byToken} {
-		if c.send(kmsg.NewPtrMetadataRequest(), 5); !c.closed() {
+		c.send(kmsg.NewPtrMetadataRequest(), 5)
+		if !c.closed() {
 			t.Errorf("a connection by %s outlives its user", how)
 		}
 	}
@@ -191,7 +192,8 @@ func TestTokensExpire(t *testing.T) {
 	if code, _ := c.saslLogin(tokenLogins(token)[0]); code != 0 {
 		t.Fatal(code)
 	}
-	if c.send(kmsg.NewPtrMetadataRequest(), 5); !c.closed() {
+	c.send(kmsg.NewPtrMetadataRequest(), 5)
+	if !c.closed() {
 		t.Error("a connection outlives its token")
 	}
 	ahead.Store(0)
@@ -218,7 +220,8 @@ func TestTheOwnerOfTheDirectoryIsAdministrator(t *testing.T) {
 	meant := kmsg.NewPtrApiVersionsRequest() // for the controller, say, which clients look for
 	meant.ClientSoftwareName, meant.ClientSoftwareVersion, meant.NodeID = "kgo", "1", n.b.nodeID+1
 	cluster := n.b.meta.Image().ClusterID().String()
-	if meant.ClusterID = &cluster; locally.ask(meant, 5).(*kmsg.ApiVersionsResponse).ErrorCode != 0 {
+	meant.ClusterID = &cluster
+	if locally.ask(meant, 5).(*kmsg.ApiVersionsResponse).ErrorCode != 0 {
 		t.Error("the local socket does not stand for other nodes")
 	}
 	if codes := locally.alterUsers([]kmsg.AlterUserSCRAMCredentialsRequestUpsertion{credential("alice", "right", 4096)}); codes["alice"] != 0 {

@@ -185,7 +185,8 @@ func TestOffsetsCountWithTheirTransaction(t *testing.T) {
 			req := plausible(n, int16(kmsg.OffsetFetch), version).(*kmsg.OffsetFetchRequest)
 			req.RequireStable = stable
 			resp, code := p.answer(req, version)
-			if p.want(refusal, code); !strings.Contains(fmt.Sprintf("%+v", resp), fmt.Sprintf("Partition:0 Offset:%d ", want)) {
+			p.want(refusal, code)
+			if !strings.Contains(fmt.Sprintf("%+v", resp), fmt.Sprintf("Partition:0 Offset:%d ", want)) {
 				t.Fatalf("want offset %d: %+v", want, resp)
 			}
 		}

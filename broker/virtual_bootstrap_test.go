@@ -46,7 +46,8 @@ func TestVirtualInterruptedBootstrap(t *testing.T) {
 				}
 			})
 		})
-		if reached = steps.Load() >= step; !reached && step < 10 {
+		reached = steps.Load() >= step
+		if !reached && step < 10 {
 			t.Errorf("a bootstrap has only %d steps", steps.Load())
 		}
 	}

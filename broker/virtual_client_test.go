@@ -176,7 +176,8 @@ func (c *virtualCluster) fetch(from int32, topic string, offset int64) (values [
 	}
 	for rest := answer.RecordBatches; len(rest) > 0; {
 		var b record.Batch
-		if b, rest, err = record.Next(rest); err != nil {
+		b, rest, err = record.Next(rest)
+		if err != nil {
 			return nil, -1, err
 		}
 		err = errors.Join(b.Check(), b.Each(record.Limits{}, func(r *record.Record) error {

@@ -86,7 +86,8 @@ func (n *virtualNode) values(topic string) (values []string) {
 		view.Release()
 		for err == nil && len(data) > 0 {
 			var b record.Batch
-			if b, data, err = record.Next(data); err == nil {
+			b, data, err = record.Next(data)
+			if err == nil {
 				from = b.NextOffset()
 				err = errors.Join(b.Check(), b.Each(record.Limits{}, func(r *record.Record) error {
 					values = append(values, string(r.Value))

@@ -126,7 +126,8 @@ func (c *virtualCluster) cutPower(victims ...*virtualNode) {
 		if op.Kind != vfs.OpSync {
 			return nil
 		}
-		if left--; left != 0 {
+		left--
+		if left != 0 {
 			return nil
 		}
 		for _, m := range machines { // first, so that no write from here on is acknowledged

@@ -30,7 +30,8 @@ func TestVirtualSharedQuota(t *testing.T) {
 			before, began := load.bytes.Load(), time.Now()
 			time.Sleep(10 * time.Second)
 			part := float64(load.bytes.Load()-before) / limit / time.Since(began).Seconds()
-			if t.Logf("%s: %.3f of the limit", when, part); part < least || part > most {
+			t.Logf("%s: %.3f of the limit", when, part)
+			if part < least || part > most {
 				t.Errorf("want %.2f to %.2f", least, most)
 			}
 		}

@@ -17,7 +17,8 @@ func TestVirtualCutOffNodeRefusesSearches(t *testing.T) {
 			c.cutOff(n, cut, cut)
 			time.Sleep(15 * time.Second)
 			w := httptest.NewRecorder()
-			if n.b.web.ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/_search", nil)); w.Code != want {
+			n.b.web.ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/_search", nil))
+			if w.Code != want {
 				t.Errorf("status %d, want %d: %s", w.Code, want, w.Body)
 			}
 		}

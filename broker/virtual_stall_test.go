@@ -56,7 +56,8 @@ func TestVirtualClientsLeaveAPartitionedBroker(t *testing.T) {
 			for good, bad := 0, 0; good < 2; {
 				var stalls map[string]time.Duration
 				virtually(t, func(t *testing.T, c *virtualCluster) { stalls = c.stalls(victim.controller, victim.coordinator) })
-				if t.Log(stalls); slices.Max(slices.Collect(maps.Values(stalls))) <= longestStall {
+				t.Log(stalls)
+				if slices.Max(slices.Collect(maps.Values(stalls))) <= longestStall {
 					good++
 				} else if bad++; bad == 2 {
 					t.Fatalf("the median stall is above %v", longestStall)

@@ -55,7 +55,8 @@ func TestVirtualWeek(t *testing.T) {
 				t.Fatalf("at %v the last scrub is %v s ago", age, seconds)
 			}
 			now := held()
-			if first = cmp.Or(first, now); now.goroutines > first.goroutines+20 || now.heapMiB > first.heapMiB+16 {
+			first = cmp.Or(first, now)
+			if now.goroutines > first.goroutines+20 || now.heapMiB > first.heapMiB+16 {
 				t.Fatalf("at %v the process holds %+v, and at first %+v", age, now, first)
 			}
 			if visit == 1 || age%day == 0 {

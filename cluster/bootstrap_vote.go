@@ -58,7 +58,8 @@ func openBootstrapVotes(o *Options) (*bootstrapVotes, error) {
 	}
 	// The file is replaced atomically, so an unreadable one is corrupt, not torn. Guessing the vote could bootstrap a
 	// second cluster.
-	if p.given, err = readFoundation(data); err != nil {
+	p.given, err = readFoundation(data)
+	if err != nil {
 		return nil, fmt.Errorf("the pledge in %s is damaged: %w. What to do: if this node belongs to a cluster, or never joined one, remove the file", p.file, err)
 	}
 	if !p.given.holds(p.self) {
@@ -126,7 +127,8 @@ func (p *bootstrapVotes) write(f *foundation) error {
 // propose begins an attempt, unless this node has given its word or has a cluster.
 func (p *bootstrapVotes) propose(ctx context.Context, f *foundation) (began bool, err error) {
 	err = p.with(ctx, func() error {
-		if began = p.given == nil && !p.refuses; began {
+		began = p.given == nil && !p.refuses
+		if began {
 			p.attempt = f
 		}
 		return nil
@@ -201,7 +203,8 @@ func (p *bootstrapVotes) release(ctx context.Context, f *foundation) error {
 // refuseFromNow makes this node reject all further vote requests. It reports false if the node has already voted.
 func (p *bootstrapVotes) refuseFromNow(ctx context.Context) (free bool, err error) {
 	err = p.with(ctx, func() error {
-		if free = p.given == nil; free {
+		free = p.given == nil
+		if free {
 			p.refuses, p.attempt = true, nil
 		}
 		return nil

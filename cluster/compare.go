@@ -78,7 +78,8 @@ func (c *comparison) due(im *raftmeta.Image) (due []raftmeta.TopicPartition) {
 			if w == nil {
 				w = &comparisonWait{since: c.c.n.o.Now()}
 			}
-			if c.waits[key] = w; w.brokers != brokers || c.timedOut(w) {
+			c.waits[key] = w
+			if w.brokers != brokers || c.timedOut(w) {
 				due = append(due, key)
 			}
 		}

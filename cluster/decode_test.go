@@ -97,7 +97,8 @@ func TestPledgeIsForOneList(t *testing.T) {
 	if err := p.accept(ctx, f); err != nil {
 		t.Fatal(err)
 	}
-	if p, err = openTestVotes(t, disk, self); err != nil { // the next run keeps it
+	p, err = openTestVotes(t, disk, self)
+	if err != nil { // the next run keeps it
 		t.Fatal(err)
 	}
 	given, err := p.current(ctx)
@@ -146,7 +147,8 @@ func TestPledgeSurvivesPowerLoss(t *testing.T) {
 			}
 			done := 0
 			disk.OnOp(func(vfs.Op) error {
-				if done++; done > at {
+				done++
+				if done > at {
 					return errCrash
 				}
 				return nil

@@ -109,7 +109,8 @@ func crashWhileForming(t *testing.T, line string, victim int32) {
 	p := hosts[at].place
 	p.options = nil
 	var err error
-	if hosts[at], err = p.openOn(comeBack(t, hosts[at]), 3, slices.Delete(slices.Clone(join), at, at+1)...); err != nil {
+	hosts[at], err = p.openOn(comeBack(t, hosts[at]), 3, slices.Delete(slices.Clone(join), at, at+1)...)
+	if err != nil {
 		t.Fatal(err)
 	}
 	start(at)

@@ -92,7 +92,8 @@ func readFoundation(b []byte) (*foundation, error) {
 		}
 		x := founder{identity: readIdentity(rest)}
 		var ok bool
-		if x.address, rest, ok = readPeerAddress(rest[identityBytes:]); !ok {
+		x.address, rest, ok = readPeerAddress(rest[identityBytes:])
+		if !ok {
 			return nil, errFoundation
 		}
 		if len(f.founders) > 0 && f.founders[len(f.founders)-1].compare(x.identity) >= 0 {

@@ -52,7 +52,8 @@ func openGossipTransport(host string, port int, logger *log.Logger) (*gossipTran
 			}
 			return t, nil
 		}
-		if tries--; tries <= 0 || !strings.Contains(err.Error(), "address already in use") {
+		tries--
+		if tries <= 0 || !strings.Contains(err.Error(), "address already in use") {
 			return nil, fmt.Errorf("listen for gossip: %w", err)
 		}
 	}

@@ -138,7 +138,8 @@ func (p *place) openOn(listener net.Listener, expect int, join ...string) (*host
 		p.options(&o)
 	}
 	var err error
-	if h.Node, err = Open(o); err != nil {
+	h.Node, err = Open(o)
+	if err != nil {
 		return nil, errors.Join(err, ignoreClosed(listener.Close()))
 	}
 	h.Register(MethodLogEnd, func(_ context.Context, body []byte) ([]byte, error) {

@@ -36,13 +36,15 @@ func TestLeaseIsCountedFromSending(t *testing.T) {
 	if !n.Leased() {
 		t.Error("who is not the controller took the lease")
 	}
-	if now = now.Add(time.Second); n.Leased() {
+	now = now.Add(time.Second)
+	if n.Leased() {
 		t.Error("who is not the controller prolonged the lease")
 	}
 	n.broker.renew(now, answer)
 	fenced := *answer
 	fenced.IsFenced = true
-	if n.broker.renew(now, &fenced); n.Leased() {
+	n.broker.renew(now, &fenced)
+	if n.Leased() {
 		t.Error("a fenced broker has a lease")
 	}
 }

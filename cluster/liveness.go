@@ -201,7 +201,8 @@ func (l *liveness) forgive(now time.Time) {
 		return
 	}
 	for _, s := range l.sessions {
-		if s.heard = s.heard.Add(pause); s.heard.After(now) {
+		s.heard = s.heard.Add(pause)
+		if s.heard.After(now) {
 			s.heard = now
 		}
 	}

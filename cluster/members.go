@@ -185,7 +185,8 @@ func (n *Node) joinGroup(ctx context.Context, meta *raftmeta.Node) error {
 	body = append(body, own.ID...)
 	err = errors.New("no other member of the cluster is known, and this one does not lead")
 	for _, address := range n.whoToAsk(members) {
-		if _, err = n.Call(ctx, address, MethodAddServer, body); err == nil || errors.Is(err, ErrRefused) {
+		_, err = n.Call(ctx, address, MethodAddServer, body)
+		if err == nil || errors.Is(err, ErrRefused) {
 			return err
 		}
 	}

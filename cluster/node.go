@@ -61,7 +61,8 @@ func Open(o Options) (*Node, error) {
 	n.showContact()
 	n.controller.init(n)
 	var err error
-	if n.bootstrapVotes, err = openBootstrapVotes(&o); err != nil {
+	n.bootstrapVotes, err = openBootstrapVotes(&o)
+	if err != nil {
 		return nil, err
 	}
 	n.life, n.end = context.WithCancel(context.Background())

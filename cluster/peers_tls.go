@@ -77,7 +77,8 @@ func (p *Peers) open(ctx context.Context, address string) (net.Conn, error) {
 	if !noTLS || !p.mixed.Load() {
 		return conn, err
 	}
-	if conn, err = p.connect(ctx, "tcp", address); err != nil {
+	conn, err = p.connect(ctx, "tcp", address)
+	if err != nil {
 		return nil, err
 	}
 	return p.plaintext.add(conn), nil

@@ -200,7 +200,8 @@ func (n *Node) call(ctx context.Context, address string, method Method, body []b
 		return nil, fmt.Errorf("%w: %w", ErrNotSent, err)
 	}
 	defer links.put(link)
-	if link.verify(ctx); ctx.Err() != nil {
+	link.verify(ctx)
+	if ctx.Err() != nil {
 		return nil, fmt.Errorf("%w: %w", ErrNotSent, ctx.Err())
 	}
 	if len(body) > firstCall && !link.Connected() {

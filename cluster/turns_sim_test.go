@@ -26,7 +26,8 @@ func TestTurnsInAnyOrder(t *testing.T) {
 			w.tick()
 		}
 		for calm := 0; slices.ContainsFunc(w.nodes, func(n *turnNode) bool { return n.asks || !n.runs }); calm++ {
-			if w.tick(); calm > 2000 {
+			w.tick()
+			if calm > 2000 {
 				w.fail("a node waits for ever")
 			}
 		}
@@ -145,7 +146,8 @@ func (w *turnWorld) disturb() {
 		}
 	}
 	if w.oneIn(30) {
-		if w.changeController(); w.oneIn(3) {
+		w.changeController()
+		if w.oneIn(3) {
 			n.runs = false
 			w.tell("node %d was the old one, and is dead", n.id)
 		}

@@ -19,7 +19,8 @@ func tableOf(t *testing.T, e electorate) *raftmeta.Image {
 	im := raftmeta.NewImage()
 	apply := func(cmd raftmeta.Command) {
 		var err error
-		if im, _, err = raftmeta.Apply(im, im.Index()+1, 1, cmd); err != nil {
+		im, _, err = raftmeta.Apply(im, im.Index()+1, 1, cmd)
+		if err != nil {
 			t.Fatal(err)
 		}
 	}

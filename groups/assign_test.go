@@ -88,7 +88,8 @@ func TestUniformIsBalancedAndSticky(t *testing.T) {
 			most += min(len(target), quota)
 			above += min(max(len(target)-quota, 0), 1)
 		}
-		if most += min(above, len(owner)%len(former)); equal && keptOf(former, owner) != most {
+		most += min(above, len(owner)%len(former))
+		if equal && keptOf(former, owner) != most {
 			t.Fatalf("%d partitions stay, and %d could", keptOf(former, owner), most)
 		}
 	})

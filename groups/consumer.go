@@ -182,7 +182,8 @@ func (c *consumerGroup) nextEpoch(why cause, fx *effects) {
 func (c *consumerGroup) find(memberID, instanceID string) (*reader, error) {
 	m := c.members[memberID]
 	if instanceID != "" {
-		if m = c.statics[instanceID]; m != nil && m.ID != memberID {
+		m = c.statics[instanceID]
+		if m != nil && m.ID != memberID {
 			return nil, errFencedInstanceID
 		}
 	}

@@ -107,7 +107,8 @@ func (c *consumerGroup) change(u *unsaved) *raftmeta.AlterConsumerGroup {
 	}
 	before := len(c.patterns)
 	maps.DeleteFunc(c.patterns, func(_ string, p *pattern) bool { return p.subscribers == 0 })
-	if x.SetPatterns = u.patterns || len(c.patterns) < before; x.SetPatterns {
+	x.SetPatterns = u.patterns || len(c.patterns) < before
+	if x.SetPatterns {
 		for _, regex := range slices.Sorted(maps.Keys(c.patterns)) {
 			x.Patterns = append(x.Patterns, raftmeta.Pattern{Regex: regex, Topics: c.patterns[regex].topics})
 		}

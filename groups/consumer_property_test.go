@@ -36,7 +36,8 @@ func TestMixedGroups(t *testing.T) {
 		w.checkSettled()
 		index := w.table.latest().Index()
 		w.reload()
-		if w.leaveAlone(60); w.table.latest().Index() != index {
+		w.leaveAlone(60)
+		if w.table.latest().Index() != index {
 			t.Fatalf("a settled group wrote to the log at its next coordinator")
 		}
 		w.checkSettled()
@@ -120,7 +121,8 @@ func (w *mixedWorld) disturb() {
 		w.table.must(&raftmeta.CreatePartitions{ID: logsTopic, ExpectedCount: int32(len(logs.Partitions)), Assignments: [][]int32{{1}}})
 	case a == nil && dice < 45:
 		a = &app{classic: w.rng.IntN(4) < w.classicShare, eager: slot%2 == 0, topics: topics}
-		if w.apps[slot] = a; slot < 2 {
+		w.apps[slot] = a
+		if slot < 2 {
 			a.instance = fmt.Sprint("i", slot)
 		}
 		if !a.classic {
@@ -128,7 +130,8 @@ func (w *mixedWorld) disturb() {
 		}
 	case a == nil || a.waits:
 	case dice < 37:
-		if w.apps[slot] = nil; w.rng.IntN(8) > 0 { // else it crashes
+		w.apps[slot] = nil
+		if w.rng.IntN(8) > 0 { // else it crashes
 			w.leave(a)
 		}
 	case dice < 39:
@@ -236,7 +239,8 @@ func (w *mixedWorld) beat(a *app) {
 		case r.Err != nil || r.Epoch < max(a.epoch, 1):
 			w.t.Fatalf("%s in epoch %d heard %+v", a.id, a.epoch, r)
 		default:
-			if a.epoch = r.Epoch; r.Assignment != nil {
+			a.epoch = r.Epoch
+			if r.Assignment != nil {
 				a.told, a.reads = r.Assignment, slices.Concat(a.reads, r.Assignment)
 				slices.SortFunc(a.reads, partition.Compare)
 				a.reads = slices.Compact(a.reads)
@@ -358,7 +362,8 @@ func (w *mixedWorld) checkSettled() {
 		if a == nil {
 			continue
 		}
-		if running++; running == 1 {
+		running++
+		if running == 1 {
 			want.State, want.Type = Stable, ClassicType
 		}
 		if !a.classic {

@@ -14,7 +14,8 @@ import (
 // assignment interval, so that many members starting together do not each trigger a new assignment.
 func (c *consumerGroup) retarget(now time.Time, fx *effects) {
 	if c.epoch == c.targetEpoch && !c.hashed {
-		if c.hashed = hashTopics(c.wanted(slices.Collect(maps.Values(c.members)))) == c.topicsHash; !c.hashed {
+		c.hashed = hashTopics(c.wanted(slices.Collect(maps.Values(c.members)))) == c.topicsHash
+		if !c.hashed {
 			c.nextEpoch(cause{what: "a subscribed topic was created, deleted or given more partitions"}, fx)
 		}
 	}
@@ -29,7 +30,8 @@ func (c *consumerGroup) retarget(now time.Time, fx *effects) {
 	c.assignor = c.vote()
 	topics := c.wanted(members)
 	for i, target := range assignors[c.assignor](topics, former) {
-		if slices.SortFunc(target, partition.Compare); !slices.Equal(target, former[i]) {
+		slices.SortFunc(target, partition.Compare)
+		if !slices.Equal(target, former[i]) {
 			members[i].Target = target
 			c.changed(members[i], raftmeta.TargetPart)
 		}

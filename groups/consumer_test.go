@@ -168,7 +168,8 @@ func TestAStaticConsumerIsWaitedFor(t *testing.T) {
 		wantErr(t, "the instance is in use", next.beat(), kerr.UnreleasedInstanceID)
 		wantErr(t, "a leaves for a while", a.at(awayEpoch).beat(), nil)
 		follow(t, 6, b)
-		if follow(t, 6, next, b); !slices.Equal(next.Owned, a.Owned) || b.Epoch != a.Epoch {
+		follow(t, 6, next, b)
+		if !slices.Equal(next.Owned, a.Owned) || b.Epoch != a.Epoch {
 			t.Errorf("the successor has %v in epoch %d, want %v in %d", next.Owned, b.Epoch, a.Owned, a.Epoch)
 		}
 		wantErr(t, "its former self", a.beat(), kerr.FencedInstanceID)
@@ -190,7 +191,8 @@ func TestAnExpressionFollowsTheTopics(t *testing.T) {
 		r.halt()
 		r.start()
 		a.Topics, a.Regex = []string{}, nil
-		if follow(t, 13, a); r.store.latest().Index() != index {
+		follow(t, 13, a)
+		if r.store.latest().Index() != index {
 			t.Error("the next coordinator has changed the group")
 		}
 		r.store.must(&raftmeta.DeleteTopic{ID: logsTopic})

@@ -118,7 +118,8 @@ func (g *group) endOperation(now time.Time, err error, fx *effects) {
 		ev := g.queued[0]
 		shares := g.sharesWrite(ev)
 		if !shares {
-			if g.saveConsumers(now, fx); g.op != nil {
+			g.saveConsumers(now, fx)
+			if g.op != nil {
 				break
 			}
 		}
@@ -169,7 +170,8 @@ func (g *group) tick(now time.Time, fx *effects) {
 	}
 	if c := g.consumers; c != nil {
 		c.expire(now, fx)
-		if g.saveConsumers(now, fx); g.op == nil && c.mayDowngrade() {
+		g.saveConsumers(now, fx)
+		if g.op == nil && c.mayDowngrade() {
 			g.downgrade(nil, fx)
 		}
 		return

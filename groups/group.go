@@ -203,7 +203,8 @@ func (g *group) vote() string {
 
 func (g *group) setProtocols(m *member, protocols []raftmeta.GroupProtocol) {
 	for _, p := range m.protocols {
-		if g.support[p.Name]--; g.support[p.Name] == 0 {
+		g.support[p.Name]--
+		if g.support[p.Name] == 0 {
 			delete(g.support, p.Name)
 		}
 	}

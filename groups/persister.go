@@ -70,7 +70,8 @@ func (p *persister) take() (job, bool) {
 	}
 	j := p.jobs[0]
 	p.jobs[0] = job{}
-	if p.jobs = p.jobs[1:]; len(p.jobs) == 0 {
+	p.jobs = p.jobs[1:]
+	if len(p.jobs) == 0 {
 		p.jobs = nil
 	}
 	return j, true

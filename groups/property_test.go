@@ -252,7 +252,8 @@ func (w *world) leaveAny(t *rapid.T) {
 	}
 	answers := 0
 	w.handle(&leaveEvent{LeaveRequest{Version: 3, Members: []LeaveMember{m}}, func(LeaveReply) {
-		if answers++; answers > 1 {
+		answers++
+		if answers > 1 {
 			w.t.Fatal("leave answered twice")
 		}
 	}})

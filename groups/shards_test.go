@@ -385,7 +385,8 @@ func TestLateExpirySparesWhatCameAfter(t *testing.T) {
 				t.Errorf("late deletion of the group: %v", err)
 			}
 		}
-		if expectLeft(t, r, "after a late expiry", "g", "logs"); len(late) < 2 {
+		expectLeft(t, r, "after a late expiry", "g", "logs")
+		if len(late) < 2 {
 			t.Errorf("only %d deletions", len(late))
 		}
 	})

@@ -32,7 +32,8 @@ func decodeSubscription(b []byte) ([]string, error) {
 			return nil, errSubscription
 		}
 		n := int16(binary.BigEndian.Uint16(b))
-		if b = b[2:]; n < 0 || int(n) > len(b) {
+		b = b[2:]
+		if n < 0 || int(n) > len(b) {
 			return nil, errSubscription
 		}
 		topics = append(topics, string(b[:n]))

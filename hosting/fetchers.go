@@ -70,7 +70,8 @@ func (f *fetchers) assign(h *Partition, t *raftmeta.Topic, key streamKey, newEpo
 	case !assigned || to.leader != key.leader || to.catchUp != key.catchUp:
 		f.removeLocked(h.Replica)
 		to = tenantStream{t.Tenant, key}
-		if to.overflow = f.inMain[to] >= mainReplicas; to.limited() {
+		to.overflow = f.inMain[to] >= mainReplicas
+		if to.limited() {
 			f.inMain[to]++
 		}
 		f.of[h.Replica] = to
@@ -98,7 +99,8 @@ func (f *fetchers) removeLocked(r *partition.Replica) {
 	}
 	delete(f.of, r)
 	if from.limited() {
-		if f.inMain[from]--; f.inMain[from] == 0 {
+		f.inMain[from]--
+		if f.inMain[from] == 0 {
 			delete(f.inMain, from)
 		}
 	}

@@ -32,7 +32,8 @@ func TestALargeTenantOverflowsIntoAnotherStream(t *testing.T) {
 		expect(map[streamKey]int{{leader: 2}: each + mainReplicas, {leader: 2, overflow: true}: 10})
 	}
 	r.fence(1)
-	if expect(map[streamKey]int{{leader: 2, catchUp: true}: 2 * each}); len(r.fetchers.inMain) != 0 {
+	expect(map[streamKey]int{{leader: 2, catchUp: true}: 2 * each})
+	if len(r.fetchers.inMain) != 0 {
 		t.Errorf("still counted: %v", r.fetchers.inMain)
 	}
 }

@@ -44,7 +44,8 @@ func (r *reconciler) lackOf(l *log.Log, t *raftmeta.Topic, key Key) *log.Lack {
 	case lack == nil && r.suspectReason != "":
 		lack = &log.Lack{What: "the directory of the logs lacked records: " + r.suspectReason}
 	case lack == nil:
-		if lack = losses.pending(key); lack == nil {
+		lack = losses.pending(key)
+		if lack == nil {
 			return nil
 		}
 	}

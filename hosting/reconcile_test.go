@@ -153,7 +153,8 @@ func TestReconciler(t *testing.T) {
 					c.change(r)
 				}
 				for range 2 {
-					if reconcile(r.Host); r.state() != c.want {
+					reconcile(r.Host)
+					if r.state() != c.want {
 						t.Fatalf("%q, want %q", r.state(), c.want)
 					}
 				}

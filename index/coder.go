@@ -66,17 +66,20 @@ func (c *coder) uint64(v *uint64) {
 
 func (c *coder) int64(v *int64) {
 	zigzag := uint64(*v<<1) ^ uint64(*v>>63)
-	if c.uint64(&zigzag); c.reading {
+	c.uint64(&zigzag)
+	if c.reading {
 		*v = int64(zigzag>>1) ^ -int64(zigzag&1)
 	}
 }
 
 func (c *coder) int32(v *int32) {
 	wide := int64(*v)
-	if c.int64(&wide); !c.reading {
+	c.int64(&wide)
+	if !c.reading {
 		return
 	}
-	if *v = int32(wide); int64(*v) != wide {
+	*v = int32(wide)
+	if int64(*v) != wide {
 		c.fail()
 		*v = 0
 	}
@@ -95,7 +98,8 @@ func (c *coder) bool(v *bool) {
 	if *v {
 		b = 1
 	}
-	if c.byte(&b); c.reading {
+	c.byte(&b)
+	if c.reading {
 		*v = b != 0
 	}
 }
@@ -114,7 +118,8 @@ func (c *coder) id(v *uuid.ID) {
 func (c *coder) bytes(v *[]byte) {
 	if c.reading {
 		var n uint64
-		if c.uint64(&n); n > 0 {
+		c.uint64(&n)
+		if n > 0 {
 			*v = c.take(n - 1)
 		}
 		return

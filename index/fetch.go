@@ -41,7 +41,8 @@ func (s *Searcher) readHere(ctx context.Context, q *reading) (*reads, error) {
 			if !q.Values {
 				r.Value = nil
 			}
-			if left -= recordSize(r); left < 0 && len(a.Records) > 0 {
+			left -= recordSize(r)
+			if left < 0 && len(a.Records) > 0 {
 				a.Next, a.Offset = int64(i), r.Offset
 				return errFull
 			}
@@ -187,7 +188,8 @@ func (s *Searcher) readFrom(ctx context.Context, node int32, q *reading, take fu
 				return err
 			}
 		}
-		if q.Parts, err = rest(q.Parts, a); err != nil {
+		q.Parts, err = rest(q.Parts, a)
+		if err != nil {
 			return err
 		}
 	}

@@ -54,7 +54,8 @@ func (g *gate) leave(tenant string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.searches--
-	if g.of[tenant]--; g.of[tenant] == 0 {
+	g.of[tenant]--
+	if g.of[tenant] == 0 {
 		delete(g.of, tenant)
 	}
 }

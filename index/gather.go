@@ -55,7 +55,8 @@ func (s *Searcher) newGathering(ctx context.Context, r Request) (*gathering, err
 	if err != nil {
 		return nil, err
 	}
-	if g.search, err = r.Raw.Parse(g.settings.Request, cmp.Or(r.Now, s.o.Now())); err != nil {
+	g.search, err = r.Raw.Parse(g.settings.Request, cmp.Or(r.Now, s.o.Now()))
+	if err != nil {
 		return nil, err
 	}
 	patterns := r.Topics
@@ -63,7 +64,8 @@ func (s *Searcher) newGathering(ctx context.Context, r Request) (*gathering, err
 		patterns = g.search.Options.Indices
 	}
 	s.expect(ctx, r.Who, patterns...)
-	if g.topics, err = s.resolve(r.Who, patterns, g.search.Options); err != nil {
+	g.topics, err = s.resolve(r.Who, patterns, g.search.Options)
+	if err != nil {
 		return nil, err
 	}
 	if err := oneTopicWhereNoneIsNamed(g.search, g.topics); err != nil {
@@ -81,7 +83,8 @@ func (s *Searcher) newGathering(ctx context.Context, r Request) (*gathering, err
 	}
 	s.peers.need(ctx, s.others(g.topics), age)
 	// A field may have been learned just now, or an index opened.
-	if err = g.plan(); err != nil || !g.aim() || len(g.unknown()) > 0 {
+	err = g.plan()
+	if err != nil || !g.aim() || len(g.unknown()) > 0 {
 		err = g.planAgain(ctx, freshAge)
 		g.aim()
 	}
@@ -154,8 +157,10 @@ func (g *gathering) plan() error {
 		}
 		g.plans[t.Name] = plan
 	}
-	if g.misfit = nil; refusal != nil && len(g.plans) == 0 && !slices.ContainsFunc(g.topics, g.s.stillLearning) {
-		if g.misfit = refusal; !g.search.WaitHighWatermark && len(g.search.MinOffset) == 0 {
+	g.misfit = nil
+	if refusal != nil && len(g.plans) == 0 && !slices.ContainsFunc(g.topics, g.s.stillLearning) {
+		g.misfit = refusal
+		if !g.search.WaitHighWatermark && len(g.search.MinOffset) == 0 {
 			return refusal
 		}
 	}
@@ -244,7 +249,8 @@ func (g *gathering) aim() (all bool) {
 				self: g.s.o.Cluster.NodeID(), id: one.id, need: one.need, preference: g.search.Options.Preference,
 				latest: t.Config.Start == schema.StartLatest,
 			}
-			if one.replicas = c.order(replicas); !one.next() {
+			one.replicas = c.order(replicas)
+			if !one.next() {
 				one.finished, all = finished{Absent: true, Failure: failure}, false
 			}
 			g.targets = append(g.targets, one)
@@ -327,7 +333,8 @@ func (g *gathering) gather(ctx context.Context, deadline time.Time) (*exec.Parti
 	})
 	if scores && !alone {
 		var err error
-		if statistics, err = g.statistics(ctx, deadline); err != nil {
+		statistics, err = g.statistics(ctx, deadline)
+		if err != nil {
 			return nil, err
 		}
 	}

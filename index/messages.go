@@ -39,9 +39,11 @@ func (q *question) code(c *coder) {
 	c.duration(&q.Left)
 	c.byte((*byte)(&q.Raw.Form))
 	values := q.Raw.Values.Encode()
-	if c.string(&values); c.reading {
+	c.string(&values)
+	if c.reading {
 		var err error
-		if q.Raw.Values, err = url.ParseQuery(values); err != nil {
+		q.Raw.Values, err = url.ParseQuery(values)
+		if err != nil {
 			c.fail()
 		}
 	}
@@ -148,7 +150,8 @@ func codeStatus(c *coder, s *follow.Status) {
 		c.int64(&r.End)
 	})
 	chunks := int64(s.Chunks)
-	if c.int64(&chunks); c.reading {
+	c.int64(&chunks)
+	if c.reading {
 		s.Chunks = int(chunks)
 	}
 	c.int64(&s.Docs)

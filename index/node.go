@@ -33,7 +33,8 @@ func (s *Searcher) searchHere(ctx context.Context, q *question) (*finding, error
 		if err != nil {
 			return nil, err
 		}
-		if search, err = q.Raw.Parse(settings.Request, time.Unix(0, q.Now)); err != nil {
+		search, err = q.Raw.Parse(settings.Request, time.Unix(0, q.Now))
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -49,7 +50,8 @@ func (s *Searcher) searchHere(ctx context.Context, q *question) (*finding, error
 	if q.Counting || q.alone {
 		statistics = v.count(ctx)
 	} else if q.Statistics != nil {
-		if statistics, err = exec.DecodeStatistics(q.Statistics); err != nil {
+		statistics, err = exec.DecodeStatistics(q.Statistics)
+		if err != nil {
 			return nil, err
 		}
 	}

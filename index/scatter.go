@@ -148,7 +148,8 @@ func (r *scattering) run(ctx context.Context, first *errand) {
 // time is up. It returns the errands whose results are used.
 func (r *scattering) race(ctx context.Context, first *errand, others []*errand, answers <-chan func()) []*errand {
 	for range 1 + len(others) {
-		if (<-answers)(); whole(first.targets, first) || whole(first.targets, others...) {
+		(<-answers)()
+		if whole(first.targets, first) || whole(first.targets, others...) {
 			break
 		}
 	}

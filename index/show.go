@@ -18,12 +18,14 @@ func (g *gathering) show(ctx context.Context, found *exec.Partial) (*Answer, err
 	page = page[:min(g.search.Size, len(page))]
 	var gone int
 	var err error
-	if a.Hits, gone, err = g.page(ctx, g.search, page); err != nil {
+	a.Hits, gone, err = g.page(ctx, g.search, page)
+	if err != nil {
 		return nil, err
 	}
 	if len(page) > 0 && len(g.search.Sort) > 0 {
 		last := &page[len(page)-1]
-		if a.Next, err = exec.SortValues(g.search, last); err != nil {
+		a.Next, err = exec.SortValues(g.search, last)
+		if err != nil {
 			return nil, err
 		}
 		id := dsl.ID{Partition: last.Partition, Offset: last.Offset}
@@ -31,10 +33,12 @@ func (g *gathering) show(ctx context.Context, found *exec.Partial) (*Answer, err
 	}
 	found.Total = max(found.Total-int64(gone), 0)
 	a.Total, a.AtLeast, a.Counted = found.Tracked(g.search)
-	if a.Aggs, err = exec.Aggregations(g.search, g.settings.Chunk, found); err != nil {
+	a.Aggs, err = exec.Aggregations(g.search, g.settings.Chunk, found)
+	if err != nil {
 		return nil, err
 	}
-	if a.TopHits, err = g.topHits(ctx, a.Aggs); err != nil {
+	a.TopHits, err = g.topHits(ctx, a.Aggs)
+	if err != nil {
 		return nil, err
 	}
 	a.TimedOut = g.timedOut
@@ -111,17 +115,20 @@ func (g *gathering) page(ctx context.Context, s *dsl.Search, hits []exec.Hit) (s
 			views[h.Topic] = newPresenter(s, g.plans[h.Topic], g.mappings[h.Topic], memory)
 		}
 		var err error
-		if all[i], err = views[h.Topic].hit(h, r); err != nil {
+		all[i], err = views[h.Topic].hit(h, r)
+		if err != nil {
 			return err
 		}
 		size += all[i].size() - sizes[i]
-		if sizes[i] = all[i].size(); size > g.settings.AnswerBytes {
+		sizes[i] = all[i].size()
+		if size > g.settings.AnswerBytes {
 			return refusef(dsl.IllegalArgument, "the hits take more than %d bytes [search.max.response.bytes]: ask for fewer (size), or for less of them (_source)", g.settings.AnswerBytes)
 		}
 		if len(s.Sort) == 0 {
 			return nil
 		}
-		if all[i].Sort, err = exec.SortValues(s, h); tied {
+		all[i].Sort, err = exec.SortValues(s, h)
+		if tied {
 			all[i].Sort = append(all[i].Sort, dsl.Place{Topic: h.Topic, ID: dsl.ID{Partition: h.Partition, Offset: h.Offset}}.String())
 		}
 		return err

@@ -195,7 +195,8 @@ func TestChangedFields(t *testing.T) {
 	w.indexed()
 	changed := *logs
 	var err error
-	if changed.Config, err = schema.ParseConfig(map[string]string{schema.KeyFields: "level:keyword,n:double,msg:text"}); err != nil {
+	changed.Config, err = schema.ParseConfig(map[string]string{schema.KeyFields: "level:keyword,n:double,msg:text"})
+	if err != nil {
 		t.Fatal(err)
 	}
 	w.mu.Lock()

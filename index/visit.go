@@ -134,7 +134,8 @@ func (v *visit) addShard(shard *follow.Shard, plan *exec.Plan, mapping *schema.M
 		_ = v.memory.Add(partitionCost + fieldCost*int64(len(part.Mapping.Learned()))) // searchHere checks the Meter
 		info.Base, info.End = part.Base, part.End
 		info.MinTimestamp, info.MaxTimestamp, info.Untimed = part.MinTimestamp, part.MaxTimestamp, part.Untimed
-		if info.EventTimes = part.EventTimes; part.StaleSchemas {
+		info.EventTimes = part.EventTimes
+		if part.StaleSchemas {
 			info.EventTimes = schema.TimeSpan{} // decoding may reveal others
 		}
 		if plan.Prune(info) {
@@ -157,7 +158,8 @@ func (v *visit) addShard(shard *follow.Shard, plan *exec.Plan, mapping *schema.M
 		return from < end && !plan.Prune(info)
 	}
 	for _, gap := range missing {
-		if f.End = max(f.End, gap.End); matters(gap.From, gap.End) {
+		f.End = max(f.End, gap.End)
+		if matters(gap.From, gap.End) {
 			if cover != nil && cover.Err != nil {
 				f.fail("the index of offsets %d to %d is in tiered storage: %v", gap.From, gap.End-1, cover.Err)
 			}
@@ -314,7 +316,8 @@ func (v *visit) withChunk(ctx context.Context, p *piece, look func(context.Conte
 		return err
 	}
 	defer reader.Close()
-	if p.info.Untimed = p.part.Untimed; !p.fixed {
+	p.info.Untimed = p.part.Untimed
+	if !p.fixed {
 		p.info.End = p.part.End // a chunk that was closed may have grown
 	}
 	p.info.MinTimestamp, p.info.MaxTimestamp = p.part.MinTimestamp, p.part.MaxTimestamp

@@ -66,10 +66,12 @@ func (v *visit) addStored(f *finished, c *follow.Cover, of piece, mapping *schem
 			v.s.metrics.pruned.Inc()
 			continue
 		}
-		if f.Skipped = false; v.waiting == nil {
+		f.Skipped = false
+		if v.waiting == nil {
 			v.waiting = make(chan struct{}, 1)
 		}
-		if v.stored = append(v.stored, p); stored.StaleSchemas {
+		v.stored = append(v.stored, p)
+		if stored.StaleSchemas {
 			f.fail(staleSchemas, stored.Base, stored.End-1)
 		}
 	}
@@ -141,7 +143,8 @@ func (v *visit) alone(running *sync.WaitGroup, turn func()) {
 
 // openStored sets the part of a stored chunk.
 func (v *visit) openStored(ctx context.Context, p *piece, aside func(wait func())) (release func(), err error) {
-	if p.part, release, err = p.from.OpenStored(ctx, p.stored, aside); err != nil {
+	p.part, release, err = p.from.OpenStored(ctx, p.stored, aside)
+	if err != nil {
 		return nil, err
 	}
 	if part := p.part; part.Mapping.String() != p.mapping.String() && !p.plan.Reads(part.Mapping) {

@@ -29,7 +29,8 @@ func needed(search *dsl.Search, topic string, partition int32, commits func() []
 	if search.WaitHighWatermark {
 		wanted = math.MaxInt64
 	}
-	if known = true; wanted > 0 {
+	known = true
+	if wanted > 0 {
 		offset, confirmed := committed(commits())
 		need, known = min(wanted, offset), confirmed || wanted <= offset
 	}
@@ -68,7 +69,8 @@ func (g *gathering) wait(ctx context.Context) bool {
 func (g *gathering) settleNeeds(ctx context.Context) (all bool) {
 	all = true
 	for _, t := range g.targets {
-		if all = all && !t.unconfirmed; !t.unconfirmed {
+		all = all && !t.unconfirmed
+		if !t.unconfirmed {
 			g.needs[t.id] = t.need
 		}
 	}

@@ -253,7 +253,8 @@ func (g *watchedGroup) settle(groupType string) (moves int) {
 				}
 			}
 		}
-		if moves = g.moves; len(read) != g.partitions {
+		moves = g.moves
+		if len(read) != g.partitions {
 			return fmt.Errorf("the members have, and read from, %v", g.has)
 		}
 		return nil

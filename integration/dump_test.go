@@ -159,7 +159,8 @@ func faultLines(out string) string {
 		if dumpFaults.MatchString(line) {
 			around = 4
 		}
-		if around--; around >= 0 && len(lines) < 40 {
+		around--
+		if around >= 0 && len(lines) < 40 {
 			lines = append(lines, line)
 		}
 	}

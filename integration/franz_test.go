@@ -153,7 +153,8 @@ func joinFranz(addr, group, topic string, opts ...kgo.Opt) (*franzMember, error)
 	all := append(groupOptions(addr, group, topic), kgo.Balancers(kgo.RangeBalancer()),
 		kgo.OnPartitionsAssigned(change(+1)), kgo.OnPartitionsRevoked(change(-1)), kgo.OnPartitionsLost(change(-1)))
 	var err error
-	if m.cl, err = kgo.NewClient(append(all, opts...)...); err != nil {
+	m.cl, err = kgo.NewClient(append(all, opts...)...)
+	if err != nil {
 		return nil, err
 	}
 	go func() { // ends when leave closes the client

@@ -60,7 +60,8 @@ func startJVM(t *testing.T) *jvm {
 	cmd.Stderr = os.Stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	j := &jvm{cmd: cmd, done: make(chan struct{}), waiting: map[int]chan answer{}}
-	if j.in, err = cmd.StdinPipe(); err != nil {
+	j.in, err = cmd.StdinPipe()
+	if err != nil {
 		t.Fatal(err)
 	}
 	out, err := cmd.StdoutPipe()

@@ -64,7 +64,8 @@ func parseAttempt(value []byte) (a attempt, err error) {
 	if len(parts) != 3 {
 		return a, fmt.Errorf("a record that nobody sent: %.40q", value)
 	}
-	if a.writer, err = strconv.Atoi(parts[0]); err != nil {
+	a.writer, err = strconv.Atoi(parts[0])
+	if err != nil {
 		return a, err
 	}
 	a.seq, err = strconv.Atoi(parts[1])

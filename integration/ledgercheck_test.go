@@ -38,7 +38,8 @@ func TestLedgerSeesFaults(t *testing.T) {
 			a := newAuditor(l, "")
 			var err error
 			for _, r := range c.log {
-				if err = a.record(r); err != nil {
+				err = a.record(r)
+				if err != nil {
 					break
 				}
 			}

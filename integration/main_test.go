@@ -52,7 +52,8 @@ var built struct {
 func brokerBinary(t testing.TB) string {
 	t.Helper()
 	built.once.Do(func() {
-		if built.dir, built.err = os.MkdirTemp("", "chronik-bin-"); built.err != nil {
+		built.dir, built.err = os.MkdirTemp("", "chronik-bin-")
+		if built.err != nil {
 			return
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)

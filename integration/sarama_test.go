@@ -21,10 +21,12 @@ type saramaClient struct {
 func newSarama(addr string, version sarama.KafkaVersion) (*saramaClient, error) {
 	s := &saramaClient{addr: addr, version: version}
 	var err error
-	if s.cl, err = sarama.NewClient([]string{addr}, s.config()); err != nil {
+	s.cl, err = sarama.NewClient([]string{addr}, s.config())
+	if err != nil {
 		return nil, err
 	}
-	if s.adm, err = sarama.NewClusterAdminFromClient(s.cl); err != nil {
+	s.adm, err = sarama.NewClusterAdminFromClient(s.cl)
+	if err != nil {
 		return nil, errors.Join(err, s.cl.Close())
 	}
 	return s, nil

@@ -52,7 +52,8 @@ func TestNodesTakeTurnsToStop(t *testing.T) {
 	nextToEnd := func() *fleet.Node {
 		i := -1
 		must(fleet.Eventually(ctx, func() error {
-			if i = slices.IndexFunc(f.Nodes(), func(n *fleet.Node) bool { return !n.Running() }); i < 0 {
+			i = slices.IndexFunc(f.Nodes(), func(n *fleet.Node) bool { return !n.Running() })
+			if i < 0 {
 				return errors.New("no node stops")
 			}
 			return nil

@@ -74,7 +74,8 @@ func TestWatchdogOfProcessOne(t *testing.T) {
 			"--kafka-listen", "127.0.0.1:0", "--peer-listen", "127.0.0.1:0", "--gossip-listen", "127.0.0.1:0", "--http-listen", "127.0.0.1:0")
 		cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWPID}
 		out, err := cmd.StdoutPipe()
-		if err = errors.Join(err, cmd.Start()); errors.Is(err, syscall.EPERM) {
+		err = errors.Join(err, cmd.Start())
+		if errors.Is(err, syscall.EPERM) {
 			t.Fatalf("a namespace of processes needs root (CAP_SYS_ADMIN): %v", err)
 		} else if err != nil {
 			t.Fatal(err)

@@ -85,7 +85,8 @@ func signedToken(t *testing.T, user string) (token string, settings []string) {
 		t.Fatal(err)
 	}
 	claims := jwt.Claims{Issuer: "test", Audience: jwt.Audience{"chronik"}, Subject: user, Expiry: jwt.NewNumericDate(time.Now().Add(time.Hour))}
-	if token, err = jwt.Signed(signer).Claims(claims).Serialize(); err != nil {
+	token, err = jwt.Signed(signer).Claims(claims).Serialize()
+	if err != nil {
 		t.Fatal(err)
 	}
 	return token, []string{"sasl.oauthbearer.jwks.endpoint.url=file://" + path, "sasl.oauthbearer.expected.issuer=test", "sasl.oauthbearer.expected.audience=chronik"}

@@ -62,7 +62,8 @@ func (w *witness) awaitStable(topics ...string) (ends kadm.ListedOffsets) {
 	w.t.Helper()
 	must(w.t, fleet.Eventually(w.ctx, func() (err error) {
 		var unstable int64
-		if ends, unstable, err = w.ends(topics...); err == nil && unstable > 0 {
+		ends, unstable, err = w.ends(topics...)
+		if err == nil && unstable > 0 {
 			return fmt.Errorf("%d offsets of %v are not stable", unstable, topics)
 		}
 		return err

@@ -168,7 +168,8 @@ func (op *produceOp) appendOne(p *producedPart) error {
 	}
 	var guard partition.Guard
 	if valid.Batch.IsTransactional() {
-		if guard, err = op.guardOf(h, valid.Batch); err != nil {
+		guard, err = op.guardOf(h, valid.Batch)
+		if err != nil {
 			return err
 		}
 	}

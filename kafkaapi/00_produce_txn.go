@@ -57,7 +57,8 @@ func (op *produceOp) join(w txn.Writer, p raftmeta.TopicPartition, who caller) e
 		topic, err := op.api.resolve(img, who, auth.Write, t.topicRef)
 		for range t.parts {
 			number := op.parts[next].number
-			if next++; err != nil || !topic.Has(number) {
+			next++
+			if err != nil || !topic.Has(number) {
 				continue
 			}
 			if other := (raftmeta.TopicPartition{TopicID: topic.ID, Partition: number}); !op.txn.joined[other] {

@@ -316,7 +316,8 @@ func (op *fetchOp) read(img *raftmeta.Image, who caller, f *fetchedPartition, bu
 	if n := f.want.number; n >= 0 && int(n) < len(topic.Partitions) {
 		f.leader = topic.Partitions[n]
 	}
-	if f.host, f.err = op.api.lookup(topic, f.want.number); f.err != nil {
+	f.host, f.err = op.api.lookup(topic, f.want.number)
+	if f.err != nil {
 		return
 	}
 	if zstdNeedsNewer(f.host, op.req.Version) {
@@ -423,7 +424,8 @@ func (op *fetchOp) answer(found []fetchedPartition) {
 			f.result.View.Release()
 			continue
 		}
-		if out.producers, f.err = op.producersFor(f); f.err != nil { // only now, because it may read a segment
+		out.producers, f.err = op.producersFor(f)
+		if f.err != nil { // only now, because it may read a segment
 			out = op.outcome(f)
 			op.plan.skip(f.want, out)
 		}
@@ -460,7 +462,8 @@ func (op *fetchOp) outcome(f *fetchedPartition) fetchOutcome {
 	}
 	if out.code == kerr.NotLeaderForPartition.Code || out.code == kerr.FencedLeaderEpoch.Code {
 		if f.leader.Leader != op.api.nodeID { // which has just rejected the fetch
-			if out.endpoint = op.api.leaderSeen(op.r, f.leader.Leader); out.endpoint != nil {
+			out.endpoint = op.api.leaderSeen(op.r, f.leader.Leader)
+			if out.endpoint != nil {
 				out.leader = &f.leader
 			}
 		}

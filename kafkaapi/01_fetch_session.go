@@ -189,7 +189,8 @@ func (s *fetchSessions) createLocked(peer *wire.Session, req *kmsg.FetchRequest,
 
 // reserveLocked finds memory for a new session, if need be that of idle ones.
 func (s *fetchSessions) reserveLocked(session *fetchSession, bytes int64) (ok bool) {
-	if session.memory, ok = s.memory.Try(session.owner.tenant, bytes); ok {
+	session.memory, ok = s.memory.Try(session.owner.tenant, bytes)
+	if ok {
 		return true
 	}
 	for _, other := range s.byID {

@@ -61,7 +61,8 @@ func (a *API) listOffsets(r *wire.Request) {
 			}
 			t.Partitions = append(t.Partitions, kmsg.NewListOffsetsResponseTopicPartition())
 			p := &t.Partitions[len(t.Partitions)-1]
-			if p.Partition = rp.Partition; err != nil {
+			p.Partition = rp.Partition
+			if err != nil {
 				p.ErrorCode = a.codeOf(err)
 			} else if times.mayDownload(img, topic, &rp) {
 				times.running.Go(func() error {

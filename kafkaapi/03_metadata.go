@@ -156,7 +156,8 @@ func (a *API) describeTopic(r *wire.Request, t *raftmeta.Topic) kmsg.MetadataRes
 		p, mp := &t.Partitions[i], &mt.Partitions[i]
 		*mp = kmsg.NewMetadataResponseTopicPartition()
 		mp.Partition, mp.LeaderEpoch = int32(i), p.LeaderEpoch
-		if mp.Leader, mp.ErrorCode = leaderFor(r.Session.Listener, img, p); mp.ErrorCode != 0 && r.Version < 6 {
+		mp.Leader, mp.ErrorCode = leaderFor(r.Session.Listener, img, p)
+		if mp.ErrorCode != 0 && r.Version < 6 {
 			mp.ErrorCode = kerr.LeaderNotAvailable.Code // these clients know no other
 		}
 		mp.Replicas, mp.ISR, mp.OfflineReplicas = p.Replicas, p.ISR, a.offlineReplicas(p)

@@ -14,7 +14,8 @@ func TestControllerFor(t *testing.T) {
 	apply := func(index uint64, cmd raftmeta.Command) {
 		t.Helper()
 		var err error
-		if im, _, err = raftmeta.Apply(im, index, 1, cmd); err != nil {
+		im, _, err = raftmeta.Apply(im, index, 1, cmd)
+		if err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -149,7 +149,8 @@ func (a *API) fetchAllOffsets(img *raftmeta.Image, who caller, fetch groups.Fetc
 	out := kmsg.NewOffsetFetchResponseGroup()
 	out.Group, fetch.All = fetch.Group, true
 	reply := a.groups.Fetch(fetch)
-	if out.ErrorCode = a.codeOf(reply.Err); reply.Err != nil {
+	out.ErrorCode = a.codeOf(reply.Err)
+	if reply.Err != nil {
 		return out
 	}
 	at := map[uuid.ID]int{} // index in out.Topics

@@ -32,7 +32,8 @@ func (a *API) createTopics(r *wire.Request) {
 	who, counted := a.caller(r), a.mutations(r, 6)
 	batch := a.admin.NewBatch(who.tenant, req.ValidateOnly, counted.add)
 	var work errgroup.Group
-	if work.SetLimit(concurrentProposals); req.ValidateOnly {
+	work.SetLimit(concurrentProposals)
+	if req.ValidateOnly {
 		work.SetLimit(1) // no limit of the metadata bounds plans that are never proposed
 	}
 	for i := range asked {
@@ -58,7 +59,8 @@ func (a *API) createTopics(r *wire.Request) {
 				t.ErrorCode, t.ErrorMessage = a.codeOf(err), messageOf(err)
 				return nil
 			}
-			if a.describeCreated(t, topic); !who.Has(auth.DescribeConfigs, auth.Topic, topic.Name) {
+			a.describeCreated(t, topic)
+			if !who.Has(auth.DescribeConfigs, auth.Topic, topic.Name) {
 				t.NumPartitions, t.ReplicationFactor, t.Configs = -1, -1, nil
 				t.ConfigErrorCode = kerr.TopicAuthorizationFailed.Code
 			}
@@ -76,7 +78,8 @@ func newTopic(rt *kmsg.CreateTopicsRequestTopic) admin.NewTopic {
 		Config: map[string]*string{},
 	}
 	for _, c := range rt.Configs {
-		if t.Config[c.Name] = c.Value; c.Value == nil {
+		t.Config[c.Name] = c.Value
+		if c.Value == nil {
 			break // it is rejected, even if a value follows
 		}
 	}

@@ -23,7 +23,8 @@ func (a *API) addPartitionsToTxn(r *wire.Request) {
 	ctx, cancel := a.coordinating(r)
 	defer cancel()
 	if req.Version >= firstBatchedEnrolment {
-		if resp.ErrorCode = a.codeOf(who.onCluster(auth.ClusterAction)); resp.ErrorCode == 0 {
+		resp.ErrorCode = a.codeOf(who.onCluster(auth.ClusterAction))
+		if resp.ErrorCode == 0 {
 			for i := range req.Transactions {
 				resp.Transactions = append(resp.Transactions, a.addToTxn(ctx, r, who, &req.Transactions[i]))
 			}

@@ -42,7 +42,8 @@ func (a *API) txnOffsetCommit(r *wire.Request) {
 		topic, err := a.resolve(img, who, auth.Read, refOf(rt.Topic, rt.TopicID, req.Version >= 6))
 		for i, rp := range rt.Partitions {
 			p := &t.Partitions[i]
-			if p.Partition = rp.Partition; err != nil || !topic.Has(rp.Partition) {
+			p.Partition = rp.Partition
+			if err != nil || !topic.Has(rp.Partition) {
 				p.ErrorCode = a.codeOf(cmp.Or(err, errUnknownPartition))
 				continue
 			}

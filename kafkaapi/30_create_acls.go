@@ -20,7 +20,8 @@ func (a *API) createACLs(r *wire.Request) {
 			Tenant: r.Session.Tenant, Principal: c.Principal, Host: c.Host, Resource: byte(c.ResourceType), Pattern: byte(c.ResourcePatternType),
 			Name: c.ResourceName, Operation: byte(c.Operation), Permission: byte(c.PermissionType),
 		}
-		if errs[i] = checkACL(&acl, a.meta.Image().FeatureLevel()); errs[i] == nil {
+		errs[i] = checkACL(&acl, a.meta.Image().FeatureLevel())
+		if errs[i] == nil {
 			add = append(add, acl)
 		}
 	}

@@ -26,7 +26,8 @@ func (a *API) createDelegationToken(r *wire.Request) {
 	err := a.mayHaveToken(r, owner, req.Renewers)
 	if err == nil {
 		var token *raftmeta.Token
-		if token, resp.HMAC, err = a.newToken(r, owner, req); err == nil {
+		token, resp.HMAC, err = a.newToken(r, owner, req)
+		if err == nil {
 			resp.IssueTimestamp, resp.ExpiryTimestamp, resp.MaxTimestamp = token.IssuedAt, token.ExpiresAt, token.RenewUntil
 			resp.TokenID = token.QualifiedID()
 		}

@@ -21,7 +21,8 @@ func (a *API) expireDelegationToken(r *wire.Request) {
 		_, err = a.meta.Propose(ctx, &raftmeta.RemoveTokens{Tenant: token.Tenant, IDs: []string{token.ID}})
 		resp.ExpiryTimestamp = now
 	default:
-		if err = a.checkAlive(token); err == nil {
+		err = a.checkAlive(token)
+		if err == nil {
 			resp.ExpiryTimestamp, err = a.expireAt(r, token, now+min(req.ExpiryPeriodMillis, token.RenewUntil)) // which may be close to the largest number
 		}
 	}

@@ -23,7 +23,8 @@ func (a *API) deleteGroups(r *wire.Request) {
 		if err == nil {
 			err = a.groups.Delete(ctx, who.tenant, name)
 		}
-		if g.ErrorCode = a.codeOf(err); g.ErrorCode != 0 {
+		g.ErrorCode = a.codeOf(err)
+		if g.ErrorCode != 0 {
 			g.ErrorMessage = nullable(kerr.TypedErrorForCode(g.ErrorCode).Description)
 		}
 		resp.Groups = append(resp.Groups, g)

@@ -23,7 +23,8 @@ func (a *API) alterClientQuotas(r *wire.Request) {
 	var command raftmeta.AlterQuotas
 	for i := range req.Entries {
 		change, err := quotaChange(r.Session.Tenant, &req.Entries[i])
-		if errs[i] = err; err == nil {
+		errs[i] = err
+		if err == nil {
 			command.Changes = append(command.Changes, change)
 		}
 	}
@@ -59,7 +60,8 @@ func (a *API) alterQuotas(r *wire.Request, command *raftmeta.AlterQuotas) error 
 
 // quotaChange reads what a request wants of one entity. A limit of 0 is one to take away.
 func quotaChange(tenant string, entry *kmsg.AlterClientQuotasRequestEntry) (change raftmeta.Quota, err error) {
-	if change.Entity, err = quotaEntity(tenant, entry.Entity); err != nil {
+	change.Entity, err = quotaEntity(tenant, entry.Entity)
+	if err != nil {
 		return change, err
 	}
 	for _, op := range entry.Ops {

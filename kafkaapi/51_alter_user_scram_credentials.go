@@ -44,7 +44,8 @@ func (a *API) alterUserScramCredentials(r *wire.Request) {
 			if change.keepOld > 0 {
 				change.command.KeepOldUntil = a.now().Add(change.keepOld).UnixMilli()
 			}
-			if _, change.err = a.meta.Propose(ctx, &change.command); errors.Is(change.err, raftmeta.ErrLevelTooLow) {
+			_, change.err = a.meta.Propose(ctx, &change.command)
+			if errors.Is(change.err, raftmeta.ErrLevelTooLow) {
 				change.err = needsUpgrade("users")
 			}
 			return nil

@@ -42,7 +42,8 @@ func (a *API) raiseFeatures(ctx context.Context, req *kmsg.UpdateFeaturesRequest
 	for _, update := range req.FeatureUpdates {
 		upgrade := update.UpgradeType == upgradeOnly || req.Version == 0 && !update.AllowDowngrade
 		level, why := levelFor(img, update.Feature, update.MaxVersionLevel)
-		if why = cmp.Or(why, refusedUpdate(img, level, upgrade)); why != "" {
+		why = cmp.Or(why, refusedUpdate(img, level, upgrade))
+		if why != "" {
 			return refuse(kerr.InvalidUpdateVersion, fmt.Sprintf("feature %s cannot be set to %d: %s", update.Feature, update.MaxVersionLevel, why))
 		}
 		wanted = max(wanted, uint16(level))

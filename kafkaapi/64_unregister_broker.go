@@ -50,7 +50,8 @@ func inUse(img *raftmeta.Image, id int32) string {
 		for i := range t.Partitions {
 			if slices.Contains(t.Partitions[i].Replicas, id) {
 				replicas++
-				if example = fmt.Sprintf("%s-%d", t.Name, i); t.Tenant != "" {
+				example = fmt.Sprintf("%s-%d", t.Name, i)
+				if t.Tenant != "" {
 					example += " of tenant " + t.Tenant
 				}
 			}

@@ -21,7 +21,8 @@ func (a *API) listTransactions(r *wire.Request) {
 	req := r.Body.(*kmsg.ListTransactionsRequest)
 	resp, who := kmsg.NewListTransactionsResponse(), a.caller(r)
 	named, err := idMatcher(deref(req.TransactionalIDPattern))
-	if resp.ErrorCode = a.codeOf(err); err != nil {
+	resp.ErrorCode = a.codeOf(err)
+	if err != nil {
 		r.Reply(&resp)
 		return
 	}

@@ -41,7 +41,8 @@ func (a *API) describeConsumerGroup(who caller, name string) (d groups.Descripti
 	if name == "" {
 		return d, kerr.InvalidGroupID
 	}
-	switch d = a.groups.Describe(groups.DescribeRequest{Tenant: who.tenant, Group: name, SkipEncoded: true}); {
+	d = a.groups.Describe(groups.DescribeRequest{Tenant: who.tenant, Group: name, SkipEncoded: true})
+	switch {
 	case d.Err != nil:
 		return d, d.Err
 	case d.State == groups.Dead:

@@ -87,7 +87,8 @@ func (a *API) resolveToWrite(r *wire.Request, img *raftmeta.Image, ref topicRef)
 	last := &r.Session.Rights.(*knownRights).lastWrite // see guard
 	now := writePermit{session: r.Session, metadata: img.Index(), configs: a.settings.Resolved()}
 	if topic, err := a.find(img, r.Session.Tenant, ref); err == nil {
-		if now.topic = topic.ID; now == *last {
+		now.topic = topic.ID
+		if now == *last {
 			return topic, nil
 		}
 	}

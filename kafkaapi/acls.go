@@ -16,7 +16,8 @@ import (
 // checkACL rejects an ACL that could never match or have any effect.
 func checkACL(a *raftmeta.ACL, level uint16) error {
 	kind, name, typed := auth.Kind(a.Resource), "", false
-	if _, name, typed = strings.Cut(a.Principal, ":"); !typed || name == "" {
+	_, name, typed = strings.Cut(a.Principal, ":")
+	if !typed || name == "" {
 		return refuse(kerr.InvalidRequest, fmt.Sprintf("invalid principal %q: want User:NAME", a.Principal))
 	}
 	_, isHost := auth.ParseHost(a.Host)

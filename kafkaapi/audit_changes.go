@@ -19,7 +19,8 @@ type requested map[string][]string
 const maxRequested = 500
 
 func (r requested) add(resource, format string, args ...any) {
-	if resource = strings.TrimSuffix(resource, " "); len(r[resource]) < maxRequested {
+	resource = strings.TrimSuffix(resource, " ")
+	if len(r[resource]) < maxRequested {
 		r[resource] = append(r[resource], fmt.Sprintf(format, args...))
 	}
 }

@@ -132,7 +132,8 @@ func (e *estimate) offsetFetch() {
 func (e *estimate) allOffsets(group string) {
 	var last uuid.ID
 	for o := range e.img.Offsets(e.tenant, group) {
-		if e.add(2, o.Metadata); o.TopicID != last {
+		e.add(2, o.Metadata)
+		if o.TopicID != last {
 			last = o.TopicID
 			e.add(4) // with the longest name
 		}

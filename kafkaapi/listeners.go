@@ -17,7 +17,8 @@ const TenantLabel = "{tenant}."
 
 // seenFrom is a broker with the address of the listener by which a client came. It is not ok for a client that cannot reach the broker.
 func seenFrom(s *wire.Session, b *raftmeta.Broker) (seen *raftmeta.Broker, ok bool) {
-	if seen, ok = atListener(s.Listener, b); !ok || !strings.HasPrefix(seen.KafkaHost, TenantLabel) {
+	seen, ok = atListener(s.Listener, b)
+	if !ok || !strings.HasPrefix(seen.KafkaHost, TenantLabel) {
 		return seen, ok
 	}
 	named := *seen

@@ -84,7 +84,8 @@ func (v *livenessProbes) await(ctx context.Context) {
 		case <-outcomes[0]:
 			outcomes = outcomes[1:]
 		case <-lost:
-			if outcomes = slices.DeleteFunc(outcomes, isClosed); 2*len(outcomes) >= brokers {
+			outcomes = slices.DeleteFunc(outcomes, isClosed)
+			if 2*len(outcomes) >= brokers {
 				return
 			}
 			lost = nil // most brokers respond, so the election is only slow

@@ -174,7 +174,8 @@ func (p *Producer) Produce(
 		call := produceCall{topic: t.ID, partition: partition}
 		for size := 0; len(call.batches) < len(pending); {
 			next := batches[pending[len(call.batches)]]
-			if size += len(next); size > maxCallBytes && len(call.batches) > 0 {
+			size += len(next)
+			if size > maxCallBytes && len(call.batches) > 0 {
 				break
 			}
 			call.batches = append(call.batches, next)
@@ -182,11 +183,13 @@ func (p *Producer) Produce(
 		var again []int
 		for i, result := range p.api.produceOnLeader(ctx, call) {
 			at := pending[i]
-			if bases[at], errs[at] = result.base, result.err; leaderMayChange(result.err) {
+			bases[at], errs[at] = result.base, result.err
+			if leaderMayChange(result.err) {
 				again = append(again, at)
 			}
 		}
-		if pending = append(again, pending[len(call.batches):]...); len(again) == 0 {
+		pending = append(again, pending[len(call.batches):]...)
+		if len(again) == 0 {
 			continue
 		}
 		if time.Now().After(giveUp) || deadline.Sleep(ctx, leaderPause) != nil {

@@ -114,7 +114,8 @@ func (a *API) produceOnLeader(ctx context.Context, c produceCall) []produceResul
 	response, err := a.cluster.Call(calling, leader.PeerAddress, cluster.MethodProduce, c.encode())
 	if err == nil {
 		var results []produceResult
-		if results, err = decodeProduceResults(response, len(c.batches)); err == nil {
+		results, err = decodeProduceResults(response, len(c.batches))
+		if err == nil {
 			return results
 		}
 	}

@@ -34,7 +34,8 @@ func (a *API) Receive(t Terms, principal string) (peer wire.Peer, err error) {
 		return peer, fmt.Errorf("%s: %w", t.Tenant, authn.ErrSuspended)
 	}
 	peer.Tenant = t.Tenant
-	if peer.Gone, err = a.tenants.Enter(t.Tenant); err != nil {
+	peer.Gone, err = a.tenants.Enter(t.Tenant)
+	if err != nil {
 		a.quotas.Rejected(t.Tenant, raftmeta.LimitConnections)
 	}
 	return peer, err

@@ -30,7 +30,8 @@ func (r *Replica) Cut(point uint64, leaderEpoch int32) (int64, error) {
 	if mutant.On(mutant.CutWhenAsked) {
 		return r.log.EndOffset(), nil
 	}
-	if r.cutLocked(point); r.cut.point != point {
+	r.cutLocked(point)
+	if r.cut.point != point {
 		return 0, errCutSuperseded
 	}
 	return r.cut.end, nil

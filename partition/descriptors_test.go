@@ -58,7 +58,8 @@ func TestAppendsThatWaitForDescriptorsBlockNoOtherWork(t *testing.T) {
 			t.Fatal("the append waits with a lock that the group commit needs")
 		}
 		waiting.mu.Unlock()
-		if write(lead("quiet", 0)); time.Since(began) > 0 {
+		write(lead("quiet", 0))
+		if time.Since(began) > 0 {
 			t.Errorf("another tenant waited for %v", time.Since(began))
 		}
 

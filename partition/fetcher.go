@@ -209,7 +209,8 @@ func (f *Fetcher) take(r *Replica, got *Got) {
 	err := got.Err
 	switch {
 	case errors.Is(err, log.ErrOffsetOutOfRange) && r.restarts(&got.Answer):
-		if err = r.Restart(got.Answer); err == nil {
+		err = r.Restart(got.Answer)
+		if err == nil {
 			f.logger.Warn("restarting a replica at the leader's log start offset, because retention has passed its end", "log", r.log.Ident().String(), "start", got.Start, "had", got.From)
 		}
 	case err == nil:

@@ -26,7 +26,8 @@ type FetchPosition = core.FetchPosition
 func (r *Replica) fetchPosition(w Waker) (p FetchPosition, ok bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if p, ok = r.core.FetchPosition(); !ok && r.core.Following() && r.log.Failed() == nil {
+	p, ok = r.core.FetchPosition()
+	if !ok && r.core.Following() && r.log.Failed() == nil {
 		r.tails[w] = struct{}{}
 	}
 	return p, ok
@@ -166,7 +167,8 @@ func (r *Replica) followHW(leader int64, openBeforeStart bool) {
 	r.mu.Lock()
 	var woken []Waker
 	ended := r.openBeforeStart && !openBeforeStart
-	if r.openBeforeStart = openBeforeStart; r.core.FollowHW(leader) || ended {
+	r.openBeforeStart = openBeforeStart
+	if r.core.FollowHW(leader) || ended {
 		r.log.SetHighWatermark(r.core.HighWatermark())
 		woken = r.wakers.take()
 	}

@@ -97,7 +97,8 @@ func (r *Replica) ReadForFollower(q FollowerRead) (ReadResult, error) {
 	}
 	for { // until no compaction has purged during the read, so that the count is that of the batches
 		_, before := r.log.Purged()
-		if result.View, err = r.log.Read(q.From, result.Offsets.End, q.MaxBytes, q.AtLeastOne); err != nil {
+		result.View, err = r.log.Read(q.From, result.Offsets.End, q.MaxBytes, q.AtLeastOne)
+		if err != nil {
 			return result, err
 		}
 		below, count := r.log.Purged()

@@ -107,7 +107,8 @@ func (k *Keeper) partOf(b *bucket, sharesBurst bool, names ...string) *part {
 }
 
 func (k *Keeper) keepLocked(p *part, now time.Time) {
-	if p.used = now; p.sharesBurst && len(k.recent) < k.most {
+	p.used = now
+	if p.sharesBurst && len(k.recent) < k.most {
 		k.recent[p.id] = p
 	}
 }

@@ -103,7 +103,8 @@ func TestBrokersShareALimit(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		c := startThree(ctx, t)
 		check := func(what string, got, least, most float64) {
-			if t.Logf("%s: %.3f of the limit", what, got); got < least || got > most {
+			t.Logf("%s: %.3f of the limit", what, got)
+			if got < least || got > most {
 				t.Errorf("want %.2f to %.2f", least, most)
 			}
 		}

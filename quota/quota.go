@@ -207,7 +207,8 @@ func (k *Keeper) bucket(s share, rate float64) *bucket {
 		if len(k.buckets) >= k.most && now-k.forgot >= int64(forgetEvery) {
 			k.forgetLocked(now)
 		}
-		if b = (&bucket{rate: rate}); len(k.buckets) < k.most {
+		b = (&bucket{rate: rate})
+		if len(k.buckets) < k.most {
 			k.buckets[s] = b
 		}
 	}

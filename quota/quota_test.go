@@ -56,13 +56,15 @@ func TestOrderOfPrecedence(t *testing.T) {
 	var found *Limits
 	for i, e := range [][2]string{{"-", ""}, {"-", "app"}, {"", "-"}, {"", ""}, {"", "app"}, {"alice", "-"}, {"alice", ""}, {"alice", "app"}} {
 		w.set(e[0], e[1], raftmeta.ProducerByteRate, float64(i+1))
-		if found = w.Of(alice, found); rate(found, raftmeta.ProducerByteRate) != float64(i+1) {
+		found = w.Of(alice, found)
+		if rate(found, raftmeta.ProducerByteRate) != float64(i+1) {
 			t.Errorf("with %q: %v", e, rate(found, raftmeta.ProducerByteRate))
 		}
 	}
 	w.set("alice", "app", raftmeta.ConsumerByteRate, 9)
 	w.set("alice", "app", raftmeta.ProducerByteRate, 0)
-	if found = w.Of(alice, found); rate(found, raftmeta.ProducerByteRate) != 7 || rate(found, raftmeta.ConsumerByteRate) != 9 {
+	found = w.Of(alice, found)
+	if rate(found, raftmeta.ProducerByteRate) != 7 || rate(found, raftmeta.ConsumerByteRate) != 9 {
 		t.Errorf("each key is looked for by itself: %+v", found.of)
 	}
 	if w.Of(alice, found) != found {
@@ -116,7 +118,8 @@ func TestRate(t *testing.T) {
 	for i := 0; w.now.Sub(start) < time.Minute; i++ {
 		n := float64(1 + i*7919%400_000)
 		wait := l.Take(raftmeta.ConsumerByteRate, n, w.now)
-		if total += n; l.Debt(raftmeta.ConsumerByteRate, w.now) != wait {
+		total += n
+		if l.Debt(raftmeta.ConsumerByteRate, w.now) != wait {
 			t.Fatal("the debt is not what was said")
 		}
 		w.now = w.now.Add(max(wait, 10*time.Millisecond))
@@ -124,7 +127,8 @@ func TestRate(t *testing.T) {
 	if rate := total / (w.now.Sub(start) + burst).Seconds(); rate < 0.95e6 || rate > 1.01e6 {
 		t.Errorf("%.0f bytes a second", rate)
 	}
-	if l.Take(raftmeta.ConsumerByteRate, math.MaxFloat64, w.now); l.Take(raftmeta.ConsumerByteRate, 1, w.now) < maxThrottle {
+	l.Take(raftmeta.ConsumerByteRate, math.MaxFloat64, w.now)
+	if l.Take(raftmeta.ConsumerByteRate, 1, w.now) < maxThrottle {
 		t.Error("a giant makes room for others")
 	}
 	if nobody := (*Limits)(nil); nobody.Take(raftmeta.ConsumerByteRate, 1e12, w.now) != 0 || nobody.AtOnce(raftmeta.ConsumerByteRate) < math.MaxInt32 {

@@ -132,7 +132,8 @@ func (a *admission) release(tenant string, reserved usage) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.allPending = a.allPending.minus(reserved)
-	if a.pending[tenant] = a.pending[tenant].minus(reserved); a.pending[tenant] == (usage{}) {
+	a.pending[tenant] = a.pending[tenant].minus(reserved)
+	if a.pending[tenant] == (usage{}) {
 		delete(a.pending, tenant)
 	}
 }

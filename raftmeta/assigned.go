@@ -26,7 +26,8 @@ func (e *edit) countAssigned(old, next *Topic) {
 		for i := 0; t != nil && i < len(t.Partitions); i++ {
 			for k, broker := range t.Partitions[i].Replicas {
 				a := counts[broker]
-				if a.replicas += delta; k == 0 {
+				a.replicas += delta
+				if k == 0 {
 					a.preferred += delta
 				}
 				counts[broker] = a

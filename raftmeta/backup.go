@@ -56,7 +56,8 @@ func (f *feed) capture(e *edit) *edit {
 		return e
 	}
 	waiter, ours := f.captures.LoadAndDelete(e.backupBegun)
-	if e.backupBegun = (uuid.ID{}); !ours {
+	e.backupBegun = (uuid.ID{})
+	if !ours {
 		return e
 	}
 	im := e.done()

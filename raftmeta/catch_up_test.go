@@ -28,7 +28,8 @@ func TestCatchUpsShareOnlyEntriesThatAreSentAfterThem(t *testing.T) {
 				}
 			})
 		}
-		if calls.Wait(); entries.Load() > 2*maxCatchUps {
+		calls.Wait()
+		if entries.Load() > 2*maxCatchUps {
 			t.Errorf("%d entries", entries.Load())
 		}
 	})

@@ -207,7 +207,8 @@ func list[T any](c *coder, v *[]T, size int, each func(*coder, *T)) {
 		}
 	}
 	for i := range *v {
-		if each(c, &(*v)[i]); c.err != nil {
+		each(c, &(*v)[i])
+		if c.err != nil {
 			return
 		}
 		if c.spill != nil && len(c.buf) > spillBytes {

@@ -56,12 +56,14 @@ func (x *AlterConsumerGroup) fields(c *coder) {
 	c.uint64(&x.TopicsHash)
 	c.name(&x.Assignor)
 	c.int64(&x.EmptySince)
-	if c.bool(&x.SetPatterns); x.SetPatterns {
+	c.bool(&x.SetPatterns)
+	if x.SetPatterns {
 		list(c, &x.Patterns, 2, patternFields)
 	}
 	list(c, &x.Remove, 1, (*coder).name)
 	list(c, &x.Put, 2, func(c *coder, m *ConsumerChange) {
-		if c.byte((*byte)(&m.Parts)); m.Parts > AllParts {
+		c.byte((*byte)(&m.Parts))
+		if m.Parts > AllParts {
 			c.corrupt("parts %d of a member", m.Parts)
 		}
 		consumerFields(c, &m.Consumer, m.Parts)

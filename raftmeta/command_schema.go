@@ -177,7 +177,8 @@ func (x *DeleteSchemas) apply(e *edit) (Result, error) {
 	if x.Version == 0 {
 		subject.SubjectSettings = SubjectSettings{Mode: subject.Mode}
 	}
-	if r.Revision++; x.Permanent {
+	r.Revision++
+	if x.Permanent {
 		r.Generation++
 	}
 	e.putSubject(subject)

@@ -183,7 +183,8 @@ func TestProducerIDsEnd(t *testing.T) {
 		t.Errorf("%v, %v", result, err)
 	}
 	for range 2 {
-		if im, result, err = Apply(im, im.Index()+1, 1, &AllocateProducerIDs{1, 1, 1}); !errors.Is(err, ErrProducerIDsExhausted) {
+		im, result, err = Apply(im, im.Index()+1, 1, &AllocateProducerIDs{1, 1, 1})
+		if !errors.Is(err, ErrProducerIDsExhausted) {
 			t.Errorf("%v, %v", result, err)
 		}
 	}

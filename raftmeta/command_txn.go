@@ -47,7 +47,8 @@ func (x *TxnRequest) open(e *edit) (*Transaction, error) {
 	if t == nil {
 		return nil, nil
 	}
-	if t = t.Completed(x.Marked); t.Decided() {
+	t = t.Completed(x.Marked)
+	if t.Decided() {
 		return nil, ErrTxnEnding
 	}
 	return t, nil
@@ -134,7 +135,8 @@ func (e *edit) decide(t *Transaction, commit bool, now int64) *Transaction {
 	if commit || mutant.On(mutant.AbortPublishesOffsets) {
 		e.publishOffsets(t)
 	}
-	if t.Groups = nil; commit || !mutant.On(mutant.OffsetsLeak) {
+	t.Groups = nil
+	if commit || !mutant.On(mutant.OffsetsLeak) {
 		t.Offsets = nil
 	}
 	if len(t.Partitions) == 0 {

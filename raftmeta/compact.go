@@ -56,7 +56,8 @@ func (c *compactor) applied(logs []*raft.Log) {
 		c.recentBytes += int64(size)
 		added += int64(size)
 	}
-	if c.newBytes += added; c.disk != nil {
+	c.newBytes += added
+	if c.disk != nil {
 		c.disk.update(func() { c.disk.applied += added })
 		// What stays must cover the entries in flight, or the slowest follower would need every snapshot.
 		backlog := c.disk.backlogLimit()

@@ -89,7 +89,8 @@ func (im *Image) ChooseLeader(t *Topic, number int32, logs []LogExtent, timedOut
 		if at < 0 {
 			continue
 		}
-		switch responded++; {
+		responded++
+		switch {
 		case logs[at].Unusable:
 		case slices.Contains(p.ELR, id):
 			eligible = append(eligible, &logs[at])

@@ -162,7 +162,8 @@ func groupHeadFields(c *coder, g *Group) {
 
 // storedGroupFields walks a whole group, as snapshots hold it.
 func storedGroupFields(c *coder, g *Group) {
-	if groupHeadFields(c, g); g.Consumer == nil {
+	groupHeadFields(c, g)
+	if g.Consumer == nil {
 		return
 	}
 	last := ""
@@ -170,7 +171,8 @@ func storedGroupFields(c *coder, g *Group) {
 		if c.decoding {
 			*m = &Consumer{}
 		}
-		if consumerFields(c, *m, AllParts); (*m).ID <= last {
+		consumerFields(c, *m, AllParts)
+		if (*m).ID <= last {
 			c.corrupt("members out of order")
 		}
 		last = (*m).ID
@@ -217,7 +219,8 @@ func nextPartitionFields(c *coder, p *TopicPartition, last *uuid.ID) {
 	another := p.TopicID != *last
 	c.bool(&another)
 	if another {
-		if c.id(&p.TopicID); p.TopicID == *last {
+		c.id(&p.TopicID)
+		if p.TopicID == *last {
 			c.corrupt("topic id is repeated")
 		}
 		*last = p.TopicID

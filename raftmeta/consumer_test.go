@@ -43,7 +43,8 @@ func drawConsumerChange(t *rapid.T, im *Image) Command {
 	if g, ok := im.Group(key.Tenant, key.ID); ok && g.Consumer != nil {
 		x.Revision = g.Consumer.Revision - drawFrom(t, []uint64{0, 0, 1})
 	}
-	if x.SetPatterns = rapid.Bool().Draw(t, "patterns"); x.SetPatterns {
+	x.SetPatterns = rapid.Bool().Draw(t, "patterns")
+	if x.SetPatterns {
 		x.Patterns = []Pattern{{drawFrom(t, ids), ids}}
 	}
 	x.Remove = drawFrom(t, [][]string{nil, {"m2"}, ids})

@@ -158,7 +158,8 @@ func (d *diskSpace) admit(ctx context.Context, tenant string, cmd Command, size 
 
 func (d *diskSpace) queueLocked(tenant string, size, replicas int64) {
 	d.queued += size
-	if d.replicas[tenant] += replicas; d.replicas[tenant] == 0 {
+	d.replicas[tenant] += replicas
+	if d.replicas[tenant] == 0 {
 		delete(d.replicas, tenant)
 	}
 }

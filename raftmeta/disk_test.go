@@ -294,7 +294,8 @@ func TestLogStopsGrowingWhileNoSnapshotFits(t *testing.T) {
 
 	disk.leave(testReserve) // enough for a snapshot, but not for a larger backlog
 	for ctx := testContext(t); err != nil; time.Sleep(50 * time.Millisecond) {
-		if _, err = n.Propose(ctx, textConfig(10)); ctx.Err() != nil {
+		_, err = n.Propose(ctx, textConfig(10))
+		if ctx.Err() != nil {
 			t.Fatalf("commands do not resume: %v", err)
 		}
 	}

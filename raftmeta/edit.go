@@ -389,7 +389,8 @@ func (e *edit) countOffset(tenant, group string, topic uuid.ID, delta int) {
 	if !had {
 		e.charge(tenant, topicOfGroupUsage(group))
 	}
-	if count += delta; count == 0 {
+	count += delta
+	if count == 0 {
 		e.refund(tenant, topicOfGroupUsage(group))
 		e.offsetGroups.remove(key)
 		return

@@ -155,7 +155,8 @@ func (im *Image) checkGroupSize(tenant, id string, more int64) error {
 }
 
 func (x *CommitOffsets) growth(im *Image) (g growth) {
-	if _, g.ongoing = im.Group(x.Tenant, x.Group); !g.ongoing {
+	_, g.ongoing = im.Group(x.Tenant, x.Group)
+	if !g.ongoing {
 		g.usage = emptyGroupUsage(x.Group)
 	}
 	var topic uuid.ID

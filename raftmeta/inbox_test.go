@@ -132,7 +132,8 @@ func TestHeartbeatsDuringASlowSync(t *testing.T) {
 	case <-time.After(300 * time.Millisecond):
 	}
 	close(synced)
-	if requests.Wait(); f.Term() != 2 {
+	requests.Wait()
+	if f.Term() != 2 {
 		t.Errorf("the term is %d, want 2", f.Term())
 	}
 }
@@ -185,7 +186,8 @@ func TestHeartbeatAfterCloseIsNotFatal(t *testing.T) {
 		t.Fatal(err)
 	}
 	request := &raft.AppendEntriesRequest{RPCHeader: leaderHeader, Term: 2}
-	if f.inbox.heartbeat(raft.RPC{Command: request}); f.Term() != 0 {
+	f.inbox.heartbeat(raft.RPC{Command: request})
+	if f.Term() != 0 {
 		t.Errorf("the term of a closed node changed to %d", f.Term())
 	}
 }
@@ -202,7 +204,8 @@ func TestFollowerSkipsWhatItsOwnSnapshotCovers(t *testing.T) {
 		}
 	}
 	f.wantLog("map[5:1 6:1]")
-	if f.install(1, Committed{Index: 2, Term: 1}); f.raft.AppliedIndex() != 4 {
+	f.install(1, Committed{Index: 2, Term: 1})
+	if f.raft.AppliedIndex() != 4 {
 		t.Errorf("an old snapshot took the follower back to entry %d", f.raft.AppliedIndex())
 	}
 	for count := range uint64(6) {

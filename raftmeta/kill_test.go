@@ -112,7 +112,8 @@ func killAfter(t *testing.T, dir string, lines int, answered map[string]int64) {
 		if offset, err := strconv.ParseInt(text, 10, 64); err == nil { // the last line may be torn
 			answered[group] = max(answered[group], offset)
 		}
-		if seen++; seen == lines {
+		seen++
+		if seen == lines {
 			if err := victim.Process.Kill(); err != nil {
 				t.Fatal(err)
 			}

@@ -79,7 +79,8 @@ func (p *proposals) propose(ctx context.Context, cmd Command) (Result, error) {
 		return Result{}, p.notProposed(err)
 	}
 	one := &proposal{tenant: p.image().tenantOf(cmd), command: command, weight: int64(len(command) + proposalOverhead), answer: make(chan answer, 1)}
-	if one.growth, err = p.admission.admit(one.tenant, cmd); err != nil {
+	one.growth, err = p.admission.admit(one.tenant, cmd)
+	if err != nil {
 		p.metrics.rejected.Inc()
 		return Result{}, err
 	}
@@ -158,7 +159,8 @@ func (p *proposals) next() ([]*proposal, bool) {
 	}
 	var batch []*proposal
 	for size := 0; p.queue.Len() > 0; batch = append(batch, p.queue.Pop()) {
-		if size += len(p.queue.First().command); size > maxEntryBytes && len(batch) > 0 {
+		size += len(p.queue.First().command)
+		if size > maxEntryBytes && len(batch) > 0 {
 			p.work.Signal() // for another sender
 			break
 		}

@@ -112,7 +112,8 @@ func TestTenantsTakeTurnsAtTheLog(t *testing.T) {
 		}
 		synctest.Wait()
 		entry.commit(nil)
-		if entry = <-log.entries; len(entry.commands) != 11 {
+		entry = <-log.entries
+		if len(entry.commands) != 11 {
 			t.Errorf("%d commands, want ten small ones and a large one", len(entry.commands))
 		}
 		leave()

@@ -36,7 +36,8 @@ func (c *confirmations) quorumSince(since time.Time, self raft.ServerID, servers
 		if s.Suffrage != raft.Voter {
 			continue
 		}
-		if voters++; s.ID == self || !c.sent[s.ID].Before(since) {
+		voters++
+		if s.ID == self || !c.sent[s.ID].Before(since) {
 			confirmed++
 		}
 	}

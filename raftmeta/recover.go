@@ -119,10 +119,12 @@ func openRemains(dir string, logger *slog.Logger) (*remains, error) {
 	o := Options{Dir: dir, ServerID: "none", Logger: logger}
 	o = o.withDefaults()
 	d := &remains{dir: dir, config: o.raftConfig()}
-	if d.store, err = openStore(dir); err != nil {
+	d.store, err = openStore(dir)
+	if err != nil {
 		return nil, err
 	}
-	if d.snapshots, err = openSnapshots(dir, d.config.Logger); err != nil {
+	d.snapshots, err = openSnapshots(dir, d.config.Logger)
+	if err != nil {
 		return nil, errors.Join(err, d.store.Close())
 	}
 	return d, nil

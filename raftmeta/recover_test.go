@@ -50,7 +50,8 @@ func TestRecoverAfterLosingTheMajority(t *testing.T) {
 	}
 	var recovered *Image
 	for range 2 { // an interrupted recovery is repeated
-		if recovered, err = Recover(dir, survivor, nil); err != nil {
+		recovered, err = Recover(dir, survivor, nil)
+		if err != nil {
 			t.Fatal(err)
 		}
 		kept, _ := recovered.TopicByID(topic.ID)

@@ -90,7 +90,8 @@ func readableSnapshot(dir string) (index, term uint64, err error) {
 			continue
 		}
 		_, err = readSnapshot(r)
-		if err = errors.Join(err, r.Close()); err == nil {
+		err = errors.Join(err, r.Close())
+		if err == nil {
 			return s.Index, s.Term, nil
 		}
 	}

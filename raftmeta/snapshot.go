@@ -116,7 +116,8 @@ func (s *snapshotWriter) record(kind byte, fields func(c *coder)) {
 // encode leaves what it has not spilled in the coder's buffer.
 func (s *snapshotWriter) encode(fields func(c *coder), spill func([]byte)) {
 	s.coder = coder{buf: s.coder.buf[:0], spill: spill}
-	if fields(&s.coder); s.err == nil {
+	fields(&s.coder)
+	if s.err == nil {
 		s.err = s.coder.err
 	}
 }
@@ -192,7 +193,8 @@ func (s *snapshotWriter) groupOffsets(im *Image, g *Group) {
 		}
 	}
 	for o := range im.Offsets(g.Tenant, g.ID) {
-		if r.offsets = append(r.offsets, o); len(r.offsets) == offsetsPerRecord {
+		r.offsets = append(r.offsets, o)
+		if len(r.offsets) == offsetsPerRecord {
 			flush()
 		}
 	}

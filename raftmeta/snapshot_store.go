@@ -112,7 +112,8 @@ func (s *meteredSink) Close() error {
 	err := s.SnapshotSink.Close()
 	if d := s.store.disk; err == nil && !s.ended {
 		d.update(func() {
-			if clear(d.added); s.covers.applied >= d.covered.applied { // a received snapshot may have overtaken it
+			clear(d.added)
+			if s.covers.applied >= d.covered.applied { // a received snapshot may have overtaken it
 				d.covered = s.covers
 			}
 		})

@@ -94,7 +94,8 @@ func (w *twin) follow(cmd Command, result Result, im *Image) {
 				w.quotas[q.Entity] = map[QuotaKey]float64{}
 			}
 			for _, l := range q.Limits {
-				if w.quotas[q.Entity][l.Key] = l.Value; l.Value == 0 {
+				w.quotas[q.Entity][l.Key] = l.Value
+				if l.Value == 0 {
 					delete(w.quotas[q.Entity], l.Key)
 				}
 			}
@@ -205,7 +206,8 @@ func (w *twin) followUser(x *AlterUser) {
 	for _, c := range x.Put {
 		credentials[c.Mechanism] = c
 	}
-	if w.users[key] = credentials; existed && (len(credentials) == 0 || x.EndLogins) {
+	w.users[key] = credentials
+	if existed && (len(credentials) == 0 || x.EndLogins) {
 		w.endTokensOf(key)
 	}
 	if len(credentials) == 0 {

@@ -191,7 +191,8 @@ func (e *edit) removeConfigsOf(tenant string) bool {
 func removeSome[T any](t *table[T], prefix []byte, remove func(T)) bool {
 	doomed := make([]T, 0, tenantBatch)
 	for x := range values(t.root(), prefix) {
-		if doomed = append(doomed, x); len(doomed) == tenantBatch {
+		doomed = append(doomed, x)
+		if len(doomed) == tenantBatch {
 			break
 		}
 	}
@@ -235,7 +236,8 @@ func (e *edit) countPartitions(tenant string, change int) {
 	}
 	key := []byte(tenant)
 	count, _ := e.partitionCounts.get(key)
-	if count += int64(change); count == 0 {
+	count += int64(change)
+	if count == 0 {
 		e.partitionCounts.remove(key)
 		return
 	}

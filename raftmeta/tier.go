@@ -113,7 +113,8 @@ func (x *AlterTier) apply(e *edit) (Result, error) {
 		return Result{}, err
 	}
 	next.End = max(next.End, next.Start)
-	if next.Epochs = next.Epochs.Within(next.Start, next.End); !next.HasRecords() {
+	next.Epochs = next.Epochs.Within(next.Start, next.End)
+	if !next.HasRecords() {
 		next.Log, next.Index = TierList{Seq: next.Log.Seq}, TierList{Seq: next.Index.Seq}
 	}
 	e.putTier(&next)

@@ -146,7 +146,8 @@ func enrolledFields(c *coder, partitions *[]TopicPartition, groups *[]string) {
 func txnFields(c *coder, t *Transaction) {
 	c.string(&t.Tenant, maxTenant)
 	c.name(&t.ID)
-	if c.byte((*byte)(&t.State)); t.State > TxnCompleteAbort {
+	c.byte((*byte)(&t.State))
+	if t.State > TxnCompleteAbort {
 		c.corrupt("transaction state %d", t.State)
 	}
 	producerFields(c, &t.Producer)

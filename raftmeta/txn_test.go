@@ -29,7 +29,8 @@ func txnStep(im *Image, id, word string) Command {
 	head := TxnRequest{CoordEpoch: firstOwner, ID: id, Producer: t.Producer}
 	if len(word) > 4 && word[:4] == "old-" {
 		word = word[4:]
-		if head.Producer.Epoch--; head.Producer.Epoch < 0 {
+		head.Producer.Epoch--
+		if head.Producer.Epoch < 0 {
 			head.Producer = Producer{t.Producer.ID - 1, math.MaxInt16 - 1}
 		}
 	}
@@ -87,7 +88,8 @@ func TestTransactionTable(t *testing.T) {
 				next, _, err := Apply(im, im.Index()+1, 1, txnStep(im, "x", word))
 				before, after, got := im.Transaction("", "x"), next.Transaction("", "x"), codes[err]
 				if err == nil && after != nil {
-					if got = after.State.String(); after.Producer != before.Producer {
+					got = after.State.String()
+					if after.Producer != before.Producer {
 						got += "+"
 					}
 					if after.Producer.Epoch == math.MaxInt16 || before.State == TxnOngoing && after.Marker.ID != before.Producer.ID {

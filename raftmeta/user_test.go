@@ -78,11 +78,13 @@ func TestNewPasswordBesideTheOld(t *testing.T) {
 		}
 	}
 	im = applyAll(t, im, put(derived(3, "s"), 0))
-	if alice, _ = im.User("", "alice"); alice.Older != nil {
+	alice, _ = im.User("", "alice")
+	if alice.Older != nil {
 		t.Errorf("after the next change: %+v", alice)
 	}
 	im = applyAll(t, im, &AlterUser{Name: "alice", Put: []Credential{derived(4, "s")}, DecoyKey: DecoyKey{1}, EndLogins: true})
-	if alice, _ = im.User("", "alice"); alice.LoginsEnded != im.Index() {
+	alice, _ = im.User("", "alice")
+	if alice.LoginsEnded != im.Index() {
 		t.Errorf("logins of before %d have ended, want %d", alice.LoginsEnded, im.Index())
 	}
 }

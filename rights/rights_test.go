@@ -33,7 +33,8 @@ func newWorld(t *testing.T) *world {
 
 func (w *world) apply(cmd raftmeta.Command) {
 	var err error
-	if w.img, _, err = raftmeta.Apply(w.img, w.img.Index()+1, 1, cmd); err != nil {
+	w.img, _, err = raftmeta.Apply(w.img, w.img.Index()+1, 1, cmd)
+	if err != nil {
 		w.t.Fatal(err)
 	}
 }

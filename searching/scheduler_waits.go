@@ -38,7 +38,8 @@ func p99(bounds []float64, before, now []uint64) time.Duration {
 	}
 	above := uint64(0)
 	for i := len(now) - 1; i >= 0; i-- {
-		if above += now[i] - before[i]; above*100 > total {
+		above += now[i] - before[i]
+		if above*100 > total {
 			return time.Duration(max(0, bounds[i]) * float64(time.Second))
 		}
 	}

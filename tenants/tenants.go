@@ -214,7 +214,8 @@ func (k *Keeper) count(tenant string) (here int64, leave func()) {
 	return k.connections[tenant], sync.OnceFunc(func() {
 		k.mu.Lock()
 		defer k.mu.Unlock()
-		if k.connections[tenant]--; k.connections[tenant] == 0 {
+		k.connections[tenant]--
+		if k.connections[tenant] == 0 {
 			delete(k.connections, tenant)
 		}
 	})

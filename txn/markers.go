@@ -76,7 +76,8 @@ func (c *Coordinator) mark(t *raftmeta.Transaction) <-chan struct{} {
 		defer c.mu.Unlock()
 		close(e.round)
 		e.missing, e.round = missing, nil
-		if e.tried = c.o.Now(); len(missing) < len(partitions) {
+		e.tried = c.o.Now()
+		if len(missing) < len(partitions) {
 			e.progressed = e.tried
 		}
 		held.Release()

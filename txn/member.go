@@ -40,7 +40,8 @@ func (c *Coordinator) Stage(ctx context.Context, w Writer, commit raftmeta.Commi
 	if w.Implicit && errors.Is(err, raftmeta.ErrNotEnrolled) { // only its coordinator can begin a transaction
 		bounded, cancel := context.WithTimeout(ctx, joinWait)
 		defer cancel()
-		if err = c.enrolFromHere(bounded, enrolment{w.Key, w.Producer, nil, []string{commit.Group}}); err == nil {
+		err = c.enrolFromHere(bounded, enrolment{w.Key, w.Producer, nil, []string{commit.Group}})
+		if err == nil {
 			result, err = c.o.Meta.Propose(ctx, cmd)
 		}
 	}

@@ -31,7 +31,8 @@ func (s *Server) admitLocked(c *conn) (refused string, replaced *conn) {
 	}
 	// Connections that never authenticate must not keep out those that would. c takes over the descriptor of the one
 	// that it replaces; see releaseLocked.
-	if replaced = s.oldestGuestLocked(c.ip); replaced == nil {
+	replaced = s.oldestGuestLocked(c.ip)
+	if replaced == nil {
 		return "max_connections", nil
 	}
 	delete(s.guests, replaced)
@@ -51,7 +52,8 @@ func (s *Server) oldestGuestLocked(ip string) (oldest *conn) {
 // releaseLocked returns the descriptors that an address holds beyond its remaining connections.
 func (s *Server) releaseLocked(ip string) {
 	if held := s.descriptors[ip]; held != nil {
-		if held.Shrink(held.Size() - int64(s.perIP[ip])); held.Size() == 0 {
+		held.Shrink(held.Size() - int64(s.perIP[ip]))
+		if held.Size() == 0 {
 			delete(s.descriptors, ip)
 		}
 	}

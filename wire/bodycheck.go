@@ -61,7 +61,8 @@ func (w *bodyWalk) structure(s *structSpec) {
 			return
 		}
 		before := w.size.strings
-		if w.field(&s.fields[i]); s.fields[i].kind == 's' {
+		w.field(&s.fields[i])
+		if s.fields[i].kind == 's' {
 			own += w.size.strings - before
 		}
 	}
@@ -131,7 +132,8 @@ func (w *bodyWalk) array(f *fieldSpec) {
 }
 
 func (w *bodyWalk) spend(n int) {
-	if w.left -= n; w.left < 0 {
+	w.left -= n
+	if w.left < 0 {
 		w.fail(errTooMany)
 	}
 }
@@ -148,7 +150,8 @@ func bodySpec(key, version int16) (spec *structSpec, flexible bool) {
 	row := &bodySpecs[key]
 	flexible = version >= row.flexible
 	compiled := &compiledSpecs[key][version]
-	if spec = compiled.Load(); spec != nil {
+	spec = compiled.Load()
+	if spec != nil {
 		return spec, flexible
 	}
 	p := specParser{rest: row.fields, version: version, flexible: flexible}

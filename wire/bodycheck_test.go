@@ -83,7 +83,8 @@ func TestBodySpecs(t *testing.T) {
 			}
 			spec, _ := bodySpec(key, version)
 			w := bodyWalk{Dec: Dec{B: body, Flexible: flexible}, left: maxElements}
-			if w.structure(spec); w.err != nil || len(w.B) != 0 {
+			w.structure(spec)
+			if w.err != nil || len(w.B) != 0 {
 				t.Fatalf("key %d version %d: %v, %d of %d bytes left over: %x", key, version, w.err, len(w.B), len(body), body)
 			}
 			if len(body) == 0 {

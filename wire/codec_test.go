@@ -104,7 +104,8 @@ func TestDecLimits(t *testing.T) {
 		t.Errorf("Array = %d, err %v", n, d.Err())
 	}
 	d = Dec{B: []byte{0x91, 0x4E}, Flexible: true} // 10001
-	if d.skipTags(d.tagCount()); !errors.Is(d.Err(), errTooMany) {
+	d.skipTags(d.tagCount())
+	if !errors.Is(d.Err(), errTooMany) {
 		t.Errorf("tags: %v", d.Err())
 	}
 }

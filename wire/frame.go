@@ -252,7 +252,8 @@ func (f *frameReader) readPlain() error {
 			return err
 		}
 		n, err := f.nc.Read(f.cur.b[f.w:])
-		if f.w += n; n >= leastRead {
+		f.w += n
+		if n >= leastRead {
 			f.readArrived()
 		}
 		return readError(n, err)
@@ -344,7 +345,8 @@ func (f *frameReader) spareRoom() (ok bool) {
 	if f.cur != nil && f.r+f.need <= len(f.cur.b) && f.w < len(f.cur.b) {
 		return true
 	}
-	if f.credit, ok = f.spare.Try(f.clock.tenant(), spareRead); ok {
+	f.credit, ok = f.spare.Try(f.clock.tenant(), spareRead)
+	if ok {
 		f.moveTo(spareRead)
 	}
 	return ok
@@ -382,7 +384,8 @@ func (f *frameReader) waitForMemory() error {
 	defer cancel()
 	f.credit.Release()
 	var err error
-	if f.credit, err = f.pool.Wait(ctx, f.clock.tenant(), int64(f.wantBytes)); err != nil {
+	f.credit, err = f.pool.Wait(ctx, f.clock.tenant(), int64(f.wantBytes))
+	if err != nil {
 		return closing(closedNoMemory, "no memory for %d bytes of requests", f.wantBytes)
 	}
 	return nil

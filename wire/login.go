@@ -52,12 +52,14 @@ func (c *conn) secure() (Peer, *closeError) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.lastRead = time.Now(); c.stop != nil {
+	c.lastRead = time.Now()
+	if c.stop != nil {
 		return peer, c.stop
 	}
 	s := *c.session
 	s.Tenant, s.Principal, s.Terms, s.Encrypted = peer.Tenant, peer.Principal, peer.Terms, nc != c.nc
-	if c.session = &s; s.Encrypted {
+	c.session = &s
+	if s.Encrypted {
 		c.useLocked(nc)
 	}
 	return peer, nil
@@ -136,7 +138,8 @@ func (s *Server) addGuest(c *conn) *conn {
 // requests. Call it only inside Handle.
 func (r *Request) Tokens(handle func(*Request)) {
 	r.conn.tokens = handle
-	if r.conn.in.least = headerSize; handle != nil {
+	r.conn.in.least = headerSize
+	if handle != nil {
 		r.conn.in.least = 0
 	}
 }

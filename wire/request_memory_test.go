@@ -44,7 +44,8 @@ func TestRequestsHoldMemoryUntilTheirReplyIsWritten(t *testing.T) {
 			t.Errorf("a request that found no memory: %v after %v", err, time.Since(start))
 		}
 		third.send(frame(req, 0))
-		if synctest.Wait(); len(parked) > 0 {
+		synctest.Wait()
+		if len(parked) > 0 {
 			t.Fatal("two requests hold more than the tenant's share")
 		}
 		r.Reply(ErrorResponse(r.Body, 0))

@@ -221,7 +221,8 @@ func (s *Server) removeConn(c *conn) {
 	c.port.metrics.connections.Dec()
 	s.mu.Lock()
 	delete(s.conns, c)
-	if s.perIP[c.ip]--; s.perIP[c.ip] == 0 {
+	s.perIP[c.ip]--
+	if s.perIP[c.ip] == 0 {
 		delete(s.perIP, c.ip)
 	}
 	s.releaseLocked(c.ip)

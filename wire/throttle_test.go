@@ -40,7 +40,8 @@ func TestThrottleHasABound(t *testing.T) {
 		if resp := c.receive(heartbeat(), 100).(*kmsg.HeartbeatResponse); resp.ThrottleMillis != 3000 {
 			t.Errorf("the answer says to wait %d ms", resp.ThrottleMillis)
 		}
-		if c.receive(heartbeat(), 101); time.Since(start) != 3*time.Second {
+		c.receive(heartbeat(), 101)
+		if time.Since(start) != 3*time.Second {
 			t.Errorf("the next one was read after %v", time.Since(start))
 		}
 	})

@@ -20,7 +20,8 @@ const (
 // awaitTurn is called when a request has reserved more memory. The connection ends the time slice after the handler.
 func (r *Request) awaitTurn() {
 	c := r.conn
-	if c.turnUsed = r.reserved; r.Size > 1<<maxClass && c.srv.turns.Flooding(r.tenant) {
+	c.turnUsed = r.reserved
+	if r.Size > 1<<maxClass && c.srv.turns.Flooding(r.tenant) {
 		c.turnUsed += int64(r.Size) // its buffer is not pooled
 	}
 	if c.turnUsed < largeRequestBytes || r.tenant == "" || c.endTurn != nil {

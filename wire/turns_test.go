@@ -45,7 +45,8 @@ func TestRequestsOfAClientThatHasLeft(t *testing.T) {
 			client := startServer(t, Options{Budget: node}, heartbeatAPI(handle), API{Max: 9, Handle: handle}).dial()
 			client.send(heartbeats(0, 1), frame(c.req, 1))
 			testutil.Must(t, client.nc.(*net.TCPConn).CloseWrite())
-			if client.gone(); len(served) == 2 != c.served {
+			client.gone()
+			if len(served) == 2 != c.served {
 				t.Errorf("%d of 2 requests were served", len(served))
 			}
 		})

@@ -181,7 +181,8 @@ func (w *replyWriter) sendfile(f *os.File, off, n int64) (done int64, err error)
 	for done < n {
 		sent, err := sendfile(w.raw, f, off+done, n-done)
 		done += sent
-		if err = w.afterSend(sent > 0, err); err != nil {
+		err = w.afterSend(sent > 0, err)
+		if err != nil {
 			return done, err
 		}
 	}
@@ -228,7 +229,8 @@ func (w *replyWriter) send(p []byte) error {
 		}
 		w.sent += int64(n)
 		p = p[n:]
-		if err = w.afterSend(n > 0, err); err != nil {
+		err = w.afterSend(n > 0, err)
+		if err != nil {
 			return err
 		}
 	}

@@ -95,7 +95,8 @@ func (l *lab) startClients(ctx context.Context) error {
 		return err
 	}
 	l.producers = append(l.producers, stock)
-	if l.consumer, err = newConsumer(topic, seeds); err != nil {
+	l.consumer, err = newConsumer(topic, seeds)
+	if err != nil {
 		return err
 	}
 	ctx, l.end = context.WithCancel(ctx)
@@ -190,7 +191,8 @@ func (l *lab) sample(ctx context.Context) (s sample, err error) {
 		s.gaps[p.name], _ = p.gap(at.Partition, struck, until)
 		s.healing[p.name], _ = p.gap(at.Partition, healed, done)
 	}
-	if s.decided, s.elected, err = l.trace(victim.ID, struck); err != nil {
+	s.decided, s.elected, err = l.trace(victim.ID, struck)
+	if err != nil {
 		return s, err
 	}
 	for _, p := range l.producers {

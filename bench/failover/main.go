@@ -51,7 +51,8 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 		return err
 	}
 	for _, mode := range o.Modes {
-		if err = o.measure(ctx, dir, mode, &r, stderr); err != nil {
+		err = o.measure(ctx, dir, mode, &r, stderr)
+		if err != nil {
 			err = fmt.Errorf("%s: %w", mode, err)
 			break
 		}

@@ -96,7 +96,8 @@ func unpack(t rapid.TB, codec Codec, packed []byte) []byte {
 		raw, err = io.ReadAll(lz4.NewReader(bytes.NewReader(packed)))
 	case Zstd:
 		var dec *zstd.Decoder
-		if dec, err = zstd.NewReader(nil); err == nil {
+		dec, err = zstd.NewReader(nil)
+		if err == nil {
 			defer dec.Close()
 			raw, err = dec.DecodeAll(packed, nil)
 		}

@@ -328,7 +328,8 @@ func (r *frameReader) peek(n int) []byte {
 		return nil
 	}
 	var b []byte
-	if b, r.err = r.in.Peek(n); r.err != nil {
+	b, r.err = r.in.Peek(n)
+	if r.err != nil {
 		if errors.Is(r.err, io.EOF) {
 			r.err = io.ErrUnexpectedEOF
 		}

@@ -74,7 +74,8 @@ func (h *Hist) Quantile(q float64) time.Duration {
 	rank = max(rank, 1)
 	seen := uint64(0)
 	for i, c := range h.counts {
-		if seen += c; seen >= rank {
+		seen += c
+		if seen >= rank {
 			return time.Duration(min(upperOf(i), h.max))
 		}
 	}

@@ -209,7 +209,8 @@ func (l *lab) awaitIdle(ctx context.Context) error {
 		case <-tick.C:
 		}
 		var now host.Usage
-		if now, err = l.usage(); (now.Broker - last.Broker).Seconds() < idleShare*float64(len(l.fleet.Nodes()))*now.At.Sub(last.At).Seconds() {
+		now, err = l.usage()
+		if (now.Broker - last.Broker).Seconds() < idleShare*float64(len(l.fleet.Nodes()))*now.At.Sub(last.At).Seconds() {
 			return err
 		}
 		last = now

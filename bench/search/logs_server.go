@@ -43,7 +43,8 @@ type logCosts struct {
 
 func (s *logServer) measure(ctx context.Context, lines int) (c logCosts, err error) {
 	c.ingest, err = s.cpuOf(func() (err error) {
-		if c.input, err = s.load(ctx, logsIndex, lines); err != nil {
+		c.input, err = s.load(ctx, logsIndex, lines)
+		if err != nil {
 			return err
 		}
 		if err := s.settle(ctx, lines); err != nil {
@@ -61,7 +62,8 @@ func (s *logServer) measure(ctx context.Context, lines int) (c logCosts, err err
 		}
 		c.counts = append(c.counts, counts...)
 	}
-	if c.searches, err = s.searchAll(ctx); err != nil {
+	c.searches, err = s.searchAll(ctx)
+	if err != nil {
 		return c, err
 	}
 	if err := s.settle(ctx, lines); err != nil { // OpenSearch keeps the inputs of merges until the next flush

@@ -67,11 +67,13 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) (err erro
 		return err
 	}
 	b := &bench{options: o, log: stderr}
-	if b.dir, err = os.MkdirTemp(o.Dir, "chronik-search-"); err != nil {
+	b.dir, err = os.MkdirTemp(o.Dir, "chronik-search-")
+	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(b.dir)) }()
-	if b.set, err = corpus.Packages(ctx); err != nil {
+	b.set, err = corpus.Packages(ctx)
+	if err != nil {
 		return err
 	}
 	b.report = report{

@@ -57,7 +57,8 @@ type reading struct {
 func read(ctx context.Context, f *fleet.Fleet) (r reading, err error) {
 	r.at = time.Now()
 	for i, n := range f.Nodes() {
-		if r.of[i], err = scrape(ctx, n.HTTP); err != nil {
+		r.of[i], err = scrape(ctx, n.HTTP)
+		if err != nil {
 			return r, fmt.Errorf("node %d: %w", n.ID, err)
 		}
 		for _, dir := range []string{"raft", "log", "index"} {
@@ -97,7 +98,8 @@ func bytesIn(dir string) (sum float64) {
 func judgeAgeing(readings []reading, out *log.Logger) (err error) {
 	first, last := readings[0], readings[len(readings)-1]
 	say := func(ok bool, format string, args ...any) {
-		if out.Printf(format, args...); !ok {
+		out.Printf(format, args...)
+		if !ok {
 			err = errors.Join(err, fmt.Errorf(format, args...))
 		}
 	}

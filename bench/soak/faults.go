@@ -78,7 +78,8 @@ func awaitLeaders(ctx context.Context, f *fleet.Fleet) error {
 		all, err := f.Topic(ctx, probeTopic)
 		leaders := map[int32]bool{}
 		for _, p := range all {
-			if leaders[p.Leader] = true; len(p.ISR) < nodes {
+			leaders[p.Leader] = true
+			if len(p.ISR) < nodes {
 				return fmt.Errorf("not in sync: %+v", p)
 			}
 		}

@@ -44,7 +44,8 @@ func (w *watch) add(probe string) (succeeded func()) {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		g := gap{probe, w.last[probe], time.Now()}
-		if w.last[probe] = g.to; g.length() > leastGap || probe == machine && g.length() > leastStall {
+		w.last[probe] = g.to
+		if g.length() > leastGap || probe == machine && g.length() > leastStall {
 			w.gaps = append(w.gaps, g)
 		}
 	}

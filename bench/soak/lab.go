@@ -41,7 +41,8 @@ func openLab(ctx context.Context, binary, dir string, log *log.Logger) (*lab, er
 	l := &lab{dir: dir, log: log, fleet: f, watch: watch{last: map[string]time.Time{}}, stopClients: stop}
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	if err = makeWhole(ctx, f); err == nil {
+	err = makeWhole(ctx, f)
+	if err == nil {
 		err = l.createTopics(ctx)
 	}
 	if err == nil {

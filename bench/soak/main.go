@@ -58,7 +58,8 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 			return publish(*path, append(earlier, s))
 		}
 		failed = soakClusters(ctx, binary, home, length, &tally{commit: commit, keep: keep, parts: make([]slice, *clusters)}, stderr)
-		if ledger, err = readLedger(*path); err != nil {
+		ledger, err = readLedger(*path)
+		if err != nil {
 			return errors.Join(failed, err)
 		}
 	}

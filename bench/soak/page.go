@@ -33,7 +33,8 @@ func publish(ledgerPath string, ledger []slice) error {
 		return fmt.Errorf("%s has no place for the statement: give it a block that begins with %s", path, opening)
 	}
 	// The file has rounded figures, and later statements are computed from those.
-	if ledger, err = readLedger(ledgerPath); err != nil {
+	ledger, err = readLedger(ledgerPath)
+	if err != nil {
 		return err
 	}
 	statement := weekOf(ledger, ledger[len(ledger)-1].commit).String()

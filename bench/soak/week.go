@@ -55,7 +55,8 @@ func (w week) bootstrap(chance *rand.Rand) float64 {
 func (w week) String() string {
 	samples := 0
 	for kind, costs := range w.costs {
-		if samples += len(costs); len(costs) < leastSamples {
+		samples += len(costs)
+		if len(costs) < leastSamples {
 			return fmt.Sprintf("Nothing can be said of commit %s yet: it has met the fault %q %d times, and %d are needed.", w.commit, faults[kind].name, len(costs), leastSamples)
 		}
 	}

@@ -30,7 +30,8 @@ func (a addresses) dial(tenant string) (*conn, error) {
 	}
 	c := &conn{nc, bufio.NewReader(nc)}
 	var login *kmsg.SASLAuthenticateResponse
-	if _, err = c.call(&kmsg.SASLHandshakeRequest{Version: 1, Mechanism: "PLAIN"}); err == nil {
+	_, err = c.call(&kmsg.SASLHandshakeRequest{Version: 1, Mechanism: "PLAIN"})
+	if err == nil {
 		token := "\x00" + tenant + "/" + userName + "\x00" + password
 		login, err = call[*kmsg.SASLAuthenticateResponse](c, &kmsg.SASLAuthenticateRequest{Version: 1, SASLAuthBytes: []byte(token)})
 	}

@@ -65,7 +65,8 @@ func (n *node) mount(ctx context.Context) error {
 		return err
 	}
 	err := command(ctx, "mount", "--mkdir", "-o", "loop", image, n.disk)
-	if n.mounted = err == nil; err != nil {
+	n.mounted = err == nil
+	if err != nil {
 		return err
 	}
 	// Otherwise the image has a page cache of its own, and each sync writes out all of it, which no disk does.

@@ -51,10 +51,12 @@ type observed struct {
 
 func newQuiet(ctx context.Context, at addresses) (q *quiet, err error) {
 	q = &quiet{addresses: at}
-	if q.producer, err = at.dial(quietTenant); err != nil {
+	q.producer, err = at.dial(quietTenant)
+	if err != nil {
 		return nil, err
 	}
-	if q.committer, err = at.dial(quietTenant); err != nil {
+	q.committer, err = at.dial(quietTenant)
+	if err != nil {
 		return nil, errors.Join(err, q.producer.Close())
 	}
 	q.stock, err = kgo.NewClient(kgo.SeedBrokers(at.kafka), kgo.DefaultProduceTopic(stockTopic), kgo.ProducerLinger(stockLinger),

@@ -58,7 +58,8 @@ func (c *aclWhyCmd) question() (*question, error) {
 		return nil, wrongUse("name a resource: --topic, --group, --transactional-id or --cluster")
 	}
 	if c.Host != "" {
-		if q.host, err = netip.ParseAddr(c.Host); err != nil {
+		q.host, err = netip.ParseAddr(c.Host)
+		if err != nil {
 			return nil, wrongUse("%q is not an IP address; host names are not resolved", c.Host)
 		}
 	}
@@ -134,7 +135,8 @@ func (c *aclWhyCmd) Run(a *app) error {
 				d = decision{Allowed: true, Because: "super_user", ACLs: []aclLine{}}
 			}
 		}
-		if d.Mode = config.SecurityOpen; len(configs[config.Security]) > 0 {
+		d.Mode = config.SecurityOpen
+		if len(configs[config.Security]) > 0 {
 			d.Mode = configs[config.Security][0]
 		}
 		if a.json {

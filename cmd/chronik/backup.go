@@ -68,7 +68,8 @@ func (c *backupNowCmd) await(a *app, run backup.Run) (backup.Run, error) {
 		if at < 0 {
 			return run, errors.New("the controller changed during the backup; `chronik backup list` shows whether it finished")
 		}
-		if run = known.Runs[at]; time.Since(shown) >= 5*progressEvery || a.attended && time.Since(shown) >= progressEvery {
+		run = known.Runs[at]
+		if time.Since(shown) >= 5*progressEvery || a.attended && time.Since(shown) >= progressEvery {
 			shown = time.Now()
 			a.note("progress", describeRun(run))
 		}
@@ -233,7 +234,8 @@ func (c *backupVerifyCmd) find(a *app) (store objstore.Store, p backup.Point, er
 		}
 		location = s.Store
 	}
-	if store, err = objstore.Open(location); err == nil {
+	store, err = objstore.Open(location)
+	if err == nil {
 		p, err = choice.Find(a.ctx, store)
 	}
 	if err != nil && c.ObjectStore == "" && filepath.IsAbs(location) {

@@ -45,7 +45,8 @@ func (f *clientFlags) connect(a *app, opts ...kgo.Opt) (*kgo.Client, error) {
 	seeds := make([]string, len(f.BootstrapServer))
 	for i, server := range f.BootstrapServer {
 		var err error
-		if seeds[i], err = bareAddress("--bootstrap-server", server); err != nil {
+		seeds[i], err = bareAddress("--bootstrap-server", server)
+		if err != nil {
 			return nil, err
 		}
 	}

@@ -65,7 +65,8 @@ func (c *clusterConfigGetCmd) Run(a *app) error {
 			if err != nil || len(meta.Brokers) == 0 {
 				return errors.Join(errors.New("no broker is up"), err)
 			}
-			if c.Broker = meta.Brokers[0].NodeID; len(meta.Brokers) > 1 {
+			c.Broker = meta.Brokers[0].NodeID
+			if len(meta.Brokers) > 1 {
 				a.note("--broker", fmt.Sprintf("showing broker %d; configs with source startup or broker may differ on others", c.Broker))
 			}
 		}

@@ -107,7 +107,8 @@ func (c *clusterUpgradeCmd) question() string { return "Permanently raise the fe
 func (c *clusterUpgradeCmd) Run(a *app) error {
 	return c.withLevels(a, func(ctx context.Context, client *kgo.Client, levels featureLevels) error {
 		if c.Level == 0 {
-			if c.Level = levels.Newest; c.Level == levels.Level && len(levels.behind()) > 0 {
+			c.Level = levels.Newest
+			if c.Level == levels.Level && len(levels.behind()) > 0 {
 				return fmt.Errorf("the feature level stays at %d: brokers %v run an older release. Upgrade them first", c.Level, levels.behind())
 			}
 		}

@@ -19,7 +19,8 @@ func (c *clusterMayStopCmd) Run(a *app) error {
 		if err != nil || why == "" {
 			return "", true, err
 		}
-		if why = fmt.Sprintf("broker %d is needed: %s", c.ID, why); !c.Wait {
+		why = fmt.Sprintf("broker %d is needed: %s", c.ID, why)
+		if !c.Wait {
 			return "", false, errors.New(why)
 		}
 		return why, false, nil

@@ -67,7 +67,8 @@ func decodeOneDocument(text []byte, into any) error {
 	err := in.Decode(into)
 	for err == nil {
 		var more yaml.Node
-		if err = in.Decode(&more); err == nil && more.Content[0].Tag != "!!null" {
+		err = in.Decode(&more)
+		if err == nil && more.Content[0].Tag != "!!null" {
 			return fmt.Errorf("line %d: a second YAML document begins; remove the --- before it", more.Content[0].Line)
 		}
 	}
@@ -143,7 +144,8 @@ func configPairs(node *yaml.Node) (pairs []string, err error) {
 func elements(node *yaml.Node) (list []string, err error) {
 	node = behind(node)
 	for _, element := range node.Content {
-		if element = behind(element); node.Kind != yaml.SequenceNode || element.Kind != yaml.ScalarNode {
+		element = behind(element)
+		if node.Kind != yaml.SequenceNode || element.Kind != yaml.ScalarNode {
 			return nil, errors.New("takes one value, or a list of them")
 		}
 		list = append(list, element.Value)

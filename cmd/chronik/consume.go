@@ -58,7 +58,8 @@ func (c *consumeCmd) check(a *app) (err error) {
 	case a.json || c.KeyAndAll || c.Headers:
 		return wrongUse("--format cannot be combined with --json, --verbose or --headers")
 	}
-	if c.layout, err = kgo.NewRecordFormatter(c.Format); err != nil {
+	c.layout, err = kgo.NewRecordFormatter(c.Format)
+	if err != nil {
 		return wrongUse("--format: %w", err)
 	}
 	return nil
@@ -152,7 +153,8 @@ func (c *consumeCmd) Run(a *app) error {
 	}
 	out := bufio.NewWriter(a.stdout)
 	err = c.consume(revoked.ctx, a, client, out, rest, &mine)
-	if err = errors.Join(err, out.Flush()); errors.Is(err, syscall.EPIPE) {
+	err = errors.Join(err, out.Flush())
+	if errors.Is(err, syscall.EPIPE) {
 		return exit{128 + int(syscall.SIGPIPE)}
 	}
 	return err
@@ -189,7 +191,8 @@ func (c *consumeCmd) consume(
 			if err := c.print(a, out, r); err != nil {
 				return err
 			}
-			if printed++; printed == c.Max {
+			printed++
+			if printed == c.Max {
 				return c.commit(a.ctx, client, out, last)
 			}
 		}

@@ -16,7 +16,8 @@ func (u *unread) endAt(ctx context.Context, adm *kadm.Client, to place) error {
 	var ends kadm.ListedOffsets
 	if !to.at.IsZero() {
 		var err error
-		if ends, err = ofAll(adm.ListOffsetsAfterMilli(ctx, to.at.UnixMilli(), u.topic)); err != nil {
+		ends, err = ofAll(adm.ListOffsetsAfterMilli(ctx, to.at.UnixMilli(), u.topic))
+		if err != nil {
 			return fmt.Errorf("topic %s: %w", u.topic, err)
 		}
 	}
@@ -55,7 +56,8 @@ func (u *unread) keepLast(ctx context.Context, client *kgo.Client, n int) (map[i
 		for _, p := range topic.Partitions {
 			if s, ok := u.left[p.Partition]; ok {
 				begins[p.Partition] = s.end
-				if last[p.Partition], err = u.lastRecords(ctx, client, topic.TopicID, p, n); err != nil {
+				last[p.Partition], err = u.lastRecords(ctx, client, topic.TopicID, p, n)
+				if err != nil {
 					return nil, fmt.Errorf("partition %d: %w", p.Partition, err)
 				}
 			}

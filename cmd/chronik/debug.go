@@ -38,7 +38,8 @@ func (c *debugBundleCmd) Run(a *app) error {
 		return err
 	}
 	_, err = out.Write(packed)
-	if err = errors.Join(err, out.Close()); err != nil {
+	err = errors.Join(err, out.Close())
+	if err != nil {
 		return errors.Join(err, os.Remove(name))
 	}
 	missing, _ := fs.ReadFile(files, "missing.txt") // not there if all have answered

@@ -46,7 +46,8 @@ Any Kafka client can use %[1]s. Ctrl-C ends the demo and removes its data.
 
 func (c *demoCmd) Run(a *app) (err error) {
 	o := broker.Options{Version: version, Logger: slog.New(slog.NewTextHandler(a.stderr, &slog.HandlerOptions{Level: slog.LevelError}))}
-	if o.DataDir, err = os.MkdirTemp("", "chronik-demo-"); err != nil {
+	o.DataDir, err = os.MkdirTemp("", "chronik-demo-")
+	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(o.DataDir)) }()

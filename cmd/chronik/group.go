@@ -177,7 +177,8 @@ func (c *groupResetCmd) targets(ctx context.Context, a *app, adm *kadm.Client) (
 		if err := errors.Join(err, committed.Error()); err != nil {
 			return nil, fmt.Errorf("group %s: %w", c.Name, err)
 		}
-		if topics = slices.Sorted(maps.Keys(committed)); len(topics) == 0 {
+		topics = slices.Sorted(maps.Keys(committed))
+		if len(topics) == 0 {
 			return nil, fmt.Errorf("group %s has no committed offsets: name a topic with --topic", c.Name)
 		}
 	}

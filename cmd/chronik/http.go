@@ -24,7 +24,8 @@ type httpFlags struct {
 func (f *clientFlags) useHTTP(a *app) (err error) {
 	transport := &http.Transport{Proxy: http.ProxyFromEnvironment}
 	if f.TLSCA != "" {
-		if transport.TLSClientConfig, err = f.tls(); err != nil {
+		transport.TLSClientConfig, err = f.tls()
+		if err != nil {
 			return err
 		}
 	}

@@ -46,7 +46,8 @@ func parseListener(text string) (l listenerFlag, err error) {
 		case to != nil:
 			*to = value
 		default:
-			if l.AdvertiseHost, l.AdvertisePort, err = splitHostPort(value); err != nil {
+			l.AdvertiseHost, l.AdvertisePort, err = splitHostPort(value)
+			if err != nil {
 				return bad("advertise: %w", err)
 			}
 		}
@@ -68,7 +69,8 @@ func (c *serveCmd) openListeners(a *app, o *broker.Options) (opened []net.Listen
 		if host, _, _ := net.SplitHostPort(l.address); l.Security.KafkaAuth == "" && !isLoopback(host) {
 			l.Security.KafkaAuth = "required"
 		}
-		if l.Port, err = listen(a.ctx, o.Logger, "--listener "+l.Name, l.address, l.Security.KafkaAuth == "required"); err != nil {
+		l.Port, err = listen(a.ctx, o.Logger, "--listener "+l.Name, l.address, l.Security.KafkaAuth == "required")
+		if err != nil {
 			return opened, err
 		}
 		opened = append(opened, l.Port)

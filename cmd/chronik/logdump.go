@@ -60,7 +60,8 @@ func (c *logDumpCmd) Run(a *app) error {
 		return err
 	}
 	batches, err := c.dump(a, bufio.NewReaderSize(f, 1<<20))
-	if err = errors.Join(err, f.Close()); err != nil {
+	err = errors.Join(err, f.Close())
+	if err != nil {
 		return fmt.Errorf("%s: %w", c.File, err)
 	}
 	if !a.json {

@@ -60,7 +60,8 @@ func (f *loginFlags) password(a *app) (_ auth.Secret, err error) {
 	}
 	f.known = auth.Secret(os.Getenv(passwordVariable))
 	if f.PasswordFile != "" {
-		if f.known, err = a.readPassword(f.PasswordFile, "Password of "+f.User+": "); err != nil {
+		f.known, err = a.readPassword(f.PasswordFile, "Password of "+f.User+": ")
+		if err != nil {
 			return "", err
 		}
 	}
@@ -149,7 +150,8 @@ func (a *app) readPassword(file, question string) (auth.Secret, error) {
 		fmt.Fprint(a.stderr, question)
 		text, err := from.readLine()
 		fmt.Fprintln(a.stderr)
-		if line = text; err != nil && line == "" {
+		line = text
+		if err != nil && line == "" {
 			return "", fmt.Errorf("read a password: %w", err)
 		}
 	} else {
@@ -159,7 +161,8 @@ func (a *app) readPassword(file, question string) (auth.Secret, error) {
 		}
 		line, _, _ = strings.Cut(string(text), "\n")
 	}
-	if line = strings.TrimRight(line, "\r\n"); line == "" {
+	line = strings.TrimRight(line, "\r\n")
+	if line == "" {
 		return "", errors.New("the password is empty")
 	}
 	return auth.Secret(line), nil

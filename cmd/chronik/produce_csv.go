@@ -40,7 +40,8 @@ func newCSVRecords(r io.Reader, keyColumn, delimiter string, noQuotes bool) *csv
 		_, _ = c.in.Discard(len(hint[0]))
 	}
 	c.rows = csv.NewReader(c.in)
-	if c.rows.Comma, _ = utf8.DecodeRuneInString(delimiter); delimiter == "" {
+	c.rows.Comma, _ = utf8.DecodeRuneInString(delimiter)
+	if delimiter == "" {
 		c.rows.Comma = guessDelimiter(sample)
 	}
 	// Spaces belong to their cell, unless the header row is written like "id, name".
@@ -87,7 +88,8 @@ func guessDelimiter(sample []byte) rune {
 func (c *csvRecords) read() (row []string, line int, err error) {
 	if c.noQuotes {
 		text, err := c.in.ReadString('\n')
-		if c.skipped++; err != nil && (err != io.EOF || text == "") {
+		c.skipped++
+		if err != nil && (err != io.EOF || text == "") {
 			return nil, 0, err
 		}
 		return strings.Split(strings.TrimSuffix(strings.TrimSuffix(text, "\n"), "\r"), string(c.rows.Comma)), c.skipped, nil
@@ -137,7 +139,8 @@ func trimCells(row []string) []string {
 
 func (c *csvRecords) readHeader(row []string) error {
 	for i, name := range trimCells(row) {
-		switch name = strings.TrimSpace(name); {
+		name = strings.TrimSpace(name)
+		switch {
 		case name == "":
 			return fmt.Errorf("column %d has no name in the header row", i+1)
 		case strings.ContainsRune(name, '\r'):

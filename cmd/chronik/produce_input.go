@@ -43,7 +43,8 @@ func readInput(open func() nextRecord) <-chan inputRecord {
 			if err != nil && line > 0 {
 				err = fmt.Errorf("line %d: %w", line, err)
 			}
-			if records <- (inputRecord{record, line, err}); err != nil {
+			records <- (inputRecord{record, line, err})
+			if err != nil {
 				return
 			}
 		}

@@ -138,7 +138,8 @@ func (f *clientFlags) applyProfile(a *app) (kafka, web source, _ error) {
 	if err != nil {
 		return kafka, web, err
 	}
-	if f.Profile = cmp.Or(f.Profile, all.Current); f.Profile == "" {
+	f.Profile = cmp.Or(f.Profile, all.Current)
+	if f.Profile == "" {
 		return kafka, web, nil
 	}
 	p, err := all.find(f.Profile)
@@ -198,7 +199,8 @@ func (c *profileCreateCmd) Run(a *app) error {
 		if _, exists := all.Profiles[c.Name]; exists {
 			return fmt.Errorf("profile %q already exists: delete it first, or edit %s", c.Name, all.path)
 		}
-		if all.Profiles[c.Name] = c.profile; c.Use {
+		all.Profiles[c.Name] = c.profile
+		if c.Use {
 			all.Current = c.Name
 		} else {
 			defer a.note("next", fmt.Sprintf("add --profile %s to a command, or run `chronik profile use %[1]s`", c.Name))
@@ -217,7 +219,8 @@ func (c *profileUseCmd) Run(a *app) error {
 		return wrongUse("give either the name of a profile or --none")
 	}
 	return changeProfiles(a, "The current profile is "+cmp.Or(c.Name, "none")+".", func(all *profiles) (err error) {
-		if all.Current = c.Name; !c.None {
+		all.Current = c.Name
+		if !c.None {
 			_, err = all.find(c.Name)
 		}
 		return err
@@ -231,7 +234,8 @@ type profileDeleteCmd struct {
 func (c *profileDeleteCmd) Run(a *app) error {
 	return changeProfiles(a, "Deleted profile "+c.Name+".", func(all *profiles) error {
 		_, err := all.find(c.Name)
-		if delete(all.Profiles, c.Name); all.Current == c.Name {
+		delete(all.Profiles, c.Name)
+		if all.Current == c.Name {
 			all.Current = ""
 		}
 		return err

@@ -86,7 +86,8 @@ func quotaOp(key, text string) (op kmsg.AlterClientQuotasRequestEntryOp, err err
 		op.Value = float64(size)
 		return op, nil
 	}
-	if op.Value, err = strconv.ParseFloat(strings.TrimSuffix(text, "%"), 64); err != nil {
+	op.Value, err = strconv.ParseFloat(strings.TrimSuffix(text, "%"), 64)
+	if err != nil {
 		return op, wrongUse("%s: %q is not a number", key, text)
 	}
 	return op, nil

@@ -130,7 +130,8 @@ func readDuration(text string) (time.Duration, error) {
 			return 0, fmt.Errorf("%q is too long for a duration", text)
 		}
 		whole += time.Duration(n) * unit.length
-		if rest = after; rest == "" {
+		rest = after
+		if rest == "" {
 			return whole, nil
 		}
 	}
@@ -205,7 +206,8 @@ func configNumber(key, text string) string {
 func (a *app) configNumbers(configs map[string]string) map[string]string {
 	numbers := map[string]string{}
 	for _, key := range slices.Sorted(maps.Keys(configs)) {
-		if numbers[key] = configNumber(key, configs[key]); numbers[key] != configs[key] {
+		numbers[key] = configNumber(key, configs[key])
+		if numbers[key] != configs[key] {
 			a.note(key, configs[key]+" is "+numbers[key])
 		}
 	}

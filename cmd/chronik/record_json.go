@@ -70,7 +70,8 @@ func printable(r *kgo.Record) printedRecord {
 	p.Key, p.Value, p.Base64 = encodePair(r.Key, r.Value)
 	for _, h := range r.Headers {
 		var header printedHeader
-		if header.Key, header.Value, header.Base64 = encodePair([]byte(h.Key), h.Value); !header.Base64 {
+		header.Key, header.Value, header.Base64 = encodePair([]byte(h.Key), h.Value)
+		if !header.Base64 {
 			p.Headers[h.Key] = string(h.Value)
 		}
 		p.HeaderList = append(p.HeaderList, header)
@@ -99,7 +100,8 @@ func parseRecord(line []byte) (*kgo.Record, error) {
 	if p.Partition != nil {
 		r.Partition = *p.Partition
 	}
-	if r.Key, r.Value, err = decodePair(p.Key, p.Value, p.Base64); err != nil {
+	r.Key, r.Value, err = decodePair(p.Key, p.Value, p.Base64)
+	if err != nil {
 		return nil, err
 	}
 	if p.HeaderList == nil {

@@ -106,7 +106,8 @@ func (c *schemaImportCmd) read(a *app) (all *schemaExport, _ error) {
 		if err != nil {
 			return nil, err
 		}
-		if all, err = readRegistry(a, from); err != nil && !strings.Contains(c.Source, "/registry") &&
+		all, err = readRegistry(a, from)
+		if err != nil && !strings.Contains(c.Source, "/registry") &&
 			(confluent.Is(err, confluent.NoRoute) || strings.Contains(err.Error(), "like a schema registry")) {
 			err = fmt.Errorf("%w\nOn the HTTP port of a Chronik node, the URL ends with /registry", err)
 		}

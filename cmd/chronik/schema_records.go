@@ -108,16 +108,19 @@ func (c *produceCmd) encoding(a *app) (wrap func(nextRecord) nextRecord, _ error
 	}
 	return func(next nextRecord) nextRecord {
 		return func() (r *kgo.Record, line int, err error) {
-			if r, line, err = next(); err != nil {
+			r, line, err = next()
+			if err != nil {
 				return nil, line, err
 			}
-			if r.Key, err = encodeKey(r.Key); err != nil {
+			r.Key, err = encodeKey(r.Key)
+			if err != nil {
 				return nil, line, fmt.Errorf("the key does not match %s: %w", c.KeySchema, err)
 			}
 			if c.Tombstones && len(r.Value) == 0 {
 				return r, line, nil
 			}
-			if r.Value, err = encodeValue(r.Value); err != nil {
+			r.Value, err = encodeValue(r.Value)
+			if err != nil {
 				return nil, line, fmt.Errorf("the value does not match %s: %w", c.Schema, err)
 			}
 			return r, line, nil

@@ -156,7 +156,8 @@ func setSuperUser(ctx context.Context, adm *kadm.Client, principal string, super
 		return true, detailed(r.Err, r.ErrMessage)
 	}
 	// A broker of release 0.2 can only replace the whole list.
-	if list = slices.DeleteFunc(list, func(p string) bool { return p == principal }); super {
+	list = slices.DeleteFunc(list, func(p string) bool { return p == principal })
+	if super {
 		list = append(list, principal)
 	}
 	return true, setForAll(ctx, adm, config.SuperUsers, strings.Join(list, ";"))

@@ -133,7 +133,8 @@ func (c *serveCmd) options(a *app) (o broker.Options, err error) {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	for key, text := range c.Set {
-		if c.Set[key] = configNumber(key, text); c.Set[key] != text {
+		c.Set[key] = configNumber(key, text)
+		if c.Set[key] != text {
 			logger.Info("config read", "name", key, "given", text, "value", c.Set[key])
 		}
 	}
@@ -149,7 +150,8 @@ func (c *serveCmd) options(a *app) (o broker.Options, err error) {
 		PeerAdvertise: c.PeerAdvertise, Logger: logger, Registry: registry, Version: version, AuditLog: c.AuditLog,
 		Console: c.Console, ConsoleHosts: c.ConsoleHost, AdvertiseFile: c.AdvertiseFile,
 	}
-	if o.ObjectStore, o.Restore, err = c.backupOptions(); err != nil {
+	o.ObjectStore, o.Restore, err = c.backupOptions()
+	if err != nil {
 		return o, err
 	}
 	o.TurnWait, o.Hurry = max(0, c.StopWait-stopReserve), secondSignal(a.ctx)
@@ -162,11 +164,13 @@ func (c *serveCmd) options(a *app) (o broker.Options, err error) {
 		return o, wrongUse("%w", err)
 	}
 	if c.KafkaAdvertise != "" {
-		if o.AdvertiseHost, o.AdvertisePort, err = splitHostPort(c.KafkaAdvertise); err != nil {
+		o.AdvertiseHost, o.AdvertisePort, err = splitHostPort(c.KafkaAdvertise)
+		if err != nil {
 			return o, wrongUse("--kafka-advertise: %w", err)
 		}
 	}
-	if o.GossipKey, err = base64.StdEncoding.DecodeString(c.GossipKey); err != nil {
+	o.GossipKey, err = base64.StdEncoding.DecodeString(c.GossipKey)
+	if err != nil {
 		return o, wrongUse("--gossip-key is not base64")
 	}
 	return o, c.listen(a, &o)
@@ -183,7 +187,8 @@ func (c *serveCmd) backupOptions() (store string, restore broker.Restore, err er
 		return "", restore, wrongUse("--restore-point and --restore-at need --restore")
 	}
 	if c.RestoreAt != "" { // exact, because all nodes must read the same time
-		if restore.At, err = time.Parse(time.RFC3339, c.RestoreAt); err != nil {
+		restore.At, err = time.Parse(time.RFC3339, c.RestoreAt)
+		if err != nil {
 			return "", restore, wrongUse("--restore-at %q: want a time with a zone, such as 2026-12-20T12:00:00Z", c.RestoreAt)
 		}
 	}
@@ -198,7 +203,8 @@ func (c *serveCmd) check() error {
 		"--registry-listen": &c.RegistryListen,
 	} {
 		var err error
-		if *address, err = bareAddress(flag, *address); err != nil {
+		*address, err = bareAddress(flag, *address)
+		if err != nil {
 			return err
 		}
 		if _, _, err := net.SplitHostPort(*address); err != nil && *address != "" {
@@ -249,7 +255,8 @@ func (c *serveCmd) listen(a *app, o *broker.Options) (err error) {
 		if port.flag == "registry" && port.address == "" {
 			continue
 		}
-		if *port.to, err = listen(a.ctx, o.Logger, "--"+port.flag+"-listen", port.address, (port.flag == "kafka" || port.flag == "registry") && c.KafkaAuth == "required"); err != nil {
+		*port.to, err = listen(a.ctx, o.Logger, "--"+port.flag+"-listen", port.address, (port.flag == "kafka" || port.flag == "registry") && c.KafkaAuth == "required")
+		if err != nil {
 			return err
 		}
 		opened = append(opened, *port.to)

@@ -72,7 +72,8 @@ func (f *clientFlags) prepare(a *app, cmd any) error {
 	case local || !usesHTTP && kafka >= web && web != fromCommandLine:
 		err = f.useHTTP(a)
 	default:
-		if err = f.useHTTP(a); err == nil {
+		err = f.useHTTP(a)
+		if err == nil {
 			err = f.alignPorts(a, kafka, web, usesKafka, usesHTTP)
 		}
 	}
@@ -175,7 +176,8 @@ func (f *clientFlags) askKafka(a *app) (link endpoint.Link, host string, err err
 	err = f.inTime(a, func(ctx context.Context, client *kgo.Client) (err error) {
 		for i, seed := range client.SeedBrokers() {
 			var resp *kmsg.DescribeClusterResponse
-			if resp, err = kmsg.NewPtrDescribeClusterRequest().RequestWith(ctx, seed); err != nil {
+			resp, err = kmsg.NewPtrDescribeClusterRequest().RequestWith(ctx, seed)
+			if err != nil {
 				continue
 			}
 			host, _ = bareAddress("", f.BootstrapServer[i]) // connect has accepted it

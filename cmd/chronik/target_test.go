@@ -156,7 +156,8 @@ func TestTLSFlagsNeverSendPlaintext(t *testing.T) {
 	listener.Close()
 	seen := 0
 	for first := range firstBytes {
-		if seen++; first != 0x16 {
+		seen++
+		if first != 0x16 {
 			t.Errorf("a connection began with %q, which is no TLS handshake", first)
 		}
 	}

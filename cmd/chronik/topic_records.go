@@ -101,7 +101,8 @@ func resolvePlace(ctx context.Context, a *app, adm *kadm.Client, q placeRequest)
 		if q.partition >= 0 && p != q.partition {
 			continue
 		}
-		if furthest = max(furthest, o.Offset); to.offset >= 0 {
+		furthest = max(furthest, o.Offset)
+		if to.offset >= 0 {
 			o.Offset = min(max(to.offset, starts[q.topic][p].Offset), o.Offset)
 		}
 		offsets.AddOffset(q.topic, p, o.Offset, -1)

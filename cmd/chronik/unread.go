@@ -36,7 +36,8 @@ const lookBytes = 256 << 10
 // begin notes what there is from a place on, in one partition or, with -1, in all. A group goes on where it has stopped. It refuses to begin where
 // no partition is yet.
 func (u *unread) begin(ctx context.Context, adm *kadm.Client, only int32, from place) (err error) {
-	if u.stood, err = u.committed(ctx, adm); err != nil { // before the ends, which another member could pass meanwhile
+	u.stood, err = u.committed(ctx, adm)
+	if err != nil { // before the ends, which another member could pass meanwhile
 		return err
 	}
 	ends, err := ofAll(adm.ListEndOffsets(ctx, u.topic))
@@ -146,7 +147,8 @@ func (u *unread) skipEmpty(ctx context.Context, client *kgo.Client, topicID [16]
 		switch {
 		case errors.Is(err, kerr.OffsetOutOfRange):
 			starts, _ := kadm.NewClient(client).ListStartOffsets(ctx, u.topic) // one that is missing counts as 0
-			if next = starts[u.topic][p.Partition].Offset; next <= s.next {
+			next = starts[u.topic][p.Partition].Offset
+			if next <= s.next {
 				return err
 			}
 		case err != nil:

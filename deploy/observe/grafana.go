@@ -25,7 +25,8 @@ func (d Dashboard) JSON() ([]byte, error) {
 		shown, w, h := p.shown()
 		shown["id"], shown["gridPos"] = i+1, object{"x": x, "y": y, "w": w, "h": h}
 		panels = append(panels, shown)
-		if x += w; x >= gridWidth {
+		x += w
+		if x >= gridWidth {
 			x, y = 0, y+h
 		}
 	}

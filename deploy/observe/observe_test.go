@@ -27,7 +27,8 @@ func TestFilesFollowTheList(t *testing.T) {
 	}
 	files := map[string][]byte{manual: table.ReplaceAllLiteral(text, rows), "../prometheus/rules.yml": Rules(1)}
 	for _, d := range Dashboards {
-		if files["../grafana/"+strings.ToLower(d.Title)+".json"], err = d.JSON(); err != nil {
+		files["../grafana/"+strings.ToLower(d.Title)+".json"], err = d.JSON()
+		if err != nil {
 			t.Fatal(err)
 		}
 	}

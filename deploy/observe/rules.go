@@ -39,7 +39,8 @@ func hasten(expr string, faster int) string {
 	return duration.ReplaceAllStringFunc(expr, func(text string) string {
 		text, asNumber := strings.CutPrefix(strings.TrimSuffix(text, ")"), "seconds(")
 		d, _ := time.ParseDuration(text) // the pattern lets nothing else through
-		if d /= time.Duration(faster); asNumber {
+		d /= time.Duration(faster)
+		if asNumber {
 			return fmt.Sprint(d.Seconds())
 		}
 		return model.Duration(d).String()

@@ -84,13 +84,15 @@ func (r release) assemble(arches []string) (map[string][]byte, error) {
 		results[name+".docker.tar"] = r.dockerArchive(image)
 		results[name+".cdx.json"] = r.cycloneDX(binary, parts)
 		for format := range packagers {
-			if results[name+"."+format], err = r.pack(format, arch, files, work); err != nil {
+			results[name+"."+format], err = r.pack(format, arch, files, work)
+			if err != nil {
 				return nil, fmt.Errorf("%s.%s: %w", name, format, err)
 			}
 		}
 	}
 	results[stem+".oci.tar"] = r.ociArchive(images)
-	if results["chronik-"+r.number()+".tgz"], err = r.chart(); err != nil {
+	results["chronik-"+r.number()+".tgz"], err = r.chart()
+	if err != nil {
 		return nil, err
 	}
 	return results, r.addOperator(results, arches, work)

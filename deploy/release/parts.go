@@ -39,7 +39,8 @@ func (r release) partsOf(binary string) ([]part, error) {
 	}
 	dirs := strings.Split(goRoot+modules, "\n")
 	for i := range parts {
-		if parts[i].terms, err = termsIn(dirs[i]); err != nil {
+		parts[i].terms, err = termsIn(dirs[i])
+		if err != nil {
 			return nil, fmt.Errorf("%s: %w", parts[i].path, err)
 		}
 	}

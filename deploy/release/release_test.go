@@ -37,11 +37,13 @@ func TestPackingDependsOnNoTimeFolderOrUmask(t *testing.T) {
 		defer syscall.Umask(syscall.Umask(umask))
 		results := map[string][]byte{"oci": sample.ociArchive([]image{sample.image("amd64", files)}), "cdx": sample.cycloneDX(nil, nil)}
 		var err error
-		if results["chart"], err = sample.chart(); err != nil {
+		results["chart"], err = sample.chart()
+		if err != nil {
 			t.Fatal(err)
 		}
 		for format := range packagers {
-			if results[format], err = sample.pack(format, "amd64", files, t.TempDir()); err != nil {
+			results[format], err = sample.pack(format, "amd64", files, t.TempDir())
+			if err != nil {
 				t.Fatal(err)
 			}
 		}

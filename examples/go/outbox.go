@@ -22,7 +22,8 @@ func (o Outbox) Add(id string, event []byte) error {
 	if err != nil {
 		return err
 	}
-	if err = dir.WriteFile(id+".draft", event, 0o600); err == nil {
+	err = dir.WriteFile(id+".draft", event, 0o600)
+	if err == nil {
 		err = dir.Rename(id+".draft", id+suffix)
 	}
 	return errors.Join(err, dir.Close())

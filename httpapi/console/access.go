@@ -124,7 +124,8 @@ func (c *Console) why(ctx context.Context, q *request) (any, error) {
 	}
 	if host := values.Get("host"); host != "" {
 		var err error
-		if who.Address, err = netip.ParseAddr(host); err != nil {
+		who.Address, err = netip.ParseAddr(host)
+		if err != nil {
 			return nil, invalid("host must be an IP address")
 		}
 	}

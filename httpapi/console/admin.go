@@ -46,7 +46,8 @@ func (c *Console) adminRequest(ctx context.Context, q *request) (any, error) {
 	}
 	broker := int64(c.o.NodeID)
 	if given := q.URL.Query().Get("broker"); given != "" {
-		if broker, err = strconv.ParseInt(given, 10, 32); err != nil {
+		broker, err = strconv.ParseInt(given, 10, 32)
+		if err != nil {
 			return nil, invalid("broker must be the id of a broker")
 		}
 	}
@@ -85,7 +86,8 @@ func findAdminAPI(name string) (adminAPI, error) {
 
 // firstError returns the first error code anywhere in a Kafka response.
 func firstError(v reflect.Value) error {
-	switch v = reflect.Indirect(v); v.Kind() {
+	v = reflect.Indirect(v)
+	switch v.Kind() {
 	case reflect.Struct:
 		if code := v.FieldByName("ErrorCode"); code.IsValid() && code.Int() != 0 {
 			var message *string

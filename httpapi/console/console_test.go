@@ -19,7 +19,8 @@ func TestAppIsAtMost100KB(t *testing.T) {
 			total += len(f.gzipped)
 		}
 	}
-	if t.Logf("%d bytes gzipped", total); total < 10_000 || total > 100_000 {
+	t.Logf("%d bytes gzipped", total)
+	if total < 10_000 || total > 100_000 {
 		t.Error("want from 10,000 to 100,000")
 	}
 }
@@ -37,7 +38,8 @@ func TestSeriesKeepsTheHighestLagOfEachStep(t *testing.T) {
 		{1000, 2, []int64{unknownLag, 7, unknownLag, 2}}, // the clock went back
 		{99_000, 1, []int64{unknownLag, unknownLag, unknownLag, 1}},
 	} {
-		if s.put(time.UnixMilli(c.ms), c.lag); !slices.Equal(s.values, c.want) {
+		s.put(time.UnixMilli(c.ms), c.lag)
+		if !slices.Equal(s.values, c.want) {
 			t.Errorf("after %d ms: %v, want %v", c.ms, s.values, c.want)
 		}
 	}

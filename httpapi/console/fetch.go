@@ -70,7 +70,8 @@ func (r *reader) fetch(ctx context.Context, from, to int64, visit func(*record.R
 	next = from
 	for rest := p.RecordBatches; next < to; {
 		var batch record.Batch
-		if batch, rest, err = record.Next(rest); err != nil {
+		batch, rest, err = record.Next(rest)
+		if err != nil {
 			if next > from && errors.Is(err, record.ErrIncomplete) {
 				break
 			}

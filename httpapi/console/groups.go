@@ -78,7 +78,8 @@ func (c *Console) listGroups(ctx context.Context, q *request) (any, error) {
 		lines = pageOf(l, lines, func(g *groupLine) (string, int64) { return g.Name, orLowest(g.Lag) })
 	}
 	for _, line := range lines {
-		if line.Trend = []int64{}; !line.hidden {
+		line.Trend = []int64{}
+		if !line.hidden {
 			line.Trend = c.history.trend(line.group)
 		}
 	}

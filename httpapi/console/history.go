@@ -184,7 +184,8 @@ func (c *Console) sample(ctx context.Context, tenant string, at time.Time) {
 		for range committed(img, g) {
 			offsets++
 		}
-		if lags[k] = unknownLag; sums[k].Partitions == offsets {
+		lags[k] = unknownLag
+		if sums[k].Partitions == offsets {
 			lags[k] = sums[k].Lag
 		}
 	}

@@ -30,7 +30,8 @@ func (q *request) listing(columns ...string) (l listing, err error) {
 	if l.sort != "name" && !slices.Contains(columns, l.sort) {
 		return l, invalid("sort must be name or one of %s", strings.Join(columns, ", "))
 	}
-	if l.offset, err = strconv.Atoi(cmp.Or(values.Get("offset"), "0")); err != nil || l.offset < 0 {
+	l.offset, err = strconv.Atoi(cmp.Or(values.Get("offset"), "0"))
+	if err != nil || l.offset < 0 {
 		return l, invalid("offset must be a number, at least 0")
 	}
 	l.limit, err = strconv.Atoi(cmp.Or(values.Get("limit"), strconv.Itoa(defaultPage)))

@@ -72,7 +72,8 @@ func (c *Console) admit(w http.ResponseWriter, r *http.Request, rt *route) (q *r
 		return nil, err
 	}
 	q = &request{Request: r.Clone(r.Context()), response: w.Header(), image: c.o.Meta.Image()}
-	if q.login, err = c.authenticate(q); err != nil {
+	q.login, err = c.authenticate(q)
+	if err != nil {
 		if rt.access != public || r.Method == http.MethodGet {
 			return nil, err
 		}
@@ -145,7 +146,8 @@ func (c *Console) takeTurn(ctx context.Context, q *request) (turn budget.Reserva
 	}
 	ctx, cancel := context.WithTimeout(ctx, turnWait)
 	defer cancel()
-	if turn, err = c.turns.Wait(ctx, q.login.Tenant, 1); err != nil {
+	turn, err = c.turns.Wait(ctx, q.login.Tenant, 1)
+	if err != nil {
 		return turn, refuse(http.StatusTooManyRequests, "too many console requests are in progress; retry later")
 	}
 	return turn, nil

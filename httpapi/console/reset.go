@@ -63,7 +63,8 @@ func (c *Console) previewReset(ctx context.Context, q *request) (any, error) {
 	}
 	var atTime map[int32]int64
 	if asked.To == "time" {
-		if atTime, err = c.offsetsAt(ctx, q, t, partitions, asked.Value); err != nil {
+		atTime, err = c.offsetsAt(ctx, q, t, partitions, asked.Value)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -158,7 +159,8 @@ func (c *Console) commit(ctx context.Context, q *request, g *raftmeta.Group, t k
 func (c *Console) groupAndTopic(
 	ctx context.Context, q *request, group, topic string,
 ) (g *raftmeta.Group, t *raftmeta.Topic, err error) {
-	if g, err = c.group(ctx, q, auth.Read, group); err == nil {
+	g, err = c.group(ctx, q, auth.Read, group)
+	if err == nil {
 		t, err = c.topic(ctx, q, auth.Read, topic)
 	}
 	return g, t, err

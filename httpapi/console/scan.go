@@ -93,7 +93,8 @@ func (c *Console) scan(ctx context.Context, q *request) (any, error) {
 			return nil, err
 		}
 		s.result.Slowed = s.result.Slowed || r.slowed
-		if s.result.WaitMS = r.throttled.Milliseconds(); r.throttled > 0 {
+		s.result.WaitMS = r.throttled.Milliseconds()
+		if r.throttled > 0 {
 			break
 		}
 	}
@@ -133,7 +134,8 @@ func (s *scanner) plan(ctx context.Context, c *Console, q *request, t *raftmeta.
 	})
 	var atTime map[int32]int64
 	if s.Time != nil {
-		if atTime, err = c.offsetsAt(ctx, q, t, partitions, *s.Time); err != nil {
+		atTime, err = c.offsetsAt(ctx, q, t, partitions, *s.Time)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -202,7 +204,8 @@ func (s *scanner) forward(
 ) (matches []rawRecord, cursor int64, err error) {
 	for cursor = sp.from; cursor < sp.to && err == nil && (cursor == sp.from || !spent()); {
 		cursor, err = r.fetch(ctx, cursor, sp.to, func(rec *record.Record) (err error) {
-			if matches, err = s.keep(ctx, r, matches, rec); err == nil && len(matches) == s.Limit {
+			matches, err = s.keep(ctx, r, matches, rec)
+			if err == nil && len(matches) == s.Limit {
 				return errEnough
 			}
 			return err
@@ -232,7 +235,8 @@ func (s *scanner) backward(
 				return matches, cursor, nil // a part of a window is of no use
 			}
 			next, err = r.fetch(ctx, next, cursor, func(rec *record.Record) (err error) {
-				if window, err = s.keep(ctx, r, window, rec); len(window) > wanted {
+				window, err = s.keep(ctx, r, window, rec)
+				if len(window) > wanted {
 					r.q.memory.Sub(window[0].memory)
 					window, dropped = slices.Delete(window, 0, 1), true
 				}
@@ -242,7 +246,8 @@ func (s *scanner) backward(
 				return matches, cursor, err
 			}
 		}
-		if cursor = start; dropped {
+		cursor = start
+		if dropped {
 			cursor = window[0].Offset
 		}
 		slices.Reverse(window)
@@ -293,7 +298,8 @@ func (s *scanner) merge(matches []rawRecord) (freed int64) {
 	kept := min(len(merged), s.Limit)
 	for _, r := range slices.Backward(merged[kept:]) { // so that the first of each partition sets its cursor
 		freed += r.memory
-		if s.result.Cursor[r.Partition] = r.Offset; s.Backward {
+		s.result.Cursor[r.Partition] = r.Offset
+		if s.Backward {
 			s.result.Cursor[r.Partition]++
 		}
 	}

@@ -63,7 +63,8 @@ func (c *Console) listTopics(ctx context.Context, q *request) (any, error) {
 	var sums tally
 	value := func(t *raftmeta.Topic) (string, int64) { return t.Name, int64(len(t.Partitions)) }
 	if l.sort == "records" || l.sort == "bytes" {
-		if sums, err = c.survey(ctx, survey{Tenant: q.login.Tenant, By: byTopic}, q.memory); err != nil {
+		sums, err = c.survey(ctx, survey{Tenant: q.login.Tenant, By: byTopic}, q.memory)
+		if err != nil {
 			return nil, err
 		}
 		sizes := sizesOf(topics, sums, l.sort)
@@ -75,7 +76,8 @@ func (c *Console) listTopics(ctx context.Context, q *request) (any, error) {
 		for _, t := range page {
 			s.Topics = append(s.Topics, t.Name)
 		}
-		if sums, err = c.survey(ctx, s, q.memory); err != nil {
+		sums, err = c.survey(ctx, s, q.memory)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -90,7 +92,8 @@ func sizesOf(topics []*raftmeta.Topic, sums tally, column string) map[*raftmeta.
 	sizes := make(map[*raftmeta.Topic]int64, len(topics))
 	for _, t := range topics {
 		f := sums[keyOf(t.Name)]
-		if sizes[t] = f.Bytes; column == "records" {
+		sizes[t] = f.Bytes
+		if column == "records" {
 			sizes[t] = f.End - f.Start
 		}
 	}

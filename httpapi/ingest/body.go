@@ -46,13 +46,15 @@ func (h *handler) readBody(w http.ResponseWriter, r *http.Request, e *endpoint, 
 				size = min(expected, max(firstBuffer, 4*have))
 			}
 			// One more byte lets the read find the end of the body, or the excess.
-			if q.body, err = grown(q.memory, q.body, min(size, q.limit)+1-have); err != nil {
+			q.body, err = grown(q.memory, q.body, min(size, q.limit)+1-have)
+			if err != nil {
 				return err
 			}
 		}
 		var n int
 		n, err = in.Read(q.body[len(q.body):cap(q.body)])
-		if q.body = q.body[:len(q.body)+n]; len(q.body) > q.limit {
+		q.body = q.body[:len(q.body)+n]
+		if len(q.body) > q.limit {
 			return q.overLimit()
 		}
 	}
@@ -70,7 +72,8 @@ func (h *handler) readBody(w http.ResponseWriter, r *http.Request, e *endpoint, 
 
 // decompressed returns the body, and a guess of its size.
 func decompressed(r *http.Request) (in io.Reader, expected int, err error) {
-	if expected = int(r.ContentLength); expected < 0 {
+	expected = int(r.ContentLength)
+	if expected < 0 {
 		expected = 32 << 10
 	}
 	switch encoding := r.Header.Get("Content-Encoding"); strings.ToLower(encoding) {

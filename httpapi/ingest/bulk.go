@@ -110,7 +110,8 @@ func (l *lines) next() []byte {
 		} else {
 			l.rest = nil
 		}
-		if l.number++; len(bytes.TrimSpace(line)) > 0 {
+		l.number++
+		if len(bytes.TrimSpace(line)) > 0 {
 			return bytes.TrimSpace(line)
 		}
 	}

@@ -55,7 +55,8 @@ func (d *delivery) responseBytes() int {
 	size := resultBytes
 	for i := range d.items {
 		it := &d.items[i]
-		if size += resultBytes + len(it.destination.quoted); it.failure != nil {
+		size += resultBytes + len(it.destination.quoted)
+		if it.failure != nil {
 			size += jsonlex.QuotedSize([]byte(it.failure.reason))
 		}
 	}
@@ -92,7 +93,8 @@ func (d *delivery) bulkResponse(took time.Duration) (reply, error) {
 	for i := range d.items {
 		it, start := &d.items[i], len(out)
 		out = append(appendKey(append(appendComma(out), '{'), actionNames[it.action]), '{')
-		if out = appendResult(out, it, kept[it.action]); out[len(out)-1] == '{' {
+		out = appendResult(out, it, kept[it.action])
+		if out[len(out)-1] == '{' {
 			out = out[:start] // as in Elasticsearch, an item of which nothing stays is left out
 		} else {
 			out = append(out, '}', '}')

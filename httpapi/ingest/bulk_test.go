@@ -93,7 +93,8 @@ func TestPartitioning(t *testing.T) {
 	used := map[byte]bool{}
 	for range 3 {
 		got := w.send("/logs/_bulk", indexAction, "{}", indexAction, "{}")
-		if used[got[0].ID[0]] = true; got[1].ID != got[0].ID[:2]+"1" {
+		used[got[0].ID[0]] = true
+		if got[1].ID != got[0].ID[:2]+"1" {
 			t.Errorf("one request is in two partitions: %+v", got)
 		}
 	}
@@ -239,7 +240,8 @@ func TestMemoryIsReservedBeforeAnythingIsWritten(t *testing.T) {
 	}
 	response := httptest.NewRecorder()
 	w.ServeHTTP(response, httptest.NewRequest("POST", "/t/_doc", strings.NewReader("{}")))
-	if held.Release(); response.Code != 429 || len(w.logs) > 0 {
+	held.Release()
+	if response.Code != 429 || len(w.logs) > 0 {
 		t.Errorf("status %d, records %v", response.Code, w.logs)
 	}
 }
@@ -341,7 +343,8 @@ func sender(t testing.TB, path, media, body string) func() {
 	return func() {
 		r, response := httptest.NewRequest("POST", path, strings.NewReader(body)), &discarded{header: http.Header{}}
 		r.Header.Set("Content-Type", media)
-		if w.ServeHTTP(response, r); response.status != http.StatusOK {
+		w.ServeHTTP(response, r)
+		if response.status != http.StatusOK {
 			t.Fatalf("status %d", response.status)
 		}
 	}

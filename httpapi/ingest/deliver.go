@@ -83,13 +83,15 @@ func newDelivery(q *request) *delivery {
 func (d *delivery) add(it item, topic, routing []byte) error {
 	topic = topic[:min(len(topic), maxName)]
 	if d.last == nil || d.last.name != string(topic) {
-		if d.last = d.destinations[string(topic)]; d.last == nil {
+		d.last = d.destinations[string(topic)]
+		if d.last == nil {
 			_ = d.memory.Add(destinationCost + 8*int64(len(topic)))
 			d.last = &destination{name: string(topic), quoted: jsonlex.AppendQuoted(nil, topic)}
 			d.destinations[d.last.name] = d.last
 		}
 	}
-	if it.destination, it.keyed = d.last, len(routing) > 0; it.keyed {
+	it.destination, it.keyed = d.last, len(routing) > 0
+	if it.keyed {
 		it.hash = murmur.Sum(routing)
 	}
 	if it.failure != nil {
@@ -156,17 +158,20 @@ func (h *handler) plan(ctx context.Context, d *delivery) (runs []*run, err error
 		if to.topic == nil && to.failure == nil {
 			h.resolve(ctx, d.request, to)
 		}
-		if it.failure = to.failure; it.failure == nil && it.key == nil && to.rules.Compacted {
+		it.failure = to.failure
+		if it.failure == nil && it.key == nil && to.rules.Compacted {
 			it.failure = errNoKey
 		}
 		if it.failure != nil {
 			continue
 		}
-		if it.partition = to.turn; it.keyed {
+		it.partition = to.turn
+		if it.keyed {
 			it.partition = murmur.Partition(it.hash, len(to.topic.Partitions))
 		}
 		if r == nil || r.destination != to || r.partition != it.partition {
-			if r = to.runs[it.partition]; r == nil {
+			r = to.runs[it.partition]
+			if r == nil {
 				if err := d.memory.Add(destinationCost); err != nil {
 					return nil, err
 				}
@@ -260,7 +265,8 @@ func (d *delivery) buildBatch(b *batcher, r *run, items []int32, spec record.Spe
 			return err
 		}
 	}
-	if b.built, err = b.Build(b.built[:0]); err != nil {
+	b.built, err = b.Build(b.built[:0])
+	if err != nil {
 		return err
 	}
 	const copies = 3 // here, in the Producer, and in its call to the leader

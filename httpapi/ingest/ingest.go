@@ -154,10 +154,12 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request, e *endpoint, q *
 	if err := h.admit(r, e, q); err != nil {
 		return reply{}, err
 	}
-	if q.values, err = url.ParseQuery(r.URL.RawQuery); err != nil {
+	q.values, err = url.ParseQuery(r.URL.RawQuery)
+	if err != nil {
 		return reply{}, invalid("malformed parameters: %s", err)
 	}
-	if q.filter, err = parseFilter(q.values["filter_path"]); err != nil {
+	q.filter, err = parseFilter(q.values["filter_path"])
+	if err != nil {
 		return reply{}, err
 	}
 	q.memory, q.limit = h.Memory.Meter(q.who.Tenant), h.Settings.Resolved().Int("http.ingest.max.request.bytes")
@@ -189,7 +191,8 @@ func (h *handler) admit(r *http.Request, e *endpoint, q *request) (err error) {
 	if q.writes() && (r.Header.Get("Origin") != "" || r.Header.Get("Sec-Fetch-Site") != "") {
 		return forbidden("browsers cannot write to this API")
 	}
-	if q.who, err = h.Who(r); err != nil {
+	q.who, err = h.Who(r)
+	if err != nil {
 		return &failure{status: httpapi.LoginStatus(err), kind: securityException, reason: err.Error()}
 	}
 	q.may, q.producer = h.Rights.Of(q.who), h.Producer(q.who)

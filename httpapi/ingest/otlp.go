@@ -21,7 +21,8 @@ func (h *handler) logs(ctx context.Context, q *request) (_ reply, err error) {
 	}
 	message := q.body
 	if !q.isProtobuf() && len(message) > 0 {
-		if message, err = transcode(q.memory, message); err != nil {
+		message, err = transcode(q.memory, message)
+		if err != nil {
 			return reply{}, err
 		}
 	}

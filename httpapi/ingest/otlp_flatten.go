@@ -79,7 +79,8 @@ func (f *flattener) fields(message []byte) func(func(field) bool) {
 				f.err = invalid("the body is not an ExportLogsServiceRequest: %v", protowire.ParseError(n))
 				return
 			}
-			if message = message[n:]; !yield(one) {
+			message = message[n:]
+			if !yield(one) {
 				return
 			}
 		}
@@ -91,7 +92,8 @@ func consumeField(message []byte) (one field, length int) {
 	if tag < 0 {
 		return one, tag
 	}
-	switch one.number, message = number, message[tag:]; kind {
+	one.number, message = number, message[tag:]
+	switch kind {
 	case protowire.BytesType:
 		one.bytes, length = protowire.ConsumeBytes(message)
 	case protowire.VarintType:
@@ -178,7 +180,8 @@ func (f *flattener) shareAttributes(message []byte, number protowire.Number) {
 		key := f.last(one.bytes, pairKey)
 		f.begin()
 		f.attribute(key, one.bytes)
-		if f.fail(f.memory.Add(memberCost + int64(len(key)))); f.err != nil {
+		f.fail(f.memory.Add(memberCost + int64(len(key))))
+		if f.err != nil {
 			return
 		}
 		member := sharedMember{text: f.out[f.start+1:]}
@@ -245,14 +248,16 @@ func (f *flattener) fail(err error) {
 
 // spend counts bytes against the limit of the request, because shared attributes multiply its size.
 func (f *flattener) spend(n int) {
-	if f.written += n; f.written > f.limit {
+	f.written += n
+	if f.written > f.limit {
 		f.fail(tooLarge("the records of a request may have %d bytes as JSON [http.ingest.max.request.bytes]", f.limit))
 	}
 }
 
 // begin opens an object.
 func (f *flattener) begin() {
-	if f.start = len(f.out); f.room(0) {
+	f.start = len(f.out)
+	if f.room(0) {
 		f.out = append(f.out, '{')
 	}
 }
@@ -260,10 +265,12 @@ func (f *flattener) begin() {
 // room makes room for n bytes and for the punctuation or number around them, and reports whether there is any.
 func (f *flattener) room(n int) bool {
 	const slack, block = 64, 64 << 10
-	if n += slack; cap(f.out)-len(f.out) < n && f.err == nil {
+	n += slack
+	if cap(f.out)-len(f.out) < n && f.err == nil {
 		open := f.out[f.start:]
 		size := max(2*len(open)+n, min(block, 4*len(f.body)))
-		if f.fail(f.memory.Add(int64(size))); f.err == nil {
+		f.fail(f.memory.Add(int64(size)))
+		if f.err == nil {
 			f.out, f.start = append(make([]byte, 0, size), open...), 0
 		}
 	}

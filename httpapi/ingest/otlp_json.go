@@ -88,7 +88,8 @@ func transcode(memory *budget.Meter, body []byte) ([]byte, error) {
 func (t *transcoder) room(n int) bool {
 	const tagAndNumber = 16
 	var err error
-	if t.out, err = ensure(t.memory, t.out, n+tagAndNumber); err != nil {
+	t.out, err = ensure(t.memory, t.out, n+tagAndNumber)
+	if err != nil {
 		t.Fail("out of memory")
 	}
 	return !t.Failed()
@@ -185,7 +186,8 @@ func appendDecoded(dst []byte, e encoding, text []byte) ([]byte, error) {
 	case asHex:
 		return hex.AppendDecode(dst, text)
 	case asBase64:
-		if text = bytes.TrimRight(jsonlex.Unescaped(text), "="); bytes.ContainsAny(text, "-_") {
+		text = bytes.TrimRight(jsonlex.Unescaped(text), "=")
+		if bytes.ContainsAny(text, "-_") {
 			return base64.RawURLEncoding.AppendDecode(dst, text)
 		}
 		return base64.RawStdEncoding.AppendDecode(dst, text)

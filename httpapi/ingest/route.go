@@ -103,7 +103,8 @@ func (e *endpoint) match(segments []string) (to target, ok bool) {
 	i := 0
 	for part := range strings.FieldsFuncSeq(e.path, isSlash) {
 		segment := segments[i]
-		switch i++; {
+		i++
+		switch {
 		case part == "{index}" && segment[0] != '_':
 			to.index = segment
 		case part == "{type}" && segment[0] != '_' && !slices.Contains(apiWords, segment):

@@ -112,7 +112,8 @@ func (q *request) read(visit func(r *reading, path string, value []byte) error) 
 	if err := jsonlex.CheckObject(q.body); err != nil {
 		return nil, invalid("the body is malformed: %v", err)
 	}
-	if r.walk("", q.body, visit); r.err != nil {
+	r.walk("", q.body, visit)
+	if r.err != nil {
 		return nil, r.err
 	}
 	if len(r.ignored) > 0 {
@@ -201,7 +202,8 @@ func (r *reading) setting(name string, value []byte) (err error) {
 	case name == "number_of_shards":
 		r.partitions, err = integer(name, value, 1, admin.MaxPartitions)
 	case name == "lifecycle.name":
-		if r.policy = string(jsonlex.Scalar(value)); len(r.policy) >= maxName {
+		r.policy = string(jsonlex.Scalar(value))
+		if len(r.policy) >= maxName {
 			return invalid("[%s] is too long", name)
 		}
 	case name == "default_pipeline" || name == "final_pipeline":

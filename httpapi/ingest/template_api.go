@@ -62,7 +62,8 @@ func (k *kind) serve(h *handler, ctx context.Context, q *request) (reply, error)
 	if err != nil {
 		e.Outcome = fmt.Sprintf("%.500s", err)
 	}
-	if h.Audit.Note(e); err != nil {
+	h.Audit.Note(e)
+	if err != nil {
 		return reply{}, err
 	}
 	return q.respond(object{"acknowledged": true})

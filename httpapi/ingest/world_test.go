@@ -121,7 +121,8 @@ func (w *world) Produce(_ context.Context, t *raftmeta.Topic, partition int32, b
 	defer w.mu.Unlock()
 	at, bases, errs := place{t.Name, partition}, make([]int64, len(batches)), make([]error, len(batches))
 	for i, batch := range batches {
-		if bases[i], errs[i] = int64(len(w.logs[at])), w.failing[partition]; len(batch) > w.rules.MaxMessageBytes {
+		bases[i], errs[i] = int64(len(w.logs[at])), w.failing[partition]
+		if len(batch) > w.rules.MaxMessageBytes {
 			errs[i] = kerr.MessageTooLarge
 		}
 		if errs[i] == nil && !w.discard {

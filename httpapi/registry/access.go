@@ -54,11 +54,13 @@ func (q *request) seesAny(v schemas.View, ids ...int32) bool {
 	queued, visited := map[int32]bool{}, 0
 	for ; len(ids) > 0 && visited < maxVisited; ids = ids[1:] {
 		for use := range v.SchemaUses(v.Tenant, ids[0]) {
-			if visited++; q.sees(use.Subject) {
+			visited++
+			if q.sees(use.Subject) {
 				return true
 			}
 			for referrer := range v.SchemaReferrers(use) {
-				if visited++; !queued[referrer.ID] {
+				visited++
+				if !queued[referrer.ID] {
 					queued[referrer.ID], ids = true, append(ids, referrer.ID)
 				}
 			}

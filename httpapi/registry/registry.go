@@ -105,7 +105,8 @@ func (a *api) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	status := http.StatusOK
 	if err := a.serve(w, q); err != nil {
 		refusal := errorOf(err)
-		if status = refusal.Code.Status(); status == http.StatusUnauthorized {
+		status = refusal.Code.Status()
+		if status == http.StatusUnauthorized {
 			httpapi.DemandLogin(w.Header())
 		}
 		w.WriteHeader(status)
@@ -149,7 +150,8 @@ func (a *api) serve(w http.ResponseWriter, q *request) error {
 
 // admit decides, before the body is read, whether a request may be made at all.
 func (a *api) admit(q *request, rt *route) (err error) {
-	if q.who, err = a.o.Who(q.Request); err != nil {
+	q.who, err = a.o.Who(q.Request)
+	if err != nil {
 		return confluent.Errorf(confluent.Code(httpapi.LoginStatus(err)), "%s", err)
 	}
 	q.may, q.memory = a.o.Rights.Of(q.who), a.o.Memory.Meter(q.who.Tenant)
@@ -175,7 +177,8 @@ func (a *api) run(q *request, rt *route) (result any, err error) {
 		return nil, confluent.Errorf(confluent.Unavailable, "The node is stopping")
 	}
 	defer a.o.Tasks.Leave()
-	if result, err = rt.serve(q); rt.act == "" || q.unchanged {
+	result, err = rt.serve(q)
+	if rt.act == "" || q.unchanged {
 		return result, err
 	}
 	e := audit.Entry{

@@ -40,7 +40,8 @@ func (q *request) send(w http.ResponseWriter, result any) error {
 	default:
 		body, err = json.Marshal(result)
 	}
-	if q.memory.Rewind(0); err == nil {
+	q.memory.Rewind(0)
+	if err == nil {
 		err = q.memory.Add(int64(len(body)))
 	}
 	if err == nil {
@@ -68,7 +69,8 @@ func (q *request) stream(w http.ResponseWriter, elements list) error {
 	out, sent := bufio.NewWriter(client), 0
 	_ = out.WriteByte('[') // out keeps an error until the next Write
 	for element := range elements {
-		if offset--; offset >= 0 {
+		offset--
+		if offset >= 0 {
 			continue
 		}
 		body, err := q.marshal(element)
@@ -81,7 +83,8 @@ func (q *request) stream(w http.ResponseWriter, elements list) error {
 			_ = out.WriteByte(',')
 		}
 		_, err = out.Write(body)
-		if sent++; err != nil || sent == limit {
+		sent++
+		if err != nil || sent == limit {
 			break
 		}
 	}
@@ -93,11 +96,13 @@ func (q *request) stream(w http.ResponseWriter, elements list) error {
 func (q *request) marshal(element any) (body []byte, err error) {
 	q.memory.Rewind(0)
 	if later, ok := element.(func() (any, error)); ok {
-		if element, err = later(); err != nil {
+		element, err = later()
+		if err != nil {
 			return nil, err
 		}
 	}
-	if body, err = json.Marshal(element); err != nil {
+	body, err = json.Marshal(element)
+	if err != nil {
 		return nil, err
 	}
 	return body, q.memory.Add(int64(len(body)))

@@ -28,7 +28,8 @@ func (q *request) withRef(ref schemaid.Ref, do func(schemas.View, *raftmeta.Sche
 	hidden := false
 	result, err := q.read(func(v schemas.View) (any, error) {
 		s := v.Find(ref)
-		if hidden = s != nil && !q.seesAny(v, s.ID); s == nil || hidden { // a subject may just have got it
+		hidden = s != nil && !q.seesAny(v, s.ID)
+		if s == nil || hidden { // a subject may just have got it
 			return nil, q.schemaNotFound()
 		}
 		return do(v, s)

@@ -21,7 +21,8 @@ func (q *request) settings(missing func(raftmeta.SubjectSettings) error) (s raft
 		}
 	}
 	_, err = q.read(func(v schemas.View) (any, error) {
-		if s = v.Effective(q.subject); q.subject == "" || q.flag("defaultToGlobal") {
+		s = v.Effective(q.subject)
+		if q.subject == "" || q.flag("defaultToGlobal") {
 			return nil, nil
 		}
 		return nil, missing(v.Own(q.subject))
@@ -87,7 +88,8 @@ func (q *request) putConfig() (any, error) {
 			"Invalid compatibility level. Valid values are %s", strings.ToLower(strings.Join(schemas.Levels, ", ")))
 	}
 	return c, q.configure(func(_ schemas.View, s *raftmeta.SubjectSettings) error {
-		if s.Compatibility = cmp.Or(c.Compatibility, s.Compatibility); c.Normalize != nil {
+		s.Compatibility = cmp.Or(c.Compatibility, s.Compatibility)
+		if c.Normalize != nil {
 			s.Normalize = strconv.FormatBool(*c.Normalize)
 		}
 		q.change = "compatibility=" + s.Compatibility + ", normalize=" + s.Normalize
@@ -126,10 +128,12 @@ func (q *request) putMode() (any, error) {
 	if err := q.decode(&m); err != nil {
 		return nil, err
 	}
-	if m.Mode = strings.ToUpper(m.Mode); !slices.Contains(modes, m.Mode) {
+	m.Mode = strings.ToUpper(m.Mode)
+	if !slices.Contains(modes, m.Mode) {
 		return nil, confluent.Errorf(confluent.InvalidMode, "Invalid mode. Valid values are %s", strings.Join(modes, ", "))
 	}
-	if q.change = "mode=" + m.Mode; m.Mode == confluent.Import {
+	q.change = "mode=" + m.Mode
+	if m.Mode == confluent.Import {
 		if err := q.requireOnCluster(auth.AlterConfigs); err != nil {
 			return nil, err
 		}

@@ -119,7 +119,8 @@ func (w *writer) topMetrics(top *exec.TopHits, hits []index.Hit) {
 		w.key("sort").list(h.Sort)
 		w.key("metrics").open('{')
 		for _, f := range top.Search.DocvalueFields {
-			if w.key(f.Field); len(h.Fields[f.Field]) == 0 {
+			w.key(f.Field)
+			if len(h.Fields[f.Field]) == 0 {
 				w.null()
 			} else {
 				w.any(h.Fields[f.Field][0])

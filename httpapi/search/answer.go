@@ -136,7 +136,8 @@ func (w *writer) headers(headers []schema.Header) {
 	for _, header := range headers {
 		w.open('{')
 		w.key("name").string(string(header.Name))
-		if w.key("value"); header.Value == nil {
+		w.key("value")
+		if header.Value == nil {
 			w.null()
 		} else {
 			w.string(schema.KeyText(header.Value))
@@ -196,7 +197,8 @@ func (w *writer) failures(shards []index.Shard) {
 }
 
 func (w *writer) node(node int32) {
-	if w.key("node"); node < 0 {
+	w.key("node")
+	if node < 0 {
 		w.null()
 		return
 	}

@@ -83,7 +83,8 @@ func (b *limitedBody) open(r *http.Request) (err error) {
 	switch encoding := r.Header.Get("Content-Encoding"); encoding {
 	case "", "identity":
 	case "gzip":
-		if b.in, err = gzip.NewReader(r.Body); err != nil {
+		b.in, err = gzip.NewReader(r.Body)
+		if err != nil {
 			return refuse(dsl.IllegalArgument, "the body is not gzip as its Content-Encoding says: %s", err)
 		}
 	default:
@@ -100,7 +101,8 @@ func (b *limitedBody) Read(p []byte) (int, error) {
 	if !b.all.take(int64(n)) {
 		return 0, &refusal{status: http.StatusTooManyRequests, kind: circuitBreaking, reason: "too many large requests at once"}
 	}
-	if b.taken += int64(n); b.taken > b.limit {
+	b.taken += int64(n)
+	if b.taken > b.limit {
 		return 0, tooLarge(b.limit)
 	}
 	if err := b.memory.Add(bodyByteCost * int64(n)); err != nil {

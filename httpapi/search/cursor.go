@@ -136,7 +136,8 @@ func (c *cursor) names() []string {
 	}
 	names := make([]string, len(c.Topics))
 	for i, t := range c.Topics {
-		if names[i] = t.Name; t.Name == "_all" || strings.HasPrefix(t.Name, "-") {
+		names[i] = t.Name
+		if t.Name == "_all" || strings.HasPrefix(t.Name, "-") {
 			names[i] = `"` + t.Name + `"` // it would mean other topics
 		}
 	}
@@ -201,7 +202,8 @@ func (h *handler) page(
 	}
 	edited := members{}
 	maps.Copy(edited, body)
-	if edited["max_offset"], err = h.maxOffset(ctx, q, c); err != nil {
+	edited["max_offset"], err = h.maxOffset(ctx, q, c)
+	if err != nil {
 		return nil, err
 	}
 	values = completeByDefault(values)

@@ -139,7 +139,8 @@ func TestPointInTime(t *testing.T) {
 		for after := ""; len(got) < 100; {
 			body := fmt.Sprintf(`{"pit":{"id":%q,"keep_alive":"1m"},"size":3,"sort":%s%s}`, id, sort, after)
 			page := readPage(t, h, "POST /_search\n"+body)
-			if id = page.PITID; len(page.Hits.Hits) == 0 {
+			id = page.PITID
+			if len(page.Hits.Hits) == 0 {
 				break
 			}
 			for _, hit := range page.Hits.Hits {

@@ -71,7 +71,8 @@ func (h *handler) document(ctx context.Context, q *request) (reply, error) {
 		return reply{}, err
 	}
 	w, status := &writer{memory: q.memory}, http.StatusOK
-	if w.document(q.topics[0], q.id, hit); hit == nil {
+	w.document(q.topics[0], q.id, hit)
+	if hit == nil {
 		status = http.StatusNotFound
 	}
 	return reply{status: status, body: w.buf}, q.memory.Err()

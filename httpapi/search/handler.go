@@ -122,7 +122,8 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	defer func() { q.memory.Release() }()
 	var answer reply
-	if err = cmp.Or(err, formErr); err == nil {
+	err = cmp.Or(err, formErr)
+	if err == nil {
 		answer, err = h.serve(w, r, e, q)
 	}
 	if err == nil {
@@ -157,7 +158,8 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request, e endpoint, q *r
 	}
 	var err error
 	if h.Who != nil {
-		if q.who, err = h.Who(r); errors.Is(err, ErrOutOfTouch) {
+		q.who, err = h.Who(r)
+		if errors.Is(err, ErrOutOfTouch) {
 			return reply{}, unavailable(err)
 		} else if err != nil {
 			return reply{}, &refusal{status: httpapi.LoginStatus(err), kind: index.Forbidden, reason: err.Error()}
@@ -171,7 +173,8 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request, e endpoint, q *r
 		q.memory.Deleting()
 	}
 	var release func()
-	if q.body, release, err = h.readBody(w, r, q.settings.RequestBytes, q.memory); err != nil {
+	q.body, release, err = h.readBody(w, r, q.settings.RequestBytes, q.memory)
+	if err != nil {
 		return reply{}, err
 	}
 	defer release()
@@ -179,7 +182,8 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request, e endpoint, q *r
 		return reply{}, err
 	}
 	smallDelete := r.Method == http.MethodDelete && len(q.body) <= smallDeleteBytes
-	if h.turns.Active(q.who.Tenant); !smallDelete && h.turns.Flooding(q.who.Tenant) {
+	h.turns.Active(q.who.Tenant)
+	if !smallDelete && h.turns.Flooding(q.who.Tenant) {
 		defer h.turns.Take(r.Context(), q.who.Tenant, budget.TurnLength)(0)
 	}
 

@@ -56,7 +56,8 @@ func (h *handler) health(ctx context.Context, q *request) (reply, error) {
 	}
 	wait := 30 * time.Second
 	if text := q.values.Get("timeout"); text != "" {
-		if wait, err = time.ParseDuration(text); err != nil || wait < 0 || wait > q.settings.Request.MaxTimeout {
+		wait, err = time.ParseDuration(text)
+		if err != nil || wait < 0 || wait > q.settings.Request.MaxTimeout {
 			return reply{}, refuse(dsl.IllegalArgument, "[timeout] must be from 0s to %s, found [%s]", q.settings.Request.MaxTimeout, text)
 		}
 	}
@@ -67,10 +68,12 @@ func (h *handler) health(ctx context.Context, q *request) (reply, error) {
 			return reply{}, err
 		}
 		c := healthOf(topics)
-		if c.Nodes = len(h.brokers(q)); h.Isolated != nil && h.Isolated() { // its view is stale, and writes fail
+		c.Nodes = len(h.brokers(q))
+		if h.Isolated != nil && h.Isolated() { // its view is stale, and writes fail
 			c.Status = red
 		}
-		if c.DataNodes = c.Nodes; satisfied(c) {
+		c.DataNodes = c.Nodes
+		if satisfied(c) {
 			return reply{status: http.StatusOK, body: marshal(c)}, nil
 		}
 		if left := end.Sub(h.Now()); left <= 0 || deadline.Sleep(ctx, min(left, healthPause)) != nil {

@@ -97,7 +97,8 @@ func TestAnswersAreCompressedForThoseWhoAsk(t *testing.T) {
 			t.Errorf("%s: compressed is %t", accept, is)
 		} else if is {
 			var err error
-			if body, err = gzip.NewReader(w.Body); err != nil {
+			body, err = gzip.NewReader(w.Body)
+			if err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -143,7 +144,8 @@ type healing struct {
 }
 
 func (h *healing) Topics(ctx context.Context, who index.Principal, patterns []string, options dsl.Options) ([]index.TopicStatus, error) {
-	if h.failure = ""; time.Now().Before(h.from) {
+	h.failure = ""
+	if time.Now().Before(h.from) {
 		h.failure = "no node has it"
 	}
 	return h.memory.Topics(ctx, who, patterns, options)

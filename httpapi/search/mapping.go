@@ -99,7 +99,8 @@ func (p *property) add(path string, f schema.Field) {
 		}
 		p = p.Properties[key]
 	}
-	if p.Type = typeOf(f); f.Kind == schema.Text {
+	p.Type = typeOf(f)
+	if f.Kind == schema.Text {
 		p.Analyzer = f.Analyzer
 	} else if f.IsLearnedString() {
 		p.Fields = map[string]*property{keywordName: {Type: keywordName}}

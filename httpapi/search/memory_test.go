@@ -155,10 +155,12 @@ func (m *memory) Search(ctx context.Context, r index.Request) (*index.Answer, er
 		return nil, err
 	}
 	a.Total, a.AtLeast, a.Counted = found.Tracked(s)
-	if a.MaxScore = found.MaxScore; len(found.Hits) == 0 || len(s.Sort) > 0 {
+	a.MaxScore = found.MaxScore
+	if len(found.Hits) == 0 || len(s.Sort) > 0 {
 		a.MaxScore = math.NaN()
 	}
-	if a.Aggs, err = exec.Aggregations(s, exec.DefaultLimits(), found); err != nil {
+	a.Aggs, err = exec.Aggregations(s, exec.DefaultLimits(), found)
+	if err != nil {
 		return nil, err
 	}
 	hits := found.Hits[min(s.From, len(found.Hits)):min(s.From+s.Size, len(found.Hits))]
@@ -181,7 +183,8 @@ func (m *memory) hit(s *dsl.Search, plan *exec.Plan, found *exec.Hit) index.Hit 
 	hit.Score = found.Score
 	if len(s.Sort) > 0 {
 		var err error
-		if hit.Sort, err = exec.SortValues(s, found); err != nil {
+		hit.Sort, err = exec.SortValues(s, found)
+		if err != nil {
 			m.t.Fatal(err)
 		}
 	}
@@ -190,7 +193,8 @@ func (m *memory) hit(s *dsl.Search, plan *exec.Plan, found *exec.Hit) index.Hit 
 	}
 	for _, f := range append(s.DocvalueFields, s.Fields...) {
 		x := topic.mapping.NewExtractor(f.Field)
-		if x.Read(r); hit.Fields == nil {
+		x.Read(r)
+		if hit.Fields == nil {
 			hit.Fields = map[string][]any{}
 		}
 		values := x.Values(f.Field)

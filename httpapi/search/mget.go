@@ -99,7 +99,8 @@ func (q *request) wantedDocs() ([]wantedDoc, error) {
 			return nil, refuse("action_request_validation_exception",
 				"Validation Failed: 1: index or id is missing for doc %d;", i)
 		}
-		if doc.source = options.Source; doc.Source != nil {
+		doc.source = options.Source
+		if doc.Source != nil {
 			own, err := dsl.ParseSearch(marshal(members{"_source": doc.Source}), q.settings.Request, q.now)
 			if err != nil {
 				return nil, err

@@ -89,7 +89,8 @@ func find(r *http.Request) (endpoint, target, error) {
 		return unknown, target{}, err
 	}
 	to := target{}
-	if to.values, err = url.ParseQuery(r.URL.RawQuery); err != nil {
+	to.values, err = url.ParseQuery(r.URL.RawQuery)
+	if err != nil {
 		return unknown, target{}, refuse(dsl.IllegalArgument, "malformed parameters: %s", err)
 	}
 	allowed, matched := "", ""

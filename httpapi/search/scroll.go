@@ -141,7 +141,8 @@ func (q *request) scrollID() (string, error) {
 // scrollPage moves the cursor past a page, and writes both.
 func (q *request) scrollPage(c *cursor, found *index.Answer) (reply, error) {
 	state := c.Scroll
-	if state.Done = found.Next == nil; !state.Done {
+	state.Done = found.Next == nil
+	if !state.Done {
 		if state.Body == nil {
 			state.Body = members{}
 		}

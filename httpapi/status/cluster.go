@@ -51,7 +51,8 @@ func (s *Node) Cluster() httpapi.Cluster {
 		v.out.Brokers = append(v.out.Brokers, *v.brokers[broker.ID])
 	}
 	v.out.Incomplete = s.allIncomplete()
-	if v.out.Counts.Incomplete = len(v.out.Incomplete); v.out.Counts.Incomplete > httpapi.MaxListed {
+	v.out.Counts.Incomplete = len(v.out.Incomplete)
+	if v.out.Counts.Incomplete > httpapi.MaxListed {
 		v.out.Incomplete, v.out.Truncated = v.out.Incomplete[:httpapi.MaxListed], true
 	}
 	v.out.Lag = s.lags(img)
@@ -99,7 +100,8 @@ func (v *clusterView) add(t *raftmeta.Topic, number int32) {
 		if !wanted {
 			return
 		}
-		if *count++; len(*to) == httpapi.MaxListed {
+		*count++
+		if len(*to) == httpapi.MaxListed {
 			v.out.Truncated = true
 			return
 		}

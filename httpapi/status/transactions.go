@@ -63,7 +63,8 @@ func (s *Node) Transactions() []httpapi.Transaction {
 		}
 	}
 	for t := range img.UnfinishedTransactions() {
-		if t = s.txns.Current(t); t.Tenant == s.tenant && t.Unfinished() {
+		t = s.txns.Current(t)
+		if t.Tenant == s.tenant && t.Unfinished() {
 			open = append(open, transaction(img, t, holds, s.now()))
 		}
 	}

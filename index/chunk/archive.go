@@ -122,7 +122,8 @@ func (e *Export) Prepare(ctx context.Context) error {
 	}
 	defer r.Close()
 	h := &head{}
-	if h.Manifest, err = e.manifest.marshal(); err != nil {
+	h.Manifest, err = e.manifest.marshal()
+	if err != nil {
 		return err
 	}
 	if e.Docs > 0 {
@@ -155,7 +156,8 @@ func (e *Export) describe(r *Reader, h *head) error {
 	}
 	var data []byte
 	h.Bytes, h.PageBytes = int(file.Bytes), pageBytes(file.Bytes)
-	if h.Outline, data, err = snapshot.Outline(h.PageBytes); err != nil {
+	h.Outline, data, err = snapshot.Outline(h.PageBytes)
+	if err != nil {
 		return err
 	}
 	for page := range slices.Chunk(data, h.PageBytes) { // if data is corrupt, so is what Open reads, and that fails
@@ -198,7 +200,8 @@ func (r *fileReader) fill() (err error) {
 	case r.next.At == r.next.Bytes:
 		return Corrupt
 	}
-	if r.rest, err = r.set.Read(r.next); err == nil && len(r.rest) == 0 {
+	r.rest, err = r.set.Read(r.next)
+	if err == nil && len(r.rest) == 0 {
 		return Gone
 	}
 	r.next.At, r.sum = r.next.At+int64(len(r.rest)), crc32.Update(r.sum, crc32.IEEETable, r.rest)

@@ -44,7 +44,8 @@ func (c *chunk) fill(b *Batch, st *state, done *Indexed) (_ *index.Batch, n int,
 	if st.Fields == nil {
 		st.Fields = map[string]schema.FieldCount{}
 	}
-	if n, err = c.addRecords(p, b, st, done); err != nil || p.direct == nil {
+	n, err = c.addRecords(p, b, st, done)
+	if err != nil || p.direct == nil {
 		return p.batch, n, err
 	}
 	schema.CountBatch(p.direct, st.Fields)
@@ -94,7 +95,8 @@ func (c *chunk) add(p piece, r *schema.Record, memory *budget.Meter, st *state, 
 			return err
 		}
 		doc, missing, err := c.builder.BuildWithin(r, memory)
-		if skipped = missing; err == nil {
+		skipped = missing
+		if err == nil {
 			doc.VisitFields(func(f index.Field) { f.Analyze() })
 			schema.Count(doc, st.Fields)
 			p.batch.Update(doc)

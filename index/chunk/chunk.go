@@ -150,7 +150,8 @@ func (c *chunk) writable(ctx context.Context) (*handle, error) {
 	if err != nil {
 		return nil, err
 	}
-	if h, err = c.openAt(dir, found.state, false); err != nil {
+	h, err = c.openAt(dir, found.state, false)
+	if err != nil {
 		return nil, err
 	}
 	if found.none {
@@ -223,7 +224,8 @@ func (c *chunk) reopen(ctx context.Context) (h *handle, r index.IndexReader, err
 	case bad:
 		return nil, nil, damaged(dir, errors.New("quarantined"))
 	case h != nil: // by another, just now
-		if r, err = h.reader(); err != errHandleClosed {
+		r, err = h.reader()
+		if err != errHandleClosed {
 			return h, r, err
 		}
 	}

@@ -126,7 +126,8 @@ func TestCrashBetweenSteps(t *testing.T) {
 	o := testOptions(t, dir)
 	met := map[string]int{}
 	o.AtStep = func(step string) {
-		if met[step]++; met[step] <= 2 {
+		met[step]++
+		if met[step] <= 2 {
 			l.comesBackFrom(t, step, copyDir(t, dir))
 		}
 	}
@@ -235,7 +236,8 @@ type endingContext struct {
 }
 
 func (c *endingContext) Err() error {
-	if c.asks--; c.asks < 0 {
+	c.asks--
+	if c.asks < 0 {
 		return context.Canceled
 	}
 	return nil

@@ -285,7 +285,8 @@ func randomWork(t *testing.T, random *rand.Rand) {
 	}
 	l.checkOffsets(t, s)
 	sealAll(t, s)
-	if l.checkOffsets(t, s); t.Failed() {
+	l.checkOffsets(t, s)
+	if t.Failed() {
 		t.Log(done)
 	}
 }

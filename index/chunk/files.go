@@ -152,7 +152,8 @@ func checkSealed(ctx context.Context, dir string, files map[string]fileSum, quic
 		}
 		got := fileSum{Bytes: info.Size(), CRC32: want.CRC32}
 		if got == want && (!quickly || name == boltName) {
-			if got, _, err = sumFile(ctx, filepath.Join(dir, name), nil); err != nil {
+			got, _, err = sumFile(ctx, filepath.Join(dir, name), nil)
+			if err != nil {
 				return err
 			}
 		}

@@ -308,7 +308,8 @@ func contentOf(r index.IndexReader, decode func([]byte) (state, error)) (c conte
 		c.none = true
 		return c, nil
 	}
-	if c.state, err = decode(raw); err != nil {
+	c.state, err = decode(raw)
+	if err != nil {
 		return c, err
 	}
 	if c.state.Docs != int64(docs) {

@@ -25,7 +25,8 @@ type mergeDelay struct {
 func (m *mergeDelay) set(d time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.until = time.Now().Add(d); m.moved != nil {
+	m.until = time.Now().Add(d)
+	if m.moved != nil {
 		close(m.moved)
 		m.moved = nil
 	}

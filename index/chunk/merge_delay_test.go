@@ -22,7 +22,8 @@ func TestMergeDelay(t *testing.T) {
 			start := time.Now()
 			m.set(5 * time.Second)
 			time.AfterFunc(time.Second, func() { c.afterASecond(&m) })
-			if m.wait(); time.Since(start) != c.want {
+			m.wait()
+			if time.Since(start) != c.want {
 				t.Errorf("a delay that %s ends after %v, want %v", name, time.Since(start), c.want)
 			}
 		})

@@ -37,7 +37,8 @@ func (p *Pool) admitMerge(segments []segment.Segment, closed <-chan struct{}) (d
 		written, err := p.limits.Disk.Reserve(bytes)
 		if err == nil {
 			var memory budget.Reservation
-			if memory, err = p.waitForMemory(bytes + mergeDocBytes*docs); err == nil {
+			memory, err = p.waitForMemory(bytes + mergeDocBytes*docs)
+			if err == nil {
 				return func() { memory.Release(); written() }, nil
 			}
 			written()

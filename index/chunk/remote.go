@@ -137,7 +137,8 @@ func (r *Remote) create(h *head) (err error) {
 	if _, err := f.WriteAt(h.Outline.Tail, int64(h.Bytes-len(h.Outline.Tail))); err != nil {
 		return err
 	}
-	if r.mapped, err = mmap.MapRegion(f, h.Bytes, mmap.RDONLY, 0, 0); err != nil {
+	r.mapped, err = mmap.MapRegion(f, h.Bytes, mmap.RDONLY, 0, 0)
+	if err != nil {
 		return err
 	}
 	return guarded(func() (err error) {
@@ -167,7 +168,8 @@ func (r *Remote) Part(aside func(wait func())) *Part {
 				return nil
 			}
 			pages := 1 << min(2*max(loads-exactLoads+1, 0), 24)
-			if loads++; len(r.mapped) <= smallSegment {
+			loads++
+			if len(r.mapped) <= smallSegment {
 				pages = len(r.present)
 			}
 			first, last = first/pages*pages, min((last+pages-1)/pages*pages, len(r.present))
@@ -196,7 +198,8 @@ func (r *Remote) load(ctx context.Context, first, last int) (err error) {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	if first, last = r.missing(first, last); first == last {
+	first, last = r.missing(first, last)
+	if first == last {
 		return nil
 	}
 	from, end := first*r.page, min(last*r.page, len(r.mapped))

@@ -343,7 +343,8 @@ func (s *Set) chunks(olds bool) (list []*chunk) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, c := range s.row {
-		if list = append(list, c); olds && c.old != nil {
+		list = append(list, c)
+		if olds && c.old != nil {
 			list = append(list, c.old)
 		}
 	}

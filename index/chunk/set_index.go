@@ -58,7 +58,8 @@ func (s *Set) Index(ctx context.Context, b Batch) (Indexed, error) {
 		if err := s.roll(c); err != nil {
 			return Indexed{}, err
 		}
-		if c = s.at(b.From); c == nil {
+		c = s.at(b.From)
+		if c == nil {
 			return Indexed{}, ErrNotNext
 		}
 		if err := c.gate.enter(ctx); err != nil {
@@ -108,7 +109,8 @@ func (c *chunk) index(ctx context.Context, b Batch) (Indexed, error) {
 	c.makeBuilder()
 	var done Indexed
 	for first := true; first || len(b.Records) > 0; first = false {
-		if b, err = c.commit(ctx, h, b, &done); err != nil {
+		b, err = c.commit(ctx, h, b, &done)
+		if err != nil {
 			return done, err
 		}
 	}
@@ -137,7 +139,8 @@ func (c *chunk) commit(ctx context.Context, h *handle, b Batch, done *Indexed) (
 		return b, err
 	}
 	rest = b
-	if rest.Records = b.Records[n:]; len(rest.Records) > 0 {
+	rest.Records = b.Records[n:]
+	if len(rest.Records) > 0 {
 		b.To, rest.From = rest.Records[0].Offset, rest.Records[0].Offset
 	}
 	st.Docs += int64(part.Docs)

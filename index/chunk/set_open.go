@@ -43,7 +43,8 @@ func (s *Set) recover(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if found, err = s.pair(found); err != nil {
+	found, err = s.pair(found)
+	if err != nil {
 		return err
 	}
 	if err := s.line(found, start); err != nil {
@@ -107,7 +108,8 @@ func (s *Set) load(dir string, base int64, n int) (c *chunk, ours bool, err erro
 	}
 	switch {
 	case err != nil:
-		if err = damaged(dir, err); !isDamaged(err) {
+		err = damaged(dir, err)
+		if !isDamaged(err) {
 			return nil, false, err
 		}
 		return nil, true, s.putAway(dir, "manifest", err)

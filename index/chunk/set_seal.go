@@ -94,7 +94,8 @@ func (c *chunk) sealIfComplete(ctx context.Context) error {
 	}
 	s.count(func(st *Stats) {
 		st.SealTime += s.opt.Now().Sub(began)
-		if st.Seals++; err != nil && !errors.Is(err, budget.ErrDiskReserve) {
+		st.Seals++
+		if err != nil && !errors.Is(err, budget.ErrDiskReserve) {
 			st.SealErrors++
 		}
 	})
@@ -240,7 +241,8 @@ func (c *chunk) scrub(ctx context.Context, p *rate.Limiter) error {
 	}
 	s.count(func(st *Stats) { st.Scrubbed++ })
 	if err != nil {
-		if err = damaged(dir, err); !isDamaged(err) {
+		err = damaged(dir, err)
+		if !isDamaged(err) {
 			return err
 		}
 	}

@@ -23,7 +23,8 @@ func newWritePause(length time.Duration) writePause {
 
 func (p *writePause) wait() {
 	turn := p.writes % (pausedWrites + promptWrites)
-	if p.writes++; turn >= pausedWrites {
+	p.writes++
+	if turn >= pausedWrites {
 		return
 	}
 	select {

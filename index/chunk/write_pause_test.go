@@ -49,7 +49,8 @@ func TestSmallBatchesShareAWrite(t *testing.T) {
 				if left := s.Unwritten(s.Next()); left != 0 {
 					t.Errorf("%d documents are still unwritten", left)
 				}
-				if closeSet(t, s); time.Since(began) != c.takes {
+				closeSet(t, s)
+				if time.Since(began) != c.takes {
 					t.Errorf("writing and closing took %v, want %v", time.Since(began), c.takes)
 				}
 			})

@@ -25,7 +25,8 @@ func (r Range) Dates(now time.Time) (low, high int64, err error) {
 			return
 		}
 		var at int64
-		if at, err = ParseDate(v, r.Format, r.TimeZone, up, now); err == nil {
+		at, err = ParseDate(v, r.Format, r.TimeZone, up, now)
+		if err == nil {
 			*to = at + shift
 		}
 	}
@@ -38,7 +39,8 @@ func (r Range) Dates(now time.Time) (low, high int64, err error) {
 
 // DateSpan reads all that a date names, as [low, high] in milliseconds since 1970: 2026-01-31 is that day.
 func DateSpan(v Value, now time.Time) (low, high int64, err error) {
-	if low, err = ParseDate(v, "", "", false, now); err == nil {
+	low, err = ParseDate(v, "", "", false, now)
+	if err == nil {
 		high, err = ParseDate(v, "", "", true, now)
 	}
 	return low, high, err

@@ -133,13 +133,16 @@ func (f isoFormat) parse(text string, zone *time.Location, up bool) (time.Time, 
 
 // clock parses hour:minute:second.fraction, which may end after any part, and returns the last part that it read.
 func (c *dateCursor) clock(d *dateParts) (finest int) {
-	if d.hour = c.number(2); !c.next(':') {
+	d.hour = c.number(2)
+	if !c.next(':') {
 		return hourPart
 	}
-	if d.minute = c.number(2); !c.next(':') {
+	d.minute = c.number(2)
+	if !c.next(':') {
 		return minutePart
 	}
-	if d.second = c.number(2); !c.next('.') && !c.next(',') {
+	d.second = c.number(2)
+	if !c.next('.') && !c.next(',') {
 		return secondPart
 	}
 	d.nanos = c.fraction()

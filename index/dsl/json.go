@@ -88,7 +88,8 @@ func (r *jsonReader) value(depth int) (node, *Error) {
 	if err != nil {
 		return node{}, err
 	}
-	if r.values++; r.values > maxJSONValues {
+	r.values++
+	if r.values > maxJSONValues {
 		return node{}, r.fail(at, "the request body has more than %d values", maxJSONValues)
 	}
 	switch token := token.(type) {

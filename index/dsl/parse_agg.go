@@ -44,7 +44,8 @@ func (p *parser) aggregations(n node, depth int) []NamedAgg {
 	}
 	var all []NamedAgg
 	for _, o := range p.options("aggs", n) {
-		if p.aggs++; p.aggs > p.limits.MaxAggs {
+		p.aggs++
+		if p.aggs > p.limits.MaxAggs {
 			p.fail(o.at, IllegalArgument, "a search may have %d aggregations at most [search.max.aggs]", p.limits.MaxAggs)
 			return nil
 		}
@@ -180,7 +181,8 @@ func (p *parser) missingAgg(kind string, n node) Agg {
 		p.metricOption(o, &field, &missing, nil)
 	}
 	p.needsField(kind, n, field)
-	if p.leaf(n.at); missing.Kind != None { // every record has a value then
+	p.leaf(n.at)
+	if missing.Kind != None { // every record has a value then
 		return FilterAgg{Query: MatchNone{}, Missing: true}
 	}
 	return FilterAgg{Query: Bool{MustNot: []Query{Exists{Field: p.fieldName(kind, field, n.at)}}}, Missing: true}

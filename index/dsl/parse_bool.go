@@ -66,7 +66,8 @@ func (p *parser) disMax(clause string, n node) Query {
 		case "queries":
 			q.Queries, given = p.queries(o), true
 		case "tie_breaker":
-			if q.TieBreaker = p.number(o); q.TieBreaker < 0 || q.TieBreaker > 1 {
+			q.TieBreaker = p.number(o)
+			if q.TieBreaker < 0 || q.TieBreaker > 1 {
 				p.bad(o, "must be between 0 and 1, found [%s]", o.text)
 			}
 		default:

@@ -378,7 +378,8 @@ func (p *parser) compression(digest option, compression float64) float64 {
 	for _, o := range p.options("tdigest", digest.node) {
 		switch o.name {
 		case "compression":
-			if compression = p.number(o); compression < 10 || compression > 1000 {
+			compression = p.number(o)
+			if compression < 10 || compression > 1000 {
 				p.fail(o.at, IllegalArgument, "[tdigest] compression must be between 10 and 1000, found [%s]", o.text)
 			}
 		case "execution_hint":

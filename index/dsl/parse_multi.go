@@ -73,7 +73,8 @@ func parsePair(header, body []byte, shared Options, limits Limits, now time.Time
 	p := &parser{body: body, limits: limits, now: now}
 	s := p.searchBody(body)
 	s.Options = shared
-	if p.checkWhole(s); p.err != nil {
+	p.checkWhole(s)
+	if p.err != nil {
 		return nil, p.err.below(1)
 	}
 	return s, nil

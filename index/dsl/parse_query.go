@@ -77,14 +77,16 @@ func (p *parser) query(n node) Query {
 
 // leaf counts a clause that looks into the index.
 func (p *parser) leaf(at int) {
-	if p.leaves++; p.leaves > p.limits.MaxClauses {
+	p.leaves++
+	if p.leaves > p.limits.MaxClauses {
 		p.fail(at, TooManyClauses, "the queries of a request may have %d clauses at most [search.max.clauses]", p.limits.MaxClauses)
 	}
 }
 
 // enter goes one clause deeper; the caller leaves again.
 func (p *parser) enter(at int) bool {
-	if p.depth++; p.depth > p.limits.MaxBoolDepth {
+	p.depth++
+	if p.depth > p.limits.MaxBoolDepth {
 		p.fail(at, IllegalArgument, "queries may be nested %d deep at most [search.max.bool.depth]", p.limits.MaxBoolDepth)
 	}
 	return p.err == nil
@@ -101,7 +103,8 @@ func newFrame() frame { return frame{boost: 1} }
 func (p *parser) common(f *frame, o option) {
 	switch o.name {
 	case "boost":
-		if f.boost = p.number(o); f.boost < 0 {
+		f.boost = p.number(o)
+		if f.boost < 0 {
 			p.fail(o.at, IllegalArgument, "[%s] negative boost [%s] is not allowed", o.clause, o.text)
 		}
 	case "_name":

@@ -121,7 +121,8 @@ func (b *bodyReader) option(o option) {
 	case "track_total_hits":
 		s.TrackTotalHits = p.trackTotalHits(o)
 	case "timeout":
-		if s.Timeout = p.timeout(o, p.limits.MaxTimeout, "search.max.timeout"); s.Timeout == 0 {
+		s.Timeout = p.timeout(o, p.limits.MaxTimeout, "search.max.timeout")
+		if s.Timeout == 0 {
 			p.bad(o, "must be more than nothing")
 		}
 	default:

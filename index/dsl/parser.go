@@ -179,7 +179,8 @@ func (p *parser) listOrOne(o option) []option {
 func splitList(text string) []string {
 	var list []string
 	for part := range strings.SplitSeq(text, ",") {
-		if part = strings.TrimSpace(part); part != "" {
+		part = strings.TrimSpace(part)
+		if part != "" {
 			list = append(list, part)
 		}
 	}

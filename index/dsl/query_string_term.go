@@ -309,7 +309,8 @@ func (s *stringParser) fuzzyTerm(in scope, w word) Query {
 	fuzziness := s.o.fuzziness
 	if digits := s.number(); digits != "" {
 		var ok bool
-		if fuzziness, ok = parseFuzziness(digits); !ok {
+		fuzziness, ok = parseFuzziness(digits)
+		if !ok {
 			s.fail("a fuzziness is a whole number of edits, as in word~1")
 		}
 		fuzziness = s.p.allowed(fuzziness, s.at, "the fuzziness of a word")

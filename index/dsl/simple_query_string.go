@@ -32,7 +32,8 @@ var simpleFlagNames = map[string]simpleFlags{
 // simpleFlags reads OR|AND|PREFIX, or their number.
 func (p *parser) simpleFlags(o option) simpleFlags {
 	if o.kind == '0' {
-		if p.only(o, "-1"); o.text == "-1" {
+		p.only(o, "-1")
+		if o.text == "-1" {
 			return allSimpleFlags
 		}
 		return 0

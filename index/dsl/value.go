@@ -84,7 +84,8 @@ func (m MinimumShouldMatch) count(clauses int) (n int, ok bool) {
 		if !found || err != nil || !well {
 			return 0, false
 		}
-		if decided = decided || clauses <= above; !decided {
+		decided = decided || clauses <= above
+		if !decided {
 			n = here
 		}
 	}

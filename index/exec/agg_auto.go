@@ -118,7 +118,8 @@ func (f *finisher) autoStarts(p part, a dsl.AutoDateHistogramAgg) (starts []int6
 		}
 		round := autoRounding(a, p.unit)
 		for starts = starts[:0]; low <= high && !isTooFine(a, p.unit, len(starts)); low = round.next(low) {
-			if starts = append(starts, low); len(starts) > liveBuckets*f.limits.MaxBuckets {
+			starts = append(starts, low)
+			if len(starts) > liveBuckets*f.limits.MaxBuckets {
 				f.left = -1
 				return nil
 			}

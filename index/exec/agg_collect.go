@@ -37,7 +37,8 @@ func (r *run) fieldValues(p *aggPlan) (values fieldValues, err error) {
 	if !p.known {
 		return values, nil
 	}
-	if values.column, err = r.column(p.field); err != nil {
+	values.column, err = r.column(p.field)
+	if err != nil {
 		return values, err
 	}
 	if _, some := r.chunk.Fields[p.field.RepeatName()]; some {
@@ -75,7 +76,8 @@ func (r *run) collector(p *aggPlan) (collector, error) {
 	case dsl.AutoDateHistogramAgg:
 		return newAutoCollector(b, a, values), nil
 	}
-	if b.keys, err = r.bucketKeys(p, values); err != nil {
+	b.keys, err = r.bucketKeys(p, values)
+	if err != nil {
 		return nil, err
 	}
 	return r.faster(b, values)
@@ -121,7 +123,8 @@ func (v fieldValues) each(doc uint64, take func(term []byte, times int64)) error
 	}
 	var repeats [][]byte
 	if v.repeats != nil {
-		if repeats, err = v.repeats.terms(doc); err != nil {
+		repeats, err = v.repeats.terms(doc)
+		if err != nil {
 			return err
 		}
 	}
@@ -143,7 +146,8 @@ func (v fieldValues) each(doc uint64, take func(term []byte, times int64)) error
 
 func (v fieldValues) terms(doc uint64) (terms [][]byte, err error) {
 	if v.column != nil {
-		if terms, err = v.column.terms(doc); err != nil {
+		terms, err = v.column.terms(doc)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -349,7 +353,8 @@ func (c *bucketCollector) bucketOf(s *state, key []byte) (*bucket, error) {
 	if b != nil {
 		return b, nil
 	}
-	if *c.left--; *c.left < 0 {
+	*c.left--
+	if *c.left < 0 {
 		return nil, tooManyBuckets(c.limits)
 	}
 	if err := c.limits.Memory.Add(c.bucketBytes + int64(len(key))); err != nil {

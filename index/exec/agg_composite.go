@@ -32,8 +32,10 @@ func (c *compiler) composite(p *aggPlan, name string, a dsl.CompositeAgg) error 
 		case dsl.DateHistogramAgg:
 			k.field = schema.Field{Path: k.field.Path, Kind: schema.Long}
 		}
-		if p.sources = append(p.sources, sourcePlan{inner, k, s.MissingBucket}); a.After != nil {
-			if p.after, err = k.appendFitting(p.after, a.After[i], c.search.Now); err != nil {
+		p.sources = append(p.sources, sourcePlan{inner, k, s.MissingBucket})
+		if a.After != nil {
+			p.after, err = k.appendFitting(p.after, a.After[i], c.search.Now)
+			if err != nil {
 				return err
 			}
 		}
@@ -111,7 +113,8 @@ func (k *compositeKeys) keys(doc uint64, to *keyList) error {
 // extend adds the keys that start with k.key, which has the parts before source i.
 func (k *compositeKeys) extend(doc uint64, i int, to *keyList) error {
 	if i == len(k.values) {
-		if k.left--; k.left < 0 {
+		k.left--
+		if k.left < 0 {
 			return refusef(dsl.IllegalArgument, "a record has more than %d combinations of values for a composite aggregation", maxCombinations)
 		}
 		if (k.plan.after == nil || bytes.Compare(k.key, k.plan.after) > 0) && (k.last == nil || bytes.Compare(k.key, k.last) <= 0) {
@@ -123,7 +126,8 @@ func (k *compositeKeys) extend(doc uint64, i int, to *keyList) error {
 	terms, err := k.values[i].terms(doc)
 	for _, term := range terms {
 		var ok bool
-		if k.key, ok = k.appendPart(k.key[:start], i, term); ok && err == nil {
+		k.key, ok = k.appendPart(k.key[:start], i, term)
+		if ok && err == nil {
 			some, err = true, k.extend(doc, i+1, to)
 		}
 	}

@@ -88,7 +88,8 @@ func (c *compiler) agg(n dsl.NamedAgg) (p aggPlan, err error) {
 	if err != nil {
 		return p, err
 	}
-	if p.subs, err = c.aggs(n.Aggs); err != nil {
+	p.subs, err = c.aggs(n.Aggs)
+	if err != nil {
 		return p, err
 	}
 	return p, c.checkTopOrders(n)
@@ -128,7 +129,8 @@ func numberKind(k schema.Kind) bool {
 
 // aggField finds the field of an aggregation. One that the topic does not have has no values.
 func (c *compiler) aggField(p *aggPlan, name, path string, missing dsl.Value, takes func(schema.Kind) bool) error {
-	if p.field, p.known = c.mapping.Field(path); p.known && p.field.Kind == schema.Dynamic {
+	p.field, p.known = c.mapping.Field(path)
+	if p.known && p.field.Kind == schema.Dynamic {
 		return c.dynamicAggField(p, name, missing, takes)
 	}
 	if p.known && c.part && !(takes(p.field.Kind) && p.field.DocValues()) {
@@ -173,7 +175,8 @@ func (c *compiler) dynamicAggField(p *aggPlan, name string, missing dsl.Value, t
 	if missing.Kind == dsl.None {
 		return nil
 	}
-	if p.missing = dynamicTerm(p.field, missing); schema.IsDate(p.missing) { // whether or not a chunk has learned the field
+	p.missing = dynamicTerm(p.field, missing)
+	if schema.IsDate(p.missing) { // whether or not a chunk has learned the field
 		p.shown = schema.Date
 	}
 	_, isNumber := p.field.Number(p.missing)

@@ -173,7 +173,8 @@ func mergeAggs(s *dsl.Search, limits Limits, parts []*Partial) ([]*state, error)
 		for i := range s.Aggs {
 			states[i].merge(s.Aggs[i], p.aggs[i])
 		}
-		if trimAggs(s.Aggs, states); countBuckets(states) > liveBuckets*limits.MaxBuckets {
+		trimAggs(s.Aggs, states)
+		if countBuckets(states) > liveBuckets*limits.MaxBuckets {
 			return nil, tooManyBuckets(limits)
 		}
 	}

@@ -150,7 +150,8 @@ func (r *run) surveyTerms(plans []aggPlan, kinds []shown) error {
 	for i := range plans {
 		if plans[i].untyped && kinds[i].kind == 0 {
 			var err error
-			if kinds[i].kind, err = r.scalarKind(&plans[i]); err != nil {
+			kinds[i].kind, err = r.scalarKind(&plans[i])
+			if err != nil {
 				return err
 			}
 		}
@@ -172,7 +173,8 @@ func (r *run) surveyTerms(plans []aggPlan, kinds []shown) error {
 func (r *run) scalarKind(p *aggPlan) (kind schema.Kind, err error) {
 	var key []byte
 	err = r.eachTerm(p, func(term []byte) error {
-		if key = p.field.AppendTyped(key[:0], term); schema.Kind(key[0]) == schema.Keyword {
+		key = p.field.AppendTyped(key[:0], term)
+		if schema.Kind(key[0]) == schema.Keyword {
 			return nil
 		}
 		return errFound
@@ -197,7 +199,8 @@ func (r *run) eachTerm(p *aggPlan, visit func(term []byte) error) error {
 	}
 	seen := 0
 	checked := func(term []byte, _ uint64) error {
-		if seen++; seen%checkEvery == 0 && r.ctx.Err() != nil {
+		seen++
+		if seen%checkEvery == 0 && r.ctx.Err() != nil {
 			return r.ctx.Err()
 		}
 		return visit(term)
@@ -274,7 +277,8 @@ func (z *zeroSet) add(p *aggPlan, term []byte, limits Limits) error {
 	if z.keys[string(z.key)] || z.last != "" && z.compare(string(z.key), z.last) > 0 || !p.filter.takes(z.key) {
 		return nil
 	}
-	if z.keys[string(z.key)] = true; len(z.keys) > liveBuckets*limits.MaxBuckets {
+	z.keys[string(z.key)] = true
+	if len(z.keys) > liveBuckets*limits.MaxBuckets {
 		return tooManyBuckets(limits)
 	}
 	if z.bounded() && len(z.keys) > 2*z.agg.Size+manyTerms {
@@ -303,7 +307,8 @@ func (z *zeroSet) compare(a, b string) int {
 
 func (z *zeroSet) first() []string {
 	keys := sortedKeys(z.keys)
-	if slices.SortFunc(keys, z.compare); z.bounded() {
+	slices.SortFunc(keys, z.compare)
+	if z.bounded() {
 		keys = keys[:min(len(keys), z.agg.Size)]
 	}
 	return keys
@@ -460,7 +465,8 @@ func (c *ordinalTerms) collect(doc uint64, s *state) error {
 func (c *ordinalTerms) learn(doc uint64, k *knownBucket) error {
 	c.list.reset()
 	err := c.keys.keys(doc, &c.list)
-	switch k.key = []byte{}; {
+	k.key = []byte{}
+	switch {
 	case c.values.asked:
 	case len(c.list.keys) == 0:
 		k.ignored = true

@@ -13,7 +13,8 @@ import (
 
 // top plans top_hits or top_metrics.
 func (c *compiler) top(p *aggPlan, a dsl.TopHitsAgg) (err error) {
-	if p.sorts, err = c.sorts(a.Search.Sort); err != nil || !a.Metrics {
+	p.sorts, err = c.sorts(a.Search.Sort)
+	if err != nil || !a.Metrics {
 		return err
 	}
 	k := p.sorts[0]
@@ -24,7 +25,8 @@ func (c *compiler) top(p *aggPlan, a dsl.TopHitsAgg) (err error) {
 	}
 	for _, f := range a.Search.DocvalueFields {
 		metric := aggPlan{agg: a}
-		if metric.field, metric.known = c.mapping.Field(f.Field); !metric.field.DocValues() {
+		metric.field, metric.known = c.mapping.Field(f.Field)
+		if !metric.field.DocValues() {
 			metric.known = false
 		}
 		p.metrics = append(p.metrics, metric)
@@ -114,7 +116,8 @@ func (c *topCollector) collect(doc uint64, s *state) (err error) {
 		score = r.score
 	}
 	s.figures.merge(figures{count: 1, min: score, max: score})
-	if c.key, err = r.appendKey(c.key[:0], c.keys, c.values, doc, score); err != nil {
+	c.key, err = r.appendKey(c.key[:0], c.keys, c.values, doc, score)
+	if err != nil {
 		return err
 	}
 	offset, err := r.offset(doc)
@@ -179,7 +182,8 @@ func (c *collapser) keep(r *run, doc uint64, h Hit) error {
 		}
 		for _, term := range terms {
 			first := len(c.group)
-			if c.group = c.values.field.AppendIdentity(c.group, term); first == 0 {
+			c.group = c.values.field.AppendIdentity(c.group, term)
+			if first == 0 {
 				continue
 			}
 			if !bytes.Equal(c.group[:first], c.group[first:]) {
@@ -193,10 +197,12 @@ func (c *collapser) keep(r *run, doc uint64, h Hit) error {
 	if known && compareHits(&h, &old) > 0 {
 		return nil
 	}
-	if h.Key, h.Group = append(old.Key[:0], h.Key...), old.Group; !known {
+	h.Key, h.Group = append(old.Key[:0], h.Key...), old.Group
+	if !known {
 		h.Group = string(c.group)
 	}
-	if c.groups[h.Group] = h; len(c.groups) > 2*r.size+64 {
+	c.groups[h.Group] = h
+	if len(c.groups) > 2*r.size+64 {
 		first := c.first(r.size)
 		clear(c.groups)
 		for _, h := range first {

@@ -36,7 +36,8 @@ type constantChooser struct {
 }
 
 func (c constantChooser) choose(target uint64, least float64, left *leftOut) (uint64, error) {
-	if left.best = c.score(); !(left.best < least) {
+	left.best = c.score()
+	if !(left.best < least) {
 		return c.seek(target)
 	}
 	all := documentsOf(c.cursor)
@@ -49,7 +50,8 @@ func (c constantChooser) choose(target uint64, least float64, left *leftOut) (ui
 	var docs manyDocs
 	for {
 		n, err := fill(all, target, &docs)
-		if err = cmp.Or(err, c.run.ctx.Err()); err != nil || n == 0 {
+		err = cmp.Or(err, c.run.ctx.Err())
+		if err != nil || n == 0 {
 			return end, err
 		}
 		if scans && left.docs > left.exactly {

@@ -51,7 +51,8 @@ func appendHits(dst []byte, hits []Hit, groups bool) []byte {
 		dst = binary.AppendVarint(dst, int64(h.Partition))
 		dst = binary.AppendVarint(dst, h.Offset)
 		dst = appendFloat(dst, h.Score)
-		if dst = appendString(dst, string(h.Key)); groups {
+		dst = appendString(dst, string(h.Key))
+		if groups {
 			dst = appendString(dst, h.Group)
 		}
 	}
@@ -106,7 +107,8 @@ func (r *reader) hits(groups bool) []Hit {
 			topic = named
 		}
 		h := Hit{Topic: topic, Partition: int32(r.varint()), Offset: r.varint(), Score: r.float()}
-		if h.Key = []byte(r.string()); groups {
+		h.Key = []byte(r.string())
+		if groups {
 			h.Group = r.string()
 		}
 		hits = append(hits, h)

@@ -28,7 +28,8 @@ func appendStates(dst []byte, aggs []dsl.NamedAgg, states []*state) []byte {
 
 func appendKinds(dst []byte, aggs []dsl.NamedAgg, kinds []shown) []byte {
 	for i, k := range kinds {
-		if dst = append(dst, byte(k.kind)); wantsZeros(aggs[i].Agg) {
+		dst = append(dst, byte(k.kind))
+		if wantsZeros(aggs[i].Agg) {
 			dst = binary.AppendUvarint(dst, uint64(len(k.zeros)))
 			for _, key := range k.zeros {
 				dst = appendString(dst, key)
@@ -41,7 +42,8 @@ func appendKinds(dst []byte, aggs []dsl.NamedAgg, kinds []shown) []byte {
 
 func (r *reader) kinds(aggs []dsl.NamedAgg, kinds []shown) {
 	for i := range kinds {
-		if kinds[i].kind = schema.Kind(r.byte()); wantsZeros(aggs[i].Agg) {
+		kinds[i].kind = schema.Kind(r.byte())
+		if wantsZeros(aggs[i].Agg) {
 			for range r.count(2) {
 				key := r.string()
 				if key == "" || r.memory.Add(bucketCost) != nil {
@@ -182,7 +184,8 @@ func (r *reader) readBuckets(named dsl.NamedAgg, s *state) {
 	}
 	s.other, s.missed, s.unsure = r.varint(), r.varint(), r.byte() != 0
 	count := r.count(3)
-	if r.buckets -= count; r.buckets < 0 || r.memory.Add(bucketCost*int64(count)) != nil {
+	r.buckets -= count
+	if r.buckets < 0 || r.memory.Add(bucketCost*int64(count)) != nil {
 		r.fail()
 		return
 	}

@@ -124,7 +124,8 @@ func FuzzDecodePartial(f *testing.F) {
 		if err != nil {
 			t.Fatalf("what was read cannot be written: %v", err)
 		}
-		if p, err = Merge(s, DefaultLimits(), p, again, plan.Nothing()); err == nil {
+		p, err = Merge(s, DefaultLimits(), p, again, plan.Nothing())
+		if err == nil {
 			_, _ = Aggregations(s, DefaultLimits(), p)
 		}
 	})

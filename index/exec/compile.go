@@ -418,7 +418,8 @@ func (c *compiler) rangeOf(f schema.Field, q dsl.Range) (node, error) {
 	} else {
 		var err error
 		low, high := rangeBound(f, q.GT, q.GTE, q.Folded), rangeBound(f, q.LT, q.LTE, q.Folded)
-		if interval, err = f.Range(low, high); err != nil {
+		interval, err = f.Range(low, high)
+		if err != nil {
 			return nil, misfit(err)
 		}
 	}

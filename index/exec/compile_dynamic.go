@@ -161,7 +161,8 @@ func (d *dynamicCompiler) equal(values ...dsl.Value) (node, error) {
 			others = append(others, textNode{field: d.field, pattern: equalPattern(schema.KeyTerm([]byte(v.Text))), equal: v.Text})
 		}
 	}
-	if others = append(others, anyTermOf(d.field, whole)); d.field.Words() {
+	others = append(others, anyTermOf(d.field, whole))
+	if d.field.Words() {
 		others = append(others, anyTermOf(d.field.WordField(), words))
 	}
 	return anyOf(others...), nil

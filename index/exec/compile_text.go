@@ -168,7 +168,8 @@ func (c *compiler) phrase(f schema.Field, q dsl.MatchPhrase, prefix bool) (node,
 // endingInPrefix is n with any term in place of its last one that starts with that.
 func endingInPrefix(n phraseNode) node {
 	last := n.terms[len(n.terms)-1]
-	if n.terms, n.last, n.at = n.terms[:len(n.terms)-1], prefixPattern(last.term), last.at; len(n.terms) == 0 {
+	n.terms, n.last, n.at = n.terms[:len(n.terms)-1], prefixPattern(last.term), last.at
+	if len(n.terms) == 0 {
 		return patternNode{n.field, n.last}
 	}
 	return n

@@ -46,7 +46,8 @@ type leftOut struct {
 }
 
 func (l *leftOut) add(score float64) {
-	if l.docs++; l.docs == 1 || score > l.best {
+	l.docs++
+	if l.docs == 1 || score > l.best {
 		l.best = score
 	}
 }
@@ -230,7 +231,8 @@ type someOf struct {
 }
 
 func newSomeOf(cursors []cursor, atLeast int) cursor {
-	switch cursors = slices.DeleteFunc(cursors, isEmpty); {
+	cursors = slices.DeleteFunc(cursors, isEmpty)
+	switch {
 	case len(cursors) < atLeast || len(cursors) == 0:
 		return emptyCursor{}
 	case len(cursors) == 1:
@@ -246,7 +248,8 @@ func newSomeOf(cursors []cursor, atLeast int) cursor {
 }
 
 func newBestOf(cursors []cursor, tie float64) cursor {
-	if cursors = slices.DeleteFunc(cursors, isEmpty); len(cursors) < 2 {
+	cursors = slices.DeleteFunc(cursors, isEmpty)
+	if len(cursors) < 2 {
 		return newSomeOf(cursors, 1)
 	}
 	return &someOf{cursors: cursors, docs: make([]uint64, len(cursors)), atLeast: 1, best: true, tie: tie}

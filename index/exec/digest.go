@@ -31,7 +31,8 @@ func newDigest(compression float64) *digest {
 }
 
 func (d *digest) add(v float64) {
-	if d.pending = append(d.pending, v); len(d.pending) > 5*int(d.compression) {
+	d.pending = append(d.pending, v)
+	if len(d.pending) > 5*int(d.compression) {
 		d.compact()
 	}
 }
@@ -40,7 +41,8 @@ func (d *digest) addAll(numbers []float64) {
 	for len(numbers) > 0 {
 		n := min(len(numbers), max(0, 5*int(d.compression)-len(d.pending)))
 		d.pending = append(d.pending, numbers[:n]...)
-		if numbers = numbers[n:]; len(numbers) > 0 {
+		numbers = numbers[n:]
+		if len(numbers) > 0 {
 			d.add(numbers[0])
 			numbers = numbers[1:]
 		}

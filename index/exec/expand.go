@@ -67,7 +67,8 @@ func joinPostings(readers []index.TermFieldReader) (index.TermFieldReader, error
 			return nil, nil
 		}
 		var err error
-		if joining, err = able.Optimize("disjunction:unadorned", joining); err != nil || joining == nil {
+		joining, err = able.Optimize("disjunction:unadorned", joining)
+		if err != nil || joining == nil {
 			return nil, err
 		}
 	}
@@ -187,7 +188,8 @@ func (o *opener) termsIn(f schema.Field, i schema.Interval, accept func(term []b
 func (o *opener) mark(s termSpan, c *setCursor) error {
 	seen := 0
 	docs, err := o.direct.Mark(s.field, []byte(s.Lo), []byte(s.End), func(term []byte) (bool, error) {
-		if seen++; seen%checkEvery == 0 && o.ctx.Err() != nil {
+		seen++
+		if seen%checkEvery == 0 && o.ctx.Err() != nil {
 			return false, o.ctx.Err()
 		}
 		return s.accept == nil || s.accept(term), nil
@@ -205,7 +207,8 @@ func (o *opener) listedTerms(f schema.Field, i schema.Interval, accept func(term
 			return nil, err
 		}
 		c, err := o.anyTerm(s.field, terms)
-		if cursors = append(cursors, c); err != nil {
+		cursors = append(cursors, c)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -286,7 +289,8 @@ func (o *opener) cover(n rangeNode) (cursor, error) {
 		if err != nil {
 			return nil, err
 		}
-		if terms = append(terms, more...); len(terms) > o.limits.MaxExpansions {
+		terms = append(terms, more...)
+		if len(terms) > o.limits.MaxExpansions {
 			return nil, errTooMany
 		}
 	}

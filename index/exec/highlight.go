@@ -35,7 +35,8 @@ func (p *Plan) markings() ([]marking, error) {
 		query := p.program.query
 		if h.Query != nil {
 			var err error
-			if query, err = c.query(h.Query); err != nil {
+			query, err = c.query(h.Query)
+			if err != nil {
 				return nil, err
 			}
 		}

@@ -68,7 +68,8 @@ func (o *opener) anyTermIn(f schema.Field, terms []string) (cursor, error) {
 		if err == nil && !isEmpty(c) {
 			cursors, err = append(cursors, c), o.leaf()
 		}
-		if err = cmp.Or(err, o.ctx.Err()); err != nil {
+		err = cmp.Or(err, o.ctx.Err())
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -121,7 +122,8 @@ func (o *opener) matchingIDs(terms []string, f schema.Field, p pattern) ([]strin
 			terms = append(terms, id[len(s.prefix):])
 		}
 		slices.Sort(terms)
-		if terms = slices.Compact(terms); len(terms) > o.limits.MaxExpansions {
+		terms = slices.Compact(terms)
+		if len(terms) > o.limits.MaxExpansions {
 			return nil, errTooMany
 		}
 	}

@@ -74,7 +74,8 @@ func fill(c cursor, from uint64, docs *manyDocs) (n int, err error) {
 		return len(some), nil
 	}
 	for ; n < len(docs); n, from = n+1, from+1 {
-		if from, err = c.seek(from); err != nil || from == end {
+		from, err = c.seek(from)
+		if err != nil || from == end {
 			break
 		}
 		docs[n] = uint32(from)

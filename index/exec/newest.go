@@ -92,7 +92,8 @@ func narrowed(n node, f schema.Field, first, last int64) (int64, int64) {
 			from := func(term string) int64 { // the first time that does not sort before term
 				return least + int64(sort.Search(count, func(i int) bool { return string(timeTerm(f, least+int64(i))) >= term }))
 			}
-			if first = from(n.interval.Lo); n.interval.End != "" {
+			first = from(n.interval.Lo)
+			if n.interval.End != "" {
 				last = from(n.interval.End) - 1
 			}
 		}

@@ -34,7 +34,8 @@ func drawTimeline(t *rapid.T) *world {
 				r.Timestamp = schema.NoTimestamp
 			}
 			r.Doc = brute.Doc{Level: []string{[]string{"rare", "common"}[min(rng.IntN(20), 1)]}}
-			if records = append(records, r); rng.IntN(20) == 0 {
+			records = append(records, r)
+			if rng.IntN(20) == 0 {
 				deleted = append(deleted, r.Offset)
 			} else {
 				w.Indexed = append(w.Indexed, r)
@@ -114,7 +115,8 @@ func visitInTurn(t rapid.TB, s *dsl.Search, m *schema.Mapping, chunks []*Chunk) 
 		if err != nil {
 			t.Fatal(err)
 		}
-		if found, err = Merge(s, DefaultLimits(), found, part); err != nil {
+		found, err = Merge(s, DefaultLimits(), found, part)
+		if err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -143,7 +143,8 @@ func (n textNode) takes(term []byte, text string) bool {
 // anyTermOf is the documents with any of the terms.
 func anyTermOf(f schema.Field, terms []string) node {
 	slices.Sort(terms)
-	switch terms = slices.Compact(terms); len(terms) {
+	terms = slices.Compact(terms)
+	switch len(terms) {
 	case 0:
 		return noneNode{}
 	case 1:

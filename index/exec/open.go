@@ -125,7 +125,8 @@ func (o *opener) every() (cursor, error) {
 
 // leaf counts a term that is read.
 func (o *opener) leaf() error {
-	if o.leaves++; o.leaves > o.limits.MaxLeaves {
+	o.leaves++
+	if o.leaves > o.limits.MaxLeaves {
 		return refusef(dsl.TooManyClauses, "the search reads more than %d terms of one index chunk [search.max.leaf.terms]", o.limits.MaxLeaves)
 	}
 	return o.ctx.Err()
@@ -271,7 +272,8 @@ func (o *opener) boolean(n boolNode, scores bool, how certainty) (cursor, error)
 	case len(must)+len(filters) > 0:
 		c = newAllOf(must, filters)
 	default:
-		if c, err = o.every(); err != nil {
+		c, err = o.every()
+		if err != nil {
 			return nil, err
 		}
 		c = scored{c, oneIf(len(n.should)+len(n.mustNot) == 0)}

@@ -121,7 +121,8 @@ func termImplies(f schema.Field, term string, value schema.Field) node {
 func allWords(text string, f schema.Field) node {
 	var all []node
 	for _, token := range f.Analyze([]byte(text)) {
-		if all = append(all, termNode{f, string(token.Term)}); len(all) == maxImplied {
+		all = append(all, termNode{f, string(token.Term)})
+		if len(all) == maxImplied {
 			break
 		}
 	}
@@ -132,7 +133,8 @@ func allWords(text string, f schema.Field) node {
 const maxImplied = 16
 
 func allImplied(nodes []node) node {
-	if nodes = slices.DeleteFunc(nodes, func(n node) bool { return n == nil }); len(nodes) == 0 {
+	nodes = slices.DeleteFunc(nodes, func(n node) bool { return n == nil })
+	if len(nodes) == 0 {
 		return nil
 	}
 	return boolNode{filter: nodes}
@@ -185,7 +187,8 @@ func (o *opener) textInRecords(n textNode, dates schema.Interval) (cursor, error
 	}
 	var long cursor = emptyCursor{}
 	if !n.noStrings && !n.noLong {
-		if long, err = o.longCandidates(n); err != nil {
+		long, err = o.longCandidates(n)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -233,7 +236,8 @@ func (o *opener) phraseInValues(candidates cursor, n phraseNode, f schema.Field)
 		long := false
 		for _, term := range terms {
 			text, is := schema.StringOf(term)
-			if long = long || f.InRecord(term); !is {
+			long = long || f.InRecord(term)
+			if !is {
 				continue
 			}
 			has, known := plain.occursIn(text)
@@ -241,7 +245,8 @@ func (o *opener) phraseInValues(candidates cursor, n phraseNode, f schema.Field)
 				has, known = judged[string(text)]
 			}
 			if !known {
-				if has = n.occursIn(text); len(judged) < maxJudged {
+				has = n.occursIn(text)
+				if len(judged) < maxJudged {
 					judged[string(text)] = has
 					err = cmp.Or(err, o.limits.Memory.Add(hashCost+int64(len(text))))
 				}

@@ -14,7 +14,8 @@ func TestPartitionAt(t *testing.T) {
 		n, want := rapid.IntRange(0, len(items)-1).Draw(t, "n"), slices.Sorted(slices.Values(items))
 		partitionAt(items, n, cmp.Compare)
 		slices.Sort(items[:n])
-		if slices.Sort(items[n+1:]); !slices.Equal(items, want) {
+		slices.Sort(items[n+1:])
+		if !slices.Equal(items, want) {
 			t.Fatalf("at %d: %v, want %v", n, items, want)
 		}
 	})

@@ -102,7 +102,8 @@ func newExpression(text string) (pattern, error) {
 	if err == nil {
 		prefix, _ := alone.LiteralPrefix()
 		e := expression{prefix: prefix}
-		if e.re, err = regexp.Compile(`^(?s:` + text + `)$`); err == nil {
+		e.re, err = regexp.Compile(`^(?s:` + text + `)$`)
+		if err == nil {
 			return e, nil
 		}
 	}

@@ -14,11 +14,13 @@ func (c *checked) choose(target uint64, least float64, left *leftOut) (_ uint64,
 	}
 	for ; ; target++ {
 		if c.lead != nil {
-			if target, err = c.lead.pass(target, least, left); err != nil || target == end {
+			target, err = c.lead.pass(target, least, left)
+			if err != nil || target == end {
 				return c.stand(end), err
 			}
 		}
-		if target, err = c.cursor.seek(target); err != nil || target == end {
+		target, err = c.cursor.seek(target)
+		if err != nil || target == end {
 			return c.stand(end), err
 		}
 		score := 0.0 // stands for any that is too low
@@ -33,7 +35,8 @@ func (c *checked) choose(target uint64, least float64, left *leftOut) (_ uint64,
 		case err != nil || ok && !(score < least):
 			return c.stand(target), err
 		case ok:
-			if left.add(score); left.docs%shareEvery == 0 {
+			left.add(score)
+			if left.docs%shareEvery == 0 {
 				left.share()
 			}
 		}
@@ -86,7 +89,8 @@ func (l *lead) aim(least float64) {
 		return most < least
 	}
 	const searched = 1024
-	if l.least, l.longest = least, uint32(sort.Search(searched, tooLong)); l.longest == searched {
+	l.least, l.longest = least, uint32(sort.Search(searched, tooLong))
+	if l.longest == searched {
 		l.longest = math.MaxUint32
 	}
 }
@@ -109,9 +113,11 @@ func (l *lead) pass(target uint64, least float64, left *leftOut) (uint64, error)
 		if l.at < l.n {
 			return l.stand(uint64(l.postings.Docs[l.at])), nil
 		}
-		if left.share(); left.docs > left.exactly {
+		left.share()
+		if left.docs > left.exactly {
 			skipped, err := l.postings.SkipWhile(l.scoresLess)
-			if left.more = left.more || skipped > 0; err != nil {
+			left.more = left.more || skipped > 0
+			if err != nil {
 				return end, err
 			}
 		}
@@ -156,7 +162,8 @@ func (l *lead) countAll(docs []uint32, left *leftOut) (err error) {
 	l.seen += int64(len(docs))
 	for _, word := range l.all.order {
 		if t := word.(*termCursor); !precise && t != l.termCursor {
-			if docs, err = t.intersect(docs); err != nil {
+			docs, err = t.intersect(docs)
+			if err != nil {
 				return err
 			}
 		}

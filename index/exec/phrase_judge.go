@@ -93,7 +93,8 @@ func (j *phraseJudge) judge(ordinal uint64) (verdict, error) {
 	if v := j.known(ordinal); v != notJudged {
 		return v, nil
 	}
-	if j.walks++; j.verdicts == nil {
+	j.walks++
+	if j.verdicts == nil {
 		n, memory := int64(j.values.direct.Ordinals()), j.values.memory
 		bytes := n/4 + n/inverted.BlockTerms + 2
 		if int64(j.walks) < n/ordinalsPerWalk || memory.Used()+bytes > memory.Most()/16 {
@@ -105,7 +106,8 @@ func (j *phraseJudge) judge(ordinal uint64) (verdict, error) {
 		j.verdicts, j.reads = make(verdicts, n/4+1), make([]uint8, n/inverted.BlockTerms+1)
 	}
 	reads := &j.reads[ordinal/inverted.BlockTerms]
-	if *reads++; *reads%denseReads == 0 || *reads == 1 && j.asked > 2*j.walks {
+	*reads++
+	if *reads%denseReads == 0 || *reads == 1 && j.asked > 2*j.walks {
 		err := j.judgeBlock(ordinal)
 		return j.verdicts.of(ordinal), err
 	}

@@ -95,7 +95,8 @@ func series(a dsl.PipelineAgg, i int, buckets []Bucket) {
 	for at := range buckets {
 		values[at], known[at] = valueAt(&buckets[at], a.Path, a)
 		r, v := &buckets[at].Aggs[i], math.NaN()
-		switch r.Type = "simple_value"; a.Op {
+		r.Type = "simple_value"
+		switch a.Op {
 		case dsl.CumulativeSum:
 			if known[at] {
 				sum += values[at]
@@ -107,10 +108,12 @@ func series(a dsl.PipelineAgg, i int, buckets []Bucket) {
 			}
 			r.Absent = math.IsNaN(v)
 		case dsl.Derivative:
-			if r.Type, r.Absent = "derivative", at == 0 || !known[at] || !known[at-1]; r.Absent {
+			r.Type, r.Absent = "derivative", at == 0 || !known[at] || !known[at-1]
+			if r.Absent {
 				continue
 			}
-			if v = values[at] - values[at-1]; a.Unit > 0 {
+			v = values[at] - values[at-1]
+			if a.Unit > 0 {
 				units := (keyOf(&buckets[at]) - keyOf(&buckets[at-1])) / float64(a.Unit.Milliseconds())
 				r.Normalized = &Number{Value: v / units}
 			}
@@ -130,7 +133,8 @@ func summarize(r *AggResult, a dsl.PipelineAgg, buckets []Bucket) {
 			values, keys = append(values, v), append(keys, keyName(&buckets[i]))
 		}
 	}
-	switch r.Absent = false; a.Op {
+	r.Absent = false
+	switch a.Op {
 	case dsl.AvgBucket, dsl.SumBucket:
 		r.Type, r.Value = "simple_value", numberOf(all.value(dsl.MetricOp(a.Op[:len("avg")])), 0, a.Format)
 	case dsl.MinBucket, dsl.MaxBucket:

@@ -59,7 +59,8 @@ func newPlan(p *Plan) (*Plan, error) {
 }
 
 func (p *Plan) resolve() (err error) {
-	if p.program, err = p.compile(p.newCompiler(p.mapping, p.part, p.limits.Memory)); err != nil {
+	p.program, err = p.compile(p.newCompiler(p.mapping, p.part, p.limits.Memory))
+	if err != nil {
 		return err
 	}
 	p.marks, err = p.markings()
@@ -70,23 +71,28 @@ func (p *Plan) resolve() (err error) {
 func (p *Plan) compile(c *compiler) (*program, error) {
 	g := &program{mapping: c.mapping.mapping, asked: c.mapping}
 	var err error
-	if g.query, err = c.query(p.search.Query); err != nil {
+	g.query, err = c.query(p.search.Query)
+	if err != nil {
 		return nil, err
 	}
 	if p.search.PostFilter != nil {
-		if g.post, err = c.query(p.search.PostFilter); err != nil {
+		g.post, err = c.query(p.search.PostFilter)
+		if err != nil {
 			return nil, err
 		}
 	}
-	if g.sorts, err = c.sorts(p.search.Sort); err != nil {
+	g.sorts, err = c.sorts(p.search.Sort)
+	if err != nil {
 		return nil, err
 	}
-	if g.after, err = afterKey(g.sorts, p.search.SearchAfter); err != nil {
+	g.after, err = afterKey(g.sorts, p.search.SearchAfter)
+	if err != nil {
 		return nil, err
 	}
 	if p.search.Collapse != "" {
 		group, err := c.agg(dsl.NamedAgg{Name: "collapse", Agg: dsl.TermsAgg{Field: p.search.Collapse}})
-		if g.group = &group; err != nil {
+		g.group = &group
+		if err != nil {
 			return nil, err
 		}
 	}

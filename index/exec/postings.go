@@ -25,7 +25,8 @@ func (c *termCursor) score() float64 {
 	if c.weigh == nil {
 		return 1
 	}
-	if c.scored++; c.scored == manyScored {
+	c.scored++
+	if c.scored == manyScored {
 		c.count()
 	}
 	if c.counted {
@@ -93,7 +94,8 @@ func (c *termCursor) choose(target uint64, least float64, left *leftOut) (uint64
 		}
 		skipped, err := c.postings.SkipWhile(scoresLess)
 		left.addUnscored(skipped)
-		if err = cmp.Or(err, c.readBlock()); err != nil {
+		err = cmp.Or(err, c.readBlock())
+		if err != nil {
 			return end, err
 		}
 	}
@@ -186,7 +188,8 @@ func (o *opener) anyOf(field string, terms []string, sparse bool) (cursor, error
 		}
 		c.count += postings.Count
 		for n := 1; n > 0; {
-			if n, err = postings.Next(); err != nil {
+			n, err = postings.Next()
+			if err != nil {
 				return nil, err
 			}
 			for _, doc := range postings.Docs[:n] {
@@ -212,7 +215,8 @@ func (c *setCursor) seek(target uint64) (uint64, error) {
 		if word != 0 {
 			return c.stand(64*at + uint64(bits.TrailingZeros64(word))), nil
 		}
-		if at++; at == uint64(len(c.marks)) {
+		at++
+		if at == uint64(len(c.marks)) {
 			return c.stand(end), nil
 		}
 	}

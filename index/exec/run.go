@@ -51,7 +51,8 @@ func (p *Plan) run(ctx context.Context, c *Chunk, direct *inverted.Snapshot, sta
 	}
 	if p.scores() {
 		if stats == nil {
-			if stats, err = r.statistics(r.program.query, c.Fields); err != nil {
+			stats, err = r.statistics(r.program.query, c.Fields)
+			if err != nil {
 				return nil, err
 			}
 		}
@@ -59,12 +60,14 @@ func (p *Plan) run(ctx context.Context, c *Chunk, direct *inverted.Snapshot, sta
 	}
 	r.last, r.floor = last, math.Inf(-1)
 	if least, ok := r.program.sorts[0].number(last); ok && r.bestFirst() {
-		if r.floor = least; c.LosesTies && len(r.program.sorts) == 1 {
+		r.floor = least
+		if c.LosesTies && len(r.program.sorts) == 1 {
 			r.floor = math.Nextafter(least, math.Inf(1))
 		}
 	}
 	for wide, enough := 1, false; !enough; wide *= stretchGrowth {
-		if enough, err = r.search(wide); err != nil {
+		enough, err = r.search(wide)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -77,7 +80,8 @@ func (r *run) search(wide int) (enough bool, err error) {
 	r.top, r.leaves, r.found.Total, r.found.AtLeast, r.found.MaxScore, r.passed = r.top[:0], 0, 0, false, math.NaN(), false
 	r.least, r.limited = r.floor, false
 	clear(r.columns) // some can only read forward
-	if r.query, err = r.opener.open(r.program.query, r.plan.scores(), maybe); err != nil {
+	r.query, err = r.opener.open(r.program.query, r.plan.scores(), maybe)
+	if err != nil {
 		return false, err
 	}
 	s, err := r.stretch(r.query.cost(), wide)
@@ -96,7 +100,8 @@ func (r *run) search(wide int) (enough bool, err error) {
 		r.found.Total = int64(r.docs)
 		return true, nil
 	}
-	if err = r.collect(); err == nil && r.late {
+	err = r.collect()
+	if err == nil && r.late {
 		s.enough, err = r.confirm(s.enough)
 	}
 	r.found.AtLeast = r.found.AtLeast || s.inside != nil || r.passed
@@ -212,7 +217,8 @@ func (p *Plan) newRun(ctx context.Context, c *Chunk, direct *inverted.Snapshot) 
 		if program.post != nil {
 			r.wanted = append(r.wanted, program.post)
 		}
-		if r.sure = r.newDecider(append(filtersOf(program.aggs), r.wanted...)...); program.all {
+		r.sure = r.newDecider(append(filtersOf(program.aggs), r.wanted...)...)
+		if program.all {
 			r.sure, r.decide = nil, r.sure
 		}
 		r.late = r.sure != nil
@@ -232,18 +238,21 @@ func (r *run) open(inside cursor) (err error) {
 	}
 	r.query = r.visibleOnly(r.query)
 	if r.program.post != nil {
-		if r.post, err = r.opener.open(r.program.post, false, maybe); err != nil {
+		r.post, err = r.opener.open(r.program.post, false, maybe)
+		if err != nil {
 			return err
 		}
 	}
 	if r.size > 0 {
-		if r.sorts, err = r.openSorts(r.program.sorts); err != nil {
+		r.sorts, err = r.openSorts(r.program.sorts)
+		if err != nil {
 			return err
 		}
 	}
 	if r.program.group != nil {
 		values, err := r.fieldValues(r.program.group)
-		if r.groups = (&collapser{values: values.column, groups: map[string]Hit{}}); err != nil {
+		r.groups = (&collapser{values: values.column, groups: map[string]Hit{}})
+		if err != nil {
 			return err
 		}
 	}
@@ -276,10 +285,12 @@ func (r *run) openSorts(keys []sortKey) (values []sortValues, err error) {
 		if !k.known {
 			continue
 		}
-		if values[i].numbers, err = r.numbers(k.field, r.query.cost()); err != nil {
+		values[i].numbers, err = r.numbers(k.field, r.query.cost())
+		if err != nil {
 			return nil, err
 		}
-		if values[i].column, err = r.column(k.field); err != nil {
+		values[i].column, err = r.column(k.field)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -296,7 +307,8 @@ func (r *run) collect() error {
 	var doc uint64
 	for seen := 1; ; seen++ {
 		var err error
-		if doc, err = r.next(chooser, doc); err != nil || doc == end {
+		doc, err = r.next(chooser, doc)
+		if err != nil || doc == end {
 			return err
 		}
 		if seen%checkEvery == 0 && r.ctx.Err() != nil {
@@ -397,7 +409,8 @@ func (r *run) wants(doc uint64, score float64) (bool, error) {
 		return false, nil
 	}
 	var err error
-	if r.key, err = r.appendKey(r.key[:0], r.program.sorts, r.sorts, doc, score); err != nil {
+	r.key, err = r.appendKey(r.key[:0], r.program.sorts, r.sorts, doc, score)
+	if err != nil {
 		return false, err
 	}
 	if r.program.after != nil {
@@ -508,7 +521,8 @@ func (r *run) appendKey(dst []byte, keys []sortKey, from []sortValues, doc uint6
 }
 
 func (r *run) finish() (*Partial, error) {
-	if r.found.Hits = firstHits(r.top, len(r.top)); r.groups != nil {
+	r.found.Hits = firstHits(r.top, len(r.top))
+	if r.groups != nil {
 		r.found.Hits = r.groups.first(r.size)
 	}
 	var err error

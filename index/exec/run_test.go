@@ -117,7 +117,8 @@ func TestNewestFirstStopsEarly(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if found, err = Merge(s, DefaultLimits(), found, part); err != nil {
+			found, err = Merge(s, DefaultLimits(), found, part)
+			if err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -358,7 +359,8 @@ type endsAfter struct {
 }
 
 func (c endsAfter) Err() error {
-	if *c.left--; *c.left < 0 {
+	*c.left--
+	if *c.left < 0 {
 		return context.DeadlineExceeded
 	}
 	return nil

@@ -151,7 +151,8 @@ func (o *opener) statistics(n node, fields map[string]schema.FieldCount) (*Stati
 		}
 		for _, home := range o.homesOf(t.field, t.term) {
 			docs, err := o.countTerm(home)
-			if err = cmp.Or(err, o.ctx.Err()); err != nil {
+			err = cmp.Or(err, o.ctx.Err())
+			if err != nil {
 				return nil, err
 			}
 			s.terms[key] += docs

@@ -14,7 +14,8 @@ func TestSortNumbers(t *testing.T) {
 		n := rapid.SampledFrom([]int{0, 63, 64, 300, radixNumbers, radixNumbers + 1}).Draw(t, "n")
 		got := rapid.SliceOfN(number, n, n).Draw(t, "numbers")
 		want := slices.Sorted(slices.Values(got))
-		if sortNumbers(got); !slices.Equal(got, want) {
+		sortNumbers(got)
+		if !slices.Equal(got, want) {
 			t.Fatalf("got %v, want %v", got, want)
 		}
 	})

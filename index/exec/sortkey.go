@@ -189,7 +189,8 @@ func (k *sortKey) appendFirst(dst []byte, terms [][]byte) []byte {
 	dst = k.appendTerm(dst, terms[0])
 	for _, term := range terms[1:] {
 		end := len(dst)
-		if dst = k.appendTerm(dst, term); compareKeys(dst[end:], dst[start:end]) < 0 {
+		dst = k.appendTerm(dst, term)
+		if compareKeys(dst[end:], dst[start:end]) < 0 {
 			end = start + copy(dst[start:], dst[end:])
 		}
 		dst = dst[:end]
@@ -314,7 +315,8 @@ func afterKey(keys []sortKey, values []dsl.Value) (key []byte, err error) {
 		if i == len(values) {
 			break
 		}
-		if key, err = keys[i].appendValue(key, values[i], time.Time{}); err != nil {
+		key, err = keys[i].appendValue(key, values[i], time.Time{})
+		if err != nil {
 			return nil, err
 		}
 	}

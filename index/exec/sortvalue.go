@@ -96,7 +96,8 @@ func textValue(part []byte) (any, int, error) {
 // retagged returns the key of a hit with tag at the start of each string that sorts in descending order.
 func retagged(key []byte, sorts []dsl.Sort, tag byte) []byte {
 	for at, i := 0, 0; i < len(sorts) && at < len(key); i++ {
-		if at++; key[at-1] != present {
+		at++
+		if key[at-1] != present {
 			continue
 		}
 		_, n, err := sortValue(key[at:], sorts[i])

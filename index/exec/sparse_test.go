@@ -31,7 +31,8 @@ func makeSparse(t cleanTB, c *Chunk) {
 	}
 	r := new(remoteSegment)
 	if snapshot.Segments() > 0 {
-		if r.outline, r.data, err = snapshot.Outline(500); err != nil {
+		r.outline, r.data, err = snapshot.Outline(500)
+		if err != nil {
 			t.Fatal(err)
 		}
 	}

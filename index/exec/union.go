@@ -128,7 +128,8 @@ func (u *union) seek(target uint64) (uint64, error) {
 			return u.stand(doc), nil
 		}
 		var err error
-		if target, err = u.move(max(target, u.first+u.width)); err != nil || target == end {
+		target, err = u.move(max(target, u.first+u.width))
+		if err != nil || target == end {
 			return u.stand(end), err
 		}
 	}
@@ -185,7 +186,8 @@ func (u *union) inside(target uint64) uint64 {
 		if word != 0 {
 			return u.first + 64*i + uint64(bits.TrailingZeros64(word))
 		}
-		if i++; 64*i >= u.width {
+		i++
+		if 64*i >= u.width {
 			return end
 		}
 	}
@@ -243,7 +245,8 @@ func (c *termCursor) addTo(u *union) error {
 		if c.weigh != nil && c.at < c.n {
 			c.count()
 		}
-		if c.at += c.addBlock(u, docs[c.at:]); c.at < len(docs) {
+		c.at += c.addBlock(u, docs[c.at:])
+		if c.at < len(docs) {
 			c.stand(uint64(docs[c.at]))
 			return nil
 		}

@@ -89,7 +89,8 @@ func (d *decider) readAt(offset int64) (there bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	if d.offset, d.known, d.there = offset, true, r != nil; d.there {
+	d.offset, d.known, d.there = offset, true, r != nil
+	if d.there {
 		d.record.read(d.opener.chunk.Partition, r)
 	}
 	return d.there, d.opener.limits.Memory.Err()
@@ -278,7 +279,8 @@ func (n phraseNode) occurrences(tokens analysis.TokenStream) iter.Seq[[]*analysi
 		for _, first := range tokens {
 			start := first.Position - n.at
 			if len(n.terms) > 0 {
-				if start = first.Position - n.terms[0].at; string(first.Term) != n.terms[0].term {
+				start = first.Position - n.terms[0].at
+				if string(first.Term) != n.terms[0].term {
 					continue
 				}
 			}

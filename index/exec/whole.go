@@ -174,7 +174,8 @@ func (c *termCounter) collectWhole(s *state) (done bool, err error) {
 	ascending := len(c.agg.Order) > 1 && c.agg.Order[1].Path[0] == "_key" && !c.agg.Order[1].Desc // as the terms come
 	seen, counted, least := 0, 0, int64(0)
 	if byCount && direct.Segments() == 1 {
-		if keep, least, err = c.threshold(); err != nil {
+		keep, least, err = c.threshold()
+		if err != nil {
 			return true, err
 		}
 		if least > 0 && len(s.buckets) == 0 {
@@ -182,11 +183,13 @@ func (c *termCounter) collectWhole(s *state) (done bool, err error) {
 		}
 	}
 	err = direct.EachTerm(field.IndexName(), func(term []byte, docs uint64) error {
-		if seen++; seen%checkEvery == 0 && c.run.ctx.Err() != nil {
+		seen++
+		if seen%checkEvery == 0 && c.run.ctx.Err() != nil {
 			return c.run.ctx.Err()
 		}
 		if int64(docs) >= least || c.plan.filter.set() {
-			if typed = field.AppendTyped(typed[:0], term); !c.plan.filter.takes(typed) {
+			typed = field.AppendTyped(typed[:0], term)
+			if !c.plan.filter.takes(typed) {
 				return nil
 			}
 		}
@@ -208,11 +211,13 @@ func (c *termCounter) collectWhole(s *state) (done bool, err error) {
 		s.buckets[key] = &bucket{docs: int64(docs)}
 		switch {
 		case direct.Segments() > 1: // another may add to each of them
-			if *c.left--; *c.left < 0 {
+			*c.left--
+			if *c.left < 0 {
 				return tooManyBuckets(c.limits)
 			}
 		case len(s.buckets) > 2*keep+manyTerms:
-			if s.truncate(named, c.agg, keep); byCount {
+			s.truncate(named, c.agg, keep)
+			if byCount {
 				least = max(least, s.missed)
 			}
 			if byCount && ascending && field.Kind != schema.Dynamic { // whose terms are in another order than its keys
@@ -231,11 +236,13 @@ func (c *termCounter) threshold() (keep int, least int64, err error) {
 	var typed []byte
 	field, seen, taken := c.plan.field, 0, 0
 	err = c.run.direct.EachTerm(field.IndexName(), func(term []byte, docs uint64) error {
-		if seen++; seen%checkEvery == 0 && c.run.ctx.Err() != nil {
+		seen++
+		if seen%checkEvery == 0 && c.run.ctx.Err() != nil {
 			return c.run.ctx.Err()
 		}
 		if c.plan.filter.set() {
-			if typed = field.AppendTyped(typed[:0], term); !c.plan.filter.takes(typed) {
+			typed = field.AppendTyped(typed[:0], term)
+			if !c.plan.filter.takes(typed) {
 				return nil
 			}
 		}
@@ -243,7 +250,8 @@ func (c *termCounter) threshold() (keep int, least int64, err error) {
 		taken++
 		return nil
 	})
-	if keep = keptTerms(c.agg, exactTerms); taken > exactTerms {
+	keep = keptTerms(c.agg, exactTerms)
+	if taken > exactTerms {
 		keep = keptTerms(c.agg, exactTerms/trimFactor)
 	}
 	least = int64(len(terms) - 1)
@@ -285,7 +293,8 @@ func (c *dateCounter) collect(doc uint64, s *state) error {
 // turn finds the bucket of another time. It is nil if there is to be none.
 func (c *dateCounter) turn(ms int64, s *state) (err error) {
 	s.start = c.round.down(ms)
-	if s.end, s.recent = c.round.end+c.round.offset, nil; !outside(c.bounds, s.start) {
+	s.end, s.recent = c.round.end+c.round.offset, nil
+	if !outside(c.bounds, s.start) {
 		var key [8]byte
 		binary.BigEndian.PutUint64(key[:], uint64(s.start)^1<<63)
 		s.recent, err = c.bucketOf(s, key[:])
@@ -307,7 +316,8 @@ func (c *dateCounter) collectWhole(s *state) (done bool, err error) {
 			return false, err
 		}
 		same := max(1, c.numbers.Between(doc, s.start, s.end))
-		if doc += same; s.recent != nil {
+		doc += same
+		if s.recent != nil {
 			s.recent.docs += int64(same)
 		}
 	}

@@ -79,7 +79,8 @@ func openRecords(t cleanTB, m *schema.Mapping, info Info, records []schema.Recor
 	}
 	if how != inMemory && how != foreign {
 		var err error
-		if dir, err = os.MkdirTemp("", "chunk-"); err != nil {
+		dir, err = os.MkdirTemp("", "chunk-")
+		if err != nil {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { os.RemoveAll(dir) })
@@ -126,7 +127,8 @@ func openRecords(t cleanTB, m *schema.Mapping, info Info, records []schema.Recor
 	if dir != "" {
 		store(t, advanced.(*scorch.Scorch), how != onDisk)
 	}
-	if c.Reader, err = advanced.Reader(); err != nil {
+	c.Reader, err = advanced.Reader()
+	if err != nil {
 		t.Fatal(err)
 	}
 	c.Numbers = inverted.NewBudget(1 << 20)
@@ -229,7 +231,8 @@ func trySearch(s *dsl.Search, m *schema.Mapping, chunks ...*Chunk) (*Plan, *Part
 		if err != nil {
 			return nil, nil, err
 		}
-		if part, err = DecodePartial(s, DefaultLimits(), part.Append(nil, s)); err != nil {
+		part, err = DecodePartial(s, DefaultLimits(), part.Append(nil, s))
+		if err != nil {
 			return nil, nil, err
 		}
 		parts = append(parts, part)

@@ -236,7 +236,8 @@ func (s *Shard) upload(ctx context.Context, set *chunk.Set, a *archive, p tier.P
 		if err != nil {
 			return false, err
 		}
-		if object.Summary, err = json.Marshal(export.Summary); err != nil {
+		object.Summary, err = json.Marshal(export.Summary)
+		if err != nil {
 			return false, err
 		}
 		object.End = export.End

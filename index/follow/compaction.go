@@ -81,7 +81,8 @@ func (s *Shard) left(l *log.Log, from, end int64) (offsets []int64, to int64, er
 					return nil
 				})
 			})
-			if memory.Rewind(0); atLimit(err) {
+			memory.Rewind(0)
+			if atLimit(err) {
 				return nil, from, err
 			}
 			from, rest = b.NextOffset(), after

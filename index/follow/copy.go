@@ -138,7 +138,8 @@ func (s *Shard) find(ctx context.Context, set *chunk.Set, peer Peer, r chunk.Ran
 			return nil, err
 		}
 		if o.End-max(o.Base, r.From) >= (o.End-o.Base)/10 { // to index as much takes longer than to copy all of it
-			if err = s.reserve(set, o); !errors.Is(err, chunk.Overlaps) {
+			err = s.reserve(set, o)
+			if !errors.Is(err, chunk.Overlaps) {
 				return o, err
 			}
 		}

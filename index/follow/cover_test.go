@@ -47,7 +47,8 @@ func TestCoverGivesEachOffsetOneChunk(t *testing.T) {
 				got += fmt.Sprintf("local %d from %d; ", p.Base, from)
 			}
 		}
-		if got += fmt.Sprint("missing ", found.Missing); got != c.want {
+		got += fmt.Sprint("missing ", found.Missing)
+		if got != c.want {
 			t.Errorf("%s: %s, want %s", name, got, c.want)
 		}
 	}

@@ -65,7 +65,8 @@ func TestABatchIsNotChargedForOtherWork(t *testing.T) {
 	if got := used(); got > other/2 {
 		t.Errorf("one record costs %v", got)
 	}
-	if f.docs, f.bytes = batchDocs, batchBytes; used() < other {
+	f.docs, f.bytes = batchDocs, batchBytes
+	if used() < other {
 		t.Errorf("a full batch costs %v, less than the work that it has waited for", used())
 	}
 }

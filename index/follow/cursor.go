@@ -158,7 +158,8 @@ func (c *Cursor) tiered(ctx context.Context, offset int64) (view log.View, err e
 // find finds a record in the batch. Some codecs are unpacked only as far as needed, so any call can hit the limit.
 func (c *Cursor) find(offset int64) (r *record.Record, err error) {
 	if c.batch != nil {
-		if r, err = c.batch.Find(offset); !errors.Is(err, record.ErrTooLarge) {
+		r, err = c.batch.Find(offset)
+		if !errors.Is(err, record.ErrTooLarge) {
 			return r, err
 		}
 	}
@@ -168,7 +169,8 @@ func (c *Cursor) find(offset int64) (r *record.Record, err error) {
 		if c.batch != nil {
 			c.batch.Close()
 		}
-		if c.batch, err = b.Open(limits); err == nil {
+		c.batch, err = b.Open(limits)
+		if err == nil {
 			r, err = c.batch.Find(offset)
 		}
 		return err

@@ -51,7 +51,8 @@ func (d *decoder) decode(ctx context.Context, s *Shard, r *schema.Record, named 
 	if err != nil {
 		return err
 	}
-	if r.Key, r.Value = decoded.Key, decoded.Value; decoded.Problem != "" && d.registry.State().Active {
+	r.Key, r.Value = decoded.Key, decoded.Value
+	if decoded.Problem != "" && d.registry.State().Active {
 		r.Undecoded = decoded.Problem
 	}
 	return nil
@@ -78,7 +79,8 @@ func (d *decoder) find(ctx context.Context, ref schemaid.Ref) (serde.Entry, erro
 	if err != nil {
 		return e, err
 	}
-	if d.uses.Add(ref, e.Sum, state); e.Sum == schemaid.Missing && d.isNewMiss(ref) {
+	d.uses.Add(ref, e.Sum, state)
+	if e.Sum == schemaid.Missing && d.isNewMiss(ref) {
 		d.shard.missed = append(d.shard.missed, ref)
 	}
 	return e, nil

@@ -64,7 +64,8 @@ func (f *feed) run(s *Shard, set *chunk.Set, p Partition, r chunk.Range, visible
 	}
 	next, err := f.read(p.Replica.Log())
 	s.reads.leave()
-	if _, f.early = errors.AsType[*tier.Pending](err); f.early {
+	_, f.early = errors.AsType[*tier.Pending](err)
+	if f.early {
 		return nil
 	} else if err != nil {
 		return err
@@ -185,7 +186,8 @@ func (f *feed) takeRecords(b record.Batch, end int64) error {
 	err := unpack(b, f.memory, func(limits record.Limits) error {
 		read = 0
 		return b.Each(limits, func(r *record.Record) error {
-			if read++; r.Offset >= next && r.Offset < end {
+			read++
+			if r.Offset >= next && r.Offset < end {
 				next, failed = r.Offset+1, f.add(r)
 			}
 			return failed
@@ -222,7 +224,8 @@ func (f *feed) add(r *record.Record) error {
 	if err != nil && !budget.IsPermanent(err) {
 		return err
 	}
-	if size += len(text.Key) + len(text.Value); err != nil || int64(size) > f.memory.Most()/8 { // its document would take at least that many times more
+	size += len(text.Key) + len(text.Value)
+	if err != nil || int64(size) > f.memory.Most()/8 { // its document would take at least that many times more
 		f.omitted = f.omitted.Cover(chunk.Range{From: r.Offset, End: r.Offset + 1})
 		f.shard.leaveOut("too_large", r.Offset, 1, errTooLarge)
 		return nil

@@ -64,7 +64,8 @@ func TestABatchWaitsUntilTheLastIsOnDisk(t *testing.T) {
 	most := int64(0)
 	eventually(t, func() (int64, error) {
 		next := s.index().Next()
-		if most = max(most, s.index().Unwritten(next)); next < end {
+		most = max(most, s.index().Unwritten(next))
+		if next < end {
 			return 0, fmt.Errorf("indexed up to %d of %d", next, end)
 		}
 		return next, nil
@@ -83,11 +84,13 @@ func TestLagOfOldTimestamps(t *testing.T) {
 	batch := &feed{docs: 1, newest: yearAgo.UnixMilli()}
 	s.call()
 	came := s.behind
-	if s.visible(batch, false); !s.behind.Equal(came) {
+	s.visible(batch, false)
+	if !s.behind.Equal(came) {
 		t.Errorf("news of %v count as of %v", came, s.behind)
 	}
 	s.visible(batch, true)
-	if s.visible(batch, false); !s.behind.Equal(yearAgo) {
+	s.visible(batch, false)
+	if !s.behind.Equal(yearAgo) {
 		t.Errorf("history of %v counts as of %v", yearAgo, s.behind)
 	}
 }

@@ -132,7 +132,8 @@ func (k *Keeper) shut(ctx context.Context, j job) {
 		err = j.close.close(ctx)
 	}
 	if j.remove {
-		if err = os.RemoveAll(k.dir(j.id)); err == nil {
+		err = os.RemoveAll(k.dir(j.id))
+		if err == nil {
 			k.opt.Logger.Info("the index of a partition was removed", "topic_id", j.id.Topic, "partition", j.id.Partition)
 		}
 	}
@@ -238,7 +239,8 @@ func (s *Shard) open() error {
 	}
 	behind := s.timeAt(set.Next())
 	s.mu.Lock()
-	if s.set = set; s.behind.IsZero() || behind.Before(s.behind) {
+	s.set = set
+	if s.behind.IsZero() || behind.Before(s.behind) {
 		s.behind = behind // a lost index has been lagging since before the loss was noticed
 	}
 	if set.Next() == set.Start() {

@@ -112,7 +112,8 @@ func (q *queue) debts() (d debts) {
 		if a.owes == 0 {
 			continue
 		}
-		if d.count++; d.count == 1 || a.owes < d.least {
+		d.count++
+		if d.count == 1 || a.owes < d.least {
 			d.least = a.owes
 		}
 		d.most, d.total = max(d.most, a.owes), d.total+a.owes

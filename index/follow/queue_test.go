@@ -135,7 +135,8 @@ func TestManyTenantsStayWithinTheShare(t *testing.T) {
 	for s, _ := q.take(); s != nil; s, _ = q.take() {
 		used[s.partition.Tenant]++
 	}
-	if q.Next(q.now.Add(time.Minute), q.cores); len(used) != 200 || len(q.accounts)+len(q.byTenant) > 0 {
+	q.Next(q.now.Add(time.Minute), q.cores)
+	if len(used) != 200 || len(q.accounts)+len(q.byTenant) > 0 {
 		t.Errorf("%d of 200 tenants had a turn, and %d accounts remain", len(used), len(q.accounts))
 	}
 }

@@ -148,7 +148,8 @@ func (s *Shard) lag() (p Partition, records int64, age time.Duration) {
 	s.mu.Lock()
 	set, p, behind := s.set, s.partition, s.behind
 	s.mu.Unlock()
-	if records = p.Replica.Offsets().LastStable - set.Next(); records <= 0 {
+	records = p.Replica.Offsets().LastStable - set.Next()
+	if records <= 0 {
 		return p, 0, 0
 	}
 	if !behind.IsZero() {

@@ -175,7 +175,8 @@ func (s *Shard) advance(set *chunk.Set, p Partition, f *feed) (more bool, err er
 	if err := s.checkDisk(0, 0); err != nil { // before the log is read in vain
 		return false, err
 	}
-	if f.early = outruns(set, p, r.From); f.early {
+	f.early = outruns(set, p, r.From)
+	if f.early {
 		return true, nil
 	}
 	s.keeper.limitChunks(set, p)

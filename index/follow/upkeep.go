@@ -107,7 +107,8 @@ const (
 
 // due notes that a round has closed some indexes, and reports whether to free memory now: after many, once that stops.
 func (m *idleMemory) due(now time.Time, closed int) bool {
-	if m.closed += closed; closed > 0 || m.closed < freeAfterClosed || now.Sub(m.freedAt) < freeEvery {
+	m.closed += closed
+	if closed > 0 || m.closed < freeAfterClosed || now.Sub(m.freedAt) < freeEvery {
 		return false
 	}
 	m.closed, m.freedAt = 0, now

@@ -77,7 +77,8 @@ func newWorld(t testing.TB, cfg log.Config) *world {
 	if cfg.Retention == 0 {
 		cfg.Retention, cfg.RetentionBytes = -1, -1
 	}
-	if w.log, err = dir.Open(log.Ident{Topic: "t", TopicID: topicID}, cfg); err != nil {
+	w.log, err = dir.Open(log.Ident{Topic: "t", TopicID: topicID}, cfg)
+	if err != nil {
 		t.Fatal(err)
 	}
 	w.dir, w.r = dir, partition.New(w.log)

@@ -84,7 +84,8 @@ func (c *Column) AddWithTwin(text []byte, twin *Column, alone func(text []byte) 
 	c.add(id)
 	t := &c.terms[id]
 	if t.twin == 0 {
-		if t.twin = noTwin; !alone(text) {
+		t.twin = noTwin
+		if !alone(text) {
 			t.twin = twin.intern(text) + 1
 		}
 	}

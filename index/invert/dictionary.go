@@ -112,7 +112,8 @@ func (d *dictionary) addSpliced(rest, before []byte) {
 	if isHex(middle[odd:]) {
 		code |= inverted.SplicedHex
 	}
-	if d.out = binary.AppendUvarint(d.out, code); tail > 0 {
+	d.out = binary.AppendUvarint(d.out, code)
+	if tail > 0 {
 		d.out = binary.AppendUvarint(d.out, uint64(tail))
 	}
 	if code&inverted.SplicedHex == 0 {
@@ -154,11 +155,13 @@ func (d *dictionary) write(l *list) {
 			d.heads = binary.AppendUvarint(d.heads, uint64(docs[len(docs)-1]-last))
 		}
 		widths := d.writeDocs(docs, last, long)
-		if last = docs[len(docs)-1]; l.repeats {
+		last = docs[len(docs)-1]
+		if l.repeats {
 			code, width := inverted.FreqBits(widthOf(l.freqs[start:stop], 1))
 			d.bodies, widths = inverted.AppendBits(d.bodies, l.freqs[start:stop], 1, width), widths|code<<5
 		}
-		if d.heads = append(d.heads, byte(widths)); long && d.flags&inverted.Bounded != 0 {
+		d.heads = append(d.heads, byte(widths))
+		if long && d.flags&inverted.Bounded != 0 {
 			d.heads = append(d.heads, d.shortest(docs))
 		}
 		if d.flags&inverted.HasPlaces != 0 {

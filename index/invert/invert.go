@@ -48,7 +48,8 @@ func takeBuilder() *builder {
 	idle.mu.Lock()
 	defer idle.mu.Unlock()
 	b := idle.last.Value()
-	if idle.last = (weak.Pointer[builder]{}); b == nil {
+	idle.last = (weak.Pointer[builder]{})
+	if b == nil {
 		b = &builder{byName: map[string]*Column{}}
 	}
 	return b

@@ -19,7 +19,8 @@ func (l *list) reset() {
 }
 
 func (l *list) add(doc, freq uint32) {
-	if l.repeats = l.repeats || freq > 1; l.repeats {
+	l.repeats = l.repeats || freq > 1
+	if l.repeats {
 		l.padFreqs()
 		l.freqs = append(l.freqs, freq)
 	}
@@ -65,21 +66,24 @@ func (l *list) mergeRuns(other *list, runs []run) {
 		first, until := 0, ^uint32(0) // the run with the least document, and the least of the others
 		for i := 1; i < len(runs); i++ {
 			doc, least := other.docs[runs[i].start], other.docs[runs[first].start]
-			if until = min(until, max(doc, least)); doc < least {
+			until = min(until, max(doc, least))
+			if doc < least {
 				first = i
 			}
 		}
 		r := &runs[first]
 		n, _ := slices.BinarySearch(other.docs[r.start+1:r.end], until)
 		l.addRun(other, run{r.start, r.start + 1 + n})
-		if r.start += 1 + n; r.start == r.end {
+		r.start += 1 + n
+		if r.start == r.end {
 			runs = slices.Delete(runs, first, first+1)
 		}
 	}
 }
 
 func (l *list) addRun(other *list, r run) {
-	if l.docs = append(l.docs, other.docs[r.start:r.end]...); l.repeats {
+	l.docs = append(l.docs, other.docs[r.start:r.end]...)
+	if l.repeats {
 		l.freqs = append(l.freqs, other.freqs[r.start:r.end]...)
 	}
 	for i := r.start; i < r.end && len(other.ends) > 0; i++ {

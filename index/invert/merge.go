@@ -183,7 +183,8 @@ func (m *merger) field(name string) error {
 func (m *merger) open(name string) (inverted.Flags, error) {
 	flags, alike, size := inverted.Flags(0), inverted.HexTerms, 0
 	for _, p := range m.parts {
-		if p.field = p.Field(name); p.field != nil {
+		p.field = p.Field(name)
+		if p.field != nil {
 			flags, alike, size = flags|p.field.Flags, alike&p.field.Flags, size+p.field.DictionaryBytes()
 		}
 	}
@@ -199,10 +200,12 @@ func (m *merger) open(name string) (inverted.Flags, error) {
 		if p.field == nil {
 			continue
 		}
-		if p.terms = p.field.Stored(); alike == 0 {
+		p.terms = p.field.Stored()
+		if alike == 0 {
 			p.terms = p.field.All()
 		}
-		if p.places = p.places[:0]; p.field.Flags&inverted.HasValues != 0 {
+		p.places = p.places[:0]
+		if p.field.Flags&inverted.HasValues != 0 {
 			p.places = append(p.places, make([]uint32, p.field.Terms)...)
 		}
 		if ok, err := p.advance(); err != nil {
@@ -306,12 +309,14 @@ func (p *mergePart) shift(first, last uint32) (by uint32, ok bool) {
 
 func (m *merger) collectLengths(flags inverted.Flags) {
 	v := &m.values
-	if v.lengths = v.lengths[:0]; flags&inverted.HasLengths == 0 {
+	v.lengths = v.lengths[:0]
+	if flags&inverted.HasLengths == 0 {
 		return
 	}
 	v.lengths = resized(v.lengths, len(m.from))
 	for doc, from := range m.from {
-		if v.lengths[doc] = 0; m.parts[from.part].field != nil {
+		v.lengths[doc] = 0
+		if m.parts[from.part].field != nil {
 			v.lengths[doc] = m.parts[from.part].field.Length(from.doc)
 		}
 	}
@@ -320,7 +325,8 @@ func (m *merger) collectLengths(flags inverted.Flags) {
 // collect gathers the values of each document.
 func (m *merger) collect(flags inverted.Flags) error {
 	v := &m.values
-	if v.starts, v.places = v.starts[:0], v.places[:0]; flags&inverted.HasValues == 0 {
+	v.starts, v.places = v.starts[:0], v.places[:0]
+	if flags&inverted.HasValues == 0 {
 		return nil
 	}
 	v.places = slices.Grow(v.places, len(m.from))

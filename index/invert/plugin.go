@@ -70,7 +70,8 @@ func (Plugin) MergeUsing(segments []segment.Segment, drops []*roaring.Bitmap, pa
 	insides := make([]*inverted.Segment, len(segments))
 	for i, s := range segments {
 		var ok bool
-		if insides[i], ok = inverted.Inside(s); !ok {
+		insides[i], ok = inverted.Inside(s)
+		if !ok {
 			return nil, 0, fmt.Errorf("a %T cannot be merged", s)
 		}
 	}

@@ -32,7 +32,8 @@ func TestLongTermsSurviveSortingAndSplicing(t *testing.T) {
 			want = append(want, term)
 		}
 		doc, err := batch.Document()
-		if batch.Release(); err != nil {
+		batch.Release()
+		if err != nil {
 			t.Fatal(err)
 		}
 		segments = append(segments, doc.(*carrier).segment.Segment)

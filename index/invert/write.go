@@ -49,7 +49,8 @@ func (b *builder) writeColumn(c *Column, docs int) {
 
 func (c *Column) flags() (flags inverted.Flags) {
 	if c.options.IncludeDocValues() {
-		if flags |= inverted.HasValues; c.many {
+		flags |= inverted.HasValues
+		if c.many {
 			flags |= inverted.HasMany
 		}
 	} else if !c.options.SkipFreqNorm() {
@@ -79,7 +80,8 @@ func (c *Column) appendPlaces(out []byte, first uint32) []byte {
 }
 
 func (c *Column) collectLengths(v *values, flags inverted.Flags, docs int) {
-	if v.lengths = v.lengths[:0]; flags&inverted.HasLengths != 0 {
+	v.lengths = v.lengths[:0]
+	if flags&inverted.HasLengths != 0 {
 		v.lengths = append(v.lengths, make([]uint32, docs)...)
 		for _, d := range c.docs {
 			v.lengths[d.doc] = d.length

@@ -107,7 +107,8 @@ func (c *Column) Walk(ordinal uint64, block bool, visit func(ordinal uint64, ter
 	}
 	for at := first; !t.in.bad; at++ {
 		t.show()
-		if visit(p.before+at+1, t.Term); at == last {
+		visit(p.before+at+1, t.Term)
+		if at == last {
 			return nil
 		}
 		t.skip(1)

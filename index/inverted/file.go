@@ -28,7 +28,8 @@ func (m *Memory) Persist(path string) error {
 	if err == nil {
 		err = f.Sync()
 	}
-	if err = errors.Join(err, f.Close()); err != nil {
+	err = errors.Join(err, f.Close())
+	if err != nil {
 		_ = os.Remove(path) // the error above is more useful
 	}
 	return err

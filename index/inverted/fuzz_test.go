@@ -84,7 +84,8 @@ func readCorrupt(t *testing.T, whole []byte, at uint32, bytes []byte) {
 		}
 		visited := 0
 		_ = s.EachTerm(field, func([]byte, uint64) error {
-			if visited++; visited > len(data) {
+			visited++
+			if visited > len(data) {
 				return errors.New("more terms than bytes")
 			}
 			return nil
@@ -99,7 +100,8 @@ func readCorrupt(t *testing.T, whole []byte, at uint32, bytes []byte) {
 		}
 	}
 	var merged counter
-	if _, _, _ = invert.Merge([]*inverted.Segment{segment}, nil, &merged, nil); int(merged) > 100*len(data) {
+	_, _, _ = invert.Merge([]*inverted.Segment{segment}, nil, &merged, nil)
+	if int(merged) > 100*len(data) {
 		t.Fatalf("%d bytes were merged into %d", len(data), merged)
 	}
 }
@@ -118,7 +120,8 @@ func readAll(t *testing.T, p *inverted.Postings) {
 			p.Freq(i)
 			p.Length(i)
 		}
-		if total += n; total > 1<<20 {
+		total += n
+		if total > 1<<20 {
 			t.Fatal("a list of a small segment does not end")
 		}
 	}

@@ -61,7 +61,8 @@ func (l *List) head() (h head) {
 	widths := l.heads.byte()
 	h.count, h.docs, h.freqs = min(l.Docs, BlockDocs), uint64(widths&31), uint64(freqBits[widths>>5])
 	h.docBytes, h.freqBytes, h.shortest = (h.count*h.docs+7)/8, (h.count*h.freqs+7)/8, 1
-	if h.bitmap = l.long && h.docs == BitmapWidth; h.bitmap {
+	h.bitmap = l.long && h.docs == BitmapWidth
+	if h.bitmap {
 		h.docBytes = (span + 7) / 8
 	}
 	if l.long && l.field.Flags&Bounded != 0 {
@@ -91,7 +92,8 @@ func (l *List) Next(to *[BlockDocs]uint32) (n int, err error) {
 		return 0, nil
 	}
 	if l.one {
-		if l.Docs, l.width = 0, 0; uint64(l.doc) >= l.field.docs {
+		l.Docs, l.width = 0, 0
+		if uint64(l.doc) >= l.field.docs {
 			return 0, ErrFormat
 		}
 		to[0] = l.doc
@@ -137,7 +139,8 @@ func unpackBitmap(to []uint32, data []byte, before int64) int64 {
 	for first := uint32(before + 1); len(data) > 8; first, data = first+64, data[8:] {
 		for word := binary.LittleEndian.Uint64(data); word != 0; word &= word - 1 {
 			to[n] = first + uint32(bits.TrailingZeros64(word))
-			if n++; n == len(to) {
+			n++
+			if n == len(to) {
 				return int64(to[n-1])
 			}
 		}

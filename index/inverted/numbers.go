@@ -205,7 +205,8 @@ type reader func(t *Terms) (v int64, ok bool)
 func (parse ParseTerm) read(t *Terms) (int64, bool) { return parse(t.Term) }
 
 func (parse Parse) read(t *Terms) (int64, bool) {
-	if t.quiet = true; t.field.Flags&HexTerms == 0 || len(t.written) > 8 {
+	t.quiet = true
+	if t.field.Flags&HexTerms == 0 || len(t.written) > 8 {
 		return 0, false
 	}
 	bits := uint64(0)

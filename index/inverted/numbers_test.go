@@ -50,7 +50,8 @@ func TestNumbersAreTheColumn(t *testing.T) {
 			next, docs := first, uint64(0)
 			for doc := uint64(3000); doc > 0; doc-- {
 				if v, ok := n.At(doc - 1); ok && v >= low && v <= high {
-					if docs++; doc > first {
+					docs++
+					if doc > first {
 						next = doc - 1
 					}
 				}
@@ -81,7 +82,8 @@ func TestBudget(t *testing.T) {
 			t.Fatal(err)
 		}
 		var err error
-		if files[i], err = inverted.OpenFile(path); err != nil {
+		files[i], err = inverted.OpenFile(path)
+		if err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -111,7 +111,8 @@ func AppendBits[T uint32 | uint64](out []byte, numbers []T, least T, width int) 
 	for _, v := range numbers {
 		above := uint64(v - least)
 		word |= above << have
-		if have += width; have >= 64 {
+		have += width
+		if have >= 64 {
 			out = binary.LittleEndian.AppendUint64(out, word)
 			have -= 64
 			word = above >> (width - have)

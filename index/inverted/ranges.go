@@ -109,7 +109,8 @@ func (r *Range) Count(most int64) (docs int64, err error) {
 	for _, p := range r.all {
 		terms, ok, err := p.field.From(r.lo)
 		for terms.quiet = true; ok && terms.Place < p.high; ok, err = terms.Next() {
-			if docs += int64(terms.Docs); docs > most {
+			docs += int64(terms.Docs)
+			if docs > most {
 				return docs, nil
 			}
 		}
@@ -137,7 +138,8 @@ func (r *Range) Next(doc uint64) (found uint64, ok bool) {
 		p.field.needValues()
 		for at := max(doc, first) - first; at < p.field.docs; at++ {
 			if p.field.Flags&HasMany == 0 {
-				if at = p.field.values.next(at, p.field.docs, p.low, p.high); at == p.field.docs {
+				at = p.field.values.next(at, p.field.docs, p.low, p.high)
+				if at == p.field.docs {
 					break
 				}
 			} else if !r.hasAny(p, uint32(at)) {
@@ -181,7 +183,8 @@ func (p *Packed) within(at, end, low, high uint64, first uint32, to []uint32) (n
 	head := p.heads[at/packedBlock*packedHead:][:packedHead]
 	least, where := binary.LittleEndian.Uint64(head), binary.LittleEndian.Uint64(head[8:])
 	width, data := where&0xff, p.bits[where>>8:]
-	if to = to[:end-at]; least >= low && least <= high && 1<<width-1 <= high-least {
+	to = to[:end-at]
+	if least >= low && least <= high && 1<<width-1 <= high-least {
 		for i := range to {
 			to[i] = first + uint32(at) + uint32(i)
 		}

@@ -119,7 +119,8 @@ func openDirectory(data []byte) (*Segment, error) {
 	}
 	s.plain.docs, s.tail = uint64(s.docs), int(directory-size)
 	var err error
-	if s.ids, err = readPacked(data[directory-size:directory], uint64(s.docs)); err != nil {
+	s.ids, err = readPacked(data[directory-size:directory], uint64(s.docs))
+	if err != nil {
 		return nil, err
 	}
 	for range min(in.number(), uint64(len(in.data))) {
@@ -195,7 +196,8 @@ func (f *Field) readLengths(data []byte) (err error) {
 func (f *Field) readValues(data []byte) (err error) {
 	count := f.docs
 	if f.Flags&HasMany != 0 {
-		if f.starts, err = readPacked(data[f.at.starts:f.at.values], f.docs+1); err != nil {
+		f.starts, err = readPacked(data[f.at.starts:f.at.values], f.docs+1)
+		if err != nil {
 			return err
 		}
 		count = f.starts.At(f.docs)
@@ -254,7 +256,8 @@ func (f *Field) Length(doc uint32) uint32 {
 
 // Values appends the places of the values of a document among the terms, from 1.
 func (f *Field) Values(doc uint32, to []uint32) []uint32 {
-	switch f.needValues(); {
+	f.needValues()
+	switch {
 	case f.Flags&HasValues == 0:
 		return to
 	case f.Flags&HasMany == 0:

@@ -56,7 +56,8 @@ func (s *Snapshot) Add(segment *Segment, deleted *roaring.Bitmap) error {
 	}
 	s.whole = s.whole && deleted == nil
 	s.parts = append(s.parts, part{segment, uint32(s.docs), deleted})
-	if s.docs += uint64(segment.docs); s.docs > MaxDocs {
+	s.docs += uint64(segment.docs)
+	if s.docs > MaxDocs {
 		return ErrFormat
 	}
 	return nil
@@ -150,7 +151,8 @@ func (s *Snapshot) Postings(field string, term []byte) (*Postings, error) {
 		if err != nil {
 			return nil, err
 		}
-		if p.Count += docs; docs == 0 {
+		p.Count += docs
+		if docs == 0 {
 			continue
 		}
 		if p.lists == nil {
@@ -203,14 +205,16 @@ func (l List) among(deleted *roaring.Bitmap) (gone uint64, err error) {
 func (p *Postings) Next() (n int, err error) {
 	for len(p.lists) > 0 {
 		l := &p.lists[0]
-		if n, err = l.Next(&p.Docs); err != nil {
+		n, err = l.Next(&p.Docs)
+		if err != nil {
 			return 0, err
 		}
 		if n == 0 {
 			p.lists = p.lists[1:]
 			continue
 		}
-		if p.thin = l.part.deleted != nil; p.thin {
+		p.thin = l.part.deleted != nil
+		if p.thin {
 			n = p.drop(n, l.part.deleted)
 		}
 		if first := l.part.first; first > 0 {
@@ -290,7 +294,8 @@ func (p *Postings) Bound() Bound { return boundOf(p.lists[0].width, p.lists[0].s
 func (p *Postings) SkipWhile(unwanted func(Bound) bool) (docs uint64, err error) {
 	for len(p.lists) > 0 && p.lists[0].part.deleted == nil {
 		n, err := p.lists[0].skipWhile(unwanted)
-		if docs += n; err != nil || p.lists[0].Docs > 0 {
+		docs += n
+		if err != nil || p.lists[0].Docs > 0 {
 			return docs, err
 		}
 		p.lists = p.lists[1:]

@@ -34,7 +34,8 @@ func (s *Snapshot) Outline(step int) (o Outline, data []byte, err error) {
 	p := s.parts[0]
 	o.Tail, o.Samples = bytes.Clone(p.data[p.tail:]), map[string][]Sample{}
 	if p.deleted != nil {
-		if o.Deleted, err = p.deleted.ToBytes(); err != nil {
+		o.Deleted, err = p.deleted.ToBytes()
+		if err != nil {
 			return o, nil, err
 		}
 	}
@@ -45,7 +46,8 @@ func (s *Snapshot) Outline(step int) (o Outline, data []byte, err error) {
 			if int(at)-last < step {
 				continue
 			}
-			if t.open(block); t.in.bad {
+			t.open(block)
+			if t.in.bad {
 				return o, nil, ErrFormat
 			}
 			t.show()

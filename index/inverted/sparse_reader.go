@@ -162,7 +162,8 @@ type docReader struct {
 
 func (d *docReader) Next() (index.IndexInternalID, error) {
 	for deleted := d.of.loading.deleted; d.next < d.of.view.Count(); {
-		if d.next++; deleted == nil || !deleted.Contains(uint32(d.next-1)) {
+		d.next++
+		if deleted == nil || !deleted.Contains(uint32(d.next-1)) {
 			return index.NewIndexInternalID(nil, d.next-1), nil
 		}
 	}

@@ -67,7 +67,8 @@ func (f *Field) From(term []byte) (t *Terms, ok bool, err error) {
 		t.Place = uint64(above-1)*BlockTerms - 1
 	}
 	for {
-		if ok, err = t.Next(); !ok || bytes.Compare(t.Term, term) >= 0 {
+		ok, err = t.Next()
+		if !ok || bytes.Compare(t.Term, term) >= 0 {
 			return t, ok, err
 		}
 	}
@@ -90,7 +91,8 @@ func (t *Terms) Next() (ok bool, err error) {
 	t.list = t.next
 	count, step := t.in.pair()
 	t.Docs, t.repeats = count>>1, count&1 != 0
-	if t.several = count != 2; t.several {
+	t.several = count != 2
+	if t.several {
 		t.next += step
 	} else {
 		t.doc += int64(step>>1) ^ -int64(step&1)
@@ -135,7 +137,8 @@ func (t *Terms) read() {
 	if shared == short {
 		shared += t.in.number()
 	}
-	switch shared += uint64(len(t.field.prefix)); {
+	shared += uint64(len(t.field.prefix))
+	switch {
 	case shared > uint64(len(t.written)):
 		t.in.bad = true
 	case rest < short:
@@ -195,7 +198,8 @@ func (t *Terms) Documents() List {
 	}
 	t.field.need(t.field.at.lists+int(t.list), t.field.at.lists+int(t.next))
 	l.heads.data = t.field.lists[t.list:]
-	if l.long = t.Docs > BlockDocs; l.long {
+	l.long = t.Docs > BlockDocs
+	if l.long {
 		rest := l.heads
 		l.heads.data = rest.take(rest.number())
 		l.heads.bad, l.data = rest.bad, rest.data

@@ -13,7 +13,8 @@ const piece = 32
 // values, each of them half a block from its start.
 func (t *Terms) skip(n uint64) {
 	for n > 0 && !t.in.bad {
-		if n -= t.skipShort(n); n > 0 {
+		n -= t.skipShort(n)
+		if n > 0 {
 			t.in.pair()
 			t.read()
 			n--

@@ -256,7 +256,8 @@ func (i *postingsIterator) Advance(doc uint64) (segment.Posting, error) {
 			return nil, err
 		}
 		var err error
-		if i.n, err = i.list.Next(&i.docs); err != nil || i.n == 0 {
+		i.n, err = i.list.Next(&i.docs)
+		if err != nil || i.n == 0 {
 			return nil, err
 		}
 		i.at = -1

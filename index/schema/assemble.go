@@ -116,7 +116,8 @@ func (a *assembly) sharedTexts(values []value) (texts [][]byte) {
 // addFieldSets builds the field that lists a document's other fields.
 func (a *assembly) addFieldSets(b *Builder) {
 	sets := len(a.terms)
-	if a.terms = b.appendFieldSets(a.terms); len(a.terms) > sets {
+	a.terms = b.appendFieldSets(a.terms)
+	if len(a.terms) > sets {
 		a.fields = append(a.fields, field{name: FieldsField, options: sharedOptions, terms: a.terms[sets:]})
 	}
 }

@@ -182,7 +182,8 @@ func (b *Builder) addMapped(f Field) {
 		b.root.add(f.Path, at)
 		b.root.add(f.Path+keywordSuffix, at) // a chunk that did not learn this path cannot distinguish the two
 	default:
-		if b.root.add(f.Path, at); f == eventTime {
+		b.root.add(f.Path, at)
+		if f == eventTime {
 			b.event = at
 		}
 	}
@@ -190,7 +191,8 @@ func (b *Builder) addMapped(f Field) {
 
 func (b *Builder) plan(f Field) int {
 	p := plan{Field: f, name: f.IndexName(), levels: f.levels(), options: f.options(), repeatName: f.repeats()}
-	if p.direct = f.plain(); p.levels != nil {
+	p.direct = f.plain()
+	if p.levels != nil {
 		p.rangeName = f.RangeName()
 	}
 	if f.Kind != Timestamp && f.Kind != Dynamic && f.View == 0 && f.Path != OverflowField {
@@ -343,7 +345,8 @@ func (b *Builder) addRange(plan, start int) (added bool) {
 		b.buf = b.buf[:start]
 		return false
 	}
-	if b.count[plan]++; b.count[plan] == 1 {
+	b.count[plan]++
+	if b.count[plan] == 1 {
 		b.touched, p.firstValue = append(b.touched, plan), len(b.values)
 	}
 	b.values = append(b.values, value{plan: plan, start: start, end: len(b.buf)})

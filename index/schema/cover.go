@@ -138,12 +138,14 @@ func (f Field) bounds(i Interval) (lo, hi uint64, ok bool) {
 	digits := f.digits()
 	hi = 1<<(4*digits-1)<<1 - 1
 	if i.Lo != "" {
-		if lo, ok = parseHex([]byte(i.Lo), digits); !ok {
+		lo, ok = parseHex([]byte(i.Lo), digits)
+		if !ok {
 			return 0, 0, false
 		}
 	}
 	if i.End != "" {
-		if hi, ok = parseHex([]byte(i.End), digits); !ok {
+		hi, ok = parseHex([]byte(i.End), digits)
+		if !ok {
 			return 0, 0, false
 		}
 		hi--

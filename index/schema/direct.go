@@ -12,7 +12,8 @@ import (
 func (b *Builder) AddTo(batch *invert.Batch, r *Record, memory *budget.Meter) (Skipped, error) {
 	b.memory = memory
 	defer b.shed()
-	if b.collect(r); memory.Err() != nil {
+	b.collect(r)
+	if memory.Err() != nil {
 		return Skipped{}, memory.Err()
 	}
 	analyzed := b.analyze()

@@ -60,7 +60,8 @@ func TestAddToAgreesWithBuild(t *testing.T) {
 				t.Fatalf("skipped %v, %v; want %v", alike, err, skipped)
 			}
 		}
-		if CountBatch(batch, got); !maps.Equal(got, want) {
+		CountBatch(batch, got)
+		if !maps.Equal(got, want) {
 			t.Fatalf("counted %v, want %v", got, want)
 		}
 		expected, err := invert.Segment(docs)

@@ -146,7 +146,8 @@ func NumberRanges(lo, hi *Bound) (numbers, quoted Interval, ok bool) {
 		if !ok {
 			return nothing, nothing, false
 		}
-		if *b.to = string(n.appendTerm(nil)); b.bound.Exclusive == (b.to == &numbers.Lo) {
+		*b.to = string(n.appendTerm(nil))
+		if b.bound.Exclusive == (b.to == &numbers.Lo) {
 			*b.to += behind
 		}
 	}

@@ -52,7 +52,8 @@ func parseNumber(text string) (n number, ok bool) {
 
 // parseBound is parseNumber for the bound of a range, which may lie beyond all numbers.
 func parseBound(text string) (n number, ok bool) {
-	if n, ok = parseNumber(text); ok || !math.IsInf(n.floor, 0) {
+	n, ok = parseNumber(text)
+	if ok || !math.IsInf(n.floor, 0) {
 		return n, ok
 	}
 	return n, true

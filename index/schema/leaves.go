@@ -49,7 +49,8 @@ func (b *Builder) leaf(n *node, path []byte, kind leafKind, text []byte) {
 		inValue = b.addDynamic(path, kind, text)
 	}
 	if b.value != none && kind != booleanLeaf && !inValue {
-		if b.addText(b.value, text); kind == numberLeaf {
+		b.addText(b.value, text)
+		if kind == numberLeaf {
 			b.addNumberWord(text)
 		}
 	}
@@ -88,7 +89,8 @@ func (b *Builder) addDynamic(path []byte, leaf leafKind, text []byte) (inValue b
 	}
 	start := len(b.buf)
 	var kind Kind
-	if b.buf, kind = appendLeafTerm(b.buf, leaf, text[:min(len(text), MaxKeyword)]); len(text) > MaxKeyword {
+	b.buf, kind = appendLeafTerm(b.buf, leaf, text[:min(len(text), MaxKeyword)])
+	if len(text) > MaxKeyword {
 		kind = Keyword
 	}
 	if !known {
@@ -106,7 +108,8 @@ func (b *Builder) addDynamic(path []byte, leaf leafKind, text []byte) (inValue b
 	if kind == Keyword && IsID(text) {
 		text = nil // the value stands for the word
 	}
-	if b.addText(plan+1, text); b.value == none || !b.plans[b.value].direct || b.memory.Err() != nil {
+	b.addText(plan+1, text)
+	if b.value == none || !b.plans[b.value].direct || b.memory.Err() != nil {
 		return false
 	}
 	b.values[len(b.values)-1].inValue = true
@@ -131,7 +134,8 @@ func (b *Builder) addLeaf(plan int, kind leafKind, text []byte) {
 	switch b.plans[plan].Kind {
 	case Dynamic: // of an Extractor, which makes the term if it needs one
 		before := len(b.values)
-		if b.addText(plan, text); len(b.values) > before {
+		b.addText(plan, text)
+		if len(b.values) > before {
 			b.values[before].leaf = kind
 		}
 		return

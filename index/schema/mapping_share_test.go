@@ -11,7 +11,8 @@ func TestEqualConfigsShareAMapping(t *testing.T) {
 	if earlier := EarlierMapping(config); !earlier.Earlier() || m.Earlier() {
 		t.Error("the earlier layout changed the shared mapping")
 	}
-	if config.Key = !config.Key; NewMapping(config) == m {
+	config.Key = !config.Key
+	if NewMapping(config) == m {
 		t.Error("different configs share a mapping")
 	}
 }

@@ -28,7 +28,8 @@ const maxIdleBytes = 64 << 10
 func (b *Builder) BuildWithin(r *Record, memory *budget.Meter) (*document.Document, Skipped, error) {
 	b.memory = memory
 	defer b.shed()
-	if b.collect(r); memory.Err() != nil {
+	b.collect(r)
+	if memory.Err() != nil {
 		return nil, Skipped{}, memory.Err()
 	}
 	return b.assemble(r.Offset), b.skipped, nil

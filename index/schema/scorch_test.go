@@ -243,7 +243,8 @@ func TestIndexMappingIsKeptByBleve(t *testing.T) {
 	if err := errors.Join(idx.Batch(batch), idx.Close()); err != nil {
 		t.Fatal(err)
 	}
-	if idx, err = bleve.Open(dir + "/index"); err != nil {
+	idx, err = bleve.Open(dir + "/index")
+	if err != nil {
 		t.Fatal(err)
 	}
 	defer idx.Close()

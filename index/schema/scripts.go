@@ -28,7 +28,8 @@ func (everyScript) Tokenize(input []byte) analysis.TokenStream {
 		if all == nil && (len(more) > 0 || len(t.Term) > maxToken) {
 			all = append(make(analysis.TokenStream, 0, len(found)+len(more)+1), found[:i]...)
 		}
-		if at = t.End; all != nil {
+		at = t.End
+		if all != nil {
 			all = append(append(all, more...), cut(t)...)
 		}
 	}

@@ -198,7 +198,8 @@ func (s *site) checkState(acknowledged int64) {
 	}
 	deleted := func(_, value string) bool { return value == "" }
 	maps.DeleteFunc(got, deleted)
-	if maps.DeleteFunc(want, deleted); end < acknowledged || !maps.Equal(got, want) {
+	maps.DeleteFunc(want, deleted)
+	if end < acknowledged || !maps.Equal(got, want) {
 		s.t.Errorf("the state at offset %d of %d is %v, want %v", end, acknowledged, got, want)
 	}
 }

@@ -126,7 +126,8 @@ func (s *site) read(topic string, partition int32) (records []*kgo.Record, end i
 		fetches := client.PollFetches(ctx)
 		testutil.Must(s.t, fetches.Err())
 		for _, r := range fetches.Records() {
-			if next = r.Offset + 1; !r.Attrs.IsControl() {
+			next = r.Offset + 1
+			if !r.Attrs.IsControl() {
 				records = append(records, r)
 			}
 		}

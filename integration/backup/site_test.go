@@ -93,7 +93,8 @@ func (s *site) run(lines ...string) (printed string) {
 		default:
 			out, err = s.try(line)
 		}
-		if printed += out; err != nil {
+		printed += out
+		if err != nil {
 			s.t.Fatalf("%s: %v\n%s", line, err, out)
 		}
 	}

@@ -155,7 +155,8 @@ func (s *site) p99(client *kgo.Client, topic string) time.Duration {
 		client.Produce(context.Background(), &kgo.Record{Topic: topic, Value: value}, func(_ *kgo.Record, err error) {
 			mu.Lock()
 			defer mu.Unlock()
-			if took = append(took, time.Since(sent)); err != nil {
+			took = append(took, time.Since(sent))
+			if err != nil {
 				s.t.Error(err)
 			}
 		})
@@ -222,7 +223,8 @@ func (s *site) consumeRaw(topic string, n int64) {
 	})
 	testutil.Must(s.t, err)
 	read, err := consumer.StopAt([]int64{n})
-	if testutil.Must(s.t, err); read.Total.Records != n {
+	testutil.Must(s.t, err)
+	if read.Total.Records != n {
 		s.t.Fatalf("read %d records, want %d", read.Total.Records, n)
 	}
 }
@@ -233,7 +235,8 @@ func (s *site) downloadRate() float64 {
 	testutil.Must(s.t, err)
 	bytes, began := int64(0), time.Now()
 	for o, err := range store.List(s.bounded(), "tier/") {
-		if testutil.Must(s.t, err); o.Size > 100<<20 {
+		testutil.Must(s.t, err)
+		if o.Size > 100<<20 {
 			content, err := store.Get(s.bounded(), o.Key)
 			testutil.Must(s.t, err)
 			n, err := io.Copy(io.Discard, content)
@@ -294,7 +297,8 @@ func (s *site) measureSearch(client *kgo.Client, bucket *slowBucket) {
 		for range 21 {
 			_, tiered := run("logs")
 			want, twin := run("twin")
-			if again, local = append(again, tiered), append(local, twin); hits != want {
+			again, local = append(again, tiered), append(local, twin)
+			if hits != want {
 				s.t.Errorf("%d hits, and the untiered topic has %d", hits, want)
 			}
 		}
@@ -304,7 +308,8 @@ func (s *site) measureSearch(client *kgo.Client, bucket *slowBucket) {
 	testutil.Must(s.t, err)
 	chunks, bytes := 0, int64(0)
 	for o, err := range store.List(s.bounded(), "tier/") {
-		if testutil.Must(s.t, err); strings.HasSuffix(o.Key, ".chunk") {
+		testutil.Must(s.t, err)
+		if strings.HasSuffix(o.Key, ".chunk") {
 			chunks, bytes = chunks+1, bytes+o.Size
 		}
 	}

@@ -50,7 +50,8 @@ func TestTieredBeyondTheDisk(t *testing.T) {
 	for lag := float64(records); lag > 0; { // no deadline for the whole, as long as it goes on
 		s.eventually(func() error {
 			before := lag
-			if lag = s.metric(1, `chronik_search_lag_records{topic="logs"}`); lag >= before {
+			lag = s.metric(1, `chronik_search_lag_records{topic="logs"}`)
+			if lag >= before {
 				return fmt.Errorf("%.0f records are not indexed", lag)
 			}
 			return nil

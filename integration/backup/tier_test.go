@@ -44,7 +44,8 @@ func TestTieredEqualsTwin(t *testing.T) {
 			testutil.Must(t, client.BeginTransaction())
 			s.produce(client, "tiered", i*each, (i+1)*each)
 			s.produce(client, "twin", i*each, (i+1)*each)
-			if testutil.Must(t, client.EndTransaction(s.bounded(), i%3 != 2)); i%3 != 2 {
+			testutil.Must(t, client.EndTransaction(s.bounded(), i%3 != 2))
+			if i%3 != 2 {
 				committed += each
 			}
 		}
@@ -153,7 +154,8 @@ func TestTieredStoreFails(t *testing.T) {
 		}
 		return nil
 	})
-	if s.expectLines("logs", records); listOffset(s, client, "logs", -4).Offset != 0 {
+	s.expectLines("logs", records)
+	if listOffset(s, client, "logs", -4).Offset != 0 {
 		t.Fatal("records were deleted locally without an upload")
 	}
 	testutil.Must(t, os.Remove(store))

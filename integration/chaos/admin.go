@@ -81,7 +81,8 @@ func (a *adminLoad) do(ctx context.Context, r *router, o AdminOp) {
 	o.Start = a.ledger.Now()
 	answer, err := r.ask(ctx, o.Broker, o.request())
 	var dial *net.OpError
-	switch o.Result = Uncertain; {
+	o.Result = Uncertain
+	switch {
 	case err == nil:
 		o.read(answer)
 	case errors.As(err, &dial) && dial.Op == "dial":

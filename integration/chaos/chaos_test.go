@@ -38,7 +38,8 @@ func TestMain(m *testing.M) {
 func brokerBinary(t testing.TB) string {
 	t.Helper()
 	built.once.Do(func() {
-		if built.dir, built.err = os.MkdirTemp("", "chronik-bin-"); built.err != nil {
+		built.dir, built.err = os.MkdirTemp("", "chronik-bin-")
+		if built.err != nil {
 			return
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)

@@ -52,7 +52,8 @@ func (m *missedTombstone) deleteKey(ctx context.Context) (err error) {
 	defer cancel()
 	options := append(clientOptions(m.Fleet.Bootstrap()),
 		kgo.DefaultProduceTopic(m.partition.Topic), kgo.UnknownTopicRetries(-1), kgo.ProducerBatchCompression(kgo.NoCompression()))
-	if m.client, err = kgo.NewClient(options...); err != nil {
+	m.client, err = kgo.NewClient(options...)
+	if err != nil {
 		return err
 	}
 	configs := map[string]*string{

@@ -36,11 +36,13 @@ func corruptFile(running bool) drawFault {
 					return err
 				}
 			}
-			if fault, err = drawCorruption(t.node, rng); err != nil {
+			fault, err = drawCorruption(t.node, rng)
+			if err != nil {
 				return err
 			}
 			f.Target += ", " + fault.String()
-			if applied = fault.Apply(t.node.DataDir); errors.Is(applied, corrupt.ErrGone) {
+			applied = fault.Apply(t.node.DataDir)
+			if errors.Is(applied, corrupt.ErrGone) {
 				return nil
 			}
 			return applied

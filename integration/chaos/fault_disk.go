@@ -138,7 +138,8 @@ func stillWritten(err error) bool { return strings.Contains(err.Error(), "unexpe
 
 // tear adds the beginning of a batch, or as many bytes of any kind, to a log.
 func tear(n *fleet.Node, p Partition, rng *rand.Rand) (path string, err error) {
-	if path, err = lastSegment(n, p); err != nil {
+	path, err = lastSegment(n, p)
+	if err != nil {
 		return "", err
 	}
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND, 0)
@@ -208,7 +209,8 @@ func rebooted(path, boot string) error {
 	}
 	run["bootId"] = boot
 	delete(run, "crc32c")
-	if data, err = json.Marshal(run); err != nil {
+	data, err = json.Marshal(run)
+	if err != nil {
 		return err
 	}
 	return os.WriteFile(path, data, 0o640)
@@ -272,7 +274,8 @@ func wipe(ctx context.Context, w *World, rng *rand.Rand) (*Fault, error) {
 				return err
 			}
 			var err error
-			if before, err = os.ReadFile(identity); err != nil {
+			before, err = os.ReadFile(identity)
+			if err != nil {
 				return err
 			}
 			return t.node.Wipe()

@@ -202,8 +202,10 @@ func readWhole(ctx context.Context, seeds []string, p Partition) ([]Read, error)
 
 func latestOf(ctx context.Context, r *router, p Partition) (end int64, err error) {
 	for {
-		if err = r.refresh(ctx); err == nil {
-			if end, _, err = r.latest(ctx, p); err == nil {
+		err = r.refresh(ctx)
+		if err == nil {
+			end, _, err = r.latest(ctx, p)
+			if err == nil {
 				return end, nil
 			}
 		}

@@ -79,7 +79,8 @@ func (w *World) verifyRecreated(ctx context.Context, t *testing.T, p Partition) 
 	h := w.Ledger.History()
 	h.Streams[0].Attempts = nil // of the old topic
 	var err error
-	if h.Final, err = ReadAll(ctx, w.Fleet.Bootstrap(), w.Topics); err != nil {
+	h.Final, err = ReadAll(ctx, w.Fleet.Bootstrap(), w.Topics)
+	if err != nil {
 		t.Fatal(err)
 	}
 	for _, v := range h.Check() {
@@ -189,7 +190,8 @@ func topicIDOtherThan(ctx context.Context, t *testing.T, r *router, topic string
 		}
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		if id = r.ids[topic]; id == before {
+		id = r.ids[topic]
+		if id == before {
 			return errors.New("the new topic has the old one's id")
 		}
 		return nil

@@ -69,7 +69,8 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 func ReadReplica(node int32, dataDir string, p Partition) (Replica, error) {
 	r := Replica{Node: node}
 	var err error
-	if r.HighWatermark, err = checkpointed(filepath.Join(dataDir, "log", "replication-offset-checkpoint"), p); err != nil {
+	r.HighWatermark, err = checkpointed(filepath.Join(dataDir, "log", "replication-offset-checkpoint"), p)
+	if err != nil {
 		return r, err
 	}
 	segments, err := filepath.Glob(filepath.Join(dataDir, "log", p.String(), "*.log"))

@@ -55,7 +55,8 @@ func TestWhatIsTakenStaysTaken(t *testing.T) {
 		if err := f.apply(ctx); err != nil {
 			t.Fatal(err)
 		}
-		if o.enforced = !o.enforced; o.enforced {
+		o.enforced = !o.enforced
+		if o.enforced {
 			o.order(ctx, "security enforce")
 		} else {
 			o.order(ctx, "security open")

@@ -60,11 +60,13 @@ func Run(ctx context.Context, c Config) (_ *Report, err error) {
 	}
 	options := fleet.Options{Binary: c.Binary, Dir: c.Dir, Nodes: c.Nodes, DataDir: r.dataDir, Settings: settings()}
 	if c.Tiered {
-		if options, err = r.world.prepareStore(options); err != nil {
+		options, err = r.world.prepareStore(options)
+		if err != nil {
 			return nil, err
 		}
 	}
-	if r.world.Fleet, err = fleet.New(options); err != nil {
+	r.world.Fleet, err = fleet.New(options)
+	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, r.world.Fleet.Close()) }()

@@ -85,7 +85,8 @@ func (l *txnLoad) write(ctx, writing context.Context, version int, rng *rand.Ran
 		for err == nil && deadline.Sleep(writing, txnEvery) == nil {
 			err = l.transact(ctx, cl, rng)
 		}
-		if cl.Close(); err == errLeft {
+		cl.Close()
+		if err == errLeft {
 			left++ // a producer of the same id would abort it
 		}
 	}
@@ -226,7 +227,8 @@ func (l *txnLoad) settle(ctx context.Context) (final txnReads, err error) {
 	waiting, cancel := context.WithTimeout(ctx, copyDeadline)
 	defer cancel()
 	_ = fleet.Eventually(waiting, func() error {
-		if final, err = l.readAll(ctx); err == nil && len(final.values(l.copy.Name)) < len(final.values(l.source.Name)) {
+		final, err = l.readAll(ctx)
+		if err == nil && len(final.values(l.copy.Name)) < len(final.values(l.source.Name)) {
 			return errors.New("not all is copied")
 		}
 		return err
@@ -257,7 +259,8 @@ func (l *txnLoad) readAll(ctx context.Context) (txnReads, error) {
 	reads := txnReads{}
 	for len(ends) > 0 && ctx.Err() == nil {
 		reader.PollFetches(ctx).EachRecord(func(r *kgo.Record) {
-			if reads.add(r); r.Offset+1 >= ends[Partition{r.Topic, r.Partition}] {
+			reads.add(r)
+			if r.Offset+1 >= ends[Partition{r.Topic, r.Partition}] {
 				delete(ends, Partition{r.Topic, r.Partition})
 			}
 		})

@@ -102,7 +102,8 @@ func (b *txnBook) check(source, copied string, final txnReads) (found []Violatio
 	}
 	reached := map[Partition]int64{}
 	for at, value := range b.seen {
-		if reached[at.Partition] = max(reached[at.Partition], at.offset); final[at] != value {
+		reached[at.Partition] = max(reached[at.Partition], at.offset)
+		if final[at] != value {
 			report("I38", at.Partition, "a reader was given %s at offset %d, where in the end %q is committed", value, at.offset, final[at])
 		}
 	}

@@ -161,7 +161,8 @@ func TestTimingsOfTopics(t *testing.T) {
 	c, client := startTimed(t)
 	var names []string
 	for n := range 10_000 {
-		if names = append(names, fmt.Sprintf("team-%d.events-%d", n%97, n)); len(names) == 500 {
+		names = append(names, fmt.Sprintf("team-%d.events-%d", n%97, n))
+		if len(names) == 500 {
 			c.create(client, 1, nil, names...)
 			names = nil
 		}

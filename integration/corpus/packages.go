@@ -124,7 +124,8 @@ func packageOf(stanza map[string]string) (Package, error) {
 			continue
 		}
 		var err error
-		if *into, err = strconv.ParseInt(text, 10, 64); err != nil {
+		*into, err = strconv.ParseInt(text, 10, 64)
+		if err != nil {
 			return p, fmt.Errorf("%s of package %s: %w", name, p.Name, err)
 		}
 	}
@@ -135,7 +136,8 @@ func packageOf(stanza map[string]string) (Package, error) {
 func listOf(text string) []string {
 	var list []string
 	for item := range strings.SplitSeq(text, ",") {
-		if item = strings.TrimSpace(item); item != "" {
+		item = strings.TrimSpace(item)
+		if item != "" {
 			list = append(list, item)
 		}
 	}

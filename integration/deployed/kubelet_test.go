@@ -153,7 +153,8 @@ func (k *kube) cleanExits(t *testing.T) (count int) {
 		if strings.Contains(e.pod, "operator") {
 			continue
 		}
-		if count++; e.code != 0 || !e.planned {
+		count++
+		if e.code != 0 || !e.planned {
 			t.Errorf("pod %s did not stop cleanly: %+v", e.pod, e)
 		}
 	}

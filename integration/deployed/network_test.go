@@ -95,7 +95,8 @@ func (n *network) serviceChanged(ctx context.Context, s service, deleted bool) e
 func (n *network) sliceChanged(_ context.Context, s endpointSlice, deleted bool) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.slices[s.Metadata.key()] = s; deleted {
+	n.slices[s.Metadata.key()] = s
+	if deleted {
 		delete(n.slices, s.Metadata.key())
 	}
 	return n.routeLocked(s.service())
@@ -153,7 +154,8 @@ func serveDNS(conn net.PacketConn, lookup func(name string) []string) {
 		q := m.Questions[0]
 		m.Response, m.Authoritative, m.Additionals, m.RCode = true, true, nil, dnsmessage.RCodeNameError
 		for _, ip := range lookup(q.Name.String()) {
-			if m.RCode = dnsmessage.RCodeSuccess; q.Type == dnsmessage.TypeA {
+			m.RCode = dnsmessage.RCodeSuccess
+			if q.Type == dnsmessage.TypeA {
 				m.Answers = append(m.Answers, dnsmessage.Resource{
 					Header: dnsmessage.ResourceHeader{Name: q.Name, Class: q.Class}, Body: &dnsmessage.AResource{A: [4]byte(net.ParseIP(ip).To4())},
 				})

@@ -175,7 +175,8 @@ func openAudit(t *testing.T) *audit {
 func (a *audit) next(t *testing.T) (requests []request) {
 	for {
 		more, err := a.ReadBytes('\n')
-		if a.line = append(a.line, more...); err == io.EOF {
+		a.line = append(a.line, more...)
+		if err == io.EOF {
 			return requests
 		}
 		var r request
@@ -186,7 +187,8 @@ func (a *audit) next(t *testing.T) (requests []request) {
 			t.Error(err)
 			return requests
 		}
-		if a.line = nil; r.User.Username == "system:serviceaccount:"+namespace+":chronik-operator" {
+		a.line = nil
+		if r.User.Username == "system:serviceaccount:"+namespace+":chronik-operator" {
 			requests = append(requests, r)
 		}
 	}

@@ -221,7 +221,8 @@ func (g *generator) pipeline(into obj) {
 	inner := obj{metric: obj{pick(g.chooser, "sum", "avg", "max"): g.numberField()}}
 	buckets := obj{"date_histogram": g.interval(g.dateField()), "aggs": inner}
 	path := pick(g.chooser, metric, metric, "_count")
-	switch into[name] = buckets; g.IntN(4) {
+	into[name] = buckets
+	switch g.IntN(4) {
 	case 0:
 		terms := g.terms()
 		terms["order"] = obj{metric: pick(g.chooser, "asc", "desc")}

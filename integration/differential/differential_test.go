@@ -30,7 +30,8 @@ func (i index) search(t *testing.T, s Search, body string) (a answer) {
 	t.Helper()
 	for {
 		var response obj
-		if a.status, response = i.send(t, "POST /_search", body); a.status != http.StatusOK {
+		a.status, response = i.send(t, "POST /_search", body)
+		if a.status != http.StatusOK {
 			cause := response["error"].(obj)
 			if roots, _ := cause["root_cause"].(list); len(roots) > 0 {
 				cause = roots[0].(obj)
@@ -43,7 +44,8 @@ func (i index) search(t *testing.T, s Search, body string) (a answer) {
 		}
 		a.found = a.found || number(response["hits"].(obj)["total"].(obj)["value"]) > 0
 		body = nextPage(t, body, response, s.Paged)
-		if a.pages = append(a.pages, outcome(response, s.Ordered)); body == "" || len(a.pages) == 2 {
+		a.pages = append(a.pages, outcome(response, s.Ordered))
+		if body == "" || len(a.pages) == 2 {
 			return a
 		}
 	}
@@ -128,7 +130,8 @@ func (n tally) compareWithReference(t *testing.T, s Search, got, want answer) {
 		t.Errorf("differs from OpenSearch at %s\n%s", d, s.Body)
 		return
 	}
-	if n["agreed"]++; got.found {
+	n["agreed"]++
+	if got.found {
 		n["agreed, with hits"]++
 	}
 	rules := slices.AppendSeq(slices.Clone(s.Rules), maps.Keys(c.rules))

@@ -106,7 +106,8 @@ func (g *generator) search() (s Search) {
 	if g.chance(0.05) {
 		body["post_filter"] = g.query(0)
 	}
-	if s.Body = marshal(render(body, nil)); !g.free {
+	s.Body = marshal(render(body, nil))
+	if !g.free {
 		rules := map[Rule]bool{}
 		s.Reference = marshal(render(body, rules))
 		s.Rules = slices.Sorted(maps.Keys(rules))
@@ -117,7 +118,8 @@ func (g *generator) search() (s Search) {
 // page asks for some sorted hits, and reports whether search_after can follow.
 func (g *generator) page(body obj) bool {
 	body["size"], body["sort"] = 1+g.IntN(12), g.sort()
-	if g.display(body); g.chance(0.4) {
+	g.display(body)
+	if g.chance(0.4) {
 		delete(body, "query")
 	}
 	switch g.IntN(6) {

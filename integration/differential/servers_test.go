@@ -134,7 +134,8 @@ func (c chronik) load(t *testing.T, seed uint64, l layout, documents []string) i
 			t.Error(err)
 		}
 	})
-	if documents = slices.Clone(documents); l.shuffled {
+	documents = slices.Clone(documents)
+	if l.shuffled {
 		rand.New(rand.NewPCG(seed, 2)).Shuffle(len(documents), func(i, j int) {
 			documents[i], documents[j] = documents[j], documents[i]
 		})

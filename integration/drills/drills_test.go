@@ -53,7 +53,8 @@ func TestDrills(t *testing.T) {
 // read takes the variables of a runbook from the labels of its alert.
 func (s *site) read(a alert) {
 	summary := a.Annotations["summary"]
-	if s.t.Log("fires:", summary); summary != strings.Join(strings.Fields(summary), " ") || strings.Contains(summary, "<") {
+	s.t.Log("fires:", summary)
+	if summary != strings.Join(strings.Fields(summary), " ") || strings.Contains(summary, "<") {
 		s.t.Error("the summary names a label that the alert lacks")
 	}
 	for label, value := range a.Labels {

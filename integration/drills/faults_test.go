@@ -79,7 +79,8 @@ func (s *site) fillTo(free float64, perSecond int) {
 	s.vars["SIZE"] = "20MB"
 	for {
 		var disk syscall.Statfs_t
-		if must(s.t, syscall.Statfs(s.victim.DataDir, &disk)); float64(disk.Bavail) <= free*float64(disk.Blocks) {
+		must(s.t, syscall.Statfs(s.victim.DataDir, &disk))
+		if float64(disk.Bavail) <= free*float64(disk.Blocks) {
 			break
 		}
 		s.produce(1000)

@@ -56,7 +56,8 @@ func (s *site) showsSeries(d observe.Dashboard) {
 	}
 	text, err := d.JSON()
 	must(s.t, err)
-	if must(s.t, json.Unmarshal(text, &file)); len(file.Panels) == 0 {
+	must(s.t, json.Unmarshal(text, &file))
+	if len(file.Panels) == 0 {
 		s.t.Errorf("%s has no panels", d.Title)
 	}
 	for _, p := range file.Panels {

@@ -108,7 +108,8 @@ func (s *site) run(lines ...string) (printed string) {
 	s.t.Helper()
 	for _, line := range lines {
 		command, comment, _ := strings.Cut(line, " # ")
-		switch command = strings.TrimSpace(command); {
+		command = strings.TrimSpace(command)
+		switch {
 		case command == "systemctl restart chronik":
 			s.restart()
 		case command == "systemctl start chronik": // on each node that is down

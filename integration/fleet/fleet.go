@@ -63,14 +63,16 @@ func (f *Fleet) newNode(id int32) (*Node, error) {
 	}
 	for _, address := range []*string{&n.Kafka, &n.Peer, &n.Gossip, &n.HTTP} {
 		var err error
-		if *address, err = FreeAddress(n.IP); err != nil {
+		*address, err = FreeAddress(n.IP)
+		if err != nil {
 			return nil, err
 		}
 	}
 	n.peerAdvertise = n.Peer
 	if f.links != nil {
 		var err error
-		if n.peerAdvertise, err = f.links.add(id, n.IP, n.Peer); err != nil {
+		n.peerAdvertise, err = f.links.add(id, n.IP, n.Peer)
+		if err != nil {
 			return nil, err
 		}
 	}

@@ -41,7 +41,8 @@ func newWorld(t *testing.T) *world {
 	if _, err := w.links.add(1, "127.0.0.1", "127.0.0.1:1"); err != nil {
 		t.Fatal(err)
 	}
-	if w.door, err = w.links.add(2, "127.0.0.2", address); err != nil {
+	w.door, err = w.links.add(2, "127.0.0.2", address)
+	if err != nil {
 		t.Fatal(err)
 	}
 	w.echo(t, address)

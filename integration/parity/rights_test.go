@@ -110,15 +110,18 @@ func TestRights(t *testing.T) {
 			for i, p := range []*peer{alice.kafka, alice.chronik} {
 				req := q.build(p)
 				req.SetVersion(version)
-				if answers[i], err = p.ask(req); err != nil {
+				answers[i], err = p.ask(req)
+				if err != nil {
 					t.Fatalf("%s, %s with %v: %v", p.name, kmsg.NameForKey(key), rules, err)
 				}
 			}
-			if asked++; refusal(answers[0]) != 0 && refusal(answers[0]) == refusal(answers[1]) {
+			asked++
+			if refusal(answers[0]) != 0 && refusal(answers[0]) == refusal(answers[1]) {
 				continue // what else is in them does not matter
 			}
 			for _, d := range compare(answers[0], answers[1]) {
-				if d.where = fmt.Sprintf("%s v%d: with %v: %s", kmsg.NameForKey(key), version, rules, d.where); aboutRights(d) && !s.isKnown(d) {
+				d.where = fmt.Sprintf("%s v%d: with %v: %s", kmsg.NameForKey(key), version, rules, d.where)
+				if aboutRights(d) && !s.isKnown(d) {
 					t.Error(d)
 				}
 			}

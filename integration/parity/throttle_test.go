@@ -75,7 +75,8 @@ func compareThrottleTimes(s *session) {
 					// Kafka averages over 10 to 11 s. Time that passes pays the debt off, up to twice as fast before a
 					// quota is halved. Headers add a little.
 					least, most := want-time.Second-2*time.Since(began), want+want/50
-					if t.Logf("throttled for %v", got); got < least || got > most {
+					t.Logf("throttled for %v", got)
+					if got < least || got > most {
 						t.Errorf("want %v to %v", max(least, 0), most)
 					}
 				})

@@ -100,7 +100,8 @@ func TestTimingsOfIndexing(t *testing.T) {
 		seconds["json"], count, len(payloads["json"][count/2]))
 	for _, format := range []string{"avro", "protobuf"} {
 		ratio := median(format) / median("json")
-		if t.Logf("%s: %.2f CPU seconds, %.2f times those of JSON", format, seconds[format], ratio); ratio > bar {
+		t.Logf("%s: %.2f CPU seconds, %.2f times those of JSON", format, seconds[format], ratio)
+		if ratio > bar {
 			t.Errorf("%s is above the bar of %.2f", format, bar)
 		}
 	}

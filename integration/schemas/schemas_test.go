@@ -135,7 +135,8 @@ func TestConfluentSerializers(t *testing.T) {
 			client := exec.CommandContext(c.ctx, command[0], append(command[1:], c.url(1), c.url(2))...)
 			client.Env, client.Stderr = append(os.Environ(), "NODE_PATH="+cache+"/node_modules"), t.Output()
 			out, err := client.Output()
-			if must(t, err); bytes.Count(out, []byte("\n")) < 3 {
+			must(t, err)
+			if bytes.Count(out, []byte("\n")) < 3 {
 				t.Fatalf("want a record for each format, got %s", out)
 			}
 			for line := range bytes.Lines(out) {
@@ -152,7 +153,8 @@ func TestConfluentSerializers(t *testing.T) {
 				c.createTopic(r.Topic)
 				must(t, c.kafka.ProduceSync(c.ctx, r).FirstErr())
 				hits := c.search(3, r.Topic, "name:kettle")
-				if t.Log(r.Topic, hits); len(hits) != 1 {
+				t.Log(r.Topic, hits)
+				if len(hits) != 1 {
 					t.Errorf("%s: %d hits", r.Topic, len(hits))
 				}
 			}
@@ -166,7 +168,8 @@ func TestJavaClient(t *testing.T) {
 	const classes = "../../.cache/schemas/flink/*:../../.cache/schemas/jars/*" // the latter for SLF4J
 	out, err := exec.CommandContext(c.ctx, "java", "-cp", classes, "clients/java/Client.java",
 		c.url(1), c.url(2), c.url(3)).CombinedOutput()
-	if t.Logf("%s", out); err != nil || !bytes.Contains(out, []byte(" checks passed")) {
+	t.Logf("%s", out)
+	if err != nil || !bytes.Contains(out, []byte(" checks passed")) {
 		t.Errorf("the client failed: %v", err)
 	}
 }

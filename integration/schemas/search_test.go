@@ -173,12 +173,14 @@ func (c *cluster) compareOn(node int32, topic string, all map[string]map[string]
 			}
 		}
 		for _, h := range c.search(node, topic, query) {
-			if got = append(got, h.ID); !reflect.DeepEqual(h.Source, all[h.ID]) {
+			got = append(got, h.ID)
+			if !reflect.DeepEqual(h.Source, all[h.ID]) {
 				c.t.Fatalf("%s %s is %v, and the scan has %v", topic, h.ID, h.Source, all[h.ID])
 			}
 		}
 		slices.Sort(want)
-		if slices.Sort(got); len(want) == 0 || !slices.Equal(got, want) {
+		slices.Sort(got)
+		if len(want) == 0 || !slices.Equal(got, want) {
 			c.t.Errorf("node %d, %s, %s: search finds %d records, the scan %d", node, topic, query, len(got), len(want))
 		}
 	}

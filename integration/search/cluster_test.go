@@ -80,7 +80,8 @@ func (c *cluster) produce(t *testing.T, records []*kgo.Record) {
 func (c *cluster) scan(ctx context.Context) (log []*kgo.Record, err error) {
 	var ends kadm.ListedOffsets
 	err = fleet.Eventually(ctx, func() (err error) { // a new leader does not know the end at once
-		if ends, err = kadm.NewClient(c.client).ListEndOffsets(ctx, topic); err == nil {
+		ends, err = kadm.NewClient(c.client).ListEndOffsets(ctx, topic)
+		if err == nil {
 			err = ends.Error()
 		}
 		return err

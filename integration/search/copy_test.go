@@ -72,7 +72,8 @@ func TestNewReplicaCopiesTheIndex(t *testing.T) {
 	} {
 		var answers [2]*answer
 		for i, n := range []*fleet.Node{first, second} {
-			if answers[i], err = ask(ctx, n, "partition=0&wait=hw", []byte(body)); err != nil {
+			answers[i], err = ask(ctx, n, "partition=0&wait=hw", []byte(body))
+			if err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -64,7 +64,8 @@ func damage(pattern string, how func(path string, rng *rand.Rand) error) func(*f
 			err = errors.Join(err, globErr)
 			if !noticeable && len(files) > 0 {
 				used, usedErr := usedSegments(dir)
-				if err = errors.Join(err, usedErr); len(used) > 0 {
+				err = errors.Join(err, usedErr)
+				if len(used) > 0 {
 					files, noticeable = used, true
 				}
 			}

@@ -25,7 +25,8 @@ func run(m *testing.M) int {
 	defer os.RemoveAll(dir) // what is left is in a temporary directory
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
 	defer cancel()
-	if binary, err = fleet.Build(ctx, filepath.Join("..", ".."), dir); err != nil {
+	binary, err = fleet.Build(ctx, filepath.Join("..", ".."), dir)
+	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}

@@ -26,7 +26,8 @@ type question struct {
 func (d *drawer) question(i int) object {
 	names := append(leaves, "bool", "constant_score")
 	body := object{"size": 1 + d.IntN(30), "from": d.IntN(3), "track_total_hits": true}
-	if d.decided = i%2 == 0; d.decided {
+	d.decided = i%2 == 0
+	if d.decided {
 		body["aggs"] = object{"a": d.aggregation(aggregationNames[i/2%len(aggregationNames)], 1)}
 	}
 	body["query"] = d.clause(names[i%len(names)], 2)
@@ -55,7 +56,8 @@ func scanned(t *testing.T, m *brute.Model, body object) *question {
 		t.Fatal(err)
 	}
 	q := &question{body: text}
-	if q.search, err = dsl.ParseSearch(text, dsl.DefaultLimits(), brute.Now); err != nil {
+	q.search, err = dsl.ParseSearch(text, dsl.DefaultLimits(), brute.Now)
+	if err != nil {
 		t.Fatalf("%s: %v", text, err)
 	}
 	q.search.Query = overFields(q.search.Query)

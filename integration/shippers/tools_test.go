@@ -62,7 +62,8 @@ func (r rig) launch(args ...string) *fleet.Process {
 		r.Fatal(err)
 	}
 	r.Cleanup(func() {
-		if _ = p.Kill(); r.Failed() { // it may have ended
+		_ = p.Kill()
+		if r.Failed() { // it may have ended
 			r.Logf("%s:\n%s", args[0], p.LogTail(30))
 		}
 	})

@@ -173,7 +173,8 @@ const (
 func Principals(list string) []string {
 	principals := []string{}
 	for p := range strings.SplitSeq(list, ";") {
-		if p = strings.TrimSpace(p); p != "" {
+		p = strings.TrimSpace(p)
+		if p != "" {
 			principals = append(principals, p)
 		}
 	}

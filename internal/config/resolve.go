@@ -90,7 +90,8 @@ func (s *Schema) resolve(settings func(*Key) []Setting) *Resolved {
 	r := &Resolved{schema: s, values: make([]Value, len(s.order))}
 	for i, k := range s.order {
 		v := Value{Key: k, Synonyms: settings(k), Source: SourceDefault}
-		if v.Null = len(v.Synonyms) == 0; !v.Null {
+		v.Null = len(v.Synonyms) == 0
+		if !v.Null {
 			v.Value, v.Source = v.Synonyms[0].effective, v.Synonyms[0].Source
 			v.parsed, _ = parse(k.Type, v.Value) // it was checked on its way here
 		}

@@ -29,7 +29,8 @@ func TestCallersShareACatchUpThatBeginsAfterThem(t *testing.T) {
 				}
 			})
 		}
-		if callers.Wait(); begun.Load() > 7 {
+		callers.Wait()
+		if begun.Load() > 7 {
 			t.Errorf("%d catch-ups in 100 ms", begun.Load())
 		}
 	})

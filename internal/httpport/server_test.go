@@ -33,7 +33,8 @@ func TestRebindingPagesAreRejected(t *testing.T) {
 			ctx := context.WithValue(t.Context(), http.LocalAddrContextKey, &net.TCPAddr{IP: net.ParseIP(local)})
 			r, w := httptest.NewRequestWithContext(ctx, http.MethodGet, "/logs/_search", nil), httptest.NewRecorder()
 			r.Host, r.Header = c.host, c.header
-			if guard.ServeHTTP(w, r); w.Code != want {
+			guard.ServeHTTP(w, r)
+			if w.Code != want {
 				t.Errorf("%s at %s: status %d, want %d", name, local, w.Code, want)
 			}
 		}

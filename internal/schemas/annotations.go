@@ -137,7 +137,8 @@ func (a annotations) appendHashed(dst []byte) []byte {
 			add(r.Name, r.Doc, r.Kind, r.Mode, r.Type)
 			add(r.Tags...)
 			addPairs(r.Params)
-			if add(r.Expr, r.OnSuccess, r.OnFailure); r.Disabled {
+			add(r.Expr, r.OnSuccess, r.OnFailure)
+			if r.Disabled {
 				add("\x01")
 			}
 		}
@@ -166,7 +167,8 @@ func (m *metadata) withVersion(version scalar) string {
 	next := *cmp.Or(m, &metadata{})
 	properties := map[string]scalar{}
 	maps.Copy(properties, next.Properties)
-	if properties[versionProperty] = version; version == "" {
+	properties[versionProperty] = version
+	if version == "" {
 		delete(properties, versionProperty)
 	}
 	next.Properties = properties

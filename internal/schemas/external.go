@@ -115,7 +115,8 @@ func (x *external) Find(ctx context.Context, ref schemaid.Ref) (serde.Entry, err
 	if err == nil {
 		select {
 		case <-l.done:
-			if err = l.err; err == nil {
+			err = l.err
+			if err == nil {
 				return l.entry, nil
 			}
 		case <-ctx.Done():
@@ -146,12 +147,14 @@ func (x *external) begin(ref schemaid.Ref, urgent bool) (*lookup, error) {
 		return nil, errors.New("the node is stopping")
 	default:
 		l = &lookup{retry: last != nil, done: make(chan struct{})}
-		if x.pending[ref] = l; !x.running {
+		x.pending[ref] = l
+		if !x.running {
 			x.running = true
 			go x.run()
 		}
 	}
-	if l.urgent = l.urgent || urgent; last != nil {
+	l.urgent = l.urgent || urgent
+	if last != nil {
 		return nil, last.Err // until its lookup succeeds
 	} else if x.streak >= outageStreak {
 		return nil, x.failure // until any lookup succeeds
@@ -182,7 +185,8 @@ func (x *external) next() (ref schemaid.Ref, l *lookup) {
 // fetch returns an error only if trying again soon may help.
 func (x *external) fetch(ref schemaid.Ref) (e serde.Entry, _ error) {
 	src, sum, err := x.client.Fetch(x.life, ref)
-	switch e.Sum = sum; {
+	e.Sum = sum
+	switch {
 	case confluent.Is(err, confluent.TooLarge, confluent.InvalidSchema,
 		confluent.SubjectNotFound, confluent.VersionNotFound):
 		e = serde.Entry{Err: err} // missing, so it is asked for again
@@ -201,7 +205,8 @@ func (x *external) fetch(ref schemaid.Ref) (e serde.Entry, _ error) {
 // registry's message can name subjects, and is only for the log.
 func (x *external) rejected(ref schemaid.Ref, err error) serde.Entry {
 	status := confluent.Rejection(err)
-	if x.failures.Inc(); time.Since(x.warnedAt) > missingFor {
+	x.failures.Inc()
+	if time.Since(x.warnedAt) > missingFor {
 		x.warnedAt = time.Now()
 		x.o.Logger.Warn("the external schema registry rejected a lookup, so records are indexed undecoded; "+
 			"check schema.registry.basic.auth.user.info and its permissions",
@@ -223,7 +228,8 @@ func (x *external) finish(ref schemaid.Ref, l *lookup) {
 	}
 	x.failed.put(ref, serde.Entry{Err: fmt.Errorf("%.300s", l.err)})
 	if x.life.Err() == nil {
-		if x.failures.Inc(); x.streak == 0 && !l.retry {
+		x.failures.Inc()
+		if x.streak == 0 && !l.retry {
 			x.o.Logger.Warn("the external schema registry is not available",
 				"url", x.o.Config.URL, "schema", ref.String(), "err", l.err)
 		}

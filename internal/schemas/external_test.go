@@ -52,7 +52,8 @@ func TestOneFailingIDHoldsUpNoOther(t *testing.T) {
 			}
 			repaired.Store(true)
 			time.Sleep(missingFor)
-			if usable(1); !usable(1) {
+			usable(1)
+			if !usable(1) {
 				t.Errorf("status %d: id 1 is not asked for again", status)
 			}
 		})

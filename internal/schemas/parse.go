@@ -63,7 +63,8 @@ func (r *Registry) reserve(q *Request, textBytes int) (held budget.Reservation, 
 			"Schema is too large for the memory of this node: it needs %d bytes, and a request may take %d",
 			n+q.HeldBytes, memory.Largest())
 	}
-	if held, err = memory.Reserve(q.Tenant, n); err != nil {
+	held, err = memory.Reserve(q.Tenant, n)
+	if err != nil {
 		return held, confluent.Errorf(confluent.Busy, "%s", err)
 	}
 	return held, nil
@@ -92,7 +93,8 @@ func (r *Registry) Format(ctx context.Context, v View, s *raftmeta.Schema, forma
 		return s.Text, nil
 	}
 	e, err := r.entry(ctx, v, s)
-	if err = errors.Join(err, e.Err); err != nil {
+	err = errors.Join(err, e.Err)
+	if err != nil {
 		return "", err
 	} else if resolved {
 		return e.Schema.Resolved(false), nil
@@ -147,7 +149,8 @@ func (r *Registry) candidate(
 		reference.Version = target.Version
 		c.References = append(c.References, raftmeta.SchemaReference(*reference))
 	}
-	if c.annotations, err = readAnnotations(s.Metadata, s.RuleSet); err != nil {
+	c.annotations, err = readAnnotations(s.Metadata, s.RuleSet)
+	if err != nil {
 		return nil, invalid(err)
 	}
 	c.Metadata, c.RuleSet = annotationText(c.metadata), annotationText(c.rules)

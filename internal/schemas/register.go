@@ -164,7 +164,8 @@ func (r *Registry) problems(
 			continue
 		}
 		old, err := r.entry(ctx, v, stored)
-		if err = errors.Join(err, old.Err); err != nil {
+		err = errors.Join(err, old.Err)
+		if err != nil {
 			return nil, err
 		}
 		err = r.inTurn(ctx, v.Tenant, func() error {
@@ -203,7 +204,8 @@ func (r *Registry) Test(ctx context.Context, q Request, version int32) ([]string
 	}
 	var only *raftmeta.SubjectVersion
 	if version != 0 {
-		if only, err = v.Version(q.Subject, version, false); err != nil && version != Latest {
+		only, err = v.Version(q.Subject, version, false)
+		if err != nil && version != Latest {
 			return nil, confluent.Errorf(confluent.VersionNotFound, "Version %d not found.", version)
 		}
 	}

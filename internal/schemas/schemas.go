@@ -86,7 +86,8 @@ func New(life context.Context, o Options) (_ *Registry, err error) {
 		Help: "Failed lookups in the registry at schema.registry.url. Rising: indexing pauses or does not decode.",
 	})
 	if o.Config.URL != "" {
-		if r.external, err = newExternal(life, &o, cacheBytes, failures); err != nil {
+		r.external, err = newExternal(life, &o, cacheBytes, failures)
+		if err != nil {
 			return nil, fmt.Errorf("schema.registry.ssl.ca.location: %w", err)
 		}
 	}
@@ -148,7 +149,8 @@ func (r *Registry) write(
 		if err := v.checkBytes(cmd); err != nil {
 			return result, err
 		}
-		if result, err = r.o.Meta.Propose(ctx, cmd); !errors.Is(err, raftmeta.ErrSubjectChanged) {
+		result, err = r.o.Meta.Propose(ctx, cmd)
+		if !errors.Is(err, raftmeta.ErrSubjectChanged) {
 			return result, proposalError(err)
 		}
 	}

@@ -27,7 +27,8 @@ func (r *Registry) Validate(ctx context.Context, t Topic, each func(func(*record
 	c := &validator{ctx: ctx, r: r, topic: t, view: r.view(t.Tenant)}
 	err := c.batch(each)
 	if errors.As(err, new(unregistered)) { // this node may be behind
-		if c.view, err = r.Fresh(ctx, t.Tenant); err != nil {
+		c.view, err = r.Fresh(ctx, t.Tenant)
+		if err != nil {
 			return fmt.Errorf("%w: %s", ErrUndecided, err)
 		}
 		err = c.batch(each)
@@ -93,7 +94,8 @@ func (c *validator) check(p *part, data, header []byte) error {
 		return nil
 	}
 	var named bool
-	if c.frame, named = schemaid.Open(data, header); !named {
+	c.frame, named = schemaid.Open(data, header)
+	if !named {
 		return mismatch{fmt.Errorf("the %s has no schema id; use a serializer for the schema registry", p.name)}
 	}
 	if !p.valid || p.ref != c.frame.Ref ||
@@ -141,7 +143,8 @@ func (c *validator) resolve(p *part) error {
 		subject = c.topic.Name + "-" + p.recordName
 	}
 	for one := range c.view.SubjectVersions(c.topic.Tenant, subject) {
-		if p.valid = !one.Deleted && (one.ID == s.ID || c.view.Schema(one.Tenant, one.ID).Exact == s.Exact); p.valid {
+		p.valid = !one.Deleted && (one.ID == s.ID || c.view.Schema(one.Tenant, one.ID).Exact == s.Exact)
+		if p.valid {
 			return nil
 		}
 	}

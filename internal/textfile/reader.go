@@ -27,7 +27,8 @@ var ErrNotUTF16 = errors.New("the text is marked as UTF-16, but is none: save it
 func (t *reader) Read(p []byte) (int, error) {
 	if !t.begun {
 		t.begun = true
-		if t.failed = t.readMark(); t.failed != nil {
+		t.failed = t.readMark()
+		if t.failed != nil {
 			return 0, t.failed
 		}
 	}
@@ -57,7 +58,8 @@ func (t *reader) readMark() error {
 		} else if err != nil {
 			return err
 		}
-		if begin, _ = t.in.Peek(len(mark.bytes)); string(begin) != mark.bytes { // a shorter text has no mark
+		begin, _ = t.in.Peek(len(mark.bytes))
+		if string(begin) != mark.bytes { // a shorter text has no mark
 			continue
 		}
 		t.utf16 = mark.order
@@ -83,7 +85,8 @@ func (t *reader) decode() error {
 			} else if err != nil {
 				return err
 			}
-			if r = utf16.DecodeRune(r, rune(second)); r == utf8.RuneError {
+			r = utf16.DecodeRune(r, rune(second))
+			if r == utf8.RuneError {
 				return ErrNotUTF16
 			}
 		}

@@ -327,7 +327,8 @@ func (m *Mem) findLocked(name string) (*inode, error) {
 		if !node.isDir {
 			return nil, syscall.ENOTDIR
 		}
-		if node = node.names[part]; node == nil {
+		node = node.names[part]
+		if node == nil {
 			return nil, fs.ErrNotExist
 		}
 	}

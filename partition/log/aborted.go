@@ -137,7 +137,8 @@ func (set AbortedSet) Remove(batches []byte) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		if batches = rest; !set.Has(b) {
+		batches = rest
+		if !set.Has(b) {
 			kept = append(kept, b...)
 		}
 	}

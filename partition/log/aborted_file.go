@@ -91,13 +91,15 @@ func (a *abortList) save(fsys vfs.FS, name string) error {
 		return err
 	}
 	data := encodeAborted(entries[a.saved:])
-	if _, err = f.WriteAt(data, int64(a.saved)*abortedEntrySize); err == nil {
+	_, err = f.WriteAt(data, int64(a.saved)*abortedEntrySize)
+	if err == nil {
 		err = f.Truncate(int64(len(entries)) * abortedEntrySize)
 	}
 	if err == nil {
 		err = f.Sync()
 	}
-	if err = errors.Join(err, f.Close()); err == nil {
+	err = errors.Join(err, f.Close())
+	if err == nil {
 		a.saved, a.sum, a.stale = len(entries), crc32.Update(a.sum, castagnoli, data), false
 	}
 	return err

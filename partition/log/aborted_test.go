@@ -106,7 +106,8 @@ func (w *txnWorld) put(t interface{ Fatal(...any) }, id int64, key string) {
 	must(t, err)
 	at, err := w.l.Append(b, AppendOptions{})
 	must(t, err)
-	if w.producers[id].Sequence++; w.open[id] == nil {
+	w.producers[id].Sequence++
+	if w.open[id] == nil {
 		w.open[id] = map[string]int64{}
 	}
 	w.open[id][key], w.written[id] = at.Base, append(w.written[id], at.Base)

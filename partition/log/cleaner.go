@@ -205,7 +205,8 @@ func (c *compaction) mapKeys(ctx context.Context, keys *offsetMap, segments []se
 				}
 				// Tombstones of a batch share one time to go, so a batch is seen as a whole. What the map
 				// has of this one does no harm. Only a batch with more keys than fit is seen in parts.
-				if mappedTo = b.BaseOffset(); mappedTo <= d.from {
+				mappedTo = b.BaseOffset()
+				if mappedTo <= d.from {
 					mappedTo = r.Offset
 				}
 				return errStop
@@ -331,7 +332,8 @@ func (c *compaction) copyGroup(ctx context.Context, group []sealedSegment, filte
 			seen += int64(len(b))
 			at := len(out.buf)
 			var err error
-			if out.buf, err = filter.apply(out.buf, b, i == len(group)-1 && seen == s.size); err != nil {
+			out.buf, err = filter.apply(out.buf, b, i == len(group)-1 && seen == s.size)
+			if err != nil {
 				return err
 			}
 			if kept := len(out.buf) - at; kept == 0 {

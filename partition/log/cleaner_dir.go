@@ -58,7 +58,8 @@ func newCleaner(d *Dir, path string, dedupBytes int64, bytesPerSecond float64) (
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
 		return nil, err
 	}
-	if c.cleanedTo = cleanedTo; cleanedTo == nil {
+	c.cleanedTo = cleanedTo
+	if cleanedTo == nil {
 		c.cleanedTo = map[checkpointKey]int64{}
 	}
 	return c, nil

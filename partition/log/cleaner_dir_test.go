@@ -112,7 +112,8 @@ func readValues(l *Log) (values map[string]string, records int, err error) {
 		}
 		for len(data) > 0 {
 			var b record.Batch
-			if b, data, err = record.Next(data); err != nil {
+			b, data, err = record.Next(data)
+			if err != nil {
 				return nil, 0, err
 			}
 			if err := b.Check(); err != nil || b.NextOffset() <= at {
@@ -121,7 +122,8 @@ func readValues(l *Log) (values map[string]string, records int, err error) {
 			at = b.NextOffset()
 			err := b.Each(record.Limits{}, func(r *record.Record) error {
 				records++
-				if delete(values, string(r.Key)); r.Value != nil {
+				delete(values, string(r.Key))
+				if r.Value != nil {
 					values[string(r.Key)] = string(r.Value)
 				}
 				return nil
@@ -201,7 +203,8 @@ func TestCompactLogCrash(t *testing.T) {
 			t.Fatalf("seed %d, operation %d: %v", seed, op, err)
 		}
 		on.OnOp(nil)
-		if done = !failed; done {
+		done = !failed
+		if done {
 			after = on.Crash(rng)
 		}
 		var f failures

@@ -40,7 +40,8 @@ func TestCompactionFreesSegmentsWithoutAnotherRoll(t *testing.T) {
 				must(t, builder.Add(&record.Record{Timestamp: testNow.UnixMilli(), Key: []byte(key), Value: []byte(value)}))
 				b, err := builder.Build(nil)
 				must(t, err)
-				if _, err = l.Append(b, AppendOptions{}); err == nil {
+				_, err = l.Append(b, AppendOptions{})
+				if err == nil {
 					values[key] = value
 				}
 				return err

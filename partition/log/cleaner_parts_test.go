@@ -72,7 +72,8 @@ func TestCleanerWithASmallMapNeedsMoreRuns(t *testing.T) {
 		before := w.cleanedTo
 		stats, err := w.compaction(1).run(background, segments, assess(segments, w.cleanedTo, w.end, w.cfg, w.now))
 		must(t, err)
-		if w.cleanedTo = stats.CleanedTo; w.cleanedTo <= before {
+		w.cleanedTo = stats.CleanedTo
+		if w.cleanedTo <= before {
 			t.Fatalf("no progress at %d", before)
 		}
 		runs++

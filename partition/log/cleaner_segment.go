@@ -118,10 +118,12 @@ func newCleanedSegment(fsys vfs.FS, dir string, base int64, cfg compactionConfig
 		}
 	}
 	var err error
-	if s.offsets, err = openOffsetIndex(fsys, s.paths[0], base, cfg.indexBytes); err != nil {
+	s.offsets, err = openOffsetIndex(fsys, s.paths[0], base, cfg.indexBytes)
+	if err != nil {
 		return nil, err
 	}
-	if s.times, err = openTimeIndex(fsys, s.paths[1], base, cfg.indexBytes); err != nil {
+	s.times, err = openTimeIndex(fsys, s.paths[1], base, cfg.indexBytes)
+	if err != nil {
 		return nil, err
 	}
 	s.log, err = fsys.OpenFile(s.paths[2], os.O_CREATE|os.O_RDWR|os.O_TRUNC)

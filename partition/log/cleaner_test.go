@@ -346,7 +346,8 @@ func TestCleanerCrash(t *testing.T) {
 		for _, transient := range []bool{false, true} {
 			for op, done := 1, false; !done; op++ {
 				var err error
-				if done, err = crashCleaning(w, rng, op, transient); err != nil {
+				done, err = crashCleaning(w, rng, op, transient)
+				if err != nil {
 					t.Fatalf("seed %d, crash at operation %d (one error before: %v): %v", seed, op, transient, err)
 				}
 			}

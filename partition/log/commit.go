@@ -96,7 +96,8 @@ func (q *commitQueue) finish(logs []*Log) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for _, l := range logs {
-		if q.unsynced[l.id.Tenant]--; q.unsynced[l.id.Tenant] == 0 {
+		q.unsynced[l.id.Tenant]--
+		if q.unsynced[l.id.Tenant] == 0 {
 			delete(q.unsynced, l.id.Tenant)
 		}
 	}
@@ -165,7 +166,8 @@ func (d *Dir) commit(logs []*Log) {
 		for _, l := range logs[:n] {
 			l.notify()
 		}
-		if logs = logs[n:]; n == 0 {
+		logs = logs[n:]
+		if n == 0 {
 			break
 		}
 	}

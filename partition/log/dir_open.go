@@ -80,7 +80,8 @@ func (d *Dir) load() error {
 	if err := d.loadCheckpoints(); err != nil {
 		return err
 	}
-	if d.cleaner, err = newCleaner(d, d.path, d.options.CleanerDedupeBytes, d.options.CleanerBytesPerSecond); err != nil {
+	d.cleaner, err = newCleaner(d, d.path, d.options.CleanerDedupeBytes, d.options.CleanerBytesPerSecond)
+	if err != nil {
 		return err
 	}
 	if err := d.checkSpace(); err != nil {
@@ -134,7 +135,8 @@ func (d *Dir) loadMeta(clean bool) error {
 func (d *Dir) loadID() (first bool, err error) {
 	name := filepath.Join(d.path, metaFile)
 	data, err := vfs.ReadFile(d.fs, name, maxMetaBytes)
-	switch first = errors.Is(err, fs.ErrNotExist); {
+	first = errors.Is(err, fs.ErrNotExist)
+	switch {
 	case first:
 	case err != nil:
 		return false, err
@@ -151,7 +153,8 @@ func (d *Dir) loadID() (first bool, err error) {
 		}
 		d.logger.Error("the log directory's id is corrupt; generated a new one, and its replicas must catch up before they can lead", "file", name, "err", err)
 	}
-	if d.id, err = uuid.New(nil); err != nil {
+	d.id, err = uuid.New(nil)
+	if err != nil {
 		return false, err
 	}
 	if err := vfs.WriteFileAtomic(d.fs, name, encodeID(d.id)); err != nil {
@@ -362,7 +365,8 @@ func (d *Dir) open(id Ident, cfg Config, found foundLog, there bool) (*Log, erro
 	}
 	var err error
 	if vacant {
-		if there, err = d.takeBack(l); err != nil {
+		there, err = d.takeBack(l)
+		if err != nil {
 			return nil, err
 		}
 	}

@@ -257,7 +257,8 @@ func (x *entryFile) readLocked(from, to int64) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if x.readTo = 0; x.scratch == nil {
+	x.readTo = 0
+	if x.scratch == nil {
 		x.scratch = make([]byte, indexReadBytes)
 	}
 	buf := x.scratch[:(to-from)*size]

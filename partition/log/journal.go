@@ -64,7 +64,8 @@ type logTail struct {
 }
 
 func newJournal(d *Dir, size int64) *journal {
-	if size = size &^ (journalBlock - 1); size < minJournalBytes {
+	size = size &^ (journalBlock - 1)
+	if size < minJournalBytes {
 		size = 0
 	}
 	return &journal{dir: d, size: size, most: min(size/4, maxJournalRecord), work: make(chan struct{}, 1), sequence: 1}
@@ -82,14 +83,16 @@ func (j *journal) run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-minute.C:
-			if rest = max(0, rest-1); j.holds() {
+			rest = max(0, rest-1)
+			if j.holds() {
 				err = j.retire()
 			}
 		case <-j.work:
 			if rest > 0 {
 				continue
 			}
-			if err = j.create(); err == nil {
+			err = j.create()
+			if err == nil {
 				err = j.free(j.due)
 			}
 		}
@@ -177,7 +180,8 @@ func (l *Log) takeTail(most int64) (t logTail, ok bool) {
 		return t, false
 	}
 	var err error
-	if t.f, err = s.file.acquire(); err != nil {
+	t.f, err = s.file.acquire()
+	if err != nil {
 		return t, false
 	}
 	if s.pinned {

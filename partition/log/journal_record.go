@@ -71,7 +71,8 @@ func (r *journalRecord) each(fn func(e journalEntry) error) error {
 		copy(e.topic[:], rest)
 		e.partition, e.base = int32(binary.BigEndian.Uint32(rest[16:])), int64(binary.BigEndian.Uint64(rest[20:]))
 		size := int64(binary.BigEndian.Uint32(rest[36:]))
-		if rest = rest[journalEntrySize:]; size > int64(len(rest)) || e.pos < 0 {
+		rest = rest[journalEntrySize:]
+		if size > int64(len(rest)) || e.pos < 0 {
 			return fmt.Errorf("%w: an entry of the journal has %d bytes at %d", errStateFile, size, e.pos)
 		}
 		e.data, rest = rest[:size], rest[size:]

@@ -47,12 +47,14 @@ func (j *journal) create() error {
 }
 
 func (j *journal) createFile(name string) (f vfs.File, err error) {
-	if f, err = j.dir.fs.OpenFile(name+vfs.TempSuffix, os.O_CREATE|os.O_RDWR|os.O_TRUNC); err != nil {
+	f, err = j.dir.fs.OpenFile(name+vfs.TempSuffix, os.O_CREATE|os.O_RDWR|os.O_TRUNC)
+	if err != nil {
 		return nil, err
 	}
 	zeroes := make([]byte, min(j.size, 1<<20))
 	for pos := int64(0); pos < j.size && err == nil; pos += int64(len(zeroes)) {
-		if _, err = f.WriteAt(zeroes[:min(int64(len(zeroes)), j.size-pos)], pos); err == nil {
+		_, err = f.WriteAt(zeroes[:min(int64(len(zeroes)), j.size-pos)], pos)
+		if err == nil {
 			err = f.Sync() // in steps, so that other syncs do not wait for the whole file
 		}
 	}
@@ -199,7 +201,8 @@ func (j *journal) replay(needed []journalChain) error {
 	}
 	forgotten, entries := map[journalKey]uint64{}, 0
 	err := each(func(sequence uint64, e journalEntry) error {
-		if entries++; len(e.data) == 0 {
+		entries++
+		if len(e.data) == 0 {
 			forgotten[e.journalKey] = sequence
 		}
 		return nil
@@ -233,7 +236,8 @@ func (j *journal) dropUnfit() error {
 		size := int64(-1)
 		if file.f != nil {
 			var err error
-			if size, err = file.f.Size(); err != nil {
+			size, err = file.f.Size()
+			if err != nil {
 				return err
 			}
 		}

@@ -49,7 +49,8 @@ func (w *journalWorld) open() (err error) {
 	for i, l := range w.logs {
 		l.m = w.m
 		if i == 0 {
-			if w.d, err = l.openDir(); err != nil {
+			w.d, err = l.openDir()
+			if err != nil {
 				return err
 			}
 		}

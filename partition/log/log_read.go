@@ -212,7 +212,8 @@ func (s *segment) read(q *search) (_ View, found bool, err error) {
 		s.headersVerified.Store(next)
 	}
 	held := s.file
-	if keep = held.mayHold(); !keep {
+	keep = held.mayHold()
+	if !keep {
 		f, held = reopeningFile{f, held}, nil
 	}
 	ranges := [1]Range{{File: f, Off: pos, Len: next - pos}}

@@ -37,7 +37,8 @@ func (s *segment) passEmpty(w *batchWalker, b batchAt, q *search) (_ batchAt, ok
 			return b, true, err
 		}
 		q.from = b.header.NextOffset()
-		if b, ok, err = s.seekFrom(w, b.next(), q.from); err == nil {
+		b, ok, err = s.seekFrom(w, b.next(), q.from)
+		if err == nil {
 			err = s.withheld(w, q.from, b, ok)
 		}
 		if err != nil {

@@ -42,7 +42,8 @@ func (l *Log) copyTail(path string, from int64) (err error) {
 		if l.dir.full.Load() {
 			return ErrDiskFull
 		}
-		if batches, from, err = l.readChunk(batches[:0], from); err != nil {
+		batches, from, err = l.readChunk(batches[:0], from)
+		if err != nil {
 			return err
 		}
 		if len(batches) == 0 {
@@ -64,7 +65,8 @@ func (l *Log) readChunk(dst []byte, from int64) (_ []byte, next int64, err error
 	dst, err = view.Bytes(dst)
 	for rest := dst; len(rest) > 0 && err == nil; {
 		var b record.Batch
-		if b, rest, err = record.Next(rest); err == nil {
+		b, rest, err = record.Next(rest)
+		if err == nil {
 			from = b.NextOffset()
 		}
 	}

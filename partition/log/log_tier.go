@@ -68,13 +68,16 @@ func (l *Log) describe(s *segment, d *Segment, now time.Time) error {
 	if err != nil {
 		return err
 	}
-	if d.Age, err = l.ageOf(s, largest.ts, now, false); err != nil {
+	d.Age, err = l.ageOf(s, largest.ts, now, false)
+	if err != nil {
 		return err
 	}
-	if d.LocalAge, err = l.ageOf(s, largest.ts, now, true); err != nil {
+	d.LocalAge, err = l.ageOf(s, largest.ts, now, true)
+	if err != nil {
 		return err
 	}
-	if d.Bytes = s.size.Load(); d.From == s.base {
+	d.Bytes = s.size.Load()
+	if d.From == s.base {
 		return nil
 	}
 	f, err := s.file.acquire()
@@ -85,7 +88,8 @@ func (l *Log) describe(s *segment, d *Segment, now time.Time) error {
 	w := s.walk(f, d.Bytes)
 	defer w.done()
 	first, ok, err := s.seek(w, d.From)
-	if d.Bytes -= first.pos; !ok {
+	d.Bytes -= first.pos
+	if !ok {
 		d.Bytes = 0
 	}
 	return err

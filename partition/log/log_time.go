@@ -46,7 +46,8 @@ func (l *Log) MaxTimestamp(limit int64) (at TimedOffset, ok bool, err error) {
 			return false, err
 		}
 		if s.base < from || largest.offset >= limit { // that batch may not be one of those
-			if largest, err = s.largestIn(from, limit); err != nil {
+			largest, err = s.largestIn(from, limit)
+			if err != nil {
 				return false, err
 			}
 			if largest.ts == record.NoTimestamp || ok && largest.ts <= at.Timestamp {
@@ -169,7 +170,8 @@ func (s *segment) largestIn(from, limit int64) (timeAt, error) {
 		}
 		ts, last := b.header.MaxTimestamp(), b.header.LastOffset()
 		if ts > largest.ts && b.header.BaseOffset() < from {
-			if ts, err = w.newestFrom(b, from); err != nil {
+			ts, err = w.newestFrom(b, from)
+			if err != nil {
 				return largest, err
 			}
 		}

@@ -269,7 +269,8 @@ func FuzzSnapshotDecode(f *testing.F) {
 		f.Add(p.encodeSnapshot())
 	}
 	testutil.Fuzz(f, func(t *testing.T, data []byte) {
-		if data = slices.Clone(data); len(data) >= snapshotHeaderSize {
+		data = slices.Clone(data)
+		if len(data) >= snapshotHeaderSize {
 			fixSnapshotCRC(data)
 		}
 		p, err := decodeSnapshot(data, 1<<40, testNow)

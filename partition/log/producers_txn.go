@@ -50,7 +50,8 @@ func (u *unstableTxns) settle(hw int64) {
 // whose marker is not below hw. ok is false if there is none. hw must not fall between calls.
 func (p *producerStates) firstUnstable(hw int64) (offset int64, ok bool) {
 	u := &p.txns
-	if u.settle(hw); len(u.ended) > 0 {
+	u.settle(hw)
+	if len(u.ended) > 0 {
 		return min(u.ended[0].first, u.oldestOpen(u.ended[0].first)), true
 	}
 	if len(u.open) > 0 && mutant.On(mutant.StableFromNewest) {
@@ -113,7 +114,8 @@ func parseMarker(b record.Batch) (m record.Marker, ok bool, err error) {
 	if b.Count() == 0 {
 		return m, false, nil
 	}
-	if m, ok, err = b.Marker(); err != nil {
+	m, ok, err = b.Marker()
+	if err != nil {
 		return m, false, fmt.Errorf("control batch at offset %d: %w", b.BaseOffset(), err)
 	}
 	return m, ok, nil

@@ -100,7 +100,8 @@ func (r *recovery) run() error {
 		}
 	}
 	l.end.Store(r.end)
-	if l.start.Store(max(r.start, list[0].base)); list[0].base > r.start {
+	l.start.Store(max(r.start, list[0].base))
+	if list[0].base > r.start {
 		l.dir.changed(logStartFile)
 	}
 	l.recovery.Store(min(max(r.recovery, list[0].base), r.end))
@@ -111,8 +112,10 @@ func (r *recovery) run() error {
 		}
 	}
 	l.newest.Store(min(r.knownSegment, l.activeLocked().base))
-	if l.savedStart = r.start; l.lack == nil {
-		if l.lack, err = r.missing(); err != nil {
+	l.savedStart = r.start
+	if l.lack == nil {
+		l.lack, err = r.missing()
+		if err != nil {
 			return err
 		}
 	}
@@ -165,7 +168,8 @@ func (r *recovery) openSegments() ([]*segment, error) {
 	if err != nil {
 		return nil, err
 	}
-	if r.emptied = !r.fresh; r.emptied {
+	r.emptied = !r.fresh
+	if r.emptied {
 		l.namesDirty++
 	}
 	return []*segment{s}, nil
@@ -187,7 +191,8 @@ func (l *Log) listFiles() ([]string, error) {
 		if err != nil {
 			return nil, err
 		}
-		if entries, err = l.dir.fs.ReadDir(l.path); err != nil {
+		entries, err = l.dir.fs.ReadDir(l.path)
+		if err != nil {
 			return nil, err
 		}
 	}

@@ -449,7 +449,8 @@ func (w *batchWalker) withMarker(b batchAt) (record.Batch, error) {
 		return nil, err
 	}
 	// Below the recovery point nothing has verified it, and one flipped bit turns an abort into a commit.
-	if err = batch.Check(); err == nil {
+	err = batch.Check()
+	if err == nil {
 		_, _, err = parseMarker(batch)
 	}
 	if err != nil {

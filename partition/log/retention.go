@@ -126,7 +126,8 @@ func (l *Log) expiredBelow(cfg *Config, now time.Time, roll bool) (int64, error)
 			break
 		}
 		if i == len(list)-1 {
-			if next, err = l.rollExpired(s, next); err != nil {
+			next, err = l.rollExpired(s, next)
+			if err != nil {
 				return border, err
 			}
 		}

@@ -197,13 +197,16 @@ func TestLocalRetention(t *testing.T) {
 	w.l.SetTieredEnd(1)
 	w.now = w.now.Add(time.Hour)
 	segments, err := w.l.SegmentsFrom(0)
-	if must(t, err); segments[0].Age >= 0 || segments[0].LocalAge < time.Minute {
+	must(t, err)
+	if segments[0].Age >= 0 || segments[0].LocalAge < time.Minute {
 		t.Errorf("a segment with a future timestamp: %+v", segments[0])
 	}
-	if must(t, w.l.ApplyRetention()); w.l.StartOffset() != 1 || len(w.l.list()) != 1 {
+	must(t, w.l.ApplyRetention())
+	if w.l.StartOffset() != 1 || len(w.l.list()) != 1 {
 		t.Errorf("the log starts at %d with %d segments, want only the active one", w.l.StartOffset(), len(w.l.list()))
 	}
-	if must(t, w.d.retain()); len(w.l.list()) != 2 {
+	must(t, w.d.retain())
+	if len(w.l.list()) != 2 {
 		t.Error("the retention check has not rolled the expired active segment")
 	}
 }

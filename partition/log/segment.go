@@ -88,10 +88,12 @@ func newSegment(l *Log, base int64) (*segment, error) {
 	}
 	s.file = l.dir.files.handle(s.path(logSuffix), s.releaseIndexes, s.spareIndexes)
 	var err error
-	if s.offsets, err = openOffsetIndex(s.fs, s.path(indexSuffix), base, cfg.SegmentIndexBytes); err != nil {
+	s.offsets, err = openOffsetIndex(s.fs, s.path(indexSuffix), base, cfg.SegmentIndexBytes)
+	if err != nil {
 		return nil, err
 	}
-	if s.times, err = openTimeIndex(s.fs, s.path(timeIndexSuffix), base, cfg.SegmentIndexBytes); err != nil {
+	s.times, err = openTimeIndex(s.fs, s.path(timeIndexSuffix), base, cfg.SegmentIndexBytes)
+	if err != nil {
 		return nil, err
 	}
 	s.offsets.segment, s.times.segment = s.file, s.file

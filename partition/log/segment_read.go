@@ -202,10 +202,12 @@ func (s *segment) seek(w *batchWalker, offset int64) (b batchAt, ok bool, err er
 func (s *segment) seekFrom(w *batchWalker, pos, offset int64) (b batchAt, ok bool, err error) {
 	passed := int64(-1) // position of the last batch that ends below offset
 	for pos = s.pastDamage(pos); pos < w.end; pos = s.pastDamage(b.next()) {
-		if b, err = w.step(pos); err != nil {
+		b, err = w.step(pos)
+		if err != nil {
 			return batchAt{}, false, err
 		}
-		if ok = b.header.LastOffset() >= offset; ok {
+		ok = b.header.LastOffset() >= offset
+		if ok {
 			break
 		}
 		passed = pos

@@ -73,7 +73,8 @@ func (d *Dir) checkSpace() error {
 
 // freeAfter subtracts a write of n bytes, and returns what is free after it, and the reserve.
 func (d *Dir) freeAfter(n int64) (free, reserve int64) {
-	if reserve = d.space.reserve.Load(); reserve == 0 || d.options.SoftFreeBytes < 0 {
+	reserve = d.space.reserve.Load()
+	if reserve == 0 || d.options.SoftFreeBytes < 0 {
 		return 0, 0
 	}
 	free = d.space.free.Add(-n)

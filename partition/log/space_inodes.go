@@ -38,7 +38,8 @@ func (f *tenantFiles) add(tenant string, n int64) {
 	if f.counts == nil {
 		f.counts = map[string]int64{}
 	}
-	if f.counts[tenant] += n; f.counts[tenant] == 0 {
+	f.counts[tenant] += n
+	if f.counts[tenant] == 0 {
 		delete(f.counts, tenant)
 	}
 }
@@ -99,7 +100,8 @@ func (l *Log) rollIfInodesAllowLocked(h headroom, roll func() error) (rolled boo
 	}
 	before := l.activeLocked()
 	err = roll()
-	if rolled = l.activeLocked() != before; !rolled {
+	rolled = l.activeLocked() != before
+	if !rolled {
 		l.dir.returnFiles(filesPerSegment)
 	}
 	return rolled, err

@@ -27,7 +27,8 @@ func (d *Dir) findHeavyTenants(usage vfs.Usage) {
 	}
 	heavy := map[string]bool{}
 	for tenant, size := range sizes {
-		if heavy[tenant] = size > max(total/int64(len(sizes)), usage.Free); heavy[tenant] && !d.isHeavy(tenant) {
+		heavy[tenant] = size > max(total/int64(len(sizes)), usage.Free)
+		if heavy[tenant] && !d.isHeavy(tenant) {
 			d.logger.Warn("the disk is nearly full; rejecting the producers of a tenant that stores more than the average",
 				"tenant", tenant, "tenant_bytes", size, "free_bytes", usage.Free, "few_inodes", usage.FewInodes)
 		}

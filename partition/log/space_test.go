@@ -129,10 +129,12 @@ func TestPromisedSpaceCountsAsUsed(t *testing.T) {
 	m := testMem(t)
 	c := openCompacted(t, m)
 	c.dir.options.SoftFreeBytes, c.dir.options.PromisedBytes = testReserve, func() int64 { return 2 * testReserve }
-	if leaveFree(t, m, c.dir, 3*testReserve-1); !c.dir.full.Load() {
+	leaveFree(t, m, c.dir, 3*testReserve-1)
+	if !c.dir.full.Load() {
 		t.Error("producers may take the promised space")
 	}
-	if leaveFree(t, m, c.dir, 4*testReserve); c.dir.full.Load() {
+	leaveFree(t, m, c.dir, 4*testReserve)
+	if c.dir.full.Load() {
 		t.Error("producers do not resume")
 	}
 }
@@ -141,11 +143,13 @@ func TestATenantStaysHeavyUntilItsDeletedFilesAreGone(t *testing.T) {
 	d := openCompacted(t, testMem(t)).dir
 	d.space.heavy.Store(&map[string]bool{"greedy": true})
 	d.unlinkLater(time.Hour, "/data/log/deleted")
-	if d.findHeavyTenants(vfs.Usage{Free: testReserve}); !d.isHeavy("greedy") {
+	d.findHeavyTenants(vfs.Usage{Free: testReserve})
+	if !d.isHeavy("greedy") {
 		t.Error("the tenant may write again before its space is free")
 	}
 	d.unlinkDue()
-	if d.findHeavyTenants(vfs.Usage{Free: testReserve}); d.isHeavy("greedy") {
+	d.findHeavyTenants(vfs.Usage{Free: testReserve})
+	if d.isHeavy("greedy") {
 		t.Error("the deleted files wait for their delay on a nearly full disk")
 	}
 }

@@ -84,10 +84,12 @@ func appendDurably(fsys vfs.FS, name string, data []byte, size int64) error {
 	if err != nil {
 		return err
 	}
-	if _, err = f.WriteAt(data, size); err == nil {
+	_, err = f.WriteAt(data, size)
+	if err == nil {
 		err = f.Sync()
 	}
-	if err = errors.Join(err, f.Close()); err != nil || size > 0 {
+	err = errors.Join(err, f.Close())
+	if err != nil || size > 0 {
 		return err
 	}
 	return fsys.SyncDir(filepath.Dir(name))

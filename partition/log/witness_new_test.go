@@ -22,7 +22,8 @@ func TestNewLogsAreListedAfterAnyCrash(t *testing.T) {
 				return nil
 			}
 			crashes[w.m.Crash(rng)] = maps.Clone(want)
-			if ops++; ops == failAt {
+			ops++
+			if ops == failAt {
 				return syscall.ENOSPC
 			}
 			return nil

@@ -115,7 +115,8 @@ func (w *logWorld) openIn(d *Dir) (err error) {
 		w.id = testIdent
 	}
 	w.d = d
-	if w.l, err = d.Open(w.id, w.cfg); err != nil {
+	w.l, err = d.Open(w.id, w.cfg)
+	if err != nil {
 		return err
 	}
 	return d.Registered()

@@ -89,7 +89,8 @@ func (w *writeback) expire() {
 func (w *writeback) appendedLocked(s *segment) {
 	to := s.size.Load() &^ (writebackBytes - 1)
 	from := s.writtenBack
-	if s.writtenBack = to; to <= from || !w.wanted.Load() {
+	s.writtenBack = to
+	if to <= from || !w.wanted.Load() {
 		return
 	}
 	select {

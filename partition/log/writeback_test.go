@@ -14,7 +14,8 @@ func TestWritebackOnlyBesideSyncs(t *testing.T) {
 		w, s := writeback{queue: make(chan writebackRange, 1)}, new(segment)
 		grow := func(size int64) (r writebackRange) {
 			s.size.Store(size)
-			if w.appendedLocked(s); len(w.queue) > 0 {
+			w.appendedLocked(s)
+			if len(w.queue) > 0 {
 				r = <-w.queue
 			}
 			return writebackRange{from: r.from / writebackBytes, to: r.to / writebackBytes}
@@ -82,7 +83,8 @@ func TestPaceOnlyBesideAnotherTenantsSyncs(t *testing.T) {
 				must(t, err)
 				_, err = l.Append(batch, AppendOptions{LeaderEpoch: 1})
 				must(t, err)
-				if l.Pace(); (l.synced.Load() == 1) != c.synced {
+				l.Pace()
+				if (l.synced.Load() == 1) != c.synced {
 					t.Errorf("synced up to offset %d, want a sync: %v", l.synced.Load(), c.synced)
 				}
 			})

@@ -67,7 +67,8 @@ func (b *broker) open() {
 // restart is a clean stop or a kill. Others take over what the broker has led.
 func (b *broker) restart() {
 	for number, r := range b.replicas {
-		if r.Close(); partitionIn(b.table(), int32(number)).Leader == b.id {
+		r.Close()
+		if partitionIn(b.table(), int32(number)).Leader == b.id {
 			b.elect(int32(number), (b.id+1)%brokers)
 		}
 	}
@@ -107,7 +108,8 @@ func (b *broker) fetch(number int32) {
 	answer := partition.Answer{Epoch: q.CurrentEpoch, From: q.From, Batches: b.bytesOf(result.View), HighWatermark: result.Offsets.HighWatermark, Diverging: result.Diverging}
 	b.travel()
 	if err := r.Replicate(answer); !errors.Is(err, partition.ErrNotFollower) {
-		if b.check(err); answer.Diverging != nil {
+		b.check(err)
+		if answer.Diverging != nil {
 			b.stats.Truncations++
 		}
 	}
@@ -187,7 +189,8 @@ func (b *broker) mark(t *raftmeta.Transaction) {
 	for _, p := range t.Partitions {
 		send := func() {
 			leader := b.brokers[partitionIn(b.image(), p.Partition).Leader]
-			if b.travel(); !b.mishap(0.1) {
+			b.travel()
+			if !b.mishap(0.1) {
 				leader.applied = max(leader.applied, int(order.Known.Index-origin.Index()))
 			}
 			order.Mark(leader.image, p, leader.replicas[p.Partition], b.now, func(err error) {

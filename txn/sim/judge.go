@@ -80,7 +80,8 @@ func (w *world) read(r *partition.Replica, number int, from int64, size int) (ke
 		before, passed := w.shown[number][b.BaseOffset()]
 		w.must(t.wanted || !keeps, "I38", "a record of transaction %d is read, which nobody has asked to commit", t.number)
 		w.must(!passed || before == keeps, "I38", "one reader gets offset %d of partition %d, and another does not", b.BaseOffset(), number)
-		if w.shown[number][b.BaseOffset()] = keeps; keeps {
+		w.shown[number][b.BaseOffset()] = keeps
+		if keeps {
 			kept = append(kept, t)
 		}
 		w.stats.Reads++

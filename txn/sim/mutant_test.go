@@ -19,7 +19,8 @@ func TestMutants(t *testing.T) {
 		for ; caught == nil && seed < 400; seed++ {
 			caught = Play(seed, &Stats{})
 		}
-		if t.Logf("%s, %d seeds: %v", bug, seed, caught); caught == nil || !strings.HasPrefix(caught.Error(), "I") {
+		t.Logf("%s, %d seeds: %v", bug, seed, caught)
+		if caught == nil || !strings.HasPrefix(caught.Error(), "I") {
 			t.Errorf("%s is caught by no invariant", bug)
 		}
 	}

@@ -80,7 +80,8 @@ func (p *producer) leader(number int32) *broker {
 func (p *producer) change(whole bool, command func(raftmeta.TxnRequest) raftmeta.Command) error {
 	var t *raftmeta.Transaction
 	err := p.ask(func(w txn.Writer) (err error) {
-		if t, err = p.coordinator().coordinate(w, command); err == nil && whole && t.Decided() {
+		t, err = p.coordinator().coordinate(w, command)
+		if err == nil && whole && t.Decided() {
 			return raftmeta.ErrTxnEnding
 		}
 		return err
@@ -115,7 +116,8 @@ func (p *producer) transact() error {
 	}
 	t.wanted = p.chance(0.7)
 	err := p.end(t.wanted)
-	if t.promised = t.wanted && err == nil; t.promised {
+	t.promised = t.wanted && err == nil
+	if t.promised {
 		p.stats.Commits++
 	} else if err == nil {
 		p.stats.Aborts++

@@ -96,7 +96,8 @@ func found() *raftmeta.Image {
 	img := raftmeta.NewImage()
 	apply := func(cmd raftmeta.Command) (result raftmeta.Result) {
 		var err error
-		if img, result, err = raftmeta.Apply(img, img.Index()+1, 1, cmd); err != nil {
+		img, result, err = raftmeta.Apply(img, img.Index()+1, 1, cmd)
+		if err != nil {
 			panic(fmt.Errorf("%T: %w", cmd, err))
 		}
 		return result
@@ -197,7 +198,8 @@ func (w *world) sleep(d time.Duration) {
 
 // travel is the way of a message: short, but now and then as long as several transactions.
 func (w *world) travel() {
-	if w.sleep(2 * time.Millisecond); w.mishap(0.01) {
+	w.sleep(2 * time.Millisecond)
+	if w.mishap(0.01) {
 		w.sleep(80 * time.Millisecond)
 	}
 }
@@ -228,7 +230,8 @@ func (w *world) mishap(p float64) bool { return !w.healed && w.chance(p) }
 func (w *world) runFor(d time.Duration) {
 	for end := w.now.Add(d); w.now.Before(end); {
 		a, wait, due := w.agenda.Next(w.now)
-		if w.now = w.now.Add(wait); due {
+		w.now = w.now.Add(wait)
+		if due {
 			w.acting = a
 			w.stats.Steps++
 			a.resume()

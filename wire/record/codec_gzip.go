@@ -102,7 +102,8 @@ func gzipped(level int, src, dst []byte) ([]byte, error) {
 		}
 		w = new(gzipWriter)
 		var err error
-		if w.zw, err = gzip.NewWriterLevel(&w.out, libLevel); err != nil {
+		w.zw, err = gzip.NewWriterLevel(&w.out, libLevel)
+		if err != nil {
 			return dst, err
 		}
 	}

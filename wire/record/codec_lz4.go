@@ -67,7 +67,8 @@ func (f lz4Frame) nextBlock(src []byte) (block []byte, raw bool, rest []byte, er
 		return nil, false, nil, malformed(LZ4, "frame is cut off")
 	}
 	n := binary.LittleEndian.Uint32(src)
-	if src = src[4:]; n == 0 {
+	src = src[4:]
+	if n == 0 {
 		return nil, false, src, nil
 	}
 	size := int(n &^ lz4RawBlock)
@@ -88,7 +89,8 @@ func (f lz4Frame) eachBlock(src []byte, fn func(block []byte, raw bool) error) (
 		if err != nil {
 			return nil, err
 		}
-		if src = rest; block == nil {
+		src = rest
+		if block == nil {
 			break
 		}
 		if err := fn(block, raw); err != nil {
@@ -111,7 +113,8 @@ func eachLZ4Frame(src []byte, fn func(f lz4Frame, src []byte) (rest []byte, err 
 			return malformed(LZ4, "frame header")
 		}
 		var err error
-		if src, err = fn(f, rest); err != nil {
+		src, err = fn(f, rest)
+		if err != nil {
 			return err
 		}
 	}
@@ -143,7 +146,8 @@ func unlz4Into(src, dst []byte, room int) ([]byte, error) {
 		start := len(dst)
 		return f.eachBlock(src, func(block []byte, raw bool) error {
 			n, ok := f.decodeBlock(block, raw, dst[start:], dst[len(dst):end])
-			if dst = dst[:len(dst)+n]; !ok {
+			dst = dst[:len(dst)+n]
+			if !ok {
 				return malformed(LZ4, "block")
 			}
 			return nil
@@ -179,7 +183,8 @@ func lz4BlockLength(block []byte) (length int) {
 		for n >= short && at < len(block) {
 			more := int(block[at])
 			n += more
-			if at++; more != 255 {
+			at++
+			if more != 255 {
 				break
 			}
 		}
@@ -190,7 +195,8 @@ func lz4BlockLength(block []byte) (length int) {
 		at++
 		own := number(token >> 4)
 		length += own
-		if at += own; at >= len(block) {
+		at += own
+		if at >= len(block) {
 			break
 		}
 		at += offsetBytes

@@ -30,7 +30,8 @@ func (f *lz4Front) more(out []byte) (_ []byte, ok bool) {
 		if err != nil || block == nil {
 			return out, false
 		}
-		if f.rest = rest; raw || f.frame.chained || f.frame.blockMax == lz4BlockSize {
+		f.rest = rest
+		if raw || f.frame.chained || f.frame.blockMax == lz4BlockSize {
 			n, ok := f.frame.decodeBlock(block, raw, out, out[len(out):cap(out)])
 			return out[:len(out)+n], ok
 		}
@@ -63,7 +64,8 @@ func lz4Sequences(src, dst []byte, at int) (read, end int) {
 		}
 		s += own
 		back, d := int(binary.LittleEndian.Uint16(src[s:s+2])), at+own
-		if s += 2; match == long {
+		s += 2
+		if match == long {
 			match, s = lz4Long(src, s)
 		}
 		to := d + match + leastMatch
@@ -87,7 +89,8 @@ func lz4Sequences(src, dst []byte, at int) (read, end int) {
 // lz4Long reads a length that did not fit its four bits, and returns where it ends.
 func lz4Long(src []byte, at int) (length, end int) {
 	for length = 15; at < len(src); at++ {
-		if length += int(src[at]); src[at] != 255 {
+		length += int(src[at])
+		if src[at] != 255 {
 			return length, at + 1
 		}
 	}

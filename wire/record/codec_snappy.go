@@ -27,7 +27,8 @@ func unsnappy(src, dst []byte, most int) ([]byte, error) {
 		if err != nil || n > snappyMaxRatio*len(block) {
 			return malformed(Snappy, "length of a block")
 		}
-		if total += n; total > most {
+		total += n
+		if total > most {
 			return tooLarge(Snappy, most)
 		}
 		return nil

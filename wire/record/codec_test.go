@@ -334,7 +334,8 @@ func BenchmarkDecompress(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
 				var err error
-				if dst, err = Decompress(codec, packed, dst[:0], Limits{}); err != nil {
+				dst, err = Decompress(codec, packed, dst[:0], Limits{})
+				if err != nil {
 					b.Fatal(err)
 				}
 			}

@@ -44,7 +44,8 @@ func unzstd(src, dst []byte, most int) ([]byte, error) {
 		f, _ := nextZstdFrame(src) // whole, by zstdBound
 		src = src[f.size:]
 		before := len(dst)
-		if dst, err = f.decode(d, dst, left, slack); err != nil {
+		dst, err = f.decode(d, dst, left, slack)
+		if err != nil {
 			return nil, err
 		}
 		left -= len(dst) - before

@@ -376,7 +376,8 @@ func limited(t *rapid.T, log []byte, magic int8, from int64, whole []byte) {
 		t.Fatalf("first entry: %v, %v", ok, err)
 	}
 	for len(rest) > 0 {
-		if _, rest, ok, err = nextLegacy(rest); err != nil || !ok {
+		_, rest, ok, err = nextLegacy(rest)
+		if err != nil || !ok {
 			t.Fatalf("an entry was cut: %v", err)
 		}
 	}

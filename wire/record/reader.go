@@ -118,7 +118,8 @@ func (r *Reader) unpackMore() error {
 	}
 	var err error
 	r.payload, err = r.o.open(r.batch.Codec(), r.batch.Payload(), r.lim)
-	if r.whole = true; err != nil {
+	r.whole = true
+	if err != nil {
 		r.rewind() // the pieces are overwritten
 	}
 	return err

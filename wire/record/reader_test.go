@@ -52,7 +52,8 @@ func TestRecordsBeforeDamage(t *testing.T) {
 		if err != nil || got == nil {
 			t.Errorf("the first record: %v, %v", got, err)
 		}
-		if got, err = r.Find(b.BaseOffset() + 1); got != nil || err != nil && !errors.Is(err, ErrCorrupt) {
+		got, err = r.Find(b.BaseOffset() + 1)
+		if got != nil || err != nil && !errors.Is(err, ErrCorrupt) {
 			t.Errorf("the damaged one: %v, %v", got, err)
 		}
 		if last && err != nil {
@@ -71,7 +72,8 @@ func findEach(t *testing.T, b Batch, records []Record, sound bool) {
 		}
 	}
 	r, err := b.Open(Limits{MaxBytes: 1 << 20})
-	if judge(err); err != nil {
+	judge(err)
+	if err != nil {
 		return
 	}
 	defer r.Close()
@@ -81,7 +83,8 @@ func findEach(t *testing.T, b Batch, records []Record, sound bool) {
 	}
 	for i := 0; sound && i < len(records); i++ {
 		got, err := r.Find(records[i].Offset)
-		if judge(err); got == nil {
+		judge(err)
+		if got == nil {
 			t.Fatalf("offset %d is not found", records[i].Offset)
 		}
 		mustEqual(t, "record", got.clone(), records[i])

@@ -160,7 +160,8 @@ func TestEachStopsWithItsCaller(t *testing.T) {
 	b := build(t, Spec{}, simpleRecords(3, 0))
 	stop, seen := errors.New("enough"), 0
 	err := b.Each(Limits{}, func(r *Record) error {
-		if seen++; seen == 2 {
+		seen++
+		if seen == 2 {
 			return stop
 		}
 		if at := bytes.Index(b, r.Value); &b[at] != &r.Value[0] {

@@ -39,18 +39,21 @@ func (s *skim) plain(p []byte, i int) bool {
 		time, at = time&0x7f|first(p, at)<<7, at+1
 	}
 	delta := first(p, at)
-	if at++; delta >= 0x80 {
+	at++
+	if delta >= 0x80 {
 		delta, at = delta&0x7f|first(p, at)<<7, at+1
 	}
 	key := first(p, at)
-	if at++; key >= 0x80 {
+	at++
+	if key >= 0x80 {
 		key, at = key&0x7f|first(p, at)<<7, at+1
 	}
 	if key > 1 { // 1 is the length -1 of null
 		at += int(key >> 1)
 	}
 	value := first(p, at)
-	if at++; value >= 0x80 {
+	at++
+	if value >= 0x80 {
 		value, at = value&0x7f|first(p, at)<<7, at+1
 	}
 	if value > 1 {

@@ -57,7 +57,8 @@ func build(kind, file, dir string, every int) (err error) {
 		if err != nil {
 			return err
 		}
-		if input += n; len(b.records) == every {
+		input += n
+		if len(b.records) == every {
 			if err := b.commit(); err != nil {
 				return err
 			}

@@ -82,7 +82,8 @@ func (c *caller) keys(address url.URL) error {
 		return err
 	}
 	r, err = c.Security.InvalidateAPIKey(strings.NewReader(fmt.Sprintf(`{"ids":[%q]}`, key["id"])))
-	if _, err = read(200, r, err); err != nil {
+	_, err = read(200, r, err)
+	if err != nil {
 		return err
 	}
 	r, err = other.Security.Authenticate()

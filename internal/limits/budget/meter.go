@@ -73,7 +73,8 @@ func (m *Meter) Add(n int64) error {
 	if m == nil {
 		return nil
 	}
-	if m.used += n; m.used > m.held.n && m.err == nil {
+	m.used += n
+	if m.used > m.held.n && m.err == nil {
 		m.grow()
 	}
 	return m.err
@@ -119,7 +120,8 @@ func (m *Meter) Sub(n int64) {
 	if m == nil {
 		return
 	}
-	if m.used -= n; m.held.n > m.used+4*meterStep {
+	m.used -= n
+	if m.held.n > m.used+4*meterStep {
 		m.held.Shrink(m.held.n - m.used - meterStep)
 		m.share()
 	}

@@ -250,7 +250,8 @@ func (r *Reservation) Merge(other Reservation) {
 
 // Shrink returns n to the pool, or everything if the reservation holds less.
 func (r *Reservation) Shrink(n int64) {
-	if n = min(n, r.n); n <= 0 {
+	n = min(n, r.n)
+	if n <= 0 {
 		return
 	}
 	r.n -= n
@@ -261,7 +262,8 @@ func (r *Reservation) Shrink(n int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.used -= n
-	if p.tenants[r.tenant] -= n; p.tenants[r.tenant] == 0 {
+	p.tenants[r.tenant] -= n
+	if p.tenants[r.tenant] == 0 {
 		delete(p.tenants, r.tenant)
 	}
 	p.grantLocked()

@@ -76,7 +76,8 @@ func TestPauseAfterTheTurnsOfAFlood(t *testing.T) {
 				if counted := time.Duration(all.paused.Load()); counted != c.pause {
 					t.Errorf("the metric has %v, want %v", counted, c.pause)
 				}
-				if all.Take(t.Context(), c.tenant, TurnLength)(0); time.Since(began) != c.pause {
+				all.Take(t.Context(), c.tenant, TurnLength)(0)
+				if time.Since(began) != c.pause {
 					t.Errorf("the next turn came after %v, want %v", time.Since(began), c.pause)
 				}
 				synctest.Wait()
@@ -128,7 +129,8 @@ func TestAFloodIsSpreadOverTime(t *testing.T) {
 						end(memory.Largest() / requests)
 					})
 				}
-				if handlers.Wait(); time.Since(began) < sharePause*8/10 || time.Since(began) > sharePause {
+				handlers.Wait()
+				if time.Since(began) < sharePause*8/10 || time.Since(began) > sharePause {
 					t.Errorf("they took %v, want nearly %v", time.Since(began), sharePause)
 				}
 			})

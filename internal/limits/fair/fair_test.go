@@ -24,7 +24,8 @@ func TestEqualParts(t *testing.T) {
 				got = [2]int{}
 			}
 			p := q.Pop()
-			if got[p.tenant] += p.cost; p.number != popped[p.tenant] || max(got[0]-got[1], got[1]-got[0]) > 3*most {
+			got[p.tenant] += p.cost
+			if p.number != popped[p.tenant] || max(got[0]-got[1], got[1]-got[0]) > 3*most {
 				t.Fatalf("%+v comes after %v, which makes %v", p, popped, got)
 			}
 			popped[p.tenant]++
@@ -53,7 +54,8 @@ func TestNewTenantsDoNotStarveOthers(t *testing.T) {
 	var q Queue[string]
 	q.Push("large", 100, "large")
 	for i := range 101 {
-		if q.Push(fmt.Sprint(i), 1, "small"); q.Pop() == "large" {
+		q.Push(fmt.Sprint(i), 1, "small")
+		if q.Pop() == "large" {
 			return
 		}
 	}
@@ -82,7 +84,8 @@ func TestPool(t *testing.T) {
 			t.Errorf("behind 100 of another tenant: %v after %v", err, time.Since(began))
 		}
 		p.Give(4)
-		if users.Wait(); !p.Try(10) {
+		users.Wait()
+		if !p.Try(10) {
 			t.Errorf("%d were not given back", p.Used())
 		}
 	})

@@ -52,7 +52,8 @@ func (p *Pool) Take(ctx context.Context, tenant string, n int64) error {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if w.left = true; w.served {
+	w.left = true
+	if w.served {
 		p.used -= n
 	}
 	p.serveLocked()

@@ -80,7 +80,8 @@ func (c *conn) Close() error {
 
 func (c *conn) setActive(active bool) {
 	c.move(func() {
-		if c.active, c.headerBytes = active, 0; !active {
+		c.active, c.headerBytes = active, 0
+		if !active {
 			c.headers.Release()
 		}
 	})
@@ -114,7 +115,8 @@ func (c *conn) unlistLocked() {
 	}
 	l := c.limiter
 	h := l.owners[c.owner]
-	if c.in(h).Remove(c.place); h.len() == 0 {
+	c.in(h).Remove(c.place)
+	if h.len() == 0 {
 		delete(l.owners, c.owner)
 	}
 	c.place = nil

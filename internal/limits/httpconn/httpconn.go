@@ -102,7 +102,8 @@ func (l *Limiter) admit(c *conn) bool {
 	l.mu.Lock()
 	if l.count >= l.limit {
 		most := l.largestLocked()
-		if victim = most.victim(c.accepted); victim == nil {
+		victim = most.victim(c.accepted)
+		if victim == nil {
 			l.mu.Unlock()
 			return false
 		}

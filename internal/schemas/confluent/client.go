@@ -145,7 +145,8 @@ func (c *Client) Fetch(ctx context.Context, ref schemaid.Ref) (src serde.Source,
 		path = "/schemas/guids/"
 	}
 	var s Schema
-	switch err = c.Get(ctx, path+ref.String()+"?"+Stored, &s); {
+	err = c.Get(ctx, path+ref.String()+"?"+Stored, &s)
+	switch {
 	case Is(err, SchemaNotFound), ref.ID == 0 && Is(err, NoRoute): // a registry from before GUIDs
 		return src, schemaid.Missing, nil
 	case err == nil && s.Text == "":

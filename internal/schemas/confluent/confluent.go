@@ -144,14 +144,16 @@ func Resolve(
 			if seen[r.Name] {
 				continue
 			}
-			if seen[r.Name] = true; len(seen) > MaxReferences {
+			seen[r.Name] = true
+			if len(seen) > MaxReferences {
 				return Errorf(TooLarge, "Schema is too large: it has more than %d references", MaxReferences)
 			}
 			target, err := version(ctx, r)
 			if err != nil {
 				return err
 			}
-			if bytes += len(target.Text); bytes > MaxResolvedBytes {
+			bytes += len(target.Text)
+			if bytes > MaxResolvedBytes {
 				return Errorf(TooLarge, "Schema is too large: with its references it exceeds %d bytes", MaxResolvedBytes)
 			}
 			if target.Language() != src.Type {

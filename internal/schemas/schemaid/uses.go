@@ -80,7 +80,8 @@ func (u Uses) Union(later Uses) Uses {
 	if later.Sums == nil {
 		return u
 	}
-	if u.Sums = maps.Clone(u.Sums); !u.Overflow {
+	u.Sums = maps.Clone(u.Sums)
+	if !u.Overflow {
 		u.Generation = later.Generation
 	}
 	for ref, sum := range later.Sums {

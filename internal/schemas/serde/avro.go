@@ -139,7 +139,8 @@ func (p *avroParser) fail(v *value, format string, args ...any) error {
 
 func (p *avroParser) parse(v *value, namespace string) (*avroType, error) {
 	defer func() { p.depth-- }()
-	if p.depth++; p.depth > 2*maxDepth { // a forward reference takes two levels
+	p.depth++
+	if p.depth > 2*maxDepth { // a forward reference takes two levels
 		return nil, fmt.Errorf("%w: its types are nested deeper than %d levels", ErrTooLarge, maxDepth)
 	}
 	switch v.kind {
@@ -250,12 +251,14 @@ func (p *avroParser) complete(t *avroType, v *value, namespace string) (err erro
 	case avroRecord:
 		return p.fields(t, v)
 	case avroEnum:
-		if t.symbols, err = p.names(v, "symbols", true); err == nil && p.strict {
+		t.symbols, err = p.names(v, "symbols", true)
+		if err == nil && p.strict {
 			return p.checkSymbols(t, v)
 		}
 	case avroFixed:
 		if size := v.get("size"); size.is(numberValue) {
-			if t.size, err = strconv.Atoi(size.text); err == nil && t.size >= 0 {
+			t.size, err = strconv.Atoi(size.text)
+			if err == nil && t.size >= 0 {
 				return nil
 			}
 		}
@@ -367,10 +370,12 @@ func (p *avroParser) fields(t *avroType, v *value) (err error) {
 		case seen[f.name]:
 			return p.fail(m, "record %s has two fields named %.200q", t, f.name)
 		}
-		if f.typ, err = p.parse(m.get("type"), t.namespace); err != nil {
+		f.typ, err = p.parse(m.get("type"), t.namespace)
+		if err != nil {
 			return err
 		}
-		if f.aliases, err = p.names(m, "aliases", false); err != nil {
+		f.aliases, err = p.names(m, "aliases", false)
+		if err != nil {
 			return err
 		}
 		f.key, seen[f.name], t.fields = jsonKey(f.name), true, append(t.fields, f)

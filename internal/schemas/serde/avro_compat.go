@@ -66,7 +66,8 @@ func promotes(from, to avroKind) bool {
 func (r *avroResolution) readByBranch(reader, writer *avroType, path string) bool {
 	r.quiet++
 	ok := slices.ContainsFunc(reader.branches, func(branch *avroType) bool { return r.read(branch, writer, path) })
-	if r.quiet--; ok || r.quiet > 0 {
+	r.quiet--
+	if ok || r.quiet > 0 {
 		return ok
 	}
 	for _, branch := range reader.branches {

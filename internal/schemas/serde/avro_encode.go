@@ -42,7 +42,8 @@ func (e *avroEncoder) sized(b []byte) {
 }
 
 func (e *avroEncoder) value(t *avroType, v *value, path string) error {
-	if e.steps++; e.steps > maxSteps || e.inDefault > maxDepth {
+	e.steps++
+	if e.steps > maxSteps || e.inDefault > maxDepth {
 		return ErrTooLarge
 	}
 	switch {

@@ -92,7 +92,8 @@ func (p *avroPrinter) define(t *avroType, namespace string) {
 	p.copy(t.definition, "type")
 	if t.named() {
 		p.defined[t] = true
-		if p.text("name", t.name); t.namespace != namespace {
+		p.text("name", t.name)
+		if t.namespace != namespace {
 			p.text("namespace", t.namespace)
 		}
 		p.copy(t.definition, "doc")

@@ -106,7 +106,8 @@ func appendRandomAvro(b []byte, t *avroType, chance *rand.Rand) []byte {
 		return appendRandomAvro(binary.AppendVarint(b, int64(i)), t.branches[i], chance)
 	case avroArray, avroMap:
 		for i := range chance.IntN(3) {
-			if b = binary.AppendVarint(b, 1); t.kind == avroMap { // a block of one element
+			b = binary.AppendVarint(b, 1)
+			if t.kind == avroMap { // a block of one element
 				b = append(binary.AppendVarint(b, 1), byte('a'+i))
 			}
 			b = appendRandomAvro(b, t.element, chance)

@@ -70,7 +70,8 @@ func (d *Decoder) Decode(ctx context.Context, key, value []byte, h schemaid.Head
 		d.memory.Rewind(0)
 	}
 	var ofKey string
-	if r.Key, r.KeyDecoded, ofKey, err = d.part(ctx, &d.key, key, h.Key); err != nil {
+	r.Key, r.KeyDecoded, ofKey, err = d.part(ctx, &d.key, key, h.Key)
+	if err != nil {
 		return r, err
 	}
 	r.Value, r.ValueDecoded, r.Problem, err = d.part(ctx, &d.value, value, h.Value)
@@ -87,7 +88,8 @@ func (d *Decoder) part(
 	ctx context.Context, w *walker, data, header []byte,
 ) (text []byte, decoded bool, problem string, err error) {
 	var named bool
-	if d.frame, named = schemaid.Open(data, header); !named {
+	d.frame, named = schemaid.Open(data, header)
+	if !named {
 		return data, false, "", nil
 	}
 	ref := d.frame.Ref

@@ -39,7 +39,8 @@ const (
 func parseJSONSchema(src Source) (_ *jsonSchema, err error) {
 	s, loader := &jsonSchema{}, &jsonLoader{references: src.References, documents: map[string]any{}}
 	loader.names = newNameBudget(src)
-	if s.document, err = loader.parse(jsonBase, src.Text); err != nil {
+	s.document, err = loader.parse(jsonBase, src.Text)
+	if err != nil {
 		return nil, err
 	}
 	patterns := newPatterns(s)
@@ -48,7 +49,8 @@ func parseJSONSchema(src Source) (_ *jsonSchema, err error) {
 		c.DefaultDraft(jsonschema.Draft7)
 		c.UseLoader(loader)
 		c.UseRegexpEngine(patterns.compile)
-		if err = c.AddResource(jsonBase, loader.documents[jsonBase]); err == nil {
+		err = c.AddResource(jsonBase, loader.documents[jsonBase])
+		if err == nil {
 			s.root, err = c.Compile(jsonBase)
 		}
 		if patterns.instructions > maxInstructions {
@@ -135,7 +137,8 @@ func (l *jsonLoader) parse(location, text string) (*value, error) {
 	if err != nil {
 		return nil, err
 	}
-	if l.count(v, len(location)); l.objects > maxSubschemas {
+	l.count(v, len(location))
+	if l.objects > maxSubschemas {
 		return nil, fmt.Errorf("%w: it has more than %d objects and booleans", ErrTooLarge, maxSubschemas)
 	}
 	if err := l.names.check("paths"); err != nil {
@@ -210,7 +213,8 @@ func (s *jsonSchema) step(v any) {
 
 // spend ends the validation when its steps are used up. The validator cannot be stopped in any other way.
 func (s *jsonSchema) spend(steps int) {
-	if s.steps -= steps; s.steps < 0 {
+	s.steps -= steps
+	if s.steps < 0 {
 		panic(errSteps)
 	}
 }
@@ -224,12 +228,14 @@ func (s *jsonSchema) validate(sub *jsonschema.Schema, v any, steps int) (spent i
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	defer func() {
-		if spent = steps - s.steps + s.tried; recover() != nil {
+		spent = steps - s.steps + s.tried
+		if recover() != nil {
 			err = errSteps
 		}
 	}()
 	s.steps, s.tried, s.unsure = steps, 0, false
-	if err = sub.Validate(v); s.unsure {
+	err = sub.Validate(v)
+	if s.unsure {
 		err = errUnsure
 	}
 	return 0, err

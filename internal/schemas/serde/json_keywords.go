@@ -73,7 +73,8 @@ func itemsOf(s *subschema) (prefix []*subschema, rest *subschema) {
 func dependenciesOf(s *subschema) map[string]*subschema {
 	all := map[string]*subschema{}
 	for name, dependency := range s.Dependencies {
-		if all[name] = asSchema(dependency); all[name] == anything {
+		all[name] = asSchema(dependency)
+		if all[name] == anything {
 			required, _ := dependency.([]string)
 			all[name] = &subschema{Required: required}
 		}

@@ -54,10 +54,12 @@ func (p *patterns) compile(text string) (jsonschema.Regexp, error) {
 	if err != nil {
 		return one, nil
 	}
-	if one.instructions = instructionsOf(tree); one.split && one.instructions > maxSplitInstructions {
+	one.instructions = instructionsOf(tree)
+	if one.split && one.instructions > maxSplitInstructions {
 		return one, nil
 	}
-	if p.instructions += one.instructions; p.instructions <= maxInstructions {
+	p.instructions += one.instructions
+	if p.instructions <= maxInstructions {
 		one.regexp, _ = regexp.Compile(expression) // it has just been parsed
 	}
 	return one, nil

@@ -58,7 +58,8 @@ func (t *translation) translate(text string) bool {
 			ok = t.repeat(match, atom, text[size:])
 		default:
 			_, size = utf8.DecodeRuneInString(text)
-			if t.out = append(t.out, text[:size]...); text[0] == '(' {
+			t.out = append(t.out, text[:size]...)
+			if text[0] == '(' {
 				groups = append(groups, start)
 			} else if text[0] == ')' && len(groups) > 0 {
 				start, groups = groups[len(groups)-1], groups[:len(groups)-1]
@@ -75,7 +76,8 @@ func (t *translation) translate(text string) bool {
 func (t *translation) repeat(match []string, atom int, rest string) bool {
 	var r repeat
 	r.least, _ = strconv.Atoi(match[1]) // both are digits
-	if r.most = r.least; match[2] != "" {
+	r.most = r.least
+	if match[2] != "" {
 		r.most, _ = strconv.Atoi(cmp.Or(match[3], "-1"))
 	}
 	switch {
@@ -92,7 +94,8 @@ func (t *translation) repeat(match []string, atom int, rest string) bool {
 			least := min(r.least, maxRepeat)
 			most := max(least, min(r.most, maxRepeat))
 			t.out = fmt.Appendf(t.out, "%s{%d,%d}", element, least, most)
-			if r.least -= least; r.most > 0 {
+			r.least -= least
+			if r.most > 0 {
 				r.most -= most
 			}
 		}
@@ -118,8 +121,10 @@ func (t *translation) class(text string) (size int, ok bool) {
 	}
 	t.out = append(t.out, '[')
 	for at := 1; at < len(text); at += size {
-		if size = 1; text[at] == '\\' {
-			if size, ok = t.escape(text[at:], true); !ok {
+		size = 1
+		if text[at] == '\\' {
+			size, ok = t.escape(text[at:], true)
+			if !ok {
 				return 0, false
 			}
 		} else if strings.HasPrefix(text[at:], "[:") { // a POSIX class to Go only

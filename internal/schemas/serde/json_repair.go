@@ -47,7 +47,8 @@ func eachObject(v any, visit func(map[string]any)) {
 // repair removes what the compiler has rejected, and reports whether to compile again. strict protects only the schema
 // itself: its references are registered already.
 func (l *jsonLoader) repair(err error, strict bool) (changed bool) {
-	if l.repairs++; l.repairs*max(l.objects, 100) > 4*maxSubschemas { // each one compiles everything again
+	l.repairs++
+	if l.repairs*max(l.objects, 100) > 4*maxSubschemas { // each one compiles everything again
 		return false
 	}
 	if duplicate, ok := errors.AsType[*jsonschema.DuplicateIDError](err); ok && (!strict || duplicate.URL != jsonBase) {

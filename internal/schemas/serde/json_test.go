@@ -155,7 +155,8 @@ func TestListedValues(t *testing.T) {
 		long := mustParse(t, JSON, `{"`+keyword+`":[`+repeated(3001, item, ",")+"]}")
 		for _, pair := range [][2]*Schema{{long, short}, {short, long}} {
 			var c comparison
-			if pair[0].problems(pair[1].language, &c); (len(c.found) == 0) != (pair[0] == long) || c.steps > 100_000 {
+			pair[0].problems(pair[1].language, &c)
+			if (len(c.found) == 0) != (pair[0] == long) || c.steps > 100_000 {
 				t.Errorf("%s: %q after %d steps", keyword, c.found, c.steps)
 			}
 		}

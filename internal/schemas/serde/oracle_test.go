@@ -49,7 +49,8 @@ func sameJSON(a, b []byte) bool {
 	var values [2]any
 	for i, text := range [][]byte{a, b} {
 		in := json.NewDecoder(bytes.NewReader(text))
-		if in.UseNumber(); in.Decode(&values[i]) != nil {
+		in.UseNumber()
+		if in.Decode(&values[i]) != nil {
 			return false
 		}
 	}
@@ -242,7 +243,8 @@ func TestCompatibleJSONSchemasAcceptTheData(t *testing.T) {
 			}
 		}
 	}
-	if t.Logf("%d of %d pairs are compatible", compatible, seeds); compatible == 0 {
+	t.Logf("%d of %d pairs are compatible", compatible, seeds)
+	if compatible == 0 {
 		t.Error("nothing was tested")
 	}
 }

@@ -46,7 +46,8 @@ func parseProto(src Source) (*protoFile, error) {
 		return nil, protoError(err)
 	}
 	f := &protoFile{text: src.Text, file: file, resolver: l.files.AsResolver()}
-	if f.main = mainFile(file, map[string]bool{}); f.main == nil {
+	f.main = mainFile(file, map[string]bool{})
+	if f.main == nil {
 		f.main = file
 	}
 	if isDescriptor(src.Text) || strings.Contains(src.Text, "map_entry") { // the compiler validates only syntax trees
@@ -157,7 +158,8 @@ func protoError(err error) error {
 		return err
 	}
 	position := at.GetPosition()
-	if err = at.Unwrap(); position.Line > 0 {
+	err = at.Unwrap()
+	if position.Line > 0 {
 		err = fmt.Errorf("line %d, column %d: %w", position.Line, position.Col, err)
 	}
 	if position.Filename != rootFile {
@@ -208,7 +210,8 @@ func (l *protoLinker) readText(name, text string) (parser.Result, error) {
 		return nil, err
 	}
 	file := result.FileDescriptorProto()
-	if l.noteImplicit(protoreflect.FullName(file.GetPackage()), file.MessageType); err == nil {
+	l.noteImplicit(protoreflect.FullName(file.GetPackage()), file.MessageType)
+	if err == nil {
 		return result, nil
 	}
 	eachMessage(file.MessageType, func(m *descriptorpb.DescriptorProto) {
@@ -284,7 +287,8 @@ func checkProtoDepth(text string) error {
 				}
 			}
 		case '{', '[', '<':
-			if depth++; depth > maxDepth {
+			depth++
+			if depth > maxDepth {
 				return errorAt(text, at, "%w: nested deeper than %d levels", ErrTooLarge, maxDepth)
 			}
 		case '}', ']', '>':

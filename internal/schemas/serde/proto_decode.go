@@ -54,7 +54,8 @@ func (f *protoFile) decode(w *walker, frame *schemaid.Frame) error {
 // scan pushes the heads of a message that consists of the chain from first up to stop, and returns where they begin.
 func (w *walker) scan(m *protoMessage, first, stop int32, depth int) (base int, err error) {
 	// A field that is not set writes nothing, so the limit of the output alone does not bound the time.
-	if w.visited += len(m.fields); w.visited > 4*w.limit || len(w.out) > w.limit {
+	w.visited += len(m.fields)
+	if w.visited > 4*w.limit || len(w.out) > w.limit {
 		return 0, errOutput
 	} else if depth >= maxDepth {
 		return 0, errDepth
@@ -101,7 +102,8 @@ func (w *walker) scanPart(m *protoMessage, heads []protoHead, at, end int) error
 // malformed.
 func nextField(b []byte, at int) (number protowire.Number, wireType protowire.Type, start, next int) {
 	if tag := b[at]; tag >= 8 && tag < 0x80 && at+1 < len(b) { // as most fields are
-		switch number, wireType = protowire.Number(tag>>3), protowire.Type(tag&7); {
+		number, wireType = protowire.Number(tag>>3), protowire.Type(tag&7)
+		switch {
 		case wireType == protowire.BytesType && b[at+1] < 0x80 && at+2+int(b[at+1]) <= len(b):
 			return number, wireType, at + 2, at + 2 + int(b[at+1])
 		case wireType == protowire.Fixed64Type && at+9 <= len(b):
@@ -123,7 +125,8 @@ func nextField(b []byte, at int) (number protowire.Number, wireType protowire.Ty
 	if size < 0 {
 		return 0, 0, 0, -1
 	}
-	if next = start + size; wireType == protowire.BytesType {
+	next = start + size
+	if wireType == protowire.BytesType {
 		_, lengthBytes := protowire.ConsumeVarint(b[start:])
 		start += lengthBytes
 	}
@@ -148,7 +151,8 @@ func (w *walker) chain(m *protoMessage, heads []protoHead, index int32, e protoE
 		*set = index
 	}
 	head, at := &heads[index], int32(len(w.entries))
-	if w.entries = append(w.entries, e); head.first == noEntry {
+	w.entries = append(w.entries, e)
+	if head.first == noEntry {
 		head.first = at
 	} else {
 		w.entries[head.last].next = at
@@ -291,7 +295,8 @@ func (w *walker) fieldMask(m *protoMessage, base, depth int) error {
 			}
 			w.out = append(w.out, c)
 		}
-		if w.out = append(w.out, ','); !ok {
+		w.out = append(w.out, ',')
+		if !ok {
 			w.out = w.out[:start]
 			return w.object(m, base, depth)
 		}
@@ -311,10 +316,12 @@ func (w *walker) seconds(m *protoMessage, base, depth int) error {
 		return nil
 	case m.shape == asDuration && seconds >= -mostSeconds && seconds <= mostSeconds:
 		total := seconds*1e9 + nanos
-		if w.out = append(w.out, '"'); total < 0 {
+		w.out = append(w.out, '"')
+		if total < 0 {
 			w.out, total = append(w.out, '-'), -total
 		}
-		if w.out = strconv.AppendInt(w.out, total/1e9, 10); total%1e9 != 0 {
+		w.out = strconv.AppendInt(w.out, total/1e9, 10)
+		if total%1e9 != 0 {
 			w.out = fmt.Appendf(w.out, ".%09d", total%1e9)
 			w.out = bytes.TrimSuffix(bytes.TrimSuffix(w.out, []byte("000")), []byte("000"))
 		}

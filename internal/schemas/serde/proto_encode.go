@@ -78,7 +78,8 @@ func (f *protoFile) encodeMessage(m *protoMessage, v *value) ([]byte, error) {
 		if taken[slot] {
 			return nil, fmt.Errorf("%s is set twice", slot.FullName())
 		}
-		if taken[slot] = true; absent {
+		taken[slot] = true
+		if absent {
 			continue
 		} else if field.message == nil {
 			scalars.members = append(scalars.members, member)
@@ -145,7 +146,8 @@ func (f *protoFile) encodeField(field *protoField, v *value) (dst []byte, _ erro
 		if err != nil {
 			return nil, err
 		}
-		if dst = protowire.AppendTag(dst, field.number, field.wireType); field.wireType == protowire.StartGroupType {
+		dst = protowire.AppendTag(dst, field.number, field.wireType)
+		if field.wireType == protowire.StartGroupType {
 			dst = protowire.AppendGroup(dst, field.number, raw)
 		} else {
 			dst = protowire.AppendBytes(dst, raw)

@@ -67,7 +67,8 @@ func (f *protoFile) message(frame *schemaid.Frame) (m *protoMessage, payload []b
 	for level := range max(count, 1) {
 		index := int64(0) // a count of 0 stands for the first message
 		if count > 0 {
-			if index, err = w.long(); err != nil {
+			index, err = w.long()
+			if err != nil {
 				return nil, nil, err
 			}
 		}
@@ -79,10 +80,12 @@ func (f *protoFile) message(frame *schemaid.Frame) (m *protoMessage, payload []b
 			}
 		}
 	}
-	if payload = w.in; frame.InHeader {
+	payload = w.in
+	if frame.InHeader {
 		payload = frame.Payload
 	}
-	if m = cmp.Or(candidates[:]...); m == nil {
+	m = cmp.Or(candidates[:]...)
+	if m == nil {
 		return nil, nil, errMessageIndex
 	}
 	for _, other := range candidates {
@@ -117,7 +120,8 @@ func (m *protoMessage) fits(b []byte, depth int) bool {
 				return false
 			}
 		}
-		if b = b[tagBytes+size:]; f.required {
+		b = b[tagBytes+size:]
+		if f.required {
 			required++
 		}
 	}

@@ -115,7 +115,8 @@ func (p protoPlanner) message(d protoreflect.MessageDescriptor) *protoMessage {
 		m.fields = append(m.fields, p.field(extension))
 	}
 	for i, f := range m.fields {
-		if m.byNumber[f.number] = int32(i); f.required {
+		m.byNumber[f.number] = int32(i)
+		if f.required {
 			m.required++
 		}
 	}

@@ -152,7 +152,8 @@ func (f *protoFile) print() (text string, err error) {
 	})
 	var printed protoreflect.FileDescriptor = f.file
 	if changed {
-		if printed, err = protodesc.NewFile(file, linker.ResolverFromFile(f.file)); err != nil {
+		printed, err = protodesc.NewFile(file, linker.ResolverFromFile(f.file))
+		if err != nil {
 			return "", err
 		}
 	}

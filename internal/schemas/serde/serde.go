@@ -114,7 +114,8 @@ func (s *Schema) Problems(writer *Schema) []string {
 		return []string{fmt.Sprintf("the schema type differs: %s and %s", writer.Type, s.Type)}
 	}
 	var c comparison
-	if s.problems(writer.language, &c); c.steps > maxSteps {
+	s.problems(writer.language, &c)
+	if c.steps > maxSteps {
 		return []string{"the schemas are too complex to compare; set the subject's compatibility to NONE to skip the check"}
 	}
 	return c.found

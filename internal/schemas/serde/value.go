@@ -120,7 +120,8 @@ type jsonParser struct {
 func parseJSON(text string, comments bool) (*value, error) {
 	p := jsonParser{text: text, comments: comments}
 	v, err := p.value(0)
-	if p.peek(); err == nil && p.at < len(text) {
+	p.peek()
+	if err == nil && p.at < len(text) {
 		err = p.expected("the end")
 	}
 	return v, err
@@ -186,13 +187,15 @@ func (p *jsonParser) value(depth int) (_ *value, err error) {
 }
 
 func (p *jsonParser) members(v *value, end byte, depth int) (err error) {
-	if p.at++; p.take(end) {
+	p.at++
+	if p.take(end) {
 		return nil
 	}
 	for {
 		key := ""
 		if end == '}' {
-			if key, err = p.string(); err != nil {
+			key, err = p.string()
+			if err != nil {
 				return err
 			}
 			if !p.take(':') {
@@ -203,7 +206,8 @@ func (p *jsonParser) members(v *value, end byte, depth int) (err error) {
 		if err != nil {
 			return err
 		}
-		if m.key, v.members = key, append(v.members, m); p.take(end) {
+		m.key, v.members = key, append(v.members, m)
+		if p.take(end) {
 			return nil
 		}
 		if !p.take(',') {
@@ -220,7 +224,8 @@ func (p *jsonParser) string() (text string, err error) {
 	for end := p.at + 1; end < len(p.text); end++ {
 		switch c := p.text[end]; {
 		case c == '"':
-			if text = p.text[p.at+1 : end]; !plain && json.Unmarshal([]byte(p.text[p.at:end+1]), &text) != nil {
+			text = p.text[p.at+1 : end]
+			if !plain && json.Unmarshal([]byte(p.text[p.at:end+1]), &text) != nil {
 				return "", p.expected("a string with valid escapes and no control characters")
 			}
 			p.at = end + 1
@@ -243,7 +248,8 @@ func (p *jsonParser) literal(v *value) error {
 		rest = rest[:end]
 	}
 	_, exponent, _ := strings.Cut(strings.ToLower(rest), "e")
-	switch v.text = rest; {
+	v.text = rest
+	switch {
 	case rest == "null":
 	case rest == "true" || rest == "false":
 		v.kind = boolValue

@@ -221,7 +221,8 @@ func (w *walker) decimal(unscaled []byte, scale int64) error {
 	if len(unscaled) <= 8 {
 		n := int64(0)
 		for i, b := range unscaled {
-			if n = n<<8 | int64(b); i == 0 {
+			n = n<<8 | int64(b)
+			if i == 0 {
 				n = int64(int8(b))
 			}
 		}

@@ -187,7 +187,8 @@ func (s *Source) refresh(ctx context.Context) error {
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.failure = err; err == nil {
+	s.failure = err
+	if err == nil {
 		s.keys, s.read = keys, s.now()
 	}
 	s.finished++

@@ -34,10 +34,12 @@ func Parse(text string) (rules Rules, err error) {
 		}
 		var r rule
 		if found[1] != "DEFAULT" {
-			if _, err = regexp.Compile(found[2]); err != nil { // by itself: a)|(b would escape the brackets below
+			_, err = regexp.Compile(found[2])
+			if err != nil { // by itself: a)|(b would escape the brackets below
 				return nil, err
 			}
-			if r.subject, err = regexp.Compile(`^(?:` + found[2] + `)$`); err != nil {
+			r.subject, err = regexp.Compile(`^(?:` + found[2] + `)$`)
+			if err != nil {
 				return nil, err
 			}
 			r.name, r.letters = template(found[3], r.subject.NumSubexp()), found[4]

@@ -46,7 +46,8 @@ func TestExpiryIsTheEarliestThatAHandshakeNeeds(t *testing.T) {
 		o := testOptions(t, io.Discard)
 		leaf.Write(t, "", o.Key)
 		writeBundle(t, o.Cert, c.chain...)
-		if o.Mutual = c.mutual; c.cas != nil {
+		o.Mutual = c.mutual
+		if c.cas != nil {
 			o.ClientCA = o.Cert + ".ca"
 			writeBundle(t, o.ClientCA, c.cas...)
 		}
@@ -114,7 +115,8 @@ func TestPeerRotation(t *testing.T) {
 		step.signer.Node(t).Write(t, peerFiles.Cert, peerFiles.Key)
 		writeBundle(t, peerFiles.ClientCA, step.cas...)
 		replaced = false
-		if peers.Look([sha256.Size]byte{}); replaced != step.taken {
+		peers.Look([sha256.Size]byte{})
+		if replaced != step.taken {
 			t.Errorf("%s: taken %v", step.name, replaced)
 		}
 	}

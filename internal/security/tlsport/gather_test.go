@@ -74,7 +74,8 @@ func TestLargeBuffersAreBounded(t *testing.T) {
 		c.Gather(1 << 20)
 		_, err := c.Write(make([]byte, 100))
 		testutil.Must(t, err)
-		if stalled = append(stalled, c); cap(c.buffer) == largeGatherBytes {
+		stalled = append(stalled, c)
+		if cap(c.buffer) == largeGatherBytes {
 			large++
 		}
 	}

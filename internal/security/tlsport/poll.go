@@ -38,7 +38,8 @@ func (c *pollConn) Read(p []byte) (int, error) {
 	}
 	c.into, c.got = p, 0
 	err := c.raw.Read(c.tryRead)
-	if c.into = nil; err == nil && c.got <= 0 {
+	c.into = nil
+	if err == nil && c.got <= 0 {
 		err = os.ErrDeadlineExceeded // the next Read that waits finds the end of the stream, or why it failed
 	}
 	return max(c.got, 0), err

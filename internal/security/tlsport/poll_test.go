@@ -73,7 +73,8 @@ func TestPollingLosesNothing(t *testing.T) {
 	testutil.Must(t, far.Close())
 	poll()
 	_, err = io.Copy(&got, server)
-	if testutil.Must(t, err); !bytes.Equal(got.Bytes(), sent) {
+	testutil.Must(t, err)
+	if !bytes.Equal(got.Bytes(), sent) {
 		t.Errorf("got %d bytes, which differ from the %d sent", got.Len(), len(sent))
 	}
 }

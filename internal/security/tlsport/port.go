@@ -174,7 +174,8 @@ func (p *Port) read() (f finding, err error) {
 		if file == "" {
 			continue
 		}
-		if all[i], err = readPEM(file); err != nil {
+		all[i], err = readPEM(file)
+		if err != nil {
 			return f, fmt.Errorf("read the certificate: %w", err)
 		}
 	}
@@ -210,14 +211,16 @@ func (p *Port) load(cert, key, clientCA []byte) (*loaded, error) {
 	}
 	l := &loaded{config: config}
 	if p.o.ClientCA != "" {
-		if l.cas, err = parseCertificates(clientCA); err == nil {
+		l.cas, err = parseCertificates(clientCA)
+		if err == nil {
 			config.ClientCAs = poolOf(l.cas)
 			err = p.checkSeparate(l)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", p.o.ClientCA, err)
 		}
-		if config.ClientAuth = tls.VerifyClientCertIfGiven; p.o.Demand || p.o.Mutual {
+		config.ClientAuth = tls.VerifyClientCertIfGiven
+		if p.o.Demand || p.o.Mutual {
 			config.ClientAuth = tls.RequireAndVerifyClientCert
 		}
 	}

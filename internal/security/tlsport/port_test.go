@@ -58,7 +58,8 @@ func serve(t *testing.T, p *Port) (addr string, errs chan error) {
 			ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 			conn, err := p.Secure(ctx, nc)
 			cancel()
-			if errs <- err; err == nil {
+			errs <- err
+			if err == nil {
 				_, _ = io.CopyN(conn, conn, 1)
 			}
 			_ = nc.Close()
@@ -218,7 +219,8 @@ func TestANewCertificate(t *testing.T) {
 	if got := name(); got != "old" {
 		t.Errorf("%s before anybody looked", got)
 	}
-	if look(); name() != "new" {
+	look()
+	if name() != "new" {
 		t.Error("the new one is not used")
 	}
 	said.Reset()

@@ -100,7 +100,8 @@ type turnConn struct {
 func (c *turnConn) take() { c.turns <- struct{}{}; c.has = true }
 
 func (c *turnConn) give() {
-	if c.over = true; c.has {
+	c.over = true
+	if c.has {
 		<-c.turns
 		c.has = false
 	}
@@ -122,7 +123,8 @@ func (c *turnConn) NetConn() net.Conn { return c.Conn }
 func parseCertificates(text []byte) (all []*x509.Certificate, err error) {
 	for {
 		var block *pem.Block
-		if block, text = pem.Decode(text); block == nil {
+		block, text = pem.Decode(text)
+		if block == nil {
 			break
 		}
 		if block.Type != "CERTIFICATE" {

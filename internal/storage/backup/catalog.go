@@ -130,7 +130,8 @@ func getJSON(ctx context.Context, store objstore.Store, key string, v any) error
 }
 
 func (p Point) readCatalog(ctx context.Context, store objstore.Store) (c catalog, err error) {
-	if err = getJSON(ctx, store, p.catalogKey(), &c); err == nil && c.Version != formatVersion {
+	err = getJSON(ctx, store, p.catalogKey(), &c)
+	if err == nil && c.Version != formatVersion {
 		err = fmt.Errorf("point %s has format %d, and this release reads %d: use a newer one", p.ID(), c.Version, formatVersion)
 	}
 	return c, err

@@ -89,7 +89,8 @@ func (c *coordinator) createPoint(
 		if head := img.Tier(e.Topic, e.Number); head.HasRecords() && !head.Verified {
 			e.Failure = "its leader has not checked tiered storage since the cluster was recovered"
 		}
-		if a.point.Bytes += e.Bytes + tieredBytes(img, e.partitionID); e.Failure != "" {
+		a.point.Bytes += e.Bytes + tieredBytes(img, e.partitionID)
+		if e.Failure != "" {
 			failures = append(failures, e.nameIn(img)+": "+e.Failure)
 		}
 	}
@@ -134,7 +135,8 @@ func (a *attempt) previousCopies(ctx context.Context, without distrust) (map[par
 		return nil, fmt.Errorf("%w; `chronik backup now --full` does not need it", err)
 	}
 	for _, e := range c.Partitions {
-		if e.Failure = ""; !without.partitions[e.partitionID] && !incomplete[e.partitionID] {
+		e.Failure = ""
+		if !without.partitions[e.partitionID] && !incomplete[e.partitionID] {
 			copies[e.partitionID] = e
 		}
 	}
@@ -178,7 +180,8 @@ func (a *attempt) turn(ctx context.Context, leader int32, positions []int) (left
 	gained := int64(0)
 	for i, at := range asked {
 		gained += max(outcomes[i].Copy.Bytes-a.entries[at].Bytes, 0)
-		if a.entries[at] = outcomes[i].Copy; !outcomes[i].Done && outcomes[i].Copy.Failure == "" {
+		a.entries[at] = outcomes[i].Copy
+		if !outcomes[i].Done && outcomes[i].Copy.Failure == "" {
 			left = append(left, at)
 		}
 	}

@@ -179,7 +179,8 @@ func (n *Node) askLeader(ctx context.Context, leader *raftmeta.Broker, req uploa
 			cancel(errors.New("it is not active"))
 		}
 	})
-	if err = n.call(ctx, leader, message{Upload: &req}, &outcomes); err != nil && ctx.Err() != nil {
+	err = n.call(ctx, leader, message{Upload: &req}, &outcomes)
+	if err != nil && ctx.Err() != nil {
 		err = context.Cause(ctx)
 	}
 	return outcomes, err
@@ -216,12 +217,14 @@ func (n *Node) Runs(ctx context.Context) ([]Run, error) { return n.askController
 // Status asks the controller for its runs, and the store for the points of this cluster.
 func (n *Node) Status(ctx context.Context) (s Status, err error) {
 	s = Status{Store: n.o.Store.String(), IntervalMS: n.interval().Milliseconds(), RetentionMS: n.retention().Milliseconds()}
-	if s.Runs, err = n.Runs(ctx); err != nil {
+	s.Runs, err = n.Runs(ctx)
+	if err != nil {
 		return s, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, commitWait)
 	defer cancel()
-	if s.Points, err = listCluster(ctx, n.o.Store, n.o.Meta.Image().ClusterID()); err != nil {
+	s.Points, err = listCluster(ctx, n.o.Store, n.o.Meta.Image().ClusterID())
+	if err != nil {
 		s.Points, s.StoreError = []Point{}, err.Error()
 	}
 	return s, nil

@@ -45,10 +45,12 @@ func (u *uploader) putObject(ctx context.Context, key string, l *log.Log, from, 
 		if err != nil {
 			return o, err
 		}
-		if piece, err = view.Bytes(piece[:0]); err == nil {
+		piece, err = view.Bytes(piece[:0])
+		if err == nil {
 			err = sequence.Verify(piece)
 		}
-		if memory.Release(); err != nil {
+		memory.Release()
+		if err != nil {
 			return o, err
 		}
 		o.Next = sequence.End
@@ -89,7 +91,8 @@ func (o object) read(ctx context.Context, store objstore.Store, sequence *batche
 	in, crc := bufio.NewReader(content), uint32(0)
 	var piece []byte
 	for left := o.Size; left > 0; left -= int64(len(piece)) {
-		if piece, err = o.readPiece(in, piece[:0], left, sequence); err == nil {
+		piece, err = o.readPiece(in, piece[:0], left, sequence)
+		if err == nil {
 			crc = crc32.Update(crc, castagnoli, piece)
 			err = take(piece)
 		}

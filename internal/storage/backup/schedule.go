@@ -167,12 +167,14 @@ func (n *Node) tidy(ctx context.Context, newest Point) {
 		n.o.Logger.Info("deleted expired backup objects", "objects", deleted)
 	}
 	incomplete, checkErr := newest.incomplete(ctx, n.o.Store)
-	if n.incomplete = incomplete; len(incomplete) > 0 {
+	n.incomplete = incomplete
+	if len(incomplete) > 0 {
 		n.metrics.failures.Inc()
 		n.o.Logger.Error("objects of the newest backup are missing; the next one uploads their partitions again. "+
 			"Check that no lifecycle rule expires them", "point", newest.ID(), "partitions", len(incomplete))
 	}
-	if err = errors.Join(err, checkErr); err != nil && ctx.Err() == nil {
+	err = errors.Join(err, checkErr)
+	if err != nil && ctx.Err() == nil {
 		n.metrics.failures.Inc()
 		n.o.Logger.Warn("failed to delete expired backups; will retry", "err", err)
 	}

@@ -65,7 +65,8 @@ func (s *memoryStore) do(ctx context.Context, effect func()) error {
 		effect()
 	}
 	if s.dice != nil {
-		if s.dice.pause(); ctx.Err() != nil {
+		s.dice.pause()
+		if ctx.Err() != nil {
 			return ctx.Err()
 		}
 		if s.dice.n(80) == 0 {

@@ -36,7 +36,8 @@ func TestSeeds(t *testing.T) {
 		}
 		restores += checked
 	}
-	if t.Logf("%d seeds, %d points restored", seeds, restores); restores < 2*seeds {
+	t.Logf("%d seeds, %d points restored", seeds, restores)
+	if restores < 2*seeds {
 		t.Error("too few points were complete")
 	}
 }
@@ -58,14 +59,16 @@ func play(t *testing.T, seed uint64) (restores int, violation error) {
 		var newest Point
 		for ; violation == nil && ctx.Err() == nil; time.Sleep(100 * time.Millisecond) {
 			before := newest
-			if newest, violation = w.checkNewest(newest); newest != before {
+			newest, violation = w.checkNewest(newest)
+			if newest != before {
 				restores++
 			}
 		}
 		stop()
 		all.Wait()
 		w.store.late.Wait()
-		if w.store.dice = nil; violation == nil {
+		w.store.dice = nil
+		if violation == nil {
 			violation = w.checkFinal(newest)
 		}
 	})
@@ -229,7 +232,8 @@ func checkCompacted(batches []record.Batch, changes []change) error {
 	}
 	deleted := func(_, value string) bool { return value == "" }
 	maps.DeleteFunc(got, deleted)
-	if maps.DeleteFunc(want, deleted); err != nil || !maps.Equal(got, want) {
+	maps.DeleteFunc(want, deleted)
+	if err != nil || !maps.Equal(got, want) {
 		return fmt.Errorf("B4: the keys are %v, want %v (%v)", got, want, err)
 	}
 	return nil

@@ -49,8 +49,10 @@ func sweep(ctx context.Context, store objstore.Store, cluster uuid.ID, expiry ti
 	var locked error
 	for i, p := range points[:at] { // first, so that a point that is listed is whole
 		// A retention policy of the bucket may keep points for longer. What only the earlier ones needed can still go.
-		if locked = store.Delete(ctx, p.marker()); locked != nil {
-			if needed, err = p.needs(ctx, store); err != nil {
+		locked = store.Delete(ctx, p.marker())
+		if locked != nil {
+			needed, err = p.needs(ctx, store)
+			if err != nil {
 				return 0, errors.Join(locked, err)
 			}
 			at = i

@@ -71,7 +71,8 @@ func TestABackupDoesNotBuildOnWhatIsLost(t *testing.T) {
 			before := maps.Clone(w.store.objects)
 			for key := range before {
 				if strings.HasSuffix(key, suffix) {
-					if w.store.objects[key] = nil; !corrupt {
+					w.store.objects[key] = nil
+					if !corrupt {
 						delete(w.store.objects, key)
 					}
 				}

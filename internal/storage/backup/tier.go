@@ -42,7 +42,8 @@ func (n *Node) Pin(ctx context.Context) (pins tier.Pins, err error) {
 	if last > 0 && (len(points) == 0 || points[len(points)-1].Index < last) {
 		points = append(points, Point{Cluster: pins.Now.ClusterID(), Index: last}) // its marker may be on its way
 	}
-	if pins.Oldest, points, err = n.firstImage(ctx, points, 0); err != nil || len(points) <= 1 {
+	pins.Oldest, points, err = n.firstImage(ctx, points, 0)
+	if err != nil || len(points) <= 1 {
 		pins.Newest = pins.Oldest
 		return pins, err
 	}
@@ -81,7 +82,8 @@ func (u *uploader) read(ctx context.Context, l *log.Log, from, limit int64) (log
 			return view, err
 		}
 		q := tier.Query{From: from, Limit: limit, MaxBytes: size, AtLeastOne: true, Reader: log.Reader{Markers: true}}
-		if view, from, err = stored.ReadWait(ctx, q); err != nil || view.Size() > 0 || from >= limit {
+		view, from, err = stored.ReadWait(ctx, q)
+		if err != nil || view.Size() > 0 || from >= limit {
 			return view, err
 		}
 	}

@@ -81,7 +81,8 @@ func (u *uploader) serve(ctx context.Context, req uploadRequest) ([]outcome, err
 	var uploads errgroup.Group
 	uploads.SetLimit(parallelUploads)
 	for i, t := range req.Tasks {
-		if outcomes[i].Copy = t.Copy; i >= parallelUploads && time.Since(began) > u.turnLength {
+		outcomes[i].Copy = t.Copy
+		if i >= parallelUploads && time.Since(began) > u.turnLength {
 			continue
 		}
 		uploads.Go(func() error {
@@ -216,7 +217,8 @@ func (u *uploader) upload(
 	var objects []object
 	if s.extends {
 		var err error
-		if objects, err = t.Copy.readObjects(ctx, u.store); isLost(err) {
+		objects, err = t.Copy.readObjects(ctx, u.store)
+		if isLost(err) {
 			objects = nil
 		} else if err != nil {
 			return entry{}, err
@@ -242,7 +244,8 @@ func (u *uploader) upload(
 		o.Tail = o.Size < u.objectBytes && !merges
 		objects, e.End = append(objects, o), o.Next
 	}
-	if e.LastEpoch, e.Bytes = history.EpochAt(e.End-1), sizeOf(objects); len(objects) == 0 {
+	e.LastEpoch, e.Bytes = history.EpochAt(e.End-1), sizeOf(objects)
+	if len(objects) == 0 {
 		return e, nil
 	}
 	e.Manifest = p.newKey(e.partitionID, "manifest")

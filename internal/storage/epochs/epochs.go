@@ -28,7 +28,8 @@ func (h History) With(epoch int32, offset int64) History {
 
 // Within returns the entries that have records in [start, end).
 func (h History) Within(start, end int64) History {
-	if h = h[:h.count(end-1)]; start >= end || len(h) == 0 {
+	h = h[:h.count(end-1)]
+	if start >= end || len(h) == 0 {
 		return nil
 	}
 	return h[max(h.count(start)-1, 0):]

@@ -128,13 +128,15 @@ func (b *bucket) do(ctx context.Context, act, key string, request func(ctx conte
 	err := b.checkCredentials()
 	for attempt := 1; err == nil; attempt++ {
 		watched, progress, stop := watch(ctx, b.patience)
-		if err = request(watched, progress, stop); err == nil {
+		err = request(watched, progress, stop)
+		if err == nil {
 			return nil
 		}
 		if cause := context.Cause(watched); cause != nil && !errors.Is(cause, context.Canceled) {
 			err = cause
 		}
-		if stop(); isTransient(err) && b.mayRetry(ctx, attempt) {
+		stop()
+		if isTransient(err) && b.mayRetry(ctx, attempt) {
 			err = nil
 		} else if ctx.Err() != nil {
 			err = context.Cause(ctx)

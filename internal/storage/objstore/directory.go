@@ -69,7 +69,8 @@ func (d directory) put(path string, content io.Reader, body Body) error {
 // create tries again if a Delete removes the empty directory in between.
 func create(path string) (f *os.File, err error) {
 	for range 3 {
-		if err = os.MkdirAll(filepath.Dir(path), 0o750); err == nil {
+		err = os.MkdirAll(filepath.Dir(path), 0o750)
+		if err == nil {
 			f, err = os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o640)
 		}
 		if !errors.Is(err, fs.ErrNotExist) {
@@ -137,10 +138,11 @@ func (r *fileReader) Read(p []byte) (int, error) {
 	}
 	var n int
 	var readErr error
-	if r.err = r.mount.run(r.ctx, func(context.Context, func()) error {
+	r.err = r.mount.run(r.ctx, func(context.Context, func()) error {
 		n, readErr = r.content.Read(r.buffer[:min(len(p), len(r.buffer))])
 		return nil
-	}); r.err != nil {
+	})
+	if r.err != nil {
 		return 0, r.err
 	}
 	return copy(p, r.buffer[:n]), readErr
@@ -187,7 +189,8 @@ func (d directory) readFolder(
 		} else if !errors.Is(err, fs.ErrNotExist) {
 			return nil, nil, err
 		}
-		if progress(); ctx.Err() != nil {
+		progress()
+		if ctx.Err() != nil {
 			break
 		}
 	}

@@ -56,14 +56,16 @@ func (d *download) open() (err error) {
 
 func (d *download) Read(p []byte) (n int, err error) {
 	for n == 0 && d.err == nil {
-		if n, err = d.body.Read(p); n > 0 {
+		n, err = d.body.Read(p)
+		if n > 0 {
 			d.next, d.failures = d.next+int64(n), 0
 		}
 		if err == nil || err == io.EOF {
 			return n, err
 		}
 		_ = d.Close() // it has failed already
-		if d.failures++; d.from.mayRetry(d.ctx, d.failures) {
+		d.failures++
+		if d.from.mayRetry(d.ctx, d.failures) {
 			d.err = d.open()
 		} else {
 			d.err = d.from.failure("read", d.key, err)

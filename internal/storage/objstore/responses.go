@@ -31,7 +31,8 @@ func checkResponse(r *http.Request, response *http.Response) error {
 	switch {
 	case response.StatusCode == http.StatusNotFound:
 		body, err := io.ReadAll(io.LimitReader(response.Body, 64<<10))
-		if err = errors.Join(err, response.Body.Close()); err != nil {
+		err = errors.Join(err, response.Body.Close())
+		if err != nil {
 			return err
 		}
 		response.Body, foreign = io.NopCloser(bytes.NewReader(body)), !bytes.Contains(body, []byte("<Code>"))

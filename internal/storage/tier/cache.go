@@ -98,7 +98,8 @@ func (c *cache) get(it item) (*entry, error) {
 	case e.err != nil:
 		return nil, e.err
 	}
-	if e.refs++; e.refs == 1 {
+	e.refs++
+	if e.refs == 1 {
 		c.idle.Remove(e.idle)
 	}
 	return e, nil
@@ -122,7 +123,8 @@ func (c *cache) ready(key string) bool {
 func (c *cache) release(e *entry) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if e.refs--; e.refs == 0 {
+	e.refs--
+	if e.refs == 0 {
 		e.idle, e.keepUntil = c.idle.PushBack(e), time.Time{}
 	}
 }

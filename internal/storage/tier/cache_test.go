@@ -48,7 +48,8 @@ func TestThousandReadersStayWithinTheCache(t *testing.T) {
 			})
 		}
 		readers.Wait()
-		if c.clear(); c.size() != 0 || files.Load() != 0 {
+		c.clear()
+		if c.size() != 0 || files.Load() != 0 {
 			t.Errorf("an empty cache counts %d and has %d", c.size(), files.Load())
 		}
 	})

@@ -90,13 +90,15 @@ func (l *leader) adoptable(ctx context.Context, name string, sizes map[string]in
 	for _, e := range above(m.Extents, l.head.Start) {
 		page := &manifest{Extents: []extent{e}}
 		if _, exists := sizes[e.Name]; exists && e.isPage() {
-			if page, err = read(e.Name); err != nil {
+			page, err = read(e.Name)
+			if err != nil {
 				return nil, err
 			}
 		}
 		objects = append(objects, above(page.Extents, l.head.Start)...)
 	}
-	if m.Extents = lastRun(objects, sizes); len(m.Extents) > 0 {
+	m.Extents = lastRun(objects, sizes)
+	if len(m.Extents) > 0 {
 		m.Start, m.uploadedEnd = max(m.Start, l.head.Start, m.Extents[0].From), m.Extents[len(m.Extents)-1].Next
 	}
 	for ; len(m.Extents) > 0; m.Extents = m.Extents[:len(m.Extents)-1] {

@@ -66,7 +66,8 @@ func (p Partition) PutChunk(ctx context.Context, open func() io.Reader) (c Chunk
 		return c, err
 	}
 	sum := md5.New()
-	if c.Bytes, err = io.Copy(sum, open()); err != nil {
+	c.Bytes, err = io.Copy(sum, open())
+	if err != nil {
 		return c, err
 	}
 	c.Name = newName(indexFolder, p.head.Index.Seq+1, "chunk")
@@ -123,7 +124,8 @@ func (p Partition) OpenChunk(
 	cost := max(c.Bytes, cacheBytes/maxOpenChunks)
 	shares := min(cost*cacheShares/cacheBytes+1, chunkShares)
 	if !n.reading.Try(shares) {
-		if aside(func() { err = n.reading.Take(ctx, p.id.Tenant, shares) }); err != nil {
+		aside(func() { err = n.reading.Take(ctx, p.id.Tenant, shares) })
+		if err != nil {
 			return nil, nil, fmt.Errorf("waiting for room in the cache: %w", err)
 		}
 	}

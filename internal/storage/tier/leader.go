@@ -132,7 +132,8 @@ func (l *leader) commit(ctx context.Context, seq uint64, m *manifest) (err error
 	list := raftmeta.TierList{Seq: seq, Bytes: bytesOf(m.Extents)}
 	if m.Start < m.End {
 		list.Name, m.Writer = newName(logFolder, seq, "manifest"), l.epoch
-		if m.Extents, err = l.folder.paged(ctx, seq, m.Extents, l.node.sizes.page); err == nil {
+		m.Extents, err = l.folder.paged(ctx, seq, m.Extents, l.node.sizes.page)
+		if err == nil {
 			err = l.folder.putList(ctx, list.Name, m)
 		}
 		if err == nil {

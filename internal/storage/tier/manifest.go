@@ -190,7 +190,8 @@ func (read manifests) each(name string, start int64, visit func(extent) error) e
 		return err
 	}
 	for _, e := range above(m.Extents, start) {
-		if err = visit(e); err == nil && e.isPage() {
+		err = visit(e)
+		if err == nil && e.isPage() {
 			err = read.each(e.Name, start, visit)
 		}
 		if err != nil {

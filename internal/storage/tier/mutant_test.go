@@ -18,7 +18,8 @@ func TestMutants(t *testing.T) {
 		for ; caught == nil && seed < 1000; seed++ {
 			_, caught = play(t, seed)
 		}
-		if t.Logf("%s, %d seeds: %.150v", bug, seed, caught); caught == nil {
+		t.Logf("%s, %d seeds: %.150v", bug, seed, caught)
+		if caught == nil {
 			t.Errorf("%s is caught by no invariant", bug)
 		}
 	}

@@ -272,7 +272,8 @@ func (n *Node) loadFile(create func(path string) (any, error)) (loaded, error) {
 		if c, ok := value.(io.Closer); ok {
 			err = c.Close()
 		}
-		if err = errors.Join(err, os.RemoveAll(path)); err != nil {
+		err = errors.Join(err, os.RemoveAll(path))
+		if err != nil {
 			n.o.Logger.Warn("failed to remove a file of the cache", "path", path, "err", err)
 		}
 	}}, nil

@@ -177,10 +177,12 @@ func (l *leader) putObject(ctx context.Context, from, limit int64) (extent, epoc
 		if err != nil {
 			return extent{}, nil, err
 		}
-		if piece, err = view.Bytes(piece[:0]); err == nil {
+		piece, err = view.Bytes(piece[:0])
+		if err == nil {
 			err = d.add(piece)
 		}
-		if memory.Release(); err != nil {
+		memory.Release()
+		if err != nil {
 			return extent{}, nil, err
 		}
 		for _, t := range view.Aborted() {
@@ -188,7 +190,8 @@ func (l *leader) putObject(ctx context.Context, from, limit int64) (extent, epoc
 		}
 		d.views = append(d.views, view)
 	}
-	if d.Newest = d.MaxTime; d.MaxTime == record.NoTimestamp {
+	d.Newest = d.MaxTime
+	if d.MaxTime == record.NoTimestamp {
 		d.Newest = n.o.Now().UnixMilli()
 	}
 	err := n.put(ctx, l.folder, d.Name, d.finish())

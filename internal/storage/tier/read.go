@@ -178,7 +178,8 @@ func (r reader) read(q Query) (view log.View, next int64, err error) {
 	}
 	q.Limit = min(q.Limit, r.head.End)
 	for found, first := false, q.From; !found && q.From < q.Limit && (q.From == first || !q.Markers); {
-		if view, found, err = r.readSpan(&q); err != nil {
+		view, found, err = r.readSpan(&q)
+		if err != nil {
 			return view, first, r.failure(err)
 		}
 	}
@@ -293,7 +294,8 @@ func (r reader) span(o extent, f *footer, at int, single bool) (*span, error) {
 	if err != nil {
 		return nil, err
 	}
-	if s.file, err = (vfs.OS{}).OpenFile(e.value.(string), os.O_RDONLY); err != nil {
+	s.file, err = (vfs.OS{}).OpenFile(e.value.(string), os.O_RDONLY)
+	if err != nil {
 		files.forget(e)
 		return nil, err
 	}
@@ -355,7 +357,8 @@ func (s *span) header(pos int64) (record.Batch, error) {
 			s.window = make([]byte, windowBytes)
 		}
 		n, err := s.file.ReadAt(s.window[:windowBytes], pos-s.begin().Pos)
-		if s.window, s.windowPos = s.window[:n], pos; n < record.HeaderSize {
+		s.window, s.windowPos = s.window[:n], pos
+		if n < record.HeaderSize {
 			return nil, fmt.Errorf("read a file of the cache: %w", err)
 		}
 	}

@@ -26,7 +26,8 @@ func (l *leader) checkSameStore(ctx context.Context) (err error) {
 		}
 		other := folderOf(l.folder.store, l.img.ClusterID(), head.TopicID, head.Partition)
 		err = other.checkExists(ctx, head.Log.Name)
-		if asked++; err == nil || asked == maxWitnesses {
+		asked++
+		if err == nil || asked == maxWitnesses {
 			break
 		}
 	}

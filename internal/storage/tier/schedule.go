@@ -86,13 +86,15 @@ func (s *scheduler) survey() {
 		if j == nil {
 			j = &job{trimmed: -1}
 		}
-		if jobs[r.Replica], j.latest = j, r; j.busy {
+		jobs[r.Replica], j.latest = j, r
+		if j.busy {
 			_, j.waiting = l.due(new(int64))
 		} else {
 			j.replica = r
 			s.consider(j, l)
 		}
-		if waiting, stored = waiting+j.waiting, stored+l.head.Log.Bytes+l.head.Index.Bytes; !j.stalledSince.IsZero() {
+		waiting, stored = waiting+j.waiting, stored+l.head.Log.Bytes+l.head.Index.Bytes
+		if !j.stalledSince.IsZero() {
 			stalled = max(stalled, time.Since(j.stalledSince))
 		}
 	}
@@ -104,14 +106,16 @@ func (s *scheduler) survey() {
 
 func (s *scheduler) consider(j *job, l *leader) {
 	var next duty
-	if next, j.waiting = l.due(&j.trimmed); next == nil {
+	next, j.waiting = l.due(&j.trimmed)
+	if next == nil {
 		j.stalledSince = time.Time{}
 		return
 	}
 	if j.stalledSince.IsZero() {
 		j.stalledSince = time.Now()
 	}
-	if j.busy = !time.Now().Before(j.retryAt); j.busy {
+	j.busy = !time.Now().Before(j.retryAt)
+	if j.busy {
 		s.queue.Push(l.id.Tenant, max(min(j.waiting, s.node.sizes.object), pieceBytes), j)
 	}
 }

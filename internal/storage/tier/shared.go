@@ -58,7 +58,8 @@ func (n *Node) checkShared(ctx context.Context, img *raftmeta.Image, replicas []
 		}
 		bounded, cancel := context.WithTimeout(ctx, proposalWait)
 		_, err := n.o.Call(bounded, other, probe)
-		if cancel(); err != nil {
+		cancel()
+		if err != nil {
 			return fmt.Errorf("broker %d cannot read what this node writes to %s; all nodes need the same "+
 				"--object-store and working credentials: %w", id, n.o.Store, err)
 		}

@@ -33,7 +33,8 @@ func TestSeeds(t *testing.T) {
 		}
 		read += records
 	}
-	if t.Logf("%d seeds, %d records read from the store", seeds, read); read < 100*seeds {
+	t.Logf("%d seeds, %d records read from the store", seeds, read)
+	if read < 100*seeds {
 		t.Error("too little was tiered")
 	}
 }
@@ -45,7 +46,8 @@ func play(t *testing.T, seed uint64) (read int, err error) {
 		var old *raftmeta.Image
 		for step := 1; step <= 600 && w.ok(); step++ {
 			time.Sleep(100 * time.Millisecond)
-			switch w.locked(w.step); {
+			w.locked(w.step)
+			switch {
 			case step == 350:
 				w.locked(func() { old = w.img })
 			case step == 450 && seed%2 == 0:
@@ -186,7 +188,8 @@ func (w *world) verify() (read int) {
 			break
 		}
 		next, err := compare(got.View, at, want, &times)
-		if w.check(err); tiered {
+		w.check(err)
+		if tiered {
 			read += int(next - at)
 		}
 		at = next
@@ -203,7 +206,8 @@ func compare(view log.View, at int64, want []string, times *[]log.TimedOffset) (
 	batches, err := view.Bytes(nil)
 	for len(batches) > 0 && err == nil {
 		var b record.Batch
-		if b, batches, err = record.Next(batches); err != nil {
+		b, batches, err = record.Next(batches)
+		if err != nil {
 			break
 		}
 		err = b.Each(record.Limits{}, func(r *record.Record) error {

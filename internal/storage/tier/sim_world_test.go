@@ -208,7 +208,8 @@ func (b *broker) hear() {
 		return
 	}
 	view := core.View{Replicas: []int32{1, 2}, ISR: []int32{b.id}, LeaderEpoch: epoch, MinISR: 1}
-	if w.check(r.Lead(b.id, view, time.Now())); r.Log().EndOffset() == tier.End && r.Log().StartOffset() == tier.End {
+	w.check(r.Lead(b.id, view, time.Now()))
+	if r.Log().EndOffset() == tier.End && r.Log().StartOffset() == tier.End {
 		b.values = slices.Clone(w.settled[:tier.End])
 	}
 }
@@ -230,7 +231,8 @@ func (w *world) produce() {
 			w.txn = record.Producer{ID: w.txns}
 		}
 		producer := w.txn
-		if spec = (record.Spec{Producer: &producer, Transactional: true}); producer.ID%2 == 1 {
+		spec = (record.Spec{Producer: &producer, Transactional: true})
+		if producer.ID%2 == 1 {
 			fate = "aborted"
 		}
 	}
@@ -307,7 +309,8 @@ func (w *world) rollBack(to *raftmeta.Image) {
 	w.mu.Lock()
 	leader := w.leader().id
 	w.img, w.backups = raftmeta.AfterRollback(to, time.Now().AddDate(30, 0, 0)), nil
-	if w.activate(leader); w.leader() == nil {
+	w.activate(leader)
+	if w.leader() == nil {
 		w.must(&raftmeta.ElectLeader{TopicID: ident.TopicID, Unclean: true})
 	}
 	w.activate(3 - leader)

@@ -204,7 +204,8 @@ func (p Partition) sweep(ctx context.Context, s *swept) error {
 			return err
 		}
 	}
-	if s.missing, err = p.checkComplete(needed, sizes); err != nil {
+	s.missing, err = p.checkComplete(needed, sizes)
+	if err != nil {
 		return err
 	}
 	if waiting[0] == 0 && (s.claim.alive || !deleted) {
@@ -219,7 +220,8 @@ func (p Partition) checkComplete(needed map[string]bool, sizes map[string]int64)
 	missing, first := 0, ""
 	for name := range needed {
 		if _, exists := sizes[name]; !exists && strings.HasSuffix(name, ".log") {
-			if missing++; first == "" || name < first {
+			missing++
+			if first == "" || name < first {
 				first = name
 			}
 		}

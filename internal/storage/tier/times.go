@@ -38,12 +38,14 @@ func (n *Node) MaxTimestamp(ctx context.Context, l *log.Log, limit int64) (log.T
 func (n *Node) searchTime(
 	ctx context.Context, l *log.Log, s timeSearch, local func() (log.TimedOffset, bool, error),
 ) (_ log.TimedOffset, _ bool, err error) {
-	if s.best, s.found, err = local(); err != nil {
+	s.best, s.found, err = local()
+	if err != nil {
 		return s.best, false, err
 	}
 	s.limit = min(s.limit, l.StartOffset()) // afterward, so that it covers what the log has deleted meanwhile
 	s.reader = n.Partition(l.Ident()).waiting(ctx)
-	if s.from = s.head.Start; s.head.HasRecords() && s.from < s.limit {
+	s.from = s.head.Start
+	if s.head.HasRecords() && s.from < s.limit {
 		err = s.failure(s.inList(s.head.Log.Name))
 	}
 	return s.best, s.found && err == nil, err
@@ -131,7 +133,8 @@ func (s *timeSearch) inBlock(o extent, f *footer, at int) error {
 		if err != nil {
 			return err
 		}
-		if batches = rest; b.Count() > 0 && s.beats(b.BaseOffset(), b.NextOffset(), b.MaxTimestamp()) {
+		batches = rest
+		if b.Count() > 0 && s.beats(b.BaseOffset(), b.NextOffset(), b.MaxTimestamp()) {
 			s.inBatch(b)
 		}
 	}
@@ -148,7 +151,8 @@ func (s *timeSearch) inBatch(b record.Batch) {
 		}
 	}
 	err := b.Each(record.Limits{}, func(r *record.Record) error {
-		if consider(r.Offset, r.Timestamp); !s.beats(r.Offset+1, b.NextOffset()+1, b.MaxTimestamp()) {
+		consider(r.Offset, r.Timestamp)
+		if !s.beats(r.Offset+1, b.NextOffset()+1, b.MaxTimestamp()) {
 			return errNothingBetter
 		}
 		return nil

@@ -226,7 +226,8 @@ func after(content []byte, name, needle string, skip int, mask byte, summed bool
 	r := region{name: name, mask: mask, summed: summed}
 	for from := 0; ; {
 		i := bytes.Index(content[from:], []byte(needle))
-		if from += i + len(needle); i < 0 || from+skip >= len(content) {
+		from += i + len(needle)
+		if i < 0 || from+skip >= len(content) {
 			break
 		}
 		r.at = append(r.at, from+skip)

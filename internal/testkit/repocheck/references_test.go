@@ -42,7 +42,8 @@ func TestCitationsLeadSomewhere(t *testing.T) {
 				}
 			}
 			for _, n := range citedSections(path, text) {
-				if cited++; !sections[n] {
+				cited++
+				if !sections[n] {
 					t.Errorf("%s cites section %s of docs/replication.md, which has none", path, n)
 				}
 			}
@@ -100,7 +101,8 @@ func TestLinksLeadSomewhere(t *testing.T) {
 				continue
 			}
 			target, anchor, _ := strings.Cut(m[1], "#")
-			if target = filepath.Join(filepath.Dir(page), target); strings.HasPrefix(m[1], "#") {
+			target = filepath.Join(filepath.Dir(page), target)
+			if strings.HasPrefix(m[1], "#") {
 				target = page
 			}
 			if _, err := os.Stat(filepath.Join(repoRoot, target)); err != nil {

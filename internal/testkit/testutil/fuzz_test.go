@@ -23,7 +23,8 @@ func TestMutationsDependOnlyOnTheSeed(t *testing.T) {
 	if !slices.Equal(first, draw(1)) || slices.Equal(first, draw(2)) {
 		t.Error("the inputs are not a function of the seed")
 	}
-	if slices.Sort(first); len(slices.Compact(first)) < 700 {
+	slices.Sort(first)
+	if len(slices.Compact(first)) < 700 {
 		t.Error("more than 300 of 1,000 inputs are repeats")
 	}
 	if string(data) != "a corpus entry" {

@@ -14,7 +14,8 @@ func Seed(t testing.TB) uint64 {
 	seed := rand.Uint64()
 	if text := os.Getenv("CHRONIK_SEED"); text != "" {
 		var err error
-		if seed, err = strconv.ParseUint(text, 10, 64); err != nil {
+		seed, err = strconv.ParseUint(text, 10, 64)
+		if err != nil {
 			t.Fatalf("CHRONIK_SEED: %v", err)
 		}
 	}

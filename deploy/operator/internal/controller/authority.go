@@ -39,7 +39,8 @@ func (a authority) pair(name string) pki.Pair {
 }
 
 func (a authority) put(name string, p pki.Pair) {
-	if a[name+".crt"], a[name+".key"] = p.Cert, p.Key; p.Cert == nil {
+	a[name+".crt"], a[name+".key"] = p.Cert, p.Key
+	if p.Cert == nil {
 		delete(a, name+".crt")
 		delete(a, name+".key")
 	}

@@ -159,7 +159,8 @@ func (p *pass) ensureTemplate(ctx context.Context) error {
 	}
 	err := p.save(ctx, clusterOwner(p.c), &p.set, func() {
 		if has := &p.set.Spec.Template; has.Annotations[templateAnnotation] != hash || edited(has, &p.template) {
-			if *has = *p.template.DeepCopy(); restart != "" {
+			*has = *p.template.DeepCopy()
+			if restart != "" {
 				has.Annotations[restartAnnotation] = restart
 			}
 		}

@@ -40,7 +40,8 @@ func (p *pass) observeKubernetes(ctx context.Context) (err error) {
 	if err := p.listOf(ctx, c, &claims); err != nil {
 		return fmt.Errorf("list claims: %w", err)
 	}
-	if p.pods, err = p.listPods(ctx, c); err != nil {
+	p.pods, err = p.listPods(ctx, c)
+	if err != nil {
 		return err
 	}
 	o.Name, o.Formed = c.Name, c.Status.ClusterID != ""
@@ -158,10 +159,12 @@ func problem(pod *corev1.Pod) string {
 // observeCluster gets the controller's view. Its absence is a state to plan for, not an error.
 func (p *pass) observeCluster(ctx context.Context) (err error) {
 	o := &p.observed
-	if p.tls, err = authority(p.ca.Data).operatorTLS(p.c, p.now); err != nil {
+	p.tls, err = authority(p.ca.Data).operatorTLS(p.c, p.now)
+	if err != nil {
 		return err
 	}
-	if p.conn, err = connect(ctx, p.c, p.pods, p.tls); err == nil {
+	p.conn, err = connect(ctx, p.c, p.pods, p.tls)
+	if err == nil {
 		o.Cluster, err = p.view(ctx)
 	}
 	if err != nil {
@@ -192,14 +195,16 @@ func (p *pass) view(ctx context.Context) (*plan.Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	if p.state, err = p.conn.State(ctx, logins[0]); err != nil {
+	p.state, err = p.conn.State(ctx, logins[0])
+	if err != nil {
 		return nil, err
 	}
 	if p.state.Node != p.state.Controller {
 		return nil, errors.New("the controller is moving")
 	}
 	view := clusterState(p.c, &p.state)
-	if view.Level, view.SupportedLevel, err = p.conn.Levels(ctx); err != nil {
+	view.Level, view.SupportedLevel, err = p.conn.Levels(ctx)
+	if err != nil {
 		return nil, err
 	}
 	if slices.ContainsFunc(p.observed.Claims, func(c plan.Claim) bool { return c.Mark.Stage == plan.Joining }) {

@@ -35,7 +35,8 @@ func (p *pass) report(action plan.Action, err error) {
 			phase = was
 		}
 	}
-	if waitingFor = tidy(waitingFor); waitingFor != s.WaitingFor && (phase == plan.Blocked || phase == plan.Degraded) {
+	waitingFor = tidy(waitingFor)
+	if waitingFor != s.WaitingFor && (phase == plan.Blocked || phase == plan.Degraded) {
 		p.events.Eventf(p.c, nil, corev1.EventTypeWarning, string(phase), "Wait", "Waiting for %s", waitingFor)
 	}
 	s.Phase, s.BootstrapServers = string(phase), bootstrapServers(p.c)
@@ -57,7 +58,8 @@ func (p *pass) reportNodes() {
 		if b := o.Broker(pod.Node); b != nil {
 			node.Broker, node.Settled = b.ID, pod.Ready && !pod.Terminating && b.Active && !b.Lagging
 		}
-		if s.Nodes = append(s.Nodes, node); pod.Ready && !pod.Terminating {
+		s.Nodes = append(s.Nodes, node)
+		if pod.Ready && !pod.Terminating {
 			s.ReadyNodes++
 		}
 	}
@@ -93,7 +95,8 @@ func (p *pass) reportCluster() {
 	default:
 		setCondition(&s.Progress, "Available", true, "Serving", "")
 	}
-	if s.FeatureLevel = view.Level; view.SupportedLevel > view.Level {
+	s.FeatureLevel = view.Level
+	if view.SupportedLevel > view.Level {
 		setCondition(&s.Progress, "UpgradePending", true, "FeatureLevelBehind", fmt.Sprintf(
 			"This release supports feature level %d. With spec.upgrade: auto it is raised, which cannot be undone",
 			view.SupportedLevel))

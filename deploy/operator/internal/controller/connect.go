@@ -72,7 +72,8 @@ func connect(
 	failure := errors.New("no pod is ready")
 	for len(queue) > 0 && len(asked) < 6 {
 		node := queue[0]
-		if queue = queue[1:]; asked[node] || pods[node] == nil || pods[node].Status.PodIP == "" {
+		queue = queue[1:]
+		if asked[node] || pods[node] == nil || pods[node].Status.PodIP == "" {
 			continue
 		}
 		asked[node] = true

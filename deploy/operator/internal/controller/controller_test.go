@@ -182,7 +182,8 @@ func TestOwnersRejectForeignObjects(t *testing.T) {
 	if before := len(claim.OwnerReferences); before != 1 {
 		t.Errorf("%d owners with volumes: delete", before)
 	}
-	if dataOwner(c).stamp(claim); len(claim.OwnerReferences) != 0 {
+	dataOwner(c).stamp(claim)
+	if len(claim.OwnerReferences) != 0 {
 		t.Error("volumes: keep leaves the owner")
 	}
 }
@@ -198,7 +199,8 @@ func TestTemplateIsStable(t *testing.T) {
 	if got := hash(); got != want {
 		t.Errorf("the template's hash is %s", got)
 	}
-	if c.Spec.Pod.Annotations = map[string]string{"restart": "1"}; hash() == want {
+	c.Spec.Pod.Annotations = map[string]string{"restart": "1"}
+	if hash() == want {
 		t.Error("an annotation does not restart the pods")
 	}
 }

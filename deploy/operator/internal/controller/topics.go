@@ -58,7 +58,8 @@ func (k *kube) reconcileTopics(ctx context.Context, req reconcile.Request) (reco
 		return reconcile.Result{}, err
 	}
 	p := &topicPass{kube: k}
-	if p.session, p.unavailable = k.open(ctx, c, req.Name); p.unavailable == nil {
+	p.session, p.unavailable = k.open(ctx, c, req.Name)
+	if p.unavailable == nil {
 		defer p.Close()
 		if err := p.observe(ctx, resources); err != nil {
 			log.FromContext(ctx).Info("failed to read the topics", "err", err)
@@ -90,10 +91,12 @@ func retryAfter(err error) time.Duration {
 func (p *topicPass) observe(ctx context.Context, resources []api.ChronikTopic) (err error) {
 	// A reassignment that ends between two requests would look like a wrong replication factor. The lists before and
 	// after the topics cover it.
-	if p.reassigning, err = p.Reassigning(ctx); err != nil {
+	p.reassigning, err = p.Reassigning(ctx)
+	if err != nil {
 		return err
 	}
-	if p.topics, p.brokers, err = p.Topics(ctx); err != nil {
+	p.topics, p.brokers, err = p.Topics(ctx)
+	if err != nil {
 		return err
 	}
 	after, err := p.Reassigning(ctx)
@@ -149,7 +152,8 @@ func (p *topicPass) reconcile(ctx context.Context, r *api.ChronikTopic, manager 
 		return err
 	}
 	reason, waitingFor := explain(err)
-	if report(&r.Status.Progress, r.Generation, reason, waitingFor); !equality.Semantic.DeepEqual(before, &r.Status) {
+	report(&r.Status.Progress, r.Generation, reason, waitingFor)
+	if !equality.Semantic.DeepEqual(before, &r.Status) {
 		return cmp.Or(client.IgnoreNotFound(p.Status().Update(ctx, r)), err)
 	}
 	return err

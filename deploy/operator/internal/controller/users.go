@@ -182,10 +182,12 @@ func (p *userPass) observe(ctx context.Context, resources []api.ChronikUser) (er
 		names = append(names, subject(&resources[i]))
 	}
 	slices.Sort(names)
-	if p.credentials, err = p.Credentials(ctx, slices.Compact(names)...); err != nil {
+	p.credentials, err = p.Credentials(ctx, slices.Compact(names)...)
+	if err != nil {
 		return err
 	}
-	if p.acls, err = p.ACLs(ctx); err != nil {
+	p.acls, err = p.ACLs(ctx)
+	if err != nil {
 		return err
 	}
 	p.quotas, err = p.Quotas(ctx)
@@ -236,7 +238,8 @@ func (p *userPass) apply(ctx context.Context, r *api.ChronikUser) error {
 	if err != nil {
 		return err
 	}
-	if r.Status.Principal, r.Status.Secret = "User:"+name, secret.Name; certificate {
+	r.Status.Principal, r.Status.Secret = "User:"+name, secret.Name
+	if certificate {
 		return nil
 	}
 	login := admin.Login{User: name, Password: string(secret.Data["password"])}
@@ -257,7 +260,8 @@ func acls(rules []api.ACL) (all []admin.ACL) {
 			a.Name = "kafka-cluster"
 		}
 		for _, operation := range rule.Operations {
-			if a.Operation, _ = kmsg.ParseACLOperation(operation); !slices.Contains(all, a) {
+			a.Operation, _ = kmsg.ParseACLOperation(operation)
+			if !slices.Contains(all, a) {
 				all = append(all, a)
 			}
 		}

@@ -43,7 +43,8 @@ func (l Listener) Address(node int, e Endpoint) (host string, port int32, known 
 	case LoadBalancer:
 		host = cmp.Or(host, e.Ingress)
 	case NodePort:
-		if host = cmp.Or(host, e.HostIP); !seeded(nodePortNotAdvertised) {
+		host = cmp.Or(host, e.HostIP)
+		if !seeded(nodePortNotAdvertised) {
 			port = e.NodePort
 		}
 	}

@@ -69,7 +69,8 @@ func playCluster(rng *rand.Rand, log func(string, ...any)) error {
 			return err
 		}
 	}
-	if w.fixedSize = false; w.wanted.crashes || w.wanted.hangs {
+	w.fixedSize = false
+	if w.wanted.crashes || w.wanted.hangs {
 		w.setRevision(revision{})
 	}
 	for range 300 {
@@ -94,7 +95,8 @@ func (w *world) establish() {
 
 func (w *world) setRevision(r revision) {
 	r.number = w.wanted.number + 1
-	if w.wanted = r; w.set != nil {
+	w.wanted = r
+	if w.set != nil {
 		w.set.Stale = true
 	}
 }
@@ -128,7 +130,8 @@ func (w *world) disturb() {
 			claim.broker = nil
 		}
 	case 9: // kubectl delete pvc, with or without the pod
-		if claim.deleting = claim.deleting || redundant && claim.exists; claim.deleting && w.chance(2) {
+		claim.deleting = claim.deleting || redundant && claim.exists
+		if claim.deleting && w.chance(2) {
 			w.terminate(node)
 		}
 	case 10: // kubectl scale statefulset

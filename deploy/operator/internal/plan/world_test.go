@@ -106,7 +106,8 @@ func (w *world) terminate(node int) {
 func (w *world) advance(slow bool) {
 	moves := func() bool { return !slow || w.chance(2) }
 	if w.set != nil && moves() {
-		if w.template, w.set.Stale = w.wanted, false; w.set.Deleting {
+		w.template, w.set.Stale = w.wanted, false
+		if w.set.Deleting {
 			w.set = nil
 		}
 	}
@@ -143,7 +144,8 @@ func (w *world) advanceVolume(node int) {
 func (w *world) advancePod(node int) {
 	pod, c := &w.pods[node], &w.claims[node]
 	managed := w.set != nil && !w.set.Deleting
-	if pod.age++; pod.ready {
+	pod.age++
+	if pod.ready {
 		pod.unready = 0
 	} else {
 		pod.unready++
@@ -175,7 +177,8 @@ func (w *world) advanceQuorum() {
 	voters, up := 0, 0
 	for _, b := range w.brokers {
 		if b.registered && (b.up || w.replicasOf(b) > 0) {
-			if voters++; w.claims[b.node].broker == b && w.starts(b.node) {
+			voters++
+			if w.claims[b.node].broker == b && w.starts(b.node) {
 				up++
 			}
 		}
@@ -295,7 +298,8 @@ func (w *world) observeCluster() *Cluster {
 				state.Leaders++
 			}
 		}
-		if v.Brokers = append(v.Brokers, state); b.up {
+		v.Brokers = append(v.Brokers, state)
+		if b.up {
 			v.Controller, v.SupportedLevel = b.id, max(w.level, int16(w.pods[b.node].revision.number))
 		}
 	}
@@ -367,7 +371,8 @@ func (w *world) perform(a Action) error {
 	case MarkClaim:
 		claim.mark = a.Mark
 	case DeleteClaim:
-		if claim.deleting = true; !w.want.DeleteVolumes || claim.broker != nil && claim.broker.registered {
+		claim.deleting = true
+		if !w.want.DeleteVolumes || claim.broker != nil && claim.broker.registered {
 			return fmt.Errorf("the volume of node %d is deleted: %+v", a.Node, claim.broker)
 		}
 	case Drain:
