@@ -14,6 +14,8 @@ import (
 var vagueWords = regexp.MustCompile(`(?i)\b(whoever|somebody|nobody|everybody|anybody|mend(s|ed|ing)?|anew|but\s+for|for\s+good|` +
 	`for\s+want\s+of|(stands?|stood)\s+still|speaks?\s+plainly)\b`)
 
+var capital = regexp.MustCompile(`[A-Z]`)
+
 func TestTextUsesStandardTerms(t *testing.T) {
 	check := func(where, text string) {
 		for _, word := range vagueWords.FindAllString(text, -1) {
@@ -24,15 +26,22 @@ func TestTextUsesStandardTerms(t *testing.T) {
 		check(page, readPage(t, page))
 	}
 	eachGoFile(t, func(path string) {
-		if strings.HasSuffix(path, "_test.go") || strings.HasPrefix(path, "integration") || strings.Contains(path, "/sim/") {
-			return
-		}
 		files := token.NewFileSet()
 		file, err := parser.ParseFile(files, filepath.Join(repoRoot, path), nil, parser.ParseComments|parser.SkipObjectResolution)
 		if err != nil {
 			t.Fatal(err)
 		}
-		check(path+", package comment", file.Doc.Text())
+		for _, comment := range file.Comments {
+			check(files.Position(comment.Pos()).String(), comment.Text())
+		}
+		for _, decl := range file.Decls {
+			if f, ok := decl.(*ast.FuncDecl); ok && strings.HasPrefix(f.Name.Name, "Test") {
+				check(path+", "+f.Name.Name, capital.ReplaceAllString(f.Name.Name, " $0"))
+			}
+		}
+		if strings.HasSuffix(path, "_test.go") || strings.HasPrefix(path, "integration") || strings.Contains(path, "/sim/") {
+			return // users do not read their strings
+		}
 		ast.Inspect(file, func(n ast.Node) bool { // help texts, errors, log messages, and the help of configs and metrics
 			if literal, ok := n.(*ast.BasicLit); ok && literal.Kind == token.STRING {
 				check(files.Position(literal.Pos()).String(), literal.Value)
