@@ -203,7 +203,7 @@ func (s *boltStore) view(read func(*bbolt.Tx) error) error {
 func (s *boltStore) update(write func(*bbolt.Tx) error) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	last := s.txID.Load()
+	last, entries, values := s.txID.Load(), s.entries, maps.Clone(s.values)
 	err := s.guard(func() error {
 		return s.db.Update(func(tx *bbolt.Tx) error {
 			if int64(tx.ID()) != last+1 {
@@ -218,10 +218,12 @@ func (s *boltStore) update(write func(*bbolt.Tx) error) error {
 			return tx.Bucket(valuesBucket).Put(summaryKey, s.summary(tx))
 		})
 	})
-	if err == nil {
-		s.txID.Add(1)
+	if err != nil { // the file is unchanged, and the next summary must describe the file
+		s.entries, s.values = entries, values
+		return err
 	}
-	return err
+	s.txID.Add(1)
+	return nil
 }
 
 // ensureBuckets creates the buckets in the first transaction of a file. Later, a missing one makes bbolt panic.

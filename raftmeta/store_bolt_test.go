@@ -108,3 +108,19 @@ func TestStoreNoticesEveryFlip(t *testing.T) {
 		}
 	}
 }
+
+// A write can fail on a full disk. The next one must not commit a summary that counts it.
+func TestFailedWriteLeavesAValidSummary(t *testing.T) {
+	name := filepath.Join(t.TempDir(), storeFile)
+	s, err := openBoltStore(name)
+	testutil.Must(t, err)
+	writeTerm(t, s, 1)
+	if s.Set(nil, []byte("bbolt rejects an empty key")) == nil {
+		t.Fatal("the write did not fail")
+	}
+	writeTerm(t, s, 2)
+	testutil.Must(t, s.Close())
+	s, err = openBoltStore(name)
+	testutil.Must(t, err)
+	testutil.Must(t, s.Close())
+}
