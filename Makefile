@@ -75,8 +75,8 @@ demo: build ## Start a broker, produce and consume with stock clients, show it
 	./docs/demo.sh
 
 test: tools build ## Unit tests, and Go clients against real nodes; needs only Go
-	$(TEST) -short -p 3 -parallel 3 -timeout 20m -skip '^($(LONG)|$(SLOW))$$' $(UNITS)
-	$(SUITE) -short -p 2 -run '^Test(ClientsOnThreeNodes|TransactionsOnThreeNodes|Crash|SearchSurvives|DisasterRecovery)$$' \
+	$(TEST) -short -p 4 -parallel 3 -timeout 20m -skip '^($(LONG)|$(SLOW))$$' $(UNITS)
+	$(SUITE) -short -p 3 -run '^Test(ClientsOnThreeNodes|TransactionsOnThreeNodes|Crash|SearchSurvives|DisasterRecovery)$$' \
 		./integration ./integration/search ./integration/backup
 
 test-short: lint test ## The linters and `make test`
@@ -168,6 +168,15 @@ fuzz-seeded: ## Run every fuzz target on mutations of its corpus that depend onl
 
 chaos: ## Break three nodes CYCLES times under load (needs root), on CLUSTERS at once; CHRONIK_SEED replays
 	CHRONIK_CHAOS_TIERED=1 CHRONIK_CHAOS_CYCLES=$(CYCLES) CHRONIK_CHAOS_CLUSTERS=$(CLUSTERS) $(GO) test -count=1 -v -timeout 0 -run '^(TestChaos|TestAdminIsLinearizable|TestWhatIsTakenStaysTaken)$$' ./integration/chaos
+
+.PHONY: corruption
+corruption: ## Corrupt each region of each kind of file on one of three nodes; then turn off each check, which must be noticed
+	CHRONIK_CORRUPTION=. $(TEST) -count=1 -timeout 0 -run '^TestCorruption$$' ./broker
+	for m in trailer:log-start raft-entry:raft.db raft-summary:raft.db snapshot-meta:meta.json topic-id:partition.metadata \
+		time-index:timeindex 'sequence:base offset'; do \
+		CHRONIK_MUTANT="$${m%%:*}-unchecked" CHRONIK_CORRUPTION="^stopped.*$${m#*:}" \
+			$(TEST) -tags mutant -count=1 -failfast -run '^TestCorruption$$' ./broker | grep '^--- FAIL' || { echo "not caught: $$m"; exit 1; }; \
+	done
 
 drills: clients ## Make the fault of each alert, see it fire in Prometheus, follow its runbook, see it end (needs root)
 	@hash curl jq openssl unshare
