@@ -54,5 +54,5 @@ func TestLogLevels(t *testing.T) {
 	configs("--describe", "groups=INFO")
 
 	at = filepath.Join(f.Node(3).DataDir, "admin.sock")
-	chronik("log level warn", "LOGGER BROKER 3 broker warn")
+	chronik("log level warn", "LOGGER BROKER 3 backup warn broker warn")
 }
