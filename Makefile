@@ -30,7 +30,7 @@ RACED = $$($(GO) list ./... | grep -v -e /integration -e /bench $(SEQUENTIAL:%=-
 LONG := TestVirtual(Random|Retention|Restarts|Stall|Blackout|Return|Ready|RecoveryByHand|PowerModeOS|IdleCluster)
 LONG := $(LONG)|TestCleaner(Crash|AgainstModel)|TestCrashOfTheJournal|TestBombsStayInTheirCap|TestWorstRequestsStayWithinTheBudget
 LONG := $(LONG)|TestEveryBitOfASegmentFlipped|TestLargestNumbersAnywhereInASegment
-LONG := $(LONG)|TestLargestObjectsSurviveASnapshot|TestSnapshotWithAGroupOfOver256MiBOpens
+LONG := $(LONG)|TestLargestObjectsSurviveASnapshot|TestSnapshotWithAGroupOfOver256MiBOpens|TestWorstHTTPRequests
 # `make test` leaves the LONG tests to test-long, and these to test-race.
 SLOW := TestVirtual(ClientsLeaveAPartitionedBroker|LookupsAroundAPartition|InterruptedBootstrap|PartLost|SharedQuota)
 SLOW := $(SLOW)|TestATenantCannotFillTheDiskWithMetadata
@@ -113,8 +113,8 @@ test-bench: build benchmarks ## Run the benchmarks briefly, so that they keep wo
 test-race: ## The unit tests with the race detector (needs a C compiler)
 	CGO_ENABLED=1 $(TEST) -race -parallel 1 -timeout 30m -skip '^($(LONG))$$' $(RACED)
 
-test-long: # the LONG tests, and the crash tests in full
-	$(TEST) -timeout 30m -run '^($(LONG)|TestCrashAtEveryOperation|TestCrashWhileForming)$$' \
+test-long: # the LONG tests, and those that the race detector runs with smaller inputs
+	$(TEST) -timeout 30m -run '^($(LONG)|TestCrashAtEveryOperation|TestCrashWhileForming|TestTurnsInAnyOrder)$$' \
 		./partition/log ./wire/record ./cluster ./broker ./index/inverted ./raftmeta
 
 test-modules: # the operator's decisions have no goroutines for the race detector to watch

@@ -16,7 +16,7 @@ import (
 // may leave a partition short of replicas or the metadata log without a majority, and in the end each node has had its own.
 func TestTurnsInAnyOrder(t *testing.T) {
 	seeds, turns := 1000, 0
-	if testing.Short() {
+	if testing.Short() || raceEnabled { // the simulation has one goroutine
 		seeds = 100
 	}
 	for seed := range seeds {
