@@ -71,7 +71,7 @@ func newBroker(p product, mode flushMode, parent string, pin bool, at member, mo
 	}
 	b := &broker{product: p, dir: dir, pin: pin}
 	b.spec = fleet.Spec{
-		Program: []string{p.bin}, DataDir: filepath.Join(dir, "data"), Kafka: at.kafka, Peer: at.peer, Gossip: at.gossip, Env: p.env,
+		Program: []string{p.bin}, DataDir: filepath.Join(dir, "data"), Kafka: at.kafka, Peer: at.peer, Gossip: at.gossip,
 		Settings: append([]string{p.modes[mode], "log.segment.delete.delay.ms=100"}, p.settings...), // so one run's data is gone before the next
 		Flags:    append([]string{"--log-level", "warn"}, more...),
 	}
@@ -82,6 +82,7 @@ func (b *broker) logPath() string { return filepath.Join(b.dir, "broker.log") }
 
 // Start implements Target.
 func (b *broker) Start(ctx context.Context) (time.Duration, error) {
+	b.spec.Env = b.env
 	began := time.Now()
 	err := startPinned(b.pin, func() (err error) {
 		b.process, err = b.spec.Start(ctx, b.logPath())
