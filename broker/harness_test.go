@@ -48,7 +48,19 @@ func deref(s *string) string {
 }
 
 func TestMain(m *testing.M) {
-	goleak.VerifyTestMain(m)
+	goleak.VerifyTestMain(settling{m})
+}
+
+// settling gives goroutines time to end after the last test. memberlist's Shutdown does not wait for a probe, which can
+// take some seconds.
+type settling struct{ *testing.M }
+
+func (m settling) Run() int {
+	code := m.M.Run()
+	end := time.Now().Add(15 * time.Second)
+	for code == 0 && goleak.Find() != nil && time.Now().Before(end) { // Find itself retries with pauses
+	}
+	return code
 }
 
 // testNode is a node in this process, on real files and a real loopback port.
