@@ -161,9 +161,10 @@ func worstByRoute() map[string][]worstRequest {
 		"GET /{topics}/_count": worstQueries()[:2], "GET /_count": worstQueries()[:2],
 		"GET /{topics}/_msearch": multi, "GET /_msearch": nil,
 		"GET /{topics}/_field_caps": fields, "GET /_field_caps": fields,
-		"GET /{topic}/_doc/{id}": {{"deep record", "pretty", ""}},
-		"GET /{topic}/_mget":     {{"one large record", "", `{"ids":[` + list(10_000, `"0-0"`) + `]}`}},
-		"GET /_mget":             {{"sources", "", `{"docs":[` + list(1000, `{"_index":"t","_id":"0-2","_source":["#"]}`) + `]}`}},
+		"GET /{topic}/_doc/{id}":        {{"deep record", "pretty", ""}},
+		"GET /v1/topics/{topic}/record": nil, "GET /console/api/topics/{topic}/record": nil,
+		"GET /{topic}/_mget": {{"one large record", "", `{"ids":[` + list(10_000, `"0-0"`) + `]}`}},
+		"GET /_mget":         {{"sources", "", `{"docs":[` + list(1000, `{"_index":"t","_id":"0-2","_source":["#"]}`) + `]}`}},
 
 		"GET /{topics}/_validate/query": worstQueries()[:2], "GET /_validate/query": nil,
 		"DELETE /_search/point_in_time": {{"most ids", "", `{"pit_id":[` + list(1<<20, `""`) + `]}`}},

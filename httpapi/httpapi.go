@@ -261,7 +261,9 @@ func New(o Options) http.Handler {
 		mux.HandleFunc(one.pattern, serve)
 	}
 	mux.HandleFunc("/", whenReady(o.Health, o.Search.ServeHTTP))
-	mux.HandleFunc("POST /v1/logs", whenReady(o.Health, o.Search.ServeHTTP))
+	for _, pattern := range []string{"POST /v1/logs", "GET /v1/topics/{topic}/record"} {
+		mux.HandleFunc(pattern, whenReady(o.Health, o.Search.ServeHTTP))
+	}
 	mux.HandleFunc("/v1/", func(w http.ResponseWriter, r *http.Request) {
 		if strings.HasPrefix(r.URL.Path, "/v1/_") { // a topic may be called v1, too
 			whenReady(o.Health, o.Search.ServeHTTP)(w, r)

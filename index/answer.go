@@ -31,6 +31,8 @@ type Answer struct {
 
 	Shards   []Shard               // one for each partition that was asked for, by topic and partition
 	Snapshot []dsl.PartitionOffset // sent back as max_offset, it lets later pages see the same records
+
+	gone []dsl.ID // hits of the page whose records were no longer in the log
 }
 
 // Partial reports whether the result is incomplete.
@@ -53,6 +55,11 @@ type Hit struct {
 	Highlight map[string][]string
 	Ignored   []string // fields with values that are not in the index, for they do not fit the field's kind
 	Undecoded string   // why the key or value was not decoded with the schema that it names
+	// Wrapped is the kind of value that Source has wrapped in an object: text, binary, json or tombstone. It is empty if the
+	// value is a JSON object.
+	Wrapped string
+
+	value []byte // with Request.keepValues
 }
 
 // Shard describes one partition's contribution to a result.

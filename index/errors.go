@@ -22,7 +22,18 @@ var ErrBusy = errors.New("too many searches wait (search.max.queue)")
 // PartialError carries an incomplete result for a request that forbids partial results.
 type PartialError struct{ Answer *Answer }
 
-func (e *PartialError) Error() string { return "not all partitions could be searched" }
+func (e *PartialError) Error() string {
+	if e.Answer.TimedOut && e.Answer.Search != nil {
+		return fmt.Sprintf("the search did not finish within %v: narrow it, set a longer [timeout] or [search.timeout], or "+
+			"accept an incomplete result with allow_partial_search_results=true", e.Answer.Search.Timeout)
+	}
+	for _, s := range e.Answer.Shards {
+		if s.Failure != "" {
+			return fmt.Sprintf("not all partitions could be searched: %s-%d: %s", s.Topic, s.Partition, s.Failure)
+		}
+	}
+	return "not all partitions could be searched"
+}
 
 func refusef(kind, format string, args ...any) error {
 	return &dsl.Error{Type: kind, Reason: fmt.Sprintf(format, args...)}

@@ -43,13 +43,15 @@ type gathering struct {
 	needs    map[follow.ID]int64 // what wait waits for; aim works out the missing ones
 	timedOut bool
 
+	keepValues bool // see Request
+
 	unplanned int64 // the memory in use before the plans
 	misfit    error // why the search fits no topic, if it waits for records that may change that
 }
 
 // newGathering parses a request, and determines which nodes can serve it.
 func (s *Searcher) newGathering(ctx context.Context, r Request) (*gathering, error) {
-	g := &gathering{s: s, tenant: r.Who.Tenant, settings: s.settings(), raw: r.Raw}
+	g := &gathering{s: s, tenant: r.Who.Tenant, settings: s.settings(), raw: r.Raw, keepValues: r.keepValues}
 	g.settings.Chunk.Memory = r.Memory
 	err := r.Memory.Add(r.Raw.Cost())
 	if err != nil {

@@ -101,9 +101,9 @@ func (p *presenter) present(found *exec.Hit, r *schema.Record) *Hit {
 	kept := cloneRecord(&schema.Record{Key: r.Key, Headers: r.Headers}) // or the Hit would hold a peer's whole message
 	h := &Hit{
 		Topic: found.Topic, Partition: found.Partition, Offset: found.Offset, Score: found.Score,
-		Timestamp: r.Timestamp, Key: kept.Key, Headers: kept.Headers, Source: sourceOf(p.mapping, r, p.search.Source),
-		Undecoded: r.Undecoded,
+		Timestamp: r.Timestamp, Key: kept.Key, Headers: kept.Headers, Undecoded: r.Undecoded,
 	}
+	h.Source, h.Wrapped = sourceOf(p.mapping, r, p.search.Source)
 	if p.whole != nil {
 		p.whole.Read(r)
 		h.Ignored = p.whole.Texts(schema.IgnoredField)
@@ -170,15 +170,15 @@ func ignorable(mapping *schema.Mapping) (paths []string) {
 }
 
 // sourceOf is the value of a record as a JSON object, as much of it as is asked for. It does not hold on to more.
-func sourceOf(mapping *schema.Mapping, r *schema.Record, wanted dsl.Source) []byte {
+func sourceOf(mapping *schema.Mapping, r *schema.Record, wanted dsl.Source) (source []byte, wrapped string) {
 	if wanted.Disabled {
-		return nil
+		return nil, ""
 	}
-	source := mapping.Source(r.Value)
+	source, wrapped = mapping.WrappedSource(r.Value)
 	if len(wanted.Includes)+len(wanted.Excludes) > 0 {
 		source = schema.FilterSource(source, wanted.Includes, wanted.Excludes)
 	}
-	return bytes.Clone(source)
+	return bytes.Clone(source), wrapped
 }
 
 // values adds those of fields to all, which may be nil.
@@ -221,7 +221,7 @@ func (p *presenter) values(r *schema.Record, all map[string][]any) map[string][]
 
 // size is about how many bytes of memory a hit takes for what its record holds.
 func (h *Hit) size() int {
-	size := len(h.Key) + len(h.Source)
+	size := len(h.Key) + len(h.Source) + len(h.value)
 	for _, header := range h.Headers {
 		const each = 48
 		size += each + len(header.Name) + len(header.Value)

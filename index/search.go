@@ -136,10 +136,12 @@ type Request struct {
 	// If it is nil, the count ends with the search.
 	Memory *budget.Meter
 	Now    time.Time // what "now" means in dates; zero is the present
+
+	keepValues bool // hits have their values instead of a Source
 }
 
 // Search runs a search or a count. The error is a *dsl.Error for a client's mistake, ErrBusy, a *LimitError, or a
-// *PartialError if the request forbids partial results.
+// *PartialError if the result is incomplete and the request does not accept that.
 func (s *Searcher) Search(ctx context.Context, r Request) (*Answer, error) {
 	started := time.Now()
 	if r.Memory == nil {
@@ -153,7 +155,8 @@ func (s *Searcher) Search(ctx context.Context, r Request) (*Answer, error) {
 		return nil, err
 	}
 	a.Took = time.Since(started)
-	if a.Search.Options.ForbidPartial && a.Partial() {
+	// Elasticsearch has no default timeout, so its clients look at timed_out only if they have set one.
+	if o := a.Search.Options; o.ForbidPartial && a.Partial() || a.TimedOut && !o.AcceptTimeout {
 		return nil, &PartialError{a}
 	}
 	return a, nil

@@ -1,7 +1,9 @@
 package index
 
 import (
+	"bytes"
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -16,9 +18,8 @@ func (g *gathering) show(ctx context.Context, found *exec.Partial) (*Answer, err
 	a := &Answer{Search: g.search, MaxScore: found.MaxScore}
 	page := found.Hits[min(g.search.From, len(found.Hits)):]
 	page = page[:min(g.search.Size, len(page))]
-	var gone int
 	var err error
-	a.Hits, gone, err = g.page(ctx, g.search, page)
+	a.Hits, a.gone, err = g.page(ctx, g.search, page)
 	if err != nil {
 		return nil, err
 	}
@@ -31,7 +32,7 @@ func (g *gathering) show(ctx context.Context, found *exec.Partial) (*Answer, err
 		id := dsl.ID{Partition: last.Partition, Offset: last.Offset}
 		a.Next = append(a.Next, dsl.Place{Topic: last.Topic, ID: id}.String())
 	}
-	found.Total = max(found.Total-int64(gone), 0)
+	found.Total = max(found.Total-int64(len(a.gone)), 0)
 	a.Total, a.AtLeast, a.Counted = found.Tracked(g.search)
 	a.Aggs, err = exec.Aggregations(g.search, g.settings.Chunk, found)
 	if err != nil {
@@ -41,7 +42,8 @@ func (g *gathering) show(ctx context.Context, found *exec.Partial) (*Answer, err
 	if err != nil {
 		return nil, err
 	}
-	a.TimedOut = g.timedOut
+	a.TimedOut = g.timedOut || errors.Is(ctx.Err(), context.DeadlineExceeded) &&
+		slices.ContainsFunc(g.targets, func(t *target) bool { return t.unread })
 	for _, t := range g.targets {
 		a.Shards = append(a.Shards, t.shard())
 		if !t.Absent {
@@ -89,9 +91,9 @@ func (g *gathering) places(hits []exec.Hit) (places []place) {
 }
 
 // page reads and shows hits. Those whose records are gone, by retention or compaction since they were indexed, are left out.
-func (g *gathering) page(ctx context.Context, s *dsl.Search, hits []exec.Hit) (shown []Hit, gone int, err error) {
+func (g *gathering) page(ctx context.Context, s *dsl.Search, hits []exec.Hit) (shown []Hit, gone []dsl.ID, err error) {
 	if len(hits) == 0 {
-		return nil, 0, nil
+		return nil, nil, nil
 	}
 	began := time.Now()
 	defer func() { g.s.metrics.fetched.Observe(time.Since(began).Seconds()) }()
@@ -119,6 +121,9 @@ func (g *gathering) page(ctx context.Context, s *dsl.Search, hits []exec.Hit) (s
 		if err != nil {
 			return err
 		}
+		if g.keepValues { // it replaces the Source, for which memory is reserved
+			all[i].Source, all[i].value = nil, bytes.Clone(r.Value)
+		}
 		size += all[i].size() - sizes[i]
 		sizes[i] = all[i].size()
 		if size > g.settings.AnswerBytes {
@@ -134,17 +139,17 @@ func (g *gathering) page(ctx context.Context, s *dsl.Search, hits []exec.Hit) (s
 		return err
 	})
 	if err != nil {
-		return nil, 0, err
+		return nil, nil, err
 	}
 	for i, h := range all {
 		switch {
 		case h != nil:
 			shown = append(shown, *h)
 		case !g.unread(places[i].ID):
-			gone++
+			gone = append(gone, dsl.ID{Partition: hits[i].Partition, Offset: hits[i].Offset})
 		}
 	}
-	g.s.metrics.stale.Add(float64(gone))
+	g.s.metrics.stale.Add(float64(len(gone)))
 	return shown, gone, nil
 }
 

@@ -209,9 +209,9 @@ func (s *Searcher) Document(ctx context.Context, who Principal, topic string, pa
 		}
 		found = &Hit{
 			Topic: t.Name, Partition: partition, Offset: r.Offset, Score: math.NaN(),
-			Timestamp: r.Timestamp, Key: r.Key, Headers: r.Headers, Source: sourceOf(schema.NewMapping(t.Config), r, source),
-			Undecoded: r.Undecoded,
+			Timestamp: r.Timestamp, Key: r.Key, Headers: r.Headers, Undecoded: r.Undecoded,
 		}
+		found.Source, found.Wrapped = sourceOf(schema.NewMapping(t.Config), r, source)
 		return nil
 	})
 	if err == nil && from.unread {

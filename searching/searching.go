@@ -119,7 +119,7 @@ func New(life context.Context, o Options) (*Node, error) {
 		Now:      o.Now, Logger: o.Logger, Registerer: o.Registerer,
 	})
 	n.api = search.New(search.Options{
-		Searcher: auditedSearcher{n.searcher, o.Rights, o.Audit},
+		Searcher: keySearcher{auditedSearcher{n.searcher, o.Rights, o.Audit}, n},
 		Ready:    o.Ready, Who: n.who, Account: o.Account, Identity: n.identity, Budget: o.Budget,
 		Await: n.searcher.Await, Brokers: n.brokers, Isolated: o.Isolated,
 		Settings: func() search.Settings { return n.settings.now().api },

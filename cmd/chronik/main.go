@@ -42,6 +42,7 @@ type cli struct {
 	Produce    produceCmd    `cmd:"" help:"Produce records from standard input or a file."`
 	Consume    consumeCmd    `cmd:"" help:"Print the records of a topic."`
 	Search     searchCmd     `cmd:"" help:"Search the records of a searchable topic."`
+	Get        getCmd        `cmd:"" help:"Print the latest record with a key."`
 	Schema     schemaCmd     `cmd:"" aliases:"schemas" help:"Manage the Avro, Protobuf and JSON schemas of the schema registry."`
 	Group      groupCmd      `cmd:"" aliases:"groups" help:"List, describe, reset and delete consumer groups."`
 	Txn        txnCmd        `cmd:"" aliases:"txns,transaction,transactions" help:"List, describe and abort transactions."`

@@ -8,46 +8,15 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"time"
 	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/chronik-stream/chronik/internal/recordjson"
 )
 
 // printedRecord is a record as consume --json writes it and produce --input json reads it, without loss.
-type printedRecord struct {
-	Topic     string    `json:"topic"`
-	Partition *int32    `json:"partition"`
-	Offset    int64     `json:"offset"`
-	Timestamp time.Time `json:"timestamp"`
-	Key       *string   `json:"key"`
-	Value     *string   `json:"value"`
-	Base64    bool      `json:"base64,omitempty"` // key and value are, because one of them is not UTF-8
-	// Headers has the last text value of each header. HeaderList has all of them, in order.
-	Headers    map[string]string `json:"headers,omitempty"`
-	HeaderList []printedHeader   `json:"header_list,omitempty"`
-}
-
-type printedHeader struct {
-	Key    *string `json:"key"`
-	Value  *string `json:"value"`
-	Base64 bool    `json:"base64,omitempty"`
-}
-
-// encodePair returns a key and a value as JSON strings, in base64 unless both are UTF-8.
-func encodePair(key, value []byte) (k, v *string, encoded bool) {
-	encoded = !utf8.Valid(key) || !utf8.Valid(value)
-	text := func(b []byte) *string {
-		switch {
-		case b == nil:
-			return nil
-		case encoded:
-			return new(base64.StdEncoding.EncodeToString(b))
-		}
-		return new(string(b))
-	}
-	return text(key), text(value), encoded
-}
+type printedRecord = recordjson.Record
 
 func decodePair(k, v *string, encoded bool) (key, value []byte, err error) {
 	raw := func(s *string) []byte {
@@ -66,15 +35,9 @@ func decodePair(k, v *string, encoded bool) (key, value []byte, err error) {
 }
 
 func printable(r *kgo.Record) printedRecord {
-	p := printedRecord{Topic: r.Topic, Partition: &r.Partition, Offset: r.Offset, Timestamp: r.Timestamp.UTC(), Headers: map[string]string{}}
-	p.Key, p.Value, p.Base64 = encodePair(r.Key, r.Value)
+	p := recordjson.New(r.Topic, r.Partition, r.Offset, r.Timestamp, r.Key, r.Value)
 	for _, h := range r.Headers {
-		var header printedHeader
-		header.Key, header.Value, header.Base64 = encodePair([]byte(h.Key), h.Value)
-		if !header.Base64 {
-			p.Headers[h.Key] = string(h.Value)
-		}
-		p.HeaderList = append(p.HeaderList, header)
+		p.AddHeader([]byte(h.Key), h.Value)
 	}
 	return p
 }

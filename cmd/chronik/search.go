@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -83,7 +84,7 @@ func (c *searchCmd) values(a *app, now time.Time) (url.Values, error) {
 			at = span.end // --to 2026-12-20 includes that day
 		}
 		a.note(side.flag, span.note(at))
-		values.Set(side.name, at.UTC().Format("2006-01-02T15:04:05.000Z"))
+		values.Set(side.name, at.UTC().Format(millisLayout))
 	}
 	return values, nil
 }
@@ -172,12 +173,16 @@ type foundLine struct {
 	Offset    int64             `json:"offset"`
 	Timestamp *time.Time        `json:"timestamp"`
 	Key       *string           `json:"key"`
-	Source    json.RawMessage   `json:"source"` // the value if it is a JSON object, else {"value": …}
+	Source    json.RawMessage   `json:"source"`            // the value if it is a JSON object, else {"value": …}
+	Wrapped   string            `json:"wrapped,omitempty"` // text, binary, json or tombstone, unless the value is a JSON object
 	Headers   map[string]string `json:"headers,omitempty"`
 	Undecoded string            `json:"undecoded,omitempty"` // why a schema that the record names was not applied
 }
 
-const maxKeyWidth = 32
+const (
+	maxKeyWidth  = 32
+	millisLayout = "2006-01-02T15:04:05.000Z"
+)
 
 func (p *foundPrinter) print(hits []foundRecord) error {
 	lines := make([]foundLine, len(hits))
@@ -195,13 +200,13 @@ func (p *foundPrinter) print(hits []foundRecord) error {
 		}
 		at := "-"
 		if l.Timestamp != nil {
-			at = l.Timestamp.Format("2006-01-02T15:04:05.000Z")
+			at = l.Timestamp.Format(millisLayout)
 		}
 		fmt.Fprintf(p.out, "%-24s  %-*s  ", at, p.place, l.place())
 		if p.key > 0 {
 			fmt.Fprintf(p.out, "%-*s  ", p.key, escape(l.keyText(), ""))
 		}
-		text := mark(escape(valueText(l.Source), ""), hits[i].marked())
+		text := mark(escape(l.valueText(), ""), hits[i].marked())
 		if l.Undecoded != "" {
 			text += "  (not decoded: " + escape(printableText(l.Undecoded), "") + ")"
 		}
@@ -212,7 +217,7 @@ func (p *foundPrinter) print(hits []foundRecord) error {
 
 func (r *foundRecord) line() foundLine {
 	f := &r.Fields
-	l := foundLine{Topic: r.Topic, Source: r.Source, Undecoded: strings.Join(f.Undecoded, "; ")}
+	l := foundLine{Topic: r.Topic, Source: r.Source, Wrapped: strings.Join(f.Wrapped, ""), Undecoded: strings.Join(f.Undecoded, "; ")}
 	if len(f.Partition) > 0 && len(f.Offset) > 0 {
 		l.Partition, l.Offset = f.Partition[0], f.Offset[0]
 	}
@@ -241,14 +246,26 @@ func (l *foundLine) keyText() string {
 	return printableText(*l.Key)
 }
 
-// valueText is a value as it was produced: text comes from the API inside an object.
-func valueText(source json.RawMessage) string {
-	var text map[string]json.RawMessage
-	var value string
-	if json.Unmarshal(source, &text) == nil && len(text) == 1 && json.Unmarshal(text["value"], &value) == nil {
-		return printableText(value)
+// valueText returns the value as it was produced. The API wraps everything except JSON objects.
+func (l *foundLine) valueText() string {
+	var wrapper struct {
+		Value  json.RawMessage `json:"value"`
+		Binary []byte          `json:"value_base64"`
 	}
-	return string(source)
+	if l.Wrapped == "" || json.Unmarshal(l.Source, &wrapper) != nil {
+		return printableText(string(l.Source))
+	}
+	var text string
+	switch l.Wrapped {
+	case "tombstone":
+		return "(tombstone)"
+	case "binary":
+		return "0x" + hex.EncodeToString(wrapper.Binary)
+	case "text":
+		_ = json.Unmarshal(wrapper.Value, &text) // the API wraps it as a string
+		return printableText(text)
+	}
+	return printableText(string(wrapper.Value))
 }
 
 // printableText keeps a record on its line, and from giving orders to the terminal.

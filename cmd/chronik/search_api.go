@@ -23,6 +23,7 @@ type foundRecord struct {
 		Timestamp []int64  `json:"_timestamp"`
 		Key       []string `json:"_key"`
 		Undecoded []string `json:"_undecoded"`
+		Wrapped   []string `json:"_wrapped"`
 		Headers   []struct {
 			Name  string `json:"name"`
 			Value string `json:"value"`
@@ -73,6 +74,7 @@ func (a *foundAnswer) missing() string {
 type refusedError struct {
 	status       int
 	kind, reason string
+	body         []byte
 }
 
 func (e *refusedError) Error() string { return e.reason }
@@ -123,7 +125,7 @@ func (f *httpFlags) send(ctx context.Context, wait time.Duration, method, path s
 
 // refusedBy reads the reason of a refusal. A node that is starting gives a text alone.
 func refusedBy(node string, resp *http.Response, answer []byte) error {
-	refused := &refusedError{status: resp.StatusCode, reason: fmt.Sprintf("%s: %s", node, resp.Status)}
+	refused := &refusedError{status: resp.StatusCode, body: answer, reason: fmt.Sprintf("%s: %s", node, resp.Status)}
 	var said struct{ Error json.RawMessage }
 	if json.Unmarshal(answer, &said) != nil {
 		return refused

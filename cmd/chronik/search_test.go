@@ -67,3 +67,30 @@ func TestSearchCommand(t *testing.T) {
 		t.Errorf("describe: %s", got)
 	}
 }
+
+func TestGetAndSearchShowWhatWasWritten(t *testing.T) {
+	_, flags := node(t)
+	with := func(args ...string) []string { return append(args, flags...) }
+	ok(t, "", with("topic", "create", "users")...)
+	if r := command(t, "", "get", "users", "a"); r.code != 1 || !strings.Contains(r.stderr, "search.enable=true search.format=none") {
+		t.Errorf("a topic without an index: %+v", r)
+	}
+	ok(t, "", with("topic", "alter", "users", "--set", "search.enable=true")...)
+	ok(t, "a|{\"value\":\"on\"}\na|on\nb|{\"value\":null}\nc|1\nc|\n", with("produce", "users", "--key-separator", "|", "--tombstones")...)
+	eventually(t, "on\n", "get", "users", "a")
+	eventually(t, "{\"value\":null}\n", "get", "users", "62", "--hex")
+	for key, want := range map[string]string{"c": "tombstone at offset 4", "d": "no record"} {
+		if r := command(t, "", "get", "users", key); r.code != 1 || r.stdout != "" || !strings.Contains(r.stderr, want) {
+			t.Errorf("get %s: %+v", key, r)
+		}
+	}
+	if r := command(t, "", "get", "users", "a", "--before", "-1h", "--json"); r.code != 1 || !strings.Contains(r.stdout, `"deleted":false`) {
+		t.Errorf("before the first record: %+v", r)
+	}
+	printed := ok(t, "", "search", "users")
+	for _, want := range []string{`a  {"value":"on"}`, "a  on\n", `b  {"value":null}`, "c  (tombstone)"} {
+		if !strings.Contains(printed, want) {
+			t.Errorf("search does not print %q:\n%s", want, printed)
+		}
+	}
+}

@@ -55,6 +55,7 @@ var routes = []route{
 	{pattern: "GET why", access: reads, serve: (*Console).why},
 
 	{pattern: "POST search/{topics}", access: reads, forward: "/{topics}/_search"},
+	{pattern: "GET topics/{topic}/record", access: reads, forward: "/v1/topics/{topic}/record"},
 	{pattern: "GET fields/{topics}", access: reads, forward: "/{topics}/_field_caps"},
 	{pattern: "GET subjects", access: reads, forward: "/registry/subjects"},
 	{pattern: "GET subjects/{subject}/config", access: reads, forward: "/registry/config/{subject}"},

@@ -123,6 +123,9 @@ func (w *writer) record(h *index.Hit) {
 	if h.Undecoded != "" {
 		own("_undecoded", func() { w.string(h.Undecoded) })
 	}
+	if h.Wrapped != "" {
+		own("_wrapped", func() { w.string(h.Wrapped) })
+	}
 	if len(h.Headers) > 0 {
 		own("_headers", func() { w.headers(h.Headers) })
 	}

@@ -60,13 +60,13 @@ func (h *handler) count(ctx context.Context, q *request) (reply, error) {
 	return reply{status: http.StatusOK, body: w.buf}, q.memory.Err()
 }
 
-// document reads a record from the log, so that it is there as soon as it is committed.
+// document returns one record. It finds every record that is committed.
 func (h *handler) document(ctx context.Context, q *request) (reply, error) {
 	options, err := q.options("_source", "_source_includes", "_source_excludes")
 	if err != nil {
 		return reply{}, err
 	}
-	hit, err := h.lookUp(ctx, q, q.topics[0], q.id, options.Source)
+	hit, err := h.findDocument(ctx, q, q.topics[0], q.id, options.Source)
 	if err != nil {
 		return reply{}, err
 	}
@@ -76,17 +76,6 @@ func (h *handler) document(ctx context.Context, q *request) (reply, error) {
 		status = http.StatusNotFound
 	}
 	return reply{status: status, body: w.buf}, q.memory.Err()
-}
-
-// lookUp returns the record with an id, or nil.
-func (h *handler) lookUp(ctx context.Context, q *request, topic, id string, source dsl.Source) (*index.Hit, error) {
-	place, ok := dsl.ParseID(id)
-	if !ok {
-		return nil, nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, q.settings.Request.Timeout)
-	defer cancel()
-	return h.Searcher.Document(ctx, q.who, topic, place.Partition, place.Offset, source)
 }
 
 func (w *writer) document(topic, id string, hit *index.Hit) {

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net/http"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -136,6 +137,10 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if err != nil {
 		q.memory.Release()
 		answer = h.refusal(e.name, err)
+		if strings.HasPrefix(e.path, "/v1/") { // Chronik's own routes have a plain text as their error
+			refused, _ := refusalOf(err)
+			answer.body = marshal(map[string]string{"error": refused.reason[:min(len(refused.reason), maxReason)]})
+		}
 	}
 	h.send(w, r, form, answer)
 	h.metrics.requests.WithLabelValues(e.name, strconv.Itoa(answer.status)).Inc()

@@ -16,7 +16,7 @@ type wantedDoc struct {
 	Topic   string          `json:"_index"`
 	ID      stringOrNumber  `json:"_id"`
 	Source  json.RawMessage `json:"_source"`
-	Routing stringOrNumber  `json:"routing"` // the id names the partition
+	Routing stringOrNumber  `json:"routing"` // all partitions are searched
 
 	source dsl.Source
 }
@@ -42,7 +42,10 @@ func (h *handler) multiGet(ctx context.Context, q *request) (reply, error) {
 	w.open('{')
 	w.key("docs").open('[')
 	for _, doc := range docs {
-		hit, err := h.lookUp(ctx, q, doc.Topic, string(doc.ID), doc.source)
+		searching := *q
+		searching.memory = q.memory.Fork() // the search for one id is garbage before the next begins
+		hit, err := h.findDocument(ctx, &searching, doc.Topic, string(doc.ID), doc.source)
+		searching.memory.Release()
 		var refused *dsl.Error
 		switch {
 		case err == nil:

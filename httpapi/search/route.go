@@ -51,6 +51,7 @@ var endpoints = []endpoint{
 	{"nodes", "/_nodes", reads, (*handler).nodes, parsedHere},
 	{"nodes", "/_nodes/http", reads, (*handler).sniff, parsedHere},
 	{"nodes", "/_nodes/_all/http", reads, (*handler).sniff, parsedHere},
+	{"record", "/v1/topics/{topic}/record", reads, (*handler).latestRecord, parsedHere},
 	{"search", "/{topics}/_search", searches, (*handler).search, parsedLater},
 	{"count", "/{topics}/_count", searches, (*handler).count, parsedLater},
 	{"msearch", "/{topics}/_msearch", searches, (*handler).multiSearch, parsedHere},

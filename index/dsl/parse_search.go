@@ -121,7 +121,7 @@ func (b *bodyReader) option(o option) {
 	case "track_total_hits":
 		s.TrackTotalHits = p.trackTotalHits(o)
 	case "timeout":
-		s.Timeout = p.timeout(o, p.limits.MaxTimeout, "search.max.timeout")
+		s.Timeout, s.Options.AcceptTimeout = p.timeout(o, p.limits.MaxTimeout, "search.max.timeout"), true
 		if s.Timeout == 0 {
 			p.bad(o, "must be more than nothing")
 		}

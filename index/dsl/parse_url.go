@@ -99,7 +99,7 @@ func (u *urlReader) searchOption(o option) {
 		s.Source.Disabled, s.Source.Excludes = false, p.paths(o)
 	case "stored_fields":
 		s.Source.Disabled = !p.storedFields(o)
-	case "from", "size", "_source", "track_scores", "track_total_hits", "timeout", "version", "explain",
+	case "from", "size", "_source", "track_scores", "track_total_hits", "version", "explain",
 		"seq_no_primary_term", "stats":
 		u.bodyReader.option(present(o, "track_scores", "version", "explain", "seq_no_primary_term"))
 	default:
@@ -121,7 +121,7 @@ func (u *urlReader) countOption(o option) {
 		u.before = &o
 	case "partition":
 		s.Partitions = u.partitions(o)
-	case "min_score", "terminate_after":
+	case "min_score", "terminate_after", "timeout":
 		u.bodyReader.option(o)
 	case "min_offset", "max_offset", "wait", "wait_timeout":
 		u.chronik(o)
@@ -234,6 +234,7 @@ func (p *parser) requestOption(to *Options, o option) bool {
 		to.ForbidNoIndices = !p.boolean(o)
 	case "allow_partial_search_results":
 		to.ForbidPartial = !p.boolean(o)
+		to.AcceptTimeout = to.AcceptTimeout || !to.ForbidPartial
 	case "preference":
 		to.Preference = p.text(o) // Kibana sends a number
 	case "routing":

@@ -52,6 +52,7 @@ type Options struct {
 	IgnoreUnavailable bool     // a named topic that is missing is skipped
 	ForbidNoIndices   bool     // a pattern without topics is an error (allow_no_indices=false)
 	ForbidPartial     bool     // allow_partial_search_results=false: 503 instead of a partial result
+	AcceptTimeout     bool     // the request has a timeout or allows partial results, so running out of time is no error
 	Preference        string   // the same string goes to the same replicas
 	Routing           []string // keys: search only the partitions they belong to
 	LocalStatistics   bool     // search_type=query_then_fetch: skip the gathering of term statistics

@@ -201,7 +201,7 @@ func TestURLs(t *testing.T) {
 		{"_source=a,b.*&_source_excludes=b.c", ``, func(s *Search) { s.Source = Source{Includes: []string{"a", "b.*"}, Excludes: []string{"b.c"}} }},
 		{"docvalue_fields=ts,host&track_total_hits=true&timeout=2s&version", ``, func(s *Search) {
 			s.DocvalueFields, s.TrackTotalHits = []FieldFormat{{Field: "ts"}, {Field: "host"}}, pointer(TrackAll)
-			s.Timeout, s.Version = 2*time.Second, true
+			s.Timeout, s.Options.AcceptTimeout, s.Version = 2*time.Second, true, true
 		}},
 		{"min_offset=0:1234,1:88&wait=hw&wait_timeout=3s&max_offset=0:9", ``, func(s *Search) {
 			s.MinOffset, s.MaxOffset = []PartitionOffset{{"", 0, 1234}, {"", 1, 88}}, []PartitionOffset{{"", 0, 9}}

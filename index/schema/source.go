@@ -15,18 +15,25 @@ import (
 // (under search.format=json) and text become {"value": …}, null becomes {"value": null}, and bytes that are not
 // UTF-8 {"value_base64": …}: as text they would not be what was sent.
 func (m *Mapping) Source(value []byte) []byte {
+	source, _ := m.WrappedSource(value)
+	return source
+}
+
+// WrappedSource is Source, and also returns what it has wrapped: tombstone, json, binary or text. That tells the text on
+// from the object {"value":"on"}, for which it is empty.
+func (m *Mapping) WrappedSource(value []byte) (source []byte, wrapped string) {
 	format := m.config.Format
 	switch {
 	case value == nil:
-		return []byte(`{"value":null}`)
+		return []byte(`{"value":null}`), "tombstone"
 	case format != FormatText && beginsObject(value) && isJSON(value):
-		return appendValid(nil, value)
+		return appendValid(nil, value), ""
 	case format == FormatJSON && isJSON(value):
-		return wrap("value", appendValid(nil, value))
+		return wrap("value", appendValid(nil, value)), "json"
 	case !utf8.Valid(value):
-		return wrap("value_base64", quoted(base64.StdEncoding.EncodeToString(value)))
+		return wrap("value_base64", quoted(base64.StdEncoding.EncodeToString(value))), "binary"
 	}
-	return wrap("value", quoted(string(value)))
+	return wrap("value", quoted(string(value))), "text"
 }
 
 func isJSON(value []byte) bool { return new(scanner).scan(value, nil) }

@@ -82,7 +82,7 @@ var components = map[string]component{
 	"kafkaapi": {5, `internal/schemas internal/storage/tier admin authn auth rights quota hosting groups txn settings cluster
 		partition partition/core partition/log raftmeta wire wire/record`},
 	"searching": {5, `internal/storage/tier internal/schemas/serde auth rights hosting httpapi httpapi/search
-		index index/dsl index/exec index/follow index/schema settings raftmeta`},
+		index index/dsl index/exec index/follow index/schema settings raftmeta internal/schemas/schemaid`},
 	"httpapi":        {5, ""},
 	"httpapi/status": {5, "httpapi hosting groups txn cluster raftmeta"},
 	"httpapi/search": {5, "httpapi index index/chunk index/dsl index/exec index/follow index/schema"},

@@ -1,0 +1,62 @@
+// Package recordjson is the JSON form of a Kafka record that loses nothing. The command line and the HTTP API write it,
+// and chronik produce reads it.
+package recordjson
+
+import (
+	"encoding/base64"
+	"time"
+	"unicode/utf8"
+)
+
+// Record is one record.
+type Record struct {
+	Topic     string    `json:"topic"`
+	Partition *int32    `json:"partition"`
+	Offset    int64     `json:"offset"`
+	Timestamp time.Time `json:"timestamp"`
+	Key       *string   `json:"key"`
+	Value     *string   `json:"value"`
+	Base64    bool      `json:"base64,omitempty"` // key and value are, because one of them is not UTF-8
+	// Headers has the last text value of each header. HeaderList has all of them, in order.
+	Headers    map[string]string `json:"headers,omitempty"`
+	HeaderList []Header          `json:"header_list,omitempty"`
+}
+
+// Header is one header of a record.
+type Header struct {
+	Key    *string `json:"key"`
+	Value  *string `json:"value"`
+	Base64 bool    `json:"base64,omitempty"`
+}
+
+// New returns a record without headers.
+func New(topic string, partition int32, offset int64, at time.Time, key, value []byte) Record {
+	r := Record{Topic: topic, Partition: &partition, Offset: offset, Timestamp: at.UTC(), Headers: map[string]string{}}
+	r.Key, r.Value, r.Base64 = encodePair(key, value)
+	return r
+}
+
+// AddHeader appends a header.
+func (r *Record) AddHeader(key, value []byte) {
+	var h Header
+	h.Key, h.Value, h.Base64 = encodePair(key, value)
+	if !h.Base64 {
+		r.Headers[string(key)] = string(value)
+	}
+	r.HeaderList = append(r.HeaderList, h)
+}
+
+// encodePair returns a key and a value as JSON strings, in base64 unless both are UTF-8.
+func encodePair(key, value []byte) (k, v *string, encoded bool) {
+	encoded = !utf8.Valid(key) || !utf8.Valid(value)
+	text := func(b []byte) *string {
+		switch {
+		case b == nil:
+			return nil
+		case encoded:
+			return new(base64.StdEncoding.EncodeToString(b))
+		}
+		return new(string(b))
+	}
+	return text(key), text(value), encoded
+}

@@ -1,0 +1,39 @@
+package searching
+
+import (
+	"context"
+	"slices"
+
+	"github.com/chronik-stream/chronik/index"
+	"github.com/chronik-stream/chronik/internal/schemas/schemaid"
+	"github.com/chronik-stream/chronik/internal/schemas/serde"
+)
+
+// keySearcher adds what a lookup by key needs of the metadata and the schema registry.
+type keySearcher struct {
+	auditedSearcher
+	n *Node
+}
+
+// Lookup also accepts a key as a serializer wrote it, with the id of its schema. The index has the decoded key.
+func (s keySearcher) Lookup(ctx context.Context, l index.Lookup) ([]index.Latest, error) {
+	decodes := func(t *index.Topic) bool { return t.Name == l.Topic && t.Config.Decodes() }
+	var headers schemaid.Headers
+	if s.n.o.Schemas != nil && headers.Names(l.Key, nil) && slices.ContainsFunc(s.n.topics.of(l.Who.Tenant), decodes) &&
+		(others{s.n}).MayInclude(l.Who, l.Topic) {
+		decoder := serde.NewDecoder(s.n.o.Schemas(l.Who.Tenant).Find, l.Memory.Fork())
+		defer decoder.Close()
+		decoded, err := decoder.Decode(ctx, l.Key, nil, headers)
+		if err != nil {
+			return nil, err
+		}
+		l.Key = decoded.Key
+	}
+	return s.Searcher.Lookup(ctx, l)
+}
+
+// Compacts reports whether compaction removes overwritten records of a topic.
+func (s keySearcher) Compacts(tenant, topic string) bool {
+	t, ok := s.n.o.Meta.Image().Topic(tenant, topic)
+	return ok && s.n.o.Settings.Topic(t).CleanupCompact
+}
