@@ -174,7 +174,7 @@ chaos: ## Break three nodes CYCLES times under load (needs root), on CLUSTERS at
 corruption: ## Corrupt each region of each kind of file on one of three nodes; then turn off each check, which must be noticed
 	CHRONIK_CORRUPTION=. $(TEST) -count=1 -timeout 0 -run '^TestCorruption$$' ./broker
 	for m in trailer:log-start raft-entry:raft.db raft-summary:raft.db snapshot-meta:meta.json topic-id:partition.metadata \
-		time-index:timeindex 'sequence:base offset'; do \
+		time-index:timeindex 'sequence:base offset' 'base-index:base offset'; do \
 		CHRONIK_MUTANT="$${m%%:*}-unchecked" CHRONIK_CORRUPTION="^stopped.*$${m#*:}" \
 			$(TEST) -tags mutant -count=1 -failfast -run '^TestCorruption$$' ./broker | grep '^--- FAIL' || { echo "not caught: $$m"; exit 1; }; \
 	done

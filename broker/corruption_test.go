@@ -278,18 +278,32 @@ func TestEveryKindOfFileIsDocumented(t *testing.T) {
 
 // TestWrongClockAtStartDeletesNothing: a node that starts a year ahead, and then leads, keeps what is seconds old.
 func TestWrongClockAtStartDeletesNothing(t *testing.T) {
-	inBubble(t, func(t *testing.T) {
-		c := startVirtual(t, 1, specimenConfig)
-		for _, topic := range specimenTopics {
-			c.create(topic, 1)
-		}
-		c.mustProduce("events", nil, time.Second, "0")
-		n := c.node(1)
-		n.shutDown()
-		c.tune = append(c.tune, func(o *Options) { o.Now = func() time.Time { return time.Now().Add(365 * day) } })
-		n.start()
-		c.eventually(time.Minute, "the node does not come to lead", func() bool { return c.makeLead(n) })
-		time.Sleep(3 * time.Second)
-		c.expect("events", numbers(1))
-	})
+	for _, role := range []string{"broker", "controller"} {
+		t.Run(role, func(t *testing.T) {
+			inBubble(t, func(t *testing.T) {
+				c := startVirtual(t, 1, specimenConfig)
+				for _, topic := range specimenTopics {
+					c.create(topic, 1)
+				}
+				c.mustProduce("events", nil, time.Second, "0")
+				n := c.node(1)
+				n.shutDown()
+				c.tune = append(c.tune, func(o *Options) { o.Now = func() time.Time { return time.Now().Add(365 * day) } })
+				n.start()
+				if role == "controller" {
+					c.eventually(time.Minute, "the node does not become the controller", func() bool {
+						time.Sleep(time.Second)
+						if id := c.controller(); id > 1 {
+							_ = c.node(id).b.meta.TransferLeadership(t.Context(), nil) // the loop tries again
+						}
+						return n.b.cluster.ClockLead() > 0
+					})
+					n.b.clockAhead.Store(0) // as if it had been elected before it registered
+				}
+				c.eventually(time.Minute, "the node does not come to lead", func() bool { return c.makeLead(n) })
+				time.Sleep(3 * time.Second)
+				c.expect("events", numbers(1))
+			})
+		})
+	}
 }

@@ -7,6 +7,7 @@ const (
 	RaftSummaryUnchecked  Bug = "raft-summary-unchecked"  // of term and vote
 	SnapshotMetaUnchecked Bug = "snapshot-meta-unchecked" // of a snapshot's meta.json
 	SequenceUnchecked     Bug = "sequence-unchecked"      // the order of base offsets and leader epochs
+	BaseIndexUnchecked    Bug = "base-index-unchecked"    // base offsets in a compacted segment
 	TimeIndexUnchecked    Bug = "time-index-unchecked"    // the entry by which retention deletes
 	TopicIDUnchecked      Bug = "topic-id-unchecked"      // partition.metadata
 )

@@ -51,6 +51,8 @@ type sealedSegment struct {
 	firstTime   int64 // largest timestamp of its first batch
 	generation  int64 // Log.generation when it was listed: a truncation since then voids it
 	corrupt     bool  // it has known corruption, so compaction leaves it as it is
+
+	segment *segment // for its base index; may be nil
 }
 
 // dirtiness says how much a log would gain by compaction (Kafka's LogToClean).
@@ -236,7 +238,7 @@ func (c *compaction) scan(ctx context.Context, s sealedSegment, fn func(b record
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
 	c.scanner.budget = c.budget
-	epoch := int32(-1)
+	epoch, bases := int32(-1), baseChecker{seg: s.segment}
 	err = c.scanner.scan(ctx, f, 0, s.size, func(b record.Batch, pos int64) error {
 		if b.BaseOffset() < s.base || b.NextOffset() > s.next {
 			return fmt.Errorf("%w at byte %d: offsets from %d on are not in [%d, %d)", ErrCorrupt, pos, b.BaseOffset(), s.base, s.next)
@@ -247,6 +249,9 @@ func (c *compaction) scan(ctx context.Context, s sealedSegment, fn func(b record
 			}
 		}
 		epoch = b.LeaderEpoch()
+		if err := bases.check(b, pos); err != nil {
+			return err
+		}
 		return fn(b)
 	})
 	if err != nil && !errors.Is(err, errStop) {
@@ -321,15 +326,17 @@ func (c *compaction) cleanGroup(ctx context.Context, group []sealedSegment, filt
 
 // copyGroup filters the group's batches into out. The very last batch stays even if empty, so that a
 // segment ends where the next begins, in its bytes as in its name. changed is false if the copy is no
-// different from its one original.
+// different from its one original, and that needs no base index.
 func (c *compaction) copyGroup(ctx context.Context, group []sealedSegment, filter *batchFilter, out *cleanedSegment) (changed bool, err error) {
 	changed = len(group) > 1
 	for i, s := range group {
 		c.stats.SegmentsRead++
 		c.stats.BytesRead += s.size
-		var seen int64
+		seen, end := int64(0), s.base
+		unindexed := s.segment != nil && s.segment.baseEntries == 0 // copied from a leader, or compacted by an earlier release
 		err := c.scan(ctx, s, func(b record.Batch) error {
-			seen += int64(len(b))
+			changed = changed || unindexed && b.BaseOffset() > end
+			seen, end = seen+int64(len(b)), b.NextOffset()
 			at := len(out.buf)
 			var err error
 			out.buf, err = filter.apply(out.buf, b, i == len(group)-1 && seen == s.size)

@@ -95,6 +95,7 @@ type cleanedSegment struct {
 	log           vfs.File
 	offsets       *offsetIndex
 	times         *timeIndex
+	bases         baseWriter
 	indexInterval int64
 	paths         []string
 
@@ -126,8 +127,15 @@ func newCleanedSegment(fsys vfs.FS, dir string, base int64, cfg compactionConfig
 	if err != nil {
 		return nil, err
 	}
-	s.log, err = fsys.OpenFile(s.paths[2], os.O_CREATE|os.O_RDWR|os.O_TRUNC)
-	return s, err
+	s.bases.f, err = fsys.OpenFile(s.paths[2], os.O_CREATE|os.O_RDWR|os.O_TRUNC)
+	if err != nil {
+		return nil, err
+	}
+	s.log, err = fsys.OpenFile(s.paths[3], os.O_CREATE|os.O_RDWR|os.O_TRUNC)
+	if err != nil {
+		return nil, errors.Join(err, s.bases.f.Close(), removeIfThere(fsys, s.paths[2]))
+	}
+	return s, nil
 }
 
 // add notes the batch that was appended to s.buf, from at on, and writes when there is enough.
@@ -138,6 +146,9 @@ func (s *cleanedSegment) add(ctx context.Context, at int, budget *rate.Limiter) 
 		return fmt.Errorf("%w: compacted segment would pass 2 GiB", record.ErrTooLarge)
 	}
 	s.size += int64(len(b))
+	if err := s.bases.add(pos, uint32(b.BaseOffset()-s.base), b.CRC()); err != nil {
+		return fmt.Errorf("write base index: %w", err)
+	}
 	if b.MaxTimestamp() > s.maxTS {
 		s.maxTS, s.maxTSAt = b.MaxTimestamp(), b.LastOffset()
 	}
@@ -176,6 +187,9 @@ func (s *cleanedSegment) finish(ctx context.Context, budget *rate.Limiter) error
 	if err := s.times.seal(s.maxTS, s.maxTSAt); err != nil {
 		return err
 	}
+	if err := s.bases.finish(s.size); err != nil {
+		return fmt.Errorf("write base index: %w", err)
+	}
 	for _, sync := range []func() error{s.log.Sync, s.offsets.sync, s.times.sync} {
 		if err := sync(); err != nil {
 			return fmt.Errorf("sync compacted segment: %w", err)
@@ -183,14 +197,14 @@ func (s *cleanedSegment) finish(ctx context.Context, budget *rate.Limiter) error
 	}
 	log := s.log
 	s.log = nil
-	return errors.Join(log.Close(), s.offsets.close(), s.times.close())
+	return errors.Join(log.Close(), s.bases.f.Close(), s.offsets.close(), s.times.close())
 }
 
 // abandon closes the files and removes them, unless a manifest says that they replace others.
 func (s *cleanedSegment) abandon() error {
 	var errs []error
 	if s.log != nil {
-		errs = append(errs, s.log.Close())
+		errs = append(errs, s.log.Close(), s.bases.f.Close())
 	}
 	errs = append(errs, s.offsets.discard(), s.times.discard())
 	if hasManifest(s.fs, s.dir, s.base) {

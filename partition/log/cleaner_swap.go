@@ -30,7 +30,7 @@ const (
 
 // segmentSuffixes are the files of a segment that a swap moves, the log last: where the new log is,
 // everything else of it is too.
-var segmentSuffixes = []string{".index", ".timeindex", ".log"}
+var segmentSuffixes = []string{".index", ".timeindex", baseIndexSuffix, ".log"}
 
 // segmentPath is a file of the segment with the given base offset.
 func segmentPath(dir string, base int64, suffix string) string {

@@ -32,7 +32,7 @@ func (l *Log) sealedSegments() ([]sealedSegment, error) {
 		if err != nil {
 			return nil, l.judgeRead(s, err)
 		}
-		sealed = append(sealed, sealedSegment{base: s.base, next: list[i+1].base, size: s.size.Load(), largestTime: largest.ts, firstTime: first, generation: l.generation})
+		sealed = append(sealed, sealedSegment{base: s.base, next: list[i+1].base, size: s.size.Load(), largestTime: largest.ts, firstTime: first, generation: l.generation, segment: s})
 	}
 	return sealed, nil
 }
@@ -150,6 +150,9 @@ func (l *Log) swapIn(at int, bases []int64, cleanedTo int64, purges bool) error 
 	}
 	s, err := openSegment(l, bases[0])
 	if err != nil {
+		return err
+	}
+	if err := s.openBaseIndex(); err != nil {
 		return err
 	}
 	s.sealed.Store(true)

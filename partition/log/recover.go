@@ -149,6 +149,11 @@ func (r *recovery) openSegments() ([]*segment, error) {
 			return nil, err
 		}
 		_, s.aborted.stale = slices.BinarySearch(names, strings.TrimSuffix(name, logSuffix)+txnIndexSuffix) // until it is read
+		if _, compacted := slices.BinarySearch(names, strings.TrimSuffix(name, logSuffix)+baseIndexSuffix); compacted {
+			if err := s.openBaseIndex(); err != nil {
+				return nil, err
+			}
+		}
 		list = append(list, s)
 	}
 	for len(list) > 1 && list[1].base <= r.start { // a retention that was not finished
@@ -227,7 +232,7 @@ func (l *Log) sortOut(name string, segments map[string]bool) error {
 		l.snapshots = append(l.snapshots, offset)
 		return nil
 	}
-	for _, suffix := range []string{indexSuffix, timeIndexSuffix, txnIndexSuffix} {
+	for _, suffix := range []string{indexSuffix, timeIndexSuffix, txnIndexSuffix, baseIndexSuffix} {
 		if digits, ok := strings.CutSuffix(name, suffix); ok && !segments[digits] {
 			return removeIfThere(l.dir.fs, path)
 		}

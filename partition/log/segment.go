@@ -50,6 +50,7 @@ type segment struct {
 	// The bytes [0, inherited) were there when the segment was opened. Reads have checked all headers below headersVerified.
 	inherited       int64
 	headersVerified atomic.Int64
+	baseEntries     int         // in the base index of those bytes; 0 if there is none
 	timeVerified    atomic.Bool // largest comes from the batches, or was compared with them
 
 	interval int64       // index.interval.bytes when the segment was opened
@@ -231,7 +232,7 @@ func (s *segment) close() error {
 func (s *segment) markDeleted() (names []string, err error) {
 	s.file.retire()
 	errs := []error{s.offsets.discard(), s.times.discard()}
-	for _, suffix := range []string{logSuffix, indexSuffix, timeIndexSuffix, txnIndexSuffix} {
+	for _, suffix := range []string{logSuffix, indexSuffix, timeIndexSuffix, txnIndexSuffix, baseIndexSuffix} {
 		name := s.path(suffix)
 		switch err := s.fs.Rename(name, name+deletedSuffix); {
 		case err == nil:
@@ -247,7 +248,7 @@ func (s *segment) markDeleted() (names []string, err error) {
 func (s *segment) remove() error {
 	s.file.retire()
 	errs := []error{s.offsets.discard(), s.times.discard()}
-	for _, suffix := range []string{logSuffix, indexSuffix, timeIndexSuffix, txnIndexSuffix} {
+	for _, suffix := range []string{logSuffix, indexSuffix, timeIndexSuffix, txnIndexSuffix, baseIndexSuffix} {
 		errs = append(errs, removeIfThere(s.fs, s.path(suffix)))
 	}
 	return errors.Join(errs...)

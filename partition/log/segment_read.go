@@ -39,7 +39,8 @@ type batchWalker struct {
 	border   int64
 	indexed  int64                   // position of a batch whose offsets the index has confirmed
 	header   [record.HeaderSize]byte // of the batch that step returned last
-	serving  bool                    // see walkToServe
+	bases    baseChecker
+	serving  bool // see walkToServe
 	thorough bool
 	read     int64 // bytes, from the file
 }
@@ -65,7 +66,7 @@ func (s *segment) scan(f vfs.File, end int64) *batchWalker {
 }
 
 func (w *batchWalker) over(s *segment, f vfs.File, end int64) *batchWalker {
-	*w = batchWalker{seg: s, f: f, end: end, buf: w.buf, sequence: batches.From(s.base)}
+	*w = batchWalker{seg: s, f: f, end: end, buf: w.buf, sequence: batches.From(s.base), bases: baseChecker{seg: s}}
 	return w
 }
 
@@ -74,7 +75,7 @@ func (w *batchWalker) done() {
 		d := w.seg.log.dir
 		d.allowance.Take(w.read+walkBufferBytes, verifiedBytesPerSecond, d.now())
 	}
-	w.seg, w.f = nil, nil
+	w.seg, w.f, w.bases = nil, nil, baseChecker{}
 	if len(w.buf) == walkBufferBytes {
 		walkers.Put(w)
 	} else {
@@ -168,7 +169,7 @@ func (q *sequence) check(w *batchWalker, pos int64) (batchAt, error) {
 	if err := (batches.Sequence{End: q.end, Epoch: q.lastEpoch}).Check(header); err != nil {
 		return b, w.seg.corrupt(pos, err)
 	}
-	return b, nil
+	return b, w.bases.check(header, pos)
 }
 
 // whole returns a copy of the batch with its payload, into buf if that is large enough. At most limit

@@ -51,6 +51,9 @@ func (w *batchWalker) step(pos int64) (batchAt, error) {
 	if err := before.Check(b.header); err != nil {
 		return batchAt{}, w.seg.corrupt(pos, err)
 	}
+	if err := w.bases.check(b.header, pos); err != nil {
+		return batchAt{}, err
+	}
 	b.header = w.header[:copy(w.header[:], b.header)] // confirm moves the buffer
 	if w.serving {
 		if err := w.confirm(b, before, follows); err != nil {
@@ -118,7 +121,7 @@ func (s *segment) checkEpoch(h record.Batch, pos int64, history *epochCache, sta
 
 // verifyCopy validates batches that were read from pos on.
 func (s *segment) verifyCopy(data []byte, pos int64) error {
-	sequence := batches.From(s.base)
+	sequence, bases := batches.From(s.base), baseChecker{seg: s}
 	for len(data) > 0 {
 		epoch := sequence.Epoch
 		b, rest, err := sequence.Next(data)
@@ -129,6 +132,9 @@ func (s *segment) verifyCopy(data []byte, pos int64) error {
 			if err := s.checkPlace(b, pos); err != nil {
 				return err
 			}
+		}
+		if err := bases.check(b, pos); err != nil {
+			return err
 		}
 		data, pos = rest, pos+int64(len(b))
 	}

@@ -103,6 +103,89 @@ func TestBusyReadersCheckHeaders(t *testing.T) {
 	}
 }
 
+// TestBaseOffsetsInGaps flips the low bits of each base offset in compacted segments, where gaps hide many of the flips from
+// the order of the batches. No reader gets or copies such a batch, and a scrub finds it.
+func TestBaseOffsetsInGaps(t *testing.T) {
+	m := testMem(t)
+	c := openCompacted(t, m)
+	rng := rand.New(rand.NewPCG(1, 1))
+	c.write(t, c.log, rng, 60)
+	_, err := c.log.Compact(background)
+	must(t, err)
+	c.write(t, c.log, rng, 1)
+	end, list := c.log.EndOffset(), c.log.list()
+	stored := sendAll(t, c.log, end)
+	must(t, c.dir.Close())
+	for _, s := range list[:len(list)-2] {
+		file, err := vfs.ReadFile(m, s.path(logSuffix), 1<<20)
+		must(t, err)
+		for pos := 0; pos < len(file); pos += record.Batch(file[pos:]).Size() {
+			for bit := range 4 {
+				disk := m.CrashKeepAll()
+				flip(t, disk, s.path(logSuffix), int64(pos)+7, 1<<bit)
+				c := openCompacted(t, disk)
+				c.log.SetHighWatermark(end)
+				c.dir.allowance.Take(int64(bit%2)<<40, verifiedBytesPerSecond, testNow)
+				if sent := sendAll(t, c.log, end); !bytes.HasPrefix(stored, sent) {
+					t.Errorf("segment %d, byte %d, bit %d: sent", s.base, pos, bit)
+				}
+				if _, err := c.log.Compact(background); err == nil || len(c.dir.scrubber.suspects) == 0 {
+					t.Errorf("segment %d, byte %d, bit %d: compacted, or not reported: %v", s.base, pos, bit, err)
+				}
+				must(t, c.dir.Scrub(background))
+				if c.log.Damaged() == nil {
+					t.Errorf("segment %d, byte %d, bit %d: the scrub finds nothing", s.base, pos, bit)
+				}
+				must(t, c.dir.Close())
+			}
+		}
+	}
+}
+
+// TestBaseIndexIsRestored: a compacted segment without a valid base index is readable, and the next compaction writes one.
+func TestBaseIndexIsRestored(t *testing.T) {
+	m := testMem(t)
+	c := openCompacted(t, m)
+	rng := rand.New(rand.NewPCG(1, 1))
+	c.write(t, c.log, rng, 8)
+	_, err := c.log.Compact(background)
+	must(t, err)
+	values, name := c.values, c.log.list()[0].path(baseIndexSuffix)
+	must(t, c.dir.Close())
+	file, err := vfs.ReadFile(m, name, 1<<20)
+	must(t, err)
+	for at := range int64(len(file)) {
+		disk := m.CrashKeepAll()
+		flip(t, disk, name, at, 1)
+		c := openCompacted(t, disk)
+		c.values = values
+		c.check(t)
+		must(t, c.dir.Close())
+	}
+	must(t, m.Remove(name))
+	c = openCompacted(t, m)
+	cfg := compactConfig
+	cfg.SegmentBytes = c.log.list()[0].size.Load() // it merges with no other segment
+	c.log.SetConfig(cfg)
+	_, err = c.log.Append(keyedBatch(t, "other"), AppendOptions{LeaderEpoch: 1})
+	must(t, err)
+	c.write(t, c.log, rng, 0)
+	_, err = c.log.Compact(background)
+	must(t, err)
+	if again, err := vfs.ReadFile(m, name, 1<<20); err != nil || !bytes.Equal(again, file) {
+		t.Errorf("the base index after a compaction: %x, %v; want %x", again, err, file)
+	}
+	must(t, c.dir.Close())
+}
+
+func keyedBatch(t *testing.T, key string) record.Batch {
+	builder := record.NewBuilder(record.Spec{})
+	must(t, builder.Add(&record.Record{Timestamp: testNow.UnixMilli(), Key: []byte(key), Value: []byte("v")}))
+	b, err := builder.Build(nil)
+	must(t, err)
+	return b
+}
+
 // sendAll returns the bytes that sendfile would send of the offsets below end, until the first error.
 func sendAll(t *testing.T, l *Log, end int64) (sent []byte) {
 	for from := int64(0); from < end; {

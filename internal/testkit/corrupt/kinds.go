@@ -61,6 +61,7 @@ var kinds = []kind{
 	{name: ".log", path: partitionDir + `\d+\.log`, regions: segment, lastEntry: func(b []byte) int { return slices.Max(batchesOf(b)) }},
 	{name: ".index", path: partitionDir + `\d+\.index`, regions: fields(8, "offset", 3, "position", 7), lastEntry: lastOf(8)},
 	{name: ".timeindex", path: partitionDir + `\d+\.timeindex`, regions: fields(12, "year", 3, "time", 6, "offset", 11), lastEntry: lastOf(12)},
+	{name: ".baseindex", path: partitionDir + `\d+\.baseindex`, regions: fields(12, "position", 3, "offset", 7, "checksum", 11), lastEntry: lastOf(12)},
 	{name: ".txnindex", path: partitionDir + `\d+\.txnindex`, regions: fields(34, "producer", 9, "first offset", 17, "marker", 25, "stable offset", 33), lastEntry: lastOf(34)},
 	{name: ".snapshot", path: partitionDir + `\d+\.snapshot`, regions: fields(0, "version", 1, "CRC", 2, "count", 9, "producer", 17, "sequence", 23, "offset", 31, "transaction", 55)},
 
@@ -175,12 +176,8 @@ func segment(content []byte) (regions []region) {
 	}
 	for i, start := range []int{0, starts[len(starts)/2], starts[len(starts)-1]} {
 		batch := []string{"first", "middle", "last"}[i]
-		if !staysInGap(content, start, 1) {
-			add(batch, start, "the base offset by 1", 7, 1)
-		}
-		if !staysInGap(content, start, 256) {
-			add(batch, start, "the base offset by 256", 6, 1)
-		}
+		add(batch, start, "the base offset by 1", 7, 1)
+		add(batch, start, "the base offset by 256", 6, 1)
 		add(batch, start, "the length", 11, 4)
 		add(batch, start, "the leader epoch", 15, 1)
 		add(batch, start, "the last offset delta", 26, 1)
@@ -200,25 +197,6 @@ func segment(content []byte) (regions []region) {
 		add(batch, start, "a record", 70, 1)
 	}
 	return regions
-}
-
-// staysInGap reports whether the batches of a compacted segment are still in order after a flip in the base offset of the
-// one at start. A node cannot detect that: see KNOWN_ISSUES.md.
-func staysInGap(content []byte, start int, bit uint64) bool {
-	var end, flippedEnd uint64
-	gaps, ordered := false, true
-	for _, at := range batchesOf(content) {
-		if at+batchHeaderBytes > len(content) {
-			break
-		}
-		base, offsets := binary.BigEndian.Uint64(content[at:]), uint64(binary.BigEndian.Uint32(content[at+23:]))+1
-		gaps, end = gaps || at > 0 && base > end, base+offsets
-		if at == start {
-			base ^= bit
-		}
-		ordered, flippedEnd = ordered && base >= flippedEnd, base+offsets
-	}
-	return gaps && ordered && flippedEnd <= end
 }
 
 // after returns a region for the byte that lies skip bytes after each occurrence of needle, if there is one.
