@@ -18,4 +18,11 @@ func (b *Broker) checkClock() {
 		"ahead", ahead.Round(time.Second))
 }
 
-func (b *Broker) clockLead() time.Duration { return time.Duration(b.clockAhead.Load()) }
+// clockLead is what retention subtracts. checkClock cannot judge the controller, so that compares its clock with the others'.
+func (b *Broker) clockLead() time.Duration {
+	ahead := time.Duration(b.clockAhead.Load())
+	if b.cluster == nil { // the logs open first
+		return ahead
+	}
+	return max(ahead, b.cluster.ClockLead())
+}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -23,10 +24,14 @@ type controller struct {
 	n    *Node
 	wake chan struct{} // holds a token when a step is due at once
 
+	started   time.Time
+	clockLead atomic.Int64 // see Node.ClockLead
+
 	mu     sync.Mutex // guards the fields below; never held across a proposal
 	live   *liveness  // nil while this node is not the controller
 	audits *audits
-	odd    uint64 // newest index for which a disagreement was reported
+	leads  map[int32]time.Duration // of this node's clock over each other broker's
+	odd    uint64                  // newest index for which a disagreement was reported
 }
 
 const (
@@ -41,7 +46,7 @@ const (
 	maxProposals = 64
 )
 
-func (c *controller) init(n *Node) { c.n, c.wake = n, make(chan struct{}, 1) }
+func (c *controller) init(n *Node) { c.n, c.wake, c.started = n, make(chan struct{}, 1), n.o.Now() }
 
 // watch runs the controller whenever this server leads, until ctx ends.
 func (c *controller) watch(ctx context.Context) error {
@@ -91,7 +96,7 @@ func (c *controller) begin(after predecessor) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.live, c.audits = newLiveness(c.n.o.SessionTimeout), newAudits()
-	c.live.predecessor = after
+	c.live.predecessor, c.leads = after, map[int32]time.Duration{}
 	c.n.metrics.controller.Set(1)
 }
 
@@ -183,6 +188,9 @@ func (c *controller) heartbeat(req *kmsg.BrokerHeartbeatRequest) *kmsg.BrokerHea
 		resp.ErrorCode = kerr.StaleBrokerEpoch.Code
 	case j.early:
 		resp.ErrorCode = kerr.NotController.Code
+	}
+	if !j.unknown && req.BrokerID != c.n.o.NodeID {
+		c.compareClocksLocked(req)
 	}
 	resp.UnknownTags.Set(indexTag, appendUint64(nil, im.Index()))
 	resp.IsFenced, resp.IsCaughtUp, resp.ShouldShutdown = j.fenced, j.caughtUp, j.shouldShutdown

@@ -70,12 +70,13 @@ func (n *Node) Unwell(reason string) {
 }
 
 // Private tagged fields of heartbeats, numbered far above Kafka's own. In a request, auditTag carries the sender's last
-// fingerprint (log index uint64, hash [32]), and the empty patientTag means that the sender is waiting for a shutdown
-// permit. In a response, the empty divergedTag means that the sender's state differs from the majority's, and indexTag
-// carries the log index uint64 that the controller has applied.
+// fingerprint (log index uint64, hash [32]), the empty patientTag means that the sender is waiting for a shutdown
+// permit, and clockTag carries its time in ms. In a response, the empty divergedTag means that the sender's state differs
+// from the majority's, and indexTag carries the log index uint64 that the controller has applied.
 const (
 	auditTag    = 10_000
 	patientTag  = 10_001
+	clockTag    = 10_002
 	divergedTag = 10_000
 	indexTag    = 10_001
 )
@@ -94,6 +95,7 @@ func (n *Node) heartbeat(meta *raftmeta.Node) (*kmsg.BrokerHeartbeatRequest, boo
 	req.CurrentMetadataOffset = int64(image.Index())
 	req.WantFence = !b.loaded || b.unwell != ""
 	req.WantShutdown = b.leaving
+	req.UnknownTags.Set(clockTag, appendUint64(nil, uint64(n.o.Now().UnixMilli())))
 	if b.patient {
 		req.UnknownTags.Set(patientTag, []byte{})
 	}
