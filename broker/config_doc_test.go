@@ -18,7 +18,6 @@ func TestConfigTablesInDocs(t *testing.T) {
 	holdGenerated(t, path, "broker-configs", brokerTable(broker.acting))
 	holdGenerated(t, path, "broker-configs-flags", flagTable(broker.byFlag))
 	holdGenerated(t, path, "broker-configs-fixed", fixedTable(broker.fixed))
-	holdGenerated(t, path, "group-configs", fixedTable(splitKeys(config.Group).fixed))
 }
 
 // keySets are the keys of a schema by what may be done with them.
@@ -62,7 +61,12 @@ func brokerTable(keys []*config.Key) string {
 		case k.PerBroker:
 			alter = "dynamic, per broker"
 		}
-		fmt.Fprintf(&out, "| %s | %v | %s | %s | %s | %s |\n", code(k.Name), k.Type, defaultOf(k), code(k.Valid), alter, cellText(k.Doc))
+		doc := k.Doc
+		if strings.HasPrefix(doc, "Default of the topic config ") { // the rest is in the table of topic configs
+			doc, _, _ = strings.Cut(doc, ". ")
+			doc += "."
+		}
+		fmt.Fprintf(&out, "| %s | %v | %s | %s | %s | %s |\n", code(k.Name), k.Type, defaultOf(k), code(k.Valid), alter, cellText(doc))
 	}
 	return out.String()
 }

@@ -66,17 +66,17 @@ func topicFamilyKeys() []*Key {
 	// Kafka refuses 0 here, though not for a topic: all topics would lose all records at once.
 	retention := accepts("[-1, 1,...]", func(v value) bool { return v.i == -1 || v.i >= 1 })
 	return []*Key{
-		nullable("log.retention.ms", TypeLong, "Default of retention.ms. Null: log.retention.minutes decides.",
+		nullable("log.retention.ms", TypeLong, "Default of retention.ms. If unset, log.retention.minutes applies.",
 			retention, fromUnit("log.retention.minutes", time.Minute), fromUnit("log.retention.hours", time.Hour)),
-		nullable("log.retention.minutes", TypeInt, "Default of retention.ms, in minutes. Null: log.retention.hours decides.", retention, readOnly),
+		nullable("log.retention.minutes", TypeInt, "Default of retention.ms, in minutes. If unset, log.retention.hours applies.", retention, readOnly),
 		key("log.retention.hours", TypeInt, "168", "Default of retention.ms, in hours, if neither log.retention.ms nor .minutes is set.", retention, readOnly),
-		nullable("log.roll.ms", TypeLong, "Default of segment.ms. Null: log.roll.hours decides.",
+		nullable("log.roll.ms", TypeLong, "Default of segment.ms. If unset, log.roll.hours applies.",
 			atLeast(1), fromUnit("log.roll.hours", time.Hour)),
 		key("log.roll.hours", TypeInt, "168", "Default of segment.ms, in hours, if log.roll.ms is not set.", atLeast(1), readOnly),
-		nullable("log.roll.jitter.ms", TypeLong, "Default of segment.jitter.ms. Null: log.roll.jitter.hours decides.",
+		nullable("log.roll.jitter.ms", TypeLong, "Default of segment.jitter.ms. If unset, log.roll.jitter.hours applies.",
 			atLeast(0), fromUnit("log.roll.jitter.hours", time.Hour)),
 		key("log.roll.jitter.hours", TypeInt, "0", "Default of segment.jitter.ms, in hours, if log.roll.jitter.ms is not set.", atLeast(0), readOnly),
-		nullable("log.flush.interval.ms", TypeLong, "Default of flush.ms. Null: log.flush.scheduler.interval.ms decides.",
+		nullable("log.flush.interval.ms", TypeLong, "Default of flush.ms. If unset, log.flush.scheduler.interval.ms applies.",
 			atLeast(0), from("log.flush.scheduler.interval.ms")),
 		key("log.flush.scheduler.interval.ms", TypeLong, maxLong, "Default of flush.ms if log.flush.interval.ms is not set.", atLeast(0), readOnly),
 	}
@@ -109,8 +109,8 @@ func requestKeys() []*Key {
 		key("delete.topic.enable", TypeBoolean, "true", "Whether topics can be deleted.", readOnly),
 		key("fetch.max.bytes", TypeInt, "57671680", "Maximum size of a fetch response, in bytes. A larger first batch is still sent.", atLeast(1024), readOnly),
 		key("max.incremental.fetch.session.cache.slots", TypeInt, "1000", "How many incremental fetch sessions are kept.", atLeast(0), readOnly),
-		key("metrics.max.groups", TypeInt, "1000", "Number of group and topic pairs, those with the largest lag, that a node reports in its lag metrics. The rest are summed. 0 disables these metrics.", atLeast(0)),
-		key("socket.request.max.bytes", TypeInt, "104857600", "Largest request that is read, in bytes.", atLeast(1), readOnly),
+		key("metrics.max.groups", TypeInt, "1000", "Maximum number of series in a node's lag metrics. Smaller lags beyond that are summed in one series. 0 disables these metrics.", atLeast(0)),
+		key("socket.request.max.bytes", TypeInt, "104857600", "Maximum size of a Kafka request, in bytes.", atLeast(1), readOnly),
 		key("queued.max.requests", TypeInt, "500", "How many requests may wait before connections are no longer read.", only(ownThreads), readOnly),
 		key("connections.max.idle.ms", TypeLong, "600000", "How long an idle connection stays open, in ms. -1: forever.", atLeast(-1), readOnly),
 		key("max.connections", TypeInt, maxInt, "Maximum number of connections.", atLeast(1)),
@@ -125,15 +125,15 @@ func replicationKeys() []*Key {
 		key("replica.fetch.max.bytes", TypeInt, "1048576", "Maximum bytes that a follower fetches per partition. A larger first batch is still sent.", atLeast(1), readOnly),
 		key("replica.fetch.response.max.bytes", TypeInt, "10485760", "Maximum size of a follower's fetch response, in bytes.", atLeast(1024), readOnly),
 		key("replica.fetch.wait.max.ms", TypeInt, "500", "How long a follower's fetch waits for new records, in ms.", between(1, 10_000), readOnly),
-		key(Draining, TypeBoolean, "false", "Whether the broker is being drained: its leaders, coordinators and replicas move to other brokers, and it gets no new ones. Set it with `chronik cluster drain`, or through any broker in a request that changes nothing else.", perBroker),
+		key(Draining, TypeBoolean, "false", "Whether the broker is being drained: its leaders, coordinators and replicas move to other brokers, and it gets no new ones. Set it with `chronik cluster drain`.", perBroker),
 		key("follower.replication.throttled.rate", TypeLong, maxLong, "Total replication rate of this node's out-of-sync followers, in bytes per second. It applies to the replicas in follower.replication.throttled.replicas, or to all if no topic on this node lists any. In-sync replicas are never throttled.", atLeast(0)),
 		key("leader.replication.throttled.rate", TypeLong, maxLong, "Total rate at which this node sends the replicas in leader.replication.throttled.replicas to out-of-sync followers, in bytes per second.", atLeast(0)),
 		key("replica.alter.log.dirs.io.max.bytes.per.second", TypeLong, maxLong, "Rate at which replicas move between this node's log directories, in bytes per second.", only(oneDirectory)),
 		key("auto.leader.rebalance.enable", TypeBoolean, "true", "Whether leadership returns to the preferred replicas automatically. The controller's setting applies.", readOnly),
 		// 5 s, not Kafka's 300: a move costs a few milliseconds here.
 		key("leader.imbalance.check.interval.seconds", TypeLong, "5", "How often the controller looks for leaders and coordinators to move back, in s.", between(1, 86_400), readOnly),
-		key("unclean.recovery.timeout.ms", TypeLong, "30000", "How long the controller waits after a crash for replicas that are down, before it elects a leader from the logs that it could compare. The controller's setting applies.", atLeast(1), readOnly),
-		nullable("replica.selector.class", TypeString, "Which replica a consumer is sent to. Null: the leader. "+rackSelector+": one in its client.rack.", oneOf(rackSelector), readOnly),
+		key("unclean.recovery.timeout.ms", TypeLong, "30000", "How long the controller waits for more replicas after a crash before it elects a leader, in ms. The controller's setting applies.", atLeast(1), readOnly),
+		nullable("replica.selector.class", TypeString, "Which replica consumers read from. By default, that is the leader. "+rackSelector+" selects a replica in the consumer's client.rack.", oneOf(rackSelector), readOnly),
 	}
 }
 
@@ -209,12 +209,12 @@ func securityKeys() []*Key {
 		key("delegation.token.expiry.check.interval.ms", TypeLong, "3600000", "How often expired delegation tokens and API keys are removed from the metadata, in ms. They stop working as soon as they expire.", atLeast(1), readOnly),
 		key(principalRules, TypeString, "DEFAULT", "Rules that map the subject of a client certificate to a user name. The first rule that matches the whole subject applies. If none matches, the connection is closed.",
 			accepts("DEFAULT or RULE:PATTERN/NAME/[LU], with commas between them; patterns are RE2", func(v value) bool { _, err := principal.Parse(v.text); return err == nil }), readOnly),
-		nullable(TokenKeys, TypeString, "Where the public keys are that sign tokens for OAUTHBEARER, as a JSON Web Key Set: https://… or file:///….", accepts("https://… or file:///…", func(v value) bool { return jwks.Check(v.text) == nil }), readOnly),
-		nullable(tokenIssuer, TypeString, "Who has to have made a token: its claim iss.", readOnly),
-		key(tokenAudience, TypeList, "", "For one of whom a token has to be: its claim aud.", readOnly),
-		key("sasl.oauthbearer.sub.claim.name", TypeString, "sub", "The claim of a token that has the name of the user.", readOnly),
-		nullable("sasl.oauthbearer.tenant.claim.name", TypeString, "The claim of a token that has the tenant of the user. With it, a token that names none does not log in.", readOnly),
-		key("sasl.oauthbearer.clock.skew.seconds", TypeInt, "30", "By how much the clock of who makes tokens may differ, in seconds.", between(0, 3600), readOnly),
+		nullable(TokenKeys, TypeString, "URL of the JSON Web Key Set that verifies OAUTHBEARER tokens.", accepts("https://… or file:///…", func(v value) bool { return jwks.Check(v.text) == nil }), readOnly),
+		nullable(tokenIssuer, TypeString, "Required value of a token's iss claim.", readOnly),
+		key(tokenAudience, TypeList, "", "Accepted values of a token's aud claim.", readOnly),
+		key("sasl.oauthbearer.sub.claim.name", TypeString, "sub", "The token claim that contains the user name.", readOnly),
+		nullable("sasl.oauthbearer.tenant.claim.name", TypeString, "The token claim that contains the tenant. If this is set, tokens without the claim are rejected.", readOnly),
+		key("sasl.oauthbearer.clock.skew.seconds", TypeInt, "30", "Allowed difference between the clocks of the identity provider and the broker, in seconds.", between(0, 3600), readOnly),
 	}
 }
 
@@ -225,7 +225,7 @@ const protocolMap = "listener.security.protocol.map"
 func identityKeys() []*Key {
 	return []*Key{
 		key("node.id", TypeInt, "-1", "Id of this node.", atLeast(-1), byFlag("--node-id")),
-		key("broker.id", TypeInt, "-1", "Id of this node, by its older name.", atLeast(-1), byFlag("--node-id")),
+		key("broker.id", TypeInt, "-1", "Older name of node.id.", atLeast(-1), byFlag("--node-id")),
 		nullable("broker.rack", TypeString, "Rack of this node, for placement and for fetching from the closest replica.", byFlag("--rack")),
 		key("listeners", TypeList, "PLAINTEXT://:9092", "Where this node listens for clients.", byFlag("--kafka-listen")),
 		nullable("advertised.listeners", TypeList, "Where clients are told to find this node.", byFlag("--kafka-advertise")),
@@ -241,7 +241,7 @@ func identityKeys() []*Key {
 func absentFeatureKeys() []*Key {
 	return []*Key{
 		key("process.roles", TypeList, "broker,controller", "Roles of this node.", only(bothRoles), readOnly),
-		key("inter.broker.protocol.version", TypeString, "4.0-IV3", "Kafka version whose behaviour this broker follows.", only(oneVersion), readOnly),
+		key("inter.broker.protocol.version", TypeString, "4.0-IV3", "Kafka version whose behavior this broker follows.", only(oneVersion), readOnly),
 		key("log.message.format.version", TypeString, "3.0-IV1", "Kafka version whose record format is written.", only(oneVersion), readOnly),
 		key("offsets.topic.replication.factor", TypeShort, "1", "Replicas of the offsets topic.", only(metadataLog), readOnly),
 		key("offsets.topic.num.partitions", TypeInt, "50", "Partitions of the offsets topic.", only(metadataLog), readOnly),

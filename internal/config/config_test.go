@@ -213,7 +213,7 @@ func TestErrorsSayWhatIsWrong(t *testing.T) {
 		{Topic.Validate("preallocate", "maybe"), `config preallocate: invalid value "maybe": want a boolean`},
 		{Topic.Validate("flush.mode", "async"), `config flush.mode: invalid value "async": want a string in [sync, interval, os]`},
 		{Topic.Validate("errors.deadletterqueue.group.enable", "true"),
-			`config errors.deadletterqueue.group.enable: value "true" is not supported, only "false": share groups are not part of this broker`},
+			`config errors.deadletterqueue.group.enable: value "true" is not supported, only "false": share groups are not supported`},
 		{Topic.Validate("retention.ns", "1"), `unknown config for a topic: "retention.ns"`},
 		{Topic.ValidateAll(map[string]string{"min.compaction.lag.ms": "10", "max.compaction.lag.ms": "9"}),
 			"config min.compaction.lag.ms: value 10 must not exceed the value 9 of max.compaction.lag.ms"},

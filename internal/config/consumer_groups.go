@@ -39,7 +39,7 @@ func consumerGroupKeys() []*Key {
 		key("group.consumer.assignors", TypeList, "uniform,range", "Assignors that members of the consumer protocol may name; the first is the default.",
 			someOf("uniform", "range"), readOnly),
 		key("group.consumer.max.size", TypeInt, maxInt, "Maximum number of members in a group of the consumer protocol.", atLeast(1), readOnly),
-		key("group.consumer.migration.policy", TypeString, "bidirectional", "Which way a group with members may change its protocol: upgrade is from classic to consumer.",
+		key("group.consumer.migration.policy", TypeString, "bidirectional", "In which direction a running group may change its protocol. upgrade means from classic to consumer.",
 			oneOf("bidirectional", "upgrade", "downgrade", "disabled"), readOnly),
 	}
 	for _, t := range consumerTimes {

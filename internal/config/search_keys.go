@@ -19,7 +19,7 @@ func searchTopicKeys() []*Key {
 			"How many fields * in search.fields and search.headers add to each index chunk. Searches of further fields read the records.",
 			between(1, 1000)),
 		key("search.linger.ms", TypeLong, "100",
-			"How long a record waits at most for others that are indexed with it, in ms.", between(5, 10_000)),
+			"Maximum time that indexing waits to collect a batch of records, in ms.", between(5, 10_000)),
 		key("search.start", TypeString, "earliest",
 			"Where indexing starts in a topic that already has records.", oneOf("earliest", "latest")),
 	}
@@ -35,7 +35,7 @@ func indexingKeys() []*Key {
 	return []*Key{
 		key("search.cpu.percent", TypeInt, "40", "CPU that indexing may use, in percent of one core for every two cores.", between(1, 200)),
 		key("search.yield.ms", TypeLong, "5", "If requests wait longer than this, in ms, indexing halves its CPU share.", between(1, 10_000)),
-		key("search.memory.bytes", TypeLong, "268435456", "Indexed records that are not on disk yet, all partitions together, in bytes. More have to wait.", atLeast(1<<20)),
+		key("search.memory.bytes", TypeLong, "268435456", "Memory for index data that is not yet on disk, in bytes. Indexing waits when it is full.", atLeast(1<<20)),
 		key("search.max.open.chunks", TypeInt, "256", "How many sealed index chunks are kept open. Each takes a file descriptor and about 50 KiB.", atLeast(1), readOnly),
 		key("search.max.queue", TypeInt, "128", "Maximum number of queued searches on this node. Further ones are rejected with 429.", atLeast(1)),
 	}
@@ -43,24 +43,24 @@ func indexingKeys() []*Key {
 
 func searchRequestKeys() []*Key {
 	return []*Key{
-		key("search.max.result.window", TypeInt, "10000", "How far from + size of a search may reach. search_after goes further.", between(1, 100_000)),
+		key("search.max.result.window", TypeInt, "10000", "Maximum value of from + size in a search. Use search_after to page further.", between(1, 100_000)),
 		key("search.max.bool.depth", TypeInt, "20", "How deep the clauses of a query may be nested.", between(1, 100)),
-		key("search.max.clauses", TypeInt, "1024", "Clauses of one search.", between(1, 100_000)),
-		key("search.max.terms", TypeInt, "8192", "Values of one terms or ids clause.", between(1, 1_000_000)),
-		key("search.max.regexp.bytes", TypeInt, "256", "Length of a regular expression, in bytes.", between(1, 10_000)),
-		key("search.max.query.string.bytes", TypeInt, "262144", "Length of the text of a query_string, simple_query_string or q, in bytes.", between(1, 1<<24)),
-		key("search.max.fuzziness", TypeInt, "2", "Edits by which a fuzzy term may differ.", between(0, 2)),
-		key("search.min.prefix.length", TypeInt, "1", "Characters at the beginning of a fuzzy term that must be equal.", between(0, 100)),
+		key("search.max.clauses", TypeInt, "1024", "Maximum number of clauses in a search.", between(1, 100_000)),
+		key("search.max.terms", TypeInt, "8192", "Maximum number of values in a terms or ids query.", between(1, 1_000_000)),
+		key("search.max.regexp.bytes", TypeInt, "256", "Maximum length of a regular expression, in bytes.", between(1, 10_000)),
+		key("search.max.query.string.bytes", TypeInt, "262144", "Maximum length of a query_string, simple_query_string or q, in bytes.", between(1, 1<<24)),
+		key("search.max.fuzziness", TypeInt, "2", "Maximum edit distance of a fuzzy query.", between(0, 2)),
+		key("search.min.prefix.length", TypeInt, "1", "Number of leading characters that must match exactly in a fuzzy query.", between(0, 100)),
 		key("search.max.agg.depth", TypeInt, "8", "How deep aggregations may be nested.", between(1, 10)),
-		key("search.max.aggs", TypeInt, "256", "Aggregations of one search.", between(1, 10_000)),
+		key("search.max.aggs", TypeInt, "256", "Maximum number of aggregations in a search.", between(1, 10_000)),
 		key("search.max.buckets", TypeInt, "65535", "Maximum number of buckets in a response.", between(1, 1_000_000)),
-		key("search.max.request.fields", TypeInt, "256", "Names in one list of fields, highlights or sort keys.", between(1, 10_000)),
-		key("search.max.msearch", TypeInt, "100", "Searches of one _msearch.", between(1, 10_000)),
+		key("search.max.request.fields", TypeInt, "256", "Maximum number of names in a list of fields, highlights or sort keys.", between(1, 10_000)),
+		key("search.max.msearch", TypeInt, "100", "Maximum number of searches in an _msearch request.", between(1, 10_000)),
 		key("search.max.request.bytes", TypeInt, "16777216", "Maximum size of a search request after decompression, in bytes.", between(1<<10, 1<<26)),
 		key("search.max.response.bytes", TypeInt, "33554432", "Maximum size of a search response before compression, in bytes.", between(1<<10, 1<<30)),
-		key("search.max.expansions", TypeInt, "1024", "Maximum number of terms that a fuzzy query, or the last word of a phrase in a field with positions, expands to.", between(1, 100_000)),
+		key("search.max.expansions", TypeInt, "1024", "Maximum number of terms that a fuzzy or phrase prefix query expands to.", between(1, 100_000)),
 		key("search.max.leaf.terms", TypeInt, "8192", "Maximum number of terms that a search reads from one index chunk.", between(1, 1_000_000)),
-		key("search.max.leading.wildcard.terms", TypeInt, "1000000", "How many different terms a field may have for patterns that begin with a wildcard.", atLeast(0)),
+		key("search.max.leading.wildcard.terms", TypeInt, "1000000", "A pattern that begins with a wildcard is rejected on a field with more distinct terms than this.", atLeast(0)),
 	}
 }
 

@@ -10,8 +10,8 @@ const (
 	maxInt   = "2147483647"
 	weekInMs = "604800000"
 
-	noShareGroups = "share groups are not part of this broker"
-	ownBounds     = "what a batch may expand to is bounded for all topics"
+	noShareGroups = "share groups are not supported"
+	ownBounds     = "the limit is the same for all topics"
 )
 
 // topicKeys is Kafka 4's table of topic configs, and Chronik's flush.mode and search.*. What 4.0 removed
@@ -34,16 +34,16 @@ func retentionKeys() []*Key {
 			"How large a partition may grow before old segments are dropped under the delete policy, in bytes. Negative: no limit.",
 			from("log.retention.bytes")),
 		key("delete.retention.ms", TypeLong, "86400000",
-			"How long compaction keeps a tombstone, in ms: the time a consumer has to read from the start and still see the deletion.",
+			"How long compaction keeps a tombstone, in ms. A consumer that lags by more than this can miss the deletion.",
 			atLeast(0), from("log.cleaner.delete.retention.ms")),
 		key("min.compaction.lag.ms", TypeLong, "0",
-			"How long a record stays out of reach of compaction, in ms.",
+			"Minimum age of a record before it can be compacted, in ms.",
 			atLeast(0), from("log.cleaner.min.compaction.lag.ms")),
 		key("max.compaction.lag.ms", TypeLong, maxLong,
-			"How long a record may stay out of compaction, in ms, however clean the log is.",
+			"Maximum time until a record is compacted, in ms.",
 			atLeast(1), from("log.cleaner.max.compaction.lag.ms")),
 		key("min.cleanable.dirty.ratio", TypeDouble, "0.5",
-			"Share of the log that must be uncompacted before compaction is worth its cost.",
+			"Fraction of the log that must be uncompacted before compaction starts.",
 			zeroToOne(), from("log.cleaner.min.cleanable.ratio")),
 		key("file.delete.delay.ms", TypeLong, "60000",
 			"How long the files of a deleted segment stay on disk, in ms, for readers that still use them.",
@@ -62,7 +62,7 @@ func messageKeys() []*Key {
 			"How many replicas must be in sync for a produce request with acks=all to be accepted.",
 			atLeast(1), from("min.insync.replicas")),
 		key("compression.type", TypeString, "producer",
-			"How batches are stored: as the producer compressed them, not compressed, or by a codec of the broker's choice.",
+			"How batches are compressed on disk. With producer, they are stored as the producer sent them.",
 			oneOf("producer", "uncompressed", "gzip", "snappy", "lz4", "zstd"), from("compression.type")),
 		key("compression.gzip.level", TypeInt, "-1",
 			"Level used when compression.type is gzip. -1 is the codec's own default.",
@@ -73,19 +73,19 @@ func messageKeys() []*Key {
 		key("compression.zstd.level", TypeInt, "3", "Level used when compression.type is zstd.",
 			between(-131072, 22), from("compression.zstd.level")),
 		key("message.timestamp.type", TypeString, "CreateTime",
-			"Whether a record carries the time its producer gave it or the time it was appended.",
+			"Whether the producer or the broker sets a record's timestamp.",
 			oneOf("CreateTime", "LogAppendTime"), from("log.message.timestamp.type")),
 		key("message.timestamp.before.max.ms", TypeLong, maxLong,
-			"How far in the past a record's own time may lie, in ms. It has no meaning for LogAppendTime.",
+			"How far in the past a record's timestamp may be, in ms. Ignored with LogAppendTime.",
 			atLeast(0), from("log.message.timestamp.before.max.ms")),
 		key("message.timestamp.after.max.ms", TypeLong, "3600000",
-			"How far in the future a record's own time may lie, in ms. It has no meaning for LogAppendTime.",
+			"How far in the future a record's timestamp may be, in ms. Ignored with LogAppendTime.",
 			atLeast(0), from("log.message.timestamp.after.max.ms")),
 		key("message.downconversion.enable", TypeBoolean, "true",
 			"Whether batches are converted for consumers that know only older record formats.",
 			from("log.message.downconversion.enable")),
 		key("unclean.leader.election.enable", TypeBoolean, "false",
-			"Whether a replica that is not in sync may lead when no other can. Acknowledged records may be lost with that.",
+			"Whether a replica that is not in sync may lead when no other can. This can lose acknowledged records.",
 			from("unclean.leader.election.enable")),
 		// Kafka's third value, Aggressive, is what unclean.leader.election.enable=true does.
 		key("unclean.recovery.strategy", TypeString, RecoveryBalanced,
@@ -107,13 +107,13 @@ func storageKeys() []*Key {
 			"Age at which a segment is closed even if it is not full, in ms.",
 			atLeast(1), from("log.roll.ms"), fromUnit("log.roll.hours", time.Hour)),
 		key("segment.jitter.ms", TypeLong, "0",
-			"Largest random time taken off segment.ms, in ms, so that not all partitions roll at once.",
+			"Maximum random time that is subtracted from segment.ms, so that partitions do not all roll at once.",
 			atLeast(0), from("log.roll.jitter.ms"), fromUnit("log.roll.jitter.hours", time.Hour)),
 		key("segment.index.bytes", TypeInt, "10485760",
 			"Largest size of a segment's offset index and of its time index, in bytes. A full index closes the segment.",
 			atLeast(4), from("log.index.size.max.bytes")),
 		key("index.interval.bytes", TypeInt, "4096",
-			"How many bytes of log lie between two entries of the offset index.",
+			"Number of log bytes between two entries of the offset index.",
 			atLeast(0), from("log.index.interval.bytes")),
 		key("flush.mode", TypeString, "sync",
 			"When records are synced to disk. sync: before they are acknowledged. interval: in the background, by flush.ms and flush.messages. os: when the operating system decides.",
