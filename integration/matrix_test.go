@@ -102,16 +102,14 @@ func (m *matrix) row(name, prefix string) *row {
 func (m *matrix) markdown() string {
 	var b strings.Builder
 	b.WriteString("# Clients\n\n")
-	b.WriteString("Each client is tested against one node (`TestClients`) and against three (`TestClientsOnThreeNodes`). The cluster has three\n")
-	b.WriteString("replicas of every topic and `min.insync.replicas=2`, and each client bootstraps from a single node. It enforces ACLs, and\n")
-	b.WriteString("clients authenticate over TLS, except the two that predate SASL. Both runs must produce this table, which\n")
-	b.WriteString("`go test ./integration -run TestClients -update` writes. `–` means that the client has no such operation; the notes say why.\n\n")
+	b.WriteString("These Kafka clients work with Chronik. Each is tested against one node, and against three nodes with ACLs. All but the two\n")
+	b.WriteString("oldest use TLS and authentication there. `–` means that the client has no such operation.\n")
+	b.WriteString("`go test ./integration -run TestClients -update` writes the table.\n\n")
 	b.WriteString("| client |")
 	for _, op := range operations {
 		fmt.Fprintf(&b, " %s |", op.title)
 	}
 	b.WriteString("\n| --- |" + strings.Repeat(" --- |", len(operations)) + "\n")
-	var notes []string
 	for _, r := range m.Rows {
 		fmt.Fprintf(&b, "| %s |", r.Name)
 		for _, op := range operations {
@@ -121,14 +119,12 @@ func (m *matrix) markdown() string {
 				fmt.Fprintf(&b, " %s |", c.Detail)
 			case c.State == "lacks":
 				b.WriteString(" – |")
-				notes = append(notes, fmt.Sprintf("- %s, %s: %s", r.Name, op.title, c.Detail))
 			default:
 				fmt.Fprintf(&b, " %s |", c.State)
 			}
 		}
 		b.WriteString("\n")
 	}
-	b.WriteString("\n## Notes\n\n" + strings.Join(notes, "\n") + "\n")
 	return b.String()
 }
 

@@ -1,5 +1,5 @@
 // Command soak runs three nodes under load and faults for a slice of time, adds what clients noticed to a ledger, and prints what all slices
-// of that commit allow to say about a week. docs/uptime.md has the method.
+// of that commit allow to say about a week. docs/soak.md has the method.
 package main
 
 import (
