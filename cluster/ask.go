@@ -14,7 +14,7 @@ func (n *Node) AskOthers(ctx context.Context, method Method, take func(broker in
 	if meta == nil {
 		return
 	}
-	var mu sync.Mutex // held by take
+	var mu sync.Mutex // serializes the calls of take
 	var asking sync.WaitGroup
 	for other := range meta.Image().Brokers() {
 		if other.ID == n.o.NodeID || other.State == raftmeta.Fenced {

@@ -12,8 +12,8 @@ import (
 // The functions below propose optional balancing changes. They are pure functions of the metadata image, evaluated
 // every BalanceInterval. Each returns a bounded number of commands, and the next round finds the rest.
 const (
-	maxElections = 50 // leaders moved per round: each makes its clients look for the new one
-	maxMoves     = 8  // coordinator shards with groups moved per round: each makes them look for theirs
+	maxElections = 50 // leaders moved per round; each move makes clients refresh their metadata
+	maxMoves     = 8  // coordinator shards with groups moved per round; each move makes clients find the new coordinator
 	// maxDraining is how many partitions are reassigned from draining brokers at a time. A higher limit would finish
 	// sooner but leave less bandwidth for other traffic.
 	maxDraining = 5
@@ -31,7 +31,7 @@ type partitionKey struct {
 	partition int32
 }
 
-// balance proposes the wishes of one round.
+// balance proposes one round of balancing moves.
 func (t *term) balance(im *raftmeta.Image) {
 	if t.over() {
 		return
@@ -152,7 +152,7 @@ func overloaded(im *raftmeta.Image, owned map[int32][]int32, least int) (from in
 	return from, found
 }
 
-// drain moves replicas off brokers that are to be emptied.
+// drain moves replicas off draining brokers.
 func drain(im *raftmeta.Image) []move {
 	draining := map[int32]bool{}
 	for b := range im.Brokers() {
@@ -193,9 +193,9 @@ func drain(im *raftmeta.Image) []move {
 	return moves
 }
 
-// drained returns where a partition should go. One draining broker at a time is replaced, at the end of the list, so
-// that a replica that has the records already becomes the leader. If no broker can replace it, it moves to the end
-// itself, and so stops leading.
+// drained returns a partition's new replicas. It replaces one draining broker at a time, and puts the replacement last
+// so that an existing replica becomes the leader. If there is no replacement, the draining broker moves to the end, and
+// so stops leading.
 func drained(placer *placement.Placer, p *raftmeta.Partition, draining map[int32]bool) ([]int32, bool) {
 	at := slices.IndexFunc(p.Replicas, func(id int32) bool { return draining[id] })
 	if at < 0 || p.Reassigning() || p.Leader == raftmeta.NoLeader {

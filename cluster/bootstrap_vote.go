@@ -68,7 +68,7 @@ func openBootstrapVotes(o *Options) (*bootstrapVotes, error) {
 	return p, nil
 }
 
-// with runs a step of the protocol, one at a time.
+// with runs one step of the protocol under the lock.
 func (p *bootstrapVotes) with(ctx context.Context, step func() error) error {
 	select {
 	case p.busy <- struct{}{}:
@@ -85,7 +85,7 @@ func (p *bootstrapVotes) current(ctx context.Context) (given *foundation, err er
 	return given, err
 }
 
-// accept gives this node's word to a proposer, and keeps it if it had given it before.
+// accept votes for a proposed cluster. Repeating the same vote succeeds.
 func (p *bootstrapVotes) accept(ctx context.Context, f *foundation) error {
 	return p.with(ctx, func() error {
 		switch {
@@ -107,7 +107,7 @@ func (p *bootstrapVotes) accept(ctx context.Context, f *foundation) error {
 		case p.attempt != nil && p.attempt.proposer().compare(f.proposer().identity) < 0:
 			return fmt.Errorf("%w: node %s proposes a list itself", ErrRefused, p.self)
 		}
-		p.attempt = nil // the lower proposer goes first
+		p.attempt = nil // the proposer with the lower ID wins
 		return p.write(f)
 	})
 }
@@ -124,7 +124,7 @@ func (p *bootstrapVotes) write(f *foundation) error {
 	return p.crash("after the pledge of " + p.self.String())
 }
 
-// propose begins an attempt, unless this node has given its word or has a cluster.
+// propose begins an attempt, unless this node has already voted or has a cluster.
 func (p *bootstrapVotes) propose(ctx context.Context, f *foundation) (began bool, err error) {
 	err = p.with(ctx, func() error {
 		began = p.given == nil && !p.refuses
@@ -136,8 +136,8 @@ func (p *bootstrapVotes) propose(ctx context.Context, f *foundation) (began bool
 	return began, err
 }
 
-// decide founds the list of an attempt for which all others have given their word, by giving this node's
-// own. It reports false if the attempt is over already.
+// decide commits an attempt that all other nodes have voted for, by casting this node's vote. It returns false if the
+// attempt has already ended.
 func (p *bootstrapVotes) decide(ctx context.Context, f *foundation) (founded bool, err error) {
 	err = p.with(ctx, func() error {
 		if p.attempt != f || p.refuses {
@@ -183,7 +183,7 @@ func (p *bootstrapVotes) outcome(ctx context.Context, clusterID uuid.ID) (outcom
 	return outcome, err
 }
 
-// release takes back this node's word for an attempt that its proposer has abandoned.
+// release withdraws this node's vote for an attempt that its proposer has abandoned.
 func (p *bootstrapVotes) release(ctx context.Context, f *foundation) error {
 	return p.with(ctx, func() error {
 		if p.given != f {

@@ -29,8 +29,8 @@ type comparison struct {
 
 type comparisonWait struct {
 	since time.Time
-	// brokers identifies the active brokers that have all responded without leading to a decision. Until they change or
-	// the timeout ends, asking again is pointless.
+	// brokers identifies the set of active brokers whose responses led to no decision. Asking again is pointless until
+	// that set changes, or the timeout ends.
 	brokers int64
 }
 
@@ -64,7 +64,7 @@ func mayAwaitComparison(changes raftmeta.Changes, im *raftmeta.Image) bool {
 	})
 }
 
-// due updates the waits, and returns the partitions whose logs are to be asked for, ordered by topic.
+// due updates the waits, and returns the partitions whose logs should be requested now, ordered by topic.
 func (c *comparison) due(im *raftmeta.Image) (due []raftmeta.TopicPartition) {
 	before, brokers := c.waits, activeRuns(im)
 	c.waits = map[raftmeta.TopicPartition]*comparisonWait{}
@@ -118,7 +118,7 @@ func (c *comparison) decide(ctx context.Context, im *raftmeta.Image, keys []raft
 			c.waits[key].brokers = brokers
 		}
 	}
-	var proposing sync.WaitGroup // at once, so that they share Raft entries
+	var proposing sync.WaitGroup // in parallel, so that they share Raft entries
 	for id, list := range choices {
 		t, _ := im.TopicByID(id)
 		proposing.Go(func() { c.elect(ctx, t, list) })
@@ -138,7 +138,8 @@ func (c *comparison) elect(ctx context.Context, t *raftmeta.Topic, choices []raf
 	}
 }
 
-// logExtents asks the active brokers for their logs of some partitions. complete reports that all have described all.
+// logExtents asks the active brokers to describe their logs of some partitions. complete means that every broker
+// described every log.
 func (n *Node) logExtents(
 	ctx context.Context, im *raftmeta.Image, keys []raftmeta.TopicPartition,
 ) (logs map[raftmeta.TopicPartition][]raftmeta.LogExtent, complete bool) {

@@ -18,11 +18,11 @@ import (
 // maxAnswer bounds a response on the peer port: a fetch of replica.fetch.response.max.bytes plus one batch.
 const maxAnswer = 256 << 20
 
-// A request on a dead connection has an unknown outcome, so a connection is not trusted after a pause: the peer may
-// have restarted or closed it for being idle, and a firewall may have forgotten it without a word.
+// A request on a dead connection has an unknown outcome, so an idle connection is checked before use. The peer may have
+// restarted or closed it, or a firewall may have silently dropped it.
 const (
-	verifyAfter  = time.Second // a call first checks the connection with an empty one
-	discardAfter = time.Minute // any request uses a new connection
+	verifyAfter  = time.Second // after this idle time, a call first sends an empty one
+	discardAfter = time.Minute // after this idle time, the connection is replaced
 )
 
 // ErrNotSent means that a request did not leave this node: there was no connection to send it on.
@@ -41,7 +41,7 @@ type Link struct {
 	buf  []byte // holds the last response
 
 	mu   sync.Mutex // guards open
-	open net.Conn   // conn, for Close to interrupt
+	open net.Conn   // a copy of conn, so that Close can interrupt a request
 	shut bool
 }
 
@@ -50,7 +50,7 @@ func (p *Peers) Link(address string) *Link {
 	return &Link{peers: p, address: address, busy: make(chan struct{}, 1)}
 }
 
-// Address is where the link leads.
+// Address returns the address of the peer.
 func (l *Link) Address() string { return l.address }
 
 // Do sends a request in the version that it specifies, and returns the response, whose byte slices are valid until the
@@ -71,11 +71,11 @@ func (l *Link) Do(ctx context.Context, req kmsg.Request) (resp kmsg.Response, er
 			return nil, err
 		}
 	}
-	conn := l.conn // the function may still run when the link has the next
+	conn := l.conn // copied, because the callback may run after the link has reconnected
 	stop := context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })
 	resp, err = l.roundTrip(req)
 	if !stop() && err == nil {
-		err = ctx.Err() // the deadline that was set stays on the connection
+		err = ctx.Err() // the expired deadline makes the connection unusable
 	}
 	if err != nil {
 		l.drop()
@@ -99,7 +99,7 @@ func (l *Link) Connected() bool {
 	return l.open != nil
 }
 
-// Close ends the link, also under a request.
+// Close closes the link, and interrupts any request in progress.
 func (l *Link) Close() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -163,7 +163,7 @@ func (l *Link) readFrame() ([]byte, error) {
 	if n < 4 || n > maxAnswer {
 		return nil, fmt.Errorf("answer of %d bytes", n)
 	}
-	const step = 1 << 20 // how much to allocate at a time for a length that is only claimed
+	const step = 1 << 20 // allocate in steps, because the length is not trusted
 	l.buf = l.buf[:0]
 	for len(l.buf) < n {
 		at := len(l.buf)

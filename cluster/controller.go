@@ -22,7 +22,7 @@ import (
 // (replication.md 4.4, I23). Its state is only in memory, and the next controller rebuilds it.
 type controller struct {
 	n    *Node
-	wake chan struct{} // holds a token when a step is due at once
+	wake chan struct{} // signaled when a step is due at once
 
 	started   time.Time
 	clockLead atomic.Int64 // see Node.ClockLead
@@ -40,9 +40,9 @@ const (
 	leadPoll = 20 * time.Millisecond
 	// barrierTimeout bounds the wait of a new leader for its own log.
 	barrierTimeout = 10 * time.Second
-	// proposeTimeout bounds one proposal of the controller. What it wanted it finds again.
+	// proposeTimeout limits one proposal of the controller. The next step repeats a failed one.
 	proposeTimeout = 5 * time.Second
-	// maxProposals bounds the controller's proposals on their way.
+	// maxProposals limits the controller's proposals in flight.
 	maxProposals = 64
 )
 
@@ -173,7 +173,7 @@ func (c *controller) heartbeat(req *kmsg.BrokerHeartbeatRequest) *kmsg.BrokerHea
 	im := meta.Image()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.live == nil { // elected, and not through its barrier
+	if c.live == nil { // elected, but the barrier has not completed
 		resp.ErrorCode = kerr.NotController.Code
 		return resp
 	}
@@ -212,7 +212,7 @@ type term struct {
 	cancel  context.CancelFunc
 	running sync.WaitGroup
 	probes  map[int32]*probe
-	joined  chan struct{} // holds a token when a broker has become active
+	joined  chan struct{} // signaled when a broker has become active
 
 	mu       sync.Mutex // guards inFlight
 	inFlight map[any]bool
@@ -237,7 +237,7 @@ func (t *term) run() {
 	defer next.Stop()
 	balance := time.NewTicker(t.c.n.o.BalanceInterval)
 	defer balance.Stop()
-	uneven := false // since a broker joined
+	uneven := false // a broker has joined since the last balancing
 	for !t.over() {
 		im := t.meta.Image()
 		actions, interval := t.c.step(im)
@@ -258,7 +258,7 @@ func (t *term) run() {
 			uneven = true
 		case <-t.ctx.Done():
 		}
-		if uneven { // before the first clients come, as then each move costs them something
+		if uneven { // balance now, before clients arrive and would notice the moves
 			uneven = !t.wish(evenShards(t.meta.Image()))
 		}
 	}
@@ -283,8 +283,8 @@ func (t *term) act(a action) {
 	})
 }
 
-// propose sends a command on its way, unless one for the same thing is, or too many are: then it is found
-// due again. It does not wait.
+// propose starts a proposal without waiting. It does nothing if one about the same thing, or too many in all, are in
+// flight; a later step then retries.
 func (t *term) propose(about any, command raftmeta.Command, done func(error)) (sent bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -4,13 +4,13 @@ import "time"
 
 // knowledge is the controller's metadata index at the time that it responded to a heartbeat.
 type knowledge struct {
-	sent  time.Time // when the heartbeat was
+	sent  time.Time // when the heartbeat was sent
 	index uint64    // of the metadata log
 }
 
 // learn records the index from a heartbeat response. It takes effect once this node has applied that index.
 func (n *Node) learn(k knowledge) {
-	n.broker.learning.CompareAndSwap(nil, &k) // an earlier one is reached sooner
+	n.broker.learning.CompareAndSwap(nil, &k) // keep a pending earlier index, which will be reached sooner
 }
 
 // current returns when this node's metadata was last as new as the controller's, or nil if it never was. Neither a

@@ -27,14 +27,14 @@ type Formation struct {
 // Brokers returns what is known about the initial voters before they register, in ascending ID order.
 func (f Formation) Brokers() (brokers []raftmeta.Broker) {
 	for _, s := range f.Founders {
-		id, _ := parseServerID(s.ID) // this package has made it
+		id, _ := parseServerID(s.ID) // cannot fail, because this package built the ID
 		brokers = append(brokers, raftmeta.Broker{ID: id.node, StorageIDs: []uuid.ID{id.directory}, PeerAddress: s.Address})
 	}
 	return brokers
 }
 
-// ErrLogLost means that a data directory has lost its metadata log. The node must come back on a new
-// directory, as another server; its cluster has the metadata, if there are other nodes.
+// ErrLogLost means that a data directory has lost its metadata log. The node must restart on an empty directory, and get
+// the metadata from the other nodes.
 var ErrLogLost = errors.New("the data directory has lost the metadata log")
 
 const (
@@ -70,7 +70,7 @@ func (n *Node) form(ctx context.Context) (Formation, error) {
 	case err != nil:
 		return Formation{}, err
 	case n.o.HasState && n.o.ClusterID.IsZero() && given != nil:
-		return Formation{ClusterID: given.clusterID}, nil // the id was not written down before a crash
+		return Formation{ClusterID: given.clusterID}, nil // a crash came before the ID was saved
 	case !n.o.HasState && !n.o.ClusterID.IsZero() && (given != nil || n.alone()):
 		// An initial voter records the cluster ID only after its Raft log exists. Bootstrapping the same cluster again
 		// as the same server could undo its earlier votes (replication.md 4.7, I24).
@@ -200,8 +200,8 @@ func (n *Node) candidates(members []member) []member {
 	})
 }
 
-// formed finds the cluster that gossip knows, if one of its members confirms it. Two are an error: this
-// node must not choose.
+// formed returns the ID of the cluster that gossip reports, if one of its members confirms it. It fails if there are two
+// clusters, because this node must not choose between them.
 func (n *Node) formed(ctx context.Context, members []member) (uuid.ID, error) {
 	var id uuid.ID
 	for _, m := range members {
@@ -327,7 +327,7 @@ func (n *Node) refusal() error {
 type formWait struct {
 	node  *Node
 	seen  []member
-	since time.Time // when seen was new
+	since time.Time // when seen last changed
 	text  string
 	said  time.Time
 }

@@ -74,7 +74,7 @@ func (f *foundation) append(dst []byte) []byte {
 	return binary.BigEndian.AppendUint32(dst, crc32.Checksum(dst[start:], castagnoli))
 }
 
-// readFoundation decodes what append made, and holds it to what a foundation is.
+// readFoundation decodes and validates a foundation.
 func readFoundation(b []byte) (*foundation, error) {
 	const header = 1 + 16 + 1
 	if len(b) < header+4 || b[0] != foundationVersion && b[0] != restoringVersion {
@@ -97,7 +97,7 @@ func readFoundation(b []byte) (*foundation, error) {
 			return nil, errFoundation
 		}
 		if len(f.founders) > 0 && f.founders[len(f.founders)-1].compare(x.identity) >= 0 {
-			return nil, errFoundation // not sorted, or one twice
+			return nil, errFoundation // not sorted, or a duplicate
 		}
 		f.founders = append(f.founders, x)
 	}

@@ -25,20 +25,20 @@ type gossip struct {
 
 	mu       sync.Mutex // guards the fields below
 	self     member
-	runs     map[string]member // of others, that are alive; by name
+	runs     map[string]member // live incarnations of other nodes, by name
 	lost     map[int32]string  // gossip addresses of nodes that went silent, to be looked for again
 	taken    *member           // another node that runs with this node's ID
 	foreign  *member           // a node of another cluster, found among the join addresses
-	stale    map[uuid.ID]bool  // directories that others believe alive under this node's id, and are not
-	shunned  map[identity]bool // have been reported in the log
+	stale    map[uuid.ID]bool  // dead directories with this node's ID that other nodes still report as alive
+	shunned  map[identity]bool // rejected nodes that were already logged
 	news     chan struct{}     // closed when members change
 	departed bool
 }
 
-// maxLost bounds lost, stale and shunned, which only a crowd of strangers could fill.
+// maxLost limits the sizes of lost, stale and shunned. Only a flood of foreign nodes could reach it.
 const maxLost = 256
 
-// What keeps a node out of the gossip.
+// Reasons why a node cannot join the gossip.
 var (
 	// ErrNodeIDTaken means that another process runs under the same node id.
 	ErrNodeIDTaken = errors.New("another node runs under this node id")
@@ -46,7 +46,7 @@ var (
 	errEarlierRun  = errors.New("an earlier run of this node")
 )
 
-// openGossip listens, alone until join.
+// openGossip starts listening. The node knows no members until join is called.
 func openGossip(o *Options, self member, m *metrics) (*gossip, error) {
 	g := &gossip{
 		logger: o.Logger, metrics: m, self: self, runs: map[string]member{}, lost: map[int32]string{},
@@ -109,7 +109,7 @@ func advertiseGossip(address string, bound int) (string, int, error) {
 	return ip.String(), port, nil
 }
 
-// address is where others send to.
+// address returns the advertised gossip address.
 func (g *gossip) address() string { return g.list.LocalNode().Address() }
 
 // view returns the other nodes that are known to be alive, by node ID. news is closed when that changes.
@@ -119,7 +119,7 @@ func (g *gossip) view() (members []member, news <-chan struct{}) {
 	return slices.SortedFunc(maps.Values(g.latestLocked()), func(a, b member) int { return a.compare(b.identity) }), g.news
 }
 
-// latestLocked has the last run of each node.
+// latestLocked returns the newest incarnation of each node.
 func (g *gossip) latestLocked() map[int32]member {
 	latest := map[int32]member{}
 	for _, m := range g.runs {
@@ -168,7 +168,7 @@ func (g *gossip) leave(timeout time.Duration) error {
 }
 
 func (g *gossip) close() error {
-	return g.list.Shutdown() // the transport with it
+	return g.list.Shutdown() // this also shuts down the transport
 }
 
 func (g *gossip) changedLocked() {
@@ -184,8 +184,8 @@ func (g *gossip) NodeMeta(int) []byte {
 	return g.self.append(nil)
 }
 
-// NotifyAlive implements memberlist.AliveDelegate: it keeps strangers out of the members. The cluster id
-// decides, and for this node's own id the directory.
+// NotifyAlive implements memberlist.AliveDelegate. It rejects nodes of another cluster, and nodes that have this node's
+// ID but another directory.
 func (g *gossip) NotifyAlive(node *memberlist.Node) error {
 	m, err := memberOf(node)
 	if err != nil {
@@ -210,7 +210,7 @@ func (m *member) mayMeet(other member) bool {
 	return m.clusterID.IsZero() || other.clusterID.IsZero() || m.clusterID == other.clusterID
 }
 
-// shunLocked reports a stranger once.
+// shunLocked logs a rejected node, once.
 func (g *gossip) shunLocked(m member, what string) {
 	if g.shunned[m.identity] || len(g.shunned) >= maxLost || g.stale[m.directory] {
 		return
@@ -275,7 +275,7 @@ func (g *gossip) heard(node *memberlist.Node, what string) {
 		}
 	}
 	g.runs[node.Name] = m
-	delete(g.lost, m.node) // it may be back elsewhere
+	delete(g.lost, m.node) // it may have returned at another address
 	g.changedLocked()
 }
 
@@ -290,7 +290,7 @@ func (g *gossip) NotifyLeave(node *memberlist.Node) {
 	delete(g.runs, node.Name)
 	latest, back := g.latestLocked()[m.node]
 	if back && latest.run > m.run {
-		return // its node has long been running again
+		return // a newer incarnation of that node is running
 	}
 	left := node.State == memberlist.StateLeft
 	g.logger.Info("node is gone from gossip", "node", m.node, "directory", m.directory, "peer", m.peerAddress, "left", left)

@@ -118,7 +118,7 @@ func (n *Node) judgeJoin(ctx context.Context, err error) error {
 	return err
 }
 
-// objections returns what NotifyMerge found, once.
+// objections returns and clears the conflicts that NotifyMerge found.
 func (g *gossip) objections() (taken, foreign *member) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -15,7 +15,7 @@ type gossipLog struct {
 	to *slog.Logger
 
 	mu   sync.Mutex // guards last
-	last time.Time  // error that was let through
+	last time.Time  // when an error was last logged
 }
 
 const errorPause = 10 * time.Second

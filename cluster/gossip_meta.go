@@ -13,7 +13,7 @@ type standing uint8
 
 const (
 	standingEmpty  standing = iota // belongs to no cluster
-	standingVoted                  // has given its word to found one
+	standingVoted                  // has voted to bootstrap one
 	standingFormed                 // belongs to a cluster
 )
 
@@ -22,7 +22,7 @@ const (
 // several seconds later.
 type member struct {
 	identity
-	run         uint64 // when it started, by its clock; of two runs of a node the later is believed
+	run         uint64 // its start time; the later incarnation of a node wins
 	clusterID   uuid.ID
 	peerAddress string
 	standing    standing
@@ -35,7 +35,7 @@ const memberVersion = 1
 
 var errMember = errors.New("cannot decode a node's gossip metadata")
 
-// name is the run's, for memberlist.
+// name returns the incarnation's name in memberlist.
 func (m *member) name() string { return fmt.Sprintf("%d-%x", m.node, m.run) }
 
 func (m *member) append(dst []byte) []byte {
@@ -67,7 +67,7 @@ func readMember(b []byte) (member, error) {
 	return m, nil
 }
 
-// appendPeerAddress and readPeerAddress are the form of an address in private requests.
+// appendPeerAddress and readPeerAddress encode and decode an address in private requests.
 func appendPeerAddress(dst []byte, address string) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(address)))
 	return append(dst, address...)

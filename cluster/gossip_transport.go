@@ -11,7 +11,7 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// GossipTransport is how gossip travels: single packets, and connections.
+// GossipTransport carries gossip packets and connections.
 type GossipTransport = memberlist.NodeAwareTransport
 
 // gossipTransport is memberlist's transport, except that outgoing connections originate from the listen address. See
@@ -24,8 +24,8 @@ type gossipTransport struct {
 	local         net.IP // nil for any
 }
 
-// openGossipTransport binds TCP and UDP to one port. With port 0 the one that is free for TCP may be taken
-// for UDP, then another is tried.
+// openGossipTransport binds TCP and UDP to the same port. With port 0, it retries if the port that TCP got is taken for
+// UDP.
 func openGossipTransport(host string, port int, logger *log.Logger) (*gossipTransport, error) {
 	if host == "" {
 		host = "0.0.0.0"

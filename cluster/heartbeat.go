@@ -30,7 +30,7 @@ type brokerState struct {
 	patient  bool          // it waits for a shutdown permit before leaving
 	released chan struct{} // closed when the controller lets this broker stop
 	free     bool          // released is closed
-	kick     chan struct{} // holds a token when a heartbeat is due at once
+	kick     chan struct{} // signaled when a heartbeat is due at once
 }
 
 func (b *brokerState) init() {
@@ -81,7 +81,7 @@ const (
 	indexTag    = 10_001
 )
 
-// heartbeat is the next one, or false if there is none to send.
+// heartbeat builds the next heartbeat. It returns false before the broker is registered.
 func (n *Node) heartbeat(meta *raftmeta.Node) (*kmsg.BrokerHeartbeatRequest, bool) {
 	b := &n.broker
 	b.mu.Lock()
@@ -127,7 +127,7 @@ func readAudit(req *kmsg.BrokerHeartbeatRequest) (raftmeta.Audit, bool) {
 // touch notes a contact with a Raft leader.
 func (n *Node) touch() { n.touchedAt(n.o.Now()) }
 
-// touchedAt notes one that was at a moment, if it is the latest.
+// touchedAt records a contact at the given time, unless a later one is known.
 func (n *Node) touchedAt(at time.Time) {
 	for {
 		known := n.broker.contact.Load()
@@ -144,7 +144,7 @@ func (n *Node) watchContact(meta *raftmeta.Node) {
 	}
 }
 
-// beat sends the heartbeats, over a connection of their own so that nothing stands in their way.
+// beat sends the heartbeats. They use their own connection, so that other requests cannot delay them.
 func (n *Node) beat(ctx context.Context) error {
 	ticker := time.NewTicker(n.o.HeartbeatInterval)
 	defer ticker.Stop()
@@ -191,7 +191,7 @@ func (n *Node) reportBeat(ctx context.Context, said string, err error) string {
 	return err.Error()
 }
 
-// sendHeartbeat sends one to the controller, and returns the link for the next.
+// sendHeartbeat sends a heartbeat to the controller, and returns the link to use next time.
 func (n *Node) sendHeartbeat(ctx context.Context, meta *raftmeta.Node, to *Link, req *kmsg.BrokerHeartbeatRequest) (*Link, error) {
 	leader, ok := meta.Leader()
 	if !ok {

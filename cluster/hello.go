@@ -36,7 +36,7 @@ const (
 
 // Errors with which a hello can be rejected.
 var (
-	// ErrOtherCluster means that a node belongs to another cluster and will have nothing to do with this one.
+	// ErrOtherCluster means that the other node belongs to a different cluster.
 	ErrOtherCluster = errors.New("the node at the other end belongs to another cluster")
 
 	errOtherNode = errors.New("another node answers at this address")

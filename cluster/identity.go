@@ -46,7 +46,7 @@ func parseServerID(s string) (identity, error) {
 	return identity{int32(node), dir}, nil
 }
 
-// brokerOf is the broker id within a server id, -1 if it is none of ours.
+// brokerOf returns the broker ID in a server ID, or -1 if that is malformed.
 func brokerOf(serverID string) int32 {
 	id, err := parseServerID(serverID)
 	if err != nil {

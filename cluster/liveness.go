@@ -13,9 +13,9 @@ type liveness struct {
 	timeout  time.Duration // SessionTimeout
 	sessions map[int32]*session
 	looked   time.Time // when step was called last
-	turned   time.Time // when giveTurn looked last
+	turned   time.Time // when giveTurn last ran
 
-	predecessor predecessor // until the first sessions have begun
+	predecessor predecessor // used only to start the first sessions
 }
 
 // predecessor is the last Raft leader that a node followed. The zero value is none.
@@ -24,8 +24,9 @@ type predecessor struct {
 	heard  time.Time
 }
 
-// sessionStart counts the silence that caused the election against the old controller, so that its clients do not wait
-// for an election and then for a whole session. If it is alive, it has half a session to find the new one.
+// sessionStart returns when a broker's session starts under a new controller. The old controller's session starts early,
+// because it has already been silent. Otherwise its clients would wait for an election and then a whole session. It
+// still gets half a session to reach the new controller.
 func (p predecessor) sessionStart(broker int32, now time.Time, timeout time.Duration) time.Time {
 	if p.heard.IsZero() || broker != p.broker {
 		return now
@@ -37,7 +38,7 @@ func (p predecessor) sessionStart(broker int32, now time.Time, timeout time.Dura
 type session struct {
 	epoch        int64
 	heard        time.Time // of the last heartbeat, or when the session began
-	beaten       bool      // a heartbeat came
+	beaten       bool      // at least one heartbeat has arrived
 	applied      int64     // index of the metadata log that the broker has applied
 	wantFence    bool
 	wantShutdown bool
@@ -56,7 +57,7 @@ func newLiveness(timeout time.Duration) *liveness {
 	return &liveness{timeout: timeout, sessions: map[int32]*session{}}
 }
 
-// sound is one heartbeat.
+// sound holds the contents of one heartbeat.
 type sound struct {
 	broker       int32
 	epoch        int64
@@ -69,12 +70,12 @@ type sound struct {
 // judgement is the result of a heartbeat. At most one of stale and unknown is set, and then no other field is.
 type judgement struct {
 	unknown        bool // the broker has not registered
-	stale          bool // another run of it has
-	early          bool // the run is newer than what this node has applied
+	stale          bool // another incarnation has registered since
+	early          bool // its registration is newer than this node's metadata
 	fenced         bool
 	caughtUp       bool
 	shouldShutdown bool
-	due            bool // something follows from it: step
+	due            bool // the controller should step now
 }
 
 // follow updates the sessions to match the registered brokers.
@@ -120,7 +121,7 @@ func (l *liveness) hear(im *raftmeta.Image, in sound, now time.Time) judgement {
 	s.heard, s.beaten, s.refused = now, true, false
 	s.applied, s.wantFence, s.wantShutdown, s.patient = in.applied, in.wantFence, in.wantShutdown, in.patient
 	letGo := in.wantShutdown && l.mayStop(im, b, s, now)
-	s.hasTurn = s.hasTurn || letGo // a fenced broker goes at once, and an activation on its way must not make it count as one that stays
+	s.hasTurn = s.hasTurn || letGo // a fenced broker may stop at once; a pending activation must not make it count as staying
 	_, _, due := s.verdict(b, now, l.timeout)
 	return judgement{fenced: b.State == raftmeta.Fenced, caughtUp: in.applied >= b.Epoch, due: due, shouldShutdown: letGo}
 }
@@ -188,7 +189,7 @@ func (l *liveness) interval(im *raftmeta.Image, now time.Time) time.Duration {
 			return leadPoll
 		}
 	}
-	return l.timeout / 8 // half of what forgive takes for a pause
+	return l.timeout / 8 // half of the gap that forgive treats as a pause
 }
 
 // forgive excludes the time during which this process was paused from each broker's session timeout. After a pause, the

@@ -19,14 +19,14 @@ const (
 	healthTimeout = time.Second
 	// changeTimeout bounds one change of the Raft group.
 	changeTimeout = 10 * time.Second
-	// maxLag is how many entries a server may be behind the leader and still count as keeping up.
+	// maxLag is how many entries a server may be behind the leader and still count as healthy.
 	maxLag = 256
-	// joinPause is between the first two tries to get into the Raft group, and maxJoinPause between later ones.
+	// joinPause is the first delay between attempts to join the Raft group. It grows up to maxJoinPause.
 	joinPause    = 10 * time.Millisecond
 	maxJoinPause = 320 * time.Millisecond
 )
 
-// keepMembers has the Raft group follow the servers' health while the term lasts; see voterPolicy.
+// keepMembers adjusts the Raft group to the servers' health until the term ends; see voterPolicy.
 func (t *term) keepMembers(ctx context.Context) {
 	voterPolicy := newVoterPolicy(t.meta.ServerID(), t.c.n.o.Voters, t.c.n.o.PromoteAfter)
 	voterPolicy.registered = func(broker int32) bool {
@@ -135,8 +135,8 @@ func (n *Node) changeVoter(ctx context.Context, meta *raftmeta.Node, decidedFor 
 	n.log.Info("the Raft group changed", "change", change.act, "server", change.server.ID, "reason", change.reason)
 }
 
-// Join asks until this server is in the Raft group at its present address, as a follower without a vote if
-// it is new. It fails when another process runs under this node's id.
+// Join retries until this server is in the Raft group at its current address. A new server joins as a nonvoter. Join
+// fails if another process has this node's ID.
 func (n *Node) Join(ctx context.Context) error {
 	meta := n.metadata()
 	if meta == nil {
@@ -179,7 +179,7 @@ func (n *Node) joinGroup(ctx context.Context, meta *raftmeta.Node) error {
 		return nil
 	}
 	if meta.IsLeader() {
-		return meta.AddNonvoter(ctx, own) // itself, at a new address
+		return meta.AddNonvoter(ctx, own) // this node is the leader, so it updates its own address
 	}
 	body := appendPeerAddress([]byte{mayForward}, own.Address)
 	body = append(body, own.ID...)
@@ -222,8 +222,8 @@ const (
 	mayForward byte = 1
 )
 
-// serveAddServer lets a server in, here or by asking the leader. Body: mustLead or mayForward, length of
-// the address uvarint, address, server id.
+// serveAddServer adds a server to the Raft group, or forwards the request to the leader. Body: mustLead or mayForward,
+// length of the address uvarint, address, server id.
 func (n *Node) serveAddServer(ctx context.Context, body []byte) ([]byte, error) {
 	meta := n.metadata()
 	if meta == nil || len(body) == 0 {
@@ -258,8 +258,8 @@ func (n *Node) noLeader(meta *raftmeta.Node) error {
 		raftmeta.ErrNotLeader, voterIDs(members))
 }
 
-// addServer changes the Raft group, one server at a time. A node ID is in use as long as the server that has it
-// responds. If it does not, its directory was replaced, or at least its address is free.
+// addServer adds a server to the Raft group, one at a time. It fails if another server with the same node ID still
+// responds. If that one does not respond, it is replaced.
 func (n *Node) addServer(ctx context.Context, meta *raftmeta.Node, who identity, s raftmeta.Server) error {
 	select {
 	case n.changing <- struct{}{}:
@@ -279,7 +279,7 @@ func (n *Node) addServer(ctx context.Context, meta *raftmeta.Node, who identity,
 			continue
 		case n.answers(ctx, m.Server, old):
 			return fmt.Errorf("%w: %w: %s answers at %s", ErrRefused, ErrNodeIDTaken, m.ID, n.addressOf(m.Server))
-		case m.Address == s.Address: // Raft wants every address once
+		case m.Address == s.Address: // Raft requires unique addresses
 			if err := n.replaceServer(ctx, meta, members, m); err != nil {
 				return err
 			}
@@ -293,13 +293,13 @@ func (n *Node) addServer(ctx context.Context, meta *raftmeta.Node, who identity,
 	return nil
 }
 
-// answers reports whether a server is still the one at its address.
+// answers reports whether a server still responds at its address.
 func (n *Node) answers(ctx context.Context, s raftmeta.Server, id identity) bool {
 	met, _ := n.peers.introduce(ctx, n.addressOf(s))
 	return met.identity == id
 }
 
-// replaceServer removes a server whose place another one takes, if the rest can go on without it.
+// replaceServer removes a server that is being replaced, if the others keep a quorum without it.
 func (n *Node) replaceServer(ctx context.Context, meta *raftmeta.Node, members []raftmeta.Member, gone raftmeta.Member) error {
 	health := n.askHealth(ctx, meta, members)
 	if gone.Voter && !safeWithout(members, health, gone.ID) {

@@ -17,7 +17,7 @@ type metrics struct {
 	callsInFlight   prometheus.Gauge
 	callSeconds     *prometheus.HistogramVec // by method
 	callErrors      *prometheus.CounterVec   // by method
-	membershipMoves *prometheus.CounterVec   // by what was done
+	membershipMoves *prometheus.CounterVec   // by action
 }
 
 func newMetrics(reg prometheus.Registerer) *metrics {

@@ -127,7 +127,7 @@ func (n *Node) lookAround() error {
 	return n.refusal()
 }
 
-// find is where a node is, by gossip; the peer port asks.
+// find returns a node's address according to gossip. The peer port calls it.
 func (n *Node) find(id identity) (string, bool) {
 	if n.gossip == nil {
 		return "", false
@@ -138,7 +138,7 @@ func (n *Node) find(id identity) (string, bool) {
 // Peers is the peer port.
 func (n *Node) Peers() *Peers { return n.peers }
 
-// GossipAddress is where others send gossip to.
+// GossipAddress returns the advertised gossip address.
 func (n *Node) GossipAddress() string { return n.gossip.address() }
 
 // ServerID is this node's Raft identity.
@@ -152,12 +152,12 @@ func (n *Node) Attach(meta *raftmeta.Node) { n.meta.Store(meta) }
 
 func (n *Node) metadata() *raftmeta.Node { return n.meta.Load() }
 
-// Forward is raftmeta.Options.Forward: it has the leader commit an entry of commands.
+// Forward implements raftmeta.Options.Forward. It asks the leader to commit an entry.
 func (n *Node) Forward(ctx context.Context, leader raftmeta.Server, entry []byte) (raftmeta.Committed, error) {
 	answer, err := n.Call(ctx, n.addressOf(leader), MethodPropose, entry)
 	switch {
 	case errors.Is(err, ErrNotSent), errors.Is(err, ErrBusy):
-		return raftmeta.Committed{}, fmt.Errorf("%w: %w", raftmeta.ErrNotLeader, err) // for sure not proposed: try again, elsewhere perhaps
+		return raftmeta.Committed{}, fmt.Errorf("%w: %w", raftmeta.ErrNotLeader, err) // certainly not proposed, so the caller may retry
 	case err != nil:
 		return raftmeta.Committed{}, err
 	}
@@ -180,7 +180,7 @@ func (n *Node) addressOf(s raftmeta.Server) string {
 	return s.Address
 }
 
-// PeerAddress is the peer port of a broker: as it registered, else as the Raft group knows it.
+// PeerAddress returns a broker's peer address from its registration, or else from the Raft group.
 func (n *Node) PeerAddress(broker int32) (address string, ok bool) {
 	meta := n.metadata()
 	if meta == nil {
@@ -195,7 +195,7 @@ func (n *Node) PeerAddress(broker int32) (address string, ok bool) {
 	}
 	for _, m := range members {
 		if brokerOf(m.ID) == broker {
-			address = n.addressOf(m.Server) // of several the last: it was added last
+			address = n.addressOf(m.Server) // if there are several, the last one is the newest
 		}
 	}
 	return address, address != ""
@@ -252,7 +252,7 @@ func (n *Node) Run(ctx context.Context) error {
 	return nil
 }
 
-// whileOpen ends a context with the node.
+// whileOpen returns a context that also ends when the node closes.
 func (n *Node) whileOpen(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
 	stop := context.AfterFunc(n.life, cancel)

@@ -22,7 +22,7 @@ import (
 type Options struct {
 	// NodeID is the broker id. Required, at least 1.
 	NodeID int32
-	// DirectoryID is that of the data directory. Required.
+	// DirectoryID is the ID of the data directory. Required.
 	DirectoryID uuid.ID
 	// ClusterID is zero if the directory belongs to no cluster yet.
 	ClusterID uuid.ID
@@ -31,7 +31,7 @@ type Options struct {
 
 	// DataDir holds the bootstrap vote, one small file. Required.
 	DataDir string
-	// FS is where DataDir lies. Default the operating system's.
+	// FS is the file system of DataDir. Default: the operating system's.
 	FS vfs.FS
 
 	// PeerListener is the peer port, which the node takes over. Required. PeerAdvertise is where others
@@ -41,8 +41,7 @@ type Options struct {
 	// MaxGreeting bounds the connections to the peer port that have not yet sent a hello. The default and maximum is
 	// 256.
 	MaxGreeting int
-	// TLS is for both ends of a connection between nodes, which prove themselves to each other. Nil is
-	// plain TCP.
+	// TLS is used for both ends of connections between nodes, which authenticate each other. Nil means plain TCP.
 	TLS *tls.Config
 	// AllowPlaintext lets a node with TLS talk to nodes without it, until Peers.RequireTLS.
 	AllowPlaintext bool
@@ -61,26 +60,24 @@ type Options struct {
 	GossipTransport GossipTransport
 	// Join are gossip addresses of any members.
 	Join []string
-	// BootstrapExpect is how many nodes without a cluster must have met before they form one: 1, 3, 5 …
-	// The same number on all of them. A node with Join and an expectation of 1 never forms one, it joins.
-	// Default 1.
+	// BootstrapExpect is how many new nodes must meet before they form a cluster. It is odd, and the same on all of
+	// them. A node with Join and a value of 1 only joins an existing cluster. Default 1.
 	BootstrapExpect int
-	// RestorePoint names the backup from which a cluster that this node forms is to start. It forms one only with nodes
-	// that name the same.
+	// RestorePoint names the backup that a new cluster starts from. All of its initial nodes must name the same one.
 	RestorePoint string
 
-	// IsolationGrace is how long a node without a Raft leader goes on to serve what it knows. Longer rides
-	// out more, and lets clients of a cut-off node read old data for longer. Default 10 s.
+	// IsolationGrace is how long a node without a Raft leader keeps serving. A longer time survives longer outages, but
+	// lets clients of a partitioned node read stale data for longer. Default 10 s.
 	IsolationGrace time.Duration
-	// SessionTimeout is the silence after which a broker is fenced. Shorter fails over faster, and takes a
-	// pause of a healthy broker for its end. Default 1.2 s.
+	// SessionTimeout is the silence after which a broker is fenced. A shorter one fails over faster, but may mistake a
+	// pause for a failure. Default 1.2 s.
 	SessionTimeout time.Duration
 	// HeartbeatInterval is at most a third of SessionTimeout. Default 200 ms.
 	HeartbeatInterval time.Duration
-	// BalanceInterval is how often the controller moves leaders and coordinators back to where they
-	// belong. Coordinators move when a broker has become active, too. Default 5 s.
+	// BalanceInterval is how often the controller restores preferred leaders and balances coordinators. It also balances
+	// coordinators when a broker becomes active. Default 5 s.
 	BalanceInterval time.Duration
-	// KeepLeaders leaves leaders where elections have put them: only coordinators are balanced.
+	// KeepLeaders disables the return to preferred leaders. Coordinators are still balanced.
 	KeepLeaders bool
 	// ComparisonTimeout is how long the controller waits after a crash for replicas that are down, before it elects a
 	// leader from the logs that it could compare. Default 30 s.
@@ -89,16 +86,16 @@ type Options struct {
 	// have lost records. Only the controller's result matters. By default the controller elects all such leaders
 	// itself.
 	OperatorElects func(t *raftmeta.Topic) bool
-	// Voters is how many servers vote in the Raft group at most; others only follow. It is odd. More
-	// survive more failures at once and make every decision slower. Default 5.
+	// Voters is the maximum number of voters in the Raft group, and is odd. More voters survive more failures, but make
+	// commits slower. Default 5.
 	Voters int
 	// PromoteAfter is how long a server must have kept up before it gets a vote. Default 10 s.
 	PromoteAfter time.Duration
 
-	// Fatal is called when this node must not go on: its metadata differ from the others', or another
-	// process runs under its id. It must not return. Default: log and exit with status 1.
+	// Fatal is called when this node must stop, because its metadata has diverged or another process has its ID. It must
+	// not return. Default: log and exit with status 1.
 	Fatal func(error)
-	// Now is the clock of liveness; its monotonic part counts. Default time.Now.
+	// Now is the clock for liveness, which uses its monotonic reading. Default time.Now.
 	Now func() time.Time
 	// Logger gets what an operator should know. Nil discards.
 	Logger *slog.Logger

@@ -38,7 +38,7 @@ type Peers struct {
 	listener  net.Listener
 	advertise string
 	self      identity
-	locate    func(identity) (address string, ok bool) // by gossip; nil without
+	locate    func(identity) (address string, ok bool) // looks a node up in gossip; may be nil
 	security  atomic.Pointer[tls.Config]               // nil is plain TCP
 	mixed     atomic.Bool                              // plaintext is allowed beside TLS
 	warned    atomic.Int64                             // when a peer's TLS was last logged, in seconds
@@ -47,8 +47,8 @@ type Peers struct {
 	clusterID atomic.Pointer[uuid.ID] // zero before the node has one
 
 	raft, kafka, relayed *acceptQueue
-	library              connSet // of Raft
-	plaintext            connSet // that mixed allowed
+	library              connSet // Raft's connections
+	plaintext            connSet // plaintext connections that were accepted while mixed was set
 	greeting             pendingConns
 	maxGreeting          atomic.Int32
 	running              sync.WaitGroup
@@ -88,7 +88,7 @@ func (p *Peers) Address() string { return p.advertise }
 // Kafka is the listener of the connections that speak Kafka's protocol.
 func (p *Peers) Kafka() net.Listener { return p.kafka }
 
-// Close ends the port, and the connections of Raft. Others that were handed out are their owners' to close.
+// Close closes the port and Raft's connections. Other connections must be closed by their owners.
 func (p *Peers) Close() error {
 	var err error
 	p.closing.Do(func() {
@@ -116,7 +116,7 @@ func (p *Peers) accept() {
 	}
 }
 
-// greet reads a connection's hello and hands it to whom it is for.
+// greet reads a connection's hello, and passes the connection to the listener for its kind.
 func (p *Peers) greet(accepted net.Conn) {
 	var kind byte
 	conn, err := p.secure(accepted)
@@ -165,8 +165,8 @@ func (p *Peers) dial(ctx context.Context, kind byte, address string, to identity
 	return conn, met, nil
 }
 
-// dialFrom calls from the address that the node listens on, if it is a particular one: a host with several
-// addresses then shows the others the one by which they know this node.
+// dialFrom returns a dialer that uses the listen address as its source, unless that is a wildcard. So a host with
+// several addresses connects from the one that other nodes know.
 //
 // Each call does its own name lookup. A shared net.Resolver would make it wait for a lookup in progress, and one that
 // began while the node's container was down goes to an external server, which may take seconds or never respond.
@@ -189,7 +189,7 @@ func (p *Peers) introduce(ctx context.Context, address string) (introduction, er
 	return met, conn.Close()
 }
 
-// Stream is the peer port as the Raft library wants it.
+// Stream returns the peer port as a raft.StreamLayer.
 func (p *Peers) Stream() raft.StreamLayer { return stream{p.raft, p} }
 
 type stream struct {

@@ -26,7 +26,7 @@ var (
 // SetTLS replaces the certificate and the CAs of a port that has TLS. Open connections stay.
 func (p *Peers) SetTLS(config *tls.Config) { p.security.Store(config) }
 
-// RequireTLS ends Options.AllowPlaintext and closes the connections that it allowed.
+// RequireTLS stops allowing plaintext, and closes the existing plaintext connections.
 func (p *Peers) RequireTLS() {
 	p.mixed.Store(false)
 	p.plaintext.close()
@@ -42,7 +42,7 @@ func (p *Peers) ProbeTLS(ctx context.Context, address string) error {
 	}
 	deadline, _ := ctx.Deadline()
 	_, err = p.sayHello(conn, deadline, kindKafka, identity{})
-	_ = conn.Close() // the hello has the result
+	_ = conn.Close() // the hello has already shown the result
 	return err
 }
 
@@ -104,7 +104,7 @@ func (p *Peers) openTLS(ctx context.Context, address string) (net.Conn, error) {
 	return secured, nil
 }
 
-// mayWarnOfTLS is true once a minute: during a migration, every connection begins with an attempt at TLS.
+// mayWarnOfTLS limits warnings to one a minute, because during a migration every connection first tries TLS.
 func (p *Peers) mayWarnOfTLS() bool {
 	now, last := time.Now().Unix(), p.warned.Load()
 	return now-last >= 60 && p.warned.CompareAndSwap(last, now)

@@ -6,9 +6,9 @@ import (
 	"sync"
 )
 
-// pendingConns bounds the connections of a port that have not shown yet that they come from a node. One too many closes
-// the oldest. A node needs milliseconds for that step, so connections that stay silent can neither use up the
-// descriptors of the process nor keep nodes out.
+// pendingConns limits the connections that have not yet identified themselves as nodes. At the limit, it closes the
+// oldest. A real node needs only milliseconds, so silent connections can neither exhaust the descriptors nor keep nodes
+// out.
 type pendingConns struct {
 	mu    sync.Mutex // guards conns
 	conns []net.Conn // oldest first

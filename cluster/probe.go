@@ -10,12 +10,11 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// probePause is between two tries to reach a broker that cannot be reached, and at least between two
-// connections to one that closes them.
+// probePause is the minimum time between two connection attempts to a broker.
 const probePause = 100 * time.Millisecond
 
-// probeSoon is how long after the first try the second comes, when a connection has just been lost: a dying process
-// closes its connections one after the other, and its port is still open when the first of them is gone.
+// probeSoon is the delay before a second attempt right after a connection was lost. A dying process closes its sockets
+// one by one, so its port may still be open at the first attempt.
 const probeSoon = 5 * time.Millisecond
 
 // probe holds an idle connection to the peer port of one broker incarnation. When the process dies, its kernel closes
@@ -51,7 +50,7 @@ func (n *Node) probe(ctx context.Context, broker int32, refused func()) {
 	for ctx.Err() == nil {
 		err := n.holdConnection(ctx, broker)
 		if err == nil {
-			pause = probeSoon // it was open for a while: look at once what has become of the broker
+			pause = probeSoon // a long-lived connection has ended, so check the broker at once
 			continue
 		}
 		if errors.Is(err, syscall.ECONNREFUSED) {
@@ -69,8 +68,8 @@ func (n *Node) probe(ctx context.Context, broker int32, refused func()) {
 
 var errProbe = errors.New("the broker cannot be reached")
 
-// holdConnection connects to a broker and waits until the connection ends. An error is that of connecting,
-// or that it ended at once.
+// holdConnection connects to a broker and waits until the connection ends. It returns an error if it cannot connect, or
+// the connection ends at once.
 func (n *Node) holdConnection(ctx context.Context, broker int32) error {
 	address, ok := n.PeerAddress(broker)
 	if !ok {

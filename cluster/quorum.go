@@ -17,7 +17,8 @@ type QuorumServer struct {
 	LastIndex int64 // of its log; -1: it did not respond
 }
 
-// Quorum lists the servers of the Raft group, and asks each how far its log goes. Any node can: it needs no leader.
+// Quorum lists the servers of the Raft group, and asks each for its last index. It works on any node, even without a
+// leader.
 func (n *Node) Quorum(ctx context.Context) ([]QuorumServer, error) {
 	meta := n.metadata()
 	members, err := meta.Members()

@@ -13,22 +13,21 @@ import (
 )
 
 const (
-	// recoverInterval is how often the controller looks for partitions whose candidates all may have lost
-	// something.
+	// recoverInterval is how often the controller looks for partitions whose candidates may all have lost records.
 	recoverInterval = 2 * time.Second
-	// maxRecoveries bounds the partitions that are asked for in one round.
+	// maxRecoveries limits the partitions that one round handles.
 	maxRecoveries = 64
 	logEndTimeout = 2 * time.Second
 )
 
-// suspectPartition is one that waits for the logs of its last known eligible replicas to be compared.
+// suspectPartition is a partition that waits for a comparison of the logs of its last known eligible replicas.
 type suspectPartition struct {
 	key       partitionKey
 	epoch     int32 // of the partition
 	name      string
 	replicas  []int32 // in order of preference
 	suspected []int32
-	others    []int32 // active replicas that were out of sync: the best there is if all suspected disks were replaced
+	others    []int32 // active replicas that were out of sync; the best choice if all suspect disks were replaced
 }
 
 // preferred returns the replicas that win over the others if their logs are equal.
@@ -41,7 +40,7 @@ func (t *term) recoverPartitions(ctx context.Context) {
 	ticker := time.NewTicker(recoverInterval)
 	defer ticker.Stop()
 	seen := uint64(0)
-	waiting := map[partitionKey]bool{} // for which the wait was logged
+	waiting := map[partitionKey]bool{} // partitions whose wait was already logged
 	for {
 		select {
 		case <-ticker.C:
@@ -57,7 +56,7 @@ func (t *term) recoverPartitions(ctx context.Context) {
 	}
 }
 
-// recoverRound returns the partitions that have to wait on.
+// recoverRound runs one round, and returns the partitions that are still waiting.
 func (t *term) recoverRound(ctx context.Context, im *raftmeta.Image, waited map[partitionKey]bool) map[partitionKey]bool {
 	waiting := map[partitionKey]bool{}
 	for _, p := range suspectPartitions(im, t.c.n.o.OperatorElects) {
@@ -80,8 +79,8 @@ func (t *term) recoverRound(ctx context.Context, im *raftmeta.Image, waited map[
 	return waiting
 }
 
-// suspectPartitions lists those that have neither a leader nor a candidate, and replicas that once were. What an
-// operator will see to is not among them: it would take the places of others, for as long as he likes.
+// suspectPartitions lists the leaderless partitions that have only last known eligible replicas. It omits those that
+// wait for an operator, which could otherwise fill every round.
 func suspectPartitions(im *raftmeta.Image, operatorElects func(*raftmeta.Topic) bool) []suspectPartition {
 	var list []suspectPartition
 	for t := range im.AllTopics() {
@@ -107,16 +106,16 @@ func suspectPartitions(im *raftmeta.Image, operatorElects func(*raftmeta.Topic) 
 	return list
 }
 
-// logEnd is how far a replica's log goes. Of two, the one of the later epoch goes further, whatever the
-// offsets: what follows the other's last epoch was never committed.
+// logEnd is the end of a replica's log. A later epoch wins over a higher offset, because the other log's extra records
+// were never committed.
 type logEnd struct {
 	broker int32
 	epoch  int32
 	offset int64
 }
 
-// furthest chooses among the ends of all suspected replicas, nil if some are not known. The order of
-// preference decides between equals.
+// furthest chooses the replica with the furthest log end, and fails if any end is unknown. The order of preference
+// breaks ties.
 func furthest(replicas []int32, ends []logEnd) (broker int32, ok bool) {
 	if len(ends) == 0 {
 		return raftmeta.NoLeader, false

@@ -20,8 +20,8 @@ type Method byte
 const (
 	methodNone      Method = iota // does nothing
 	MethodPropose                 // commit an entry of commands as the Raft leader
-	MethodAddServer               // let a server into the Raft group, or have its new address
-	MethodPledge                  // give one's word to found a cluster
+	MethodAddServer               // add a server to the Raft group, or update its address
+	MethodPledge                  // vote to bootstrap a cluster
 	MethodOutcome                 // the outcome of a bootstrap attempt
 	MethodHealth                  // how far a server's log goes
 	// MethodLogEnd requests the end of a replica's log, to choose a leader among replicas that may all have lost
@@ -77,12 +77,12 @@ func (m Method) String() string {
 const (
 	// maxCall bounds the body of a request or response. The largest entry is one large command plus some overhead.
 	maxCall = raftmeta.MaxCommandBytes + 64<<10
-	// firstCall is how large the first request on a connection may be: the server wants to see a good one
-	// before it takes the size of a larger one on trust.
+	// firstCall limits the size of a connection's first request. The server accepts larger ones only after a valid
+	// request.
 	firstCall = 256 << 10
 )
 
-// What a call can come to, besides the errors of raftmeta that keep their meaning on the way.
+// Errors of a call. Some errors of raftmeta are also passed through unchanged.
 var (
 	// ErrRefused means that the other node understood the request and rejected it. The error text gives the reason.
 	ErrRefused = errors.New("refused")
@@ -150,7 +150,7 @@ func readAnswer(answer []byte) ([]byte, error) {
 	return nil, &remoteError{nil, string(rest)}
 }
 
-// remoteError is an error of another node. Its text holds that of the sentinel already.
+// remoteError is an error from another node. Its text already includes that of the sentinel.
 type remoteError struct {
 	sentinel error
 	text     string

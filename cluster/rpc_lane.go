@@ -20,7 +20,7 @@ const (
 	maxServing = 256
 	// callTimeout is longer than an election plus a commit, so that a call can outlast a leader change.
 	callTimeout = 15 * time.Second
-	// brokerCallTimeout is for calls that forgot a deadline: the broker has its own, up to search.max.timeout.
+	// brokerCallTimeout is a backstop. The broker sets its own deadlines, up to search.max.timeout.
 	brokerCallTimeout = 15 * time.Minute
 )
 

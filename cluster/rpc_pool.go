@@ -6,7 +6,7 @@ import (
 	"sync"
 )
 
-// maxPeers is how many addresses a pool remembers; unused ones make room.
+// maxPeers is how many addresses a pool remembers. Unused ones are evicted.
 const maxPeers = 64
 
 // linkPool lends links to peer ports, and keeps their connections for the next call.
@@ -22,7 +22,7 @@ type linkPool struct {
 type peerLinks struct {
 	slots chan struct{} // a token for each link that is lent
 	users int           // callers that hold or wait for a token
-	idle  []*Link       // the one used last at the end
+	idle  []*Link       // the most recently used is last
 	lent  map[*Link]struct{}
 }
 

@@ -35,8 +35,8 @@ func (n *Node) APIs() []wire.API {
 	}
 }
 
-// serveCall hands a call to a goroutine of its own: a proposal waits for a disk, and what comes behind it
-// on the connection must not.
+// serveCall handles each call in its own goroutine, so that a slow proposal does not block later calls on the
+// connection.
 func (n *Node) serveCall(r *wire.Request) {
 	data := r.Body.(*kmsg.EnvelopeRequest).RequestData
 	if len(data) == 0 {
@@ -89,7 +89,7 @@ func (n *Node) servePropose(ctx context.Context, body []byte) ([]byte, error) {
 	return appendUint64(appendUint64(nil, committed.Index), committed.Term), nil
 }
 
-// gate counts goroutines that come from outside, bounds them, and lets Close wait for the last.
+// gate limits the goroutines that serve incoming calls, and lets Close wait for them.
 type gate struct {
 	running sync.WaitGroup
 	slots   chan struct{}

@@ -81,8 +81,8 @@ func (l *liveness) giveTurn(im *raftmeta.Image, votes func() Votes, now time.Tim
 	}
 }
 
-// AwaitTurn returns when the controller has begun to hand this broker's work over, when the broker is of no use anyway, or with ctx. Leave must
-// follow.
+// AwaitTurn waits until the controller has begun this broker's shutdown, the broker is fenced or without a controller,
+// or ctx ends. Call Leave afterward.
 func (n *Node) AwaitTurn(ctx context.Context) {
 	n.broker.change(func() { n.broker.leaving, n.broker.patient = true, true })
 	ticker := time.NewTicker(turnPoll)

@@ -21,15 +21,13 @@ import (
 //     demoted, so the group never tolerates fewer failures in between.
 //   - A surplus voter is demoted only after no server has joined or left for some time, because the gap that a
 //     removal leaves is often filled soon.
-//   - While the number is odd, a further vote makes the majority larger. A server gets it after it has kept up
-//     for some time: should it fail the next moment, the group would be worse off than without it.
+//   - While the number is odd, another voter makes the majority larger. So a server is promoted only after it has
+//     kept up for some time, because a voter that fails at once would leave the group worse off.
 //   - While the number of voters is even, one is missing, and adding it does not change the size of the majority. The
 //     first server that has caught up is promoted immediately, because until then one more failure could stop the
 //     cluster permanently.
-//   - A dead voter keeps its vote for three days: it may be a machine in repair, and each removal takes the
-//     group closer to losing its majority. An operator can remove it any time. It goes at once when its node
-//     is back on another directory and has caught up, for then it never comes back (its node id is taken), and
-//     when its broker is removed: its vote only makes majorities harder, and another server may be waiting for it.
+//   - A dead voter is kept for three days, because its machine may be under repair. It is removed at once if an
+//     operator removes its broker, or if its node is back with another directory and has caught up.
 //   - No server is removed unless a majority of the remaining voters is keeping up.
 //
 // Only one change is made at a time, and the next one is based on the resulting configuration. A node that lost its
@@ -52,11 +50,11 @@ type voterPolicy struct {
 
 type serverRecord struct {
 	well  bool
-	since time.Time // when well became what it is, as far as this leader has seen
+	since time.Time // when well last changed, as far as this leader has seen
 	known bool      // this leader has seen its broker in the metadata image
 }
 
-// deadAfter is how long a server must have been away before it is removed without being asked.
+// deadAfter is how long a server must be unreachable before it is removed automatically.
 const deadAfter = 72 * time.Hour
 
 // removedAfter is how long a server must be absent before it is removed if its broker was never seen registered. A
@@ -119,7 +117,7 @@ func (s *voterPolicy) next() (voterChange, bool) {
 			return voterChange{missing[0].Server, promote, "a voter is missing, and it has caught up"}, true
 		}
 	}
-	for _, voter := range []bool{true, false} { // dead voters first: they cost the group its safety, the others only tidiness
+	for _, voter := range []bool{true, false} { // dead voters first, because only they endanger the quorum
 		for _, m := range s.members {
 			if m.Voter != voter {
 				continue

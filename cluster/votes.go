@@ -13,7 +13,7 @@ import (
 type Votes struct {
 	Up      []int32 // vote, and their brokers are active
 	Away    []int32 // voters whose broker is down, was removed, or runs on another directory
-	Waiting []int32 // active brokers without a vote
+	Waiting []int32 // active brokers that are not voters
 	Wanted  int     // how many should vote in a cluster of this size, with these racks
 	// CriticalRacks are those whose loss would leave no quorum. It is empty if all brokers are in one rack.
 	CriticalRacks []string
@@ -78,8 +78,8 @@ func (v Votes) Safe() bool {
 	return len(v.Up)-majority >= v.Wanted/2
 }
 
-// voterWait bounds how long a start waits for the vote of this node. A controller that does not hurry, as those of
-// older releases, gives it after PromoteAfter.
+// voterWait limits how long a starting node waits to become a voter. Controllers of older releases promote it only after
+// PromoteAfter.
 const voterWait = 20 * time.Second
 
 // AwaitSeat waits, for at most voterWait, until this server is a voter or the Raft group does not need it as one. A

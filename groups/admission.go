@@ -25,7 +25,7 @@ const maxMatches = 2 << 20
 // maxForeignClaims bounds the partitions that a member is remembered to have claimed without holding them.
 const maxForeignClaims = 16
 
-// admitLocked makes room for what an event may add to its group, or returns the error for its client.
+// admitLocked reserves memory for what an event may add to its group, or returns the error for the client.
 func (c *Coordinator) admitLocked(e *entry, ev event) error {
 	switch ev := ev.(type) {
 	case *joinEvent:
@@ -51,7 +51,7 @@ func (c *Coordinator) admitJoinLocked(e *entry, ev *joinEvent) error {
 	switch {
 	case err == nil:
 		return nil
-	case known: // GROUP_MAX_SIZE_REACHED would end a consumer that is at work
+	case known: // GROUP_MAX_SIZE_REACHED would be fatal to a running consumer
 		return errCoordinatorLoadInProgress
 	}
 	return refuse(errGroupMaxSizeReached, "%v", err)
@@ -118,7 +118,7 @@ func (g *group) weightOfMember(id, instanceID string) (weight int64, known bool)
 	return 0, false
 }
 
-// ownWeight is that of a group without members. The Store counts it once the group is saved.
+// ownWeight is the weight of a group without members. The Store counts it once the group is saved.
 func (g *group) ownWeight() int64 {
 	if g.saved >= 0 {
 		return 0
@@ -143,8 +143,8 @@ func (g *group) weight() int64 {
 	return n
 }
 
-// matchesWith returns what maxMatches bounds, after a heartbeat that subscribes to an expression. It is 0 for any other
-// heartbeat: topics that were created since do not end a member.
+// matchesWith returns the count that maxMatches limits, as it would be after this heartbeat. It returns 0 unless the
+// heartbeat subscribes to an expression, so that new topics never evict an existing member.
 func (c *consumerGroup) matchesWith(ev *beatEvent) (n int) {
 	if m := c.members[ev.MemberID]; ev.Regex == nil || *ev.Regex == "" || m != nil && m.Regex == *ev.Regex {
 		return 0
@@ -174,7 +174,7 @@ func (owned claim) bounded(m *reader) claim {
 	}))
 }
 
-// DescriptionBytes returns about how much memory the result of Describe takes, with what it shares.
+// DescriptionBytes estimates the memory of the result of Describe, including shared data.
 func (c *Coordinator) DescriptionBytes(tenant, group string) int64 {
 	e := c.inMemory(groupKey{tenant, group})
 	if e == nil {

@@ -12,7 +12,7 @@ import (
 
 type partition = raftmeta.TopicPartition
 
-// wantedTopic is a topic to hand out.
+// wantedTopic is a topic whose partitions must be assigned.
 type wantedTopic struct {
 	id          uuid.ID
 	partitions  int32
@@ -25,8 +25,8 @@ type assignor func(topics []wantedTopic, former [][]partition) [][]partition
 
 var assignors = map[string]assignor{"range": assignRanges, "uniform": assignUniformly}
 
-// assignRanges cuts each topic into one range for each subscriber, so that topics of one size are cut alike and can
-// be joined. The first subscribers get what does not divide.
+// assignRanges divides each topic into one range per subscriber, so that topics of equal size are divided alike and can
+// be joined. The first subscribers get the remainder.
 func assignRanges(topics []wantedTopic, former [][]partition) [][]partition {
 	targets := make([][]partition, len(former))
 	for _, t := range topics {
@@ -68,7 +68,7 @@ func assignUniformly(topics []wantedTopic, former [][]partition) [][]partition {
 	return targets
 }
 
-// pool is the partitions of all topics that have the same subscribers: for balance any of them is as good as another.
+// pool holds the partitions of all topics with the same subscribers. They are interchangeable for balancing.
 type pool struct {
 	size  int
 	free  []partition
@@ -78,13 +78,13 @@ type pool struct {
 // memberLoad is a member's part in a pool.
 type memberLoad struct {
 	member int
-	kept   []partition // of its former target
-	quota  int         // how many it is to have
+	kept   []partition // the partitions that it keeps from its previous target
+	quota  int         // how many partitions it should get
 
-	load, given int // while the pool is levelled: of all pools, and of this one
+	load, given int // during leveling: its partitions from all pools, and from this one
 }
 
-// poolsOf returns the pools, those first that leave the least choice.
+// poolsOf returns the pools, starting with those that have the fewest subscribers.
 func poolsOf(topics []wantedTopic, former [][]partition) []*pool {
 	had := map[partition]int{}
 	for m, target := range former {
@@ -147,7 +147,8 @@ func (p *pool) level(load []int) (moved bool) {
 	return moved
 }
 
-// deal fills the quotas. Partitions go by number and not by topic, so that a busy topic is spread over the members.
+// deal assigns the partitions according to the quotas. It goes by partition number, not by topic, so that a busy topic
+// is spread over the members.
 func (p *pool) deal(targets [][]partition) {
 	byNumber := func(a, b partition) int { return cmp.Or(cmp.Compare(a.Partition, b.Partition), a.Compare(b)) }
 	for _, s := range p.loads {

@@ -26,11 +26,11 @@ func (m *member) because(what, reason string) cause {
 	}
 }
 
-// rebalance is the beginning of a round of joins, for the log.
+// rebalance describes the start of a rebalance, for logging.
 type rebalance struct {
 	cause
 	from       State
-	generation int32 // that ends
+	generation int32 // the generation that ends
 }
 
 func (r *rebalance) log(to *slog.Logger, key groupKey) {
@@ -39,7 +39,7 @@ func (r *rebalance) log(to *slog.Logger, key groupKey) {
 		"reason", cmp.Or(logText(r.reason), "not provided"), "state", r.from.String(), "generation", r.generation)
 }
 
-// logText makes a client's text fit for the log, whichever handler writes it: short, and on one line.
+// logText shortens a client's text and puts it on one line, so that it is safe for any log handler.
 func logText(text string) string {
 	if end := maxReasonBytes; len(text) > end {
 		for end > 0 && !utf8.RuneStart(text[end]) {

@@ -30,16 +30,16 @@ type consumerGroup struct {
 	epoch, targetEpoch int32
 	assignor           string // that computed the targets
 	topicsHash         uint64
-	hashed             bool      // topicsHash is that of the topics and subscriptions of now
+	hashed             bool      // topicsHash is up to date
 	assignedAt         time.Time // zero if the next assignment need not wait
 
 	members  map[string]*reader
-	statics  map[string]*reader     // those with an instance id, by it
-	classics int                    // members that speak the classic protocol
+	statics  map[string]*reader     // static members, by instance ID
+	classics int                    // number of members that use the classic protocol
 	patterns map[string]*pattern    // that members subscribe to, by expression
-	held     map[partition]struct{} // by any member
+	held     map[partition]struct{} // partitions that any member holds
 
-	due     time.Time // no member is overdue before this; zero for never
+	due     time.Time // the earliest deadline of any member; zero if there is none
 	unsaved unsaved
 }
 
@@ -49,7 +49,7 @@ type reader struct {
 	unsaved raftmeta.ConsumerParts
 
 	heard time.Time // when its session was last renewed
-	owes  time.Time // when it is removed unless it has given up partitions, or joined or synced; zero if it owes nothing
+	owes  time.Time // deadline for its pending revocation, join or sync; zero if none is pending
 	told  bool      // this coordinator has sent it the partitions that it has now
 
 	claimed claim     // the partitions that it last reported; nil if it has not reported to this coordinator
@@ -101,7 +101,7 @@ func (c *consumerGroup) forget(m *reader) {
 	c.unsaved.removed = append(c.unsaved.removed, m.ID)
 }
 
-// count adds a profile to what the group knows of all members, or takes it away.
+// count adds a member's profile to the group's totals, or subtracts it.
 func (c *consumerGroup) count(p *raftmeta.ConsumerProfile, delta int) {
 	if p.Classic() {
 		c.classics += delta
@@ -139,7 +139,7 @@ func (c *consumerGroup) admit(now time.Time, id string, p raftmeta.ConsumerProfi
 
 // setProfile stores the profile that a member reported. A new address alone does not cause a write.
 func (c *consumerGroup) setProfile(m *reader, p raftmeta.ConsumerProfile, fx *effects) {
-	sameSize := len(p.ClientID) <= max(len(m.ClientID), usualClientID) // or the Store has to count it
+	sameSize := len(p.ClientID) <= max(len(m.ClientID), usualClientID) // a longer client ID must be saved, so that the Store accounts for it
 	m.ClientID, m.ClientHost = p.ClientID, p.ClientHost
 	sameWishes := slices.Equal(m.Topics, p.Topics) && m.Regex == p.Regex
 	if sameWishes && sameSize && m.Assignor == p.Assignor && m.Rack == p.Rack && m.RebalanceTimeout == p.RebalanceTimeout &&
@@ -178,7 +178,7 @@ func (c *consumerGroup) nextEpoch(why cause, fx *effects) {
 	c.hashed, c.unsaved.head = false, true
 }
 
-// find returns the member that speaks, or why it may not.
+// find returns the member that sent a request, or an error if it is unknown or fenced.
 func (c *consumerGroup) find(memberID, instanceID string) (*reader, error) {
 	m := c.members[memberID]
 	if instanceID != "" {
@@ -193,7 +193,8 @@ func (c *consumerGroup) find(memberID, instanceID string) (*reader, error) {
 	return m, nil
 }
 
-// sorted returns the static members by instance id, then the others by id: an order that restarts disturb least.
+// sorted returns the static members by instance ID, then the others by member ID. This order changes least when members
+// restart.
 func (c *consumerGroup) sorted() []*reader {
 	return slices.SortedFunc(maps.Values(c.members), func(a, b *reader) int {
 		if (a.InstanceID == "") != (b.InstanceID == "") {
@@ -225,7 +226,7 @@ func (c *consumerGroup) sessionEnd(m *reader) time.Time {
 	return m.heard.Add(c.config.SessionTimeout)
 }
 
-// demand starts the rebalance timeout of m, unless it runs.
+// demand starts the rebalance timeout of m, unless it is already running.
 func (c *consumerGroup) demand(now time.Time, m *reader) {
 	if m.owes.IsZero() {
 		m.owes = now.Add(max(time.Duration(m.RebalanceTimeout)*time.Millisecond, minRoundExtension))

@@ -39,7 +39,7 @@ func (g *group) joinConsumers(now time.Time, e *joinEvent, fx *effects) {
 	c.reconcile(now, m, joinEpoch, owned)
 	m.heard = now
 	if !m.revoking() {
-		c.demand(now, m) // its sync
+		c.demand(now, m) // the member must now send SyncGroup
 	}
 	r := JoinReply{Generation: m.Epoch, ProtocolType: consumerProtocolType, Protocol: p.Protocols[0].Name, MemberID: m.ID}
 	c.answerOnceSaved(e, func() { e.reply(r) })
@@ -88,7 +88,7 @@ func (c *consumerGroup) findClassic(memberID, instanceID string) (*reader, error
 	return m, err
 }
 
-// hearClassic renews the session of a classic member that is in its generation.
+// hearClassic checks a classic member's generation, and renews its session.
 func (c *consumerGroup) hearClassic(now time.Time, memberID, instanceID string, generation int32) (*reader, error) {
 	m, err := c.findClassic(memberID, instanceID)
 	switch {
@@ -96,7 +96,7 @@ func (c *consumerGroup) hearClassic(now time.Time, memberID, instanceID string, 
 		return nil, err
 	case generation > m.Epoch:
 		return nil, errIllegalGeneration
-	case generation < m.Epoch: // it missed the response to its join, which need not cost it its partitions
+	case generation < m.Epoch: // it missed its join response, and can rejoin without losing its partitions
 		return nil, errRebalanceInProgress
 	}
 	m.heard = now
@@ -118,7 +118,7 @@ func (c *consumerGroup) sync(now time.Time, e *syncEvent) SyncReply {
 	return SyncReply{ProtocolType: consumerProtocolType, Protocol: e.Protocol, Assignment: encodeAssignment(c.named(m.assigned()))}
 }
 
-// classicBeat handles a Heartbeat. A member is called to join only if that changes something for it.
+// classicBeat handles a Heartbeat. It asks the member to rejoin only if its assignment would change.
 func (g *group) classicBeat(now time.Time, req HeartbeatRequest, fx *effects) error {
 	c := g.consumers
 	m, err := c.hearClassic(now, req.MemberID, req.InstanceID, req.Generation)

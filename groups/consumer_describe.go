@@ -11,7 +11,7 @@ import (
 
 // ConsumerDescription holds the member details that exist only in a group of the consumer protocol. Slices are shared.
 type ConsumerDescription struct {
-	Classic          bool // it speaks the classic protocol
+	Classic          bool // the member uses the classic protocol
 	Epoch            int32
 	Rack             string
 	Topics           []string
@@ -26,7 +26,7 @@ type TopicPartitions struct {
 	Partitions []int32
 }
 
-// ByTopic bundles ascending partitions. It does not know the topics' names.
+// ByTopic groups sorted partitions by topic. It leaves the topic names empty.
 func ByTopic(partitions []raftmeta.TopicPartition) (topics []TopicPartitions) {
 	for i, p := range partitions {
 		if i == 0 || p.TopicID != partitions[i-1].TopicID {
@@ -49,7 +49,7 @@ func (c *consumerGroup) named(partitions []partition) (topics []TopicPartitions)
 	return topics
 }
 
-// describe with encoded shows each member in the classic form too, for tools that know no other.
+// describe describes the group. With encoded, it also gives each member in the classic form, for older tools.
 func (c *consumerGroup) describe(encoded bool) Description {
 	d := Description{
 		Type: ConsumerType, State: c.state(), ProtocolType: consumerProtocolType, Protocol: cmp.Or(c.assignor, "uniform"), Epoch: c.epoch, TargetEpoch: c.targetEpoch,

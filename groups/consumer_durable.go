@@ -8,7 +8,8 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// maxBatchBytes is about where further heartbeats stop sharing a write, far below the largest command.
+// maxBatchBytes is the approximate size above which heartbeats stop sharing a write. It is far below the limit for a
+// command.
 const maxBatchBytes = 256 << 10
 
 // unsaved holds a consumerGroup's changes that are not yet in the Store, and the responses that wait for them.
@@ -17,7 +18,7 @@ type unsaved struct {
 	head, patterns bool
 	members        []*reader
 	removed        []string
-	bytes          int // of the profiles among them, roughly
+	bytes          int // approximate size of the changed profiles
 	answers        []heldAnswer
 }
 
@@ -94,7 +95,7 @@ func answerAll(answers []heldAnswer, saving error, fx *effects) {
 	}
 }
 
-// change makes the command that saves u. Patterns without subscribers go with it.
+// change builds the command that saves u. It also deletes patterns without subscribers.
 func (c *consumerGroup) change(u *unsaved) *raftmeta.AlterConsumerGroup {
 	x := &raftmeta.AlterConsumerGroup{
 		Revision: u.revision, Epoch: c.epoch, TargetEpoch: c.targetEpoch, TopicsHash: c.topicsHash, Assignor: c.assignor, Remove: u.removed,

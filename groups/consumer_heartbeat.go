@@ -7,15 +7,15 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// Member epochs with a meaning of their own.
+// Member epochs with a special meaning.
 const (
 	joinEpoch  = 0
 	leaveEpoch = -1
 	awayEpoch  = -2 // a static member leaves and will come back
 )
 
-// waitingInterval is how soon a member calls again that waits for partitions. At the usual interval those would lie
-// unread for seconds after their last owner let go.
+// waitingInterval is the heartbeat interval of a member that waits for partitions. With the usual interval, released
+// partitions would go unread for seconds.
 const waitingInterval = 500 * time.Millisecond
 
 var (
@@ -23,11 +23,11 @@ var (
 	errSayAll          = refuse(errCoordinatorNotAvailable, "the coordinator has to know which partitions the member has: send a full heartbeat")
 )
 
-// beatEvent is a well-formed ConsumerGroupHeartbeat with a member id. Its lists are its own, and ascending.
+// beatEvent is a validated ConsumerGroupHeartbeat with a member ID. It owns its lists, which are sorted.
 type beatEvent struct {
 	ConsumerHeartbeatRequest
-	around surroundings // for a group that is classic so far
-	match  *match       // of the member's expression, if one was due
+	around surroundings // needed if the heartbeat converts a classic group
+	match  *match       // the topics that match the member's expression, if a match was due
 	reply  func(ConsumerHeartbeatReply)
 }
 
@@ -102,7 +102,7 @@ func (m *reader) hasNothingToConfirm() bool {
 	return m.revoking() && !slices.ContainsFunc(m.Held, func(h raftmeta.HeldPartition) bool { return h.Revoking && has(m.claimed, h.TopicPartition) })
 }
 
-// sender returns the member that a heartbeat is from, if that may speak under its epoch. One that joins is admitted.
+// sender returns the member that sent a heartbeat, after checking its epoch. It admits a joining member.
 func (c *consumerGroup) sender(now time.Time, e *beatEvent, fx *effects) (*reader, error) {
 	var instanceID string
 	setIfSaid(&instanceID, e.InstanceID)

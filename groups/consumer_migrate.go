@@ -10,11 +10,12 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// stockAssignors need nothing in an assignment but its partitions, whatever else some clients put there.
+// stockAssignors are the standard assignors. Only the partitions in their assignments matter, so any user data can be
+// dropped.
 var stockAssignors = []string{"range", "roundrobin", "sticky", "cooperative-sticky"}
 
-// upgrade makes a classic group one of the consumer protocol, in whatever state it is. Its members keep their generation and
-// their partitions. With an error nothing has changed.
+// upgrade converts a classic group, in any state, to the consumer protocol. Its members keep their generation and
+// partitions. After an error, the group is unchanged.
 func (g *group) upgrade(now time.Time, around surroundings, fx *effects) error {
 	switch {
 	case len(g.members) == 0:
@@ -81,7 +82,7 @@ func (c *consumerGroup) adopt(now time.Time, g *group) error {
 	return nil
 }
 
-// seize has a member that is being adopted hold those of the partitions that are free.
+// seize gives a converted member those of the partitions that no other member holds.
 func (c *consumerGroup) seize(m *reader, partitions []partition, revoking bool) {
 	for _, p := range partitions {
 		if c.isFree(p) {
@@ -107,7 +108,8 @@ func (c *consumerGroup) classicProfile(m *member) (raftmeta.ConsumerProfile, cla
 	}
 	topics, err := decodeSubscription(m.protocols[0].Metadata)
 	p.Topics = nameSet(topics)
-	// Some clients name a version whose further fields they do not write. They are eager, and own nothing when they join.
+	// Some clients declare a version but omit its later fields. They use eager rebalancing, so they own nothing when
+	// they join.
 	owned := claim{}
 	if said := kmsg.NewConsumerMemberMetadata(); said.ReadFrom(m.protocols[0].Metadata) == nil {
 		setIfSaid(&p.Rack, said.Rack)
@@ -144,7 +146,7 @@ func (c *consumerGroup) appendNamed(to []partition, topic string, numbers []int3
 	return to
 }
 
-// encodeAssignment writes version 0, which every client reads and no later one adds to.
+// encodeAssignment writes version 0. All clients read it, and later versions add no fields.
 func encodeAssignment(topics []TopicPartitions) []byte {
 	a := kmsg.ConsumerMemberAssignment{UserData: []byte{}}
 	for _, t := range topics {

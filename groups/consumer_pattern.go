@@ -38,7 +38,7 @@ type match struct {
 	in     raftmeta.Catalog
 }
 
-// matchTopics finds the topics whose whole name fits. That may take a while, so it runs under no lock.
+// matchTopics finds the topics whose whole name matches. That can be slow, so the caller holds no lock.
 func matchTopics(regex string, in raftmeta.Catalog, sees func(topic string) bool) (*match, error) {
 	re, err := compilePattern(regex)
 	if err != nil {
@@ -67,7 +67,7 @@ func compilePattern(regex string) (*regexp.Regexp, error) {
 	return regexp.Compile(`\A(?:` + parsed.String() + `)\z`)
 }
 
-// patternSize estimates the instructions of an expression without making them.
+// patternSize estimates the size of an expression's program without compiling it.
 func patternSize(re *syntax.Regexp) int {
 	size := 1
 	if re.Op == syntax.OpLiteral {
@@ -79,7 +79,8 @@ func patternSize(re *syntax.Regexp) int {
 	return size * max(re.Min, re.Max, 1)
 }
 
-// patternDue returns the expression that has to be matched for a heartbeat, "" for none. named is the heartbeat's.
+// patternDue returns the expression that must be matched for a heartbeat, or "". named is the expression in the
+// heartbeat.
 func (c *consumerGroup) patternDue(now time.Time, memberID string, named *string) (regex string) {
 	if m := c.members[memberID]; m != nil {
 		regex = m.Regex
@@ -99,7 +100,7 @@ func (c *consumerGroup) patternDue(now time.Time, memberID string, named *string
 	return ""
 }
 
-// noteMatch takes over what m has found its expression to stand for.
+// noteMatch stores the topics that m's expression has matched.
 func (c *consumerGroup) noteMatch(now time.Time, m *reader, found *match, fx *effects) {
 	if found == nil || found.regex != m.Regex {
 		return

@@ -41,7 +41,7 @@ func (c *consumerGroup) retarget(now time.Time, fx *effects) {
 	fx.rebalances++
 }
 
-// vote returns the assignor that most members name; among equals the one that the config names first.
+// vote returns the assignor that most members ask for. A tie goes to the first in the config.
 func (c *consumerGroup) vote() string {
 	votes := map[string]int{}
 	for _, m := range c.members {
@@ -50,7 +50,7 @@ func (c *consumerGroup) vote() string {
 	return slices.MaxFunc(c.config.Assignors, func(a, b string) int { return votes[a] - votes[b] })
 }
 
-// topicsOf returns the names that m subscribes to, one way or the other, ascending.
+// topicsOf returns the sorted topics that m subscribes to, by name or by expression.
 func (c *consumerGroup) topicsOf(m *reader) []string {
 	switch {
 	case m.Regex == "":
@@ -76,7 +76,7 @@ func (c *consumerGroup) subscription() map[string]struct{} {
 func (c *consumerGroup) wanted(members []*reader) (topics []wantedTopic) {
 	byName := map[string]*wantedTopic{} // nil for a topic that does not exist
 	var subscribed []string             // by the previous member; the next one usually has the same subscription
-	var existing []*wantedTopic         // among subscribed
+	var existing []*wantedTopic         // the topics in subscribed that exist
 	for i, m := range members {
 		if names := c.topicsOf(m); !slices.Equal(names, subscribed) {
 			subscribed, existing = names, c.appendExisting(existing[:0], names, byName)
@@ -136,7 +136,7 @@ func has(set []partition, p partition) bool {
 // ones, and gets only partitions that no other member holds. A revocation is never canceled, even if the target returns
 // the partition, because the member may be in the middle of revoking it. believed is the epoch that the member sent.
 func (c *consumerGroup) reconcile(now time.Time, m *reader, believed int32, owned claim) {
-	// The epoch of a member that joins is written whatever it gets: it ends those under which the member spoke before.
+	// A joining member's epoch is always saved, because that invalidates its earlier epochs.
 	if m.hasTarget() && believed > 0 ||
 		slices.ContainsFunc(m.Held, func(h raftmeta.HeldPartition) bool { return h.Revoking && owned.mayOwn(h.TopicPartition) }) {
 		return
@@ -208,12 +208,12 @@ func (m *reader) assigned() []partition {
 	return list
 }
 
-// nameSet returns a copy of names, ascending and each once; nil only for nil.
+// nameSet returns a sorted copy of names without duplicates. It is nil only if names is nil.
 func nameSet(names []string) []string {
 	names = slices.Clone(names)
 	slices.Sort(names)
 	if set := slices.Compact(names); len(set) < len(names) {
-		return slices.Clone(set) // a member keeps it, and duplicates must cost nothing
+		return slices.Clone(set) // cloned so that the capacity for the duplicates is freed
 	}
 	return names
 }

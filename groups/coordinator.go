@@ -34,7 +34,7 @@ type Coordinator struct {
 	timers    *deadline.Agenda[*entry] // of groups with a deadline
 	persister *persister
 	closed    atomic.Bool
-	gained    chan struct{} // holds a token when shards may have come that are not loaded
+	gained    chan struct{} // signaled when newly owned shards may need loading
 	shards    [raftmeta.GroupShards]shard
 }
 
@@ -44,7 +44,7 @@ type groupKey struct{ tenant, id string }
 type entry struct {
 	key    groupKey
 	shard  *shard
-	tenure *tenure // in which it was loaded; its epoch is that of every write to the Store
+	tenure *tenure // the tenure in which it was loaded, whose epoch every write carries
 
 	mu     sync.Mutex // guards the fields below
 	g      *group
@@ -110,15 +110,15 @@ func (c *Coordinator) find(key groupKey, create bool) (*entry, error) {
 
 func (c *Coordinator) addLocked(s *shard, key groupKey, g *group) *entry {
 	e := &entry{key: key, shard: s, tenure: s.tenure, g: g}
-	e.memory, _ = c.opts.Memory.Reserve(key.tenant, 0) // nothing always fits
+	e.memory, _ = c.opts.Memory.Reserve(key.tenant, 0) // a reservation of 0 bytes cannot fail
 	s.groups[key] = e
 	c.metrics.loaded.Inc()
 	c.schedule(e, g)
 	return e
 }
 
-// lock finds the group and locks its entry, whose mu the caller must release: by unlock if it changed
-// anything. Without an entry the results are those of find.
+// lock finds the group and locks its entry. If the caller changes the group, it must release the lock with unlock. If
+// there is no entry, the results are those of find.
 func (c *Coordinator) lock(key groupKey, create bool) (*entry, error) {
 	for {
 		e, err := c.find(key, create)
@@ -134,8 +134,7 @@ func (c *Coordinator) lock(key groupKey, create bool) (*entry, error) {
 	}
 }
 
-// unlock ends a step of a group: what the group asks for is set going, then the lock released, then
-// the replies made.
+// unlock ends a step of a group. It starts the group's Store operation, releases the lock, and then sends the replies.
 func (c *Coordinator) unlock(e *entry, before State, fx *effects) {
 	g := e.g
 	if fx.op != nil {
@@ -165,14 +164,13 @@ func (c *Coordinator) unlock(e *entry, before State, fx *effects) {
 	fx.deliver()
 }
 
-// evictLocked takes the group out of memory. Nothing that the Store does not have may be lost with it,
-// unless its shard is.
+// evictLocked drops the group from memory. The group must have no unsaved state, unless its shard was lost.
 func (c *Coordinator) evictLocked(e *entry) {
 	e.gone = true
 	e.memory.Release()
 	s := e.shard
 	s.mu.Lock()
-	if s.groups[e.key] == e { // else it is another tenure's
+	if s.groups[e.key] == e { // otherwise the entry belongs to another tenure
 		delete(s.groups, e.key)
 	}
 	s.mu.Unlock()
@@ -231,11 +229,11 @@ func (c *Coordinator) Join(req JoinRequest, reply func(JoinReply)) {
 	}
 }
 
-// cloneProtocols copies what came with a request, whose buffer will be used again. Of protocols named
-// twice only the first counts, or a member could outvote itself.
+// cloneProtocols copies the protocols out of a request's buffer, which will be reused. It drops repeated protocols,
+// which would give a member several votes.
 func cloneProtocols(in []raftmeta.GroupProtocol) []raftmeta.GroupProtocol {
 	seen := make(map[string]struct{}, len(in))
-	var out []raftmeta.GroupProtocol // not sized by in: the member keeps it, and duplicates must cost nothing
+	var out []raftmeta.GroupProtocol // not preallocated, because the member keeps it and in may be mostly duplicates
 	for _, p := range in {
 		if _, dup := seen[p.Name]; dup {
 			continue

@@ -27,7 +27,7 @@ func (c *Coordinator) Describe(req DescribeRequest) Description {
 		}
 	}
 	if saved, ok := c.opts.Store.Group(key.tenant, key.id); ok {
-		return describeSaved(c.opts.Store.Image(), saved, !req.SkipEncoded) // only looked at, so not kept
+		return describeSaved(c.opts.Store.Image(), saved, !req.SkipEncoded) // not cached, because describing does not use the group
 	}
 	d := Description{State: Dead}
 	if req.Version >= 6 {
@@ -51,7 +51,7 @@ func describeSaved(img *raftmeta.Image, saved *raftmeta.Group, encoded bool) Des
 	return g.describe(encoded)
 }
 
-// ListSaved is the same for a line of a list.
+// ListSaved is like DescribeSaved, but returns a Listing.
 func ListSaved(saved *raftmeta.Group) Listing { return restoreGroup(saved, time.Time{}).listing() }
 
 func (c *Coordinator) inMemory(key groupKey) *entry {
@@ -92,7 +92,7 @@ func (c *Coordinator) List(tenant string, filter ListFilter) []Listing {
 	return list
 }
 
-// selects reports whether the names, of which none means all, include name.
+// selects reports whether names includes name. An empty list includes everything.
 func selects(names []string, name string) bool {
 	return len(names) == 0 || slices.ContainsFunc(names, func(n string) bool {
 		return strings.EqualFold(strings.TrimSpace(n), name)

@@ -8,7 +8,7 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// What one member may have the Store keep.
+// Limits on what the Store keeps for one member.
 const (
 	maxTextBytes         = 1<<15 - 1
 	maxSubscriptionBytes = 1 << 20
@@ -19,7 +19,7 @@ const (
 type ConsumerHeartbeatRequest struct {
 	Tenant     string
 	Group      string
-	Version    int16 // from 1 on a member makes its own id (KIP-1082)
+	Version    int16 // from version 1 on, members generate their own IDs (KIP-1082)
 	MemberID   string
 	Epoch      int32 // 0 joins, -1 leaves, -2 leaves for a while as a static member
 	ClientID   string
@@ -58,7 +58,7 @@ func (c *Coordinator) ConsumerHeartbeat(req ConsumerHeartbeatRequest, reply func
 	}
 }
 
-// prepareBeat does all for a heartbeat that needs no lock.
+// prepareBeat does the part of a heartbeat that needs no lock.
 func (c *Coordinator) prepareBeat(key groupKey, ev *beatEvent) error {
 	if level := c.opts.Store.Image().FeatureLevel(); level < raftmeta.TransactionLevel {
 		return refuse(errUnsupportedVersion, "group.protocol=consumer needs feature level %d, and the cluster is at %d: raise it once all brokers are upgraded, or use group.protocol=classic",

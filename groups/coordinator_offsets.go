@@ -85,7 +85,7 @@ func (c *Coordinator) abandonCommit(e *entry, ev *commitEvent) {
 	c.unlock(e, before, &fx)
 }
 
-// storeOffsets stores what may be stored, sets the errors of all, and returns how many were.
+// storeOffsets stores the valid offsets, sets each offset's error, and returns the number stored.
 func (c *Coordinator) storeOffsets(ctx context.Context, e *entry, req CommitRequest, granted *commitEvent, errs []error) (stored int) {
 	now, maxMetadata := c.opts.Now().UnixMilli(), c.opts.Config().OffsetMetadataMaxBytes
 	commit := raftmeta.CommitOffsets{
@@ -174,11 +174,11 @@ func (c *Coordinator) refusal(e *entry, req CommitRequest, err error) error {
 	}
 	refusal = e.g.checkCommit(c.opts.Now(), req.event())
 	behind := refusal == nil && e.g.op == nil && e.g.retryAt.IsZero()
-	if refusal == nil && e.g.consumers != nil { // its members know no generations, and try again upon this
+	if refusal == nil && e.g.consumers != nil { // these members have no generations; this error makes them retry
 		refusal = errCoordinatorNotAvailable
 	}
 	e.mu.Unlock()
-	if behind { // a save of unknown outcome came late
+	if behind { // a save whose outcome was unknown has taken effect after all
 		c.drop(e, errReadAgain)
 	}
 	return cmp.Or(refusal, clientError(err))

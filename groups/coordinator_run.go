@@ -68,7 +68,7 @@ func (c *Coordinator) tick(e *entry) {
 func (c *Coordinator) close() {
 	c.closed.Store(true)
 	c.persister.stop()
-	for _, e := range c.loaded() { // complete: since closed was set nothing is added
+	for _, e := range c.loaded() { // the list is complete, because nothing is added once closed is set
 		c.drop(e, errClosed)
 	}
 }
@@ -87,8 +87,8 @@ func (c *Coordinator) loaded() []*entry {
 	return all
 }
 
-// Forget takes the groups of a tenant out of memory, which is being deleted: what their members would have saved must not come back with
-// another tenant of the same name.
+// Forget drops the groups of a deleted tenant from memory, so that they cannot be saved under a new tenant of the same
+// name.
 func (c *Coordinator) Forget(tenant string) {
 	for _, e := range c.loaded() {
 		if e.key.tenant == tenant {

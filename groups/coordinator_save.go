@@ -15,7 +15,7 @@ var errReadAgain = errors.New("the state of the group is to be read again")
 func (c *Coordinator) persist(ctx context.Context, j job) {
 	e := j.entry
 	if e.tenure.over() {
-		return // the group has gone with its shard
+		return // its shard was lost
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.opts.SaveTimeout)
 	defer cancel()

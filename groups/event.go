@@ -23,7 +23,7 @@ type event interface {
 // lock.
 type effects struct {
 	replies []func()
-	op      *operation // to carry out; then endOperation must be called
+	op      *operation // the operation to start; the caller must call endOperation afterward
 
 	begun      []rebalance // rounds that began, for the log
 	expired    int         // members removed because their session ended or they never synced
@@ -65,7 +65,7 @@ type operation struct {
 	kind        opKind
 	group       *raftmeta.Group              // for opSave and opDowngrade
 	change      *raftmeta.AlterConsumerGroup // for opAlter
-	repeats     bool                         // for opSave: after a failure finish has the same saved again
+	repeats     bool                         // for opSave: finish retries the save after a failure
 	keys        []raftmeta.OffsetKey         // for opDeleteOffsets
 	ifNoOffsets bool                         // for opDeleteGroup: fail if the group has offsets after all
 	// finish turns the outcome into state and replies. It starts no other operation.
@@ -102,7 +102,7 @@ func (g *group) handle(now time.Time, ev event, fx *effects) {
 	}
 }
 
-// start puts op in flight. None may be.
+// start starts op. No other operation may be in flight.
 func (g *group) start(op *operation, fx *effects) {
 	g.op = op
 	fx.op = op
@@ -196,7 +196,7 @@ func (g *group) expire(now time.Time, what string, lost func(*member) bool, fx *
 		}
 	}
 	for _, m := range gone {
-		if g.members[m.id] != m { // its round ended with the removal of another one
+		if g.members[m.id] != m { // already removed, because removing another member ended the rebalance
 			continue
 		}
 		fx.expired++
@@ -204,8 +204,8 @@ func (g *group) expire(now time.Time, what string, lost func(*member) bool, fx *
 	}
 }
 
-// deadline is when tick has something to do next; zero means never, unless something happens first.
-// Heartbeats only move it back, so a caller may keep an earlier one and ask again at that time.
+// deadline returns when tick next has work, or zero for never. Heartbeats only postpone it, so a caller may keep an
+// earlier deadline and check again then.
 func (g *group) deadline() time.Time {
 	var next time.Time
 	earliest := func(t time.Time) {

@@ -54,9 +54,8 @@ func (c *Coordinator) sweepGroup(ctx context.Context, key groupKey) {
 	}
 }
 
-// proposeExpiry sets going what there is to expire in a group, if anything. It looks and acts under
-// one lock, and not at all while a commit is in flight, so that no commit comes in between whose
-// offset would be taken for an old one.
+// proposeExpiry starts the expiry of a group's old offsets. It decides and acts under one lock, and skips a group with a
+// commit in flight, so that it cannot delete an offset that was just committed.
 func (c *Coordinator) proposeExpiry(key groupKey, reply func(error)) (ev event, removed int) {
 	e, _ := c.lock(key, false)
 	if e == nil {
@@ -71,7 +70,7 @@ func (c *Coordinator) proposeExpiry(key groupKey, reply func(error)) (ev event, 
 	if ev != nil {
 		g.handle(now, ev, &fx)
 	} else if g.idle() && g.saved == g.generation {
-		c.evictLocked(e) // still the same in the Store
+		c.evictLocked(e) // the Store has the same state
 		e.mu.Unlock()
 		return nil, 0
 	}
@@ -79,7 +78,7 @@ func (c *Coordinator) proposeExpiry(key groupKey, reply func(error)) (ev event, 
 	return ev, removed
 }
 
-// expiry returns what to do about a group: nil for nothing.
+// expiry returns the expiry event that is due for a group, or nil.
 func (c *Coordinator) expiry(g *group, now time.Time, reply func(error)) (event, int) {
 	retention := c.opts.Config().OffsetsRetention
 	subscribed := func(topics map[string]struct{}, o raftmeta.CommittedOffset) bool {
@@ -100,14 +99,13 @@ func (c *Coordinator) expiry(g *group, now time.Time, reply func(error)) (event,
 // expiredOffsets returns which of the group's offsets have expired, and how many are left. Offsets
 // expire retention after their last use, which is
 //
-//   - in an Empty group, the end of its last member, or the commit if that came later: an
-//     administrator's reset of a group long idle must not vanish at the next sweep, as it would if
-//     only the group's age counted;
+//   - in an Empty group, when its last member left, or the commit if that is later, so that an
+//     administrator's reset of an idle group does not expire at once;
 //   - in a Stable consumer group, for topics that no member subscribes to, the commit;
 //   - in a group that never had members, the commit.
 //
-// A group that rebalances loses none, and neither does one whose subscription cannot be read. An
-// offset that came with a retention of its own expires by that, in the same groups.
+// Nothing expires during a rebalance, or if the subscription cannot be decoded. An offset that was committed with its
+// own retention uses that instead.
 func expiredOffsets(
 	g *group, offsets iter.Seq[raftmeta.CommittedOffset], now time.Time, retention time.Duration,
 	subscribed func(topics map[string]struct{}, o raftmeta.CommittedOffset) bool,

@@ -20,8 +20,8 @@ const (
 	maxPending = 16 << 10
 )
 
-// group is the state machine of one group: what happened and the time go in by its methods, what to
-// do comes out in an effects value. It must not be used by two goroutines at once.
+// group is the state machine of one group. Its methods take an event and the time, and return their side effects in an
+// effects value. It is not safe for concurrent use.
 type group struct {
 	tenant, id string
 
@@ -33,10 +33,10 @@ type group struct {
 	emptySince   int64  // ms since the epoch; 0 with members, and if there never were any
 
 	members  map[string]*member
-	order    []*member            // the same, by arrival; a replaced static member keeps its place
-	statics  map[string]*member   // those with an instance id, by it
+	order    []*member            // the members in join order; a replaced static member keeps its place
+	statics  map[string]*member   // static members, by instance ID
 	support  map[string]int       // protocol name -> how many members offer it
-	pending  map[string]time.Time // member ids given out for KIP-394 -> when they lapse
+	pending  map[string]time.Time // unused member IDs (KIP-394), with their expiry times
 	awaiting int                  // members with a pending join
 
 	// consumers is set while the group uses the consumer protocol. The group then has no classic members, generation is
@@ -47,11 +47,11 @@ type group struct {
 	syncBy time.Time // when members that did not sync are removed; zero if all did
 
 	saved   int32      // generation that the Store has; -1 if it has no such group
-	witness string     // a member of it, "" if it has none
+	witness string     // a member of the saved generation; "" if it has none
 	floor   int32      // a save of this generation may yet reach the Store; 0 for none
 	retryAt time.Time  // when to save an emptied group again; zero if not needed
 	op      *operation // in flight on the Store, or nil
-	queued  []event    // what came while op was in flight, in order; at most maxQueued
+	queued  []event    // events that arrived while op was in flight, in order; at most maxQueued
 	commits int        // offset commits in flight on the Store
 }
 
@@ -179,9 +179,8 @@ func (g *group) supports(protocolType string, protocols []raftmeta.GroupProtocol
 	})
 }
 
-// vote chooses the protocol of the next generation: each member votes for its first that all offer.
-// A tie goes to the preference of the member that came first. There is a candidate, as supports was
-// asked about every change.
+// vote chooses the protocol of the next generation. Each member votes for its favorite among the protocols that all
+// members support, and the oldest member breaks a tie. supports has ensured that there is such a protocol.
 func (g *group) vote() string {
 	votes := make(map[string]int, 1)
 	for _, m := range g.order {
@@ -214,7 +213,7 @@ func (g *group) setProtocols(m *member, protocols []raftmeta.GroupProtocol) {
 	m.protocols = protocols
 }
 
-// insert adds m, which must not be there.
+// insert adds m, which must not be a member yet.
 func (g *group) insert(m *member) {
 	protocols := m.protocols
 	m.protocols = nil
@@ -262,7 +261,7 @@ func (g *group) remove(now time.Time, m *member, why cause, fx *effects) {
 	}
 }
 
-// rebalanceTimeout is the largest of the members'.
+// rebalanceTimeout returns the largest rebalance timeout of any member.
 func (g *group) rebalanceTimeout() time.Duration {
 	var longest time.Duration
 	for _, m := range g.order {
@@ -343,8 +342,8 @@ func (g *group) size() int {
 	return len(g.members)
 }
 
-// describe shows the group as DescribeGroups does: what only makes sense together, protocol,
-// metadata and assignments, is there only in Stable.
+// describe returns the group's description for DescribeGroups. It includes the protocol, metadata and assignments only
+// in Stable, where they are consistent.
 func (g *group) describe(encoded bool) Description {
 	if g.consumers != nil {
 		return g.consumers.describe(encoded)

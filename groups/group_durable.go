@@ -73,7 +73,7 @@ func (g *group) snapshot() *raftmeta.Group {
 	return s
 }
 
-// replaceDurable is takeOver for the durable form.
+// replaceDurable is the version of takeOver for the saved form of a member.
 func replaceDurable(d *raftmeta.GroupMember, e *joinEvent) {
 	d.ID, d.ClientID, d.ClientHost = e.newID, e.ClientID, e.ClientHost
 	d.SessionTimeout = e.SessionTimeout
@@ -116,8 +116,8 @@ func (g *group) inDoubt() int32 {
 	return g.floor
 }
 
-// unused reports whether nothing would be lost with g: it was given out member ids at most, and
-// those have lapsed, or it was deleted.
+// unused reports whether g can be dropped without losing anything. That is so if it was deleted, or never had more than
+// member IDs that have since expired.
 func (g *group) unused() bool {
 	return g.state == Dead || g.saved < 0 && g.generation == 0 && g.idle()
 }

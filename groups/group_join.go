@@ -6,7 +6,7 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// joinEvent is a JoinGroup within the configured session timeouts.
+// joinEvent is a JoinGroup whose session timeout has been validated.
 type joinEvent struct {
 	JoinRequest
 	newID        string // the id for a member that has none yet
@@ -162,7 +162,7 @@ func (g *group) replaceStatic(now time.Time, e *joinEvent, old *member, fx *effe
 		next.Leader = e.newID
 	}
 	g.start(&operation{kind: opSave, group: next, finish: func(now time.Time, err error, fx *effects) {
-		if err != nil { // the former self stays
+		if err != nil { // the previous instance remains the member
 			e.refuse(clientError(err), fx)
 			return
 		}
@@ -206,7 +206,7 @@ func (g *group) takeOver(now time.Time, e *joinEvent, old *member, fx *effects) 
 	return m
 }
 
-// voteWith is the vote if m offered these protocols.
+// voteWith returns the result of vote if m offered these protocols.
 func (g *group) voteWith(m *member, protocols []raftmeta.GroupProtocol) string {
 	current := m.protocols
 	g.setProtocols(m, protocols)
@@ -233,7 +233,7 @@ func (g *group) prepareRebalance(now time.Time, initialDelay time.Duration, why 
 		}
 	}
 	g.state = PreparingRebalance
-	g.syncBy, g.retryAt = time.Time{}, time.Time{} // what was to be saved is outdated with the round
+	g.syncBy, g.retryAt = time.Time{}, time.Time{} // the rebalance supersedes any pending save
 	g.advanceRound(now, fx)
 }
 
@@ -256,8 +256,8 @@ func (g *group) advanceRound(now time.Time, fx *effects) {
 	}
 }
 
-// completeJoin ends the round. Dynamic members that did not join are out. Static ones keep their
-// place until their session ends; if only such are left, the round goes on.
+// completeJoin ends the join phase, and removes the dynamic members that did not join. Static members stay until their
+// session expires. If only those are left, the join phase continues.
 func (g *group) completeJoin(now time.Time, fx *effects) {
 	for i := len(g.order) - 1; i >= 0; i-- {
 		if m := g.order[i]; m.join == nil && m.instanceID == "" {

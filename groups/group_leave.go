@@ -34,8 +34,7 @@ func leaveReply(req LeaveRequest, leave func(LeaveMember) error) LeaveReply {
 	return r
 }
 
-// leave removes one member. Without a member id the instance id alone counts: so an administrator
-// removes a static member, which does not leave by itself.
+// leave removes one member. An administrator can remove a static member by its instance ID alone.
 func (g *group) leave(now time.Time, who LeaveMember, fx *effects) error {
 	if _, ok := g.pending[who.MemberID]; ok {
 		delete(g.pending, who.MemberID)
@@ -62,7 +61,7 @@ func (g *group) leave(now time.Time, who LeaveMember, fx *effects) error {
 
 // deleteEvent permanently removes an Empty group, because of DeleteGroups or because it expired.
 type deleteEvent struct {
-	ifNoOffsets bool // it fell out of use: spare it if it has offsets after all
+	ifNoOffsets bool // the group has expired, so keep it if it has gained offsets since
 	reply       func(error)
 }
 

@@ -14,12 +14,12 @@ type commitEvent struct {
 	instanceID   string
 	generation   int32
 	offsets      []raftmeta.CommittedOffset
-	beforeEpochs bool // the request is of a version that knows no member epochs
+	beforeEpochs bool // the request's version predates member epochs
 	staged       bool // within a transaction
 	abandoned    bool // the caller has stopped waiting for the result
 	granted      bool // the result was nil
 
-	asMember     string // and asGeneration: under which the Store takes it, once granted; see standing
+	asMember     string // with asGeneration, the identity under which the Store accepts a granted commit; see standing
 	asGeneration int32
 	reply        func(error)
 }
@@ -33,13 +33,13 @@ func (e *commitEvent) apply(g *group, now time.Time, fx *effects) {
 	fx.answer(e.reply, g.beginCommit(now, e))
 }
 
-// commitWaits reports whether a commit must go through handle: what removes offsets or the group must
-// neither overtake it nor be overtaken. All other commits need only beginCommit.
+// commitWaits reports whether a commit must be queued through handle. It must if a deletion of offsets or of the group
+// is pending, so that the two stay in order. Otherwise beginCommit is enough.
 func (g *group) commitWaits() bool {
 	return g.op != nil && (g.op.kind == opDeleteGroup || g.op.kind == opDeleteOffsets)
 }
 
-// beginCommit is checkCommit that counts the commit if it may go ahead.
+// beginCommit calls checkCommit, and counts the commit as in flight if it is allowed.
 func (g *group) beginCommit(now time.Time, e *commitEvent) error {
 	err := g.checkCommit(now, e)
 	if err == nil {
@@ -69,8 +69,8 @@ func (g *group) standing(e *commitEvent) (memberID string, generation int32) {
 // checkCommit checks whether the member may commit, and renews its session. A commit from outside the group (negative
 // generation) is allowed only while the group is empty.
 //
-// During PreparingRebalance members may still commit what they processed, also in a generation that never became
-// Stable: cooperative consumers keep what they own through it.
+// During PreparingRebalance, members may still commit, even in a generation that never became Stable, because
+// cooperative consumers keep their partitions through a rebalance.
 func (g *group) checkCommit(now time.Time, e *commitEvent) error {
 	memberID, instanceID, generation := e.memberID, e.instanceID, e.generation
 	if g.state == Dead {
@@ -80,7 +80,7 @@ func (g *group) checkCommit(now time.Time, e *commitEvent) error {
 		return nil
 	}
 	if generation < 0 && memberID == "" && instanceID == "" {
-		if e.staged { // by a producer that does not know its consumer, as all before KIP-447
+		if e.staged { // producers before KIP-447 do not send their consumer's identity
 			return nil
 		}
 		return errUnknownMemberID
@@ -92,14 +92,13 @@ func (g *group) checkCommit(now time.Time, e *commitEvent) error {
 		return err
 	}
 	g.members[memberID].renew(now)
-	if g.state == CompletingRebalance && !e.staged { // no producer would know what to do
+	if g.state == CompletingRebalance && !e.staged { // transactional producers cannot handle REBALANCE_IN_PROGRESS
 		return errRebalanceInProgress
 	}
 	return nil
 }
 
-// endCommit ends a commit that was granted. If it stored something the Store knows the group by now,
-// even one that exists only as offsets.
+// endCommit ends a granted commit. If it stored any offset, the group now exists in the Store.
 func (g *group) endCommit(stored bool) {
 	g.commits--
 	if stored {
@@ -117,8 +116,8 @@ func (e *deleteOffsetsEvent) refuse(err error, fx *effects) {
 	fx.replies = append(fx.replies, func() { e.reply(err, nil) })
 }
 
-// apply spares the topics that the members of a consumer group subscribe to. What other groups read
-// is not known, so all of theirs is spared while they have members.
+// apply keeps the offsets of topics that the group's members subscribe to. For other protocol types the subscription is
+// unknown, so all offsets are kept while the group has members.
 func (e *deleteOffsetsEvent) apply(g *group, _ time.Time, fx *effects) {
 	if g.state != Empty && g.protocolType != consumerProtocolType {
 		e.refuse(errNonEmptyGroup, fx)

@@ -33,7 +33,7 @@ func (e *syncEvent) apply(g *group, now time.Time, fx *effects) {
 		fx.sync(e.reply, g.synced(m))
 		return
 	}
-	g.answerSync(now, m, SyncReply{Err: errRebalanceInProgress}, fx) // a sync sent twice
+	g.answerSync(now, m, SyncReply{Err: errRebalanceInProgress}, fx) // the member sent SyncGroup twice
 	m.sync = e.reply
 	if m.id == g.leader {
 		g.saveAssignment(e.Assignments, fx)
@@ -44,8 +44,8 @@ func (g *group) checkSync(e *syncEvent) error {
 	if err := g.checkGeneration(e.MemberID, e.InstanceID, e.Generation); err != nil {
 		return err
 	}
-	// KIP-559: a member must not take an assignment made by another protocol for its own. A group that has just
-	// returned from the consumer protocol has none until its round ends.
+	// KIP-559: reject a sync for another protocol, whose assignment the member would misread. A group that has just
+	// converted from the consumer protocol has no protocol until its rebalance ends.
 	if e.Version >= 5 && g.protocol != "" && (e.ProtocolType != g.protocolType || e.Protocol != g.protocol) {
 		return errInconsistentGroupProtocol
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// MetadataStore keeps groups and offsets in the metadata log. What it is asked for it finds there.
+// MetadataStore is the Store that keeps groups and offsets in the metadata log.
 type MetadataStore struct{ Meta *raftmeta.Node }
 
 // Image implements Store.

@@ -21,8 +21,8 @@ type Config struct {
 	// (group.min.session.timeout.ms, group.max.session.timeout.ms).
 	MinSessionTimeout time.Duration
 	MaxSessionTimeout time.Duration
-	// InitialRebalanceDelay is how long the first round of an empty group waits for more members.
-	// Longer saves rounds when a fleet starts, and makes a lone consumer wait
+	// InitialRebalanceDelay is how long the first round of an empty group waits for more members. A longer delay avoids
+	// repeated rebalances when many consumers start together, but makes a single consumer wait
 	// (group.initial.rebalance.delay.ms).
 	InitialRebalanceDelay time.Duration
 	// MaxSize bounds the members of a group (group.max.size).
@@ -70,9 +70,9 @@ type Options struct {
 	Admit func(tenant, group string, bytes int) error
 	// Memory is the budget for members of classic groups and for unused member ids. Default no limit.
 	Memory *budget.Pool
-	// Config is asked at every use and must not block. Default DefaultConfig.
+	// Config is called at every use, and must not block. Default DefaultConfig.
 	Config func() Config
-	// Now is the clock. Its time must pass as the runtime's timers see it. Default time.Now.
+	// Now is the clock. It must advance at the same rate as the runtime's timers. Default time.Now.
 	Now func() time.Time
 	// Logger gets the cause of each rebalance at info level, changes of state at debug level and failures at
 	// warn level. Default none.

@@ -29,7 +29,7 @@ type Ownership struct {
 	asking singleflight.Group // has one key: concurrent AwaitOwner calls share a request to the controller
 }
 
-// NewOwnership makes that of a broker whose registration has an epoch, 0 before there is one.
+// NewOwnership returns the Ownership of a broker. The broker's epoch is 0 until it has registered.
 func NewOwnership(c *Coordinator, meta *raftmeta.Node, broker int32, epoch func() int64) *Ownership {
 	return &Ownership{broker: broker, epoch: epoch, meta: meta, coordinator: c, sub: meta.Subscribe()}
 }
@@ -78,7 +78,7 @@ func (s *Ownership) AwaitOwner(tenant string, groups ...string) {
 		return
 	}
 	timeout := time.After(ownerWait)
-	for round := 0; round < 2 && slices.ContainsFunc(groups, elsewhere); round++ { // the first may have begun before the request came
+	for round := 0; round < 2 && slices.ContainsFunc(groups, elsewhere); round++ { // the first round may have started before this request arrived
 		select {
 		case <-s.asking.DoChan("", s.askController):
 			s.CatchUp() // also after an error: the move may have arrived anyway

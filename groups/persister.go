@@ -25,7 +25,7 @@ type job struct {
 	op    *operation
 }
 
-// start lets workers run until ctx ends. What was enqueued before waits for it.
+// start lets workers run until ctx ends. Jobs that were enqueued earlier start now.
 func (p *persister) start(ctx context.Context) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -60,7 +60,7 @@ func (p *persister) work() {
 	}
 }
 
-// take returns the next job, or ends the worker that asks.
+// take returns the next job, or false if the calling worker should exit.
 func (p *persister) take() (job, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -77,8 +77,7 @@ func (p *persister) take() (job, bool) {
 	return j, true
 }
 
-// stop returns when all workers have ended, for which start's context must have. Jobs not begun by
-// then are never carried out.
+// stop waits for all workers to exit. The context given to start must have ended. Jobs that have not begun are dropped.
 func (p *persister) stop() {
 	p.mu.Lock()
 	p.stopped = true

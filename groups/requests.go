@@ -7,8 +7,8 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// JoinRequest is one JoinGroup. Version is the request's: 4 and up must join twice (KIP-394), and 9
-// understands SkipAssignment (KIP-814). The call copies the metadata that it keeps.
+// JoinRequest is one JoinGroup. From version 4 on, a new member must join twice (KIP-394), and version 9 understands
+// SkipAssignment (KIP-814). The call copies the metadata that it keeps.
 type JoinRequest struct {
 	Tenant     string
 	Group      string
@@ -43,7 +43,7 @@ type JoinReply struct {
 type JoinMember struct {
 	MemberID   string
 	InstanceID string
-	Metadata   []byte // the member's, for the chosen protocol
+	Metadata   []byte // the member's metadata for the chosen protocol
 }
 
 // SyncRequest is one SyncGroup. From version 5 on ProtocolType and Protocol are mandatory (KIP-559);
@@ -220,7 +220,7 @@ type DeleteOffset struct {
 // State is the state of a group, as named on the wire.
 type State uint8
 
-// The states of a group. One of the consumer protocol has the last two in place of those of a rebalance.
+// The states of a group. A group of the consumer protocol uses the last two instead of the two rebalance states.
 const (
 	// Empty has no members, and perhaps offsets.
 	Empty State = iota

@@ -7,22 +7,22 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// shard is one part of the groups, a raftmeta.ShardOf. At most one broker coordinates it at a time; in
-// memory are only groups of shards that this one does.
+// shard is a subset of the groups, selected by raftmeta.ShardOf. At most one broker coordinates it at a time, and only
+// that broker has its groups in memory.
 type shard struct {
 	mu     sync.Mutex // guards the fields below
 	tenure *tenure    // nil while the shard is not owned
 	groups map[groupKey]*entry
 
 	epoch  int32              // of the newest tenure
-	fenced bool               // epoch is known to be over; it does not come back
+	fenced bool               // the Store has reported that epoch is over
 	floors map[groupKey]int32 // generations that may still reach the Store in this epoch; see doubt
 }
 
 // tenure is the ownership of a shard in one epoch.
 type tenure struct {
 	epoch int32
-	ctx   context.Context // ends with the tenure, and with it the waits for the Store
+	ctx   context.Context // ends with the tenure, which cancels all waits for the Store
 	end   context.CancelFunc
 }
 
@@ -56,12 +56,12 @@ func (c *Coordinator) SetShards(owned map[int32]int32) {
 	c.metrics.shards.Set(float64(len(owned)))
 	select {
 	case c.gained <- struct{}{}:
-	default: // the loader has yet to look at what was gained before
+	default: // the loader is already signaled
 	}
 }
 
-// changeLocked begins another tenure, or none, and returns the groups that were in memory if that ended
-// one.
+// changeLocked starts a new tenure, or ends the current one. If a tenure ended, it returns the groups that were in
+// memory.
 func (s *shard) changeLocked(epoch int32, mine bool) (dropped map[groupKey]*entry) {
 	if s.fenced && epoch == s.epoch {
 		mine = false // the Store has already reported a newer state than this image
@@ -117,9 +117,9 @@ func (c *Coordinator) drop(e *entry, err error) {
 	fx.deliver()
 }
 
-// markUncertain notes that a save of this generation, unless 0, may still reach the Store while its epoch lasts.
-// The group, once restored, saves nothing of that generation or an older one: the Store keeps the higher
-// generation, so a latecomer then comes to nothing, and a generation has one assignment (I44).
+// markUncertain records that a save of this generation may still reach the Store in this epoch; 0 means none. The
+// reloaded group then saves only higher generations. The Store keeps the highest, so the late save has no effect, and
+// each generation has one assignment (I44).
 func (s *shard) markUncertain(e *entry, generation int32) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -13,12 +13,11 @@ import (
 // which may take a disk write and a round trip, and are never called under a lock. Arguments and results are shared and
 // must not be modified.
 //
-// Every write carries the coordinator epoch of the tenure in which its group was loaded, and what it
-// checks it checks when it is applied. An error is a raftmeta.Rejection, upon which nothing has changed;
-// or it wraps raftmeta.ErrOutcomeUnknown, and the write may take effect now, later or never; or it is any
-// other, and the write does not take effect.
+// Every write carries the coordinator epoch of the tenure in which its group was loaded, and is validated when it is
+// applied. If the error wraps raftmeta.ErrOutcomeUnknown, the write may still take effect. After any other error, it
+// does not.
 type Store interface {
-	// Image returns all that is applied, for topics, configs and the feature level.
+	// Image returns the applied metadata, for topics, configs and the feature level.
 	Image() *raftmeta.Image
 	// Group returns the group as last saved.
 	Group(tenant, id string) (*raftmeta.Group, bool)

@@ -12,9 +12,8 @@ const consumerProtocolType = raftmeta.ConsumerProtocolType
 
 var errSubscription = errors.New("malformed consumer subscription")
 
-// decodeSubscription returns the topics of a consumer's subscription (the member metadata of the
-// consumer protocol). It reads the version 0 part only, with which all versions begin: whatever a
-// later client appends is none of the coordinator's business, and must not make it unreadable.
+// decodeSubscription returns the topics of a consumer's subscription (the member metadata of the consumer protocol). It
+// reads only the fields of version 0, with which all versions begin, so it accepts newer versions too.
 //
 //	version int16 | count int32 | count x (length int16, name) | ...
 func decodeSubscription(b []byte) ([]string, error) {
@@ -42,8 +41,8 @@ func decodeSubscription(b []byte) ([]string, error) {
 	return topics, nil
 }
 
-// subscription returns the topics that members of a consumer group read, and whether that is known.
-// It is not if any member's subscription cannot be read, or no protocol was chosen yet.
+// subscription returns the topics that the group's members subscribe to. known is false if a subscription cannot be
+// decoded, or no protocol has been chosen yet.
 func (g *group) subscription() (topics map[string]struct{}, known bool) {
 	if g.consumers != nil {
 		return g.consumers.subscription(), true

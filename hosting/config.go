@@ -8,8 +8,8 @@ import (
 	"github.com/chronik-stream/chronik/partition/log"
 )
 
-// logConfig is the part of a topic's config that its logs act on. Zero is a value of Kafka's configs, and stands for the default in
-// a log.Config: where both are possible, the smallest value that is not zero does the same.
+// logConfig converts a topic's config to a log.Config. There, zero means the default. So where Kafka's config is zero,
+// it uses the smallest positive value, which has the same effect.
 func logConfig(c *config.TopicConfig, broker *config.BrokerConfig) log.Config {
 	mode, flushMessages, flushInterval := flushing(c)
 	age, jitter := segmentAge(c)
@@ -25,9 +25,9 @@ func logConfig(c *config.TopicConfig, broker *config.BrokerConfig) log.Config {
 	}
 }
 
-// segmentAge is the age at which segments are closed, and the most that chance takes off it. Compaction works on closed
-// segments, so the active one must not hold a record for longer than max.compaction.lag.ms. And no more can be taken off
-// an age than there is: with a larger segment.jitter.ms every append would begin a segment.
+// segmentAge returns the age at which segments are closed, and its maximum jitter. The age is at most
+// max.compaction.lag.ms, because only closed segments are compacted. The jitter is capped too, or every append would
+// roll a segment.
 func segmentAge(c *config.TopicConfig) (age, jitter time.Duration) {
 	age = c.SegmentMs
 	if c.CleanupCompact && c.MaxCompactionLag > 0 {
@@ -39,14 +39,13 @@ func segmentAge(c *config.TopicConfig) (age, jitter time.Duration) {
 // defaultFlushInterval is flush.ms in mode interval where neither it nor flush.messages is set.
 const defaultFlushInterval = time.Second
 
-// flushing translates flush.mode, flush.messages and flush.ms, which keep Kafka's meaning: with mode os,
-// Kafka's own, either of the two makes the log sync in the background, and flush.messages=1 before it
-// acknowledges.
+// flushing translates flush.mode, flush.messages and flush.ms. With mode os, the last two work as in Kafka: either one
+// enables background syncs, and flush.messages=1 syncs before each acknowledgment.
 func flushing(c *config.TopicConfig) (mode log.FlushMode, messages int64, interval time.Duration) {
 	messages, interval = c.FlushMessages, max(c.FlushMs, time.Millisecond)
 	byMessages, byTime := messages < math.MaxInt64, interval < math.MaxInt64
 	if !byMessages {
-		messages = 0 // never for that reason
+		messages = 0 // no limit on the number of records
 	}
 	switch {
 	case c.FlushMode == config.FlushSync || messages == 1:

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// touchCheck is how often a node checks that it is still in touch with the controller.
+// touchCheck is how often a node checks that it still has contact with the controller.
 const touchCheck = 100 * time.Millisecond
 
 // contact is one period in which this node is in touch with the controller.

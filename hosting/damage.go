@@ -9,7 +9,7 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// damageCheck is how often the replicas are asked whether a scrub has found damage.
+// damageCheck is how often the replicas are checked for corruption that a scrub has found.
 const damageCheck = time.Second
 
 // watchDamage makes other replicas take over from those with a corrupt log (replication.md 14.5). Until the metadata

@@ -19,26 +19,25 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// fetchGrace is what a fetch may take beyond its long poll: the time to send a full answer.
+// fetchGrace is the extra time beyond the long poll that a leader has to send a full response.
 const fetchGrace = 5 * time.Second
 
-// fetchVersion is the version of Fetch that all releases since the first serve to each other. One that needs a newer one has to find
-// out whether the leader knows it.
+// fetchVersion is a version of Fetch that all releases support on the peer port. Using a newer one would require asking
+// the leader first.
 const fetchVersion = 18
 
-// leaderSource is another broker as the source of the partitions that it leads: one stream of fetches
-// over its peer port, in an incremental session (KIP-227), so that a fetch of a thousand partitions
-// sends only the busy ones. It is used by one goroutine, its Fetcher's.
+// leaderSource fetches partitions from their leader over its peer port. It uses an incremental fetch session (KIP-227),
+// so a fetch of a thousand partitions lists only the busy ones. Only its Fetcher's goroutine uses it.
 type leaderSource struct {
 	*fetchers
 	leader int32
-	behind bool          // what it copies is not in sync, and may be throttled
+	behind bool          // its replicas are out of sync, and may be throttled
 	to     *cluster.Link // nil before the first fetch, and after the leader's address changed
 
 	session      int32 // 0 for none
-	sessionEpoch int32 // of the next fetch in it
+	sessionEpoch int32 // epoch of the session's next fetch
 	told         map[Key]partition.FetchPosition
-	index        map[Key]int // of the fetch under way
+	index        map[Key]int // position of each partition in the current fetch
 }
 
 func newLeaderSource(f *fetchers, key streamKey) *leaderSource {
@@ -53,7 +52,7 @@ func (s *leaderSource) Fetch(life context.Context, wants []partition.Want, wait 
 	c := s.settings.Broker()
 	pause := s.pause(time.Now())
 	if pause > 0 {
-		wait = min(wait, pause) // throttled replicas are left out, but no longer than they have to be
+		wait = min(wait, pause) // return in time to include the throttled replicas again
 	}
 	req := s.request(wants, min(wait, c.ReplicaFetchWait), pause > 0)
 	if len(s.index) == 0 {
@@ -78,7 +77,7 @@ func (s *leaderSource) Fetch(life context.Context, wants []partition.Want, wait 
 	s.session = answer.SessionID
 	s.sessionEpoch++
 	if s.session == 0 {
-		s.forget() // it has no room for one: every fetch is a full one
+		s.forget() // the leader has no room for a session, so every fetch is a full one
 	}
 	list := s.unpack(answer, wants)
 	s.pay(wants, list)
@@ -94,7 +93,7 @@ func (s *leaderSource) pause(now time.Time) time.Duration {
 	return s.copying.Pause(limit, now)
 }
 
-// pay notes what throttled replicas have copied.
+// pay charges the fetched bytes of throttled replicas to the rate limit.
 func (s *leaderSource) pay(wants []partition.Want, list []partition.Got) {
 	limit := s.settings.Broker().FollowerThrottle
 	if !s.behind || limit == math.MaxInt64 {
@@ -149,13 +148,13 @@ func (s *leaderSource) close() {
 	s.forget()
 }
 
-// forget gives the session up: the next fetch names everything again.
+// forget drops the session, so the next fetch lists all partitions.
 func (s *leaderSource) forget() {
 	s.session, s.sessionEpoch = 0, 0
 	clear(s.told)
 }
 
-// request asks for wants, or with paused only for those that are not throttled.
+// request builds the fetch for wants. With paused, it omits the throttled replicas.
 func (s *leaderSource) request(wants []partition.Want, wait time.Duration, paused bool) *kmsg.FetchRequest {
 	c := s.settings.Broker()
 	req := kmsg.NewPtrFetchRequest()
@@ -193,7 +192,7 @@ func (s *leaderSource) request(wants []partition.Want, wait time.Duration, pause
 	return req
 }
 
-// forgotten lists what the session names and this fetch does not want.
+// forgotten lists the partitions that are in the session but no longer wanted.
 func (s *leaderSource) forgotten() (list []kmsg.FetchRequestForgottenTopic) {
 	for key := range s.told {
 		if _, wanted := s.index[key]; wanted {
@@ -231,8 +230,8 @@ func (s *leaderSource) unpack(answer *kmsg.FetchResponse, wants []partition.Want
 	return list
 }
 
-// sayAgain stands for a position that the leader is told again whatever it was. The partition is remembered all the same:
-// the session has it, and unless it is forgotten there, each fetch is answered at once with its error.
+// sayAgain is a placeholder position that forces the partition to be sent again. The partition stays in the map so that
+// it can be removed from the session. Otherwise its error would end every long poll at once.
 var sayAgain = partition.FetchPosition{From: -1}
 
 func got(index int, want *partition.Want, p *kmsg.FetchResponseTopicPartition) partition.Got {
@@ -249,7 +248,7 @@ func got(index int, want *partition.Want, p *kmsg.FetchResponseTopicPartition) p
 	return g
 }
 
-// fetchError turns a code back into the error that a fetcher branches on.
+// fetchError converts a Kafka error code to the error that a fetcher checks for.
 func fetchError(code int16) error {
 	switch code {
 	case 0:
@@ -261,7 +260,7 @@ func fetchError(code int16) error {
 	case kerr.FencedLeaderEpoch.Code:
 		return partition.ErrFencedEpoch
 	case kerr.UnknownLeaderEpoch.Code, kerr.UnknownTopicID.Code, kerr.UnknownTopicOrPartition.Code:
-		return partition.ErrUnknownEpoch // the leader has yet to hear of what this follower knows
+		return partition.ErrUnknownEpoch // the leader's metadata is behind this follower's
 	case kerr.StaleBrokerEpoch.Code:
 		return raftmeta.ErrStaleBrokerEpoch
 	}

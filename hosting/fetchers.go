@@ -11,32 +11,31 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// fetchers copies what this node follows: one stream for what is in sync with each broker that leads some
-// of it (replication.md 10.1), and one for what still has to catch up with it, which must not make the
-// acknowledgements of the others wait. The reconciler alone assigns; a stream lives as long as it has
-// something to do.
+// fetchers replicates the partitions that this node follows. Each leader gets one stream for in-sync replicas
+// (replication.md 10.1), and one for replicas that are catching up, so that those do not delay acknowledgments. Only the
+// reconciler assigns replicas, and a stream ends when it has none.
 //
-// Each fetch costs both brokers a look at every partition of its stream, even at the idle ones. So a tenant has at most
-// mainReplicas in the first stream, and the rest in a third one, where they do not slow down the small tenants.
+// A fetch costs both brokers some work for every partition of its stream, even an idle one. So a tenant has at most
+// mainReplicas in the first stream. The rest use a third stream, where they do not slow down small tenants.
 type fetchers struct {
 	self
 	replicas *replicaSet
 	link     func(address string) *cluster.Link // to the peer port of another broker
 	life     context.Context                    // ends all streams
-	copying  rate.Bucket                        // of what throttled replicas copy
+	copying  rate.Bucket                        // rate limit for throttled replicas
 
 	mu      sync.Mutex // guards the fields below
 	streams map[streamKey]*fetchStream
-	of      map[*partition.Replica]tenantStream // which stream copies it
-	inMain  map[tenantStream]int                // replicas in main streams; not of the default tenant
+	of      map[*partition.Replica]tenantStream // the stream of each replica
+	inMain  map[tenantStream]int                // each tenant's replicas in a main stream, except the default tenant's
 	running sync.WaitGroup
 }
 
 // streamKey names a stream.
 type streamKey struct {
 	leader   int32
-	catchUp  bool // of replicas outside the ISR
-	overflow bool // of the replicas in the ISR that exceed mainReplicas
+	catchUp  bool // for replicas outside the ISR
+	overflow bool // for in-sync replicas beyond mainReplicas
 }
 
 const mainReplicas = 64
@@ -85,7 +84,7 @@ func (f *fetchers) assign(h *Partition, t *raftmeta.Topic, key streamKey, newEpo
 	s.fetcher.Add(h.Replica, fmt.Sprintf("%s-%d", t.Name, h.Key.Number))
 }
 
-// unassign ends the copying of a replica, which follows no more.
+// unassign stops fetching for a replica that is no longer a follower.
 func (f *fetchers) unassign(r *partition.Replica) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -124,10 +123,10 @@ func (f *fetchers) startLocked(key streamKey) *fetchStream {
 	return s
 }
 
-// wait returns when no stream runs any more, which is soon after life has ended.
+// wait blocks until all streams have stopped, which they do soon after life ends.
 func (f *fetchers) wait() { f.running.Wait() }
 
-// count is the number of streams, and of partitions that they copy.
+// count returns the number of streams, and of partitions in them.
 func (f *fetchers) count() (streams, partitions int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -38,17 +38,17 @@ import (
 	"github.com/chronik-stream/chronik/settings"
 )
 
-// Options are what a Host needs of its node.
+// Options holds the dependencies of a Host.
 type Options struct {
 	NodeID     int32
-	Epoch      func() int64   // the broker epoch of this run, 0 before it is registered
-	Meta       *raftmeta.Node // what to hold, and where changes are proposed
+	Epoch      func() int64   // the current broker epoch, or 0 before registration
+	Meta       *raftmeta.Node // the metadata to follow, and to propose changes to
 	Settings   *settings.Settings
-	LogDir     string // where Logs are
+	LogDir     string // the path of Logs
 	Logs       *log.Dir
 	Losses     *Losses
 	Link       func(address string) *cluster.Link // to the peer port of another broker
-	OutOfTouch func() bool                        // whether others may lead by now what this node leads; see cluster.Node
+	OutOfTouch func() bool                        // whether other brokers may have taken over this node's partitions; see cluster.Node
 	Deadlines  *deadline.Queue
 	Tasks      *tasks.Group
 	Turns      *budget.Turns // Deprecated: it has no effect.
@@ -58,20 +58,20 @@ type Options struct {
 	Registerer prometheus.Registerer
 }
 
-// Indexes follow the replicas of a node.
+// Indexes is notified about the node's replicas, so that it can maintain their search indexes.
 type Indexes interface {
 	// Look is called after replicas have changed. It does not block.
 	Look()
-	// Release ends all reads of a replica that is to be closed, and keeps its index for the one that takes its place.
+	// Release stops reading a replica that is about to be closed, and keeps its index for the replacement.
 	Release(Key)
-	// Drop is Release for a replica that is not to come back: its index goes, too.
+	// Drop is like Release, but also deletes the index.
 	Drop(Key)
 }
 
-// proposalWait bounds the wait for an answer of the metadata log.
+// proposalWait is the timeout of a metadata proposal.
 const proposalWait = 30 * time.Second
 
-// self is this broker as all parts of a Host know it.
+// self holds what all parts of a Host need to know about this broker.
 type self struct {
 	id       int32
 	epoch    func() int64
@@ -82,7 +82,7 @@ type self struct {
 	logger   *slog.Logger
 }
 
-// Host is the replicas of this node, and what keeps them as the metadata want them.
+// Host manages this node's replicas, and keeps them consistent with the metadata.
 type Host struct {
 	self
 	replicas   *replicaSet
@@ -95,7 +95,7 @@ type Host struct {
 	contact    atomic.Pointer[contact]
 }
 
-// New makes a Host that holds nothing before Begin, and copies nothing any more after life.
+// New returns a Host. It opens no replicas before Begin, and stops replicating when life ends.
 func New(life context.Context, o Options) *Host {
 	self := self{id: o.NodeID, epoch: o.Epoch, meta: o.Meta, settings: o.Settings, logDir: o.LogDir, now: o.Now, logger: o.Logger}
 	replicas := newReplicaSet()
@@ -112,7 +112,7 @@ func New(life context.Context, o Options) *Host {
 	return h
 }
 
-// Run does what a Host does by itself until ctx ends, which is its life, and returns when nothing of it goes on.
+// Run does the Host's background work until ctx ends, and returns when all of it has stopped.
 func (h *Host) Run(ctx context.Context) error {
 	var work errgroup.Group
 	work.Go(func() error { return h.isr.run(ctx) })
@@ -124,10 +124,11 @@ func (h *Host) Run(ctx context.Context) error {
 	return err
 }
 
-// Begin opens the replicas. It comes once this node has applied all that was committed before its start; see reconciler.begin.
+// Begin opens the replicas. Call it once this node has applied all metadata that was committed before it started; see
+// reconciler.begin.
 func (h *Host) Begin(indexes Indexes) { h.reconciler.begin(indexes) }
 
-// Registered gives the replicas their roles, which they may have once this run of the broker is registered.
+// Registered gives the replicas their roles. Call it once the broker is registered.
 func (h *Host) Registered() { h.reconciler.everythingNow() }
 
 // CatchUp makes the node match everything that was committed before the call. A handler that has proposed a change
@@ -139,13 +140,14 @@ func (h *Host) CatchUp() { h.reconciler.catchUp() }
 // Deprecated: CatchUp creates the replicas.
 func (h *Host) AwaitReplicas(context.Context, uuid.ID) {}
 
-// Find returns the replica of a partition, or why there is none; both are nil if it was never tried.
+// Find returns the replica of a partition, or the error that kept it from opening. Both are nil if the node does not
+// host it.
 func (h *Host) Find(key Key) (*Partition, error) { return h.replicas.find(key) }
 
-// Get is Find for those who can do without: nil is no replica.
+// Get is like Find, but returns only the replica, or nil.
 func (h *Host) Get(key Key) *Partition { return h.replicas.get(key.Topic, key.Number) }
 
-// All returns the replicas of this moment, in no order.
+// All returns the current replicas, in no particular order.
 func (h *Host) All() []*Partition { return h.replicas.all() }
 
 // Complete tells whether every replica that this node should hold could be opened.
@@ -154,9 +156,9 @@ func (h *Host) Complete() bool { return len(h.replicas.unserved()) == 0 }
 // Lost lists the partitions of this node whose records no replica has any more.
 func (h *Host) Lost() []Loss { return h.losses.served() }
 
-// Suspects says what a run has to be registered with: whether the directory of the logs is in doubt, and which replicas may lack
-// records that were acknowledged before the last stop. They leave the eligible leaders (replication.md 14.4). What is known of
-// their losses is on disk afterwards.
+// Suspects returns the replicas that may have lost acknowledged records, for the broker's registration. all means that
+// the whole log directory is suspect. These replicas stop being eligible leaders (replication.md 14.4). It also saves
+// the known losses to disk.
 func (h *Host) Suspects() (all bool, list []raftmeta.TopicPartition, err error) {
 	for _, p := range h.replicas.all() {
 		if h.mayLack(p) {
@@ -172,14 +174,15 @@ func (h *Host) Suspects() (all bool, list []raftmeta.TopicPartition, err error) 
 	return h.reconciler.suspectReason != "", list, h.losses.save()
 }
 
-// mayLack tells whether a replica may lack records that were acknowledged before the last stop: it has lost some, its log says
-// so, or the machine went down and the flush mode left acknowledged records to it (replication.md 14.3).
+// mayLack reports whether a replica may have lost records that were acknowledged before the last stop. That is so after
+// a detected loss, a suspect recovery, or a machine crash in a flush mode that acknowledges unsynced records
+// (replication.md 14.3).
 func (h *Host) mayLack(p *Partition) bool {
 	mode, _, _ := flushing(p.Config())
 	return p.lack != nil || p.Replica.Log().Suspect() || h.logs.PreviousStop().Suspect && mode != log.Sync
 }
 
-// Close ends the waiting of all who wait for an acknowledgement or for records.
+// Close fails all requests that wait for an acknowledgment or for records.
 func (h *Host) Close() {
 	for _, p := range h.replicas.all() {
 		p.Replica.Close()

@@ -12,9 +12,8 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// isrKeeper proposes the changes of the in-sync replicas that are due in the partitions led here
-// (replication.md 9, AlterPartition). What a proposal comes to is adopted through the reconciler only;
-// until that is certain the partition waits for old and new members alike.
+// isrKeeper proposes ISR changes for the partitions that this node leads (replication.md 9, AlterPartition). The result
+// takes effect only through the reconciler. Until then, the high watermark waits for both the old and the new members.
 type isrKeeper struct {
 	self
 	replicas *replicaSet
@@ -22,13 +21,13 @@ type isrKeeper struct {
 
 	mu   sync.Mutex // guards due
 	due  map[*Partition]struct{}
-	news chan struct{} // holds a token while due may have something
+	news chan struct{} // signaled when due may be non-empty
 
 	running sync.WaitGroup
 }
 
 const (
-	// isrChecks is how many times within replica.lag.time.max.ms followers are looked at for lag.
+	// isrChecks is how many times per replica.lag.time.max.ms the followers' lag is checked.
 	isrChecks       = 5
 	maxISRProposals = 256
 	retryISR        = 100 * time.Millisecond
@@ -49,10 +48,10 @@ func (k *isrKeeper) look(h *Partition) {
 	}
 }
 
-// run proposes until ctx ends, and returns when nothing of it is under way.
+// run proposes changes until ctx ends, and then waits for the proposals in flight.
 func (k *isrKeeper) run(ctx context.Context) error {
 	defer k.running.Wait()
-	for checked := time.Now(); ; { // followers that join, however often, must not put off the check for lag
+	for checked := time.Now(); ; { // frequent joins must not postpone the lag check
 		timer := time.NewTimer(k.settings.Broker().ReplicaLagTimeMax/isrChecks - time.Since(checked))
 		select {
 		case <-ctx.Done():
@@ -94,7 +93,7 @@ func (k *isrKeeper) propose(ctx context.Context, list []*Partition) {
 			continue
 		}
 		if k.slots.Acquire(ctx, 1) != nil {
-			return // the node stops: what is in flight stays so, and counts
+			return // the node is stopping, so the proposal stays pending
 		}
 		k.running.Go(func() {
 			defer k.slots.Release(1)
@@ -103,13 +102,12 @@ func (k *isrKeeper) propose(ctx context.Context, list []*Partition) {
 	}
 }
 
-// withdrawRefused has a proposal withdrawn that left the partition as it was. If the partition has changed, for
-// whatever reason, adopting that change ends the proposal, and nothing else may: another one could be in flight by
-// now.
+// withdrawRefused withdraws a rejected proposal, if the partition is unchanged. If it has changed, adopting that change
+// ends the proposal, and a newer one may already be in flight.
 func (k *isrKeeper) withdrawRefused(h *Partition, change core.Change, p *raftmeta.Partition) {
 	if p != nil && p.PartitionEpoch == int32(change.PartitionEpoch) {
 		h.Replica.ProposalRefused(change)
-		k.look(h) // it is withdrawn, and until then counts
+		k.look(h) // triggers the withdrawal; until then the proposed members still count
 	}
 }
 

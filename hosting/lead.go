@@ -8,12 +8,12 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// lateAfter is how long clients may still come to a broker that leads no more. They are told at once.
+// lateAfter is how long clients with stale metadata may still reach a former leader. They are rejected without waiting.
 const lateAfter = time.Second
 
-// ComesToLead tells whether this node leads a partition now that it did not lead a moment ago, and waits a little for that. When
-// leaders move, a client can be here before the news: the old leader, or any other broker, has sent it. It is better off waiting
-// than with a refusal, after which it pauses, franz-go for 250 ms.
+// ComesToLead waits briefly for this node to become a partition's leader, and reports whether it did. When leadership
+// moves, a client can learn that from another broker before this node does. Waiting is faster than a rejection, after
+// which clients back off (franz-go for 250 ms).
 func (h *Host) ComesToLead(ctx context.Context, key Key, until time.Time) bool {
 	if !h.isToLead(h.meta.Image(), key) && !h.awaitLead(ctx, key, until) {
 		return false
@@ -22,7 +22,7 @@ func (h *Host) ComesToLead(ctx context.Context, key Key, until time.Time) bool {
 	return true
 }
 
-// isToLead tells whether the metadata make this node the leader, which it may not have become yet.
+// isToLead reports whether the metadata names this node as the leader, even if the replica has not taken that role yet.
 func (h *Host) isToLead(img *raftmeta.Image, key Key) bool {
 	p := partitionIn(img, key)
 	return p != nil && p.Leader == h.id

@@ -7,8 +7,8 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// checkLogDir compares the log directory with what the cluster heard last of this node, before any log is opened. If it is not
-// the same, or an older copy, then all replicas may lack what was acknowledged (I16).
+// checkLogDir compares the log directory with this node's last registration, before any log is opened. If it is a
+// different directory or an older copy, all replicas may lack acknowledged records (I16).
 func (r *reconciler) checkLogDir() {
 	last, known := r.meta.Image().Broker(r.id)
 	known = known && !last.Incarnation.IsZero() // a restore lists its nodes before their first run
@@ -20,7 +20,7 @@ func (r *reconciler) checkLogDir() {
 		r.suspectReason = "it is an older copy: this node has run with a newer one"
 	case known && (len(last.StorageIDs) > 1 || r.logs.Unused()):
 		r.suspectReason = "it is not the one that this node had: that one is lost, or was replaced"
-	default: // a new node, or one whose last run was of a release that says nothing of its logs
+	default: // a new node, or one whose previous release did not report on its logs
 		r.logs.ForgetWitness()
 		return
 	}
@@ -28,9 +28,9 @@ func (r *reconciler) checkLogDir() {
 		"directory", r.logDir, "because", r.suspectReason)
 }
 
-// lackOf says what a replica that has just been opened lacks, and lists it. Who is not counted on, and any log that is opened once this
-// run is registered, gets by following what is missing at the end. A hole it would keep, come into the ISR with, and hand on as the
-// leader.
+// lackOf returns and records what a newly opened replica has lost. Records that are missing at the end need no report if
+// the cluster does not rely on this replica, because replication restores them. A hole must always be reported, or the
+// replica would join the ISR with it.
 func (r *reconciler) lackOf(l *log.Log, t *raftmeta.Topic, key Key) *log.Lack {
 	p, losses := &t.Partitions[key.Number], r.losses
 	counted := slices.Contains(p.ISR, r.id) || slices.Contains(p.ELR, r.id) || slices.Contains(p.LastKnownELR, r.id)
@@ -40,7 +40,7 @@ func (r *reconciler) lackOf(l *log.Log, t *raftmeta.Topic, key Key) *log.Lack {
 	}
 	switch {
 	case lack != nil && lack.Hole && losses.accepted(key, lack.What):
-		return nil // it has led like this
+		return nil // it has already led without these records
 	case lack == nil && r.suspectReason != "":
 		lack = &log.Lack{What: "the directory of the logs lacked records: " + r.suspectReason}
 	case lack == nil:
@@ -49,7 +49,7 @@ func (r *reconciler) lackOf(l *log.Log, t *raftmeta.Topic, key Key) *log.Lack {
 			return nil
 		}
 	}
-	if r.suspectReason == "" { // otherwise one line has said it for all
+	if r.suspectReason == "" { // otherwise the whole directory has already been reported
 		r.logger.Error("a replica lacks records that it had", "log", l.Ident().String(), "missing", lack.What)
 	}
 	losses.note(key, Loss{Topic: t.Name, TopicID: t.ID.String(), Partition: key.Number, Missing: lack.What, Hole: lack.Hole, Since: r.now().UTC()})
@@ -79,7 +79,7 @@ func (r *reconciler) endLack(t *raftmeta.Topic, h *Partition) {
 	h.lack = nil
 }
 
-// saveLosses writes what has changed. What it fails to write is written with the next change.
+// saveLosses saves any changes. A failed write is retried with the next change.
 func (r *reconciler) saveLosses() {
 	if err := r.losses.save(); err != nil {
 		r.logger.Warn("the next start may not know which partitions lack records", "err", err)

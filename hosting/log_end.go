@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// LogEnd tells the controller how far a replica's log goes, when it has to choose a leader among replicas that
-// all may have lost something (replication.md 11.4).
+// LogEnd returns the end of a replica's log to the controller, which needs it to choose among replicas that may all have
+// lost records (replication.md 11.4).
 func (h *Host) LogEnd(_ context.Context, body []byte) ([]byte, error) {
 	if len(body) != len(uuid.ID{})+4 {
 		return nil, kerr.InvalidRequest

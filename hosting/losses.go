@@ -38,13 +38,13 @@ type Loss struct {
 	Missing   string    `json:"missing"`
 	Hole      bool      `json:"hole"` // see log.Lack
 	Since     time.Time `json:"since"`
-	// Served: it has led since, because no other replica had more. The records are lost.
+	// Served means that the replica has since led, because no other replica had more. The records are lost.
 	Served bool `json:"served"`
 }
 
-// Losses remembers them beyond a restart, after which a log looks whole that goes on without what it lacked. A replica that is
-// filled by others leaves the list. What is lost stays listed until an operator, who has seen it, removes the file, or until
-// the replica goes.
+// Losses persists the list of losses, because after a restart a log that continued without its missing records looks
+// complete. A replica leaves the list when replication has restored it. A real loss stays listed until an operator
+// removes the file, or the replica is deleted.
 type Losses struct {
 	fs     vfs.FS
 	path   string
@@ -103,7 +103,7 @@ func (s *Losses) accepted(key Key, missing string) bool {
 	return s.of[key].Served && strings.Contains(s.of[key].Missing, missing)
 }
 
-// note lists a replica, or says more of one that is listed. It is on disk after save.
+// note adds or updates a replica's loss. Call save to persist it.
 func (s *Losses) note(key Key, l Loss) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -113,7 +113,7 @@ func (s *Losses) note(key Key, l Loss) {
 	s.of[key], s.unsaved = l, true
 }
 
-// serve notes that a replica leads without what it lacks.
+// serve records that a replica now leads without its missing records.
 func (s *Losses) serve(key Key) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -122,7 +122,7 @@ func (s *Losses) serve(key Key) {
 	s.of[key], s.unsaved = l, true
 }
 
-// forget drops a replica that lacks nothing any more, or is gone.
+// forget drops a replica that has been restored or deleted.
 func (s *Losses) forget(key Key) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -132,7 +132,7 @@ func (s *Losses) forget(key Key) {
 	}
 }
 
-// save writes the file if there is news.
+// save writes the file if the list has changed.
 func (s *Losses) save() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -157,7 +157,7 @@ func (s *Losses) save() error {
 	return nil
 }
 
-// look finds out whether an operator has removed the file.
+// look checks whether an operator has removed the file.
 func (s *Losses) look() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -48,8 +48,8 @@ func mayPurge(img *raftmeta.Image, key Key) bool {
 	})
 }
 
-// rebuild replaces an outdated replica by an empty one. The index goes first: after a crash in between, the old log
-// is found to be outdated again.
+// rebuild replaces an outdated replica by an empty one. It deletes the index first, so that after a crash the old log is
+// detected as outdated again.
 func (r *reconciler) rebuild(h *Partition) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -19,9 +19,9 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// reconciler makes this node hold what the metadata says: it opens and removes replicas, makes leaders
-// of them, and hands on configs. It acts on the difference between the image and the node, never on
-// events, so doing it twice or after a gap comes to the same (replication.md 4.6).
+// reconciler makes this node match the metadata: it opens and removes replicas, sets their roles, and applies configs.
+// It acts on the difference between the image and the node, never on events, so repeated or skipped images do no harm
+// (replication.md 4.6).
 type reconciler struct {
 	self
 	logs      *log.Dir
@@ -33,22 +33,22 @@ type reconciler struct {
 	tasks     *tasks.Group
 	sub       *raftmeta.Subscription
 
-	suspectReason string        // why the directory of the logs may lack records; empty if it is the one that this node had
-	indexes       Indexes       // there from begin on
+	suspectReason string        // why the log directory may lack records; empty if it is the expected one
+	indexes       Indexes       // set by begin
 	current       chan struct{} // closed when this node has applied all that was committed before its start
 
 	mu    sync.Mutex // held while the node is being reconciled with the metadata
-	trust bool       // what was applied to a replica still holds; guarded by mu
+	trust bool       // each replica's applied state is still valid; guarded by mu
 
-	retrying sync.Map // ids of the topics that have a retry pending: each has one at most
+	retrying sync.Map // IDs of the topics with a pending retry, at most one each
 }
 
-// parallelOpens bounds how many topics are looked at at once, and how many partitions of each.
+// parallelOpens limits how many topics, and how many partitions of each, are reconciled concurrently.
 const parallelOpens = 16
 
-// begin lets the node match the metadata from now on. Not earlier: a start replays the log, and the images on the way are of
-// the past. They say that partitions have moved away which have come back since, and name topics whose successors have
-// the directories by now; a node that made itself match them would throw away what it holds (I25).
+// begin starts reconciling. It must wait until the node has replayed the metadata log, because the intermediate images
+// are outdated. They may show a partition as moved away that has since come back, and acting on that would delete its
+// data (I25).
 func (r *reconciler) begin(indexes Indexes) {
 	r.indexes = indexes
 	r.checkLogDir()
@@ -74,25 +74,25 @@ func (r *reconciler) run(ctx context.Context) error {
 	}
 }
 
-// catchUp makes the node match everything that was committed before the call, as far as the change
-// stream names it.
+// catchUp applies all metadata changes that were committed before the call.
 func (r *reconciler) catchUp() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if changes, img, ok := r.sub.Take(); ok {
 		r.apply(changes, img)
 		r.saveLosses()
-		if changes.All || changes.Brokers || len(changes.Configs)+len(changes.Topics) > 0 { // not for every group
+		if changes.All || changes.Brokers || len(changes.Configs)+len(changes.Topics) > 0 { // skip changes that only affect groups
 			r.indexes.Look()
 		}
 	}
 }
 
-// everythingNow compares all there is: after the registration, which changes what this node may be.
+// everythingNow reconciles all partitions. It is called after the registration, which allows replicas to take their
+// roles.
 func (r *reconciler) everythingNow() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.sub.Take() // is part of it
+	r.sub.Take() // the full pass covers any pending changes
 	img := r.meta.Image()
 	r.everything(img)
 	r.sweep(img)
@@ -100,14 +100,14 @@ func (r *reconciler) everythingNow() {
 	r.indexes.Look()
 }
 
-// apply makes the node match img in all that changes names.
+// apply reconciles the parts of img that changes lists.
 func (r *reconciler) apply(changes raftmeta.Changes, img *raftmeta.Image) {
 	affects := func(key raftmeta.ConfigKey) bool { return key.Type != raftmeta.BackupResource }
 	if changes.All || slices.ContainsFunc(changes.Configs, affects) {
 		r.everything(img) // a broker default may be part of any topic's config
 		return
 	}
-	r.gone(img, changes.Topics) // first: another topic may have the name by now, and with it the directories
+	r.gone(img, changes.Topics) // first, because a new topic may already need the same directory names
 	for _, id := range changes.Topics {
 		if t, ok := img.TopicByID(id); ok {
 			r.topic(img, t)
@@ -115,8 +115,8 @@ func (r *reconciler) apply(changes raftmeta.Changes, img *raftmeta.Image) {
 	}
 }
 
-// everything covers any change that its caller took from the stream. It reloads the configs, drops the replicas of
-// deleted topics, whose names others may have by now, and compares all topics.
+// everything does a full reconciliation. It reloads the configs, drops the replicas of deleted topics, and then
+// reconciles every topic.
 func (r *reconciler) everything(img *raftmeta.Image) {
 	r.settings.Reload()
 	r.trust = false
@@ -137,7 +137,7 @@ func (r *reconciler) everything(img *raftmeta.Image) {
 	_ = work.Wait() // a partition that fails is logged, and stays without a replica
 }
 
-// topic makes this node hold its share of a topic.
+// topic reconciles this node's replicas of a topic.
 func (r *reconciler) topic(img *raftmeta.Image, t *raftmeta.Topic) {
 	cfg := r.settings.Topic(t)
 	var work errgroup.Group
@@ -171,7 +171,7 @@ func (r *reconciler) serve(img *raftmeta.Image, t *raftmeta.Topic, key Key, cfg 
 	}
 }
 
-// applied is what a replica was last made to match.
+// applied records the metadata that a replica was last reconciled with.
 type applied struct {
 	partitionEpoch core.PartitionEpoch
 	minISR         int
@@ -186,14 +186,14 @@ func (r *reconciler) wanted(img *raftmeta.Image, t *raftmeta.Topic, number int32
 	}
 }
 
-// matches tells whether there is nothing to do for a partition: a change of one in a topic of thousands
-// must not cost a look at each.
+// matches reports whether a partition is already up to date. It is cheap, because a change to one partition calls it for
+// every partition of the topic.
 func (r *reconciler) matches(img *raftmeta.Image, t *raftmeta.Topic, key Key, cfg *config.TopicConfig) bool {
 	h, err := r.replicas.find(key)
 	return r.trust && err == nil && h != nil && h.Replica.Log().Damaged() == nil && h.applied == r.wanted(img, t, key.Number) && *h.config.Load() == *cfg
 }
 
-// retryOpen is how long a partition that could not be opened is left alone.
+// retryOpen is the delay before a partition that failed to open is tried again.
 const retryOpen = 10 * time.Second
 
 func (r *reconciler) retryLater(id uuid.ID) {
@@ -215,7 +215,7 @@ func (r *reconciler) again(id uuid.ID) {
 	}
 }
 
-// partition opens one partition if it is not, and gives it its config and role.
+// partition opens a partition if necessary, and sets its config and role.
 func (r *reconciler) partition(img *raftmeta.Image, t *raftmeta.Topic, key Key, cfg *config.TopicConfig) error {
 	h, head := r.replicas.get(key.Topic, key.Number), img.Tier(key.Topic, key.Number)
 	logCfg := tieredLogConfig(cfg, r.settings.Broker(), head)
@@ -243,7 +243,7 @@ func (r *reconciler) partition(img *raftmeta.Image, t *raftmeta.Topic, key Key, 
 		return err
 	}
 	if !registered {
-		return nil // the roles in this image are those of an earlier run
+		return nil // the roles in this image belong to an earlier incarnation
 	}
 	if p := &t.Partitions[key.Number]; r.hasLeft(h, p) || r.isHoled(h, p) {
 		r.fetchers.unassign(h.Replica)
@@ -283,8 +283,8 @@ func (r *reconciler) replace(img *raftmeta.Image, t *raftmeta.Topic, damaged *Pa
 	return r.partition(img, t, damaged.Key, cfg)
 }
 
-// role makes a replica what the partition says it is. A change of role ends the copying first, and begins
-// it last (replication.md 6).
+// role makes a replica the leader or a follower, as the metadata says. Fetching stops before the role changes, and
+// starts after it (replication.md 6).
 func (r *reconciler) role(img *raftmeta.Image, t *raftmeta.Topic, h *Partition) error {
 	p := &t.Partitions[h.Key.Number]
 	h.became(p.Leader == r.id, r.now())
@@ -303,8 +303,8 @@ func (r *reconciler) role(img *raftmeta.Image, t *raftmeta.Topic, h *Partition) 
 	return nil
 }
 
-// moved drops the replica of a partition that lives elsewhere now. Only an image that lists the topic
-// without this node says so (replication.md 13.2).
+// moved deletes the replica of a partition that was reassigned elsewhere. That requires an image which has the topic,
+// but not this node among its replicas (replication.md 13.2).
 func (r *reconciler) moved(t *raftmeta.Topic, key Key) {
 	if h := r.replicas.remove(key); h != nil {
 		r.logRemoval(t, key, r.discard(h))
@@ -328,9 +328,9 @@ func (r *reconciler) logRemoval(t *raftmeta.Topic, key Key, err error) {
 	r.logger.Info("a replica has moved away, its files are removed", "topic", t.Name, "partition", key.Number)
 }
 
-// sweep removes the files of replicas that moved away while this node was down. Those of topics that the cluster does not
-// know are moved aside, and come back if the topic does within a week: absence is no reason to delete (replication.md
-// 13.4). It must not see an image of the past, see begin.
+// sweep removes the files of replicas that were reassigned while this node was down. It only moves aside those of
+// unknown topics, and restores them if the topic reappears within a week (replication.md 13.4). img must be current; see
+// begin.
 func (r *reconciler) sweep(img *raftmeta.Image) {
 	for _, id := range r.logs.Logs() {
 		t, ok := img.TopicByID(id.TopicID)
@@ -350,7 +350,7 @@ func (r *reconciler) sweep(img *raftmeta.Image) {
 	}
 }
 
-// viewOf is what a partition's leader goes by.
+// viewOf returns the partition state that its leader acts on.
 func viewOf(img *raftmeta.Image, t *raftmeta.Topic, p *raftmeta.Partition) core.View {
 	return core.View{
 		Replicas: p.Replicas, ISR: p.ISR, LeaderEpoch: core.LeaderEpoch(p.LeaderEpoch), PartitionEpoch: core.PartitionEpoch(p.PartitionEpoch),
@@ -358,8 +358,8 @@ func viewOf(img *raftmeta.Image, t *raftmeta.Topic, p *raftmeta.Partition) core.
 	}
 }
 
-// gone removes the replicas of the deleted topics among ids, and tells the metadata that this node holds none any
-// more. A topic that is merely absent is left alone: absence is no reason to delete (replication.md 13.4).
+// gone removes the replicas of the deleted topics among ids, and confirms that in the metadata. It never deletes a topic
+// that is merely absent from the image (replication.md 13.4).
 func (r *reconciler) gone(img *raftmeta.Image, ids []uuid.ID) {
 	deleted := map[uuid.ID]bool{}
 	for _, id := range ids {
@@ -391,7 +391,7 @@ func (r *reconciler) gone(img *raftmeta.Image, ids []uuid.ID) {
 	}
 }
 
-// confirm runs on its own goroutine: the proposal waits for the disk, the reconciler should not.
+// confirm runs on its own goroutine, so that the reconciler does not wait for the proposal.
 func (r *reconciler) confirm(id uuid.ID) {
 	ctx, cancel := context.WithTimeout(context.Background(), proposalWait)
 	defer cancel()

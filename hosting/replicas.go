@@ -11,29 +11,29 @@ import (
 	"github.com/chronik-stream/chronik/partition/log"
 )
 
-// Key names a partition by what never comes back: the id of its topic.
+// Key identifies a partition by its topic ID, which unlike the name is never reused.
 type Key struct {
 	Topic  uuid.ID
 	Number int32
 }
 
-// Partition is one with a replica on this broker.
+// Partition is a partition with a replica on this broker.
 type Partition struct {
 	Key     Key
 	Replica *partition.Replica
 
 	config  atomic.Pointer[config.TopicConfig]
-	applied applied   // the reconciler's; zero until the replica has its role
-	lack    *log.Lack // the reconciler's: what it lacks, until it has a role
-	leads   bool      // the reconciler's: it has made the replica the leader
+	applied applied   // owned by the reconciler; zero until the replica has a role
+	lack    *log.Lack // owned by the reconciler; the records that are missing, until the replica has a role
+	leads   bool      // owned by the reconciler; the replica is the leader
 
 	notLeadingAt atomic.Pointer[time.Time] // when this node last resigned, or a producer last waited in vain for it to lead
 }
 
-// Config is what the partition acts on now.
+// Config returns the partition's current config.
 func (h *Partition) Config() *config.TopicConfig { return h.config.Load() }
 
-// became notes whether the replica leads now.
+// became records a change of leadership.
 func (h *Partition) became(leader bool, now time.Time) {
 	if h.leads && !leader {
 		h.notLeadingAt.Store(&now)
@@ -41,13 +41,13 @@ func (h *Partition) became(leader bool, now time.Time) {
 	h.leads = leader
 }
 
-// replicaSet is the replicas on this broker. Others look up, the reconciler alone changes it.
+// replicaSet holds the replicas on this broker. Only the reconciler changes it.
 type replicaSet struct {
 	mu     sync.RWMutex
 	byKey  map[Key]*Partition
-	failed map[Key]error // those that could not be opened or led, and why
+	failed map[Key]error // partitions that failed to open or lead, with the cause
 	tiered map[Key]*Partition
-	listed map[Key]bool // those of topics that list replicas in follower.replication.throttled.replicas
+	listed map[Key]bool // partitions whose topic sets follower.replication.throttled.replicas
 }
 
 func newReplicaSet() *replicaSet {
@@ -57,7 +57,7 @@ func newReplicaSet() *replicaSet {
 	}
 }
 
-// fail notes that a partition cannot be served, or with nil that it can. It reports whether that is news.
+// fail records why a partition cannot be served, or with nil that it can. It reports whether that changed anything.
 func (s *replicaSet) fail(key Key, err error) (news bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -70,7 +70,7 @@ func (s *replicaSet) fail(key Key, err error) (news bool) {
 	return old == nil || old.Error() != err.Error()
 }
 
-// find returns the replica, or why there is none; both are nil if it was never tried.
+// find returns the replica, or the error that kept it from opening. Both are nil if the node does not host it.
 func (s *replicaSet) find(key Key) (*Partition, error) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -97,7 +97,7 @@ func (s *replicaSet) put(h *Partition) {
 	}
 }
 
-// throttles tells whether a replica that follows on a broker and is not in sync obeys follower.replication.throttled.rate.
+// throttles reports whether follower.replication.throttled.rate applies to an out-of-sync replica on a broker.
 func (s *replicaSet) throttles(key Key, broker int32) bool {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -105,7 +105,7 @@ func (s *replicaSet) throttles(key Key, broker int32) bool {
 	return h != nil && (len(s.listed) == 0 || h.Config().FollowerThrottled.Has(key.Number, broker))
 }
 
-// remove forgets a partition, also that it could not be served.
+// remove forgets a partition and any error recorded for it.
 func (s *replicaSet) remove(key Key) *Partition {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -141,7 +141,7 @@ func (s *replicaSet) damaged() int {
 	return n
 }
 
-// all returns the replicas of this moment, in no order.
+// all returns the current replicas, in no particular order.
 func (s *replicaSet) all() []*Partition {
 	s.mu.RLock()
 	defer s.mu.RUnlock()

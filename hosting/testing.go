@@ -1,12 +1,12 @@
 package hosting
 
-// What follows is for tests of whole nodes, which have to look at the moments between two steps. No product code calls it.
+// These methods let tests of whole nodes pause between two steps. No product code calls them.
 
-// Hold keeps the replicas as they are until release is called, whatever the metadata say.
+// Hold suspends reconciliation until release is called.
 func (h *Host) Hold() (release func()) {
 	h.reconciler.mu.Lock()
 	return h.reconciler.mu.Unlock
 }
 
-// StopCopying lets a follower fall behind while its broker lives.
+// StopCopying stops a follower's replication while its broker keeps running.
 func (h *Host) StopCopying(p *Partition) { h.fetchers.unassign(p.Replica) }

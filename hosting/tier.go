@@ -27,7 +27,7 @@ func tieredLogConfig(c *config.TopicConfig, broker *config.BrokerConfig, head *r
 	return cfg
 }
 
-// setTier tells a replica what the store has of its partition.
+// setTier gives a replica the range of its partition that is in the object store.
 func (r *reconciler) setTier(h *Partition, head *raftmeta.Tier) {
 	switch {
 	case head != nil:

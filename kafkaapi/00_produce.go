@@ -61,14 +61,14 @@ type produceOp struct {
 	mu      sync.Mutex // guards the fields below
 	parts   []producedPart
 	brokers []*raftmeta.Broker // the leaders that parts redirect the client to
-	pending int                // acknowledgements still out, plus one while partitions are being appended
+	pending int                // outstanding acknowledgments, plus one while partitions are being appended
 	sent    bool               // late acknowledgements no longer matter
 	timer   *deadline.Entry
 }
 
 // producedTopic is a topic of the request, whose partitions follow one another in produceOp.parts.
 type producedTopic struct {
-	topicRef // its name lies in the request until the topic is found
+	topicRef // its name aliases the request's buffer until the topic is found
 	parts    int
 }
 
@@ -78,13 +78,13 @@ type producedPart struct {
 	op      *produceOp
 	topic   *raftmeta.Topic // nil if there is none
 	number  int32
-	records []byte // in the request; gone when the handler returns
+	records []byte // aliases the request's buffer; invalid after the handler returns
 
 	code        int16
 	base, start int64
 	appendTime  int64
 	refused     *producedError      // details of an error, or nil
-	leader      *raftmeta.Partition // set where the client should go elsewhere (KIP-951)
+	leader      *raftmeta.Partition // the current leader, if the client must be redirected (KIP-951)
 }
 
 // codeTimedOut is the code of a partition that has not been acknowledged.
@@ -162,7 +162,7 @@ func (op *produceOp) appendOne(p *producedPart) error {
 	if err != nil {
 		return err
 	}
-	if len(valid.Batch) == 0 { // an empty set of an old client
+	if len(valid.Batch) == 0 { // an old client sent an empty message set
 		p.Acked(log.Appended{Base: h.Replica.Offsets().End}, nil)
 		return nil
 	}
@@ -290,12 +290,12 @@ func (op *produceOp) countDone() {
 	}
 	unwatched := timer == nil || op.api.deadlines.Stop(timer)
 	op.r.ReplyBody(op)
-	if unwatched { // otherwise timeOut is still to look at it
+	if unwatched { // otherwise the pending timeOut call still needs op
 		op.free()
 	}
 }
 
-// free gives op back for another request.
+// free returns op to the pool.
 func (op *produceOp) free() {
 	clear(op.topics)
 	clear(op.parts)
@@ -353,7 +353,7 @@ func (op *produceOp) finishSilently() {
 	op.r.NoReply()
 }
 
-// produceRules are what a topic's config demands of batches.
+// produceRules returns the validation rules from a topic's config.
 func produceRules(cfg *config.TopicConfig, now time.Time) record.Rules {
 	codec, forced := codecOf(cfg.CompressionType)
 	return record.Rules{

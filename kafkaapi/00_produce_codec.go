@@ -14,14 +14,14 @@ import (
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
-// The first versions of Produce with a property that both directions need to know.
+// The first versions of Produce with features that affect both decoding and encoding.
 const (
 	produceFlexible  = 9
 	produceEndpoints = 10 // can carry broker addresses
 	produceTopicIDs  = 13
 )
 
-// read takes the request apart. Its bytes have been checked, so that nothing can be missing.
+// read decodes the request. Its lengths have already been checked, so it cannot fail.
 func (op *produceOp) read(raw []byte) {
 	d := wire.Dec{B: raw, Flexible: op.r.Version >= produceFlexible}
 	if op.r.Version >= 3 {
@@ -47,7 +47,7 @@ func (op *produceOp) read(raw []byte) {
 	}
 }
 
-// keep makes the topic's name outlive the request.
+// keep detaches the topic's name from the request's buffer.
 func (t *producedTopic) keep(found *raftmeta.Topic) {
 	switch {
 	case t.name == "":
@@ -157,7 +157,7 @@ func appendLeader(b []byte, p *raftmeta.Partition) []byte {
 	return append(b, 0) // no tags
 }
 
-// appendEndpoints writes the optional fields of a response: where the leaders are that its partitions name (tag 0).
+// appendEndpoints writes the response's tagged fields: the addresses of the leaders that its partitions name (tag 0).
 func appendEndpoints(b []byte, leaders []*raftmeta.Broker) []byte {
 	if len(leaders) == 0 {
 		return append(b, 0)

@@ -18,7 +18,7 @@ const (
 	silentWait = 2 * time.Second
 )
 
-// untilKnown is when a producer has waited long enough for the topics of its request.
+// untilKnown returns the deadline for waiting until this node knows the request's topics.
 func (op *produceOp) untilKnown() time.Time {
 	if op.acks == 0 {
 		return op.r.Received.Add(silentWait)

@@ -13,9 +13,10 @@ import (
 // deltas wrongly does so from its first batches on. So Chronik decompresses the first batches of each connection, and all
 // batches of a connection that has sent a wrong one.
 const (
-	// trustedAt is the wire.Session.BatchTrust from which headers are believed.
+	// trustedAt is the wire.Session.BatchTrust at which a connection's batch headers are trusted.
 	trustedAt = 64
-	// A batch of one record earns 1. It cannot show wrong offset deltas, or a timestamp of the wrong record.
+	// A valid batch earns trustPerBatch. One with a single record earns only 1, because it cannot have wrong offset
+	// deltas.
 	trustPerBatch = 16
 	neverTrusted  = math.MinInt
 	// maxHeaderSkew is how far the largest timestamp of a trusted header may be from the clock.
@@ -47,8 +48,8 @@ func (op *produceOp) validate(records []byte, cfg *config.TopicConfig) (record.V
 	return valid, err
 }
 
-// isSkewed reports whether a wrong largest timestamp in the header would matter to retention. If a header that passes
-// is wrong all the same, its records still stay for half of retention.ms.
+// isSkewed reports whether a header's largest timestamp is so far from the clock that an error in it would affect
+// retention. If a header passes but is wrong, its records are still kept for half of retention.ms.
 func isSkewed(b record.Batch, cfg *config.TopicConfig, now time.Time) bool {
 	skew := maxHeaderSkew
 	if cfg.Retention >= 0 {

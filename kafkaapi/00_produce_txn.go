@@ -11,12 +11,12 @@ import (
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
-// produceEnrols is the first version of Produce whose senders leave it to the leader to enrol its partitions (KIP-890).
+// produceEnrols is the first version of Produce in which the leader adds partitions to the transaction (KIP-890).
 const produceEnrols = 12
 
 // producedTxn is the transactional state of a Produce request.
 type producedTxn struct {
-	id     []byte                           // in the request; gone when the handler returns
+	id     []byte                           // aliases the request's buffer; invalid after the handler returns
 	joined map[raftmeta.TopicPartition]bool // the coordinator was asked about these
 	failed error                            // the error that it returned
 }
@@ -45,7 +45,7 @@ func (op *produceOp) guardOf(h *hosting.Partition, batch record.Batch) (partitio
 	return w.Guard(a.meta.Image, p), nil
 }
 
-// join asks the coordinator about p, and in the same breath about the other partitions of the request.
+// join asks the coordinator about p, together with the other partitions of the request.
 func (op *produceOp) join(w txn.Writer, p raftmeta.TopicPartition, who caller) error {
 	if op.txn.failed != nil || op.txn.joined[p] {
 		return op.txn.failed

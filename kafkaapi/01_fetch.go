@@ -24,10 +24,9 @@ import (
 
 // Fetch (1), v0-v18. KIP-74, 98, 107, 227, 320, 516, 595.
 //
-// A fetch that finds less than min.bytes is parked: it holds a place in the waiting list of each of its
-// partitions and one entry in the deadline queue, no goroutine. Whatever moves first wakes it, and it
-// looks again. Records leave as ranges of segment files; only clients below v4 get converted copies.
-// Replicas fetch over the peer port, so a request with a replica id has no business here.
+// A fetch that finds less than min.bytes is parked without a goroutine. It waits in each of its partitions and in the
+// deadline queue, and reads again when any of them wakes it. Records are sent as ranges of segment files, and only
+// clients below v4 get converted copies. Followers use the peer port, so a replica ID is rejected here.
 func (a *API) fetch(r *wire.Request) {
 	req := r.Body.(*kmsg.FetchRequest)
 	if replica := max(req.ReplicaID, req.ReplicaState.ID); replica >= 0 {
@@ -83,12 +82,12 @@ type fetchOp struct {
 	mu      sync.Mutex // guards the fields below
 	state   fetchState
 	ending  bool // the wait is over: the next read responds with whatever it finds
-	hasty   bool // it ends tellCommitted after there was a change to report
+	hasty   bool // the wait was shortened to tellCommitted
 	timer   *deadline.Entry
-	unwatch func() bool          // stops the end of the connection from ending the wait; may be nil
+	unwatch func() bool          // cancels the watch on the connection; may be nil
 	parked  []*hosting.Partition // where Wake is registered
 
-	downloads []func() bool // each stops a download from waking it
+	downloads []func() bool // each cancels the wakeup by one download
 }
 
 type fetchState uint8
@@ -181,7 +180,7 @@ func waitsBeside(err error) bool {
 	return false
 }
 
-// hasten lets the wait end soon.
+// hasten shortens the wait to tellCommitted.
 func (op *fetchOp) hasten() {
 	op.mu.Lock()
 	defer op.mu.Unlock()
@@ -226,12 +225,12 @@ func (op *fetchOp) done() bool {
 // A parked fetch holds memory, and a client may ask it to wait for 24 days.
 const (
 	maxFetchWait = 5 * time.Minute
-	// briefFetchWait is the longest that a fetch outlives its connection. To watch the connection costs allocations.
+	// briefFetchWait is the longest wait for which the connection is not watched, which saves allocations.
 	briefFetchWait = time.Second
 )
 
-// park registers the request with its partitions. It reports false if one of them has moved since the
-// look, or the wait is over since then: the look must be repeated.
+// park registers the request with its partitions. It returns false if a partition has changed or the wait has ended
+// since the last read, which must then be repeated.
 func (op *fetchOp) park(found []fetchedPartition) bool {
 	op.mu.Lock()
 	defer op.mu.Unlock()
@@ -283,7 +282,7 @@ func (op *fetchOp) resume(ending bool) {
 // fetchBudget is the remaining size of a response while partitions are read in request order.
 type fetchBudget struct {
 	bytes int
-	empty bool // nothing is in it yet, so the next batch goes in however large (KIP-74)
+	empty bool // the response has no records yet, so the next batch is included whatever its size (KIP-74)
 }
 
 func (op *fetchOp) look() []fetchedPartition {
@@ -399,7 +398,7 @@ func (a *API) mayBeReplaced(h *hosting.Partition, epoch int32) bool {
 	return !ok || topic.Partitions[h.Key.Number].LeaderEpoch != epoch
 }
 
-// topic finds what a fetch names. A follower copies the topics of all tenants.
+// topic looks up a topic of the fetch. A follower can fetch the topics of all tenants.
 func (op *fetchOp) topic(img *raftmeta.Image, who caller, ref topicRef) (*raftmeta.Topic, error) {
 	if op.follower == nil {
 		return op.api.resolve(img, who, auth.Read, ref)
@@ -455,13 +454,13 @@ func (op *fetchOp) outcome(f *fetchedPartition) fetchOutcome {
 	}
 	out.code = op.api.codeOf(f.err)
 	if out.code == kerr.KafkaStorageError.Code && op.req.Version <= 5 {
-		out.code = kerr.NotLeaderForPartition.Code // these clients do not know the other
+		out.code = kerr.NotLeaderForPartition.Code // older clients do not know the newer error code
 	}
 	if out.code != kerr.OffsetOutOfRange.Code {
 		out.offsets = partition.Offsets{Start: -1, HighWatermark: -1, LastStable: -1}
 	}
 	if out.code == kerr.NotLeaderForPartition.Code || out.code == kerr.FencedLeaderEpoch.Code {
-		if f.leader.Leader != op.api.nodeID { // which has just rejected the fetch
+		if f.leader.Leader != op.api.nodeID { // do not redirect to this node, which has just rejected the fetch
 			out.endpoint = op.api.leaderSeen(op.r, f.leader.Leader)
 			if out.endpoint != nil {
 				out.leader = &f.leader
@@ -471,7 +470,7 @@ func (op *fetchOp) outcome(f *fetchedPartition) fetchOutcome {
 	return out
 }
 
-// firstFetchWithMarkers is the first version whose clients read batches of magic 2, and go on behind control batches.
+// firstFetchWithMarkers is the first version whose clients read batches of magic 2, and skip control batches.
 const firstFetchWithMarkers = 4
 
 // passes reports whether a partition has no records to return although its reader is not at the end, because compaction
@@ -497,7 +496,8 @@ const (
 	// conversionGrowth is how much larger than its batch a message set can be: an empty record takes 7 bytes, an empty
 	// message 34.
 	conversionGrowth = 5
-	// conversionShare of a tenant's memory is the most that one fetch of an old client reads, so that it always fits.
+	// One fetch of an old client reads at most 1/conversionShare of a tenant's memory, so that its conversion always
+	// fits.
 	conversionShare = 64
 )
 
@@ -522,7 +522,7 @@ func (op *fetchOp) downConvert(f *fetchedPartition) ([]byte, error) {
 		return err
 	})
 	if errors.Is(err, errNoMemoryToOpen) || op.r.Reserve(textCopies*int64(len(converted))) != nil {
-		return nil, nil // these clients know no error for it; they fetch again
+		return nil, nil // these clients have no error code for this, and simply fetch again
 	}
 	return converted, err
 }
@@ -540,7 +540,7 @@ type wantedPartition struct {
 	CurrentEpoch     int32
 	Offset           int64
 	LastFetchedEpoch int32
-	LogStart         int64 // of the follower that asks
+	LogStart         int64 // the follower's log start offset
 	MaxBytes         int32
 
 	// The offsets that the session last sent to the client for this partition.

@@ -22,11 +22,11 @@ type fetchOutcome struct {
 	diverging *core.EpochEnd
 	purge     core.Purge          // for followers
 	producers []byte              // for followers
-	leader    *raftmeta.Partition // set where the client should go elsewhere (KIP-951)
-	endpoint  *raftmeta.Broker    // that leads
+	leader    *raftmeta.Partition // the current leader, if the client must be redirected (KIP-951)
+	endpoint  *raftmeta.Broker    // that leader's address
 	preferred int32               // the broker to read from, -1 for this one
-	view      log.View            // records as stored, or
-	converted []byte              // records as an old client reads them
+	view      log.View            // the records as stored, unless converted is set
+	converted []byte              // the records, converted for an old client
 }
 
 func (o *fetchOutcome) recordBytes() int { return o.view.Size() + len(o.converted) }
@@ -47,7 +47,7 @@ type fetchEncoder struct {
 	// buf holds everything except records, in the order in which it was written. A part may come earlier in the
 	// response.
 	buf    []byte
-	from   int // where the piece begins that is being written
+	from   int // start of the current piece in buf
 	parts  []wire.Part
 	pieces []piece
 }
@@ -63,7 +63,7 @@ func newFetchEncoder(version int16, sessionID int32, partitions int) *fetchEncod
 		version: version, sessionID: sessionID,
 		buf: make([]byte, 0, (1+partitions)*usualPartition), parts: make([]wire.Part, 0, 6+2*partitions), pieces: make([]piece, 0, 6+partitions),
 	}
-	e.parts = append(e.parts, wire.Part{}) // the head, which is known last
+	e.parts = append(e.parts, wire.Part{}) // placeholder for the head, which is written last
 	return e
 }
 
@@ -169,8 +169,8 @@ func (e *fetchEncoder) partition(o *fetchOutcome) {
 	}
 }
 
-// appendTags writes the optional fields of a partition: where its history parts from the reader's
-// (tag 0), which broker leads it now (tag 1), and for followers how far its log is purged and its producers.
+// appendTags writes a partition's tagged fields: the diverging epoch (tag 0), the current leader (tag 1), and for
+// followers the purged offset and the producer state.
 func (o *fetchOutcome) appendTags(b []byte) []byte {
 	tags := 0
 	if o.diverging != nil {

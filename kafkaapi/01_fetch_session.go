@@ -44,8 +44,8 @@ type fetchSession struct {
 	lastUsed  time.Time
 	order     []*wantedPartition
 	partition map[sessionKey]*wantedPartition
-	bytes     int64              // that its partitions take
-	memory    budget.Reservation // for the most that they have taken: a map does not shrink
+	bytes     int64              // current size of its partitions
+	memory    budget.Reservation // covers the peak size, because a map does not shrink
 }
 
 // fetchOwner identifies the client that may continue a session.
@@ -172,7 +172,7 @@ func (s *fetchSessions) createLocked(peer *wire.Session, req *kmsg.FetchRequest,
 	for _, w := range full {
 		bytes += sessionKey{w.topic, w.number}.bytes()
 	}
-	if !s.reserveLocked(session, bytes) { // first: a client without a session asks for one with every fetch
+	if !s.reserveLocked(session, bytes) { // checked first, because a client without a session asks for one with every fetch
 		return fetchPlan{wanted: full}
 	}
 	session.partition = map[sessionKey]*wantedPartition{}
@@ -187,7 +187,7 @@ func (s *fetchSessions) createLocked(peer *wire.Session, req *kmsg.FetchRequest,
 	return s.planLocked(session, false)
 }
 
-// reserveLocked finds memory for a new session, if need be that of idle ones.
+// reserveLocked reserves memory for a new session, evicting idle ones if necessary.
 func (s *fetchSessions) reserveLocked(session *fetchSession, bytes int64) (ok bool) {
 	session.memory, ok = s.memory.Try(session.owner.tenant, bytes)
 	if ok {
@@ -235,11 +235,11 @@ func (f *fetchSession) put(w *wantedPartition) {
 		if w.CurrentEpoch == known.CurrentEpoch { // a follower drops a response that arrives after the epoch has changed
 			w.toldHW, w.toldStart = known.toldHW, known.toldStart
 		}
-		w.topic = known.topic // the same name, in the memory that the key keeps
+		w.topic = known.topic // reuse the string that the key already holds
 		*known = *w
 		return
 	}
-	own := *w // w would keep the list of its whole request alive
+	own := *w // copied, because w would keep its whole request in memory
 	f.partition[key] = &own
 	f.order = append(f.order, &own)
 	f.bytes += key.bytes()

@@ -19,7 +19,7 @@ func (op *fetchOp) readTiered(f *fetchedPartition, maxBytes int, atLeastOne bool
 		return
 	}
 	l := f.host.Replica.Log()
-	limit := l.StartOffset() // before the head, which then reaches it
+	limit := l.StartOffset() // read before the head, so that the head covers everything below it
 	f.result.View, f.result.Next, f.err = op.api.tier.Partition(l.Ident()).Read(tier.Query{
 		From: max(f.want.Offset, f.result.Next), Limit: limit, MaxBytes: maxBytes, AtLeastOne: atLeastOne,
 		Reader: log.Reader{
@@ -29,7 +29,7 @@ func (op *fetchOp) readTiered(f *fetchedPartition, maxBytes int, atLeastOne bool
 	if pending, ok := errors.AsType[*tier.Pending](f.err); ok {
 		f.download, f.err = pending.Done, nil
 	}
-	if f.err == nil && f.result.Next >= limit && op.req.Version < firstFetchWithMarkers { // it cannot be sent on
+	if f.err == nil && f.result.Next >= limit && op.req.Version < firstFetchWithMarkers { // such a client cannot be told to skip ahead
 		f.result, f.err = f.host.Replica.Read(op.readRequest(f, limit, maxBytes, atLeastOne))
 		if errors.Is(f.err, partition.ErrTiered) {
 			f.result.Next = limit
@@ -51,7 +51,7 @@ func (op *fetchOp) maxWait(found []fetchedPartition) time.Duration {
 	return min(wait, maxFetchWait)
 }
 
-// watchDownloadsLocked has the end of each download wake the fetch, and no earlier one.
+// watchDownloadsLocked makes each of these downloads wake the fetch, and cancels the watches on earlier ones.
 func (op *fetchOp) watchDownloadsLocked(found []fetchedPartition) {
 	for _, stop := range op.downloads {
 		stop()
@@ -64,7 +64,7 @@ func (op *fetchOp) watchDownloadsLocked(found []fetchedPartition) {
 	}
 }
 
-// producersFor returns what a follower with an empty log needs to know of the records before it, or nil.
+// producersFor returns the producer state that a follower with an empty log needs, or nil.
 func (op *fetchOp) producersFor(f *fetchedPartition) ([]byte, error) {
 	if op.follower == nil || f.err != nil || f.result.Diverging != nil || f.want.LastFetchedEpoch != partition.AnyEpoch {
 		return nil, nil

@@ -19,7 +19,7 @@ import (
 	"github.com/chronik-stream/chronik/wire"
 )
 
-// The timestamps that ask for a place instead of a time, and the version that brought each.
+// Special timestamps that select a position instead of a time, with the version that added each.
 const (
 	latestTimestamp        = -1
 	earliestTimestamp      = -2
@@ -47,7 +47,7 @@ func (a *API) listOffsets(r *wire.Request) {
 	}
 	for _, rt := range req.Topics {
 		t := kmsg.NewListOffsetsResponseTopic()
-		t.Topic, t.Partitions = rt.Topic, slices.Grow(t.Partitions, len(rt.Partitions)) // so that no entry of the response moves
+		t.Topic, t.Partitions = rt.Topic, slices.Grow(t.Partitions, len(rt.Partitions)) // preallocated, so that pointers to its entries stay valid
 		topic, topicErr := a.resolve(img, who, auth.Describe, topicRef{name: rt.Topic})
 		for _, rp := range rt.Partitions {
 			err := topicErr
@@ -155,12 +155,12 @@ func (a *API) listOffset(
 	return p, nil
 }
 
-// endNotKnown sends a client away that asks a new leader for the end: an earlier leader may have shown more
-// (KIP-207, replication.md 8.3).
+// endNotKnown returns the error for asking a new leader for its end offset, which may be lower than what the previous
+// leader exposed (KIP-207, replication.md 8.3).
 func endNotKnown(version int16) error {
 	code := kerr.OffsetNotAvailable
 	if version < 5 {
-		code = kerr.LeaderNotAvailable // these clients do not know the other
+		code = kerr.LeaderNotAvailable // older clients do not know the newer error code
 	}
 	return refuse(code, "the new leader does not know yet how far the records are committed")
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/chronik-stream/chronik/wire"
 )
 
-// notAsked stands in a response for authorized operations that the request did not ask for.
+// notAsked is the value of authorized operations that the request did not ask for.
 const notAsked int32 = math.MinInt32
 
 // The operations that are valid for each resource type, with one bit per ACL operation (KIP-430). While ACLs are not
@@ -158,7 +158,7 @@ func (a *API) describeTopic(r *wire.Request, t *raftmeta.Topic) kmsg.MetadataRes
 		mp.Partition, mp.LeaderEpoch = int32(i), p.LeaderEpoch
 		mp.Leader, mp.ErrorCode = leaderFor(r.Session.Listener, img, p)
 		if mp.ErrorCode != 0 && r.Version < 6 {
-			mp.ErrorCode = kerr.LeaderNotAvailable.Code // these clients know no other
+			mp.ErrorCode = kerr.LeaderNotAvailable.Code // older clients do not know the newer error code
 		}
 		mp.Replicas, mp.ISR, mp.OfflineReplicas = p.Replicas, p.ISR, a.offlineReplicas(p)
 	}

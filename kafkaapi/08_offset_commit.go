@@ -23,7 +23,7 @@ func (a *API) offsetCommit(r *wire.Request) {
 		MemberID: req.MemberID, InstanceID: deref(req.InstanceID), Generation: req.Generation, Retention: -1,
 	}
 	if req.Version == 0 {
-		commit.Generation = -1 // these clients know no membership
+		commit.Generation = -1 // v0 has no group membership
 	}
 	if req.Version >= 2 && req.Version <= 4 {
 		commit.Retention = req.RetentionTimeMillis

@@ -61,8 +61,8 @@ func (a *API) offsetFetch(r *wire.Request) {
 	r.Reply(&resp)
 }
 
-// withholdStaged has the client ask again for offsets that an open transaction may yet change (KIP-447). It reads the others again from the same
-// table: one may have been committed by a transaction just now.
+// withholdStaged makes the client retry offsets that an open transaction may still change (KIP-447). It rereads the
+// other offsets from the same image, because a transaction may have just committed them.
 func (a *API) withholdStaged(tenant string, group *kmsg.OffsetFetchResponseGroup) {
 	img := a.meta.Image()
 	for _, t := range group.Topics {
@@ -131,7 +131,7 @@ func (a *API) fetchGroupOffsets(who caller, asked *kmsg.OffsetFetchRequestGroup,
 	return reader.out
 }
 
-// fail puts the code where the version has a place for it: before v2 that is every partition.
+// fail sets the error code of the group, or before v2, of every partition.
 func (o *offsetReader) fail(code int16, version int16) {
 	o.out.ErrorCode = code
 	if version >= 2 {

@@ -36,7 +36,7 @@ func (a *API) joinGroup(r *wire.Request) {
 		if !claim() {
 			return
 		}
-		if r.Reserve(bytesOfMembers(reply.Members)) != nil { // the leader joins again
+		if r.Reserve(bytesOfMembers(reply.Members)) != nil { // closing the connection makes the leader rejoin
 			reply = groups.JoinReply{Err: kerr.CoordinatorLoadInProgress, Generation: -1, MemberID: reply.MemberID}
 		}
 		r.Reply(a.joinResponse(req.Version, reply))
@@ -69,7 +69,7 @@ func (a *API) joinResponse(version int16, reply groups.JoinReply) *kmsg.JoinGrou
 	return resp
 }
 
-// clientHost is how Kafka shows where a member lives: a slash and the address.
+// clientHost formats a member's address as Kafka does, with a leading slash.
 func clientHost(addr net.Addr) string {
 	host, _, err := net.SplitHostPort(addr.String())
 	if err != nil {

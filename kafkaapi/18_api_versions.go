@@ -12,7 +12,7 @@ import (
 	"github.com/chronik-stream/chronik/wire"
 )
 
-// What a client may call itself (KIP-511).
+// The valid form of a client's software name and version (KIP-511).
 var softwareName = regexp.MustCompile(`^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?$`)
 
 // ApiVersions (18), v0-v5. KIP-35, 511, 584, 1242. Requests of a newer version never get here, because the connection
@@ -24,7 +24,8 @@ func (a *API) apiVersions(r *wire.Request) {
 	answerVersions(r, a.served, a.levels, a)
 }
 
-// answerVersions does without an API while the node has no metadata, which other brokers do not wait for.
+// answerVersions responds to ApiVersions. It works without an API, because other brokers connect before this node has
+// metadata.
 func answerVersions(r *wire.Request, served []wire.Range, levels raftmeta.Levels, a *API) {
 	req := r.Body.(*kmsg.ApiVersionsRequest)
 	resp := kmsg.NewApiVersionsResponse()
@@ -49,7 +50,7 @@ func answerVersions(r *wire.Request, served []wire.Range, levels raftmeta.Levels
 	r.Reply(&resp)
 }
 
-// shortened returns as much of a text as a connection may keep.
+// shortened returns a truncated copy of a text for the connection to keep.
 func shortened(text string) string { return strings.Clone(text[:min(len(text), 255)]) }
 
 // checkHandshake validates the client's software name and the broker that it expects to reach, and returns an error

@@ -34,7 +34,7 @@ func (a *API) createTopics(r *wire.Request) {
 	var work errgroup.Group
 	work.SetLimit(concurrentProposals)
 	if req.ValidateOnly {
-		work.SetLimit(1) // no limit of the metadata bounds plans that are never proposed
+		work.SetLimit(1) // the metadata limits do not apply to a dry run, so plan one topic at a time
 	}
 	for i := range asked {
 		rt, t := &asked[i], &resp.Topics[i]

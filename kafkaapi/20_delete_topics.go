@@ -54,7 +54,7 @@ func (a *API) deleteTopics(r *wire.Request) {
 	r.Reply(&resp)
 }
 
-// sameTopic is one value for all names of a topic: a request may name it by its name and by its id.
+// sameTopic returns a canonical key for a topic, which a request may name both by name and by ID.
 func (a *API) sameTopic(img *raftmeta.Image, tenant string, ref topicRef) topicRef {
 	if topic, err := a.find(img, tenant, ref); err == nil && (ref.name == "" || ref.id.IsZero()) {
 		return topicRef{id: topic.ID}
@@ -62,7 +62,7 @@ func (a *API) sameTopic(img *raftmeta.Image, tenant string, ref topicRef) topicR
 	return ref
 }
 
-// deleteTopic returns the topic once it is found, whatever becomes of the deletion.
+// deleteTopic deletes a topic. It returns the topic if it was found, even if the deletion fails.
 func (a *API) deleteTopic(ctx context.Context, who caller, count func(partitions int) error, rt kmsg.DeleteTopicsRequestTopic, version int16) (*raftmeta.Topic, error) {
 	byID := rt.TopicID != [16]byte{}
 	if byID == (rt.Topic != nil) {

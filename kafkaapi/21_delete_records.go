@@ -72,7 +72,7 @@ type recordDeletion struct {
 // immediately, and need two writes.
 const deletionPoll = 5 * time.Millisecond
 
-// awaitDeletion waits until a deletion holds on every replica that counts.
+// awaitDeletion waits until every replica that could become the leader has deleted the records.
 func (a *API) awaitDeletion(ctx context.Context, d *recordDeletion) error {
 	ticker := time.NewTicker(deletionPoll)
 	defer ticker.Stop()
@@ -130,7 +130,7 @@ func (a *API) deleteBefore(
 		return nil, -1, fmt.Errorf("%w: delete before %d, high watermark is %d", log.ErrOffsetOutOfRange, offset, offsets.HighWatermark)
 	}
 	if head := a.meta.Image().Tier(topic.ID, number); head != nil && head.Start >= offset {
-		a.host.CatchUp() // no limit applies to the command below, so a client must not be able to repeat it in vain
+		a.host.CatchUp() // the command below has no rate limit, so avoid proposing it with stale metadata
 	} else if h.Config().Tier.Enabled || head.HasRecords() {
 		_, err := a.meta.Propose(ctx, &raftmeta.AlterTier{
 			TopicID: topic.ID, Partition: number, Step: raftmeta.TierRaiseStart, LeaderEpoch: offsets.LeaderEpoch, Start: offset,

@@ -35,7 +35,7 @@ func (a *API) answerEpochEnds(r *wire.Request, req *kmsg.OffsetForLeaderEpochReq
 	img, who := a.meta.Image(), caller{tenant: r.Session.Tenant}
 	if client {
 		who = a.caller(r)
-		if who.Has(auth.ClusterAction, auth.Cluster, auth.TheCluster) { // as brokers of Apache Kafka that copy from each other have it
+		if who.Has(auth.ClusterAction, auth.Cluster, auth.TheCluster) { // Kafka's brokers have this permission for replication
 			who.Rights = rights.Rights{}
 		}
 	}

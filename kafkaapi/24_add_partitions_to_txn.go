@@ -87,7 +87,7 @@ func (a *API) addToTxn(ctx context.Context, r *wire.Request, who caller, asked *
 	return out
 }
 
-// partitionsToEnrol has an error or nil for each partition that is asked for, and finds those with nil.
+// partitionsToEnrol validates the requested partitions. It returns an error or nil for each, and the valid ones.
 func (a *API) partitionsToEnrol(r *wire.Request, who caller, asked *kmsg.AddPartitionsToTxnRequestTransaction) (partitions []raftmeta.TopicPartition, errs []error) {
 	img := a.meta.Image()
 	for _, t := range asked.Topics {

@@ -14,7 +14,8 @@ import (
 
 // WriteTxnMarkers (27), v0-v2. KIP-98, 664.
 //
-// Here it is an operator's way to end a transaction, see txn.Coordinator.Force: coordinators have a message of their own.
+// Chronik's coordinators use a private message, so this API only lets an operator end a transaction; see
+// txn.Coordinator.Force.
 func (a *API) writeTxnMarkers(r *wire.Request) {
 	req := r.Body.(*kmsg.WriteTxnMarkersRequest)
 	resp, who := kmsg.NewWriteTxnMarkersResponse(), a.caller(r)

@@ -30,7 +30,7 @@ func (a *API) txnOffsetCommit(r *wire.Request) {
 	}
 	commit := groups.CommitRequest{
 		Tenant: who.tenant, Group: req.Group, MemberID: req.MemberID, InstanceID: deref(req.InstanceID), Generation: req.Generation, Retention: -1,
-		Version: 9, // of OffsetCommit, whose errors v6 has; errorForVersion translates them for older ones
+		Version: 9, // the version of OffsetCommit with the same errors as v6; errorForVersion translates them for older clients
 		Stage: func(ctx context.Context, judged raftmeta.CommitOffsets) ([]error, error) {
 			return a.txns.Stage(ctx, w, judged)
 		},

@@ -9,7 +9,7 @@ import (
 	"github.com/chronik-stream/chronik/wire"
 )
 
-// CreateAcls (30), v0-v3. KIP-140, 290, 1276. Those of a request that are good are made together.
+// CreateAcls (30), v0-v3. KIP-140, 290, 1276. The valid ACLs of a request are created atomically.
 func (a *API) createACLs(r *wire.Request) {
 	req := r.Body.(*kmsg.CreateACLsRequest)
 	resp := kmsg.NewCreateACLsResponse()

@@ -7,7 +7,7 @@ import (
 	"github.com/chronik-stream/chronik/wire"
 )
 
-// DeleteAcls (31), v0-v3. KIP-140, 290. All that the filters of a request find is deleted together.
+// DeleteAcls (31), v0-v3. KIP-140, 290. All ACLs that a request's filters match are deleted atomically.
 func (a *API) deleteACLs(r *wire.Request) {
 	req := r.Body.(*kmsg.DeleteACLsRequest)
 	resp := kmsg.NewDeleteACLsResponse()

@@ -86,7 +86,7 @@ func (a *API) resolveConfig(who caller, kind kmsg.ConfigResourceType, name strin
 	return nil, refuse(kerr.InvalidRequest, fmt.Sprintf("resource type %d has no configs here", kind))
 }
 
-// resolveBroker returns every key that a tenant may know: outside the default one those that decide about topics.
+// resolveBroker returns a broker's configs. A tenant other than the default one sees only those that affect topics.
 func (a *API) resolveBroker(img *raftmeta.Image, tenant, name string) (values []config.Value, err error) {
 	if name == "" { // the cluster-wide dynamic defaults, and nothing else
 		values = config.DynamicDefaults(img.Config(raftmeta.BrokerResource, ""))

@@ -50,7 +50,7 @@ func replacingChange(configs []kmsg.AlterConfigsRequestResourceConfig) (raftmeta
 type configEdit struct {
 	target configTarget
 	change raftmeta.ConfigChange
-	lasts  time.Duration // of log levels; see levelsFor
+	lasts  time.Duration // how long a change of log levels lasts; see levelsFor
 	err    error
 }
 
@@ -109,7 +109,7 @@ func (a *API) alterConfig(ctx context.Context, who caller, e *configEdit, valida
 	return refuse(kerr.InvalidRequest, fmt.Sprintf("configs of resource type %d cannot be altered", e.target.kind))
 }
 
-// groupConfigs is where the configs of a group are.
+// groupConfigs returns the key of a group's configs.
 func groupConfigs(tenant, group string) raftmeta.ConfigKey {
 	return raftmeta.ConfigKey{Type: raftmeta.GroupResource, Name: group, Tenant: tenant}
 }

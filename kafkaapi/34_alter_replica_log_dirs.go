@@ -13,7 +13,7 @@ var (
 	errNotHosted   = refuse(kerr.ReplicaNotAvailable, "this node has no replica of the partition")
 )
 
-// AlterReplicaLogDirs (34), v0-v2. KIP-113. A node has one directory for logs, so whatever can go there is there.
+// AlterReplicaLogDirs (34), v0-v2. KIP-113. A node has only one log directory, so nothing is ever moved.
 func (a *API) alterReplicaLogDirs(r *wire.Request) {
 	req := r.Body.(*kmsg.AlterReplicaLogDirsRequest)
 	resp := kmsg.NewAlterReplicaLogDirsResponse()

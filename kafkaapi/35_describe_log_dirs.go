@@ -21,7 +21,7 @@ func (a *API) describeLogDirs(r *wire.Request) {
 	if a.logs.Failed() != nil {
 		dir.ErrorCode = kerr.KafkaStorageError.Code
 	} else if r.Session.Tenant != "" {
-		dir.Dir = "log" // where it lies, and how full the disk is, is about the whole cluster
+		dir.Dir = "log" // tenants must not see the path or the disk usage
 	} else if usage, err := a.logs.Usage(); err == nil {
 		dir.TotalBytes, dir.UsableBytes = usage.Total, usage.Free
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/chronik-stream/chronik/wire"
 )
 
-// SaslAuthenticate (36), v0-v2. KIP-152, 368. All failures are one and the same to the client.
+// SaslAuthenticate (36), v0-v2. KIP-152, 368. The client gets the same error for every failure.
 func (a *API) saslAuthenticate(r *wire.Request) {
 	req := r.Body.(*kmsg.SASLAuthenticateRequest)
 	if l, ok := r.Session.Login.(*login); !ok || l.exchange == nil {
@@ -34,6 +34,6 @@ func (a *API) saslAuthenticate(r *wire.Request) {
 // authentication's lifetime, in whole seconds, and differs for each connection. After a restart all clients
 // authenticate at once, and not all of them add their own jitter.
 func comeBack(life time.Duration, s *wire.Session) time.Duration {
-	const steps, stride = 1024, 633 // the golden section: neighbours lie far apart
+	const steps, stride = 1024, 633 // this ratio spreads consecutive connections far apart
 	return life - (life / 10 / steps * time.Duration(s.ConnID*stride%steps)).Truncate(time.Second)
 }

@@ -32,7 +32,7 @@ func (a *API) createPartitions(r *wire.Request) {
 	r.Reply(&resp)
 }
 
-// newReplicas keeps null, which leaves the placement to the broker, apart from an empty list.
+// newReplicas converts the assignments. It keeps null, which lets the broker place them, distinct from an empty list.
 func newReplicas(given []kmsg.CreatePartitionsRequestTopicAssignment) [][]int32 {
 	if given == nil {
 		return nil

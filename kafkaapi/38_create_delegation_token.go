@@ -66,7 +66,7 @@ func (a *API) mayHaveToken(r *wire.Request, owner string, renewers []kmsg.Create
 	return nil
 }
 
-// newToken makes a token that lives as long as the request wants and the configs allow.
+// newToken creates a token with the requested lifetime, within the configured limits.
 func (a *API) newToken(r *wire.Request, owner string, req *kmsg.CreateDelegationTokenRequest) (*raftmeta.Token, []byte, error) {
 	limits, now := a.settings.Broker().Delegation, a.now()
 	life := atMost(limits.MaxLife, req.MaxLifetimeMillis)

@@ -9,8 +9,8 @@ import (
 	"github.com/chronik-stream/chronik/wire"
 )
 
-// RenewDelegationToken (39), v0-v2. KIP-48. The token lives on for as long as the request wants and the configs allow, from now on, but
-// not beyond the day that was set when it was made.
+// RenewDelegationToken (39), v0-v2. KIP-48. It extends the token by the requested period, within the configured limit
+// and the token's maximum lifetime.
 func (a *API) renewDelegationToken(r *wire.Request) {
 	req := r.Body.(*kmsg.RenewDelegationTokenRequest)
 	resp := kmsg.NewRenewDelegationTokenResponse()
@@ -34,7 +34,7 @@ func atMost(limit time.Duration, wanted int64) time.Duration {
 	return time.Duration(wanted) * time.Millisecond
 }
 
-// expireAt has a token expire at a time in ms since the epoch, or as late as it may.
+// expireAt sets a token's expiry time, in ms since the epoch, but not beyond its maximum lifetime.
 func (a *API) expireAt(r *wire.Request, token *raftmeta.Token, at int64) (int64, error) {
 	ctx, cancel := a.bounded(r, 0)
 	defer cancel()

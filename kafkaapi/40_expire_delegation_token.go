@@ -23,7 +23,7 @@ func (a *API) expireDelegationToken(r *wire.Request) {
 	default:
 		err = a.checkAlive(token)
 		if err == nil {
-			resp.ExpiryTimestamp, err = a.expireAt(r, token, now+min(req.ExpiryPeriodMillis, token.RenewUntil)) // which may be close to the largest number
+			resp.ExpiryTimestamp, err = a.expireAt(r, token, now+min(req.ExpiryPeriodMillis, token.RenewUntil)) // capped, because the period can be near the maximum int64
 		}
 	}
 	resp.ErrorCode = a.codeOf(err)

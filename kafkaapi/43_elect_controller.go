@@ -15,11 +15,11 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// MetadataLog is Kafka's name for the metadata log, which has one partition. No topic is called so.
+// MetadataLog is Kafka's name for the metadata log, which has one partition. No topic can have this name.
 const MetadataLog = "__cluster_metadata"
 
-// ControllerTag is the tagged field of an ElectLeaders request (KIP-482) that names the broker to become
-// the controller, as an int32. Without it the voter that knows most does. Kafka ignores it.
+// ControllerTag is the tagged field of an ElectLeaders request (KIP-482) that names the broker to become the controller,
+// as an int32. Without it, the voter with the longest log is chosen. Kafka ignores it.
 const ControllerTag = 10_000
 
 // electController transfers leadership of the metadata log to another voter. Only the Raft leader can do that, so other
@@ -48,7 +48,7 @@ func (a *API) electController(ctx context.Context, number int32, req *kmsg.Elect
 	return refuse(kerr.PreferredLeaderNotAvailable, "no other voter could take over: "+err.Error())
 }
 
-// wantedController is the server that a request asks for, nil for any.
+// wantedController returns the server that a request names, or nil for any.
 func (a *API) wantedController(req *kmsg.ElectLeadersRequest) (*raftmeta.Server, error) {
 	var tag []byte
 	given := false

@@ -57,7 +57,7 @@ func (a *API) electLeaders(r *wire.Request) {
 	r.Reply(&resp)
 }
 
-// electionsNeeded are the partitions that another leader than theirs is due to.
+// electionsNeeded lists the partitions that need an election of the given kind.
 func (a *API) electionsNeeded(tenant string, kind int8) []kmsg.ElectLeadersRequestTopic {
 	var needed []kmsg.ElectLeadersRequestTopic
 	for t := range a.meta.Image().Topics(tenant) {
@@ -75,7 +75,7 @@ func (a *API) electionsNeeded(tenant string, kind int8) []kmsg.ElectLeadersReque
 	return needed
 }
 
-// withoutNeedless drops what turned out to need no election after all.
+// withoutNeedless drops the results of partitions that needed no election.
 func withoutNeedless(topics []kmsg.ElectLeadersResponseTopic) []kmsg.ElectLeadersResponseTopic {
 	kept := []kmsg.ElectLeadersResponseTopic{}
 	for _, t := range topics {

@@ -53,7 +53,7 @@ func (a *API) incrementalChange(asked *kmsg.IncrementalAlterConfigsRequestResour
 	return change, nil
 }
 
-// listBase is the value that an operation on a list starts from where there is no override.
+// listBase returns the list that an append or subtract starts from if the key has no override.
 func (a *API) listBase(kind kmsg.ConfigResourceType, key string) string {
 	values := config.ResolveBroker(a.settings.Layers()).Values()
 	if kind == kmsg.ConfigResourceTypeTopic {

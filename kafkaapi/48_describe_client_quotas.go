@@ -46,7 +46,7 @@ const (
 	quotaIP     = "ip"
 )
 
-// quotaPart is a part of an entity, in place.
+// quotaPart points to one part of an entity.
 type quotaPart struct {
 	kind string
 	*raftmeta.QuotaName
@@ -69,7 +69,7 @@ func partOf(e *raftmeta.QuotaEntity, kind string) (*raftmeta.QuotaName, bool) {
 // quotaFilter finds entities by their parts.
 type quotaFilter struct {
 	wanted map[string]*kmsg.DescribeClientQuotasRequestComponent // by kind of part
-	strict bool                                                  // they have no other parts
+	strict bool                                                  // the entity must have no other parts
 }
 
 func quotaFilterOf(req *kmsg.DescribeClientQuotasRequest) (*quotaFilter, error) {
@@ -104,7 +104,7 @@ func (f *quotaFilter) matches(e *raftmeta.QuotaEntity) bool {
 	for _, has := range partsOf(e) {
 		want := f.wanted[has.kind]
 		switch {
-		case want == nil && (!f.strict || !has.Given): // it does not matter
+		case want == nil && (!f.strict || !has.Given): // the filter does not constrain this part
 		case want == nil || !has.Given:
 			return false
 		case want.MatchType == kmsg.QuotasMatchTypeExact && (has.Name == "" || has.Name != *want.Match):

@@ -15,7 +15,7 @@ import (
 	"github.com/chronik-stream/chronik/wire"
 )
 
-// AlterClientQuotas (49), v0-v1. KIP-546, 612. Those of a request that are good are made together.
+// AlterClientQuotas (49), v0-v1. KIP-546, 612. The valid changes of a request are applied atomically.
 func (a *API) alterClientQuotas(r *wire.Request) {
 	req := r.Body.(*kmsg.AlterClientQuotasRequest)
 	resp := kmsg.NewAlterClientQuotasResponse()
@@ -58,7 +58,7 @@ func (a *API) alterQuotas(r *wire.Request, command *raftmeta.AlterQuotas) error 
 	return err
 }
 
-// quotaChange reads what a request wants of one entity. A limit of 0 is one to take away.
+// quotaChange decodes the requested change of one entity. A limit of 0 in the result removes that limit.
 func quotaChange(tenant string, entry *kmsg.AlterClientQuotasRequestEntry) (change raftmeta.Quota, err error) {
 	change.Entity, err = quotaEntity(tenant, entry.Entity)
 	if err != nil {
@@ -87,7 +87,7 @@ func quotaChange(tenant string, entry *kmsg.AlterClientQuotasRequestEntry) (chan
 	return change, nil
 }
 
-// quotaEntity reads whom a quota is for.
+// quotaEntity decodes the entity that a quota applies to.
 func quotaEntity(tenant string, parts []kmsg.AlterClientQuotasRequestEntryEntity) (raftmeta.QuotaEntity, error) {
 	e := raftmeta.QuotaEntity{Tenant: tenant}
 	for _, given := range parts {
@@ -116,7 +116,7 @@ func quotaEntity(tenant string, parts []kmsg.AlterClientQuotasRequestEntryEntity
 	return e, nil
 }
 
-// addressName writes an address in its one form.
+// addressName returns the canonical form of an IP address.
 func addressName(text string) (name string, ok bool) {
 	address, err := netip.ParseAddr(text)
 	if err != nil {
@@ -134,7 +134,7 @@ func quotaKey(name string) (raftmeta.QuotaKey, bool) {
 	return raftmeta.QuotaKeys, false
 }
 
-// checkLimit demands what Kafka demands: more than nothing, and whole numbers of bytes and connections.
+// checkLimit applies Kafka's rules: a limit is positive, and a limit on bytes or connections is an integer.
 func checkLimit(l raftmeta.QuotaLimit) error {
 	most := math.MaxFloat64
 	switch l.Key {
@@ -150,7 +150,7 @@ func checkLimit(l raftmeta.QuotaLimit) error {
 	return nil
 }
 
-// entityText is an entity in words: user alice, client-id default.
+// entityText formats an entity, for example "user alice, client-id default".
 func entityText[E kmsg.AlterClientQuotasRequestEntryEntity | kmsg.AlterClientQuotasResponseEntryEntity](parts []E) string {
 	var words []string
 	for _, part := range parts {

@@ -19,8 +19,8 @@ import (
 	"github.com/chronik-stream/chronik/wire"
 )
 
-// AlterUserScramCredentials (51), v0. KIP-554. What a request changes for one user is done as a whole or not at all. The client sends a
-// salted password, which is as good as the password: only the verifier that is made of it leaves this handler.
+// AlterUserScramCredentials (51), v0. KIP-554. The changes for each user are atomic. The client sends a salted password,
+// which is enough to authenticate, so only the verifier derived from it is stored.
 func (a *API) alterUserScramCredentials(r *wire.Request) {
 	req := r.Body.(*kmsg.AlterUserSCRAMCredentialsRequest)
 	who := a.caller(r)
@@ -68,8 +68,8 @@ func (a *API) alterUserScramCredentials(r *wire.Request) {
 type userChange struct {
 	command raftmeta.AlterUser
 	named   map[raftmeta.ScramMechanism]bool
-	keepOld time.Duration // for so long the old password counts as well
-	err     error         // the first mistake
+	keepOld time.Duration // how long the old password stays valid
+	err     error         // the first validation error
 }
 
 // userChanges lists the users in the order in which the request names them. It overwrites the salted passwords.
@@ -122,7 +122,7 @@ const (
 	// same tag. They are not secret, since any client that starts authenticating gets them. A new password must be
 	// derived with them if the old one is to stay valid.
 	SaltTag = 10_002
-	// KeepOldTag has the old password count for so many milliseconds more, eight bytes, the highest first.
+	// KeepOldTag keeps the old password valid for a number of milliseconds, as a big-endian uint64.
 	KeepOldTag = 10_003
 	// EndLoginsTag, which is empty, ends the connections, tokens and API keys of the user.
 	EndLoginsTag = 10_004
@@ -142,7 +142,7 @@ func (c *userChange) put(u *kmsg.AlterUserSCRAMCredentialsRequestUpsertion) {
 		case tag == VerifierTag:
 			keys = slices.Clone(value)
 		case tag == KeepOldTag && len(value) != 8:
-			keepOld = math.MaxUint64 // which is rejected
+			keepOld = math.MaxUint64 // a malformed tag becomes a value that is rejected
 		case tag == KeepOldTag:
 			keepOld = binary.BigEndian.Uint64(value)
 		case tag == EndLoginsTag:

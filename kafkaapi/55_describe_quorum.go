@@ -42,7 +42,8 @@ func (a *API) describeQuorum(r *wire.Request) {
 	r.Reply(&resp)
 }
 
-// describeRaft counts as Kafka does: an offset is the place of the next entry, where Raft's index is that of the last.
+// describeRaft converts Raft's indexes to Kafka's offsets. An end offset is that of the next entry, whereas Raft's index
+// is that of the last.
 func (a *API) describeRaft(r *wire.Request, state *kmsg.DescribeQuorumResponseTopicPartition) error {
 	ctx, cancel := a.bounded(r, 0)
 	defer cancel()
@@ -64,7 +65,7 @@ func (a *API) describeRaft(r *wire.Request, state *kmsg.DescribeQuorumResponseTo
 	return nil
 }
 
-// quorumReplica describes a server, which may or may not have just responded.
+// quorumReplica describes a server, whether or not it responded.
 func quorumReplica(s *cluster.QuorumServer, leads bool, committed int64, now time.Time) kmsg.DescribeQuorumResponseTopicPartitionReplicaState {
 	replica := kmsg.NewDescribeQuorumResponseTopicPartitionReplicaState()
 	replica.ReplicaID, replica.ReplicaDirectoryID, replica.LogEndOffset = s.Broker, s.Directory, -1

@@ -12,8 +12,8 @@ import (
 	"github.com/chronik-stream/chronik/wire"
 )
 
-// FeatureLevel names the cluster's feature level in Kafka's feature APIs. It is Chronik's own name: clients and tools
-// take metadata.version for a release of Kafka.
+// FeatureLevel names the cluster's feature level in Kafka's feature APIs. It is not metadata.version, which clients and
+// tools would interpret as a Kafka release.
 const FeatureLevel = "chronik.metadata.version"
 
 // upgradeOnly is the update type that forbids a downgrade, since v1.
@@ -58,7 +58,7 @@ func (a *API) raiseFeatures(ctx context.Context, req *kmsg.UpdateFeaturesRequest
 	return err
 }
 
-// levelFor is the feature level at which a feature has a version, or why there is none.
+// levelFor returns the feature level that corresponds to a feature's version, or an error.
 func levelFor(img *raftmeta.Image, feature string, version int16) (level int16, why string) {
 	if feature == FeatureLevel {
 		return version, ""

@@ -29,7 +29,7 @@ func (a *API) listTransactions(r *wire.Request) {
 	states := map[string]bool{}
 	for _, state := range req.StateFilters {
 		states[state] = true
-		if !slices.Contains(raftmeta.TxnStateNames[:], state) && state != "PrepareEpochFence" && state != "Dead" { // which last no time here
+		if !slices.Contains(raftmeta.TxnStateNames[:], state) && state != "PrepareEpochFence" && state != "Dead" { // valid states in Kafka, which no transaction here is ever in
 			resp.UnknownStateFilters = append(resp.UnknownStateFilters, state)
 		}
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/chronik-stream/chronik/wire"
 )
 
-// clientMetricsResource is the only type that v0 lists (as ListClientMetricsResources); there are none.
+// clientMetricsResource is the only type that v0 lists (as ListClientMetricsResources). Chronik has no such resources.
 const clientMetricsResource = int8(kmsg.ConfigResourceTypeClientMetrics)
 
 // listable are the resource types that an empty filter stands for (KIP-1142).

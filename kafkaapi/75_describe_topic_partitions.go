@@ -15,8 +15,8 @@ import (
 // maxDescribedPartitions is the most that one page holds (max.request.partition.size.limit).
 const maxDescribedPartitions = 2000
 
-// DescribeTopicPartitions (75), v0. KIP-966. It pages: topics in the order of their names, partitions in
-// theirs, and a cursor where the page was full.
+// DescribeTopicPartitions (75), v0. KIP-966. It returns pages in order of topic name and partition, with a cursor if the
+// page is full.
 func (a *API) describeTopicPartitions(r *wire.Request) {
 	req := r.Body.(*kmsg.DescribeTopicPartitionsRequest)
 	resp := kmsg.NewDescribeTopicPartitionsResponse()
@@ -65,7 +65,7 @@ func (a *API) describeTopicPartitions(r *wire.Request) {
 
 var errCursor = refuse(kerr.InvalidRequest, "the cursor does not name a partition of the topics that are asked for")
 
-// describedNames are the asked topics, or all of them, each once and in order.
+// describedNames returns the requested topic names, or all, sorted and without duplicates.
 func (a *API) describedNames(who caller, req *kmsg.DescribeTopicPartitionsRequest) []string {
 	var names []string
 	for _, t := range req.Topics {
@@ -102,7 +102,7 @@ func (a *API) describePartitions(r *wire.Request, who caller, topic *raftmeta.To
 		tp.Partition, tp.LeaderEpoch = int32(i), p.LeaderEpoch
 		tp.LeaderID, tp.ErrorCode = leaderFor(r.Session.Listener, img, p)
 		tp.Replicas, tp.ISR, tp.OfflineReplicas = p.Replicas, p.ISR, a.offlineReplicas(p)
-		// Null is allowed by the schema and kills Java's admin client: empty lists it is.
+		// The schema allows null, but it crashes Java's admin client, so send empty lists.
 		tp.EligibleLeaderReplicas, tp.LastKnownELR = append([]int32{}, p.ELR...), append([]int32{}, p.LastKnownELR...)
 		t.Partitions = append(t.Partitions, tp)
 	}

@@ -66,7 +66,7 @@ func (d *denial) Error() string {
 	return fmt.Sprintf("not authorized: this needs the %s permission on the %s", d.missing.Operation, resource)
 }
 
-// resolve finds the topic of a request if the caller may do o to it.
+// resolve looks up a topic of a request, and checks that the caller may perform o on it.
 func (a *API) resolve(img *raftmeta.Image, who caller, o auth.Operation, ref topicRef) (*raftmeta.Topic, error) {
 	if ref.byID || !ref.id.IsZero() {
 		topic, err := a.find(img, who.tenant, ref)
@@ -141,7 +141,8 @@ func (c caller) onConfigs(o auth.Operation, of configTarget) error {
 	return c.onCluster(o)
 }
 
-// operationsOnCluster are those that a caller may carry out, 0 if they may not know.
+// operationsOnCluster returns the caller's authorized operations on the cluster, or 0 if it may not describe the
+// cluster.
 func (c caller) operationsOnCluster() int32 {
 	if !c.Sees(auth.Cluster, auth.TheCluster) {
 		return 0
@@ -157,8 +158,8 @@ type Right struct {
 
 // need is the set of permissions that an API requires.
 type need struct {
-	first *Right  // is asked before the handler begins
-	each  []Right // the handler asks for, for each thing that the request names
+	first *Right  // checked before the handler runs
+	each  []Right // checked by the handler, for each resource in the request
 	whole bool    // it affects the whole cluster, so it is denied within a tenant
 }
 
@@ -182,7 +183,7 @@ func (n need) andEach(o auth.Operation, kind auth.Kind) need {
 	return n
 }
 
-// guarded is an API, and what it demands.
+// guarded is an API with the permissions that it requires.
 type guarded struct {
 	wire.API
 	need

@@ -41,12 +41,12 @@ import (
 	"github.com/chronik-stream/chronik/wire"
 )
 
-// Options are what the handlers may touch.
+// Options holds the dependencies of the handlers.
 type Options struct {
 	NodeID   int32
-	Epoch    func() int64 // the broker epoch of this run
+	Epoch    func() int64 // the current broker epoch
 	Rack     string
-	Levels   raftmeta.Levels // that this release knows
+	Levels   raftmeta.Levels // the feature levels that this release supports
 	Settings *settings.Settings
 	Rights   *rights.Judge
 	Authn    *authn.Authenticator
@@ -58,14 +58,14 @@ type Options struct {
 	Meta    *raftmeta.Node
 	Cluster *cluster.Node
 	Host    *hosting.Host
-	LogDir  string // where Logs are
+	LogDir  string // the path of Logs
 	Logs    *log.Dir
 	Tier    *tier.Node
 	Groups  *groups.Coordinator
 	Owners  *groups.Ownership // knows whether Groups coordinates a group
 	Txns    *txn.Coordinator
 
-	// Budget is that of the node, for responses, decompression and fetch sessions. Nil sets no limit.
+	// Budget is the node's budget, used for responses, decompression and fetch sessions. Nil sets no limit.
 	Budget *budget.Node
 	// Schemas validates the records of topics that ask for it. Nil validates nothing.
 	Schemas *schemas.Registry
@@ -82,7 +82,7 @@ type Options struct {
 
 // Tenants enforces the limits of tenants other than the default one.
 type Tenants interface {
-	// Enter counts a connection until leave is called. An error is for people, as that of MayStore.
+	// Enter counts a connection until leave is called. Its errors, like those of MayStore, are shown to users.
 	Enter(tenant string) (leave func(), err error)
 	// MayStore returns an error if the tenant's records must be rejected.
 	MayStore(tenant string) error
@@ -182,8 +182,8 @@ func (a *API) EndPolls() { a.polls.Expire() }
 // Close ends the connections to other brokers, after life and all tasks have ended.
 func (a *API) Close() { a.livenessProbes.close() }
 
-// bounded is the context of a request that waits for something: it ends with the connection, after
-// timeoutMillis if that is positive, and after defaultWait in any case.
+// bounded returns the context for a request that waits. It ends with the connection, after timeoutMillis if that is
+// positive, and after defaultWait at the latest.
 func (a *API) bounded(r *wire.Request, timeoutMillis int32) (context.Context, context.CancelFunc) {
 	wait := defaultWait
 	if timeoutMillis > 0 {

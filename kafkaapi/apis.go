@@ -12,8 +12,8 @@ import (
 // generated from it alone, so an API that is not listed is not advertised. Each API declares the highest version whose
 // semantics its handler implements. That the library can decode a newer version is not a reason to advertise it.
 //
-// Every API is served from version 0 on, also where Kafka 4 dropped the old ones: clients of the 0.8
-// days send them, and libraries that never look at a minimum (kafka-go, kafkajs, kafka-python 2.0) too.
+// Every API is served from version 0, although Kafka 4 dropped the old versions. Very old clients send them, and so do
+// libraries that ignore the advertised minimum (kafka-go, kafkajs, kafka-python 2.0).
 func (a *API) List() []wire.API {
 	var list []wire.API
 	for _, g := range a.all() {
@@ -59,7 +59,7 @@ func (a *API) all() []guarded {
 		{waits(kmsg.AlterConfigs, 2, a.alterConfigs), onEach(auth.AlterConfigs, auth.Topic)},
 		{answers(kmsg.AlterReplicaLogDirs, 2, a.alterReplicaLogDirs), onCluster(auth.Alter).ofAllTenants()},
 		{answers(kmsg.DescribeLogDirs, 5, a.describeLogDirs), onCluster(auth.Describe)},
-		{waits(kmsg.SASLAuthenticate, 2, a.saslAuthenticate), anybody}, // a password takes CPU
+		{waits(kmsg.SASLAuthenticate, 2, a.saslAuthenticate), anybody}, // hashing a password is slow
 		{waits(kmsg.CreatePartitions, 3, a.createPartitions), onEach(auth.Alter, auth.Topic)},
 		{waits(kmsg.CreateDelegationToken, 3, a.createDelegationToken), anybody}, // the handlers authorize access to tokens
 		{waits(kmsg.RenewDelegationToken, 2, a.renewDelegationToken), anybody},
@@ -94,7 +94,7 @@ func answers(key kmsg.Key, newest int16, handle func(*wire.Request)) wire.API {
 	return wire.API{Key: int16(key), Max: newest, Handle: handle}
 }
 
-// waits is an API whose handler returns only when a change is on disk. The connection sends what it owes before it calls it.
+// waits declares an API whose handler blocks until a change is on disk. The connection sends its pending replies first.
 func waits(key kmsg.Key, newest int16, handle func(*wire.Request)) wire.API {
 	api := answers(key, newest, handle)
 	api.Waits = true
@@ -105,7 +105,7 @@ func waits(key kmsg.Key, newest int16, handle func(*wire.Request)) wire.API {
 func advertised() []wire.Range {
 	registry, err := wire.NewRegistry((*API)(nil).List())
 	if err != nil {
-		panic(err) // the list above is wrong, whatever the node
+		panic(err) // only a bug in the list above can cause this
 	}
 	return registry.Ranges()
 }

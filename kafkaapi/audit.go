@@ -14,13 +14,13 @@ import (
 	"github.com/chronik-stream/chronik/wire"
 )
 
-// changed is one thing that a request was to change, and how that went.
+// changed is one resource that a request tried to change, and the outcome.
 type changed struct {
 	resource string
 	code     int16
 }
 
-// watch has the changes that an API makes written to the audit log.
+// watch wraps an API so that its changes are written to the audit log.
 func (a *API) watch(api wire.API) wire.API {
 	if a == nil || !a.audit.On() || changesOf(kmsg.RequestForKey(api.Key), kmsg.ResponseForKey(api.Key)) == nil {
 		return api
@@ -151,7 +151,7 @@ func changesOf(req kmsg.Request, resp kmsg.Response) []changed {
 	return list
 }
 
-// ruleText is an ACL in words: ALLOW User:alice READ from * on topic orders*.
+// ruleText formats an ACL, for example "ALLOW User:alice READ from * on topic orders*".
 func ruleText(permission kmsg.ACLPermissionType, who string, what kmsg.ACLOperation, host string, kind kmsg.ACLResourceType, pattern kmsg.ACLResourcePatternType, name string) string {
 	name = aclpattern.Pattern{Name: name, Prefixed: pattern == kmsg.ACLResourcePatternTypePrefixed}.String()
 	return fmt.Sprintf("%s %s %s from %s on %s %s", permission, who, what, host, strings.ToLower(kind.String()), name)

@@ -11,10 +11,11 @@ import (
 )
 
 const (
-	// What records expand to is known only afterwards. The first attempt has room for a usual ratio, so that many can
-	// run at once.
+	// The decompressed size is not known in advance. The first attempt reserves memory for a typical ratio, so that many
+	// can run at once.
 	usualRatio, leastOpenBytes = 32, 256 << 10
-	// openCopies of the expanded records may exist at once: decompressed, rebuilt in a buffer that grows, compressed.
+	// openCopies is how many copies of the records can exist at once: decompressed, rebuilt in a growing buffer, and
+	// compressed.
 	openCopies = 4
 )
 
@@ -25,8 +26,8 @@ type lender interface {
 	Borrow(n int64) (budget.Reservation, error)
 }
 
-// withOpenRecords calls open, which decompresses or converts some bytes of records, with limits for which it has
-// reserved memory. After record.ErrTooLarge it calls it once more, with the highest limits.
+// withOpenRecords reserves memory, and calls open to decompress or convert records of the given size. If that fails with
+// record.ErrTooLarge, it retries once with the highest limits.
 func (a *API) withOpenRecords(r lender, size int, open func(record.Limits) error) error {
 	most := record.DefaultMaxDecompressed
 	if a.memory != nil {

@@ -11,9 +11,9 @@ import (
 // A broker that is partitioned from the others still gets requests, and clients stay with it as long as it responds
 // normally. So once it has lost contact with the controller, it sends them away, also those that are waiting.
 
-// javaClient asks for metadata at the connected broker with the fewest requests in flight. That is the partitioned one,
-// where its fetches fail at once, so that broker must not let it reconnect. Other clients are let in: some take a failed
-// ApiVersions for a TLS mismatch or an old broker.
+// javaClient asks the connected broker with the fewest requests in flight for metadata. That is the partitioned one,
+// where its fetches fail at once, so this broker must not let it reconnect. Other clients may connect, because some
+// would mistake a failed ApiVersions for a TLS mismatch or an old broker.
 const javaClient = "apache-kafka-java"
 
 func (a *API) lostContact() bool { return a.host.Contact().Err() != nil }
@@ -31,15 +31,15 @@ func (a *API) coordinated(handle func(*wire.Request)) func(*wire.Request) {
 
 func notCoordinator(r *wire.Request) { r.Reply(wire.ErrorResponse(r.Body, kerr.NotCoordinator.Code)) }
 
-// coordinating is bounded for such a request: it also ends when the contact is lost.
+// coordinating is like bounded, but the context also ends when this node loses contact with the controller.
 func (a *API) coordinating(r *wire.Request) (context.Context, context.CancelFunc) {
 	ctx, cancel := a.bounded(r, 0)
 	stop := context.AfterFunc(a.host.Contact(), cancel)
 	return ctx, func() { stop(); cancel() }
 }
 
-// park is for such a request whose reply comes from a callback. If the contact is lost first, it replies instead. The
-// callback may use r only if claim returns true.
+// park is for a coordinator request whose reply comes from a callback. If this node loses contact with the controller
+// first, park replies with an error. The callback may use r only if claim returns true.
 func (a *API) park(r *wire.Request) (claim func() bool) {
 	return context.AfterFunc(a.host.Contact(), func() { notCoordinator(r) })
 }

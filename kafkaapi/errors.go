@@ -70,7 +70,7 @@ var codes = []struct {
 	{raftmeta.ErrNonEmptyGroup, kerr.NonEmptyGroup},
 	{raftmeta.ErrUnknownMember, kerr.UnknownMemberID},
 	{raftmeta.ErrIllegalGeneration, kerr.IllegalGeneration},
-	{raftmeta.ErrSuperseded, kerr.NotController}, // by another run of this broker, so it is not the one to ask
+	{raftmeta.ErrSuperseded, kerr.NotController}, // a newer incarnation of this broker has registered
 	{raftmeta.ErrElectionNotNeeded, kerr.ElectionNotNeeded},
 	{raftmeta.ErrUnknownBroker, kerr.BrokerIDNotRegistered},
 	{raftmeta.ErrBrokerInUse, kerr.InvalidRequest},
@@ -85,7 +85,7 @@ var codes = []struct {
 	{raftmeta.ErrTooManyTokens, kerr.PolicyViolation},
 	{raftmeta.ErrUnknownUser, kerr.DelegationTokenAuthorizationFailed},
 	{raftmeta.ErrTooManyQuotas, kerr.PolicyViolation},
-	{raftmeta.ErrUnknownTenant, kerr.RequestTimedOut}, // it goes: its connections end with their next request
+	{raftmeta.ErrUnknownTenant, kerr.RequestTimedOut}, // the tenant is being deleted, and the next request closes the connection
 	{raftmeta.ErrTenantFull, kerr.PolicyViolation},
 	{raftmeta.ErrConfigChanged, kerr.RequestTimedOut},
 	{raftmeta.ErrDerivedOtherwise, kerr.UnacceptableCredential},
@@ -99,7 +99,7 @@ var codes = []struct {
 	{raftmeta.ErrLimitExceeded, kerr.PolicyViolation},
 	{raftmeta.ErrDiskFull, kerr.KafkaStorageError},
 	{raftmeta.ErrTooLarge, kerr.InvalidRequest},
-	{raftmeta.ErrTopicIDUsed, kerr.RequestTimedOut}, // 128 random bits met twice: the client tries again
+	{raftmeta.ErrTopicIDUsed, kerr.RequestTimedOut}, // a collision of random IDs, so the client can retry
 	{raftmeta.ErrOutcomeUnknown, kerr.RequestTimedOut},
 	{raftmeta.ErrNotLeader, kerr.NotController},
 	{raftmeta.ErrClosed, kerr.RequestTimedOut},
@@ -150,7 +150,7 @@ func messageOf(err error) *string {
 	return &text
 }
 
-// What a request may name in vain.
+// Errors for resources that do not exist.
 var (
 	errUnknownTopic     = refuse(kerr.UnknownTopicOrPartition, "this server does not host this topic")
 	errUnknownPartition = refuse(kerr.UnknownTopicOrPartition, "the topic has no such partition")

@@ -6,8 +6,8 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// kafkaFeature is one of Kafka's features, by which clients choose a protocol. It has no state of its own: it is at its version from a feature
-// level on, and at 0 below. To raise it raises that level.
+// kafkaFeature is one of Kafka's features, by which clients choose a protocol. It is derived from the feature level: it
+// has its version at or above a certain level, and 0 below. Raising it raises the feature level.
 type kafkaFeature struct {
 	name    string
 	version int16
@@ -26,7 +26,7 @@ func addFeatures(resp *kmsg.ApiVersionsResponse, version int16, levels raftmeta.
 		Name: FeatureLevel, MinVersion: int16(levels.Min), MaxVersion: int16(levels.Max),
 	}}
 	for _, f := range kafkaFeatures {
-		if f.level <= levels.Max && version >= 4 { // older Java clients die of a range that begins with 0 (KAFKA-17011)
+		if f.level <= levels.Max && version >= 4 { // older Java clients crash on a range that begins with 0 (KAFKA-17011)
 			resp.SupportedFeatures = append(resp.SupportedFeatures, kmsg.ApiVersionsResponseSupportedFeature{Name: f.name, MaxVersion: f.version})
 		}
 	}

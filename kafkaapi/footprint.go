@@ -22,10 +22,11 @@ type footprint struct {
 	state func(*estimate)
 }
 
-// What an element takes: its struct in the request and in the response, an error message, and the encoding of both.
+// The memory of an array element: its struct in the request and in the response, an error message, and the encoding of
+// both.
 const (
 	scalar = 256  // a number or name that the response does not repeat
-	item   = 1024 // one that gets a result of its own
+	item   = 1024 // an element that gets its own result
 )
 
 // footprints has a line for every API. TestWorstRequestsStayWithinTheBudget in package broker checks the numbers.
@@ -91,7 +92,7 @@ var footprints = map[kmsg.Key]footprint{
 	kmsg.DescribeTopicPartitions:      {item, (*estimate).describeTopicPartitions},
 }
 
-// reserve has the requests of an API reserve their footprint before its handler runs.
+// reserve wraps an API so that its requests reserve their footprint before the handler runs.
 func (a *API) reserve(g guarded) guarded {
 	f, ok := footprints[kmsg.Key(g.Key)]
 	invariant.Check(ok, "%s has no line in footprints", kmsg.NameForKey(g.Key))

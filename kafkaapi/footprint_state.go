@@ -23,18 +23,18 @@ type estimate struct {
 	img     *raftmeta.Image
 	tenant  string
 	bytes   int64
-	encoded int64 // of bytes, about what the encoded response takes
+	encoded int64 // approximate size of the encoded response, which is part of bytes
 	limit   int64
 }
 
 // What the parts of a response take, as structs and encoded.
 const (
 	entryBytes = 256
-	// textCopies is for a string or bytes: a buffer that grows exists twice while it is copied.
+	// textCopies is the memory factor for strings and bytes, because a growing buffer exists twice while it is copied.
 	textCopies = 3
 )
 
-var estimates = sync.Pool{New: func() any { return new(estimate) }} // Fetch may not allocate for it
+var estimates = sync.Pool{New: func() any { return new(estimate) }} // pooled, because Fetch must not allocate
 
 func (a *API) estimate(r *wire.Request, add func(*estimate)) (memory, encoded int64) {
 	e := estimates.Get().(*estimate)
@@ -56,7 +56,7 @@ func (e *estimate) add(entries int, texts ...string) {
 	}
 }
 
-// over reports whether the request can never fit. Loops that repeat a walk for each element stop then.
+// over reports whether the request can never fit. Expensive loops stop once it is true.
 func (e *estimate) over() bool { return e.bytes > e.limit }
 
 func (e *estimate) topic(name string, id uuid.ID) *raftmeta.Topic {
@@ -175,7 +175,8 @@ func (e *estimate) consumerHeartbeat() {
 	e.pattern(deref(e.r.Body.(*kmsg.ConsumerGroupHeartbeatRequest).SubscribedTopicRegex), 8<<20)
 }
 
-// pattern counts a regular expression, which takes up to some bytes if it has counted repetitions or Unicode classes.
+// pattern counts the memory of a regular expression. Counted repetitions and Unicode classes can make that up to most
+// bytes.
 func (e *estimate) pattern(regex string, most int64) {
 	e.bytes += 512 * int64(min(len(regex), 1<<15)) // a longer one is rejected unparsed
 	if strings.Contains(regex, "{") || strings.Contains(strings.ToLower(regex), `\p`) {

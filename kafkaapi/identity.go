@@ -51,7 +51,7 @@ func (a *API) checkStorage(tenant string) error {
 	return nil
 }
 
-// loggerOf is for what happens in a tenant.
+// loggerOf returns the logger for events in a tenant.
 func (a *API) loggerOf(tenant string) *slog.Logger {
 	if tenant == "" {
 		return a.logger
@@ -62,8 +62,8 @@ func (a *API) loggerOf(tenant string) *slog.Logger {
 // isLocal reports whether a connection uses the local socket and has not authenticated as another user.
 func isLocal(s *wire.Session) bool { return s.Principal == rights.Local }
 
-// findAnywhere finds a topic for the APIs about the whole cluster, which are not served in tenants: super users name one of a tenant as
-// acme/orders. No topic has such a name.
+// findAnywhere looks up a topic for the cluster-wide APIs, which tenants cannot use. There, a tenant's topic is written
+// as acme/orders, which is not a valid topic name.
 func (a *API) findAnywhere(img *raftmeta.Image, who caller, name string) (*raftmeta.Topic, error) {
 	if tenant, topic, ok := strings.Cut(name, "/"); ok && tenant != "" && who.MayAsSuper() {
 		return a.find(img, tenant, topicRef{name: topic})

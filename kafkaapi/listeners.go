@@ -9,13 +9,14 @@ import (
 	"github.com/chronik-stream/chronik/wire"
 )
 
-// MainListener is Kafka's name for the port of clients that every broker has, whatever it speaks.
+// MainListener is the name of the client port that every broker has, even if it uses TLS.
 const MainListener = "PLAINTEXT"
 
 // TenantLabel begins the advertised host of a listener whose clients choose their tenant by the name that they connect to.
 const TenantLabel = "{tenant}."
 
-// seenFrom is a broker with the address of the listener by which a client came. It is not ok for a client that cannot reach the broker.
+// seenFrom returns a broker with its address on the client's listener. ok is false if the client cannot reach that
+// broker.
 func seenFrom(s *wire.Session, b *raftmeta.Broker) (seen *raftmeta.Broker, ok bool) {
 	seen, ok = atListener(s.Listener, b)
 	if !ok || !strings.HasPrefix(seen.KafkaHost, TenantLabel) {
@@ -29,7 +30,7 @@ func seenFrom(s *wire.Session, b *raftmeta.Broker) (seen *raftmeta.Broker, ok bo
 	return &named, true
 }
 
-// atListener is a broker with the address of one of its listeners, as it has advertised it.
+// atListener returns a broker with the advertised address of one of its listeners.
 func atListener(listener string, b *raftmeta.Broker) (seen *raftmeta.Broker, ok bool) {
 	if isMain(listener) {
 		return b, true
@@ -40,7 +41,7 @@ func atListener(listener string, b *raftmeta.Broker) (seen *raftmeta.Broker, ok 
 // isMain reports whether listener is the main listener or the one for other brokers.
 func isMain(listener string) bool { return listener == MainListener || listener == peerListener }
 
-// leaderSeen is the broker that leads something, nil if the client cannot reach it.
+// leaderSeen returns the broker with an ID as this client sees it, or nil if the client cannot reach it.
 func (a *API) leaderSeen(r *wire.Request, id int32) *raftmeta.Broker {
 	leader, ok := a.meta.Image().Broker(id)
 	if !ok {

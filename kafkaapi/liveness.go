@@ -24,7 +24,7 @@ type livenessProbes struct {
 	nodeID int32
 	meta   *raftmeta.Node
 	link   func(address string) *cluster.Link
-	tasks  *tasks.Group // of the examiners
+	tasks  *tasks.Group // runs the examine goroutines
 	now    func() time.Time
 	life   context.Context // ends all probes
 
@@ -34,12 +34,13 @@ type livenessProbes struct {
 	of map[int32]*livenessProbe
 }
 
-// livenessProbe is one other broker. Its first two fields are the examiner's, of which there is at most one.
+// livenessProbe is the probe state of another broker. Its first two fields belong to the one goroutine that runs
+// examine.
 type livenessProbe struct {
 	link      *cluster.Link
 	suspicion suspicion
 
-	examined bool          // an examiner is at work
+	examined bool          // an examine goroutine is running
 	next     chan struct{} // closed when the next probe finishes; nil while there are no waiters
 }
 
@@ -60,7 +61,7 @@ const (
 	signPause = 20 * time.Millisecond
 )
 
-// close ends the connections, after life has ended and every examiner with it.
+// close closes the connections. Call it after life has ended and all probes have stopped.
 func (v *livenessProbes) close() {
 	for _, one := range v.of {
 		if one.link != nil {
@@ -181,7 +182,7 @@ func (v *livenessProbes) active(broker int32) (*raftmeta.Broker, bool) {
 	return known, ok && known.State == raftmeta.Active
 }
 
-// watch cancels when a run of a broker is active no more.
+// watch calls cancel when a broker's incarnation is no longer active.
 func (v *livenessProbes) watch(ctx context.Context, cancel context.CancelFunc, of *raftmeta.Broker) {
 	changes := v.meta.Subscribe()
 	defer changes.Close()

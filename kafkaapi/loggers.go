@@ -17,7 +17,8 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// LevelsForTag, on the broker loggers of an IncrementalAlterConfigs, undoes the change after so many nanoseconds: eight bytes, the highest first.
+// LevelsForTag is a tagged field on the broker loggers of an IncrementalAlterConfigs. It reverts the change after a
+// number of nanoseconds, as a big-endian int64.
 const LevelsForTag = 10_000
 
 // levelsFor reads LevelsForTag: 0 without one, below 0 if it is malformed.
@@ -45,7 +46,8 @@ func (a *API) resolveLoggers(tenant, broker string) (values []config.Value, _ er
 	return values, nil
 }
 
-// alterLoggers changes all levels of an edit or none. They are this run's alone, so the metadata log is not asked.
+// alterLoggers changes all log levels of an edit, or none. Levels are local to this process, and not stored in the
+// metadata.
 func (a *API) alterLoggers(who caller, e *configEdit, validateOnly bool) error {
 	if err := who.onConfigs(auth.AlterConfigs, e.target); err != nil {
 		return err

@@ -13,7 +13,7 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// topicRef names a topic the way a request did: by name up to some version, by id from then on.
+// topicRef identifies a topic as the request did: by name in older versions, and by ID in newer ones.
 type topicRef struct {
 	name string
 	id   uuid.ID

@@ -25,7 +25,7 @@ var notOpen = kerr.InvalidRequest.Code
 // follower is the broker whose replicas a Fetch on the peer port is for.
 type follower struct {
 	id    int32
-	epoch int64 // of the run that asks
+	epoch int64 // the follower's broker epoch
 }
 
 // peerFetch serves Fetch on the peer port. The request, the waiting and the bytes are the same as for a consumer, but

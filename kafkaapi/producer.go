@@ -44,8 +44,9 @@ func (a *API) NewProducer(who rights.Caller, clientID string) *Producer {
 	return p
 }
 
-// Throttle delays a caller that is slightly ahead of its quotas. If it is further ahead, Throttle returns how long it
-// has to stay away, and the request must be rejected: without a connection to mute, waiting requests would pile up.
+// Throttle delays a caller that is slightly over its quotas. If it is far over, Throttle returns the time after which to
+// retry, and the request must be rejected. Otherwise waiting requests would pile up, because there is no connection to
+// pause.
 func (p *Producer) Throttle(ctx context.Context) (retryAfter time.Duration) {
 	return p.throttle(ctx, raftmeta.ProducerByteRate, raftmeta.RequestPercentage)
 }
@@ -140,7 +141,7 @@ func (a *API) withCode(err error) error {
 	return refuse(kerr.TypedErrorForCode(a.codeOf(err)), err.Error())
 }
 
-// Rules returns what a topic demands of batches.
+// Rules returns a topic's validation rules.
 func (p *Producer) Rules(t *raftmeta.Topic) record.Rules {
 	for i := range t.Partitions[:min(len(t.Partitions), 8)] { // a replica has its config parsed already
 		if h := p.api.host.Get(hosting.Key{Topic: t.ID, Number: int32(i)}); h != nil {

@@ -24,7 +24,7 @@ const (
 	maxCallBytes = 4<<20 - 256<<10
 	// producerVersion is the version of Produce whose rules apply to the batches of a Producer.
 	producerVersion = 13
-	// memoryWait is how long such a batch waits for the memory to be opened.
+	// memoryWait is how long such a batch waits for the memory to decompress it.
 	memoryWait = 5 * time.Second
 )
 
@@ -123,7 +123,7 @@ func (a *API) produceOnLeader(ctx context.Context, c produceCall) []produceResul
 	return c.failed(refuse(kerr.LeaderNotAvailable, fmt.Sprintf("broker %d, the leader, did not respond", id)))
 }
 
-// leaderPatience is how long a call runs before it is given up for a change of leader.
+// leaderPatience is how long a call may run before a change of leader cancels it.
 const leaderPatience = time.Second
 
 func decodeProduceResults(response []byte, n int) ([]produceResult, error) {

@@ -42,7 +42,7 @@ func (a *API) meter(api wire.API) wire.API {
 	return api
 }
 
-// workOfWaiting bounds what counts as work of a request that waits for a disk or for other nodes.
+// workOfWaiting caps the time that is charged for a request that waits for a disk or for other nodes.
 const workOfWaiting = time.Millisecond
 
 // limits returns the caller's quota limits, or nil if no quotas exist. Call it only inside the handler.
@@ -63,7 +63,7 @@ func (a *API) limits(r *wire.Request) *quota.Limits {
 	return limits
 }
 
-// hold has the caller wait for d.
+// hold throttles the caller for d.
 func (a *API) hold(r *wire.Request, limits *quota.Limits, key raftmeta.QuotaKey, d time.Duration) {
 	if d > 0 {
 		r.Throttle(d)
@@ -74,11 +74,11 @@ func (a *API) hold(r *wire.Request, limits *quota.Limits, key raftmeta.QuotaKey,
 // chargeProduce counts a Produce request before its records are appended, and throttles the connection.
 //
 // Throttling alone does not stop a client that opens a new connection for each request. So the first request of a
-// connection waits until the earlier ones under its quota are paid for. Every request waits for those of its tenant,
+// connection waits until its quota has recovered from earlier requests. Every request also waits for its tenant's limit,
 // and is rejected if that would take a whole window.
 func (a *API) chargeProduce(r *wire.Request) error {
 	const key = raftmeta.ProducerByteRate
-	limits, _ := r.Session.Limits.(*quota.Limits) // as meter has found them
+	limits, _ := r.Session.Limits.(*quota.Limits) // set by meter
 	if limits == nil {
 		return nil
 	}
@@ -110,7 +110,7 @@ func (a *API) chargeProduce(r *wire.Request) error {
 // backlogSlack is how far a tenant can be ahead of produce_bytes before its requests wait.
 const backlogSlack = time.Second
 
-// errTenantRate has the one code that all producers retry.
+// errTenantRate uses the only error code that all producers retry.
 var errTenantRate = refuse(kerr.RequestTimedOut, "the tenant exceeds its limit produce_bytes; nothing was written")
 
 // mutations counts the partitions that a request creates and deletes. Its methods may be called from any goroutine.
@@ -119,7 +119,8 @@ type mutations struct {
 	strict bool // the client can handle a rejection
 }
 
-// mutations begins to count for a request whose clients understand THROTTLING_QUOTA_EXCEEDED from a version on.
+// mutations starts counting the mutations of a request. understoodFrom is the first version that supports
+// THROTTLING_QUOTA_EXCEEDED.
 func (a *API) mutations(r *wire.Request, understoodFrom int16) mutations {
 	return mutations{a.limits(r), r.Version >= understoodFrom}
 }
@@ -139,7 +140,7 @@ func (m mutations) add(partitions int) error {
 	return nil
 }
 
-// once is add for one thing that may be tried several times.
+// once returns a function like add that counts only once, for an operation that may be retried.
 func (m mutations) once() func(partitions int) error {
 	counted := false
 	return func(partitions int) (err error) {
@@ -158,7 +159,8 @@ func (a *API) holdMutations(r *wire.Request, m mutations) {
 	a.hold(r, m.limits, raftmeta.ControllerMutationRate, m.limits.Debt(raftmeta.ControllerMutationRate, time.Now()))
 }
 
-// keepsGroup notes that a connection keeps a member in its group: no quota may hold it back for so long that the member is lost.
+// keepsGroup records that a connection sends a group member's heartbeats. Its throttle time is then limited, so that the
+// member's session does not expire.
 func keepsGroup(r *wire.Request, session time.Duration) {
 	most := session / 3
 	if now := r.Session.MaxThrottle; most > 0 && (now == 0 || most < now) {
@@ -186,7 +188,7 @@ func (a *API) throttled(r *wire.Request, limits *quota.Limits, req *kmsg.FetchRe
 		return false
 	}
 	resp := kmsg.NewFetchResponse()
-	if req.SessionEpoch > 0 && req.Version >= 7 { // it counts as one of the session's
+	if req.SessionEpoch > 0 && req.Version >= 7 { // the fetch still advances the session's epoch
 		plan, code := a.sessions.open(r.Session, req)
 		resp.SessionID, resp.ErrorCode = plan.sessionID, code
 	}

@@ -24,7 +24,8 @@ func termsOf(s *wire.Session) Terms {
 	return t
 }
 
-// Receive takes a new connection on some terms. principal is whom its certificate proves it to be in their tenant, or "". An error ends it.
+// Receive accepts a new connection on the given terms. principal is the identity from its certificate, or "". After an
+// error, the connection must be closed.
 func (a *API) Receive(t Terms, principal string) (peer wire.Peer, err error) {
 	peer = wire.Peer{Principal: principal, Terms: t, LoginFirst: t.Tenant != ""}
 	if t.Tenant == "" || principal == "" {

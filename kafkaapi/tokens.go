@@ -19,8 +19,8 @@ import (
 	"github.com/chronik-stream/chronik/wire"
 )
 
-// hmacBytes is the length of what Kafka calls the HMAC of a delegation token. Here it is the token's id and 48 random bytes: requests name
-// a token by it alone, and nothing has to be kept to find the token.
+// hmacBytes is the length of what Kafka calls a delegation token's HMAC. Here it is the token's ID followed by 48 random
+// bytes, because requests identify a token only by this value.
 const hmacBytes = 64
 
 // mayHandleTokens returns an error if a connection may not send token requests. The connection must be authenticated,
@@ -51,12 +51,12 @@ func (a *API) giveSecret(ctx context.Context, token *raftmeta.Token) (hmac []byt
 	hmac = make([]byte, hmacBytes)
 	_, _ = rand.Read(hmac[copy(hmac, id[:]):])
 	token.ID, token.Hash = id.String(), sha256.Sum256(hmac)
-	password := auth.Secret(base64.StdEncoding.EncodeToString(hmac)) // as Kafka's clients have it
+	password := auth.Secret(base64.StdEncoding.EncodeToString(hmac)) // the form that Kafka's clients use
 	token.Credentials, err = a.authn.TokenCredentials(ctx, password)
 	return hmac, err
 }
 
-// tokenOf is the id of the token that has an HMAC.
+// tokenOf extracts the token ID from an HMAC.
 func tokenOf(hmac []byte) string {
 	var id uuid.ID
 	copy(id[:], hmac)
@@ -69,7 +69,7 @@ func (a *API) ownToken(r *wire.Request, hmac []byte) (*raftmeta.Token, error) {
 		return nil, err
 	}
 	id, given := tokenOf(hmac), sha256.Sum256(hmac)
-	clear(hmac[min(len(hmac), len(uuid.ID{})):]) // the audit log wants the id
+	clear(hmac[min(len(hmac), len(uuid.ID{})):]) // keep the ID for the audit log
 	token, ok := a.meta.Image().Token(r.Session.Tenant, id)
 	switch {
 	case !ok || token.Key || subtle.ConstantTimeCompare(given[:], token.Hash[:]) != 1:

@@ -25,7 +25,7 @@ func (c caller) onTxn(o auth.Operation, id string) error {
 	return nil
 }
 
-// writer is the producer that a request to its coordinator names, if the caller may be that.
+// writer returns the producer that a request names, after checking the caller's permission on the transactional ID.
 func (a *API) writer(who caller, id string, p raftmeta.Producer) (txn.Writer, error) {
 	w := txn.Writer{Key: txn.Key{Tenant: who.tenant, ID: id}, Producer: p}
 	if err := who.onTxn(auth.Write, id); err != nil {
@@ -53,7 +53,7 @@ var (
 	knowsAbortable = map[kmsg.Key]int16{kmsg.Produce: 11, kmsg.AddPartitionsToTxn: 5, kmsg.TxnOffsetCommit: 4}
 )
 
-// errorForVersion gives an error about a transaction the code that the sender of r knows for it.
+// errorForVersion translates a transaction error to a code that the request's version supports.
 func errorForVersion(r *wire.Request, err error) error {
 	key := kmsg.Key(r.Key)
 	knows := func(since map[kmsg.Key]int16) bool {
@@ -67,7 +67,7 @@ func errorForVersion(r *wire.Request, err error) error {
 	case errors.Is(err, raftmeta.ErrNotEnrolled) && !knows(knowsAbortable):
 		code = kerr.InvalidTxnState
 	case key == kmsg.Produce && errors.Is(err, txn.ErrUnavailable):
-		code = kerr.NotEnoughReplicas // upon which all producers send again, and look for no coordinator
+		code = kerr.NotEnoughReplicas // all producers retry this without looking up the coordinator
 	case key == kmsg.TxnOffsetCommit && r.Version < 6 && (errors.Is(err, kerr.StaleMemberEpoch) || errors.Is(err, kerr.GroupIDNotFound)):
 		code = kerr.IllegalGeneration
 	case key == kmsg.TxnOffsetCommit && r.Version < 2 && errors.Is(err, kerr.CoordinatorLoadInProgress):

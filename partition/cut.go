@@ -18,8 +18,8 @@ var errCutSuperseded = errors.New("a later backup has begun")
 // Cut returns the offset at which a backup of this partition ends. This replica must lead in the epoch that the
 // metadata had at the point. The records below the offset may not be committed yet.
 //
-// A backup pairs the metadata at the point with these records, so they must include no transactional batch and no
-// marker that was judged by later metadata. The first such append therefore fixes the cut. If none has come, it is the
+// A backup pairs the metadata at the point with these records, so they must include no transactional batch or marker
+// that was validated against later metadata. The first such append therefore fixes the cut. If none has come, it is the
 // end of the log now.
 func (r *Replica) Cut(point uint64, leaderEpoch int32) (int64, error) {
 	r.mu.Lock()

@@ -11,11 +11,11 @@ import (
 	"github.com/chronik-stream/chronik/partition/log"
 )
 
-// Source is a broker that leads partitions, as its followers see it.
+// Source is a leader from which followers fetch.
 type Source interface {
-	// Fetch asks for all of wants at once and waits until there is something, as long as a fetch may and at most
-	// for the given time. Answers are of some of wants, by index; those without news may be missing. The batches are valid
-	// until the next call. A Fetch that was cancelled leaves no fetch behind that could still be answered.
+	// Fetch requests all of wants, and waits at most wait for data. Results refer to wants by index, and partitions
+	// without changes may be omitted. The batches are valid until the next call. A canceled Fetch leaves no request
+	// pending.
 	Fetch(ctx context.Context, wants []Want, wait time.Duration) ([]Got, error)
 }
 
@@ -25,8 +25,8 @@ type Want struct {
 	FetchPosition
 }
 
-// Got is the answer for wants[Index]. With Err there is nothing else, but ErrOffsetOutOfRange comes with
-// the leader's Start.
+// Got is the result for wants[Index]. If Err is set the other fields are empty, except that ErrOffsetOutOfRange comes
+// with the leader's Start.
 type Got struct {
 	Index int
 	Answer
@@ -35,14 +35,14 @@ type Got struct {
 
 const (
 	retryPartition = 100 * time.Millisecond // after an error of one partition
-	retryEpoch     = 10 * time.Millisecond  // after one that only says that leader and follower learn of a change at different times
-	reportAfter    = 2 * time.Second        // an error that lasts so long is news for people
+	retryEpoch     = 10 * time.Millisecond  // after an error that only means that one side's metadata is behind
+	reportAfter    = 2 * time.Second        // an error that lasts this long is logged
 	retrySource    = 50 * time.Millisecond  // after a fetch that failed as a whole
-	gatherChanges  = 2 * time.Millisecond   // how long changes of the assignment add up before a fetch is cut short
+	gatherChanges  = 2 * time.Millisecond   // how long new assignments are collected before the current fetch is interrupted
 )
 
-// Fetcher copies the partitions that one broker leads (replication.md 10.1). It is one stream: what an
-// answer brought is appended and durable before the next fetch reports it.
+// Fetcher replicates the partitions that one broker leads (replication.md 10.1). It has one fetch in flight, and makes
+// each response durable before it sends the next fetch.
 type Fetcher struct {
 	source Source
 	logger *slog.Logger
@@ -50,7 +50,7 @@ type Fetcher struct {
 	mu       sync.Mutex // guards assigned
 	assigned map[*Replica]*followed
 
-	news chan struct{} // holds a token: something is to be looked at
+	news chan struct{} // signaled when there may be something new to fetch
 }
 
 // followed is one partition of a fetcher.
@@ -66,7 +66,7 @@ func NewFetcher(source Source, logger *slog.Logger) *Fetcher {
 	return &Fetcher{source: source, logger: logger, assigned: map[*Replica]*followed{}, news: make(chan struct{}, 1)}
 }
 
-// Add begins or renews to copy a replica that follows; name is for people.
+// Add starts or restarts fetching for a follower. name is used in log messages.
 func (f *Fetcher) Add(r *Replica, name string) {
 	f.logger.Debug("copying a partition from its leader", "log", name)
 	f.mu.Lock()
@@ -75,7 +75,7 @@ func (f *Fetcher) Add(r *Replica, name string) {
 	f.Wake()
 }
 
-// Remove stops copying r. What is under way for it is refused by the replica, which follows no more.
+// Remove stops fetching for r. The replica rejects any response in flight, because it is no longer a follower.
 func (f *Fetcher) Remove(r *Replica) {
 	f.mu.Lock()
 	delete(f.assigned, r)
@@ -120,8 +120,8 @@ func (f *Fetcher) Run(ctx context.Context) {
 	}
 }
 
-// gather lists what can be fetched now, and says when there may be more: a partition whose leader was not ready must
-// not wait until the others have news.
+// gather lists the partitions that can be fetched now. wait is the time until the next retry, so that a long poll does
+// not delay a partition whose leader was not ready.
 func (f *Fetcher) gather(now time.Time) (wants []Want, wait time.Duration) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -150,8 +150,8 @@ func (f *Fetcher) pause(ctx context.Context, wait time.Duration) {
 	}
 }
 
-// fetch asks the source, and cuts the waiting short when there is more to ask for: a new follower must not wait for the
-// end of a long poll. It reports whether it did that.
+// fetch sends one fetch, and interrupts it if more partitions become ready, so that a new follower need not wait for the
+// long poll. It reports whether it was interrupted.
 func (f *Fetcher) fetch(ctx context.Context, wants []Want, wait time.Duration) (got []Got, cut bool, err error) {
 	bounded, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -189,7 +189,7 @@ func (f *Fetcher) watch(ctx context.Context, cancel context.CancelFunc, done <-c
 	}
 }
 
-// hasMore tells whether something could be fetched that is not asked for, or under another leadership.
+// hasMore reports whether a fetchable partition is missing from the current fetch, or has a new leader epoch.
 func (f *Fetcher) hasMore(fetching []Want) bool {
 	wants, _ := f.gather(time.Now())
 	asked := make(map[*Replica]core.LeaderEpoch, len(fetching))
@@ -204,7 +204,7 @@ func (f *Fetcher) hasMore(fetching []Want) bool {
 	return false
 }
 
-// take gives one answer to its replica.
+// take applies one partition's result to its replica.
 func (f *Fetcher) take(r *Replica, got *Got) {
 	err := got.Err
 	switch {
@@ -219,8 +219,8 @@ func (f *Fetcher) take(r *Replica, got *Got) {
 	f.note(r, err)
 }
 
-// note remembers how a partition fares: a pause before the next try, and one line for each trouble that
-// stays. When leaders move, some errors are the order of the day.
+// note records a partition's result. After an error it schedules a retry. It logs only errors that persist, because
+// brief ones are normal while leaders move.
 func (f *Fetcher) note(r *Replica, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -248,8 +248,8 @@ func (f *Fetcher) note(r *Replica, err error) {
 	}
 }
 
-// waitDurable returns when what an answer brought is durable, so that the next fetch may report it. The
-// directory's group commit syncs all of it together.
+// waitDurable waits until the fetched batches are durable, so that the next fetch may report them. One group commit
+// syncs them all.
 func (f *Fetcher) waitDurable(ctx context.Context, wants []Want, got []Got) {
 	for i := range got {
 		r := wants[got[i].Index].Replica
@@ -262,8 +262,7 @@ func (f *Fetcher) waitDurable(ctx context.Context, wants []Want, got []Got) {
 	}
 }
 
-// waitDurable arranges for w to be woken when more of the log is durable; false if all of it is, or if
-// it never will be here.
+// waitDurable registers w to be woken when more of the log is durable. It returns false if there is nothing to wait for.
 func (r *Replica) waitDurable(w Waker) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

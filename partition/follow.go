@@ -10,7 +10,7 @@ import (
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
-// Errors of following; nothing was done.
+// Errors of a follower. The replica is unchanged after each of them.
 var (
 	ErrNotFollower        = core.ErrNotFollower
 	ErrWouldLoseCommitted = core.ErrWouldLoseCommitted
@@ -35,12 +35,12 @@ func (r *Replica) fetchPosition(w Waker) (p FetchPosition, ok bool) {
 
 // Answer is what a leader sent for one partition.
 type Answer struct {
-	Epoch         core.LeaderEpoch // of the fetch that it answers
-	From          int64            // of the fetch that it answers
-	Batches       []byte           // whole batches, or nothing; not kept
+	Epoch         core.LeaderEpoch // the leader epoch of the request
+	From          int64            // the fetch offset of the request
+	Batches       []byte           // whole batches, or empty; not retained after the call
 	HighWatermark int64
-	Start         int64          // the leader's
-	Diverging     *core.EpochEnd // where the histories part; then there is nothing else
+	Start         int64          // the leader's log start offset
+	Diverging     *core.EpochEnd // where the logs diverge; if set, the other results are empty
 	Purge         core.Purge     // zero unless the leader's log is purged beyond From
 	// OpenBeforeStart says that the leader has a transaction open whose first records are deleted. A replica that was
 	// created since cannot know it from its log.
@@ -49,9 +49,9 @@ type Answer struct {
 	Producers []byte
 }
 
-// Replicate takes over a leader's answer: it truncates what diverges, or appends the batches as they
-// are. Errors: ErrNotFollower for an answer of an earlier assignment, ErrWouldLoseCommitted, core.ErrOutdated, and those of
-// the log and of batches that do not hold what they should.
+// Replicate applies a leader's response: it truncates the log if it diverges, or appends the batches unchanged. It
+// returns ErrNotFollower for a response to an earlier assignment. Other errors are ErrWouldLoseCommitted,
+// core.ErrOutdated, and those of the log or of invalid batches.
 func (r *Replica) Replicate(a Answer) error {
 	r.role.Lock()
 	defer r.role.Unlock()
@@ -103,8 +103,7 @@ func (r *Replica) Outdated() bool {
 	return r.outdated
 }
 
-// checkAnswer finds out whether the fetch that a answers is still the one that matters. The role cannot
-// change until the caller lets it go.
+// checkAnswer checks that a responds to the current fetch. The caller holds the role lock.
 func (r *Replica) checkAnswer(a *Answer) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -162,7 +161,7 @@ func (r *Replica) alignStart(base int64) error {
 	return r.restartAt(base)
 }
 
-// followHW takes over what the leader knows to be committed, as far as it is here (replication.md 8.4).
+// followHW adopts the leader's high watermark, up to the end of this log (replication.md 8.4).
 func (r *Replica) followHW(leader int64, openBeforeStart bool) {
 	r.mu.Lock()
 	var woken []Waker
@@ -192,8 +191,8 @@ func (r *Replica) restarts(a *Answer) bool {
 	return r.core.Restarts(core.FetchPosition{Epoch: a.Epoch, From: a.From}, a.Start)
 }
 
-// Restart empties the log and lets it go on at offset, the leader's log start: retention has overtaken
-// this replica (replication.md 10.6). It is out of the ISR, for it lacks what the leader holds.
+// Restart empties the log and continues at the leader's log start offset, after retention has overtaken this replica
+// (replication.md 10.6). Such a replica is outside the ISR.
 func (r *Replica) Restart(a Answer) error {
 	r.role.Lock()
 	defer r.role.Unlock()

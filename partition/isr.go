@@ -24,8 +24,8 @@ func (r *Replica) ProposeISR(now time.Time, lag time.Duration, broker core.Broke
 	})
 }
 
-// hasDeletedLocked tells whether a follower holds nothing below offset any more. One that does stays out of the ISR:
-// as the leader it would bring back what was deleted while it was away.
+// hasDeletedLocked reports whether a follower has deleted all records below offset. Otherwise it must stay out of the
+// ISR, because as the leader it would serve deleted records.
 func (r *Replica) hasDeletedLocked(id int32, offset int64) bool {
 	start, known := r.starts[id]
 	return known && start >= offset
@@ -50,7 +50,7 @@ func (r *Replica) ProposalRefused(change core.Change) {
 		leader.Refused(change.PartitionEpoch)
 	}
 	r.mu.Unlock()
-	r.logMoved() // fewer may count now
+	r.logMoved() // the high watermark may now wait for fewer replicas
 }
 
 // Leading returns the view that this replica leads with; ok is false if it does not lead.
@@ -88,14 +88,14 @@ type FollowerRead struct {
 	AtLeastOne bool // return the first batch even if it exceeds MaxBytes
 }
 
-// ReadForFollower returns the batches from q.From up to the end of the log. An accepted fetch tells how
-// far the follower is, which may commit records; a refused or diverging one changes nothing (10.2).
+// ReadForFollower returns the batches from q.From to the end of the log. A valid fetch also records the follower's
+// progress, which may commit records. A rejected or diverging one changes nothing (10.2).
 func (r *Replica) ReadForFollower(q FollowerRead) (ReadResult, error) {
 	result, err := r.acceptFetch(&q)
 	if err != nil || result.Diverging != nil || q.From >= result.Offsets.End {
 		return result, err
 	}
-	for { // until no compaction has purged during the read, so that the count is that of the batches
+	for { // retry if a compaction purged during the read, so that the purge count matches the batches
 		_, before := r.log.Purged()
 		result.View, err = r.log.Read(q.From, result.Offsets.End, q.MaxBytes, q.AtLeastOne)
 		if err != nil {
@@ -121,14 +121,14 @@ func (r *Replica) ReadForFollower(q FollowerRead) (ReadResult, error) {
 // stuckAfter is how long a follower may ask for the same batches before the leader verifies them.
 const stuckAfter = time.Second
 
-// askedSince is the offset from which a follower was sent batches last, and since when.
+// askedSince records the offset that a follower keeps fetching, and since when.
 type askedSince struct {
 	from  int64
 	since time.Time
 }
 
-// isStuck reports, once in stuckAfter, that a follower does not take the batches that it gets. It rejects corrupt ones
-// and cannot say so, and the leader sends them without reading them.
+// isStuck reports, at most once per stuckAfter, that a follower keeps fetching the same offset. That is the only sign
+// that it rejects the batches as corrupt, because the leader sends them without reading them.
 func (r *Replica) isStuck(q *FollowerRead) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -141,7 +141,7 @@ func (r *Replica) isStuck(q *FollowerRead) bool {
 	return stuck
 }
 
-// localOffsetsLocked is what followers are told: they copy only the local log.
+// localOffsetsLocked returns the offsets for followers, which replicate only the local log.
 func (r *Replica) localOffsetsLocked() Offsets {
 	o := r.offsetsLocked()
 	o.Start = r.log.StartOffset()

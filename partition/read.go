@@ -18,9 +18,9 @@ type ReadRequest struct {
 	// log that diverges from it is answered with Diverging instead of records (KIP-595).
 	LastFetchedEpoch int32
 	Isolation        Isolation
-	// Markers tells that the reader knows control batches, and goes on behind them.
+	// Markers means that the reader understands control batches, and skips them itself.
 	Markers bool
-	// FromFollower lets a follower answer, as far as it knows the records to be committed (KIP-392).
+	// FromFollower lets a follower serve the read, up to its own high watermark (KIP-392).
 	FromFollower bool
 }
 
@@ -28,18 +28,18 @@ type ReadRequest struct {
 type ReadResult struct {
 	View    log.View
 	Offsets Offsets
-	// Next, if above ReadRequest.From, is where the reader should go on: there is no record in between. The view is
-	// empty then, or begins there.
+	// Next, if it is above ReadRequest.From, is where the reader should continue, because there are no records in
+	// between. The view is then empty, or begins there.
 	Next int64
-	// Diverging, if not nil, is where the reader's history and ours part; then there are no records.
+	// Diverging, if not nil, is where the reader's history diverges from this log. The result then has no records.
 	Diverging *core.EpochEnd
 	// Purge is set for a follower that reads from a part of the log which lacks tombstones or markers.
 	Purge core.Purge
 }
 
-// Read returns the batches from the one with the first record at or behind req.From up to what the isolation level shows.
-// A reader at the end gets none and no error. The offsets in the result are valid whenever the replica
-// may answer, even when the error is log.ErrOffsetOutOfRange, ErrTiered or ErrLaterHistory.
+// Read returns the batches from the first record at or after req.From, up to the limit of the isolation level. A reader
+// at the end gets no batches and no error. The result's offsets are also valid with log.ErrOffsetOutOfRange, ErrTiered
+// and ErrLaterHistory.
 func (r *Replica) Read(req ReadRequest) (ReadResult, error) {
 	result, err := r.prepareRead(&req)
 	if err != nil || result.Diverging != nil {
@@ -58,11 +58,11 @@ func (r *Replica) Read(req ReadRequest) (ReadResult, error) {
 		result.View, result.Next, err = r.log.ReadRecords(from, visible, req.MaxBytes, req.AtLeastOne, by)
 		if err != nil || req.Markers || result.View.Size() > 0 || result.Next == from || result.Next >= visible {
 			return result, r.belowLog(from, err)
-		} // nothing tells this reader to go on behind a long stretch without records
+		} // an empty response would not make this reader skip a long run without records
 	}
 }
 
-// prepareRead judges a request at one moment. The offsets go with every answer but those about epochs.
+// prepareRead validates a request atomically. The result includes the offsets, except after an epoch error.
 func (r *Replica) prepareRead(req *ReadRequest) (ReadResult, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -76,7 +76,7 @@ func (r *Replica) prepareRead(req *ReadRequest) (ReadResult, error) {
 	return ReadResult{Offsets: r.offsetsLocked(), Diverging: diverging}, outOfRange(err)
 }
 
-// outOfRange turns core's error into the log's own, which readers know.
+// outOfRange converts core's error to the log's, which callers check for.
 func outOfRange(err error) error {
 	if errors.Is(err, core.ErrOffsetOutOfRange) {
 		return fmt.Errorf("%w: %w", log.ErrOffsetOutOfRange, err)

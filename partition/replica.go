@@ -11,7 +11,7 @@ import (
 	"github.com/chronik-stream/chronik/partition/log"
 )
 
-// Errors that callers branch on, beside those of package log. The protocol's own are core's.
+// Errors that callers check for, in addition to those of the packages log and core.
 var (
 	ErrNotLeader         = core.ErrNotLeader
 	ErrFencedEpoch       = core.ErrFencedEpoch
@@ -28,18 +28,18 @@ type Acks int8
 
 // The values of Kafka's acks.
 const (
-	AcksAll    Acks = -1 // every in-sync replica has it durable: hw has passed it
-	AcksNone   Acks = 0  // nothing
-	AcksLeader Acks = 1  // the leader has it, durable as its flush mode says
+	AcksAll    Acks = -1 // waits until the high watermark has passed the batch
+	AcksNone   Acks = 0  // does not wait
+	AcksLeader Acks = 1  // waits until the batch is durable on the leader, according to its flush mode
 )
 
-// AckWaiter is told once what became of an append. The call comes from whatever goroutine learned it,
-// possibly before Append returns, without locks held, and must not block.
+// AckWaiter receives the outcome of an append exactly once. The call can come from any goroutine, even before Append
+// returns. No locks are held, and it must not block.
 type AckWaiter interface {
 	Acked(appended log.Appended, err error)
 }
 
-// Isolation says how far a reader may see.
+// Isolation determines how far a reader may read.
 type Isolation int8
 
 // The isolation levels of Kafka, numbered as on the wire.
@@ -51,7 +51,7 @@ const (
 // AnyEpoch is the current leader epoch of a client that does not know it.
 const AnyEpoch = int32(core.AnyEpoch)
 
-// protocolLog is a log as the protocol sees it.
+// protocolLog adapts a log to core.Log.
 type protocolLog struct {
 	*log.Log
 	history History
@@ -73,19 +73,19 @@ type Replica struct {
 
 	tier atomic.Pointer[Tier] // see SetTier
 
-	// role is held while the role changes, and by a follower while it changes its log: an answer of the
-	// old leader can then never arrive in the log of a new one. It comes before mu.
+	// role is held while the role changes, and while a follower changes its log. So a response from an old leader is
+	// never appended after a leader change. Lock it before mu.
 	role sync.Mutex
 
 	mu     sync.Mutex              // guards the fields below; never held across I/O other than the append itself
-	core   *core.Replica[ackEntry] // the protocol: role, epoch, high watermark, who waits for an ack
+	core   *core.Replica[ackEntry] // protocol state: role, epoch, high watermark and pending acknowledgments
 	wakers wakers                  // wait for the high watermark
 	tails  wakers                  // wait for the log end: followers
 	isrDue func()                  // see OnISR
 
-	starts map[int32]int64      // while this replica leads: where the logs of its followers start, as they said in this epoch
+	starts map[int32]int64      // on a leader: each follower's log start offset, as reported in this epoch
 	asked  map[int32]askedSince // while this replica leads: see isStuck
-	start  int64                // where its own log starts, as far as waiting followers were woken for it
+	start  int64                // the log start offset for which waiting followers were last woken
 
 	cut cut // for the newest backup that this replica has heard of
 
@@ -94,7 +94,7 @@ type Replica struct {
 	openBeforeStart bool // see Answer
 }
 
-// ackEntry is who waits for an acknowledgement, and of what.
+// ackEntry is an append that waits for its acknowledgment.
 type ackEntry struct {
 	appended log.Appended
 	waiter   AckWaiter
@@ -109,8 +109,7 @@ type Offsets struct {
 	KnowsHW bool
 }
 
-// New wraps an open log. The replica neither leads nor follows; it owns the log's listener from here on,
-// the caller keeps owning the log.
+// New wraps an open log in a replica without a role. It sets the log's listener. The caller still owns the log.
 func New(l *log.Log) *Replica {
 	r := &Replica{log: l, wakers: wakers{}, tails: wakers{}, isrDue: func() {}}
 	r.core = core.NewReplica[ackEntry](protocolLog{l, r.History()})
@@ -122,13 +121,12 @@ func New(l *log.Log) *Replica {
 // Log is the replica's log.
 func (r *Replica) Log() *log.Log { return r.log }
 
-// OnISR sets what is called, without locks and without blocking, when a change of the ISR may be due
-// because a follower has caught up: the owner then asks ProposeISR. It is set before the replica leads.
+// OnISR sets a function to call when a follower has caught up, so that the owner can call ProposeISR. The function is
+// called without locks, and must not block. Set it before the replica leads.
 func (r *Replica) OnISR(due func()) { r.isrDue = due }
 
-// Lead makes this replica, on broker self, the leader of the partition as view describes it. The log
-// knows the epoch durably before anything is served in it (replication.md 10.7). Leading already in that
-// epoch, it adopts what else view says.
+// Lead makes this replica on broker self the leader, with the state in view. It records the epoch in the log before
+// serving anything (replication.md 10.7). If it already leads in that epoch, it only adopts the rest of view.
 func (r *Replica) Lead(self int32, view core.View, now time.Time) error {
 	r.role.Lock()
 	defer r.role.Unlock()
@@ -137,7 +135,7 @@ func (r *Replica) Lead(self int32, view core.View, now time.Time) error {
 	} else if known {
 		return r.applyTier()
 	}
-	r.stepDown(ErrNotLeader, false) // what waits was appended in an earlier epoch
+	r.stepDown(ErrNotLeader, false) // pending acknowledgments belong to an earlier epoch
 	if err := r.continueTier(); err != nil {
 		return fmt.Errorf("continue the log after tiered storage: %w", err)
 	}
@@ -155,7 +153,7 @@ func (r *Replica) Lead(self int32, view core.View, now time.Time) error {
 	return r.applyTier()
 }
 
-// adopt takes over what a view says about the epoch that this replica leads in already.
+// adopt applies a view if this replica already leads in its epoch.
 func (r *Replica) adopt(view core.View, now time.Time) (known bool, _ error) {
 	r.mu.Lock()
 	known, err := r.core.Adopt(view, now)
@@ -179,8 +177,7 @@ func (r *Replica) startEpoch(view core.View) error {
 	return r.log.Sync()
 }
 
-// Follow makes this replica a follower: until the next change it accepts what this leader sends. It reports whether
-// that is news.
+// Follow makes this replica a follower of leader, and reports whether that changed anything.
 func (r *Replica) Follow(leader core.Leadership) (news bool) {
 	r.role.Lock()
 	defer r.role.Unlock()
@@ -198,8 +195,8 @@ func (r *Replica) Follow(leader core.Leadership) (news bool) {
 	return true
 }
 
-// Resign ends leadership or following: in epoch the partition has no leader. What waited for an
-// acknowledgement is told ErrNotLeader: the batch may yet survive under the next leader, or not.
+// Resign drops the replica's role, because the partition has no leader in epoch. Pending acknowledgments fail with
+// ErrNotLeader, although their batches may survive under the next leader.
 func (r *Replica) Resign(epoch core.LeaderEpoch) {
 	r.role.Lock()
 	defer r.role.Unlock()
@@ -209,9 +206,8 @@ func (r *Replica) Resign(epoch core.LeaderEpoch) {
 	r.mu.Unlock()
 }
 
-// GiveUp tells all who wait for an acknowledgement that this replica may not lead any more, ErrNotLeader, while
-// nothing is known: their batches may yet be committed, here or under the next leader. It also wakes those that wait for
-// records, so that they can leave too. The role stays.
+// GiveUp fails all pending acknowledgments with ErrNotLeader, for when this replica may have been replaced. Their
+// batches may still be committed. It also wakes waiting readers, but keeps the role.
 func (r *Replica) GiveUp() {
 	r.mu.Lock()
 	waiters, woken := r.core.TakeWaiting(), r.wakers.take()
@@ -244,18 +240,17 @@ func (r *Replica) stepDown(reason error, closing bool) {
 	wake(woken)
 }
 
-// Append writes one or more validated batches at the end of the log. On an error nothing was written
-// and waiter is not called. Otherwise waiter, unless acks is AcksNone, is told once when the batch is
-// acknowledged or can no longer be in this epoch; that may be before Append returns. A duplicate of a
-// remembered batch is not written again, and is acknowledged like the original (replication.md 16).
+// Append writes one or more validated batches at the end of the log. On an error nothing was written and waiter is not
+// called. Otherwise, unless acks is AcksNone, waiter is called once with the outcome, possibly before Append returns. A
+// duplicate of a remembered batch is not written again, and is acknowledged like the original (replication.md 16).
 func (r *Replica) Append(batch []byte, acks Acks, waiter AckWaiter) (log.Appended, error) {
 	return r.AppendIf(batch, acks, waiter, nil)
 }
 
-// Guard judges an append at the moment at which it is made, with no other in between, and says how the log is to take it. It must not block.
+// Guard validates an append atomically with the append itself, and returns its options. It must not block.
 type Guard func(leaderEpoch int32) (log.AppendOptions, error)
 
-// AppendIf is Append unless guard, which may be nil, returns an error.
+// AppendIf is like Append, but first calls guard, if not nil, and returns its error.
 func (r *Replica) AppendIf(batch []byte, acks Acks, waiter AckWaiter, guard Guard) (log.Appended, error) {
 	r.log.AwaitRoom() // before the lock, which logMoved needs for the group commit to end
 	r.mu.Lock()
@@ -298,7 +293,7 @@ func (r *Replica) logMoved() {
 	} else {
 		acked = r.core.TakeAcked()
 		start := r.log.StartOffset()
-		if r.core.Following() || start > r.start { // the fetcher waits for what it appended to be durable, followers for what to delete
+		if r.core.Following() || start > r.start { // the fetcher waits for durability, and followers wait for a new log start
 			woken = append(woken, r.tails.take()...)
 		}
 		r.start = start
@@ -320,8 +315,8 @@ func (r *Replica) advanceLocked() (woken []Waker) {
 	return r.wakers.take()
 }
 
-// WakeAbove arranges for w to be woken once when the high watermark exceeds hw, or the replica changes
-// its role or fails. It reports false, and does nothing, if that is so already.
+// WakeAbove registers w to be woken once when the high watermark exceeds hw, or the replica changes its role or fails.
+// If that has already happened, it returns false instead.
 func (r *Replica) WakeAbove(hw int64, w Waker) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -332,7 +327,8 @@ func (r *Replica) WakeAbove(hw int64, w Waker) bool {
 	return true
 }
 
-// WakeFollower is WakeAbove for a follower's fetch, which waits for the end or the start of the log to exceed that of seen.
+// WakeFollower is the version of WakeAbove for a follower's fetch. It waits for the log's end or start to exceed those in
+// seen.
 func (r *Replica) WakeFollower(seen Offsets, w Waker) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -343,7 +339,7 @@ func (r *Replica) WakeFollower(seen Offsets, w Waker) bool {
 	return true
 }
 
-// Forget withdraws w. A Wake under way may still arrive.
+// Forget unregisters w. A concurrent Wake may still arrive.
 func (r *Replica) Forget(w Waker) {
 	r.mu.Lock()
 	delete(r.wakers, w)
@@ -351,7 +347,7 @@ func (r *Replica) Forget(w Waker) {
 	r.mu.Unlock()
 }
 
-// Offsets returns the replica's positions, all of one moment.
+// Offsets returns a consistent snapshot of the replica's offsets.
 func (r *Replica) Offsets() Offsets {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -373,8 +369,8 @@ func (r *Replica) offsetsLocked() Offsets {
 	}
 }
 
-// LeaderOffsets is Offsets for a client that believes the leader epoch to be current (or AnyEpoch). The
-// epoch is judged before leadership, so that a stale client learns that it is stale.
+// LeaderOffsets is like Offsets, but first checks the client's leader epoch, which may be AnyEpoch. It checks the epoch
+// before leadership, so that a stale client learns that it is stale.
 func (r *Replica) LeaderOffsets(current int32) (Offsets, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -26,8 +26,8 @@ type Tier struct {
 	Epochs     epochs.History
 }
 
-// SetTier sets what the metadata says, or nil if the partition has never been tiered. A leader acts on it in the next
-// call of Lead.
+// SetTier sets the tiered range from the metadata, or nil if the partition was never tiered. A leader applies it in the
+// next call of Lead.
 func (r *Replica) SetTier(t *Tier) { r.tier.Store(t) }
 
 // IsTiered reports whether SetTier has set a Tier.
@@ -36,7 +36,7 @@ func (r *Replica) IsTiered() bool { return r.tier.Load() != nil }
 // History is the offsets and leader epochs of a whole partition, in its log and in tiered storage.
 type History struct{ r *Replica }
 
-// History returns that of the replica.
+// History returns the replica's History.
 func (r *Replica) History() History { return History{r} }
 
 // StartOffset is the first offset that a client can read.
@@ -84,8 +84,8 @@ func (t *Tier) ContinuedBy(l *log.Log) bool {
 	return t.Start == t.End || l.StartOffset() >= t.End || l.EpochAt(t.End-1) == t.Epochs.At(t.End-1)
 }
 
-// continueTier prepares a replica that is about to lead. The store has only committed records, so it wins against a log
-// that lacks or contradicts some, which an unclean election or a lost disk can leave.
+// continueTier prepares a replica that is about to lead. After an unclean election or a lost disk, its log may lack or
+// contradict tiered records. The store wins, because it has only committed records.
 func (r *Replica) continueTier() error {
 	t := r.tier.Load()
 	if t == nil || mutant.On(mutant.TierLeaderKeepsLog) {
@@ -114,8 +114,8 @@ func (t *Tier) divergence(l *log.Log) int64 {
 	return min(max(l.StartOffset(), t.Start), l.EndOffset())
 }
 
-// applyTier has the log of a leader follow the head. Followers follow their leader instead: before they have fetched,
-// their logs may contradict the store.
+// applyTier applies the tiered range to a leader's log. Followers follow their leader instead, because their logs may
+// contradict the store until they have fetched.
 func (r *Replica) applyTier() error {
 	t := r.tier.Load()
 	if t == nil {
@@ -133,7 +133,7 @@ func (r *Replica) belowLog(from int64, err error) error {
 	if r.tier.Load() == nil || !errors.Is(err, log.ErrOffsetOutOfRange) || from >= r.log.StartOffset() {
 		return err
 	}
-	if _, leads := r.Leading(); !leads { // it may have heard of a deletion before it has of the upload
+	if _, leads := r.Leading(); !leads { // a follower may learn of a local deletion before it learns of the upload
 		return ErrNotLeader
 	}
 	if from < r.History().StartOffset() {

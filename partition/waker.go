@@ -1,9 +1,9 @@
 package partition
 
-// Waker is told once that a partition it waits for has moved. It must not block.
+// Waker is notified once when a partition that it waits for has changed. It must not block.
 type Waker interface{ Wake() }
 
-// wakers is who waits for one position of a replica.
+// wakers is the set of Wakers for one position of a replica.
 type wakers map[Waker]struct{}
 
 // take removes and returns all of them.

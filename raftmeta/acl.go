@@ -8,7 +8,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/radix"
 )
 
-// ACL says what a principal may do, or may not. Its numbers are those of Kafka's protocol; who acts on it says what they mean.
+// ACL allows or denies an operation to a principal. Its numeric fields use Kafka's codes, which package rights
+// interprets.
 type ACL struct {
 	Tenant     string
 	Principal  string // "User:alice"
@@ -20,7 +21,7 @@ type ACL struct {
 	Permission byte
 }
 
-// maxACLs bounds those of all tenants together.
+// maxACLs limits the ACLs of all tenants together.
 const maxACLs = 100_000
 
 func aclFields(c *coder, a *ACL) {
@@ -29,7 +30,7 @@ func aclFields(c *coder, a *ACL) {
 	aclRest(c, a)
 }
 
-// aclRest is what follows tenant and principal, in the key, too.
+// aclRest encodes the fields after the tenant and the principal. They are also part of the key.
 func aclRest(c *coder, a *ACL) {
 	c.name(&a.Host)
 	c.byte(&a.Resource)
@@ -39,23 +40,23 @@ func aclRest(c *coder, a *ACL) {
 	c.byte(&a.Permission)
 }
 
-// ACLs are those of all tenants at one moment. What is == holds the same.
+// ACLs is a snapshot of the ACLs of all tenants. Two values that are == have the same contents.
 type ACLs struct{ tree *radix.Tree[*ACL] }
 
-// ACLs are those of this image.
+// ACLs returns the ACLs of this image.
 func (im *Image) ACLs() ACLs { return ACLs{im.acls} }
 
-// In iterates over those of a tenant, by principal.
+// In iterates over a tenant's ACLs, by principal.
 func (a ACLs) In(tenant string) iter.Seq[*ACL] {
 	return values(a.tree.Root(), appendNameKey(nil, tenant, ""))
 }
 
-// About iterates over those about one principal.
+// About iterates over the ACLs of one principal.
 func (a ACLs) About(tenant, principal string) iter.Seq[*ACL] {
 	return values(a.tree.Root(), appendPrincipalKey(nil, tenant, principal))
 }
 
-// AlterACLs removes ACLs and adds others. To add one that is there changes nothing, as does to remove one that is not.
+// AlterACLs removes and adds ACLs. Adding an existing one, or removing a missing one, changes nothing.
 type AlterACLs struct {
 	Add, Remove []ACL
 }
@@ -89,7 +90,7 @@ func (x *AlterACLs) apply(e *edit) (Result, error) {
 	return Result{}, nil
 }
 
-// valid holds what the keys need. Whether it makes sense is up to who proposes it.
+// valid checks only what the tree's keys require. The proposer validates the rest.
 func (a *ACL) valid() bool {
 	return validTenant(a.Tenant) && a.Principal != "" && strings.IndexByte(a.Principal, 0) < 0
 }

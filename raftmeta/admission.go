@@ -7,26 +7,27 @@ import (
 	"github.com/chronik-stream/chronik/internal/limits/budget"
 )
 
-// A node checks the limits of the metadata before it proposes a command, and never when it applies one: the limits
-// follow from the node's memory and release, which differ between nodes, and apply must not. So metadata that is
-// already over a limit loads and serves, and a command that adds nothing is always admitted.
+// A node checks the limits of the metadata before it proposes a command, and never when it applies one. The limits
+// depend on the node's memory and release, whereas all nodes must apply a command alike. So metadata that is already
+// over a limit loads and serves, and a command that adds nothing is always admitted.
 //
 // A node sees the image and its own proposals in flight. Nodes that admit commands of one tenant at the same moment
 // can each use the room that is left.
 
 const (
-	// bytesPerReplica of a node's memory allow one partition replica. An idle one takes 4 KiB, a busy one also has
-	// buffers and the state of its producers.
+	// bytesPerReplica is the memory that is budgeted for one partition replica. An idle one takes 4 KiB, and a busy one
+	// also needs buffers and producer state.
 	bytesPerReplica = 48 << 10
 	// maxReplicasPerBroker bounds the time that a large node takes to start or fail over.
 	maxReplicasPerBroker = 200_000
-	// maxCountedBrokers bounds what adding brokers allows, because a client may assign all replicas to one of them.
+	// maxCountedBrokers is the most brokers that count toward the limit on replicas, because a client may assign all
+	// replicas to one broker.
 	maxCountedBrokers = 8
 	// maxSchemaBytes bounds what the schema registries add to each snapshot.
 	maxSchemaBytes = 256 << 20
 )
 
-// resourceInfo has the name of each resource in metrics and the log, what errors call it, and their advice.
+// resourceInfo has each resource's name in metrics and logs, and its unit and advice for error messages.
 var resourceInfo = [resources]struct{ name, unit, advice string }{
 	partitionReplicas: {"partition_replicas", "partition replicas", "delete topics, or add memory or brokers"},
 	groupBytes:        {"group_bytes", "bytes of groups and offsets", "delete unused groups, or add memory"},
@@ -61,22 +62,22 @@ func (im *Image) limitsOf(memory int64) usage {
 	}
 }
 
-// shareOf is the most that a tenant may use of a resource while the others use some, and there are tenants beside the
-// default one. It is budget.Share with three exceptions.
+// shareOf returns how much of a resource a tenant may use, given what the other tenants use. It follows budget.Share,
+// with three exceptions.
 func shareOf(r resource, limit, others int64, tenants int, ongoing bool) int64 {
 	if r >= aclCount && tenants == 0 {
-		return limit // these limits are older than shares
+		return limit // these limits existed before shares, so a lone tenant keeps all of them
 	}
 	share := budget.Share(limit, others)
 	if ongoing {
 		share += share / 6 // 7/8 of the rest instead of 3/4
 	}
-	// A tenant that was over the limit before there was one must not lock out the others.
+	// A tenant that exceeded the limit before it was introduced must not lock out the others.
 	return max(share, limit/8/int64(tenants+1))
 }
 
 // overOldLimit is the check that earlier releases make when they apply a command. It ignores tenants, and counts the
-// removal of a quota like an addition, so it ends with the first level that those releases do not know.
+// removal of a quota as an addition. So it applies only below ComparisonLevel, where such releases may still be running.
 func (e *edit) overOldLimit(r resource, more int, limit int64) bool {
 	return e.base.featureLevel < ComparisonLevel && e.base.usage[r]+int64(more) > limit
 }
@@ -147,7 +148,7 @@ func (a *admission) check(tenant string, g growth) error {
 	return a.checkLocked(tenant, g)
 }
 
-// checkLocked reads the image under the lock, so that a command which was released meanwhile is in it.
+// checkLocked reads the image under the lock, so that the image includes every command whose reservation was released.
 func (a *admission) checkLocked(tenant string, g growth) error {
 	im := a.image()
 	limits, held := im.limitsOf(a.memory), im.usageOf(tenant).plus(a.pending[tenant])
@@ -174,7 +175,7 @@ func (n *Node) CheckReplicas(tenant string, more int) error {
 	return n.proposals.admission.check(tenant, growth{usage: usage{partitionReplicas: int64(more)}})
 }
 
-// CheckMember is CheckReplicas for a new member of a group, whose ids and subscription have some bytes.
+// CheckMember is the version of CheckReplicas for a new group member whose IDs and subscription have the given size.
 func (n *Node) CheckMember(tenant, group string, bytes int) error {
 	im, g := n.Image(), growth{}
 	if _, exists := im.Group(tenant, group); !exists {

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// assigned counts the partitions that name a broker. Like usage, it is derived from the topics.
+// assigned counts the partitions that are assigned to a broker. Like usage, it is derived from the topics.
 type assigned struct{ replicas, preferred int }
 
 // Assigned returns how many partitions have a replica on a broker, and how many of them prefer it as their leader.
@@ -14,7 +14,7 @@ func (im *Image) Assigned(broker int32) (replicas, preferred int) {
 	return a.replicas, a.preferred
 }
 
-// countAssigned follows the replacement of a topic. Either may be nil.
+// countAssigned updates the counts when topic old is replaced by next. Either may be nil.
 func (e *edit) countAssigned(old, next *Topic) {
 	same := func(p, q Partition) bool { return slices.Equal(p.Replicas, q.Replicas) }
 	if old != nil && next != nil && slices.EqualFunc(old.Partitions, next.Partitions, same) {

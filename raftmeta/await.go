@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// Await waits until the metadata of this node are as wanted, and reports whether they are. It gives up at a time, and with ctx.
+// Await waits until wanted accepts this node's image, and reports whether it did. It gives up at until, or when ctx
+// ends.
 func (n *Node) Await(ctx context.Context, until time.Time, wanted func(*Image) bool) bool {
 	if wanted(n.Image()) {
 		return true
@@ -19,7 +20,7 @@ func (n *Node) Await(ctx context.Context, until time.Time, wanted func(*Image) b
 		case <-changes.Changed():
 			changes.Take()
 		case <-timer.C:
-			return wanted(n.Image()) // on a busy machine the change and the time may both have come
+			return wanted(n.Image()) // on a busy machine, the change may have arrived together with the deadline
 		case <-ctx.Done():
 			return false
 		}
@@ -27,10 +28,11 @@ func (n *Node) Await(ctx context.Context, until time.Time, wanted func(*Image) b
 	return true
 }
 
-// reachPoll is how often Reach looks whether an entry has come.
+// reachPoll is how often Reach checks for the entry.
 const reachPoll = 500 * time.Microsecond
 
-// Reach returns once this node has applied an entry that another has. It does not wait for the leader to say that the entry is committed; see tell.
+// Reach waits until this node has applied an entry that another node has seen committed. It does not wait for the
+// leader's commit notification; see tell.
 func (n *Node) Reach(ctx context.Context, entry Committed) error {
 	for told, pause := false, reachPoll; ; pause = min(pause+pause/4, leaderPoll) {
 		moved := n.outcomes.next()
@@ -38,7 +40,7 @@ func (n *Node) Reach(ctx context.Context, entry Committed) error {
 			return nil
 		}
 		if !told && n.raft.CurrentTerm() == entry.Term && n.raft.LastIndex() >= entry.Index {
-			if leader, known := n.Leader(); known && leader.ID != string(n.id) { // of that term or a later one, which makes the message void
+			if leader, known := n.Leader(); known && leader.ID != string(n.id) { // a leader of a later term makes the library ignore the message
 				n.tellSoon(committedBy{leader, entry})
 				told = true
 			}

@@ -10,7 +10,7 @@ import (
 
 // BeginBackup marks the entry whose image a backup holds. It changes nothing durable. See Node.BeginBackup.
 type BeginBackup struct {
-	ID uuid.ID // by which the proposer recognizes it
+	ID uuid.ID // lets the proposer recognize the entry
 }
 
 func (*BeginBackup) kind() kind        { return kindBeginBackup }
@@ -49,8 +49,8 @@ func (n *Node) BeginBackup(ctx context.Context) (*Image, error) {
 	}
 }
 
-// capture hands the image to Node.BeginBackup if the entry just applied is its own. Entries are applied in batches, so that
-// image may never be published. It returns the edit to go on with.
+// capture hands the image to Node.BeginBackup if the entry just applied is its own. That is necessary because entries
+// are applied in batches, so this image may never be published. It returns the edit to continue with.
 func (f *feed) capture(e *edit) *edit {
 	if e.backupBegun.IsZero() {
 		return e

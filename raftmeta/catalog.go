@@ -7,8 +7,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/uuid"
 )
 
-// Catalog is the topics of one tenant in one image. Keeping it does not keep the rest of the image in memory, and two
-// that are == hold the same topics.
+// Catalog holds the topics of one tenant in one image, without keeping the rest of the image in memory. Two values that
+// are == have the same topics.
 type Catalog struct {
 	tenant       string
 	byName, byID *radix.Tree[*Topic]

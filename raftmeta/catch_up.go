@@ -32,15 +32,16 @@ func (n *Node) commitEmpty(ctx context.Context) error {
 	})
 }
 
-// maxCatchUps entries are in flight at once. Each takes a connection to the leader, and a client can ask for one with
-// every name that does not exist. With only one, a call to a leader that has failed would delay all others.
+// maxCatchUps limits the catch-up entries in flight. Each takes a connection to the leader, and clients can trigger one
+// by naming a missing topic. A limit of one would let a call to a failed leader delay all others.
 const maxCatchUps = 4
 
 // catchUps lets one entry serve all calls that began before it was sent.
 type catchUps struct {
 	slots chan struct{}
 	calls atomic.Uint64
-	// served is a call up to which all are served. An entry that finishes late can lower it, which costs one more entry.
+	// served is the newest call that has been served, along with all earlier ones. An entry that finishes late can lower
+	// it, which only costs an extra entry.
 	served atomic.Uint64
 }
 

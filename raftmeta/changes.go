@@ -20,8 +20,7 @@ type Changes struct {
 	Groups  []GroupKey  // by tenant and id
 }
 
-// maxDirty bounds what a dirty set remembers by name. Beyond that a reconciler that starts from
-// everything costs less than the names.
+// maxDirty limits the names in a dirty set. Beyond that, a full reconciliation is cheaper than tracking them.
 const maxDirty = 4096
 
 // dirtySet collects what changed. The zero value is empty.

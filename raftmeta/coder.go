@@ -18,18 +18,17 @@ const (
 	maxTenant = 255
 )
 
-// coder walks an encoded value in either direction, so that what is written and what is read are one
-// piece of code. The form is canonical: exactly one encoding exists for a value, and any other is
-// refused. Integers are varints (zigzag where they may be negative), strings and lists carry their
-// length in front, maps are sorted by key.
+// coder both encodes and decodes, so that one function defines each format. The encoding is canonical: each value has
+// exactly one, and any other is rejected. Integers are varints, zigzag-encoded if they can be negative. Strings and
+// lists are prefixed with their length, and maps are sorted by key.
 //
-// Encoding appends to buf, decoding consumes it. The first error sticks and makes the rest a no-op.
+// Encoding appends to buf, and decoding consumes it. After the first error, all calls do nothing.
 type coder struct {
 	buf      []byte
 	decoding bool
 	version  byte // of the command's encoding
 	err      error
-	// spill, if set, takes what is encoded so far whenever a list has made that more than spillBytes.
+	// spill, if set, receives the encoded bytes whenever a list has grown them beyond spillBytes.
 	spill func([]byte)
 }
 
@@ -143,7 +142,7 @@ func (c *coder) fixed(v []byte) {
 	}
 }
 
-// length walks a count of things of at least size encoded bytes each. It returns 0 after an error.
+// length walks the length of a list whose elements take at least size bytes each. It returns 0 after an error.
 func (c *coder) length(n, limit, size int) int {
 	if c.err == nil && !c.decoding && n > limit {
 		c.err = fmt.Errorf("%w: length %d exceeds %d", ErrTooLarge, n, limit)

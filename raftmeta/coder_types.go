@@ -1,9 +1,8 @@
 package raftmeta
 
-// The encoded forms of what the table holds, shared by commands, snapshots and the state hash. A
-// field is added at the end, under a new version of every command that holds the type. In snapshots and the
-// hash it is left out while it says what was true before there was the field: nodes of both releases then
-// agree on the hash of what both know, also of the logs and snapshots that they have.
+// These are the encodings of the metadata's objects, shared by commands, snapshots and the state hash. Add a new field
+// at the end, under a new version of every command that contains the type. In snapshots and the hash, omit the field
+// while it has its default value, so that old and new releases compute the same hash.
 
 func topicFields(c *coder, t *Topic) {
 	c.id(&t.ID)
@@ -47,7 +46,7 @@ func brokerFields(c *coder, b *Broker) {
 	c.name(&b.Rack)
 	state := byte(b.State)
 	c.byte(&state)
-	if c.decoding { // what is encoded is shared, and read meanwhile
+	if c.decoding { // an object that is being encoded is shared with readers, so it must not be written
 		if c.err == nil && state > byte(ShuttingDown) {
 			c.corrupt("broker state %d", state)
 		}
@@ -57,12 +56,12 @@ func brokerFields(c *coder, b *Broker) {
 	if !c.decoding && !b.Levels.firstOnly() || c.decoding && len(c.buf) > 0 {
 		levelsFields(c, &b.Levels)
 	}
-	if !c.decoding && len(b.Endpoints) > 0 || c.decoding && len(c.buf) > 0 { // a broker with endpoints supports more than the first level
+	if !c.decoding && len(b.Endpoints) > 0 || c.decoding && len(c.buf) > 0 { // only a broker with Levels can have endpoints
 		endpointsFields(c, &b.Endpoints)
 	}
 }
 
-// levelsFields walks a range with more than the first level. Any other is not written.
+// levelsFields walks a range of levels. A range with only the first level is omitted.
 func levelsFields(c *coder, l *Levels) {
 	c.level(&l.Min)
 	c.level(&l.Max)
@@ -80,7 +79,7 @@ func configFields(c *coder, key *ConfigKey, values *map[string]string) {
 	}
 }
 
-// tenantFollows walks a tenant that is there. The default one is not written.
+// tenantFollows walks an optional trailing tenant. The default tenant is omitted.
 func tenantFollows(c *coder, tenant *string) {
 	c.string(tenant, maxTenant)
 	if c.decoding && c.err == nil && !ValidTenantName(*tenant) {

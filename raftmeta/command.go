@@ -6,10 +6,9 @@ import (
 	"github.com/chronik-stream/chronik/internal/uuid"
 )
 
-// Command is one change of the table. It carries the facts that the table cannot know (time, random
-// ids, placement) and the preconditions under which it holds; whether it takes effect is decided
-// only where it is applied (replication.md 4.1). The implementations are pointers to the structs of
-// this package.
+// Command is one change of the metadata. It carries its preconditions, and everything nondeterministic, such as the
+// time, random IDs and placement. Whether it takes effect is decided only when it is applied (replication.md 4.1). The
+// implementations are pointers to the structs of this package.
 type Command interface {
 	kind() kind
 	// fields walks the command's encoded form, in either direction.
@@ -18,7 +17,7 @@ type Command interface {
 	apply(e *edit) (Result, error)
 }
 
-// Result is what an applied command came to. Only the fields of its kind are set.
+// Result is the result of an applied command. Each field is set only by the commands named beside it.
 type Result struct {
 	Index        uint64          // of the Raft entry that held the command
 	BrokerEpoch  int64           // RegisterBroker
@@ -90,7 +89,7 @@ const (
 	kindAlterTier
 )
 
-// newestVersion is that of the encodings of a kind that this release reads.
+// newestVersion returns the newest encoding of a kind that this release can read.
 func (k kind) newestVersion() byte {
 	if k == kindRegisterBroker || k == kindSetConfig {
 		return 2
@@ -98,8 +97,8 @@ func (k kind) newestVersion() byte {
 	return 1
 }
 
-// versionOf is the encoding in which a command is written: the oldest that can hold what it says, so that
-// older nodes stop only at what they cannot know.
+// versionOf returns the oldest encoding that can represent a command, so that older nodes stop only at features that
+// they lack.
 func versionOf(cmd Command) byte {
 	switch x := cmd.(type) {
 	case *RegisterBroker:
@@ -220,12 +219,11 @@ type GroupKey struct{ Tenant, ID string }
 type ConfigKey struct {
 	Type   ResourceType
 	Name   string
-	Tenant string // only groups and templates have configs in another than ""
+	Tenant string // empty, except for groups and templates of a tenant
 }
 
-// Tombstone is a deleted topic whose files still lie on some brokers. Its id stays taken until all of
-// them have confirmed, so that a broker can tell a deleted topic from one it has not heard of
-// (replication.md 13.3, 13.4).
+// Tombstone is a deleted topic that still has files on some brokers. It stays until all of them have confirmed the
+// deletion, so that a broker can distinguish a deleted topic from an unknown one (replication.md 13.3, 13.4).
 type Tombstone struct {
 	ID         uuid.ID
 	Tenant     string

@@ -6,11 +6,10 @@ import (
 	"github.com/chronik-stream/chronik/internal/uuid"
 )
 
-// RegisterBroker announces a run of a broker. It gets a new broker epoch, which is the log index of
-// its entry, and starts Fenced (replication.md 5.2). A repetition by the same incarnation keeps the
-// epoch it got (KAFKA-16952). An earlier run that still counts as alive is fenced if it held one of
-// the same storage directories, for their lock proves that it is dead; otherwise the answer is
-// ErrDuplicateBroker until it has been fenced.
+// RegisterBroker registers an incarnation of a broker, in the state Fenced. Its broker epoch is the log index of the
+// entry (replication.md 5.2), and a retry keeps that epoch (KAFKA-16952). An earlier incarnation that still counts as
+// alive is fenced if it used one of the same storage directories, because the directory lock proves that it is dead.
+// Otherwise the command fails with ErrDuplicateBroker.
 type RegisterBroker struct {
 	ID          int32
 	Incarnation uuid.ID // random, per process start
@@ -19,17 +18,18 @@ type RegisterBroker struct {
 	KafkaPort   int32
 	PeerAddress string // host:port by which other brokers reach it
 	Rack        string
-	// Suspect says that the last stop may have lost acknowledged data (replication.md 14.3). The broker
-	// then is no eligible leader of anything. A storage id that it no longer brings says the same.
+	// Suspect means that the last stop may have lost acknowledged data (replication.md 14.3), so the broker stops being
+	// an eligible leader of any partition. A missing storage ID has the same effect.
 	Suspect bool
-	// SuspectPartitions are those of which recovery may have cut off acknowledged data (14.4): the broker
-	// is no eligible leader of them.
+	// SuspectPartitions is like Suspect, but only for the partitions whose recovery may have truncated acknowledged data
+	// (14.4).
 	SuspectPartitions []TopicPartition
-	// Previous is the epoch of the registration that this one takes the place of, 0 if there is none. If it
-	// is another one by now the answer is ErrStaleBrokerEpoch, and the proposer looks again: what an earlier
-	// run proposed may arrive after a later run has registered, and must not push that out.
+	// Previous is the epoch of the registration that this one replaces, or 0. If that has changed, the command fails
+	// with ErrStaleBrokerEpoch and the proposer retries. This keeps a delayed proposal of an earlier incarnation from
+	// replacing a later one.
 	Previous int64
-	// Levels are those that this run knows. If the cluster's is not among them the answer is ErrUnsupportedLevel.
+	// Levels are the feature levels that this release supports. The command fails with ErrUnsupportedLevel if they
+	// exclude the cluster's.
 	Levels Levels
 }
 
@@ -80,12 +80,12 @@ func (x *RegisterBroker) register(e *edit, crashed bool) (Result, error) {
 	case !x.Levels.Include(max(e.base.featureLevel, FirstLevel)):
 		return Result{}, ErrUnsupportedLevel
 	case known && (old.Epoch == int64(e.base.index) || !x.supersedes(old)):
-		return Result{}, ErrDuplicateBroker // two runs must never share an epoch, even within one entry
+		return Result{}, ErrDuplicateBroker // two incarnations must never share an epoch, even within one entry
 	case known:
 		lost.all = lost.all || slices.ContainsFunc(old.StorageIDs, func(id uuid.ID) bool {
 			return !slices.Contains(x.StorageIDs, id) // a lost or replaced disk
 		})
-		draining = old.Draining // the operator's wish outlives a restart
+		draining = old.Draining // a drain continues across restarts
 	}
 	e.putBroker(&Broker{
 		ID: x.ID, Epoch: int64(e.base.index), Incarnation: x.Incarnation, StorageIDs: x.StorageIDs,
@@ -99,16 +99,16 @@ func (x *RegisterBroker) register(e *edit, crashed bool) (Result, error) {
 	return Result{BrokerEpoch: int64(e.base.index)}, nil
 }
 
-// supersedes reports whether the run that is registered as old cannot be alive.
+// supersedes reports whether the incarnation registered as old must be dead.
 func (x *RegisterBroker) supersedes(old *Broker) bool {
 	return old.State == Fenced || slices.ContainsFunc(old.StorageIDs, func(id uuid.ID) bool {
 		return slices.Contains(x.StorageIDs, id)
 	})
 }
 
-// ActivateBroker lets a registered broker lead and be in sync: it has applied its registration and
-// loaded its logs (replication.md 5.3). Partitions without a leader that wait for it get one, and so do
-// coordinator shards. A broker that shuts down does not come back before its next registration.
+// ActivateBroker lets a registered broker lead and join ISRs, once it has applied its registration and loaded its logs
+// (replication.md 5.3). It takes over the leaderless partitions and coordinator shards that were waiting for it. A
+// broker that is shutting down cannot be activated until it registers again.
 type ActivateBroker struct {
 	ID    int32
 	Epoch int64 // of its registration
@@ -137,10 +137,9 @@ func (x *ActivateBroker) apply(e *edit) (Result, error) {
 	return Result{}, nil
 }
 
-// BeginShutdown starts the orderly stop of an active broker (replication.md 5.6). It leaves every ISR
-// that has another member, which then leads, and hands over its coordinator shards. Where it is the
-// whole ISR it goes on to lead until it is fenced: others could lack what was written to it. A fenced
-// broker has nothing to hand over and stays as it is.
+// BeginShutdown starts the graceful shutdown of an active broker (replication.md 5.6). The broker leaves every ISR that
+// has another member, and hands over its coordinator shards. Where it is the only member, it keeps leading until it is
+// fenced, because the other replicas may lack records. The command does nothing for a fenced broker.
 type BeginShutdown struct {
 	ID    int32
 	Epoch int64 // of its registration
@@ -163,8 +162,7 @@ func (x *BeginShutdown) apply(e *edit) (Result, error) {
 	return Result{}, nil
 }
 
-// FenceBroker takes a broker out: it leads nothing and is in sync with nothing until it is activated
-// again (I14).
+// FenceBroker removes a broker from all leaderships and ISRs until it is activated again (I14).
 type FenceBroker struct {
 	ID    int32
 	Epoch int64 // of the registration that is to be fenced
@@ -190,8 +188,8 @@ func (x *FenceBroker) apply(e *edit) (Result, error) {
 	return Result{}, nil
 }
 
-// SetDraining says whether a broker is being emptied: until it is not any more, others are preferred
-// for leaders and coordinator shards. Moving what it has is the controller's part.
+// SetDraining sets whether a broker is being drained. While it is, other brokers are preferred as leaders and
+// coordinators. The controller moves the existing ones away.
 type SetDraining struct {
 	ID       int32
 	Draining bool
@@ -217,8 +215,8 @@ func (x *SetDraining) apply(e *edit) (Result, error) {
 	return Result{}, nil
 }
 
-// RemoveBroker forgets a broker that will not come back. It must be fenced and no replica of anything
-// (ErrBrokerInUse). Deleted topics do not wait for it any longer.
+// RemoveBroker removes a broker permanently. It fails with ErrBrokerInUse unless the broker is fenced and has no
+// replicas. Deleted topics stop waiting for its confirmation.
 type RemoveBroker struct {
 	ID    int32
 	Epoch int64 // of its last registration
@@ -270,7 +268,7 @@ func (e *edit) currentBroker(id int32, epoch int64) (*Broker, error) {
 	return b, nil
 }
 
-// setBrokerState leaves to the caller what follows for the partitions.
+// setBrokerState changes only the broker. The caller must update its partitions.
 func (e *edit) setBrokerState(b *Broker, state BrokerState) {
 	next := *b
 	next.State = state

@@ -2,8 +2,8 @@ package raftmeta
 
 import "github.com/chronik-stream/chronik/internal/uuid"
 
-// InitCluster names the cluster, once, and begins at the first feature level. The same id again is accepted,
-// another is ErrClusterIDMismatch.
+// InitCluster sets the cluster ID and the first feature level. Repeating it with the same ID succeeds, and with another
+// fails with ErrClusterIDMismatch.
 type InitCluster struct {
 	ClusterID uuid.ID
 }
@@ -22,12 +22,12 @@ func (x *InitCluster) apply(e *edit) (Result, error) {
 	}
 	e.base.clusterID = x.ClusterID
 	e.base.featureLevel = FirstLevel
-	e.dirty.brokers = true // what describes the cluster describes its brokers
+	e.dirty.brokers = true // subscribers that watch the brokers also need the cluster ID
 	return Result{}, nil
 }
 
-// AllocateProducerIDs reserves a block of producer ids for a broker. No id is ever in two blocks, and a
-// broker that loses the answer loses the block (I37).
+// AllocateProducerIDs reserves a block of producer ids for a broker. Blocks never overlap, and a block whose response is
+// lost stays unused (I37).
 type AllocateProducerIDs struct {
 	BrokerID    int32
 	BrokerEpoch int64

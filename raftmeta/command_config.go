@@ -22,8 +22,8 @@ const (
 	ConfigExpect ConfigOpKind = 4
 )
 
-// ConfigOp changes one key. Lists are comma-separated. They are appended to and subtracted from where
-// the op is applied, so that two at once both take effect.
+// ConfigOp changes one key. Lists are comma-separated. Appending and subtracting happen when the op is applied, so that
+// concurrent changes all take effect.
 type ConfigOp struct {
 	Kind  ConfigOpKind
 	Key   string
@@ -43,8 +43,8 @@ func opFields(c *coder, op *ConfigOp) {
 	c.string(&op.Base, maxBlob)
 }
 
-// ConfigChange is what SetTopicConfig and SetConfig do: all ops in order, or with Replace, on an
-// empty config instead of the present one (AlterConfigs). The front has judged keys and values.
+// ConfigChange is the change that SetTopicConfig and SetConfig make. Its ops apply in order, to the current config or,
+// with Replace, to an empty one (AlterConfigs). The proposer has validated the keys and values.
 type ConfigChange struct {
 	Replace bool
 	Ops     []ConfigOp
@@ -55,8 +55,7 @@ func (x *ConfigChange) fields(c *coder) {
 	list(c, &x.Ops, 4, opFields)
 }
 
-// Applied returns what the change makes of a config, as a new map; nil if nothing is left. It is what the
-// front judges before it proposes.
+// Applied returns the config after the change as a new map, or nil if it is empty. The proposer validates this result.
 func (x *ConfigChange) Applied(old map[string]string) map[string]string {
 	next := map[string]string{}
 	if !x.Replace {
@@ -84,8 +83,8 @@ func (x *ConfigChange) Applied(old map[string]string) map[string]string {
 	return cloneStrings(next)
 }
 
-// encodable reports whether a config fits the limits of the encoding. Each command does, but appends add up. Releases
-// that lack this check stop at such a command, so no node has a state in which it took effect.
+// encodable reports whether a config fits the limits of the encoding. Each command fits, but repeated appends can exceed
+// them. Older releases stop at such a command, so rejecting it cannot make nodes diverge.
 func encodable(config map[string]string) bool {
 	for _, value := range config {
 		if len(value) > maxBlob {
@@ -148,7 +147,7 @@ func (x *SetConfig) level() uint16 {
 	if x.Tenant != "" {
 		return SecurityLevel
 	}
-	return 0 // it may come before there is a level
+	return 0 // it is allowed before InitCluster has set a level
 }
 
 func (x *SetConfig) fields(c *coder) {

@@ -2,12 +2,12 @@ package raftmeta
 
 import "slices"
 
-// ConsumerProtocolType is the protocol type of groups that read topics, whichever protocol their members speak.
+// ConsumerProtocolType is the protocol type of consumer groups, with both the classic and the consumer protocol.
 const ConsumerProtocolType = "consumer"
 
-// AlterConsumerGroup changes a group of the consumer protocol, and holds only what differs. So it fits one state
-// alone, which Revision names: any other refuses it with ErrIllegalGeneration, as does a higher epoch (I44).
-// Revision 0 creates the group, or takes the place of a classic one. PutGroup is the way back.
+// AlterConsumerGroup changes a group of the consumer protocol. It holds only the differences from the state with the
+// given Revision, and fails with ErrIllegalGeneration if the group has another revision or a higher epoch (I44).
+// Revision 0 creates the group or replaces a classic one. PutGroup converts it back.
 type AlterConsumerGroup struct {
 	CoordEpoch int32
 	Tenant     string
@@ -20,9 +20,9 @@ type AlterConsumerGroup struct {
 	Assignor    string
 	EmptySince  int64
 	SetPatterns bool
-	Patterns    []Pattern // all of them, with SetPatterns
+	Patterns    []Pattern // the complete list; used only with SetPatterns
 
-	Remove []string // ids of members, who go first; unknown ones do no harm
+	Remove []string // IDs of members to remove first; unknown ones are ignored
 	Put    []ConsumerChange
 }
 
@@ -100,7 +100,7 @@ func (x *AlterConsumerGroup) apply(e *edit) (Result, error) {
 	return Result{}, nil
 }
 
-// changeMembers gives g a new list of members, and reports whether that is one which can be stored.
+// changeMembers sets the new members of g, and reports whether the result is valid.
 func (x *AlterConsumerGroup) changeMembers(g *ConsumerGroup) bool {
 	g.Members = slices.Clone(g.Members)
 	for _, id := range x.Remove {
@@ -130,7 +130,7 @@ func (x *AlterConsumerGroup) changeMembers(g *ConsumerGroup) bool {
 		g.Members[i] = &m
 	}
 	if len(g.Members) == 0 {
-		g.Members = nil // as it is decoded
+		g.Members = nil // nil instead of empty, to match a decoded group
 	}
 	return len(g.Members) <= maxItems
 }

@@ -8,11 +8,11 @@ import (
 	"github.com/chronik-stream/chronik/internal/uuid"
 )
 
-// Every command of a coordinator carries CoordEpoch, the epoch of its shard, so that nothing of an
-// older owner lands after a newer one began (replication.md 18.1, I43).
+// Every command of a coordinator carries CoordEpoch, the epoch of its shard, so that an old owner cannot write after a
+// new one has started (replication.md 18.1, I43).
 
-// checkCoordinator fences coordinators of another epoch, all of them while the shard has no owner, and
-// keys that no lookup could name.
+// checkCoordinator rejects a command from another epoch, for a shard without an owner, or with an invalid tenant or
+// group name.
 func (e *edit) checkCoordinator(tenant, group string, epoch int32) error {
 	switch shard := e.base.shards[ShardOf(tenant, group)]; {
 	case (shard.Owner == NoLeader || shard.Epoch != epoch) && !mutant.On(mutant.ShardEpochNotChecked):
@@ -47,7 +47,7 @@ func (x *PutGroup) apply(e *edit) (Result, error) {
 	if old, ok := e.group(x.Group.Tenant, x.Group.ID); ok && old.Generation > x.Group.Generation {
 		return Result{}, ErrIllegalGeneration
 	}
-	g := x.Group // decoded for this application alone
+	g := x.Group // no copy is needed, because the decoded command is not shared
 	e.putGroup(&g)
 	return Result{}, nil
 }
@@ -57,8 +57,8 @@ type DeleteGroup struct {
 	CoordEpoch int32
 	Tenant     string
 	ID         string
-	// IfNoOffsets refuses with ErrGroupHasOffsets a group that has committed offsets: an expiry must
-	// not remove what was committed after it looked.
+	// IfNoOffsets makes the command fail with ErrGroupHasOffsets if the group has offsets. It keeps an expiry from
+	// removing a concurrent commit.
 	IfNoOffsets bool
 }
 
@@ -134,7 +134,7 @@ func (x *CommitOffsets) apply(e *edit) (Result, error) {
 	return x.store(e, e.base.index), nil
 }
 
-// store commits the offsets, which were sent at an index of the log.
+// store commits the offsets. sent is the log index at which the client sent them.
 func (x *CommitOffsets) store(e *edit, sent uint64) Result {
 	offsets, result := x.known(e)
 	for _, o := range offsets {
@@ -145,7 +145,7 @@ func (x *CommitOffsets) store(e *edit, sent uint64) Result {
 	return result
 }
 
-// known returns the offsets whose partitions exist, and what is wrong with the others.
+// known returns the offsets whose partitions exist, and an error for each of the others.
 func (x *CommitOffsets) known(e *edit) (offsets []CommittedOffset, result Result) {
 	offsets = make([]CommittedOffset, 0, len(x.Offsets))
 	for i, o := range x.Offsets {
@@ -161,7 +161,7 @@ func (x *CommitOffsets) known(e *edit) (offsets []CommittedOffset, result Result
 	return offsets, result
 }
 
-// keepGroup creates a group that has nothing but these offsets.
+// keepGroup creates an empty group for these offsets, if it does not exist.
 func (e *edit) keepGroup(tenant, id string, offsets []CommittedOffset) {
 	if _, exists := e.group(tenant, id); exists || len(offsets) == 0 {
 		return
@@ -195,8 +195,8 @@ func (x *CommitOffsets) checkMember(g *Group, exists bool) error {
 	return nil
 }
 
-// DeleteOffsets removes committed offsets of a group. One that was committed after the time its key
-// names stays, so that an expiry cannot remove what came after it looked; so does one that is gone.
+// DeleteOffsets removes committed offsets of a group. It keeps an offset that is newer than the time in its key, so that
+// an expiry cannot remove a concurrent commit. Missing offsets are ignored.
 type DeleteOffsets struct {
 	CoordEpoch int32
 	Tenant     string
@@ -205,8 +205,8 @@ type DeleteOffsets struct {
 	Offsets    []OffsetKey
 }
 
-// OffsetKey names a committed offset no younger than CommittedAt (ms since the epoch; the greatest
-// value takes any, and those that are staged).
+// OffsetKey selects a committed offset if it was committed no later than CommittedAt, in ms since the epoch. The maximum
+// value selects it at any time, along with staged offsets.
 type OffsetKey struct {
 	TopicID     uuid.ID
 	Partition   int32
@@ -234,7 +234,7 @@ func (x *DeleteOffsets) apply(e *edit) (Result, error) {
 	if g, ok := e.group(x.Tenant, x.Group); x.IfEmpty && ok && g.HasMembers() {
 		return Result{}, ErrNonEmptyGroup
 	}
-	deleted := map[TopicPartition]bool{} // by a client; an expiry leaves staged offsets, which are in use
+	deleted := map[TopicPartition]bool{} // deleted by a client; an expiry keeps staged offsets, because they are in use
 	for _, k := range x.Offsets {
 		if o, ok := e.offset(x.Tenant, x.Group, k.TopicID, k.Partition); ok && o.CommittedAt <= k.CommittedAt {
 			e.removeOffset(x.Tenant, x.Group, o)

@@ -7,10 +7,9 @@ import (
 	"github.com/chronik-stream/chronik/internal/uuid"
 )
 
-// AlterPartition is a leader's proposal of a new ISR (replication.md 9.3, KIP-497). PartitionEpoch makes
-// it a compare-and-set: repeated, it takes effect at most once. Accepted, it counts the partition epoch
-// even if it changes nothing: with the ISR as it is a leader makes sure that no copy of a proposal that was
-// refused can still take effect.
+// AlterPartition is a leader's proposal of a new ISR (replication.md 9.3, KIP-497). PartitionEpoch makes it a
+// compare-and-set: repeated, it takes effect at most once. It increments the partition epoch even if the ISR is
+// unchanged, which lets a leader invalidate delayed copies of a rejected proposal.
 type AlterPartition struct {
 	TopicID        uuid.ID
 	Partition      int32
@@ -19,10 +18,10 @@ type AlterPartition struct {
 	LeaderEpoch    int32
 	PartitionEpoch int32 // that the sender saw
 	ISR            []ISRMember
-	Recovering     bool // false from a leader that was elected uncleanly: it has recovered
+	Recovering     bool // an uncleanly elected leader sends false to report that it has recovered
 }
 
-// ISRMember is a proposed member of an ISR, and the run of its broker that the leader has seen caught up.
+// ISRMember is a proposed ISR member, with the broker epoch in which it caught up.
 type ISRMember struct {
 	ID          int32
 	BrokerEpoch int64
@@ -71,8 +70,8 @@ func (x *AlterPartition) apply(e *edit) (Result, error) {
 	return e.replacePartition(t, x.Partition, next), nil
 }
 
-// checkSender judges, in this order, whether the sender is the leader that the log knows. Epochs
-// newer than the log's mean that this log is behind the sender, which must ask another node (KAFKA-14154).
+// checkSender checks that the sender is the current leader. If the sender has newer epochs, this log is behind, and the
+// sender must ask another node (KAFKA-14154).
 func (x *AlterPartition) checkSender(e *edit, p *Partition) error {
 	switch {
 	case x.LeaderEpoch < p.LeaderEpoch:
@@ -114,9 +113,9 @@ func (x *AlterPartition) checkISR(e *edit, p *Partition) error {
 	return nil
 }
 
-// ElectLeader is an operator's wish for another leader of one partition (KIP-460). Without Unclean the
-// first replica must be in sync and active, and takes over. With Unclean a partition that has no
-// leader takes any active replica, at the price of the records that it lacks (replication.md 11.3).
+// ElectLeader is an operator's request to elect a leader for one partition (KIP-460). Without Unclean, the preferred
+// replica takes over if it is active and in sync. With Unclean, a leaderless partition elects any active replica, and
+// loses the records that it lacks (replication.md 11.3).
 type ElectLeader struct {
 	TopicID   uuid.ID
 	Partition int32
@@ -154,9 +153,9 @@ func (x *ElectLeader) apply(e *edit) (Result, error) {
 	return e.changePartition(t, x.Partition, next), nil
 }
 
-// RecoverLeader gives a leader to a partition whose candidates all came back under suspicion of lost data:
-// neither ISR nor ELR has a member (replication.md 11.4). The controller has asked for the logs and
-// chosen the one that reaches furthest. PartitionEpoch makes it a compare-and-set.
+// RecoverLeader elects a leader for a partition whose ISR and ELR are both empty, because all candidates may have lost
+// data (replication.md 11.4). The controller has chosen the replica with the longest log. PartitionEpoch makes it a
+// compare-and-set.
 type RecoverLeader struct {
 	TopicID        uuid.ID
 	Partition      int32
@@ -195,14 +194,14 @@ func (x *RecoverLeader) apply(e *edit) (Result, error) {
 // the eligible leaders, and an in-sync replica takes over if it was the leader. If no other replica is in sync, it
 // stays: a leader that serves everything except the corrupt batches is better than none.
 //
-// The leader epoch counts even if the leader stays. So the leader forgets how far the replica was, and cannot take
-// it back before that has asked for records in the new epoch, which it does with another log.
+// The leader epoch is incremented even if the leader stays. The leader then forgets the replica's progress, so the
+// replica can rejoin the ISR only with its rebuilt log.
 type ReportDamage struct {
 	TopicID     uuid.ID
 	Partition   int32
 	Broker      int32 // the sender
 	BrokerEpoch int64
-	LeaderEpoch int32 // that the sender saw: repeated, the report takes effect at most once
+	LeaderEpoch int32 // the epoch that the sender saw, so that a repeated report has no effect
 }
 
 func (*ReportDamage) kind() kind { return kindReportDamage }
@@ -254,13 +253,14 @@ func (e *edit) partition(id uuid.ID, number int32) (*Topic, *Partition, error) {
 	return t, &t.Partitions[number], nil
 }
 
-// partitionResult has a copy: a result may be kept for long, and must not keep all partitions of a topic.
+// partitionResult copies the partition, so that a long-lived result does not keep all of the topic's partitions in
+// memory.
 func partitionResult(p *Partition) Result {
 	kept := *p
 	return Result{Partition: &kept}
 }
 
-// changePartition completes a change of one partition (electAndCount) and replaces it.
+// changePartition applies electAndCount to a changed partition, and stores it.
 func (e *edit) changePartition(t *Topic, number int32, p Partition) Result {
 	old := &t.Partitions[number]
 	if !e.electAndCount(t, old, &p) {

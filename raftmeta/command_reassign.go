@@ -13,9 +13,9 @@ import (
 //
 //	{1 2 3} to {3 4}: replicas={3 4 1 2} adding={4} removing={1 2}, then, with 4 in sync, replicas={3 4}
 //
-// A second one replaces the first, and an empty target cancels it (else ErrNoReassignment): the replicas
-// that were being added and are no longer wanted leave at once. Where some of them have joined, and
-// without them fewer than min would be in sync, that is ErrTooFewInSync.
+// A new reassignment replaces one in progress, and an empty target cancels it. New replicas that are no longer wanted
+// are dropped at once. The command fails with ErrTooFewInSync if that would leave fewer than min in sync, and with
+// ErrNoReassignment if there is nothing to cancel.
 type Reassign struct {
 	TopicID   uuid.ID
 	Partition int32
@@ -73,8 +73,7 @@ func (e *edit) registered(replicas []int32) bool {
 // Reassigning reports whether the partition is on its way to other replicas.
 func (p *Partition) Reassigning() bool { return len(p.Adding)+len(p.Removing) > 0 }
 
-// completeReassignment drops the replicas that are to go once all new ones are in sync and enough of
-// those that stay (I28).
+// completeReassignment drops the old replicas, once all new ones and enough of the remaining ones are in sync (I28).
 func (e *edit) completeReassignment(t *Topic, p *Partition) {
 	target := minus(p.Replicas, p.Removing)
 	switch {
@@ -92,8 +91,8 @@ func (e *edit) completeReassignment(t *Topic, p *Partition) {
 	}
 }
 
-// checkDrop refuses to drop replicas that may be needed: some hold records, and too few of the others do for what is then a
-// partition of so many replicas.
+// checkDrop rejects dropping replicas that hold records, if too few of the remaining ones are in sync for the new
+// replication factor.
 func (e *edit) checkDrop(t *Topic, p *Partition, gone []int32, replicas int) error {
 	needed := slices.Concat(p.ISR, p.ELR, p.LastKnownELR)
 	if len(common(gone, needed)) > 0 && len(minus(p.ISR, gone)) < e.minInSync(t, replicas) {
@@ -111,12 +110,12 @@ func (e *edit) drop(t *Topic, p *Partition, gone []int32) {
 	}
 }
 
-// minus is what a holds and b does not, in the order of a; nil if nothing.
+// minus returns the elements of a that are not in b, or nil.
 func minus(a, b []int32) []int32 {
 	return filter(a, func(id int32) bool { return !slices.Contains(b, id) })
 }
 
-// common is what both hold, in the order of a; nil if nothing.
+// common returns the elements of a that are also in b, or nil.
 func common(a, b []int32) []int32 {
 	return filter(a, func(id int32) bool { return slices.Contains(b, id) })
 }

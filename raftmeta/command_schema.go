@@ -13,7 +13,7 @@ type SubjectRevision struct {
 	OfRegistry, OfSubject uint64
 }
 
-// SubjectRevision returns the present one.
+// SubjectRevision returns a subject's current revision.
 func (im *Image) SubjectRevision(tenant, subject string) SubjectRevision {
 	return SubjectRevision{tenant, subject, im.SchemaRegistry(tenant).Revision, im.Subject(tenant, subject).Revision}
 }
@@ -25,8 +25,8 @@ func (x *SubjectRevision) fields(c *coder) {
 	c.uint64(&x.OfSubject)
 }
 
-// current returns the registry and the subject if they are as the proposer saw them. A subject's revision starts again
-// when it is removed, but that changes the registry's.
+// current returns the registry and the subject if neither has changed since the proposer read them. Removing a subject
+// resets its revision, but also changes the registry's.
 func (x *SubjectRevision) current(e *edit) (r SchemaRegistry, s Subject, err error) {
 	if !validTenant(x.Tenant) || x.Subject != "" && !validSubject(x.Subject) {
 		return r, s, ErrInvalidRequest
@@ -41,8 +41,8 @@ func (x *SubjectRevision) current(e *edit) (r SchemaRegistry, s Subject, err err
 	return r, s, nil
 }
 
-// RegisterSchema adds a version to a subject. A Schema without an ID gets that of an equal schema, or the next one. A
-// Schema with an ID is imported. Version 0 is the next one.
+// RegisterSchema adds a version to a subject. A Schema without an ID gets the ID of an equal schema, or else a new one.
+// A Schema with an ID is an import. Version 0 means the next version.
 type RegisterSchema struct {
 	Seen    SubjectRevision
 	Version int32
@@ -64,7 +64,7 @@ func (x *RegisterSchema) apply(e *edit) (Result, error) {
 		return Result{}, err
 	}
 	dangling := func(ref SchemaReference) bool { return e.subjectVersion(r.Tenant, ref.Subject, ref.Version) == nil }
-	version := cmp.Or(x.Version, subject.LastVersion+1) // negative after the last one
+	version := cmp.Or(x.Version, subject.LastVersion+1) // overflows to a negative number after the highest version
 	if subject.Name == "" || version < 0 || x.Schema.ID < 0 || x.Schema.Tenant != r.Tenant ||
 		slices.ContainsFunc(x.Schema.References, dangling) {
 		return Result{}, ErrInvalidRequest
@@ -91,7 +91,7 @@ func (x *RegisterSchema) apply(e *edit) (Result, error) {
 	return Result{Schema: e.schema(r.Tenant, id), Version: version}, nil
 }
 
-// id chooses the id. Neither it nor the GUID may stand for other content.
+// id chooses the schema's ID. It fails if the ID or the GUID belongs to a different schema.
 func (x *RegisterSchema) id(e *edit, r *SchemaRegistry) (int32, error) {
 	s := &x.Schema
 	for _, other := range []*Schema{e.schema(r.Tenant, s.ID), e.schemaByDigest(r.Tenant, s.GUID[:])} {
@@ -124,9 +124,9 @@ func (x *RegisterSchema) growth(im *Image) growth {
 	return g
 }
 
-// DeleteSchemas deletes one version of a subject, or with Version 0 all of them and its settings other than the mode.
-// It is ErrSchemaReferenced if a version that stays references one that would go. A soft-deleted referrer counts only
-// against a Permanent delete.
+// DeleteSchemas deletes one version of a subject, or with Version 0 all of them and its settings other than the mode. It
+// fails with ErrSchemaReferenced if a remaining version references a deleted one. A soft-deleted referrer blocks only a
+// Permanent delete.
 type DeleteSchemas struct {
 	Seen      SubjectRevision
 	Version   int32

@@ -2,7 +2,8 @@ package raftmeta
 
 import "github.com/chronik-stream/chronik/internal/uuid"
 
-// tenantOf is in whose turn a command goes into the log. What nodes ask for themselves is the default tenant's.
+// tenantOf returns the tenant that a command is queued and charged under. The cluster's own commands belong to the
+// default tenant.
 func (im *Image) tenantOf(cmd Command) string {
 	switch c := cmd.(type) {
 	case *CommitOffsets:

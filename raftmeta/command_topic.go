@@ -6,8 +6,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/uuid"
 )
 
-// CreateTopic creates a topic. The proposer has drawn its id, chosen the replicas and judged the
-// config. A repetition with the same id, which is the same proposal sent twice, succeeds and returns the topic.
+// CreateTopic creates a topic. The proposer has generated its ID, chosen the replicas and validated the config. A retry
+// with the same ID succeeds and returns the topic.
 type CreateTopic struct {
 	ID          uuid.ID
 	Tenant      string
@@ -137,8 +137,8 @@ func (e *edit) deleteTopic(t *Topic) {
 	})
 }
 
-// ConfirmDeletion says that a broker holds no file of a deleted topic any more. Once all have, the
-// tombstone goes. Repetitions are accepted.
+// ConfirmDeletion reports that a broker has removed all files of a deleted topic. The tombstone is removed once all
+// brokers have confirmed. It is idempotent.
 type ConfirmDeletion struct {
 	ID     uuid.ID
 	Broker int32
@@ -153,7 +153,7 @@ func (x *ConfirmDeletion) fields(c *coder) {
 
 func (x *ConfirmDeletion) apply(e *edit) (Result, error) {
 	if _, alive := e.topic(x.ID); alive {
-		return Result{}, ErrInvalidRequest // a broker that says this of a live topic has lost its mind or its data
+		return Result{}, ErrInvalidRequest // the topic is not deleted, so the broker has a bug or has lost data
 	}
 	old, ok := e.tombstones.get(x.ID[:])
 	if !ok {
@@ -176,8 +176,8 @@ func (e *edit) confirmDeletion(old *Tombstone, broker int32) {
 	}
 }
 
-// CreatePartitions adds partitions to a topic. ExpectedCount makes a repetition harmless: it is
-// refused with ErrInvalidPartitions unless the topic still has that many.
+// CreatePartitions adds partitions to a topic. It fails with ErrInvalidPartitions unless the topic has ExpectedCount
+// partitions, which makes a retry harmless.
 type CreatePartitions struct {
 	ID            uuid.ID
 	ExpectedCount int32

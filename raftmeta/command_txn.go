@@ -7,21 +7,23 @@ import (
 	"github.com/chronik-stream/chronik/internal/mutant"
 )
 
-// The rules of transactions are those of these commands (replication.md 17.2, 17.3). They are decided where they are applied: no answer to a
-// producer rests on what a coordinator remembers, and requests of one transaction can share an entry.
+// These commands implement the rules of transactions (replication.md 17.2, 17.3). Everything is decided when a command
+// is applied, so no response depends on a coordinator's memory, and the requests of one transaction can share an entry.
 
-// Limits of one transaction, which is encoded as a whole with each change.
+// Limits of one transaction. Each change encodes the whole transaction.
 const (
 	maxTxnPartitions = 100_000
 	maxTxnGroups     = 1_000
 )
 
-// TxnRequest is what a coordinator says with each request of a producer. Result.Txn is what has become of the id.
+// TxnRequest holds the fields that all of a producer's commands share. Result.Txn is the new state of the transactional
+// ID.
 type TxnRequest struct {
 	CoordEpoch int32
 	Tenant, ID string
 	Producer   Producer
-	// Marked is Transaction.Begun of one whose markers are all committed, or 0. It is completed first, which saves an entry.
+	// Marked is the Begun of a transaction whose markers are all committed, or 0. That transaction is completed first,
+	// which saves a separate entry.
 	Marked uint64
 	Now    int64 // ms since the epoch
 }
@@ -37,8 +39,8 @@ func (x *TxnRequest) fields(c *coder) {
 	c.int64(&x.Now)
 }
 
-// open returns a copy of the id's state to change, nil if it has none. That markers are missing comes before all that could be wrong with
-// the producer: one that has just been given a new epoch would else be fenced by its own request.
+// open returns a mutable copy of the ID's state, or nil. It reports pending markers before any producer error. Otherwise
+// a producer whose epoch was just bumped would be fenced by its own retry.
 func (x *TxnRequest) open(e *edit) (*Transaction, error) {
 	if err := e.checkCoordinator(x.Tenant, x.ID, x.CoordEpoch); err != nil && !mutant.On(mutant.OldCoordinatorDecides) {
 		return nil, err
@@ -59,8 +61,8 @@ func (e *edit) txnResult(t *Transaction) (Result, error) {
 	return Result{Txn: t}, nil
 }
 
-// InitTxn gives the id to a new instance, which says NoProducer, or a new epoch to the one that has it (KIP-360). An open transaction is
-// aborted: while Result.Txn is Decided, the producer is to ask again.
+// InitTxn assigns the transactional ID to a new producer, which sends NoProducer, or bumps the epoch of the current one
+// (KIP-360). It aborts an open transaction. The producer must retry while Result.Txn is Decided.
 type InitTxn struct {
 	TxnRequest
 	Timeout int32 // ms
@@ -113,7 +115,8 @@ func (x *InitTxn) create(e *edit) (Result, error) {
 	})
 }
 
-// nextEpoch fences the producer of t. The very last epoch is for markers alone: the producer goes on under a new id.
+// nextEpoch fences the producer of t by bumping its epoch. The highest epoch is reserved for markers, so a producer that
+// reaches it gets a new producer ID.
 func (e *edit) nextEpoch(t *Transaction) bool {
 	t.Previous = t.Producer
 	t.Producer.Epoch++
@@ -126,7 +129,8 @@ func (e *edit) nextEpoch(t *Transaction) bool {
 	return ok
 }
 
-// decide fixes the outcome of t, whose Marker is set. Offsets need no marker: they count, or vanish, in this very entry.
+// decide fixes the outcome of t, whose Marker is set. Staged offsets need no marker: they are committed or dropped in
+// this entry.
 func (e *edit) decide(t *Transaction, commit bool, now int64) *Transaction {
 	t.State, t.ChangedAt = TxnPrepareAbort, now
 	if commit {
@@ -188,11 +192,12 @@ func (t *Transaction) enrol(partitions []TopicPartition, groups []string) error 
 	return nil
 }
 
-// EndTxn decides the producer's transaction, or repeats the answer to who has decided it.
+// EndTxn commits or aborts the producer's transaction. A retry gets the same result.
 type EndTxn struct {
 	TxnRequest
 	Commit bool
-	// NewEpoch is version 2 of the protocol (KIP-890): each transaction has an epoch to itself, so that nothing late gets into the next.
+	// NewEpoch selects version 2 of the protocol (KIP-890). Each transaction then has its own epoch, so that a delayed
+	// request cannot join the next one.
 	NewEpoch bool
 }
 
@@ -217,7 +222,7 @@ func (x *EndTxn) apply(e *edit) (Result, error) {
 	case err != nil:
 		return Result{}, err
 	case t.State == TxnOngoing:
-	case x.NewEpoch && !x.Commit: // it cannot know whether one of its batches has begun a transaction, or is about to
+	case x.NewEpoch && !x.Commit: // an abort is always allowed, because the producer cannot know whether a batch has started a transaction
 	case !x.NewEpoch && t.State == x.outcome():
 		return e.txnResult(t)
 	default:
@@ -236,8 +241,8 @@ func (x *EndTxn) outcome() TxnState {
 	return TxnCompleteAbort
 }
 
-// again answers a producer whose transaction has ended without its knowing. A commit that the timeout was ahead of is fenced: Kafka Streams
-// recovers from that, and dies of Kafka's INVALID_TXN_STATE (KAFKA-20785).
+// again handles an EndTxn for a transaction that has already ended. A commit after a timeout is fenced. Kafka Streams
+// recovers from that, but crashes on the INVALID_TXN_STATE that Kafka returns (KAFKA-20785).
 func (x *EndTxn) again(e *edit, t *Transaction) (Result, error) {
 	switch {
 	case t.State == x.outcome(), mutant.On(mutant.RetryIgnoresOutcome):
@@ -248,14 +253,14 @@ func (x *EndTxn) again(e *edit, t *Transaction) (Result, error) {
 	return Result{}, ErrProducerFenced
 }
 
-// TendTxns does what no producer asks for. Each chore names what its proposer saw, and is dropped if that is past, so any broker may
-// propose one at any time. Result.Aborted counts the aborts.
+// TendTxns does background maintenance of transactions. Each chore names the state that its proposer saw, and is ignored
+// if that has changed, so any broker may propose one at any time. Result.Aborted counts the aborts.
 type TendTxns struct {
 	Now    int64 // ms since the epoch
 	Chores []Chore
 }
 
-// Chore is something to be done to a transactional id.
+// Chore is one maintenance action on a transactional ID.
 type Chore struct {
 	Act        Act
 	Tenant, ID string
@@ -266,14 +271,14 @@ type Chore struct {
 // Act says what a Chore does.
 type Act uint8
 
-// The acts.
+// The actions of a Chore.
 const (
-	AbortTxn    Act = iota + 1 // an open transaction; its producer may recover by InitTxn
-	CompleteTxn                // a decided one, whose markers are all committed
-	ForgetTxn                  // an id that has neither
+	AbortTxn    Act = iota + 1 // aborts an open transaction; its producer can recover with InitTxn
+	CompleteTxn                // completes a decided transaction whose markers are all committed
+	ForgetTxn                  // removes an ID without an unfinished transaction
 )
 
-// Chore makes one for t as it is.
+// Chore returns a chore for the current state of t.
 func (t *Transaction) Chore(act Act) Chore { return Chore{act, t.Tenant, t.ID, t.Begun, t.ChangedAt} }
 
 func (*TendTxns) kind() kind    { return kindTendTxns }

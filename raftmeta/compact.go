@@ -10,13 +10,13 @@ import (
 )
 
 const (
-	// defaultLogBytes of new entries make a snapshot due, and as many stay in the log after it. A node that starts
-	// holds the entries after its snapshot in memory.
+	// defaultLogBytes is the size of new entries that triggers a snapshot, and also the most that stays in the log
+	// afterward. A starting node holds the entries after its snapshot in memory.
 	defaultLogBytes = 16 << 20
 	// snapshotRest is the pause after a snapshot, as a multiple of the time that it took. It keeps large metadata from
 	// being written without a break.
 	snapshotRest = 2
-	// snapshotRetry is the least pause after one that has failed.
+	// snapshotRetry is the minimum pause after a failed snapshot.
 	snapshotRetry = 5 * time.Second
 	// entryOverhead is what the store adds to an entry.
 	entryOverhead = 128
@@ -25,7 +25,7 @@ const (
 // compactor bounds the Raft log by bytes. The library counts entries only, and 26,000 entries of 1 MiB fill a disk. A
 // nil compactor does nothing. Except for due and raft, its fields belong to the goroutine that applies the log.
 type compactor struct {
-	limit    int64 // less if the disk is short of space
+	limit    int64 // the configured size; the effective limit is lower on a nearly full disk
 	disk     *diskSpace
 	trailing uint64
 	due      chan struct{}             // holds a token when a snapshot is due
@@ -59,7 +59,7 @@ func (c *compactor) applied(logs []*raft.Log) {
 	c.newBytes += added
 	if c.disk != nil {
 		c.disk.update(func() { c.disk.applied += added })
-		// What stays must cover the entries in flight, or the slowest follower would need every snapshot.
+		// The retained entries must cover those in flight, or the slowest follower would need every snapshot.
 		backlog := c.disk.backlogLimit()
 		dueAt, kept = min(dueAt, backlog/2), min(kept, 2*backlog)
 	}
@@ -80,8 +80,8 @@ func (c *compactor) request() {
 	}
 }
 
-// snapshotBegins tells the library how many entries to keep after the snapshot. Entries from before the start of
-// this process are of unknown size, so none of them stays.
+// snapshotBegins sets how many entries the library keeps after the snapshot. It keeps none from before this process
+// started, because their size is unknown.
 func (c *compactor) snapshotBegins() {
 	if c == nil {
 		return

@@ -12,8 +12,8 @@ import (
 // restarted after a crash is unverified: it is elected only after the controller has compared its log with those of
 // the other replicas (replication.md 11.6, I50).
 
-// RegisterAfterCrash is RegisterBroker for a broker whose last run did not shut down gracefully. Wherever it stays an
-// eligible leader, it is unverified.
+// RegisterAfterCrash is RegisterBroker after an unclean shutdown. The broker stays an eligible leader, but is marked
+// unverified.
 type RegisterAfterCrash struct{ RegisterBroker }
 
 func (*RegisterAfterCrash) kind() kind    { return kindRegisterAfterCrash }
@@ -61,7 +61,7 @@ func (l *LogExtent) lastEpoch() int32 {
 	return l.Epochs[0].Epoch
 }
 
-// contains reports whether l is known to continue the history of other. An offset and a leader epoch name one batch
+// contains reports whether l is known to continue the history of other. An offset and a leader epoch identify a batch
 // and all batches before it (I7), so it is enough to find the last record of other in l.
 func (l *LogExtent) contains(other *LogExtent) bool {
 	return other.End <= l.Start || slices.ContainsFunc(l.Epochs, func(e EpochExtent) bool {
@@ -73,13 +73,13 @@ func compareExtents(a, b *LogExtent) int {
 	return cmp.Or(cmp.Compare(a.lastEpoch(), b.lastEpoch()), cmp.Compare(a.End, b.End))
 }
 
-// ChooseLeader decides a partition that awaits a comparison, from the logs of the replicas that have responded. It
-// reports false while the controller should wait for more of them; timedOut says that it has waited long enough.
+// ChooseLeader chooses a leader from the logs of the replicas that have responded. It returns false while the controller
+// should wait for more; timedOut ends that wait.
 //
-// Every eligible leader held all committed records, and a faulty disk leaves a prefix of a log. So with enough
-// eligible leaders to outnumber the faulty disks that P1 allows, the longest of their logs is complete. Even so, a
-// replica that is not eligible wins if its log continues that one: it cannot lack anything that the other has. A
-// longer log alone is not enough, because it may end in records of a deposed leader.
+// Every eligible leader had all committed records, and a faulty disk leaves a prefix of the log. So if more eligible
+// leaders respond than P1 allows faulty disks, the longest of their logs is complete. A replica that is not eligible
+// still wins if its log extends that one. A log that is merely longer does not, because it may end in records of a
+// deposed leader.
 func (im *Image) ChooseLeader(t *Topic, number int32, logs []LogExtent, timedOut bool) (LeaderChoice, bool) {
 	p := &t.Partitions[number]
 	var eligible, others []*LogExtent
@@ -117,8 +117,8 @@ func (im *Image) ChooseLeader(t *Topic, number int32, logs []LogExtent, timedOut
 	}, true
 }
 
-// ElectCompared gives leaders to partitions of one topic whose logs the controller has compared. A choice is dropped
-// if the partition or the run of the chosen broker has changed since the controller asked for the logs.
+// ElectCompared gives leaders to partitions of one topic whose logs the controller has compared. A choice is dropped if
+// the partition or the epoch of the chosen broker has changed since the controller asked for the logs.
 type ElectCompared struct {
 	TopicID uuid.ID
 	Choices []LeaderChoice
@@ -185,8 +185,8 @@ func (e *edit) isCurrent(choice LeaderChoice, p *Partition) bool {
 		choice.PartitionEpoch == p.PartitionEpoch && p.Leader == NoLeader && len(p.ISR) == 0
 }
 
-// unverifiedFields walks the unverified replicas of a topic's partitions. They follow the partitions, and only if
-// there are some: a topic without them is encoded as it was below ComparisonLevel.
+// unverifiedFields walks the unverified replicas of a topic's partitions. They are omitted if there are none, so such a
+// topic has the same encoding as below ComparisonLevel.
 func unverifiedFields(c *coder, partitions []Partition) {
 	some := slices.ContainsFunc(partitions, func(p Partition) bool { return len(p.Unverified) > 0 })
 	if !c.decoding && !some || c.decoding && len(c.buf) == 0 {

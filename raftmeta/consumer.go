@@ -12,14 +12,14 @@ import (
 // ConsumerGroup is what a group of the consumer protocol (KIP-848) has instead of Group.Members. Its group epoch
 // is Group.Generation, and its assignor Group.Protocol.
 type ConsumerGroup struct {
-	Revision    uint64      // counts the commands that have made it
+	Revision    uint64      // number of commands that have changed it
 	TargetEpoch int32       // the group epoch for which the members' targets were computed
-	TopicsHash  uint64      // of the subscribed topics as they were in the group epoch
+	TopicsHash  uint64      // hash of the subscribed topics in the group epoch
 	Patterns    []Pattern   // by expression
 	Members     []*Consumer // by id
 }
 
-// Pattern is a regular expression that members subscribe to, and the topics that it stands for.
+// Pattern is a regular expression that members subscribe to, and the topics that it matches.
 type Pattern struct {
 	Regex  string
 	Topics []string // ascending
@@ -30,10 +30,10 @@ type Consumer struct {
 	ID string
 	ConsumerProfile
 	ConsumerState
-	Target []TopicPartition // what it is to have; ascending
+	Target []TopicPartition // its target assignment, ascending
 }
 
-// ConsumerProfile is what a member has said about itself.
+// ConsumerProfile is what a member has reported about itself.
 type ConsumerProfile struct {
 	InstanceID       string // "" for a dynamic member
 	Rack             string
@@ -43,20 +43,20 @@ type ConsumerProfile struct {
 	Topics           []string // ascending
 	Regex            string   // "" for none
 	Assignor         string   // "" for any
-	// Only a member that speaks the classic protocol has these two.
+	// These two are set only for members that use the classic protocol.
 	SessionTimeout int32 // ms
 	Protocols      []GroupProtocol
 }
 
-// Classic tells whether the member speaks the classic protocol.
+// Classic reports whether the member uses the classic protocol.
 func (p *ConsumerProfile) Classic() bool { return len(p.Protocols) > 0 }
 
-// ConsumerState is what a member has been given.
+// ConsumerState is a member's epoch and current assignment.
 type ConsumerState struct {
-	// Epoch is the member epoch in which its partitions last changed. Later epochs with the same partitions
-	// are not written: all from here to the group's TargetEpoch count as current.
+	// Epoch is the member epoch in which its partitions last changed. Later epochs with the same partitions are not
+	// saved, so every epoch from this one to the group's TargetEpoch is valid.
 	Epoch         int32
-	PreviousEpoch int32           // what the member still believes if it has not heard of Epoch
+	PreviousEpoch int32           // the epoch that the member uses if it missed the response with Epoch
 	Away          bool            // a static member that has left and will come back
 	Held          []HeldPartition // ascending
 }
@@ -65,7 +65,7 @@ type ConsumerState struct {
 type HeldPartition struct {
 	TopicPartition
 	Since    int32 // the member epoch in which it was given
-	Revoking bool  // the member is to give it up, and has not said that it did
+	Revoking bool  // the member must release it, and has not confirmed that yet
 }
 
 // Compare orders by topic id, then by number.
@@ -118,9 +118,8 @@ func (g *ConsumerGroup) checkCommit(x *CommitOffsets) error {
 	return nil
 }
 
-// sumConsumers brings the state sum from the members of old to those of next; either may be nil. Each member is an
-// object of its own there, so that a change of one costs two digests however large its group is. It returns
-// the change in usage.
+// sumConsumers updates the state sum from the members of old to those of next, and returns the change in usage. Either
+// may be nil. Members are summed individually, so changing one costs two digests in a group of any size.
 func (e *edit) sumConsumers(old, next *Group) (change usage) {
 	encoded := func(g *Group, m *Consumer) []byte {
 		return e.encoded(recordConsumer, func(c *coder) {
@@ -146,7 +145,7 @@ func (e *edit) sumConsumers(old, next *Group) (change usage) {
 	return change
 }
 
-// groupHeadFields walks a group of either protocol without its Consumers. Nothing may follow a classic one.
+// groupHeadFields walks a group without its Consumers. For a classic group, it must be the last thing in the record.
 func groupHeadFields(c *coder, g *Group) {
 	groupFields(c, g)
 	if c.decoding && len(c.buf) > 0 {

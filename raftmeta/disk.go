@@ -25,17 +25,18 @@ import (
 // The cluster's own commands, and the deletion of a topic or a tenant, are always admitted.
 
 const (
-	// backlogPart of the free space, or of the reserve if that is more, is the limit of the backlog. A snapshot is due
-	// at half of it.
+	// The backlog may take 1/backlogPart of the free space, or of the reserve if that is more. A snapshot starts at half
+	// of that.
 	backlogPart = 64
 	minBacklog  = 64 << 10
 	// backlogPatience is the longest that a command waits for the backlog to shrink.
 	backlogPatience = 2 * time.Second
-	// A tenant that has added less than lightPart of the limit to the backlog goes on up to lightFactor times the limit.
+	// A tenant that has added less than 1/lightPart of the limit to the backlog may continue until the backlog is
+	// lightFactor times the limit.
 	lightPart, lightFactor = 8, 4
-	// maxTextOnFullDisk is the most metadata of a commit below half of the reserve.
+	// maxTextOnFullDisk limits the metadata of an offset commit once half of the disk reserve is used.
 	maxTextOnFullDisk = 4 << 10
-	// snapshotCopies are on the disk while one is written.
+	// snapshotCopies is how many snapshots are on the disk while a new one is written.
 	snapshotCopies = snapshotsKept + 1
 	// replicaDiskBytes is about what an empty partition takes, and replicaSnapshotBytes its part of a snapshot.
 	replicaDiskBytes, replicaSnapshotBytes = 16 << 10, 128
@@ -62,12 +63,13 @@ type diskSpace struct {
 	image    func() *Image
 	node     *budget.Node
 	reporter *budget.Reporter
-	// requestSnapshot is the compactor's, which would otherwise wait for the entries that are being rejected.
+	// requestSnapshot triggers the compactor, which would otherwise wait for more entries while those are being
+	// rejected.
 	requestSnapshot func()
 
 	mu       sync.Mutex       // guards the fields below
 	applied  int64            // bytes of all entries that this process has applied
-	covered  snapshotPoint    // of the newest snapshot
+	covered  snapshotPoint    // the point that the newest snapshot covers
 	queued   int64            // admitted, and not applied yet
 	added    map[string]int64 // by tenant: admitted since the newest snapshot ended
 	replicas map[string]int64 // by tenant: admitted, and not applied yet
@@ -112,7 +114,7 @@ func (d *diskSpace) nextSnapshotLocked() int64 {
 	return d.newest + min(grown, d.applied-d.covered.applied)
 }
 
-// sizeBound is at least the size of these objects in a snapshot.
+// sizeBound is an upper bound for the size of these objects in a snapshot.
 func (u usage) sizeBound() int64 {
 	return u[partitionReplicas]*replicaSnapshotBytes + u.heapBytes() - u[heapOnly]
 }
@@ -130,7 +132,8 @@ func (d *diskSpace) backlogLimit() int64 { return backlogLimit(d.free()) }
 
 func backlogLimit(free, reserve int64) int64 { return max(max(free, reserve)/backlogPart, minBacklog) }
 
-// admit checks a command that encodes to size bytes and adds growth. The caller calls done when it has its answer.
+// admit checks a command that encodes to size bytes and adds growth. The caller must call done when the proposal has
+// finished.
 func (d *diskSpace) admit(ctx context.Context, tenant string, cmd Command, size int64, growth usage) (done func(), err error) {
 	if d == nil || classOf(cmd) == unlimited {
 		return func() {}, nil
@@ -164,19 +167,20 @@ func (d *diskSpace) queueLocked(tenant string, size, replicas int64) {
 	}
 }
 
-// admitCatchUp is admit for an entry without commands. Any client can cause one, by naming a topic that does not exist.
-// They have an account of their own, under a name that no tenant can have.
+// admitCatchUp is admit for an entry without commands. Any client can cause one by naming a missing topic. These entries
+// are charged to a separate account, whose name is not a valid tenant.
 func (d *diskSpace) admitCatchUp(ctx context.Context) (done func(), err error) {
 	return d.admit(ctx, "(catch-up)", nil, entryOverhead, usage{})
 }
 
-// reserve is one attempt of admit. If only the backlog is in the way, changed says when to try again.
+// reserve makes one attempt for admit. If only the backlog prevents it, changed signals when to retry.
 func (d *diskSpace) reserve(
 	tenant string, cmd Command, size int64, growth usage,
 ) (exceeded budget.ExceededError, changed <-chan struct{}, err error) {
 	free, reserve := d.free()
 	limit := backlogLimit(free, reserve)
-	// A tenant leaves half of what remains before indexing stops, but a small one goes on as long as any can.
+	// A tenant may take half of the space that is left before indexing stops. A small tenant always gets a minimum
+	// share.
 	tenantShare := max((free-reserve-reserve/4)/2, reserve/16)
 	exceeded = budget.ExceededError{Tenant: tenant, Requested: size, Share: limit, Limit: limit}
 	replicas, inodes := growth[partitionReplicas], int64(0)
@@ -227,7 +231,7 @@ func (d *diskSpace) reserve(
 	return exceeded, nil, nil
 }
 
-// inodesOf estimates how many of a node's inodes a tenant's replicas take, and how many some more would.
+// inodesOf estimates the inodes that a tenant's replicas use on a node, and how many the additional replicas would use.
 func (im *Image) inodesOf(tenant string, more, limit int64) budget.ExceededError {
 	inodes := func(replicas int64) int64 { return replicas * replicaInodes / int64(max(im.brokers.Len(), 1)) }
 	held := im.usageOf(tenant)[partitionReplicas]
@@ -251,16 +255,16 @@ func (im *Image) diskBytesOf(tenant string, growth usage, snapshotBytes int64) i
 	return snapshotCopies * min(u.sizeBound(), snapshotBytes)
 }
 
-// diskClass says how long a command is admitted on a disk that fills up.
+// diskClass determines how full the disk may be for a command to be admitted.
 type diskClass int
 
 const (
-	unlimited diskClass = iota // the cluster's own, or bounded by what other commands were admitted for
-	freeing                    // it adds no metadata, but a client can also send it in vain, as often as it likes
+	unlimited diskClass = iota // the cluster's own commands, and those whose size an earlier command was admitted for
+	freeing                    // adds no metadata, but clients can repeat it without limit
 	adding
 )
 
-// classOf takes nil for the entry without commands by which a node catches up.
+// classOf returns a command's diskClass. nil stands for the empty entry of a catch-up.
 func classOf(cmd Command) diskClass {
 	addsIf := func(adds bool) diskClass {
 		if adds {

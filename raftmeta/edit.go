@@ -11,10 +11,10 @@ import (
 // edit turns one image into the next. Commands read and write through it, so that those of one batch
 // see each other; done ends it. It is used by one goroutine. Objects are replaced, never modified.
 type edit struct {
-	base  Image // scalars are current, trees are as of the start; the sum lacks what unsummed names
+	base  Image // scalars are current, and trees are as they were at the start; the sum lacks the topics in unsummed
 	dirty dirtySet
-	// unsummed holds the topics that changed, as the state sum counts them (nil: not at all). A topic is
-	// encoded with all its partitions, so that once per edit must do however many of them change.
+	// unsummed maps each changed topic to the version that the state sum still includes, or nil. Hashing a topic encodes
+	// all its partitions, so it is done only once per edit.
 	unsummed map[uuid.ID]*Topic
 
 	topics       table[*Topic]
@@ -42,9 +42,9 @@ type edit struct {
 	usages          table[usage]
 	registry        schemaTables
 
-	backupBegun uuid.ID // by the entry at hand; see BeginBackup
+	backupBegun uuid.ID // the backup that the current entry began; see BeginBackup
 
-	scratch []byte // encoded form of the object at hand
+	scratch []byte // encoding of the current object
 }
 
 // table is one tree of the image, opened for writing by the first write.
@@ -158,12 +158,12 @@ func (e *edit) done() *Image {
 	return &im
 }
 
-// encoded returns an object's form for the state sum, valid until the next call. Objects of different
-// kinds never have the same: a tag goes first.
+// encoded returns an object's encoding for the state sum, valid until the next call. It starts with a tag, so objects of
+// different kinds never collide.
 func (e *edit) encoded(tag byte, fields func(c *coder)) []byte {
 	c := coder{buf: append(e.scratch[:0], tag)}
 	fields(&c)
-	invariant.Check(c.err == nil, "state cannot be encoded: %v", c.err) // commands are limited to what can
+	invariant.Check(c.err == nil, "state cannot be encoded: %v", c.err) // commands are validated so that this cannot happen
 	e.scratch = c.buf
 	return c.buf
 }
@@ -290,7 +290,7 @@ func (e *edit) putSequence(broker int32, sequence uint64) {
 	e.base.sum.add(e.encodedSequence(broker, sequence))
 }
 
-// removeSequence forgets what another run of the broker proposed: its epoch fences that.
+// removeSequence drops the sequence of a broker's previous incarnation, whose entries are fenced by their epoch.
 func (e *edit) removeSequence(broker int32) {
 	if old := e.sequence(broker); old != 0 {
 		e.sequences.remove(appendBrokerKey(nil, broker))
@@ -398,8 +398,8 @@ func (e *edit) countOffset(tenant, group string, topic uuid.ID, delta int) {
 	e.offsetGroups.set(key, count)
 }
 
-// removeOffsets drops those offsets of a group that begin with the topic id, all if it is zero. The
-// tree must not change under an iterator, so they are collected first.
+// removeOffsets drops a group's offsets for a topic, or all of them if the ID is zero. It collects them first, because
+// the tree must not change under an iterator.
 func (e *edit) removeOffsets(tenant, group string, topic uuid.ID) {
 	prefix := appendOffsetPrefix(nil, tenant, group)
 	if !topic.IsZero() {

@@ -9,8 +9,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/uuid"
 )
 
-// Leaders, in-sync replicas (ISR) and eligible leaders (ELR) are computed here and nowhere else, while a
-// command is applied: nothing stale can slip in between deciding and committing (replication.md 4.1, 9.5, 11).
+// Leaders, in-sync replicas (ISR) and eligible leaders (ELR) are computed only here, while a command is applied. So a
+// decision cannot become stale before it is committed (replication.md 4.1, 9.5, 11).
 
 // Kafka's names of the configs on which elections depend.
 const (
@@ -34,7 +34,7 @@ func (e *edit) minInSync(t *Topic, replicas int) int {
 	return minInSync(t.Config, e.config(ConfigKey{Type: BrokerResource, Name: ""}), replicas)
 }
 
-// unclean reports whether a topic gives up committed records for a leader (replication.md 11.3).
+// unclean reports whether a topic allows unclean leader elections (replication.md 11.3).
 func (e *edit) unclean(t *Topic) bool {
 	text, ok := t.Config[uncleanKey]
 	if !ok {
@@ -59,8 +59,8 @@ func (e *edit) eachTopic(change func(t *Topic) []Partition) {
 	}
 }
 
-// eachPartition is a change for eachTopic: it calls alter with a copy of every partition, and electAndCount
-// with the result. The copy's slices are still those of the old partition and must be replaced, not modified.
+// eachPartition calls alter and then electAndCount on a copy of each partition, for use with eachTopic. The copy shares
+// its slices with the original, so alter must replace them instead of modifying them.
 func (e *edit) eachPartition(t *Topic, alter func(number int, p *Partition)) []Partition {
 	var next []Partition
 	for i := range t.Partitions {
@@ -104,7 +104,7 @@ func (p *Partition) equal(q *Partition) bool {
 		slices.Equal(p.Unverified, q.Unverified)
 }
 
-// suspicion says of which partitions a broker may have lost acknowledged data.
+// suspicion lists the partitions in which a broker may have lost acknowledged data.
 type suspicion struct {
 	all        bool
 	partitions map[TopicPartition]bool
@@ -123,8 +123,8 @@ func (s suspicion) of(topic uuid.ID, partition int) bool {
 	return s.all || s.partitions[TopicPartition{topic, int32(partition)}] && !mutant.On(mutant.LostPartCounts)
 }
 
-// fence takes a broker that is not active any more out of every ISR, elects where it led, and moves its
-// coordinator shards. Where it is suspect it also loses its place among the eligible leaders.
+// fence removes an inactive broker from every ISR, elects new leaders for its partitions, and moves its coordinator
+// shards. In suspect partitions, the broker also stops being an eligible leader.
 func (e *edit) fence(id int32, suspect suspicion) {
 	e.eachTopic(func(t *Topic) []Partition {
 		return e.eachPartition(t, func(number int, p *Partition) {
@@ -151,7 +151,7 @@ func (e *edit) fence(id int32, suspect suspicion) {
 	e.assignOrphanedShards()
 }
 
-// handOver takes a broker that shuts down out of every ISR which can do without it.
+// handOver removes a broker that is shutting down from every ISR that has another member.
 func (e *edit) handOver(id int32) {
 	e.eachTopic(func(t *Topic) []Partition {
 		return e.eachPartition(t, func(_ int, p *Partition) { e.leaveISR(t, p, id) })
@@ -159,7 +159,7 @@ func (e *edit) handOver(id int32) {
 	e.assignOrphanedShards()
 }
 
-// leaveISR takes a broker that shuts down out of the ISR of one partition, unless it is the whole.
+// leaveISR removes a broker that is shutting down from one partition's ISR, unless it is the only member.
 func (e *edit) leaveISR(t *Topic, p *Partition, id int32) {
 	if len(p.ISR) < 2 || !slices.Contains(p.ISR, id) {
 		return
@@ -179,9 +179,9 @@ func (e *edit) electWaiting() {
 	e.assignOrphanedShards()
 }
 
-// elect chooses a leader for a partition that has none: the first of its replicas that is in sync and
-// active; only if none is in sync, the first that is eligible, verified and active, which is then the whole ISR.
-// Any other could lack committed records, and is elected only after a comparison, or where the topic allows the loss.
+// elect chooses a leader for a partition without one. It takes the first active replica in the ISR. If the ISR is empty,
+// it takes the first active and verified eligible leader. Any other replica may lack committed records, and is elected
+// only after a comparison of logs, or if unclean elections are enabled.
 func (e *edit) elect(t *Topic, p *Partition) {
 	candidates := p.ISR
 	if len(candidates) == 0 {
@@ -201,17 +201,17 @@ func (e *edit) elect(t *Topic, p *Partition) {
 	}
 }
 
-// electUncleanly makes a replica the leader and the whole ISR, whatever it lacks (replication.md 11.3,
-// 11.4). All others follow it, even below their high watermarks: UncleanEpoch allows that (10.5). The
-// partition had no leader, so that electAndCount raises the epoch.
+// electUncleanly makes a replica the leader and the only ISR member, even if it lacks records (replication.md 11.3,
+// 11.4). UncleanEpoch lets the followers truncate below their high watermarks (10.5). electAndCount raises the leader
+// epoch afterward.
 func (p *Partition) electUncleanly(id int32) {
 	p.Leader, p.ISR, p.ELR, p.LastKnownELR = id, []int32{id}, nil, nil
 	p.Recovering = true
 	p.UncleanEpoch = p.LeaderEpoch + 1
 }
 
-// firstActive is the first of replicas that is a candidate and active, NoLeader if there is none. One
-// that does not drain goes before all that do.
+// firstActive returns the first of replicas that is an active candidate, or NoLeader. It prefers brokers that are not
+// draining.
 func (e *edit) firstActive(replicas, candidates []int32) int32 {
 	first := NoLeader
 	for _, id := range replicas {
@@ -255,9 +255,9 @@ func (p *Partition) setISR(isr, suspects []int32, minISR int) {
 	}
 }
 
-// reconfigure is the change that eachTopic applies after a config change. If the ISR is now large enough, the eligible
-// leaders are dropped. None are added, because no other replica is known to have all committed records. A leaderless
-// partition may get a leader now.
+// reconfigure updates a topic's partitions after a config change. If an ISR now meets min.insync.replicas, its eligible
+// leaders are dropped. None are ever added, because no other replica is known to have all committed records. A
+// leaderless partition may get a leader.
 func (e *edit) reconfigure(t *Topic) []Partition {
 	return e.eachPartition(t, func(_ int, p *Partition) {
 		if len(p.ISR) >= e.minInSync(t, len(p.Replicas)) {

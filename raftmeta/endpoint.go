@@ -15,7 +15,7 @@ func endpointFields(c *coder, x *Endpoint) {
 	c.int32(&x.Port)
 }
 
-// endpointsFields walks endpoints that are there. None are not written.
+// endpointsFields walks a list of endpoints. An empty list is omitted.
 func endpointsFields(c *coder, all *[]Endpoint) {
 	list(c, all, 3, endpointFields)
 	if c.decoding && c.err == nil && len(*all) == 0 {
@@ -23,7 +23,8 @@ func endpointsFields(c *coder, all *[]Endpoint) {
 	}
 }
 
-// At is the broker as clients of a listener see it: its Kafka address is the one that it has there. It is not ok if it has no such listener.
+// At returns a copy of the broker with the Kafka address of a listener. ok is false if the broker does not have that
+// listener.
 func (b *Broker) At(listener string) (seen *Broker, ok bool) {
 	i := slices.IndexFunc(b.Endpoints, func(x Endpoint) bool { return x.Listener == listener })
 	if i < 0 {
@@ -34,7 +35,7 @@ func (b *Broker) At(listener string) (seen *Broker, ok bool) {
 	return &next, true
 }
 
-// SetEndpoints says where the run of a broker has listeners beside the one that it registered with.
+// SetEndpoints sets the addresses of a broker's additional listeners.
 type SetEndpoints struct {
 	Broker      int32
 	BrokerEpoch int64
@@ -55,7 +56,7 @@ func (x *SetEndpoints) apply(e *edit) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	if b.Levels.firstOnly() { // its form has no place for them
+	if b.Levels.firstOnly() { // its encoding has no field for endpoints
 		return Result{}, ErrInvalidRequest
 	}
 	next := *b

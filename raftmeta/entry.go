@@ -17,7 +17,7 @@ const (
 const (
 	// MaxCommandBytes bounds one encoded command.
 	MaxCommandBytes = 4 << 20
-	// maxEntryBytes is where a batch ends (replication.md 4.11). One larger command has an entry of its own.
+	// maxEntryBytes limits a batch of commands (replication.md 4.11). A larger command gets its own entry.
 	maxEntryBytes = 1 << 20
 )
 
@@ -37,7 +37,7 @@ func appendToEntry(entry, command []byte) []byte {
 	return append(entry, command...)
 }
 
-// decodeEntry reads the stamp and the commands of an entry. It is all or nothing.
+// decodeEntry decodes the stamp and the commands of an entry. After an error it returns no commands.
 func decodeEntry(entry []byte) (s stamp, commands []Command, err error) {
 	if len(entry) == 0 || entry[0] != entryPlain && entry[0] != entryStamped {
 		return s, nil, fmt.Errorf("%w: entry format", ErrUnsupportedCommand)
@@ -72,14 +72,14 @@ func (e *edit) applyCommand(cmd Command) (Result, error) {
 	return result, err
 }
 
-// supersededOutcomes are those of an entry that came too late.
+// supersededOutcomes returns the outcomes for an entry that was superseded.
 func (e *edit) supersededOutcomes(n int) []outcome {
 	return slices.Repeat([]outcome{{Result{Index: e.base.index}, ErrSuperseded}}, n)
 }
 
-// Apply is the table as a pure function: the image after one command that stands alone in the entry
-// at index, which must be larger than im.Index(). If the command is rejected (a Rejection), the image
-// differs in its position only. cmd must not be modified afterwards: the image may share its memory.
+// Apply is the state machine as a pure function. It returns the image after an entry with one command at index, which
+// must be larger than im.Index(). If the command is rejected, only the image's position changes. The image may share
+// memory with cmd, so do not modify cmd afterward.
 func Apply(im *Image, index, term uint64, cmd Command) (*Image, Result, error) {
 	e := newEdit(im)
 	e.at(index, term)
@@ -87,10 +87,10 @@ func Apply(im *Image, index, term uint64, cmd Command) (*Image, Result, error) {
 	return e.done(), result, err
 }
 
-// NewImage returns the table before the first entry of the log.
+// NewImage returns the empty image that precedes the first entry of the log.
 func NewImage() *Image { return newImage() }
 
-// rejected reports whether err is a definite no of the table.
+// rejected reports whether err is a Rejection.
 func rejected(err error) bool {
 	var r Rejection
 	return errors.As(err, &r)

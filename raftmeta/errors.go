@@ -7,9 +7,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/limits/budget"
 )
 
-// Rejection is a command's definite no: it changed nothing, and never will. The values
-// are numbered because they cross the network when a command is forwarded to the Raft leader; a number
-// is never reused. Test for one with errors.Is, for any with errors.As.
+// Rejection is the error of a command that definitely had no effect. Rejections are numbered because they cross the
+// network when a command is forwarded, so never reuse a number. Use errors.Is to test for one, and errors.As for any.
 type Rejection uint8
 
 // The rejections, with the Kafka error that a client sees where it differs in name.
@@ -18,7 +17,7 @@ const (
 	ErrTopicExists                               // TOPIC_ALREADY_EXISTS
 	ErrTopicCollides                             // INVALID_TOPIC_EXCEPTION: differs from another only in '.' and '_'
 	ErrInvalidTopic                              // INVALID_TOPIC_EXCEPTION
-	ErrTopicIDUsed                               // the proposer must draw another id
+	ErrTopicIDUsed                               // the proposer must generate another ID
 	ErrUnknownTopic                              // UNKNOWN_TOPIC_ID
 	ErrUnknownPartition                          // UNKNOWN_TOPIC_OR_PARTITION
 	ErrInvalidPartitions                         // INVALID_PARTITIONS
@@ -41,12 +40,12 @@ const (
 	ErrGroupHasOffsets                           // an expiry came too late: a client has committed since
 	ErrUnknownMember                             // UNKNOWN_MEMBER_ID
 	ErrIllegalGeneration                         // ILLEGAL_GENERATION
-	ErrInvalidRequest                            // INVALID_REQUEST: no proposer of ours would send it
-	ErrBrokerUnavailable                         // BROKER_NOT_AVAILABLE: it is not active, shuts down or drains
-	ErrBrokerInUse                               // INVALID_REQUEST: it is not fenced, or a replica of something
+	ErrInvalidRequest                            // INVALID_REQUEST: only a bug can cause it
+	ErrBrokerUnavailable                         // BROKER_NOT_AVAILABLE: it is fenced, shutting down or draining
+	ErrBrokerInUse                               // INVALID_REQUEST: it is not fenced, or still has replicas
 	ErrNoReassignment                            // NO_REASSIGNMENT_IN_PROGRESS
 	ErrTooFewInSync                              // INVALID_REPLICA_ASSIGNMENT: the ISR would fall below min
-	ErrSuperseded                                // NOT_COORDINATOR or NOT_CONTROLLER: it came behind a later entry or run of its proposer
+	ErrSuperseded                                // NOT_COORDINATOR or NOT_CONTROLLER: it arrived after a later entry or incarnation of its proposer
 	ErrUnsupportedLevel                          // INVALID_UPDATE_VERSION
 	ErrLevelFalls                                // INVALID_UPDATE_VERSION
 	ErrUnknownCredential                         // RESOURCE_NOT_FOUND
@@ -58,7 +57,7 @@ const (
 	ErrUnknownTenant                             // REQUEST_TIMED_OUT
 	ErrTenantChanged                             // status 409
 	ErrTenantFull                                // POLICY_VIOLATION
-	ErrTenantHasFiles                            // who deletes the tenant waits
+	ErrTenantHasFiles                            // the caller waits and retries
 	ErrDerivedOtherwise                          // UNACCEPTABLE_CREDENTIAL
 	ErrUnknownProducer                           // INVALID_PRODUCER_ID_MAPPING
 	ErrProducerFenced                            // PRODUCER_FENCED or INVALID_PRODUCER_EPOCH
@@ -138,7 +137,7 @@ var rejectionText = [rejectionEnd]string{
 	ErrTooManyTxns:          fmt.Sprintf("there would be more than %d transactional ids: use them again, or lower transactional.id.expiration.ms", MaxTransactions),
 }
 
-// Error says what was wrong, without the object's name: the caller knows that.
+// Error describes the rejection. The caller adds the name of the object.
 func (r Rejection) Error() string {
 	if r == 0 || r >= rejectionEnd {
 		return "unknown rejection"
@@ -146,7 +145,7 @@ func (r Rejection) Error() string {
 	return rejectionText[r]
 }
 
-// What a proposal can come to besides a Rejection.
+// The other errors of a proposal.
 var (
 	// ErrOutcomeUnknown means that the command may have been committed, may be later, or never
 	// (replication.md 4.3). Retry only what its preconditions make safe.
@@ -155,17 +154,16 @@ var (
 	ErrDiskFull = budget.ErrDiskReserve
 	// ErrNotLeader means that the command was not proposed: this node does not lead the Raft group.
 	ErrNotLeader = errors.New("not the Raft leader")
-	// ErrTooLarge means that the command was not proposed: encoded it exceeds MaxCommandBytes, or one
-	// of its fields the limit of its kind.
+	// ErrTooLarge means that the command was not proposed, because it exceeds MaxCommandBytes or has an oversized field.
 	ErrTooLarge = errors.New("command is too large")
 	// ErrLevelTooLow means that the command was not proposed: a node of the cluster may not know it until the
 	// feature level is raised.
 	ErrLevelTooLow = errors.New("feature level of the cluster is too low for this command")
 	// ErrClosed means that nothing was proposed, or that nothing more will be reported: the node is closed.
 	ErrClosed = errors.New("metadata node is closed")
-	// ErrUnsupportedCommand means that the log holds a command of a newer release. Skipping it would make
-	// this node differ from the others without a sign, so the process must end (replication.md 4.2).
+	// ErrUnsupportedCommand means that the log holds a command of a newer release. Skipping it would make this node
+	// silently diverge, so the process must end (replication.md 4.2).
 	ErrUnsupportedCommand = errors.New("command of an unknown type or newer version")
-	// ErrCorrupt means that bytes which a checksum should have covered cannot be decoded.
+	// ErrCorrupt means that stored metadata cannot be decoded.
 	ErrCorrupt = errors.New("corrupt metadata")
 )

@@ -10,35 +10,35 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Forward sends an entry to the server that leads the group, which is to answer with what its ApplyEntry
-// returns. An error that wraps ErrNotLeader says that the entry was not proposed; after any other its
-// outcome is unknown.
+// Forward sends an entry to the Raft leader, and returns the result of its ApplyEntry. If the error wraps ErrNotLeader,
+// the entry was not proposed. After any other error, the outcome is unknown.
 type Forward func(ctx context.Context, leader Server, entry []byte) (Committed, error)
 
-// Committed names an entry that the group committed. Term is 0 if the leader's changed meanwhile.
+// Committed identifies a committed entry. Term is 0 if the leader's term changed during the commit.
 type Committed struct{ Index, Term uint64 }
 
 const (
-	// leaderPatience is how long an entry waits for a leader that would take it. An election takes a second.
+	// leaderPatience is how long a proposal waits for a leader. An election takes about a second.
 	leaderPatience = 5 * time.Second
 	leaderPoll     = 10 * time.Millisecond
 	// forwardWait bounds one attempt to have the leader commit an entry, and the wait to apply it here.
 	forwardWait = 10 * time.Second
-	// forwardPatience is how long an attempt runs before a new leader ends it. A leader that hands over responds sooner.
+	// forwardPatience is how long an attempt may run before a change of leader cancels it. A leader that hands over
+	// gracefully responds within that time.
 	forwardPatience = 500 * time.Millisecond
-	// maxCommitted is how many entries can wait for tell. It does nothing for those that are known by their turn.
+	// maxCommitted is the capacity of the queue for tell, which skips entries that are already known to be committed.
 	maxCommitted = 64
-	// farBehind is more entries than can be on their way into the log of a server that keeps up.
+	// farBehind is a lag, in entries, that a healthy follower never has.
 	farBehind = 64
-	// entryWait is how long the leader takes at most to say by itself what is committed.
+	// entryWait is the longest that the leader takes to send its own commit notification.
 	entryWait = 20 * time.Millisecond
-	// outcomesKept is how many entries back a forwarded one can be before what it came to is forgotten.
+	// outcomesKept is how many recent entries have their outcomes remembered.
 	outcomesKept = 4096
 )
 
-// ApplyEntry commits an entry that another server forwards, and says where it is. It fails with
-// ErrNotLeader if this server does not lead, ErrCorrupt or ErrUnsupportedCommand if the entry holds what
-// no server of this release sends, and else with ErrOutcomeUnknown.
+// ApplyEntry commits an entry that another server has forwarded, and returns its position. It fails with ErrNotLeader if
+// this server is not the leader, and with ErrCorrupt or ErrUnsupportedCommand if it cannot decode the entry. Any other
+// failure is ErrOutcomeUnknown.
 func (n *Node) ApplyEntry(ctx context.Context, entry []byte) (Committed, error) {
 	if _, _, err := decodeEntry(entry); err != nil {
 		return Committed{}, err
@@ -59,13 +59,13 @@ func (n *Node) ApplyEntry(ctx context.Context, entry []byte) (Committed, error) 
 	return Committed{future.Index(), term}, nil
 }
 
-// committedBy is an entry that the leader committed for this server, which may have to apply it yet.
+// committedBy is an entry that the leader has committed for this server, which may not have applied it yet.
 type committedBy struct {
 	leader Server
 	entry  Committed
 }
 
-// apply commits an entry and returns what the fsm of this node made of it.
+// apply commits an entry and returns the local state machine's response.
 func (n *Node) apply(entry []byte) (any, error) {
 	response, err := n.commit(entry)
 	if by, far := response.(committedBy); far {
@@ -74,8 +74,8 @@ func (n *Node) apply(entry []byte) (any, error) {
 	return response, err
 }
 
-// commit commits an entry, and returns what the fsm made of it, or committedBy if that happened through the leader. An entry
-// that was not proposed is tried again until a leader takes it.
+// commit commits an entry. It returns the state machine's response, or a committedBy if the entry was forwarded. It
+// retries until a leader accepts the entry.
 func (n *Node) commit(entry []byte) (any, error) {
 	patience := time.NewTimer(leaderPatience)
 	defer patience.Stop()
@@ -131,7 +131,7 @@ func (n *Node) awaitSuccessor(ctx context.Context, of Server) {
 	}
 }
 
-// appliedHere waits until this node has applied an entry, and returns what its fsm made of it.
+// appliedHere waits until this node has applied an entry, and returns the state machine's response.
 func (n *Node) appliedHere(by committedBy) (any, error) {
 	n.tellSoon(by)
 	ctx, cancel := context.WithTimeout(n.life, forwardWait)
@@ -142,12 +142,12 @@ func (n *Node) appliedHere(by committedBy) (any, error) {
 func (n *Node) tellSoon(by committedBy) {
 	select {
 	case n.committed <- by:
-	default: // the leader will say it
+	default: // the queue is full, so wait for the leader's own notification
 	}
 }
 
-// tellAll tells what appliedHere and Reach wait for. It is a goroutine of its own, as a server may not reach the address that others
-// know it by, and then what it sends itself is under way until transportTimeout.
+// tellAll calls tell for the entries that appliedHere and Reach wait for. It runs in its own goroutine, because a server
+// may be unable to reach its own advertised address, and a call then blocks until transportTimeout.
 func (n *Node) tellAll() {
 	for {
 		select {
@@ -172,12 +172,12 @@ func (n *Node) awaitEntry(index uint64) (there bool) {
 	return true
 }
 
-// tell lets the library of this server know what its leader would tell it 10 to 20 ms later (CommitTimeout): that an entry
-// is committed. The message is the leader's own, with the entry's true term, by which a server that holds another
-// entry there, or none yet, knows to ignore it.
+// tell notifies the local Raft library that an entry is committed, 10 to 20 ms before the leader would (CommitTimeout).
+// It sends the same message as the leader, with the entry's term, so the library ignores it if its log has a different
+// entry there.
 //
-// The library also takes it for a sign of life of the leader, which LastContact tells and cluster.Node's Isolated and
-// OutOfTouch go by. That is true: the leader has answered this node, or sent it the entry, a moment ago.
+// The library also counts the message as contact with the leader, which LastContact reports. That is accurate, because
+// the leader has just responded to this node or sent it the entry.
 func (n *Node) tell(by committedBy) (ignored bool) {
 	behind := n.raft.LastIndex()+farBehind < by.entry.Index // it would ignore the message
 	if by.entry.Term == 0 || behind || n.raft.CommitIndex() >= by.entry.Index {
@@ -198,9 +198,9 @@ func (n *Node) tell(by committedBy) (ignored bool) {
 
 // applyHere commits an entry as the leader.
 func (n *Node) applyHere(entry []byte) (any, error) {
-	var future raft.ApplyFuture // written before the answer comes, read only after
+	var future raft.ApplyFuture // read only after the result has been received
 	err := n.await(context.Background(), func() raft.Future {
-		future = n.raft.Apply(entry, 0) // the senders' contexts bound the waiting, the library none (4.3)
+		future = n.raft.Apply(entry, 0) // no timeout here, because the callers' contexts limit the wait (4.3)
 		return future
 	})
 	if err != nil {
@@ -209,8 +209,8 @@ func (n *Node) applyHere(entry []byte) (any, error) {
 	return future.Response(), nil
 }
 
-// outcomes remembers what the newest entries came to on this node. Every node computes the same from the
-// same log, so a proposer that went through the leader needs to learn nothing but the entry's index.
+// outcomes remembers the outcomes of the newest entries. All nodes compute the same ones, so a node that forwarded an
+// entry needs only its index from the leader.
 type outcomes struct {
 	mu    sync.Mutex // guards the fields below
 	ring  [outcomesKept]entryOutcome
@@ -237,7 +237,7 @@ func (o *outcomes) note(entries []entryOutcome, last uint64) {
 	o.moved = make(chan struct{})
 }
 
-// next is closed when more is applied. Without outcomes it never is.
+// next returns a channel that is closed when another entry is applied. For a nil outcomes, it is never closed.
 func (o *outcomes) next() <-chan struct{} {
 	if o == nil {
 		return nil

@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// outcome is what one command of an entry came to.
+// outcome is the result of one command in an entry.
 type outcome struct {
 	result Result
 	err    error // nil or a Rejection
@@ -41,9 +41,9 @@ var errHalted = errors.New("metadata is not applied any further")
 // Apply applies one entry.
 func (f *fsm) Apply(log *raft.Log) any { return f.ApplyBatch([]*raft.Log{log})[0] }
 
-// ApplyBatch applies entries in order and publishes the image once, before any proposer hears of its
-// command: an answered write can be read. The response to an entry is its []outcome, or an error if
-// it was not applied, which ends the process: going on would make this node differ from the others.
+// ApplyBatch applies entries in order. It publishes the image before any proposer gets its result, so an acknowledged
+// write is readable. The response to an entry is its []outcome. An entry that cannot be applied ends the process,
+// because continuing would make this node diverge.
 func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	start := time.Now()
 	responses := make([]any, len(logs))
@@ -111,14 +111,14 @@ func (n *Node) LastAppended() time.Time {
 // Snapshot captures the image, which costs nothing.
 func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 	if f.halted != nil {
-		return nil, f.halted // the library counts an entry as applied that the image does not hold
+		return nil, f.halted // the library would record an entry as applied that the image lacks
 	}
 	im := f.feed.image.Load()
 	f.compact.snapshotBegins()
 	return &imageSnapshot{im, f.metrics}, nil
 }
 
-// Restore replaces the image and tells every reconciler to look at everything (replication.md 4.6).
+// Restore replaces the image, and tells every subscriber that anything may have changed (replication.md 4.6).
 func (f *fsm) Restore(r io.ReadCloser) error {
 	im, err := readSnapshot(r)
 	if closeErr := r.Close(); err == nil {

@@ -35,7 +35,7 @@ func (im *Image) growthOf(cmd Command) (growth, error) {
 		return configGrowth("", nil, &x.Change)
 	case *SetConfig:
 		g, err := configGrowth(x.Name, im.ConfigOf(ConfigKey{x.Type, x.Name, x.Tenant}), &x.Change)
-		if x.Type == BrokerResource { // one for each broker, and an operator needs them most when the cluster is full
+		if x.Type == BrokerResource { // there is only one per broker, and an operator needs them most at a limit
 			return growth{}, err
 		}
 		return g, err
@@ -79,19 +79,19 @@ func (im *Image) growthOf(cmd Command) (growth, error) {
 
 	case *DeleteTopic, *ConfirmDeletion, *DeleteGroup, *DeleteOffsets, *RemoveTokens, *RemoveTenant, *RemoveBroker,
 		*DeleteSchemas:
-		// They only remove.
+		// These only remove metadata.
 	case *EndTxn, *TendTxns:
-		// They commit or drop what StageOffsets was admitted for.
+		// These commit or drop offsets that StageOffsets has already reserved space for.
 	case *AlterTier:
-		// A partition has one head of bounded size, and a full disk needs it to get emptier.
+		// A partition's head has a bounded size, and a full disk needs uploads in order to free space.
 	case *Reassign:
 		// A partition has at most one replica on each broker, and a full cluster must be able to drain one.
 	case *InitCluster, *RaiseFeatureLevel, *AllocateProducerIDs, *MoveShard, *AlterPartition, *ElectLeader,
 		*RecoverLeader, *ReportDamage, *ActivateBroker, *FenceBroker, *BeginShutdown, *SetDraining, *ElectCompared,
 		*BeginBackup:
-		// They change fields in place.
+		// These change fields in place.
 	case *RegisterBroker, *RegisterAfterCrash, *SetEndpoints:
-		// Only brokers propose them, each for itself.
+		// Only brokers propose these, each for itself.
 	default:
 		invariant.Check(false, "%T has no case in growthOf", cmd)
 	}
@@ -124,7 +124,7 @@ func (x *AlterConsumerGroup) growth(im *Image) (growth, error) {
 		head.Consumer.Patterns = x.Patterns
 	}
 	u := head.headUsage().minus(old.headUsage())
-	// A member takes only partitions that were admitted as its target. To reject that would stall the rebalance.
+	// A member takes only partitions that were already admitted as its target. Rejecting them would stall the rebalance.
 	const admitted = ProfilePart | TargetPart
 	gone := make(map[string]ConsumerParts, len(x.Remove)+len(x.Put))
 	for _, id := range x.Remove {
@@ -142,9 +142,9 @@ func (x *AlterConsumerGroup) growth(im *Image) (growth, error) {
 	return growth{u, exists}, im.checkGroupSize(x.Tenant, x.ID, u[memberBytes])
 }
 
-// checkGroupSize rejects more bytes of members for a group that would be too large with them.
+// checkGroupSize fails if more bytes of members would make the group too large.
 func (im *Image) checkGroupSize(tenant, id string, more int64) error {
-	if more <= 0 || im.usageOf(tenant)[memberBytes]+more <= maxGroupBytes { // which spares a walk over the members
+	if more <= 0 || im.usageOf(tenant)[memberBytes]+more <= maxGroupBytes { // this shortcut avoids summing the members
 		return nil
 	}
 	if g, _ := im.Group(tenant, id); g.memberWeight()+more <= maxGroupBytes {
@@ -163,7 +163,7 @@ func (x *CommitOffsets) growth(im *Image) (g growth) {
 	for i := range x.Offsets {
 		o := &x.Offsets[i]
 		if old, ok := im.Offset(x.Tenant, x.Group, o.TopicID, o.Partition); ok {
-			// Shorter metadata earns nothing: a partition that is named many times would earn it each time.
+			// Shorter metadata gives no credit, because a request that repeats a partition would get it each time.
 			g.usage[groupBytes] += max(coarse(len(o.Metadata))-coarse(len(old.Metadata)), 0)
 			continue
 		}

@@ -8,8 +8,8 @@ import (
 // Hash is a fingerprint of an image: equal on all nodes at an equal index (I20).
 type Hash [sha256.Size]byte
 
-// Audit is the fingerprint that nodes compare with each other: at every multiple of auditInterval in
-// the log it is chained with the one before, so that states which differed once never agree again.
+// Audit is the fingerprint that nodes compare with each other. At every multiple of auditInterval it is chained with the
+// previous one, so that images which have ever differed keep differing.
 type Audit struct {
 	Index uint64 // multiple of auditInterval, 0 before the first
 	Hash  Hash
@@ -18,9 +18,8 @@ type Audit struct {
 // auditInterval is in log entries (replication.md 4.2).
 const auditInterval = 1024
 
-// stateSum is a sum over all objects of an image, each by the digest of its encoded form. A sum does
-// not depend on the order in which the objects came, so one change costs two digests and not a walk
-// over everything. It detects divergence by mistake; it is no defence against a forger.
+// stateSum is the sum of the digests of all objects in an image. It does not depend on their order, so updating it for
+// one change costs only two digests. It detects accidental divergence, not forgery.
 type stateSum [sha256.Size / 8]uint64
 
 func (s *stateSum) add(object []byte) {
@@ -51,7 +50,7 @@ func (im *Image) Hash() Hash {
 // Audit is the last chained fingerprint.
 func (im *Image) Audit() Audit { return im.audit }
 
-// appendState appends what stands for the whole state, its position in the log left out.
+// appendState appends the bytes that represent the whole state, without its position in the log.
 func (im *Image) appendState(dst []byte) []byte {
 	for _, lane := range im.sum {
 		dst = binary.LittleEndian.AppendUint64(dst, lane)
@@ -63,14 +62,14 @@ func (im *Image) appendState(dst []byte) []byte {
 		dst = binary.LittleEndian.AppendUint32(dst, uint32(s.Owner))
 		dst = binary.LittleEndian.AppendUint32(dst, uint32(s.Epoch))
 	}
-	if !im.decoyKey.isZero() { // releases that know no users have the same hash without it
+	if !im.decoyKey.isZero() { // omitted if unset, so that releases without users compute the same hash
 		dst = append(dst, im.decoyKey[:]...)
 	}
 	return dst
 }
 
-// auditDue reports whether the log crosses a multiple of auditInterval between the last entry of commands
-// and the one at index, which is about to be applied. The state there is the present one.
+// auditDue reports whether there is a multiple of auditInterval between the last applied entry and index. If so, the
+// current state is the state at that multiple.
 func (im *Image) auditDue(index uint64) bool { return lastBoundary(index) > im.audit.Index }
 
 func lastBoundary(index uint64) uint64 { return (index - 1) / auditInterval * auditInterval }

@@ -14,9 +14,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// raftLogger lets the Raft library log through slog. What the library calls informative is about its
-// own steps, so it becomes debug; warnings and errors stay what they are, but while a peer is away the
-// library says so ten times a second, which the log does not repeat.
+// raftLogger adapts slog for the Raft library. It lowers the library's info messages to debug. It also drops repeated
+// warnings, which the library logs ten times a second while a peer is down.
 type raftLogger struct {
 	to      *slog.Logger
 	name    string
@@ -24,22 +23,22 @@ type raftLogger struct {
 	said    *repeats
 }
 
-// repeats remembers what was said lately.
+// repeats remembers the recently logged messages.
 type repeats struct {
 	mu   sync.Mutex // guards last
 	last map[string]time.Time
 }
 
 const (
-	repeatAfter = 30 * time.Second // the same is said again
-	maxRepeats  = 256              // what is remembered
+	repeatAfter = 30 * time.Second // the same message may be logged again after this time
+	maxRepeats  = 256              // number of messages that are remembered
 )
 
 func newRaftLogger(to *slog.Logger) *raftLogger {
 	return &raftLogger{to: to, name: "raft", said: &repeats{last: map[string]time.Time{}}}
 }
 
-// again tells whether a line was said lately. Of the arguments the first counts: whom it is about.
+// again reports whether a message was logged recently with the same first argument, which names the peer.
 func (r *repeats) again(msg string, args []any, now time.Time) bool {
 	key := msg
 	if len(args) > 1 {
@@ -59,12 +58,12 @@ func (r *repeats) again(msg string, args []any, now time.Time) bool {
 
 var _ hclog.Logger = (*raftLogger)(nil)
 
-// routine tells whether the library warns of what happens in a healthy cluster.
+// routine reports whether a warning of the library is normal in a healthy cluster.
 func routine(msg string, args []any) bool {
 	switch msg {
-	case "heartbeat timeout reached, starting election": // also the first of a fresh start; one that fails has warnings of its own
+	case "heartbeat timeout reached, starting election": // also logged at every fresh start; a failed election has its own warnings
 		return true
-	case "failed to get previous log": // Node.tell has overtaken its entry; if the leader's message was refused, the leader warns
+	case "failed to get previous log": // Node.tell arrived before its entry; real failures are logged by the leader
 		return slices.Contains(args, any(raft.ErrLogNotFound))
 	}
 	return false

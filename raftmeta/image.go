@@ -8,9 +8,9 @@ import (
 	"github.com/chronik-stream/chronik/internal/uuid"
 )
 
-// Image is the table at one point of the log. It never changes: reading takes no lock, and holding on
-// to an old one costs only what has changed since. Everything it hands out is shared and must not be
-// modified. Iteration follows the order of the keys, the same on every node.
+// Image is the metadata at one point of the log. It is immutable, so reading takes no lock, and keeping an old image
+// costs only the memory of what has changed since. Its objects are shared and must not be modified. Iteration is in key
+// order, which is the same on every node.
 type Image struct {
 	index, term    uint64 // of the last entry of commands applied
 	clusterID      uuid.ID
@@ -32,7 +32,7 @@ type Image struct {
 	normalised *radix.Tree[*Topic]            // nameKey with '.' as '_': the same topics
 	tombstones *radix.Tree[*Tombstone]        // id
 	brokers    *radix.Tree[*Broker]           // brokerKey
-	sequences  *radix.Tree[uint64]            // brokerKey: of the last stamped entry of the registered run, if any
+	sequences  *radix.Tree[uint64]            // brokerKey: sequence of the current incarnation's last stamped entry
 	configs    *radix.Tree[map[string]string] // configKey; no empty maps
 	groups     *radix.Tree[*Group]            // nameKey
 	offsets    *radix.Tree[CommittedOffset]   // offsetKey
@@ -42,13 +42,13 @@ type Image struct {
 	quotas     *radix.Tree[*Quota]            // entityKey
 	tenants    *radix.Tree[*Tenant]           // name
 	txns       *radix.Tree[*Transaction]      // nameKey
-	unfinished *radix.Tree[*Transaction]      // nameKey: some of the same
-	staged     *radix.Tree[string]            // offsetKey and transactional id, for each StagedOffset: that id
+	unfinished *radix.Tree[*Transaction]      // nameKey: the subset of txns that is unfinished
+	staged     *radix.Tree[string]            // offsetKey and transactional ID of each StagedOffset; the value is that ID
 	tiers      *radix.Tree[*Tier]             // tierKey
-	// offsetGroups counts, per topicGroupKey, the partitions of a topic for which a group has an offset:
-	// it finds the offsets that vanish with a topic without a walk over those of all groups.
+	// offsetGroups counts each group's offsets in each topic, by topicGroupKey. It finds the offsets of a deleted topic
+	// without scanning all groups.
 	offsetGroups *radix.Tree[int]
-	// partitionCounts has the partitions of all topics of each tenant but "".
+	// partitionCounts has the number of partitions of each tenant except the default one.
 	partitionCounts *radix.Tree[int64]
 	aclRevisions    *radix.Tree[Revision] // tenant
 	usages          *radix.Tree[usage]    // tenant; none is zero
@@ -94,13 +94,13 @@ func (im *Image) Index() uint64 { return im.index }
 // Term is the Raft term of the entry at Index.
 func (im *Image) Term() uint64 { return im.term }
 
-// Position names the entry at Index.
+// Position returns the index and term of the last applied entry.
 func (im *Image) Position() Committed { return Committed{im.index, im.term} }
 
 // ClusterID is zero until InitCluster was applied.
 func (im *Image) ClusterID() uuid.ID { return im.clusterID }
 
-// FeatureLevel says which meaning of commands the cluster has agreed on; 0 before InitCluster.
+// FeatureLevel returns the cluster's feature level, or 0 before InitCluster.
 func (im *Image) FeatureLevel() uint16 { return im.featureLevel }
 
 // Topic finds a topic by its name.
@@ -146,7 +146,7 @@ func (im *Image) Broker(id int32) (*Broker, bool) {
 	return im.brokers.Root().Get(appendBrokerKey(buf[:0], id))
 }
 
-// sequence is that of the last stamped entry of a broker's registered run, 0 if there was none.
+// sequence returns the sequence of the last stamped entry of a broker's current incarnation, or 0.
 func (im *Image) sequence(broker int32) uint64 {
 	var buf [keyBuffer]byte
 	sequence, _ := im.sequences.Root().Get(appendBrokerKey(buf[:0], broker))
@@ -156,7 +156,7 @@ func (im *Image) sequence(broker int32) uint64 {
 // Brokers iterates over the registered brokers by id.
 func (im *Image) Brokers() iter.Seq[*Broker] { return values(im.brokers.Root(), nil) }
 
-// Shard tells who coordinates the groups of shard i, a ShardOf.
+// Shard returns the owner and epoch of shard i; see ShardOf.
 func (im *Image) Shard(i int32) Shard { return im.shards[i] }
 
 // Config is the dynamic config of a resource of the default tenant, nil if it has none.
@@ -224,7 +224,7 @@ func (im *Image) Users(tenant string) iter.Seq[*User] {
 	return values(im.users.Root(), appendNameKey(nil, tenant, ""))
 }
 
-// DecoyKey is zero until there was a user.
+// DecoyKey is zero until the first user is created.
 func (im *Image) DecoyKey() DecoyKey { return im.decoyKey }
 
 // values iterates over what lies under a prefix, by key.
@@ -238,8 +238,8 @@ func values[T any](root *radix.Node[T], prefix []byte) iter.Seq[T] {
 	}
 }
 
-// MinInSync is min(min.insync.replicas, replication factor) of a partition: the topic's override, else
-// the cluster-wide dynamic default, else 1. A value that is no number counts as 1; the front refuses those.
+// MinInSync is min(min.insync.replicas, replication factor) of a partition: the topic's override, else the cluster-wide
+// dynamic default, else 1. An invalid value counts as 1.
 func (im *Image) MinInSync(t *Topic, replicas int) int {
 	return minInSync(t.Config, im.Config(BrokerResource, ""), replicas)
 }

@@ -22,8 +22,8 @@ type inbox struct {
 	transport
 	base     *logBase
 	requests chan raft.RPC             // to the library's main loop
-	answered atomic.Pointer[time.Time] // the last heartbeat that the library did not see
-	term     atomic.Uint64             // the highest of a heartbeat that has waited for the main loop
+	answered atomic.Pointer[time.Time] // time of the last heartbeat that the inbox handled without the library
+	term     atomic.Uint64             // the highest term of a heartbeat that had to wait for the main loop
 	seen     atomic.Uint64             // the highest term of another server's request or response
 	led      atomic.Uint64             // the last term in which this node was the leader
 	raft     atomic.Pointer[raft.Raft] // nil while the library starts
@@ -65,7 +65,7 @@ func (in *inbox) start(r *raft.Raft, config *raft.Config) {
 
 func (in *inbox) receive(rpc raft.RPC) {
 	r := in.raft.Load()
-	// The log may lack the entries through this one. They are committed, so they match those of every later leader.
+	// The log may lack the entries up to this index. They are committed, so they match those of every later leader.
 	covered := min(in.base.index.Load(), r.AppliedIndex())
 	switch request := rpc.Command.(type) {
 	case *raft.RequestVoteRequest:
@@ -75,7 +75,7 @@ func (in *inbox) receive(rpc raft.RPC) {
 		rpc.Command = correctAppend(*request, covered)
 	case *raft.InstallSnapshotRequest:
 		raiseTo(&in.seen, request.Term)
-		if request.LastLogIndex < covered { // the library would go back to it, and then miss the entries after it
+		if request.LastLogIndex < covered { // the library would restart from that index, and miss the later entries
 			_, err := io.Copy(io.Discard, rpc.Reader)
 			term := r.CurrentTerm()
 			rpc.Respond(&raft.InstallSnapshotResponse{Term: term, Success: request.Term == term}, err)
@@ -135,7 +135,8 @@ func (in *inbox) lastContact() time.Time {
 	return last
 }
 
-// superseded reports whether there is a newer leader than the main loop knows, which a stalled disk may block for long.
+// superseded reports whether a newer leader exists than the main loop knows of. A stalled disk can block that loop for a
+// long time.
 func (in *inbox) superseded() bool { return in.term.Load() > in.raft.Load().CurrentTerm() }
 
 // AppendEntries sends nothing for a past term. The library may have read the request's entries while a new leader

@@ -7,8 +7,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/uuid"
 )
 
-// Keys of the radix trees. A tenant holds no NUL, so the first NUL of a key ends it. Group ids may hold
-// any byte: where something follows one, its length goes first.
+// Keys of the radix trees. A tenant name cannot contain NUL, so the first NUL ends it. A group ID can contain any byte,
+// so it is prefixed with its length if more follows.
 
 // keyBuffer is what a lookup reserves on its stack; longer keys go to the heap.
 const keyBuffer = 128
@@ -19,12 +19,13 @@ func appendNameKey(dst []byte, tenant, name string) []byte {
 	return append(dst, name...)
 }
 
-// appendPrincipalKey is what the keys of all ACLs about a principal begin with, and no others: a principal holds no NUL.
+// appendPrincipalKey appends the key prefix of all ACLs of a principal. It is unambiguous, because a principal cannot
+// contain NUL.
 func appendPrincipalKey(dst []byte, tenant, principal string) []byte {
 	return append(appendNameKey(dst, tenant, principal), 0)
 }
 
-// appendACLKey is all that an ACL says.
+// appendACLKey appends an ACL's key, which contains all its fields.
 func appendACLKey(dst []byte, a *ACL) []byte {
 	c := coder{buf: appendPrincipalKey(dst, a.Tenant, a.Principal)}
 	aclRest(&c, a)
@@ -46,7 +47,7 @@ func appendBrokerKey(dst []byte, id int32) []byte {
 	return binary.BigEndian.AppendUint32(dst, uint32(id))
 }
 
-// ofTenant in a type says that a tenant comes before the name.
+// ofTenant is a flag in the resource type. It means that a tenant precedes the name.
 const ofTenant = 0x80
 
 func appendConfigKey(dst []byte, key ConfigKey) []byte {
@@ -66,7 +67,7 @@ func splitConfigKey(key []byte) ConfigKey {
 	return ConfigKey{ResourceType(key[0] &^ ofTenant), name, tenant}
 }
 
-// appendOffsetPrefix is what the keys of all offsets of a group begin with, and no others.
+// appendOffsetPrefix appends the key prefix of all offsets of a group.
 func appendOffsetPrefix(dst []byte, tenant, group string) []byte {
 	dst = append(dst, tenant...)
 	dst = append(dst, 0)

@@ -16,7 +16,7 @@ func (n *Node) ProposeAsLeader(ctx context.Context, cmd Command) (Result, error)
 	if err != nil {
 		return Result{}, fmt.Errorf("propose: %w", err)
 	}
-	var future raft.ApplyFuture // written before the answer comes, read only after
+	var future raft.ApplyFuture // read only after the result has been received
 	err = n.ask(ctx, func() raft.Future {
 		future = n.raft.Apply(appendToEntry(beginEntry(stamp{}), command), 0)
 		return future
@@ -43,7 +43,7 @@ func (n *Node) LastContact() time.Time {
 	return n.inbox.lastContact()
 }
 
-// Progress is how far a server's log goes.
+// Progress describes the end of a server's log.
 type Progress struct {
 	Term         uint64 // Raft's current term
 	LastIndex    uint64 // of its log, committed or not

@@ -10,13 +10,13 @@ import (
 // that nodes of two releases can work side by side (replication.md 3). A node that finds a command it does not
 // know stops, so none may be proposed before all know it:
 //
-//   - A registration names the levels that the release knows. One that does not know the cluster's is refused.
-//   - An operator raises the level once every registered broker knows the new one. It never falls: what was
-//     written in the meantime could not be undone.
-//   - What came with a later level says so (leveled), and is not proposed below it. A change of what an old
-//     command means asks Image.FeatureLevel while it is applied.
+//   - A broker registers with the levels that it supports, and is rejected if they exclude the cluster's.
+//   - An operator raises the level once every registered broker knows the new one. It never falls, because newer
+//     commands could not be undone.
+//   - A newer command implements leveled, and is not proposed below its level. An old command whose meaning
+//     changes checks Image.FeatureLevel when it is applied.
 const (
-	// FirstLevel is where every cluster begins, and all that releases knew which did not speak of levels.
+	// FirstLevel is the initial level, and the only one of releases that predate feature levels.
 	FirstLevel = 1
 	// SecurityLevel brought users that log in with passwords, ACLs, delegation tokens and API keys, quotas, tenants, and several listeners:
 	// AlterUser, AlterACLs, PutToken, RemoveTokens, AlterQuotas, PutTenant, RemoveTenant, SetEndpoints, and SetConfig for groups of tenants.
@@ -35,7 +35,7 @@ const (
 	newestLevel = IntegrityLevel
 )
 
-// SupportedLevels are those that this release knows.
+// SupportedLevels are the feature levels of this release.
 var SupportedLevels = Levels{FirstLevel, newestLevel}
 
 // Levels is a range of feature levels, both ends included. The zero value is the first level alone.
@@ -48,11 +48,11 @@ func (l Levels) firstOnly() bool { return l.Max <= FirstLevel }
 
 // leveled is a command that came after the first level.
 type leveled interface {
-	level() uint16 // from which on it may be proposed
+	level() uint16 // the lowest level at which it may be proposed
 }
 
-// prepare encodes a command for the log, unless it must not get there. All that is proposed passes here. An
-// image that is behind refuses too much and never too little, because the level only rises.
+// prepare encodes a command for the log, after checking the feature level. Every proposal passes through it. The level
+// only rises, so a stale image can wrongly reject a command, but never wrongly accept one.
 func (im *Image) prepare(cmd Command) ([]byte, error) {
 	if x, ok := cmd.(leveled); ok && x.level() > im.featureLevel {
 		return nil, fmt.Errorf("%w: it is %d, and %T needs %d", ErrLevelTooLow, im.featureLevel, cmd, x.level())
@@ -73,8 +73,8 @@ func (im *Image) prepare(cmd Command) ([]byte, error) {
 // commandBuffers are for encoding. A new buffer that grows to a command's size leaves four times that as garbage.
 var commandBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
-// RaiseFeatureLevel lets the cluster use what came with a later level. It is ErrUnsupportedLevel while a
-// registered broker does not know that, be it up or down.
+// RaiseFeatureLevel raises the cluster's feature level. It fails with ErrUnsupportedLevel if any registered broker, even
+// one that is down, does not support the new level.
 type RaiseFeatureLevel struct {
 	Level uint16
 }

@@ -55,7 +55,7 @@ func (n *Node) RemoveServer(ctx context.Context, id string) error {
 	})
 }
 
-// TransferLeadership hands the lead to the server that has most of the log, or to the one that is named.
+// TransferLeadership transfers Raft leadership to the given server, or if that is nil, to the one with the longest log.
 func (n *Node) TransferLeadership(ctx context.Context, to *Server) error {
 	return n.change(ctx, "transfer leadership", func() raft.Future {
 		if to == nil {
@@ -76,5 +76,5 @@ func (n *Node) change(ctx context.Context, what string, change func() raft.Futur
 	return fmt.Errorf("%s: %w", what, err)
 }
 
-// Term is Raft's current term: a leader of an older one acts no more.
+// Term returns Raft's current term.
 func (n *Node) Term() uint64 { return n.raft.CurrentTerm() }

@@ -15,8 +15,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Node is one server of the metadata group: the table, its Raft log, and the way to change it. All
-// methods may be called from several goroutines.
+// Node is one server of the metadata's Raft group. It holds the image and the log, and proposes changes. Its methods are
+// safe for concurrent use.
 type Node struct {
 	id        raft.ServerID
 	raft      *raft.Raft
@@ -30,7 +30,7 @@ type Node struct {
 	catchUps  *catchUps
 	forward   Forward          // nil in a cluster of one
 	outcomes  *outcomes        // nil without forward
-	committed chan committedBy // by the leader for this server, which may not know it yet; see tellAll
+	committed chan committedBy // entries that the leader has committed for this server; see tellAll
 	metrics   *metrics
 	log       *slog.Logger
 
@@ -43,14 +43,14 @@ type Node struct {
 	closing  sync.Once
 	closeErr error // result of closing
 
-	mu     sync.RWMutex // held to add to waits, so that Close can wait for all of them
-	ending bool         // nothing may be added to waits from outside
+	mu     sync.RWMutex // held while adding to waits, so that Close can wait for all of them
+	ending bool         // set by Close; rejects new callers
 }
 
 // snapshotsKept are the newest snapshots that stay on disk (replication.md 4.6).
 const snapshotsKept = 2
 
-// transportTimeout bounds an RPC between servers; that of a snapshot gets more by its size.
+// transportTimeout is the timeout of an RPC between servers. For a snapshot, it grows with the size.
 const transportTimeout = 5 * time.Second
 
 // closeGrace is how long Close lets entries in flight finish, so that their proposers get an answer.
@@ -138,11 +138,11 @@ func (n *Node) startRaft(o *Options, disk *diskSpace) error {
 	return nil
 }
 
-// errPanicked is what a library made of a file that is not as it expects.
+// errPanicked is the error for a library's panic on a corrupt file.
 var errPanicked = errors.New("its content does not fit together")
 
-// contained makes an error of the panic with which the libraries meet a log that misses an entry, a configuration of the
-// group that they cannot read, or a store in disorder.
+// contained runs do and converts a panic to an error. The libraries panic on a missing log entry, an unreadable
+// configuration or a corrupt store.
 func contained(do func() error) (err error) {
 	defer func() {
 		if cause := recover(); cause != nil {
@@ -152,8 +152,8 @@ func contained(do func() error) (err error) {
 	return do()
 }
 
-// standIfAlone lets the only voter of a group begin its election at once, instead of first waiting for a
-// leader that cannot be: what a leader that hands over tells its successor, this node tells itself.
+// standIfAlone makes the only voter of a group start its election at once, instead of waiting for a heartbeat timeout.
+// It sends itself the message that a leader sends to its successor in a transfer.
 func (n *Node) standIfAlone(config *raft.Config) {
 	transport, ok := n.transport.(namedTransport)
 	if !ok {
@@ -197,7 +197,7 @@ func closeTransport(t raft.Transport) error {
 	return nil
 }
 
-// HasState tells whether dir holds a metadata log, which is never bootstrapped again.
+// HasState reports whether dir holds a metadata log. Such a directory is never bootstrapped again.
 func HasState(dir string) (bool, error) {
 	info, err := os.Stat(filepath.Join(dir, storeFile))
 	if errors.Is(err, fs.ErrNotExist) || err == nil && info.Size() == 0 && !info.IsDir() { // term and vote are gone, too
@@ -246,17 +246,17 @@ func (n *Node) bootstrap(o *Options, config *raft.Config, snapshots raft.Snapsho
 	return nil
 }
 
-// Image is the table as this node has applied it. Reading it takes no lock; see Image.
+// Image returns the metadata that this node has applied. It takes no lock.
 func (n *Node) Image() *Image { return n.feed.image.Load() }
 
 // Subscribe starts a stream of changes; the caller closes it.
 func (n *Node) Subscribe() *Subscription { return n.feed.subscribe() }
 
-// Propose asks the Raft group to commit cmd and returns what it came to once this node has applied it,
-// so that the caller then reads its own write. cmd must not be modified meanwhile. Concurrent proposals
-// share Raft entries (replication.md 4.11). The error is
+// Propose asks the Raft group to commit cmd and returns its result once this node has applied it, so that the caller
+// then reads its own write. cmd must not be modified meanwhile. Concurrent proposals share Raft entries (replication.md
+// 4.11). The error is
 //
-//   - nil, or a Rejection: the table decided, or a limit (ErrLimitExceeded);
+//   - nil, or a Rejection: the command was applied, or exceeded a limit (ErrLimitExceeded);
 //   - ErrNotLeader, ErrTooLarge, ErrLevelTooLow, ErrClosed, or that of ctx alone: nothing was proposed;
 //   - ErrOutcomeUnknown, together with its cause: it may have been, or may yet be, committed.
 func (n *Node) Propose(ctx context.Context, cmd Command) (Result, error) {
@@ -276,27 +276,27 @@ func (n *Node) Barrier(ctx context.Context) error {
 	return nil
 }
 
-// futureOf makes a future of what is asked for when its answer is.
+// futureOf adapts a function to raft.Future. The function runs when the result is requested.
 type futureOf func() error
 
 func (f futureOf) Error() error { return f() }
 
-// ask is await for callers from outside, which Close turns away.
+// ask is await for external callers. It fails once Close has begun.
 func (n *Node) ask(ctx context.Context, question func() raft.Future) error {
 	n.mu.RLock()
 	if n.ending {
 		n.mu.RUnlock()
 		return ErrClosed
 	}
-	n.waits.Add(1) // of this call, so that what await starts is counted too
+	n.waits.Add(1) // counts this call, so that Close also waits for the goroutine of await
 	n.mu.RUnlock()
 	defer n.waits.Done()
 	return n.await(ctx, question)
 }
 
-// await puts a question to the library, which knows no context, and waits for the answer. The
-// goroutine ends with the answer. Only what is still in the library's queues when it shuts down is
-// never answered; Close gives it a grace first, and leaves such a goroutine behind.
+// await makes a call to the library, which does not support contexts, and waits for its result in a goroutine. The
+// library never completes calls that are still queued when it shuts down. Close waits a grace period for those, and then
+// abandons their goroutines.
 func (n *Node) await(ctx context.Context, question func() raft.Future) error {
 	answer := make(chan error, 1)
 	n.waits.Go(func() { answer <- question().Error() })
@@ -351,7 +351,7 @@ func (n *Node) Leader() (s Server, ok bool) {
 	return Server{ID: string(id), Address: string(address)}, id != ""
 }
 
-// Snapshot writes a snapshot now and cuts the log behind it. Nothing new to write is no error.
+// Snapshot writes a snapshot now and compacts the log. It succeeds if there is nothing new to write.
 func (n *Node) Snapshot(ctx context.Context) error {
 	err := n.ask(ctx, func() raft.Future { return n.raft.Snapshot() })
 	if err != nil && !errors.Is(err, raft.ErrNothingNewToSnapshot) {

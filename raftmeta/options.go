@@ -31,14 +31,14 @@ type Options struct {
 	// Bootstrap lists the first voters. It is used only if Dir holds no Raft state yet. Empty waits to
 	// be added by others. For a cluster of one it is this server alone.
 	Bootstrap []Server
-	// Timeouts of elections. Default: 20 ms without Stream, where they only delay the start; otherwise
-	// 400 ms and a lease of 250 ms. AloneTimeouts are those of a server that is its whole group.
+	// Timeouts are the election timeouts. The default is 400 ms with a lease of 250 ms, or 20 ms without Stream. See
+	// also AloneTimeouts.
 	Timeouts Timeouts
 	// SnapshotThreshold is how many entries make a snapshot due. Smaller ones make restarts faster and
 	// write more. Large entries make one due sooner. Default 16384.
 	SnapshotThreshold uint64
-	// SnapshotInterval is how often that is looked at, randomly stretched up to twice. Default 5 s: the log of a node that
-	// never lived longer would grow without end.
+	// SnapshotInterval is how often the threshold is checked, with jitter of up to the same again. The default is only 5
+	// s, so that even a node that keeps restarting compacts its log.
 	SnapshotInterval time.Duration
 	// TrailingLogs is how many entries stay in the log behind a snapshot, for followers that lag a
 	// little. Fewer stay if they are large. Default 10240.
@@ -54,14 +54,14 @@ type Options struct {
 	// Registerer gets the metrics. Nil keeps them unregistered.
 	Registerer prometheus.Registerer
 
-	transport transport         // tests connect nodes in one process; takes the place of Stream
-	wrapStore func(store) store // tests make the store fail
-	logBytes  int64             // tests compact sooner; default defaultLogBytes
-	inFlight  int               // benchmarks compare; default maxInFlight
+	transport transport         // for tests: connects nodes within one process, instead of Stream
+	wrapStore func(store) store // for tests: injects store failures
+	logBytes  int64             // for tests; default defaultLogBytes
+	inFlight  int               // for benchmarks; default maxInFlight
 
-	diskUsage func() (vfs.Usage, error) // tests fill the disk; default that of Dir
+	diskUsage func() (vfs.Usage, error) // for tests; default is the usage of Dir
 
-	commitTimeout time.Duration // tests let the leader be slow to say what is committed; default 10 ms
+	commitTimeout time.Duration // for tests; default 10 ms
 }
 
 // Server is a member of the Raft group.
@@ -155,9 +155,9 @@ func (o *Options) raftConfig() *raft.Config {
 	c.HeartbeatTimeout = o.Timeouts.Heartbeat
 	c.ElectionTimeout = o.Timeouts.Election
 	c.LeaderLeaseTimeout = o.Timeouts.Lease
-	// Followers learn what is committed with the next entry, or after this time and up to twice as long: before,
-	// a new partition leader does not serve. Smaller is faster, and costs an idle group a message to every follower
-	// each time. The library's default is 50 ms. What a follower proposed itself it learns earlier (Node.tell).
+	// Followers learn of a commit with the next entry, or else after one to two CommitTimeouts. A new partition leader
+	// cannot serve until then. A shorter timeout is faster, but sends more messages while idle; the library's default is
+	// 50 ms. A follower learns of its own proposals sooner (Node.tell).
 	c.CommitTimeout = o.commitTimeout
 	c.MaxAppendEntries = 512
 	// Proposals are already queued and coalesced before they reach the library. Its own buffer would only hold entries

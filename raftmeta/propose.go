@@ -15,12 +15,11 @@ import (
 )
 
 const (
-	// maxInFlight is how many entries are under way at once. While they are, the next one collects. More
-	// than one was measured (BenchmarkPropose): the entries only get smaller, and 16 to 256 callers slower
-	// by a quarter, because the library syncs one entry after the other anyway. And an entry that arrives
-	// behind a later one is dropped; see stamp.
+	// maxInFlight is how many entries are in flight at once, while the next one collects proposals. More than one is
+	// slower (BenchmarkPropose), because the entries get smaller and the library syncs them one by one anyway. An entry
+	// that arrives after a later one would also be dropped; see stamp.
 	maxInFlight = 1
-	// maxQueuedBytes bounds what proposals hold, in flight included; further ones wait for room.
+	// maxQueuedBytes limits the size of queued and in-flight proposals. Further proposals wait.
 	maxQueuedBytes = 64 << 20
 	// maxGathering bounds the pause in which proposals gather; see send.
 	maxGathering = 10 * time.Millisecond
@@ -28,13 +27,13 @@ const (
 	proposalOverhead = 256
 )
 
-// proposal is one command on its way.
+// proposal is a command that is queued or in flight.
 type proposal struct {
 	tenant  string
 	command []byte
 	weight  int64
 	growth  usage       // reserved by admission
-	answer  chan answer // holds one
+	answer  chan answer // capacity 1
 	// taken settles the race between a caller that gives up and the sender. The first to set it wins.
 	taken atomic.Bool
 }
@@ -44,24 +43,24 @@ type answer struct {
 	err    error
 }
 
-// proposals is the group commit: each of its senders takes all that has queued up, as far as it fits
-// into an entry, and waits until that is committed. An idle sender takes a proposal at once; while all
-// are busy the next entry collects. Where more waits than fits, tenants take turns.
+// proposals implements group commit. Each sender takes as many queued proposals as fit into an entry, and waits until
+// that is committed. An idle sender takes a proposal at once. If more are queued than fit, tenants are served in
+// round-robin order.
 type proposals struct {
-	image     func() *Image                   // says what may be proposed
+	image     func() *Image                   // for checking the feature level
 	commit    func(entry []byte) (any, error) // commits an entry and returns the fsm's response, or committedBy
 	applied   func(committedBy) (any, error)  // waits for that response
 	metrics   *metrics
 	admission *admission
 	disk      *diskSpace
-	room      *fair.Pool // bytes
+	room      *fair.Pool // limits the queued bytes
 	senders   sync.WaitGroup
 
 	mu     sync.Mutex            // guards the fields below
-	work   sync.Cond             // queue is not empty, or closed
-	queue  fair.Queue[*proposal] // by the bytes of commands
+	work   sync.Cond             // signaled when the queue is not empty, or closed
+	queue  fair.Queue[*proposal] // fair between tenants, weighted by command size
 	closed bool
-	last   stamp // of the newest entry; zero while entries are not numbered
+	last   stamp // stamp of the newest entry; zero while entries are not numbered
 }
 
 func newProposals(image func() *Image, commit func([]byte) (any, error), applied func(committedBy) (any, error), m *metrics, senders int) *proposals {
@@ -197,7 +196,8 @@ func (p *proposals) sendBatch(batch []*proposal) {
 	start := time.Now()
 	response, err := p.commit(entry)
 	if by, far := response.(committedBy); far {
-		// This node learns of it some milliseconds later. The next entry need not wait for that: it is behind this one.
+		// This node applies the entry a few milliseconds later. The next entry need not wait, because it is ordered
+		// after this one.
 		p.senders.Go(func() {
 			response, err := p.applied(by)
 			p.answer(sent, start, response, err)
@@ -207,7 +207,7 @@ func (p *proposals) sendBatch(batch []*proposal) {
 	p.answer(sent, start, response, err)
 }
 
-// answer tells the proposers of an entry what became of their commands.
+// answer delivers the outcomes of an entry to its proposers.
 func (p *proposals) answer(sent []*proposal, start time.Time, response any, err error) {
 	p.metrics.commitSeconds.Observe(time.Since(start).Seconds())
 	outcomes, err := entryOutcomes(response, err, len(sent))
@@ -220,7 +220,7 @@ func (p *proposals) answer(sent []*proposal, start time.Time, response any, err 
 	}
 }
 
-// entryOutcomes tells apart what became of an entry: applied, refused before it was appended, or unknown.
+// entryOutcomes classifies the result of an entry: applied, rejected before it was appended, or unknown.
 func entryOutcomes(response any, err error, n int) ([]outcome, error) {
 	switch {
 	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrEnqueueTimeout), errors.Is(err, raft.ErrLeadershipTransferInProgress):
@@ -258,7 +258,7 @@ func (p *proposals) release(one *proposal) {
 	p.room.Give(one.weight)
 }
 
-// close refuses what comes from now on and what no entry holds yet. What is in flight goes on.
+// close rejects new and queued proposals. Those in flight continue.
 func (p *proposals) close() {
 	p.mu.Lock()
 	waiting := p.queue

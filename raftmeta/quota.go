@@ -15,19 +15,19 @@ type Quota struct {
 	Limits []QuotaLimit // by key, ascending
 }
 
-// QuotaEntity is whom a quota is for: a user, a client id, or both together; or an address.
+// QuotaEntity identifies the subject of a quota: a user, a client ID, both together, or an IP address.
 type QuotaEntity struct {
 	Tenant           string
 	User, Client, IP QuotaName
 }
 
-// QuotaName is one part of a QuotaEntity. The zero value does not belong to it.
+// QuotaName is one part of a QuotaEntity. The zero value means that the entity does not have this part.
 type QuotaName struct {
 	Given bool
-	Name  string // "" is the default, for all that no other quota names
+	Name  string // "" is the default, which applies to names without their own quota
 }
 
-// QuotaLimit bounds one thing.
+// QuotaLimit is one limit of a quota.
 type QuotaLimit struct {
 	Key   QuotaKey
 	Value float64 // more than 0
@@ -36,14 +36,14 @@ type QuotaLimit struct {
 // QuotaKey says what a limit bounds. Its number is stored.
 type QuotaKey byte
 
-// What can be bounded. Numbers are never reused.
+// The kinds of limits. Never reuse a number.
 const (
 	ProducerByteRate QuotaKey = iota
 	ConsumerByteRate
 	RequestPercentage
 	ControllerMutationRate
 	ConnectionCreationRate
-	QuotaKeys // their number
+	QuotaKeys // the number of keys
 )
 
 // String is the key's name in Kafka's protocol.
@@ -56,7 +56,7 @@ func (k QuotaKey) String() string {
 // maxQuotas bounds the entities with quotas of all tenants together.
 const maxQuotas = 100_000
 
-// Limit is how much of something the quota allows.
+// Limit returns the quota's value for a key.
 func (q *Quota) Limit(key QuotaKey) (value float64, ok bool) {
 	at, ok := slices.BinarySearchFunc(q.Limits, key, compareLimit)
 	if !ok {
@@ -67,7 +67,7 @@ func (q *Quota) Limit(key QuotaKey) (value float64, ok bool) {
 
 func compareLimit(l QuotaLimit, key QuotaKey) int { return int(l.Key) - int(key) }
 
-// valid holds what the keys of the table need, and that no quota is for an address and a client at once.
+// valid checks what the tree's keys require, and that an entity does not combine an address with a user or client ID.
 func (e *QuotaEntity) valid() bool {
 	client := e.User.Given || e.Client.Given
 	return validTenant(e.Tenant) && client != e.IP.Given && e.User.valid() && e.Client.valid() && e.IP.valid()
@@ -93,7 +93,7 @@ func entityFields(c *coder, e *QuotaEntity) {
 	partFields(c, e)
 }
 
-// partFields is what follows the tenant, in the key, too.
+// partFields encodes the fields after the tenant. They are also part of the key.
 func partFields(c *coder, e *QuotaEntity) {
 	for _, n := range []*QuotaName{&e.User, &e.Client, &e.IP} {
 		c.bool(&n.Given)
@@ -107,7 +107,7 @@ func limitFields(c *coder, l *QuotaLimit) {
 	var bits [8]byte
 	binary.BigEndian.PutUint64(bits[:], math.Float64bits(l.Value))
 	c.fixed(bits[:])
-	if !c.decoding || c.err != nil { // what is encoded is shared, and read meanwhile
+	if !c.decoding || c.err != nil { // an object that is being encoded is shared with readers, so it must not be written
 		return
 	}
 	if key >= byte(QuotaKeys) {
@@ -116,16 +116,16 @@ func limitFields(c *coder, l *QuotaLimit) {
 	l.Key, l.Value = QuotaKey(key), math.Float64frombits(binary.BigEndian.Uint64(bits[:]))
 }
 
-// Quotas are those of all tenants at one moment. What is == holds the same.
+// Quotas is a snapshot of the quotas of all tenants. Two values that are == have the same contents.
 type Quotas struct{ tree *radix.Tree[*Quota] }
 
-// Quotas are those of this image.
+// Quotas returns the quotas of this image.
 func (im *Image) Quotas() Quotas { return Quotas{im.quotas} }
 
 // Empty reports whether there are no quotas.
 func (q Quotas) Empty() bool { return q.tree.Len() == 0 }
 
-// In iterates over those of a tenant.
+// In iterates over a tenant's quotas.
 func (q Quotas) In(tenant string) iter.Seq[*Quota] {
 	return values(q.tree.Root(), appendNameKey(nil, tenant, ""))
 }
@@ -133,7 +133,7 @@ func (q Quotas) In(tenant string) iter.Seq[*Quota] {
 // Of finds the quota of exactly this entity.
 func (q Quotas) Of(e QuotaEntity) (*Quota, bool) { return q.tree.Root().Get(appendEntityKey(nil, &e)) }
 
-// AlterQuotas sets limits, in place of those for the same key, and takes those away whose value is 0.
+// AlterQuotas sets limits, replacing those with the same key. A value of 0 removes a limit.
 type AlterQuotas struct {
 	Changes []Quota
 }
@@ -189,7 +189,7 @@ func mergeLimits(old, changes []QuotaLimit) (merged []QuotaLimit) {
 	return merged
 }
 
-// validLimits tells whether all limits are in order and numbers of at least the lowest.
+// validLimits reports whether the limits are sorted by key, and each is a number of at least lowest.
 func validLimits(limits []QuotaLimit, lowest float64) bool {
 	for i, l := range limits {
 		if i > 0 && limits[i-1].Key >= l.Key || l.Key >= QuotaKeys || !(l.Value >= lowest) || math.IsInf(l.Value, 0) {
@@ -199,7 +199,7 @@ func validLimits(limits []QuotaLimit, lowest float64) bool {
 	return true
 }
 
-// stored tells whether a quota can be in the table.
+// stored reports whether a quota is valid for storing.
 func (q *Quota) stored() bool {
 	return q.Entity.valid() && len(q.Limits) > 0 && validLimits(q.Limits, math.SmallestNonzeroFloat64)
 }
@@ -224,7 +224,7 @@ func (e *edit) removeQuota(q *Quota) {
 	e.base.sum.subtract(e.encodedQuota(q))
 }
 
-// appendEntityKey is all that a QuotaEntity says.
+// appendEntityKey appends an entity's key, which contains all its fields.
 func appendEntityKey(dst []byte, e *QuotaEntity) []byte {
 	c := coder{buf: appendNameKey(dst, e.Tenant, "")}
 	partFields(&c, e)

@@ -1,6 +1,6 @@
 package raftmeta
 
-// Record types of a snapshot, which also keep the objects of the state sum apart. Numbers are never reused.
+// Record types of a snapshot. They also tag the objects in the state sum. Never reuse a number.
 const (
 	recordEnd byte = iota
 	recordHeader
@@ -23,5 +23,5 @@ const (
 	recordSchema
 	recordSubjectVersion
 	recordTier
-	recordTypes // their number
+	recordTypes // the number of types
 )

@@ -13,10 +13,10 @@ import (
 // ErrNoState means that a directory holds no metadata log.
 var ErrNoState = errors.New("there is no metadata log")
 
-// Remains is what a stopped server's directory holds of its group.
+// Remains describes the Raft state in a stopped server's directory.
 type Remains struct {
-	// LastTerm and LastIndex name the last entry. Of several survivors the one with the largest term,
-	// and among those the largest index, knows most.
+	// LastTerm and LastIndex identify the last entry. The most up-to-date survivor has the highest term, and then the
+	// highest index.
 	LastTerm, LastIndex uint64
 	Members             []Member
 }
@@ -35,14 +35,13 @@ func Examine(dir string, logger *slog.Logger) (r Remains, err error) {
 // the voters is permanently lost. The server must be a member and must not be running. No other server may ever return
 // with its old log, or two groups would each act as the cluster.
 //
-// Entries that may not have been committed count as committed, and those that only lost servers held are
-// lost: see AfterRollback. It returns the table that the server then starts from. After an error nothing has changed, or the
-// same call finishes what was begun.
+// Entries that may not have been committed count as committed, and those that only lost servers held are lost: see
+// AfterRollback. It returns the image that the server will start from. After an error, it is safe to call it again.
 func Recover(dir, serverID string, logger *slog.Logger) (im *Image, err error) {
 	return recoverAlone(dir, serverID, logger, false)
 }
 
-// recoverAlone does it. A salvaged log may lack entries, the configuration of the group among them.
+// recoverAlone implements Recover and Salvage. A salvaged log may lack entries, even the group's configuration.
 func recoverAlone(dir, serverID string, logger *slog.Logger, salvaged bool) (im *Image, err error) {
 	d, err := openRemains(dir, logger)
 	if err != nil {
@@ -54,7 +53,7 @@ func recoverAlone(dir, serverID string, logger *slog.Logger, salvaged bool) (im 
 		return nil, err
 	}
 	at := slices.IndexFunc(r.Members, func(m Member) bool { return m.ID == serverID })
-	self := raft.Server{Suffrage: raft.Voter, ID: raft.ServerID(serverID), Address: raft.ServerAddress(serverID)} // it says where it is when it leads
+	self := raft.Server{Suffrage: raft.Voter, ID: raft.ServerID(serverID), Address: raft.ServerAddress(serverID)} // it announces its real address once it leads
 	switch {
 	case at >= 0:
 		self.Address = raft.ServerAddress(r.Members[at].Address)
@@ -130,7 +129,7 @@ func openRemains(dir string, logger *slog.Logger) (*remains, error) {
 	return d, nil
 }
 
-// machine is for one use. An entry that it cannot apply makes it refuse the snapshot, and with that the
+// machine returns a state machine for a single use. If it cannot apply an entry, its snapshot fails, and so does the
 // recovery.
 func (d *remains) machine() *fsm {
 	return &fsm{feed: newFeed(), metrics: newMetrics(nil), fatal: func(error) {}}

@@ -16,18 +16,19 @@ import (
 type Restoration struct {
 	ClusterID uuid.ID
 	Founders  []Server
-	Brokers   []Broker          // the founders by ascending ID, with their StorageIDs and PeerAddress
+	Brokers   []Broker          // the initial brokers by ascending ID, with their StorageIDs and PeerAddress
 	State     map[string]string // replaces the BackupResource
 	Now       time.Time
-	// Starts has where the restored logs begin. One beyond its tiered records shows that those were deleted meanwhile.
+	// Starts has the start offset of each restored log. A start beyond the tiered records means that those were deleted
+	// since.
 	Starts map[TopicPartition]int64
 }
 
-// Image returns the first image of the new cluster. It is a pure function, so all founders compute the same.
+// Image returns the first image of the new cluster. It is a pure function, so all initial brokers compute the same.
 //
-// It is AfterRollback, with the founders in the place of the old brokers, and groups without members. Each replica is
-// eligible to lead, so a founder must load its records before it registers. If it comes back with another directory
-// instead, its registration takes that away.
+// It applies AfterRollback, replaces the old brokers, and removes all group members. Every replica is an eligible
+// leader, so a broker must load its records before it registers. A broker that registers with a different directory
+// loses that eligibility.
 func (r *Restoration) Image(backup *Image) *Image {
 	im := AfterRollback(backup, r.Now)
 	e := newEdit(im)
@@ -67,7 +68,7 @@ func (r *Restoration) Image(backup *Image) *Image {
 	for g := range im.AllGroups() {
 		e.putGroup(g.emptied(r.Now))
 	}
-	for _, name := range im.ConfigNames("", BrokerResource) { // of one broker, or of the old cluster's bootstrap
+	for _, name := range im.ConfigNames("", BrokerResource) { // configs of single brokers, or of the old cluster's bootstrap
 		if id, err := strconv.ParseInt(name, 10, 32); name != "" && (err != nil || !slices.Contains(fresh, int32(id))) {
 			e.putConfig(ConfigKey{Type: BrokerResource, Name: name}, nil)
 		}

@@ -6,17 +6,17 @@ type Revision struct{ identity *byte }
 
 func newRevision() Revision { return Revision{new(byte)} }
 
-// ACLRevision is that of a tenant's ACLs.
+// ACLRevision returns the revision of a tenant's ACLs.
 func (im *Image) ACLRevision(tenant string) Revision {
 	var buf [keyBuffer]byte
 	r, _ := im.aclRevisions.Root().Get(append(buf[:0], tenant...))
 	return r
 }
 
-// QuotaRevision is that of the quotas of all tenants.
+// QuotaRevision returns the revision of the quotas of all tenants.
 func (im *Image) QuotaRevision() Revision { return im.quotaRevision }
 
-// reviseACLs notes a change of a tenant's ACLs, after it was charged. The zero Revision stands for none.
+// reviseACLs records a change of a tenant's ACLs. Call it after charge. A tenant without ACLs has the zero Revision.
 func (e *edit) reviseACLs(tenant string) {
 	key := []byte(tenant)
 	if u, _ := e.usages.get(key); u[aclCount] == 0 {

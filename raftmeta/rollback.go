@@ -81,8 +81,7 @@ func AfterRollback(im *Image, now time.Time) *Image {
 	return e.done()
 }
 
-// rollBack leaves a partition without a leader. Its ISR may be out of date, so the members stay eligible, but are
-// compared with the other replicas before one of them leads.
+// rollBack makes a partition leaderless. Its ISR may be outdated, so the members become unverified eligible leaders.
 func (p *Partition) rollBack(j jump, level uint16) {
 	p.Leader, p.LeaderEpoch, p.PartitionEpoch = NoLeader, j.epoch(p.LeaderEpoch), j.epoch(p.PartitionEpoch)
 	p.setISR(nil, nil, 1)
@@ -95,8 +94,8 @@ func (p *Partition) rollBack(j jump, level uint16) {
 // rollBackTxn gives a transactional id a new producer id, because the epochs of the old one are unknown.
 func (e *edit) rollBackTxn(t Transaction) {
 	if t.State == TxnPrepareCommit && t.Previous == (Producer{t.Marker.ID, t.Marker.Epoch - 1}) {
-		// The markers may be written already, and the producer may have begun its next transaction in their epoch. With
-		// the epoch of the committed batches instead, a leader can tell the two transactions apart.
+		// The markers may already be written, and the producer may have begun its next transaction in their epoch. Using
+		// the epoch of the committed batches instead lets a leader distinguish the two transactions.
 		t.Marker = t.Previous
 	}
 	block, _ := e.takeProducerIDs(1) // a new era has just begun

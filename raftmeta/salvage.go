@@ -15,12 +15,12 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// damagedSuffix is what a damaged raft.db is called after another one has taken its place.
+// damagedSuffix is appended to the name of a corrupt raft.db when it is replaced.
 const damagedSuffix = ".damaged"
 
-// Salvage is Recover for a server with a damaged raft.db: it goes on with the newest snapshot that can be restored and all
-// entries after it that can still be read. What was lost in between counts as never decided; commands that depended on it
-// are rejected as they always are. The damaged file stays beside the new one.
+// Salvage is Recover for a server with a corrupt raft.db. It continues from the newest readable snapshot and all
+// readable entries after it. Lost entries count as never committed, so commands that depended on them are rejected. It
+// keeps the corrupt file beside the new one.
 func Salvage(dir, serverID string, logger *slog.Logger) (*Image, error) {
 	name := filepath.Join(dir, storeFile)
 	if _, err := os.Stat(name + damagedSuffix); err == nil {
@@ -54,7 +54,7 @@ func Salvage(dir, serverID string, logger *slog.Logger) (*Image, error) {
 	return recoverAlone(dir, serverID, logger, true)
 }
 
-// withoutGaps lists the entries after index in order, with entries that do nothing in the place of those that are missing.
+// withoutGaps lists the entries after index in order, with a no-op in place of each missing one.
 func withoutGaps(found map[uint64]*raft.Log, index, term uint64) (logs []*raft.Log) {
 	for _, at := range slices.Sorted(maps.Keys(found)) {
 		if at <= index || found[at].Term < term || at-index > maxGap {
@@ -71,10 +71,10 @@ func withoutGaps(found map[uint64]*raft.Log, index, term uint64) (logs []*raft.L
 // maxGap is more entries than a damaged page or two can hold.
 const maxGap = 1 << 20
 
-// readableSnapshot names the newest snapshot that can be restored by its last entry; both are 0 if there is none.
+// readableSnapshot returns the index and term of the newest snapshot that can be restored, or zeros.
 func readableSnapshot(dir string) (index, term uint64, err error) {
 	if _, err := os.Stat(filepath.Join(dir, snapshotsDir)); errors.Is(err, fs.ErrNotExist) {
-		return 0, 0, nil // and it is not made
+		return 0, 0, nil // do not create the directory
 	}
 	snapshots, err := openSnapshots(dir, nil)
 	if err != nil {
@@ -98,9 +98,8 @@ func readableSnapshot(dir string) (index, term uint64, err error) {
 	return 0, 0, nil
 }
 
-// readableEntries collects the entries of the Raft log from every page of a file that looks like one with entries, also
-// from those that are not in use any more: the store never writes a page in place, so a damaged one may have left an older
-// version of itself. Of two entries with one index that of the later term counts.
+// readableEntries collects log entries from every page of the file, including free pages. bbolt never overwrites a page
+// in place, so a corrupt page may have an intact older version. If two entries have the same index, the later term wins.
 func readableEntries(name string) (map[uint64]*raft.Log, error) {
 	found := map[uint64]*raft.Log{}
 	f, err := os.Open(name)
@@ -117,14 +116,14 @@ func readableEntries(name string) (map[uint64]*raft.Log, error) {
 		if _, err := f.ReadAt(header, at); errors.Is(err, io.EOF) {
 			return found, nil
 		} else if err != nil {
-			continue // a sector that cannot be read, perhaps; the next one may be good
+			continue // perhaps a bad sector; the next page may be readable
 		}
 		size := (int64(binary.LittleEndian.Uint32(header[12:])) + 1) * pageSize
 		if binary.LittleEndian.Uint64(header) != uint64(at/pageSize) || size > maxStorePage {
 			continue
 		}
 		page := make([]byte, size)
-		n, _ := f.ReadAt(page, at) // what is missing at the end shows when it is decoded
+		n, _ := f.ReadAt(page, at) // a short read is detected when the page is decoded
 		collectEntries(page[:n], found)
 	}
 }

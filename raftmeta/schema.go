@@ -13,7 +13,7 @@ import (
 // library upgrade must not make two nodes disagree. Invariants:
 //
 //   - A schema exists exactly as long as a version has it, and never changes.
-//   - Each reference of a schema leads to a version, which may be soft-deleted.
+//   - Each reference of a schema points to a version, which may be soft-deleted.
 //   - Registration never assigns an id twice, even after a hard delete or a rollback.
 
 // SchemaRegistry holds the counters and the global settings of one tenant's registry.
@@ -27,7 +27,7 @@ type SchemaRegistry struct {
 	Generation uint64
 }
 
-// SubjectSettings are in the words of the REST API. An empty field is not set.
+// SubjectSettings holds values as the REST API writes them. An empty field is not set.
 type SubjectSettings struct{ Compatibility, Normalize, Mode string }
 
 // Subject exists while it has versions or settings.
@@ -42,10 +42,10 @@ type Subject struct {
 type SubjectVersion struct {
 	Tenant, Subject string
 	Version, ID     int32
-	Deleted         bool // softly
+	Deleted         bool // soft-deleted
 }
 
-// Schema is what an id stands for.
+// Schema is the schema that an ID refers to.
 type Schema struct {
 	Tenant            string
 	ID                int32
@@ -87,7 +87,8 @@ func appendIDKey(dst []byte, tenant string, id int32) []byte {
 	return appendNumber(appendNameKey(dst, tenant, ""), id)
 }
 
-// appendSubjectPrefix is what the keys of all versions of a subject begin with, and no others: a subject holds no NUL.
+// appendSubjectPrefix appends the key prefix of all versions of a subject. It is unambiguous, because a subject cannot
+// contain NUL.
 func appendSubjectPrefix(dst []byte, tenant, subject string) []byte {
 	return append(appendNameKey(dst, tenant, subject), 0)
 }
@@ -179,7 +180,7 @@ func (im *Image) SchemaReferrers(v *SubjectVersion) iter.Seq[*Schema] {
 	return values(im.registry.referrers.Root(), appendVersionKey(nil, v.Tenant, v.Subject, v.Version))
 }
 
-// SchemaBytes returns what a tenant's registry would weigh after a command, and how much of that the command adds.
+// SchemaBytes returns the size of a tenant's registry after a command, and how much of that the command adds.
 func (im *Image) SchemaBytes(tenant string, cmd Command) (total, added int64) {
 	g, _ := im.growthOf(cmd) // only commands of other kinds can fail
 	return im.usageOf(tenant)[schemaBytes] + g.usage[schemaBytes], g.usage[schemaBytes]

@@ -2,7 +2,8 @@ package raftmeta
 
 import "fmt"
 
-// schemaTables is schemaTrees in an edit. Its changes are no news to reconcilers: readers look at the image.
+// schemaTables is the writable form of schemaTrees. Its changes do not notify subscribers, because readers use the image
+// directly.
 type schemaTables struct {
 	registries table[*SchemaRegistry]
 	subjects   table[*Subject]
@@ -48,7 +49,7 @@ func (e *edit) subject(tenant, name string) Subject {
 
 func (s *Subject) empty() bool { return s.LastVersion == 0 && s.SubjectSettings == SubjectSettings{} }
 
-// putSubject removes a subject that has neither versions nor settings.
+// putSubject stores a subject, or removes it if it has neither versions nor settings.
 func (e *edit) putSubject(s Subject) {
 	key := appendNameKey(nil, s.Tenant, s.Name)
 	if old, ok := e.registry.subjects.remove(key); ok {
@@ -78,7 +79,7 @@ func (e *edit) putVersion(v SubjectVersion) {
 	e.base.sum.add(e.encoded(recordSubjectVersion, v.fields))
 }
 
-// removeVersion removes the schema with its last version.
+// removeVersion removes a version, and also its schema if no other version uses it.
 func (e *edit) removeVersion(v *SubjectVersion) {
 	e.registry.versions.remove(appendVersionKey(nil, v.Tenant, v.Subject, v.Version))
 	e.registry.uses.remove(appendUseKey(nil, v))
@@ -137,8 +138,8 @@ func (e *edit) rollBackSchemas(im *Image, j jump) {
 	}
 }
 
-// lastSchemaID returns the id after which registration goes on. The lost entries of a rollback may have held all of a
-// tenant's registry, so the era of the producer ids, which every rollback advances, is the least.
+// lastSchemaID returns the ID after which new IDs are assigned. A rollback may have lost a tenant's whole registry. So
+// the result is at least the current era of producer IDs, which every rollback advances.
 func (e *edit) lastSchemaID(r *SchemaRegistry) int64 {
 	if era := e.base.nextProducerID >> eraBits; era >= eraMargin {
 		return max(int64(r.LastID), era)

@@ -1,7 +1,7 @@
 package raftmeta
 
-// GroupShards is how many coordinator shards the groups are spread over. It never changes: the shard of a
-// group would, and two coordinators could serve it.
+// GroupShards is how many coordinator shards the groups are spread over. It must never change, or a group would move to
+// another shard and could have two coordinators.
 const GroupShards = 64
 
 // Shard says which broker coordinates the groups of one shard.
@@ -30,7 +30,7 @@ func fnv1a(hash uint32, s string) uint32 {
 	return hash
 }
 
-// noShards is the state before any broker was active.
+// noShards returns the initial shards, which have no owner.
 func noShards() (shards [GroupShards]Shard) {
 	for i := range shards {
 		shards[i].Owner = NoLeader
@@ -43,10 +43,9 @@ func shardFields(c *coder, s *Shard) {
 	c.int32(&s.Epoch)
 }
 
-// assignOrphanedShards takes every shard whose owner is not active to the active broker that has the fewest, the
-// lowest id among equals; one that drains gets shards only if all do. Shards of active owners stay:
-// moving them for balance is the controller's wish (MoveShard), for each move costs its groups a new
-// coordinator.
+// assignOrphanedShards gives each shard without an active owner to the active broker with the fewest shards, preferring
+// brokers that are not draining, and then lower IDs. It does not rebalance the other shards; the controller does that
+// with MoveShard.
 func (e *edit) assignOrphanedShards() {
 	owned := make(map[int32]int)
 	for _, s := range e.base.shards {

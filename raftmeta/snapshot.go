@@ -17,8 +17,8 @@ import (
 //	records: type (1 byte), length (uvarint), that many bytes
 //	end: type recordEnd, then CRC-32C of everything before it and of the type (4 bytes, little endian)
 //
-// The header record comes first and says what the state sum of the whole must be, so a snapshot
-// that was decoded into anything else than what was captured is refused.
+// The header record comes first. It has the expected state sum, so a snapshot that decodes to a different image is
+// rejected.
 //
 // A record has no size limit. Objects grow over many commands, and a limit that only the reader knows would turn a
 // large object into a node that cannot start. Sizes are limited before a command is proposed: see admission.
@@ -74,7 +74,7 @@ func (r *offsetsRecord) fields(c *coder) {
 	list(c, &r.offsets, 16+6, offsetFields)
 }
 
-// sequenceRecord is how far the registered run of a broker has come with its stamped entries.
+// sequenceRecord holds the sequence of the last stamped entry of a broker's current incarnation.
 type sequenceRecord struct {
 	broker   int32
 	sequence uint64
@@ -85,7 +85,7 @@ func (r *sequenceRecord) fields(c *coder) {
 	c.uint64(&r.sequence)
 }
 
-// snapshotWriter writes records and sums them up. The first error sticks.
+// snapshotWriter writes records and computes their CRC. After the first error, it does nothing.
 type snapshotWriter struct {
 	w     *bufio.Writer
 	crc   uint32
@@ -100,8 +100,8 @@ func (s *snapshotWriter) write(b []byte) {
 	}
 }
 
-// record writes one record. A large one is encoded twice, first only for its length: a buffer for a group of 128 MiB
-// would be outside of every budget.
+// record writes one record. A large one is encoded twice, first only to get its length, because buffering a group of 128
+// MiB would exceed the memory budgets.
 func (s *snapshotWriter) record(kind byte, fields func(c *coder)) {
 	spilled := 0
 	s.encode(fields, func(b []byte) { spilled += len(b) })
@@ -113,7 +113,7 @@ func (s *snapshotWriter) record(kind byte, fields func(c *coder)) {
 	s.write(s.coder.buf)
 }
 
-// encode leaves what it has not spilled in the coder's buffer.
+// encode encodes a record. Any bytes that were not passed to spill remain in the coder's buffer.
 func (s *snapshotWriter) encode(fields func(c *coder), spill func([]byte)) {
 	s.coder = coder{buf: s.coder.buf[:0], spill: spill}
 	fields(&s.coder)
@@ -122,7 +122,7 @@ func (s *snapshotWriter) encode(fields func(c *coder), spill func([]byte)) {
 	}
 }
 
-// writeSnapshot writes an image to w. It holds no lock and takes as long as it takes.
+// writeSnapshot writes an image to w. It holds no lock, so it may be slow.
 func writeSnapshot(w io.Writer, im *Image) error {
 	s := &snapshotWriter{w: bufio.NewWriterSize(w, 256<<10)}
 	s.write(append([]byte(snapshotMagic), snapshotVersion))
@@ -208,7 +208,7 @@ type snapshotReader struct {
 	buf []byte
 }
 
-// ReadByte is binary.ReadUvarint's way in.
+// ReadByte lets binary.ReadUvarint read from the snapshot.
 func (s *snapshotReader) ReadByte() (byte, error) {
 	b, err := s.r.ReadByte()
 	if err == nil {
@@ -217,8 +217,8 @@ func (s *snapshotReader) ReadByte() (byte, error) {
 	return b, err
 }
 
-// read returns the next n bytes, valid until the next call. What it allocates grows with what arrives,
-// not with what a damaged length claims.
+// read returns the next n bytes, valid until the next call. It grows its buffer as data arrives, so a corrupt length
+// cannot make it allocate.
 func (s *snapshotReader) read(n int) ([]byte, error) {
 	const step = 1 << 20
 	s.buf = s.buf[:0]
@@ -250,8 +250,8 @@ func (s *snapshotReader) record() (kind byte, body []byte, err error) {
 	return kind, body, err
 }
 
-// readSnapshot builds the image that r holds. Either all of it is right or there is an error: a
-// newer format (ErrUnsupportedCommand), damage (ErrCorrupt), or one from reading.
+// readSnapshot decodes and verifies an image. It fails with ErrUnsupportedCommand for a newer format, with ErrCorrupt,
+// or with the reader's error.
 func readSnapshot(r io.Reader) (*Image, error) {
 	s := &snapshotReader{r: bufio.NewReaderSize(r, 256<<10)}
 	intro, err := s.read(len(snapshotMagic) + 1)
@@ -297,7 +297,7 @@ func readSnapshot(r io.Reader) (*Image, error) {
 	return header.finish(e)
 }
 
-// finish puts the scalars into the loaded image, after the state sum has proved it whole.
+// finish verifies the state sum of the loaded image, and sets its scalars.
 func (h *snapshotHeader) finish(e *edit) (*Image, error) {
 	im := e.done()
 	if im.sum != h.sum {
@@ -315,7 +315,7 @@ func decodeInto(body []byte, fields func(c *coder)) error {
 	return c.finish()
 }
 
-// load adds one record. Objects that are there already are refused: they would be counted twice.
+// load adds one record. It rejects duplicate objects, which would be counted twice.
 func (e *edit) load(kind byte, body []byte) error {
 	switch kind {
 	case recordBroker:

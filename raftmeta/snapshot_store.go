@@ -74,13 +74,13 @@ type meteredSink struct {
 	raft.SnapshotSink
 	store  *meteredSnapshots
 	covers snapshotPoint
-	taken  int64 // written, and room
+	taken  int64 // bytes written, plus room
 	room   int64 // what may be written before the free space is read again
 	ended  bool
 }
 
-// Write leaves the log a quarter of the reserve, or as much as the snapshot takes if that is less. So a node on a full
-// disk can still receive a small snapshot, which may delete topics.
+// Write keeps some free space for the Raft log: a quarter of the reserve, or the snapshot's size if that is less. So a
+// node with a full disk can still receive a small snapshot, which may delete topics.
 func (s *meteredSink) Write(p []byte) (int, error) {
 	const step = 128 << 10
 	d, size := s.store.disk, int64(len(p))
@@ -124,7 +124,7 @@ func (s *meteredSink) Close() error {
 // Cancel implements raft.SnapshotSink.
 func (s *meteredSink) Cancel() error { return errors.Join(s.SnapshotSink.Cancel(), s.end()) }
 
-// end removes what the library leaves behind if it cannot flush.
+// end removes the files that the library leaves behind after a failed flush.
 func (s *meteredSink) end() error {
 	s.ended = true
 	defer s.store.measure()

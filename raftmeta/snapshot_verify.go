@@ -126,15 +126,15 @@ func (s *verifiedSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, 
 	return meta, r, nil
 }
 
-// report stops a running node that cannot send its snapshot, because a follower that needs it would wait forever. A file
-// that is missing was replaced by a newer snapshot just now.
+// report stops a running node whose snapshot is corrupt, because a follower that needs it would wait forever. It ignores
+// a missing file, which a newer snapshot has just replaced.
 func (s *verifiedSnapshots) report(id string, err error) {
 	if s.fatal != nil && isCorruptSnapshot(err) && !errors.Is(err, fs.ErrNotExist) {
 		s.fatal(&DamagedError{filepath.Join(s.dir, id), err})
 	}
 }
 
-// isCorruptSnapshot tells corruption from failures that pass, such as a lack of file descriptors.
+// isCorruptSnapshot distinguishes corruption from transient failures, such as a lack of file descriptors.
 func isCorruptSnapshot(err error) bool {
 	errno, system := errors.AsType[syscall.Errno](err)
 	return err != nil && (!system || errno == syscall.EIO || errno == syscall.ENOENT)

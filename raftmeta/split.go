@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// proposeInParts is propose, except that a removal which is too large for one command is made by several. After an
-// error, some of them may have taken effect.
+// proposeInParts is like propose, but splits a removal that is too large for one command. After an error, some parts may
+// have taken effect.
 func (p *proposals) proposeInParts(ctx context.Context, cmd Command) (Result, error) {
 	result, err := p.propose(ctx, cmd)
 	// ErrTooManyQuotas counts removals, too.

@@ -34,7 +34,7 @@ func openStore(dir string) (store, error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, name := range []string{dir, filepath.Dir(dir)} { // the file's name, and the directory's
+	for _, name := range []string{dir, filepath.Dir(dir)} { // sync the names of both the file and the directory
 		if err := syncDir(name); err != nil {
 			return nil, errors.Join(err, s.Close())
 		}
@@ -42,8 +42,8 @@ func openStore(dir string) (store, error) {
 	return s, nil
 }
 
-// DamagedError says which file of the metadata log cannot be used. The log is then of no more use to its group; see
-// Salvage for a server that is alone.
+// DamagedError names a corrupt file of the metadata log. The server cannot rejoin its group with that log; see Salvage
+// for a single server.
 type DamagedError struct {
 	File string
 	Err  error
@@ -52,7 +52,7 @@ type DamagedError struct {
 func (e *DamagedError) Error() string { return fmt.Sprintf("%s is damaged: %v", e.File, e.Err) }
 func (e *DamagedError) Unwrap() error { return e.Err }
 
-// damaged makes a *DamagedError of what is wrong with a file, unless it could not even be read.
+// damaged wraps an error about a file's contents in a *DamagedError. It returns I/O errors unchanged.
 func damaged(name string, err error) error {
 	var system syscall.Errno
 	if _, named := errors.AsType[*DamagedError](err); named || errors.As(err, &system) && system != syscall.EIO {

@@ -46,7 +46,7 @@ var (
 	logsBucket, valuesBucket = []byte("logs"), []byte("conf")
 	// summaryKey sorts before the library's keys, so a page that loses its last elements keeps the summary longest.
 	summaryKey = []byte("Checksum")
-	// errNoValue has the text by which the library recognizes it.
+	// errNoValue has the exact text that the library checks for.
 	errNoValue = errors.New("not found")
 
 	storeCRC    = crc32.MakeTable(crc32.Castagnoli)
@@ -59,7 +59,8 @@ var (
 
 const (
 	summaryBytes = 8 + 4 + 4 // transaction id, checksum of the content, checksum of these two
-	// upgradeBytes of entries get their checksums in one transaction, which needs as much free space.
+	// upgradeBytes is how many bytes of entries get their checksums in one transaction, which needs that much free
+	// space.
 	upgradeBytes = 1 << 20
 )
 
@@ -177,7 +178,7 @@ func (s *boltStore) corrupt(format string, args ...any) error {
 	return &DamagedError{s.name, fmt.Errorf(format, args...)}
 }
 
-// guard turns the panics and memory faults with which bbolt meets a corrupt or truncated file into a *DamagedError.
+// guard converts bbolt's panics and memory faults on a corrupt or truncated file into a *DamagedError.
 func (s *boltStore) guard(do func() error) error {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	err := contained(do)

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// trimSlack times the limit of the backlog is how much raft.db may grow before it is trimmed again.
+// raft.db is trimmed when it has grown by trimSlack times the limit of the backlog.
 const trimSlack = 2
 
 // trimmedStore returns the free pages of raft.db to a disk that is short of space. bbolt never shrinks its file, and
@@ -19,7 +19,7 @@ const trimSlack = 2
 type trimmedStore struct {
 	store store // not embedded: every method must take mu
 	name  string
-	limit func() int64 // of the backlog
+	limit func() int64 // returns the limit of the backlog
 	log   *slog.Logger
 
 	// mu is held exclusively while trimming. A transaction may read or write pages that the newest root does not reach.

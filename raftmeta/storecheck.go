@@ -14,13 +14,12 @@ import (
 	"syscall"
 )
 
-// The library that keeps raft.db trusts its pages: on a damaged one it ends the process with a dump of its goroutines, or
-// runs for ever. So the pages are read once before it opens the file, as it would find them, and with the bounds that it
-// does not check. What the pages hold is verified by boltStore.
+// bbolt trusts the pages of raft.db, and crashes or loops forever on a corrupt one. So the pages are checked before it
+// opens the file, including the bounds that it does not check itself. boltStore verifies their contents.
 //
-// A file is a sequence of pages. Pages 0 and 1 are two versions of the root, the valid one with the larger transaction
-// counts. From there on it is a tree of pages, whose leaves hold keys with values or with the roots of further trees.
-// All numbers are little-endian.
+// The file is a sequence of pages. Pages 0 and 1 are two versions of the root, and the one with the higher transaction
+// ID is current. The root points to a tree of pages, whose leaves hold values or the roots of further trees. All numbers
+// are little-endian.
 const (
 	pageHeader   = 16 // id u64, flags u16, count u16, number of pages that follow and belong to it u32
 	pageElement  = 16 // leaf: flags u32, position u32, key size u32, value size u32; branch: position u32, key size u32, page u64
@@ -119,7 +118,7 @@ func (p *storePages) findRoot() (root uint64, err error) {
 	return root, nil
 }
 
-// bounds are those of the keys below a branch: [low, high). Nil is none.
+// bounds is the key range [low, high) of a branch. Nil means unbounded.
 type bounds struct{ low, high []byte }
 
 // checkTree checks a page and all below it.
@@ -157,7 +156,7 @@ func (p *storePages) checkTree(id uint64, depth int, keys bounds) error {
 	return nil
 }
 
-// checkPage checks the elements of a page in memory, which may lie within the value of another one.
+// checkPage checks the elements of a page in memory. The page may be inlined in a value of another page.
 func (p *storePages) checkPage(page []byte, depth int, keys bounds) error {
 	if len(page) < pageHeader {
 		return fmt.Errorf("%w: it is too short", errStorePage)
@@ -194,7 +193,7 @@ func (p *storePages) checkPage(page []byte, depth int, keys bounds) error {
 	return nil
 }
 
-// readElement reads what the element at the start of b refers to, which lies behind it.
+// readElement returns the key and value of the element at the start of b. They are stored later in b.
 func readElement(b []byte, flags uint16) (key, value []byte, child uint64, bucket, ok bool) {
 	u32 := func(at int) uint64 { return uint64(binary.LittleEndian.Uint32(b[at:])) }
 	var pos, keySize, valueSize uint64

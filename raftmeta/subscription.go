@@ -38,7 +38,7 @@ func (f *feed) publish(im *Image, dirty *dirtySet) {
 
 func (f *feed) subscribe() *Subscription {
 	s := &Subscription{feed: f, signal: make(chan struct{}, 1), done: make(chan struct{})}
-	s.add(&dirtySet{all: true}) // whatever there is now is news
+	s.add(&dirtySet{all: true}) // a new subscriber must look at everything
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.closed {
@@ -94,7 +94,7 @@ func (s *Subscription) Wait(ctx context.Context) (Changes, *Image, error) {
 		case <-s.signal:
 		}
 		select {
-		case <-s.done: // select chooses at random; the end goes before what is left
+		case <-s.done: // select chooses at random, so check first whether the subscription is closed
 			return Changes{}, nil, ErrClosed
 		default:
 		}
@@ -107,8 +107,8 @@ func (s *Subscription) Wait(ctx context.Context) (Changes, *Image, error) {
 // Changed returns a channel that is signaled when there may be changes. After receiving from it, call Take.
 func (s *Subscription) Changed() <-chan struct{} { return s.signal }
 
-// Take is Wait without waiting; ok is false if nothing changed. Whatever was committed before the call
-// by a proposal that was answered here is in it, or in an earlier one.
+// Take is like Wait, but does not block. ok is false if nothing has changed. Every proposal that returned on this node
+// before the call is included in this result or an earlier one.
 func (s *Subscription) Take() (_ Changes, _ *Image, ok bool) {
 	s.mu.Lock()
 	taken := s.pending

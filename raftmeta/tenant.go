@@ -7,45 +7,45 @@ import (
 	"github.com/chronik-stream/chronik/internal/uuid"
 )
 
-// Tenant is a cluster of its own for its users, inside this one: topics, groups, users and ACLs are keyed by it. The
-// tenant "" holds all that belongs to no other. It is always there, and has no limits.
+// Tenant is a namespace of topics, groups, users and ACLs, which looks like a separate cluster to its users. The default
+// tenant "" always exists, and has no limits.
 type Tenant struct {
 	Name     string // a DNS label
 	State    TenantState
-	Limits   map[string]int64 // by the names below; what is not there is not limited
+	Limits   map[string]int64 // keyed by the Limit constants; a missing key means no limit
 	Revision uint64           // log index of the last change
 }
 
 // TenantState says what may be done in a tenant.
 type TenantState uint8
 
-// The states of a tenant. Nothing leads out of the last one.
+// The states of a tenant. The last one is final.
 const (
 	TenantActive    TenantState = iota
 	TenantSuspended             // authentication is blocked; all data is kept
-	TenantDeleting              // what it has goes, and nothing new comes
+	TenantDeleting              // its resources are being removed, and no new ones can be created
 )
 
-// Names of limits. Those of bytes are judged by who serves them, that of partitions where a topic is created or widened.
+// Names of limits. The limit on partitions is enforced here, and the others by the nodes that serve the requests.
 const (
-	LimitProduceBytes = "produce_bytes" // a second
-	LimitFetchBytes   = "fetch_bytes"   // a second
+	LimitProduceBytes = "produce_bytes" // per second
+	LimitFetchBytes   = "fetch_bytes"   // per second
 	LimitStorageBytes = "storage_bytes"
 	LimitPartitions   = "partitions"
 	LimitConnections  = "connections"
-	LimitSearchMS     = "search_ms"  // of work a second: 1000 is one core
+	LimitSearchMS     = "search_ms"  // milliseconds of work per second; 1000 is one core
 	LimitIndexMS      = "index_ms"   // the same
 	LimitRequestMS    = "request_ms" // the same, on Kafka requests
 	LimitSchemaBytes  = "schema_bytes"
 )
 
-// tenantBatch is how many objects of a deleted tenant go with one command.
+// tenantBatch is how many objects of a deleted tenant one command removes.
 const tenantBatch = 100
 
 // Tenant finds a tenant other than "".
 func (im *Image) Tenant(name string) (*Tenant, bool) { return im.tenants.Root().Get([]byte(name)) }
 
-// Tenants iterates over all but "" by name.
+// Tenants iterates by name over all tenants except the default one.
 func (im *Image) Tenants() iter.Seq[*Tenant] { return values(im.tenants.Root(), nil) }
 
 // TenantPartitions is how many partitions the topics of a tenant other than "" have.
@@ -54,7 +54,7 @@ func (im *Image) TenantPartitions(name string) int64 {
 	return count
 }
 
-// ClusterIDOf is what a tenant sees as the id of the cluster: its own, and the same on all brokers.
+// ClusterIDOf returns the cluster ID that a tenant sees. It differs between tenants, and is the same on all brokers.
 func (im *Image) ClusterIDOf(tenant string) uuid.ID {
 	if tenant == "" {
 		return im.clusterID
@@ -83,7 +83,7 @@ func tenantFields(c *coder, t *Tenant) {
 	c.string(&t.Name, maxTenant)
 	state := byte(t.State)
 	c.byte(&state)
-	if c.decoding { // what is encoded is shared, and read meanwhile
+	if c.decoding { // an object that is being encoded is shared with readers, so it must not be written
 		if c.err == nil && state > byte(TenantDeleting) {
 			c.corrupt("tenant state %d", state)
 		}
@@ -113,7 +113,7 @@ func (*PutTenant) level() uint16     { return SecurityLevel }
 func (x *PutTenant) fields(c *coder) { tenantFields(c, &x.Tenant) }
 
 func (x *PutTenant) apply(e *edit) (Result, error) {
-	next := x.Tenant // decoded for this application alone
+	next := x.Tenant // no copy is needed, because the decoded command is not shared
 	if !next.valid() {
 		return Result{}, ErrInvalidRequest
 	}
@@ -162,8 +162,8 @@ func (x *RemoveTenant) apply(e *edit) (Result, error) {
 	return Result{}, nil
 }
 
-// removeSomeOf removes a batch of what a tenant has, and reports whether there was anything. What is kept by tenant
-// has a line here.
+// removeSomeOf removes a batch of a tenant's objects, and reports whether it found any. Every tree that is keyed by
+// tenant must be listed here.
 func (e *edit) removeSomeOf(tenant string) bool {
 	prefix := appendNameKey(nil, tenant, "")
 	return removeSome(&e.topics, prefix, e.deleteTopic) ||
@@ -187,7 +187,8 @@ func (e *edit) removeConfigsOf(tenant string) bool {
 	return len(keys) > 0
 }
 
-// removeSome collects first, because a tree must not change under an iterator.
+// removeSome removes a batch of the objects under a prefix. It collects them first, because a tree must not change under
+// an iterator.
 func removeSome[T any](t *table[T], prefix []byte, remove func(T)) bool {
 	doomed := make([]T, 0, tenantBatch)
 	for x := range values(t.root(), prefix) {
@@ -204,7 +205,7 @@ func removeSome[T any](t *table[T], prefix []byte, remove func(T)) bool {
 
 func (e *edit) tenant(name string) (*Tenant, bool) { return e.tenants.get([]byte(name)) }
 
-// checkTenant refuses what would be new in a tenant that does not exist, or is being deleted.
+// checkTenant rejects new objects in a tenant that does not exist, or is being deleted.
 func (e *edit) checkTenant(name string) error {
 	if name == "" {
 		return nil

@@ -9,24 +9,24 @@ import (
 // an API key. The secret itself is not stored, only the data needed to verify it.
 type Token struct {
 	Tenant, ID string
-	Key        bool     // an API key
-	Name       string   // of an API key; several can have the same
-	Metadata   []byte   // of an API key: what its maker wants to know of it, nil for nothing
-	Owner      string   // as whom it logs in: "User:alice"
-	Requester  string   // who made it
-	Renewers   []string // of a delegation token; an API key has none, and keeps its Scope here
-	IssuedAt   int64    // ms since the epoch, as all times here, by the clock of the node that was asked
-	ExpiresAt  int64    // from then on it does not count; 0: never
+	Key        bool     // it is an API key, not a delegation token
+	Name       string   // an API key's name, which need not be unique
+	Metadata   []byte   // an API key's user-defined metadata, or nil
+	Owner      string   // the principal that it authenticates as, such as "User:alice"
+	Requester  string   // the principal that created it
+	Renewers   []string // a delegation token's renewers; an API key stores its Scope here instead
+	IssuedAt   int64    // ms since the epoch, like all times here, by the proposer's clock
+	ExpiresAt  int64    // 0 means never
 	RenewUntil int64    // it cannot be renewed beyond that
 	Hash       [32]byte
-	// Credentials are there for a delegation token, which logs in by SCRAM.
+	// Credentials are set for a delegation token, which authenticates with SCRAM.
 	Credentials []Credential
 }
 
-// maxTokens bounds those of all tenants together.
+// maxTokens limits the tokens of all tenants together.
 const maxTokens = 100_000
 
-// Expired tells whether a token does not count any more at a time in ms since the epoch.
+// Expired reports whether a token has expired at now, in ms since the epoch.
 func (x *Token) Expired(now int64) bool { return x.ExpiresAt != 0 && x.ExpiresAt <= now }
 
 // Scope returns the grants to which an API key is limited; none means no limits.
@@ -37,7 +37,7 @@ func (x *Token) Scope() []string {
 	return x.Renewers
 }
 
-// Credential finds what is kept for a mechanism.
+// Credential returns the stored credential for a mechanism.
 func (x *Token) Credential(m ScramMechanism) (Credential, bool) {
 	return findCredential(x.Credentials, m)
 }
@@ -85,24 +85,25 @@ func (im *Image) Tokens(tenant string) iter.Seq[*Token] {
 // AllTokens iterates over the tokens of all tenants.
 func (im *Image) AllTokens() iter.Seq[*Token] { return values(im.tokens.Root(), nil) }
 
-// Logins are the users and tokens at one moment. What is == holds the same.
+// Logins identifies a version of the users and tokens. While it is ==, they have not changed.
 type Logins struct{ revision Revision }
 
-// Logins are those of this image.
+// Logins returns the version of this image's users and tokens.
 func (im *Image) Logins() Logins { return Logins{im.loginRevision} }
 
-// PutToken adds a token, or takes the place of one that is there.
+// PutToken adds or replaces a token.
 type PutToken struct {
 	Token Token
-	// Renews says that the token is there: one that has been removed meanwhile stays so (ErrUnknownToken).
+	// Renews makes the command fail with ErrUnknownToken if the token was removed meanwhile.
 	Renews bool
-	// OfUser says that the owner is a user with a password. Such tokens end with their user, and cannot begin after that (ErrUnknownUser).
+	// OfUser means that the owner is a user with a password. The token is deleted with that user, and cannot be created
+	// if the user is gone (ErrUnknownUser).
 	OfUser bool
 }
 
 func (*PutToken) kind() kind { return kindPutToken }
 
-// level keeps a scope away from older releases, which would give the key all permissions of its owner.
+// level keeps a key with a scope out of the log while older releases run, because they would ignore the scope.
 func (x *PutToken) level() uint16 {
 	if len(x.Token.Scope()) > 0 {
 		return ComparisonLevel
@@ -138,11 +139,12 @@ func (x *PutToken) apply(e *edit) (Result, error) {
 	return Result{}, nil
 }
 
-// RemoveTokens ends tokens. Those that are not there are none too many.
+// RemoveTokens removes tokens. Missing ones are ignored.
 type RemoveTokens struct {
 	Tenant string
 	IDs    []string
-	// ExpiredAt spares what does not expire by then, in ms since the epoch: it was renewed meanwhile. 0 spares nothing.
+	// ExpiredAt, if not 0, keeps the tokens that are still valid at that time, in ms since the epoch. They were renewed
+	// meanwhile.
 	ExpiredAt int64
 }
 
@@ -167,7 +169,7 @@ func (x *RemoveTokens) apply(e *edit) (Result, error) {
 	return Result{}, nil
 }
 
-// principalOfUser is how a user with a password is called among principals.
+// principalOfUser returns the principal of a user with a password.
 func principalOfUser(name string) string { return "User:" + name }
 
 func (e *edit) isUser(tenant, principal string) bool {
@@ -204,7 +206,8 @@ func (e *edit) removeToken(t *Token) {
 	e.base.sum.subtract(e.encodedToken(t))
 }
 
-// removeTokensOf ends what a user has made, or others for them. The tree must not change under its iterator.
+// removeTokensOf removes the tokens that a user owns or has created. It collects them first, because the tree must not
+// change under an iterator.
 func (e *edit) removeTokensOf(tenant, user string) {
 	var ended []*Token
 	for t := range values(e.tokens.root(), appendNameKey(nil, tenant, "")) {

@@ -6,19 +6,18 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// namedTransport dials HOST:PORT/SERVER-ID instead of the bare address. The library tells a transport whom
-// it means and the transport forgets it; but at an address another server may live by now, a wiped one
-// above all, whose vote or sync must never count for its predecessor (replication.md 4.7, I24). With the
-// id the stream layer can make sure who answers.
+// namedTransport dials HOST:PORT/SERVER-ID instead of the bare address, so that the stream layer can verify the server's
+// identity. A different server, such as a wiped one, may have the address by now, and its votes and acknowledgments must
+// never count for its predecessor (replication.md 4.7, I24).
 type namedTransport struct{ *raft.NetworkTransport }
 
 func named(id raft.ServerID, target raft.ServerAddress) raft.ServerAddress {
 	return target + "/" + raft.ServerAddress(id)
 }
 
-// AppendEntriesPipeline offers none. The library's decoder of a pipeline may leave, on an answer of a newer term or a gap,
-// while its sender waits for room that only the decoder makes; the sender then stays for ever, and Shutdown waits for it.
-// Group commit has one entry under way at a time, so there is little to overlap.
+// AppendEntriesPipeline disables pipelining. The library's pipeline can deadlock: its decoder exits on a newer term or a
+// gap while its sender waits for the decoder, and Shutdown then hangs. With one entry in flight at a time, a pipeline
+// would gain little anyway.
 func (t namedTransport) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (raft.AppendPipeline, error) {
 	return nil, raft.ErrPipelineReplicationNotSupported
 }

@@ -10,16 +10,18 @@ import (
 	"github.com/chronik-stream/chronik/internal/mutant"
 )
 
-// Transaction is a transactional id, and the newest transaction under it (replication.md 17.1). Its coordinator owns ShardOf(Tenant, ID).
+// Transaction is the state of a transactional ID and its newest transaction (replication.md 17.1). Its coordinator is
+// the owner of ShardOf(Tenant, ID).
 type Transaction struct {
 	Tenant, ID string
 	State      TxnState
-	Producer   Producer // the only one that may act
-	// Previous may not have heard that it has become Producer, and is told again. NoProducer if there is none, or it is fenced.
+	Producer   Producer // the current producer; all others are fenced
+	// Previous is the producer's ID and epoch before the last bump. It may have missed that response, so its retry is
+	// accepted. It is NoProducer if there is none, or it is fenced.
 	Previous  Producer
-	Marker    Producer // in whose name the markers of a decided transaction are written
+	Marker    Producer // the ID and epoch for the markers of a decided transaction
 	Timeout   int32    // ms
-	Begun     uint64   // log index at which the transaction began: it tells one from the next, also where they share an epoch
+	Begun     uint64   // log index at which the transaction began; distinguishes transactions that share an epoch
 	BegunAt   int64    // ms since the epoch, by the proposer's clock
 	ChangedAt int64    // the same, of the last change of State or Producer
 
@@ -28,19 +30,19 @@ type Transaction struct {
 	Offsets    []StagedOffset   // until the decision
 }
 
-// Producer is one instance of a producer, in version 2 of the protocol for one transaction.
+// Producer is a producer ID and epoch. In version 2 of the protocol, the epoch changes with each transaction.
 type Producer struct {
 	ID    int64
 	Epoch int16
 }
 
-// NoProducer is what a client says that has none yet.
+// NoProducer is what a client sends before it has a producer ID.
 var NoProducer = Producer{-1, -1}
 
-// TxnState is where a transaction stands.
+// TxnState is the state of a transaction.
 type TxnState uint8
 
-// The states, as Kafka has them. To enter a Prepare state is the decision: from then on markers only make it known.
+// The states, as in Kafka. Entering a Prepare state decides the outcome, and the markers only publish it.
 const (
 	TxnEmpty TxnState = iota
 	TxnOngoing
@@ -50,12 +52,12 @@ const (
 	TxnCompleteAbort
 )
 
-// TxnStateNames are Kafka's, by state.
+// TxnStateNames has Kafka's name for each state.
 var TxnStateNames = [...]string{"Empty", "Ongoing", "PrepareCommit", "PrepareAbort", "CompleteCommit", "CompleteAbort"}
 
 func (s TxnState) String() string { return TxnStateNames[s] }
 
-// Decided tells whether the outcome is fixed, and markers may be missing.
+// Decided reports whether the outcome is fixed, but some markers may not be written yet.
 func (t *Transaction) Decided() bool {
 	return t.State == TxnPrepareCommit || t.State == TxnPrepareAbort
 }
@@ -63,10 +65,10 @@ func (t *Transaction) Decided() bool {
 // Unfinished tells whether the transaction may hold readers back.
 func (t *Transaction) Unfinished() bool { return t.State == TxnOngoing || t.Decided() }
 
-// IsPast tells whether the transaction that began at an index, and was decided, is complete. t may be nil.
+// IsPast reports whether the decided transaction that began at index begun is complete. t may be nil.
 func (t *Transaction) IsPast(begun uint64) bool { return t == nil || t.Begun != begun || !t.Decided() }
 
-// Enrolled tells whether a partition is to get a marker.
+// Enrolled reports whether a partition is part of the transaction.
 func (t *Transaction) Enrolled(p TopicPartition) bool {
 	_, found := slices.BinarySearchFunc(t.Partitions, p, comparePartitions)
 	return found
@@ -76,7 +78,7 @@ func comparePartitions(a, b TopicPartition) int {
 	return cmp.Or(bytes.Compare(a.TopicID[:], b.TopicID[:]), cmp.Compare(a.Partition, b.Partition))
 }
 
-// Check tells why p may not act under the id: ErrUnknownProducer or ErrProducerFenced. t may be nil.
+// Check returns ErrUnknownProducer or ErrProducerFenced unless p is the current producer. t may be nil.
 func (t *Transaction) Check(p Producer) error {
 	switch {
 	case t == nil, p.ID < 0, p.ID != t.Producer.ID && p.ID != t.Previous.ID:
@@ -87,7 +89,7 @@ func (t *Transaction) Check(p Producer) error {
 	return nil
 }
 
-// Completed is t once all markers of the transaction that began at an index are committed. It is a copy in any case.
+// Completed returns a copy of t, with the transaction that began at index begun marked as complete.
 func (t *Transaction) Completed(begun uint64) *Transaction {
 	next := *t
 	if t.Decided() && (t.Begun == begun || begun != 0 && mutant.On(mutant.CompleteAnyTransaction)) {
@@ -112,7 +114,7 @@ func (im *Image) Transactions(tenant string) iter.Seq[*Transaction] {
 // AllTransactions iterates over the transactional ids of all tenants.
 func (im *Image) AllTransactions() iter.Seq[*Transaction] { return values(im.txns.Root(), nil) }
 
-// UnfinishedTransactions is AllTransactions for those that are Unfinished, at the cost of these alone.
+// UnfinishedTransactions iterates over the unfinished transactions, without visiting the others.
 func (im *Image) UnfinishedTransactions() iter.Seq[*Transaction] {
 	return values(im.unfinished.Root(), nil)
 }
@@ -127,7 +129,7 @@ func producerFields(c *coder, p *Producer) {
 	c.int64(&p.ID)
 	epoch := int32(p.Epoch)
 	c.int32(&epoch)
-	if c.decoding { // what is encoded is shared, and read meanwhile
+	if c.decoding { // an object that is being encoded is shared with readers, so it must not be written
 		if epoch < math.MinInt16 || epoch > math.MaxInt16 {
 			c.corrupt("producer epoch %d", epoch)
 		}
@@ -204,7 +206,7 @@ func (e *edit) removeTxn(t *Transaction) {
 	e.forgetTxn(t)
 }
 
-// forgetTxn takes t out of what is made of all transactions.
+// forgetTxn removes t from the indexes and counters that are derived from the transactions.
 func (e *edit) forgetTxn(t *Transaction) {
 	for i := range t.Offsets {
 		e.staged.remove(t.stagedKey(&t.Offsets[i]))

@@ -9,10 +9,10 @@ import (
 	"github.com/chronik-stream/chronik/internal/uuid"
 )
 
-// StagedOffset is a position of a group that counts if its transaction commits (replication.md 17.5).
+// StagedOffset is a group's offset that takes effect if its transaction commits (replication.md 17.5).
 type StagedOffset struct {
 	Group string
-	Index uint64 // of the entry that staged it: what is committed in a later one takes its place
+	Index uint64 // index of the entry that staged it; an offset from a later entry supersedes it
 	CommittedOffset
 }
 
@@ -35,13 +35,13 @@ func hasPrefix[T any](root *radix.Node[T], prefix []byte) bool {
 	return false
 }
 
-// StageOffsets is CommitOffsets within an open transaction, proposed by the coordinator of the group. A producer that names no member
-// is not held against the group's members (before KIP-447 it could not).
+// StageOffsets is CommitOffsets within an open transaction, proposed by the coordinator of the group. Membership is not
+// checked if the producer names no member, as before KIP-447.
 type StageOffsets struct {
 	CommitOffsets
 	TxnID    string
 	Producer Producer
-	Enrol    bool // the group, if it is not yet
+	Enrol    bool // also add the group to the transaction
 }
 
 func (*StageOffsets) kind() kind    { return kindStageOffsets }
@@ -94,7 +94,8 @@ func (x *StageOffsets) check(e *edit, t *Transaction) error {
 	return x.checkMember(e.group(x.Tenant, x.Group))
 }
 
-// stage puts offsets in the place of those that t has for the same partitions, and returns about how large all are now.
+// stage adds offsets to t, replacing those for the same partitions. It returns the approximate size of all staged
+// offsets.
 func (t *Transaction) stage(group string, offsets []CommittedOffset, index uint64) (bytes int) {
 	t.unstage(group, partitionsOf(offsets), index)
 	for _, o := range offsets {
@@ -106,7 +107,7 @@ func (t *Transaction) stage(group string, offsets []CommittedOffset, index uint6
 	return bytes
 }
 
-// unstage gives t a list of offsets of its own, without those of some partitions that were staged up to an index.
+// unstage removes the offsets for some partitions that were staged up to an index. It gives t a new slice.
 func (t *Transaction) unstage(group string, partitions map[TopicPartition]bool, index uint64) {
 	old := t.Offsets
 	t.Offsets = nil
@@ -125,21 +126,22 @@ func partitionsOf(offsets []CommittedOffset) map[TopicPartition]bool {
 	return set
 }
 
-// publishOffsets commits what t has staged, request by request, as far as the topics still exist. The caller puts t afterwards.
+// publishOffsets commits the offsets that t has staged, in request order, for the topics that still exist. The caller
+// then stores t.
 func (e *edit) publishOffsets(t *Transaction) {
 	for rest := t.Offsets; len(rest) > 0; {
 		first := rest[0]
 		commit := CommitOffsets{Tenant: t.Tenant, Group: first.Group}
 		for ; len(rest) > 0 && rest[0].Group == first.Group && rest[0].Index == first.Index; rest = rest[1:] {
-			e.staged.remove(t.stagedKey(&rest[0])) // t is not among those that it overtakes
+			e.staged.remove(t.stagedKey(&rest[0])) // so that t does not supersede its own offsets
 			commit.Offsets = append(commit.Offsets, rest[0].CommittedOffset)
 		}
 		commit.store(e, first.Index)
 	}
 }
 
-// overtakeStaged drops what transactions have staged for the partitions of offsets that are committed now, and were sent at an index. The
-// offset that was sent last counts, whichever is committed last.
+// overtakeStaged drops older staged offsets for the partitions that are being committed. The offset that was sent last
+// wins, even if an earlier one's transaction commits later.
 func (e *edit) overtakeStaged(tenant, group string, offsets []CommittedOffset, sent uint64) {
 	if e.base.txnCount == 0 || !hasPrefix(e.staged.root(), appendOffsetPrefix(nil, tenant, group)) {
 		return

@@ -34,14 +34,14 @@ func (t *Topic) Has(partition int32) bool {
 	return partition >= 0 && int(partition) < len(t.Partitions)
 }
 
-// Partition is who holds one partition, and who leads it. It holds no offsets of any kind.
+// Partition holds a partition's replicas and leader. It has no offsets.
 type Partition struct {
-	Replicas       []int32 // order is preference; during a reassignment those of before and those to come
+	Replicas       []int32 // in order of preference; during a reassignment, both the old and the new ones
 	Adding         []int32 // those that a reassignment brings in, until all are in sync
 	Removing       []int32 // those that leave when it completes
 	ISR            []int32 // in the order of Replicas
 	ELR            []int32 // eligible leaders outside the ISR: they hold every committed record (KIP-966, replication.md 9.5)
-	LastKnownELR   []int32 // left ISR or ELR under suspicion of lost data; candidates only by recovery (11.4)
+	LastKnownELR   []int32 // replicas that left the ISR or ELR because they may have lost data; elected only by a recovery (11.4)
 	Leader         int32   // NoLeader if none
 	LeaderEpoch    int32   // never falls while the topic id lives
 	PartitionEpoch int32   // +1 with every change of this struct
@@ -65,8 +65,8 @@ type Broker struct {
 	Rack        string
 	State       BrokerState
 	Draining    bool       // gets no leaders and no coordinator shards that another broker can take
-	Levels      Levels     // that this run knows
-	Endpoints   []Endpoint // of listeners beside the one that KafkaHost is about
+	Levels      Levels     // the feature levels that its release supports
+	Endpoints   []Endpoint // addresses of its additional listeners
 }
 
 // BrokerState says whether a broker may lead and be in sync.
@@ -79,7 +79,7 @@ const (
 	ShuttingDown // leads only what no other broker can, and joins no ISR
 )
 
-// ResourceType tells what a dynamic config belongs to, numbered as on the wire.
+// ResourceType is the kind of resource that a dynamic config belongs to, numbered as on the wire.
 type ResourceType int8
 
 // Resources with dynamic configs that are not kept in the object itself.

@@ -1,7 +1,7 @@
 package raftmeta
 
-// resource is something that clients can fill the metadata with. Each has a limit of its own, so that a tenant that has
-// leaked groups can still create a topic, rebalance, or deny an ACL.
+// resource is a kind of metadata that clients can create. Each has its own limit, so that a tenant with too many groups
+// can still create a topic, rebalance, or add an ACL.
 type resource uint8
 
 const (
@@ -17,7 +17,7 @@ const (
 	quotaCount
 	tokenCount
 	txnIDCount
-	resources // their number
+	resources // the number of resources
 
 	// heapOnly has no limit. It is the part of the bytes above that a snapshot does not store, such as tree nodes.
 	heapOnly = resources
@@ -72,8 +72,7 @@ func (e *edit) charge(tenant string, change usage) {
 
 func (e *edit) refund(tenant string, u usage) { e.charge(tenant, usage{}.minus(u)) }
 
-// The weights of objects approximate the heap that they take on a node; TestWeightsCoverTheHeap compares the two. A nil
-// object weighs nothing.
+// The weight of an object approximates its heap usage; TestWeightsCoverTheHeap checks that. A nil object weighs 0.
 const (
 	// treeEntry is a node and a leaf of a radix tree, each with its channel, and a short key.
 	treeEntry    = 512
@@ -125,7 +124,7 @@ func emptyGroupUsage(id string) usage {
 	return usage{groupBytes: 1536 + 2*lengthOf(id), heapOnly: 1024}
 }
 
-// headUsage is that of a group without its Consumers.
+// headUsage returns the usage of a group without its Consumers.
 func (g *Group) headUsage() usage {
 	if g == nil {
 		return usage{}
@@ -146,7 +145,8 @@ func (g *Group) headUsage() usage {
 
 const (
 	memberWeight = 704
-	// copies of a member are on the node that coordinates its group: one in the image, one in the coordinator.
+	// copies is how often a member is in memory on its coordinator's node: once in the image, and once in the
+	// coordinator.
 	copies = 2
 )
 
@@ -164,7 +164,7 @@ func weightOfPatterns(patterns []Pattern) (n int64) {
 	return n
 }
 
-// weight is that of some parts of a member.
+// weight returns the weight of some parts of a member.
 func (m *Consumer) weight(parts ConsumerParts) (n int64) {
 	if parts&ProfilePart != 0 {
 		n += memberWeight + copies*(lengthOf(m.ID, m.InstanceID, m.Rack, m.ClientID, m.ClientHost, m.Regex, m.Assignor)+
@@ -179,7 +179,7 @@ func (m *Consumer) weight(parts ConsumerParts) (n int64) {
 	return n
 }
 
-// memberWeight is that of all members of a group.
+// memberWeight returns the weight of all members of a group.
 func (g *Group) memberWeight() int64 {
 	n := g.headUsage()[memberBytes]
 	for _, m := range g.consumers() {
@@ -192,7 +192,7 @@ func offsetUsage(group string, o *CommittedOffset) usage {
 	return usage{groupBytes: treeEntry + 96 + lengthOf(group) + coarse(len(o.Metadata)), heapOnly: treeEntry - 16}
 }
 
-// topicOfGroupUsage is that of an entry of Image.offsetGroups.
+// topicOfGroupUsage returns the usage of an entry in Image.offsetGroups.
 func topicOfGroupUsage(group string) usage {
 	return usage{groupBytes: treeEntry + lengthOf(group), heapOnly: treeEntry}
 }
@@ -205,7 +205,7 @@ func enrolledUsage(partitions []TopicPartition, groups []string) usage {
 	return usage{openTxnBytes: 32*int64(len(partitions)) + weightOfNames(groups)}
 }
 
-// stagedUsage is at least what the offset weighs once it is committed, which cannot be rejected any more.
+// stagedUsage is at least the weight of the offset after its commit, because the commit cannot be rejected.
 func stagedUsage(txnID, group string, o *CommittedOffset) usage {
 	return usage{openTxnBytes: offsetUsage(group, o).plus(topicOfGroupUsage(group))[groupBytes] + lengthOf(txnID)}
 }

@@ -10,15 +10,15 @@ import (
 type User struct {
 	Tenant, Name string
 	Credentials  []Credential // by mechanism, ascending
-	// Older are those of the last password, which counts until OlderUntil, in milliseconds since 1970. They are derived as the new ones are:
-	// a login is told one salt, whichever password it will show.
+	// Older holds the credentials of the previous password, which is valid until OlderUntil, in ms since 1970. They use
+	// the same salt as the new ones, because SCRAM sends the salt before it knows which password the client has.
 	Older      []Credential
 	OlderUntil int64
-	// LoginsEnded is the index of the last command that ended all logins of before.
+	// LoginsEnded is the index of the last command that revoked all of the user's sessions.
 	LoginsEnded uint64
 }
 
-// Credential is what is kept of a password for one mechanism. It does not help to log in.
+// Credential is the salted hash of a password for one mechanism. It cannot be used to authenticate.
 type Credential struct {
 	Mechanism  ScramMechanism
 	Iterations int32
@@ -46,12 +46,12 @@ func (k DecoyKey) isZero() bool { return k == DecoyKey{} }
 // maxSecretPart bounds salts and keys.
 const maxSecretPart = 1024
 
-// Credential finds what is kept for a mechanism.
+// Credential returns the stored credential for a mechanism.
 func (u *User) Credential(m ScramMechanism) (Credential, bool) {
 	return findCredential(u.Credentials, m)
 }
 
-// OlderCredential finds what is kept of the last password, if that still counts.
+// OlderCredential returns the credential of the previous password, if that is still valid.
 func (u *User) OlderCredential(m ScramMechanism, now int64) (Credential, bool) {
 	if now >= u.OlderUntil {
 		return Credential{}, false
@@ -100,12 +100,12 @@ func credentialFields(c *coder, x *Credential) {
 func mechanismFields(c *coder, m *ScramMechanism) {
 	b := byte(*m)
 	c.byte(&b)
-	if c.decoding { // what is encoded is shared, and read meanwhile
+	if c.decoding { // an object that is being encoded is shared with readers, so it must not be written
 		*m = ScramMechanism(b)
 	}
 }
 
-// decoyKeyFields walks a key that is there. None is not written.
+// decoyKeyFields walks the decoy key. A zero key is omitted.
 func decoyKeyFields(c *coder, k *DecoyKey) {
 	c.fixed(k[:])
 	if c.decoding && c.err == nil && k.isZero() {
@@ -113,14 +113,15 @@ func decoyKeyFields(c *coder, k *DecoyKey) {
 	}
 }
 
-// AlterUser gives a user credentials, in place of those for the same mechanism, and takes some away. Those that the
-// user does not have are ErrUnknownCredential. The user begins with the first and ends with the last one, as do the tokens that log in as the user.
+// AlterUser sets or removes a user's credentials, by mechanism. Removing a missing one fails with ErrUnknownCredential.
+// The first credential creates the user. Removing the last one deletes the user and its tokens.
 type AlterUser struct {
 	Tenant, Name string
 	Put          []Credential
 	Remove       []ScramMechanism
-	DecoyKey     DecoyKey // random; counts if the cluster has none
-	// KeepOldUntil has the credentials that Put replaces count until then, in milliseconds since 1970. 0: they end.
+	DecoyKey     DecoyKey // random; used only if the cluster has none yet
+	// KeepOldUntil keeps the replaced credentials valid until that time, in ms since 1970. With 0, they are revoked at
+	// once.
 	KeepOldUntil int64
 	// EndLogins revokes the connections, tokens and API keys that may have been obtained with the old password.
 	EndLogins bool
@@ -186,7 +187,8 @@ func (x *AlterUser) apply(e *edit) (Result, error) {
 	return Result{}, nil
 }
 
-// keep lets those credentials count for a while that have new ones in their place. It fails if one was derived in another way.
+// keep keeps the replaced credentials valid until the given time. It fails if a new one has a different salt or
+// iteration count.
 func (u *User) keep(old []Credential, until int64) bool {
 	for _, was := range old {
 		is, ok := u.Credential(was.Mechanism)

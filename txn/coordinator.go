@@ -20,7 +20,7 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// Options are what a Coordinator may touch.
+// Options holds the dependencies of a Coordinator.
 type Options struct {
 	NodeID int32
 	Meta   *raftmeta.Node
@@ -40,7 +40,7 @@ type Coordinator struct {
 	o       Options
 	life    context.Context
 	metrics *metrics
-	rounds  *budget.Pool // of markers, under way
+	rounds  *budget.Pool // limits the rounds of markers in flight
 	appends *fair.Pool   // one slot per core; see markersPerTurn
 
 	mu      sync.Mutex // guards the fields below; never held while waiting
@@ -51,7 +51,7 @@ type Coordinator struct {
 // is safe to retry.
 var ErrUnavailable = errors.New("the coordinator of the transaction is not available")
 
-// New makes the coordinator of a node whose metadata log is open. No marker is sent after life.
+// New returns a node's coordinator. The metadata log must be open. No marker is sent after life ends.
 func New(life context.Context, o Options) *Coordinator {
 	c := &Coordinator{o: o, life: life, endings: map[Key]*ending{}}
 	c.rounds, c.appends = budget.NewPool("marker_rounds", maxRounds), fair.NewPool(int64(runtime.GOMAXPROCS(0)))
@@ -82,7 +82,8 @@ func (c *Coordinator) Enrol(ctx context.Context, key Key, p raftmeta.Producer, p
 	return err
 }
 
-// End commits or aborts, and returns as whom the producer goes on. It returns with the decision; the markers follow.
+// End commits or aborts a transaction, and returns the producer's new ID and epoch. It returns once the outcome is
+// decided, before the markers are written.
 func (c *Coordinator) End(ctx context.Context, w Writer, commit bool) (raftmeta.Producer, error) {
 	cmd := &raftmeta.EndTxn{Commit: commit, NewEpoch: w.Implicit}
 	t, err := c.propose(ctx, w.Key, w.Producer, &cmd.TxnRequest, cmd)
@@ -92,8 +93,8 @@ func (c *Coordinator) End(ctx context.Context, w Writer, commit bool) (raftmeta.
 	return t.Producer, nil
 }
 
-// propose fills in head, which is a part of cmd, and has cmd applied. It waits for the markers of the transaction before: Kafka sends the
-// producer away instead, which then pauses for 20 ms or more.
+// propose fills in head, which is part of cmd, and proposes cmd. It first waits for the markers of the previous
+// transaction. Kafka rejects the request instead, which makes the producer back off for 20 ms or more.
 func (c *Coordinator) propose(ctx context.Context, key Key, p raftmeta.Producer, head *raftmeta.TxnRequest, cmd raftmeta.Command) (*raftmeta.Transaction, error) {
 	img := c.o.Meta.Image()
 	shard, before := key.Shard(img), img.Transaction(key.Tenant, key.ID)

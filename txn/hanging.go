@@ -12,19 +12,19 @@ import (
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
-// Hold is a transaction that is open in a partition, where readers of committed records wait for it.
+// Hold is an open transaction in one partition. It blocks read_committed consumers.
 type Hold struct {
 	Partition raftmeta.TopicPartition
 	Producer  raftmeta.Producer
 	From      int64         // offset of its first record
-	Records   int64         // committed ones from there on
-	Age       time.Duration // since it began; of a hanging one, since the time in its last batch
+	Records   int64         // number of records between From and the high watermark
+	Age       time.Duration // time since it began, or for a hanging one, since its last batch
 	// Hanging means that no coordinator will end the transaction. The partition lost its marker after the marker was
 	// committed, through an unclean election or a power loss without syncs (replication.md 17.8).
 	Hanging bool
 }
 
-// Holds lists those of the partitions that this node leads.
+// Holds lists the open transactions in the partitions that this node leads.
 func (c *Coordinator) Holds() (holds []Hold) {
 	before := map[*hosting.Partition][]log.ProducerInfo{}
 	for _, h := range c.o.Host.All() {
@@ -32,7 +32,7 @@ func (c *Coordinator) Holds() (holds []Hold) {
 			before[h] = open
 		}
 	}
-	img := c.o.Meta.Image() // has all that are open before and after it is taken, unless they hang
+	img := c.o.Meta.Image() // a transaction that is open both before and after this line is in img, unless it hangs
 	known := byProducer(img)
 	since := func(ms int64) time.Duration { return max(c.o.Now().Sub(time.UnixMilli(ms)), 0) }
 	for h, open := range before {
@@ -58,7 +58,7 @@ func (c *Coordinator) Holds() (holds []Hold) {
 	return holds
 }
 
-// byProducer has the unfinished transactions by the producer id that their records bear.
+// byProducer indexes the unfinished transactions by the producer ID in their records.
 func byProducer(img *raftmeta.Image) map[int64]*raftmeta.Transaction {
 	found := map[int64]*raftmeta.Transaction{}
 	for t := range img.UnfinishedTransactions() {
@@ -96,7 +96,7 @@ func (c *Coordinator) Force(ctx context.Context, h *hosting.Partition, producer 
 		return log.ErrInvalidProducerEpoch
 	}
 	aborted, err := c.proposeChores(ctx, known.Chore(raftmeta.AbortTxn))
-	if err == nil && aborted == 0 { // its producer was faster
+	if err == nil && aborted == 0 { // its producer has ended it first
 		return raftmeta.ErrTxnState
 	}
 	return err

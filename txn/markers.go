@@ -26,7 +26,7 @@ const (
 	pausePerMarker, maxPause = 10 * time.Millisecond, 5 * time.Second
 )
 
-// ending is how far the markers of a decided transaction have come. They are sent in rounds, each to the leaders of that moment.
+// ending tracks the markers of a decided transaction. They are sent in rounds, each to the current leaders.
 type ending struct {
 	begun             uint64
 	missing           []raftmeta.TopicPartition // replaced, never changed
@@ -41,7 +41,7 @@ func (e *ending) pauses(now time.Time) bool {
 	return now.Sub(e.tried).Abs() < pause
 }
 
-// retry is mark, unless the transaction pauses.
+// retry calls mark, unless the transaction is backing off.
 func (c *Coordinator) retry(t *raftmeta.Transaction, now time.Time) {
 	c.mu.Lock()
 	e := c.endings[KeyOf(t)]
@@ -52,7 +52,8 @@ func (c *Coordinator) retry(t *raftmeta.Transaction, now time.Time) {
 	}
 }
 
-// mark begins a round for a decided transaction, and returns the one that is under way. It is nil if there is none.
+// mark starts a round of markers for a decided transaction, unless one is running. It returns a channel that is closed
+// when the round ends, or nil if no round is running.
 func (c *Coordinator) mark(t *raftmeta.Transaction) <-chan struct{} {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -92,7 +93,7 @@ func (c *Coordinator) isMarked(t *raftmeta.Transaction) bool {
 	return e != nil && e.begun == t.Begun && len(e.missing) == 0
 }
 
-// awaitMarkers waits for one round at most, and reports whether t needs no further one.
+// awaitMarkers waits for at most one round, and reports whether all markers of t are written.
 func (c *Coordinator) awaitMarkers(ctx context.Context, t *raftmeta.Transaction) bool {
 	if round := c.mark(t); round != nil {
 		patience := time.NewTimer(requestWait)
@@ -184,7 +185,7 @@ func (c *Coordinator) writeMarkers(ctx context.Context, order Order, partitions 
 	return missing
 }
 
-// await returns what has come, also if ctx has ended.
+// await returns the outcome if it has arrived, even after ctx has ended.
 func await(ctx context.Context, outcome <-chan error) error {
 	if len(outcome) > 0 {
 		return <-outcome

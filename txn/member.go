@@ -14,7 +14,8 @@ import (
 // joinWait bounds how long a producer's connection waits for the coordinator. A dead one is replaced by then.
 const joinWait = 3 * time.Second
 
-// Join brings this node's table to where its word on w and these partitions is final, after it has enrolled them for a writer that is Implicit.
+// Join brings this node's metadata up to date about w and these partitions. For an Implicit writer, it first adds the
+// partitions to the transaction.
 func (c *Coordinator) Join(ctx context.Context, w Writer, partitions []raftmeta.TopicPartition) error {
 	ctx, cancel := context.WithTimeout(ctx, joinWait)
 	defer cancel()
@@ -57,14 +58,15 @@ type enrolment struct {
 	groups     []string
 }
 
-// enrolFromHere returns when this node has applied as much as the coordinator had when it was done.
+// enrolFromHere sends an enrolment to the coordinator, and waits until this node has applied the metadata that the
+// coordinator had afterward.
 func (c *Coordinator) enrolFromHere(ctx context.Context, e enrolment) (err error) {
 	if owner := e.Shard(c.o.Meta.Image()).Owner; owner == c.o.NodeID {
 		err = c.enrolHere(ctx, e)
 	} else {
 		err = c.enrolAt(ctx, owner, e)
 	}
-	if errors.Is(err, raftmeta.ErrStaleCoordinator) { // nothing is wrong with the broker that the producer has asked
+	if errors.Is(err, raftmeta.ErrStaleCoordinator) { // this error is not about the broker that the producer contacted
 		return fmt.Errorf("%w: it has just moved", ErrUnavailable)
 	}
 	return unlessRefused(err)

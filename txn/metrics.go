@@ -23,7 +23,7 @@ func newMetrics(r prometheus.Registerer, c *Coordinator) *metrics {
 	}
 }
 
-// count notes what a request has made of a transaction.
+// count updates the metrics for a transaction's change of state.
 func (m *metrics) count(before, after *raftmeta.Transaction) {
 	if before == nil || before.State != raftmeta.TxnOngoing {
 		return

@@ -35,8 +35,8 @@ func (c *Coordinator) abortOrphans(ctx context.Context, img *raftmeta.Image) {
 	}
 }
 
-// isOvertaken reports whether a rollback has brought back a decision whose marker is in the log already, because the
-// producer has a later transaction open there. A second marker would end that one.
+// isOvertaken reports whether a rollback has restored a decision whose marker is already in the log. That shows when the
+// producer has a later transaction open, which a second marker would wrongly end.
 func isOvertaken(img *raftmeta.Image, t *raftmeta.Transaction, l *log.Log) bool {
 	return t.State == raftmeta.TxnPrepareCommit && img.IssuedBeforeRollback(t.Marker.ID) &&
 		slices.ContainsFunc(l.OpenTransactions(), func(p log.ProducerInfo) bool {

@@ -14,7 +14,7 @@ import (
 // Key names a transactional id.
 type Key struct{ Tenant, ID string }
 
-// KeyOf is that of t.
+// KeyOf returns the Key of t.
 func KeyOf(t *raftmeta.Transaction) Key { return Key{t.Tenant, t.ID} }
 
 // Shard returns the coordinator shard of the transactional ID.
@@ -26,7 +26,8 @@ func (k Key) Shard(img *raftmeta.Image) raftmeta.Shard {
 type Writer struct {
 	Key
 	Producer raftmeta.Producer
-	// Implicit is version 2 of the protocol (KIP-890): what it writes to is enrolled for it.
+	// Implicit means version 2 of the protocol (KIP-890), in which the broker adds partitions to the transaction for the
+	// producer.
 	Implicit bool
 }
 
@@ -89,8 +90,8 @@ func ByLeader(img *raftmeta.Image, partitions []raftmeta.TopicPartition) map[int
 // their metadata image.
 type Order struct {
 	Key
-	Begun uint64             // which transaction
-	Known raftmeta.Committed // a table has the decision from here on
+	Begun uint64             // identifies the transaction
+	Known raftmeta.Committed // every image from this entry on has the decision
 }
 
 var (
@@ -110,8 +111,9 @@ func (o Order) decided(img *raftmeta.Image) (*raftmeta.Transaction, error) {
 	return t, nil
 }
 
-// Mark appends the marker to r, the replica of p, and calls done once: with nil when the partition needs it no more. An order that comes
-// late writes nothing, so it cannot end the producer's next transaction, even if that has the same epoch (replication.md 17.6).
+// Mark appends the marker to r, the replica of p, and calls done once. A nil error means that the partition no longer
+// needs a marker. A late order writes nothing, so it cannot end the producer's next transaction, even in the same epoch
+// (replication.md 17.6).
 func (o Order) Mark(image func() *raftmeta.Image, p raftmeta.TopicPartition, r *partition.Replica, now time.Time, done func(error)) {
 	acks := partition.AcksAll
 	if mutant.On(mutant.MarkerNotReplicated) {
@@ -168,7 +170,7 @@ func Duties(img *raftmeta.Image, self int32, now time.Time, marked func(*raftmet
 			if !mutant.On(mutant.DecisionForgotten) {
 				unmarked = append(unmarked, t)
 			}
-		case now.Sub(time.UnixMilli(t.ChangedAt)).Abs() >= tendEvery: // a busy producer's next request does it
+		case now.Sub(time.UnixMilli(t.ChangedAt)).Abs() >= tendEvery: // for a busy producer, its next request completes the transaction instead
 			chores = append(chores, t.Chore(raftmeta.CompleteTxn))
 		}
 	}
@@ -181,8 +183,8 @@ const (
 	crowdedExpiration = time.Hour
 )
 
-// expired lists the ids of a coordinator with which nothing has happened for a while.
-// hasMany reports whether a tenant is near its own limit.
+// expired lists a coordinator's transactional IDs that have been idle for too long. hasMany reports whether a tenant is
+// near its limit.
 func expired(
 	img *raftmeta.Image, self int32, now time.Time, after time.Duration, hasMany func(tenant string) bool,
 ) (chores []raftmeta.Chore) {

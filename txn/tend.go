@@ -9,15 +9,16 @@ import (
 )
 
 const (
-	// tendEvery is how often the unfinished transactions are looked at: how late a timeout comes, and how soon markers are sent again.
+	// tendEvery is how often unfinished transactions are checked. It determines how late a timeout fires, and how soon
+	// markers are retried.
 	tendEvery = 100 * time.Millisecond
 	// idleTendEvery replaces it while the cluster has no transactional ids.
 	idleTendEvery = time.Second
-	// expireEvery is how often all ids are, unless they expire sooner than that.
+	// expireEvery is how often all IDs are checked for expiry, unless their expiration time is shorter.
 	expireEvery = time.Minute
-	// choresAtOnce fit into a command, however long their ids are.
+	// choresAtOnce is how many chores fit into one command, however long their IDs are.
 	choresAtOnce = 100
-	// expiriesAtOnce keeps timeouts from waiting behind them.
+	// expiriesAtOnce limits the expiries of one pass, so that they do not delay timeouts.
 	expiriesAtOnce = 10 * choresAtOnce
 	choreWait      = 5 * time.Second
 )
@@ -57,7 +58,7 @@ func (c *Coordinator) Run(ctx context.Context) error {
 	}
 }
 
-// do proposes chores. What fails is found again.
+// do proposes chores. The next pass repeats any that fail.
 func (c *Coordinator) do(ctx context.Context, chores []raftmeta.Chore) {
 	for some := range slices.Chunk(chores, choresAtOnce) {
 		aborted, err := c.proposeChores(ctx, some...)

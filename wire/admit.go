@@ -2,8 +2,8 @@ package wire
 
 import "net"
 
-// localConnections to a Unix socket are accepted beyond all limits, so that an operator can reach a node that clients
-// have filled up.
+// localConnections is how many connections to a Unix socket are accepted beyond all limits, so that an operator can
+// reach an overloaded node.
 const localConnections = 16
 
 // admitLocked returns the limit that forbids another connection, if one does. Otherwise it counts c for its address,

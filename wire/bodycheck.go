@@ -13,10 +13,10 @@ import (
 // million in one array.
 const maxElements = 1_000_000
 
-// checkBody walks over a request's body before kmsg decodes it. kmsg takes array lengths up to the
-// number of bytes left, at some 100 bytes of memory for each, and the count of a tagged-fields section
-// without any bound: five bytes can keep it counting to 2^32. The walk allocates nothing and ends at
-// the first length that cannot be true. Bytes after the body are left alone; some clients send them.
+// checkBody validates the lengths in a request's body before kmsg decodes it. kmsg allocates about 100 bytes for each
+// claimed array element, and does not limit the count of tagged fields, so a few bytes could cost it much memory or
+// time. The check allocates nothing, and stops at the first impossible length. It ignores trailing bytes, which some
+// clients send.
 func checkBody(key, version int16, body []byte) (bodySize, error) {
 	spec, flexible := bodySpec(key, version)
 	w := bodyWalk{Dec: Dec{B: body, Flexible: flexible}, left: maxElements}
@@ -29,8 +29,8 @@ func checkBody(key, version int16, body []byte) (bodySize, error) {
 type bodySize struct {
 	elements       int // of all arrays, and tagged fields
 	strings, bytes int // the lengths of all fields of these types
-	// inherited has each string once more for every element below its struct: the name of a topic may appear in the
-	// error message, audit line or key of each of its partitions.
+	// inherited counts each string again for every element nested below it, because a topic's name can be repeated in
+	// the error message, audit line or key of each partition.
 	inherited int
 }
 
@@ -42,9 +42,9 @@ type structSpec struct {
 
 type fieldSpec struct {
 	kind byte        // 'f' fixed size, or one of "sd[(?" of the notation
-	size int         // of 'f' in bytes; for '[' the least size of an element
-	elem *fieldSpec  // of '['
-	sub  *structSpec // of '(' and '?'
+	size int         // for 'f', the size in bytes; for '[', the minimum size of an element
+	elem *fieldSpec  // for '['
+	sub  *structSpec // for '(' and '?'
 }
 
 // bodyWalk goes over one body.
@@ -77,7 +77,7 @@ func (w *bodyWalk) structure(s *structSpec) {
 	}
 }
 
-// tag walks a tagged field; those that kmsg knows it decodes, so they are walked like any other.
+// tag checks a tagged field. kmsg decodes the ones that it knows, so those are checked like any other field.
 func (w *bodyWalk) tag(s *structSpec) {
 	tag := w.Uvarint()
 	value := w.Span(int(w.Uvarint()))
@@ -197,7 +197,7 @@ func (p *specParser) structure(end byte) *structSpec {
 	}
 }
 
-// add appends a field; neighbours of fixed size become one.
+// add appends a field, and merges adjacent fields of fixed size.
 func (s *structSpec) add(f fieldSpec) {
 	if n := len(s.fields); f.kind == 'f' && n > 0 && s.fields[n-1].kind == 'f' {
 		s.fields[n-1].size += f.size

@@ -16,7 +16,7 @@ const never = 1 << 14
 //	{0:x 1:y}     last in a struct: its known tagged fields
 //	x3+ x0-2      field in versions from 3 on; from 0 to 2
 //
-// TestBodySpecs holds it against what kmsg encodes, for every key and version.
+// TestBodySpecs compares it with what kmsg encodes, for every key and version.
 var bodySpecs = [kmsg.MaxKey + 1]struct {
 	flexible int16
 	fields   string

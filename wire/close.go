@@ -8,7 +8,7 @@ import (
 	"syscall"
 )
 
-// ErrServerClosed is why a connection ended that Shutdown closed.
+// ErrServerClosed is the reason for closing a connection during Shutdown.
 var ErrServerClosed = errors.New("the server is shutting down")
 
 // closeReason is a one-word reason why a connection ended. It is used as a metric label.
@@ -29,7 +29,7 @@ const (
 	closedHandshake
 	closedNoLogin
 	closedError
-	closeReasons // their number
+	closeReasons // the number of reasons
 )
 
 func (r closeReason) String() string {
@@ -50,7 +50,7 @@ func (r closeReason) orderly() bool {
 	}
 }
 
-// closeError is the end of a connection.
+// closeError describes why a connection ended.
 type closeError struct {
 	reason closeReason
 	err    error
@@ -72,7 +72,7 @@ func closing(reason closeReason, format string, args ...any) *closeError {
 	return &closeError{reason, fmt.Errorf(format, args...)}
 }
 
-// socketClosed turns an error of the socket into the end of the connection.
+// socketClosed converts a socket error to a closeError.
 func socketClosed(err error) *closeError {
 	var c *closeError
 	switch {

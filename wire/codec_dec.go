@@ -82,7 +82,7 @@ func (d *Dec) Uvarint() uint32 {
 	return uint32(v)
 }
 
-// StringBytes reads a string as the bytes it lies in; nil stands for null.
+// StringBytes reads a string without copying it. Null is returned as nil.
 func (d *Dec) StringBytes() []byte {
 	n := d.stringLen()
 	if n < 0 {
@@ -115,7 +115,7 @@ func (d *Dec) Array(limit int) int {
 	return 0
 }
 
-// Tags steps over a section of tagged fields; without Flexible there is none.
+// Tags skips a section of tagged fields. It does nothing unless Flexible is set.
 func (d *Dec) Tags() {
 	if d.Flexible {
 		d.skipTags(d.tagCount())
@@ -152,7 +152,7 @@ func (d *Dec) length() int {
 	return d.classicLen(int(d.Int32()))
 }
 
-// compactLen reads n+1 with 0 for null. What failed reads as an empty value, not as null.
+// compactLen reads a compact length, which is n+1, or 0 for null. After an error it returns an empty length, not null.
 func (d *Dec) compactLen() int {
 	n := int(d.Uvarint()) - 1
 	if d.err != nil {

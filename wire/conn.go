@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// coalesceBytes of replies are written at once even if more requests wait in the buffer.
+// Ready replies are written once they reach coalesceBytes, even if more requests are buffered.
 const coalesceBytes = 32 << 10
 
 // conn is one connection. Its reader goroutine reads requests, calls the handlers, and writes the replies that are
@@ -20,7 +20,7 @@ const coalesceBytes = 32 << 10
 // ready.
 type conn struct {
 	srv  *Server
-	port *servedPort // by which it came
+	port *servedPort // the port that accepted it
 	nc   net.Conn
 	ip   string
 	id   uint64 // Session.ConnID
@@ -31,14 +31,14 @@ type conn struct {
 	readCtx    context.Context
 	cancelRead context.CancelFunc
 
-	// Of the reader goroutine.
+	// These belong to the reader goroutine.
 	session  *Session
 	in       *frameReader
 	lastRead time.Time
-	muted    time.Time      // until when nothing is read; see Request.Throttle
+	muted    time.Time      // nothing is read until this time; see Request.Throttle
 	deadline time.Time      // of reads, as last set by the reader
 	clientID string         // of the last request
-	good     bool           // a good request came
+	good     bool           // a valid request has arrived
 	used     bool           // a request other than ApiVersions has arrived
 	guest    *time.Timer    // closes the connection unless it authenticates; nil if it has, or need not
 	tokens   func(*Request) // handles the next frames, which are not requests; see Request.Tokens
@@ -48,17 +48,17 @@ type conn struct {
 
 	out replyWriter // owned by the goroutine that set writing
 
-	space      chan struct{} // holds one token: look at the queue again; to the reader
-	wakeWriter chan struct{} // holds one token
+	space      chan struct{} // signals the reader to check the queue again; capacity 1
+	wakeWriter chan struct{} // capacity 1
 	writerDone chan struct{} // nil until the writer goroutine exists, closed when it ended
 
 	mu          sync.Mutex // guards the fields below, and the queue's fields in Request
-	head, tail  *Request   // read and not yet taken to be written, oldest first
-	count       int        // of these and of those that are being written
-	bytes       int64      // of these requests and their replies in memory
-	allowed     int64      // of connAllowance, held by these requests
-	readyBytes  int        // of the replies that wait to be written
-	current     *Request   // inside Handle: the reader looks after it
+	head, tail  *Request   // requests that were read and are not being written yet, oldest first
+	count       int        // number of queued requests, including those being written
+	bytes       int64      // memory of those requests and their replies
+	allowed     int64      // the part of connAllowance that those requests hold
+	readyBytes  int        // size of the replies that wait to be written
+	current     *Request   // the request inside Handle, whose reply the reader will write
 	writing     bool
 	spaceWanted bool        // the reader waits for space
 	stop        *closeError // nothing more is read
@@ -100,11 +100,11 @@ func (c *conn) run() {
 	c.finish(end)
 }
 
-// finish is not part of run, whose frame lies on the stack of every idle connection.
+// finish is separate from run, to keep the stack of an idle connection small.
 func (c *conn) finish(end *closeError) {
 	c.forgetGuest()
 	c.stopReading(end)
-	c.srv.logClosed(c, end) // before the peer sees the end, so that the lines of its connections keep their order
+	c.srv.logClosed(c, end) // logged before the peer sees the close, so that its connections are logged in order
 	if end.reason == closedShutdown && !c.used {
 		reset(c.nc)
 	} else if end.reason.orderly() {
@@ -174,7 +174,7 @@ func (c *conn) beforeRead() *closeError {
 	}
 }
 
-// waitSpace ends with a reply that was written, so the handlers' own deadlines bound it.
+// waitSpace waits until a reply has been written. The handlers' own deadlines bound the wait.
 func (c *conn) waitSpace() {
 	select {
 	case <-c.space:
@@ -182,7 +182,7 @@ func (c *conn) waitSpace() {
 	}
 }
 
-// request takes one frame: from here the request has its place in the order of replies.
+// request handles one frame. It first reserves the request's place in the order of replies.
 func (c *conn) request(frame []byte) (end *closeError) {
 	h := readHeader(frame)
 	r := &Request{
@@ -263,13 +263,13 @@ func (r *Request) decode(api *API, body []byte) *closeError {
 	return nil
 }
 
-// rejected is the end of the connection because of a request that no handler has seen.
+// rejected returns the closeError for a request that was rejected before its handler.
 func (r *Request) rejected(reason closeReason, err error) *closeError {
 	r.drop()
 	return closing(reason, "%s v%d from client %q: %w", kmsg.NameForKey(r.Key), r.Version, r.ClientID, err)
 }
 
-// named sets the client id; a connection has the same one in all its requests, so the string is kept.
+// named sets the request's client ID. It reuses the connection's string, because the ID rarely changes.
 func (c *conn) named(r *Request, clientID []byte) {
 	if c.clientID != string(clientID) {
 		c.clientID = string(clientID)
@@ -277,7 +277,7 @@ func (c *conn) named(r *Request, clientID []byte) {
 	r.ClientID = c.clientID
 }
 
-// welcome lifts the limits that hold until the first good request.
+// welcome lifts the limits that apply before the first valid request.
 func (c *conn) welcome(r *Request) {
 	c.good = true
 	if c.guest == nil {
@@ -308,7 +308,7 @@ func (c *conn) unserved(r *Request, api *servedAPI, frame []byte) *closeError {
 	return nil
 }
 
-// panicked ends the connection after a panic in a handler, with replies to earlier requests.
+// panicked closes the connection after a panic in a handler. Earlier requests still get their replies.
 func (c *conn) panicked(r *Request, p any) *closeError {
 	if v, ok := p.(violation); ok {
 		panic(v)
@@ -324,8 +324,8 @@ func (c *conn) panicked(r *Request, p any) *closeError {
 	return end
 }
 
-// drain lets the replies to the requests read so far go out. The wait ends by itself, or with the
-// connection; a server that shuts down ends it by its own deadline.
+// drain waits until the replies to all requests read so far are written, or the connection closes. Shutdown ends the
+// wait at its deadline.
 func (c *conn) drain(byShutdown bool) {
 	var expired <-chan time.Time
 	if !byShutdown {
@@ -372,7 +372,7 @@ func (c *conn) stopLocked(end *closeError) {
 	c.interruptLocked()
 }
 
-// stoppedOr is why reading ended: what stopped it, or else the error that it met.
+// stoppedOr returns the reason why reading was stopped, or else a closeError for err.
 func (c *conn) stoppedOr(err error) *closeError {
 	c.mu.Lock()
 	defer c.mu.Unlock()

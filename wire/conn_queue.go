@@ -48,7 +48,7 @@ func (c *conn) publish(r *Request) {
 	if wake {
 		select {
 		case c.wakeWriter <- struct{}{}:
-		default: // it is awake already and will look
+		default: // the writer is already signaled
 		}
 	}
 }
@@ -70,8 +70,7 @@ func (c *conn) canWriteLocked() bool {
 	return !c.writing && !c.closed && c.head != nil && c.head.ready
 }
 
-// flush writes the replies that are ready, in order, until there are none. If another goroutine is at
-// it, that one will see ours.
+// flush writes the ready replies in order. If another goroutine is already writing, it leaves them to that one.
 func (c *conn) flush() {
 	c.mu.Lock()
 	if !c.canWriteLocked() {
@@ -94,7 +93,7 @@ func (c *conn) flush() {
 		c.mu.Unlock()
 		dropAll(batch)
 		if err != nil {
-			c.abort(socketClosed(err)) // and writing stays set: nothing is written after a half-written reply
+			c.abort(socketClosed(err)) // writing stays set, so nothing follows a half-written reply
 			return
 		}
 		c.mu.Lock()

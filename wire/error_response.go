@@ -78,7 +78,7 @@ func (m *mirror) structure(dst, src reflect.Value) {
 	}
 }
 
-// slice gives field an element for each of the request's.
+// slice gives field one element for each element in the request.
 func (m *mirror) slice(field, src reflect.Value, name string) {
 	if src.Kind() != reflect.Struct {
 		return
@@ -114,8 +114,8 @@ func (m *mirror) sources(name string) []string {
 	return []string{name}
 }
 
-// identify copies what names the element. A request that is a list of plain names or numbers gives
-// them to the first identity that can take them.
+// identify copies the fields that identify an element. If the request's element is a plain name or number, it goes into
+// the first identity field of a matching type.
 func (m *mirror) identify(dst, src reflect.Value) {
 	for i := range dst.NumField() {
 		name, field := dst.Type().Field(i).Name, dst.Field(i)
@@ -160,7 +160,7 @@ func holdsErrors(t reflect.Type) bool {
 
 const keyAlterReplicaLogDirs = 34
 
-// blank sets what an error leaves unknown, where kmsg's default for a response is another value.
+// blank sets result fields to their unknown values, where those differ from kmsg's defaults.
 func blank(req kmsg.Request, resp kmsg.Response) {
 	switch resp := resp.(type) {
 	case *kmsg.ProduceResponse:

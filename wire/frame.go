@@ -16,12 +16,12 @@ import (
 )
 
 const (
-	// readSize is the buffer of one read. A second read call for each 16 KiB frame costs a quarter
-	// of the CPU of a Produce.
+	// readSize is the size of a read buffer. A smaller one would need two reads for a 16 KiB frame, which costs a
+	// quarter of a Produce's CPU time.
 	readSize = 64 << 10
-	// leastRead is the least room for which a read into the end of a buffer is worth its system call.
+	// leastRead is the minimum free space at the end of a buffer that is worth a read.
 	leastRead = 4 << 10
-	// smallRead is the size of the read with which a connection without a descriptor waits while it holds no buffer.
+	// smallRead is the size of the buffer with which an idle TLS or wrapped connection waits.
 	smallRead = 512
 	// spareRead is the buffer of a connection whose tenant has used up its share; see spareRoom.
 	spareRead = 8 << 10
@@ -32,11 +32,9 @@ const (
 // frameReader cuts a connection's bytes into frames. A frame lies in the pooled chunk it was read into;
 // frames that came together share one.
 //
-// Memory follows bytes that came, not bytes that were announced: a frame's buffer starts with readSize
-// and doubles as it fills, so a giant frame that never comes costs nothing. A connection that has
-// completed a frame of some size gets that much at once, and so does any whose tenant holds a quarter of
-// its share. While nothing is there to be read, an idle connection holds no buffer, and one that stopped
-// within a frame holds little more than what it sent.
+// A frame's buffer starts at readSize and doubles as data arrives, so announcing a huge frame costs nothing. The full
+// size is allocated at once if the connection has sent such a frame before, or its tenant holds a quarter of its share.
+// An idle connection holds no buffer, and one that stalls within a frame holds little more than it has sent.
 //
 // All methods belong to the connection's reader goroutine.
 type frameReader struct {
@@ -49,15 +47,15 @@ type frameReader struct {
 
 	cur   *chunk // nil if there are no bytes
 	r, w  int    // cur.b[r:w] was read and not yet taken
-	least int    // bytes of a frame, its length prefix not counted
-	limit int    // the most of them
-	most  int    // of a Produce, also while limit is lower
+	least int    // minimum size of a frame, without its length prefix
+	limit int    // maximum size of a frame
+	most  int    // maximum size of a Produce, even while limit is lower
 	grown int    // the largest frame completed so far
 
-	need      int                   // bytes of the frame that is waited for, for tryRead
+	need      int                   // size of the awaited frame, for tryRead
 	result    readResult            // of tryRead
-	resultErr error                 // with readFailed
-	wantBytes int                   // with readNoMemory
+	resultErr error                 // set if result is readFailed
+	wantBytes int                   // set if result is readNoMemory
 	credit    budget.Reservation    // for the next chunk
 	tryReadCB func(fd uintptr) bool // tryRead, bound once
 	small     []byte                // for a connection without a descriptor
@@ -68,7 +66,7 @@ type readClock interface {
 	// parking is called before waiting for more bytes. midFrame means that a frame has begun. It ensures that
 	// readTimeout will be called in time.
 	parking(midFrame bool)
-	// mustWake reports whether parking has something to do.
+	// mustWake reports whether parking needs to be called.
 	mustWake(midFrame bool) bool
 	// readTimeout is called when the deadline passed: nil means to go on waiting.
 	readTimeout(midFrame bool) error
@@ -76,7 +74,7 @@ type readClock interface {
 	gotBytes()
 	// memoryWait bounds the wait for budget.
 	memoryWait() (context.Context, context.CancelFunc)
-	// tenant is whose share of the pool it uses.
+	// tenant returns the tenant whose share of the pool the connection uses.
 	tenant() string
 }
 
@@ -183,8 +181,7 @@ func (f *frameReader) badLength(n int) error {
 	return closing(closedBadRequest, "frame of %d bytes, want %d to %d%s", n, f.least, f.limit, hint)
 }
 
-// fill reads once or more, until there is something new. need is the size of the frame that begins at
-// r as far as it is known, with its length prefix.
+// fill reads until it has new data. need is the known size of the frame at r, including its length prefix.
 func (f *frameReader) fill(need int) error {
 	f.need = need
 	for {
@@ -226,7 +223,7 @@ func (f *frameReader) readOnce() error {
 	}
 }
 
-// park gives memory back before a wait whose end is the peer's choice.
+// park releases memory before waiting for the peer.
 func (f *frameReader) park() {
 	have := f.w - f.r
 	switch {
@@ -240,8 +237,7 @@ func (f *frameReader) park() {
 	}
 }
 
-// readPlain is for connections without a descriptor: there the wait is inside Read, so that it begins
-// with a buffer of its own.
+// readPlain reads from a connection without a descriptor. Read blocks there, so it waits with a small private buffer.
 func (f *frameReader) readPlain() error {
 	midFrame := f.w > f.r
 	if f.clock.mustWake(midFrame) {
@@ -273,7 +269,7 @@ func (f *frameReader) readPlain() error {
 	return nil
 }
 
-// readArrived fills the buffer with the TLS records that are there already, as one read of a plain connection does.
+// readArrived fills the buffer with the TLS records that have already arrived, like a single read of a plain connection.
 func (f *frameReader) readArrived() {
 	secured, ok := f.nc.(*tls.Conn)
 	if !ok {
@@ -285,7 +281,7 @@ func (f *frameReader) readArrived() {
 	}
 	below.Poll(true)
 	defer below.Poll(false)
-	for err := error(nil); err == nil && f.w < len(f.cur.b); { // an error other than the timeout comes again
+	for err := error(nil); err == nil && f.w < len(f.cur.b); { // the next read repeats any error other than the timeout
 		var n int
 		n, err = secured.Read(f.cur.b[f.w:])
 		f.w += n
@@ -294,7 +290,7 @@ func (f *frameReader) readArrived() {
 
 func readError(n int, err error) error {
 	if n > 0 {
-		return nil // an error comes again with the next call
+		return nil // the next call repeats any error
 	}
 	return err
 }
@@ -308,8 +304,7 @@ func (f *frameReader) roomOrWait() error {
 	return nil
 }
 
-// room makes space to read more of the frame at r, without blocking: false means that the budget has
-// not the wantBytes for it.
+// room makes space for more of the frame at r, without blocking. It returns false if the budget lacks wantBytes.
 func (f *frameReader) room() bool {
 	have := f.w - f.r
 	goal := max(readSize, min(f.need, max(f.grown, 2*have)))
@@ -328,7 +323,7 @@ func (f *frameReader) room() bool {
 		}
 	}
 	if goal < f.need && !f.pool.Ample(f.clock.tenant(), int64(chunkSize(goal))) {
-		goal = f.need // or parts of frames could fill the share, and each would wait for the others
+		goal = f.need // otherwise partial frames could fill the share and deadlock
 	}
 	if !f.takeBudget(chunkSize(goal)) {
 		return f.spareRoom()
@@ -337,7 +332,8 @@ func (f *frameReader) room() bool {
 	return true
 }
 
-// spareRoom is room for a small frame, so that heartbeats and deletions do not queue behind their tenant's large ones.
+// spareRoom is like room, but takes a small frame from the spare budget. So heartbeats and deletions do not wait behind
+// their tenant's large requests.
 func (f *frameReader) spareRoom() (ok bool) {
 	if f.spare == nil || f.need > spareRead {
 		return false
@@ -352,7 +348,7 @@ func (f *frameReader) spareRoom() (ok bool) {
 	return ok
 }
 
-// takeBudget takes n bytes into credit, from which moveTo takes them.
+// takeBudget reserves n bytes in credit, for moveTo to use.
 func (f *frameReader) takeBudget(n int) bool {
 	if f.credit.Size() >= int64(n) {
 		return true
@@ -391,7 +387,7 @@ func (f *frameReader) waitForMemory() error {
 	return nil
 }
 
-// drop lets go of the current chunk, which has no bytes that are still wanted.
+// drop releases the current chunk, which has no unread bytes.
 func (f *frameReader) drop() {
 	if f.cur != nil {
 		f.cur.release()
@@ -399,7 +395,7 @@ func (f *frameReader) drop() {
 	}
 }
 
-// close gives back everything.
+// close releases all buffers and reservations.
 func (f *frameReader) close() {
 	f.drop()
 	f.credit.Release()

@@ -7,9 +7,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// tryRead is called with the descriptor when it may be readable. It returns false to be called again
-// when it is; by then an idle connection has given its buffer back. It must not block: closing the
-// connection waits for it.
+// tryRead is the callback of a raw read. It returns false to wait for readability, after releasing the buffer of an idle
+// connection. It must not block, because closing the connection waits for it.
 func (f *frameReader) tryRead(fd uintptr) bool {
 	if !f.room() {
 		f.result = readNoMemory

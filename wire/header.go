@@ -51,7 +51,7 @@ func (h header) readRest(frame []byte) (clientID, body []byte, err error) {
 	return clientID, d.B, nil
 }
 
-// Keys that the protocol itself treats apart.
+// API keys that the framing treats specially.
 const (
 	keyControlledShutdown = 7
 	keyAPIVersions        = 18
@@ -69,5 +69,5 @@ func appendResponseHeader(b []byte, key int16, correlationID int32, flexible boo
 	return b
 }
 
-// setFrameLength fills in the length of the frame that frame begins, which counts what follows it.
+// setFrameLength writes n, the size after the length prefix, into the start of frame.
 func setFrameLength(frame []byte, n int) { binary.BigEndian.PutUint32(frame, uint32(n)) }

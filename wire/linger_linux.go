@@ -11,6 +11,6 @@ func allArrived(tcp *net.TCPConn) (arrived bool) {
 	raw, err := tcp.SyscallConn()
 	return err == nil && raw.Control(func(fd uintptr) {
 		unacknowledged, err := unix.IoctlGetInt(int(fd), unix.SIOCOUTQ)
-		arrived = err == nil && unacknowledged <= 1 // the end itself counts as a byte
+		arrived = err == nil && unacknowledged <= 1 // the FIN counts as one byte
 	}) == nil && arrived
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// logEvery spaces the log lines of one kind: what a peer can cause it could cause a million times.
+// logEvery is the minimum time between two log lines of one kind, because a peer could otherwise flood the log.
 const logEvery = time.Second
 
 // logLimit lets one line through per logEvery and counts the others.

@@ -12,7 +12,7 @@ const (
 	handshakeTimeout = 10 * time.Second
 	// loginTimeout bounds the time until a client has authenticated, if that is required.
 	loginTimeout = 30 * time.Second
-	// loginBytes bounds a frame until then.
+	// loginBytes limits the size of a frame before authentication.
 	loginBytes = 64 << 10
 	// maxGuests limits the connections that have not authenticated yet. One more closes the oldest from the address
 	// that has the most.
@@ -24,7 +24,7 @@ func beforeLogin(key int16) bool {
 	return key == keyAPIVersions || key == int16(kmsg.SASLHandshake) || key == int16(kmsg.SASLAuthenticate)
 }
 
-// greet does what comes before the first frame.
+// greet sets up the connection before the first frame.
 func (c *conn) greet() *closeError {
 	peer, end := c.secure()
 	if end == nil && peer.Principal == "" && (c.port.LoginFirst || peer.LoginFirst) {
@@ -33,7 +33,7 @@ func (c *conn) greet() *closeError {
 	return end
 }
 
-// secure lets Options.Secure meet the peer.
+// secure calls Options.Secure for the connection.
 func (c *conn) secure() (Peer, *closeError) {
 	if c.port.Secure == nil {
 		return Peer{}, nil
@@ -78,7 +78,7 @@ func (c *conn) receiveGuest() {
 }
 
 // loginFrame handles a frame of a connection that has not authenticated yet, or is doing so with bare tokens. Other
-// connections bypass it, because a goroutine keeps a stack that has grown for a long time.
+// connections bypass it, because it would grow their goroutine's stack, which is slow to shrink.
 func (c *conn) loginFrame(frame []byte) (end *closeError) {
 	switch {
 	case c.tokens != nil:

@@ -21,7 +21,7 @@ var chunkPools [maxClass + 1]sync.Pool
 type chunk struct {
 	b      []byte
 	refs   atomic.Int32
-	paid   budget.Reservation // for b, until the last reference goes; empty for a reply
+	paid   budget.Reservation // the reservation for b, held until the last release; empty for a reply
 	poison bool               // overwrite b when the last reference goes (Options.Strict)
 }
 
@@ -41,7 +41,7 @@ func newChunk(n int) *chunk {
 	return c
 }
 
-// chunkSize is the length newChunk(n) gives when the pool is empty: what n bytes cost.
+// chunkSize returns the memory that newChunk(n) allocates.
 func chunkSize(n int) int {
 	if class := classFor(n); class <= maxClass {
 		return 1 << class
@@ -51,7 +51,7 @@ func chunkSize(n int) int {
 
 func classFor(n int) int { return max(minClass, bits.Len(uint(max(n, 1)-1))) }
 
-// shrunk returns b in a chunk of its own size, and releases c.
+// shrunk copies b into a chunk of the right size, and releases c.
 func (c *chunk) shrunk() *chunk {
 	next := newChunk(len(c.b))
 	next.b = append(next.b[:0], c.b...)
@@ -71,7 +71,7 @@ func (c *chunk) release() {
 		c.poison = false
 	}
 	c.paid.Release()
-	// b may have been replaced by a longer slice of any capacity: file it under the class it can serve.
+	// b may have been replaced by a larger slice, so return it to the largest class that it can serve.
 	if cap(c.b) > 1<<maxClass {
 		releasedLarge.put(c)
 	} else if class := bits.Len(uint(cap(c.b))) - 1; class >= minClass {
@@ -80,7 +80,7 @@ func (c *chunk) release() {
 	}
 }
 
-// poison makes use after release show: as a length or a size, these bytes are absurd.
+// poison overwrites a released buffer with bytes that are invalid as lengths, to expose a use after release.
 func poison(b []byte) {
 	for i := range b {
 		b[i] = 0xDB

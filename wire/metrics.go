@@ -69,7 +69,7 @@ func newMetrics(reg prometheus.Registerer, listener string, apis []API) *metrics
 	return m
 }
 
-// watchMemory shows the budget that all listeners of a server share.
+// watchMemory exports the request memory that all listeners of a server share.
 func watchMemory(reg prometheus.Registerer, listener string, mem *budget.Pool) {
 	promauto.With(labelled(reg, listener)).NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "chronik_wire_request_memory_bytes",

@@ -28,11 +28,11 @@ type Options struct {
 	// Admit, if set, returns the limit that forbids another connection from an address now, or "" if there is none.
 	Admit func(remote net.Addr) (refused string)
 
-	// Secure, if it is set, meets each new connection first, on a goroutine of that connection. It returns what to go on
-	// with, and what it has learned of the peer. It must end soon after ctx.
+	// Secure, if set, is called first for each new connection, on the connection's goroutine. It returns the connection
+	// to use, such as a TLS one, and the peer's identity. It must return soon after ctx ends.
 	Secure func(ctx context.Context, nc net.Conn) (secured net.Conn, peer Peer, err error)
-	// LoginFirst serves nothing but ApiVersions, SaslHandshake and SaslAuthenticate, in small frames and for half a minute, until
-	// a handler has set Session.Principal.
+	// LoginFirst requires authentication. Until a handler sets Session.Principal, only ApiVersions, SaslHandshake and
+	// SaslAuthenticate are served, with small frames and for at most 30 s.
 	LoginFirst bool
 
 	// MaxInFlight bounds a connection's requests that have been read but have no response yet. At the limit, reading
@@ -75,10 +75,10 @@ type Options struct {
 
 // Peer is the client identity that Options.Secure established. The zero value means unknown.
 type Peer struct {
-	Tenant, Principal string // whom it has proved to be
+	Tenant, Principal string // its authenticated identity
 	Terms             any    // for Session.Terms
 	LoginFirst        bool   // as Options.LoginFirst, for this connection
-	Gone              func() // is called when the connection has ended; it may be nil
+	Gone              func() // called when the connection has closed; may be nil
 }
 
 // Port holds the per-listener settings of Options, for a server with several listeners.
@@ -105,7 +105,7 @@ func (o Options) withDefaults() Options {
 	setDefault(&o.IdleTimeout, 10*time.Minute)
 	setDefault(&o.FrameTimeout, 30*time.Second)
 	setDefault(&o.WriteTimeout, 30*time.Second)
-	// A buffer that grows exists twice for a moment, and its class may be twice its frame.
+	// While a buffer grows, both copies exist, and each can be twice the size of its frame.
 	o.RequestMemory = max(o.RequestMemory, 4*int64(max(o.MaxRequestBytes, readSize)))
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)

@@ -9,7 +9,8 @@ type Poll interface {
 // SetPoll lets later requests of the connection interrupt this one. Only inside Handle.
 func (r *Request) SetPoll(p Poll) { r.poll = p }
 
-// InterruptPolls interrupts the connection's unanswered polls, whose responses go before this request's. Only inside Handle.
+// InterruptPolls interrupts the connection's pending polls, whose responses must precede this request's. Call it only
+// inside Handle.
 func (r *Request) InterruptPolls() {
 	var polls []Poll
 	r.conn.mu.Lock()

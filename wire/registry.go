@@ -15,7 +15,7 @@ type API struct {
 	// requests are sent before it is called.
 	Waits bool
 
-	// Raw is for a Handle that takes the body apart by itself: Request.Raw has it, and Request.Body is nil.
+	// Raw means that Handle decodes the body itself. Request.Raw then has the bytes, and Request.Body is nil.
 	Raw bool
 
 	// ElementBytes is the most memory that one array element of a request takes, decoded, in the handler and in the

@@ -26,7 +26,7 @@ type Request struct {
 	CorrelationID int32
 	ClientID      string // "" also when null
 	Body          kmsg.Request
-	Raw           []byte    // instead of Body, for an API that wants it so; its lengths and counts have been checked
+	Raw           []byte    // the undecoded body if API.Raw is set; its lengths and counts have been checked
 	Size          int       // of the frame in bytes, without its length prefix
 	Received      time.Time // when its last bytes were read
 
@@ -48,11 +48,11 @@ type Request struct {
 	// Set by the goroutine that claimed the request, before it publishes the reply.
 	took      atomic.Int64 // ns from started
 	reply     *chunk       // a whole frame
-	parts     []Part       // or what follows the header of a frame
-	release   func()       // of parts
+	parts     []Part       // the body after the header, if reply is nil
+	release   func()       // releases parts
 	wireBytes int          // of the frame, with its length prefix; 0 for none
-	heapBytes int          // of those what lies in memory
-	flexible  bool         // of parts
+	heapBytes int          // the part of wireBytes that is in memory
+	flexible  bool         // whether parts uses the flexible encoding
 	closing   *closeError
 
 	// Guarded by conn.mu.
@@ -88,7 +88,7 @@ func (r *Request) Took() time.Duration {
 	return time.Since(r.started)
 }
 
-// Context ends when the connection goes, or when Shutdown gives up waiting for replies.
+// Context ends when the connection closes, or when Shutdown stops waiting for replies.
 func (r *Request) Context() context.Context { return r.conn.ctx }
 
 // UpdateSession changes the session for this request and those read after it. Only inside Handle.
@@ -113,7 +113,7 @@ func (r *Request) Reply(resp kmsg.Response) {
 	r.answer(resp)
 }
 
-// answer replies in the version that resp has.
+// answer sends resp in its own version.
 func (r *Request) answer(resp kmsg.Response) {
 	if r.claim("Reply") {
 		r.encode(resp, resp.IsFlexible())
@@ -170,7 +170,7 @@ func (r *Request) ReplyParts(parts []Part, release func()) {
 		return
 	}
 	r.parts, r.release = parts, release
-	r.flexible = r.Version >= firstFlexible(r.Key) // as its response is
+	r.flexible = r.Version >= firstFlexible(r.Key) // a response is flexible if its request is
 	size := int64(lengthSize + 4)
 	if r.flexible && r.Key != keyAPIVersions {
 		size++

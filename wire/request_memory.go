@@ -8,27 +8,28 @@ import (
 	"github.com/chronik-stream/chronik/internal/limits/budget"
 )
 
-// A request holds memory from before it is decoded until its reply is written. The first bytes of each connection are
-// its own, so that heartbeats and small produces go on while a tenant's share of the node's budget is used up.
+// A request holds memory from before it is decoded until its reply is written. Each connection has a small allowance
+// outside the budget, so that heartbeats and small produces go on while a tenant's share of the node's budget is used
+// up.
 const (
 	connAllowance = 32 << 10
 	// memoryPatience is how long a request waits for memory.
 	memoryPatience = 5 * time.Second
 )
 
-// What the parts of a request take, besides the buffer that it was read into.
+// The memory that the parts of a request need, in addition to its read buffer.
 const (
 	requestBytes        = 512
 	defaultElementBytes = 1 << 10
-	// A string is copied, may be quoted in an error message at four bytes for one, and both are encoded into a buffer
-	// that grows.
+	// A string is copied, and may be quoted in an error message at four times its size. Both are then encoded into a
+	// growing buffer.
 	stringCopies    = 16
 	inheritedCopies = 4
 	// Bytes point into the buffer, so handlers copy them.
 	bytesCopies = 2
 )
 
-// memoryFor returns what a request of some size takes at most.
+// memoryFor returns the most memory that a request of this size can need.
 func (a *API) memoryFor(size bodySize) int64 {
 	n := requestBytes + int64(size.elements)*int64(cmp.Or(a.ElementBytes, defaultElementBytes))
 	n += stringCopies*int64(size.strings) + inheritedCopies*int64(size.inherited)
@@ -74,8 +75,8 @@ func (r *Request) awaitMemory(n int64) error {
 	return err
 }
 
-// Borrow reserves n bytes for one step of the request, which the caller releases. It waits until some seconds after
-// the request arrived, however many steps there are. The same goroutine may call it as Reserve.
+// Borrow reserves n bytes for one step of the request, which the caller must release. All steps share one deadline, a
+// few seconds after the request arrived. It has the same rule for goroutines as Reserve.
 func (r *Request) Borrow(n int64) (budget.Reservation, error) {
 	if memory, ok := r.conn.srv.memory.Try(r.tenant, n); ok {
 		return memory, nil
@@ -85,7 +86,7 @@ func (r *Request) Borrow(n int64) (budget.Reservation, error) {
 	return r.wait(ctx, n)
 }
 
-// wait does not wait for memory that the request itself holds: that rejection is permanent.
+// wait reserves n bytes. It fails at once if the request's own reservations make that impossible.
 func (r *Request) wait(ctx context.Context, n int64) (budget.Reservation, error) {
 	pool := r.conn.srv.memory
 	if all := r.memory.Size() + n; all > pool.Largest() {
@@ -108,7 +109,8 @@ func (r *Request) tryReserve(n int64) bool {
 	return ok
 }
 
-// takeAllowance takes n of the connection's allowance. With wake, a failure asks for a token in conn.space.
+// takeAllowance takes n bytes of the connection's allowance. If that fails and wake is set, conn.space is signaled when
+// more is free.
 func (r *Request) takeAllowance(n int64, wake bool) bool {
 	c := r.conn
 	c.mu.Lock()
@@ -133,8 +135,8 @@ func (r *Request) awaitAllowance(ctx context.Context, n int64) bool {
 	return true
 }
 
-// keepReply makes sure that the reservation covers the reply, which waits for a client that may be slow to read. If it
-// cannot, the connection ends instead.
+// keepReply ensures that the reservation covers the reply, which a slow client can keep in memory. If it cannot, it
+// closes the connection.
 func (r *Request) keepReply() {
 	if err := r.Reserve(int64(r.heapBytes) - r.reserved); err != nil {
 		r.closing = closing(closedNoMemory, "reply of %d bytes: %w", r.heapBytes, err)

@@ -8,12 +8,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// maxSendfile bounds one sendfile call, and with it the time until a deadline is looked at.
+// maxSendfile limits one sendfile call, so that deadlines are checked regularly.
 const maxSendfile = 4 << 20
 
-// sendfile sends [off, off+n) of f until it is sent, the deadline passes, or it fails; sent counts also
-// then. The offset is given explicitly, so that connections can share one descriptor: ReadFrom of a
-// net.TCPConn would move the file's own (golang/go #61727).
+// sendfile sends [off, off+n) of f, and returns the bytes sent even after an error or timeout. It passes the offset
+// explicitly, so that connections can share a descriptor. net.TCPConn.ReadFrom would move the file's own offset
+// (golang/go #61727).
 func sendfile(to syscall.RawConn, f *os.File, off, n int64) (sent int64, err error) {
 	from, err := f.SyscallConn()
 	if err != nil {
@@ -53,7 +53,7 @@ func sendfile(to syscall.RawConn, f *os.File, off, n int64) (sent int64, err err
 	return sent, nil
 }
 
-// sendMore writes p with the promise that more follows at once.
+// sendMore writes p with MSG_MORE.
 func sendMore(to syscall.RawConn, p []byte) (sent int, err error) {
 	var sendErr error
 	err = to.Write(func(fd uintptr) (done bool) {

@@ -13,7 +13,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/limits/budget"
 )
 
-// Backoff of failed accepts: out of descriptors is an error that only time and closed connections end.
+// Backoff after a failed accept. Running out of descriptors ends only when connections close.
 const (
 	minAcceptBackoff = 5 * time.Millisecond
 	maxAcceptBackoff = time.Second
@@ -28,9 +28,9 @@ type Server struct {
 	o        Options
 	apis     [kmsg.MaxKey + 1]*servedAPI
 	budget   *budget.Pool    // of request buffers
-	spare    *budget.Pool    // of small request buffers beyond budget; nil without memory
+	spare    *budget.Pool    // for small request buffers beyond budget; nil without a memory limit
 	memory   *budget.Pool    // for requests in progress; nil for no limit
-	turns    *budget.Turns   // of large requests; nil without memory
+	turns    *budget.Turns   // time slices for large requests; nil without a memory limit
 	metrics  *metrics        // of Options.Listener
 	ctx      context.Context // of all connections
 	cancel   context.CancelFunc
@@ -93,15 +93,15 @@ func (s *Server) lookup(key int16) *servedAPI {
 	return s.apis[key]
 }
 
-// Serve accepts connections from ln until ctx ends, Shutdown is called or the listener is closed, and
-// closes ln. It returns nil after the first two. The connections live on until Shutdown, which must
-// be called even after ctx ended. An accept that fails otherwise is tried again after a while.
+// Serve accepts connections from ln until ctx ends, Shutdown is called or the listener is closed, and closes ln. It
+// returns nil in the first two cases. Connections stay open until Shutdown, which the caller must always call. Other
+// accept errors are retried after a delay.
 func (s *Server) Serve(ctx context.Context, ln net.Listener) error {
 	return s.serve(ctx, ln, &servedPort{Port{s.o.Listener, s.o.Secure, s.o.LoginFirst}, s.metrics})
 }
 
-// ServePort is Serve for a listener with a name and rules of its own, once for each name. What its clients do is counted under that
-// name. Limits, and the metric of memory, are those of the server.
+// ServePort is the version of Serve for an additional named listener with its own rules and metrics. Call it once for each
+// name. All listeners share the server's limits.
 func (s *Server) ServePort(ctx context.Context, ln net.Listener, p Port) error {
 	return s.serve(ctx, ln, &servedPort{p, newMetrics(s.o.Registerer, p.Listener, s.o.Registry.apis)})
 }
@@ -272,7 +272,7 @@ func (s *Server) stop() {
 	s.eachConn(func(c *conn) { c.stopReading(&closeError{closedShutdown, ErrServerClosed}) })
 }
 
-// eachConn calls fn without the lock: fn takes the connection's, and its end takes ours.
+// eachConn calls fn without holding the server's lock, because closing a connection takes that lock.
 func (s *Server) eachConn(fn func(*conn)) {
 	s.mu.Lock()
 	conns := make([]*conn, 0, len(s.conns))

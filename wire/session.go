@@ -43,12 +43,12 @@ type Session struct {
 	Rights any
 	// Limits holds the client's quotas. It belongs to the handlers that enforce them.
 	Limits any
-	// MaxThrottle is the longest time for which the connection may be left unread because of that. The zero value: as long as it takes.
+	// MaxThrottle limits how long a throttled connection is left unread. Zero means no limit.
 	MaxThrottle time.Duration
-	// BatchTrust counts the compressed batches that were found to be right. It belongs to the handler of Produce.
+	// BatchTrust counts the compressed batches that passed validation. It belongs to the handler of Produce.
 	BatchTrust int
 
 	RemoteAddr, LocalAddr net.Addr
-	Encrypted             bool   // Options.Secure has made it so
+	Encrypted             bool   // Options.Secure has set up TLS
 	ConnID                uint64 // unique in the process
 }

@@ -33,7 +33,7 @@ func (c *conn) rest() {
 	c.port.metrics.throttles.Inc()
 	if raw := rawConn(innermost(c.nc)); raw != nil {
 		c.setReadDeadline(until)
-		_ = raw.Read(hungUp) // it ends at the deadline, or with the connection, which the next read sees
+		_ = raw.Read(hungUp) // returns at the deadline or when the connection closes, which the next read reports
 		c.lastRead = time.Now()
 		return
 	}
@@ -51,14 +51,14 @@ func (c *conn) rest() {
 	c.lastRead = time.Now()
 }
 
-// hungUp is called with the descriptor when something may have happened to it.
+// hungUp reports whether the peer has closed the connection with this descriptor.
 func hungUp(fd uintptr) bool {
 	events := []unix.PollFd{{Fd: int32(fd), Events: peerClosed}}
 	n, err := unix.Poll(events, 0)
 	return n > 0 && err == nil
 }
 
-// innermost is the connection under all that wraps it.
+// innermost returns the connection beneath all wrappers.
 func innermost(nc net.Conn) net.Conn {
 	for wrapped, ok := nc.(interface{ NetConn() net.Conn }); ok; wrapped, ok = nc.(interface{ NetConn() net.Conn }) {
 		nc = wrapped.NetConn()

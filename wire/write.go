@@ -19,8 +19,8 @@ const (
 	// outSize is the buffer in which replies are gathered: a reply with a file range below
 	// sendfileBytes goes out with one write.
 	outSize = sendfileBytes + 4<<10
-	// directBytes is the length from which a piece of a reply is written from where it lies, at the
-	// price of one more system call, and not copied first.
+	// directBytes is the size from which a piece of a reply is written directly, with an extra system call, instead of
+	// being copied.
 	directBytes = 16 << 10
 )
 
@@ -31,7 +31,7 @@ type replyWriter struct {
 	timeout time.Duration
 
 	deadline   time.Time // as last set
-	progressAt time.Time // when the peer last took something, as far as it was looked at
+	progressAt time.Time // when the peer was last seen to accept data
 
 	out  *chunk // gathers small pieces while a batch is written
 	n    int    // bytes in out
@@ -87,7 +87,7 @@ func (w *replyWriter) reply(r *Request) error {
 	return nil
 }
 
-// bytes adds a piece. Small ones are gathered, unless there is nothing to gather them with.
+// bytes adds a piece of a reply. Small pieces are buffered, unless nothing else is left to write with them.
 func (w *replyWriter) bytes(p []byte) error {
 	alone := w.n == 0 && int64(len(p)) == w.left
 	if len(p) < directBytes && !alone {
@@ -170,7 +170,7 @@ func (w *replyWriter) file(f vfs.File, off, n int64) error {
 	return nil
 }
 
-// errNoSendfile means that a file cannot be sent that way, as some file systems have it.
+// errNoSendfile means that the file system does not support sendfile.
 var errNoSendfile = errors.New("sendfile is not supported here")
 
 // sendfile sends a range and returns how much of it went out, also with an error.
@@ -195,7 +195,7 @@ func readFull(f io.ReaderAt, p []byte, off int64) error {
 		return nil
 	}
 	if err == nil || errors.Is(err, io.EOF) {
-		err = io.ErrUnexpectedEOF // the range was promised with the frame's length
+		err = io.ErrUnexpectedEOF // the frame's length already includes the whole range
 	}
 	return err
 }
@@ -237,8 +237,8 @@ func (w *replyWriter) send(p []byte) error {
 	return nil
 }
 
-// sendTLS has the records of p and of the rest of the batch sent together where the connection below can do that. A
-// timeout is final even after progress: it has torn the stream, and the tls.Conn would return it again at once.
+// sendTLS writes p, and batches its TLS records with the rest of the replies if the underlying connection supports that.
+// A timeout is always fatal, because a tls.Conn is unusable after one.
 func (w *replyWriter) sendTLS(conn *tls.Conn, p []byte) error {
 	if below, ok := conn.NetConn().(interface{ Gather(n int) }); ok {
 		below.Gather(len(p) + int(w.left))
@@ -251,9 +251,8 @@ func (w *replyWriter) sendTLS(conn *tls.Conn, p []byte) error {
 	return err
 }
 
-// arm sees to it that a write deadline lies ahead. On TCP it is moved only when half of it is used up;
-// afterSend makes good for that. Elsewhere a deadline that passes may have torn the stream (TLS), so
-// it is set for each write.
+// arm ensures that a write deadline is set. On plain TCP it moves the deadline only when half of it has passed, and
+// afterSend compensates. With TLS an expired deadline breaks the stream, so it is set for each write.
 func (w *replyWriter) arm() error {
 	if w.raw != nil && w.deadline.Sub(w.progressAt) > w.timeout/2 {
 		return nil

@@ -10,8 +10,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/mutant"
 )
 
-// In this package an int64 is an offset and an int32 the id of a broker. Whatever else is counted has a type of its
-// own, so that none is taken for another.
+// In this package, a plain int64 is an offset and a plain int32 a broker ID. Each kind of epoch has its own type, so
+// that they cannot be confused.
 type (
 	LeaderEpoch    int32 // counts the leaderships of a partition: the larger one always wins
 	PartitionEpoch int32 // counts the changes of a partition's metadata
@@ -29,7 +29,7 @@ type View struct {
 	Recovering bool // elected uncleanly, and not yet reported as recovered
 }
 
-// Member is a broker of a proposed ISR, and the run of it that was seen caught up.
+// Member is a broker in a proposed ISR, with the broker epoch in which it caught up.
 type Member struct {
 	ID          int32
 	BrokerEpoch BrokerEpoch
@@ -49,13 +49,13 @@ const noOffset int64 = -1
 // follower is the leader's state for one follower, valid only in this leader epoch.
 type follower struct {
 	end         int64       // its fetch offset: its log end, durable per its flush mode; noOffset before the first fetch
-	brokerEpoch BrokerEpoch // of that fetch
+	brokerEpoch BrokerEpoch // the broker epoch in that fetch
 	lastFetch   time.Time
 	endAtFetch  int64 // the leader's end at that fetch
 	caughtUp    time.Time
 }
 
-// Leader is a leader's knowledge in one leader epoch, beyond its log. It is not safe for concurrent use.
+// Leader is the leader's state for one leader epoch, apart from its log. It is not safe for concurrent use.
 type Leader struct {
 	self      int32
 	view      View
@@ -69,8 +69,8 @@ type Leader struct {
 // Known is a replica's log end offset and high watermark.
 type Known struct{ End, HW int64 }
 
-// Lead starts an epoch in which self leads the partition of view, from the end of its log on. Its high watermark is the
-// one that it had as a follower, which may be lower than what an earlier leader exposed (replication.md 8.3).
+// Lead starts a leader epoch for self at the end of its log. The initial high watermark is the one that it had as a
+// follower, which may be lower than what the previous leader exposed (replication.md 8.3).
 func Lead(self int32, view View, known Known, now time.Time) *Leader {
 	l := &Leader{self: self, view: view, start: known.End, hw: known.HW, followers: make(map[int32]*follower, len(view.Replicas))}
 	l.expect(now)
@@ -87,8 +87,8 @@ func (l *Leader) expect(now time.Time) {
 	}
 }
 
-// Adopt takes over a later state of the partition in the same leader epoch. It ends a
-// proposal in flight: either this is its effect, or its partition epoch has become stale.
+// Adopt applies a newer state of the partition in the same leader epoch. That ends any proposal in flight, because the
+// new state is either its result or makes it stale.
 func (l *Leader) Adopt(view View, now time.Time) {
 	if view.LeaderEpoch != l.view.LeaderEpoch || view.PartitionEpoch < l.view.PartitionEpoch {
 		return
@@ -129,7 +129,7 @@ func (l *Leader) UnderMin() bool { return len(l.view.ISR) < l.view.MinISR }
 // RefusesAppend reports whether a batch with acks=all must be rejected before it is written (7.1).
 func (l *Leader) RefusesAppend() bool { return l.UnderMin() && !mutant.On(mutant.AppendBelowMin) }
 
-// Fetched notes a follower's fetch in this epoch, without divergence: it has everything below q.From. end is the
+// Fetched records a valid fetch in this epoch, which shows that the follower has everything below q.From. end is the
 // leader's log end.
 func (l *Leader) Fetched(q *Fetch, end int64) error {
 	f := l.followers[q.Replica]
@@ -206,7 +206,7 @@ func (l *Leader) Propose(end int64, now time.Time, lag time.Duration, broker Bro
 		member := slices.Contains(l.view.ISR, id)
 		switch {
 		case id == l.self:
-		case l.view.Recovering: // the leader reports that it has recovered, alone
+		case l.view.Recovering: // the leader reports its recovery, with only itself in the ISR
 			continue
 		case member && !active:
 			return Change{}, false // it is about to be fenced out of the ISR, which changes the epoch
@@ -232,7 +232,8 @@ func (f *follower) lags(end int64, now time.Time, lag time.Duration) bool {
 	return f.end != end && now.Sub(f.caughtUp) > lag
 }
 
-// mayJoin holds a follower against the rules of replication.md 9.1. epoch is that of its broker's run, which is active or not.
+// mayJoin checks a follower against the rules of replication.md 9.1. epoch and active describe its broker in the
+// metadata.
 func (l *Leader) mayJoin(id int32, epoch BrokerEpoch, active bool) bool {
 	f := l.followers[id]
 	return joinRules{
@@ -247,7 +248,7 @@ func (l *Leader) mayJoin(id int32, epoch BrokerEpoch, active bool) bool {
 // joinRules records which of the rules (a) to (e) a follower meets.
 type joinRules struct{ reachesHW, reachesEpochStart, fetched, active, sameRun bool }
 
-// inOrder is set in the order of order.
+// inOrder returns the members of set, sorted as they appear in order.
 func inOrder(order, set []int32) []int32 {
 	var out []int32
 	for _, id := range order {
@@ -281,7 +282,7 @@ func (l *Leader) Refused(partitionEpoch PartitionEpoch) {
 	}
 }
 
-// withdraw proposes the ISR that is committed.
+// withdraw proposes the current ISR again, which advances the partition epoch and so invalidates the rejected proposal.
 func (l *Leader) withdraw(broker Broker) (Change, bool) {
 	change := Change{LeaderEpoch: l.view.LeaderEpoch, PartitionEpoch: l.view.PartitionEpoch}
 	for _, id := range l.view.ISR {

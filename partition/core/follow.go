@@ -8,9 +8,9 @@ import (
 
 // FetchPosition is the position of a follower's next fetch.
 type FetchPosition struct {
-	Epoch     LeaderEpoch // of the leadership that it follows
+	Epoch     LeaderEpoch // the leader epoch that it follows
 	From      int64       // its log end
-	LastEpoch LeaderEpoch // of its last record, AnyEpoch without one
+	LastEpoch LeaderEpoch // epoch of its last record; AnyEpoch if it has none
 	Start     int64
 }
 
@@ -51,7 +51,7 @@ func (r *Replica[W]) Truncation(diverging EpochEnd) (to int64, _ error) {
 // then cut acknowledged records, also above the high watermark, which lags.
 func (r *Replica[W]) MayLoseAcknowledged() bool { return r.uncleanEpoch > r.log.LatestEpoch() }
 
-// Truncated notes that the log was cut.
+// Truncated records that the log was truncated.
 func (r *Replica[W]) Truncated() { r.hw = min(r.hw, r.log.EndOffset()) }
 
 // Restarts reports whether this replica must restart at the leader's log start offset after the fetch at asked was out
@@ -61,7 +61,7 @@ func (r *Replica[W]) Restarts(asked FetchPosition, leaderStart int64) bool {
 	return leaderStart > asked.From || r.log.StartOffset() == asked.From
 }
 
-// Restarted notes that the log is empty and goes on at start.
+// Restarted records that the log was emptied, and now begins at start.
 func (r *Replica[W]) Restarted(start int64) { r.hw = start }
 
 // FollowHW adopts the leader's high watermark after a response that was appended normally (8.4), and reports whether

@@ -4,7 +4,7 @@ package core
 
 import "github.com/chronik-stream/chronik/internal/mutant"
 
-// met overlooks the rules that the bug in force breaks.
+// met is like the real one, but ignores the rule that the active seeded bug breaks.
 func (r joinRules) met() bool {
 	switch {
 	case mutant.On(mutant.JoinBelowHW):

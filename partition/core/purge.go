@@ -6,7 +6,7 @@ import "github.com/chronik-stream/chronik/internal/mutant"
 // read the batches of a response (replication.md 10.9).
 type Purge struct {
 	Below int64 // the log is complete from this offset on
-	Count int64 // of the compactions that have removed some; comparable within one leader epoch only
+	Count int64 // number of compactions that purged something; comparable only within one leader epoch
 }
 
 // copySource is the state of the leader's log from which an empty replica began to copy.
@@ -15,16 +15,16 @@ type copySource struct {
 	purges int64
 }
 
-// AcceptPurge decides whether a follower may append a response that has checked out. own is the purged offset of its
-// log; before it appends, the shell durably replaces that by the result. ErrOutdated means that the log holds records
-// whose tombstone or marker the leader no longer has, or may hold some, and must be rebuilt.
+// AcceptPurge decides whether a follower may append a validated response. own is its log's purged offset, which the
+// shell must durably replace by the result before appending. ErrOutdated means that the log may hold records whose
+// tombstone or marker the leader has purged, so it must be rebuilt.
 //
-// An empty replica has to pass through the purged part, too. That is safe while the leader purges nothing more:
-// compaction removes a record before it removes the tombstone, so the replica gets both or neither.
+// An empty replica must also copy the purged part. That is safe as long as the leader purges nothing more meanwhile.
+// Compaction removes a record before its tombstone, so the replica cannot get the record alone.
 func (r *Replica[W]) AcceptPurge(leader Purge, own int64) (purgedBelow int64, _ error) {
 	end := r.log.EndOffset()
 	if end >= leader.Below {
-		return min(own, end), nil // what it took over from an earlier leader does not apply to the batches to come
+		return min(own, end), nil // a value inherited from an earlier leader does not apply to future batches
 	}
 	source := copySource{r.epoch, leader.Count}
 	if end == r.log.StartOffset() {

@@ -9,7 +9,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/mutant"
 )
 
-// Errors that callers branch on. None of them leaves anything changed.
+// Errors that callers check for. The replica is unchanged after each of them.
 var (
 	ErrNotLeader         = errors.New("not the leader of this partition")
 	ErrFencedEpoch       = errors.New("leader epoch is older than the partition's")
@@ -57,8 +57,8 @@ type Replica[W any] struct {
 	uncleanEpoch LeaderEpoch // see Leadership
 	source       *copySource // see AcceptPurge
 	hw           int64
-	durable      waits[W] // for the leader's own copy
-	committed    waits[W] // for hw
+	durable      waits[W] // requests that wait until the leader's own copy is durable
+	committed    waits[W] // requests that wait for the high watermark
 }
 
 // NewReplica makes a replica that neither leads nor follows.
@@ -95,7 +95,7 @@ func (r *Replica[W]) Adopt(view View, now time.Time) (known bool, _ error) {
 	return true, nil
 }
 
-// Lead begins to lead. The log knows the epoch.
+// Lead makes the replica the leader. The caller has already recorded the epoch in the log.
 func (r *Replica[W]) Lead(self int32, view View, now time.Time) {
 	r.epoch = view.LeaderEpoch
 	r.leader = Lead(self, view, Known{End: r.log.EndOffset(), HW: r.hw}, now)
@@ -109,8 +109,8 @@ func (r *Replica[W]) IsNews(epoch LeaderEpoch) bool {
 // Leadership describes the leader that a follower follows.
 type Leadership struct {
 	Epoch LeaderEpoch
-	// Unclean is the epoch of the newest unclean election, AnyEpoch if there was none: what a log holds of earlier
-	// epochs may have been put aside by it (10.5).
+	// Unclean is the epoch of the newest unclean election, or AnyEpoch. That election may have discarded committed
+	// records of earlier epochs (10.5).
 	Unclean LeaderEpoch
 }
 
@@ -146,8 +146,8 @@ func (r *Replica[W]) MayAppend(all bool) error {
 	return nil
 }
 
-// Wait lets w wait until what ends at next is acknowledged: it is committed, or with all unset the
-// leader's own copy is safe. It reports false if that is so already.
+// Wait registers w to be acknowledged when the records below next are committed, or, if all is false, durable on the
+// leader. It returns false if that is already so.
 func (r *Replica[W]) Wait(all bool, next int64, w W) bool {
 	queue, reached := &r.durable, r.log.DurableOffset()
 	if all {
@@ -160,7 +160,7 @@ func (r *Replica[W]) Wait(all bool, next int64, w W) bool {
 	return true
 }
 
-// TakeAcked removes and returns whose append is acknowledged now.
+// TakeAcked removes and returns the waiters that can now be acknowledged.
 func (r *Replica[W]) TakeAcked() []W {
 	return append(r.durable.takeUpTo(r.log.DurableOffset()), r.committed.takeUpTo(r.ackedEnd())...)
 }
@@ -172,14 +172,13 @@ func (r *Replica[W]) ackedEnd() int64 {
 	return r.hw
 }
 
-// Advance raises a leader's high watermark as far as the replicas that count allow, and reports whether
-// it rose.
+// Advance raises a leader's high watermark as far as the maximal ISR allows, and reports whether it rose.
 func (r *Replica[W]) Advance() bool {
 	if r.leader == nil || !r.leader.Advance(r.log.DurableOffset()) {
 		return false
 	}
 	r.hw = r.leader.HighWatermark()
-	if r.hw > r.log.EndOffset() { // asked here, since passing the numbers on costs an allocation each
+	if r.hw > r.log.EndOffset() { // checked here first, because passing the numbers to invariant.Check allocates
 		invariant.Check(false, "hw %d is past the log end %d", r.hw, r.log.EndOffset())
 	}
 	return true
@@ -200,10 +199,10 @@ func (r *Replica[W]) CheckEpoch(current LeaderEpoch) error {
 // Fetch is a follower's fetch.
 type Fetch struct {
 	Replica          int32       // the fetching replica
-	BrokerEpoch      BrokerEpoch // of the run that asks; the caller has checked that it is not stale
+	BrokerEpoch      BrokerEpoch // the fetching broker's epoch; the caller has checked that it is not stale
 	From             int64       // its log end, durable per its flush mode
 	CurrentEpoch     LeaderEpoch
-	LastFetchedEpoch LeaderEpoch // of its last record, AnyEpoch without one
+	LastFetchedEpoch LeaderEpoch // epoch of its last record; AnyEpoch if it has none
 	Now              time.Time
 }
 
@@ -233,8 +232,8 @@ func (r *Replica[W]) AcceptFetch(q *Fetch) (diverging *EpochEnd, _ error) {
 	return diverging, r.leader.Fetched(q, end)
 }
 
-// Divergence compares the history of a reader, whose last record before from is of lastEpoch, with that
-// of this log.
+// Divergence checks whether a reader's history diverges from this log. lastEpoch is the epoch of the reader's last
+// record before from.
 func (r *Replica[W]) Divergence(lastEpoch LeaderEpoch, from int64) (*EpochEnd, error) {
 	if lastEpoch == AnyEpoch {
 		return nil, nil
@@ -279,7 +278,7 @@ func (r *Replica[W]) MayRead(q *Read) (diverging *EpochEnd, _ error) {
 		return nil, ErrNotLeader
 	}
 	if r.leader == nil && q.From >= r.hw {
-		return nil, nil // the leader would know
+		return nil, nil // only the leader can decide this
 	}
 	if diverging, err := r.Divergence(q.LastFetchedEpoch, q.From); diverging != nil || err != nil {
 		return diverging, err

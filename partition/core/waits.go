@@ -5,13 +5,13 @@ package core
 type waits[W any] struct{ entries []wait[W] }
 
 type wait[W any] struct {
-	next int64 // satisfied from here on
+	next int64 // the waiter is satisfied once the offset reaches this
 	w    W
 }
 
 func (q *waits[W]) push(next int64, w W) { q.entries = append(q.entries, wait[W]{next, w}) }
 
-// takeUpTo removes and returns those at the front that offset satisfies.
+// takeUpTo removes and returns the leading waiters that offset satisfies.
 func (q *waits[W]) takeUpTo(offset int64) []W {
 	n := 0
 	for n < len(q.entries) && q.entries[n].next <= offset {
@@ -31,7 +31,7 @@ func (q *waits[W]) take(n int) []W {
 		taken[i] = q.entries[i].w
 	}
 	rest := copy(q.entries, q.entries[n:])
-	clear(q.entries[rest:]) // let the waiters go
+	clear(q.entries[rest:]) // drop the references
 	q.entries = q.entries[:rest]
 	return taken
 }

@@ -10,25 +10,25 @@ import (
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
-// Aborted is a transaction whose records lie in the log and count for nothing.
+// Aborted is an aborted transaction. Its records stay in the log, but read_committed consumers skip them.
 type Aborted struct {
 	ProducerID int64
 	First      int64 // offset of its first record
 	Marker     int64 // offset of the marker that aborted it
-	// Stable is where the oldest transaction began that was still open then, or Marker+1: none that is aborted later has a record
-	// below it.
+	// Stable is the first offset of the oldest transaction that was still open at the marker, or Marker+1. No
+	// transaction that is aborted later has records below it.
 	Stable int64
 }
 
-// abortList has the transactions that were aborted by the markers of one segment, in their order. It lives in memory, 32 bytes
-// each, so that no fetch waits for a file; aborted_file.go keeps it over a restart.
+// abortList holds the transactions that the markers of one segment aborted, in marker order. It is kept in memory, at 32
+// bytes each, so that fetches do not read a file. aborted_file.go persists it.
 type abortList struct {
 	entries atomic.Pointer[[]Aborted] // grows under Log.mu, shrinks under Log.layout
 
 	// guarded by Log.structure
-	saved int    // so many entries are at the front of the file
-	sum   uint32 // CRC-32C of those
-	stale bool   // the file may have more, which are not true
+	saved int    // number of entries that the file already has
+	sum   uint32 // CRC-32C of the saved entries
+	stale bool   // the file may have outdated entries after the saved ones
 }
 
 func (a *abortList) all() []Aborted {
@@ -38,20 +38,20 @@ func (a *abortList) all() []Aborted {
 	return nil
 }
 
-// add may write into the array that readers have, behind the end of what they see.
+// add appends entries. It may share the array with readers, which never look past their own length.
 func (a *abortList) add(more ...Aborted) {
 	entries := append(a.all(), more...)
 	a.entries.Store(&entries)
 }
 
-// from returns those whose marker is at or behind offset.
+// from returns the transactions whose marker is at or after offset.
 func (a *abortList) from(offset int64) []Aborted {
 	entries := a.all()
 	i, _ := slices.BinarySearchFunc(entries, offset, func(t Aborted, at int64) int { return cmp.Compare(t.Marker, at) })
 	return entries[i:]
 }
 
-// cut forgets those whose marker is at or behind end.
+// cut drops the transactions whose marker is at or after end.
 func (a *abortList) cut(end int64) {
 	entries, gone := a.all(), len(a.from(end))
 	if gone == 0 {
@@ -62,7 +62,7 @@ func (a *abortList) cut(end int64) {
 	a.saved, a.sum, a.stale = 0, 0, true
 }
 
-// follow takes a batch of s into p, and notes the transaction that it aborts.
+// follow applies a batch of s to the producer state p. If the batch is an abort marker, it adds the transaction to s.
 func (l *Log) follow(p *producerStates, s *segment, b record.Batch, now time.Time) error {
 	if t, ok := p.aborts(b); ok {
 		s.aborted.add(t)
@@ -71,8 +71,8 @@ func (l *Log) follow(p *producerStates, s *segment, b record.Batch, now time.Tim
 	return l.updateProducers(p, b, now)
 }
 
-// abortedIn lists the transactions that may have aborted records in [from, end), by their markers. These can lie any number of
-// segments further on. end is not above the last stable offset.
+// abortedIn lists the aborted transactions that may have records in [from, end), in marker order. Their markers can be
+// in any later segment. end must not exceed the last stable offset.
 func abortedIn(list []*segment, from, end int64) (found []Aborted) {
 	for _, s := range list[max(0, floorIndex(list, from)):] {
 		for _, t := range s.aborted.from(from) {
@@ -90,8 +90,9 @@ func abortedIn(list []*segment, from, end int64) (found []Aborted) {
 	return found
 }
 
-// stableSegments returns the segments, and how far their lists of aborted transactions are complete. A reader's own last stable offset may be of
-// before a truncation that took a marker away. The caller holds layout, which keeps the lists from shrinking.
+// stableSegments returns the segments, and the offset up to which their lists of aborted transactions are complete. The
+// reader's own last stable offset is not enough, because a truncation may have removed a marker since. The caller holds
+// layout, which keeps the lists from shrinking.
 func (l *Log) stableSegments() (list []*segment, stable int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -101,10 +102,10 @@ func (l *Log) stableSegments() (list []*segment, stable int64) {
 	return l.list(), l.producers.txns.oldestOpen(l.end.Load())
 }
 
-// AbortedSet tells aborted batches from others. It has the transactions of each producer, oldest first.
+// AbortedSet identifies aborted batches. It maps each producer ID to its aborted transactions, oldest first.
 type AbortedSet map[int64][]Aborted
 
-// SetOf makes the set of transactions that are in the order of their first offsets, or of their markers.
+// SetOf builds an AbortedSet. The list must be sorted by first offset or by marker.
 func SetOf(list []Aborted) AbortedSet {
 	if len(list) == 0 {
 		return nil
@@ -126,7 +127,7 @@ func (set AbortedSet) Has(b record.Batch) bool {
 	return i < len(own) && own[i].First <= b.BaseOffset()
 }
 
-// Remove takes the aborted ones out of whole batches, in place.
+// Remove deletes the aborted batches from a sequence of whole batches, in place.
 func (set AbortedSet) Remove(batches []byte) ([]byte, error) {
 	if len(set) == 0 {
 		return batches, nil

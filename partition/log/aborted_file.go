@@ -17,9 +17,9 @@ import (
 //
 //	version int16 = 0 | producer_id int64 | first_offset int64 | marker_offset int64 | last_stable_offset int64
 //
-// Such a file cannot show that it is whole, and one that is gone looks as if nothing was aborted: readers would be given the
-// records. So a checkpoint beside them has a line for each: base offset, number of entries, their CRC-32C. Both are written before the recovery point
-// passes a marker. Where they disagree, be it by damage or by a crash in between, the start reads the headers of the whole log.
+// If that file were truncated or lost, consumers would silently get aborted records. So a checkpoint lists each file
+// with its base offset, number of entries and CRC-32C. Both are written before the recovery point passes a marker. If
+// they disagree after corruption or a crash, recovery rebuilds them from the headers of the whole log.
 const (
 	abortedEntrySize  = 34
 	abortedCheckpoint = "txnindex-checkpoint"
@@ -47,7 +47,7 @@ func decodeAborted(data []byte) []Aborted {
 	return list
 }
 
-// saveAborted brings the files in line with what is known of aborted transactions, durably. The caller holds structure.
+// saveAborted durably writes the aborted transactions to their files. The caller holds structure.
 func (l *Log) saveAborted() error {
 	if !l.hasAborted.Load() {
 		return nil
@@ -71,7 +71,7 @@ func (l *Log) saveAborted() error {
 		return nil
 	}
 	l.abortedSaved = nil
-	if err := vfs.WriteFileAtomic(l.dir.fs, filepath.Join(l.path, abortedCheckpoint), checkpoint); err != nil { // and the names of new files
+	if err := vfs.WriteFileAtomic(l.dir.fs, filepath.Join(l.path, abortedCheckpoint), checkpoint); err != nil { // also syncs the names of new files
 		return fmt.Errorf("save aborted transactions: %w", err)
 	}
 	l.abortedSaved = checkpoint
@@ -79,7 +79,7 @@ func (l *Log) saveAborted() error {
 	return nil
 }
 
-// save adds to the file what it lacks.
+// save appends the unsaved entries to the file.
 func (a *abortList) save(fsys vfs.FS, name string) error {
 	entries := a.all()
 	if len(entries) == 0 {
@@ -105,7 +105,8 @@ func (a *abortList) save(fsys vfs.FS, name string) error {
 	return err
 }
 
-// recoverAborted gives the segments the transactions that were aborted below the recovery point. The scan finds the others.
+// recoverAborted loads the transactions that were aborted below the recovery point. The recovery scan finds the later
+// ones.
 func (l *Log) recoverAborted(point int64) error {
 	if !l.hasAborted.Load() {
 		return nil
@@ -129,7 +130,8 @@ func (l *Log) recoverAborted(point int64) error {
 	return nil
 }
 
-// findAborted reads the headers of s below the recovery point. It goes by no index, and takes no step past the point: both may be torn.
+// findAborted reads the headers of s below the recovery point. It uses neither the index nor anything past that point,
+// because a crash may have torn both.
 func (l *Log) findAborted(p *producerStates, s *segment, point int64) error {
 	f, err := s.file.acquire()
 	if err != nil {
@@ -158,7 +160,7 @@ func (l *Log) findAborted(p *producerStates, s *segment, point int64) error {
 	return nil
 }
 
-// loadAborted reads the files that the checkpoint names. Errors: fs.ErrNotExist, and errStateFile for what cannot be right.
+// loadAborted reads the files that the checkpoint names. Errors: fs.ErrNotExist, or errStateFile for invalid contents.
 func (l *Log) loadAborted(point int64) error {
 	checkpoint, err := vfs.ReadFile(l.dir.fs, filepath.Join(l.path, abortedCheckpoint), maxAbortedCheckpointBytes)
 	if err != nil {

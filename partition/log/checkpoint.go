@@ -19,20 +19,20 @@ const (
 	logStartFile         = "log-start-offset-checkpoint"
 	highWatermarkFile    = "replication-offset-checkpoint"
 	cleanerCheckpoint    = "cleaner-offset-checkpoint" // first offset that compaction has not seen
-	maxCheckpointBytes   = 64 << 20                    // a hundred thousand partitions and more
+	maxCheckpointBytes   = 64 << 20                    // enough for more than 100,000 partitions
 	maxCheckpointEntries = 1 << 20
 )
 
-// errStateFile says that a small state file cannot be believed. Its caller treats it as absent:
-// rebuild it or ask the leader, never take it for empty (replication.md 2.2).
+// errStateFile means that a small state file is corrupt. The caller must treat the file as missing, never as empty, and
+// rebuild it or ask the leader (replication.md 2.2).
 var errStateFile = errors.New("invalid state file")
 
 // Kafka's text format has no comments, so a checksum is one more entry, which release 0.3 accepts and does not act on.
 const (
-	// checksumTopic is no valid name and sorts before all that are. Release 0.3 therefore moves its line to the front
-	// when it rewrites a checkpoint, and the outdated checksum is no trailer any more.
+	// checksumTopic is an invalid topic name that sorts before all valid ones. When release 0.3 rewrites a checkpoint,
+	// it therefore moves this line to the front, where it is not mistaken for a current checksum.
 	checksumTopic = "!crc32c"
-	// checksumOffsets begin here, beyond the end of any log.
+	// checksumOffsets is the lowest offset that encodes a checksum. No log ever reaches it.
 	checksumOffsets = 9_000_000_000_000_000_000
 )
 
@@ -76,9 +76,8 @@ func writeCheckpoint(fsys vfs.FS, name string, offsets map[checkpointKey]int64) 
 	return vfs.WriteFileAtomic(fsys, name, encodeCheckpoint(offsets))
 }
 
-// readCheckpoint reads what writeCheckpoint wrote. A file with a single doubtful byte is errStateFile
-// as a whole, because its other lines may be just as wrong. A missing file is fs.ErrNotExist. A file without a checksum
-// gets one.
+// readCheckpoint reads what writeCheckpoint wrote. One invalid byte makes the whole file fail with errStateFile, because
+// its other lines may be wrong too. A missing file is fs.ErrNotExist. A file without a checksum gets one.
 func readCheckpoint(fsys vfs.FS, name string) (map[checkpointKey]int64, error) {
 	data, err := vfs.ReadFile(fsys, name, maxCheckpointBytes)
 	if err != nil {
@@ -155,8 +154,8 @@ func appendTextHeader(out []byte, count int) []byte {
 	return append(out, '\n')
 }
 
-// parseTextFile takes such a file apart. begin gets the number of entries, which the size of data has
-// shown to be possible; line gets the fields of each.
+// parseTextFile parses a file in that format. It calls begin with the number of entries, after checking it against the
+// size of data, and line with the fields of each entry.
 func parseTextFile(data []byte, fields int, begin func(count int), line func(fields []string) error) error {
 	version, rest, _ := bytes.Cut(data, []byte{'\n'})
 	if string(version) != "0" {
@@ -185,7 +184,7 @@ func parseTextFile(data []byte, fields int, begin func(count int), line func(fie
 	return nil
 }
 
-// parseNumber reads a number >= 0 in the one form in which it is written.
+// parseNumber parses a non-negative number, and accepts only its canonical form.
 func parseNumber(s string, bits int) (int64, error) {
 	n, err := strconv.ParseInt(s, 10, bits)
 	if err != nil || n < 0 || strconv.FormatInt(n, 10) != s {

@@ -14,13 +14,13 @@ import (
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
-// CleanStats tells what one compaction of a log did.
+// CleanStats describes one compaction of a log.
 type CleanStats struct {
-	DirtyFrom         int64 // first offset whose keys had not been seen before
-	CleanedTo         int64 // first offset whose keys are still unseen; the next DirtyFrom
+	DirtyFrom         int64 // first offset that no earlier compaction had processed
+	CleanedTo         int64 // first offset that is still not compacted; the next DirtyFrom
 	Keys              int   // distinct keys in [DirtyFrom, CleanedTo)
 	SegmentsRead      int
-	SegmentsWritten   int // fewer than read: small ones merge; groups in which nothing changed stay
+	SegmentsWritten   int // can be fewer than were read, because small segments merge and unchanged ones are kept
 	BytesRead         int64
 	BytesWritten      int64
 	RecordsRead       int64
@@ -30,7 +30,7 @@ type CleanStats struct {
 	Duration          time.Duration
 }
 
-// compactionConfig is what a topic's config says about compaction.
+// compactionConfig holds the topic configs that affect compaction.
 type compactionConfig struct {
 	segmentBytes    int64 // segment.bytes: how far cleaned segments merge
 	indexBytes      int64 // segment.index.bytes
@@ -49,15 +49,15 @@ type sealedSegment struct {
 	size        int64 // bytes of its file
 	largestTime int64 // largest timestamp of its records in ms, record.NoTimestamp if unknown
 	firstTime   int64 // largest timestamp of its first batch
-	generation  int64 // Log.generation when it was listed: a truncation since then voids it
+	generation  int64 // Log.generation when it was listed; a later truncation invalidates the listing
 	corrupt     bool  // it has known corruption, so compaction leaves it as it is
 
 	segment *segment // for its base index; may be nil
 }
 
-// dirtiness says how much a log would gain by compaction (Kafka's LogToClean).
+// dirtiness describes how much a log would gain from compaction (Kafka's LogToClean).
 type dirtiness struct {
-	from       int64 // first offset whose keys have not been seen
+	from       int64 // first offset that is not compacted yet
 	to         int64 // where compaction must end: a segment border
 	cleanBytes int64
 	dirtyBytes int64
@@ -78,10 +78,9 @@ func (d dirtiness) due(cfg compactionConfig) bool {
 	return d.merge || d.dirtyBytes > 0 && (d.overdue || d.ratio() >= cfg.minDirtyRatio)
 }
 
-// assess measures a log whose sealed segments are given in order. cleanedTo is the cleaner's checkpoint
-// and stable the first offset that may still change or is not committed: neither it nor a segment with
-// records younger than min.compaction.lag.ms, nor any after that, is touched. A checkpoint outside
-// the log, after a truncation say, counts as none.
+// assess measures the dirtiness of a log from its sealed segments, which are in order. cleanedTo is the cleaner's
+// checkpoint, and is ignored if it is outside the log. stable is the first offset that is not yet committed. Compaction
+// stops before the first segment that reaches past stable, or has records younger than min.compaction.lag.ms.
 func assess(segments []sealedSegment, cleanedTo, stable int64, cfg compactionConfig, now time.Time) dirtiness {
 	if len(segments) == 0 {
 		return dirtiness{}
@@ -109,22 +108,22 @@ func assess(segments []sealedSegment, cleanedTo, stable int64, cfg compactionCon
 	return d
 }
 
-// compaction is one run of the cleaner over one log. It reads sealed segments and writes new ones
-// beside them; replace makes the log take a new one for a group of old ones.
+// compaction is one run of the cleaner over one log. It reads sealed segments, writes new ones beside them, and calls
+// replace to swap them in.
 type compaction struct {
 	fs             vfs.FS
 	dir            string
 	cfg            compactionConfig
-	dedupBytes     int64 // most memory for the offset map
+	dedupBytes     int64 // maximum memory for the offset map
 	budget         *rate.Limiter
 	now            time.Time
 	newest         map[int64]int64 // see batchFilter
 	txns           txnFilter
 	keepTombstones bool // see batchFilter
 
-	// replace swaps the segments of group for the .cleaned files of the first one's base offset. It
-	// writes the manifest first; if it fails before, the .cleaned files are removed here. No aborted record is left below cleanedTo.
-	// purgedBelow is batchFilter's.
+	// replace swaps the segments of group for the .cleaned files, starting with the manifest. If it fails before the
+	// manifest is written, the caller removes those files. No aborted record is left below cleanedTo. See batchFilter
+	// for purgedBelow.
 	replace func(group []sealedSegment, cleanedTo, purgedBelow int64) error
 
 	// checkEpoch is segment.checkPlace and report is Log.judgeRead, for the segment that begins at base. Both may be nil.
@@ -136,17 +135,16 @@ type compaction struct {
 	stats   CleanStats
 }
 
-// cleanerLimits are wider than those for what a client sends: a batch that is in the log may not stop
-// the cleaner only because it compresses well.
+// cleanerLimits are higher than the limits for clients. A batch that is already in the log must not stop the cleaner
+// just because it compresses well.
 var cleanerLimits = record.Limits{MaxBytes: 256 << 20, MaxRatio: math.MaxInt32}
 
 // errStop ends a scan early without being an error.
 var errStop = errors.New("stop")
 
-// run compacts the segments, which are all of the log below d.to, in two passes: the keys of the dirty
-// part are mapped to their last offset, then every segment is copied without the records that the map
-// shows to be outdated. Segments are replaced from the start of the log on, so that at no time a
-// tombstone is gone and an older value is still there.
+// run compacts the segments, which are all of the log below d.to, in two passes: the keys of the dirty part are mapped
+// to their last offset, then every segment is copied without the records that the map shows to be outdated. Segments are
+// replaced in offset order, so a tombstone never disappears before the older values of its key.
 func (c *compaction) run(ctx context.Context, segments []sealedSegment, d dirtiness) (CleanStats, error) {
 	c.stats = CleanStats{DirtyFrom: d.from, CleanedTo: d.from}
 	keys := newOffsetMap(c.dedupBytes)
@@ -170,7 +168,7 @@ func (c *compaction) run(ctx context.Context, segments []sealedSegment, d dirtin
 		stats:           &c.stats,
 	}
 	for _, group := range groupSegments(segments, mappedTo, c.cfg) {
-		if group[0].corrupt { // it may hold values and transactions that later tombstones and markers are about
+		if group[0].corrupt { // later tombstones and markers may refer to its records, so they must stay
 			filter.keepTombstones, filter.txns.allInSync = true, false
 			continue
 		}
@@ -182,8 +180,8 @@ func (c *compaction) run(ctx context.Context, segments []sealedSegment, d dirtin
 	return c.stats, nil
 }
 
-// mapKeys fills keys from [d.from, d.to) and returns how far it came: it stops when the map is full. An aborted record
-// replaces no other.
+// mapKeys adds the keys in [d.from, d.to) to the map until it is full, and returns the offset that it reached. It skips
+// aborted records, which must not replace older values.
 func (c *compaction) mapKeys(ctx context.Context, keys *offsetMap, segments []sealedSegment, d dirtiness) (mappedTo int64, err error) {
 	mappedTo = d.from
 	for _, s := range segments {
@@ -205,8 +203,9 @@ func (c *compaction) mapKeys(ctx context.Context, keys *offsetMap, segments []se
 				if r.Key == nil || r.Offset < d.from || keys.put(hashKey(r.Key), r.Offset) {
 					return nil
 				}
-				// Tombstones of a batch share one time to go, so a batch is seen as a whole. What the map
-				// has of this one does no harm. Only a batch with more keys than fit is seen in parts.
+				// The tombstones of a batch share one delete horizon, so compaction stops at the start of this batch.
+				// Its keys that are already in the map do no harm. Only a batch that overflows the map by itself is
+				// compacted in parts.
 				mappedTo = b.BaseOffset()
 				if mappedTo <= d.from {
 					mappedTo = r.Offset
@@ -225,7 +224,8 @@ func (c *compaction) mapKeys(ctx context.Context, keys *offsetMap, segments []se
 	return mappedTo, nil
 }
 
-// opens reports whether all records of b can be read. Produce has walked those of an uncompressed batch.
+// opens reports whether all records of b can be decoded. Uncompressed batches were already validated when they were
+// produced.
 func opens(b record.Batch) bool {
 	return b.Codec() == record.None || b.Each(cleanerLimits, func(*record.Record) error { return nil }) == nil
 }
@@ -271,8 +271,8 @@ func canMerge(segments []sealedSegment, end int64, cfg compactionConfig) bool {
 	return slices.ContainsFunc(groupSegments(segments, end, cfg), func(group []sealedSegment) bool { return len(group) > 1 })
 }
 
-// groupSegments cuts the segments that begin below end into runs that fit one segment: by size, and
-// because an index entry holds an offset as 31 bits above its segment's base.
+// groupSegments divides the segments that begin below end into groups that each fit one segment. A group is limited by
+// its size, and by the 31 bits that an index entry has for a relative offset.
 func groupSegments(segments []sealedSegment, end int64, cfg compactionConfig) [][]sealedSegment {
 	var groups [][]sealedSegment
 	start, size := 0, int64(0)
@@ -324,9 +324,9 @@ func (c *compaction) cleanGroup(ctx context.Context, group []sealedSegment, filt
 	return nil
 }
 
-// copyGroup filters the group's batches into out. The very last batch stays even if empty, so that a
-// segment ends where the next begins, in its bytes as in its name. changed is false if the copy is no
-// different from its one original, and that needs no base index.
+// copyGroup filters the group's batches into out. It keeps the last batch even if it is empty, so that the segment still
+// ends where the next one begins. changed is false if the result equals its single source segment and that segment does
+// not lack a base index.
 func (c *compaction) copyGroup(ctx context.Context, group []sealedSegment, filter *batchFilter, out *cleanedSegment) (changed bool, err error) {
 	changed = len(group) > 1
 	for i, s := range group {

@@ -15,7 +15,7 @@ import (
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
-// defaultDedupeBytes is log.cleaner.dedupe.buffer.size: room for 4.4 million keys a run.
+// defaultDedupeBytes is the default of log.cleaner.dedupe.buffer.size, enough for 4.4 million keys in a run.
 const defaultDedupeBytes = 128 << 20
 
 // cleaner compacts the logs of a directory one at a time, and remembers its progress in each. Each Dir has one in its
@@ -31,13 +31,12 @@ type cleaner struct {
 
 	mu        sync.Mutex // guards the fields below
 	cleanedTo map[checkpointKey]int64
-	refused   map[*Log]error // logs that cannot be compacted as they are; tried again after a restart
+	refused   map[*Log]error // logs whose compaction fails permanently; retried after a restart
 }
 
-// newCleaner reads how far the logs of d, which lies at path, were compacted. Without a believable
-// checkpoint they count as dirty, which costs time only. dedupBytes bounds the memory of a run
-// (log.cleaner.dedupe.buffer.size; 0 is its default) and bytesPerSecond its reads and writes
-// (log.cleaner.io.max.bytes.per.second; 0 is no limit).
+// newCleaner loads the cleaner's checkpoint from path. If that is corrupt, all logs count as dirty, which only costs
+// time. dedupBytes bounds the memory of a run (log.cleaner.dedupe.buffer.size; 0 is its default) and bytesPerSecond its
+// reads and writes (log.cleaner.io.max.bytes.per.second; 0 is no limit).
 func newCleaner(d *Dir, path string, dedupBytes int64, bytesPerSecond float64) (*cleaner, error) {
 	c := &cleaner{
 		dir:        d,
@@ -143,8 +142,8 @@ func (c *cleaner) assess(l *Log) ([]sealedSegment, dirtiness, error) {
 	stable := min(l.HighWatermark(), l.FirstUnstableOffset())
 	cfg := compactionConfigOf(l.config())
 	d := assess(segments, cleanedTo, stable, cfg, c.dir.retentionClock())
-	// A run groups segments by their old sizes, so those that it empties are merged by the next run. That one waits for
-	// a new closed segment, which may never come at a limit.
+	// Compaction groups segments by their sizes before it runs, so segments that it empties are merged only by the next
+	// run. That run normally waits for a new closed segment, which never comes while rolls are blocked by a limit.
 	d.merge = d.to >= d.from && l.isShortOfSegments() && canMerge(segments, d.to, cfg)
 	return segments, d, nil
 }
@@ -200,8 +199,8 @@ func (c *cleaner) compact(ctx context.Context, l *Log) (CleanStats, error) {
 	return stats, c.checkpoint(l, segments[0].generation, stats.CleanedTo)
 }
 
-// noteFailure keeps the cleaner from reading a log again and again whose bytes it cannot work with. Corruption
-// on the disk was reported, and the next run passes over it.
+// noteFailure stops the cleaner from retrying a log that it cannot decode. Disk corruption does not count: it has been
+// reported, and the next run skips that segment.
 func (c *cleaner) noteFailure(l *Log, err error) {
 	if errors.Is(err, ErrCorrupt) {
 		return
@@ -213,8 +212,8 @@ func (c *cleaner) noteFailure(l *Log, err error) {
 	}
 }
 
-// checkpoint records how far l is compacted, unless it was cut or removed meanwhile: that came with a
-// call of lower, which must have the last word.
+// checkpoint records how far l is compacted. It does nothing if l was truncated or removed meanwhile, because that would
+// undo the effect of lower.
 func (c *cleaner) checkpoint(l *Log, generation, cleanedTo int64) error {
 	l.structure.Lock()
 	defer l.structure.Unlock()
@@ -230,9 +229,9 @@ func (c *cleaner) checkpoint(l *Log, generation, cleanedTo int64) error {
 	return c.writeCheckpoint()
 }
 
-// lower must be called, and return, before a log is cut to end, and with 0 before it is removed or
-// reset: what is appended there afterwards was not seen by the cleaner. A checkpoint that outlived its
-// records would let tombstones go while older values of their keys are still there.
+// lower moves the log's checkpoint back to end. Call it before truncating a log, and with 0 before removing or resetting
+// one. Otherwise new records would count as already compacted, and a tombstone could be removed while older values of
+// its key remain.
 func (c *cleaner) lower(l *Log, end int64) error {
 	c.mu.Lock()
 	known := c.cleanedTo[l.key]

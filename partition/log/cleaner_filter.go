@@ -10,25 +10,25 @@ import (
 
 // batchFilter decides which records of the log survive a compaction.
 //
-// A record goes if it was aborted, if the log has a later one of its key, or if it is a tombstone whose time has come.
-// Offsets, sequence numbers and leader epochs of what stays do not change: a batch keeps its base
-// offset and its end, however many records it loses. A batch that loses none is copied byte for byte.
+// A record is removed if it was aborted, if a later record has the same key, or if it is an expired tombstone. Offsets,
+// sequence numbers and leader epochs of what stays do not change: a batch keeps its base offset and its end, however
+// many records it loses. A batch that loses none is copied byte for byte.
 type batchFilter struct {
 	keys     *offsetMap
 	mappedTo int64 // keys covers the log below this offset; records from it on are left alone
 
 	now             time.Time
-	deleteRetention int64 // ms that readers from the start get to see a tombstone (delete.retention.ms)
+	deleteRetention int64 // delete.retention.ms
 	keepTombstones  bool  // even expired ones stay: see Log.SetPurgeCheck
-	purgedBelow     int64 // the offset after the last tombstone or marker that went from this group of segments; 0 if none
+	purgedBelow     int64 // the offset after the last tombstone or marker that was removed from this group; 0 if none
 
-	// newest has, for each live producer, the last offset of its newest batch. Such a batch stays, empty
-	// if need be: with it would go the last sequence number, and recognition of repeats.
+	// newest maps each live producer to the last offset of its newest batch. That batch is kept, even if empty, because
+	// its sequence number is needed to detect duplicates.
 	newest map[int64]int64
 	txns   txnFilter
 
 	builder *record.Builder
-	keep    []bool // scratch: what becomes of each record of a batch
+	keep    []bool // scratch: whether each record of a batch is kept
 	stats   *CleanStats
 }
 
@@ -50,8 +50,8 @@ func (f *batchFilter) apply(dst []byte, b record.Batch, hold bool) ([]byte, erro
 	return out, err
 }
 
-// applyToMarker lets a marker go like a tombstone, once no batch of its transaction is left: readers who have seen one get deleteRetention
-// to learn how it ended.
+// applyToMarker removes a transaction marker once no batch of its transaction is left. As with a tombstone, it first
+// waits deleteRetention, so that consumers who have read such a batch can still learn the outcome.
 func (f *batchFilter) applyToMarker(dst []byte, b record.Batch, hold bool) ([]byte, error) {
 	needed := f.txns.needs(b) || b.Count() != 1
 	if !needed && !hold && f.txns.allInSync && f.expired(b) {
@@ -93,8 +93,8 @@ func (f *batchFilter) applyToRecords(dst []byte, b record.Batch, hold bool) ([]b
 	return f.rebuild(dst, b, freshTombstone)
 }
 
-// judge fills f.keep and counts the records that stay. freshTombstone says that a tombstone among them
-// has no time set yet.
+// judge fills f.keep and counts the records that are kept. freshTombstone means that one of them is a tombstone without
+// a delete horizon.
 func (f *batchFilter) judge(b record.Batch) (kept int, freshTombstone bool, err error) {
 	if f.txns.aborted.Has(b) {
 		return 0, false, nil
@@ -120,7 +120,7 @@ func (f *batchFilter) keepRecord(r *record.Record, expired bool) bool {
 		return true
 	}
 	if r.Key == nil {
-		return false // from before the topic was compacted: it can be neither found nor replaced
+		return false // a record without a key predates compaction, and could never be replaced
 	}
 	if r.Offset < f.keys.get(hashKey(r.Key)) {
 		return false
@@ -133,9 +133,9 @@ func (f *batchFilter) keepRecord(r *record.Record, expired bool) bool {
 	return true
 }
 
-// rebuild appends a batch with the records that f.keep marks, compressed as b is. The first rebuild of
-// a batch with tombstones sets the time at which those may go (KIP-534): from then on no older value
-// of their keys is left, and readers get deleteRetention to notice.
+// rebuild appends a batch with the records that f.keep marks, using the codec of b. The first rebuild of a batch with
+// tombstones sets their delete horizon (KIP-534). By then all older values of their keys are gone, and consumers have
+// deleteRetention to see the tombstones.
 func (f *batchFilter) rebuild(dst []byte, b record.Batch, freshTombstone bool) ([]byte, error) {
 	spec := record.SpecOf(b)
 	if freshTombstone {
@@ -168,8 +168,8 @@ const (
 	batchKeptAttributes   = 0x38 // timestamp type, transactional, control; no codec, no delete horizon
 )
 
-// appendEmptied appends b without its records. Offsets, producer and sequence numbers stay. The times
-// go, unlike in Kafka: time indexes and retention by time are about records, and here are none.
+// appendEmptied appends b without its records. Offsets, producer and sequence numbers stay. Unlike Kafka, it clears the
+// timestamps, so that an empty batch affects neither the time index nor retention.
 func appendEmptied(dst []byte, b record.Batch) []byte {
 	at := len(dst)
 	dst = append(dst, b[:record.HeaderSize]...)

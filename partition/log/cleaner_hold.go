@@ -10,9 +10,8 @@ import (
 
 var errHeld = errors.New("compaction is on hold")
 
-// HoldCompaction lets a reader copy the log below end as a state that the partition once had. Until release is called,
-// compaction removes no record in favor of one at or above end, and purges no tombstone or marker. It fails if
-// compaction has passed end already.
+// HoldCompaction lets a reader copy a consistent snapshot of the log below end. Until release is called, no record is
+// replaced by one at or above end, and no tombstone or marker is purged. It fails if compaction has already passed end.
 func (l *Log) HoldCompaction(end int64) (release func(), _ error) {
 	l.structure.Lock()
 	defer l.structure.Unlock()
@@ -34,7 +33,8 @@ func (l *Log) isHeld() bool {
 	return len(l.holds) > 0
 }
 
-// admitSwap stops a compaction that was running when a hold came. The caller holds structure.
+// admitSwap rejects the result of a compaction that conflicts with a hold placed while it ran. The caller holds
+// structure.
 func (l *Log) admitSwap(cleanedTo, purgedBelow int64) error {
 	if mutant.On(mutant.CompactionNotHeld) {
 		return nil

@@ -14,10 +14,10 @@ func hashKey(key []byte) keyHash {
 	return keyHash(sum[:])
 }
 
-// keySlot is one place in the table.
+// keySlot is one slot of the hash table.
 type keySlot struct {
 	hash keyHash
-	next int64 // last offset of the key + 1; 0 is an empty place
+	next int64 // last offset of the key + 1; 0 means an empty slot
 }
 
 const (
@@ -26,10 +26,10 @@ const (
 	keyLoadPercent = 80 // beyond it, probing gets slow
 )
 
-// offsetMap is the last offset of every key in the dirty part of a log. It takes 24 bytes for a key
-// whatever its length, grows as needed, and is full when it would pass its limit.
+// offsetMap maps each key in the dirty part of a log to its last offset. A key takes 24 bytes whatever its length. The
+// map grows as needed, up to a limit.
 type offsetMap struct {
-	slots    []keySlot // a power of two of them
+	slots    []keySlot // its length is a power of two
 	used     int
 	maxSlots int
 }

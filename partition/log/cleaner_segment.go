@@ -77,7 +77,8 @@ func (s *batchScanner) eachBatch(chunk []byte, pos int64, fn func(b record.Batch
 	return used, nil
 }
 
-// growFor makes room for the batch at the front of chunk, which must fit the left bytes of the file.
+// growFor enlarges the buffer for the batch at the front of chunk. It fails if the batch is larger than left, the rest
+// of the file.
 func (s *batchScanner) growFor(chunk []byte, left int64) error {
 	if len(chunk) < record.HeaderSize || int64(record.Batch(chunk).Size()) > left {
 		return fmt.Errorf("%w: file ends inside it", record.ErrCorrupt)
@@ -99,8 +100,8 @@ type cleanedSegment struct {
 	indexInterval int64
 	paths         []string
 
-	buf        []byte // of the log, not written yet
-	size       int64  // of the log, with buf
+	buf        []byte // log bytes that are not written yet
+	size       int64  // size of the log, including buf
 	sinceEntry int64  // bytes since the last index entry
 	maxTS      int64
 	maxTSAt    int64 // last offset of the batch with maxTS
@@ -138,7 +139,7 @@ func newCleanedSegment(fsys vfs.FS, dir string, base int64, cfg compactionConfig
 	return s, nil
 }
 
-// add notes the batch that was appended to s.buf, from at on, and writes when there is enough.
+// add indexes the batch at s.buf[at:], and writes the buffer out when it is full.
 func (s *cleanedSegment) add(ctx context.Context, at int, budget *rate.Limiter) error {
 	b := record.Batch(s.buf[at:])
 	pos := s.size

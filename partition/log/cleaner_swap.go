@@ -11,11 +11,9 @@ import (
 	"github.com/chronik-stream/chronik/internal/vfs"
 )
 
-// Compaction replaces a run of segments by one new segment. The new files are written and synced under
-// names ending in .cleaned; then a manifest that names the replaced segments is written, atomically and
-// durably, and that is the moment of the change: without the manifest recovery drops .cleaned files,
-// with it recovery does, or does again, all that is left to do. Only when that is durable does the
-// manifest go. So a log is always wholly before or wholly after the swap of a group.
+// Compaction replaces a run of segments by one new segment. The new files are written and synced under names ending in
+// .cleaned; then a manifest that names the replaced segments is written, atomically and durably, which commits the swap.
+// Without a manifest, recovery drops the .cleaned files. With one, it finishes the swap.
 //
 //	00000000000000000000.swap    0            version
 //	                             3            lines that follow
@@ -28,8 +26,7 @@ const (
 	maxManifestBytes = 1 << 20
 )
 
-// segmentSuffixes are the files of a segment that a swap moves, the log last: where the new log is,
-// everything else of it is too.
+// segmentSuffixes are the files that a swap renames. The log comes last, so a new log always has its new indexes.
 var segmentSuffixes = []string{".index", ".timeindex", baseIndexSuffix, ".log"}
 
 // segmentPath is a file of the segment with the given base offset.
@@ -89,10 +86,8 @@ func decodeManifest(data []byte) ([]int64, error) {
 	return bases, nil
 }
 
-// finishSwap carries out the manifest for bases. Every step may have been done before. The files of
-// replaced segments that are still under their names are removed; a live log has renamed them by then.
-// The manifest goes when all else is durable, and durably: one that came back after a crash would swap
-// in the half-written .cleaned files of a later compaction.
+// finishSwap carries out the manifest for bases, and is idempotent. It removes the manifest last, and durably. A
+// manifest that reappeared after a crash would swap in the half-written .cleaned files of a later compaction.
 func finishSwap(fsys vfs.FS, dir string, bases []int64) error {
 	if err := swapNames(fsys, dir, bases); err != nil {
 		return err // the manifest stays, for the next start
@@ -121,7 +116,7 @@ func swapNames(fsys vfs.FS, dir string, bases []int64) error {
 				return fmt.Errorf("remove compacted segment: %w", err)
 			}
 		}
-		// The border is gone, and with it the use of a snapshot there: those around it serve as well.
+		// Producer snapshots are kept only at segment boundaries, and this boundary no longer exists.
 		if err := removeIfThere(fsys, snapshotPath(dir, base)); err != nil {
 			return fmt.Errorf("remove producer snapshot: %w", err)
 		}
@@ -136,8 +131,8 @@ func swapNames(fsys vfs.FS, dir string, bases []int64) error {
 	return nil
 }
 
-// recoverSwaps brings a log directory to one side of every swap that a crash interrupted: it finishes
-// those with a manifest and removes what others have written. It must run before segments are listed.
+// recoverSwaps finishes each interrupted swap that has a manifest, and removes the files of the others. It must run
+// before segments are listed.
 func recoverSwaps(fsys vfs.FS, dir string) error {
 	entries, err := fsys.ReadDir(dir)
 	if err != nil {
@@ -156,7 +151,7 @@ func recoverSwaps(fsys vfs.FS, dir string) error {
 		if err == nil && name != segmentPath(dir, bases[0], swapSuffix) {
 			err = fmt.Errorf("%w: begins with segment %d", errStateFile, bases[0])
 		}
-		if err != nil { // it was written atomically: this is damage, and neither side can be told
+		if err != nil { // it was written atomically, so this is corruption, and it is unknown which files are current
 			return fmt.Errorf("swap manifest %s: %w", name, err)
 		}
 		if err := finishSwap(fsys, dir, bases); err != nil {

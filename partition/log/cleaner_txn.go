@@ -6,16 +6,16 @@ import (
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
-// txnFilter is what one compaction knows of transactions. It sees the batches in order, from the start of the log on.
+// txnFilter tracks transactions during one compaction. It must see the batches in order, from the start of the log.
 type txnFilter struct {
 	aborted   AbortedSet
 	marked    map[int64]int16 // see producerStates.markedEpochs
 	allInSync bool            // see Log.SetAllInSync
 
-	left map[int64]bool // producers of which a batch has stayed since their last marker
+	left map[int64]bool // producers with a batch that was kept since their last marker
 }
 
-// txnFilterBelow makes that of a compaction which ends at an offset.
+// txnFilterBelow returns the txnFilter for a compaction that stops at end.
 func (l *Log) txnFilterBelow(end int64) (txnFilter, error) {
 	l.layout.RLock()
 	defer l.layout.RUnlock()
@@ -30,7 +30,7 @@ func (l *Log) txnFilterBelow(end int64) (txnFilter, error) {
 	return f, nil
 }
 
-// kept notes that a batch of a transaction stays, if only its header.
+// kept records that a transactional batch, or at least its header, stays in the log.
 func (f *txnFilter) kept(b record.Batch) {
 	if f.left == nil {
 		f.left = map[int64]bool{}
@@ -38,7 +38,7 @@ func (f *txnFilter) kept(b record.Batch) {
 	f.left[b.ProducerID()] = true
 }
 
-// needs tells whether a marker still says something.
+// needs reports whether a marker must be kept.
 func (f *txnFilter) needs(marker record.Batch) bool {
 	id := marker.ProducerID()
 	left := f.left[id]

@@ -13,15 +13,14 @@ import (
 )
 
 const (
-	directSyncs   = 2  // up to so many dirty logs are synced one after the other: nothing is gained by more
-	parallelSyncs = 16 // with 100 dirty files twice as fast as one sync after the other
+	directSyncs   = 2  // up to this many logs are synced sequentially, because parallel syncs would gain nothing
+	parallelSyncs = 16 // for 100 dirty files, this is twice as fast as syncing them sequentially
 )
 
-// commitQueue collects the logs that have something to sync since the last group commit. While one
-// commit syncs, the next fills; a log is in it once however much was appended. Its bound is the number
-// of logs.
+// commitQueue collects the logs that need a sync for the next group commit. It fills while the previous commit runs.
+// Each log is in it at most once, which bounds its size.
 type commitQueue struct {
-	wake chan struct{} // has room for one
+	wake chan struct{} // capacity 1
 	due  *deadline.Queue
 
 	mu      sync.Mutex // guards the fields below and commitState of every log
@@ -31,10 +30,10 @@ type commitQueue struct {
 	unsynced map[string]int
 }
 
-// commitState is a log's place in the commitQueue.
+// commitState is a log's state in the commitQueue.
 type commitState struct {
 	queued  bool
-	timer   *deadline.Entry // of mode interval; nil if none is set
+	timer   *deadline.Entry // for flush.mode=interval; nil if not set
 	blocked bool
 }
 
@@ -78,7 +77,7 @@ func (q *commitQueue) signal() {
 	}
 }
 
-// take moves the queue to the end of logs.
+// take empties the queue, and appends its logs to logs.
 func (q *commitQueue) take(logs []*Log) []*Log {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -152,9 +151,9 @@ func (d *Dir) runCommits(ctx context.Context) {
 	}
 }
 
-// commit makes the logs of one group durable and tells their listeners: many through the journal, and each of a few, and of
-// those that the journal does not take, by a sync of its own. A log is told as soon as it is synced itself: a slow file
-// delays the next group, not its neighbours.
+// commit makes a group of logs durable and notifies their listeners. A large group shares one sync of the journal. Other
+// logs are synced individually, and each is notified as soon as its own sync ends, so a slow file does not delay the
+// rest of its group.
 func (d *Dir) commit(logs []*Log) {
 	started, all := time.Now(), len(logs)
 	d.syncing.Store(&started)
@@ -193,7 +192,7 @@ func (d *Dir) syncEach(logs []*Log) {
 	_ = workers.Wait() // errors are handled by flush
 }
 
-// Syncing is how long the group commit under way has taken so far, 0 without one.
+// Syncing returns how long the current group commit has been running, or 0 if none is.
 func (d *Dir) Syncing() time.Duration {
 	if since := d.syncing.Load(); since != nil {
 		return time.Since(*since)
@@ -229,9 +228,9 @@ func (l *Log) Sync() error {
 type syncPlan struct {
 	end        int64
 	generation int64
-	names      int64 // Log.namesDirty then; 0 if all names are durable
+	names      int64 // the value of Log.namesDirty when the plan was made; 0 if all names are durable
 	parts      []syncPart
-	one        [1]syncPart // the usual case without an allocation
+	one        [1]syncPart // avoids an allocation in the usual case of one part
 }
 
 // syncPart is one segment with unsynced bytes.
@@ -284,12 +283,12 @@ func (l *Log) syncData() error {
 	return nil
 }
 
-// noteSynced counts what a plan has made durable.
+// noteSynced updates the log's state after a plan has been synced.
 func (l *Log) noteSynced(p *syncPlan) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.truncating || l.generation != p.generation {
-		return // what was synced may be cut off; the truncation itself syncs what is left
+		return // a truncation may have removed what was synced, and it syncs the rest itself
 	}
 	for _, part := range p.parts {
 		part.seg.syncedSize = max(part.seg.syncedSize, part.size)
@@ -303,7 +302,7 @@ func (l *Log) noteSynced(p *syncPlan) {
 	}
 }
 
-// noteNewestLocked has the witness know of the newest segment once its name is durable.
+// noteNewestLocked schedules the newest segment for the external checkpoint, once its name is durable.
 func (l *Log) noteNewestLocked() {
 	if list := l.list(); l.namesDirty <= l.namesSynced && len(list) > 0 && l.newest.Swap(list[len(list)-1].base) != list[len(list)-1].base {
 		l.dir.changed(knownSegmentFile)
@@ -319,8 +318,8 @@ func (l *Log) carryOut(p *syncPlan) error {
 	return l.saveState(p.names > 0)
 }
 
-// syncSegment syncs the bytes of one segment file. A failure is one of the directory: the kernel may
-// have dropped what it could not write, and would report success next time (replication.md 15.3).
+// syncSegment syncs one segment file. An error fails the whole directory, because the kernel may have dropped the
+// unwritten pages and would report success on a retry (replication.md 15.3).
 func (d *Dir) syncSegment(s *segment) error {
 	if err := d.Failed(); err != nil {
 		return err

@@ -12,8 +12,8 @@ const (
 	OS                        // when a segment is closed, and at a clean stop
 )
 
-// Config is what a log acts on, by Kafka's topic configs. It is a value: a change replaces it whole, by
-// SetConfig. A zero field means its default, unless it says otherwise.
+// Config holds the topic configs that a log uses. SetConfig replaces it as a whole. A zero field means its default,
+// unless the field's comment says otherwise.
 type Config struct {
 	// SegmentBytes closes a segment before an append would take it past this size. Smaller segments make
 	// retention finer and recovery shorter, and cost files. Default 1 GiB, at most 2 GiB - 1.
@@ -30,7 +30,7 @@ type Config struct {
 	// SegmentIndexBytes bounds each index; a segment whose index is full is closed. Default 10 MiB.
 	SegmentIndexBytes int64
 
-	// Delete lets segments go by age and size; without it only what lies below the start offset goes.
+	// Delete enables retention by age and size. Without it, only segments below the start offset are deleted.
 	Delete bool
 	// Retention is how old the newest record of a segment may be; negative: forever. Not defaulted.
 	Retention time.Duration
@@ -40,20 +40,20 @@ type Config struct {
 	// Tiered stops Delete at the offset that SetTieredEnd has set.
 	Tiered bool
 
-	// Compact keeps of all records with one key the newest (cleaner).
+	// Compact enables compaction, which keeps the newest record of each key.
 	Compact           bool
 	MinCompactionLag  time.Duration // records younger than this stay as they are
 	MaxCompactionLag  time.Duration // records older than this are compacted; 0: no bound
 	DeleteRetention   time.Duration // how long tombstones stay
-	MinCleanableRatio float64       // dirty share of the log from which it is compacted; default 0.5
+	MinCleanableRatio float64       // dirty fraction of the log at which compaction starts; default 0.5
 
 	FlushMode     FlushMode
-	FlushMessages int64         // Interval: sync after so many records; 0: never for that reason
-	FlushInterval time.Duration // Interval: sync this long after an append at the latest; default 1 s
+	FlushMessages int64         // in mode Interval, sync after this many records; 0 disables that
+	FlushInterval time.Duration // in mode Interval, the longest time between an append and its sync; default 1 s
 
-	// Preallocate reserves the space of a segment when it is created, so that a full disk shows there.
+	// Preallocate reserves a segment's space when it is created, so that appends to it cannot find the disk full.
 	Preallocate bool
-	// FileDeleteDelay is how long removed files stay, renamed, for readers that are at them. Default 1 min.
+	// FileDeleteDelay is how long deleted files are kept for readers that still use them. Default 1 min.
 	FileDeleteDelay time.Duration
 	// MaxMessageBytes is for the cleaner's buffers: the largest batch expected. Default 1 MiB.
 	MaxMessageBytes int64

@@ -7,15 +7,15 @@ import (
 	"syscall"
 )
 
-// damage is a run of bytes that are not what was written to a segment. No reader gets them, and all others are
-// served: where no other replica can take over, most of a partition is better than none of it.
+// damage is a corrupt range of a segment. It is never served, but the rest of the segment is: if no other replica can
+// take over, most of a partition is better than none.
 type damage struct {
-	pos, next int64 // from the start of the file, half-open, at borders of batches
+	pos, next int64 // half-open range of file positions, on batch boundaries
 	err       error // a CorruptError
 }
 
-// Damaged returns the first damage that a scrub has found in what the log still has, or nil. The log goes on without
-// the damaged batches. Its owner has other replicas take over, and then sets it aside (replication.md 14.5).
+// Damaged returns the first corruption that a scrub has found in the log, or nil. The log keeps serving its other
+// batches. Its owner should let another replica take over, and then call SetAside (replication.md 14.5).
 func (l *Log) Damaged() error {
 	if !l.damaged.Load() {
 		return nil
@@ -28,8 +28,8 @@ func (l *Log) Damaged() error {
 	return nil // retention has taken it since
 }
 
-// condemn keeps what was found in s from all further readers. It reports false, and does nothing, if the log was cut or
-// the segment replaced after the log had the given generation: the bytes that were looked at are not the log's any more.
+// condemn hides the corrupt ranges of s from readers. It does nothing and returns false if the log was truncated, or s
+// replaced, since the given generation, because the findings are then outdated.
 func (l *Log) condemn(s *segment, found []damage, generation int64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -49,7 +49,7 @@ func (s *segment) damages() []damage {
 	return nil
 }
 
-// forgiveFrom forgets the damage at and behind pos, where the file is cut.
+// forgiveFrom drops the corrupt ranges at and after pos, where the file is being truncated.
 func (s *segment) forgiveFrom(pos int64) {
 	if found := s.damages(); len(found) > 0 {
 		kept := slices.DeleteFunc(slices.Clone(found), func(d damage) bool { return d.next > pos })
@@ -57,7 +57,7 @@ func (s *segment) forgiveFrom(pos int64) {
 	}
 }
 
-// pastDamage returns pos, or the first border behind it that is not in damaged bytes.
+// pastDamage returns pos if it is outside all corrupt ranges, and otherwise the end of the corruption.
 func (s *segment) pastDamage(pos int64) int64 {
 	for _, d := range s.damages() {
 		if d.pos <= pos && pos < d.next {
@@ -67,7 +67,7 @@ func (s *segment) pastDamage(pos int64) int64 {
 	return pos
 }
 
-// soundUntil returns how far readers may go on from pos: to the next damage, or to end.
+// soundUntil returns the start of the next corrupt range after pos, or end if that comes first.
 func (s *segment) soundUntil(pos, end int64) int64 {
 	for _, d := range s.damages() {
 		if d.pos >= pos {
@@ -77,8 +77,8 @@ func (s *segment) soundUntil(pos, end int64) int64 {
 	return end
 }
 
-// withheld returns why a reader of offset gets nothing from s: seek has passed over damage right before b, or before the
-// end if it found no batch, and the record may be in there. To go on behind it would hide the loss from a consumer.
+// withheld returns an error if the record at offset may be in a corrupt range that seek has skipped. b and ok are the
+// results of seek. Serving the next batch instead would hide the loss from the consumer.
 func (s *segment) withheld(w *batchWalker, offset int64, b batchAt, ok bool) error {
 	at := w.end
 	if ok {
@@ -95,8 +95,8 @@ func (s *segment) withheld(w *batchWalker, offset int64, b batchAt, ok bool) err
 	return nil
 }
 
-// judgeRead is where every reader of s reports its error. If the disk returned nothing, or not what was written, the
-// segment is scrubbed, and what that finds starts the repair (replication.md 14.5). It does not block.
+// judgeRead is where every reader of s reports its error. An I/O error or corruption queues the segment for a scrub,
+// whose findings start the repair (replication.md 14.5). It does not block.
 func (l *Log) judgeRead(s *segment, err error) error {
 	if errors.Is(err, syscall.EIO) {
 		err = fmt.Errorf("%w: %w", ErrCorrupt, err)

@@ -24,25 +24,25 @@ import (
 // DirOptions configures a Dir. A zero field means its default.
 type DirOptions struct {
 	Path string // the data directory; made if it is not there
-	// Witness is a directory outside of Path that keeps what the logs were known to hold, so that a loss in Path shows: see
-	// witness.go. Empty: none does.
+	// Witness is a directory outside Path for checkpoints that reveal lost data in Path: see witness.go. If it is empty,
+	// no such checkpoints are kept.
 	Witness string
 	// FS is where files live. Default the operating system.
 	FS vfs.FS
-	// Now tells the wall time. Default time.Now.
+	// Now returns the wall time. Default time.Now.
 	Now        func() time.Time
 	Logger     *slog.Logger          // nil discards
 	Registerer prometheus.Registerer // nil leaves metrics unregistered
-	// ClockAhead returns how far Now was ahead of the cluster's time at the start. Retention subtracts it. Nil: not at all.
+	// ClockAhead returns how far Now was ahead of the cluster's time at the start. Retention subtracts it. Nil means 0.
 	ClockAhead func() time.Duration
-	// BootID identifies this run of the kernel (/proc/sys/kernel/random/boot_id); empty is unknown. As
-	// long as it stays the same, written bytes survive the death of the process unsynced.
+	// BootID identifies the current boot of the kernel (/proc/sys/kernel/random/boot_id), or is empty if unknown. Within
+	// one boot, unsynced writes survive a crash of the process.
 	BootID string
 
 	// MaxOpenFiles bounds the open segment files that are not in use; each may come with two index
 	// files. Default 2000.
 	MaxOpenFiles int
-	// MaxUsedFiles bounds the segment files that are in use, as far as waiting helps. Default: no bound.
+	// MaxUsedFiles is a soft limit on the segment files in use, at which appends wait for a sync. Default: no limit.
 	MaxUsedFiles int
 	// SoftFreeBytes is the free space below which producers are refused, so that replication, metadata
 	// and deletion can go on. Default 5 % of the disk, at most 512 MiB. Negative: no limit.
@@ -62,15 +62,15 @@ type DirOptions struct {
 	CheckpointInterval time.Duration
 	// RetentionCheckInterval is how often retention runs (log.retention.check.interval.ms). Default 5 min.
 	RetentionCheckInterval time.Duration
-	// CleanerInterval is how long the cleaner rests before it looks for logs due for compaction
-	// (log.cleaner.backoff.ms). It is asked again and again, so it may change. Default 15 s.
+	// CleanerInterval returns the pause between two checks for logs to compact (log.cleaner.backoff.ms). The value may
+	// change at any time. Default 15 s.
 	CleanerInterval func() time.Duration
 	// CleanerDedupeBytes is the memory of a compaction (log.cleaner.dedupe.buffer.size). Default 128 MiB.
 	CleanerDedupeBytes int64
 	// CleanerBytesPerSecond bounds the cleaner's I/O. 0: no limit.
 	CleanerBytesPerSecond float64
-	// ScrubBytesPerSecond is how fast closed segments are read again to look for damage
-	// (log.scrub.bytes.per.second). 0: only those are of which a read has failed.
+	// ScrubBytesPerSecond is the rate at which closed segments are checked for corruption (log.scrub.bytes.per.second).
+	// With 0, a segment is checked only after a read of it has failed.
 	ScrubBytesPerSecond float64
 }
 
@@ -93,10 +93,10 @@ func (o DirOptions) withDefaults() DirOptions {
 	return o
 }
 
-// Stop says how the last run on a directory ended (replication.md 14.3). Exactly one field is set.
+// Stop describes how the previous process that used a directory ended (replication.md 14.3). Exactly one field is set.
 type Stop struct {
-	Clean   bool // by Close, or there was no earlier run
-	Intact  bool // abruptly, but the kernel lived on: all that was written is there
+	Clean   bool // it called Close, or there was none
+	Intact  bool // it crashed without a reboot, so all its writes survived
 	Suspect bool // anything else, and always after a failed sync: acknowledged data may be missing
 }
 
@@ -112,8 +112,8 @@ type Dir struct {
 	previous Stop
 	run      runInfo
 	sameBoot bool
-	started  time.Time            // by now
-	elapsed  func() time.Duration // since started, by a clock that does not jump
+	started  time.Time            // the value of now() when the directory was opened
+	elapsed  func() time.Duration // monotonic time since started
 	lock     io.Closer
 
 	files      *fileCache
@@ -124,12 +124,12 @@ type Dir struct {
 	cleaner    *cleaner
 	scrubber   *scrubber
 	allowance  rate.Bucket // see walkToServe
-	names      nameSyncer  // of path
-	listed     nameSyncer  // of the witness
-	told       atomic.Bool // the cluster knows of this run: see witness.go
+	names      nameSyncer  // syncs path
+	listed     nameSyncer  // syncs the witness directory
+	told       atomic.Bool // the cluster has registered this incarnation; see witness.go
 	failure    atomic.Pointer[error]
-	marked     atomic.Bool               // the failure was written down and the listeners know
-	syncing    atomic.Pointer[time.Time] // when the group commit under way began; nil without one
+	marked     atomic.Bool               // the failure is recorded on disk, and the listeners were notified
+	syncing    atomic.Pointer[time.Time] // when the current group commit began; nil if none is running
 	space      space
 	full       atomic.Bool // free space is below the soft limit
 	haveRolled chan struct{}
@@ -138,18 +138,18 @@ type Dir struct {
 	closed  bool
 	logs    map[checkpointKey]*Log // nil while a log is being opened
 	found   map[checkpointKey]foundLog
-	strays  map[Ident]string // directories that were moved aside and can be taken back
+	strays  map[Ident]string // directories that were moved aside and can be restored
 	rolled  []*Log           // have closed segments above their recovery point
 	unlinks []unlink
 }
 
-// ID is the storage id: random, chosen once, it tells a replaced or wiped directory from this one.
+// ID returns the directory's random storage ID. A replaced or wiped directory has a different one.
 func (d *Dir) ID() uuid.ID { return d.id }
 
-// PreviousStop tells how the last run ended.
+// PreviousStop returns how the previous process ended.
 func (d *Dir) PreviousStop() Stop { return d.previous }
 
-// Usage tells how full the disk is.
+// Usage returns the disk's capacity and free space.
 func (d *Dir) Usage() (vfs.Usage, error) { return d.fs.Usage(d.path) }
 
 // Failed returns the error that failed the directory in this run, wrapping ErrDirFailed, or nil.
@@ -160,8 +160,8 @@ func (d *Dir) Failed() error {
 	return nil
 }
 
-// fail makes the directory failed for the rest of this run and returns the error for it. The listeners
-// of all logs hear of it, and the next run finds a mark, if the disk still takes one.
+// fail marks the directory as failed until a restart, and returns the resulting error. It notifies the listeners of all
+// logs, and tries to leave a marker file for the next start.
 func (d *Dir) fail(cause error) error {
 	err := fmt.Errorf("%w: %w", ErrDirFailed, cause)
 	if errors.Is(cause, ErrDirFailed) {
@@ -191,7 +191,7 @@ func (d *Dir) stateError(err error) error {
 
 func (d *Dir) failureToAnnounce() bool { return d.failure.Load() != nil && !d.marked.Load() }
 
-// announceFailure tries to leave the mark and tells every log's listener.
+// announceFailure tries to write the marker file, and notifies every log's listener.
 func (d *Dir) announceFailure() {
 	d.marked.Store(true)
 	if err := d.markFailed(); err != nil {
@@ -241,9 +241,9 @@ func (d *Dir) Logs() []Ident {
 	return list
 }
 
-// Close ends everything in order: all logs are synced, with their indexes and producers, then the
-// checkpoints are written, and last the mark of a clean stop, so that the next start reads nothing it
-// need not. Run must have returned. A directory that has failed is only let go.
+// Close syncs all logs with their indexes and producer snapshots, writes the checkpoints, and then writes the clean
+// shutdown marker, so that the next start needs no recovery. Run must have returned. A failed directory is closed
+// without any writes.
 func (d *Dir) Close() error {
 	d.mu.Lock()
 	if d.closed {
@@ -258,7 +258,7 @@ func (d *Dir) Close() error {
 	}
 	var work errgroup.Group
 	work.SetLimit(parallelSyncs)
-	var unfinished atomic.Bool // a log is synced, but has to be recovered
+	var unfinished atomic.Bool // some log is synced, but will need recovery at the next start
 	for _, l := range d.openLogs() {
 		work.Go(func() error {
 			if l.Failed() == nil && l.recovery.Load() < l.end.Load() && !d.maySnapshot() {
@@ -284,7 +284,7 @@ func (d *Dir) Close() error {
 	return errors.Join(err, d.lock.Close())
 }
 
-// writeStopped leaves what makes the next start a quick one.
+// writeStopped writes the checkpoints and the clean shutdown marker.
 func (d *Dir) writeStopped() error {
 	if err := d.writeCheckpoints(checkpointFiles...); err != nil {
 		return err

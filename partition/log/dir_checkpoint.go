@@ -10,42 +10,42 @@ import (
 	"sync/atomic"
 )
 
-// syncedFile, in the format of Kafka's checkpoints, has the offset below which each log's batches are on
-// disk. It is ahead of the recovery point, below which indexes and snapshots are too: recovery scans
-// from the latter, and takes damage below the former for what it is and not for a torn tail.
+// syncedFile is a checkpoint of the offset below which each log's batches are on disk. It is ahead of the recovery
+// point, which also covers indexes and snapshots. Recovery scans from the recovery point, and treats a bad batch below
+// the synced offset as corruption instead of a torn tail.
 const syncedFile = "synced-offset-checkpoint"
 
-// checkpointFiles are the offset checkpoints of a directory, and those outside of it (witness.go), in the order in which they are
-// written: where records are known to be synced, the start below them must be known too.
+// checkpointFiles lists all offset checkpoints, including the external ones of witness.go, in the order in which they
+// are written. A log's start must be on disk before any checkpoint that claims synced records.
 var checkpointFiles = []string{logStartFile, recoveryPointFile, syncedFile, highWatermarkFile, knownEndFile, knownStartFile, knownSegmentFile, knownAbortFile}
 
-// checkpoints is what the checkpoint files hold, and what they are to hold.
+// checkpoints tracks the contents of the checkpoint files, and the pending changes.
 type checkpoints struct {
 	writing sync.Mutex // guards the fields below; held during I/O
 	files   map[string]*checkpoint
 
 	unlisted      []*Log      // created, and waiting for listNew; guarded by Dir.mu
-	listingFailed atomic.Bool // the last listNew did, so logs may be neither listed nor in unlisted
+	listingFailed atomic.Bool // the last listNew failed, so some logs may be missing from both the file and unlisted
 }
 
 type checkpoint struct {
-	path    string                  // empty: it is not kept
+	path    string                  // empty if this checkpoint is disabled
 	zeroes  bool                    // logs at offset 0 are listed too
 	changed atomic.Bool             // since it was written
 	written map[checkpointKey]int64 // guarded by checkpoints.writing
 	added   newLogs                 // of knownEndFile only; written includes them
-	closed  map[checkpointKey]int64 // of logs that are not open; guarded by Dir.mu
+	closed  map[checkpointKey]int64 // offsets of logs that are not open; guarded by Dir.mu
 	value   func(l *Log) int64      // 0 is omitted, unless zeroes is set
 }
 
-// loadCheckpoints reads the files. One that is missing or cannot be believed says nothing about any log.
+// loadCheckpoints reads the files. It ignores a file that is missing or corrupt.
 func (d *Dir) loadCheckpoints() error {
 	values := map[string]func(l *Log) int64{
 		recoveryPointFile: func(l *Log) int64 { return l.recovery.Load() },
 		syncedFile:        func(l *Log) int64 { return l.synced.Load() },
 		logStartFile: func(l *Log) int64 {
 			if l.lack != nil && d.untold() {
-				return l.savedStart // or the next start would find that the log begins where it should
+				return l.savedStart // otherwise the next start would not notice that the log's beginning is missing
 			}
 			return l.start.Load()
 		},
@@ -88,12 +88,12 @@ func (d *Dir) loadCheckpoints() error {
 // changed notes that the file has to be written with the next checkpoint.
 func (d *Dir) changed(name string) { d.saved.files[name].changed.Store(true) }
 
-// savedOf is what the checkpoints say about a log that is not open.
+// savedOf returns the checkpointed offsets of a log that is not open.
 func (d *Dir) savedOf(key checkpointKey) savedOffsets {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	start := d.saved.files[logStartFile].closed[key]
-	if start == 0 { // so it is, or the file is lost
+	if start == 0 { // the log starts at 0, or the checkpoint was lost
 		start = d.saved.files[knownStartFile].closed[key]
 	}
 	knownEnd, listed := d.saved.files[knownEndFile].closed[key]
@@ -109,16 +109,16 @@ func (d *Dir) savedOf(key checkpointKey) savedOffsets {
 	}
 }
 
-// forgetSavedLocked drops what the checkpoints say about a log that is no more, or is open and speaks for
-// itself. The caller holds Dir.mu.
+// forgetSavedLocked drops the checkpointed offsets of a log that was removed, or that is now open and reports its own.
+// The caller holds Dir.mu.
 func (d *Dir) forgetSavedLocked(key checkpointKey) {
 	for _, c := range d.saved.files {
 		delete(c.closed, key)
 	}
 }
 
-// forgetDurably makes sure that the files say nothing about keys, before a new log takes such a name: the
-// offsets of its predecessor would make it look damaged.
+// forgetDurably removes keys from the checkpoint files. Call it before a new log reuses such a name, because the old
+// log's offsets would make the new one look corrupt.
 func (d *Dir) forgetDurably(keys ...checkpointKey) error {
 	d.mu.Lock()
 	for _, key := range keys {
@@ -140,7 +140,7 @@ func (d *Dir) forgetDurably(keys ...checkpointKey) error {
 	return nil
 }
 
-// writeCheckpoints writes the files, as far as they would differ from what was written last.
+// writeCheckpoints writes the named files, unless their contents are unchanged.
 func (d *Dir) writeCheckpoints(names ...string) error {
 	d.saved.writing.Lock()
 	defer d.saved.writing.Unlock()
@@ -152,7 +152,7 @@ func (d *Dir) writeCheckpoints(names ...string) error {
 		if c.path == "" || d.untold() && slices.Contains(witnessFiles, name) {
 			continue
 		}
-		c.changed.Store(false) // a change from here on will be seen, or be written twice
+		c.changed.Store(false) // cleared first, so a concurrent change causes another write and is not lost
 		offsets := d.collect(c)
 		if !c.added.exists && maps.Equal(offsets, c.written) {
 			continue

@@ -20,16 +20,15 @@ const (
 	metaFile           = "meta.properties"
 	failedFile         = "failed" // left by a run in which a write or sync failed
 	unknownBrokerEpoch = -1
-	strayKind          = "-stray"     // of a topic id that is unknown, or that another one has replaced
+	strayKind          = "-stray"     // its topic ID is unknown, or a new topic has taken the name
 	damagedKind        = "-damaged"   // replaced by a copy from another replica
 	truncatedKind      = "-truncated" // see Log.SaveTail
 	deleteKind         = "-delete"
 )
 
-// OpenDir locks a data directory, making it if need be, and reads what is shared by its logs; the logs
-// themselves are opened by Open. The mark of a clean stop is taken before anything else is looked at, so
-// that a crash from here on is not taken for one (replication.md 5.1). A directory that another process
-// has open is vfs.ErrLocked.
+// OpenDir creates a data directory if necessary, locks it, and reads the state that its logs share. Use Open to open
+// each log. OpenDir removes the clean shutdown marker first, so that a later crash is not mistaken for a clean stop
+// (replication.md 5.1). It fails with vfs.ErrLocked if another process has the directory open.
 func OpenDir(o DirOptions) (*Dir, error) {
 	o = o.withDefaults()
 	d := &Dir{
@@ -124,7 +123,7 @@ func (d *Dir) loadMeta(clean bool) error {
 		d.run.Unreported = d.previous
 	}
 	if d.sameBoot && !before.Unused && d.run == before {
-		return nil // the file says what it would say
+		return nil // the file already has these contents
 	}
 	d.run.BootID = d.options.BootID
 	return d.writeRun()
@@ -210,8 +209,8 @@ func (d *Dir) findLogs() error {
 	return nil
 }
 
-// listDurably reads a directory of logs. After a crash the name of a log that was just created may be there in memory alone,
-// and nothing that is written to the log from now on would make it durable.
+// listDurably lists a directory of logs, and syncs it. After a process crash, the name of a new log may exist only in
+// the page cache, and later writes to that log would not make it durable.
 func (d *Dir) listDurably(path string) ([]fs.DirEntry, error) {
 	if !d.previous.Clean {
 		if err := d.syncNames(path); err != nil {
@@ -249,7 +248,7 @@ func (d *Dir) findLog(tenant, parent, name string) error {
 	}
 	topic, partition, ok := parseDirName(name)
 	if !ok {
-		return nil // moved aside, or nothing of ours
+		return nil // moved aside, or not a log
 	}
 	f := foundLog{ident: Ident{Tenant: tenant, Topic: topic, Partition: partition}, path: path}
 	id, err := readPartitionMetadata(d.fs, path)
@@ -282,11 +281,11 @@ func (d *Dir) parentOf(id Ident) string {
 	return filepath.Join(d.path, "@"+id.Tenant)
 }
 
-// Open opens the log of a partition, making it if it is not there, and recovers it. When Open returns, what
-// the log holds is on disk; in mode os that may take the kernel longer. Several logs may be opened at once. A
-// directory of that name which belongs to another topic id is moved aside, and one of this id that was moved
-// aside is taken back. A corrupt log is opened too, but quarantined, and so is one with a corrupt topic id:
-// see Log.Failed. An error says that the disk could not be used, or that the log is open already.
+// Open opens the log of a partition, making it if it is not there, and recovers it. When Open returns, the log's
+// contents are durable, except in mode os. Several logs may be opened at once. A directory of that name which belongs to
+// another topic id is moved aside, and one of this id that was moved aside is taken back. A corrupt log is opened too,
+// but quarantined, and so is one with a corrupt topic id: see Log.Failed. An error says that the disk could not be used,
+// or that the log is open already.
 func (d *Dir) Open(id Ident, cfg Config) (*Log, error) {
 	if id.Topic == "" || id.TopicID.IsZero() || id.Partition < 0 || strings.ContainsAny(id.Tenant+id.Topic, `/\`) {
 		return nil, fmt.Errorf("open log: %+v names no partition", id)
@@ -339,9 +338,9 @@ func (d *Dir) release(l *Log) error {
 func (d *Dir) open(id Ident, cfg Config, found foundLog, there bool) (*Log, error) {
 	l := &Log{dir: d, id: id, key: id.key(), path: filepath.Join(d.parentOf(id), fmt.Sprintf("%s-%d", id.Topic, id.Partition))}
 	l.cfg.Store(&cfg)
-	l.producerMemory, _ = d.options.ProducerMemory.Reserve(id.Tenant, 0) // nothing always fits
+	l.producerMemory, _ = d.options.ProducerMemory.Reserve(id.Tenant, 0) // a reservation of 0 bytes cannot fail
 	l.segmentCount, _ = d.options.Segments.Reserve(id.Tenant, 0)
-	vacant, replaced := !there, false // replaced: the directory of that name was another topic's
+	vacant, replaced := !there, false // replaced means that another topic had a directory of this name
 	if there && found.ident.TopicID != id.TopicID {
 		usable, err := d.isUnused(found)
 		if err != nil {
@@ -385,8 +384,7 @@ func (d *Dir) open(id Ident, cfg Config, found foundLog, there bool) (*Log, erro
 	return l, nil
 }
 
-// isUnused tells whether a directory without a topic id is what a crash left of a creation: there is
-// nothing in it.
+// isUnused reports whether a directory without a topic ID is empty, as after a crash during its creation.
 func (d *Dir) isUnused(f foundLog) (bool, error) {
 	if f.known {
 		return false, nil
@@ -436,7 +434,7 @@ func (l *Log) create() error {
 	return d.names.wait()
 }
 
-// nameSyncer syncs a directory for many who have changed names in it, with as few syncs as possible.
+// nameSyncer lets concurrent callers share the syncs of one directory.
 type nameSyncer struct {
 	sync func() error
 

@@ -124,8 +124,8 @@ func (d *Dir) removeAll(doomed func(Ident) bool) map[uuid.ID]error {
 	return errs
 }
 
-// discard moves a directory out of the way to be unlinked later. The checkpoints forget it first: after a crash they would
-// report it lost to the next topic of that name.
+// discard renames a directory so that it can be unlinked later. It first removes the log from the checkpoints.
+// Otherwise, after a crash, the next topic of that name would seem to have lost data.
 func (d *Dir) discard(key checkpointKey, path string, delay time.Duration) error {
 	d.mu.Lock()
 	delete(d.found, key)
@@ -133,7 +133,7 @@ func (d *Dir) discard(key checkpointKey, path string, delay time.Duration) error
 	for _, name := range checkpointFiles {
 		d.changed(name)
 	}
-	_ = d.forgetDurably(key) // on a full disk they follow later: to delete is what makes room
+	_ = d.forgetDurably(key) // this can fail on a full disk, where deleting must still work; it is retried later
 	to, err := d.moveAway(path, deleteKind)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -166,18 +166,18 @@ func (d *Dir) moveAway(path, kind string) (string, error) {
 	return to, nil
 }
 
-// asidePath returns an unused name of some kind beside a log's directory.
+// asidePath returns an unused path next to a log's directory that ends in kind.
 func asidePath(path, kind string) (string, error) {
 	id, err := uuid.New(nil)
 	if err != nil {
 		return "", err
 	}
 	parent, name := filepath.Split(path)
-	suffix := "." + strings.ReplaceAll(id.String(), "-", "_") + kind // a '-' and a number at the end would be a partition's
+	suffix := "." + strings.ReplaceAll(id.String(), "-", "_") + kind // a name that ends in '-' and a number would look like a partition
 	return filepath.Join(parent, name[:min(len(name), maxNameBytes-len(suffix))]+suffix), nil
 }
 
-// unlink is a file or directory to be removed when its time has come.
+// unlink is a file or directory that is scheduled for removal.
 type unlink struct {
 	due  time.Time
 	path string
@@ -197,7 +197,7 @@ func (d *Dir) unlinkLater(delay time.Duration, paths ...string) {
 // maxUnlinks bounds the deleted files that wait for file.delete.delay.ms.
 const maxUnlinks = 4096
 
-// unlinkDue removes what has waited long enough, or everything if space is short or too much waits.
+// unlinkDue removes the paths whose delay has passed. It removes all of them if space is short or too many are waiting.
 func (d *Dir) unlinkDue() {
 	now := d.now()
 	d.mu.Lock()

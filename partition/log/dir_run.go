@@ -14,14 +14,13 @@ import (
 
 const (
 	maintenanceTick = time.Second
-	// advancesPerCheckpoint bounds how many logs have their recovery point moved to their end at each
-	// checkpoint: a handful of syncs each. The others are scanned a little further after a crash.
+	// advancesPerCheckpoint limits how many recovery points advance at each checkpoint, because each costs several
+	// syncs. The other logs need a slightly longer scan after a crash.
 	advancesPerCheckpoint = 32
 )
 
-// Run serves the directory until ctx ends: group commit, checkpoints, retention, compaction, scrubbing,
-// deferred deletion and the watch over free space. Nothing becomes durable in mode sync, other than by Log.Sync,
-// unless it runs.
+// Run does the directory's background work until ctx ends: group commits, checkpoints, retention, compaction, scrubbing,
+// deferred deletion and watching the free space. Without it, only Log.Sync makes appends durable.
 func (d *Dir) Run(ctx context.Context) error {
 	var work errgroup.Group
 	work.Go(func() error { return d.commits.due.Run(ctx) })
@@ -35,7 +34,7 @@ func (d *Dir) Run(ctx context.Context) error {
 	return work.Wait()
 }
 
-// wakeMaintenance has the recovery point of l pass the segments that it has closed, soon. It does not block.
+// wakeMaintenance asks for the recovery point of l to advance past its closed segments. It does not block.
 func (d *Dir) wakeMaintenance(l *Log) {
 	d.mu.Lock()
 	if !slices.Contains(d.rolled, l) {
@@ -87,11 +86,11 @@ func (d *Dir) runCleaner(ctx context.Context) {
 	}
 }
 
-// shortestRest keeps a cleaner without a pause from looking at all logs all the time.
+// shortestRest is the minimum pause of the cleaner, so that a backoff of 0 does not make it spin.
 const shortestRest = 100 * time.Millisecond
 
-// restCleaner waits for the interval between two rounds of the cleaner, and sees soon when that changes. It reports false when ctx
-// has ended.
+// restCleaner waits between two rounds of the cleaner, and notices if the configured interval changes meanwhile. It
+// returns false if ctx has ended.
 func (d *Dir) restCleaner(ctx context.Context) bool {
 	for began := time.Now(); ; {
 		left := d.options.CleanerInterval() - time.Since(began)
@@ -118,15 +117,14 @@ func (d *Dir) advanceRolled(ctx context.Context) error {
 		if err := l.advanceRecoveryPoint(false); err != nil && d.Failed() == nil {
 			errs = append(errs, err)
 			d.mu.Lock()
-			d.rolled = append(d.rolled, l) // with the next roll or checkpoint
+			d.rolled = append(d.rolled, l) // retried with the next roll or checkpoint
 			d.mu.Unlock()
 		}
 	}
 	return errors.Join(errs...)
 }
 
-// advanceLagging moves the recovery points of some logs whose batches are synced beyond them, those that lag
-// most first.
+// advanceLagging advances the recovery points that are furthest behind their log's synced offset.
 func (d *Dir) advanceLagging(ctx context.Context) error {
 	err := d.advanceRolled(ctx)
 	type lagging struct {

@@ -15,24 +15,22 @@ const (
 	maxEpochBytes = 16 << 20 // several hundred thousand epochs
 )
 
-// epochEntry says that the leader of epoch wrote its first record at start or later.
+// epochEntry records that an epoch's first record is at start or later.
 type epochEntry struct {
 	epoch int32
 	start int64
 }
 
-// epochCache is the history of leaderships of one partition: for each leader epoch the offset at
-// which it began, both rising strictly. It decides how far a follower must truncate. The zero value
-// is an empty history. It has no lock: the log's guards it. It changes memory only; the log saves it
-// before the change counts (replication.md 10.4, 10.7).
+// epochCache is the leader epoch history of one partition: the offset at which each epoch began. Epochs and offsets both
+// rise strictly. It determines how far a follower must truncate. The zero value is an empty history. Log.mu guards it,
+// and the log must save a change before relying on it (replication.md 10.4, 10.7).
 type epochCache struct{ entries []epochEntry }
 
-// assign notes that epoch begins at start and reports whether that changed anything, so that it has
-// to be saved. A repeated epoch keeps its earlier start; later entries that contradict the new one
-// (an epoch as high, a start as high) are of a history that was overwritten, and go.
+// assign records that epoch begins at start, and reports whether the history changed. A repeated epoch keeps its earlier
+// start. Entries with an equal or higher epoch or start belong to an overwritten history, and are dropped.
 func (c *epochCache) assign(epoch int32, start int64) (changed bool) {
 	if epoch < 0 || start < 0 {
-		return false // batches of before leader epochs were known carry -1
+		return false // batches without a leader epoch carry -1
 	}
 	if n := len(c.entries); n > 0 {
 		if last := c.entries[n-1]; last.epoch == epoch && last.start <= start {
@@ -102,10 +100,9 @@ func (c *epochCache) truncateFrom(end int64) (changed bool) {
 	return changed
 }
 
-// contradict forgets the epochs above epoch that are said to have begun before until: batches up to there
-// are of epoch. Such an entry was forgotten in memory, with ForgetEmptyEpochs, and not in the file before
-// a crash. Believed, it would end an epoch too early, and a follower would be told to cut off again and
-// again what it has just been sent.
+// contradict drops the later epochs that claim to begin before until, because the batches up to there belong to epoch.
+// Such an entry remains in the file if the node crashed after ForgetEmptyEpochs. It would end epoch too early, and make
+// a follower truncate the same records again and again.
 func (c *epochCache) contradict(epoch int32, until int64) (changed bool) {
 	before := len(c.entries)
 	c.entries = slices.DeleteFunc(c.entries, func(e epochEntry) bool { return e.epoch > epoch && e.start < until })
@@ -141,7 +138,7 @@ func (c *epochCache) save(fsys vfs.FS, dir string) error {
 }
 
 // loadEpochs reads the leader-epoch-checkpoint of a log directory, and reports whether it has a checksum. Errors:
-// fs.ErrNotExist, and errStateFile for contents that cannot be right.
+// fs.ErrNotExist, or errStateFile for invalid contents.
 func loadEpochs(fsys vfs.FS, dir string) (c epochCache, summed bool, err error) {
 	name := filepath.Join(dir, epochFile)
 	data, err := vfs.ReadFile(fsys, name, maxEpochBytes)

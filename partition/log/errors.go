@@ -20,9 +20,8 @@ var (
 	// ErrDirFailed: a write or sync of the data directory failed in this run. Nothing is acknowledged
 	// any more and nothing is tried again: the kernel may have dropped the bytes (replication.md 15.3).
 	ErrDirFailed = errors.New("data directory has failed")
-	// ErrQuarantined: the log is damaged below the point up to which it was known to be on disk. It
-	// serves nothing and loses nothing until it was repaired from a peer or by hand. The error also
-	// wraps ErrCorrupt.
+	// ErrQuarantined: the log is corrupt below its synced offset. It serves nothing, and keeps its files, until it is
+	// repaired from a peer or by hand. The error also wraps ErrCorrupt.
 	ErrQuarantined = errors.New("log is quarantined")
 	// ErrCorrupt: stored bytes are not what was written.
 	ErrCorrupt = errors.New("log is corrupt")
@@ -32,7 +31,7 @@ var (
 	ErrStaleEpoch = errors.New("leader epoch is older than the log's")
 )
 
-// CorruptError says which bytes could not be believed. It is ErrCorrupt.
+// CorruptError gives the location of corrupt bytes. It matches ErrCorrupt.
 type CorruptError struct {
 	File string
 	Pos  int64 // bytes from the start of the file

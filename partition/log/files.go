@@ -13,14 +13,14 @@ import (
 // errSegmentGone says that a segment was removed or its log closed after it was looked up.
 var errSegmentGone = errors.New("segment is gone")
 
-// fileCache bounds the open segment files of a directory, least recently used first to go, so that ten
-// thousand idle partitions hold none. Files in use are never closed: if all are, the bound is passed.
+// fileCache limits the open segment files of a directory by closing the least recently used. It never closes a file that
+// is in use, even if that exceeds the limit.
 type fileCache struct {
 	fs   vfs.FS
 	max  int
 	most int // see Log.AwaitRoom; 0 is no bound
 
-	mu   sync.Mutex // guards the fields below and those of every handle that say so
+	mu   sync.Mutex // guards the fields below, and the marked fields of every handle
 	open int
 	idle handle // head of a ring: idle.next is the least recently used
 }
@@ -34,10 +34,10 @@ func newFileCache(fsys vfs.FS, limit int) *fileCache {
 // handle is one segment file, open or not.
 type handle struct {
 	cache *fileCache
-	name  string // immutable: a renamed file is retired first, or renamed back to this
-	// evicted gives back what else is kept open along with the file. It is called without locks.
+	name  string // immutable: a handle is retired before its file gets a new name
+	// evicted closes the files that are kept open along with this one. It is called without locks.
 	evicted func()
-	// relieved closes what else is open and not in use, and opens nothing for that. It is called under any locks.
+	// relieved closes the related files that are not in use, without opening any. It may be called with any locks held.
 	relieved func()
 
 	opening sync.Mutex  // held while the file is opened, so that it is opened once
@@ -104,7 +104,7 @@ func (r reopeningFile) ReadAt(p []byte, off int64) (int, error) {
 	return f.ReadAt(p, off)
 }
 
-// crowded reports whether the most files are open, and all of them are in use.
+// crowded reports whether the limit of open files is reached, and all of them are in use.
 func (c *fileCache) crowded() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -139,7 +139,7 @@ func (h *handle) tryAcquire() (f vfs.File, done bool, err error) {
 	return h.f, true, nil
 }
 
-// release gives back one acquire.
+// release undoes one acquire.
 func (h *handle) release() {
 	c := h.cache
 	c.mu.Lock()
@@ -181,7 +181,7 @@ func (h *handle) unlinkLocked() {
 type victim struct {
 	of    *handle
 	f     vfs.File
-	after func() // nil for nothing
+	after func() // may be nil
 }
 
 func (h *handle) closeLocked() victim {
@@ -204,7 +204,7 @@ func (c *fileCache) relieve() {
 	closeAll(victims)
 }
 
-// relieved is how many files relieve closes. Most bring two more, their indexes.
+// relieved is how many segment files relieve closes. Most of them also close two index files.
 const relieved = 16
 
 // evictLocked closes files that are not in use until at most keep are open, or none of them is left.

@@ -28,9 +28,9 @@ const (
 // always to rebuild it from the segment.
 var errIndexInvalid = errors.New("invalid index")
 
-// entryFile is an append-only file of fixed-size entries, all but the last of which live on disk: an
-// index costs a log the same few KiB however long its segment is. Its handle is opened when first
-// needed and given back by release, so thousands of idle segments hold none.
+// entryFile is an append-only file of fixed-size entries, of which only the last few are kept in memory. So an index
+// takes a few KiB however long its segment is. Its handle is opened when first needed and given back by release, so
+// thousands of idle segments hold none.
 //
 // What was appended reaches the file at the latest in release; until sync it may be lost in a crash,
 // which is why indexes are not trusted past the recovery point. The file never holds anything but
@@ -45,13 +45,13 @@ type entryFile struct {
 	name      string
 	f         vfs.File // nil while released
 	found     bool     // the file was there when the index was opened
-	count     int64    // entries in all
+	count     int64    // total number of entries
 	tail      []byte   // the entries [tailStart, count)
 	tailStart int64
 	written   int64  // the file holds the entries [0, written); written >= tailStart
-	ragged    bool   // the file ends inside an entry: only sanity may be asked
-	scratch   []byte // of indexReadBytes, once something was read
-	// scratch holds the entries [readFrom, readTo). Consumers that catch up, and the hits of a search, are near each other.
+	ragged    bool   // the file ends inside an entry; only the method sanity may be called
+	scratch   []byte // indexReadBytes long; allocated by the first read
+	// scratch caches the entries [readFrom, readTo), because consecutive lookups tend to be near each other.
 	readFrom, readTo int64
 }
 
@@ -72,12 +72,12 @@ func (x *entryFile) open(fsys vfs.FS, name string, entry int, maxBytes int64) er
 	return nil
 }
 
-// unlock ends an operation. The file cache counts only segment files, and closes their indexes with them. So an index
-// keeps its descriptor and read buffer only while its segment is open: retention, for one, reads indexes alone.
+// unlock ends an operation. The file cache counts only segment files, so an index may keep its descriptor and read
+// buffer only while its segment is open. Retention, for example, reads indexes without opening their segments.
 func (x *entryFile) unlock() {
 	if x.f != nil && x.segment != nil && !x.segment.isOpen.Load() {
 		x.scratch, x.readTo = nil, 0
-		_ = x.closeHandleLocked() // as with a segment: a sync would say the same
+		_ = x.closeHandleLocked() // a later sync reports any write error
 	}
 	x.mu.Unlock()
 }
@@ -181,7 +181,7 @@ func (x *entryFile) spare() {
 	}
 	defer x.unlock()
 	if x.f != nil && x.flushLocked() == nil {
-		_ = x.closeHandleLocked() // as with a segment: a sync would say the same
+		_ = x.closeHandleLocked() // a later sync reports any write error
 	}
 }
 
@@ -200,7 +200,7 @@ func (x *entryFile) closeHandleLocked() error {
 // close is the same as release. The name shows that the index is not used afterward.
 func (x *entryFile) close() error { return x.release() }
 
-// discard gives back the handle and forgets what was not written; for files about to be removed.
+// discard closes the file without writing pending entries. It is for files that are about to be removed.
 func (x *entryFile) discard() error {
 	x.mu.Lock()
 	defer x.unlock()
@@ -321,7 +321,7 @@ func (x *entryFile) countLocked(below func(entry []byte) bool) (int64, error) {
 	return lo, nil
 }
 
-// wholeLocked tells whether the file held whole entries when it was opened, and still does.
+// wholeLocked returns an error if the file ends inside an entry.
 func (x *entryFile) wholeLocked() error {
 	if x.ragged {
 		return fmt.Errorf("%w: %s ends inside an entry", errIndexInvalid, x.name)
@@ -329,7 +329,7 @@ func (x *entryFile) wholeLocked() error {
 	return nil
 }
 
-// entryLocked reads one entry into a copy of its own.
+// entryLocked returns a copy of one entry.
 func (x *entryFile) entryLocked(i int64) (entry [timeEntrySize]byte, err error) {
 	b, err := x.readLocked(i, i+1)
 	copy(entry[:], b)
@@ -450,8 +450,8 @@ func (x *offsetIndex) truncateTo(offset int64) error {
 	return x.truncateLocked(n)
 }
 
-// sanity tells whether the index can belong to a segment file of fileSize bytes. It reads one entry,
-// so it is cheap enough for every start; it does not prove the entries in between.
+// sanity checks that the index can belong to a segment file of fileSize bytes. It reads only the last entry, so it is
+// cheap enough for every start.
 func (x *offsetIndex) sanity(fileSize int64) error {
 	x.mu.Lock()
 	defer x.unlock()

@@ -12,55 +12,56 @@ import (
 
 const (
 	maxJournalRecord = 4 << 20
-	// journalPartShare bounds what one log may put into a record: more is synced as fast in its place.
+	// journalPartShare limits one log's part of a journal record. A larger write is just as fast to sync in its own
+	// segment.
 	journalPartShare = 8
 	minJournalBytes  = 64 << 10
-	// journalFreeShare is the part of the free space that it may take.
+	// journalFreeShare limits the journal to 1/16 of the free space.
 	journalFreeShare = 16
 )
 
-// journal makes the ends of many logs durable with one sync (replication.md 14.6). It is two files that are overwritten in
-// place, which costs a disk less than files that grow. While records go to one of them, the segments whose bytes are in the
-// other are synced one by one, and then that one is free. What a crash leaves in them is written to the segments again before any log
-// is opened.
+// journal makes the ends of many logs durable with one sync (replication.md 14.6). It alternates between two files that
+// are overwritten in place, which is cheaper than growing a file. While one file receives records, the segments with
+// data in the other are synced, which frees that file. After a crash, the records are replayed into their segments
+// before any log is opened.
 //
 // A replay knows nothing about later changes to a segment. Call forget before changing a segment in any way other than
 // appending.
 type journal struct {
 	dir  *Dir
 	size int64         // of each file; 0: there is no journal
-	most int64         // bytes of a record
-	work chan struct{} // has room for one: run has files to make, or one to free
+	most int64         // maximum size of a record
+	work chan struct{} // wakes run to create the files or free one; capacity 1
 
-	freeing sync.Mutex // held while segments are synced for a file to be free; taken before mu
+	freeing sync.Mutex // held while segments are synced to free a file; taken before mu
 
 	mu       sync.Mutex // guards the fields below; held during a commit, and taken before the locks of a log
 	files    [2]journalFile
 	active   int
-	unsynced []*segment // have to be synced before the other file is free
-	share    int64      // bytes of the active file that may fill per one of them
+	unsynced []*segment // segments to sync before the inactive file is free
+	share    int64      // one more segment is synced each time the active file grows by this many bytes
 	sequence uint64     // of the next record
 	buf      []byte     // the record that is being written or read
 	damaged  bool       // records that are needed could not be read
 	tails    []logTail
 }
 
-// journalFile is one of the two. Records follow each other from its start on.
+// journalFile is one of the journal's two files. Its records are contiguous from position 0.
 type journalFile struct {
 	f     vfs.File   // nil until it is first needed
 	first uint64     // the first record that a replay needs; 0 if it needs none
 	end   int64      // where the next record goes
-	held  []*segment // may have bytes that are on disk in these records alone; their files are kept open
+	held  []*segment // segments whose data may be durable only in this file; they are kept open
 }
 
 // logTail is what was appended to the active segment of a log since it was last made durable.
 type logTail struct {
 	log        *Log
 	seg        *segment
-	f          vfs.File // of seg, acquired
+	f          vfs.File // the file of seg, which the tail has acquired
 	from, to   int64    // bytes
-	end        int64    // of the log at to
-	generation int64    // of the log
+	end        int64    // the log's end offset at position to
+	generation int64    // Log.generation
 }
 
 func newJournal(d *Dir, size int64) *journal {
@@ -71,12 +72,12 @@ func newJournal(d *Dir, size int64) *journal {
 	return &journal{dir: d, size: size, most: min(size/4, maxJournalRecord), work: make(chan struct{}, 1), sequence: 1}
 }
 
-// run makes the files when they are first missed, and frees one while the other fills, until ctx ends. Every minute it frees
-// both: no replay takes long, and a segment that was deleted gives back its space.
+// run creates the files when they are first needed, and frees the inactive one while the other fills, until ctx ends.
+// Every minute it frees both, which keeps replays short and releases the space of deleted segments.
 func (j *journal) run(ctx context.Context) {
 	minute := time.NewTicker(time.Minute)
 	defer minute.Stop()
-	rest := 0 // minutes, after a failure
+	rest := 0 // minutes to wait after a failure
 	for {
 		var err error
 		select {
@@ -116,9 +117,8 @@ func (j *journal) wake() {
 	}
 }
 
-// commit makes the ends of logs durable with one sync, as many as fit a record. It moves these logs to the front and returns
-// how many they are. Each of the others has to be synced by itself: it has more to sync than a few bytes at its end, or the
-// journal has no room.
+// commit makes the tails of as many logs as fit one record durable with a single sync. It moves those logs to the front
+// of the slice and returns their number. The caller must sync the others individually.
 func (j *journal) commit(logs []*Log) int {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -135,7 +135,7 @@ func (j *journal) commit(logs []*Log) int {
 		tails = append(tails, t)
 		logs[i], logs[len(tails)-1] = logs[len(tails)-1], l
 		if err := j.addLocked(&t); err != nil {
-			_ = j.dir.fail(err) // what has just been written cannot be read: nothing is committed any more
+			_ = j.dir.fail(err) // data that was just written is unreadable, so nothing more may be acknowledged
 		}
 	}
 	written := len(tails) > 0 && j.writeLocked() == nil
@@ -165,7 +165,7 @@ func (j *journal) commit(logs []*Log) int {
 // must make it durable and release the segment's file.
 func (l *Log) takeTail(most int64) (t logTail, ok bool) {
 	if !l.saving.TryLock() {
-		return t, false // leader epochs are on their way to the disk, or the log is given up
+		return t, false // leader epochs still need a sync, or the log has failed
 	}
 	defer l.saving.Unlock()
 	l.mu.Lock()
@@ -202,9 +202,9 @@ func (j *journal) holdLocked(s *segment) {
 	j.files[j.active].held = append(j.files[j.active].held, s)
 }
 
-// roomLocked turns to the other file if the active one has no room for n bytes. It reports false if that one is not free yet,
-// and while there is no journal. A block at the end is kept for the mark that the other file is free. The segments that wait for
-// their sync keep their files open; no more of them begin to wait than the directory keeps open otherwise.
+// roomLocked makes room for n bytes, by switching files if necessary. It returns false if the other file is not free
+// yet, or there is no journal. The last block is reserved for the record that marks the other file as free. Segments in
+// the journal keep their files open, so their number is limited too.
 func (j *journal) roomLocked(n int64) bool {
 	if j.size == 0 {
 		return false
@@ -235,8 +235,8 @@ func (j *journal) turnLocked() {
 	j.share = j.size / 2 / int64(len(full.held)+1)
 }
 
-// dueLocked tells whether another segment should be synced by now. They take turns while the active file fills to its half:
-// all at once would keep the disk from those who wait for it.
+// dueLocked reports whether the next segment should be synced. The syncs are spread over the first half of the active
+// file, because doing them all at once would delay group commits.
 func (j *journal) dueLocked() bool {
 	late := int64(len(j.unsynced))*j.share >= j.size/2-j.files[j.active].end
 	return j.files[1-j.active].first != 0 && (late || j.crowdedLocked())
@@ -250,8 +250,8 @@ func (j *journal) due() bool {
 
 func always() bool { return true }
 
-// free syncs the segments whose bytes are in the file that is not active, so that it can be overwritten. It stops early when
-// due says no.
+// free syncs the segments whose bytes are in the file that is not active, so that it can be overwritten. It stops early
+// when due returns false.
 func (j *journal) free(due func() bool) error {
 	j.freeing.Lock()
 	defer j.freeing.Unlock()
@@ -292,7 +292,7 @@ func (j *journal) nextUnsynced() (*segment, error) {
 	return nil, err
 }
 
-// releaseLocked lets go of some segments of a file.
+// releaseLocked releases the segments of a file that which selects.
 func (j *journal) releaseLocked(file int, which func(*segment) bool) {
 	j.files[file].held = slices.DeleteFunc(j.files[file].held, func(s *segment) bool {
 		if !which(s) {
@@ -304,8 +304,8 @@ func (j *journal) releaseLocked(file int, which func(*segment) bool) {
 	})
 }
 
-// forget has a replay leave segments of l alone, which are about to be cut, replaced or given up. Nothing is appended to them
-// from here on.
+// forget makes a future replay skip these segments of l, which are about to be truncated, replaced or removed. Nothing
+// may be appended to them afterward.
 func (j *journal) forget(l *Log, segments []*segment) error {
 	segments = j.heldOf(segments)
 	if len(segments) == 0 {
@@ -356,7 +356,7 @@ func (j *journal) retire() error {
 		return err
 	}
 	j.mu.Lock()
-	if j.files[j.active].first != 0 && j.files[1-j.active].first == 0 { // or a commit has turned it just now
+	if j.files[j.active].first != 0 && j.files[1-j.active].first == 0 { // otherwise a commit has just switched files
 		j.turnLocked()
 	}
 	j.mu.Unlock()

@@ -13,7 +13,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/vfs"
 )
 
-// A record of the journal begins at a multiple of journalBlock, so that one that was not finished damages no other:
+// A record of the journal begins at a multiple of journalBlock, so that a torn write cannot corrupt another record:
 //
 //	0   "CJ01"
 //	4   CRC-32C of all that follows
@@ -33,7 +33,7 @@ const (
 	journalEntrySize = 40
 )
 
-// journalKey names a segment for longer than the process lives.
+// journalKey identifies a segment across restarts.
 type journalKey struct {
 	topic     uuid.ID
 	partition int32
@@ -85,7 +85,7 @@ func (r *journalRecord) each(fn func(e journalEntry) error) error {
 
 func (j *journal) beginLocked() { j.buf = append(j.buf[:0], make([]byte, journalHeader)...) }
 
-// addLocked appends the bytes of t to the record.
+// addLocked appends the data of t to the journal record that is being built.
 func (j *journal) addLocked(t *logTail) error {
 	size := int(t.to - t.from)
 	j.buf = slices.Grow(j.buf, journalEntrySize+size)
@@ -100,8 +100,8 @@ func (j *journal) addLocked(t *logTail) error {
 	return nil
 }
 
-// writeLocked puts the record at the end of the active file and returns when it is on disk. After ErrDiskFull it is not
-// there; any other failure is one of the directory.
+// writeLocked appends the record to the active file and syncs it. ErrDiskFull means that nothing was written. Any other
+// error fails the directory.
 func (j *journal) writeLocked() error {
 	if err := j.dir.Failed(); err != nil {
 		return err
@@ -118,7 +118,7 @@ func (j *journal) writeLocked() error {
 	binary.BigEndian.PutUint32(j.buf[24:], uint32(size))
 	binary.BigEndian.PutUint32(j.buf[4:], crc32.Checksum(j.buf[8:size], castagnoli))
 	_, err := file.f.WriteAt(j.buf, file.end)
-	if vfs.NoSpace(err) { // the file system copies what is overwritten; the next record goes to the same place
+	if vfs.NoSpace(err) { // possible on a copy-on-write file system; the next record reuses this position
 		return fmt.Errorf("%w: write the commit journal: %w", ErrDiskFull, err)
 	}
 	if err == nil {
@@ -175,7 +175,7 @@ func (j *journal) read(file int, pos int64) (r journalRecord, ok bool, err error
 	return r, true, nil
 }
 
-// fill reads buf from pos of a file. What lies behind the end reads as zeroes, and so does what the disk cannot read.
+// fill reads buf from position pos of a file. Bytes that are past the end or unreadable become zeros.
 func (j *journal) fill(f vfs.File, pos int64) error {
 	n, err := f.ReadAt(j.buf, pos)
 	clear(j.buf[n:])

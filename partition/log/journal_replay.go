@@ -13,8 +13,8 @@ import (
 // journalFiles have names that cannot be mistaken for a log. They remain when the broker stops.
 var journalFiles = [2]string{"commit-journal-0", "commit-journal-1"}
 
-// create makes the files, unless they are there: full of zeroes, since space that was never written is no faster than a file
-// that grows.
+// create creates the files if they do not exist. It fills them with zeros, because writing to unallocated space is as
+// slow as growing a file.
 func (j *journal) create() error {
 	j.mu.Lock()
 	missing := j.files[1].f == nil
@@ -27,7 +27,7 @@ func (j *journal) create() error {
 	}
 	var made [2]vfs.File
 	for i, name := range journalFiles {
-		j.dir.space.free.Add(-j.size) // or writers would take that much of the reserve before the next reading
+		j.dir.space.free.Add(-j.size) // counted now, or writers could use up the reserve before free space is next measured
 		f, err := j.createFile(filepath.Join(j.dir.path, name))
 		if err != nil {
 			if i > 0 {
@@ -67,15 +67,15 @@ func (j *journal) createFile(name string) (f vfs.File, err error) {
 	return f, nil
 }
 
-// journalChain is what one file holds: the records that follow each other from its start on.
+// journalChain describes the contiguous records of one file.
 type journalChain struct {
 	file        int
 	first, last uint64 // sequences; 0 if there is no record
-	oldest      uint64 // the first record that is needed, as the last one says
+	oldest      uint64 // the oldest record that a replay needs, according to the last record
 	end         int64
 }
 
-// open finds the files of earlier runs and has the segments hold again what a crash may have lost. No log may be open yet.
+// open finds existing journal files, and replays them into the segments. No log may be open yet.
 func (j *journal) open() error {
 	there := 0
 	for i, name := range journalFiles {
@@ -105,7 +105,7 @@ func (j *journal) open() error {
 	return j.dropUnfit()
 }
 
-// neededRecords reads which records a replay needs, and prepares the journal to go on behind them.
+// neededRecords determines which records to replay, and prepares the journal to continue after them.
 func (j *journal) neededRecords() (needed []journalChain, err error) {
 	var chains [2]journalChain
 	for i := range chains {
@@ -163,8 +163,8 @@ func (j *journal) walk(c *journalChain, fn func(r journalRecord) error) error {
 	return nil
 }
 
-// resumes tells whether there are newer records behind the end of a chain. The last write may be torn, but each was on disk
-// before the next began: a bad one between good ones is damage.
+// resumes reports whether newer records follow the end of a chain. Each record is synced before the next is written, so
+// only the last can be torn. A bad record between good ones is therefore corruption.
 func (j *journal) resumes(c *journalChain) bool {
 	for pos := c.end; pos < j.size; pos += journalBlock {
 		if r, ok, err := j.read(c.file, pos); err != nil || ok && r.sequence > c.last {
@@ -174,16 +174,16 @@ func (j *journal) resumes(c *journalChain) bool {
 	return false
 }
 
-// distrust makes up for records of the journal that cannot be read. What they held may be missing from any log, also below
-// its recovery point: all are read from their start, and none counts as complete.
+// distrust handles unreadable journal records. Their data may be missing from any log, even below its recovery point. So
+// all logs are scanned from their start, and are treated as possibly incomplete.
 func (d *Dir) distrust() {
 	d.logger.Error("the commit journal is corrupt; all logs are verified from their start", "path", d.path)
 	d.previous = Stop{Suspect: true}
 	clear(d.saved.files[recoveryPointFile].closed)
 }
 
-// replay writes what the records hold to the segments, as far as these are still there and nothing has happened to them
-// since, and syncs them. It may be repeated.
+// replay writes the journal's data to the segments and syncs them. It skips segments that were since removed or
+// rewritten, and is idempotent.
 func (j *journal) replay(needed []journalChain) error {
 	each := func(fn func(sequence uint64, e journalEntry) error) error {
 		for i := range needed {
@@ -228,8 +228,8 @@ func (j *journal) replay(needed []journalChain) error {
 	return j.retire()
 }
 
-// dropUnfit removes the files if they are not what create would make. The one with the newest records goes last: the other
-// alone would be taken for what is needed.
+// dropUnfit removes the files if they do not match the configured size. It removes the newer one last, because the older
+// one alone would look current.
 func (j *journal) dropUnfit() error {
 	fit := !j.damaged
 	for _, file := range j.files {
@@ -265,7 +265,7 @@ func (j *journal) dropUnfit() error {
 // rewriter writes to segments before their logs are opened.
 type rewriter struct {
 	dir   *Dir
-	paths map[journalKey]string // of logs; base is 0
+	paths map[journalKey]string // directory of each log; the key's base is 0
 	files map[journalKey]*handle
 	order []*handle
 	bytes int64

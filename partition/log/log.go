@@ -15,10 +15,10 @@ import (
 type Ident struct {
 	Tenant, Topic string
 	Partition     int32
-	TopicID       uuid.ID // a directory belongs to one topic id for ever
+	TopicID       uuid.ID // a directory never changes its topic ID
 }
 
-// String is the name for people.
+// String returns the name for logs and error messages.
 func (id Ident) String() string {
 	return fmt.Sprintf("%s-%d", checkpointTopic(id.Tenant, id.Topic), id.Partition)
 }
@@ -27,8 +27,7 @@ func (id Ident) key() checkpointKey {
 	return checkpointKey{checkpointTopic(id.Tenant, id.Topic), id.Partition}
 }
 
-// Log is one partition on disk. Its methods may be called from any goroutine. Offsets it returns are
-// exclusive ends where they are ends.
+// Log is one partition on disk. Its methods may be called from any goroutine. End offsets are exclusive.
 type Log struct {
 	dir  *Dir
 	id   Ident
@@ -36,24 +35,24 @@ type Log struct {
 	path string
 	cfg  atomic.Pointer[Config]
 
-	// Read without a lock. They change under mu, start and hw excepted.
+	// These may be read without a lock. All but start and hw change only under mu.
 	start  atomic.Int64
 	end    atomic.Int64
-	synced atomic.Int64 // the batches below are on disk
+	synced atomic.Int64 // all batches below this offset are on disk
 	// recovery is the recovery point: what is below is on disk with its indexes, leader epochs and a
 	// snapshot of the producers.
 	recovery atomic.Int64
 	hw       atomic.Int64
-	newest   atomic.Int64 // where the newest segment begins whose name is durable; 0 while that changes
-	// segments is replaced, never changed: in order, the last one active. It has at least one, unless
-	// the log is quarantined.
+	newest   atomic.Int64 // base offset of the newest segment whose name is durable; 0 while that changes
+	// segments is sorted by offset, and the last one is active. The slice is replaced, never modified. It is empty only
+	// if the log is quarantined.
 	segments   atomic.Pointer[[]*segment]
 	listener   atomic.Pointer[func()]
-	quarantine atomic.Pointer[error] // why, if so
+	quarantine atomic.Pointer[error] // the cause, or nil if the log is not quarantined
 	suspect    atomic.Bool
-	damaged    atomic.Bool // a segment is, or was
+	damaged    atomic.Bool // corruption was found in some segment
 	unstable   atomic.Bool // producers has transactions that may hold back the last stable offset
-	hasAborted atomic.Bool // a segment has aborted transactions, or had; or there are files about some
+	hasAborted atomic.Bool // the log may have aborted transactions, or files about them
 	allInSync  atomic.Bool // see SetAllInSync
 	doomed     atomic.Bool // it is being removed: checkpoints leave it out
 	cleaned    atomic.Int64
@@ -63,7 +62,7 @@ type Log struct {
 	purgedBelow, purges atomic.Int64 // see Purged
 	purgeCheck          atomic.Pointer[func() bool]
 
-	// What the opening found out; it does not change later.
+	// These are set when the log is opened, and do not change.
 	created    bool  // there was no directory
 	lack       *Lack // nil if nothing is known to be missing
 	savedStart int64 // where the log should begin
@@ -77,22 +76,22 @@ type Log struct {
 	mu             sync.Mutex // guards the fields below
 	closed         bool
 	truncating     bool  // appends are refused
-	generation     int64 // counts truncations, so that a sync that overlaps one does not count
+	generation     int64 // counts truncations, so that a sync that overlaps one can be ignored
 	epochs         epochCache
 	epochsDirty    bool  // epochs is not saved yet
-	namesDirty     int64 // counts new segment files ...
-	namesSynced    int64 // ... of which so many are known to be durable
+	namesDirty     int64 // number of segment files created
+	namesSynced    int64 // how many of those have durable names
 	unflushed      int64 // records since the last sync (flush.messages)
 	producers      producerStates
 	producerMemory budget.Reservation // for producers
 	producerCount  atomic.Int64       // of producers; may be read without the lock
 	segmentCount   budget.Reservation // for closed segments
-	countedFiles   int64              // in space.files
+	countedFiles   int64              // what this log has added to space.files
 	snapshots      []int64            // offsets of the producer snapshots on disk
 	pending        map[int64][]byte   // snapshots taken when segments were closed, not on disk yet
 
 	holds        []int64     // see HoldCompaction; guarded by structure
-	compactedTo  int64       // records below it have replaced others since the log was opened; guarded by structure
+	compactedTo  int64       // how far compaction has got since the log was opened; guarded by structure
 	commit       commitState // guarded by the committer
 	abortedSaved []byte      // what abortedCheckpoint holds, if that is known; guarded by structure
 }
@@ -113,23 +112,22 @@ func (l *Log) SetConfig(cfg Config) {
 	}
 }
 
-// Cleaned counts how often compaction has put new segments in the place of old ones since the log was opened, for those
-// who remember what the log held. compacts says that it may have happened before, too.
+// Cleaned returns how often compaction has replaced segments since the log was opened, so that callers can invalidate
+// what they derived from it. compacts means that the log may also have been compacted earlier.
 func (l *Log) Cleaned() (swaps int64, compacts bool) { return l.cleaned.Load(), l.config().Compact }
 
-// SetAllInSync tells the log whether all replicas of its partition are in sync. Only then compaction removes markers: a replica that has a
-// transaction's records, and never gets its marker, would end it with the producer's next one.
+// SetAllInSync records whether all replicas of the partition are in sync. Compaction removes markers only then. A
+// lagging replica that missed a marker would apply the producer's next marker to the wrong transaction.
 func (l *Log) SetAllInSync(all bool) { l.allInSync.Store(all) }
 
 // StartOffset is the first offset of the log.
 func (l *Log) StartOffset() int64 { return l.start.Load() }
 
-// EndOffset is the offset that the next record will get: all below it was accepted by write.
+// EndOffset is the offset that the next record will get. All records below it are written, but not necessarily synced.
 func (l *Log) EndOffset() int64 { return l.end.Load() }
 
-// DurableOffset is what this replica may count towards the high watermark (replication.md 8.1): in
-// mode sync the end of what is on disk, in the other modes the end. It falls only with the end, and
-// when the mode changes to sync.
+// DurableOffset is the offset that this replica may count toward the high watermark (replication.md 8.1). In mode sync
+// that is the synced offset, and otherwise the end. It falls only after a truncation, or when the mode changes to sync.
 func (l *Log) DurableOffset() int64 {
 	if l.config().FlushMode == Sync {
 		return l.synced.Load()
@@ -137,21 +135,20 @@ func (l *Log) DurableOffset() int64 {
 	return l.end.Load()
 }
 
-// HighWatermark is what SetHighWatermark said last, or what the checkpoint did at open, in
-// [start, end].
+// HighWatermark returns the last value given to SetHighWatermark, or else the checkpointed one. It is in [start, end].
 func (l *Log) HighWatermark() int64 { return l.hw.Load() }
 
-// SetHighWatermark tells the log how far its records are committed. It bounds deletion and compaction
-// and is written to a checkpoint every few seconds.
+// SetHighWatermark records how far the log is committed. That limits deletion and compaction, and is checkpointed every
+// few seconds.
 func (l *Log) SetHighWatermark(hw int64) {
 	if l.hw.Swap(hw) != hw {
 		l.dir.changed(highWatermarkFile)
 	}
 }
 
-// SetListener sets the function to be called, without any lock held and from any goroutine, after
-// DurableOffset or StartOffset rose or the log failed, unless an Append raised it, whose caller can see that for
-// itself. Calls may be fewer than changes; one always comes after the last of them while Dir.Run runs.
+// SetListener sets a function to call when DurableOffset or StartOffset rises, or the log fails. It is not called for a
+// rise that Append itself causes. It runs on any goroutine, without locks. Changes may be coalesced, but a call always
+// follows the last one while Dir.Run runs.
 func (l *Log) SetListener(f func()) { l.listener.Store(&f) }
 
 func (l *Log) notify() {
@@ -160,8 +157,7 @@ func (l *Log) notify() {
 	}
 }
 
-// Failed returns why the log serves no appends and acknowledges nothing, or nil: ErrQuarantined,
-// ErrDirFailed.
+// Failed returns ErrQuarantined or ErrDirFailed if the log cannot accept appends, and otherwise nil.
 func (l *Log) Failed() error {
 	if err := l.quarantine.Load(); err != nil {
 		return *err
@@ -278,10 +274,9 @@ func (l *Log) LatestEpoch() int32 {
 // anything is served in that epoch (replication.md 10.7). An epoch older than one that the log has
 // seen is ErrStaleEpoch.
 //
-// It is on disk before a batch of the epoch is durable, and not sooner: writing it at once would sync a
-// file for each of ten thousand partitions at every start. An epoch that is lost was one in which nothing
-// was durable. A replica that has followers may not rely on that, since they may have learned of the
-// epoch: it has to Sync before it answers them.
+// The epoch is saved lazily, with its first durable batch, because saving it at once would cost a sync for every
+// partition at each start. So a crash can lose only an epoch without durable records. A leader with followers must call
+// Sync before it responds to them, because they would remember the epoch.
 func (l *Log) StartEpoch(epoch int32) error {
 	if err := l.Failed(); err != nil {
 		return err
@@ -298,8 +293,8 @@ func (l *Log) StartEpoch(epoch int32) error {
 	return nil
 }
 
-// ForgetEmptyEpochs drops the leader epochs in which nothing was written here: a replica that follows
-// again goes by the history of its records, and the next leader may never have heard of such an epoch.
+// ForgetEmptyEpochs drops the leader epochs that have no records here. Call it when the replica becomes a follower,
+// because the next leader may not know those epochs.
 func (l *Log) ForgetEmptyEpochs() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -308,13 +303,12 @@ func (l *Log) ForgetEmptyEpochs() {
 	}
 }
 
-// saveState makes the names in the log's directory durable if asked to, and writes the leader epochs
-// unless the file has them.
+// saveState saves the leader epochs if they have changed. With names, it also syncs the log's directory.
 func (l *Log) saveState(names bool) error {
 	l.saving.Lock()
 	defer l.saving.Unlock()
 	l.mu.Lock()
-	if l.closed { // the directory may be another's by now
+	if l.closed { // another log may own the directory by now
 		l.mu.Unlock()
 		return nil
 	}
@@ -339,8 +333,8 @@ func (l *Log) saveState(names bool) error {
 	return err
 }
 
-// saveCut is saveState after the log was cut. Without space the file keeps epochs that begin past the end: recovery
-// drops those, and nothing new counts as durable before the file is right.
+// saveCut is saveState after a truncation. On a full disk, the file may keep epochs that begin past the end. That is
+// safe, because recovery drops them and no new record becomes durable until the file is saved.
 func (l *Log) saveCut() error {
 	if err := l.saveState(false); err != nil && l.Failed() != nil {
 		return err
@@ -355,8 +349,9 @@ func (l *Log) Producers() []ProducerInfo {
 	return l.producers.list()
 }
 
-// FirstUnstableOffset is the first offset of the oldest transaction that is open, or whose marker is
-// not below the high watermark; the end of the log if there is none. Retention waits for no transaction, so it is the start at least.
+// FirstUnstableOffset is the first offset of the oldest transaction that is open, or whose marker is not below the high
+// watermark; the end of the log if there is none. It is never below the start offset, although retention can delete part
+// of an open transaction.
 func (l *Log) FirstUnstableOffset() int64 {
 	if !l.unstable.Load() {
 		return l.end.Load()

@@ -6,9 +6,9 @@ import (
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
-// NextTimestamp is the largest timestamp in the first batch of [from, limit) with committed records, record.NoTimestamp if there is none.
-// limit is not above the last stable offset. It reads headers only, and not many: in a long stretch of markers and aborted records,
-// the batch at which it gives up stands in.
+// NextTimestamp is the largest timestamp in the first batch of [from, limit) with committed records, record.NoTimestamp
+// if there is none. limit is not above the last stable offset. It reads a limited number of headers. If all of them are
+// markers or aborted, it uses the last one.
 func (l *Log) NextTimestamp(from, limit int64) (int64, error) {
 	v, next, err := l.ReadRecords(from, limit, 1, true, Reader{Committed: true})
 	if err == nil && v.Size() == 0 && next < limit {

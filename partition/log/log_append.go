@@ -10,19 +10,21 @@ import (
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
-// AppendOptions says how batches are appended.
+// AppendOptions configures an append.
 type AppendOptions struct {
 	// LeaderEpoch is stamped on the batches.
 	LeaderEpoch int32
 	// Replicated batches come from a leader: their offsets and epochs stay as they are, the producer
 	// rules were applied there, and they may use half of the disk reserve (space.go).
 	Replicated bool
-	// Decided says that the caller knows a marker to end the producer's current transaction, so no epoch stands in its way.
+	// Decided means that the caller has verified that a marker ends the producer's current transaction, so its epochs
+	// are not checked.
 	Decided bool
-	// FromZero says that the producer begins each transaction with a new epoch (KIP-890): one that is unknown here has to send sequence 0.
+	// FromZero means that the producer starts each transaction with a new epoch (KIP-890). An unknown producer must then
+	// start at sequence 0.
 	FromZero bool
-	// BackupPoint is that of the metadata by which a transactional batch or a marker was judged. The log ignores it; see
-	// partition.Replica.Cut.
+	// BackupPoint is the backup point of the metadata against which a transactional batch or marker was validated. The
+	// log ignores it; see partition.Replica.Cut.
 	BackupPoint uint64
 	// HasRoom says that the caller has called Log.AwaitRoom, so Append does not.
 	HasRoom bool
@@ -32,7 +34,7 @@ type AppendOptions struct {
 	awaited bool
 }
 
-// Appended says where batches are: at the offsets [Base, Next).
+// Appended is the result of an append. The batches are at the offsets [Base, Next).
 type Appended struct {
 	Base, Next   int64
 	Duplicate    bool  // nothing was written; the offsets are those of the original
@@ -40,7 +42,7 @@ type Appended struct {
 	MaxTimestamp int64 // largest of the batches, in ms
 }
 
-// appendSet is what Append learns of its batches before it writes.
+// appendSet is what Append computes about its batches before it writes them.
 type appendSet struct {
 	bytes   []byte
 	base    int64
@@ -199,7 +201,7 @@ func (l *Log) examineLocked(data []byte, o AppendOptions) (set appendSet, dup *s
 	return set, nil, nil
 }
 
-// checkReplicated holds a leader's batch against replication.md 10.4.
+// checkReplicated validates a batch from the leader (replication.md 10.4).
 func checkReplicated(b record.Batch, next int64, latest int32) (int32, error) {
 	if b.BaseOffset() < next {
 		return latest, fmt.Errorf("%w: base offset %d, log end %d", ErrUnexpectedOffset, b.BaseOffset(), next)
@@ -210,8 +212,8 @@ func checkReplicated(b record.Batch, next int64, latest int32) (int32, error) {
 	return b.LeaderEpoch(), nil
 }
 
-// checkProducerLocked applies the producer rules to one batch of a set. A producer that has several
-// batches in the set must number them on; before holds the bytes of those that came before b.
+// checkProducerLocked applies the producer rules to one batch of a set. before holds the set's earlier batches, whose
+// sequence numbers b must continue.
 func (l *Log) checkProducerLocked(b record.Batch, before []byte, o AppendOptions) (*seenBatch, error) {
 	if b.ProducerID() == record.NoProducer {
 		return nil, nil
@@ -226,7 +228,7 @@ func (l *Log) checkProducerLocked(b record.Batch, before []byte, o AppendOptions
 	var earlier record.Batch
 	for len(before) > 0 {
 		var e record.Batch
-		e, before, _ = record.Next(before) // it was cut the same way just now
+		e, before, _ = record.Next(before) // already parsed once, so it cannot fail
 		if e.ProducerID() == b.ProducerID() {
 			earlier = e
 		}
@@ -272,7 +274,7 @@ func (l *Log) writeLocked(data []byte) error {
 	return nil
 }
 
-// undoWrite judges a failed write, whose effect was cut off with the result undone.
+// undoWrite classifies a failed write. undone is the result of truncating the partial data.
 func (l *Log) undoWrite(undone, cause error) error {
 	if undone != nil {
 		return l.dir.fail(errors.Join(cause, undone))
@@ -304,7 +306,7 @@ func (l *Log) addWrittenLocked(set *appendSet) {
 		l.producers.txns.settle(l.hw.Load())
 		l.unstable.Store(true)
 	}
-	if s.base > set.base || set.next-1-s.base > math.MaxInt32 { // asked here, since passing the numbers on costs an allocation each
+	if s.base > set.base || set.next-1-s.base > math.MaxInt32 { // checked here first, because passing the numbers to invariant.Check allocates
 		invariant.Check(false, "offsets [%d, %d) do not fit segment %d", set.base, set.next, s.base)
 	}
 	s.size.Store(pos)
@@ -314,8 +316,8 @@ func (l *Log) addWrittenLocked(set *appendSet) {
 	l.commitLaterLocked()
 }
 
-// commitLaterLocked arranges for what was appended to be synced as the mode says. What the mode does not sync is durable by
-// its rules when Append returns, which the caller sees by itself: a call of the listener would cost another goroutine's turn.
+// commitLaterLocked schedules the sync that the flush mode requires. In modes that acknowledge without a sync, it does
+// not call the listener: the caller sees the new durable offset itself, which saves a goroutine switch.
 func (l *Log) commitLaterLocked() {
 	switch cfg := l.config(); {
 	case cfg.FlushMode == Sync, cfg.FlushMode == Interval && cfg.FlushMessages > 0 && l.unflushed >= cfg.FlushMessages:
@@ -334,7 +336,7 @@ func (l *Log) rollIfDueLocked(set *appendSet, o AppendOptions) error {
 	if due {
 		base = l.end.Load()
 	}
-	if set.next-1-base > math.MaxInt32 { // no compaction leaves such a gap: it keeps a batch per segment
+	if set.next-1-base > math.MaxInt32 { // compaction cannot leave such a gap, because it keeps a batch in each segment
 		return fmt.Errorf("%w: offsets up to %d, log end %d: one segment cannot hold that", ErrUnexpectedOffset, set.next, l.end.Load())
 	}
 	if !due {
@@ -349,7 +351,8 @@ func (l *Log) rollIfDueLocked(set *appendSet, o AppendOptions) error {
 	return err
 }
 
-// rollWithinLimitsLocked is rollLocked for an append. mayGrow says that the active segment could take its batches.
+// rollWithinLimitsLocked is rollLocked for an append. mayGrow means that the batches would still fit into the active
+// segment.
 func (l *Log) rollWithinLimitsLocked(base int64, o AppendOptions, mayGrow bool) error {
 	switch err := l.admitSnapshotLocked(); {
 	case err == nil:
@@ -380,9 +383,9 @@ func (l *Log) Roll() error {
 	return l.rollLocked(l.end.Load())
 }
 
-// rollLocked begins a segment at base. Nothing is synced here: the committer syncs the closed segment,
-// the new one and its name before anything in the new one counts, and maintenance moves the recovery
-// point once indexes and producer snapshot are on disk too.
+// rollLocked starts a new segment at base, without syncing. The group commit syncs the old segment, the new one and its
+// name before any new record becomes durable. Maintenance later syncs the indexes and the producer snapshot, and
+// advances the recovery point.
 func (l *Log) rollLocked(base int64) error {
 	old := l.activeLocked()
 	s, err := createSegment(l, base)

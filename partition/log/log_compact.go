@@ -8,8 +8,7 @@ import (
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
-// sealedSegments lists what may be compacted: the segments that are closed and on disk with all that
-// belongs to them, from the start of the log on.
+// sealedSegments lists the segments that may be compacted: the closed ones below the recovery point.
 func (l *Log) sealedSegments() ([]sealedSegment, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -19,7 +18,7 @@ func (l *Log) sealedSegments() ([]sealedSegment, error) {
 		s := list[i]
 		if len(s.damages()) > 0 {
 			if l.hasAborted.Load() {
-				break // a run forgets the aborted transactions before its end, and this segment would keep their records
+				break // compaction drops the list of aborted transactions, but this segment would keep their records
 			}
 			sealed = append(sealed, sealedSegment{base: s.base, next: list[i+1].base, size: s.size.Load(), generation: l.generation, corrupt: true})
 			continue
@@ -79,9 +78,8 @@ func (s *segment) firstBatchTime() (int64, error) {
 	return s.firstTime, nil
 }
 
-// replaceSegments puts the compacted segment whose files are there under .cleaned names, and are synced,
-// in the place of a run of sealed segments. After an error the log has the old ones; once the manifest
-// is written, what fails is the directory, and recovery finishes the swap.
+// replaceSegments replaces a group of sealed segments by the synced .cleaned files. After an error, the log keeps the
+// old segments. An error after the manifest is written fails the directory, and recovery then finishes the swap.
 func (l *Log) replaceSegments(group []sealedSegment, cleanedTo, purgedBelow int64) error {
 	l.structure.Lock()
 	defer l.structure.Unlock()
@@ -125,15 +123,15 @@ func (l *Log) replaceSegments(group []sealedSegment, cleanedTo, purgedBelow int6
 	return l.dir.stateError(l.saveAborted())
 }
 
-// swapIn carries out a manifest that is on disk. Readers wait: for the few syncs that it takes, the
-// names of the files and what the log knows of them do not agree.
+// swapIn carries out a manifest that is on disk. It blocks readers for a few syncs, because the file names do not match
+// the segment list meanwhile.
 func (l *Log) swapIn(at int, bases []int64, cleanedTo int64, purges bool) error {
 	l.layout.Lock()
 	defer l.layout.Unlock()
 	old := l.list()[at : at+len(bases)]
 	var names []string
 	for i, s := range old {
-		if i == 0 { // its names are taken over
+		if i == 0 { // the new segment takes over its file names
 			if err := s.close(); err != nil {
 				return err
 			}
@@ -156,7 +154,7 @@ func (l *Log) swapIn(at int, bases []int64, cleanedTo int64, purges bool) error 
 		return err
 	}
 	s.sealed.Store(true)
-	for _, o := range old { // a reader who is told of a transaction whose marker is gone would drop the producer's next ones
+	for _, o := range old { // if a consumer were told of a transaction whose marker is gone, it would skip that producer's later records
 		s.aborted.add(o.aborted.from(cleanedTo)...)
 	}
 	l.mu.Lock()

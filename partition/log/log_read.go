@@ -112,20 +112,21 @@ func (l *Log) Read(from, limit int64, maxBytes int, atLeastOne bool) (View, erro
 	return l.read(&search{from: from, limit: limit, maxBytes: int64(maxBytes), atLeastOne: atLeastOne})
 }
 
-// ReadCommitted is Read, of at least one batch, for those who leave out what View.Aborted names. limit is not above the last stable offset.
+// ReadCommitted is Read for callers that skip the transactions in View.Aborted. It returns at least one batch. limit
+// must not exceed the last stable offset.
 func (l *Log) ReadCommitted(from, limit int64, maxBytes int) (View, error) {
 	return l.read(&search{from: from, limit: limit, maxBytes: int64(maxBytes), atLeastOne: true, Reader: Reader{Committed: true}})
 }
 
-// search is what a read looks for.
+// search holds the parameters of a read.
 type search struct {
-	from, limit int64 // half-open; from moves on behind what the search has passed over
+	from, limit int64 // half-open; from advances past skipped batches
 	maxBytes    int64
 	atLeastOne  bool
-	records     bool // pass over batches that have nothing for the Reader
+	records     bool // skip batches that have no records for the Reader
 	Reader
-	judged  []*segment // whose aborted transactions matter to it; nil if there are none
-	mayPass int        // batches that it may still pass over
+	judged  []*segment // segments whose aborted transactions apply; nil if there are none
+	mayPass int        // how many more batches it may skip
 }
 
 func (l *Log) read(q *search) (View, error) {
@@ -134,7 +135,7 @@ func (l *Log) read(q *search) (View, error) {
 	}
 	l.layout.RLock()
 	defer l.layout.RUnlock()
-	end := l.end.Load() // before the list and the sizes: those then hold all below it
+	end := l.end.Load() // loaded first, so that the segment list and sizes cover everything below it
 	if start := l.start.Load(); q.from < start || q.from > end {
 		return View{}, fmt.Errorf("%w: %d is not in [%d, %d]", ErrOffsetOutOfRange, q.from, start, end)
 	}
@@ -160,7 +161,8 @@ func (l *Log) read(q *search) (View, error) {
 	return View{}, nil
 }
 
-// goneIsClosed tells what it means that a segment is gone while layout is held: the log was closed.
+// goneIsClosed converts errSegmentGone to ErrClosed. While layout is held, a segment can be gone only because the log
+// was closed.
 func goneIsClosed(err error) error {
 	if errors.Is(err, errSegmentGone) {
 		return ErrClosed
@@ -225,7 +227,7 @@ func (q *search) abortedBefore(w *batchWalker, border int64) []Aborted {
 	if q.judged == nil {
 		return nil
 	}
-	end := q.limit // naming too many does no harm
+	end := q.limit // listing too many transactions is harmless
 	if after := floorIndex(q.judged, w.seg.base) + 1; after < len(q.judged) {
 		end = min(end, q.judged[after].base)
 	}
@@ -241,8 +243,8 @@ func (q *search) abortedBefore(w *batchWalker, border int64) []Aborted {
 	return found
 }
 
-// extend returns the largest border of a batch in [pos, most] that has no batch of limit or above before it. pos is a
-// border. Over longer stretches of headers that need no check, the index says from where on to look.
+// extend returns the last batch boundary in [pos, most] such that all batches before it end at or below limit. pos must
+// be a boundary. It uses the index to skip long runs of headers that need no check.
 func (s *segment) extend(w *batchWalker, pos, most, limit int64) (int64, error) {
 	unverified := pos < s.inherited && s.headersVerified.Load() < min(most, s.inherited)
 	if most-pos > 2*s.interval && !w.thorough && !unverified {
@@ -261,15 +263,15 @@ func (s *segment) extend(w *batchWalker, pos, most, limit int64) (int64, error) 
 	return pos, nil
 }
 
-// borderBefore returns a border at or before most with only batches below limit before it, as far on as
-// the index knows; 0 if it knows none.
+// borderBefore returns the last indexed batch position at or before most that is preceded only by batches below limit,
+// or 0.
 func (s *segment) borderBefore(w *batchWalker, most, limit int64) int64 {
 	if !s.indexesUsable() {
 		return 0
 	}
 	last, border, err := s.offsets.lastWhere(func(offset, pos int64) bool { return offset < limit && pos <= most })
 	if err != nil || border == 0 || border >= w.end || w.checkEntry(last, border) != nil {
-		return 0 // going there step by step shows what is wrong
+		return 0 // the caller then walks the batches, which finds any corruption
 	}
 	return border
 }

@@ -2,23 +2,23 @@ package log
 
 import "github.com/chronik-stream/chronik/wire/record"
 
-// Compaction leaves batches without records: the last one of a run of segments, and those that hold a producer's
-// last sequence number. Followers copy them. Consumers are led past them, because many clients that get nothing but
-// an empty batch ask for the same offset again, for ever.
+// Compaction leaves batches without records: the last one of a run of segments, and those that hold a producer's last
+// sequence number. Followers replicate them. Reads for consumers skip them, because many clients that receive only an
+// empty batch fetch the same offset forever.
 
-// maxPassed is how many batches without records one read passes over: it holds up those who replace segments.
+// maxPassed limits how many empty batches one read skips, because a read blocks the replacement of segments.
 const maxPassed = 100_000
 
 // Reader describes how a reader handles transactions.
 type Reader struct {
-	// Markers says that it knows what they mean: they count as records.
+	// Markers means that the reader understands transaction markers, so they count as records.
 	Markers bool
-	// Committed says that it leaves out what View.Aborted names, and that its limit is not above the last stable offset. Without Markers
-	// aborted records do not count.
+	// Committed means that the reader skips the transactions in View.Aborted, and reads only up to the last stable
+	// offset. Unless Markers is set, aborted batches then count as empty.
 	Committed bool
 }
 
-// ReadRecords is Read for those who want records: the view begins with a batch that has one at or behind from.
+// ReadRecords is like Read, but skips empty batches: the view begins with a batch that has a record at or after from.
 //
 // There is no record in [from, next). A reader that gets an empty view goes on at next; that is from itself if the
 // first batch exceeds maxBytes or reaches limit.
@@ -28,8 +28,8 @@ func (l *Log) ReadRecords(from, limit int64, maxBytes int, atLeastOne bool, by R
 	return v, q.from, err
 }
 
-// passEmpty returns the first batch from b on that has what q looks for, or where q must end; ok is false if that is
-// not in s. q.from is behind all that was passed over.
+// passEmpty skips empty batches, starting at b, and advances q.from past them. It returns the first batch that it does
+// not skip. ok is false if it reaches the end of s.
 func (s *segment) passEmpty(w *batchWalker, b batchAt, q *search) (_ batchAt, ok bool, err error) {
 	for ok = true; ok && b.header.NextOffset() <= q.limit && q.mayPass > 0; q.mayPass-- {
 		some, err := s.hasRecord(w, b, q)
@@ -54,7 +54,7 @@ func (s *segment) hasRecord(w *batchWalker, b batchAt, q *search) (bool, error) 
 	h := b.header
 	switch {
 	case h.Count() == 0, h.IsControl() && !q.Markers:
-		return false, w.verify(b) // one flipped bit could make it look so
+		return false, w.verify(b) // corruption could also make the batch look empty
 	case !q.Markers && h.IsTransactional() && SetOf(abortedIn(q.judged, h.BaseOffset(), h.NextOffset())).Has(h):
 		return false, nil
 	case q.from <= h.BaseOffset(), h.Count() > h.LastOffsetDelta():

@@ -15,9 +15,8 @@ type advancePlan struct {
 	snapshots map[int64][]byte
 }
 
-// advanceRecoveryPoint moves the recovery point to the end of what is closed, or with all to the end of the log, after
-// syncing segments, indexes, leader epochs and producer snapshots below it (replication.md 14.1). The
-// log goes on taking appends. In modes other than sync only a clean stop asks for all.
+// advanceRecoveryPoint syncs the segments, indexes, leader epochs and producer snapshots below the active segment, and
+// moves the recovery point there (replication.md 14.1). With all, it covers the whole log. Appends continue meanwhile.
 func (l *Log) advanceRecoveryPoint(all bool) error {
 	l.structure.Lock()
 	defer l.structure.Unlock()
@@ -35,7 +34,7 @@ func (l *Log) advanceRecoveryPoint(all bool) error {
 	obsolete := l.advancedLocked(p)
 	l.mu.Unlock()
 	l.dir.changed(recoveryPointFile)
-	for _, offset := range obsolete { // one that comes back after a crash does no harm: it is still true
+	for _, offset := range obsolete { // no sync is needed: a snapshot that reappears after a crash is still correct
 		if err := removeIfThere(l.dir.fs, snapshotPath(l.path, offset)); err != nil {
 			return l.dir.stateError(err)
 		}
@@ -106,8 +105,8 @@ func (l *Log) syncBelow(p advancePlan) error {
 	return nil
 }
 
-// advancedLocked notes what was done and returns the snapshots that are not needed any more. One at each
-// segment's base is kept, for truncations, and the newest.
+// advancedLocked records the new recovery point, and returns the snapshots that are now obsolete. It keeps the newest
+// snapshot, and the one at each segment's base for truncations.
 func (l *Log) advancedLocked(p advancePlan) (obsolete []int64) {
 	l.recovery.Store(max(l.recovery.Load(), p.target))
 	for offset := range p.snapshots {
@@ -132,7 +131,7 @@ func (l *Log) advancedLocked(p advancePlan) (obsolete []int64) {
 	return obsolete
 }
 
-// close gives back all files, after a clean stop with everything synced. The caller is Dir.Close or Dir.Remove.
+// close closes all files. If clean is set, it syncs everything first. The caller is Dir.Close or Dir.Remove.
 func (l *Log) close(clean bool) error {
 	var err error
 	if clean {

@@ -11,11 +11,12 @@ import (
 
 // A log knows nothing of tiered storage except how far it may delete. Its start is the local start (replication.md 22).
 
-// SetTieredEnd lets the retention of a log with Config.Tiered delete records below end. It is 0 after an open.
+// SetTieredEnd lets the retention of a log with Config.Tiered delete records below end. The value is 0 after the log is
+// opened.
 func (l *Log) SetTieredEnd(end int64) { l.tieredEnd.Store(end) }
 
-// ApplyRetention deletes now the closed segments that the next retention check would. It does not roll the active one:
-// called every second, that would make an object of each second's records.
+// ApplyRetention deletes expired closed segments at once. It does not roll the active segment, because it is called
+// every second, and each roll would produce a tiny tiered object.
 func (l *Log) ApplyRetention() error {
 	if l.dir.untold() {
 		return nil
@@ -35,8 +36,8 @@ func (l *Log) ApplyRetention() error {
 type Segment struct {
 	From, Next int64
 	Bytes      int64
-	Age        time.Duration // of its newest record, as retention counts it
-	LocalAge   time.Duration // as local retention counts it
+	Age        time.Duration // age of its newest record, for retention
+	LocalAge   time.Duration // the same for local retention
 	Closed     bool
 }
 
@@ -122,7 +123,8 @@ func (l *Log) ProducerSnapshot(offset int64) ([]byte, error) {
 	return snapshot, nil
 }
 
-// InstallProducers durably gives a log without batches the producers of the records before it. Another log ignores it.
+// InstallProducers durably sets the producer state of an empty log from a snapshot. It does nothing if the log has
+// batches.
 func (l *Log) InstallProducers(snapshot []byte) error {
 	l.structure.Lock()
 	defer l.structure.Unlock()

@@ -13,7 +13,7 @@ type TimedOffset struct {
 	LeaderEpoch       int32
 }
 
-// maxOpenedBatch bounds the batch that is read to look into: larger ones are never accepted.
+// maxOpenedBatch limits the size of a batch that a lookup reads. The broker never accepts a larger one.
 const maxOpenedBatch = 1 << 30
 
 // OffsetForTime returns the first record, in offset order, with a timestamp of ts or later that lies in
@@ -45,7 +45,7 @@ func (l *Log) MaxTimestamp(limit int64) (at TimedOffset, ok bool, err error) {
 		if err != nil || largest.ts == record.NoTimestamp || ok && largest.ts <= at.Timestamp {
 			return false, err
 		}
-		if s.base < from || largest.offset >= limit { // that batch may not be one of those
+		if s.base < from || largest.offset >= limit { // the batch with the largest timestamp may be outside the range
 			largest, err = s.largestIn(from, limit)
 			if err != nil {
 				return false, err
@@ -88,8 +88,8 @@ func (l *Log) eachSegment(limit int64, fn func(s *segment, from, limit int64) (s
 	return nil
 }
 
-// findRecord returns the first record that match accepts in the batches which contain or follow the
-// offset from and begin below limit; only batches that open accepts are read.
+// findRecord returns the first record in [from, limit) that match accepts. It decodes only the batches whose header open
+// accepts.
 func (s *segment) findRecord(from, limit int64, match func(r *record.Record) bool, open func(header record.Batch) bool) (at TimedOffset, ok bool, err error) {
 	f, err := s.file.acquire()
 	if err != nil {
@@ -124,9 +124,9 @@ func (s *segment) findRecord(from, limit int64, match func(r *record.Record) boo
 // errFound ends the walk through a batch.
 var errFound = errors.New("found")
 
-// matchRecord looks for a record in a batch whose CRC is right. One that cannot be opened all the same was
-// produced like that, since compressed batches are stored unopened: it is found as a whole, by the time
-// in its header, so that it costs a reader some records to skip and not the answer.
+// matchRecord looks for a record in a batch whose CRC is valid. A compressed batch can still be undecodable, because not
+// all are validated on produce. Such a batch matches as a whole by its header's timestamp, so the lookup still gets a
+// result.
 func matchRecord(b record.Batch, from int64, match func(r *record.Record) bool) (at TimedOffset, ok bool, err error) {
 	err = b.Each(record.Limits{}, func(r *record.Record) error {
 		if !match(r) {
@@ -181,8 +181,8 @@ func (s *segment) largestIn(from, limit int64) (timeAt, error) {
 	}
 }
 
-// newestFrom opens b for the largest timestamp of its records at or behind from. If it cannot be opened its header is
-// believed, as matchRecord does.
+// newestFrom returns the largest timestamp of the records of b at or after from. If b cannot be decoded, it uses the
+// header's.
 func (w *batchWalker) newestFrom(b batchAt, from int64) (int64, error) {
 	newest := record.NoTimestamp
 	batch, err := w.whole(b, nil, maxOpenedBatch)

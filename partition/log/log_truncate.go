@@ -35,8 +35,8 @@ func (l *Log) deleteBefore(offset int64) error {
 	return l.dir.writeCheckpoints(logStartFile)
 }
 
-// raiseStart moves the start in memory. The caller holds structure, and owes a checkpoint before files
-// go.
+// raiseStart raises the start offset in memory. The caller holds structure, and must write the checkpoint before it
+// deletes files.
 func (l *Log) raiseStart(offset int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -51,10 +51,10 @@ func (l *Log) raiseStart(offset int64) {
 	}
 }
 
-// TruncateTo removes the batches at and above offset, durably, before it returns: batches that contain
-// offset go whole. It is for followers whose log diverges from the leader's; whether it may go below
-// the high watermark is the caller's to know (replication.md 10.5). Appends are refused meanwhile. An
-// offset at or above the end does nothing, one below the start is ErrOffsetOutOfRange: see Reset.
+// TruncateTo durably removes the batches at and above offset, including a batch that contains it. Followers call it when
+// their log diverges from the leader's. The caller decides whether going below the high watermark is allowed
+// (replication.md 10.5). Appends are rejected meanwhile. An offset at or above the end does nothing. One below the start
+// is ErrOffsetOutOfRange; use Reset instead.
 func (l *Log) TruncateTo(offset int64) error {
 	l.structure.Lock()
 	defer l.structure.Unlock()
@@ -71,7 +71,7 @@ func (l *Log) TruncateTo(offset int64) error {
 	if err != nil {
 		return fmt.Errorf("truncate %s to %d: %w", l.id, offset, err)
 	}
-	if cut.end < l.start.Load() { // the batch that holds the start goes, and what is left before it is not served
+	if cut.end < l.start.Load() { // the batch with the start offset is removed, so nothing readable is left
 		return l.resetStructure(l.start.Load())
 	}
 	if err := l.dir.cleaner.lower(l, cut.end); err != nil {
@@ -92,12 +92,11 @@ func (l *Log) TruncateTo(offset int64) error {
 	return nil
 }
 
-// logCut says where a log is cut: everything behind pos in segments[keep-1] goes, and all later
-// segments.
+// logCut describes a truncation. It removes everything after pos in segments[keep-1], and all later segments.
 type logCut struct {
 	keep int
 	pos  int64
-	end  int64 // of the log afterwards
+	end  int64 // the log's end offset afterward
 }
 
 func (l *Log) findCut(offset int64) (logCut, error) {
@@ -144,8 +143,8 @@ func (s *segment) endAt(w *batchWalker, pos int64) (int64, error) {
 	return end, nil
 }
 
-// beginTruncation refuses appends and takes back, durably, what was promised about the offsets from end
-// on. A recovery point above the end of the log would be taken for lost data.
+// beginTruncation blocks appends, and durably lowers the checkpoints to end. A recovery point beyond the end of the log
+// would look like lost data.
 func (l *Log) beginTruncation(end int64) error {
 	l.mu.Lock()
 	if l.closed {
@@ -176,8 +175,8 @@ func (l *Log) endTruncation() {
 	l.mu.Unlock()
 }
 
-// applyCut cuts memory and files. Files go newest first, and a crash between leaves a longer prefix of
-// the same log.
+// applyCut truncates the in-memory state and the files. It removes the newest files first, so a crash leaves a prefix of
+// the old log.
 func (l *Log) applyCut(cut logCut) error {
 	list := l.list()
 	gone, s := list[cut.keep:], list[cut.keep-1]
@@ -239,7 +238,7 @@ func (l *Log) cutFiles(s *segment, cut logCut, gone []*segment) error {
 	if err := f.Truncate(cut.pos); err != nil {
 		return err
 	}
-	// The old entries must not come back under a history that has other batches there.
+	// Sync the truncated indexes, or a crash could bring back entries that point at overwritten batches.
 	if s.offsets.entries()+s.times.entries() > 0 {
 		if err := errors.Join(s.offsets.truncateTo(cut.end), s.times.truncateTo(cut.end), s.offsets.sync(), s.times.sync()); err != nil {
 			return err
@@ -314,8 +313,8 @@ func (l *Log) resetStructure(offset int64) error {
 	return nil
 }
 
-// startAnew replaces all segments by an empty one. The start checkpoint is above all of them, so that
-// recovery would do the same.
+// startAnew replaces all segments by an empty one. The start checkpoint is already above them, so recovery would do the
+// same after a crash.
 func (l *Log) startAnew(offset int64) error {
 	l.mu.Lock()
 	old := l.list()
@@ -366,8 +365,8 @@ func (l *Log) startAnew(offset int64) error {
 	return nil
 }
 
-// dropSnapshotsAbove removes the producer snapshots of a history that was cut off at end. The caller
-// syncs the directory before a new one can reach as far.
+// dropSnapshotsAbove removes the producer snapshots beyond end after a truncation. The caller must sync the directory
+// before the log grows that far again.
 func (l *Log) dropSnapshotsAbove(end int64) error {
 	l.mu.Lock()
 	var kept, gone []int64

@@ -54,8 +54,9 @@ func decodePartitionMetadata(data []byte) (uuid.ID, error) {
 	return id, nil
 }
 
-// isCorruptCopy reports whether found is wanted with a few bits changed. partition.metadata has no room for a checksum
-// that release 0.3 would accept, but the metadata log has a verified copy, and random ids share next to no bytes.
+// isCorruptCopy reports whether found differs from wanted in only a few bits. That indicates corruption, because two
+// random IDs have almost no bytes in common. partition.metadata cannot have a checksum, since release 0.3 would reject
+// it.
 func isCorruptCopy(found, wanted uuid.ID) bool {
 	const minShared = 10
 	shared := 0
@@ -92,9 +93,8 @@ func writeCleanShutdown(fsys vfs.FS, dir string, brokerEpoch int64) error {
 	return nil
 }
 
-// takeCleanShutdown reads the marker and removes it, durably, before anything else is done, so that a
-// crash from here on is not taken for a clean stop (replication.md 5.1). clean is false if there was
-// no marker or an unreadable one.
+// takeCleanShutdown reads the marker and durably removes it, so that a later crash is not mistaken for a clean stop
+// (replication.md 5.1). clean is false if the marker is missing or unreadable.
 func takeCleanShutdown(fsys vfs.FS, dir string) (brokerEpoch int64, clean bool, err error) {
 	name := filepath.Join(dir, cleanShutdownFile)
 	data, err := vfs.ReadFile(fsys, name, maxMetaBytes)

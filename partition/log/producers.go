@@ -9,8 +9,8 @@ import (
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
-// rememberedBatches is how far back a repeated batch is recognised: as many batches as an idempotent
-// producer may have in flight.
+// rememberedBatches is how many recent batches of a producer are recognized as duplicates. It equals the number that an
+// idempotent producer may have in flight.
 const rememberedBatches = 5
 
 // Errors of the idempotence and transaction rules; nothing was appended.
@@ -36,7 +36,7 @@ type seenBatch struct {
 	lastOffset int64
 	timestamp  int64 // the batch's largest, in ms
 	lastSeq    int32
-	delta      int32 // last offset and last sequence, less the first
+	delta      int32 // last offset minus first offset; the same for sequence numbers
 }
 
 func (s seenBatch) firstOffset() int64 { return s.lastOffset - int64(s.delta) }
@@ -48,7 +48,7 @@ func (s seenBatch) firstSeq() int32 {
 // producerState is what a log knows of one producer id: about 250 bytes, map entry included.
 type producerState struct {
 	epoch            int16
-	seen             int8                         // batches in window
+	seen             int8                         // number of batches in window
 	window           [rememberedBatches]seenBatch // oldest first, all of this epoch
 	lastTimestamp    int64
 	lastActive       time.Time // when this process last saw it; carries the monotonic clock
@@ -72,22 +72,21 @@ func (s *producerState) remember(b seenBatch) {
 	s.seen++
 }
 
-// producerStates is what a log knows of its producers, derived from its batches alone, so that every
-// replica and every later leader has the same. The zero value is empty and ready, and a log that
-// no idempotent producer writes to never allocates more. producers_budget.go bounds its memory.
-// It has no lock: the log's guards it.
+// producerStates holds the state of a log's producers. It is derived from the batches alone, so all replicas agree on
+// it. The zero value is ready to use, and allocates nothing until an idempotent producer writes. producers_budget.go
+// bounds its memory, and Log.mu guards it.
 type producerStates struct {
 	producers map[int64]*producerState
 	txns      unstableTxns
-	awaited   map[int64]record.Producer // the leader's own; see Log.AwaitAgain
+	awaited   map[int64]record.Producer // used only on the leader; see Log.AwaitAgain
 }
 
-// check applies replication.md 16 to a batch that a client wants appended. If the batch is in the log
-// already, dup says where; it must be answered like the original, once that is committed. An error is
-// one of ErrOutOfOrderSequence, ErrInvalidProducerEpoch, ErrInvalidTxnState. check changes nothing.
+// check validates a client's batch against the producer state (replication.md 16), without changing it. If the batch is
+// a duplicate, dup is the original, and the client gets the same response once that is committed. The errors are
+// ErrOutOfOrderSequence, ErrInvalidProducerEpoch and ErrInvalidTxnState.
 //
-// A batch older than the remembered ones is ErrOutOfOrderSequence too, as in Kafka: it was appended
-// once, but only the remembered ones can be answered with their offset after their commit.
+// As in Kafka, a duplicate that is older than the remembered batches gets ErrOutOfOrderSequence, because its offset is
+// no longer known.
 func (p *producerStates) check(b record.Batch) (dup *seenBatch, err error) {
 	id := b.ProducerID()
 	if id == record.NoProducer || b.IsControl() {
@@ -98,7 +97,7 @@ func (p *producerStates) check(b record.Batch) (dup *seenBatch, err error) {
 		if p.overtakes(b) {
 			return nil, fmt.Errorf("%w: producer %d sent sequence %d, expected %d", ErrOutOfOrderSequence, id, b.BaseSequence(), p.awaited[id].Sequence)
 		}
-		return nil, nil // new, expired, or gone with the log's start: any sequence may be its first
+		return nil, nil // the producer is new or has expired, so any sequence number is valid
 	}
 	first, last := b.BaseSequence(), b.LastSequence()
 	switch epoch := b.ProducerEpoch(); {
@@ -124,8 +123,8 @@ func (p *producerStates) check(b record.Batch) (dup *seenBatch, err error) {
 	return nil, nil
 }
 
-// update takes in a batch that is now in the log, at the offsets in its header: one of a client after
-// check, one from the leader, or one that recovery reads again. Batches come in offset order.
+// update applies a batch that is now in the log, whether it came from a client, the leader or recovery. Batches must
+// come in offset order.
 func (p *producerStates) update(b record.Batch, now time.Time) error {
 	id := b.ProducerID()
 	if id == record.NoProducer {
@@ -167,9 +166,8 @@ func (p *producerStates) enter(id int64, epoch int16, now time.Time) *producerSt
 	return s
 }
 
-// expire forgets the producers without an open transaction from which this process saw nothing for
-// retention (producer.id.expiration.ms), and returns how many those were. Time is that of the broker,
-// on its monotonic clock: record timestamps are the client's to choose.
+// expire drops the producers that have been idle for retention (producer.id.expiration.ms) and have no open transaction.
+// It returns their number. It uses the broker's monotonic clock, because clients control record timestamps.
 func (p *producerStates) expire(now time.Time, retention time.Duration) int {
 	before := len(p.producers)
 	for id, s := range p.producers {

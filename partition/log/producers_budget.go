@@ -29,9 +29,9 @@ func (l *Log) admitProducerLocked() error {
 	return nil
 }
 
-// updateProducers takes a batch into p. A marker cannot be rejected, so the state of a producer that has only a marker
-// here expires at once unless memory is ample. It holds no sequence number and no transaction, and the metadata fences
-// transactional batches without it (replication.md 17.4).
+// updateProducers applies a batch to p. A marker cannot be rejected for lack of memory. So if memory is short, a
+// producer that has only a marker here expires at once. That is safe, because it has no sequence number or transaction,
+// and the metadata still fences its old epochs (replication.md 17.4).
 func (l *Log) updateProducers(p *producerStates, b record.Batch, now time.Time) error {
 	onlyMarker := b.IsControl() && p.producers[b.ProducerID()] == nil
 	err := p.update(b, now)

@@ -19,11 +19,9 @@ import (
 //	producer_id int64 | epoch int16 | last_sequence int32 | last_offset int64 | offset_delta int32 |
 //	timestamp int64 | coordinator_epoch int32 | current_txn_first_offset int64
 //
-// Kafka writes one entry per producer, so that after a restart it recognises only the last batch of
-// each when it is sent again. Here a producer has an entry for each remembered batch, oldest first: a
-// producer may have five in flight when the broker restarts, and P3 holds across that. Kafka's tools
-// read such a file and Kafka itself, which lets a later entry replace an earlier one, arrives at the
-// state that its own file would have given.
+// Kafka writes one entry per producer, so after a restart it detects only a retry of the last batch. Chronik writes an
+// entry for each remembered batch, oldest first, because five can be in flight during a restart (P3). Kafka and its
+// tools still read the file correctly, since a later entry replaces an earlier one.
 const (
 	snapshotSuffix     = ".snapshot"
 	snapshotVersion    = 1
@@ -39,8 +37,8 @@ func snapshotPath(dir string, offset int64) string {
 	return filepath.Join(dir, fmt.Sprintf("%020d%s", offset, snapshotSuffix))
 }
 
-// loadSnapshot reads the snapshot for offset. Errors: fs.ErrNotExist, and errStateFile for contents
-// that cannot be right; then an older snapshot or the log's start is where to replay from.
+// loadSnapshot reads the snapshot for offset. It fails with fs.ErrNotExist, or errStateFile for invalid contents. The
+// caller then replays from an older snapshot, or from the start of the log.
 func loadSnapshot(fsys vfs.FS, dir string, offset int64, now time.Time) (producerStates, error) {
 	name := snapshotPath(dir, offset)
 	data, err := vfs.ReadFile(fsys, name, maxSnapshotBytes)
@@ -67,7 +65,7 @@ func (p *producerStates) encodeSnapshot() []byte {
 		for i := range s.window[:s.seen] {
 			b := s.window[i]
 			if i == int(s.seen)-1 {
-				b.timestamp = s.lastTimestamp // as Kafka: that of a marker, if one came later
+				b.timestamp = s.lastTimestamp // as in Kafka, this is the timestamp of a later marker if there is one
 			}
 			out = appendSnapshotEntry(out, id, s, b)
 			count++

@@ -21,7 +21,7 @@ type endedTxn struct{ first, marker int64 }
 
 func (u *unstableTxns) any() bool { return len(u.open)+len(u.ended) > 0 }
 
-// oldestOpen is the first offset of the oldest open one, or otherwise.
+// oldestOpen returns the first offset of the oldest open transaction, or otherwise if none is open.
 func (u *unstableTxns) oldestOpen(otherwise int64) int64 {
 	if len(u.open) == 0 {
 		return otherwise
@@ -39,7 +39,7 @@ func (u *unstableTxns) end(t endedTxn) {
 	u.ended = append(u.ended, t)
 }
 
-// settle forgets those whose marker is below hw.
+// settle drops the ended transactions whose marker is below hw.
 func (u *unstableTxns) settle(hw int64) {
 	for len(u.ended) > 0 && u.ended[0].marker < hw {
 		u.ended = u.ended[1:]
@@ -60,7 +60,7 @@ func (p *producerStates) firstUnstable(hw int64) (offset int64, ok bool) {
 	return u.oldestOpen(0), len(u.open) > 0
 }
 
-// aborts tells whether b, which update is about to take in, is a marker that aborts records of this log.
+// aborts reports whether b is a marker that aborts records in this log. Call it before update.
 func (p *producerStates) aborts(b record.Batch) (Aborted, bool) {
 	if !b.IsControl() {
 		return Aborted{}, false
@@ -85,7 +85,7 @@ func (p *producerStates) updateMarker(b record.Batch, now time.Time) error {
 	s := p.enter(b.ProducerID(), b.ProducerEpoch(), now)
 	s.lastTimestamp = b.MaxTimestamp()
 	s.coordinatorEpoch = marker.CoordinatorEpoch
-	if s.txnFirst >= 0 { // or else it is repeated, or of a transaction without records here
+	if s.txnFirst >= 0 { // otherwise the marker is a duplicate, or its transaction has no records here
 		p.txns.end(endedTxn{s.txnFirst, b.LastOffset()})
 		s.txnFirst = -1
 	}
@@ -121,8 +121,9 @@ func parseMarker(b record.Batch) (m record.Marker, ok bool, err error) {
 	return m, ok, nil
 }
 
-// abortOrphanLocked ends the open transaction of a producer whose first batch in data belongs to a later one. The log has lost its marker
-// (replication.md 17.8), and the next would commit its records, also if they were aborted.
+// abortOrphanLocked aborts a producer's open transaction if data starts a newer one. That happens only if the log has
+// lost a marker (replication.md 17.8). Otherwise the next commit marker would also commit the old records, even if they
+// had been aborted.
 func (l *Log) abortOrphanLocked(data []byte, leaderEpoch int32) error {
 	b, _, err := record.Next(data)
 	if err != nil || !b.IsTransactional() {
@@ -130,7 +131,7 @@ func (l *Log) abortOrphanLocked(data []byte, leaderEpoch int32) error {
 	}
 	epoch := b.ProducerEpoch()
 	if b.IsControl() {
-		epoch-- // a marker may bear the next
+		epoch-- // a marker can carry the epoch after that of its transaction
 	}
 	s := l.producers.producers[b.ProducerID()]
 	if s == nil || s.txnFirst < 0 || epoch <= s.epoch {
@@ -144,8 +145,8 @@ func (l *Log) abortOrphanLocked(data []byte, leaderEpoch int32) error {
 	return err
 }
 
-// markedEpochs returns the epoch of each producer that has written nothing in it. Compaction keeps the markers that say so: the producer's
-// earlier epochs would not be fenced without them.
+// markedEpochs returns the producers whose current epoch appears only in a marker, with that epoch. Compaction must keep
+// those markers, because they fence the earlier epochs.
 func (p *producerStates) markedEpochs() map[int64]int16 {
 	epochs := map[int64]int16{}
 	for id, s := range p.producers {
@@ -174,8 +175,9 @@ func (l *Log) OpenTransactions() (open []ProducerInfo) {
 // maxAwaited bounds the producers of one log that AwaitAgain remembers.
 const maxAwaited = 10_000
 
-// AwaitAgain notes that b was refused for now. If the log knows nothing of its producer, it would take any sequence number for the first,
-// also that of the next batch on its way, and b could never follow.
+// AwaitAgain records that b was rejected with a retriable error. The log accepts any first sequence number from an
+// unknown producer. Without this record it would accept the producer's next batch in flight, and the retry of b would
+// then be out of order.
 func (l *Log) AwaitAgain(b record.Batch) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -189,7 +191,7 @@ func (l *Log) AwaitAgain(b record.Batch) {
 	p.awaited[b.ProducerID()] = record.Producer{Epoch: b.ProducerEpoch(), Sequence: b.BaseSequence()}
 }
 
-// overtakes tells whether an earlier batch than b is awaited.
+// overtakes reports whether the log is still waiting for the retry of an earlier batch of b's producer.
 func (p *producerStates) overtakes(b record.Batch) bool {
 	first, ok := p.awaited[b.ProducerID()]
 	return ok && first.Epoch == b.ProducerEpoch() && first.Sequence < b.BaseSequence()

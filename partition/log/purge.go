@@ -20,9 +20,8 @@ const (
 	maxPurgedBytes = 64
 )
 
-// Purged returns an offset from which on the log has all of its tombstones and markers, and how many compactions have
-// purged some since the log was opened. The offset rises before a purge becomes visible to readers, and the count at
-// the same moment as it does.
+// Purged returns the offset below which the log may lack tombstones and markers, and the number of purging compactions
+// since it was opened. The offset rises before readers can see a purge, and the count at the same moment.
 func (l *Log) Purged() (below, count int64) { return l.purgedBelow.Load(), l.purges.Load() }
 
 // SetPurged durably replaces the offset that Purged returns. A follower calls it before it appends batches from a part
@@ -51,11 +50,12 @@ func (l *Log) savePurged(below int64) error {
 	return nil
 }
 
-// encodePurged makes a file that release 0.3 takes for corrupt, which is safe: see loadPurged.
+// encodePurged encodes the file with a checksum. Release 0.3 treats such a file as corrupt, which is safe: see
+// loadPurged.
 func encodePurged(below int64) []byte { return trailer.Comment.Append(fmt.Appendf(nil, "%d\n", below)) }
 
-// loadPurged reads the offset at the end of a recovery. If the file is corrupt, anything that the cleaner can have
-// reached may be purged.
+// loadPurged reads the offset after recovery. If the file is corrupt, it assumes that everything the cleaner could reach
+// was purged.
 func (l *Log) loadPurged() error {
 	name := filepath.Join(l.path, purgedFile)
 	data, err := vfs.ReadFile(l.dir.fs, name, maxPurgedBytes)

@@ -12,14 +12,14 @@ import (
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
-// savedOffsets is what the checkpoints of a directory say about one log. Zero is also "nothing".
+// savedOffsets holds the checkpointed offsets of one log. Zero also means unknown.
 type savedOffsets struct {
 	recovery      int64 // recovery point
 	synced        int64 // the batches below are on disk; at least recovery
 	start         int64
 	highWatermark int64
 
-	// What the witness says.
+	// These come from the external checkpoints.
 	listed   bool // the log had a directory
 	aborted  bool // it had aborted transactions
 	knownEnd int64
@@ -27,7 +27,7 @@ type savedOffsets struct {
 	knownSegment int64
 }
 
-// recovery is the opening of one log.
+// recovery holds the state while one log is being opened.
 type recovery struct {
 	savedOffsets
 	sequence
@@ -36,24 +36,23 @@ type recovery struct {
 	producers *producerStates // after the batches checked so far; nil before the first
 	complete  bool            // all batches were checked, from the very first on
 	torn      bool            // a tail was cut off
-	suspected bool            // ... that may have been acknowledged
+	suspected bool            // the truncated tail may have been acknowledged
 	fresh     bool            // the log has just been created; the caller syncs its names
-	gap       *Lack           // between the segments that were scanned
+	gap       *Lack           // a gap between scanned segments, or nil
 	emptied   bool            // there was no segment at all
-	unscanned int             // so many segments lie wholly below the recovery point
+	unscanned int             // number of segments that are entirely below the recovery point
 }
 
-// recover opens the log's files: it verifies the batches from the recovery point on, cuts off a torn
-// tail, and brings indexes, leader epochs and producers in line with what is there (replication.md
-// 14.4). Damage below what is known to be on disk quarantines the log, with all its bytes left alone;
-// an error is one of the disk, and says nothing about the log.
+// recover opens the log's files: it verifies the batches from the recovery point on, cuts off a torn tail, and brings
+// indexes, leader epochs and producers in line with what is there (replication.md 14.4). Corruption below the synced
+// offset quarantines the log, and leaves its files unchanged. A returned error is an I/O error, not corruption.
 func (l *Log) recover(saved savedOffsets, fresh bool) error {
 	saved.synced = max(saved.synced, saved.recovery)
 	l.hasAborted.Store(saved.aborted)
 	r := &recovery{savedOffsets: saved, sequence: sequence{lastEpoch: -1}, log: l, fresh: fresh}
 	err := r.run()
 	var corrupt *CorruptError
-	if errors.Is(err, errIndexInvalid) { // recovery indexes what it reads, so the headers in the log are out of order
+	if errors.Is(err, errIndexInvalid) { // recovery builds the index from the batches, so this means that their offsets are out of order
 		err = &CorruptError{File: l.path, Err: err}
 	}
 	if !errors.As(err, &corrupt) {
@@ -82,7 +81,7 @@ func (r *recovery) run() error {
 	if err != nil {
 		return err
 	}
-	l.setSegmentsLocked(list) // all of them, for close
+	l.setSegmentsLocked(list) // all of them, so that close finds their files
 	if err := l.recoverAborted(r.recovery); err != nil {
 		return err
 	}
@@ -127,8 +126,8 @@ func (r *recovery) lost(last *segment) error {
 	return last.corrupt(last.size.Load(), fmt.Errorf("%w: log ends at offset %d, but everything below %d was synced", record.ErrCorrupt, r.end, r.synced))
 }
 
-// openSegments lists the files and drops those that have no meaning any more: unfinished swaps and
-// state files, indexes without a segment, segments below the start.
+// openSegments opens the segments, and removes obsolete files: unfinished swaps and state files, indexes without a
+// segment, and segments below the start.
 func (r *recovery) openSegments() ([]*segment, error) {
 	l := r.log
 	names, err := l.listFiles()
@@ -148,7 +147,7 @@ func (r *recovery) openSegments() ([]*segment, error) {
 		if err != nil {
 			return nil, err
 		}
-		_, s.aborted.stale = slices.BinarySearch(names, strings.TrimSuffix(name, logSuffix)+txnIndexSuffix) // until it is read
+		_, s.aborted.stale = slices.BinarySearch(names, strings.TrimSuffix(name, logSuffix)+txnIndexSuffix) // stale until it has been loaded
 		if _, compacted := slices.BinarySearch(names, strings.TrimSuffix(name, logSuffix)+baseIndexSuffix); compacted {
 			if err := s.openBaseIndex(); err != nil {
 				return nil, err
@@ -218,7 +217,7 @@ func (l *Log) listFiles() ([]string, error) {
 	return names, nil
 }
 
-// sortOut deals with one file that is not a segment.
+// sortOut removes or registers one file that is not a segment.
 func (l *Log) sortOut(name string, segments map[string]bool) error {
 	path := filepath.Join(l.path, name)
 	if strings.HasSuffix(name, vfs.TempSuffix) {
@@ -258,14 +257,14 @@ func openSegment(l *Log, base int64) (*segment, error) {
 	return s, nil
 }
 
-// leftover is what scan could not make part of the log.
+// leftover holds the segments that scan could not add to the log.
 type leftover struct {
 	segments []*segment
 	err      error
 }
 
-// scan goes through the segments from the recovery point on. It returns those that make up the log, and
-// the ones behind a tear.
+// scan verifies the segments from the recovery point on. It returns those that make up the log, and those that follow a
+// torn write.
 func (r *recovery) scan(list []*segment) ([]*segment, leftover) {
 	first := max(0, floorIndex(list, r.recovery))
 	r.unscanned = first
@@ -285,14 +284,14 @@ func (r *recovery) scan(list []*segment) ([]*segment, leftover) {
 	r.end = list[first].base
 	for i, s := range list[first:] {
 		i += first
-		if s.base != r.end && !r.passGap(s) { // what lay between is gone, and so is the meaning of what follows
+		if s.base != r.end && !r.passGap(s) { // the records before this segment were lost in a crash, so it is discarded too
 			if r.end < r.synced {
 				return list[:i], leftover{list[i:], r.lost(list[i-1])}
 			}
 			r.torn, r.suspected = true, true
 			return list[:i], leftover{segments: list[i:]}
 		}
-		if i > first { // only now it is sure that the one before is not the last
+		if i > first { // only now is it certain that the previous segment is closed
 			if err := list[i-1].seal(); err != nil {
 				return list[:i], leftover{list[i:], err}
 			}
@@ -302,7 +301,7 @@ func (r *recovery) scan(list []*segment) ([]*segment, leftover) {
 		}
 		if r.torn {
 			more := i+1 < len(list) && list[i+1].size.Load() > 0
-			if more && r.log.dir.sameBoot { // a closed segment is never written to: see passGap
+			if more && r.log.dir.sameBoot { // without a reboot, a closed segment cannot be torn; see passGap
 				r.torn, r.suspected = false, false
 				continue
 			}
@@ -342,9 +341,9 @@ func (r *recovery) scanSegment(s *segment) error {
 	}
 	r.complete = r.complete || s == r.log.list()[0] && pos == 0
 	if pos > 0 {
-		r.end = s.base // rises with the first batch; what came before it is below the recovery point
+		r.end = s.base // rises with the first batch; everything before that is below the recovery point
 	}
-	jumped := false // the last batch left a gap in what was synced
+	jumped := false // the previous batch followed a gap below the synced offset
 	for start := pos; pos < size; {
 		b, err := r.check(w, pos)
 		if errors.Is(err, ErrCorrupt) {
@@ -412,14 +411,13 @@ func (r *recovery) check(w *batchWalker, pos int64) (batchAt, error) {
 	return b, nil
 }
 
-// tear decides what a bad batch at pos means: a torn tail, or damage.
+// tear decides whether a bad batch at pos is a torn tail or corruption.
 func (r *recovery) tear(s *segment, w *batchWalker, pos int64, cause error) error {
 	if r.end < r.synced {
 		return cause
 	}
 	r.torn = true
-	// An unfinished last write has nothing valid behind it, and happens without a power loss. Any other
-	// tail may have been acknowledged.
+	// A partial last write has nothing valid after it, and was never acknowledged. Any other bad tail may have been.
 	r.suspected = !r.log.dir.sameBoot
 	if b, err := w.at(pos); err == nil && b.next() < w.end {
 		if next, err := w.at(b.next()); err == nil && w.verify(next) == nil {

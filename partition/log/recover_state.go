@@ -14,8 +14,7 @@ import (
 // maxMarkerBytes bounds the control batches that are read to rebuild producers; they hold one record.
 const maxMarkerBytes = 64 << 10
 
-// trustIndexes leaves in the indexes of a segment only what belongs to batches below the recovery point.
-// After a clean stop that is all of it, and the last entries show it.
+// trustIndexes drops the index entries at or above the recovery point. After a clean stop there are none.
 func (s *segment) trustIndexes(w *batchWalker, point int64, clean bool) error {
 	entries := s.offsets.entries() + s.times.entries()
 	s.syncedIndex = entries
@@ -27,8 +26,8 @@ func (s *segment) trustIndexes(w *batchWalker, point int64, clean bool) error {
 	if !s.offsets.exists() && !s.times.exists() {
 		return nil
 	}
-	// What is kept may be in memory alone: a time entry names a batch that may lie below the recovery point
-	// though the entry was written later. What is cut off is cut in memory alone.
+	// The indexes need another sync. The truncation is not durable yet, and a remaining time entry may have been written
+	// after the last sync.
 	s.syncedIndex = -1
 	if entries == 0 && !s.offsets.ragged && !s.times.ragged {
 		return nil
@@ -44,8 +43,8 @@ func (s *segment) trustIndexes(w *batchWalker, point int64, clean bool) error {
 	return nil
 }
 
-// dropUntrueTimes drops entries off the end of the time index that name no batch with their timestamp: a
-// torn entry can look like one of a lower time.
+// dropUntrueTimes drops trailing time index entries that match no batch. A torn entry can look like a valid one with a
+// lower timestamp.
 func (s *segment) dropUntrueTimes(w *batchWalker) error {
 	for s.times.entries() > 0 {
 		if err := s.checkLastTime(w); !errors.Is(err, errIndexInvalid) {
@@ -68,8 +67,8 @@ func (s *segment) checkLastTime(w *batchWalker) error {
 	return err
 }
 
-// resealIndexes restores the last time entry of a segment that was closed at the very recovery point: the
-// entry was written after what lies below had been synced.
+// resealIndexes restores the last time entry of a segment that ends exactly at the recovery point. That entry is written
+// after the sync, so a crash can lose it.
 func (s *segment) resealIndexes() error {
 	f, err := s.file.acquire()
 	if err != nil {
@@ -93,7 +92,8 @@ func (s *segment) resealIndexes() error {
 	return s.seal()
 }
 
-// walkRecovering picks the buffer: after a clean stop there are a few headers to look at.
+// walkRecovering returns a walker with a small buffer after a clean stop, when only a few headers are read, and
+// otherwise with a large one.
 func (s *segment) walkRecovering(f vfs.File, size int64, clean bool) *batchWalker {
 	if clean {
 		return s.walk(f, size)
@@ -101,9 +101,8 @@ func (s *segment) walkRecovering(f vfs.File, size int64, clean bool) *batchWalke
 	return s.scan(f, size)
 }
 
-// startRecovery returns the position from which on batches are to be looked at, with the segment's
-// state set to what it was when the batch there was about to be appended. An index that does not lead
-// to a batch is dropped.
+// startRecovery returns the position at which the scan starts, and resets the segment's state to that position. It drops
+// an index that does not point at a batch.
 func (s *segment) startRecovery(w *batchWalker) (int64, error) {
 	s.largest, s.sinceEntry, s.firstTime = timeAt{record.NoTimestamp, s.base}, 0, record.NoTimestamp
 	if first, err := w.at(0); err == nil {
@@ -131,8 +130,8 @@ func (s *segment) startRecovery(w *batchWalker) (int64, error) {
 	return pos, s.completeTimes(w, pos)
 }
 
-// completeTimes finds the largest timestamp up to the batch at last, from the last time entry on. There
-// is seldom far to go; a time index that was lost is so replaced.
+// completeTimes finds the largest timestamp between the last time entry and the batch at last. That is usually a short
+// range, but it also rebuilds a lost time index.
 func (s *segment) completeTimes(w *batchWalker, last int64) error {
 	found := s.largest
 	b, more, err := s.seek(w, s.largest.offset)
@@ -151,7 +150,7 @@ func (s *segment) completeTimes(w *batchWalker, last int64) error {
 	return err
 }
 
-// segmentTail is what an active segment knows of its end.
+// segmentTail is the state that an active segment needs for its next append.
 type segmentTail struct {
 	largest    timeAt
 	sinceEntry int64
@@ -185,7 +184,7 @@ func (s *segment) useTail(t segmentTail) {
 	s.sinceEntry, s.firstTime = t.sinceEntry, t.firstTime
 }
 
-// cut removes what lies behind a tear, durably, before anything new can take its place.
+// cut durably removes everything after a torn write, before new appends can reuse those positions.
 func (r *recovery) cut(last *segment, gone []*segment) error {
 	l := r.log
 	for i := len(gone) - 1; i >= 0; i-- {
@@ -208,8 +207,8 @@ func (r *recovery) cut(last *segment, gone []*segment) error {
 	return l.dir.syncNames(l.path)
 }
 
-// restart begins an empty log at the start offset, when all that is left ends below it: the start was
-// made durable, the batches that led there were not.
+// restart begins an empty log at the start offset. It handles a crash after which the start checkpoint is beyond all
+// surviving batches.
 func (r *recovery) restart() error {
 	l := r.log
 	if err := l.startAnew(r.start); err != nil {
@@ -219,8 +218,7 @@ func (r *recovery) restart() error {
 	return nil
 }
 
-// finish brings leader epochs and producers in line with the segments, and sees to it that what was found above the
-// last sync becomes durable.
+// finish updates the leader epochs and producers to match the segments, and makes the recovered data durable.
 func (r *recovery) finish() error {
 	l := r.log
 	if err := r.recoverEpochs(); err != nil {
@@ -239,8 +237,8 @@ func (r *recovery) finish() error {
 		}
 	}
 	if !l.dir.previous.Clean && !r.fresh {
-		// What this start finds, or no longer finds, may be so in memory alone: the name of a segment just
-		// rolled, a tail or a snapshot that was just cut off. The next sync has to cover it.
+		// After a process crash, a new segment's name or a truncation may exist only in the page cache. So the next sync
+		// must include the directory.
 		l.namesDirty++
 		list := l.list()
 		list[len(list)-1].syncedSize = -1
@@ -250,7 +248,7 @@ func (r *recovery) finish() error {
 		if !l.dir.previous.Intact || l.config().FlushMode != OS {
 			return l.syncData()
 		}
-		// As before the kill, the kernel writes the active segment when it likes: that may take it many seconds.
+		// The active segment is left to the kernel, as this flush mode allows. Syncing it here could take many seconds.
 		if l.activeLocked().base > l.recovery.Load() {
 			l.dir.wakeMaintenance(l)
 		}
@@ -258,8 +256,7 @@ func (r *recovery) finish() error {
 	return nil
 }
 
-// markUnsynced has the segments with batches at or above offset synced again: their bytes may be in
-// memory alone.
+// markUnsynced schedules a sync of the segments with batches at or above offset, which may exist only in the page cache.
 func (l *Log) markUnsynced(offset int64) {
 	list := l.list()
 	for _, s := range list[max(0, floorIndex(list, offset)):] {
@@ -288,7 +285,7 @@ func (r *recovery) recoverEpochs() error {
 	}
 	for _, e := range found {
 		known := epochs.epochAt(e.start)
-		if summed && known >= 0 && e.epoch != known && l.start.Load() <= e.start && e.start < r.synced { // the file is synced first
+		if summed && known >= 0 && e.epoch != known && l.start.Load() <= e.start && e.start < r.synced { // epochs are synced before their batches, so the batch is wrong
 			return &CorruptError{File: l.path, Err: fmt.Errorf("%w: leader epoch %d at offset %d, which is of epoch %d", record.ErrCorrupt, e.epoch, e.start, known)}
 		}
 	}
@@ -355,8 +352,8 @@ func (s *segment) eachHeader(offset, end int64, fn func(w *batchWalker, b batchA
 	}
 }
 
-// followProducers takes the batch into account that has just been checked. What a log says of its producers so
-// costs no second look at what is scanned. Below the recovery point the snapshot made there says more.
+// followProducers applies a batch that was just verified to the producer state, which saves a second scan. It skips
+// batches below the recovery point, which the snapshot covers.
 func (r *recovery) followProducers(w *batchWalker, b batchAt) error {
 	if b.header.BaseOffset() < r.recovery {
 		return nil
@@ -371,7 +368,7 @@ func (r *recovery) followProducers(w *batchWalker, b batchAt) error {
 	return r.log.follow(r.producers, w.seg, batch, r.log.dir.now())
 }
 
-// loadProducers gives r the producers at offset, unless it has some already.
+// loadProducers loads the producer state at offset, unless r already has a state.
 func (r *recovery) loadProducers(offset int64) error {
 	if r.producers != nil {
 		return nil
@@ -381,7 +378,7 @@ func (r *recovery) loadProducers(offset int64) error {
 	return err
 }
 
-// recoverProducers drops the snapshots of offsets that the log does not have any more, and gives it its producers.
+// recoverProducers removes the snapshots beyond the end of the log, and sets the log's producer state.
 func (r *recovery) recoverProducers() error {
 	l := r.log
 	before := len(l.snapshots)
@@ -402,8 +399,8 @@ func (r *recovery) recoverProducers() error {
 	return nil
 }
 
-// producersAt gives the state of the producers at offset, where a batch begins or the log ends: the newest
-// snapshot that can be believed, and the batches after it.
+// producersAt returns the producer state at offset, which must be a batch boundary. It replays the batches after the
+// newest valid snapshot.
 func (l *Log) producersAt(offset int64) (producerStates, error) {
 	var p producerStates
 	now := l.dir.now()
@@ -439,7 +436,7 @@ func (l *Log) producersAt(offset int64) (producerStates, error) {
 	return p, err
 }
 
-// withMarker returns as much of b as says something about its producer: the header, or all of a control batch.
+// withMarker returns the part of b that affects the producer state: its header, or the whole of a control batch.
 func (w *batchWalker) withMarker(b batchAt) (record.Batch, error) {
 	if !b.header.IsControl() {
 		return b.header, nil

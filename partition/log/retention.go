@@ -9,9 +9,9 @@ import (
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
-// retentionClock tells the time by which records expire. It is the wall clock or what the wall clock
-// would show had it only ticked since the start, whichever is earlier: a clock that jumps ahead must not
-// delete anything (I34). A clock that is corrected ahead by right delays deletion until the next start.
+// retentionClock returns the time by which records expire. That is the earlier of the wall clock and the start time plus
+// the monotonic time since, so a clock that jumps ahead deletes nothing (I34). If such a jump was a correction, deletion
+// is late until the next restart.
 func (d *Dir) retentionClock() time.Time {
 	ticked := d.started.Add(d.elapsed())
 	if ahead := d.options.ClockAhead; ahead != nil {
@@ -23,8 +23,8 @@ func (d *Dir) retentionClock() time.Time {
 	return ticked
 }
 
-// retain lets go of what the logs need not keep any more: first the starts rise, then that becomes
-// durable for all of them at once, then files go. A crash between can only leave too many files.
+// retain applies retention to all logs. It raises their start offsets, checkpoints them together, and only then deletes
+// files. So a crash can only leave extra files.
 func (d *Dir) retain() error {
 	if err := d.Failed(); err != nil || d.untold() {
 		return err
@@ -67,8 +67,8 @@ func (l *Log) expireProducers() {
 	}
 }
 
-// expireStart raises the start above the segments that age and size let go, and above nothing that is
-// not below the high watermark. remove tells whether a segment lies wholly below the start.
+// expireStart raises the start offset past the expired segments, but never past the high watermark. remove reports
+// whether any segment is now entirely below the start.
 func (l *Log) expireStart(now time.Time, roll bool) (remove bool, err error) {
 	l.structure.Lock()
 	defer l.structure.Unlock()
@@ -95,8 +95,8 @@ func (l *Log) expireStart(now time.Time, roll bool) (remove bool, err error) {
 	return len(list) > 1 && list[1].base <= l.start.Load(), nil
 }
 
-// expiredBelow is the offset below which everything has expired, at a segment's border. If that is all
-// of the log, roll has the active segment rolled, so that it can go too.
+// expiredBelow returns the segment boundary below which everything has expired. If the whole log has expired and roll is
+// set, it rolls the active segment so that it can be deleted too.
 func (l *Log) expiredBelow(cfg *Config, now time.Time, roll bool) (int64, error) {
 	list, hw := l.list(), l.hw.Load()
 	excess := int64(-1)
@@ -152,8 +152,9 @@ func (l *Log) expired(s *segment, cfg *Config, now time.Time) (bool, error) {
 	return age > cfg.Retention, err
 }
 
-// ageOf goes by the largest timestamp of a segment, or by its last write if it has none. So does the local age if that
-// timestamp is in the future: as in Kafka, it must not keep the segments of a tiered topic on the disk.
+// ageOf returns a segment's age by its largest timestamp, or by its last write if it has none. The local age also uses
+// the last write if the timestamp is in the future. As in Kafka, that keeps such records from pinning a tiered topic's
+// segments on the disk.
 func (l *Log) ageOf(s *segment, largest int64, now time.Time, local bool) (time.Duration, error) {
 	if largest != record.NoTimestamp && (!local || largest <= now.UnixMilli()) {
 		return now.Sub(time.UnixMilli(largest)), nil

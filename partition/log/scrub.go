@@ -14,11 +14,12 @@ import (
 )
 
 const (
-	// scrubDelay lets a start be over before the first pass, and a failed pass rest.
+	// scrubDelay is the wait before the first pass, and after a failed one.
 	scrubDelay = 10 * time.Minute
-	// scrubInterval is between the beginnings of two passes; one that takes longer is followed by the next.
+	// scrubInterval is the time between the starts of two passes. If a pass takes longer, the next starts at once.
 	scrubInterval = 7 * 24 * time.Hour
-	// scrubStep is how much is read at a time before the budget is asked: few wakeups, and short bursts.
+	// scrubStep is how much is read between two waits for the rate limiter. It trades wakeups against the length of
+	// bursts.
 	scrubStep = 1 << 20
 	// maxSuspects bounds the segments that wait to be scrubbed because a read of them has failed.
 	maxSuspects = 64
@@ -27,7 +28,7 @@ const (
 // scrubber looks for flipped bits in closed segments (replication.md 14.5). Its reads go through the page cache, but
 // each page is read only once and is therefore evicted first.
 type scrubber struct {
-	budget   *rate.Limiter // of the passes; nil: there are none
+	budget   *rate.Limiter // limits the periodic passes; nil disables them
 	suspects chan suspected
 	passed   atomic.Int64 // Dir.elapsed at the end of the last whole pass
 }
@@ -90,11 +91,11 @@ func (d *Dir) scrubSoon(l *Log, base int64) bool {
 	}
 }
 
-// Scrub reads all closed segments now, as fast as it can, and returns when what is damaged is known: see Log.Damaged.
+// Scrub verifies all closed segments at full speed. Log.Damaged then reports what it found.
 func (d *Dir) Scrub(ctx context.Context) error { return d.scrub(ctx, nil) }
 
-// scrub makes one pass. It goes through the segments in random order and keeps no record of where it is: a node that is
-// restarted every day reads others each day, and has come to all of them before long.
+// scrub makes one pass over the closed segments. It takes them in random order instead of saving its position, so even a
+// node that restarts daily covers all of them over time.
 func (d *Dir) scrub(ctx context.Context, budget *rate.Limiter) error {
 	var closed []suspected
 	for _, l := range d.openLogs() {
@@ -113,8 +114,8 @@ func (d *Dir) scrub(ctx context.Context, budget *rate.Limiter) error {
 	return nil
 }
 
-// scrub reads the segment that begins at base, if the log still has it, and keeps what is damaged from readers. No lock
-// is held while it reads: what happens to the log meanwhile shows afterwards.
+// scrub verifies the segment that begins at base, if it still exists, and hides corrupt ranges from readers. It holds no
+// lock while it reads, and checks afterward whether the log has changed.
 func (l *Log) scrub(ctx context.Context, base int64, budget *rate.Limiter) error {
 	r, err := l.beginReading(base)
 	if err != nil || r == nil {
@@ -139,19 +140,20 @@ func (l *Log) scrub(ctx context.Context, base int64, budget *rate.Limiter) error
 	return nil
 }
 
-// reading is one segment being scrubbed.
+// reading is the state of one segment's scrub.
 type reading struct {
 	sequence
 	log        *Log
 	seg        *segment
 	walker     *batchWalker
 	next       int64 // where the next segment begins, or the log ends
-	start      int64 // of the log when the reading began, and so are
+	start      int64 // the log's start when the scrub began; the next fields are from then too
 	epochs     epochCache
 	generation int64
 }
 
-// beginReading opens a segment to be scrubbed; nil if it is gone, or about to be cut, or the log is given up already.
+// beginReading opens a segment for a scrub. It returns nil if the segment is gone, or the log is being truncated or has
+// failed.
 func (l *Log) beginReading(base int64) (*reading, error) {
 	l.layout.RLock()
 	defer l.layout.RUnlock()
@@ -178,9 +180,9 @@ func (l *Log) beginReading(base int64) (*reading, error) {
 	return r, nil
 }
 
-// run goes through all batches. An error says that they could not be read for other reasons than damage.
+// run verifies all batches and returns the corrupt ranges. An error means that the read failed for another reason.
 func (r *reading) run(ctx context.Context, budget *rate.Limiter) (found []damage, _ error) {
-	before, unpaid := int64(0), int64(0) // before is where the batch before pos begins
+	before, unpaid := int64(0), int64(0) // before is the position of the previous batch
 	for pos := int64(0); pos < r.walker.end; {
 		b, err := r.check(r.walker, pos)
 		next := b.next()
@@ -193,7 +195,7 @@ func (r *reading) run(ctx context.Context, budget *rate.Limiter) (found []damage
 		case errors.Is(err, ErrCorrupt), errors.Is(err, syscall.EIO):
 			d := r.extent(before, pos, err)
 			found, next = append(found, d), d.next
-			r.end, r.lastEpoch = r.seg.base, -1 // what follows is judged by itself
+			r.end, r.lastEpoch = r.seg.base, -1 // the next batch is not compared with its predecessor
 		default:
 			return nil, err
 		}
@@ -214,10 +216,11 @@ func (r *reading) run(ctx context.Context, budget *rate.Limiter) (found []damage
 	return found, nil
 }
 
-// extent tells which bytes go with a batch at pos that failed its check, the one before it being at before.
+// extent returns the corrupt range for a batch at pos that failed its check. before is the position of the previous
+// batch.
 func (r *reading) extent(before, pos int64, cause error) damage {
 	w := r.walker
-	if b, err := w.at(pos); err == nil && w.verify(b) == nil { // valid by itself: one of the two is misplaced, but it is unknown which
+	if b, err := w.at(pos); err == nil && w.verify(b) == nil { // its CRC is valid, so either it or its predecessor has a wrong offset
 		return damage{before, b.next(), cause}
 	}
 	if header, err := w.bytes(pos, record.HeaderSize); err == nil {
@@ -226,7 +229,7 @@ func (r *reading) extent(before, pos int64, cause error) damage {
 			return damage{pos, next, cause}
 		}
 	}
-	next, err := r.seg.offsets.beyond(pos) // its length is not to be believed, but the index knows batches further on
+	next, err := r.seg.offsets.beyond(pos) // its length is unreliable, so use the index to find a later batch
 	if err != nil || next <= pos || next > w.end {
 		next = w.end
 	}

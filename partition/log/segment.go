@@ -44,8 +44,8 @@ type segment struct {
 	// preallocated is set before the segment is published. It is 0 for a segment of an earlier run.
 	preallocated int64
 
-	damaged    atomic.Pointer[[]damage] // what readers must not get, in order; see condemn
-	readFailed atomic.Bool              // a read of it has failed, and had it scrubbed
+	damaged    atomic.Pointer[[]damage] // sorted ranges that readers must not get; see condemn
+	readFailed atomic.Bool              // a read has failed and triggered a scrub
 
 	// The bytes [0, inherited) were there when the segment was opened. Reads have checked all headers below headersVerified.
 	inherited       int64
@@ -54,7 +54,7 @@ type segment struct {
 	timeVerified    atomic.Bool // largest comes from the batches, or was compared with them
 
 	interval int64       // index.interval.bytes when the segment was opened
-	sealed   atomic.Bool // it gets no more appends, so that its indexes can be rebuilt while it is read
+	sealed   atomic.Bool // closed to appends; its indexes can then be rebuilt during reads
 	indexing sync.Mutex  // guards checked; held while the indexes are rebuilt
 	checked  indexCheck
 
@@ -62,13 +62,13 @@ type segment struct {
 	// whatever they hold. Guarded by Log.structure.
 	syncedIndex int64
 
-	journalled [2]bool // has bytes in that file of the journal that may be on disk only there; guarded by journal.mu
+	journalled [2]bool // whether each journal file may hold the only durable copy of some of its data; guarded by journal.mu
 
 	// guarded by Log.mu
 	created     time.Time // when it was created or opened
 	jitter      time.Duration
-	pinned      bool  // the file was acquired for a sync to come
-	syncedSize  int64 // bytes of the file known to be on disk, there or in the journal
+	pinned      bool  // the file is kept open for a pending sync
+	syncedSize  int64 // bytes that are durable, either in the file or in the journal
 	writtenBack int64 // see writeback
 	sinceEntry  int64 // bytes since the last index entry
 	largest     timeAt
@@ -101,14 +101,14 @@ func newSegment(l *Log, base int64) (*segment, error) {
 	return s, nil
 }
 
-// createSegment makes the files of a new, empty segment. Its name is durable only after SyncDir of the
-// log's directory, which the caller owes before a record in it counts.
+// createSegment creates the files of a new, empty segment. The caller must sync the log's directory before any record in
+// it is acknowledged.
 func createSegment(l *Log, base int64) (*segment, error) {
 	s, err := newSegment(l, base)
 	if err != nil {
 		return nil, err
 	}
-	// Indexes of that name can only be left over from a history that was truncated away.
+	// Existing indexes of that name are left over from a truncation.
 	if s.offsets.exists() || s.times.exists() {
 		s.syncedIndex = -1
 		if err := errors.Join(s.offsets.reset(), s.times.reset()); err != nil {
@@ -131,7 +131,7 @@ func createSegment(l *Log, base int64) (*segment, error) {
 	return s, nil
 }
 
-// unsynced tells whether bytes may be in memory alone. The caller holds Log.mu.
+// unsynced reports whether the segment has data that is not durable yet. The caller holds Log.mu.
 func (s *segment) unsynced() bool { return s.size.Load() > s.syncedSize }
 
 func (s *segment) path(suffix string) string { return segmentPath(s.dir, s.base, suffix) }
@@ -173,8 +173,8 @@ func (s *segment) seal() error {
 	return s.times.seal(s.largest.ts, s.largest.offset)
 }
 
-// rollDue tells whether the segment must be closed before bytes more are appended whose last offset and
-// largest timestamp are given. An empty segment need not.
+// rollDue reports whether the segment must be closed before an append of the given size, last offset and largest
+// timestamp. An empty segment is never closed.
 func (s *segment) rollDue(cfg *Config, bytes int, last, ts int64, now time.Time) bool {
 	size := s.size.Load()
 	if size == 0 {
@@ -227,8 +227,8 @@ func (s *segment) close() error {
 	return errors.Join(s.offsets.close(), s.times.close())
 }
 
-// markDeleted renames the files so that they are not found by recovery, and returns their new names, to
-// be unlinked later: readers may be at them. The caller holds Log.layout for writing.
+// markDeleted renames the files so that recovery ignores them, and returns the new names. They are unlinked later,
+// because readers may still use them. The caller holds Log.layout for writing.
 func (s *segment) markDeleted() (names []string, err error) {
 	s.file.retire()
 	errs := []error{s.offsets.discard(), s.times.discard()}

@@ -8,16 +8,16 @@ import (
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
-// maxIndexFileBytes is more than segment.index.bytes can sensibly ask for; a larger file is rebuilt.
+// maxIndexFileBytes is far above any reasonable segment.index.bytes. A larger index file is rebuilt.
 const maxIndexFileBytes = 64 << 20
 
-// indexCheck says what is known about the indexes of a segment.
+// indexCheck is the result of validating a segment's indexes.
 type indexCheck uint8
 
 const (
 	indexUnchecked indexCheck = iota // as they were found on disk
 	indexGood
-	indexBad // a lookup led astray: to be rebuilt
+	indexBad // a lookup found a wrong entry, so they must be rebuilt
 )
 
 // indexesUsable tells whether lookups may use the indexes. Those of a sealed segment are checked at
@@ -51,11 +51,11 @@ func (s *segment) distrustIndexes() {
 	s.indexing.Unlock()
 }
 
-// saneIndexes tells whether the indexes of a sealed segment can be its own.
+// saneIndexes reports whether the indexes of a sealed segment are plausible.
 func (s *segment) saneIndexes() bool {
 	size := s.size.Load()
-	// A sealed segment has the entry of its largest time. Without one the file may have lost what it held;
-	// where the records have no times the rebuild finds that out, and costs one reading of headers.
+	// A sealed segment has a time entry for its largest timestamp, so an empty time index has probably lost data. If the
+	// records simply have no timestamps, the rebuild costs only one pass over the headers.
 	if size > 0 && s.times.entries() == 0 || size > s.interval && !s.offsets.exists() {
 		return false
 	}
@@ -95,9 +95,8 @@ func (s *segment) rebuildIndexes() error {
 	return errors.Join(s.times.seal(largest.ts, largest.offset), s.offsets.sync(), s.times.sync())
 }
 
-// trustIndexesBelow cuts the indexes of a segment that recovery is about to scan to what can be
-// believed: the entries of batches below offset, which lie at the front and were synced. What follows
-// may be anything, zeroes and torn entries too, so the entries are read from the front and not searched.
+// trustIndexesBelow truncates the indexes to the entries below offset, which are known to be synced. The rest may be
+// zeros or torn, so it reads the entries in order instead of using a binary search.
 func (s *segment) trustIndexesBelow(offset int64, size int64) error {
 	if s.offsets.ragged || s.offsets.entries() > 0 {
 		n, err := s.offsets.prefix(func(entry, before []byte) bool {
@@ -140,7 +139,7 @@ func (s *segment) trustIndexesBelow(offset int64, size int64) error {
 	return nil
 }
 
-// prefix counts the leading entries that are good, each judged with the one before it.
+// prefix counts the leading entries that good accepts. good also gets the preceding entry.
 func (x *entryFile) prefix(good func(entry, before []byte) bool) (int64, error) {
 	data, err := vfs.ReadFile(x.fs, x.name, maxIndexFileBytes)
 	if err != nil {

@@ -24,8 +24,8 @@ var (
 	scanners = sync.Pool{New: func() any { return &batchWalker{buf: make([]byte, scanBufferBytes)} }}
 )
 
-// batchWalker goes from batch to batch in the bytes [0, end) of a segment file. It never holds a whole
-// batch: memory is that of its buffer however large the lengths on disk claim to be.
+// batchWalker iterates over the batches in the bytes [0, end) of a segment file. It never loads a whole batch, so a
+// corrupt length cannot make it allocate.
 type batchWalker struct {
 	seg *segment
 	f   vfs.File
@@ -45,7 +45,7 @@ type batchWalker struct {
 	read     int64 // bytes, from the file
 }
 
-// batchAt is a batch in a segment. The header's payload is not there: only what comes before it.
+// batchAt is the header and location of a batch in a segment. It does not include the records.
 type batchAt struct {
 	header record.Batch // record.HeaderSize bytes, valid until the walker's next step
 	pos    int64
@@ -54,8 +54,7 @@ type batchAt struct {
 
 func (b batchAt) next() int64 { return b.pos + b.size }
 
-// walk gives a walker over the bytes [0, end) of s, whose file f the caller has acquired. done gives it
-// back.
+// walk returns a walker over the bytes [0, end) of s. The caller has acquired f, and must call done on the walker.
 func (s *segment) walk(f vfs.File, end int64) *batchWalker {
 	return walkers.Get().(*batchWalker).over(s, f, end)
 }
@@ -101,8 +100,8 @@ func (w *batchWalker) bytes(pos int64, n int) ([]byte, error) {
 	return w.buf[pos-w.lo : pos-w.lo+int64(n)], nil
 }
 
-// at returns the batch at pos, which is a batch's border before end. It looks at the header alone: the
-// error is a CorruptError if no batch of this segment can begin there and end before end.
+// at returns the batch that begins at pos. It checks only the header, and returns a CorruptError if that is invalid or
+// the batch extends past end.
 func (w *batchWalker) at(pos int64) (batchAt, error) {
 	if w.end-pos < record.HeaderSize {
 		return batchAt{}, w.seg.corrupt(pos, record.ErrIncomplete)
@@ -161,7 +160,7 @@ func (q *sequence) check(w *batchWalker, pos int64) (batchAt, error) {
 	if err != nil {
 		return b, err
 	}
-	header := record.Batch(q.header[:copy(q.header[:], b.header)]) // verify moves the walker on
+	header := record.Batch(q.header[:copy(q.header[:], b.header)]) // copied, because verify overwrites the walker's buffer
 	if err := w.verify(b); err != nil {
 		return b, err
 	}
@@ -188,9 +187,9 @@ func (w *batchWalker) whole(b batchAt, buf []byte, limit int64) (record.Batch, e
 	return record.Batch(buf), nil
 }
 
-// seek returns the first batch of s in [0, w.end) whose last offset is not below offset; ok is false if
-// there is none. It starts where the offset index says, if a batch with that entry is really there, and
-// at the start of the file if not. Batches that are known to be damaged are passed over.
+// seek returns the first batch of s in [0, w.end) whose last offset is not below offset; ok is false if there is none.
+// It starts at the position from the offset index, or at the start of the file if the index entry is wrong. It skips
+// batches that are known to be corrupt.
 func (s *segment) seek(w *batchWalker, offset int64) (b batchAt, ok bool, err error) {
 	pos, err := s.startFor(w, offset)
 	if err != nil {
@@ -214,7 +213,7 @@ func (s *segment) seekFrom(w *batchWalker, pos, offset int64) (b batchAt, ok boo
 		passed = pos
 	}
 	if w.serving && passed >= 0 && (!ok || b.header.BaseOffset() > offset) {
-		err = w.verifyAt(passed) // the reader skips offsets, and only the CRC shows that this batch does not have them
+		err = w.verifyAt(passed) // the reader would skip offsets; the CRC proves that they are not in this batch
 	}
 	if err != nil || !ok {
 		return batchAt{}, false, err
@@ -239,7 +238,7 @@ func (s *segment) startFor(w *batchWalker, offset int64) (int64, error) {
 		return 0, nil
 	}
 	if err == nil && s.pastDamage(pos) != pos {
-		return pos, nil // the entry is right, what it leads to is not
+		return pos, nil // the entry is correct, but points into a corrupt range
 	}
 	if err == nil {
 		err = w.checkEntry(last, pos)
@@ -248,13 +247,14 @@ func (s *segment) startFor(w *batchWalker, offset int64) (int64, error) {
 	case err == nil:
 		return pos, nil
 	case errors.Is(err, errIndexInvalid), errors.Is(err, ErrCorrupt):
-		s.distrustIndexes() // if it is the batch that is damaged, going there from the start will show it
+		s.distrustIndexes() // if the batch is corrupt instead, the walk from the start finds that
 		return 0, nil
 	}
 	return 0, err
 }
 
-// checkEntry compares an entry of the offset index with its batch. Neither has a checksum, so each vouches for the other.
+// checkEntry compares an entry of the offset index with its batch. Neither has a checksum, so a mismatch is the only
+// sign that one is corrupt.
 func (w *batchWalker) checkEntry(lastOffset, pos int64) error {
 	b, err := w.at(pos)
 	if err != nil {

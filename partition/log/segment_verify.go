@@ -22,7 +22,7 @@ import (
 // Readers that copy batches into memory always verify them in full: see View.Bytes. All report to Log.judgeRead.
 const (
 	verifiedBytesPerSecond = 1 << 20
-	verifiedBurst          = 15 * time.Second // of debt, which no reader waits for
+	verifiedBurst          = 15 * time.Second // debt that the allowance may run up; readers never wait for it
 )
 
 // walkToServe is walk for a client's read of up to maxBytes. The caller holds Log.layout, and not Log.mu.
@@ -37,8 +37,8 @@ func (s *segment) walkToServe(f vfs.File, maxBytes int64) *batchWalker {
 	return w
 }
 
-// step is at for readers that go from batch to batch. It also checks that the batch continues the one before, if the
-// walker has just come from there.
+// step is the version of at for sequential reads. If the walker has just returned the previous batch, it also checks that
+// this one continues it.
 func (w *batchWalker) step(pos int64) (batchAt, error) {
 	b, err := w.at(pos)
 	if err != nil {
@@ -64,7 +64,7 @@ func (w *batchWalker) step(pos int64) (batchAt, error) {
 	return b, nil
 }
 
-// confirm makes the checks that the preceding batch cannot answer.
+// confirm makes the checks that need more than the preceding batch.
 func (w *batchWalker) confirm(b batchAt, before batches.Sequence, follows bool) error {
 	if w.thorough {
 		if err := w.verify(b); err != nil {
@@ -89,8 +89,7 @@ func (w *batchWalker) confirm(b batchAt, before batches.Sequence, follows bool) 
 	return nil
 }
 
-// checkPlace compares a header with what the log knows without it: its leader epochs, and where the segment ends. It
-// takes Log.mu.
+// checkPlace checks a header against the log's leader epochs and the segment's end offset. It takes Log.mu.
 func (s *segment) checkPlace(h record.Batch, pos int64) error {
 	l := s.log
 	l.mu.Lock()

@@ -21,18 +21,18 @@ import (
 //	free < reserve / 2   followers, compaction, new partitions
 //	never                markers of open transactions, checkpoints, deletion
 //
-// Followers go on longer so that they can copy what a leader with the same free space has accepted. The last half is
-// for the metadata log, without which nothing could be deleted.
+// Followers stop later, so that they can replicate all that a leader with the same free space has accepted. The last
+// half of the reserve is for the metadata log, which deleting a topic needs.
 //
 // Free space is read once a second, and a fast writer fills a small reserve sooner. So writes are subtracted from the
 // last reading, and one that comes near the reserve reads it again.
 
 // space is the free space of a Dir. The zero value has no reserve.
 type space struct {
-	free    atomic.Int64 // at most what is free, unless other files have grown since the last reading
+	free    atomic.Int64 // a lower bound, unless other files have grown since the last reading
 	reserve atomic.Int64
 	shared  atomic.Int64                    // the free space that is kept for the smaller tenants
-	heavy   atomic.Pointer[map[string]bool] // the tenants that must not use it; nil while more is free
+	heavy   atomic.Pointer[map[string]bool] // the tenants that may not use the shared space; nil while enough is free
 
 	files            tenantFiles
 	expectedFiles    atomic.Int64 // see space_inodes.go
@@ -94,7 +94,7 @@ func (d *Dir) admitWrite(n int64) error {
 	return nil
 }
 
-// admitWrite is Dir.admitWrite for a write that adds to the data of the log's tenant.
+// admitWrite is like Dir.admitWrite, but also checks the share of the log's tenant.
 func (l *Log) admitWrite(n int64) error {
 	if l.dir.exceedsShare(l.id.Tenant, n) {
 		l.dir.metrics.diskFull.Inc()
@@ -129,8 +129,8 @@ func (d *Dir) mayPreallocate(n int64) bool {
 	return reserve == 0 || free >= max(reserve+reserve/4, 2*d.space.shared.Load())
 }
 
-// preallocate reserves n bytes for the file of s if there is room. Calls take turns, because a new reading of the
-// free space does not show what another call is about to take.
+// preallocate reserves n bytes for the file of s if there is room. Calls are serialized, so that each sees the space
+// that the previous one has taken.
 func (d *Dir) preallocate(s *segment, f vfs.File, n int64) error {
 	d.space.preallocating.Lock()
 	defer d.space.preallocating.Unlock()
@@ -172,7 +172,8 @@ func (d *Dir) unpromised() (vfs.Usage, error) {
 	return usage, err
 }
 
-// cleanerFS is the file system on which the compaction of a log stops at the reserve, or at its tenant's share.
+// cleanerFS is the file system for compaction. Its writes fail at the disk reserve, or when the tenant exceeds its
+// share.
 type cleanerFS struct {
 	vfs.FS
 	log *Log

@@ -5,10 +5,10 @@ import (
 	"time"
 )
 
-// The size of a write says nothing about its inodes: one small record to each partition can roll every log and add a
-// segment to every index. Most of those files are created later, in the background. So they count as used from their
-// admission, and are forgotten over the next seconds, by when the file system shows them. Meanwhile some count twice,
-// which is why the count only delays other files, and never rejects a producer.
+// A small write can need many inodes: one record to each partition can roll every log and add a segment to every index.
+// Most of those files are created later, in the background. So they count as used when they are admitted, and the count
+// decays over the next seconds, as the file system starts to report them. Some files count twice meanwhile, so this
+// count only delays other files and never rejects a producer.
 const (
 	filesPerLog        = 3 // its directory, metadata and leader epochs
 	filesPerSegment    = 4 // the batches, two indexes and a producer snapshot
@@ -23,7 +23,7 @@ type headroom struct {
 
 var (
 	indexHeadroom  = headroom{reserves: 1.25}
-	expiryHeadroom = headroom{reserves: 0.5} // of an active segment, whose files go only after those of the next one have come
+	expiryHeadroom = headroom{reserves: 0.5} // for rolling an expired segment, whose files are freed only after the new ones exist
 )
 
 // tenantFiles estimates the files of each tenant's logs.
@@ -44,8 +44,8 @@ func (f *tenantFiles) add(tenant string, n int64) {
 	}
 }
 
-// rollHeadroom keeps a tenant's logs at three quarters of the inodes that the others leave, like budget.Share. Without
-// that, one tenant would stop the rolls of all, and with them their compaction and retention.
+// rollHeadroom limits a tenant's logs to three quarters of the inodes that the other tenants leave, like budget.Share.
+// Otherwise one tenant could block the rolls of all, and thereby their compaction and retention.
 func (f *tenantFiles) rollHeadroom(tenant string) headroom {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -6,16 +6,16 @@ import (
 	"github.com/chronik-stream/chronik/internal/vfs"
 )
 
-// sharedPart is the last part of the disk, which one tenant cannot take from the others. There, the producers of the
-// heavy tenants stop. Their followers, indexes, compaction and new replicas stop a little later, so that they can take
-// in what their producers have written, but before any writer of another tenant does.
+// sharedPart reserves the last tenth of the disk for the smaller tenants. When free space falls below it, the producers
+// of heavy tenants are rejected. Their replication, indexing and compaction stop a little later, so that they can
+// process what was already accepted.
 const sharedPart = 10
 
 var errTenantShare = fmt.Errorf("%w: the rest is kept for tenants that store less; delete data or enlarge the disk",
 	ErrDiskFull)
 
-// findHeavyTenants notes the tenants that take more of this disk than the average of all tenants on it. A tenant with
-// less than the free space is not why the disk is full.
+// findHeavyTenants finds the tenants that use more of this disk than the average tenant. It exempts those that use less
+// than the remaining free space, because they did not fill the disk.
 func (d *Dir) findHeavyTenants(usage vfs.Usage) {
 	sizes, total := map[string]int64{}, int64(0)
 	for _, l := range d.openLogs() {
@@ -71,8 +71,8 @@ func (d *Dir) takesSharedSpace(n int64) bool {
 	return reserve > 0 && d.space.free.Load()-n < max(d.space.shared.Load()/2, reserve/5*8)
 }
 
-// admitCreation is admitWrite for a new log. While a node starts, it does not know the heavy tenants yet, so the new
-// replicas of all tenants wait. One that replaces a lost directory does not, because the node must report the loss.
+// admitCreation is admitWrite for a new log. A starting node does not know the heavy tenants yet, so it makes all new
+// replicas wait. A replica that replaces a lost directory is exempt, because the node must report the loss.
 func (l *Log) admitCreation() error {
 	d := l.dir
 	d.readFree()

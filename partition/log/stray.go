@@ -15,7 +15,7 @@ import (
 const (
 	// asideRetention is how long directories are kept that were moved aside (replication.md 13.4).
 	asideRetention = 7 * 24 * time.Hour
-	// asideFile, in such a directory, has the time from which that counts.
+	// asideFile, in such a directory, records when that period began.
 	asideFile     = "moved-aside"
 	maxAsideBytes = 1 << 10
 )
@@ -48,8 +48,8 @@ func (d *Dir) moveStray(found foundLog) error {
 	return nil
 }
 
-// takeBack gives a log its directory back if that was moved aside as a stray. The caller has made sure that no other is
-// in its place. Where it meets expireDir, the first rename counts.
+// takeBack restores a log's directory that was moved aside as a stray. The caller has checked that the name is free. In
+// a race with expireDir, the first rename wins.
 func (d *Dir) takeBack(l *Log) (back bool, _ error) {
 	d.mu.Lock()
 	path, ok := d.strays[l.id]
@@ -74,7 +74,7 @@ func (d *Dir) takeBack(l *Log) (back bool, _ error) {
 	return true, d.syncNames(filepath.Dir(l.path))
 }
 
-// findStray remembers a directory of an earlier run that was moved aside, if its topic can be told.
+// findStray registers a directory that was moved aside before the restart, if its topic ID is readable.
 func (d *Dir) findStray(tenant, path string) {
 	name := filepath.Base(path)
 	topic, partition, ok := parseDirName(name[:max(0, strings.LastIndexByte(name, '.'))])
@@ -147,8 +147,8 @@ func (d *Dir) expireDir(path string) error {
 	return nil
 }
 
-// asideSince reads when the week of a directory began; zero if it has not. The file names the directory, so that one left
-// over from an earlier absence says nothing.
+// asideSince returns when a directory's retention period began, or zero. The file includes the directory's name, so a
+// file from an earlier time that it was moved aside is ignored.
 func (d *Dir) asideSince(path string) (since time.Time, _ error) {
 	data, err := vfs.ReadFile(d.fs, filepath.Join(path, asideFile), maxAsideBytes)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -168,7 +168,7 @@ func (d *Dir) asideSince(path string) (since time.Time, _ error) {
 	return since, nil
 }
 
-// forgetStray makes sure that a stray does not come back, half removed, and that checkpoints do not list it for ever.
+// forgetStray prevents a half-removed directory from being restored, and removes it from the checkpoints.
 func (d *Dir) forgetStray(path string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -13,9 +13,9 @@ import (
 	"github.com/chronik-stream/chronik/internal/vfs"
 )
 
-// A directory that has lost something, or is an older copy of itself, can look whole: its checkpoints are lost or old with
-// it. So two others are asked what it held. The cluster knows which run of the node took part last, and the directory has to
-// know that run too. And a witness, the checkpoints outside of the directory, lists the logs with their offsets.
+// A log directory that has lost files, or was replaced by an older copy, can look complete, because its checkpoints are
+// lost or outdated too. Two outside sources reveal that. The cluster knows the node's last incarnation, which the
+// directory must also know. And a set of external checkpoints, the witness, lists the logs with their offsets.
 //
 // After a start, the external checkpoint stays unchanged until the cluster has been notified of what may be missing, so
 // that a crash in between does not erase the evidence.
@@ -23,12 +23,12 @@ const (
 	runFile      = "chronik.run"
 	maxRunBytes  = 4 << 10
 	knownEndFile = "known-end-offset-checkpoint" // like syncedFile, but lists empty logs too
-	// knownStartFile helps where logStartFile is lost.
+	// knownStartFile is a second copy of logStartFile.
 	knownStartFile = "known-start-offset-checkpoint"
-	// knownSegmentFile has the first offset of the newest segment. It is written when a log begins one: that one may hold records
-	// which no other checkpoint knows of yet.
+	// knownSegmentFile has the base offset of each log's newest segment. It is written at each roll, because that
+	// segment may soon hold records that no other checkpoint covers.
 	knownSegmentFile = "known-segment-offset-checkpoint"
-	// knownAbortFile has 1 for a log with aborted transactions. Without it, the loss of all their files would look like none.
+	// knownAbortFile has 1 for each log with aborted transactions. Otherwise losing all their files would go unnoticed.
 	knownAbortFile = "known-abort-offset-checkpoint"
 )
 
@@ -38,20 +38,20 @@ var runTrailer = trailer.Format{Prefix: `,"crc32c":"`, Suffix: `"}`}
 // witnessFiles are kept outside of the directory.
 var witnessFiles = []string{knownEndFile, knownStartFile, knownSegmentFile, knownAbortFile}
 
-// runInfo is what a run leaves for the next one to judge it by.
+// runInfo is what an incarnation of the node records for the next one.
 type runInfo struct {
 	Version int    `json:"version"`
 	BootID  string `json:"bootId"`
-	// Run is the run that has asked last to take part in the cluster, and Before the one that took part before it: whether the
-	// cluster has heard of Run is not known.
+	// Run is the last incarnation that tried to register with the cluster, and Before is the one that was registered
+	// before it. Both are kept, because the registration of Run may have failed.
 	Run    string `json:"run,omitempty"`
 	Before string `json:"before,omitempty"`
-	Unused bool   `json:"unused,omitempty"` // none has taken part yet
+	Unused bool   `json:"unused,omitempty"` // no incarnation has registered yet
 	// Unreported is how an earlier run ended, if the cluster has not been told yet that it was a crash.
 	Unreported Stop `json:"unreported,omitzero"`
 }
 
-// loadRun reads what the last run has left. Of one that left nothing nothing is known.
+// loadRun reads the previous incarnation's runInfo. It returns the zero value if there is none.
 func (d *Dir) loadRun() (before runInfo, _ error) {
 	name := filepath.Join(d.path, runFile)
 	data, err := vfs.ReadFile(d.fs, name, maxRunBytes)
@@ -84,17 +84,16 @@ func (d *Dir) writeRun() error {
 	return vfs.WriteFileAtomic(d.fs, filepath.Join(d.path, runFile), d.run.encode())
 }
 
-// Unused tells whether no run has taken part in a cluster with this directory: it was made by this run, or by one that did
-// not get so far.
+// Unused reports whether no node has ever registered with a cluster using this directory.
 func (d *Dir) Unused() bool { return d.run.Unused }
 
-// Knows tells whether a run that took part in the cluster was the last one on this directory. If it was not, the
+// Knows reports whether run, the incarnation that the cluster last registered, used this directory. If not, the
 // directory is an older copy.
 func (d *Dir) Knows(run uuid.ID) bool {
 	return d.run.Run == run.String() || d.run.Before == run.String()
 }
 
-// BeginRun notes, durably, that run is about to take part in the cluster, which knows last as the one before.
+// BeginRun durably records that run is about to register. last is the incarnation that the cluster currently knows.
 func (d *Dir) BeginRun(run, last uuid.ID) error {
 	before := ""
 	if d.Knows(last) {
@@ -104,8 +103,8 @@ func (d *Dir) BeginRun(run, last uuid.ID) error {
 	return d.writeRun()
 }
 
-// Registered says that the cluster knows of this run, and of all that its logs may lack. From now on the witness follows the
-// logs.
+// Registered records that the cluster knows this incarnation, and any data that its logs may have lost. From then on,
+// the external checkpoints are updated.
 func (d *Dir) Registered() error {
 	if d.run.Unused || d.run.Unreported != (Stop{}) {
 		d.run.Unused, d.run.Unreported = false, Stop{}
@@ -118,7 +117,7 @@ func (d *Dir) Registered() error {
 	return d.writeCheckpoints(slices.Concat([]string{logStartFile}, witnessFiles)...)
 }
 
-// ForgetWitness is for a directory that was last used by a release which kept no witness. No log may be open.
+// ForgetWitness discards the external checkpoints, because the previous release did not update them. No log may be open.
 func (d *Dir) ForgetWitness() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -127,7 +126,8 @@ func (d *Dir) ForgetWitness() {
 	}
 }
 
-// ForgetAbsent drops what the checkpoints say of logs that have no directory. It is for when all that the node should have were opened.
+// ForgetAbsent removes the checkpoint entries of logs that have no directory. Call it after all of the node's logs have
+// been opened.
 func (d *Dir) ForgetAbsent() error {
 	var absent []checkpointKey
 	d.mu.Lock()
@@ -142,7 +142,7 @@ func (d *Dir) ForgetAbsent() error {
 	return d.forgetDurably(absent...)
 }
 
-// checkpointPath is where a checkpoint is kept; empty for those of a witness that there is not.
+// checkpointPath returns the path of a checkpoint. It is empty for an external checkpoint if those are disabled.
 func (d *Dir) checkpointPath(name string) string {
 	switch {
 	case !slices.Contains(witnessFiles, name):
@@ -153,23 +153,24 @@ func (d *Dir) checkpointPath(name string) string {
 	return filepath.Join(d.options.Witness, name)
 }
 
-// untold tells whether the cluster has yet to hear what the logs may lack. Until then the witness and all that speaks of a
-// lack stay as they are.
+// untold reports whether the cluster has not yet been notified of possible data loss. Until it has, all evidence of the
+// loss must be left unchanged.
 func (d *Dir) untold() bool { return d.options.Witness != "" && !d.told.Load() }
 
 // Lack describes what a log may have lost even though its remaining data is valid: files are missing, or were replaced
 // by an older copy. The log serves the rest. Its owner restores the records from other replicas, or reports that none
 // has them (replication.md 14.4).
 type Lack struct {
-	What string // for people
-	// Hole: it is not missing at the end of the log, so that following a leader does not bring it back.
+	What string // a description for the operator
+	// Hole means that the missing records are not at the end of the log, so fetching from the leader does not restore
+	// them.
 	Hole bool
 }
 
 // Lacks returns what the log was found to lack when it was opened, nil if that is nothing.
 func (l *Log) Lacks() *Lack { return l.lack }
 
-// lostDirectory judges a log that has no directory by what is known of it.
+// lostDirectory returns what a log without a directory has lost, according to its checkpoints.
 func lostDirectory(path string, s savedOffsets) *Lack {
 	end := max(s.knownEnd, s.synced, s.recovery, s.highWatermark, s.start)
 	if end == 0 && !s.listed {
@@ -182,11 +183,12 @@ func lostDirectory(path string, s savedOffsets) *Lack {
 	return &Lack{What: what}
 }
 
-// missing compares the segments that were found with each other and with what is known of the log. A segment ends where the
-// next begins, after compaction too.
+// missing looks for lost segments, by comparing the existing ones with each other and with the checkpoints. Each segment
+// must end where the next begins, even after compaction.
 func (r *recovery) missing() (*Lack, error) {
 	l, list := r.log, r.log.list()
-	// A loss of power during a reset leaves any of the old segments, but before a reset nothing is known to be synced any more.
+	// A power loss during a reset can leave any subset of the old segments. That is not data loss, and a reset clears
+	// the synced offset first to show it.
 	if list[0].base > r.start && (l.dir.sameBoot || max(r.synced, r.knownEnd) > r.start) {
 		return gap(r.start, list[0].base), nil
 	}
@@ -215,9 +217,9 @@ func gap(from, to int64) *Lack {
 	return &Lack{What: fmt.Sprintf("the records from offset %d to %d are missing", from, to-1), Hole: true}
 }
 
-// passGap tells whether recovery goes on at s though what lies before is gone. After a loss of power the name of a new
-// segment may be missing, or the end of the one before, and then what follows was never acknowledged. Any other gap is a loss, and no
-// reason to throw the rest away.
+// passGap reports whether recovery continues at s although the records before it are missing. A power loss can leave
+// such a gap above the synced offset, and what follows it was never acknowledged. Any other gap is data loss, and the
+// later segments are kept.
 func (r *recovery) passGap(s *segment) bool {
 	if s.base < r.end || r.end >= max(r.synced, r.knownEnd) && !r.log.dir.sameBoot {
 		return false
@@ -229,7 +231,7 @@ func (r *recovery) passGap(s *segment) bool {
 	return true
 }
 
-// lastEnd is where a closed segment ends, by its last batches.
+// lastEnd returns the end offset of a closed segment, according to its last batch.
 func (s *segment) lastEnd() (int64, error) {
 	f, err := s.file.acquire()
 	if err != nil {
@@ -245,7 +247,7 @@ func (s *segment) lastEnd() (int64, error) {
 			pos = at
 		}
 	}
-	if pos == 0 && size > s.interval { // the index is lost: there is more to look at
+	if pos == 0 && size > s.interval { // the index is missing, so the whole segment must be read
 		w.done()
 		w = s.scan(f, size)
 	}

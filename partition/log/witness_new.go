@@ -25,7 +25,7 @@ type newLogs struct {
 
 func (d *Dir) knownNewPath() string { return filepath.Join(d.options.Witness, knownNewFile) }
 
-// witnessNew has a log that was just created listed before its first record counts.
+// witnessNew adds a new log to the external checkpoint, before its first record is acknowledged.
 func (d *Dir) witnessNew(l *Log) error {
 	if !l.created || d.untold() || d.options.Witness == "" {
 		return nil
@@ -36,7 +36,7 @@ func (d *Dir) witnessNew(l *Log) error {
 	return d.listed.wait()
 }
 
-// listNew durably lists the logs that wait for it.
+// listNew durably adds the waiting logs to the external checkpoint.
 func (d *Dir) listNew() error {
 	done, err := d.appendUnlisted()
 	if !done && err == nil {

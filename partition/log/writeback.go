@@ -25,11 +25,11 @@ type writeback struct {
 	queue      chan writebackRange // when it is full, the kernel does the work later
 }
 
-// syncers says whose logs have had a group commit in the current period, which lasts writebackLinger.
+// syncers records which tenants have had a group commit in the current period of writebackLinger.
 type syncers struct {
 	since   time.Time
 	tenant  string
-	several bool // other tenants too
+	several bool // more than one tenant has
 }
 
 type writebackRange struct {
@@ -37,7 +37,7 @@ type writebackRange struct {
 	from, to int64
 }
 
-// committed is called by the goroutine that commits, and by no other.
+// committed records a group commit. Only the committing goroutine may call it.
 func (w *writeback) committed(at *time.Time, logs []*Log) {
 	w.lastCommit.Store(at)
 	w.wanted.Store(true)
@@ -78,14 +78,14 @@ func (l *Log) Pace() {
 	}
 }
 
-// expire is called regularly, so that appends need no clock.
+// expire ends the current period when it is over. It is called regularly, so that appends need not read the clock.
 func (w *writeback) expire() {
 	if at := w.lastCommit.Load(); at != nil && time.Since(*at) > writebackLinger {
 		w.wanted.Store(false)
 	}
 }
 
-// appendedLocked queues the whole steps that a segment has gained. The caller holds the lock of its log.
+// appendedLocked queues each new writebackBytes of a segment for writeback. The caller holds the log's lock.
 func (w *writeback) appendedLocked(s *segment) {
 	to := s.size.Load() &^ (writebackBytes - 1)
 	from := s.writtenBack

@@ -1,9 +1,8 @@
 // Package record reads and writes Kafka's record formats: batches of magic 2, which are what Chronik
 // stores, and the message sets of magic 0 and 1, which are converted on the way in and out.
 //
-// A batch is handled as the bytes it came in. Its header is read and two of its fields are patched in
-// place; the records are decompressed only where a rule needs them (a null key on a compacted
-// topic, a conversion, a search), and then within a cap on what they may expand to.
+// A batch stays in its wire format, and two header fields are patched in place. Its records are decompressed only when
+// necessary, as for compaction, conversion or search, and always with a limit on their size.
 package record
 
 import (
@@ -17,7 +16,7 @@ import (
 // outside the CRC, so the log can stamp them without touching the rest.
 const (
 	HeaderSize = 61 // bytes before the first record
-	PrefixSize = 12 // base offset and length: what comes before the bytes that length counts
+	PrefixSize = 12 // the base offset and the length field, which the length does not include
 
 	posBaseOffset      = 0
 	posLength          = 8
@@ -97,7 +96,8 @@ func (b Batch) IsTransactional() bool { return b.Attributes()&attrTransactional 
 // IsControl reports whether the batch is a marker for brokers and not for readers.
 func (b Batch) IsControl() bool { return b.Attributes()&attrControl != 0 }
 
-// HasDeleteHorizon reports whether BaseTimestamp is the time at which tombstones here may go (KIP-534).
+// HasDeleteHorizon reports whether BaseTimestamp is the time after which the batch's tombstones may be removed
+// (KIP-534).
 func (b Batch) HasDeleteHorizon() bool { return b.Attributes()&attrDeleteHorizon != 0 }
 
 // LastOffsetDelta is LastOffset - BaseOffset.
@@ -182,9 +182,8 @@ func Next(buf []byte) (first Batch, rest []byte, err error) {
 	return b[:size:size], buf[size:], nil
 }
 
-// Check tells whether b is one whole batch whose bytes are those its writer summed: ErrCorrupt if not,
-// ErrInvalid if they are, and say what cannot be. It reads every
-// byte once and allocates nothing.
+// Check verifies that b is exactly one batch with a valid CRC, and returns ErrCorrupt otherwise. It returns ErrInvalid
+// if the CRC is valid but the header is impossible. It reads every byte once, and allocates nothing.
 func (b Batch) Check() error {
 	if len(b) < HeaderSize || b.Size() != len(b) {
 		return fmt.Errorf("%w: %d bytes do not hold one batch", ErrCorrupt, len(b))

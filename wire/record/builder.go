@@ -14,7 +14,7 @@ type Producer struct {
 	Sequence int32 // of the batch's first record; NoSequence in control batches
 }
 
-// Spec is what a new batch's header says. The zero Spec is a plain, uncompressed batch at offset 0.
+// Spec holds the header fields of a new batch. The zero Spec is a plain, uncompressed batch at offset 0.
 type Spec struct {
 	BaseOffset  int64
 	LeaderEpoch int32
@@ -30,16 +30,16 @@ type Spec struct {
 	LogAppendTime bool
 	AppendTime    int64
 
-	// DeleteHorizon, in ms, is the time from which the batch's tombstones may go (KIP-534); 0 is none.
+	// DeleteHorizon is the time in ms after which the batch's tombstones may be removed (KIP-534); 0 is none.
 	DeleteHorizon int64
 
-	// LastOffsetDelta is the batch's end if its last record lies before that: compaction keeps the
-	// offsets, and the sequence numbers, that its removed records had.
+	// LastOffsetDelta is the minimum last offset delta. Compaction sets it, so that the batch keeps the offsets and
+	// sequence numbers of its removed records.
 	LastOffsetDelta int32
 }
 
-// SpecOf is the Spec of a batch that stands in for b with some of its records, or none. The codec's
-// level is not known from b, and is the default.
+// SpecOf returns the Spec for a batch that replaces b with some of its records. It uses the default compression level,
+// which b does not record.
 func SpecOf(b Batch) Spec {
 	s := Spec{
 		BaseOffset:      b.BaseOffset(),
@@ -96,8 +96,7 @@ func (b *Builder) Size() int { return len(b.records) }
 
 var errBuild = errors.New("cannot build batch")
 
-// Add copies r to the end of the batch, with its offset. Offsets must rise and lie within 2^31 of
-// the base offset; r is left out if they do not.
+// Add appends a copy of r. It fails unless r's offset is higher than the last one, and within 2^31 of the base offset.
 func (b *Builder) Add(r *Record) error {
 	delta := r.Offset - b.spec.BaseOffset
 	if delta <= b.last || delta > math.MaxInt32 {
@@ -185,7 +184,7 @@ func (b *Builder) Build(dst []byte) ([]byte, error) {
 	return h.build(dst, codec, s.Level, b.records)
 }
 
-// attributes leaves the codec out.
+// attributes returns the attribute bits, except for the codec.
 func (s Spec) attributes() int16 {
 	var a int16
 	for _, flag := range []struct {
@@ -204,7 +203,7 @@ func (s Spec) attributes() int16 {
 	return a
 }
 
-// header is a batch's header in parts, without what follows from the records' bytes.
+// header holds the fields of a batch header that are not derived from its records.
 type header struct {
 	baseOffset        int64
 	leaderEpoch       int32

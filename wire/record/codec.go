@@ -26,25 +26,24 @@ func (c Codec) String() string {
 	return [...]string{"none", "gzip", "snappy", "lz4", "zstd"}[c]
 }
 
-// What a zero Limits stands for, and the most that one may ask for. No length field of a legacy set
-// built from hardMaxDecompressed bytes of records can overflow its int32.
+// The default and maximum values of Limits. A legacy set built from hardMaxDecompressed bytes cannot overflow its int32
+// length fields.
 const (
 	DefaultMaxDecompressed = 64 << 20
 	DefaultMaxRatio        = 2000
 	hardMaxDecompressed    = 256 << 20
 )
 
-// ratioFree is what any input may expand to, however short it is: a few bytes of zstd legitimately
-// hold a batch of equal records, and this much memory is no attack.
+// ratioFree is the output size that is allowed at any compression ratio. A few bytes of zstd can legitimately hold a
+// batch of equal records.
 const ratioFree = 4 << 20
 
 // Limits bounds what compressed bytes may expand to. A zero field means its default.
 type Limits struct {
-	// MaxBytes is the most that one batch or message set may yield. It bounds memory, since the
-	// output is held whole. Default 64 MiB; values above 256 MiB mean 256 MiB.
+	// MaxBytes is the maximum decompressed size of one batch or message set. It bounds memory, because the output is
+	// held in full. Default 64 MiB, at most 256 MiB.
 	MaxBytes int
-	// MaxRatio is the most that it may yield per compressed byte, past the first 4 MiB. The default
-	// of 2000 is out of reach for gzip (about 1030), lz4 (255) and snappy (22).
+	// MaxRatio is the maximum compression ratio, for outputs above 4 MiB. Only zstd can reach the default of 2000.
 	MaxRatio int
 }
 
@@ -55,7 +54,7 @@ func (l Limits) maxBytes() int {
 	return min(l.MaxBytes, hardMaxDecompressed)
 }
 
-// allowance is what n compressed bytes may yield.
+// allowance returns the maximum decompressed size for n compressed bytes.
 func (l Limits) allowance(n int) int {
 	ratio := l.MaxRatio
 	if ratio <= 0 {
@@ -68,11 +67,9 @@ func (l Limits) allowance(n int) int {
 	return min(most, max(n*ratio, ratioFree))
 }
 
-// Decompress appends the decompressed src to dst and returns the result, which aliases dst if its
-// capacity sufficed. src is not kept. If more than lim allows would come out it returns ErrTooLarge,
-// if src is malformed ErrCorrupt, and for a codec that does not exist ErrUnsupported; dst is then
-// returned as it was. Nothing is allocated for output past the limit: the decoders are given a
-// destination of known size and may not grow it.
+// Decompress appends the decompressed src to dst and returns the result, which aliases dst if its capacity sufficed. src
+// is not kept. It returns dst unchanged with ErrTooLarge if the output exceeds lim, ErrCorrupt if src is malformed, or
+// ErrUnsupported for an unknown codec. It never allocates beyond the limit.
 //
 // Checksums inside the compressed formats of lz4 are not verified, because a batch's own CRC covers
 // the same bytes and old clients wrote the frame's wrongly (KAFKA-3160).
@@ -136,8 +133,8 @@ func malformed(codec Codec, cause any) error {
 	return fmt.Errorf("%w: malformed %v data: %v", ErrCorrupt, codec, cause)
 }
 
-// withRoom returns dst with a capacity for at least n more bytes. It allocates exactly, unlike
-// append: n is a bound, and a limit may hang on it.
+// withRoom returns dst with capacity for n more bytes. Unlike append, it allocates no extra, because n may be a memory
+// limit.
 func withRoom(dst []byte, n int) []byte {
 	if cap(dst)-len(dst) >= n {
 		return dst
@@ -148,7 +145,7 @@ func withRoom(dst []byte, n int) []byte {
 // maxPooled is the largest buffer that is kept for the next user.
 const maxPooled = 4 << 20
 
-// scratch is a buffer on loan: for decompressed records, which live no longer than one call.
+// scratch is a pooled buffer for decompressed records, which are valid for one call.
 type scratch struct{ buf []byte }
 
 var scratches = sync.Pool{New: func() any { return new(scratch) }}

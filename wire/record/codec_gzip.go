@@ -21,8 +21,8 @@ type gzipReader struct {
 
 var gzipReaders = sync.Pool{New: func() any { return new(gzipReader) }}
 
-// gunzip sizes its output by the trailer. If that is wrong (several members, or a lie) it counts
-// what comes out before it allocates for it: a bomb costs time up to the limit, but no memory.
+// gunzip sizes its output from the gzip trailer. If that is wrong, it first counts the real size without storing it. So
+// a decompression bomb costs time up to the limit, but no memory.
 func gunzip(src, dst []byte, most int) ([]byte, error) {
 	r := gzipReaders.Get().(*gzipReader)
 	defer r.release()

@@ -7,9 +7,8 @@ import (
 	"github.com/pierrec/lz4/v4"
 )
 
-// The lz4 frame format, as far as Kafka uses it. We walk frames ourselves, since the library's
-// reader insists on header checksums that magic 0 has wrong, and decodes into buffers of its own
-// where we can decode into the destination.
+// The lz4 frame format, as far as Kafka uses it. This package parses frames itself, because the library rejects the
+// wrong header checksums of magic 0, and cannot decode straight into the destination.
 const (
 	lz4Magic        = 0x184D2204
 	lz4FlagVersion  = 0xC0 // must be 01
@@ -61,7 +60,7 @@ func parseLZ4Frame(src []byte) (f lz4Frame, rest []byte, ok bool) {
 	}, src[size:], true
 }
 
-// nextBlock cuts one of the frame's blocks off src; nil is the mark of their end.
+// nextBlock cuts the next block off src. It returns a nil block at the end mark.
 func (f lz4Frame) nextBlock(src []byte) (block []byte, raw bool, rest []byte, err error) {
 	if len(src) < 4 {
 		return nil, false, nil, malformed(LZ4, "frame is cut off")
@@ -121,8 +120,8 @@ func eachLZ4Frame(src []byte, fn func(f lz4Frame, src []byte) (rest []byte, err 
 	return nil
 }
 
-// unlz4 decodes straight into dst. A frame does not say how much comes out, and the blocks of some clients may hold 4 MiB each, which
-// takes longer to allocate than to fill. So it is measured, unless the room that dst has is enough, as it mostly is with a pooled one.
+// unlz4 decodes straight into dst. A frame does not state its decompressed size, and allocating the 4 MiB that a block
+// may hold would be slow. So it measures the size first, unless dst has enough room, as a pooled buffer usually does.
 func unlz4(src, dst []byte, most int) ([]byte, error) {
 	if room := min(cap(dst)-len(dst), most); room > len(src) {
 		if out, err := unlz4Into(src, dst, room); err == nil {
@@ -156,7 +155,7 @@ func unlz4Into(src, dst []byte, room int) ([]byte, error) {
 	return dst, err
 }
 
-// lz4Size is how much comes out of frames.
+// lz4Size returns the decompressed size of the frames in src.
 func lz4Size(src []byte) (size int, err error) {
 	err = eachLZ4Frame(src, func(f lz4Frame, src []byte) ([]byte, error) {
 		return f.eachBlock(src, func(block []byte, raw bool) error {
@@ -174,8 +173,7 @@ func lz4Size(src []byte) (size int, err error) {
 	return size, err
 }
 
-// lz4BlockLength adds up what the sequences of a block stand for: so many bytes of its own, and so many from before. A block that is cut
-// off has some length, too: it fails when it is decoded.
+// lz4BlockLength adds up the literal and match lengths of a block. It does not detect truncation, which decoding does.
 func lz4BlockLength(block []byte) (length int) {
 	const short, leastMatch, offsetBytes = 15, 4, 2
 	at := 0
@@ -216,7 +214,7 @@ func (f lz4Frame) decodeBlock(block []byte, raw bool, before, room []byte) (int,
 		window = before[max(0, len(before)-lz4Window):]
 	}
 	if room == nil {
-		room = []byte{} // the library's assembly subtracts from the address of the end, and takes address 0 for endless room
+		room = []byte{} // the library's assembly would treat a nil slice as unlimited room
 	}
 	n, err := lz4.UncompressBlockWithDict(block, room, window)
 	if err != nil {

@@ -2,14 +2,14 @@ package record
 
 import "encoding/binary"
 
-// lz4Front unpacks the front of an lz4 frame, piece by piece, for who wants one record of a batch. The library unpacks whole blocks only, and
-// Go's clients put a whole batch into one. It judges nothing: where it cannot go on, Decompress has to do all, and says what is wrong.
-// The zero value cannot go on.
+// lz4Front decompresses an lz4 frame incrementally, for readers that want one record of a batch. The library can only
+// decode whole blocks, and Go clients put a whole batch into one. lz4Front reports no errors: if it cannot continue, the
+// caller falls back to Decompress. The zero value cannot continue.
 type lz4Front struct {
 	frame lz4Frame
-	rest  []byte // the blocks that are not begun
-	block []byte // the sequences that are left of the one that is
-	base  int    // where in the output that began
+	rest  []byte // the blocks that have not been started
+	block []byte // the remaining sequences of the current block
+	base  int    // where the current block's output begins
 }
 
 func newLZ4Front(src []byte) lz4Front {
@@ -20,7 +20,8 @@ func newLZ4Front(src []byte) lz4Front {
 // lz4Piece is how much of a large block is unpacked at once.
 const lz4Piece = 8 << 10
 
-// more appends a piece to out, which holds the pieces before, within its capacity. It must not be called again once it was not ok.
+// more appends the next piece to out, within its capacity. out must hold all earlier pieces. Do not call it again after
+// it has returned false.
 func (f *lz4Front) more(out []byte) (_ []byte, ok bool) {
 	if len(f.rest) == 0 {
 		return out, false
@@ -48,8 +49,9 @@ func (f *lz4Front) more(out []byte) (_ []byte, ok bool) {
 	return out[:len(out)+n], ok
 }
 
-// lz4Sequences unpacks whole sequences to dst from at on, until a piece is full. It stops before one that is wrong, or so near the end of either
-// slice that it cannot be copied in wide steps. It returns how much of src it has read, and where the output ends.
+// lz4Sequences decodes whole sequences into dst from position at, until a piece is full. It stops before an invalid
+// sequence, or one too near the end of either slice for wide copies. It returns the bytes read from src, and the end of
+// the output.
 func lz4Sequences(src, dst []byte, at int) (read, end int) {
 	const long, leastMatch, wide = 15, 4, 16
 	for full := at + lz4Piece; at < full && read+2*wide < len(src) && at+wide < len(dst); {
@@ -77,7 +79,7 @@ func lz4Sequences(src, dst []byte, at int) (read, end int) {
 				*(*[wide]byte)(dst[d : d+wide]) = [wide]byte(dst[d-back : d-back+wide])
 			}
 		} else {
-			for ; d < to; d++ { // it repeats what it writes
+			for ; d < to; d++ { // the match overlaps its own output
 				dst[d] = dst[d-back]
 			}
 		}

@@ -38,7 +38,7 @@ func unsnappy(src, dst []byte, most int) ([]byte, error) {
 	}
 	dst = withRoom(dst, total)
 	err = eachSnappyBlock(src, func(block []byte) error {
-		n, _ := s2.DecodedLen(block) // fits, by the first walk
+		n, _ := s2.DecodedLen(block) // cannot fail, because the first pass checked it
 		if _, err := s2.Decode(dst[len(dst):len(dst)+n], block); err != nil {
 			return malformed(Snappy, err)
 		}

@@ -24,10 +24,9 @@ var zstdReaders = sync.Pool{New: func() any {
 	return d
 }}
 
-// unzstd bounds the output by the frames' blocks, then decodes frame by frame into it. The decoder
-// looks at its limits after each block and would move the output to write a block that does not fit,
-// so there is room for one more than the limit. A frame that may pass the limit is also refused if
-// the window it asks for is larger than that: the decoder takes it for memory.
+// unzstd computes a bound for the output from the frames' blocks, and then decodes into a buffer of that size. The
+// buffer has room for one extra block, because the decoder checks its limit only after each block. A frame that may
+// exceed the limit is also rejected if its window does, because the decoder allocates that window.
 func unzstd(src, dst []byte, most int) ([]byte, error) {
 	bound, slack, err := zstdBound(src)
 	if err != nil {
@@ -41,7 +40,7 @@ func unzstd(src, dst []byte, most int) ([]byte, error) {
 	}
 	defer zstdReaders.Put(d)
 	for left := most; len(src) > 0; {
-		f, _ := nextZstdFrame(src) // whole, by zstdBound
+		f, _ := nextZstdFrame(src) // cannot fail, because zstdBound checked it
 		src = src[f.size:]
 		before := len(dst)
 		dst, err = f.decode(d, dst, left, slack)
@@ -53,12 +52,12 @@ func unzstd(src, dst []byte, most int) ([]byte, error) {
 	return dst, nil
 }
 
-// zstdFrame is what a walk over a frame's blocks tells.
+// zstdFrame describes a frame, according to its headers.
 type zstdFrame struct {
 	raw   []byte
 	size  int // of raw
-	bound int // what it yields at most: by its header, if that says it, and by its blocks
-	slack int // what one block too many may need
+	bound int // maximum decompressed size, from its header and its blocks
+	slack int // room for one block beyond the limit
 }
 
 func (f zstdFrame) decode(d *zstd.Decoder, dst []byte, most, slack int) ([]byte, error) {
@@ -86,15 +85,15 @@ func (f zstdFrame) decode(d *zstd.Decoder, dst []byte, most, slack int) ([]byte,
 	return dst[:at+len(out)], nil
 }
 
-// limitReached interprets what stopped the decoder after n bytes. It has no error of its own for
-// sequences that do not fit, so any error less than a block before the limit is taken for that.
+// limitReached reports whether the decoder stopped after n bytes because of the limit. The decoder has no specific error
+// for that, so any error within one block of the limit counts.
 func limitReached(err error, n, most int) bool {
 	return n > most-zstdMaxBlock && err != nil || n > most ||
 		errors.Is(err, zstd.ErrDecoderSizeExceeded) || errors.Is(err, zstd.ErrWindowSizeExceeded)
 }
 
-// zstdBound walks the frames and adds up what they yield at most. Streams, such as Java writes, do
-// not say their size, and where a frame does say it, the walk tells if that can be true.
+// zstdBound returns the maximum decompressed size of the frames in src. It reads their block headers, because streams
+// such as Java's do not state their size, and a stated size may be false.
 func zstdBound(src []byte) (bound, slack int, err error) {
 	for len(src) > 0 {
 		f, err := nextZstdFrame(src)

@@ -34,9 +34,8 @@ func AppendMarker(dst []byte, p Producer, m Marker, timestamp int64) ([]byte, er
 	return b.Build(dst)
 }
 
-// Marker reads the end-of-transaction marker in b, whatever its version: later ones only add fields.
-// ok is false if b is no control batch, or one of another kind. ErrCorrupt says that b is a control
-// batch without one well-formed control record.
+// Marker decodes the transaction marker in b. It accepts any version, because later ones only add fields. ok is false if
+// b is not such a marker. It returns ErrCorrupt if b is a control batch without exactly one valid control record.
 func (b Batch) Marker() (m Marker, ok bool, err error) {
 	if !b.IsControl() {
 		return Marker{}, false, nil

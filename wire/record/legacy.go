@@ -83,16 +83,13 @@ func legacyBytes(p []byte) (v, rest []byte, ok bool) {
 	return p[:n:n], p[n:], true
 }
 
-// EachLegacy calls fn with every record of a message set of magic 0 and 1, in the order in which
-// they lie there, with compressed entries opened. Offsets are absolute as far as the set knows: what
-// producers send begins at 0. A timestamp that magic 0 lacks is NoTimestamp, and a wrapper with
-// LogAppendTime gives its own to all its records. The record is valid only until fn returns; it
-// aliases set, or a buffer. An error of fn ends the walk and is returned as it is.
+// EachLegacy calls fn with every record of a message set of magic 0 and 1, in the order in which they lie there, with
+// compressed entries opened. Offsets are absolute, and begin at 0 in a produced set. A timestamp that magic 0 lacks is
+// NoTimestamp, and a wrapper with LogAppendTime gives its own to all its records. The record is valid only until fn
+// returns; it aliases set, or a buffer. An error of fn ends the walk and is returned as it is.
 //
-// A partial entry at the end is ignored. ErrCorrupt says that a CRC or length is wrong, ErrInvalid
-// that entries are nested or mixed as they may not be, ErrUnsupported that the codec is not one of
-// these formats, and ErrTooLarge that all compressed entries together expand past lim.MaxBytes, or
-// one of them past lim.MaxRatio.
+// A partial entry at the end is ignored. The errors are ErrCorrupt for a wrong CRC or length, ErrInvalid for illegally
+// nested or mixed entries, ErrUnsupported for an unknown codec, and ErrTooLarge beyond lim.
 func EachLegacy(set []byte, lim Limits, fn func(*Record) error) error {
 	o := openers.Get().(*opener)
 	defer o.release()
@@ -117,7 +114,7 @@ func EachLegacy(set []byte, lim Limits, fn func(*Record) error) error {
 	}
 }
 
-// eachWrapped opens one compressed entry and takes what it expands to off left.
+// eachWrapped decompresses one wrapper entry, and subtracts its decompressed size from left.
 func (o *opener) eachWrapped(w entry, left *Limits, fn func(*Record) error) error {
 	if w.codec() > LZ4 {
 		return fmt.Errorf("%w: codec %d in magic %d", ErrUnsupported, w.codec(), w.magic)
@@ -138,7 +135,7 @@ func (o *opener) eachWrapped(w entry, left *Limits, fn func(*Record) error) erro
 		return err
 	}
 	for len(inner) > 0 {
-		e, rest, _, err := nextLegacy(inner) // whole, by innerBase
+		e, rest, _, err := nextLegacy(inner) // cannot fail, because innerBase checked it
 		if err != nil {
 			return err
 		}
@@ -191,7 +188,7 @@ func innerBase(w entry, inner []byte) (int64, error) {
 	return w.offset - last, nil
 }
 
-// appendTo appends e as its magic lays it out.
+// appendTo appends e in the format of its magic.
 func (e entry) appendTo(dst []byte) []byte {
 	at := len(dst)
 	put := binary.BigEndian

@@ -10,10 +10,9 @@ import (
 // out; offsets stay. In an uncompressed batch the records below fetchOffset are left out too, while
 // a compressed one stays whole, as one wrapper in its own codec.
 //
-// It stops before a batch that would take the result past maxBytes, but always converts the first
-// one with records to see, so that a reader can go on. A partial batch at the end is ignored. The
-// result is new memory, and empty if there are no records to see. Both what a batch decompresses to
-// and what is made of it, for entries are larger than records, are bounded by lim.MaxBytes.
+// It stops before a batch that would take the result past maxBytes, but always converts the first one with visible
+// records, so that the reader makes progress. A partial batch at the end is ignored. The result is newly allocated.
+// lim.MaxBytes limits both the decompressed and the converted size of a batch.
 //
 // If a batch cannot be converted, because of zstd (ErrUnsupported), its size (ErrTooLarge) or its
 // bytes (ErrCorrupt), the set of those before it is returned, and the error only if there are none.
@@ -70,9 +69,8 @@ func (d *downConverter) add(b Batch) error {
 // wrap appends b as one compressed entry. Its offset and timestamp are those that innerBase and the
 // readers of magic 1 expect: the last record's, and the largest.
 //
-// A wrapper that ends below the fetch offset is left out. It comes up after compaction took the last
-// records of a batch: the reader goes on behind the last one it saw, which is still in this batch,
-// and would be given the same wrapper for ever.
+// A wrapper that ends below the fetch offset is left out. That happens when compaction has removed a batch's last
+// records. The reader's next offset is then still inside the batch, and it would get the same wrapper forever.
 func (d *downConverter) wrap(b Batch) error {
 	base := int64(0)
 	if d.magic == 1 {

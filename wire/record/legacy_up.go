@@ -1,7 +1,7 @@
 package record
 
-// upConvert makes one batch of magic 2 of a produced message set: its records in their order, with
-// offsets from 0, and in the set's own codec unless the topic asks for another.
+// upConvert converts a produced message set to one batch of magic 2, with offsets from 0. It keeps the set's codec
+// unless the topic requires another.
 func upConvert(set []byte, rules Rules) (Validated, error) {
 	codec, err := rules.legacyCodec(set)
 	if err != nil {
@@ -31,8 +31,8 @@ func upConvert(set []byte, rules Rules) (Validated, error) {
 	return v, nil
 }
 
-// legacyCodec holds the entries, unopened, against the rules for them, and returns the codec of the
-// last that has one.
+// legacyCodec validates the top-level entries without decompressing them, and returns the codec of the last compressed
+// one.
 func (r Rules) legacyCodec(set []byte) (Codec, error) {
 	codec := None
 	for {
@@ -54,8 +54,8 @@ func (r Rules) legacyCodec(set []byte) (Codec, error) {
 	}
 }
 
-// addLegacy adds the set's records to the builder, if none of them breaks a rule. The builder holds
-// no more than the limit that compressed entries have among them, and the set itself.
+// addLegacy validates the set's records and adds them to the builder. Their size is bounded by the decompression limit
+// plus the size of the set.
 func (r Rules) addLegacy(builder *Builder, set []byte) error {
 	noKey := refuse(ErrInvalid, "one or more records have no key, which a compacted topic needs")
 	badTime := refuse(ErrTimestamp, "one or more timestamps are outside the range that the topic allows")

@@ -11,10 +11,10 @@ import (
 // maxZstdWindow is what every decoder of zstd has to support (RFC 8878, 3.1.1.1.2). Some refuse more.
 const maxZstdWindow = 8 << 20
 
-// portable tells whether every client can be expected to open p. Each codec knows forms that valid streams may take and
-// that some clients refuse, or read in part: Java takes no LZ4 blocks that refer to earlier ones, and with several frames many
-// libraries stop after the first. It looks at the headers of frames and blocks, and opens nothing. Malformed streams
-// count as portable: no other form of them would help. So do several members of gzip, which only opening would show.
+// portable reports whether all clients can decompress p. Some valid streams are not portable: Java rejects LZ4 blocks
+// that depend on earlier ones, and many libraries read only the first of several frames. It reads only the headers of
+// frames and blocks. Malformed streams count as portable, because recompressing would not help. So do gzip streams with
+// several members, which the headers do not reveal.
 func portable(codec Codec, p []byte) bool {
 	switch codec {
 	case Snappy:
@@ -27,7 +27,7 @@ func portable(codec Codec, p []byte) bool {
 	return true
 }
 
-// portableSnappy wants one stream of Java's form, or one bare block.
+// portableSnappy accepts one stream in Java's framing, or one bare block.
 func portableSnappy(p []byte) bool {
 	magic := []byte(xerialHeader[:xerialMagicSize])
 	if !bytes.HasPrefix(p, magic) || len(p) < len(xerialHeader) {
@@ -46,7 +46,7 @@ func portableSnappy(p []byte) bool {
 	return true
 }
 
-// portableLZ4 wants one frame of independent blocks whose descriptor is as Java checks it.
+// portableLZ4 accepts one frame of independent blocks, with a descriptor that Java accepts.
 func portableLZ4(p []byte) bool {
 	f, rest, ok := parseLZ4Frame(p)
 	if !ok {
@@ -76,7 +76,7 @@ func lz4HeaderSum(p []byte) byte {
 	return byte((h ^ h>>16) >> 8)
 }
 
-// portableZstd wants one frame without a dictionary, and with a window that every decoder has.
+// portableZstd accepts one frame without a dictionary, whose window every decoder supports.
 func portableZstd(p []byte) bool {
 	var h zstd.Header
 	if h.Decode(p) != nil || h.HeaderSize > len(p) {

@@ -7,14 +7,14 @@ import (
 	"sync"
 )
 
-// Rules are a topic's conditions for what may be produced to it, at one moment.
+// Rules are the conditions that a batch must meet to be produced to a topic now.
 type Rules struct {
 	MaxMessageBytes int  // largest batch as stored, header included: max.message.bytes
 	Compacted       bool // cleanup.policy has compact: null keys are refused
 
 	LogAppendTime bool  // message.timestamp.type
-	Now           int64 // ms; the append time, or what the limits below count from
-	BeforeMax     int64 // ms that a record may be older than Now; Now and above, as MaxInt64, is no limit
+	Now           int64 // ms; the append time, and the reference for the limits below
+	BeforeMax     int64 // ms that a record may be older than Now; a value of Now or more means no limit
 	AfterMax      int64 // ms that a record may be newer than Now; math.MaxInt64 is no limit
 
 	ForceCodec bool // compression.type is not "producer": store with Codec and Level
@@ -26,10 +26,10 @@ type Rules struct {
 	Limits Limits // for the batches that must be opened
 }
 
-// noLimit is how the timestamp limits say that there is none.
+// noLimit disables a timestamp limit.
 const noLimit = math.MaxInt64
 
-// Validated is what may be appended.
+// Validated is a batch that has passed validation.
 type Validated struct {
 	// Batch is one batch with magic 2 and base offset 0, which needs only Stamp to be ready for the log. It aliases the
 	// validated records, with the header changed in place where the rules require it, or is newly allocated if it had
@@ -44,11 +44,9 @@ type Validated struct {
 // ValidateProduce checks the records of one partition in a produce request of the given version, and
 // makes of them the batch to store. Every error is a *ProduceError.
 //
-// A compressed batch is opened for Rules.Inspect, and if the rules cannot be decided by its header: for null keys on a
-// compacted topic, for a finite BeforeMax, for another codec, for timestamps that are implausible or not allowed; and if it
-// has a form that some clients cannot read, to give it another one. Otherwise its header is believed. An
-// uncompressed one is always walked, which is cheap, and proves its count, offsets and largest timestamp. Neither
-// allocates if the batch is stored as it came.
+// An uncompressed batch is always checked in full, which is cheap. A compressed one is decompressed only if necessary:
+// with Rules.Inspect, on a compacted topic, with a BeforeMax limit, if its timestamps look wrong, or if it must be
+// recompressed. Otherwise its header is trusted. Nothing is allocated if the batch is stored unchanged.
 //
 // Below v3 message sets of magic 0 and 1 are taken too, and converted.
 func ValidateProduce(records []byte, apiVersion int16, rules Rules) (Validated, error) {
@@ -94,7 +92,7 @@ func (r Rules) readsRecords(b Batch) bool {
 	return r.Inspect || r.Compacted || r.limitsAge() || doubtful && !r.LogAppendTime
 }
 
-// minEntry is the least that a length field may say: what follows it in an empty entry of magic 0.
+// minEntry is the smallest valid length field, that of an empty entry of magic 0.
 const minEntry = 14
 
 // nextEntry cuts one batch or message, of any magic, off buf. A partial one at the end counts as
@@ -122,7 +120,7 @@ func validateBatch(b Batch, apiVersion int16, rules Rules) (Validated, error) {
 		return Validated{}, refuse(ErrTooLarge, "batch of %d bytes, the topic allows %d", len(b), rules.MaxMessageBytes)
 	}
 	switch err := b.Check(); {
-	case errors.Is(err, ErrInvalid): // its bytes are as they were sent: sending them again does not help
+	case errors.Is(err, ErrInvalid): // the CRC is valid, so a retry would fail again
 		return Validated{}, refuseAs(ErrInvalid, err)
 	case err != nil:
 		return Validated{}, refuseAs(ErrCorrupt, err)
@@ -147,7 +145,7 @@ func validateBatch(b Batch, apiVersion int16, rules Rules) (Validated, error) {
 	return v, nil
 }
 
-// checkHeader holds b against the rules that are the same for all topics.
+// checkHeader checks b against the rules that apply to all topics.
 func (b Batch) checkHeader(apiVersion int16) error {
 	pid := b.ProducerID()
 	switch {
@@ -175,8 +173,8 @@ func (r Rules) tooNew(t int64) bool {
 	return r.AfterMax != noLimit && t != NoTimestamp && t > r.Now && uint64(t)-uint64(r.Now) > uint64(r.AfterMax)
 }
 
-// limitsAge is false if the limit lies before 1970: no time is older, and no batch need be opened
-// for it. It is asked this way because the default may reach us through a type of less range.
+// limitsAge reports whether BeforeMax can reject any timestamp. It cannot if the limit lies before 1970. Comparing with
+// Now also covers a default that was clamped by a narrower type.
 func (r Rules) limitsAge() bool { return !r.LogAppendTime && r.BeforeMax < r.Now }
 
 func (r Rules) tooOld(t int64) bool {
@@ -258,7 +256,7 @@ func (r Rules) checkSeen(b Batch, seen skim, base int64) error {
 	return nil
 }
 
-// blameAll walks the records once more, for the error that is e in any case.
+// blameAll walks the records again to list the invalid ones in e, and returns e.
 func (r Rules) blameAll(b Batch, e *ProduceError, fn func(i int, rec *Record)) error {
 	err := b.eachProduced(r.Limits, func(i int, rec *Record) error {
 		fn(i, rec)
@@ -292,7 +290,7 @@ func releaseBuilder(b *Builder) {
 	builders.Put(b)
 }
 
-// rebuild makes a new batch of b's records: with their offset deltas put right, and with codec.
+// rebuild builds a new batch of b's records, with corrected offset deltas and the given codec.
 func (r Rules) rebuild(b Batch, raw []byte, seen skim, codec Codec) (Batch, error) {
 	h := b.header()
 	h.maxTime = seen.newest(b.BaseTimestamp())

@@ -6,16 +6,16 @@ import (
 	"strings"
 )
 
-// RecordError is a reason against one record of a batch.
+// RecordError describes why one record of a batch is invalid.
 type RecordError struct {
 	Index   int32 // in the batch, from 0
 	Message string
 }
 
-// maxRecordErrors bounds the answer to a batch in which everything is wrong.
+// maxRecordErrors limits the errors that are reported for one batch.
 const maxRecordErrors = 100
 
-// ProduceError is why ValidateProduce refused, in the terms of a produce response.
+// ProduceError is an error of ValidateProduce, with the details for a produce response.
 type ProduceError struct {
 	Err          error         // one of the package's sentinels; errors.Is finds it
 	Message      string        // for the client
@@ -47,8 +47,8 @@ func refuseAs(sentinel, err error) *ProduceError {
 	return &ProduceError{Err: sentinel, Message: text}
 }
 
-// refuseRecords turns an error from opening records whose CRC was right into a refusal. Such records
-// were sent as they are: CORRUPT_MESSAGE would make clients send them again, INVALID_RECORD does not.
+// refuseRecords converts an error from decoding a batch whose CRC is valid. It uses INVALID_RECORD, because
+// CORRUPT_MESSAGE would make clients retry the same bytes.
 func refuseRecords(err error) error {
 	if refused := (*ProduceError)(nil); errors.As(err, &refused) {
 		return err
@@ -61,7 +61,7 @@ func refuseRecords(err error) error {
 	return refuseAs(ErrInvalid, err)
 }
 
-// refuseSet is refuseRecords for message sets, whose CRCs are checked on the way and not before.
+// refuseSet is the version of refuseRecords for message sets, whose CRCs are checked during decoding.
 func refuseSet(err error) error {
 	if refused := (*ProduceError)(nil); !errors.As(err, &refused) && errors.Is(err, ErrCorrupt) {
 		return refuseAs(ErrCorrupt, err)

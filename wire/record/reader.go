@@ -2,8 +2,8 @@ package record
 
 import "fmt"
 
-// Reader finds records of one batch by their offsets. Of those before one it reads little more than the length, and what lies behind it is
-// not looked at, and with lz4 mostly not unpacked: damage there may not show. One goroutine uses it.
+// Reader finds records in one batch by offset. It skips earlier records by their lengths and does not read later ones,
+// so it may not notice corruption in them. It is not safe for concurrent use.
 type Reader struct {
 	o     *opener
 	batch Batch
@@ -16,11 +16,12 @@ type Reader struct {
 	front   lz4Front // unpacks more of it
 	whole   bool
 
-	at   int   // in payload, behind the record that o.rec holds
-	read int32 // records before that
+	at   int   // position in payload after the record in o.rec
+	read int32 // number of records before that position
 }
 
-// Open opens b, which must stay as it is until Close. The errors, which may also come with Find, are those of Each, which believes the header, too.
+// Open returns a Reader for b, which must not change until Close. It trusts the header, and it and Find return the same
+// errors as Each.
 func (b Batch) Open(lim Limits) (*Reader, error) {
 	r := &Reader{o: openers.Get().(*opener), batch: b, count: b.Count(), dense: b.Count()-1 == b.LastOffsetDelta(), lim: lim, line: b.timeline()}
 	if b.Codec() == LZ4 {
@@ -35,7 +36,7 @@ func (b Batch) Open(lim Limits) (*Reader, error) {
 	return r, nil
 }
 
-// Close ends the use of r, and of what it has returned.
+// Close releases r, and invalidates the records that it returned.
 func (r *Reader) Close() { r.o.release() }
 
 func (r *Reader) rewind() {
@@ -43,8 +44,8 @@ func (r *Reader) rewind() {
 	r.o.rec.Offset = r.line.baseOffset - 1
 }
 
-// Find returns the record at offset, nil if there is none. It is valid until the next call, as Each has it. To go back costs the way
-// from the first one. After an error there is nothing from the damage on.
+// Find returns the record at offset, or nil. The record is valid until the next call. Seeking backward restarts from the
+// first record. After an error, no later record can be read.
 func (r *Reader) Find(offset int64) (*Record, error) {
 	rec := &r.o.rec
 	if rec.Offset > offset {
@@ -69,7 +70,7 @@ func (r *Reader) Find(offset int64) (*Record, error) {
 	return rec, nil
 }
 
-// advance reads the next record that may be the one at offset. In a dense batch a record's offset says which one it is.
+// advance reads the next record that could be at offset. In a dense batch, it skips straight to it.
 func (r *Reader) advance(offset int64) error {
 	wanted := r.read
 	if r.dense {
@@ -93,7 +94,8 @@ func (r *Reader) advance(offset int64) error {
 	return nil
 }
 
-// passTo goes from length to length up to the record of a number, and sees to it that this one is unpacked. It stops at one whose length is wrong.
+// passTo skips to the record with the given index, and ensures that it is decompressed. It stops at a record with an
+// invalid length.
 func (r *Reader) passTo(number int32) error {
 	for {
 		length, size := varint(r.payload[r.at:])

@@ -18,24 +18,23 @@ type Record struct {
 	Offset    int64 // absolute
 	Timestamp int64 // ms since the epoch, or NoTimestamp
 	Key       []byte
-	Value     []byte // nil is null here and in Key
+	Value     []byte // nil means null, here and in Key
 	Headers   []Header
 	// Attributes are the record's own in a batch, where Kafka defines none. In a message set they are
 	// those of the entry, and for records inside a compressed entry those of that wrapper.
 	Attributes int8
 }
 
-// cursor reads the fields of records off the front of b. Once bad it stays bad, so that a caller
-// checks once, after a whole record.
+// cursor reads record fields from the front of b. Errors are sticky, so a caller checks once after each record.
 type cursor struct {
 	b          []byte
 	bad        bool
-	maxHeaders int // that one record may have; crowded says that one had more
+	maxHeaders int // limit for one record; crowded is set if a record exceeds it
 	crowded    bool
 }
 
-// newCursor lets the headers of a record take as much memory as its batch may. They need a bound of
-// their own: two bytes are enough for one, which takes 48 in a Record.
+// newCursor returns a cursor that limits a record's headers to the memory of its batch. They need their own limit,
+// because a header of 2 bytes takes 48 in memory.
 func newCursor(p []byte, lim Limits) cursor {
 	return cursor{b: p, maxHeaders: lim.maxBytes() / int(unsafe.Sizeof(Header{}))}
 }
@@ -82,7 +81,7 @@ func (c *cursor) nullable(lowest int) []byte {
 	return c.take(n)
 }
 
-// body cuts off one record: its length, and what that counts.
+// body cuts one length-prefixed record off the cursor.
 func (c *cursor) body() cursor {
 	n := c.int()
 	if n < 0 {
@@ -106,7 +105,7 @@ func (c *cursor) attributes() int8 {
 type timeline struct {
 	baseOffset, baseTime int64
 	lastDelta            int32
-	appendTime           int64 // of every record, if fixed
+	appendTime           int64 // the timestamp of every record, with LogAppendTime
 	fixed                bool
 }
 
@@ -147,8 +146,7 @@ func (c *cursor) record(r *Record, t timeline) {
 // maxPooledHeaders is how many headers a pooled Record keeps room for.
 const maxPooledHeaders = 64
 
-// opener is what opening a batch or set needs besides its bytes, kept so that a batch costs no
-// allocation. The pool owns it between calls.
+// opener holds the pooled buffers for decoding a batch or set, so that decoding allocates nothing.
 type opener struct {
 	scratch
 	rec Record
@@ -161,7 +159,7 @@ func (o *opener) release() {
 		o.buf = nil
 	}
 	headers := o.rec.Headers[:0]
-	clear(headers[:cap(headers)]) // they point into someone's batch
+	clear(headers[:cap(headers)]) // they point into the caller's batch
 	if cap(headers) > maxPooledHeaders {
 		headers = nil
 	}
@@ -175,10 +173,9 @@ func (o *opener) release() {
 // are valid only until fn returns: they alias the batch, or a buffer of at most lim's size if the
 // batch is compressed. An error of fn ends the walk and is returned as it is.
 //
-// ErrCorrupt says that the records do not fill the batch exactly, Count of them; records before the
-// fault have been handed out by then. ErrTooLarge says that they expand past lim, or that the headers
-// of one would take more memory than that. The header is
-// believed: call Check first on bytes of unknown origin.
+// It returns ErrCorrupt if the batch does not contain exactly Count records, possibly after passing some to fn. It
+// returns ErrTooLarge if the records, or the headers of one, exceed lim. It trusts the batch header, so call Check first
+// on unverified bytes.
 func (b Batch) Each(lim Limits, fn func(*Record) error) error {
 	o := openers.Get().(*opener)
 	defer o.release()
@@ -221,7 +218,7 @@ func (c *cursor) next(i int, count int32, rec *Record, t timeline) error {
 	return nil
 }
 
-// eachIndexed takes offset deltas as they come.
+// eachIndexed is like Each, but passes each record's index, and does not validate offset deltas.
 func (c *cursor) eachIndexed(count int32, t timeline, rec *Record, fn func(i int, rec *Record) error) error {
 	for i := range int(count) {
 		if err := c.next(i, count, rec, t); err != nil {

@@ -2,19 +2,18 @@ package record
 
 import "math"
 
-// skim is what one walk over the records of a batch tells, without handing them out. It is what the
-// produce path does to every uncompressed batch, so it allocates nothing and reads no key or value.
+// skim summarizes the records of a batch. The produce path computes it for every uncompressed batch, so that allocates
+// nothing and reads no key or value.
 type skim struct {
 	dense    bool  // offset deltas are 0, 1, 2, …
-	nullKeys bool  // there is one at least
+	nullKeys bool  // at least one key is null
 	minDelta int64 // of timestamps; among records that have one
 	maxDelta int64
 	timed    bool // whether any record has a timestamp
 	unset    int64
 }
 
-// skimRecords walks count records, which must fill p exactly. A record has no timestamp if its delta
-// is unset: what leads from the batch's base time to NoTimestamp.
+// skimRecords summarizes count records, which must fill p exactly. unset is the timestamp delta that means NoTimestamp.
 func skimRecords(p []byte, count int32, unset int64) (s skim, ok bool) {
 	s = skim{dense: true, unset: unset}
 	for i := range int(count) {
@@ -31,8 +30,8 @@ func skimRecords(p []byte, count int32, unset int64) (s skim, ok bool) {
 	return s, len(p) == 0
 }
 
-// plain is record for what nearly all records are: without headers, with the next offset, and numbers of one or two bytes.
-// It takes a third of the time, because it calls nothing. Of any other record it reports false and notes nothing.
+// plain is a fast path of record, for the usual record: no headers, the next offset, and varints of one or two bytes. It
+// takes a third of the time. For any other record, it returns false and changes nothing.
 func (s *skim) plain(p []byte, i int) bool {
 	time, at := first(p, 1), 2 // after the attributes
 	if time >= 0x80 {
@@ -68,7 +67,7 @@ func (s *skim) plain(p []byte, i int) bool {
 	return true
 }
 
-// first is the byte at a place, or what no number of two bytes begins or goes on with.
+// first returns p[at], or a value that fails the fast path if at is out of range.
 func first(p []byte, at int) uint64 {
 	if uint(at) < uint(len(p)) {
 		return uint64(p[at])
@@ -76,7 +75,7 @@ func first(p []byte, at int) uint64 {
 	return 1 << 14
 }
 
-// record takes the fields of one record's body, the i-th.
+// record parses the body of record i.
 func (s *skim) record(p []byte, i int) bool {
 	if len(p) == 0 {
 		return false
