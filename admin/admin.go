@@ -24,7 +24,7 @@ type Metadata interface {
 	CheckReplicas(tenant string, more int) error
 }
 
-// Options are what a Service may touch. All except AwaitReplicas and CheckStore are required.
+// Options are the dependencies of a Service. All except AwaitReplicas and CheckStore are required.
 type Options struct {
 	NodeID   int32
 	Meta     Metadata
@@ -85,7 +85,7 @@ func (s *Service) Retry(ctx context.Context, outdated func(error) bool, change f
 	for attempt := 1; ; attempt++ {
 		err := change()
 		switch {
-		case errors.Is(err, raftmeta.ErrConfigChanged) && ctx.Err() == nil: // each such round, another request succeeds
+		case errors.Is(err, raftmeta.ErrConfigChanged) && ctx.Err() == nil: // each retry means that another request succeeded
 		case lostRace(err) && attempt < maxAttempts: // the image shows the other change by now
 		case outdated(err) && !caughtUp:
 			if err := s.o.Meta.CatchUp(ctx); err != nil {

@@ -29,7 +29,7 @@ const (
 	operations // one more than the last
 )
 
-// Kind is what a resource is, by its number in Kafka's protocol.
+// Kind is a resource type, numbered as in the Kafka protocol.
 type Kind int8
 
 // The kinds of resources.
@@ -46,13 +46,13 @@ const (
 // TheCluster is the name of the one resource of kind Cluster.
 const TheCluster = "kafka-cluster"
 
-// AnyName is the name in a rule that is about all resources of a kind.
+// AnyName is the wildcard that matches all resources of a kind.
 const AnyName = "*"
 
-// AnyHost in an ACL is every address.
+// AnyHost is the wildcard that matches every address.
 const AnyHost = "*"
 
-// IsFrom tells whether an ACL with this host counts for an address.
+// IsFrom reports whether an ACL with this host applies to an address.
 func IsFrom(host string, address netip.Addr) bool {
 	if host == AnyHost {
 		return true
@@ -77,17 +77,17 @@ func ParseHost(host string) (network netip.Prefix, ok bool) {
 	return network.Masked(), network.IsValid()
 }
 
-// Known tells whether there is such an operation.
+// Known reports whether o is a valid operation.
 func (o Operation) Known() bool { return o >= All && o < operations }
 
-// Known tells whether there is such a kind.
+// Known reports whether k is a valid resource type.
 func (k Kind) Known() bool { return k >= Topic && k < kinds }
 
-// Rule allows or denies an operation on some resources. It does not name a principal: the holder of the rule knows it.
+// Rule allows or denies an operation on some resources. It has no principal, because rules are stored by principal.
 type Rule struct {
 	Kind      Kind
 	Name      string // AnyName: all
-	Prefixed  bool   // the rule is about all names that begin with Name
+	Prefixed  bool   // the rule applies to all names that begin with Name
 	Operation Operation
 	Deny      bool
 }
@@ -95,11 +95,11 @@ type Rule struct {
 // Access is a principal's set of permissions, evaluated as in Kafka: a deny rule overrides any allow rule, and an
 // operation that no rule allows is denied. Access is immutable. A nil Access allows everything.
 type Access struct {
-	parts []*ruleSet // its rules are those of all together
+	parts []*ruleSet // the rules of all parts apply
 	ruled *Access    // with allow.everyone.if.no.acl.found: the resources that have an ACL for any principal
 }
 
-// ruleSet is some rules, compiled.
+// ruleSet is a compiled set of rules.
 type ruleSet [kinds]verdicts
 
 // verdict has a bit for each operation.
@@ -107,7 +107,7 @@ type verdict struct{ allowed, denied uint32 }
 
 func (v verdict) with(o verdict) verdict { return verdict{v.allowed | o.allowed, v.denied | o.denied} }
 
-// verdicts are those on resources of one kind.
+// verdicts holds the compiled rules for one resource type.
 type verdicts struct {
 	all      verdict
 	names    map[string]verdict
@@ -143,8 +143,8 @@ func (a *Access) on(kind Kind, name string) (found verdict) {
 
 const everyOperation uint32 = 1<<operations - 1
 
-// bits are the operations that a rule is about. Who may change a thing, or use it, may know of it; to deny the one does not deny the
-// other.
+// bits returns the operations that a rule covers. As in Kafka, allowing a change or a read also allows Describe, but
+// denying one does not deny Describe.
 func (r *Rule) bits() uint32 {
 	switch {
 	case r.Operation == All:
@@ -158,7 +158,7 @@ func (r *Rule) bits() uint32 {
 	return 1 << r.Operation
 }
 
-// About tells whether r says anything of an operation on a resource.
+// About reports whether r applies to an operation on a resource.
 func (r *Rule) About(o Operation, kind Kind, name string) bool {
 	named := r.Name == name || r.Name == AnyName
 	if r.Prefixed {
@@ -216,9 +216,9 @@ func (a *Access) May(o Operation, kind Kind, name string) bool {
 	return a.Operations(kind, name)&(1<<o) != 0
 }
 
-// MaySome tells whether an operation is allowed on any resource of a kind, whether there is one or not.
+// MaySome reports whether an operation is allowed on at least one possible resource name of a kind.
 func (a *Access) MaySome(o Operation, kind Kind) bool {
-	const other = "\x00" // no resource has it in its name, so no other rule is about a name that ends with it
+	const other = "\x00" // no resource name contains it, so a name that ends with it matches only prefix rules
 	if a.May(o, kind, other) {
 		return true
 	}

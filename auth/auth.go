@@ -21,7 +21,7 @@ import (
 // the cause.
 var ErrFailed = errors.New("the user name or the password is wrong")
 
-// Mechanism is a way to log in, by its SASL name.
+// Mechanism is the name of a SASL mechanism.
 type Mechanism string
 
 // The mechanisms.
@@ -29,7 +29,7 @@ const (
 	SCRAM256 Mechanism = "SCRAM-SHA-256"
 	SCRAM512 Mechanism = "SCRAM-SHA-512"
 	Plain    Mechanism = "PLAIN"       // sends the password itself, so the connection must be confidential
-	Bearer   Mechanism = "OAUTHBEARER" // and so does this with a token
+	Bearer   Mechanism = "OAUTHBEARER" // sends a token, which is as sensitive as a password
 )
 
 // CheckName returns an error if name is not a valid user name. Names that begin with @ or contain / are reserved,
@@ -50,7 +50,7 @@ func CheckName(name string) error {
 
 const maxName = 255
 
-// Secret is a password or key. It prints as "[secret]", however it is printed; string(s) has what it is.
+// Secret is a password or key. It prints as "[secret]" with every format verb. Use string(s) to get the value.
 type Secret string
 
 func (Secret) String() string               { return "[secret]" }

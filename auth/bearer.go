@@ -13,17 +13,18 @@ import (
 	"github.com/go-jose/go-jose/v4/jwt"
 )
 
-// Tokens says which tokens of another service log in by OAUTHBEARER, and as whom.
+// Tokens configures OAUTHBEARER: which tokens are accepted, and which user each one maps to.
 type Tokens struct {
-	Issuer   string        // who must have made a token
+	Issuer   string        // the required iss claim
 	Audience []string      // aud must contain one of these; in a token without aud, client_id must
-	Claim    string        // has the name of the user
-	Skew     time.Duration // by which clocks may differ
+	Claim    string        // the claim that holds the user name
+	Skew     time.Duration // the allowed clock skew
 
-	// TenantClaim, unless it is "", has the tenant, and has to be in every token. The user is then called TENANT/NAME.
+	// TenantClaim, if set, is the claim that holds the tenant. Every token must have it, and the user is named
+	// TENANT/NAME.
 	TenantClaim string
 
-	// Keys are the issuer's with an id, or all if that is "". An error is one that passes.
+	// Keys returns the issuer's keys with the given id, or all keys if id is "". Its errors are temporary.
 	Keys func(ctx context.Context, id string) ([]jose.JSONWebKey, error)
 	Now  func() time.Time
 
@@ -71,7 +72,7 @@ func (x *bearerExchange) Step(ctx context.Context, message []byte) (answer []byt
 	return []byte{}, true, nil
 }
 
-// splitBearer takes a message apart: on whose behalf, and the token.
+// splitBearer splits a message into the authorization id and the token.
 func splitBearer(message string) (as, token string, ok bool) {
 	parts := strings.Split(message, "\x01")
 	head := strings.Split(parts[0], ",")
@@ -112,7 +113,7 @@ func (t *Tokens) Check(ctx context.Context, token string) (name string, until ti
 	return name, until, err
 }
 
-// rejection is why a token is invalid.
+// rejection is the reason why a token is invalid.
 type rejection string
 
 func (r rejection) Error() string { return string(r) }

@@ -7,7 +7,7 @@ import (
 )
 
 const (
-	// freeFailures in a row are answered at once: people mistype, and clients retry.
+	// freeFailures is how many consecutive failures are answered without a delay: people mistype, and clients retry.
 	freeFailures = 4
 	firstDelay   = 100 * time.Millisecond
 	mostDelay    = 5 * time.Second
@@ -29,7 +29,7 @@ type failures struct {
 	last  time.Time
 }
 
-// Failed notes a failure and returns how long its answer has to wait.
+// Failed records a failure and returns how long the response must be delayed.
 func (b *Brake) Failed(from netip.Addr, now time.Time) time.Duration {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -53,7 +53,7 @@ func (b *Brake) Failed(from netip.Addr, now time.Time) time.Duration {
 	return delay
 }
 
-// Succeeded ends the row of an address.
+// Succeeded resets the failure count of an address.
 func (b *Brake) Succeeded(from netip.Addr) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

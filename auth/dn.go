@@ -28,9 +28,9 @@ type (
 	}
 )
 
-// DistinguishedName writes the subject of a certificate (RawSubject) as Java's X500Principal.getName does, which is what
-// Kafka takes for the name of a client, and what stands in its ACLs: last part first, and escaped as RFC 2253 has it.
-// pkix.Name.String differs in the order, in several parts of a type, and in addresses.
+// DistinguishedName formats the subject of a certificate (RawSubject) like Java's X500Principal.getName: last part
+// first, and escaped as in RFC 2253. Kafka uses that form for principals and ACLs. pkix.Name.String differs in the
+// order, in repeated attributes, and in email addresses.
 func DistinguishedName(subject []byte) (string, error) {
 	var name rawName
 	rest, err := asn1.Unmarshal(subject, &name)

@@ -8,48 +8,48 @@ import (
 	"time"
 )
 
-// Users is what is known of the users at one moment.
+// Users is a snapshot of the stored credentials.
 type Users interface {
-	// Verifier is what is kept of a user's password for a SCRAM mechanism.
+	// Verifier returns a user's stored credential for a SCRAM mechanism.
 	Verifier(name string, m Mechanism) (Verifier, bool)
-	// Token is what is kept of a delegation token.
+	// Token returns the stored credential of a delegation token.
 	Token(id string, m Mechanism) (Token, bool)
-	// Canonical is the one name of a user for whom there are several.
+	// Canonical maps all login names of a user to one.
 	Canonical(name string) string
 	// DecoyKey is secret, and the same on all nodes of a cluster that has users.
 	DecoyKey() []byte
 }
 
-// Token is a secret in place of a password: it logs in its owner, for some time.
+// Token is a delegation token. It authenticates its owner in place of a password until it expires.
 type Token struct {
 	Verifier
 	Owner string
 	Until time.Time
 }
 
-// Exchange is one attempt to log in. The client speaks first. The exchanges of Begin also have a method
+// Exchange is one authentication attempt. The client sends the first message. The exchanges of Begin also have a method
 // Reason() string, which explains ErrFailed. The reason is for the node's log, never for the client.
 type Exchange interface {
-	// Step takes the client's next token and returns the answer to it. With done the client is User; any error is
-	// ErrFailed or that of ctx, and ends the exchange.
+	// Step takes the client's next message and returns the response. If done is true, the client is authenticated as
+	// User. An error is ErrFailed or that of ctx, and ends the exchange.
 	Step(ctx context.Context, token []byte) (answer []byte, done bool, err error)
-	// User is whom the client calls itself, "" as long as it has not said so.
+	// User returns the name that the client has given, or "" if it has given none yet.
 	User() string
-	// Until is when what the client has shown ends to count; the zero time: never.
+	// Until returns when the client's credentials expire, or the zero time if they do not.
 	Until() time.Time
-	// Token is the id of the delegation token that the client logs in by, "" if by none.
+	// Token returns the id of the delegation token that the client uses, or "".
 	Token() string
 }
 
-// Means is what logins are judged by. A mechanism needs some of it.
+// Means holds the dependencies of an exchange. Each mechanism uses some of them.
 type Means struct {
 	Users     Users
-	Nonce     func() string // draws a random text without commas
-	Passwords *Passwords    // checks those that PLAIN sends
-	Tokens    *Tokens       // nil: OAUTHBEARER is not to be had
+	Nonce     func() string // returns random text without commas
+	Passwords *Passwords    // verifies PLAIN passwords
+	Tokens    *Tokens       // nil disables OAUTHBEARER
 }
 
-// Begin starts an exchange, nil if the mechanism is unknown.
+// Begin starts an exchange. It returns nil for an unknown mechanism.
 func Begin(m Mechanism, by Means) Exchange {
 	switch m {
 	case SCRAM256, SCRAM512:
@@ -83,7 +83,7 @@ const (
 	otherAuthzid  = "the authorization id (authzid) differs from the authenticated user"
 )
 
-// find is the verifier of a user, or a decoy.
+// find returns the verifier of a user, or a decoy if the user does not exist.
 func find(users Users, name string, m Mechanism) (v Verifier, real bool) {
 	if v, ok := users.Verifier(name, m); ok {
 		return v, true
@@ -91,7 +91,7 @@ func find(users Users, name string, m Mechanism) (v Verifier, real bool) {
 	return m.decoy(users.DecoyKey(), users.Canonical(name)), false
 }
 
-// plainExchange is PLAIN (RFC 4616): one token with the password in it.
+// plainExchange implements PLAIN (RFC 4616): one message that contains the password.
 type plainExchange struct {
 	noToken
 	failure
@@ -102,7 +102,7 @@ type plainExchange struct {
 }
 
 func (x *plainExchange) User() string     { return x.name }
-func (x *plainExchange) Until() time.Time { return time.Time{} } // it counts for ever
+func (x *plainExchange) Until() time.Time { return time.Time{} } // it never expires
 
 func (x *plainExchange) Step(ctx context.Context, token []byte) (answer []byte, done bool, err error) {
 	as, name, password, err := splitPlain(token)
@@ -131,7 +131,7 @@ func (x *plainExchange) Step(ctx context.Context, token []byte) (answer []byte, 
 	return []byte{}, true, nil
 }
 
-// splitPlain takes a token of PLAIN apart: on whose behalf, who, the password.
+// splitPlain splits a PLAIN message into the authorization id, the user name and the password.
 func splitPlain(token []byte) (as, name string, password Secret, err error) {
 	parts := strings.Split(string(token), "\x00")
 	if len(parts) != 3 || parts[1] == "" || parts[2] == "" {

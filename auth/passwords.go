@@ -9,31 +9,30 @@ import (
 )
 
 const (
-	// rememberFor is how long a right password needs no derivation.
+	// rememberFor is how long a verified password is cached.
 	rememberFor = 10 * time.Minute
-	// maxRemembered bounds them: some 100 bytes each.
+	// maxRemembered bounds the cache. An entry takes about 100 bytes.
 	maxRemembered = 10_000
 )
 
-// Passwords checks passwords against verifiers. A derivation costs 4 to 21 ms of CPU, so that only a few are made at
-// a time, and what was right is remembered for a while: as a hash under a key that only this process has, together
-// with the verifier, so that a new password ends it.
+// Passwords checks passwords against verifiers. A key derivation costs 4 to 21 ms of CPU, so only a few run at a time,
+// and correct passwords are cached for a while. A cache entry is a keyed hash of the password and the verifier, so a
+// password change invalidates it. The key exists only in this process.
 type Passwords struct {
 	key   []byte
 	now   func() time.Time
-	turns chan struct{} // holds one token for each derivation under way
+	turns chan struct{} // holds one token for each derivation in progress
 
 	mu    sync.Mutex // guards the field below
 	right map[[sha256.Size]byte]time.Time
 }
 
-// NewPasswords makes a checker that derives up to atOnce passwords at a time. The key is random and stays here.
+// NewPasswords returns a checker that runs up to atOnce derivations at a time. key must be random and secret.
 func NewPasswords(key []byte, atOnce int, now func() time.Time) *Passwords {
 	return &Passwords{key: key, now: now, turns: make(chan struct{}, max(atOnce, 1)), right: map[[sha256.Size]byte]time.Time{}}
 }
 
-// Match tells whether a password is the one that a verifier was made of. The error is that of ctx: the answer is not
-// known.
+// Match reports whether a password matches a verifier. The only error is that of ctx, and then the result is unknown.
 func (p *Passwords) Match(ctx context.Context, m Mechanism, v Verifier, password Secret) (bool, error) {
 	for of := &v; of != nil; of = of.Older {
 		if p.remembered(p.id(m, of, password)) {
@@ -52,7 +51,7 @@ func (p *Passwords) Match(ctx context.Context, m Mechanism, v Verifier, password
 	return true, nil
 }
 
-// Derive makes the verifier of a password, when it is its turn.
+// Derive computes the verifier of a password, after waiting for a free derivation slot.
 func (p *Passwords) Derive(ctx context.Context, m Mechanism, password Secret, salt []byte, iterations int) (Verifier, error) {
 	if err := p.takeTurn(ctx); err != nil {
 		return Verifier{}, err
@@ -72,7 +71,7 @@ func (p *Passwords) takeTurn(ctx context.Context) error {
 
 func (p *Passwords) endTurn() { <-p.turns }
 
-// id has the verifier's key, of a fixed length for each mechanism, before the password.
+// id hashes the verifier's key before the password. The key has a fixed length, so the input is unambiguous.
 func (p *Passwords) id(m Mechanism, v *Verifier, password Secret) (id [sha256.Size]byte) {
 	h := hmac.New(sha256.New, p.key)
 	h.Write([]byte(m))

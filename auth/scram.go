@@ -12,27 +12,27 @@ import (
 
 // scramExchange is the server's part of SCRAM (RFC 5802), without channel binding:
 //
-//	client  n,,n=alice,r=CLIENT                      whom it calls itself, and a nonce
+//	client  n,,n=alice,r=CLIENT                      the user name and a nonce
 //	server  r=CLIENTSERVER,s=SALT,i=4096             both nonces, and how the password was derived
-//	client  c=biws,r=CLIENTSERVER,p=PROOF            which only who knows the password can make for this exchange
-//	server  v=SIGNATURE                              which only who keeps the verifier can make
+//	client  c=biws,r=CLIENTSERVER,p=PROOF            proves that the client knows the password
+//	server  v=SIGNATURE                              proves that the server has the verifier
 //
 // With the extension tokenauth=true, which is Kafka's, the name is the id of a delegation token, and the password its key.
 type scramExchange struct {
 	failure
 	mechanism Mechanism
 	users     Users
-	draw      func() string // a nonce
+	draw      func() string // returns a nonce
 
-	name     string // who the client is
+	name     string // the user name
 	verifier Verifier
-	real     bool      // there is such a user or token, and the client acts on no other's behalf
-	token    string    // the id of one, if the client shows one
-	until    time.Time // when that expires
+	real     bool      // the user or token exists, and the client does not ask to act as another user
+	token    string    // the id of the delegation token, if the client uses one
+	until    time.Time // when the token expires
 
-	header      string // what the client said before the part that the proof covers
+	header      string // the GS2 header, which the proof does not cover
 	clientNonce string
-	nonce       string // of both
+	nonce       string // the client's nonce followed by the server's
 	covered     string // the messages so far, as the proof covers them
 	over        bool
 }
@@ -43,7 +43,7 @@ func (x *scramExchange) Token() string    { return x.token }
 
 func (x *scramExchange) Step(_ context.Context, token []byte) (answer []byte, done bool, err error) {
 	said, ok := "", !x.over
-	x.over = x.covered != "" // two tokens are all there is
+	x.over = x.covered != "" // the client sends only two messages
 	if ok && !x.over {
 		said, ok = x.first(string(token))
 	} else if ok {
@@ -93,7 +93,7 @@ func (x *scramExchange) first(text string) (answer string, ok bool) {
 	return answer, true
 }
 
-// showToken begins the login of the owner of a token.
+// showToken begins an authentication with a delegation token.
 func (x *scramExchange) showToken(id string) {
 	x.token = id
 	t, ok := x.users.Token(id, x.mechanism)
@@ -140,7 +140,7 @@ func (x *scramExchange) isHeader(attribute string) bool {
 	return attribute == encoded(x.header) || attribute == encoded(x.header[:1]+",,")
 }
 
-// proves tells whether who made the proof knows the password of a verifier.
+// proves reports whether a client proof matches a verifier.
 func (x *scramExchange) proves(proof []byte, v *Verifier, covered string) bool {
 	signature := x.mechanism.mac(v.StoredKey, covered)
 	if len(proof) != len(signature) {
@@ -153,8 +153,8 @@ func (x *scramExchange) proves(proof []byte, v *Verifier, covered string) bool {
 	return subtle.ConstantTimeCompare(stored.Sum(nil), v.StoredKey) == 1
 }
 
-// isNonce wants the nonce of this exchange. Older librdkafka puts that of the client before it once more, which Kafka did not notice for
-// years. The proof covers ours either way: it is in our own message.
+// isNonce checks the nonce of this exchange. Older versions of librdkafka repeat the client's nonce in front of it,
+// which Kafka accepted for years. That is safe, because the proof covers the server's own message with the nonce.
 func (x *scramExchange) isNonce(attribute string) bool {
 	return attribute == "r="+x.nonce || attribute == "r="+x.clientNonce+x.nonce
 }

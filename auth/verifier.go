@@ -11,13 +11,13 @@ import (
 	"hash"
 )
 
-// Iterations of the derivation of a password, as Kafka bounds them.
+// The range of SCRAM iteration counts, as in Kafka.
 const (
 	LeastIterations = 4096
 	MostIterations  = 16384
 )
 
-// SaltBytes is the length of the salts that Chronik draws.
+// SaltBytes is the length of the salts that Chronik generates.
 const SaltBytes = 24
 
 // Verifier is the stored form of a password for one SCRAM mechanism (RFC 5802). It can verify that a client knows the
@@ -28,7 +28,7 @@ type Verifier struct {
 	Iterations int
 	StoredKey  []byte
 	ServerKey  []byte
-	Older      *Verifier // of another password that counts as well. It has the same salt and iterations
+	Older      *Verifier // a second valid password, with the same salt and iterations
 }
 
 func (m Mechanism) hash() func() hash.Hash {
@@ -38,7 +38,7 @@ func (m Mechanism) hash() func() hash.Hash {
 	return sha256.New
 }
 
-// KeyBytes is the length of the keys of a SCRAM mechanism, 0 if it is none.
+// KeyBytes returns the key length of a SCRAM mechanism, or 0 for other mechanisms.
 func (m Mechanism) KeyBytes() int {
 	switch m {
 	case SCRAM256:
@@ -49,7 +49,7 @@ func (m Mechanism) KeyBytes() int {
 	return 0
 }
 
-// Derive makes the verifier of a password, from its bytes as they are: Kafka does not normalise them either.
+// Derive computes the verifier of a password. Like Kafka, it does not normalize the password.
 func (m Mechanism) Derive(password Secret, salt []byte, iterations int) (Verifier, error) {
 	salted, err := m.salted(password, salt, iterations)
 	if err != nil {
@@ -81,7 +81,7 @@ func (m Mechanism) mac(key []byte, text string) []byte {
 	return h.Sum(nil)
 }
 
-// match derives a password, which takes some milliseconds of CPU, and returns which verifier is of it, this one or the older; nil: none.
+// match returns the verifier that the password matches: v, v.Older or nil. It takes several milliseconds of CPU.
 func (m Mechanism) match(v *Verifier, password Secret) *Verifier {
 	got, err := m.Derive(password, v.Salt, v.Iterations)
 	for ; err == nil && v != nil; v = v.Older {

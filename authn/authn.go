@@ -23,7 +23,7 @@ import (
 	"github.com/chronik-stream/chronik/rights"
 )
 
-// Options are what an Authenticator may touch.
+// Options are the dependencies of an Authenticator.
 type Options struct {
 	Image      func() *raftmeta.Image
 	Rights     *rights.Judge      // decides which users may act in other tenants
@@ -39,7 +39,7 @@ type Authenticator struct {
 	o         Options
 	passwords *auth.Passwords
 	tokens    *auth.Tokens // nil without an identity provider
-	keys      *jwks.Source // of tokens
+	keys      *jwks.Source // the keys that sign tokens
 	limiter   auth.Brake
 	decoys    []byte // the key of this process, used while the cluster has no users
 	logged    failureLog
@@ -47,9 +47,9 @@ type Authenticator struct {
 }
 
 const (
-	// derivingShare is the part of the cores that may derive passwords at a time.
+	// derivingShare limits password derivations to this fraction of the cores (one in derivingShare).
 	derivingShare = 4
-	// loginWait bounds the wait for one of them, or for the identity provider.
+	// loginWait bounds the wait for a derivation slot or for the identity provider.
 	loginWait = 10 * time.Second
 )
 

@@ -28,7 +28,7 @@ func identify(name string) identity {
 	return identity{tenant, operator, operates}
 }
 
-// qualify puts the tenant that a listener has selected before the name of a user or delegation token that has none.
+// qualify prefixes the name of a user or delegation token with the listener's tenant, unless the name has a tenant.
 func qualify(tenant, name string) string {
 	if tenant == "" || strings.Contains(name, "/") {
 		return name

@@ -58,7 +58,7 @@ type Exchange struct {
 	a         *Authenticator
 	conn      Connection
 	mechanism auth.Mechanism
-	began     uint64 // the index of the metadata then
+	began     uint64 // the metadata index when the exchange began
 	steps     auth.Exchange
 }
 

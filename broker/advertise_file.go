@@ -24,7 +24,7 @@ const advertiseCheck = time.Second
 // advertiseFile is what the node has read from Options.AdvertiseFile.
 type advertiseFile struct {
 	addresses sync.Map // the last valid raftmeta.Endpoint of each listener, by its name
-	failure   string   // that was logged last; only readAdvertiseFile uses it
+	failure   string   // the last error that was logged; only readAdvertiseFile uses it
 }
 
 // endpoints returns the addresses of the additional listeners that have one.

@@ -53,7 +53,7 @@ import (
 	"github.com/chronik-stream/chronik/wire"
 )
 
-// Options configures a node. Run reports what is wrong with them.
+// Options configures a node. Run validates them.
 type Options struct {
 	// DataDir holds everything durable. One process at a time may use it.
 	DataDir string
@@ -82,21 +82,23 @@ type Options struct {
 	GossipKey []byte
 	// PeerTLS secures the peer port in both directions; nil is plain TCP.
 	PeerTLS *tls.Config
-	// PeerSecurity does the same with files, which are reloaded when they change. It excludes PeerTLS.
+	// PeerSecurity does the same with files, which are reloaded when they change. It cannot be combined with PeerTLS.
 	PeerSecurity PeerSecurity
-	// Security is about the ports of clients: Kafka and HTTP.
+	// Security configures TLS and authentication on the Kafka and HTTP ports.
 	Security Security
-	// Reload has the files of certificates read again with each value, and not only every ten seconds. It may be nil, and is not closed.
+	// Reload triggers a reload of the certificate files with each value. They are also checked every ten seconds. It may
+	// be nil, and must not be closed.
 	Reload <-chan struct{}
-	// Join lists gossip addresses of members, any of which leads to the cluster.
+	// Join lists the gossip addresses of existing members. One reachable address is enough.
 	Join []string
-	// BootstrapExpect is how many new nodes must have met before they form a cluster. Default 1.
+	// BootstrapExpect is how many new nodes must discover each other before they form a cluster. Default 1.
 	BootstrapExpect int
 	// AuditLog is the path of a file that gets one JSON line for each authentication by password or token, each
 	// metadata change that a client requests, and each operation that ACLs deny. "stderr" means standard error. Empty
 	// disables the audit log.
 	AuditLog string
-	// TurnWait is how long the node serves on after the end of Run's context, while the cluster cannot do without it. 0: it does not ask.
+	// TurnWait is how long the node keeps serving after Run's context ends, while stopping would take partitions or the
+	// quorum offline. With 0 it stops without checking.
 	TurnWait time.Duration
 	// Hurry ends that wait when it is closed. It may be nil.
 	Hurry <-chan struct{}
@@ -116,18 +118,19 @@ type Options struct {
 	// Config holds Kafka broker configs by their Kafka names (--set).
 	Config map[string]string
 
-	// Version is that of the program, for clients that ask.
+	// Version is the program's version, which clients can request.
 	Version string
 	// FS holds the logs. Default the operating system.
 	FS vfs.FS
 	// Now is the clock. Default time.Now.
 	Now func() time.Time
-	// Logger defaults to none. It gets lines below its own level while an operator asks for them.
+	// Logger defaults to none. It also receives lines below its own level while an operator has lowered a logger's
+	// level.
 	Logger *slog.Logger
 	// Registry gets the node's metrics, and is what /metrics serves. Default a new one.
 	Registry *prometheus.Registry
 
-	// What follows is for tests.
+	// The remaining fields are for tests.
 	strictWire bool                                                                 // see wire.Options.Strict
 	dial       func(ctx context.Context, network, address string) (net.Conn, error) // see cluster.Options
 	gossip     cluster.GossipTransport                                              // see cluster.Options
@@ -138,9 +141,9 @@ type Options struct {
 }
 
 const (
-	// defaultWait bounds the wait for an answer of the metadata log.
+	// defaultWait bounds the wait for the result of a metadata proposal.
 	defaultWait = 30 * time.Second
-	// stopWait bounds each step of a stop.
+	// stopWait bounds each step of a shutdown.
 	stopWait = 10 * time.Second
 )
 
@@ -162,7 +165,7 @@ type Broker struct {
 	cluster *cluster.Node
 	meta    *raftmeta.Node
 
-	// What serves requests; see initServices.
+	// The services that handle requests; see initServices.
 	rights    *rights.Judge
 	authn     *authn.Authenticator
 	quotas    *quota.Keeper
@@ -178,7 +181,7 @@ type Broker struct {
 	tenants   *tenants.Keeper
 	backups   *backup.Node
 	tier      *tier.Node
-	open      chan struct{} // closed once they are there, for other nodes, which ask before
+	open      chan struct{} // closed once the services exist; other nodes can send requests earlier
 
 	audit        *audit.Log      // nil if there is none
 	ports        []*clientPort   // for Kafka clients, the main one first
@@ -188,24 +191,24 @@ type Broker struct {
 	peerTLS      peerTLS
 	noSubject    atomic.Int64    // when a client certificate without a subject was last logged, in seconds
 	principals   principal.Rules // for the certificates of clients
-	web          *httpport.Port  // of the HTTP port and the local socket
-	local        net.Listener    // in the data directory; nil if there can be none
+	web          *httpport.Port  // serves the HTTP port and the local socket
+	local        net.Listener    // the socket in the data directory; nil if it cannot be created
 	server       *wire.Server
 	peerServer   *wire.Server
-	deadlines    *deadline.Queue // of all that waits, other than fetches
+	deadlines    *deadline.Queue // for all delayed requests except fetches
 	tasks        tasks.Group     // the short-lived goroutines of requests
 	health       health
-	lastLines    bundle.Log // of the log
+	lastLines    bundle.Log // the most recent log lines, for debug bundles
 	bundling     sync.Mutex // held while a debug bundle is gathered
 
 	clockAhead  atomic.Int64      // see checkClock
-	brokerEpoch atomic.Int64      // of this run's registration, 0 before
-	founders    []raftmeta.Server // of the cluster, if this node forms it in this run
+	brokerEpoch atomic.Int64      // from this run's registration; 0 until then
+	founders    []raftmeta.Server // the initial voters, if this node forms the cluster in this run
 	endWaiting  func()            // set by startServices
 }
 
-// Run brings a node up, calls ready with it, serves until ctx ends, and stops in order. It returns nil
-// after a clean stop: then the next start finds everything synced and scans nothing.
+// Run starts a node, calls ready with it, serves until ctx ends, and shuts down gracefully. It returns nil after a clean
+// shutdown, which lets the next start skip log recovery.
 func Run(ctx context.Context, o Options, ready func(*Broker)) error {
 	b, err := newBroker(o)
 	if err != nil {
@@ -263,8 +266,8 @@ func newBroker(o Options) (*Broker, error) {
 	return b, nil
 }
 
-// initServices makes what serves requests, from the floors below up. Requests that wait end with requests, what copies from other
-// brokers with background.
+// initServices creates the services that handle requests, lower layers first. Delayed requests end with the context
+// requests, and replication ends with background.
 func (b *Broker) initServices(background, requests context.Context) (err error) {
 	b.host = hosting.New(background, hosting.Options{
 		NodeID: b.nodeID, Epoch: b.brokerEpoch.Load, Meta: b.meta, Settings: b.settings, LogDir: b.logDirPath, Logs: b.logs, Losses: b.losses,
@@ -354,7 +357,7 @@ func (b *Broker) initServices(background, requests context.Context) (err error) 
 	return nil
 }
 
-// isOpen tells whether the rooms are there. Before, other nodes may ask for nothing but to form a cluster.
+// isOpen reports whether the services exist. Until then, other nodes can only send requests to form a cluster.
 func (b *Broker) isOpen() bool {
 	select {
 	case <-b.open:
@@ -364,10 +367,10 @@ func (b *Broker) isOpen() bool {
 	}
 }
 
-// startServices starts what runs beside the requests. The group ends when background does.
+// startServices starts the background tasks. The group ends when background does.
 func (b *Broker) startServices(background context.Context) (*errgroup.Group, error) {
-	// Shutting the server down waits for every answer that is owed, so those who merely wait, members for
-	// their group and fetches for news, are answered first.
+	// The server's shutdown waits for every outstanding response, so delayed requests, such as group joins and
+	// long-polling fetches, are completed first.
 	requests, stopRequests := context.WithCancel(background)
 	if err := b.initServices(background, requests); err != nil {
 		stopRequests()
@@ -398,7 +401,7 @@ func (b *Broker) topicName(tenant string, id uuid.ID) (string, bool) {
 	return t.Name, true
 }
 
-// orForever reads Kafka's -1. Ten years leave room to add a deadline to.
+// orForever turns Kafka's -1 into ten years, which can be added to a time without overflow.
 func orForever(d time.Duration) time.Duration {
 	if d < 0 {
 		return 10 * 365 * 24 * time.Hour
@@ -406,7 +409,7 @@ func orForever(d time.Duration) time.Duration {
 	return d
 }
 
-// endRequests ends what requests have left behind, so that the packages below may close.
+// endRequests stops the background work of requests, so that the lower layers can close.
 func (b *Broker) endRequests() {
 	b.tasks.Stop(b.host.Close)
 	b.api.Close()
@@ -421,7 +424,7 @@ func (b *Broker) GossipAddress() string { return b.cluster.GossipAddress() }
 // APIs lists what a broker serves to Kafka clients.
 func (b *Broker) APIs() []wire.API { return b.api.List() }
 
-// Names that Chronik gives to what Kafka's protocol has no name for; see package kafkaapi.
+// Chronik's own names for features and configs in the Kafka protocol; see package kafkaapi.
 const (
 	MetadataLog   = kafkaapi.MetadataLog
 	ControllerTag = kafkaapi.ControllerTag

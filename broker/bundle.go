@@ -17,7 +17,7 @@ const bundleWait = 15 * time.Second
 
 var errBundling = errors.New("another bundle is being made: try again in some seconds")
 
-// bundleOfAll asks every registered broker, also those that count as down: they may have most to tell.
+// bundleOfAll asks every registered broker, including fenced ones, whose data is often the most useful.
 func (b *Broker) bundleOfAll(ctx context.Context) ([]byte, error) {
 	if !b.bundling.TryLock() {
 		return nil, errBundling

@@ -13,8 +13,8 @@ import (
 	"github.com/chronik-stream/chronik/settings"
 )
 
-// nameCluster makes sure that the metadata log bears the cluster's id. As its answer is applied here,
-// everything that was committed before is too.
+// nameCluster makes sure that the metadata log has a cluster id. When it returns, this node has applied everything that
+// was committed before.
 func (b *Broker) nameCluster(ctx context.Context, identity *identity) error {
 	err := b.propose(ctx, "name the cluster", &raftmeta.InitCluster{ClusterID: identity.clusterID})
 	if errors.Is(err, raftmeta.ErrClusterIDMismatch) {

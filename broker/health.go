@@ -13,17 +13,17 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// health is what orchestrators ask for.
+// health implements the liveness and readiness probes.
 type health struct {
 	serving atomic.Bool
-	logs    *log.Dir     // there while it serves
+	logs    *log.Dir     // set while the node serves
 	behind  atomic.Int64 // replicas that have not been in sync in this run
 }
 
 // Alive implements httpapi.Health.
 func (h *health) Alive() error {
 	if !h.serving.Load() {
-		return nil // starting or stopping is being alive
+		return nil // a node that is starting or stopping is alive
 	}
 	if err := h.logs.Failed(); err != nil {
 		return fmt.Errorf("the data directory has failed, the node must be restarted: %w", err)
@@ -50,11 +50,12 @@ func (h *health) Settled() error {
 	return nil
 }
 
-// settlePoll is how often a node looks which of its replicas have caught up.
+// settlePoll is how often a node checks which of its replicas have caught up.
 const settlePoll = 100 * time.Millisecond
 
-// settle counts the replicas of a node that are not in sync, and returns what counts them down until none is left or ctx ends. One that falls behind
-// later does not count again: an orchestrator would take the node for broken, and replace it.
+// settle counts the node's replicas that are not in sync. The returned function lowers the count as they catch up, until
+// it is zero or ctx ends. A replica that falls behind later is not counted again, because an orchestrator would replace
+// the node as broken.
 func (h *health) settle(ctx context.Context, node int32, image func() *raftmeta.Image) (countDown func() error) {
 	lags := func(p *raftmeta.Partition) bool {
 		return slices.Contains(p.Replicas, node) && !slices.Contains(p.Adding, node) && !slices.Contains(p.ISR, node)

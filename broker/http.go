@@ -39,7 +39,7 @@ func (b *Broker) startHTTP() (stop func() error) {
 	return func() error { return errors.Join(stopRegistry(), stopWeb()) }
 }
 
-// openHTTP makes the APIs of the HTTP port. Requests end with life.
+// openHTTP creates the APIs of the HTTP port. Requests are canceled when life ends.
 func (b *Broker) openHTTP(life context.Context, gate *httpport.Gate, apiKeys *keys.Keeper) {
 	b.console = console.New(life, console.Options{
 		Mode: b.options.Console, Loopback: isLoopback(b.options.HTTP), Hosts: b.ownHosts(), LoginRequired: gate.LoginRequired,

@@ -15,12 +15,12 @@ import (
 	"github.com/chronik-stream/chronik/internal/vfs"
 )
 
-// identity is what meta.properties says of a data directory, in Kafka's format: whose it is, and in
-// which cluster. It is written once when the directory is new and once when the cluster has a name.
+// identity is the content of meta.properties, in Kafka's format: the node and cluster that a data directory belongs to.
+// It is written when the directory is created, and again when the cluster has an id.
 type identity struct {
 	nodeID      int32
 	clusterID   uuid.ID // zero until the cluster has one
-	directoryID uuid.ID // made with the directory: a wiped one is another (replication.md 2.1)
+	directoryID uuid.ID // generated with the directory, so a wiped directory gets a new one (replication.md 2.1)
 }
 
 const (
@@ -30,8 +30,8 @@ const (
 	firstNodeID     = 1
 )
 
-// loadIdentity reads the directory's identity, or gives a new directory one. wanted is the node id that
-// was asked for, 0 for whatever the directory says.
+// loadIdentity reads the directory's identity, or creates one for a new directory. wanted is the configured node id, or
+// 0 to accept the stored one.
 func loadIdentity(fsys vfs.FS, dataDir string, wanted int32) (identity, error) {
 	if wanted < 0 {
 		return identity{}, fmt.Errorf("node id %d: it must be at least 1, or 0 to choose", wanted)
@@ -56,7 +56,7 @@ func loadIdentity(fsys vfs.FS, dataDir string, wanted int32) (identity, error) {
 	return id, nil
 }
 
-// hasIdentity tells whether a directory has been used before.
+// hasIdentity reports whether a directory has been used before.
 func hasIdentity(fsys vfs.FS, dataDir string) bool {
 	_, err := vfs.ReadFile(fsys, filepath.Join(dataDir, identityFile), maxIdentitySize)
 	return !errors.Is(err, fs.ErrNotExist)
@@ -107,7 +107,7 @@ func parseIdentity(text string) (identity, error) {
 	return id, nil
 }
 
-// join writes down which cluster the directory belongs to, unless it says so already.
+// join stores the cluster id in the directory, unless it is stored already.
 func (id *identity) join(cluster uuid.ID, fsys vfs.FS, dataDir string) error {
 	if id.clusterID == cluster {
 		return nil
@@ -127,8 +127,8 @@ func (id identity) save(fsys vfs.FS, dataDir string) error {
 	return nil
 }
 
-// kernelBootID names this boot of the kernel, or is "" where the kernel does not tell: then a stop that was
-// not clean is taken for a power loss.
+// kernelBootID returns the kernel's boot id, or "" if it is unavailable. Without it, every unclean shutdown is treated
+// as a power loss.
 func kernelBootID() string {
 	data, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	if err != nil {

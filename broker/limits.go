@@ -11,8 +11,8 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// fileShares divides the file descriptors that the process may have, so that no kind of use can starve another. What is
-// not in a share is for the metadata log, the admin socket, and files that are open for a moment.
+// fileShares divides the process's file descriptors so that no use can starve another. The rest is for the metadata log,
+// the admin socket, and briefly opened files.
 type fileShares struct {
 	limit       int // of the process
 	segments    int // see log.DirOptions.MaxOpenFiles
@@ -20,18 +20,18 @@ type fileShares struct {
 	chunks      int // open chunks of indexes, half of them sealed
 	http        int // connections to the HTTP port
 	peers       int // connections from and to other nodes
-	connections int // of Kafka clients; the most that max.connections can mean
+	connections int // Kafka client connections; the upper limit for max.connections
 }
 
 const (
 	otherFiles       = 100
-	filesPerSegment  = 6    // the file and two indexes; and as much again while the journal or a reader holds it
-	filesPer2Chunks  = 3    // a root.bolt each, and the segment that the unsealed one is writing
-	allSegments      = 2000 // more are of no use
+	filesPerSegment  = 6    // the log and two indexes, doubled for files that the journal or a reader still holds
+	filesPer2Chunks  = 3    // a root.bolt for each chunk, and the segment that the unsealed chunk is writing
+	allSegments      = 2000 // a larger cache does not help
 	allChunks        = 20_000
 	allPeers         = 2048
 	leastConnections = 10
-	// roomyFiles is enough for most nodes. With less, many clients or partitions are felt.
+	// roomyFiles is enough for most nodes. A lower limit slows nodes that have many clients or partitions.
 	roomyFiles = 10_000
 
 	// Connections also hold buffers and stacks, so each needs this much of the process's memory: several times what an
@@ -79,7 +79,7 @@ func (s sharedConnections) Enter(tenant string) (func(), error) {
 	return sync.OnceFunc(func() { leave(); held.Release() }), nil
 }
 
-// admit says whether an address has a quota that forbids another connection now. The local socket has none.
+// admit returns a reason if the address has exceeded its connection rate quota. The local socket has no quota.
 func (b *Broker) admit(remote net.Addr) (refused string) {
 	if tcp, ok := remote.(*net.TCPAddr); ok && !b.quotas.Admit(tcp.AddrPort().Addr().Unmap(), time.Now()) {
 		return raftmeta.ConnectionCreationRate.String()
@@ -87,7 +87,7 @@ func (b *Broker) admit(remote net.Addr) (refused string) {
 	return ""
 }
 
-// warnOfFiles tells the operator of a limit that makes the node slower than it could be, or refuse clients.
+// warnOfFiles logs a warning if the descriptor limit can slow the node or make it reject clients.
 func (b *Broker) warnOfFiles() {
 	if s := b.files; s.limit < roomyFiles {
 		b.logger.Warn("this process may open few files; raise the limit (LimitNOFILE=65536 in systemd, --ulimit nofile=65536 in Docker, ulimit -n 65536 in a shell)",

@@ -13,14 +13,14 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// portTerms say to which tenant and by what the clients of a port may log in.
+// portTerms restricts the tenants and mechanisms that the clients of a listener can authenticate with.
 type portTerms struct {
 	kafkaapi.Terms
-	domains   []string // a server name of one more label chooses the tenant
-	certifies string   // the tenant in which the certificates of clients count
+	domains   []string // the first label of a server name under one of these selects the tenant
+	certifies string   // the tenant in which client certificates are valid
 }
 
-// checkTerms says what is wrong with them. secured is the Security that the listener is served with.
+// checkTerms validates the listener's restrictions. secured is the listener's effective Security.
 func (l *Listener) checkTerms(secured *Security) error {
 	for _, m := range l.Mechanisms {
 		if known := []auth.Mechanism{auth.SCRAM256, auth.SCRAM512, auth.Plain, auth.Bearer}; !slices.Contains(known, auth.Mechanism(m)) {
@@ -51,13 +51,14 @@ func (l *Listener) terms() portTerms {
 	if l.TenantDomain != "" {
 		t.domains = []string{strings.ToLower(l.TenantDomain), strings.ToLower(strings.TrimPrefix(l.AdvertiseHost, kafkaapi.TenantLabel))}
 	}
-	if l.Security.ClientCAFile != "" { // the node's authorities vouch for the default tenant alone
+	if l.Security.ClientCAFile != "" { // the node's CAs are trusted only for the default tenant
 		t.certifies = l.Tenant
 	}
 	return t
 }
 
-// of returns the terms of a client by what it has shown to TLS, and whom its certificate proves it to be: "" if it has none that counts.
+// of returns the restrictions for a client after its TLS handshake, and the principal of its certificate, or "" if it
+// has no valid one.
 func (p *portTerms) of(shown *tls.ConnectionState, rules principal.Rules) (t kafkaapi.Terms, who string, err error) {
 	t = p.Terms
 	server := strings.ToLower(shown.ServerName)

@@ -21,28 +21,29 @@ import (
 // that connects through it receives each broker's address for the listener of the same name, and does not see brokers
 // that lack one.
 type Listener struct {
-	// Name is that of the listener on all nodes: capitals, digits, - and _.
+	// Name identifies the listener on all nodes. It consists of capitals, digits, - and _.
 	Name string
 	// Port is where it listens; the node closes it.
 	Port net.Listener
 	// AdvertiseHost and AdvertisePort are where its clients are told to connect. Empty and 0 mean the address of Port.
 	AdvertiseHost string
 	AdvertisePort int
-	// Security is that of this listener. Files that it does not name are those of Options.Security.
+	// Security configures this listener. Files that it leaves empty come from Options.Security.
 	Security Security
-	// Mechanisms are the only ones of SASL that it offers; none means all.
+	// Mechanisms restricts the SASL mechanisms that it offers. Empty means all.
 	Mechanisms []string
-	// Tenant, unless it is "", is the only one that its clients can log in to, which they must. Their certificates count only if Security has a
-	// ClientCAFile of its own.
+	// Tenant, if set, requires clients to authenticate in this tenant. Client certificates are accepted only if Security
+	// has its own ClientCAFile.
 	Tenant string
-	// TenantDomain lets clients choose their tenant by the name that they ask TLS for: acme.DOMAIN. AdvertiseHost then begins with "{tenant}.",
-	// so that they go on doing so; names below the rest of it choose a tenant, too.
+	// TenantDomain lets clients select their tenant with the TLS server name: acme.DOMAIN. AdvertiseHost must then begin
+	// with "{tenant}.", so that later connections select the same tenant. Names under the rest of AdvertiseHost also
+	// select a tenant.
 	TenantDomain string
 }
 
 var listenerName = regexp.MustCompile(`^[A-Z0-9_-]{1,64}$`)
 
-// checkListeners says what is wrong with them.
+// checkListeners validates the additional listeners.
 func (o *Options) checkListeners() error {
 	seen := map[string]bool{kafkaapi.MainListener: true, peerListener: true}
 	for i := range o.Listeners {
@@ -64,10 +65,10 @@ func (o *Options) checkListeners() error {
 	return nil
 }
 
-// peerListener is how answers call the port of the nodes.
+// peerListener is the listener name of the peer port in responses.
 const peerListener = "PEER"
 
-// within fills in the files that s leaves to the other ports.
+// within fills in the files that s leaves empty from the node's settings.
 func (s Security) within(all *Security) Security {
 	if s.CertFile == "" && s.KeyFile == "" {
 		s.CertFile, s.KeyFile = all.CertFile, all.KeyFile
@@ -78,11 +79,11 @@ func (s Security) within(all *Security) Security {
 	return s
 }
 
-// clientPort is a port for Kafka clients, as it is served.
+// clientPort is an open listener for Kafka clients.
 type clientPort struct {
 	name     string
 	listener net.Listener
-	host     string // where clients are told to connect; "" if only the advertise file can tell
+	host     string // the advertised host; "" if it must come from the advertise file
 	port     int32
 	security Security
 	terms    portTerms
@@ -97,7 +98,7 @@ func newPort(l *Listener, security Security) *clientPort {
 	return p
 }
 
-// ports are the main one, and then the others.
+// ports returns the main listener, followed by the others.
 func (o *Options) ports() []*clientPort {
 	all := []*clientPort{newPort(&Listener{Name: kafkaapi.MainListener, Port: o.Kafka, AdvertiseHost: o.AdvertiseHost, AdvertisePort: o.AdvertisePort}, o.Security)}
 	for i := range o.Listeners {
@@ -111,7 +112,7 @@ func (o *Options) ports() []*clientPort {
 	return all
 }
 
-// protocol is the one of Kafka's four that clients of a port can rely on.
+// protocol returns the Kafka security protocol that the listener accepts.
 func (p *clientPort) protocol() string {
 	protocol := "PLAINTEXT"
 	if p.security.usesTLS() && p.security.KafkaTLS == "required" {
@@ -123,7 +124,7 @@ func (p *clientPort) protocol() string {
 	return protocol
 }
 
-// describeListeners are the configs in which Kafka's tools look for them.
+// describeListeners returns the listeners as the configs that Kafka's tools read.
 func describeListeners(ports []*clientPort) map[string]string {
 	var listen, advertise, protocols []string
 	for _, p := range ports {
@@ -158,7 +159,7 @@ func (b *Broker) setEndpoints(ctx context.Context) error {
 // serveBeside serves an additional listener once the cluster knows its address, which cannot be advertised before then.
 // Clients that connect earlier wait.
 func (b *Broker) serveBeside(ctx context.Context, p *clientPort) error {
-	defer p.listener.Close() // or the server has, by then
+	defer p.listener.Close() // the server may have closed it already
 	changes := b.meta.Subscribe()
 	defer changes.Close()
 	var self *raftmeta.Broker // with this listener's address

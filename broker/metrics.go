@@ -8,7 +8,7 @@ import (
 	dto "github.com/prometheus/client_model/go"
 )
 
-// registerMetrics adds those that belong to no room.
+// registerMetrics registers the metrics that belong to no single service.
 func (b *Broker) registerMetrics() {
 	probe := func(name, help string, ask func() error) {
 		promauto.With(b.options.Registry).NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, func() float64 {
@@ -22,10 +22,10 @@ func (b *Broker) registerMetrics() {
 	probe("chronik_settled", "1 while the node is ready and each of its replicas has been in sync after its start.", b.health.Settled)
 }
 
-// misnamed are counters that were released without the _total that Prometheus wants.
+// misnamed lists counters that were released without the _total suffix that Prometheus expects.
 var misnamed = []string{"chronik_search_chunks_pruned", "chronik_search_chunks_visited"}
 
-// withTotals serves those under both names.
+// withTotals exports those counters under both names.
 func withTotals(g prometheus.Gatherer) prometheus.GathererFunc {
 	return func() (all []*dto.MetricFamily, _ error) {
 		families, err := g.Gather()

@@ -9,7 +9,7 @@ import (
 	"github.com/chronik-stream/chronik/wire"
 )
 
-// answerNodes says who answers the private requests of other nodes. They may come before the rooms are there.
+// answerNodes registers the handlers for requests from other nodes. Requests can arrive before the services exist.
 func (b *Broker) answerNodes() {
 	onceOpen := func(answer func() cluster.Handler) cluster.Handler {
 		return func(ctx context.Context, body []byte) ([]byte, error) {
@@ -29,7 +29,8 @@ func (b *Broker) answerNodes() {
 	b.cluster.Register(cluster.MethodWants, onceOpen(func() cluster.Handler { return b.quotas.Wants }))
 	b.cluster.Register(cluster.MethodTier, onceOpen(func() cluster.Handler { return b.tier.Serve }))
 	b.cluster.Register(cluster.MethodBundle, onceOpen(func() cluster.Handler { return b.ownBundle }))
-	// Work for clients needs what the Kafka port waits for: old metadata can name a starting node as a leader.
+	// Requests on behalf of clients wait like the Kafka port does, because stale metadata can name a starting node as a
+	// leader.
 	whileServing := func(answer func() cluster.Handler) cluster.Handler {
 		return func(ctx context.Context, body []byte) ([]byte, error) {
 			if !b.health.serving.Load() {
@@ -44,12 +45,12 @@ func (b *Broker) answerNodes() {
 	b.cluster.Register(cluster.MethodConsole, whileServing(func() cluster.Handler { return b.console.ServePeer }))
 }
 
-// callSearch has another node answer its part of a search.
+// callSearch runs part of a search on another node.
 func (b *Broker) callSearch(ctx context.Context, address string, body []byte) ([]byte, error) {
 	return b.cluster.Call(ctx, address, cluster.MethodSearch, body)
 }
 
-// peerAPIs is what of Kafka's protocol is served to other brokers.
+// peerAPIs returns the Kafka APIs that are served to other brokers.
 func (b *Broker) peerAPIs() []wire.API {
 	return append(b.cluster.APIs(), kafkaapi.Peer(b.options.levels, func() *kafkaapi.API {
 		if !b.isOpen() {

@@ -28,7 +28,7 @@ type PeerSecurity struct {
 	Mode string
 }
 
-// Check reports what is wrong with the values, by the names of the flags.
+// Check validates the values. Its errors use the names of the flags.
 func (s *PeerSecurity) Check() error {
 	switch {
 	case (s.CertFile == "") != (s.KeyFile == "") || (s.CertFile == "") != (s.CAFile == ""):
@@ -53,7 +53,7 @@ const probeEvery = time.Second
 type peerTLS struct {
 	config    *tls.Config   // at startup; nil without TLS
 	port      *tlsport.Port // nil unless the configuration comes from files
-	plaintext atomic.Bool   // is allowed beside TLS
+	plaintext atomic.Bool   // whether plaintext is accepted as well as TLS
 }
 
 func (b *Broker) openPeerTLS() (err error) {

@@ -13,21 +13,21 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// raftDirName is where the metadata log lies in a data directory.
+// raftDirName is the directory of the metadata log within a data directory.
 const raftDirName = "raft"
 
-// Remains is what the data directory of a stopped node holds of its cluster's metadata. Of several
-// survivors the one with the largest term, and among those the largest index, knows most.
+// Remains describes the metadata in the data directory of a stopped node. Among several surviving nodes, the one with
+// the largest term, and then the largest index, has the newest metadata.
 type Remains struct {
 	NodeID              int32
 	ClusterID           uuid.ID
 	LastTerm, LastIndex uint64
 	Members             []raftmeta.Member // of the Raft group
-	ServerID            string            // this node's among them
-	Damage              string            // what is wrong with the metadata log, if it cannot be read; the rest is then unknown
+	ServerID            string            // this node's id among the members
+	Damage              string            // why the metadata log cannot be read; if set, the other fields are unknown
 }
 
-// ExamineMetadata looks into a data directory and changes nothing.
+// ExamineMetadata reads a data directory without changing it.
 func ExamineMetadata(dataDir string) (r Remains, err error) {
 	err = withStoppedNode(dataDir, func(id identity) error {
 		left, err := raftmeta.Examine(filepath.Join(dataDir, raftDirName), nil)
@@ -49,7 +49,8 @@ func ExamineMetadata(dataDir string) (r Remains, err error) {
 	return r, err
 }
 
-// InCluster tells whether the node of a data directory has founded or joined a cluster. If the directory cannot be read, Run says why.
+// InCluster reports whether the node of a data directory has formed or joined a cluster. If the directory cannot be
+// read, Run reports the error.
 func InCluster(dataDir string) bool {
 	if !hasIdentity(vfs.OS{}, dataDir) {
 		return false
@@ -58,8 +59,8 @@ func InCluster(dataDir string) bool {
 	return err != nil || !id.clusterID.IsZero()
 }
 
-// RecoverMetadata lets the node of a data directory go on alone after most of the cluster is lost; see
-// raftmeta.Recover for what that costs. Of a damaged metadata log it keeps what can be read.
+// RecoverMetadata makes the node of a data directory the only voter, after the cluster has lost its quorum for good; see
+// raftmeta.Recover for the consequences. If the metadata log is corrupt, it keeps the readable part.
 func RecoverMetadata(dataDir string) error {
 	return withStoppedNode(dataDir, func(id identity) error {
 		dir, server := filepath.Join(dataDir, raftDirName), cluster.ServerID(id.nodeID, id.directoryID)
@@ -73,11 +74,11 @@ func RecoverMetadata(dataDir string) error {
 	})
 }
 
-// What a data directory knows of its cluster's metadata, in the order in which ForgetMetadata takes it away:
-// a node that had lost its log, but not its pledge to found the cluster, could found it once more.
+// metadataParts lists a data directory's metadata in the order in which ForgetMetadata removes it. The pledge goes
+// first: a node with a pledge but no log could form the cluster a second time.
 var metadataParts = []string{"pledge", raftDirName}
 
-// forgottenSuffix is what they are called afterwards.
+// forgottenSuffix is appended to their names when they are moved aside.
 const forgottenSuffix = ".forgotten"
 
 // ForgetMetadata makes a stopped node rejoin its cluster at the next start. The node keeps its partitions and gets the

@@ -15,11 +15,11 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// errIdentityLost means that meta.properties cannot be read, or is missing where a node has been.
+// errIdentityLost means that meta.properties cannot be read, or is missing from a directory that has been used.
 var errIdentityLost = errors.New("the identity of the data directory is lost")
 
-// findIdentity is loadIdentity for a directory whose meta.properties may be damaged or missing: a founder of the cluster
-// finds it again in its pledge. Without its identity the node would be another one, with a metadata log that is not its own.
+// findIdentity is like loadIdentity, but if meta.properties is corrupt or missing, an initial voter recovers its
+// identity from its pledge. With a new identity, the node would use a metadata log that belongs to another server id.
 func (b *Broker) findIdentity(wanted int32) (identity, error) {
 	name := filepath.Join(b.options.DataDir, identityFile)
 	data, err := vfs.ReadFile(b.options.FS, name, maxIdentitySize)
@@ -33,7 +33,7 @@ func (b *Broker) findIdentity(wanted int32) (identity, error) {
 	node, directory, clusterID, known := cluster.FounderOf(b.options.FS, b.options.DataDir, said.nodeID)
 	founder := identity{nodeID: node, directoryID: directory, clusterID: clusterID}
 	switch {
-	case known && said != founder && !(err == nil && said.clusterID.IsZero()): // without a cluster it has yet to be founded
+	case known && said != founder && !(err == nil && said.clusterID.IsZero()): // without a cluster id, the cluster has not been formed yet
 		b.logger.Warn("meta.properties was corrupt; restored it from the node's bootstrap record", "file", name, "err", err)
 		if err := founder.save(b.options.FS, b.options.DataDir); err != nil {
 			return identity{}, err
@@ -44,9 +44,10 @@ func (b *Broker) findIdentity(wanted int32) (identity, error) {
 	return loadIdentity(b.options.FS, b.options.DataDir, wanted)
 }
 
-// joinAnew gives a node that joins others and has lost its metadata log another directory id. Under the old one it might
-// still be a voter, and would vote without knowing what it has voted for and acknowledged before. Founders that have lost
-// theirs are refused (cluster.ErrLogLost). Where ForgetMetadata has moved the log aside, the group in which it voted is gone.
+// joinAnew gives a new directory id to a joining node that has lost its metadata log. Under the old id it might still be
+// a voter, and would vote without knowing its earlier votes and acknowledgments. An initial voter that has lost its log
+// is rejected instead (cluster.ErrLogLost). After ForgetMetadata the id stays, because the old Raft group no longer
+// exists.
 func (b *Broker) joinAnew(id *identity) error {
 	if id.clusterID.IsZero() || len(b.options.Join) == 0 {
 		return nil
@@ -69,13 +70,13 @@ func (b *Broker) joinAnew(id *identity) error {
 	return id.save(b.options.FS, b.options.DataDir)
 }
 
-// isSystem tells errors of the system from what is wrong with the content of a file.
+// isSystem distinguishes operating system errors from corrupt file content.
 func isSystem(err error) bool {
 	var system syscall.Errno
 	return errors.As(err, &system)
 }
 
-// withRemedy adds to an error of the start what an operator can do about it, in one line.
+// withRemedy adds one line of advice for the operator to a startup error.
 func (b *Broker) withRemedy(err error) error {
 	var damaged *raftmeta.DamagedError
 	dir, remedy := b.options.DataDir, ""

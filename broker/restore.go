@@ -17,7 +17,7 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// Restore has new nodes form their cluster from a backup. The zero value is an empty cluster.
+// Restore makes new nodes form their cluster from a backup. With the zero value they form an empty cluster.
 type Restore struct {
 	// From is the object store with the backup, like Options.ObjectStore. It is only read.
 	From string
@@ -88,8 +88,8 @@ func (b *Broker) restore(ctx context.Context, source restoreSource, f cluster.Fo
 	return wrap("restore "+point.ID(), err)
 }
 
-// checkRestored stops a node that was asked to restore, and has found itself in a cluster that did not start that way,
-// or that waits for records which this node's earlier directory was to load.
+// checkRestored stops a node that was asked to restore but is in a cluster that did not start from the backup. It also
+// stops one whose cluster waits for records that the node's previous directory should have loaded.
 func (b *Broker) checkRestored(id *identity) error {
 	if b.options.Restore.From == "" {
 		return nil

@@ -26,13 +26,14 @@ type Security struct {
 	// CertFile and KeyFile are PEM files of this node's certificate. They are read again when their content changes. With them the HTTP
 	// port serves HTTPS, too.
 	CertFile, KeyFile string
-	// ClientCAFile holds the authorities whose certificates prove who a client is. Without it clients are not asked for any.
+	// ClientCAFile holds the CAs that sign client certificates. Without it, the node does not request client
+	// certificates.
 	ClientCAFile string
 	// KafkaTLS is "off", "optional" or "required". Default: "optional" with a certificate, else "off".
 	KafkaTLS string
 	// ClientCert is "off", "optional" or "required". Default: "optional" with a ClientCAFile, else "off".
 	ClientCert string
-	// KafkaAuth is "optional" or "required": then nothing is served before a login. Default "optional".
+	// KafkaAuth is "optional" (the default) or "required", which serves only authenticated clients.
 	KafkaAuth string
 	// HTTPTLS is "optional" or "required": then only /healthz and /readyz answer over plain HTTP. Default "optional".
 	// It has no meaning for a Listener.
@@ -42,10 +43,10 @@ type Security struct {
 	AnonymousSearch bool
 }
 
-// maxLengthBesideTLS is the announced length of a frame from which on it begins like TLS.
+// maxLengthBesideTLS is the smallest frame length whose first byte looks like a TLS handshake.
 const maxLengthBesideTLS = 0x16000000
 
-// Check says what is wrong with the values, by the names of the flags.
+// Check validates the values. Its errors use the names of the flags.
 func (s *Security) Check() error {
 	switch {
 	case (s.CertFile == "") != (s.KeyFile == ""):
@@ -74,7 +75,7 @@ func (s *Security) Check() error {
 
 func (s *Security) usesTLS() bool { return s.CertFile != "" && s.KafkaTLS != "off" }
 
-// openTLS reads the certificates of the ports for clients, where there are to be any.
+// openTLS loads the certificates of the client ports that have TLS.
 func (b *Broker) openTLS() (err error) {
 	b.principals, err = principal.Parse(b.settings.Broker().PrincipalRules)
 	if err != nil {
@@ -129,7 +130,7 @@ func (b *Broker) openPort(o tlsport.Options) (*tlsport.Port, error) {
 // directory's owner, without authentication, so there is always a way to create users.
 const LocalSocket = "admin.sock"
 
-// listenLocally opens the local socket. A directory where there can be none is no reason not to start.
+// listenLocally opens the local socket. The node starts even if the socket cannot be created.
 func (b *Broker) listenLocally(ctx context.Context) net.Listener {
 	if _, real := b.options.FS.(vfs.OS); !real {
 		return nil
@@ -160,7 +161,7 @@ func (b *Broker) secure(ctx, serving context.Context, nc net.Conn) (net.Conn, wi
 	return b.meet(ctx, b.ports[0], nc)
 }
 
-// meet meets a new connection of a Kafka client.
+// meet runs the TLS handshake, if any, of a new Kafka connection and sets up its authentication.
 func (b *Broker) meet(ctx context.Context, p *clientPort, nc net.Conn) (secured net.Conn, peer wire.Peer, err error) {
 	if p.tls != nil {
 		nc, err = p.tls.Secure(ctx, nc)
@@ -186,7 +187,7 @@ func (b *Broker) meet(ctx context.Context, p *clientPort, nc net.Conn) (secured 
 	return nc, peer, err
 }
 
-// runTLS looks after the certificates until ctx ends.
+// runTLS reloads changed certificates until ctx ends.
 func (b *Broker) runTLS(ctx context.Context) error {
 	var migration sync.WaitGroup
 	migration.Go(func() { b.migratePeers(ctx) })

@@ -13,18 +13,18 @@ import (
 )
 
 const (
-	// leaveWait bounds how long a stop waits for leaders to move away (replication.md 5.6).
+	// leaveWait bounds how long a shutdown waits for leadership to move (replication.md 5.6).
 	leaveWait = 10 * time.Second
 	// leaderless is how long a stopping node waits for a new controller: two elections.
 	leaderless = 2 * time.Second
-	// diskCheck is how often the data directory is asked whether it has failed.
+	// diskCheck is how often the node checks whether the data directory has failed.
 	diskCheck = 500 * time.Millisecond
 	// diskPatience is how long a sync may take before this node asks to be fenced (replication.md 5.4).
 	diskPatience = 10 * time.Second
 )
 
-// serve answers clients until ctx ends or a listener fails, then stops in order: leaders move away, no
-// new requests, the owed answers, the connections.
+// serve handles clients until ctx ends or a listener fails. Then it shuts down in order: it moves leadership away, stops
+// reading requests, sends the outstanding responses, and closes the connections.
 func (b *Broker) serve(ctx context.Context) error {
 	registry, err := wire.NewRegistry(b.api.List())
 	if err != nil {
@@ -85,8 +85,8 @@ func (b *Broker) serve(ctx context.Context) error {
 	return errors.Join(err, b.server.Shutdown(bounded), b.peerServer.Shutdown(bounded))
 }
 
-// watchDisk asks to be fenced while the data directory has failed or does not answer: a live heartbeat with
-// a dead disk is worse than a crash (replication.md 5.4). It ends with ctx.
+// watchDisk asks to be fenced while the data directory has failed or does not respond: a live heartbeat with a dead disk
+// is worse than a crash (replication.md 5.4). It ends with ctx.
 func (b *Broker) watchDisk(ctx context.Context) error {
 	tick := time.NewTicker(diskCheck)
 	defer tick.Stop()
@@ -110,7 +110,7 @@ func (b *Broker) watchDisk(ctx context.Context) error {
 	}
 }
 
-// leave lets others take over what this node leads, while it still serves (replication.md 5.6).
+// leave moves leadership to other brokers while this node still serves (replication.md 5.6).
 func (b *Broker) leave(ctx context.Context) {
 	b.logger.Info("stopping")
 	if b.options.TurnWait > 0 {
@@ -139,8 +139,8 @@ func (b *Broker) awaitTurn(ctx context.Context) {
 	b.cluster.AwaitTurn(ctx)
 }
 
-// giveUpAlone ends the wait for a hand-over when there has been no controller for longer than an election
-// takes: the whole cluster is being stopped, and this node is among the last.
+// giveUpAlone ends the wait for a leadership transfer if there has been no controller for longer than an election takes.
+// That happens when the whole cluster is stopping and this node is among the last.
 func (b *Broker) giveUpAlone(ctx context.Context, giveUp func()) {
 	tick := time.NewTicker(leaderless / 10)
 	defer tick.Stop()

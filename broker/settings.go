@@ -11,8 +11,7 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// staticConfig is what was set at start by name, and what flags decide, under the names that Kafka's
-// tools look for.
+// staticConfig returns the configs from --set and those that flags imply, under the names that Kafka's tools expect.
 func (b *Broker) staticConfig() map[string]string {
 	id := strconv.Itoa(int(b.nodeID))
 	static := map[string]string{
@@ -22,12 +21,12 @@ func (b *Broker) staticConfig() map[string]string {
 		static["broker.rack"] = b.options.Rack
 	}
 	maps.Copy(static, b.options.Config)
-	maps.Copy(static, describeListeners(b.ports)) // last: a protocol map can be set by name, and only the flags count
+	maps.Copy(static, describeListeners(b.ports)) // last, so that the flags override a protocol map from --set
 	return static
 }
 
-// operatorElects tells whether the controller leaves a topic's partitions alone after a crash that may have cost all
-// their replicas records.
+// operatorElects reports whether the controller waits for an operator to elect a leader after a crash that may have lost
+// records on all replicas of a partition.
 func (b *Broker) operatorElects(t *raftmeta.Topic) bool {
 	return b.settings.Topic(t).UncleanRecovery == config.RecoveryNone
 }
@@ -38,8 +37,8 @@ const (
 	maxDedupeBytes = 128 << 20
 )
 
-// dirOptions configures the log directory, before the metadata is known. All but the cleaner's interval cannot be altered while the
-// broker runs.
+// dirOptions configures the log directory before the metadata is loaded. Only the cleaner's interval can change while
+// the broker runs.
 func (b *Broker) dirOptions() log.DirOptions {
 	c := b.settings.Broker()
 	return log.DirOptions{
@@ -57,7 +56,7 @@ func (b *Broker) dirOptions() log.DirOptions {
 	}
 }
 
-// producersPart is the part of the memory for the state of idempotent producers.
+// producersPart limits the state of idempotent producers to this fraction of the memory (one in producersPart).
 const producersPart = 24
 
 // maxSegments allows closed segments a twelfth of the memory, and about half of the inodes of an ext4 file system.
@@ -70,7 +69,7 @@ func (b *Broker) maxSegments() int64 {
 	return max(most, fewest)
 }
 
-// groupConfig is what the group coordinator acts on.
+// groupConfig returns the configuration of the group coordinator.
 func (b *Broker) groupConfig() groups.Config {
 	c := b.settings.Broker()
 	return groups.Config{

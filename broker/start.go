@@ -19,11 +19,11 @@ import (
 	"github.com/chronik-stream/chronik/wire"
 )
 
-// formPatience is how often a node that waits for others says so.
+// formPatience is how often a node logs that it is still waiting for other nodes.
 const formPatience = 10 * time.Second
 
-// run holds everything that is open while the node lives; each thing is closed by a defer beside its
-// opening, so that a start which fails half-way leaves nothing behind.
+// run owns everything that is open while the node runs. Each resource is closed by a defer next to where it is opened,
+// so a failed start leaks nothing.
 func (b *Broker) run(ctx context.Context, ready func(*Broker)) (err error) {
 	started := b.now()
 	letClientsWait := b.turnClientsAway()
@@ -84,7 +84,7 @@ func (b *Broker) run(ctx context.Context, ready func(*Broker)) (err error) {
 	}
 	defer func() { err = errors.Join(err, b.meta.Close()) }()
 
-	// What runs beside the requests has this context; it ends after they did.
+	// Background tasks use this context, which ends after the requests have finished.
 	background, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
 	work, err := b.startServices(background)
@@ -118,9 +118,8 @@ func (b *Broker) openLogs() (err error) {
 	return wrap("open logs", err)
 }
 
-// makeDurable creates the data directory with the log directory in it, and makes their names durable, and
-// those of the directories above that were missing too: a loss of power right after the first start must not
-// take the directory with it, for without its identity the node would be another one.
+// makeDurable creates the data directory, its log directory and any missing parents, and syncs their names. Otherwise a
+// power loss right after the first start could remove the directory, and the node would lose its identity.
 func makeDurable(fsys vfs.FS, dataDir, logDir string) error {
 	above := filepath.Dir(filepath.Clean(dataDir))
 	changed := []string{dataDir, above}
@@ -138,8 +137,8 @@ func makeDurable(fsys vfs.FS, dataDir, logDir string) error {
 	return nil
 }
 
-// wantedID is the node id that was asked for. Nodes of a cluster that were given none draw one: two that
-// both took the first would refuse each other.
+// wantedID returns the configured node id. Cluster nodes without one choose a random id, because two nodes with the
+// default id would reject each other.
 func (b *Broker) wantedID() int32 {
 	alone := len(b.options.Join) == 0 && b.options.BootstrapExpect <= 1
 	if b.options.NodeID != 0 || alone || hasIdentity(b.options.FS, b.options.DataDir) {
@@ -148,7 +147,7 @@ func (b *Broker) wantedID() int32 {
 	return firstDrawnID + rand.Int32N(drawnIDs)
 }
 
-// Node ids that are drawn lie above those that people give.
+// Random node ids are above the range that operators usually assign.
 const (
 	firstDrawnID = 1_000
 	drawnIDs     = 1_000_000
@@ -194,7 +193,7 @@ func (b *Broker) openCluster(identity *identity, restorePoint string) (stop func
 	return func() error {
 		bounded, cancel := context.WithTimeout(context.Background(), stopWait)
 		defer cancel()
-		err := b.peerServer.Shutdown(bounded) // has been before, after a complete start
+		err := b.peerServer.Shutdown(bounded) // a no-op after a complete start, which has already shut it down
 		return errors.Join(err, b.cluster.Close(), <-served)
 	}, nil
 }
@@ -208,7 +207,7 @@ func (b *Broker) gossipListen() string {
 
 func (b *Broker) raftDir() string { return filepath.Join(b.options.DataDir, "raft") }
 
-// openMeta finds out which Raft group this node is of, and opens its metadata log.
+// openMeta determines the node's Raft group and opens its metadata log.
 func (b *Broker) openMeta(ctx context.Context, identity *identity, source restoreSource) error {
 	formed := time.AfterFunc(formPatience, func() {
 		b.logger.Warn("still waiting to form or find a cluster", "expect", b.options.BootstrapExpect, "join", b.options.Join)
@@ -245,7 +244,7 @@ func (b *Broker) openMeta(ctx context.Context, identity *identity, source restor
 		return fmt.Errorf("open metadata log: %w", err)
 	}
 	b.meta = meta
-	if len(b.founders) > 0 { // only now: the id without the log says that the log was lost
+	if len(b.founders) > 0 { // only now, because an id without a log means that the log was lost
 		if err := identity.join(formation.ClusterID, b.options.FS, b.options.DataDir); err != nil {
 			return errors.Join(err, meta.Close())
 		}
@@ -256,8 +255,9 @@ func (b *Broker) openMeta(ctx context.Context, identity *identity, source restor
 	return nil
 }
 
-// joinCluster brings this node from an open metadata log to serving: it follows the log, opens what it
-// hosts, registers this run, takes its roles and is activated (replication.md 5.1 to 5.3). It calls loaded before others may send clients here.
+// joinCluster takes the node from an open metadata log to serving. It catches up with the log, opens its replicas,
+// registers, takes its roles and waits to be activated (replication.md 5.1 to 5.3). It calls loaded before other brokers
+// can send clients here.
 func (b *Broker) joinCluster(ctx context.Context, identity *identity, loaded func()) error {
 	if err := b.cluster.Join(ctx); err != nil {
 		return fmt.Errorf("join the Raft group: %w", err)
@@ -300,9 +300,8 @@ func (b *Broker) joinCluster(ctx context.Context, identity *identity, loaded fun
 	return nil
 }
 
-// awaitActive waits until the controller has activated this run, which it does upon a heartbeat that finds the
-// broker well. A broker that activated itself would be ahead of its heartbeats, and fenced again for what
-// the last one said.
+// awaitActive waits until the controller activates this broker after a healthy heartbeat. If the broker activated
+// itself, the controller could fence it again because of an older heartbeat.
 func (b *Broker) awaitActive(ctx context.Context) error {
 	changes := b.meta.Subscribe()
 	defer changes.Close()
@@ -317,7 +316,7 @@ func (b *Broker) awaitActive(ctx context.Context) error {
 	}
 }
 
-// propose is for commands of the start, which are safe to repeat: it goes on until the answer is definite.
+// propose commits a startup command, which must be idempotent. It retries until the result is definite.
 func (b *Broker) propose(ctx context.Context, what string, cmd raftmeta.Command) error {
 	_, err := b.proposeUntil(ctx, what, cmd)
 	return err
@@ -349,11 +348,11 @@ func wrap(what string, err error) error {
 	return fmt.Errorf("%s: %w", what, err)
 }
 
-// retryRegister is how long a registration waits that another run still stands in the way of.
+// retryRegister is the delay before a registration is retried while an earlier run is still registered.
 const retryRegister = 200 * time.Millisecond
 
-// register announces this run. Replicas whose log may lack what was acknowledged are named: they leave
-// the eligible leaders (replication.md 14.4).
+// register registers this run of the broker. It lists the replicas that may have lost acknowledged records, so that they
+// stop being eligible leaders (replication.md 14.4).
 func (b *Broker) register(ctx context.Context, identity *identity) error {
 	incarnation, err := uuid.New(nil)
 	if err != nil {
@@ -400,7 +399,7 @@ func (b *Broker) register(ctx context.Context, identity *identity) error {
 		select {
 		case <-ctx.Done():
 			return wrap("register broker", ctx.Err())
-		case <-time.After(retryRegister): // until the controller has found the other run dead, or to look again
+		case <-time.After(retryRegister): // the controller has yet to find the earlier run dead
 		}
 	}
 }

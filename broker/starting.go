@@ -8,8 +8,9 @@ import (
 	"time"
 )
 
-// turnClientsAway resets the connections of Kafka clients until stop is called, so that they try their next address and do not wait for a
-// node that may need minutes to start. Clients of a node that is alone have no other address: they wait.
+// turnClientsAway resets the connections of Kafka clients until stop is called, so that they try their next address and
+// do not wait for a node that may need minutes to start. The clients of a single node have no other address, so they are
+// left waiting.
 func (b *Broker) turnClientsAway() (stop func()) {
 	var ports []*net.TCPListener
 	var running sync.WaitGroup
@@ -21,7 +22,7 @@ func (b *Broker) turnClientsAway() (stop func()) {
 	}
 	until := func(t time.Time) {
 		for _, port := range ports {
-			_ = port.SetDeadline(t) // one that is closed accepts no more, either
+			_ = port.SetDeadline(t) // a closed listener does not accept either
 		}
 	}
 	return sync.OnceFunc(func() {
@@ -31,7 +32,8 @@ func (b *Broker) turnClientsAway() (stop func()) {
 	})
 }
 
-// resetAll ends at the deadline of the port. After an orderly end of its connection a client might give up: see wire.Request.Reset.
+// resetAll resets connections until the listener's deadline. After a normal close, some clients give up; see
+// wire.Request.Reset.
 func resetAll(port *net.TCPListener) {
 	for {
 		switch nc, err := port.AcceptTCP(); {

@@ -22,32 +22,32 @@ import (
 	"github.com/chronik-stream/chronik/rights"
 )
 
-// Login is who sends a request, and by which key, nil without one.
+// Login is the authenticated sender of a request, with its API key if it used one.
 type Login struct {
 	rights.Caller
 	Key    *raftmeta.Token
-	Bearer bool // by a token of another service
+	Bearer bool // authenticated with an identity provider's token
 }
 
-// Options are what a Keeper needs.
+// Options are the dependencies of a Keeper.
 type Options struct {
 	Meta *raftmeta.Node
-	// Login is who sends a request. An error means that it has no credentials, or wrong ones.
+	// Login authenticates a request. An error means missing or wrong credentials.
 	Login  func(*http.Request) (Login, error)
 	Rights *rights.Judge
-	// IsSuper tells whether a principal may do everything: only their like touch the keys of such.
+	// IsSuper reports whether a principal is a super user. Only super users can manage the keys of a super user.
 	IsSuper func(principal string) bool
 	Now     func() time.Time
 	Audit   *audit.Log
 }
 
-// Keeper has the keys of all users.
+// Keeper manages the API keys of all users.
 type Keeper struct{ o Options }
 
 // New makes a Keeper.
 func New(o Options) *Keeper { return &Keeper{o} }
 
-// Account is what a user may do with keys, by the credentials of a request.
+// Account returns the key operations available to the sender of a request.
 func (k *Keeper) Account(r *http.Request) (search.Account, error) {
 	login, err := k.o.Login(r)
 	if err != nil {
@@ -118,7 +118,7 @@ func (a *account) CreateScopedKey(
 	return keyOf(&token), secret, explained(err)
 }
 
-// explained tells a client what it can do about an error of the metadata.
+// explained turns a metadata error into advice for the client.
 func explained(err error) error {
 	var refused raftmeta.Rejection
 	switch {

@@ -13,7 +13,7 @@ import (
 type bucket struct {
 	paid    atomic.Int64
 	expires atomic.Int64 // when the debt is forgotten; 0 for never
-	rate    float64      // that paid is measured in; guarded by Keeper.mu
+	rate    float64      // the rate that paid refers to; guarded by Keeper.mu
 }
 
 // take charges cost and returns the debt. Unused time is saved up, but no more than saved.

@@ -8,23 +8,24 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// Limits are what a client is held to, of which it shares some with others. nil are none. The methods may be called from any goroutine.
+// Limits are the quotas that apply to a client. Some are shared with other clients. A nil Limits has none. The methods
+// may be called from any goroutine.
 type Limits struct {
 	keeper *Keeper
 	client Client
 	basis  basis
 	of     [raftmeta.QuotaKeys][]limit
-	paid   [raftmeta.QuotaKeys]atomic.Int64 // in advance, in millionths
-	behind [raftmeta.QuotaKeys]atomic.Bool  // the last payment was not due yet
+	paid   [raftmeta.QuotaKeys]atomic.Int64 // prepaid amounts, in millionths
+	behind [raftmeta.QuotaKeys]atomic.Bool  // the last charge left a debt
 
 	produced atomic.Bool // the connection has sent a Produce request
 }
 
-// limit is one of them.
+// limit is one quota.
 type limit struct {
 	*bucket
-	rate     float64 // a second
-	part     *part   // of that rate which this broker allows
+	rate     float64 // per second
+	part     *part   // this broker's share of the rate
 	who      raftmeta.QuotaEntity
 	ofTenant bool // a tenant limit, as opposed to a client quota
 }
@@ -49,8 +50,8 @@ func (l *limit) saved() time.Duration {
 	return burst / time.Duration(l.part.brokers.Load())
 }
 
-// slides reports whether debt ends with the Window. That of a tenant limit has to be paid off, as has that of Kafka's
-// token bucket for mutations.
+// slides reports whether debt expires after the Window. Debt against a tenant limit or the mutation quota (a token
+// bucket in Kafka) never expires.
 func (l *limit) slides(key raftmeta.QuotaKey) bool {
 	return !l.ofTenant && key != raftmeta.ControllerMutationRate
 }
@@ -66,24 +67,25 @@ func (l *limit) throttle(key raftmeta.QuotaKey, debt time.Duration) time.Duratio
 	return min(debt, maxThrottle)
 }
 
-// longest is what one request can cost. It keeps the sums within their range.
+// longest caps the cost of one request, so that sums cannot overflow.
 const longest = 24 * time.Hour
 
-// The cores would pass a bucket back and forth with each small request. So who owes nothing pays for so many at once, if that costs no more
-// than mostAdvance of any limit. It is the most that a connection loses when it ends.
+// Charging a shared bucket for each small request would make the cores contend for it. A client without debt therefore
+// prepays several requests, if that costs at most mostAdvance of each limit. A connection that closes loses at most that
+// advance.
 const (
 	inAdvance   = 16
 	mostAdvance = 250 * time.Microsecond
 )
 
-// Take counts n of something, and returns how long the client has to wait until all that it took has come due.
+// Take charges n units and returns how long the client must wait to stay within its quota.
 func (l *Limits) Take(key raftmeta.QuotaKey, n float64, now time.Time) (wait time.Duration) {
 	if len(l.on(key)) == 0 {
 		return 0
 	}
 	paid, amount := &l.paid[key], int64(min(n, math.MaxInt32)*1e6)+1
 	if paid.Load() >= amount {
-		paid.Add(-amount) // below zero if another goroutine was faster, and then owed
+		paid.Add(-amount) // negative if another goroutine spent the advance first; that amount is then owed
 		return l.Debt(key, now)
 	}
 	if inAdvance*n <= l.rate(key)*mostAdvance.Seconds() && l.debt(key, now) == 0 {
@@ -123,8 +125,8 @@ func (l *Limits) on(key raftmeta.QuotaKey) []limit {
 	return l.of[key]
 }
 
-// Debt is how long the client has to wait until all that it took has come due. While it lives on an advance that was due when it paid,
-// it looks at no bucket.
+// Debt returns how long the client must wait to stay within its quota. While the client has a prepaid advance, it reads
+// no bucket.
 func (l *Limits) Debt(key raftmeta.QuotaKey, now time.Time) time.Duration {
 	if l == nil || l.paid[key].Load() > 0 && !l.behind[key].Load() {
 		return 0
@@ -172,7 +174,7 @@ func (l *Limits) Produced() {
 	}
 }
 
-// Spend takes n unless the client owes some. It is for what can be refused.
+// Spend charges n units unless the client is in debt. It is for requests that can be rejected.
 func (l *Limits) Spend(key raftmeta.QuotaKey, n float64, now time.Time) bool {
 	if l.Debt(key, now) > 0 {
 		return false
@@ -181,10 +183,10 @@ func (l *Limits) Spend(key raftmeta.QuotaKey, n float64, now time.Time) bool {
 	return true
 }
 
-// AtOnce is how much a client should take at once: what comes due in a second.
+// AtOnce returns how much a client should take in one request: one second's worth.
 func (l *Limits) AtOnce(key raftmeta.QuotaKey) int { return int(max(l.rate(key), 1)) }
 
-// rate is the lowest that this broker allows the client, and no more than an int32 holds.
+// rate returns the lowest rate that this broker allows the client, capped to fit an int32.
 func (l *Limits) rate(key raftmeta.QuotaKey) float64 {
 	most := float64(math.MaxInt32)
 	for _, limit := range l.on(key) {
@@ -193,7 +195,7 @@ func (l *Limits) rate(key raftmeta.QuotaKey) float64 {
 	return most
 }
 
-// Held counts how long a client was held back.
+// Held records how long a client was throttled.
 func (l *Limits) Held(key raftmeta.QuotaKey, d time.Duration) {
 	for i := range l.on(key) {
 		l.keeper.throttled.add(key, &l.of[key][i].who, d)

@@ -11,7 +11,8 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// throttled counts who was held back. Clients choose their ids, so only the first maxNamed are told apart.
+// throttled counts throttle time by client. Clients choose their own ids, so only the first maxNamed get their own
+// labels.
 type throttled struct {
 	seconds *prometheus.CounterVec
 

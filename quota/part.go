@@ -22,7 +22,7 @@ import (
 
 const (
 	dealEvery = 200 * time.Millisecond
-	// fresh is how old an answer may be.
+	// fresh is the maximum age of another broker's report.
 	fresh = time.Second
 	// onItsOwn is how long a broker may keep serving without contact with any other broker.
 	onItsOwn = 10 * time.Second
@@ -34,21 +34,21 @@ const (
 	leastSaved = 100 * time.Millisecond
 )
 
-// part is this broker's part of a limit for the whole cluster. It lives as long as a connection or a Work that it binds.
+// part is this broker's share of a cluster-wide limit. It lives as long as a connection or a Work uses it.
 type part struct {
 	id     uint64 // the same on all brokers
 	bucket *bucket
-	bits   atomic.Uint64 // of the float64: how much of the limit may be taken here
-	taken  atomic.Int64  // since the last deal, in nanoseconds of the whole limit
+	bits   atomic.Uint64 // a float64: the fraction of the limit that this broker allows
+	taken  atomic.Int64  // usage since the shares were last computed, in nanoseconds of the whole limit
 	short  atomic.Bool   // a client was throttled since then
-	want   float64       // guarded by Keeper.mu: how much of the limit is wanted here
+	want   float64       // guarded by Keeper.mu: this broker's demand, as a fraction of the limit
 	used   time.Time     // guarded by Keeper.mu
 
 	sharesBurst bool         // savings grow only by this broker's share of what all leave unused
 	brokers     atomic.Int64 // that share the limit; at least 1
 }
 
-// of is what a broker allows of a rate. A nil part is the whole.
+// of returns this broker's share of a rate. A nil part gets the whole rate.
 func (p *part) of(rate float64) float64 {
 	if p == nil {
 		return rate
@@ -56,7 +56,7 @@ func (p *part) of(rate float64) float64 {
 	return rate * math.Float64frombits(p.bits.Load())
 }
 
-// note counts what was taken, as time of the whole limit, and whether that was too much.
+// note records usage, in seconds of the whole limit, and whether the client was throttled.
 func (p *part) note(seconds float64, short bool) {
 	if p == nil {
 		return
@@ -80,7 +80,7 @@ func fair(others []float64) float64 {
 	return left / sharers
 }
 
-// partOf finds or makes the part of the limit that all brokers know by some names.
+// partOf returns the part for a limit, creating it if needed. The names identify the limit on all brokers.
 func (k *Keeper) partOf(b *bucket, sharesBurst bool, names ...string) *part {
 	h := fnv.New64a()
 	for _, name := range names {
@@ -113,7 +113,7 @@ func (k *Keeper) keepLocked(p *part, now time.Time) {
 	}
 }
 
-// Run deals out the limits until ctx ends.
+// Run recomputes this broker's shares until ctx ends.
 func (k *Keeper) Run(ctx context.Context) error {
 	tick := time.NewTicker(dealEvery)
 	defer tick.Stop()
@@ -135,7 +135,7 @@ func (k *Keeper) Run(ctx context.Context) error {
 	}
 }
 
-// measure finds out what is wanted here of each limit.
+// measure computes this broker's demand for each limit.
 func (k *Keeper) measure(now time.Time, since time.Duration) (parts []*part) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -159,13 +159,13 @@ func (k *Keeper) measure(now time.Time, since time.Duration) (parts []*part) {
 	return parts
 }
 
-// answer is what a broker wants of each limit, by id.
+// answer is another broker's demand for each limit, by id.
 type answer struct {
 	at    time.Time
 	wants map[uint64]float64
 }
 
-// ask hears from all other brokers.
+// ask requests the demands of all other brokers.
 func (k *Keeper) ask(ctx context.Context, heard map[int32]answer) {
 	ctx, cancel := context.WithTimeout(ctx, dealEvery)
 	defer cancel()
@@ -176,7 +176,7 @@ func (k *Keeper) ask(ctx context.Context, heard map[int32]answer) {
 	})
 }
 
-// deal gives this broker its part of each limit.
+// deal computes this broker's share of each limit.
 func (k *Keeper) deal(parts []*part, heard map[int32]answer, since time.Duration) {
 	var known []map[uint64]float64
 	silent := 0
@@ -221,7 +221,7 @@ func (p *part) shareBurst(others []float64, since time.Duration, now int64) {
 // wantBytes is an id and a float32.
 const wantBytes = 8 + 4
 
-// Wants tells another broker what is wanted here.
+// Wants returns this broker's demands to another broker.
 func (k *Keeper) Wants(context.Context, []byte) ([]byte, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()

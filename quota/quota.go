@@ -20,67 +20,68 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// Client is who takes.
+// Client identifies a client for quotas.
 type Client struct {
 	Tenant string
 	User   string // without the "User:" of a principal
 	ID     string // the client id
 }
 
-// Options are what a Keeper looks at.
+// Options are the dependencies of a Keeper.
 type Options struct {
 	NodeID int32
 	Image  func() *raftmeta.Image
-	// Shared says whether a limit of bytes is for all brokers together. Otherwise each of them allows it.
+	// Shared reports whether byte rate quotas apply to the whole cluster. Otherwise they apply to each broker.
 	Shared func() bool
-	// AskOthers puts Wants to all other brokers, and gives take what they answer, one answer at a time.
+	// AskOthers calls Wants on all other brokers, and passes the responses to take one at a time.
 	AskOthers  func(ctx context.Context, take func(broker int32, answer []byte))
 	Logger     *slog.Logger // nil logs nothing
 	Registerer prometheus.Registerer
 }
 
-// Keeper knows how much was taken on this node. Its methods may be called from any goroutine.
+// Keeper tracks quota usage on this node. Its methods may be called from any goroutine.
 type Keeper struct {
-	// Searching and Indexing hold tenants to their limits search_ms and index_ms.
+	// Searching and Indexing enforce the tenant limits search_ms and index_ms.
 	Searching, Indexing *Work
 
 	o          Options
 	began      time.Time
 	throttled  *throttled
-	most       int // buckets
+	most       int // the maximum number of buckets
 	rejections rejections
 
 	mu      sync.Mutex // guards the fields below
 	buckets map[share]*bucket
-	forgot  int64                         // when some were last forgotten, by the clock
+	forgot  int64                         // when idle buckets were last evicted
 	parts   map[uint64]weak.Pointer[part] // by id
 	recent  map[uint64]*part              // keeps them alive for keepParts after their last use
 }
 
-// basis is what limits rest on. As long as it is the same, so are they.
+// basis is the metadata that limits are computed from. They stay valid until it changes.
 type basis struct {
 	quotas raftmeta.Revision
 	tenant *raftmeta.Tenant // nil for the tenant ""
 	shared bool
 }
 
-// share is for whom there is one bucket: a quota for a user is for all clients of that user together, one by default for each by itself.
+// share identifies a bucket. All clients of a user share that user's quota, while a default quota gives each user its
+// own bucket.
 type share struct {
 	who raftmeta.QuotaEntity
 	key raftmeta.QuotaKey
 }
 
 const (
-	// maxBuckets bounds what is remembered, some 200 bytes each. Beyond it those that owe nothing are forgotten, and connections of who
-	// comes when all owe something have a bucket each.
+	// maxBuckets bounds the buckets, which take about 200 bytes each. Beyond it, buckets without debt are evicted. If
+	// all have debt, each connection of a new client gets a private bucket.
 	maxBuckets = 50_000
-	// forgetEvery is how often they are looked for.
+	// forgetEvery is the minimum interval between evictions.
 	forgetEvery = time.Second
 )
 
 // New makes a Keeper.
 func New(o Options) *Keeper {
-	began := time.Now().Add(-burst) // who comes first has saved, too
+	began := time.Now().Add(-burst) // the first client starts with a full burst
 	k := &Keeper{o: o, began: began, throttled: newThrottled(o.Registerer), most: maxBuckets, buckets: map[share]*bucket{}, parts: map[uint64]weak.Pointer[part]{}}
 	k.recent = map[uint64]*part{}
 	k.Searching = k.newWork(raftmeta.LimitSearchMS, prometheus.CounterOpts{
@@ -97,7 +98,7 @@ func (k *Keeper) clock(now time.Time) int64 { return int64(now.Sub(k.began)) }
 // Any reports whether a tenant's clients can have limits at all. Callers use it to skip accounting.
 func (k *Keeper) Any(tenant string) bool { return tenant != "" || !k.o.Image().Quotas().Empty() }
 
-// Of finds what a client is held to. found is what it was before, or nil, and is returned while it holds.
+// Of returns the limits of a client. found is the previous result or nil, and is returned if it is still valid.
 func (k *Keeper) Of(c Client, found *Limits) *Limits {
 	im := k.o.Image()
 	now := basis{quotas: im.QuotaRevision(), shared: k.o.Shared()}
@@ -123,7 +124,7 @@ func (k *Keeper) Of(c Client, found *Limits) *Limits {
 	return l
 }
 
-// share adds a limit of the whole tenant, which is for all brokers together.
+// share adds a tenant limit, which applies to the whole cluster.
 func (l *Limits) share(key raftmeta.QuotaKey, t *raftmeta.Tenant, name string, scale float64) {
 	if rate, limited := t.Limits[name]; limited {
 		one := l.keeper.limit(key, float64(rate)*scale, raftmeta.QuotaEntity{Tenant: t.Name}, true)
@@ -142,17 +143,17 @@ func (l *Limits) inheritRequestQuota(quotas raftmeta.Quotas) {
 		return
 	}
 	if rate, ok := q.Limit(key); ok {
-		who.User.Name = l.client.Tenant + "/" + l.client.User // apart from the bucket of the tenant's own quota
+		who.User.Name = l.client.Tenant + "/" + l.client.User // separate from the bucket of the tenant's own quota
 		l.of[key] = append(l.of[key], l.keeper.limit(key, rate, who, false))
 	}
 }
 
-// flows tells of what can be for all brokers together.
+// flows reports whether a quota can apply to the whole cluster.
 func flows(key raftmeta.QuotaKey) bool {
 	return key == raftmeta.ProducerByteRate || key == raftmeta.ConsumerByteRate
 }
 
-// choose finds the quota that counts for a client: the first of these that has the key.
+// choose returns the quota that applies to a client: that of the first entity below that sets the key.
 func choose(quotas raftmeta.Quotas, c Client, key raftmeta.QuotaKey) (*raftmeta.Quota, float64) {
 	none, anybody := raftmeta.QuotaName{}, raftmeta.QuotaName{Given: true}
 	user, id := raftmeta.QuotaName{Given: true, Name: c.User}, raftmeta.QuotaName{Given: true, Name: c.ID}
@@ -190,7 +191,7 @@ func shortID(id string) string {
 	return fmt.Sprintf("%s...%x", id[:maxIDBytes-64], sha256.Sum256([]byte(id)))
 }
 
-// limit is one of this broker or, if it is shared, of all together.
+// limit returns a per-broker limit, or a cluster-wide one if quotas are shared.
 func (k *Keeper) limit(key raftmeta.QuotaKey, rate float64, who raftmeta.QuotaEntity, shared bool) limit {
 	l := limit{bucket: k.bucket(share{who, key}, rate), rate: rate, who: who}
 	if shared {

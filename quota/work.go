@@ -20,7 +20,7 @@ type Work struct {
 	of map[string]allowance
 }
 
-// allowance is what a tenant is held to. The zero value is no limit.
+// allowance is a tenant's limit and its bucket. The zero value means no limit.
 type allowance struct {
 	ms   int64
 	part *part
@@ -33,7 +33,7 @@ func (k *Keeper) newWork(limit string, metric prometheus.CounterOpts) *Work {
 	return &Work{keeper: k, name: limit, seconds: promauto.With(k.o.Registerer).NewCounterVec(metric, []string{"tenant"}), of: map[string]allowance{}}
 }
 
-// Debt is how long a tenant has to wait until more is done for it.
+// Debt returns how long a tenant must wait before more of its work runs.
 func (w *Work) Debt(tenant string) time.Duration {
 	debt := w.debt(tenant)
 	if debt > 0 {
@@ -47,7 +47,7 @@ func (w *Work) debt(tenant string) time.Duration {
 	case a.part == nil:
 		return 0
 	case a.ms == 0:
-		return time.Minute // and so on, until the limit is another one
+		return time.Minute // a limit of 0 blocks until it is changed
 	default:
 		return a.part.bucket.debt(w.keeper.clock(time.Now()))
 	}
@@ -65,7 +65,8 @@ func (w *Work) Spend(tenant string, work time.Duration) {
 	}
 }
 
-// allowance finds what counts now. A new limit has a new bucket: what is owed under a low one must not outlast it.
+// allowance returns the current limit. A changed limit gets a new bucket, so that debt from a low limit does not outlast
+// it.
 func (w *Work) allowance(tenant string) (a allowance) {
 	if tenant == "" {
 		return a
@@ -86,7 +87,7 @@ func (w *Work) allowance(tenant string) (a allowance) {
 	return a
 }
 
-// forget drops what is kept of tenants that are gone.
+// forget drops the state of deleted tenants.
 func (w *Work) forget() {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -28,17 +28,17 @@ type tenantRules struct {
 	super map[string]bool
 
 	mu         sync.Mutex                 // guards the fields below; held while compiling, which holds up this tenant only
-	ruled      *auth.Access               // what any ACL is about; nil until it is needed
+	ruled      *auth.Access               // the resources that have any ACL; nil until needed
 	principals map[string]*principalRules // only those that have ACLs
 }
 
-// principalRules are the ACLs of one principal, by the network that they are for.
+// principalRules are the ACLs of one principal, grouped by host network.
 type principalRules struct {
 	anyHost *auth.Access
 	byHost  map[netip.Prefix]*auth.Access
 }
 
-// cached is what the Judge knows of a caller.
+// cached holds the compiled permissions of a caller.
 type cached struct {
 	basis  basis
 	access *auth.Access
@@ -90,7 +90,7 @@ func (j *Judge) rulesOf(tenant string) (*tenantRules, raftmeta.ACLs) {
 	return t, img.ACLs()
 }
 
-// accessOf returns what a caller may do; nil is everything.
+// accessOf returns a caller's permissions. nil allows everything.
 func (t *tenantRules) accessOf(c Caller, acls raftmeta.ACLs, settings *config.BrokerConfig, loginRequired bool) *auth.Access {
 	operator, operates := strings.CutPrefix(c.Principal, operating)
 	switch {
@@ -100,7 +100,7 @@ func (t *tenantRules) accessOf(c Caller, acls raftmeta.ACLs, settings *config.Br
 		if t.super["User:"+operator] || settings.Security != config.SecurityEnforcing && !loginRequired {
 			return nil
 		}
-		return auth.Combine(nil, nil) // not what the tenant allows all its users, either
+		return auth.Combine(nil, nil) // not even the ACLs for all users of the tenant apply
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -150,7 +150,7 @@ func (t *tenantRules) principalLocked(acls raftmeta.ACLs, tenant, principal stri
 	return p
 }
 
-// rules skips the ACLs that mean nothing.
+// rules converts ACLs to rules, and skips invalid ones.
 func rules(acls iter.Seq[*raftmeta.ACL]) iter.Seq[auth.Rule] {
 	return func(yield func(auth.Rule) bool) {
 		for a := range acls {

@@ -25,19 +25,21 @@ import (
 	"github.com/chronik-stream/chronik/settings"
 )
 
-// Principals that Kafka's ACLs know by a name of their own.
+// Principals with a special meaning in Kafka's ACLs.
 const (
 	Anonymous = "User:ANONYMOUS" // an unauthenticated client
 	Everybody = "User:*"
 )
 
-// operating begins the principal of a super user of the default tenant who acts in another one: User:@alice. Names of users never begin so.
+// operating is the prefix of the principal of a default-tenant super user who acts in another tenant: User:@alice. No
+// user name begins with @.
 const operating = "User:@"
 
-// Operator is the principal of a user of the default tenant in another one. Who is no super user may do nothing there.
+// Operator returns the principal that a user of the default tenant has in another tenant. Only super users have
+// permissions there.
 func Operator(user string) string { return operating + user }
 
-// Operates tells whether a principal is one of Operator.
+// Operates reports whether a principal was returned by Operator.
 func Operates(principal string) bool { return strings.HasPrefix(principal, operating) }
 
 // Local is the principal of clients on the local socket, which only the owner of the data directory can use. It is a
@@ -48,13 +50,13 @@ const Local = "User:@local"
 // all operations on the cluster resource is a super user of its tenant.
 type Caller struct {
 	Tenant    string
-	Principal string // "" has not logged in
+	Principal string // "" if not authenticated
 	Address   netip.Addr
 	// Scope limits a caller with an API key. The HTTP routes enforce it, in every mode; the Judge does not.
 	Scope keyscope.Scope
 }
 
-// Options are what a Judge looks at.
+// Options are the dependencies of a Judge.
 type Options struct {
 	Image      func() *raftmeta.Image
 	Settings   *settings.Settings
@@ -66,7 +68,7 @@ type Options struct {
 	LoginRequired bool
 }
 
-// Judge tells what callers may do. Its methods may be called from any goroutine.
+// Judge authorizes callers. Its methods may be called from any goroutine.
 type Judge struct {
 	o       Options
 	refused *prometheus.CounterVec
@@ -85,12 +87,12 @@ func New(o Options) *Judge {
 		Help: "Operations that ACLs deny, by ACL mode (chronik.security). In observing mode they were still allowed.",
 	}, []string{"security"})
 	for _, mode := range []string{config.SecurityObserving, config.SecurityEnforcing} {
-		j.refused.WithLabelValues(mode) // so that it is there, as 0
+		j.refused.WithLabelValues(mode) // export the counter before its first increment
 	}
 	return j
 }
 
-// Of tells what a caller may do now.
+// Of returns a caller's current permissions.
 func (j *Judge) Of(c Caller) Rights { return j.Recall(c, nil) }
 
 // Enforced is Of as if the cluster enforced ACLs.
@@ -99,7 +101,7 @@ func (j *Judge) Enforced(c Caller) Rights {
 	return Rights{judge: j, caller: c, access: j.recall(&c, nil)}
 }
 
-// Memo keeps the last judgement of a connection, whose requests then take no lock that others take, too. The zero value is empty. It may be
+// Memo caches a connection's permissions, so that its requests take no shared lock. The zero value is empty. It may be
 // used from any goroutine.
 type Memo struct{ last atomic.Pointer[judgement] }
 
@@ -142,7 +144,7 @@ func (j *Judge) recall(c *Caller, m *Memo) *auth.Access {
 	return known.access
 }
 
-// The numbers of an ACL in Kafka's protocol, beside those of package auth.
+// ACL constants of the Kafka protocol that package auth does not define.
 const (
 	Literal  = 3
 	Prefixed = 4
@@ -150,7 +152,7 @@ const (
 	Allow    = 3
 )
 
-// RuleOf reads an ACL; ok is false for one that means nothing.
+// RuleOf converts an ACL to a rule. ok is false if the ACL is invalid.
 func RuleOf(a *raftmeta.ACL) (r auth.Rule, ok bool) {
 	r = auth.Rule{
 		Kind: auth.Kind(a.Resource), Name: a.Name, Prefixed: a.Pattern == Prefixed, Operation: auth.Operation(a.Operation), Deny: a.Permission == Deny,
@@ -172,7 +174,7 @@ func SuperUsers(l config.Layers) map[string]bool {
 	return super
 }
 
-// Rights are what one caller may do at one moment. The zero value may do everything.
+// Rights is a snapshot of one caller's permissions. The zero value allows everything.
 type Rights struct {
 	judge     *Judge
 	caller    Caller
@@ -184,7 +186,7 @@ type Rights struct {
 // cluster does not enforce ACLs.
 func (r Rights) Super() bool { return r.observing || r.access == nil }
 
-// MayAsSuper reports whether the caller may do what is reserved for super users, and notes it if not.
+// MayAsSuper reports whether the caller may do what is reserved for super users, and records a denial if not.
 //
 // While ACLs are not enforced, every caller may. The exception is a node that requires authentication and has tenants:
 // a caller that could make itself a super user, or take the password of one, could enter any of them.
@@ -223,7 +225,7 @@ func (r Rights) asSuper(strict bool) bool {
 	return allowed
 }
 
-// Has tells whether an operation is allowed. What is not, is no refusal yet.
+// Has reports whether an operation is allowed, without recording a denial.
 func (r Rights) Has(o auth.Operation, kind auth.Kind, name string) bool {
 	return r.access.May(o, kind, name)
 }
@@ -231,7 +233,7 @@ func (r Rights) Has(o auth.Operation, kind auth.Kind, name string) bool {
 // HasSome tells whether an operation is allowed on any resource of a kind.
 func (r Rights) HasSome(o auth.Operation, kind auth.Kind) bool { return r.access.MaySome(o, kind) }
 
-// May tells whether an operation may be carried out, and notes it if not.
+// May reports whether an operation may proceed, and records a denial if not.
 func (r Rights) May(o auth.Operation, kind auth.Kind, name string) bool {
 	if r.Has(o, kind, name) {
 		return true
@@ -240,8 +242,8 @@ func (r Rights) May(o auth.Operation, kind auth.Kind, name string) bool {
 	return r.observing
 }
 
-// Sees tells whether a list may show a resource. While observing, it reports lists that would be shorter: once a minute
-// for each caller and kind, because one line for each resource would crowd out all other lines.
+// Sees reports whether a listing may include a resource. In observe mode it logs listings that would be shorter, once a
+// minute for each caller and kind, because one line for each resource would crowd out all other lines.
 func (r Rights) Sees(kind auth.Kind, name string) bool {
 	if r.Has(auth.Describe, kind, name) {
 		return true
@@ -261,7 +263,7 @@ func (r Rights) Operations(kind auth.Kind, name string, valid int32) int32 {
 	return valid & int32(r.access.Operations(kind, name))
 }
 
-// refuse counts a refusal, and logs the first of each kind in a minute.
+// refuse counts a denial, and logs the first of each kind in a minute.
 func (j *Judge) refuse(r Rights, o auth.Operation, kind auth.Kind, name string) {
 	text := "refused: there is no ACL that allows it, or one that denies it"
 	if r.observing {
@@ -279,7 +281,7 @@ func (j *Judge) count(observed bool) {
 	j.refused.WithLabelValues(mode).Inc()
 }
 
-// report writes a refusal to both logs, unless it did so in the last minute.
+// report writes a denial to the node's log and the audit log, unless it did so in the last minute.
 func (j *Judge) report(r refusal, text string) (written bool) {
 	if !j.said.first(r, j.o.Now()) {
 		return false
@@ -310,7 +312,7 @@ type said struct {
 
 const (
 	maxSaid     = 1000 // lines in a minute
-	maxSaidName = 1024 // bytes of a name in one
+	maxSaidName = 1024 // maximum length of a name in a line
 )
 
 func (s *said) first(r refusal, now time.Time) bool {

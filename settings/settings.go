@@ -15,7 +15,7 @@ import (
 // each node that was not started with another value. Clients cannot alter them, because the name is not a broker id.
 const Bootstrap = "bootstrap"
 
-// Settings are those of one node. Until it follows the metadata, they are what the node was started with.
+// Settings holds the configs of one node. Until Follow is called, it has only the startup values.
 type Settings struct {
 	nodeID int32
 	static map[string]string
@@ -23,38 +23,38 @@ type Settings struct {
 	now    atomic.Pointer[inForce]
 }
 
-// inForce is the broker's config at one moment. It never changes.
+// inForce is an immutable snapshot of the broker's config.
 type inForce struct {
 	resolved *config.Resolved
 	broker   config.BrokerConfig
 }
 
-// New makes the settings of a node that was started with the configs of static.
+// New returns the settings of a node with the given startup configs.
 func New(nodeID int32, static map[string]string) *Settings {
 	s := &Settings{nodeID: nodeID, static: static}
 	s.Reload()
 	return s
 }
 
-// Follow takes what was altered from the metadata, from now on.
+// Follow starts applying dynamic configs from the metadata.
 func (s *Settings) Follow(image func() *raftmeta.Image) {
 	s.image.Store(&image)
 	s.Reload()
 }
 
-// Reload is to be called when a config has been altered.
+// Reload must be called after a dynamic config changes.
 func (s *Settings) Reload() {
 	resolved := config.ResolveBroker(s.Layers())
 	s.now.Store(&inForce{resolved, resolved.Broker()})
 }
 
-// Broker is what this broker acts on.
+// Broker returns the effective broker config.
 func (s *Settings) Broker() *config.BrokerConfig { return &s.now.Load().broker }
 
-// Resolved is the same by name. It is another one after each Reload, and after nothing else.
+// Resolved returns the effective broker config by name. The pointer changes exactly when Reload is called.
 func (s *Settings) Resolved() *config.Resolved { return s.now.Load().resolved }
 
-// Topic is what a topic's partitions act on.
+// Topic returns the effective config of a topic.
 func (s *Settings) Topic(t *raftmeta.Topic) *config.TopicConfig {
 	layers := s.Layers()
 	resolved := config.ResolveTopic(t.Config, layers).Topic()

@@ -81,7 +81,7 @@ func (k *Keeper) Change(ctx context.Context, change httpapi.TenantChange) error 
 	return k.put(ctx, t, change)
 }
 
-// Delete implements httpapi.Tenants. What the tenant has goes a little later.
+// Delete implements httpapi.Tenants. The tenant's data is removed asynchronously.
 func (k *Keeper) Delete(ctx context.Context, name string) error {
 	t, err := k.find(name)
 	if err != nil {

@@ -8,7 +8,7 @@ var (
 	partitions  = prometheus.NewDesc("chronik_tenant_partitions", "Partitions of a tenant in the cluster. At its limit partitions no topic or partition can be created.", []string{"tenant"}, nil)
 )
 
-// collector counts when it is asked.
+// collector computes the metrics at each scrape.
 type collector struct{ k *Keeper }
 
 // Describe implements prometheus.Collector.

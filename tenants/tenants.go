@@ -25,7 +25,7 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// Options are what a Keeper needs of the node that it is part of.
+// Options are the dependencies of a Keeper.
 type Options struct {
 	NodeID  int32
 	Meta    *raftmeta.Node
@@ -43,14 +43,14 @@ type Options struct {
 	Registerer prometheus.Registerer
 }
 
-// MethodUsage asks another node what tenants use there. The answer is JSON.
+// MethodUsage requests the tenants' usage on another node. The response is JSON.
 const MethodUsage = cluster.MethodUsage
 
 const (
-	// lookInterval is how often usage is counted: a limit is exceeded by at most what comes in that time.
+	// lookInterval is how often usage is measured. A tenant can exceed a limit by what it adds in that time.
 	lookInterval = time.Second
-	// farewell is how long a tenant has been deleting before it loses anything, so that all nodes have ended its connections and forgotten
-	// its groups. A new tenant may have its name right after.
+	// farewell is the delay between marking a tenant as deleted and removing its data. It lets all nodes close the
+	// tenant's connections and drop its groups, because a new tenant can take the name right afterward.
 	farewell = 3 * lookInterval
 )
 
@@ -60,7 +60,7 @@ type Usage struct {
 	Connections  int64 `json:"connections"`
 }
 
-// Keeper looks after tenants. Its methods may be called from any goroutine.
+// Keeper manages tenants. Its methods may be called from any goroutine.
 type Keeper struct {
 	o      Options
 	image  func() *raftmeta.Image
@@ -71,8 +71,8 @@ type Keeper struct {
 	mu          sync.Mutex // guards the fields below
 	connections map[string]int64
 
-	leaving map[string]time.Time // Run's: since when each tenant that goes has been seen to
-	indexes indexSizes           // Run's
+	leaving map[string]time.Time // owned by Run: when each deleted tenant was first seen
+	indexes indexSizes           // owned by Run
 }
 
 // New makes a Keeper, and registers its metrics.
@@ -86,7 +86,7 @@ func New(o Options) *Keeper {
 	return k
 }
 
-// Run counts, and lets deleted tenants go, until ctx ends.
+// Run measures usage and removes deleted tenants until ctx ends.
 func (k *Keeper) Run(ctx context.Context) error {
 	tick := time.NewTicker(lookInterval)
 	defer tick.Stop()
@@ -126,8 +126,8 @@ func (k *Keeper) look(ctx context.Context) {
 	k.remove(ctx, img)
 }
 
-// storedHere counts a partition's log where it is led, and its search index on every node that has one: the followers
-// usually do, and the leader does not.
+// storedHere adds up the logs that this node leads and the search indexes that it holds. Followers usually have an
+// index, and the leader does not.
 func (k *Keeper) storedHere(img *raftmeta.Image, tenant string) (bytes, ofIndexes int64) {
 	now := k.o.Now()
 	for t := range img.Topics(tenant) {
@@ -145,7 +145,7 @@ func (k *Keeper) storedHere(img *raftmeta.Image, tenant string) (bytes, ofIndexe
 	return bytes + ofIndexes, ofIndexes
 }
 
-// here is what each tenant uses on this node.
+// here returns each tenant's usage on this node.
 func (k *Keeper) here() map[string]Usage {
 	used := map[string]Usage{}
 	for tenant, bytes := range *k.stored.Load() {
@@ -164,7 +164,8 @@ func (k *Keeper) here() map[string]Usage {
 // ServeUsage answers MethodUsage.
 func (k *Keeper) ServeUsage(context.Context, []byte) ([]byte, error) { return json.Marshal(k.here()) }
 
-// askOthers adds up what the other nodes say. One that does not answer in time has said nothing: it leads nothing for long.
+// askOthers adds up the usage on the other nodes. A node that does not respond in time counts as zero, because it will
+// soon lose its leaderships.
 func (k *Keeper) askOthers(ctx context.Context) map[string]Usage {
 	ctx, cancel := context.WithTimeout(ctx, lookInterval)
 	defer cancel()
@@ -185,7 +186,7 @@ func (u Usage) plus(v Usage) Usage {
 	return Usage{u.StorageBytes + v.StorageBytes, u.Connections + v.Connections}
 }
 
-// Enter counts a connection of a tenant until leave is called, unless the tenant has as many as it may.
+// Enter counts a connection of a tenant until leave is called, unless the tenant is at its connection limit.
 //
 // Under a limit, the connection is counted first and the other nodes are asked afterward. Of two nodes that admit
 // connections at the same time, at least one therefore sees both.
@@ -221,7 +222,7 @@ func (k *Keeper) count(tenant string) (here int64, leave func()) {
 	})
 }
 
-// MayStore tells why a tenant may store no more records, nil if it may.
+// MayStore returns an error if a tenant may not store more records.
 func (k *Keeper) MayStore(tenant string) error {
 	limit, limited := k.limit(tenant, raftmeta.LimitStorageBytes)
 	if !limited {
@@ -242,7 +243,7 @@ func (k *Keeper) limit(tenant, name string) (limit int64, limited bool) {
 	return limit, limited
 }
 
-// remove goes on with the removal of deleted tenants, if this node is the controller. Another one can take it up at any point.
+// remove continues removing deleted tenants if this node is the controller. A new controller can resume at any step.
 func (k *Keeper) remove(ctx context.Context, img *raftmeta.Image) {
 	leaving := map[string]time.Time{}
 	for t := range img.Tenants() {
@@ -268,7 +269,7 @@ func (k *Keeper) removeOne(ctx context.Context, tenant string) {
 		_, err := k.o.Meta.Propose(ctx, &raftmeta.RemoveTenant{Name: tenant})
 		switch {
 		case errors.Is(err, raftmeta.ErrTenantHasFiles) || ctx.Err() != nil:
-			return // the next look goes on
+			return // the next round retries
 		case err != nil:
 			k.o.Logger.Warn("a deleted tenant cannot be removed yet", "tenant", tenant, "err", err)
 			return

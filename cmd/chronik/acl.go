@@ -21,7 +21,7 @@ type aclCmd struct {
 	Why    aclWhyCmd    `cmd:"" help:"Explain whether a user is authorized for an operation, and which ACL decides."`
 }
 
-// aclResources are what an ACL is about.
+// aclResources are the flags that select the resources of an ACL.
 type aclResources struct {
 	Topic           []string `complete:"topic" help:"Topic name. A trailing * makes it a prefix; * alone matches all." placeholder:"NAME" env:"-"`
 	Group           []string `complete:"group" help:"Consumer group name, prefix* or *." placeholder:"NAME" env:"-"`
@@ -31,7 +31,7 @@ type aclResources struct {
 	Cluster         bool     `help:"The cluster resource." env:"-"`
 }
 
-// aclResource is one of them, as it was typed.
+// aclResource is one resource, as the user typed it.
 type aclResource struct {
 	kind kmsg.ACLResourceType
 	text string
@@ -61,7 +61,7 @@ func patternType(p aclpattern.Pattern) kmsg.ACLResourcePatternType {
 	return kmsg.ACLResourcePatternTypeLiteral
 }
 
-// principalOf completes the name of a user.
+// principalOf adds "User:" to a bare user name.
 func principalOf(name string) string {
 	if strings.HasPrefix(name, "User:") {
 		return name
@@ -144,7 +144,7 @@ func (c *aclCreateCmd) Run(a *app) error {
 	})
 }
 
-// aclLine is an ACL as it is shown.
+// aclLine is an ACL as the CLI prints it.
 type aclLine struct {
 	Principal  string `json:"principal"`
 	Permission string `json:"permission"`

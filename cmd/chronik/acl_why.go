@@ -34,7 +34,7 @@ type question struct {
 	operation auth.Operation
 	kind      auth.Kind
 	name      string
-	host      netip.Addr // the zero value: one that no ACL names
+	host      netip.Addr // the zero value matches no ACL's host
 }
 
 func (q *question) String() string {
@@ -70,11 +70,11 @@ func (c *aclWhyCmd) question() (*question, error) {
 type decision struct {
 	Allowed bool      `json:"allowed"`
 	Because string    `json:"because"` // super_user, acl, no_acl
-	ACLs    []aclLine `json:"acls"`    // that decide
+	ACLs    []aclLine `json:"acls"`    // the ACLs that determine the result
 	Mode    string    `json:"security"`
 }
 
-// decide judges as a broker that enforces ACLs does. free is allow.everyone.if.no.acl.found.
+// decide evaluates the ACLs as a broker that enforces them does. free is allow.everyone.if.no.acl.found.
 func (q *question) decide(acls []aclLine, free bool) decision {
 	concerning := slices.DeleteFunc(slices.Clone(acls), func(l aclLine) bool {
 		return l.Principal != q.principal && l.Principal != "User:*" || !auth.IsFrom(l.Host, q.host)
@@ -92,7 +92,8 @@ func (q *question) decide(acls []aclLine, free bool) decision {
 	return d
 }
 
-// decideInTenant is decide outside the default tenant, where a super user is who may do everything to the cluster.
+// decideInTenant is like decide outside the default tenant, where a principal with all operations on the cluster is a
+// super user.
 func (q *question) decideInTenant(acls []aclLine) decision {
 	everything := question{principal: q.principal, operation: auth.All, kind: auth.Cluster, name: auth.TheCluster, host: q.host}
 	if everything.decide(acls, false).Allowed {
@@ -169,7 +170,7 @@ func (c *aclWhyCmd) print(a *app, q *question, d *decision) error {
 	return nil
 }
 
-// remedy is the arguments of the ACL that is missing.
+// remedy returns the arguments that would create the missing ACL.
 func (c *aclWhyCmd) remedy(q *question) string {
 	to := "--cluster"
 	if q.kind != auth.Cluster {
@@ -179,7 +180,7 @@ func (c *aclWhyCmd) remedy(q *question) string {
 	return fmt.Sprintf("%s %s %s", shellQuoted(strings.TrimPrefix(q.principal, "User:")), strings.ToLower(q.operation.String()), to)
 }
 
-// inForce are the different values that configs have on the brokers.
+// inForce returns the distinct values that configs have across the brokers.
 func inForce(ctx context.Context, adm *kadm.Client, keys ...string) (map[string][]string, error) {
 	brokers, err := adm.ListBrokers(ctx)
 	if err != nil {
@@ -206,7 +207,7 @@ func inForce(ctx context.Context, adm *kadm.Client, keys ...string) (map[string]
 	return values, err
 }
 
-// shellQuoted is text as a shell takes it.
+// shellQuoted quotes text for a shell.
 func shellQuoted(text string) string {
 	plain := func(r rune) bool {
 		return r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || strings.ContainsRune("-_.:/@=,", r)

@@ -12,7 +12,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/textfile"
 )
 
-// readKeyPair is tls.LoadX509KeyPair for files that people have saved.
+// readKeyPair is like tls.LoadX509KeyPair, but accepts the encodings that editors save.
 func readKeyPair(certFile, keyFile string) (tls.Certificate, error) {
 	cert, err := textfile.Read(certFile)
 	if err != nil {

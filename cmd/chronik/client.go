@@ -34,7 +34,7 @@ type clientFlags struct {
 	loginFlags
 }
 
-// connect returns a client that fails, and says why, where no node answers.
+// connect returns a client, or an error that explains why no node responds.
 func (f *clientFlags) connect(a *app, opts ...kgo.Opt) (*kgo.Client, error) {
 	if path, ok := f.localSocket(); ok {
 		if f.Tenant != "" {
@@ -57,7 +57,7 @@ func (f *clientFlags) connect(a *app, opts ...kgo.Opt) (*kgo.Client, error) {
 	opts = append([]kgo.Opt{
 		kgo.SeedBrokers(seeds...), kgo.ClientID("chronik-cli"),
 		kgo.RetryTimeout(f.Timeout), kgo.DialTimeout(min(f.Timeout, 5*time.Second)),
-		kgo.AlwaysRetryEOF(), // a proxy, such as Docker's, takes connections for a node that is away and closes them; reach finds out about logins
+		kgo.AlwaysRetryEOF(), // a proxy such as Docker's accepts and closes connections for a stopped node; reach detects failed logins
 	}, opts...)
 	for i, way := range ways {
 		client, err := f.reach(a, seeds, append(opts[:len(opts):len(opts)], way...))
@@ -68,7 +68,7 @@ func (f *clientFlags) connect(a *app, opts ...kgo.Opt) (*kgo.Client, error) {
 	return nil, err
 }
 
-// reach makes a client and finds out whether a node answers it.
+// reach creates a client and checks that a node responds.
 func (f *clientFlags) reach(a *app, seeds []string, opts []kgo.Opt) (*kgo.Client, error) {
 	// Ping ignores its context while it waits for the first response on a connection, but not that of the client.
 	life, end := context.WithCancel(context.Background())
@@ -82,7 +82,7 @@ func (f *clientFlags) reach(a *app, seeds []string, opts []kgo.Opt) (*kgo.Client
 	err = client.Ping(ctx)
 	for hungUp(err) && deadline.Sleep(ctx, pollPause) == nil {
 		again := client.Ping(ctx)
-		if end, _ := ctx.Deadline(); again == nil || time.Now().Before(end) { // a try that was cut short says nothing about the node
+		if end, _ := ctx.Deadline(); again == nil || time.Now().Before(end) { // an attempt that timed out gives no information about the node
 			err = again
 		}
 	}
@@ -120,12 +120,12 @@ func isTLSFailure(err error) bool {
 // it does not know the leader.
 func hungUp(err error) bool { return errors.Is(err, syscall.ECONNRESET) || errors.Is(err, io.EOF) }
 
-// admin calls do with an administrative client.
+// admin calls do with an admin client.
 func (f *clientFlags) admin(a *app, do func(context.Context, *kadm.Client) error) error {
 	return f.inTime(a, func(ctx context.Context, client *kgo.Client) error { return do(ctx, kadm.NewClient(client)) })
 }
 
-// inTime calls do with a client of its own, and gives it --timeout.
+// inTime calls do with a new client and a context that ends after --timeout.
 func (f *clientFlags) inTime(a *app, do func(context.Context, *kgo.Client) error) error {
 	return f.onCluster(a, func(ctx context.Context, client *kgo.Client) error {
 		ctx, cancel := context.WithTimeout(ctx, f.Timeout)
@@ -134,8 +134,7 @@ func (f *clientFlags) inTime(a *app, do func(context.Context, *kgo.Client) error
 	})
 }
 
-// metadata asks a broker for the cluster as it is now, with or without topics; kadm's answer may be one from
-// before.
+// metadata requests current metadata from a broker, with or without topics. kadm may return a cached response.
 func metadata(ctx context.Context, client *kgo.Client, topics bool) (*kmsg.MetadataResponse, error) {
 	req := kmsg.NewPtrMetadataRequest()
 	if !topics {
@@ -144,7 +143,7 @@ func metadata(ctx context.Context, client *kgo.Client, topics bool) (*kmsg.Metad
 	return req.RequestWith(ctx, client)
 }
 
-// detailed adds the server's sentence to its code.
+// detailed adds the server's error message to an error code.
 func detailed(err error, message string) error {
 	if err == nil || message == "" {
 		return err

@@ -31,17 +31,17 @@ type clusterCmd struct {
 	Recover            clusterRecoverCmd   `cmd:"" help:"Disaster recovery: rebuild a cluster from one stopped node after losing the quorum permanently."`
 }
 
-// waitFlags are those of commands whose work goes on in the cluster after the answer.
+// waitFlags are the flags of commands whose work continues in the cluster after the response.
 type waitFlags struct {
 	Wait        bool          `help:"Wait for completion and show progress." env:"-"`
 	WaitTimeout time.Duration `default:"1h" help:"Time limit for --wait." env:"-"`
 }
 
-// pollPause is between two looks at how far the cluster is.
+// pollPause is the interval between progress checks.
 const pollPause = 300 * time.Millisecond
 
-// until looks again and again until done, and prints what look says when that changes. The limit ends the
-// waiting, not a look: the last one still tells what is left.
+// until polls look until it is done, and prints its progress when that changes. The time limit does not interrupt a
+// poll, so the last one still reports what is left.
 func (f *waitFlags) until(a *app, look func(context.Context) (left string, done bool, err error)) error {
 	ctx, cancel := context.WithTimeout(a.ctx, f.WaitTimeout)
 	defer cancel()
@@ -71,8 +71,8 @@ func (f *clientFlags) onCluster(a *app, do func(context.Context, *kgo.Client) er
 	return do(a.ctx, client)
 }
 
-// ask sends a request to the controller or, while it is not known, to any broker: all of them pass on what
-// is not theirs.
+// ask sends a request to the controller, or to any broker while the controller is unknown. Every broker forwards such
+// requests.
 func (f *clientFlags) ask(ctx context.Context, client *kgo.Client, req kmsg.Request) (kmsg.Response, int32, error) {
 	ctx, cancel := context.WithTimeout(ctx, f.Timeout)
 	defer cancel()
@@ -241,7 +241,7 @@ func parsePartition(s string) (topic string, partition int32, err error) {
 	return topic, int32(n), nil
 }
 
-// namedPartitions are the partitions of arguments; a topic stands for all of its own.
+// namedPartitions returns the partitions that the arguments name. A topic alone means all its partitions.
 func namedPartitions(ctx context.Context, adm *kadm.Client, args []string) (kadm.TopicsSet, error) {
 	set := kadm.TopicsSet{}
 	for _, arg := range args {

@@ -14,10 +14,10 @@ import (
 	"github.com/chronik-stream/chronik/broker"
 )
 
-// featureLevels is the cluster's feature level, and what the brokers that are up could take.
+// featureLevels holds the cluster's feature level and the levels that the live brokers support.
 type featureLevels struct {
 	Level   int16          `json:"level"`
-	Newest  int16          `json:"newest"` // that all of them know
+	Newest  int16          `json:"newest"` // the highest level that all brokers support
 	Brokers []brokerLevels `json:"brokers"`
 }
 
@@ -27,7 +27,7 @@ type brokerLevels struct {
 	Newest int16 `json:"newest"`
 }
 
-// behind lists the brokers that know fewer levels than another one.
+// behind lists the brokers that support fewer levels than another broker.
 func (l featureLevels) behind() (ids []int32) {
 	for _, b := range l.Brokers {
 		if slices.ContainsFunc(l.Brokers, func(other brokerLevels) bool { return other.Newest > b.Newest }) {
@@ -37,7 +37,7 @@ func (l featureLevels) behind() (ids []int32) {
 	return ids
 }
 
-// askLevels asks every broker, for each speaks for its own release only.
+// askLevels asks every broker, because each reports only what its own release supports.
 func askLevels(ctx context.Context, client *kgo.Client) (levels featureLevels, err error) {
 	answers, err := kadm.NewClient(client).ApiVersions(ctx)
 	if err != nil {
@@ -49,7 +49,7 @@ func askLevels(ctx context.Context, client *kgo.Client) (levels featureLevels, e
 		}
 		for _, f := range answer.Raw().FinalizedFeatures {
 			if f.Name == broker.FeatureLevel {
-				levels.Level = max(levels.Level, f.MaxVersionLevel) // one may not have heard of the newest yet
+				levels.Level = max(levels.Level, f.MaxVersionLevel) // a lagging broker may report an older level
 			}
 		}
 		for _, f := range answer.Raw().SupportedFeatures {

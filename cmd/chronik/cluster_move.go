@@ -70,8 +70,8 @@ func (c *clusterDrainCmd) set(ctx context.Context, client *kgo.Client) error {
 	return detailed(kerr.ErrorForCode(altered[0].ErrorCode), said(altered[0].ErrorMessage))
 }
 
-// look tells what the broker still carries. It is done when that is nothing but replicas that no other broker
-// can take, because each that could has one of the same partition.
+// look reports what is still on the broker. Draining is done when the only replicas left cannot move, because every
+// other broker already has a replica of that partition.
 func (c *clusterDrainCmd) look(ctx context.Context, a *app, client *kgo.Client) (left string, done bool, err error) {
 	state, err := c.cluster(ctx, c.Timeout)
 	if err != nil {
@@ -111,7 +111,7 @@ func (c *clusterDrainCmd) look(ctx context.Context, a *app, client *kgo.Client) 
 	return left, true, nil
 }
 
-// stuck counts the broker's replicas for which there is no other place.
+// stuck counts the broker's replicas that no other broker can take.
 func (c *clusterDrainCmd) stuck(ctx context.Context, client *kgo.Client, others []int32) (n int, err error) {
 	meta, err := metadata(ctx, client, true)
 	if err != nil {
@@ -153,7 +153,7 @@ func (c *clusterTransferCmd) Run(a *app) error {
 	})
 }
 
-// transfer asks the controller to hand over, and follows it if it has just moved.
+// transfer asks the controller to transfer its role, and retries if the controller has just changed.
 func (c *clusterTransferCmd) transfer(ctx context.Context, client *kgo.Client) (from int32, err error) {
 	req := kmsg.NewPtrElectLeadersRequest()
 	req.TimeoutMillis = int32(min(c.Timeout, time.Minute).Milliseconds())

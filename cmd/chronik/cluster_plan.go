@@ -26,8 +26,8 @@ type plan []plannedPartition
 
 const planForm = `want {"version":1,"partitions":[{"topic":"t","partition":0,"replicas":[1,2,3]}]}`
 
-// readPlan reads what Kafka's tool writes and takes. A plan says exactly one thing of each partition that it names, or it is refused as
-// a whole. Log directories, of which a broker has one here, are ignored.
+// readPlan reads the JSON format of kafka-reassign-partitions. It rejects the whole plan if a partition is listed twice
+// or ambiguously. Log directories are ignored, because a broker has only one.
 func readPlan(path string) (plan, error) {
 	text, err := textfile.Read(path)
 	if err != nil {
@@ -74,7 +74,7 @@ func parsePlan(text []byte) (plan, error) {
 	return planned, nil
 }
 
-// exists refuses a plan for partitions that are not there, before the others of it move.
+// exists rejects a plan that names a missing partition, before any partition moves.
 func (p plan) exists(ctx context.Context, adm *kadm.Client) error {
 	topics := kadm.TopicsSet{}
 	for _, one := range p {
@@ -110,7 +110,7 @@ func unmarshalOnce(text []byte, into any) error {
 	return namesOnce(json.NewDecoder(bytes.NewReader(text)))
 }
 
-// namesOnce reads one value. Names that differ in case are the same to json.Unmarshal.
+// namesOnce checks one JSON value for duplicate keys. It ignores case, as json.Unmarshal does.
 func namesOnce(in *json.Decoder) error {
 	token, err := in.Token()
 	if err != nil && !errors.Is(err, io.EOF) {

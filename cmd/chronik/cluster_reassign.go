@@ -71,7 +71,7 @@ func (c *clusterReassignCmd) Run(a *app) error {
 	})
 }
 
-// request is what was asked for, by partition; no replicas cancel.
+// request returns the requested replicas of each partition. An empty list cancels a reassignment.
 func (c *clusterReassignCmd) request(ctx context.Context, adm *kadm.Client) (kadm.AlterPartitionAssignmentsReq, error) {
 	req := kadm.AlterPartitionAssignmentsReq{}
 	switch {

@@ -13,8 +13,8 @@ type clusterRecoverCmd struct {
 	Yes     bool   `help:"Perform the recovery. Without this flag, the command only shows the state of the metadata log." env:"-"`
 }
 
-// Run shows a node's share of the lost quorum, so that the survivor that knows most can be chosen, and makes
-// it the only one on request.
+// Run prints how new this node's metadata is, so that the operator can choose among the survivors. On request it makes
+// the node the only voter.
 func (c *clusterRecoverCmd) Run(a *app) error {
 	left, err := broker.ExamineMetadata(c.DataDir)
 	if err != nil {

@@ -35,7 +35,7 @@ func (c *clusterMayStopCmd) Run(a *app) error {
 	return err
 }
 
-// needed says why the broker must not stop, nothing if it may.
+// needed returns why the broker must not stop, or "" if it may.
 func (c *clusterMayStopCmd) needed(ctx context.Context) (string, error) {
 	state, err := c.cluster(ctx, c.Timeout)
 	if err != nil {

@@ -18,7 +18,7 @@ type completionCmd struct {
 	Shell string `arg:"" enum:"bash,zsh,fish" help:"bash, zsh or fish."`
 }
 
-// scripts ask the program itself what may come next: it knows its commands and, from a node, the names of topics and groups.
+// scripts delegate completion to the program, which knows its commands and can ask a node for topic and group names.
 var scripts = map[string]string{
 	"bash": `_chronik() {
   local IFS=$'\n'
@@ -54,7 +54,7 @@ func (c *completionCmd) Run(a *app) error {
 	return err
 }
 
-// completeCmd prints what the last of some words, which may be empty, can become.
+// completeCmd prints the completions of its last argument, which may be empty.
 type completeCmd struct {
 	Words []string `arg:"" optional:""`
 }
@@ -78,10 +78,10 @@ func (c *completeCmd) Run(a *app) error {
 	return nil
 }
 
-// candidates are the words that may stand behind others.
+// candidates returns the words that can follow the given ones.
 func candidates(ctx context.Context, a *app, before []string, begun string) []string {
 	node, arguments := a.model.Node, 0
-	var open *kong.Flag // waits for its value
+	var open *kong.Flag // the flag that expects a value
 	for _, word := range before {
 		child := childOf(node, word)
 		switch {
@@ -143,7 +143,7 @@ func commandNames(node *kong.Node) (names []string) {
 	return names
 }
 
-// valuesOf are the values that a flag or an argument can have, as far as its enum and its tag "complete" tell.
+// valuesOf returns the possible values of a flag or argument, from its enum and its "complete" tag.
 func valuesOf(ctx context.Context, a *app, value *kong.Value, before []string) (values []string) {
 	if value.Enum != "" {
 		return strings.Split(value.Enum, ",")
@@ -184,7 +184,8 @@ func configNames(schema *config.Schema) (names []string) {
 	return names
 }
 
-// ask calls do with a client of the node that the words name, or else the environment. Where none answers there is nothing to complete.
+// ask calls do with a client for the node that the words or the environment name. If no node responds, there are no
+// completions.
 func ask(ctx context.Context, a *app, words []string, do func(*kadm.Client)) {
 	var named cli
 	line := []string{"topic", "list"}

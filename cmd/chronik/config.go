@@ -16,11 +16,10 @@ import (
 	"github.com/chronik-stream/chronik/internal/textfile"
 )
 
-// configFile is the --config flag: reading it gives a value to every flag that neither the command line
-// nor the environment has set.
+// configFile is the --config flag. The file supplies every flag that neither the command line nor the environment sets.
 type configFile string
 
-// BeforeResolve is kong's hook between reading the command line and filling in what it left open.
+// BeforeResolve is the hook that kong calls after it parses the command line and before it applies defaults.
 func (c configFile) BeforeResolve(k *kong.Kong, ctx *kong.Context, trace *kong.Path) error {
 	path, _ := ctx.FlagValue(trace.Flag).(configFile)
 	text, err := textfile.Read(string(path))
@@ -88,7 +87,7 @@ func resolver(values map[string]string) kong.ResolverFunc {
 	}
 }
 
-// keysOf are the keys of a mapping, each of which may be there once.
+// keysOf returns the entries of a mapping, and rejects duplicate keys.
 func keysOf(node *yaml.Node) (nodes map[string]yaml.Node, err error) {
 	if node.Kind == yaml.DocumentNode {
 		node = node.Content[0]
@@ -99,8 +98,8 @@ func keysOf(node *yaml.Node) (nodes map[string]yaml.Node, err error) {
 	return nodes, node.Decode(&nodes)
 }
 
-// flagText is a value as the command line would have it, letter by letter: to YAML 010 is eight, and 2026-12-20 midnight in Greenwich.
-// Nothing behind a key gives nothing.
+// flagText returns a YAML value as the literal text of a flag. YAML itself would read 010 as eight, and 2026-12-20 as
+// midnight UTC. A key without a value is ignored.
 func flagText(flag *kong.Flag, node *yaml.Node) (text string, given bool, err error) {
 	node = behind(node)
 	switch {
@@ -120,7 +119,7 @@ func flagText(flag *kong.Flag, node *yaml.Node) (text string, given bool, err er
 	return "", false, errors.New("takes one value")
 }
 
-// configPairs are Kafka configs as KEY=VALUE. A list has commas between its elements there.
+// configPairs returns Kafka configs as KEY=VALUE. Lists are joined with commas.
 func configPairs(node *yaml.Node) (pairs []string, err error) {
 	configs, err := keysOf(node)
 	if err != nil {
@@ -153,7 +152,7 @@ func elements(node *yaml.Node) (list []string, err error) {
 	return list, nil
 }
 
-// behind follows an alias to what it stands for.
+// behind resolves a YAML alias.
 func behind(node *yaml.Node) *yaml.Node {
 	if node.Kind == yaml.AliasNode {
 		return node.Alias

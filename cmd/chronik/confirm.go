@@ -74,7 +74,7 @@ func named(kind string, names []string) string {
 	return kind + " " + strings.Join(names, ", ")
 }
 
-// counted is a number with its noun: "1 record", "2 records".
+// counted formats a number with its noun: "1 record", "2 records".
 func counted(n int, noun string) string {
 	if n != 1 {
 		noun += "s"

@@ -65,7 +65,7 @@ func (c *consumeCmd) check(a *app) (err error) {
 	return nil
 }
 
-// plan finds out what there is to read. With --tail it also returns where each partition begins.
+// plan determines the offsets to read. With --tail it also returns where each partition begins.
 func (c *consumeCmd) plan(a *app, from place) (rest *unread, begins map[int32]kgo.Offset, _ error) {
 	to, err := readPlace(cmp.Or(c.To, "latest"), time.Now())
 	if err != nil {
@@ -117,7 +117,7 @@ func (c *consumeCmd) Run(a *app) error {
 		return err
 	}
 	a.note("--from", from.note)
-	options := []kgo.Opt{kgo.ConsumeResetOffset(start), kgo.KeepControlRecords()} // a marker may be the last before the end
+	options := []kgo.Opt{kgo.ConsumeResetOffset(start), kgo.KeepControlRecords()} // the last record before the end may be a transaction marker
 	if !c.Uncommitted {
 		options = append(options, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	}
@@ -160,26 +160,26 @@ func (c *consumeCmd) Run(a *app) error {
 	return err
 }
 
-// quiet is how long a read that has an end hears nothing before it asks whether anything is left.
+// quiet is how long a bounded read waits without records before it checks whether any are left.
 const quiet = time.Second
 
 func (c *consumeCmd) consume(
 	ctx context.Context, a *app, client *kgo.Client, out *bufio.Writer, rest *unread, mine *share,
 ) error {
 	printed := 0
-	last := map[int32]*kgo.Record{}   // printed of each partition, and not committed yet
+	last := map[int32]*kgo.Record{}   // the last printed and uncommitted record of each partition
 	heard, asked := time.Now(), false // asked: the leaders have answered in this silence
 	for c.Follow || len(rest.left) > 0 {
 		fetches := c.poll(ctx, client)
 		if a.ctx.Err() != nil && c.Follow {
-			return nil // there is no other end
+			return nil // an unbounded read ends only this way
 		} else if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
 		if err := fetches.Err(); err != nil && !errors.Is(err, context.DeadlineExceeded) {
 			return err
 		}
-		took := false // records behind the end do not count: a busy partition says nothing of the others
+		took := false // records past the end do not count, because a busy partition must not hide a stalled one
 		for r := range fetches.RecordsAll() {
 			if !c.Follow && !rest.take(r) {
 				continue
@@ -222,7 +222,7 @@ func (c *consumeCmd) poll(ctx context.Context, client *kgo.Client) kgo.Fetches {
 	return client.PollFetches(ctx)
 }
 
-// giveUp ends a silence that has outlasted --timeout: with an error, unless nothing is left for this reader.
+// giveUp is called after --timeout without records. It returns an error unless nothing is left for this reader.
 func (c *consumeCmd) giveUp(a *app, rest *unread, mine *share) error {
 	err := c.dropEmpty(a, rest)
 	if len(rest.left) == 0 || mine.hasNoneOf(maps.Keys(rest.left)) {
@@ -231,12 +231,12 @@ func (c *consumeCmd) giveUp(a *app, rest *unread, mine *share) error {
 	return fmt.Errorf("topic %s was not read to its end: %w", c.Topic, cmp.Or(err, fmt.Errorf("no record arrived for %v. Try a longer --timeout", c.Timeout)))
 }
 
-// dropEmpty asks with a client of its own: the consumer's fetches wait for new records, and would hold up those behind them.
+// dropEmpty uses its own client, because the consumer's long-polling fetches would delay its requests.
 func (c *consumeCmd) dropEmpty(a *app, rest *unread) error {
 	return c.inTime(a, rest.dropEmpty)
 }
 
-// commit makes what was printed the group's position, once it has left this process.
+// commit flushes the output and then commits the offsets of the printed records.
 func (c *consumeCmd) commit(ctx context.Context, client *kgo.Client, out *bufio.Writer, last map[int32]*kgo.Record) error {
 	if err := out.Flush(); err != nil || c.Group == "" || len(last) == 0 {
 		return err

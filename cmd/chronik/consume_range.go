@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// endAt shortens what is unread to the records before a place.
+// endAt limits the unread range to the records before a position.
 func (u *unread) endAt(ctx context.Context, adm *kadm.Client, to place) error {
 	var ends kadm.ListedOffsets
 	if !to.at.IsZero() {
@@ -100,7 +100,7 @@ func (u *unread) lastRecords(
 					earlier = append(earlier, recordPlace{r.Offset, r.Timestamp.UnixMilli()})
 				}
 			}
-			if next <= at { // behind an open transaction
+			if next <= at { // blocked by an open transaction
 				break
 			}
 			at = next

@@ -42,7 +42,7 @@ func (c *debugBundleCmd) Run(a *app) error {
 	if err != nil {
 		return errors.Join(err, os.Remove(name))
 	}
-	missing, _ := fs.ReadFile(files, "missing.txt") // not there if all have answered
+	missing, _ := fs.ReadFile(files, "missing.txt") // missing if all brokers responded
 	if a.json {
 		return a.printJSON(map[string]string{"file": name, "missing": string(missing)})
 	}

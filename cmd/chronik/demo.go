@@ -25,7 +25,7 @@ type demoCmd struct {
 
 const (
 	demoQuery  = "status:failed AND timeout"
-	demoOrders = 2000 // that the shop has had before
+	demoOrders = 2000 // orders that exist when the demo starts
 	demoPace   = 200 * time.Millisecond
 )
 
@@ -67,7 +67,7 @@ func (c *demoCmd) Run(a *app) (err error) {
 	return nil
 }
 
-// showShop fills the topics, searches them, and goes on selling until ctx ends.
+// showShop fills the topics, runs searches, and keeps producing orders until ctx ends.
 func showShop(ctx context.Context, a *app, kafka, web string) error {
 	client, err := kgo.NewClient(kgo.SeedBrokers(kafka))
 	if err != nil {
@@ -102,7 +102,7 @@ func showShop(ctx context.Context, a *app, kafka, web string) error {
 	return nil
 }
 
-// sale is an order and its payment.
+// sale returns an order and its payment.
 func sale(n int, at time.Time, chance *rand.Rand) []*kgo.Record {
 	oneOf := func(words ...string) string { return words[chance.IntN(len(words))] }
 	order, cents, status, why := fmt.Sprint("order-", n), 500+chance.IntN(9500), "paid", "accepted"

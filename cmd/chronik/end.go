@@ -23,7 +23,7 @@ type interruption struct{ signal syscall.Signal }
 
 func (i interruption) Error() string { return "interrupted: " + i.signal.String() }
 
-// interruptible returns a context that ends with the first SIGINT or SIGTERM, and knows of the second.
+// interruptible returns a context that ends with the first SIGINT or SIGTERM. See secondSignal for the second.
 func interruptible(parent context.Context) (ctx context.Context, stop func()) {
 	signals, second := make(chan os.Signal, 2), make(chan struct{})
 	ctx, cancel := context.WithCancelCause(context.WithValue(parent, secondKey{}, second))
@@ -50,7 +50,7 @@ func secondSignal(ctx context.Context) <-chan struct{} {
 	return second
 }
 
-// lastWords is how long a command that was interrupted may take to say how far it came.
+// lastWords is how long an interrupted command may take to print its progress.
 const lastWords = time.Second
 
 // do runs the command. After an interrupt it does not wait for the command, which may be blocked on a terminal or an
@@ -151,15 +151,15 @@ func (w *checkedWriter) failure() error {
 	return nil
 }
 
-// usageError is a mistake on the command line that only the command itself can see.
+// usageError is a command line error that the parser cannot detect.
 type usageError struct{ error }
 
 func (e usageError) Unwrap() error { return e.error }
 
 func wrongUse(format string, args ...any) error { return usageError{fmt.Errorf(format, args...)} }
 
-// end tells what went wrong, if anything, and returns the exit code. A command that a signal ended has a shell's code for that, unless
-// there was no other way to end it.
+// end prints the error, if any, and returns the exit code. A command that a signal ended returns 128 plus the signal
+// number, as in a shell, unless a signal is its normal way to end.
 func (a *app) end(err error) int {
 	if err == nil {
 		return 0
@@ -198,7 +198,7 @@ func commandPath(parsed *kong.Context) string {
 
 func (a *app) fail(err error, hint string) {
 	if a.json {
-		_ = json.NewEncoder(a.stderr).Encode(map[string]string{"error": err.Error()}) // there is nowhere else to tell it
+		_ = json.NewEncoder(a.stderr).Encode(map[string]string{"error": err.Error()}) // there is nowhere to report a failure
 		return
 	}
 	fmt.Fprintf(a.stderr, "chronik: %v\n", err)
@@ -207,7 +207,7 @@ func (a *app) fail(err error, hint string) {
 	}
 }
 
-// note tells people how a flag was understood, where that is worth a word.
+// note prints how an ambiguous flag value was interpreted.
 func (a *app) note(flag, text string) {
 	if text != "" && !a.json {
 		fmt.Fprintf(a.stderr, "%s: %s\n", flag, text)

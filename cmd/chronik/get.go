@@ -21,7 +21,7 @@ type getCmd struct {
 	Before    string `help:"Print the latest record before this time, such as 2026-01-31T12:00:00Z or -1h." env:"-" placeholder:"TIME"`
 }
 
-// Help is the text of --help besides the flags.
+// Help returns the text that --help prints in addition to the flags.
 func (*getCmd) Help() string {
 	return `Prints the value of the latest committed record with the key. Exits with 1 if there is none, or if it is a tombstone.
 

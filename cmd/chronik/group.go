@@ -169,7 +169,7 @@ func (c *groupResetCmd) Run(a *app) error {
 	})
 }
 
-// targets are the offsets that --to stands for.
+// targets returns the offsets that --to selects.
 func (c *groupResetCmd) targets(ctx context.Context, a *app, adm *kadm.Client) (kadm.Offsets, error) {
 	topics := []string{c.Topic}
 	if c.AllTopics {

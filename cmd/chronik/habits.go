@@ -7,8 +7,8 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-// accustomed turns what other tools have taught people into this program's own words: `help topic` of git, `get topics` of kubectl, and
-// `consume --topic orders --from-beginning` of Kafka. What is right already stays.
+// accustomed rewrites the syntax of other tools into this program's: `help topic` (git), `get topics` (kubectl) and
+// `consume --topic orders --from-beginning` (Kafka). A valid command line is unchanged.
 func accustomed(app *kong.Application, args []string) []string {
 	args = slices.Clone(args)
 	if len(args) > 0 && args[0] == "help" {
@@ -27,7 +27,7 @@ func accustomed(app *kong.Application, args []string) []string {
 	if len(node.Positional) == 0 || !strings.HasSuffix(node.Positional[0].Tag.Get("complete"), "topic") || flagOf(node, "--topic") != nil {
 		return args
 	}
-	if node.Name == "consume" { // which does that anyway
+	if node.Name == "consume" { // consume starts at the beginning by default
 		args = slices.DeleteFunc(args, func(arg string) bool { return arg == "--from-beginning" })
 	}
 	for i := depth; i < len(args); i++ {

@@ -8,8 +8,8 @@ import (
 	"syscall"
 )
 
-// hangups passes SIGHUP on to reload, by which operators say that there are new certificates. It also comes when the terminal closes in which the
-// command runs: then the context ends.
+// hangups forwards SIGHUP to reload, so that operators can reload certificates. If the signal comes because the terminal
+// has closed, the context ends instead.
 func hangups(parent context.Context, stdin io.Reader) (ctx context.Context, reload <-chan struct{}, stop func()) {
 	ctx, cancel := context.WithCancelCause(parent)
 	signals, now := make(chan os.Signal, 1), make(chan struct{}, 1)
@@ -28,7 +28,7 @@ func hangups(parent context.Context, stdin io.Reader) (ctx context.Context, relo
 			}
 			select {
 			case now <- struct{}{}:
-			default: // the files are to be read anyway
+			default: // a reload is already pending
 			}
 		}
 	}()

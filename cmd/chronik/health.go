@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// healthCmd is what a container's health check runs: an image without a shell has nothing else to ask with.
+// healthCmd is the container's health check. The image has no shell or HTTP client.
 type healthCmd struct {
 	HTTP    string        `name:"http" default:"http://127.0.0.1:6092" type:"node-url" help:"HTTP address of the node." placeholder:"URL"`
 	Settled bool          `help:"Also require that each of its replicas has caught up since it started."`
@@ -29,7 +29,7 @@ func (c *healthCmd) Run(a *app) error {
 	}
 	defer func() { _ = resp.Body.Close() }()
 	if resp.StatusCode != http.StatusOK {
-		text, _ := io.ReadAll(io.LimitReader(resp.Body, 4<<10)) // what could be read of it will do
+		text, _ := io.ReadAll(io.LimitReader(resp.Body, 4<<10)) // a partial body is enough
 		return fmt.Errorf("%s: %s", resp.Status, strings.TrimSpace(string(text)))
 	}
 	_, err = fmt.Fprintln(a.stdout, "ok")

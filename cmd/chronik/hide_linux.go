@@ -7,7 +7,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// hasTerminal reports whether a reader or writer is a terminal that is still there.
+// hasTerminal reports whether a reader or writer is a terminal that is still open.
 func hasTerminal(in any) bool {
 	file, ok := in.(*os.File)
 	if !ok {

@@ -4,8 +4,8 @@ package main
 
 import "io"
 
-// hideInput does nothing: what is typed shows.
+// hideInput does nothing on this platform, so typed input is visible.
 func hideInput(io.Reader) (show func()) { return func() {} }
 
-// hasTerminal does not know.
+// hasTerminal cannot detect a terminal on this platform.
 func hasTerminal(any) bool { return false }

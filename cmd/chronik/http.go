@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// httpFlags are the part of clientFlags that is about the HTTP port.
+// httpFlags are the clientFlags that concern the HTTP port.
 type httpFlags struct {
 	HTTP string `name:"http" default:"http://127.0.0.1:6092" type:"node-url" help:"HTTP address of a node. One of the two addresses is enough: the other is discovered." placeholder:"URL"`
 
@@ -46,7 +46,7 @@ func (f *clientFlags) useHTTP(a *app) (err error) {
 	return err
 }
 
-// secured makes a URL one with TLS if the flags ask for that.
+// secured changes a URL to HTTPS if the flags require TLS.
 func (f *loginFlags) secured(url string) string {
 	if _, rest, ok := strings.Cut(url, "://"); ok && f.TLSCA != "" {
 		return "https://" + rest
@@ -72,13 +72,13 @@ func (f *httpFlags) do(req *http.Request) (*http.Response, error) {
 	return resp, nil
 }
 
-// maxHTTP bounds what is read of an HTTP answer.
+// maxHTTP bounds the size of an HTTP response.
 const maxHTTP = 64 << 20
 
 // noHTTP is the advice to print when no node responds.
 const noHTTP = "Is a node running? Start it with `chronik serve`, or name another with --http"
 
-// get decodes what a node answers to a path.
+// get requests a path and decodes the JSON response.
 func (f *httpFlags) get(ctx context.Context, wait time.Duration, path string, into any) error {
 	body, err := f.read(ctx, wait, path)
 	if err != nil {
@@ -90,7 +90,7 @@ func (f *httpFlags) get(ctx context.Context, wait time.Duration, path string, in
 	return nil
 }
 
-// read returns it as it is.
+// read requests a path and returns the raw response.
 func (f *httpFlags) read(ctx context.Context, wait time.Duration, path string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
@@ -102,14 +102,14 @@ func (f *httpFlags) read(ctx context.Context, wait time.Duration, path string) (
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = resp.Body.Close() }() // read to its end, or given up
+	defer func() { _ = resp.Body.Close() }() // the body has been read or is not needed
 	body, err := io.ReadAll(io.LimitReader(resp.Body, maxHTTP))
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", f.HTTP, err)
 	}
 	if resp.StatusCode != http.StatusOK {
 		var said struct{ Error string }
-		_ = json.Unmarshal(body, &said) // if it is a node's answer
+		_ = json.Unmarshal(body, &said) // the body may not come from a node
 		return nil, fmt.Errorf("%s%s: %s: %s", f.HTTP, path, resp.Status, said.Error)
 	}
 	return body, nil
@@ -118,7 +118,7 @@ func (f *httpFlags) read(ctx context.Context, wait time.Duration, path string) (
 // clusterState is what the command line needs of GET /v1/cluster.
 type clusterState struct {
 	ClusterID  string        `json:"cluster_id"`
-	Node       int32         `json:"node"` // that has responded
+	Node       int32         `json:"node"` // the node that responded
 	Controller int32         `json:"controller"`
 	Votes      *voteState    `json:"votes"` // nil from a node of an older release
 	Brokers    []brokerState `json:"brokers"`
@@ -160,7 +160,7 @@ func (s *clusterState) broker(id int32) (b brokerState, ok bool) {
 	return b, false
 }
 
-// troubles says what keeps a cluster from being healthy, nothing if it is.
+// troubles lists why a cluster is unhealthy. It is empty for a healthy cluster.
 func (s *clusterState) troubles() []string {
 	var list []string
 	add := func(n int, text string) {

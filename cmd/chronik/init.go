@@ -15,12 +15,12 @@ func beInit(ctx context.Context) error {
 	signals, ended := make(chan os.Signal, 4), make(chan os.Signal, 1)
 	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT)
 	signal.Notify(ended, syscall.SIGCHLD)
-	if ctx.Err() != nil { // a signal came before
+	if ctx.Err() != nil { // a signal has already arrived
 		return context.Cause(ctx)
 	}
 	node, err := os.StartProcess("/proc/self/exe", os.Args, &os.ProcAttr{
 		Files: []*os.File{os.Stdin, os.Stdout, os.Stderr},
-		Sys:   &syscall.SysProcAttr{Setpgid: true}, // else it hears a Ctrl-C twice, and does not wait for its turn
+		Sys:   &syscall.SysProcAttr{Setpgid: true}, // otherwise the node gets Ctrl-C twice, and stops without waiting until that is safe
 	})
 	if err != nil {
 		return fmt.Errorf("start the node below process 1: %w", err)

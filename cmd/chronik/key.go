@@ -17,13 +17,13 @@ type keyCmd struct {
 	Delete keyDeleteCmd `cmd:"" aliases:"rm" help:"Delete API keys. They stop working at once."`
 }
 
-// keyFlags are those of commands about API keys, which the HTTP port has.
+// keyFlags are the flags of the API key commands, which use the HTTP port.
 type keyFlags struct {
 	clientFlags
 	httpOnly
 }
 
-// keysPath is where Elasticsearch's clients make keys, too.
+// keysPath is the route that Elasticsearch's clients use too.
 const keysPath = "/_security/api_key"
 
 func (f *keyFlags) ask(a *app, method, path string, body, into any) error {

@@ -8,7 +8,7 @@ import (
 	"github.com/chronik-stream/chronik/broker"
 )
 
-// listenerFlag is what --listener says: NAME=HOST:PORT, and then words like tls=required.
+// listenerFlag is a value of --listener: NAME=HOST:PORT, followed by options such as tls=required.
 type listenerFlag struct {
 	address string
 	broker.Listener
@@ -59,7 +59,8 @@ func parseListener(text string) (l listenerFlag, err error) {
 	return l, nil
 }
 
-// openListeners opens the ports of --listener. Beyond this machine they demand logins unless they say otherwise.
+// openListeners opens the ports of --listener. A listener that other machines can reach requires authentication by
+// default.
 func (c *serveCmd) openListeners(a *app, o *broker.Options) (opened []net.Listener, err error) {
 	for _, text := range c.Listener {
 		l, err := parseListener(text)

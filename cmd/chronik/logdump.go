@@ -46,7 +46,7 @@ type dumpedRecord struct {
 	Value     string `json:"value"`
 }
 
-// Limits of one batch when dumping: nothing that the broker accepts comes near.
+// Limits for dumping one batch. They are far above what the broker accepts.
 const maxDumpBatch = 256 << 20
 
 var dumpLimits = record.Limits{MaxBytes: 1 << 30, MaxRatio: 10_000}
@@ -70,7 +70,7 @@ func (c *logDumpCmd) Run(a *app) error {
 	return err
 }
 
-// dump prints batch after batch until the file ends or makes no sense.
+// dump prints batches until the end of the file or the first corrupt batch.
 func (c *logDumpCmd) dump(a *app, r io.Reader) (batches int, err error) {
 	var pos int64
 	buf := make([]byte, record.HeaderSize)
@@ -133,7 +133,7 @@ func (c *logDumpCmd) print(a *app, pos int64, b record.Batch) error {
 	return nil
 }
 
-// partInTransaction is what a batch is to its transaction, "" if it has none.
+// partInTransaction returns a batch's role in its transaction, or "" if it is not transactional.
 func partInTransaction(b record.Batch) string {
 	switch m, isMarker, _ := b.Marker(); {
 	case isMarker && m.Commit:

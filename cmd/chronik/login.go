@@ -19,7 +19,7 @@ import (
 // passwordVariable holds the password of --user. There is no flag for it: others on the machine can read command lines.
 const passwordVariable = "CHRONIK_PASSWORD"
 
-// loginFlags say who the command is, and how it makes sure of whom it talks to.
+// loginFlags are the flags for authentication and TLS.
 type loginFlags struct {
 	User         string `help:"Authenticate as this user. The password comes from CHRONIK_PASSWORD or --password-file." placeholder:"NAME"`
 	PasswordFile string `help:"File with the password of --user; - prompts for it." placeholder:"FILE"`
@@ -34,7 +34,8 @@ type loginFlags struct {
 // systemCAs is the value of --tls-ca for the certificate authorities of the operating system.
 const systemCAs = "system"
 
-// localUser follows the name of a tenant in that of the owner of the data directory, who needs no password at the local socket.
+// localUser is appended to a tenant's name to log in as the owner of the data directory, who needs no password on the
+// local socket.
 const localUser = "/@local"
 
 // name returns the user name to authenticate with.
@@ -53,7 +54,7 @@ func (f *loginFlags) name() (string, error) {
 // inTenant tells whether the command acts in a tenant other than the default one.
 func (f *loginFlags) inTenant() bool { return f.Tenant != "" || strings.Contains(f.User, "/") }
 
-// password is that of --user.
+// password returns the password of --user.
 func (f *loginFlags) password(a *app) (_ auth.Secret, err error) {
 	if f.known != "" {
 		return f.known, nil
@@ -71,8 +72,8 @@ func (f *loginFlags) password(a *app) (_ auth.Secret, err error) {
 	return f.known, nil
 }
 
-// options are those of a client that speaks as the flags say. There is one set for each way to log in that may be the right one: a user
-// need not have a key for both.
+// options returns one set of client options for each authentication mechanism to try, because a user may have a
+// credential for only one.
 func (f *loginFlags) options(a *app) (ways [][]kgo.Opt, err error) {
 	var common []kgo.Opt
 	if f.TLSCA != "" {
@@ -123,7 +124,7 @@ func (f *loginFlags) tls() (*tls.Config, error) {
 	return config, nil
 }
 
-// explainLogin adds what helps to an error that has to do with the login.
+// explainLogin adds advice to an authentication error.
 func (f *loginFlags) explainLogin(err error) error {
 	switch {
 	case errors.Is(err, kerr.SaslAuthenticationFailed) && f.Tenant != "":
@@ -139,7 +140,7 @@ func (f *loginFlags) explainLogin(err error) error {
 	return err
 }
 
-// readPassword reads one from the first line of a file, or asks for it.
+// readPassword reads a password from the first line of a file, or prompts for it.
 func (a *app) readPassword(file, question string) (auth.Secret, error) {
 	var line string
 	if file == "-" {

@@ -25,7 +25,8 @@ type logLevelCmd struct {
 	Broker []int32       `env:"-" help:"Only these brokers. Default: all live brokers, or with admin.sock only that node." placeholder:"ID"`
 }
 
-// errOtherBroker says that a request has reached another broker than it names, as all do that go by the local socket.
+// errOtherBroker means that a request reached a different broker than the one it names, which happens on the local
+// socket.
 var errOtherBroker = errors.New("another broker responded instead")
 
 func (c *logLevelCmd) Run(a *app) error {
@@ -119,7 +120,7 @@ func (c *logLevelCmd) ask(ctx context.Context, client *kgo.Client, id int32, cha
 	defer cancel()
 	to := client.Broker(int(id))
 	if _, local := c.localSocket(); local {
-		to = client.SeedBrokers()[0] // also one that the metadata leave out
+		to = client.SeedBrokers()[0] // this also reaches a broker that the metadata omits
 	}
 	change.ResourceName = fmt.Sprint(id)
 	if levels, err := levelsOf(ctx, to, change.ResourceName); err != nil || len(change.Configs) == 0 {

@@ -64,7 +64,7 @@ type cli struct {
 	Complete   completeCmd   `cmd:"" hidden:"" help:"Print what may come next. Called by completion scripts."`
 }
 
-// app is what a command works with.
+// app holds a command's context, input and output.
 type app struct {
 	ctx    context.Context // ends on SIGINT and SIGTERM; its cause is an interruption then
 	stdin  io.Reader
@@ -88,12 +88,12 @@ func main() {
 	os.Exit(code)
 }
 
-// exit asks to end the process when all has been said: by kong after --help, by a child, or by a node.
+// exit ends the process after the output is written. kong uses it after --help, and so do a child process and a node.
 type exit struct{ code int }
 
 func (e exit) Error() string { return fmt.Sprint("exit code ", e.code) }
 
-// run is main without the process.
+// run is main with its arguments and streams passed in.
 func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) (code int) {
 	defer func() {
 		switch e := recover().(type) {
@@ -109,7 +109,7 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 	parsed, err := parser.Parse(accustomed(parser.Model, args))
 	a := &app{ctx: ctx, stdin: stdin, stdout: stdout, stderr: stderr, json: c.JSON || slices.Contains(args, "--json"), model: parser.Model}
 	if err == nil {
-		if parsed.Selected().Name != "serve" { // which has a log for that
+		if parsed.Selected().Name != "serve" { // serve logs these warnings instead
 			a.guardTerminals()
 			for _, warning := range a.environmentWarnings(false) {
 				a.note("warning", warning)
@@ -171,7 +171,7 @@ func (versionCmd) Run(a *app) error {
 	return err
 }
 
-// versionFlag is --version, for those who try that first.
+// versionFlag is --version.
 type versionFlag bool
 
 // BeforeReset is kong's hook for flags that need no command.

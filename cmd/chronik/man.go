@@ -8,7 +8,7 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-// manCmd prints chronik(1). The page is made of what --help is made of, so the two agree.
+// manCmd prints the man page. It is generated from the same source as --help, so the two agree.
 type manCmd struct {
 	Date string `help:"Date in the page's footer." placeholder:"YYYY-MM-DD" env:"-"`
 }
@@ -42,7 +42,7 @@ func manFlags(page *strings.Builder, flags []*kong.Flag) {
 	}
 }
 
-// roff makes a line of text that is printed as it stands, so that what is copied from the page works in a shell.
+// roff escapes a line so that it prints literally, and text copied from the page works in a shell.
 func roff(text string) string {
 	return `\&` + roffEscapes.Replace(strings.Join(strings.Fields(text), " "))
 }

@@ -14,7 +14,7 @@ import (
 // notifySocket is the variable in which systemd tells a service of Type=notify where to report; see sd_notify(3).
 const notifySocket = "NOTIFY_SOCKET"
 
-// defaultStopWait lets a node wait for its turn where the service manager can be told to wait, too.
+// defaultStopWait lets a node wait until stopping is safe, if the service manager's timeout can be extended.
 func defaultStopWait() string {
 	if os.Getenv(notifySocket) != "" {
 		return "2m"
@@ -38,7 +38,7 @@ func (c *serveCmd) notifying(ctx context.Context, o broker.Options, ready func(*
 	told := make(chan struct{})
 	forget := context.AfterFunc(ctx, func() {
 		defer close(told)
-		// One extension for the whole stop: a node that hangs in it is still killed.
+		// Extend the timeout only once, so that a node that hangs during shutdown is still killed.
 		notify(o.Logger, socket, fmt.Sprint("STOPPING=1\nSTATUS=stopping\nEXTEND_TIMEOUT_USEC=", (c.StopWait+stopReserve).Microseconds()))
 	})
 	err := broker.Run(ctx, o, func(b *broker.Broker) {
@@ -51,7 +51,7 @@ func (c *serveCmd) notifying(ctx context.Context, o broker.Options, ready func(*
 	return err
 }
 
-// notify sends one report. A service manager that does not listen is no reason to leave clients unserved.
+// notify sends one report. A failure is only logged, because the node can serve without the service manager.
 func notify(logger *slog.Logger, socket, report string) {
 	conn, err := net.DialUnix("unixgram", nil, &net.UnixAddr{Name: socket})
 	if err == nil {

@@ -16,12 +16,12 @@ type place struct {
 	earliest, latest bool
 	offset           int64 // -1 if it is a time
 	at               time.Time
-	note             string // how the text was read, where it does not say that itself
+	note             string // how an ambiguous text was interpreted
 }
 
 const placeForms = "want earliest, latest, an offset, or a time such as 2026-12-20, '2026-12-20 12:00', 2026-12-20T12:00:00Z, -1h, -2d, now or yesterday"
 
-// readPlace reads a place. Times without a zone are those of now's location.
+// readPlace parses a position. Times without a zone use the location of now.
 func readPlace(text string, now time.Time) (place, error) {
 	p := place{offset: -1}
 	switch word := strings.ToLower(strings.TrimSpace(text)); word {
@@ -69,13 +69,13 @@ func (p place) kgo() kgo.Offset {
 	return kgo.NewOffset().AfterMilli(p.at.UnixMilli())
 }
 
-// timeSpan is what the text of a time means: a day has an end, too, while a time of day is one moment.
+// timeSpan is a parsed time. A date covers a whole day, while a time of day is one instant.
 type timeSpan struct {
 	begin, end time.Time
 	exact      bool // the text itself names date, time and zone
 }
 
-// note says how a text was read, if it leaves something open; at is what of the span counts.
+// note describes how an ambiguous text was interpreted. at is the instant that was chosen from the span.
 func (s timeSpan) note(at time.Time) string {
 	if s.exact {
 		return ""
@@ -85,13 +85,13 @@ func (s timeSpan) note(at time.Time) string {
 
 const timeForms = "want a time such as 2026-12-20, '2026-12-20 12:00', 2026-12-20T12:00:00Z, -1h, -2d, now or yesterday"
 
-// clocks are the ways to write a time of a day, after the day or alone; fractions of a second are read with the seconds.
+// clocks are the accepted layouts for a time of day, alone or after a date. Fractional seconds are parsed implicitly.
 var clocks = []string{"15:04:05", "15:04"}
 
-// zones are the ways to write a zone after that.
+// zones are the accepted layouts for the time zone that follows.
 var zones = []string{"", "Z07:00", " Z07:00", "Z0700", " Z0700", " MST"}
 
-// readTime reads a time, or how long ago it was. Times without a zone are those of now's location.
+// readTime parses an absolute or relative time. Times without a zone use the location of now.
 func readTime(text string, now time.Time) (timeSpan, error) {
 	word := strings.ToLower(strings.TrimSpace(text))
 	today := time.Date(now.Year(), now.Month(), now.Day(), 0, 0, 0, 0, now.Location())
@@ -124,7 +124,7 @@ func readTime(text string, now time.Time) (timeSpan, error) {
 	return timeSpan{}, fmt.Errorf("%q: %s", text, timeForms)
 }
 
-// readClock reads a time of day, of today or after its date. It is exact with a date and a zone.
+// readClock parses a time of day, either for today or after a date. It is exact if it has a date and a zone.
 func readClock(word string, today time.Time) (at time.Time, exact, ok bool) {
 	for _, clock := range clocks {
 		for _, zone := range zones {
@@ -150,7 +150,7 @@ func days(begin time.Time, months, more int) timeSpan {
 
 var wholeDays = regexp.MustCompile(`^(\d{1,6})([dw])(.*)$`)
 
-// before is now less a duration, which may begin with days or weeks. A day is one of the calendar.
+// before subtracts a duration from now. The duration may begin with days or weeks, which are calendar days.
 func before(now time.Time, ago string) (time.Time, bool) {
 	if m := wholeDays.FindStringSubmatch(ago); m != nil {
 		n, _ := strconv.Atoi(m[1]) // digits
@@ -166,8 +166,8 @@ func before(now time.Time, ago string) (time.Time, bool) {
 	return now.Add(-d), err == nil && d > 0
 }
 
-// likelyTime is the time that a plain number seems to be, as readTime takes it; empty if it seems to be none: 20261220, a date with a
-// time of day, or seconds and their fractions since 1970.
+// likelyTime guesses whether a plain number is a time: 20261220, a date with a time of day, or a Unix timestamp. It
+// returns that time in a form that readTime accepts, or "".
 func likelyTime(number string, in *time.Location) string {
 	for _, layout := range []string{"20060102", "200601021504", "20060102150405"} {
 		at, err := time.ParseInLocation(layout, number, in)

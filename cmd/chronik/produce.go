@@ -117,7 +117,7 @@ func (c *produceCmd) topicConfigs(ctx context.Context, client *kgo.Client) map[s
 	return configs
 }
 
-// demands says what a topic with some configs requires of a record.
+// demands describes what a topic with these configs requires of a record.
 func (c *produceCmd) demands(configs map[string]string) string {
 	var all []string
 	for _, part := range [][2]string{{"key", "--key-schema"}, {"value", "--schema"}} {
@@ -158,10 +158,10 @@ func (c *produceCmd) produce(a *app, client *kgo.Client, in <-chan inputRecord, 
 				shown = sent.records
 				a.note("progress", counted(shown, "record")+" read")
 			}
-		case <-ctx.Done(): // what is not sent yet fails with it; what is on its way has a moment
+		case <-ctx.Done(): // unsent records fail now; those in flight get a moment to finish
 			wait, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastWords/3)
 			defer cancel()
-			_ = client.Flush(wait) // or some lines stay open
+			_ = client.Flush(wait) // on a timeout, some lines stay unconfirmed
 			return context.Cause(ctx)
 		case <-sent.failed:
 			return errors.Join(client.AbortBufferedRecords(ctx), sent.failure())
@@ -176,7 +176,7 @@ func (c *produceCmd) produce(a *app, client *kgo.Client, in <-chan inputRecord, 
 }
 
 // send produces a record within --timeout. The client's own delivery timeout counts from a record's timestamp, so it
-// cannot be used for records that bring one along.
+// cannot be used for records that have their own timestamp.
 func (c *produceCmd) send(ctx context.Context, client *kgo.Client, r *kgo.Record, done func(*kgo.Record, error)) {
 	if c.Input != "json" {
 		client.Produce(ctx, r, done)
@@ -192,10 +192,10 @@ func (c *produceCmd) send(ctx context.Context, client *kgo.Client, r *kgo.Record
 	})
 }
 
-// explained adds to what went wrong how to go on.
+// explained adds advice on how to resume to an error.
 func (c *produceCmd) explained(err error, sent *ledger) error {
 	if errors.Is(err, context.Canceled) || errors.As(err, new(interruption)) {
-		err = errors.New("interrupted") // what a signal has ended is no failure of the node
+		err = errors.New("interrupted") // the node did not fail
 	}
 	if errors.Is(err, kerr.ClusterAuthorizationFailed) { // an idempotent producer needs the permission before it names a topic
 		err = fmt.Errorf("not authorized: producing needs the Write permission on topic %s", c.Topic)
@@ -277,7 +277,7 @@ func (c *produceCmd) splitLine(line []byte) (*kgo.Record, error) {
 	return &kgo.Record{Key: key, Value: value}, nil
 }
 
-// completed adds to a record what the flags say about all.
+// completed applies the flags that affect every record.
 func (c *produceCmd) completed(r *kgo.Record) *kgo.Record {
 	if c.Partition >= 0 {
 		r.Partition = c.Partition

@@ -24,7 +24,7 @@ const csvSample = 64 << 10
 // csvRecords turns the rows of a CSV file into JSON objects, with the names in its header row as keys.
 type csvRecords struct {
 	in        *bufio.Reader
-	rows      *csv.Reader // of in
+	rows      *csv.Reader // reads from in
 	noQuotes  bool        // rows only knows the delimiter
 	skipped   int         // lines that rows has not read
 	keyColumn string
@@ -121,7 +121,7 @@ func (c *csvRecords) next() (*kgo.Record, int, error) {
 				return nil, line, err
 			}
 		case len(c.columns) > 1 && slices.EqualFunc(trimCells(row), c.columns, func(a, b string) bool { return strings.TrimSpace(a) == b }):
-			// The header again, as in files that were joined.
+			// The header row is repeated, as in concatenated files.
 		default:
 			record, err := c.record(row)
 			return record, line, err

@@ -80,7 +80,7 @@ func lineRecords(r io.Reader, kind string, skipBlank bool, parse func(line []byt
 	}
 }
 
-// scanBytes splits at line feeds, and takes nothing else away.
+// scanBytes splits at line feeds and keeps carriage returns.
 func scanBytes(data []byte, atEOF bool) (advance int, token []byte, err error) {
 	if i := bytes.IndexByte(data, '\n'); i >= 0 {
 		return i + 1, data[:i], nil
@@ -99,18 +99,18 @@ func scanWhole(data []byte, atEOF bool) (advance int, token []byte, err error) {
 type ledger struct {
 	read    int           // the last line that was given to the client or skipped
 	records int           // that were given to the client
-	odd     string        // what is strange about the first of them that is no line of text, empty if all are
+	odd     string        // why the first suspicious record does not look like text, or ""
 	failed  chan struct{} // closed with the first failure
 
 	mu   sync.Mutex
-	open map[int]bool // the lines read that are not stored, with whether an answer is due: no more than a client holds back
+	open map[int]bool // lines that are read but not stored, and whether a response is pending; bounded by the client's buffer
 	err  error        // the first failure
-	size int          // of the longest line that was too large, or went with one that was
+	size int          // of the longest line in a batch that was too large
 }
 
 func newLedger() *ledger { return &ledger{failed: make(chan struct{}), open: map[int]bool{}} }
 
-// add enters the next line, and returns what to call with its outcome.
+// add registers the next line and returns its produce callback.
 func (l *ledger) add(line int, value []byte) func(*kgo.Record, error) {
 	l.read = line
 	l.records++
@@ -127,11 +127,11 @@ func (l *ledger) add(line int, value []byte) func(*kgo.Record, error) {
 			delete(l.open, line)
 			return
 		}
-		l.open[line] = !errors.As(err, new(*kerr.Error)) && !errors.Is(err, kgo.ErrAborting) // a refusal is an answer, a timeout is none
+		l.open[line] = !errors.As(err, new(*kerr.Error)) && !errors.Is(err, kgo.ErrAborting) // a rejection is definite, but a timeout is not
 		if l.err == nil {
 			close(l.failed)
 		}
-		tooLarge := errors.Is(err, kerr.MessageTooLarge) && len(value) > l.size // lines that were sent together are refused together
+		tooLarge := errors.Is(err, kerr.MessageTooLarge) && len(value) > l.size // lines in one batch are rejected together
 		if l.err == nil || tooLarge {
 			l.err = fmt.Errorf("line %d: %w", line, err)
 		}
@@ -141,8 +141,8 @@ func (l *ledger) add(line int, value []byte) func(*kgo.Record, error) {
 	}
 }
 
-// oddity names what a text does not hold unless something went wrong when it was saved. The bytes are stored as they are: they may be
-// meant so.
+// oddity describes content that suggests a wrong file encoding. The bytes are still stored unchanged, because they may
+// be intended.
 func oddity(line int, value []byte) string {
 	switch {
 	case !utf8.Valid(value) || bytes.IndexByte(value, 0) >= 0:
@@ -159,7 +159,7 @@ func (l *ledger) failure() error {
 	return l.err
 }
 
-// state says which lines are stored.
+// state describes which lines are stored.
 func (l *ledger) state(unanswered bool) string {
 	l.mu.Lock()
 	defer l.mu.Unlock()

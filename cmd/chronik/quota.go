@@ -20,14 +20,14 @@ type quotaCmd struct {
 	Delete quotaDeleteCmd `cmd:"" aliases:"rm" help:"Delete all rate limits of a user, client id or IP address."`
 }
 
-// quotaEntity is whom a quota is for.
+// quotaEntity selects the user, client or address that a quota applies to.
 type quotaEntity struct {
 	Principal string `arg:"" optional:"" name:"user" complete:"user" help:"User name; * sets the default for each user."`
 	ClientID  string `help:"Client id, of that user if one is given; * sets the default." placeholder:"ID" env:"-"`
 	IP        string `name:"ip" help:"IP address; * sets the default for each address." placeholder:"ADDRESS" env:"-"`
 }
 
-// parts are those that were given, in Kafka's terms: the default has no name.
+// parts returns the entity in Kafka's form, where a default has no name.
 func (e *quotaEntity) parts() (parts []kmsg.AlterClientQuotasRequestEntryEntity, err error) {
 	for _, p := range [][2]string{{"user", strings.TrimPrefix(e.Principal, "User:")}, {"client-id", e.ClientID}, {"ip", e.IP}} {
 		switch p[1] {
@@ -119,7 +119,7 @@ func (e *quotaEntity) alter(a *app, flags *clientFlags, ops []kmsg.AlterClientQu
 	})
 }
 
-// quotaLine is a quota as it is shown. "*" is the default, "" no part of it.
+// quotaLine is a quota as the CLI prints it. "*" means the default, and "" means that the entity lacks that part.
 type quotaLine struct {
 	User     string             `json:"user,omitempty"`
 	ClientID string             `json:"client_id,omitempty"`

@@ -18,7 +18,7 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-// readers are how the texts of flags, variables and config files become numbers, durations and URLs: as people write them.
+// readers returns the parsers that turn the text of flags, variables and config files into numbers, durations and URLs.
 func readers() []kong.Option {
 	options := []kong.Option{
 		kong.TypeMapper(reflect.TypeFor[time.Duration](), reader("a duration", func(text string, to reflect.Value) error {
@@ -114,7 +114,7 @@ func readInt(text string, to reflect.Value) error {
 // calendarUnits may be capitals. M may not: it could be a month or a minute.
 var calendarUnits = strings.NewReplacer("Y", "y", "W", "w", "D", "d", "H", "h", "S", "s")
 
-// readDuration reads Go's durations, and in front of them years of 365 days, weeks and days.
+// readDuration parses Go's durations, optionally preceded by years of 365 days, weeks and days.
 func readDuration(text string) (time.Duration, error) {
 	rest, whole := calendarUnits.Replace(text), time.Duration(0)
 	for _, unit := range []struct {
@@ -147,7 +147,8 @@ func readDuration(text string) (time.Duration, error) {
 
 var sizes = regexp.MustCompile(`^(\d+(?:\.\d+)?) ?(?i:([kmgt])(i?b|i)?|b)$`)
 
-// readSize reads a number of bytes as GNU's tools do: kB, MB, GB and TB count thousands, KiB, Ki and K, MiB, Mi and M and so on 1024.
+// readSize parses a size as GNU tools do: kB, MB, GB and TB are powers of 1000, while K, Ki, KiB, M, Mi, MiB and so on
+// are powers of 1024.
 func readSize(text string) (int64, bool) {
 	m := sizes.FindStringSubmatch(text)
 	if m == nil {
@@ -167,7 +168,7 @@ func readSize(text string) (int64, bool) {
 	return size.Num().Int64(), size.IsInt() && size.Num().IsInt64()
 }
 
-// configUnits are what the numbers of Kafka's configs count, by the end of their names.
+// configUnits gives the unit of Kafka's numeric configs by the suffix of their names.
 var configUnits = []struct {
 	suffix string
 	unit   time.Duration // 0: bytes
@@ -180,8 +181,8 @@ var configUnits = []struct {
 	{".bytes.per.second", 0},
 }
 
-// configNumber turns a duration or a size that a person wrote, 7d or 1GB, into the number that Kafka's config takes. What is none, or
-// is no whole number of the config's unit, stays as it is: the broker says what it wants.
+// configNumber converts a duration or size such as 7d or 1GB to the number that the Kafka config takes. Any other text,
+// or a value that is not a whole number of the unit, is passed on for the broker to validate.
 func configNumber(key, text string) string {
 	text = strings.TrimSpace(text)
 	for _, c := range configUnits {
@@ -202,7 +203,7 @@ func configNumber(key, text string) string {
 	return text
 }
 
-// configNumbers is configNumber for all, and says what it has made of them.
+// configNumbers applies configNumber to all configs, and prints each conversion.
 func (a *app) configNumbers(configs map[string]string) map[string]string {
 	numbers := map[string]string{}
 	for _, key := range slices.Sorted(maps.Keys(configs)) {
@@ -226,7 +227,7 @@ func nodeURL(text string) string {
 	return strings.TrimSuffix("http://"+host+"/"+path, "/")
 }
 
-// bareAddress takes Kafka's name of a protocol off an address: other flags say what is spoken there.
+// bareAddress removes a Kafka protocol prefix from an address. Other flags select the protocol.
 func bareAddress(flag, text string) (string, error) {
 	protocol, address, named := strings.Cut(text, "://")
 	switch {

@@ -10,8 +10,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/limits/budget"
 )
 
-// tuneRuntime sets what Go's runtime should be told of a broker, where the operator has not: GOMAXPROCS, GOGC and GOMEMLIMIT
-// in the environment win.
+// tuneRuntime tunes Go's runtime for a broker. GOMAXPROCS, GOGC and GOMEMLIMIT in the environment take precedence.
 //
 //   - A goroutine that waits for the disk keeps its P until the runtime notices. With one P per core, two syncs block
 //     all requests, and a busy indexer blocks them for 10 ms at a time. With more Ps, the kernel gives the cores to the

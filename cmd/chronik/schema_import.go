@@ -24,7 +24,7 @@ type schemaExport struct {
 	leftOut map[string]bool // subjects of other contexts
 }
 
-// leavesOut reports, and notes, that a subject is in a context other than the default one. Its ids would collide.
+// leavesOut reports whether a subject is outside the default context, and records it if so. Its ids would collide.
 func (all *schemaExport) leavesOut(subject string) bool {
 	if !strings.HasPrefix(subject, ":.") || strings.HasPrefix(subject, ":.:") {
 		return false
@@ -227,7 +227,7 @@ func (run *schemaImport) version(ctx context.Context, s *confluent.Schema) error
 	return err
 }
 
-// conflict says what is in the way of a version.
+// conflict describes what prevents a version from being imported.
 func (run *schemaImport) conflict(ctx context.Context, s *confluent.Schema) string {
 	const remedy = "; `chronik schema delete`, and then the same with --permanent, removes it"
 	if own, err := run.to.Version(ctx, versionKey(s.Subject, s.Version)); err == nil {

@@ -35,7 +35,7 @@ func (x *externalFlags) registryFor(a *app, f *clientFlags) (*confluent.Client, 
 // recordDecoder decodes what consume prints. It looks for the registry when a record first names a schema.
 type recordDecoder struct {
 	decoder  *serde.Decoder
-	required bool // a registry that fails ends the command, instead of the decoding
+	required bool // a registry failure ends the command; otherwise it only ends decoding
 	warned   map[string]bool
 }
 
@@ -79,7 +79,7 @@ func (d *recordDecoder) decode(a *app, r *kgo.Record) (*kgo.Record, error) {
 	return &text, nil
 }
 
-// encodeFlags have produce encode its input.
+// encodeFlags make produce encode its input with a schema.
 type encodeFlags struct {
 	Schema    string `aliases:"value-schema" help:"Encode each value, given as JSON, with a registered schema, such as orders-value. Default version: the latest." placeholder:"SUBJECT[@VERSION]" env:"-"`
 	KeySchema string `help:"The same for keys." placeholder:"SUBJECT[@VERSION]" env:"-"`
@@ -87,7 +87,7 @@ type encodeFlags struct {
 	externalFlags
 }
 
-// encoding returns what makes a reader of records encode them.
+// encoding returns a wrapper that encodes the records of a reader.
 func (c *produceCmd) encoding(a *app) (wrap func(nextRecord) nextRecord, _ error) {
 	if c.Schema == "" && c.Message != "" {
 		return nil, wrongUse("--message needs --schema")

@@ -29,7 +29,7 @@ type searchCmd struct {
 	Follow bool   `short:"f" help:"Keep printing new matches until interrupted." env:"-"`
 }
 
-// Help is what --help says beside the flags.
+// Help returns the text that --help prints in addition to the flags.
 func (*searchCmd) Help() string {
 	return `The topic needs the config search.enable=true:
 
@@ -123,7 +123,7 @@ func (c *searchCmd) page(a *app, values url.Values, out *foundPrinter) (*foundAn
 	return c.search(a.ctx, c.Timeout, c.Topic, "_search", with(values, "sort", "_timestamp:desc,_offset:desc", "size", strconv.Itoa(c.Max)), out.body())
 }
 
-// with is values and more, in pairs.
+// with returns a copy of values with more name and value pairs.
 func with(values url.Values, more ...string) url.Values {
 	all := maps.Clone(values)
 	for i := 0; i < len(more); i += 2 {
@@ -141,7 +141,8 @@ func (a *app) warnMissing(found *foundAnswer) {
 	}
 }
 
-// foundPrinter prints matches: for people a line each, in columns, with what was looked for marked on a terminal.
+// foundPrinter prints matches. For people it prints one line each, in columns, and highlights the search terms on a
+// terminal.
 type foundPrinter struct {
 	out   *bufio.Writer
 	json  bool
@@ -150,13 +151,13 @@ type foundPrinter struct {
 	key   int // of the widest key
 }
 
-// Tags that no text has, around what was looked for.
+// Highlight tags that cannot occur in text.
 const (
 	markBegin = "\x01"
 	markEnd   = "\x02"
 )
 
-// body asks for marks where they are shown.
+// body requests highlighting if it will be shown.
 func (p *foundPrinter) body() map[string]any {
 	if !p.marks || p.json {
 		return map[string]any{}
@@ -268,7 +269,7 @@ func (l *foundLine) valueText() string {
 	return printableText(string(wrapper.Value))
 }
 
-// printableText keeps a record on its line, and from giving orders to the terminal.
+// printableText keeps a record on one line and escapes terminal control sequences.
 func printableText(text string) string {
 	return strings.Map(func(r rune) rune {
 		if unicode.IsControl(r) {
@@ -278,7 +279,7 @@ func printableText(text string) string {
 	}, text)
 }
 
-// marked lists the texts that were found in a record, the longest first.
+// marked lists the highlighted texts of a record, longest first.
 func (r *foundRecord) marked() []string {
 	var all []string
 	for _, fragments := range r.Highlight {

@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// foundRecord is a hit as the search API tells it.
+// foundRecord is a hit in a search response.
 type foundRecord struct {
 	Topic  string          `json:"_index"`
 	Source json.RawMessage `json:"_source"`
@@ -32,7 +32,7 @@ type foundRecord struct {
 	Highlight map[string][]string `json:"highlight"`
 }
 
-// foundAnswer is what the command line needs of a search's answer.
+// foundAnswer is the part of a search response that the CLI uses.
 type foundAnswer struct {
 	Count  int64 `json:"count"` // of _count
 	Shards struct {
@@ -57,7 +57,7 @@ type foundAnswer struct {
 	} `json:"_chronik"`
 }
 
-// missing says what an answer lacks; empty if it is whole.
+// missing describes what a partial response lacks. It is empty for a complete response.
 func (a *foundAnswer) missing() string {
 	if len(a.Shards.Failures) == 0 {
 		return ""
@@ -70,7 +70,7 @@ func (a *foundAnswer) missing() string {
 	return text
 }
 
-// refusedError is a search that a node understood and did not do.
+// refusedError is an error response from a node.
 type refusedError struct {
 	status       int
 	kind, reason string
@@ -79,7 +79,7 @@ type refusedError struct {
 
 func (e *refusedError) Error() string { return e.reason }
 
-// search asks a node, for _search or _count. An error is a *refusedError if the node answered.
+// search sends a _search or _count request. If the node responds with an error, that is a *refusedError.
 func (f *httpFlags) search(ctx context.Context, wait time.Duration, topic, endpoint string, values url.Values, body any) (*foundAnswer, error) {
 	var found foundAnswer
 	path := fmt.Sprintf("/%s/%s?%s", url.PathEscape(topic), endpoint, values.Encode())
@@ -89,7 +89,8 @@ func (f *httpFlags) search(ctx context.Context, wait time.Duration, topic, endpo
 	return &found, nil
 }
 
-// send sends a JSON body to a node, nil for none, and reads the answer. An error is a *refusedError if the node answered.
+// send sends a request with an optional JSON body and decodes the response. If the node responds with an error, that is
+// a *refusedError.
 func (f *httpFlags) send(ctx context.Context, wait time.Duration, method, path string, body, into any) error {
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
@@ -109,7 +110,7 @@ func (f *httpFlags) send(ctx context.Context, wait time.Duration, method, path s
 	if err != nil {
 		return err
 	}
-	defer func() { _ = resp.Body.Close() }() // read to its end, or given up
+	defer func() { _ = resp.Body.Close() }() // the body has been read or is not needed
 	answer, err := io.ReadAll(io.LimitReader(resp.Body, maxHTTP))
 	if err != nil {
 		return fmt.Errorf("%s: %w", f.HTTP, err)
@@ -123,7 +124,7 @@ func (f *httpFlags) send(ctx context.Context, wait time.Duration, method, path s
 	return nil
 }
 
-// refusedBy reads the reason of a refusal. A node that is starting gives a text alone.
+// refusedBy parses an error response. A starting node responds with plain text.
 func refusedBy(node string, resp *http.Response, answer []byte) error {
 	refused := &refusedError{status: resp.StatusCode, body: answer, reason: fmt.Sprintf("%s: %s", node, resp.Status)}
 	var said struct{ Error json.RawMessage }
@@ -135,12 +136,12 @@ func refusedBy(node string, resp *http.Response, answer []byte) error {
 	case json.Unmarshal(said.Error, &detail) == nil && detail.Reason != "":
 		refused.kind, refused.reason = detail.Type, detail.Reason
 	default:
-		_ = json.Unmarshal(said.Error, &refused.reason) // or the status must do
+		_ = json.Unmarshal(said.Error, &refused.reason) // on failure, only the status is reported
 	}
 	return refused
 }
 
-// explained adds to a refusal what to do next.
+// explained adds advice to an error response.
 func (f *httpFlags) explained(ctx context.Context, wait time.Duration, topic string, err error) error {
 	var refused *refusedError
 	if !errors.As(err, &refused) || refused.status != http.StatusNotFound {

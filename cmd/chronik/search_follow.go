@@ -14,11 +14,11 @@ import (
 )
 
 const (
-	// tailPause is how long a tail rests when there is nothing new.
+	// tailPause is the polling interval when there are no new records.
 	tailPause = 250 * time.Millisecond
 	// tailPage is how many matches of a partition a tail asks for at once.
 	tailPage = 1000
-	// lostPause is how long a tail waits before it asks again a node that has not answered.
+	// lostPause is the delay before a retry after a node fails to respond.
 	lostPause = time.Second
 )
 
@@ -29,11 +29,11 @@ type tail struct {
 	a      *app
 	out    *foundPrinter
 	values url.Values
-	seen   map[string]map[int32]int64 // the offset to go on with, by topic and partition
-	said   string                     // the last trouble, told once
+	seen   map[string]map[int32]int64 // the next offset to search, by topic and partition
+	said   string                     // the last error, which is printed only once
 }
 
-// follow prints the newest matches, the oldest of them first, and then what comes.
+// follow prints the newest matches, oldest first, and then new matches as they arrive.
 func (c *searchCmd) follow(a *app, values url.Values, out *foundPrinter) error {
 	t := &tail{searchCmd: c, a: a, out: out, values: values}
 	if err := t.begin(); err != nil {
@@ -74,14 +74,14 @@ func (t *tail) begin() error {
 			continue
 		}
 		t.seen = found.Chronik.Snapshot
-		t.values.Del("wait") // from now on what is found late is printed late
+		t.values.Del("wait") // from here on, records that are indexed late are printed late
 		slices.Reverse(found.Hits.Hits)
 		return t.out.print(found.Hits.Hits)
 	}
 	return nil
 }
 
-// isFinal says whether asking again is of no use: the request is wrong, or the topic is gone.
+// isFinal reports whether a retry cannot help, because the request is invalid or the topic is deleted.
 func isFinal(err error) bool {
 	var refused *refusedError
 	return errors.As(err, &refused) && refused.status < http.StatusInternalServerError && refused.status != http.StatusTooManyRequests
@@ -94,7 +94,7 @@ func (t *tail) trouble(text string) {
 	t.said = text
 }
 
-// round looks which partitions have gone on, and at what they have.
+// round finds the partitions that have new records, and prints their matches.
 func (t *tail) round() (news bool, err error) {
 	now, err := t.search(t.a.ctx, t.Timeout, t.Topic, "_search", url.Values{"size": {"0"}, "track_total_hits": {"false"}}, struct{}{})
 	if err != nil {
@@ -129,7 +129,7 @@ func (t *tail) advance(topic string, partition int32) (more bool, err error) {
 		return false, err
 	}
 	if missing := found.missing(); missing != "" {
-		return false, errors.New(missing) // what is missing now would be skipped for ever
+		return false, errors.New(missing) // otherwise the missing records would be skipped forever
 	}
 	hits := found.Hits.Hits
 	if err := t.out.print(hits); err != nil {

@@ -115,7 +115,7 @@ func (l *aclLine) makesSuper() bool {
 	return !l.rule.Deny && l.rule.About(auth.All, auth.Cluster, auth.TheCluster)
 }
 
-// startupConfigs returns the configs that the brokers were started with. The super users are those of all together.
+// startupConfigs returns the configs that the brokers were started with. The super users are the union over all brokers.
 func startupConfigs(ctx context.Context, adm *kadm.Client) (map[string]string, error) {
 	brokers, err := adm.ListBrokers(ctx)
 	if err != nil {
@@ -177,7 +177,7 @@ func allowEverything(ctx context.Context, adm *kadm.Client, principal string) er
 	return nil
 }
 
-// forAll are the configs that were altered for all brokers.
+// forAll returns the cluster-wide dynamic configs.
 func forAll(ctx context.Context, adm *kadm.Client) (map[string]string, error) {
 	configs, err := brokerConfigs(ctx, adm)
 	found := map[string]string{}
@@ -187,7 +187,7 @@ func forAll(ctx context.Context, adm *kadm.Client) (map[string]string, error) {
 	return found, err
 }
 
-// brokerConfigs are the configs of some brokers, one after the other; without ids those that were altered for all.
+// brokerConfigs returns the configs of the given brokers, or the cluster-wide dynamic configs if there are no ids.
 func brokerConfigs(ctx context.Context, adm *kadm.Client, ids ...int32) (configs []kadm.Config, err error) {
 	resources, err := adm.DescribeBrokerConfigs(ctx, ids...)
 	if err != nil {

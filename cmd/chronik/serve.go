@@ -23,8 +23,8 @@ import (
 	"github.com/chronik-stream/chronik/partition/log"
 )
 
-// serveCmd runs a node. A single one is a cluster of one; nodes that name each other with --join become
-// one cluster, which the first --bootstrap-expect of them form.
+// serveCmd runs a node. A single node is a cluster of one. Nodes that name each other with --join form a cluster once
+// --bootstrap-expect of them have met.
 type serveCmd struct {
 	Config          configFile        `help:"YAML file whose keys are the names of these flags. The command line overrides the environment, which overrides the file." placeholder:"FILE"`
 	DataDir         string            `default:"./data" help:"Everything durable. Default: ${default}." placeholder:"DIR"`
@@ -68,7 +68,8 @@ type serveCmd struct {
 	LogFormat       string            `default:"text" enum:"text,json" help:"text or json."`
 }
 
-// stopReserve is the end of --stop-wait, which is for the hand-over, the answers that are owed, and the sync.
+// stopReserve is the last part of --stop-wait. It is reserved for moving leadership, sending outstanding responses, and
+// syncing.
 const stopReserve = 30 * time.Second
 
 func (c *serveCmd) Run(a *app) error {
@@ -99,7 +100,7 @@ func (c *serveCmd) Run(a *app) error {
 			}
 		})
 	})
-	if err != nil && (served || a.ctx.Err() != nil && failedToStart(err)) { // a signal is how a node ends, so it excuses nothing
+	if err != nil && (served || a.ctx.Err() != nil && failedToStart(err)) { // a signal is the normal way to stop a node, so the error is real
 		a.fail(err, "")
 		return exit{1}
 	}
@@ -118,7 +119,7 @@ func consoleURL(o *broker.Options) string {
 	return scheme + "://" + address.String() + "/console/"
 }
 
-// failedToStart reports whether the error of a node that was stopped before it was ready has another cause than that.
+// failedToStart reports whether a node that was interrupted during startup failed for another reason.
 func failedToStart(err error) bool {
 	_, interrupted := errors.AsType[interruption](err)
 	return errors.Is(err, log.ErrDirFailed) || !interrupted && !errors.Is(err, context.Canceled)
@@ -195,7 +196,7 @@ func (c *serveCmd) backupOptions() (store string, restore broker.Restore, err er
 	return c.ObjectStore, restore, nil
 }
 
-// check refuses what could only fail later, or elsewhere.
+// check rejects settings that would otherwise fail later or on another node.
 func (c *serveCmd) check() error {
 	for flag, address := range map[string]*string{
 		"--kafka-listen": &c.KafkaListen, "--kafka-advertise": &c.KafkaAdvertise, "--peer-listen": &c.PeerListen, "--peer-advertise": &c.PeerAdvertise,

@@ -12,7 +12,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/localsocket"
 )
 
-// socketSeed stands for the node that owns the socket, in place of a host.
+// socketSeed is the placeholder address of the node that owns the socket.
 const socketSeed = "admin.sock:1"
 
 func isSocket(address string) bool {

@@ -14,7 +14,7 @@ type statusCmd struct {
 	Check bool `help:"Exit with 1 unless the cluster is healthy: a controller, all brokers active, all replicas in sync, and a quorum that can lose one voter." env:"-"`
 }
 
-// Run asks both ports of a node: one that tells its state and serves no clients is not well.
+// Run checks both ports, because a node that reports its state but serves no Kafka clients is unhealthy.
 func (c *statusCmd) Run(a *app) error {
 	var raft json.RawMessage
 	if err := c.get(a.ctx, c.Timeout, "/v1/raft", &raft); err != nil {
@@ -70,7 +70,7 @@ func (c *statusCmd) print(a *app, s *clusterState, raft json.RawMessage, trouble
 	return a.printTable(s.table())
 }
 
-// voteState is who votes in the metadata log.
+// voteState lists the voters of the metadata log.
 type voteState struct {
 	Up      []int32 `json:"up"`
 	Away    []int32 `json:"away"`

@@ -54,7 +54,8 @@ func (a *app) sourceOf(flag string) source {
 	return fromDefault
 }
 
-// prepare runs before every command that talks to a cluster. It settles which cluster that is, and asks for confirmation.
+// prepare runs before every command that talks to a cluster. It determines the target cluster, and asks for
+// confirmation.
 func (f *clientFlags) prepare(a *app, cmd any) error {
 	kafka, web, err := f.applyProfile(a)
 	if err != nil {
@@ -87,7 +88,7 @@ func (f *clientFlags) alignPorts(a *app, kafka, web source, usesKafka, usesHTTP 
 	switch {
 	case kafka > web:
 		err := f.findHTTP(a)
-		if errors.Is(err, errNoHTTPPort) { // the command may get by without it
+		if errors.Is(err, errNoHTTPPort) { // the command may not need it
 			f.unreachable, err = err, nil
 		}
 		return err
@@ -121,8 +122,8 @@ func (f *clientFlags) findHTTP(a *app) error {
 		errNoHTTPPort, strings.Join(f.BootstrapServer, ","), strings.Join(candidates, ", "))
 }
 
-// hasClusterID compares clusters of earlier releases, which send no links. It gives the benefit of the doubt to a user
-// who may not see the id.
+// hasClusterID compares clusters of earlier releases, which send no links. It assumes a match if the user has no
+// permission to see the id.
 func (f *clientFlags) hasClusterID(a *app, link endpoint.Link) bool {
 	state, err := f.cluster(a.ctx, probeWait)
 	return err != nil || f.inTenant() || endpoint.Fingerprint(state.ClusterID) == link.Cluster
@@ -131,7 +132,7 @@ func (f *clientFlags) hasClusterID(a *app, link endpoint.Link) bool {
 // findKafka points --bootstrap-server at the cluster of --http.
 func (f *clientFlags) findKafka(a *app, given source) error {
 	link, err := f.askHTTP(a)
-	if err != nil || link.Cluster == "" { // an earlier release cannot tell
+	if err != nil || link.Cluster == "" { // an earlier release does not report it
 		return err
 	}
 	at, _ := url.Parse(f.HTTP) // it has responded

@@ -20,7 +20,7 @@ type tenantCmd struct {
 	Delete  tenantDeleteCmd  `cmd:"" aliases:"rm" help:"Delete tenants and all their data."`
 }
 
-// tenantFlags are those of commands about tenants, which ask the HTTP port or the local socket.
+// tenantFlags are the flags of the tenant commands, which use the HTTP port or the local socket.
 type tenantFlags struct {
 	clientFlags
 	httpOnly
@@ -59,7 +59,7 @@ func (f *tenantFlags) each(a *app, names []string, method string, body any, done
 	return errors.Join(failed...)
 }
 
-// limitsOf reads NAME=NUMBER; an empty number lifts a limit.
+// limitsOf parses NAME=NUMBER. An empty number removes a limit.
 func limitsOf(given []string) (map[string]*int64, error) {
 	limits := map[string]*int64{}
 	for _, one := range given {
@@ -71,7 +71,7 @@ func limitsOf(given []string) (map[string]*int64, error) {
 			limits[name] = nil
 			continue
 		}
-		// 1m is a minute of a limit in ms, and a MiB of one in bytes.
+		// 1m means a minute for a limit in milliseconds, and a MiB for a limit in bytes.
 		number := configNumber(strings.ReplaceAll(name, "_", "."), text)
 		limit, err := strconv.ParseInt(number, 10, 64)
 		if err != nil {

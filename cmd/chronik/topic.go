@@ -93,7 +93,7 @@ type describedPartition struct {
 	Epoch     int32   `json:"leader_epoch"`
 	Replicas  []int32 `json:"replicas"`
 	ISR       []int32 `json:"isr"`
-	ELR       []int32 `json:"elr"`      // could lead without a loss, though not in sync
+	ELR       []int32 `json:"elr"`      // out of sync, but able to lead without data loss
 	Adding    []int32 `json:"adding"`   // by a reassignment
 	Removing  []int32 `json:"removing"` // when it completes
 	Start     int64   `json:"start_offset"`
@@ -172,7 +172,7 @@ func tableOfPartitions(parts []describedPartition, tiered bool) *table {
 	return t
 }
 
-// addTiers says where the records of each partition are.
+// addTiers adds the local and tiered offset ranges of each partition.
 func (c *topicDescribeCmd) addTiers(ctx context.Context, adm *kadm.Client, parts []describedPartition) error {
 	starts, err := adm.ListLocalLogStartOffsets(ctx, c.Name)
 	if err := exceptShards(err); err != nil {
@@ -190,7 +190,8 @@ func (c *topicDescribeCmd) addTiers(ctx context.Context, adm *kadm.Client, parts
 	return exceptShards(err)
 }
 
-// partitions gathers what several APIs tell of a topic's partitions. Offsets are -1 where there is no leader.
+// partitions combines several APIs' information about a topic's partitions. Offsets are -1 for a partition without a
+// leader.
 func (c *topicDescribeCmd) partitions(ctx context.Context, client *kgo.Client, adm *kadm.Client, topic kadm.TopicDetail) ([]describedPartition, error) {
 	starts, err := adm.ListStartOffsets(ctx, c.Name)
 	if err := exceptShards(err); err != nil {
@@ -222,7 +223,7 @@ func (c *topicDescribeCmd) partitions(ctx context.Context, client *kgo.Client, a
 	return parts, nil
 }
 
-// exceptShards lets go what failed for some partitions only, as it does while they have no leader.
+// exceptShards ignores errors that affect only some partitions, as happens while they have no leader.
 func exceptShards(err error) error {
 	var shards *kadm.ShardErrors
 	if errors.As(err, &shards) {

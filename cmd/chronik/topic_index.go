@@ -7,7 +7,7 @@ import (
 	"slices"
 )
 
-// topicIndex is how far the index of a searchable topic is, over all nodes.
+// topicIndex is the indexing progress of a searchable topic across all nodes.
 type topicIndex struct {
 	Health string       `json:"health"`
 	Docs   int64        `json:"docs"`
@@ -22,7 +22,7 @@ type indexShard struct {
 	HighWatermark int64 `json:"high_watermark"`
 }
 
-// index asks for it by HTTP. It is nil for a topic that is not searchable, and with an error.
+// index requests the progress over HTTP. It returns nil on an error, or if the topic is not searchable.
 func (c *topicDescribeCmd) index(ctx context.Context, configs []effectiveConfig) (*topicIndex, error) {
 	if !slices.ContainsFunc(configs, func(c effectiveConfig) bool { return c.Name == "search.enable" && said(c.Value) == "true" }) {
 		return nil, nil
@@ -34,7 +34,7 @@ func (c *topicDescribeCmd) index(ctx context.Context, configs []effectiveConfig)
 	return &found, nil
 }
 
-// line says it to people. An error is no reason to fail: the rest came by the Kafka port.
+// line formats the progress. An error does not fail the command, because the other data came from the Kafka port.
 func (x *topicIndex) line(err error) string {
 	switch {
 	case err != nil:
@@ -45,7 +45,7 @@ func (x *topicIndex) line(err error) string {
 	return fmt.Sprintf("%s, %d records, %d not found yet", x.Health, x.Docs, x.behind())
 }
 
-// behind is how many records cannot be found yet, by the best index of each partition.
+// behind returns how many records are not searchable yet, using the most advanced index of each partition.
 func (x *topicIndex) behind() (records int64) {
 	least := map[int32]int64{}
 	for _, s := range x.Shards {

@@ -10,7 +10,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/placement"
 )
 
-// setReplicationFactor starts the reassignments that give each partition of a topic so many replicas.
+// setReplicationFactor starts the reassignments that give each partition of a topic the given number of replicas.
 func (f *clientFlags) setReplicationFactor(ctx context.Context, a *app, adm *kadm.Client, name string, factor int) error {
 	meta, err := adm.Metadata(ctx, name)
 	if err == nil {

@@ -141,7 +141,7 @@ func (c *txnAbortCmd) Run(a *app) error {
 	if len(list) == 0 {
 		return errors.New("no such transaction is open: `chronik txn list` shows those that are")
 	}
-	if list[0].hangs() { // its producer may be well, and in another one
+	if list[0].hangs() { // its producer may be healthy and in a later transaction
 		list = slices.DeleteFunc(list, func(t txnLine) bool { return !t.hangs() })
 	}
 	for _, t := range list {
@@ -164,7 +164,7 @@ func (c *txnAbortCmd) Run(a *app) error {
 	return err
 }
 
-// abort asks the leader of one partition, which sees to the others.
+// abort sends the request to the leader of one partition, which aborts the transaction in the others too.
 func (t txnLine) abort(ctx context.Context, adm *kadm.Client) error {
 	marker := kadm.TxnMarkers{ProducerID: t.ProducerID, ProducerEpoch: t.ProducerEpoch}
 	marker.Topics.Add(t.Partitions[0].Topic, t.Partitions[0].Partition)

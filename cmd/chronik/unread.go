@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// unread is what a reader of a topic has yet to get before it may stop.
+// unread is the range that a bounded read of a topic still has to cover.
 //
 // The last offsets of a partition may hold no readable record: they may be compacted, deleted, aborted, or behind an
 // open transaction. A franz-go consumer is silent in that case, just as when a leader is down, so a caller that
@@ -23,18 +23,18 @@ type unread struct {
 	group       string // or ""
 	uncommitted bool
 	left        map[int32]stretch             // by partition; none is empty
-	ends        map[int32]int64               // of the partitions that are read, at the beginning
-	stood       map[int32]kadm.OffsetResponse // where the group did at the beginning
+	ends        map[int32]int64               // the end offsets when the read began
+	stood       map[int32]kadm.OffsetResponse // the group's committed offsets when the read began
 }
 
-// stretch is the offsets from next up to end, without end.
+// stretch is the offset range [next, end).
 type stretch struct{ next, end int64 }
 
-// lookBytes is how much one look at a partition fetches.
+// lookBytes is the fetch size of one probe.
 const lookBytes = 256 << 10
 
-// begin notes what there is from a place on, in one partition or, with -1, in all. A group goes on where it has stopped. It refuses to begin where
-// no partition is yet.
+// begin determines the range from a position to the current end, in one partition or, with -1, in all. A group continues
+// from its committed offsets. It rejects a position that no partition has reached.
 func (u *unread) begin(ctx context.Context, adm *kadm.Client, only int32, from place) (err error) {
 	u.stood, err = u.committed(ctx, adm)
 	if err != nil { // before the ends, which another member could pass meanwhile
@@ -77,7 +77,7 @@ func (u *unread) begin(ctx context.Context, adm *kadm.Client, only int32, from p
 	return nil
 }
 
-// ofAll makes the error of a partition that of the list.
+// ofAll returns the first partition error as the error of the whole list.
 func ofAll(listed kadm.ListedOffsets, err error) (kadm.ListedOffsets, error) {
 	if err == nil {
 		err = listed.Error()
@@ -85,7 +85,7 @@ func ofAll(listed kadm.ListedOffsets, err error) (kadm.ListedOffsets, error) {
 	return listed, err
 }
 
-// committed is where the group stands, by partition.
+// committed returns the group's committed offsets by partition.
 func (u *unread) committed(ctx context.Context, adm *kadm.Client) (map[int32]kadm.OffsetResponse, error) {
 	if u.group == "" {
 		return nil, nil
@@ -100,7 +100,7 @@ func (u *unread) committed(ctx context.Context, adm *kadm.Client) (map[int32]kad
 	return offsets[u.topic], nil
 }
 
-// take notes that a record has come, and reports whether it lies before the end.
+// take advances past a record, and reports whether the record is before the end.
 func (u *unread) take(r *kgo.Record) bool {
 	s, ok := u.left[r.Partition]
 	u.advance(r.Partition, r.Offset+1)
@@ -119,8 +119,8 @@ func (u *unread) advance(partition int32, next int64) {
 func (u *unread) dropEmpty(ctx context.Context, client *kgo.Client) error {
 	committed, failure := u.committed(ctx, kadm.NewClient(client))
 	for p, c := range committed {
-		if was, ok := u.stood[p]; !ok || c.At != was.At { // an old one may lie beyond the log
-			u.advance(p, c.At) // another member has read that
+		if was, ok := u.stood[p]; !ok || c.At != was.At { // an old commit may be beyond the end of the log
+			u.advance(p, c.At) // another member has read those records
 		}
 	}
 	req := kmsg.NewPtrMetadataRequest()
@@ -146,7 +146,7 @@ func (u *unread) skipEmpty(ctx context.Context, client *kgo.Client, topicID [16]
 		found, next, err := u.look(ctx, client, topicID, p, s.next)
 		switch {
 		case errors.Is(err, kerr.OffsetOutOfRange):
-			starts, _ := kadm.NewClient(client).ListStartOffsets(ctx, u.topic) // one that is missing counts as 0
+			starts, _ := kadm.NewClient(client).ListStartOffsets(ctx, u.topic) // a missing start offset counts as 0
 			next = starts[u.topic][p.Partition].Offset
 			if next <= s.next {
 				return err

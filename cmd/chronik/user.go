@@ -25,7 +25,7 @@ type userCmd struct {
 	Demote   userDemoteCmd   `cmd:"" help:"Make a super user an ordinary user."`
 }
 
-// newPassword is where the password of a user comes from.
+// newPassword holds the flags that supply a user's new password.
 type newPassword struct {
 	NewPasswordFile string `help:"File with the new password; - prompts for it. Default: generate one and show it once." placeholder:"FILE" env:"-"`
 }
@@ -40,7 +40,7 @@ func (p *newPassword) choose(a *app, user string) (password auth.Secret, iterati
 	return password, auth.MostIterations, err
 }
 
-// give lets a user log in with a new password, by every mechanism that there is.
+// give sets a user's password for all SCRAM mechanisms.
 func (p *newPassword) give(ctx context.Context, a *app, adm *kadm.Client, user string) error {
 	password, iterations, err := p.choose(a, user)
 	if err != nil {
@@ -60,7 +60,7 @@ func (p *newPassword) give(ctx context.Context, a *app, adm *kadm.Client, user s
 	return p.show(a, user, password)
 }
 
-// show prints a password that was drawn.
+// show prints a generated password.
 func (p *newPassword) show(a *app, user string, password auth.Secret) error {
 	drawn := p.NewPasswordFile == ""
 	if a.json {

@@ -26,7 +26,7 @@ type userImportCmd struct {
 	File string `arg:"" help:"Output of kafka-dump-log.sh --cluster-metadata-decoder for Kafka's metadata log; - reads standard input."`
 }
 
-// Help is what --help says beside the flags.
+// Help returns the text that --help prints in addition to the flags.
 func (*userImportCmd) Help() string {
 	return `The import copies SCRAM credentials, so users keep their passwords. Create the file on a controller of the Kafka cluster:
 
@@ -34,7 +34,8 @@ func (*userImportCmd) Help() string {
     --files "$(ls -dU DIR/__cluster_metadata-0/*.checkpoint DIR/__cluster_metadata-0/*.log | paste -sd,)" >users.txt`
 }
 
-// importedCredential is a USER_SCRAM_CREDENTIAL_RECORD, or what removes one, which has a name and a mechanism only.
+// importedCredential is a USER_SCRAM_CREDENTIAL_RECORD, or the record that removes one, which has only a name and a
+// mechanism.
 type importedCredential struct {
 	Name       string
 	Mechanism  int8
@@ -44,7 +45,7 @@ type importedCredential struct {
 	Iterations int32
 }
 
-// dumpedCredentials are those that are left at the end of a dump, by user and mechanism.
+// dumpedCredentials returns the credentials that exist at the end of a dump, sorted by user and mechanism.
 func dumpedCredentials(dump io.Reader) ([]importedCredential, error) {
 	type key struct {
 		name      string
@@ -113,7 +114,8 @@ func (c *userImportCmd) Run(a *app) error {
 	})
 }
 
-// upsertion sends the keys of a credential in place of a salted password. Without one Apache Kafka cannot make a credential, and changes nothing.
+// upsertion sends the keys of a credential in place of a salted password. Apache Kafka rejects such a request and
+// changes nothing.
 func (c *importedCredential) upsertion() kmsg.AlterUserSCRAMCredentialsRequestUpsertion {
 	u := kmsg.NewAlterUserSCRAMCredentialsRequestUpsertion()
 	u.Name, u.Mechanism, u.Iterations, u.Salt, u.SaltedPassword = c.Name, c.Mechanism, c.Iterations, c.Salt, []byte{}
@@ -121,7 +123,7 @@ func (c *importedCredential) upsertion() kmsg.AlterUserSCRAMCredentialsRequestUp
 	return u
 }
 
-// putCredentials returns the users who have them now, nil if there was no answer, and what was wrong with the others.
+// putCredentials returns the users that were imported, or nil if there was no response, and the errors of the others.
 func putCredentials(ctx context.Context, client *kgo.Client, upsertions []kmsg.AlterUserSCRAMCredentialsRequestUpsertion) (done []string, err error) {
 	req := kmsg.NewPtrAlterUserSCRAMCredentialsRequest()
 	req.Upsertions = upsertions

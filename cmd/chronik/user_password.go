@@ -58,7 +58,7 @@ func (c *userPasswordCmd) Run(a *app) error {
 	})
 }
 
-// scramMechanisms by their numbers in Kafka's protocol.
+// scramMechanisms maps the numbers of the Kafka protocol to mechanisms.
 var scramMechanisms = map[int8]auth.Mechanism{1: auth.SCRAM256, 2: auth.SCRAM512}
 
 // replace sets the new password. If the old password stays valid, the new one is derived with the same salt and
@@ -68,7 +68,7 @@ func (c *userPasswordCmd) replace(ctx context.Context, client *kgo.Client, passw
 	if err != nil {
 		return err
 	}
-	if c.Revoke { // the cluster has shown that it knows how
+	if c.Revoke { // the cluster supports revocation, as checked above
 		credentials = nil
 		for number := range scramMechanisms {
 			salt := make([]byte, auth.SaltBytes)
@@ -96,7 +96,7 @@ func (c *userPasswordCmd) replace(ctx context.Context, client *kgo.Client, passw
 	return err
 }
 
-// derivations are the credentials of a user without their keys.
+// derivations returns the salts and iteration counts of a user's credentials.
 func derivations(ctx context.Context, client *kgo.Client, user string) (found []importedCredential, err error) {
 	asked := kmsg.NewDescribeUserSCRAMCredentialsRequestUser()
 	asked.Name = user

@@ -14,7 +14,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/config"
 )
 
-// kubernetes is what it sets in every container beside a service called chronik, or chronik-kafka.
+// kubernetes matches the variables that Kubernetes sets in every container for a service named chronik or chronik-kafka.
 var kubernetes = regexp.MustCompile(`_SERVICE_(HOST|PORT(_\w+)?)$|_PORT(_\d+_(TCP|UDP|SCTP)(_(PROTO|PORT|ADDR))?)?$`)
 
 var allCommands = sync.OnceValue(func() *kong.Application { return newParser(new(cli), io.Discard, io.Discard).Model })
@@ -27,8 +27,8 @@ func (a *app) environmentWarnings(all bool) []string {
 	return unreadVariables(allCommands(), os.Environ(), all)
 }
 
-// unreadVariables tells of each variable of the environment that seems to be meant for a flag and is read by none. Values are not
-// repeated: they may be secret. Without all, those are left out that resemble nothing: scripts around the program have their own.
+// unreadVariables warns of environment variables that look like flags but match none. It omits their values, which may
+// be secret. Unless all is set, it skips variables that resemble no flag, because wrapper scripts have their own.
 func unreadVariables(app *kong.Application, environment []string, all bool) (warnings []string) {
 	known := []string{passwordVariable}
 	_ = kong.Visit(app, func(node kong.Visitable, next kong.Next) error { // this visitor returns no error
@@ -50,7 +50,7 @@ func unreadVariables(app *kong.Application, environment []string, all bool) (war
 	return warnings
 }
 
-// instead names what a wrong name may have been meant for, if anything comes near: a flag, its variable, or a config of the broker.
+// instead suggests the flag, variable or broker config that a wrong name most resembles, if any.
 func instead(name string, known []string) string {
 	for _, candidate := range known {
 		if plain(candidate) == plain(name) {
@@ -62,7 +62,7 @@ func instead(name string, known []string) string {
 			return fmt.Sprintf(": Kafka's configs are given with --set %s=…, in CHRONIK_SET, or below set: in the file", key.Name)
 		}
 	}
-	near, distance := "", len(strings.TrimPrefix(plain(name), "chronik"))/3+1 // one wrong letter in three is a slip
+	near, distance := "", len(strings.TrimPrefix(plain(name), "chronik"))/3+1 // allow one typo in three letters
 	for _, candidate := range slices.Sorted(slices.Values(known)) {
 		if d := edits(plain(candidate), plain(name)); d < distance {
 			near, distance = candidate, d
@@ -79,7 +79,7 @@ var withoutSeparators = strings.NewReplacer("_", "", "-", "", ".", "")
 // plain returns a name in lower case and without separators.
 func plain(name string) string { return strings.ToLower(withoutSeparators.Replace(name)) }
 
-// edits counts the letters that must be added, removed or changed to make b of a.
+// edits returns the edit distance between a and b.
 func edits(a, b string) int {
 	row := make([]int, len(b)+1)
 	for j := range row {

@@ -20,18 +20,18 @@ import (
 // own wake-ups without a byte, not elapsed time, so the node gets a chance to continue after the whole machine has
 // stalled. When the node exits, the watcher's standard input closes and the watcher exits too.
 
-// beats is how often a node shows that it is alive, within the limit.
+// beats is how many heartbeats a node sends within the watchdog's limit.
 const beats = 10
 
 // minWatchdog leaves a node on a busy machine 20 ms to write a byte.
 const minWatchdog = 200 * time.Millisecond
 
-// guarded runs a node with a watcher beside it, if one is asked for.
+// guarded runs a node under a watcher process, if the watchdog is enabled.
 func (c *serveCmd) guarded(logger *slog.Logger, run func() error) error {
 	if c.Watchdog == 0 {
 		return run()
 	}
-	ctx, cancel := context.WithCancel(context.Background()) // a node that hangs while it shuts down is to end, too
+	ctx, cancel := context.WithCancel(context.Background()) // the watcher must also kill a node that hangs during shutdown
 	var guard sync.WaitGroup
 	guard.Go(func() { keepWatched(ctx, c.Watchdog, logger) })
 	defer guard.Wait()
@@ -39,7 +39,7 @@ func (c *serveCmd) guarded(logger *slog.Logger, run func() error) error {
 	return run()
 }
 
-// keepWatched has a watcher until ctx ends: another one when the first has died.
+// keepWatched keeps a watcher running until ctx ends, and restarts it if it dies.
 func keepWatched(ctx context.Context, limit time.Duration, logger *slog.Logger) {
 	for {
 		err := beWatched(ctx, limit)
@@ -54,7 +54,7 @@ func keepWatched(ctx context.Context, limit time.Duration, logger *slog.Logger) 
 	}
 }
 
-// beWatched starts a watcher and shows it that this process is alive, until it or ctx ends.
+// beWatched starts a watcher and sends it heartbeats until it exits or ctx ends.
 func beWatched(ctx context.Context, limit time.Duration) error {
 	watcher := exec.CommandContext(ctx, "/proc/self/exe", "watch", "--limit", limit.String()) // the file may have been replaced by a new release
 	watcher.Args[0] = os.Args[0]
@@ -81,7 +81,7 @@ type watchCmd struct {
 }
 
 func (c *watchCmd) Run(a *app) error {
-	node, err := os.FindProcess(os.Getppid()) // holds on to this very process, should its id be used again
+	node, err := os.FindProcess(os.Getppid()) // the handle stays bound to this process even if its pid is reused
 	if err != nil {
 		return err
 	}
@@ -92,7 +92,7 @@ func (c *watchCmd) Run(a *app) error {
 	return node.Kill()
 }
 
-// standsStill returns true when nothing has come from alive for limit, and false when alive has ended.
+// standsStill returns true if alive is silent for limit, and false when alive is closed.
 func standsStill(alive io.Reader, limit time.Duration) bool {
 	beat := make(chan struct{}, 1)
 	go func() { // ends with alive, or with this process
