@@ -59,8 +59,8 @@ func InCluster(dataDir string) bool {
 	return err != nil || !id.clusterID.IsZero()
 }
 
-// RecoverMetadata makes the node of a data directory the only voter, after the cluster has lost its quorum for good; see
-// raftmeta.Recover for the consequences. If the metadata log is corrupt, it keeps the readable part.
+// RecoverMetadata makes the node of a data directory the only voter, after the cluster has permanently lost its
+// quorum; see raftmeta.Recover for the consequences. If the metadata log is corrupt, it keeps the readable part.
 func RecoverMetadata(dataDir string) error {
 	return withStoppedNode(dataDir, func(id identity) error {
 		dir, server := filepath.Join(dataDir, raftDirName), cluster.ServerID(id.nodeID, id.directoryID)
