@@ -199,8 +199,16 @@ schema-test: ## The schema registry against Confluent's serializers and Avro's J
 bucket-test: ## Back up and tier to real S3 servers, SeaweedFS and rclone, which micromamba installs (one test needs root)
 	CHRONIK_S3=1 $(TEST) -count=1 -v -timeout 20m ./integration/backup
 
+.PHONY: store-upgrade-test
+store-upgrade-test: build ## Share an object store between this build and PREVIOUS, the binary of the release before
+	CHRONIK_PREVIOUS=$(or $(PREVIOUS),$(error set PREVIOUS)) $(SUITE) -v -run '^TestStoreOfThePreviousRelease$$' ./integration/backup
+
+.PHONY: deletion-test
+deletion-test: ## Search all files of three nodes and their store for erased values, after an hour of virtual time
+	CHRONIK_DELETION=1 $(TEST) -count=1 -v -timeout 20m -run '^TestVirtualDeletionRemovesTheBytes$$' ./broker
+
 bench-tier: ## Measure tiered storage against SeaweedFS, with 30 ms added to each request: about 10 minutes
-	CHRONIK_S3=1 CHRONIK_TIER_BENCH=1 $(TEST) -count=1 -v -timeout 20m -p 1 -run '^Test(TieredFigures|MillionObjects)$$' ./integration/backup ./internal/storage/tier
+	CHRONIK_S3=1 CHRONIK_TIER_BENCH=1 $(TEST) -count=1 -v -timeout 20m -p 1 -run '^Test(TieredFigures|MillionObjects|ReplayDownloadsOnce)$$' ./integration/backup ./internal/storage/tier
 
 shippers: ## Run real log shippers and export tools against a node; installs them, and compiles the OpenTelemetry Collector (needs root)
 	./integration/shippers/setup.sh

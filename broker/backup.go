@@ -2,21 +2,84 @@ package broker
 
 import (
 	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
 	"path/filepath"
+	"syscall"
+	"time"
 
+	"github.com/chronik-stream/chronik/admin"
+	"github.com/chronik-stream/chronik/cluster"
 	"github.com/chronik-stream/chronik/internal/storage/backup"
 	"github.com/chronik-stream/chronik/internal/storage/objstore"
+	"github.com/chronik-stream/chronik/internal/storage/owner"
+	"github.com/chronik-stream/chronik/internal/storage/tier"
+	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-func (o *Options) openStore() (objstore.Store, error) {
-	store, err := objstore.Open(cmp.Or(o.ObjectStore, filepath.Join(o.DataDir, "objects")))
-	return store, wrap("object store", err)
+// openStores returns a nil second store unless backups have their own.
+func (o *Options) openStores() (first, second objstore.Store, err error) {
+	first, err = objstore.Open(cmp.Or(o.ObjectStore, filepath.Join(o.DataDir, "objects")))
+	if err != nil || o.BackupStore == "" {
+		return first, nil, wrap("object store", err)
+	}
+	second, err = objstore.Open(o.BackupStore)
+	if err == nil && objstore.Same(first, second) {
+		err = errors.New("it is the object store: give it another bucket or prefix, or leave it out")
+	}
+	return first, second, wrap("backup store", err)
+}
+
+// guardStores makes the guards through which tiered storage and backups use their stores.
+func (b *Broker) guardStores() {
+	o := owner.Options{
+		Name: "store", Store: b.store, Private: b.options.ObjectStore == "", Place: b.place(), Meta: b.meta,
+		Controller: b.isController, HasData: tier.HasData, Logger: b.logger,
+		InUse:         func(img *raftmeta.Image) bool { return img.HasTiers() || backup.InUse(img) },
+		SweepInterval: func() time.Duration { return b.settings.Resolved().Millis("remote.sweep.interval.ms") },
+	}
+	b.tierStore = owner.New(o)
+	b.backupStore = b.tierStore
+	if b.secondStore != nil {
+		o.Name, o.Store, o.Private, o.HasData, o.InUse = "backup-store", b.secondStore, false, nil, backup.InUse
+		b.backupStore = owner.New(o)
+	}
+}
+
+func (b *Broker) isController() bool {
+	return b.cluster.Controller() == b.nodeID && b.health.Ready() == nil
+}
+
+// place is owner.Options.Place.
+func (b *Broker) place() string {
+	info, err := os.Stat(b.logDirPath)
+	if err != nil {
+		return ""
+	}
+	return fmt.Sprintf("%s:%d", b.logs.ID(), info.Sys().(*syscall.Stat_t).Ino)
 }
 
 func (b *Broker) newBackups() *backup.Node {
 	return backup.New(backup.Options{
-		NodeID: b.nodeID, Store: b.store, Meta: b.meta, Host: b.host, Tier: b.tier, Settings: b.settings,
-		Controller: b.cluster.Controller, Ready: b.health.Ready, Call: b.cluster.Call, Memory: b.budget.Memory,
-		Now: b.now, Logger: b.logger, Registerer: b.options.Registry,
+		NodeID: b.nodeID, Store: b.backupStore, Tiered: b.tierStore, Meta: b.meta, Host: b.host, Logs: b.logs, Tier: b.tier,
+		Settings: b.settings, Controller: b.cluster.Controller, Ready: b.health.Ready, Call: b.cluster.Call,
+		AskOthers: func(ctx context.Context, take func(int32, []byte)) {
+			b.cluster.AskOthers(ctx, cluster.MethodBackup, take)
+		},
+		Admin: admin.New(admin.Options{
+			NodeID: b.nodeID, Meta: b.meta, Settings: b.settings, Reconcile: b.host.CatchUp,
+			LimitReached: b.quotas.Rejected, CheckStore: b.tier.CheckStore, Logger: b.logger,
+		}),
+		TenantBytes: func(ctx context.Context, name string) int64 {
+			for _, t := range b.tenants.Tenants(ctx) {
+				if t.Name == name {
+					return t.Usage[raftmeta.LimitStorageBytes]
+				}
+			}
+			return 0
+		},
+		Memory: b.budget.Memory, Now: b.now, Logger: b.logger, Registerer: b.options.Registry,
 	})
 }

@@ -36,6 +36,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/security/tlsport"
 	"github.com/chronik-stream/chronik/internal/storage/backup"
 	"github.com/chronik-stream/chronik/internal/storage/objstore"
+	"github.com/chronik-stream/chronik/internal/storage/owner"
 	"github.com/chronik-stream/chronik/internal/storage/tier"
 	"github.com/chronik-stream/chronik/internal/tasks"
 	"github.com/chronik-stream/chronik/internal/uuid"
@@ -111,6 +112,8 @@ type Options struct {
 	// ObjectStore is where backups and tiered storage go: s3://BUCKET/PREFIX?endpoint=URL or a directory,
 	// the same on all nodes. Default "objects" in DataDir.
 	ObjectStore string
+	// BackupStore, unless it is empty, is where backups go instead, with a copy of the tiered records.
+	BackupStore string
 	// Restore applies while the node belongs to no cluster.
 	Restore Restore
 	// Rack is this node's failure domain.
@@ -159,7 +162,9 @@ type Broker struct {
 	files      fileShares
 	settings   *settings.Settings
 
-	store   objstore.Store
+	store, secondStore     objstore.Store // see Options.openStores
+	tierStore, backupStore *owner.Guard   // see guardStores
+
 	logs    *log.Dir
 	losses  *hosting.Losses
 	cluster *cluster.Node
@@ -245,12 +250,12 @@ func newBroker(o Options) (*Broker, error) {
 	if err := errors.Join(o.Security.Check(), o.PeerSecurity.Check(), o.checkListeners(), console.CheckMode(o.Console)); err != nil {
 		return nil, err
 	}
-	store, err := o.openStore()
+	store, secondStore, err := o.openStores()
 	if err != nil {
 		return nil, err
 	}
 	b := &Broker{
-		options: o, store: store, ports: o.ports(), now: o.Now,
+		options: o, store: store, secondStore: secondStore, ports: o.ports(), now: o.Now,
 		logDirPath: filepath.Join(o.DataDir, "log"),
 		open:       make(chan struct{}),
 		logLevels:  loglevel.New(o.Logger.Handler(), o.Now),
@@ -272,8 +277,10 @@ func (b *Broker) initServices(background, requests context.Context) (err error) 
 	b.host = hosting.New(background, hosting.Options{
 		NodeID: b.nodeID, Epoch: b.brokerEpoch.Load, Meta: b.meta, Settings: b.settings, LogDir: b.logDirPath, Logs: b.logs, Losses: b.losses,
 		Link: b.cluster.Peers().Link, OutOfTouch: b.cluster.OutOfTouch, Deadlines: b.deadlines, Tasks: &b.tasks,
-		Now: b.now, Logger: b.logger, Registerer: b.options.Registry,
+		SharesStore: func(other *raftmeta.Broker) bool { return b.tier.SharesStore(other) },
+		Now:         b.now, Logger: b.logger, Registerer: b.options.Registry,
 	})
+	b.guardStores()
 	b.tier, err = b.newTier()
 	if err != nil {
 		return err
@@ -350,7 +357,7 @@ func (b *Broker) initServices(background, requests context.Context) (err error) 
 	b.backups = b.newBackups()
 	b.status = status.New(status.Options{
 		NodeID: b.nodeID, Meta: b.meta, Cluster: b.cluster, Host: b.host, Groups: b.groups, Txns: b.txns, Index: b.searching.IndexOf,
-		MaxGroups: func() int { return b.settings.Broker().MetricsMaxGroups }, Now: b.now, Registerer: b.options.Registry,
+		StoreHealth: b.backups.Health, MaxGroups: func() int { return b.settings.Broker().MetricsMaxGroups }, Now: b.now, Registerer: b.options.Registry,
 	})
 	b.openHTTP(requests, gate, apiKeys)
 	close(b.open)
@@ -383,9 +390,12 @@ func (b *Broker) startServices(background context.Context) (*errgroup.Group, err
 	work := new(errgroup.Group)
 	for _, run := range []func(context.Context) error{
 		b.cluster.Run, b.logs.Run, b.deadlines.Run, b.host.Run, b.owners.Run, b.txns.Run, b.searching.Run, b.api.Run, b.tenants.Run, b.quotas.Run, b.watchDisk, b.runTLS, b.audit.Run,
-		b.authn.Run, b.tier.Run,
+		b.authn.Run, b.tier.Run, b.tierStore.Run,
 	} {
 		work.Go(func() error { return run(background) })
+	}
+	if b.backupStore != b.tierStore {
+		work.Go(func() error { return b.backupStore.Run(background) })
 	}
 	work.Go(func() error { return b.groups.Run(requests) })
 	work.Go(func() error { return b.backups.Run(requests) })

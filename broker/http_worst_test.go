@@ -184,6 +184,8 @@ func worstByRoute() map[string][]worstRequest {
 		"GET /v1/groups/{group}", "GET /v1/transactions", "GET /v1/transactions/{transaction}", "GET /v1/debug/bundle",
 		"GET /v1/tenants", "POST /v1/tenants", "GET /v1/tenants/{tenant}", "PATCH /v1/tenants/{tenant}",
 		"DELETE /v1/tenants/{tenant}", "GET /v1/backups", "POST /v1/backups", "GET /v1/backups/runs",
+		"GET /v1/backups/points/{cluster}/{index}", "DELETE /v1/backups/points/{cluster}/{index}", "GET /v1/backups/verification",
+		"POST /v1/backups/verification", "POST /v1/backups/restores", "GET /v1/backups/restores/{id}", "POST /v1/cluster/adopt-store",
 	} {
 		byRoute[route] = nil
 	}

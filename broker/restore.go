@@ -7,9 +7,11 @@ import (
 	"io/fs"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/chronik-stream/chronik/cluster"
+	"github.com/chronik-stream/chronik/internal/deadline"
 	"github.com/chronik-stream/chronik/internal/storage/backup"
 	"github.com/chronik-stream/chronik/internal/storage/objstore"
 	"github.com/chronik-stream/chronik/internal/vfs"
@@ -25,13 +27,21 @@ type Restore struct {
 	Point string
 	// At, unless it is zero, excludes points that began later.
 	At time.Time
+	// SkipBroken restores the partitions whose objects are missing or corrupt without those records, and logs their
+	// names. The default point is then the newest, even if it is partial or damaged.
+	SkipBroken bool
 }
 
 // restoreSource is the backup that this node offers to form a cluster from.
 type restoreSource struct {
 	store objstore.Store
 	point string
+	// err is why there is no point. The node can still join a cluster that has been restored, as a replaced node does.
+	err error
 }
+
+// joinPatience is how long a node without a point looks for such a cluster.
+const joinPatience = 20 * time.Second
 
 // findRestoreSource returns the zero value unless this node is asked to restore and belongs to no cluster yet.
 func (b *Broker) findRestoreSource(ctx context.Context, id identity) (source restoreSource, err error) {
@@ -48,9 +58,50 @@ func (b *Broker) findRestoreSource(ctx context.Context, id identity) (source res
 	if err != nil {
 		return source, fmt.Errorf("restore: %w", err)
 	}
-	point, err := backup.Choice{ID: o.Point, At: o.At}.Find(ctx, source.store)
-	source.point = point.ID()
-	return source, wrap("restore", err)
+	point, err := backup.Choice{ID: o.Point, At: o.At, Broken: o.SkipBroken}.Find(ctx, source.store)
+	if err == nil {
+		source.point = point.ID()
+	}
+	source.err = wrap("restore", err)
+	return source, nil
+}
+
+// form is cluster.Node.Form. A node that was asked to restore joins a running cluster only if it can belong there.
+func (b *Broker) form(ctx context.Context, source restoreSource) (cluster.Formation, error) {
+	forming := ctx
+	if source.err != nil {
+		b.logger.Warn("there is no backup to restore; looking for a cluster that has been restored", "err", source.err)
+		var cancel context.CancelFunc
+		forming, cancel = context.WithTimeout(ctx, joinPatience)
+		defer cancel()
+	}
+	f, err := b.cluster.Form(forming)
+	if err != nil && source.err != nil && ctx.Err() == nil {
+		return f, source.err
+	}
+	if hasState, _ := raftmeta.HasState(b.raftDir()); err != nil || source.store == nil || len(f.Founders) > 0 || hasState {
+		return f, err
+	}
+	for {
+		origin, err := backup.AskOrigin(func(body []byte) ([]byte, error) { return b.cluster.AskMember(ctx, cluster.MethodBackup, body) })
+		if err == nil {
+			return f, b.checkOrigin(origin, f, source)
+		}
+		b.logger.Info("waiting for the cluster that --join names to say whether it was restored", "err", err)
+		if err := deadline.Sleep(ctx, time.Second); err != nil {
+			return f, err
+		}
+	}
+}
+
+// checkOrigin keeps a rehearsal that has production's --join out of production's Raft group.
+func (b *Broker) checkOrigin(origin backup.Origin, f cluster.Formation, source restoreSource) error {
+	rehearses := strings.HasPrefix(source.point, f.ClusterID.String()) && !slices.Contains(origin.Brokers, b.nodeID)
+	if origin.Restored == "" || rehearses {
+		return fmt.Errorf("nothing was restored, because --join leads to the running cluster %s, which this node has not "+
+			"joined: give a restore its own --join, or leave out --restore to add the node to that cluster", f.ClusterID)
+	}
+	return nil
 }
 
 // restore loads the backup that the founders have agreed on. The logs must not be open.
@@ -63,12 +114,13 @@ func (b *Broker) restore(ctx context.Context, source restoreSource, f cluster.Fo
 	if err != nil {
 		return fmt.Errorf("restore: %w", err)
 	}
-	if wanted := b.options.Restore; point.ID() != source.point && (wanted.Point != "" || !wanted.At.IsZero()) {
+	if wanted := b.options.Restore; source.err == nil && point.ID() != source.point && (wanted.Point != "" || !wanted.At.IsZero()) {
 		return fmt.Errorf("this data directory has begun to restore %s, not %s: to change the point, empty the data "+
 			"directories of all nodes", point.ID(), source.point)
 	}
 	r := &backup.Restore{
 		Store: source.store, Point: point, NodeID: b.nodeID, RaftDir: b.raftDir(), Configs: b.options.Config, Logger: b.logger,
+		SkipBroken: b.options.Restore.SkipBroken,
 		Cluster: raftmeta.Restoration{
 			ClusterID: f.ClusterID, Founders: f.Founders, Brokers: f.Brokers(), Now: time.UnixMilli(f.Restore.At),
 		},
@@ -81,9 +133,10 @@ func (b *Broker) restore(ctx context.Context, source restoreSource, f cluster.Fo
 		r.Destination = b.store
 	}
 	err = r.Run(ctx)
-	if errors.Is(err, objstore.ErrNotFound) || errors.Is(err, backup.ErrCorrupt) {
-		err = fmt.Errorf("%w; the point may have expired meanwhile. Put the object back, or find an intact point with "+
-			"`chronik backup verify ID` and restore that into empty data directories", err)
+	if objstore.IsLost(err) {
+		err = fmt.Errorf("%w; the point may have expired meanwhile. Put the object back, or add --restore-skip-broken to go on "+
+			"without those records, or find an intact point with `chronik backup verify ID` and restore that into empty data "+
+			"directories", err)
 	}
 	return wrap("restore "+point.ID(), err)
 }

@@ -74,7 +74,7 @@ func (b *Broker) run(ctx context.Context, ready func(*Broker)) (err error) {
 		return err
 	}
 
-	stopPeers, err := b.openCluster(&identity, source.point)
+	stopPeers, err := b.openCluster(&identity, source)
 	if err != nil {
 		return err
 	}
@@ -154,7 +154,7 @@ const (
 )
 
 // openCluster opens the peer port and discovery. The returned function closes both.
-func (b *Broker) openCluster(identity *identity, restorePoint string) (stop func() error, _ error) {
+func (b *Broker) openCluster(identity *identity, source restoreSource) (stop func() error, _ error) {
 	hasState, err := raftmeta.HasState(b.raftDir())
 	if err != nil {
 		return nil, err
@@ -172,7 +172,8 @@ func (b *Broker) openCluster(identity *identity, restorePoint string) (stop func
 		GossipListen: b.gossipListen(), GossipAdvertise: b.options.GossipAdvertise, GossipKey: b.options.GossipKey,
 		Dial: b.options.dial, GossipTransport: b.options.gossip,
 		TLS: b.peerTLS.config, AllowPlaintext: b.peerTLS.plaintext.Load(),
-		Join: b.options.Join, BootstrapExpect: max(b.options.BootstrapExpect, 1), RestorePoint: restorePoint,
+		Join: b.options.Join, BootstrapExpect: max(b.options.BootstrapExpect, 1), RestorePoint: source.point,
+		JoinOnly:        source.err != nil,
 		BalanceInterval: fixed.LeaderRebalanceInterval, KeepLeaders: !fixed.LeaderRebalance, OperatorElects: b.operatorElects,
 		ComparisonTimeout: fixed.UncleanRecoveryTimeout,
 		Now:               b.now, Logger: b.logger, Registerer: b.options.Registry,
@@ -212,10 +213,13 @@ func (b *Broker) openMeta(ctx context.Context, identity *identity, source restor
 	formed := time.AfterFunc(formPatience, func() {
 		b.logger.Warn("still waiting to form or find a cluster", "expect", b.options.BootstrapExpect, "join", b.options.Join)
 	})
-	formation, err := b.cluster.Form(ctx)
+	formation, err := b.form(ctx, source)
 	formed.Stop()
 	if errors.Is(err, cluster.ErrLogLost) {
 		return fmt.Errorf("%s is missing or empty: %w", b.raftDir(), err)
+	}
+	if err != nil && err == source.err {
+		return err
 	}
 	if err != nil {
 		return fmt.Errorf("form or find a cluster: %w", err)

@@ -138,5 +138,6 @@ func TestDeleteOnTheClusterCoversTopics(t *testing.T) {
 }
 
 func isForSuperUsers(path string) bool {
-	return strings.HasPrefix(path, "/v1/tenants") || strings.HasPrefix(path, "/v1/backups") || path == "/v1/debug/bundle"
+	return strings.HasPrefix(path, "/v1/tenants") || strings.HasPrefix(path, "/v1/backups") ||
+		path == "/v1/debug/bundle" || path == "/v1/cluster/adopt-store"
 }

@@ -11,7 +11,7 @@ import (
 
 func (b *Broker) newTier() (*tier.Node, error) {
 	node, err := tier.New(tier.Options{
-		NodeID: b.nodeID, Store: b.store, PrivateStore: b.options.ObjectStore == "", ClockAhead: b.clockLead,
+		NodeID: b.nodeID, Store: b.tierStore, BackupStore: b.secondStore, PrivateStore: b.options.ObjectStore == "", ClockAhead: b.clockLead,
 		CacheDir: filepath.Join(b.options.DataDir, "cache"), Meta: b.meta, Config: b.settings.Resolved,
 		Replicas: func() (replicas []tier.Replica) {
 			for _, h := range b.host.Tiered() {
@@ -19,8 +19,8 @@ func (b *Broker) newTier() (*tier.Node, error) {
 			}
 			return replicas
 		},
-		Sweeps: func() bool { return b.cluster.Controller() == b.nodeID && b.health.Ready() == nil },
-		Pin:    func(ctx context.Context) (tier.Pins, error) { return b.backups.Pin(ctx) },
+		Sweeps: b.isController, Controller: b.cluster.Controller,
+		Pin: func(ctx context.Context) (tier.Pins, error) { return b.backups.Pin(ctx) },
 		Call: func(ctx context.Context, to *raftmeta.Broker, body []byte) ([]byte, error) {
 			return b.cluster.Call(ctx, to.PeerAddress, cluster.MethodTier, body)
 		},

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"sync"
 
 	"github.com/chronik-stream/chronik/raftmeta"
@@ -29,4 +30,24 @@ func (n *Node) AskOthers(ctx context.Context, method Method, take func(broker in
 		})
 	}
 	asking.Wait()
+}
+
+// AskMember returns the first response of a member of the cluster that Form has found. It works before this node has
+// joined.
+func (n *Node) AskMember(ctx context.Context, method Method, body []byte) ([]byte, error) {
+	err := errors.New("gossip knows no member")
+	members, _ := n.gossip.view()
+	for _, m := range members {
+		if m.standing != standingFormed || m.identity == n.self {
+			continue
+		}
+		bounded, cancel := context.WithTimeout(ctx, bootstrapVoteTimeout)
+		var answer []byte
+		answer, err = n.Call(bounded, m.peerAddress, method, body)
+		cancel()
+		if err == nil {
+			return answer, nil
+		}
+	}
+	return nil, err
 }

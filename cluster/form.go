@@ -77,6 +77,8 @@ func (n *Node) form(ctx context.Context) (Formation, error) {
 		return Formation{}, fmt.Errorf("%w of cluster %s", ErrLogLost, n.o.ClusterID)
 	case n.o.HasState, given == nil && !n.o.ClusterID.IsZero():
 		return Formation{ClusterID: n.o.ClusterID}, nil
+	case given == nil && n.alone() && n.o.JoinOnly:
+		return Formation{}, errors.New("there is none to join")
 	case given == nil && n.alone():
 		return n.foundAlone(ctx)
 	}
@@ -170,7 +172,7 @@ func (n *Node) formStep(ctx context.Context, w *formWait) (f Formation, done boo
 		return Formation{ClusterID: id}, free, err
 	}
 	candidates := n.candidates(members)
-	if n.o.BootstrapExpect == 1 {
+	if n.o.BootstrapExpect == 1 || n.o.JoinOnly {
 		w.report("looking for a cluster to join")
 		return f, false, nil
 	}

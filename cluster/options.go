@@ -65,6 +65,8 @@ type Options struct {
 	BootstrapExpect int
 	// RestorePoint names the backup that a new cluster starts from. All of its initial nodes must name the same one.
 	RestorePoint string
+	// JoinOnly keeps the node from proposing a new cluster.
+	JoinOnly bool
 
 	// IsolationGrace is how long a node without a Raft leader keeps serving. A longer time survives longer outages, but
 	// lets clients of a partitioned node read stale data for longer. Default 10 s.

@@ -49,9 +49,11 @@ type Options struct {
 	Losses     *Losses
 	Link       func(address string) *cluster.Link // to the peer port of another broker
 	OutOfTouch func() bool                        // whether other brokers may have taken over this node's partitions; see cluster.Node
-	Deadlines  *deadline.Queue
-	Tasks      *tasks.Group
-	Turns      *budget.Turns // Deprecated: it has no effect.
+	// SharesStore reports whether a broker has proved that it sees this node's object store. nil assumes that all do.
+	SharesStore func(*raftmeta.Broker) bool
+	Deadlines   *deadline.Queue
+	Tasks       *tasks.Group
+	Turns       *budget.Turns // Deprecated: it has no effect.
 
 	Now        func() time.Time
 	Logger     *slog.Logger
@@ -103,6 +105,7 @@ func New(life context.Context, o Options) *Host {
 		self: self, replicas: replicas, losses: o.Losses, logs: o.Logs, outOfTouch: o.OutOfTouch,
 		fetchers: newFetchers(life, self, replicas, o.Link), isr: newISRKeeper(self, replicas),
 	}
+	h.isr.sharesStore = o.SharesStore
 	h.reconciler = &reconciler{
 		self: self, logs: o.Logs, replicas: replicas, losses: o.Losses, fetchers: h.fetchers, isr: h.isr,
 		deadlines: o.Deadlines, tasks: o.Tasks, sub: o.Meta.Subscribe(), current: make(chan struct{}),

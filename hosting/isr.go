@@ -16,8 +16,9 @@ import (
 // takes effect only through the reconciler. Until then, the high watermark waits for both the old and the new members.
 type isrKeeper struct {
 	self
-	replicas *replicaSet
-	slots    *semaphore.Weighted // proposals in flight
+	replicas    *replicaSet
+	sharesStore func(*raftmeta.Broker) bool // see Options
+	slots       *semaphore.Weighted         // proposals in flight
 
 	mu   sync.Mutex // guards due
 	due  map[*Partition]struct{}
@@ -80,14 +81,14 @@ func (k *isrKeeper) take() []*Partition {
 
 func (k *isrKeeper) propose(ctx context.Context, list []*Partition) {
 	img := k.meta.Image()
-	broker := func(id int32) (core.BrokerEpoch, bool) {
-		known, ok := img.Broker(id)
-		if !ok {
-			return 0, false
-		}
-		return core.BrokerEpoch(known.Epoch), known.State == raftmeta.Active
-	}
 	for _, h := range list {
+		broker := func(id int32) (core.BrokerEpoch, bool) {
+			known, ok := img.Broker(id)
+			if !ok {
+				return 0, false
+			}
+			return core.BrokerEpoch(known.Epoch), known.State == raftmeta.Active && k.mayJoin(img, h, known)
+		}
 		change, due := h.Replica.ProposeISR(k.now(), k.settings.Broker().ReplicaLagTimeMax, broker)
 		if !due {
 			continue

@@ -11,6 +11,8 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/deadline"
+	"github.com/chronik-stream/chronik/internal/storage/state"
+	"github.com/chronik-stream/chronik/internal/storage/tier"
 	"github.com/chronik-stream/chronik/internal/tasks"
 	"github.com/chronik-stream/chronik/internal/uuid"
 	"github.com/chronik-stream/chronik/partition"
@@ -102,13 +104,21 @@ func (r *reconciler) everythingNow() {
 
 // apply reconciles the parts of img that changes lists.
 func (r *reconciler) apply(changes raftmeta.Changes, img *raftmeta.Image) {
-	affects := func(key raftmeta.ConfigKey) bool { return key.Type != raftmeta.BackupResource }
+	affects := func(key raftmeta.ConfigKey) bool {
+		return key.Type != raftmeta.BackupResource || key.Name == state.Doubt
+	}
 	if changes.All || slices.ContainsFunc(changes.Configs, affects) {
 		r.everything(img) // a broker default may be part of any topic's config
 		return
 	}
 	r.gone(img, changes.Topics) // first, because a new topic may already need the same directory names
-	for _, id := range changes.Topics {
+	topics := slices.Clip(changes.Topics)
+	for _, key := range changes.Configs {
+		if id, ok := state.TopicOf(key.Name); ok {
+			topics = append(topics, id)
+		}
+	}
+	for _, id := range topics {
 		if t, ok := img.TopicByID(id); ok {
 			r.topic(img, t)
 		}
@@ -176,13 +186,14 @@ type applied struct {
 	partitionEpoch core.PartitionEpoch
 	minISR         int
 	brokerEpoch    core.BrokerEpoch
-	tier           *raftmeta.Tier
+	store          storeState
 }
 
 func (r *reconciler) wanted(img *raftmeta.Image, t *raftmeta.Topic, number int32) applied {
 	p := &t.Partitions[number]
 	return applied{
-		core.PartitionEpoch(p.PartitionEpoch), img.MinInSync(t, len(p.Replicas)), core.BrokerEpoch(r.epoch()), img.Tier(t.ID, number),
+		core.PartitionEpoch(p.PartitionEpoch), img.MinInSync(t, len(p.Replicas)), core.BrokerEpoch(r.epoch()),
+		storeStateOf(img, Key{t.ID, number}),
 	}
 }
 
@@ -217,20 +228,27 @@ func (r *reconciler) again(id uuid.ID) {
 
 // partition opens a partition if necessary, and sets its config and role.
 func (r *reconciler) partition(img *raftmeta.Image, t *raftmeta.Topic, key Key, cfg *config.TopicConfig) error {
-	h, head := r.replicas.get(key.Topic, key.Number), img.Tier(key.Topic, key.Number)
-	logCfg := tieredLogConfig(cfg, r.settings.Broker(), head)
+	h, store := r.replicas.get(key.Topic, key.Number), storeStateOf(img, key)
+	logCfg := store.logConfig(cfg, r.settings.Broker())
 	if h == nil {
 		l, err := r.logs.Open(log.Ident{Tenant: t.Tenant, Topic: t.Name, Partition: key.Number, TopicID: t.ID}, logCfg)
 		if err != nil {
 			return err
 		}
-		h = &Partition{Key: key, Replica: partition.New(l), lack: r.lackOf(l, t, key)}
+		lack := r.lackOf(l, t, key)
+		if start := state.RestoreStart(img, t.ID, key.Number); l.EndOffset() < start && l.Failed() == nil {
+			if err := l.Reset(start); err != nil {
+				return errors.Join(err, r.logs.Remove(l))
+			}
+		}
+		h = &Partition{Key: key, Replica: partition.New(l), lack: lack}
 		h.Replica.OnISR(func() { r.isr.look(h) })
 		l.SetPurgeCheck(func() bool { return mayPurge(r.meta.Image(), key) })
 	}
 	h.config.Store(cfg)
-	h.Replica.Log().SetConfig(logCfg)
-	r.setTier(h, head)
+	h.Replica.Log().SetConfig(tier.KeepLost(logCfg, store.loss, store.doubt, h.Replica.Log()))
+	h.Replica.SetRestoring(store.restoring)
+	r.setTier(h, store.head)
 	r.replicas.put(h)
 	h.applied = applied{}
 	self, ok := img.Broker(r.id)

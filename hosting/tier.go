@@ -8,23 +8,55 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/storage/state"
 	"github.com/chronik-stream/chronik/partition"
 	"github.com/chronik-stream/chronik/partition/log"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// tieredLogConfig is logConfig for a partition that may be tiered. Its log then applies the local retention, and the
-// leader applies retention.* to the whole partition.
-func tieredLogConfig(c *config.TopicConfig, broker *config.BrokerConfig, head *raftmeta.Tier) log.Config {
+// storeState is what the metadata says about a partition and the object store.
+type storeState struct {
+	head             *raftmeta.Tier
+	loss             string // see state.EncodedLoss
+	doubt, restoring bool
+}
+
+func storeStateOf(img *raftmeta.Image, key Key) storeState {
+	s := storeState{head: img.Tier(key.Topic, key.Number), restoring: state.IsRestoring(img, key.Topic)}
+	if s.head != nil {
+		s.loss, s.doubt = state.EncodedLoss(img, key.Topic, key.Number), state.InDoubt(img)
+	}
+	return s
+}
+
+// logConfig gives the log of a tiered partition the local retention. Its leader applies retention.* to the whole
+// partition. Nothing is removed from a log that is being restored.
+func (s storeState) logConfig(c *config.TopicConfig, broker *config.BrokerConfig) log.Config {
 	cfg := logConfig(c, broker)
-	if c.Tier.Enabled || head.HasRecords() {
+	if c.Tier.Enabled || s.head.HasRecords() {
 		cfg.Tiered, cfg.Delete, cfg.Compact = true, true, false
 		cfg.Retention, cfg.RetentionBytes = config.NoLimit, -1
 	}
 	if c.Tier.Enabled {
 		cfg.Retention, cfg.RetentionBytes = c.Tier.LocalRetention, c.Tier.LocalRetentionBytes
 	}
+	if s.restoring {
+		cfg.Delete, cfg.Compact = false, false
+	}
 	return cfg
+}
+
+// mayJoin keeps a reassignment from bringing a broker into the ISR of a tiered partition before it has proved that it
+// sees the same object store. Replicas that were there before do not wait for the store.
+func (k *isrKeeper) mayJoin(img *raftmeta.Image, h *Partition, broker *raftmeta.Broker) bool {
+	t, ok := img.TopicByID(h.Key.Topic)
+	if !ok || k.sharesStore == nil {
+		return true
+	}
+	if p := &t.Partitions[h.Key.Number]; !slices.Contains(p.Adding, broker.ID) || slices.Contains(p.ISR, broker.ID) {
+		return true
+	}
+	return !h.Config().Tier.Enabled && !img.Tier(t.ID, h.Key.Number).HasRecords() || k.sharesStore(broker)
 }
 
 // setTier gives a replica the range of its partition that is in the object store.

@@ -35,6 +35,15 @@ func (s *server) startBackup(w http.ResponseWriter, r *http.Request, _ string) {
 	answerBackups(w, http.StatusAccepted, run, err)
 }
 
+func (s *server) store(w http.ResponseWriter, r *http.Request, _ string) {
+	if s.Store == nil {
+		fail(w, http.StatusNotFound, "this node has no object store")
+		return
+	}
+	result, err := s.Store(r)
+	answerBackups(w, http.StatusOK, result, err)
+}
+
 func answerBackups(w http.ResponseWriter, status int, result any, err error) {
 	if refused, ok := errors.AsType[*Refusal](err); ok {
 		fail(w, refused.Status, refused.Text)

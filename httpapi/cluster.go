@@ -25,6 +25,10 @@ type Cluster struct {
 	Truncated       bool               `json:"truncated,omitempty"`
 
 	SingleReplicaTopics int `json:"single_replica_topics"` // have a partition with one replica
+
+	// What is wrong with backups and tiered storage, and what may become so.
+	StoreProblems []string `json:"store_problems,omitempty"`
+	StoreWarnings []string `json:"store_warnings,omitempty"`
 }
 
 // ClusterCounts are the full lengths of a Cluster's lists.

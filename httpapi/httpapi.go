@@ -166,7 +166,7 @@ type GroupOffset struct {
 	Metadata  string `json:"metadata,omitempty"`
 }
 
-// Options are what the HTTP port shows. All of it is needed, except Memory and Rebalance.
+// Options are what the HTTP port shows. All of it is needed, except Memory, Rebalance and Store.
 type Options struct {
 	Health  Health
 	Source  func(tenant string) Source // called once the node is ready
@@ -176,6 +176,9 @@ type Options struct {
 	Memory  *budget.Pool                          // holds responses until they are sent; nil is no limit
 	Search  http.Handler                          // has every path that is not this package's
 	Bundle  func(context.Context) ([]byte, error) // a zip archive about all nodes
+	// Store serves the routes about the object store that Backups does not. The result is sent as JSON, and the error may be
+	// a Refusal.
+	Store func(*http.Request) (any, error)
 	// Rebalance returns the reassignments that would balance the cluster, to be sent as JSON.
 	Rebalance func() any
 	// Admit authorizes a request for a scope. It returns the caller's tenant, or an HTTP status and the reason for
@@ -234,6 +237,13 @@ var routes = []route{
 	{"GET /v1/backups", OfTenants, false, byStore, (*server).backupStatus},
 	{"POST /v1/backups", OfTenants, false, byBody, (*server).startBackup},
 	{"GET /v1/backups/runs", OfTenants, false, byState, (*server).backupRuns},
+	{"GET /v1/backups/points/{cluster}/{index}", OfTenants, false, byStore, (*server).store},
+	{"DELETE /v1/backups/points/{cluster}/{index}", OfTenants, false, byBody, (*server).store},
+	{"GET /v1/backups/verification", OfTenants, false, byStore, (*server).store},
+	{"POST /v1/backups/verification", OfTenants, false, byBody, (*server).store},
+	{"POST /v1/backups/restores", OfTenants, false, byBody, (*server).store},
+	{"GET /v1/backups/restores/{id}", OfTenants, false, byState, (*server).store},
+	{"POST /v1/cluster/adopt-store", OfTenants, false, byBody, (*server).store},
 	{"GET /v1/tenants", OfTenants, false, byState, (*server).listTenants},
 	{"POST /v1/tenants", OfTenants, false, byBody, (*server).createTenant},
 	{"GET /v1/tenants/{tenant}", OfTenants, false, byState, (*server).tenant},

@@ -64,6 +64,9 @@ func (r *Replica) Read(req ReadRequest) (ReadResult, error) {
 
 // prepareRead validates a request atomically. The result includes the offsets, except after an epoch error.
 func (r *Replica) prepareRead(req *ReadRequest) (ReadResult, error) {
+	if r.restoring.Load() {
+		return ReadResult{}, ErrNotLeader
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	diverging, err := r.core.MayRead(&core.Read{

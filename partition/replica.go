@@ -71,7 +71,8 @@ func (l protocolLog) EpochEnd(epoch core.LeaderEpoch) core.EpochEnd {
 type Replica struct {
 	log *log.Log // immutable; its own locks come after mu
 
-	tier atomic.Pointer[Tier] // see SetTier
+	tier      atomic.Pointer[Tier] // see SetTier
+	restoring atomic.Bool          // see SetRestoring
 
 	// role is held while the role changes, and while a follower changes its log. So a response from an old leader is
 	// never appended after a leader change. Lock it before mu.
@@ -256,6 +257,9 @@ func (r *Replica) AppendIf(batch []byte, acks Acks, waiter AckWaiter, guard Guar
 	r.mu.Lock()
 	var options log.AppendOptions
 	err := r.core.MayAppend(acks == AcksAll)
+	if r.restoring.Load() {
+		err = ErrNotLeader
+	}
 	if err == nil && guard != nil {
 		options, err = guard(int32(r.core.Epoch()))
 	}
@@ -377,7 +381,7 @@ func (r *Replica) LeaderOffsets(current int32) (Offsets, error) {
 	if err := r.core.CheckEpoch(core.LeaderEpoch(current)); err != nil {
 		return Offsets{}, err
 	}
-	if r.core.Leader() == nil {
+	if r.core.Leader() == nil || r.restoring.Load() {
 		return Offsets{}, ErrNotLeader
 	}
 	return r.offsetsLocked(), nil

@@ -83,6 +83,10 @@ func exampleCommands() []Command {
 		&RegisterAfterCrash{RegisterBroker{ID: 1, Incarnation: testID(2), Levels: Levels{1, 4}}},
 		&BeginBackup{testID(5)},
 		&AlterTier{testID(4), 1, TierCommitLog, 6, 10, 90, epochs.History{{Epoch: 5, Start: 3}}, 7, TierList{8, "8-A.manifest", 4096}},
+		&RestoreTopic{
+			CreateTopic{ID: testID(4), Name: "back", Assignments: [][]int32{{1}}}, 7, []Tier{{TopicID: testID(4), End: 9}},
+			[]CommitOffsets{{Group: "g", Offsets: []CommittedOffset{{TopicID: testID(4), Offset: 3}}}}, "state", map[string]string{"k": "v"},
+		},
 		&ElectCompared{testID(4), []LeaderChoice{{1, 6, 2, 301, true}}},
 	}, append(exampleTxnCommands(), exampleSchemaCommands()...)...)
 }

@@ -87,6 +87,7 @@ const (
 	kindDeleteSchemas
 	kindSetSubjectSettings
 	kindAlterTier
+	kindRestoreTopic
 )
 
 // newestVersion returns the newest encoding of a kind that this release can read.
@@ -208,6 +209,8 @@ func newCommand(k kind) Command {
 		return &SetSubjectSettings{}
 	case kindAlterTier:
 		return &AlterTier{}
+	case kindRestoreTopic:
+		return &RestoreTopic{}
 	}
 	return nil
 }

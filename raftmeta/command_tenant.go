@@ -26,6 +26,8 @@ func (im *Image) tenantOf(cmd Command) string {
 		return c.Tenant
 	case *CreateTopic:
 		return c.Tenant
+	case *RestoreTopic:
+		return c.Topic.Tenant
 	case *CreatePartitions:
 		return im.tenantOfTopic(c.ID)
 	case *SetTopicConfig:

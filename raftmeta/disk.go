@@ -274,7 +274,7 @@ func classOf(cmd Command) diskClass {
 	}
 	switch x := cmd.(type) {
 	case *CreateTopic, *CreatePartitions, *CommitOffsets, *StageOffsets, *InitTxn, *EnrolTxn, *PutToken, *PutTenant,
-		*RegisterSchema, *SetSubjectSettings, *Reassign:
+		*RegisterSchema, *SetSubjectSettings, *Reassign, *RestoreTopic:
 		return adding
 	case *DeleteGroup, *DeleteOffsets, *RemoveTokens, *DeleteSchemas, *EndTxn, *ElectLeader, nil:
 		return freeing

@@ -26,6 +26,8 @@ func (im *Image) growthOf(cmd Command) (growth, error) {
 	switch x := cmd.(type) {
 	case *CreateTopic:
 		return growth{usage: replicasOf(x.Assignments).plus(configUsage("", x.Config))}, nil
+	case *RestoreTopic:
+		return x.growth(im)
 	case *CreatePartitions:
 		return growth{usage: replicasOf(x.Assignments)}, nil
 	case *SetTopicConfig:
@@ -35,7 +37,7 @@ func (im *Image) growthOf(cmd Command) (growth, error) {
 		return configGrowth("", nil, &x.Change)
 	case *SetConfig:
 		g, err := configGrowth(x.Name, im.ConfigOf(ConfigKey{x.Type, x.Name, x.Tenant}), &x.Change)
-		if x.Type == BrokerResource { // there is only one per broker, and an operator needs them most at a limit
+		if x.Type == BrokerResource || x.Type == BackupResource { // few, and needed most when the cluster is full
 			return growth{}, err
 		}
 		return g, err

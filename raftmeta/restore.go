@@ -17,7 +17,7 @@ type Restoration struct {
 	ClusterID uuid.ID
 	Founders  []Server
 	Brokers   []Broker          // the initial brokers by ascending ID, with their StorageIDs and PeerAddress
-	State     map[string]string // replaces the BackupResource
+	State     map[string]string // replaces all BackupResources
 	Now       time.Time
 	// Starts has the start offset of each restored log. A start beyond the tiered records means that those were deleted
 	// since.
@@ -72,6 +72,9 @@ func (r *Restoration) Image(backup *Image) *Image {
 		if id, err := strconv.ParseInt(name, 10, 32); name != "" && (err != nil || !slices.Contains(fresh, int32(id))) {
 			e.putConfig(ConfigKey{Type: BrokerResource, Name: name}, nil)
 		}
+	}
+	for _, name := range im.ConfigNames("", BackupResource) {
+		e.putConfig(ConfigKey{Type: BackupResource, Name: name}, nil)
 	}
 	e.putConfig(ConfigKey{Type: BackupResource}, r.State)
 	return e.done()

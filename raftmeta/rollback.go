@@ -3,6 +3,7 @@ package raftmeta
 import (
 	"math"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/mutant"
@@ -20,6 +21,10 @@ const (
 	eraBits   = 24
 	eraMargin = 256
 )
+
+// RolledBackKey, in the unnamed BackupResource, changes with each rollback of a cluster that uses its object store. The
+// cluster may be a copy whose original still runs, so it stops deleting objects.
+const RolledBackKey = "rolled.back"
 
 // clockOrigin keeps epochs that are derived from the clock within 31 bits until the year 2093.
 var clockOrigin = time.Date(2025, time.January, 1, 0, 0, 0, 0, time.UTC)
@@ -78,6 +83,10 @@ func AfterRollback(im *Image, now time.Time) *Image {
 		e.putTenant(&next)
 	}
 	e.rollBackSchemas(im, j)
+	if state := im.Config(BackupResource, ""); im.HasTiers() || len(state) > 0 {
+		change := ConfigChange{Ops: []ConfigOp{{Key: RolledBackKey, Value: strconv.FormatUint(j.counter(im.index), 10)}}}
+		e.putConfig(ConfigKey{Type: BackupResource}, change.Applied(state))
+	}
 	return e.done()
 }
 

@@ -3,6 +3,7 @@ package searching
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/chronik-stream/chronik/index"
 	"github.com/chronik-stream/chronik/internal/schemas/schemaid"
@@ -32,8 +33,12 @@ func (s keySearcher) Lookup(ctx context.Context, l index.Lookup) ([]index.Latest
 	return s.Searcher.Lookup(ctx, l)
 }
 
-// Compacts reports whether compaction removes overwritten records of a topic.
-func (s keySearcher) Compacts(tenant, topic string) bool {
+// Compaction reports whether a topic is compacted, with its max.compaction.lag.ms and delete.retention.ms.
+func (s keySearcher) Compaction(tenant, topic string) (compacts bool, maxLag, deleteRetention time.Duration) {
 	t, ok := s.n.o.Meta.Image().Topic(tenant, topic)
-	return ok && s.n.o.Settings.Topic(t).CleanupCompact
+	if !ok {
+		return false, 0, 0
+	}
+	c := s.n.o.Settings.Topic(t)
+	return c.CleanupCompact, c.MaxCompactionLag, c.DeleteRetention
 }

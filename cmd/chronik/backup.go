@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -17,9 +18,11 @@ import (
 )
 
 type backupCmd struct {
-	Now    backupNowCmd    `cmd:"" aliases:"create" help:"Back up the cluster to its object store, and wait until that is done."`
-	List   backupListCmd   `cmd:"" aliases:"ls" help:"List the points that a cluster can be restored to."`
-	Verify backupVerifyCmd `cmd:"" help:"Download a point and check everything that a restore needs."`
+	Now     backupNowCmd     `cmd:"" aliases:"create" help:"Back up the cluster to its object store, and wait until that is done."`
+	List    backupListCmd    `cmd:"" aliases:"ls" help:"List the points that can be restored, and the topics of one."`
+	Restore backupRestoreCmd `cmd:"" help:"Restore one topic into the running cluster, as a new topic."`
+	Verify  backupVerifyCmd  `cmd:"" help:"Download a point and check everything that a restore needs."`
+	Delete  backupDeleteCmd  `cmd:"" aliases:"rm" help:"Delete a point before it expires."`
 }
 
 type backupNowCmd struct {
@@ -55,7 +58,7 @@ func (c *backupNowCmd) Run(a *app) error {
 
 // await follows a run to its end. The backup goes on if the command is interrupted.
 func (c *backupNowCmd) await(a *app, run backup.Run) (backup.Run, error) {
-	shown := time.Now()
+	meter := progressMeter{a: a, shown: time.Now()}
 	for pause := 20 * time.Millisecond; run.State == backup.Waiting || run.State == backup.Running; pause = min(2*pause, time.Second) {
 		if err := deadline.Sleep(a.ctx, pause); err != nil {
 			return run, err
@@ -69,12 +72,22 @@ func (c *backupNowCmd) await(a *app, run backup.Run) (backup.Run, error) {
 			return run, errors.New("the controller changed during the backup; `chronik backup list` shows whether it finished")
 		}
 		run = known.Runs[at]
-		if time.Since(shown) >= 5*progressEvery || a.attended && time.Since(shown) >= progressEvery {
-			shown = time.Now()
-			a.note("progress", describeRun(run))
-		}
+		meter.show(describeRun(run))
 	}
 	return run, nil
+}
+
+// progressMeter prints how far a long command is, and less often if no user is watching.
+type progressMeter struct {
+	a     *app
+	shown time.Time
+}
+
+func (m *progressMeter) show(text string) {
+	if since := time.Since(m.shown); since >= 5*progressEvery || m.a.attended && since >= progressEvery {
+		m.shown = time.Now()
+		m.a.note("progress", text)
+	}
 }
 
 func describeRun(r backup.Run) string {
@@ -123,22 +136,90 @@ func (f *storeFlags) status(a *app) (s backup.Status, err error) {
 	return s, err
 }
 
-type backupListCmd struct{ storeFlags }
+// topics returns those of a point.
+func (f *storeFlags) topics(a *app, p backup.Point) ([]backup.Topic, error) {
+	if f.ObjectStore == "" {
+		var found struct{ Topics []backup.Topic }
+		err := f.get(a.ctx, f.Timeout, "/v1/backups/points/"+p.ID(), &found)
+		return found.Topics, err
+	}
+	store, _ := objstore.Open(f.ObjectStore) // see prepare
+	return p.Topics(a.ctx, store)
+}
+
+type backupListCmd struct {
+	Point string `arg:"" optional:"" help:"List all topics of the point with this ID. Default: the first topics of the newest complete point."`
+	storeFlags
+}
+
+// shownTopics is how many topics a list has without a named point.
+const shownTopics = 20
 
 func (c *backupListCmd) Run(a *app) error {
 	s, err := c.status(a)
 	if err != nil {
 		return err
 	}
-	if a.json {
-		err = a.printJSON(s)
-	} else {
+	var topics []backup.Topic
+	at, topicsErr := c.choose(s.Points), error(nil)
+	if at >= 0 {
+		topics, topicsErr = c.topics(a, s.Points[at])
+	}
+	switch {
+	case c.Point != "" && at < 0 && s.StoreError == "":
+		return fmt.Errorf("there is no point %q; `chronik backup list` shows the points", c.Point)
+	case c.Point != "" && topicsErr != nil:
+		return topicsErr
+	case a.json:
+		err = a.printJSON(struct {
+			backup.Status
+			Topics []backup.Topic `json:"topics,omitempty"`
+		}{s, topics})
+	case c.Point == "":
 		err = c.print(a, s)
 	}
 	if s.StoreError != "" {
 		return fmt.Errorf("the node cannot list its object store: %s", s.StoreError)
 	}
+	if err == nil && !a.json && at >= 0 {
+		err = c.printTopics(a, s.Points[at], topics, topicsErr)
+	}
 	return err
+}
+
+// choose returns the position of the point whose topics are listed, or -1.
+func (c *backupListCmd) choose(points []backup.Point) (at int) {
+	at = -1
+	for i, p := range points {
+		if p.ID() == c.Point || c.Point == "" && !p.Partial && (at < 0 || !p.Time.Before(points[at].Time)) {
+			at = i
+		}
+	}
+	return at
+}
+
+func (c *backupListCmd) printTopics(a *app, p backup.Point, topics []backup.Topic, failure error) error {
+	if failure != nil {
+		a.note("warning", fmt.Sprintf("cannot list the topics of %s: %v", p.ID(), failure))
+		return nil
+	}
+	shown := topics
+	if c.Point == "" {
+		shown = topics[:min(len(topics), shownTopics)]
+		fmt.Fprintln(a.stdout)
+	}
+	fmt.Fprintf(a.stdout, "Point %d of cluster %s has %s.\n", p.Index, p.Cluster, counted(len(topics), "topic"))
+	if len(shown) < len(topics) {
+		fmt.Fprintf(a.stdout, "`chronik backup list %s` shows them all.\n", p.ID())
+	}
+	if len(shown) == 0 {
+		return nil
+	}
+	t := newTable("TOPIC", "PARTITIONS", "SIZE")
+	for _, topic := range shown {
+		t.add(strings.TrimPrefix(topic.Tenant+"/"+topic.Name, "/"), fmt.Sprint(topic.Partitions), byteSize(topic.Bytes))
+	}
+	return a.printTable(t)
 }
 
 func (c *backupListCmd) print(a *app, s backup.Status) error {
@@ -158,6 +239,14 @@ func (c *backupListCmd) print(a *app, s backup.Status) error {
 			break
 		}
 	}
+	if v := s.Verification; v.Running {
+		fmt.Fprintf(a.stdout, "Verified:     running, %s so far\n", byteSize(v.CheckedBytes))
+	} else if !v.Finished.IsZero() {
+		fmt.Fprintf(a.stdout, "Verified:     %s, %s missing or corrupt\n", v.Finished.Format(time.RFC3339), counted(v.LostObjects, "object"))
+	}
+	for _, problem := range s.Problems {
+		fmt.Fprintln(a.stdout, "Problem:     ", escape(problem, ""))
+	}
 	if s.StoreError != "" { // the caller reports it
 		return nil
 	}
@@ -167,11 +256,7 @@ func (c *backupListCmd) print(a *app, s backup.Status) error {
 	}
 	t := newTable("POINT", "TIME", "SIZE", "STATE")
 	for _, p := range s.Points {
-		state := backup.Complete
-		if p.Partial {
-			state = backup.Partial
-		}
-		t.add(p.ID(), p.Time.Format(timeWithMillis), byteSize(p.Bytes), state)
+		t.add(p.ID(), p.Time.Format(timeWithMillis), byteSize(p.Bytes), p.State())
 	}
 	fmt.Fprintln(a.stdout)
 	return a.printTable(t)
@@ -183,20 +268,19 @@ const timeWithMillis = "2006-01-02T15:04:05.000Z07:00"
 type backupVerifyCmd struct {
 	Point string `arg:"" optional:"" help:"ID of a point or of a cluster. Default: the newest complete point."`
 	storeFlags
+	Repair bool `help:"Have the cluster check all points and tiered storage now, and repair what it can." env:"-"`
 }
 
 func (c *backupVerifyCmd) Run(a *app) error {
+	if c.Repair {
+		return c.repair(a)
+	}
 	store, point, err := c.find(a)
 	if err != nil {
 		return err
 	}
-	shown := time.Now()
-	report, err := backup.Verify(a.ctx, store, point, func(bytes int64) {
-		if time.Since(shown) >= 5*progressEvery || a.attended && time.Since(shown) >= progressEvery {
-			shown = time.Now()
-			a.note("progress", byteSize(bytes)+" of "+byteSize(point.Bytes))
-		}
-	})
+	meter := progressMeter{a: a, shown: time.Now()}
+	report, err := backup.Verify(a.ctx, store, point, func(bytes int64) { meter.show(byteSize(bytes) + " of " + byteSize(point.Bytes)) })
 	if err != nil {
 		return fmt.Errorf("backup %s cannot be restored: %w", point.ID(), err)
 	}
@@ -210,8 +294,8 @@ func (c *backupVerifyCmd) Run(a *app) error {
 			counted(report.Partitions, "partition"), counted(report.Objects, "object"), byteSize(report.Bytes))
 	}
 	if n := len(report.Problems); n > 0 {
-		return fmt.Errorf("backup %s lacks records of %s; `chronik backup now --full` uploads local records "+
-			"again, but a tiered object must be put back or given up: see docs/tiered-storage.md\n%s",
+		return fmt.Errorf("backup %s lacks records of %s; `chronik backup verify --repair` has the cluster repair "+
+			"what it can\n%s",
 			point.ID(), counted(n, "partition"), strings.Join(report.Problems[:min(n, 20)], "\n"))
 	}
 	return err
@@ -242,4 +326,68 @@ func (c *backupVerifyCmd) find(a *app) (store objstore.Store, p backup.Point, er
 		err = fmt.Errorf("%w\nThe store is a directory of the node: run the command there, or give --object-store", err)
 	}
 	return store, p, err
+}
+
+// repair follows the cluster's verification to its end. That goes on if the command is interrupted.
+func (c *backupVerifyCmd) repair(a *app) error {
+	if c.Point != "" || a.given["object-store"] {
+		return wrongUse("--repair checks all that a running cluster has: leave out the point and --object-store")
+	}
+	if c.ObjectStore != "" { // from the environment
+		if err := c.clientFlags.prepare(a, c); err != nil {
+			return err
+		}
+	}
+	meter, v := progressMeter{a: a, shown: time.Now()}, backup.Verification{Running: true}
+	for method := http.MethodPost; v.Running; method = http.MethodGet {
+		before := v.Finished
+		v = backup.Verification{}
+		err := c.send(a.ctx, c.Timeout, method, "/v1/backups/verification", nil, &v)
+		switch {
+		case err != nil:
+			return err
+		case v.Error != "":
+			return fmt.Errorf("the verification does not get further: %s\nThe cluster keeps trying", v.Error)
+		case !v.Running && v.Finished.Equal(before):
+			return errors.New("the controller changed during the verification: repeat the command")
+		}
+		meter.show(byteSize(v.CheckedBytes))
+		if err := deadline.Sleep(a.ctx, 100*time.Millisecond); err != nil {
+			return err
+		}
+	}
+	if a.json {
+		return a.printJSON(v)
+	}
+	fmt.Fprintf(a.stdout, "Checked %s: %s missing or corrupt.\n", byteSize(v.CheckedBytes), counted(v.LostObjects, "object"))
+	if v.LostObjects > 0 {
+		fmt.Fprintln(a.stdout, "The cluster repairs what it can. `chronik status --check` fails for whatever is left.")
+	}
+	return nil
+}
+
+type backupDeleteCmd struct {
+	Point string `arg:"" help:"ID of the point, from 'chronik backup list'."`
+	clientFlags
+	httpOnly
+	confirmFlags
+}
+
+func (c *backupDeleteCmd) question() string { return "Delete backup " + c.Point }
+
+func (c *backupDeleteCmd) Run(a *app) error {
+	cluster, index, ok := strings.Cut(c.Point, "/")
+	if !ok || cluster == "" || index == "" {
+		return wrongUse("%q is not the ID of a point, which is CLUSTER/NUMBER; `chronik backup list` shows them", c.Point)
+	}
+	var result map[string]any
+	path := "/v1/backups/points/" + url.PathEscape(cluster) + "/" + url.PathEscape(index)
+	if err := c.send(a.ctx, c.Timeout, http.MethodDelete, path, nil, &result); err != nil {
+		return err
+	}
+	if a.json {
+		return a.printJSON(result)
+	}
+	_, err := fmt.Fprintf(a.stdout, "Deleted backup %s.\n", c.Point)
+	return err
 }

@@ -17,18 +17,19 @@ import (
 )
 
 type clusterCmd struct {
-	Brokers            clusterBrokersCmd   `cmd:"" help:"List the brokers with their leaders and replicas. A star marks the controller."`
-	Reassign           clusterReassignCmd  `cmd:"" help:"Start, cancel or list partition reassignments."`
-	Rebalance          clusterRebalanceCmd `cmd:"" help:"Spread replicas and leaders evenly over brokers and racks, for example after adding a node."`
-	Elect              clusterElectCmd     `cmd:"" help:"Elect the preferred leaders, or force an unclean election."`
-	Config             clusterConfigCmd    `cmd:"" help:"Show and change broker configs."`
-	MayStop            clusterMayStopCmd   `cmd:"" help:"Check whether a broker can stop without an outage. Exits with 0 if it can."`
-	Drain              clusterDrainCmd     `cmd:"" help:"Move all leaders, coordinators and replicas off a broker, to decommission it."`
-	Remove             clusterRemoveCmd    `cmd:"" help:"Remove a stopped, drained broker from the cluster."`
-	TransferLeadership clusterTransferCmd  `cmd:"" help:"Move the controller role to another node."`
-	Features           clusterFeaturesCmd  `cmd:"" help:"Show the cluster's feature level and the levels that each broker supports."`
-	Upgrade            clusterUpgradeCmd   `cmd:"" help:"Raise the feature level after all nodes run a new release. It cannot be lowered."`
-	Recover            clusterRecoverCmd   `cmd:"" help:"Disaster recovery: rebuild a cluster from one stopped node after losing the quorum permanently."`
+	Brokers            clusterBrokersCmd    `cmd:"" help:"List the brokers with their leaders and replicas. A star marks the controller."`
+	Reassign           clusterReassignCmd   `cmd:"" help:"Start, cancel or list partition reassignments."`
+	Rebalance          clusterRebalanceCmd  `cmd:"" help:"Spread replicas and leaders evenly over brokers and racks, for example after adding a node."`
+	Elect              clusterElectCmd      `cmd:"" help:"Elect the preferred leaders, or force an unclean election."`
+	Config             clusterConfigCmd     `cmd:"" help:"Show and change broker configs."`
+	MayStop            clusterMayStopCmd    `cmd:"" help:"Check whether a broker can stop without an outage. Exits with 0 if it can."`
+	Drain              clusterDrainCmd      `cmd:"" help:"Move all leaders, coordinators and replicas off a broker, to decommission it."`
+	Remove             clusterRemoveCmd     `cmd:"" help:"Remove a stopped, drained broker from the cluster."`
+	TransferLeadership clusterTransferCmd   `cmd:"" help:"Move the controller role to another node."`
+	Features           clusterFeaturesCmd   `cmd:"" help:"Show the cluster's feature level and the levels that each broker supports."`
+	Upgrade            clusterUpgradeCmd    `cmd:"" help:"Raise the feature level after all nodes run a new release. It cannot be lowered."`
+	AdoptStore         clusterAdoptStoreCmd `cmd:"" help:"Make a recovered or copied cluster the owner of its object store, once the original is gone."`
+	Recover            clusterRecoverCmd    `cmd:"" help:"Disaster recovery: rebuild a cluster from one stopped node after losing the quorum permanently."`
 }
 
 // waitFlags are the flags of commands whose work continues in the cluster after the response.

@@ -37,6 +37,7 @@ func (c *clusterRecoverCmd) Run(a *app) error {
 		return err
 	}
 	fmt.Fprintf(a.stderr, "Node %d is the whole cluster now: start it. Any other node needs `chronik cluster recover --rejoin` on its directory before it starts.\n", left.NodeID)
+	fmt.Fprintln(a.stderr, "If it has an --object-store, it deletes nothing there until you run `chronik cluster adopt-store`.")
 	return nil
 }
 

@@ -39,8 +39,10 @@ type keyLookup struct {
 		Partition int32 `json:"partition"`
 		Deleted   bool  `json:"deleted"`
 	} `json:"also_in"`
-	MayBeCompacted bool   `json:"may_be_compacted"`
-	Undecoded      string `json:"undecoded"`
+	MayBeCompacted   bool   `json:"may_be_compacted"`
+	Undecoded        string `json:"undecoded"`
+	MaxCompactionLag *int64 `json:"max_compaction_lag_ms"` // nil unless the topic is compacted and has one
+	DeleteRetention  int64  `json:"delete_retention_ms"`
 
 	raw json.RawMessage
 }

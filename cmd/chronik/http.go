@@ -131,7 +131,9 @@ type clusterState struct {
 		Reassignments   int `json:"reassignments"`
 		Incomplete      int `json:"incomplete"`
 	} `json:"counts"`
-	SingleReplicaTopics int `json:"single_replica_topics"`
+	SingleReplicaTopics int      `json:"single_replica_topics"`
+	StoreProblems       []string `json:"store_problems"`
+	StoreWarnings       []string `json:"store_warnings"`
 }
 
 type brokerState struct {
@@ -182,7 +184,7 @@ func (s *clusterState) troubles() []string {
 	add(s.Counts.UnderMinISR, "partitions with too few replicas in sync for acks=all: %d")
 	add(s.Counts.UnderReplicated, "partitions with replicas out of sync: %d")
 	add(s.Counts.Incomplete, "partitions that lack records which no replica has: %d, listed in missing-records.json in a data directory")
-	return list
+	return append(list, s.StoreProblems...)
 }
 
 // warnings lists risks that do not make a cluster unhealthy.
@@ -192,7 +194,7 @@ func (s *clusterState) warnings() []string {
 		list = append(list, fmt.Sprintf("topics with a single replica: %d. They lose their records if one disk fails; add replicas with `chronik topic alter --replication-factor`",
 			s.SingleReplicaTopics))
 	}
-	return list
+	return append(list, s.StoreWarnings...)
 }
 
 func (s *clusterState) table() *table {

@@ -26,46 +26,48 @@ import (
 // serveCmd runs a node. A single node is a cluster of one. Nodes that name each other with --join form a cluster once
 // --bootstrap-expect of them have met.
 type serveCmd struct {
-	Config          configFile        `help:"YAML file whose keys are the names of these flags. The command line overrides the environment, which overrides the file." placeholder:"FILE"`
-	DataDir         string            `default:"./data" help:"Everything durable. Default: ${default}." placeholder:"DIR"`
-	NodeID          int32             `name:"node-id" default:"0" help:"Kafka broker id, at least 1. 0: choose one at the first start and keep it."`
-	KafkaListen     string            `default:"127.0.0.1:9092" help:"Address for Kafka clients. Port 0 picks a free one. Default: ${default}." placeholder:"HOST:PORT"`
-	KafkaAdvertise  string            `help:"Where clients are told to connect. Default: --kafka-listen." placeholder:"HOST:PORT"`
-	TLSCert         string            `name:"tls-cert" help:"Certificate for the Kafka and HTTP ports, followed by any intermediates (PEM). Reloaded when it changes." placeholder:"FILE"`
-	TLSKey          string            `name:"tls-key" help:"Private key of --tls-cert (PEM, not encrypted)." placeholder:"FILE"`
-	TLSClientCA     string            `name:"tls-client-ca" help:"CA bundle (PEM) for client certificate authentication (mTLS)." placeholder:"FILE"`
-	KafkaTLS        string            `name:"kafka-tls" help:"off, optional (accept TLS and plaintext) or required. Default: optional with --tls-cert, otherwise off." placeholder:"WHEN"`
-	KafkaAuth       string            `name:"kafka-auth" default:"optional" help:"Whether Kafka and HTTP clients must authenticate: optional or required. Default: ${default}." placeholder:"WHEN"`
-	AnonymousSearch bool              `help:"Let HTTP clients search without credentials although authentication is required. Enforced ACLs still apply, to User:ANONYMOUS."`
-	HTTPTLS         string            `name:"http-tls" help:"optional (accept HTTPS and HTTP) or required (only /healthz and /readyz answer over HTTP). Default: optional." placeholder:"WHEN"`
-	Listener        []string          `sep:";" help:"Additional port for Kafka clients, with its own addresses and rules; repeatable: 'PUBLIC=0.0.0.0:9094 advertise=b1.example.org:9094 tls=required auth=required'. Clients are told only about listeners with the same name." placeholder:"NAME=HOST:PORT …"`
-	AdvertiseFile   string            `help:"File with lines NAME=HOST:PORT that set where clients of each --listener are told to connect. Reloaded when it changes." placeholder:"FILE"`
-	PeerListen      string            `default:"127.0.0.1:9093" help:"Address for other nodes: Raft, replication, forwarded requests. Default: ${default}." placeholder:"HOST:PORT"`
-	PeerAdvertise   string            `help:"Where other nodes are told to connect. Default: --peer-listen." placeholder:"HOST:PORT"`
-	PeerTLSCert     string            `name:"peer-tls-cert" help:"Certificate for mutual TLS between nodes (PEM). Needs --peer-tls-key and --peer-tls-ca. Reloaded when it changes." placeholder:"FILE"`
-	PeerTLSKey      string            `name:"peer-tls-key" help:"Private key of --peer-tls-cert (PEM, not encrypted)." placeholder:"FILE"`
-	PeerTLSCA       string            `name:"peer-tls-ca" help:"CA bundle (PEM) that verifies the certificates of all nodes. Reloaded when it changes." placeholder:"FILE"`
-	PeerTLS         string            `name:"peer-tls" help:"required, optional (also accept plaintext) or auto (a node that last ran without TLS accepts plaintext until all nodes have TLS). Default: auto." placeholder:"WHEN"`
-	GossipListen    string            `default:"127.0.0.1:7946" help:"Address for discovery, TCP and UDP. Default: ${default}." placeholder:"HOST:PORT"`
-	GossipAdvertise string            `help:"Gossip address that other nodes connect to. Default: --gossip-listen." placeholder:"HOST:PORT"`
-	GossipKey       string            `help:"Key that encrypts discovery: 16, 24 or 32 bytes in base64. Required beyond loopback. Better in CHRONIK_GOSSIP_KEY than on the command line." placeholder:"BASE64"`
-	HTTPListen      string            `name:"http-listen" default:"127.0.0.1:6092" help:"Address for the console, search, health, metrics and status. Default: ${default}." placeholder:"HOST:PORT"`
-	RegistryListen  string            `help:"Address that serves only the schema registry, such as 127.0.0.1:8081. The HTTP port always has it under /registry. Default: none." placeholder:"HOST:PORT"`
-	Console         string            `default:"auto" enum:"auto,on,read,off" help:"The web console: on, read (read-only), off, or auto (on, but read-only for anonymous users if --http-listen is not loopback). Default: ${default}." placeholder:"MODE"`
-	ConsoleHost     []string          `help:"Names under which browsers may open the console without TLS, besides localhost, IP addresses and the advertised hosts." placeholder:"NAME"`
-	Join            []string          `help:"Gossip addresses of one or more cluster members." placeholder:"HOST:PORT"`
-	BootstrapExpect int               `default:"1" help:"How many new nodes must have met before they form a cluster: 1, 3 or 5. Ignored once the cluster exists. Default: ${default}."`
-	Rack            string            `help:"Failure domain of this node."`
-	ObjectStore     string            `help:"Where backups and tiered storage go, the same on all nodes: s3://BUCKET/PREFIX?endpoint=URL&region=NAME, or a directory. Default: objects in --data-dir." placeholder:"LOCATION"`
-	Restore         string            `help:"Form the cluster from a backup in this object store. All nodes need it, and empty data directories." placeholder:"LOCATION"`
-	RestorePoint    string            `help:"ID of the point or cluster to restore, from 'chronik backup list'. Default: the newest complete point." placeholder:"ID"`
-	RestoreAt       string            `help:"Restore the newest complete point that began at or before this time, such as 2026-12-20T12:00:00Z." placeholder:"TIME"`
-	AuditLog        string            `help:"File for the audit log of authentications, metadata changes and denials, as JSON lines; stderr for standard error." placeholder:"FILE"`
-	Set             map[string]string `complete:"broker-config" help:"Kafka broker config by its Kafka name, repeatable." placeholder:"KEY=VALUE"`
-	Watchdog        time.Duration     `default:"0" help:"Kill the node if it hangs for this long, so that clients fail over. A service manager must restart it. 0: off. Try 1s." placeholder:"DURATION"`
-	StopWait        time.Duration     `default:"${stop_wait}" help:"Time limit for a graceful shutdown. The node keeps serving until it is safe to stop, or only 30s are left. 0: stop at once. Default: 2m as a systemd service of Type=notify, else 0." placeholder:"DURATION"`
-	LogLevel        slog.Level        `default:"info" help:"debug, info, warn or error."`
-	LogFormat       string            `default:"text" enum:"text,json" help:"text or json."`
+	Config            configFile        `help:"YAML file whose keys are the names of these flags. The command line overrides the environment, which overrides the file." placeholder:"FILE"`
+	DataDir           string            `default:"./data" help:"Everything durable. Default: ${default}." placeholder:"DIR"`
+	NodeID            int32             `name:"node-id" default:"0" help:"Kafka broker id, at least 1. 0: choose one at the first start and keep it."`
+	KafkaListen       string            `default:"127.0.0.1:9092" help:"Address for Kafka clients. Port 0 picks a free one. Default: ${default}." placeholder:"HOST:PORT"`
+	KafkaAdvertise    string            `help:"Where clients are told to connect. Default: --kafka-listen." placeholder:"HOST:PORT"`
+	TLSCert           string            `name:"tls-cert" help:"Certificate for the Kafka and HTTP ports, followed by any intermediates (PEM). Reloaded when it changes." placeholder:"FILE"`
+	TLSKey            string            `name:"tls-key" help:"Private key of --tls-cert (PEM, not encrypted)." placeholder:"FILE"`
+	TLSClientCA       string            `name:"tls-client-ca" help:"CA bundle (PEM) for client certificate authentication (mTLS)." placeholder:"FILE"`
+	KafkaTLS          string            `name:"kafka-tls" help:"off, optional (accept TLS and plaintext) or required. Default: optional with --tls-cert, otherwise off." placeholder:"WHEN"`
+	KafkaAuth         string            `name:"kafka-auth" default:"optional" help:"Whether Kafka and HTTP clients must authenticate: optional or required. Default: ${default}." placeholder:"WHEN"`
+	AnonymousSearch   bool              `help:"Let HTTP clients search without credentials although authentication is required. Enforced ACLs still apply, to User:ANONYMOUS."`
+	HTTPTLS           string            `name:"http-tls" help:"optional (accept HTTPS and HTTP) or required (only /healthz and /readyz answer over HTTP). Default: optional." placeholder:"WHEN"`
+	Listener          []string          `sep:";" help:"Additional port for Kafka clients, with its own addresses and rules; repeatable: 'PUBLIC=0.0.0.0:9094 advertise=b1.example.org:9094 tls=required auth=required'. Clients are told only about listeners with the same name." placeholder:"NAME=HOST:PORT …"`
+	AdvertiseFile     string            `help:"File with lines NAME=HOST:PORT that set where clients of each --listener are told to connect. Reloaded when it changes." placeholder:"FILE"`
+	PeerListen        string            `default:"127.0.0.1:9093" help:"Address for other nodes: Raft, replication, forwarded requests. Default: ${default}." placeholder:"HOST:PORT"`
+	PeerAdvertise     string            `help:"Where other nodes are told to connect. Default: --peer-listen." placeholder:"HOST:PORT"`
+	PeerTLSCert       string            `name:"peer-tls-cert" help:"Certificate for mutual TLS between nodes (PEM). Needs --peer-tls-key and --peer-tls-ca. Reloaded when it changes." placeholder:"FILE"`
+	PeerTLSKey        string            `name:"peer-tls-key" help:"Private key of --peer-tls-cert (PEM, not encrypted)." placeholder:"FILE"`
+	PeerTLSCA         string            `name:"peer-tls-ca" help:"CA bundle (PEM) that verifies the certificates of all nodes. Reloaded when it changes." placeholder:"FILE"`
+	PeerTLS           string            `name:"peer-tls" help:"required, optional (also accept plaintext) or auto (a node that last ran without TLS accepts plaintext until all nodes have TLS). Default: auto." placeholder:"WHEN"`
+	GossipListen      string            `default:"127.0.0.1:7946" help:"Address for discovery, TCP and UDP. Default: ${default}." placeholder:"HOST:PORT"`
+	GossipAdvertise   string            `help:"Gossip address that other nodes connect to. Default: --gossip-listen." placeholder:"HOST:PORT"`
+	GossipKey         string            `help:"Key that encrypts discovery: 16, 24 or 32 bytes in base64. Required beyond loopback. Better in CHRONIK_GOSSIP_KEY than on the command line." placeholder:"BASE64"`
+	HTTPListen        string            `name:"http-listen" default:"127.0.0.1:6092" help:"Address for the console, search, health, metrics and status. Default: ${default}." placeholder:"HOST:PORT"`
+	RegistryListen    string            `help:"Address that serves only the schema registry, such as 127.0.0.1:8081. The HTTP port always has it under /registry. Default: none." placeholder:"HOST:PORT"`
+	Console           string            `default:"auto" enum:"auto,on,read,off" help:"The web console: on, read (read-only), off, or auto (on, but read-only for anonymous users if --http-listen is not loopback). Default: ${default}." placeholder:"MODE"`
+	ConsoleHost       []string          `help:"Names under which browsers may open the console without TLS, besides localhost, IP addresses and the advertised hosts." placeholder:"NAME"`
+	Join              []string          `help:"Gossip addresses of one or more cluster members." placeholder:"HOST:PORT"`
+	BootstrapExpect   int               `default:"1" help:"How many new nodes must have met before they form a cluster: 1, 3 or 5. Ignored once the cluster exists. Default: ${default}."`
+	Rack              string            `help:"Failure domain of this node."`
+	ObjectStore       string            `help:"Where backups and tiered storage go, the same on all nodes: s3://BUCKET/PREFIX?endpoint=URL&region=NAME, or a directory. Default: objects in --data-dir." placeholder:"LOCATION"`
+	BackupStore       string            `help:"A second store for backups, the same on all nodes. It also gets a copy of the tiered records. Default: --object-store." placeholder:"LOCATION"`
+	Restore           string            `help:"Form the cluster from a backup in this object store. All nodes need it, and empty data directories." placeholder:"LOCATION"`
+	RestoreSkipBroken bool              `help:"Restore partitions without the records that the backup has lost, and log their names, instead of failing."`
+	RestorePoint      string            `help:"ID of the point or cluster to restore, from 'chronik backup list'. Default: the newest complete point." placeholder:"ID"`
+	RestoreAt         string            `help:"Restore the newest complete point that began at or before this time, such as 2026-12-20T12:00:00Z." placeholder:"TIME"`
+	AuditLog          string            `help:"File for the audit log of authentications, metadata changes and denials, as JSON lines; stderr for standard error." placeholder:"FILE"`
+	Set               map[string]string `complete:"broker-config" help:"Kafka broker config by its Kafka name, repeatable." placeholder:"KEY=VALUE"`
+	Watchdog          time.Duration     `default:"0" help:"Kill the node if it hangs for this long, so that clients fail over. A service manager must restart it. 0: off. Try 1s." placeholder:"DURATION"`
+	StopWait          time.Duration     `default:"${stop_wait}" help:"Time limit for a graceful shutdown. The node keeps serving until it is safe to stop, or only 30s are left. 0: stop at once. Default: 2m as a systemd service of Type=notify, else 0." placeholder:"DURATION"`
+	LogLevel          slog.Level        `default:"info" help:"debug, info, warn or error."`
+	LogFormat         string            `default:"text" enum:"text,json" help:"text or json."`
 }
 
 // stopReserve is the last part of --stop-wait. It is reserved for moving leadership, sending outstanding responses, and
@@ -151,6 +153,7 @@ func (c *serveCmd) options(a *app) (o broker.Options, err error) {
 		PeerAdvertise: c.PeerAdvertise, Logger: logger, Registry: registry, Version: version, AuditLog: c.AuditLog,
 		Console: c.Console, ConsoleHosts: c.ConsoleHost, AdvertiseFile: c.AdvertiseFile,
 	}
+	o.BackupStore = c.BackupStore
 	o.ObjectStore, o.Restore, err = c.backupOptions()
 	if err != nil {
 		return o, err
@@ -178,14 +181,14 @@ func (c *serveCmd) options(a *app) (o broker.Options, err error) {
 }
 
 func (c *serveCmd) backupOptions() (store string, restore broker.Restore, err error) {
-	for flag, location := range map[string]string{"--object-store": c.ObjectStore, "--restore": c.Restore} {
+	for flag, location := range map[string]string{"--object-store": c.ObjectStore, "--backup-store": c.BackupStore, "--restore": c.Restore} {
 		if _, err := objstore.Open(location); err != nil && location != "" {
 			return "", restore, wrongUse("%s: %w", flag, err)
 		}
 	}
-	restore = broker.Restore{From: c.Restore, Point: c.RestorePoint}
-	if c.Restore == "" && c.RestorePoint+c.RestoreAt != "" {
-		return "", restore, wrongUse("--restore-point and --restore-at need --restore")
+	restore = broker.Restore{From: c.Restore, Point: c.RestorePoint, SkipBroken: c.RestoreSkipBroken}
+	if c.Restore == "" && (c.RestorePoint+c.RestoreAt != "" || c.RestoreSkipBroken) {
+		return "", restore, wrongUse("--restore-point, --restore-at and --restore-skip-broken need --restore")
 	}
 	if c.RestoreAt != "" { // exact, because all nodes must read the same time
 		restore.At, err = time.Parse(time.RFC3339, c.RestoreAt)
@@ -310,7 +313,7 @@ func splitHostPort(s string) (host string, port int, err error) {
 func (c *serveCmd) Validate(parsed *kong.Context) error {
 	for _, given := range parsed.Path {
 		f := given.Flag
-		if f != nil && (f.Name == "object-store" || strings.HasPrefix(f.Name, "restore")) && parsed.FlagValue(f) == "" {
+		if f != nil && (f.Name == "object-store" || f.Name == "backup-store" || strings.HasPrefix(f.Name, "restore")) && parsed.FlagValue(f) == "" {
 			return fmt.Errorf("--%s is empty: give it a value, or leave it out", f.Name)
 		}
 	}

@@ -11,7 +11,7 @@ import (
 type statusCmd struct {
 	clientFlags
 	bothPorts
-	Check bool `help:"Exit with 1 unless the cluster is healthy: a controller, all brokers active, all replicas in sync, and a quorum that can lose one voter." env:"-"`
+	Check bool `help:"Exit with 1 unless the cluster is healthy: a controller, all brokers active, all replicas in sync, a quorum that can lose one voter, and working backups and tiered storage." env:"-"`
 }
 
 // Run checks both ports, because a node that reports its state but serves no Kafka clients is unhealthy.
@@ -64,6 +64,9 @@ func (c *statusCmd) print(a *app, s *clusterState, raft json.RawMessage, trouble
 	fmt.Fprintf(a.stdout, "Cluster:     %s\nController:  %s\nTopics:      %d\nPartitions:  %d, %d without a leader, %d under-replicated, %d under min.insync.replicas, %d moving\nMetadata:    %s in term %d, %d of %d applied\nVoters:      %s\n\n",
 		s.ClusterID, controller, s.Topics, s.Partitions, s.Counts.Offline, s.Counts.UnderReplicated, s.Counts.UnderMinISR, s.Counts.Reassignments,
 		log.State, log.Term, log.Applied, log.Commit, s.Votes)
+	for _, problem := range s.StoreProblems {
+		fmt.Fprintf(a.stdout, "Problem:     %s\n\n", escape(problem, ""))
+	}
 	for _, warning := range s.warnings() {
 		fmt.Fprintf(a.stdout, "Warning:     %s\n\n", warning)
 	}

@@ -23,6 +23,7 @@ type topicCmd struct {
 	Describe      topicDescribeCmd      `cmd:"" aliases:"show" help:"Show partitions, offsets and configs of a topic."`
 	Alter         topicAlterCmd         `cmd:"" help:"Change configs, add partitions or change the replication factor."`
 	DeleteRecords topicDeleteRecordsCmd `cmd:"" aliases:"trim-prefix" help:"Delete the oldest records of a topic."`
+	Erase         topicEraseCmd         `cmd:"" help:"Delete a key from a compacted topic, and print when its values will be gone from all disks."`
 	Delete        topicDeleteCmd        `cmd:"" aliases:"rm" help:"Delete topics and all their records."`
 }
 

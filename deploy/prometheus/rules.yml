@@ -128,6 +128,33 @@ groups:
         annotations:
           summary: "The newest complete backup of {{ $labels.job }} is older than three intervals"
           runbook_url: https://github.com/chronik-stream/chronik/blob/main/docs/runbooks/ChronikBackupStale.md
+      - alert: ChronikBackupDamaged
+        expr: >-
+          max by (job) (chronik_backup_damaged) > 0
+        for: 10m
+        labels:
+          severity: ticket
+        annotations:
+          summary: "The newest backup of {{ $labels.job }} has lost objects, and could not be replaced"
+          runbook_url: https://github.com/chronik-stream/chronik/blob/main/docs/runbooks/ChronikBackupDamaged.md
+      - alert: ChronikStoreNotOwned
+        expr: >-
+          max by (job) (chronik_store_not_owned) > 0
+        for: 10m
+        labels:
+          severity: ticket
+        annotations:
+          summary: "{{ $labels.job }} does not own its object store, so it deletes nothing there"
+          runbook_url: https://github.com/chronik-stream/chronik/blob/main/docs/runbooks/ChronikStoreNotOwned.md
+      - alert: ChronikCompactionOverdue
+        expr: >-
+          chronik_log_compaction_overdue_seconds > 1800
+        for: 10m
+        labels:
+          severity: ticket
+        annotations:
+          summary: "{{ $labels.instance }} keeps overwritten values for longer than max.compaction.lag.ms"
+          runbook_url: https://github.com/chronik-stream/chronik/blob/main/docs/runbooks/ChronikCompactionOverdue.md
       - alert: ChronikTieringStalled
         expr: >-
           chronik_tier_upload_stalled_seconds > 60

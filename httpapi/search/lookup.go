@@ -3,6 +3,7 @@ package search
 import (
 	"context"
 	"encoding/hex"
+	"math"
 	"net/http"
 	"strconv"
 	"time"
@@ -15,8 +16,8 @@ import (
 // keySearcher is a Searcher that can look up keys.
 type keySearcher interface {
 	Lookup(ctx context.Context, l index.Lookup) ([]index.Latest, error)
-	// Compacts reports whether compaction removes overwritten records of a topic.
-	Compacts(tenant, topic string) bool
+	// Compaction reports whether a topic is compacted, with its max.compaction.lag.ms and delete.retention.ms.
+	Compaction(tenant, topic string) (compacts bool, maxLag, deleteRetention time.Duration)
 }
 
 // lookupResult is the response to a lookup by key. It has a record unless no partition has the key.
@@ -28,6 +29,9 @@ type lookupResult struct {
 	AlsoIn    []otherPartition `json:"also_in,omitempty"`
 	// MayBeCompacted is set with the parameter before: the record that was current then may have been removed.
 	MayBeCompacted *bool `json:"may_be_compacted,omitempty"`
+	// These are set if a tombstone would remove the values within a known time; see docs/deleting.md.
+	MaxCompactionLag int64 `json:"max_compaction_lag_ms,omitempty"`
+	DeleteRetention  int64 `json:"delete_retention_ms,omitempty"`
 }
 
 // otherPartition is the last record with the key in another partition.
@@ -53,8 +57,12 @@ func (h *handler) latestRecord(ctx context.Context, q *request) (reply, error) {
 		return reply{}, err
 	}
 	result, status := lookupResult{Error: "no record has this key", Deleted: new(false)}, http.StatusNotFound
+	compacts, maxLag, deleteRetention := keys.Compaction(q.who.Tenant, l.Topic)
+	if compacts && maxLag < math.MaxInt64 {
+		result.MaxCompactionLag, result.DeleteRetention = maxLag.Milliseconds(), deleteRetention.Milliseconds()
+	}
 	if l.Before != "" {
-		result.MayBeCompacted = new(keys.Compacts(q.who.Tenant, l.Topic))
+		result.MayBeCompacted = &compacts
 	}
 	if len(found) == 0 {
 		return reply{status: status, body: marshal(result)}, nil

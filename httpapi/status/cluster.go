@@ -6,6 +6,7 @@ import (
 	"net"
 	"slices"
 	"strconv"
+	"sync"
 
 	"github.com/chronik-stream/chronik/cluster"
 	"github.com/chronik-stream/chronik/hosting"
@@ -50,7 +51,12 @@ func (s *Node) Cluster() httpapi.Cluster {
 	for broker := range img.Brokers() {
 		v.out.Brokers = append(v.out.Brokers, *v.brokers[broker.ID])
 	}
+	var asking sync.WaitGroup // both wait for other nodes
+	if s.store != nil {
+		asking.Go(func() { v.out.StoreProblems, v.out.StoreWarnings = s.store() })
+	}
 	v.out.Incomplete = s.allIncomplete()
+	asking.Wait()
 	v.out.Counts.Incomplete = len(v.out.Incomplete)
 	if v.out.Counts.Incomplete > httpapi.MaxListed {
 		v.out.Incomplete, v.out.Truncated = v.out.Incomplete[:httpapi.MaxListed], true

@@ -17,16 +17,17 @@ import (
 
 // Options are what a Node looks at.
 type Options struct {
-	NodeID     int32
-	Meta       *raftmeta.Node
-	Cluster    *cluster.Node
-	Host       *hosting.Host
-	Groups     *groups.Coordinator
-	Txns       *txn.Coordinator
-	Now        func() time.Time
-	Index      func(hosting.Key) *httpapi.Index // how far a partition's index is on this node; nil if there is none
-	MaxGroups  func() int                       // metrics.max.groups
-	Registerer prometheus.Registerer
+	NodeID      int32
+	Meta        *raftmeta.Node
+	Cluster     *cluster.Node
+	Host        *hosting.Host
+	Groups      *groups.Coordinator
+	Txns        *txn.Coordinator
+	Now         func() time.Time
+	Index       func(hosting.Key) *httpapi.Index     // how far a partition's index is on this node; nil if there is none
+	MaxGroups   func() int                           // metrics.max.groups
+	StoreHealth func() (problems, warnings []string) // of the whole cluster; may be nil
+	Registerer  prometheus.Registerer
 }
 
 // Node reports the status of a node as one tenant sees it. It implements httpapi.Source.
@@ -40,11 +41,12 @@ type Node struct {
 	txns    *txn.Coordinator
 	now     func() time.Time
 	index   func(hosting.Key) *httpapi.Index
+	store   func() (problems, warnings []string)
 }
 
 // New makes the Node of o, and registers its metrics.
 func New(o Options) *Node {
-	s := &Node{nodeID: o.NodeID, meta: o.Meta, cluster: o.Cluster, host: o.Host, groups: o.Groups, txns: o.Txns, now: o.Now, index: o.Index}
+	s := &Node{nodeID: o.NodeID, meta: o.Meta, cluster: o.Cluster, host: o.Host, groups: o.Groups, txns: o.Txns, now: o.Now, index: o.Index, store: o.StoreHealth}
 	o.Registerer.MustRegister(partitionMetrics{o.NodeID, o.Meta}, lagMetrics{s, o.MaxGroups})
 	return s
 }

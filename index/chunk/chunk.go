@@ -154,10 +154,10 @@ func (c *chunk) writable(ctx context.Context) (*handle, error) {
 	if err != nil {
 		return nil, err
 	}
-	if found.none {
-		found.state = newState(c.base)
-	}
 	s.mu.Lock()
+	if found.none {
+		found.state = newState(max(c.base, c.state.Low))
+	}
 	c.state, c.handle = found.state, h
 	s.mu.Unlock()
 	c.dropBuilder()
@@ -334,6 +334,9 @@ func (c *chunk) deleteIDs(ctx context.Context, h *handle, ids []string, also fun
 			batch.Delete(id)
 		}
 		st.Docs -= int64(len(live))
+		if len(live) > 0 && st.DeletedSince == 0 {
+			st.DeletedSince = c.set.opt.Now().UnixMilli()
+		}
 		also(&st, int64(len(live)), len(ids) == 0)
 		if err := c.apply(ctx, h, batch, st, len(ids) == 0); err != nil {
 			return err

@@ -27,7 +27,7 @@
 //
 // DIR/<base, 20 digits>-<n> holds one chunk: index/ belongs to Bleve, and chunk.json is the manifest. n increases with
 // every new directory, so of two with the same base, the one with the larger n is newer. new-… is being copied from
-// another node, and del-… is being deleted. bad-… was found corrupt; the newest is kept for diagnosis.
+// another node, and del-… is being deleted. bad-… was found corrupt; the newest is kept for six days.
 //
 // # What a crash leaves
 //

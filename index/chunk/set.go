@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/chronik-stream/chronik/index/schema"
@@ -116,6 +117,8 @@ type Set struct {
 	end    context.CancelFunc
 	tasks  sync.WaitGroup // goroutines that heal and remove
 
+	eraseAfter atomic.Int64 // see SetEraseAfter
+
 	mu      sync.Mutex // guards the fields below and those that chunk names; never held across I/O
 	row     []*chunk   // ascending; each begins where the one before ends
 	lastN   int        // the highest number of a chunk's directory
@@ -196,16 +199,16 @@ func (s *Set) Missing() []Range {
 }
 
 // Stale lists, newest first, the ranges of the chunks that are worth rebuilding (Rebuild): their mapping is no longer
-// the topic's, their segments have an older format, or compaction removed many of their records. A chunk under
-// construction is not listed until it is sealed. The last chunk is the exception, because it may never get the batch
-// that ends it.
+// the topic's, their segments have an older format, compaction removed many of their records, or their deleted
+// documents are due to be erased. A chunk under construction is not listed until it is sealed. The last chunk is the
+// exception, because it may never get the batch that ends it.
 func (s *Set) Stale() []Range {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var stale []Range
 	for i := len(s.row) - 1; i >= 0; i-- {
 		c := s.row[i]
-		outdated := c.outdatedLocked()
+		outdated := c.outdatedLocked() || s.eraseIsDueLocked(c)
 		if c.sealedLocked() && (c.stale || outdated || s.hollowLocked(c)) || c.end == openEnd && c.state.Next > c.base && outdated {
 			stale = append(stale, Range{c.base, c.end})
 		}

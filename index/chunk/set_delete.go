@@ -329,7 +329,7 @@ func (s *Set) rebuild(ctx context.Context, c *chunk, r Range) error {
 	}
 	defer c.gate.leave()
 	s.mu.Lock()
-	end, sealed := c.end, c.sealedLocked()
+	low, end, sealed := max(c.base, c.state.Low), c.end, c.sealedLocked()
 	begun := c.old != nil || c.state.Next == c.base || c.dropped
 	if begun || r.From >= end || r.End <= c.base {
 		s.mu.Unlock()
@@ -344,7 +344,7 @@ func (s *Set) rebuild(ctx context.Context, c *chunk, r Range) error {
 		return nil
 	}
 	fresh := s.newChunk(c.base, end)
-	fresh.old = c
+	fresh.old, fresh.state = c, newState(low) // the log has no records below low
 	if err := fresh.create(); err != nil {
 		return errors.Join(err, removeAll(fresh))
 	}

@@ -80,10 +80,7 @@ func (c *chunk) quarantine(how string, cause error) {
 		s.opt.AtStep("quarantine: empty one made")
 	}
 	if err == nil {
-		dir, err = moveAside(dir, quarantinedPrefix)
-	}
-	if err == nil {
-		err = removeOldQuarantined(s.opt.Dir)
+		dir, err = s.moveToQuarantine(dir)
 	}
 	s.mu.Lock()
 	if place != c {

@@ -131,10 +131,8 @@ func (s *Set) load(dir string, base int64, n int) (c *chunk, ours bool, err erro
 func (s *Set) putAway(dir, how string, cause error) error {
 	s.opt.Logger.Error("chunk of the index quarantined", "dir", dir, "how", how, "err", cause)
 	s.count(func(st *Stats) { st.Quarantined[how]++ })
-	if _, err := moveAside(dir, quarantinedPrefix); err != nil {
-		return err
-	}
-	return removeOldQuarantined(s.opt.Dir)
+	_, err := s.moveToQuarantine(dir)
+	return err
 }
 
 // pair leaves one chunk for each base: the newest sealed one, or the newest. One that was being built to

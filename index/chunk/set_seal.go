@@ -221,7 +221,7 @@ func (s *Set) Scrub(ctx context.Context, bytesPerSecond int64) error {
 			return err
 		}
 	}
-	return nil
+	return s.expireQuarantined()
 }
 
 func (c *chunk) scrub(ctx context.Context, p *rate.Limiter) error {

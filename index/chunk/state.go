@@ -32,13 +32,14 @@ type state struct {
 	Low          int64           `json:"low"`           // documents below it were deleted with the log's start
 	MinTimestamp int64           `json:"min_timestamp"` // ms since 1970; above MaxTimestamp if no document has one
 	MaxTimestamp int64           `json:"max_timestamp"`
-	Untimed      bool            `json:"untimed,omitempty"`    // a document has no timestamp
-	EventTimes   schema.TimeSpan `json:"event_times,omitzero"` // of @timestamp
-	Docs         int64           `json:"docs"`                 // exactly what the index counts
-	Deleted      int64           `json:"deleted"`              // by compaction: a measure of what space is lost
-	InputBytes   int64           `json:"input_bytes"`          // of keys, values and headers
-	Epochs       []EpochStart    `json:"epochs,omitempty"`     // below Next, ascending
-	Omitted      Range           `json:"omitted,omitzero"`     // covers the records that have no document
+	Untimed      bool            `json:"untimed,omitempty"`       // a document has no timestamp
+	EventTimes   schema.TimeSpan `json:"event_times,omitzero"`    // of @timestamp
+	Docs         int64           `json:"docs"`                    // exactly what the index counts
+	Deleted      int64           `json:"deleted"`                 // by compaction: a measure of what space is lost
+	DeletedSince int64           `json:"deleted_since,omitempty"` // when the first document was deleted, in ms
+	InputBytes   int64           `json:"input_bytes"`             // of keys, values and headers
+	Epochs       []EpochStart    `json:"epochs,omitempty"`        // below Next, ascending
+	Omitted      Range           `json:"omitted,omitzero"`        // covers the records that have no document
 	Learned      []schema.Field  `json:"learned,omitempty"`
 	Schemas      schemaid.Uses   `json:"schemas,omitzero"` // by which its records were decoded
 

@@ -118,8 +118,9 @@ func (m *idleMemory) due(now time.Time, closed int) bool {
 // untidy reports whether tidy may have something to do. It makes no system call: it runs for idle partitions too.
 func (s *Shard) untidy(set *chunk.Set) bool {
 	p := s.Partition()
+	set.SetEraseAfter(p.Replica.Log().MaxCompactionLag())
 	return p.Replica.Offsets().Start > set.Start() || s.needsPurge(p.Replica.Log()) || set.Unsealed() > 0 ||
-		p.Active && len(set.Stale()) > 0
+		p.Active && len(set.Stale()) > 0 || !p.Active && set.EraseIsDue()
 }
 
 // tidy applies changes of the log start offset and compaction, seals complete chunks if allowed, and starts rebuilding
@@ -146,6 +147,11 @@ func (s *Shard) tidy(set *chunk.Set, maySeal bool) error {
 		if err := set.Seal(s.life); err != nil {
 			return err
 		}
+	}
+	if !p.Active && set.EraseIsDue() {
+		s.busy.Lock()
+		defer s.busy.Unlock()
+		return set.Erase(s.life)
 	}
 	if !p.Active || len(set.Pending()) > 0 {
 		return nil

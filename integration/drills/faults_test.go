@@ -1,13 +1,18 @@
 package drills
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
+	"strings"
 	"syscall"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/integration/fleet"
 )
@@ -33,7 +38,10 @@ var drills = map[string]drill{
 	"ChronikGroupFallsBehind":     {fault: stopConsumer, shows: `(?s)Members: +0.*orders +0 +10 +100 +90`},
 	"ChronikBackupStale":          {fault: blockStore, shows: `not a directory`, byHand: func(s *site) { must(s.t, os.Remove(s.store())) }},
 	"ChronikTieringStalled":       {fault: blockTiering, shows: `operation="upload"\} [1-9]`, byHand: func(s *site) { must(s.t, os.Remove(s.store())) }},
-	"ChronikTieredObjectsMissing": {fault: expireObject, shows: `missing_objects [1-9]`, byHand: func(s *site) { must(s.t, os.Rename(filepath.Join(s.dir, "lost"), s.vars["LOST"])) }},
+	"ChronikTieredObjectsMissing": {fault: expireObject, shows: `missing_objects [1-9]`, byHand: putObjectBack},
+	"ChronikBackupDamaged":        {fault: damageBackup, shows: `the newest backup is damaged`, byHand: putObjectBack},
+	"ChronikStoreNotOwned":        {fault: emptyStore, shows: `not the object store that the cluster has used`, byHand: mountStore},
+	"ChronikCompactionOverdue":    {fault: holdCompaction, shows: `(?s)forgotten.*overdue_seconds [1-9]`, byHand: func(s *site) { s.run("chronik txn abort forgotten --yes") }},
 	"ChronikCertificateEnds":      {fault: shortCertificate, shows: `will expire`},
 	"ChronikHandlerBug":           {buggy: true, fault: meetBug, shows: `panics_total\{listener="PLAINTEXT"\} [1-9]`},
 }
@@ -145,21 +153,57 @@ func blockTiering(s *site) {
 	s.run("chronik topic alter $TOPIC --set remote.storage.enable=true")
 }
 
-func expireObject(s *site) {
+// offload leaves records of the topic only in the store, and returns their object.
+func offload(s *site) (object string) {
 	s.create("1,2,3", "")
 	s.run("chronik cluster config set remote.sweep.interval.ms=500")
-	s.run("chronik topic alter $TOPIC --set remote.storage.enable=true --set segment.ms=100")
+	s.run("chronik topic alter $TOPIC --set remote.storage.enable=true --set segment.ms=100 --set local.retention.bytes=0")
 	await(s.t, "an upload", func() error {
 		s.produce(1)
 		objects, err := filepath.Glob(filepath.Join(s.store(), "tier/*/*/0/log/*.log"))
-		if len(objects) < 2 { // the first is committed then
+		if _, localErr := os.Stat(filepath.Join(s.Node(1).PartitionDir(topic, 0), strings.Repeat("0", 20)+".log")); len(objects) < 2 || localErr == nil {
 			return fmt.Errorf("the store has %v: %v", objects, err)
 		}
-		s.vars["LOST"] = objects[0]
+		object = slices.MinFunc(objects, func(a, b string) int { return cmp.Or(len(a)-len(b), strings.Compare(a, b)) })
 		return nil
 	})
-	must(s.t, os.Rename(s.vars["LOST"], filepath.Join(s.dir, "lost")))
-	s.produce(1) // a partition that does not change is checked only once an hour
+	return object
+}
+
+func expireObject(s *site) { loseObject(s, offload(s)) }
+
+func loseObject(s *site, object string) {
+	s.vars["LOST"] = object
+	must(s.t, os.Rename(object, filepath.Join(s.dir, "lost")))
+}
+
+func putObjectBack(s *site) { must(s.t, os.Rename(filepath.Join(s.dir, "lost"), s.vars["LOST"])) }
+
+func damageBackup(s *site) {
+	object := offload(s)
+	s.run("chronik backup now")
+	loseObject(s, object)
+}
+
+func emptyStore(s *site) {
+	offload(s)
+	must(s.t, os.Rename(s.store(), s.store()+".away"))
+}
+
+func mountStore(s *site) {
+	must(s.t, os.RemoveAll(s.store()))
+	must(s.t, os.Rename(s.store()+".away", s.store()))
+}
+
+// holdCompaction leaves a transaction open.
+func holdCompaction(s *site) {
+	s.create("1,2,3", "-c cleanup.policy=compact -c max.compaction.lag.ms=1000")
+	s.run("chronik cluster config set log.cleaner.backoff.ms=200")
+	client, err := kgo.NewClient(kgo.SeedBrokers(s.Bootstrap()...), kgo.TransactionalID("forgotten"), kgo.TransactionTimeout(10*time.Minute))
+	must(s.t, err)
+	s.t.Cleanup(client.Close)
+	must(s.t, client.BeginTransaction())
+	must(s.t, client.ProduceSync(s.bounded(), &kgo.Record{Topic: topic, Key: []byte("k")}).FirstErr())
 }
 
 func stopConsumer(s *site) {

@@ -84,6 +84,18 @@ var ruleCases = map[string][]ruleCase{
 		silent("one node is cut off", 30, "chronik_backup_age_seconds@a 0+60x30", "chronik_backup_age_seconds@b 100x30",
 			"chronik_backup_interval_seconds@a 300x30"),
 	},
+	"ChronikBackupDamaged": {
+		fires("no new backup is complete", 12, "chronik_backup_damaged@a 1x30", "chronik_backup_damaged@b 1x30"),
+		silent("a new backup replaces it", 30, "chronik_backup_damaged@a 0 1x4 0x30"),
+	},
+	"ChronikStoreNotOwned": {
+		fires("only the controller sees the wrong store", 12, "chronik_store_not_owned@a 1x30", "chronik_store_not_owned@b 0x30"),
+		silent("a recovered cluster adopts its store", 30, "chronik_store_not_owned@a 1x5 0x30"),
+	},
+	"ChronikCompactionOverdue": {
+		fires("a transaction stays open", 43, "chronik_log_compaction_overdue_seconds@a 0+60x60"),
+		silent("compaction takes some minutes", 60, "chronik_log_compaction_overdue_seconds@a 0+60x10 0x50"),
+	},
 	"ChronikTieringStalled": {
 		fires("uploads fail", 12, "chronik_tier_upload_stalled_seconds@a 0+60x30"),
 		silent("uploads are slow", 60, "chronik_tier_upload_stalled_seconds@a 20x60"),

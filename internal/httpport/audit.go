@@ -2,16 +2,13 @@ package httpport
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
-	"net/http"
 	"slices"
 	"strings"
 
 	"github.com/chronik-stream/chronik/httpapi"
 	"github.com/chronik-stream/chronik/internal/security/audit"
-	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/rights"
 )
 
@@ -63,26 +60,4 @@ func describe(c httpapi.TenantChange) string {
 		}
 	}
 	return strings.Join(changes, ", ")
-}
-
-type auditedBackups struct{ apis *APIs }
-
-func (b auditedBackups) Status(ctx context.Context) (any, error) {
-	return withStatus(b.apis.Backups.Status(ctx))
-}
-
-func (b auditedBackups) Runs(ctx context.Context) (any, error) {
-	return withStatus(b.apis.Backups.Runs(ctx))
-}
-
-func (b auditedBackups) Start(ctx context.Context, full bool) (any, error) {
-	run, err := b.apis.Backups.Start(ctx, full)
-	return withStatus(run, b.apis.note(ctx, "StartBackup", "cluster", fmt.Sprint("full=", full), err))
-}
-
-func withStatus(result any, err error) (any, error) {
-	if errors.Is(err, raftmeta.ErrLevelTooLow) {
-		return nil, &httpapi.Refusal{Status: http.StatusConflict, Text: err.Error()}
-	}
-	return result, err
 }

@@ -49,6 +49,7 @@ func New(o httpapi.Options) *Port {
 	o.Source = func(tenant string) httpapi.Source { return p.apis.Load().Status(tenant) }
 	o.Tenants = func() httpapi.Tenants { return auditedTenants{p.apis.Load()} }
 	o.Backups = func() httpapi.Backups { return auditedBackups{p.apis.Load()} }
+	o.Store = func(r *http.Request) (any, error) { return p.apis.Load().serveStore(r) }
 	p.routes = httpapi.New(o)
 	return p
 }

@@ -45,12 +45,13 @@ type compactionConfig struct {
 // change while it is cleaned.
 type sealedSegment struct {
 	base        int64
-	next        int64 // its offsets are [base, next); next is the base of the segment after it
-	size        int64 // bytes of its file
-	largestTime int64 // largest timestamp of its records in ms, record.NoTimestamp if unknown
-	firstTime   int64 // largest timestamp of its first batch
-	generation  int64 // Log.generation when it was listed; a later truncation invalidates the listing
-	corrupt     bool  // it has known corruption, so compaction leaves it as it is
+	next        int64     // its offsets are [base, next); next is the base of the segment after it
+	size        int64     // bytes of its file
+	largestTime int64     // largest timestamp of its records in ms, record.NoTimestamp if unknown
+	firstTime   int64     // largest timestamp of its first batch
+	created     time.Time // when it was created or opened; zero if that is not known
+	generation  int64     // Log.generation when it was listed; a later truncation invalidates the listing
+	corrupt     bool      // it has known corruption, so compaction leaves it as it is
 
 	segment *segment // for its base index; may be nil
 }
@@ -62,7 +63,7 @@ type dirtiness struct {
 	cleanBytes int64
 	dirtyBytes int64
 	overdue    bool // a record has been dirty for more than max.compaction.lag.ms
-	merge      bool // a run is needed to merge segments, even if none is dirty: see cleaner.assess
+	merge      bool // a run is needed even if no segment is dirty: see cleaner.assess
 }
 
 // ratio is the dirty share of all bytes that may be compacted.
@@ -101,7 +102,8 @@ func assess(segments []sealedSegment, cleanedTo, stable int64, cfg compactionCon
 			continue
 		}
 		d.dirtyBytes += s.size
-		if cfg.maxLag < math.MaxInt64 && s.firstTime > 0 && s.firstTime < nowMs-cfg.maxLag {
+		due := nowMs - cfg.maxLag
+		if cfg.maxLag < math.MaxInt64 && (s.firstTime > 0 && s.firstTime < due || !s.created.IsZero() && s.created.UnixMilli() <= due) {
 			d.overdue = true
 		}
 	}
@@ -130,9 +132,10 @@ type compaction struct {
 	checkEpoch func(base int64, header record.Batch, pos int64) error
 	report     func(base int64, err error)
 
-	scanner batchScanner
-	out     []byte
-	stats   CleanStats
+	scanner   batchScanner
+	out       []byte
+	stats     CleanStats
+	nextPurge int64 // batchFilter's, after a run
 }
 
 // cleanerLimits are higher than the limits for clients. A batch that is already in the log must not stop the cleaner
@@ -162,6 +165,7 @@ func (c *compaction) run(ctx context.Context, segments []sealedSegment, d dirtin
 		now:             c.now,
 		deleteRetention: c.cfg.deleteRetention,
 		keepTombstones:  c.keepTombstones,
+		nextPurge:       math.MaxInt64,
 		newest:          c.newest,
 		txns:            c.txns,
 		builder:         record.NewBuilder(record.Spec{}),
@@ -176,7 +180,7 @@ func (c *compaction) run(ctx context.Context, segments []sealedSegment, d dirtin
 			return c.stats, fmt.Errorf("clean segment %d and %d more: %w", group[0].base, len(group)-1, err)
 		}
 	}
-	c.stats.CleanedTo = mappedTo
+	c.stats.CleanedTo, c.nextPurge = mappedTo, filter.nextPurge
 	return c.stats, nil
 }
 

@@ -130,21 +130,27 @@ func (l *Log) isShortOfSegments() bool {
 	return l.segmentCount.Crowded() || l.dir.postponesRolls()
 }
 
+// offsetOf returns how far a log is compacted.
+func (c *cleaner) offsetOf(l *Log) int64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.cleanedTo[l.key]
+}
+
 // assess measures one log.
 func (c *cleaner) assess(l *Log) ([]sealedSegment, dirtiness, error) {
 	segments, err := l.sealedSegments()
 	if err != nil {
 		return nil, dirtiness{}, err
 	}
-	c.mu.Lock()
-	cleanedTo := c.cleanedTo[l.key]
-	c.mu.Unlock()
 	stable := min(l.HighWatermark(), l.FirstUnstableOffset())
 	cfg := compactionConfigOf(l.config())
-	d := assess(segments, cleanedTo, stable, cfg, c.dir.retentionClock())
+	now := c.dir.retentionClock()
+	d := assess(segments, c.offsetOf(l), stable, cfg, now)
 	// Compaction groups segments by their sizes before it runs, so segments that it empties are merged only by the next
 	// run. That run normally waits for a new closed segment, which never comes while rolls are blocked by a limit.
 	d.merge = d.to >= d.from && l.isShortOfSegments() && canMerge(segments, d.to, cfg)
+	d.merge = d.merge || d.to >= d.from && d.cleanBytes > 0 && l.tombstonesExpired(now)
 	return segments, d, nil
 }
 
@@ -194,6 +200,7 @@ func (c *cleaner) compact(ctx context.Context, l *Log) (CleanStats, error) {
 		c.noteFailure(l, err)
 		return stats, fmt.Errorf("compact %s: %w", l.id, err)
 	}
+	l.nextPurge.Store(run.nextPurge)
 	c.dir.logger.Info("compacted log", "log", l.id.String(), "from", stats.DirtyFrom, "to", stats.CleanedTo, "keys", stats.Keys,
 		"records", stats.RecordsRead, "kept", stats.RecordsKept, "read_bytes", stats.BytesRead, "written_bytes", stats.BytesWritten, "took", stats.Duration)
 	return stats, c.checkpoint(l, segments[0].generation, stats.CleanedTo)

@@ -21,6 +21,7 @@ type batchFilter struct {
 	deleteRetention int64 // delete.retention.ms
 	keepTombstones  bool  // even expired ones stay: see Log.SetPurgeCheck
 	purgedBelow     int64 // the offset after the last tombstone or marker that was removed from this group; 0 if none
+	nextPurge       int64 // the earliest time at which a tombstone that stays can be removed, in ms
 
 	// newest maps each live producer to the last offset of its newest batch. That batch is kept, even if empty, because
 	// its sequence number is needed to detect duplicates.
@@ -108,11 +109,28 @@ func (f *batchFilter) judge(b record.Batch) (kept int, freshTombstone bool, err 
 			kept++
 			if r.Value == nil && r.Offset < f.mappedTo {
 				freshTombstone = !b.HasDeleteHorizon()
+				f.nextPurge = min(f.nextPurge, f.horizonOf(b))
 			}
 		}
 		return nil
 	})
 	return kept, freshTombstone, err
+}
+
+// horizonOf returns when the tombstones of b can go. Those that stay although they have expired are tried again later.
+func (f *batchFilter) horizonOf(b record.Batch) int64 {
+	switch {
+	case !b.HasDeleteHorizon():
+		return f.horizonAfter(f.deleteRetention)
+	case f.expired(b):
+		return f.horizonAfter(time.Hour.Milliseconds())
+	}
+	return b.BaseTimestamp()
+}
+
+func (f *batchFilter) horizonAfter(ms int64) int64 {
+	now := f.now.UnixMilli()
+	return now + min(ms, math.MaxInt64-now)
 }
 
 func (f *batchFilter) keepRecord(r *record.Record, expired bool) bool {
@@ -139,8 +157,7 @@ func (f *batchFilter) keepRecord(r *record.Record, expired bool) bool {
 func (f *batchFilter) rebuild(dst []byte, b record.Batch, freshTombstone bool) ([]byte, error) {
 	spec := record.SpecOf(b)
 	if freshTombstone {
-		now := f.now.UnixMilli()
-		spec.DeleteHorizon = now + min(f.deleteRetention, math.MaxInt64-now)
+		spec.DeleteHorizon = f.horizonAfter(f.deleteRetention)
 	}
 	f.builder.Reset(spec)
 	i := 0

@@ -116,6 +116,8 @@ type Dir struct {
 	elapsed  func() time.Duration // monotonic time since started
 	lock     io.Closer
 
+	compactionOverdue atomic.Int64 // a time.Duration; see enforceLag
+
 	files      *fileCache
 	commits    *commitQueue
 	writeback  writeback

@@ -29,6 +29,7 @@ func (d *Dir) Run(ctx context.Context) error {
 	work.Go(func() error { d.journal.run(ctx); return nil })
 	work.Go(func() error { d.runMaintenance(ctx); return nil })
 	work.Go(func() error { d.runCleaner(ctx); return nil })
+	work.Go(func() error { d.runCompactionLag(ctx); return nil })
 	work.Go(func() error { d.runScrub(ctx); return nil })
 	work.Go(func() error { d.scrubSuspects(ctx); return nil })
 	return work.Wait()

@@ -44,6 +44,8 @@ type journal struct {
 	buf      []byte     // the record that is being written or read
 	damaged  bool       // records that are needed could not be read
 	tails    []logTail
+	wipeAt   time.Time // when the oldest record in the files is due to be wiped; zero if there is none
+	wiping   bool      // the file that is not active is being wiped
 }
 
 // journalFile is one of the journal's two files. Its records are contiguous from position 0.
@@ -87,6 +89,9 @@ func (j *journal) run(ctx context.Context) {
 			rest = max(0, rest-1)
 			if j.holds() {
 				err = j.retire()
+			}
+			if err == nil && j.wipeIsDue() {
+				err = j.wipe()
 			}
 		case <-j.work:
 			if rest > 0 {
@@ -137,6 +142,9 @@ func (j *journal) commit(logs []*Log) int {
 		if err := j.addLocked(&t); err != nil {
 			_ = j.dir.fail(err) // data that was just written is unreadable, so nothing more may be acknowledged
 		}
+	}
+	if len(tails) > 0 && j.wipeAt.IsZero() {
+		j.wipeAt = time.Now().Add(wipeAfter)
 	}
 	written := len(tails) > 0 && j.writeLocked() == nil
 	if written {
@@ -216,7 +224,7 @@ func (j *journal) roomLocked(n int64) bool {
 	if j.files[j.active].end+wholeBlocks(n)+journalBlock <= j.size && !j.crowdedLocked() {
 		return true
 	}
-	if j.files[1-j.active].first != 0 {
+	if j.files[1-j.active].first != 0 || j.wiping {
 		j.dir.metrics.journalFull.Inc()
 		return false
 	}
@@ -356,7 +364,7 @@ func (j *journal) retire() error {
 		return err
 	}
 	j.mu.Lock()
-	if j.files[j.active].first != 0 && j.files[1-j.active].first == 0 { // otherwise a commit has just switched files
+	if j.files[j.active].first != 0 && j.files[1-j.active].first == 0 && !j.wiping { // otherwise a commit has just switched files
 		j.turnLocked()
 	}
 	j.mu.Unlock()

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"time"
 
 	"github.com/chronik-stream/chronik/internal/vfs"
 )
@@ -95,6 +96,9 @@ func (j *journal) open() error {
 	needed, err := j.neededRecords()
 	if err != nil {
 		return err
+	}
+	if len(needed) > 0 {
+		j.wipeAt = time.Now() // the age of the records is not known
 	}
 	if j.damaged {
 		j.dir.distrust()

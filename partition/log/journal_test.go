@@ -95,6 +95,8 @@ func (w *journalWorld) step(step string, rng *rand.Rand) error {
 		return err
 	case "free":
 		return w.d.journal.free(always)
+	case "wipe":
+		return w.d.journal.wipe()
 	case "roll":
 		return l.l.Roll()
 	case "advance":
@@ -203,7 +205,7 @@ func TestCrashOfTheJournal(t *testing.T) {
 		}
 		return nil
 	})
-	once := []string{"sync", "free", "roll", "advance", "checkpoint", "epoch", "truncate", "replace"}
+	once := []string{"sync", "free", "wipe", "wipe", "roll", "advance", "checkpoint", "epoch", "truncate", "replace"}
 	steps := slices.Concat(once, slices.Repeat([]string{"append", "commit"}, 12))
 	records := uint64(operations / 60)
 	for w.m.Ops() < operations || w.d.journal.sequence < records && w.m.Ops() < 5*operations { // some seeds commit rarely

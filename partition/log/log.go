@@ -61,6 +61,7 @@ type Log struct {
 
 	purgedBelow, purges atomic.Int64 // see Purged
 	purgeCheck          atomic.Pointer[func() bool]
+	nextPurge           atomic.Int64 // when the next tombstone expires, in ms; 0 until a compaction has found out
 
 	// These are set when the log is opened, and do not change.
 	created    bool  // there was no directory

@@ -31,7 +31,7 @@ func (l *Log) sealedSegments() ([]sealedSegment, error) {
 		if err != nil {
 			return nil, l.judgeRead(s, err)
 		}
-		sealed = append(sealed, sealedSegment{base: s.base, next: list[i+1].base, size: s.size.Load(), largestTime: largest.ts, firstTime: first, generation: l.generation, segment: s})
+		sealed = append(sealed, sealedSegment{base: s.base, next: list[i+1].base, size: s.size.Load(), largestTime: largest.ts, firstTime: first, created: s.created, generation: l.generation, segment: s})
 	}
 	return sealed, nil
 }

@@ -38,6 +38,9 @@ func newMetrics(reg prometheus.Registerer, d *Dir) *metrics {
 	gauge("chronik_log_logs", "Partitions open in the data directory.", func() float64 { return float64(d.countLogs()) })
 	gauge("chronik_log_open_segment_files", "Segment files held open. Near the limit: more partitions are in use than it allows for.",
 		func() float64 { return float64(d.files.openFiles()) })
+	gauge("chronik_log_compaction_overdue_seconds",
+		"Longest time by which a partition has missed its max.compaction.lag.ms. Rising: overwritten and deleted values stay on disk.",
+		func() float64 { return time.Duration(d.compactionOverdue.Load()).Seconds() })
 	gauge("chronik_log_dir_failed", "1 if a write or sync failed in this run: nothing is acknowledged until the node is restarted.",
 		func() float64 { return float64(boolToInt(d.Failed() != nil)) })
 	gauge("chronik_log_disk_full", "1 while free space is below the limit and producers are refused.",

@@ -80,3 +80,19 @@ func (l *Limiter) Wait(ctx context.Context, bytes int) error {
 	}
 	return ctx.Err()
 }
+
+// Wait blocks until the bucket is out of debt, and then counts bytes. It asks for the rate at least once a second, so
+// that a change takes effect. math.MaxInt64 is no limit.
+func (b *Bucket) Wait(ctx context.Context, bytes int64, perSecond func() int64) error {
+	for limit := perSecond(); limit != math.MaxInt64; limit = perSecond() {
+		pause := b.Pause(limit, time.Now())
+		if pause == 0 {
+			b.Take(bytes, limit, time.Now())
+			break
+		}
+		if err := deadline.Sleep(ctx, min(pause, time.Second)); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -5,7 +5,6 @@ import (
 	"compress/gzip"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 
@@ -21,6 +20,67 @@ const formatVersion = 1
 type catalog struct {
 	Version    int     `json:"version"`
 	Partitions []entry `json:"partitions"`
+	Topics     []Topic `json:"topics,omitempty"` // release 0.3 did not write it
+	// Dropped are the topics that the point's metadata has and the point has not: they were deleted while it was made, or
+	// were still being restored.
+	Dropped []uuid.ID `json:"dropped,omitempty"`
+}
+
+// Topic is a topic of a point.
+type Topic struct {
+	ID         uuid.ID `json:"id"`
+	Tenant     string  `json:"tenant,omitempty"`
+	Name       string  `json:"name"`
+	Partitions int     `json:"partitions"`
+	Bytes      int64   `json:"bytes"`
+}
+
+// contents is a point with its metadata and its partitions.
+type contents struct {
+	Point
+	store   objstore.Store
+	img     *raftmeta.Image
+	entries []entry
+}
+
+func (p Point) open(ctx context.Context, store objstore.Store) (*contents, error) {
+	img, err := p.readMetadata(ctx, store)
+	if err != nil {
+		return nil, err
+	}
+	c, err := p.readCatalog(ctx, store)
+	if err != nil {
+		return nil, err
+	}
+	for _, id := range c.Dropped {
+		img, _, _ = raftmeta.Apply(img, img.Index(), img.Term(), &raftmeta.DeleteTopic{ID: id}) // it exists
+	}
+	return &contents{p, store, img, c.Partitions}, nil
+}
+
+// Topics returns those of a point, by tenant and name.
+func (p Point) Topics(ctx context.Context, store objstore.Store) ([]Topic, error) {
+	if c, err := p.readCatalog(ctx, store); err != nil || len(c.Topics) > 0 {
+		return c.Topics, err
+	}
+	c, err := p.open(ctx, store)
+	if err != nil {
+		return nil, err
+	}
+	return c.topics(), nil
+}
+
+func (c *contents) topics() []Topic {
+	sizes, topics := map[uuid.ID]int64{}, []Topic{}
+	for _, e := range c.entries {
+		sizes[e.Topic] += e.Bytes + tieredBytes(c.img, e.partitionID)
+	}
+	for t := range c.img.AllTopics() {
+		if bytes, ok := sizes[t.ID]; ok {
+			topics = append(topics, Topic{t.ID, t.Tenant, t.Name, len(t.Partitions), bytes})
+		}
+	}
+	return topics
 }
 
 type partitionID struct {
@@ -41,6 +101,13 @@ type entry struct {
 	Purged      int64 `json:"purged,omitempty"`
 	Purges      int64 `json:"purges,omitempty"`
 	LeaderEpoch int32 `json:"leader_epoch"`
+
+	// Since is when the oldest object was uploaded, in ms. Cleaned is what log.Log.Cleaned returned then, or -1 if the
+	// copy may have records that the log has removed since.
+	Since   int64 `json:"since,omitempty"`
+	Cleaned int64 `json:"cleaned,omitempty"`
+	// TieredCopy names the manifest of tiered storage that was copied to the point's store, if that is a second one.
+	TieredCopy string `json:"tiered_copy,omitempty"`
 
 	// Failure says why the copy does not reach the cut. It makes the point partial.
 	Failure string `json:"failure,omitempty"`
@@ -97,7 +164,7 @@ func getCompressed(ctx context.Context, store objstore.Store, key string, read f
 		_, err = io.Copy(io.Discard, r) // the checksum comes last
 	}
 	if packed.err == nil && err != nil {
-		return fmt.Errorf("object %s is %w: %v", key, ErrCorrupt, err)
+		return fmt.Errorf("%s: %w: %v", key, objstore.ErrCorrupt, err)
 	}
 	return packed.err
 }
@@ -114,11 +181,6 @@ func (d *download) Read(p []byte) (int, error) {
 		d.err = err
 	}
 	return n, err
-}
-
-// isLost reports whether an object is missing or corrupt, so that another attempt to read it would not help.
-func isLost(err error) bool {
-	return errors.Is(err, objstore.ErrNotFound) || errors.Is(err, ErrCorrupt)
 }
 
 func putJSON(ctx context.Context, store objstore.Store, key string, v any) error {

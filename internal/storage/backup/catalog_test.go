@@ -37,15 +37,15 @@ func TestReadOfABadCatalog(t *testing.T) {
 
 	reset := errors.New("connection reset")
 	for n := range whole {
-		if err := read(bytes.NewReader(whole[:n])); !errors.Is(err, ErrCorrupt) {
+		if err := read(bytes.NewReader(whole[:n])); !errors.Is(err, objstore.ErrCorrupt) {
 			t.Errorf("an object of %d of %d bytes: %v", n, len(whole), err)
 		}
-		if err := read(io.MultiReader(bytes.NewReader(whole[:n]), iotest.ErrReader(reset))); !errors.Is(err, reset) || isLost(err) {
+		if err := read(io.MultiReader(bytes.NewReader(whole[:n]), iotest.ErrReader(reset))); !errors.Is(err, reset) || objstore.IsLost(err) {
 			t.Errorf("a download that fails after %d bytes: %v", n, err)
 		}
 	}
 	foreign := &io.LimitedReader{R: rand.NewChaCha8([32]byte{}), N: 1 << 30}
-	if err := read(foreign); !errors.Is(err, ErrCorrupt) || 1<<30-foreign.N > 1<<20 {
+	if err := read(foreign); !errors.Is(err, objstore.ErrCorrupt) || 1<<30-foreign.N > 1<<20 {
 		t.Errorf("a large object of another kind: %v after %d bytes", err, 1<<30-foreign.N)
 	}
 }

@@ -12,27 +12,47 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/mutant"
 	"github.com/chronik-stream/chronik/internal/storage/objstore"
+	"github.com/chronik-stream/chronik/internal/storage/state"
+	"github.com/chronik-stream/chronik/internal/uuid"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// The keys of raftmeta.BackupResource.
+// The keys of state.Backups. Times are in ms since the epoch.
 const (
 	keyLast     = "last"     // index of the newest committed point
-	keyComplete = "complete" // time of the newest complete point that is visible in the store, in ms
-	keyFence    = "fence"    // changes before each sweep of tiered storage; see Node.Pin
+	keyComplete = "complete" // time of the newest complete point that is visible in the store
+	keyDamaged  = "damaged"  // the time of a complete point that has lost objects, a space, and the reason
+	keyFence    = "fence"    // changes before each sweep of tiered storage; see Node.fence
 	keyRestored = "restored" // ID of the point from which the cluster was restored
+
+	keyVerifyFrom   = "verify.from"     // time from which the interval of verifications counts
+	keyVerified     = "verify.finished" // time at which the last one ended
+	keyVerifiedLost = "verify.lost"     // the number of lost objects that it found
 )
+
+func millisOf(t time.Time) string { return strconv.FormatInt(t.UnixMilli(), 10) }
+
+// timeOf returns the zero time for the empty text.
+func timeOf(millis string) time.Time {
+	n, err := strconv.ParseInt(millis, 10, 64)
+	if err != nil {
+		return time.Time{}
+	}
+	return time.UnixMilli(n).UTC()
+}
 
 const (
 	// tasksPerRequest keeps a request and its response far below the limit of a call between nodes.
 	tasksPerRequest = 500
 	proposalWait    = 30 * time.Second
+	// Up to checkAlways partitions, each backup checks that the objects that it builds on exist.
+	checkAlways = 256
 )
 
 // metadata is what a coordinator needs of raftmeta.Node.
 type metadata interface {
 	BeginBackup(context.Context) (*raftmeta.Image, error)
-	Propose(context.Context, raftmeta.Command) (raftmeta.Result, error)
+	state.Metadata
 }
 
 // coordinator creates points. Several may run at once, such as a paused controller and its successor.
@@ -40,14 +60,15 @@ type coordinator struct {
 	store  objstore.Store
 	meta   metadata
 	upload func(ctx context.Context, leader *raftmeta.Broker, req uploadRequest) ([]outcome, error)
+	tiered func(ctx context.Context, c *contents, check bool) (map[partitionID]error, error) // see Node.secureTiered
 	now    func() time.Time
 }
 
-// distrust names the copies of the previous point that have to be uploaded again.
+// distrust says how far a new point may rely on the objects of earlier ones.
 type distrust struct {
-	all        bool
-	missing    bool // those that have lost an object, which costs a listing to find out
-	partitions map[partitionID]bool
+	all      bool     // it uploads everything again
+	missing  bool     // it checks that they exist, which costs a listing and a read of each manifest
+	suspects []string // keys that such a check reads whole
 }
 
 // attempt is the creation of one point.
@@ -56,6 +77,7 @@ type attempt struct {
 	img      *raftmeta.Image
 	point    Point
 	entries  []entry
+	dropped  []uuid.ID // see catalog
 	progress func(done, all int, bytes int64)
 
 	mu    sync.Mutex // guards the fields below, and orders the calls of progress
@@ -63,7 +85,7 @@ type attempt struct {
 	bytes int64
 }
 
-// createPoint returns the committed point, and why it is partial. It does not build on the copies that without names.
+// createPoint returns the committed point, and why it is partial. A partial point is not visible until publish.
 func (c *coordinator) createPoint(
 	ctx context.Context, without distrust, progress func(done, all int, bytes int64),
 ) (_ Point, failures []string, _ error) {
@@ -76,6 +98,11 @@ func (c *coordinator) createPoint(
 	}
 	a := &attempt{coordinator: c, img: img, progress: progress}
 	a.point = Point{Cluster: img.ClusterID(), Index: img.Index(), Time: time.UnixMilli(began.UnixMilli()).UTC()}
+	partitions := 0
+	for t := range img.AllTopics() {
+		partitions += len(t.Partitions)
+	}
+	without.missing = without.missing || partitions <= checkAlways
 	copies, err := a.previousCopies(ctx, without)
 	if err == nil {
 		err = putCompressed(ctx, c.store, a.point.metadataKey(), func(w io.Writer) error { return raftmeta.WriteImage(w, img) })
@@ -84,21 +111,43 @@ func (c *coordinator) createPoint(
 		return Point{}, nil, err
 	}
 	a.collect(ctx, copies)
+	lost, err := c.tiered(ctx, a.contents(), without.missing)
+	if err != nil {
+		return Point{}, nil, err
+	}
 	for i := range a.entries {
-		e := &a.entries[i]
-		if head := img.Tier(e.Topic, e.Number); head.HasRecords() && !head.Verified {
-			e.Failure = "its leader has not checked tiered storage since the cluster was recovered"
+		if err := lost[a.entries[i].partitionID]; err != nil {
+			a.entries[i].Failure = fmt.Sprintf("%.500s", err)
 		}
+	}
+	a.dropDeleted()
+	for _, e := range a.entries {
 		a.point.Bytes += e.Bytes + tieredBytes(img, e.partitionID)
 		if e.Failure != "" {
 			failures = append(failures, e.nameIn(img)+": "+e.Failure)
 		}
 	}
 	a.point.Partial = len(failures) > 0
-	return a.point, failures, a.commit(ctx)
+	if err := a.commit(ctx); err != nil || a.point.Partial {
+		return a.point, failures, err
+	}
+	return a.point, nil, c.publish(ctx, a.point)
 }
 
-func (a *attempt) last() string { return a.img.Config(raftmeta.BackupResource, "")[keyLast] }
+func (a *attempt) contents() *contents { return &contents{a.point, a.store, a.img, a.entries} }
+
+// dropDeleted leaves out the topics that could not be uploaded because they were deleted meanwhile.
+func (a *attempt) dropDeleted() {
+	now, gone := a.meta.Image(), map[uuid.ID]bool{}
+	for _, e := range a.entries {
+		if _, exists := now.TopicByID(e.Topic); e.Failure != "" && !exists && !gone[e.Topic] {
+			gone[e.Topic], a.dropped = true, append(a.dropped, e.Topic)
+		}
+	}
+	a.entries = slices.DeleteFunc(a.entries, func(e entry) bool { return gone[e.Topic] })
+}
+
+func (a *attempt) last() string { return state.Of(a.img, state.Backups)[keyLast] }
 
 // previousCopies reads the catalog of the newest committed point.
 //
@@ -115,8 +164,10 @@ func (a *attempt) previousCopies(ctx context.Context, without distrust) (map[par
 	for _, p := range visible {
 		if p.Index >= a.point.Index {
 			return nil, fmt.Errorf("the store has a later point of this cluster, %s. If a single node went back to a copy of "+
-				"its data directory, stop it and run `chronik cluster recover --data-dir DIR --yes`", p.ID())
+				"its data directory, stop it and run `chronik cluster recover --data-dir DIR --yes`. If a rehearsal on a copy "+
+				"made the point, run `chronik backup delete %[1]s`", p.ID())
 		}
+		previous.Damaged = previous.Damaged || p.Damaged && p.Index == previous.Index
 		without.all = without.all || p.Index > previous.Index
 	}
 	copies := map[partitionID]entry{}
@@ -124,29 +175,56 @@ func (a *attempt) previousCopies(ctx context.Context, without distrust) (map[par
 		return copies, nil
 	}
 	c, err := previous.readCatalog(ctx, a.store)
-	if isLost(err) { // it may be another store, or one that was emptied
+	if objstore.IsLost(err) { // it may be another store, or one that was emptied
 		return copies, nil
 	}
-	var incomplete map[partitionID]bool
-	if err == nil && without.missing {
-		incomplete, err = previous.incomplete(ctx, a.store)
+	var lost map[partitionID]error
+	if err == nil && (without.missing || previous.Damaged) && !mutant.On(mutant.BuildsOnLostObject) {
+		lost, err = a.lostCopies(ctx, previous, c.Partitions, without.suspects)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%w; `chronik backup now --full` does not need it", err)
 	}
 	for _, e := range c.Partitions {
 		e.Failure = ""
-		if !without.partitions[e.partitionID] && !incomplete[e.partitionID] {
+		if lost[e.partitionID] == nil {
 			copies[e.partitionID] = e
 		}
 	}
 	return copies, nil
 }
 
+// lostCopies returns the partitions of which a point has lost objects. If another controller has found that point to be
+// damaged, only reading all of it shows where.
+func (a *attempt) lostCopies(ctx context.Context, p Point, entries []entry, suspects []string) (map[partitionID]error, error) {
+	prefixes := []string{p.dataPrefix()}
+	if p.Damaged && len(suspects) == 0 {
+		prefixes = nil
+	}
+	audit, err := listAudit(ctx, a.store, suspects, prefixes...)
+	if err != nil {
+		return nil, err
+	}
+	lost := eachEntry(entries, parallelRequests, func(e *entry) error { return e.check(ctx, a.store, audit, ignoreBytes) })
+	for _, err := range lost {
+		if !objstore.IsLost(err) {
+			return nil, err
+		}
+	}
+	if len(lost) > 0 {
+		return lost, state.NoteLoss(ctx, a.meta)
+	}
+	return nil, nil
+}
+
 // collect has each leader bring the copies of its partitions up to date.
 func (a *attempt) collect(ctx context.Context, copies map[partitionID]entry) {
 	led := map[int32][]int{} // positions in entries
 	for t := range a.img.AllTopics() {
+		if state.IsRestoring(a.img, t.ID) {
+			a.dropped = append(a.dropped, t.ID)
+			continue
+		}
 		for number, p := range t.Partitions {
 			id := partitionID{t.ID, int32(number)}
 			e := copies[id]
@@ -221,18 +299,17 @@ func (a *attempt) count(done int, bytes int64) {
 	a.progress(a.done, len(a.entries), a.bytes)
 }
 
-// commit makes the point the successor of the one that it builds on, unless another has become that, and then visible.
+// commit makes the point the successor of the one that it builds on, unless another has become that.
 func (a *attempt) commit(ctx context.Context) error {
-	if err := putJSON(ctx, a.store, a.point.catalogKey(), catalog{formatVersion, a.entries}); err != nil {
+	if err := putJSON(ctx, a.store, a.point.catalogKey(), catalog{formatVersion, a.entries, a.contents().topics(), a.dropped}); err != nil {
 		return err
 	}
 	if _, err := a.point.readCatalog(ctx, a.store); err != nil {
 		return fmt.Errorf("read the backup back: %w", err)
 	}
 	ops := []raftmeta.ConfigOp{
-		{Kind: raftmeta.ConfigExpect, Key: keyLast, Value: a.last()},
-		{Kind: raftmeta.ConfigExpect, Key: keyFence, Value: a.img.Config(raftmeta.BackupResource, "")[keyFence]},
-		{Kind: raftmeta.ConfigSet, Key: keyLast, Value: strconv.FormatUint(a.point.Index, 10)},
+		state.Expect(keyLast, a.last()), state.Expect(keyFence, state.Of(a.img, state.Backups)[keyFence]),
+		state.Set(keyLast, strconv.FormatUint(a.point.Index, 10)),
 	}
 	if mutant.On(mutant.CommitUnfenced) {
 		ops = ops[1:]
@@ -242,16 +319,17 @@ func (a *attempt) commit(ctx context.Context) error {
 	} else if err != nil {
 		return fmt.Errorf("commit the backup: %w", err)
 	}
-	if err := a.store.Put(ctx, a.point.marker(), objstore.Bytes(nil)); err != nil || a.point.Partial {
+	return nil
+}
+
+// publish makes a committed point visible.
+func (c *coordinator) publish(ctx context.Context, p Point) error {
+	if err := c.store.Put(ctx, p.marker(), objstore.Bytes(nil)); err != nil || p.Partial {
 		return err
 	}
-	// Only the age metric and the schedule depend on this.
-	return a.change(ctx, raftmeta.ConfigOp{Key: keyComplete, Value: strconv.FormatInt(a.point.Time.UnixMilli(), 10)})
+	return c.change(ctx, state.Set(keyComplete, millisOf(p.Time))) // only the status and the schedule depend on this
 }
 
 func (c *coordinator) change(ctx context.Context, ops ...raftmeta.ConfigOp) error {
-	ctx, cancel := context.WithTimeout(ctx, proposalWait)
-	defer cancel()
-	_, err := c.meta.Propose(ctx, &raftmeta.SetConfig{Type: raftmeta.BackupResource, Change: raftmeta.ConfigChange{Ops: ops}})
-	return err
+	return state.Change(ctx, c.meta, state.Backups, ops...)
 }

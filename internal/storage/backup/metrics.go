@@ -1,10 +1,13 @@
 package backup
 
 import (
+	"slices"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
+
+	"github.com/chronik-stream/chronik/internal/storage/owner"
 )
 
 type metrics struct {
@@ -26,13 +29,30 @@ func newMetrics(n *Node) *metrics {
 	with.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "chronik_backup_interval_seconds", Help: "The config backup.interval.ms. 0: no backups are scheduled.",
 	}, func() float64 { return n.interval().Seconds() })
+	flag := func(name, help string, holds func() bool) {
+		with.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, func() float64 {
+			if holds() {
+				return 1
+			}
+			return 0
+		})
+	}
+	flag("chronik_backup_damaged", "1 if the newest complete backup has lost objects, and no later one has replaced it.",
+		func() bool { return n.damage() != "" })
+	flag("chronik_store_not_owned", "1 if the cluster was recovered or copied, or has the wrong object store, and so deletes no objects.",
+		func() bool {
+			return slices.ContainsFunc(n.stores(), func(store *owner.Guard) bool {
+				_, err := store.Standing()
+				return err != nil || store.Problem() != nil
+			})
+		})
 	return &metrics{
 		uploaded: with.NewCounter(prometheus.CounterOpts{
 			Name: "chronik_backup_uploaded_bytes_total", Help: "Records that this node has uploaded for backups.",
 		}),
 		failures: with.NewCounter(prometheus.CounterOpts{
 			Name: "chronik_backup_failures_total",
-			Help: "Backups that failed, were partial or lost objects, and failed sweeps. The controller's log has the reason.",
+			Help: "Backups that failed, were partial or lost objects, and failed sweeps and verifications. The controller's log has the reason.",
 		}),
 	}
 }

@@ -6,26 +6,37 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"strconv"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/chronik-stream/chronik/admin"
 	"github.com/chronik-stream/chronik/cluster"
 	"github.com/chronik-stream/chronik/hosting"
 	"github.com/chronik-stream/chronik/internal/limits/budget"
-	"github.com/chronik-stream/chronik/internal/storage/objstore"
+	"github.com/chronik-stream/chronik/internal/limits/rate"
+	"github.com/chronik-stream/chronik/internal/storage/owner"
+	"github.com/chronik-stream/chronik/internal/storage/state"
 	"github.com/chronik-stream/chronik/internal/storage/tier"
 	"github.com/chronik-stream/chronik/partition"
+	"github.com/chronik-stream/chronik/partition/log"
 	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/settings"
 )
 
 // Options are what a Node may touch.
 type Options struct {
-	NodeID     int32
-	Store      objstore.Store
+	NodeID      int32
+	Store       *owner.Guard // where backups go
+	Tiered      *owner.Guard // where tiered storage goes, which is the same unless there is a second store
+	Logs        *log.Dir
+	Admin       *admin.Service
+	TenantBytes func(ctx context.Context, tenant string) int64 // what counts against its storage_bytes
+	// AskOthers has Serve of all other nodes answer an empty body.
+	AskOthers  func(ctx context.Context, take func(broker int32, answer []byte))
 	Meta       *raftmeta.Node
 	Host       *hosting.Host
 	Tier       *tier.Node
@@ -49,14 +60,22 @@ type Node struct {
 	wake        chan struct{} // has a token while a run is requested
 	turn        chan struct{} // has a token while a backup runs, or Pin commits its fence
 
-	// Of Run's goroutine.
-	tried, swept time.Time
-	pause        time.Duration        // after tried
-	incomplete   map[partitionID]bool // see Point.incomplete
+	verified   atomic.Int64 // bytes of the running or the last verification
+	verifyRate rate.Bucket
+
+	// Of the goroutine that makes backups.
+	tried    time.Time
+	pause    time.Duration // after tried
+	checked  time.Time     // when a complete backup last checked the objects that it builds on
+	repaired string        // the last damage that a backup was made for
+	chores   chores
 
 	mu        sync.Mutex // guards the fields below
 	requested *Run       // begins after the running one
 	runs      []Run      // the newest, oldest first
+	dueSince  time.Time  // since when a scheduled backup has been due; zero if none is
+	verifying Verification
+	suspects  []string // the keys that the last verification found to be lost
 }
 
 // Run is one backup that the controller makes, on request or on schedule.
@@ -87,21 +106,35 @@ const (
 
 // Status describes the backups of a cluster.
 type Status struct {
-	Store       string  `json:"object_store"`
-	IntervalMS  int64   `json:"interval_ms"`
-	RetentionMS int64   `json:"retention_ms"`
-	Runs        []Run   `json:"runs"` // the last few of the present controller
-	Points      []Point `json:"points"`
-	StoreError  string  `json:"object_store_error,omitempty"` // why Points is empty
+	Store        string       `json:"object_store"`
+	IntervalMS   int64        `json:"interval_ms"`
+	RetentionMS  int64        `json:"retention_ms"`
+	Runs         []Run        `json:"runs"` // the last few of the present controller
+	Points       []Point      `json:"points"`
+	StoreError   string       `json:"object_store_error,omitempty"` // why Points is empty
+	Verification Verification `json:"verification"`
+	Problems     []string     `json:"problems,omitempty"` // see Node.Health
 }
+
+// Rejection is an error for which the request is to blame, so that repeating it would not help.
+type Rejection string
+
+func (r Rejection) Error() string { return string(r) }
+
+func reject(format string, args ...any) error { return Rejection(fmt.Sprintf(format, args...)) }
 
 // New makes a Node that does nothing before Run.
 func New(o Options) *Node {
 	n := &Node{o: o, wake: make(chan struct{}, 1), turn: make(chan struct{}, 1)}
 	n.metrics = newMetrics(n)
 	n.uploader = &uploader{
-		store: o.Store, image: o.Meta.Image, reach: o.Meta.Reach, memory: o.Memory, uploaded: n.metrics.uploaded,
+		store: o.Store, image: o.Meta.Image, memory: o.Memory, uploaded: n.metrics.uploaded,
 		tier: o.Tier, objectBytes: objectBytes, turnLength: turnLength,
+		reach: func(ctx context.Context, point raftmeta.Committed) error {
+			err := o.Meta.Reach(ctx, point)
+			o.Host.CatchUp() // a topic may have been created just before
+			return err
+		},
 		replica: func(id partitionID) *partition.Replica {
 			if h := o.Host.Get(hosting.Key(id)); h != nil {
 				return h.Replica
@@ -109,7 +142,7 @@ func New(o Options) *Node {
 			return nil
 		},
 	}
-	n.coordinator = &coordinator{store: o.Store, meta: o.Meta, upload: n.askLeader, now: o.Now}
+	n.coordinator = &coordinator{store: o.Store, meta: o.Meta, upload: n.askLeader, tiered: n.secureTiered, now: o.Now}
 	return n
 }
 
@@ -118,36 +151,80 @@ func (n *Node) retention() time.Duration {
 	return n.o.Settings.Resolved().Millis("backup.retention.ms")
 }
 
+// InUse reports whether the cluster has made a backup.
+func InUse(img *raftmeta.Image) bool { return state.Of(img, state.Backups)[keyLast] != "" }
+
+func (n *Node) isController() bool { return n.o.Controller() == n.o.NodeID && n.o.Ready() == nil }
+
 // lastComplete is when the newest complete point began, or the zero time.
 func (n *Node) lastComplete() time.Time {
-	millis, err := strconv.ParseInt(n.o.Meta.Image().Config(raftmeta.BackupResource, "")[keyComplete], 10, 64)
-	if err != nil {
-		return time.Time{}
-	}
-	return time.UnixMilli(millis)
+	return timeOf(state.Of(n.o.Meta.Image(), state.Backups)[keyComplete])
 }
 
-// message is the body of cluster.MethodBackup. It asks a leader to upload, or else the controller for its runs, after
-// it has queued one if Start is set.
+func (n *Node) suspectKeys() []string {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return slices.Clone(n.suspects)
+}
+
+// message is the body of cluster.MethodBackup. Without any field, it asks the controller for its runs.
 type message struct {
-	Upload      *uploadRequest `json:",omitempty"`
-	Start, Full bool           `json:",omitempty"`
+	Upload      *uploadRequest `json:",omitempty"` // to a leader, which returns outcomes
+	Start, Full bool           `json:",omitempty"` // queues a run first
+
+	// These get a reply. The first two go to any node, the others to the controller.
+	Room, Origin                bool   `json:",omitempty"`
+	Verification, Verify, Adopt bool   `json:",omitempty"`
+	Delete                      string `json:",omitempty"`
 }
 
-// Serve answers cluster.MethodBackup.
+type reply struct {
+	Rejection    Rejection
+	Room         int64
+	Origin       Origin
+	Verification Verification
+}
+
+// Serve answers cluster.MethodBackup. An empty body asks for the node's health.
 func (n *Node) Serve(ctx context.Context, body []byte) ([]byte, error) {
+	if len(body) == 0 {
+		return json.Marshal(n.ownHealth())
+	}
 	var m message
 	if err := json.Unmarshal(body, &m); err != nil {
 		return nil, err
 	}
-	if m.Upload == nil {
+	var r reply
+	var err error
+	switch {
+	case m.Upload != nil:
+		outcomes, err := n.uploader.serve(ctx, *m.Upload)
+		if err != nil {
+			return nil, err
+		}
+		return json.Marshal(outcomes)
+	case m.Room:
+		r.Room = n.room()
+	case m.Origin:
+		r.Origin = originOf(n.o.Meta.Image())
+	case m.Verify:
+		n.setVerifying(Verification{Running: true})
+		fallthrough
+	case m.Verification:
+		r.Verification = n.verification()
+	case m.Adopt:
+		for _, store := range n.stores() {
+			err = errors.Join(err, store.Adopt(ctx))
+		}
+	case m.Delete != "":
+		err = n.deletePoint(ctx, m.Delete)
+	default:
 		return json.Marshal(n.control(m))
 	}
-	outcomes, err := n.uploader.serve(ctx, *m.Upload)
-	if err != nil {
+	if err != nil && !errors.As(err, &r.Rejection) {
 		return nil, err
 	}
-	return json.Marshal(outcomes)
+	return json.Marshal(r)
 }
 
 func (n *Node) call(ctx context.Context, to *raftmeta.Broker, m message, response any) error {
@@ -186,25 +263,70 @@ func (n *Node) askLeader(ctx context.Context, leader *raftmeta.Broker, req uploa
 	return outcomes, err
 }
 
-func (n *Node) askController(ctx context.Context, m message) (runs []Run, _ error) {
+func (n *Node) askController(ctx context.Context, m message, wait time.Duration, response any) error {
 	img := n.o.Meta.Image()
 	if img.FeatureLevel() < raftmeta.ComparisonLevel {
-		return nil, fmt.Errorf("%w: backups need level %d; upgrade all nodes, then run `chronik cluster upgrade`",
+		return fmt.Errorf("%w: backups need level %d; upgrade all nodes, then run `chronik cluster upgrade`",
 			raftmeta.ErrLevelTooLow, raftmeta.ComparisonLevel)
 	}
 	controller, ok := img.Broker(n.o.Controller())
 	if !ok {
-		return nil, errors.New("the cluster has no controller at the moment")
+		return errors.New("the cluster has no controller at the moment")
 	}
-	ctx, cancel := context.WithTimeout(ctx, commitWait)
+	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
-	err := n.call(ctx, controller, m, &runs)
-	return runs, err
+	return n.call(ctx, controller, m, response)
+}
+
+// orderWait leaves a node that has just become the controller the time to confirm that it owns the store.
+const orderWait = 10 * time.Minute
+
+// order is askController for a message that gets a reply.
+func (n *Node) order(ctx context.Context, m message, wait time.Duration) (r reply, _ error) {
+	err := n.askController(ctx, m, wait, &r)
+	if _, old := errors.AsType[*json.UnmarshalTypeError](err); old {
+		return r, reject("the controller runs an earlier release: upgrade all nodes first")
+	} else if r.Rejection != "" {
+		return r, r.Rejection
+	}
+	return r, err
+}
+
+// Verification describes the controller's check of the store, after it has started one if start is set.
+func (n *Node) Verification(ctx context.Context, start bool) (Verification, error) {
+	r, err := n.order(ctx, message{Verification: true, Verify: start}, commitWait)
+	return r.Verification, err
+}
+
+// Adopt makes this cluster the owner of its stores.
+func (n *Node) Adopt(ctx context.Context) error {
+	_, err := n.order(ctx, message{Adopt: true}, orderWait)
+	return err
+}
+
+// Delete deletes a point of this cluster.
+func (n *Node) Delete(ctx context.Context, id string) error {
+	_, err := n.order(ctx, message{Delete: id}, orderWait)
+	return err
+}
+
+// Topics returns those of a point in the store.
+func (n *Node) Topics(ctx context.Context, id string) ([]Topic, error) {
+	points, err := List(ctx, n.o.Store)
+	if err != nil {
+		return nil, err
+	}
+	p, err := Choice{ID: id}.among(points)
+	if err != nil {
+		return nil, reject("%v", err)
+	}
+	return p.Topics(ctx, n.o.Store)
 }
 
 // Start has the controller begin a backup as soon as the running one has ended.
 func (n *Node) Start(ctx context.Context, full bool) (Run, error) {
-	runs, err := n.askController(ctx, message{Start: true, Full: full})
+	var runs []Run
+	err := n.askController(ctx, message{Start: true, Full: full}, commitWait, &runs)
 	if err != nil || len(runs) == 0 {
 		return Run{}, errors.Join(errors.New("cannot start a backup"), err)
 	}
@@ -212,7 +334,10 @@ func (n *Node) Start(ctx context.Context, full bool) (Run, error) {
 }
 
 // Runs returns the last few runs of the controller, oldest first.
-func (n *Node) Runs(ctx context.Context) ([]Run, error) { return n.askController(ctx, message{}) }
+func (n *Node) Runs(ctx context.Context) (runs []Run, _ error) {
+	err := n.askController(ctx, message{}, commitWait, &runs)
+	return runs, err
+}
 
 // Status asks the controller for its runs, and the store for the points of this cluster.
 func (n *Node) Status(ctx context.Context) (s Status, err error) {
@@ -221,6 +346,8 @@ func (n *Node) Status(ctx context.Context) (s Status, err error) {
 	if err != nil {
 		return s, err
 	}
+	s.Verification, _ = n.Verification(ctx, false) // the controller may run an earlier release
+	s.Problems, _ = n.Health()
 	ctx, cancel := context.WithTimeout(ctx, commitWait)
 	defer cancel()
 	s.Points, err = listCluster(ctx, n.o.Store, n.o.Meta.Image().ClusterID())

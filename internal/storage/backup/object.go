@@ -77,9 +77,6 @@ func (u *uploader) putObject(ctx context.Context, key string, l *log.Log, from, 
 // memoryHolder has the share of the memory budget that backups use, so that no tenant can starve them.
 const memoryHolder = "(backup)"
 
-// ErrCorrupt marks an object that another download would not repair.
-var ErrCorrupt = errors.New("corrupt")
-
 // read passes the batches of an object to take, in pieces that it may not keep. The checksum of the object comes last,
 // so after an error the caller must discard what it has taken. The batches must continue sequence.
 func (o object) read(ctx context.Context, store objstore.Store, sequence *batches.Sequence, take func([]byte) error) error {
@@ -88,10 +85,14 @@ func (o object) read(ctx context.Context, store objstore.Store, sequence *batche
 		return err
 	}
 	defer content.Close()
-	in, crc := bufio.NewReader(content), uint32(0)
+	source := &download{Reader: content}
+	in, crc := bufio.NewReader(source), uint32(0)
 	var piece []byte
 	for left := o.Size; left > 0; left -= int64(len(piece)) {
 		piece, err = o.readPiece(in, piece[:0], left, sequence)
+		if source.err != nil {
+			err = source.err
+		}
 		if err == nil {
 			crc = crc32.Update(crc, castagnoli, piece)
 			err = take(piece)
@@ -101,7 +102,7 @@ func (o object) read(ctx context.Context, store objstore.Store, sequence *batche
 		}
 	}
 	if crc != o.CRC {
-		return fmt.Errorf("object %s: %w: its checksum is %08x, want %08x", o.Key, ErrCorrupt, crc, o.CRC)
+		return fmt.Errorf("object %s: %w: its checksum is %08x, want %08x", o.Key, objstore.ErrCorrupt, crc, o.CRC)
 	}
 	return nil
 }
@@ -115,10 +116,10 @@ func (o object) readPiece(in *bufio.Reader, piece []byte, left int64, sequence *
 		}
 		at, size := len(piece), record.Batch(header).Size()
 		if size < record.HeaderSize || int64(at)+int64(size) > left {
-			return nil, fmt.Errorf("%w: a batch claims %d bytes", ErrCorrupt, size)
+			return nil, fmt.Errorf("%w: a batch claims %d bytes", objstore.ErrCorrupt, size)
 		}
 		if next := record.Batch(header).NextOffset(); next > o.Next || next <= o.From {
-			return nil, fmt.Errorf("%w: a batch ends at offset %d, outside of (%d, %d]", ErrCorrupt, next, o.From, o.Next)
+			return nil, fmt.Errorf("%w: a batch ends at offset %d, outside of (%d, %d]", objstore.ErrCorrupt, next, o.From, o.Next)
 		}
 		piece = slices.Grow(piece, size)[:at+size]
 		if _, err := io.ReadFull(in, piece[at:]); err != nil {
@@ -126,14 +127,14 @@ func (o object) readPiece(in *bufio.Reader, piece []byte, left int64, sequence *
 		}
 	}
 	if err := sequence.Verify(piece); err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrCorrupt, err)
+		return nil, fmt.Errorf("%w: %w", objstore.ErrCorrupt, err)
 	}
 	return piece, nil
 }
 
 func endsEarly(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return errors.New("it is truncated, or the download was cut off")
+		return fmt.Errorf("%w: it is truncated", objstore.ErrCorrupt)
 	}
 	return err
 }

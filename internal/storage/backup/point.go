@@ -20,23 +20,38 @@ import (
 // Point is a committed backup, as a list of the store shows it.
 type Point struct {
 	Cluster uuid.ID   `json:"cluster"`
-	Index   uint64    `json:"index"` // of the Raft entry that began it
-	Time    time.Time `json:"time"`  // when it began
-	Bytes   int64     `json:"bytes"` // of the records that a restore reads
-	Partial bool      `json:"partial"`
+	Index   uint64    `json:"index"`   // of the Raft entry that began it
+	Time    time.Time `json:"time"`    // when it began
+	Bytes   int64     `json:"bytes"`   // of the records that a restore reads
+	Partial bool      `json:"partial"` // it cannot be restored whole
+	// Damaged says that it was complete, and has lost objects since. It is then Partial too.
+	Damaged bool `json:"damaged,omitempty"`
 }
 
 // ID names a point for people.
 func (p Point) ID() string { return fmt.Sprintf("%s/%d", p.Cluster, p.Index) }
 
+// State is complete, partial or damaged.
+func (p Point) State() string {
+	switch {
+	case p.Damaged:
+		return "damaged"
+	case p.Partial:
+		return Partial
+	}
+	return Complete
+}
+
+func markerPrefix(cluster uuid.ID) string { return fmt.Sprintf("points/%s/", cluster) }
+
 // marker is the key of the empty object that makes a point visible. It says all that a list needs.
 func (p Point) marker() string {
-	state := "complete"
-	if p.Partial {
-		state = "partial"
-	}
-	return fmt.Sprintf("points/%s/%020d-%d-%d-%s", p.Cluster, p.Index, p.Time.UnixMilli(), p.Bytes, state)
+	p.Partial, p.Damaged = p.Partial && !p.Damaged, false
+	return fmt.Sprintf("%s%020d-%d-%d-%s", markerPrefix(p.Cluster), p.Index, p.Time.UnixMilli(), p.Bytes, p.State())
 }
+
+// damageMarker is the key of another empty object, beside the marker of a point that is damaged.
+func (p Point) damageMarker() string { return p.marker() + "-damaged" }
 
 var markerPattern = regexp.MustCompile(`^points/([\w-]{22})/(\d{20})-(\d{1,18})-(\d{1,18})-(complete|partial)$`)
 
@@ -49,7 +64,7 @@ func parseMarker(key string) (p Point, ok bool) {
 	index, indexErr := strconv.ParseUint(m[2], 10, 64)
 	millis, _ := strconv.ParseInt(m[3], 10, 64) // 18 digits fit
 	size, _ := strconv.ParseInt(m[4], 10, 64)
-	return Point{cluster, index, time.UnixMilli(millis).UTC(), size, m[5] == "partial"}, clusterErr == nil && indexErr == nil
+	return Point{cluster, index, time.UnixMilli(millis).UTC(), size, m[5] == Partial, false}, clusterErr == nil && indexErr == nil
 }
 
 func (p Point) dataPrefix() string  { return fmt.Sprintf("data/%s/", p.Cluster) }
@@ -61,11 +76,14 @@ func (p Point) newKey(of partitionID, kind string) string {
 	return fmt.Sprintf("%s%s/%d/%d.%s.%s", p.dataPrefix(), of.Topic, of.Number, p.Index, rand.Text()[:12], kind)
 }
 
-// writerOf returns the index of the point that wrote an object below dataPrefix.
-func writerOf(key string) (index uint64, ok bool) {
+// writerOf returns the index of the point that wrote an object below dataPrefix, or 0 if it has another name.
+func writerOf(key string) uint64 {
 	number, _, found := strings.Cut(path.Base(key), ".")
 	index, err := strconv.ParseUint(number, 10, 64)
-	return index, found && err == nil
+	if !found || err != nil {
+		return 0
+	}
+	return index
 }
 
 // List returns the points of all clusters in a store, by cluster, oldest first.
@@ -74,29 +92,41 @@ func List(ctx context.Context, store objstore.Store) ([]Point, error) {
 }
 
 func listCluster(ctx context.Context, store objstore.Store, cluster uuid.ID) ([]Point, error) {
-	return listBelow(ctx, store, fmt.Sprintf("points/%s/", cluster))
+	return listBelow(ctx, store, markerPrefix(cluster))
 }
 
 func listBelow(ctx context.Context, store objstore.Store, prefix string) ([]Point, error) {
-	points := []Point{}
+	var keys []string
 	for o, err := range store.List(ctx, prefix) {
 		if err != nil {
 			return nil, err
 		}
-		if p, ok := parseMarker(o.Key); ok {
+		keys = append(keys, o.Key)
+	}
+	return parseMarkers(keys), nil
+}
+
+func parseMarkers(keys []string) []Point {
+	slices.Sort(keys)
+	points := []Point{}
+	for _, key := range keys {
+		if p, ok := parseMarker(key); ok {
+			_, p.Damaged = slices.BinarySearch(keys, p.damageMarker())
+			p.Partial = p.Partial || p.Damaged
 			points = append(points, p)
 		}
 	}
 	slices.SortFunc(points, func(a, b Point) int {
 		return cmp.Or(slices.Compare(a.Cluster[:], b.Cluster[:]), cmp.Compare(a.Index, b.Index))
 	})
-	return points, nil
+	return points
 }
 
 // Choice selects a point. The zero value is the newest complete point of the only cluster in the store.
 type Choice struct {
-	ID string    // of a point, which may be partial, or of a cluster
-	At time.Time // unless it is zero, the point must not have begun later
+	ID     string    // of a point, which may be partial, or of a cluster
+	At     time.Time // unless it is zero, the point must not have begun later
+	Broken bool      // the point may also be partial or damaged
 }
 
 // Find returns the point that the choice selects.
@@ -127,13 +157,17 @@ func (c Choice) among(points []Point) (Point, error) {
 	case points[0].Cluster != points[len(points)-1].Cluster:
 		return Point{}, fmt.Errorf("there are backups of several clusters: name a cluster or a point; %s", hint)
 	}
+	// By time, because a recovered copy of a cluster has higher indexes than the original ever will.
+	if points[len(points)-1].Index > points[0].Index+otherEra {
+		slices.SortStableFunc(points, func(a, b Point) int { return a.Time.Compare(b.Time) })
+	}
 	for _, p := range slices.Backward(points) {
-		if !p.Partial && (c.At.IsZero() || !p.Time.After(c.At)) {
+		if (!p.Partial || c.Broken) && (c.At.IsZero() || !p.Time.After(c.At)) {
 			return p, nil
 		}
 	}
 	if !c.At.IsZero() {
 		return Point{}, fmt.Errorf("no complete point began at or before %s; %s", c.At.UTC().Format(time.RFC3339), hint)
 	}
-	return Point{}, fmt.Errorf("all points are partial: name one to use it anyway; %s", hint)
+	return Point{}, fmt.Errorf("all points are partial or damaged: name one, or pass --restore-skip-broken; %s", hint)
 }

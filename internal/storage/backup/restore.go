@@ -2,10 +2,14 @@ package backup
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
+	"path"
 	"slices"
+	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -15,6 +19,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/deadline"
 	"github.com/chronik-stream/chronik/internal/storage/batches"
 	"github.com/chronik-stream/chronik/internal/storage/objstore"
+	"github.com/chronik-stream/chronik/internal/storage/state"
+	"github.com/chronik-stream/chronik/internal/storage/tier"
 	"github.com/chronik-stream/chronik/partition/log"
 	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/wire/record"
@@ -24,6 +30,7 @@ const (
 	progressEvery = 5 * time.Second
 	// downloadAttempts is how often an object is tried whose download breaks off.
 	downloadAttempts = 4
+	takeOverAfter    = 2 * time.Minute
 )
 
 // Restore fills the data directory of one founder of a new cluster.
@@ -37,36 +44,58 @@ type Restore struct {
 	Logs        log.DirOptions // of a directory that is not open
 	RaftDir     string
 	Configs     map[string]string // that the node was started with
-	Logger      *slog.Logger
+	// SkipBroken restores a partition without the records that the store has lost, instead of failing.
+	SkipBroken bool
+	Logger     *slog.Logger
 
+	broken sync.Map // of the names of the partitions that lack records
 	img    *raftmeta.Image
 	loaded atomic.Int64 // bytes
 }
 
 // RestoredFrom returns the ID of the point from which a cluster was restored, or "".
 func RestoredFrom(img *raftmeta.Image) string {
-	return img.Config(raftmeta.BackupResource, "")[keyRestored]
+	return state.Of(img, state.Backups)[keyRestored]
+}
+
+// Origin is what a node that was asked to restore needs to know of a cluster before it joins.
+type Origin struct {
+	Restored string // see RestoredFrom
+	Brokers  []int32
+}
+
+func originOf(img *raftmeta.Image) Origin {
+	o := Origin{Restored: RestoredFrom(img)}
+	for b := range img.Brokers() {
+		o.Brokers = append(o.Brokers, b.ID)
+	}
+	return o
+}
+
+// AskOrigin has Node.Serve of a member answer. A member of release 0.3 counts as one that was not restored.
+func AskOrigin(call func(body []byte) ([]byte, error)) (Origin, error) {
+	body, _ := json.Marshal(message{Origin: true}) // it has only a flag
+	body, err := call(body)
+	var r reply
+	_ = json.Unmarshal(body, &r)
+	return r.Origin, err
 }
 
 // Run loads this node's replicas, and then writes the first snapshot of the metadata log. So a node with a metadata log
 // has all its records. After an error or a crash, another Run continues.
 func (r *Restore) Run(ctx context.Context) error {
 	ctx = objstore.Persistent(ctx)
-	old, err := r.Point.readMetadata(ctx, r.Store)
-	if err != nil {
-		return err
-	}
-	c, err := r.Point.readCatalog(ctx, r.Store)
+	c, err := r.Point.open(ctx, r.Store)
 	if err != nil {
 		return err
 	}
 	r.Cluster.State = map[string]string{keyRestored: r.Point.ID()}
 	r.Cluster.Starts = map[raftmeta.TopicPartition]int64{}
-	for _, e := range c.Partitions {
+	for _, e := range c.entries {
 		r.Cluster.Starts[raftmeta.TopicPartition{TopicID: e.Topic, Partition: e.Number}] = e.Start
 	}
-	r.img = r.Cluster.Image(old)
-	own := slices.DeleteFunc(c.Partitions, func(e entry) bool {
+	r.img = r.Cluster.Image(c.img)
+	own := slices.DeleteFunc(c.entries, func(e entry) bool {
 		t, ok := r.img.TopicByID(e.Topic)
 		return !ok || !t.Has(e.Number) || !slices.Contains(t.Partitions[e.Number].Replicas, r.NodeID)
 	})
@@ -78,6 +107,14 @@ func (r *Restore) Run(ctx context.Context) error {
 		return err
 	}
 	r.Logger.Info("restored the records of this node", "partitions", len(own), "bytes", r.loaded.Load())
+	var broken []string
+	for name := range r.broken.Range {
+		broken = append(broken, name.(string))
+	}
+	if len(broken) > 0 {
+		slices.Sort(broken)
+		r.Logger.Error("these partitions were restored without some or all of their records", "partitions", strings.Join(broken, ", "))
+	}
 	return r.Cluster.Seed(r.RaftDir, r.img)
 }
 
@@ -92,7 +129,6 @@ func (r *Restore) loadAll(ctx context.Context, dir *log.Dir, entries []entry) er
 	for _, e := range entries {
 		total += tieredBytes(r.img, e.partitionID)
 	}
-	slices.SortStableFunc(entries, func(a, b entry) int { return r.rank(a) - r.rank(b) })
 	r.Logger.Info("restoring", "point", r.Point.ID(), "time", r.Point.Time, "partitions", len(entries), "bytes", total)
 	running, stop := context.WithCancel(ctx)
 	var background errgroup.Group
@@ -103,43 +139,124 @@ func (r *Restore) loadAll(ctx context.Context, dir *log.Dir, entries []entry) er
 		}
 		return nil
 	})
-	loads, loading := errgroup.WithContext(ctx)
-	loads.SetLimit(parallelRequests)
+	first := slices.DeleteFunc(slices.Clone(entries), func(e entry) bool { return !r.isFirstReplica(e) })
+	err := r.each(ctx, first, r.copyTiered)
+	if err == nil {
+		err = r.each(ctx, entries, func(ctx context.Context, e entry) error { return r.loadOrSkip(ctx, dir, e) })
+	}
+	if err == nil {
+		err = r.awaitTiered(ctx, slices.DeleteFunc(entries, r.isFirstReplica))
+	}
+	stop()
+	return errors.Join(err, background.Wait())
+}
+
+// each stops at the first error.
+func (r *Restore) each(ctx context.Context, entries []entry, do func(context.Context, entry) error) error {
+	work, ctx := errgroup.WithContext(ctx)
+	work.SetLimit(parallelRequests)
 	for _, e := range entries {
-		loads.Go(func() error {
-			_, err := r.load(loading, dir, e)
-			if err == nil {
-				err = r.copyTiered(loading, e.partitionID)
-			}
-			if err != nil {
+		work.Go(func() error {
+			if err := do(ctx, e); err != nil {
 				return fmt.Errorf("%s: %w", e.nameIn(r.img), err)
 			}
 			return nil
 		})
 	}
-	err := loads.Wait()
-	stop()
-	return errors.Join(err, background.Wait())
+	return work.Wait()
 }
 
-// rank is this node's place among the replicas of a partition. Each node begins with those that it is first for, so
-// that the others find their tiered records copied.
-func (r *Restore) rank(e entry) int {
+func (r *Restore) isFirstReplica(e entry) bool {
 	t, _ := r.img.TopicByID(e.Topic)
-	return slices.Index(t.Partitions[e.Number].Replicas, r.NodeID)
+	return t.Partitions[e.Number].Replicas[0] == r.NodeID
+}
+
+// tiered returns the tiered records of a partition where the backup has them, and where the new cluster gets them.
+func (r *Restore) tiered(e entry) (from, to tier.Stored) {
+	head := r.img.Tier(e.Topic, e.Number)
+	return tier.Stored{Store: r.Store, Cluster: r.Point.Cluster, Head: head},
+		tier.Stored{Store: r.Destination, Cluster: r.Cluster.ClusterID, Head: head}
+}
+
+var errNoDestination = errors.New("it has records in tiered storage: start all nodes with the same --object-store")
+
+// copyTiered gives the new cluster its own copy of a partition's tiered records.
+func (r *Restore) copyTiered(ctx context.Context, e entry) error {
+	from, to := r.tiered(e)
+	if from.Head.HasRecords() && r.Destination == nil {
+		return errNoDestination
+	}
+	c := tier.Copy{Store: to.Store, Cluster: to.Cluster, Topic: e.Topic, Copied: func(bytes int64) { r.loaded.Add(bytes) }}
+	if r.SkipBroken {
+		c.Skip = func(err error) { r.skip(e, err) }
+	}
+	return from.CopyTo(ctx, c)
+}
+
+// awaitTiered waits until the first replicas of partitions have copied their tiered records, so that each is copied once.
+// If no node copies anything for takeOverAfter, this one does.
+func (r *Restore) awaitTiered(ctx context.Context, entries []entry) error {
+	entries = slices.DeleteFunc(entries, func(e entry) bool { return !r.img.Tier(e.Topic, e.Number).HasRecords() })
+	if len(entries) > 0 && r.Destination == nil {
+		return errNoDestination
+	}
+	for known, moved, pause := 0, time.Now(), time.Second/4; len(entries) > 0; pause = min(2*pause, progressEvery) {
+		manifests, objects := map[string]bool{}, 0
+		for o, err := range r.Destination.List(ctx, tier.Prefix(r.Cluster.ClusterID)) {
+			if err != nil {
+				return err
+			}
+			objects++
+			if strings.HasSuffix(o.Key, ".manifest") {
+				manifests[path.Dir(o.Key)] = true // a leader may have replaced the one that was copied
+			}
+		}
+		entries = slices.DeleteFunc(entries, func(e entry) bool {
+			_, to := r.tiered(e)
+			copied := manifests[path.Dir(to.ManifestKey())]
+			if copied {
+				r.loaded.Add(to.Head.Log.Bytes)
+			}
+			return copied
+		})
+		if objects != known {
+			known, moved = objects, time.Now()
+		}
+		if time.Since(moved) > takeOverAfter {
+			r.Logger.Warn("no other node copies the tiered records, so this one does", "partitions", len(entries))
+			return r.each(ctx, entries, r.copyTiered)
+		}
+		if len(entries) > 0 && deadline.Sleep(ctx, pause) != nil {
+			return ctx.Err()
+		}
+	}
+	return nil
+}
+
+func (r *Restore) skip(e entry, reason error) {
+	if _, known := r.broken.LoadOrStore(e.nameIn(r.img), true); !known {
+		r.Logger.Error("leaving out records that the backup has lost", "partition", e.nameIn(r.img), "err", reason)
+	}
+}
+
+// loadOrSkip leaves the log of a broken partition empty, at the offset where its copy ends. All replicas find the same
+// objects to be lost, so their logs agree.
+func (r *Restore) loadOrSkip(ctx context.Context, dir *log.Dir, e entry) error {
+	l, err := r.load(ctx, dir, e)
+	if !r.SkipBroken || l == nil || !objstore.IsLost(err) {
+		return err
+	}
+	r.skip(e, err)
+	return l.Reset(e.End)
 }
 
 // load makes the log of a partition equal to its copy. A partition that has never had a record needs none.
 func (r *Restore) load(ctx context.Context, dir *log.Dir, e entry) (*log.Log, error) {
 	if e.Failure != "" {
-		r.Logger.Warn("the point is partial: this partition ends at an earlier one", "partition", e.nameIn(r.img), "reason", e.Failure)
+		r.Logger.Warn("the point is partial: this partition may lack records", "partition", e.nameIn(r.img), "reason", e.Failure)
 	}
 	if e.End == 0 || ctx.Err() != nil {
 		return nil, ctx.Err()
-	}
-	objects, err := e.readWhole(ctx, r.Store)
-	if err != nil {
-		return nil, err
 	}
 	t, _ := r.img.TopicByID(e.Topic)
 	cfg := config.ResolveTopic(t.Config, config.Layers{Static: r.Configs, DynamicDefault: r.img.Config(raftmeta.BrokerResource, "")}).Topic()
@@ -148,14 +265,19 @@ func (r *Restore) load(ctx context.Context, dir *log.Dir, e entry) (*log.Log, er
 	if err != nil {
 		return nil, err
 	}
+	objects, err := e.readWhole(ctx, r.Store)
+	if err != nil {
+		return l, err
+	}
 	if len(objects) == 0 {
 		return l, l.Reset(e.End)
 	}
+	wasEmpty := l.StartOffset() == l.EndOffset()
 	for i, o := range objects {
 		// An earlier run has verified every object but the last that it wrote to.
-		if o.Next >= l.EndOffset() {
+		if wasEmpty || o.Next >= l.EndOffset() {
 			if err := r.loadObject(ctx, l, o, i == 0); err != nil {
-				return nil, err
+				return l, err
 			}
 		}
 		r.loaded.Add(o.Size)
@@ -178,8 +300,7 @@ func (r *Restore) loadObject(ctx context.Context, l *log.Log, o object, first bo
 			}
 			return logErr
 		})
-		if err == nil || logErr != nil || attempt == downloadAttempts || errors.Is(err, ErrCorrupt) ||
-			errors.Is(err, objstore.ErrNotFound) || deadline.Sleep(ctx, time.Second) != nil {
+		if err == nil || logErr != nil || attempt == downloadAttempts || objstore.IsLost(err) || deadline.Sleep(ctx, time.Second) != nil {
 			return err
 		}
 		r.Logger.Warn("a download failed; retrying", "err", err)

@@ -4,29 +4,37 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/deadline"
+	"github.com/chronik-stream/chronik/internal/storage/state"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
 const (
 	scheduleCheck = time.Second
-	// retryAfter is the longest pause after a scheduled run that has failed.
+	// retryAfter is the pause after a scheduled run that has failed. After a partial one, it doubles up to maxPause.
 	retryAfter = 30 * time.Second
-	// A partial point is followed by another, because a leader has usually just moved, and little is left to upload.
-	maxRounds  = 3
-	roundPause = 2 * time.Second
-	// A sweep lists all objects, so there are only so many of them in each backup.retention.ms.
-	sweepsPerRetention = 24
+	maxPause   = 10 * time.Minute
+	// A partial point is followed by another, because a leader has usually just moved, and little is left to upload. That
+	// ends after maxRounds, or after sameRounds with the same failures.
+	maxRounds, sameRounds = 10, 3
+	roundPause            = 2 * time.Second
 
 	keptRuns    = 8
 	maxProblems = 10
 )
 
-// Run makes the backups that are requested or due, one at a time, until ctx ends.
+// Run makes the backups that are requested or due, one at a time, until ctx ends. It also verifies the store, and loads
+// the topics that are being restored.
 func (n *Node) Run(ctx context.Context) error {
+	var others sync.WaitGroup
+	defer others.Wait()
+	others.Go(func() { n.runVerifications(ctx) })
+	others.Go(func() { n.runRestores(ctx) })
 	tick := time.NewTicker(scheduleCheck)
 	defer tick.Stop()
 	for {
@@ -39,6 +47,7 @@ func (n *Node) Run(ctx context.Context) error {
 		if run, ok := n.next(); ok {
 			n.backUp(ctx, run)
 		}
+		n.tidy(ctx)
 	}
 }
 
@@ -81,13 +90,26 @@ func (n *Node) next() (run Run, ok bool) {
 	return run, true
 }
 
+// isDue also asks for a backup that replaces a damaged one, with or without a schedule.
 func (n *Node) isDue() bool {
-	interval := n.interval()
-	if interval <= 0 || n.o.Controller() != n.o.NodeID || n.o.Ready() != nil {
-		return false
+	interval, now := n.interval(), n.o.Now() // the distances are absolute, because clocks can go back
+	scheduled := interval > 0 && now.Sub(n.lastComplete()).Abs() >= interval && n.isController()
+	n.mu.Lock()
+	if !scheduled {
+		n.dueSince = time.Time{}
+	} else if n.dueSince.IsZero() {
+		n.dueSince = now
 	}
-	now := n.o.Now() // the distances are absolute, because clocks can go back
-	return now.Sub(n.lastComplete()).Abs() >= interval && now.Sub(n.tried).Abs() >= min(interval, n.pause)
+	n.mu.Unlock()
+	if n.damage() != "" && n.damageState() != n.repaired && n.isController() {
+		return now.Sub(n.tried).Abs() >= min(retryAfter, n.pause)
+	}
+	return scheduled && now.Sub(n.tried).Abs() >= min(interval, n.pause)
+}
+
+// damageState changes when another attempt to replace a damaged backup may succeed.
+func (n *Node) damageState() string {
+	return fmt.Sprint(n.lastComplete(), n.damage(), len(state.Losses(n.o.Meta.Image())))
 }
 
 func (n *Node) publish(run Run) {
@@ -97,9 +119,9 @@ func (n *Node) publish(run Run) {
 }
 
 func (n *Node) backUp(ctx context.Context, run Run) {
-	began := n.o.Now()
-	n.tried, n.pause = began, n.interval()
+	began, damage := n.o.Now(), n.damageState()
 	err := n.createPoints(ctx, &run)
+	n.tried = n.o.Now()
 	switch {
 	case errors.Is(err, raftmeta.ErrLevelTooLow):
 		run.State, run.Problems = Failed, []string{"backups need a higher feature level: run `chronik cluster upgrade`"}
@@ -115,30 +137,40 @@ func (n *Node) backUp(ctx context.Context, run Run) {
 	case ctx.Err() != nil:
 		return
 	case run.State == Failed:
-		n.tried, n.pause = n.o.Now(), retryAfter
+		n.pause = retryAfter
 		n.metrics.failures.Inc()
 		n.o.Logger.Error("backup failed", "err", run.Problems[0])
-		return
 	case run.State == Partial:
+		n.pause, n.repaired = min(max(2*n.pause, retryAfter), maxPause), damage
 		n.metrics.failures.Inc()
 		n.o.Logger.Error("backup is partial", "point", run.Point.ID(), "failed_partitions", run.Failed, "first", run.Problems[0])
 	default:
+		n.pause = 0
+		n.mu.Lock()
+		n.dueSince = time.Time{}
+		n.mu.Unlock()
 		n.o.Logger.Info("backup is complete", "point", run.Point.ID(), "partitions", run.Partitions, "new_bytes", run.NewBytes,
 			"took", n.o.Now().Sub(began))
 	}
-	n.tidy(ctx, *run.Point)
 }
 
 // createPoints goes on after a partial point for as long as that helps.
 func (n *Node) createPoints(ctx context.Context, run *Run) error {
+	if err := n.o.Store.Await(ctx); err != nil {
+		return err
+	}
 	select {
 	case n.turn <- struct{}{}:
 		defer func() { <-n.turn }()
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	without := distrust{all: run.Full, missing: run.requested, partitions: n.incomplete}
-	for round := 1; ; round++ {
+	without := distrust{
+		all: run.Full, suspects: n.suspectKeys(),
+		missing: run.requested || n.damage() != "" || n.o.Now().Sub(n.checked).Abs() >= n.checkInterval(),
+	}
+	var before []string
+	for round, same := 1, 1; ; round++ {
 		earlier := run.NewBytes
 		point, failures, err := n.coordinator.createPoint(ctx, without, func(done, all int, bytes int64) {
 			run.PartitionsDone, run.Partitions, run.NewBytes = done, all, earlier+bytes
@@ -147,35 +179,23 @@ func (n *Node) createPoints(ctx context.Context, run *Run) error {
 		if err != nil {
 			return err
 		}
-		n.incomplete, without = nil, distrust{}
 		run.Point, run.Failed, run.Problems = &point, len(failures), slices.Clone(failures[:min(len(failures), maxProblems)])
-		if !point.Partial || round == maxRounds || deadline.Sleep(ctx, roundPause) != nil {
+		if !point.Partial {
+			if without.missing {
+				n.checked = point.Time
+			}
 			return nil
 		}
-	}
-}
-
-// tidy deletes what has expired, and looks for objects that the newest point has lost.
-func (n *Node) tidy(ctx context.Context, newest Point) {
-	now, retention := n.o.Now(), n.retention()
-	if now.Sub(n.swept).Abs() < min(retention/sweepsPerRetention, time.Hour) {
-		return
-	}
-	n.swept = now
-	deleted, err := sweep(ctx, n.o.Store, newest.Cluster, now.Add(-retention))
-	if deleted > 0 && err == nil {
-		n.o.Logger.Info("deleted expired backup objects", "objects", deleted)
-	}
-	incomplete, checkErr := newest.incomplete(ctx, n.o.Store)
-	n.incomplete = incomplete
-	if len(incomplete) > 0 {
-		n.metrics.failures.Inc()
-		n.o.Logger.Error("objects of the newest backup are missing; the next one uploads their partitions again. "+
-			"Check that no lifecycle rule expires them", "point", newest.ID(), "partitions", len(incomplete))
-	}
-	err = errors.Join(err, checkErr)
-	if err != nil && ctx.Err() == nil {
-		n.metrics.failures.Inc()
-		n.o.Logger.Warn("failed to delete expired backups; will retry", "err", err)
+		n.checked, without.all, without.missing = time.Time{}, false, true
+		same++
+		if !slices.Equal(failures, before) {
+			same, before = 1, failures
+		}
+		if round == maxRounds || same == sameRounds {
+			return n.coordinator.publish(ctx, point)
+		}
+		if err := deadline.Sleep(ctx, roundPause); err != nil {
+			return err
+		}
 	}
 }

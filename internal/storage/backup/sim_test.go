@@ -10,11 +10,14 @@ import (
 	"os"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/storage/objstore"
+	"github.com/chronik-stream/chronik/internal/testkit/simstore"
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 	"github.com/chronik-stream/chronik/internal/vfs"
 	"github.com/chronik-stream/chronik/partition/log"
@@ -23,7 +26,8 @@ import (
 )
 
 // TestSeeds lets two controllers make backups and sweep at once, through a store that is slow, fails, and carries out
-// requests late. They crash at any step. Meanwhile the broker takes transactions, compacts and deletes.
+// requests late. They crash at any step. Meanwhile the broker takes transactions, compacts and deletes. Every third
+// store loses objects, and every third has a retention policy.
 func TestSeeds(t *testing.T) {
 	first, seeds, restores := testutil.Seed(t), 5, 0
 	if n, err := strconv.Atoi(os.Getenv("CHRONIK_SIM_SEEDS")); err == nil {
@@ -46,7 +50,11 @@ func TestSeeds(t *testing.T) {
 func play(t *testing.T, seed uint64) (restores int, violation error) {
 	synctest.Test(t, func(t *testing.T) {
 		d := &dice{rng: rand.New(rand.NewPCG(seed, 0))}
-		w := newWorld(t, d)
+		net := simstore.NewNetwork(seed, 80, 100)
+		w := newWorld(t, net)
+		if seed%3 == 2 {
+			w.store.Retain(4 * time.Second)
+		}
 		ctx, stop := context.WithTimeout(t.Context(), 20*time.Second)
 		defer stop()
 		var all sync.WaitGroup
@@ -57,17 +65,25 @@ func play(t *testing.T, seed uint64) (restores int, violation error) {
 			all.Go(func() { w.control(ctx, d) })
 		}
 		var newest Point
+		var whole []Point
 		for ; violation == nil && ctx.Err() == nil; time.Sleep(100 * time.Millisecond) {
 			before := newest
 			newest, violation = w.checkNewest(newest)
 			if newest != before {
-				restores++
+				restores, whole = restores+1, append(whole, newest)
+			}
+			if seed%3 == 1 && d.n(40) == 0 {
+				w.loseObject(d, newest)
+			}
+			if seed%3 == 2 && violation == nil {
+				violation = w.checkListed(whole)
 			}
 		}
 		stop()
 		all.Wait()
-		w.store.late.Wait()
-		w.store.dice = nil
+		net.Late.Wait()
+		net.Heal()
+		w.store.Retain(0)
 		if violation == nil {
 			violation = w.checkFinal(newest)
 		}
@@ -100,28 +116,70 @@ func (w *world) control(ctx context.Context, d *dice) {
 			life = time.Duration(d.n(400)) * time.Millisecond
 		}
 		alive, crash := context.WithTimeout(ctx, life)
-		if p, _, err := c.createPoint(alive, distrust{all: d.n(10) == 0}, func(int, int, int64) {}); err == nil {
-			_, _ = sweep(alive, w.store, p.Cluster, time.Now().Add(-time.Duration(d.n(3))*time.Second))
+		p, _, err := c.createPoint(alive, distrust{all: d.n(10) == 0}, func(int, int, int64) {})
+		if err == nil && p.Partial {
+			err = c.publish(alive, p)
+		}
+		if err == nil {
+			_ = expire(alive, w.store, time.Now().Add(-time.Duration(d.n(3))*time.Second))
 		}
 		crash()
 	}
 }
 
+func expire(ctx context.Context, store objstore.Store, expiry time.Time) error {
+	points, err := List(ctx, store)
+	if keep, ok := oldestKept(points, expiry); ok && err == nil {
+		_, _, err = sweep(ctx, store, points, keep)
+	}
+	return err
+}
+
+// loseObject removes an object with records of a point. Only points that begin later must do without it.
+func (w *world) loseObject(d *dice, p Point) {
+	needed, _ := p.needs(context.Background(), w.store.Frozen()) // there may be no point yet
+	keys := slices.DeleteFunc(slices.Sorted(maps.Keys(needed)), func(key string) bool { return !strings.HasSuffix(key, ".log") })
+	if len(keys) > 0 {
+		w.store.Lose(keys[d.n(len(keys))], false)
+		w.lostAt = w.Image().Index()
+	}
+}
+
+func checkWhole(store *simstore.Store, p Point) error {
+	needed, err := p.needs(context.Background(), store)
+	for _, key := range append(store.Keys(), "") {
+		delete(needed, key)
+	}
+	if err != nil || len(needed) > 0 {
+		return fmt.Errorf("B2: point %d has lost objects: %v %v", p.Index, needed, err)
+	}
+	return nil
+}
+
+// checkListed makes sure that points stay whole for as long as they are listed.
+func (w *world) checkListed(points []Point) (err error) {
+	store := w.store.Frozen()
+	keys := store.Keys()
+	for _, p := range points {
+		if slices.Contains(keys, p.marker()) {
+			return checkWhole(store, p) // the oldest loses its objects first
+		}
+	}
+	return nil
+}
+
 // checkNewest makes sure that the newest complete point is whole and no older than the one before, and restores it.
 func (w *world) checkNewest(before Point) (Point, error) {
-	store := w.store.frozen()
+	store := w.store.Frozen()
 	p, err := Choice{}.Find(context.Background(), store)
 	switch {
 	case p.Index < before.Index:
 		return p, fmt.Errorf("B1: point %d is gone, and %d is the newest complete one (%v)", before.Index, p.Index, err)
-	case p.Index == 0:
+	case p.Index <= w.lostAt:
 		return p, nil
 	}
-	if missing, err := p.incomplete(context.Background(), store); err != nil || len(missing) > 0 {
-		return p, fmt.Errorf("B2: point %d has lost objects: %v %v", p.Index, missing, err)
-	}
-	if p == before {
-		return p, nil
+	if err := checkWhole(store, p); err != nil || p == before {
+		return p, err
 	}
 	return p, w.checkRestore(store, p)
 }
@@ -131,7 +189,7 @@ func (w *world) checkFinal(before Point) error {
 	ctx := context.Background()
 	p, failures, err := w.coordinator().createPoint(ctx, distrust{}, func(int, int, int64) {})
 	if err == nil {
-		_, err = sweep(ctx, w.store, p.Cluster, time.Now().Add(time.Second))
+		err = expire(ctx, w.store, time.Now().Add(time.Second))
 	}
 	if err != nil || p.Partial {
 		return fmt.Errorf("B6: a backup without faults fails: %v %v", err, failures)
@@ -139,16 +197,19 @@ func (w *world) checkFinal(before Point) error {
 	if _, err := w.checkNewest(before); err != nil {
 		return err
 	}
-	needed, _, err := p.references(ctx, w.store)
-	for key := range w.store.objects {
-		if _, ok := needed[key]; !ok && key != p.marker() {
+	if key := w.store.WrittenTwice(); key != "" {
+		return fmt.Errorf("B8: %s was written twice", key)
+	}
+	needed, err := p.needs(ctx, w.store)
+	for _, key := range w.store.Keys() {
+		if !needed[key] && key != p.marker() {
 			return fmt.Errorf("B7: %s is left over", key)
 		}
 	}
 	return err
 }
 
-func (w *world) checkRestore(store *memoryStore, p Point) error {
+func (w *world) checkRestore(store *simstore.Store, p Point) error {
 	ctx := context.Background()
 	img, err := p.readMetadata(ctx, store)
 	testutil.Must(w.t, err)

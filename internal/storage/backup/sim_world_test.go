@@ -3,6 +3,7 @@ package backup
 import (
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"strconv"
 	"sync"
 	"testing"
@@ -11,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/chronik-stream/chronik/internal/limits/budget"
+	"github.com/chronik-stream/chronik/internal/testkit/simstore"
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 	"github.com/chronik-stream/chronik/internal/uuid"
 	"github.com/chronik-stream/chronik/internal/vfs"
@@ -33,7 +35,7 @@ var (
 // world is one broker with real logs, replicas and metadata, and a store in memory.
 type world struct {
 	t        *testing.T
-	store    *memoryStore
+	store    *simstore.Store
 	dir      *log.Dir
 	replicas map[partitionID]*partition.Replica
 	uploader *uploader
@@ -43,6 +45,7 @@ type world struct {
 	changes   []change           // of the compacted topic, by offset
 	committed []int              // the transactions that were decided so
 	promised  map[uint64]promise // by point
+	lostAt    uint64             // the index at which the store last lost an object
 }
 
 type change struct{ key, value string } // an empty value deletes
@@ -53,9 +56,21 @@ type promise struct {
 	committed int
 }
 
-func newWorld(t *testing.T, d *dice) *world {
+// dice is a source of randomness for several goroutines.
+type dice struct {
+	mu  sync.Mutex
+	rng *rand.Rand
+}
+
+func (d *dice) n(below int) int {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.rng.IntN(below)
+}
+
+func newWorld(t *testing.T, net *simstore.Network) *world {
 	w := &world{
-		t: t, store: &memoryStore{dice: d, objects: map[string][]byte{}}, img: raftmeta.NewImage(),
+		t: t, store: simstore.New(net), img: raftmeta.NewImage(),
 		replicas: map[partitionID]*partition.Replica{}, promised: map[uint64]promise{},
 	}
 	w.must(&raftmeta.InitCluster{ClusterID: uuid.ID{9}})
@@ -82,7 +97,7 @@ func newWorld(t *testing.T, d *dice) *world {
 		}
 	}
 	w.uploader = &uploader{
-		store: w.store, image: w.image, reach: func(context.Context, raftmeta.Committed) error { return nil },
+		store: w.store, image: w.Image, reach: func(context.Context, raftmeta.Committed) error { return nil },
 		replica: func(id partitionID) *partition.Replica { return w.replicas[id] },
 		memory:  budget.NewPool("memory", 1<<30), uploaded: prometheus.NewCounter(prometheus.CounterOpts{Name: "uploaded"}),
 		objectBytes: 2 << 10, turnLength: 30 * time.Millisecond,
@@ -90,7 +105,7 @@ func newWorld(t *testing.T, d *dice) *world {
 	return w
 }
 
-func (w *world) image() *raftmeta.Image {
+func (w *world) Image() *raftmeta.Image {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.img
@@ -130,6 +145,7 @@ func (w *world) BeginBackup(context.Context) (img *raftmeta.Image, err error) {
 func (w *world) coordinator() *coordinator {
 	return &coordinator{
 		store: w.store, meta: w, now: time.Now,
+		tiered: func(context.Context, *contents, bool) (map[partitionID]error, error) { return nil, nil },
 		upload: func(ctx context.Context, _ *raftmeta.Broker, req uploadRequest) ([]outcome, error) {
 			return w.uploader.serve(ctx, req)
 		},
@@ -182,7 +198,7 @@ func (w *world) compact() {
 // transact runs transactions until ctx ends, with a pause after each step. The time of a request carries the number of
 // its transaction.
 func (w *world) transact(ctx context.Context, d *dice) {
-	head := raftmeta.TxnRequest{CoordEpoch: payer.Shard(w.image()).Epoch, ID: payer.ID, Producer: raftmeta.NoProducer}
+	head := raftmeta.TxnRequest{CoordEpoch: payer.Shard(w.Image()).Epoch, ID: payer.ID, Producer: raftmeta.NoProducer}
 	t := w.must(&raftmeta.InitTxn{TxnRequest: head, Timeout: 60_000}).Txn
 	partitions := []raftmeta.TopicPartition{{TopicID: ledgers[0].Topic}, {TopicID: ledgers[1].Topic, Partition: 1}}
 	step := func() { time.Sleep(time.Duration(d.n(30)) * time.Millisecond) }
@@ -193,14 +209,14 @@ func (w *world) transact(ctx context.Context, d *dice) {
 		for i, id := range ledgers {
 			step()
 			spec := record.Spec{Producer: &record.Producer{ID: t.Producer.ID, Epoch: t.Producer.Epoch}, Transactional: true}
-			w.append(id, spec, writer.Guard(w.image, partitions[i]), change{"k", strconv.Itoa(number)})
+			w.append(id, spec, writer.Guard(w.Image, partitions[i]), change{"k", strconv.Itoa(number)})
 		}
 		step()
 		t = w.must(&raftmeta.EndTxn{TxnRequest: head, Commit: d.n(4) > 0, NewEpoch: true}).Txn
-		order := txn.Order{Key: payer, Begun: t.Begun, Known: w.image().Position()}
+		order := txn.Order{Key: payer, Begun: t.Begun, Known: w.Image().Position()}
 		for i, id := range ledgers {
 			step()
-			order.Mark(w.image, partitions[i], w.replicas[id], time.Now(), func(err error) { testutil.Must(w.t, err) })
+			order.Mark(w.Image, partitions[i], w.replicas[id], time.Now(), func(err error) { testutil.Must(w.t, err) })
 		}
 		head.Marked = t.Begun
 	}

@@ -1,23 +1,24 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"sync"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/chronik-stream/chronik/internal/mutant"
 	"github.com/chronik-stream/chronik/internal/storage/objstore"
-	"github.com/chronik-stream/chronik/internal/uuid"
 )
 
-// parallelRequests bounds the small requests that are in flight.
-const parallelRequests = 16
+const (
+	// parallelRequests bounds the small requests that are in flight.
+	parallelRequests = 16
+	// otherEra is a distance between two Raft indexes that only a rollback makes.
+	otherEra = 1 << 31
+)
 
 // oldestKept returns the position of the first point that does not expire. The newest complete point never does, nor any
 // after it. Without one, ok is false.
@@ -34,111 +35,116 @@ func oldestKept(points []Point, expiry time.Time) (at int, ok bool) {
 	return at, limit >= 0
 }
 
-// sweep deletes the points that began before expiry, and all that only they or failed attempts have written. It needs
-// no lock and no lease: a sweep that is late deletes less.
-func sweep(ctx context.Context, store objstore.Store, cluster uuid.ID, expiry time.Time) (deleted int, _ error) {
-	points, err := listCluster(ctx, store, cluster)
-	at, ok := oldestKept(points, expiry)
-	if err != nil || !ok {
-		return 0, err
-	}
-	needed, err := points[at].needs(ctx, store)
-	if err != nil {
-		return 0, err
-	}
+// sweep deletes the points before position keep, and all that only they or failed attempts have written. It returns the
+// points that are left. It needs no lock and no lease: a sweep that is late deletes less.
+func sweep(ctx context.Context, store objstore.Store, points []Point, keep int) (left []Point, deleted int, _ error) {
 	var locked error
-	for i, p := range points[:at] { // first, so that a point that is listed is whole
+	for i, p := range points[:keep] { // first, so that a point that is listed is whole
 		// A retention policy of the bucket may keep points for longer. What only the earlier ones needed can still go.
-		locked = store.Delete(ctx, p.marker())
-		if locked != nil {
-			needed, err = p.needs(ctx, store)
-			if err != nil {
-				return 0, errors.Join(locked, err)
-			}
-			at = i
+		locked = p.deleteMarkers(ctx, store)
+		if locked != nil && !mutant.On(mutant.SweepPassesLock) {
+			keep = i
 			break
 		}
 	}
-	oldest := points[at]
-	deletes, ctx := errgroup.WithContext(ctx)
-	deletes.SetLimit(parallelRequests)
-	for o, err := range store.List(ctx, oldest.dataPrefix()) {
+	var err error
+	if keep < len(points) {
+		deleted, err = points[keep].deleteUnneeded(ctx, store, 0)
+	} else {
+		deleted, err = points[0].deleteData(ctx, store, func(string, uint64) bool { return true })
+	}
+	return points[keep:], deleted, cmp.Or(withoutLock(locked), withoutLock(err))
+}
+
+// withoutLock is nil for a deletion that a bucket's retention policy has put off.
+func withoutLock(err error) error {
+	if errors.Is(err, objstore.ErrLocked) {
+		return nil
+	}
+	return err
+}
+
+func (p Point) deleteMarkers(ctx context.Context, store objstore.Store) error {
+	if err := store.Delete(ctx, p.marker()); err != nil || !p.Damaged {
+		return err
+	}
+	_ = store.Delete(ctx, p.damageMarker()) // alone it means nothing, and deleteStrays finds it
+	return nil
+}
+
+// deleteUnneeded deletes what the points after index after, up to p, have written and p does not refer to. No later
+// point refers to it either.
+func (p Point) deleteUnneeded(ctx context.Context, store objstore.Store, after uint64) (int, error) {
+	needed, err := p.needs(ctx, store)
+	if err != nil {
+		return 0, fmt.Errorf("point %s: %w; later points may need its objects, so none is deleted until it expires", p.ID(), err)
+	}
+	return p.deleteData(ctx, store, func(key string, writer uint64) bool {
+		return !needed[key] && (after == 0 || writer > after) && (writer <= p.Index || mutant.On(mutant.SweepIgnoresPoint))
+	})
+}
+
+// deleteData deletes objects of p's cluster. The writer of an object that no point has written is 0.
+func (p Point) deleteData(ctx context.Context, store objstore.Store, garbage func(key string, writer uint64) bool) (int, error) {
+	var keys []string
+	for o, err := range store.List(ctx, p.dataPrefix()) {
 		if err != nil {
-			deletes.Go(func() error { return err })
-			break
+			return 0, err
 		}
-		writer, ours := writerOf(o.Key)
-		if _, ok := needed[o.Key]; ours && !ok && (writer <= oldest.Index || mutant.On(mutant.SweepIgnoresPoint)) {
-			deleted++
-			deletes.Go(func() error { return store.Delete(ctx, o.Key) })
+		if garbage(o.Key, writerOf(o.Key)) {
+			keys = append(keys, o.Key)
 		}
 	}
-	return deleted, errors.Join(locked, deletes.Wait())
+	slices.SortFunc(keys, func(a, b string) int { return cmp.Compare(writerOf(a), writerOf(b)) })
+	return objstore.DeleteAll(ctx, store, keys)
 }
 
-// needs returns the keys of all objects of a point, and fails unless it is sure of them.
-func (p Point) needs(ctx context.Context, store objstore.Store) (map[string]partitionID, error) {
-	needed, lost, err := p.references(ctx, store)
-	if err == nil && len(lost) > 0 { // later points may still need the objects that they listed
-		err = fmt.Errorf("%d manifests are missing or corrupt, so nothing is deleted until it expires", len(lost))
-	}
-	if err != nil {
-		return nil, fmt.Errorf("point %s: %w", p.ID(), err)
-	}
-	return needed, nil
-}
-
-// references returns the keys of all objects of a point. If manifests are missing, it also returns their partitions.
-func (p Point) references(ctx context.Context, store objstore.Store) (keys map[string]partitionID, lost []partitionID, _ error) {
-	c, err := p.readCatalog(ctx, store)
-	if err != nil {
-		return nil, nil, err
-	}
-	keys = map[string]partitionID{p.metadataKey(): {}, p.catalogKey(): {}}
-	var mu sync.Mutex // guards keys and lost
-	reads, ctx := errgroup.WithContext(ctx)
-	reads.SetLimit(parallelRequests)
-	for _, e := range c.Partitions {
-		if e.Manifest == "" {
-			continue
-		}
-		reads.Go(func() error {
-			objects, err := e.readObjects(ctx, store)
-			mu.Lock()
-			defer mu.Unlock()
-			if isLost(err) {
-				lost = append(lost, e.partitionID)
-				return nil
-			}
-			keys[e.Manifest] = e.partitionID
-			for _, o := range objects {
-				keys[o.Key] = e.partitionID
-			}
+// deleteStrays deletes what belongs to no point: other names below points/, and the objects that a recovered copy of the
+// cluster has written without a point to show for them. now has the cluster's id and its current index.
+func deleteStrays(ctx context.Context, store objstore.Store, now Point) error {
+	var names, strays []string
+	for o, err := range store.List(ctx, markerPrefix(now.Cluster)) {
+		if err != nil {
 			return err
-		})
+		}
+		names = append(names, o.Key)
 	}
-	err = reads.Wait()
-	return keys, lost, err
+	known, foreign := map[string]bool{}, false
+	for _, p := range parseMarkers(names) {
+		known[p.marker()], known[p.damageMarker()] = true, true
+		foreign = foreign || p.Index > now.Index
+	}
+	for _, name := range names {
+		if !known[name] {
+			strays = append(strays, name)
+		}
+	}
+	_, err := objstore.DeleteAll(ctx, store, strays)
+	if withoutLock(err) == nil && !foreign {
+		_, err = now.deleteData(ctx, store, func(_ string, writer uint64) bool { return writer == 0 || writer > now.Index+otherEra })
+	}
+	return withoutLock(err)
 }
 
-// incomplete returns the partitions of which a point has lost an object, for example to a lifecycle rule of the bucket.
-// Later points must not build on their copies.
-func (p Point) incomplete(ctx context.Context, store objstore.Store) (map[partitionID]bool, error) {
-	missing, lost, err := p.references(ctx, store)
+// needs returns the keys of all objects of a point below dataPrefix, and fails unless it is sure of them.
+func (p Point) needs(ctx context.Context, store objstore.Store) (map[string]bool, error) {
+	c, err := p.readCatalog(ctx, store)
 	if err != nil {
 		return nil, err
 	}
-	for o, err := range store.List(ctx, p.dataPrefix()) {
-		if err != nil {
-			return nil, err
+	keys := map[string]bool{p.metadataKey(): true, p.catalogKey(): true}
+	var mu sync.Mutex // guards keys
+	for _, err := range eachEntry(c.Partitions, parallelRequests, func(e *entry) error {
+		objects, err := e.readObjects(ctx, store)
+		mu.Lock()
+		defer mu.Unlock()
+		keys[e.Manifest] = true
+		for _, o := range objects {
+			keys[o.Key] = true
 		}
-		delete(missing, o.Key)
+		return err
+	}) {
+		return nil, err
 	}
-	partitions := map[partitionID]bool{}
-	for _, id := range slices.AppendSeq(lost, maps.Values(missing)) {
-		if !id.Topic.IsZero() {
-			partitions[id] = true
-		}
-	}
-	return partitions, nil
+	return keys, nil
 }

@@ -2,9 +2,6 @@ package backup
 
 import (
 	"context"
-	"errors"
-	"maps"
-	"reflect"
 	"slices"
 	"strings"
 	"sync"
@@ -15,19 +12,6 @@ import (
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
-// lockedStore refuses to delete one object, as a bucket with a retention policy does.
-type lockedStore struct {
-	*memoryStore
-	locked string
-}
-
-func (s lockedStore) Delete(ctx context.Context, key string) error {
-	if key == s.locked {
-		return errInjected
-	}
-	return s.memoryStore.Delete(ctx, key)
-}
-
 func TestASweepDeletesUpToALockedPoint(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, ctx := newWorld(t, nil), t.Context()
@@ -36,13 +20,12 @@ func TestASweepDeletesUpToALockedPoint(t *testing.T) {
 			p, _, err := w.coordinator().createPoint(ctx, distrust{}, func(int, int, int64) {})
 			testutil.Must(t, err)
 			points = append(points, p)
+			time.Sleep(time.Hour)
 		}
-		_, err := sweep(ctx, lockedStore{w.store, points[1].marker()}, points[0].Cluster, time.Now().Add(time.Hour))
-		if !errors.Is(err, errInjected) {
-			t.Errorf("the sweep ends with %v", err)
-		}
+		w.store.Retain(150 * time.Minute)
+		testutil.Must(t, expire(ctx, w.store, time.Now()))
 		for i, p := range points {
-			if _, there := w.store.objects[p.catalogKey()]; there != (i > 0) {
+			if there := slices.Contains(w.store.Keys(), p.catalogKey()); there != (i > 0) {
 				t.Errorf("point %d has its catalog: %t", i, there)
 			}
 		}
@@ -68,18 +51,8 @@ func TestABackupDoesNotBuildOnWhatIsLost(t *testing.T) {
 			w.writePlain(3)
 			time.Sleep(time.Second)
 			backUp()
-			before := maps.Clone(w.store.objects)
-			for key := range before {
-				if strings.HasSuffix(key, suffix) {
-					w.store.objects[key] = nil
-					if !corrupt {
-						delete(w.store.objects, key)
-					}
-				}
-			}
-			if reflect.DeepEqual(before, w.store.objects) {
-				t.Fatalf("no object ends in %s: %v", suffix, slices.Collect(maps.Keys(before)))
-			}
+			keys := w.store.Keys()
+			w.store.Lose(keys[slices.IndexFunc(keys, func(key string) bool { return strings.HasSuffix(key, suffix) })], corrupt)
 			if err := w.checkRestore(w.store, backUp()); err != nil {
 				t.Errorf("%s: %v", suffix, err)
 			}

@@ -103,8 +103,8 @@ func (u *uploader) serve(ctx context.Context, req uploadRequest) ([]outcome, err
 func (u *uploader) checkStore(ctx context.Context, p Point) error {
 	content, err := u.store.Get(ctx, p.metadataKey())
 	if errors.Is(err, objstore.ErrNotFound) {
-		return fmt.Errorf("the leader's object store, %s, is not the controller's: give all nodes the same --object-store, "+
-			"which must be a bucket or a shared directory", u.store)
+		return fmt.Errorf("the leader's object store, %s, is not the controller's: give all nodes the same --object-store "+
+			"and --backup-store, which must be a bucket or a shared directory", u.store)
 	} else if err != nil {
 		return err
 	}
@@ -133,7 +133,7 @@ func (u *uploader) extend(ctx context.Context, p Point, t task, began time.Time)
 	if err := awaitCommit(ctx, r, t.LeaderEpoch, cut, began.Add(commitWait)); err != nil {
 		return outcome{}, err
 	}
-	now := stateOf(r, t, cut)
+	now := stateOf(r, t, cut, p.Time)
 	if now.extends && t.Copy.End == now.cut && t.Copy.Start == now.start {
 		return outcome{t.Copy, true}, nil
 	}
@@ -171,15 +171,17 @@ type logState struct {
 	size           int64
 	compacted      bool
 	purged, purges int64
+	cleaned        int64 // for entry.Cleaned, if the copy is extended
+	swaps          int64 // and if it begins again
 	// extends says that the copy followed by the log from the copy's end is a valid log.
 	extends bool
 }
 
-func stateOf(r *partition.Replica, t task, cut int64) (s logState) {
+func stateOf(r *partition.Replica, t task, cut int64, now time.Time) (s logState) {
 	l, history := r.Log(), r.History()
 	s.start, s.size, s.lastEpoch = max(history.StartOffset(), t.TieredEnd), l.Size(), history.EpochAt(cut-1)
 	s.cut = max(cut, s.start)
-	_, s.compacted = l.Cleaned()
+	s.swaps, s.compacted = l.Cleaned()
 	s.purged, s.purges = l.Purged()
 	old := t.Copy
 	sameHistory := old.Start <= s.start && s.start <= old.End && old.End <= s.cut &&
@@ -187,6 +189,14 @@ func stateOf(r *partition.Replica, t task, cut int64) (s logState) {
 	// A copy that has a record must also get its tombstone or marker, as a follower must (replication.md 10.9).
 	noneMissed := s.purged <= old.End || old.LeaderEpoch == t.LeaderEpoch && old.Purges == s.purges && old.Purged == s.purged
 	s.extends = sameHistory && (noneMissed || mutant.On(mutant.PurgeNotNoticed))
+	// A copy is only ever extended, so it would keep an overwritten or deleted value for as long as there are backups.
+	s.cleaned = old.Cleaned
+	if old.Cleaned != s.swaps || old.LeaderEpoch != t.LeaderEpoch || old.Start < s.start {
+		s.cleaned = -1
+	}
+	if lag := l.MaxCompactionLag(); lag > 0 && s.cleaned < 0 && old.Manifest != "" && now.Sub(time.UnixMilli(old.Since)) >= lag {
+		s.extends = false
+	}
 	return s
 }
 
@@ -218,7 +228,7 @@ func (u *uploader) upload(
 	if s.extends {
 		var err error
 		objects, err = t.Copy.readObjects(ctx, u.store)
-		if isLost(err) {
+		if objstore.IsLost(err) {
 			objects = nil
 		} else if err != nil {
 			return entry{}, err
@@ -228,9 +238,10 @@ func (u *uploader) upload(
 	e := entry{
 		partitionID: t.Copy.partitionID, Start: s.start, End: s.start,
 		Purged: s.purged, Purges: s.purges, LeaderEpoch: t.LeaderEpoch,
+		Since: p.Time.UnixMilli(), Cleaned: s.swaps,
 	}
 	if len(objects) > 0 {
-		e.End = objects[len(objects)-1].Next
+		e.End, e.Since, e.Cleaned = objects[len(objects)-1].Next, t.Copy.Since, s.cleaned
 	}
 	merges := e.End < t.Copy.End // then the result is no tail, or it would be uploaded again and again
 	for first := true; e.End < s.cut && (first || time.Since(began) < u.turnLength); first = false {

@@ -3,6 +3,7 @@ package objstore
 import (
 	"cmp"
 	"context"
+	"crypto/md5"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -10,15 +11,12 @@ import (
 	"iter"
 	"math/rand/v2"
 	"net/http"
-	"net/url"
-	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/minio/minio-go/v7"
-	"github.com/minio/minio-go/v7/pkg/credentials"
-	"github.com/minio/minio-go/v7/pkg/s3utils"
 
 	"github.com/chronik-stream/chronik/internal/deadline"
 )
@@ -54,144 +52,110 @@ func (b *bucket) mayRetry(ctx context.Context, attempt int) bool {
 // behind, and streaming signatures and trailing checksums are missing from many compatible stores.
 type bucket struct {
 	client            *minio.Core
-	credentials       *credentials.Credentials
+	keys              *keys
+	put               minio.PutObjectOptions
 	name, prefix      string // the prefix is empty or ends in a slash
 	location          string
 	patience, backoff time.Duration
-}
-
-func openBucket(location string) (Store, error) {
-	u, err := url.Parse(location)
-	if err != nil || u.User != nil { // the error would quote the URL, which may hold a secret
-		return nil, errors.New("want s3://BUCKET/PREFIX?endpoint=URL&region=NAME, with credentials in the environment")
-	}
-	if err := s3utils.CheckValidBucketName(u.Host); err != nil {
-		return nil, fmt.Errorf("bucket %q: %w", u.Host, err)
-	}
-	query, err := url.ParseQuery(u.RawQuery)
-	if err != nil {
-		return nil, errors.New("the parameters of the s3:// URL are malformed")
-	}
-	for name := range query {
-		if name != "endpoint" && name != "region" && name != "credentials" && name != "addressing" {
-			return nil, fmt.Errorf("unknown parameter %.40q: there are endpoint, region, credentials and addressing", name)
-		}
-	}
-	b := &bucket{name: u.Host, location: location, patience: patience, backoff: backoff}
-	if prefix := strings.Trim(u.Path, "/"); prefix != "" {
-		b.prefix = prefix + "/"
-	}
-	return b, b.connect(query)
-}
-
-func (b *bucket) connect(query url.Values) (err error) {
-	endpoint, err := url.Parse(cmp.Or(query.Get("endpoint"), os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL"),
-		"https://s3.amazonaws.com"))
-	if err != nil || endpoint.Scheme != "http" && endpoint.Scheme != "https" || endpoint.User != nil ||
-		strings.Trim(endpoint.Path, "/") != "" {
-		return errors.New("the endpoint must be https://HOST[:PORT] or http://HOST[:PORT], without a path or credentials")
-	}
-	switch query.Get("credentials") {
-	case "":
-		b.credentials = credentials.NewChainCredentials([]credentials.Provider{
-			&credentials.EnvAWS{}, &credentials.FileAWSCredentials{},
-		})
-	case "iam":
-		b.credentials = credentials.NewIAM("")
-	default:
-		return errors.New("the parameter credentials must be iam, or be left out")
-	}
-	lookup, known := map[string]minio.BucketLookupType{
-		"": minio.BucketLookupAuto, "path": minio.BucketLookupPath, "virtual": minio.BucketLookupDNS,
-	}[query.Get("addressing")]
-	if !known {
-		return errors.New("the parameter addressing must be path or virtual, or be left out")
-	}
-	secure := endpoint.Scheme == "https"
-	transport, err := minio.DefaultTransport(secure)
-	if err != nil {
-		return err
-	}
-	transport.MaxIdleConnsPerHost = idleConnections
-	b.client, err = minio.NewCore(endpoint.Host, &minio.Options{
-		Creds: b.credentials, Secure: secure, Transport: onlyS3{transport}, BucketLookup: lookup, MaxRetries: 1,
-		Region: cmp.Or(query.Get("region"), os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"),
-			s3utils.GetRegionFromURL(*endpoint), "us-east-1"),
-	})
-	return err
 }
 
 func (b *bucket) String() string { return b.location }
 
 // do makes a request, and repeats it while another attempt may help. The request calls stop when it is done with ctx.
 func (b *bucket) do(ctx context.Context, act, key string, request func(ctx context.Context, progress, stop func()) error) error {
-	err := b.checkCredentials()
-	for attempt := 1; err == nil; attempt++ {
-		watched, progress, stop := watch(ctx, b.patience)
-		err = request(watched, progress, stop)
+	for attempt := 1; ; attempt++ {
+		err := b.keys.refresh(ctx)
+		if err == nil {
+			err = b.attempt(ctx, request)
+		}
 		if err == nil {
 			return nil
 		}
-		if cause := context.Cause(watched); cause != nil && !errors.Is(cause, context.Canceled) {
-			err = cause
+		if status := minio.ToErrorResponse(err).StatusCode; status == http.StatusForbidden || status == http.StatusBadRequest {
+			b.keys.rejected()
 		}
-		stop()
-		if isTransient(err) && b.mayRetry(ctx, attempt) {
-			err = nil
-		} else if ctx.Err() != nil {
-			err = context.Cause(ctx)
+		if !isTransient(err) || !b.mayRetry(ctx, attempt) {
+			return b.failure(act, key, explain(cmp.Or(context.Cause(ctx), err)))
 		}
 	}
-	return b.failure(act, key, explain(err))
+}
+
+func (b *bucket) attempt(ctx context.Context, request func(ctx context.Context, progress, stop func()) error) error {
+	watched, progress, stop := watch(ctx, b.patience)
+	err := request(watched, progress, stop)
+	if err == nil {
+		return nil
+	}
+	defer stop()
+	if cause := context.Cause(watched); cause != nil && !errors.Is(cause, context.Canceled) {
+		return cause
+	}
+	return err
 }
 
 func (b *bucket) failure(act, key string, err error) error {
 	return fmt.Errorf("%s s3://%s/%s%s at %s: %w", act, b.name, b.prefix, key, b.client.EndpointURL(), err)
 }
 
-// checkCredentials prevents anonymous requests, whose rejection would not say what is missing.
-func (b *bucket) checkCredentials() error {
-	found, err := b.credentials.GetWithContext(&credentials.CredContext{Client: &http.Client{Timeout: b.patience}})
-	if err == nil && (found.AccessKeyID == "" || found.SecretAccessKey == "") {
-		return errors.New("no credentials: set both AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or check that " +
-			"AWS_SHARED_CREDENTIALS_FILE can be read and has the profile that AWS_PROFILE names")
-	}
-	return err
-}
-
 func isTransient(err error) bool {
 	response := minio.ToErrorResponse(err)
-	return response.StatusCode == 0 || response.StatusCode >= 500 || response.StatusCode == http.StatusTooManyRequests ||
+	return response.StatusCode == 0 && !errors.Is(err, errNoCredentials) || response.StatusCode >= 500 || response.StatusCode == http.StatusTooManyRequests ||
 		response.StatusCode == http.StatusRequestTimeout ||
-		slices.Contains([]string{"RequestTimeout", "BadDigest", "OperationAborted"}, response.Code)
+		slices.Contains([]string{"RequestTimeout", "BadDigest", "OperationAborted", "ExpiredToken", "KMS.ThrottlingException"}, response.Code)
 }
+
+// lockPattern matches how Google Cloud Storage, Cloudflare R2, Amazon S3 and MinIO reject a change of a retained object.
+var lockPattern = regexp.MustCompile(`(?i)RetentionPolicyNotMet|ObjectUnderActiveHold|object ?lock|WORM protected`)
 
 func explain(err error) error {
 	switch response := minio.ToErrorResponse(err); {
 	case response.Code == minio.NoSuchKey:
 		return ErrNotFound
+	case response.Code == "InvalidObjectState":
+		return ErrArchived
+	case lockPattern.MatchString(response.Code + " " + response.Message):
+		return fmt.Errorf("%w (%s)", ErrLocked, response.Code)
+	case strings.HasPrefix(response.Code, "KMS."):
+		return fmt.Errorf("%s: %w Check kms-key-id, and that the key is enabled and the credentials may use it", response.Code, err)
 	case response.Code == minio.NoSuchBucket:
 		return errors.New("the bucket does not exist: create it first")
 	case response.StatusCode/100 == 3:
 		return fmt.Errorf("the store redirects the request (%s): set region=%s or another endpoint", response.Code,
 			cmp.Or(response.Region, "NAME"))
 	case response.StatusCode == http.StatusForbidden:
-		return fmt.Errorf("%s: %w Check the credentials, the region, the clock and the bucket's policy", response.Code, err)
+		return fmt.Errorf("%s: %w Check the credentials, the region, the clock and the bucket's policy, "+
+			"which may require the parameter sse", response.Code, err)
 	case response.Code != "":
 		return fmt.Errorf("%s: %w", response.Code, err)
 	}
 	return err
 }
 
+// Put succeeds if an attempt whose response was lost has stored the object, and the bucket does not let it be replaced.
 func (b *bucket) Put(ctx context.Context, key string, body Body) error {
-	sum := base64.StdEncoding.EncodeToString(body.MD5[:])
-	return b.do(ctx, "write", key, func(ctx context.Context, progress, stop func()) error {
+	sum, tried := base64.StdEncoding.EncodeToString(body.MD5[:]), 0
+	err := b.do(ctx, "write", key, func(ctx context.Context, progress, stop func()) error {
 		defer stop()
-		content := &watchedReader{ctx, body.Open(), progress}
-		_, err := b.client.PutObject(ctx, b.name, b.prefix+key, content, body.Size, sum, "",
-			minio.PutObjectOptions{DisableContentSha256: true})
+		tried++
+		_, err := b.client.PutObject(ctx, b.name, b.prefix+key, &watchedReader{ctx, body.Open(), progress}, body.Size, sum, "", b.put)
 		return err
 	})
+	rejected, _ := errors.AsType[minio.ErrorResponse](err)
+	if tried > 1 && (errors.Is(err, ErrLocked) || rejected.StatusCode/100 == 4) && b.has(ctx, key, body) {
+		return nil
+	}
+	return err
+}
+
+func (b *bucket) has(ctx context.Context, key string, body Body) bool {
+	content, err := b.Get(ctx, key)
+	if err != nil {
+		return false
+	}
+	defer content.Close()
+	sum := md5.New()
+	_, err = io.Copy(sum, content)
+	return err == nil && [md5.Size]byte(sum.Sum(nil)) == body.MD5
 }
 
 func (b *bucket) Get(ctx context.Context, key string) (io.ReadCloser, error) {

@@ -13,6 +13,7 @@ import (
 	"io"
 	"iter"
 	"path/filepath"
+	"regexp"
 	"strings"
 )
 
@@ -49,8 +50,24 @@ func Bytes(b []byte) Body {
 	return Body{func() io.Reader { return bytes.NewReader(b) }, int64(len(b)), md5.Sum(b)}
 }
 
-// ErrNotFound means that the store is reachable and does not have the object.
-var ErrNotFound = errors.New("the object does not exist")
+// What can be wrong with one object of a store that is reachable.
+var (
+	ErrNotFound = errors.New("the object does not exist")
+	// ErrCorrupt is for the callers, which know the checksums.
+	ErrCorrupt  = errors.New("the object is corrupt")
+	ErrArchived = errors.New("the object is archived: restore it from the archive with the provider's tools, and remove " +
+		"the lifecycle rule that archives the prefix")
+	// ErrLocked means that the bucket does not let the object be deleted yet.
+	ErrLocked = errors.New("the bucket's retention policy protects the object")
+)
+
+// IsLost reports whether another attempt to read an object would not help.
+func IsLost(err error) bool {
+	return errors.Is(err, ErrNotFound) || errors.Is(err, ErrCorrupt) || errors.Is(err, ErrArchived)
+}
+
+// mistypedURL matches what was meant as a URL, and would otherwise become a directory on the node's own disk.
+var mistypedURL = regexp.MustCompile(`(?i)^\s*(s3[an]?|gs|gcs|r2|az|abfss?|https?|file)(:|//)|^[^/]*:/|\?(endpoint|region)=`)
 
 // Open returns the store at s3://BUCKET/PREFIX or in a directory. It makes no request, and creates nothing.
 func Open(location string) (Store, error) {
@@ -58,6 +75,8 @@ func Open(location string) (Store, error) {
 	switch {
 	case location == "":
 		return nil, errors.New("the location is empty: give s3://BUCKET/PREFIX or a directory")
+	case !isURL && mistypedURL.MatchString(location):
+		return nil, errors.New("the location is neither s3://BUCKET/PREFIX nor a directory: check the colon and the slashes")
 	case !isURL:
 		root, err := filepath.Abs(location)
 		if err != nil {
@@ -68,4 +87,15 @@ func Open(location string) (Store, error) {
 		return openBucket(location)
 	}
 	return nil, fmt.Errorf("%.20q is not supported: give s3://BUCKET/PREFIX?endpoint=URL or a directory", scheme+"://")
+}
+
+// Same reports whether two stores have the same location.
+func Same(a, b Store) bool {
+	place := func(s Store) string {
+		if in, ok := s.(*bucket); ok {
+			return fmt.Sprint(in.client.EndpointURL(), "/", in.name, "/", in.prefix)
+		}
+		return s.String()
+	}
+	return place(a) == place(b)
 }

@@ -27,6 +27,12 @@ func TestWrongLocations(t *testing.T) {
 		"s3://bucket?secret=hunter2":         "unknown parameter",
 		"s3://bucket?endpoint=127.0.0.1:900": "must be https://",
 		"s3://bucket?credentials=hunter2":    "must be iam",
+		"s3:/bucket/x":                       "check the colon",
+		"S3:bucket":                          "check the colon",
+		"s3//bucket":                         "check the colon",
+		"bucket/x?region=r":                  "check the colon",
+		"s3://bucket?sse=kms":                "AES256 or aws:kms",
+		"s3://bucket?storage-class=GLACIER":  "cannot be read",
 		"s3://bucket?addressing=dns":         "path or virtual",
 
 		"s3://bucket?endpoint=http://k:hunter2@127.0.0.1": "without a path or credentials",

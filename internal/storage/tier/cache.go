@@ -23,6 +23,8 @@ const (
 	roomPoll  = 10 * time.Millisecond
 	// pickUpTime protects a new entry until its reader has come back, and keeps an error for as long.
 	pickUpTime = time.Second
+	// maxUnused is how long an entry stays without a reader, because its records may have been deleted meanwhile.
+	maxUnused = time.Hour
 )
 
 var errBusy = errors.New("too many downloads from tiered storage are waiting")
@@ -54,6 +56,7 @@ type entry struct {
 	refs      int
 	idle      *lru.Element // while refs is 0
 	keepUntil time.Time
+	usedAt    time.Time
 }
 
 // cache holds downloads within a limit, and drops those that were used longest ago. A download outlives the read that
@@ -64,6 +67,7 @@ type cache struct {
 	limit   func(used int64) int64
 	advice  string // for when there is no room
 	failed  func(error)
+	wanted  func(key string) bool // the entries that go last
 	queue   *budget.Pool
 	running *fair.Pool
 
@@ -77,7 +81,8 @@ type cache struct {
 func (n *Node) newCache(limit func(used int64) int64, advice string) *cache {
 	return &cache{
 		life: n.life, tasks: &n.loads, limit: limit, advice: advice, failed: n.readFailed,
-		queue: budget.NewPool("downloads", maxLoads), running: fair.NewPool(parallelLoads), entries: map[string]*entry{},
+		wanted: func(string) bool { return false },
+		queue:  budget.NewPool("downloads", maxLoads), running: fair.NewPool(parallelLoads), entries: map[string]*entry{},
 	}
 }
 
@@ -125,7 +130,7 @@ func (c *cache) release(e *entry) {
 	defer c.mu.Unlock()
 	e.refs--
 	if e.refs == 0 {
-		e.idle, e.keepUntil = c.idle.PushBack(e), time.Time{}
+		e.idle, e.keepUntil, e.usedAt = c.idle.PushBack(e), time.Time{}, time.Now()
 	}
 }
 
@@ -165,7 +170,7 @@ func (c *cache) startLocked(it item) error {
 		defer c.mu.Unlock()
 		c.loads--
 		e.pending, e.loaded, e.err = nil, content, err
-		e.idle, e.keepUntil = c.idle.PushBack(e), time.Now().Add(pickUpTime)
+		e.idle, e.keepUntil, e.usedAt = c.idle.PushBack(e), time.Now().Add(pickUpTime), time.Now()
 	}()
 	return e.pending
 }
@@ -233,13 +238,17 @@ func (c *cache) reserve(cost int64) bool {
 	}
 }
 
-func (c *cache) victimLocked(now time.Time) *entry {
+func (c *cache) victimLocked(now time.Time) (victim *entry) {
 	for at := c.idle.Front(); at != nil; at = at.Next() {
-		if e := at.Value.(*entry); !now.Before(e.keepUntil) {
+		switch e := at.Value.(*entry); {
+		case now.Before(e.keepUntil):
+		case !c.wanted(e.key):
 			return e
+		case victim == nil:
+			victim = e
 		}
 	}
-	return nil
+	return victim
 }
 
 func (c *cache) removeLocked(e *entry) {
@@ -255,10 +264,14 @@ func (c *cache) discard(e *entry) {
 }
 
 // clear drops all entries that are not in use.
-func (c *cache) clear() {
+func (c *cache) clear() { c.dropUnusedFor(0) }
+
+func (c *cache) expire() { c.dropUnusedFor(maxUnused) }
+
+func (c *cache) dropUnusedFor(d time.Duration) {
 	c.mu.Lock()
 	var all []*entry
-	for c.idle.Len() > 0 {
+	for c.idle.Len() > 0 && time.Since(c.idle.Front().Value.(*entry).usedAt) >= d {
 		all = append(all, c.idle.Front().Value.(*entry))
 		c.removeLocked(all[len(all)-1])
 	}

@@ -18,6 +18,12 @@ import (
 // that no log has any more. The leader adopts the newest manifest, as far as its objects exist and its log
 // continues it.
 func (l *leader) discover(ctx context.Context) error {
+	if writes, err := l.node.o.Store.Standing(); !writes {
+		return err
+	}
+	if err := l.node.o.Store.Check(ctx); err != nil {
+		return err
+	}
 	sizes, err := l.folder.list(ctx)
 	if err != nil {
 		return err
@@ -35,7 +41,7 @@ func (l *leader) discover(ctx context.Context) error {
 	if m != nil {
 		if m.uploadedEnd > m.End {
 			l.node.o.Logger.Error("the store has records that the recovered log does not reach; their offsets will be "+
-				"reused, and the next sweep deletes them: copy the prefix now if you need them", "log", l.id.String(),
+				"reused, and their objects are deleted once this cluster has adopted the store", "log", l.id.String(),
 				"from", m.End, "to", m.uploadedEnd, "store", l.folder.store.String(), "prefix", l.folder.prefix)
 		}
 		return l.commit(ctx, seq, m)
@@ -57,7 +63,7 @@ func (l *leader) newest(ctx context.Context, sizes map[string]int64) (best *mani
 			continue
 		}
 		switch m, err := l.adoptable(ctx, name, sizes); {
-		case errors.Is(err, objstore.ErrNotFound), errors.Is(err, ErrCorrupt):
+		case errors.Is(err, objstore.ErrNotFound), errors.Is(err, objstore.ErrCorrupt):
 		case err != nil:
 			return nil, err
 		case best == nil || cmp.Or(cmp.Compare(m.Writer, best.Writer), cmp.Compare(m.End, best.End)) > 0:
@@ -71,11 +77,7 @@ func newestManifests(sizes map[string]int64) []string {
 	names := slices.DeleteFunc(slices.Sorted(maps.Keys(sizes)), func(name string) bool {
 		return !strings.HasSuffix(name, ".manifest")
 	})
-	slices.SortStableFunc(names, func(a, b string) int {
-		first, _ := seqOf(a)
-		second, _ := seqOf(b)
-		return cmp.Compare(second, first)
-	})
+	slices.SortStableFunc(names, func(a, b string) int { return compareSeq(b, a) })
 	return names
 }
 
@@ -114,7 +116,7 @@ func (l *leader) adoptable(ctx context.Context, name string, sizes map[string]in
 // lastRun returns the last objects that exist without one missing in between. A sweep may have deleted the oldest, after
 // a deletion that only the lost metadata had, and the newest, if the manifest was never committed.
 func lastRun(objects []extent, sizes map[string]int64) []extent {
-	exists := func(i int) bool { return sizes[objects[i].Name] == objects[i].Bytes+objects[i].FooterBytes }
+	exists := func(i int) bool { return sizes[objects[i].Name] == objects[i].size() }
 	end := len(objects)
 	for end > 0 && !exists(end-1) {
 		end--

@@ -5,20 +5,21 @@
 //
 //	manifest.go   names and lists of objects
 //	object.go     the format of a log object, and its upload
-//	gentle.go     the pauses of an upload
 //	leader.go     what the leader of a partition uploads and commits
 //	discover.go   its first look into the store, and the one after a rollback
-//	same_store.go the check that the store is still the one with the earlier objects
+//	shared.go     the proofs that a node and its followers see the cluster's store
+//	inspect.go    finds and records lost objects; repair.go uploads them again
 //	retention.go  retention.* of a whole partition
 //	read.go       reads by offset; times.go has those by timestamp
 //	index.go      the chunks of search indexes
 //	cache.go      downloads, and the bounds of disk and memory
+//	unread.go     which partitions of a replay download next
 //	sweep.go      the only code that deletes objects
 //	backup.go     what backups verify and restore
 //	node.go       the goroutines
 //
 // # Goroutines and locks
 //
-// Node.Run has three that schedule uploads, retention and sweeps, and waits for those that they and the caches start.
-// A cache's lock is a leaf, and is not held during I/O.
+// Node.Run has four, for uploads, retention, sweeps and failed reads, and waits for those that they and the caches
+// start. No lock is held during I/O.
 package tier

@@ -29,6 +29,7 @@ type Chunk struct {
 	Name    string          `json:"name"`
 	End     int64           `json:"end"`
 	Bytes   int64           `json:"bytes"`
+	MD5     []byte          `json:"md5,omitempty"` // release 0.3 did not write it
 	Summary json.RawMessage `json:"summary"`
 }
 
@@ -70,8 +71,8 @@ func (p Partition) PutChunk(ctx context.Context, open func() io.Reader) (c Chunk
 	if err != nil {
 		return c, err
 	}
-	c.Name = newName(indexFolder, p.head.Index.Seq+1, "chunk")
-	return c, p.node.put(ctx, p.folder, c.Name, objstore.Body{Open: open, Size: c.Bytes, MD5: [md5.Size]byte(sum.Sum(nil))})
+	c.Name, c.MD5 = newName(indexFolder, p.head.Index.Seq+1, "chunk"), sum.Sum(nil)
+	return c, p.node.put(ctx, p.folder, c.Name, objstore.Body{Open: open, Size: c.Bytes, MD5: [md5.Size]byte(c.MD5)})
 }
 
 // CommitCatalog replaces the catalog that the head names. It fails if another replica was faster.
@@ -184,6 +185,7 @@ func (p Partition) ReadChunk(ctx context.Context, c Chunk, offset, length int64,
 	err = fmt.Errorf("read %s%s: %v", p.folder.prefix, c.Name, err)
 	if offset > 0 { // the cache reports a failure of OpenChunk
 		n.readFailed(err)
+		p.suspect(c.Name)
 	}
 	return err
 }

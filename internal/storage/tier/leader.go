@@ -8,6 +8,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/mutant"
+	"github.com/chronik-stream/chronik/internal/storage/state"
 	"github.com/chronik-stream/chronik/partition"
 	"github.com/chronik-stream/chronik/partition/log"
 	"github.com/chronik-stream/chronik/raftmeta"
@@ -50,9 +51,14 @@ func (l *leader) propose(ctx context.Context, cmd *raftmeta.AlterTier) error {
 // duty is one step of a leader's work. A nil duty means that there is nothing to do.
 type duty func(context.Context) error
 
-// due returns what the leader has to do next. trimmed is the start for which the manifest is known to list no expired
-// object. It makes no request to the store.
-func (l *leader) due(trimmed *int64) (_ duty, waiting int64) {
+// done is what a leader remembers of the duties that may leave the head as it is.
+type done struct {
+	trimmed  int64  // the start for which the manifest is known to list no expired object
+	repaired string // the last loss and start for which it has repaired what it could
+}
+
+// due returns what the leader has to do next. It makes no request to the store.
+func (l *leader) due(last *done) (_ duty, waiting int64) {
 	tier := l.config.Tier
 	if l.head.HasRecords() && config.DeletesTier(l.topic.Config) {
 		return l.disable, 0
@@ -69,17 +75,28 @@ func (l *leader) due(trimmed *int64) (_ duty, waiting int64) {
 		}
 		limit, waiting = uploadLimit(segments, stable, tier)
 	}
+	loss := state.EncodedLoss(l.img, l.id.TopicID, l.id.Partition)
 	switch {
 	case !l.head.Verified:
 		return l.discover, waiting
+	case loss != "" && l.head.HasRecords() && last.repaired != fmt.Sprint(l.head.Start, loss):
+		return func(ctx context.Context) error {
+			err := l.repair(ctx, state.DecodeLoss(loss))
+			if err == nil {
+				last.repaired = fmt.Sprint(l.head.Start, loss)
+			}
+			return err
+		}, waiting
+	case len(l.unproven(l.topic.Partitions[l.id.Partition].Adding)) > 0: // they join the ISR only afterward
+		return l.checkStore, waiting
 	case l.head.HasRecords() && from > l.head.End:
 		return func(ctx context.Context) error { return l.skipTo(ctx, from) }, waiting
 	case from < limit:
 		return func(ctx context.Context) error { return l.upload(ctx, from, limit) }, waiting
 	case l.head.Index.Name != "" && !config.Searchable(l.topic.Config):
 		return l.DropCatalog, 0
-	case l.head.HasRecords() && *trimmed != l.head.Start:
-		return func(ctx context.Context) error { return l.trim(ctx, trimmed) }, 0
+	case l.head.HasRecords() && last.trimmed != l.head.Start:
+		return func(ctx context.Context) error { return l.trim(ctx, &last.trimmed) }, 0
 	}
 	return nil, 0
 }
@@ -153,10 +170,7 @@ func (l *leader) commit(ctx context.Context, seq uint64, m *manifest) (err error
 
 // upload adds one object.
 func (l *leader) upload(ctx context.Context, from, limit int64) error {
-	if err := l.node.checkShared(ctx, l.img, l.topic.Partitions[l.id.Partition].Replicas); err != nil {
-		return err
-	}
-	if err := l.checkSameStore(ctx); err != nil {
+	if err := l.checkStore(ctx); err != nil {
 		return err
 	}
 	m, _, err := l.current(ctx)

@@ -28,9 +28,6 @@ const (
 	indexFolder = "index/"
 )
 
-// ErrCorrupt marks an object that is not what was uploaded.
-var ErrCorrupt = errors.New("the object is corrupt")
-
 // folder holds the objects of one partition. Their names are relative to it, so a restore copies them unchanged.
 type folder struct {
 	store  objstore.Store
@@ -38,7 +35,7 @@ type folder struct {
 }
 
 func folderOf(store objstore.Store, cluster, topic uuid.ID, partition int32) folder {
-	return folder{store, fmt.Sprintf("tier/%s/%s/%d/", cluster, topic, partition)}
+	return folder{store, fmt.Sprintf("%s%s/%d/", Prefix(cluster), topic, partition)}
 }
 
 // newName is random, because a deposed leader or a request that was given up may write with the same number.
@@ -55,18 +52,11 @@ func seqOf(name string) (seq uint64, ok bool) {
 
 // list returns the size of each object by its name.
 func (f folder) list(ctx context.Context) (map[string]int64, error) {
-	sizes := map[string]int64{}
-	for o, err := range f.store.List(ctx, f.prefix) {
-		if err != nil {
-			return nil, err
-		}
-		sizes[strings.Clone(strings.TrimPrefix(o.Key, f.prefix))] = o.Size
-	}
-	return sizes, nil
+	return objstore.Sizes(ctx, f.store, f.prefix)
 }
 
 func (f folder) corrupt(name string, cause any) error {
-	return fmt.Errorf("%s%s: %w: %v", f.prefix, name, ErrCorrupt, cause)
+	return fmt.Errorf("%s%s: %w: %v", f.prefix, name, objstore.ErrCorrupt, cause)
 }
 
 // versioned is how each list begins.
@@ -95,6 +85,10 @@ func (f folder) getList(ctx context.Context, name string, l list) (int64, error)
 	if err != nil {
 		return 0, err
 	}
+	return f.decodeList(name, packed, l)
+}
+
+func (f folder) decodeList(name string, packed []byte, l list) (int64, error) {
 	var text []byte
 	r, err := gzip.NewReader(bytes.NewReader(packed))
 	if err == nil {
@@ -136,6 +130,7 @@ type extent struct {
 }
 
 func (e *extent) isPage() bool { return e.FooterBytes == 0 }
+func (e *extent) size() int64  { return e.Bytes + e.FooterBytes }
 
 // manifest lists the objects of a partition in the order of their offsets. A page is a manifest with only Extents, all
 // of which are objects. Offsets that no object covers have no records.
@@ -153,11 +148,18 @@ type manifest struct {
 // manifests reads a manifest or a page by its name. The result may be shared.
 type manifests func(name string) (*manifest, error)
 
-// manifests reads without a cache.
+// manifests reads each manifest once, and does not use the node's cache. The result belongs to one goroutine.
 func (f folder) manifests(ctx context.Context) manifests {
+	known := map[string]*manifest{}
 	return func(name string) (*manifest, error) {
+		if m := known[name]; m != nil {
+			return m, nil
+		}
 		m := new(manifest)
 		_, err := f.getList(ctx, name, m)
+		if err == nil && !strings.HasSuffix(name, ".page") { // there can be thousands of those
+			known[name] = m
+		}
 		return m, err
 	}
 }

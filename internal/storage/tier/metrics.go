@@ -6,6 +6,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
+
+	"github.com/chronik-stream/chronik/internal/storage/state"
 )
 
 // logInterval is the shortest time between two log lines about one operation: a store that is down fails them all.
@@ -14,7 +16,6 @@ const logInterval = 10 * time.Second
 type metrics struct {
 	uploaded, downloaded     prometheus.Counter
 	waiting, stored, stalled prometheus.Gauge
-	missing                  prometheus.Gauge
 	failures                 *prometheus.CounterVec
 
 	mu       sync.Mutex // guards loggedAt
@@ -32,6 +33,17 @@ func newMetrics(n *Node) *metrics {
 	with.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "chronik_tier_cache_bytes", Help: "Disk space that downloads from tiered storage take or have reserved.",
 	}, func() float64 { return float64(n.files.size()) })
+	with.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "chronik_tier_missing_objects",
+		Help: "Objects with records that are missing or corrupt in the object store, and not repaired. The controller reports them.",
+	}, func() (objects float64) {
+		if n.InUse() && n.o.Sweeps() {
+			for _, loss := range state.Losses(n.o.Meta.Image()) {
+				objects += float64(loss.Objects)
+			}
+		}
+		return objects
+	})
 	m := &metrics{
 		uploaded:   counter("chronik_tier_uploaded_bytes_total", "Records and index chunks uploaded to tiered storage."),
 		downloaded: counter("chronik_tier_downloaded_bytes_total", "Records and index chunks requested from tiered storage."),
@@ -41,8 +53,6 @@ func newMetrics(n *Node) *metrics {
 			"Closed segments that wait for their upload. Rising: the object store is down or too slow."),
 		stalled: gauge("chronik_tier_upload_stalled_seconds",
 			"Longest time that a partition has had something to upload without success."),
-		missing: gauge("chronik_tier_missing_objects",
-			"Objects with records that the controller's last sweep did not find in the object store."),
 		failures: with.NewCounterVec(prometheus.CounterOpts{
 			Name: "chronik_tier_failures_total", Help: "Failed operations of tiered storage. The node's log has the reason.",
 		}, []string{"operation"}),

@@ -64,7 +64,7 @@ func TestMillionObjects(t *testing.T) {
 		}
 	}
 	reading := heap() - before
-	needed, err := claim{head: head, alive: true}.references(t.Context(), f)
+	needed, err := claim{head: head, alive: true}.references(t.Context(), f, f.manifests(t.Context()))
 	testutil.Must(t, err)
 	f.store = listsOnly{store, func(yield func(objstore.Object) bool) {
 		for name := range needed {

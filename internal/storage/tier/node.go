@@ -22,6 +22,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/limits/fair"
 	"github.com/chronik-stream/chronik/internal/limits/rate"
 	"github.com/chronik-stream/chronik/internal/storage/objstore"
+	"github.com/chronik-stream/chronik/internal/storage/owner"
+	"github.com/chronik-stream/chronik/internal/storage/state"
 	"github.com/chronik-stream/chronik/internal/tasks"
 	"github.com/chronik-stream/chronik/internal/vfs"
 	"github.com/chronik-stream/chronik/partition"
@@ -36,12 +38,6 @@ const (
 	maxListMemory   = 64 << 20
 )
 
-// Metadata is the part of raftmeta.Node that a Node uses.
-type Metadata interface {
-	Image() *raftmeta.Image
-	Propose(context.Context, raftmeta.Command) (raftmeta.Result, error)
-}
-
 // Replica is a replica on this node that uses tiered storage.
 type Replica struct {
 	*partition.Replica
@@ -51,10 +47,12 @@ type Replica struct {
 // Options are what a Node may touch.
 type Options struct {
 	NodeID       int32
-	Store        objstore.Store
-	PrivateStore bool   // it is the default directory, which no other node has
-	CacheDir     string // is emptied
-	Meta         Metadata
+	Store        *owner.Guard
+	BackupStore  objstore.Store // nil unless backups have a store of their own
+	PrivateStore bool           // it is the default directory, which no other node has
+	CacheDir     string         // is emptied
+	Meta         state.Metadata
+	Controller   func() int32 // negative if there is none
 	Replicas     func() []Replica
 	Config       func() *config.Resolved // of the broker
 	Sweeps       func() bool             // this node is the controller, and ready
@@ -89,8 +87,11 @@ type Node struct {
 	end          context.CancelFunc
 	loads        tasks.Group
 	lists, files *cache
-	ranges       *fair.Pool // downloads of parts of chunks
-	reading      *fair.Pool // of chunkShares
+	unread       unread
+	suspects     chan suspect
+	stall        atomic.Pointer[string] // see Stall
+	ranges       *fair.Pool             // downloads of parts of chunks
+	reading      *fair.Pool             // of chunkShares
 	fileNames    atomic.Int64
 	diskBytes    func() int64
 	up, down     rate.Bucket
@@ -105,11 +106,12 @@ func New(o Options) (*Node, error) {
 		o: o, sizes: sizes{object: 128 << 20, block: 64 << 10, span: 8 << 20, page: 256},
 		started: o.Now(), ticking: time.Now(), ranges: fair.NewPool(parallelRanges), reading: fair.NewPool(chunkShares),
 	}
-	n.sharing.seenBy = map[int32]int64{}
+	n.sharing.seenBy, n.suspects = map[int32]int64{}, make(chan suspect, 1)
 	n.diskBytes = sync.OnceValue(func() int64 { return n.disk().Total })
 	n.life, n.end = context.WithCancel(context.Background())
 	n.lists = n.newCache(func(int64) int64 { return min(maxListMemory, o.MemoryBytes/32) }, "give the node more memory")
 	n.files = n.newCache(n.fileLimit, "raise remote.cache.bytes, or free or enlarge the disk")
+	n.files.wanted = n.unread.has
 	n.metrics = newMetrics(n)
 	return n, nil
 }
@@ -119,16 +121,10 @@ func (n *Node) Run(ctx context.Context) error {
 	var work sync.WaitGroup
 	work.Go(func() { newScheduler(n).run(ctx) })
 	work.Go(func() { n.every(ctx, "log.retention.check.interval.ms", func() { n.expireAll(ctx) }) })
+	work.Go(func() { n.inspectSuspects(ctx) })
 	work.Go(func() {
-		var last map[partitionKey]swept
-		n.every(ctx, "remote.sweep.interval.ms", func() {
-			last = n.sweepIfController(ctx, last)
-			missing := 0
-			for _, s := range last {
-				missing += s.missing
-			}
-			n.metrics.missing.Set(float64(missing))
-		})
+		s := &sweeper{node: n}
+		n.every(ctx, "remote.sweep.interval.ms", func() { s.run(ctx) })
 	})
 	work.Wait()
 	n.loads.Stop(n.end)
@@ -171,17 +167,6 @@ func (n *Node) expireAll(ctx context.Context) {
 	_ = work.Wait() // errors are reported above
 }
 
-func (n *Node) sweepIfController(ctx context.Context, last map[partitionKey]swept) map[partitionKey]swept {
-	if !n.InUse() || !n.o.Sweeps() {
-		return nil
-	}
-	next, err := n.sweep(ctx, last)
-	if err != nil && ctx.Err() == nil {
-		n.report("sweep", "the sweep of tiered storage failed; will retry", "", err)
-	}
-	return next
-}
-
 // lostRace reports whether a commit failed only because the leader, the head or the topic has changed.
 func lostRace(err error) bool {
 	for _, race := range []error{
@@ -196,20 +181,7 @@ func lostRace(err error) bool {
 
 // throttle waits until a flow is below the rate of a config, and counts bytes.
 func (n *Node) throttle(ctx context.Context, flow *rate.Bucket, key string, bytes int64) error {
-	for {
-		limit := int64(n.o.Config().Int(key))
-		if limit == math.MaxInt64 {
-			return nil
-		}
-		pause := flow.Pause(limit, time.Now())
-		if pause == 0 {
-			flow.Take(bytes, limit, time.Now())
-			return nil
-		}
-		if err := deadline.Sleep(ctx, min(pause, tick)); err != nil {
-			return err
-		}
-	}
+	return flow.Wait(ctx, bytes, func() int64 { return int64(n.o.Config().Int(key)) })
 }
 
 func (n *Node) put(ctx context.Context, f folder, name string, body objstore.Body) error {
@@ -253,6 +225,9 @@ func (n *Node) fileLimit(used int64) int64 {
 	usage := n.disk()
 	return min(n.CacheBytes(), used+usage.Free-budget.DiskReserve(usage.Total)/4*5)
 }
+
+// unreadBytes is how much of the cache the spans take that consumers have not read yet.
+func (n *Node) unreadBytes() int64 { return n.CacheBytes() / 2 }
 
 // spanBytes is how much a consumer downloads at a time.
 func (n *Node) spanBytes() int64 { return max(min(n.sizes.span, n.CacheBytes()/16), n.sizes.block) }

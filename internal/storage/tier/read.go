@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"sort"
+	"strings"
 	"sync"
 
 	"github.com/chronik-stream/chronik/internal/storage/objstore"
@@ -97,6 +98,9 @@ func (r reader) get(c *cache, name string, cost int64, load func(context.Context
 	for {
 		e, err := c.get(item{r.folder.prefix + name, r.id.Tenant, cost, load})
 		pending, ok := err.(*Pending)
+		if !ok && err != nil && (objstore.IsLost(err) || strings.HasPrefix(name, indexFolder)) {
+			r.suspect(name)
+		}
 		if !ok || r.ctx == nil {
 			return e, err
 		}
@@ -216,6 +220,9 @@ func (r reader) readSpan(q *Query) (_ log.View, found bool, _ error) {
 		r.readAhead(s.end().From, q.Limit)
 	}
 	batches, aborted, found, err := s.find(q)
+	if s.unread && (err != nil || !found || s.isLast(batches, q.Limit)) {
+		r.node.unread.finish(s.key)
+	}
 	if err != nil || batches.Len == 0 {
 		s.close()
 		return log.View{}, found, err
@@ -248,7 +255,10 @@ func (r reader) readAhead(offset, limit int64) {
 				_, _ = r.footer(next) // or the downloads would pause at the end of each object
 			}
 		}
-		if !files.has(r.folder.prefix + spanName(o, first, last)) {
+		if key := r.folder.prefix + spanName(o, first, last); !files.has(key) {
+			if r.node.unread.admit(key, r.key(), f.blocks[last].Pos-f.blocks[first].Pos, r.node.unreadBytes()/2, true) != nil {
+				return
+			}
 			if e, err := r.blocks(o, f, first, last); err == nil {
 				files.release(e)
 			}
@@ -263,6 +273,8 @@ type span struct {
 	first, last int // blocks, without last
 	file        vfs.File
 	close       func()
+	key         string // in the cache
+	unread      bool   // it counts in Node.unread
 
 	window    []byte // of the file, from windowPos on
 	windowPos int64
@@ -271,8 +283,25 @@ type span struct {
 func (s *span) begin() block { return s.blocks[s.first] }
 func (s *span) end() block   { return s.blocks[s.last] }
 
+// isLast reports whether batches are the last of the span that begin below limit.
+func (s *span) isLast(batches log.Range, limit int64) bool {
+	pos := s.begin().Pos + batches.Off + batches.Len
+	if batches.Len == 0 || pos == s.end().Pos || limit >= s.end().From {
+		return batches.Len > 0 && pos == s.end().Pos
+	}
+	next, err := s.header(pos)
+	return err != nil || next.BaseOffset() >= limit
+}
+
+func (p Partition) key() partitionKey { return partitionKey{p.id.TopicID, p.id.Partition} }
+
 // spanFrom returns the span with the first batch at or after offset, or nil if there is none.
 func (r reader) spanFrom(offset int64, single bool) (*span, error) {
+	if !single && r.ctx == nil {
+		if err := r.node.unread.mayBegin(r.key(), r.node.unreadBytes()); err != nil {
+			return nil, err
+		}
+	}
 	o, ok, err := r.objectFrom(offset)
 	if !ok {
 		return nil, err
@@ -290,7 +319,17 @@ func (r reader) span(o extent, f *footer, at int, single bool) (*span, error) {
 	if single && !files.has(r.folder.prefix+spanName(o, s.first, s.last)) {
 		s.first, s.last = at, at+1
 	}
+	s.key, s.unread = r.folder.prefix+spanName(o, s.first, s.last), !single
+	if s.unread && r.ctx == nil { // a reader that waits has one download at a time
+		err := r.node.unread.admit(s.key, r.key(), s.end().Pos-s.begin().Pos, r.node.unreadBytes(), false)
+		if err != nil && !files.has(s.key) {
+			return nil, err
+		}
+	}
 	e, err := r.blocks(o, f, s.first, s.last)
+	if _, pending := err.(*Pending); err != nil && !pending {
+		r.node.unread.finish(s.key)
+	}
 	if err != nil {
 		return nil, err
 	}

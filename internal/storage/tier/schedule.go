@@ -1,8 +1,10 @@
 package tier
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/limits/fair"
@@ -14,6 +16,8 @@ import (
 const (
 	parallelUploads = 4
 	longestBackoff  = 10 * time.Second
+	// stalledAfter is how long the duties of a partition may fail before the cluster's status reports it.
+	stalledAfter = 30 * time.Second
 )
 
 // scheduler gives the partitions that this node leads turns of one duty each, fairly between tenants. One goroutine owns
@@ -30,11 +34,12 @@ type job struct {
 	replica Replica
 	latest  Replica // with the config of the last survey
 	busy    bool    // queued or running
-	trimmed int64   // see leader.due
-	err     error   // of the last duty
+	done    done
+	err     error // of the last duty
 
 	waiting      int64     // bytes that are due for an upload
 	stalledSince time.Time // when a duty became due or the last one succeeded; zero while there is none
+	failure      string    // of the last duty, if it failed
 	retryAt      time.Time
 	backoff      time.Duration
 }
@@ -68,6 +73,8 @@ func (s *scheduler) run(ctx context.Context) {
 // survey applies local retention, queues the partitions that have a duty, and sets the gauges.
 func (s *scheduler) survey() {
 	n, replicas := s.node, s.node.o.Replicas()
+	n.files.expire()
+	n.unread.expire()
 	if len(replicas) == 0 && len(s.jobs) == 0 {
 		return
 	}
@@ -75,6 +82,7 @@ func (s *scheduler) survey() {
 	jobs := map[*partition.Replica]*job{}
 	var waiting, stored int64
 	var stalled time.Duration
+	problem := ""
 	for _, r := range replicas {
 		if err := r.Log().ApplyRetention(); err != nil && !errors.Is(err, log.ErrClosed) {
 			n.report("retention", "failed to delete uploaded segments; will retry", r.Log().Ident().String(), err)
@@ -84,11 +92,11 @@ func (s *scheduler) survey() {
 			continue
 		}
 		if j == nil {
-			j = &job{trimmed: -1}
+			j = &job{done: done{trimmed: -1}}
 		}
 		jobs[r.Replica], j.latest = j, r
 		if j.busy {
-			_, j.waiting = l.due(new(int64))
+			_, j.waiting = l.due(new(done))
 		} else {
 			j.replica = r
 			s.consider(j, l)
@@ -96,9 +104,13 @@ func (s *scheduler) survey() {
 		waiting, stored = waiting+j.waiting, stored+l.head.Log.Bytes+l.head.Index.Bytes
 		if !j.stalledSince.IsZero() {
 			stalled = max(stalled, time.Since(j.stalledSince))
+			if time.Since(j.stalledSince) > stalledAfter && (j.failure != "" || time.Since(j.stalledSince) > 20*stalledAfter) {
+				problem = fmt.Sprintf("tiered storage of %s is stalled on broker %d: %s", l.id, n.o.NodeID, cmp.Or(j.failure, "uploads are too slow"))
+			}
 		}
 	}
 	s.jobs = jobs
+	n.stall.Store(&problem)
 	n.metrics.waiting.Set(float64(waiting))
 	n.metrics.stored.Set(float64(stored))
 	n.metrics.stalled.Set(stalled.Seconds())
@@ -106,9 +118,9 @@ func (s *scheduler) survey() {
 
 func (s *scheduler) consider(j *job, l *leader) {
 	var next duty
-	next, j.waiting = l.due(&j.trimmed)
+	next, j.waiting = l.due(&j.done)
 	if next == nil {
-		j.stalledSince = time.Time{}
+		j.stalledSince, j.failure = time.Time{}, ""
 		return
 	}
 	if j.stalledSince.IsZero() {
@@ -126,7 +138,7 @@ func (s *scheduler) work(ctx context.Context, j *job) {
 	lowprio.Enter()
 	j.err = partition.ErrNotLeader
 	if l := s.node.leading(j.replica); l != nil {
-		if next, _ := l.due(&j.trimmed); next != nil {
+		if next, _ := l.due(&j.done); next != nil {
 			j.err = next(ctx)
 		}
 	}
@@ -137,12 +149,20 @@ func (s *scheduler) finish(ctx context.Context, j *job) {
 	switch l := s.node.leading(j.replica); {
 	case l == nil || ctx.Err() != nil || errors.Is(j.err, partition.ErrNotLeader) || lostRace(j.err):
 	case j.err == nil:
-		j.stalledSince, j.backoff = time.Time{}, 0
+		j.stalledSince, j.backoff, j.failure = time.Time{}, 0, ""
 		s.consider(j, l)
 	default:
 		j.backoff = min(max(2*j.backoff, tick/2), longestBackoff)
-		j.retryAt = time.Now().Add(j.backoff)
+		j.retryAt, j.failure = time.Now().Add(j.backoff), fmt.Sprintf("%.500s", j.err)
 		s.node.report("upload", "failed to upload to tiered storage; the records stay on the local disk",
 			l.id.String(), j.err)
 	}
+}
+
+// Stall describes a partition that this node leads and cannot upload. It is empty if there is none.
+func (n *Node) Stall() string {
+	if problem := n.stall.Load(); problem != nil {
+		return *problem
+	}
+	return ""
 }

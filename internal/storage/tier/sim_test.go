@@ -14,7 +14,11 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/storage/objstore"
+	"github.com/chronik-stream/chronik/internal/storage/state"
+	"github.com/chronik-stream/chronik/internal/testkit/simstore"
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
+	"github.com/chronik-stream/chronik/internal/uuid"
 	"github.com/chronik-stream/chronik/partition"
 	"github.com/chronik-stream/chronik/partition/log"
 	"github.com/chronik-stream/chronik/raftmeta"
@@ -22,7 +26,7 @@ import (
 )
 
 func TestSeeds(t *testing.T) {
-	first, seeds, read := testutil.Seed(t), 2, 0
+	first, seeds, read := testutil.Seed(t), 4, 0
 	if n, err := strconv.Atoi(os.Getenv("CHRONIK_SIM_SEEDS")); err == nil {
 		seeds = max(n/500, seeds)
 	}
@@ -39,36 +43,57 @@ func TestSeeds(t *testing.T) {
 	}
 }
 
-// play runs a minute of load and faults, and returns how many records its checks have read from the store.
+// play runs a minute of load and faults. By its seed, it also has a rollback, a rehearsal on a copy and an unmounted store,
+// or a locked bucket and lost objects. It returns how many records its checks have read from the store.
 func play(t *testing.T, seed uint64) (read int, err error) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, seed)
 		var old *raftmeta.Image
+		var stopCopy, mount func()
+		if seed%4 == 3 {
+			w.store.Retain(lockTime)
+		}
 		for step := 1; step <= 600 && w.ok(); step++ {
 			time.Sleep(100 * time.Millisecond)
 			w.locked(w.step)
+			if seed%4 == 3 && w.rng.IntN(10) == 0 {
+				w.loseObject()
+			}
 			switch {
+			case step == 150 && seed%4 == 1:
+				stopCopy = w.rehearse()
+			case step == 370 && seed%4 == 1 && w.isNamed():
+				mount = w.store.Unmount()
+			case step == 530 && mount != nil:
+				mount()
+				mount = nil
 			case step == 350:
 				w.locked(func() { old = w.img })
 			case step == 450 && seed%2 == 0:
 				w.rollBack(old)
 			case step%60 == 0:
 				read += w.verify()
-			case w.rng.IntN(60) == 0:
+			case w.rng.IntN(60) == 0 && mount == nil: // a restart may change the store on purpose
 				b := w.brokers[w.rng.IntN(2)]
 				b.stop()
 				b.start()
 			}
 		}
-		w.net.heal()
-		time.Sleep(maxLateness)
+		if stopCopy != nil {
+			stopCopy()
+		}
+		w.net.Heal()
+		time.Sleep(simstore.MaxLateness)
 		if w.ok() {
-			read += w.settle()
+			read += w.settle(seed%2 == 0)
 		}
 		for _, b := range w.brokers {
 			b.stop()
 		}
-		w.net.late.Wait()
+		w.net.Late.Wait()
+		if key := w.store.WrittenTwice(); key != "" {
+			w.fail("%s was written twice", key)
+		}
 		err = w.broken
 	})
 	return read, err
@@ -93,9 +118,9 @@ func (w *world) step() {
 		w.endTransactions()
 	case roll < 190:
 		w.replicate()
-	case roll < 193 && w.head() != nil && w.head().Verified:
+	case roll < 193 && !w.hasLoss() && w.head() != nil && w.head().Verified:
 		w.elect()
-	case roll < 195 && w.head() != nil && w.head().Verified:
+	case roll < 195 && !w.hasLoss() && w.head() != nil && w.head().Verified:
 		w.backups = append(w.backups[max(len(w.backups)-2, 0):], w.img)
 	case roll == 195 && w.head().HasRecords(): // DeleteRecords
 		offsets := w.leader().replica.Offsets()
@@ -108,31 +133,48 @@ func (w *world) step() {
 }
 
 // settle checks that a quiet store comes to have exactly the referenced objects, and none after the topic's deletion.
-func (w *world) settle() (read int) {
+func (w *world) settle(recovered bool) (read int) {
+	ctx := context.Background()
+	if recovered {
+		w.locked(w.brokers[0].hear)
+		w.check(w.brokers[0].node.o.Store.Adopt(ctx))
+	}
+	w.locked(func() {
+		for _, b := range w.brokers {
+			b.hear()
+		}
+	})
+	for _, stray := range []string{"note.txt", fmt.Sprint(uuid.ID{7}, "/0/log/1-A.log"), fmt.Sprint(ident.TopicID, "/0/log/x"), fmt.Sprint(ident.TopicID, "/9/log/1-A.log")} {
+		w.check(w.store.Put(ctx, Prefix(uuid.ID{9})+stray, objstore.Bytes(nil)))
+	}
 	w.locked(func() { w.backups = nil; w.endTransactions() })
 	time.Sleep(30 * time.Second)
 	for _, b := range w.brokers { // a new controller looks at every partition
 		b.stop()
 		b.start()
 	}
-	time.Sleep(abandonedAfter + 10*time.Second)
+	time.Sleep(abandonedAfter + 15*time.Second)
 	read = w.verify()
 	w.locked(func() {
-		f := folderOf(w.store.frozen(), w.img.ClusterID(), ident.TopicID, 0)
+		f := folderOf(w.store.Frozen(), w.img.ClusterID(), ident.TopicID, 0)
 		sizes, _ := f.list(context.Background())
-		needed, err := claim{head: w.head(), alive: true}.references(context.Background(), f)
+		needed, err := claim{head: w.head(), alive: true}.references(ctx, f, f.manifests(ctx))
 		delete(needed, "")
 		if have, want := slices.Sorted(maps.Keys(sizes)), slices.Sorted(maps.Keys(needed)); err != nil || !slices.Equal(have, want) {
 			w.fail("the store has %v, want %v (%v)", have, want, err)
+		}
+		if w.hasLoss() {
+			w.fail("not repaired: %s", LossProblem(w.img))
 		}
 		if total := w.leader().replica.Log().Size() + w.head().Log.Bytes; total > 20_000 {
 			w.fail("retention has left %d bytes", total)
 		}
 		w.must(&raftmeta.DeleteTopic{ID: ident.TopicID})
 	})
-	time.Sleep(3 * time.Second)
+	w.store.Retain(0)
+	time.Sleep(10 * time.Second)
 	w.locked(func() {
-		sizes, _ := folderOf(w.store.frozen(), w.img.ClusterID(), ident.TopicID, 0).list(context.Background())
+		sizes, _ := objstore.Sizes(ctx, w.store.Frozen(), Prefix(w.img.ClusterID()))
 		if len(sizes) > 0 || w.head() != nil {
 			w.fail("a deleted topic has left %v and %v", sizes, w.head())
 		}
@@ -142,7 +184,7 @@ func (w *world) settle() (read int) {
 
 // moment is metadata that does not change.
 type moment struct {
-	Metadata
+	state.Metadata
 	img *raftmeta.Image
 }
 
@@ -152,9 +194,9 @@ func (m moment) Image() *raftmeta.Image { return m.img }
 func (w *world) verify() (read int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	ctx, store, l := context.Background(), w.store.frozen(), w.leader()
+	ctx, store, l := context.Background(), w.store.Frozen(), w.leader()
 	for _, img := range w.backups {
-		if err := (Stored{store, img.ClusterID(), img.Tier(ident.TopicID, 0)}).Verify(ctx, func(int64) {}); err != nil {
+		if err := (Stored{store, img.ClusterID(), img.Tier(ident.TopicID, 0)}).Check(ctx, new(objstore.Audit), func(int64) {}); err != nil {
 			w.fail("a backup: %w", err)
 		}
 	}
@@ -184,7 +226,7 @@ func (w *world) verify() (read int) {
 			})
 		}
 		if err != nil || got.View.Size() == 0 {
-			w.fail("no record at offset %d: %v", at, err)
+			w.fail("no record at offset %d, with the log from %d on: %v. %s", at, l.replica.Log().StartOffset(), err, LossProblem(w.img))
 			break
 		}
 		next, err := compare(got.View, at, want, &times)

@@ -14,6 +14,9 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/storage/objstore"
+	"github.com/chronik-stream/chronik/internal/storage/owner"
+	"github.com/chronik-stream/chronik/internal/storage/state"
+	"github.com/chronik-stream/chronik/internal/testkit/simstore"
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 	"github.com/chronik-stream/chronik/internal/uuid"
 	"github.com/chronik-stream/chronik/internal/vfs"
@@ -39,8 +42,8 @@ var (
 type world struct {
 	t       *testing.T
 	rng     *rand.Rand
-	net     *network
-	store   *memoryStore
+	net     *simstore.Network
+	store   *simstore.Store
 	dir     string
 	brokers []*broker
 	txn     record.Producer // of the open transaction. An odd id aborts, and 0 is none
@@ -60,13 +63,14 @@ type broker struct {
 	replica *partition.Replica
 	img     *raftmeta.Image // what it has heard
 	values  []string        // by offset, of its log and before
+	node    *Node
 	stop    func()
 }
 
 func newWorld(t *testing.T, seed uint64) *world {
 	w := &world{t: t, rng: rand.New(rand.NewPCG(seed, 1)), dir: t.TempDir(), img: raftmeta.NewImage()}
-	w.net = &network{rng: rand.New(rand.NewPCG(seed, 2))}
-	w.store = &memoryStore{net: w.net, objects: map[string][]byte{}}
+	w.net = simstore.NewNetwork(seed, 30, 25)
+	w.store = simstore.New(w.net)
 	w.must(&raftmeta.InitCluster{ClusterID: uuid.ID{9}})
 	for id := int32(1); id <= 2; id++ {
 		w.must(&raftmeta.RegisterBroker{ID: id, Incarnation: uuid.ID{8, byte(id)}, Levels: raftmeta.SupportedLevels})
@@ -74,9 +78,7 @@ func newWorld(t *testing.T, seed uint64) *world {
 		dir, err := log.OpenDir(log.DirOptions{Path: "/log", FS: vfs.NewMem(), CleanerDedupeBytes: 4 << 10})
 		testutil.Must(t, err)
 		t.Cleanup(func() { testutil.Must(t, dir.Close()) })
-		l, err := dir.Open(ident, log.Config{
-			SegmentBytes: 500 + 333*int64(id), FlushMode: log.OS, Tiered: true, Delete: true, Retention: -1, RetentionBytes: 800,
-		})
+		l, err := dir.Open(ident, logConfig(id))
 		testutil.Must(t, err)
 		w.brokers = append(w.brokers, &broker{w: w, id: id, replica: partition.New(l)})
 	}
@@ -87,6 +89,10 @@ func newWorld(t *testing.T, seed uint64) *world {
 		b.start()
 	}
 	return w
+}
+
+func logConfig(broker int32) log.Config {
+	return log.Config{SegmentBytes: 500 + 333*int64(broker), FlushMode: log.OS, Tiered: true, Delete: true, Retention: -1, RetentionBytes: 800}
 }
 
 func (w *world) fail(format string, args ...any) {
@@ -135,14 +141,23 @@ func (w *world) leader() *broker {
 
 func (w *world) follower() *broker { return w.brokers[2-w.leader().id] }
 
-func (w *world) newNode(id int32, store objstore.Store, meta Metadata, replica *partition.Replica) *Node {
+func (w *world) newNode(id int32, store objstore.Store, meta state.Metadata, replica *partition.Replica) *Node {
 	topic := config.ResolveTopic(topicConfig, config.Layers{}).Topic()
+	guard := owner.New(owner.Options{
+		Name: "store", Store: store, Meta: meta, HasData: HasData, InUse: (*raftmeta.Image).HasTiers, Logger: slog.New(slog.DiscardHandler),
+		Controller: func() bool { return true }, SweepInterval: func() time.Duration { return brokerConfig.Millis("remote.sweep.interval.ms") },
+	})
 	n, err := New(Options{
-		NodeID: id, Store: store, CacheDir: filepath.Join(w.dir, fmt.Sprint(id)), Meta: meta,
-		Replicas: func() []Replica { return []Replica{{replica, &topic}} },
-		Config:   func() *config.Resolved { return brokerConfig },
-		Sweeps:   func() bool { return true }, // both, as a deposed controller may
-		Pin:      w.pin, Call: func(context.Context, *raftmeta.Broker, []byte) ([]byte, error) { return nil, nil },
+		NodeID: id, Store: guard, CacheDir: filepath.Join(w.dir, fmt.Sprint(id)), Meta: meta, Controller: func() int32 { return id },
+		Replicas: func() []Replica {
+			if replica == nil {
+				return nil
+			}
+			return []Replica{{replica, &topic}}
+		},
+		Config: func() *config.Resolved { return brokerConfig },
+		Sweeps: func() bool { return true }, // both, as a deposed controller may
+		Pin:    w.pin, Call: func(context.Context, *raftmeta.Broker, []byte) ([]byte, error) { return nil, nil },
 		MemoryBytes: 1 << 30, Now: time.Now, Logger: slog.New(slog.DiscardHandler),
 	})
 	testutil.Must(w.t, err)
@@ -161,11 +176,16 @@ func (w *world) pin(context.Context) (Pins, error) {
 
 // start runs a Node until stop, which ends it at whatever step it is.
 func (b *broker) start() {
-	n := b.w.newNode(b.id, b.w.store, b, b.replica)
+	b.node = b.w.newNode(b.id, b.w.store, b, b.replica)
+	b.stop = run(b.node)
+}
+
+func run(n *Node) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() { _ = n.Run(ctx) })
-	b.stop = func() { cancel(); running.Wait() }
+	running.Go(func() { _ = n.o.Store.Run(ctx) })
+	return func() { cancel(); running.Wait() }
 }
 
 func (b *broker) Image() *raftmeta.Image {
@@ -176,7 +196,7 @@ func (b *broker) Image() *raftmeta.Image {
 
 func (b *broker) Propose(ctx context.Context, cmd raftmeta.Command) (raftmeta.Result, error) {
 	outcome := make(chan error, 1)
-	err := b.w.net.do(ctx, func() {
+	err := b.w.net.Do(ctx, func() {
 		b.w.mu.Lock()
 		defer b.w.mu.Unlock()
 		_, err := b.w.apply(cmd)
@@ -201,6 +221,7 @@ func (b *broker) hear() {
 	if head := w.head(); head != nil {
 		*tier = partition.Tier{Start: head.Start, End: head.End, Epochs: head.Epochs}
 	}
+	r.Log().SetConfig(KeepLost(logConfig(b.id), state.EncodedLoss(w.img, ident.TopicID, 0), state.InDoubt(w.img), r.Log()))
 	r.SetTier(tier)
 	epoch := core.LeaderEpoch(topic.Partitions[0].LeaderEpoch)
 	if b != w.leader() {
@@ -305,7 +326,7 @@ func (w *world) rollBack(to *raftmeta.Image) {
 	for _, b := range w.brokers {
 		b.stop()
 	}
-	w.net.late.Wait()
+	w.net.Late.Wait()
 	w.mu.Lock()
 	leader := w.leader().id
 	w.img, w.backups = raftmeta.AfterRollback(to, time.Now().AddDate(30, 0, 0)), nil

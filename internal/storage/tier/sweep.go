@@ -1,17 +1,23 @@
 package tier
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"math"
+	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/mutant"
 	"github.com/chronik-stream/chronik/internal/storage/objstore"
+	"github.com/chronik-stream/chronik/internal/storage/owner"
+	"github.com/chronik-stream/chronik/internal/storage/state"
 	"github.com/chronik-stream/chronik/internal/uuid"
 	"github.com/chronik-stream/chronik/partition/log"
 	"github.com/chronik-stream/chronik/raftmeta"
@@ -22,12 +28,14 @@ import (
 // to, is garbage forever. A sweep therefore needs no lease and no clock: one that is late deletes less.
 
 const (
-	parallelSweeps  = 4
-	parallelDeletes = 8
-	// sweepAgain is when an unchanged partition is swept, for uploads that were given up and arrived all the same.
-	sweepAgain = time.Hour
+	parallelSweeps = 4
+	// After sweepsPerListing intervals an unchanged partition is swept again, for uploads that were given up and arrived
+	// all the same, and the whole prefix is listed.
+	sweepsPerListing = 12
 	// abandonedAfter is how long an object may wait for its commit.
 	abandonedAfter = time.Minute
+	// maxOrphans bounds what one listing remembers.
+	maxOrphans = 100_000
 )
 
 // Pins are the images of the metadata whose objects must stay.
@@ -40,10 +48,11 @@ type Pins struct {
 
 // claim is what the images say about the objects of one partition.
 type claim struct {
-	head   *raftmeta.Tier
-	alive  bool   // its topic exists
-	backup string // the manifest of the oldest backup
-	start  int64  // of that backup
+	head    *raftmeta.Tier
+	alive   bool   // its topic exists
+	deletes bool   // the cluster owns the store, and the pins are known
+	backup  string // the manifest of the oldest backup
+	start   int64  // of that backup
 	// Later backups may refer to any log object numbered in (after, upTo].
 	after, upTo uint64
 }
@@ -87,7 +96,8 @@ func (c claim) judge(name string) verdict {
 		list = c.head.Log
 	}
 	switch {
-	case !ours, isLog && c.after < seq && seq <= c.upTo, c.alive && !c.head.Verified:
+	case !ours:
+	case isLog && c.after < seq && seq <= c.upTo, c.alive && !c.head.Verified:
 		return keep
 	case c.alive && seq > list.Seq && !mutant.On(mutant.TierSweepsAhead):
 		return uncommitted
@@ -96,9 +106,9 @@ func (c claim) judge(name string) verdict {
 }
 
 // references returns the objects that the head and the oldest backup refer to.
-func (c claim) references(ctx context.Context, f folder) (map[string]bool, error) {
+func (c claim) references(ctx context.Context, f folder, read manifests) (map[string]bool, error) {
 	names := map[string]bool{c.backup: true}
-	read, add := f.manifests(ctx), func(e extent) error {
+	add := func(e extent) error {
 		names[e.Name] = true
 		return nil
 	}
@@ -132,14 +142,47 @@ type swept struct {
 	// waiting stands for the uncommitted objects, which have not changed since.
 	waiting [2]int64
 	since   time.Time
-	missing int // objects with records that should be in the store
 }
 
-// sweep deletes the garbage of all partitions.
-func (n *Node) sweep(ctx context.Context, last map[partitionKey]swept) (map[partitionKey]swept, error) {
-	pins, err := n.o.Pin(ctx)
-	if err != nil {
-		return last, err
+// sweeper deletes garbage, and finds lost objects. One goroutine owns it.
+type sweeper struct {
+	node     *Node
+	last     map[partitionKey]swept
+	listedAt time.Time
+	orphans  []string // the keys that the last listing found outside the folders of heads
+}
+
+func (s *sweeper) run(ctx context.Context) {
+	n := s.node
+	if !n.o.Sweeps() || !n.InUse() && !n.o.Store.IsClaimed() {
+		*s = sweeper{node: n}
+		return
+	}
+	if writes, _ := n.o.Store.Standing(); !writes {
+		return
+	}
+	err := s.sweep(ctx)
+	if err != nil && ctx.Err() == nil && !errors.Is(err, owner.ErrNotOwner) {
+		n.report("sweep", "the sweep of tiered storage failed; will retry", "", err)
+	}
+}
+
+func (s *sweeper) sweep(ctx context.Context) error {
+	n := s.node
+	again := sweepsPerListing * n.o.Config().Millis("remote.sweep.interval.ms")
+	if !n.InUse() && len(s.orphans) == 0 && time.Since(s.listedAt) < again {
+		return nil
+	}
+	if err := n.o.Store.Check(ctx); err != nil {
+		return err
+	}
+	pins, pinErr := Pins{Now: n.o.Meta.Image()}, n.o.Store.MayDelete()
+	if pinErr == nil && (n.InUse() || len(s.orphans) > 0) {
+		if pinned, err := n.o.Pin(ctx); err == nil {
+			pins = pinned
+		} else {
+			pinErr = err // the round still looks for lost objects
+		}
 	}
 	next := map[partitionKey]swept{}
 	var mu sync.Mutex // guards next
@@ -148,93 +191,162 @@ func (n *Node) sweep(ctx context.Context, last map[partitionKey]swept) (map[part
 	for head := range pins.Now.Tiers() {
 		sweeps.Go(func() (err error) {
 			key, c := partitionKey{head.TopicID, head.Partition}, pins.claimOn(head)
-			s := last[key]
-			if ctx.Err() == nil && (s.claim != c || time.Since(s.at) >= sweepAgain) {
-				s.claim, s.at = c, time.Time{}
-				err = n.partitionIn(pins.Now, log.Ident{TopicID: key.topic, Partition: key.number}).sweep(ctx, &s)
+			c.deletes = pinErr == nil
+			last, lost := s.last[key], state.EncodedLoss(pins.Now, key.topic, key.number) != ""
+			if ctx.Err() == nil && (last.claim != c || lost || time.Since(last.at) >= again) {
+				last.claim, last.at = c, time.Time{}
+				err = n.partitionIn(pins.Now, log.Ident{TopicID: key.topic, Partition: key.number}).sweep(ctx, &last)
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			next[key] = s
+			next[key] = last
 			return err
 		})
 	}
-	err = sweeps.Wait()
-	return next, err
+	err := sweeps.Wait()
+	s.last = next
+	if pinErr != nil {
+		return cmp.Or(err, pinErr)
+	}
+	return errors.Join(err, s.sweepOrphans(ctx, pins, again))
+}
+
+// sweepOrphans deletes what no head accounts for: probes, late uploads of a deleted topic, and whatever else was put
+// below the prefix. A head exists before its first object, so it judges the last listing by metadata that is newer.
+func (s *sweeper) sweepOrphans(ctx context.Context, pins Pins, listAfter time.Duration) error {
+	store, prefix := s.node.o.Store, Prefix(pins.Now.ClusterID())
+	orphans := slices.DeleteFunc(s.orphans, func(key string) bool { return !pins.isOrphan(strings.TrimPrefix(key, prefix)) })
+	s.orphans = nil
+	if _, err := objstore.DeleteAll(ctx, store, orphans); err != nil && !errors.Is(err, objstore.ErrLocked) {
+		return err
+	}
+	if time.Since(s.listedAt) < listAfter {
+		return nil
+	}
+	for o, err := range store.List(ctx, prefix) {
+		if err != nil {
+			return err
+		}
+		if len(s.orphans) < maxOrphans && pins.isOrphan(strings.TrimPrefix(o.Key, prefix)) {
+			s.orphans = append(s.orphans, o.Key)
+		}
+	}
+	s.listedAt = time.Now()
+	return nil
+}
+
+// ParseKey returns the partition of a key, given without Prefix.
+func ParseKey(key string) (of raftmeta.TopicPartition, ok bool) {
+	topic, _, _ := strings.Cut(key, "/")
+	id, idErr := uuid.Parse(topic)
+	_, err := fmt.Sscanf(key[len(topic):], "/%d/", &of.Partition)
+	of.TopicID = id
+	return of, idErr == nil && err == nil && strings.HasPrefix(key, fmt.Sprintf("%s/%d/", id, of.Partition))
+}
+
+func (p Pins) isOrphan(key string) bool {
+	of, ok := ParseKey(key)
+	if !ok {
+		return true
+	}
+	if t, alive := p.Now.TopicByID(of.TopicID); alive && t.Has(of.Partition) && config.Tiered(t.Config) {
+		return false // after a rollback, its leader may have yet to discover them
+	}
+	rollback := func(img *raftmeta.Image) string { return state.Of(img, state.Backups)[raftmeta.RolledBackKey] }
+	// A backup from before a rollback can have topics that the metadata has forgotten.
+	return !slices.ContainsFunc([]*raftmeta.Image{p.Now, p.Oldest, p.Newest}, func(img *raftmeta.Image) bool {
+		return img != nil && (img.Tier(of.TopicID, of.Partition) != nil || rollback(img) != rollback(p.Now))
+	})
 }
 
 func (p Partition) sweep(ctx context.Context, s *swept) error {
-	sizes, err := p.folder.list(ctx)
+	read, audit := p.folder.manifests(ctx), new(objstore.Audit)
+	sizes, err := audit.List(ctx, p.folder.store, p.folder.prefix)
 	if err != nil {
 		return err
 	}
-	if !s.claim.alive && len(sizes) == 0 {
-		return p.propose(ctx, &raftmeta.AlterTier{Step: raftmeta.TierRemove})
+	if err := p.inspect(ctx, read, audit); err != nil {
+		return err
 	}
-	needed, err := s.claim.references(ctx, p.folder)
-	if errors.Is(err, objstore.ErrNotFound) && p.isCurrent() {
-		s.missing = max(s.missing, 1) // a list
+	switch {
+	case !s.claim.deletes:
+		s.at = time.Now()
+		return nil
+	case s.claim.alive || len(sizes) > 0:
+		return p.deleteGarbage(ctx, s, sizes, read)
 	}
+	if err := p.node.o.Store.Check(ctx); err != nil {
+		return err
+	}
+	return p.propose(ctx, &raftmeta.AlterTier{Step: raftmeta.TierRemove})
+}
+
+func (p Partition) deleteGarbage(ctx context.Context, s *swept, sizes map[string]int64, read manifests) error {
+	needed, err := s.claim.references(ctx, p.folder, read)
 	if err != nil {
 		return err
 	}
 	var waiting [2]int64
-	var deletes errgroup.Group
-	deletes.SetLimit(parallelDeletes)
-	deleted := false
+	var keys []string
+	var highest [2]uint64 // the numbers of uncommitted log objects and chunks
 	for name, size := range sizes {
 		switch v := s.claim.judge(name); {
 		case needed[name]:
 		case v == uncommitted:
-			waiting = [2]int64{waiting[0] + 1, waiting[1] + size}
+			seq, _ := seqOf(name)
+			list := &highest[1]
+			if strings.HasPrefix(name, logFolder) {
+				list = &highest[0]
+			}
+			*list, waiting = max(*list, seq), [2]int64{waiting[0] + 1, waiting[1] + size}
 		case v == garbage:
-			deleted = true
-			deletes.Go(func() error { return p.folder.store.Delete(ctx, p.folder.prefix+name) })
+			keys = append(keys, p.folder.prefix+name)
 		}
 	}
-	if err := deletes.Wait(); err != nil {
+	slices.SortFunc(keys, compareSeq)
+	deleted, err := objstore.DeleteAll(ctx, p.folder.store, keys)
+	if err != nil && !errors.Is(err, objstore.ErrLocked) {
 		return err
 	}
 	switch {
+	case waiting[0] == 0 && (s.claim.alive || deleted == 0):
+		s.at = time.Now()
 	case waiting != s.waiting:
-		s.waiting, s.since = waiting, time.Now()
+		s.since = time.Now()
 	case waiting[0] > 0 && time.Since(s.since) >= abandonedAfter:
 		s.waiting = [2]int64{}
-		if err := p.propose(ctx, &raftmeta.AlterTier{Step: raftmeta.TierSkip}); !errors.Is(err, raftmeta.ErrUnknownTopic) {
-			return err
-		}
+		return p.abandon(ctx, highest[0], highest[1])
 	}
-	s.missing, err = p.checkComplete(needed, sizes)
-	if err != nil {
-		return err
-	}
-	if waiting[0] == 0 && (s.claim.alive || !deleted) {
-		s.at = time.Now()
-	}
+	s.waiting = waiting
 	return nil
 }
 
-// checkComplete fails if the store lacks a log object that is needed, so that an operator learns of it before a reader or
-// a restore does.
-func (p Partition) checkComplete(needed map[string]bool, sizes map[string]int64) (int, error) {
-	missing, first := 0, ""
-	for name := range needed {
-		if _, exists := sizes[name]; !exists && strings.HasSuffix(name, ".log") {
-			missing++
-			if first == "" || name < first {
-				first = name
-			}
-		}
-	}
-	if missing == 0 || !p.isCurrent() {
-		return 0, nil
-	}
-	return missing, fmt.Errorf("%s lacks %d objects with records, such as %s%s: put them back, or give them up with "+
-		"`chronik topic delete-records`", p.folder.store, missing, p.folder.prefix, first)
+func compareSeq(a, b string) int {
+	first, _ := seqOf(a)
+	second, _ := seqOf(b)
+	return cmp.Compare(first, second)
 }
 
-// isCurrent reports whether the head still starts where it did. Otherwise another sweep may have deleted objects rightly.
-func (p Partition) isCurrent() bool {
-	now := p.node.Partition(p.id).head
-	return now.Start == p.head.Start && now.HasRecords()
+// abandon raises the numbers of the head's lists to those of the uncommitted objects, which makes them garbage. A
+// recovered copy of the cluster leaves numbers that are far ahead.
+func (p Partition) abandon(ctx context.Context, logSeq, indexSeq uint64) error {
+	cmd, head := &raftmeta.AlterTier{Step: raftmeta.TierSkip}, p.head
+	topic, alive := p.node.o.Meta.Image().TopicByID(p.id.TopicID)
+	switch {
+	case !alive:
+		return nil
+	case logSeq > head.Log.Seq+1 && logSeq < math.MaxInt64:
+		cmd = &raftmeta.AlterTier{
+			Step: raftmeta.TierCommitLog, LeaderEpoch: topic.Partitions[p.id.Partition].LeaderEpoch,
+			Start: head.Start, End: head.End, Epochs: head.Epochs, After: head.Log.Seq, List: head.Log,
+		}
+		cmd.List.Seq = logSeq
+	case indexSeq > head.Index.Seq+1 && indexSeq < math.MaxInt64:
+		cmd = &raftmeta.AlterTier{Step: raftmeta.TierCommitIndex, After: head.Index.Seq, List: head.Index}
+		cmd.List.Seq = indexSeq
+	}
+	if err := p.propose(ctx, cmd); !lostRace(err) {
+		return err
+	}
+	return nil
 }

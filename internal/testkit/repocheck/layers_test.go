@@ -50,14 +50,16 @@ var components = map[string]component{
 	"raftmeta":       {2, "internal/storage/epochs"},
 	"auth":           {2, ""},
 
-	"internal/placement":    {3, "raftmeta"},
-	"cluster":               {3, "raftmeta wire internal/placement"},
-	"settings":              {3, "raftmeta"},
-	"quota":                 {3, "raftmeta"},
-	"rights":                {3, "auth settings raftmeta"},
-	"internal/storage/tier": {3, "partition partition/log raftmeta wire/record internal/storage/batches internal/storage/epochs internal/storage/objstore"},
+	"internal/placement":     {3, "raftmeta"},
+	"cluster":                {3, "raftmeta wire internal/placement"},
+	"settings":               {3, "raftmeta"},
+	"quota":                  {3, "raftmeta"},
+	"rights":                 {3, "auth settings raftmeta"},
+	"internal/storage/state": {3, "raftmeta"},
+	"internal/storage/owner": {3, "raftmeta internal/storage/objstore internal/storage/state"},
+	"internal/storage/tier":  {3, "internal/storage/owner internal/storage/state partition partition/log raftmeta wire/record internal/storage/batches internal/storage/epochs internal/storage/objstore"},
 
-	"hosting":        {4, "settings cluster partition partition/core partition/log raftmeta"},
+	"hosting":        {4, "settings cluster partition partition/core partition/log raftmeta internal/storage/state internal/storage/tier"},
 	"groups":         {4, "raftmeta"},
 	"txn":            {4, "hosting cluster partition partition/log raftmeta wire/record"},
 	"index/internal": {4, ""},
@@ -78,7 +80,7 @@ var components = map[string]component{
 	"internal/schemas": {5, `raftmeta wire/record
 		internal/schemas/schemaid internal/schemas/serde internal/schemas/confluent`},
 	"internal/storage/backup": {5, `internal/storage/tier internal/storage/objstore internal/storage/batches
-		hosting settings cluster partition partition/log raftmeta wire/record`},
+		internal/storage/owner internal/storage/state admin hosting settings cluster partition partition/log raftmeta wire/record`},
 	"kafkaapi": {5, `internal/schemas internal/storage/tier admin authn auth rights quota hosting groups txn settings cluster
 		partition partition/core partition/log raftmeta wire wire/record`},
 	"searching": {5, `internal/storage/tier internal/schemas/serde auth rights hosting httpapi httpapi/search
@@ -97,11 +99,11 @@ var components = map[string]component{
 	"broker": {6, `authn auth rights quota kafkaapi keys searching tenants hosting groups txn settings cluster partition/log raftmeta wire
 		httpapi httpapi/console httpapi/ingest httpapi/registry httpapi/status internal/httpport internal/placement
 		internal/schemas internal/schemas/schemaid
-		internal/storage/tier internal/storage/backup internal/storage/objstore`},
+		internal/storage/tier internal/storage/backup internal/storage/objstore internal/storage/owner admin`},
 
 	"cmd": {top, `auth broker internal/placement partition/log wire/record internal/storage/backup internal/storage/objstore
 		internal/schemas/schemaid internal/schemas/serde internal/schemas/confluent`},
-	"internal/testkit":    {top, ""},
+	"internal/testkit":    {top, "internal/storage/objstore"},
 	"partition/sim":       {top, "partition/core raftmeta"},
 	"txn/sim":             {top, "txn partition partition/core partition/log raftmeta wire/record"},
 	"integration":         {top, "internal/testkit"},

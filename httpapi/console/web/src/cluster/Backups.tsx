@@ -14,6 +14,7 @@ interface Point {
   time: string;
   bytes: number;
   partial: boolean;
+  damaged?: boolean;
 }
 
 interface Run {
@@ -29,6 +30,8 @@ interface Status {
   interval_ms: number;
   runs: Run[];
   points: Point[];
+  verification?: { running: boolean; finished?: string; checked_bytes: number; lost_objects: number };
+  problems?: string[];
 }
 
 const shownPoints = 5;
@@ -61,6 +64,11 @@ function Progress({ status }: { status: Status }) {
           {problem}
         </Notice>
       )}
+      {status.problems?.map((text) => (
+        <Notice key={text} tone="warn">
+          {text}
+        </Notice>
+      ))}
       {running && (
         <Notice tone="accent">
           A backup is running: {count(running.partitions_done)} of {plural(running.partitions, "partition")}.
@@ -69,6 +77,14 @@ function Progress({ status }: { status: Status }) {
     </>
   );
 }
+
+function verified({ verification }: Status): string {
+  if (verification?.running) return `verifying, ${bytes(verification.checked_bytes)} so far`;
+  if (!verification?.finished) return "not verified yet";
+  return `verified ${toSecond(Date.parse(verification.finished))}, ${plural(verification.lost_objects, "object")} lost`;
+}
+
+const stateOf = (p: Point) => (p.damaged ? "damaged" : p.partial ? "partial" : "complete");
 
 export function Backups() {
   const { can } = useSession();
@@ -85,7 +101,7 @@ export function Backups() {
               <>
                 <span class="muted">
                   {plural(data.points.length, "point")} ·{" "}
-                  {data.interval_ms > 0 ? `every ${duration(data.interval_ms)}` : "not scheduled"}
+                  {data.interval_ms > 0 ? `every ${duration(data.interval_ms)}` : "not scheduled"} · {verified(data)}
                 </span>
                 {can.alter_tenants && <Button onClick={() => confirmBackup(data.object_store)}>Back up now</Button>}
               </>
@@ -100,9 +116,7 @@ export function Backups() {
                 { title: "Point", minor: true, cell: (p) => <span class="mono">{`${p.cluster}/${p.index}`}</span> },
                 {
                   title: "State",
-                  cell: (p) => (
-                    <Badge tone={p.partial ? "warn" : "good"}>{label(p.partial ? "partial" : "complete")}</Badge>
-                  ),
+                  cell: (p) => <Badge tone={p.partial ? "warn" : "good"}>{label(stateOf(p))}</Badge>,
                 },
                 { title: "Size", kind: "number", cell: (p) => bytes(p.bytes) },
               ]}

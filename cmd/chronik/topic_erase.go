@@ -1,0 +1,181 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"net/url"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+const (
+	// eraseSlack is what the promise of docs/deleting.md adds for the commit journal and for periodic work.
+	eraseSlack = 2 * time.Hour
+	// maxVersions bounds the search for the earlier encodings of a key that has a schema.
+	maxVersions = 1000
+)
+
+type topicEraseCmd struct {
+	clientFlags
+	bothPorts
+	confirmFlags
+	Name string `arg:"" complete:"topic" help:"Name of the topic. It must be compacted and searchable, and have max.compaction.lag.ms."`
+	Key  string `arg:"" help:"Key to erase. Write a key that has a schema as consume --decode prints it."`
+	Hex  bool   `help:"The key is given in hexadecimal digits." env:"-"`
+}
+
+func (c *topicEraseCmd) question() string { return "Erase a key from topic " + c.Name }
+
+// erasure is the result. Its times are those by which the values are gone.
+type erasure struct {
+	Topic      string    `json:"topic"`
+	Partitions []int32   `json:"partitions"` // that got a tombstone
+	Nodes      time.Time `json:"gone_from_nodes"`
+	Key        time.Time `json:"key_gone_from_nodes"`
+	Backups    time.Time `json:"gone_from_backups,omitzero"` // zero if no backup is scheduled, or that is not known
+}
+
+func (c *topicEraseCmd) Run(a *app) error {
+	values, _ := (&getCmd{Key: c.Key, Hex: c.Hex}).values(a) // only --before can be wrong
+	found, err := c.lookUp(a.ctx, c.Timeout, c.Name, values)
+	if err != nil {
+		return err
+	}
+	if found.MaxCompactionLag == nil {
+		return fmt.Errorf("a tombstone would not remove the values of topic %s within a known time. It needs cleanup.policy=compact "+
+			"and a lag, for example `chronik topic alter %[1]s --set max.compaction.lag.ms=604800000`. In a topic that is not "+
+			"compacted, only retention and `chronik topic delete-records` remove records", c.Name)
+	}
+	if found.Partition == nil {
+		return fmt.Errorf("no record of topic %s has this key, so nothing was written", c.Name)
+	}
+	partitions := []int32{*found.Partition}
+	for _, other := range found.AlsoIn {
+		partitions = append(partitions, other.Partition)
+	}
+	slices.Sort(partitions)
+	client, err := c.connect(a, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.FetchMaxWait(100*time.Millisecond))
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	e := erasure{Topic: c.Name, Partitions: []int32{}}
+	for _, p := range partitions {
+		written, err := c.erase(a, client, values, p)
+		if err != nil {
+			return fmt.Errorf("partition %d: %w\nRepeat the command to finish", p, err)
+		}
+		if written {
+			e.Partitions = append(e.Partitions, p)
+		}
+	}
+	after := func(from time.Time, millis int64) time.Time { // in seconds, because a Duration could overflow
+		return time.Unix(from.Unix()+millis/1000+1, 0).UTC()
+	}
+	lag := *found.MaxCompactionLag
+	e.Nodes = after(after(time.Now().Add(eraseSlack), lag), lag)
+	e.Key = after(e.Nodes, min(found.DeleteRetention, 100*365*24*time.Hour.Milliseconds()))
+	if delay, known := c.backupDelay(a, client); known {
+		e.Backups = after(e.Nodes, delay)
+	}
+	return c.print(a, e)
+}
+
+// erase writes a tombstone for each form in which the partition has a value of the key. A key with a schema has one form
+// for each schema id that its producers have used, and compaction compares bytes.
+func (c *topicEraseCmd) erase(a *app, client *kgo.Client, values url.Values, partition int32) (written bool, _ error) {
+	values.Set("partition", fmt.Sprint(partition))
+	values.Del("before")
+	var seen [][]byte
+	for range maxVersions {
+		found, err := c.lookUp(a.ctx, c.Timeout, c.Name, values)
+		if err != nil || found.Partition == nil {
+			return written, err
+		}
+		stored, err := c.storedKey(a, client, partition, found.Offset)
+		if err != nil {
+			return written, err
+		}
+		if found.Deleted == nil && !slices.ContainsFunc(seen, func(key []byte) bool { return bytes.Equal(key, stored) }) {
+			ctx, cancel := context.WithTimeout(a.ctx, c.Timeout)
+			err := client.ProduceSync(ctx, &kgo.Record{Topic: c.Name, Partition: partition, Key: stored}).FirstErr()
+			cancel()
+			if err != nil {
+				return written, fmt.Errorf("write the tombstone: %w", err)
+			}
+			written = true
+		}
+		if decoded, _, _ := decodePair(found.Key, nil, found.Base64); bytes.Equal(decoded, stored) {
+			return written, nil
+		}
+		seen = append(seen, stored)
+		values.Set("before", found.Timestamp.UTC().Format(millisLayout))
+	}
+	return written, fmt.Errorf("the key has over %d records: wait for compaction", maxVersions)
+}
+
+// storedKey returns the key of a record as its producer wrote it.
+func (c *topicEraseCmd) storedKey(a *app, client *kgo.Client, partition int32, offset int64) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(a.ctx, c.Timeout)
+	defer cancel()
+	client.AddConsumePartitions(map[string]map[int32]kgo.Offset{c.Name: {partition: kgo.NewOffset().At(offset)}})
+	defer client.RemoveConsumePartitions(map[string][]int32{c.Name: {partition}})
+	for {
+		fetched := client.PollRecords(ctx, 1)
+		if err := fetched.Err(); err != nil {
+			return nil, fmt.Errorf("read offset %d: %w", offset, err)
+		}
+		for _, r := range fetched.Records() {
+			if r.Offset != offset {
+				return nil, errors.New("compaction has just removed the record")
+			}
+			return r.Key, nil
+		}
+	}
+}
+
+// backupDelay is how much longer backups keep a value, in ms. It needs the permission to describe the cluster's configs.
+func (c *topicEraseCmd) backupDelay(a *app, client *kgo.Client) (millis int64, known bool) {
+	ctx, cancel := context.WithTimeout(a.ctx, c.Timeout)
+	defer cancel()
+	meta, err := metadata(ctx, client, false)
+	if err != nil || len(meta.Brokers) == 0 {
+		return 0, false
+	}
+	described, _ := kadm.NewClient(client).DescribeBrokerConfigs(ctx, meta.Brokers[0].NodeID)
+	for _, resource := range described {
+		for _, config := range resource.Configs {
+			value, _ := strconv.ParseInt(config.MaybeValue(), 10, 64)
+			switch config.Key {
+			case "backup.interval.ms":
+				millis, known = millis+value, value > 0
+			case "backup.retention.ms":
+				millis += value
+			}
+		}
+	}
+	return millis, known
+}
+
+func (c *topicEraseCmd) print(a *app, e erasure) error {
+	if a.json {
+		return a.printJSON(e)
+	}
+	did := "The key already has its tombstones."
+	if len(e.Partitions) > 0 {
+		did = "Wrote tombstones to " + counted(len(e.Partitions), "partition") + "."
+	}
+	backups := "Backups keep the values until they expire, and the newest never does: make one after that time."
+	if !e.Backups.IsZero() {
+		backups = "They will be gone from the backups by " + e.Backups.Format(time.RFC3339) + "."
+	}
+	_, err := fmt.Fprintf(a.stdout, "%s\nIts values will be gone from all running nodes by %s, and the key by %s.\n%s\n",
+		did, e.Nodes.Format(time.RFC3339), e.Key.Format(time.RFC3339), backups)
+	return err
+}

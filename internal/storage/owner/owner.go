@@ -1,0 +1,236 @@
+// Package owner decides whether this cluster may write to an object store and delete from it. A copy of a data directory
+// has the id of its original, and takes the original's newer objects for garbage. An empty mount point looks like a
+// store that has lost everything. docs/format/store.md has the protocol.
+//
+// # Invariants
+//
+//   - The metadata has a claim before the store does. So a claim that is newer than the metadata's is another cluster's.
+//   - A cluster deletes only while the newest claim is its own, and only after a running owner has had time to object.
+//   - A cluster that is not the owner becomes it only by Adopt.
+//   - No key is written twice, and no write is conditional.
+package owner
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/deadline"
+	"github.com/chronik-stream/chronik/internal/mutant"
+	"github.com/chronik-stream/chronik/internal/storage/objstore"
+	"github.com/chronik-stream/chronik/internal/storage/state"
+	"github.com/chronik-stream/chronik/raftmeta"
+)
+
+// The keys of a Guard's resource.
+const (
+	keyStore      = "store"       // the random name that identifies the store
+	keyClaim      = "claim"       // the newest that this cluster has made
+	keyPlace      = "place"       // Options.Place of the node that made it
+	keyRole       = "role"        // empty for the owner
+	keySeen       = "seen"        // the newest claim in the store when this cluster became a guest
+	keyRolledBack = "rolled.back" // the last value of raftmeta.RolledBackKey that was acted on
+)
+
+// The roles of a cluster that is not the owner.
+const (
+	waiting = "waiting" // for the owner to respond to its knock. It neither writes nor deletes
+	guest   = "guest"   // no owner has responded. It writes, and deletes nothing
+	fenced  = "fenced"  // another cluster uses the store. It neither writes nor deletes
+)
+
+const (
+	longestPeriod = 10 * time.Second
+	// renewAfter sweep intervals, the owner makes a new claim, so that an older disk snapshot knows that it is stale.
+	renewAfter = 12
+)
+
+const adoptHint = "run `chronik cluster adopt-store`"
+
+// The reasons for which a Guard rejects a request.
+var (
+	ErrWrongStore = errors.New("this is not the object store that the cluster has used")
+	ErrNotOwner   = errors.New("this cluster does not own the object store")
+	errWaiting    = fmt.Errorf("%w yet: it was recovered or copied, and first checks that the original has stopped", ErrNotOwner)
+	errFenced     = fmt.Errorf("%w: another cluster with the same id uses it, so this one writes nothing to it. Stop the "+
+		"cluster that is the copy, and %s on the other", ErrNotOwner, adoptHint)
+	errGuest = fmt.Errorf("%w, because it was recovered or copied, so it deletes no expired objects. If the original is "+
+		"gone permanently, %s", ErrNotOwner, adoptHint)
+)
+
+// Options are what a Guard may touch.
+type Options struct {
+	Name  string // of its resource in the metadata
+	Store objstore.Store
+	// Private says that the store is in the data directory, so a copy of that has its own.
+	Private bool
+	// Place is "ID:INODE" of this node's log directory. A copy has the same ID and another inode. It may be empty.
+	Place      string
+	Meta       state.Metadata
+	Controller func() bool                // this node is the controller, and ready
+	InUse      func(*raftmeta.Image) bool // nothing is claimed before
+	// HasData fails with objstore.ErrNotFound if the store lacks the objects that the metadata refers to. It identifies a
+	// store that has no name yet, or has lost it. wasHere says that this process has seen the name. If HasData is nil, any
+	// store is accepted.
+	HasData       func(ctx context.Context, store objstore.Store, img *raftmeta.Image, wasHere bool) error
+	SweepInterval func() time.Duration
+	Logger        *slog.Logger
+}
+
+// Guard is a Store that rejects the writes and deletions which this cluster has no right to. Its methods may be called
+// from any goroutine.
+type Guard struct {
+	objstore.Store
+	o       Options
+	turn    chan struct{} // has a token during a step
+	wasHere atomic.Bool   // see Options.HasData
+
+	mu  sync.Mutex // guards run
+	run run
+}
+
+// run is what this node knows since it became the controller.
+type run struct {
+	deletesFrom time.Time // zero until it has made a claim
+	claimed     time.Time
+	confirmed   time.Time // when it last began a step that found it to be the owner
+	knocked     time.Time
+	err         error // of the last step
+}
+
+// New makes a Guard. Only Run, Await and Adopt make it the owner.
+func New(o Options) *Guard { return &Guard{Store: o.Store, o: o, turn: make(chan struct{}, 1)} }
+
+// period is the time between two looks at the claims.
+func (g *Guard) period() time.Duration { return min(g.o.SweepInterval(), longestPeriod) }
+
+// lease is the time within which a running owner objects to a claim.
+func (g *Guard) lease() time.Duration { return 2*g.period() + 2*time.Second }
+
+// Run keeps the cluster's role up to date while this node is the controller, until ctx ends.
+func (g *Guard) Run(ctx context.Context) error {
+	for last := (time.Time{}); deadline.Sleep(ctx, min(g.period(), time.Second)) == nil; {
+		switch img := g.o.Meta.Image(); {
+		case !g.o.Controller():
+			g.update(func(r *run) { *r = run{} })
+			last = time.Time{}
+		case !g.o.InUse(img) && !g.IsClaimed() && g.role(img) == "":
+		case time.Since(last) >= g.period():
+			last = time.Now()
+			before := g.current().err
+			if err := g.step(ctx, false); err != nil && before == nil && ctx.Err() == nil {
+				g.o.Logger.Error("failed to check who owns the object store; will retry", "store", g.String(), "err", err)
+			}
+		}
+	}
+	return nil
+}
+
+func (g *Guard) current() run {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.run
+}
+
+func (g *Guard) update(change func(*run)) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	change(&g.run)
+}
+
+// role returns that of the cluster. A rollback counts before the controller has acted on it.
+func (g *Guard) role(img *raftmeta.Image) string {
+	switch own := state.Of(img, g.o.Name); {
+	case g.o.Private || mutant.On(mutant.TierCopyDeletes):
+		return ""
+	case own[keyRolledBack] != state.Of(img, state.Backups)[raftmeta.RolledBackKey]:
+		return waiting
+	default:
+		return own[keyRole]
+	}
+}
+
+// IsClaimed reports whether the cluster has ever used the store.
+func (g *Guard) IsClaimed() bool { return len(state.Of(g.o.Meta.Image(), g.o.Name)) > 0 }
+
+// Standing returns why the cluster is not the owner, or nil, and whether it writes to the store all the same.
+func (g *Guard) Standing() (writes bool, _ error) {
+	switch g.role(g.o.Meta.Image()) {
+	case waiting:
+		return false, errWaiting
+	case guest:
+		return true, errGuest
+	case fenced:
+		return false, errFenced
+	}
+	return true, nil
+}
+
+// Problem returns what keeps the cluster from using the store, as far as this node knows as its controller.
+func (g *Guard) Problem() error {
+	if err := g.current().err; errors.Is(err, ErrWrongStore) {
+		return err
+	}
+	if g.role(g.o.Meta.Image()) == fenced {
+		return errFenced
+	}
+	return nil
+}
+
+// MayDelete returns nil while Delete works.
+func (g *Guard) MayDelete() error {
+	if _, err := g.Standing(); err != nil {
+		return err
+	}
+	if r := g.current(); r.deletesFrom.IsZero() || time.Now().Before(r.deletesFrom) || time.Since(r.confirmed) > g.lease() {
+		return errors.Join(fmt.Errorf("%w at the moment: this node has yet to confirm that; try again in a minute", ErrNotOwner), r.err)
+	}
+	return nil
+}
+
+// Put fails while another cluster may be using the store.
+func (g *Guard) Put(ctx context.Context, key string, body objstore.Body) error {
+	if writes, err := g.Standing(); !writes {
+		return err
+	}
+	return g.Store.Put(ctx, key, body)
+}
+
+// Delete fails unless this node is the controller of the owner.
+func (g *Guard) Delete(ctx context.Context, key string) error {
+	if err := g.MayDelete(); err != nil {
+		return err
+	}
+	return g.Store.Delete(ctx, key)
+}
+
+// Check proves that this node sees the cluster's store at this moment. Call it before acting on an object's absence.
+func (g *Guard) Check(ctx context.Context) error {
+	_, err := g.identify(ctx, g.o.Meta.Image())
+	return err
+}
+
+// Await returns once the controller knows whether the cluster may write, with an error if not.
+func (g *Guard) Await(ctx context.Context) error {
+	for {
+		if err := g.step(ctx, false); err != nil && !errors.Is(err, ErrWrongStore) {
+			return err
+		}
+		switch writes, err := g.Standing(); {
+		case writes:
+			return nil
+		case err != errWaiting:
+			return err
+		}
+		if err := deadline.Sleep(ctx, min(g.period(), time.Second)); err != nil {
+			return err
+		}
+	}
+}
+
+// Adopt makes this cluster the owner of the store that the controller sees, and fences any other with its id.
+func (g *Guard) Adopt(ctx context.Context) error { return g.step(ctx, true) }
