@@ -113,6 +113,8 @@ export interface Cluster {
   incomplete: Incomplete[];
   truncated?: boolean;
   single_replica_topics: number;
+  store_problems?: string[];
+  store_warnings?: string[];
 }
 
 export interface Raft {
