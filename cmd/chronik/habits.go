@@ -14,7 +14,8 @@ func accustomed(app *kong.Application, args []string) []string {
 	if len(args) > 0 && args[0] == "help" {
 		return append(args[1:], "--help")
 	}
-	if len(args) > 1 && childOf(app.Node, args[0]) == nil {
+	keyless := len(args) == 2 && args[0] == "get" // so it is not the command get
+	if keyless || len(args) > 1 && childOf(app.Node, args[0]) == nil {
 		if noun := childOf(app.Node, args[1]); noun != nil && childOf(noun, args[0]) != nil {
 			args[0], args[1] = args[1], args[0]
 		}
