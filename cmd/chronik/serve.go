@@ -133,6 +133,10 @@ func (c *serveCmd) options(a *app) (o broker.Options, err error) {
 	for _, warning := range a.environmentWarnings(true) {
 		logger.Warn(warning)
 	}
+	if c.KafkaAuth == "required" && c.PeerTLSCert == "" {
+		logger.Warn("clients must authenticate, but any process that reaches the peer port can join as a node and read all "+
+			"records: set --peer-tls-cert, --peer-tls-key and --peer-tls-ca", "address", c.PeerListen)
+	}
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	for key, text := range c.Set {
