@@ -276,7 +276,7 @@ func newBroker(o Options) (*Broker, error) {
 func (b *Broker) initServices(background, requests context.Context) (err error) {
 	b.host = hosting.New(background, hosting.Options{
 		NodeID: b.nodeID, Epoch: b.brokerEpoch.Load, Meta: b.meta, Settings: b.settings, LogDir: b.logDirPath, Logs: b.logs, Losses: b.losses,
-		Link: b.cluster.Peers().Link, OutOfTouch: b.cluster.OutOfTouch, Deadlines: b.deadlines, Tasks: &b.tasks,
+		Link: b.cluster.Peers().Link, Call: b.cluster.Call, OutOfTouch: b.cluster.OutOfTouch, Deadlines: b.deadlines, Tasks: &b.tasks,
 		SharesStore: func(other *raftmeta.Broker) bool { return b.tier.SharesStore(other) },
 		Now:         b.now, Logger: b.logger, Registerer: b.options.Registry,
 	})

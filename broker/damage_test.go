@@ -11,8 +11,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/chronik-stream/chronik/hosting"
 	"github.com/chronik-stream/chronik/internal/uuid"
 	"github.com/chronik-stream/chronik/raftmeta"
+	"github.com/chronik-stream/chronik/wire/record"
 )
 
 // smallSegments closes a segment every few batches.
@@ -21,10 +23,20 @@ var smallSegments = []string{"segment.bytes", "1000", "segment.ms", "3600000"}
 // recordsAt is where the records of a batch begin.
 const recordsAt = 61
 
-// damage flips a bit in the records of the first batch of partition 0, and has the node look.
+// damage flips a bit in the records of the first batch of partition 0, and scrubs the node.
 func (n *testNode) damage(topic string) {
 	n.t.Helper()
-	name := filepath.Join(n.dir, "log", topic+"-0", "00000000000000000000.log")
+	n.flipInSegment(topic, 0)
+	if err := n.b.logs.Scrub(n.t.Context()); err != nil {
+		n.t.Fatal(err)
+	}
+}
+
+// flipInSegment flips a bit in the first batch of the ith segment of partition 0.
+func (n *testNode) flipInSegment(topic string, i int) {
+	n.t.Helper()
+	segments, _ := filepath.Glob(filepath.Join(n.dir, "log", topic+"-0", "*.log"))
+	name := segments[i]
 	data, err := os.ReadFile(name)
 	if err != nil {
 		n.t.Fatal(err)
@@ -37,9 +49,6 @@ func (n *testNode) damage(topic string) {
 	if _, err := f.WriteAt([]byte{data[recordsAt] ^ 4}, recordsAt); err != nil {
 		n.t.Fatal(err)
 	}
-	if err := n.b.logs.Scrub(n.t.Context()); err != nil {
-		n.t.Fatal(err)
-	}
 }
 
 // read is what a consumer of partition 0 gets at offset. Batches are checked: a damaged one ends the test.
@@ -49,8 +58,45 @@ func (n *testNode) read(topic string, id uuid.ID, offset int64) (values []string
 	return valuesFrom(n.t, 12, got.RecordBatches, offset), got.ErrorCode
 }
 
-// TestBitRotIsRepaired checks that a replica with a flipped bit leaves the ISR, gives up leadership, and is rebuilt. No
-// client receives the corrupt batch, and in the end all replicas are identical byte for byte (I31).
+// TestEveryReplicaIsRepairedInPlace corrupts a different batch on each replica, so that none could be rebuilt from
+// another (I31).
+func TestEveryReplicaIsRepairedInPlace(t *testing.T) {
+	t.Parallel()
+	nodes := startCluster(t, 3, nil)
+	nodes[0].createReplicated("t", 1, 3, smallSegments...)
+	for i := range 60 {
+		until(t, "the record is not acknowledged", func() bool {
+			return slices.ContainsFunc(nodes, func(n *testNode) bool {
+				return n.raw().produce(9, -1, "t", 0, testBatch(t, nil, fmt.Sprint(i))).ErrorCode == 0
+			})
+		})
+	}
+	var want []byte
+	identical := func() bool {
+		return !slices.ContainsFunc(nodes, func(n *testNode) bool { return !bytes.Equal(n.batches("t"), want) })
+	}
+	until(t, "the replicas are not in sync", func() bool {
+		want = nodes[0].batches("t")
+		return identical() && len(nodes[0].partitionOn("t", 0).ISR) == 3
+	})
+	for i, n := range nodes {
+		n.flipInSegment("t", i)
+	}
+	for _, n := range nodes {
+		if err := n.b.logs.Scrub(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	until(t, "the replicas are not repaired", identical)
+	for _, n := range nodes {
+		if aside, _ := filepath.Glob(filepath.Join(n.dir, "log", "*-damaged")); len(aside) > 0 {
+			t.Errorf("a replica was rebuilt in full: %v", aside)
+		}
+	}
+}
+
+// TestBitRotIsRepaired corrupts a batch that the other replicas no longer serve, so it cannot be repaired in place. The
+// replica must leave the ISR, give up leadership, and be rebuilt. In the end it is identical to the others (I31).
 func TestBitRotIsRepaired(t *testing.T) {
 	t.Parallel()
 	for _, role := range []string{"follower", "leader"} {
@@ -78,11 +124,22 @@ func TestBitRotIsRepaired(t *testing.T) {
 				victim = nodeOf(t, nodes, before.Replicas[1])
 			}
 			id := victim.topicID("t")
+			for _, n := range nodes {
+				p, err := n.b.host.Find(hosting.Key{Topic: id})
+				if err != nil {
+					t.Fatal(err)
+				}
+				until(t, "the first record is not committed", func() bool { return p.Replica.Log().HighWatermark() > 0 })
+				if err := p.Replica.Log().DeleteBefore(1); err != nil {
+					t.Fatal(err)
+				}
+			}
+			want = want[1:]
 			victim.damage("t")
 
 			until(t, "the damaged replica is not copied anew", func() bool {
 				produce(fmt.Sprint("meanwhile ", len(want)))
-				if values, _ := victim.read("t", id, 0); len(values) > 0 && values[0] != want[0] {
+				if values, _ := victim.read("t", id, 1); len(values) > 0 && values[0] != want[0] {
 					t.Fatalf("the damaged replica serves %q", values[0])
 				}
 				kept, err := filepath.Glob(filepath.Join(victim.dir, "log", "t-0.*-damaged"))
@@ -92,7 +149,7 @@ func TestBitRotIsRepaired(t *testing.T) {
 			leader := nodeOf(t, nodes, nodes[0].partitionOn("t", 0).Leader)
 			var got []string
 			until(t, "not everything can be read", func() bool {
-				values, code := leader.read("t", id, int64(len(got)))
+				values, code := leader.read("t", id, int64(1+len(got)))
 				got = append(got, values...)
 				return code == 0 && slices.Contains(got, want[len(want)-1])
 			})
@@ -102,8 +159,11 @@ func TestBitRotIsRepaired(t *testing.T) {
 				t.Errorf("read %q, want %q", got, want)
 			}
 			until(t, "the replicas differ", func() bool {
-				first := nodes[0].batches("t")
-				return len(first) > 0 && bytes.Equal(first, nodes[1].batches("t")) && bytes.Equal(first, nodes[2].batches("t"))
+				rebuilt := victim.batches("t")
+				return !slices.ContainsFunc(nodes, func(n *testNode) bool {
+					all := n.batches("t")
+					return n != victim && !bytes.Equal(all[record.Batch(all).Size():], rebuilt) // without the deleted batch
+				})
 			})
 		})
 	}

@@ -46,6 +46,7 @@ const (
 	MethodConsole    Method = 70 // a Kafka request of a console user, or offsets and sizes; see package console
 	MethodBackup     Method = 71 // upload partitions, or start or list backups; see package backup
 	MethodTier       Method = 72 // whether a node sees the same object store; see package tier
+	MethodBatches    Method = 73 // committed batches, to repair a corrupt segment; see package hosting
 )
 
 func (m Method) String() string {

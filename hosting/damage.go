@@ -12,9 +12,9 @@ import (
 // damageCheck is how often the replicas are checked for corruption that a scrub has found.
 const damageCheck = time.Second
 
-// watchDamage makes other replicas take over from those with a corrupt log (replication.md 14.5). Until the metadata
-// shows the takeover, such a replica keeps serving everything except the corrupt batches; then the reconciler rebuilds
-// it. watchDamage also rebuilds outdated replicas. It runs until ctx ends.
+// watchDamage repairs corrupt logs in place (replication.md 14.5). If that fails, it makes another replica take over.
+// Until the metadata shows the takeover, the corrupt replica keeps serving its other batches; then the reconciler
+// rebuilds it. watchDamage also rebuilds outdated replicas. It runs until ctx ends.
 func (r *reconciler) watchDamage(ctx context.Context) error {
 	tick := time.NewTicker(damageCheck)
 	defer tick.Stop()
@@ -26,7 +26,7 @@ func (r *reconciler) watchDamage(ctx context.Context) error {
 		}
 		r.losses.look()
 		for _, h := range r.replicas.all() {
-			if h.Replica.Log().Damaged() != nil {
+			if h.Replica.Log().Damaged() != nil && !r.repair(ctx, h) {
 				r.reportDamage(ctx, h)
 			}
 			if h.Replica.Outdated() {

@@ -55,6 +55,9 @@ type Options struct {
 	Tasks       *tasks.Group
 	Turns       *budget.Turns // Deprecated: it has no effect.
 
+	// Call is cluster.Node.Call. Without it, a corrupt replica is always rebuilt in full.
+	Call func(ctx context.Context, address string, method cluster.Method, body []byte) ([]byte, error)
+
 	Now        func() time.Time
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer
@@ -108,7 +111,7 @@ func New(life context.Context, o Options) *Host {
 	h.isr.sharesStore = o.SharesStore
 	h.reconciler = &reconciler{
 		self: self, logs: o.Logs, replicas: replicas, losses: o.Losses, fetchers: h.fetchers, isr: h.isr,
-		deadlines: o.Deadlines, tasks: o.Tasks, sub: o.Meta.Subscribe(), current: make(chan struct{}),
+		call: o.Call, deadlines: o.Deadlines, tasks: o.Tasks, sub: o.Meta.Subscribe(), current: make(chan struct{}),
 	}
 	h.contact.Store(newContact())
 	h.register(o.Registerer)

@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/chronik-stream/chronik/cluster"
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/deadline"
 	"github.com/chronik-stream/chronik/internal/storage/state"
@@ -34,6 +35,7 @@ type reconciler struct {
 	deadlines *deadline.Queue
 	tasks     *tasks.Group
 	sub       *raftmeta.Subscription
+	call      func(ctx context.Context, address string, method cluster.Method, body []byte) ([]byte, error)
 
 	suspectReason string        // why the log directory may lack records; empty if it is the expected one
 	indexes       Indexes       // set by begin

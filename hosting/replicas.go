@@ -27,6 +27,8 @@ type Partition struct {
 	lack    *log.Lack // owned by the reconciler; the records that are missing, until the replica has a role
 	leads   bool      // owned by the reconciler; the replica is the leader
 
+	repairFailed time.Time // owned by watchDamage
+
 	notLeadingAt atomic.Pointer[time.Time] // when this node last resigned, or a producer last waited in vain for it to lead
 }
 

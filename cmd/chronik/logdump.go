@@ -72,7 +72,7 @@ func (c *logDumpCmd) Run(a *app) error {
 
 // dump prints batches until the end of the file or the first corrupt batch.
 func (c *logDumpCmd) dump(a *app, r io.Reader) (batches int, err error) {
-	var pos int64
+	var pos, before int64
 	buf := make([]byte, record.HeaderSize)
 	for next := int64(-1); ; batches++ {
 		if _, err := io.ReadFull(r, buf[:record.HeaderSize]); errors.Is(err, io.EOF) {
@@ -93,9 +93,10 @@ func (c *logDumpCmd) dump(a *app, r io.Reader) (batches int, err error) {
 			return batches, fmt.Errorf("position %d: %w", pos, err)
 		}
 		if b.BaseOffset() < next {
-			return batches, fmt.Errorf("position %d: base offset %d, but the log was at %d already", pos, b.BaseOffset(), next)
+			return batches, fmt.Errorf("position %d: this batch or the next has a wrong base offset: the next begins at %d, but the log was at %d already",
+				before, b.BaseOffset(), next)
 		}
-		next = b.NextOffset()
+		next, before = b.NextOffset(), pos
 		if err := c.print(a, pos, b); err != nil {
 			return batches, fmt.Errorf("position %d: %w", pos, err)
 		}

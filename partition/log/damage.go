@@ -15,7 +15,7 @@ type damage struct {
 }
 
 // Damaged returns the first corruption that a scrub has found in the log, or nil. The log keeps serving its other
-// batches. Its owner should let another replica take over, and then call SetAside (replication.md 14.5).
+// batches. Its owner should Repair it, or else let another replica take over and call SetAside (replication.md 14.5).
 func (l *Log) Damaged() error {
 	if !l.damaged.Load() {
 		return nil

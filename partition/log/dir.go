@@ -141,6 +141,7 @@ type Dir struct {
 	logs    map[checkpointKey]*Log // nil while a log is being opened
 	found   map[checkpointKey]foundLog
 	strays  map[Ident]string // directories that were moved aside and can be restored
+	damaged map[string]Ident // by path, the directories that SetAside has renamed
 	rolled  []*Log           // have closed segments above their recovery point
 	unlinks []unlink
 }

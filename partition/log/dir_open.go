@@ -46,6 +46,7 @@ func OpenDir(o DirOptions) (*Dir, error) {
 		logs:       map[checkpointKey]*Log{},
 		found:      map[checkpointKey]foundLog{},
 		strays:     map[Ident]string{},
+		damaged:    map[string]Ident{},
 	}
 	d.fs = vfs.Patient{FS: o.FS, Relieve: d.files.relieve}
 	d.files.fs, d.files.most = d.fs, o.MaxUsedFiles
@@ -242,8 +243,8 @@ func (d *Dir) findLog(tenant, parent, name string) error {
 		d.unlinkLater(0, path)
 		return nil
 	}
-	if strings.HasSuffix(name, strayKind) {
-		d.findStray(tenant, path)
+	if isAside(name) {
+		d.findAside(tenant, path)
 		return nil
 	}
 	topic, partition, ok := parseDirName(name)

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/chronik-stream/chronik/internal/uuid"
+	"github.com/chronik-stream/chronik/internal/vfs"
 )
 
 // maxNameBytes is how long a file name may be.
@@ -22,7 +23,7 @@ const maxNameBytes = 255
 // unlinked after FileDeleteDelay, or at the next start. Views of the log stay readable until then.
 func (d *Dir) Remove(l *Log) error {
 	l.doomed.Store(true)
-	if err := l.close(false); err != nil {
+	if err := l.close(false); err != nil && !vfs.NoSpace(err) { // on a full disk, its indexes cannot be flushed
 		return fmt.Errorf("remove log %s: %w", l.id, err)
 	}
 	l.saving.Lock()
@@ -42,12 +43,13 @@ func (d *Dir) Remove(l *Log) error {
 // SetAside takes a corrupt log out of service, renames its directory, and keeps it for a week for diagnosis. The next
 // Open of the partition starts with an empty log, which its owner replicates from a peer (replication.md 14.4).
 func (d *Dir) SetAside(l *Log) error {
-	if err := l.close(false); err != nil && !errors.Is(err, ErrQuarantined) {
+	if err := l.close(false); err != nil && !errors.Is(err, ErrQuarantined) && !vfs.NoSpace(err) {
 		return fmt.Errorf("set log %s aside: %w", l.id, err)
 	}
 	l.saving.Lock()
 	defer l.saving.Unlock()
-	if _, err := d.moveAway(l.path, damagedKind); err != nil {
+	path, err := d.moveAway(l.path, damagedKind)
+	if err != nil {
 		return fmt.Errorf("set log %s aside: %w", l.id, err)
 	}
 	if err := d.journal.forget(l, l.list()); err != nil {
@@ -55,6 +57,7 @@ func (d *Dir) SetAside(l *Log) error {
 	}
 	d.mu.Lock()
 	delete(d.logs, l.key)
+	d.damaged[path] = l.id
 	d.forgetSavedLocked(l.key)
 	d.mu.Unlock()
 	for _, name := range checkpointFiles {

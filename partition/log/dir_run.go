@@ -67,7 +67,7 @@ func (d *Dir) runMaintenance(ctx context.Context) {
 			d.commits.retryBlocked()
 			d.writeback.expire()
 			d.forgetExpectedFiles()
-			err = d.checkSpace()
+			err = errors.Join(d.trimDamaged(), d.checkSpace())
 		case <-checkpoint.C:
 			err = errors.Join(d.advanceLagging(ctx), d.writeChanged())
 		case <-retention.C:

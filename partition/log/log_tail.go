@@ -2,33 +2,51 @@ package log
 
 import (
 	"errors"
+	"io"
 	"os"
 	"path/filepath"
 
+	"github.com/chronik-stream/chronik/internal/vfs"
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
 // tailChunkBytes is how much of a tail is copied at a time.
 const tailChunkBytes = 1 << 20
 
-// SaveTail copies the batches from offset on into a directory beside the log, which is removed after a week, and logs
-// where that is. A follower calls it before a truncation that may cut acknowledged records. A failure is only logged:
-// without the truncation the replica could never be in sync again. The log must get no appends meanwhile.
+// SaveTail keeps a copy of the batches from offset on. A follower calls it before a truncation that may cut acknowledged
+// records. The log must get no appends meanwhile.
 func (l *Log) SaveTail(offset int64) {
+	l.saveAside("records that are truncated after an unclean election", offset,
+		func(path string) error { return l.copyTail(path, offset) }, "to", l.EndOffset())
+}
+
+// saveAside has write create a segment in a directory beside the log, which is removed after a week, and logs where that
+// is. A failure is only logged: without the truncation that follows, the replica could never be used again.
+func (l *Log) saveAside(what string, offset int64, write func(path string) error, attributes ...any) {
 	d := l.dir
-	logger := d.logger.With("log", l.id.String(), "from", offset, "to", l.EndOffset())
+	logger := d.logger.With("log", l.id.String(), "from", offset).With(attributes...)
 	dir, err := asidePath(l.path, truncatedKind)
 	if err == nil {
 		err = d.fs.MkdirAll(dir)
 	}
 	if err == nil {
-		err = errors.Join(l.copyTail(segmentPath(dir, offset, logSuffix), offset), d.fs.SyncDir(dir), d.fs.SyncDir(filepath.Dir(dir)))
+		err = errors.Join(write(segmentPath(dir, offset, logSuffix)), d.fs.SyncDir(dir), d.fs.SyncDir(filepath.Dir(dir)))
 	}
 	if err != nil {
-		logger.Error("failed to save records that are truncated after an unclean election", "err", err)
+		logger.Error("failed to save "+what, "err", err)
 		return
 	}
-	logger.Warn("saved records that are truncated after an unclean election; read them with `chronik log dump` within a week", "path", dir)
+	logger.Warn("saved "+what+"; read them with `chronik log dump` within a week", "path", dir)
+}
+
+// copyFrom copies the bytes of a file from pos on, valid or not.
+func (l *Log) copyFrom(path string, from vfs.File, pos int64) error {
+	f, err := l.dir.fs.OpenFile(path, os.O_WRONLY|os.O_CREATE)
+	if err != nil {
+		return err
+	}
+	_, err = io.Copy(io.NewOffsetWriter(f, 0), io.NewSectionReader(from, pos, maxSegmentBytes))
+	return errors.Join(err, f.Sync(), f.Close())
 }
 
 func (l *Log) copyTail(path string, from int64) (err error) {

@@ -31,16 +31,17 @@ type savedOffsets struct {
 type recovery struct {
 	savedOffsets
 	sequence
-	log       *Log
-	epochs    []epochEntry    // where a new leader epoch was met above the recovery point
-	producers *producerStates // after the batches checked so far; nil before the first
-	complete  bool            // all batches were checked, from the very first on
-	torn      bool            // a tail was cut off
-	suspected bool            // the truncated tail may have been acknowledged
-	fresh     bool            // the log has just been created; the caller syncs its names
-	gap       *Lack           // a gap between scanned segments, or nil
-	emptied   bool            // there was no segment at all
-	unscanned int             // number of segments that are entirely below the recovery point
+	log         *Log
+	epochs      []epochEntry    // where a new leader epoch was met above the recovery point
+	producers   *producerStates // after the batches checked so far; nil before the first
+	complete    bool            // all batches were checked, from the very first on
+	torn        bool            // a tail was cut off
+	suspected   bool            // the truncated tail may have been acknowledged
+	corruptTail error           // why that tail is corrupt, if a crash cannot explain it
+	fresh       bool            // the log has just been created; the caller syncs its names
+	gap         *Lack           // a gap between scanned segments, or nil
+	emptied     bool            // there was no segment at all
+	unscanned   int             // number of segments that are entirely below the recovery point
 }
 
 // recover opens the log's files: it verifies the batches from the recovery point on, cuts off a torn tail, and brings
@@ -302,7 +303,7 @@ func (r *recovery) scan(list []*segment) ([]*segment, leftover) {
 		if r.torn {
 			more := i+1 < len(list) && list[i+1].size.Load() > 0
 			if more && r.log.dir.sameBoot { // without a reboot, a closed segment cannot be torn; see passGap
-				r.torn, r.suspected = false, false
+				r.torn, r.suspected, r.corruptTail = false, false, nil
 				continue
 			}
 			r.suspected = r.suspected || more
@@ -344,14 +345,18 @@ func (r *recovery) scanSegment(s *segment) error {
 		r.end = s.base // rises with the first batch; everything before that is below the recovery point
 	}
 	jumped := false // the previous batch followed a gap below the synced offset
-	for start := pos; pos < size; {
+	for start, before := pos, pos; pos < size; {
 		b, err := r.check(w, pos)
-		if errors.Is(err, ErrCorrupt) {
-			// The CRC does not cover the base offset. An intact batch behind such a gap shows that the gap is corruption,
-			// and that this is synced data, not a torn tail.
-			if next, headerErr := w.at(pos); jumped && headerErr == nil && next.header.BaseOffset() < r.synced && w.verify(next) == nil {
-				return err
+		if corrupt, ok := errors.AsType[*CorruptError](err); ok {
+			// An intact batch after a gap shows that the gap is corruption, and that this is synced data, not a torn tail.
+			if next, headerErr := w.at(pos); headerErr == nil && next.header.BaseOffset() < r.synced && w.verify(next) == nil {
+				err = s.outOfOrder(before, corrupt.Err)
+				if jumped {
+					return err
+				}
 			}
+		}
+		if errors.Is(err, ErrCorrupt) {
 			return r.tear(s, w, pos, err)
 		}
 		if err != nil {
@@ -374,7 +379,7 @@ func (r *recovery) scanSegment(s *segment) error {
 			return err
 		}
 		r.end = b.header.NextOffset()
-		pos = b.next()
+		before, pos = pos, b.next()
 	}
 	return nil
 }
@@ -418,7 +423,10 @@ func (r *recovery) tear(s *segment, w *batchWalker, pos int64, cause error) erro
 	}
 	r.torn = true
 	// A partial last write has nothing valid after it, and was never acknowledged. Any other bad tail may have been.
-	r.suspected = !r.log.dir.sameBoot
+	r.suspected, r.corruptTail = !r.log.dir.sameBoot, nil
+	if r.log.dir.sameBoot && !errors.Is(cause, record.ErrIncomplete) { // without a reboot, a write can only be cut short
+		r.suspected, r.corruptTail = true, cause
+	}
 	if b, err := w.at(pos); err == nil && b.next() < w.end {
 		if next, err := w.at(b.next()); err == nil && w.verify(next) == nil {
 			r.suspected = true

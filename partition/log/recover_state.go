@@ -197,6 +197,9 @@ func (r *recovery) cut(last *segment, gone []*segment) error {
 		return err
 	}
 	defer last.file.release()
+	if r.corruptTail != nil {
+		l.saveAside("corrupt records at the end of a log", r.end, func(path string) error { return l.copyFrom(path, f, last.size.Load()) })
+	}
 	if err := f.Truncate(last.size.Load()); err != nil {
 		return err
 	}

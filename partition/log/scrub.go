@@ -133,7 +133,7 @@ func (l *Log) scrub(ctx context.Context, base int64, budget *rate.Limiter) error
 	}
 	l.dir.metrics.damaged.Inc()
 	for _, d := range found {
-		l.dir.logger.Error("a segment is corrupt on the disk; the corrupt bytes are not served, and another replica takes over if one is in sync",
+		l.dir.logger.Error("a segment is corrupt on the disk; the corrupt bytes are not served until they are repaired from another replica",
 			"log", l.id.String(), "segment", base, "from", d.pos, "to", d.next, "err", d.err)
 	}
 	l.notify()

@@ -123,10 +123,12 @@ func (w *batchWalker) at(pos int64) (batchAt, error) {
 	return b, nil
 }
 
+// crcStart is the position in a batch from which on its CRC covers it.
+const crcStart = 21
+
 // verify reads all of a batch and compares its CRC-32C.
 func (w *batchWalker) verify(b batchAt) error {
 	want, count := b.header.CRC(), b.header.Count()
-	const crcStart = 21 // the CRC covers what follows it
 	sum := uint32(0)
 	for pos := b.pos + crcStart; pos < b.next(); {
 		n := int(min(int64(len(w.buf)), b.next()-pos))

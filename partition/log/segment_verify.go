@@ -48,8 +48,8 @@ func (w *batchWalker) step(pos int64) (batchAt, error) {
 	if !follows {
 		before = batches.From(w.seg.base)
 	}
-	if err := before.Check(b.header); err != nil {
-		return batchAt{}, w.seg.corrupt(pos, err)
+	if err := before.Check(b.header); err != nil { // at has checked the header by itself, so there is a previous one
+		return batchAt{}, w.seg.outOfOrder(pos-int64(record.Batch(w.header[:]).Size()), err)
 	}
 	if err := w.bases.check(b.header, pos); err != nil {
 		return batchAt{}, err
@@ -62,6 +62,12 @@ func (w *batchWalker) step(pos int64) (batchAt, error) {
 	}
 	w.sequence, w.border = batches.After(b.header), b.next()
 	return b, nil
+}
+
+// outOfOrder returns the error for two batches that contradict each other. The CRC covers neither base offset nor leader
+// epoch, so either may be corrupt. The error names the first, because an operator cuts the file there.
+func (s *segment) outOfOrder(first int64, cause error) error {
+	return s.corrupt(first, fmt.Errorf("this batch or the next: %w", cause))
 }
 
 // confirm makes the checks that need more than the preceding batch.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"time"
 
@@ -74,13 +75,62 @@ func (d *Dir) takeBack(l *Log) (back bool, _ error) {
 	return true, d.syncNames(filepath.Dir(l.path))
 }
 
-// findStray registers a directory that was moved aside before the restart, if its topic ID is readable.
-func (d *Dir) findStray(tenant, path string) {
+// findAside registers a directory that was moved aside before the restart, if its topic ID is readable.
+func (d *Dir) findAside(tenant, path string) {
 	name := filepath.Base(path)
 	topic, partition, ok := parseDirName(name[:max(0, strings.LastIndexByte(name, '.'))])
-	if id, err := readPartitionMetadata(d.fs, path); ok && err == nil {
-		d.strays[Ident{Tenant: tenant, Topic: topic, Partition: partition, TopicID: id}] = path
+	topicID, err := readPartitionMetadata(d.fs, path)
+	switch id := (Ident{Tenant: tenant, Topic: topic, Partition: partition, TopicID: topicID}); {
+	case !ok || err != nil:
+	case strings.HasSuffix(name, strayKind):
+		d.strays[id] = path
+	case strings.HasSuffix(name, damagedKind):
+		d.damaged[path] = id
 	}
+}
+
+// trimDamaged frees space on a full disk, so that the old copy of a corrupt log does not block its rebuild. It removes
+// only segments that the new log has replicated again. A later one may hold the only valid copy of a batch.
+func (d *Dir) trimDamaged() (err error) {
+	if !d.full.Load() {
+		return nil
+	}
+	copied := map[string]int64{}
+	d.mu.Lock()
+	for path, id := range d.damaged {
+		if l := d.logs[id.key()]; l != nil && l.id == id && l.Damaged() == nil {
+			copied[path] = l.HighWatermark()
+		}
+	}
+	d.mu.Unlock()
+	for path, end := range copied {
+		err = errors.Join(err, d.removeSegmentsBelow(path, end))
+	}
+	return err
+}
+
+// removeSegmentsBelow removes the files of the segments in a directory that end at or before an offset.
+func (d *Dir) removeSegmentsBelow(path string, end int64) error {
+	entries, err := d.fs.ReadDir(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	bases, keepFrom := map[string]int64{}, int64(0)
+	for _, e := range entries {
+		digits, suffix, _ := strings.Cut(e.Name(), ".")
+		if base, err := strconv.ParseInt(digits, 10, 64); err == nil && base <= end {
+			bases[e.Name()] = base
+			if "."+suffix == logSuffix {
+				keepFrom = max(keepFrom, base)
+			}
+		}
+	}
+	for name, base := range bases {
+		if base < keepFrom {
+			err = errors.Join(err, removeIfThere(d.fs, filepath.Join(path, name)))
+		}
+	}
+	return err
 }
 
 func isAside(name string) bool {
@@ -172,6 +222,7 @@ func (d *Dir) asideSince(path string) (since time.Time, _ error) {
 func (d *Dir) forgetStray(path string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	delete(d.damaged, path)
 	for id, at := range d.strays {
 		if at != path {
 			continue

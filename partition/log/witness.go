@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/chronik-stream/chronik/internal/storage/batches"
 	"github.com/chronik-stream/chronik/internal/storage/trailer"
 	"github.com/chronik-stream/chronik/internal/uuid"
 	"github.com/chronik-stream/chronik/internal/vfs"
@@ -194,10 +195,19 @@ func (r *recovery) missing() (*Lack, error) {
 	}
 	for i, s := range list[:min(r.unscanned, len(list)-1)] {
 		end, err := s.lastEnd()
-		if err != nil && !errors.Is(err, ErrCorrupt) { // a segment that is cut off ends with its last whole batch
+		switch next := list[i+1].base; {
+		case err != nil && !errors.Is(err, ErrCorrupt):
 			return nil, err
-		}
-		if next := list[i+1].base; end != next {
+		case end == next:
+		case end > next:
+			l.dir.metrics.damaged.Inc()
+			what := fmt.Sprintf("%s is corrupt: it ends at offset %d, but the next segment begins at %d", s.path(logSuffix), end, next)
+			return &Lack{What: what, Hole: true}, nil
+		case err != nil: // a file that is cut off looks the same as one with a corrupt length
+			l.dir.metrics.damaged.Inc()
+			what := fmt.Sprintf("some of the records from offset %d to %d are missing or unreadable: %v", end, next-1, err)
+			return &Lack{What: what, Hole: true}, nil
+		default:
 			return gap(end, next), nil
 		}
 	}
@@ -205,6 +215,8 @@ func (r *recovery) missing() (*Lack, error) {
 	switch {
 	case r.gap != nil:
 		return r.gap, nil
+	case r.corruptTail != nil:
+		return &Lack{What: fmt.Sprintf("the records from offset %d on were cut off: %v", end, r.corruptTail)}, nil
 	case end < r.knownEnd:
 		return &Lack{What: fmt.Sprintf("the records from offset %d to %d are missing at its end", end, r.knownEnd-1)}, nil
 	case list[len(list)-1].base < r.knownSegment || r.emptied:
@@ -255,6 +267,9 @@ func (s *segment) lastEnd() (int64, error) {
 		b, err := w.at(pos)
 		if err != nil {
 			return end, err
+		}
+		if err := batches.From(end).Check(b.header); err != nil {
+			return end, s.corrupt(pos, err)
 		}
 		end, pos = b.header.NextOffset(), b.next()
 	}

@@ -59,7 +59,7 @@ var components = map[string]component{
 	"internal/storage/owner": {3, "raftmeta internal/storage/objstore internal/storage/state"},
 	"internal/storage/tier":  {3, "internal/storage/owner internal/storage/state partition partition/log raftmeta wire/record internal/storage/batches internal/storage/epochs internal/storage/objstore"},
 
-	"hosting":        {4, "settings cluster partition partition/core partition/log raftmeta internal/storage/state internal/storage/tier"},
+	"hosting":        {4, "settings cluster partition partition/core partition/log raftmeta internal/storage/state internal/storage/tier wire/record"},
 	"groups":         {4, "raftmeta"},
 	"txn":            {4, "hosting cluster partition partition/log raftmeta wire/record"},
 	"index/internal": {4, ""},
