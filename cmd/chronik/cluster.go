@@ -210,7 +210,7 @@ func (c *clusterRemoveCmd) Run(a *app) error {
 		if err := kerr.ErrorForCode(removed.ErrorCode); err != nil {
 			err = detailed(err, said(removed.ErrorMessage))
 			if removed.ErrorCode == kerr.InvalidRequest.Code {
-				err = fmt.Errorf("%w\nDrain it with `chronik cluster drain %d --wait`, stop it, and try again", err, c.ID)
+				err = fmt.Errorf("%w\nDrain it with `chronik cluster drain %d --wait`, stop it, and try again. If replicas stay, add a broker first", err, c.ID)
 			}
 			return err
 		}

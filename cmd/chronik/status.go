@@ -59,7 +59,7 @@ func (c *statusCmd) print(a *app, s *clusterState, raft json.RawMessage, trouble
 	}
 	controller := fmt.Sprint("broker ", s.Controller)
 	if s.Controller < 0 {
-		controller = "none"
+		controller = "none, so the state below may be out of date"
 	}
 	fmt.Fprintf(a.stdout, "Cluster:     %s\nController:  %s\nTopics:      %d\nPartitions:  %d, %d without a leader, %d under-replicated, %d under min.insync.replicas, %d moving\nMetadata:    %s in term %d, %d of %d applied\nVoters:      %s\n\n",
 		s.ClusterID, controller, s.Topics, s.Partitions, s.Counts.Offline, s.Counts.UnderReplicated, s.Counts.UnderMinISR, s.Counts.Reassignments,
