@@ -161,7 +161,7 @@ func TestTopicRestoreAndDeleteOnOneNode(t *testing.T) {
 	s.fails("chronik backup restore t --as u"+inTenant, "storage_bytes")
 	s.run("chronik tenant limit acme storage_bytes=99999999", "chronik backup restore t --as u -c segment.ms=77777"+inTenant,
 		"chronik consume u"+inTenant+" | sort -n | cmp - <(seq 1 500)",
-		"test $(chronik topic describe u"+inTenant+" | grep -c -e 999999999 -e 77777) = 2",
+		"chronik topic describe u"+inTenant+" | grep 'retention.ms=999999999 segment.ms=77777'",
 		"chronik backup restore empty --as again", "echo next | chronik produce again", `chronik consume again --json | grep '"offset":1,'`)
 }
 

@@ -82,7 +82,7 @@ func (all claims) after(own claim) (claimed, knocked bool) {
 
 // identify accepts a store that has the name which the metadata knows, or else the cluster's objects.
 func (g *Guard) identify(ctx context.Context, img *raftmeta.Image) (named bool, _ error) {
-	if g.o.HasData == nil || mutant.On(mutant.TierTrustsAnyStore) {
+	if g.o.HasData == nil || mutant.On(mutant.TierTrustsAnyStore) && state.Of(img, g.o.Name)[keyStore] != "" {
 		return true, nil
 	}
 	if name := state.Of(img, g.o.Name)[keyStore]; name != "" {
