@@ -210,9 +210,10 @@ deletion-test: ## Search all files of three nodes and their store for erased val
 bench-tier: ## Measure tiered storage against SeaweedFS, with 30 ms added to each request: about 10 minutes
 	CHRONIK_S3=1 CHRONIK_TIER_BENCH=1 $(TEST) -count=1 -v -timeout 20m -p 1 -run '^Test(TieredFigures|MillionObjects|ReplayDownloadsOnce)$$' ./integration/backup ./internal/storage/tier
 
-shippers: ## Run real log shippers and export tools against a node; installs them, and compiles the OpenTelemetry Collector (needs root)
+shippers: ## Run real log shippers, Java clients, alerting and export tools against a node; installs them, and compiles the OpenTelemetry Collector (needs root)
+	./integration/setup.sh monitoring
 	./integration/shippers/setup.sh
-	CHRONIK_SHIPPERS=1 $(TEST) -count=1 -v -timeout 20m ./integration/shippers
+	CHRONIK_SHIPPERS=1 $(TEST) -count=1 -v -timeout 30m ./integration/shippers
 
 examples: export CHRONIK_ALL_EXAMPLES = 1
 examples: clients ## Type the README of each example, those with Java too (needs root)

@@ -62,11 +62,12 @@ func TestLagInRecordsAndSeconds(t *testing.T) {
 			t.Fatal("no commit for ", group)
 		}
 	}
-	if got, want := n.lags("records"), (map[string]float64{"first,,t": 4, "second,,t": 3, "done,,t": 2, "ahead,,t": 0}); !maps.Equal(got, want) {
+	// An offset of -1 means that nothing is committed, so all records count.
+	if got, want := n.lags("records"), (map[string]float64{"first,,t": 4, "second,,t": 3, "done,,t": 2, "ahead,,t": 0, "nowhere,,t": 4}); !maps.Equal(got, want) {
 		t.Errorf("records: %v, want %v", got, want)
 	}
 	about := func(got, want float64) bool { return got >= want && got <= want*1.1 }
-	if got, want := n.lags("seconds"), (map[string]float64{"first,,t": 7200, "second,,t": 3600, "done,,t": 0, "ahead,,t": 0}); !maps.EqualFunc(got, want, about) {
+	if got, want := n.lags("seconds"), (map[string]float64{"first,,t": 7200, "second,,t": 3600, "done,,t": 0, "ahead,,t": 0, "nowhere,,t": 7200}); !maps.EqualFunc(got, want, about) {
 		t.Errorf("seconds: %v, want %v", got, want)
 	}
 }

@@ -157,7 +157,8 @@ type GroupMember struct {
 	Target   map[string][]int32 `json:"target,omitempty"`
 }
 
-// GroupOffset is a committed offset. Lag is the high watermark less the offset, -1 if that is unknown.
+// GroupOffset is a committed offset, or -1 for a partition that has none yet. Lag is how many offsets the group has yet
+// to read, or -1 if that is unknown.
 type GroupOffset struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
@@ -271,7 +272,7 @@ func New(o Options) http.Handler {
 		mux.HandleFunc(one.pattern, serve)
 	}
 	mux.HandleFunc("/", whenReady(o.Health, o.Search.ServeHTTP))
-	for _, pattern := range []string{"POST /v1/logs", "GET /v1/topics/{topic}/record"} {
+	for _, pattern := range []string{"POST /v1/logs", "GET /v1/topics/{topic}/record", "/v1/searches", "/v1/searches/{name}"} {
 		mux.HandleFunc(pattern, whenReady(o.Health, o.Search.ServeHTTP))
 	}
 	mux.HandleFunc("/v1/", func(w http.ResponseWriter, r *http.Request) {

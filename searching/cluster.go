@@ -1,12 +1,14 @@
 package searching
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 
 	"github.com/chronik-stream/chronik/auth"
 	"github.com/chronik-stream/chronik/index"
 	"github.com/chronik-stream/chronik/index/dsl"
+	"github.com/chronik-stream/chronik/internal/savedsearch"
 	"github.com/chronik-stream/chronik/rights"
 )
 
@@ -55,5 +57,8 @@ func (n *Node) Await(ctx context.Context, tenant string, ends []dsl.PartitionOff
 func (n *Node) Serve(ctx context.Context, body []byte) ([]byte, error) {
 	ctx, leave := n.enter(ctx)
 	defer leave()
+	if bytes.HasPrefix(body, []byte(savedsearch.PeerPrefix)) {
+		return n.saved.ServePeer(body)
+	}
 	return n.searcher.Serve(ctx, body)
 }

@@ -6,15 +6,19 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/index"
+	"github.com/chronik-stream/chronik/internal/savedsearch"
 	"github.com/chronik-stream/chronik/internal/schemas/schemaid"
 	"github.com/chronik-stream/chronik/internal/schemas/serde"
 )
 
-// keySearcher adds what a lookup by key needs of the metadata and the schema registry.
+// keySearcher adds the saved searches, and what a lookup by key needs of the metadata and the schema registry.
 type keySearcher struct {
 	auditedSearcher
 	n *Node
 }
+
+// SavedSearches returns those of the cluster.
+func (s keySearcher) SavedSearches() *savedsearch.Service { return s.n.saved }
 
 // Lookup also accepts a key as a serializer wrote it, with the id of its schema. The index has the decoded key.
 func (s keySearcher) Lookup(ctx context.Context, l index.Lookup) ([]index.Latest, error) {

@@ -23,6 +23,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/deadline"
 	"github.com/chronik-stream/chronik/internal/fresh"
 	"github.com/chronik-stream/chronik/internal/limits/budget"
+	"github.com/chronik-stream/chronik/internal/savedsearch"
 	"github.com/chronik-stream/chronik/internal/schemas/serde"
 	"github.com/chronik-stream/chronik/internal/security/audit"
 	"github.com/chronik-stream/chronik/internal/storage/tier"
@@ -70,6 +71,7 @@ type Node struct {
 	topics   *topics
 	keeper   *follow.Keeper
 	searcher *index.Searcher
+	saved    *savedsearch.Service
 	api      http.Handler
 	life     context.Context // of searches; it ends when the node begins to stop
 	due      chan struct{}   // has a token when the replicas have changed
@@ -118,6 +120,10 @@ func New(life context.Context, o Options) (*Node, error) {
 		Settings: func() index.Settings { return n.settings.now().searching },
 		Now:      o.Now, Logger: o.Logger, Registerer: o.Registerer,
 	})
+	n.saved = savedsearch.New(savedsearch.Options{
+		NodeID: o.NodeID, Meta: o.Meta, CatchUp: others{n}.CatchUp, Rights: o.Rights, Search: n.search, Call: others{n}.Call,
+		Ready: o.Ready, Isolated: o.Isolated, Now: o.Now, Audit: o.Audit, Registerer: o.Registerer,
+	})
 	n.api = search.New(search.Options{
 		Searcher: keySearcher{auditedSearcher{n.searcher, o.Rights, o.Audit}, n},
 		Ready:    o.Ready, Who: n.who, Account: o.Account, Identity: n.identity, Budget: o.Budget,
@@ -158,6 +164,7 @@ func (n *Node) Run(ctx context.Context) error {
 	var work errgroup.Group
 	work.Go(func() error { return n.keeper.Run(ctx) })
 	work.Go(func() error { return n.searcher.Run(ctx) })
+	work.Go(func() error { return n.saved.Run(ctx) })
 	tick := time.NewTicker(lookInterval)
 	defer tick.Stop()
 	for ctx.Err() == nil {
@@ -287,6 +294,16 @@ func (n *Node) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	ctx, leave := n.enter(r.Context())
 	defer leave()
 	n.api.ServeHTTP(w, r.WithContext(ctx))
+}
+
+// search runs a search that no client waits for.
+func (n *Node) search(ctx context.Context, r index.Request) (*index.Answer, error) {
+	ctx, leave := n.enter(ctx)
+	defer leave()
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+	return n.searcher.Search(ctx, r)
 }
 
 // enter lets a search in, which the node waits for before it closes what searches read. One that comes too late, or is

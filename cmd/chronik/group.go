@@ -11,6 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/chronik-stream/chronik/internal/lag"
 )
 
 type groupCmd struct {
@@ -98,7 +100,10 @@ func (c *groupDescribeCmd) Run(a *app) error {
 		group.State = cmp.Or(consumers[c.Name].State, group.State)
 		positions := []groupPosition{}
 		for _, l := range group.Lag.Sorted() {
-			p := groupPosition{Topic: l.Topic, Partition: l.Partition, Offset: l.Commit.At, End: l.End.Offset, Lag: l.Lag}
+			p := groupPosition{Topic: l.Topic, Partition: l.Partition, Offset: l.Commit.At, End: l.End.Offset, Lag: -1}
+			if l.Err == nil {
+				p.Lag = lag.Records(l.Commit.At, max(l.Start.Offset, 0), l.End.Offset)
+			}
 			if l.Member != nil {
 				p.Member, p.Host = l.Member.MemberID, l.Member.ClientHost
 			}

@@ -34,34 +34,35 @@ type cli struct {
 	JSON        bool        `name:"json" help:"Machine-readable output."`
 	VersionFlag versionFlag `name:"version" help:"Print the version." env:"-"`
 
-	Serve      serveCmd      `cmd:"" help:"Run a node."`
-	Demo       demoCmd       `cmd:"" help:"Start a temporary node with sample data to search."`
-	Status     statusCmd     `cmd:"" help:"Show the health of the cluster."`
-	Health     healthCmd     `cmd:"" help:"Health check: exit with 0 if the node serves clients."`
-	Topic      topicCmd      `cmd:"" aliases:"topics" help:"Create, list, describe, alter and delete topics."`
-	Produce    produceCmd    `cmd:"" help:"Produce records from standard input or a file."`
-	Consume    consumeCmd    `cmd:"" help:"Print the records of a topic."`
-	Search     searchCmd     `cmd:"" help:"Search the records of a searchable topic."`
-	Get        getCmd        `cmd:"" help:"Print the latest record with a key."`
-	Schema     schemaCmd     `cmd:"" aliases:"schemas" help:"Manage the Avro, Protobuf and JSON schemas of the schema registry."`
-	Group      groupCmd      `cmd:"" aliases:"groups" help:"List, describe, reset and delete consumer groups."`
-	Txn        txnCmd        `cmd:"" aliases:"txns,transaction,transactions" help:"List, describe and abort transactions."`
-	User       userCmd       `cmd:"" aliases:"users" help:"Manage users and their passwords."`
-	Key        keyCmd        `cmd:"" aliases:"keys" help:"Create, list and delete API keys for the HTTP port."`
-	ACL        aclCmd        `cmd:"" name:"acl" aliases:"acls" help:"Manage ACLs (authorization)."`
-	Quota      quotaCmd      `cmd:"" aliases:"quotas" help:"Manage rate limits for users, client ids and IP addresses."`
-	Tenant     tenantCmd     `cmd:"" aliases:"tenants" help:"Create, limit, suspend and delete tenants."`
-	Security   securityCmd   `cmd:"" help:"Show or set whether ACLs are enforced."`
-	Cluster    clusterCmd    `cmd:"" help:"Manage brokers, reassignments, elections, configs and upgrades."`
-	Backup     backupCmd     `cmd:"" aliases:"backups" help:"Make, list and verify backups. To restore one, see serve --restore."`
-	Profile    profileCmd    `cmd:"" aliases:"profiles" help:"Save the addresses and credentials of clusters, and switch between them."`
-	Log        logCmd        `cmd:"" help:"Inspect segment files; change log levels."`
-	Debug      debugCmd      `cmd:"" help:"Collect diagnostics for a bug report."`
-	Version    versionCmd    `cmd:"" help:"Print the version."`
-	Watch      watchCmd      `cmd:"" hidden:"" help:"Kill the parent process when it hangs. Started by serve --watchdog."`
-	Completion completionCmd `cmd:"" help:"Print a completion script for a shell."`
-	Man        manCmd        `cmd:"" help:"Print the manual page, for man -l -."`
-	Complete   completeCmd   `cmd:"" hidden:"" help:"Print what may come next. Called by completion scripts."`
+	Serve       serveCmd       `cmd:"" help:"Run a node."`
+	Demo        demoCmd        `cmd:"" help:"Start a temporary node with sample data to search."`
+	Status      statusCmd      `cmd:"" help:"Show the health of the cluster."`
+	Health      healthCmd      `cmd:"" help:"Health check: exit with 0 if the node serves clients."`
+	Topic       topicCmd       `cmd:"" aliases:"topics" help:"Create, list, describe, alter and delete topics."`
+	Produce     produceCmd     `cmd:"" help:"Produce records from standard input or a file."`
+	Consume     consumeCmd     `cmd:"" help:"Print the records of a topic."`
+	Search      searchCmd      `cmd:"" help:"Search the records of a searchable topic."`
+	Get         getCmd         `cmd:"" help:"Print the latest record with a key."`
+	SavedSearch savedSearchCmd `cmd:"" aliases:"saved-searches" help:"Save searches, and count their matches for alerts."`
+	Schema      schemaCmd      `cmd:"" aliases:"schemas" help:"Manage the Avro, Protobuf and JSON schemas of the schema registry."`
+	Group       groupCmd       `cmd:"" aliases:"groups" help:"List, describe, reset and delete consumer groups."`
+	Txn         txnCmd         `cmd:"" aliases:"txns,transaction,transactions" help:"List, describe and abort transactions."`
+	User        userCmd        `cmd:"" aliases:"users" help:"Manage users and their passwords."`
+	Key         keyCmd         `cmd:"" aliases:"keys" help:"Create, list and delete API keys for the HTTP port."`
+	ACL         aclCmd         `cmd:"" name:"acl" aliases:"acls" help:"Manage ACLs (authorization)."`
+	Quota       quotaCmd       `cmd:"" aliases:"quotas" help:"Manage rate limits for users, client ids and IP addresses."`
+	Tenant      tenantCmd      `cmd:"" aliases:"tenants" help:"Create, limit, suspend and delete tenants."`
+	Security    securityCmd    `cmd:"" help:"Show or set whether ACLs are enforced."`
+	Cluster     clusterCmd     `cmd:"" help:"Manage brokers, reassignments, elections, configs and upgrades."`
+	Backup      backupCmd      `cmd:"" aliases:"backups" help:"Make, list and verify backups. To restore one, see serve --restore."`
+	Profile     profileCmd     `cmd:"" aliases:"profiles" help:"Save the addresses and credentials of clusters, and switch between them."`
+	Log         logCmd         `cmd:"" help:"Inspect segment files; change log levels."`
+	Debug       debugCmd       `cmd:"" help:"Collect diagnostics for a bug report."`
+	Version     versionCmd     `cmd:"" help:"Print the version."`
+	Watch       watchCmd       `cmd:"" hidden:"" help:"Kill the parent process when it hangs. Started by serve --watchdog."`
+	Completion  completionCmd  `cmd:"" help:"Print a completion script for a shell."`
+	Man         manCmd         `cmd:"" help:"Print the manual page, for man -l -."`
+	Complete    completeCmd    `cmd:"" hidden:"" help:"Print what may come next. Called by completion scripts."`
 }
 
 // app holds a command's context, input and output.

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
@@ -20,13 +21,14 @@ import (
 type searchCmd struct {
 	clientFlags
 	httpOnly
-	Topic  string `arg:"" complete:"topic" help:"Topic to search; several as a,b or with *."`
-	Query  string `arg:"" optional:"" help:"Query, such as 'timeout AND level:error'. Default: the newest records."`
-	From   string `help:"Only records from this time on, such as 2026-01-31T12:00:00Z or -1h." env:"-" placeholder:"TIME"`
-	To     string `help:"Only records before this time." env:"-" placeholder:"TIME"`
-	Max    int    `short:"n" default:"20" help:"Number of matches to show, newest first. Default: ${default}." env:"-"`
-	Count  bool   `help:"Print only how many records match." env:"-"`
-	Follow bool   `short:"f" help:"Keep printing new matches until interrupted." env:"-"`
+	Topic     string `arg:"" complete:"topic" help:"Topic to search; several as a,b or with *."`
+	Query     string `arg:"" optional:"" help:"Query, such as 'timeout AND level:error'. Default: the newest records."`
+	From      string `help:"Only records from this time on, such as 2026-01-31T12:00:00Z or -1h." env:"-" placeholder:"TIME"`
+	To        string `help:"Only records before this time." env:"-" placeholder:"TIME"`
+	TimeField string `help:"Field by which matches are ordered, and which --from and --to apply to. Default: @timestamp for the order, and the record's _timestamp if --from or --to is given." env:"-" placeholder:"FIELD"`
+	Max       int    `short:"n" default:"20" help:"Number of matches to show, newest first. Default: ${default}." env:"-"`
+	Count     bool   `help:"Print only how many records match." env:"-"`
+	Follow    bool   `short:"f" help:"Keep printing new matches until interrupted." env:"-"`
 }
 
 // Help returns the text that --help prints in addition to the flags.
@@ -35,6 +37,7 @@ func (*searchCmd) Help() string {
 
   chronik topic create logs --config search.enable=true
   chronik search logs 'timeout AND level:error' --from -1h
+  chronik search logs 'level:error' --from -1h --time-field @timestamp
   chronik search logs 'ms:[500 TO *] NOT healthcheck' --follow
   chronik search logs '"connection reset" OR conn*' --count
 
@@ -49,7 +52,7 @@ func (c *searchCmd) Run(a *app) error {
 	if c.Count && c.Follow {
 		return wrongUse("--count and --follow exclude each other")
 	}
-	out := &foundPrinter{out: bufio.NewWriter(a.stdout), json: a.json}
+	out := &foundPrinter{out: bufio.NewWriter(a.stdout), json: a.json, timeField: c.timeField()}
 	if a.terminal != nil && !a.json && os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb" {
 		out.out, out.marks = bufio.NewWriter(a.terminal), true // print escapes the text between the marks itself
 	}
@@ -63,6 +66,16 @@ func (c *searchCmd) Run(a *app) error {
 	}
 	return errors.Join(c.explained(a.ctx, c.Timeout, c.Topic, err), out.out.Flush())
 }
+
+// timeField returns the field that orders the matches. Scripts rely on --from and --to selecting by record timestamp.
+func (c *searchCmd) timeField() string {
+	if c.TimeField == "" && (c.From != "" || c.To != "" || c.Follow) {
+		return recordTime
+	}
+	return cmp.Or(c.TimeField, "@timestamp")
+}
+
+const recordTime = "_timestamp"
 
 // values returns the parameters that all requests of a command share. They give the user read-your-writes: a search
 // waits until the records that exist when it arrives are searchable.
@@ -85,6 +98,9 @@ func (c *searchCmd) values(a *app, now time.Time) (url.Values, error) {
 		}
 		a.note(side.flag, span.note(at))
 		values.Set(side.name, at.UTC().Format(millisLayout))
+	}
+	if c.TimeField != "" && c.From+c.To != "" {
+		values.Set("time_field", c.TimeField)
 	}
 	return values, nil
 }
@@ -120,7 +136,7 @@ func (c *searchCmd) newest(a *app, values url.Values, out *foundPrinter) error {
 
 // page asks for the newest matches.
 func (c *searchCmd) page(a *app, values url.Values, out *foundPrinter) (*foundAnswer, error) {
-	return c.search(a.ctx, c.Timeout, c.Topic, "_search", with(values, "sort", "_timestamp:desc,_offset:desc", "size", strconv.Itoa(c.Max)), out.body())
+	return c.search(a.ctx, c.Timeout, c.Topic, "_search", with(values, "sort", out.timeField+":desc,_offset:desc", "size", strconv.Itoa(c.Max)), out.body())
 }
 
 // with returns a copy of values with more name and value pairs.
@@ -136,6 +152,9 @@ func (a *app) warnMissing(found *foundAnswer) {
 	if missing := found.missing(); missing != "" {
 		fmt.Fprintf(a.stderr, "Incomplete: %s\n", missing)
 	}
+	if found.Chronik.Reading != "" {
+		fmt.Fprintln(a.stderr, printableText(found.Chronik.Reading))
+	}
 	if unknown := found.Chronik.Unknown; len(unknown) > 0 {
 		fmt.Fprintf(a.stderr, "No record has a field %s in the index: is it misspelled, or left out by the topic's search.fields or search.max.fields?\n", strings.Join(unknown, " or "))
 	}
@@ -144,11 +163,12 @@ func (a *app) warnMissing(found *foundAnswer) {
 // foundPrinter prints matches. For people it prints one line each, in columns, and highlights the search terms on a
 // terminal.
 type foundPrinter struct {
-	out   *bufio.Writer
-	json  bool
-	marks bool
-	place int // width of the widest partition and offset so far
-	key   int // of the widest key
+	out       *bufio.Writer
+	json      bool
+	marks     bool
+	timeField string
+	place     int // width of the widest partition and offset so far
+	key       int // of the widest key
 }
 
 // Highlight tags that cannot occur in text.
@@ -157,14 +177,18 @@ const (
 	markEnd   = "\x02"
 )
 
-// body requests highlighting if it will be shown.
+// body requests the time field, and highlighting if it will be shown.
 func (p *foundPrinter) body() map[string]any {
-	if !p.marks || p.json {
-		return map[string]any{}
+	body := map[string]any{}
+	if p.timeField != recordTime {
+		body["docvalue_fields"] = []any{map[string]string{"field": p.timeField, "format": "epoch_millis"}}
 	}
-	return map[string]any{"highlight": map[string]any{
-		"pre_tags": []string{markBegin}, "post_tags": []string{markEnd}, "number_of_fragments": 0, "fields": map[string]any{"*": struct{}{}},
-	}}
+	if p.marks && !p.json {
+		body["highlight"] = map[string]any{
+			"pre_tags": []string{markBegin}, "post_tags": []string{markEnd}, "number_of_fragments": 0, "fields": map[string]any{"*": struct{}{}},
+		}
+	}
+	return body
 }
 
 // foundLine is a match in JSON.
@@ -173,6 +197,7 @@ type foundLine struct {
 	Partition int32             `json:"partition"`
 	Offset    int64             `json:"offset"`
 	Timestamp *time.Time        `json:"timestamp"`
+	Time      *time.Time        `json:"time,omitempty"` // of the time field, unless that is the timestamp
 	Key       *string           `json:"key"`
 	Source    json.RawMessage   `json:"source"`            // the value if it is a JSON object, else {"value": …}
 	Wrapped   string            `json:"wrapped,omitempty"` // text, binary, json or tombstone, unless the value is a JSON object
@@ -189,6 +214,7 @@ func (p *foundPrinter) print(hits []foundRecord) error {
 	lines := make([]foundLine, len(hits))
 	for i := range hits {
 		lines[i] = hits[i].line()
+		lines[i].Time = hits[i].timeOf(p.timeField)
 		p.place = max(p.place, len(lines[i].place()))
 		p.key = max(p.key, min(utf8.RuneCountInString(lines[i].keyText()), maxKeyWidth))
 	}
@@ -200,8 +226,8 @@ func (p *foundPrinter) print(hits []foundRecord) error {
 			continue
 		}
 		at := "-"
-		if l.Timestamp != nil {
-			at = l.Timestamp.Format(millisLayout)
+		if shown := cmp.Or(l.Time, l.Timestamp); shown != nil {
+			at = shown.Format(millisLayout)
 		}
 		fmt.Fprintf(p.out, "%-24s  %-*s  ", at, p.place, l.place())
 		if p.key > 0 {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -9,6 +10,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -30,6 +32,29 @@ type foundRecord struct {
 		} `json:"_headers"`
 	} `json:"fields"`
 	Highlight map[string][]string `json:"highlight"`
+
+	values map[string][]json.RawMessage // all of Fields
+}
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (r *foundRecord) UnmarshalJSON(text []byte) error {
+	type plain foundRecord
+	var all struct{ Fields map[string][]json.RawMessage }
+	err := cmp.Or(json.Unmarshal(text, (*plain)(r)), json.Unmarshal(text, &all))
+	r.values = all.Fields
+	return err
+}
+
+// timeOf returns the value of a time field that was requested in milliseconds, or nil.
+func (r *foundRecord) timeOf(field string) *time.Time {
+	if field == recordTime || len(r.values[field]) == 0 {
+		return nil
+	}
+	ms, err := strconv.ParseInt(strings.Trim(string(r.values[field][0]), `"`), 10, 64)
+	if at := time.UnixMilli(ms).UTC(); err == nil && at.Year() >= 0 && at.Year() <= 9999 {
+		return &at
+	}
+	return nil
 }
 
 // foundAnswer is the part of a search response that the CLI uses.
@@ -54,6 +79,7 @@ type foundAnswer struct {
 	Chronik struct {
 		Snapshot map[string]map[int32]int64 `json:"snapshot"` // up to which offset each partition was searched
 		Unknown  []string                   `json:"unknown_fields"`
+		Reading  string                     `json:"reading"`
 	} `json:"_chronik"`
 }
 

@@ -3,25 +3,14 @@ package console
 import (
 	"cmp"
 	"context"
-	"iter"
 	"net/http"
 	"slices"
 	"time"
 
 	"github.com/chronik-stream/chronik/auth"
+	"github.com/chronik-stream/chronik/internal/lag"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
-
-// committed yields the offsets of a group in the partitions that exist.
-func committed(img *raftmeta.Image, g *raftmeta.Group) iter.Seq2[*raftmeta.Topic, raftmeta.CommittedOffset] {
-	return func(yield func(*raftmeta.Topic, raftmeta.CommittedOffset) bool) {
-		for o := range img.Offsets(g.Tenant, g.ID) {
-			if t, ok := img.TopicByID(o.TopicID); ok && t.Has(o.Partition) && o.Offset >= 0 && !yield(t, o) {
-				return
-			}
-		}
-	}
-}
 
 func coordinatorOf(img *raftmeta.Image, g *raftmeta.Group) int32 {
 	return img.Shard(raftmeta.ShardOf(g.Tenant, g.ID)).Owner
@@ -112,7 +101,7 @@ func (q *request) groupLines(l listing, topic string) ([]*groupLine, error) {
 // topicsOf returns the topics of a group that the user may describe, sorted, and counts its offsets in line.
 func (q *request) topicsOf(line *groupLine) (names []string) {
 	var last *raftmeta.Topic
-	for t := range committed(q.image, line.group) {
+	for t := range lag.Partitions(q.image, line.group) {
 		line.offsets++
 		switch {
 		case t == last:
@@ -148,7 +137,7 @@ type groupDetail struct {
 type offsetLine struct {
 	Topic       string `json:"topic"`
 	Partition   int32  `json:"partition"`
-	Committed   int64  `json:"committed,string"` // a client may commit more than a JavaScript number holds
+	Committed   int64  `json:"committed,string"` // -1 if none; a client may commit more than a JavaScript number holds
 	CommittedAt int64  `json:"committed_at"`
 	End         *int64 `json:"end"`
 	Lag         *int64 `json:"lag"`
@@ -187,7 +176,7 @@ func (c *Console) describeGroup(ctx context.Context, q *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	for t, o := range committed(q.image, g) {
+	for t, o := range lag.Partitions(q.image, g) {
 		switch _, visible := slices.BinarySearch(topics, t.Name); {
 		case !visible:
 		case len(detail.Offsets) == maxOffsets:
@@ -208,7 +197,7 @@ func (c *Console) describeGroup(ctx context.Context, q *request) (any, error) {
 func offsetLineOf(t *raftmeta.Topic, o raftmeta.CommittedOffset, found tally) offsetLine {
 	line := offsetLine{Topic: t.Name, Partition: o.Partition, Committed: o.Offset, CommittedAt: o.CommittedAt}
 	if f := found[partitionKey(t.Name, o.Partition)]; f.Partitions == 1 {
-		line.End, line.Lag = &f.End, new(f.lagOf(o.Offset))
+		line.End, line.Lag = &f.End, new(lag.Records(o.Offset, f.Start, f.End))
 	}
 	return line
 }

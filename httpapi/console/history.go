@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/lag"
 	"github.com/chronik-stream/chronik/internal/limits/budget"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
@@ -181,7 +182,7 @@ func (c *Console) sample(ctx context.Context, tenant string, at time.Time) {
 			sums, _ = c.survey(ctx, survey{Tenant: tenant, By: byGroup}, memory) // without memory, the lag is unknown
 		}
 		k, offsets := keyOf(g.ID), 0
-		for range committed(img, g) {
+		for range lag.Partitions(img, g) {
 			offsets++
 		}
 		lags[k] = unknownLag

@@ -98,7 +98,9 @@ func (c *Console) readRecord(ctx context.Context, q *request) (any, error) {
 				return err
 			}
 			whole, _ := copyOf(rec, partition, math.MaxInt)
-			whole.addDecoded(&text, math.MaxInt)
+			if whole.addDecoded(&text, math.MaxInt) > 0 {
+				r.addSchemas(ctx, whole.Decoded, rec)
+			}
 			found = &whole
 			return nil
 		})
@@ -122,6 +124,9 @@ type newRecord struct {
 	Key       []byte   `json:"key"`
 	Value     []byte   `json:"value"`
 	Headers   []header `json:"headers"`
+	// With a schema, the key or the value is JSON, which the node encodes.
+	KeySchema   *schemaRef `json:"key_schema,omitempty"`
+	ValueSchema *schemaRef `json:"value_schema,omitempty"`
 }
 
 type produced struct {
@@ -147,6 +152,16 @@ func (c *Console) produce(ctx context.Context, q *request) (_ any, err error) {
 	}
 	if len(asked.Records) == 0 || len(asked.Records) > maxProduced {
 		return nil, invalid("a request needs from 1 to %d records", maxProduced)
+	}
+	for i := range asked.Records {
+		r := &asked.Records[i]
+		r.Key, err = c.encode(ctx, q, r.KeySchema, r.Key)
+		if err == nil {
+			r.Value, err = c.encode(ctx, q, r.ValueSchema, r.Value)
+		}
+		if err != nil {
+			return nil, err
+		}
 	}
 	partition, err := asked.partition(t)
 	if err != nil {

@@ -56,6 +56,9 @@ var routes = []route{
 
 	{pattern: "POST search/{topics}", access: reads, forward: "/{topics}/_search"},
 	{pattern: "GET topics/{topic}/record", access: reads, forward: "/v1/topics/{topic}/record"},
+	{pattern: "GET searches", access: reads, forward: "/v1/searches"},
+	{pattern: "PUT searches/{name}", access: changes, forward: "/v1/searches/{name}"},
+	{pattern: "DELETE searches/{name}", access: changes, forward: "/v1/searches/{name}"},
 	{pattern: "GET fields/{topics}", access: reads, forward: "/{topics}/_field_caps"},
 	{pattern: "GET subjects", access: reads, forward: "/registry/subjects"},
 	{pattern: "GET subjects/{subject}/config", access: reads, forward: "/registry/config/{subject}"},

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/hosting"
+	"github.com/chronik-stream/chronik/internal/lag"
 	"github.com/chronik-stream/chronik/internal/limits/budget"
 	"github.com/chronik-stream/chronik/partition"
 	"github.com/chronik-stream/chronik/raftmeta"
@@ -140,15 +141,12 @@ func (c *Console) addPartitions(to tally, t *raftmeta.Topic, separately bool) {
 }
 
 func (c *Console) addLag(to tally, k key, img *raftmeta.Image, g *raftmeta.Group) {
-	for t, o := range committed(img, g) {
+	for t, o := range lag.Partitions(img, g) {
 		if f, ok := c.led(t, o.Partition); ok {
-			to.add(k, figures{Partitions: 1, Lag: f.lagOf(o.Offset)})
+			to.add(k, figures{Partitions: 1, Lag: lag.Records(o.Offset, f.Start, f.End)})
 		}
 	}
 }
-
-// lagOf returns how many offsets of one partition a consumer has yet to read. Deleted ones do not count.
-func (f figures) lagOf(committed int64) int64 { return max(f.End-max(committed, f.Start), 0) }
 
 // led returns the figures of a partition if this node leads it and knows its high watermark.
 func (c *Console) led(t *raftmeta.Topic, number int32) (figures, bool) {

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/chronik-stream/chronik/internal/jsonlex"
+	"github.com/chronik-stream/chronik/internal/shipper"
 )
 
 // action is what a line of _bulk asks for.
@@ -43,9 +44,9 @@ func (h *handler) bulk(ctx context.Context, q *request) (reply, error) {
 	if err := h.deliver(ctx, d); err != nil {
 		return reply{}, err
 	}
-	if q.header.Get("User-Agent") == "Fluent-Bit" { // some versions take a chunk as delivered if any of its items was
-		if i := slices.IndexFunc(d.items, func(it item) bool { return it.failure != nil && it.failure.retriable() }); i >= 0 {
-			return reply{}, d.items[i].failure
+	for i := range d.items {
+		if f := d.items[i].failure; f != nil && f.retriable() && shipper.Retries(q.header, f.status) != shipper.Item {
+			return reply{}, f
 		}
 	}
 	return d.bulkResponse(h.Now().Sub(q.started))
@@ -243,7 +244,9 @@ func (a *actionLine) set(key, value []byte) *failure {
 	if value[0] == '{' || value[0] == '[' {
 		return invalid("action parameter [%s] must be a string", key)
 	}
-	if text := jsonlex.Scalar(value); len(text) > 0 {
+	if text := jsonlex.Scalar(value); replacesSurrogate(value, text) {
+		return invalid("action parameter [%s] has half of a surrogate pair", key)
+	} else if len(text) > 0 {
 		*to = text
 	}
 	return nil

@@ -267,7 +267,7 @@ func TestEveryEndpointReservesAndCanBeTurnedOff(t *testing.T) {
 func TestPathsOfOtherAPIsAreLeftAlone(t *testing.T) {
 	for _, request := range []string{
 		"POST /logs/_search", "POST /_search/scroll", "POST /_validate/query", "PUT /_security/api_key", "GET /logs",
-		"GET /logs/_doc/0-0", "DELETE /logs", "DELETE /logs/_doc/0-0", "POST /logs/_update/1", "PUT /logs/_mapping",
+		"GET /logs/_doc/0-0", "DELETE /_all", "DELETE /logs/_doc/0-0", "POST /logs/_update/1", "GET /logs/_mapping",
 		"POST /logs/_chronik/rebuild", "POST /logs/_search/point_in_time", "PUT /_ingest/pipeline/a", "PUT /",
 		"POST /logs/search", "POST /logs/count", "POST /search/scroll",
 	} {

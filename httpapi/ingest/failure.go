@@ -84,6 +84,8 @@ func (h *handler) failureOf(err error) *failure {
 		return forbidden("%v", err)
 	case kerr.InvalidTopicException:
 		return fail(http.StatusBadRequest, "invalid_index_name_exception", "%v", err)
+	case kerr.TopicDeletionDisabled:
+		return fail(http.StatusForbidden, "cluster_block_exception", "%v", err)
 	case kerr.TopicAlreadyExists:
 		return fail(http.StatusBadRequest, alreadyExists, "%v", err)
 	case kerr.MessageTooLarge, kerr.RecordListTooLarge, kerr.InvalidRecord, kerr.InvalidTimestamp, kerr.InvalidConfig:

@@ -46,6 +46,12 @@ type Producer interface {
 	Produce(ctx context.Context, t *raftmeta.Topic, partition int32, batches [][]byte) (bases []int64, errs []error)
 }
 
+// topicChanger is a Producer that can also change and delete topics.
+type topicChanger interface {
+	SetTopicConfigs(ctx context.Context, name string, configs map[string]string) error
+	DeleteTopic(ctx context.Context, name string) error
+}
+
 // Metadata is the part of raftmeta.Node that holds topics and templates.
 type Metadata interface {
 	Image() *raftmeta.Image
@@ -141,8 +147,8 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		q.memory.Release()
 		response = e.failed(q, q.asSent(h.failureOf(err)))
 	}
+	h.metrics.requests.WithLabelValues(e.name, strconv.Itoa(response.status)).Inc() // first: shipper.Guard can end send
 	h.send(w, q, response)
-	h.metrics.requests.WithLabelValues(e.name, strconv.Itoa(response.status)).Inc()
 	h.metrics.seconds.WithLabelValues(e.name).Observe(h.Now().Sub(began).Seconds())
 }
 

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"time"
+	"unicode/utf8"
 
 	"google.golang.org/protobuf/encoding/protowire"
 
@@ -45,7 +46,9 @@ var ownKeys = []string{
 type flattener struct {
 	*delivery
 	topic []byte
-	err   error
+	err   error // of the whole request
+	// rejected is why the current line cannot be stored unchanged, and rejectedScope the same for all lines of the scope.
+	rejected, rejectedScope *failure
 
 	// out is the current block of records. A full one is left as it is, because items point into it.
 	out     []byte
@@ -80,6 +83,9 @@ func (f *flattener) fields(message []byte) func(func(field) bool) {
 				return
 			}
 			message = message[n:]
+			if one.number == malformedField && !f.isProtobuf() {
+				f.reject("a value is malformed or out of range: %s", one.bytes)
+			}
 			if !yield(one) {
 				return
 			}
@@ -146,8 +152,9 @@ func (f *flattener) scope(resource, scopeLogs []byte) {
 			continue
 		}
 		if !shared {
+			f.rejected = nil
 			f.share(resource, f.last(scopeLogs, logsOwner))
-			shared = true
+			shared, f.rejectedScope = true, f.rejected
 		}
 		f.record(line.bytes)
 	}
@@ -194,6 +201,7 @@ func (f *flattener) shareAttributes(message []byte, number protowire.Number) {
 }
 
 func (f *flattener) record(message []byte) {
+	f.rejected = f.rejectedScope
 	var own [logEventName + 1]field
 	for one := range f.fields(message) {
 		if int(one.number) < len(own) {
@@ -236,7 +244,7 @@ func (f *flattener) record(message []byte) {
 	if f.room(0) {
 		f.out = append(f.out, '}')
 		f.spend(len(f.out) - f.start)
-		f.fail(f.add(item{value: f.out[f.start:]}, f.topic, nil))
+		f.fail(f.add(item{value: f.out[f.start:], failure: f.rejected}, f.topic, nil))
 	}
 }
 
@@ -244,6 +252,20 @@ func (f *flattener) fail(err error) {
 	if f.err == nil {
 		f.err = err
 	}
+}
+
+func (f *flattener) reject(format string, args ...any) {
+	if f.rejected == nil {
+		f.rejected = invalid(format, args...)
+	}
+}
+
+// quoted writes a string, for which there is room. JSON cannot hold one that is not UTF-8.
+func (f *flattener) quoted(text []byte) {
+	if !utf8.Valid(text) {
+		f.reject("a string is not valid UTF-8: %.40q", text)
+	}
+	f.out = jsonlex.AppendQuoted(f.out, text)
 }
 
 // spend counts bytes against the limit of the request, because shared attributes multiply its size.
@@ -287,7 +309,7 @@ func (f *flattener) key(name string, n int) bool {
 
 func (f *flattener) text(name string, text []byte) {
 	if len(text) > 0 && f.key(name, jsonlex.QuotedSize(text)) {
-		f.out = jsonlex.AppendQuoted(f.out, text)
+		f.quoted(text)
 	}
 }
 
@@ -321,7 +343,9 @@ func (f *flattener) attribute(key, pair []byte) {
 
 func (f *flattener) pair(key, pair []byte, depth int) {
 	if f.room(jsonlex.QuotedSize(key)) {
-		f.out = append(jsonlex.AppendQuoted(appendComma(f.out), key), ':')
+		f.out = appendComma(f.out)
+		f.quoted(key)
+		f.out = append(f.out, ':')
 		f.value(f.last(pair, pairValue), depth)
 	}
 }
@@ -335,7 +359,8 @@ func (f *flattener) value(message []byte, depth int) {
 		}
 	}
 	if depth == maxValueDepth {
-		f.fail(invalid("a value is nested more than %d deep", maxValueDepth))
+		f.reject("a value is nested more than %d deep", maxValueDepth)
+		return
 	}
 	size := 0
 	switch v.number {
@@ -349,7 +374,7 @@ func (f *flattener) value(message []byte, depth int) {
 	}
 	switch v.number {
 	case anyString:
-		f.out = jsonlex.AppendQuoted(f.out, v.bytes)
+		f.quoted(v.bytes)
 	case anyBool:
 		f.out = strconv.AppendBool(f.out, v.value != 0)
 	case anyInt:

@@ -5,6 +5,7 @@ import (
 	"encoding/base64"
 	"encoding/hex"
 	"math"
+	"math/big"
 	"strconv"
 
 	"google.golang.org/protobuf/encoding/protowire"
@@ -22,7 +23,8 @@ const (
 	asString
 	asHex
 	asBase64
-	asInteger // a number, or its digits in a string
+	asInteger // a number that is not negative, or its digits in a string
+	asSigned
 	asBool
 	asDouble
 )
@@ -41,7 +43,7 @@ var requestType = newRequestType()
 func newRequestType() messageType {
 	value := messageType{
 		"stringValue": {anyString, asString, nil}, "boolValue": {anyBool, asBool, nil},
-		"intValue": {anyInt, asInteger, nil}, "doubleValue": {anyDouble, asDouble, nil},
+		"intValue": {anyInt, asSigned, nil}, "doubleValue": {anyDouble, asDouble, nil},
 		"bytesValue": {anyBytes, asBase64, nil},
 	}
 	pair := messageType{"key": {pairKey, asString, nil}, "value": {pairValue, asMessage, value}}
@@ -156,9 +158,13 @@ func (t *transcoder) nested(f jsonField, depth int) {
 	}
 }
 
+// malformedField takes the place of a value that cannot be stored unchanged. flattener rejects the lines that have it.
+const malformedField = protowire.MaxValidNumber
+
 func (t *transcoder) scalar(f jsonField) {
 	var text []byte
-	if f.encoding <= asBase64 || t.Peek() == '"' {
+	quoted := t.Peek() == '"'
+	if quoted {
 		text = t.Text()
 	} else {
 		text = t.Value(0)
@@ -167,18 +173,29 @@ func (t *transcoder) scalar(f jsonField) {
 		return
 	}
 	var err error
-	if f.encoding <= asBase64 {
-		start := t.begin(f)
-		t.out, err = appendDecoded(t.out, f.encoding, text)
-		t.finish(start)
-	} else {
+	before := len(t.out)
+	switch {
+	case f.encoding > asBase64:
 		var n uint64
 		n, err = numberOf(f.encoding, text)
 		t.out = protowire.AppendVarint(protowire.AppendTag(t.out, f.number, protowire.VarintType), n)
+	case quoted:
+		start := t.begin(f)
+		t.out, err = appendDecoded(t.out, f.encoding, text)
+		t.finish(start)
+	default:
+		err = strconv.ErrSyntax
 	}
 	if err != nil {
-		t.Fail("a value of the wrong form ends")
+		t.out = appendField(t.out[:before], malformedField, text[:min(len(text), 40)])
 	}
+}
+
+// replacesSurrogate reports whether unescaping a JSON string has turned half of a surrogate pair into U+FFFD.
+func replacesSurrogate(escaped, text []byte) bool {
+	replacement := []byte("\uFFFD")
+	n := bytes.Count(text, replacement)
+	return n > 0 && n > bytes.Count(escaped, replacement)+bytes.Count(bytes.ToLower(escaped), []byte(`\ufffd`))
 }
 
 func appendDecoded(dst []byte, e encoding, text []byte) ([]byte, error) {
@@ -192,7 +209,11 @@ func appendDecoded(dst []byte, e encoding, text []byte) ([]byte, error) {
 		}
 		return base64.RawStdEncoding.AppendDecode(dst, text)
 	}
-	return jsonlex.AppendUnescaped(dst, text), nil
+	out := jsonlex.AppendUnescaped(dst, text)
+	if replacesSurrogate(text, out[len(dst):]) {
+		return out, strconv.ErrSyntax
+	}
+	return out, nil
 }
 
 // numberOf returns the bits that protobuf has for a number or a boolean.
@@ -205,12 +226,12 @@ func numberOf(e encoding, text []byte) (uint64, error) {
 		v, err := strconv.ParseFloat(string(text), 64)
 		return math.Float64bits(v), err
 	case bytes.ContainsAny(text, ".eE"): // protobuf's JSON allows 1.0 and 1e3 for an integer
-		v, err := strconv.ParseFloat(string(text), 64)
-		if err != nil || v != math.Trunc(v) {
+		v, _, err := big.ParseFloat(string(text[:min(len(text), 64)]), 10, 256, big.ToZero) // a float64 would round it
+		if err != nil || len(text) > 64 || !v.IsInt() || v.MantExp(nil) > 64 {
 			return 0, strconv.ErrSyntax
 		}
-		return numberOf(e, strconv.AppendFloat(nil, v, 'f', 0, 64))
-	case len(text) > 0 && text[0] == '-':
+		return numberOf(e, v.Append(nil, 'f', 0))
+	case e == asSigned:
 		n, err := strconv.ParseInt(string(text), 10, 64)
 		return uint64(n), err
 	}

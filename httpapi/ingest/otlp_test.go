@@ -76,7 +76,7 @@ func TestOTLPTakesEveryFormOfProtobufJSON(t *testing.T) {
 			t.Errorf("%s: %s", value, got)
 		}
 	}
-	newWorld(t).expect("POST /v1/logs", exportOf(`{"body":{"intValue":1.5}}`), 400, "wrong form")
+	newWorld(t).expect("POST /v1/logs", exportOf(`{"body":{"intValue":1.5}}`), 400, "malformed")
 }
 
 // protobufLine returns a request with one record, by the field numbers of OTLP's specification.
@@ -89,7 +89,8 @@ func protobufLine(body string) string {
 
 func TestOTLPInProtobuf(t *testing.T) {
 	w, media := newWorld(t), []string{"Content-Type", protobufMedia}
-	if r := w.expect("POST /mine/v1/logs", protobufLine("a\xffb"), 200, "", media...); r.Body.Len() > 0 {
+	w.expect("POST /mine/v1/logs", protobufLine("a\xffb"), 400, "not valid UTF-8", media...)
+	if r := w.expect("POST /mine/v1/logs", protobufLine("a\uFFFDb"), 200, "", media...); r.Body.Len() > 0 {
 		t.Errorf("response: %q", r.Body)
 	}
 	want := `{"@timestamp":"2026-01-15T12:00:00Z","body":"a` + "\uFFFD" + `b","trace_flags":1}`
@@ -114,7 +115,7 @@ func TestOTLPReportsRejectedLines(t *testing.T) {
 		t.Errorf("response: %q", r.Body)
 	}
 	w.expect("POST /v1/logs", protobufLine(long), 400, "TOO_LARGE", "Content-Type", protobufMedia)
-	w.expect("POST /v1/logs", exportOf(`{"traceId":"xy"}`), 400, "wrong form")
+	w.expect("POST /v1/logs", exportOf(`{"traceId":"xy"}`), 400, "malformed")
 	w.expect("POST /v1/logs", oneLine, 415, "text/plain", "Content-Type", "text/plain")
 	deep := strings.Repeat(`{"arrayValue":{"values":[`, 60) + strings.Repeat(`]}}`, 60)
 	w.expect("POST /v1/logs", exportOf(`{"body":`+deep+`}`), 400, "nested")

@@ -2,8 +2,8 @@ package ingest
 
 import (
 	"cmp"
+	"encoding/json"
 	"errors"
-	"fmt"
 	"maps"
 	"regexp"
 	"slices"
@@ -26,8 +26,11 @@ type template struct {
 	policy     string // its retention applies
 	retention  time.Duration
 
-	legacy     bool   // it applies only if no composable template does
-	writeAlias string // of PUT /{index}
+	fields     string   // its mapping, as entries
+	components []string // of a composable template; its own settings and fields replace theirs
+	optional   []string // components that need not exist
+	legacy     bool     // it applies only if no composable template does
+	writeAlias string   // of PUT /{index}
 }
 
 const maxPatterns = 100
@@ -40,12 +43,14 @@ func (t *template) values() map[string]string {
 		"patterns": strings.Join(t.patterns, ","), "priority": strconv.Itoa(t.priority),
 		"partitions": strconv.Itoa(t.partitions), "policy": t.policy,
 		"retention.ms": strconv.FormatInt(t.retention.Milliseconds(), 10),
+		"fields":       t.fields, "components": strings.Join(t.components, ","),
 	}
 }
 
 // templateOf is the inverse of values. A value that is missing is not set.
 func templateOf(values map[string]string) *template {
 	t := &template{patterns: strings.Split(values["patterns"], ","), policy: values["policy"]}
+	t.fields, t.components = values["fields"], strings.FieldsFunc(values["components"], func(c rune) bool { return c == ',' })
 	t.priority, _ = strconv.Atoi(values["priority"])
 	t.partitions, _ = strconv.Atoi(values["partitions"])
 	ms, _ := strconv.ParseInt(values["retention.ms"], 10, 64)
@@ -65,20 +70,49 @@ func loadTemplates(img *raftmeta.Image, tenant string) map[string]*template {
 	return all
 }
 
-// bestTemplate returns the template with the highest priority that matches a name, and of several the first by name. If
-// there is none, it returns an empty one.
-func bestTemplate(all map[string]*template, indexName string) *template {
+// applicable returns the templates for a new index, so that later ones replace the settings of earlier ones. As in
+// Elasticsearch, that is the composable template with the highest priority after its components, or else all legacy
+// templates that match.
+func applicable(img *raftmeta.Image, tenant string, all map[string]*template, indexName string) (list []*template) {
 	var best *template
-	for _, name := range slices.Sorted(maps.Keys(all)) {
-		t := all[name]
-		if !matchesAny(t.patterns, indexName) {
-			continue
-		}
-		if best == nil || best.legacy && !t.legacy || best.legacy == t.legacy && t.priority > best.priority {
+	for _, name := range slices.Backward(slices.Sorted(maps.Keys(all))) { // among equals, the first by name wins
+		switch t := all[name]; {
+		case !matchesAny(t.patterns, indexName):
+		case t.legacy:
+			list = append(list, t)
+		case best == nil || t.priority >= best.priority:
 			best = t
 		}
 	}
-	return cmp.Or(best, &template{})
+	if best == nil {
+		slices.SortStableFunc(list, func(a, b *template) int { return cmp.Compare(a.priority, b.priority) })
+		return list
+	}
+	return best.withComponents(img, tenant)
+}
+
+func (t *template) withComponents(img *raftmeta.Image, tenant string) (list []*template) {
+	for _, name := range t.components {
+		list = append(list, templateOf(img.ConfigOf(components.key(tenant, name))))
+	}
+	return append(list, t)
+}
+
+// mappingOf returns the search configs of a topic that templates apply to, or nil if they have no mapping.
+func (q *request) mappingOf(templates []*template) (map[string]string, error) {
+	lists, size := []string{defaultFields}, 0
+	for _, t := range templates {
+		lists, size = append(lists, t.fields), size+len(t.fields)
+	}
+	if size == 0 {
+		return nil, nil
+	}
+	const entryByteCost = 16
+	defer q.memory.Sub(entryByteCost * int64(size))
+	if err := q.memory.Add(entryByteCost * int64(size)); err != nil {
+		return nil, err
+	}
+	return q.searchConfigs(merged(lists...))
 }
 
 func matchesAny(patterns []string, name string) bool {
@@ -116,11 +150,14 @@ func (q *request) read(visit func(r *reading, path string, value []byte) error) 
 	if r.err != nil {
 		return nil, r.err
 	}
-	if len(r.ignored) > 0 {
-		q.warning = fmt.Sprintf("Chronik applies only the number of shards and the age for deletion, and has ignored: %s",
-			strings.Join(r.ignored, ", "))
-	}
+	q.warnOfIgnored(r)
 	return &r.template, nil
+}
+
+func (q *request) warnOfIgnored(r *reading) {
+	if len(r.ignored) > 0 {
+		q.warning = "Chronik has ignored: " + strings.Join(r.ignored, ", ")
+	}
 }
 
 // maxPathKeys bounds how often walk reads the same bytes.
@@ -178,12 +215,12 @@ func (q *request) readTemplate() (*template, error) {
 		case "lifecycle.data_retention":
 			r.retention, err = age(path, value)
 		case "mappings":
-			return r.ignore(path)
+			return r.readMapping(q.memory, value)
 		case "composed_of":
-			if s := jsonlex.New(value); s.Open('[', ']') {
-				return invalid("[composed_of] is not supported: there are no component templates")
-			}
-		case "data_stream", "version", "_meta", "deprecated", "allow_auto_create", "ignore_missing_component_templates":
+			r.components, err = templateNames(path, value)
+		case "ignore_missing_component_templates":
+			r.optional, err = templateNames(path, value)
+		case "data_stream", "version", "_meta", "deprecated", "allow_auto_create":
 		case "lifecycle.enabled":
 			if string(value) != "true" {
 				return invalid("[%s] may only be true", path)
@@ -195,8 +232,18 @@ func (q *request) readTemplate() (*template, error) {
 	})
 }
 
+func templateNames(option string, value []byte) (list names, err error) {
+	if len(value) > maxPatterns*maxName || json.Unmarshal(value, &list) != nil || len(list) > maxPatterns ||
+		strings.Contains(strings.Join(list, ""), ",") {
+		return nil, invalid("[%s] must be a list of up to %d names", option, maxPatterns)
+	}
+	return list, nil
+}
+
 func (r *reading) setting(name string, value []byte) (err error) {
 	switch {
+	case strings.HasPrefix(name, "analysis.analyzer.default"):
+		return badMapping("[%s] is not supported: name an analyzer for each text field", name)
 	case value[0] == '{':
 		return errNested
 	case name == "number_of_shards":

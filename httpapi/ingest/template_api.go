@@ -15,7 +15,7 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// kind is one of the three name spaces of templates and policies.
+// kind is one of the name spaces of templates and policies.
 type kind struct {
 	prefix string // of the names in the metadata
 	noun   string // in errors and the audit log
@@ -27,6 +27,7 @@ type kind struct {
 var (
 	indexTemplates  = &kind{"index/", "index template", (*request).readIndexTemplate, describeComposable}
 	legacyTemplates = &kind{"legacy/", "legacy template", (*request).readIndexTemplate, describeLegacy}
+	components      = &kind{"component/", "component template", (*request).readTemplate, describeComponents}
 	policies        = &kind{"policy/", "lifecycle policy", (*request).readPolicy, describePolicies}
 )
 
@@ -91,24 +92,43 @@ func (k *kind) change(h *handler, ctx context.Context, q *request, e *audit.Entr
 	case q.method == http.MethodDelete && !exists:
 		return k.missing(q.name)
 	case q.method == http.MethodDelete:
+		for name, t := range loadTemplates(img, key.Tenant) {
+			if k == components && slices.Contains(t.components, q.name) {
+				return invalid("component template [%s] is still used by [%s]", q.name, strings.TrimPrefix(name, indexTemplates.prefix))
+			}
+		}
 		return h.propose(ctx, cmd)
 	case exists && q.flag("create"):
 		return invalid("%s [%s] already exists", k.noun, q.name)
-	case !exists && len(img.ConfigNames(key.Tenant, key.Type)) >= maxTemplates:
+	case !exists && countTemplates(img, key.Tenant) >= maxTemplates:
 		return invalid("there are %d templates and policies already: delete some", maxTemplates)
 	}
 	t, err := k.read(q)
 	if err != nil {
 		return err
 	}
+	for _, name := range t.components {
+		if img.ConfigOf(components.key(key.Tenant, name)) == nil && !slices.Contains(t.optional, name) {
+			return invalid("[composed_of] names the component template [%s], which does not exist", name)
+		}
+	}
+	if _, err := q.mappingOf(t.withComponents(img, key.Tenant)); err != nil {
+		return err
+	}
 	values := t.values()
 	var changes []string
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		cmd.Change.Ops = append(cmd.Change.Ops, raftmeta.ConfigOp{Key: name, Value: values[name]})
-		changes = append(changes, name+"="+values[name])
+		changes = append(changes, fmt.Sprintf("%s=%.500s", name, values[name]))
 	}
 	e.Change = strings.Join(changes, ", ")
 	return h.propose(ctx, cmd)
+}
+
+// countTemplates leaves out the saved searches, which have the same resource type.
+func countTemplates(img *raftmeta.Image, tenant string) int {
+	isSearch := func(name string) bool { return strings.HasPrefix(name, "search/") }
+	return len(slices.DeleteFunc(img.ConfigNames(tenant, raftmeta.TemplateResource), isSearch))
 }
 
 func (h *handler) propose(ctx context.Context, cmd raftmeta.Command) error {
@@ -152,7 +172,7 @@ func (k *kind) get(h *handler, q *request) (reply, error) {
 	}
 	for _, name := range names {
 		values := img.ConfigOf(k.key(q.who.Tenant, name))
-		if err := q.memory.Add(describedCost + 4*int64(len(values["patterns"]))); err != nil {
+		if err := q.memory.Add(describedCost + 4*int64(len(values["patterns"])) + mappingByteCost*int64(len(values["fields"]))); err != nil {
 			return reply{}, err
 		}
 		found[name] = templateOf(values)
@@ -173,19 +193,35 @@ func (t *template) settings() object {
 
 func (t *template) age() string { return strconv.FormatInt(t.retention.Milliseconds(), 10) + "ms" }
 
+// body returns the member "template" of a composable or component template.
+func (t *template) body() object {
+	body := object{"settings": t.settings()}
+	if t.retention > 0 {
+		body["lifecycle"] = object{"data_retention": t.age()}
+	}
+	if t.fields != "" {
+		body["mappings"] = describeMapping(t.fields)
+	}
+	return body
+}
+
 func describeComposable(names []string, found map[string]*template) object {
 	all := []object{}
 	for _, name := range names {
 		t := found[name]
-		inner := object{"settings": t.settings()}
-		if t.retention > 0 {
-			inner["lifecycle"] = object{"data_retention": t.age()}
-		}
 		all = append(all, object{"name": name, "index_template": object{
-			"index_patterns": t.patterns, "priority": t.priority, "composed_of": []string{}, "template": inner,
+			"index_patterns": t.patterns, "priority": t.priority, "composed_of": append([]string{}, t.components...), "template": t.body(),
 		}})
 	}
 	return object{"index_templates": all}
+}
+
+func describeComponents(names []string, found map[string]*template) object {
+	all := []object{}
+	for _, name := range names {
+		all = append(all, object{"name": name, "component_template": object{"template": found[name].body()}})
+	}
+	return object{"component_templates": all}
 }
 
 func describeLegacy(_ []string, found map[string]*template) object {
@@ -193,7 +229,7 @@ func describeLegacy(_ []string, found map[string]*template) object {
 	for name, t := range found {
 		all[name] = object{
 			"index_patterns": t.patterns, "order": t.priority, "settings": t.settings(),
-			"mappings": object{}, "aliases": object{},
+			"mappings": describeMapping(t.fields), "aliases": object{},
 		}
 	}
 	return all
@@ -206,7 +242,7 @@ func describePolicies(_ []string, found map[string]*template) object {
 		if t.retention > 0 {
 			phases["delete"] = object{"min_age": t.age(), "actions": object{"delete": object{}}}
 		}
-		all[name] = object{"version": 1, "policy": object{"phases": phases}}
+		all[name] = object{"version": 1, "modified_date": unknownDate, "policy": object{"phases": phases}}
 	}
 	return all
 }

@@ -54,12 +54,12 @@ func TestTemplatesNameWhatTheyIgnoreOrReject(t *testing.T) {
 	const put = "PUT /_index_template/a"
 	body := `{"index_patterns":"a","template":{"mappings":{},"settings":{"number_of_replicas":0}}}`
 	got := w.expect(put, body, 200, "").Header().Get("Warning")
-	if !strings.HasSuffix(got, `mappings, number_of_replicas"`) {
+	if !strings.HasSuffix(got, `ignored: number_of_replicas"`) {
 		t.Errorf("warning: %q", got)
 	}
 	for body, reason := range map[string]string{
 		`{}`: "[index_patterns] is missing", `{"index_patterns":`: "malformed", `{"index_patterns":["a,b"]}`: "[a,b]",
-		`{"composed_of":["x"]}`: "[composed_of]", `{"colour":1}`: "[colour]", `{"template":1}`: "must be an object",
+		`{"index_patterns":"a","composed_of":["x"]}`: "[composed_of]", `{"colour":1}`: "[colour]", `{"template":1}`: "must be an object",
 		`{"template":{"aliases":{"x":{"is_write_index":true}}}}`:              "alias [x]",
 		`{"template":{"settings":{"default_pipeline":"geo"}}}`:                "pipeline [geo]",
 		`{"template":{"settings":{"number_of_shards":10001}}}`:                "10000",

@@ -50,7 +50,7 @@ func noIndex(name, more string) error {
 	return fail(http.StatusNotFound, "index_not_found_exception", "no such index [%s]%s", name, more)
 }
 
-// create creates a searchable topic. What own leaves open comes from the best template that matches indexName.
+// create creates a searchable topic. What own leaves open comes from the templates that match indexName.
 func (h *handler) create(
 	ctx context.Context, q *request, name, indexName string, own *template,
 ) (*raftmeta.Topic, error) {
@@ -70,7 +70,15 @@ func (h *handler) create(
 		Name: name, Partitions: admin.Default, ReplicationFactor: admin.Default,
 		Config: map[string]*string{"search.enable": new("true")},
 	}
-	for _, from := range []*template{bestTemplate(q.templates, indexName), own} {
+	templates := append(applicable(h.Meta.Image(), q.who.Tenant, q.templates, indexName), own)
+	configs, err := q.mappingOf(templates)
+	if err != nil {
+		return nil, err
+	}
+	for name, value := range configs {
+		t.Config[name] = &value
+	}
+	for _, from := range templates {
 		if from.partitions > 0 {
 			t.Partitions = from.partitions
 		}
@@ -106,6 +114,36 @@ func (h *handler) createIndex(ctx context.Context, q *request) (reply, error) {
 		return reply{}, err
 	}
 	return q.respond(object{"acknowledged": true, "shards_acknowledged": true, "index": name})
+}
+
+// changer checks a request that changes the one topic in its path.
+func (q *request) changer(parameters ...string) (topicChanger, error) {
+	if err := q.accept(append(parameters, "ignore_unavailable", "allow_no_indices", "expand_wildcards")...); err != nil {
+		return nil, err
+	}
+	if strings.ContainsAny(q.index, "*,") {
+		return nil, invalid("wildcards and lists are not allowed here: name one index")
+	}
+	changer, ok := q.producer.(topicChanger)
+	if !ok {
+		return nil, invalid("this node cannot change topics")
+	}
+	return changer, checkName(q.index)
+}
+
+func (h *handler) deleteIndex(ctx context.Context, q *request) (reply, error) {
+	changer, err := q.changer()
+	if err != nil {
+		return reply{}, err
+	}
+	h.fresh.Try(ctx) // another node may just have created the topic
+	switch err := changer.DeleteTopic(ctx, q.index); {
+	case !errors.Is(err, kerr.UnknownTopicOrPartition) && err != nil:
+		return reply{}, err
+	case err != nil && !q.flag("ignore_unavailable"):
+		return reply{}, noIndex(q.index, "")
+	}
+	return q.respond(object{"acknowledged": true})
 }
 
 // withoutDateMath makes <logs-{now/d}-000001> a name that the pattern logs-* matches.
@@ -162,6 +200,8 @@ func (h *handler) dataStreams(ctx context.Context, q *request) (reply, error) {
 		streams = append(streams, object{
 			"name": t.Name, "timestamp_field": object{"name": "@timestamp"}, "generation": 1, "status": healthOf(t),
 			"indices": []object{{"index_name": t.Name, "index_uuid": t.ID.String()}}, "hidden": false, "system": false,
+			"template": "", "next_generation_managed_by": "Unmanaged", "prefer_ilm": false, "rollover_on_write": false,
+			"settings": object{},
 		})
 	}
 	return q.respond(object{"data_streams": streams})
@@ -195,16 +235,28 @@ func (h *handler) license(_ context.Context, q *request) (reply, error) {
 	if err := q.accept("local", "accept_enterprise"); err != nil {
 		return reply{}, err
 	}
-	return q.respond(object{"license": object{"status": "active", "type": "basic", "uid": "chronik"}})
+	return q.respond(object{"license": object{
+		"status": "active", "type": "basic", "uid": "chronik", "issue_date": unknownDate, "issue_date_in_millis": 0,
+		"start_date_in_millis": -1, "issued_to": "chronik", "issuer": "chronik", "max_nodes": nil,
+	}})
 }
+
+// unknownDate stands in where clients require a date that Chronik does not keep.
+const unknownDate = "1970-01-01T00:00:00.000Z"
 
 // features tells older shippers that they may store a lifecycle policy.
 func (h *handler) features(_ context.Context, q *request) (reply, error) {
 	if err := q.accept("categories", "accept_enterprise"); err != nil {
 		return reply{}, err
 	}
+	features := object{"ilm": object{"available": true, "enabled": true}}
+	for name := range strings.FieldsSeq(`aggregate_metric analytics archive ccr data_streams data_tiers enrich
+enterprise_search eql esql frozen_indices graph logsdb logstash ml monitoring rollup searchable_snapshots security slm
+spatial sql transform universal_profiling voting_only watcher`) {
+		features[name] = object{"available": false, "enabled": false}
+	}
 	return q.respond(object{
-		"license":  object{"status": "active", "type": "basic", "mode": "basic", "uid": "chronik"},
-		"features": object{"ilm": object{"available": true, "enabled": true}},
+		"build": object{"date": unknownDate, "hash": "chronik"}, "features": features, "tagline": "Chronik",
+		"license": object{"status": "active", "type": "basic", "mode": "basic", "uid": "chronik", "expiry_date_in_millis": 1 << 46},
 	})
 }

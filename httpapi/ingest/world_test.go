@@ -116,6 +116,22 @@ func (w *world) CreateTopic(ctx context.Context, t admin.NewTopic) (*raftmeta.To
 	return result.Topic, err
 }
 
+func (w *world) DeleteTopic(ctx context.Context, name string) error {
+	t, err := w.Topic(ctx, name)
+	if err == nil {
+		_, err = w.Propose(ctx, &raftmeta.DeleteTopic{ID: t.ID})
+	}
+	return err
+}
+
+func (w *world) SetTopicConfigs(ctx context.Context, name string, configs map[string]string) error {
+	t, err := w.Topic(ctx, name)
+	for key, value := range configs {
+		_, err = w.Propose(ctx, &raftmeta.SetTopicConfig{ID: t.ID, Change: raftmeta.ConfigChange{Ops: []raftmeta.ConfigOp{{Key: key, Value: value}}}})
+	}
+	return err
+}
+
 func (w *world) Produce(_ context.Context, t *raftmeta.Topic, partition int32, batches [][]byte) ([]int64, []error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -157,6 +173,7 @@ func (w *world) do(request, body string, headers ...string) *httptest.ResponseRe
 	method, url, _ := strings.Cut(request, " ")
 	r, response := httptest.NewRequest(method, url, strings.NewReader(body)), httptest.NewRecorder()
 	r.Header.Set("Content-Type", jsonMedia)
+	r.Header.Set("User-Agent", "test")
 	for i := 0; i < len(headers); i += 2 {
 		r.Header.Set(headers[i], headers[i+1])
 	}

@@ -40,7 +40,7 @@ func (w *writer) aggregation(r *exec.AggResult, a *index.Answer) {
 	switch r.Type {
 	case "stats", "extended_stats", "stats_bucket", "extended_stats_bucket":
 		w.stats(r.Stats)
-	case "tdigest_percentiles", "percentiles_bucket":
+	case "tdigest_percentiles", "tdigest_percentile_ranks", "percentiles_bucket":
 		w.percentiles(r)
 	case "top_hits":
 		w.topHits(r.Top, a.TopHits[r.Top])
@@ -53,18 +53,18 @@ func (w *writer) aggregation(r *exec.AggResult, a *index.Answer) {
 		w.buckets(r, a)
 		w.key("interval").string(r.Interval)
 	case "composite":
-		if n := len(r.Buckets); n > 0 {
-			w.key("after_key").compositeKey(r.Buckets[n-1].Key)
+		if r.AfterKey != nil {
+			w.key("after_key").compositeKey(r.AfterKey)
 		}
 		w.buckets(r, a)
 	case "filter", "missing":
 		w.key("doc_count").int(r.DocCount)
 		w.inner(r.Aggs, a)
-	case "sterms", "lterms", "dterms":
+	case "sterms", "lterms", "dterms", "multi_terms":
 		w.key("doc_count_error_upper_bound").int(r.DocCountErrorUpperBound)
 		w.key("sum_other_doc_count").int(r.SumOtherDocCount)
 		w.buckets(r, a)
-	case "filters", "range", "date_range", "histogram", "date_histogram":
+	case "filters", "range", "date_range", "histogram", "date_histogram", "srareterms", "lrareterms":
 		w.buckets(r, a)
 	default:
 		w.figure("value", r.Value)

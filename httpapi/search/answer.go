@@ -227,6 +227,9 @@ func (w *writer) chronik(a *index.Answer) {
 	w.close(']')
 	w.key("snapshot")
 	w.snapshot(a.Snapshot)
+	if a.Search != nil && a.Search.Reading != "" {
+		w.key("reading").string(a.Search.Reading)
+	}
 	if len(a.Unknown) > 0 { // no record has them: they are not searchable, or misspelt
 		w.key("unknown_fields").open('[')
 		for _, name := range a.Unknown {

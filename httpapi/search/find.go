@@ -102,7 +102,7 @@ func (h *handler) info(_ context.Context, q *request) (reply, error) {
 	w.marshal(map[string]any{
 		"name": nodeName(id.Node), "cluster_name": clusterName, "cluster_uuid": id.ClusterID,
 		"version": map[string]any{
-			"number": emulatedVersion, "build_flavor": "default", "build_type": "chronik", "build_hash": id.Version,
+			"number": emulatedVersion, "distribution": "elasticsearch", "build_flavor": "default", "build_type": "chronik", "build_hash": id.Version,
 			"build_date": time.Time{}, "build_snapshot": false, "lucene_version": "9.12.2",
 			"minimum_wire_compatibility_version": "7.17.0", "minimum_index_compatibility_version": "7.0.0",
 		},

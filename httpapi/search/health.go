@@ -57,9 +57,10 @@ func (h *handler) health(ctx context.Context, q *request) (reply, error) {
 	wait := 30 * time.Second
 	if text := q.values.Get("timeout"); text != "" {
 		wait, err = time.ParseDuration(text)
-		if err != nil || wait < 0 || wait > q.settings.Request.MaxTimeout {
-			return reply{}, refuse(dsl.IllegalArgument, "[timeout] must be from 0s to %s, found [%s]", q.settings.Request.MaxTimeout, text)
+		if err != nil || wait < 0 {
+			return reply{}, refuse(dsl.IllegalArgument, "[timeout] must be a duration like 30s, found [%s]", text)
 		}
+		wait = min(wait, q.settings.Request.MaxTimeout)
 	}
 	for end := h.Now().Add(wait); ; {
 		topics, err := h.topics(ctx, q, "level", "timeout", "wait_for_status", "wait_for_nodes", "wait_for_active_shards",
@@ -67,12 +68,7 @@ func (h *handler) health(ctx context.Context, q *request) (reply, error) {
 		if err != nil {
 			return reply{}, err
 		}
-		c := healthOf(topics)
-		c.Nodes = len(h.brokers(q))
-		if h.Isolated != nil && h.Isolated() { // its view is stale, and writes fail
-			c.Status = red
-		}
-		c.DataNodes = c.Nodes
+		c := h.healthNow(q, topics)
 		if satisfied(c) {
 			return reply{status: http.StatusOK, body: marshal(c)}, nil
 		}
@@ -81,6 +77,16 @@ func (h *handler) health(ctx context.Context, q *request) (reply, error) {
 			return reply{status: http.StatusRequestTimeout, body: marshal(c)}, nil
 		}
 	}
+}
+
+func (h *handler) healthNow(q *request, topics []index.TopicStatus) clusterHealth {
+	c := healthOf(topics)
+	c.Nodes = len(h.brokers(q))
+	c.DataNodes = c.Nodes
+	if h.Isolated != nil && h.Isolated() { // its view is stale, and writes fail
+		c.Status = red
+	}
+	return c
 }
 
 // healthCondition returns what a request waits for. The counts of pending tasks and of relocating and initializing
@@ -146,7 +152,8 @@ type clusterHealth struct {
 	Unassigned    int     `json:"unassigned_shards"`
 	PercentActive float64 `json:"active_shards_percent_as_number"`
 
-	// Always 0: typed clients want them to be there.
+	UnassignedPrimaries int `json:"unassigned_primary_shards"`
+	// Always 0: typed clients require them.
 	Delayed      int `json:"delayed_unassigned_shards"`
 	Initializing int `json:"initializing_shards"`
 	Relocating   int `json:"relocating_shards"`
@@ -164,6 +171,7 @@ func healthOf(topics []index.TopicStatus) clusterHealth {
 		c.Partitions += len(t.Topic.Partitions) - missing
 		c.Shards += len(t.Shards)
 	}
+	c.UnassignedPrimaries = c.Unassigned
 	if c.Unassigned > 0 {
 		c.PercentActive = 100 * float64(c.Shards) / float64(c.Shards+c.Unassigned)
 	}

@@ -169,9 +169,17 @@ func (h *handler) nodes(_ context.Context, q *request) (reply, error) {
 	}
 	brokers, nodes := h.brokers(q), map[string]any{}
 	for _, id := range brokers {
-		node := map[string]any{"name": nodeName(id), "version": emulatedVersion, "roles": []string{"data", "master"}}
+		node := map[string]any{
+			"name": nodeName(id), "version": emulatedVersion, "roles": []string{"data", "master"},
+			// Typed clients require these.
+			"attributes": struct{}{}, "component_versions": struct{}{}, "build_flavor": "default", "build_type": "chronik",
+			"build_hash": h.Identity(q.who.Tenant).Version, "host": "", "ip": "", "transport_address": "", "index_version": 0,
+			"transport_version": 0,
+		}
 		if len(brokers) == 1 {
-			node["http"] = map[string]string{"publish_address": q.host}
+			node["http"] = map[string]any{
+				"publish_address": q.host, "bound_address": []string{q.host}, "max_content_length_in_bytes": q.settings.RequestBytes,
+			}
 		}
 		nodes[nodeName(id)] = node
 	}

@@ -27,6 +27,9 @@ func fieldsOf(m *schema.Mapping) map[string]schema.Field {
 		}
 	}
 	for _, f := range m.Fields() {
+		if f.IsLearnedString() && m.IsKeyword(f.Path) {
+			f = schema.Field{Path: f.Path, Kind: schema.Keyword}
+		}
 		fields[f.Path] = f
 	}
 	return fields

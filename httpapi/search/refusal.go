@@ -10,6 +10,7 @@ import (
 	"github.com/chronik-stream/chronik/index"
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/internal/limits/budget"
+	"github.com/chronik-stream/chronik/internal/savedsearch"
 )
 
 // More types of errors, beside those of package dsl, by Elasticsearch's names.
@@ -67,6 +68,8 @@ func refusalOf(err error) (r *refusal, ok bool) {
 	case errors.Is(err, budget.ErrDiskReserve):
 		reason := budget.ErrDiskReserve.Error()
 		return &refusal{status: http.StatusTooManyRequests, kind: "cluster_block_exception", reason: reason}, true
+	case errors.As(err, new(savedsearch.UnavailableError)):
+		return &refusal{status: http.StatusServiceUnavailable, kind: "cluster_block_exception", reason: err.Error()}, true
 	case errors.Is(err, index.ErrBusy):
 		return &refusal{status: http.StatusTooManyRequests, kind: circuitBreaking, reason: err.Error()}, true
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):

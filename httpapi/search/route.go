@@ -35,6 +35,10 @@ var endpoints = []endpoint{
 	{"mapping", "/_mapping", reads, (*handler).mapping, parsedHere},
 	{"field_caps", "/_field_caps", searches, (*handler).fieldCaps, parsedHere},
 	{"cat", "/_cat/indices", reads, (*handler).catIndices, parsedHere},
+	{"cat", "/_cat/health", reads, (*handler).catHealth, parsedHere},
+	{"cat", "/_cat/nodes", reads, (*handler).catNodes, parsedHere},
+	{"cat", "/_cat/count", reads, (*handler).catCount, parsedHere},
+	{"cat", "/_cat/shards", reads, (*handler).catShards, parsedHere},
 	{"health", "/_cluster/health", reads, (*handler).health, parsedHere},
 	{"authenticate", "/_security/_authenticate", reads, (*handler).authenticate, parsedHere},
 	{"api_key", "/_security/api_key", "GET HEAD POST PUT DELETE", (*handler).apiKey, parsedHere},
@@ -52,6 +56,8 @@ var endpoints = []endpoint{
 	{"nodes", "/_nodes/http", reads, (*handler).sniff, parsedHere},
 	{"nodes", "/_nodes/_all/http", reads, (*handler).sniff, parsedHere},
 	{"record", "/v1/topics/{topic}/record", reads, (*handler).latestRecord, parsedHere},
+	{"saved", "/v1/searches", reads, (*handler).listSaved, parsedHere},
+	{"saved", "/v1/searches/{id}", reads + " PUT DELETE", (*handler).saved, parsedHere},
 	{"search", "/{topics}/_search", searches, (*handler).search, parsedLater},
 	{"count", "/{topics}/_count", searches, (*handler).count, parsedLater},
 	{"msearch", "/{topics}/_msearch", searches, (*handler).multiSearch, parsedHere},
@@ -67,6 +73,8 @@ var endpoints = []endpoint{
 	{"alias", "/{topics}/_alias/{id}", reads, (*handler).aliases, parsedHere},
 	{"alias", "/_alias/{id}", reads, (*handler).aliases, parsedHere},
 	{"cat", "/_cat/indices/{topics}", reads, (*handler).catIndices, parsedHere},
+	{"cat", "/_cat/count/{topics}", reads, (*handler).catCount, parsedHere},
+	{"cat", "/_cat/shards/{topics}", reads, (*handler).catShards, parsedHere},
 	{"health", "/_cluster/health/{topics}", reads, (*handler).health, parsedHere},
 	{"doc", "/{topic}/_doc/{id}", reads, (*handler).document, parsedHere},
 	{"status", "/{topic}/_chronik/status", reads, (*handler).status, parsedHere},
@@ -110,8 +118,8 @@ func find(r *http.Request) (endpoint, target, error) {
 	switch {
 	case writes(r.Method, segments):
 		return unknown, to, notAllowed(reads,
-			"the HTTP API only appends records and creates topics: use the Kafka port to change or delete them")
-	case allowed != "":
+			"uri [%s] with method [%s] is not supported: this API only appends records. Use the Kafka port to delete them", r.URL.Path, r.Method)
+	case allowed != "" && (matched != "/{topics}" || !strings.HasPrefix(segments[0], "_")): // such as _sql
 		return unknown, to, notAllowed(allowed, "Incorrect HTTP method for uri [%s] and method [%s]", r.URL.Path, r.Method)
 	}
 	return unknown, to, noEndpoint(r.Method, r.URL.Path)
@@ -119,7 +127,7 @@ func find(r *http.Request) (endpoint, target, error) {
 
 // noEndpoint has status 400: a client would take 404 to mean that the object it asks for does not exist.
 func noEndpoint(method, path string) error {
-	return refuse(dsl.IllegalArgument, "Chronik has no endpoint for uri [%s] and method [%s]", path, method)
+	return refuse(dsl.IllegalArgument, "uri [%s] with method [%s] is not supported: Chronik has no endpoint for it", path, method)
 }
 
 // segmentsOf splits a path before it is decoded: clients encode the commas of a list, and could a slash. Empty

@@ -7,6 +7,7 @@ import (
 	"github.com/chronik-stream/chronik/groups"
 	"github.com/chronik-stream/chronik/hosting"
 	"github.com/chronik-stream/chronik/httpapi"
+	"github.com/chronik-stream/chronik/internal/lag"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -55,16 +56,17 @@ func (s *Node) Group(name string) (httpapi.GroupDetail, bool) {
 	for _, m := range d.Members {
 		out.Members = append(out.Members, groupMember(m))
 	}
-	for o := range img.Offsets(s.tenant, name) {
-		t, ok := img.TopicByID(o.TopicID)
-		if !ok {
-			continue
-		}
-		lag := int64(-1)
+	saved, ok := img.Group(s.tenant, name)
+	if !ok {
+		return out, true
+	}
+	for t, o := range lag.Partitions(img, saved) {
+		line := httpapi.GroupOffset{Topic: t.Name, Partition: o.Partition, Offset: o.Offset, Lag: -1, Metadata: o.Metadata}
 		if h := s.host.Get(hosting.Key{Topic: o.TopicID, Number: o.Partition}); h != nil {
-			lag = max(h.Replica.Offsets().HighWatermark-o.Offset, 0)
+			has := h.Replica.Offsets()
+			line.Lag = lag.Records(o.Offset, has.Start, has.HighWatermark)
 		}
-		out.Offsets = append(out.Offsets, httpapi.GroupOffset{Topic: t.Name, Partition: o.Partition, Offset: o.Offset, Lag: lag, Metadata: o.Metadata})
+		out.Offsets = append(out.Offsets, line)
 	}
 	return out, true
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/chronik-stream/chronik/hosting"
+	"github.com/chronik-stream/chronik/internal/lag"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -39,8 +40,8 @@ var (
 
 type lagKey struct{ tenant, group, topic string }
 
-// lag is that of one group in one topic.
-type lag struct {
+// topicLag is that of one group in one topic.
+type topicLag struct {
 	lagKey
 	records int64
 	unread  []stretch
@@ -81,15 +82,14 @@ func (m lagMetrics) Collect(out chan<- prometheus.Metric) {
 	}
 }
 
-func (m lagMetrics) largestFirst(img *raftmeta.Image) []*lag {
-	lags := map[lagKey]*lag{}
+func (m lagMetrics) largestFirst(img *raftmeta.Image) []*topicLag {
+	lags := map[lagKey]*topicLag{}
 	for g := range img.AllGroups() {
 		// A label that is no UTF-8, or is there twice, would fail the whole scrape. So groups that share a label are one.
 		label := strings.ToValidUTF8(g.ID[:min(len(g.ID), maxGroupLabel)], "\uFFFD")
-		for o := range img.Offsets(g.Tenant, g.ID) {
-			t, known := img.TopicByID(o.TopicID)
+		for t, o := range lag.Partitions(img, g) {
 			p := m.node.host.Get(hosting.Key{Topic: o.TopicID, Number: o.Partition})
-			if !known || p == nil || o.Offset < 0 {
+			if p == nil {
 				continue
 			}
 			if _, leads := p.Replica.Leading(); !leads {
@@ -97,21 +97,21 @@ func (m lagMetrics) largestFirst(img *raftmeta.Image) []*lag {
 			}
 			key := lagKey{g.Tenant, label, t.Name}
 			if lags[key] == nil {
-				lags[key] = &lag{lagKey: key}
+				lags[key] = &topicLag{lagKey: key}
 			}
 			lags[key].add(p, o.Offset)
 		}
 	}
-	return slices.SortedFunc(maps.Values(lags), func(a, b *lag) int {
+	return slices.SortedFunc(maps.Values(lags), func(a, b *topicLag) int {
 		return cmp.Or(cmp.Compare(b.records, a.records), cmp.Compare(a.tenant, b.tenant), cmp.Compare(a.group, b.group), cmp.Compare(a.topic, b.topic))
 	})
 }
 
 // add counts what a partition still has behind a committed offset.
-func (l *lag) add(p *hosting.Partition, committed int64) {
+func (l *topicLag) add(p *hosting.Partition, committed int64) {
 	has := p.Replica.Offsets()
 	from := max(committed, has.Start)
-	l.records += max(has.HighWatermark-from, 0)
+	l.records += lag.Records(committed, has.Start, has.HighWatermark)
 	if from < has.LastStable {
 		l.unread = append(l.unread, stretch{p, from, has.LastStable})
 	}

@@ -33,6 +33,7 @@ type (
 		Format            string
 		ShowDocCountError bool        // show_term_doc_count_error
 		Include, Exclude  *TermFilter // nil: not given
+		MaxDocCount       int         // of rare_terms; 0 in a terms aggregation
 	}
 
 	// DateHistogramAgg is a bucket per interval of time: one of Calendar and Fixed is set.
@@ -119,6 +120,7 @@ type (
 		Percents    []float64 // ascending, each within [0, 100]
 		Keyed       bool
 		Compression float64 // of the t-digest; default 100
+		Ranks       bool    // it is percentile_ranks, and Percents are the values whose ranks it estimates
 		Missing     Value
 		Format      string
 	}
@@ -194,7 +196,6 @@ func (MetricAgg) isAgg()        {}
 func (CardinalityAgg) isAgg()   {}
 func (PercentilesAgg) isAgg()   {}
 
-func (TermsAgg) Type() string         { return "terms" }
 func (DateHistogramAgg) Type() string { return "date_histogram" }
 func (HistogramAgg) Type() string     { return "histogram" }
 func (RangeAgg) Type() string         { return "range" }
@@ -202,7 +203,19 @@ func (DateRangeAgg) Type() string     { return "date_range" }
 func (FiltersAgg) Type() string       { return "filters" }
 func (m MetricAgg) Type() string      { return string(m.Op) }
 func (CardinalityAgg) Type() string   { return "cardinality" }
-func (PercentilesAgg) Type() string   { return "percentiles" }
+func (a TermsAgg) Type() string {
+	if a.MaxDocCount > 0 {
+		return "rare_terms"
+	}
+	return "terms"
+}
+
+func (a PercentilesAgg) Type() string {
+	if a.Ranks {
+		return "percentile_ranks"
+	}
+	return "percentiles"
+}
 
 func (a FilterAgg) Type() string {
 	if a.Missing {

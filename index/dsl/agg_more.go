@@ -1,6 +1,10 @@
 package dsl
 
-import "time"
+import (
+	"time"
+
+	"github.com/chronik-stream/chronik/index/internal/script"
+)
 
 // Aggregations that return records, page through buckets, or compute from other aggregations.
 type (
@@ -15,7 +19,8 @@ type (
 	CompositeAgg struct {
 		Sources []CompositeSource
 		Size    int
-		After   []Value // one for each source, or nil for the first page; None stands for null
+		After   []Value   // one for each source, or nil for the first page; None stands for null
+		Terms   *TermsAgg // of multi_terms: its size, order and least count; else nil
 	}
 
 	// CompositeSource is one part of a composite key.
@@ -50,6 +55,18 @@ type (
 		Sigma    float64   // of extended_stats_bucket
 		Percents []float64 // of percentiles_bucket
 		Keyed    bool
+
+		// Of bucket_script, bucket_selector and bucket_sort, which have no Path. Inputs are the script's variables, or the
+		// sort keys.
+		Inputs     []PipelineInput
+		Script     *script.Expression
+		From, Size int // of bucket_sort
+	}
+
+	// PipelineInput is a figure of a bucket that a PipelineAgg reads.
+	PipelineInput struct {
+		Name string // of the variable
+		BucketOrder
 	}
 )
 
@@ -71,11 +88,15 @@ const (
 	StatsBucket         PipelineOp = "stats_bucket"
 	ExtendedStatsBucket PipelineOp = "extended_stats_bucket"
 	PercentilesBucket   PipelineOp = "percentiles_bucket"
+	BucketScript        PipelineOp = "bucket_script"
+	BucketSelector      PipelineOp = "bucket_selector"
+	BucketSort          PipelineOp = "bucket_sort"
 )
 
-// IsParent reports whether a adds a value to each bucket around it.
+// IsParent reports whether a works on the buckets around it.
 func (a PipelineAgg) IsParent() bool {
-	return a.Op == Derivative || a.Op == CumulativeSum || a.Op == SerialDiff
+	return a.Op == Derivative || a.Op == CumulativeSum || a.Op == SerialDiff || a.Op == BucketScript ||
+		a.Op == BucketSelector || a.Op == BucketSort
 }
 
 // GapPolicy specifies how to treat a bucket that has no records or no value.
@@ -99,9 +120,15 @@ func (CompositeAgg) isAgg()         {}
 func (AutoDateHistogramAgg) isAgg() {}
 func (PipelineAgg) isAgg()          {}
 
-func (CompositeAgg) Type() string         { return "composite" }
 func (AutoDateHistogramAgg) Type() string { return "auto_date_histogram" }
 func (a PipelineAgg) Type() string        { return string(a.Op) }
+
+func (a CompositeAgg) Type() string {
+	if a.Terms != nil {
+		return "multi_terms"
+	}
+	return "composite"
+}
 
 func (a TopHitsAgg) Type() string {
 	if a.Metrics {

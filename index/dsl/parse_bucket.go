@@ -13,11 +13,9 @@ func (p *parser) termsAgg(kind string, n node) Agg {
 	for _, o := range p.options(kind, n) {
 		switch o.name {
 		case "size":
-			a.Size = p.integer(o, 1, math.MaxInt32)
-			p.bucketCount(o.node, kind, a.Size)
+			a.Size = p.bucketSize(o)
 		case "shard_size":
 			a.ShardSize = p.integer(o, 1, math.MaxInt32)
-			p.bucketCount(o.node, kind, a.ShardSize/2) // more than are shown, so that their counts are accurate
 		case "min_doc_count":
 			a.MinDocCount = p.integer(o, 0, math.MaxInt32)
 		case "include":
@@ -39,6 +37,34 @@ func (p *parser) termsAgg(kind string, n node) Agg {
 		}
 	}
 	a.Order = total(a.Order, BucketOrder{Path: []string{"_count"}, Desc: true})
+	p.needsField(kind, n, a.Field)
+	return a
+}
+
+// bucketSize reads how many buckets a client accepts. Clients ask for all with a huge number, so search.max.buckets
+// applies only to the buckets that there are. One more than the limit is enough to exceed it.
+func (p *parser) bucketSize(o option) int {
+	return min(p.integer(o, 1, math.MaxInt32), p.limits.MaxBuckets+1)
+}
+
+// rareTerms is a terms aggregation that drops no bucket before all parts are merged, so it is exact.
+func (p *parser) rareTerms(kind string, n node) Agg {
+	a := TermsAgg{Size: math.MaxInt32, ShardSize: math.MaxInt32, MinDocCount: 1, MaxDocCount: 1}
+	for _, o := range p.options(kind, n) {
+		switch o.name {
+		case "max_doc_count":
+			a.MaxDocCount = p.integer(o, 1, 100)
+		case "precision":
+			p.number(o)
+		case "include":
+			a.Include = p.termFilter(o)
+		case "exclude":
+			a.Exclude = p.termFilter(o)
+		default:
+			p.metricOption(o, &a.Field, &a.Missing, &a.Format)
+		}
+	}
+	a.Order = total(nil, BucketOrder{Path: []string{"_count"}})
 	p.needsField(kind, n, a.Field)
 	return a
 }
@@ -341,10 +367,16 @@ func (p *parser) millisRange(item option, format string, zone *time.Location) Mi
 }
 
 func (p *parser) percentiles(kind string, n node) Agg {
-	a := PercentilesAgg{Percents: defaultPercents, Keyed: true, Compression: 100}
+	a := PercentilesAgg{Percents: defaultPercents, Keyed: true, Compression: 100, Ranks: kind == "percentile_ranks"}
+	if a.Ranks {
+		a.Percents = nil
+	}
 	for _, o := range p.options(kind, n) {
 		switch o.name {
-		case "percents":
+		case "percents", "values":
+			if a.Ranks != (o.name == "values") {
+				p.unknown(o)
+			}
 			a.Percents = p.percents(o)
 		case "keyed":
 			a.Keyed = p.boolean(o)
@@ -355,6 +387,9 @@ func (p *parser) percentiles(kind string, n node) Agg {
 		default:
 			p.metricOption(o, &a.Field, &a.Missing, &a.Format)
 		}
+	}
+	if len(a.Percents) == 0 {
+		p.fail(n.at, IllegalArgument, "[%s] needs [values]", kind)
 	}
 	p.needsField(kind, n, a.Field)
 	return a
@@ -367,6 +402,9 @@ func (p *parser) percents(o option) []float64 {
 	}
 	slices.Sort(percents)
 	p.bucketCount(o.node, o.clause, len(percents))
+	if o.name == "values" { // of percentile_ranks
+		return slices.Compact(percents)
+	}
 	if len(percents) == 0 || percents[0] < 0 || percents[len(percents)-1] > 100 || len(slices.Compact(slices.Clone(percents))) < len(percents) {
 		p.fail(o.at, IllegalArgument, "[percents] must be different numbers between 0 and 100")
 		return nil

@@ -16,8 +16,7 @@ func (p *parser) composite(kind string, n node) Agg {
 	for _, o := range p.options(kind, n) {
 		switch o.name {
 		case "size":
-			a.Size = p.integer(o, 1, math.MaxInt32)
-			p.bucketCount(o.node, kind, a.Size)
+			a.Size = p.bucketSize(o)
 		case "sources":
 			for _, item := range p.listOrOne(o) {
 				for _, named := range p.options(o.name, item.node) {
@@ -40,6 +39,43 @@ func (p *parser) composite(kind string, n node) Agg {
 	if after != nil && after.kind != 'n' && p.err == nil {
 		a.After = p.compositeAfter(*after, a.Sources)
 	}
+	return a
+}
+
+// multiTerms is a composite aggregation with all its buckets on one page, of which it shows the first by an order.
+func (p *parser) multiTerms(kind string, n node) Agg {
+	a := CompositeAgg{Size: math.MaxInt32, Terms: &TermsAgg{Size: 10, MinDocCount: 1}}
+	for _, o := range p.options(kind, n) {
+		switch o.name {
+		case "terms":
+			for _, item := range p.list(o) {
+				var source TermsAgg
+				for _, o := range p.options(kind, item.node) {
+					p.metricOption(o, &source.Field, &source.Missing, nil)
+				}
+				p.needsField(kind, item.node, source.Field)
+				a.Sources = append(a.Sources, CompositeSource{Name: source.Field, Agg: source})
+			}
+		case "size":
+			a.Terms.Size = p.bucketSize(o)
+		case "min_doc_count":
+			a.Terms.MinDocCount = p.integer(o, 1, math.MaxInt32)
+		case "order":
+			a.Terms.Order = p.orders(o)
+		case "show_term_doc_count_error":
+			a.Terms.ShowDocCountError = p.boolean(o)
+		case "shard_size": // the counts are exact anyway
+			p.integer(o, 1, math.MaxInt32)
+		case "collect_mode":
+			p.oneOf(o, "depth_first", "breadth_first")
+		default:
+			p.unknown(o)
+		}
+	}
+	if len(a.Sources) < 2 || len(a.Sources) > maxSources {
+		p.fail(n.at, IllegalArgument, "[%s] needs 2 to %d [terms]", kind, maxSources)
+	}
+	a.Terms.Order = total(a.Terms.Order, BucketOrder{Path: []string{"_count"}, Desc: true})
 	return a
 }
 
@@ -100,8 +136,8 @@ func (p *parser) autoDateHistogram(kind string, n node) Agg {
 	for _, o := range p.options(kind, n) {
 		switch o.name {
 		case "buckets":
-			a.Buckets = p.integer(o, 1, math.MaxInt32/30)
-			p.bucketCount(o.node, kind, 30*a.Buckets) // it counts seconds before it joins up to 30 of them
+			// It is an upper bound. The aggregation counts seconds before it joins up to 30 of them.
+			a.Buckets = min(p.integer(o, 1, math.MaxInt32), max(1, p.limits.MaxBuckets/30))
 		case "minimum_interval":
 			a.Minimum = p.oneOf(o, AutoUnits...)
 		case "time_zone":

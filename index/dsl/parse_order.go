@@ -37,6 +37,10 @@ func (n NamedAgg) Orders() []BucketOrder {
 	switch a := n.Agg.(type) {
 	case TermsAgg:
 		return a.Order
+	case CompositeAgg:
+		if a.Terms != nil {
+			return a.Terms.Order
+		}
 	case HistogramAgg:
 		return a.Order
 	case DateHistogramAgg:

@@ -21,7 +21,7 @@ func (p *parser) pipeline(kind string, n node) Agg {
 		case o.name == "format":
 			a.Format = p.valueFormat(o)
 		case o.name == "gap_policy" && a.Op != CumulativeSum:
-			a.Gaps = GapPolicy(p.oneOf(o, string(SkipGaps), string(InsertZeros), string(KeepValues)))
+			a.Gaps = p.gapPolicy(o)
 		case o.name == "lag" && a.Op == SerialDiff:
 			a.Lag = p.integer(o, 1, math.MaxInt32)
 		case o.name == "unit" && a.Op == Derivative:
@@ -73,6 +73,10 @@ func (p *parser) resolvePipelines(at int, parent Agg, aggs []NamedAgg) {
 	for i := range aggs {
 		a, is := aggs[i].Agg.(PipelineAgg)
 		if !is {
+			continue
+		}
+		if a.Path == nil {
+			p.resolveInputs(at, parent, aggs[i], aggs)
 			continue
 		}
 		if a.IsParent() && !isHistogram(parent) {
@@ -130,7 +134,7 @@ func (a *PipelineAgg) resolve(inside []NamedAgg) (why string) {
 func hasPipelineFigure(agg Agg, metric string) bool {
 	a, is := agg.(PipelineAgg)
 	switch {
-	case !is:
+	case !is || a.Op == BucketSelector || a.Op == BucketSort:
 		return false
 	case a.Op == StatsBucket:
 		return hasFigure(MetricAgg{Op: Stats}, metric)
@@ -142,17 +146,28 @@ func hasPipelineFigure(agg Agg, metric string) bool {
 	return metric == "" || metric == "value" || metric == "normalized_value" && a.Unit > 0
 }
 
-// PipelineOrder returns the indexes of aggs so that each pipeline aggregation follows the one that it reads. Those in a
-// cycle are missing.
+// PipelineOrder returns the indexes of aggs in the client's order, except that an aggregation comes before the
+// pipelines that read it. Those in a cycle are missing.
 func PipelineOrder(aggs []NamedAgg) (order []int) {
-	done := map[string]bool{"_count": true, "_key": true}
-	for before := -1; len(order) > before; {
-		before = len(order)
-		for i, named := range aggs {
-			if a, is := named.Agg.(PipelineAgg); !slices.Contains(order, i) && (!is || done[a.Path[0]]) {
-				order, done[named.Name] = append(order, i), true
+	visited, done := make([]bool, len(aggs)), make([]bool, len(aggs))
+	var visit func(i int) bool
+	visit = func(i int) bool {
+		if visited[i] {
+			return done[i]
+		}
+		visited[i] = true
+		a, _ := aggs[i].Agg.(PipelineAgg)
+		for _, in := range append(slices.Clip(a.Inputs), PipelineInput{BucketOrder: BucketOrder{Path: a.Path}}) {
+			read := slices.IndexFunc(aggs, func(n NamedAgg) bool { return len(in.Path) > 0 && n.Name == in.Path[0] })
+			if read >= 0 && !visit(read) {
+				return false
 			}
 		}
+		order, done[i] = append(order, i), true
+		return true
+	}
+	for i := range aggs {
+		visit(i)
 	}
 	return order
 }

@@ -44,6 +44,7 @@ func (p *parser) searchBody(body []byte) *Search {
 
 // checkWhole runs the checks that need the whole request.
 func (p *parser) checkWhole(s *Search) (*Search, error) {
+	s.Reading = p.reading
 	if p.err == nil && s.From > p.limits.MaxResultWindow-s.Size {
 		p.err = refusef(IllegalArgument, "Result window is too large, from + size must be less than or equal to: [%d] but was [%d]: "+
 			"use [search_after] to go further [search.max.result.window]", p.limits.MaxResultWindow, s.From+s.Size)
@@ -121,7 +122,8 @@ func (b *bodyReader) option(o option) {
 	case "track_total_hits":
 		s.TrackTotalHits = p.trackTotalHits(o)
 	case "timeout":
-		s.Timeout, s.Options.AcceptTimeout = p.timeout(o, p.limits.MaxTimeout, "search.max.timeout"), true
+		asked := p.duration(o) // if the limit ends the search earlier than that, it is an error
+		s.Timeout, s.Options.AcceptTimeout = min(asked, p.limits.MaxTimeout), asked <= p.limits.MaxTimeout
 		if s.Timeout == 0 {
 			p.bad(o, "must be more than nothing")
 		}
@@ -173,7 +175,7 @@ func (b *bodyReader) chronik(o option) {
 	case "wait":
 		s.WaitHighWatermark = p.oneOf(o, "hw") == "hw"
 	case "wait_timeout":
-		s.WaitTimeout = p.timeout(o, p.limits.MaxWaitTimeout, "search.max.wait.timeout")
+		s.WaitTimeout = min(p.duration(o), p.limits.MaxWaitTimeout)
 	default:
 		p.fail(o.at, ParsingException, "unknown key [%s] in a search", o.name)
 	}
@@ -181,15 +183,6 @@ func (b *bodyReader) chronik(o option) {
 
 // window reads from or size, whose sum checkWhole checks.
 func (p *parser) window(o option) int { return p.integer(o, 0, math.MaxInt32) }
-
-// timeout parses a duration up to a limit. Elasticsearch's -1 for no timeout is rejected, because there always is one.
-func (p *parser) timeout(o option, most time.Duration, setting string) time.Duration {
-	d := p.duration(o)
-	if d > most {
-		p.fail(o.at, IllegalArgument, "[%s] may be %s at most [%s], found [%s]", o.name, most, setting, o.text)
-	}
-	return d
-}
 
 func (p *parser) trackTotalHits(o option) *int {
 	n := 0

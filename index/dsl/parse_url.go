@@ -1,6 +1,7 @@
 package dsl
 
 import (
+	"cmp"
 	"maps"
 	"net/url"
 	"slices"
@@ -49,6 +50,7 @@ type urlReader struct {
 	q             *option
 	qOptions      []option // that only q has use for
 	after, before *option
+	timeField     string // that they apply to; empty is the record's timestamp
 }
 
 // read processes the parameters in name order, so that a request with several mistakes always gets the same error.
@@ -119,6 +121,8 @@ func (u *urlReader) countOption(o option) {
 		u.after = &o
 	case "before":
 		u.before = &o
+	case "time_field":
+		u.timeField = p.fieldName(o.name, o.text, o.at)
 	case "partition":
 		s.Partitions = u.partitions(o)
 	case "min_score", "terminate_after", "timeout":
@@ -205,7 +209,7 @@ const TimestampField = "_timestamp"
 
 // times adds after and before to the query, as a filter.
 func (u *urlReader) times() {
-	r := Range{Field: TimestampField}
+	r := Range{Field: cmp.Or(u.timeField, TimestampField)}
 	for _, side := range []struct {
 		given *option
 		bound *Value

@@ -11,10 +11,11 @@ import (
 // parser carries what all clauses of one request share. Its first failure sticks: the rest of the parse
 // goes on with zero values, and its result is thrown away.
 type parser struct {
-	body   []byte
-	limits Limits
-	now    time.Time
-	err    *Error
+	reading string // see Search.Reading
+	body    []byte
+	limits  Limits
+	now     time.Time
+	err     *Error
 
 	leaves, depth, aggs int
 }

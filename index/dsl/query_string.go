@@ -148,6 +148,8 @@ const (
 // clauses reads up to the end or a closing parenthesis.
 func (s *stringParser) clauses(in scope) Query {
 	var list clauseList
+	var texts []string
+	hasOr := false
 	for {
 		s.space()
 		if s.rest() == "" || s.rest()[0] == ')' {
@@ -159,7 +161,12 @@ func (s *stringParser) clauses(in scope) Query {
 			s.fail("a clause is missing")
 			break
 		}
+		start := s.pos
 		list.add(conjunction, modifier, s.clause(in, conjunction == noConjunction && modifier == noModifier), s.o.operator)
+		texts, hasOr = append(texts, strings.TrimSpace(s.text[start:s.pos])), hasOr || conjunction == orConjunction
+	}
+	if hasOr && s.p.reading == "" {
+		s.p.reading = list.reading(texts)
 	}
 	if len(list.queries) == 0 {
 		s.fail("a clause is missing")
@@ -310,6 +317,20 @@ func (l *clauseList) add(c conjunction, m modifier, q Query, operator Operator) 
 	}
 	l.queries = append(l.queries, q)
 	l.occurs = append(l.occurs, m)
+}
+
+// reading explains a list with an OR that does not offer alternatives, because AND and OR have no precedence. It is
+// empty for any other list. texts has the text of each clause.
+func (l *clauseList) reading(texts []string) string {
+	var by [prohibited + 1][]string
+	for i, m := range l.occurs {
+		by[m] = append(by[m], texts[i])
+	}
+	if len(by[required]) == 0 || len(by[noModifier]) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("AND and OR have no precedence, so a record must match %.200s, and need not match %.200s. "+
+		"Use parentheses for another meaning.", strings.Join(by[required], " AND "), strings.Join(by[noModifier], " OR "))
 }
 
 func (l *clauseList) query() Query {

@@ -24,7 +24,7 @@ func (s *stringParser) term(in scope, together bool) Query {
 	case w.raw == "":
 		s.noTerm(in)
 		return MatchNone{}
-	case in.explicit && (w.raw[0] == '>' || w.raw[0] == '<'):
+	case s.compares(in, w):
 		return s.boosted(s.comparison(in, w))
 	case w.wild:
 		return s.boosted(s.wildTerm(in, w))
@@ -106,8 +106,7 @@ func (s *stringParser) moreWords(text string, in scope) string {
 			return b.String()
 		}
 		w := s.word()
-		compares := in.explicit && w.raw != "" && (w.raw[0] == '>' || w.raw[0] == '<')
-		if w.raw == "" || w.wild || compares || s.attached() {
+		if w.raw == "" || w.wild || s.compares(in, w) || s.attached() {
 			s.pos = before
 			return b.String()
 		}
@@ -259,6 +258,19 @@ func comparisonLength(text string) int {
 		}
 	}
 	return 0
+}
+
+// compares reports whether a word is a comparison. Without a field it needs a number or a date, so that pasted text
+// such as <init> or -> stays text.
+func (s *stringParser) compares(in scope, w word) bool {
+	operator := comparisonLength(w.raw)
+	if operator == 0 || in.explicit || !isAll(in.fields) {
+		return operator > 0
+	}
+	bound := w.text[operator:]
+	_, notNumber := strconv.ParseFloat(bound, 64)
+	_, _, notDate := DateSpan(Value{Kind: String, Text: bound}, s.p.now)
+	return bound != "" && (notNumber == nil && strings.ContainsAny(bound, "0123456789") || notDate == nil)
 }
 
 // comparison reads >, >=, < and <=, whose value is the rest of the word or a quoted text.

@@ -12,8 +12,9 @@ type Search struct {
 	Now     time.Time // what "now" means in every date of this request, on every node
 	Options Options
 
-	Query      Query // never nil
-	PostFilter Query // or nil: drops hits after the aggregations have seen them
+	Query      Query  // never nil
+	PostFilter Query  // or nil: drops hits after the aggregations have seen them
+	Reading    string // how a query string that mixes AND and OR was read; else empty
 	MinScore   *float64
 	Collapse   string // a field: hits are the first one for each of its values. It is among DocvalueFields
 	Aggs       []NamedAgg

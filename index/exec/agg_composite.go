@@ -3,7 +3,9 @@ package exec
 import (
 	"bytes"
 	"cmp"
+	"fmt"
 	"math"
+	"strings"
 	"time"
 
 	"github.com/chronik-stream/chronik/index/dsl"
@@ -161,9 +163,12 @@ type NamedValue struct {
 
 // compositeKey reads the key of a composite bucket.
 func compositeKey(a dsl.CompositeAgg, key string) ([]NamedValue, error) {
-	s := &dsl.Search{}
+	s, dates := &dsl.Search{}, ""
+	if a.Terms != nil { // multi_terms shows dates as text, and composite as numbers
+		dates = "strict_date_optional_time"
+	}
 	for _, source := range a.Sources {
-		s.Sort = append(s.Sort, dsl.Sort{Desc: source.Desc})
+		s.Sort = append(s.Sort, dsl.Sort{Desc: source.Desc, Format: dates})
 	}
 	values, err := SortValues(s, &Hit{Key: []byte(key)})
 	parts := make([]NamedValue, len(values))
@@ -184,11 +189,35 @@ func compositeKey(a dsl.CompositeAgg, key string) ([]NamedValue, error) {
 }
 
 func (f *finisher) composite(r *AggResult, p part, a dsl.CompositeAgg) {
+	if a.Terms != nil {
+		f.multiTerms(r, p, a)
+		return
+	}
 	p.keepFirstKeys(a.Size)
 	for _, key := range sortedKeys(p.buckets) {
 		b := f.bucket(p, p.buckets[key])
 		var err error
 		b.Key, err = compositeKey(a, key)
+		f.err, r.Buckets, r.AfterKey = cmp.Or(f.err, err), append(r.Buckets, b), b.Key
+	}
+}
+
+func (f *finisher) multiTerms(r *AggResult, p part, a dsl.CompositeAgg) {
+	for _, e := range p.ordered(p.named, a.Terms.Order) {
+		if e.bucket.docs < int64(a.Terms.MinDocCount) {
+			continue
+		}
+		if len(r.Buckets) == a.Terms.Size {
+			r.SumOtherDocCount += e.bucket.docs
+			continue
+		}
+		parts, err := compositeKey(a, e.key)
+		values, texts := make([]any, len(parts)), make([]string, len(parts))
+		for i, part := range parts {
+			values[i], texts[i] = part.Value, fmt.Sprint(part.Value)
+		}
+		b := f.bucket(p, e.bucket)
+		b.Key, b.KeyText, b.ShowErr = values, strings.Join(texts, "|"), a.Terms.ShowDocCountError
 		f.err, r.Buckets = cmp.Or(f.err, err), append(r.Buckets, b)
 	}
 }

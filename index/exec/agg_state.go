@@ -351,7 +351,7 @@ func (s *state) figure(agg dsl.Agg, metric string) float64 {
 	case dsl.CardinalityAgg:
 		return float64(s.sketch.estimate())
 	case dsl.PercentilesAgg:
-		return s.digest.quantile(percentOf(a, metric) / 100)
+		return s.digest.figure(a, percentOf(a, metric))
 	case dsl.TopHitsAgg:
 		return topMetric(a.Search, s.hits, metric)
 	}

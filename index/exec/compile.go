@@ -21,6 +21,8 @@ type compiler struct {
 	// different kinds than those of other parts. A value that does not fit then matches none of its records, and a
 	// field that cannot be aggregated has no values.
 	part bool
+	// literal means that the query has no words at all. See isPunctuation.
+	literal bool
 }
 
 // query is the nodes of q, whose fields may still be patterns.
@@ -28,7 +30,13 @@ func (c *compiler) query(q dsl.Query) (node, error) {
 	if q == nil {
 		return allNode{}, nil
 	}
-	n, err := c.node(dsl.ExpandFields(q, c.mapping.Expand))
+	q = dsl.ExpandFields(q, c.mapping.Expand)
+	n, err := c.node(q)
+	if _, dropped := n.(droppedNode); dropped && err == nil {
+		c.literal = true
+		n, err = c.node(q)
+		c.literal = false
+	}
 	if _, dropped := n.(droppedNode); dropped {
 		return noneNode{}, err
 	}
@@ -69,7 +77,7 @@ func (c *compiler) node(q dsl.Query) (node, error) {
 	}
 	n, err := c.leaf(leaf)
 	var misfit *misfitError
-	if c.part && errors.As(err, &misfit) {
+	if (c.part || c.mapping.expanded[leaf.FieldName()]) && errors.As(err, &misfit) { // a pattern may cover several types
 		return noneNode{}, nil
 	}
 	return n, err
@@ -246,6 +254,8 @@ func (c *compiler) leaf(q dsl.Leaf) (node, error) {
 		return c.own(f, n), nil
 	case f.Kind != schema.Dynamic && mayBeUnindexed(f):
 		return fieldNode{f, n}, nil
+	case f.Kind == schema.Text:
+		return c.textLeaf(f, q, n)
 	}
 	return anyOf(n, host), nil
 }
@@ -365,6 +375,9 @@ func (c *compiler) exact(f schema.Field, text string) (node, error) {
 // date is the documents with a time that is part of what text names: a day is all of it.
 func (c *compiler) date(f schema.Field, text string) (node, error) {
 	low, high, err := dsl.DateSpan(dsl.Value{Kind: dsl.String, Text: text}, c.search.Now)
+	if ms, is := schema.ParseTime(text); err != nil && is { // as a logger writes it
+		low, high, err = ms, ms, nil
+	}
 	if err != nil {
 		return nil, misfit(err)
 	}

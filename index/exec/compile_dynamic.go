@@ -18,7 +18,7 @@ import (
 
 // dynamic is a leaf on a Dynamic field.
 func (c *compiler) dynamic(f schema.Field, q dsl.Query) (node, error) {
-	d := dynamicCompiler{compiler: c, field: f}
+	d := dynamicCompiler{compiler: c, field: f, words: f.Words() && !c.mapping.mapping.IsKeyword(q.(dsl.Leaf).FieldName())}
 	if summary, known := c.mapping.mapping.Summary(f); known && !summary.Mixed {
 		d.only = summary.Kind
 	}
@@ -33,6 +33,7 @@ func (c *compiler) dynamic(f schema.Field, q dsl.Query) (node, error) {
 type dynamicCompiler struct {
 	*compiler
 	field schema.Field
+	words bool        // strings are also found by their words
 	only  schema.Kind // of all values that are known; 0 if there are none, or several kinds
 }
 
@@ -54,7 +55,7 @@ func (d *dynamicCompiler) leaf(q dsl.Query) (node, error) {
 	case dsl.MatchPhrase:
 		return d.analyzed(q, q.Text, false)
 	case dsl.MatchPhrasePrefix:
-		if d.field.Words() {
+		if d.words {
 			return d.onWords(q)
 		}
 		return textNode{field: d.field, pattern: prefixPattern(q.Text)}, nil
@@ -157,20 +158,29 @@ func (d *dynamicCompiler) equal(values ...dsl.Value) (node, error) {
 		}
 		term, _, _ := d.field.Term(v.Text)
 		whole, words = append(whole, term), append(words, schema.KeyTerm([]byte(v.Text)))
+		others = append(others, d.network(v.Text))
 		if d.field.MayBeInRecord(v.Text) {
 			others = append(others, textNode{field: d.field, pattern: equalPattern(schema.KeyTerm([]byte(v.Text))), equal: v.Text})
 		}
 	}
 	others = append(others, anyTermOf(d.field, whole))
-	if d.field.Words() {
+	if d.words {
 		others = append(others, anyTermOf(d.field.WordField(), words))
 	}
 	return anyOf(others...), nil
 }
 
+// network is the strings that are addresses in the network that text names, or nil if it names none.
+func (d *dynamicCompiler) network(text string) node {
+	if p, ok := networkOf(text); ok && d.field.Words() {
+		return textNode{field: d.field, pattern: p, noLong: true}
+	}
+	return nil
+}
+
 // analyzed is a match or a phrase. If each is true, any of its words may name a number, as in status:(200 404).
 func (d *dynamicCompiler) analyzed(q dsl.Query, text string, each bool) (node, error) {
-	if !d.field.Words() {
+	if !d.words || d.isPunctuation(d.field, q) {
 		if m, is := q.(dsl.Match); is && m.LastPrefix {
 			return textNode{field: d.field, pattern: prefixPattern(text)}, nil
 		} else if is {
@@ -187,7 +197,7 @@ func (d *dynamicCompiler) analyzed(q dsl.Query, text string, each bool) (node, e
 	for _, one := range named {
 		err = cmp.Or(err, d.check(one))
 		scalar, dates := d.typed(one)
-		nodes = append(nodes, scalar, dates)
+		nodes = append(nodes, scalar, dates, d.network(one))
 	}
 	return anyOf(nodes...), err
 }
@@ -196,7 +206,7 @@ func (d *dynamicCompiler) analyzed(q dsl.Query, text string, each bool) (node, e
 func (d *dynamicCompiler) near(q dsl.Query, text string, fuzziness dsl.Fuzziness, prefix int, folded bool) (node, error) {
 	edits := fuzziness.Edits(text)
 	if edits == 0 {
-		if folded && d.field.Words() {
+		if folded && d.words {
 			text = d.field.WordField().Fold(text)
 		}
 		return d.equal(dsl.Value{Kind: dsl.String, Text: text})
@@ -206,16 +216,23 @@ func (d *dynamicCompiler) near(q dsl.Query, text string, fuzziness dsl.Fuzziness
 }
 
 // spelled is the documents with a word that q matches, or a whole value that p matches. A query string, which is
-// folded, looks at the words of strings only.
+// folded, looks at the words of strings only, unless its pattern spans words.
 func (d *dynamicCompiler) spelled(q dsl.Query, p pattern, folded bool, err error) (node, error) {
 	if err != nil {
 		return nil, err
 	}
 	whole := textNode{field: d.field, pattern: p}
-	if !d.field.Words() {
+	if !d.words {
 		return whole, nil
 	}
 	whole.noStrings, whole.noLong = folded, matchesInOneWord(p)
+	if spansWords(q) {
+		whole.noStrings = false
+		whole.pattern, err = d.valuePattern(q)
+		if err != nil {
+			return nil, err
+		}
+	}
 	words, err := d.onWords(q)
 	return anyOf(words, whole), err
 }
@@ -248,6 +265,9 @@ func (d *dynamicCompiler) rangeOf(q dsl.Range) (node, error) {
 	asText := func() node {
 		interval, _ := schema.Field{Kind: schema.Keyword}.Range(low, high)
 		return textNode{field: f, pattern: intervalPattern(interval), noNumbers: numeric}
+	}
+	if addresses, err := (schema.Field{Kind: schema.IP}).Range(low, high); err == nil && f.Words() {
+		return constantNode{textNode{field: f, pattern: addressPattern{addresses}, noLong: true}}, d.checkRange(low, high, notDates, numeric)
 	}
 	var nodes []node
 	switch {

@@ -156,6 +156,36 @@ func (d *digest) quantile(q float64) float64 {
 	return between(value, d.max, (rank-at)/(total-at))
 }
 
+// figure returns a percentile, or the rank of a value.
+func (d *digest) figure(a dsl.PercentilesAgg, of float64) float64 {
+	if a.Ranks {
+		return 100 * d.rank(of)
+	}
+	return d.quantile(of / 100)
+}
+
+// rank estimates the share of the numbers that are at most v, NaN if there are none. It is exact while each cluster is
+// one number.
+func (d *digest) rank(v float64) float64 {
+	d.compact()
+	below, total := 0.0, 0.0
+	for i, c := range d.clusters {
+		low, high := d.min, d.max // the cluster's numbers are taken to be spread between the middles to its neighbors
+		if i > 0 {
+			low = (d.clusters[i-1].mean + c.mean) / 2
+		}
+		if i+1 < len(d.clusters) {
+			high = (c.mean + d.clusters[i+1].mean) / 2
+		}
+		share := oneIf(c.mean <= v)
+		if c.weight > 1 && low < high {
+			share = min(max((v-low)/(high-low), 0), 1)
+		}
+		below, total = below+share*c.weight, total+c.weight
+	}
+	return below / total
+}
+
 func between(a, b, part float64) float64 { return a + (b-a)*part }
 
 // percentOf is the percentile that an order names, like 95 or 95.0.

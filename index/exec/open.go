@@ -82,6 +82,8 @@ func (o *opener) open(n node, scores bool, how certainty) (cursor, error) {
 		return o.phrase(n, scores, how)
 	case fieldNode:
 		return o.onField(n, scores, how)
+	case valueNode:
+		return o.values(n)
 	case textNode:
 		return o.text(n)
 	case boolNode:

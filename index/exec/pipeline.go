@@ -1,10 +1,12 @@
 package exec
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/chronik-stream/chronik/index/dsl"
 )
@@ -12,15 +14,19 @@ import (
 // Pipeline aggregations are computed from finished results. Until then each has an AggResult that is Absent.
 
 // pipelines computes those among aggs, whose results each of buckets has. All the aggregations inside them are finished.
-// A scope without buckets, such as the top of a search, is passed as one bucket.
-func pipelines(aggs []dsl.NamedAgg, buckets []Bucket) {
+// A scope without buckets, such as the top of a search, is passed as one bucket. It returns the buckets that remain.
+func pipelines(aggs []dsl.NamedAgg, buckets []Bucket) []Bucket {
 	if !slices.ContainsFunc(aggs, func(a dsl.NamedAgg) bool { _, is := a.Agg.(dsl.PipelineAgg); return is }) {
-		return
+		return buckets
 	}
 	for _, i := range dsl.PipelineOrder(aggs) {
 		a, is := aggs[i].Agg.(dsl.PipelineAgg)
 		switch {
 		case !is:
+		case a.Op == dsl.BucketSort:
+			buckets = sortBuckets(a, buckets)
+		case a.Script != nil:
+			buckets = runScript(a, i, buckets)
 		case a.IsParent():
 			series(a, i, buckets)
 		default:
@@ -29,6 +35,66 @@ func pipelines(aggs []dsl.NamedAgg, buckets []Bucket) {
 			}
 		}
 	}
+	return buckets
+}
+
+// inputsOf returns the inputs of a in a bucket, and whether one of them is a gap.
+func inputsOf(a dsl.PipelineAgg, b *Bucket) (values []float64, gap bool) {
+	for _, in := range a.Inputs {
+		a.Metric = in.Metric
+		v, known := valueAt(b, in.Path, a)
+		if !known && a.Gaps == dsl.InsertZeros {
+			v = 0
+		}
+		values, gap = append(values, v), gap || math.IsNaN(v) && in.Path[0] != "_key"
+	}
+	return values, gap
+}
+
+// runScript computes bucket_script or bucket_selector. i is its place among the results of each bucket.
+func runScript(a dsl.PipelineAgg, i int, buckets []Bucket) []Bucket {
+	return slices.DeleteFunc(buckets, func(b Bucket) bool {
+		values, gap := inputsOf(a, &b)
+		v := a.Script.Eval(values)
+		if r := &b.Aggs[i]; a.Op == dsl.BucketScript && !gap {
+			r.Type, r.Absent, r.Value = "simple_value", false, numberOf(v, 0, a.Format)
+		}
+		return a.Op == dsl.BucketSelector && v == 0
+	})
+}
+
+// sortBuckets computes bucket_sort. As in Elasticsearch, it drops the buckets that have a gap in a sort key.
+func sortBuckets(a dsl.PipelineAgg, buckets []Bucket) []Bucket {
+	type sortable struct {
+		Bucket
+		keys []float64
+	}
+	var all []sortable
+	for _, b := range buckets {
+		if keys, gap := inputsOf(a, &b); !gap {
+			all = append(all, sortable{b, keys})
+		}
+	}
+	slices.SortStableFunc(all, func(x, y sortable) int {
+		for i, in := range a.Inputs {
+			order := cmp.Compare(x.keys[i], y.keys[i])
+			if math.IsNaN(x.keys[i]) && math.IsNaN(y.keys[i]) { // keys that are not numbers
+				order = strings.Compare(keyName(&x.Bucket), keyName(&y.Bucket))
+			}
+			if in.Desc {
+				order = -order
+			}
+			if order != 0 {
+				return order
+			}
+		}
+		return 0
+	})
+	buckets = buckets[:0]
+	for _, b := range all[min(a.From, len(all)):min(a.From+a.Size, len(all))] {
+		buckets = append(buckets, b.Bucket)
+	}
+	return buckets
 }
 
 func resultNamed(results []AggResult, name string) *AggResult {

@@ -15,8 +15,9 @@ type lookup struct {
 	mapping         *schema.Mapping
 	memory          *budget.Meter
 	names, patterns []string
-	objects         []string      // the paths that Below was asked for
-	eventTime       *schema.Field // what stands in for @timestamp in one chunk; nil: nothing does
+	expanded        map[string]bool // the paths that patterns other than * stand for
+	objects         []string        // the paths that Below was asked for
+	eventTime       *schema.Field   // what stands in for @timestamp in one chunk; nil: nothing does
 }
 
 // Field returns the field that a search of a name reads.
@@ -34,7 +35,14 @@ func (l *lookup) Field(path string) (schema.Field, bool) {
 
 func (l *lookup) Expand(pattern string) []string {
 	l.patterns = append(l.patterns, pattern)
-	return l.expand(pattern)
+	paths := l.expand(pattern)
+	if l.expanded == nil {
+		l.expanded = map[string]bool{}
+	}
+	for _, path := range paths {
+		l.expanded[path] = l.expanded[path] || pattern != dsl.AllFields
+	}
+	return paths
 }
 
 // Below returns the paths of the known fields below an object.

@@ -30,6 +30,7 @@ type AggResult struct {
 
 	Top      *TopHits // of top_hits and top_metrics
 	Interval string   // of auto_date_histogram
+	AfterKey any      // of composite: the key of the page's last bucket, even if a pipeline has dropped it
 
 	// Of pipeline aggregations.
 	Absent     bool     // this bucket has no such value, as the first has no derivative
@@ -139,9 +140,12 @@ func (f *finisher) one(p part) AggResult {
 	case dsl.CardinalityAgg:
 		r.Value = Number{Value: float64(s.sketch.estimate())}
 	case dsl.PercentilesAgg:
-		r.Keyed, r.Type = a.Keyed, "tdigest_percentiles"
+		r.Keyed, r.Type = a.Keyed, "tdigest_"+a.Type()
+		if a.Ranks {
+			p.kind, a.Format = 0, "" // a rank is not a value of the field
+		}
 		for _, percent := range a.Percents {
-			r.Percentiles = append(r.Percentiles, Percentile{percent, numberOf(s.digest.quantile(percent/100), p.kind, a.Format)})
+			r.Percentiles = append(r.Percentiles, Percentile{percent, numberOf(s.digest.figure(a, percent), p.kind, a.Format)})
 		}
 	case dsl.FilterAgg:
 		b := s.buckets[string(numberKey(0))]
@@ -174,7 +178,7 @@ func (f *finisher) one(p part) AggResult {
 	if _, single := named.Agg.(dsl.FilterAgg); single && f.left >= 0 {
 		pipelines(named.Aggs, []Bucket{{Aggs: r.Aggs}})
 	} else if f.left >= 0 {
-		pipelines(named.Aggs, r.Buckets)
+		r.Buckets = pipelines(named.Aggs, r.Buckets)
 	}
 	return r
 }
@@ -244,7 +248,7 @@ func (f *finisher) terms(r *AggResult, p part, a dsl.TermsAgg) {
 		r.DocCountErrorUpperBound = -1
 	}
 	for _, e := range p.ordered(p.named, a.Order) {
-		if e.bucket.docs < int64(a.MinDocCount) {
+		if e.bucket.docs < int64(a.MinDocCount) || a.MaxDocCount > 0 && e.bucket.docs > int64(a.MaxDocCount) {
 			continue
 		}
 		if len(r.Buckets) == a.Size {
@@ -263,6 +267,9 @@ func (f *finisher) terms(r *AggResult, p part, a dsl.TermsAgg) {
 		r.Buckets = append(r.Buckets, b)
 	}
 	r.Type = termsType(p.kind, r.Buckets)
+	if a.MaxDocCount > 0 { // there is no type for fractions, and clients read the keys of strings as any value
+		r.Type = map[bool]string{true: "lrareterms", false: "srareterms"}[r.Type == "lterms"]
+	}
 }
 
 // termOf is the term of a key: as Elasticsearch shows booleans, 0 or 1 beside their names.

@@ -121,6 +121,8 @@ func nodeFields(n node) []schema.Field {
 		return []schema.Field{n.field}
 	case phraseNode:
 		return []schema.Field{n.field}
+	case valueNode:
+		return []schema.Field{n.field}
 	case textNode:
 		return []schema.Field{n.field}
 	case existsNode:

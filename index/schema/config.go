@@ -55,12 +55,15 @@ type Config struct {
 	MaxFields int  // that Dynamic and Headers may add together, per chunk; searches read others from the records
 	Linger    time.Duration
 	Start     Start
+
+	rules []rule
 }
 
 // Equal reports whether both configs are the same.
 func (c Config) Equal(o Config) bool {
 	return slices.Equal(c.Fields, o.Fields) && c.Format == o.Format && c.Headers == o.Headers && c.Key == o.Key &&
-		c.Dynamic == o.Dynamic && c.MaxFields == o.MaxFields && c.Linger == o.Linger && c.Start == o.Start
+		c.Dynamic == o.Dynamic && c.MaxFields == o.MaxFields && c.Linger == o.Linger && c.Start == o.Start &&
+		slices.Equal(c.rules, o.rules)
 }
 
 // DefaultConfig is the config of a topic that sets nothing.
@@ -77,7 +80,7 @@ func ParseConfig(settings map[string]string) (Config, error) {
 	c := DefaultConfig()
 	p := parser{settings: settings}
 	p.text(KeyFields, func(raw string) (err error) {
-		c.Fields, c.Dynamic, err = parseFields(raw)
+		c.Fields, c.rules, c.Dynamic, err = parseFields(raw)
 		return err
 	})
 	p.text(KeyFormat, func(raw string) error {

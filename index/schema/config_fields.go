@@ -23,19 +23,23 @@ var reservedPaths = []string{
 // ParseFields reads search.fields: PATH:KIND, separated by commas; a text may have options, as in
 // msg:text(analyzer=en,positions=true). The fields come sorted by path. The error joins all mistakes.
 func ParseFields(raw string) ([]Field, error) {
-	fields, _, err := parseFields(raw)
+	fields, _, _, err := parseFields(raw)
 	return fields, err
 }
 
 // everyField stands in search.fields for all fields that it does not name.
 const everyField = "*"
 
-func parseFields(raw string) (fields []Field, every bool, err error) {
+func parseFields(raw string) (fields []Field, rules []rule, every bool, err error) {
 	var errs []error
 	seen := map[string]bool{}
 	for _, entry := range splitOutside(raw, ',') {
 		if entry == everyField {
 			every = true
+			continue
+		}
+		if r, isRule, err := parseRule(entry); isRule {
+			rules, errs = append(rules, r), append(errs, err)
 			continue
 		}
 		field, err := parseField(entry)
@@ -52,8 +56,11 @@ func parseFields(raw string) (fields []Field, every bool, err error) {
 	if len(fields) > maxMapped {
 		errs = append(errs, fmt.Errorf("%d fields are mapped, at most %d are allowed", len(fields), maxMapped))
 	}
+	if len(rules) > maxRules {
+		errs = append(errs, fmt.Errorf("there are %d patterns and aliases, at most %d are allowed", len(rules), maxRules))
+	}
 	slices.SortFunc(fields, byPath)
-	return fields, every, errors.Join(errs...)
+	return fields, rules, every, errors.Join(errs...)
 }
 
 func byPath(a, b Field) int { return strings.Compare(a.Path, b.Path) }

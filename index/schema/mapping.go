@@ -41,7 +41,8 @@ func NewMapping(config Config) *Mapping {
 		m.name = name
 		return m
 	}
-	if m := mappings.get(fmt.Sprint(name, " ", config.MaxFields, " ", config.Linger, " ", config.Start), build); m.config.Equal(config) {
+	key := fmt.Sprint(name, " ", config.MaxFields, " ", config.Linger, " ", config.Start, " ", len(config.rules))
+	if m := mappings.get(key, build); m.config.Equal(config) {
 		return m
 	}
 	return build() // the name does not distinguish all configs
@@ -164,10 +165,18 @@ const keywordSuffix = ".keyword"
 // Field is the field of that name, if it is known: mapped, learned, or one that every document has. level.keyword is
 // level, unless that is a Text. With search.headers every _header.NAME is a field, also one that was never seen.
 func (m *Mapping) Field(path string) (Field, bool) {
+	path = m.unaliased(path)
+	if f, ok := m.wordsOf(path); ok {
+		return f, true
+	}
+	return m.field(path)
+}
+
+func (m *Mapping) field(path string) (Field, bool) {
 	f, ok := m.byPath[path]
 	switch {
 	case !ok && strings.HasSuffix(path, keywordSuffix):
-		f, ok = m.Field(strings.TrimSuffix(path, keywordSuffix))
+		f, ok = m.field(strings.TrimSuffix(path, keywordSuffix))
 		return f, ok && f.Kind != Text
 	case !ok && m.config.Headers && len(path) > len(HeaderPrefix) && strings.HasPrefix(path, HeaderPrefix):
 		return Field{Path: path, Kind: Keyword}, true
@@ -178,7 +187,11 @@ func (m *Mapping) Field(path string) (Field, bool) {
 // Resolve returns the field that a search of that name reads. Unlike Field, it does not depend on what was learned:
 // any JSON path that is not mapped is a Dynamic field.
 func (m *Mapping) Resolve(name string) (Field, bool) {
-	f, known := m.Field(name)
+	name = m.unaliased(name)
+	if f, ok := m.wordsOf(name); ok {
+		return Field{Path: f.Path, Kind: Dynamic}, m.config.readsJSON()
+	}
+	f, known := m.field(name)
 	if known && !f.learned() || !m.config.readsJSON() {
 		return f, known
 	}

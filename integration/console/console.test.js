@@ -76,8 +76,10 @@ browserTest("topics are created, changed and deleted", "root", async (page) => {
   await page.locator(".total").waitFor();
   await page.goto("topics/doomed?tab=configs");
   await press(page, "Edit retention.ms");
-  await fill(page, "Value", "3600000");
-  await see(page, "Records older than 1 h will be deleted");
+  await fill(page, "Value", "3d");
+  await see(page, "Records older than 3 d will be deleted");
+  assert.ok(await page.locator("form [type=submit]").isDisabled());
+  await page.getByLabel("Delete this data").check();
   await submit(page);
   await page.getByRole("button", { name: "Reset retention.ms" }).waitFor();
   await press(page, "Delete");
@@ -127,6 +129,7 @@ browserTest(
     await see(page, "12 records");
     await rows(page, 12);
     await page.getByRole("link", { name: "Surrounding" }).click();
+    await page.getByRole("link", { name: "Show by offset" }).click();
     await page.locator(".tabs").waitFor();
     await page.locator("tr.current").click();
     await page.getByRole("link", { name: "Follow key" }).click();
@@ -434,6 +437,145 @@ browserTest("schemas show their changes, and records are decoded", "root", async
   await see(page, "schema 9 is not in the registry");
 });
 
+/** With CHRONIK_PICTURES, keeps what the page looks like. */
+const picture = (page, name) =>
+  process.env.CHRONIK_PICTURES && page.screenshot({ path: `${process.env.CHRONIK_PICTURES}/${name}.png` });
+
+browserTest("an on-call engineer narrows logs down by event time, and saves an alert", "root", async (page) => {
+  await page.goto("topics");
+  await press(page, "Create topic");
+  await fill(page, "Name", "oncall");
+  await fill(page, "Partitions", "2");
+  await fill(page, "Retention", "3d");
+  await picture(page, "create");
+  await submit(page);
+  await see(page, "Created topic oncall");
+  assert.match(cli("topic", "describe", "oncall"), /259200000|3d/);
+  const now = Date.now();
+  const trace = `java.lang.IllegalStateException: boom\n${"\tat com.example.shop.checkout.PaymentService.charge(PaymentService.java:42)\n".repeat(9)}`;
+  const line = (n) => ({
+    key: `k${n % 7}`,
+    value: JSON.stringify({
+      "@timestamp": new Date(now - (n < 60 ? 86_400_000 : 0) - 1000 * (200 - n)).toISOString(),
+      level: ["info", "warn", "error"][n % 3],
+      host: `web-${n % 4}`,
+      message: n === 119 ? "\x1b[31mfailed\x1b[0m for \u202egpj.exe" : `line ${n}`,
+      ...(n === 119 && { trace }),
+    }),
+  });
+  const lines = Array.from({ length: 120 }, (_, n) => line(n));
+  for (const partition of [0, 1])
+    await produce(
+      "oncall",
+      partition,
+      lines.filter((_, n) => n % 2 === partition),
+    );
+  await indexed("oncall", 120);
+
+  await page.goto("search?topic=oncall&from=-1h");
+  await see(page, "60 records"); // yesterday's lines have only just arrived
+  await page.getByRole("button", { name: "Time range" }).click();
+  await page.getByLabel("Time field").selectOption("_timestamp");
+  await picture(page, "time");
+  await see(page, "120 records");
+  await page.goto("search?topic=oncall&from=-1h");
+  for (const level of ["warn", "error"]) await page.locator(`.facet-value[title=${level}]`).click();
+  await see(page, "40 records");
+  assert.equal(await page.locator(".ansi-1").first().textContent(), "failed");
+  await see(page, "⟨U+202E⟩gpj.exe");
+  await page.locator("tr.record").first().click();
+  const [detail, stack] = await Promise.all([".detail", ".multiline dd"].map((one) => page.locator(one).boundingBox()));
+  assert.ok(stack.width > 0.9 * detail.width);
+  await picture(page, "facets");
+
+  await press(page, "Saved");
+  await press(page, "Save this search");
+  await fill(page, "Name", "trouble");
+  await fill(page, "Window", "1h");
+  await submit(page);
+  await see(page, "Saved the search trouble");
+  await press(page, "Saved");
+  await see(page, "40 in 1h");
+  await picture(page, "saved");
+  await press(page, "Alert rule for trouble");
+  await see(page, 'chronik_saved_search_matches{tenant="",search="trouble"}');
+  await picture(page, "rule");
+  await press(page, "Close");
+
+  await page.goto("search?topic=oncall&q=%22line+100%22");
+  await rows(page, 1);
+  await page.locator("tr.record").click();
+  await page.getByRole("link", { name: "Surrounding" }).click();
+  await rows(page, 45);
+  assert.match((await page.locator("tr.record").allTextContents()).slice(24, 27).join(), /line 99.*line 100.*line 101/);
+  await press(page, "Same host: web-0");
+  await rows(page, 30);
+  await picture(page, "surrounding");
+
+  await page.goto("search?topic=oncall");
+  await press(page, "Load more");
+  await rows(page, 100);
+  await page.evaluate(() => scrollTo(0, 2500));
+  await page.getByRole("link", { name: "Topics", exact: true }).dispatchEvent("click");
+  await see(page, "Create topic");
+  await page.goBack();
+  await rows(page, 100);
+  await eventually(async () => assert.equal(await page.evaluate(() => scrollY), 2500));
+
+  await page.goto("search?topic=oncall&q=level:error+AND+host:web-1+OR+host:web-2+");
+  await see(page, "must match level:error, and need not match host:web-1 OR host:web-2");
+  await picture(page, "reading");
+  await page.goto("search?topic=oncall&q=_header.trace:7+");
+  await press(page, "Index headers");
+  await submit(page);
+  await see(page, "Headers are being indexed");
+});
+
+browserTest("the latest record of a key is marked, and values are shown as they were written", "root", async (page) => {
+  cli("topic", "create", "switches", "-c", "search.enable=true");
+  const values = ['{"value":"on"}', "on", '{"value":null}', null];
+  await produce(
+    "switches",
+    0,
+    values.map((value, n) => ({ key: "k", value, timestamp: Date.now() - 1000 * n })),
+  );
+  await indexed("switches", 4);
+  await page.goto("search?topic=switches&q=_key:k+");
+  await see(page, "latest");
+  const shown = (await page.locator("td.value").allTextContents()).map((text) => text.trim());
+  assert.deepEqual(shown, ["value=on", "on", "value=null", "latest tombstone"]);
+  await picture(page, "latest");
+});
+
+browserTest("records are produced and replayed with their schema", "root", async (page) => {
+  cli("topic", "create", "visits", "-c", "search.enable=true");
+  const schema = JSON.stringify({ type: "record", name: "Visit", fields: [{ name: "page", type: "string" }] });
+  const registered = await fetch(`${origin}/registry/subjects/visits-value/versions`, {
+    method: "POST",
+    body: JSON.stringify({ schema }),
+    headers: { "Content-Type": "application/json", Authorization: `Basic ${btoa(`root:${password}`)}` },
+  });
+  const { id } = await registered.json();
+  await page.goto("topics/visits");
+  await page.getByRole("button", { name: "Produce" }).first().click();
+  await page.locator("option[value=schema]:checked").waitFor({ state: "attached" });
+  await fill(page, "Value", '{"page":7}');
+  await submit(page);
+  await see(page, "does not fit");
+  await fill(page, "Value", '{"page":"home"}');
+  await submit(page);
+  await see(page, "offset 0");
+  await page.goto("search?topic=visits&r=visits/0/0");
+  await see(page, `Avro Visit, schema ${id}`);
+  await press(page, "Replay");
+  await fill(page, "Value", '{"page":"cart"}');
+  await picture(page, "replay");
+  await submit(page);
+  await see(page, "offset 1");
+  const { value, decoded } = await api("topics/visits/records/0-1");
+  assert.deepEqual([atob(value)[0], atob(decoded.value)], ["\0", '{"page":"cart"}']);
+});
+
 browserTest("axe-core finds nothing on any screen, in either theme, and each fits a phone", "root", async (page) => {
   await page.addInitScript(axe.source);
   const found = [];
@@ -494,4 +636,10 @@ browserTest("a partition without a leader is reported wherever records are missi
     await see(page, "partition 1:");
     await rows(page, 1);
   }
+  // Without a quorum, the metadata cannot mark the second broker as fenced.
+  await page.goto("cluster");
+  await see(page, "2 of 3");
+  process.kill(nodes[1].pid, "SIGKILL");
+  await see(page, "1 of 3");
+  await picture(page, "dead");
 });

@@ -27,7 +27,7 @@ func TestIntendedDifferences(t *testing.T) {
 		{inString("w:strasse"), "1", ""},
 		{inString("w:arror~1"), "", "2"},
 		{inString("hidden"), "0", ""},
-		{inString("true"), "", "0"},
+		{inString("true"), "0", "0"},
 		{`{"query_string":{"query":"found read","default_operator":"AND"}}`, "1", ""},
 		{`{"term":{"s":"Not Found"}}`, "1", ""},
 		{`{"range":{"s":{"gte":"f","lt":"g"}}}`, "", "1"},

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Installs the tools of `make shippers` into .cache/shippers. Each is installed again when the files that pin it change.
-# Usage: setup.sh [rsyslog] [node] [python] [collector]; by default all.
+# Usage: setup.sh [rsyslog] [syslog-ng] [node] [python] [elastalert] [java] [collector]; by default all.
 set -euo pipefail
 
 tools=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)/tools
@@ -12,6 +12,21 @@ install_rsyslog() {
   ((EUID == 0)) || sudo=(sudo)
   "${sudo[@]}" apt-get update -q
   DEBIAN_FRONTEND=noninteractive "${sudo[@]}" apt-get install -y -q --no-install-recommends rsyslog-elasticsearch
+}
+
+# Its package conflicts with rsyslog's, so it is only unpacked. Installing rsyslog has updated the package lists.
+install_syslog-ng() {
+  mkdir "$cache/syslog-ng"
+  (cd "$cache/syslog-ng" && xargs apt-get download -q <"$tools/syslog-ng/packages.txt" && find . -name '*.deb' -exec dpkg -x {} . ';')
+}
+
+install_elastalert() {
+  python3 -m venv "$cache/elastalert"
+  "$cache/elastalert/bin/pip" install -q --disable-pip-version-check --no-compile -r "$tools/elastalert/requirements.txt"
+}
+
+install_java() {
+  mvn -q -B -f "$tools/java/pom.xml" dependency:copy-dependencies -DoutputDirectory="$cache/java"
 }
 
 install_node() {
@@ -34,7 +49,7 @@ install_collector() {
   (cd "$tools/collector" && go build "${flags[@]}" -ldflags='-s -w' -o "$cache/collector" .)
 }
 
-(($#)) || set -- rsyslog node python collector
+(($#)) || set -- rsyslog syslog-ng node python elastalert java collector
 for tool in "$@"; do
   if [[ $tool == rsyslog ]]; then
     compgen -G '/usr/lib/*/rsyslog/omelasticsearch.so' >/dev/null || install_rsyslog

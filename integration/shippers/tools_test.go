@@ -25,10 +25,14 @@ type rig struct {
 	dir  string // for the files of a test
 }
 
-func newRig(t *testing.T) rig {
+func needTools(t *testing.T) {
 	if os.Getenv("CHRONIK_SHIPPERS") == "" {
 		t.Skip("make shippers installs the tools and runs this")
 	}
+}
+
+func newRig(t *testing.T) rig {
+	needTools(t)
 	node := start(t, 1).Node(1)
 	return rig{t, node, "http://" + node.HTTP, t.TempDir()}
 }
@@ -39,7 +43,7 @@ func installed(path string) string { return filepath.Join("..", "..", ".cache", 
 func nodeTool(name string) string { return installed("node/node_modules/.bin/" + name) }
 
 func (r rig) command(args ...string) *exec.Cmd {
-	cmd := exec.CommandContext(within(r.T, 3*time.Minute), args[0], args[1:]...)
+	cmd := exec.CommandContext(within(r.T, 10*time.Minute), args[0], args[1:]...)
 	cmd.Env = append(os.Environ(), "ELASTIC_APM_ACTIVE=false", "DO_NOT_TRACK=1", "MPLCONFIGDIR="+r.dir)
 	return cmd
 }

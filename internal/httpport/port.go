@@ -19,6 +19,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/endpoint"
 	"github.com/chronik-stream/chronik/internal/schemas/confluent"
 	"github.com/chronik-stream/chronik/internal/security/audit"
+	"github.com/chronik-stream/chronik/internal/shipper"
 	"github.com/chronik-stream/chronik/internal/storage/backup"
 	"github.com/chronik-stream/chronik/rights"
 )
@@ -63,6 +64,9 @@ func (p *Port) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set(endpoint.Header, apis.Link().String())
 	case strings.HasPrefix(r.URL.Path, "/v1/"):
 		r = r.WithContext(context.WithValue(r.Context(), callerKey{}, new(rights.Caller)))
+	}
+	if r.Method == http.MethodPost && ingest.Serves(r) {
+		w = shipper.Guard(w, r)
 	}
 	p.routes.ServeHTTP(w, r)
 }

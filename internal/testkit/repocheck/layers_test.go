@@ -73,10 +73,12 @@ var components = map[string]component{
 		internal/schemas/schemaid internal/schemas/serde`},
 	"index": {4, "index/chunk index/dsl index/exec index/follow index/schema"},
 
-	"admin":   {5, "rights index/schema settings raftmeta internal/placement"},
-	"authn":   {5, "auth rights raftmeta"},
-	"keys":    {5, "auth rights httpapi/search index index/dsl raftmeta"},
-	"tenants": {5, "httpapi hosting groups cluster raftmeta"},
+	"admin":                {5, "rights index/schema settings raftmeta internal/placement"},
+	"authn":                {5, "auth rights raftmeta"},
+	"internal/lag":         {3, "raftmeta"},
+	"internal/savedsearch": {5, "auth rights raftmeta index index/dsl index/schema"},
+	"keys":                 {5, "auth rights httpapi/search index index/dsl raftmeta"},
+	"tenants":              {5, "httpapi hosting groups cluster raftmeta"},
 	"internal/schemas": {5, `raftmeta wire/record
 		internal/schemas/schemaid internal/schemas/serde internal/schemas/confluent`},
 	"internal/storage/backup": {5, `internal/storage/tier internal/storage/objstore internal/storage/batches
@@ -84,14 +86,14 @@ var components = map[string]component{
 	"kafkaapi": {5, `internal/schemas internal/storage/tier admin authn auth rights quota hosting groups txn settings cluster
 		partition partition/core partition/log raftmeta wire wire/record`},
 	"searching": {5, `internal/storage/tier internal/schemas/serde auth rights hosting httpapi httpapi/search
-		index index/dsl index/exec index/follow index/schema settings raftmeta internal/schemas/schemaid`},
+		index index/dsl index/exec index/follow index/schema settings raftmeta internal/schemas/schemaid internal/savedsearch`},
 	"httpapi":        {5, ""},
-	"httpapi/status": {5, "httpapi hosting groups txn cluster raftmeta"},
-	"httpapi/search": {5, "httpapi index index/chunk index/dsl index/exec index/follow index/schema"},
-	"httpapi/ingest": {5, "admin auth rights httpapi index/dsl settings raftmeta wire/record"},
+	"httpapi/status": {5, "httpapi hosting groups txn cluster raftmeta internal/lag"},
+	"httpapi/search": {5, "httpapi index index/chunk index/dsl index/exec index/follow index/schema internal/savedsearch"},
+	"httpapi/ingest": {5, "admin auth rights httpapi index/dsl index/schema settings raftmeta wire/record"},
 	"httpapi/registry": {5, `auth rights httpapi settings raftmeta
 		internal/schemas internal/schemas/schemaid internal/schemas/serde internal/schemas/confluent`},
-	"httpapi/console": {5, `auth authn rights httpapi httpapi/search hosting cluster settings partition raftmeta wire/record docs
+	"httpapi/console": {5, `internal/lag auth authn rights httpapi httpapi/search hosting cluster settings partition raftmeta wire/record docs
 		internal/schemas/schemaid internal/schemas/serde`},
 	"internal/httpport": {5, `auth authn rights settings raftmeta internal/storage/backup internal/schemas/confluent
 		httpapi httpapi/console httpapi/ingest httpapi/registry httpapi/search`},
@@ -101,7 +103,7 @@ var components = map[string]component{
 		internal/schemas internal/schemas/schemaid
 		internal/storage/tier internal/storage/backup internal/storage/objstore internal/storage/owner admin`},
 
-	"cmd": {top, `auth broker internal/placement partition/log wire/record internal/storage/backup internal/storage/objstore
+	"cmd": {top, `auth broker internal/lag internal/placement partition/log wire/record internal/storage/backup internal/storage/objstore
 		internal/schemas/schemaid internal/schemas/serde internal/schemas/confluent`},
 	"internal/testkit":    {top, "internal/storage/objstore"},
 	"partition/sim":       {top, "partition/core raftmeta"},

@@ -5,6 +5,7 @@ export class ApiError extends Error {
   constructor(
     readonly status: number,
     message: string,
+    readonly body = "",
   ) {
     super(message);
   }
@@ -45,7 +46,7 @@ export async function call<T>(method: string, path: string, options: CallOptions
   const { error, message, session_ended }: Failure = text.startsWith("{") ? JSON.parse(text) : {}; // a proxy may send HTML
   const reason = typeof error === "object" ? (error.root_cause?.[0] ?? error).reason : (error ?? message);
   if (session_ended && reason) sessionEnded.set(reason);
-  throw new ApiError(response.status, reason ?? `The request failed with status ${response.status}`);
+  throw new ApiError(response.status, reason ?? `The request failed with status ${response.status}`, text);
 }
 
 export const get = <T>(path: string, signal?: AbortSignal) => call<T>("GET", path, { signal });

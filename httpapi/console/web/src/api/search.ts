@@ -5,10 +5,13 @@ import { call } from "./client";
 /** How far each partition was searched, by topic and partition. */
 export type Snapshot = Record<string, Record<string, number>>;
 
+/** What a source holds in its field value or value_base64, if the record's value is not a JSON object. */
+export type Wrapped = "text" | "binary" | "json" | "tombstone";
+
 export interface Hit {
   _index: string;
   _source: JsonObject;
-  fields: { _partition: [number]; _offset: [number]; _timestamp?: [Scalar]; _key?: [string] };
+  fields: { _partition: [number]; _offset: [number]; _timestamp?: [Scalar]; _key?: [string]; _wrapped?: [Wrapped] };
   sort: Scalar[];
 }
 
@@ -22,21 +25,32 @@ export interface Timeline {
   interval?: string;
 }
 
+/** The result of a filter aggregation with one inside it. */
+export interface Filtered<T> {
+  doc_count: number;
+  inner?: T;
+}
+
 export interface SearchResponse {
   took: number;
   timed_out: boolean;
   _shards: { failures?: { index: string; shard: number; reason: { reason: string } }[] };
   hits: { total?: { value: number }; hits: Hit[] };
-  aggregations?: Record<string, Terms | Timeline>;
-  _chronik: { snapshot: Snapshot; unknown_fields?: string[]; partitions: { lag: number }[] };
+  aggregations?: Record<string, Filtered<Terms | Timeline>>;
+  _chronik: { snapshot: Snapshot; unknown_fields?: string[]; reading?: string; partitions: { lag: number }[] };
 }
 
 /** Quotes a name that the API would take for many topics. */
 export const targetOf = (topics: string) =>
   encodeURIComponent(/^(_all|-[\w.-]*)$/.test(topics) ? `"${topics}"` : topics);
 
+/** The console says when a result is incomplete, so it accepts one that has run out of time. */
 export const search = (topics: string, body: object, signal?: AbortSignal) =>
-  call<SearchResponse>("POST", `search/${targetOf(topics)}`, { body, signal, exact: true });
+  call<SearchResponse>("POST", `search/${targetOf(topics)}?allow_partial_search_results=true`, {
+    body,
+    signal,
+    exact: true,
+  });
 
 /** Says why a response may lack records. */
 export function failuresOf(response: SearchResponse): string[] {

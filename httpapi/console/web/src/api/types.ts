@@ -200,6 +200,8 @@ export interface NewRecord {
   key: Base64 | null;
   value: Base64 | null;
   headers: Header[];
+  key_schema?: SchemaRef | null;
+  value_schema?: SchemaRef | null;
 }
 
 export interface GroupLine {
@@ -351,6 +353,14 @@ export interface DecodedRecord {
   key: Base64 | null;
   value: Base64 | null;
   problem: string;
+  key_schema?: SchemaRef | null;
+  value_schema?: SchemaRef | null;
+}
+
+export interface SchemaRef {
+  id: number;
+  type: string;
+  name: string;
 }
 
 export interface Assignment {

@@ -67,7 +67,9 @@ export function Brokers({ cluster: { brokers, controller } }: { cluster: Cluster
   const { can } = useSession();
   const state = (b: Broker) => (
     <>
-      <Badge tone={b.state === "active" ? "good" : b.state === "fenced" ? "bad" : "warn"}>{label(b.state)}</Badge>
+      <Badge tone={b.state === "active" ? "good" : b.state === "fenced" || b.state === "unreachable" ? "bad" : "warn"}>
+        {label(b.state)}
+      </Badge>
       {b.id === controller && <Badge tone="accent">Controller</Badge>}
       {b.draining && <Badge tone="warn">Draining</Badge>}
     </>

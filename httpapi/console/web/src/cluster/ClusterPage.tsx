@@ -121,6 +121,20 @@ const load = (signal: AbortSignal) =>
     get<{ transactions: Transaction[] }>("transactions", signal),
   ]);
 
+/**
+ * Only a controller can mark a broker as fenced, and it takes some seconds to. So the metadata still calls a dead broker
+ * active without a quorum, and the last response does when the console's own node has died.
+ */
+function withKnownStates(cluster: Cluster, outdated: boolean): Cluster {
+  const stateOf = ({ id, state }: Cluster["brokers"][number]) => {
+    if (state !== "active") return state;
+    if (outdated) return "unknown";
+    if (cluster.votes?.away.includes(id)) return "unreachable";
+    return cluster.controller < 0 && id !== cluster.node ? "unknown" : state;
+  };
+  return { ...cluster, brokers: cluster.brokers.map((broker) => ({ ...broker, state: stateOf(broker) })) };
+}
+
 export function ClusterPage() {
   const { version, can } = useSession();
   const state = useResource(load, [], live);
@@ -136,25 +150,28 @@ export function ClusterPage() {
       }
     >
       <Loaded from={state}>
-        {([cluster, raft, { transactions }]) => (
-          <>
-            <Problems cluster={cluster} transactions={transactions} />
-            <Stats
-              of={{
-                "Active brokers": `${cluster.brokers.filter((b) => b.state === "active").length} of ${cluster.brokers.length}`,
-                Topics: count(cluster.topics),
-                Partitions: count(cluster.partitions),
-                "Under-replicated": count(cluster.counts.under_replicated),
-                Offline: count(cluster.counts.offline),
-              }}
-            />
-            <Brokers cluster={cluster} />
-            <Quorum raft={raft} />
-            <Reassignments cluster={cluster} />
-            <Transactions open={transactions} />
-            {can.see_tenants && <Backups />}
-          </>
-        )}
+        {([reported, raft, { transactions }]) => {
+          const cluster = withKnownStates(reported, state.error !== undefined);
+          return (
+            <>
+              <Problems cluster={cluster} transactions={transactions} />
+              <Stats
+                of={{
+                  "Active brokers": `${cluster.brokers.filter((b) => b.state === "active").length} of ${cluster.brokers.length}`,
+                  Topics: count(cluster.topics),
+                  Partitions: count(cluster.partitions),
+                  "Under-replicated": count(cluster.counts.under_replicated),
+                  Offline: count(cluster.counts.offline),
+                }}
+              />
+              <Brokers cluster={cluster} />
+              <Quorum raft={raft} />
+              <Reassignments cluster={cluster} />
+              <Transactions open={transactions} />
+              {can.see_tenants && <Backups />}
+            </>
+          );
+        }}
       </Loaded>
     </Page>
   );

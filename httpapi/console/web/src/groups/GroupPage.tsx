@@ -41,7 +41,8 @@ function Offsets({ group: { offsets, members, omitted } }: { group: GroupDetail 
   const largest = Math.max(...offsets.map((o) => o.lag ?? 0));
   const owner = (o: OffsetLine) =>
     members.find((m) => m.assigned.some((a) => a.topic === o.topic && a.partitions.includes(o.partition)));
-  const next = (o: OffsetLine) => topicHref(o.topic, { partition: o.partition, start: "offset", at: o.committed });
+  const next = (o: OffsetLine) =>
+    topicHref(o.topic, { partition: o.partition, start: "offset", at: o.committed === "-1" ? 0 : o.committed });
   return (
     <Card title="Offsets" actions={omitted > 0 && <Badge tone="warn">{count(omitted)} more are not listed</Badge>}>
       <Table
@@ -52,13 +53,17 @@ function Offsets({ group: { offsets, members, omitted } }: { group: GroupDetail 
           { title: "Topic", cell: (o) => <a href={topicHref(o.topic)}>{o.topic}</a> },
           { title: "Partition", kind: "number", cell: (o) => o.partition },
           { title: "Member", minor: true, cell: (o) => owner(o)?.client ?? unknown },
-          { title: "Last commit", minor: true, cell: (o) => <span class="muted">{toSecond(o.committed_at)}</span> },
+          {
+            title: "Last commit",
+            minor: true,
+            cell: (o) => <span class="muted">{o.committed === "-1" ? "Never" : toSecond(o.committed_at)}</span>,
+          },
           {
             title: "Committed",
             kind: "number",
             cell: (o) => (
               <a href={next(o)} title="Show the next records">
-                {BigInt(o.committed).toLocaleString("en-US")}
+                {o.committed === "-1" ? "None" : BigInt(o.committed).toLocaleString("en-US")}
               </a>
             ),
           },

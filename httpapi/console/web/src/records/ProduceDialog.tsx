@@ -1,7 +1,9 @@
-import { useState } from "preact/hooks";
-import { post, topicPath } from "../api/client";
-import type { Base64, Header, Produced, ProduceRequest, RawRecord } from "../api/types";
+import { useLayoutEffect, useState } from "preact/hooks";
+import { get, post, topicPath } from "../api/client";
+import type { Base64, Header, Produced, ProduceRequest, RawRecord, SchemaRef } from "../api/types";
 import { decodeText, encodeText, fromBase64, fromHex, isPrintable, toBase64, toHex } from "../lib/bytes";
+import { label as labelOf } from "../lib/format";
+import { useResource } from "../lib/resource";
 import { Button } from "../ui/basics";
 import { FormDialog, Input, type Values } from "../ui/Dialog";
 import { idOf } from "./row";
@@ -11,14 +13,16 @@ export const produce = (topic: string, request: ProduceRequest) =>
 
 /** Bytes in a form. Until the user edits them they are sent as they were: a text field changes line ends. */
 interface Draft {
-  as: "text" | "hex" | "null";
+  /** With "schema" the text is JSON, which the node encodes. */
+  as: "text" | "hex" | "null" | "schema";
   text: string;
   unedited?: Base64;
   /** The line ends to put back after an edit. */
   crlf?: boolean;
 }
 
-function draftOf(data: Base64 | null): Draft {
+function draftOf(data: Base64 | null, decoded?: Base64 | null): Draft {
+  if (data && decoded) return { as: "schema", text: decodeText(fromBase64(decoded)) ?? "", unedited: data };
   if (data === null) return { as: "null", text: "" };
   const bytes = fromBase64(data);
   const text = decodeText(bytes);
@@ -39,12 +43,14 @@ function DraftInput({
   draft,
   rows,
   focus,
+  schema,
   onChange,
 }: {
   label: string;
   draft: Draft;
   rows: number;
   focus?: boolean;
+  schema?: SchemaRef;
   onChange: (draft: Draft) => void;
 }) {
   return (
@@ -55,6 +61,11 @@ function DraftInput({
         value={draft.as}
         onChange={(event) => onChange({ text: draft.text, as: event.currentTarget.value as Draft["as"] })}
       >
+        {schema && (
+          <option value="schema">
+            JSON as {labelOf(schema.type)}, schema {schema.id}
+          </option>
+        )}
         <option value="text">Text</option>
         <option value="hex">Hex</option>
         <option value="null">Null</option>
@@ -67,17 +78,45 @@ function DraftInput({
         placeholder={draft.as === "null" ? "null" : ""}
         value={draft.as === "null" ? "" : draft.text}
         onInput={(event) =>
-          onChange({ as: draft.as === "null" ? "text" : draft.as, text: event.currentTarget.value, crlf: draft.crlf })
+          onChange({
+            as: draft.as !== "null" ? draft.as : schema ? "schema" : "text",
+            text: event.currentTarget.value,
+            crlf: draft.crlf,
+          })
         }
       />
     </div>
   );
 }
 
+/** The schema of the original's key or value, or else the latest of the topic's subject, if the user may read it. */
+function useSchema(subject: string, original: RawRecord | undefined, own?: SchemaRef | null): SchemaRef | undefined {
+  const latest = useResource(
+    async (signal) => {
+      if (original) return undefined;
+      const path = `subjects/${encodeURIComponent(subject)}/versions/latest`;
+      if (!(await get<string[]>("subjects", signal)).includes(subject)) return undefined;
+      const { id, schemaType } = await get<{ id: number; schemaType?: string }>(path, signal);
+      return { id, type: schemaType ?? "AVRO", name: "" };
+    },
+    [subject],
+  );
+  return own?.id ? own : latest.data;
+}
+
+const encodedWith = (draft: Draft, schema?: SchemaRef) =>
+  draft.as === "schema" && !draft.unedited ? schema : undefined;
+
 /** With original, replays that record. */
 export function ProduceDialog({ topic, original }: { topic: string; original?: RawRecord }) {
-  const [key, setKey] = useState(() => draftOf(original?.key ?? null));
-  const [value, setValue] = useState(() => draftOf(original ? original.value : ""));
+  const decoded = original?.decoded;
+  const keySchema = useSchema(`${topic}-key`, original, decoded?.key_schema);
+  const valueSchema = useSchema(`${topic}-value`, original, decoded?.value_schema);
+  const [key, setKey] = useState(() => draftOf(original?.key ?? null, keySchema && decoded?.key));
+  const [value, setValue] = useState(() => draftOf(original ? original.value : "", valueSchema && decoded?.value));
+  useLayoutEffect(() => {
+    if (valueSchema && !original) setValue((draft) => ({ as: "schema", text: draft.text }));
+  }, [valueSchema?.id]);
   const [headers, setHeaders] = useState(() =>
     (original?.headers ?? []).map((h) => ({ name: draftOf(h.name ?? ""), value: draftOf(h.value) })),
   );
@@ -92,7 +131,16 @@ export function ProduceDialog({ topic, original }: { topic: string; original?: R
     const home = original && values("topic") === topic && bytesOf(key) === original.key ? original.partition : null;
     const { partition, offset } = await produce(values("topic"), {
       partition: values("partition") === "" ? home : Number(values("partition")),
-      records: [{ timestamp: null, key: bytesOf(key), value: bytesOf(value), headers: sent }],
+      records: [
+        {
+          timestamp: null,
+          key: bytesOf(key),
+          value: bytesOf(value),
+          headers: sent,
+          key_schema: encodedWith(key, keySchema),
+          value_schema: encodedWith(value, valueSchema),
+        },
+      ],
     });
     return `Produced to ${values("topic")}, partition ${partition}, offset ${offset}`;
   };
@@ -102,8 +150,8 @@ export function ProduceDialog({ topic, original }: { topic: string; original?: R
         <Input label="Topic" name="topic" defaultValue={topic} required />
         <Input label="Partition" name="partition" type="number" min={0} placeholder="Automatic" />
       </div>
-      <DraftInput label="Key" rows={1} draft={key} onChange={setKey} />
-      <DraftInput label="Value" rows={8} focus={!original} draft={value} onChange={setValue} />
+      <DraftInput label="Key" rows={1} draft={key} schema={keySchema} onChange={setKey} />
+      <DraftInput label="Value" rows={8} focus={!original} draft={value} schema={valueSchema} onChange={setValue} />
       {headers.map((header, index) => (
         <div class="columns" key={index}>
           <DraftInput

@@ -1,10 +1,11 @@
 import { useEffect } from "preact/hooks";
 import { get, topicPath } from "../api/client";
-import type { RawRecord } from "../api/types";
-import { decodeText, fromBase64, keyText, shownKey, toHex } from "../lib/bytes";
-import { bytes, clip, dateTime } from "../lib/format";
+import type { RawRecord, SchemaRef } from "../api/types";
+import { decodeText, fromBase64, isPrintable, keyText, shownKey, toHex } from "../lib/bytes";
+import { bytes, clip, dateTime, label } from "../lib/format";
+import { tryParse } from "../lib/json";
 import { useResource } from "../lib/resource";
-import { href, topicHref } from "../lib/router";
+import { href, isReturning, topicHref } from "../lib/router";
 import { encodeFilter } from "../search/state";
 import { useSession } from "../session";
 import { Badge, Button, Loaded, Notice } from "../ui/basics";
@@ -22,6 +23,15 @@ export const readRecord = (at: Position, signal?: AbortSignal) =>
 const shown = (data: string | null) => (data === null ? <Badge>null</Badge> : clip(shownKey(keyText(data)), 2000));
 const maxHeaders = 100;
 
+function formatOf(data: string | null, schema?: SchemaRef | null): string {
+  if (schema)
+    return `${schema.type === "JSON" ? "JSON Schema" : label(schema.type)} ${schema.name}${schema.id ? `, schema ${schema.id}` : ""}`;
+  if (data === null) return "Tombstone";
+  const text = decodeText(fromBase64(data));
+  if (text === undefined || !isPrintable(text)) return "Binary";
+  return tryParse(text) === undefined ? "Text" : "JSON";
+}
+
 function Facts({ at, record }: { at: Position; record: RawRecord }) {
   const facts = {
     Topic: <a href={topicHref(at.topic)}>{at.topic}</a>,
@@ -29,6 +39,8 @@ function Facts({ at, record }: { at: Position; record: RawRecord }) {
     Offset: at.offset,
     Timestamp: record.timestamp < 0 ? "None" : dateTime(record.timestamp),
     Key: shown(record.decoded?.key ?? record.key),
+    ...(record.decoded?.key_schema && { "Key format": formatOf(record.key, record.decoded.key_schema) }),
+    Format: formatOf(record.value, record.decoded?.value_schema),
     Size: bytes(record.value === null ? 0 : atob(record.value).length),
   };
   return (
@@ -58,10 +70,12 @@ function Facts({ at, record }: { at: Position; record: RawRecord }) {
   );
 }
 
-function Tools({ at, record }: { at: Position; record: RawRecord }) {
+function Tools({ at, record, timeField }: { at: Position; record: RawRecord; timeField?: string }) {
   const { can } = useSession();
   const value = () => fromBase64(record.value ?? "");
-  const around = { partition: at.partition, start: "offset", at: Math.max(at.offset - 8, 0), mark: idOf(at) };
+  const around = timeField
+    ? href("search", { topic: at.topic, time: timeField, around: idOf(at), mark: idOf(at) })
+    : topicHref(at.topic, { partition: at.partition, start: "offset", at: Math.max(at.offset - 8, 0), mark: idOf(at) });
   const key = record.decoded?.key ?? record.key;
   const text = () => decodeText(fromBase64(record.decoded?.value ?? record.value ?? ""));
   const sameKey = key !== null && encodeFilter({ field: "_key", value: keyText(key), exclude: false });
@@ -72,7 +86,7 @@ function Tools({ at, record }: { at: Position; record: RawRecord }) {
           <Icon name="key" /> Follow key
         </a>
       )}
-      <a class="button quiet" href={topicHref(at.topic, around)}>
+      <a class="button quiet" href={around}>
         <Icon name="around" /> Surrounding
       </a>
       {can.produce && (
@@ -100,11 +114,11 @@ function Tools({ at, record }: { at: Position; record: RawRecord }) {
   );
 }
 
-/** Reads the record from the log, because a hit has neither the exact bytes nor a null apart from a field of that name. */
-export function RecordDetail({ at, actions }: { at: Position; actions?: FieldActions }) {
+/** Reads the record from the log, because a hit does not have its exact bytes. With a timeField, its topic is searchable. */
+export function RecordDetail({ at, actions, timeField }: { at: Position; actions?: FieldActions; timeField?: string }) {
   const record = useResource((signal) => readRecord(at, signal), [idOf(at)]);
   useEffect(() => {
-    document.querySelector(".detail")?.scrollIntoView({ block: "nearest" });
+    if (!isReturning()) document.querySelector(".detail")?.scrollIntoView({ block: "nearest" });
   }, [record.loading]);
   return (
     <Loaded from={record}>
@@ -115,7 +129,7 @@ export function RecordDetail({ at, actions }: { at: Position; actions?: FieldAct
             {found.value === null ? (
               <>
                 <div class="detail-bar">
-                  <Tools at={at} record={found} />
+                  <Tools at={at} record={found} timeField={timeField} />
                 </div>
                 <p class="muted">The value is null. In a compacted topic, this tombstone deletes the key.</p>
               </>
@@ -124,7 +138,7 @@ export function RecordDetail({ at, actions }: { at: Position; actions?: FieldAct
                 value={found.value}
                 decoded={found.decoded?.value}
                 actions={actions}
-                tools={<Tools at={at} record={found} />}
+                tools={<Tools at={at} record={found} timeField={timeField} />}
               />
             )}
           </div>

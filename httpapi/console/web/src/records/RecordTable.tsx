@@ -5,6 +5,7 @@ import { dateTime, unknown } from "../lib/format";
 import { flatten, textOf } from "../lib/json";
 import { useKeys } from "../lib/keys";
 import { replaceParams, useParams } from "../lib/router";
+import { Badge } from "../ui/basics";
 import { Icon } from "../ui/Icon";
 import { RecordDetail } from "./RecordDetail";
 import { idOf, positionOf, type Row } from "./row";
@@ -16,10 +17,11 @@ interface Layout {
   columns: string[];
   withTopic: boolean;
   withKey: boolean;
+  latest: string[];
 }
 
-function Cells({ row, words, columns, withTopic, withKey }: Layout & { row: Row }) {
-  const fields = columns.length > 0 ? flatten(row.source) : undefined;
+function Cells({ row, words, columns, withTopic, withKey, latest }: Layout & { row: Row }) {
+  const fields = columns.length > 0 && !row.wrapped ? flatten(row.source) : undefined;
   return (
     <>
       {withTopic && <td class="topic">{row.topic}</td>}
@@ -32,7 +34,12 @@ function Cells({ row, words, columns, withTopic, withKey }: Layout & { row: Row 
         return <td key={name}>{value === undefined ? unknown : <Marked text={textOf(value)} words={words} />}</td>;
       })}
       <td class="value">
-        <Summary source={row.source} words={words} without={columns} />
+        {latest.includes(idOf(row)) && (
+          <>
+            <Badge tone="accent">latest</Badge>{" "}
+          </>
+        )}
+        <Summary row={row} words={words} without={columns} />
       </td>
     </>
   );
@@ -40,7 +47,8 @@ function Cells({ row, words, columns, withTopic, withKey }: Layout & { row: Row 
 
 function Line({ row, layout, open, marked }: { row: Row; layout: Layout; open: boolean; marked: boolean }) {
   const cells = useMemo(() => <Cells row={row} {...layout} />, [row, layout]);
-  const time = row.timestamp === undefined ? "" : dateTime(row.timestamp);
+  const at = "time" in row ? row.time : row.timestamp;
+  const time = at === undefined ? "" : dateTime(at);
   const toggle = () => {
     if (getSelection()?.type !== "Range") replaceParams({ r: open ? null : idOf(row) }); // or the user selects text
   };
@@ -70,23 +78,27 @@ interface Props {
   columns?: string[];
   withTopic?: boolean;
   actions?: FieldActions;
+  /** The field that the first column shows. */
+  timeField?: string;
+  /** The ids of the rows that are the latest record of their key. */
+  latest?: string[];
 }
 
 /** The parameter r names the record that is open, and mark one to point at. */
-export function RecordTable({ rows, words, columns = [], withTopic = false, actions }: Props) {
+export function RecordTable({ rows, words, columns = [], withTopic = false, actions, timeField, latest = [] }: Props) {
   const params = useParams();
   const open = positionOf(params.get("r"));
   const withKey = rows.some((row) => row.key !== undefined);
   const layout = useMemo(
-    () => ({ words, columns, withTopic, withKey }),
-    [JSON.stringify([words, columns, withTopic, withKey])],
+    () => ({ words, columns, withTopic, withKey, latest }),
+    [JSON.stringify([words, columns, withTopic, withKey, latest])],
   );
   useKeys({ j: () => moveFocus(1), k: () => moveFocus(-1), Escape: () => replaceParams({ r: null }) });
 
   const detail = open && (
     <tr key={`open ${idOf(open)}`}>
       <td class="detail-cell" colSpan={3 + columns.length + Number(withTopic) + Number(withKey)}>
-        <RecordDetail at={open} actions={actions} />
+        <RecordDetail at={open} actions={actions} timeField={timeField} />
       </td>
     </tr>
   );
@@ -95,7 +107,7 @@ export function RecordTable({ rows, words, columns = [], withTopic = false, acti
     <table class="records">
       <thead>
         <tr>
-          <th class="time">Timestamp</th>
+          <th class="time">{timeField && timeField !== "_timestamp" ? timeField : "Timestamp"}</th>
           {withTopic && <th class="topic">Topic</th>}
           <th class="position" title="Partition and offset">
             Offset

@@ -1,11 +1,13 @@
 import { fromBase64, isPrintable, toHex } from "../lib/bytes";
 import { clip } from "../lib/format";
-import { flatten, type JsonObject, textOf } from "../lib/json";
+import { flatten, stringify, textOf } from "../lib/json";
 import { Badge, type Tone } from "../ui/basics";
+
+import { Ansi } from "./Ansi";
+import type { Row } from "./row";
 
 export const levelFields = ["level", "severity", "severity_text", "log.level", "status"];
 const messageFields = ["message", "msg", "body"];
-const base64 = /^([a-z\d+/]{4})*([a-z\d+/]{3}=|[a-z\d+/]{2}==)?$/i; // a JSON record may have a field of that name too
 
 /** The color of a log level or a status. */
 export function toneOf(value: string): Tone | undefined {
@@ -16,9 +18,11 @@ export function toneOf(value: string): Tone | undefined {
 /** Marks the words of the query. It works on text nodes, so a record cannot bring markup. */
 export function Marked({ text, words }: { text: string; words: string[] }) {
   const shown = clip(text, 400);
-  if (words.length === 0) return <>{shown}</>;
+  if (words.length === 0) return <Ansi text={shown} />;
   const pattern = new RegExp(`(${words.map((word) => word.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&")).join("|")})`, "i");
-  return <>{shown.split(pattern).map((part, index) => (index % 2 ? <mark key={index}>{part}</mark> : part))}</>;
+  const marked = (piece: string) =>
+    piece.split(pattern).map((part, index) => (index % 2 ? <mark key={index}>{part}</mark> : part));
+  return <Ansi text={shown} each={marked} />;
 }
 
 const Binary = ({ bytes }: { bytes: Uint8Array }) => (
@@ -28,18 +32,27 @@ const Binary = ({ bytes }: { bytes: Uint8Array }) => (
 );
 
 /** A value in one line: the level and the message first, if it has them. */
-export function Summary({ source, words, without }: { source: JsonObject; words: string[]; without: string[] }) {
+export function Summary({
+  row: { source, wrapped },
+  words,
+  without,
+}: {
+  row: Row;
+  words: string[];
+  without: string[];
+}) {
   const fields = flatten(source);
   const { value, value_base64 } = source;
-  if (fields.size === 1 && value === null) return <Badge>tombstone</Badge>;
-  if (fields.size === 1 && typeof value === "string") {
+  if (wrapped === "tombstone") return <Badge>tombstone</Badge>;
+  if (wrapped === "json") return <Marked text={stringify(value)} words={words} />;
+  if (wrapped === "text" && typeof value === "string") {
     return isPrintable(value) ? (
       <Marked text={value} words={words} />
     ) : (
       <Binary bytes={new TextEncoder().encode(value)} />
     );
   }
-  if (fields.size === 1 && typeof value_base64 === "string" && base64.test(value_base64.slice(0, 64))) {
+  if (wrapped === "binary" && typeof value_base64 === "string") {
     return <Binary bytes={fromBase64(value_base64.slice(0, 64))} />;
   }
   for (const name of without) fields.delete(name);

@@ -1,9 +1,10 @@
 import type { ComponentChildren } from "preact";
 import { useMemo, useState } from "preact/hooks";
 import { decodeText, fromBase64, hexDump, isPrintable } from "../lib/bytes";
-import { clip, count } from "../lib/format";
+import { clip, count, neutral } from "../lib/format";
 import { flatten, isObject, type Json, type JsonObject, type Scalar, textOf, tokensOf, tryParse } from "../lib/json";
 import { Button, Segments } from "../ui/basics";
+import { Ansi } from "./Ansi";
 
 /** What a search lets the user do with a field of a record. */
 export interface FieldActions {
@@ -21,16 +22,21 @@ const reserved = /^_(id|key|timestamp|offset|partition|headers?|index|source|sco
 
 const isScalar = (value: Json): value is Scalar => value !== null && !Array.isArray(value) && !isObject(value);
 
+/** Such as a stack trace, which gets the full width. */
+const isMultiline = (value: Json) => typeof value === "string" && value.trim().includes("\n");
+
 function Fields({ object, actions }: { object: JsonObject; actions?: FieldActions }) {
   const fields = [...flatten(object)];
   return (
     <>
       <dl class="fields">
         {fields.slice(0, maxFields).map(([name, value]) => (
-          <div key={name}>
+          <div key={name} class={isMultiline(value) ? "multiline" : ""}>
             <dt>{clip(name, 200)}</dt>
             <dd>
-              <span class={typeof value === "string" ? "" : "literal"}>{clip(textOf(value), 2000)}</span>
+              <span class={typeof value === "string" ? "" : "literal"}>
+                <Ansi text={clip(textOf(value), isMultiline(value) ? firstChars : 2000)} />
+              </span>
               {actions && (
                 <span class="field-actions">
                   {isScalar(value) && !reserved.test(name) && (
@@ -94,15 +100,20 @@ function colored(parts: string[]): ComponentChildren {
   });
 }
 
-function Code({ parts, color }: { parts: string[]; color?: boolean }) {
+function Code({ parts: raw, color, lines }: { parts: string[]; color?: boolean; lines?: boolean }) {
   const [whole, setWhole] = useState(false);
+  const parts = raw.map(neutral);
   const text = parts.join("");
   const long = text.length > firstChars;
   return (
     <>
       {/* biome-ignore lint/a11y/noNoninteractiveTabindex: the keyboard must be able to scroll it */}
-      <pre class="code" tabIndex={0}>
-        {color && !long && parts.length < maxColoredTokens ? colored(parts) : whole ? text : text.slice(0, firstChars)}
+      <pre class={lines ? "code multiline" : "code"} tabIndex={0}>
+        {color && !long && parts.length < maxColoredTokens ? (
+          colored(parts)
+        ) : (
+          <Ansi text={whole ? text : text.slice(0, firstChars)} />
+        )}
       </pre>
       {long && !whole && <Button onClick={() => setWhole(true)}>Show all {count(text.length)} characters</Button>}
     </>
@@ -148,7 +159,7 @@ export function ValueView({
       {view === "Fields" && isObject(json) ? (
         <Fields object={json} actions={actions} />
       ) : (
-        <Code key={view} parts={parts} color={view === "JSON"} />
+        <Code key={view} parts={parts} color={view === "JSON"} lines={view === "Text" && isMultiline(text ?? "")} />
       )}
     </>
   );

@@ -26,11 +26,15 @@ function csvCell(value: Json | undefined): string {
 
 const csvLine = (cells: (Json | undefined)[]) => `${cells.map(csvCell).join(",")}\r\n`;
 
-function lineOf({ topic, partition, offset, timestamp, key, source }: Row, columns: string[], csv: boolean): string {
+function lineOf(
+  { topic, partition, offset, timestamp, key, source, wrapped }: Row,
+  columns: string[],
+  csv: boolean,
+): string {
   const time = timestamp === undefined ? undefined : isoTime(timestamp);
-  if (!csv) return `${stringify({ topic, partition, offset, timestamp: time, key, source })}\n`;
+  if (!csv) return `${stringify({ topic, partition, offset, timestamp: time, key, source, wrapped })}\n`;
   const fields = flatten(source);
-  const text = fields.size === 1 && typeof source.value === "string" ? source.value : source;
+  const text = wrapped === "tombstone" ? undefined : wrapped === "text" || wrapped === "json" ? source.value : source;
   return csvLine([topic, partition, offset, time, key, ...columns.map((name) => fields.get(name)), text]);
 }
 

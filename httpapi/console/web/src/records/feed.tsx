@@ -3,6 +3,7 @@ import { useRef, useState } from "preact/hooks";
 import { count, plural } from "../lib/format";
 import { useKeys } from "../lib/keys";
 import { sleep, useReloads, useTask } from "../lib/resource";
+import { isReturning } from "../lib/router";
 import { Button, Notice } from "../ui/basics";
 import { idOf, maxRows, type Row } from "./row";
 
@@ -40,6 +41,15 @@ export const tailRows = 200;
 
 const union = (a: string[], b: string[]) => [...new Set([...a, ...b])].slice(0, 1000);
 
+/** The last lists, with all their pages, so that Back returns to the same rows. */
+const recent = new Map<string, Feed<Source>>();
+
+function remember(key: string, feed: Feed<Source>) {
+  recent.delete(key);
+  recent.set(key, feed);
+  for (const old of [...recent.keys()].slice(0, -5)) recent.delete(old);
+}
+
 /** open is called again when key changes. Stopping the tail keeps its rows. */
 export function useFeed<S extends Source>(open: () => S, key: string, tailing: boolean) {
   const [feed, setFeed] = useState<Feed<S> & { key?: string }>({ rows: [], failures: [], more: false, skipped: 0 });
@@ -53,6 +63,11 @@ export function useFeed<S extends Source>(open: () => S, key: string, tailing: b
   useTask(
     async (signal) => {
       life.current = signal;
+      const before = isReturning() && (recent.get(location.pathname + key) as Feed<S> | undefined);
+      if (before) {
+        current.current = before.source;
+        return setFeed({ ...before, key });
+      }
       try {
         const source = open();
         current.current = source;
@@ -66,6 +81,7 @@ export function useFeed<S extends Source>(open: () => S, key: string, tailing: b
   );
 
   const source = feed.source === current.current ? feed.source : undefined;
+  if (source && feed.key === key && !feed.error) remember(location.pathname + key, feed);
   useTask(
     async (signal) => {
       while (tailing && source && !signal.aborted) {

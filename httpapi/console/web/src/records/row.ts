@@ -1,4 +1,4 @@
-import type { Hit } from "../api/search";
+import type { Hit, Wrapped } from "../api/search";
 import type { RawRecord } from "../api/types";
 import { decodeText, fromBase64, keyText } from "../lib/bytes";
 import { isObject, type JsonObject, tryParse } from "../lib/json";
@@ -12,9 +12,12 @@ export interface Position {
 /** A record in a list, from a search or from a scan. */
 export interface Row extends Position {
   timestamp?: number;
+  /** Of the search's time field. */
+  time?: number;
   key?: string;
   /** As the search API has it: a JSON object as it is, anything else in the field value or value_base64. */
   source: JsonObject;
+  wrapped?: Wrapped;
   /** A scan has left out a part of it. */
   cut?: boolean;
 }
@@ -29,22 +32,30 @@ export function positionOf(id: string | null): Position | undefined {
   return topic ? { topic, partition: Number(partition), offset: Number(offset) } : undefined;
 }
 
-export const rowOfHit = ({ _index, _source, fields }: Hit): Row => ({
+/** Takes the first sort value of a hit. Without the field, that is null or an extreme number. */
+export function sortedTime(sort: Hit["sort"] | undefined): number | undefined {
+  const ms = Number(String(sort?.[0]));
+  return Math.abs(ms) < 2 ** 62 ? ms : undefined;
+}
+
+export const rowOfHit = ({ _index, _source, fields, sort }: Hit): Row => ({
   topic: _index,
   partition: fields._partition[0],
   offset: fields._offset[0],
   timestamp: fields._timestamp && Number(String(fields._timestamp[0])),
   key: fields._key?.[0],
+  time: sortedTime(sort),
   source: _source,
+  wrapped: fields._wrapped?.[0],
 });
 
-function sourceOf({ value: raw, decoded, cut }: RawRecord): JsonObject {
+function sourceOf({ value: raw, decoded, cut }: RawRecord): Pick<Row, "source" | "wrapped"> {
   const value = decoded?.value ?? raw;
-  if (value === null) return { value };
+  if (value === null) return { source: { value }, wrapped: "tombstone" };
   const text = decodeText(fromBase64(value), cut);
-  if (text === undefined) return { value_base64: value };
+  if (text === undefined) return { source: { value_base64: value }, wrapped: "binary" };
   const json = tryParse(text);
-  return isObject(json) ? json : { value: text };
+  return isObject(json) ? { source: json } : { source: { value: text }, wrapped: "text" };
 }
 
 export const rowOfRecord = (topic: string, record: RawRecord): Row => ({
@@ -53,6 +64,6 @@ export const rowOfRecord = (topic: string, record: RawRecord): Row => ({
   offset: record.offset,
   timestamp: record.timestamp < 0 ? undefined : record.timestamp,
   key: record.key === null ? undefined : keyText(record.decoded?.key ?? record.key),
-  source: sourceOf(record),
+  ...sourceOf(record),
   cut: record.cut,
 });

@@ -1,13 +1,14 @@
-import { clip, count, plural } from "../lib/format";
+import { clip, count, neutral, plural } from "../lib/format";
 import { stringify } from "../lib/json";
 import { focusOn, useKeys } from "../lib/keys";
 import { useResource } from "../lib/resource";
-import { hrefWith, setParams, useParams } from "../lib/router";
+import { hrefWith, isReturning, setParams, useParams } from "../lib/router";
 import { ExportButton, maxExported } from "../records/export";
 import { Incomplete, More, Skipped, useFeed } from "../records/feed";
 import { RecordTable } from "../records/RecordTable";
 import type { Row } from "../records/row";
 import type { FieldActions } from "../records/ValueView";
+import { IndexHeaders } from "../topics/dialogs";
 import { Badge, Button, Card, Empty, Failure, Notice, Skeleton } from "../ui/basics";
 import { copy } from "../ui/toast";
 import { isPattern, setFilters } from "./controls";
@@ -15,9 +16,10 @@ import { exactField, type Fields, isNumeric } from "./fields";
 import { Histogram } from "./Histogram";
 import { type Hint, hintOf } from "./hints";
 import { allHits, Hits } from "./hits";
+import { useLatest } from "./latest";
 import { loadOverview } from "./overview";
 import { maxFacets, Sidebar, toggled } from "./Sidebar";
-import { endsInPrefix, type Search, timeOf, wordsOf } from "./state";
+import { endsInPrefix, keyOf, type Search, timeOf, wordsOf } from "./state";
 
 /** Longer than this, chat programs and proxies cut a link. */
 const maxSnapshotChars = 2000;
@@ -76,7 +78,9 @@ const rowHeight = 34;
 /** Leaves out the rows below the window while the user types, because drawing rows is most of a keystroke's time. */
 function useVisibleFirst(rows: Row[], searched: string | undefined, allNeeded: boolean): Row[] {
   const typing = useResource(async () => true, [searched], { delay: 300 }).loading;
-  return typing && !allNeeded && scrollY === 0 ? rows.slice(0, Math.ceil(innerHeight / rowHeight)) : rows;
+  return typing && !allNeeded && !isReturning() && scrollY === 0
+    ? rows.slice(0, Math.ceil(innerHeight / rowHeight))
+    : rows;
 }
 
 export function Results({ search, fields, tailing }: { search: Search; fields?: Fields; tailing: boolean }) {
@@ -119,6 +123,8 @@ export function Results({ search, fields, tailing }: { search: Search; fields?: 
   const unknown = (first?._chronik.unknown_fields ?? []).filter(
     (name) => name !== "_key" || answered.text.includes("_key:") || answered.filters.some((f) => f.field === name),
   );
+  const needsHeaders = unknown.some((name) => name.startsWith("_header."));
+  const latest = useLatest(keyOf(answered), feed.rows);
   const error = feed.error ?? (overview.loading ? undefined : overview.error);
   const empty = first !== undefined && feed.rows.length === 0 && !error;
   const hint = empty ? hintOf(answered.text, fields?.types ?? new Map(), unknown) : undefined;
@@ -132,7 +138,13 @@ export function Results({ search, fields, tailing }: { search: Search; fields?: 
         <Failure error={error} stale={feed.error && feed.rows.length > 0} />
         <Incomplete failures={failures} />
         <Skipped records={feed.skipped} />
-        {unknown.length > 0 && empty && !hint && (
+        {first?._chronik.reading && !feed.error && <Notice tone="warn">{neutral(first._chronik.reading)}</Notice>}
+        {needsHeaders && (
+          <Notice tone="accent" action={!many && <IndexHeaders topic={search.topic} />}>
+            Headers can be searched only in a topic with search.headers=true.
+          </Notice>
+        )}
+        {unknown.length > 0 && empty && !hint && !needsHeaders && (
           <Notice tone="accent">The index has no field {unknown.join(", ")}. Check the spelling.</Notice>
         )}
         <Card
@@ -182,6 +194,8 @@ export function Results({ search, fields, tailing }: { search: Search; fields?: 
                 words={wordsOf(answered.text)}
                 columns={columns}
                 withTopic={many}
+                timeField={answered.timeField}
+                latest={latest}
                 actions={actions}
               />
             )}
@@ -196,6 +210,7 @@ export function Results({ search, fields, tailing }: { search: Search; fields?: 
         facets={facets}
         columns={columns}
         by={by}
+        filters={search.filters}
         overview={overview.data}
         actions={actions}
       />

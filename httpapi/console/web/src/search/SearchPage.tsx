@@ -6,6 +6,7 @@ import { useResource } from "../lib/resource";
 import { replaceParams, setParams, useParams } from "../lib/router";
 import { Browser } from "../records/Browser";
 import { TailButton } from "../records/feed";
+import { positionOf } from "../records/row";
 import { EnableSearch } from "../topics/dialogs";
 import { Welcome } from "../topics/Welcome";
 import { Failure, Loaded, Notice, Skeleton, useTitle } from "../ui/basics";
@@ -13,6 +14,8 @@ import { allTopics, Filters, isPattern, TimeButton, TopicButton } from "./contro
 import { loadFields } from "./fields";
 import { QueryInput } from "./QueryInput";
 import { Results } from "./Results";
+import { SavedButton } from "./Saved";
+import { Surrounding } from "./Surrounding";
 import { type Search, searchOf } from "./state";
 
 function Workspace({ search, tail }: { search: Search; tail: boolean }) {
@@ -38,7 +41,8 @@ function Workspace({ search, tail }: { search: Search; tail: boolean }) {
       <div class="search-bar">
         <TopicButton search={search} />
         <QueryInput text={search.text} topic={topic} fields={fields.data} scans={scanned !== undefined} />
-        {!scanned && <TimeButton search={search} />}
+        {!scanned && <TimeButton search={search} fields={fields.data} />}
+        {!scanned && <SavedButton search={search} />}
         {!scanned && (
           <TailButton
             tailing={tailing}
@@ -90,7 +94,9 @@ function FirstVisit() {
 export function SearchPage() {
   const params = useParams();
   const topic = params.get("topic");
+  const around = positionOf(params.get("around"));
   useTitle("Search");
+  if (around) return <Surrounding at={around} search={searchOf(params, around.topic)} />;
   return (
     <div class="page full">
       <h1 class="hidden">Search</h1>

@@ -1,11 +1,13 @@
 import { useState } from "preact/hooks";
-import type { Terms } from "../api/search";
+import type { Filtered, Terms } from "../api/search";
 import { clip, compact } from "../lib/format";
 import { setParams } from "../lib/router";
 import type { FieldActions } from "../records/ValueView";
 import { Button } from "../ui/basics";
 import { percent } from "../ui/charts";
+import { setFilters } from "./controls";
 import { bucketValue, type Overview } from "./overview";
+import { encodeFilter, type Filter } from "./state";
 
 export const maxFacets = 10;
 const listedFields = 40;
@@ -15,28 +17,35 @@ export const toggled = (list: string[], name: string) =>
 
 function Values({
   field,
-  terms,
-  total,
+  counts,
+  filters,
   actions,
 }: {
   field: string;
-  terms?: Terms;
-  total: number;
+  counts?: Filtered<Terms>;
+  filters: Filter[];
   actions: FieldActions;
 }) {
-  if (!terms) return null;
+  if (!counts?.inner) return null;
+  const { inner: terms, doc_count: total } = counts;
   return (
     <ul>
       {terms.buckets.map((bucket) => {
         const value = bucketValue(bucket);
         const text = clip(String(value), 100) || "(empty)";
+        const selected = filters.find((f) => encodeFilter(f) === encodeFilter({ field, value, exclude: false }));
         return (
           <li key={text}>
             <button
               type="button"
               class="facet-value"
               title={text}
-              onClick={(event) => actions.filter(field, value, event.altKey)}
+              aria-pressed={selected !== undefined}
+              onClick={(event) =>
+                selected
+                  ? setFilters(filters.filter((f) => f !== selected))
+                  : actions.filter(field, value, event.altKey)
+              }
             >
               <span class="share" style={{ width: percent(Math.min(bucket.doc_count / total, 1)) }} />
               <span class="text">{text}</span>
@@ -62,11 +71,12 @@ interface Props {
   facets: string[];
   columns: string[];
   by?: string;
+  filters: Filter[];
   overview?: Overview;
   actions: FieldActions;
 }
 
-export function Sidebar({ types, facets, columns, by, overview, actions }: Props) {
+export function Sidebar({ types, facets, columns, by, filters, overview, actions }: Props) {
   const [match, setMatch] = useState("");
   // "-" says that there are none, because no parameter means the default.
   const toggleFacet = (field: string) => setParams({ facet: [...toggled(facets, field), "-"] });
@@ -100,7 +110,7 @@ export function Sidebar({ types, facets, columns, by, overview, actions }: Props
             {column(field)}
             <Button kind="quiet" icon="close" label={`Remove the facet ${field}`} onClick={() => toggleFacet(field)} />
           </div>
-          <Values field={field} terms={overview?.facets.get(field)} total={overview?.total ?? 1} actions={actions} />
+          <Values field={field} counts={overview?.facets.get(field)} filters={filters} actions={actions} />
         </div>
       ))}
       <div class="facet">

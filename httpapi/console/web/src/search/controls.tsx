@@ -2,13 +2,14 @@ import { get } from "../api/client";
 import type { TopicList } from "../api/types";
 import { shownKey } from "../lib/bytes";
 import { clip, duration, inputTime, toSecond, units } from "../lib/format";
-import { href, navigate, query, setParams } from "../lib/router";
+import { href, navigate, query, setParams, useParams } from "../lib/router";
 import { Button } from "../ui/basics";
 import type { Choice } from "../ui/choices";
-import { Cancel, closeDialog, Dialog, Form, Input, openDialog, type Values } from "../ui/Dialog";
+import { Cancel, closeDialog, Dialog, Form, Input, openDialog, Select, type Values } from "../ui/Dialog";
 import { Icon } from "../ui/Icon";
 import { Picker } from "../ui/Picker";
-import { encodeFilter, type Filter, type Search, timeOf } from "./state";
+import type { Fields } from "./fields";
+import { encodeFilter, eventTime, type Filter, type Search, timeOf } from "./state";
 
 export const allTopics = "*";
 export const isPattern = (topic: string) => /[*,]/.test(topic);
@@ -46,7 +47,13 @@ function rangeLabel(from: string, to: string): string {
   return `${a.slice(5)} – ${b.slice(a.slice(0, 10) === b.slice(0, 10) ? 11 : 5)}`;
 }
 
-function TimeDialog({ from, to }: { from: string; to: string }) {
+function TimeDialog({ search: { from, to, timeField }, fields }: { search: Search; fields?: Fields }) {
+  const dates = [...(fields?.types ?? [])].filter(([, type]) => type === "date").map(([name]) => name);
+  const names = [...new Set([eventTime, "_timestamp", ...dates, timeField])];
+  const labels: Record<string, string> = {
+    [eventTime]: "@timestamp: when the event happened",
+    _timestamp: "Record timestamp: when it was produced",
+  };
   const choose = (start: string | number, end: string | number) => {
     closeDialog();
     setParams({ from: start, to: end, snapshot: null, ...(end ? { tail: null } : {}) });
@@ -87,16 +94,22 @@ function TimeDialog({ from, to }: { from: string; to: string }) {
             defaultValue={inputTime(timeOf(to) ?? Date.now())}
           />
         </div>
-        <p class="muted">Record timestamps, in {Intl.DateTimeFormat().resolvedOptions().timeZone}.</p>
+        <Select
+          label="Time field"
+          hint={`If a record has no @timestamp, its record timestamp is used. Times are in ${Intl.DateTimeFormat().resolvedOptions().timeZone}.`}
+          value={useParams().get("time") ?? eventTime}
+          options={names.map((name) => [name, labels[name] ?? name])}
+          onChange={(name) => setParams({ time: name === eventTime ? null : name })}
+        />
       </Form>
     </Dialog>
   );
 }
 
-export const TimeButton = ({ search: { from, to } }: { search: Search }) => (
-  <Button icon="clock" onClick={() => openDialog(<TimeDialog from={from} to={to} />)}>
+export const TimeButton = ({ search, fields }: { search: Search; fields?: Fields }) => (
+  <Button icon="clock" onClick={() => openDialog(<TimeDialog search={search} fields={fields} />)}>
     <span class="hidden">Time range: </span>
-    <span class="text">{rangeLabel(from, to)}</span>
+    <span class="text">{rangeLabel(search.from, search.to)}</span>
     <Icon name="down" />
   </Button>
 );
@@ -107,9 +120,10 @@ export function Filters({ search: { filters, snapshot } }: { search: Search }) {
   if (filters.length === 0 && !snapshot) return null;
   return (
     <ul class="pills" aria-label="Filters">
-      {filters.map((filter) => {
+      {filters.map((filter, at) => {
+        const alternative = !filter.exclude && filters.slice(0, at).some((f) => !f.exclude && f.field === filter.field);
         const field = filter.field === "_key" ? "key" : filter.field === "_index" ? "topic" : filter.field;
-        const text = `${filter.exclude ? "NOT " : ""}${field}: ${clip(shownKey(String(filter.value)), 60)}`;
+        const text = `${filter.exclude ? "NOT " : alternative ? "OR " : ""}${field}: ${clip(shownKey(String(filter.value)), 60)}`;
         return (
           <li key={encodeFilter(filter)} class={filter.exclude ? "bad" : "accent"}>
             {text}

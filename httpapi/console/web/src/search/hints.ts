@@ -29,6 +29,10 @@ export function hintOf(typed: string, types: Map<string, string>, unknown: strin
     unknown.includes("key")
       ? rewrite("A record's key is the field _key.", (part) => part.replace(/(^|[\s(+-])key:/g, "$1_key:"))
       : undefined;
+  const header = () =>
+    unknown.some((name) => /^_?headers?\./.test(name) && !name.startsWith("_header."))
+      ? rewrite("A header is the field _header.NAME.", (part) => part.replace(/(^|[\s(+-])_?headers?\./g, "$1_header."))
+      : undefined;
   const colon = () =>
     !query.includes('"') && unknown.some((name) => query.includes(`${name}: `))
       ? {
@@ -51,6 +55,7 @@ export function hintOf(typed: string, types: Map<string, string>, unknown: strin
       part.replace(/(?<=\s)(and|or)(?=\s)|(?<=^|[\s(])not(?=\s)/g, (word) => word.toUpperCase()),
     ) ??
     key() ??
+    header() ??
     colon() ??
     number()
   );

@@ -31,7 +31,7 @@ export class Hits implements Source {
   /** Asks for fewer hits if the records are too large for one response. */
   private async find(body: object, size: number, signal: AbortSignal): Promise<SearchResponse & { size: number }> {
     const order = this.asked.oldestFirst ? "asc" : "desc";
-    const sort = [{ _timestamp: order }, { _offset: order }]; // the records of a batch often share a millisecond
+    const sort = [{ [this.asked.timeField]: order }, { _offset: order }]; // the records of a batch often share a millisecond
     try {
       return { ...(await search(this.asked.topic, { sort, size, ...body }, signal)), size };
     } catch (error) {

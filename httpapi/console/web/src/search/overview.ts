@@ -1,7 +1,9 @@
 // The total, the histogram and the facets: a second request, so that the rows never wait for it.
-import { failuresOf, search, type Terms, type Timeline } from "../api/search";
+
+import { type Filtered, failuresOf, search, type Terms, type Timeline } from "../api/search";
 import { units } from "../lib/format";
 import type { Scalar } from "../lib/json";
+import { sortedTime } from "../records/row";
 import { exactField, type Fields } from "./fields";
 import { queryOf, type Search, timeOf } from "./state";
 
@@ -15,7 +17,7 @@ export interface Bar {
 export interface Overview {
   total: number;
   bars: Bar[];
-  facets: Map<string, Terms | undefined>;
+  facets: Map<string, Filtered<Terms> | undefined>;
   failures: string[];
 }
 
@@ -55,10 +57,10 @@ async function boundsOf(asked: Search, body: object, signal: AbortSignal): Promi
     ["asc", "desc"].map(async (order) => {
       const { hits } = await search(
         asked.topic,
-        { ...body, size: 1, _source: false, sort: [{ _timestamp: order }] },
+        { ...body, size: 1, _source: false, sort: [{ [asked.timeField]: order }] },
         signal,
       );
-      return Number(String(hits.hits[0]?.fields._timestamp?.[0]));
+      return sortedTime(hits.hits[0]?.sort);
     }),
   );
   return first !== undefined && last !== undefined && last >= first ? [first, last] : undefined;
@@ -71,37 +73,47 @@ export async function loadOverview(
   by: string | undefined,
   signal: AbortSignal,
 ): Promise<Overview> {
-  const body = { query: queryOf(asked), max_offset: asked.snapshot };
+  // A facet counts its values regardless of those that are selected in it, so that the user can select more.
+  const selected = asked.filters.filter((f) => !f.exclude && facets.includes(f.field));
+  const within = (except: string | undefined, inner?: object) => ({
+    filter: queryOf({ ...asked, text: "", from: "", to: "", filters: selected.filter((f) => f.field !== except) }),
+    aggs: inner && { inner },
+  });
   const aggs: Record<string, object> = Object.fromEntries(
-    facets.map((name, at) => [at, { terms: { field: exactField(fields, name), size: 5 } }]),
+    facets.map((name, at) => {
+      const size = 5 + selected.filter((f) => f.field === name).length;
+      return [at, within(name, { terms: { field: exactField(fields, name), size } })];
+    }),
   );
-  const bounds = await boundsOf(asked, body, signal);
+  aggs.timeline = within(undefined);
+  const bounds = await boundsOf(asked, { query: queryOf(asked), max_offset: asked.snapshot }, signal);
   const span = bounds ? bounds[1] - bounds[0] : 0;
   const step = steps.find((one) => span / one < maxBars && (one >= s || span > 0)) ?? Math.ceil(span / maxBars / d) * d;
   if (bounds) {
     const [min, max] = bounds.map((time) => Math.floor(time / step) * step) as typeof bounds;
-    aggs.timeline = {
+    aggs.timeline = within(undefined, {
       date_histogram: {
-        field: "_timestamp",
+        field: asked.timeField,
         fixed_interval: `${step}ms`,
         min_doc_count: 0,
         extended_bounds: { min, max },
         hard_bounds: { min, max: max + step }, // excludes its end; a wrong timestamp must not add years of bars
       },
       aggs: by ? { by: { terms: { field: exactField(fields, by), size: 8 } } } : undefined,
-    };
+    });
   }
-  const response = await search(asked.topic, { ...body, size: 0, track_total_hits: true, aggs }, signal);
-  const timeline = response.aggregations?.timeline as Timeline | undefined;
+  const query = queryOf({ ...asked, filters: asked.filters.filter((f) => !selected.includes(f)) });
+  const response = await search(asked.topic, { query, max_offset: asked.snapshot, size: 0, aggs }, signal);
+  const timeline = response.aggregations?.timeline as Filtered<Timeline> | undefined;
   return {
-    total: response.hits.total?.value ?? 0,
-    bars: (timeline?.buckets ?? []).map((bucket) => ({
+    total: timeline?.doc_count ?? 0,
+    bars: (timeline?.inner?.buckets ?? []).map((bucket) => ({
       start: Number(String(bucket.key)),
       end: Number(String(bucket.key)) + step,
       count: bucket.doc_count,
       parts: new Map(bucket.by?.buckets.map((part) => [String(bucketValue(part)), part.doc_count])),
     })),
-    facets: new Map(facets.map((field, at) => [field, response.aggregations?.[at] as Terms | undefined])),
+    facets: new Map(facets.map((field, at) => [field, response.aggregations?.[at] as Filtered<Terms> | undefined])),
     failures: failuresOf(response),
   };
 }

@@ -18,10 +18,15 @@ export interface Search {
   /** Empty, a time in ms, or a time before now such as -15m. */
   from: string;
   to: string;
+  /** The field that from and to apply to, and that orders the records. */
+  timeField: string;
   oldestFirst: boolean;
   /** Of a shared link: it leaves out the records that came later. */
   snapshot?: Snapshot;
 }
+
+/** The time of the event. For a record without this field, it is the record's timestamp. */
+export const eventTime = "@timestamp";
 
 export const encodeFilter = ({ field, value, exclude }: Filter) => (exclude ? "-" : "") + stringify([field, value]);
 
@@ -40,6 +45,7 @@ export function searchOf(params: URLSearchParams, topic: string): Search {
     filters: params.getAll("f").flatMap(decodeFilter),
     from: params.get("from") ?? "",
     to: params.get("to") ?? "",
+    timeField: params.get("time") ?? eventTime,
     oldestFirst: params.get("order") === "oldest",
     snapshot: isObject(snapshot) ? (snapshot as Snapshot) : undefined,
   };
@@ -85,15 +91,43 @@ function orKey(text: string, query: object): object {
   return key === undefined ? query : { bool: { should: [query, { term: { _key: key } }] } };
 }
 
-export function queryOf({ text, filters, from, to }: Search): object {
-  const terms = (exclude: boolean) =>
-    filters.filter((f) => f.exclude === exclude).map((f) => ({ term: { [wholeField(f.field, f.value)]: f.value } }));
-  const filter: object[] = terms(false);
+const termOf = ({ field, value }: Filter) => ({ term: { [wholeField(field, value)]: value } });
+
+/** The values that a user has selected, by field. A record needs one value of each field. */
+function selections(filters: Filter[]): Filter[][] {
+  const selected = filters.filter((f) => !f.exclude);
+  return [...new Set(selected.map((f) => f.field))].map((field) => selected.filter((f) => f.field === field));
+}
+
+export function queryOf({ text, filters, from, to, timeField }: Search): object {
+  const filter: object[] = selections(filters).map((values) => ({ bool: { should: values.map(termOf) } }));
   const query = withClosingParentheses(completed(text));
   if (query) filter.push(orKey(text, { query_string: { query, default_operator: "AND" } }));
   const [gte, lt] = [timeOf(from), timeOf(to)];
-  if (gte !== undefined || lt !== undefined) filter.push({ range: { _timestamp: { gte, lt } } });
-  return { bool: { filter, must_not: terms(true) } };
+  if (gte !== undefined || lt !== undefined)
+    filter.push({ range: { [timeField]: { gte, lt, format: "epoch_millis" } } });
+  return { bool: { filter, must_not: filters.filter((f) => f.exclude).map(termOf) } };
+}
+
+/** The text and the filters as one query string. */
+export function queryStringOf({ text, filters }: Search): string {
+  const clause = ({ field, value }: Filter) =>
+    `${wholeField(field, value).replace(/[^\p{L}\p{N}_.@]/gu, "\\$&")}:"${String(value).replace(/["\\]/g, "\\$&")}"`;
+  const clauses = [
+    ...selections(filters).map((values) =>
+      values.length > 1 ? `(${values.map(clause).join(" OR ")})` : values.map(clause).join(),
+    ),
+    ...filters.filter((f) => f.exclude).map((f) => `NOT ${clause(f)}`),
+  ];
+  const typed = text.trim();
+  return [typed && (clauses.length > 0 ? `(${typed})` : typed), ...clauses].filter(Boolean).join(" AND ");
+}
+
+/** The key that a search may be for: that of its filter, of _key:KEY, or its only word. */
+export function keyOf({ text, filters }: Search): string | undefined {
+  const [, word, phrase] = text.trim().match(/^(?:_key:)?(?:([^\s"\\]+)|"([^"\\]+)")$/) ?? [];
+  const filter = filters.find((f) => f.field === "_key" && !f.exclude);
+  return filter ? String(filter.value) : (word ?? phrase);
 }
 
 /** The words to mark in the results. */

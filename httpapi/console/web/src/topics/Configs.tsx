@@ -1,6 +1,6 @@
 import { useState } from "preact/hooks";
 import { type Config, type ConfigResource, describeConfigs, setConfig } from "../api/kafka";
-import { bytes, duration, label } from "../lib/format";
+import { bytes, duration, label, withoutUnit } from "../lib/format";
 import { useResource } from "../lib/resource";
 import { replaceParams, useParams } from "../lib/router";
 import { Badge, Button, Card, FilterInput, Loaded, Notice } from "../ui/basics";
@@ -22,6 +22,10 @@ function lossOf({ Name, Value }: Config, next: string): string | undefined {
   const limit = (text: string | null) => (Number(text) < 0 ? Infinity : Number(text));
   const lower = next !== "" && limit(next) < limit(Value);
   const adds = (policy: string) => Name === "cleanup.policy" && next.includes(policy) && !Value?.includes(policy);
+  if (Name === "delete.retention.ms" && lower)
+    return `Tombstones older than ${duration(Number(next))} will be deleted.`;
+  if (Name === "remote.storage.enable" && Value === "true" && next === "false")
+    return "Records that are only in tiered storage may be deleted.";
   if (Name === "retention.ms" && lower) return `Records older than ${duration(Number(next))} will be deleted.`;
   if (Name === "retention.bytes" && lower)
     return `The oldest records beyond ${bytes(Number(next))} in each partition will be deleted.`;
@@ -34,18 +38,36 @@ function lossOf({ Name, Value }: Config, next: string): string | undefined {
 
 function Edit({ resource, config }: { resource: ConfigResource; config: Config }) {
   const [value, setValue] = useState(config.Value ?? "");
-  const loss = lossOf(config, value.trim());
-  const save = () => setConfig(resource, config.Name, value.trim()).then(() => `Changed ${config.Name}`);
+  const [agreedTo, setAgreedTo] = useState<string>();
+  const next = withoutUnit(config.Name, value.trim());
+  const loss = lossOf(config, next);
+  const save = () => setConfig(resource, config.Name, next).then(() => `Changed ${config.Name}`);
   return (
-    <FormDialog title={config.Name} submit="Save" danger={loss !== undefined} onSubmit={save}>
+    <FormDialog
+      title={config.Name}
+      submit="Save"
+      danger={loss !== undefined}
+      disabled={loss !== undefined && agreedTo !== next}
+      onSubmit={save}
+    >
       <p class="muted">{config.Documentation}</p>
       <Input
         label="Value"
         value={value}
-        hint={readable(config.Name, value)}
+        hint={readable(config.Name, next)}
         onInput={(event) => setValue(event.currentTarget.value)}
       />
       {loss && <Notice tone="warn">{loss}</Notice>}
+      {loss && (
+        <label class="checkbox">
+          <input
+            type="checkbox"
+            checked={agreedTo === next}
+            onChange={(event) => setAgreedTo(event.currentTarget.checked ? next : undefined)}
+          />
+          <span>Delete this data. It cannot be undone.</span>
+        </label>
+      )}
     </FormDialog>
   );
 }

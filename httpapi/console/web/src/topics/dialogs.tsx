@@ -1,13 +1,19 @@
 import { createTopic, deleteTopic, setConfig, setPartitions, topicResource } from "../api/kafka";
 import type { TopicLine } from "../api/types";
-import { bytes, count, plural } from "../lib/format";
+import { bytes, count, plural, withoutUnit } from "../lib/format";
 import { href, navigate, topicHref } from "../lib/router";
 import { Button } from "../ui/basics";
 import { Checkbox, confirm, FormDialog, Input, Select, type Values } from "../ui/Dialog";
 
 async function create(values: Values) {
   const name = values("name");
-  const configs = { "search.enable": String(values("search") !== ""), "cleanup.policy": values("policy") };
+  const configs: Record<string, string> = {
+    "search.enable": String(values("search") !== ""),
+    "cleanup.policy": values("policy"),
+  };
+  const retention = values("retention").trim();
+  if (/^\d+$/.test(retention)) throw new Error("Give the retention a unit, such as 12h or 3d");
+  if (retention) configs["retention.ms"] = withoutUnit("retention.ms", retention);
   await createTopic(name, Number(values("partitions") || -1), Number(values("replicas") || -1), configs);
   navigate(topicHref(name));
   return `Created topic ${name}`;
@@ -27,6 +33,12 @@ export const CreateTopic = () => (
         ["delete", "Delete records after the retention time"],
         ["compact", "Compact: keep the latest record of each key"],
       ]}
+    />
+    <Input
+      label="Retention"
+      name="retention"
+      placeholder="Default"
+      hint="Such as 12h or 3d; -1 keeps records forever"
     />
     <Checkbox name="search" defaultChecked>
       Make it searchable
@@ -64,6 +76,19 @@ export const confirmDelete = ({ name, records, partitions }: TopicLine) =>
     run: () => deleteTopic(name).then(() => navigate(href("topics"))),
     done: `Deleted topic ${name}`,
   });
+
+export function IndexHeaders({ topic }: { topic: string }) {
+  const ask = () =>
+    confirm({
+      title: `Index the headers of ${topic}`,
+      submit: "Index headers",
+      harmless: true,
+      body: "This sets search.headers=true. The brokers rebuild the topic's index in the background.",
+      run: () => setConfig(topicResource(topic), "search.headers", "true"),
+      done: "Headers are being indexed. Results say so while they are incomplete",
+    });
+  return <Button onClick={ask}>Index headers</Button>;
+}
 
 export function EnableSearch({ topic }: { topic: TopicLine }) {
   const ask = () =>

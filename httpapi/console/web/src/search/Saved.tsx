@@ -1,0 +1,170 @@
+import { call, get } from "../api/client";
+import { clip, count } from "../lib/format";
+import { live, useResource } from "../lib/resource";
+import { href, useParams } from "../lib/router";
+import { Badge, Button, Loaded } from "../ui/basics";
+import { closeDialog, confirm, Dialog, FormDialog, Input, openDialog, type Values } from "../ui/Dialog";
+import { Table } from "../ui/Table";
+import { copy } from "../ui/toast";
+import { eventTime, queryStringOf, type Search } from "./state";
+
+interface SavedSearch {
+  name: string;
+  topics: string[];
+  query: string;
+  columns: string[];
+  window?: string;
+  time_field: string;
+  owner: string;
+  can_change: boolean;
+  last_evaluation?: { count: number | null; error?: string };
+  alert_rule?: string;
+}
+
+const pathOf = (name: string) => `searches/${encodeURIComponent(name)}`;
+
+/** The space after the query ends its last word, so that it is not a prefix. */
+const linkOf = (saved: SavedSearch) =>
+  href("search", {
+    topic: saved.topics.join(","),
+    q: saved.query && `${saved.query} `,
+    column: saved.columns,
+    from: saved.window && `-${saved.window}`,
+    time: saved.time_field === eventTime ? null : saved.time_field,
+  });
+
+function SaveDialog({ search, existing }: { search: Search; existing: string[] }) {
+  const columns = useParams().getAll("column");
+  const save = async (values: Values) => {
+    const name = values("name").trim();
+    const body = {
+      topics: search.topic.split(","),
+      query: values("query"),
+      columns,
+      window: values("window").trim(),
+      time_field: search.timeField,
+    };
+    await call("PUT", pathOf(name), { body });
+    return `${existing.includes(name) ? "Replaced" : "Saved"} the search ${name}`;
+  };
+  return (
+    <FormDialog title="Save this search" submit="Save" onSubmit={save}>
+      <Input label="Name" name="name" required maxLength={100} hint="A saved search with the same name is replaced." />
+      <Input label="Query" name="query" defaultValue={queryStringOf(search)} />
+      <Input
+        label="Window"
+        name="window"
+        placeholder="None"
+        hint="With a window such as 5m, the cluster counts the matches every minute, so that Prometheus can alert on them."
+      />
+    </FormDialog>
+  );
+}
+
+const RuleDialog = ({ name, rule }: { name: string; rule: string }) => (
+  <Dialog wide title={`Alert rule for ${name}`}>
+    <div class="form">
+      <p>Save this as a file, and add it to rule_files in the configuration of a Prometheus that scrapes all nodes.</p>
+      {/* biome-ignore lint/a11y/noNoninteractiveTabindex: the keyboard must be able to scroll it */}
+      <pre class="code" tabIndex={0}>
+        {rule}
+      </pre>
+      <div class="form-actions">
+        <Button icon="copy" onClick={() => copy(rule, "the rule")}>
+          Copy
+        </Button>
+      </div>
+    </div>
+  </Dialog>
+);
+
+function Matches({ window, last_evaluation: last }: SavedSearch) {
+  if (!last) return <span class="muted">No window</span>;
+  if (last.count !== null)
+    return (
+      <>
+        {count(last.count)}&nbsp;in&nbsp;{window}
+      </>
+    );
+  return (
+    <>
+      <Badge tone="warn">Unknown</Badge>
+      <small>{last.error}</small>
+    </>
+  );
+}
+
+function Actions({ name, alert_rule, can_change }: SavedSearch) {
+  const remove = () =>
+    confirm({
+      title: `Delete the saved search ${name}`,
+      submit: "Delete",
+      body: "Its metric disappears too. The records stay.",
+      run: () => call("DELETE", pathOf(name)),
+      done: `Deleted the saved search ${name}`,
+    });
+  return (
+    <>
+      {alert_rule && (
+        <Button
+          kind="quiet"
+          label={`Alert rule for ${name}`}
+          onClick={() => openDialog(<RuleDialog name={name} rule={alert_rule} />)}
+        >
+          Alert rule
+        </Button>
+      )}
+      {can_change && (
+        <Button kind="quiet" label={`Delete ${name}`} onClick={remove}>
+          Delete
+        </Button>
+      )}
+    </>
+  );
+}
+
+function SavedDialog({ search }: { search: Search }) {
+  const list = useResource(
+    async (signal) => (await get<{ searches: SavedSearch[] }>("searches", signal)).searches,
+    [],
+    live,
+  );
+  const save = () => openDialog(<SaveDialog search={search} existing={list.data?.map((one) => one.name) ?? []} />);
+  return (
+    <Dialog wide title="Saved searches">
+      <Loaded from={list}>
+        {(searches) => (
+          <Table
+            label="Saved searches"
+            rows={searches}
+            empty="No search has been saved."
+            columns={[
+              {
+                title: "Name",
+                cell: (s) => (
+                  <>
+                    <a href={linkOf(s)} onClick={closeDialog}>
+                      {s.name}
+                    </a>
+                    <small class="mono">{clip(`${s.topics.join(",")}: ${s.query}`, 120)}</small>
+                  </>
+                ),
+              },
+              { title: "Matches", cell: (s) => <Matches {...s} /> },
+              { title: "Actions", kind: "actions", cell: (s) => <Actions {...s} /> },
+            ]}
+          />
+        )}
+      </Loaded>
+      <div class="card-foot center">
+        <Button icon="plus" onClick={save}>
+          Save this search
+        </Button>
+      </div>
+    </Dialog>
+  );
+}
+
+export const SavedButton = ({ search }: { search: Search }) => (
+  <Button onClick={() => openDialog(<SavedDialog search={search} />)}>Saved</Button>
+);

@@ -1,0 +1,176 @@
+package ingest
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/raftmeta"
+)
+
+const (
+	// defaultFields is the default of search.fields.
+	defaultFields = "_value:text,*"
+	// maxNamed is how many fields search.fields gets by name. Each takes memory in the index of every partition, whether
+	// or not a record has it.
+	maxNamed = 500
+	// maxFieldsBytes keeps search.fields within the 32,767 bytes that Kafka clients can read of a config.
+	maxFieldsBytes = 30_000
+)
+
+// merged returns the entries of several mappings. A later entry replaces an earlier one with its name.
+func merged(lists ...string) (all []entry) {
+	at := map[string]int{}
+	for _, list := range lists {
+		for _, e := range parseEntries(list) {
+			key := e.name
+			if e.kind == "" { // the * that indexes all fields is not the pattern *
+				key = ""
+			}
+			if i, known := at[key]; known {
+				all[i] = e
+			} else {
+				at[key], all = len(all), append(all, e)
+			}
+		}
+	}
+	return all
+}
+
+// searchConfigs returns the topic configs that apply some entries.
+//
+// A large mapping, such as that of the Elastic Common Schema, cannot name all its fields. It need not: an unmapped field
+// already finds numbers, dates, addresses and words. Only keywords differ, and patterns cover those at no cost to the
+// index. The patterns are the longest prefixes of the keywords that fit.
+func (q *request) searchConfigs(entries []entry) (map[string]string, error) {
+	var named, patterns, other []entry
+	for _, e := range entries {
+		switch {
+		case e.kind == "" || e.isAlias() || strings.Contains(e.kind, "(") || e.name == schema.ValueField:
+			other = append(other, e)
+		case e.isPattern():
+			patterns = append(patterns, e)
+		default:
+			named = append(named, e)
+		}
+	}
+	for len(patterns) > 0 && patterns[len(patterns)-1].kind == textKind { // that is the default
+		patterns = patterns[:len(patterns)-1]
+	}
+	fields := formatEntries(slices.Concat(other, needed(named, patterns, false), patterns))
+	if len(named) <= maxNamed && len(fields) <= maxFieldsBytes {
+		return map[string]string{schema.KeyFields: fields}, nil
+	}
+	keywords := slices.DeleteFunc(slices.Clone(named), func(e entry) bool { return e.kind != keywordKind || isKeyword(patterns, e.name) })
+	for _, length := range []int{maxName, 48, 32, 24, 20, 16, 12, 10, 8, 7, 6, 5, 4, 3, 2, 1, 0} {
+		prefixes := prefixPatterns(keywords, length)
+		if len(formatEntries(prefixes)) > maxFieldsBytes {
+			continue
+		}
+		all := slices.Concat(prefixes, patterns)
+		kept := needed(named, all, true)
+		fields = formatEntries(slices.Concat(other, kept, all))
+		if len(kept) > maxNamed || len(fields) > maxFieldsBytes {
+			continue
+		}
+		if len(prefixes) > 0 {
+			q.warning = "the mapping is large, so search.fields has prefixes of its keyword fields; unmapped fields with those " +
+				"prefixes are keywords too"
+		}
+		return map[string]string{schema.KeyFields: fields, schema.KeyMaxFields: "1000"}, nil
+	}
+	return nil, badMapping("the mapping has too many aliases, analyzers, or text fields among its keywords: remove unused fields")
+}
+
+// needed returns the fields that search.fields must name. If few is set, they are only the texts that a pattern would
+// turn into keywords, and the first addresses, which sort differently from strings.
+func needed(named, patterns []entry, few bool) (kept []entry) {
+	for _, e := range named {
+		isText := e.kind == textKind || e.kind == bothKind
+		switch {
+		case isText && isKeyword(patterns, e.name):
+			kept = append(kept, entry{e.name, textKind})
+		case e.kind == bothKind:
+		case !few || e.kind == "ip" && len(kept) < maxNamed/4:
+			kept = append(kept, e)
+		}
+	}
+	return kept
+}
+
+func isKeyword(patterns []entry, name string) bool {
+	i := slices.IndexFunc(patterns, func(p entry) bool { return schema.Matches(p.name, name) })
+	return i >= 0 && patterns[i].kind == keywordKind
+}
+
+// prefixPatterns returns patterns that cover the fields with up to length characters of their names.
+func prefixPatterns(fields []entry, length int) (patterns []entry) {
+	var prefixes []string
+	for _, e := range fields {
+		prefixes = append(prefixes, fmt.Sprintf("%.*s", length, e.name))
+	}
+	slices.Sort(prefixes)
+	for _, prefix := range slices.Compact(prefixes) {
+		patterns = append(patterns, entry{prefix + "*", keywordKind})
+	}
+	return patterns
+}
+
+// putMapping adds fields to the search.fields of a topic. As in Elasticsearch, the type of a field cannot change.
+func (h *handler) putMapping(ctx context.Context, q *request) (reply, error) {
+	changer, err := q.changer("write_index_only", "include_type_name")
+	if err != nil {
+		return reply{}, err
+	}
+	if err := changer.SetTopicConfigs(ctx, q.index, nil); err != nil {
+		return reply{}, err
+	}
+	r := &reading{}
+	if err := r.readMapping(q.memory, q.body); err != nil {
+		return reply{}, err
+	}
+	q.warnOfIgnored(r)
+	// A second round repairs what a concurrent request has overwritten.
+	for range 2 {
+		if err := h.Meta.CatchUp(ctx); err != nil {
+			return reply{}, unavailable("the mapping cannot be changed now: %v", err)
+		}
+		t, ok := h.Meta.Image().Topic(q.who.Tenant, q.index)
+		if !ok {
+			return reply{}, noIndex(q.index, "")
+		}
+		configs, err := q.changedConfigs(t, r.fields)
+		if err == nil {
+			err = changer.SetTopicConfigs(ctx, q.index, configs)
+		}
+		if err != nil {
+			return reply{}, err
+		}
+	}
+	return q.respond(object{"acknowledged": true})
+}
+
+func (q *request) changedConfigs(t *raftmeta.Topic, fields string) (map[string]string, error) {
+	current, set := t.Config[schema.KeyFields]
+	if !set {
+		current = defaultFields
+	}
+	has := map[string]string{}
+	for _, e := range parseEntries(current) {
+		has[e.name] = e.kind
+	}
+	for _, e := range parseEntries(fields) {
+		was, _, _ := strings.Cut(has[e.name], "(")
+		if kind := strings.Replace(e.kind, bothKind, textKind, 1); was != "" && !e.isPattern() && !strings.HasPrefix(kind, was) {
+			return nil, invalid("mapper [%s] cannot be changed from type [%s] to [%s]; change search.fields of the topic instead",
+				e.name, was, kind)
+		}
+	}
+	configs, err := q.searchConfigs(merged(current, fields, current))
+	if configs[schema.KeyFields] == current {
+		return nil, nil
+	}
+	return configs, err
+}

@@ -1,0 +1,122 @@
+package ingest
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/chronik-stream/chronik/index/schema"
+)
+
+func (w *world) fieldsOf(topic string) string {
+	w.t.Helper()
+	t, ok := w.img.Topic("", topic)
+	if !ok {
+		w.t.Fatalf("topic %s does not exist", topic)
+	}
+	if _, err := schema.ParseConfig(t.Config); err != nil {
+		w.t.Error(err)
+	}
+	return strings.TrimPrefix(t.Config[schema.KeyFields], defaultFields+",")
+}
+
+func TestMappingsBecomeSearchFields(t *testing.T) {
+	for mapping, want := range map[string]string{
+		`{"properties":{"a":{"properties":{"ip":{"type":"ip"}}},"n":{"type":"short"},"x":{"type":"float"}}}`:        "a.ip:ip,n:long,x:double",
+		`{"_doc":{"properties":{"@timestamp":{"type":"date"},"at":{"type":"date","format":"date_optional_time"}}}}`: "at:date",
+		`{"properties":{"m":{"type":"text","analyzer":"german"},"l":{"type":"flattened"}}}`:                         "m:text(analyzer=de),l.*:keyword",
+		`{"properties":{"m":{"type":"text","fields":{"keyword":{"type":"keyword"},"raw":{"type":"keyword"}}}}}`:     "m.raw:alias(m.keyword)",
+		`{"properties":{"k":{"type":"keyword","fields":{"text":{"type":"text"}}},"o":{"type":"alias","path":"k"}}}`: "o:alias(k),k:keyword",
+		`{"dynamic_templates":[{"m":{"match":"message","mapping":{"type":"text"}}},` +
+			`{"s":{"match_mapping_type":"string","mapping":{"type":"keyword"}}}]}`: "message:text,*.message:text,*:keyword",
+	} {
+		w := newWorld(t)
+		w.expect("PUT /own", `{"mappings":`+mapping+`}`, 200, "")
+		w.expect("PUT /later", "", 200, "")
+		w.expect("PUT /later/_mapping", mapping, 200, "")
+		w.expect("PUT /later/_mapping", mapping, 200, "")
+		w.expect("PUT /_template/l", `{"index_patterns":"legacy","mappings":`+mapping+`}`, 200, "")
+		w.expect("PUT /_template/m", `{"index_patterns":"legacy","order":1}`, 200, "")
+		w.expect("PUT /_component_template/c", `{"template":{"mappings":`+mapping+`}}`, 200, "")
+		w.expect("PUT /_index_template/i", `{"index_patterns":"composed","composed_of":["c"]}`, 200, "")
+		w.expect("DELETE /_component_template/c", "", 400, "still used")
+		w.expect("POST /legacy/_doc", "{}", 201, "")
+		w.expect("POST /composed/_doc", "{}", 201, "")
+		for _, topic := range []string{"own", "later", "legacy", "composed"} {
+			if got := w.fieldsOf(topic); got != want {
+				t.Errorf("%s: topic %s has %s, want %s", mapping, topic, got, want)
+			}
+		}
+	}
+}
+
+func TestMappingsThatWouldChangeResultsAreRejected(t *testing.T) {
+	w := newWorld(t)
+	w.expect("PUT /t", `{"mappings":{"properties":{"a":{"type":"ip"}}}}`, 200, "")
+	for field, reason := range map[string]string{
+		`{"type":"keyword"}`: "cannot be changed", `{"type":"join"}`: "[join]", `{"type":"text","analyzer":"mine"}`: "[mine]",
+		`{"type":"keyword","normalizer":"lowercase"}`: "[normalizer]", `{"type":"ip","null_value":"::1"}`: "[null_value]",
+		`{"type":"ip","copy_to":"b"}`: "[copy_to]", `{"type":"date","format":"dd.MM.yyyy"}`: "[dd.MM.yyyy]", `5`: "malformed",
+		`{"type":"keyword","fields":{"n":{"type":"long"}}}`: "[a.n]",
+	} {
+		w.expect("PUT /t/_mapping", `{"properties":{"a":`+field+`}}`, 400, reason)
+	}
+	w.expect("PUT /t/_mapping", `{"runtime":{"a":{"type":"long"}}}`, 400, "[runtime]")
+	w.expect("PUT /t*/_mapping", `{}`, 400, "name one index")
+	w.expect("DELETE /t,u", "", 400, "name one index")
+	w.expect("DELETE /t", "", 200, "acknowledged")
+	w.expect("DELETE /t", "", 404, "index_not_found_exception")
+	w.expect("DELETE /t?ignore_unavailable=true", "", 200, "")
+}
+
+func TestLargeMappingsFitIntoAConfig(t *testing.T) {
+	properties := object{"message": object{"type": "text"}, "source.ip": object{"type": "ip"}}
+	kindOf := func(i int) string { return []string{"keyword", "keyword", "long", "date", "keyword"}[i%5] }
+	nameOf := func(i int) string { return fmt.Sprintf("module%d.dataset%d.field_%d", i%60, i%7, i) }
+	for i := range 7000 {
+		properties[nameOf(i)] = object{"type": kindOf(i)}
+	}
+	properties[nameOf(0)+"_summary"] = object{"type": "text"}
+	body, _ := json.Marshal(object{"mappings": object{"properties": properties}})
+	w := newWorld(t)
+	w.expect("PUT /t", string(body), 200, "")
+	fields := w.fieldsOf("t")
+	config, _ := schema.ParseConfig(map[string]string{schema.KeyFields: fields})
+	m := schema.NewMapping(config)
+	if summary, _ := m.Resolve(nameOf(0) + "_summary"); len(fields) > maxFieldsBytes || len(config.Fields) > 5 ||
+		m.IsKeyword("message") || m.IsKeyword("other") || summary.Kind != schema.Text {
+		t.Errorf("%d bytes and %d named fields: %.300s", len(fields), len(config.Fields), fields)
+	}
+	for i := range 7000 {
+		if kindOf(i) == "keyword" && !m.IsKeyword(nameOf(i)) {
+			t.Fatalf("%s is not a keyword", nameOf(i))
+		}
+	}
+}
+
+func TestOTLPRejectsOnlyTheLineThatItCannotKeep(t *testing.T) {
+	for _, value := range []string{
+		`{"intValue":"9223372036854775808"}`, `{"intValue":1.5}`, `{"stringValue":"\ud800"}`, "{\"stringValue\":\"\xff\"}",
+		`{"stringValue":5}`, `{"doubleValue":1e999}`, `{"bytesValue":"*"}`,
+		strings.Repeat(`{"arrayValue":{"values":[`, 60) + strings.Repeat(`]}}`, 60),
+	} {
+		w := newWorld(t)
+		w.expect("POST /v1/logs", `{"resourceLogs":[{"scopeLogs":[{"logRecords":[{"body":`+value+`},`+
+			`{"body":{"intValue":9007199254740993.0}},{"body":{"stringValue":"\ufffd"}}]}]}]}`, 200, `"rejectedLogRecords":"1"`)
+		if got := w.values(otlpTopic, 0); !slices.Equal(got, []string{`{"body":9007199254740993}`, "{\"body\":\"\ufffd\"}"}) {
+			t.Errorf("%.40s: stored %q", value, got)
+		}
+	}
+}
+
+func TestShippersGetFailuresInAFormThatTheyRetry(t *testing.T) {
+	w := newWorld(t)
+	w.failing = map[int32]error{0: kerr.NotEnoughReplicas}
+	for agent, status := range map[string]int{"": 503, "syslog-ng 3.38.1/libcurl": 503, "Fluent-Bit": 503, "Vector": 200} {
+		w.expect("POST /t/_bulk", indexAction+"\n{}\n", status, "unavailable_shards_exception", "User-Agent", agent)
+	}
+}

@@ -1,0 +1,271 @@
+package exec
+
+import (
+	"errors"
+	"net/netip"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+	"unicode/utf8"
+
+	index "github.com/blevesearch/bleve_index_api"
+
+	"github.com/chronik-stream/chronik/index/dsl"
+	"github.com/chronik-stream/chronik/index/schema"
+)
+
+// A query must find the same records with a named field, a field pattern and the default field. The default field is
+// usually schema.ValueField, which has only words. This file adds what words cannot express: patterns that span
+// punctuation, networks, values without words, booleans, dates and ranges.
+
+// valueNode is the documents with a value of a Text field that a pattern matches as a whole. The records decide.
+type valueNode struct {
+	field      schema.Field
+	pattern    pattern
+	candidates node // every match is among them
+}
+
+func (n valueNode) matchedBy(x *recordReader) bool {
+	return slices.ContainsFunc(x.of(n.field), func(v recordValue) bool { return n.pattern.score(v.text) > 0 })
+}
+
+func (o *opener) values(n valueNode) (cursor, error) {
+	candidates, err := o.open(n.candidates, false, maybe)
+	if _, tooMany := errors.AsType[*dsl.Error](err); tooMany {
+		candidates, err = o.every()
+	}
+	if err != nil || o.chunk.Record == nil {
+		return emptyCursor{}, err
+	}
+	records := o.newDecider(n)
+	return scored{newChecked(candidates, func(doc uint64) (bool, error) { return records.holds(doc, n) }), 1}, nil
+}
+
+// textLeaf is a query on a mapped Text field. words is what it finds among the field's words.
+func (c *compiler) textLeaf(f schema.Field, q dsl.Leaf, words node) (node, error) {
+	if r, is := q.(dsl.Range); is && r.Folded && f.Path == schema.ValueField && len(c.mapping.mapping.Fields()) > 1 {
+		return c.rangeOfAnyField(r)
+	}
+	whole, err := c.wholeValue(f, q, words)
+	if err != nil {
+		return nil, err
+	}
+	nodes := []node{words, whole}
+	if text, ok := textOf(q); ok && f.Path == schema.ValueField {
+		typed, err := c.typedValues(f, text)
+		if err != nil {
+			return nil, err
+		}
+		nodes = append(nodes, typed...)
+	}
+	return anyOf(nodes...), nil
+}
+
+// textOf returns the text of a query that looks for a value.
+func textOf(q dsl.Query) (text string, ok bool) {
+	switch q := q.(type) {
+	case dsl.Match:
+		return q.Text, !q.LastPrefix && q.Analyzer == ""
+	case dsl.MatchPhrase:
+		return q.Text, q.Analyzer == ""
+	}
+	return "", false
+}
+
+// wholeValue returns the values of f that q matches as a whole, or nil if their words are enough.
+func (c *compiler) wholeValue(f schema.Field, q dsl.Query, words node) (node, error) {
+	n := valueNode{field: f, candidates: allNode{}}
+	standard := f.Analyzer == schema.DefaultAnalyzer
+	text, _ := textOf(q)
+	addresses, isNetwork := networkOf(text)
+	switch {
+	case isNetwork:
+		n.pattern = addresses
+		if standard && !strings.Contains(text, ":") { // an IPv4 address is one word
+			n.candidates = patternNode{f, addresses}
+		}
+	case c.isPunctuation(f, q):
+		n.pattern = equalPattern(text)
+	case spansWords(q):
+		var err error
+		n.pattern, err = c.valuePattern(q)
+		if err != nil {
+			return nil, err
+		}
+		others := boolNode{filter: []node{allNode{}}, mustNot: []node{words}}
+		if w, is := n.pattern.(wildcard); is && standard {
+			others.filter[0] = wordsOfWildcard(f, w)
+		}
+		n.candidates = others
+	default:
+		return nil, nil
+	}
+	return n, nil
+}
+
+// isPunctuation reports whether q is a part of a query string that has no words, but asks for a value such as "-".
+// In a text field, or without quotes, it does so only if the query has nothing else: a & b is a search for two words.
+func (c *compiler) isPunctuation(f schema.Field, q dsl.Query) bool {
+	text := ""
+	if phrase, is := q.(dsl.MatchPhrase); is && phrase.LeftOut && (c.literal || f.Kind == schema.Dynamic) {
+		text = phrase.Text
+	} else if m, is := q.(dsl.Match); is && m.LeftOut && c.literal {
+		text = m.Text
+	}
+	return text != "" && len(schema.Analyze(schema.DefaultAnalyzer, []byte(text))) == 0
+}
+
+// regexpSyntax matches the parts of a regular expression that are not literal punctuation.
+var regexpSyntax = regexp.MustCompile(`\\([^\pL\pN_])|\\.|\[(?:\\.|[^\]])*\]|\{[^}]*\}|[.*+?|()]`)
+
+// spansWords reports whether q is a pattern of a query string with a character that separates words.
+func spansWords(q dsl.Query) bool {
+	literal := ""
+	if w, is := q.(dsl.Wildcard); is && w.Folded {
+		literal = strings.NewReplacer("*", "", "?", "").Replace(w.Pattern)
+	} else if r, is := q.(dsl.Regexp); is && r.Folded {
+		literal = regexpSyntax.ReplaceAllString(r.Pattern, "$1")
+	}
+	return strings.ContainsFunc(literal, func(r rune) bool {
+		return r != '_' && !unicode.IsLetter(r) && !unicode.IsNumber(r) && !unicode.IsMark(r)
+	})
+}
+
+// valuePattern compiles a query for which spansWords is true. It ignores case, like the rest of a query string.
+func (c *compiler) valuePattern(q dsl.Query) (pattern, error) {
+	if r, is := q.(dsl.Regexp); is {
+		return newRegexp(r.Pattern, true, c.limits.Memory)
+	}
+	return newWildcard(q.(dsl.Wildcard).Pattern, true)
+}
+
+// wordsOfWildcard returns a query on the words of f that every value matches that w matches.
+func wordsOfWildcard(f schema.Field, w wildcard) node {
+	var text strings.Builder
+	for _, r := range w.runes {
+		if r < 0 || r >= utf8.RuneSelf { // other scripts have their own word boundaries and case folding
+			r = 0
+		}
+		text.WriteRune(unicode.ToLower(r))
+	}
+	inWord := func(r rune) bool { return isLetter(r) || unicode.IsDigit(r) || r == '_' }
+	var whole []node
+	for piece := range strings.FieldsFuncSeq(text.String(), func(r rune) bool { return r != 0 && r != '.' && !inWord(r) }) {
+		if !strings.Contains(piece, "\x00") {
+			whole = append(whole, allWords(piece, f))
+		}
+	}
+	if n := allImplied(whole); n != nil {
+		return n
+	}
+	longest := ""
+	for run := range strings.FieldsFuncSeq(text.String(), func(r rune) bool { return !inWord(r) }) {
+		if len(run) > len(longest) {
+			longest = run
+		}
+	}
+	if longest == "" {
+		return allNode{}
+	}
+	return patternNode{f, newWildcardOf(slices.Concat([]rune{anyText}, []rune(longest), []rune{anyText}), false)}
+}
+
+// typedValues returns the queries for the booleans, dates, addresses and numbers that text stands for, where the words
+// of value differ from it.
+func (c *compiler) typedValues(value schema.Field, text string) (nodes []node, err error) {
+	var kind schema.Kind
+	_, isDate := schema.ParseTime(text)
+	_, notAddress := netip.ParseAddr(text)
+	term, isScalar := schema.ScalarTerm(text)
+	switch {
+	case text == "true" || text == "false":
+		kind = schema.Boolean
+	case isScalar:
+		if usual, ok := schema.Spelling([]byte(term)); ok && usual != text && strings.ContainsAny(text, ".") {
+			nodes = append(nodes, allWords(usual, value))
+		}
+		return nodes, nil
+	case isDate && len(text) == len(time.DateOnly): // in 2026-01-31T12:00, the day and the hour are one word
+		kind, nodes = schema.Date, []node{endingInPrefix(phraseOf(value, value.Analyze([]byte(text+"T"))))}
+	case isDate:
+		kind = schema.Date
+	case notAddress == nil && strings.Contains(text, ":"):
+		kind = schema.IP
+	default:
+		return nil, nil
+	}
+	for _, f := range c.mapping.mapping.Fields() {
+		if f.Kind != kind && !(f.Mixed && kind != schema.IP) {
+			continue
+		}
+		n, err := c.node(dsl.Lenient{Query: dsl.Term{Field: f.Path, Value: dsl.Value{Kind: dsl.String, Text: text}}})
+		if err != nil {
+			return nil, err
+		}
+		nodes = append(nodes, n)
+	}
+	return nodes, nil
+}
+
+// rangeOfAnyField is a range without a field. Numeric bounds are compared only with numbers, and dates with dates.
+func (c *compiler) rangeOfAnyField(q dsl.Range) (node, error) {
+	numbers, quoted, numeric := schema.NumberRanges(
+		rangeBound(schema.Field{}, q.GT, q.GTE, false), rangeBound(schema.Field{}, q.LT, q.LTE, false))
+	_, _, notDates := withISODates(q).Dates(c.search.Now)
+	dates := notDates == nil && !numeric
+	paths := c.mapping.Expand("**") // unlike *, this is every field
+	if dates {
+		paths = append(paths, "@timestamp")
+	}
+	var nodes []node
+	for _, path := range paths {
+		f, _ := c.mapping.Field(path)
+		isNumber := f.Kind == schema.Long || f.Kind == schema.Double
+		switch {
+		case f.Kind == schema.Dynamic && numeric:
+			nodes = append(nodes, fieldNode{f, anyOf(rangeNode{f, numbers}, rangeNode{f, quoted})})
+		case f.Kind == schema.Dynamic && dates:
+			first, last, _ := withISODates(q).Dates(c.search.Now)
+			nodes = append(nodes, fieldNode{f, rangeNode{f, f.DateRange(first, last)}})
+		case path != schema.ValueField && isNumber == numeric && isDate(f.Kind) == dates:
+			q.Field = path
+			n, err := c.node(dsl.Lenient{Query: q})
+			if err != nil {
+				return nil, err
+			}
+			nodes = append(nodes, n)
+		}
+	}
+	return constantNode{anyOf(nodes...)}, nil
+}
+
+// addressPattern is the strings that are addresses in an interval of schema.IPTerm.
+type addressPattern struct {
+	interval schema.Interval
+}
+
+func networkOf(text string) (p addressPattern, ok bool) {
+	if !strings.Contains(text, "/") {
+		return p, false
+	}
+	p.interval, ok = schema.PrefixRange(text)
+	return p, ok
+}
+
+func (p addressPattern) score(term string) float64 {
+	const longest = len("ffff:ffff:ffff:ffff:ffff:ffff:255.255.255.255")
+	if len(term) > longest || !strings.ContainsAny(term, ".:") {
+		return 0
+	}
+	a, err := netip.ParseAddr(term)
+	return oneIf(err == nil && p.interval.Contains([]byte(schema.IPTerm(a))))
+}
+
+func (addressPattern) anchored() bool { return false }
+func (addressPattern) start() string  { return "" }
+
+func (addressPattern) candidates(r index.IndexReader, field string) (index.FieldDict, error) {
+	return r.FieldDict(field)
+}

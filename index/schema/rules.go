@@ -1,0 +1,82 @@
+package schema
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+)
+
+// rule is an entry of search.fields that changes how a name is searched, but not what is indexed. So it takes no memory
+// in an index, and a change needs no rebuild. There are two forms:
+//
+//	labels.*:keyword          the strings of the unmapped fields that match are compared as a whole. With :text they are
+//	                          not. The first pattern that matches decides
+//	ip:alias(source.ip)       another name for a field
+type rule struct {
+	name    string // a pattern, unless target is set
+	keyword bool
+	target  string
+}
+
+const maxRules = 5000
+
+// textSuffix is how the Elastic Common Schema names the words of a keyword.
+const textSuffix = ".text"
+
+// parseRule returns false if the entry maps a field.
+func parseRule(entry string) (r rule, isRule bool, err error) {
+	name, kind, _ := strings.Cut(entry, ":")
+	r.name, kind = strings.TrimSpace(name), strings.TrimSpace(kind)
+	if target, isAlias := strings.CutPrefix(kind, "alias("); isAlias && strings.HasSuffix(target, ")") {
+		r.target = strings.TrimSpace(strings.TrimSuffix(target, ")"))
+		return r, true, errors.Join(checkPath(r.name), checkPath(r.target))
+	}
+	if !strings.Contains(r.name, "*") {
+		return r, false, nil
+	}
+	r.keyword = kind == Keyword.String()
+	if !r.keyword && kind != Text.String() || checkPath(strings.ReplaceAll(r.name, "*", "x")) != nil {
+		err = fmt.Errorf("field %q: a pattern is a path with *, and its type is keyword or text", r.name)
+	}
+	return r, true, err
+}
+
+// unaliased returns the name of the field that a name stands for.
+func (m *Mapping) unaliased(name string) string {
+	for _, r := range m.config.rules {
+		if r.target != "" && r.name == name {
+			return r.target
+		}
+	}
+	return name
+}
+
+// IsKeyword reports whether a pattern in search.fields makes searches compare the strings of an unmapped field as a
+// whole.
+func (m *Mapping) IsKeyword(name string) bool {
+	name = m.unaliased(name)
+	_, words := m.wordsOf(name)
+	return !words && m.matchesKeyword(name)
+}
+
+func (m *Mapping) matchesKeyword(path string) bool {
+	for _, r := range m.config.rules {
+		if r.target == "" && matches(r.name, path) {
+			return r.keyword
+		}
+	}
+	return false
+}
+
+// wordsOf returns the keyword field PATH if name is PATH.text, and no field has that name.
+func (m *Mapping) wordsOf(name string) (keyword Field, ok bool) {
+	path, cut := strings.CutSuffix(name, textSuffix)
+	keyword, known := m.byPath[path]
+	if _, taken := m.byPath[name]; !cut || !known || taken || keyword.isKey() {
+		return keyword, false
+	}
+	if keyword.learned() {
+		return keyword, m.matchesKeyword(path)
+	}
+	return keyword, keyword.Kind == Keyword
+}

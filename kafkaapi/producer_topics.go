@@ -1,0 +1,50 @@
+package kafkaapi
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-stream/chronik/admin"
+	"github.com/chronik-stream/chronik/auth"
+	"github.com/chronik-stream/chronik/internal/security/audit"
+	"github.com/chronik-stream/chronik/raftmeta"
+)
+
+// DeleteTopic deletes a topic as DeleteTopics does.
+func (p *Producer) DeleteTopic(ctx context.Context, name string) error {
+	const version = 6
+	_, err := p.api.deleteTopic(ctx, p.may, mutations{p.limits, true}.add, kmsg.DeleteTopicsRequestTopic{Topic: &name}, version)
+	return p.audited("DeleteTopics", name, "", err)
+}
+
+// SetTopicConfigs sets configs of a topic as IncrementalAlterConfigs does. Without any, it only checks the permission.
+func (p *Producer) SetTopicConfigs(ctx context.Context, name string, configs map[string]string) error {
+	edit := admin.ConfigEdit{Tenant: p.who.Tenant, Name: name}
+	var changes []string
+	for _, key := range slices.Sorted(maps.Keys(configs)) {
+		edit.Change.Ops = append(edit.Change.Ops, raftmeta.ConfigOp{Key: key, Value: configs[key]})
+		changes = append(changes, fmt.Sprintf("%s=%.500s", key, configs[key]))
+	}
+	err := p.may.onTopic(auth.AlterConfigs, name)
+	if err == nil && len(configs) == 0 {
+		return nil
+	} else if err == nil {
+		err = p.api.admin.AlterTopicConfig(ctx, edit)
+	}
+	return p.audited("IncrementalAlterConfigs", name, strings.Join(changes, ", "), err)
+}
+
+// audited notes the outcome of a change in the audit log, and returns err with its Kafka code.
+func (p *Producer) audited(act, topic, change string, err error) error {
+	err = p.api.withCode(err)
+	p.api.audit.Note(audit.Entry{
+		Tenant: p.who.Tenant, Principal: p.who.Principal, Address: p.who.Address, Client: p.client,
+		Act: act, Resource: "topic " + topic, Change: change, Outcome: outcome(p.api.codeOf(err)),
+	})
+	return err
+}
