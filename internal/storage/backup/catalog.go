@@ -53,7 +53,7 @@ func (p Point) open(ctx context.Context, store objstore.Store) (*contents, error
 		return nil, err
 	}
 	for _, id := range c.Dropped {
-		img, _, _ = raftmeta.Apply(img, img.Index(), img.Term(), &raftmeta.DeleteTopic{ID: id}) // it exists
+		img, _, _ = raftmeta.Apply(img, img.Index()+1, img.Term(), &raftmeta.DeleteTopic{ID: id}) // it exists
 	}
 	return &contents{p, store, img, c.Partitions}, nil
 }
