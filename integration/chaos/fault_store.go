@@ -110,6 +110,9 @@ func (r *run) judgeOrphans(ctx context.Context) error {
 	defer cancel()
 	err := fleet.Eventually(patient, func() error {
 		return filepath.WalkDir(filepath.Join(w.store(), "tier"), func(path string, entry fs.DirEntry, err error) error {
+			if errors.Is(err, fs.ErrNotExist) && entry == nil {
+				return nil // the directory goes with its last object
+			}
 			if err == nil && !entry.IsDir() && filepath.Base(filepath.Dir(path)) != "nodes" {
 				return fmt.Errorf("the store still has %s", path)
 			}

@@ -31,8 +31,10 @@ const (
 // Run makes the backups that are requested or due, one at a time, until ctx ends. It also verifies the store, and loads
 // the topics that are being restored.
 func (n *Node) Run(ctx context.Context) error {
+	ctx, cancel := context.WithCancel(ctx)
 	var others sync.WaitGroup
 	defer others.Wait()
+	defer cancel() // or a panic would wait for the others forever
 	others.Go(func() { n.runVerifications(ctx) })
 	others.Go(func() { n.runRestores(ctx) })
 	tick := time.NewTicker(scheduleCheck)
