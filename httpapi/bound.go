@@ -10,16 +10,16 @@ import (
 	"github.com/chronik-stream/chronik/internal/limits/fair"
 )
 
-// bound is what limits the memory of a route. The zero value is none, which no route may have.
+// bound selects how the memory of a route is limited. Every route must have a nonzero bound.
 type bound int
 
 const (
 	// byState routes describe the state of the node, whose size the metadata limits bound. A few responses are built at
 	// a time, and each is reserved from the memory budget until its client has taken it.
 	byState bound = iota + 1
-	// byBundle is byState with turns of its own, because a bundle or a rebalance plan can take seconds.
+	// byBundle is like byState with a separate queue, because a bundle or a rebalance plan can take seconds.
 	byBundle
-	// byStore is byState with turns of its own, because an object store can be slow.
+	// byStore is like byState with a separate queue, because an object store can be slow.
 	byStore
 	// byBody routes take a body of at most maxChange bytes and return one object.
 	byBody
@@ -33,8 +33,8 @@ const (
 	// turnWait is how long a request waits for its turn, and bodyWait how long a client may take to send a body.
 	turnWait = 30 * time.Second
 	bodyWait = 30 * time.Second
-	// operators hold the responses about the whole node, so that metrics do not compete with the default tenant's
-	// searches.
+	// operators is the budget tenant for responses about the whole node, so that metrics do not compete with the default
+	// tenant's searches.
 	operators = "(operators)"
 )
 

@@ -2,14 +2,14 @@ package httpapi
 
 import "cmp"
 
-// MaxListed bounds each list of a Cluster. The counts beside them know no bound.
+// MaxListed bounds each list of a Cluster. The counts are always complete.
 const MaxListed = 1000
 
-// Cluster is who belongs to the cluster and what is wrong with its partitions, as far as the node that
-// answers has applied the metadata. Truncated means that a list has more than MaxListed entries.
+// Cluster lists the brokers and the unhealthy partitions, according to the responding node's metadata. Truncated means
+// that a list has more than MaxListed entries.
 type Cluster struct {
 	ClusterID       string             `json:"cluster_id"`
-	Node            int32              `json:"node"`       // who answers
+	Node            int32              `json:"node"`       // the responding node
 	Controller      int32              `json:"controller"` // -1 while there is none
 	Votes           *Votes             `json:"votes"`
 	Brokers         []Broker           `json:"brokers"`
@@ -18,9 +18,9 @@ type Cluster struct {
 	Counts          ClusterCounts      `json:"counts"`
 	UnderReplicated []ClusterPartition `json:"under_replicated"` // a replica is not in sync
 	Offline         []ClusterPartition `json:"offline"`          // no leader
-	UnderMinISR     []ClusterPartition `json:"under_min_isr"`    // led, but acks=all is refused
-	Reassignments   []ClusterPartition `json:"reassignments"`    // on their way to other replicas
-	Lag             []ReplicaLag       `json:"lag"`              // of followers of this node, the most first
+	UnderMinISR     []ClusterPartition `json:"under_min_isr"`    // has a leader, but rejects acks=all
+	Reassignments   []ClusterPartition `json:"reassignments"`    // being reassigned
+	Lag             []ReplicaLag       `json:"lag"`              // the followers of this node, largest lag first
 	Incomplete      []Incomplete       `json:"incomplete"`       // records are lost
 	Truncated       bool               `json:"truncated,omitempty"`
 
@@ -40,18 +40,18 @@ type ClusterCounts struct {
 	Incomplete      int `json:"incomplete"`
 }
 
-// Votes are the nodes that vote in the metadata log, which decides nothing without a majority of them.
+// Votes describes the voters of the metadata log, which needs a majority of them to commit.
 type Votes struct {
 	Up      []int32 `json:"up"`
-	Away    []int32 `json:"away"`    // have a vote, and are down, removed or back on another directory
-	Waiting []int32 `json:"waiting"` // are up, and have no vote
+	Away    []int32 `json:"away"`    // voters that are down, removed, or running on another directory
+	Waiting []int32 `json:"waiting"` // live nodes that are not voters
 	Wanted  int     `json:"wanted"`  // how many should vote in a cluster of this size
-	Safe    bool    `json:"safe"`    // the next node may be stopped, or lost
+	Safe    bool    `json:"safe"`    // the quorum survives the loss of one more node
 	// CriticalRacks are those whose loss would leave no quorum, in a cluster with several racks.
 	CriticalRacks []string `json:"critical_racks,omitempty"`
 }
 
-// Broker is a registered broker and how much it carries.
+// Broker is a registered broker and its load.
 type Broker struct {
 	ID           int32  `json:"id"`
 	State        string `json:"state"` // active, fenced, shutting_down
@@ -93,18 +93,18 @@ type ClusterPartition struct {
 	ISR          []int32 `json:"isr"`
 	MinISR       int     `json:"min_isr"`
 	ELR          []int32 `json:"elr"`
-	Unverified   []int32 `json:"unverified,omitempty"` // of ELR: elected only after a comparison of the logs
+	Unverified   []int32 `json:"unverified,omitempty"` // ELR members that can be elected only after their logs are compared
 	LastKnownELR []int32 `json:"last_known_elr"`
 	Adding       []int32 `json:"adding"`
 	Removing     []int32 `json:"removing"`
 }
 
-// Incomplete is a partition without some of the records that it had: no other replica has them.
+// Incomplete is a partition that has lost records which no other replica has.
 type Incomplete struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
-	Broker    int32  `json:"broker"`  // whose replica it is, which has led since
-	Missing   string `json:"missing"` // for people
+	Broker    int32  `json:"broker"`  // the broker whose replica lost them and then became leader
+	Missing   string `json:"missing"` // a description of the missing records
 }
 
 // Compare orders them by name.

@@ -19,13 +19,13 @@ import (
 	"github.com/chronik-stream/chronik/internal/limits/fair"
 )
 
-// Health is how the node is. Its methods may be called from any goroutine at any time, and do not block.
+// Health reports the state of the node. Its methods may be called from any goroutine at any time, and do not block.
 type Health interface {
 	// Alive is nil unless the node must be restarted.
 	Alive() error
 	// Ready is nil while clients are served.
 	Ready() error
-	// Settled is as Ready once each replica of the node has been in sync.
+	// Settled is like Ready, but also requires that each replica of the node has been in sync once.
 	Settled() error
 }
 
@@ -34,12 +34,12 @@ type Source interface {
 	Raft() Raft
 	Cluster() Cluster
 	Topics() []Topic
-	// Topic tells of one topic, with its partitions.
+	// Topic describes one topic and its partitions.
 	Topic(name string) (TopicDetail, bool)
 	Groups() []Group
-	// Group tells of one group, with its members and offsets.
+	// Group describes one group, with its members and offsets.
 	Group(name string) (GroupDetail, bool)
-	// Transactions lists those that hold readers back, the hanging ones first.
+	// Transactions lists the transactions that block consumers, hanging ones first.
 	Transactions() []Transaction
 	Transaction(id string) (Transaction, bool)
 }
@@ -70,7 +70,7 @@ type RaftSnapshot struct {
 	Term  uint64 `json:"term"`
 }
 
-// Topic is a line of the list of topics. Bytes are those of the replicas on this node.
+// Topic is an entry in the list of topics. Bytes counts the replicas on this node.
 type Topic struct {
 	Name              string `json:"name"`
 	ID                string `json:"id"`
@@ -79,7 +79,7 @@ type Topic struct {
 	Bytes             int64  `json:"bytes"`
 }
 
-// TopicDetail is a topic with what it consists of.
+// TopicDetail is a topic with its configs and partitions.
 type TopicDetail struct {
 	Topic
 	Configs    map[string]string `json:"configs"` // overrides only
@@ -104,17 +104,17 @@ type Partition struct {
 	LogEnd        int64         `json:"log_end_offset"`
 	Bytes         int64         `json:"bytes"`
 	Lag           []FollowerLag `json:"lag"`
-	Index         *Index        `json:"index,omitempty"` // that this node has of it, if any
+	Index         *Index        `json:"index,omitempty"` // this node's index of the partition, if any
 }
 
-// Index is what makes a partition searchable on this node.
+// Index is the state of a partition's search index on this node.
 type Index struct {
 	From      int64 `json:"from"`       // the offset at which it begins
 	IndexedTo int64 `json:"indexed_to"` // lower offsets are searchable, except those in Rebuilding
-	LagMS     int64 `json:"lag_ms"`     // age of the oldest record that cannot be found yet
-	// Active is false where another replica goes on with its index; this one answers for what it has.
+	LagMS     int64 `json:"lag_ms"`     // age of the oldest record that is not searchable yet
+	// Active is false if another replica now does the indexing. This index still serves the records that it has.
 	Active     bool  `json:"active"`
-	Rebuilding int64 `json:"rebuilding"` // records of parts that are being built again
+	Rebuilding int64 `json:"rebuilding"` // records in chunks that are being rebuilt
 	Records    int64 `json:"records"`
 	Bytes      int64 `json:"bytes"`
 }
@@ -125,8 +125,8 @@ type FollowerLag struct {
 	Lag     int64 `json:"lag"`
 }
 
-// Group is a line of the list of groups. Of a group that another broker coordinates, this node knows the
-// last completed generation: it is Empty or Stable.
+// Group is an entry in the list of groups. For a group that another broker coordinates, this node knows only the last
+// completed generation, which is Empty or Stable.
 type Group struct {
 	Name         string `json:"name"`
 	State        string `json:"state"`
@@ -150,7 +150,8 @@ type GroupMember struct {
 	InstanceID string `json:"instance_id,omitempty"`
 	ClientID   string `json:"client_id"`
 	ClientHost string `json:"client_host"`
-	// In a group of the consumer protocol: which protocol it speaks, its epoch, and by topic the partitions that it has and is to have.
+	// Only in a group of the consumer protocol: the member's protocol, its epoch, and its current and target partitions
+	// by topic.
 	Type     string             `json:"type,omitempty"`
 	Epoch    int32              `json:"epoch,omitempty"`
 	Assigned map[string][]int32 `json:"assigned,omitempty"`
@@ -171,11 +172,11 @@ type GroupOffset struct {
 type Options struct {
 	Health  Health
 	Source  func(tenant string) Source // called once the node is ready
-	Tenants func() Tenants             // as Source
-	Backups func() Backups             // as Source
+	Tenants func() Tenants             // called once the node is ready
+	Backups func() Backups             // called once the node is ready
 	Metrics prometheus.Gatherer
 	Memory  *budget.Pool                          // holds responses until they are sent; nil is no limit
-	Search  http.Handler                          // has every path that is not this package's
+	Search  http.Handler                          // serves every path that this package does not
 	Bundle  func(context.Context) ([]byte, error) // a zip archive about all nodes
 	// Store serves the routes about the object store that Backups does not. The result is sent as JSON, and the error may be
 	// a Refusal.
@@ -187,21 +188,21 @@ type Options struct {
 	Admit func(r *http.Request, of Scope) (tenant string, status int, why string)
 }
 
-// Scope is what a request is about.
+// Scope is the kind of resource that a request accesses.
 type Scope int
 
 // The scopes.
 const (
-	OfTenant  Scope = iota // what a tenant has
-	OfCluster              // what is shared by all tenants: for those of the default one
-	OfTenants              // tenants themselves, and what tells of all of them: for operators
+	OfTenant  Scope = iota // a tenant's own resources
+	OfCluster              // resources shared by all tenants; for users of the default tenant
+	OfTenants              // the tenants themselves, and data about all of them; for operators
 )
 
-// route is one of this package's.
+// route is a route that this package serves.
 type route struct {
 	pattern string
 	scope   Scope
-	early   bool // it answers before the node is ready
+	early   bool // served before the node is ready
 	bound   bound
 	serve   func(s *server, w http.ResponseWriter, r *http.Request, tenant string)
 }
@@ -285,7 +286,8 @@ func New(o Options) http.Handler {
 	return mux
 }
 
-// ready takes any word but a plain no for the stricter question: a probe with a slip in it must not say yes too early.
+// ready treats any value of "settled" other than a clear no as yes, so that a probe with a typo cannot report ready too
+// early.
 func (s *server) ready(w http.ResponseWriter, r *http.Request) {
 	state := s.Health.Ready
 	if query := r.URL.Query(); query.Has("settled") && query.Get("settled") != "false" {
@@ -322,7 +324,7 @@ func check(state func() error) http.HandlerFunc {
 	}
 }
 
-// whenReady guards what can be told only once the node has loaded its state.
+// whenReady rejects requests until the node has loaded its state.
 func whenReady(health Health, h http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if err := health.Ready(); err != nil {
@@ -333,7 +335,7 @@ func whenReady(health Health, h http.HandlerFunc) http.HandlerFunc {
 	}
 }
 
-// whenAdmitted guards a route.
+// whenAdmitted authorizes the requests of a route.
 func (s *server) whenAdmitted(one route) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if one.scope == OfTenants && r.Method != http.MethodGet && fromElsewhere(r) {
@@ -361,7 +363,7 @@ func LoginStatus(err error) int {
 	return http.StatusUnauthorized
 }
 
-// DemandLogin has an answer of 401 say which logins help.
+// DemandLogin adds the authentication challenges to a 401 response.
 func DemandLogin(header http.Header) {
 	header["Www-Authenticate"] = []string{`Basic realm="chronik", charset="UTF-8"`, "ApiKey", `Bearer realm="chronik"`}
 }

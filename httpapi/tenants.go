@@ -10,24 +10,24 @@ import (
 	"github.com/chronik-stream/chronik/internal/limits/httpconn"
 )
 
-// Tenants keeps the clusters within the cluster. An error may be a Refusal.
+// Tenants manages the tenants. An error may be a Refusal.
 type Tenants interface {
-	// Tenants lists them by name.
+	// Tenants lists the tenants, sorted by name.
 	Tenants(ctx context.Context) []Tenant
 	Create(ctx context.Context, c TenantChange) error
 	Change(ctx context.Context, c TenantChange) error
 	Delete(ctx context.Context, name string) error
 }
 
-// Tenant is a cluster of its own for its users. What is not limited is not in Limits.
+// Tenant is an isolated namespace that looks like a cluster to its users. Limits has only the limits that are set.
 type Tenant struct {
 	Name   string           `json:"name"`
 	State  string           `json:"state"` // active, suspended, deleting
 	Limits map[string]int64 `json:"limits"`
-	Usage  map[string]int64 `json:"usage"` // of some limits, on all nodes
+	Usage  map[string]int64 `json:"usage"` // the cluster-wide usage of some limits
 }
 
-// TenantChange is what becomes of a tenant. An empty State and limits that are not named stay; null lifts a limit.
+// TenantChange is an update of a tenant. An empty State and omitted limits stay unchanged, and null removes a limit.
 type TenantChange struct {
 	Name   string            `json:"name"`
 	State  string            `json:"state"` // active, suspended
@@ -53,7 +53,7 @@ func (s *server) tenant(w http.ResponseWriter, r *http.Request, _ string) {
 	s.answerTenant(w, r, r.PathValue("tenant"), http.StatusOK, nil)
 }
 
-// answerTenant answers a change: with what has become of the tenant, or why nothing has.
+// answerTenant responds to a change with the updated tenant or the error.
 func (s *server) answerTenant(w http.ResponseWriter, r *http.Request, name string, status int, err error) {
 	var refused *Refusal
 	switch {

@@ -1,6 +1,7 @@
 package httpapi
 
-// Routes are the patterns of all that a right guards, for the test of all of them. No product code calls it.
+// Routes returns the patterns of all routes that need a permission, so that a test can cover them all. No product code
+// calls it.
 func Routes() []string {
 	var patterns []string
 	for _, r := range routes {

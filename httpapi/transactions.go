@@ -3,7 +3,8 @@ package httpapi
 // Hanging is the state of a transaction that is open in a partition, and that no coordinator is going to end.
 const Hanging = "Hanging"
 
-// Transaction is the newest one of a transactional id, or one that hangs: that has no id, timeout or coordinator.
+// Transaction is the latest transaction of a transactional id, or a hanging one. A hanging transaction has no id,
+// timeout or coordinator.
 type Transaction struct {
 	ID            string                 `json:"id"`
 	State         string                 `json:"state"` // Kafka's name for it, or Hanging
@@ -11,7 +12,7 @@ type Transaction struct {
 	ProducerEpoch int16                  `json:"producer_epoch"`
 	Coordinator   int32                  `json:"coordinator"` // broker id, -1 if none
 	TimeoutMS     int32                  `json:"timeout_ms"`
-	OpenMS        int64                  `json:"open_ms"` // for so long it has held back readers; 0 once it is complete
+	OpenMS        int64                  `json:"open_ms"` // how long it has blocked consumers; 0 once it is complete
 	Partitions    []TransactionPartition `json:"partitions"`
 	Groups        []string               `json:"groups"`
 }
@@ -20,6 +21,6 @@ type Transaction struct {
 type TransactionPartition struct {
 	Topic       string `json:"topic"`
 	Partition   int32  `json:"partition"`
-	FirstOffset int64  `json:"first_offset"` // -1 if its leader does not answer, or has nothing open
-	HeldRecords int64  `json:"held_records"` // that readers of committed records wait for
+	FirstOffset int64  `json:"first_offset"` // -1 if the leader does not respond or has no open transaction
+	HeldRecords int64  `json:"held_records"` // records that read_committed consumers are waiting for
 }

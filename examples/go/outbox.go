@@ -1,4 +1,5 @@
-// Package outbox is an example: a service notes its events in a folder, which works while no broker does, and a relay takes them to a topic.
+// Package outbox is an example of the outbox pattern. A service stores its events in a folder, which works even while
+// the brokers are down, and a relay sends them to a topic.
 package outbox
 
 import (
@@ -11,12 +12,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// Outbox is a folder with a file for each event. In a service with a database it is a table, written in the transaction that the event tells of.
+// Outbox is a folder with one file for each event. A service with a database would use a table, written in the same
+// transaction as the change that the event describes.
 type Outbox string
 
 const suffix = ".event"
 
-// Add notes an event, whole or not at all. Its id must do as the name of a file.
+// Add stores an event atomically. Its id must be a valid file name.
 func (o Outbox) Add(id string, event []byte) error {
 	dir, err := os.OpenRoot(string(o))
 	if err != nil {
@@ -29,8 +31,8 @@ func (o Outbox) Add(id string, event []byte) error {
 	return errors.Join(err, dir.Close())
 }
 
-// Relay sends what waits, in the order of the ids, and forgets each event once the broker has it. After a crash between the two it comes again:
-// readers know it by its key.
+// Relay sends the stored events in the order of their ids, and deletes each one once the broker has acknowledged it.
+// After a crash between those steps the event is sent again, and consumers can detect the duplicate by its key.
 func (o Outbox) Relay(ctx context.Context, client *kgo.Client, topic string) error {
 	files, err := os.ReadDir(string(o))
 	if err != nil {

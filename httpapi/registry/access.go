@@ -10,7 +10,7 @@ import (
 	"github.com/chronik-stream/chronik/rights"
 )
 
-// topicOf returns the topic as which a subject is authorized.
+// topicOf returns the topic whose ACLs apply to a subject.
 func topicOf(subject string) string {
 	if topic, ok := strings.CutSuffix(subject, "-key"); ok {
 		return topic

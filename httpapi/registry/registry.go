@@ -37,7 +37,7 @@ import (
 // Prefix is where the HTTP port has the API.
 const Prefix = "/registry"
 
-// Options are what the API may touch. All are required, except Audit and Registerer.
+// Options are the dependencies of the API. All are required, except Audit and Registerer.
 type Options struct {
 	Schemas *schemas.Registry
 	// Who authenticates a request.
@@ -82,7 +82,7 @@ const (
 	transferTime = 30 * time.Second
 )
 
-// request is what a route is given.
+// request is the argument of a route handler.
 type request struct {
 	*http.Request
 	api    *api
@@ -218,7 +218,7 @@ func (q *request) readBody(w http.ResponseWriter) error {
 
 func (q *request) decode(into any) error {
 	err := json.Unmarshal(q.body, into)
-	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok { // whose text has Go's names
+	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok { // its message would contain Go's type names
 		err = fmt.Errorf("%s cannot be a JSON %s", cmp.Or(wrong.Field, "it"), wrong.Value)
 	}
 	if err != nil {

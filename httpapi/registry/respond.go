@@ -27,7 +27,7 @@ func listOf[T any](elements []T, each func(T) any) list {
 // text is a result that is sent as it is.
 type text string
 
-// send returns an error only if it has written nothing.
+// send writes a result. It returns an error only if it has written nothing.
 func (q *request) send(w http.ResponseWriter, result any) error {
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(transferTime)) // not every writer has one
 	var body []byte

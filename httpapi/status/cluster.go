@@ -81,15 +81,15 @@ var stateNames = map[raftmeta.BrokerState]string{
 	raftmeta.Fenced: "fenced", raftmeta.Active: "active", raftmeta.ShuttingDown: "shutting_down",
 }
 
-// clusterView gathers one answer from one image.
+// clusterView builds one response from one metadata image.
 type clusterView struct {
 	img     *raftmeta.Image
 	brokers map[int32]*httpapi.Broker
 	out     httpapi.Cluster
 }
 
-// add counts a partition, and lists it where something is the matter with it. That a reassignment's new
-// replicas are not in sync yet is not.
+// add counts a partition, and lists it if it is unhealthy. The new replicas of a reassignment do not make it
+// under-replicated.
 func (v *clusterView) add(t *raftmeta.Topic, number int32) {
 	p := &t.Partitions[number]
 	v.out.Partitions++
@@ -123,7 +123,7 @@ func (v *clusterView) add(t *raftmeta.Topic, number int32) {
 	list(p.Reassigning(), &counts.Reassignments, &v.out.Reassignments)
 }
 
-// condition is what can be the matter with a partition.
+// condition lists the ways in which a partition can be unhealthy.
 type condition struct{ underReplicated, offline, underMinISR bool }
 
 func conditionOf(p *raftmeta.Partition, minISR int) condition {
@@ -153,7 +153,8 @@ func shown(ids []int32) []int32 {
 	return ids
 }
 
-// lags are those of all followers of the partitions led here. One that nothing is known of comes first.
+// lags returns the lag of every follower of the partitions that this node leads. Followers with an unknown lag come
+// first.
 func (s *Node) lags(img *raftmeta.Image) []httpapi.ReplicaLag {
 	list := []httpapi.ReplicaLag{}
 	for _, h := range s.host.All() {
@@ -174,7 +175,7 @@ func (s *Node) lags(img *raftmeta.Image) []httpapi.ReplicaLag {
 	return list
 }
 
-// lagOf is that of each follower of a replica that leads, nothing elsewhere.
+// lagOf returns the lag of each follower if this replica is the leader, and nothing otherwise.
 func (s *Node) lagOf(t *raftmeta.Topic, h *hosting.Partition) []httpapi.FollowerLag {
 	list := []httpapi.FollowerLag{}
 	for _, id := range t.Partitions[h.Key.Number].Replicas {

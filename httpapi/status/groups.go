@@ -11,7 +11,8 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// Groups lists all groups of the cluster: those coordinated here as they are, the others as they were saved.
+// Groups lists all groups of the cluster. Those that this node coordinates are current, and the others are as last
+// saved.
 func (s *Node) Groups() []httpapi.Group {
 	img := s.meta.Image()
 	var list []httpapi.Group
@@ -36,7 +37,7 @@ func (s *Node) groupLine(img *raftmeta.Image, g groups.Listing) httpapi.Group {
 	}
 }
 
-// describeVersion asks the coordinator for the newest form: an unknown group is an error, not "Dead".
+// describeVersion is the DescribeGroups version in which an unknown group is an error, not "Dead".
 const describeVersion = 6
 
 func (s *Node) Group(name string) (httpapi.GroupDetail, bool) {

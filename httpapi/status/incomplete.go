@@ -13,7 +13,7 @@ import (
 // MethodIncomplete asks another node for its incomplete partitions. The answer is their list in JSON.
 const MethodIncomplete = cluster.MethodIncomplete
 
-// incompleteWait bounds the wait for the other nodes: what one that hangs has to say is left out.
+// incompleteWait bounds the wait for the other nodes. A node that does not respond in time is left out.
 const incompleteWait = time.Second
 
 // incomplete lists this node's partitions that have permanently lost records.
@@ -31,7 +31,7 @@ func (s *Node) PeerIncomplete(context.Context, []byte) ([]byte, error) {
 	return json.Marshal(list[:min(len(list), httpapi.MaxListed)])
 }
 
-// allIncomplete lists those of all nodes that answer. Nodes of earlier releases have none to tell of.
+// allIncomplete lists the incomplete partitions of all nodes that respond. Nodes of earlier releases report none.
 func (s *Node) allIncomplete() []httpapi.Incomplete {
 	ctx, cancel := context.WithTimeout(context.Background(), incompleteWait)
 	defer cancel()

@@ -14,17 +14,18 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// lagMetrics tells how far groups are behind in the partitions that this node leads. It counts when it is asked, and asks no
-// other node: each has all committed offsets, and a leader has the log.
+// lagMetrics exports consumer lag for the partitions that this node leads. It computes the lag at each scrape without
+// other nodes, because every node has all committed offsets and the leader has the log.
 //
 // Rejected: the whole lag of a group from its coordinator, which would have to ask all leaders all the time.
 type lagMetrics struct {
 	node *Node
-	most func() int // pairs of group and topic that are named
+	most func() int // the maximum number of labeled group and topic pairs
 }
 
 const (
-	// lagReading bounds how long one scrape reads timestamps. Then the smallest lags go without seconds.
+	// lagReading bounds how long one scrape reads timestamps. After that, the smallest lags are reported without their
+	// age.
 	lagReading = time.Second
 	// maxGroupLabel bounds a group's name in a label, in bytes: clients choose it.
 	maxGroupLabel = 255
@@ -62,7 +63,7 @@ func (lagMetrics) Describe(out chan<- *prometheus.Desc) {
 // Collect implements prometheus.Collector.
 func (m lagMetrics) Collect(out chan<- prometheus.Metric) {
 	most := m.most()
-	if most == 0 || m.node.cluster.OutOfTouch() { // then others lead, and count, what this node believes that it leads
+	if most == 0 || m.node.cluster.OutOfTouch() { // other nodes have probably taken over its partitions, and report them
 		return
 	}
 	lags := m.largestFirst(m.node.meta.Image())
@@ -85,7 +86,8 @@ func (m lagMetrics) Collect(out chan<- prometheus.Metric) {
 func (m lagMetrics) largestFirst(img *raftmeta.Image) []*topicLag {
 	lags := map[lagKey]*topicLag{}
 	for g := range img.AllGroups() {
-		// A label that is no UTF-8, or is there twice, would fail the whole scrape. So groups that share a label are one.
+		// A label that is invalid UTF-8 or duplicated would fail the whole scrape, so groups that share a label are
+		// merged.
 		label := strings.ToValidUTF8(g.ID[:min(len(g.ID), maxGroupLabel)], "\uFFFD")
 		for t, o := range lag.Partitions(img, g) {
 			p := m.node.host.Get(hosting.Key{Topic: o.TopicID, Number: o.Partition})
@@ -117,7 +119,7 @@ func (l *topicLag) add(p *hosting.Partition, committed int64) {
 	}
 }
 
-// age is that of the oldest first record of the stretches, when the scrape began.
+// age returns the age of the oldest unread record when the scrape began.
 func (m lagMetrics) age(unread []stretch, began time.Time) (age time.Duration, known bool) {
 	for _, s := range unread {
 		if m.node.now().Sub(began) > lagReading {

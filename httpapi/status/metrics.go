@@ -5,8 +5,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// partitionMetrics tells of all partitions of the cluster, as this node's copy of the metadata has them: also a node that
-// leads nothing shows what is the matter. It counts when it is asked.
+// partitionMetrics exports the state of all partitions in the cluster from this node's metadata, so even a node that
+// leads nothing reports problems. It computes them at each scrape.
 type partitionMetrics struct {
 	nodeID int32
 	meta   *raftmeta.Node

@@ -15,7 +15,7 @@ import (
 	"github.com/chronik-stream/chronik/txn"
 )
 
-// Options are what a Node looks at.
+// Options are the dependencies of a Node.
 type Options struct {
 	NodeID      int32
 	Meta        *raftmeta.Node
@@ -51,7 +51,7 @@ func New(o Options) *Node {
 	return s
 }
 
-// In is the same node for a tenant.
+// In returns the view of the node for a tenant.
 func (s *Node) In(tenant string) *Node {
 	of := *s
 	of.tenant = tenant

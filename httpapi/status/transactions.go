@@ -16,7 +16,7 @@ import (
 // MethodHolds asks another node for the transactions that are open in the partitions that it leads. The answer is their list in JSON.
 const MethodHolds = cluster.MethodHolds
 
-// maxHolds fit into an answer.
+// maxHolds limits a response, so that it fits into one peer message.
 const maxHolds = 10_000
 
 // PeerHolds answers MethodHolds, with the oldest if there are too many.
@@ -32,7 +32,7 @@ type holdKey struct {
 	partition raftmeta.TopicPartition
 }
 
-// allHolds has those of all nodes that answer.
+// allHolds returns the open transactions of all nodes that respond.
 func (s *Node) allHolds() map[holdKey]txn.Hold {
 	ctx, cancel := context.WithTimeout(context.Background(), incompleteWait)
 	defer cancel()
@@ -50,7 +50,8 @@ func (s *Node) allHolds() map[holdKey]txn.Hold {
 	return holds
 }
 
-// Transactions lists those that hold readers back: first the hanging ones, once for each partition, then the others; each kind oldest first.
+// Transactions lists the transactions that block consumers. Hanging ones come first, once for each partition. Each kind
+// is sorted oldest first.
 func (s *Node) Transactions() []httpapi.Transaction {
 	holds, img := s.allHolds(), s.meta.Image()
 	var hanging, open []httpapi.Transaction
@@ -74,7 +75,7 @@ func (s *Node) Transactions() []httpapi.Transaction {
 	return append(hanging, open...)
 }
 
-// Transaction tells of a transactional id, in whatever state.
+// Transaction describes a transactional id in any state.
 func (s *Node) Transaction(id string) (httpapi.Transaction, bool) {
 	img := s.meta.Image()
 	t := img.Transaction(s.tenant, id)

@@ -1,6 +1,6 @@
 package config
 
-// backupKeys control the backups of a cluster. The controller's values count.
+// backupKeys control the backups of a cluster. The controller's values apply.
 func backupKeys() []*Key {
 	const year = 366 * 24 * 60 * 60 * 1000
 	return []*Key{

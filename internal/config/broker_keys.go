@@ -21,9 +21,8 @@ const (
 	bothRoles     = "every node is a broker and can be a controller"
 )
 
-// brokerKeys is what Kafka's tools read of a broker, what Chronik's own parts are tuned by, and the
-// defaults of the topic configs. The latter take type, range and default from the topic table unless
-// they are listed here.
+// brokerKeys returns the configs that Kafka's tools read, Chronik's own tuning configs, and the defaults of topic
+// configs. The topic defaults take their type, range and default value from the topic table unless they are listed here.
 func brokerKeys(topic *Schema) []*Key {
 	keys := append(topicFamilyKeys(), logKeys()...)
 	keys = append(keys, requestKeys()...)
@@ -61,9 +60,9 @@ func topicDefault(t *Key, name string) *Key {
 	return &k
 }
 
-// topicFamilyKeys are defaults of topic configs that several keys can give, in different units.
+// topicFamilyKeys returns the topic defaults that can be set by several keys in different units.
 func topicFamilyKeys() []*Key {
-	// Kafka refuses 0 here, though not for a topic: all topics would lose all records at once.
+	// Kafka rejects 0 here, though not for a topic, because all topics would lose all records at once.
 	retention := accepts("[-1, 1,...]", func(v value) bool { return v.i == -1 || v.i >= 1 })
 	return []*Key{
 		nullable("log.retention.ms", TypeLong, "Default of retention.ms. If unset, log.retention.minutes applies.",
@@ -88,7 +87,7 @@ func logKeys() []*Key {
 		key("log.cleaner.enable", TypeBoolean, "true", "Whether topics with cleanup.policy=compact are compacted at all.", readOnly),
 		key("log.cleaner.backoff.ms", TypeLong, "15000", "How long the log cleaner waits between checks for logs to compact, in ms; at least 100.", atLeast(0)),
 		key("log.journal.bytes", TypeLong, "16777216", "Size of each of the two files of the commit journal, which lets many partitions with flush.mode=sync share one sync. They are created on first use, if they take at most 1/16 of the free space. 0 disables the journal.", between(0, 1<<30), readOnly),
-		// 1 TB in a day and a half, and a laptop's 10 GB in 20 minutes a week.
+		// This covers 1 TB in a day and a half, and a laptop's 10 GB in 20 minutes a week.
 		key("metadata.snapshot.entries", TypeInt, "16384", "Number of metadata log entries between snapshots. A lower value speeds up startup and causes more writes.", atLeast(1), readOnly),
 		key("log.scrub.bytes.per.second", TypeLong, "8388608", "Rate at which closed segments are checked for corruption, in bytes per second. Each is checked once a week if the rate allows. 0 disables the check.", atLeast(0), readOnly),
 		key("log.flush.offset.checkpoint.interval.ms", TypeInt, "60000", "How often the recovery points are written to disk, in ms.", only(oneCheckpoint), readOnly),
@@ -137,7 +136,7 @@ func replicationKeys() []*Key {
 	}
 }
 
-// Draining is the broker key that empties a broker. It is Chronik's own: Kafka has no API for it.
+// Draining is the broker key that moves all replicas off a broker. Kafka has no equivalent.
 const Draining = "chronik.draining"
 
 // rackSelector is Kafka's name for reading from the closest replica (KIP-392).
@@ -162,14 +161,15 @@ const (
 	SecurityEnforcing = "enforcing"
 )
 
-// The broker keys that say who may do what. Kafka turns ACLs on with the name of a class, at the start of each broker.
+// The broker keys for authorization. Kafka enables ACLs with an authorizer class name at the start of each broker.
 const (
 	Security        = "chronik.security"
 	SuperUsers      = "super.users"
 	EveryoneIfNoACL = "allow.everyone.if.no.acl.found"
 )
 
-// Principals are those that a value of SuperUsers lists. The semicolons between them are Kafka's: names of certificates hold commas.
+// Principals splits a value of SuperUsers. As in Kafka, the separator is a semicolon, because certificate names contain
+// commas.
 func Principals(list string) []string {
 	principals := []string{}
 	for p := range strings.SplitSeq(list, ";") {
@@ -218,10 +218,10 @@ func securityKeys() []*Key {
 	}
 }
 
-// protocolMap says what listeners speak.
+// protocolMap gives the security protocol of each listener.
 const protocolMap = "listener.security.protocol.map"
 
-// identityKeys are reported, so that tools find them, but decided by flags.
+// identityKeys are set by flags. They are reported so that tools can read them.
 func identityKeys() []*Key {
 	return []*Key{
 		key("node.id", TypeInt, "-1", "Id of this node.", atLeast(-1), byFlag("--node-id")),
@@ -235,9 +235,9 @@ func identityKeys() []*Key {
 	}
 }
 
-// absentFeatureKeys are read by clients and tools, which take a missing key for null and may fail on it.
-// Their features are not here, so they have one value. Where Kafka's default would claim a feature
-// (GSSAPI, three replicas of an internal topic) Chronik's tells the truth.
+// absentFeatureKeys belong to features that Chronik lacks. They exist because clients and tools can fail on a missing
+// key, and each accepts only one value. Where Kafka's default would claim a feature (GSSAPI, three replicas of an
+// internal topic), the default here describes what Chronik does.
 func absentFeatureKeys() []*Key {
 	return []*Key{
 		key("process.roles", TypeList, "broker,controller", "Roles of this node.", only(bothRoles), readOnly),

@@ -46,7 +46,7 @@ func (t Type) String() string {
 // Source says where a value comes from, numbered as in DescribeConfigs v1+.
 type Source int8
 
-// The sources Chronik has, from most to least specific for one resource.
+// The sources that Chronik uses, from most to least specific.
 const (
 	SourceTopic          Source = 1
 	SourceDynamicBroker  Source = 2 // altered for one broker
@@ -64,7 +64,7 @@ type Key struct {
 	Default    string // canonical; "" if HasDefault is false
 	HasDefault bool   // false: the value is null until it is set
 	Doc        string
-	Valid      string // what Validate accepts, for people: "[-1,...]", "[delete, compact]"
+	Valid      string // a description of the valid values: "[-1,...]", "[delete, compact]"
 	Sensitive  bool   // never shown, not in errors either
 	ReadOnly   bool   // cannot be altered while the broker runs; only broker keys
 	PerBroker  bool   // can be altered for one broker only, and not set at start; only broker keys
@@ -75,17 +75,17 @@ type Key struct {
 	// specific.
 	Synonyms []Synonym
 
-	accept      func(value) bool // nil accepts what parses
+	accept      func(value) bool // nil accepts every value that parses
 	unsupported string           // why only Default is accepted; "" if other values are
 }
 
-// Validate tells whether raw is a value of this key. The error is an *InvalidError.
+// Validate checks that raw is a valid value of this key. The error is an *InvalidError.
 func (k *Key) Validate(raw string) error {
 	_, err := k.parse(raw)
 	return err
 }
 
-// parse reads raw and checks it. What it returns on an error is unusable.
+// parse parses and validates raw. The value is unusable after an error.
 func (k *Key) parse(raw string) (value, error) {
 	v, err := parse(k.Type, raw)
 	if err == nil && (k.accept == nil || k.accept(v)) {
@@ -94,7 +94,7 @@ func (k *Key) parse(raw string) (value, error) {
 	return value{}, &InvalidError{Key: k, Value: raw}
 }
 
-// InvalidError says which value a config does not take. It is the client's mistake (INVALID_CONFIG).
+// InvalidError reports an invalid value for a config (INVALID_CONFIG).
 type InvalidError struct {
 	Key   *Key
 	Value string
@@ -138,7 +138,7 @@ var (
 	Group = newSchema("group", groupKeys())
 )
 
-// newSchema panics on a table that contradicts itself; that is seen when the package is loaded.
+// newSchema panics if the table is inconsistent, which shows as soon as the package is loaded.
 func newSchema(kind string, keys []*Key, cross ...crossRule) *Schema {
 	s := &Schema{kind: kind, keys: make(map[string]*Key, len(keys)), index: make(map[string]int, len(keys)), cross: cross}
 	for _, k := range keys {
@@ -171,8 +171,8 @@ func (s *Schema) Validate(name, raw string) error {
 	return k.Validate(raw)
 }
 
-// ValidateAll checks values one by one, and, if each is good, against each other; what is not given
-// counts with its default. It reports every mistake, ordered by key.
+// ValidateAll checks each value and then, if all are valid, their combination. Missing keys take their defaults. It
+// reports every error, ordered by key.
 func (s *Schema) ValidateAll(values map[string]string) error {
 	var errs []error
 	for _, name := range slices.Sorted(maps.Keys(values)) {
@@ -189,8 +189,8 @@ func (s *Schema) ValidateAll(values map[string]string) error {
 	})
 }
 
-// ValidateStatic is ValidateAll for values that an operator set by name (--set): it also refuses the
-// keys that a flag decides, and those that are no setting of a process.
+// ValidateStatic is like ValidateAll for values from --set. It also rejects keys that belong to a flag, and keys that
+// cannot be set at startup.
 func (s *Schema) ValidateStatic(values map[string]string) error {
 	errs := []error{s.ValidateAll(values)}
 	for _, name := range slices.Sorted(maps.Keys(values)) {

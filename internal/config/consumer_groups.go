@@ -25,7 +25,7 @@ var consumerTimes = []struct {
 	{assignmentInterval, "Shortest time between two assignments while members come and go, in ms.", "1000", "0", "15000", 0},
 }
 
-// groupKeys are the configs of a group. They count for members of the consumer protocol (KIP-848) only.
+// groupKeys are the configs of a group. They apply to members of the consumer protocol (KIP-848) only.
 func groupKeys() (keys []*Key) {
 	for _, t := range consumerTimes {
 		keys = append(keys, key("consumer."+t.name, TypeInt, t.def, t.doc, atLeast(t.least), from("group.consumer."+t.name)))
@@ -33,7 +33,7 @@ func groupKeys() (keys []*Key) {
 	return keys
 }
 
-// consumerGroupKeys are the broker's configs for such groups.
+// consumerGroupKeys are the broker's configs for groups of the consumer protocol.
 func consumerGroupKeys() []*Key {
 	keys := []*Key{
 		key("group.consumer.assignors", TypeList, "uniform,range", "Assignors that members of the consumer protocol may name; the first is the default.",
@@ -65,7 +65,7 @@ func heartbeatsInTime(get func(string) value, prefix string) error {
 	return &ConflictError{Key: prefix + heartbeatInterval, Value: beat.text, Other: prefix + sessionTimeout, OtherVal: session.text, Want: "must be below"}
 }
 
-// CheckGroup holds the configs of a group, each valid by itself, to the broker's bounds and to each other.
+// CheckGroup checks a group's individually valid configs against the broker's bounds and against each other.
 func CheckGroup(overrides map[string]string, b Layers) error {
 	group, broker := ResolveGroup(overrides, b), ResolveBroker(b)
 	for _, t := range consumerTimes {
@@ -77,7 +77,7 @@ func CheckGroup(overrides map[string]string, b Layers) error {
 	return heartbeatsInTime(group.value, "consumer.")
 }
 
-// ConsumerGroup is what a group of the consumer protocol acts on.
+// ConsumerGroup is the effective config of a group of the consumer protocol.
 type ConsumerGroup struct {
 	SessionTimeout     time.Duration
 	HeartbeatInterval  time.Duration

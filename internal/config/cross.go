@@ -29,7 +29,7 @@ func (s *Schema) validateCross(raw func(name string) (string, bool)) error {
 	return nil
 }
 
-// ConflictError says which two values contradict each other. It is the client's mistake (INVALID_CONFIG).
+// ConflictError reports two values that contradict each other (INVALID_CONFIG).
 type ConflictError struct {
 	Key, Value      string
 	Other, OtherVal string
@@ -60,7 +60,7 @@ func searchTimeouts(get func(string) value) error {
 	return errors.Join(notAbove(get, "search.timeout", "search.max.timeout"), notAbove(get, "search.wait.timeout", "search.max.wait.timeout"))
 }
 
-// tokensForUs: a token that the issuer made for another service must not log in here.
+// tokensForUs requires an audience, so that a token issued for another service is not accepted here.
 func tokensForUs(get func(string) value) error {
 	if get(TokenKeys).text == "" || get(tokenIssuer).text != "" && len(get(tokenAudience).list) > 0 {
 		return nil
@@ -68,7 +68,7 @@ func tokensForUs(get func(string) value) error {
 	return fmt.Errorf("config %s needs %s and %s: without them a token for any other service would log in here", TokenKeys, tokenIssuer, tokenAudience)
 }
 
-// sameNodeID: the two names are one id; -1 is "not given".
+// sameNodeID requires broker.id and node.id to agree. -1 means not set.
 func sameNodeID(get func(string) value) error {
 	node, broker := get("node.id"), get("broker.id")
 	if node.i == broker.i || node.i == -1 || broker.i == -1 {

@@ -27,7 +27,7 @@ func is(text string, n int32) bool {
 	return err == nil && int32(v) == n
 }
 
-// replicaList accepts what a ReplicaList may be.
+// replicaList accepts a valid ReplicaList.
 func replicaList() option {
 	return accepts("[PARTITION:BROKER,…, *]", func(v value) bool {
 		if v.text == "*" {

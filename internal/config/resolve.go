@@ -1,14 +1,14 @@
 package config
 
-// Layers are the broker configs by where they were set. Values that do not validate, which only another
-// version can have written, count as not set. Nil maps are empty.
+// Layers holds the broker configs by source. Invalid values, which only another release can have written, are ignored.
+// Nil maps are empty.
 type Layers struct {
 	Static         map[string]string // flags and the config file of this broker
 	DynamicDefault map[string]string // altered for all brokers
 	Dynamic        map[string]string // altered for this broker
 }
 
-// Setting is one place that gives a value.
+// Setting is a value from one source.
 type Setting struct {
 	Name   string // the key that was set, perhaps a synonym
 	Value  string // canonical, in the unit of Name: log.retention.hours says 168, not what that is in ms
@@ -32,8 +32,8 @@ type Value struct {
 	Value  string // canonical; "" if Null
 	Null   bool   // it is not set and has no default
 	Source Source
-	// Synonyms are all places that give a value, from most to least specific. The first is the effective
-	// one. Empty if Null.
+	// Synonyms lists every source that sets a value, from most to least specific. The first one is effective. Empty if
+	// Null.
 	Synonyms []Setting
 
 	parsed value
@@ -50,10 +50,10 @@ func (v Value) Shown() *string {
 // Resolved is the effective configuration of one resource. It never changes.
 type Resolved struct {
 	schema *Schema
-	values []Value // as schema.order
+	values []Value // in the order of schema.order
 }
 
-// ResolveTopic gives the configuration of a topic: its own overrides, before what the broker sets.
+// ResolveTopic returns the effective config of a topic. Its overrides take precedence over the broker's defaults.
 func ResolveTopic(overrides map[string]string, b Layers) *Resolved {
 	return resolveOverridden(Topic, SourceTopic, overrides, b)
 }
@@ -74,8 +74,8 @@ func resolveOverridden(s *Schema, source Source, overrides map[string]string, b 
 	})
 }
 
-// ResolveBroker gives the configuration of the broker itself. As in Kafka, log.retention.ms stays null
-// there while log.retention.hours decides; only topic configs see a family as one.
+// ResolveBroker returns the effective config of the broker. As in Kafka, log.retention.ms stays null if only
+// log.retention.hours is set. Only topic configs merge such a family of keys.
 func ResolveBroker(b Layers) *Resolved {
 	return Broker.resolve(func(k *Key) []Setting {
 		settings := b.settings(k, append([]Synonym{{Name: k.Name}}, k.Synonyms...), nil)
@@ -93,15 +93,15 @@ func (s *Schema) resolve(settings func(*Key) []Setting) *Resolved {
 		v.Null = len(v.Synonyms) == 0
 		if !v.Null {
 			v.Value, v.Source = v.Synonyms[0].effective, v.Synonyms[0].Source
-			v.parsed, _ = parse(k.Type, v.Value) // it was checked on its way here
+			v.parsed, _ = parse(k.Type, v.Value) // it has been validated
 		}
 		r.values[i] = v
 	}
 	return r
 }
 
-// settings appends what the layers and the built-in defaults give k under names. The layer counts before
-// the name: what was altered for this broker wins over a static value of a more specific name.
+// settings appends the values that the layers and the built-in defaults give k under any of names. The layer takes
+// precedence over the name: a dynamic value for this broker overrides a static value of a more specific name.
 func (b Layers) settings(k *Key, names []Synonym, to []Setting) []Setting {
 	for _, layer := range []struct {
 		values map[string]string
@@ -122,7 +122,7 @@ func (b Layers) settings(k *Key, names []Synonym, to []Setting) []Setting {
 	return to
 }
 
-// settingIn appends the value that values has for given, a synonym of k or k itself, if it is usable.
+// settingIn appends the value of given in values, if it is valid. given is k or one of its synonyms.
 func (k *Key) settingIn(values map[string]string, source Source, given *Key, name Synonym, to []Setting) []Setting {
 	raw, ok := values[given.Name]
 	if !ok {
@@ -151,8 +151,8 @@ func (r *Resolved) Get(name string) (Value, bool) {
 	return r.values[i], true
 }
 
-// DynamicDefaults lists what was altered for all brokers, and nothing else: what DescribeConfigs tells of
-// the broker with the empty name.
+// DynamicDefaults lists only the cluster-wide dynamic configs. DescribeConfigs returns these for the broker with the
+// empty name.
 func DynamicDefaults(altered map[string]string) []Value {
 	var values []Value
 	for _, v := range ResolveBroker(Layers{DynamicDefault: altered}).values {

@@ -14,13 +14,13 @@ const (
 	strategyPackage = "io.confluent.kafka.serializers.subject."
 )
 
-// SchemaValidation is what a topic demands of produced records. The zero value is nothing.
+// SchemaValidation is the validation that a topic requires of produced records. The zero value requires none.
 type SchemaValidation struct {
 	Key, Value string // the subject name strategy; empty if that part is not validated
 	Payload    bool
 }
 
-// On reports whether any record has to be looked at.
+// On reports whether any validation is enabled.
 func (v SchemaValidation) On() bool { return v.Key != "" || v.Value != "" }
 
 func (r *Resolved) schemaValidation() SchemaValidation {
@@ -55,7 +55,7 @@ func schemaTopicKeys() []*Key {
 	return keys
 }
 
-// SchemaRegistryConfig is about the built-in registry, and an external one.
+// SchemaRegistryConfig configures the built-in registry and an external one.
 type SchemaRegistryConfig struct {
 	GUIDs                 bool
 	URL, UserInfo, CAFile string

@@ -1,7 +1,7 @@
 package config
 
-// searchTopicKeys say whether and how a topic is indexed. What search.fields may hold is judged where the
-// documents are made, by index/schema: here any text will do.
+// searchTopicKeys control whether and how a topic is indexed. Package index/schema validates search.fields, so any text
+// is accepted here.
 func searchTopicKeys() []*Key {
 	return []*Key{
 		key("search.enable", TypeBoolean, "false",
@@ -25,8 +25,8 @@ func searchTopicKeys() []*Key {
 	}
 }
 
-// searchBrokerKeys bound what indexing and searching may take of a node. An error that refuses a search names
-// the one that was passed.
+// searchBrokerKeys limit the resources of indexing and searching on a node. A rejected search names the key that it
+// exceeded.
 func searchBrokerKeys() []*Key {
 	return append(append(indexingKeys(), searchRequestKeys()...), searchTimeKeys()...)
 }

@@ -12,7 +12,8 @@ const (
 	copyDisable     = "remote.log.copy.disable"
 	deleteOnDisable = "remote.log.delete.on.disable"
 
-	// followsRetention in local.retention.* and followsLocal in remote.copy.lag.* stand for the next wider limit.
+	// followsRetention in local.retention.* and followsLocal in remote.copy.lag.* mean that the next wider limit
+	// applies.
 	followsRetention = -2
 	followsLocal     = -1
 )

@@ -14,9 +14,9 @@ const (
 	ownBounds     = "the limit is the same for all topics"
 )
 
-// topicKeys is Kafka 4's table of topic configs, and Chronik's flush.mode and search.*. What 4.0 removed
-// (message.format.version, message.timestamp.difference.max.ms) is unknown here too. segment.bytes keeps
-// the limit of 14 that Kafka had before KIP-1030: Chronik sees no harm in small segments.
+// topicKeys is Kafka 4's table of topic configs, and Chronik's flush.mode and search.*. Keys that 4.0 removed
+// (message.format.version, message.timestamp.difference.max.ms) are unknown here too. segment.bytes keeps the limit of
+// 14 that Kafka had before KIP-1030, because small segments do no harm here.
 func topicKeys() []*Key {
 	return slices.Concat(retentionKeys(), tierTopicKeys(), messageKeys(), storageKeys(), searchTopicKeys(), schemaTopicKeys())
 }
@@ -130,7 +130,7 @@ func storageKeys() []*Key {
 	}
 }
 
-// aboutTopics are the broker configs that topics take their own from, and those that say how topics are made.
+// aboutTopics lists the broker configs that are defaults for topic configs or that control topic creation.
 var aboutTopics = func() map[string]bool {
 	about := map[string]bool{
 		"num.partitions": true, "default.replication.factor": true, "auto.create.topics.enable": true, "delete.topic.enable": true,

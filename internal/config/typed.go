@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// The flush modes: what an acknowledged record has been through (replication.md 14.2). FlushInterval with
-// FlushMs and FlushMessages at their defaults is FlushOS.
+// The flush modes, which determine how durable an acknowledged record is (replication.md 14.2). FlushInterval with the
+// default FlushMs and FlushMessages is the same as FlushOS.
 const (
 	FlushSync     = "sync"
 	FlushInterval = "interval"
@@ -19,8 +19,8 @@ const (
 	RecoveryNone     = "None"
 )
 
-// TopicConfig is a topic's configuration, parsed. Durations beyond 292 years are cut to that: it is how
-// Kafka's "never" arrives here.
+// TopicConfig is a topic's parsed configuration. Durations are capped at 292 years, which then stands for Kafka's
+// "never".
 type TopicConfig struct {
 	CleanupDelete, CleanupCompact bool
 
@@ -67,7 +67,7 @@ type TopicConfig struct {
 	Schemas SchemaValidation
 }
 
-// Topic parses a result of ResolveTopic; on another it panics.
+// Topic parses a result of ResolveTopic. It panics for any other Resolved.
 func (r *Resolved) Topic() TopicConfig {
 	policy := r.value("cleanup.policy").list
 	return TopicConfig{
@@ -122,15 +122,15 @@ func (c TopicConfig) CompressionLevel() int {
 	return 0
 }
 
-// TransactionConfig is what coordinators of transactions go by.
+// TransactionConfig configures the transaction coordinator.
 type TransactionConfig struct {
 	MaxTimeout   time.Duration
 	IDExpiration time.Duration
 }
 
-// TokenConfig says which tokens log in by OAUTHBEARER.
+// TokenConfig configures OAUTHBEARER authentication.
 type TokenConfig struct {
-	Keys        string // an address; "": none do
+	Keys        string // the address of the key set; "" disables OAUTHBEARER
 	Issuer      string
 	Audience    []string
 	Claim       string
@@ -145,8 +145,7 @@ type DelegationConfig struct {
 	CheckInterval time.Duration
 }
 
-// BrokerConfig is what the broker's own parts are tuned by, parsed. What only sets defaults of topics is
-// not in it: ResolveTopic reads that.
+// BrokerConfig is the broker's parsed configuration. It omits topic defaults, which ResolveTopic reads.
 type BrokerConfig struct {
 	NumPartitions            int32
 	DefaultReplicationFactor int16
@@ -165,8 +164,8 @@ type BrokerConfig struct {
 	ReplicaFetchMaxBytes         int32
 	ReplicaFetchResponseMaxBytes int32
 	ReplicaFetchWait             time.Duration
-	FollowerThrottle             int64 // bytes a second of replicas that catch up; math.MaxInt64: no limit
-	LeaderThrottle               int64 // bytes a second to them; math.MaxInt64: no limit
+	FollowerThrottle             int64 // bytes per second for replicas that are catching up; math.MaxInt64: no limit
+	LeaderThrottle               int64 // bytes per second sent to such replicas; math.MaxInt64: no limit
 	RackAwareFetch               bool  // replica.selector.class
 	LeaderRebalance              bool
 	LeaderRebalanceInterval      time.Duration
@@ -190,7 +189,7 @@ type BrokerConfig struct {
 	OffsetsRetention              time.Duration
 	OffsetsRetentionCheckInterval time.Duration
 
-	LoginLife time.Duration // 0: a login counts as long as its connection
+	LoginLife time.Duration // 0: a session lasts as long as its connection
 	Tokens    TokenConfig
 
 	Delegation DelegationConfig
@@ -200,10 +199,10 @@ type BrokerConfig struct {
 	Security        string // SecurityOpen, SecurityObserving or SecurityEnforcing
 	EveryoneIfNoACL bool
 	PrincipalRules  string // ssl.principal.mapping.rules
-	QuotasShared    bool   // a quota of bytes is for all brokers together
+	QuotasShared    bool   // byte rate quotas apply to the whole cluster
 }
 
-// Broker parses a result of ResolveBroker; on another it panics.
+// Broker parses a result of ResolveBroker. It panics for any other Resolved.
 func (r *Resolved) Broker() BrokerConfig {
 	return BrokerConfig{
 		NumPartitions:                 int32(r.value("num.partitions").i),
@@ -272,10 +271,11 @@ func (r *Resolved) value(name string) value {
 // Int is the value of a config that is a number. It panics if there is no such config.
 func (r *Resolved) Int(name string) int { return int(r.value(name).i) }
 
-// Millis is Int for one that counts ms; NoLimit if it is negative.
+// Millis returns a config in milliseconds as a Duration, or NoLimit if it is negative.
 func (r *Resolved) Millis(name string) time.Duration { return millis(r.value(name).i) }
 
-// Searchable reads search.enable, and no more, from the overrides of a topic: all topics are asked whenever one changes.
+// Searchable reads only search.enable from a topic's overrides. It must be cheap, because it is called for all topics
+// whenever one changes.
 func Searchable(overrides map[string]string) bool {
 	v, err := parse(TypeBoolean, overrides["search.enable"])
 	return err == nil && v.b

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// value is a parsed config. Which field counts depends on the type.
+// value is a parsed config. The type determines which field is set.
 type value struct {
 	text string // canonical form, of every type
 	b    bool
@@ -21,7 +21,7 @@ type value struct {
 
 var errSyntax = errors.New("not a value of this type")
 
-// parse reads raw as Kafka does: blanks around it do not count, booleans come in any case.
+// parse reads raw as Kafka does: it ignores surrounding spaces, and booleans are case-insensitive.
 func parse(t Type, raw string) (value, error) {
 	v := value{text: strings.TrimSpace(raw)}
 	var err error
@@ -44,7 +44,7 @@ func parse(t Type, raw string) (value, error) {
 		v.list = SplitList(v.text)
 		v.text = strings.Join(v.list, ",")
 	case TypePassword:
-		v.text = raw // its blanks count
+		v.text = raw // spaces are significant
 	}
 	return v, err
 }
@@ -67,7 +67,7 @@ func SplitList(raw string) []string {
 	return parts
 }
 
-// AppendList is IncrementalAlterConfigs' APPEND: the elements of raw that current lacks, behind it.
+// AppendList implements APPEND of IncrementalAlterConfigs: it adds the elements of raw that current lacks.
 func AppendList(current, raw string) string {
 	list := SplitList(current)
 	for _, part := range SplitList(raw) {
@@ -88,8 +88,8 @@ func SubtractList(current, raw string) string {
 // NoLimit is the Duration of a config of -1.
 const NoLimit time.Duration = -1
 
-// millis converts Kafka's milliseconds. Kafka says "never" with the largest long, 292 million years; a
-// Duration ends after 292 years, and that must do. Negative values are NoLimit.
+// millis converts Kafka's milliseconds. Kafka writes "never" as the largest long, which is capped to the largest
+// Duration, 292 years. Negative values become NoLimit.
 func millis(ms int64) time.Duration {
 	switch {
 	case ms < 0:
@@ -103,10 +103,10 @@ func millis(ms int64) time.Duration {
 // Synonym is a broker key that stands in for another key.
 type Synonym struct {
 	Name string
-	Unit time.Duration // what its value counts; 0: the same as the key it stands in for, else that one counts ms
+	Unit time.Duration // the unit of its value, if the main key is in ms and the synonym is not; otherwise 0
 }
 
-// convert brings a synonym's value to the unit of its key. Without a limit stays without a limit.
+// convert converts a synonym's value to the unit of its key. "No limit" is preserved.
 func (s Synonym) convert(v value) string {
 	if s.Unit == 0 {
 		return v.text
@@ -124,7 +124,7 @@ func (s Synonym) convert(v value) string {
 // option completes a row of a table.
 type option func(*Key)
 
-// key is a row of a table: what the key is called, its type, default and meaning.
+// key returns a row of a table, with the key's name, type, default and description.
 func key(name string, t Type, def, doc string, options ...option) *Key {
 	k := &Key{Name: name, Type: t, Default: def, HasDefault: true, Doc: doc}
 	for _, o := range options {
@@ -161,14 +161,14 @@ func oneOf(words ...string) option {
 	return accepts("["+strings.Join(words, ", ")+"]", func(v value) bool { return slices.Contains(words, v.text) })
 }
 
-// someOf is for lists: any of words, or none.
+// someOf accepts a list of zero or more of words.
 func someOf(words ...string) option {
 	return accepts("["+strings.Join(words, ", ")+"]", func(v value) bool {
 		return !slices.ContainsFunc(v.list, func(part string) bool { return !slices.Contains(words, part) })
 	})
 }
 
-// only refuses every value but the default, and says why.
+// only rejects every value except the default, with the given reason.
 func only(why string) option {
 	return func(k *Key) {
 		neutral := k.Default
@@ -181,10 +181,10 @@ func readOnly(k *Key) { k.ReadOnly = true }
 
 func perBroker(k *Key) { k.PerBroker = true }
 
-// byFlag marks a broker key that a command-line flag decides.
+// byFlag marks a broker key that is set by a command-line flag.
 func byFlag(flag string) option { return func(k *Key) { k.Flag, k.ReadOnly = flag, true } }
 
-// from adds the synonym that counts in the key's own unit.
+// from adds a synonym that has the same unit as the key.
 func from(name string) option { return fromUnit(name, 0) }
 
 func fromUnit(name string, unit time.Duration) option {

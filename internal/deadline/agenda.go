@@ -6,22 +6,22 @@ import (
 	"time"
 )
 
-// Agenda says whose turn it is: who has waited longest since its time came. Each waits for one time at most. Its
-// methods may be called by many goroutines at once.
+// Agenda schedules keys, and returns the most overdue one first. Each key has at most one due time. Its methods are safe
+// for concurrent use.
 type Agenda[K comparable] struct {
-	sooner chan struct{} // has room for one; filled when the earliest time came nearer
+	sooner chan struct{} // buffered; signaled when the earliest due time moves forward
 
 	mu    sync.Mutex // guards the fields below
 	dates dates[K]
 	of    map[K]*date[K]
 }
 
-// NewAgenda makes an empty one.
+// NewAgenda returns an empty Agenda.
 func NewAgenda[K comparable]() *Agenda[K] {
 	return &Agenda[K]{sooner: make(chan struct{}, 1), of: map[K]*date[K]{}}
 }
 
-// Add makes k due at a time. If it waits for one already, the earlier of the two counts.
+// Add schedules k. If k is already scheduled, the earlier time applies.
 func (a *Agenda[K]) Add(k K, at time.Time) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -2,11 +2,11 @@ package deadline
 
 import "time"
 
-// date is something that is due at a time.
+// date is a value that is due at a time.
 type date[T any] struct {
 	at    time.Time
 	what  T
-	index int // in the heap, or -1 once it has left that
+	index int // its position in the heap, or -1 once it is removed
 }
 
 // dates is a heap.Interface by time.

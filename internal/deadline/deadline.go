@@ -10,13 +10,13 @@ import (
 	"time"
 )
 
-// Queue calls functions when their time has come. The zero Queue is not usable; see New.
+// Queue calls functions at their deadlines. Create one with New.
 type Queue struct {
 	mu      sync.Mutex // guards the fields below
 	entries dates[func()]
 	expired bool          // everything is due
-	next    time.Time     // when Run looks again. What is stopped before leaves it: most calls are, and would wake Run each time
-	wake    chan struct{} // has room for one; filled when something is due before next
+	next    time.Time     // when Run next wakes up. Stop does not update it, because most calls are stopped and each would wake Run
+	wake    chan struct{} // buffered; signaled when something is due before next
 }
 
 // Entry is one pending call.
@@ -41,8 +41,7 @@ func (q *Queue) At(t time.Time, call func()) *Entry {
 	return e
 }
 
-// Stop withdraws e. It reports whether it came in time: false means that the call has been or is
-// being made. Stopping a nil entry does nothing.
+// Stop cancels e. It returns false if the call has already started. Stopping a nil entry does nothing.
 func (q *Queue) Stop(e *Entry) bool {
 	if e == nil {
 		return false
@@ -56,7 +55,7 @@ func (q *Queue) Stop(e *Entry) bool {
 	return true
 }
 
-// Expire makes everything due, now and from here on: waiting is over.
+// Expire makes all current and future entries due immediately.
 func (q *Queue) Expire() {
 	q.mu.Lock()
 	q.expired = true

@@ -1,5 +1,5 @@
-// Package endpoint is how the Kafka port and the HTTP port of a node tell a client about each other, so that one address
-// is enough to reach both, and so that the client can check that two addresses belong to one cluster.
+// Package endpoint lets the Kafka port and the HTTP port of a node advertise each other, so that one address is enough
+// to reach both, and so that the client can check that two addresses belong to one cluster.
 package endpoint
 
 import (

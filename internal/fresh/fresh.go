@@ -81,7 +81,8 @@ func (f *Metadata) run(r, last *round) {
 	r.err = f.catchUp(ctx)
 }
 
-// Try is CatchUp for a caller that can go on with what this node knows, as it must while there is no quorum.
+// Try is like CatchUp, but ignores a failure. It is for callers that must continue with local metadata while there is no
+// quorum.
 func (f *Metadata) Try(ctx context.Context) {
 	if tried, ok := ctx.Value(triedKey{}).(*atomic.Bool); ok && tried.Swap(true) {
 		return

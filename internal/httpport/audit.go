@@ -15,7 +15,7 @@ import (
 // callerKey is the context key of a *rights.Caller, which Gate.admit fills in for the audit log.
 type callerKey struct{}
 
-// note writes a change to the audit log, and returns err, its outcome.
+// note writes a change and its outcome to the audit log, and returns err.
 func (a *APIs) note(ctx context.Context, act, resource, change string, err error) error {
 	e := audit.Entry{Act: act, Resource: resource, Change: change, Outcome: "ok"}
 	if who, ok := ctx.Value(callerKey{}).(*rights.Caller); ok {

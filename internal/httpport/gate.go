@@ -35,7 +35,7 @@ func (g *Gate) Caller(r *http.Request) (rights.Caller, error) {
 	return who, err
 }
 
-// Searcher is Caller for the search API.
+// Searcher is like Caller, for the search API.
 func (g *Gate) Searcher(r *http.Request) (rights.Caller, error) {
 	if g.AnonymousSearch && search.OnlyReads(r) {
 		return g.identify(r, g.LoginRequired)
@@ -43,7 +43,7 @@ func (g *Gate) Searcher(r *http.Request) (rights.Caller, error) {
 	return g.Caller(r)
 }
 
-// User is Caller for a request that only a user can make, in any ACL mode.
+// User is like Caller, but requires an authenticated user in every ACL mode.
 func (g *Gate) User(r *http.Request) (authn.Login, error) {
 	if r.Header.Get("Authorization") == "" {
 		return authn.Login{}, errAnonymous

@@ -24,7 +24,7 @@ import (
 	"github.com/chronik-stream/chronik/rights"
 )
 
-// APIs are what a node serves once it has loaded its metadata. All are required, except Audit.
+// APIs are the handlers that a node serves once it has loaded its metadata. All are required, except Audit.
 type APIs struct {
 	Gate                     *Gate
 	Console                  *console.Console
@@ -87,7 +87,7 @@ func (p *Port) route(w http.ResponseWriter, r *http.Request) {
 
 func (p *Port) admit(r *http.Request, of httpapi.Scope) (tenant string, status int, why string) {
 	apis := p.apis.Load()
-	if apis == nil { // only /metrics is served this early, to show how far the start is
+	if apis == nil { // only /metrics is served this early, to show the progress of startup
 		return "", 0, ""
 	}
 	return apis.Gate.admit(r, of)

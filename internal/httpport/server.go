@@ -19,7 +19,7 @@ type Server struct {
 	Limiter    *httpconn.Limiter
 	TLS        *tlsport.Port // nil without a certificate
 	RequireTLS bool
-	Hosts      []string      // under which a browser may reach the port without TLS
+	Hosts      []string      // the names under which a browser may reach the port without TLS
 	StopWait   time.Duration // for the requests that are in progress
 }
 

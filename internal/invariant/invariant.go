@@ -4,7 +4,7 @@ package invariant
 
 import "fmt"
 
-// Check panics if cond is false. It is for our own mistakes, never for bad input or a failing world.
+// Check panics if cond is false. It is for programming errors, never for bad input or I/O failures.
 func Check(cond bool, format string, args ...any) {
 	if !cond {
 		panic("invariant violated: " + fmt.Sprintf(format, args...))

@@ -251,7 +251,7 @@ func CheckObject(text []byte) error {
 	return l.End()
 }
 
-// Unescaped returns what the text of a string means. Without escapes that is text itself.
+// Unescaped returns the decoded content of a string. Without escapes, that is text itself.
 func Unescaped(text []byte) []byte {
 	if bytes.IndexByte(text, '\\') < 0 {
 		return text

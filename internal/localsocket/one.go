@@ -5,7 +5,7 @@ import (
 	"sync"
 )
 
-// One is a listener that hands out one connection, and ends with it.
+// One returns a listener that accepts one connection, and closes when that connection does.
 func One(nc net.Conn) net.Listener {
 	l := &one{nc: nc, ended: make(chan struct{}), waiting: make(chan net.Conn, 1)}
 	l.waiting <- &lastConn{nc, l}
@@ -35,7 +35,7 @@ func (l *one) Close() error {
 	return l.nc.Close()
 }
 
-// lastConn ends its listener.
+// lastConn closes its listener when it is closed.
 type lastConn struct {
 	net.Conn
 	l *one

@@ -12,8 +12,8 @@ import (
 	"time"
 )
 
-// A client of the socket reaches the other brokers through it, with an HTTP CONNECT to the Kafka address of one. Status
-// 200 turns the connection into one to that broker; 204 says that the address is the node's own.
+// A client of the socket reaches other brokers by sending an HTTP CONNECT with a broker's Kafka address. Status 200
+// turns the connection into a tunnel to that broker. Status 204 means that the address is this node's own.
 
 // DialThrough connects to the broker that advertises address, through the socket at path.
 func DialThrough(ctx context.Context, path, address string) (net.Conn, error) {
@@ -39,7 +39,7 @@ func connect(conn net.Conn, address string) (own bool, _ error) {
 	if _, err := fmt.Fprintf(conn, "CONNECT %s HTTP/1.1\r\nHost: %[1]s\r\n\r\n", address); err != nil {
 		return false, err
 	}
-	// Nothing follows the response before the first request, so the buffer takes nothing away.
+	// The broker sends nothing more before the first request, so the buffer cannot swallow data.
 	resp, err := http.ReadResponse(bufio.NewReader(conn), nil)
 	switch {
 	case err != nil:

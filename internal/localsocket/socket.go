@@ -15,10 +15,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// longest is what fits every system.
+// longest is the socket path length that every system accepts.
 const longest = 100
 
-// Listen makes the socket. What lies there is one of a process that is gone: the caller has made sure of that.
+// Listen creates the socket and replaces an existing one. The caller must ensure that no other process uses it.
 func Listen(ctx context.Context, path string) (net.Listener, error) {
 	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
@@ -36,7 +36,7 @@ func Listen(ctx context.Context, path string) (net.Listener, error) {
 	if err != nil {
 		return nil, errors.Join(err, done())
 	}
-	ln.(*net.UnixListener).SetUnlinkOnClose(false) // it would look at the short path, which is gone by then
+	ln.(*net.UnixListener).SetUnlinkOnClose(false) // it would unlink the short path, which no longer exists by then
 	return &listener{ln, path}, done()
 }
 
@@ -45,7 +45,7 @@ type listener struct {
 	path string
 }
 
-// Close takes the socket away, too.
+// Close also removes the socket file.
 func (l *listener) Close() error {
 	err := l.Listener.Close()
 	if err == nil {
@@ -64,7 +64,7 @@ func Dial(ctx context.Context, path string) (net.Conn, error) {
 	return conn, errors.Join(err, done())
 }
 
-// shorten returns another path of the same file that is short enough. It is good until done is called.
+// shorten returns a short path to the same file. It is valid until done is called.
 func shorten(path string) (short string, done func() error, err error) {
 	if len(path) <= longest {
 		return path, func() error { return nil }, nil

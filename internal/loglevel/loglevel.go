@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-// Root is the logger whose level counts where a package has none.
+// Root is the logger whose level applies to packages without their own.
 const Root = "root"
 
 // Loggers can be given a level. Other packages follow Root.
@@ -31,7 +31,7 @@ var features = map[string]string{
 	"tier":    "internal/storage/tier",
 }
 
-// Names are Kafka's names of levels, from the most talkative on. They lie a step apart, as those of slog do.
+// Names are Kafka's level names, most verbose first. They map to slog levels at equal steps.
 var Names = []string{"TRACE", "DEBUG", "INFO", "WARN", "ERROR", "FATAL", "OFF"}
 
 const step = slog.LevelInfo - slog.LevelDebug
@@ -48,7 +48,7 @@ func Parse(name string) (slog.Level, bool) {
 	return 0, false
 }
 
-// Levels are those of one node. Its methods may be called from any goroutine.
+// Levels holds the log levels of one node. Its methods may be called from any goroutine.
 type Levels struct {
 	base slog.Handler
 	now  func() time.Time
@@ -57,10 +57,10 @@ type Levels struct {
 	set atomic.Pointer[map[string]setting] // by logger; a map never changes
 }
 
-// setting is what a logger was told. A nil level is none of its own.
+// setting is a logger's configured level. A nil level means that it inherits one.
 type setting struct {
 	lasting, brief slog.Leveler
-	until          time.Time // the end of brief
+	until          time.Time // when brief expires
 }
 
 func (s setting) at(now time.Time) slog.Leveler {
@@ -70,15 +70,16 @@ func (s setting) at(now time.Time) slog.Leveler {
 	return s.lasting
 }
 
-// New makes Levels that leave everything to base. Lower levels work if base handles what it is given without asking
-// its own Enabled again, as slog's text and JSON handlers do.
+// New returns Levels that initially defer to base. Lower levels work only if base's Handle does not check Enabled again,
+// which holds for slog's text and JSON handlers.
 func New(base slog.Handler, now func() time.Time) *Levels {
 	l := &Levels{base: base, now: now}
 	l.set.Store(&map[string]setting{})
 	return l
 }
 
-// Set gives loggers their levels; nil takes a logger's own level away. If d is not 0, each goes back after d to what it was last given with 0.
+// Set changes the levels of loggers. A nil level makes a logger inherit again. If d is not 0, the change is temporary,
+// and each logger returns to its last permanent level after d.
 func (l *Levels) Set(levels map[string]slog.Leveler, d time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -93,7 +94,7 @@ func (l *Levels) Set(levels map[string]slog.Leveler, d time.Duration) {
 	l.set.Store(&set)
 }
 
-// Of names the level that is in force for a logger.
+// Of returns the name of a logger's effective level.
 func (l *Levels) Of(logger string) string {
 	i := 0
 	for i < len(Names)-1 && !l.passes(context.Background(), logger, levelAt(i)) {
@@ -118,7 +119,7 @@ func (l *Levels) passes(ctx context.Context, logger string, level slog.Level) bo
 	return l.base.Enabled(ctx, level)
 }
 
-// Handler hands the lines that pass to the handler that New was given.
+// Handler returns a handler that filters lines by level and passes them to the base handler.
 func (l *Levels) Handler() slog.Handler { return handler{l, l.base} }
 
 type handler struct {
@@ -126,7 +127,7 @@ type handler struct {
 	next   slog.Handler
 }
 
-// Enabled tells whether any logger wants the level: only Handle learns who writes.
+// Enabled reports whether any logger wants the level, because the logger is known only in Handle.
 func (h handler) Enabled(ctx context.Context, level slog.Level) bool {
 	for logger := range *h.levels.set.Load() {
 		if h.levels.passes(ctx, logger, level) {

@@ -2,5 +2,5 @@
 
 package mutant
 
-// On reports whether bug is in force. In a normal build it is the constant false and costs nothing.
+// On reports whether bug is enabled. In a normal build it is the constant false and costs nothing.
 func On(Bug) bool { return false }

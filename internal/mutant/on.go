@@ -7,9 +7,8 @@ import "os"
 // active is the bug that CHRONIK_MUTANT names, until Select names another.
 var active = Bug(os.Getenv("CHRONIK_MUTANT"))
 
-// On reports whether bug is in force.
+// On reports whether bug is enabled.
 func On(bug Bug) bool { return active == bug }
 
-// Select puts a bug in force in the place of the one before; "" ends that. Nothing may run meanwhile that
-// asks.
+// Select enables a bug in place of the previous one; "" disables it. It must not run concurrently with On.
 func Select(bug Bug) { active = bug }

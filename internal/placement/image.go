@@ -7,7 +7,7 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// ForImage returns a Placer for the brokers of a cluster, with the load that they have.
+// ForImage returns a Placer for the brokers of a cluster, with their current load.
 func ForImage(im *raftmeta.Image) *Placer {
 	brokers := brokersOf(im)
 	for i := range brokers {
@@ -43,7 +43,7 @@ type Move struct {
 // maxSteps bounds the time that a plan takes.
 const maxSteps = 5000
 
-// PlanFor plans the rebalance of all tenants' partitions. It takes reassignments in progress for done.
+// PlanFor plans the rebalance of all tenants' partitions. It treats reassignments in progress as complete.
 func PlanFor(im *raftmeta.Image) Plan {
 	var partitions []Partition
 	for t := range im.AllTopics() {

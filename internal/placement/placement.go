@@ -10,17 +10,17 @@ import (
 	"slices"
 )
 
-// Broker is a place for replicas. Brokers without a rack are together in one.
+// Broker is a candidate for replicas. Brokers without a rack are treated as one rack.
 type Broker struct {
 	ID                int32
 	Rack              string
-	Replicas, Leaders int  // that it has; see also Placer.Count
+	Replicas, Leaders int  // its current load; see also Placer.Count
 	Fenced            bool // gets replicas only where no active broker is left
 	Draining          bool // gets replicas only where no other broker is left
 	Stopping          bool // gets none
 }
 
-// Partition has its preferred leader first.
+// Partition lists its replicas with the preferred leader first.
 type Partition struct {
 	Topic    string
 	Number   int32
@@ -31,8 +31,8 @@ type Partition struct {
 type Placer struct {
 	sites []*site // that can get replicas, by id
 	byID  map[int32]*site
-	// together counts how often the Placer has put two brokers into one partition. The fewer, the more
-	// brokers share what a failed one has led.
+	// together counts how often the Placer has put two brokers into the same partition. Low counts spread a failed
+	// broker's leaderships over more brokers.
 	together map[[2]int32]int
 }
 
@@ -41,8 +41,8 @@ type site struct {
 	id               int32
 	rack             *rack
 	fenced, draining bool
-	// leaders are the partitions that prefer this broker, not those that it happens to lead: after a
-	// restart it leads none, and should not be given all new ones for that.
+	// leaders counts preferred leaderships, not current ones. A broker leads nothing right after a restart, and should
+	// not get all new partitions because of that.
 	leaders  int
 	replicas int
 }
@@ -82,7 +82,7 @@ func (p *Placer) Count(partitions []Partition) {
 	}
 }
 
-// sitesOf takes an unknown broker for one that is down, in a rack of its own.
+// sitesOf treats an unknown broker as down and in a rack of its own.
 func (p *Placer) sitesOf(ids []int32) []*site {
 	members := make([]*site, len(ids))
 	for i, id := range ids {
@@ -112,11 +112,10 @@ func (s *site) add(n int, leads bool) {
 
 func (s *site) available() bool { return !s.fenced && !s.draining }
 
-// Brokers returns those that can get replicas.
+// Brokers returns the brokers that can get replicas.
 func (p *Placer) Brokers() []int32 { return idsOf(p.sites) }
 
-// Place gives each of some new partitions factor replicas, at most one for each broker. The first of each
-// is its preferred leader.
+// Place assigns factor replicas on distinct brokers to each new partition. The first replica is the preferred leader.
 func (p *Placer) Place(partitions, factor int) [][]int32 {
 	chosen := make([][]*site, partitions)
 	for i := range chosen {
@@ -183,7 +182,7 @@ func (p *Placer) grow(members []*site, factor int) []*site {
 	return members
 }
 
-// choose takes the sites of one partition one after the other, and lets that lead which leads least.
+// choose picks the sites of one partition one at a time, and makes the one with the fewest leaderships the leader.
 func (p *Placer) choose(factor int) []*site {
 	members := p.grow(nil, factor)
 	least := slices.MinFunc(members, func(a, b *site) int {
@@ -194,9 +193,8 @@ func (p *Placer) choose(factor int) []*site {
 	return members
 }
 
-// compare orders sites for the next member of a partition. A rack is taken by its load for each of its
-// sites, and only in it the site: choosing the idlest site of all could leave it alone in its rack, and
-// its rack behind.
+// compare orders sites for the next replica of a partition. It compares racks by their average load first, and then
+// sites within a rack. Always choosing the least loaded site could leave one rack with too few replicas.
 //
 //	racks a b c of two, factor 2   by site: a1 b1, a2 b2, c1 a1   by rack: a1 b1, c1 a2, b2 c2
 func (p *Placer) compare(a, b *site, members []*site) int {
@@ -241,16 +239,15 @@ func (p *Placer) met(s *site, members []*site) (n int) {
 
 func pairOf(a, b *site) [2]int32 { return [2]int32{min(a.id, b.id), max(a.id, b.id)} }
 
-// lead moves a member to the front, where the preferred leader stands.
+// lead moves a member to the front, which makes it the preferred leader.
 func lead(members []*site, leader *site) {
 	at := slices.Index(members, leader)
 	members[0], members[at] = members[at], members[0]
 }
 
-// evenLeaders hands leaderships on until no broker prefers two more than another could take over from it,
-// directly or through others. With replicas that differ by one at most between brokers, leaders then do
-// too: if every replica were a share of its partition's leader, every broker would have as good as the
-// same, and shares can be made whole along such chains.
+// evenLeaders moves preferred leaderships, directly or along a chain of brokers, until no broker can pass one to a
+// broker that has two fewer. If replica counts differ by at most one, leader counts then do too: dividing each
+// leadership equally among its replicas would be balanced, and such fractions can be rounded along these chains.
 func (p *Placer) evenLeaders(partitions [][]*site) {
 	for {
 		slices.SortStableFunc(p.sites, func(a, b *site) int { return cmp.Compare(b.leaders, a.leaders) })
@@ -261,8 +258,8 @@ func (p *Placer) evenLeaders(partitions [][]*site) {
 	slices.SortFunc(p.sites, func(a, b *site) int { return cmp.Compare(a.id, b.id) })
 }
 
-// relieve finds the shortest chain of partitions along which a site can give one leadership away, and
-// does so. It reports whether there was one.
+// relieve moves one leadership away from a site along the shortest chain of partitions. It reports whether there was
+// such a chain.
 func (p *Placer) relieve(from *site, partitions [][]*site) bool {
 	if from.leaders-p.sites[len(p.sites)-1].leaders < 2 {
 		return false // no site has that many fewer
@@ -292,7 +289,7 @@ func (p *Placer) relieve(from *site, partitions [][]*site) bool {
 	return false
 }
 
-// handOn lets each site of a chain that ends in s take over from the one before.
+// handOn moves each leadership of the chain that ends in s to the next site.
 func handOn(via map[*site][]*site, s *site) {
 	for via[s] != nil {
 		before := via[s][0]

@@ -56,8 +56,8 @@ func Share(brokers []Broker, partitions []Partition, receivers []int32, limit in
 }
 
 // Rebalance returns the replicas that each partition should have: in as many racks as possible, and then with replicas
-// and preferred leaders spread evenly. Each step for that takes a pass over the partitions; after limit steps it stops
-// and returns complete false.
+// and preferred leaders spread evenly. Each step takes a pass over the partitions; after limit steps it stops and
+// returns complete false.
 func Rebalance(brokers []Broker, partitions []Partition, limit int) (replicas [][]int32, complete bool) {
 	p := New(brokers)
 	m := p.newMover(partitions)
@@ -101,8 +101,9 @@ func (m *mover) step(receivers []*site) (index int, ok bool) {
 	return 0, false
 }
 
-// source chooses the replica that a site should take; index is -1 if there is none. The fullest broker gives first, of
-// the topic that it has most of, and a leader if it can spare one, both in total and of that topic.
+// source chooses the replica that a site should take; index is -1 if there is none. It prefers the most loaded broker,
+// and that broker's most frequent topic. It takes a leader if the broker has leaders to spare, both overall and in that
+// topic.
 func (m *mover) source(to *site) (index, position int) {
 	index = -1
 	var best [3]int

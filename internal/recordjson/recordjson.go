@@ -1,5 +1,5 @@
-// Package recordjson is the JSON form of a Kafka record that loses nothing. The command line and the HTTP API write it,
-// and chronik produce reads it.
+// Package recordjson is a lossless JSON form of a Kafka record. The command line and the HTTP API write it, and chronik
+// produce reads it.
 package recordjson
 
 import (
@@ -16,7 +16,7 @@ type Record struct {
 	Timestamp time.Time `json:"timestamp"`
 	Key       *string   `json:"key"`
 	Value     *string   `json:"value"`
-	Base64    bool      `json:"base64,omitempty"` // key and value are, because one of them is not UTF-8
+	Base64    bool      `json:"base64,omitempty"` // key and value are in base64, because one of them is not UTF-8
 	// Headers has the last text value of each header. HeaderList has all of them, in order.
 	Headers    map[string]string `json:"headers,omitempty"`
 	HeaderList []Header          `json:"header_list,omitempty"`

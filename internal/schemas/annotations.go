@@ -13,7 +13,7 @@ import (
 )
 
 // annotations are the metadata and the rule set of a schema; each may be nil. They are kept in one form, with sets
-// sorted and defaults filled in, because the GUID does not tell the spellings apart.
+// sorted and defaults filled in, because equivalent spellings have the same GUID.
 type annotations struct {
 	metadata *metadata
 	rules    *ruleSet
@@ -64,7 +64,7 @@ func readAnnotation(name string, raw json.RawMessage, into any) error {
 		return nil
 	}
 	err := json.Unmarshal(raw, into)
-	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok { // whose text has Go's names
+	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok { // its message would contain Go's type names
 		return fmt.Errorf("%s: %s cannot be a JSON %s", name, cmp.Or(wrong.Field, "it"), wrong.Value)
 	}
 	return err

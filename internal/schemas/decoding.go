@@ -11,7 +11,7 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// Of returns where the records of a tenant have their schemas.
+// Of returns the registry that holds the schemas of a tenant's records.
 func (r *Registry) Of(tenant string) serde.Registry {
 	if r.external != nil && tenant == "" {
 		return r.external
@@ -19,7 +19,8 @@ func (r *Registry) Of(tenant string) serde.Registry {
 	return builtIn{r, tenant}
 }
 
-// decodes reports whether all nodes decode. Before, a hit would depend on the node that serves it.
+// decodes reports whether all nodes can decode records. Until then, a search result would depend on the node that serves
+// it.
 func decodes(img *raftmeta.Image) bool { return img.FeatureLevel() >= raftmeta.ComparisonLevel }
 
 // builtIn implements serde.Registry with this node's metadata.
@@ -58,7 +59,7 @@ func (b builtIn) entry(ctx context.Context, v View, s *raftmeta.Schema) (serde.E
 		subtle.XORBytes(key[:], key[:], s.GUID[:])
 	}
 	if len(s.References) > 0 {
-		t, _ := v.Image.Tenant(b.tenant) // its revision tells it from an earlier one of the same name
+		t, _ := v.Image.Tenant(b.tenant) // its revision distinguishes it from an earlier tenant of the same name
 		key = digest(string(key[:]), fmt.Sprint(t, v.SchemaRegistry(b.tenant).Generation))
 	}
 	if hit := b.r.parsed.get(key); hit != nil {

@@ -17,8 +17,8 @@ import (
 )
 
 // external implements serde.Registry with the registry at schema.registry.url. One goroutine makes the requests, while
-// there are any. What an id means is taken to be final, and an id that is missing is asked for again. One id
-// that keeps failing must not hold up the others, so a failure counts for its id, and only several make an outage.
+// there are any. A schema that was found is cached as final, and a missing id is looked up again. One id that keeps
+// failing must not hold up the others, so a failure counts for its id, and only several make an outage.
 type external struct {
 	life     context.Context
 	o        *Options
@@ -27,7 +27,7 @@ type external struct {
 	failed   *cache[schemaid.Ref] // the errors of the Refs whose last lookup failed
 	failures prometheus.Counter
 
-	sentAt, warnedAt time.Time // of the goroutine alone
+	sentAt, warnedAt time.Time // used only by the goroutine
 
 	mu      sync.Mutex // guards the fields below
 	pending map[schemaid.Ref]*lookup

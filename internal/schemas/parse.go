@@ -20,8 +20,9 @@ import (
 // parsingCopies is how many bytes the parsers hold for each byte of text.
 const parsingCopies = 100
 
-// parse returns a parsed schema from the cache, or in its turn. The Entry has the schema's own mistake, and no Sum.
-// Only the text of a request q is reserved from memory: a schema that was accepted must work on every node.
+// parse returns a parsed schema from the cache, or parses it when a turn is free. An invalid schema gives an Entry with
+// the error and no Sum. Memory is reserved only for the text of a request q, because a stored schema must be usable on
+// every node.
 func (r *Registry) parse(
 	ctx context.Context, v View, s *confluent.Schema, strict bool, q *Request,
 ) (serde.Entry, error) {

@@ -35,7 +35,7 @@ type Metadata interface {
 	Propose(context.Context, raftmeta.Command) (raftmeta.Result, error)
 }
 
-// Options are what a Registry may touch. All are required, except Registerer.
+// Options are the dependencies of a Registry. All are required, except Registerer.
 type Options struct {
 	Meta       Metadata
 	Config     config.SchemaRegistryConfig // as the node was started

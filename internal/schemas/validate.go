@@ -15,7 +15,7 @@ import (
 // ErrUndecided means that a batch could not be validated for now. The producer should send it again.
 var ErrUndecided = errors.New("the schemas of the batch cannot be validated at the moment")
 
-// Topic is what validation needs of one.
+// Topic holds the settings of a topic that validation needs.
 type Topic struct {
 	Tenant, Name string
 	Rules        config.SchemaValidation

@@ -3,14 +3,14 @@ package tasks
 
 import "sync"
 
-// Group is the work that is under way. Its zero value is ready.
+// Group tracks running tasks. The zero value is ready to use.
 type Group struct {
 	mu      sync.Mutex // guards stopped, and Add against Wait
 	stopped bool       // no more work
 	running sync.WaitGroup
 }
 
-// Go runs work on a goroutine of its own. After Stop it does not: what work would have answered has no connection any more.
+// Go runs work in a new goroutine. After Stop it does nothing, because the request's connection is closed by then.
 func (g *Group) Go(work func()) {
 	if g.Enter() {
 		go func() {
@@ -20,7 +20,7 @@ func (g *Group) Go(work func()) {
 	}
 }
 
-// Enter has Stop wait for the caller, until it calls Leave. It reports false after Stop, when it is too late for that.
+// Enter makes Stop wait until the caller calls Leave. It returns false after Stop.
 func (g *Group) Enter() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -34,7 +34,7 @@ func (g *Group) Enter() bool {
 // Leave ends what Enter began.
 func (g *Group) Leave() { g.running.Done() }
 
-// Stop lets nothing begin any more, calls hurry, which should end what waits, and returns when nothing runs.
+// Stop rejects new tasks, calls hurry to cancel those that are waiting, and returns when all tasks have finished.
 func (g *Group) Stop(hurry func()) {
 	g.mu.Lock()
 	g.stopped = true

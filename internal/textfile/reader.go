@@ -17,11 +17,11 @@ type reader struct {
 	failed error
 }
 
-// NewReader reads a text as UTF-8, without the byte-order mark that Windows and spreadsheets put in front of it. A mark of UTF-16 says
-// that the rest is UTF-16. Bytes without a mark are passed on as they are.
+// NewReader reads a text as UTF-8, without the byte-order mark that Windows and spreadsheets put in front of it. Text
+// with a UTF-16 mark is converted. Bytes without a mark are passed on as they are.
 func NewReader(r io.Reader) io.Reader { return &reader{in: bufio.NewReader(r)} }
 
-// ErrNotUTF16 ends a text that breaks the promise of its mark.
+// ErrNotUTF16 means that a text has a UTF-16 byte-order mark but is not valid UTF-16.
 var ErrNotUTF16 = errors.New("the text is marked as UTF-16, but is none: save it as UTF-8")
 
 func (t *reader) Read(p []byte) (int, error) {
@@ -69,7 +69,7 @@ func (t *reader) readMark() error {
 	return nil
 }
 
-// decode reads at least one character, and all that are there already.
+// decode reads at least one character, and any others that are already buffered.
 func (t *reader) decode() error {
 	t.out = t.out[:0]
 	for len(t.out) == 0 || t.in.Buffered() >= 4 && len(t.out) < 4096 {

@@ -29,5 +29,6 @@ func ReadAll(file *os.File) ([]byte, error) {
 	return text, err
 }
 
-// PEM takes the marks out of a text that was joined from several files, as chains of certificates are. Package pem skips a block behind one.
+// PEM removes the byte-order marks from concatenated files, such as certificate chains. Package pem would skip a block
+// that follows one.
 func PEM(text []byte) []byte { return bytes.ReplaceAll(text, []byte("\ufeff"), nil) }

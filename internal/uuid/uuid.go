@@ -13,9 +13,8 @@ import (
 // ID is one identifier. The zero ID means "none", as it does on the wire.
 type ID [16]byte
 
-// New draws an identifier from r, or from the system's secure source when r is nil. The two values
-// that Kafka reserves, and those whose text form begins with '-', which would read as a flag on a
-// command line, are drawn again.
+// New generates an identifier from r, or from the system's secure source if r is nil. It avoids the two values that
+// Kafka reserves, and text forms that begin with '-' and would look like a flag.
 func New(r io.Reader) (ID, error) {
 	if r == nil {
 		r = rand.Reader

@@ -11,9 +11,9 @@ import (
 // TempSuffix marks files that WriteFileAtomic had not finished; recovery removes them.
 const TempSuffix = ".tmp"
 
-// WriteFileAtomic replaces name by data so that after a crash at any point it holds either the old
-// content or the new one: temporary file, sync, rename, sync of the directory (replication.md 2.2).
-// On an error the old content is still in place, unless only the last sync failed.
+// WriteFileAtomic replaces the content of name so that after a crash at any point it holds either the old content or the
+// new one: temporary file, sync, rename, sync of the directory (replication.md 2.2). On an error the old content is
+// still in place, unless only the last sync failed.
 func WriteFileAtomic(fsys FS, name string, data []byte) error {
 	temp := name + TempSuffix
 	if err := writeFile(fsys, temp, data); err != nil {
@@ -41,8 +41,7 @@ func writeFile(fsys FS, name string, data []byte) (err error) {
 	return f.Sync()
 }
 
-// ReadFile reads a whole file. It is for small state files: one above limit bytes is refused before
-// it is allocated.
+// ReadFile reads a whole file. It is for small state files: one above limit bytes is rejected before it is allocated.
 func ReadFile(fsys FS, name string, limit int64) (data []byte, err error) {
 	f, err := fsys.OpenFile(name, os.O_RDONLY)
 	if err != nil {
@@ -71,7 +70,7 @@ func ReadFile(fsys FS, name string, limit int64) (data []byte, err error) {
 	return data[:n], err
 }
 
-// Missing tells whether there is nothing of that name. What cannot be looked at is there.
+// Missing reports whether a name does not exist. It returns false on any other error.
 func Missing(fsys FS, name string) bool {
 	_, err := fsys.Stat(name)
 	return errors.Is(err, fs.ErrNotExist)

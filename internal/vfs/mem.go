@@ -14,9 +14,8 @@ import (
 	"time"
 )
 
-// Mem is a file system in memory for tests. It promises what POSIX promises and forgets the rest: Crash
-// gives the file system as a power loss may leave it, CrashKeepAll as the death of the process does.
-// OnOp observes and fails operations, SetCapacity makes a small disk.
+// Mem is a file system in memory for tests. It gives only the durability that POSIX guarantees. Crash simulates a power
+// loss, and CrashKeepAll a killed process. OnOp observes and fails operations, and SetCapacity simulates a small disk.
 //
 // Relative names start at the root, which always exists and is durable. Files end at 4 GiB.
 type Mem struct {
@@ -31,7 +30,7 @@ type Mem struct {
 	used     int64 // sum of space() over alive files
 }
 
-// maxMemFile keeps a wild offset from taking the machine's memory.
+// maxMemFile keeps a wrong offset from exhausting the machine's memory.
 const maxMemFile = 4 << 30
 
 // unlimitedTotal is the size that Usage shows when there is no capacity.
@@ -40,9 +39,9 @@ const unlimitedTotal = 1 << 50
 // NewMem returns an empty file system without a limit.
 func NewMem() *Mem { return &Mem{root: newDir(), locks: map[*inode]bool{}} }
 
-// SetCapacity limits the sum of all files to bytes; 0 lifts the limit. A write that would pass it writes
-// what fits and fails with syscall.ENOSPC; Preallocate and a lengthening Truncate fail whole. A limit
-// below what is used already only stops growth. Names take no space, holes do.
+// SetCapacity limits the sum of all files to bytes; 0 removes the limit. A write that would exceed it writes what fits
+// and fails with syscall.ENOSPC; Preallocate and a lengthening Truncate fail whole. A limit below what is used already
+// only stops growth. Names take no space, holes do.
 func (m *Mem) SetCapacity(bytes int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -237,7 +236,7 @@ func (m *Mem) syncDir(name string) error {
 	return nil
 }
 
-// Lock implements FS. Handles of one Mem exclude each other as processes do; a crash frees all locks.
+// Lock implements FS. Handles of one Mem conflict as processes do; a crash frees all locks.
 func (m *Mem) Lock(name string) (io.Closer, error) {
 	lock, err := m.lock(name)
 	if err != nil {

@@ -6,15 +6,15 @@ import (
 	"slices"
 )
 
-// Crash returns the file system as it may look after a power loss now. All durable bytes and names are
-// there. Of what was not synced, chance decides: each write is kept, lost or torn (at a sector of 512
-// bytes or anywhere), in any combination; a file may have grown without its data, and then reads zeroes;
-// each change of a name is kept or lost, but never without an earlier one of the same name. The result
-// depends only on the state and on rng. It is a file system of its own: all it holds is durable, and it
-// has the capacity of m but no locks, no handles and no hook. m is unaffected and stays usable.
+// Crash returns the file system as it may look after a power loss now. All durable bytes and names are there. Unsynced
+// changes survive at random: each write is kept, lost or torn (at a sector of 512 bytes or anywhere), in any
+// combination; a file may have grown without its data, and then reads zeroes; each change of a name is kept or lost, but
+// never without an earlier one of the same name. The result depends only on the state and on rng. It is a file system of
+// its own: all it holds is durable, and it has the capacity of m but no locks, no handles and no hook. m is unaffected
+// and stays usable.
 func (m *Mem) Crash(rng *rand.Rand) *Mem { return m.powerLoss(&chance{rng: rng, bias: rng.Float64()}) }
 
-// CrashLoseAll is the unluckiest Crash: nothing survives that was not synced.
+// CrashLoseAll is the worst case of Crash: all unsynced changes are lost.
 func (m *Mem) CrashLoseAll() *Mem { return m.powerLoss(nil) }
 
 // CrashKeepAll returns the file system as a killed process leaves it: the page cache survives, so
@@ -69,7 +69,7 @@ func (c copier) names(names map[string]*inode) map[string]*inode {
 	return out
 }
 
-// powerLoss builds what a crash leaves; dice nil loses all that can be lost.
+// powerLoss builds the file system after a crash. With nil dice, everything that can be lost is lost.
 func (m *Mem) powerLoss(dice *chance) *Mem {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -80,10 +80,10 @@ func (m *Mem) powerLoss(dice *chance) *Mem {
 	return out
 }
 
-// namesAfterLocked decides which names survive, by directory; directories it lacks have just the durable
-// ones. A lost change takes with it every later one that touches one of its names, or that happened in
-// the directory it made: a disk may forget, but it never creates the new "log" without having renamed
-// the old one away, nor moves a file into a directory that it lost.
+// namesAfterLocked decides which names survive, by directory. Directories that are not in the result keep only their
+// durable names. Losing a change also loses every later change to the same names, or inside a directory that it created.
+// A disk can lose changes, but it never creates a new "log" without having renamed the old one, and never moves a file
+// into a lost directory.
 func (m *Mem) namesAfterLocked(dice *chance) map[*inode]map[string]*inode {
 	type place struct {
 		dir  *inode
@@ -110,7 +110,7 @@ func (m *Mem) namesAfterLocked(dice *chance) map[*inode]map[string]*inode {
 	return after
 }
 
-// powerLoss is a crash under way: it walks the surviving names in order, so that one seed has one result.
+// powerLoss is a crash in progress. It walks the surviving names in order, so that a seed always gives the same result.
 type powerLoss struct {
 	out   *Mem
 	dice  *chance
@@ -118,8 +118,8 @@ type powerLoss struct {
 	done  map[*inode]*inode // old inode to its copy in out
 }
 
-// fill gives dir what survives of old. A directory that a half-durable rename left under two names keeps
-// the first, as a check of the disk would have it; a file keeps both.
+// fill copies the surviving entries of old into dir. If a partly durable rename left a directory under two names, it
+// keeps the first, as fsck would. A file keeps both.
 func (p *powerLoss) fill(dir, old *inode) {
 	names, changed := p.names[old]
 	if !changed {
@@ -167,8 +167,8 @@ func (n *inode) contentAfter(dice *chance) content {
 // chance decides what survives. A nil one keeps nothing.
 type chance struct {
 	rng *rand.Rand
-	// bias is how likely an operation is kept. It is drawn for the names and for each file, so that
-	// nearly all and nearly nothing both occur.
+	// bias is the probability that an operation is kept. It is chosen separately for the names and for each file, so
+	// that both extremes occur.
 	bias float64
 }
 
@@ -185,8 +185,7 @@ func (c *chance) forFile() *chance {
 // sector is what a disk writes at once.
 const sector = 512
 
-// tear applies a part of a write: its head, its tail, or any of its sectors; and perhaps a length that
-// goes further than the data.
+// tear applies part of a write: its head, its tail, or any of its sectors. It may also extend the file beyond the data.
 func (c *chance) tear(to *content, op fileOp) {
 	size := int64(len(op.data))
 	piece := func(from, end int64) {

@@ -9,7 +9,7 @@ import (
 	"syscall"
 )
 
-// memFile is an open file of a Mem. It holds on to the inode, whatever becomes of the name.
+// memFile is an open file of a Mem. It keeps its inode even if the name is removed.
 type memFile struct {
 	m      *Mem
 	node   *inode
@@ -24,12 +24,12 @@ func (f *memFile) fail(op string, err error) error {
 	return &fs.PathError{Op: op, Path: f.name, Err: err}
 }
 
-// begin calls the hook. The caller, on success, holds m.mu, and the file is open.
+// begin calls the hook. On success the caller holds m.mu, and the file is open.
 func (f *memFile) begin(op Op) error {
 	f.m.mu.Lock()
 	closed := f.closed
 	f.m.mu.Unlock()
-	if closed { // not worth an operation
+	if closed { // not counted as an operation
 		return f.fail(op.Kind.String(), fs.ErrClosed)
 	}
 	op.Name = f.name
@@ -101,7 +101,7 @@ func (f *memFile) WriteAt(p []byte, off int64) (int, error) {
 	return n, failure
 }
 
-// roomLocked tells how many of n bytes at off fit on the disk.
+// roomLocked returns how many of n bytes at off fit on the disk.
 func (m *Mem) roomLocked(node *inode, off int64, n int) int {
 	if m.capacity == 0 {
 		return n

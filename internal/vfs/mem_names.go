@@ -9,9 +9,9 @@ import (
 	"syscall"
 )
 
-// Rename implements FS. As with os.Rename an existing directory is never replaced. Within a directory a
-// crash keeps it whole or not at all. Between two it does so until one is synced; then the other half
-// may still be lost by itself, leaving the file under both names or under none.
+// Rename implements FS. As with os.Rename, an existing directory is never replaced. A rename within a directory is
+// atomic in a crash. A rename between two directories is atomic only until one of them is synced. After that the other
+// half can still be lost, which leaves the file under both names or none.
 func (m *Mem) Rename(oldName, newName string) error {
 	if err := m.rename(oldName, newName); err != nil {
 		return &os.LinkError{Op: "rename", Old: oldName, New: newName, Err: err}

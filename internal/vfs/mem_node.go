@@ -6,16 +6,15 @@ import (
 	"time"
 )
 
-// inode is a file or a directory, apart from its names. Mem.mu guards it.
+// inode is a file or a directory, without its names. Mem.mu guards it.
 //
-// A file is three things: disk is what no crash can take, now is what a process reads, and log holds, in
-// order, the operations that lead from the one to the other. A directory is two: names is what a process
-// sees, durable what every crash leaves; the changes between them are in Mem.changes, because a rename
-// can belong to two directories.
+// A file has three parts: disk is its durable content, now is what a process reads, and log lists the operations between
+// the two. A directory has two: names is what a process sees, and durable is what survives every crash. The changes
+// between those are in Mem.changes, because a rename can affect two directories.
 type inode struct {
 	isDir   bool
 	modTime time.Time
-	links   int // names it has now; a crash can leave a file with two, a half-durable rename
+	links   int // its current names; a partly durable rename can leave two after a crash
 	opens   int // handles; a file lives, and takes space, while links or opens are above zero
 
 	names, durable map[string]*inode
@@ -40,9 +39,9 @@ func (n *inode) do(op fileOp) {
 	n.modTime = time.Now()
 }
 
-// sync makes what was dirty durable. Operations of an earlier, failed sync are not: the kernel took their
-// pages for clean. They stay in the log, in front of what was synced after them, because a crash may
-// have kept them or not, and must then be overwritten in the right order.
+// sync makes the dirty operations durable. Those of an earlier failed sync stay undurable, because the kernel has marked
+// their pages clean. They remain in the log before the later operations, because a crash may or may not keep them, and
+// later writes must then overwrite them in order.
 func (n *inode) sync() {
 	for i := range n.log {
 		if n.log[i].state == opDirty {
@@ -86,7 +85,7 @@ const (
 type fileOp struct {
 	kind  fileOpKind
 	state opState
-	off   int64 // fileWrite: where; else the size asked for
+	off   int64 // the offset for fileWrite, and otherwise the requested size
 	data  []byte
 }
 
@@ -131,7 +130,7 @@ func (c content) space() int64 { return max(int64(len(c.data)), c.reserved) }
 // has covered; a rename begins with two.
 type nameChange struct{ edits []nameEdit }
 
-// nameEdit gives a name in dir to an inode, or to none.
+// nameEdit points a name in dir to an inode, or removes it.
 type nameEdit struct {
 	dir  *inode
 	name string

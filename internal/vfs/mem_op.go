@@ -2,7 +2,7 @@ package vfs
 
 import "fmt"
 
-// OpKind says what an operation on a Mem does.
+// OpKind is the type of an operation on a Mem.
 type OpKind uint8
 
 // The operations a hook sees. A call that does several, such as MkdirAll, RemoveAll or an OpenFile that
@@ -36,8 +36,8 @@ func (k OpKind) String() string {
 	return fmt.Sprintf("OpKind(%d)", uint8(k))
 }
 
-// Mutates tells whether the operation can change what is seen now or after a crash. Those are the ones
-// Mem.Ops counts. Syncs are among them.
+// Mutates reports whether the operation can change the current state or the state after a crash, which includes syncs.
+// Mem.Ops counts these operations.
 func (k OpKind) Mutates() bool { return k >= OpCreate }
 
 // Op is an operation about to happen.
@@ -72,7 +72,7 @@ func (e *PartialWrite) Error() string {
 	return fmt.Sprintf("partial write of %d bytes: %v", e.N, e.Err)
 }
 
-// Unwrap gives the cause.
+// Unwrap returns the cause.
 func (e *PartialWrite) Unwrap() error { return e.Err }
 
 // OnOp installs a hook, replacing any other; nil removes it. The hook is called before every read and every mutating

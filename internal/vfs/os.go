@@ -77,8 +77,8 @@ func (OS) Usage(name string) (Usage, error) {
 	return usageOf(&st), nil
 }
 
-// usageOf counts a file system as being as full as its inode table, once half of that is used. Otherwise small files
-// could take the last inode while the reserve looks untouched. A file system that does not count inodes reports
+// usageOf reports a file system as being as full as its inode table, once half of the inodes are used. Otherwise small
+// files could take the last inode while the reserve looks untouched. A file system that does not count inodes reports
 // none at all, or more free ones than it has, or, with FUSE, only those in use.
 func usageOf(st *unix.Statfs_t) Usage {
 	u := Usage{Total: int64(st.Blocks) * st.Bsize, Free: int64(st.Bavail) * st.Bsize}
@@ -132,8 +132,8 @@ func retryEINTR(op, name string, call func() error) error {
 	}
 }
 
-// StartWriteback has the kernel begin to write a range of a file to the disk. It is only a hint: it does not wait, so it
-// leaves the error of a failed write to the next Sync.
+// StartWriteback asks the kernel to start writing a range of a file to the disk. It is only a hint: it does not wait, so
+// it leaves the error of a failed write to the next Sync.
 func StartWriteback(f File, off, n int64) {
 	if file, ok := f.(OSFile); ok {
 		_ = unix.SyncFileRange(int(file.OS().Fd()), off, n, unix.SYNC_FILE_RANGE_WRITE)

@@ -23,7 +23,7 @@ func Passing(err error) bool {
 	return errors.Is(err, syscall.ENOMEM) || errors.Is(err, syscall.EINTR) || errors.Is(err, syscall.EAGAIN)
 }
 
-// NoSpace tells whether an error says that the disk or a quota is full.
+// NoSpace reports whether an error means that the disk or a quota is full.
 func NoSpace(err error) bool { return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) }
 
 // Patient is an FS for callers that must survive a temporary shortage of file descriptors. Calls that need a descriptor

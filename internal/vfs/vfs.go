@@ -19,8 +19,8 @@ var ErrLocked = errors.New("locked by another process")
 // several goroutines. Errors satisfy errors.Is with fs.ErrNotExist, fs.ErrExist, syscall.ENOSPC and
 // syscall.EIO where those are the cause.
 type FS interface {
-	// OpenFile opens name with flags of package os (O_RDONLY, O_RDWR, O_CREATE, O_EXCL, O_TRUNC; never
-	// O_APPEND: every write here says where it goes). New files are readable by the owner and group.
+	// OpenFile opens name with flags of package os (O_RDONLY, O_RDWR, O_CREATE, O_EXCL, O_TRUNC; never O_APPEND: every
+	// write gives its offset). New files are readable by the owner and group.
 	OpenFile(name string, flag int) (File, error)
 	MkdirAll(name string) error
 	// ReadDir lists a directory, sorted by name.
@@ -35,7 +35,7 @@ type FS interface {
 	// Lock takes an exclusive lock on the file name, creating it, for as long as the process lives or
 	// until the returned Closer is closed. It does not wait: a lock held elsewhere is ErrLocked.
 	Lock(name string) (io.Closer, error)
-	// Usage tells how full the file system that holds name is.
+	// Usage returns the size and free space of the file system that holds name.
 	Usage(name string) (Usage, error)
 }
 

@@ -22,17 +22,17 @@ import (
 	"github.com/chronik-stream/chronik/internal/deadline"
 )
 
-// Watch is how long the CPU is profiled, and what lies between the two readings of the metrics.
+// Watch is how long the CPU is profiled. The metrics are read before and after that time.
 const Watch = 2 * time.Second
 
-// Node is what only its owner knows of a node.
+// Node holds the data that the broker supplies for a bundle.
 type Node struct {
 	States  map[string]any // each becomes NAME.json
 	Metrics prometheus.Gatherer
 	Log     *Log
 }
 
-// Pack returns a zip archive about this process. What cannot be had is named in missing.txt, with the reason.
+// Pack returns a zip archive with this process's diagnostics. missing.txt lists what could not be collected, and why.
 func Pack(ctx context.Context, n Node) ([]byte, error) {
 	a := newArchive()
 	for name, state := range n.States {
@@ -75,7 +75,7 @@ func (n Node) writeMetrics(w io.Writer) error {
 	return err
 }
 
-// Part is what Pack has returned on one node, or why that did not arrive.
+// Part is the result of Pack on one node, or the error that prevented it.
 type Part struct {
 	Node    int32
 	Archive []byte

@@ -6,7 +6,7 @@ import (
 	"sync"
 )
 
-// A Log keeps at most so many lines and bytes.
+// The limits of a Log, in lines and bytes.
 const (
 	maxLines = 10_000
 	maxBytes = 2 << 20

@@ -38,7 +38,7 @@ type Node struct {
 	Process Process
 	// Memory is for bytes that are held while a request, a search or a batch of indexing is in progress.
 	Memory *Pool
-	// Turns are for the requests that keep a core busy.
+	// Turns schedules CPU-heavy requests.
 	Turns *Turns
 
 	options    Options

@@ -17,7 +17,7 @@ type Meter struct {
 	used int64
 	err  error
 
-	// family is what this Meter, the one it was forked from and all their other forks have reserved.
+	// family is the total that this Meter, its parent and all their forks have reserved.
 	family *atomic.Int64
 	shared int64 // this Meter's part of it
 }
@@ -51,8 +51,8 @@ func (m *Meter) Fork() *Meter {
 	return &Meter{held: Reservation{pool: m.held.pool, tenant: m.held.tenant}, family: m.family}
 }
 
-// Most returns what one Meter of the pool can count. It is less than a tenant's largest share, so that work of this
-// size does not have to wait for a node that is entirely idle.
+// Most returns the maximum that one Meter of the pool can count. It is less than a tenant's largest share, so work of
+// this size does not need an idle node.
 func (p *Pool) Most() int64 {
 	if p == nil {
 		return math.MaxInt64

@@ -88,7 +88,7 @@ func (p *Pool) Try(tenant string, n int64) (r Reservation, ok bool) {
 	return Reservation{pool: p, tenant: tenant, n: max(n, 0)}, true
 }
 
-// Wait is Reserve for work that can be delayed: it fails only if n can never fit, or when ctx ends. The waiters of
+// Wait is like Reserve for work that can be delayed. It fails only if n can never fit, or when ctx ends. The waiters of
 // one tenant are served in order. The caller must not hold a reservation of the same pool, or two could wait for each
 // other until their deadlines.
 func (p *Pool) Wait(ctx context.Context, tenant string, n int64) (Reservation, error) {

@@ -15,7 +15,7 @@ const (
 	// overdueAfter is the wait after which a request no longer waits for pauses, only for other overdue requests.
 	// Otherwise the requests of a burst would give up together, and all run at once. It exceeds sharePause.
 	overdueAfter = maxTurnWait - 2*time.Second
-	// sharePause is the least pause after turns that have used as much memory as a tenant may hold. That much garbage
+	// sharePause is the minimum pause after turns that have used as much memory as a tenant may hold. That much garbage
 	// causes a collection, whose cost does not show in the length of the turns.
 	sharePause = 10 * time.Second
 	// pauseFactor is how many times its length the pause after a turn of a flooding tenant lasts.

@@ -12,7 +12,7 @@ type Pool struct {
 
 	mu      sync.Mutex // guards the fields below, and those of the waiters
 	used    int64
-	waiting Queue[*waiter] // the first has not left, and wants more than there is
+	waiting Queue[*waiter] // the first waiter is still waiting, and needs more than is available
 }
 
 type waiter struct {
@@ -21,7 +21,7 @@ type waiter struct {
 	served, left bool
 }
 
-// NewPool makes one that has size to lend.
+// NewPool returns a Pool with the given capacity.
 func NewPool(size int64) *Pool { return &Pool{size: size} }
 
 // Try acquires n if it is available and there are no waiters.
@@ -35,7 +35,8 @@ func (p *Pool) Try(n int64) bool {
 	return ok
 }
 
-// Take waits for n, which is from 1 to the size of the pool. With an error, which is that of ctx, it has taken nothing.
+// Take waits until it can acquire n, which must be between 1 and the size of the pool. The only error is that of ctx,
+// and then nothing is acquired.
 func (p *Pool) Take(ctx context.Context, tenant string, n int64) error {
 	if err := ctx.Err(); err != nil || p.Try(n) {
 		return err
@@ -60,7 +61,7 @@ func (p *Pool) Take(ctx context.Context, tenant string, n int64) error {
 	return ctx.Err()
 }
 
-// Give gives n back.
+// Give releases n.
 func (p *Pool) Give(n int64) {
 	p.mu.Lock()
 	p.used -= n
@@ -68,7 +69,7 @@ func (p *Pool) Give(n int64) {
 	p.mu.Unlock()
 }
 
-// Used is how much is lent.
+// Used returns the amount that is acquired.
 func (p *Pool) Used() int64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -1,18 +1,17 @@
-// Package fair queues tenants for shared resources. However much one tenant asks for, every other waiting tenant gets
-// as much.
+// Package fair queues tenants for shared resources. Waiting tenants get equal shares, however much one of them requests.
 package fair
 
 import "container/heap"
 
-// Queue keeps the order of each tenant, and between tenants gives out equal costs. The zero value is empty. It is not for several goroutines
-// at once.
+// Queue is FIFO within a tenant, and gives each tenant an equal share of the total cost. The zero value is empty. It is
+// not safe for concurrent use.
 //
-// It is self-clocked fair queueing (Golestani, 1994): a clock counts costs, and a thing is due when it would be done if its tenant had the
-// clock to itself. A tenant that waits for nothing saves nothing up, and takes no memory.
+// It implements self-clocked fair queueing (Golestani, 1994). A virtual clock counts cost, and an item is due when it
+// would finish if its tenant were alone. An idle tenant earns no credit and takes no memory.
 type Queue[T any] struct {
 	items items[T]
-	clock int64            // when the last one out was due
-	last  map[string]int64 // when each tenant's last one is due
+	clock int64            // the due time of the last popped item
+	last  map[string]int64 // the due time of each tenant's last item
 	cost  int64
 }
 
@@ -27,16 +26,16 @@ func (q *Queue[T]) Push(tenant string, cost int64, v T) {
 	heap.Push(&q.items, &item[T]{tenant, cost, due, v})
 }
 
-// Len is how many wait.
+// Len returns the number of items.
 func (q *Queue[T]) Len() int { return len(q.items) }
 
-// Cost is that of all that wait.
+// Cost returns the total cost of all items.
 func (q *Queue[T]) Cost() int64 { return q.cost }
 
-// First is whose turn it is. The queue must not be empty.
+// First returns the next item. The queue must not be empty.
 func (q *Queue[T]) First() T { return q.items[0].value }
 
-// Pop takes First out.
+// Pop removes and returns the next item.
 func (q *Queue[T]) Pop() T {
 	first := heap.Pop(&q.items).(*item[T])
 	q.clock = first.due

@@ -24,7 +24,7 @@ type conn struct {
 	headers     budget.Reservation
 }
 
-// localAddr leads from whatever wraps a conn, and from a request, back to it.
+// localAddr lets a request or a wrapping connection find its conn.
 type localAddr struct {
 	net.Addr
 	conn *conn
@@ -38,7 +38,7 @@ func connOf(local net.Addr) *conn {
 // LocalAddr implements net.Conn.
 func (c *conn) LocalAddr() net.Addr { return localAddr{c.Conn.LocalAddr(), c} }
 
-// SyscallConn implements syscall.Conn, by which the first byte tells TLS from plaintext.
+// SyscallConn implements syscall.Conn, which is needed to peek at the first byte and detect TLS.
 func (c *conn) SyscallConn() (syscall.RawConn, error) {
 	if socket, ok := c.Conn.(syscall.Conn); ok {
 		return socket.SyscallConn()
@@ -87,7 +87,7 @@ func (c *conn) setActive(active bool) {
 	})
 }
 
-// move makes a change that decides in which list c is, unless it is closed.
+// move applies a change and moves c to the matching list, unless c is closed.
 func (c *conn) move(change func()) {
 	c.limiter.mu.Lock()
 	defer c.limiter.mu.Unlock()

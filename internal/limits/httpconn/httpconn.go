@@ -1,6 +1,6 @@
 // Package httpconn bounds the connections of an HTTP server. A new connection is never rejected, so that health checks
-// get through. At the limit it replaces one of the owner that has the most: an idle one if there is any, which HTTP
-// clients expect and retry. The owner of a connection is its address, together with its tenant once that is known.
+// get through. At the limit, the owner with the most connections loses one. An idle one is preferred, because HTTP
+// clients expect that and retry. The owner of a connection is its address, together with its tenant once that is known.
 package httpconn
 
 import (

@@ -2,8 +2,8 @@ package lowprio
 
 import "sync"
 
-// Crew does short jobs with a low priority. A thread for each would cost more than the job, so it keeps its threads, which it starts when
-// they are first needed. Its methods may be called from any goroutine.
+// Crew runs short jobs at a low priority. It starts its threads on demand and keeps them, because a new thread would
+// cost more than a job. Its methods may be called from any goroutine.
 type Crew struct {
 	jobs    chan func()
 	places  chan struct{} // one for each thread
@@ -11,7 +11,7 @@ type Crew struct {
 	closing sync.Once
 }
 
-// NewCrew makes one that does up to size jobs at once.
+// NewCrew returns a Crew that runs up to size jobs at once.
 func NewCrew(size int) *Crew {
 	return &Crew{jobs: make(chan func()), places: make(chan struct{}, size), closed: make(chan struct{})}
 }
@@ -38,5 +38,5 @@ func (c *Crew) work(job func()) {
 	}
 }
 
-// Close lets threads end when they have nothing to do. Later jobs are still done.
+// Close lets idle threads exit. Later jobs still run.
 func (c *Crew) Close() { c.closing.Do(func() { close(c.closed) }) }

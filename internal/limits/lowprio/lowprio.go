@@ -7,16 +7,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// nice is the kernel's word for it, 0 being usual and 19 the last to run: while others want the same core,
-// the work gets a quarter of it.
+// nice is the niceness of background threads. Under contention it gives them about a quarter of a core.
 const nice = 5
 
-// Enter gives the calling goroutine a thread of its own with a low priority, for the rest of its life: the
-// way back up is for privileged processes only. Go's scheduler knows no priorities, and gives a goroutine that
-// computes 10 ms at a time, for which a producer's request would have to wait. Where the kernel refuses, the
-// goroutine goes on as before. Calling it again has no effect.
+// Enter locks the calling goroutine to a low-priority thread for the rest of its life, because only a privileged process
+// can raise the priority again. Go's scheduler has no priorities, and would let a busy goroutine delay a produce request
+// for 10 ms. If the kernel rejects the change, the goroutine keeps its priority. Calling Enter again has no effect.
 //
-// The goroutine must not hold for long what a request may wait for: it may be held up itself.
+// The goroutine must not hold a lock that requests need for long, because it can be descheduled at any time.
 func Enter() {
 	runtime.LockOSThread()
 	self := unix.Gettid()

@@ -75,7 +75,7 @@ func (c *Client) Call(ctx context.Context, method, path string, body, result any
 	if err != nil {
 		return err
 	}
-	defer func() { _ = resp.Body.Close() }() // it was read, or given up
+	defer func() { _ = resp.Body.Close() }() // the body has been read or is not needed
 	text, err := io.ReadAll(io.LimitReader(resp.Body, c.MaxBytes+1))
 	switch refusal := new(Error); {
 	case err != nil:
@@ -103,8 +103,8 @@ type statusError struct {
 
 func (e *statusError) Unwrap() error { return e.error }
 
-// Rejection returns the HTTP status with which a registry has rejected one request. It is 0 for any other error, such
-// as an outage, which says nothing about the request.
+// Rejection returns the HTTP status with which a registry has rejected one request. It is 0 for any other error, such as
+// an outage, which does not show whether the request is valid.
 func Rejection(err error) int {
 	e, ok := errors.AsType[*statusError](err)
 	if !ok || e.status >= http.StatusInternalServerError ||
@@ -147,7 +147,7 @@ func (c *Client) Fetch(ctx context.Context, ref schemaid.Ref) (src serde.Source,
 	var s Schema
 	err = c.Get(ctx, path+ref.String()+"?"+Stored, &s)
 	switch {
-	case Is(err, SchemaNotFound), ref.ID == 0 && Is(err, NoRoute): // a registry from before GUIDs
+	case Is(err, SchemaNotFound), ref.ID == 0 && Is(err, NoRoute): // an older registry without GUIDs
 		return src, schemaid.Missing, nil
 	case err == nil && s.Text == "":
 		return src, 0, fmt.Errorf("%s did not respond like a schema registry: no schema", c.URL)

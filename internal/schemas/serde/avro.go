@@ -85,7 +85,7 @@ func qualify(name, namespace string) string {
 
 func (t *avroType) recordName(*schemaid.Frame) string { return t.fullName() }
 
-// avroParser builds the tree that the walker reads. Like Confluent's registry 7, it does not judge namespaces and the
+// avroParser builds the tree that the walker reads. Like Confluent's registry 7, it does not validate namespaces and the
 // defaults of fields: connectors generate invalid ones, and decoding needs neither.
 type avroParser struct {
 	named     map[string]*avroType
@@ -240,7 +240,7 @@ func (p *avroParser) union(v *value, namespace string) (*avroType, error) {
 	return t, nil
 }
 
-// complete reads what a type has beside its kind.
+// complete reads the attributes of a type other than its kind.
 func (p *avroParser) complete(t *avroType, v *value, namespace string) (err error) {
 	if t.kind == avroRecord || t.kind == avroEnum || t.kind == avroFixed {
 		if err := p.define(t, v, namespace); err != nil {
@@ -385,8 +385,8 @@ func (p *avroParser) fields(t *avroType, v *value) (err error) {
 
 const day = 24 * time.Hour
 
-// readLogicalType notes what logicalType and Kafka Connect's connect.name say. One that does not fit its type is
-// ignored, as the specification asks.
+// readLogicalType reads logicalType and Kafka Connect's connect.name. As the specification requires, a logical type that
+// does not fit the base type is ignored.
 func (t *avroType) readLogicalType() {
 	logical, connect := t.definition.get("logicalType").string(), t.definition.get("connect.name").string()
 	switch cmp.Or(logical, connect) {

@@ -71,7 +71,7 @@ func (r *avroResolution) readByBranch(reader, writer *avroType, path string) boo
 		return ok
 	}
 	for _, branch := range reader.branches {
-		if branch.String() == writer.String() { // which tells more
+		if branch.String() == writer.String() { // this gives a more specific message
 			return r.read(branch, writer, path)
 		}
 	}

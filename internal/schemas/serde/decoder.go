@@ -9,14 +9,14 @@ import (
 	"github.com/chronik-stream/chronik/internal/schemas/schemaid"
 )
 
-// Entry is what a registry has for a Ref. The zero value says that it has nothing.
+// Entry is the result of looking up a Ref. The zero value means not found.
 type Entry struct {
 	Sum    schemaid.Sum
 	Schema *Schema
 	Err    error // why there is no Schema although the registry has one
 }
 
-// Find looks up a schema. An error says that the registry cannot tell at the moment.
+// Find looks up a schema. An error means that the registry is temporarily unavailable.
 type Find func(context.Context, schemaid.Ref) (Entry, error)
 
 // Registry has the schemas of one tenant.
@@ -75,7 +75,7 @@ func (d *Decoder) Decode(ctx context.Context, key, value []byte, h schemaid.Head
 		return r, err
 	}
 	r.Value, r.ValueDecoded, r.Problem, err = d.part(ctx, &d.value, value, h.Value)
-	// Many binary numbers look like the prefix of an id, so a key is blamed only next to a value that has a schema.
+	// Many binary numbers look like a schema id prefix, so a key's problem is reported only if the value has a schema.
 	if r.Problem != "" {
 		r.Problem = "value: " + r.Problem
 	} else if ofKey != "" && (r.ValueDecoded || h.Key != nil) {
@@ -128,7 +128,8 @@ func (d *Decoder) lookup(ctx context.Context, ref schemaid.Ref) (Entry, error) {
 	return e, err
 }
 
-// walk decodes with growing limits, each reserved first: how large the JSON is shows only by writing it.
+// walk decodes with growing limits and reserves each one first, because the size of the JSON is unknown until it is
+// written.
 func (d *Decoder) walk(w *walker, s *Schema, f *schemaid.Frame) error {
 	const growth, copies = 4, 3 // a slice that grows, and Protobuf's entries
 	most := outputLimit(len(f.Payload))

@@ -99,9 +99,9 @@ func (j *jsonComparison) acceptsAll(r, w *subschema) bool {
 	return true
 }
 
-// constraint is one demand of a reader.
+// constraint is one requirement of a reader.
 type constraint struct {
-	of      typeSet // the documents that it is about
+	of      typeSet // the types of document that it applies to
 	problem string
 	// follows reports whether the keywords of w itself guarantee it.
 	follows func(w *subschema) bool
@@ -384,7 +384,7 @@ func (j *jsonComparison) addObjects(list *constraints, r *subschema) {
 	}
 }
 
-// acceptsOtherProperties judges the properties that r does not match by name.
+// acceptsOtherProperties checks the properties that r does not match by name.
 func (j *jsonComparison) acceptsOtherProperties(r, w *subschema) bool {
 	patterns, ownPatterns := patternsOf(r), patternsOf(w)
 	for name := range w.Properties {

@@ -1,9 +1,9 @@
-// Package serde parses Avro, Protobuf and JSON Schema, judges the compatibility of two schemas, and converts records to
+// Package serde parses Avro, Protobuf and JSON Schema, checks the compatibility of two schemas, and converts records to
 // and from JSON. Schemas and records are untrusted input. Invariants:
 //
 //   - The same record and schema always give the same JSON, because an index and its searches both depend on it.
 //   - The time and memory for a record are bounded by its size. Decoding walks the bytes and builds no tree.
-//   - A check that runs out of steps, or meets a change that it cannot judge, says "incompatible".
+//   - A check that runs out of steps, or meets a change that it cannot analyze, reports "incompatible".
 //   - A schema reaches only its references and built-in files, never a URL or the disk.
 package serde
 

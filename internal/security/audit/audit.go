@@ -19,19 +19,19 @@ import (
 	"github.com/chronik-stream/chronik/internal/vfs"
 )
 
-// Entry is one line. Note fills in the first two.
+// Entry is one line of the audit log. Note fills in the first two fields.
 type Entry struct {
 	Time      time.Time  `json:"time"`
 	Node      int32      `json:"node"`
 	Tenant    string     `json:"tenant,omitempty"`
 	Principal string     `json:"principal"`
-	Address   netip.Addr `json:"address,omitzero"` // who comes by the local socket has none
+	Address   netip.Addr `json:"address,omitzero"` // absent for clients of the local socket
 	Client    string     `json:"client_id,omitempty"`
 	Act       string     `json:"act"`
 	Resource  string     `json:"resource,omitempty"`
 	Change    string     `json:"change,omitempty"` // what was requested for the resource
 	DryRun    bool       `json:"dry_run,omitempty"`
-	Outcome   string     `json:"outcome"` // ok, or why not
+	Outcome   string     `json:"outcome"` // "ok", or the reason for the failure
 }
 
 // Stderr in place of a path writes to the standard error.
@@ -40,11 +40,11 @@ const Stderr = "stderr"
 const (
 	// queued is how many lines may wait for the disk. Further lines are dropped and counted, so callers never block.
 	queued = 10_000
-	// maxClientBytes and maxResourceBytes bound what these lines take.
+	// maxClientBytes and maxResourceBytes bound the memory of queued lines.
 	maxClientBytes, maxResourceBytes = 255, 2048
 	// lookEvery is how often to check whether the file has been renamed.
 	lookEvery = time.Second
-	// complainEvery is how often the log of the node hears that this one is in trouble.
+	// complainEvery is how often audit log failures are reported in the node's log.
 	complainEvery = time.Minute
 )
 
@@ -56,16 +56,16 @@ type Log struct {
 	logger  *slog.Logger
 	usage   func(path string) (vfs.Usage, error)
 	entries chan Entry
-	missed  atomic.Int64 // not yet told in the file
+	missed  atomic.Int64 // dropped lines that the file does not mention yet
 	dropped prometheus.Counter
 
-	// Run has these.
-	file       *os.File // nil: it could not be opened so far
-	torn       bool     // its last line is
+	// These fields belong to Run.
+	file       *os.File // nil if it could not be opened yet
+	torn       bool     // the file's last line is incomplete
 	complained time.Time
 }
 
-// New makes the log of a node, and sure that its file can be written, which Run opens.
+// New returns a node's audit log, after checking that the file is writable. Run opens the file.
 func New(path string, node int32, now func() time.Time, logger *slog.Logger, reg prometheus.Registerer) (*Log, error) {
 	l := &Log{path: path, node: node, now: now, logger: logger, usage: vfs.OS{}.Usage, entries: make(chan Entry, queued)}
 	if path != Stderr {
@@ -87,7 +87,7 @@ func (l *Log) open() (*os.File, error) {
 	return os.OpenFile(l.path, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600)
 }
 
-// On tells whether entries are written, for who would have to gather them.
+// On reports whether entries are written, so that callers can skip building them.
 func (l *Log) On() bool { return l != nil }
 
 // Note adds an entry. It does not wait.
@@ -118,7 +118,7 @@ func (l *Log) drop(n int) {
 	l.dropped.Add(float64(n))
 }
 
-// Run writes until ctx ends, and then what is left.
+// Run writes entries until ctx ends, and then writes the remaining ones.
 func (l *Log) Run(ctx context.Context) error {
 	if l == nil {
 		return nil
@@ -144,7 +144,7 @@ func (l *Log) Run(ctx context.Context) error {
 	}
 }
 
-// write writes an entry, and all that wait behind it.
+// write writes an entry and all queued entries.
 func (l *Log) write(e Entry) {
 	var lines bytes.Buffer
 	if l.torn {

@@ -33,7 +33,7 @@ const (
 	maxSetSize = 1 << 20 // bytes
 )
 
-// Check says what is wrong with an address. It stands in logs and configs, so it must not have a password in it.
+// Check validates an address. It must not contain a password, because it appears in logs and configs.
 func Check(address string) error {
 	u, err := url.Parse(address)
 	if err == nil && (u.Scheme != "file" || u.Path == "" || u.Host != "") && (u.Scheme != "https" || u.Host == "" || u.User != nil) {
@@ -42,14 +42,14 @@ func Check(address string) error {
 	return err
 }
 
-// Source keeps one set.
+// Source caches one key set.
 type Source struct {
 	address string
 	client  *http.Client
 	now     func() time.Time
 	logger  *slog.Logger
 	wanted  chan struct{} // holds one token: a caller waits for the next read
-	skipped []string      // of Run: the unusable keys that it has logged
+	skipped []string      // owned by Run: the unusable keys that it has logged
 
 	mu       sync.Mutex // guards the fields below
 	keys     jose.JSONWebKeySet
@@ -113,7 +113,7 @@ func (s *Source) Keys(ctx context.Context, id string) ([]jose.JSONWebKey, error)
 	}
 }
 
-// Reread has Run read the set as soon as it may.
+// Reread makes Run read the set as soon as the rate limit allows.
 func (s *Source) Reread() {
 	select {
 	case s.wanted <- struct{}{}:
@@ -176,7 +176,7 @@ func (s *Source) refresh(ctx context.Context) error {
 	s.mu.Lock()
 	s.started++
 	select {
-	case <-s.wanted: // this read serves all who wait now
+	case <-s.wanted: // this read serves all current waiters
 	default:
 	}
 	s.mu.Unlock()

@@ -1,4 +1,4 @@
-// Package keyscope describes what an API key is limited to. A scope only takes away: a request must be allowed both by
+// Package keyscope describes what an API key is limited to. A scope only restricts: a request must be allowed both by
 // the scope and by the permissions of the key's owner. A key with a scope never changes anything.
 package keyscope
 

@@ -1,4 +1,5 @@
-// Package principal reads Kafka's ssl.principal.mapping.rules, which make the name of a user from the subject of a certificate.
+// Package principal implements Kafka's ssl.principal.mapping.rules, which map the subject of a certificate to a user
+// name.
 package principal
 
 import (
@@ -12,12 +13,12 @@ import (
 type Rules []rule
 
 type rule struct {
-	subject *regexp.Regexp // nil: every subject stays as it is
+	subject *regexp.Regexp // nil keeps every subject unchanged
 	name    string         // as Regexp.Expand takes it
 	letters string         // L, U or nothing
 }
 
-// field is what stands between two slashes.
+// field matches the text between two slashes.
 const field = `((?:[^/\\]|\\.)*)`
 
 var (
@@ -25,7 +26,7 @@ var (
 	special   = regexp.MustCompile(`\\.|\$\{\w+\}|\$\d*`)
 )
 
-// Parse reads rules with commas between them. Each is DEFAULT, or RULE:PATTERN/NAME/ and perhaps L or U behind it.
+// Parse parses comma-separated rules. Each is DEFAULT or RULE:PATTERN/NAME/, optionally followed by L or U.
 func Parse(text string) (rules Rules, err error) {
 	for len(rules) == 0 || strings.TrimSpace(text) != "" {
 		found := firstRule.FindStringSubmatch(text)
@@ -35,7 +36,7 @@ func Parse(text string) (rules Rules, err error) {
 		var r rule
 		if found[1] != "DEFAULT" {
 			_, err = regexp.Compile(found[2])
-			if err != nil { // by itself: a)|(b would escape the brackets below
+			if err != nil { // check it alone first, because a)|(b would escape the parentheses below
 				return nil, err
 			}
 			r.subject, err = regexp.Compile(`^(?:` + found[2] + `)$`)
@@ -85,7 +86,7 @@ func (rules Rules) Name(subject string) (name string, ok bool) {
 		case "U":
 			name = strings.ToUpper(name)
 		}
-		return name, name != "" && name[0] != '@' // such names are of operators, and of the owner of the data directory
+		return name, name != "" && name[0] != '@' // names with @ are reserved for operators and the owner of the data directory
 	}
 	return "", false
 }

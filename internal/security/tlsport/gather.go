@@ -20,7 +20,7 @@ var (
 	largeGathers = make(chan struct{}, 16)
 )
 
-// gatherConn lies below a tls.Conn, which writes each record of 16 KiB by itself, and sends the records of one large
+// gatherConn sits below a tls.Conn, which writes each record of 16 KiB by itself, and sends the records of one large
 // response together. The system calls cost more than the copy. It holds a buffer only during such a response.
 type gatherConn struct {
 	net.Conn
@@ -64,7 +64,7 @@ func (c *gatherConn) Write(record []byte) (int, error) {
 	return len(record), nil
 }
 
-// Close also returns the buffer of a response that was given up.
+// Close also returns the buffer of a response that was abandoned.
 func (c *gatherConn) Close() error {
 	err := c.Conn.Close() // ends a Write that holds the lock
 	c.mu.Lock()
@@ -97,5 +97,5 @@ func (c *gatherConn) releaseLocked() {
 	c.buffer = nil
 }
 
-// NetConn is the connection below, as tls.Conn has it.
+// NetConn returns the underlying connection, like tls.Conn.NetConn.
 func (c *gatherConn) NetConn() net.Conn { return c.Conn }

@@ -12,7 +12,7 @@ import (
 // meetTimeout bounds the wait for the first byte of a connection, and the handshake.
 const meetTimeout = 10 * time.Second
 
-// Listener secures what ln accepts, for a server that knows plain connections only.
+// Listener wraps ln with TLS, for a server that handles only plain connections.
 func (p *Port) Listener(ln net.Listener) net.Listener { return &listener{ln, p} }
 
 type listener struct {
@@ -28,7 +28,8 @@ func (l *listener) Accept() (net.Conn, error) {
 	return &lateConn{Conn: nc, port: l.port}, nil
 }
 
-// lateConn meets its client with the first read or write: Accept must not wait for one. Deadlines are those of the connection below.
+// lateConn runs the handshake on the first read or write, because Accept must not wait for a client. It uses the
+// deadlines of the underlying connection.
 type lateConn struct {
 	net.Conn
 	port *Port

@@ -7,7 +7,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// pollConn lies below a tls.Conn, which returns one record of at most 16 KiB for each Read. It lets a reader go on to
+// pollConn sits below a tls.Conn, which returns one record of at most 16 KiB for each Read. It lets a reader go on to
 // the records that have already arrived, so that it answers their requests with one write.
 type pollConn struct {
 	*gatherConn

@@ -1,6 +1,9 @@
-// Package tlsport secures a port: the first byte of a connection tells whether it speaks TLS or plainly, so one port can serve
-// both. The certificate is looked at again every ten seconds, by its content: what replaces it in a container swaps a link, which
-// nothing reports. A new one that is of no use is reported, and the old one stays. Connections that are there live on.
+// Package tlsport adds TLS to a port. It detects TLS from the first byte of a connection, so one port can serve both TLS
+// and plaintext.
+//
+// The certificate files are compared by content every ten seconds, because containers replace them by swapping a link,
+// which raises no file event. An invalid new certificate is logged, and the old one stays in use. Existing connections
+// are not affected.
 package tlsport
 
 import (
@@ -27,15 +30,16 @@ const LookEvery = 10 * time.Second
 
 // Options configures a Port.
 type Options struct {
-	// Cert and Key are PEM files of this node's certificate, with those between it and its authority behind it, and of its key.
+	// Cert is a PEM file with this node's certificate followed by its intermediates. Key is a PEM file with its key.
 	Cert, Key string
-	// ClientCA is a PEM file of the authorities whose certificates prove who a client is. Without it clients are not asked for any.
+	// ClientCA is a PEM file with the CAs that sign client certificates. Without it, client certificates are not
+	// requested.
 	ClientCA string
-	// Demand refuses clients without a certificate. It needs a ClientCA.
+	// Demand rejects clients without a certificate. It needs a ClientCA.
 	Demand bool
-	// NotFrom are authorities that ClientCA must not hold, nor one that they have certified. It may be nil.
+	// NotFrom lists CAs that ClientCA must not contain, directly or as the issuer of one of its CAs. It may be nil.
 	NotFrom *x509.CertPool
-	// Plain lets those in who do not speak TLS.
+	// Plain also accepts plaintext clients.
 	Plain bool
 	// Mutual makes this the peer port: ClientCA verifies both ends of a connection, and both must have a certificate.
 	Mutual bool
@@ -55,12 +59,12 @@ type Options struct {
 type Port struct {
 	o      Options
 	loaded atomic.Pointer[loaded]
-	turns  chan struct{} // holds one token for each handshake that computes
+	turns  chan struct{} // holds one token for each handshake that is using the CPU
 	errors prometheus.Counter
 	others []*Port // those that have this one as Peers
 }
 
-// loaded is what the files held together.
+// loaded is one consistent version of the files.
 type loaded struct {
 	config    *tls.Config
 	expires   time.Time
@@ -69,7 +73,7 @@ type loaded struct {
 	digest    [sha256.Size]byte // of their content
 }
 
-// Open reads the files. They must be of use.
+// Open reads the files, and fails if they are invalid.
 func Open(o Options) (*Port, error) {
 	p := &Port{o: o, turns: newTurns()}
 	first, err := p.read()
@@ -99,7 +103,7 @@ func Open(o Options) (*Port, error) {
 	return p, nil
 }
 
-// WatchExpiry makes a metric of the time that the certificate of a listener has left.
+// WatchExpiry registers a metric for the remaining lifetime of a listener's certificate.
 func WatchExpiry(reg prometheus.Registerer, listener string, left func() time.Duration) {
 	promauto.With(reg).NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "chronik_tls_expiry_seconds", ConstLabels: prometheus.Labels{"listener": listener},
@@ -113,7 +117,7 @@ func (p *Port) Config() *tls.Config { return p.loaded.Load().config }
 // Expires is when the first certificate that a handshake needs expires.
 func (p *Port) Expires() time.Time { return p.loaded.Load().expires }
 
-// Run looks at the files of some ports every ten seconds, and whenever now has something, until ctx ends.
+// Run reloads the files of some ports every ten seconds, and on each value from now, until ctx ends.
 func Run(ctx context.Context, ports []*Port, now <-chan struct{}) {
 	tick := time.NewTicker(LookEvery)
 	defer tick.Stop()
@@ -131,8 +135,8 @@ func Run(ctx context.Context, ports []*Port, now <-chan struct{}) {
 	}
 }
 
-// Look takes over what the files hold now, if it is new and of use. It returns the digest of what is not, which it reports unless it is
-// that of the last time.
+// Look loads the files if they have changed and are valid. If they are invalid it returns their digest, and logs the
+// error unless the digest equals last.
 func (p *Port) Look(last [sha256.Size]byte) (refused [sha256.Size]byte) {
 	found, err := p.read()
 	if err == nil && found.digest == p.loaded.Load().digest {
@@ -161,7 +165,7 @@ func (p *Port) Look(last [sha256.Size]byte) (refused [sha256.Size]byte) {
 	return refused
 }
 
-// finding is what the files hold, or why that is of no use.
+// finding is the content of the files, or the reason why it is invalid.
 type finding struct {
 	*loaded
 	digest [sha256.Size]byte
@@ -207,7 +211,7 @@ func (p *Port) load(cert, key, clientCA []byte) (*loaded, error) {
 	}
 	config := &tls.Config{
 		Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS12,
-		SessionTicketsDisabled: true, // a ticket would outlive the authority that let its owner in
+		SessionTicketsDisabled: true, // a session ticket would stay valid after its client's CA is removed
 	}
 	l := &loaded{config: config}
 	if p.o.ClientCA != "" {

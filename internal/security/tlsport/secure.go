@@ -16,7 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ErrPlain says that a client spoke plainly where only TLS is served.
+// ErrPlain means that a client sent plaintext to a port that requires TLS.
 var ErrPlain = errors.New("this port requires TLS, and the client used plaintext: Kafka clients need security.protocol=SSL, or SASL_SSL with authentication")
 
 // Handshake is the first byte of TLS. As the first byte of a length it would announce 352 MiB.
@@ -50,7 +50,7 @@ func (p *Port) Secure(ctx context.Context, nc net.Conn) (net.Conn, error) {
 	return conn, nil
 }
 
-// FirstByte waits for the first byte of a connection and leaves it there.
+// FirstByte waits for the first byte of a connection and returns it without consuming it.
 func FirstByte(ctx context.Context, nc net.Conn) (byte, error) {
 	socket, ok := nc.(syscall.Conn)
 	if !ok {
@@ -88,12 +88,12 @@ func FirstByte(ctx context.Context, nc net.Conn) (byte, error) {
 
 func newTurns() chan struct{} { return make(chan struct{}, runtime.GOMAXPROCS(0)) }
 
-// turnConn lets one handshake a core compute at a time, so that a thousand that begin at once do not hold up the requests of others.
-// While a handshake waits for its client, another has its turn.
+// turnConn limits handshakes to one per core, so that a burst of new connections does not delay requests. A handshake
+// gives up its turn while it waits for its client.
 type turnConn struct {
 	net.Conn
 	turns chan struct{}
-	has   bool // of the goroutine that shakes hands; false for ever after
+	has   bool // owned by the handshake's goroutine; always false afterward
 	over  bool
 }
 
@@ -117,7 +117,7 @@ func (c *turnConn) Read(b []byte) (int, error) {
 	return c.Conn.Read(b)
 }
 
-// NetConn is the connection below, as tls.Conn has it.
+// NetConn returns the underlying connection, like tls.Conn.NetConn.
 func (c *turnConn) NetConn() net.Conn { return c.Conn }
 
 func parseCertificates(text []byte) (all []*x509.Certificate, err error) {

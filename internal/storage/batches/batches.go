@@ -12,8 +12,8 @@ import (
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
-// Sequence is what the next batch has to continue: offsets rise, and leader epochs do not fall. Compaction leaves gaps,
-// so a base offset that is too high shows only at the following batch, or at the end of the range.
+// Sequence is the state that the next batch must continue: offsets rise, and leader epochs do not fall. Compaction
+// leaves gaps, so a base offset that is too high shows only at the following batch, or at the end of the range.
 type Sequence struct {
 	End   int64 // the offset after the last batch
 	Epoch int32 // of the last batch

@@ -9,7 +9,7 @@ import (
 // MaxEntries bounds a History. Older epochs are forgotten, as retention forgets them in a local log.
 const MaxEntries = 256
 
-// Entry says that the records of a leader epoch begin at Start.
+// Entry records that a leader epoch begins at Start.
 type Entry struct {
 	Epoch int32 `json:"epoch"`
 	Start int64 `json:"start"`

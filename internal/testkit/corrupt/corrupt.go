@@ -17,9 +17,9 @@ type Fault struct {
 	File string // relative to the data directory
 	Kind string // of the file, as docs/format/README.md names it
 	What string
-	// Noticed says that a checksum covers the change, so a node that starts must name the file.
+	// Noticed means that a checksum covers the change, so a node that starts must name the file.
 	Noticed bool
-	// Mapped says that the change can crash a process that has the file mapped into memory.
+	// Mapped means that the change can crash a process that has the file mapped into memory.
 	Mapped bool
 
 	change func(f *os.File, content []byte) error

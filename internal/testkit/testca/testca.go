@@ -15,25 +15,25 @@ import (
 	"time"
 )
 
-// T is what a test has for helpers.
+// T is the part of testing.TB that this package uses.
 type T interface {
 	Helper()
 	Fatal(args ...any)
 }
 
-// Certificate is one with its key.
+// Certificate is a certificate with its key.
 type Certificate struct {
 	*x509.Certificate
 	key *ecdsa.PrivateKey
 }
 
-// Authority makes one that can sign others.
+// Authority returns a CA certificate.
 func Authority(t T, name string) *Certificate {
 	t.Helper()
 	return newCertificate(t, nil, &x509.Certificate{Subject: pkix.Name{CommonName: name}, NotAfter: inAnHour(), IsCA: true, KeyUsage: x509.KeyUsageCertSign})
 }
 
-// Issue signs a certificate for either end of a connection to 127.0.0.1, .2 or .3, or to some names.
+// Issue signs a client and server certificate for 127.0.0.1, .2 and .3, or for the given names.
 func (a *Certificate) Issue(t T, subject pkix.Name, until time.Time, names ...string) *Certificate {
 	t.Helper()
 	return newCertificate(t, a, &x509.Certificate{
@@ -42,7 +42,7 @@ func (a *Certificate) Issue(t T, subject pkix.Name, until time.Time, names ...st
 	})
 }
 
-// Node is Issue for a node, for an hour.
+// Node issues a node certificate that is valid for an hour.
 func (a *Certificate) Node(t T) *Certificate {
 	t.Helper()
 	return a.Issue(t, pkix.Name{CommonName: "node"}, inAnHour())
@@ -71,19 +71,19 @@ func newCertificate(t T, by *Certificate, template *x509.Certificate) *Certifica
 	return &Certificate{cert, key}
 }
 
-// Pool trusts whom c has signed.
+// Pool returns a pool that trusts c.
 func (c *Certificate) Pool() *x509.CertPool {
 	pool := x509.NewCertPool()
 	pool.AddCert(c.Certificate)
 	return pool
 }
 
-// TLS is c as package tls has it.
+// TLS returns c as a tls.Certificate.
 func (c *Certificate) TLS() tls.Certificate {
 	return tls.Certificate{Certificate: [][]byte{c.Raw}, PrivateKey: c.key}
 }
 
-// Write makes PEM files of c and its key; "" leaves one out.
+// Write saves c and its key as PEM files. An empty path skips that file.
 func (c *Certificate) Write(t T, certFile, keyFile string) {
 	t.Helper()
 	der, err := x509.MarshalPKCS8PrivateKey(c.key)

@@ -7,8 +7,9 @@ import (
 	"testing"
 )
 
-// Seed is CHRONIK_SEED, or any number where it is not set. `make test` sets it, so that CI plays the same every time: what turns red
-// there was the change. The seed is logged; where goroutines or processes take part, it repeats a run only as far as their scheduler does.
+// Seed returns CHRONIK_SEED, or a random number if that is not set. `make test` sets it, so that CI is repeatable and a
+// failure is caused by the change. The seed is logged. A test with goroutines or processes also depends on their
+// scheduling.
 func Seed(t testing.TB) uint64 {
 	t.Helper()
 	seed := rand.Uint64()
