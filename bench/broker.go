@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	stopDeadline = 5 * time.Minute // Kafka with 10,000 partitions takes more than half a one
+	stopDeadline = 5 * time.Minute // Kafka with 10,000 partitions takes more than 30 s to stop
 	troubleBytes = 4 << 10
 )
 
@@ -29,8 +29,8 @@ type product struct {
 	env      []string
 	settings []string // Kafka broker configs, KEY=VALUE
 	modes    map[flushMode]string
-	cluster  func(member, []member) []string // arguments of one of several nodes
-	// replicates is where one of several nodes is asked for what it has.
+	cluster  func(member, []member) []string // returns the arguments for one node of a cluster
+	// replicates returns the address from which a cluster node serves replication.
 	replicates func(member) string
 }
 
@@ -39,7 +39,8 @@ func chronik(bin string) product {
 		cluster: chronikCluster, replicates: func(m member) string { return m.peer }}
 }
 
-// with is the same product with more settings: broker configs, and environment variables, whose names are in capitals.
+// with returns the product with more settings. Names in capitals are environment variables, and the others are broker
+// configs.
 func (p product) with(settings []string) product {
 	for _, s := range settings {
 		if key, _, _ := strings.Cut(s, "="); key == strings.ToUpper(key) {
@@ -52,18 +53,18 @@ func (p product) with(settings []string) product {
 	return p
 }
 
-// broker is a process of its own, on ports that were free and a directory that is new.
+// broker is a broker process with free ports and a new directory.
 type broker struct {
 	product
 	dir  string // holds data/ and the log
 	spec fleet.Spec
-	pin  bool // to the first core
+	pin  bool // pin it to the first core
 
 	addr    string
 	process *fleet.Process // nil before the first start
 }
 
-// newBroker makes the directory below parent. more are arguments behind the usual ones.
+// newBroker creates the broker's directory below parent. more holds additional arguments.
 func newBroker(p product, mode flushMode, parent string, pin bool, at member, more ...string) (*broker, error) {
 	dir, err := os.MkdirTemp(parent, "chronik-bench-")
 	if err != nil {
@@ -123,7 +124,7 @@ func (b *broker) Stop() error {
 	err := b.process.Terminate(ctx)
 	var exit *exec.ExitError
 	if errors.As(err, &exit) && exit.ExitCode() == 128+int(syscall.SIGTERM) {
-		return nil // a JVM says so
+		return nil // a JVM exits with this code after SIGTERM
 	}
 	if err != nil {
 		return fmt.Errorf("the broker stopped with: %w", err)
@@ -148,11 +149,11 @@ func (b *broker) Close() error {
 	err := b.Stop()
 	parent := filepath.Dir(b.dir)
 	err = errors.Join(err, os.RemoveAll(b.dir))
-	// What this run left dirty elsewhere would be written back during the next one.
+	// Sync now, or this run's dirty pages would be written back during the next one.
 	return errors.Join(err, settleDisk(parent))
 }
 
-// Chill implements Target. Only what is on the disk can be dropped.
+// Chill implements Target. Pages must be written to disk before they can be dropped.
 func (b *broker) Chill() error {
 	if err := settleDisk(b.dir); err != nil {
 		return err

@@ -12,12 +12,12 @@ import (
 	"github.com/chronik-stream/chronik/bench/load"
 )
 
-// experiment is a case of a workload: it runs on a target that was made for it and not yet started.
+// experiment is one case of a workload. It gets a new target that has not been started.
 type experiment interface {
 	run(context.Context, *lab, Target, *workload) ([]Row, error)
 }
 
-// catalogue lists all experiments in the order in which they run. The bars are what Chronik sets itself against Kafka.
+// catalogue lists all experiments in the order in which they run. The bars are Chronik's targets relative to Kafka.
 func catalogue() []workload {
 	var all []workload
 	add := func(w workload, e experiment, modes ...flushMode) {
@@ -31,7 +31,7 @@ func catalogue() []workload {
 	}
 	for _, size := range []int{100, 1024} {
 		for _, acks := range []int16{1, -1} {
-			// In os mode an ack of the only replica costs nothing more, so --quick has one of the two.
+			// In os mode, acks=all costs no more than acks=1 with one replica, so --quick runs only one of them.
 			p := produceCase{valueBytes: size, batchBytes: 16 << 10, acks: acks, partitions: 12, connections: 4, inFlight: 5}
 			w := workload{ID: "P1", Case: fmt.Sprintf("%d B, 16 KiB batches, 12 partitions, acks=%s", size, ackName(acks))}
 			w.Quick, w.Main, w.Bars = acks == 1, acks == 1 && size == 100, ratioBars(brokerCPU, 0.7, 0.4)
@@ -150,7 +150,7 @@ func ackName(acks int16) string {
 	return fmt.Sprint(acks)
 }
 
-// choose narrows the catalogue down to what the options ask for.
+// choose filters the catalogue by the options.
 func choose(o options) ([]workload, error) {
 	all := catalogue()
 	var ids []string
@@ -189,7 +189,7 @@ func choose(o options) ([]workload, error) {
 	return kept, nil
 }
 
-// withoutModes is what is left for a broker whose mode bench does not choose: each case once.
+// withoutModes keeps each case once, for a broker whose flush mode bench does not control.
 func withoutModes(list []workload) []workload {
 	var once []workload
 	for _, w := range list {

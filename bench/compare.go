@@ -12,7 +12,7 @@ import (
 	"github.com/chronik-stream/chronik/bench/bar"
 )
 
-// comparison is one row of an experiment that both brokers went through, in pairs of one after the other.
+// comparison is one row of an experiment that ran on both brokers in interleaved pairs.
 type comparison struct {
 	Workload string    `json:"workload"`
 	Case     string    `json:"case"`
@@ -21,19 +21,20 @@ type comparison struct {
 	Rival    string    `json:"rival"`
 	Long     bool      `json:"long,omitempty"` // measured once, for minutes
 	Pairs    int       `json:"pairs"`
-	Dropped  int       `json:"dropped_pairs,omitempty"` // for their foreign CPU
-	Noisy    bool      `json:"noisy,omitempty"`         // there were too few others
+	Dropped  int       `json:"dropped_pairs,omitempty"` // dropped because other processes used too much CPU
+	Noisy    bool      `json:"noisy,omitempty"`         // too few quiet pairs were available
 	Ratios   []ratio   `json:"ratios"`
 
-	place    int // of the experiment in the catalogue
+	place    int // the experiment's position in the catalogue
 	OurRow   Row `json:"chronik_row"` // of the first pair
 	TheirRow Row `json:"beside_row"`
 
-	// Bottleneck is which process took most of the CPU with a real client, with Chronik and with Kafka.
+	// Bottleneck names the process that used the most CPU in a real client's run, with Chronik and with Kafka.
 	Bottleneck string `json:"bottleneck,omitempty"`
 }
 
-// ratio is a figure of Chronik over that of Kafka, or of Chronik without a setting, pair by pair; or Chronik's alone, without Theirs.
+// ratio is Chronik's result divided by that of Kafka or of the baseline, pair by pair. Without Theirs it holds Chronik's
+// result alone.
 type ratio struct {
 	Name   string   `json:"name"`
 	Unit   string   `json:"unit"`
@@ -45,8 +46,8 @@ type ratio struct {
 	Bar    *bar.Bar `json:"bar,omitempty"`
 }
 
-// contender is a product on its way through the experiments. Its brokers live on from one to the next, since a JVM has to get
-// warm; experiments that are about the start or the memory of a broker get new ones.
+// contender is a product under comparison. Its brokers keep running between experiments, because a JVM needs to warm up.
+// Experiments on startup or memory get new brokers.
 type contender struct {
 	product
 	o    options
@@ -54,13 +55,13 @@ type contender struct {
 	kept map[kind]Target
 }
 
-// kind is what brokers that live on differ in.
+// kind is the configuration that identifies a reusable broker.
 type kind struct {
 	flush   flushMode
 	cluster bool
 	delay   time.Duration
 	recycle bool
-	fresh   bool // none live on
+	fresh   bool // never reused
 }
 
 func (w *workload) kind() kind {
@@ -70,7 +71,7 @@ func (w *workload) kind() kind {
 	return kind{flush: w.Flush, cluster: w.Cluster, delay: w.Delay, recycle: w.Recycle}
 }
 
-// lasting is a broker that its experiments neither start nor close.
+// lasting is a reused broker, which its experiments neither start nor close.
 type lasting struct{ Target }
 
 func (lasting) Start(context.Context) (time.Duration, error) { return 0, nil }
@@ -92,7 +93,7 @@ func (c *contender) run(ctx context.Context, w *workload) ([]Row, error) {
 	return rows, nil
 }
 
-// keep starts a broker, or finds the one that runs.
+// keep returns the running broker, or starts one.
 func (c *contender) keep(ctx context.Context, w *workload) (Target, error) {
 	if t := c.kept[w.kind()]; t != nil {
 		return t, nil
@@ -147,7 +148,7 @@ func (c *contender) closeBut(needed kind) error {
 	return errors.Join(errs...)
 }
 
-// match is Chronik against Kafka.
+// match is a comparison of Chronik with Kafka.
 type match struct {
 	o      options
 	log    io.Writer
@@ -164,8 +165,8 @@ func newMatch(o options, log io.Writer, ours product, rivals ...product) *match 
 	return m
 }
 
-// runAll runs the experiments, those for one kind of brokers after the other, so that nothing idles beside what is measured.
-// It goes on after a failure, which becomes a row.
+// runAll runs the experiments grouped by kind of broker, so that no idle broker runs during a measurement. A failure
+// becomes a row, and the run continues.
 func (m *match) runAll(ctx context.Context, all []workload) ([]comparison, error) {
 	turn := map[kind]int{}
 	for i := range all {
@@ -195,7 +196,7 @@ func (m *match) closeBut(needed kind) error {
 	return err
 }
 
-// pair is the rows of both for one experiment.
+// pair holds the rows of both brokers for one experiment.
 type pair struct{ ours, theirs []Row }
 
 func (p pair) noisy() bool { return slices.ContainsFunc(append(p.ours, p.theirs...), Row.noisy) }
@@ -250,9 +251,9 @@ func (m *match) run(ctx context.Context, w *workload) ([]comparison, error) {
 	return list, nil
 }
 
-// better warms the rivals up, and returns the one that needs less CPU for a message. Chronik is compiled before it runs.
+// better warms up the Kafka configurations and returns the one that uses less CPU per message. Chronik needs no warm-up.
 func (m *match) better(ctx context.Context, w *workload) (*contender, error) {
-	if w.Alone || w.Fresh || w.Long > 0 { // nothing is warm at a start, and all is after a minute
+	if w.Alone || w.Fresh || w.Long > 0 { // a start is always cold, and a long run warms up by itself
 		return m.rivals[0], nil
 	}
 	best, least := m.rivals[0], math.Inf(1)
@@ -277,7 +278,7 @@ func ratios(w *workload, pairs []pair, i int) (list []ratio) {
 		var ours, theirs, both []float64
 		for _, p := range pairs {
 			a, b := p.ours[i].figures()[at].Value, p.theirs[i].figures()[at].Value
-			if b > 0 { // a share of the CPU may be too small for the clock
+			if b > 0 { // a small CPU time can round to zero
 				ours, theirs, both = append(ours, a), append(theirs, b), append(both, a/b)
 			}
 		}
@@ -297,7 +298,7 @@ func ratios(w *workload, pairs []pair, i int) (list []ratio) {
 	return list
 }
 
-// own is Chronik's figures by themselves: those with a bar, or all if there are no others.
+// own returns Chronik's absolute results: those with a target, or all if there are no ratios.
 func own(w *workload, pairs []pair, i int) (list []ratio) {
 	for at, f := range pairs[0].ours[i].figures() {
 		b, judged := w.OwnBars[f.Name]

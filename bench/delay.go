@@ -7,10 +7,11 @@ import (
 	"time"
 )
 
-// chunksAhead bounds what a delayed direction holds: 64 KiB each, more than fits into a millisecond.
+// chunksAhead bounds the buffer of one delayed direction. A chunk is 64 KiB, and this is more than a millisecond's
+// traffic.
 const chunksAhead = 256
 
-// farDoor is where other brokers reach one as if it were far away: it passes on what it gets, some time later.
+// farDoor is a proxy that delays the traffic to one broker, as if it were far away.
 type farDoor struct {
 	listener net.Listener
 	target   string
@@ -18,7 +19,7 @@ type farDoor struct {
 
 	work sync.WaitGroup
 	mu   sync.Mutex // guards the field below
-	open []net.Conn // nil once the door is shut
+	open []net.Conn // nil once the proxy is closed
 }
 
 func newFarDoor(target string, delay time.Duration) (*farDoor, error) {
@@ -35,11 +36,11 @@ func (d *farDoor) accept() {
 	for {
 		in, err := d.listener.Accept()
 		if err != nil {
-			return // the door was shut
+			return // the proxy was closed
 		}
 		out, err := net.Dial("tcp", d.target)
 		if err != nil {
-			_ = in.Close() // as if it were refused; who dialed will try again
+			_ = in.Close() // like a refused connection; the dialer will retry
 			continue
 		}
 		d.mu.Lock()
@@ -54,7 +55,7 @@ func (d *farDoor) accept() {
 	}
 }
 
-// carry passes on one direction of a connection, and ends the connection with it.
+// carry forwards one direction of a connection, and closes the connection when that ends.
 func (d *farDoor) carry(from, to net.Conn) {
 	type chunk struct {
 		due   time.Time
@@ -64,7 +65,7 @@ func (d *farDoor) carry(from, to net.Conn) {
 	d.work.Go(func() {
 		defer to.Close()
 		var err error
-		for c := range late { // to the end, or the loop below could wait for room
+		for c := range late { // drain it, or the loop below could block
 			if err != nil {
 				continue
 			}
@@ -88,7 +89,7 @@ func (d *farDoor) carry(from, to net.Conn) {
 	}
 }
 
-// Close ends all that runs through the door.
+// Close closes the proxy and all its connections.
 func (d *farDoor) Close() error {
 	err := d.listener.Close()
 	d.mu.Lock()

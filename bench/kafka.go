@@ -13,13 +13,13 @@ const (
 	fetchDeadline = 10 * time.Minute
 	kafkaScript   = "integration/reference.sh" // runs Kafka behind the command line of chronik
 
-	// kafkaJVM is what Kafka's own start script gives to Java.
+	// kafkaJVM holds the JVM options of Kafka's own start script.
 	kafkaJVM = "-Xmx1G -Xms1G -server -XX:+UseG1GC -XX:MaxGCPauseMillis=20 -XX:InitiatingHeapOccupancyPercent=35 " +
 		"-XX:+ExplicitGCInvokesConcurrent -XX:MaxInlineLevel=15 -Djava.awt.headless=true"
 )
 
-// kafkas are the configurations that Chronik has to beat the better one of: as it comes, and with as many threads as a
-// small machine has cores.
+// kafkas returns two configurations of Kafka: its defaults, and one thread per core of a small machine. Chronik is
+// compared with the better one.
 func kafkas() []product {
 	kafka := product{
 		name: "Kafka " + kafkaVersion, bin: kafkaScript,
@@ -33,7 +33,7 @@ func kafkas() []product {
 	return []product{kafka, tuned}
 }
 
-// fetchKafka has Maven copy the jars, the first time.
+// fetchKafka downloads Kafka's jars with Maven, unless they are cached.
 func fetchKafka(ctx context.Context, log io.Writer) error {
 	ctx, cancel := context.WithTimeout(ctx, fetchDeadline)
 	defer cancel()

@@ -28,15 +28,15 @@ type options struct {
 	Security bool
 	Try      []string // broker configs and environment variables, KEY=VALUE
 	Only     []string
-	Case     string // part of the names of cases
+	Case     string // a substring of case names
 	Modes    []flushMode
 
-	Attempts     int           // of an experiment that others disturb
-	Pairs        int           // of experiments with both brokers
-	Starts       int           // of a broker in an experiment about that
-	Warm         time.Duration // for a JVM at most
+	Attempts     int           // attempts for an experiment that other processes disturb
+	Pairs        int           // interleaved pairs for each comparison
+	Starts       int           // broker starts in a startup experiment
+	Warm         time.Duration // the longest warm-up for a JVM
 	Window       time.Duration
-	Cut          bool // the windows of long experiments too
+	Cut          bool // also shorten long experiments
 	Warmup       time.Duration
 	FillBytes    int64 // of the topic that C1 reads
 	RecoverBytes int64 // of the log that R1 recovers
@@ -44,7 +44,7 @@ type options struct {
 
 func main() { host.Main("bench", bench) }
 
-// errUnverified is a run of which at least one experiment has no figures.
+// errUnverified means that at least one experiment has no results.
 var errUnverified = errors.New("an experiment failed: it has no figures")
 
 func bench(ctx context.Context, args []string, stdout, stderr io.Writer) error {
@@ -123,7 +123,7 @@ func (o options) newTarget(w *workload) (Target, error) {
 	return o.start(chronik(o.Bin), w)
 }
 
-// start makes what a workload needs of a product.
+// start creates the target that a workload needs.
 func (o options) start(p product, w *workload) (Target, error) {
 	if w.Cluster {
 		return newTrio(p, w.Flush, o.Dir, w.Delay)
@@ -185,14 +185,14 @@ func parse(args []string, stderr io.Writer) (options, error) {
 	return o, o.validate(f.Args())
 }
 
-// paired says that each experiment is a comparison.
+// paired reports whether each experiment is a comparison.
 func (o *options) paired() bool { return o.Kafka || len(o.Try) > 0 }
 
 func split(list string) []string {
 	return strings.FieldsFunc(list, func(r rune) bool { return r == ',' || r == ' ' })
 }
 
-// settle gives the defaults to what is still zero.
+// settle fills in the defaults of unset options.
 func (o *options) settle() {
 	pick := func(long, quick time.Duration) time.Duration {
 		if o.Quick {

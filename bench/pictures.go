@@ -14,7 +14,7 @@ const (
 	theirColor = "#c8500a"
 )
 
-// draw writes the pictures for which there are figures.
+// draw writes the charts that have data.
 func (r report) draw(dir string) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
@@ -60,7 +60,7 @@ func overTime(name, color string, row Row) chart.Line {
 	return l
 }
 
-// drawOne leaves out a picture that has nothing to show.
+// drawOne writes a chart, unless it has no data.
 func drawOne(path string, c chart.Chart) error {
 	points := 0
 	for _, l := range c.Lines {

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// settleDisk writes out all that is dirty on the file system of dir.
+// settleDisk syncs the file system of dir.
 func settleDisk(dir string) error {
 	f, err := os.Open(dir)
 	if err != nil {
@@ -21,7 +21,7 @@ func settleDisk(dir string) error {
 	return errors.Join(unix.Syncfs(int(f.Fd())), f.Close())
 }
 
-// dropFromCache has the kernel forget the clean pages of a file, unless the file is gone.
+// dropFromCache evicts the clean pages of a file from the page cache. A missing file is ignored.
 func dropFromCache(path string) error {
 	f, err := os.Open(path)
 	if errors.Is(err, os.ErrNotExist) {
@@ -33,8 +33,8 @@ func dropFromCache(path string) error {
 	return errors.Join(unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED), f.Close())
 }
 
-// startPinned starts a process, on the first core only if pin says so: a child inherits the affinity of the
-// thread that made it, and the Go runtime in it takes its number of processors from there.
+// startPinned starts a process, on the first core if pin is set. A child inherits the affinity of the thread that forks
+// it, and its Go runtime derives GOMAXPROCS from that.
 func startPinned(pin bool, start func() error) error {
 	if !pin {
 		return start()
@@ -52,7 +52,7 @@ func startPinned(pin bool, start func() error) error {
 	return errors.Join(start(), unix.SchedSetaffinity(0, &mine))
 }
 
-// pinSelf moves every thread of this process, and so those to come, off the first core.
+// pinSelf moves all current and future threads of this process off the first core.
 func pinSelf() error {
 	n := runtime.NumCPU()
 	if n < 2 {

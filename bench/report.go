@@ -11,7 +11,7 @@ import (
 	"github.com/chronik-stream/chronik/bench/host"
 )
 
-// noisyShare is the part of the machine's CPU used by others above which a row is marked.
+// noisyShare is the CPU share of other processes above which a row is marked as noisy.
 const noisyShare = 0.10
 
 // report is a whole run, as --json writes it.
@@ -71,8 +71,8 @@ func (r report) writeMarkdown(w io.Writer) error {
 	return err
 }
 
-// lines are the figures of a comparison that have a bar, and the rate if it differs; without any bar, all that differ. JSON has all.
-// A range on both sides of 1 is no difference.
+// lines returns the results of a comparison that have a target, and the rate if it differs. Without targets, it returns
+// all results that differ. A range that includes 1 counts as no difference. The JSON output has everything.
 func (c comparison) lines() (list []string) {
 	if c.Err != "" {
 		return []string{fmt.Sprintf("| %s: %s | %s | not verified: %s | | | | | | |\n", c.Workload, c.Case, c.Flush, oneLine(c.Err))}
@@ -108,7 +108,7 @@ func (c comparison) lines() (list []string) {
 	return list
 }
 
-// busiest is whose CPU limits the rate.
+// busiest names the process whose CPU limits the rate.
 func (r Row) busiest() string {
 	if r.ClientCPUPerMillion > r.CPUPerMillion {
 		return "the client"
@@ -135,7 +135,7 @@ func (r Row) cells() string {
 	return "| " + strings.Join(cells, " | ") + " |\n"
 }
 
-// figure prints three significant digits, or all before the point.
+// figure prints three significant digits, or the whole integer part.
 func figure(v float64) string {
 	switch {
 	case v >= 100:

@@ -19,9 +19,9 @@ import (
 	"github.com/chronik-stream/chronik/internal/testkit/testca"
 )
 
-// A machine's speed changes by more from one second to the next than rights and quotas may cost. So two brokers run side by side, an open
-// one and a secured one, and their loads take short turns. Two processes of one program differ a little, too, so each pair is a new one,
-// and the spread of the pairs says how exact the result is.
+// A machine's speed varies more from second to second than ACLs and quotas may cost. So an open and a secured broker run
+// side by side, and their loads alternate in short turns. Two processes of one program also differ slightly, so each
+// pair uses new processes, and the spread of the pairs gives the precision.
 
 const (
 	turnLength = 25 * time.Millisecond
@@ -29,14 +29,14 @@ const (
 	readBytes  = 128 << 20 // of the topic that is fetched again and again
 )
 
-// price is what one kind of security may cost under one load, as a ratio of the broker's CPU for each byte.
+// price is the target cost of one security feature under one load, as a ratio of broker CPU per byte.
 type price struct {
 	id, name string
 	load     produceCase
-	fetch    bool // what was produced
-	tls      bool // otherwise rights and quotas
+	fetch    bool // measure fetches instead of produce requests
+	tls      bool // measure TLS instead of ACLs and quotas
 	most     float64
-	pairs    int           // times --pairs
+	pairs    int           // a multiplier for --pairs
 	window   time.Duration // all turns of one broker together
 }
 
@@ -48,7 +48,7 @@ var prices = []price{
 	{id: "C1", name: "TLS, fetch", load: fillCase, fetch: true, tls: true, most: 10, pairs: 1, window: 400 * time.Millisecond},
 }
 
-// enforcing has each request judged by a prefixed ACL, and counted against quotas that it never reaches.
+// enforcing makes each request match a prefixed ACL and count against quotas that it never reaches.
 var enforcing = []string{
 	"user create root --super",
 	"acl create ANONYMOUS all --topic bench-*",
@@ -108,7 +108,7 @@ func (p price) row(name string, ratios []float64) string {
 		p.id, name, mean, low, high, len(ratios), limit, verdict)
 }
 
-// interval is the geometric mean of two ratios or more, and its confidence interval of 95 %.
+// interval returns the geometric mean of two or more ratios, and its 95 % confidence interval.
 func interval(ratios []float64) (mean, low, high float64) {
 	student := []float64{12.71, 4.30, 3.18, 2.78, 2.57, 2.45, 2.36, 2.31, 2.26, 2.23, 2.20, 2.18, 2.16, 2.14} // from 1 degree of freedom on
 	n, squares := float64(len(ratios)), 0.0
@@ -130,10 +130,10 @@ type side struct {
 		Resume()
 	}
 	progress func() load.Progress
-	stop     func() error // verifies, too
+	stop     func() error // also verifies the load
 }
 
-// pair measures one ratio. secured is which of the two brokers that is, 0 or 1.
+// pair measures one ratio. secured is the index of the secured broker, 0 or 1.
 func (p price) pair(ctx context.Context, o options, secured int) (ratio float64, err error) {
 	var sides [2]side
 	for i := range sides {
@@ -170,7 +170,7 @@ func (p price) open(ctx context.Context, o options, of product, secured bool) (s
 	return s, nil
 }
 
-// takeTurns gives each side some turns, more if one has got nothing done, and returns the CPU that each has used for a byte.
+// takeTurns alternates the two sides and returns each one's CPU per byte. It adds turns if a side has made no progress.
 func takeTurns(ctx context.Context, sides [2]side, turns int) (costs [2]float64, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Duration(turns)*turnLength+grace)
 	defer cancel()
@@ -205,7 +205,7 @@ func takeTurns(ctx context.Context, sides [2]side, turns int) (costs [2]float64,
 	return costs, nil
 }
 
-// start starts a broker, with the security in question or without.
+// start starts a broker with or without the security feature.
 func (p price) start(ctx context.Context, b *broker, secured bool) error {
 	if secured && p.tls {
 		cert, key := filepath.Join(b.dir, "node.pem"), filepath.Join(b.dir, "node.key")
@@ -228,7 +228,7 @@ func (p price) start(ctx context.Context, b *broker, secured bool) error {
 	return nil
 }
 
-// outcome stands in for the test that package testca reports to.
+// outcome implements the testing interface that package testca needs.
 type outcome struct{ err error }
 
 func (*outcome) Helper()             {}

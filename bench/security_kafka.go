@@ -83,7 +83,7 @@ func (p price) rounds(ctx context.Context, o options, kafka product) (ours, thei
 	return ours, theirs, nil
 }
 
-// maxCompile bounds the warm-up. A figure from a JVM that still compiles would flatter Chronik.
+// maxCompile bounds the warm-up. Measuring a JVM that is still compiling would favor Chronik.
 const maxCompile = 2 * time.Minute
 
 // warm runs the load until the JVM's compiler has been almost idle for two seconds. The CPU per byte does not show that:

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// flushMode says what an acknowledged record has been through. A figure without it says nothing.
+// flushMode is the durability of an acknowledged record. Results are comparable only within one mode.
 type flushMode string
 
 const (
@@ -16,30 +16,30 @@ const (
 )
 
 // Target is a broker under measurement, or a cluster: processes on this machine, with their data. It is used from one
-// goroutine. Another product becomes a second implementation; the workloads know only this.
+// goroutine. The workloads use only this interface, so another product needs only another implementation.
 type Target interface {
-	// Start runs the broker on the data it has and returns, once it serves, how long that took from exec.
+	// Start runs the broker on its existing data, and returns the time from exec until it serves.
 	Start(ctx context.Context) (time.Duration, error)
 	// Addr is where Kafka clients connect, while it runs.
 	Addr() string
 	// PIDs are the processes whose CPU and memory count, while they run.
 	PIDs() []int
-	// Kill ends the process as kill -9 does; the data stays.
+	// Kill sends SIGKILL and keeps the data.
 	Kill() error
-	// Stop ends the process in an orderly way; the data stays. Of a stopped broker it does nothing.
+	// Stop shuts the broker down gracefully and keeps the data. It does nothing if the broker is stopped.
 	Stop() error
 	// Close stops the broker and removes its data.
 	Close() error
-	// Chill puts the data of a running broker out of the page cache, on the disk only.
+	// Chill evicts the data of a running broker from the page cache.
 	Chill() error
-	// Trouble is what the broker's log says at its end, for the reader of a failure.
+	// Trouble returns the end of the broker's log, to explain a failure.
 	Trouble() string
 }
 
 // errNotOurs is returned for operations that work only on a broker that bench started.
 var errNotOurs = errors.New("this broker was not started by bench")
 
-// external is a broker that was running before: it can be measured, not restarted.
+// external is a broker that was already running. It can be measured but not restarted.
 type external struct {
 	addr string
 	pid  int

@@ -16,20 +16,20 @@ import (
 type member struct {
 	id                  int
 	kafka, peer, gossip string
-	replication         string // of Kafka, whose peer port is the controller's
-	far                 string // where others reach it for replication, if not directly
+	replication         string // Kafka's replication port, because its peer port is the controller's
+	far                 string // the address of its delaying proxy, if any
 }
 
 var alone = member{id: 1}
 
-// trio is three brokers that form a cluster. Clients connect to the first, so topics are made such that it leads all partitions:
-// the load generator follows no leaders.
+// trio is three brokers that form a cluster. Clients connect to the first, which leads all partitions, because the load
+// generator does not follow leaders.
 type trio struct {
 	brokers []*broker
 	doors   []*farDoor
 }
 
-// newTrio puts a delay, each way, between the brokers if there is one.
+// newTrio creates three brokers, with an optional one-way delay between them.
 func newTrio(p product, mode flushMode, parent string, delay time.Duration) (t *trio, err error) {
 	t = &trio{}
 	defer func() {
@@ -128,7 +128,7 @@ func (t *trio) Kill() error { return t.each((*broker).Kill) }
 // Stop implements Target.
 func (t *trio) Stop() error { return t.each((*broker).Stop) }
 
-// Close implements Target. A node that stops waits for others to take over, so all are told at once.
+// Close implements Target. All nodes are signaled at once, because a stopping node waits for others to take over.
 func (t *trio) Close() error {
 	err := t.each((*broker).Close)
 	for _, d := range t.doors {

@@ -19,22 +19,22 @@ import (
 	"github.com/chronik-stream/chronik/bench/load"
 )
 
-// clientDeadline is for what takes a client half a minute on two cores.
+// clientDeadline bounds a run that normally takes half a minute on two cores.
 const clientDeadline = 10 * time.Minute
 
-// clientCase is what users of a client see of a broker: mostly the client, which costs several times as much as the broker
-// does. Therefore the row has the CPU of both.
+// clientCase measures a real client. The client uses several times more CPU than the broker, so the row has the CPU of
+// both.
 type clientCase struct {
 	records int // of 100 bytes, in 12 partitions
 	client
 }
 
-// client is a program that sends or reads so many records, and says how many it did a second.
+// client is a program that sends or reads a number of records and reports its rate.
 type client interface {
 	name() string
 	// run returns the rate and the CPU that the client took.
 	run(ctx context.Context, addr, topic string, records int) (perSecond float64, cpu time.Duration, err error)
-	// reads says that the topic has to be full.
+	// reads reports whether the client is a consumer, which needs a filled topic.
 	reads() bool
 }
 
@@ -66,7 +66,7 @@ func (c clientCase) run(ctx context.Context, l *lab, t Target, w *workload) ([]R
 	}}, deleteTopic(ctx, t, o)
 }
 
-// verify counts what a producer has left.
+// verify counts the records that a producer has written.
 func (c clientCase) verify(ctx context.Context, t Target, o load.ProduceOptions) error {
 	return withControl(ctx, t, func(control *load.Control) error {
 		ends, err := control.EndOffsets(ctx, o.Topic, o.Partitions)
@@ -92,7 +92,7 @@ func (j javaTool) run(ctx context.Context, addr, topic string, records int) (flo
 	return runJava(ctx, j.class, j.rate, j.args(addr, topic, records)...)
 }
 
-// runJava returns the last figure that a tool of Kafka's says, and the CPU that it took.
+// runJava runs one of Kafka's tools, and returns its last reported figure and its CPU time.
 func runJava(ctx context.Context, class string, figure *regexp.Regexp, args ...string) (float64, time.Duration, error) {
 	jars := filepath.Join(".cache", "integration", "reference-"+kafkaVersion, "jars", "*")
 	cmd := exec.CommandContext(ctx, "java", append([]string{"-Xmx512m", "-cp", jars, "org.apache.kafka.tools." + class}, args...)...)
@@ -109,8 +109,8 @@ func runJava(ctx context.Context, class string, figure *regexp.Regexp, args ...s
 	return value, cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime(), err
 }
 
-// javaLatencyCase is Kafka's own measure of the way through a broker: it sends a record, waits until it has read the same one,
-// and sends the next.
+// javaLatencyCase runs Kafka's own end-to-end latency tool, which sends a record and waits to read it before it sends
+// the next.
 type javaLatencyCase struct{ records int }
 
 var averageLatency = regexp.MustCompile(`Avg latency: ([0-9.]+) ms`)
@@ -148,7 +148,7 @@ var (
 	}
 )
 
-// kcatTool is kcat, which is librdkafka and little else. Debian has it as a package.
+// kcatTool runs kcat, a thin wrapper around librdkafka. Debian packages it.
 type kcatTool struct {
 	what string
 	args func(records int) []string
@@ -179,7 +179,7 @@ var (
 	}}
 )
 
-// lines reads as so many lines of 100 bytes.
+// lines is a reader of 100-byte lines.
 type lines struct{ left int }
 
 var line = append(bytes.Repeat([]byte{'x'}, 100), '\n')

@@ -21,7 +21,7 @@ func (c catchUpCase) run(ctx context.Context, l *lab, t Target, w *workload) ([]
 		return nil, err
 	}
 	s := stream{progress: consumer.Read, failed: [2]<-chan struct{}{consumer.Failed()}}
-	// What has not been read for a while may have left the page cache.
+	// Data that has not been read recently may have left the page cache.
 	row, err := l.warmWindow(ctx, t, w, s, sum(ends)*int64(c.consumers))
 	res, stopErr := consumer.Stop()
 	if err := errors.Join(err, stopErr); err != nil {
@@ -33,7 +33,7 @@ func (c catchUpCase) run(ctx context.Context, l *lab, t Target, w *workload) ([]
 	return []Row{row}, errors.Join(load.Sample(ctx, o, ends, samplesPerPartition), deleteTopic(ctx, t, o))
 }
 
-// coldCase reads a topic once, from the disk: what was read is in the page cache.
+// coldCase reads a topic from the disk. It reads only once, because the data is cached afterward.
 type coldCase struct{ consumers int }
 
 func (c coldCase) run(ctx context.Context, l *lab, t Target, w *workload) ([]Row, error) {
@@ -73,7 +73,7 @@ func (c coldCase) run(ctx context.Context, l *lab, t Target, w *workload) ([]Row
 	return []Row{rowOf(w, before, after, got.Total, mem)}, deleteTopic(ctx, t, o)
 }
 
-// begin fills a topic and lets the consumers loose on it.
+// begin fills a topic and starts the consumers.
 func (c catchUpCase) begin(ctx context.Context, l *lab, t Target) (o load.ProduceOptions, ends []int64, consumer *load.Consumer, err error) {
 	o, err = fillCase.begin(ctx, l, t)
 	if err != nil {
@@ -89,7 +89,7 @@ func (c catchUpCase) begin(ctx context.Context, l *lab, t Target) (o load.Produc
 	return o, ends, consumer, err
 }
 
-// warmWindow opens the window only after so many records went through.
+// warmWindow starts measuring only after a given number of records.
 func (l *lab) warmWindow(ctx context.Context, t Target, w *workload, s stream, records int64) (Row, error) {
 	for s.progress().Records < records {
 		if err := s.pause(ctx, 5*time.Millisecond); err != nil {
@@ -99,7 +99,7 @@ func (l *lab) warmWindow(ctx context.Context, t Target, w *workload, s stream, r
 	return l.window(ctx, t, w, s)
 }
 
-// fillCase is how topics are filled that are then read or recovered.
+// fillCase is the load that fills topics for reading or recovery.
 var fillCase = produceCase{valueBytes: 100, batchBytes: 16 << 10, acks: 1, partitions: 12, connections: 4, inFlight: 5}
 
 // endToEndCase sends at a rate and follows with consumers.
@@ -125,8 +125,8 @@ func (b besideCatchUpCase) run(ctx context.Context, l *lab, t Target, w *workloa
 	return rows, errors.Join(err, stopErr, deleteTopic(ctx, t, old))
 }
 
-// besideCommitsCase is the same while groups keep the metadata log busy, which shares the disk. Many share its entries; a single one fills
-// it so fast that it is cut behind a snapshot every 10 to 20 s.
+// besideCommitsCase is endToEndCase while groups keep the metadata log busy on the same disk. Many groups share entries,
+// while a single group adds entries so fast that the log is snapshotted every 10 to 20 s.
 type besideCommitsCase struct {
 	endToEndCase
 	groups int
@@ -150,7 +150,7 @@ func (e endToEndCase) run(ctx context.Context, l *lab, t Target, w *workload) ([
 }
 
 func (e endToEndCase) measure(ctx context.Context, l *lab, t Target, w *workload) ([]Row, error) {
-	perRecord := e.valueBytes + 16 // more than its framing takes, so that perBatch fit, and less than one more
+	perRecord := e.valueBytes + 16 // slightly more than the framing, so that exactly perBatch records fit
 	// Batches as small as these need many producers: 4 with 5 requests in flight could send 50k msg/s only while an ack takes
 	// less than 4 ms, and after the first slow one the run would measure their own queues.
 	p := produceCase{valueBytes: e.valueBytes, batchBytes: 61 + e.perBatch*perRecord, acks: -1, partitions: 12, connections: 16, inFlight: 5}
@@ -193,7 +193,7 @@ func (e endToEndCase) measure(ctx context.Context, l *lab, t Target, w *workload
 	if err := load.Sample(ctx, o, sent.Ends, samplesPerPartition); err != nil {
 		return nil, err
 	}
-	ack := row // without a rate: the pictures show the whole way
+	ack := row // no rate, because the charts show the end-to-end rows
 	if w.ID == "L1" && e.minBytes == 0 {
 		row.Rate = e.rate
 	}

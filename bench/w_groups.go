@@ -9,10 +9,10 @@ import (
 	"github.com/chronik-stream/chronik/bench/load"
 )
 
-// groupsCase is a crowd of groups that commit offsets.
+// groupsCase runs many groups that commit offsets.
 type groupsCase struct {
 	groups int
-	rate   float64 // commits a second of each; 0: as fast as they are answered
+	rate   float64 // commits per second for each group; 0 commits as fast as possible
 }
 
 func (g groupsCase) run(ctx context.Context, l *lab, t Target, w *workload) ([]Row, error) {
@@ -29,7 +29,7 @@ func (g groupsCase) run(ctx context.Context, l *lab, t Target, w *workload) ([]R
 	return []Row{row}, deleteTopic(ctx, t, o)
 }
 
-// begin lets the groups loose on a topic of their own.
+// begin starts the groups on a new topic.
 func (g groupsCase) begin(ctx context.Context, l *lab, t Target) (o load.ProduceOptions, crowd *load.Committer, err error) {
 	o, err = (produceCase{valueBytes: 100, partitions: 1}).begin(ctx, l, t)
 	if err != nil {

@@ -14,10 +14,10 @@ import (
 	"github.com/chronik-stream/chronik/bench/load"
 )
 
-// emptyStartCase starts a broker on nothing, several times.
+// emptyStartCase starts a broker on an empty directory several times.
 type emptyStartCase struct{}
 
-// Names of figures that are judged.
+// Names of the results that have targets.
 const (
 	toReady        = "exec to ready"
 	toAllServed    = "exec to all partitions served"
@@ -30,7 +30,7 @@ const (
 func (s emptyStartCase) run(ctx context.Context, l *lab, t Target, w *workload) ([]Row, error) {
 	ready, first, err := []time.Duration{}, []time.Duration{}, error(nil)
 	for range l.o.Starts {
-		fresh, newErr := l.newTarget(w) // the one at hand would not be empty the second time
+		fresh, newErr := l.newTarget(w) // the existing target would not be empty the second time
 		if newErr != nil {
 			return nil, newErr
 		}
@@ -68,7 +68,7 @@ func (s emptyStartCase) once(ctx context.Context, l *lab, t Target) (ready, firs
 	return ready, first, load.Sample(ctx, o, ends, 1)
 }
 
-// firstProduce is a small, honest sign of life.
+// firstProduce checks that a started broker accepts records.
 func firstProduce(l *lab, t Target) (load.ProduceOptions, error) {
 	return produceCase{valueBytes: 100, acks: -1, partitions: 1, connections: 1, inFlight: 1}.options(l, t)
 }
@@ -140,7 +140,7 @@ func (s manyStartCase) run(ctx context.Context, l *lab, t Target, w *workload) (
 	return []Row{factRow(w, spread(toAllServed, []time.Duration{took}))}, load.Sample(ctx, o, ends, 1)
 }
 
-// idleCase opens connections that say hello and then nothing.
+// idleCase opens connections that send their first requests and then stay idle.
 type idleCase struct{ connections int }
 
 func (c idleCase) run(ctx context.Context, l *lab, t Target, w *workload) ([]Row, error) {
@@ -193,7 +193,7 @@ func (c idleCase) run(ctx context.Context, l *lab, t Target, w *workload) ([]Row
 	})}, nil
 }
 
-// waitingCase has many partitions in which nothing happens, and consumers that wait for one of them.
+// waitingCase has many idle partitions, and consumers that wait on one of them.
 type waitingCase struct{ partitions, consumers int }
 
 func (c waitingCase) run(ctx context.Context, l *lab, t Target, w *workload) ([]Row, error) {

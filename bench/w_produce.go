@@ -13,14 +13,14 @@ import (
 const (
 	// samplesPerPartition is how many batches of each partition are read back and compared after a run.
 	samplesPerPartition = 8
-	// variants is how many different batches a run sends, so that a broker which mixes up partitions is
-	// found out. More would leave the client's cache and be paid for in its CPU.
+	// variants is how many different batches a run sends, so that a broker which mixes up partitions is found out. More
+	// would not fit in the client's CPU cache.
 	variants = 16
 	grace    = 60 * time.Second // for a load to start and to drain, besides its window
-	slowDisk = 20e6             // bytes a second that a topic is filled with at least
+	slowDisk = 20e6             // the lowest expected fill rate, in bytes per second
 )
 
-// produceCase produces as fast as it goes, or so many bytes a second.
+// produceCase produces as fast as possible, or at a given byte rate.
 type produceCase struct {
 	perSecond   int
 	valueBytes  int
@@ -33,7 +33,7 @@ type produceCase struct {
 	recycle     bool // keep only the last gigabytes: a longer run would measure the disk
 }
 
-// recycleTime is what retention needs to come to rest.
+// recycleTime is how long retention needs to reach a steady state.
 const recycleTime = 3 * time.Second
 
 func (p produceCase) run(ctx context.Context, l *lab, t Target, w *workload) ([]Row, error) {
@@ -45,7 +45,8 @@ func (p produceCase) run(ctx context.Context, l *lab, t Target, w *workload) ([]
 	if err != nil {
 		return nil, err
 	}
-	// The first record of a partition costs a broker new files, and Kafka more than 20 ms: that is over before the window.
+	// The first record of a partition creates files, which takes Kafka more than 20 ms. That must happen before the
+	// window.
 	everyPartition := int64(2 * p.partitions * o.Batches[0].Records)
 	row, err := l.warmWindow(ctx, t, w, stream{
 		progress: producer.Acked, measure: []func(bool){producer.Measure}, failed: [2]<-chan struct{}{producer.Failed()},
@@ -94,7 +95,7 @@ func (p produceCase) options(l *lab, t Target) (load.ProduceOptions, error) {
 	}, nil
 }
 
-// newTopicName is one that a broker which lives on has not seen before.
+// newTopicName returns a name that a reused broker has not seen.
 func newTopicName() string { return fmt.Sprintf("bench-%d", time.Now().UnixNano()) }
 
 // newBatches encodes the different batches of a run. They have the same number of records, since their
@@ -128,7 +129,7 @@ func createTopicWith(ctx context.Context, t Target, o load.ProduceOptions, confi
 	})
 }
 
-// deleteTopic matters only to a broker that goes on living.
+// deleteTopic cleans up for a broker that is reused.
 func deleteTopic(ctx context.Context, t Target, o load.ProduceOptions) error {
 	return withControl(ctx, t, func(c *load.Control) error { return c.DeleteTopic(ctx, o.Topic) })
 }
@@ -141,10 +142,10 @@ func withControl(ctx context.Context, t Target, do func(*load.Control) error) er
 	return errors.Join(do(c), c.Close())
 }
 
-// patience is what a slow disk needs for so many bytes.
+// patience returns how long a slow disk needs to write this many bytes.
 func patience(bytes int64) time.Duration { return time.Duration(bytes/slowDisk) * time.Second }
 
-// fill produces at least so many bytes of batches and returns the end offsets.
+// fill produces at least the given number of bytes and returns the end offsets.
 func fill(ctx context.Context, o load.ProduceOptions, bytes int64) ([]int64, error) {
 	o.Limit += patience(bytes)
 	producer, err := load.StartProducer(ctx, o)

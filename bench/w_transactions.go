@@ -15,14 +15,15 @@ import (
 	"github.com/chronik-stream/chronik/internal/deadline"
 )
 
-// transactionsCase is producers of franz-go that commit one transaction after the other. A commit lasts from when the last record is handed to the
-// client until the outcome is known, as commitTransaction does in Java.
+// transactionsCase runs franz-go producers that commit transactions back to back. A commit is timed from the last record
+// until the outcome is known, like Java's commitTransaction.
 type transactionsCase struct{ producers, records int }
 
 const (
 	txnPartitions = 3
 	txnValueBytes = 100
-	// txnRetry is so short that the broker is measured, and not how long the client sleeps when Kafka tells it to come again.
+	// txnRetry is short, so that the result measures the broker and not the client's backoff after Kafka's retriable
+	// errors.
 	txnRetry = 10 * time.Millisecond
 )
 
@@ -31,7 +32,7 @@ func (c transactionsCase) run(ctx context.Context, l *lab, t Target, w *workload
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, o.Limit+time.Minute) // Kafka makes its topic of transactions at the first use
+	ctx, cancel := context.WithTimeout(ctx, o.Limit+time.Minute) // Kafka creates its transaction topic on first use
 	defer cancel()
 	clients := make([]*kgo.Client, c.producers)
 	for i := range clients {
@@ -87,7 +88,7 @@ func (c transactionsCase) measure(ctx context.Context, l *lab, t Target, w *work
 	return row, commits.Load(), err
 }
 
-// transact deals records out to the partitions, from the first one on, and returns how long their commit takes.
+// transact spreads records over the partitions, starting with the first, and returns how long the commit takes.
 func transact(ctx context.Context, client *kgo.Client, records []kgo.Record, first int) (time.Duration, error) {
 	if err := client.BeginTransaction(); err != nil {
 		return 0, err
@@ -105,7 +106,7 @@ func transact(ctx context.Context, client *kgo.Client, records []kgo.Record, fir
 	return time.Since(began), err
 }
 
-// awaitStable waits until readers of committed records can see exactly so many records and markers.
+// awaitStable waits until read_committed consumers can see exactly the given number of records and markers.
 func awaitStable(ctx context.Context, admin *kadm.Client, topic string, want int64) error {
 	for {
 		stable, err := admin.ListCommittedOffsets(ctx, topic)

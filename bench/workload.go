@@ -15,20 +15,20 @@ import (
 
 // workload is one experiment: a fresh broker, a load, one or more rows.
 type workload struct {
-	ID      string // of the list in the package comment
-	Case    string // what is special about this one
+	ID      string // from the list in the package comment
+	Case    string // the variant of the workload
 	Flush   flushMode
 	Quick   bool               // part of --quick
 	Main    bool               // part of --quick --kafka
-	Fresh   bool               // about a broker that has done nothing before
-	Cluster bool               // of three brokers, with three replicas
-	Delay   time.Duration      // between these, each way
-	Tools   bool               // needs what Maven fetches for --kafka
+	Fresh   bool               // needs a broker that has not been used
+	Cluster bool               // needs three brokers and three replicas
+	Delay   time.Duration      // the one-way delay between the brokers
+	Tools   bool               // needs the jars that Maven fetches for --kafka
 	Owned   bool               // needs a broker that bench starts itself
 	Long    time.Duration      // its window, unless --window is given; it is measured once and not in pairs
-	Alone   bool               // Kafka is not asked for it
-	place   int                // in the catalogue
-	Recycle bool               // the broker looks every second for what a topic need not keep
+	Alone   bool               // not run on Kafka
+	place   int                // its position in the catalogue
+	Recycle bool               // the broker checks retention every second
 	Bars    map[string]bar.Bar // for ratios to Kafka, by the names of figures
 	OwnBars map[string]bar.Bar // for the figures themselves
 	run     func(context.Context, *lab, Target, *workload) ([]Row, error)
@@ -40,7 +40,7 @@ type Row struct {
 	Case     string    `json:"case"`
 	Flush    flushMode `json:"flush_mode"`
 	Err      string    `json:"error,omitempty"`
-	Client   bool      `json:"client,omitempty"` // it is about a real client, whose CPU counts as much as the broker's
+	Client   bool      `json:"client,omitempty"` // the row measures a real client, whose CPU matters as much as the broker's
 
 	WindowSeconds       float64  `json:"window_s,omitempty"`
 	Messages            int64    `json:"messages,omitempty"`
@@ -52,13 +52,13 @@ type Row struct {
 	CPUPerGB            float64  `json:"broker_cpu_s_per_gb,omitempty"`
 	ClientCPUPerMillion float64  `json:"client_cpu_s_per_million_messages,omitempty"`
 	ForeignCPU          float64  `json:"foreign_cpu_share,omitempty"`
-	Dropped             int      `json:"dropped_attempts,omitempty"`               // before this one, for their foreign CPU
+	Dropped             int      `json:"dropped_attempts,omitempty"`               // earlier attempts that were dropped because other processes used too much CPU
 	CallsPerBatch       float64  `json:"broker_io_calls_per_batch,omitempty"`      // that read or write
 	DiskWritten         float64  `json:"disk_bytes_written_per_message,omitempty"` // by all disks of the machine
 	RSSMB               float64  `json:"rss_mb,omitempty"`
 	PeakRSSMB           float64  `json:"peak_rss_mb,omitempty"`
 
-	// For pictures: the rate that was asked for, and what came in each second of the window.
+	// For charts: the requested rate, and the rate achieved in each second of the window.
 	Rate      int     `json:"asked_messages_per_s,omitempty"`
 	PerSecond []int64 `json:"messages_each_second,omitempty"`
 
@@ -92,7 +92,7 @@ const (
 	resident   = "resident memory"
 )
 
-// figures lists what can be compared.
+// figures lists the results that can be compared.
 func (r Row) figures() []Fact {
 	if r.Messages == 0 {
 		return r.Facts
@@ -123,7 +123,7 @@ type lab struct {
 	log       io.Writer // receives progress messages
 }
 
-// runAll runs the experiments one after the other. It goes on after a failure, which becomes a row.
+// runAll runs the experiments one after the other. A failure becomes a row, and the run continues.
 func (l *lab) runAll(ctx context.Context, all []workload) []Row {
 	return runEach(ctx, l.log, all, l.runQuietly, func(w *workload, err error) Row {
 		return Row{Workload: w.ID, Case: w.Case, Flush: w.Flush, Err: err.Error()}
@@ -147,8 +147,8 @@ func runEach[R any](ctx context.Context, log io.Writer, all []workload, run func
 	return rows
 }
 
-// runQuietly repeats an experiment that others disturbed, as often as the options allow, and returns
-// the last attempt. A fault is never repeated away.
+// runQuietly repeats an experiment that other processes disturbed, as often as the options allow, and returns the last
+// attempt. A failed experiment is never repeated.
 func (l *lab) runQuietly(ctx context.Context, w *workload) ([]Row, error) {
 	for dropped := 0; ; dropped++ {
 		rows, err := l.runOne(ctx, w)
@@ -187,7 +187,7 @@ type stream struct {
 	failed   [2]<-chan struct{} // nil: cannot fail
 }
 
-// errStreamFailed is a fault that the stream's own Stop can tell more about.
+// errStreamFailed means that the load failed. The stream's Stop returns the details.
 var errStreamFailed = errors.New("the load ended early")
 
 // window lets a stream warm up, measures it for the window and returns a row without latencies.
@@ -221,7 +221,7 @@ func (l *lab) window(ctx context.Context, t Target, w *workload, s stream) (Row,
 	return row, nil
 }
 
-// watch is pause, with a look at the progress each second.
+// watch is like pause, but samples the progress each second.
 func (s stream) watch(ctx context.Context, window time.Duration) (perSecond []int64, err error) {
 	last := s.progress().Records
 	for ; window > time.Second; window -= time.Second {
@@ -251,13 +251,13 @@ func rowOf(w *workload, before, after host.Usage, done load.Progress, mem host.M
 	if done.Batches > 0 {
 		row.CallsPerBatch = float64(after.Calls-before.Calls) / float64(done.Batches)
 	}
-	if mb > 0 { // commits of offsets have none
+	if mb > 0 { // offset commits have no bytes
 		row.CPUPerGB = cpu / (mb / 1e3)
 	}
 	return row
 }
 
-// pause waits, but not longer than the stream lives.
+// pause waits for d, or until the stream fails.
 func (s stream) pause(ctx context.Context, d time.Duration) error {
 	timer := time.NewTimer(d)
 	defer timer.Stop()

@@ -1,23 +1,24 @@
-// Package bar judges figures: each has something to reach, and some have something better still.
+// Package bar compares benchmark results with their targets.
 package bar
 
 import "fmt"
 
-// Bar is what a figure has to reach.
+// Bar is the target for a result.
 type Bar struct {
 	Value   float64 `json:"value"`
-	Stretch float64 `json:"stretch,omitempty"` // what would be better still; 0 if there is no such thing
-	AtLeast bool    `json:"at_least"`          // otherwise the value is the most it may be
+	Stretch float64 `json:"stretch,omitempty"` // a more ambitious target; 0 if there is none
+	AtLeast bool    `json:"at_least"`          // Value is a minimum; otherwise it is a maximum
 	Met     bool    `json:"met"`               // see Judge
 }
 
-// AtMost is a bar without anything better.
+// AtMost returns an upper limit without a stretch target.
 func AtMost(value float64) *Bar { return &Bar{Value: value} }
 
-// AtLeast is a bar without anything better.
+// AtLeast returns a lower limit without a stretch target.
 func AtLeast(value float64) *Bar { return &Bar{Value: value, AtLeast: true} }
 
-// Judge notes whether v reaches the bar, and says what that was and how it went. Of no bar it says nothing.
+// Judge records whether v meets the target, and returns the target and the verdict as text. Both are empty for a nil
+// Bar.
 func (b *Bar) Judge(v float64) (limit, verdict string) {
 	if b == nil {
 		return "", ""
@@ -47,7 +48,7 @@ func (b *Bar) reached(v, limit float64) bool {
 	return v <= limit
 }
 
-// Number prints three digits, or all before the point.
+// Number formats three significant digits, or the whole integer part.
 func Number(v float64) string {
 	if v >= 100 {
 		return fmt.Sprintf("%.0f", v)

@@ -1,4 +1,4 @@
-// Package chart draws lines over two axes as SVG: enough for two pictures, and no reason for a library of twenty modules.
+// Package chart draws line charts as SVG. Two simple charts do not justify a plotting library.
 package chart
 
 import (
@@ -8,17 +8,17 @@ import (
 	"strings"
 )
 
-// Chart is a picture. X and Y begin at 0, unless they are Log.
+// Chart is a line chart. Linear axes begin at 0.
 type Chart struct {
 	Title, X, Y string
 	LogX, LogY  bool // powers of ten; every value must be positive
 	Lines       []Line
 }
 
-// Line goes from point to point.
+// Line is a series of connected points.
 type Line struct {
 	Name   string
-	Color  string // of SVG
+	Color  string // an SVG color
 	Dashed bool
 	Points []Point
 }
@@ -26,13 +26,13 @@ type Line struct {
 // Point is one value.
 type Point struct{ X, Y float64 }
 
-// The picture in SVG units, and the margins of the plot in it.
+// The size of the chart and the margins of its plot area, in SVG units.
 const (
 	width, height            = 720, 400
 	left, right, top, bottom = 70, 170, 40, 50
 )
 
-// Write draws the chart. One without a point is an error.
+// Write draws the chart. A chart without points is an error.
 func (c Chart) Write(w io.Writer) error {
 	var xs, ys []float64
 	for _, l := range c.Lines {
@@ -56,7 +56,7 @@ func (c Chart) Write(w io.Writer) error {
 	return svg.Execute(w, drawn)
 }
 
-// axis maps values to places.
+// axis maps values to coordinates.
 type axis struct {
 	log      bool
 	min, max float64 // the logarithms if log
@@ -83,7 +83,7 @@ func newAxis(values []float64, log bool, from, to float64) axis {
 	return a
 }
 
-// step is 1, 2 or 5 times a power of ten, such that four to ten of it reach limit.
+// step returns the tick interval: 1, 2 or 5 times a power of ten, so that four to ten ticks reach limit.
 func (axis) step(limit float64) float64 {
 	if limit <= 0 {
 		return 1
@@ -125,7 +125,7 @@ func (a axis) ticks() (list []tick) {
 	return list
 }
 
-// number prints thousands and millions with their letter.
+// number abbreviates thousands and millions.
 func number(v float64) string {
 	switch {
 	case v >= 1e6:

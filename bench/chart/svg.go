@@ -2,7 +2,7 @@ package chart
 
 import "text/template"
 
-// picture is a chart with everything in its place.
+// picture is a chart after layout.
 type picture struct {
 	Chart
 	Width, Height, Left, Right, Top, Bottom, Middle int
@@ -10,7 +10,7 @@ type picture struct {
 	Paths                                           []path
 }
 
-// path is a line with its place in the legend.
+// path is a line with its position in the legend.
 type path struct {
 	Line
 	Places string

@@ -11,13 +11,13 @@ import (
 	"github.com/chronik-stream/chronik/integration/fleet"
 )
 
-// consumer reads the topic from its start and holds every record against what was acknowledged.
+// consumer reads the topic from its start and compares every record with what was acknowledged.
 type consumer struct {
 	cl *kgo.Client
 
 	mu     sync.Mutex // guards the fields below
 	seen   map[recordKey]place
-	newest map[stream]uint64 // sequence
+	newest map[stream]uint64 // the latest sequence number
 	err    error
 }
 
@@ -31,7 +31,7 @@ type place struct {
 	offset    int64
 }
 
-// stream is what one producer sent to one partition: its sequence only rises.
+// stream identifies the records of one producer in one partition. Their sequence numbers only increase.
 type stream struct {
 	producer  uint32
 	partition int32
@@ -78,10 +78,11 @@ func (c *consumer) failLocked(format string, args ...any) {
 	}
 }
 
-// readTimeout is how long the consumer may take to have read what was acknowledged.
+// readTimeout is how long the consumer may take to read all acknowledged records.
 const readTimeout = 60 * time.Second
 
-// verify waits until every acknowledged record of a producer was read, and says if one was at another offset. It forgets them.
+// verify waits until all acknowledged records of a producer have been read, and fails if one has the wrong offset. It
+// then discards them.
 func (c *consumer) verify(ctx context.Context, p *producer) error {
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()

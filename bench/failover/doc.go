@@ -1,23 +1,23 @@
-// Command failover measures what the producer of a three-node cluster notices when its leader fails, and what it takes to
-// run a thousand partitions. `make failover-bench` builds the broker and runs it; --help lists the flags.
+// Command failover measures how long a producer waits when its leader in a three-node cluster fails, and the cost of
+// running a thousand partitions. `make failover-bench` builds the broker and runs it; --help lists the flags.
 //
-// The nodes are processes of this machine, with the settings that a cluster of three begins with: min.insync.replicas 2 and
-// flush.mode=sync. Two idempotent producers with acks=all send a record every few milliseconds to one partition of three
-// replicas. A sample is one fault; its gap is the longest time between two acknowledgements that follow each other.
+// The nodes are local processes with the defaults of a three-node cluster: min.insync.replicas=2 and flush.mode=sync.
+// Two idempotent producers with acks=all send a record every few milliseconds to one partition with three replicas. A
+// sample is one fault, and its gap is the longest time between two consecutive acknowledgments.
 //
 //	kill     SIGKILL of the leader, which is not the controller
-//	both     SIGKILL of the leader, which is the controller too
+//	both     SIGKILL of the leader, which is also the controller
 //	pause    SIGSTOP of the leader, and SIGCONT once the others have taken over
-//	cut      the leader cannot reach the other nodes nor they it, while clients reach all
-//	restart  SIGTERM of the leader and a new start, until it leads what it led before
+//	cut      a network partition between the leader and the other nodes; clients still reach all nodes
+//	restart  SIGTERM of the leader and a restart, until it leads its partitions again
 //
-//	partitions  create a topic of 1,000 partitions of three replicas, kill a node, start it again
+//	partitions  create a topic of 1,000 partitions with three replicas, kill a node, and restart it
 //
-// The stock producer is franz-go with its defaults. It asks for metadata at most every 5 s, so a fault comes only when it has
-// not done so for that long: as in a cluster whose leaders do not move. The quick one differs in what its user would set for
-// a short failover: see quickOptions. A client hears nothing from a paused node and waits for its own request timeout, 20 s
-// in franz-go and longer elsewhere; so the pause is measured with the quick producer alone.
+// The stock producer is franz-go with its defaults. It refreshes metadata at most every 5 s, so a fault is injected
+// only after 5 s without a refresh, as in a stable cluster. The quick producer is tuned for a short failover; see
+// quickOptions. A client of a paused node waits for its own request timeout, which is 20 s in franz-go and longer
+// elsewhere, so pauses are measured only with the quick producer.
 //
-// After every sample the fault is healed, all in-sync replicas are full again, and a consumer has read every record that was
-// acknowledged at the offset that was acknowledged, once and in order. A sample that fails this ends the run.
+// After each sample the fault is healed and all replicas catch up. A consumer must then have read every acknowledged
+// record at its acknowledged offset, once and in order, or the run fails.
 package main

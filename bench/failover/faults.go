@@ -8,11 +8,11 @@ import (
 	"github.com/chronik-stream/chronik/integration/fleet"
 )
 
-// fault is what is done to the leader of a partition.
+// fault is a failure of a partition's leader.
 type fault struct {
-	ofController bool // the leader is to be the controller as well
+	ofController bool // the leader must also be the controller
 	needsLinks   bool
-	whole        bool     // the gap is looked for until the node leads again, not only until another does
+	whole        bool     // measure until the node leads again, not only until another node leads
 	flags        []string // of every node
 	strike, heal func(ctx context.Context, f *fleet.Fleet, victim *fleet.Node) error
 }

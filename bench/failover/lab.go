@@ -23,7 +23,7 @@ const (
 	nodes      = 3
 )
 
-// The waits of a sample. Each is far above what it should take; one that ends is an error.
+// The timeouts of a sample. Each is far above the expected time, and reaching one is an error.
 const (
 	startTimeout = 90 * time.Second
 	healTimeout  = 60 * time.Second
@@ -31,7 +31,7 @@ const (
 	aimTimeout   = 2 * time.Minute
 )
 
-// lab is a cluster with its clients, on which one fault is measured again and again.
+// lab is a cluster with its clients, on which one fault is measured repeatedly.
 type lab struct {
 	o     options
 	mode  string
@@ -120,15 +120,15 @@ func (l *lab) close() error {
 	return l.fleet.Close()
 }
 
-// sample is what one fault came to.
+// sample is the result of one fault.
 type sample struct {
 	gaps    map[string]time.Duration // by producer, around the fault
 	healing map[string]time.Duration // by producer, while the node came back
-	decided time.Duration            // from the fault to the table that names another leader
+	decided time.Duration            // from the fault until the metadata names another leader
 	elected time.Duration            // from the fault to the new controller, 0 if it stayed
 }
 
-// samples strikes n times.
+// samples injects the fault n times.
 func (l *lab) samples(ctx context.Context, n int) ([]sample, error) {
 	var list []sample
 	for i := range n {
@@ -161,7 +161,7 @@ func (l *lab) sample(ctx context.Context) (s sample, err error) {
 		return s, err
 	}
 	victim := l.fleet.Node(at.Leader)
-	time.Sleep(time.Duration(l.rng.Int64N(int64(500 * time.Millisecond)))) // so that no heartbeat keeps step with the faults
+	time.Sleep(time.Duration(l.rng.Int64N(int64(500 * time.Millisecond)))) // so that the faults do not align with the heartbeats
 	struck := time.Now()
 	if err := l.fault.strike(ctx, l.fleet, victim); err != nil {
 		return s, err
@@ -203,7 +203,7 @@ func (l *lab) sample(ctx context.Context) (s sample, err error) {
 	return s, nil
 }
 
-// steadyAcks are how many acknowledgements in a row say that a producer runs as usual.
+// steadyAcks is how many consecutive acknowledgments show that a producer is running normally.
 const steadyAcks = 20
 
 // aim chooses a partition whose leader suits the fault, points the producers at it, and waits until they run normally.
@@ -242,7 +242,7 @@ func (l *lab) aim(ctx context.Context) (at fleet.Partition, err error) {
 	}
 }
 
-// fits lists the partitions whose leader fits the fault, and is the one that the controller will leave them.
+// fits lists the partitions whose leader suits the fault and is the preferred leader.
 func (l *lab) fits(ctx context.Context) ([]fleet.Partition, error) {
 	controller, _, err := l.fleet.Controller(ctx)
 	if err != nil {
@@ -261,8 +261,8 @@ func (l *lab) fits(ctx context.Context) ([]fleet.Partition, error) {
 	return all, nil
 }
 
-// awaitSettled waits until every producer is free to ask for metadata. A connection to a node that has been restarted since
-// makes one ask when it first sends there, so this comes after the turn to the partition.
+// awaitSettled waits until every producer may refresh its metadata. The first send to a restarted node triggers a
+// refresh, so call this after switching to the partition.
 func (l *lab) awaitSettled(ctx context.Context) error {
 	return fleet.Eventually(ctx, func() error {
 		for _, p := range l.producers {
@@ -274,7 +274,7 @@ func (l *lab) awaitSettled(ctx context.Context) error {
 	})
 }
 
-// awaitAcks waits until every producer has got acknowledgements for records that it sent after a moment.
+// awaitAcks waits until every producer has acknowledgments for records sent after the given time.
 func (l *lab) awaitAcks(ctx context.Context, sent time.Time) error {
 	ctx, cancel := context.WithTimeout(ctx, faultTimeout)
 	defer cancel()

@@ -20,8 +20,8 @@ type options struct {
 	Bin        string
 	Dir        string
 	Modes      []string
-	Samples    int // of kill
-	Fewer      int // of every other fault
+	Samples    int // samples of the fault "kill"
+	Fewer      int // samples of every other fault
 	Every      time.Duration
 	Seed       uint64
 	Partitions int

@@ -79,7 +79,7 @@ func (m *many) run(ctx context.Context) error {
 	return m.usage(victim)
 }
 
-// step is something that takes time.
+// step is a timed operation.
 type step struct {
 	what string
 	do   func(ctx context.Context) error
@@ -110,8 +110,8 @@ func (m *many) victim(ctx context.Context) (*fleet.Node, error) {
 	return m.fleet.Others(controller)[0], nil
 }
 
-// failover kills a node. Its end is when a record in every partition is acknowledged again; when all leaders have moved is
-// noted on the way.
+// failover kills a node and measures until every partition acknowledges a record again. It also records when all leaders
+// have moved.
 func (m *many) failover(ctx context.Context, victim *fleet.Node) error {
 	killed := time.Now()
 	if err := victim.Kill(); err != nil {
@@ -174,7 +174,7 @@ func (m *many) eventually(ctx context.Context, cond func(fleet.Partition) error)
 	})
 }
 
-// usage notes what the nodes that ran throughout have used.
+// usage records the resource use of the nodes that were not restarted.
 func (m *many) usage(but *fleet.Node) error {
 	for _, n := range m.fleet.Others(but.ID) {
 		memory, err := host.ReadMemory(n.Process().PID())

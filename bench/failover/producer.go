@@ -13,16 +13,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// quickOptions are what a user of franz-go sets who wants a short failover more than few requests.
+// quickOptions are the franz-go settings for a user who prefers a short failover to fewer requests.
 //
-// A node that is silent has a successor after 1.2 s. The client gives up on its produce requests shortly before that, since
-// it then asks for metadata, and a broker holds that answer until it can name the new leader. All its other requests time
-// out after a fifth of that: it may put its question to the silent node first, and tries that twice.
+// A silent node is replaced after 1.2 s. Produce requests time out shortly before that, and the client then requests
+// metadata, which a broker holds until it can name the new leader. All other requests time out after a fifth of that,
+// because the client may try the silent node first, twice.
 func quickOptions() []kgo.Opt {
 	return []kgo.Opt{
 		kgo.ProduceRequestTimeout(800 * time.Millisecond),                             // default 10 s: how long the broker may wait for its followers
-		kgo.RequestTimeoutOverhead(250 * time.Millisecond),                            // default 10 s: how long any answer may take beyond that
-		kgo.MetadataMinAge(100 * time.Millisecond),                                    // default 5 s: how soon it asks again who leads
+		kgo.RequestTimeoutOverhead(250 * time.Millisecond),                            // default 10 s: the extra time that any response may take
+		kgo.MetadataMinAge(100 * time.Millisecond),                                    // default 5 s: the minimum interval between metadata requests
 		kgo.DialTimeout(300 * time.Millisecond),                                       // default 10 s
 		kgo.RetryBackoffFn(func(int) time.Duration { return 100 * time.Millisecond }), // default 250 ms and doubling
 	}
@@ -71,15 +71,15 @@ func (c *metadataClock) OnBrokerWrite(_ kgo.BrokerMetadata, key int16, _ int, _,
 // metadataMinAge is franz-go's default.
 const metadataMinAge = 5 * time.Second
 
-// settled tells whether the producer is free to ask for metadata, as one is that has been running for a while: after an
-// earlier failover the stock producer does not for some seconds. What it held back so long it asks at their end, and is not
-// free then either.
+// settled reports whether the producer may refresh its metadata immediately, like one that has been running for a while.
+// After a failover the stock producer cannot for several seconds. It sends the postponed refresh at the end of that
+// time, and must then wait again.
 func (p *producer) settled() bool {
 	asked := p.asked.nanos.Load()
 	return asked != 0 && time.Since(time.Unix(0, asked)) > metadataMinAge+300*time.Millisecond
 }
 
-// run sends until ctx ends, and returns when nothing is on its way any more.
+// run sends until ctx ends, and returns when no request is in flight.
 func (p *producer) run(ctx context.Context, every time.Duration) {
 	tick := time.NewTicker(every)
 	defer tick.Stop()
@@ -126,7 +126,7 @@ func readValue(value []byte) (producer uint32, sequence uint64, ok bool) {
 	return binary.BigEndian.Uint32(value), binary.BigEndian.Uint64(value[4:]), true
 }
 
-// turn lets what is sent from now on go to another partition.
+// turn switches the producer to another partition.
 func (p *producer) turn(partition int32) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -146,8 +146,8 @@ func (p *producer) ackedSince(sent time.Time) ([]ack, error) {
 	return list, p.failed
 }
 
-// gap is the longest time without an acknowledgement of a partition between two moments, and when it ended. What was
-// acknowledged last before from counts as its beginning.
+// gap returns the longest time without an acknowledgment in a partition between from and to, and when it ended. The
+// first gap begins at the last acknowledgment before from.
 func (p *producer) gap(partition int32, from, to time.Time) (longest time.Duration, ended time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -164,7 +164,7 @@ func (p *producer) gap(partition int32, from, to time.Time) (longest time.Durati
 	return longest, ended
 }
 
-// take hands over what was acknowledged so far and forgets it.
+// take returns and clears the acknowledged records.
 func (p *producer) take() []ack {
 	p.mu.Lock()
 	defer p.mu.Unlock()

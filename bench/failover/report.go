@@ -18,10 +18,10 @@ type report struct {
 	machine host.Machine
 	load    load
 	rows    []row
-	facts   []fact // of the mode partitions
+	facts   []fact // results of the mode "partitions"
 }
 
-// row is what one producer saw of one fault, or a part of where the time went.
+// row is one producer's result for one fault, or one component of that time.
 type row struct {
 	mode, what string
 	values     []time.Duration
@@ -80,7 +80,7 @@ func percentile(sorted []time.Duration, p int) int64 {
 	return sorted[max(i, 1)-1].Milliseconds()
 }
 
-// load is how much of the machine was in use up to a moment, or between two.
+// load is the machine's CPU use up to a moment, or between two moments.
 type load struct {
 	at   time.Time
 	span time.Duration

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// trace reads from the logs of the nodes when the controller took the lead from a victim, and when a new controller began,
-// both counted from the fault. What is not found is zero.
+// trace reads from the nodes' logs when the controller moved leadership away from a victim, and when a new controller
+// started, both relative to the fault. A time that is not found is zero.
 func (l *lab) trace(victim int32, since time.Time) (decided, elected time.Duration, err error) {
 	for _, n := range l.fleet.Nodes() {
 		err = errors.Join(err, eachLine(n.Process().Log(), since, func(after time.Duration, line string) {
@@ -25,7 +25,7 @@ func (l *lab) trace(victim int32, since time.Time) (decided, elected time.Durati
 	return decided, elected, err
 }
 
-// earlier is the smaller one of those that are not zero.
+// earlier returns the smaller nonzero duration.
 func earlier(known, news time.Duration) time.Duration {
 	if known == 0 || news < known {
 		return max(news, 1)

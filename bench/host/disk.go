@@ -12,12 +12,12 @@ import (
 // sectorBytes is the unit of /sys/block/*/stat, whatever the disk's own is.
 const sectorBytes = 512
 
-// Traffic is what disks have done, in bytes. The kernel's count for a process is of no use here: it takes a page that is written
-// to again for another one, and a large folio for dirty as a whole.
+// Traffic is the bytes that disks have read and written. The kernel's per-process count is unusable, because it counts a
+// rewritten page twice and a large folio as wholly dirty.
 type Traffic struct{ Read, Written int64 }
 
-// diskTraffic sums it over the machine's disks: those with a device, so that a volume on top of one does not count twice. Where there
-// are none to be seen it is zero.
+// diskTraffic sums the traffic of the machine's physical disks, so that a volume on top of one is not counted twice. It
+// is zero if no disk is visible.
 func diskTraffic() (sum Traffic, err error) {
 	disks, err := filepath.Glob("/sys/block/*/device")
 	if err != nil {

@@ -1,4 +1,4 @@
-// Package host reads from /proc what a figure depends on besides the broker: the machine, and what processes use of it.
+// Package host reads the machine's description and the resource use of processes from /proc.
 package host
 
 import (
@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Machine is what a figure depends on besides the broker. What cannot be found out stays empty.
+// Machine describes the machine of a benchmark. Unknown fields stay empty.
 type Machine struct {
 	CPU        string `json:"cpu"`
 	Cores      int    `json:"cores"`
@@ -28,7 +28,7 @@ type Machine struct {
 	Time       string `json:"time"`
 }
 
-// Describe reads what there is to know; bin is the broker, or empty if it is not known, and dir has its data.
+// Describe describes this machine. bin is the broker's binary, or empty if unknown, and dir holds its data.
 func Describe(bin, dir, placement string) Machine {
 	m := Machine{
 		CPU: fieldOf("/proc/cpuinfo", "model name"), Cores: runtime.NumCPU(),
@@ -60,7 +60,7 @@ func Describe(bin, dir, placement string) Machine {
 	return m
 }
 
-// String is the line below the table.
+// String returns the description that is printed below the table.
 func (m Machine) String() string {
 	parts := []string{fmt.Sprintf("%d cores (%s), %d MB", m.Cores, m.CPU, m.MemoryMB), "Linux " + m.Kernel, m.Filesystem, m.Go, m.Broker}
 	if m.Commit != "" {

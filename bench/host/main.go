@@ -11,7 +11,7 @@ import (
 	"syscall"
 )
 
-// Main runs a program of this folder with the arguments of the process, until it is done or interrupted.
+// Main runs a benchmark program with the process's arguments, until it finishes or is interrupted.
 func Main(name string, run func(ctx context.Context, args []string, stdout, stderr io.Writer) error) {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	err := run(ctx, os.Args[1:], os.Stdout, os.Stderr)

@@ -28,7 +28,7 @@ func ProcessCPU(pid int) (time.Duration, error) {
 	return ticks(fields[11:13]) // utime, stime
 }
 
-// ioCalls is how often a process has called read, write and their siblings.
+// ioCalls returns how many read and write system calls a process has made.
 func ioCalls(pid int) (calls int64, err error) {
 	raw, err := os.ReadFile(fmt.Sprintf("/proc/%d/io", pid))
 	if err != nil {
@@ -76,7 +76,7 @@ func ticks(fields []string) (time.Duration, error) {
 // Memory is the resident set of a process, in bytes.
 type Memory struct{ Now, Peak int64 }
 
-// ReadMemory sums that of processes that run.
+// ReadMemory sums the memory of running processes.
 func ReadMemory(pids ...int) (sum Memory, err error) {
 	for _, pid := range pids {
 		m, err := readMemory(pid)

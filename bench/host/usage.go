@@ -12,12 +12,12 @@ type Usage struct {
 	At      time.Time
 	Broker  time.Duration // of the broker's processes
 	Self    time.Duration // of this process
-	Machine time.Duration // of everything, time stolen by the hypervisor included
+	Machine time.Duration // of all processes, including time stolen by the hypervisor
 	Calls   int64         // the broker's read and write system calls, excluding sendfile
-	Disks   Traffic       // of everything
+	Disks   Traffic       // of all processes
 }
 
-// ReadUsage reads it for a broker that consists of these processes.
+// ReadUsage returns the usage of a broker that consists of these processes.
 func ReadUsage(pids ...int) (Usage, error) {
 	u := Usage{At: time.Now()}
 	var errs []error
@@ -37,8 +37,8 @@ func ReadUsage(pids ...int) (Usage, error) {
 	return u, errors.Join(errs...)
 }
 
-// ForeignSince is which part of the machine's CPU was used by neither broker nor this process since an earlier moment, in 0 to
-// 1. Writing back dirty pages is in it: the kernel does that on threads of its own.
+// ForeignSince returns the fraction of the machine's CPU that other processes have used since earlier. It includes the
+// kernel's writeback threads.
 func (u Usage) ForeignSince(earlier Usage) float64 {
 	foreign := (u.Machine - earlier.Machine) - (u.Broker - earlier.Broker) - (u.Self - earlier.Self)
 	whole := u.At.Sub(earlier.At) * time.Duration(runtime.NumCPU())

@@ -38,7 +38,7 @@ func (c Codec) String() string {
 // Positions in a record batch of magic 2. Base offset, length and leader epoch lie outside the CRC.
 const (
 	batchHeaderSize = 61
-	posLength       = 8 // counts what follows it
+	posLength       = 8 // the length of the rest of the batch
 	posMagic        = 16
 	posCRC          = 17
 	posAttributes   = 21 // first byte under the CRC
@@ -47,7 +47,7 @@ const (
 	posMaxTime      = 35
 	posProducer     = 43 // id, epoch, sequence: all ones for none
 	posCount        = 57
-	prefixSize      = 12 // what the length does not count
+	prefixSize      = 12 // the bytes that the length does not include
 )
 
 // StampSize is how many bytes at the start of the first record's value hold the send time.
@@ -59,20 +59,20 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 type Batch struct {
 	Bytes   []byte // header and records as they go on the wire, base offset 0
 	Records int    // at least 1
-	stampAt int    // where the first record's value starts; 0 if it cannot be reached (compressed, or too short)
+	stampAt int    // where the first record's value starts; 0 if the batch is compressed or the value is too short
 }
 
-// BatchSpec says what a batch holds.
+// BatchSpec describes the content of a batch.
 type BatchSpec struct {
 	ValueBytes int   // size of each record's value; keys are null
-	BatchBytes int   // upper limit for the batch before compression; one record goes in however large
+	BatchBytes int   // the size limit before compression; a batch always has at least one record
 	Codec      Codec // the whole batch is compressed once
 	Seed       uint64
 	TimeMillis int64 // timestamp of every record
 }
 
-// NewBatch encodes a batch of as many equal records as fit. The values are words from a small
-// vocabulary, so that codecs find about as much to do as in logs and JSON.
+// NewBatch encodes a batch of as many equal records as fit. The values are words from a small vocabulary, so that they
+// compress about as well as logs and JSON.
 func NewBatch(spec BatchSpec) (*Batch, error) {
 	if spec.ValueBytes < 0 || spec.BatchBytes < 0 {
 		return nil, fmt.Errorf("batch of %d bytes with values of %d: sizes cannot be negative", spec.BatchBytes, spec.ValueBytes)
@@ -171,20 +171,20 @@ func (b *Batch) Clone() *Batch {
 	return &c
 }
 
-// Stampable reports whether the first record's value is within reach and long enough.
+// Stampable reports whether the first record's value is uncompressed and long enough for a stamp.
 func (b *Batch) Stampable() bool { return b.stampAt > 0 }
 
-// Stamp writes a send time into the first record's value and makes the CRC right again: 0.7 µs for
-// 16 KiB. The batch must be Stampable.
+// Stamp writes a send time into the first record's value and updates the CRC, which takes 0.7 µs for 16 KiB. The batch
+// must be Stampable.
 func (b *Batch) Stamp(nanos int64) {
 	binary.BigEndian.PutUint64(b.Bytes[b.stampAt:], uint64(nanos))
 	sealCRC(b.Bytes)
 }
 
-// ErrBatch is a batch that came back other than it was sent.
+// ErrBatch means that a fetched batch differs from the one that was sent.
 var ErrBatch = errors.New("bad batch")
 
-// checkBatch tells whether whole, exactly one batch, is intact.
+// checkBatch checks that whole is exactly one intact batch.
 func checkBatch(whole []byte) error {
 	if whole[posMagic] != 2 {
 		return fmt.Errorf("%w: magic %d at offset %d", ErrBatch, whole[posMagic], baseOffsetOf(whole))

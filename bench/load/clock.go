@@ -7,23 +7,21 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// epoch is the zero of Now: some moment of this process. Monotonic, so that no step of the wall clock
-// becomes a latency.
+// epoch is the zero point of Now. It is monotonic, so a step of the wall clock cannot appear as latency.
 var epoch = time.Now()
 
-// Now is the time in ns since some moment of this process, which is what stamps hold.
+// Now returns the nanoseconds since epoch. Stamps hold this value.
 func Now() int64 { return int64(time.Since(epoch)) }
 
-// pacer wakes its goroutine at chosen times, some 10 µs late; the runtime's timers may be a whole
-// millisecond late, which would be most of what an open-loop run measures. It sleeps in the kernel, on
-// a thread of its own.
+// pacer wakes its goroutine within about 10 µs of a chosen time, by sleeping in the kernel on its own thread. The
+// runtime's timers can be a millisecond late, which would dominate an open-loop measurement.
 type pacer struct{}
 
 // newPacer ties the calling goroutine to its thread until release. The thread must not end with the
 // goroutine: a broker that was started from it would get its parent-death signal.
 func newPacer() pacer {
 	runtime.LockOSThread()
-	// A failure leaves the default slack of 50 µs: less exact, not wrong.
+	// On failure the default slack of 50 µs applies, which is only less exact.
 	_ = unix.Prctl(unix.PR_SET_TIMERSLACK, 1, 0, 0, 0)
 	return pacer{}
 }
@@ -33,7 +31,7 @@ func (pacer) release() { runtime.UnlockOSThread() }
 // maxNap bounds a single sleep, so that a stop is noticed in time.
 const maxNap = 20 * time.Millisecond
 
-// until sleeps until Now is at least t, or stop says true.
+// until sleeps until Now is at least t, or stop returns true.
 func (pacer) until(t int64, stop func() bool) {
 	for !stop() {
 		left := time.Duration(t - Now())
@@ -41,6 +39,6 @@ func (pacer) until(t int64, stop func() bool) {
 			return
 		}
 		nap := unix.NsecToTimespec(int64(min(left, maxNap)))
-		_ = unix.Nanosleep(&nap, nil) // interrupted or not, the loop looks at the clock
+		_ = unix.Nanosleep(&nap, nil) // the loop checks the clock, so an interruption is harmless
 	}
 }

@@ -12,17 +12,16 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// CommitOptions says which groups commit what.
+// CommitOptions configures a Committer.
 type CommitOptions struct {
 	Addr   string
-	Topic  string // partition 0 of it
+	Topic  string // offsets are committed for its partition 0
 	Groups int
-	Rate   float64 // commits a second of each group; 0: the next as soon as the last was answered
+	Rate   float64 // commits per second for each group; 0 commits as fast as possible
 	Limit  time.Duration
 }
 
-// Committer is a crowd of consumer groups that commit offsets again and again, each over a connection of its own to its
-// coordinator.
+// Committer runs many consumer groups that commit offsets repeatedly. Each has its own connection to its coordinator.
 type Committer struct {
 	run
 	groups []*committingGroup
@@ -31,11 +30,11 @@ type Committer struct {
 type committingGroup struct {
 	coordinated
 	req       *kmsg.OffsetCommitRequest
-	committed atomic.Int64 // how many, and the last offset
-	latency   Hist         // the goroutine's, until it has ended
+	committed atomic.Int64 // the number of commits, which is also the last offset
+	latency   Hist         // owned by the goroutine until it ends
 }
 
-// StartCommitter has every group find its coordinator and commit once, and then lets them go on. The caller must call Stop.
+// StartCommitter starts the groups, and returns when each has committed once. The caller must call Stop.
 func StartCommitter(ctx context.Context, o CommitOptions) (*Committer, error) {
 	all := &Committer{}
 	all.run.init(ctx)
@@ -89,7 +88,7 @@ func (g *committingGroup) commit(ctx context.Context) error {
 	return nil
 }
 
-// live is the life of one group. At a rate, the groups are spread over the time between two commits.
+// live runs one group. With a rate, the groups' commits are spread evenly over the interval.
 func (all *Committer) live(g *committingGroup, rate float64, began int64, phase float64) error {
 	for n := 0; !all.stopping(); n++ {
 		if rate > 0 {

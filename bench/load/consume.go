@@ -14,25 +14,23 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// ConsumeOptions says what consumers read. All fields without a default must be set.
+// ConsumeOptions configures a Consumer. All fields without a default must be set.
 type ConsumeOptions struct {
 	Addr       string
 	Topic      string
 	Partitions int
 	Consumers  int // connections; each reads all partitions, one fetch at a time
-	// Ends makes it a catch-up: every consumer reads from offset 0 to these ends, again and again until
-	// Stop. Nil makes it a tail: it follows what comes in until StopAt.
+	// With Ends, every consumer repeatedly reads from offset 0 to these offsets until Stop (a catch-up). With nil, it
+	// follows new records until StopAt (a tail).
 	Ends []int64
-	// Sent is one of the batches of which all in the topic are copies: its size of batch and place of
-	// the stamp hold for all.
+	// Sent is a sample batch. All batches in the topic have its size and stamp position.
 	Sent *Batch
-	// Stamped says that latencies are to be read from the batches. They are measured from the stamp to
-	// the moment when the whole batch has arrived.
+	// Stamped enables latency measurement, from a batch's stamp until the whole batch has arrived.
 	Stamped           bool
-	MinBytes          int // that a fetch of a tail waits for, half a second at most; default 1, the Java consumer's
+	MinBytes          int // fetch.min.bytes of a tail, which waits at most 500 ms; default 1, as in the Java consumer
 	MaxBytes          int // of one response; default 50 MiB, the Java consumer's
 	PartitionMaxBytes int // default 1 MiB, the Java consumer's
-	CheckEvery        int // the CRC of one batch in so many is verified; default 64
+	CheckEvery        int // verify the CRC of one in this many batches; default 64
 	Limit             time.Duration
 }
 
@@ -74,7 +72,7 @@ type Consumer struct {
 	target atomic.Pointer[[]int64] // where a tail ends
 }
 
-// ConsumeResult is what consumers read in their whole life, verified, and the latencies of their window.
+// ConsumeResult holds the consumers' verified totals, and the latencies within the measurement window.
 type ConsumeResult struct {
 	Total   Progress
 	Checked int64 // batches whose CRC was verified
@@ -117,7 +115,7 @@ func (c *Consumer) Read() Progress {
 // error is the first fault of the run: a result without an error has been verified.
 func (c *Consumer) Stop() (*ConsumeResult, error) { return c.result(c.finish()) }
 
-// StopAt lets every consumer of a tail read up to ends, and no further, before it ends them all.
+// StopAt lets every consumer of a tail read exactly up to ends, and then stops them.
 func (c *Consumer) StopAt(ends []int64) (*ConsumeResult, error) {
 	c.target.Store(&ends)
 	return c.result(c.wait())
@@ -186,7 +184,7 @@ func (c *consumeConn) consume() error {
 	return nil
 }
 
-// targets lists what is still to be read.
+// targets lists the partitions that still have records to read.
 func (c *consumeConn) targets(list []fetchTarget) []fetchTarget {
 	ends := c.c.o.Ends
 	if t := c.c.target.Load(); ends == nil && t != nil {
@@ -217,7 +215,7 @@ func (c *consumeConn) response() error {
 	for range r.count() {
 		r.skip(int(r.i16())) // the topic: only one was asked for
 		if r.err != nil {
-			return r.err // the count may be anything then, two thousand million too
+			return r.err // the count is garbage after an error, and could be huge
 		}
 		for range r.count() {
 			if err := c.partition(&r); err != nil {
@@ -260,7 +258,7 @@ func (c *consumeConn) partition(r *frameReader) error {
 	return nil
 }
 
-// batch takes one batch, or what a broker has cut short at the end of a partition's share.
+// batch consumes one batch, or the partial batch at the end of a partition's data.
 func (c *consumeConn) batch(r *frameReader, p, left int) (used int, err error) {
 	if left < batchHeaderSize {
 		r.skip(left)
@@ -292,7 +290,7 @@ func (c *consumeConn) batch(r *frameReader, p, left int) (used int, err error) {
 	return size, r.err
 }
 
-// inspect looks into a batch, which is nil if it could not be read.
+// inspect checks a batch, which is nil if it could not be read.
 func (c *consumeConn) inspect(whole []byte, check bool) error {
 	if whole == nil {
 		return nil
@@ -312,7 +310,7 @@ func (c *consumeConn) inspect(whole []byte, check bool) error {
 	return nil
 }
 
-// frameReader reads one response; the first error sticks, and what it returns then means nothing.
+// frameReader reads one response. After its first error, its results are meaningless.
 type frameReader struct {
 	in   *bufio.Reader
 	left int // bytes of the frame not read yet

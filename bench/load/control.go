@@ -31,7 +31,7 @@ type Control struct {
 	buf    []byte
 }
 
-// TLS in front of host:port says that the broker there speaks it. Whose certificate it has does not matter: it is one of our own.
+// TLS is an address prefix that selects TLS. The certificate is not verified, because the benchmark generated it.
 const TLS = "tls://"
 
 // Dial connects to a broker at host:port.
@@ -59,8 +59,8 @@ func dial(ctx context.Context, addr string) (conn net.Conn, err error) {
 // Close closes the connection.
 func (c *Control) Close() error { return c.conn.Close() }
 
-// Do sends req at its own version and returns the decoded response, which aliases a buffer that the
-// next call uses again. The error codes inside are the caller's to read.
+// Do sends req at its own version and returns the decoded response, which aliases a buffer that the next call uses
+// again. The caller must check the error codes in it.
 func (c *Control) Do(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 	resp, err := c.do(ctx, req)
 	if err != nil {
@@ -113,13 +113,13 @@ func (c *Control) frame() ([]byte, error) {
 	return c.buf, err
 }
 
-// CreateTopic creates a topic and returns when every partition answers. With several replicas they are on brokers 1, 2 and so on, and
-// 1 leads. Configs are topic configs by their Kafka names.
+// CreateTopic creates a topic and waits until every partition responds. Replicas go to brokers 1, 2 and so on, and
+// broker 1 leads. Configs are Kafka topic configs.
 func (c *Control) CreateTopic(ctx context.Context, topic string, partitions, replicas int, configs map[string]string) error {
 	t := kmsg.NewCreateTopicsRequestTopic()
 	t.Topic, t.NumPartitions, t.ReplicationFactor = topic, int32(min(partitions, maxPartitionsAtOnce)), 1
 	for p := 0; replicas > 1 && p < partitions; p++ {
-		t.NumPartitions, t.ReplicationFactor = -1, -1 // the assignment says both
+		t.NumPartitions, t.ReplicationFactor = -1, -1 // the assignment implies both
 		a := kmsg.NewCreateTopicsRequestTopicReplicaAssignment()
 		a.Partition = int32(p)
 		for id := range replicas {
@@ -152,7 +152,7 @@ func (c *Control) CreateTopic(ctx context.Context, topic string, partitions, rep
 	return c.AwaitLeaders(ctx, topic, partitions)
 }
 
-// maxPartitionsAtOnce is less than what makes a request too large for Kafka: topics and partitions together may be 10,000.
+// maxPartitionsAtOnce stays below Kafka's limit of 10,000 topics and partitions in one request.
 const maxPartitionsAtOnce = 5000
 
 func (c *Control) addPartitions(ctx context.Context, topic string, count int) error {
@@ -173,7 +173,7 @@ func (c *Control) addPartitions(ctx context.Context, topic string, count int) er
 	return nil
 }
 
-// AwaitLeaders asks for end offsets until all partitions know theirs.
+// AwaitLeaders polls the end offsets until all partitions return one.
 func (c *Control) AwaitLeaders(ctx context.Context, topic string, partitions int) error {
 	ctx, cancel := context.WithTimeout(ctx, controlDeadline)
 	defer cancel()

@@ -11,13 +11,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// connectAtOnce is how many connections Kafka has room for until it accepts them. More may wait for many seconds.
+// connectAtOnce is the size of Kafka's accept backlog. Further connections can wait many seconds.
 const connectAtOnce = 50
 
-// coordinated is who talks to the coordinator of a group, over a connection of its own.
+// coordinated is a client with its own connection to a group's coordinator.
 type coordinated struct {
 	group, any string   // any is a broker's address
-	c          *Control // to the coordinator; nil when it has to be looked for
+	c          *Control // to the coordinator; nil until it is found
 }
 
 // reach connects to the coordinator, unless there is a connection.
@@ -58,7 +58,7 @@ func coordinatorOf(ctx context.Context, addr, group string) (string, error) {
 	return net.JoinHostPort(found.Host, strconv.Itoa(int(found.Port))), kerr.ErrorForCode(found.ErrorCode)
 }
 
-// retry goes on while a broker asks for it.
+// retry repeats do while it returns a retriable error.
 func retry(ctx context.Context, do func() error) error {
 	ctx, cancel := context.WithTimeout(ctx, controlDeadline)
 	defer cancel()
@@ -76,7 +76,7 @@ func retry(ctx context.Context, do func() error) error {
 	}
 }
 
-// follow does something at the coordinator, wherever that has moved, as any client would.
+// follow calls do on the coordinator, and finds the new one if it has moved.
 func (g *coordinated) follow(ctx context.Context, do func(context.Context) error) error {
 	return retry(ctx, func() error {
 		if err := g.reach(ctx); err != nil {

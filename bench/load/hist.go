@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// Buckets of a Hist: values below 2^subBits have one each, above that every power of two is cut into
-// 2^subBits equal ones, so a bucket is never wider than 1/128 of what it holds.
+// The buckets of a Hist. Each value below 2^subBits has its own bucket. Above that, each power of two is split into
+// 2^subBits buckets, so a bucket is at most 1/128 as wide as its values.
 const (
 	subBits    = 7
 	subBuckets = 1 << subBits
@@ -22,7 +22,7 @@ type Hist struct {
 	max    int64
 }
 
-// Record counts d; a negative one as 0.
+// Record counts d. A negative duration counts as 0.
 func (h *Hist) Record(d time.Duration) {
 	v := max(int64(d), 0)
 	h.counts[bucketOf(uint64(v))]++
@@ -64,8 +64,7 @@ func (h *Hist) Count() uint64 { return h.n }
 // Max is the largest duration recorded, exactly; 0 if there is none.
 func (h *Hist) Max() time.Duration { return time.Duration(h.max) }
 
-// Quantile returns a duration that at least the share q of all recorded ones, with q in (0, 1], does
-// not exceed; 0 if there is none.
+// Quantile returns an upper bound for the q-quantile, with q in (0, 1]. It is 0 for an empty Hist.
 func (h *Hist) Quantile(q float64) time.Duration {
 	rank := uint64(q * float64(h.n))
 	if float64(rank) < q*float64(h.n) {

@@ -9,10 +9,9 @@ import (
 // ErrLedger is a set of acknowledged offsets that no correct broker could have given out.
 var ErrLedger = errors.New("acknowledged offsets do not add up")
 
-// Ledger keeps which base offsets of each partition were acknowledged. All batches of a run have the
-// same number of records, so a base offset is a batch number times that, and a bit per batch holds it
-// all. Each connection has its own Ledger; merged, they must cover every partition from offset 0 on,
-// without a hole and without a bit set twice.
+// Ledger records which base offsets of each partition were acknowledged. All batches of a run have the same number of
+// records, so one bit per batch is enough. Each connection has its own Ledger. Merged, they must cover every partition
+// from offset 0, with no gap and no duplicate.
 type Ledger struct {
 	records int // in every batch
 	parts   []ledgerPart
@@ -23,7 +22,7 @@ type ledgerPart struct {
 	acked int64 // batches
 }
 
-// maxLedgerBatches bounds what a wild base offset could make the ledger allocate: 512 MiB of bits.
+// maxLedgerBatches bounds the memory that a wrong base offset can make the ledger allocate, to 512 MiB.
 const maxLedgerBatches = 1 << 32
 
 // NewLedger returns an empty ledger for batches of recordsPerBatch records, which must be positive.
@@ -31,7 +30,7 @@ func NewLedger(partitions, recordsPerBatch int) *Ledger {
 	return &Ledger{records: recordsPerBatch, parts: make([]ledgerPart, partitions)}
 }
 
-// Acked enters a batch that was acknowledged with this base offset.
+// Acked records a batch that was acknowledged with this base offset.
 func (l *Ledger) Acked(partition int, base int64) error {
 	batch := base / int64(l.records)
 	if base < 0 || base%int64(l.records) != 0 || batch >= maxLedgerBatches {
@@ -69,8 +68,8 @@ func (l *Ledger) Merge(other *Ledger) error {
 	return nil
 }
 
-// Ends returns the end offset that each partition must have if nothing but this run wrote to it, or
-// says where a base offset is missing.
+// Ends returns the end offset that each partition must have if only this run wrote to it. It fails if a base offset is
+// missing.
 func (l *Ledger) Ends() ([]int64, error) {
 	ends := make([]int64, len(l.parts))
 	for i, p := range l.parts {

@@ -11,19 +11,19 @@ import (
 	"time"
 )
 
-// ProduceOptions says what producers send. All fields without a default must be set.
+// ProduceOptions configures a Producer. All fields without a default must be set.
 type ProduceOptions struct {
 	Addr        string
 	Topic       string
-	Partitions  int      // requests of a connection go to all of them in turn
+	Partitions  int      // each connection sends to all of them in turn
 	Batches     []*Batch // partition p gets number p modulo their count; all with the same number of records
 	Cycle       bool     // instead, every request sends the next one; Sample cannot verify such a topic
 	Acks        int16    // 1 or -1: a request without a response cannot be verified
 	Connections int
-	InFlight    int     // requests a connection has out at most, at least 1
-	Rate        float64 // requests per second of all connections together; 0: as fast as they are answered
-	Stamp       bool    // intended send time into the first record of every batch, which must be Stampable
-	// Limit bounds the life of the producer: a broker that falls silent ends the run after that long.
+	InFlight    int     // the maximum requests in flight on a connection, at least 1
+	Rate        float64 // total requests per second; 0 sends as fast as possible
+	Stamp       bool    // write the intended send time into each batch, which must be Stampable
+	// Limit bounds the life of the producer, so that an unresponsive broker ends the run.
 	Limit time.Duration
 }
 
@@ -52,7 +52,7 @@ type Producer struct {
 	conns []*produceConn
 }
 
-// ProduceResult is what a producer did in its whole life, verified, and the latencies of its window.
+// ProduceResult holds a producer's verified totals, and the latencies within the measurement window.
 type ProduceResult struct {
 	Ends    []int64 // end offset of each partition, if it was empty and had no other producer
 	Latency Hist    // from send, or intended send, to response; responses inside the window only
@@ -111,8 +111,8 @@ func (p *Producer) Stop() (*ProduceResult, error) {
 	return res, err
 }
 
-// produceConn is one connection. The writer and the reader both count requests, so each knows the
-// correlation id and the partition of every request without being told.
+// produceConn is one connection. The writer and the reader both count requests, so each knows the correlation id and the
+// partition of every request without communicating.
 type produceConn struct {
 	p       *Producer
 	conn    net.Conn
@@ -120,12 +120,12 @@ type produceConn struct {
 	index   int      // among the connections
 	batches []*Batch // its own copies if it stamps them
 
-	sent  chan struct{}  // a token per request; its capacity and the reader's hand make the window
+	sent  chan struct{}  // a token for each request; its capacity plus the one that the reader holds is InFlight
 	times []atomic.Int64 // when request n was sent, or should have been, at n modulo the window
 
 	acked, ackedBytes atomic.Int64 // written by the reader
-	ledger            *Ledger      // the reader's, until it has ended
-	latency           Hist         // likewise
+	ledger            *Ledger      // owned by the reader until it ends
+	latency           Hist         // owned by the reader until it ends
 }
 
 func newProduceConn(p *Producer, conn net.Conn, index int) *produceConn {
@@ -149,7 +149,7 @@ func newProduceConn(p *Producer, conn net.Conn, index int) *produceConn {
 
 func (c *produceConn) partition(n int) int { return (c.first + n) % c.p.o.Partitions }
 
-// batch is what request n sends.
+// batch returns the batch for request n.
 func (c *produceConn) batch(n int) *Batch {
 	number := c.partition(n)
 	if c.p.o.Cycle {

@@ -13,20 +13,20 @@ import (
 )
 
 const (
-	memberTimeout  = time.Minute // of its session, and for all to join
+	memberTimeout  = time.Minute // the session timeout, and the time for all members to join
 	heartbeatPause = 50 * time.Millisecond
 )
 
-// RebalanceOptions says how large the crowd is.
+// RebalanceOptions configures a Rebalancer.
 type RebalanceOptions struct {
 	Addr    string
 	Topic   string // that all groups read
 	Groups  int
-	Members int // of each
+	Members int // in each group
 }
 
-// Rebalancer is a crowd of consumer groups whose members all join at the same moment, as after an outage. It is used from one
-// goroutine.
+// Rebalancer runs many consumer groups whose members all join at the same moment, as after an outage. It is used from
+// one goroutine.
 type Rebalancer struct {
 	members []*member
 	rounds  int
@@ -36,7 +36,7 @@ type member struct {
 	coordinated
 	id         string // from the coordinator
 	generation int32
-	crowd      int // members that the group has to have
+	crowd      int // the expected number of members
 	topic      string
 }
 
@@ -57,8 +57,8 @@ func StartRebalancer(ctx context.Context, o RebalanceOptions) (*Rebalancer, erro
 	return r, nil
 }
 
-// Rebalance has all members join, with a subscription that is new each time. It returns when every one of them has got its own
-// assignment in a generation that all members of its group are in.
+// Rebalance makes all members join with a new subscription. It returns when each member has its assignment in a
+// generation that includes its whole group.
 func (r *Rebalancer) Rebalance(ctx context.Context) error {
 	r.rounds++
 	return r.each(ctx, len(r.members), func(ctx context.Context, m *member) error {
@@ -66,14 +66,14 @@ func (r *Rebalancer) Rebalance(ctx context.Context) error {
 	})
 }
 
-// Close has all members leave.
+// Close makes all members leave.
 func (r *Rebalancer) Close(ctx context.Context) error {
 	return r.each(ctx, len(r.members), func(ctx context.Context, m *member) error {
 		return errors.Join(m.leave(ctx), m.hangUp())
 	})
 }
 
-// each has all members do something. One that fails ends it for all, since others may wait for it.
+// each calls do for all members. The first failure cancels the others, which may be waiting for that member.
 func (r *Rebalancer) each(ctx context.Context, atOnce int, do func(context.Context, *member) error) error {
 	ctx, cancel := context.WithTimeout(ctx, controlDeadline)
 	defer cancel()
@@ -101,7 +101,7 @@ func (m *member) settle(ctx context.Context, round int) error {
 	}
 }
 
-// join goes through one generation, and says whether all members are in it.
+// join takes part in one generation, and reports whether it includes all members.
 func (m *member) join(ctx context.Context, round int) (whole bool, err error) {
 	subscription := kmsg.NewConsumerMemberMetadata()
 	subscription.Topics, subscription.UserData = []string{m.topic}, fmt.Append(nil, round)
@@ -128,7 +128,7 @@ func (m *member) join(ctx context.Context, round int) (whole bool, err error) {
 	}
 }
 
-// sync fetches the assignment. The leader gives everyone their own id and the size of the group.
+// sync fetches the assignment. The leader assigns each member its own id and the size of the group.
 func (m *member) sync(ctx context.Context, members []kmsg.JoinGroupResponseMember) (whole bool, err error) {
 	req := kmsg.NewPtrSyncGroupRequest()
 	req.Version, req.Group, req.Generation, req.MemberID = 3, m.group, m.generation, m.id
@@ -155,7 +155,7 @@ func (m *member) sync(ctx context.Context, members []kmsg.JoinGroupResponseMembe
 
 func assignment(id string, size int) []byte { return fmt.Appendf(nil, "%s of %d", id, size) }
 
-// awaitNext sends heartbeats until one is answered with the news of a rebalance.
+// awaitNext sends heartbeats until one reports a rebalance.
 func (m *member) awaitNext(ctx context.Context) error {
 	req := kmsg.NewPtrHeartbeatRequest()
 	req.Version, req.Group, req.Generation, req.MemberID = 3, m.group, m.generation, m.id
@@ -175,7 +175,7 @@ func (m *member) awaitNext(ctx context.Context) error {
 	}
 }
 
-// leave tells the group, so that its coordinator need not wait for the end of the session.
+// leave leaves the group, so that the coordinator need not wait for the session timeout.
 func (m *member) leave(ctx context.Context) error {
 	if m.c == nil || m.id == "" {
 		return nil

@@ -9,18 +9,18 @@ import (
 	"time"
 )
 
-// Progress counts what went through.
+// Progress counts transferred data.
 type Progress struct {
 	Batches, Records, Bytes int64 // Bytes of record batches, without requests and frames around them
 }
 
-// Minus returns what came after earlier.
+// Minus returns the progress since earlier.
 func (p Progress) Minus(earlier Progress) Progress {
 	return Progress{p.Batches - earlier.Batches, p.Records - earlier.Records, p.Bytes - earlier.Bytes}
 }
 
-// run is what producers and consumers share: connections and goroutines that end together, at the
-// first fault or when asked, and a window in which latencies count.
+// run is the state that producers and consumers share: connections and goroutines that end together, at the first error
+// or on request, and the window in which latencies are recorded.
 type run struct {
 	ctx    context.Context
 	cancel context.CancelCauseFunc
@@ -35,21 +35,21 @@ type run struct {
 
 func (r *run) init(ctx context.Context) { r.ctx, r.cancel = context.WithCancelCause(ctx) }
 
-// attach makes the end of the run, or limit, the end of conn.
+// attach closes conn when the run ends or limit passes.
 func (r *run) attach(conn net.Conn, limit time.Duration) {
 	r.conns = append(r.conns, conn)
 	r.undo = append(r.undo, context.AfterFunc(r.ctx, func() { conn.Close() }))
 	_ = conn.SetDeadline(time.Now().Add(limit)) // fails only on a closed connection, which the first use reports
 }
 
-// settle takes the end of one goroutine; a fault ends all others.
+// settle records the result of one goroutine. An error stops all others.
 func (r *run) settle(err error) {
 	if err != nil {
 		r.cancel(err)
 	}
 }
 
-// Pause has no more requests sent until Resume, or the end.
+// Pause stops sending requests until Resume or the end of the run.
 func (r *run) Pause() {
 	over := make(chan struct{})
 	r.paused.CompareAndSwap(nil, &over)
@@ -62,7 +62,7 @@ func (r *run) Resume() {
 	}
 }
 
-// stopping is asked before each request, and answers when a pause is over.
+// stopping is called before each request. It blocks during a pause.
 func (r *run) stopping() bool {
 	if over := r.paused.Load(); over != nil {
 		select {
@@ -75,10 +75,10 @@ func (r *run) stopping() bool {
 
 func (r *run) measuring() bool { return r.window.Load() }
 
-// Measure opens or closes the window in which latencies count.
+// Measure opens or closes the window in which latencies are recorded.
 func (r *run) Measure(on bool) { r.window.Store(on) }
 
-// Failed is closed when the run has ended by a fault, which Stop then tells, or with its context.
+// Failed is closed when the run's context ends or an error occurs. Stop returns that error.
 func (r *run) Failed() <-chan struct{} { return r.ctx.Done() }
 
 // finish asks the goroutines to end, waits for them and returns the first fault.

@@ -46,8 +46,8 @@ func Sample(ctx context.Context, o ProduceOptions, ends []int64, places int) (er
 	return nil
 }
 
-// placeAt is the base offset of sampled batch number i: the first, the last and evenly between. It is
-// end if there is no batch at all.
+// placeAt returns the base offset of sample i. Samples are spread evenly from the first batch to the last. It returns
+// end if there are no batches.
 func placeAt(start, end, records int64, i, places int) int64 {
 	first, last := (start+records-1)/records, end/records-1
 	if last < first {

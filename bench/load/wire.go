@@ -17,7 +17,7 @@ const (
 	fetchVersion   = 11
 )
 
-// ErrResponse is a response that does not answer the request, or answers with an error code.
+// ErrResponse is a response that does not match its request or has an error code.
 var ErrResponse = errors.New("bad response")
 
 func appendHeader(b []byte, key kmsg.Key, version int16) []byte {
@@ -54,7 +54,7 @@ func newProduceHead(topic string, acks int16, timeoutMillis int32) produceHead {
 	return h
 }
 
-// patch makes the head fit one request. What changes is written in place.
+// patch updates the head in place for one request.
 func (h *produceHead) patch(corr int32, partition, batchBytes int) {
 	binary.BigEndian.PutUint32(h.bytes, uint32(len(h.bytes)-4+batchBytes))
 	binary.BigEndian.PutUint32(h.bytes[posCorrelation:], uint32(corr))
@@ -87,7 +87,7 @@ func (r produceReply) check(frame []byte, corr int32, partition int) (base int64
 	return int64(binary.BigEndian.Uint64(frame[r.at+6:])), nil
 }
 
-// fetchSpec is what stays the same in all fetches of a consumer.
+// fetchSpec holds the fields that are the same in all fetches of a consumer.
 type fetchSpec struct {
 	topic             string
 	maxBytes          int

@@ -17,12 +17,12 @@ import (
 const (
 	askTimeout    = 30 * time.Second
 	maxAnswer     = 64 << 20
-	maxConnection = 256 // more clients than that never ask at once
+	maxConnection = 256 // the most clients that search at once
 )
 
 var client = &http.Client{Timeout: askTimeout, Transport: &http.Transport{MaxIdleConnsPerHost: maxConnection, DisableCompression: true}}
 
-// answer is what is read of a search's answer.
+// answer is the part of a search response that the benchmark uses.
 type answer struct {
 	Hits struct {
 		Total struct{ Value int }
@@ -45,7 +45,7 @@ type answer struct {
 	Took   time.Duration `json:"-"` // from the request to the last byte
 }
 
-// ask sends a search to the first node: a GET, or a POST if there is a body. A refusal is an answer, too.
+// ask sends a search to the first node: a GET, or a POST if there is a body. An error response is returned as an answer.
 func (l *lab) ask(ctx context.Context, path, body string) (*answer, error) {
 	began := time.Now()
 	status, text, err := l.request(ctx, path, body)
@@ -78,7 +78,7 @@ func (l *lab) request(ctx context.Context, path, body string) (status int, text 
 	return resp.StatusCode, text, err
 }
 
-// search is ask for what has to be answered in full.
+// search is like ask, but requires a complete result.
 func (l *lab) search(ctx context.Context, path, body string) (*answer, error) {
 	a, err := l.ask(ctx, path, body)
 	switch {
@@ -97,7 +97,7 @@ func (l *lab) awaitIndexed(ctx context.Context, topic string, n int) error {
 	ctx, cancel := context.WithTimeout(ctx, indexTimeout)
 	defer cancel()
 	for {
-		// The node answers when it has indexed all that is there now, or after the wait.
+		// The node responds when it has indexed all current records, or after the wait.
 		a, err := l.ask(ctx, "/"+topic+"/_search?size=0&track_total_hits=true&wait=hw&wait_timeout=10s&timeout=20s", "")
 		switch {
 		case err != nil:
@@ -116,7 +116,7 @@ func (l *lab) awaitIndexed(ctx context.Context, topic string, n int) error {
 	}
 }
 
-// awaitSealed waits until all chunks but one, where the newest records are, have been merged to what they stay.
+// awaitSealed waits until all chunks except the newest one have been sealed.
 func (l *lab) awaitSealed(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, indexTimeout)
 	defer cancel()

@@ -17,12 +17,12 @@ import (
 // wholeMachine lets indexing take every core.
 const wholeMachine = "search.cpu.percent=200"
 
-// costCase is a corpus that is indexed from its log, and the bars for it.
+// costCase is a corpus that is indexed from its log, with its targets.
 type costCase struct {
 	name, fields string
 	line         func(int) []byte
-	perSecond    float64 // documents of a second of CPU
-	perByte      float64 // index to values
+	perSecond    float64 // documents per CPU-second
+	perByte      float64 // index bytes per value byte
 }
 
 func measureCost(ctx context.Context, b *bench) error {
@@ -83,12 +83,12 @@ func (c costCase) measure(ctx context.Context, b *bench) (err error) {
 
 const (
 	costTopic = "cost"
-	// costSegment holds some 90,000 JSON lines, which are compressed: enough for a chunk, whose index is sealed by itself.
+	// costSegment holds about 90,000 compressed JSON lines, which is enough for one chunk that is sealed separately.
 	costSegment = 5 << 20
 )
 
-// fill returns how many bytes the values of n records have. One more record begins a segment, so that the index of all
-// others can be sealed.
+// fill produces n records and returns the size of their values. One more record starts a new segment, so that the index
+// of the others can be sealed.
 func (c costCase) fill(ctx context.Context, l *lab, n int) (input int64, err error) {
 	config := map[string]string{"search.fields": c.fields, "search.key": "false", "segment.bytes": strconv.Itoa(costSegment)}
 	if err := l.createTopic(ctx, costTopic, 1, config); err != nil {

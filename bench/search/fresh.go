@@ -16,7 +16,7 @@ import (
 	"github.com/chronik-stream/chronik/integration/corpus"
 )
 
-// sampleEvery is a mean: the moments are random, or they would keep step with the indexer's linger.
+// sampleEvery is the mean interval. Samples are random, so that they do not align with the indexer's linger.
 const sampleEvery = 50 * time.Millisecond
 
 // sample is a record that the probe searches for.
@@ -26,14 +26,15 @@ type sample struct {
 	acked  time.Time
 }
 
-// probe is a stream some of whose records are looked for from their acknowledgement on. Those of a partition are found in
-// their order, so only the oldest of each is asked for, and a broker that lags is not asked any more often.
+// probe is a stream in which some records are searched for as soon as they are acknowledged. The records of a partition
+// become searchable in order, so only the oldest sample of each partition is requested, and a lagging broker gets no
+// extra load.
 //
-// Rejected: to ask every few milliseconds. That took as much CPU as the indexing that it was to time.
+// Polling every few milliseconds was rejected, because it took as much CPU as the indexing that it measured.
 type probe struct {
 	lab   *lab
 	topic string
-	parts int // of the topic, partitions at most
+	parts int // the topic's partitions, up to the constant partitions
 	rate  int
 	out   [partitions]chan sample
 	found [partitions]load.Hist
@@ -70,11 +71,11 @@ func measureFreshness(ctx context.Context, b *bench) (err error) {
 	return nil
 }
 
-// run sends for as long as window, after a warmup, and returns when all is found.
+// run sends for the window, after a warm-up, and returns when all samples are found.
 func (p *probe) run(ctx context.Context, window time.Duration) error {
 	work, ctx := errgroup.WithContext(ctx)
 	for i := range p.parts {
-		p.out[i] = make(chan sample, int((warmup+window)/p.tick())+1) // a promise must never wait
+		p.out[i] = make(chan sample, int((warmup+window)/p.tick())+1) // a produce callback must never block
 		work.Go(func() error { return p.find(ctx, i) })
 	}
 	work.Go(func() error { return p.send(ctx, window) })
@@ -84,7 +85,7 @@ func (p *probe) run(ctx context.Context, window time.Duration) error {
 // tick is the time from one request to the next.
 func (p *probe) tick() time.Duration { return perRequest * time.Second / time.Duration(p.rate) }
 
-// send closes the queues when all is acknowledged.
+// send produces the records, and closes the queues when all are acknowledged.
 func (p *probe) send(ctx context.Context, window time.Duration) error {
 	defer func() {
 		for _, out := range p.out[:p.parts] {
@@ -123,7 +124,7 @@ func (p *probe) find(ctx context.Context, partition int) error {
 		path := fmt.Sprintf("/%s/_search?size=0&partition=%d&q=_key:%%22%s%%22&min_offset=%d:%d&wait_timeout=10s&timeout=20s",
 			p.topic, partition, s.key, partition, s.offset)
 		for found := false; !found; {
-			a, err := p.lab.ask(ctx, path, "") // an index that lags says that it is not whole, which is no error here
+			a, err := p.lab.ask(ctx, path, "") // a lagging index reports a partial result, which is not an error here
 			if err == nil && a.Status != http.StatusOK {
 				err = fmt.Errorf("%s: status %d: %s", path, a.Status, a.Error.Reason)
 			}

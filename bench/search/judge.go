@@ -7,10 +7,10 @@ import (
 	"github.com/chronik-stream/chronik/integration/corpus"
 )
 
-// judged is how many hits of each search count.
+// judged is how many hits of each search are scored.
 const judged = 10
 
-// judge knows which packages belong together, by the tags that people gave them.
+// judge rates the similarity of packages by their Debian tags.
 type judge struct {
 	packages []corpus.Package
 	tagged   map[string][]int // packages by tag
@@ -26,7 +26,7 @@ func newJudge(packages []corpus.Package) *judge {
 	return j
 }
 
-// worth is the part of both packages' tags that they share, in 0 to 1.
+// worth returns the fraction of two packages' tags that they share.
 func (j *judge) worth(a, b int) float64 {
 	shared := 0
 	for _, tag := range j.packages[a].Tags {
@@ -37,8 +37,7 @@ func (j *judge) worth(a, b int) float64 {
 	return float64(shared) / float64(len(j.packages[a].Tags)+len(j.packages[b].Tags)-shared)
 }
 
-// ndcg is what hits are worth to who looks for packages like p, later ones less, to what the best ones would be. p itself
-// does not count.
+// ndcg returns the normalized discounted cumulative gain of hits for a search for packages like p. p itself is ignored.
 func (j *judge) ndcg(p int, hits []int) float64 {
 	var got []float64
 	for _, hit := range hits {
@@ -49,7 +48,7 @@ func (j *judge) ndcg(p int, hits []int) float64 {
 	return gain(got) / gain(j.best(p))
 }
 
-// best is what the ten packages are worth that have most in common with p.
+// best returns the scores of the ten packages that are most similar to p.
 func (j *judge) best(p int) []float64 {
 	shared := map[int]int{}
 	for _, tag := range j.packages[p].Tags {

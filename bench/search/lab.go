@@ -16,21 +16,21 @@ import (
 	"github.com/chronik-stream/chronik/integration/fleet"
 )
 
-// The waits around a measurement. Each is far above what it should take; one that ends is an error.
+// The timeouts around a measurement. Each is far above the expected time, and reaching one is an error.
 const (
 	startTimeout = 90 * time.Second
 	indexTimeout = 5 * time.Minute
 	idleTimeout  = 2 * time.Minute
 )
 
-// partitions of every topic that does not need another number: six, of which no node has all the work.
+// partitions is the default for topics. With six, no node has all the work.
 const partitions = 6
 
-// lab is a cluster on which a part measures. All topics are led by its first node, which is asked for everything.
+// lab is the cluster for one part of the benchmark. Its first node leads all topics and gets all requests.
 type lab struct {
 	fleet  *fleet.Fleet
 	kafka  *kgo.Client
-	before host.Usage // of the measurement that mark has begun
+	before host.Usage // the usage when mark was called
 }
 
 func (b *bench) newLab(ctx context.Context, nodes int, settings ...string) (_ *lab, err error) {
@@ -94,18 +94,18 @@ func (l *lab) mark() (err error) {
 	return err
 }
 
-// spent is what the nodes have used since mark, and which part of the machine others have.
+// spent returns the nodes' CPU time since mark, and the share of the machine that other processes used.
 func (l *lab) spent() (cpu time.Duration, foreign float64, err error) {
 	now, err := l.usage()
 	return now.Broker - l.before.Broker, now.ForeignSince(l.before), err
 }
 
-// searchable are the configs of a topic that can be searched by these fields.
+// searchable returns the configs of a topic that is searchable by these fields.
 func searchable(fields string) map[string]string {
 	return map[string]string{"search.enable": "true", "search.fields": fields, "search.key": "true"}
 }
 
-// createTopic creates one with a replica on every node. Its records never expire, however old they say they are.
+// createTopic creates a topic with a replica on every node. Its records never expire, whatever their timestamps.
 func (l *lab) createTopic(ctx context.Context, name string, partitions int, configs map[string]string) error {
 	t := kmsg.NewCreateTopicsRequestTopic()
 	t.Topic, t.NumPartitions, t.ReplicationFactor = name, -1, -1
@@ -167,7 +167,7 @@ func (l *lab) setConfig(ctx context.Context, topic, name, value string) error {
 	return responses[0].Err
 }
 
-// fill produces n records as fast as they are taken.
+// fill produces n records as fast as possible.
 func (l *lab) fill(ctx context.Context, topic string, n int, recordOf func(i int) *kgo.Record) error {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
@@ -195,7 +195,7 @@ const (
 	idleShare = 0.05 // of a core; a node without work uses less
 )
 
-// awaitIdle waits until the nodes have written and merged what they were given.
+// awaitIdle waits until the nodes have finished writing and merging.
 func (l *lab) awaitIdle(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, idleTimeout)
 	defer cancel()

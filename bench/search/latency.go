@@ -17,7 +17,7 @@ import (
 
 const packageTopic = "packages"
 
-// fillPackages has n packages indexed, the set again and again if there are not as many, one a second by their timestamps.
+// fillPackages indexes n packages, repeating the corpus if necessary. Their timestamps are one second apart.
 func (b *bench) fillPackages(ctx context.Context, l *lab, n int) error {
 	configs := searchable(corpus.PackageFields)
 	configs["segment.bytes"] = strconv.Itoa(8 << 20) // so that most of the index is sealed, as in any topic of some age
@@ -31,7 +31,7 @@ func (b *bench) fillPackages(ctx context.Context, l *lab, n int) error {
 	return errors.Join(err, l.awaitIndexed(ctx, packageTopic, n), l.awaitIdle(ctx))
 }
 
-// searches are the kinds of search whose latency has bars. body is given some words of a description.
+// searches are the kinds of search that have latency targets. body takes some words of a description.
 var searches = []struct {
 	name     string
 	times    int
@@ -85,7 +85,7 @@ func measureLatency(ctx context.Context, b *bench) (err error) {
 	return nil
 }
 
-// someWords are up to three words that follow each other in the description of some package: what people type.
+// someWords returns up to three consecutive words from a random package's description, like a typed query.
 func (b *bench) someWords(rng *rand.Rand) string {
 	words := strings.Fields(b.set.Packages[rng.IntN(len(b.set.Packages))].Description)
 	from := rng.IntN(len(words))

@@ -19,18 +19,18 @@ import (
 type options struct {
 	Bin    string
 	Dir    string
-	Cache  string // where what was built of Tantivy stays
+	Cache  string // the build directory for Tantivy
 	JSON   string
 	Only   []string
 	Flush  string
-	Rate   int // records a second of every stream
-	Docs   int // of the topic whose latencies are measured
-	Large  int // records that a topic has while the freshness of new ones is measured beside the sealing of its index
-	Lines  int // that Chronik and OpenSearch are compared on
+	Rate   int // records per second in every stream
+	Docs   int // documents in the topic for the latency measurement
+	Large  int // records in the topic for measuring freshness during sealing
+	Lines  int // log lines for the comparison with OpenSearch
 	Window time.Duration
 }
 
-// part is a group of figures that can be measured by itself, on a cluster of its own.
+// part is a group of measurements that can run separately, on its own cluster.
 type part struct {
 	name    string
 	measure func(context.Context, *bench) error
@@ -85,7 +85,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) (err erro
 			continue
 		}
 		began := time.Now()
-		if partErr := p.measure(ctx, b); partErr != nil { // the others are still worth their time
+		if partErr := p.measure(ctx, b); partErr != nil { // continue with the other parts
 			err = errors.Join(err, fmt.Errorf("%s: %w", p.name, partErr))
 		}
 		fmt.Fprintf(stderr, "%s took %v\n", p.name, time.Since(began).Round(time.Second))

@@ -17,14 +17,14 @@ import (
 	"github.com/chronik-stream/chronik/integration/corpus"
 )
 
-// peerSearches are the searches whose cost has a bar: how many times the CPU of Tantivy they may take.
+// peerSearches gives the target for each search, as a multiple of Tantivy's CPU time.
 var peerSearches = map[string]float64{"match, all counted": 5, "newest": 1, "date_histogram": 4, "terms, few values": 2, "terms, many values": 8}
 
 // peerBatch is how many documents are committed together.
 const peerBatch = 10_000
 
-// measurePeer holds Chronik's index against Tantivy's, the engine that costs least, on the same documents and queries. Both run alone, one
-// after the other, without log and network.
+// measurePeer compares Chronik's index with Tantivy, the cheapest known engine, on the same documents and queries. They
+// run one after the other, without log or network.
 func measurePeer(ctx context.Context, b *bench) error {
 	if _, err := exec.LookPath("cargo"); err != nil {
 		fmt.Fprintln(b.log, "peer: Tantivy is not measured, for there is no cargo to build it")
@@ -54,7 +54,7 @@ func measurePeer(ctx context.Context, b *bench) error {
 	return p.compareSearches(ctx, ours, theirs)
 }
 
-// buildEngines builds the programs that are compared. Cargo keeps what it has made.
+// buildEngines builds the programs that are compared. Cargo caches its build.
 func (b *bench) buildEngines(ctx context.Context) (ours, theirs string, err error) {
 	ours, target := filepath.Join(b.dir, "engine"), filepath.Join(b.Cache, "tantivy")
 	for _, command := range [][]string{
@@ -69,7 +69,7 @@ func (b *bench) buildEngines(ctx context.Context) (ours, theirs string, err erro
 	return ours, filepath.Join(target, "release", "peer"), nil
 }
 
-// peer is the files that both engines read.
+// peer holds the files that both engines read.
 type peer struct {
 	*bench
 	dir string
@@ -178,7 +178,7 @@ func (p peer) compareSearches(ctx context.Context, ours, theirs string) error {
 	return nil
 }
 
-// run gives each line that a program prints to take.
+// run runs a program and passes each line of its output to take.
 func (p peer) run(ctx context.Context, take func(line []byte) error, program string, args ...string) error {
 	var complaints bytes.Buffer
 	c := exec.CommandContext(ctx, program, args...)

@@ -11,10 +11,10 @@ import (
 	"github.com/chronik-stream/chronik/integration/corpus"
 )
 
-// rounds is how often a topic without an index and one with it have their turn: what else the machine does hits both.
+// rounds is how often the indexed and the unindexed topic alternate, so that noise affects both.
 const rounds = 3
 
-// side is what one of the two came to in all rounds.
+// side is the total result of one of the two topics.
 type side struct {
 	latency load.Hist
 	records int64
@@ -52,7 +52,7 @@ func (b *bench) produceBesideIndex(ctx context.Context, nodes int, maxLoss float
 		return err
 	}
 	var plain, indexed side
-	var lag time.Duration // the longest that was left when a stream ended
+	var lag time.Duration // the longest indexing lag at the end of a stream
 	for round := range rounds {
 		if _, err := b.produceRound(ctx, l, fmt.Sprintf("plain-%d", round), nil, &plain); err != nil {
 			return err
@@ -81,7 +81,7 @@ func (b *bench) produceBesideIndex(ctx context.Context, nodes int, maxLoss float
 	return nil
 }
 
-// produceRound returns how long it took after the stream until all of it could be found.
+// produceRound returns how long after the stream all its records were searchable.
 func (b *bench) produceRound(ctx context.Context, l *lab, topic string, configs map[string]string, into *side) (lag time.Duration, err error) {
 	if err := l.createTopic(ctx, topic, partitions, configs); err != nil {
 		return 0, err

@@ -15,7 +15,7 @@ import (
 const (
 	manyChunks     = 60
 	queries        = 1000
-	fewestTags     = 3 // of a package whose description is a query: with fewer, too many others share all of them
+	fewestTags     = 3 // the minimum for a query's package; with fewer tags, too many other packages share all of them
 	relevanceField = "description"
 )
 
@@ -54,7 +54,8 @@ func measureRelevance(ctx context.Context, b *bench) (err error) {
 	return nil
 }
 
-// relevance spreads the judge's packages over so many partitions, neighbours together, and returns the mean nDCG@10.
+// relevance spreads the packages over the given number of partitions, keeping neighbors together, and returns the mean
+// nDCG@10.
 func (l *lab) relevance(ctx context.Context, j *judge, partitions int) (float64, error) {
 	topic := fmt.Sprintf("tagged-%d", partitions)
 	if err := l.createTopic(ctx, topic, partitions, searchable(relevanceField+":text")); err != nil {
@@ -82,7 +83,8 @@ func (l *lab) relevance(ctx context.Context, j *judge, partitions int) (float64,
 	return sum / float64(asked), nil
 }
 
-// relatedTo returns which packages a description finds, the best first, and one more than are judged: itself.
+// relatedTo returns the packages that a description finds, best first. It returns one extra, because the package finds
+// itself.
 func (l *lab) relatedTo(ctx context.Context, topic, description string) ([]int, error) {
 	body := fmt.Sprintf(`{"size":%d,"_source":false,"query":{"match":{"%s":%s}}}`, judged+1, relevanceField, strconv.Quote(description))
 	a, err := l.search(ctx, "/"+topic+"/_search", body)

@@ -26,11 +26,11 @@ type figure struct {
 	Name    string   `json:"name"`
 	Value   float64  `json:"value"`
 	Unit    string   `json:"unit"`
-	Bar     *bar.Bar `json:"bar,omitempty"`         // nil: it is told, not judged
+	Bar     *bar.Bar `json:"bar,omitempty"`         // nil if the result has no target
 	Foreign float64  `json:"foreign_cpu,omitempty"` // part of the machine that others used meanwhile
 }
 
-// add enters a figure. Without a bar it is told, not judged.
+// add adds a result. Its target may be nil.
 func (r *report) add(name string, value float64, unit string, foreign float64, b *bar.Bar) {
 	b.Judge(value)
 	r.Figures = append(r.Figures, figure{Name: name, Value: value, Unit: unit, Bar: b, Foreign: foreign})

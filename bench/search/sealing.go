@@ -19,8 +19,8 @@ const (
 	largeTimeout = 500 * time.Microsecond
 )
 
-// measureSealing is how long new records take to be found in a topic that has many, whose index is being sealed part by part: that
-// takes longer than indexing, and goes on behind it.
+// measureSealing measures freshness in a large topic whose index is being sealed chunk by chunk. Sealing takes longer
+// than indexing and continues in the background.
 func measureSealing(ctx context.Context, b *bench) (err error) {
 	l, err := b.newLab(ctx, 1)
 	if err != nil {

@@ -54,13 +54,13 @@ func (b *bench) produceInStorm(ctx context.Context, l *lab) error {
 	b.report.add(what+", p99 without searches", milliseconds(calm.latency.Quantile(0.99)), "ms", foreign, nil)
 	b.report.add(fmt.Sprintf("%s, p50 while %d clients search", what, stormClients), milliseconds(stormy.latency.Quantile(0.5)), "ms", foreign, nil)
 	b.report.add(fmt.Sprintf("%s, p99 while %d clients search", what, stormClients), milliseconds(stormy.latency.Quantile(0.99)), "ms", foreign, nil)
-	b.report.add(what+", p99 with searches to that without", float64(stormy.latency.Quantile(0.99))/float64(calm.latency.Quantile(0.99)), "", foreign, bar.AtMost(1.1)) // as commit bf47705 has it
+	b.report.add(what+", p99 with searches to that without", float64(stormy.latency.Quantile(0.99))/float64(calm.latency.Quantile(0.99)), "", foreign, bar.AtMost(1.1)) // the name that release 0.1 used
 	b.report.add("searches answered meanwhile", float64(storm.answered.Load())/took.Seconds(), "a second", foreign, nil)
 	b.report.add("searches refused as too many", float64(storm.refused.Load())/took.Seconds(), "a second", foreign, nil)
 	return nil
 }
 
-// storm is clients that search as fast as they are answered.
+// storm is a set of clients that search as fast as possible.
 type storm struct {
 	cancel            context.CancelFunc
 	clients           sync.WaitGroup
@@ -95,7 +95,7 @@ func (b *bench) startStorm(ctx context.Context, l *lab) *storm {
 	return s
 }
 
-// end stops the clients and returns what went wrong.
+// end stops the clients and returns their first error.
 func (s *storm) end() error {
 	s.cancel()
 	s.clients.Wait()
@@ -105,7 +105,7 @@ func (s *storm) end() error {
 	return nil
 }
 
-// refusals asks for more than the limits allow. The answer has to name the limit that was passed.
+// refusals sends searches that exceed the limits. Each response must name the limit.
 func (b *bench) refusals(ctx context.Context, l *lab) error {
 	for _, c := range []struct{ limit, body string }{
 		{"search.max.buckets", `{"size":0,"aggs":{"a":{"date_histogram":{"field":"@timestamp","fixed_interval":"1s",` +

@@ -21,15 +21,15 @@ type stream struct {
 	from  load.Progress
 }
 
-// streamResult is what a stream came to in its window.
+// streamResult is a stream's result within its window.
 type streamResult struct {
-	sent    int // in its whole life
+	sent    int // including those outside the window
 	latency load.Hist
 	window  load.Progress
 	took    time.Duration
 }
 
-// startStream returns after the warmup. Every record is another one: an index of copies would cost too little.
+// startStream returns after the warm-up. Every record is different, because duplicates would be too cheap to index.
 func (b *bench) startStream(ctx context.Context, l *lab, topic string, window time.Duration) (*stream, error) {
 	requests := float64(b.Rate) / perRequest
 	batches := make([]*load.Batch, int(requests*(warmup+window).Seconds()))
@@ -57,7 +57,7 @@ func (b *bench) startStream(ctx context.Context, l *lab, topic string, window ti
 	return s, nil
 }
 
-// run lets the stream go on for d.
+// run lets the stream run for d.
 func (s *stream) run(ctx context.Context, d time.Duration) error {
 	select {
 	case <-time.After(d):
@@ -69,7 +69,7 @@ func (s *stream) run(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// end stops the stream. What it sent after the window counts only as sent.
+// end stops the stream. Records sent after the window count only toward sent.
 func (s *stream) end() (r streamResult, err error) {
 	s.Measure(false)
 	r.took, r.window = time.Since(s.began), s.Acked().Minus(s.from)

@@ -16,7 +16,7 @@ import (
 	"github.com/chronik-stream/chronik/integration/fleet"
 )
 
-// hurried has each wheel turn as often in an hour as it does in a week by default.
+// hurried makes each periodic task run as often in an hour as it does in a week by default.
 var hurried = []string{
 	"log.segment.bytes=1048576", "log.roll.ms=120000", "log.retention.ms=120000", "log.retention.check.interval.ms=1500", "log.segment.delete.delay.ms=1000",
 	"metadata.snapshot.entries=32", "offsets.retention.minutes=1", "offsets.retention.check.interval.ms=3000", "producer.id.expiration.ms=500000",
@@ -26,7 +26,7 @@ var hurried = []string{
 // weeklySegments is how many of 1 GiB one topic of the load fills in a week, on all nodes.
 const weeklySegments = nodes * weekHours * 3600.0 * loadRate * recordBytes / (1 << 30)
 
-// wheels are counters, and how far all nodes together count in a week by default, with one job an hour.
+// wheels are counters of periodic work, with their expected total for a week at default settings and one job an hour.
 var wheels = []struct {
 	metric string
 	weekly float64
@@ -39,7 +39,7 @@ var wheels = []struct {
 	{"chronik_group_rebalances_total", weekHours},
 }
 
-// stocks are what may leak, and how much of it a node may have after a week's turns.
+// stocks are resources that can leak, with the most that a node may hold after a week's work.
 var stocks = []struct {
 	metric string
 	most   float64
@@ -94,7 +94,7 @@ func bytesIn(dir string) (sum float64) {
 	return sum
 }
 
-// judgeAgeing takes three or more readings of nodes that ran all the while.
+// judgeAgeing checks three or more readings from nodes that were not restarted.
 func judgeAgeing(readings []reading, out *log.Logger) (err error) {
 	first, last := readings[0], readings[len(readings)-1]
 	say := func(ok bool, format string, args ...any) {
@@ -124,7 +124,7 @@ func judgeAgeing(readings []reading, out *log.Logger) (err error) {
 	return err
 }
 
-// steepest is the slope of least squares, and three standard errors.
+// steepest returns the least-squares slope plus three standard errors.
 func steepest(xs, ys []float64) float64 {
 	var meanX, meanY, xx, xy, yy float64
 	n := float64(len(xs))

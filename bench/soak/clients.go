@@ -108,7 +108,8 @@ func (l *lab) startClients(ctx context.Context) {
 	every(jobPace, func() { l.runJob(ctx) })
 }
 
-// runJob is a program that comes once: it leaves a producer and the offsets of a group behind. If jobs fail, the wheels say so.
+// runJob simulates a one-off program, which leaves a producer id and a group's offsets behind. Failed jobs show in the
+// wheels.
 func (l *lab) runJob(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, jobPace)
 	defer cancel()
@@ -119,7 +120,7 @@ func (l *lab) runJob(ctx context.Context) {
 	_ = job.Flush(ctx)
 }
 
-// findsNews tells whether a node gives a whole answer with a record of the last ten seconds.
+// findsNews reports whether a node returns a complete search result with a record from the last ten seconds.
 func findsNews(ctx context.Context, address string) bool {
 	ctx, cancel := context.WithTimeout(ctx, 700*time.Millisecond)
 	defer cancel()

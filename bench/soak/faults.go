@@ -10,7 +10,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/deadline"
 )
 
-// faults are those of the week that is claimed. Each leaves it to its caller to start the nodes that have ended.
+// faults are the faults of the modeled week. The caller restarts the nodes that a fault has ended.
 var faults = [...]struct {
 	name   string
 	weekly float64
@@ -64,7 +64,7 @@ func killAll(ctx context.Context, f *fleet.Fleet, _ *fleet.Node) (err error) {
 	return errors.Join(err, deadline.Sleep(ctx, restartAfter))
 }
 
-// makeWhole starts what does not run, and waits until all replicas are in sync.
+// makeWhole starts stopped nodes, and waits until all replicas are in sync.
 func makeWhole(ctx context.Context, f *fleet.Fleet) error {
 	if err := f.Start(ctx); err != nil {
 		return err

@@ -11,8 +11,8 @@ import (
 
 const (
 	probePace = 100 * time.Millisecond
-	leastGap  = time.Second // a longer time between two successes of a probe counts, and then all of it
-	// machine is the probe that asks nothing of the cluster: it sleeps, and syncs a file.
+	leastGap  = time.Second // a longer time between two successes of a probe counts in full as a gap
+	// machine is the probe that does not use the cluster. It only sleeps and syncs a file.
 	machine    = "machine"
 	leastStall = 3 * probePace
 )
@@ -28,14 +28,14 @@ func (g gap) String() string {
 	return fmt.Sprintf("%s for %.2f s from %s", g.probe, g.length().Seconds(), g.from.Format("15:04:05.000"))
 }
 
-// watch hears of each success of each probe. Its methods may be called from any goroutine.
+// watch records each success of each probe. Its methods may be called from any goroutine.
 type watch struct {
 	mu   sync.Mutex // guards the fields below
 	last map[string]time.Time
 	gaps []gap
 }
 
-// add makes a probe known, and returns what it calls after each success.
+// add registers a probe, and returns the function to call after each success.
 func (w *watch) add(probe string) (succeeded func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -68,7 +68,7 @@ func (w *watch) take(ctx context.Context) (gaps []gap, err error) {
 	return gaps, err
 }
 
-// cost is the seconds of the probe that fared worst.
+// cost returns the total gap seconds of the worst probe.
 func cost(gaps []gap) (worst float64) {
 	sums := map[string]float64{}
 	for _, g := range gaps {

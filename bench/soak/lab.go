@@ -16,9 +16,9 @@ import (
 const (
 	nodes    = 3
 	shortest = 20 * time.Minute
-	roundIn  = 30 * time.Minute // a slice has each fault once for so much of its length, or leastSamples times
+	roundIn  = 30 * time.Minute // a slice has one fault of each kind per this much time, and at least leastSamples
 	warmUp   = 5                // minutes after the last start, in which a node may grow
-	patience = 2 * time.Minute  // for the cluster to be whole, and for each probe to succeed
+	patience = 2 * time.Minute  // for the cluster to recover, and for each probe to succeed
 )
 
 // lab is a cluster with its clients.
@@ -31,7 +31,7 @@ type lab struct {
 	stopClients func()
 }
 
-// openLab goes on with the data in dir, if there are any. It returns when each probe has had a success.
+// openLab reuses the data in dir, if any. It returns when each probe has succeeded once.
 func openLab(ctx context.Context, binary, dir string, log *log.Logger) (*lab, error) {
 	f, err := fleet.New(fleet.Options{Binary: binary, Dir: dir, Nodes: nodes, Settings: hurried, Flags: []string{"--watchdog", "1s"}})
 	if err != nil {
@@ -61,7 +61,7 @@ func (l *lab) close() error {
 	return l.fleet.Close()
 }
 
-// settle waits until the cluster is as it should be, and returns the gaps up to then.
+// settle waits until the cluster is healthy, and returns the gaps until then.
 func (l *lab) settle(ctx context.Context) ([]gap, error) {
 	if err := errors.Join(makeWhole(ctx, l.fleet), awaitLeaders(ctx, l.fleet), deadline.Sleep(ctx, leastGap)); err != nil {
 		return nil, err
@@ -69,8 +69,9 @@ func (l *lab) settle(ctx context.Context) ([]gap, error) {
 	return l.watch.take(ctx)
 }
 
-// soak fills in s. The faults come first, so that the nodes then run for long without a start, which would hide a leak. It calls keep after each
-// change of s, so that what was seen counts however the slice ends: with ctx, or with the machine.
+// soak runs one slice and fills in s. The faults come first, so that the nodes then run for a long time without a
+// restart that would hide a leak. It calls keep after each change of s, so the results survive an interruption or a
+// crash.
 func (l *lab) soak(ctx context.Context, length time.Duration, s *slice, awaitOthers func(context.Context) error, keep func() error) (err error) {
 	defer func() {
 		if err != nil && ctx.Err() == nil {

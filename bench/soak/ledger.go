@@ -16,9 +16,9 @@ import (
 type slice struct {
 	commit      string
 	clusters    int                    // that ran at once
-	hours       float64                // of all clusters, in which nothing was broken on purpose
+	hours       float64                // fault-free hours, summed over all clusters
 	stalls      float64                // seconds of gaps in those hours while the machine was stalled
-	unexplained int                    // other gaps, and whatever else failed
+	unexplained int                    // other gaps and failures
 	costs       [len(faults)][]float64 // seconds of gaps of each fault, by its kind
 }
 

@@ -1,5 +1,5 @@
-// Command soak runs three nodes under load and faults for a slice of time, adds what clients noticed to a ledger, and prints what all slices
-// of that commit allow to say about a week. docs/soak.md has the method.
+// Command soak runs three nodes under load and faults for a slice of time, adds the outages that clients saw to a
+// ledger, and prints a summary of all slices of that commit. docs/soak.md has the method.
 package main
 
 import (
@@ -78,7 +78,7 @@ func chooseCommit(ctx context.Context, release string, ledger []slice) (string, 
 	return strings.TrimSpace(string(out)), nil
 }
 
-// build makes the binary of a commit, whatever is checked out.
+// build builds the binary of a commit, regardless of what is checked out.
 func build(ctx context.Context, commit, home string) (string, error) {
 	if os.Getenv("CHRONIK_BIN") != "" {
 		return "", errors.New("unset CHRONIK_BIN: the ledger would credit its hours to another binary")

@@ -14,7 +14,8 @@ import (
 // pageName is the page beside a ledger. Its first block of text quotes the statement.
 const pageName = "uptime.md"
 
-// publish writes the ledger, and what it says of its last commit into the page, so that the two agree whenever a slice ends. A ledger needs no page.
+// publish writes the ledger, and updates the page with the summary of its last commit, so that the two always agree. The
+// page is optional.
 func publish(ledgerPath string, ledger []slice) error {
 	if err := writeLedger(ledgerPath, ledger); err != nil {
 		return err

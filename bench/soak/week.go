@@ -9,14 +9,14 @@ import (
 
 const (
 	weekHours = 7 * 24
-	// leastSamples of each kind of fault make a bootstrap.
+	// leastSamples is the minimum number of each kind of fault for a bootstrap estimate.
 	leastSamples = 5
 )
 
-// week is what the slices of one commit say about seven days.
+// week is the projection of one commit's slices to seven days.
 type week struct {
-	slice           // all of them together; hours and stalls are those after the last that had something unexplained
-	elapsed float64 // those hours by the clock: less, if clusters ran at once
+	slice           // the sum of all slices; hours and stalls count from the last unexplained failure
+	elapsed float64 // the same in wall-clock hours, which is less if clusters ran at once
 	known   float64 // seconds: an upper bound for a week's faults
 }
 

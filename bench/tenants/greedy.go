@@ -20,7 +20,7 @@ import (
 	"github.com/chronik-stream/chronik/bench/load"
 )
 
-// greedy is the tenant that takes all it can get.
+// greedy is the tenant that uses as many resources as it can.
 type greedy struct {
 	addresses
 	log io.Writer
@@ -39,7 +39,7 @@ var phases = []struct {
 // backoff is the default retry.backoff.ms of Kafka's clients.
 const backoff = 100 * time.Millisecond
 
-// A resource grows with each call of grow, whose number is new, until the node rejects one.
+// A resource grows with each call of grow, which gets a new number each time, until the node rejects a call.
 type resource struct {
 	name string
 	grow func(c *conn, i int) error

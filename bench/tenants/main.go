@@ -63,7 +63,7 @@ func measure(ctx context.Context, o options, stdout, stderr io.Writer) (err erro
 	}
 	defer q.close()
 
-	// A stall of the machine in the baseline would hide every slowdown, so the better half counts.
+	// A stall of the machine in the baseline would hide every slowdown, so the better half is used.
 	half := func() { time.Sleep(o.window / 2) }
 	alone, again := q.during(ctx, half), q.during(ctx, half)
 	failed := append(alone.errors, again.errors...)

@@ -36,7 +36,7 @@ type quiet struct {
 	addresses
 	producer, committer *conn
 	stock               *kgo.Client
-	acknowledged        int64 // to producer
+	acknowledged        int64 // records acknowledged to the direct producer
 }
 
 // observed is what the quiet tenant saw in one phase.
@@ -84,7 +84,7 @@ func (q *quiet) close() {
 	q.stock.Close()
 }
 
-// during works until phase returns.
+// during runs the quiet tenant's work until phase returns.
 func (q *quiet) during(ctx context.Context, phase func()) *observed {
 	seen, began, done := new(observed), time.Now(), make(chan struct{})
 	var clients sync.WaitGroup

@@ -1,29 +1,30 @@
-// Package observe is the one list of Chronik's alerts and dashboards. `go test ./deploy/observe -update` writes deploy/prometheus,
-// deploy/grafana and the table of docs/monitoring.md from it, and integration/drills tries it on live clusters.
+// Package observe defines Chronik's alerts and dashboards. `go test ./deploy/observe -update` writes deploy/prometheus,
+// deploy/grafana and the table of docs/monitoring.md from it, and integration/drills tests it on live clusters.
 //
-// Queries tell clusters apart by the label job.
+// Queries distinguish clusters by the label job.
 package observe
 
 import "time"
 
-// Alert is a rule of Prometheus. Its runbook is the page of its name in docs/runbooks.
+// Alert is a Prometheus alerting rule. Its runbook is the page with the same name in docs/runbooks.
 type Alert struct {
 	Name     string
 	Severity string
-	// Expr is PromQL, in which seconds(4h) is a duration as a number. Ranges are 2m at least, for scrapes up to 30 s apart.
+	// Expr is PromQL, in which seconds(4h) expands to a number. Ranges are at least 2m, to allow scrape intervals of up
+	// to 30 s.
 	Expr string
 	For  time.Duration
-	// Summary has labels in capitals: INSTANCE.
+	// Summary refers to labels by their names in capitals, such as INSTANCE.
 	Summary string
 }
 
 const (
 	page   = "page"   // wakes the on-call engineer
-	ticket = "ticket" // it can wait for the morning
+	ticket = "ticket" // can wait until the morning
 )
 
-// ofCluster reads a metric in which each node tells of the whole cluster. It leaves out the nodes whose copy of the metadata
-// is out of date: those that are cut off, or still catch up.
+// ofCluster reads a metric that every node reports for the whole cluster. It ignores nodes whose metadata is stale
+// because they are partitioned or catching up.
 func ofCluster(metric string) string {
 	return `max by (job) (` + metric + ` and chronik_cluster_contact_age_seconds < 5 and chronik_ready == 1)`
 }
@@ -33,7 +34,7 @@ func groupLag(offset string) string {
 	return `max by (job, tenant, group, topic) (max_over_time(chronik_group_lag_seconds[2m]` + offset + `))`
 }
 
-// Alerts are all of them.
+// Alerts lists all alerts.
 var Alerts = []Alert{
 	{"ChronikNodeNotReady", page, `up{job=~".*chronik.*"} == 0 or chronik_ready == 0`, 2 * time.Minute,
 		"INSTANCE is down or not ready"},

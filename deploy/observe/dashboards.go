@@ -1,12 +1,13 @@
 package observe
 
-// Dashboard is one of Grafana, about the cluster that its variable job names.
+// Dashboard is a Grafana dashboard for the cluster that its variable job selects.
 type Dashboard struct {
 	Title  string
 	panels []panel
 }
 
-// panel shows one query, which leaves out the label job. Without a legend it is a number that should be 0, else lines over time.
+// panel shows one query, which is written without the label job. With a legend it is a time series. Without one it is a
+// single number that should be 0.
 type panel struct{ title, unit, legend, query string }
 
 const (
@@ -22,7 +23,7 @@ func p99(by, buckets string) string {
 	return `histogram_quantile(0.99, ` + rate("le, "+by, buckets) + `)`
 }
 
-// Dashboards are all of them.
+// Dashboards lists all dashboards.
 var Dashboards = []Dashboard{
 	{"Overview", []panel{
 		{"Nodes not ready", "short", "", `count(up) - (sum(chronik_ready) or vector(0))`},

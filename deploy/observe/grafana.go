@@ -9,7 +9,7 @@ import (
 
 type object = map[string]any
 
-// gridWidth is that of every dashboard, in Grafana's units.
+// gridWidth is the width of a dashboard, in Grafana's units.
 const gridWidth = 24
 
 var (
@@ -46,7 +46,7 @@ func (d Dashboard) JSON() ([]byte, error) {
 	return out.Bytes(), err
 }
 
-// shown is the panel as Grafana has it, and its size.
+// shown returns the panel in Grafana's format, and its size.
 func (p panel) shown() (_ object, width, height int) {
 	target, field := object{"refId": "A", "expr": inJob(p.query)}, object{"unit": p.unit, "min": 0}
 	shown := object{"title": p.title, "datasource": source, "targets": []object{target}, "fieldConfig": object{"defaults": field}}

@@ -16,7 +16,7 @@ var (
 	label    = regexp.MustCompile(`\b(JOB|INSTANCE|TOPIC|GROUP|LISTENER)\b`)
 )
 
-// Rules is the file of rules for Prometheus, with all durations divided by faster: 1 but in drills.
+// Rules returns the Prometheus rules file, with all durations divided by faster. Only drills use a value other than 1.
 func Rules(faster int) []byte {
 	out := []byte("# Written from deploy/observe. See docs/monitoring.md.\ngroups:\n  - name: chronik\n    rules:\n")
 	for _, a := range Alerts {
@@ -38,7 +38,7 @@ func Rules(faster int) []byte {
 func hasten(expr string, faster int) string {
 	return duration.ReplaceAllStringFunc(expr, func(text string) string {
 		text, asNumber := strings.CutPrefix(strings.TrimSuffix(text, ")"), "seconds(")
-		d, _ := time.ParseDuration(text) // the pattern lets nothing else through
+		d, _ := time.ParseDuration(text) // the pattern matches only valid durations
 		d /= time.Duration(faster)
 		if asNumber {
 			return fmt.Sprint(d.Seconds())

@@ -17,7 +17,7 @@ const (
 	docDir    = "/usr/share/doc/chronik/"
 )
 
-// file is something that an archive, a package or an image holds.
+// file is a file in an archive, a package or an image.
 type file struct {
 	name      string // in an archive; that of a directory ends with a slash
 	installed string // where the deb puts it
@@ -84,7 +84,7 @@ func asJSON(value any) []byte {
 	return data
 }
 
-// inMemory takes the error of an encoder that writes to memory, which only a bug here can cause.
+// inMemory panics on the error of an encoder that writes to memory, which only a bug can cause.
 func inMemory(err error) {
 	if err != nil {
 		panic(err)

@@ -16,7 +16,7 @@ const imageUser = 65532
 
 var schema = specs.Versioned{SchemaVersion: 2}
 
-// container is how an image runs. Health checks are Docker's addition to the standard.
+// container is the runtime configuration of an image. Health checks are Docker's extension of the standard.
 type container struct {
 	oci.ImageConfig
 	Healthcheck healthcheck `json:",omitzero"`
@@ -27,7 +27,7 @@ type healthcheck struct {
 	Interval, Timeout, StartPeriod time.Duration
 }
 
-// container says what the Dockerfile says; TestImageRunsAsTheDockerfileSays holds the two together.
+// container returns the same configuration as the Dockerfile. TestImageRunsAsTheDockerfileSays compares the two.
 func (r release) container() container {
 	c := container{
 		oci.ImageConfig{
@@ -64,7 +64,7 @@ func newBlob(mediaType string, data []byte) blob {
 	}
 }
 
-// image is that of one architecture.
+// image is the image for one architecture.
 type image struct{ manifest, config, layer blob }
 
 // image holds the program and the licences of files, and for a node an empty /data.
@@ -97,7 +97,7 @@ func (r release) image(arch string, files []file) (i image) {
 	return i
 }
 
-// tag is the version as the name of an image may have it.
+// tag returns the version in a form that is valid as an image tag.
 func (r release) tag() string { return strings.ReplaceAll(r.version, "+", "-") }
 
 // ociArchive is one image for all architectures, to be copied to a registry.

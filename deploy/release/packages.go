@@ -15,7 +15,7 @@ import (
 
 var packagers = map[string]nfpm.Packager{"deb": deb.Default, "rpm": rpm.DefaultRPM}
 
-// pack makes a package of a format of packagers. nfpm reads what it packs from files, which are put into work.
+// pack builds a package in one of the formats of packagers. nfpm reads its input from files, which are written to work.
 func (r release) pack(format, arch string, list []file, work string) ([]byte, error) {
 	info := &nfpm.Info{
 		Name: "chronik", Arch: arch, Version: r.version, Release: "1", MTime: r.time,
@@ -29,7 +29,7 @@ func (r release) pack(format, arch string, list []file, work string) ([]byte, er
 		info.Depends = []string{"/usr/sbin/useradd"}
 	}
 	info.Contents = files.Contents{
-		// Only root and the node may look in: the configuration holds keys.
+		// The configuration holds keys, so only root and the node may read it.
 		{Destination: configDir, Type: files.TypeDir, FileInfo: &files.ContentFileInfo{Group: "chronik", Mode: 0o750, MTime: r.time}},
 		{Destination: docDir, Type: files.TypeDir, FileInfo: &files.ContentFileInfo{Mode: 0o755, MTime: r.time}},
 	}

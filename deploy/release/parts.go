@@ -19,7 +19,7 @@ type part struct {
 	terms         []byte // its licences and notices
 }
 
-// partsOf asks the binary itself, so modules that only tests use are not among them.
+// partsOf reads the module list from the binary, so it excludes modules that only tests use.
 func (r release) partsOf(binary string) ([]part, error) {
 	info, err := buildinfo.ReadFile(binary)
 	if err != nil {
@@ -69,7 +69,7 @@ func termsIn(dir string) (terms []byte, err error) {
 	return terms, nil
 }
 
-// notices is what the parts' licences ask to be passed on with them.
+// notices returns the license texts that must be distributed with the parts.
 func (r release) notices(parts []part) []byte {
 	text := []byte("Chronik contains Go's standard library and these modules, unchanged. `go mod download MODULE@VERSION` fetches the source of one.\n")
 	if !r.operator {

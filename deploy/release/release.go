@@ -77,7 +77,7 @@ func (r release) versionByTags(own, earlier string) string {
 	return module.PseudoVersion("", newest(earlier), r.time, r.commit[:12])
 }
 
-// number is the version as the names of files have it.
+// number returns the version as it appears in file names.
 func (r release) number() string { return strings.TrimPrefix(r.version, "v") }
 
 // build compiles the program into dir and returns its path. It overrides the variables that would change the bytes.

@@ -19,15 +19,15 @@ const (
 	admins       = 3
 	adminEvery   = 150 * time.Millisecond
 	adminNames   = 2  // in use at a time
-	opsPerName   = 30 // then others are used: the search for an order grows with the history of a name
+	opsPerName   = 30 // then new names are used, because the search grows with the history of a name
 	adminReplica = 2
 	retentionKey = "retention.ms"
 )
 
-// adminLoad is clients that create, change and delete topics, each operation sent one time to a broker of their choice.
+// adminLoad runs clients that create, change and delete topics. Each operation is sent once, to a random broker.
 type adminLoad struct {
 	ledger *Ledger
-	ops    atomic.Int64 // drawn so far, by all clients
+	ops    atomic.Int64 // the number generated so far, by all clients
 }
 
 func (w *Workload) startAdmins(ctx, writing context.Context) error {
@@ -48,7 +48,7 @@ func (a *adminLoad) run(ctx, writing context.Context, r *router, rng *rand.Rand)
 	for deadline.Sleep(writing, adminEvery) == nil {
 		broker, ok := r.anyBroker(rng)
 		if !ok || rng.IntN(20) == 0 {
-			_ = r.refresh(writing) // it is tried again
+			_ = r.refresh(writing) // the next round retries
 			continue
 		}
 		o := a.draw(rng)
@@ -57,7 +57,7 @@ func (a *adminLoad) run(ctx, writing context.Context, r *router, rng *rand.Rand)
 	}
 }
 
-// draw chooses an operation. Values are unique, so that a read tells which write it saw.
+// draw chooses an operation. Values are unique, so a read identifies the write that it saw.
 func (a *adminLoad) draw(rng *rand.Rand) AdminOp {
 	n := a.ops.Add(1)
 	o := AdminOp{Topic: adminName(int(n)/opsPerName*adminNames + rng.IntN(adminNames))}
@@ -76,7 +76,7 @@ func (a *adminLoad) draw(rng *rand.Rand) AdminOp {
 
 func adminName(n int) string { return "admin-" + strconv.Itoa(n) }
 
-// do sends the operation and enters its answer.
+// do sends the operation and records its response.
 func (a *adminLoad) do(ctx context.Context, r *router, o AdminOp) {
 	o.Start = a.ledger.Now()
 	answer, err := r.ask(ctx, o.Broker, o.request())
@@ -140,7 +140,7 @@ func (o AdminOp) request() kmsg.Request {
 	return req
 }
 
-// read takes the result from the answer. An answer that names another number of topics than one tells nothing.
+// read extracts the result from a response. A response that does not have exactly one topic is uncertain.
 func (o *AdminOp) read(answer kmsg.Response) {
 	switch resp := answer.(type) {
 	case *kmsg.CreateTopicsResponse:
@@ -176,7 +176,7 @@ func (o *AdminOp) read(answer kmsg.Response) {
 	}
 }
 
-// readResult is the result of a read, for which a missing topic is an answer like any other.
+// readResult sets the result of a read, for which a missing topic is a valid result.
 func (o *AdminOp) readResult(r AdminResult) {
 	switch r {
 	case Done, Missing:
@@ -202,8 +202,8 @@ func adminResult(code int16) AdminResult {
 	return NotDone
 }
 
-// SettledReads asks every broker for every topic of the admin load. Call it when all of them have applied the same index
-// and nothing is under way: what they say is then the present.
+// SettledReads asks every broker for every topic of the admin load. Call it when all brokers have applied the same index
+// and no operation is in flight, so that every response must be current.
 func (w *Workload) SettledReads(ctx context.Context, brokers []int32) error {
 	r, err := newRouter(w.seeds)
 	if err != nil {

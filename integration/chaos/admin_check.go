@@ -32,11 +32,11 @@ type AdminResult uint8
 
 const (
 	Done      AdminResult = iota
-	Exists                // refused: there is such a topic
-	Missing               // refused: there is no such topic
-	TooFew                // refused: it does not have fewer partitions
-	NotDone               // refused for a reason that says nothing about the topic
-	Uncertain             // no answer, or one that leaves it open
+	Exists                // rejected: the topic exists
+	Missing               // rejected: the topic does not exist
+	TooFew                // rejected: the topic already has that many partitions
+	NotDone               // rejected for a reason that reveals nothing about the topic
+	Uncertain             // no response, or an ambiguous one
 )
 
 func (r AdminResult) String() string {
@@ -47,16 +47,16 @@ func (r AdminResult) String() string {
 type AdminOp struct {
 	Kind       AdminKind
 	Topic      string
-	Broker     int32         // that was asked
-	Start, End time.Duration // End counts for nothing if the result is Uncertain
+	Broker     int32         // the broker that got the request
+	Start, End time.Duration // End is ignored if the result is Uncertain
 	Partitions int32         // asked for, or found
 	Retention  string        // asked for, or found
 	Result     AdminResult
-	// Settled says of a read that the broker had applied all that was committed before, so it must tell of the present.
+	// Settled means that the broker had applied all committed entries, so the read must be current.
 	Settled bool
 
-	write  int  // for the search: the number of a write that was done
-	echoed bool // for the search: not the write but its answer, by when the broker has applied it
+	write  int  // for the search: the number of a completed write
+	echoed bool // for the search: the response to a write, by which time the broker has applied it
 }
 
 func (o AdminOp) row() string {
@@ -64,14 +64,14 @@ func (o AdminOp) row() string {
 		ms(o.Start), ms(o.End), o.Broker, o.Kind, o.Topic, o.Partitions, o.Retention, o.Result)
 }
 
-// topicState is the sequential truth about one name.
+// topicState is the state of one topic name in the sequential model.
 type topicState struct {
 	exists     bool
 	partitions int32
 	retention  string
 }
 
-// step is the sequential specification. An operation of unknown result does what it can.
+// step is the sequential specification. An operation with an unknown result takes effect if it can.
 func (s topicState) step(o AdminOp) (bool, topicState) {
 	switch o.Result {
 	case NotDone:
@@ -115,17 +115,17 @@ func (s topicState) apply(o AdminOp) (topicState, bool) {
 	return s, false
 }
 
-// adminState is all that a topic's name has been, the present last. Brokers serve reads from what they have applied, so a
-// read may tell of the past; seen is the oldest state that each broker may still tell of.
+// adminState is the history of a topic name, newest last. Brokers serve reads from their own metadata, so a read may be
+// stale. seen is the oldest version that each broker may still return.
 type adminState struct {
 	versions []version // never changed in place
 	seen     [maxBrokers]int
 }
 
-// version is what a write made of a topic.
+// version is a topic's state after a write.
 type version struct {
 	topicState
-	write int // its number, 0 of one that was perhaps done
+	write int // the write's number, or 0 if its result is uncertain
 }
 
 const maxBrokers = 16
@@ -144,7 +144,7 @@ func (s adminState) step(o AdminOp) (bool, adminState) {
 			ok, _ := s.present().step(o)
 			return ok, s
 		}
-		// Of the states that fit, the oldest: it leaves the most to the reads that follow.
+		// Choose the oldest matching state, which constrains later reads the least.
 		for i := s.seen[broker]; i < len(s.versions); i++ {
 			if ok, _ := s.versions[i].topicState.step(o); ok {
 				s.seen[broker] = i
@@ -171,9 +171,9 @@ var adminModel = porcupine.Model{
 	},
 }
 
-// CheckAdmin looks for an order of all operations, each within its time, that explains every answer (I21). Writes are
-// linearizable. A read may tell of the past (replication.md 19), but neither of a time before what the same broker has
-// answered already, nor of the future.
+// CheckAdmin searches for an order of all operations, each within its time span, that explains every response (I21).
+// Writes are linearizable. A read may be stale (replication.md 19), but never older than an earlier response of the same
+// broker, and never from the future.
 func CheckAdmin(ops []AdminOp, patience time.Duration) []Violation {
 	byTopic := map[string][]AdminOp{}
 	for _, o := range telling(ops) {

@@ -11,7 +11,7 @@ import (
 func recordBatch(value []byte, timestamp, producer int64, epoch int16, sequence int32) []byte {
 	record := kmsg.NewRecord()
 	record.Value = value
-	record.Length = int32(len(record.AppendTo(nil)) - 1) // its own varint, of 0, is one byte
+	record.Length = int32(len(record.AppendTo(nil)) - 1) // its own length, still 0, takes one byte
 	batch := kmsg.NewRecordBatch()
 	batch.PartitionLeaderEpoch = -1
 	batch.Magic = 2

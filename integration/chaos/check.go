@@ -7,10 +7,10 @@ import (
 	"time"
 )
 
-// maxViolations of one kind and partition are reported: a log that diverged does so at every offset.
+// maxViolations bounds the reports of one kind for one partition, because a diverged log differs at every offset.
 const maxViolations = 5
 
-// Check returns what the history breaks.
+// Check returns the invariants that the history violates.
 func (h *History) Check() []Violation {
 	return append(h.apply(checkFinal, checkAcked, checkReads), h.CheckSeen()...)
 }
@@ -58,8 +58,8 @@ func (h *History) known(id ID, p Partition) *Attempt {
 	return nil
 }
 
-// checkFinal looks at the logs alone: no holes, nothing that was not sent, nothing that was refused (I46), nothing twice,
-// and the records of an idempotent producer in their order (I35).
+// checkFinal checks the final logs: no gaps, no record that was never sent or was rejected (I46), no duplicates, and
+// each idempotent producer's records in order (I35).
 func checkFinal(h *History) []Violation {
 	var found []Violation
 	for p, log := range h.Final {
@@ -127,8 +127,8 @@ func (h *History) byOffset() map[Partition]map[int64]Read {
 	return at
 }
 
-// checkReads looks for every record that a consumer was given: one that vanished had been at or above the high
-// watermark (I9), one that changed had another value (I2).
+// checkReads checks that every consumed record is still in the log. One that vanished was read above the high watermark
+// (I9), and one that changed violates I2.
 func checkReads(h *History) []Violation {
 	var found []Violation
 	at := h.byOffset()
@@ -145,15 +145,15 @@ func checkReads(h *History) []Violation {
 	return found
 }
 
-// floor is a fact that holds from a time on: the value is at least so much.
+// floor is a lower bound on a value from a given time on.
 type floor struct {
 	from  time.Duration
-	epoch int32 // only claims of leaders of this epoch or a later one can know
+	epoch int32 // it binds only leaders of this epoch or a later one
 	least int64
 	row   func() string
 }
 
-// claim is an answer that must not be below the floors that held when the question was asked.
+// claim is a response that must not be below the floors that held when its request was sent.
 type claim struct {
 	asked  time.Duration
 	epoch  int32
@@ -186,12 +186,12 @@ func below(claims []claim, floors []floor, report func(c claim, f floor)) {
 	}
 }
 
-// checkEnds holds the latest offsets that clients were told against all that was known before they asked: what they were
-// told earlier, what was acknowledged by acks=all, and what was read (I8).
+// checkEnds compares the end offsets that clients received with everything known before their requests: earlier end
+// offsets, acks=all acknowledgments, and consumed records (I8).
 //
-// A leader that is cut off tells what it knows until it notices (replication.md 5.5), so an answer counts for questions in
-// its epoch and later ones. A record, whose epoch is that of the leader that wrote it, may have been acknowledged or read
-// by grace of a later leader; it counts for the epochs after its own, whose leaders know it before they answer at all.
+// A partitioned leader keeps responding until it notices (replication.md 5.5), so a response binds only requests in its
+// own epoch or later. A record carries the epoch of the leader that wrote it, but a later leader may have acknowledged
+// or served it. So a record binds only later epochs, whose leaders have it before they respond at all.
 func checkEnds(h *History) []Violation {
 	var found []Violation
 	floors := map[Partition][]floor{}
@@ -227,8 +227,8 @@ func (e EndSeen) row() string {
 	return fmt.Sprintf("the leader of epoch %d said %d, asked at %v, answered at %v", e.Epoch, e.Offset, ms(e.Start), ms(e.End))
 }
 
-// checkCommitted holds the committed offsets that clients were told against the commits (I42): none below one that was
-// acknowledged or seen before the question of a member, none above all that were tried.
+// checkCommitted compares the committed offsets that clients received with the commits (I42). A member never gets one
+// below an offset that was acknowledged or seen before its request, and no client gets one above all attempted commits.
 func checkCommitted(h *History) []Violation {
 	var found []Violation
 	for group, seen := range h.Committed {
@@ -297,7 +297,7 @@ func (a Assigned) row() string {
 	return fmt.Sprintf("member %s, generation %d, was given %v at %v", a.Member, a.Generation, a.Partitions, ms(a.At))
 }
 
-// checkComplaints turns errors that no client may be given into violations (I18 and others).
+// checkComplaints turns errors that no client should ever get into violations (I18 and others).
 func checkComplaints(h *History) []Violation {
 	var found []Violation
 	for _, c := range h.Complaints {

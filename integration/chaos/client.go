@@ -17,12 +17,12 @@ import (
 const (
 	// askTimeout bounds one request that a client of this package sends by itself.
 	askTimeout = 3 * time.Second
-	// produceTimeout is what a produce request tells the broker.
+	// produceTimeout is the timeout in a produce request.
 	produceTimeout = 2 * time.Second
 )
 
-// clientOptions are those of a client whose brokers come and go: with its usual back-offs and timeouts it would sit out
-// most of a fault.
+// clientOptions suit a cluster whose brokers keep failing. With the default backoffs and timeouts, a client would sleep
+// through most of a fault.
 func clientOptions(seeds []string) []kgo.Opt {
 	return []kgo.Opt{
 		kgo.SeedBrokers(seeds...),
@@ -32,15 +32,15 @@ func clientOptions(seeds []string) []kgo.Opt {
 		kgo.DialTimeout(time.Second),
 		kgo.RequestTimeoutOverhead(askTimeout),
 		kgo.ProduceRequestTimeout(produceTimeout),
-		kgo.AlwaysRetryEOF(), // a broker that is killed at a connection's first request is no sign of missing SASL
+		kgo.AlwaysRetryEOF(), // a broker that is killed during a connection's first request does not mean that SASL is missing
 	}
 }
 
-// seat is who leads a partition, and since which epoch.
+// seat is a partition's leader and leader epoch.
 type seat struct{ leader, epoch int32 }
 
-// router sends single requests to the brokers of its choice, without the retries by which a client hides what happened
-// to an attempt. Of several answers about the leader of a partition it believes the one with the highest epoch.
+// router sends single requests to chosen brokers, without the retries by which a client hides the outcome of an attempt.
+// It keeps the leader with the highest epoch that it has seen.
 type router struct {
 	cl     *kgo.Client
 	topics []string
@@ -61,7 +61,7 @@ func newRouter(seeds []string, topics ...string) (*router, error) {
 
 func (r *router) close() { r.cl.Close() }
 
-// refresh asks any broker who leads what.
+// refresh requests metadata from any broker.
 func (r *router) refresh(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
@@ -106,7 +106,7 @@ func (r *router) forgetLocked(topic string) {
 	maps.DeleteFunc(r.seats, func(p Partition, _ seat) bool { return p.Topic == topic })
 }
 
-// leader returns the leader of p as last heard; ok is false if there is none.
+// leader returns the last known leader of p. ok is false if there is none.
 func (r *router) leader(p Partition) (s seat, id [16]byte, ok bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -114,7 +114,7 @@ func (r *router) leader(p Partition) (s seat, id [16]byte, ok bool) {
 	return s, r.ids[p.Topic], ok && s.leader >= 0
 }
 
-// anyBroker is one of those that are known, false if there are none.
+// anyBroker returns a random known broker, or false if there is none.
 func (r *router) anyBroker(rng *rand.Rand) (int32, bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -124,14 +124,14 @@ func (r *router) anyBroker(rng *rand.Rand) (int32, bool) {
 	return r.brokers[rng.IntN(len(r.brokers))], true
 }
 
-// ask sends one request to one broker, one time.
+// ask sends one request to one broker, without retries.
 func (r *router) ask(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	return r.cl.Broker(int(broker)).Request(ctx, req)
 }
 
-// produce sends one batch, one time.
+// produce sends one batch, without retries.
 func (r *router) produce(ctx context.Context, p Partition, acks int16, batch []byte) (Outcome, int64, int16) {
 	at, id, ok := r.leader(p)
 	if !ok {
@@ -159,8 +159,8 @@ func (r *router) produce(ctx context.Context, p Partition, acks int16, batch []b
 	return produceOutcome(told.ErrorCode), told.BaseOffset, told.ErrorCode
 }
 
-// produceOutcome is what a code says about the batch (replication.md 7.4): some errors come after the append, all others
-// promise that the batch will never appear.
+// produceOutcome maps an error code to the batch's outcome (replication.md 7.4). Some errors occur after the append, and
+// all others guarantee that the batch will never appear.
 func produceOutcome(code int16) Outcome {
 	switch code {
 	case 0:
@@ -171,7 +171,7 @@ func produceOutcome(code int16) Outcome {
 	return Refused
 }
 
-// latest asks the leader of p for its latest offset, in the newest epoch that is known: a leader of an older one refuses.
+// latest requests the end offset of p with the newest known epoch, which an older leader rejects.
 func (r *router) latest(ctx context.Context, p Partition) (offset int64, epoch int32, err error) {
 	at, _, ok := r.leader(p)
 	if !ok {

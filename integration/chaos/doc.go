@@ -1,11 +1,10 @@
-// Package chaos breaks a fleet of brokers under load and proves what replication.md promises.
+// Package chaos injects faults into a fleet of brokers under load, and checks the guarantees of replication.md.
 //
-// A Run starts a fleet, lets a workload write, read, commit and administer, and applies one fault after another, each
-// drawn from the seed. The workload enters every attempt into a Ledger: when it began, when it ended, and whether it
-// was acknowledged, refused for sure, or is of unknown outcome. When a round of faults is over, the History of the
-// ledger and the logs that the replicas hold are checked by pure functions, one per invariant of replication.md 21,
-// which return Violations with the rows that prove them.
+// A Run starts a fleet and a workload that produces, consumes, commits and administers. It then applies faults one at a
+// time, each chosen from the seed. The workload records every attempt in a Ledger: its start, its end, and whether it
+// was acknowledged, definitely rejected, or unknown. After each round, pure functions check the History and the
+// replicas' logs, one for each invariant of replication.md 21. They return Violations with the rows that prove them.
 //
-// A fault must show that it bit (a leader changed, bytes were held, a disk filled). A cycle whose fault did not bite
-// proves nothing and is not counted.
+// A fault "bites" if it has a visible effect, such as a leader change, blocked traffic or a full disk. A cycle whose
+// fault did not bite proves nothing and is not counted.
 package chaos

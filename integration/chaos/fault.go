@@ -11,17 +11,17 @@ import (
 	"github.com/chronik-stream/chronik/integration/fleet"
 )
 
-// World is what faults are done to.
+// World is the cluster that faults are applied to.
 type World struct {
 	Fleet  *fleet.Fleet
 	Topics []Topic
-	// Transacted are two more: the one that transactions write to, and the one that they copy to.
+	// Transacted holds two more topics: the one that transactions write to, and the one that they copy to.
 	Transacted  []Topic
-	Tiered      []Topic // have the load of Topics, but no fault aims at their files
+	Tiered      []Topic // these get the same load as Topics, but no fault targets their files
 	storeDir    string
 	faultTopics []Topic // that the present fault has created
 	Ledger      *Ledger
-	// SmallDisk is where the node with the small file system has it; Node is 0 if there is none.
+	// SmallDisk locates the node with the small file system. Node is 0 if there is none.
 	SmallDisk struct {
 		Node int32
 		Dir  string
@@ -30,37 +30,38 @@ type World struct {
 
 func (w *World) allTopics() []Topic { return slices.Concat(w.Topics, w.Transacted, w.Tiered) }
 
-// Fault is one that is applied, lasts for a while, and is healed.
+// Fault is a failure that is applied, lasts for a while, and is healed.
 type Fault struct {
 	Name   string
-	Target string // whom it hit, for people
+	Target string // a description of the affected nodes
 
 	apply func(ctx context.Context) error
-	// bites is nil once the fault has shown an effect. It is asked again and again while the fault lasts.
+	// bites returns nil once the fault has had an effect. It is polled while the fault lasts.
 	bites func(ctx context.Context) error
-	// latency is how long the cluster is configured to tolerate the fault, so that no effect can show. Mostly 0.
+	// latency is how long the cluster is configured to tolerate the fault without any effect. It is usually 0.
 	latency time.Duration
 	heal    func(ctx context.Context) error
-	// proves is like bites, but asked when the cluster has recovered: some effects show only then. May be nil.
+	// proves is like bites, but is called after the cluster has recovered, because some effects show only then. May be
+	// nil.
 	proves func(ctx context.Context) error
 }
 
-// Kind of a fault makes one, drawn from rng. It looks at the world first: who leads, who is the controller.
+// FaultKind creates a random fault of one kind, based on the current leaders and controller.
 type FaultKind struct {
 	Name string
 	draw func(ctx context.Context, w *World, rng *rand.Rand) (*Fault, error)
 }
 
-// Kinds are all faults that there are.
+// Kinds returns all kinds of faults.
 func Kinds() []FaultKind {
 	return slices.Concat(processFaults(), networkFaults(), diskFaults(), lossFaults(), clusterFaults(), compactionFaults(), successionFaults())
 }
 
-// target is a node to be hit, and how to see that the cluster noticed.
+// target is the node to fail, with a check that the cluster has noticed.
 type target struct {
 	node *fleet.Node
 	role string
-	// noticed is nil when others have taken over what the node did.
+	// noticed returns nil once other nodes have taken over the node's role.
 	noticed func(ctx context.Context) error
 }
 
@@ -68,10 +69,10 @@ func (t target) String() string { return fmt.Sprintf("node %d, %s", t.node.ID, t
 
 var errNotNoticed = errors.New("the cluster has not noticed")
 
-// aim draws a role and finds the node that has it.
+// aim chooses a role and finds the node that has it.
 type aim func(ctx context.Context, w *World, rng *rand.Rand) (target, error)
 
-// partitionAt draws a partition and what is known of it.
+// partitionAt chooses a random partition and returns its state.
 func (w *World) partitionAt(ctx context.Context, rng *rand.Rand) (Partition, fleet.Partition, error) {
 	topic := w.Topics[rng.IntN(len(w.Topics))]
 	p := Partition{topic.Name, rng.Int32N(topic.Partitions)}
@@ -92,7 +93,7 @@ func (w *World) lookup(ctx context.Context, p Partition) (fleet.Partition, error
 	return fleet.Partition{}, fmt.Errorf("nobody knows %v", p)
 }
 
-// leaderOf aims at the leader of a partition, which has noticed when another leads it in a later epoch.
+// leaderOf targets the leader of a partition. The cluster has noticed when another node leads it in a later epoch.
 func leaderOf(ctx context.Context, w *World, rng *rand.Rand) (target, error) {
 	p, known, err := w.partitionAt(ctx, rng)
 	if err != nil {
@@ -113,7 +114,7 @@ func leaderOf(ctx context.Context, w *World, rng *rand.Rand) (target, error) {
 	}}, nil
 }
 
-// followerOf aims at a follower of a partition, which has noticed when it is out of the ISR.
+// followerOf targets a follower of a partition. The cluster has noticed when it has left the ISR.
 func followerOf(ctx context.Context, w *World, rng *rand.Rand) (target, error) {
 	p, known, err := w.partitionAt(ctx, rng)
 	if err != nil {
@@ -136,7 +137,7 @@ func followerOf(ctx context.Context, w *World, rng *rand.Rand) (target, error) {
 	}}, nil
 }
 
-// controller aims at the leader of the metadata log, which has noticed when another leads it in a later term.
+// controller targets the leader of the metadata log. The cluster has noticed when another node leads in a later term.
 func controller(ctx context.Context, w *World, _ *rand.Rand) (target, error) {
 	id, term, err := w.Fleet.Controller(ctx)
 	if err != nil {
@@ -154,7 +155,7 @@ func controller(ctx context.Context, w *World, _ *rand.Rand) (target, error) {
 	}}, nil
 }
 
-// anyNode aims at one, whatever it does.
+// anyNode targets a random node.
 func anyNode(_ context.Context, w *World, rng *rand.Rand) (target, error) {
 	return target{w.Fleet.Nodes()[rng.IntN(len(w.Fleet.Nodes()))], "any", func(context.Context) error { return nil }}, nil
 }

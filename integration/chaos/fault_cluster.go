@@ -19,7 +19,7 @@ func clusterFaults() []FaultKind {
 	}
 }
 
-// reassign takes a replica away, gives it back, and ends a node while the new replica is being filled.
+// reassign removes a replica, adds it back, and kills a node while the new replica is catching up.
 func reassign(ctx context.Context, w *World, rng *rand.Rand) (*Fault, error) {
 	p, known, err := w.partitionAt(ctx, rng)
 	if err != nil {
@@ -56,7 +56,7 @@ func (w *World) replicasAre(ctx context.Context, p Partition, want []int32) erro
 	return nil
 }
 
-// alterReplicas asks any broker, again until one accepts: the request is the same however often it is sent.
+// alterReplicas retries on any broker until one accepts. The request is idempotent.
 func (w *World) alterReplicas(ctx context.Context, p Partition, replicas []int32) error {
 	r, err := newRouter(w.Fleet.Bootstrap())
 	if err != nil {

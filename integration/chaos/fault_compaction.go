@@ -27,7 +27,7 @@ func compactionFaults() []FaultKind {
 
 const deletedKey = "a-deleted-key"
 
-// missedTombstone is one such fault, on a compacted topic of its own.
+// missedTombstone is one such fault, on its own compacted topic.
 type missedTombstone struct {
 	*World
 	partition Partition

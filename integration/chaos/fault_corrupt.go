@@ -53,7 +53,7 @@ func corruptFile(running bool) drawFault {
 	}
 }
 
-// drawCorruption draws the kind of file first, or nearly all faults would hit segments.
+// drawCorruption chooses the kind of file first, or nearly all faults would hit segments.
 func drawCorruption(n *fleet.Node, rng *rand.Rand) (corrupt.Fault, error) {
 	faults, err := corrupt.Faults(n.DataDir)
 	if err != nil {
@@ -76,7 +76,7 @@ func restartCorrupt(ctx context.Context, n *fleet.Node, fault corrupt.Fault) err
 			return err
 		}
 	}
-	if fault.Kind == ".log" { // the start then reads all segments, as a scrub would long after this round's verdict
+	if fault.Kind == ".log" { // startup then reads all segments; a scrub would find the fault only after this round
 		err := os.Remove(filepath.Join(n.DataDir, "log", "recovery-point-offset-checkpoint"))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err

@@ -25,8 +25,8 @@ func diskFaults() []FaultKind {
 	}
 }
 
-// fullDisk fills the small file system to its last byte. The node may go on without appending or end itself, as one that
-// cannot write its metadata must; then it is started again when there is space.
+// fullDisk fills the small file system completely. The node may keep running without appending, or exit if it cannot
+// write its metadata. In that case it is restarted when there is space.
 func fullDisk(_ context.Context, w *World, _ *rand.Rand) (*Fault, error) {
 	if w.SmallDisk.Node == 0 {
 		return nil, errors.New("no node has a small file system")
@@ -74,7 +74,7 @@ func fill(path string) error {
 	return nil
 }
 
-// outOfISR is nil when a partition does without a node, or is led by another because of it.
+// outOfISR returns nil once the node has left a partition's ISR or lost its leadership.
 func (w *World) outOfISR(ctx context.Context, id int32) error {
 	for _, t := range w.Topics {
 		known, err := w.Fleet.Topic(ctx, t.Name)
@@ -90,8 +90,8 @@ func (w *World) outOfISR(ctx context.Context, id int32) error {
 	return fmt.Errorf("%w: node %d is in every ISR", errNotNoticed, id)
 }
 
-// tornTail ends a node and leaves at the end of its logs what an unfinished write leaves: the beginning of a batch, or
-// bytes that are none. What was acknowledged lies before it and must survive.
+// tornTail kills a node and appends the remains of an unfinished write to its logs: a partial batch, or garbage. The
+// acknowledged records before it must survive.
 func tornTail(ctx context.Context, w *World, rng *rand.Rand) (*Fault, error) {
 	t, err := anyNode(ctx, w, rng)
 	if err != nil {
@@ -122,7 +122,7 @@ func tornTail(ctx context.Context, w *World, rng *rand.Rand) (*Fault, error) {
 	}
 	f.heal = func(ctx context.Context) error { return start(ctx, t.node) }
 	f.proves = func(context.Context) error {
-		// The log goes on where it was cut, so the file is whole batches again.
+		// Recovery truncates the torn tail, so the file must consist of whole batches again.
 		for _, path := range torn {
 			if _, err := readSegment(path); err != nil && !stillWritten(err) {
 				return fmt.Errorf("the torn tail was not cut off: %w", err)
@@ -133,10 +133,10 @@ func tornTail(ctx context.Context, w *World, rng *rand.Rand) (*Fault, error) {
 	return f, nil
 }
 
-// stillWritten tells a batch that is being written from one that is torn.
+// stillWritten distinguishes a batch that is being written from a torn one.
 func stillWritten(err error) bool { return strings.Contains(err.Error(), "unexpected EOF") }
 
-// tear adds the beginning of a batch, or as many bytes of any kind, to a log.
+// tear appends a partial batch, or the same amount of garbage, to a log.
 func tear(n *fleet.Node, p Partition, rng *rand.Rand) (path string, err error) {
 	path, err = lastSegment(n, p)
 	if err != nil {
@@ -158,9 +158,9 @@ func tear(n *fleet.Node, p Partition, rng *rand.Rand) (path string, err error) {
 	return path, err
 }
 
-// powerLoss ends a node as a power cut would: the topics whose flushes are left to the operating system lose what was not
-// synced, and the next start is in another boot of the machine. The node must know that it may lack what was acknowledged
-// (replication.md 14.3), and the others have it.
+// powerLoss simulates a power failure on a node. Topics with flush.mode=os lose their unsynced data, and the next start
+// sees a new boot id. The node must detect that it may lack acknowledged records (replication.md 14.3), and get them
+// from the others.
 func powerLoss(ctx context.Context, w *World, rng *rand.Rand) (*Fault, error) {
 	t, err := anyNode(ctx, w, rng)
 	if err != nil {
@@ -197,7 +197,7 @@ func powerLoss(ctx context.Context, w *World, rng *rand.Rand) (*Fault, error) {
 	return f, nil
 }
 
-// rebooted has a run file name another boot of the machine.
+// rebooted changes the boot id in a run file.
 func rebooted(path, boot string) error {
 	run := map[string]any{}
 	data, err := os.ReadFile(path)
@@ -216,7 +216,7 @@ func rebooted(path, boot string) error {
 	return os.WriteFile(path, data, 0o640)
 }
 
-// loseUnsynced cuts a log anywhere above what its node knew to be synced, and returns how many bytes it took.
+// loseUnsynced truncates a log at a random point after its recovery point, and returns the number of bytes removed.
 func loseUnsynced(n *fleet.Node, p Partition, rng *rand.Rand) (int64, error) {
 	synced, err := checkpointed(filepath.Join(n.DataDir, "log", "synced-offset-checkpoint"), p)
 	if err != nil {
@@ -259,7 +259,7 @@ func lastSegment(n *fleet.Node, p Partition) (string, error) {
 	return slices.Max(segments), nil // names are offsets of one length
 }
 
-// wipe ends a node and takes all its data, as a new disk would. It comes back with its old id and nothing else.
+// wipe kills a node and deletes all its data, like a disk replacement. It restarts with only its old id.
 func wipe(ctx context.Context, w *World, rng *rand.Rand) (*Fault, error) {
 	t, err := anyNode(ctx, w, rng)
 	if err != nil {

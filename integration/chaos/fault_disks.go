@@ -14,8 +14,8 @@ func successionFaults() []FaultKind {
 	}
 }
 
-// twoDisks takes the data of one node, as a new disk would, and that of a second one as soon as an operator may go on: the
-// first node is ready and `chronik status --check` is content. The cluster must have a controller all the same.
+// twoDisks wipes one node, and then a second one as soon as an operator could proceed: when the first is ready and
+// `chronik status --check` passes. The cluster must still have a controller.
 func twoDisks(_ context.Context, w *World, rng *rand.Rand) (*Fault, error) {
 	nodes := w.Fleet.Nodes()
 	if len(nodes) < 3 {

@@ -12,8 +12,8 @@ import (
 	"github.com/chronik-stream/chronik/integration/fleet"
 )
 
-// lossFaults take a part of a data directory while its node is down. The node must find out by itself that it may lack what was
-// acknowledged, and get it from the others (I16).
+// lossFaults delete part of a data directory while its node is down. The node must detect that it may lack acknowledged
+// records, and get them from the others (I16).
 func lossFaults() []FaultKind {
 	return []FaultKind{
 		{"part of a disk lost", lostPart},
@@ -23,10 +23,10 @@ func lossFaults() []FaultKind {
 	}
 }
 
-// loss takes something from a node that is down, and returns what, for people.
+// loss deletes something from a stopped node, and returns a description.
 type loss func(w *World, n *fleet.Node, rng *rand.Rand) (what string, err error)
 
-// losePart takes a partition's directory, one of its segments, or the checkpoints.
+// losePart deletes a partition's directory, one of its segments, or the checkpoints.
 func losePart(w *World, n *fleet.Node, rng *rand.Rand) (string, error) {
 	topic := w.Topics[rng.IntN(len(w.Topics))]
 	p := Partition{topic.Name, rng.Int32N(topic.Partitions)}
@@ -49,7 +49,7 @@ func losePart(w *World, n *fleet.Node, rng *rand.Rand) (string, error) {
 	return fmt.Sprintf("%d checkpoints", len(files)), err
 }
 
-// loseDisk takes all logs, the whole data directory, or a part of it.
+// loseDisk deletes all logs, the whole data directory, or part of it.
 func loseDisk(w *World, n *fleet.Node, rng *rand.Rand) (string, error) {
 	switch rng.IntN(3) {
 	case 0:
@@ -60,7 +60,7 @@ func loseDisk(w *World, n *fleet.Node, rng *rand.Rand) (string, error) {
 	return losePart(w, n, rng)
 }
 
-// lostPart kills one node, and takes a part of what it has.
+// lostPart kills one node and deletes part of its data.
 func lostPart(ctx context.Context, w *World, rng *rand.Rand) (*Fault, error) {
 	t, err := anyNode(ctx, w, rng)
 	if err != nil {
@@ -80,7 +80,7 @@ func lostPart(ctx context.Context, w *World, rng *rand.Rand) (*Fault, error) {
 	return f, nil
 }
 
-// killAllBut kills every node at once, and takes something from one of them.
+// killAllBut kills all nodes at once, and deletes something from one of them.
 func killAllBut(lose loss) drawFault {
 	return func(ctx context.Context, w *World, rng *rand.Rand) (*Fault, error) {
 		all, err := killAll(ctx, w, rng)
@@ -105,7 +105,7 @@ func killAllBut(lose loss) drawFault {
 	}
 }
 
-// olderLogs puts back the logs of a node as they were when it was last killed, after all nodes have died at once.
+// olderLogs kills all nodes at once, and restores one node's logs to their state at its previous kill.
 func olderLogs(ctx context.Context, w *World, rng *rand.Rand) (*Fault, error) {
 	f, err := killAllBut(func(_ *World, n *fleet.Node, _ *rand.Rand) (string, error) {
 		logs, copied := filepath.Join(n.DataDir, "log"), filepath.Join(n.DataDir, "older")
@@ -147,7 +147,7 @@ func olderLogs(ctx context.Context, w *World, rng *rand.Rand) (*Fault, error) {
 }
 
 // truncatedDisk kills all nodes, and one disk loses what was written to its segments and its journal in the last moment.
-// Its checkpoints are usually older than that, so the node cannot tell (I50).
+// Its checkpoints are usually older than that, so the node cannot detect the loss (I50).
 func truncatedDisk(ctx context.Context, w *World, rng *rand.Rand) (*Fault, error) {
 	f, err := killAll(ctx, w, rng)
 	if err != nil {

@@ -23,7 +23,7 @@ func networkFaults() []FaultKind {
 	}
 }
 
-// ways says which directions between a node and the others are cut.
+// ways selects which directions between a node and the others are cut.
 type ways struct{ to, from bool }
 
 var (
@@ -32,7 +32,8 @@ var (
 	onlyFro  = ways{from: true}
 )
 
-// isolate cuts a node off from all others, both ways or one. Connections stay half open, new ones hang or are refused.
+// isolate partitions a node from all others, in one or both directions. Existing connections stay half open, and new
+// ones hang or are refused.
 func isolate(at aim, w ways) drawFault {
 	return func(ctx context.Context, world *World, rng *rand.Rand) (*Fault, error) {
 		t, err := at(ctx, world, rng)
@@ -63,7 +64,7 @@ func isolate(at aim, w ways) drawFault {
 
 type link struct{ from, to int32 }
 
-// onLinks puts links into a condition. It bites when something met it on every one of them.
+// onLinks applies a condition to links. It bites when it has affected traffic on every one of them.
 func (w *World) onLinks(links []link, c fleet.Condition) *Fault {
 	met := func(t fleet.Traffic) int64 { return t.Held + t.Refused + t.Slowed }
 	before := map[link]int64{}
@@ -90,7 +91,7 @@ func (w *World) onLinks(links []link, c fleet.Condition) *Fault {
 	return f
 }
 
-// pair draws two nodes.
+// pair chooses two random nodes.
 func (w *World) pair(rng *rand.Rand) (a, b int32) {
 	nodes := w.Fleet.Nodes()
 	i := rng.IntN(len(nodes))

@@ -56,7 +56,7 @@ func pause(at aim) drawFault {
 	}
 }
 
-// killAll ends every node at once: what was acknowledged is in their files or nowhere.
+// killAll kills every node at once, so acknowledged records survive only in their files.
 func killAll(_ context.Context, w *World, _ *rand.Rand) (*Fault, error) {
 	return &Fault{
 		Target: "every node",
@@ -79,17 +79,17 @@ func killAll(_ context.Context, w *World, _ *rand.Rand) (*Fault, error) {
 	}, nil
 }
 
-// startAll starts what does not run, at once: alone, a node cannot become ready when the others are down.
+// startAll starts all stopped nodes together, because a node cannot become ready while the others are down.
 func startAll(ctx context.Context, f *fleet.Fleet) error {
 	ctx, cancel := context.WithTimeout(ctx, startDeadline)
 	defer cancel()
 	return f.Start(ctx)
 }
 
-// electionTime is within which the others begin to elect, or have elected, a controller.
+// electionTime is the time within which the other nodes start or finish electing a controller.
 const electionTime = 10 * time.Second
 
-// killInElection ends the controller, and the one that takes its place as soon as it stands for it.
+// killInElection kills the controller, and then its successor as soon as that becomes a candidate.
 func killInElection(ctx context.Context, w *World, rng *rand.Rand) (*Fault, error) {
 	first, err := controller(ctx, w, rng)
 	if err != nil {
@@ -129,7 +129,7 @@ func killInElection(ctx context.Context, w *World, rng *rand.Rand) (*Fault, erro
 	return f, nil
 }
 
-// standing is a node other than the one that is a candidate or has just been elected.
+// standing returns a node, other than the given one, that is a candidate or has just been elected.
 func (w *World) standing(ctx context.Context, other int32) (*fleet.Node, error) {
 	for _, n := range w.Fleet.Others(other) {
 		if r, err := n.Raft(ctx); err == nil && r.State != fleet.RaftFollower {
@@ -142,7 +142,7 @@ func (w *World) standing(ctx context.Context, other int32) (*fleet.Node, error) 
 // stopDeadline bounds a controlled shutdown.
 const stopDeadline = 30 * time.Second
 
-// rollingRestart stops and starts every node in turn, as an operator would: the next when the cluster is whole again.
+// rollingRestart restarts the nodes one at a time, and waits for the cluster to be healthy in between.
 func rollingRestart(_ context.Context, w *World, _ *rand.Rand) (*Fault, error) {
 	restarted := 0
 	return &Fault{

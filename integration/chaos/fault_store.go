@@ -26,7 +26,7 @@ func (w *World) linkStore(target string) error {
 	return os.Rename(w.store()+".new", w.store())
 }
 
-// prepareStore returns the options with tiered storage and backups that never rest.
+// prepareStore returns the options with tiered storage and continuous backups.
 func (w *World) prepareStore(o fleet.Options) (fleet.Options, error) {
 	w.storeDir = o.Dir
 	o.Flags = append(o.Flags, "--object-store", w.store())
@@ -125,7 +125,7 @@ func (r *run) judgeOrphans(ctx context.Context) error {
 	return nil
 }
 
-// checkTiered compares replicas that have deleted different amounts, from the offset on that all of them have.
+// checkTiered compares replicas that have deleted different amounts, starting at the first offset that all of them have.
 func checkTiered(p Partition, replicas []Replica) (found []Violation) {
 	from := int64(0)
 	for _, r := range replicas {

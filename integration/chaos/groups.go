@@ -19,8 +19,8 @@ import (
 // groupOf is the group that reads a topic.
 func groupOf(topic string) string { return topic + "-readers" }
 
-// startGroups starts for each topic a group whose members come and go, commit what they read, and are asked after from
-// outside.
+// startGroups starts a group for each topic. Its members join and leave and commit what they read, while another client
+// polls its offsets.
 func (w *Workload) startGroups(ctx, _ context.Context) error {
 	for _, t := range w.topics {
 		for range membersEach {
@@ -37,8 +37,8 @@ func (w *Workload) startGroups(ctx, _ context.Context) error {
 	return nil
 }
 
-// beMembers is one member after another, so that the group rebalances without a fault as well. Each speaks either protocol, so
-// that the group is classic, mixed and of the consumer protocol in turns.
+// beMembers runs one member after another, so that the group also rebalances without faults. Each uses a random
+// protocol, so the group alternates between classic, mixed and consumer protocol.
 func (w *Workload) beMembers(ctx context.Context, t Topic, rng *rand.Rand) error {
 	for ctx.Err() == nil {
 		life, end := context.WithTimeout(ctx, memberLeaves/2+time.Duration(rng.Int64N(int64(memberLeaves))))
@@ -74,7 +74,7 @@ func (w *Workload) beMember(ctx context.Context, t Topic, classic bool) error {
 	return nil
 }
 
-// member is one life of a group's member.
+// member is one session of a group member.
 type member struct {
 	w     *Workload
 	topic Topic
@@ -82,7 +82,7 @@ type member struct {
 
 	mu    sync.Mutex                  // guards the fields below, which callbacks share with the loop
 	next  map[Partition]int64         // the offset that must come next
-	given map[Partition]time.Duration // when a partition was given of which nothing has been read yet
+	given map[Partition]time.Duration // when each partition that has not been read yet was assigned
 }
 
 func (m *member) assigned(_ context.Context, cl *kgo.Client, given map[string][]int32) {
@@ -108,7 +108,7 @@ func (m *member) revoked(_ context.Context, _ *kgo.Client, taken map[string][]in
 	}
 }
 
-// take enters what was read and commits it. Where a member begins to read is what it was told of the committed offset.
+// take records the consumed records and commits them. A member's first offset shows which committed offset it received.
 func (m *member) take(ctx context.Context, cl *kgo.Client, fetches kgo.Fetches) {
 	name, _ := cl.GroupMetadata()
 	fetches.EachPartition(func(f kgo.FetchTopicPartition) {
@@ -139,7 +139,8 @@ func (m *member) step(name string, p Partition, offset int64) {
 	m.next[p] = offset + 1
 }
 
-// beginning is the committed offset of a member that begins to read at offset: none makes it begin at the start.
+// beginning returns the committed offset that makes a member start at offset. A member without one starts at the
+// beginning.
 func beginning(offset int64) int64 {
 	if offset == 0 {
 		return -1
@@ -147,7 +148,7 @@ func beginning(offset int64) int64 {
 	return offset
 }
 
-// commit commits what was read. The client sends it again on its own, which does no harm: a repeated commit is the same.
+// commit commits what was read. The client may retry, which is harmless because a commit is idempotent.
 func (m *member) commit(ctx context.Context, cl *kgo.Client, fetches kgo.Fetches) {
 	var last []*kgo.Record
 	began := m.w.ledger.Now()
@@ -176,10 +177,10 @@ func commitOutcome(err error) Outcome {
 	return Unknown
 }
 
-// askCommitted asks for the group's offsets from outside, again and again.
+// askCommitted polls the group's offsets from a client that is not a member.
 func (w *Workload) askCommitted(ctx context.Context, adm *kadm.Client, t Topic) {
 	for deadline.Sleep(ctx, 2*probeEvery) == nil {
-		_ = w.committed(ctx, adm, t, true) // it is asked again
+		_ = w.committed(ctx, adm, t, true) // the next round retries
 	}
 }
 

@@ -13,13 +13,13 @@ type Partition struct {
 
 func (p Partition) String() string { return fmt.Sprintf("%s-%d", p.Topic, p.Index) }
 
-// Kind is how a stream writes.
+// Kind is how a stream produces.
 type Kind uint8
 
 const (
-	Idempotent Kind = iota // acks=all by an idempotent producer, which sends again until it knows
-	Once                   // acks=all, every record sent one time
-	Leader                 // acks=1, every record sent one time; what is acknowledged may be lost
+	Idempotent Kind = iota // acks=all from an idempotent producer, which retries until it gets a result
+	Once                   // acks=all, without retries
+	Leader                 // acks=1, without retries; acknowledged records may be lost
 )
 
 func (k Kind) String() string { return [...]string{"idempotent", "acks=all", "acks=1"}[k] }
@@ -28,20 +28,20 @@ func (k Kind) String() string { return [...]string{"idempotent", "acks=all", "ac
 type Outcome uint8
 
 const (
-	Pending Outcome = iota // not answered yet; in a History the same as Unknown
+	Pending Outcome = iota // no response yet; the same as Unknown in a History
 	Acked
-	Refused // by an error that promises that nothing was done
-	Unknown // no answer, or one that leaves it open
+	Refused // rejected with an error that guarantees no effect
+	Unknown // no response, or an ambiguous one
 )
 
 func (o Outcome) String() string { return [...]string{"pending", "acked", "refused", "unknown"}[o] }
 
-// Attempt is one record on its way. Times count from the beginning of the ledger.
+// Attempt is one attempt to produce a record. Times are relative to the start of the ledger.
 type Attempt struct {
 	Start, End time.Duration
 	Offset     int64 // where it was acknowledged
 	Outcome    Outcome
-	Code       int16 // Kafka's, of the answer; 0 without one
+	Code       int16 // the Kafka error code of the response; 0 without one
 }
 
 // Stream is one producer's records in one partition. Their numbers are indexes of Attempts.
@@ -51,7 +51,7 @@ type Stream struct {
 	Attempts  []Attempt
 }
 
-// Read is a record that a consumer was given.
+// Read is a record that a consumer received.
 type Read struct {
 	Offset int64
 	ID     ID
@@ -59,7 +59,7 @@ type Read struct {
 	At     time.Duration
 }
 
-// EndSeen is an answer to "what is the latest offset".
+// EndSeen is a response to a request for the end offset.
 type EndSeen struct {
 	Offset     int64
 	Epoch      int32 // of the leader that was asked
@@ -75,7 +75,7 @@ type Commit struct {
 	Outcome    Outcome
 }
 
-// CommittedSeen is an answer to "what is the committed offset". Offset is -1 for none.
+// CommittedSeen is a response to a request for the committed offset. Offset is -1 if there is none.
 type CommittedSeen struct {
 	Partition  Partition
 	Offset     int64
@@ -86,7 +86,7 @@ type CommittedSeen struct {
 	Bystander bool
 }
 
-// Assigned is what a member of a group was told to read.
+// Assigned is a group member's assignment.
 type Assigned struct {
 	Member     string
 	Generation int32
@@ -94,15 +94,15 @@ type Assigned struct {
 	At         time.Duration
 }
 
-// Complaint is an error that a client was given and that a healthy cluster, however shaken, never gives.
+// Complaint is a client error that a correct cluster never returns, even during faults.
 type Complaint struct {
-	Invariant string // that it breaks
+	Invariant string // the invariant that it violates
 	Partition Partition
 	Text      string
 	At        time.Duration
 }
 
-// History is all that was seen in a round.
+// History is everything that clients observed in a round.
 type History struct {
 	Streams    []Stream // by number
 	Reads      map[Partition][]Read
@@ -112,7 +112,8 @@ type History struct {
 	Assigned   map[string][]Assigned      // by group
 	Admin      []AdminOp
 	Complaints []Complaint
-	// Final is what every partition holds when all faults have healed, in the order in which a consumer is given it.
+	// Final is the content of every partition after all faults have healed, in the order in which a consumer receives
+	// it.
 	Final map[Partition][]Read
 }
 
@@ -121,7 +122,7 @@ type Violation struct {
 	Invariant string // I1 …
 	Partition Partition
 	Text      string
-	Rows      []string // of the ledger, that prove it
+	Rows      []string // the ledger rows that prove it
 }
 
 func (v Violation) String() string {
@@ -136,7 +137,7 @@ func (v Violation) String() string {
 	return s
 }
 
-// row is an attempt as a line for people.
+// row formats an attempt.
 func (h *History) row(id ID) string {
 	if int(id.Stream) >= len(h.Streams) || id.Stream < 0 {
 		return fmt.Sprintf("record %v: no such stream", id)

@@ -8,10 +8,10 @@ import (
 	"time"
 )
 
-// drainDeadline is within which idempotent producers have their last answers, and stopDeadline a node its end.
+// drainDeadline bounds the wait for the last responses to idempotent producers.
 const drainDeadline = 30 * time.Second
 
-// judge ends the load of a round and checks all that it saw, and the files of every node.
+// judge stops the load of a round, and checks its history and the files of every node.
 func (r *run) judge(ctx context.Context, load *Workload) error {
 	w := r.world
 	draining, cancel := context.WithTimeout(ctx, drainDeadline)
@@ -91,8 +91,8 @@ func readReplicas(w *World, p Partition) ([]Replica, error) {
 	return all, nil
 }
 
-// broken turns an error into a violation, with what every node says and what the load has seen so far; the logs cannot
-// be judged then. Only the end of the run itself stays an error.
+// broken turns an error into a violation, with the state of every node and the history so far. The logs cannot be
+// checked in that case. Only the cancellation of the run stays an error.
 func (r *run) broken(ctx context.Context, invariant string, err error) error {
 	if ctx.Err() != nil {
 		return err

@@ -34,7 +34,7 @@ func (l *Ledger) Open(kind Kind, p Partition) int32 {
 	return int32(len(l.history.Streams) - 1)
 }
 
-// Begin enters an attempt to write the stream's next record.
+// Begin records an attempt to write the stream's next record.
 func (l *Ledger) Begin(stream int32) ID {
 	now := l.Now()
 	l.mu.Lock()
@@ -44,7 +44,7 @@ func (l *Ledger) Begin(stream int32) ID {
 	return ID{stream, int32(len(s.Attempts) - 1)}
 }
 
-// Settle enters how an attempt ended.
+// Settle records the outcome of an attempt.
 func (l *Ledger) Settle(id ID, outcome Outcome, offset int64, code int16) {
 	now := l.Now()
 	l.mu.Lock()
@@ -57,7 +57,7 @@ func (l *Ledger) Settle(id ID, outcome Outcome, offset int64, code int16) {
 	}
 }
 
-// SawRecord enters a record that a consumer was given. Of equal reads of an offset the first is kept.
+// SawRecord records a consumed record. Of equal reads of an offset, the first is kept.
 func (l *Ledger) SawRecord(p Partition, r Read) {
 	r.At = l.Now()
 	l.mu.Lock()
@@ -75,7 +75,7 @@ func (l *Ledger) SawRecord(p Partition, r Read) {
 	l.history.Reads[p] = append(l.history.Reads[p], r)
 }
 
-// SawEnd enters an answer about the latest offset.
+// SawEnd records a response with the end offset.
 func (l *Ledger) SawEnd(p Partition, e EndSeen) {
 	e.End = l.Now()
 	l.mu.Lock()
@@ -83,7 +83,7 @@ func (l *Ledger) SawEnd(p Partition, e EndSeen) {
 	l.history.Ends[p] = append(l.history.Ends[p], e)
 }
 
-// SawCommit enters an attempt to commit that began at c.Start and ended now.
+// SawCommit records a commit attempt that began at c.Start and ended now.
 func (l *Ledger) SawCommit(group string, c Commit) {
 	c.End = l.Now()
 	l.mu.Lock()
@@ -91,7 +91,7 @@ func (l *Ledger) SawCommit(group string, c Commit) {
 	l.history.Commits[group] = append(l.history.Commits[group], c)
 }
 
-// SawCommitted enters an answer about a committed offset.
+// SawCommitted records a response with a committed offset.
 func (l *Ledger) SawCommitted(group string, s CommittedSeen) {
 	s.End = l.Now()
 	l.mu.Lock()
@@ -99,7 +99,7 @@ func (l *Ledger) SawCommitted(group string, s CommittedSeen) {
 	l.history.Committed[group] = append(l.history.Committed[group], s)
 }
 
-// SawAssigned enters what a member was given.
+// SawAssigned records a member's assignment.
 func (l *Ledger) SawAssigned(group string, a Assigned) {
 	a.At = l.Now()
 	l.mu.Lock()
@@ -107,7 +107,7 @@ func (l *Ledger) SawAssigned(group string, a Assigned) {
 	l.history.Assigned[group] = append(l.history.Assigned[group], a)
 }
 
-// SawAdmin enters an admin operation that began at o.Start and ended now.
+// SawAdmin records an admin operation that began at o.Start and ended now.
 func (l *Ledger) SawAdmin(o AdminOp) {
 	o.End = l.Now()
 	l.mu.Lock()
@@ -128,7 +128,7 @@ func (l *Ledger) adminChanges() int {
 	return n
 }
 
-// Complain enters an error that breaks an invariant by itself.
+// Complain records an error that violates an invariant by itself.
 func (l *Ledger) Complain(invariant string, p Partition, text string) {
 	now := l.Now()
 	l.mu.Lock()
@@ -143,15 +143,15 @@ func (l *Ledger) Acked(p Partition) int {
 	return l.acked[p]
 }
 
-// History ends the ledger: nothing may be entered afterwards.
+// History closes the ledger and returns its content.
 func (l *Ledger) History() *History {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return &l.history
 }
 
-// longestWait is the longest time that an acknowledged record of an idempotent producer, or one still without an
-// answer, has waited within a window: how long the partition was of no use to it.
+// longestWait returns how long a partition was unavailable to idempotent producers within a window: the longest wait of
+// an acknowledged or pending record.
 func (l *Ledger) longestWait(from, to time.Duration) time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()

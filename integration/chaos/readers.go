@@ -14,8 +14,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/deadline"
 )
 
-// startReaders starts for each topic a reader that follows the end, and one that starts over again and again somewhere
-// in what was read before: what it is given twice must be the same.
+// startReaders starts two readers for each topic. One follows the end. The other repeatedly rereads from a random
+// earlier offset, and must get the same records.
 func (w *Workload) startReaders(ctx, _ context.Context) error {
 	for _, t := range w.topics {
 		w.readers.Go(func() error { return w.follow(ctx, t) })
@@ -25,7 +25,7 @@ func (w *Workload) startReaders(ctx, _ context.Context) error {
 	return nil
 }
 
-// follow reads from the start on. A reader that a partition was taken from by an error begins again where it was.
+// follow reads from the beginning. After an error stops a partition, it resumes at the same offset.
 func (w *Workload) follow(ctx context.Context, t Topic) error {
 	next := map[Partition]int64{}
 	for ctx.Err() == nil {
@@ -56,7 +56,7 @@ func (w *Workload) reread(ctx context.Context, t Topic, rng *rand.Rand) error {
 	return nil
 }
 
-// readOn reads all partitions of t from next on, and moves next, until ctx ends or a partition cannot be read on.
+// readOn reads all partitions of t from next, and advances next, until ctx ends or a partition fails.
 func (w *Workload) readOn(ctx context.Context, t Topic, next map[Partition]int64) error {
 	from := map[int32]kgo.Offset{}
 	for _, p := range t.partitions() {
@@ -88,8 +88,8 @@ func (w *Workload) readOn(ctx context.Context, t Topic, next map[Partition]int64
 	return ctx.Err()
 }
 
-// complainOfFetch enters errors that a consumer may never be given at or below the high watermark (I18). It reports
-// whether the client has stopped reading the partition.
+// complainOfFetch records errors that a consumer must never get at or below the high watermark (I18). It reports whether
+// the client has stopped reading the partition.
 func (w *Workload) complainOfFetch(p Partition, at int64, err error) bool {
 	var loss *kgo.ErrDataLoss
 	switch {
@@ -103,7 +103,7 @@ func (w *Workload) complainOfFetch(p Partition, at int64, err error) bool {
 	return !kerr.IsRetriable(err)
 }
 
-// saw enters a record; one that cannot be the workload's is a violation.
+// saw records a record. One that the workload cannot have written is a violation.
 func (l *Ledger) saw(p Partition, r *kgo.Record) {
 	id, err := ParseValue(r.Value)
 	if err != nil {
@@ -113,11 +113,11 @@ func (l *Ledger) saw(p Partition, r *kgo.Record) {
 	l.SawRecord(p, Read{Offset: r.Offset, ID: id, Epoch: r.LeaderEpoch})
 }
 
-// startProbes asks for the latest offset of every partition, again and again.
+// startProbes polls the end offset of every partition.
 func (w *Workload) startProbes(ctx, _ context.Context) error {
 	for _, t := range w.topics {
 		for _, p := range t.partitions() {
-			r, err := w.router() // of its own: one that waits for a paused broker keeps no other waiting
+			r, err := w.router() // a separate router, so that waiting for a paused broker delays no other probe
 			if err != nil {
 				return err
 			}
@@ -132,7 +132,7 @@ func (w *Workload) probe(ctx context.Context, r *router, p Partition) {
 		began := w.ledger.Now()
 		offset, epoch, err := r.latest(ctx, p)
 		if err != nil {
-			_ = r.refresh(ctx) // it is tried again
+			_ = r.refresh(ctx) // the next round retries
 			continue
 		}
 		w.ledger.SawEnd(p, EndSeen{Offset: offset, Epoch: epoch, Start: began})
@@ -178,7 +178,7 @@ func readWhole(ctx context.Context, seeds []string, p Partition) ([]Read, error)
 	}
 	defer cl.Close()
 	var log []Read
-	began, lastRecord := time.Now(), time.Now() // they tell a slow or late read from a stuck one
+	began, lastRecord := time.Now(), time.Now() // these distinguish a slow or late read from a stuck one
 	for len(log) == 0 || log[len(log)-1].Offset < end-1 {
 		fetches := cl.PollFetches(ctx)
 		if err := errors.Join(ctx.Err(), fetches.Err()); err != nil {

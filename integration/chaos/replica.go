@@ -33,7 +33,7 @@ func (b Batch) row(node int32) string {
 		node, b.Base, b.End, b.Epoch, b.Producer, b.ProducerEpoch, b.Sequence, b.Digest, b.File, b.Position)
 }
 
-// Replica is the log of one partition in the data directory of a node that does not run.
+// Replica is the log of one partition in the data directory of a stopped node.
 type Replica struct {
 	Node          int32
 	HighWatermark int64
@@ -91,7 +91,7 @@ func ReadReplica(node int32, dataDir string, p Partition) (Replica, error) {
 	return r, nil
 }
 
-// checkpointed is what a file of offsets in Kafka's text format holds for p, 0 if nothing.
+// checkpointed returns the offset of p in a checkpoint file of Kafka's text format, or 0.
 func checkpointed(path string, p Partition) (int64, error) {
 	text, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -173,9 +173,8 @@ func allZero(b []byte) bool {
 	return !slices.ContainsFunc(b, func(c byte) bool { return c != 0 })
 }
 
-// CheckReplicas compares the replicas of a partition: byte-identical below the lowest of their high watermarks (I6), the
-// same bytes wherever offset and epoch are the same (I7), and each in itself in order, with the sequences of every
-// producer unbroken (I35).
+// CheckReplicas compares the replicas of a partition. They must be byte-identical below their lowest high watermark
+// (I6), and wherever offset and epoch are equal (I7). Each must be in order, with unbroken producer sequences (I35).
 func CheckReplicas(p Partition, replicas []Replica) []Violation {
 	var found []Violation
 	for _, r := range replicas {

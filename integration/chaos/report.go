@@ -17,13 +17,13 @@ type Report struct {
 	kinds  map[string]*kindReport
 	totals struct{ sent, acked, refused, unknown, reads, commits, admin int }
 	txns   map[Outcome]int
-	held   time.Duration // the longest that a last stable offset stayed behind
+	held   time.Duration // the longest that a last stable offset lagged
 }
 
 // kindReport is one line of the table.
 type kindReport struct {
 	tried, bit int
-	wholeIn    time.Duration // the longest from the healing of the fault until the cluster was whole
+	wholeIn    time.Duration // the longest time from healing the fault until the cluster was healthy
 	waited     time.Duration // the longest that an idempotent producer waited for an answer
 }
 
@@ -31,7 +31,7 @@ func newReport(seed uint64) *Report {
 	return &Report{Seed: seed, kinds: map[string]*kindReport{}, txns: map[Outcome]int{}}
 }
 
-// add enters a cycle; toothless is why it does not count.
+// add records a cycle. toothless is the reason why it does not count, or nil.
 func (r *Report) add(f *Fault, toothless error, wholeIn, waited time.Duration) {
 	if r.kinds[f.Name] == nil {
 		r.kinds[f.Name] = &kindReport{}
@@ -82,7 +82,7 @@ func (r *Report) countTransactions(b *txnBook) {
 // Bitten counts the cycles whose fault bit.
 func (r *Report) Bitten() int { return r.bitten }
 
-// Missing are the kinds of which no fault bit.
+// Missing returns the kinds of which no fault bit.
 func (r *Report) Missing(kinds []FaultKind) []string {
 	var missing []string
 	for _, k := range kinds {
@@ -93,7 +93,7 @@ func (r *Report) Missing(kinds []FaultKind) []string {
 	return missing
 }
 
-// String is the table of the run. Violations tell of themselves.
+// String formats the summary table of the run, without the violations.
 func (r *Report) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "seed %d: %d cycles bit\n", r.Seed, r.bitten)

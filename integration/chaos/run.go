@@ -13,13 +13,14 @@ import (
 	"github.com/chronik-stream/chronik/internal/deadline"
 )
 
-// Config says what a run does.
+// Config configures a run.
 type Config struct {
 	Binary string // the broker
 	Dir    string // data and logs; kept
 	Seed   uint64 // of the schedule, the targets and the load
 	Cycles int    // faults that must bite
-	// RoundCycles is after how many cycles everything is checked, all nodes are stopped and fresh topics are used. Default 25.
+	// RoundCycles is the number of cycles in a round. After each round, all nodes are stopped, everything is checked,
+	// and new topics are created. Default 25.
 	RoundCycles int
 	Nodes       int         // default 3
 	Kinds       []FaultKind // default all
@@ -30,10 +31,10 @@ type Config struct {
 	Logf   func(format string, args ...any)
 }
 
-// partitionsEach of the topics of the load.
+// partitionsEach is the number of partitions of each load topic.
 const partitionsEach = 3
 
-// run is a Run under way.
+// run is a Run in progress.
 type run struct {
 	Config
 	world    *World
@@ -42,8 +43,8 @@ type run struct {
 	attempts int // steps taken
 }
 
-// Run breaks a cluster until Config.Cycles faults have bitten and everything that the load saw has been checked. The
-// report tells of violations; an error is a run that could not be done.
+// Run injects faults until Config.Cycles of them have bitten, and checks everything that the load observed. Violations
+// are in the report. An error means that the run could not be completed.
 func Run(ctx context.Context, c Config) (_ *Report, err error) {
 	if c.RoundCycles == 0 {
 		c.RoundCycles = 25
@@ -81,8 +82,8 @@ func Run(ctx context.Context, c Config) (_ *Report, err error) {
 	return r.report, nil
 }
 
-// settings of every node. Topics are made by the load alone: one that a client's question brought back to life would look
-// like a deletion that was lost.
+// settings returns the configs of every node. Automatic topic creation is off, because a recreated topic would look like
+// a lost deletion.
 func settings() []string {
 	return []string{
 		"group.initial.rebalance.delay.ms=0", "auto.create.topics.enable=false", "log.segment.delete.delay.ms=1000",
@@ -107,7 +108,7 @@ func (r *run) dataDir(id int32) string {
 	return filepath.Join(r.Dir, fmt.Sprintf("node-%d", id), "data")
 }
 
-// round takes steps with topics and a ledger of its own, and checks them.
+// round runs cycles with its own topics and ledger, and checks them.
 func (r *run) round(ctx context.Context, number int) error {
 	w := r.world
 	if err := startAll(ctx, w.Fleet); err != nil {
@@ -164,10 +165,10 @@ func (r *run) cycles(ctx context.Context, number int) error {
 	return errors.Join(r.world.AwaitWhole(ctx), r.world.AwaitProgress(ctx))
 }
 
-// biteDeadline is how much longer than drawn a fault may last, to show an effect.
+// biteDeadline is how long a fault may be extended while it has shown no effect.
 const biteDeadline = 8 * time.Second
 
-// cycle applies one fault and waits until nothing of it is left. It reports whether the fault bit.
+// cycle applies one fault and waits until the cluster has recovered. It reports whether the fault bit.
 func (r *run) cycle(ctx context.Context, s Step) (bit bool, err error) {
 	w := r.world
 	f, err := s.Kind.draw(ctx, w, rand.New(rand.NewPCG(s.Seed, 0)))
@@ -205,7 +206,8 @@ func (r *run) cycle(ctx context.Context, s Step) (bit bool, err error) {
 	return toothless == nil, nil
 }
 
-// hold lets the fault last for as long as drawn, and longer if it has not shown an effect by then. It returns why not.
+// hold keeps the fault for its planned time, and longer if it has had no effect yet. It returns an error if there is
+// still none.
 func (r *run) hold(ctx context.Context, f *Fault, hold time.Duration) error {
 	began := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, hold+f.latency+biteDeadline)

@@ -7,10 +7,10 @@ import (
 	"time"
 )
 
-// Step is one cycle as the seed drew it.
+// Step is one planned cycle.
 type Step struct {
 	Kind FaultKind
-	Seed uint64 // of what the fault draws: its target, its size
+	Seed uint64 // for the fault's random choices, such as its target and size
 	Hold time.Duration
 }
 
@@ -19,8 +19,8 @@ const (
 	longestHold  = 3 * time.Second
 )
 
-// Schedule draws n steps. Every kind comes once in each run of as many steps as there are kinds, in an order of its own.
-// Each step has a seed of its own, so that it is the same whatever the steps before it made of theirs.
+// Schedule plans n steps. Each block of len(kinds) steps has every kind once, in random order. Each step has its own
+// seed, so it does not depend on the steps before it.
 func Schedule(seed uint64, kinds []FaultKind, n int) []Step {
 	rng := rand.New(rand.NewPCG(seed, 1))
 	var steps []Step
@@ -34,7 +34,7 @@ func Schedule(seed uint64, kinds []FaultKind, n int) []Step {
 
 func (s Step) String() string { return fmt.Sprintf("%s for %v", s.Kind.Name, ms(s.Hold)) }
 
-// describe is a schedule for people.
+// describe formats a schedule.
 func describe(steps []Step) string {
 	var lines []string
 	for i, s := range steps {

@@ -19,8 +19,8 @@ const (
 	txnEvery   = 150 * time.Millisecond // each writer and copier
 	txnTimeout = 3 * time.Second
 	txnAborts  = 0.3
-	txnLeaves  = 0.01 // of the writers' transactions are left to the timeout
-	// txnPatience is after which a client takes its transaction for lost, and another takes its place.
+	txnLeaves  = 0.01 // the fraction of transactions that writers leave to time out
+	// txnPatience is how long a client waits for its transaction before another client replaces it.
 	txnPatience = 10 * time.Second
 )
 
@@ -32,8 +32,8 @@ type txnLoad struct {
 	admin        *kadm.Client
 }
 
-// startTransactions adds them to the load: a writer of each version of the protocol, two copiers in a group, a reader, and a watch over the last
-// stable offsets.
+// startTransactions adds transactions to the load: a writer for each protocol version, two copiers in a group, a reader,
+// and a watcher of the last stable offsets.
 func (w *Workload) startTransactions(ctx, writing context.Context) error {
 	l := w.txns
 	if l == nil {
@@ -75,7 +75,7 @@ func (l *txnLoad) producerOptions(id string, version int, to Topic) []kgo.Opt {
 
 var errLeft = errors.New("the transaction is left open")
 
-// write is one producer after the other: each ends with its first error.
+// write runs one producer after another. Each ends at its first error.
 func (l *txnLoad) write(ctx, writing context.Context, version int, rng *rand.Rand) error {
 	for left := 0; writing.Err() == nil; {
 		cl, err := kgo.NewClient(l.producerOptions(fmt.Sprint(l.source.Name, "-", version, "-", left), version, l.source)...)
@@ -121,7 +121,7 @@ func (l *txnLoad) transact(ctx context.Context, cl *kgo.Client, rng *rand.Rand) 
 	return err
 }
 
-// produceWithin is ProduceSync that ends with ctx, also while a batch has no answer.
+// produceWithin is like ProduceSync, but ends with ctx even while a batch is in flight.
 func produceWithin(ctx context.Context, cl *kgo.Client, records []*kgo.Record) error {
 	answers := make(chan error, len(records))
 	for _, r := range records {
@@ -140,7 +140,8 @@ func produceWithin(ctx context.Context, cl *kgo.Client, records []*kgo.Record) e
 	return nil
 }
 
-// beCopiers is one copier after the other, of either protocol of groups and of transactions. Each ends wherever it is when its time is up.
+// beCopiers runs one copier after another, with random group and transaction protocols. Each stops abruptly when its
+// time is up.
 func (l *txnLoad) beCopiers(ctx context.Context, number int, rng *rand.Rand) error {
 	for deadline.Sleep(ctx, txnEvery) == nil {
 		version := 1 + rng.IntN(2)
@@ -197,8 +198,8 @@ func (l *txnLoad) ends(ctx context.Context) (committed, stable map[Partition]int
 	return committed, stable, err
 }
 
-// watchStable measures for how long a last stable offset stays behind. Its clock stands while the cluster takes no records in some
-// partition: then it takes no markers either.
+// watchStable measures how long a last stable offset lags. Its clock stops while any partition rejects records, because
+// markers cannot be written then either.
 func (l *txnLoad) watchStable(ctx context.Context) {
 	const every = 500 * time.Millisecond
 	acked := map[Partition]int{}
@@ -219,10 +220,11 @@ func (l *txnLoad) watchStable(ctx context.Context) {
 	}
 }
 
-// copyDeadline is within which the copiers have caught up, after the last fault and the last write.
+// copyDeadline is how long the copiers may take to catch up after the last fault and the last write.
 const copyDeadline = time.Minute
 
-// settle waits until all is copied and nothing is open, and reads both topics from their start. What is missing then, the check tells.
+// settle waits until everything is copied and no transaction is open, and then reads both topics. The check reports any
+// missing records.
 func (l *txnLoad) settle(ctx context.Context) (final txnReads, err error) {
 	waiting, cancel := context.WithTimeout(ctx, copyDeadline)
 	defer cancel()

@@ -8,10 +8,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// stableWithin is for how long a transaction may hold readers back (I40).
+// stableWithin is how long a transaction may block consumers (I40).
 const stableWithin = txnTimeout + 10*time.Second
 
-// txnBook is what the writers of transactions wanted, and what was seen while faults went on.
+// txnBook records the intent of the transactional writers, and what readers saw during the faults.
 type txnBook struct {
 	mu   sync.Mutex // guards the fields below
 	txns []bookedTxn
@@ -30,7 +30,7 @@ type txnPlace struct {
 	offset int64
 }
 
-// txnReads are the values that a reader of committed records was given.
+// txnReads holds the values that a read_committed consumer received.
 type txnReads map[txnPlace]string
 
 func txnValue(number, record int) string { return fmt.Sprint(number, "/", record) }
@@ -41,7 +41,7 @@ func (reads txnReads) add(r *kgo.Record) {
 	}
 }
 
-// values counts how often a topic has each.
+// values counts the occurrences of each value in a topic.
 func (reads txnReads) values(topic string) map[string]int {
 	counts := map[string]int{}
 	for at, value := range reads {

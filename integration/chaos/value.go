@@ -11,8 +11,8 @@ type ID struct{ Stream, Seq int32 }
 
 func (id ID) String() string { return fmt.Sprintf("%d/%d", id.Stream, id.Seq) }
 
-// Value is the record's content. It is a function of the ID, so that a changed byte shows, and of varying length, so that
-// batches have varying borders.
+// Value is the record's content. It is a function of the ID, so that a changed byte shows, and of varying length, so
+// that batches have varying boundaries.
 func (id ID) Value() []byte {
 	mix := uint32(id.Stream)*2654435761 ^ uint32(id.Seq)*2246822519
 	v := fmt.Appendf(nil, "%d/%d/", id.Stream, id.Seq)

@@ -14,12 +14,12 @@ import (
 	"github.com/chronik-stream/chronik/integration/fleet"
 )
 
-// wholeDeadline is within which a cluster that nothing disturbs any more has to be whole. A wiped node takes longest: all its
-// replicas are copied.
+// wholeDeadline is how long a cluster may take to recover after a fault has healed. A wiped node takes longest, because
+// all its replicas are copied.
 const wholeDeadline = 60 * time.Second
 
-// AwaitWhole waits until nothing of a fault is left: every node runs, all vote, and every partition has a leader and all
-// its replicas in sync. A node that ended by itself is an error at once.
+// AwaitWhole waits until the cluster has recovered: every node runs and votes, and every partition has a leader and a
+// full ISR. It fails at once if a node has exited by itself.
 func (w *World) AwaitWhole(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, wholeDeadline)
 	defer cancel()
@@ -63,7 +63,7 @@ func (w *World) whole(ctx context.Context) error {
 	return nil
 }
 
-// ids are those of all nodes.
+// ids returns the ids of all nodes.
 func (w *World) ids() []int32 {
 	var all []int32
 	for _, n := range w.Fleet.Nodes() {
@@ -72,10 +72,10 @@ func (w *World) ids() []int32 {
 	return all
 }
 
-// replicas of every partition of the load.
+// replicas is the replication factor of the load's topics.
 func (w *World) replicas() int { return min(3, len(w.Fleet.Nodes())) }
 
-// progressDeadline is within which every client makes progress once the faults have healed (I47).
+// progressDeadline is how long a client may take to make progress after the faults have healed (I47).
 const progressDeadline = 30 * time.Second
 
 // AwaitProgress waits for an acknowledgement in every partition that comes after the call.
@@ -118,7 +118,7 @@ func (w *World) AwaitApplied(ctx context.Context) error {
 	})
 }
 
-// flushMode of the load's topics, by number: both are under test in every run.
+// flushMode returns the flush mode of a load topic, so that every run tests both modes.
 func flushMode(topic int) string { return []string{"sync", "os"}[topic%2] }
 
 // CreateTopics makes the topics of the load.
@@ -166,7 +166,7 @@ func (w *World) withAdmin(ctx context.Context, do func(context.Context, *kadm.Cl
 	return do(ctx, kadm.NewClient(cl))
 }
 
-// state is what every node says of itself and the load's topics, for a failure's message.
+// state describes every node and the load's topics, for a failure message.
 func (w *World) state(ctx context.Context) string {
 	var b strings.Builder
 	for _, n := range w.Fleet.Nodes() {

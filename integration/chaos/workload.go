@@ -13,10 +13,10 @@ import (
 	"github.com/chronik-stream/chronik/internal/deadline"
 )
 
-// The pace of the load: enough that every fault meets records under way, little enough that two cores carry three brokers,
-// their clients and the checks.
+// The pace of the load. It is high enough that every fault meets records in flight, and low enough that two cores can
+// run three brokers, their clients and the checks.
 const (
-	writeEvery   = 20 * time.Millisecond // each stream, a burst
+	writeEvery   = 20 * time.Millisecond // between the bursts of a stream
 	burst        = 3                     // records, of an idempotent stream
 	probeEvery   = 150 * time.Millisecond
 	maxBuffered  = 20_000 // records that wait in an idempotent producer, about a minute's
@@ -46,14 +46,14 @@ type Workload struct {
 	seeds  []string
 	topics []Topic
 
-	writing, reading context.CancelFunc // end the writers, and all
+	writing, reading context.CancelFunc // stop the writers, and all clients
 	writers, readers errgroup.Group
 	closing          []func()
 	admin            *adminLoad
 	txns             *txnLoad
 
 	mu  sync.Mutex // guards rng
-	rng *rand.Rand // from which each client gets a source of chance of its own
+	rng *rand.Rand // seeds each client's own random source
 }
 
 // StartWorkload begins to write to, read from and administer the topics, which exist. It ends with Drain and Stop.
@@ -74,7 +74,7 @@ func StartWorkload(ctx context.Context, seeds []string, topics, transacted []Top
 	return w, nil
 }
 
-// router is a client that is closed with the workload.
+// router returns a client that is closed with the workload.
 func (w *Workload) router() (*router, error) {
 	var names []string
 	for _, t := range w.topics {
@@ -87,14 +87,14 @@ func (w *Workload) router() (*router, error) {
 	return r, err
 }
 
-// chance is a source of chance for one goroutine.
+// chance returns a random source for one goroutine.
 func (w *Workload) chance() *rand.Rand {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return rand.New(rand.NewPCG(w.rng.Uint64(), w.rng.Uint64()))
 }
 
-// Drain ends the writers and waits until every record of an idempotent producer has its answer.
+// Drain stops the writers and waits until every record of an idempotent producer has a result.
 func (w *Workload) Drain(ctx context.Context) error {
 	w.writing()
 	done := make(chan error, 1)
@@ -135,13 +135,13 @@ func (w *Workload) startWriters(ctx, writing context.Context) error {
 	return nil
 }
 
-// writeOnce writes the records of one stream, one at a time and each one time.
+// writeOnce writes the records of one stream, one at a time and without retries.
 func (w *Workload) writeOnce(ctx, writing context.Context, r *router, kind Kind, p Partition) {
 	acks := map[Kind]int16{Once: -1, Leader: 1}[kind]
 	stream := w.ledger.Open(kind, p)
 	for deadline.Sleep(writing, writeEvery) == nil {
 		if _, _, ok := r.leader(p); !ok {
-			_ = r.refresh(writing) // it is tried again
+			_ = r.refresh(writing) // the next round retries
 			continue
 		}
 		id := w.ledger.Begin(stream)
@@ -153,8 +153,8 @@ func (w *Workload) writeOnce(ctx, writing context.Context, r *router, kind Kind,
 	}
 }
 
-// writeIdempotent writes bursts to all partitions of a topic until writing ends, and then waits for the last answers. The
-// client sends again for as long as ctx lives, so an error that it gives up with is a fault of the cluster.
+// writeIdempotent writes bursts to all partitions of a topic until writing ends, and then waits for the last answers.
+// The client retries until ctx ends, so any final error is a bug in the cluster.
 func (w *Workload) writeIdempotent(ctx, writing context.Context, t Topic) error {
 	cl, err := kgo.NewClient(append(clientOptions(w.seeds), kgo.DefaultProduceTopic(t.Name),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.RequiredAcks(kgo.AllISRAcks()), kgo.StopProducerOnDataLossDetected(),

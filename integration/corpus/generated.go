@@ -15,8 +15,8 @@ const (
 	commonWords       = 20_000
 )
 
-// Generated is a set that is made up, and the same each time. Its packages have one to five subjects, and their
-// descriptions words of these among common ones, so that who searches for the words of a description finds its subjects.
+// Generated returns a deterministic synthetic set. Each package has one to five subjects, and its description mixes
+// their words with common ones, so a search for a description finds related packages.
 func Generated() Set {
 	rng := rand.New(rand.NewPCG(1, 2))
 	set := Set{Origin: fmt.Sprintf("%d generated packages (no package lists of apt here)", generatedPackages)}
@@ -42,7 +42,7 @@ func Generated() Set {
 	return set
 }
 
-// often draws a number below n, small ones far more often than large ones, as words are in texts.
+// often returns a random number below n, with small ones far more frequent, like words in text.
 func often(rng *rand.Rand, n int) int { return int(math.Pow(float64(n), rng.Float64())) - 1 }
 
 // word spells a number with syllables.

@@ -5,10 +5,10 @@ import (
 	"time"
 )
 
-// linesBegin is in the past on any machine: a broker refuses records from the future.
+// linesBegin is in the past on any machine, because a broker rejects records from the future.
 var linesBegin = time.Date(2025, 1, 1, 0, 0, 0, 0, time.UTC)
 
-// LineTime is when line i was written, if a record says so: a second after the one before.
+// LineTime returns the timestamp of line i, which is one second after the previous line.
 func LineTime(i int) time.Time { return linesBegin.Add(time.Duration(i) * time.Second) }
 
 // JSONFields are the seven fields of JSONLine, as a topic's search.fields.
@@ -42,5 +42,5 @@ func TextLine(i int) []byte {
 	return fmt.Appendf(nil, "%ssystemd[1]: Started Session %d of user %s.", head, h%100000, []string{"root", "deploy", "www"}[h>>4%3])
 }
 
-// scatter makes neighbours differ in all their digits, and no two numbers below 2^32 alike.
+// scatter is a bijection on numbers below 2^32 that makes neighbors differ in all digits.
 func scatter(i int) uint32 { return uint32(i) * 2654435761 }

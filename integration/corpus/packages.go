@@ -48,10 +48,10 @@ type Set struct {
 	Packages []Package
 }
 
-// fewPackages are so few that apt knows only what is installed here.
+// fewPackages is the count below which apt knows only the installed packages.
 const fewPackages = 20_000
 
-// Packages returns what apt knows, in its order, and where it knows too little a generated set of the same kind.
+// Packages returns apt's package list in its order, or a generated set if that list is too short.
 func Packages(ctx context.Context) (Set, error) {
 	out, err := exec.CommandContext(ctx, "apt-cache", "dumpavail").Output()
 	switch {
@@ -75,7 +75,7 @@ func Packages(ctx context.Context) (Set, error) {
 // maxStanzaLine is far above the longest list of dependencies.
 const maxStanzaLine = 1 << 20
 
-// readPackages reads stanzas of "Name: value" lines. A line that begins with a space goes on with the value before it.
+// readPackages reads stanzas of "Name: value" lines. A line that begins with a space continues the previous value.
 func readPackages(r io.Reader) ([]Package, error) {
 	var list []Package
 	stanza, last := map[string]string{}, ""

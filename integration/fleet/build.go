@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 )
 
-// Build builds the broker of the module at root into dir and returns the binary's path. CHRONIK_BIN names one to take instead.
+// Build builds the broker of the module at root into dir and returns the binary's path. CHRONIK_BIN overrides it.
 func Build(ctx context.Context, root, dir string) (string, error) {
 	if given := os.Getenv("CHRONIK_BIN"); given != "" {
 		return filepath.Abs(given)

@@ -13,14 +13,14 @@ import (
 
 const (
 	chunkBytes  = 16 << 10
-	chunksAhead = 64 // that a direction holds for its reader, as the buffers of a real socket would
+	chunksAhead = 64 // the chunks that one direction buffers, like a real socket
 	dialTimeout = 5 * time.Second
 )
 
-// connection is one that a node opened to another, with a socket to each end.
+// connection is a proxied connection between two nodes, with a socket to each.
 type connection struct {
 	links          *Links
-	from, to       int32  // who opened it, to whom
+	from, to       int32  // the dialing node and the target node
 	source, target string // the IP it comes from, the address it goes to
 	there, back    *gate
 
@@ -63,8 +63,8 @@ func (c *connection) run() {
 	halves.Wait()
 }
 
-// reach connects to the target once a handshake would get through: both directions must let it pass. A dialer that has
-// given up by then is forgotten, as its SYN would be.
+// reach connects to the target once both directions would let a handshake through. If the dialer has given up by then,
+// the connection is dropped, as its SYN would be.
 func (c *connection) reach(gone <-chan struct{}) *net.TCPConn {
 	if !c.there.pass(0, time.Now(), c.done, gone) || !c.back.pass(0, time.Now(), c.done, gone) {
 		return nil
@@ -83,8 +83,8 @@ func (c *connection) reach(gone <-chan struct{}) *net.TCPConn {
 	return c.answerer
 }
 
-// dialFrom connects from the IP of the node that dialed, so that the target sees who it is. The port is chosen when the
-// target is known: a plain bind wants one that no connection to anywhere has used of late, and they run out.
+// dialFrom connects from the dialing node's IP, so that the target can identify it. The kernel chooses the port at
+// connect time. A plain bind would need a port that no recent connection has used, and those run out.
 func dialFrom(ip, target string) (net.Conn, error) {
 	d := net.Dialer{Timeout: dialTimeout, LocalAddr: &net.TCPAddr{IP: net.ParseIP(ip)}}
 	d.Control = func(_, _ string, raw syscall.RawConn) error {
@@ -97,8 +97,8 @@ func dialFrom(ip, target string) (net.Conn, error) {
 	return d.Dial("tcp", target)
 }
 
-// read turns a stream into chunks until it ends. A reader ahead of its gate by chunksAhead stops reading, and the sender's
-// window fills.
+// read turns a stream into chunks until it ends. It stops reading when it is chunksAhead ahead of its gate, so the
+// sender's window fills.
 func (c *connection) read(from *net.TCPConn, to chan<- chunk) {
 	buf := make([]byte, chunkBytes)
 	for {
@@ -134,7 +134,7 @@ func (c *connection) write(to *net.TCPConn, through *gate, from <-chan chunk) {
 		}
 		switch {
 		case piece.err == io.EOF:
-			_ = to.CloseWrite() // the other direction may live on
+			_ = to.CloseWrite() // the other direction may stay open
 			return
 		case piece.err != nil:
 			c.end(true)
@@ -147,7 +147,7 @@ func (c *connection) write(to *net.TCPConn, through *gate, from <-chan chunk) {
 	}
 }
 
-// end closes both sockets, by a reset if so asked.
+// end closes both sockets, with a reset if hard is set.
 func (c *connection) end(hard bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

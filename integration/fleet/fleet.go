@@ -11,29 +11,29 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// Options says what a fleet is made of.
+// Options configures a fleet.
 type Options struct {
 	Binary string // the broker
-	Dir    string // data and logs; it stays the caller's to remove
+	Dir    string // for data and logs; the caller removes it
 	Nodes  int    // default 3
 	// Settings are broker configs of every node, each "key=value".
 	Settings []string
 	// Flags are further arguments of every node.
 	Flags []string
-	// Direct leaves the proxy out: full speed, and links that cannot be broken.
+	// Direct omits the proxy, which gives full speed but no network faults.
 	Direct bool
-	// DataDir says where a node keeps its data. Default: node-N/data in Dir.
+	// DataDir returns a node's data directory. Default: node-N/data in Dir.
 	DataDir func(id int32) string
 }
 
-// Fleet is a cluster of processes. Its methods may be called from several goroutines, those of one node from one at a time.
+// Fleet is a cluster of processes. Its methods are safe for concurrent use, but those of one Node are not.
 type Fleet struct {
 	options Options
 	links   *Links // nil if Direct
 	nodes   []*Node
 }
 
-// New chooses the addresses of all nodes, which stay theirs from one life to the next. It starts nothing.
+// New chooses the addresses of all nodes, which they keep across restarts. It starts nothing.
 func New(o Options) (*Fleet, error) {
 	if o.Nodes == 0 {
 		o.Nodes = 3
@@ -79,8 +79,8 @@ func (f *Fleet) newNode(id int32) (*Node, error) {
 	return n, nil
 }
 
-// Start starts every node that does not run, and returns when all are ready. All at once: a cluster that has never been
-// serves only when enough nodes have met.
+// Start starts all stopped nodes and waits until they are ready. It starts them together, because a new cluster serves
+// only after enough nodes have met.
 func (f *Fleet) Start(ctx context.Context) error {
 	var all errgroup.Group
 	for _, n := range f.nodes {
@@ -91,7 +91,7 @@ func (f *Fleet) Start(ctx context.Context) error {
 	return all.Wait()
 }
 
-// Stop asks every node that runs for a controlled shutdown and waits for all. One that does not end by itself is an error.
+// Stop shuts down all running nodes gracefully and waits for them. A node that has to be killed is an error.
 func (f *Fleet) Stop(ctx context.Context) error {
 	var all errgroup.Group
 	for _, n := range f.nodes {
@@ -117,13 +117,13 @@ func (f *Fleet) Close() error {
 	return errors.Join(errs...)
 }
 
-// Nodes are all of them, by id.
+// Nodes returns all nodes, by id.
 func (f *Fleet) Nodes() []*Node { return f.nodes }
 
-// Node is the one with an id from 1 on.
+// Node returns a node by its id, which starts at 1.
 func (f *Fleet) Node(id int32) *Node { return f.nodes[id-1] }
 
-// Others are all nodes but one.
+// Others returns all nodes except one.
 func (f *Fleet) Others(id int32) []*Node {
 	var others []*Node
 	for _, n := range f.nodes {
@@ -137,7 +137,7 @@ func (f *Fleet) Others(id int32) []*Node {
 // Links is the network between the nodes; nil if Direct.
 func (f *Fleet) Links() *Links { return f.links }
 
-// Bootstrap is where clients may begin.
+// Bootstrap returns the bootstrap addresses for clients.
 func (f *Fleet) Bootstrap() []string {
 	var addresses []string
 	for _, n := range f.nodes {
@@ -146,7 +146,7 @@ func (f *Fleet) Bootstrap() []string {
 	return addresses
 }
 
-// gossip is what a node is told to join.
+// gossip returns the value of --join.
 func (f *Fleet) gossip() string {
 	var addresses []string
 	for _, n := range f.nodes {

@@ -8,7 +8,7 @@ import (
 
 // Condition is how bytes travel in one direction between two nodes. The zero value is a good network.
 type Condition struct {
-	Cut    bool          // nothing arrives; connections stay half open, and what was sent arrives when the cut has healed
+	Cut    bool          // nothing arrives; connections stay half open, and buffered data arrives after healing
 	Refuse bool          // with Cut: new connections are reset instead of hanging
 	Delay  time.Duration // between the sending and the arrival of a byte
 	Rate   int64         // bytes a second; 0 has no limit
@@ -17,7 +17,7 @@ type Condition struct {
 // Traffic counts what happened in one direction. Chunks are pieces as they were read from a socket.
 type Traffic struct {
 	Bytes   int64 // that arrived
-	Held    int64 // chunks and new connections that met a cut
+	Held    int64 // chunks and new connections that a cut blocked
 	Refused int64 // connections that were reset because of a cut
 	Slowed  int64 // chunks that had to wait for Delay or Rate
 }
@@ -27,7 +27,7 @@ type gate struct {
 	mu        sync.Mutex // guards the fields below
 	condition Condition
 	changed   chan struct{} // closed and replaced when the condition changes
-	free      time.Time     // when the link has sent all that it was given, at its Rate
+	free      time.Time     // when the link will have sent all queued bytes at its Rate
 
 	bytes, held, refused, slowed atomic.Int64
 }
@@ -91,7 +91,7 @@ func (g *gate) pass(n int, sent time.Time, done, gone <-chan struct{}) bool {
 	}
 }
 
-// wait is how long n bytes still travel under the present condition.
+// wait returns how much longer n bytes are delayed under the current condition.
 func (g *gate) wait(n int, sent time.Time) (wait time.Duration, changed <-chan struct{}, cut bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -24,7 +24,7 @@ type Links struct {
 
 type direction struct{ from, to int32 }
 
-// door is where others knock to reach a node.
+// door is the proxy through which other nodes reach a node.
 type door struct {
 	address  string // of the proxy
 	target   string // of the node
@@ -75,7 +75,7 @@ func (l *Links) listen(id int32) error {
 	return nil
 }
 
-// down shuts the door of a node that has ended, so that dialing it is refused as it would be without a proxy.
+// down closes the proxy of a stopped node, so that connections to it are refused as they would be without a proxy.
 func (l *Links) down(id int32) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -113,7 +113,7 @@ func (l *Links) accept(target int32, address string, listener net.Listener) {
 	for {
 		conn, err := listener.Accept()
 		if err != nil {
-			return // the door was shut
+			return // the proxy was closed
 		}
 		host, _, _ := net.SplitHostPort(conn.RemoteAddr().String())
 		l.mu.Lock()
@@ -128,7 +128,7 @@ func (l *Links) accept(target int32, address string, listener net.Listener) {
 	}
 }
 
-// carry serves one connection, unless the cut that it meets refuses it.
+// carry serves one connection, unless a cut refuses it.
 func (l *Links) carry(conn *net.TCPConn, host string, from, target int32, address string) {
 	there, back := l.gate(from, target), l.gate(target, from)
 	for _, g := range []*gate{there, back} {
@@ -174,7 +174,7 @@ func (l *Links) SetBoth(a, b int32, c Condition) {
 	l.Set(b, a, c)
 }
 
-// Heal makes every link good again.
+// Heal repairs all links.
 func (l *Links) Heal() {
 	l.mu.Lock()
 	gates := make([]*gate, 0, len(l.gates))
@@ -187,7 +187,7 @@ func (l *Links) Heal() {
 	}
 }
 
-// Traffic tells what has happened from one node to another.
+// Traffic returns the counters for one direction between two nodes.
 func (l *Links) Traffic(from, to int32) Traffic { return l.gate(from, to).traffic() }
 
 // Reset breaks every connection between two nodes and returns how many there were.
@@ -204,7 +204,7 @@ func (l *Links) Reset(a, b int32) int {
 	return n
 }
 
-// Connections counts those that are open.
+// Connections returns the number of open connections.
 func (l *Links) Connections() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()

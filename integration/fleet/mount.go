@@ -6,7 +6,7 @@ import (
 	"syscall"
 )
 
-// MountSmall makes dir a file system of its own, in memory, that is full after the given number of bytes. It needs root.
+// MountSmall mounts a tmpfs of the given size at dir. It needs root.
 func MountSmall(dir string, bytes int64) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
@@ -17,7 +17,7 @@ func MountSmall(dir string, bytes int64) error {
 	return nil
 }
 
-// Unmount removes it with all that it holds. A process that still uses it keeps it alive until it ends.
+// Unmount removes such a file system and its content. It stays alive while a process uses it.
 func Unmount(dir string) error {
 	if err := syscall.Unmount(dir, syscall.MNT_DETACH); err != nil {
 		return fmt.Errorf("unmount %s: %w", dir, err)

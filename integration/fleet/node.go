@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// Node is one place in the fleet: its addresses and its data directory, and the process that lives there now, if any.
+// Node is a member of the fleet: its addresses, its data directory, and its current process, if any.
 type Node struct {
 	ID      int32
 	IP      string // 127.0.0.ID
@@ -28,10 +28,10 @@ type Node struct {
 	process       atomic.Pointer[life]
 }
 
-// life is a process and the goroutine that shuts the node's door when it ends.
+// life is a process and the goroutine that closes the node's proxy when it exits.
 type life struct {
 	*Process
-	watched chan struct{} // closed when the door is shut
+	watched chan struct{} // closed after the proxy is
 	readyIn time.Duration
 }
 
@@ -43,7 +43,7 @@ func (n *Node) Start(ctx context.Context) error {
 	return n.AwaitReady(ctx)
 }
 
-// Launch starts the process and does not wait for it. It must not run yet.
+// Launch starts the process and does not wait for it. The node must be stopped.
 func (n *Node) Launch() error {
 	if n.Running() {
 		return errors.New("it runs already")
@@ -109,7 +109,7 @@ func (n *Node) AwaitReady(ctx context.Context) error {
 	return nil
 }
 
-// Running reports whether there is a process, be it ready or paused.
+// Running reports whether the process exists, even if it is starting or paused.
 func (n *Node) Running() bool {
 	l := n.process.Load()
 	if l == nil {
@@ -123,7 +123,7 @@ func (n *Node) Running() bool {
 	}
 }
 
-// Process is the present life, or the last one; nil before the first.
+// Process returns the current or last process, or nil before the first start.
 func (n *Node) Process() *Process {
 	if l := n.process.Load(); l != nil {
 		return l.Process
@@ -134,7 +134,7 @@ func (n *Node) Process() *Process {
 // Lives counts the starts.
 func (n *Node) Lives() int { return n.lives }
 
-// watched is closed when nothing of the latest life is left.
+// watched is closed when the latest process has been cleaned up.
 func (n *Node) watched() <-chan struct{} {
 	if l := n.process.Load(); l != nil {
 		return l.watched
@@ -144,7 +144,7 @@ func (n *Node) watched() <-chan struct{} {
 	return none
 }
 
-// Kill ends the process by SIGKILL and waits until its door is shut.
+// Kill sends SIGKILL and waits until the node's proxy is closed.
 func (n *Node) Kill() error {
 	if err := n.process.Load().Kill(); err != nil {
 		return fmt.Errorf("kill node %d: %w", n.ID, err)
@@ -153,7 +153,7 @@ func (n *Node) Kill() error {
 	return nil
 }
 
-// Stop asks for a controlled shutdown, and says so if the node did not end by it with exit code 0.
+// Stop shuts the node down gracefully. It fails unless the exit code is 0.
 func (n *Node) Stop(ctx context.Context) error {
 	if err := n.process.Load().Terminate(ctx); err != nil {
 		return fmt.Errorf("stop node %d: %w\n%s", n.ID, err, n.LogTail(20))
@@ -174,11 +174,11 @@ func (n *Node) Pause() error {
 	return Eventually(ctx, p.stopped)
 }
 
-// Resume lets a paused process go on.
+// Resume continues a paused process.
 func (n *Node) Resume() error { return n.process.Load().Signal(syscall.SIGCONT) }
 
-// Wipe empties the data directory of a node that does not run, as a new disk would. The directory itself stays: it may be
-// a mount.
+// Wipe empties the data directory of a stopped node, like a disk replacement. The directory itself stays, because it may
+// be a mount point.
 func (n *Node) Wipe() error {
 	if n.Running() {
 		return fmt.Errorf("node %d runs: its data are not to be wiped", n.ID)
@@ -198,7 +198,7 @@ func (n *Node) PartitionDir(topic string, partition int32) string {
 	return filepath.Join(n.DataDir, "log", fmt.Sprintf("%s-%d", topic, partition))
 }
 
-// LogTail is the end of the latest life's log, for a failure's message.
+// LogTail returns the end of the latest process's log, for a failure message.
 func (n *Node) LogTail(lines int) string {
 	if p := n.Process(); p != nil {
 		return fmt.Sprintf("node %d, end of %s:\n%s", n.ID, filepath.Base(p.Log()), p.LogTail(lines))

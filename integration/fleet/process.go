@@ -14,10 +14,10 @@ import (
 	"time"
 )
 
-// readyPrefix begins the line on stdout by which a node says that it serves.
+// readyPrefix begins the line that a node prints when it is ready.
 const readyPrefix = "chronik ready "
 
-// Process is one life of a node.
+// Process is one run of a node.
 type Process struct {
 	cmd   *exec.Cmd
 	log   string
@@ -80,7 +80,7 @@ func (p *Process) AwaitReady(ctx context.Context) (map[string]string, error) {
 
 var errEnded = errors.New("the process has ended")
 
-// Signal sends one. A process that has ended is an error.
+// Signal sends a signal. It fails if the process has exited.
 func (p *Process) Signal(s syscall.Signal) error { return p.cmd.Process.Signal(s) }
 
 // stopped is nil when a SIGSTOP has reached every thread.
@@ -94,7 +94,7 @@ func (p *Process) stopped() error {
 		if err != nil {
 			continue // it has ended
 		}
-		// PID (NAME) STATE …, and the name may hold anything.
+		// The format is PID (NAME) STATE …, and the name may contain anything.
 		if after := text[bytes.LastIndexByte(text, ')')+1:]; !bytes.HasPrefix(after, []byte(" T")) {
 			return errors.New("a thread still runs")
 		}
@@ -102,7 +102,7 @@ func (p *Process) stopped() error {
 	return nil
 }
 
-// Kill ends the process at once, as a power cut would end it for everything but the page cache, and reaps it.
+// Kill sends SIGKILL and reaps the process. Unlike a power failure, this keeps the page cache.
 func (p *Process) Kill() error {
 	if err := p.cmd.Process.Kill(); err != nil && !errors.Is(err, os.ErrProcessDone) {
 		return err
@@ -111,11 +111,11 @@ func (p *Process) Kill() error {
 	return nil
 }
 
-// quitTime is what a process has to write down what its goroutines do.
+// quitTime is how long a process gets to dump its goroutines.
 const quitTime = 3 * time.Second
 
-// Terminate asks for a controlled shutdown and returns what the process ended with. When ctx ends first, the process is
-// made to log its goroutines (SIGQUIT) and is killed.
+// Terminate shuts the process down gracefully and returns its exit status. If ctx ends first, it dumps the process's
+// goroutines (SIGQUIT) and kills it.
 func (p *Process) Terminate(ctx context.Context) error {
 	if err := p.Signal(syscall.SIGTERM); err != nil {
 		return err
@@ -139,7 +139,7 @@ func (p *Process) Terminate(ctx context.Context) error {
 // Done is closed when the process has ended.
 func (p *Process) Done() <-chan struct{} { return p.done }
 
-// Err is what the process ended with; nil while it runs.
+// Err returns the exit status, or nil while the process runs.
 func (p *Process) Err() error {
 	select {
 	case <-p.done:

@@ -13,7 +13,7 @@ import (
 // startTimeout allows for a JVM on a busy machine, and for the recovery of a large log.
 const startTimeout = 2 * time.Minute
 
-// Spec says how to run one node: `chronik serve`, or another broker behind a script that takes the same flags.
+// Spec describes how to run one node: `chronik serve`, or another broker behind a script that takes the same flags.
 type Spec struct {
 	// Program is the binary, after any wrapper such as prlimit.
 	Program []string
@@ -45,7 +45,7 @@ func (s *Spec) Start(ctx context.Context, logPath string) (p *Process, err error
 	defer cancel()
 	ready, err := p.AwaitReady(ctx)
 	if err != nil {
-		_ = p.Kill() // the first error says more
+		_ = p.Kill() // the first error is more useful
 		return p, fmt.Errorf("%w\n%s", err, p.LogTail(20))
 	}
 	s.Kafka, s.HTTP = cmp.Or(ready["kafka"], s.Kafka), cmp.Or(ready["http"], s.HTTP)

@@ -56,7 +56,7 @@ const (
 
 const voter = "voter" // a server's suffrage
 
-// Raft is what a node says about the metadata log.
+// Raft is a node's view of the metadata log.
 type Raft struct {
 	State        string `json:"state"`
 	Term         uint64 `json:"term"`
@@ -78,8 +78,8 @@ func nodeOf(server string) (int32, bool) {
 	return int32(id), err == nil
 }
 
-// Controller is the node that leads the metadata log: of those that say so of themselves the one with the highest term,
-// as one that is cut off may not know better.
+// Controller returns the leader of the metadata log. If several nodes claim to lead, the highest term wins, because a
+// partitioned node may be out of date.
 func (f *Fleet) Controller(ctx context.Context) (id int32, term uint64, err error) {
 	for _, n := range f.nodes {
 		if !n.Running() {
@@ -115,7 +115,7 @@ func (f *Fleet) Voters(ctx context.Context) ([]int32, error) {
 	return voters, nil
 }
 
-// Check is `chronik status --check` at a node: nil when an operator may go on to the next one.
+// Check runs `chronik status --check` against a node. It returns nil when an operator may proceed to the next node.
 func (n *Node) Check(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
@@ -126,7 +126,7 @@ func (n *Node) Check(ctx context.Context) error {
 	return nil
 }
 
-// Partition is what a node says about one partition; offsets are -1 if it has no replica.
+// Partition is a node's view of one partition. Offsets are -1 if it has no replica.
 type Partition struct {
 	Partition     int32   `json:"partition"`
 	Leader        int32   `json:"leader"`
@@ -148,8 +148,8 @@ func (n *Node) Topic(ctx context.Context, topic string) ([]Partition, error) {
 	return detail.Partition, nil
 }
 
-// Topic asks every node that runs, and for each partition believes the one with the highest leader epoch; of those, the
-// leader itself.
+// Topic asks every running node. For each partition it returns the view with the highest leader epoch, preferring the
+// leader's own.
 func (f *Fleet) Topic(ctx context.Context, topic string) ([]Partition, error) {
 	best := map[int32]Partition{}
 	var errs []error
@@ -180,7 +180,7 @@ func (f *Fleet) Topic(ctx context.Context, topic string) ([]Partition, error) {
 	return all, nil
 }
 
-// Eventually asks again and again until cond is nil. When ctx ends first it returns what cond said last.
+// Eventually polls cond until it returns nil. If ctx ends first, it returns the last error of cond.
 func Eventually(ctx context.Context, cond func() error) error {
 	tick := time.NewTicker(pollEvery)
 	defer tick.Stop()
@@ -189,7 +189,7 @@ func Eventually(ctx context.Context, cond func() error) error {
 		switch said := cond(); {
 		case said == nil:
 			return nil
-		case err == nil || ctx.Err() == nil: // a try that was cut short says nothing
+		case err == nil || ctx.Err() == nil: // ignore an attempt that the deadline interrupted
 			err = said
 		}
 		select {

@@ -1,7 +1,7 @@
-// Package parity asks Apache Kafka and Chronik the same questions and compares their answers, field by field.
+// Package parity sends the same requests to Apache Kafka and Chronik, and compares their responses field by field.
 //
-// Both brokers run beside each other, get the same requests in the same order, each API in its oldest and in its newest common
-// version, and have to come to the same answers: codes, configs, offsets, records, and what is null or empty. Only what cannot
-// be equal is left out (see compare_test.go): drawn ids, addresses, times, and the words of an error. Everything else that differs
-// stands in one table, known, with its reason. A row of it that no difference needs any more fails, too.
+// Both brokers get the same requests in the same order, with each API in its oldest and newest common version. Error
+// codes, configs, offsets, records, and null or empty values must match. Only values that cannot be equal are ignored
+// (see compare_test.go): random ids, addresses, times and error messages. Every other difference must be listed in the
+// table known, with its reason. An unused row of that table also fails the test.
 package parity

@@ -14,7 +14,7 @@ import (
 // maxTrace is how many lines a round keeps.
 const maxTrace = 200
 
-// traced are the lines that tell of errors and of new leaders.
+// traced matches the log lines about errors and new leaders.
 var traced = regexp.MustCompile(`^(produce request failed|produced .*\([A-Z_]+:|retrying request|metadata update triggered|moving producing partition)`)
 
 // clientLog is a kgo.Logger, because franz-go reports the errors that it retries only in its log. TestRestartThatHurts

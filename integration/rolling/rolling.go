@@ -1,7 +1,7 @@
-// Package rolling measures what producers notice while something restarts the nodes of a cluster, and judges it by one bar: acks=all is never
-// refused, nothing acknowledged is lost, and the longest wait for an acknowledgement is at most MaxGap at p99.
+// Package rolling measures what producers see during a rolling restart. It passes if acks=all is never rejected, no
+// acknowledged record is lost, and the p99 of the longest wait for an acknowledgment is at most MaxGap.
 //
-// It knows a cluster by its Kafka addresses alone, so the same load runs beside systemd, compose and Kubernetes.
+// It needs only the cluster's Kafka addresses, so the same load runs against systemd, compose and Kubernetes.
 package rolling
 
 import (
@@ -17,28 +17,28 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// MaxGap is the bar for the time between two acknowledgements of a partition.
+// MaxGap is the limit for the time between two acknowledgments of a partition.
 const MaxGap = 500 * time.Millisecond
 
 const (
 	partitions = 6                     // so that each of three nodes leads some
 	pace       = 20 * time.Millisecond // between two records of a partition
-	patience   = time.Minute           // for whatever the cluster is asked
+	patience   = time.Minute           // for any request to the cluster
 	clock      = "15:04:05.000"        // as fine as the logs of the nodes
 )
 
 // Result is what the producer has seen.
 type Result struct {
 	Acknowledged int             // records
-	Lost         int             // of those: not found at their offsets afterwards
-	Refusals     int             // answers NOT_ENOUGH_REPLICAS and NOT_ENOUGH_REPLICAS_AFTER_APPEND, which the producer has retried
+	Lost         int             // acknowledged records that were not found at their offsets afterward
+	Refusals     int             // responses with NOT_ENOUGH_REPLICAS or NOT_ENOUGH_REPLICAS_AFTER_APPEND, which the producer retried
 	Gaps         []time.Duration // for each round, the longest time that any partition went without an acknowledgement
-	Trace        []string        // of the rounds with a gap above MaxGap: when it was, and what the client went through
+	Trace        []string        // the time and the client's log for each round with a gap above MaxGap
 }
 
-// Measure calls restart rounds times, while franz-go writes to a new topic of three replicas, with its defaults (acks=all, idempotent) and any
-// options, which also apply to the clients that create and read the topic.
-// restart returns when its nodes serve again. An error means that there is no result; Check judges one.
+// Measure calls restart rounds times, while franz-go writes to a new topic of three replicas, with its defaults
+// (acks=all, idempotent) and any options, which also apply to the clients that create and read the topic. restart
+// returns when its nodes serve again. An error means that there is no result; Check evaluates a result.
 func Measure(ctx context.Context, brokers []string, rounds int, restart func(round int) error, options ...kgo.Opt) (r Result, err error) {
 	if rounds < 1 {
 		return r, errors.New("a measurement takes at least one round")
@@ -93,8 +93,8 @@ func create(ctx context.Context, brokers []string, topic string, options ...kgo.
 	return err
 }
 
-// missing counts the records of the ledger in whose place the topic has others. The producer is still writing, so a log that was cut grows over
-// every place again. It empties the ledger.
+// missing counts the ledger's records whose offsets now hold other records. The producer is still writing, so a
+// truncated log grows over every offset again. It empties the ledger.
 func missing(ctx context.Context, brokers []string, topic string, ledger map[place]string, options ...kgo.Opt) (lost int, err error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
@@ -124,7 +124,7 @@ func (r Result) Gap(percent int) time.Duration {
 	return slices.Sorted(slices.Values(r.Gaps))[(len(r.Gaps)*percent+99)/100-1]
 }
 
-// Check says where the result misses the bar.
+// Check returns an error if the result misses a limit.
 func (r Result) Check() error {
 	var misses []string
 	if r.Refusals > 0 {

@@ -1,4 +1,4 @@
-// Package search holds the search of a running broker to what its log says: stock clients write the records and read them
-// back, the model of index/exec/brute tells what of them a search has to find, and any node is asked by HTTP, in good times
-// and while nodes die and indexes are damaged.
+// Package search compares the search results of a running broker with its log. Stock clients write the records and read
+// them back, and the model in index/exec/brute computes the expected results. The tests query every node over HTTP, also
+// while nodes die and indexes are corrupted.
 package search

@@ -11,8 +11,8 @@ import (
 // comparisonTimeout is longer than most brokers stay down, and shorter than some do.
 const comparisonTimeout = 850 * time.Millisecond
 
-// blackout kills all brokers at once, and the disk of one loses synced writes without a trace: its checkpoints are as
-// old as its records.
+// blackout kills all brokers at once. One broker's disk silently loses synced writes, and its checkpoints go back with
+// its records.
 func (w *world) blackout(faulty *broker) {
 	for _, b := range w.brokers {
 		w.crash(b, noteCrash)
@@ -32,7 +32,7 @@ func (w *world) blackout(faulty *broker) {
 	}
 }
 
-// hasSecondCopy is spares, but with min.insync.replicas=1 it is enough that another replica happens to be in sync.
+// hasSecondCopy is like spares, but with min.insync.replicas=1 it only requires another in-sync replica.
 func (w *world) hasSecondCopy(pt *part, b *broker) bool {
 	return w.spares(pt, b) || len(pt.now.ISR) > 1 && !pt.now.Reassigning() && !slices.Contains(pt.lossy, true)
 }
@@ -71,8 +71,8 @@ func (b *broker) extentOf(pt *part) raftmeta.LogExtent {
 	return extent
 }
 
-// checkCompared (I50): the leader that a comparison has chosen holds every committed record, unless a disk has lost
-// some and the election is on record as unclean.
+// checkCompared (I50): the leader that a comparison has chosen holds every committed record, unless a disk has lost some
+// and the election is recorded as unclean.
 func (w *world) checkCompared(pt *part, old, next *raftmeta.Partition) {
 	w.stats.Comparisons++
 	b := w.brokers[next.Leader-1]

@@ -9,16 +9,16 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// part is one partition, and what the judge knows of it.
+// part is one partition, with the checker's record of it.
 type part struct {
 	index         int
 	topic         uuid.ID
 	number        int32
-	comparedSince time.Duration // the controller's: since when it has awaited a comparison
+	comparedSince time.Duration // when the controller began to wait for a log comparison
 	truth
 }
 
-// broker is one node. Its logs survive a crash, the rest of a run does not.
+// broker is one node. Only its logs survive a crash.
 type broker struct {
 	w  *world
 	id int32
@@ -26,31 +26,31 @@ type broker struct {
 	logs       map[int]*diskLog // by part: the disk
 	storage    uuid.ID
 	applied    int              // metadata index
-	copies     map[int]*diskLog // by part: of earlier days
-	lost       map[int]bool     // by part: what was known of the log is not there
-	suspect    bool             // the last stop may have lost what was acknowledged
+	copies     map[int]*diskLog // by part: older copies of the log
+	lost       map[int]bool     // by part: the log lacks records that it once had
+	suspect    bool             // the last shutdown may have lost acknowledged records
 	crashed    bool             // the last stop was not graceful
 	generation int              // counts the runs
 
 	up, paused, ticking bool
-	inbox               []func() // what waits while it is paused
+	inbox               []func() // messages that arrived while it is paused
 	incarnation         uuid.ID
-	current             bool          // the newest metadata has this run registered
+	current             bool          // the newest metadata has this run's registration
 	registering         time.Duration // when the registration was sent
 	replicas            []*replica    // by part, nil where there is none
 	fetches             []fetching    // by leader
 }
 
-// replica is the shell around one core.Replica, as partition.Replica is.
+// replica wraps one core.Replica, as partition.Replica does.
 type replica struct {
 	b       *broker
 	part    *part
 	log     *diskLog
 	core    *core.Replica[*pending]
 	sent    *proposal
-	witness []witness // what this leader was told, by follower
-	lastHW  int64     // to see that it does not fall
-	floor   int64     // what leaders of earlier epochs had shown when this one began
+	witness []witness // the last fetch of each follower
+	lastHW  int64     // to check that the high watermark never falls
+	floor   int64     // the highest high watermark of earlier epochs when this one began
 }
 
 // pending is a produce request that waits for its ack.
@@ -60,7 +60,7 @@ type pending struct {
 	epoch   core.LeaderEpoch // in which it was appended
 }
 
-// witness is what the judge remembers of a follower's last accepted fetch in this leader epoch.
+// witness is the checker's record of a follower's last accepted fetch in this leader epoch.
 type witness struct {
 	fetched     bool
 	end         int64
@@ -91,8 +91,8 @@ func (b *broker) registration() raftmeta.Command {
 // image is the metadata as this broker knows it.
 func (b *broker) image() *raftmeta.Image { return b.w.meta.images[b.applied] }
 
-// registered returns this run's broker epoch; ok is false until the broker has applied its registration.
-// Before, whatever the metadata says of this broker is said of an earlier run, which may have known more.
+// registered returns this run's broker epoch; ok is false until the broker has applied its registration. Until then, the
+// metadata describes an earlier run, which may have had more data.
 func (b *broker) registered() (epoch int64, ok bool) {
 	self, known := b.image().Broker(b.id)
 	if !known || self.Incarnation != b.incarnation {
@@ -106,7 +106,7 @@ func (w *world) startTicking(b *broker) {
 	w.on(b, w.about(tickEvery), b.tick)
 }
 
-// tick does what is due on its own: registration, heartbeat, fetches, changes of the ISR, checkpoints.
+// tick runs the periodic work: registration, heartbeats, fetches, ISR changes and checkpoints.
 func (b *broker) tick() {
 	w := b.w
 	defer w.on(b, w.about(tickEvery), b.tick)
@@ -142,13 +142,13 @@ func (b *broker) tick() {
 	}
 }
 
-// catchUp has the controller send what this broker may have missed.
+// catchUp asks the controller for metadata that this broker may have missed.
 func (b *broker) catchUp() {
 	last := b.w.meta.last()
 	b.w.net.toBroker(0, b, func() { b.apply(last) })
 }
 
-// coordinate writes for a group whose shard this broker owns, as far as it knows.
+// coordinate writes for a group if this broker believes that it owns the group's shard.
 func (b *broker) coordinate() {
 	shard := b.image().Shard(raftmeta.ShardOf("", group))
 	if shard.Owner == b.id && b.w.chance(0.1) {
@@ -168,8 +168,8 @@ func (b *broker) register() {
 	b.propose(b.registration(), func(raftmeta.Result, error) { b.registering = 0 })
 }
 
-// apply brings the broker to a metadata index. It may pass over several entries at once, as a reconciler
-// does that goes by the table and not by events.
+// apply advances the broker to a metadata index. It may skip entries, like a reconciler that acts on state and not on
+// events.
 func (b *broker) apply(index int) {
 	if index <= b.applied {
 		return
@@ -179,14 +179,14 @@ func (b *broker) apply(index int) {
 	if _, ok := b.registered(); !ok {
 		return
 	}
-	b.suspect, b.crashed = false, false // it has been told
+	b.suspect, b.crashed = false, false // the controller knows by now
 	clear(b.lost)
 	for _, pt := range b.w.parts {
 		b.reconcile(pt)
 	}
 }
 
-// reconcile gives one replica the role that the metadata has for it.
+// reconcile gives one replica its role from the metadata.
 func (b *broker) reconcile(pt *part) {
 	im := b.image()
 	t, p := pt.state(im)
@@ -219,7 +219,7 @@ func viewOf(im *raftmeta.Image, t *raftmeta.Topic, p *raftmeta.Partition) core.V
 	}
 }
 
-// open finds the replica of a part, or makes it from what is on disk.
+// open returns the replica of a part, loading it from disk if needed.
 func (b *broker) open(pt *part) *replica {
 	for len(b.replicas) <= pt.index {
 		b.replicas = append(b.replicas, nil)
@@ -254,7 +254,7 @@ func (b *broker) drop(pt *part) {
 	}
 }
 
-// lead makes the replica the leader in a new epoch, or lets it adopt what is new in its own.
+// lead makes the replica the leader in a new epoch, or applies changes within its current epoch.
 func (r *replica) lead(view core.View) {
 	w := r.b.w
 	known, err := r.core.Adopt(view, w.clock())
@@ -293,7 +293,7 @@ func (r *replica) stepDown() {
 	r.refuseWaiting(r.core.StepDown(false))
 }
 
-// refuseWaiting tells those who waited for an ack that it will not come.
+// refuseWaiting fails the produce requests that wait for an acknowledgment.
 func (r *replica) refuseWaiting(waiting []*pending) {
 	for _, p := range waiting {
 		r.b.w.note(noteNack, int(r.b.id), r.part.index, int(p.request.producer.id), int(p.request.seq))
@@ -301,7 +301,7 @@ func (r *replica) refuseWaiting(waiting []*pending) {
 	}
 }
 
-// moved does what follows when the log or the ISR has moved: the high watermark may rise, acks be due.
+// moved runs after the log or the ISR has changed. The high watermark may rise, and requests may be acknowledged.
 func (r *replica) moved() {
 	old := r.core.HighWatermark()
 	if r.core.Advance() {

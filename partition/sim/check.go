@@ -8,16 +8,16 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// truth is what no broker knows of a partition: all that was ever written and shown.
+// truth is the checker's global view of a partition: everything that was ever written or exposed.
 type truth struct {
-	committed []record                    // below the greatest high watermark that any leader has shown
-	shown     map[core.LeaderEpoch]int64  // the greatest high watermark of each
+	committed []record                    // the records below the highest high watermark that any leader has exposed
+	shown     map[core.LeaderEpoch]int64  // the highest high watermark of each epoch
 	writers   map[core.LeaderEpoch]writer // who appended in each leader epoch
 	written   [][]record                  // by offset: every record that any log ever had there
 	deleted   int64                       // the greatest log start
 	lossy     []bool                      // by broker: it lost data, and has not been in sync since
 	leastMin  int                         // the smallest min.insync.replicas so far
-	unclean   bool                        // an unclean election has put committed records aside
+	unclean   bool                        // an unclean election has discarded committed records
 	now       *raftmeta.Partition         // as committed
 	min       int                         // min.insync.replicas, as committed
 }
@@ -47,7 +47,7 @@ func (w *world) addPart(topic uuid.ID, number int32) {
 	w.refresh(w.meta.latest())
 }
 
-// refresh keeps at hand what the newest table says.
+// refresh caches the partition states of the newest metadata.
 func (w *world) refresh(im *raftmeta.Image) {
 	for _, b := range w.brokers {
 		self, ok := im.Broker(b.id)
@@ -124,7 +124,7 @@ func (w *world) checkReplica(r *replica) {
 	}
 }
 
-// checkLead (I3, I1): a cleanly elected leader has all that any earlier leader has shown.
+// checkLead (I3, I1): a cleanly elected leader has every record that an earlier leader exposed.
 func (w *world) checkLead(r *replica) {
 	w.stats.Elections++
 	pt := r.part
@@ -146,7 +146,7 @@ func (w *world) checkCommitted(r *replica, from, to int64, invariant string) {
 	}
 }
 
-// checkLeaderHW judges a leader's new high watermark: it may be the first to show these records.
+// checkLeaderHW checks a leader's new high watermark, which may expose records for the first time.
 func (w *world) checkLeaderHW(r *replica, old int64) {
 	pt, l, hw := r.part, r.core.Leader(), r.core.HighWatermark()
 	view := l.View()
@@ -158,7 +158,7 @@ func (w *world) checkLeaderHW(r *replica, old int64) {
 	pt.shown[view.LeaderEpoch] = max(pt.shown[view.LeaderEpoch], hw)
 }
 
-// checkRecord (I7): a place in the log and a leader epoch name one record.
+// checkRecord (I7): an offset and a leader epoch identify one record.
 func (w *world) checkRecord(r *replica, rec record, offset int64) {
 	pt := r.part
 	for int64(len(pt.written)) <= offset {
@@ -173,7 +173,7 @@ func (w *world) checkRecord(r *replica, rec record, offset int64) {
 	pt.written[offset] = append(pt.written[offset], rec)
 }
 
-// checkAppend judges a leader's append before it happens.
+// checkAppend checks a leader's append before it happens.
 func (w *world) checkAppend(r *replica, rec record, offset int64, all bool) {
 	pt, view := r.part, r.core.Leader().View()
 	w.must(!all || len(view.ISR) >= view.MinISR, "I10 (7.1)", "b%d p%d appends with acks=all, isr %v is below min %d", r.b.id, pt.index, view.ISR, view.MinISR)
@@ -184,7 +184,7 @@ func (w *world) checkAppend(r *replica, rec record, offset int64, all bool) {
 	w.checkRecord(r, rec, offset)
 }
 
-// checkAck (P1, I36): what is acknowledged is committed, is what was sent, and was appended in this epoch.
+// checkAck (P1, I36): an acknowledged record is committed, equals what was sent, and was appended in this epoch.
 func (w *world) checkAck(r *replica, p *pending) {
 	pt, q := r.part, &p.request
 	if !q.producer.all {
@@ -198,14 +198,14 @@ func (w *world) checkAck(r *replica, p *pending) {
 	w.must(pt.unclean || rec.producer == q.producer.id && rec.seq == q.seq, "I1", "b%d p%d acknowledges producer %d seq %d at %d, where %+v is committed", r.b.id, pt.index, q.producer.id, q.seq, p.offset, rec)
 }
 
-// checkFetch (I11): only a fetch of this leader epoch, and of the newest run heard of, counts.
+// checkFetch (I11): a fetch counts only if it has this leader epoch and comes from the follower's newest known run.
 func (w *world) checkFetch(r *replica, from int32, brokerEpoch core.BrokerEpoch, at core.FetchPosition) {
 	w.must(at.Epoch == r.core.Epoch(), "I11", "b%d p%d counts b%d's fetch of epoch %d in epoch %d", r.b.id, r.part.index, from, at.Epoch, r.core.Epoch())
 	known, ok := r.b.image().Broker(from)
 	w.must(brokerEpoch >= r.witness[from].brokerEpoch && (!ok || brokerEpoch >= core.BrokerEpoch(known.Epoch)), "I11", "b%d p%d counts a fetch of an earlier run of b%d", r.b.id, r.part.index, from)
 }
 
-// checkProposal (I13): who is proposed in has met all of replication.md 9.1, as the judge saw it.
+// checkProposal (I13): a replica that is proposed for the ISR meets all conditions of replication.md 9.1.
 func (w *world) checkProposal(r *replica, change core.Change) {
 	w.stats.ISRChanges++
 	l := r.core.Leader()
@@ -222,7 +222,7 @@ func (w *world) checkProposal(r *replica, change core.Change) {
 	}
 }
 
-// checkFollower judges a follower after an answer that was its own.
+// checkFollower checks a follower after it has applied a fetch response.
 func (w *world) checkFollower(r *replica, old int64, a *got) {
 	hw := r.core.HighWatermark()
 	w.must(a.diverging == nil || hw <= old, "I12", "b%d p%d takes hw %d from an answer that diverges", r.b.id, r.part.index, hw)

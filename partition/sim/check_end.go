@@ -8,7 +8,7 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// converge plays on without faults until everything is as it should be (I27).
+// converge continues without faults until the cluster is healthy (I27).
 func (w *world) converge() {
 	limit := w.now + convergeWithin
 	for !w.converged() {
@@ -19,7 +19,7 @@ func (w *world) converge() {
 
 func (w *world) converged() bool { return w.astray() == "" }
 
-// astray names the first thing that is not as it should be when nothing is broken.
+// astray describes the first way in which the cluster is not yet healthy.
 func (w *world) astray() string {
 	for _, b := range w.brokers {
 		if b.applied != w.meta.last() {
@@ -55,7 +55,7 @@ func (b *broker) endOf(pt *part) int64 {
 	return 0
 }
 
-// checkEnd asserts what must hold once all is well again.
+// checkEnd asserts what must hold after the cluster has recovered.
 func (w *world) checkEnd() {
 	for _, pt := range w.parts {
 		for _, id := range pt.now.Replicas {
@@ -68,8 +68,8 @@ func (w *world) checkEnd() {
 	w.checkReplay()
 }
 
-// checkLog (I1, I6, I35): a log holds what is committed, and of each idempotent producer all batches once
-// and in order.
+// checkLog (I1, I6, I35): a log holds the committed records, with each idempotent producer's batches exactly once and in
+// order.
 func (w *world) checkLog(pt *part, r *replica) {
 	leader := w.brokers[pt.now.Leader-1].logs[pt.index]
 	from := max(r.log.start, leader.start)
@@ -90,7 +90,7 @@ func (w *world) checkLog(pt *part, r *replica) {
 	}
 }
 
-// checkProducer (I1, I36): all that was acknowledged is at its offset.
+// checkProducer (I1, I36): every acknowledged record is at its offset.
 func (w *world) checkProducer(p *producer) {
 	if !p.all || p.part.unclean {
 		return

@@ -6,7 +6,7 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// checkCommit judges one step of the metadata.
+// checkCommit checks one metadata change.
 func (w *world) checkCommit(before, after *raftmeta.Image, cmd raftmeta.Command, err error) {
 	for _, b := range w.brokers {
 		old, known := before.Broker(b.id)
@@ -51,7 +51,7 @@ func samePartition(a, b *raftmeta.Partition) bool {
 		slices.Equal(a.Unverified, b.Unverified)
 }
 
-// checkEpochs (I22): epochs only rise, and with every change.
+// checkEpochs (I22): epochs never fall, and rise with every change.
 func (w *world) checkEpochs(pt *part, old, next *raftmeta.Partition) {
 	w.must(next.LeaderEpoch >= old.LeaderEpoch && next.PartitionEpoch >= old.PartitionEpoch, "I22", "p%d falls from epoch %d.%d to %d.%d",
 		pt.index, old.LeaderEpoch, old.PartitionEpoch, next.LeaderEpoch, next.PartitionEpoch)
@@ -59,7 +59,7 @@ func (w *world) checkEpochs(pt *part, old, next *raftmeta.Partition) {
 	w.must(samePartition(old, next) || next.PartitionEpoch == old.PartitionEpoch+1, "I22", "p%d changes, and its partition epoch goes from %d to %d", pt.index, old.PartitionEpoch, next.PartitionEpoch)
 }
 
-// checkPlaces (I14): who is fenced is in sync with nothing and leads nothing.
+// checkPlaces (I14): a fenced broker is in no ISR and leads nothing.
 func (w *world) checkPlaces(pt *part, p *raftmeta.Partition, im *raftmeta.Image) {
 	for _, id := range p.ISR {
 		b, ok := im.Broker(id)
@@ -70,8 +70,8 @@ func (w *world) checkPlaces(pt *part, p *raftmeta.Partition, im *raftmeta.Image)
 	w.must(p.Leader == raftmeta.NoLeader || slices.Contains(p.ISR, p.Leader), "I14", "b%d leads p%d and is not in isr %v", p.Leader, pt.index, p.ISR)
 }
 
-// checkElection (I17): a new leader was in sync or eligible, or the election is on record as unclean. A
-// leader that shuts down goes in the very entry in which another joins the ISR.
+// checkElection (I17): a new leader was in sync or eligible, or the election is recorded as unclean. A leader that is
+// shutting down is replaced in the same entry that adds another replica to the ISR.
 func (w *world) checkElection(pt *part, old, next *raftmeta.Partition, cmd raftmeta.Command) {
 	if _, compared := cmd.(*raftmeta.ElectCompared); compared && next.Leader != old.Leader {
 		w.checkCompared(pt, old, next)
@@ -93,8 +93,7 @@ func (w *world) checkElection(pt *part, old, next *raftmeta.Partition, cmd raftm
 		"I17", "b%d is elected for p%d out of isr %v and elr %v", next.Leader, pt.index, old.ISR, old.ELR)
 }
 
-// checkMove (I28): a replica that may be needed goes only when those that replace it are in sync, and
-// leaves at least min of them.
+// checkMove (I28): a needed replica is removed only when its replacements are in sync, and at least min of them remain.
 func (w *world) checkMove(pt *part, old, next *raftmeta.Partition, least int) {
 	var gone []int32
 	for _, id := range old.Replicas {
@@ -125,7 +124,7 @@ func (w *world) checkDrop(b *broker, pt *part) {
 	w.must(!slices.Contains(pt.now.ISR, b.id) && !slices.Contains(pt.now.ELR, b.id), "I25", "b%d deletes its replica of p%d, isr is %v and elr %v", b.id, pt.index, pt.now.ISR, pt.now.ELR)
 }
 
-// checkRegistered (I16): who may have lost data is no candidate for anything.
+// checkRegistered (I16): a broker that may have lost data is not a candidate for leadership.
 func (w *world) checkRegistered(before, after *raftmeta.Image, c *raftmeta.RegisterBroker) {
 	old, known := before.Broker(c.ID)
 	now, _ := after.Broker(c.ID)
@@ -144,7 +143,7 @@ func (w *world) checkRegistered(before, after *raftmeta.Image, c *raftmeta.Regis
 	}
 }
 
-// checkAltered (I13, I22): a leader's proposal is a compare-and-set, and only runs that are active join.
+// checkAltered (I13, I22): a leader's proposal is a compare-and-set, and only active brokers join the ISR.
 func (w *world) checkAltered(before, after *raftmeta.Image, c *raftmeta.AlterPartition) {
 	for _, pt := range w.parts {
 		_, old := pt.state(before)

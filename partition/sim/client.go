@@ -8,12 +8,12 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// firstIdempotent is the first id of a producer with acks=all, which numbers its batches; those below
-// write with acks=1 and without sequences.
+// firstIdempotent is the first id of the idempotent producers, which use acks=all. Lower ids use acks=1 and no sequence
+// numbers.
 const firstIdempotent int32 = 100
 
-// producer writes to one partition, as stock clients do: several requests on one connection, a new
-// connection after any error, and then the oldest request alone until it is through.
+// producer writes to one partition as stock clients do. It pipelines requests on one connection, reconnects after any
+// error, and then sends only the oldest request until that succeeds.
 type producer struct {
 	w          *world
 	id         int32
@@ -24,11 +24,11 @@ type producer struct {
 	inFlight   int     // how many of them were sent on this connection
 	connection int
 	arrives    time.Duration // when the last request on it arrives
-	broken     bool          // a message on it was lost: nothing arrives any more
+	broken     bool          // a message was lost, so nothing more arrives on this connection
 	retrying   bool
 	sent       time.Duration
 	leader     int32   // as this client believes
-	epoch      int32   // of that leader: what is older is dropped (replication.md 19)
+	epoch      int32   // the epoch of that leader; older metadata is ignored (replication.md 19)
 	acked      []int64 // offset by sequence
 }
 
@@ -80,7 +80,7 @@ func (p *producer) tick() {
 	p.tickLater()
 }
 
-// reconnect gives up on what is under way and asks who leads now.
+// reconnect abandons the requests in flight and looks up the current leader.
 func (p *producer) reconnect() {
 	p.w.stats.Resent += p.inFlight
 	p.connection++
@@ -100,8 +100,8 @@ func (w *world) askMetadata(pt *part) *raftmeta.Partition {
 	return p
 }
 
-// send puts a request on the connection: it arrives after those before it, or not at all after one that
-// was lost. A copy may arrive any time later: it was stuck in a connection that is given up.
+// send sends a request on the connection. It arrives in order, or never if an earlier one was lost. A duplicate from an
+// abandoned connection may arrive at any later time.
 func (p *producer) send(seq int32) {
 	w, b := p.w, p.w.brokers[p.leader-1]
 	q := produce{p, p.connection, seq}
@@ -118,7 +118,7 @@ func (p *producer) send(seq int32) {
 	}
 }
 
-// answered takes an answer, if it is the one to the oldest request on the present connection.
+// answered handles a response if it belongs to the oldest request on the current connection.
 func (p *producer) answered(connection int, seq int32, err error, offset int64) {
 	if connection != p.connection || p.inFlight == 0 {
 		return
@@ -130,7 +130,7 @@ func (p *producer) answered(connection int, seq int32, err error, offset int64) 
 		return
 	}
 	if seq != p.unacked[0] {
-		p.reconnect() // the answer before it was lost
+		p.reconnect() // the previous response was lost
 		return
 	}
 	w.must(!p.all || int(seq) == len(p.acked), "I35", "producer %d: seq %d acknowledged after %d", p.id, seq, len(p.acked)-1)
@@ -140,7 +140,7 @@ func (p *producer) answered(connection int, seq int32, err error, offset int64) 
 	p.retrying = false
 }
 
-// reader reads one partition from its start, from the leader or the replica at hand.
+// reader reads one partition from its start, from the leader or from a follower.
 type reader struct {
 	w          *world
 	id         int
@@ -149,7 +149,7 @@ type reader struct {
 	lastEpoch  core.LeaderEpoch // of the last record read
 	anyReplica bool
 	metadata   *raftmeta.Partition // what this client believes
-	newest     int32               // the newest leader epoch that it has heard of
+	newest     int32               // the newest leader epoch that it has seen
 }
 
 func (r *reader) tickLater() { r.w.after(r.w.about(tickEvery), r.tick) }
@@ -157,8 +157,9 @@ func (r *reader) tickLater() { r.w.after(r.w.about(tickEvery), r.tick) }
 func (r *reader) tick() {
 	w := r.w
 	defer r.tickLater()
-	// An older leader epoch is dropped (replication.md 12, 19), but not for ever: franz-go believes the fifth. Where the
-	// reader has no records of a later one yet, that the old leader has lost its lease saves it, which is not played here.
+	// Metadata with an older leader epoch is ignored (replication.md 12, 19), but franz-go accepts it on the fifth try.
+	// If the reader has no records of a later epoch yet, it is protected by the old leader's expired lease, which is not
+	// simulated.
 	if m := w.askMetadata(r.part); m != nil && (m.LeaderEpoch >= r.newest || core.LeaderEpoch(m.LeaderEpoch) < r.lastEpoch && w.chance(0.2)) {
 		r.metadata, r.newest = m, max(r.newest, m.LeaderEpoch)
 	}
@@ -175,7 +176,7 @@ func (r *reader) tick() {
 	b, at := w.brokers[target-1], r.at
 	q := core.Read{From: at, CurrentEpoch: core.LeaderEpoch(r.metadata.LeaderEpoch), LastFetchedEpoch: core.AnyEpoch, FromFollower: true}
 	if r.metadata.LeaderEpoch < r.newest || w.chance(0.5) {
-		q.LastFetchedEpoch = r.lastEpoch // who goes back to an older leader epoch knows of epochs, and compares (KIP-320)
+		q.LastFetchedEpoch = r.lastEpoch // a client that returns to an older leader epoch supports epochs, and checks for truncation (KIP-320)
 	}
 	w.net.toBroker(w.net.clients(), b, func() {
 		answer := b.serveRead(r.part, q)
@@ -187,7 +188,7 @@ func (r *reader) tick() {
 	})
 }
 
-// take judges what a consumer gets to see.
+// take checks the records that a consumer receives.
 func (r *reader) take(b *broker, a *got) {
 	w, pt := r.w, r.part
 	if errors.Is(a.err, core.ErrOffsetOutOfRange) {

@@ -7,13 +7,13 @@ import (
 )
 
 // Every fourth record is a tombstone for the record three offsets before it. Compaction only marks what it removes, so
-// that the judge can still compare logs.
+// that the checker can still compare logs.
 const tombstoneDistance = 3
 
 func isTombstone(offset int64) bool { return offset%(tombstoneDistance+1) == tombstoneDistance }
 
-// compact has the replicas of one partition that are up remove the committed tombstones and what those delete. Unlike
-// a broker it waits for no replica that is catching up: safety must not depend on that.
+// compact makes the running replicas of one partition remove committed tombstones and the records that they delete.
+// Unlike a broker, it does not wait for lagging replicas, because safety must not depend on that.
 func (w *world) compact() {
 	pt := w.parts[w.rnd.IntN(len(w.parts))]
 	for _, b := range w.brokers {

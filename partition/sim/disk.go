@@ -6,7 +6,7 @@ import (
 	"github.com/chronik-stream/chronik/partition/core"
 )
 
-// record is one batch of one record. Its value is what producer and seq say.
+// record is a batch of one record, identified by its producer and seq.
 type record struct {
 	epoch    core.LeaderEpoch
 	producer int32 // noProducer in the gap before a log that was reset
@@ -15,14 +15,14 @@ type record struct {
 
 const noProducer int32 = -1
 
-// epochStart says that the leader of epoch wrote its first record at start or later.
+// epochStart records that the leader of epoch wrote its first record at start or later.
 type epochStart struct {
 	epoch core.LeaderEpoch
 	start int64
 }
 
-// diskLog is a replica's log with what is on disk of it. It does what partition/log does, in the same
-// order; the offset of a record is its index.
+// diskLog is a replica's log and its durable part. It follows the same steps as partition/log. The offset of a record is
+// its index.
 type diskLog struct {
 	syncMode    bool
 	records     []record
@@ -32,10 +32,10 @@ type diskLog struct {
 	savedEpochs []epochStart // on disk
 	checkpoint  int64        // of the high watermark, on disk
 	sequences   map[int32]*sequences
-	removed     map[int64]bool // by compaction; only offsets of the log count
+	removed     map[int64]bool // removed by compaction; only offsets within the log are meaningful
 	purge       core.Purge
 	syncing     bool
-	cuts        int // truncations: a sync from before one says nothing about what came after
+	cuts        int // counts truncations, because a sync that began before one does not cover later records
 }
 
 // sequences is what a log remembers of an idempotent producer: its last batches (replication.md 16).
@@ -115,7 +115,7 @@ func (l *diskLog) truncateEpochs(end int64) {
 	}
 }
 
-// startEpoch notes that this replica leads from here on, and syncs: it has followers.
+// startEpoch records that this replica leads from the current end, and syncs that for its followers.
 func (l *diskLog) startEpoch(epoch core.LeaderEpoch) {
 	if epoch > l.LatestEpoch() {
 		l.assignEpoch(epoch, l.EndOffset())
@@ -125,7 +125,7 @@ func (l *diskLog) startEpoch(epoch core.LeaderEpoch) {
 
 func (l *diskLog) forgetEmptyEpochs() { l.truncateEpochs(l.EndOffset()) }
 
-// sync makes what is below end durable, and the epochs with it.
+// sync makes the records below end and the epochs durable.
 func (l *diskLog) sync(end int64) {
 	l.durable = max(l.durable, min(end, l.EndOffset()))
 	l.savedEpochs = slices.Clone(l.epochs)
@@ -157,7 +157,7 @@ func (l *diskLog) remember(r record, offset int64) {
 	}
 }
 
-// checkSequence finds out whether a producer's batch is the next one, or a duplicate and of which offset.
+// checkSequence determines whether a producer's batch is the next one or a duplicate, and returns a duplicate's offset.
 func (l *diskLog) checkSequence(producer, seq int32) (duplicate int64, inOrder bool) {
 	s := l.sequences[producer]
 	if s == nil || producer < firstIdempotent {
@@ -192,7 +192,7 @@ func (l *diskLog) rememberAnew() {
 	}
 }
 
-// reset empties the log, which goes on at start.
+// reset empties the log and restarts it at start.
 func (l *diskLog) reset(start int64) {
 	l.records = slices.Repeat([]record{{epoch: -1, producer: noProducer}}, int(start))
 	l.cuts++
@@ -224,8 +224,8 @@ func (l *diskLog) trimEpochs() {
 	}
 }
 
-// recover is what the next start finds when the records from keep on are gone (replication.md 14.4). It
-// reports whether the log shows a loss by itself.
+// recover simulates a restart after the records from keep on are lost (replication.md 14.4). It reports whether the log
+// itself shows the loss.
 func (l *diskLog) recover(keep int64) (suspect bool) {
 	l.records = l.records[:keep]
 	if l.start > keep {
@@ -242,8 +242,8 @@ func (l *diskLog) recover(keep int64) (suspect bool) {
 	return suspect
 }
 
-// believeRecords brings the epochs that were saved in line with the records: a later epoch cannot have
-// begun before a record of an earlier one.
+// believeRecords corrects the saved epochs from the records: a later epoch cannot begin before a record of an earlier
+// one.
 func (l *diskLog) believeRecords() {
 	last := core.AnyEpoch
 	for offset := l.start; offset < l.EndOffset(); offset++ {
@@ -258,5 +258,5 @@ func (l *diskLog) believeRecords() {
 	}
 }
 
-// highWatermark is what a start goes by.
+// highWatermark returns the high watermark that a restart uses.
 func (l *diskLog) highWatermark() int64 { return min(max(l.checkpoint, l.start), l.EndOffset()) }

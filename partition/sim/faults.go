@@ -9,7 +9,7 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// faultLater arranges for the next fault.
+// faultLater schedules the next fault.
 func (w *world) faultLater() {
 	w.after(w.about(w.plan.faultEvery), func() {
 		if !w.healed {
@@ -19,7 +19,7 @@ func (w *world) faultLater() {
 	})
 }
 
-// fault does one bad thing, or one thing that an operator does.
+// fault injects one fault or one operator action.
 func (w *world) fault() {
 	b := w.brokers[w.rnd.IntN(len(w.brokers))]
 	kinds := 19
@@ -64,15 +64,15 @@ func (w *world) fault() {
 	}
 }
 
-// suspect has the controller take a broker for dead that is only slow.
+// suspect makes the controller treat a slow broker as dead.
 func (w *world) suspect(b *broker) {
 	if self, ok := w.meta.latest().Broker(b.id); ok && w.ctl.up {
 		w.ctl.propose(&raftmeta.FenceBroker{ID: b.id, Epoch: self.Epoch})
 	}
 }
 
-// suspectNewcomer strikes now and then at the moment in which it hurts: who is proposed into an ISR is
-// taken for dead before the proposal is decided, or soon after.
+// suspectNewcomer sometimes fences a replica at the worst moment: just before or after its proposed addition to the ISR
+// is decided.
 func (w *world) suspectNewcomer(l *core.Leader, change core.Change) {
 	if w.healed || !w.chance(0.1) {
 		return
@@ -84,7 +84,7 @@ func (w *world) suspectNewcomer(l *core.Leader, change core.Change) {
 	}
 }
 
-// shutDown stops a broker in order: it hands over what it leads first.
+// shutDown stops a broker gracefully, after moving its leaderships.
 func (w *world) shutDown(b *broker) {
 	self, ok := w.meta.latest().Broker(b.id)
 	if !ok || !b.up || !b.current || b.paused {
@@ -180,8 +180,8 @@ func (w *world) restart(b *broker) {
 	w.startTicking(b)
 }
 
-// mayLose tells whether a broker may lose what is on it: fewer than min replicas of each partition are
-// allowed to (P1), and one that has lost its data counts until it is in sync again.
+// mayLose reports whether a broker may lose its data. Fewer than min replicas of each partition may do so (P1), and one
+// that has lost data counts until it is in sync again.
 func (w *world) mayLose(b *broker) bool {
 	for _, pt := range w.parts {
 		if !w.spares(pt, b) {
@@ -191,7 +191,7 @@ func (w *world) mayLose(b *broker) bool {
 	return true
 }
 
-// spares tells whether a partition can do without what a broker has of it.
+// spares reports whether a partition can survive the loss of a broker's replica.
 func (w *world) spares(pt *part, b *broker) bool {
 	_, p := pt.state(w.meta.latest())
 	if w.plan.unclean || p == nil || !slices.Contains(p.Replicas, b.id) && b.logs[pt.index] == nil {
@@ -206,7 +206,7 @@ func (w *world) spares(pt *part, b *broker) bool {
 	return lossy < pt.leastMin
 }
 
-// noteLoss remembers that a broker's replicas may lack what they had.
+// noteLoss records that a broker's replicas may have lost records.
 func (w *world) noteLoss(b *broker) {
 	for _, pt := range w.parts {
 		pt.lossy[b.id] = true
@@ -227,7 +227,7 @@ func (w *world) pause(b *broker) {
 	})
 }
 
-// resume plays what has come in, in order.
+// resume handles the messages that arrived during a pause, in order.
 func (w *world) resume(b *broker) {
 	b.paused = false
 	waiting := b.inbox
@@ -292,8 +292,8 @@ func (w *world) changeMin() {
 	w.ctl.propose(&raftmeta.SetTopicConfig{ID: w.parts[0].topic, Change: raftmeta.ConfigChange{Ops: []raftmeta.ConfigOp{op}}})
 }
 
-// mayAskFor notes that acks of least replicas may be asked for from now on. It refuses while a replica lacks
-// what it had: for one that may be lost now it would be too late.
+// mayAskFor records that acknowledgments may now come from only least replicas. It refuses while a replica has lost
+// data, because that loss could then be one too many.
 func (w *world) mayAskFor(parts []*part, least int) bool {
 	for _, pt := range parts {
 		if slices.Contains(pt.lossy, true) && least < pt.leastMin && !w.plan.unclean {
@@ -306,7 +306,7 @@ func (w *world) mayAskFor(parts []*part, least int) bool {
 	return true
 }
 
-// retain has a leader delete what all producers are done with.
+// retain makes a leader delete the records that no producer still retries.
 func (w *world) retain() {
 	pt := w.parts[w.rnd.IntN(len(w.parts))]
 	for _, b := range w.brokers {

@@ -10,7 +10,7 @@ import (
 
 // fetching is the one fetch stream to a leader (replication.md 10.1).
 type fetching struct {
-	id   int // of the fetch under way, 0 for none
+	id   int // of the fetch in flight, 0 for none
 	sent time.Duration
 }
 
@@ -20,7 +20,7 @@ type want struct {
 	core.FetchPosition
 }
 
-// got is a leader's answer for one partition.
+// got is a leader's response for one partition.
 type got struct {
 	records   []record
 	base      int64
@@ -31,7 +31,7 @@ type got struct {
 	err       error
 }
 
-// fetchFrom sends a fetch for all that this broker follows a leader in, unless one is under way.
+// fetchFrom sends a fetch for all partitions that this broker follows from a leader, unless one is in flight.
 func (b *broker) fetchFrom(leader int32) {
 	w, f := b.w, &b.fetches[leader]
 	epoch, registered := b.registered()
@@ -75,8 +75,8 @@ func (b *broker) wants(leader int32) (wants []want) {
 	return wants
 }
 
-// take gives the answers of the fetch that is under way to their replicas. Those of earlier fetches came
-// over a connection that is closed by now.
+// take passes the response of the current fetch to its replicas. It ignores earlier fetches, whose connections are
+// closed.
 func (b *broker) take(leader int32, id int, wants []want, answers []got) {
 	if b.fetches[leader].id != id {
 		return
@@ -95,8 +95,7 @@ func (b *broker) take(leader int32, id int, wants []want, answers []got) {
 	}
 }
 
-// replicate takes over one answer, as partition.Replica.Replicate does, and reports whether it changed
-// the log.
+// replicate applies one response, as partition.Replica.Replicate does, and reports whether the log changed.
 func (r *replica) replicate(asked *core.FetchPosition, a *got) (news bool) {
 	w := r.b.w
 	if errors.Is(a.err, core.ErrOffsetOutOfRange) && r.core.Restarts(*asked, a.start) {
@@ -142,7 +141,7 @@ func (r *replica) appendReplicated(a *got) bool {
 	if len(a.records) == 0 {
 		return true
 	}
-	for r.log.EndOffset() < a.base { // a log takes gaps, for compaction leaves them
+	for r.log.EndOffset() < a.base { // a log accepts gaps, because compaction leaves them
 		r.log.records = append(r.log.records, record{epoch: -1, producer: noProducer})
 	}
 	for i, rec := range a.records {

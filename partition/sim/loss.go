@@ -7,11 +7,10 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// A broker can lose a part of its disk: one log, a stretch at the end of one, or the log as it is now, of which an older copy
-// is put back. The start compares what is there with what was known, as partition/log does, and the registration names the
-// partition.
+// A broker can lose part of its disk: a whole log, the end of a log, or the newest state of a log that is replaced by an
+// older copy. At startup it detects the loss as partition/log does, and its registration names the partition.
 
-// keepCopy takes a copy of a log now and then, which may be put back much later.
+// keepCopy occasionally saves a copy of a log, which may be restored much later.
 func (b *broker) keepCopy(r *replica) {
 	if b.w.chance(0.02) {
 		b.copies[r.part.index] = r.log.clone()
@@ -26,7 +25,7 @@ func (l *diskLog) clone() *diskLog {
 	return &c
 }
 
-// losePart kills a broker and takes a part of its disk.
+// losePart kills a broker and destroys part of its data.
 func (w *world) losePart(b *broker) {
 	pt := w.parts[w.rnd.IntN(len(w.parts))]
 	if !b.up {
@@ -57,7 +56,7 @@ func (w *world) losePart(b *broker) {
 	b.lost[pt.index] = true
 }
 
-// lostParts names what the last stop has cost, for the registration.
+// lostParts lists the partitions that lost data in the last shutdown, for the registration.
 func (b *broker) lostParts() (list []raftmeta.TopicPartition) {
 	for _, pt := range b.w.parts {
 		if b.lost[pt.index] {

@@ -10,9 +10,8 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// metadata is the Raft log: what is committed, in order, and the table after each entry. Tables never
-// change, so all nodes share those of their positions; that the log alone leads to them is checked at the
-// end by applying it once more (I20).
+// metadata is the Raft log: the committed entries and the image after each one. Images are immutable, so nodes share
+// them. A replay at the end checks that the log alone produces them (I20).
 type metadata struct {
 	term    uint64
 	entries []raftmeta.Command // entries[i] has index i+1
@@ -73,7 +72,7 @@ func (w *world) commit(term uint64, cmd raftmeta.Command) (raftmeta.Result, erro
 	return result, err
 }
 
-// describe is a committed command for a reader.
+// describe formats a committed command.
 func (m *metadata) describe(index int) string {
 	switch c := m.entries[index-1].(type) {
 	case *raftmeta.RegisterBroker:
@@ -101,7 +100,7 @@ func (m *metadata) describe(index int) string {
 	}
 }
 
-// outcome is how a partition came out of an entry.
+// outcome formats a partition's state after an entry.
 func (m *metadata) outcome(index int) string {
 	c := m.entries[index-1].(*raftmeta.AlterPartition)
 	t, ok := m.images[index].TopicByID(c.TopicID)
@@ -112,7 +111,7 @@ func (m *metadata) outcome(index int) string {
 	return fmt.Sprintf(" => leader %d epoch %d.%d isr %v elr %v lke %v", p.Leader, p.LeaderEpoch, p.PartitionEpoch, p.ISR, p.ELR, p.LastKnownELR)
 }
 
-// controller is the Raft leader's other half: it knows who has been heard of, and proposes what follows.
+// controller tracks the brokers' heartbeats and proposes the resulting changes. It runs on the Raft leader.
 type controller struct {
 	w     *world
 	up    bool // false while another is being elected
@@ -156,8 +155,8 @@ func (c *controller) judge() {
 	}
 }
 
-// recoverLeader ends the state in which all candidates are suspect, when every one of the last known is
-// there to say what it has: the one that reaches furthest leads (replication.md 11.4).
+// recoverLeader elects a leader when all candidates are suspect. It waits until all last known ISR members have reported
+// their logs, and picks the longest (replication.md 11.4).
 func (c *controller) recoverLeader(pt *part) {
 	w, p := c.w, pt.now
 	if p.Leader != raftmeta.NoLeader || len(p.ISR)+len(p.ELR) > 0 || !w.plan.unclean {
@@ -191,7 +190,7 @@ func (c *controller) recoverLeader(pt *part) {
 	}
 }
 
-// hear notes a heartbeat. That of a run which is not registered says nothing about the one that is.
+// hear records a heartbeat. One from an unregistered run does not count for the registered one.
 func (c *controller) hear(b *broker, epoch int64, applied int) {
 	if self, ok := c.w.meta.latest().Broker(b.id); ok && self.Epoch == epoch {
 		c.heard[b.id] = heartbeat{c.w.now, applied}
@@ -218,7 +217,7 @@ func (c *controller) move() {
 	})
 }
 
-// propose sends a command to the controller. answer is called with what it came to, or never.
+// propose sends a command to the controller. answer is called with the result, or never.
 func (b *broker) propose(cmd raftmeta.Command, answer func(result raftmeta.Result, err error)) {
 	w, generation := b.w, b.generation
 	w.net.toController(int(b.id), func() {

@@ -27,7 +27,7 @@ func (n *network) init(w *world, brokers int) {
 
 func (n *network) clients() int { return len(n.links) - 1 }
 
-// heal makes all links good.
+// heal repairs all links.
 func (n *network) heal() {
 	for i := range n.links {
 		for j := range n.links[i] {
@@ -36,7 +36,7 @@ func (n *network) heal() {
 	}
 }
 
-// travels draws the delays after which a message arrives: none if it is lost, two if it is doubled.
+// travels returns the delays after which a message arrives: none if it is lost, and two if it is duplicated.
 func (n *network) travels(from, to int) (delays [2]time.Duration, copies int) {
 	l := &n.links[from][to]
 	w := n.w
@@ -54,7 +54,7 @@ func (n *network) travels(from, to int) (delays [2]time.Duration, copies int) {
 	return delays, 1
 }
 
-// toBroker has a message handled by the run of the broker that is up now; a later run never sees it.
+// toBroker delivers a message to the current run of a broker. A later run never sees it.
 func (n *network) toBroker(from int, b *broker, handle func()) {
 	if !b.up {
 		return
@@ -65,7 +65,7 @@ func (n *network) toBroker(from int, b *broker, handle func()) {
 	}
 }
 
-// toController has a message handled by the controller, if there is one when it arrives.
+// toController delivers a message to the controller, if there is one when it arrives.
 func (n *network) toController(from int, handle func()) {
 	delays, copies := n.travels(from, 0)
 	for _, delay := range delays[:copies] {
@@ -77,7 +77,7 @@ func (n *network) toController(from int, handle func()) {
 	}
 }
 
-// toClient has an answer handled by a client.
+// toClient delivers a response to a client.
 func (n *network) toClient(from int, handle func()) {
 	delays, copies := n.travels(from, n.clients())
 	for _, delay := range delays[:copies] {
@@ -85,8 +85,7 @@ func (n *network) toClient(from int, handle func()) {
 	}
 }
 
-// on has run executed by the present run of a broker: a paused one does it when it resumes, one that has
-// crashed never does.
+// on executes run in the current run of a broker. A paused broker executes it on resuming, and a crashed one never does.
 func (w *world) on(b *broker, delay time.Duration, run func()) {
 	generation := b.generation
 	w.after(delay, func() {

@@ -6,8 +6,8 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// rollBack stops all brokers and lets the cluster go on from an earlier table, as `chronik cluster recover` does. That
-// may cost committed records, so it happens only in runs that accept unclean elections.
+// rollBack stops all brokers and restarts the cluster from earlier metadata, as `chronik cluster recover` does. That may
+// lose committed records, so it happens only in runs that accept unclean elections.
 func (w *world) rollBack() {
 	if !w.plan.unclean {
 		return

@@ -10,7 +10,7 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// Outcomes of a request that are not the core's own.
+// Request errors that do not come from package core.
 var (
 	errOutOfOrder   = errors.New("out of order sequence number")
 	errStaleBroker  = errors.New("broker epoch is stale")
@@ -46,7 +46,7 @@ func (b *broker) replicaOf(pt *part) (*replica, error) {
 	return b.replicas[pt.index], nil
 }
 
-// fetchBytes is how many records an answer holds at most.
+// fetchBytes is the most records in one response.
 const fetchBytes = 8
 
 // serveFetch answers a follower's fetch (replication.md 10.2).
@@ -90,7 +90,7 @@ func (b *broker) serveFetch(from int32, brokerEpoch core.BrokerEpoch, pt *part, 
 	return answer
 }
 
-// followerEnd is what a leader believes of a follower.
+// followerEnd returns the log end offset that a leader has recorded for a follower.
 func (r *replica) followerEnd(id int32) int64 {
 	if l := r.core.Leader(); l != nil {
 		if end, ok := l.FollowerEnd(id); ok {
@@ -143,7 +143,7 @@ func (b *broker) serveProduce(q produce) {
 	r.moved()
 }
 
-// acknowledge answers a produce request that has what it waits for.
+// acknowledge completes a produce request whose condition is met.
 func (r *replica) acknowledge(p *pending) {
 	w, q := r.b.w, &p.request
 	acks := 1
@@ -178,11 +178,11 @@ func (b *broker) serveRead(pt *part, q core.Read) got {
 // proposal is a change of the ISR whose outcome is not known yet (replication.md 9.4).
 type proposal struct {
 	change core.Change
-	call   int // which of the calls that carried it is under way
+	call   int // identifies the current attempt to send it
 	at     time.Duration
 }
 
-// proposeISR sends the change that is due, or the one under way again when its answer is overdue.
+// proposeISR sends the next ISR change, or resends the pending one if its response is overdue.
 func (r *replica) proposeISR() {
 	l, w := r.core.Leader(), r.b.w
 	if l == nil {
@@ -232,8 +232,8 @@ func (r *replica) sendProposal(change core.Change) {
 	})
 }
 
-// proposalAnswered ends a call with a definite answer that quotes the partition's epoch. The leader has not
-// changed since it was sent: that would have ended the call.
+// proposalAnswered ends a call whose definite response includes the partition's epoch. The leader is unchanged since it
+// was sent, because a change would have ended the call.
 func (r *replica) proposalAnswered(change core.Change, result raftmeta.Result, err error) {
 	if result.Partition == nil || errors.Is(err, raftmeta.ErrNewerEpoch) {
 		return
@@ -253,7 +253,7 @@ func (r *replica) endCall() {
 	}
 }
 
-// bits shows a set of brokers as one number.
+// bits encodes a set of brokers as one number.
 func bits(isr []core.Member) int {
 	n := 0
 	for _, m := range isr {

@@ -14,7 +14,7 @@ type trace struct {
 	all   bool // keep everything
 	notes []note
 	hash  uint64
-	// describe says what a metadata entry is
+	// describe formats a metadata entry.
 	describe func(index int) string
 }
 
@@ -25,7 +25,7 @@ type note struct {
 	args [6]int64
 }
 
-// kind is what a note tells.
+// kind is the type of a trace event.
 type kind uint8
 
 const (
@@ -148,7 +148,7 @@ func (t *trace) add(n note) {
 	t.notes = append(t.notes, n)
 }
 
-// text is the trace for a reader; without all its last events.
+// text formats the trace. Unless all is set, it has only the last events.
 func (t *trace) text() string {
 	var b strings.Builder
 	from := 0
@@ -192,8 +192,8 @@ func (w *world) must(holds bool, invariant, format string, args ...any) {
 	}
 }
 
-// violationOf makes a violation of whatever ended a run: one of ours, or an assertion of the protocol's
-// own code.
+// violationOf converts the panic that ended a run into a Violation. It comes from the checker or from an assertion in
+// the product code.
 func (w *world) violationOf(caught any) *Violation {
 	v, ok := caught.(*Violation)
 	if !ok {

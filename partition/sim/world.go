@@ -9,16 +9,16 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// Result is what playing one seed came to.
+// Result is the outcome of one seed.
 type Result struct {
 	Seed      uint64
 	Steps     int
-	Hash      uint64 // of all events: two plays of a seed have the same
+	Hash      uint64 // of all events; equal for two runs of the same seed
 	Violation *Violation
 	Stats     Stats
 }
 
-// Stats counts what a run went through, so that a test can see that it went through enough.
+// Stats counts the events of a run, so that a test can check its coverage.
 type Stats struct {
 	Elections, ISRChanges, Crashes, Losses, Truncations, Acked, Read, Resent, Moves, Unclean int
 	Comparisons, Rebuilds, Rollbacks                                                         int
@@ -43,17 +43,17 @@ type world struct {
 	producers []*producer
 	readers   []*reader
 	minInSync int   // min.insync.replicas as committed, before the replication factor bounds it
-	issuedIDs int64 // producer ids below it
+	issuedIDs int64 // producer ids below this have been issued
 	healed    bool  // no more faults, no new records
 
-	fetchCount, calls int // number fetches and calls
+	fetchCount, calls int // counters that number fetches and calls
 }
 
-// plan is what the seed decides about a run as a whole.
+// plan holds the settings that the seed chooses for a whole run.
 type plan struct {
 	brokers, parts, rf, minISR int
 	syncMode                   bool // flush mode sync, else os
-	unclean                    bool // the operator prefers availability: unclean elections, losses of any number
+	unclean                    bool // allow unclean elections and the loss of any number of replicas
 	storageFaults              bool // also lost synced writes, compaction and rollbacks, which would crowd out the rarer races
 	loss, dup                  float64
 	delay                      time.Duration
@@ -65,7 +65,7 @@ type plan struct {
 const (
 	tickEvery      = 60 * time.Millisecond  // of brokers and clients
 	sessionEnds    = 450 * time.Millisecond // without a heartbeat
-	retryAfter     = 250 * time.Millisecond // an answer that did not come
+	retryAfter     = 250 * time.Millisecond // after a missing response
 	convergeWithin = 40 * time.Second       // of virtual time, after healing (I27)
 )
 
@@ -158,7 +158,7 @@ func (w *world) createTopic() {
 		assignments = append(assignments, replicas)
 	}
 	config := map[string]string{"min.insync.replicas": fmt.Sprint(w.plan.minISR)}
-	if w.plan.unclean && w.chance(0.5) { // else by the operator's hand
+	if w.plan.unclean && w.chance(0.5) { // otherwise the operator triggers them
 		config["unclean.leader.election.enable"] = "true"
 	}
 	_, err := w.commit(w.meta.term, &raftmeta.CreateTopic{ID: id, Name: "t", Assignments: assignments, Config: config})
@@ -168,7 +168,7 @@ func (w *world) createTopic() {
 	}
 }
 
-// until plays events up to the virtual time end.
+// until runs events up to the virtual time end.
 func (w *world) until(end time.Duration) {
 	for w.queue.len() > 0 && w.queue.next() <= end {
 		w.step()
@@ -184,7 +184,7 @@ func (w *world) step() {
 	w.checkStep()
 }
 
-// after plays run once, delay from now.
+// after schedules run after a delay.
 func (w *world) after(delay time.Duration, run func()) { w.queue.push(w.now+delay, run) }
 
 // chance is true with probability p.
@@ -193,7 +193,7 @@ func (w *world) chance(p float64) bool { return p > 0 && w.rnd.Float64() < p }
 // pick chooses one of several values.
 func (w *world) pick(values ...float64) float64 { return values[w.rnd.IntN(len(values))] }
 
-// about is a duration around d: half to one and a half of it.
+// about returns a random duration between 0.5 and 1.5 times d.
 func (w *world) about(d time.Duration) time.Duration {
 	return d/2 + time.Duration(w.rnd.Int64N(int64(d)+1))
 }
@@ -205,8 +205,7 @@ func (w *world) newID() (id uuid.ID) {
 	return id
 }
 
-// event is something that happens at a virtual time; those of one time happen in the order in which they
-// were asked for.
+// event is an action at a virtual time. Events at the same time run in the order in which they were scheduled.
 type event struct {
 	at  time.Duration
 	seq uint64

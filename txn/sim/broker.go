@@ -17,15 +17,15 @@ import (
 type broker struct {
 	*world
 	id       int32
-	applied  int // of world.tables
-	roles    int // the same, as far as the replicas know
+	applied  int // an index into world.tables
+	roles    int // the index that the replicas' roles reflect
 	disk     *vfs.Mem
 	dir      *log.Dir
 	replicas [partitions]*partition.Replica
 
 	marked           map[string]uint64 // by id: Begun of the transaction whose markers are committed
 	marking          map[string]bool
-	proposed, newest int // numbers of its commands: the table drops one that comes behind a later one
+	proposed, newest int // sequence numbers of its commands; the metadata drops one that arrives after a later one
 }
 
 func (w *world) newBroker(id int32) *broker {
@@ -64,7 +64,7 @@ func (b *broker) open() {
 	b.takeRoles()
 }
 
-// restart is a clean stop or a kill. Others take over what the broker has led.
+// restart simulates a clean shutdown or a kill. Other brokers take over its partitions.
 func (b *broker) restart() {
 	for number, r := range b.replicas {
 		r.Close()
@@ -122,7 +122,8 @@ func (w *world) bytesOf(v log.View) []byte {
 	return data
 }
 
-// propose commits a command about an id. Now and then the broker is cut off, and the command arrives when another may coordinate.
+// propose commits a command about an id. Sometimes the broker is partitioned, and the command arrives after another
+// broker has become the coordinator.
 func (b *broker) propose(id string, cmd raftmeta.Command) (raftmeta.Result, error) {
 	b.proposed++
 	number := b.proposed
@@ -147,7 +148,7 @@ func (b *broker) propose(id string, cmd raftmeta.Command) (raftmeta.Result, erro
 	return arrive()
 }
 
-// coordinate is a producer's request at its coordinator.
+// coordinate handles a producer's request on its coordinator.
 func (b *broker) coordinate(w txn.Writer, command func(raftmeta.TxnRequest) raftmeta.Command) (*raftmeta.Transaction, error) {
 	b.await(func() bool { return !b.marking[w.ID] })
 	shard := w.Shard(b.image())
@@ -175,11 +176,11 @@ func (b *broker) tend() {
 	}
 	if len(chores) > 0 {
 		b.travel()
-		_, _ = b.propose(chores[0].ID, &raftmeta.TendTxns{Now: b.now.UnixMilli(), Chores: chores}) // or they are found again
+		_, _ = b.propose(chores[0].ID, &raftmeta.TendTxns{Now: b.now.UnixMilli(), Chores: chores}) // after a failure they are found again
 	}
 }
 
-// mark is one round of markers.
+// mark sends one round of transaction markers.
 func (b *broker) mark(t *raftmeta.Transaction) {
 	if b.marking[t.ID] {
 		return
@@ -210,7 +211,7 @@ func (b *broker) mark(t *raftmeta.Transaction) {
 	})
 }
 
-// ack is what has become of a batch.
+// ack is the result of producing a batch.
 type ack struct{ err error }
 
 func (a *ack) Acked(_ log.Appended, err error) { a.err = err }

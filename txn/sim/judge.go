@@ -11,22 +11,23 @@ import (
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
-// judge knows what no broker can.
+// judge is the checker's global view.
 type judge struct {
 	transactions []*transaction
 	given        []raftmeta.Producer
 	shown        [partitions]map[int64]bool // by offset: whether a reader that passed a record has kept it
-	busy         int                        // producers, and messages that are late
+	busy         int                        // running producers and delayed messages
 }
 
-// transaction is one as its producer sees it. Its number is the value of its records, and the offset that it commits.
+// transaction is a transaction as its producer sees it. Its number is both the value of its records and the offset that
+// it commits.
 type transaction struct {
 	number    int64
 	records   int
 	staged    bool // it has an offset
 	wanted    bool // its producer has asked to commit it
-	promised  bool // and was told that it is
-	published bool // its offset has been the group's
+	promised  bool // the producer was told that it committed
+	published bool // its offset has been visible as the group's offset
 }
 
 func (t *transaction) value() []byte { return binary.AppendVarint(nil, t.number) }
@@ -57,7 +58,8 @@ func (w *world) readSomewhere() {
 	w.read(r, number, max(r.Offsets().LastStable-1-w.rnd.Int64N(20), 0), w.rnd.IntN(600))
 }
 
-// read is one fetch of a consumer of committed records, by the rules of Kafka's. It returns whose records it keeps, and where it goes on.
+// read simulates one fetch of a read_committed consumer, by Kafka's rules. It returns the transactions whose records it
+// keeps, and the next offset.
 func (w *world) read(r *partition.Replica, number int, from int64, size int) (kept []*transaction, next int64) {
 	result, err := r.Read(partition.ReadRequest{
 		From: from, MaxBytes: size, AtLeastOne: true, CurrentEpoch: partition.AnyEpoch, LastFetchedEpoch: partition.AnyEpoch,
@@ -89,7 +91,7 @@ func (w *world) read(r *partition.Replica, number int, from int64, size int) (ke
 	return kept, next
 }
 
-// calm tells whether all has ended: producers, transactions, and the copying.
+// calm reports whether producers, transactions and replication have all finished.
 func (w *world) calm() bool {
 	for range w.table().UnfinishedTransactions() {
 		return false
@@ -128,7 +130,7 @@ func (w *world) checkEnd() {
 	}
 }
 
-// contentOf has the batches of a log, and for each the aborted transactions that a reader is told of.
+// contentOf returns the batches of a log, and the aborted transactions that a fetch of each would report.
 func (w *world) contentOf(l *log.Log) (batches []byte, aborted []log.Aborted) {
 	for from := range l.EndOffset() {
 		v, err := l.ReadCommitted(from, l.EndOffset(), 0)

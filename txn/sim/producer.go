@@ -12,7 +12,7 @@ import (
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
-// producer is one instance that has a transactional id, or believes so.
+// producer is one instance that uses a transactional id. It may have been fenced.
 type producer struct {
 	*world
 	writer    txn.Writer
@@ -38,7 +38,7 @@ func (w *world) supervise(id string) {
 
 var errRetires = errors.New("the instance ends")
 
-// live makes transactions. An instance that is fenced asks for a new epoch, which it gets after a timeout.
+// live runs transactions. A fenced instance requests a new epoch, which it gets after a timeout.
 func (p *producer) live() {
 	for !p.healed && p.init() == nil {
 		var err error
@@ -53,8 +53,8 @@ func (p *producer) live() {
 	}
 }
 
-// ask repeats a request until its answer arrives and is final. In version 2 any request may come again later. Version 1 cannot
-// tell such a one from a new one.
+// ask repeats a request until it gets a final response. With transaction version 2, any request may be duplicated later.
+// Version 1 cannot distinguish such a duplicate from a new request.
 func (p *producer) ask(request func(txn.Writer) error) error {
 	for w := p.writer; ; p.sleep(5 * time.Millisecond) {
 		if w.Implicit && w.Producer != raftmeta.NoProducer {
@@ -71,12 +71,12 @@ func (p *producer) ask(request func(txn.Writer) error) error {
 
 func (p *producer) coordinator() *broker { return p.brokers[p.writer.Shard(p.table()).Owner] }
 
-// leader is who leads by the table of some broker.
+// leader returns the leader according to a random broker's metadata.
 func (p *producer) leader(number int32) *broker {
 	return p.brokers[partitionIn(p.brokers[p.rnd.IntN(brokers)].image(), number).Leader]
 }
 
-// change asks the coordinator for something after which the instance may have another epoch.
+// change sends a coordinator request that may change the instance's epoch.
 func (p *producer) change(whole bool, command func(raftmeta.TxnRequest) raftmeta.Command) error {
 	var t *raftmeta.Transaction
 	err := p.ask(func(w txn.Writer) (err error) {
@@ -155,7 +155,7 @@ func (p *producer) prepare(t *transaction) (send func(txn.Writer) error, err err
 	return func(w txn.Writer) error { return p.leader(to.Partition).produce(w, to, batch) }, err
 }
 
-// giveUp aborts while a batch is still on its way: what makes transactions hang in a broker that does not verify.
+// giveUp aborts while a batch is still in flight. That makes transactions hang in a broker that does not verify them.
 func (p *producer) giveUp(t *transaction) error {
 	send, err := p.prepare(t)
 	if err != nil {

@@ -29,7 +29,7 @@ const (
 var (
 	topic = uuid.ID{1}
 	ids   = []string{"a", "b", "c", "worn"} // each is the name of its group, too
-	// origin is the table that each run begins with. The id "worn" has few epochs left.
+	// origin is the metadata that each run begins with. The id "worn" has few epochs left.
 	origin = found()
 )
 
@@ -39,7 +39,7 @@ type Stats struct{ Steps, Commits, Aborts, TimedOut, Fenced, Elections, Moves, R
 // violation is an invariant of replication.md 21 that does not hold.
 type violation struct{ error }
 
-// world is one run. Its actors are coroutines: one goes on at a time, until it sleeps.
+// world is one run. Its actors are coroutines, and each runs alone until it sleeps.
 type world struct {
 	rnd    *rand.Rand
 	now    time.Time
@@ -62,7 +62,7 @@ type actor struct {
 // stopped unwinds an actor at the end of a run.
 type stopped struct{}
 
-// Play runs one seed, adds to stats, and returns the first violation. A seed plays the same each time.
+// Play runs one seed, adds to stats, and returns the first violation. The same seed always gives the same run.
 func Play(seed uint64, stats *Stats) (err error) {
 	w := &world{rnd: rand.New(rand.NewPCG(seed, 17)), now: time.Unix(1e9, 0), agenda: deadline.NewAgenda[*actor](), stats: stats, tables: []*raftmeta.Image{origin}}
 	defer w.stopActors()
@@ -115,7 +115,7 @@ func found() *raftmeta.Image {
 	return img
 }
 
-// table is what is committed.
+// table returns the committed metadata.
 func (w *world) table() *raftmeta.Image { return w.tables[len(w.tables)-1] }
 
 func (w *world) commit(cmd raftmeta.Command) (raftmeta.Result, error) {
@@ -187,7 +187,7 @@ func (w *world) every(d time.Duration, act func()) {
 	})
 }
 
-// sleep lets the others act for a half to one and a half of d.
+// sleep yields to the other actors for 0.5 to 1.5 times d.
 func (w *world) sleep(d time.Duration) {
 	a := w.acting
 	w.agenda.Add(a, w.now.Add(d/2+time.Duration(w.rnd.Int64N(int64(d)))))
@@ -196,7 +196,7 @@ func (w *world) sleep(d time.Duration) {
 	}
 }
 
-// travel is the way of a message: short, but now and then as long as several transactions.
+// travel simulates network delay. It is usually short, but sometimes lasts for several transactions.
 func (w *world) travel() {
 	w.sleep(2 * time.Millisecond)
 	if w.mishap(0.01) {
@@ -204,7 +204,7 @@ func (w *world) travel() {
 	}
 }
 
-// perhapsAgain has a copy of a message arrive much later.
+// perhapsAgain sometimes delivers a duplicate of a message much later.
 func (w *world) perhapsAgain(arrive func()) {
 	if w.mishap(0.15) {
 		w.busy++
@@ -216,7 +216,7 @@ func (w *world) perhapsAgain(arrive func()) {
 	}
 }
 
-// await waits a while for something.
+// await waits a limited time for a condition.
 func (w *world) await(happened func() bool) bool {
 	for end := w.now.Add(100 * time.Millisecond); !happened() && w.now.Before(end); {
 		w.sleep(3 * time.Millisecond)
@@ -252,5 +252,5 @@ func (w *world) must(holds bool, invariant, format string, args ...any) {
 	}
 }
 
-// check is for what has no reason to fail here.
+// check fails the run on an error that is never expected.
 func (w *world) check(err error) { w.must(err == nil, "unexpected", "%v", err) }

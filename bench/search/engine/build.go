@@ -26,7 +26,7 @@ func open(kind, dir string) (*chunk.Set, error) {
 	return chunk.Open(context.Background(), chunk.Options{Dir: dir, TopicID: "bench", Config: config, Pool: chunk.NewPool(0)})
 }
 
-// built is what indexing cost.
+// built is the cost of indexing.
 type built struct {
 	Docs  int     `json:"docs"`
 	CPU   float64 `json:"us_per_doc"`
@@ -85,7 +85,7 @@ type batch struct {
 	memory  []byte
 }
 
-// add returns how long the value is.
+// add adds a record and returns the length of its value.
 func (b *batch) add(line []byte) (int, error) {
 	parts := bytes.SplitN(line, []byte("\t"), 3)
 	if len(parts) != 3 {

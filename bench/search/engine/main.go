@@ -47,7 +47,7 @@ func run(args []string) error {
 
 func print(v any) error { return json.NewEncoder(os.Stdout).Encode(v) }
 
-// cpuTime is what the process has used.
+// cpuTime returns the CPU time of the process.
 func cpuTime() time.Duration {
 	var u syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {

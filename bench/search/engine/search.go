@@ -18,7 +18,7 @@ import (
 
 const match = `{"query":{"match":{"description":%q}}%s}`
 
-// kinds are the searches. Those without a query have fewer turns, as they take longer.
+// kinds are the measured searches. Those without a query take longer, so they run fewer times.
 var kinds = []struct {
 	name  string
 	times int // at most
@@ -33,7 +33,7 @@ var kinds = []struct {
 	{"terms, many values", 50, `{"size":0,"aggs":{"a":{"terms":{"field":"depends","size":10}}}}`},
 }
 
-// measured is what one kind of search cost.
+// measured is the cost of one kind of search.
 type measured struct {
 	Name  string  `json:"name"`
 	Times int     `json:"times"`
@@ -67,7 +67,7 @@ func search(dir, queries string, times int) error {
 			}
 			return s.search(fmt.Sprintf(match, words[i%len(words)], k.body))
 		}
-		for i := range min(n, 50) { // what was never read before costs more
+		for i := range min(n, 50) { // warm up, because first reads cost more
 			if _, err := ask(i); err != nil {
 				return err
 			}
@@ -98,7 +98,7 @@ type searcher struct {
 	mapping *schema.Mapping
 }
 
-// search does what a node does of a search, up to the hits whose records it would read, and returns how many match.
+// search runs a search as a node does, without reading the hits' records, and returns the number of matches.
 func (s *searcher) search(body string) (int64, error) {
 	search, err := dsl.ParseSearch([]byte(body), dsl.DefaultLimits(), time.Now())
 	if err != nil {

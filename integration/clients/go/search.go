@@ -1,6 +1,8 @@
-// Command search lets go-elasticsearch search a topic: URL TOPIC RECORDS, one JSON line an operation. What the topic holds
-// integration/search_clients_test.go says. It is a module of its own, since that client takes longer to compile than all
-// other tests; of its three APIs, esapi compiles five times as fast as the others.
+// Command search tests go-elasticsearch against a topic. Its arguments are URL TOPIC RECORDS, and it prints one JSON
+// line for each operation. integration/search_clients_test.go describes the topic's content.
+//
+// It is a separate module, because that client takes longer to compile than all other tests. It uses esapi, which
+// compiles five times as fast as the client's other two APIs.
 package main
 
 import (
@@ -60,7 +62,7 @@ func main() {
 	}
 }
 
-// keys makes a key as the user that the address names, and searches with it until it ends.
+// keys creates an API key as the user in the address, and searches with it until it is revoked.
 func (c *caller) keys(address url.URL) error {
 	r, err := c.Security.CreateAPIKey(strings.NewReader(`{"name":"go","expiration":"1d"}`))
 	key, err := read(200, r, err)
@@ -91,7 +93,7 @@ func (c *caller) keys(address url.URL) error {
 	return err
 }
 
-// read takes an answer apart, whose status is to be the wanted one.
+// read decodes a response, which must have the given status.
 func read(status int, r *esapi.Response, err error) (answer object, _ error) {
 	if err != nil {
 		return nil, err
@@ -203,7 +205,7 @@ func (c *caller) msearch() error {
 	return expect(answer, "responses 1 status", 404)
 }
 
-// pages goes through all records as search_after does.
+// pages reads all records with search_after.
 func (c *caller) pages() error {
 	seen, after := map[any]bool{}, ""
 	for {

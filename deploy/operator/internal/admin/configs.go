@@ -12,7 +12,7 @@ import (
 // ConfigChange sets configs, and deletes those whose value is nil.
 type ConfigChange map[string]*string
 
-// ClusterConfigs returns those of the keys that are set dynamically for all brokers.
+// ClusterConfigs returns the cluster-wide dynamic values of the given keys.
 func (c *Conn) ClusterConfigs(ctx context.Context, keys []string) (map[string]string, error) {
 	configs, err := c.configs(ctx, kmsg.ConfigResourceTypeBroker, kmsg.ConfigSourceDynamicDefaultBrokerConfig,
 		map[string][]string{"": keys})
@@ -24,7 +24,7 @@ func (c *Conn) AlterClusterConfigs(ctx context.Context, change ConfigChange) err
 	return c.alterConfigs(ctx, kmsg.ConfigResourceTypeBroker, "", change)
 }
 
-// TopicConfigs returns those of each topic's keys that it overrides.
+// TopicConfigs returns each topic's overrides of the given keys.
 func (c *Conn) TopicConfigs(ctx context.Context, keys map[string][]string) (map[string]map[string]string, error) {
 	return c.configs(ctx, kmsg.ConfigResourceTypeTopic, kmsg.ConfigSourceDynamicTopicConfig, keys)
 }

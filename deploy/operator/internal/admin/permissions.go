@@ -83,7 +83,7 @@ func (c *Conn) SetACLs(ctx context.Context, principal string, current, wanted []
 // Quota is a user's limits by Kafka's names.
 type Quota map[string]float64
 
-// Quotas returns the quotas that are for a user alone, by user.
+// Quotas returns the quotas that apply to a user alone, by user.
 func (c *Conn) Quotas(ctx context.Context) (map[string]Quota, error) {
 	req := kmsg.NewPtrDescribeClientQuotasRequest()
 	req.Components = []kmsg.DescribeClientQuotasRequestComponent{

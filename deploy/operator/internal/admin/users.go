@@ -21,7 +21,7 @@ const (
 	iterations = 4096
 )
 
-// mechanisms are those of SCRAM, by their numbers in Kafka's protocol.
+// mechanisms maps the SCRAM mechanism numbers of the Kafka protocol to their hashes.
 var mechanisms = map[int8]func() hash.Hash{1: sha256.New, 2: sha512.New}
 
 // Login is a user name and a password.
@@ -38,7 +38,7 @@ func (l Login) salt(key []byte) []byte {
 // Credentials are a user's salts by mechanism.
 type Credentials map[int8][]byte
 
-// Credentials returns those of the named users that have any.
+// Credentials returns the credentials of the named users that have any.
 func (c *Conn) Credentials(ctx context.Context, users ...string) (map[string]Credentials, error) {
 	found, req := map[string]Credentials{}, kmsg.NewPtrDescribeUserSCRAMCredentialsRequest()
 	for _, name := range users {

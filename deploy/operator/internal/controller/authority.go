@@ -90,13 +90,13 @@ func (a authority) create(slot string, c *api.ChronikCluster, now time.Time) err
 
 func (a authority) rotating() bool { return len(a.bundle(clientCA)) > len(a.pair(clientCA).Cert) }
 
-// overlapEnd is when clients have had their time to take over the result of the last step.
+// overlapEnd is when clients have had enough time to load the result of the last step.
 func (a authority) overlapEnd(c *api.ChronikCluster) time.Time {
 	changed, _ := time.Parse(time.RFC3339, string(a[changedKey])) // without one, there is nothing to wait for
 	return changed.Add(c.Spec.TLS.CAOverlap.Duration)
 }
 
-// rotate takes the next step of a rotation, if one is due. loaded says that all nodes use the result of the last one.
+// rotate takes the next step of a rotation, if one is due. loaded means that all nodes use the result of the last one.
 func (a authority) rotate(c *api.ChronikCluster, loaded bool, now time.Time) (plan.CAStep, error) {
 	ca, err := a.signer(clientCA)
 	if err != nil {

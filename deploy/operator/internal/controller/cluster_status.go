@@ -24,7 +24,7 @@ func (p *pass) report(action plan.Action, err error) {
 			phase = plan.Degraded
 		}
 	}
-	// After the last pod of a roll is evicted, only the previous phase tells that from a failure.
+	// After the last pod of a roll is evicted, only the previous phase distinguishes that from a failure.
 	switch was := plan.Phase(s.Phase); was {
 	case plan.Creating, plan.Scaling, plan.Rebalancing, plan.Rolling, plan.Resizing, plan.Upgrading, plan.Repairing:
 		stuck := false

@@ -42,7 +42,7 @@ const (
 	pollDrift   = time.Minute      // topics and users
 )
 
-// passLimit bounds a pass, so that a node that hangs holds a worker only for so long. The next pass continues.
+// passLimit bounds a pass, so that a node that hangs cannot block a worker forever. The next pass continues.
 const passLimit = 2 * time.Minute
 
 // Options configure the operator.

@@ -289,8 +289,8 @@ func (p *topicPass) replicate(ctx context.Context, r *api.ChronikTopic, topic ad
 	return pending("partition reassignments to finish")
 }
 
-// difference returns the change that turns have into wanted. A broker may report a value in another spelling than it
-// was given, so that counts only if exact is set; otherwise the same change would be repeated forever.
+// difference returns the change that turns have into wanted. A broker may report a value in another spelling than it was
+// given, so a different value is changed only if exact is set; otherwise the same change would be repeated forever.
 func difference(have, wanted map[string]string, exact bool) admin.ConfigChange {
 	change := admin.ConfigChange{}
 	for key, value := range wanted {

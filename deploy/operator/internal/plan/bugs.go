@@ -9,7 +9,7 @@ const (
 	brokenPodsWait        bug = "broken-pods-wait"         // a broken pod stops the roll that would repair it
 	rollIgnoresOthers     bug = "roll-ignores-others"      // a roll continues while another pod is not ready
 	ordinalIsBrokerID     bug = "ordinal-is-broker-id"     // the wrong broker is drained
-	deleteByOrdinal       bug = "delete-by-ordinal"        // a volume is judged by its name, not by its broker
+	deleteByOrdinal       bug = "delete-by-ordinal"        // a volume is identified by its name, not by its broker
 	resizeRestartsAtOnce  bug = "resize-restarts-at-once"  // an online expansion costs a restart
 	caStepsUnobserved     bug = "ca-steps-unobserved"      // a CA rotation does not wait for the nodes
 	alwaysFinalize        bug = "always-finalize"          // a finalizer blocks the deletion of a namespace

@@ -139,8 +139,8 @@ func (p *planner) podUnsettled(node int) string {
 	return "pod " + p.podName(node) + " to be ready"
 }
 
-// unsettled says what keeps the cluster from being healthy, apart from one node (or none, with -1). It returns "" if
-// nothing does. It needs the controller's view.
+// unsettled describes what keeps the cluster from being healthy, apart from one node (or none, with -1). It returns ""
+// if nothing does. It needs the controller's view.
 func (p *planner) unsettled(except int) string {
 	for _, pod := range p.Pods {
 		if pod.Terminating || pod.Node >= p.Set.Replicas {
@@ -174,7 +174,7 @@ func (p *planner) unsettled(except int) string {
 	return ""
 }
 
-// objection says why a node must not be stopped now, or returns "".
+// objection returns why a node must not be stopped now, or "".
 func (p *planner) objection(node int) string {
 	if why := p.unsettled(node); why != "" {
 		return why

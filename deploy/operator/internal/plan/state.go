@@ -139,7 +139,7 @@ type Reassignment struct {
 	Adding []int32
 }
 
-// Kind says what an action does, and which of its fields it uses.
+// Kind is the type of an action. The comments name the fields that each type uses.
 type Kind int
 
 const (
@@ -237,7 +237,7 @@ func (o *Observed) Broker(node int) (latest *Broker) {
 	return latest
 }
 
-// Size is the number of nodes that the cluster has, judged without the StatefulSet.
+// Size is the number of nodes that the cluster has, determined without the StatefulSet.
 func (o *Observed) Size() (nodes int) {
 	for _, p := range o.Pods {
 		if !p.Terminating {
