@@ -13,7 +13,7 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// formatVersion is that of catalogs and of all that they refer to.
+// formatVersion is the version of catalogs and of the objects that they refer to.
 const formatVersion = 1
 
 // catalog lists the partitions of a point.
@@ -21,8 +21,8 @@ type catalog struct {
 	Version    int     `json:"version"`
 	Partitions []entry `json:"partitions"`
 	Topics     []Topic `json:"topics,omitempty"` // release 0.3 did not write it
-	// Dropped are the topics that the point's metadata has and the point has not: they were deleted while it was made, or
-	// were still being restored.
+	// Dropped lists the topics that are in the point's metadata but were not backed up, because they were deleted during
+	// the backup or were still being restored.
 	Dropped []uuid.ID `json:"dropped,omitempty"`
 }
 
@@ -58,7 +58,7 @@ func (p Point) open(ctx context.Context, store objstore.Store) (*contents, error
 	return &contents{p, store, img, c.Partitions}, nil
 }
 
-// Topics returns those of a point, by tenant and name.
+// Topics returns the topics of a point, sorted by tenant and name.
 func (p Point) Topics(ctx context.Context, store objstore.Store) ([]Topic, error) {
 	if c, err := p.readCatalog(ctx, store); err != nil || len(c.Topics) > 0 {
 		return c.Topics, err
@@ -97,7 +97,7 @@ type entry struct {
 	Manifest  string `json:"manifest,omitempty"` // empty if there are no records
 	Bytes     int64  `json:"bytes"`              // of the manifest's objects
 
-	// Purged and Purges are what log.Log.Purged returned to the leader of LeaderEpoch.
+	// Purged and Purges are the results of log.Log.Purged on the leader of LeaderEpoch.
 	Purged      int64 `json:"purged,omitempty"`
 	Purges      int64 `json:"purges,omitempty"`
 	LeaderEpoch int32 `json:"leader_epoch"`
@@ -109,7 +109,7 @@ type entry struct {
 	// TieredCopy names the manifest of tiered storage that was copied to the point's store, if that is a second one.
 	TieredCopy string `json:"tiered_copy,omitempty"`
 
-	// Failure says why the copy does not reach the cut. It makes the point partial.
+	// Failure explains why the copy does not reach the cut. It makes the point partial.
 	Failure string `json:"failure,omitempty"`
 }
 
@@ -125,7 +125,7 @@ type object struct {
 	Next int64  `json:"next"`
 	Size int64  `json:"size"`
 	CRC  uint32 `json:"crc32c"` // of all bytes: the CRC of a batch does not cover its offset
-	// Tail marks a small object that ends at a cut. Runs of them are uploaded again as one.
+	// Tail marks a small object that ends at a cut. Several in a row are later merged into one.
 	Tail bool `json:"tail,omitempty"`
 }
 
@@ -136,7 +136,7 @@ func sizeOf(objects []object) (size int64) {
 	return size
 }
 
-// putCompressed stores what write writes, with gzip, whose checksum getCompressed verifies.
+// putCompressed stores the output of write with gzip. getCompressed verifies the gzip checksum.
 func putCompressed(ctx context.Context, store objstore.Store, key string, write func(io.Writer) error) error {
 	var packed bytes.Buffer
 	w, _ := gzip.NewWriterLevel(&packed, gzip.BestSpeed) // the level is valid
@@ -169,7 +169,7 @@ func getCompressed(ctx context.Context, store objstore.Store, key string, read f
 	return packed.err
 }
 
-// download keeps the error of a read, so that a failed download is not taken for corruption.
+// download records a read error, so that a failed download is not mistaken for corruption.
 type download struct {
 	io.Reader
 	err error
@@ -216,7 +216,7 @@ func (e *entry) readObjects(ctx context.Context, store objstore.Store) ([]object
 	return m.Objects, err
 }
 
-// nameIn is the name of a partition for people.
+// nameIn returns the name of a partition for messages.
 func (id partitionID) nameIn(img *raftmeta.Image) string {
 	t, ok := img.TopicByID(id.Topic)
 	switch {

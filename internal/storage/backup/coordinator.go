@@ -64,11 +64,11 @@ type coordinator struct {
 	now    func() time.Time
 }
 
-// distrust says how far a new point may rely on the objects of earlier ones.
+// distrust limits how much a new point relies on the objects of earlier points.
 type distrust struct {
 	all      bool     // it uploads everything again
 	missing  bool     // it checks that they exist, which costs a listing and a read of each manifest
-	suspects []string // keys that such a check reads whole
+	suspects []string // keys that the check reads in full
 }
 
 // attempt is the creation of one point.
@@ -151,9 +151,9 @@ func (a *attempt) last() string { return state.Of(a.img, state.Backups)[keyLast]
 
 // previousCopies reads the catalog of the newest committed point.
 //
-// A point becomes visible only after its commit, so one that the metadata does not know shows that the cluster was rolled
-// back, for example to a disk snapshot. Its logs may then have other records under the same offsets and leader epochs,
-// and no copy can be trusted.
+// A point becomes visible only after its commit. So a visible point that the metadata does not know means that the
+// cluster was rolled back, for example to a disk snapshot. Its logs may then have different records at the same offsets
+// and leader epochs, and no earlier copy can be trusted.
 func (a *attempt) previousCopies(ctx context.Context, without distrust) (map[partitionID]entry, error) {
 	visible, err := listCluster(ctx, a.store, a.point.Cluster)
 	if err != nil {
@@ -194,8 +194,8 @@ func (a *attempt) previousCopies(ctx context.Context, without distrust) (map[par
 	return copies, nil
 }
 
-// lostCopies returns the partitions of which a point has lost objects. If another controller has found that point to be
-// damaged, only reading all of it shows where.
+// lostCopies returns the partitions for which a point has lost objects. If another controller marked the point as
+// damaged, it reads the whole point to find them.
 func (a *attempt) lostCopies(ctx context.Context, p Point, entries []entry, suspects []string) (map[partitionID]error, error) {
 	prefixes := []string{p.dataPrefix()}
 	if p.Damaged && len(suspects) == 0 {
@@ -244,7 +244,7 @@ func (a *attempt) collect(ctx context.Context, copies map[partitionID]entry) {
 	leaders.Wait()
 }
 
-// turn sends one request to a leader, and returns the positions that need another.
+// turn sends one request to a leader, and returns the positions of the entries that are not finished.
 func (a *attempt) turn(ctx context.Context, leader int32, positions []int) (left []int) {
 	asked := positions[:min(len(positions), tasksPerRequest)]
 	outcomes, err := a.ask(ctx, leader, asked)
@@ -299,7 +299,7 @@ func (a *attempt) count(done int, bytes int64) {
 	a.progress(a.done, len(a.entries), a.bytes)
 }
 
-// commit makes the point the successor of the one that it builds on, unless another has become that.
+// commit makes the point the successor of the point that it builds on. It fails if that already has a successor.
 func (a *attempt) commit(ctx context.Context) error {
 	if err := putJSON(ctx, a.store, a.point.catalogKey(), catalog{formatVersion, a.entries, a.contents().topics(), a.dropped}); err != nil {
 		return err

@@ -21,8 +21,7 @@ const (
 // health is what one node has to report about backups and tiered storage.
 type health struct{ Problems, Warnings []string }
 
-// Health returns what is wrong with backups and tiered storage on the nodes that respond, and what an operator should
-// know besides.
+// Health returns the problems and warnings about backups and tiered storage, from all nodes that respond.
 func (n *Node) Health() (problems, warnings []string) {
 	all := n.ownHealth()
 	if n.interval() > 0 || n.o.Tier.InUse() || n.o.Store.IsClaimed() || len(n.o.Host.Tiered()) > 0 {

@@ -27,7 +27,7 @@ import (
 	"github.com/chronik-stream/chronik/settings"
 )
 
-// Options are what a Node may touch.
+// Options holds the dependencies of a Node.
 type Options struct {
 	NodeID      int32
 	Store       *owner.Guard // where backups go
@@ -35,7 +35,7 @@ type Options struct {
 	Logs        *log.Dir
 	Admin       *admin.Service
 	TenantBytes func(ctx context.Context, tenant string) int64 // what counts against its storage_bytes
-	// AskOthers has Serve of all other nodes answer an empty body.
+	// AskOthers calls Serve on all other nodes with an empty body.
 	AskOthers  func(ctx context.Context, take func(broker int32, answer []byte))
 	Meta       *raftmeta.Node
 	Host       *hosting.Host
@@ -51,7 +51,7 @@ type Options struct {
 	Registerer prometheus.Registerer
 }
 
-// Node is one broker's part in backups. Its methods may be called from any goroutine.
+// Node runs backups on one broker. It is safe for concurrent use.
 type Node struct {
 	o           Options
 	uploader    *uploader
@@ -63,11 +63,11 @@ type Node struct {
 	verified   atomic.Int64 // bytes of the running or the last verification
 	verifyRate rate.Bucket
 
-	// Of the goroutine that makes backups.
+	// Owned by the goroutine that makes backups.
 	tried    time.Time
 	pause    time.Duration // after tried
 	checked  time.Time     // when a complete backup last checked the objects that it builds on
-	repaired string        // the last damage that a backup was made for
+	repaired string        // the last damage that triggered a backup
 	chores   chores
 
 	mu        sync.Mutex // guards the fields below
@@ -116,7 +116,7 @@ type Status struct {
 	Problems     []string     `json:"problems,omitempty"` // see Node.Health
 }
 
-// Rejection is an error for which the request is to blame, so that repeating it would not help.
+// Rejection is an error caused by the request itself, so a retry would not help.
 type Rejection string
 
 func (r Rejection) Error() string { return string(r) }
@@ -167,7 +167,7 @@ func (n *Node) suspectKeys() []string {
 	return slices.Clone(n.suspects)
 }
 
-// message is the body of cluster.MethodBackup. Without any field, it asks the controller for its runs.
+// message is the body of cluster.MethodBackup. If no field is set, it asks the controller for its runs.
 type message struct {
 	Upload      *uploadRequest `json:",omitempty"` // to a leader, which returns outcomes
 	Start, Full bool           `json:",omitempty"` // queues a run first
@@ -278,10 +278,10 @@ func (n *Node) askController(ctx context.Context, m message, wait time.Duration,
 	return n.call(ctx, controller, m, response)
 }
 
-// orderWait leaves a node that has just become the controller the time to confirm that it owns the store.
+// orderWait gives a new controller time to confirm that it owns the store.
 const orderWait = 10 * time.Minute
 
-// order is askController for a message that gets a reply.
+// order is like askController, for a message that gets a reply.
 func (n *Node) order(ctx context.Context, m message, wait time.Duration) (r reply, _ error) {
 	err := n.askController(ctx, m, wait, &r)
 	if _, old := errors.AsType[*json.UnmarshalTypeError](err); old {
@@ -292,7 +292,7 @@ func (n *Node) order(ctx context.Context, m message, wait time.Duration) (r repl
 	return r, err
 }
 
-// Verification describes the controller's check of the store, after it has started one if start is set.
+// Verification returns the state of the controller's check of the store. If start is set, it starts a check first.
 func (n *Node) Verification(ctx context.Context, start bool) (Verification, error) {
 	r, err := n.order(ctx, message{Verification: true, Verify: start}, commitWait)
 	return r.Verification, err
@@ -310,7 +310,7 @@ func (n *Node) Delete(ctx context.Context, id string) error {
 	return err
 }
 
-// Topics returns those of a point in the store.
+// Topics returns the topics of a point in the store.
 func (n *Node) Topics(ctx context.Context, id string) ([]Topic, error) {
 	points, err := List(ctx, n.o.Store)
 	if err != nil {

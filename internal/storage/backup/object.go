@@ -25,8 +25,8 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// putObject uploads batches from an offset on, below limit. It reads them twice: once to verify and sum them, and once
-// as the body, so that a large object needs little memory.
+// putObject uploads the batches from an offset up to limit. It reads them twice, first to verify them and compute the
+// checksum, and then as the request body, so that a large object needs little memory.
 func (u *uploader) putObject(ctx context.Context, key string, l *log.Log, from, limit int64) (object, error) {
 	o, sum := object{Key: key, From: from, Next: from}, md5.New()
 	var ranges []log.Range
@@ -74,11 +74,11 @@ func (u *uploader) putObject(ctx context.Context, key string, l *log.Log, from, 
 	return o, err
 }
 
-// memoryHolder has the share of the memory budget that backups use, so that no tenant can starve them.
+// memoryHolder owns the backups' share of the memory budget, so that no tenant can starve them.
 const memoryHolder = "(backup)"
 
-// read passes the batches of an object to take, in pieces that it may not keep. The checksum of the object comes last,
-// so after an error the caller must discard what it has taken. The batches must continue sequence.
+// read passes the batches of an object to take, in pieces that take must not keep. The object's checksum is verified
+// last, so after an error the caller must discard all pieces. The batches must continue sequence.
 func (o object) read(ctx context.Context, store objstore.Store, sequence *batches.Sequence, take func([]byte) error) error {
 	content, err := store.Get(ctx, o.Key)
 	if err != nil {

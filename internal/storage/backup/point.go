@@ -17,18 +17,18 @@ import (
 	"github.com/chronik-stream/chronik/internal/uuid"
 )
 
-// Point is a committed backup, as a list of the store shows it.
+// Point is a committed backup, as described by its marker in the store.
 type Point struct {
 	Cluster uuid.ID   `json:"cluster"`
 	Index   uint64    `json:"index"`   // of the Raft entry that began it
 	Time    time.Time `json:"time"`    // when it began
 	Bytes   int64     `json:"bytes"`   // of the records that a restore reads
 	Partial bool      `json:"partial"` // it cannot be restored whole
-	// Damaged says that it was complete, and has lost objects since. It is then Partial too.
+	// Damaged means that it was complete, but has lost objects since. Partial is then set too.
 	Damaged bool `json:"damaged,omitempty"`
 }
 
-// ID names a point for people.
+// ID returns the name by which users refer to a point.
 func (p Point) ID() string { return fmt.Sprintf("%s/%d", p.Cluster, p.Index) }
 
 // State is complete, partial or damaged.
@@ -44,7 +44,7 @@ func (p Point) State() string {
 
 func markerPrefix(cluster uuid.ID) string { return fmt.Sprintf("points/%s/", cluster) }
 
-// marker is the key of the empty object that makes a point visible. It says all that a list needs.
+// marker returns the key of the empty object that makes a point visible. The key holds everything that a listing shows.
 func (p Point) marker() string {
 	p.Partial, p.Damaged = p.Partial && !p.Damaged, false
 	return fmt.Sprintf("%s%020d-%d-%d-%s", markerPrefix(p.Cluster), p.Index, p.Time.UnixMilli(), p.Bytes, p.State())
@@ -71,7 +71,7 @@ func (p Point) dataPrefix() string  { return fmt.Sprintf("data/%s/", p.Cluster) 
 func (p Point) metadataKey() string { return fmt.Sprintf("%s%d.metadata", p.dataPrefix(), p.Index) }
 func (p Point) catalogKey() string  { return fmt.Sprintf("%s%d.catalog", p.dataPrefix(), p.Index) }
 
-// newKey names an object of a partition. It is random, because a request that was given up may still arrive.
+// newKey returns a key for an object of a partition. It is random, because an abandoned request may still take effect.
 func (p Point) newKey(of partitionID, kind string) string {
 	return fmt.Sprintf("%s%s/%d/%d.%s.%s", p.dataPrefix(), of.Topic, of.Number, p.Index, rand.Text()[:12], kind)
 }

@@ -28,12 +28,12 @@ import (
 
 const (
 	progressEvery = 5 * time.Second
-	// downloadAttempts is how often an object is tried whose download breaks off.
+	// downloadAttempts is the number of attempts for an object whose download is interrupted.
 	downloadAttempts = 4
 	takeOverAfter    = 2 * time.Minute
 )
 
-// Restore fills the data directory of one founder of a new cluster.
+// Restore fills the data directory of one initial node of a new cluster.
 type Restore struct {
 	Store objstore.Store
 	Point Point
@@ -58,7 +58,7 @@ func RestoredFrom(img *raftmeta.Image) string {
 	return state.Of(img, state.Backups)[keyRestored]
 }
 
-// Origin is what a node that was asked to restore needs to know of a cluster before it joins.
+// Origin describes a cluster to a node with --restore, which checks it before it joins.
 type Origin struct {
 	Restored string // see RestoredFrom
 	Brokers  []int32
@@ -72,7 +72,7 @@ func originOf(img *raftmeta.Image) Origin {
 	return o
 }
 
-// AskOrigin has Node.Serve of a member answer. A member of release 0.3 counts as one that was not restored.
+// AskOrigin requests the Origin from a member's Node.Serve. A member of release 0.3 counts as not restored.
 func AskOrigin(call func(body []byte) ([]byte, error)) (Origin, error) {
 	body, _ := json.Marshal(message{Origin: true}) // it has only a flag
 	body, err := call(body)
@@ -171,7 +171,7 @@ func (r *Restore) isFirstReplica(e entry) bool {
 	return t.Partitions[e.Number].Replicas[0] == r.NodeID
 }
 
-// tiered returns the tiered records of a partition where the backup has them, and where the new cluster gets them.
+// tiered returns the source and the destination of a partition's tiered records.
 func (r *Restore) tiered(e entry) (from, to tier.Stored) {
 	head := r.img.Tier(e.Topic, e.Number)
 	return tier.Stored{Store: r.Store, Cluster: r.Point.Cluster, Head: head},
@@ -193,8 +193,8 @@ func (r *Restore) copyTiered(ctx context.Context, e entry) error {
 	return from.CopyTo(ctx, c)
 }
 
-// awaitTiered waits until the first replicas of partitions have copied their tiered records, so that each is copied once.
-// If no node copies anything for takeOverAfter, this one does.
+// awaitTiered waits until each partition's first replica has copied its tiered records, so that they are copied only
+// once. If no node makes progress for takeOverAfter, this node copies them.
 func (r *Restore) awaitTiered(ctx context.Context, entries []entry) error {
 	entries = slices.DeleteFunc(entries, func(e entry) bool { return !r.img.Tier(e.Topic, e.Number).HasRecords() })
 	if len(entries) > 0 && r.Destination == nil {
@@ -250,7 +250,7 @@ func (r *Restore) loadOrSkip(ctx context.Context, dir *log.Dir, e entry) error {
 	return l.Reset(e.End)
 }
 
-// load makes the log of a partition equal to its copy. A partition that has never had a record needs none.
+// load makes the log of a partition equal to its copy. A partition that never had a record needs no log.
 func (r *Restore) load(ctx context.Context, dir *log.Dir, e entry) (*log.Log, error) {
 	if e.Failure != "" {
 		r.Logger.Warn("the point is partial: this partition may lack records", "partition", e.nameIn(r.img), "reason", e.Failure)
@@ -286,7 +286,7 @@ func (r *Restore) load(ctx context.Context, dir *log.Dir, e entry) (*log.Log, er
 	return l, errors.Join(l.DeleteBefore(e.Start), l.SetPurged(min(e.Purged, e.End)))
 }
 
-// loadObject replaces whatever the log has of an object, and repeats a download that breaks off.
+// loadObject replaces the log's batches in the range of an object, and retries an interrupted download.
 func (r *Restore) loadObject(ctx context.Context, l *log.Log, o object, first bool) (err error) {
 	for attempt := 1; ; attempt++ {
 		begun := false
@@ -307,7 +307,8 @@ func (r *Restore) loadObject(ctx context.Context, l *log.Log, o object, first bo
 	}
 }
 
-// rewind makes the log end where an object begins. The first object can begin inside a batch, which it holds whole.
+// rewind truncates the log to the start of an object. The first object can start inside a batch, and then holds that
+// whole batch.
 func rewind(l *log.Log, o object, firstBatch int64, first bool) error {
 	if !first {
 		return l.TruncateTo(o.From)

@@ -244,7 +244,7 @@ func (n *Node) room() int64 {
 	return usage.Free - budget.DiskReserve(usage.Total)
 }
 
-// appendPiece appends the batches that end after start, and that the log lacks.
+// appendPiece appends the batches that end after start and are not in the log yet.
 func (n *Node) appendPiece(r *partition.Replica, epoch int32, start int64, piece []byte) error {
 	if n.room() < int64(len(piece)) {
 		return errors.New("the disk is nearly full: free some space, or delete the topic to end its restore")

@@ -68,7 +68,7 @@ type restoreJob struct {
 	Searchable bool `json:"searchable"`
 }
 
-// Restoring describes a topic that is being restored.
+// Restoring describes the progress of a topic's restore.
 type Restoring struct {
 	TopicID        uuid.ID  `json:"topic_id"`
 	Tenant         string   `json:"tenant,omitempty"`
@@ -98,7 +98,7 @@ func restoreJobs(img *raftmeta.Image) (jobs []restoreJob) {
 	return jobs
 }
 
-// Restoring describes the restore of a topic. One that has ended is known only by its topic.
+// Restoring returns the state of a topic's restore. After the restore has ended, only the topic itself is known.
 func (n *Node) Restoring(ctx context.Context, topic uuid.ID) (Restoring, error) {
 	if _, known := n.o.Meta.Image().TopicByID(topic); !known {
 		if err := n.o.Meta.CatchUp(ctx); err != nil {
@@ -185,8 +185,8 @@ func (n *Node) RestoreTopic(ctx context.Context, req TopicRestore) (Restoring, e
 	return r, err
 }
 
-// choosePoint also returns the newest point with an earlier topic of that name: a producer that creates topics on first
-// use replaces a deleted one at once.
+// choosePoint also returns the newest point that has an earlier topic with the same name. That matters because automatic
+// topic creation often replaces a deleted topic immediately.
 func (n *Node) choosePoint(ctx context.Context, req TopicRestore) (p Point, earlier string, _ error) {
 	if req.Point != "" {
 		points, err := List(ctx, n.o.Store)
@@ -229,7 +229,7 @@ func (n *Node) choosePoint(ctx context.Context, req TopicRestore) (p Point, earl
 	return p, "", nil
 }
 
-// planRestore checks everything that can be known beforehand.
+// planRestore makes all checks that are possible before the restore starts.
 func (n *Node) planRestore(ctx context.Context, c *contents, req TopicRestore) (*raftmeta.RestoreTopic, error) {
 	source, ok := c.img.Topic(req.Tenant, req.Topic)
 	if !ok {
@@ -283,13 +283,13 @@ func (n *Node) planRestore(ctx context.Context, c *contents, req TopicRestore) (
 	return cmd, err
 }
 
-// keepOnly leaves the entries of one topic, by partition.
+// keepOnly drops the entries of other topics, and sorts the rest by partition.
 func (c *contents) keepOnly(topic uuid.ID) {
 	c.entries = slices.DeleteFunc(c.entries, func(e entry) bool { return e.Topic != topic })
 	slices.SortFunc(c.entries, func(a, b entry) int { return cmp.Compare(a.Number, b.Number) })
 }
 
-// restoredHead is nil unless the partition has tiered records that its copy continues.
+// restoredHead returns nil unless the partition has tiered records and its copy starts where they end.
 func (c *contents) restoredHead(e entry) *raftmeta.Tier {
 	if head := c.img.Tier(e.Topic, e.Number); head.HasRecords() && head.End == e.Start {
 		return head

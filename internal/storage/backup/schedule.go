@@ -19,8 +19,8 @@ const (
 	// retryAfter is the pause after a scheduled run that has failed. After a partial one, it doubles up to maxPause.
 	retryAfter = 30 * time.Second
 	maxPause   = 10 * time.Minute
-	// A partial point is followed by another, because a leader has usually just moved, and little is left to upload. That
-	// ends after maxRounds, or after sameRounds with the same failures.
+	// A partial point is retried, because usually a leader has just moved and little is left to upload. The retries end
+	// after maxRounds, or after sameRounds with the same failures.
 	maxRounds, sameRounds = 10, 3
 	roundPause            = 2 * time.Second
 
@@ -53,7 +53,7 @@ func (n *Node) Run(ctx context.Context) error {
 	}
 }
 
-// control returns the runs, of which the last is the one that m has requested.
+// control returns the recent runs. If m requests a run, that is the last one.
 func (n *Node) control(m message) []Run {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -156,7 +156,7 @@ func (n *Node) backUp(ctx context.Context, run Run) {
 	}
 }
 
-// createPoints goes on after a partial point for as long as that helps.
+// createPoints retries a partial point for as long as that makes progress.
 func (n *Node) createPoints(ctx context.Context, run *Run) error {
 	if err := n.o.Store.Await(ctx); err != nil {
 		return err

@@ -27,7 +27,7 @@ type Verification struct {
 	Finished     time.Time `json:"finished,omitzero"` // of the last one
 	CheckedBytes int64     `json:"checked_bytes"`     // by the running one, or by the last one of this controller
 	LostObjects  int       `json:"lost_objects"`      // that the last one found missing or corrupt
-	Error        string    `json:"error,omitempty"`   // why the running one does not get further
+	Error        string    `json:"error,omitempty"`   // why the running one makes no progress
 }
 
 var errNotController = errors.New("this node is no longer the controller")
@@ -100,7 +100,7 @@ func (n *Node) verifyPass(ctx context.Context, tiered, backups *objstore.Audit) 
 		return err
 	}
 	heads := slices.Collect(n.o.Meta.Image().Tiers())
-	// In another order each time, so that all are reached even if no controller lasts for a whole pass.
+	// Shuffled, so that every partition is checked eventually even if no controller lasts for a whole pass.
 	rand.Shuffle(len(heads), func(a, b int) { heads[a], heads[b] = heads[b], heads[a] })
 	for _, head := range heads {
 		of := raftmeta.TopicPartition{TopicID: head.TopicID, Partition: head.Partition}
@@ -121,7 +121,7 @@ func (n *Node) verifyPass(ctx context.Context, tiered, backups *objstore.Audit) 
 		}
 	}
 	maps.Copy(lost, tiered.Lost())
-	reasons := map[string]bool{} // a list has the reason of its first lost object
+	reasons := map[string]bool{} // a manifest repeats the reason of its first lost object
 	for _, reason := range lost {
 		reasons[reason.Error()] = true
 	}

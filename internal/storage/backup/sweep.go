@@ -16,12 +16,12 @@ import (
 const (
 	// parallelRequests bounds the small requests that are in flight.
 	parallelRequests = 16
-	// otherEra is a distance between two Raft indexes that only a rollback makes.
+	// otherEra is a jump in Raft indexes that only a rollback can cause.
 	otherEra = 1 << 31
 )
 
-// oldestKept returns the position of the first point that does not expire. The newest complete point never does, nor any
-// after it. Without one, ok is false.
+// oldestKept returns the position of the oldest point that is not expired. The newest complete point and all later ones
+// never expire. ok is false if there is no complete point.
 func oldestKept(points []Point, expiry time.Time) (at int, ok bool) {
 	limit := -1
 	for i, p := range points {
@@ -35,12 +35,12 @@ func oldestKept(points []Point, expiry time.Time) (at int, ok bool) {
 	return at, limit >= 0
 }
 
-// sweep deletes the points before position keep, and all that only they or failed attempts have written. It returns the
-// points that are left. It needs no lock and no lease: a sweep that is late deletes less.
+// sweep deletes the points before position keep, and the objects that only they or failed attempts need. It returns the
+// remaining points. It needs no lock or lease, because a delayed sweep only deletes less.
 func sweep(ctx context.Context, store objstore.Store, points []Point, keep int) (left []Point, deleted int, _ error) {
 	var locked error
-	for i, p := range points[:keep] { // first, so that a point that is listed is whole
-		// A retention policy of the bucket may keep points for longer. What only the earlier ones needed can still go.
+	for i, p := range points[:keep] { // markers first, so that a listed point is never missing objects
+		// The bucket's retention policy may keep this point. Objects that only earlier points need can still be deleted.
 		locked = p.deleteMarkers(ctx, store)
 		if locked != nil && !mutant.On(mutant.SweepPassesLock) {
 			keep = i
@@ -56,7 +56,7 @@ func sweep(ctx context.Context, store objstore.Store, points []Point, keep int) 
 	return points[keep:], deleted, cmp.Or(withoutLock(locked), withoutLock(err))
 }
 
-// withoutLock is nil for a deletion that a bucket's retention policy has put off.
+// withoutLock ignores the error of a deletion that the bucket's retention policy has postponed.
 func withoutLock(err error) error {
 	if errors.Is(err, objstore.ErrLocked) {
 		return nil
@@ -72,8 +72,8 @@ func (p Point) deleteMarkers(ctx context.Context, store objstore.Store) error {
 	return nil
 }
 
-// deleteUnneeded deletes what the points after index after, up to p, have written and p does not refer to. No later
-// point refers to it either.
+// deleteUnneeded deletes the objects that points in (after, p] wrote and that p does not refer to. No later point can
+// refer to them either.
 func (p Point) deleteUnneeded(ctx context.Context, store objstore.Store, after uint64) (int, error) {
 	needed, err := p.needs(ctx, store)
 	if err != nil {
@@ -84,7 +84,8 @@ func (p Point) deleteUnneeded(ctx context.Context, store objstore.Store, after u
 	})
 }
 
-// deleteData deletes objects of p's cluster. The writer of an object that no point has written is 0.
+// deleteData deletes the objects of p's cluster that garbage selects. writer is the index of the point that wrote an
+// object, or 0 if none did.
 func (p Point) deleteData(ctx context.Context, store objstore.Store, garbage func(key string, writer uint64) bool) (int, error) {
 	var keys []string
 	for o, err := range store.List(ctx, p.dataPrefix()) {
@@ -99,8 +100,8 @@ func (p Point) deleteData(ctx context.Context, store objstore.Store, garbage fun
 	return objstore.DeleteAll(ctx, store, keys)
 }
 
-// deleteStrays deletes what belongs to no point: other names below points/, and the objects that a recovered copy of the
-// cluster has written without a point to show for them. now has the cluster's id and its current index.
+// deleteStrays deletes the objects that belong to no point: unknown names below points/, and the uploads of a recovered
+// copy of the cluster that never became a point. now holds the cluster's id and current index.
 func deleteStrays(ctx context.Context, store objstore.Store, now Point) error {
 	var names, strays []string
 	for o, err := range store.List(ctx, markerPrefix(now.Cluster)) {
@@ -126,7 +127,7 @@ func deleteStrays(ctx context.Context, store objstore.Store, now Point) error {
 	return withoutLock(err)
 }
 
-// needs returns the keys of all objects of a point below dataPrefix, and fails unless it is sure of them.
+// needs returns the keys of all of a point's objects below dataPrefix. It fails if any manifest is unreadable.
 func (p Point) needs(ctx context.Context, store objstore.Store) (map[string]bool, error) {
 	c, err := p.readCatalog(ctx, store)
 	if err != nil {

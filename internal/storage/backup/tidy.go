@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// A sweep lists all objects, so there are only so many of them in each backup.retention.ms.
+	// A sweep lists all objects, so this limits the sweeps in each backup.retention.ms.
 	sweepsPerRetention = 24
 	// After checkAfter intervals of remote.sweep.interval.ms, the controller looks for lost and stray objects.
 	checkAfter = 12
@@ -23,10 +23,10 @@ const (
 // chores is what the controller remembers between two calls of tidy.
 type chores struct {
 	losses    string    // state.KeyLosses when all points were last checked
-	checked   time.Time // when the newest point was
+	checked   time.Time // when the newest point was last checked
 	swept     time.Time
-	sweptLast string    // keyLast then
-	expirable time.Time // when the oldest point began that can expire; zero if there is none
+	sweptLast string    // keyLast at that time
+	expirable time.Time // start time of the oldest point that can expire; zero if there is none
 	failed    time.Time
 }
 
@@ -34,7 +34,7 @@ func (n *Node) checkInterval() time.Duration {
 	return checkAfter * n.o.Settings.Resolved().Millis("remote.sweep.interval.ms")
 }
 
-// ownPoints leaves out those that a copy of the cluster has made.
+// ownPoints lists this cluster's points, without those that a copy of the cluster made.
 func (n *Node) ownPoints(ctx context.Context, store objstore.Store) ([]Point, error) {
 	points, err := listCluster(ctx, store, n.o.Meta.Image().ClusterID())
 	index := n.o.Meta.Image().Index()
@@ -102,7 +102,7 @@ func (n *Node) checkPoints(ctx context.Context, all bool) error {
 	return n.judgeAll(ctx, n.o.Store, audit, false)
 }
 
-// expiry is the time before which points have expired. A point that a topic is being restored from has not.
+// expiry returns the time before which points are expired. A point from which a topic is being restored does not expire.
 func (n *Node) expiry() time.Time {
 	expiry := n.o.Now().Add(-n.retention())
 	for _, j := range restoreJobs(n.o.Meta.Image()) {

@@ -41,7 +41,7 @@ func (n *Node) fence(ctx context.Context) (*raftmeta.Image, error) {
 	return img, err
 }
 
-// Pin tells a sweep of tiered storage what the backups in its store need.
+// Pin returns the metadata images whose objects a sweep of tiered storage must keep for backups.
 func (n *Node) Pin(ctx context.Context) (pins tier.Pins, err error) {
 	pins.Now, err = n.fence(ctx)
 	if err != nil {
@@ -65,8 +65,8 @@ func (n *Node) Pin(ctx context.Context) (pins tier.Pins, err error) {
 	return pins, err
 }
 
-// firstImage reads the metadata of the first point that has any: without it, a point cannot be restored. It returns the
-// points from there on.
+// firstImage returns the metadata of the first point that still has its metadata, and the points from that one on. A
+// point without metadata cannot be restored.
 func firstImage(ctx context.Context, store objstore.Store, points []Point) (*raftmeta.Image, []Point, error) {
 	for ; len(points) > 0; points = points[1:] {
 		img, err := points[0].readMetadata(ctx, store)
@@ -77,8 +77,8 @@ func firstImage(ctx context.Context, store objstore.Store, points []Point) (*raf
 	return nil, nil, nil
 }
 
-// secureTiered makes sure that the store of backups has the tiered records of a new point, and returns the partitions
-// for which it has not. Without check, it relies on what is known to be lost.
+// secureTiered ensures that the backup store has the tiered records of a new point, and returns the partitions for which
+// that failed. Without check, it relies on the recorded losses.
 func (n *Node) secureTiered(ctx context.Context, c *contents, check bool) (map[partitionID]error, error) {
 	if !c.img.HasTiers() {
 		return nil, nil
@@ -104,12 +104,12 @@ func (n *Node) secureTiered(ctx context.Context, c *contents, check bool) (map[p
 		return err
 	})
 	if audit != nil && n.hasOwnStore() { // so that the next round copies them again
-		_, _ = objstore.DeleteAll(ctx, n.o.Store, slices.Collect(maps.Keys(audit.Lost()))) // or that round fails too
+		_, _ = objstore.DeleteAll(ctx, n.o.Store, slices.Collect(maps.Keys(audit.Lost()))) // if this fails, so does that round
 	}
 	return failed, nil
 }
 
-// secure is secureTiered for one partition, of which the manifest named copied is known to have been copied.
+// secure does the work of secureTiered for one partition. copied names the manifest that was last copied.
 func (n *Node) secure(ctx context.Context, stored tier.Stored, copied string, audit *objstore.Audit) (err error) {
 	head := stored.Head
 	switch {

@@ -25,10 +25,10 @@ const (
 	parallelUploads = 4
 	// objectBytes is the size at which an object ends.
 	objectBytes = 64 << 20
-	// maxTails is how many small objects follow each other before they are uploaded again as one.
+	// maxTails is the number of small objects in a row after which they are merged.
 	maxTails = 64
-	// turnLength is how long a leader starts new objects for one request. The controller then asks again, so it learns
-	// of progress, and a failure loses little.
+	// turnLength is how long a leader starts new objects for one request. The controller then sends another, so it sees
+	// the progress, and a failure loses little work.
 	turnLength = 20 * time.Second
 	// commitWait is how long a request waits for its cuts to be committed, and for this node to apply its point.
 	commitWait = 10 * time.Second
@@ -44,16 +44,16 @@ type uploadRequest struct {
 type task struct {
 	Copy        entry // so far
 	LeaderEpoch int32 // in the point's metadata
-	TieredEnd   int64 `json:",omitempty"` // there too: the copy needs no record below it
+	TieredEnd   int64 `json:",omitempty"` // also from that metadata; the copy needs no record below it
 }
 
-// outcome is what a task has come to. If it is not Done and has no Failure, the same request continues it.
+// outcome is the result of a task. If it is not Done and has no Failure, repeating the request continues it.
 type outcome struct {
 	Copy entry
 	Done bool
 }
 
-// uploader is a leader's part in backups.
+// uploader uploads the partitions that this node leads.
 type uploader struct {
 	store       objstore.Store
 	image       func() *raftmeta.Image
@@ -111,7 +111,7 @@ func (u *uploader) checkStore(ctx context.Context, p Point) error {
 	return content.Close()
 }
 
-// extend uploads what the copy of one partition lacks, for one turn. After an error, the old copy is still valid.
+// extend uploads the missing records of one partition, for up to one turn. After an error, the old copy is still valid.
 func (u *uploader) extend(ctx context.Context, p Point, t task, began time.Time) (outcome, error) {
 	r := u.replica(t.Copy.partitionID)
 	if r == nil {
@@ -164,7 +164,7 @@ func awaitCommit(ctx context.Context, r *partition.Replica, epoch int32, cut int
 	}
 }
 
-// logState is what decides how a copy is brought up to date.
+// logState holds the facts that decide how a copy is updated.
 type logState struct {
 	start, cut     int64 // start <= cut
 	lastEpoch      int32 // of the record before the cut
@@ -172,8 +172,8 @@ type logState struct {
 	compacted      bool
 	purged, purges int64
 	cleaned        int64 // for entry.Cleaned, if the copy is extended
-	swaps          int64 // and if it begins again
-	// extends says that the copy followed by the log from the copy's end is a valid log.
+	swaps          int64 // for entry.Cleaned, if the copy starts over
+	// extends means that the copy, followed by the log from the copy's end, is a valid log.
 	extends bool
 }
 
@@ -200,7 +200,7 @@ func stateOf(r *partition.Replica, t task, cut int64, now time.Time) (s logState
 	return s
 }
 
-// keep returns the objects of a copy that stay. The log from their end on is uploaded.
+// keep returns the objects of a copy that can be kept. The log is uploaded from their end.
 func (s logState) keep(objects []object, objectBytes int64) []object {
 	objects = slices.DeleteFunc(objects, func(o object) bool { return o.Next <= s.start })
 	if !s.extends || s.compacted && sizeOf(objects) > 2*s.size+objectBytes/64 { // mostly records that compaction has removed

@@ -19,7 +19,7 @@ type Report struct {
 	Partitions int      `json:"partitions"`
 	Objects    int      `json:"objects"`
 	Bytes      int64    `json:"bytes"`
-	Problems   []string `json:"problems"` // each names a partition that a restore would not get whole
+	Problems   []string `json:"problems"` // each names a partition that cannot be restored completely
 }
 
 // Verify downloads everything that a restore of a point would, and checks it. It reports the bytes that it has checked
@@ -50,7 +50,7 @@ func Verify(ctx context.Context, store objstore.Store, p Point, progress func(by
 	return report, ctx.Err()
 }
 
-// eachEntry returns the errors of do, which it calls for up to limit entries at a time.
+// eachEntry calls do for each entry, up to limit at a time, and returns the errors.
 func eachEntry(entries []entry, limit int, do func(*entry) error) map[partitionID]error {
 	failed := map[partitionID]error{}
 	var mu sync.Mutex // guards failed
@@ -72,7 +72,8 @@ func eachEntry(entries []entry, limit int, do func(*entry) error) map[partitionI
 
 func ignoreBytes(int64) {}
 
-// check returns why a partition cannot be restored. Points share most of their lists, so the audit also remembers those.
+// check returns an error if a partition cannot be restored. Points share most of their manifests, so the audit caches
+// those results too.
 func (c *contents) check(ctx context.Context, e *entry, audit *objstore.Audit, checked func(bytes int64)) error {
 	if stored := c.tiered(e.partitionID); stored.Head.HasRecords() {
 		list := fmt.Sprint(stored.ManifestKey(), " from ", stored.Head.Start)
@@ -83,7 +84,7 @@ func (c *contents) check(ctx context.Context, e *entry, audit *objstore.Audit, c
 	return e.check(ctx, c.store, audit, checked)
 }
 
-// checkAll returns why the point cannot be restored whole, or an error that says nothing about that.
+// checkAll returns lost if the point cannot be restored completely, or err if the check itself failed.
 func (c *contents) checkAll(ctx context.Context, audit *objstore.Audit) (lost, err error) {
 	for id, failure := range eachEntry(c.entries, parallelUploads, func(e *entry) error { return c.check(ctx, e, audit, ignoreBytes) }) {
 		if !objstore.IsLost(failure) {
@@ -94,7 +95,7 @@ func (c *contents) checkAll(ctx context.Context, audit *objstore.Audit) (lost, e
 	return lost, nil
 }
 
-// check verifies the objects of a copy. It goes on after a lost one, so that the audit knows them all.
+// check verifies the objects of a copy. It continues after a lost object, so that the audit records all of them.
 func (e *entry) check(ctx context.Context, store objstore.Store, audit *objstore.Audit, checked func(bytes int64)) error {
 	if e.Manifest == "" {
 		_, err := e.readWhole(ctx, store)
@@ -143,7 +144,8 @@ func (e *entry) readWhole(ctx context.Context, store objstore.Store) ([]object, 
 	return objects, nil
 }
 
-// listAudit returns an Audit that reads only lists, the suspects, and what the store does not list below prefixes.
+// listAudit returns an Audit that reads only manifests, the suspects, and objects that are missing from the listing of
+// prefixes.
 func listAudit(ctx context.Context, store objstore.Store, suspects []string, prefixes ...string) (*objstore.Audit, error) {
 	audit := new(objstore.Audit)
 	for _, prefix := range prefixes {
@@ -160,8 +162,8 @@ func listAudit(ctx context.Context, store objstore.Store, suspects []string, pre
 // prefixes are where the objects of a cluster's points are.
 func (p Point) prefixes() []string { return []string{p.dataPrefix(), tier.Prefix(p.Cluster)} }
 
-// judge checks a complete or damaged point, and marks it accordingly. Only an audit that reads every byte can clear the
-// mark. It returns why the point is damaged.
+// judge checks a complete or damaged point and updates its damage marker. Only an audit of every byte can clear the
+// marker. It returns why the point is damaged.
 func (p Point) judge(ctx context.Context, store objstore.Store, audit *objstore.Audit, everyByte bool) (lost, err error) {
 	c, err := p.open(ctx, store)
 	if err == nil {

@@ -26,7 +26,7 @@ type listing struct {
 	sizes  map[string]int64 // by the rest of the key
 }
 
-// Sizes returns those of the objects below a prefix, by the rest of their keys.
+// Sizes returns the sizes of the objects below a prefix, by key without the prefix.
 func Sizes(ctx context.Context, store Store, prefix string) (map[string]int64, error) {
 	sizes := map[string]int64{}
 	for o, err := range store.List(ctx, prefix) {
@@ -38,7 +38,7 @@ func Sizes(ctx context.Context, store Store, prefix string) (map[string]int64, e
 	return sizes, nil
 }
 
-// List notes the objects below a prefix, and returns their Sizes, which must not be changed.
+// List records the objects below a prefix and returns their Sizes. The caller must not modify the map.
 func (a *Audit) List(ctx context.Context, store Store, prefix string) (map[string]int64, error) {
 	sizes, err := Sizes(ctx, store, prefix)
 	a.mu.Lock()
@@ -47,7 +47,7 @@ func (a *Audit) List(ctx context.Context, store Store, prefix string) (map[strin
 	return sizes, err
 }
 
-// Suspect has an object read even though it is listed, or was intact before.
+// Suspect forces an object to be read, even if it is listed or was intact before.
 func (a *Audit) Suspect(key string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -70,7 +70,7 @@ func (a *Audit) Note(key string, result error) {
 	a.results[key] = result
 }
 
-// Check returns the result of read, unless it is known. A negative size matches no listing.
+// Check returns the cached result for an object, or else calls read. A negative size never matches a listing.
 func (a *Audit) Check(key string, size int64, read func() error) error {
 	a.mu.Lock()
 	result, known := a.results[key]

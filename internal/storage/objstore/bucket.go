@@ -22,10 +22,10 @@ import (
 )
 
 const (
-	// patience is how long a request may make no progress. It includes the time that a store takes to acknowledge the
-	// last bytes of an upload.
+	// patience is how long a request may go without progress. That includes the time that a store takes to acknowledge
+	// an upload.
 	patience = 20 * time.Second
-	// attempts are few, because most callers try again by themselves. persistentAttempts span about a minute.
+	// attempts is low, because most callers retry by themselves. persistentAttempts span about a minute.
 	attempts, persistentAttempts = 3, 10
 	backoff, maxBackoff          = 500 * time.Millisecond, 10 * time.Second
 	// idleConnections is about what a cold search uses at once.
@@ -34,12 +34,13 @@ const (
 
 type persistentKey struct{}
 
-// Persistent returns a context whose requests outlast a short outage of a bucket. It is for long work that a failure ends.
+// Persistent returns a context whose requests survive a short outage of a bucket. Use it for long work that a single
+// failure would end.
 func Persistent(ctx context.Context) context.Context {
 	return context.WithValue(ctx, persistentKey{}, true)
 }
 
-// mayRetry waits before another attempt, if there is to be one. The jitter keeps nodes that a store has throttled apart.
+// mayRetry reports whether to retry, and waits first. The jitter keeps throttled nodes from retrying at the same time.
 func (b *bucket) mayRetry(ctx context.Context, attempt int) bool {
 	if attempt >= persistentAttempts || attempt >= attempts && ctx.Value(persistentKey{}) == nil {
 		return false
@@ -131,7 +132,7 @@ func explain(err error) error {
 	return err
 }
 
-// Put succeeds if an attempt whose response was lost has stored the object, and the bucket does not let it be replaced.
+// Put also succeeds if a retry is rejected because an earlier attempt, whose response was lost, has stored the object.
 func (b *bucket) Put(ctx context.Context, key string, body Body) error {
 	sum, tried := base64.StdEncoding.EncodeToString(body.MD5[:]), 0
 	err := b.do(ctx, "write", key, func(ctx context.Context, progress, stop func()) error {
@@ -166,7 +167,7 @@ func (b *bucket) GetRange(ctx context.Context, key string, offset, length int64)
 	return b.download(ctx, key, offset, offset+length)
 }
 
-// List continues after the last key if a request fails, for as long as that gets further.
+// List resumes after the last key if a request fails, for as long as it makes progress.
 func (b *bucket) List(ctx context.Context, prefix string) iter.Seq2[Object, error] {
 	return func(yield func(Object, error) bool) {
 		options := minio.ListObjectsOptions{Prefix: b.prefix + prefix, Recursive: true}

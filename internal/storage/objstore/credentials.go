@@ -19,8 +19,8 @@ const (
 	refreshRetry = 10 * time.Second
 )
 
-// keys has the credentials of a bucket. They are refreshed before they expire, and the old ones stay in use while that
-// fails. Requests are signed with what refresh has left, so that signing never waits for the network.
+// keys holds the credentials of a bucket. They are refreshed before they expire, and the old ones stay in use while that
+// fails. Signing uses the cached credentials, so it never waits for the network.
 type keys struct {
 	source  credentials.Provider
 	missing string        // the advice if the source has none
@@ -97,7 +97,7 @@ func (k *keys) status() (usable, fresh bool) {
 	return usable, usable && now.Before(k.refreshAt)
 }
 
-// rejected has the next request look for newer credentials.
+// rejected makes the next request refresh the credentials.
 func (k *keys) rejected() {
 	k.mu.Lock()
 	defer k.mu.Unlock()

@@ -24,7 +24,8 @@ type directory struct {
 	*mount
 }
 
-// maxReserve is the most that Put leaves free. It is above the reserve of a node, which may share the file system.
+// maxReserve caps the space that Put leaves free. It exceeds a node's disk reserve, because a node may share the file
+// system.
 const maxReserve = 1 << 30
 
 func (d directory) String() string { return d.root }
@@ -172,7 +173,7 @@ func (d directory) List(ctx context.Context, prefix string) iter.Seq2[Object, er
 	}
 }
 
-// readFolder passes over what was never created, or has just been deleted.
+// readFolder treats a missing folder as empty.
 func (d directory) readFolder(
 	ctx context.Context, folder string, progress func(),
 ) (objects []Object, folders []string, _ error) {

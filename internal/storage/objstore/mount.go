@@ -10,14 +10,14 @@ import (
 )
 
 const (
-	// maxCalls bounds the threads that a file system which hangs can hold.
+	// maxCalls bounds the threads that a hung file system can block.
 	maxCalls = 128
-	// lastWait lets a call end by itself once its context has, so that only one that hangs outlives its caller.
+	// lastWait is how long a call may take to return after its context has ended. Only a hung call outlives its caller.
 	lastWait = 2 * time.Second
 )
 
-// mount is the file system of a directory. Over NFS, a call can hang for as long as the server is away, and an unmount
-// leaves an empty directory that takes objects like the real one.
+// mount is the file system of a directory. Over NFS, a call can hang for as long as the server is down. An unmount
+// leaves an empty directory that accepts writes like the real one.
 type mount struct {
 	point    string // where it was mounted when the store was opened
 	device   func(path string) (uint64, error)
@@ -51,7 +51,7 @@ func (m *mount) isMounted() bool {
 	return err == nil && own != above
 }
 
-// call is run for a call that looks up a path.
+// call is like run, for a call that looks up a path.
 func (m *mount) call(ctx context.Context, do func(ctx context.Context, progress func()) error) error {
 	return m.run(ctx, func(ctx context.Context, progress func()) error {
 		if !m.isMounted() {

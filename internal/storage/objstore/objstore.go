@@ -50,10 +50,10 @@ func Bytes(b []byte) Body {
 	return Body{func() io.Reader { return bytes.NewReader(b) }, int64(len(b)), md5.Sum(b)}
 }
 
-// What can be wrong with one object of a store that is reachable.
+// Errors about one object of a reachable store.
 var (
 	ErrNotFound = errors.New("the object does not exist")
-	// ErrCorrupt is for the callers, which know the checksums.
+	// ErrCorrupt is returned by callers, because only they know the checksums.
 	ErrCorrupt  = errors.New("the object is corrupt")
 	ErrArchived = errors.New("the object is archived: restore it from the archive with the provider's tools, and remove " +
 		"the lifecycle rule that archives the prefix")
@@ -66,7 +66,7 @@ func IsLost(err error) bool {
 	return errors.Is(err, ErrNotFound) || errors.Is(err, ErrCorrupt) || errors.Is(err, ErrArchived)
 }
 
-// mistypedURL matches what was meant as a URL, and would otherwise become a directory on the node's own disk.
+// mistypedURL matches a malformed URL, which would otherwise become a directory on the node's own disk.
 var mistypedURL = regexp.MustCompile(`(?i)^\s*(s3[an]?|gs|gcs|r2|az|abfss?|https?|file)(:|//)|^[^/]*:/|\?(endpoint|region)=`)
 
 // Open returns the store at s3://BUCKET/PREFIX or in a directory. It makes no request, and creates nothing.

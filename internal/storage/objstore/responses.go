@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// onlyS3 rejects the responses of proxies and web servers that minio-go would take for those of an S3 server. To it,
-// any 404 means that an object does not exist, and any 200 that it was stored. Data is deleted on the strength of both.
+// onlyS3 rejects responses from proxies and web servers that minio-go would mistake for S3 responses. It takes any 404
+// for a missing object and any 200 for a stored one, and Chronik deletes data based on both.
 type onlyS3 struct{ http.RoundTripper }
 
 func (t onlyS3) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -40,7 +40,7 @@ func checkResponse(r *http.Request, response *http.Response) error {
 	case strings.HasPrefix(response.Header.Get("Content-Type"), "text/html") && response.ContentLength != 0:
 		foreign = true // some stores give an empty response this type
 	case first != "" && first != "0" && !strings.HasPrefix(response.Header.Get("Content-Range"), "bytes "+first+"-"):
-		// The status does not tell: rclone sends a range with 200.
+		// The status code is not reliable, because rclone sends a range with 200.
 		return errors.New("the store, or a proxy before it, ignores the Range header")
 	}
 	if foreign {

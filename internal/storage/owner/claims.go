@@ -23,7 +23,8 @@ type claim struct {
 	token  string // random, because two copies can make a claim with the same numbers
 }
 
-// knockToken begins the token of a name that claims nothing. It asks the owner of a claim with its numbers to renew it.
+// knockToken starts the token of a knock. A knock claims nothing. It asks the owner of the claim with the same numbers
+// to renew it.
 const knockToken = "knock"
 
 func (c claim) String() string { return fmt.Sprintf("%d-%d-%s", c.term, c.number, c.token) }
@@ -60,7 +61,7 @@ func (g *Guard) list(ctx context.Context, img *raftmeta.Image) (found claims, _ 
 	return found, nil
 }
 
-// newest passes over knocks.
+// newest returns the newest claim that is not a knock.
 func (all claims) newest() claim {
 	for _, c := range slices.Backward(all) {
 		if !c.isKnock() {
@@ -70,7 +71,7 @@ func (all claims) newest() claim {
 	return claim{}
 }
 
-// after reports whether another cluster has made a claim, and whether one has knocked, since own was made.
+// after reports whether another cluster has claimed the store, or has knocked, since own was made.
 func (all claims) after(own claim) (claimed, knocked bool) {
 	for _, c := range all {
 		if c != own && c.compare(own) >= 0 {
@@ -80,7 +81,7 @@ func (all claims) after(own claim) (claimed, knocked bool) {
 	return claimed, knocked
 }
 
-// identify accepts a store that has the name which the metadata knows, or else the cluster's objects.
+// identify accepts a store that has the name recorded in the metadata, or else has the cluster's objects.
 func (g *Guard) identify(ctx context.Context, img *raftmeta.Image) (named bool, _ error) {
 	if g.o.HasData == nil || mutant.On(mutant.TierTrustsAnyStore) && state.Of(img, g.o.Name)[keyStore] != "" {
 		return true, nil
@@ -118,7 +119,7 @@ func (g *Guard) name(ctx context.Context, img *raftmeta.Image, adopt bool) error
 	return state.Change(ctx, g.o.Meta, g.o.Name, state.Expect(keyStore, state.Of(img, g.o.Name)[keyStore]), state.Set(keyStore, name))
 }
 
-// step looks at the claims once, and acts on them.
+// step lists the claims once and updates the cluster's role.
 func (g *Guard) step(ctx context.Context, adopt bool) (err error) {
 	select {
 	case g.turn <- struct{}{}:
@@ -145,7 +146,7 @@ func (g *Guard) act(ctx context.Context, adopt bool) error {
 	own := parseClaim(stored[keyClaim])
 	rivaled, knocked := found.after(own)
 	shared := !g.o.Private && !mutant.On(mutant.TierCopyDeletes)
-	// An owner that has been deleting without a pause objects to a rival, which cannot have begun to delete yet.
+	// An owner with an unbroken lease overrides a rival's claim, because the rival cannot have started deleting yet.
 	objects := g.MayDelete() == nil && found.newest().term == own.term
 	switch {
 	case adopt:
@@ -170,7 +171,7 @@ func (g *Guard) act(ctx context.Context, adopt bool) error {
 	return nil
 }
 
-// isCopy reports whether the directory from which the last claim was made now has other files.
+// isCopy reports whether this node's log directory is a copy of the one from which the last claim was made.
 func isCopy(claimed, place string) bool {
 	id, _, known := strings.Cut(place, ":")
 	return known && claimed != place && strings.HasPrefix(claimed, id+":")
@@ -184,7 +185,7 @@ func (g *Guard) change(ctx context.Context, img *raftmeta.Image, ops ...raftmeta
 		state.Set(keyRolledBack, state.Of(img, state.Backups)[raftmeta.RolledBackKey]))...)
 }
 
-// claim commits and writes a claim above all others, and then deletes those.
+// claim commits and writes a claim that outranks all others, and then deletes the others.
 func (g *Guard) claim(ctx context.Context, img *raftmeta.Image, found claims, adoptions uint64, began time.Time) error {
 	last := slices.MaxFunc(append(slices.Clone(found), parseClaim(state.Of(img, g.o.Name)[keyClaim])), claim.compare)
 	next := claim{last.term + adoptions, last.number + 1, rand.Text()[:12]}
@@ -212,7 +213,7 @@ func (g *Guard) claim(ctx context.Context, img *raftmeta.Image, found claims, ad
 	return nil
 }
 
-// knock asks a running owner to show itself.
+// knock asks a running owner to renew its claim, which proves that it exists.
 func (g *Guard) knock(ctx context.Context, img *raftmeta.Image, found claims) error {
 	seen := found.newest()
 	name := claim{seen.term, seen.number, knockToken + rand.Text()[:12]}
@@ -223,7 +224,7 @@ func (g *Guard) knock(ctx context.Context, img *raftmeta.Image, found claims) er
 	return g.change(ctx, img, state.Set(keyRole, waiting), state.Set(keySeen, seen.String()))
 }
 
-// visit is the step of a cluster that is not the owner.
+// visit is the version of step for a cluster that is not the owner.
 func (g *Guard) visit(ctx context.Context, img *raftmeta.Image, found claims) error {
 	stored, knocked := state.Of(img, g.o.Name), g.current().knocked
 	role := stored[keyRole]

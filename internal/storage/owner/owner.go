@@ -45,7 +45,8 @@ const (
 
 const (
 	longestPeriod = 10 * time.Second
-	// renewAfter sweep intervals, the owner makes a new claim, so that an older disk snapshot knows that it is stale.
+	// The owner renews its claim every renewAfter sweep intervals, so that an older disk snapshot can detect that it is
+	// stale.
 	renewAfter = 12
 )
 
@@ -62,11 +63,11 @@ var (
 		"gone permanently, %s", ErrNotOwner, adoptHint)
 )
 
-// Options are what a Guard may touch.
+// Options holds the dependencies of a Guard.
 type Options struct {
 	Name  string // of its resource in the metadata
 	Store objstore.Store
-	// Private says that the store is in the data directory, so a copy of that has its own.
+	// Private means that the store is inside the data directory, so a copy of the directory has its own store.
 	Private bool
 	// Place is "ID:INODE" of this node's log directory. A copy has the same ID and another inode. It may be empty.
 	Place      string
@@ -81,8 +82,8 @@ type Options struct {
 	Logger        *slog.Logger
 }
 
-// Guard is a Store that rejects the writes and deletions which this cluster has no right to. Its methods may be called
-// from any goroutine.
+// Guard is a Store that rejects the writes and deletions that this cluster is not allowed to make. It is safe for
+// concurrent use.
 type Guard struct {
 	objstore.Store
 	o       Options
@@ -93,7 +94,7 @@ type Guard struct {
 	run run
 }
 
-// run is what this node knows since it became the controller.
+// run is this node's state since it became the controller.
 type run struct {
 	deletesFrom time.Time // zero until it has made a claim
 	claimed     time.Time
@@ -142,7 +143,7 @@ func (g *Guard) update(change func(*run)) {
 	change(&g.run)
 }
 
-// role returns that of the cluster. A rollback counts before the controller has acted on it.
+// role returns the cluster's role. A rollback takes effect here even before the controller has handled it.
 func (g *Guard) role(img *raftmeta.Image) string {
 	switch own := state.Of(img, g.o.Name); {
 	case g.o.Private || mutant.On(mutant.TierCopyDeletes):
@@ -157,7 +158,7 @@ func (g *Guard) role(img *raftmeta.Image) string {
 // IsClaimed reports whether the cluster has ever used the store.
 func (g *Guard) IsClaimed() bool { return len(state.Of(g.o.Meta.Image(), g.o.Name)) > 0 }
 
-// Standing returns why the cluster is not the owner, or nil, and whether it writes to the store all the same.
+// Standing reports whether the cluster may write to the store, and returns an error if it is not the owner.
 func (g *Guard) Standing() (writes bool, _ error) {
 	switch g.role(g.o.Meta.Image()) {
 	case waiting:
@@ -170,7 +171,7 @@ func (g *Guard) Standing() (writes bool, _ error) {
 	return true, nil
 }
 
-// Problem returns what keeps the cluster from using the store, as far as this node knows as its controller.
+// Problem returns why the cluster cannot use the store, as far as this node knows as the controller.
 func (g *Guard) Problem() error {
 	if err := g.current().err; errors.Is(err, ErrWrongStore) {
 		return err
@@ -181,7 +182,7 @@ func (g *Guard) Problem() error {
 	return nil
 }
 
-// MayDelete returns nil while Delete works.
+// MayDelete returns nil if Delete is currently allowed.
 func (g *Guard) MayDelete() error {
 	if _, err := g.Standing(); err != nil {
 		return err
@@ -200,7 +201,7 @@ func (g *Guard) Put(ctx context.Context, key string, body objstore.Body) error {
 	return g.Store.Put(ctx, key, body)
 }
 
-// Delete fails unless this node is the controller of the owner.
+// Delete fails unless this node is the controller and its cluster owns the store.
 func (g *Guard) Delete(ctx context.Context, key string) error {
 	if err := g.MayDelete(); err != nil {
 		return err

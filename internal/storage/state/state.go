@@ -1,5 +1,5 @@
-// Package state is what the metadata says about the object store, besides the heads of tiered storage. Each subject is
-// a raftmeta.BackupResource, which clients cannot see, and which release 0.3 stores and ignores.
+// Package state reads and changes the object store's state in the metadata, except for the heads of tiered storage. Each
+// subject is a raftmeta.BackupResource, which clients cannot see, and which release 0.3 stores but ignores.
 package state
 
 import (
@@ -136,7 +136,7 @@ func DecodeLoss(encoded string) (l Loss) {
 	return l
 }
 
-// Losses returns those of all partitions.
+// Losses returns the losses of all partitions.
 func Losses(img *raftmeta.Image) (all []Loss) {
 	for _, name := range namesOf(img, lossKind) {
 		all = append(all, DecodeLoss(Of(img, name)[keyLoss]))
@@ -144,7 +144,7 @@ func Losses(img *raftmeta.Image) (all []Loss) {
 	return all
 }
 
-// ReplaceLoss stores next, or removes the entry if next has no objects. It fails if the entry is no longer old.
+// ReplaceLoss stores next, or removes the entry if next has no objects. It fails if the entry no longer equals old.
 func ReplaceLoss(ctx context.Context, meta Metadata, old string, next Loss) error {
 	var encoded []byte
 	if next.Objects > 0 {

@@ -33,7 +33,7 @@ func (s Stored) FolderKey() string { return s.folder().prefix }
 // ManifestKey is the key of the object that CopyTo writes last. The head must have records.
 func (s Stored) ManifestKey() string { return s.folder().prefix + s.Head.Log.Name }
 
-// Check returns why the first lost object is lost. It reports the size of each intact one to checked.
+// Check returns the error of the first lost object. It passes the size of each intact object to checked.
 func (s Stored) Check(ctx context.Context, audit *objstore.Audit, checked func(bytes int64)) error {
 	if !s.Head.HasRecords() {
 		return nil
@@ -52,12 +52,12 @@ type lostExtent struct {
 	err error
 }
 
-// root is the manifest of a head, as a page of all its records.
+// root returns the manifest of a head as an extent that covers all its records.
 func root(head *raftmeta.Tier) extent {
 	return extent{Name: head.Log.Name, From: head.Start, Next: head.End}
 }
 
-// losses checks all that a head refers to.
+// losses checks every object that a head refers to.
 func (f folder) losses(
 	ctx context.Context, read manifests, audit *objstore.Audit, head *raftmeta.Tier, checked func(bytes int64),
 ) (lost []lostExtent, err error) {
@@ -90,7 +90,7 @@ func (f folder) losses(
 	return lost, nil
 }
 
-// verify downloads an object. Only the size is checked of a chunk that release 0.3 has listed, which has no sum.
+// verify downloads and checks an object. Chunks from release 0.3 have no checksum, so only their size is checked.
 func (f folder) verify(ctx context.Context, name string, size int64, sum []byte) error {
 	content, err := f.store.Get(ctx, f.prefix+name)
 	if err != nil {
@@ -110,13 +110,13 @@ type Copy struct {
 	Store          objstore.Store
 	Cluster, Topic uuid.ID
 	Copied         func(bytes int64) // is called for each object with records, also if it was there
-	// Skip, unless it is nil, is told of each lost object instead of the caller. The partition then keeps the records
-	// that the leader can still find; see leader.discover.
+	// Skip, if set, receives each lost object, and the copy continues. The partition then keeps the records that its
+	// leader can still find; see leader.discover.
 	Skip func(error)
 }
 
-// CopyTo skips the objects that exist, so it continues after an interruption. It writes each list after all that the
-// list refers to.
+// CopyTo skips the objects that already exist, so it can resume after an interruption. It writes each list after the
+// objects that the list refers to.
 func (s Stored) CopyTo(ctx context.Context, c Copy) error {
 	if !s.Head.HasRecords() {
 		return nil
@@ -203,7 +203,7 @@ func (f folder) copyTo(ctx context.Context, o extent, to folder) error {
 		return io.LimitReader(downloads[len(downloads)-1], o.size()) // without Close, which the upload would call
 	}})
 	if err != nil && ctx.Err() == nil {
-		err = errors.Join(f.verify(ctx, o.Name, o.size(), o.MD5), err) // which says whether the source is to blame
+		err = errors.Join(f.verify(ctx, o.Name, o.size(), o.MD5), err) // this shows whether the source is corrupt
 	}
 	return err
 }
@@ -212,7 +212,7 @@ type failingReader struct{ err error }
 
 func (r failingReader) Read([]byte) (int, error) { return 0, r.err }
 
-// Garbage returns those of keys, which are in the partition's folder, that neither this head nor a later one refers to.
+// Garbage returns the keys that neither this head nor a later one refers to. All keys are in the partition's folder.
 func (s Stored) Garbage(ctx context.Context, keys []string) (garbageKeys []string, _ error) {
 	if s.Head == nil {
 		return nil, nil

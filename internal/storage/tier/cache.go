@@ -21,7 +21,7 @@ const (
 	// queueWait bounds the wait for a turn and for room. The store's own deadlines bound the download.
 	queueWait = 20 * time.Second
 	roomPoll  = 10 * time.Millisecond
-	// pickUpTime protects a new entry until its reader has come back, and keeps an error for as long.
+	// pickUpTime is how long a new entry, or its error, is kept for the reader that requested it.
 	pickUpTime = time.Second
 	// maxUnused is how long an entry stays without a reader, because its records may have been deleted meanwhile.
 	maxUnused = time.Hour
@@ -29,12 +29,12 @@ const (
 
 var errBusy = errors.New("too many downloads from tiered storage are waiting")
 
-// Pending is the error of a read that has started a download. The same read gets further once Done has ended.
+// Pending is the error of a read that has started a download. Retry the read after Done.
 type Pending struct{ Done context.Context }
 
 func (*Pending) Error() string { return "a download from tiered storage is in progress" }
 
-// item says how to get an entry of a cache.
+// item describes how to load a cache entry.
 type item struct {
 	key, tenant string
 	cost        int64 // is reserved before load is called
@@ -59,15 +59,15 @@ type entry struct {
 	usedAt    time.Time
 }
 
-// cache holds downloads within a limit, and drops those that were used longest ago. A download outlives the read that
-// started it, so a client that gives up and asks again makes progress.
+// cache holds downloads up to a limit, and evicts the least recently used. A download outlives the read that started it,
+// so a client that times out and retries makes progress.
 type cache struct {
 	life    context.Context
 	tasks   *tasks.Group
 	limit   func(used int64) int64
 	advice  string // for when there is no room
 	failed  func(error)
-	wanted  func(key string) bool // the entries that go last
+	wanted  func(key string) bool // selects the entries to evict last
 	queue   *budget.Pool
 	running *fair.Pool
 
@@ -86,7 +86,8 @@ func (n *Node) newCache(limit func(used int64) int64, advice string) *cache {
 	}
 }
 
-// get returns an entry that stays until release, or a *Pending, or why the download has just failed.
+// get returns an entry, which stays until release. Otherwise the error is a *Pending, or that of a recent failed
+// download.
 func (c *cache) get(it item) (*entry, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -110,14 +111,14 @@ func (c *cache) get(it item) (*entry, error) {
 	return e, nil
 }
 
-// has reports whether an entry is there or on its way.
+// has reports whether an entry is cached or being loaded.
 func (c *cache) has(key string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.entries[key] != nil
 }
 
-// ready reports whether an entry is there.
+// ready reports whether an entry is cached.
 func (c *cache) ready(key string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -210,7 +211,7 @@ func (c *cache) size() int64 {
 	return c.used
 }
 
-// quiet reports whether there is time and room to read ahead by so many bytes.
+// quiet reports whether the cache has the capacity to read ahead by the given bytes.
 func (c *cache) quiet(bytes int64) bool {
 	c.mu.Lock()
 	loads, used := c.loads, c.used

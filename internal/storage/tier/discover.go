@@ -14,9 +14,8 @@ import (
 	"github.com/chronik-stream/chronik/partition"
 )
 
-// discover verifies a head. After a rollback of the metadata, the store can have records that the head has forgotten and
-// that no log has any more. The leader adopts the newest manifest, as far as its objects exist and its log
-// continues it.
+// discover verifies a head. After a rollback of the metadata, the store can have records that neither the head nor any
+// log has. The leader adopts the newest manifest, as far as its objects exist and the log continues it.
 func (l *leader) discover(ctx context.Context) error {
 	if writes, err := l.node.o.Store.Standing(); !writes {
 		return err
@@ -53,8 +52,8 @@ func (l *leader) discover(ctx context.Context) error {
 	return l.commit(ctx, seq, &manifest{Start: l.head.Start, End: l.head.Start})
 }
 
-// newest returns the best manifest of the highest number, or nil. Of those with one number, at most one was committed,
-// and a later leader would have known of it. So it is by the last writer, all of whose manifests are true.
+// newest returns the best manifest with the highest number, or nil. At most one manifest with a given number was
+// committed, and a later leader would have known of it. So the one from the latest leader epoch is valid.
 func (l *leader) newest(ctx context.Context, sizes map[string]int64) (best *manifest, _ error) {
 	var bestSeq uint64
 	for _, name := range newestManifests(sizes) {
@@ -113,8 +112,8 @@ func (l *leader) adoptable(ctx context.Context, name string, sizes map[string]in
 	return &manifest{Writer: m.Writer, Start: l.head.Start, End: l.head.Start, uploadedEnd: m.uploadedEnd}, nil
 }
 
-// lastRun returns the last objects that exist without one missing in between. A sweep may have deleted the oldest, after
-// a deletion that only the lost metadata had, and the newest, if the manifest was never committed.
+// lastRun returns the newest objects that exist without a gap. A sweep may have deleted the oldest ones after a deletion
+// that only the lost metadata had, and the newest ones if the manifest was never committed.
 func lastRun(objects []extent, sizes map[string]int64) []extent {
 	exists := func(i int) bool { return sizes[objects[i].Name] == objects[i].size() }
 	end := len(objects)

@@ -17,7 +17,8 @@ import (
 // maxOpenChunks bounds the chunks in the cache, because each is open and takes some memory.
 const maxOpenChunks = 512
 
-// Catalog lists the index chunks of a partition. This package stores what the index says of them without reading it.
+// Catalog lists the index chunks of a partition. This package stores the index's description of each chunk without
+// interpreting it.
 type Catalog struct {
 	versioned
 	Chunks []Chunk         `json:"chunks"`
@@ -61,7 +62,7 @@ func (p Partition) UploadsChunks() bool {
 	return at < 0 || state.ISR[at] == p.node.o.NodeID
 }
 
-// PutChunk uploads a chunk, which counts once CommitCatalog of the same Partition lists it.
+// PutChunk uploads a chunk. It takes effect once CommitCatalog of the same Partition lists it.
 func (p Partition) PutChunk(ctx context.Context, open func() io.Reader) (c Chunk, err error) {
 	if _, err := p.waiting(ctx).manifest(p.head.Log.Name); err != nil { // this node may have another store
 		return c, err
@@ -93,7 +94,7 @@ func (p Partition) CommitCatalog(ctx context.Context, c *Catalog) error {
 	return p.propose(ctx, &raftmeta.AlterTier{Step: raftmeta.TierCommitIndex, After: p.head.Index.Seq, List: list})
 }
 
-// DropCatalog gives up all chunks, including those that another replica commits meanwhile.
+// DropCatalog discards all chunks, including those that another replica commits concurrently.
 func (p Partition) DropCatalog(ctx context.Context) error {
 	for ; p.head.Index.Name != ""; p = p.node.Partition(p.id) {
 		if err := p.CommitCatalog(ctx, new(Catalog)); !errors.Is(err, raftmeta.ErrPartitionEpoch) {
@@ -110,13 +111,13 @@ func (p Partition) ReportIndexUpload(err error) {
 	}
 }
 
-// The chunks that searches are reading take at most half of the cache, counted in thousandths. A search also needs room
-// for records, and would otherwise wait for what it holds itself, and keep consumers waiting too.
+// The chunks that searches are reading may use at most half of the cache, counted in thousandths. A search also needs
+// room for records. Without this limit it could wait for space that it holds itself, and block consumers too.
 const cacheShares, chunkShares = 1000, 500
 
-// OpenChunk returns what open has made of a chunk, with a new file of the cache. That stays until release, and is closed
-// when the cache drops it. Room for the whole chunk is reserved, so that a search never runs out of it halfway. Each
-// wait runs in aside.
+// OpenChunk returns the result of open for a chunk and a new cache file. The result stays cached until release, and is
+// closed when it is evicted. Space for the whole chunk is reserved first, so that a search cannot run out of it halfway.
+// Every wait runs inside aside.
 func (p Partition) OpenChunk(
 	ctx context.Context, c Chunk, aside func(wait func()), open func(ctx context.Context, path string) (io.Closer, error),
 ) (_ io.Closer, release func(), err error) {
@@ -181,7 +182,7 @@ func (p Partition) ReadChunk(ctx context.Context, c Chunk, offset, length int64,
 	if err == nil || ctx.Err() != nil {
 		return cmp.Or(ctx.Err(), err)
 	}
-	// Without %w: a deadline of the store is not that of the search.
+	// Without %w, so that a timeout of the store is not mistaken for the search's own.
 	err = fmt.Errorf("read %s%s: %v", p.folder.prefix, c.Name, err)
 	if offset > 0 { // the cache reports a failure of OpenChunk
 		n.readFailed(err)

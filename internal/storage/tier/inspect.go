@@ -16,8 +16,8 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// Sweeps, backups, the scheduled verification and failed reads all report lost objects through inspect. It records them
-// in the metadata, where the replicas see that they must keep their segments, and the leader that it has to repair.
+// Sweeps, backups, the scheduled verification and failed reads all report lost objects through inspect, which records
+// them in the metadata. The replicas then keep their segments, and the leader repairs the objects.
 
 const (
 	// maxNames bounds the names in a state.Loss. The next verification finds the others again.
@@ -26,8 +26,8 @@ const (
 	suspectPause = 5 * time.Second
 )
 
-// Inspect checks the objects of a partition's current head, which it reads from store. It repairs what it can do
-// without the log, and records the rest.
+// Inspect checks the objects of a partition's current head in store. It repairs what it can without the log, and records
+// the rest.
 func (n *Node) Inspect(ctx context.Context, store objstore.Store, audit *objstore.Audit, of raftmeta.TopicPartition) error {
 	p := n.Partition(log.Ident{TopicID: of.TopicID, Partition: of.Partition})
 	p.folder.store = store
@@ -165,7 +165,7 @@ type suspect struct {
 	name string
 }
 
-// suspect has an object inspected, unless another is waiting for that. The next read that fails tries again.
+// suspect queues an object for inspection. If the queue is full, the next failed read tries again.
 func (p Partition) suspect(cacheName string) {
 	name, _, _ := strings.Cut(cacheName, ":")
 	if strings.HasPrefix(name, logFolder) && state.EncodedLoss(p.node.o.Meta.Image(), p.id.TopicID, p.id.Partition) != "" {

@@ -14,7 +14,7 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// leader is a partition that this node led at one moment. All that it commits is fenced by that leader epoch.
+// leader is a partition that this node led in one leader epoch. All its commits are fenced by that epoch.
 type leader struct {
 	Partition
 	img     *raftmeta.Image
@@ -25,7 +25,8 @@ type leader struct {
 	config  *config.TopicConfig
 }
 
-// leading returns nil unless the metadata and the replica agree that it leads. Its log then continues the head.
+// leading returns nil unless both the metadata and the replica say that this node leads. The log then continues the
+// head.
 func (n *Node) leading(r Replica) *leader {
 	id, img := r.Log().Ident(), n.o.Meta.Image()
 	topic, ok := img.TopicByID(id.TopicID)
@@ -51,7 +52,7 @@ func (l *leader) propose(ctx context.Context, cmd *raftmeta.AlterTier) error {
 // duty is one step of a leader's work. A nil duty means that there is nothing to do.
 type duty func(context.Context) error
 
-// done is what a leader remembers of the duties that may leave the head as it is.
+// done records the finished duties that may not have changed the head.
 type done struct {
 	trimmed  int64  // the start for which the manifest is known to list no expired object
 	repaired string // the last loss and start for which it has repaired what it could
@@ -103,8 +104,8 @@ func (l *leader) due(last *done) (_ duty, waiting int64) {
 
 func (l *leader) uploadFrom() int64 { return max(l.head.End, l.log.StartOffset()) }
 
-// uploadLimit returns the end of the segments that are due for an upload, and their size. They are closed and below the
-// last stable offset, so the fate of each of their transactions is known.
+// uploadLimit returns the end offset and size of the segments that are due for upload. They are closed and below the
+// last stable offset, so the outcome of each of their transactions is known.
 func uploadLimit(segments []log.Segment, stable int64, c config.TierConfig) (limit int64, waiting int64) {
 	newer := int64(0)
 	for _, s := range segments {
@@ -143,8 +144,8 @@ func (l *leader) current(ctx context.Context) (_ *manifest, changed bool, _ erro
 	return m, bytesOf(m.Extents) != l.head.Log.Bytes, err
 }
 
-// commit stores a manifest and makes it the head's. It reads the manifest back first, because local records are deleted
-// on the strength of the commit, and credentials may allow writes only.
+// commit stores a manifest and commits it as the head's. It reads the manifest back first, because local records are
+// deleted after the commit, and the credentials may allow only writes.
 func (l *leader) commit(ctx context.Context, seq uint64, m *manifest) (err error) {
 	list := raftmeta.TierList{Seq: seq, Bytes: bytesOf(m.Extents)}
 	if m.Start < m.End {
@@ -181,7 +182,7 @@ func (l *leader) upload(ctx context.Context, from, limit int64) error {
 		m.Start = from
 	}
 	object, history, err := l.putObject(ctx, from, limit)
-	if err == nil { // the store may have been unmounted for just that long
+	if err == nil { // the store may have been unmounted during the upload
 		err = errors.Join(l.checkSameStore(ctx), l.folder.checkExists(ctx, object.Name))
 	}
 	if err != nil {

@@ -38,7 +38,7 @@ func folderOf(store objstore.Store, cluster, topic uuid.ID, partition int32) fol
 	return folder{store, fmt.Sprintf("%s%s/%d/", Prefix(cluster), topic, partition)}
 }
 
-// newName is random, because a deposed leader or a request that was given up may write with the same number.
+// newName returns a random name, because a deposed leader or an abandoned request may write with the same number.
 func newName(subfolder string, seq uint64, kind string) string {
 	return fmt.Sprintf("%s%d-%s.%s", subfolder, seq, rand.Text()[:12], kind)
 }
@@ -59,7 +59,7 @@ func (f folder) corrupt(name string, cause any) error {
 	return fmt.Errorf("%s%s: %w: %v", f.prefix, name, objstore.ErrCorrupt, cause)
 }
 
-// versioned is how each list begins.
+// versioned holds the first fields of every list.
 type versioned struct {
 	Version int `json:"version"`
 }
@@ -142,7 +142,7 @@ type manifest struct {
 	Epochs  epochs.History `json:"epochs,omitempty"`
 	Extents []extent       `json:"extents"` // pages of the older objects, then the newer objects
 
-	uploadedEnd int64 // of discover: where its objects end, before they are cut to what the log continues
+	uploadedEnd int64 // set by discover: the end of its objects, before they are cut to the part that the log continues
 }
 
 // manifests reads a manifest or a page by its name. The result may be shared.
@@ -215,7 +215,8 @@ func (f folder) putPage(ctx context.Context, seq uint64, objects []extent) (exte
 	return page, f.putList(ctx, page.Name, &manifest{Extents: objects})
 }
 
-// paged returns the extents with at most perPage objects outside of pages, so that an upload rewrites little.
+// paged returns the extents with at most perPage objects outside of pages, so that each upload rewrites only a short
+// manifest.
 func (f folder) paged(ctx context.Context, seq uint64, extents []extent, perPage int) ([]extent, error) {
 	pages := 0
 	for pages < len(extents) && extents[pages].isPage() {

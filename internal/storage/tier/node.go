@@ -44,7 +44,7 @@ type Replica struct {
 	Config *config.TopicConfig
 }
 
-// Options are what a Node may touch.
+// Options holds the dependencies of a Node.
 type Options struct {
 	NodeID       int32
 	Store        *owner.Guard
@@ -57,7 +57,7 @@ type Options struct {
 	Config       func() *config.Resolved // of the broker
 	Sweeps       func() bool             // this node is the controller, and ready
 	Pin          func(context.Context) (Pins, error)
-	// Call has Serve of another node answer.
+	// Call calls Serve on another node.
 	Call func(ctx context.Context, to *raftmeta.Broker, body []byte) ([]byte, error)
 
 	Memory      *budget.Pool
@@ -68,13 +68,13 @@ type Options struct {
 	Registerer  prometheus.Registerer
 }
 
-// sizes shape the objects. Tests make them small.
+// sizes holds the size limits of objects. Tests make them small.
 type sizes struct {
 	object, block, span int64
 	page                int // objects
 }
 
-// Node is one broker's part in tiered storage. Its methods may be called from any goroutine.
+// Node runs tiered storage on one broker. It is safe for concurrent use.
 type Node struct {
 	o       Options
 	sizes   sizes
@@ -132,7 +132,7 @@ func (n *Node) Run(ctx context.Context) error {
 	return nil
 }
 
-// every calls do at the interval that a config has at the time.
+// every calls do periodically, at the current value of a config.
 func (n *Node) every(ctx context.Context, key string, do func()) {
 	const recheck = 5 * time.Second
 	for last := time.Now(); ctx.Err() == nil; {
@@ -145,7 +145,7 @@ func (n *Node) every(ctx context.Context, key string, do func()) {
 	}
 }
 
-// expireAll takes the earlier of the wall clock and the elapsed time, so that a clock that jumps deletes nothing (I34).
+// expireAll uses the earlier of the wall clock and the elapsed time, so that a clock jump deletes nothing (I34).
 func (n *Node) expireAll(ctx context.Context) {
 	ticked := n.started.Add(time.Since(n.ticking))
 	if n.o.ClockAhead != nil {
@@ -206,7 +206,7 @@ func (n *Node) download(ctx context.Context, f folder, name string, offset, leng
 	return content, err
 }
 
-// disk is the usage of the cache's file system, or without a limit if that is unknown.
+// disk returns the usage of the cache's file system, or unlimited space if that is unknown.
 func (n *Node) disk() vfs.Usage {
 	usage, err := vfs.OS{}.Usage(filepath.Dir(n.o.CacheDir))
 	if err != nil {
@@ -220,19 +220,20 @@ func (n *Node) CacheBytes() int64 {
 	return min(int64(n.o.Config().Int("remote.cache.bytes")), n.diskBytes()/10)
 }
 
-// fileLimit also keeps the cache out of the disk's reserve, so that reading never gets a producer rejected.
+// fileLimit also keeps the cache out of the disk reserve, so that reads never cause a producer to be rejected.
 func (n *Node) fileLimit(used int64) int64 {
 	usage := n.disk()
 	return min(n.CacheBytes(), used+usage.Free-budget.DiskReserve(usage.Total)/4*5)
 }
 
-// unreadBytes is how much of the cache the spans take that consumers have not read yet.
+// unreadBytes is the cache space for spans that consumers have not read yet.
 func (n *Node) unreadBytes() int64 { return n.CacheBytes() / 2 }
 
 // spanBytes is how much a consumer downloads at a time.
 func (n *Node) spanBytes() int64 { return max(min(n.sizes.span, n.CacheBytes()/16), n.sizes.block) }
 
-// loadFile has create make a file or a directory in the cache. A value that is an io.Closer is closed with it.
+// loadFile calls create to make a file or directory in the cache. If the value is an io.Closer, it is closed on
+// eviction.
 func (n *Node) loadFile(create func(path string) (any, error)) (loaded, error) {
 	if err := os.MkdirAll(n.o.CacheDir, 0o750); err != nil {
 		return loaded{}, err

@@ -29,7 +29,7 @@ const (
 	maxPieces = 160
 	// maxAborted ends an object early, so that its footer stays small.
 	maxAborted = 16 << 10
-	// memoryHolder has the share of the memory budget that uploads use, so that no tenant can starve them.
+	// memoryHolder owns the uploads' share of the memory budget, so that no tenant can starve them.
 	memoryHolder = "(tier)"
 )
 
@@ -45,7 +45,7 @@ type block struct {
 
 // footer follows the batches of a log object.
 type footer struct {
-	// blocks ends with one that has no batches, and says where the object ends.
+	// blocks ends with an empty block that marks the end of the object.
 	blocks []block
 	// aborted has every aborted transaction with records in the object, even if its marker comes later, by first offset.
 	aborted []log.Aborted
@@ -101,7 +101,7 @@ func (f *footer) abortedIn(from, end int64) (found []log.Aborted) {
 	return found
 }
 
-// draft is a log object that is being put together from a log.
+// draft is a log object that is being assembled from a log.
 type draft struct {
 	extent
 	sequence   batches.Sequence
@@ -113,7 +113,7 @@ type draft struct {
 	views      []log.View
 }
 
-// add verifies and notes batches that continue the object.
+// add verifies and records batches that continue the object.
 func (d *draft) add(piece []byte) error {
 	_, _ = d.sum.Write(piece) // a hash does not fail
 	for len(piece) > 0 {
@@ -154,8 +154,9 @@ func (d *draft) finish() objstore.Body {
 	}}
 }
 
-// putObject uploads batches from an offset on, below limit, and returns the object and the history after it. It reads
-// the batches twice, to verify and sum them and as the body, so that a large object needs little memory.
+// putObject uploads the batches from an offset up to limit, and returns the object and the updated epoch history. It
+// reads the batches twice, first to verify them and then as the request body, so that a large object needs little
+// memory.
 func (l *leader) putObject(ctx context.Context, from, limit int64) (extent, epochs.History, error) {
 	n := l.node
 	d := &draft{

@@ -21,7 +21,7 @@ import (
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
-// Partition is what the store has of one partition at one moment.
+// Partition is a snapshot of a partition's state in the store.
 type Partition struct {
 	node   *Node
 	id     log.Ident
@@ -66,13 +66,13 @@ type Query struct {
 	MaxBytes   int
 	AtLeastOne bool
 	log.Reader
-	// Single says that no read of the next records follows, so only one block is downloaded.
+	// Single means that the next records will not be read, so only one block is downloaded.
 	Single bool
 }
 
-// Read returns a view that begins with the first batch that has something for the reader. There is no record in
-// [q.From, next). It never waits for the store: the error is a *Pending instead. Other errors are
-// log.ErrOffsetOutOfRange for deleted records, and otherwise partition.ErrStorage.
+// Read returns a view that starts with the first batch that has records for the reader. There is no record in [q.From,
+// next). It never waits for the store, and returns a *Pending instead. The other errors are log.ErrOffsetOutOfRange for
+// deleted records, and partition.ErrStorage.
 func (p Partition) Read(q Query) (_ log.View, next int64, _ error) {
 	return reader{Partition: p}.read(q)
 }
@@ -112,7 +112,7 @@ func (r reader) get(c *cache, name string, cost int64, load func(context.Context
 	}
 }
 
-// decoded returns something small from the cache in memory.
+// decoded returns a small object from the in-memory cache.
 func decoded[T any](r reader, name string, estimate int64, load func(context.Context) (*T, int64, error)) (*T, error) {
 	e, err := r.get(r.node.lists, name, estimate, func(ctx context.Context) (loaded, error) {
 		value, size, err := load(ctx)
@@ -197,13 +197,13 @@ func (r reader) failure(err error) error {
 	return fmt.Errorf("%w: %w", storageError{}, err)
 }
 
-// storageError is partition.ErrStorage with a text that fits.
+// storageError matches partition.ErrStorage, but has its own message.
 type storageError struct{}
 
 func (storageError) Error() string        { return "cannot read tiered storage" }
 func (storageError) Is(target error) bool { return target == partition.ErrStorage }
 
-// readSpan looks into one span. If that has nothing for the reader, it moves q.From past it.
+// readSpan searches one span. If the span has no records for the reader, it moves q.From past it.
 func (r reader) readSpan(q *Query) (_ log.View, found bool, _ error) {
 	s, err := r.spanFrom(q.From, q.Single)
 	if _, pending := err.(*Pending); pending && !q.Single {
@@ -230,11 +230,12 @@ func (r reader) readSpan(q *Query) (_ log.View, found bool, _ error) {
 	return log.NewView(batches, aborted, s.close), true, nil
 }
 
-// spansAhead is how many downloads a consumer has running. One would leave it waiting for each request's latency.
+// spansAhead is the number of concurrent downloads per consumer. With only one, the consumer would wait for each
+// request's latency.
 const spansAhead = 6
 
-// readAhead starts to download the spans from an offset on, as far as their footers are there. The reads of those spans
-// report errors.
+// readAhead starts downloading the spans from an offset on, as far as their footers are cached. Errors are reported when
+// the spans are read.
 func (r reader) readAhead(offset, limit int64) {
 	r, files := reader{Partition: r.Partition}, r.node.files
 	for range spansAhead {
@@ -408,7 +409,7 @@ func (s *span) header(pos int64) (record.Batch, error) {
 	return header, nil
 }
 
-// find returns the batches that q asks for, and moves q.From past those that have nothing for its reader.
+// find returns the batches that q asks for, and moves q.From past those without records for its reader.
 func (s *span) find(q *Query) (batches log.Range, aborted []log.Aborted, found bool, _ error) {
 	var hidden log.AbortedSet
 	if q.Committed && !q.Markers {
@@ -440,8 +441,8 @@ func (s *span) find(q *Query) (batches log.Range, aborted []log.Aborted, found b
 	return batches, nil, false, nil
 }
 
-// extend returns the last border of a batch in [pos, most] before which all batches begin below limit, and its offset.
-// next is the offset at pos.
+// extend returns the position and offset of the last batch boundary in [pos, most] before which all batches begin below
+// limit. next is the offset at pos.
 func (s *span) extend(pos, next, most, limit int64) (_, _ int64, _ error) {
 	blocks := s.blocks[s.first : s.last+1]
 	if fit := sort.Search(len(blocks), func(i int) bool { return blocks[i].Pos > most || blocks[i].From > limit }); fit > 0 {

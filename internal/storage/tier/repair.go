@@ -11,8 +11,8 @@ import (
 	"github.com/chronik-stream/chronik/partition/log"
 )
 
-// KeepLost returns the config of a tiered log without its local retention, if the log has records of lost objects, or the
-// whole store is in doubt.
+// KeepLost disables the local retention of a tiered log if the log has records of lost objects, or if the whole store is
+// in doubt.
 func KeepLost(cfg log.Config, encodedLoss string, doubt bool, l *log.Log) log.Config {
 	if cfg.Tiered && (doubt || state.DecodeLoss(encodedLoss).Next > l.StartOffset()) && !mutant.On(mutant.TierForgetsLoss) {
 		cfg.Retention, cfg.RetentionBytes = config.NoLimit, -1
@@ -20,8 +20,8 @@ func KeepLost(cfg log.Config, encodedLoss string, doubt bool, l *log.Log) log.Co
 	return cfg
 }
 
-// repair uploads the records of lost objects again, under new names, as far as the log has all of an object. A lost list
-// is also written again if the cache has it.
+// repair uploads the records of lost objects again under new names, if the log has all records of an object. It also
+// rewrites a lost list if the cache has it.
 func (l *leader) repair(ctx context.Context, loss state.Loss) error {
 	if err := l.checkStore(ctx); err != nil {
 		return err

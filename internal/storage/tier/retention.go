@@ -7,7 +7,7 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// expiry decides how far a partition has expired. It is shown its records oldest first.
+// expiry computes how far a partition has expired. The caller passes it the records, oldest first.
 type expiry struct {
 	maxAge time.Duration // negative: no limit
 	excess int64         // bytes above retention.bytes
@@ -23,7 +23,7 @@ func (e *expiry) takes(next, bytes int64, age time.Duration) bool {
 	return true
 }
 
-// takesAll is takes for the extents of a manifest. It reads only the page in which the expired objects end.
+// takesAll applies takes to the extents of a manifest. It reads only the page in which the expired objects end.
 func (e *expiry) takesAll(read manifests, extents []extent, now time.Time) (bool, error) {
 	for _, x := range extents {
 		if e.takes(x.Next, x.Bytes, now.Sub(time.UnixMilli(x.Newest))) {

@@ -20,8 +20,8 @@ const (
 	stalledAfter = 30 * time.Second
 )
 
-// scheduler gives the partitions that this node leads turns of one duty each, fairly between tenants. One goroutine owns
-// it. A job belongs to its worker while it runs.
+// scheduler runs the duties of the partitions that this node leads, one duty per turn, fairly between tenants. One
+// goroutine owns it. A running job belongs to its worker.
 type scheduler struct {
 	node    *Node
 	jobs    map[*partition.Replica]*job

@@ -15,9 +15,9 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// An empty mount point, or another bucket, takes uploads as well as the store does. Local records are deleted on the
-// strength of a commit, so a leader first makes sure that it writes to where the earlier objects are. It also writes a
-// probe and has the other replicas read it: with a directory on each node, it would hold the only copy.
+// An empty mount point or a wrong bucket accepts uploads just like the real store. Local records are deleted after a
+// commit, so a leader first checks that the store has the earlier objects. It also writes a probe and has the other
+// replicas read it, because with a local directory on each node it would hold the only copy.
 
 const (
 	// maxWitnesses is how many partitions are asked to identify a store.
@@ -26,7 +26,7 @@ const (
 	probeLife = 15 * time.Second
 )
 
-// sharing remembers who has read a probe of this node.
+// sharing records which brokers have read a probe of this node.
 type sharing struct {
 	mu       sync.Mutex // guards the fields below
 	probe    []byte
@@ -38,7 +38,7 @@ func probesOf(store objstore.Store, img *raftmeta.Image) folder {
 	return folder{store, Prefix(img.ClusterID()) + "nodes/"}
 }
 
-// CheckStore returns why topics cannot be tiered, if that is known without a request.
+// CheckStore returns why topics cannot be tiered, if that is known without a request to the store.
 func (n *Node) CheckStore(img *raftmeta.Image) error {
 	for b := range img.Brokers() {
 		if n.o.PrivateStore && b.ID != n.o.NodeID {
@@ -82,7 +82,7 @@ func HasData(ctx context.Context, store objstore.Store, img *raftmeta.Image, was
 	return err
 }
 
-// checkExists asks the store, and no cache.
+// checkExists asks the store directly, bypassing the cache.
 func (f folder) checkExists(ctx context.Context, name string) error {
 	content, err := f.store.GetRange(ctx, f.prefix+name, 0, 1)
 	if err != nil {
@@ -91,7 +91,7 @@ func (f folder) checkExists(ctx context.Context, name string) error {
 	return content.Close()
 }
 
-// checkSameStore takes the partition's manifest as proof, if the store has it.
+// checkSameStore accepts a store that has the partition's manifest.
 func (l *leader) checkSameStore(ctx context.Context) error {
 	if l.head.Log.Name != "" {
 		if err := l.folder.checkExists(ctx, l.head.Log.Name); !objstore.IsLost(err) {

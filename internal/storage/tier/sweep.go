@@ -23,14 +23,14 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// An object numbered S can be committed only by the step of its list to S, and one that a list has dropped never
-// returns. So for any committed head, an object that is numbered up to the head's list, and that the head does not refer
-// to, is garbage forever. A sweep therefore needs no lease and no clock: one that is late deletes less.
+// An object numbered S can be committed only when its list advances to S, and an object that a list has dropped never
+// returns. So for any committed head, an object that the head does not refer to is garbage forever, if its number is at
+// most that of the head's list. A sweep therefore needs no lease and no clock, and a delayed one only deletes less.
 
 const (
 	parallelSweeps = 4
-	// After sweepsPerListing intervals an unchanged partition is swept again, for uploads that were given up and arrived
-	// all the same, and the whole prefix is listed.
+	// Every sweepsPerListing intervals, the whole prefix is listed and unchanged partitions are swept too. That finds
+	// abandoned uploads that took effect late.
 	sweepsPerListing = 12
 	// abandonedAfter is how long an object may wait for its commit.
 	abandonedAfter = time.Minute
@@ -38,7 +38,7 @@ const (
 	maxOrphans = 100_000
 )
 
-// Pins are the images of the metadata whose objects must stay.
+// Pins are the metadata images whose objects must be kept.
 type Pins struct {
 	// Now is older than any backup that may still be committed.
 	Now *raftmeta.Image
@@ -46,7 +46,7 @@ type Pins struct {
 	Oldest, Newest *raftmeta.Image
 }
 
-// claim is what the images say about the objects of one partition.
+// claim describes which objects of one partition the images need.
 type claim struct {
 	head    *raftmeta.Tier
 	alive   bool   // its topic exists
@@ -80,7 +80,7 @@ func (p Pins) claimOn(head *raftmeta.Tier) claim {
 	return c
 }
 
-// verdict is what a sweep does with an object that nothing refers to.
+// verdict is what a sweep does with an unreferenced object.
 type verdict int
 
 const (
@@ -135,11 +135,11 @@ type partitionKey struct {
 	number int32
 }
 
-// swept is what the controller remembers of a partition, so that it does not list an unchanged one.
+// swept is the controller's record of a partition's last sweep, so that it can skip an unchanged partition.
 type swept struct {
 	claim claim
 	at    time.Time // zero if the next round has to look again
-	// waiting stands for the uncommitted objects, which have not changed since.
+	// waiting summarizes the uncommitted objects, which have been unchanged since the time in since.
 	waiting [2]int64
 	since   time.Time
 }
@@ -211,8 +211,8 @@ func (s *sweeper) sweep(ctx context.Context) error {
 	return errors.Join(err, s.sweepOrphans(ctx, pins, again))
 }
 
-// sweepOrphans deletes what no head accounts for: probes, late uploads of a deleted topic, and whatever else was put
-// below the prefix. A head exists before its first object, so it judges the last listing by metadata that is newer.
+// sweepOrphans deletes the objects that belong to no head: probes, late uploads of a deleted topic, and anything else
+// below the prefix. A head exists before its first object, so it compares the previous listing with newer metadata.
 func (s *sweeper) sweepOrphans(ctx context.Context, pins Pins, listAfter time.Duration) error {
 	store, prefix := s.node.o.Store, Prefix(pins.Now.ClusterID())
 	orphans := slices.DeleteFunc(s.orphans, func(key string) bool { return !pins.isOrphan(strings.TrimPrefix(key, prefix)) })

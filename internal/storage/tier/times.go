@@ -64,7 +64,7 @@ func (s *timeSearch) beats(from, next, maxTime int64) bool {
 	return from < s.best.Offset
 }
 
-// order returns the indexes of n things, the most promising first.
+// order returns the indexes 0 to n-1, the most promising first.
 func (s *timeSearch) order(n int, maxTime func(int) int64) []int {
 	order := make([]int, n)
 	for i := range order {
@@ -143,7 +143,7 @@ func (s *timeSearch) inBlock(o extent, f *footer, at int) error {
 
 var errNothingBetter = errors.New("no later record of the batch is better")
 
-// inBatch takes a batch that cannot be opened as a whole, by the time in its header, as the log does.
+// inBatch uses the header's timestamp for a batch that cannot be decoded, as the log does.
 func (s *timeSearch) inBatch(b record.Batch) {
 	consider := func(offset, ts int64) {
 		if s.beats(offset, offset+1, ts) {

@@ -8,20 +8,20 @@ import (
 	"github.com/chronik-stream/chronik/internal/uuid"
 )
 
-// A download is larger than a fetch, and a consumer asks for all of its partitions at once. With more partitions than
-// the cache has spans, each download would push out another before the consumer came back for the rest of it. So spans
-// that are not read to their end stay in the cache, and take at most half of it. The other partitions wait for their turn.
+// A download is larger than a fetch, and a consumer fetches all of its partitions at once. With more partitions than the
+// cache has spans, each download would evict another before the consumer had read it. So partly read spans stay in the
+// cache, and may use at most half of it. The other partitions wait for their turn.
 
 const (
-	// turnPoll is when a read that has to wait asks again.
+	// turnPoll is the interval at which a waiting read retries.
 	turnPoll = 100 * time.Millisecond
-	// A topic's unread spans are given up if its readers have waited for maxTurnWait and have read none of them. A single
-	// span is given up after maxUnread.
+	// A topic's unread spans are released if its readers have waited for maxTurnWait without reading any of them. A
+	// single span is released after maxUnread.
 	maxTurnWait = 2 * time.Second
 	maxUnread   = 2 * time.Minute
 )
 
-// unread is the spans that consumers have begun, or that were downloaded ahead of them. The zero value has none.
+// unread tracks the spans that consumers have started, or that were downloaded ahead of them. The zero value is empty.
 type unread struct {
 	mu     sync.Mutex // guards the fields below; a cache's lock comes before it
 	spans  map[string]*unreadSpan
@@ -39,11 +39,11 @@ type unreadTopic struct {
 	bytes      int64
 	lastBytes  int64         // of the span that was asked for last, as an estimate of the next
 	partitions map[int32]int // the number of spans of each
-	// Reads have been turned away without a pause from waitingSince to turnedAt.
+	// Reads have been rejected continuously from waitingSince to turnedAt.
 	waitingSince, turnedAt time.Time
 }
 
-// hasRoomLocked gives each topic an equal share of limit, and always one span.
+// hasRoomLocked gives each topic an equal share of limit, and at least one span.
 func (u *unread) hasRoomLocked(topic uuid.ID, bytes, limit int64) bool {
 	t := u.topics[topic]
 	return t == nil || t.bytes+bytes <= limit/int64(len(u.topics))

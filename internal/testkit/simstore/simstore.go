@@ -39,7 +39,7 @@ type Network struct {
 	rng *rand.Rand // nil after Heal
 }
 
-// NewNetwork makes one in so many requests take seconds, and one in so many fail.
+// NewNetwork returns a Network that delays one in slowOneIn requests by seconds, and fails one in failOneIn.
 func NewNetwork(seed uint64, slowOneIn, failOneIn int) *Network {
 	return &Network{slowOneIn: slowOneIn, failOneIn: failOneIn, rng: rand.New(rand.NewPCG(seed, 2))}
 }
@@ -122,10 +122,10 @@ func (s *Store) realLocked() map[string]object {
 	return s.objects
 }
 
-// Keys returns those of the real objects, in order.
+// Keys returns the keys of the real objects, in order.
 func (s *Store) Keys() []string { return slices.Sorted(maps.Keys(s.Frozen().objects)) }
 
-// Lose removes an object behind the cluster's back, or with corrupt flips its middle bit.
+// Lose removes an object without the cluster's knowledge. With corrupt, it flips the middle bit instead.
 func (s *Store) Lose(key string, corrupt bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -146,7 +146,7 @@ func (s *Store) Retain(d time.Duration) {
 	s.retention = d
 }
 
-// Unmount leaves an empty store that takes objects like the real one, until mount is called.
+// Unmount replaces the store with an empty one that accepts writes, until mount is called.
 func (s *Store) Unmount() (mount func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -170,7 +170,7 @@ func (s *Store) WrittenTwice() string {
 	return ""
 }
 
-// do has a request act on the objects that were there when it was sent.
+// do applies a request to the store that was mounted when the request was sent.
 func (s *Store) do(ctx context.Context, effect func(objects map[string]object) error) error {
 	s.mu.Lock()
 	objects := s.objects
