@@ -12,7 +12,7 @@ import (
 
 // LimitError means that a tenant's searches have exceeded its limit.
 type LimitError struct {
-	Wait time.Duration // until the next one is taken
+	Wait time.Duration // until the next search is accepted
 }
 
 func (e *LimitError) Error() string {

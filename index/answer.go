@@ -11,7 +11,7 @@ import (
 
 // Answer is the result of a search.
 type Answer struct {
-	Search *dsl.Search // what was asked for
+	Search *dsl.Search // the request
 	Took   time.Duration
 	// TimedOut means that the search ran out of time before it covered everything. Some shards are then incomplete too.
 	TimedOut bool
@@ -23,9 +23,9 @@ type Answer struct {
 	Hits     []Hit
 	Aggs     []exec.AggResult
 	TopHits  map[*exec.TopHits][]Hit // the records of those among Aggs
-	Unknown  []string                // fields that the search names and no topic has: they are not searchable, or misspelt
+	Unknown  []string                // fields in the search that no topic has, because they are not searchable or are misspelled
 
-	// Next is the search_after of the following page: the sort values and the place of this page's last hit, even if
+	// Next is the search_after of the following page: the sort values and the position of this page's last hit, even if
 	// its record is gone. It is nil without a sort order, and after the last hit.
 	Next []any
 
@@ -53,7 +53,7 @@ type Hit struct {
 	Source    []byte           // a JSON object, filtered as asked; nil if it was not asked for
 	Fields    map[string][]any // of fields and docvalue_fields
 	Highlight map[string][]string
-	Ignored   []string // fields with values that are not in the index, for they do not fit the field's kind
+	Ignored   []string // fields with values that were not indexed, because they do not fit the field's type
 	Undecoded string   // why the key or value was not decoded with the schema that it names
 	// Wrapped is the kind of value that Source has wrapped in an object: text, binary, json or tombstone. It is empty if the
 	// value is a JSON object.
@@ -71,5 +71,5 @@ type Shard struct {
 	HighWatermark int64
 	Lag           time.Duration
 	Skipped       bool   // nothing there could match
-	Failure       string // why it is missing or incomplete; empty: it is whole
+	Failure       string // why it is missing or incomplete; empty if it is complete
 }

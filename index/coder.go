@@ -10,13 +10,13 @@ import (
 
 var errMessage = errors.New("a message between nodes is damaged, or of another version")
 
-// coder writes a message behind buf, or takes it off the front of buf. Every type of message has one method that names
-// its fields in order, for both ways. What bytes claim to hold is believed only as far as they reach: nothing is
-// allocated for elements that have not been read.
+// coder appends a message to buf, or decodes one from the front of buf. Each message type has one method that lists its
+// fields in order, for both directions. Lengths in the input are not trusted: memory is allocated only for elements that
+// have been read.
 type coder struct {
 	buf     []byte
 	reading bool
-	failed  bool // reading only: from then on all is zero
+	failed  bool // set by a decoding error; all later values are zero
 }
 
 // message is a request or response that is sent between nodes.
@@ -114,7 +114,7 @@ func (c *coder) id(v *uuid.ID) {
 	copy(v[:], c.take(uint64(len(v))))
 }
 
-// bytes keeps nil apart from an empty slice.
+// bytes distinguishes nil from an empty slice.
 func (c *coder) bytes(v *[]byte) {
 	if c.reading {
 		var n uint64
@@ -141,7 +141,7 @@ func (c *coder) string(v *string) {
 	c.buf = append(binary.AppendUvarint(c.buf, uint64(len(*v))), *v...)
 }
 
-// list codes the elements of v, each of which takes a byte at least.
+// list encodes or decodes the elements of v, each of which takes at least one byte.
 func list[T any](c *coder, v *[]T, each func(*T)) {
 	n := uint64(len(*v))
 	c.uint64(&n)

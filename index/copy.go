@@ -8,8 +8,8 @@ import (
 	"github.com/chronik-stream/chronik/index/follow"
 )
 
-// copySources lists the replicas from which this node may copy the index of a partition. The leader comes last: it has its
-// producers to serve.
+// copySources lists the replicas from which this node may copy the index of a partition. The leader comes last, because
+// it is busy with producers.
 func (s *Searcher) copySources(p follow.Partition) (sources []follow.Peer) {
 	topics := s.o.Cluster.Topics(p.Tenant)
 	i := slices.IndexFunc(topics, func(t *Topic) bool { return t.ID == p.ID.Topic })

@@ -7,7 +7,7 @@ import (
 	"github.com/chronik-stream/chronik/index/follow"
 )
 
-// caughtUp is the lag up to which a follower's index counts as being in step with the log.
+// caughtUp is the largest lag at which a follower's index counts as current.
 const caughtUp = 2 * time.Second
 
 // Indexes reports whether this node should keep indexing a partition of which it has a replica
@@ -29,10 +29,10 @@ func (s *Searcher) Indexes(t *Topic, partition int32) bool {
 // index. The second condition keeps a leader that has stopped from restarting when a follower falls behind in a burst,
 // since its own index would be further behind.
 //
-//	leader at 900, follower at 200 of 1000, a minute behind    goes on
+//	leader at 900, follower at 200 of 1000, a minute behind    continues
 //	leader at 1000, follower at 990 of 1000, 0.2 s behind      stops
-//	stopped at 1000, follower at 1500 of 90000, 10 s behind    stays so
-//	stopped at 1000, follower wiped, at 0                      goes on
+//	stopped at 1000, follower at 1500 of 90000, 10 s behind    stays stopped
+//	stopped at 1000, follower wiped, at 0                      resumes
 func indexes(r Replicas, status func(node int32) (follow.Status, bool)) bool {
 	own, _ := status(r.Leader)
 	return !slices.ContainsFunc(r.ISR, func(node int32) bool {

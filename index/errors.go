@@ -10,8 +10,8 @@ import (
 
 // The types of a *dsl.Error that this package adds, as Elasticsearch calls them.
 const (
-	IndexNotFound = "index_not_found_exception" // a named topic is not there, or cannot be searched: status 404
-	Forbidden     = "security_exception"        // a named topic must not be read: status 403
+	IndexNotFound = "index_not_found_exception" // a named topic does not exist or is not searchable: status 404
+	Forbidden     = "security_exception"        // the caller may not read a named topic: status 403
 
 	CircuitBreaking = "circuit_breaking_exception" // the search does not fit into a node's memory budget: status 429
 )

@@ -16,12 +16,12 @@ import (
 	"github.com/chronik-stream/chronik/index/schema"
 )
 
-// readBytes is how much of records goes into one message, and the most that one of them may take.
+// readBytes bounds the records in one message, and so the size of one record.
 const readBytes = MaxMessage - 64<<10
 
 var errFull = errors.New("the rest goes into the next message")
 
-// readHere reads records from the logs of this node, as many as a message takes.
+// readHere reads records from this node's logs, up to the size of one message.
 func (s *Searcher) readHere(ctx context.Context, q *reading) (*reads, error) {
 	a := &reads{Next: int64(len(q.Parts))}
 	left := readBytes
@@ -62,7 +62,7 @@ func (s *Searcher) readHere(ctx context.Context, q *reading) (*reads, error) {
 	return a, nil
 }
 
-// readInTurn reads records of one partition. If opening a batch panics, this read has failed, and nothing else.
+// readInTurn reads records of one partition. A panic while opening a batch fails only this read.
 func (s *Searcher) readInTurn(ctx context.Context, shard *follow.Shard, offsets []int64, take func(*schema.Record) error) error {
 	p := shard.Partition()
 	if err := s.gate.reads.Take(ctx, p.Tenant, 1); err != nil {
@@ -108,14 +108,15 @@ func cloneRecord(r *schema.Record) schema.Record {
 	return c
 }
 
-// place is where a record is.
+// place is the position of a record.
 type place struct {
 	follow.ID
 	Offset int64
 }
 
-// fetch reads the records at places from the nodes that the targets were found on, or else from other replicas. take gets
-// those that are still there, one at a time and perhaps twice, and may keep them; its error ends the fetch. A target whose records cannot be read has failed.
+// fetch reads the records at places from the nodes that found them, or else from other replicas. It calls take for each
+// record that still exists, one at a time and possibly twice. take may keep the record, and its error ends the fetch. A
+// target whose records cannot be read is marked as failed.
 func (s *Searcher) fetch(ctx context.Context, targets []*target, places []place, values bool, take func(place, *schema.Record) error) error {
 	wanted := map[follow.ID][]int64{}
 	for _, p := range places {
@@ -154,7 +155,7 @@ func (s *Searcher) fetch(ctx context.Context, targets []*target, places []place,
 	return err
 }
 
-// readParts is readFrom, on as many cores as searches may use where the logs are this node's: opening batches is most of the work.
+// readParts is like readFrom, but reads local logs in parallel, because decompressing batches is most of the work.
 func (s *Searcher) readParts(ctx context.Context, node int32, q *reading, take func(place, *schema.Record) error) error {
 	if q.here {
 		s.prefetch(ctx, q)

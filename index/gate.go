@@ -8,13 +8,13 @@ import (
 	"github.com/chronik-stream/chronik/internal/limits/lowprio"
 )
 
-// gate lets as many chunks of a node be searched at once as it has cores: more would only make all of them slower.
-// It bounds how many searches wait for that.
+// gate limits concurrent chunk searches to the number of cores, because more would only slow them all down. It also
+// bounds the number of waiting searches.
 type gate struct {
 	cores  int
 	chunks *fair.Pool
-	reads  *fair.Pool    // of hits. They do not wait for chunks: a search whose time is up still shows what it has found
-	crew   *lowprio.Crew // works for both, so that producers and consumers do not wait for searches
+	reads  *fair.Pool    // for reading hits. It is separate from chunks, so that a search that timed out can still return what it found
+	crew   *lowprio.Crew // runs both at low priority, so that producers and consumers do not wait for searches
 
 	mu       sync.Mutex // guards the fields below
 	searches int
@@ -25,8 +25,9 @@ func newGate(cores int) *gate {
 	return &gate{cores: cores, chunks: fair.NewPool(int64(cores)), reads: fair.NewPool(int64(cores)), crew: lowprio.NewCrew(2 * cores), of: map[string]int{}}
 }
 
-// isIdle reports whether the caller, which holds one place of chunks or reads, is the only one at work. Then short work may stay on its
-// goroutine at normal priority: the node has another core for producers, and waking a thread would double its cost.
+// isIdle reports whether the caller, which holds one slot of chunks or reads, is the only one at work. Then short work
+// may stay on its goroutine at normal priority: the node has another core for producers, and waking a thread would
+// double its cost.
 func (g *gate) isIdle() bool {
 	g.mu.Lock()
 	searches := g.searches

@@ -19,7 +19,7 @@ const (
 	// answerGrace is how long after a search's deadline the nodes' responses are still accepted. They send what they
 	// have found by the deadline.
 	answerGrace = 500 * time.Millisecond
-	// fetchGrace is how long after it the records of a page may take.
+	// fetchGrace is how long after the deadline reading the records of a page may take.
 	fetchGrace = 2 * time.Second
 
 	// partitionCost is the memory of a target with its replicas and its Shard, and fieldCost that of a field of a
@@ -40,7 +40,7 @@ type gathering struct {
 	mappings map[string]*schema.Mapping // by topic, as plans
 	plans    map[string]*exec.Plan
 	targets  []*target           // by topic and partition
-	needs    map[follow.ID]int64 // what wait waits for; aim works out the missing ones
+	needs    map[follow.ID]int64 // the offsets that wait waits for; aim computes the missing ones
 	timedOut bool
 
 	keepValues bool // see Request
@@ -93,7 +93,7 @@ func (s *Searcher) newGathering(ctx context.Context, r Request) (*gathering, err
 	return g, err
 }
 
-// planAgain plans with what the nodes have learned no longer than age ago.
+// planAgain plans again, with learned fields that are at most age old.
 func (g *gathering) planAgain(ctx context.Context, age time.Duration) error {
 	g.s.peers.need(ctx, g.s.others(g.topics), age)
 	g.settings.Chunk.Memory.Rewind(g.unplanned)
@@ -122,7 +122,7 @@ func oneTopicWhereNoneIsNamed(search *dsl.Search, topics []*Topic) error {
 	return nil
 }
 
-// others lists the nodes beside this one that are in sync for a partition of topics.
+// others lists the other nodes that are in sync for a partition of topics.
 func (s *Searcher) others(topics []*Topic) (nodes []int32) {
 	seen := map[int32]bool{s.o.Cluster.NodeID(): true}
 	for _, t := range topics {
@@ -138,8 +138,8 @@ func (s *Searcher) others(topics []*Topic) (nodes []int32) {
 	return nodes
 }
 
-// plan checks the search against every topic. Where fields of one name are of several kinds, it is enough that it fits one topic:
-// the others have no such values.
+// plan validates the search against every topic. If a field has different kinds in different topics, the search need fit
+// only one, and the others have no matching values.
 func (g *gathering) plan() error {
 	g.learned, g.mappings, g.plans = map[*Topic][]schema.Field{}, map[string]*schema.Mapping{}, map[string]*exec.Plan{}
 	var refusal error
@@ -203,7 +203,7 @@ func (g *gathering) unknown() (names []string) {
 	return names
 }
 
-// stillUnknown is unknown, reevaluated after the search. The plans are older than the result, and the indexes may have
+// stillUnknown reevaluates unknown after the search. The plans are older than the result, and the indexes may have
 // learned a field while the search waited for them.
 func (g *gathering) stillUnknown(ctx context.Context) []string {
 	names := g.unknown()
@@ -309,7 +309,7 @@ func (s *Searcher) status(id follow.ID, node int32) (st follow.Status, known boo
 	return st, known
 }
 
-// learned is the fields that the records of a topic taught any node.
+// learned returns the fields that any node has learned for a topic.
 func (s *Searcher) learned(t *Topic) (fields []schema.Field) {
 	for i := range t.Partitions {
 		if shard := s.o.Keeper.Shard(follow.ID{Topic: t.ID, Partition: int32(i)}); shard != nil {
@@ -324,7 +324,7 @@ func (s *Searcher) learned(t *Topic) (fields []schema.Field) {
 	return fields
 }
 
-// gather has all nodes search, and merges what they find.
+// gather runs the search on all nodes and merges their results.
 func (g *gathering) gather(ctx context.Context, deadline time.Time) (*exec.Partial, error) {
 	ctx, cancel := context.WithDeadline(ctx, deadline.Add(answerGrace))
 	defer cancel()
@@ -367,8 +367,8 @@ func (g *gathering) gather(ctx context.Context, deadline time.Time) (*exec.Parti
 	return exec.Merge(g.search, g.settings.Chunk, parts...)
 }
 
-// statistics gathers what scores need to agree. It takes no more than half of the time: a node that hangs is missing then, and the
-// others still find what they have.
+// statistics gathers the term statistics that make scores consistent. It takes at most half of the time, so that a
+// hanging node leaves the others time to search.
 func (g *gathering) statistics(ctx context.Context, deadline time.Time) ([]byte, error) {
 	left := time.Until(deadline)
 	ctx, cancel := context.WithTimeout(ctx, left/2)
@@ -399,7 +399,7 @@ func (g *gathering) question(e *errand, deadline time.Time, counting bool, stati
 	q := &question{
 		Now: g.search.Now.UnixNano(), Left: time.Until(deadline), Raw: g.raw, Counting: counting, Statistics: statistics, Spare: e.spare, search: g.search,
 	}
-	for _, t := range e.targets { // they come by topic
+	for _, t := range e.targets { // they are sorted by topic
 		if n := len(q.Topics); n == 0 || q.Topics[n-1].ID != t.topic.ID {
 			q.Topics = append(q.Topics, topicPart{ID: t.topic.ID, Name: t.topic.Name, Learned: g.learned[t.topic]})
 		}
@@ -409,7 +409,7 @@ func (g *gathering) question(e *errand, deadline time.Time, counting bool, stati
 	return q
 }
 
-// ask has a node search its targets.
+// ask runs the search for a node's targets on that node.
 func (g *gathering) ask(ctx context.Context, e *errand, q *question) (*finding, error) {
 	f, err := g.s.askFor(ctx, g.tenant, e.node, q)
 	if err != nil {

@@ -14,23 +14,23 @@ import (
 
 // question is the search request to one node: the original request, and the partitions to search on that node.
 type question struct {
-	Now        int64         // ns since 1970: what "now" means in it
+	Now        int64         // Unix nanoseconds; the value of "now" in the request
 	Left       time.Duration // the remaining time rather than a deadline, because clocks differ
 	Raw        dsl.Raw
 	Topics     []topicPart
-	Counting   bool   // for the statistics that scores need, and not for hits
-	Statistics []byte // of all nodes together, as package exec writes them; nil: each chunk scores by its own
+	Counting   bool   // requests the statistics for scoring instead of hits
+	Statistics []byte // merged from all nodes, in package exec's encoding; if nil, each chunk uses its own
 	Spare      bool   // a hedge against a slow node; rejected if searches are already queued
 
-	search *dsl.Search // Raw as it was parsed, on the node that it came to
+	search *dsl.Search // the parsed Raw, on the node that received the request
 	alone  bool        // no other node takes part, so this one gathers the Statistics itself
 }
 
-// topicPart is the partitions wanted of a topic.
+// topicPart lists the requested partitions of a topic.
 type topicPart struct {
 	ID         uuid.ID
 	Name       string
-	Learned    []schema.Field // by any partition, so that all nodes understand the search alike
+	Learned    []schema.Field // by any partition, so that all nodes plan the search in the same way
 	Partitions []int32
 }
 
@@ -70,19 +70,19 @@ func codeFields(c *coder, fields *[]schema.Field) {
 
 // finding is one node's search result.
 type finding struct {
-	Parts    []finished // one for each partition that was asked for, in that order
+	Parts    []finished // one for each requested partition, in the same order
 	Found    []byte     // a Partial, or Statistics, as package exec writes them, of all partitions that are not Absent
 	TimedOut bool
 
-	work time.Duration // in chunks; it travels in a billedFinding only
+	work time.Duration // time spent in chunks; sent only in a billedFinding
 }
 
-// finished is how a partition was searched.
+// finished is the outcome of searching one partition.
 type finished struct {
-	Absent        bool   // not at all: another replica may do it
+	Absent        bool   // it was not searched, and another replica may be tried
 	Failure       string // what is missing, and why; empty if complete
 	Skipped       bool   // no chunk could have a hit
-	End           int64  // records below were looked at
+	End           int64  // the records below it were searched
 	IndexedTo     int64
 	HighWatermark int64
 	Lag           time.Duration
@@ -110,7 +110,7 @@ func (*asking) code(*coder) {}
 // report is the status of a node's indexes.
 type report struct {
 	Shards  []shardReport
-	Learned []learnedFields // of topics whose records teach fields
+	Learned []learnedFields // for topics that learn fields from their records
 }
 
 type shardReport struct {
@@ -188,10 +188,10 @@ type reading struct {
 	Parts  []offsets
 	Values bool // with their values
 
-	here bool // the node asks itself
+	here bool // the request comes from this node
 }
 
-// offsets are those wanted of a partition, ascending.
+// offsets lists the requested offsets of a partition, ascending.
 type offsets struct {
 	follow.ID
 	Offsets []int64
@@ -246,7 +246,7 @@ func codeRecord(c *coder, r *schema.Record) {
 	})
 }
 
-// rebuilding asks a node to build its indexes of a topic again.
+// rebuilding asks a node to rebuild its indexes of a topic.
 type rebuilding struct{ Topic uuid.ID }
 
 func (r *rebuilding) code(c *coder) { c.id(&r.Topic) }
@@ -265,7 +265,7 @@ func (o *offering) code(c *coder) {
 
 func (o *offered) code(c *coder) { c.bytes(&o.Chunk) }
 
-// copying asks a node for a piece of such a chunk, and copied has it.
+// copying asks a node for a piece of such a chunk, and copied is the response.
 type (
 	copying struct {
 		follow.ID

@@ -51,7 +51,7 @@ func newMetrics(r prometheus.Registerer) *metrics {
 func limitOf(refusal *dsl.Error) string {
 	for part := range strings.SplitSeq(refusal.Reason, "[") {
 		name, _, closed := strings.Cut(part, "]")
-		if _, known := config.Broker.Lookup(name); closed && known { // what a client wrote is in there, too
+		if _, known := config.Broker.Lookup(name); closed && known { // the message also contains client text
 			return name
 		}
 	}

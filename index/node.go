@@ -133,13 +133,13 @@ func (v *visit) find(ctx context.Context, shared *exec.Statistics, limits exec.L
 	return found.Append(nil, v.search), nil
 }
 
-// waitHere returns when the indexes have come to where they are waited for, or the time is up.
+// waitHere returns when the indexes have reached the requested offsets, or the time is up.
 func (s *Searcher) waitHere(ctx context.Context, w *waiting) *waited {
 	ctx, cancel := context.WithTimeout(ctx, min(w.Left, maxCall))
 	defer cancel()
 	for _, p := range w.Offsets {
 		if shard := s.o.Keeper.Shard(p.ID); shard != nil {
-			_ = shard.Wait(ctx, p.Offset) // the search finds out how far it is
+			_ = shard.Wait(ctx, p.Offset) // the search reports how far the index is
 		}
 	}
 	return &waited{All: ctx.Err() == nil}

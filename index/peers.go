@@ -15,10 +15,10 @@ import (
 const (
 	pollEvery    = time.Second
 	pollFor      = 10 * time.Second      // after the result was last needed
-	maxAge       = 3 * time.Second       // of what a search relies on
-	freshAge     = 50 * time.Millisecond // of what it relies on where something seems to be missing
-	reportWithin = time.Second           // or the node counts as one without indexes until the next poll
-	slowFor      = 5 * time.Second       // a node that let a search wait is asked last
+	maxAge       = 3 * time.Second       // the maximum age of the status that a search relies on
+	freshAge     = 50 * time.Millisecond // the same when something seems to be missing
+	reportWithin = time.Second           // a node that takes longer counts as having no indexes until the next poll
+	slowFor      = 5 * time.Second       // a node that delayed a search is asked last for this long
 )
 
 // peers caches the status of the indexes on other nodes. A node is polled for a while after it was last needed.
@@ -28,7 +28,7 @@ type peers struct {
 	mu     sync.Mutex // guards the fields below
 	known  map[int32]*knowledge
 	needed map[int32]time.Time
-	hung   map[int32]time.Time // when a node let a search wait the last time
+	hung   map[int32]time.Time // when each node last delayed a search
 }
 
 // knowledge is the status that a node reported. It is immutable.
@@ -50,7 +50,7 @@ func (p *peers) of(node int32) *knowledge {
 	return p.known[node]
 }
 
-// hangs notes that a node lets a search wait.
+// hangs records that a node has delayed a search.
 func (p *peers) hangs(node int32) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -65,7 +65,7 @@ func (p *peers) slow(node int32) bool {
 	return is && time.Since(at) < slowFor
 }
 
-// want has nodes polled from now on.
+// want starts polling nodes.
 func (p *peers) want(nodes []int32) {
 	now := time.Now()
 	p.mu.Lock()
@@ -75,7 +75,7 @@ func (p *peers) want(nodes []int32) {
 	}
 }
 
-// need has nodes polled, and returns once nothing known of them is older than age.
+// need starts polling nodes, and returns once their status is at most age old.
 func (p *peers) need(ctx context.Context, nodes []int32, age time.Duration) {
 	p.want(nodes)
 	p.poll(ctx, slices.DeleteFunc(slices.Clone(nodes), func(node int32) bool {
@@ -193,10 +193,10 @@ func (s *Searcher) current(topics []*Topic) bool {
 // earlier reports whether the node is known to run a release without sureNode. k may be nil.
 func (k *knowledge) earlier() bool { return k != nil && k.shards != nil && k.learned[sureNode] == nil }
 
-// taught is the fields that a shard has learned from records.
+// taught returns the fields that a shard has learned from records.
 func taught(shard *follow.Shard) []schema.Field {
 	if c := shard.Partition().Config; !c.Dynamic && !c.Headers {
-		return nil // spares a look at all chunks
+		return nil // avoids visiting all chunks
 	}
 	return shard.Mapping().Learned()
 }
@@ -204,7 +204,7 @@ func taught(shard *follow.Shard) []schema.Field {
 // maxLearned bounds the fields that a node lists for one topic, give or take one partition.
 const maxLearned = 4000
 
-// union is the fields of both, which are sorted by path.
+// union merges two lists of fields that are sorted by path.
 func union(fields, more []schema.Field) []schema.Field {
 	if len(fields) >= maxLearned {
 		return fields

@@ -12,17 +12,17 @@ import (
 	"github.com/chronik-stream/chronik/internal/limits/budget"
 )
 
-// presenter shows records of one topic as hits of a search. One goroutine uses it.
+// presenter converts the records of one topic to hits. It is for one goroutine.
 type presenter struct {
 	search      *dsl.Search
 	memory      *budget.Meter
 	mapping     *schema.Mapping
 	extractor   *schema.Extractor // nil: no fields are asked for
 	fields      []dsl.FieldFormat // without patterns
-	inOrder     int               // how many of them are in the order of the record; those of docvalue_fields follow
+	inOrder     int               // how many of them keep the record's order; those of docvalue_fields follow
 	unmapped    []string          // patterns of the paths to extract from the value if they are not fields
 	unlisted    []dsl.FieldFormat // patterns that can match fields that the mapping does not list
-	highlighter *exec.Highlighter // nil: nothing is to be marked
+	highlighter *exec.Highlighter // nil without highlighting
 	whole       *schema.Extractor // finds what the index omitted; nil if it cannot omit anything
 }
 
@@ -57,7 +57,7 @@ func newPresenter(search *dsl.Search, plan *exec.Plan, mapping *schema.Mapping, 
 	return p
 }
 
-// named are the fields that a pattern of fields or docvalue_fields stands for.
+// named returns the fields that a pattern of fields or docvalue_fields matches.
 func named(mapping *schema.Mapping, pattern string) (paths []string) {
 	if !strings.Contains(pattern, "*") {
 		return []string{pattern}
@@ -70,7 +70,7 @@ func named(mapping *schema.Mapping, pattern string) (paths []string) {
 	return paths
 }
 
-// What showing a record takes for a moment, and what a Hit keeps apart from its size.
+// The temporary memory for converting a record, and the fixed memory of a Hit.
 const (
 	sourceByteCost  = 12   // a control character becomes six bytes of JSON, which are copied
 	unmappedKeyCost = 1200 // its whole path
@@ -79,10 +79,10 @@ const (
 	sortValueCost   = 48
 )
 
-// sourceCost returns what sourceOf takes.
+// sourceCost returns the memory that sourceOf needs.
 func sourceCost(r *schema.Record) int64 { return sourceByteCost * int64(len(r.Value)) }
 
-// hit shows a record, and counts what the Hit holds.
+// hit converts a record to a Hit, and accounts for its memory.
 func (p *presenter) hit(found *exec.Hit, r *schema.Record) (*Hit, error) {
 	scratch := sourceCost(r)
 	if len(p.unmapped)+len(p.unlisted) > 0 {
@@ -169,7 +169,7 @@ func ignorable(mapping *schema.Mapping) (paths []string) {
 	return paths
 }
 
-// sourceOf is the value of a record as a JSON object, as much of it as is asked for. It does not hold on to more.
+// sourceOf returns the requested parts of a record's value as a JSON object. It keeps no reference to the rest.
 func sourceOf(mapping *schema.Mapping, r *schema.Record, wanted dsl.Source) (source []byte, wrapped string) {
 	if wanted.Disabled {
 		return nil, ""
@@ -181,7 +181,7 @@ func sourceOf(mapping *schema.Mapping, r *schema.Record, wanted dsl.Source) (sou
 	return bytes.Clone(source), wrapped
 }
 
-// values adds those of fields to all, which may be nil.
+// values adds the values of fields to all, which may be nil.
 func (p *presenter) values(r *schema.Record, all map[string][]any) map[string][]any {
 	p.extractor.Read(r)
 	if all == nil {
@@ -219,7 +219,7 @@ func (p *presenter) values(r *schema.Record, all map[string][]any) map[string][]
 	return all
 }
 
-// size is about how many bytes of memory a hit takes for what its record holds.
+// size estimates the memory of a hit's record data.
 func (h *Hit) size() int {
 	size := len(h.Key) + len(h.Source) + len(h.value)
 	for _, header := range h.Headers {

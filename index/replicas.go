@@ -20,7 +20,7 @@ const tolerableLag = 15 * time.Second
 type replica struct {
 	node  int32
 	known bool // the node reported that it has an index
-	slow  bool // the node has let a search wait lately
+	slow  bool // the node has recently delayed a search
 
 	outdated bool // see gathering.outdated
 	follow.Status
@@ -30,21 +30,21 @@ type replica struct {
 type choice struct {
 	self       int32
 	id         follow.ID
-	need       int64  // offsets below are to be in the index
+	need       int64  // the index must have all offsets below it
 	preference string // of the client; empty: none
 	latest     bool   // search.start: an index begins where its log ended when it was made
 }
 
-// order sorts replicas, best first, and drops those without an index. What decides is, in this order:
+// order sorts replicas, best first, and drops those without an index. The criteria are, in this order:
 //
 //	runs a release that can answer the search
-//	has all below need
-//	will have it: a leader that has stopped may be waited for in vain
+//	has everything below need
+//	will have it: a leader that has stopped indexing never will
 //	has no gaps, and not much to catch up with
 //	will not stay outdated: a leader that has stopped does not rebuild for a new config or schema
 //	begins first, where indexes do not begin with the log: one that was lost, or came later, lacks records
-//	goes on with its index, or has all there is: the leader stops once a follower does it
-//	did not let a search wait lately
+//	is still indexing, or is complete: the leader stops once a follower has caught up
+//	has not recently delayed a search
 //	preference, where the client has one, so that the same pages come from the same index
 //	is this node
 //	lags least, in steps of a second
@@ -77,7 +77,7 @@ func (c *choice) order(replicas []replica) []replica {
 
 func (c *choice) compareStart(a, b int64) int {
 	if !c.latest {
-		return 0 // they differ for a moment only, when old records are deleted
+		return 0 // they differ only briefly, while old records are deleted
 	}
 	return cmp.Compare(a, b)
 }

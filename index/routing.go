@@ -2,7 +2,7 @@ package index
 
 import "github.com/chronik-stream/chronik/internal/murmur"
 
-// partitionOf is where Kafka's default partitioner puts the records of a key.
+// partitionOf returns the partition that Kafka's default partitioner chooses for a key.
 func partitionOf(key []byte, partitions int) int32 {
 	return murmur.Partition(murmur.Sum(key), partitions)
 }

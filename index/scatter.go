@@ -15,18 +15,18 @@ import (
 
 const nobody = int32(-1)
 
-// patience is the part of the time that is left which a node has for itself. Then other replicas are asked, too: half a second of
-// the default search.timeout. A search that is given longer is expected to take longer.
+// patience sets when a search is hedged: after 1/patience of the remaining time, other replicas are asked too. That is
+// half a second with the default search.timeout. A search with a longer timeout is expected to take longer.
 const patience = 10
 
 // target is one partition of a search.
 type target struct {
 	topic    *Topic
 	id       follow.ID
-	need     int64     // offsets below are to be in the index; the search has waited for that, or tried to
-	replicas []replica // that may still be asked, best first
+	need     int64     // the index must have all offsets below it; the search has waited for that, or tried to
+	replicas []replica // the replicas that may still be asked, best first
 	node     int32     // the node to ask; a placeholder if none is left
-	busy     bool      // the last that was asked has too many searches
+	busy     bool      // the last node that was asked has too many searches
 	unread   bool      // records of hits could not be read
 
 	unconfirmed bool // need may be too low: no leader has confirmed the high watermark
@@ -63,13 +63,13 @@ type errand struct {
 // reply is a node's response to an errand.
 type reply struct {
 	parts []finished // one for each target
-	keep  func()     // makes what was found part of the search; called for at most one reply about each target
+	keep  func()     // merges the result into the search; called for at most one reply for each target
 }
 
 // scattering is one round of requests to all nodes of a search.
 type scattering struct {
 	s   *Searcher
-	ask func(context.Context, *errand) (*reply, error) // perhaps twice about a target, at the same time
+	ask func(context.Context, *errand) (*reply, error) // may be called twice for a target, concurrently
 
 	mu      sync.Mutex // guards the targets, and what keep changes
 	refusal *dsl.Error
@@ -191,7 +191,7 @@ func (r *scattering) takeOver(errands ...*errand) {
 	}
 }
 
-// impatience fires when a node had its time.
+// impatience fires when it is time to ask other replicas.
 func impatience(ctx context.Context) <-chan time.Time {
 	deadline, limited := ctx.Deadline()
 	if !limited {

@@ -26,7 +26,7 @@ type Principal struct {
 	Scope        keyscope.Scope // of the API key, if any
 }
 
-// Topic is a topic that can be searched, as the metadata have it. It is immutable.
+// Topic is an immutable snapshot of a searchable topic's metadata.
 type Topic struct {
 	Tenant, Name string
 	ID           uuid.ID
@@ -39,13 +39,13 @@ type Topic struct {
 // Replicas lists the nodes that have a partition.
 type Replicas struct {
 	Leader int32   // -1: none
-	ISR    []int32 // brokers that are up and in sync, the leader among them
+	ISR    []int32 // brokers that are up and in sync, including the leader
 }
 
 // Cluster is the interface to the node that this package runs in. Only Call blocks.
 type Cluster interface {
 	NodeID() int32
-	// Topics lists the topics of a tenant that can be searched, by name. The list is not changed.
+	// Topics lists a tenant's searchable topics, sorted by name. The list is immutable.
 	Topics(tenant string) []*Topic
 	// Exists distinguishes a topic that is not searchable from one that does not exist.
 	Exists(tenant, topic string) bool
@@ -68,7 +68,7 @@ type Options struct {
 	Registerer prometheus.Registerer
 }
 
-// Settings bounds what searches may take. A zero field means its default.
+// Settings bounds the resources of searches. A zero field means its default.
 type Settings struct {
 	Request dsl.Limits
 	Chunk   exec.Limits
@@ -117,7 +117,7 @@ func (s *Searcher) settings() Settings {
 	return settings
 }
 
-// Run keeps up with how far the other nodes are, and copies what their indexes have and those of this node lack, until ctx ends.
+// Run polls the other nodes' indexing progress, and copies chunks that this node lacks from them, until ctx ends.
 func (s *Searcher) Run(ctx context.Context) error {
 	defer s.gate.crew.Close()
 	var copying sync.WaitGroup
@@ -127,7 +127,7 @@ func (s *Searcher) Run(ctx context.Context) error {
 	return nil
 }
 
-// Request is a search as it came.
+// Request is an unparsed search.
 type Request struct {
 	Who    Principal
 	Topics []string // of the URL: names, patterns with '*', exclusions with '-'. Empty, _all and * are all topics

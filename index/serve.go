@@ -9,7 +9,7 @@ import (
 	"github.com/chronik-stream/chronik/index/dsl"
 )
 
-// MaxMessage bounds what nodes send each other at once.
+// MaxMessage bounds one message between nodes.
 const MaxMessage = 4 << 20
 
 // wireVersion is the first byte of every message. Nodes of different versions reject each other's messages, so data
@@ -107,7 +107,7 @@ type outcome struct {
 	Version byte
 	Busy    bool
 	Type    string // of a *dsl.Error
-	Reason  string // of any other error, too; empty: there is none
+	Reason  string // also set for other errors; empty on success
 }
 
 func (o *outcome) code(c *coder) {

@@ -67,7 +67,7 @@ func (t *target) shard() Shard {
 	return s
 }
 
-// seen is the end of what the search saw of a partition.
+// seen returns the end of the offsets that the search covered in a partition.
 func seen(search *dsl.Search, t *target) int64 {
 	end := t.End
 	for _, p := range search.MaxOffset {
@@ -78,7 +78,7 @@ func seen(search *dsl.Search, t *target) int64 {
 	return end
 }
 
-// places are where the records of hits are.
+// places returns the positions of the hits' records.
 func (g *gathering) places(hits []exec.Hit) (places []place) {
 	ids := map[string]follow.ID{}
 	for _, t := range g.topics {
@@ -90,7 +90,8 @@ func (g *gathering) places(hits []exec.Hit) (places []place) {
 	return places
 }
 
-// page reads and shows hits. Those whose records are gone, by retention or compaction since they were indexed, are left out.
+// page reads the records of hits and converts them. It omits hits whose records retention or compaction has removed
+// since they were indexed.
 func (g *gathering) page(ctx context.Context, s *dsl.Search, hits []exec.Hit) (shown []Hit, gone []dsl.ID, err error) {
 	if len(hits) == 0 {
 		return nil, nil, nil

@@ -14,9 +14,9 @@ import (
 	"github.com/chronik-stream/chronik/index/schema"
 )
 
-// resolve finds the topics that patterns name, sorted by name. In order, each name or pattern adds its topics, and each
-// that begins with '-' removes them; if it comes first, from all topics. Patterns skip what the user may not read.
-// A name in double quotes is only a name, because Kafka allows topics such as _all and -x.
+// resolve returns the topics that patterns name, sorted by name. Each name or pattern adds its topics, in order, and one
+// that begins with '-' removes them. A leading exclusion starts from all topics. Patterns skip topics that the user may
+// not read. A name in double quotes is literal, because Kafka allows topics such as _all and -x.
 func (s *Searcher) resolve(who Principal, patterns []string, options dsl.Options) ([]*Topic, error) {
 	all := s.o.Cluster.Topics(who.Tenant)
 	if len(patterns) == 0 || strings.HasPrefix(patterns[0], "-") {
@@ -114,7 +114,7 @@ func (s *Searcher) named(who Principal, all []*Topic, pattern string, options ds
 	return named, nil
 }
 
-// topic is the topic of that name.
+// topic returns the topic with that name.
 func (s *Searcher) topic(ctx context.Context, who Principal, name string) (*Topic, error) {
 	s.expect(ctx, who, `"`+name+`"`)
 	return s.topicOf(who, s.o.Cluster.Topics(who.Tenant), name)
@@ -183,7 +183,7 @@ func (s *Searcher) statusOf(t *Topic) TopicStatus {
 	return st
 }
 
-// Document reads one record from the log; nil if it is not there.
+// Document reads one record from the log. It returns nil if the record does not exist.
 func (s *Searcher) Document(ctx context.Context, who Principal, topic string, partition int32, offset int64, source dsl.Source) (*Hit, error) {
 	t, err := s.topic(ctx, who, topic)
 	if err != nil || partition < 0 || int(partition) >= len(t.Partitions) || offset < 0 {
@@ -220,7 +220,8 @@ func (s *Searcher) Document(ctx context.Context, who Principal, topic string, pa
 	return found, err
 }
 
-// readers are the nodes to ask for a record: this one if it knows the record to be committed, and then the leader, which knows that first.
+// readers returns the nodes to ask for a record: this one if it knows that the record is committed, and then the leader,
+// which knows that first.
 func (s *Searcher) readers(t *Topic, partition int32, offset int64) (nodes []int32) {
 	self, p := s.o.Cluster.NodeID(), t.Partitions[partition]
 	shard := s.o.Keeper.Shard(follow.ID{Topic: t.ID, Partition: partition})
@@ -233,7 +234,7 @@ func (s *Searcher) readers(t *Topic, partition int32, offset int64) (nodes []int
 	return append(nodes, p.ISR...)
 }
 
-// Rebuild has the indexes of a topic built again on all nodes.
+// Rebuild rebuilds the indexes of a topic on all nodes.
 func (s *Searcher) Rebuild(ctx context.Context, who Principal, topic string) error {
 	t, err := s.topic(ctx, who, topic)
 	if err != nil {

@@ -32,17 +32,17 @@ type visit struct {
 	search  *dsl.Search
 	views   []*chunk.View
 	nothing []*exec.Partial // the result of searching no chunks, by topic
-	pieces  []piece         // in the order in which to look at them
-	stored  []piece         // the same of those in tiered storage, which come after the local ones
+	pieces  []piece         // in the order in which to search them
+	stored  []piece         // the chunks in tiered storage, which are searched after the local ones
 	waiting chan struct{}   // signals that a time slice waits for tiered storage; nil without stored chunks
-	tiered  bool            // some partition has records there
+	tiered  bool            // some partition has tiered records
 	work    atomic.Int64    // nanoseconds in chunks
 
 	mu       sync.Mutex    // guards the fields below
-	memory   *budget.Meter // of the plans and of what was found; each chunk has its own
+	memory   *budget.Meter // for the plans and the results; each chunk has its own
 	parts    []finished
 	timedOut bool
-	refusal  *dsl.Error // the search passes a limit
+	refusal  *dsl.Error // set if the search exceeds a limit
 }
 
 // piece is a chunk that may have hits.
@@ -51,7 +51,7 @@ type piece struct {
 	info exec.Info
 	part *chunk.Part
 	from *follow.Shard
-	of   int // of visit.parts
+	of   int // an index into visit.parts
 
 	fixed   bool                // info.End must not grow with the part, because another chunk may serve the offsets after it
 	stored  *follow.StoredChunk // in tiered storage; part is nil until it is opened
@@ -90,7 +90,7 @@ func (v *visit) addTopic(t *topicPart) {
 			limits := v.s.settings().Chunk
 			limits.Memory = v.memory
 			made, err := exec.NewPartPlan(v.search, t.Name, mapping, limits)
-			if err != nil { // the node that asks knows another config, for one of both is behind
+			if err != nil { // the coordinating node has a different config, because one of the two is behind
 				v.parts = append(v.parts, finished{Absent: true, Failure: err.Error()})
 				continue
 			}
@@ -172,7 +172,7 @@ func (v *visit) addShard(shard *follow.Shard, plan *exec.Plan, mapping *schema.M
 				"large, give it more memory and rebuild the index", r.From, r.End-1)
 		}
 	}
-	first := len(status.Missing) > 0 && status.Missing[0].End > max(f.End, status.IndexedTo) // the first indexing goes on
+	first := len(status.Missing) > 0 && status.Missing[0].End > max(f.End, status.IndexedTo) // the initial indexing is still running
 	first = first || cover != nil && f.End < shard.Partition().Replica.Log().StartOffset()   // their age is unknown
 	if (first || status.Lag > tolerableLag) && matters(f.End, status.HighWatermark) {
 		f.fail("offsets from %d to %d are not indexed yet", f.End, status.HighWatermark-1)
@@ -192,7 +192,7 @@ func (f *finished) fail(format string, args ...any) {
 	}
 }
 
-// order puts the chunks first that a search by time or offset finds its first hits in, so that it can leave out others.
+// order sorts the chunks so that a search by time or offset finds its first hits early, and can skip the others.
 func (v *visit) order(pieces []piece) {
 	newest := func(a, b piece) int {
 		return cmp.Or(cmp.Compare(b.info.MaxTimestamp, a.info.MaxTimestamp), cmp.Compare(b.info.End, a.info.End))

@@ -22,7 +22,7 @@ const (
 	catalogWait = time.Second
 )
 
-// awaitCatalogs lets the lists of stored chunks arrive, as they must after a start.
+// awaitCatalogs waits briefly for the lists of stored chunks, which must be downloaded after a start.
 func (s *Searcher) awaitCatalogs(ctx context.Context, q *question) {
 	if !s.o.Keeper.Tiers() {
 		return
@@ -59,7 +59,7 @@ func (v *visit) addStored(f *finished, c *follow.Cover, of piece, mapping *schem
 		p.stored, p.mapping = stored.StoredChunk, mapping
 		p.info.Base, p.info.End, p.info.LogStart = stored.Base, stored.End, max(of.info.LogStart, stored.From)
 		p.info.MinTimestamp, p.info.MaxTimestamp, p.info.Untimed = stored.MinTimestamp, stored.MaxTimestamp, stored.Untimed
-		if !stored.StaleSchemas { // or decoding may reveal others
+		if !stored.StaleSchemas { // otherwise decoding may reveal other times
 			p.info.EventTimes = stored.EventTimes
 		}
 		if p.plan.Prune(p.info) {
@@ -77,9 +77,9 @@ func (v *visit) addStored(f *finished, c *follow.Cover, of piece, mapping *schem
 	}
 }
 
-// eachStored is each for the chunks in tiered storage. A time slice that waits for a download gives up its slot at the
-// gate, so the next one starts, and a slow store does not delay searches of local data. A sorted search may need only
-// the first chunks, so it starts with two time slices at once, and each one that ends allows one more.
+// eachStored is like each, for the chunks in tiered storage. A time slice that waits for a download gives up its slot at
+// the gate, so the next one starts, and a slow store does not delay searches of local data. A sorted search may need
+// only the first chunks, so it starts with two time slices at once, and each one that ends allows one more.
 func (v *visit) eachStored(ctx context.Context, l *looking) {
 	turns := make(chan struct{}, parallelChunks)
 	var allowed atomic.Int32
@@ -168,7 +168,7 @@ func (v *visit) spawn(turn func()) {
 	}()
 }
 
-// aside gives up the place at the gate while a search of a chunk waits for tiered storage. That is not work.
+// aside releases the slot at the gate while a chunk's search waits for tiered storage. The wait does not count as work.
 func (v *visit) aside(ctx context.Context, tenant string, wait func()) {
 	began := time.Now()
 	defer func() { v.work.Add(-int64(time.Since(began))) }()
@@ -178,11 +178,11 @@ func (v *visit) aside(ctx context.Context, tenant string, wait func()) {
 	default:
 	}
 	wait()
-	// The holders of places only compute, each until its own deadline.
+	// The other slot holders only compute, each until its own deadline.
 	_ = v.s.gate.chunks.Take(context.WithoutCancel(ctx), tenant, 1)
 }
 
-// prefetch downloads the tiered records among those of q side by side, before they take places at the gate.
+// prefetch downloads the tiered records of q in parallel, before the read takes a slot at the gate.
 func (s *Searcher) prefetch(ctx context.Context, q *reading) {
 	if !s.o.Keeper.Tiers() {
 		return

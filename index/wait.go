@@ -20,7 +20,7 @@ func needed(search *dsl.Search, topic string, partition int32, commits func() []
 	of := func(p dsl.PartitionOffset) bool {
 		return p.Partition == partition && (p.Topic == "" || p.Topic == topic)
 	}
-	wanted := int64(0) // as far as it is committed
+	wanted := int64(0) // capped to what is committed
 	for _, p := range search.MaxOffset {
 		if of(p) {
 			wanted = max(wanted, p.Offset)
@@ -46,8 +46,8 @@ func needed(search *dsl.Search, topic string, partition int32, commits func() []
 // a node may die.
 const waitStep = time.Second
 
-// wait gives the indexes time to reach what the search needs. How far they came shows in what they find. It
-// reports whether the search needs anything.
+// wait gives the indexes time to reach the offsets that the search needs. The results show how far they got. It reports
+// whether the search needs any offset.
 func (g *gathering) wait(ctx context.Context) bool {
 	if !slices.ContainsFunc(g.targets, func(t *target) bool { return t.need > 0 || t.unconfirmed }) {
 		return false

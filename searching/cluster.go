@@ -12,7 +12,7 @@ import (
 	"github.com/chronik-stream/chronik/rights"
 )
 
-// others is the cluster as package index sees it.
+// others implements index.Cluster.
 type others struct{ n *Node }
 
 func (c others) NodeID() int32 { return c.n.o.NodeID }
@@ -30,7 +30,8 @@ func (c others) MayRead(who index.Principal, topic string) bool {
 	return who.Scope.Reads(topic) && c.rightsOf(who).May(auth.Read, auth.Topic, topic)
 }
 
-// MayInclude is MayRead for a topic that a pattern matches. It does not audit a denial: the user did not name the topic.
+// MayInclude is like MayRead, for a topic that a pattern matches. It does not audit a denial, because the user did not
+// name the topic.
 func (c others) MayInclude(who index.Principal, topic string) bool {
 	may := c.rightsOf(who)
 	return (may.Super() || may.Has(auth.Read, auth.Topic, topic)) && c.MayRead(who, topic)
@@ -53,7 +54,8 @@ func (n *Node) Await(ctx context.Context, tenant string, ends []dsl.PartitionOff
 	return n.searcher.Await(ctx, tenant, ends)
 }
 
-// Serve answers the part of a search that another node coordinates. Body and answer are package index's.
+// Serve runs this node's part of a search that another node coordinates. Package index defines the request and the
+// response.
 func (n *Node) Serve(ctx context.Context, body []byte) ([]byte, error) {
 	ctx, leave := n.enter(ctx)
 	defer leave()

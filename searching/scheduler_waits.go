@@ -11,7 +11,7 @@ import (
 // also how long they wait before being served.
 type schedulerWaits struct {
 	mu   sync.Mutex // guards last
-	last []uint64   // the counts at the last look
+	last []uint64   // the counts at the last call
 }
 
 // p99 returns the 99th percentile of the waits since the last call, or 0 if there were none.
@@ -29,8 +29,8 @@ func (w *schedulerWaits) p99() time.Duration {
 	return p99(h.Buckets, before, h.Counts)
 }
 
-// p99 is the lower end of the bucket in which the 99th percentile lies of what was counted between before and now.
-// Bucket i is from bounds[i] to bounds[i+1], in seconds.
+// p99 returns the lower bound of the bucket that holds the 99th percentile of the counts added between before and now.
+// Bucket i covers bounds[i] to bounds[i+1], in seconds.
 func p99(bounds []float64, before, now []uint64) time.Duration {
 	total := uint64(0)
 	for i := range now {

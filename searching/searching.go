@@ -33,10 +33,10 @@ import (
 	"github.com/chronik-stream/chronik/settings"
 )
 
-// Options are what a Node needs of the node that it is part of.
+// Options are the dependencies of a Node.
 type Options struct {
 	NodeID  int32
-	Version string       // of the program, for clients that ask
+	Version string       // the program's version, which clients can request
 	Dir     string       // of the indexes
 	MaxOpen int          // most chunks that the process has file descriptors for
 	Budget  *budget.Node // nil is no limit
@@ -47,12 +47,12 @@ type Options struct {
 	Host     *hosting.Host
 	Schemas  func(tenant string) serde.Registry // nil decodes nothing
 	Tier     *tier.Node
-	Isolated func() bool                                                            // this node has not heard of changes for too long
+	Isolated func() bool                                                            // this node's metadata may be stale
 	Ready    func() error                                                           // nil while clients are served
-	Call     func(ctx context.Context, address string, body []byte) ([]byte, error) // has another node's Serve answer
+	Call     func(ctx context.Context, address string, body []byte) ([]byte, error) // calls Serve on another node
 	Tasks    *tasks.Group                                                           // of the searches
-	Who      func(*http.Request) (rights.Caller, error)                             // an error is a wrong password
-	Account  func(*http.Request) (search.Account, error)                            // an error is no login, or a wrong one
+	Who      func(*http.Request) (rights.Caller, error)                             // an error means wrong credentials
+	Account  func(*http.Request) (search.Account, error)                            // an error means missing or wrong credentials
 	Rights   *rights.Judge
 	Audit    *audit.Log // nil if there is none
 
@@ -63,7 +63,7 @@ type Options struct {
 	Registerer prometheus.Registerer
 }
 
-// Node is a node's part in search.
+// Node is the search service of one node.
 type Node struct {
 	o        Options
 	settings *inForce
@@ -76,23 +76,23 @@ type Node struct {
 	life     context.Context // of searches; it ends when the node begins to stop
 	due      chan struct{}   // has a token when the replicas have changed
 
-	mu   sync.Mutex // held while the keeper is told, so that a replica that is being closed is not kept again
+	mu   sync.Mutex // held while updating the keeper, so that a replica that is being closed is not added again
 	kept map[hosting.Key]bool
 
-	wanted map[hosting.Key]bool // align's; reused, because it runs often
-	led    []ledPartition       // align's
-	swept  bool                 // align's: unused indexes have been removed
+	wanted map[hosting.Key]bool // owned by align, and reused because it runs often
+	led    []ledPartition       // owned by align
+	swept  bool                 // owned by align: unused indexes have been removed
 }
 
-// lookInterval is how often a leader looks whether its followers can do without its index.
+// lookInterval is how often a leader checks whether its followers have taken over the indexing.
 const lookInterval = time.Second
 
-// alignPause follows align, for each partition that it has visited. Changes add up meanwhile, so that creating many
-// topics does not visit all partitions for each.
+// alignPause is the pause after align, for each partition that it visited. Changes accumulate meanwhile, so that
+// creating many topics does not visit all partitions for each one.
 const alignPause = 50 * time.Microsecond
 
-// ledPartition is led here and has followers. Whether it is indexed here depends on their progress, which no change of
-// the metadata announces.
+// ledPartition is a partition that this node leads and that has followers. Whether this node indexes it depends on their
+// progress, which the metadata does not show.
 type ledPartition struct {
 	topic *index.Topic
 	key   hosting.Key
@@ -134,7 +134,7 @@ func New(life context.Context, o Options) (*Node, error) {
 	return n, nil
 }
 
-// identity is what the search API says of the node.
+// identity describes this node for the search API.
 func (n *Node) identity(tenant string) search.Identity {
 	return search.Identity{Node: n.o.NodeID, ClusterID: n.o.Meta.Image().ClusterIDOf(tenant).String(), Version: n.o.Version}
 }
@@ -149,7 +149,7 @@ func (n *Node) brokers() (ids []int32) {
 	return ids
 }
 
-// who is who sends a search.
+// who authenticates the sender of a search.
 func (n *Node) who(r *http.Request) (index.Principal, error) {
 	c, err := n.o.Who(r)
 	if judged := c.Tenant != "" || n.o.Settings.Broker().Security == config.SecurityEnforcing; judged && c.Principal != rights.Local && n.o.Isolated() {
@@ -158,7 +158,7 @@ func (n *Node) who(r *http.Request) (index.Principal, error) {
 	return index.Principal{Tenant: c.Tenant, Name: c.Principal, Address: c.Address, Scope: c.Scope}, err
 }
 
-// Run does what Look asks for, and has the indexes kept, until ctx ends.
+// Run applies the updates that Look requests, and maintains the indexes, until ctx ends.
 func (n *Node) Run(ctx context.Context) error {
 	defer n.topics.close()
 	var work errgroup.Group
@@ -186,15 +186,15 @@ func (n *Node) Run(ctx context.Context) error {
 	return work.Wait()
 }
 
-// Look has the indexes brought in line with the replicas of this node, soon.
+// Look schedules an update of the indexes to match this node's replicas.
 func (n *Node) Look() {
 	select {
 	case n.due <- struct{}{}:
-	default: // it will anyway
+	default: // an update is already pending
 	}
 }
 
-// align tells the keeper what is to be indexed here. Doing it twice comes to the same. Only run calls it.
+// align tells the keeper what to index on this node. It is idempotent. Only run calls it.
 func (n *Node) align() {
 	wanted := n.wanted
 	clear(wanted)
@@ -222,8 +222,8 @@ func (n *Node) align() {
 	for _, key := range unwanted {
 		n.Drop(key)
 	}
-	// Only now: before the registration the metadata may be of the past, and a replica that could not be opened may be
-	// yet, and have use for its index.
+	// Sweep only now. Before the registration the metadata may be stale, and a replica that failed to open may still
+	// open later and need its index.
 	if !n.swept && n.o.Epoch() != 0 && n.o.Host.Complete() {
 		n.swept = true
 		if err := n.keeper.Sweep(); err != nil {
@@ -232,7 +232,7 @@ func (n *Node) align() {
 	}
 }
 
-// keep has a partition indexed if this node has a replica of it.
+// keep starts indexing a partition if this node has a replica of it.
 func (n *Node) keep(t *index.Topic, key hosting.Key) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -248,8 +248,8 @@ func (n *Node) keep(t *index.Topic, key hosting.Key) bool {
 	return true
 }
 
-// Release ends all reads of a replica that is to be closed. It has been taken out of the node's set before. Its index
-// stays for the replica that takes its place.
+// Release ends all reads of a replica that is about to be closed. The caller has already removed it from the node's set.
+// Its index stays for the replica that replaces it.
 func (n *Node) Release(key hosting.Key) { n.release(key) }
 
 // release reports whether there is an index.
@@ -264,14 +264,14 @@ func (n *Node) release(key hosting.Key) (indexed bool) {
 	return indexed
 }
 
-// Drop is Release for a replica that is not to come back: its index goes, too.
+// Drop is like Release, for a replica that will not come back. It also deletes the index.
 func (n *Node) Drop(key hosting.Key) {
 	if n.release(key) {
 		n.keeper.Drop(shardID(key))
 	}
 }
 
-// IndexOf tells how far a partition's index is on this node; nil if there is none.
+// IndexOf returns the progress of a partition's index on this node, or nil if there is none.
 func (n *Node) IndexOf(key hosting.Key) *httpapi.Index {
 	shard := n.keeper.Shard(shardID(key))
 	if shard == nil {
@@ -289,7 +289,7 @@ func (n *Node) IndexOf(key hosting.Key) *httpapi.Index {
 
 func shardID(key hosting.Key) follow.ID { return follow.ID{Topic: key.Topic, Partition: key.Number} }
 
-// ServeHTTP answers the search API.
+// ServeHTTP serves the search API.
 func (n *Node) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	ctx, leave := n.enter(r.Context())
 	defer leave()
@@ -306,8 +306,8 @@ func (n *Node) search(ctx context.Context, r index.Request) (*index.Answer, erro
 	return n.searcher.Search(ctx, r)
 }
 
-// enter lets a search in, which the node waits for before it closes what searches read. One that comes too late, or is
-// still there when the node begins to stop, has a context that ends.
+// enter registers a search, which the node waits for before it closes its indexes and logs. The returned context is
+// canceled when the node begins to stop.
 func (n *Node) enter(ctx context.Context) (_ context.Context, leave func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	if !n.o.Tasks.Enter() {

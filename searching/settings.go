@@ -12,7 +12,7 @@ import (
 	"github.com/chronik-stream/chronik/settings"
 )
 
-// limits is what indexing and searching may take of this node.
+// limits holds this node's resource limits for indexing and searching.
 type limits struct {
 	indexing  follow.Settings
 	searching index.Settings
@@ -48,14 +48,14 @@ func newLimits(r *config.Resolved) *limits {
 	}
 }
 
-// inForce has the limits that follow from the settings of the moment.
+// inForce caches the limits for the current settings.
 type inForce struct {
 	settings *settings.Settings
 	maxOpen  int
 	last     atomic.Pointer[limitsOf]
 }
 
-// limitsOf are the limits that follow from some configs.
+// limitsOf holds the limits that one set of configs gives.
 type limitsOf struct {
 	configs *config.Resolved
 	limits  *limits
@@ -67,7 +67,7 @@ func (f *inForce) now() *limits {
 		return last.limits
 	}
 	l := newLimits(configs)
-	l.indexing.MaxOpen = min(l.indexing.MaxOpen, f.maxOpen) // no more than the process may
+	l.indexing.MaxOpen = min(l.indexing.MaxOpen, f.maxOpen) // capped by the process's descriptors
 	f.last.Store(&limitsOf{configs, l})
 	return l
 }

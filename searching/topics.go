@@ -12,8 +12,8 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// topics lists the topics that can be searched, as the metadata have them now. It looks only at what has changed
-// since it was asked last: a search in a cluster of thousands of topics costs no walk over them.
+// topics lists the searchable topics from the current metadata. It processes only the changes since the last call, so a
+// search does not scan thousands of topics.
 type topics struct {
 	mu       sync.Mutex // guards the fields below
 	sub      *raftmeta.Subscription
@@ -28,7 +28,7 @@ func newTopics(meta *raftmeta.Node) *topics {
 
 func (s *topics) close() { s.sub.Close() }
 
-// of lists those of a tenant by name. The list is shared.
+// of lists a tenant's topics, sorted by name. The list is shared.
 func (s *topics) of(tenant string) []*index.Topic {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -36,7 +36,7 @@ func (s *topics) of(tenant string) []*index.Topic {
 	return s.byTenant[tenant]
 }
 
-// all lists those of all tenants.
+// all lists the topics of all tenants.
 func (s *topics) all() (topics []*index.Topic) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -48,7 +48,7 @@ func (s *topics) all() (topics []*index.Topic) {
 	return topics
 }
 
-// changed reports whether all would return something else than the last time.
+// changed reports whether the result of all has changed since its last call.
 func (s *topics) changed() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -62,7 +62,7 @@ func (s *topics) catchUpLocked() {
 		return
 	}
 	changed := false
-	if changes.All || changes.Brokers { // who is up is part of every topic
+	if changes.All || changes.Brokers { // every Topic includes which brokers are up
 		clear(s.byID)
 		changed = true
 		for t := range img.AllTopics() {
@@ -99,8 +99,8 @@ func (s *topics) listLocked() {
 	}
 }
 
-// searchTopic is a topic as package index wants it. What only another version can have written into its config counts as
-// not set, as with every config.
+// searchTopic converts a topic for package index. As with every config, an invalid value, which only another release can
+// have written, is ignored.
 func searchTopic(img *raftmeta.Image, t *raftmeta.Topic) *index.Topic {
 	cfg, _ := schema.ParseConfig(t.Config)
 	topic := &index.Topic{Tenant: t.Tenant, Name: t.Name, ID: t.ID, Config: cfg, Partitions: make([]index.Replicas, len(t.Partitions))}

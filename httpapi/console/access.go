@@ -56,7 +56,7 @@ func (c *Console) setPassword(ctx context.Context, q *request) (any, error) {
 type decision struct {
 	Allowed bool   `json:"allowed"`
 	Because string `json:"because"` // super_user, acl or no_acl
-	ACLs    []acl  `json:"acls"`    // that decide
+	ACLs    []acl  `json:"acls"`    // the ACLs that determine the result
 }
 
 type acl struct {

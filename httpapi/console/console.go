@@ -31,7 +31,7 @@ import (
 	"github.com/chronik-stream/chronik/settings"
 )
 
-// Client is what a request needs of a kafkaapi.Producer, whose methods say what they promise.
+// Client is the part of kafkaapi.Producer that a request uses. That type documents the methods.
 type Client interface {
 	ThrottleRequests(ctx context.Context) (retryAfter time.Duration)
 	Throttle(ctx context.Context) (retryAfter time.Duration)
@@ -39,11 +39,11 @@ type Client interface {
 	Produce(ctx context.Context, t *raftmeta.Topic, partition int32, batches [][]byte) (bases []int64, errs []error)
 }
 
-// Options are what a Console may touch. All are required, except Mode, Hosts and Audit.
+// Options are the dependencies of a Console. All are required, except Mode, Hosts and Audit.
 type Options struct {
 	// Mode is "on", "read", "off", or "auto", the default: on, but read-only for anonymous users unless Loopback.
 	Mode string
-	// Loopback says that only this machine can reach the HTTP port.
+	// Loopback means that only this machine can reach the HTTP port.
 	Loopback bool
 	// Hosts are the names under which browsers may reach the node without TLS, besides localhost and IP addresses.
 	Hosts []string
@@ -58,12 +58,12 @@ type Options struct {
 	Encrypted func(*http.Request) bool
 	// Login checks the Authorization header. An error is status 401, or 503 if it is Temporary.
 	Login func(*http.Request) (authn.Login, error)
-	// Account is Login for the API keys of a user.
+	// Account is like Login, for managing a user's API keys.
 	Account func(*http.Request) (search.Account, error)
 	Client  func(who rights.Caller, clientID string) Client
 	// Port serves the HTTP port, for the routes that the console shares with other clients.
 	Port http.Handler
-	// Call has the ServePeer of the node at a peer address respond.
+	// Call invokes ServePeer on the node at a peer address.
 	Call func(ctx context.Context, address string, body []byte) ([]byte, error)
 
 	Meta     *raftmeta.Node

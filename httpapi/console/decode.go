@@ -9,7 +9,7 @@ import (
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
-// decodedRecord is what a record's schemas make of it. Each text is null if that part has none.
+// decodedRecord is a record decoded with its schemas. A text is null if that part has no schema.
 type decodedRecord struct {
 	Key     []byte `json:"key"`
 	Value   []byte `json:"value"`

@@ -15,7 +15,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/limits/budget"
 )
 
-// errSessionEnded has the app ask for the password again, instead of going on as an anonymous user.
+// errSessionEnded makes the app ask for the password again, instead of continuing as an anonymous user.
 var errSessionEnded = refuse(http.StatusUnauthorized, "your session has expired or was revoked: sign in again")
 
 func refuse(status int, format string, args ...any) error {

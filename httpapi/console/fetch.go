@@ -39,7 +39,7 @@ type reader struct {
 	// throttled is how long the user must wait, once fetch has failed at a quota.
 	throttled time.Duration
 	slowed    bool // a quota has delayed some fetch
-	// skip, unless it is nil, is told of a batch that is too large, and the reader goes on after it.
+	// skip, if set, is called for a batch that is too large. The reader then continues after it.
 	skip func(error)
 }
 
@@ -49,8 +49,8 @@ func (r *reader) downloads(p *kmsg.FetchResponseTopicPartition, from int64) bool
 	return p != nil && len(p.RecordBatches) == 0 && from < p.LastStableOffset && config.Tiered(r.topic.Config)
 }
 
-// fetch calls visit with the records in [from, to) that one Fetch returns, and returns the offset to go on from. The
-// record is valid until visit returns.
+// fetch calls visit with the records in [from, to) that one Fetch returns, and returns the next offset. The record is
+// valid until visit returns.
 func (r *reader) fetch(ctx context.Context, from, to int64, visit func(*record.Record) error) (next int64, err error) {
 	held := r.q.memory.Used()
 	p, err := r.request(ctx, from, to)

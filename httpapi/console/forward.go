@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// forward has a route of the HTTP port serve an admitted request, which it changes. The session cookie works only
-// under /console, so the other routes of the port never act on credentials that a browser sends by itself.
+// forward passes an admitted request, which it modifies, to a route of the HTTP port. The session cookie works only
+// under /console, so the other routes never act on credentials that a browser sends automatically.
 func (c *Console) forward(w http.ResponseWriter, r *http.Request, path string) {
 	segments, escaped := strings.Split(path, "/"), strings.Split(path, "/")
 	for i, segment := range segments {

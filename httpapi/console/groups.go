@@ -119,7 +119,7 @@ func (q *request) topicsOf(line *groupLine) (names []string) {
 type groupDetail struct {
 	Name        string `json:"name"`
 	Coordinator int32  `json:"coordinator"`
-	// Failure says why the coordinator has not described the group. Then the next three are empty.
+	// Failure is the reason why the coordinator did not describe the group. The next three fields are then empty.
 	Failure  string   `json:"failure"`
 	State    string   `json:"state"`
 	Protocol string   `json:"protocol"`

@@ -14,7 +14,7 @@ const (
 	lineBytes = 200
 )
 
-// listing is what a list of topics or groups is asked for.
+// listing holds the filter, order and page of a list of topics or groups.
 type listing struct {
 	match         string // a part of the name, in lower case
 	sort          string // a column

@@ -30,7 +30,7 @@ const (
 	transferTime = 30 * time.Second
 )
 
-// request is what a route is given.
+// request is the argument of a route handler.
 type request struct {
 	*http.Request
 	response http.Header
@@ -208,12 +208,12 @@ func (q *request) require(o auth.Operation, kind auth.Kind, name string) error {
 	return refuse(http.StatusForbidden, "not authorized: this needs the %s permission on the %s", o, lower(kind))
 }
 
-// has is require for what the app offers: it notes nothing.
+// has is like require, but logs nothing. It decides which actions the app offers.
 func (q *request) has(o auth.Operation, kind auth.Kind, name string) bool {
 	return q.may.Super() || q.may.Has(o, kind, name)
 }
 
-// can is has for a change.
+// can is like has, for an action that changes something.
 func (q *request) can(o auth.Operation, kind auth.Kind, name string) bool {
 	return q.readOnly == "" && q.has(o, kind, name)
 }

@@ -18,7 +18,7 @@ type route struct {
 	maxBody int64
 }
 
-// access is what a route asks before it looks at the request.
+// access is the check that a route applies before it handles a request.
 type access int
 
 const (

@@ -14,8 +14,8 @@ import (
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
-// One scan reads about scanBytes, for about scanTime, in equal parts for each partition. The next goes on from its
-// cursor, so the node keeps nothing between them.
+// One scan reads about scanBytes, for about scanTime, divided equally among the partitions. The next scan continues from
+// its cursor, so the node keeps no state between them.
 const (
 	scanBytes         = 64 << 20
 	scanTime          = 2 * time.Second
@@ -172,7 +172,7 @@ func (s *scanner) position(partition int32, f figures, atTime int64) int64 {
 
 func (s *scanner) fail(partition int32, err error) { addFailure(&s.result.Failures, partition, err) }
 
-// lose is fail for records that the next scan will not read either.
+// lose is like fail, for records that the next scan will skip too.
 func (s *scanner) lose(partition int32, err error) {
 	s.fail(partition, err)
 	addFailure(&s.result.Lost, partition, err)
@@ -232,7 +232,7 @@ func (s *scanner) backward(
 		dropped := false
 		for next := start; next < cursor; {
 			if size > firstWindow && spent() {
-				return matches, cursor, nil // a part of a window is of no use
+				return matches, cursor, nil // a partial window cannot be used
 			}
 			next, err = r.fetch(ctx, next, cursor, func(rec *record.Record) (err error) {
 				window, err = s.keep(ctx, r, window, rec)

@@ -21,7 +21,7 @@ import (
 // A session is an API key in a cookie. So it works on every node, and ends when the key or its owner is deleted.
 const (
 	sessionLife = 12 * time.Hour
-	// maxSessions are those of one user. One more ends the oldest.
+	// maxSessions limits the sessions of one user. A further login ends the oldest.
 	maxSessions = 20
 )
 
@@ -63,7 +63,7 @@ func (c *Console) authenticate(q *request) (authn.Login, error) {
 	case err != nil:
 		return login, refuse(httpapi.LoginStatus(err), "%s", err)
 	case login.Key != nil && login.Key.Name != keyscope.SessionName:
-		// Or a dashboard's key could change its owner's password.
+		// Otherwise a dashboard's key could change its owner's password.
 		return login, refuse(http.StatusForbidden, "an API key cannot use the console: sign in with a password")
 	}
 	return login, nil
@@ -122,7 +122,7 @@ func (c *Console) permissions(q *request) clusterPermissions {
 	has := func(o auth.Operation) bool { return q.has(o, auth.Cluster, auth.TheCluster) }
 	onSomeTopic := func(o auth.Operation) bool { return q.may.Super() || q.may.HasSome(o, auth.Topic) }
 	writable, home := q.readOnly == "", q.login.Tenant == ""
-	// What reaches into tenants is authorized in every ACL mode; see rights.Rights.MayAsSuper.
+	// Access to tenants is authorized in every ACL mode; see rights.Rights.MayAsSuper.
 	enforced := c.o.Rights.Enforced(q.login.Caller)
 	monitor := has(auth.Describe) &&
 		(!c.o.Rights.IsolatesTenants() || enforced.Has(auth.Describe, auth.Cluster, auth.TheCluster))

@@ -33,7 +33,7 @@ const (
 )
 
 const (
-	// maxFigures fit into the response of one broker. The others count as not reported.
+	// maxFigures limits the response of one broker. Further entries count as not reported.
 	maxFigures = 25_000
 	// figureBytes is the memory of one entry: as JSON, decoded, and in the sum.
 	figureBytes = 400
@@ -41,7 +41,7 @@ const (
 	surveyWait = 2 * time.Second
 )
 
-// key stands for a name, which may have 32 KiB.
+// key is the hash of a name, which may be 32 KiB long.
 type key uint64
 
 func keyOf(name string) key {
@@ -107,7 +107,7 @@ func (c *Console) survey(ctx context.Context, s survey, memory *budget.Meter) (t
 func (c *Console) surveyHere(s *survey) tally {
 	img, found := c.o.Meta.Image(), tally{}
 	switch {
-	case c.o.Isolated(): // other brokers may lead what this one believes that it leads
+	case c.o.Isolated(): // other brokers may have taken over its partitions
 	case s.By == byGroup:
 		for g := range img.Groups(s.Tenant) {
 			if k := keyOf(g.ID); (s.Groups == nil || s.Groups[k]) && len(found) < maxFigures {

@@ -97,7 +97,8 @@ func (q *request) overLimit() error {
 	return tooLarge("a request may have %d bytes after decompression [http.ingest.max.request.bytes]", q.limit)
 }
 
-// grown returns buf with room for n more bytes, for which it reserves memory. The capacity of buf is reserved already.
+// grown returns buf with room for n more bytes, and reserves memory for the growth. The existing capacity is already
+// reserved.
 func grown(memory *budget.Meter, buf []byte, n int) ([]byte, error) {
 	if cap(buf)-len(buf) >= n {
 		return buf, nil
@@ -109,7 +110,7 @@ func grown(memory *budget.Meter, buf []byte, n int) ([]byte, error) {
 	return append(make([]byte, 0, len(buf)+n), buf...), nil
 }
 
-// ensure is grown for a buffer that is appended to many times.
+// ensure is like grown, for a buffer that is appended to many times.
 func ensure(memory *budget.Meter, buf []byte, n int) ([]byte, error) {
 	if cap(buf)-len(buf) >= n {
 		return buf, nil

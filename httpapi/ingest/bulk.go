@@ -131,7 +131,7 @@ func (d *delivery) readBulk() error {
 		var document []byte
 		number := in.number
 		if ahead := in; line.action != actionDelete {
-			// After a malformed action or a blank document, only its form tells whether the next line is an action.
+			// After a malformed action or a blank document, only its form shows whether the next line is an action.
 			document = ahead.next()
 			unsure := line.malformed || ahead.number > number+1
 			if unsure && !parseAction(document, defaults).malformed || startsItem(document, ahead) {

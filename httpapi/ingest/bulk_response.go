@@ -34,7 +34,7 @@ var fieldPaths = [][]string{
 	{"_shards", "failed"}, {"_seq_no"}, {"_primary_term"}, {"status"}, {"error", "type"}, {"error", "reason"},
 }
 
-// fields returns those that stay of a result at a path.
+// fields returns the members that the filter keeps of a result at a path.
 func (f filter) fields(at ...string) (kept fields) {
 	if len(f.includes)+len(f.excludes) == 0 {
 		return ^kept
@@ -95,7 +95,7 @@ func (d *delivery) bulkResponse(took time.Duration) (reply, error) {
 		out = append(appendKey(append(appendComma(out), '{'), actionNames[it.action]), '{')
 		out = appendResult(out, it, kept[it.action])
 		if out[len(out)-1] == '{' {
-			out = out[:start] // as in Elasticsearch, an item of which nothing stays is left out
+			out = out[:start] // as in Elasticsearch, an item with no remaining members is omitted
 		} else {
 			out = append(out, '}', '}')
 		}

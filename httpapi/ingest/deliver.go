@@ -33,7 +33,7 @@ const (
 	indexCost, failureCost, destinationCost, compressorCost = 12, 64, 1024, 1 << 20
 )
 
-// delivery is the records of one request on their way into topics.
+// delivery holds the records of one request while they are written to topics.
 type delivery struct {
 	*request
 	items        []item

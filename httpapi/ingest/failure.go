@@ -67,7 +67,7 @@ func overQuota(wait time.Duration) *failure {
 	return f
 }
 
-// failureOf is the only place where an error becomes a status. What it does not know to be permanent is retriable.
+// failureOf is the only place where an error becomes a status. An error is retriable unless it is known to be permanent.
 func (h *handler) failureOf(err error) *failure {
 	if f, ok := errors.AsType[*failure](err); ok {
 		return f

@@ -32,7 +32,7 @@ func parseFilter(values []string) (f filter, err error) {
 	return f, nil
 }
 
-// keeps reports whether the value at a path stays.
+// keeps reports whether the filter keeps the value at a path.
 func (f filter) keeps(keys ...string) bool {
 	matches := func(pattern []string) bool { return covers(pattern, keys) }
 	included := len(f.includes) == 0 || slices.ContainsFunc(f.includes, matches)
@@ -59,7 +59,7 @@ func glob(pattern, name string) bool {
 // object is a JSON object of a response that is not on the hot path.
 type object = map[string]any
 
-// apply returns what stays of a value at a path, and whether anything does.
+// apply returns the part of a value that the filter keeps, and whether there is any.
 func (f filter) apply(value any, keys []string) (any, bool) {
 	switch value := value.(type) {
 	case object:

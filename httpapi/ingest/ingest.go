@@ -3,7 +3,7 @@
 //
 //   - An item becomes one record, and is reported as created only after acks=all has been met. Everything that is
 //     checked for a Kafka producer is checked by the Producer, which is the Kafka API's.
-//   - An error that can pass has status 429 or 503, because shippers drop lines after any other 4xx.
+//   - A temporary error has status 429 or 503, because shippers drop lines after any other 4xx.
 //   - A malformed or rejected item does not affect the others of its request.
 //   - Delivery is at least once. Nothing detects duplicates, and an item that failed may have been written.
 //   - A request reserves its memory as it grows, after decompression.
@@ -34,7 +34,7 @@ import (
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
-// Producer is what a request needs of a kafkaapi.Producer, whose methods say what they promise. Each error wraps the
+// Producer is the part of kafkaapi.Producer that a request uses. That type documents the methods. Each error wraps the
 // *kerr.Error that a Kafka client would get.
 type Producer interface {
 	Throttle(ctx context.Context) (retryAfter time.Duration)
@@ -59,7 +59,7 @@ type Metadata interface {
 	CatchUp(context.Context) error
 }
 
-// Options are what the handler may touch. All are required, except Memory and Audit.
+// Options are the dependencies of the handler. All are required, except Memory and Audit.
 type Options struct {
 	// Who authenticates a request. An error is status 401, or 503 if it is Temporary.
 	Who func(*http.Request) (rights.Caller, error)
@@ -95,7 +95,7 @@ func New(life context.Context, o Options) http.Handler {
 	return &handler{Options: o, life: life, fresh: fresh.New(life, o.Tasks, o.Meta.CatchUp), metrics: newMetrics(o.Registerer)}
 }
 
-// request is what an endpoint is given.
+// request is the argument of an endpoint.
 type request struct {
 	target
 	method string
@@ -226,7 +226,7 @@ func (q *request) writes() bool { return q.method != http.MethodGet && q.method 
 
 func (q *request) mayWriteSome() bool { return q.may.Super() || q.may.HasSome(auth.Write, auth.Topic) }
 
-// asSent turns a denial into 401 if credentials could lift it.
+// asSent turns a denial into 401 if credentials could change the result.
 func (q *request) asSent(f *failure) *failure {
 	if f.status == http.StatusForbidden && f.kind == securityException && q.who.Principal == rights.Anonymous {
 		return &failure{status: http.StatusUnauthorized, kind: f.kind, reason: f.reason}

@@ -167,7 +167,7 @@ func (f *flattener) share(resource, scope []byte) {
 		f.sharedBy = map[string]int{}
 	}
 	clear(f.sharedBy)
-	f.spend(len(resource) + len(scope)) // reading them again is work, even if nothing comes of it
+	f.spend(len(resource) + len(scope)) // reading them again costs time, even if nothing is written
 	f.shareAttributes(resource, resourceAttributes)
 	f.shareAttributes(scope, scopeAttributes)
 	f.begin()

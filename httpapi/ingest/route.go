@@ -56,7 +56,8 @@ var endpoints = []endpoint{
 	{handshake, "/_xpack", reads, false, (*handler).features},
 }
 
-// apiWords are no document types: POST /logs/search, with the underscore forgotten, must not store the query.
+// apiWords are not accepted as document types, so that POST /logs/search, with the underscore forgotten, does not store
+// the query.
 var apiWords = strings.Fields(`search msearch async_search count mget mapping mappings settings refresh flush bulk pit
 	scroll field_caps query delete_by_query update_by_query alias aliases`)
 

@@ -124,7 +124,7 @@ func (t *template) retentionIn(img *raftmeta.Image, tenant string) time.Duration
 	return cmp.Or(templateOf(img.ConfigOf(policies.key(tenant, t.policy))).retention, t.retention)
 }
 
-// reading is a body on its way into a template.
+// reading is the state of parsing a body into a template.
 type reading struct {
 	template
 	ignored []string

@@ -16,17 +16,18 @@ import (
 type Account interface {
 	// User is the name of the user.
 	User() string
-	// Key is the API key that the user has shown, nil if it was a password.
+	// Key returns the API key that the user authenticated with, or nil for a password.
 	Key() *Key
-	// CreateKey makes a key of the user, which lives for some time; 0: for ever. The secret is told here only.
+	// CreateKey creates an API key for the user with the given lifetime, or without expiry for 0. The secret is returned
+	// only here.
 	CreateKey(ctx context.Context, name string, metadata []byte, life time.Duration) (k Key, secret string, err error)
-	// Keys are those that the user may see.
+	// Keys returns the keys that the user may see.
 	Keys(q KeyQuery) []Key
-	// EndKeys ends those that the user may end, and says which.
+	// EndKeys revokes the matching keys that the user may revoke, and returns their ids.
 	EndKeys(ctx context.Context, q KeyQuery) (ids []string, err error)
 }
 
-// Key is an API key: a secret in place of the password of a user.
+// Key is an API key, which authenticates a user in place of a password.
 type Key struct {
 	ID, Name, User   string
 	Created, Expires time.Time // Expires: zero if never
@@ -34,14 +35,14 @@ type Key struct {
 	Scope            keyscope.Scope
 }
 
-// KeyQuery chooses keys. A field that is empty chooses any.
+// KeyQuery selects keys. An empty field matches any key.
 type KeyQuery struct {
 	IDs  []string
-	Name string // * at its end stands for any rest
+	Name string // a trailing * matches any suffix
 	User string
 }
 
-// Matches tells whether q chooses k.
+// Matches reports whether q selects k.
 func (q *KeyQuery) Matches(k *Key) bool {
 	named := q.Name == "" || q.Name == k.Name
 	if start, open := strings.CutSuffix(q.Name, "*"); open {
@@ -54,7 +55,7 @@ func (q *KeyQuery) Matches(k *Key) bool {
 	return named && listed && (q.User == "" || q.User == k.User)
 }
 
-// realm is where Elasticsearch says that users come from.
+// realm is the name of the authentication realm in responses.
 const realm = "chronik"
 
 type realmOf struct {
@@ -62,7 +63,7 @@ type realmOf struct {
 	Type string `json:"type"`
 }
 
-// authenticate says who sends the request.
+// authenticate returns the identity of the request's sender.
 func (h *handler) authenticate(_ context.Context, q *request) (reply, error) {
 	if _, err := q.options(); err != nil {
 		return reply{}, err
@@ -97,7 +98,7 @@ func (h *handler) apiKey(ctx context.Context, q *request) (reply, error) {
 	return listKeys(q, who)
 }
 
-// newKey is the body of a request for one.
+// newKey is the body of a request to create a key.
 type newKey struct {
 	Name        string                     `json:"name"`
 	Expiration  string                     `json:"expiration"`
@@ -106,7 +107,7 @@ type newKey struct {
 }
 
 func createKey(ctx context.Context, q *request, who Account) (reply, error) {
-	if _, err := q.options("refresh"); err != nil { // it can be used at once, whatever that says
+	if _, err := q.options("refresh"); err != nil { // a key is usable at once, whatever the value
 		return reply{}, err
 	}
 	var wanted newKey
@@ -146,7 +147,7 @@ func createKey(ctx context.Context, q *request, who Account) (reply, error) {
 	return reply{status: http.StatusOK, body: marshal(answer)}, nil
 }
 
-// maxKeyName is Elasticsearch's.
+// maxKeyName is the same limit as in Elasticsearch.
 const maxKeyName = 256
 
 func (k *newKey) check() (life time.Duration, metadata []byte, err error) {
@@ -181,7 +182,7 @@ func invalidKey(why string) error {
 	return refuse("action_request_validation_exception", "Validation Failed: 1: %s;", why)
 }
 
-// decode reads a body that has to be an object with fields that are known.
+// decode parses a body that must be an object without unknown fields.
 func (q *request) decode(what string, into any) error {
 	in := json.NewDecoder(strings.NewReader(string(q.body)))
 	in.DisallowUnknownFields()

@@ -16,7 +16,7 @@ func (w *writer) aggregations(results []exec.AggResult, a *index.Answer) {
 	w.close('}')
 }
 
-// inner writes aggregations as members of the object at hand: a bucket holds those inside it beside its own.
+// inner writes aggregations as members of the current object. A bucket has its sub-aggregations next to its own members.
 func (w *writer) inner(results []exec.AggResult, a *index.Answer) {
 	for i := 0; i < len(results) && w.memory.Err() == nil; i++ {
 		r := &results[i]
@@ -25,7 +25,7 @@ func (w *writer) inner(results []exec.AggResult, a *index.Answer) {
 		}
 		name := r.Name
 		if a.Search.Options.TypedKeys {
-			name = r.Type + "#" + name // so that a client knows what to make of it
+			name = r.Type + "#" + name // the type prefix lets a typed client parse the result
 		}
 		w.key(name).open('{')
 		if r.Meta != nil {
@@ -167,7 +167,7 @@ func (w *writer) percentiles(r *exec.AggResult) {
 	w.close(brackets[1])
 }
 
-// decimal is a percentage as clients look for it: 95.0.
+// decimal formats a percentage as clients expect it: 95.0.
 func decimal(v float64) string {
 	text := strconv.FormatFloat(v, 'f', -1, 64)
 	if !strings.Contains(text, ".") {

@@ -12,19 +12,19 @@ import (
 
 const (
 	clusterName = "chronik"
-	// emulatedVersion is the release of Elasticsearch that clients are told they talk to.
+	// emulatedVersion is the Elasticsearch version that is reported to clients.
 	emulatedVersion = "8.19.0"
 )
 
 func nodeName(node int32) string { return strconv.Itoa(int(node)) }
 
-// answer writes a search's answer. It gives up, and says so, where there is no room for it.
+// answer writes a search response. It fails if the response exceeds its size limit.
 func (w *writer) answer(a *index.Answer, room *quota, status int) bool {
 	w.open('{')
 	return w.answerMembers(a, room, status)
 }
 
-// answerMembers is answer for an object that is open already.
+// answerMembers is like answer, for an object that is already open.
 func (w *writer) answerMembers(a *index.Answer, room *quota, status int) bool {
 	w.key("took").int(a.Took.Milliseconds())
 	w.key("timed_out").bool(a.TimedOut)
@@ -99,14 +99,14 @@ func (w *writer) hit(h *index.Hit, s *dsl.Search) {
 	w.close('}')
 }
 
-// record writes what a record holds: _source, and fields with what Kafka has beside the value.
+// record writes a record's _source, and its Kafka metadata as fields.
 func (w *writer) record(h *index.Hit) {
 	if h.Source != nil {
 		w.key("_source").raw(h.Source)
 	}
 	w.key("fields").open('{')
 	own := func(name string, write func()) {
-		if _, asked := h.Fields[name]; !asked { // or it is there in the client's format
+		if _, asked := h.Fields[name]; !asked { // otherwise it is already there in the client's format
 			w.key(name).open('[')
 			write()
 			w.close(']')
@@ -157,7 +157,7 @@ func (w *writer) list(values []any) {
 	w.close(']')
 }
 
-// shards writes how the partitions fared, as Elasticsearch does: clients look for failures there.
+// shards writes the status of the partitions in _shards, where Elasticsearch's clients look for failures.
 func (w *writer) shards(shards []index.Shard) {
 	skipped, failed := 0, 0
 	for _, s := range shards {
@@ -170,7 +170,7 @@ func (w *writer) shards(shards []index.Shard) {
 	}
 	w.key("_shards").open('{')
 	w.key("total").int(int64(len(shards)))
-	w.key("successful").int(int64(len(shards) - failed)) // those skipped among them
+	w.key("successful").int(int64(len(shards) - failed)) // includes the skipped ones
 	w.key("skipped").int(int64(skipped))
 	w.key("failed").int(int64(failed))
 	if failed > 0 {
@@ -208,7 +208,7 @@ func (w *writer) node(node int32) {
 	w.string(nodeName(node))
 }
 
-// chronik writes how far the index of each partition was, and the snapshot for later pages.
+// chronik writes the indexing progress of each partition, and the snapshot for later pages.
 func (w *writer) chronik(a *index.Answer) {
 	w.key("_chronik").open('{')
 	w.key("partial").bool(a.Partial())

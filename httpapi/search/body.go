@@ -17,10 +17,10 @@ import (
 	"github.com/chronik-stream/chronik/internal/limits/budget"
 )
 
-// transferTime is how long a client may take to send a request or to take an answer.
+// transferTime is how long a client may take to send a request or to read a response.
 const transferTime = 30 * time.Second
 
-// quota is a number of bytes that several may use.
+// quota is a byte budget that several goroutines share.
 type quota struct{ left atomic.Int64 }
 
 func newQuota(n int64) *quota {
@@ -37,8 +37,8 @@ func (q *quota) take(n int64) bool {
 	return true
 }
 
-// readBody reads the body of r, which may be compressed, of at most limit bytes. Memory grows as bytes arrive,
-// whatever the request says of its length. release gives it back.
+// readBody reads the body of r, which may be compressed, up to limit bytes. It reserves memory as bytes arrive,
+// regardless of Content-Length. release returns the memory.
 func (h *handler) readBody(
 	w http.ResponseWriter, r *http.Request, limit int64, memory *budget.Meter,
 ) (body []byte, release func(), err error) {
@@ -49,7 +49,7 @@ func (h *handler) readBody(
 	}
 	control := http.NewResponseController(w)
 	_ = control.SetReadDeadline(h.Now().Add(transferTime))      // not every writer has one
-	defer func() { _ = control.SetReadDeadline(time.Time{}) }() // or it would end the request while it is answered
+	defer func() { _ = control.SetReadDeadline(time.Time{}) }() // otherwise it would cancel the request during the search
 	if err := in.open(r); err != nil {
 		return nil, nil, err
 	}
@@ -64,7 +64,7 @@ func (h *handler) readBody(
 	return nil, nil, refuse(dsl.IllegalArgument, "the body could not be read: %s", err)
 }
 
-// limitedBody fails, rather than to end, where a body passes its limit.
+// limitedBody returns an error, not EOF, when a body exceeds its limit.
 type limitedBody struct {
 	in           io.Reader
 	taken, limit int64
@@ -72,7 +72,7 @@ type limitedBody struct {
 	memory       *budget.Meter
 }
 
-// open checks what the headers say of the body.
+// open checks the headers that describe the body.
 func (b *limitedBody) open(r *http.Request) (err error) {
 	if r.ContentLength > b.limit {
 		return tooLarge(b.limit)
@@ -118,8 +118,8 @@ func tooLarge(limit int64) error {
 	}
 }
 
-// checkContentType lets pass what Elasticsearch's clients send. No type at all is taken for JSON: Grafana sends
-// none. The others are refused, as curl's, so that a web page cannot make a browser send a request.
+// checkContentType accepts the types that Elasticsearch's clients send. A missing type means JSON, because Grafana sends
+// none. Form types, such as curl's default, are rejected so that a web page cannot make a browser send a request.
 func checkContentType(header string) error {
 	if header == "" {
 		return nil
@@ -140,12 +140,12 @@ func checkContentType(header string) error {
 	return nil
 }
 
-// compatible says whether we speak like that release of Elasticsearch. Of what Chronik has, 7, 8 and 9 differ
-// in nothing.
+// compatible reports whether Chronik supports an Elasticsearch major version. 7, 8 and 9 are identical in the features
+// that Chronik has.
 func compatible(version string) bool { return slices.Contains([]string{"7", "8", "9"}, version) }
 
-// answerType is the first type of an Accept header that an answer can have; JSON without one. text says that
-// it is plain text, which only _cat can be; named, that there was one.
+// answerType returns the first supported type in an Accept header, or JSON by default. text reports that it is plain
+// text, which only _cat supports. named reports that the header had a supported type.
 func answerType(accept string) (media string, text, named bool) {
 	for part := range strings.SplitSeq(accept, ",") {
 		media, parameters, err := mime.ParseMediaType(part)

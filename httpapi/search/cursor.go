@@ -212,7 +212,7 @@ func (h *handler) page(
 		r := index.Request{Who: q.who, Topics: c.names(), Raw: raw, Memory: q.memory, Now: now}
 		found, err := h.Searcher.Search(ctx, r)
 		if refused := (*dsl.Error)(nil); errors.As(err, &refused) {
-			return nil, refuse(refused.Type, "%s", refused.Reason) // its position is not one in the client's body
+			return nil, refuse(refused.Type, "%s", refused.Reason) // its position does not refer to the client's body
 		}
 		if err != nil || len(found.Hits) > 0 || found.Next == nil || found.Search.From > 0 {
 			return found, err

@@ -26,7 +26,7 @@ func (h *handler) search(ctx context.Context, q *request) (reply, error) {
 	return reply{status: http.StatusOK, body: w.buf}, nil
 }
 
-// answer writes what a search finds. With a status the answer tells it, too.
+// answer writes the result of a search. A nonzero status is included in the body.
 func (h *handler) answer(ctx context.Context, q *request, raw dsl.Raw, w *writer, room *quota, status int) error {
 	memory := w.memory.Fork()
 	defer memory.Release()
@@ -60,7 +60,7 @@ func (h *handler) count(ctx context.Context, q *request) (reply, error) {
 	return reply{status: http.StatusOK, body: w.buf}, q.memory.Err()
 }
 
-// document returns one record. It finds every record that is committed.
+// document returns one record. It finds every committed record.
 func (h *handler) document(ctx context.Context, q *request) (reply, error) {
 	options, err := q.options("_source", "_source_includes", "_source_excludes")
 	if err != nil {
@@ -92,7 +92,7 @@ func (w *writer) document(topic, id string, hit *index.Hit) {
 	w.close('}')
 }
 
-// info tells clients what they speak to. They look at the number and adapt; some refuse below 8.
+// info returns the server's version. Clients adapt to it, and some reject versions below 8.
 func (h *handler) info(_ context.Context, q *request) (reply, error) {
 	if _, err := q.options(); err != nil {
 		return reply{}, err

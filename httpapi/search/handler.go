@@ -20,7 +20,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/limits/budget"
 )
 
-// Searcher is what this package needs of an index.Searcher, whose methods say what they promise.
+// Searcher is the part of index.Searcher that this package uses. That type documents the methods.
 type Searcher interface {
 	Search(ctx context.Context, r index.Request) (*index.Answer, error)
 	Topics(ctx context.Context, who index.Principal, patterns []string, options dsl.Options) ([]index.TopicStatus, error)
@@ -28,17 +28,18 @@ type Searcher interface {
 	Rebuild(ctx context.Context, who index.Principal, topic string) error
 }
 
-// Options configures a handler. All of it is needed except Who, Await, Brokers and, without API keys, Account.
+// Options configures a handler. All fields are required except Who, Await, Brokers and, without API keys, Account.
 type Options struct {
 	Searcher Searcher // not called before Ready
 	Ready    func() error
 	// Who authenticates a request. An error means that the credentials are invalid, and results in 401. If Who is nil,
 	// every caller is the zero Principal.
 	Who func(*http.Request) (index.Principal, error)
-	// Account is who sends a request that only a user can. An error means that there are no credentials, or wrong ones: 401.
+	// Account authenticates a request that requires a user. An error means missing or wrong credentials, and results in
+	// 401.
 	Account    func(*http.Request) (Account, error)
 	Identity   func(tenant string) Identity
-	Budget     *budget.Node // bounds bodies and answers together; nil is no limit
+	Budget     *budget.Node // bounds request and response bodies together; nil is no limit
 	Settings   func() Settings
 	Now        func() time.Time
 	Logger     *slog.Logger
@@ -52,22 +53,22 @@ type Options struct {
 	Isolated func() bool
 }
 
-// Identity is what a node says of itself.
+// Identity describes this node in responses.
 type Identity struct {
 	Node               int32
 	ClusterID, Version string
 }
 
-// Settings bounds requests and answers. They can change at any time. Bytes that are 0 mean their default.
+// Settings bounds requests and responses. They can change at any time. A size of 0 means its default.
 type Settings struct {
 	Request       dsl.Limits
-	RequestBytes  int64 // search.max.request.bytes: of a body, opened; default 16 MiB
-	ResponseBytes int64 // search.max.response.bytes: of an answer, before it is compressed; default 32 MiB
+	RequestBytes  int64 // search.max.request.bytes: of a decompressed body; default 16 MiB
+	ResponseBytes int64 // search.max.response.bytes: of a response before compression; default 32 MiB
 }
 
 type handler struct {
 	Options
-	bodies  quota // what the bodies of all requests may take together
+	bodies  quota // the memory for the bodies of all requests together
 	memory  *budget.Pool
 	turns   *budget.Turns
 	metrics metrics
@@ -79,7 +80,7 @@ const allBodies = 128 << 20
 // smallDeleteBytes is the largest body of a DELETE request that is never throttled.
 const smallDeleteBytes = 16 << 10
 
-// New makes the handler of everything at the root of the HTTP port that has no handler of its own.
+// New returns the handler for all paths of the HTTP port that have no other handler.
 func New(o Options) http.Handler {
 	h := &handler{Options: o, metrics: newMetrics(o.Registerer)}
 	h.bodies.left.Store(allBodies)
@@ -100,7 +101,7 @@ func (h *handler) settings() Settings {
 	return s
 }
 
-// request is what an endpoint is given.
+// request is the argument of an endpoint.
 type request struct {
 	settings Settings
 	now      time.Time
@@ -109,7 +110,7 @@ type request struct {
 	method   string
 	host     string // the address that the client used
 	account  func() (Account, error)
-	memory   *budget.Meter // of who's tenant, until the answer is sent; nil before that is known
+	memory   *budget.Meter // charged to the caller's tenant until the response is sent; nil before authentication
 	target
 	body []byte
 }
@@ -128,7 +129,7 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		answer, err = h.serve(w, r, e, q)
 	}
 	if err == nil {
-		q.memory.Rewind(0) // all that the request took is garbage now, except the answer
+		q.memory.Rewind(0) // everything except the response is garbage now
 		err = q.memory.Add(form.cost(answer, acceptsGzip(r.Header.Get("Accept-Encoding"))))
 	}
 	if err == nil {
@@ -192,7 +193,7 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request, e endpoint, q *r
 		defer h.turns.Take(r.Context(), q.who.Tenant, budget.TurnLength)(0)
 	}
 
-	// A search has deadlines of its own, which answer with what there is; this one is for what they do not see.
+	// A search has its own deadlines, which return partial results. This one covers the work that they do not see.
 	limits := q.settings.Request
 	ctx, cancel := context.WithTimeout(r.Context(), limits.MaxTimeout+limits.MaxWaitTimeout+5*time.Second)
 	defer cancel()
@@ -210,7 +211,7 @@ func unavailable(cause error) error {
 	return &refusal{status: http.StatusServiceUnavailable, kind: "cluster_block_exception", reason: cause.Error()}
 }
 
-// foreign rejects the changes of other origins' pages, to which a browser adds the credentials that its user has typed.
+// foreign rejects changes from pages of other origins, because a browser adds its user's credentials to such requests.
 var foreign = http.NewCrossOriginProtection()
 
 type metrics struct {

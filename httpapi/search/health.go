@@ -24,7 +24,8 @@ const (
 
 var states = []string{red, yellow, green}
 
-// stateOf tells how whole a topic's index is. Being behind is no fault: every answer says how far it saw.
+// stateOf returns the health of a topic's index. Lag does not count against it, because every response reports how far
+// it searched.
 func stateOf(t index.TopicStatus) (state string, missing int) {
 	state = green
 	for p := range t.Topic.Partitions {
@@ -45,10 +46,10 @@ func stateOf(t index.TopicStatus) (state string, missing int) {
 	return state, missing
 }
 
-// healthPause is how long a request that waits for a better state sleeps between two looks.
+// healthPause is the polling interval of a request that waits for a health status.
 const healthPause = 200 * time.Millisecond
 
-// health answers 408 where the state that was asked for does not come in time, as Elasticsearch does.
+// health responds with 408 if the requested status is not reached in time, as Elasticsearch does.
 func (h *handler) health(ctx context.Context, q *request) (reply, error) {
 	satisfied, err := q.healthCondition()
 	if err != nil {
@@ -140,7 +141,7 @@ func nodeRange(text string) (least, most int, err error) {
 	return 0, 0, refuse(dsl.IllegalArgument, "[wait_for_nodes] must be like 3, >=3 or le(3), found [%s]", text)
 }
 
-// clusterHealth is Elasticsearch's.
+// clusterHealth is Elasticsearch's response to _cluster/health.
 type clusterHealth struct {
 	ClusterName   string  `json:"cluster_name"`
 	Status        string  `json:"status"`

@@ -154,7 +154,7 @@ func (h *handler) brokers(q *request) []int32 {
 	return h.Brokers()
 }
 
-// sniff is nodes for a client that replaces its list of addresses with the response.
+// sniff is like nodes, for a client that replaces its list of addresses with the response.
 func (h *handler) sniff(ctx context.Context, q *request) (reply, error) {
 	if len(h.brokers(q)) > 1 {
 		return reply{}, refuse(dsl.IllegalArgument, "sniffing is not supported: give the client the address of each node")

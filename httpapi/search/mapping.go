@@ -14,11 +14,11 @@ import (
 	"github.com/chronik-stream/chronik/index/schema"
 )
 
-// everyRecord are the fields that a topic has whatever its config maps, if it has them.
+// everyRecord lists the fields that a topic can have regardless of its mapping.
 var everyRecord = []string{"@timestamp", schema.TimestampField, schema.KeyField}
 
-// fieldsOf lists what a topic can be searched by, by name. Grafana looks for its time field there, which
-// @timestamp always is.
+// fieldsOf returns a topic's searchable fields by name. Grafana looks for its time field there, so @timestamp is always
+// included.
 func fieldsOf(m *schema.Mapping) map[string]schema.Field {
 	fields := map[string]schema.Field{}
 	for _, name := range everyRecord {
@@ -61,7 +61,7 @@ func withKeywords(fields map[string]schema.Field) map[string]schema.Field {
 	return fields
 }
 
-// topics are those that a request names, with its options.
+// topics returns the topics that a request names, and its options.
 func (h *handler) topics(ctx context.Context, q *request, own ...string) ([]index.TopicStatus, error) {
 	options, err := q.options(own...)
 	if err != nil {
@@ -84,7 +84,7 @@ func (h *handler) exists(ctx context.Context, q *request) (reply, error) {
 	return reply{status: http.StatusOK}, err
 }
 
-// property is a place in a mapping. One may be a field and have others below it.
+// property is a node of a mapping. It can be a field and also have children.
 type property struct {
 	Type       string               `json:"type,omitempty"`
 	Analyzer   string               `json:"analyzer,omitempty"`
@@ -130,7 +130,7 @@ func (h *handler) mapping(ctx context.Context, q *request) (reply, error) {
 	return reply{status: http.StatusOK, body: marshal(out)}, nil
 }
 
-// capability is what can be done with a field where it has one type.
+// capability describes a field for one of its types.
 type capability struct {
 	Type         string   `json:"type"`
 	Metadata     bool     `json:"metadata_field"`

@@ -21,7 +21,7 @@ const (
 	maxReason = 8 << 10
 )
 
-// parsedLater is the cost of an endpoint whose request the Searcher parses, and reserves for.
+// parsedLater is the cost of an endpoint whose request the Searcher parses. The Searcher reserves that memory itself.
 func parsedLater(q *request) int64 { return requestCost + 32*int64(len(q.topics)) }
 
 // parsedHere is the cost of an endpoint that parses its request itself, which may have any number of JSON values.
@@ -71,7 +71,7 @@ func indentedSize(json []byte) int64 {
 	return size + 1
 }
 
-// statusBytes returns what an answer about the mappings and replicas of topics takes.
+// statusBytes returns the memory for a response about the mappings and replicas of topics.
 func statusBytes(topics []index.TopicStatus) (bytes int64) {
 	for _, t := range topics {
 		parts := len(t.Shards) + len(t.Topic.Partitions)

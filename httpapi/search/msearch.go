@@ -45,14 +45,14 @@ func (h *handler) multiSearch(ctx context.Context, q *request) (reply, error) {
 				raw := dsl.Raw{Form: dsl.MultiForm, Values: q.values, Body: pair}
 				err = h.answer(ctx, q, raw, &answers[i], room, http.StatusOK)
 			}
-			if err != nil { // it is this search's alone
+			if err != nil { // the error affects only this search
 				answers[i].memory.Release()
 				answers[i].buf = h.refusal("msearch", err).body
 			}
 			return nil
 		})
 	}
-	_ = running.Wait() // they put their errors into their answers
+	_ = running.Wait() // each search puts its error into its response
 	w := &writer{memory: q.memory}
 	w.open('{')
 	w.key("took").int(h.Now().Sub(began).Milliseconds())
@@ -88,7 +88,7 @@ func (q *request) withoutPITs() (body []byte, pits map[int]members, err error) {
 	return body, pits, nil
 }
 
-// answerInPIT answers one search of an _msearch as a request of its own, whose parameters include those of its header.
+// answerInPIT runs one search of an _msearch as a separate request, with the parameters of its header.
 func (h *handler) answerInPIT(ctx context.Context, q request, header []byte, body members, w *writer, room *quota) error {
 	values := url.Values{}
 	maps.Copy(values, q.values)

@@ -11,14 +11,14 @@ import (
 // shared are the parameters that any endpoint may have. Package dsl reads them.
 var shared = []string{"ignore_unavailable", "allow_no_indices", "expand_wildcards", "pretty", "human", "error_trace"}
 
-// noMatter are accepted without an effect: whatever they say, the answer is the same.
+// noMatter lists parameters that are accepted and ignored, because they cannot change the response.
 var noMatter = []string{
 	"local", "master_timeout", // every node has the metadata; there is no master to wait for
 	"realtime", "preference", "routing", // a document is read from its partition's log, which its id names
 }
 
-// options reads the parameters of a request that is no search. own are those of its endpoint: the ones that package
-// dsl has for searches are in the Search, the others are left to the caller.
+// options parses the parameters of a request that is not a search. own lists the endpoint's parameters. Those that
+// package dsl knows are in the returned Search, and the caller reads the others.
 func (q *request) options(own ...string) (*dsl.Search, error) {
 	known := url.Values{}
 	for name, values := range q.values {
@@ -37,7 +37,7 @@ func (q *request) options(own ...string) (*dsl.Search, error) {
 // flag reads a boolean parameter, for which no value means true.
 func (q *request) flag(name string) bool { return q.values.Has(name) && q.values.Get(name) != "false" }
 
-// only refuses a parameter that says anything but what holds anyway.
+// only rejects a parameter unless its value matches Chronik's fixed behavior.
 func (q *request) only(name string, values ...string) error {
 	if q.values.Has(name) && !slices.Contains(values, q.values.Get(name)) {
 		return refuse(dsl.IllegalArgument, "[%s] may only be [%s], found [%s]", name, strings.Join(values, "|"), q.values.Get(name))

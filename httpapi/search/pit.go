@@ -85,7 +85,7 @@ func (q *request) pitMembers(search []byte) (members, error) {
 	return body, nil
 }
 
-// searchPIT searches in a point in time. With a status the response tells it, too.
+// searchPIT searches in a point in time. A nonzero status is included in the body.
 func (h *handler) searchPIT(ctx context.Context, q *request, body members, room *quota, status int) (reply, error) {
 	if len(q.topics) > 0 || q.values.Has("scroll") {
 		return reply{}, refuse("action_request_validation_exception",
@@ -109,7 +109,8 @@ func (h *handler) searchPIT(ctx context.Context, q *request, body members, room 
 			return reply{}, err
 		}
 	}
-	// Clients mean any unique order by it. Offsets with the tiebreaker are one, and a page need not visit every record.
+	// Clients use it to mean any unique order. Offsets with the tiebreaker are unique, and a page then need not visit
+	// every record.
 	if len(s.Sort) == 1 && s.Sort[0] == (dsl.Sort{Field: "_shard_doc"}) {
 		delete(q.values, "sort")
 		body["sort"] = json.RawMessage(`"_doc"`)

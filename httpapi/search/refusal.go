@@ -13,13 +13,14 @@ import (
 	"github.com/chronik-stream/chronik/internal/savedsearch"
 )
 
-// More types of errors, beside those of package dsl, by Elasticsearch's names.
+// Error types in addition to those of package dsl, with Elasticsearch's names.
 const (
 	circuitBreaking      = index.CircuitBreaking
 	searchPhaseExecution = "search_phase_execution_exception"
 )
 
-// ErrOutOfTouch is what Options.Who says where rights count and the node cannot know them: status 503.
+// ErrOutOfTouch is returned by Options.Who if ACLs are enforced and this node's metadata may be stale. It results in
+// status 503.
 var ErrOutOfTouch = errors.New("this node has no contact with the cluster, so its permissions may be stale: use another node")
 
 // refusal is an error as the client sees it.
@@ -78,7 +79,7 @@ func refusalOf(err error) (r *refusal, ok bool) {
 	return &refusal{status: http.StatusInternalServerError, kind: "exception", reason: "the request failed: the node's log says why"}, false
 }
 
-// refusal makes the answer for an error of what was asked for.
+// refusal builds the response for an error.
 func (h *handler) refusal(what string, err error) reply {
 	refused, ok := refusalOf(err)
 	if !ok {

@@ -16,7 +16,7 @@ import (
 	"github.com/chronik-stream/chronik/index/schema"
 )
 
-// reply is an answer: JSON, or text where the request wants it.
+// reply is a response, in JSON or, if requested, in text.
 type reply struct {
 	status int
 	body   []byte
@@ -25,14 +25,14 @@ type reply struct {
 	wait   time.Duration // the header Retry-After, if any
 }
 
-// form is how the client wants any answer written. Whether pretty has a proper value package dsl says.
+// form holds the response format that the client requested. Package dsl validates the parameter pretty.
 type form struct {
 	pretty             bool
 	includes, excludes []string // filter_path
 }
 
-// formOf takes out of values what does not depend on the endpoint. The form is right for a refusal also with an
-// error.
+// formOf removes the format parameters from values. Even with an error, the returned form is usable for the error
+// response.
 func formOf(values url.Values) (form, error) {
 	f := form{pretty: values.Has("pretty") && values.Get("pretty") != "false"}
 	paths := values["filter_path"]
@@ -60,7 +60,7 @@ func (f form) filter(r reply) (reply, error) {
 		return r, nil
 	}
 	filtered := schema.FilterSource(r.body, f.includes, f.excludes)
-	if &filtered[0] == &r.body[0] { // it came back as it was, for its depth
+	if &filtered[0] == &r.body[0] { // it was too deep to filter
 		return reply{}, refuse(dsl.IllegalArgument, "[filter_path] cannot be applied: records are too deeply nested")
 	}
 	r.body = filtered
@@ -76,7 +76,7 @@ func (f form) indent(r reply) []byte {
 	return out.Bytes()
 }
 
-// worthCompressing is the length from which an answer does not fit a packet.
+// worthCompressing is the size above which a response does not fit into one packet.
 const worthCompressing = 1400
 
 func (h *handler) send(w http.ResponseWriter, r *http.Request, f form, answer reply) {
@@ -86,7 +86,7 @@ func (h *handler) send(w http.ResponseWriter, r *http.Request, f form, answer re
 		media = "text/plain; charset=UTF-8"
 	}
 	header := w.Header()
-	header.Set("X-Elastic-Product", "Elasticsearch") // without it the official clients refuse to go on
+	header.Set("X-Elastic-Product", "Elasticsearch") // the official clients require it
 	header.Set("X-Content-Type-Options", "nosniff")
 	header.Set("Content-Type", media)
 	header.Set("Vary", "Accept, Accept-Encoding")

@@ -11,13 +11,13 @@ import (
 	"github.com/chronik-stream/chronik/index/dsl"
 )
 
-// endpoint is one thing that can be asked for.
+// endpoint is one route of the API.
 type endpoint struct {
 	name    string // label of the metrics
 	path    string // {topics}, {topic} and {id} are one segment each
 	methods string
 	serve   func(*handler, context.Context, *request) (reply, error)
-	cost    func(*request) int64 // memory to reserve before serve, which reserves for what it finds
+	cost    func(*request) int64 // memory to reserve before serve, which reserves the rest itself
 }
 
 const (
@@ -25,8 +25,8 @@ const (
 	searches = "GET HEAD POST" // a search has a body, and not every client can send one with GET
 )
 
-// endpoints is the whole API. The first path that fits wins, so names of Elasticsearch's come before topics:
-// a topic may be called _cat, and is then found under /_cat/_search.
+// endpoints is the whole API. The first matching path wins, so Elasticsearch's names come before topics. A topic may
+// still be called _cat, and is then searched at /_cat/_search.
 var endpoints = []endpoint{
 	{"info", "/", reads, (*handler).info, parsedHere},
 	{"search", "/_search", searches, (*handler).search, parsedLater},
@@ -90,7 +90,7 @@ type target struct {
 	values url.Values
 }
 
-// find is the endpoint that a request is for. With an error it has a name nevertheless.
+// find returns the endpoint for a request. The endpoint has a name even if there is an error.
 func find(r *http.Request) (endpoint, target, error) {
 	unknown := endpoint{name: "unknown"}
 	segments, err := segmentsOf(r.URL)
@@ -130,8 +130,8 @@ func noEndpoint(method, path string) error {
 	return refuse(dsl.IllegalArgument, "uri [%s] with method [%s] is not supported: Chronik has no endpoint for it", path, method)
 }
 
-// segmentsOf splits a path before it is decoded: clients encode the commas of a list, and could a slash. Empty
-// segments do not count: addresses of servers are often configured with a slash at their end.
+// segmentsOf splits a path before decoding it, because clients encode commas and could encode slashes. It ignores empty
+// segments, because server addresses are often configured with a trailing slash.
 func segmentsOf(u *url.URL) ([]string, error) {
 	var segments []string
 	for part := range strings.SplitSeq(u.EscapedPath(), "/") {
@@ -146,16 +146,16 @@ func segmentsOf(u *url.URL) ([]string, error) {
 	return segments, nil
 }
 
-// takeMinOffset takes the header X-Chronik-Min-Offset for the parameter min_offset: the transport of a client can set it, whatever
-// library makes the URLs.
+// takeMinOffset treats the header X-Chronik-Min-Offset as the parameter min_offset. A client's transport can set a
+// header even if its library builds the URLs.
 func (to *target) takeMinOffset(header http.Header) {
 	if given := header.Values("X-Chronik-Min-Offset"); len(given) > 0 {
 		to.values["min_offset"] = append(to.values["min_offset"], given...)
 	}
 }
 
-// takeIndex takes the parameter index for what it is in Elasticsearch: another way to name the topics. go-elasticsearch
-// sends it beside those of the path.
+// takeIndex treats the parameter index as another way to name topics, as Elasticsearch does. go-elasticsearch sends it
+// in addition to the path.
 func (to *target) takeIndex() error {
 	if !to.values.Has("index") {
 		return nil
@@ -169,7 +169,7 @@ func (to *target) takeIndex() error {
 	return nil
 }
 
-// matches says whether e is at the path, and if so puts into to what the path names.
+// matches reports whether the path belongs to e, and if so stores its variables in to.
 func (e endpoint) matches(segments []string, to *target) bool {
 	parts := strings.FieldsFunc(e.path, func(c rune) bool { return c == '/' })
 	if len(parts) != len(segments) {
@@ -193,7 +193,7 @@ func (e endpoint) matches(segments []string, to *target) bool {
 	return true
 }
 
-// writes says whether a request would change something in Elasticsearch.
+// writes reports whether a request would change something in Elasticsearch.
 func writes(method string, segments []string) bool {
 	if method != http.MethodPost {
 		return method == http.MethodPut || method == http.MethodDelete

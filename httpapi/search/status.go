@@ -7,7 +7,7 @@ import (
 	"github.com/chronik-stream/chronik/index/dsl"
 )
 
-// topicStatus is the answer of _chronik/status: every replica of an index, and how far it is.
+// topicStatus is the response of _chronik/status, with the progress of every replica's index.
 type topicStatus struct {
 	Topic  string        `json:"topic"`
 	ID     string        `json:"id"`
@@ -20,7 +20,7 @@ type topicStatus struct {
 type shardStatus struct {
 	Partition     int32        `json:"partition"`
 	Node          int32        `json:"node"`
-	Active        bool         `json:"active"` // it goes on indexing
+	Active        bool         `json:"active"` // it is still indexing
 	From          int64        `json:"from"`   // where the index begins
 	IndexedTo     int64        `json:"indexed_to"`
 	HighWatermark int64        `json:"high_watermark"`
@@ -65,7 +65,7 @@ func (h *handler) status(ctx context.Context, q *request) (reply, error) {
 	return reply{status: http.StatusOK, body: marshal(out)}, nil
 }
 
-// rebuild returns when the nodes have begun: _chronik/status tells how far they are.
+// rebuild returns when the nodes have started. _chronik/status shows their progress.
 func (h *handler) rebuild(ctx context.Context, q *request) (reply, error) {
 	if _, err := q.options(); err != nil {
 		return reply{}, err

@@ -2,7 +2,7 @@ package search
 
 import "strings"
 
-// Endpoints are a method and the path of each endpoint, for the test of all of them. No product code calls it.
+// Endpoints returns a method and the path of each endpoint, so that a test can cover them all. No product code calls it.
 func Endpoints() []string {
 	var patterns []string
 	for _, e := range endpoints {

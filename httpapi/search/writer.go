@@ -10,12 +10,11 @@ import (
 	"github.com/chronik-stream/chronik/internal/limits/budget"
 )
 
-// writer appends JSON, without reflection: an answer may have 10,000 hits. It puts the commas itself: before
-// every key, and every value, that does not come first.
+// writer appends JSON without reflection, because a response may have 10,000 hits. It inserts commas automatically.
 type writer struct {
 	buf []byte
 
-	memory  *budget.Meter // counts buf; after its error what is written is dropped
+	memory  *budget.Meter // accounts for buf; after its error, further output is dropped
 	counted int           // the capacity of buf that is counted
 }
 
@@ -51,7 +50,7 @@ func (w *writer) open(bracket byte) {
 
 func (w *writer) close(bracket byte) { w.buf = append(w.buf, bracket) }
 
-// key writes a member's name; its value is to follow.
+// key writes a member's name. The caller writes the value next.
 func (w *writer) key(name string) *writer {
 	w.string(name)
 	w.buf = append(w.buf, ':')
@@ -79,7 +78,7 @@ func (w *writer) bool(v bool) {
 
 func (w *writer) null() { w.raw([]byte("null")) }
 
-// float writes a number; one that JSON cannot say is null.
+// float writes a number, or null for NaN and infinities.
 func (w *writer) float(v float64) {
 	if math.IsNaN(v) || math.IsInf(v, 0) {
 		w.null()
@@ -148,7 +147,7 @@ func (w *writer) any(v any) {
 	}
 }
 
-// marshal writes what is not worth code of its own. It is our own data, which always can be JSON.
+// marshal writes a value with encoding/json. The value is Chronik's own data, so encoding cannot fail.
 func (w *writer) marshal(v any) {
 	var out bytes.Buffer
 	enc := json.NewEncoder(&out)

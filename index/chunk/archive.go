@@ -35,13 +35,13 @@ func (s *Set) StaleSchemas(c *Summary) bool {
 	return c.Schemas != nil && s.opt.Schemas != nil && c.Schemas.Stale(s.opt.Schemas)
 }
 
-// Current returns a function that reports whether a chunk in tiered storage would look the same if it were made now.
+// Current returns a function that reports whether a chunk in tiered storage would be the same if it were built now.
 func (s *Set) Current() func(*Summary) bool {
 	layout := s.Layout()
 	return func(c *Summary) bool { return c.Layout == layout && !s.StaleSchemas(c) }
 }
 
-// Layout stands for the mapping and the format of the chunks that are made now.
+// Layout identifies the current mapping and chunk format.
 func (s *Set) Layout() uint32 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -71,7 +71,7 @@ type Export struct {
 	segment  Piece // zero without documents
 }
 
-// Exportable counts the chunks at the start of the row that Export can return without more indexing.
+// Exportable counts the oldest chunks that Export can return without more indexing.
 func (s *Set) Exportable() (n int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -136,7 +136,7 @@ func (e *Export) Prepare(ctx context.Context) error {
 	return err
 }
 
-// describe notes the segment that r reads in h.
+// describe records in h the segment that r reads.
 func (e *Export) describe(r *Reader, h *head) error {
 	content, err := contentOf(r.IndexReader, decodeState)
 	if err != nil {
@@ -208,8 +208,8 @@ func (r *fileReader) fill() (err error) {
 	return err
 }
 
-// DropBefore gives up what tiered storage has the index of: the chunks that end at or below offset, and the work of
-// indexing up to there. It deletes no single documents.
+// DropBefore drops the chunks that end at or below offset, and stops indexing below it, because tiered storage has that
+// index. It does not delete individual documents.
 func (s *Set) DropBefore(ctx context.Context, offset int64) error {
 	to := int64(0)
 	s.mu.Lock()

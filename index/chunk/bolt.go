@@ -21,8 +21,8 @@ const (
 // boltLimit is far above what scorch needs for the list of a chunk's segments.
 const boltLimit = 64 << 20
 
-// The layout of bbolt's file: pages of one size, of which the first two are metas. Little-endian here, as on
-// all machines that Chronik is built for.
+// The layout of bbolt's file: equal-sized pages, of which the first two are meta pages. It is little-endian on all
+// supported machines.
 const (
 	boltMagic      = 0xED0CDAED
 	boltHeaderSize = 16 // id 8, flags 2, count 2, overflow 4
@@ -106,7 +106,7 @@ func boltMeta(data []byte, at int) []byte {
 	return m
 }
 
-// page gives page id with its overflow.
+// page returns page id with its overflow pages.
 func (b *boltCheck) page(id uint64) ([]byte, error) {
 	if id < 2 || id >= b.pages {
 		return nil, fmt.Errorf("%s: page %d of %d", boltName, id, b.pages)
@@ -133,7 +133,7 @@ func (b *boltCheck) tree(root uint64) error {
 	return b.elements(p)
 }
 
-// elements checks a branch or leaf and what hangs on it. p may be the page of an inline bucket, too.
+// elements checks a branch or leaf page and everything below it. p may also be the page of an inline bucket.
 func (b *boltCheck) elements(p []byte) error {
 	flags, count := le.Uint16(p[8:]), int(le.Uint16(p[10:]))
 	if flags != boltBranch && flags != boltLeaf || boltHeaderSize+count*boltElemSize > len(p) {
@@ -171,7 +171,7 @@ func (b *boltCheck) elements(p []byte) error {
 	return nil
 }
 
-// boltElement gives key and value of the element that e begins with.
+// boltElement returns the key and value of the element at the start of e.
 func boltElement(e []byte, branch bool) (key, value []byte, err error) {
 	pos, keySize, valueSize := uint64(le.Uint32(e)), uint64(le.Uint32(e[4:])), uint64(0)
 	if !branch {
@@ -197,7 +197,7 @@ func (b *boltCheck) bucket(value []byte) error {
 	return b.elements(value[16:])
 }
 
-// freelist checks that no page is both used and free: the next write would go over it.
+// freelist checks that no page is both used and free, because the next write would overwrite it.
 func (b *boltCheck) freelist(id uint64) error {
 	p, err := b.page(id)
 	if err != nil {

@@ -27,14 +27,14 @@ func (c *chunk) dropBuilder() {
 	c.retained = 0
 }
 
-// piece is the documents that are committed together.
+// piece is a group of documents that are committed together.
 type piece struct {
 	batch  *index.Batch
 	direct *invert.Batch // has the documents instead, unless the chunk has Bleve's own segment format
 }
 
-// fill makes the documents of one piece, and returns how many records that took: at least one, if b has any.
-// A record that does not fit into memory starts the next piece, where it has all of it.
+// fill builds the documents of one piece, and returns how many records it consumed: at least one, if b has any. A record
+// that does not fit into the remaining memory starts the next piece.
 func (c *chunk) fill(b *Batch, st *state, done *Indexed) (_ *index.Batch, n int, err error) {
 	p := piece{batch: index.NewBatch()}
 	if c.format == newest {
@@ -56,8 +56,8 @@ func (c *chunk) fill(b *Batch, st *state, done *Indexed) (_ *index.Batch, n int,
 	return p.batch, n, err
 }
 
-// settleEvery is after how many records their estimates are replaced with what the batch has of them. An estimate assumes
-// that every term is new, so for log lines it is ten times too high.
+// settleEvery is the number of records after which memory estimates are replaced with the batch's actual use. An
+// estimate assumes that every term is new, so for log lines it is ten times too high.
 const settleEvery = 64
 
 func (c *chunk) addRecords(p piece, b *Batch, st *state, done *Indexed) (n int, err error) {
@@ -84,9 +84,9 @@ func (c *chunk) addRecords(p piece, b *Batch, st *state, done *Indexed) (n int, 
 	return n, nil
 }
 
-// add puts the document of r into p, or returns the error of memory. It is analysed here, not by Bleve's worker,
-// where a panic over one record would take the process with it, at every start; here it takes the record. So its terms
-// are known before the batch is committed, too.
+// add adds the document of r to p, or returns a memory error. The record is analyzed here and not by Bleve's worker,
+// where a panic would crash the process at every start. Here a panic loses only the record. Its terms are then also
+// known before the batch is committed.
 func (c *chunk) add(p piece, r *schema.Record, memory *budget.Meter, st *state, done *Indexed) error {
 	var skipped schema.Skipped
 	err := guarded(func() (err error) {

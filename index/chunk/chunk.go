@@ -17,11 +17,11 @@ import (
 	"github.com/chronik-stream/chronik/internal/vfs"
 )
 
-// closeLimit is how long the goroutines of an index get to end.
+// closeLimit is how long an index's goroutines get to exit.
 const closeLimit = 30 * time.Second
 
-// chunk is one index over [base, end). It is being built until state.Next has come to end, complete then, and
-// sealed once its files are final and their CRCs known.
+// chunk is one index over [base, end). It is being built until state.Next reaches end, and is then complete. It is
+// sealed once its files are final and their CRCs are known.
 type chunk struct {
 	set     *Set
 	base    int64
@@ -33,22 +33,22 @@ type chunk struct {
 	// gate is held while opening, closing, writing or moving the index, or changing the chunk's position in the list.
 	// It is acquired after Set.writer and before Set.mu.
 	gate     gate
-	builder  *schema.Builder // behind gate; nil until there is something to build
-	panics   int             // behind gate: how often goroutines of Bleve died over it
-	verified bool            // behind gate: its segments were read since it was sealed, or since the start
+	builder  *schema.Builder // guarded by gate; nil until there is something to build
+	panics   int             // guarded by gate: how often Bleve's goroutines panicked on this chunk
+	verified bool            // guarded by gate: its segments have been verified since it was sealed or the node started
 	parked   bool            // guarded by gate: closed with everything on disk, so state matches its contents
-	careful  bool            // behind gate: Bleve failed to persist, so the next batch waits until it has
+	careful  bool            // guarded by gate: Bleve failed to persist, so the next batch waits until it succeeds
 
 	// The fields below are guarded by Set.mu.
 	dir      string
 	end      int64
 	state    state
-	files    map[string]fileSum // of a sealed chunk; nil of any other
+	files    map[string]fileSum // the files of a sealed chunk; nil for any other
 	handle   *handle            // nil while closed
 	old      *chunk             // a sealed chunk of the same range that serves searches until this one is sealed
 	refs     int                // of views and of work that reads the files
 	dropped  bool               // no longer in the list
-	removed  bool               // its directory goes with the last reference
+	removed  bool               // its directory is deleted with the last reference
 	sealing  context.CancelFunc // ends the merge in progress; nil if there is none
 	stale    bool               // to be rebuilt, although its results are correct
 	usedAt   time.Time          // when it was last read or written
@@ -58,7 +58,8 @@ type chunk struct {
 	viewed weak.Pointer[schema.Mapping] // see mappingLocked
 }
 
-// format is that of the segments of a chunk, as the manifest has it. Bleve goes on with the one that an index was begun with.
+// format is the segment format of a chunk, from its manifest. Bleve keeps using the format that an index was created
+// with.
 type format struct{ segments, zap uint32 }
 
 // newest is the format of new chunks.
@@ -69,8 +70,8 @@ func (c *chunk) outdatedLocked() bool {
 	return c.mapping.String() != c.set.mapping.String() || c.format != newest || c.decodedOtherwise(&c.state)
 }
 
-// decodedOtherwise reports whether the records of a state of c would give other text now. An earlier release has not
-// noted which schemas they name.
+// decodedOtherwise reports whether the records in a state of c would decode differently now. Earlier releases did not
+// record which schemas they used.
 func (c *chunk) decodedOtherwise(st *state) bool {
 	registry := c.set.opt.Schemas
 	if registry == nil || !c.config.Decodes() {
@@ -96,7 +97,7 @@ func (c *chunk) manifestLocked() *manifest {
 func (c *chunk) sealedLocked() bool   { return c.files != nil }
 func (c *chunk) completeLocked() bool { return c.end != openEnd && c.state.Next >= c.end }
 
-// create makes the chunk's directory. Before chunk.json is there, it is nothing (Open removes it).
+// create creates the chunk's directory. Open removes a directory that has no chunk.json yet.
 func (c *chunk) create() error {
 	c.set.mu.Lock()
 	dir, m := c.dir, c.manifestLocked()
@@ -141,7 +142,7 @@ func (c *chunk) writable(ctx context.Context) (*handle, error) {
 	if c.parked || h != nil {
 		return c.unpark(false)
 	}
-	if !exists(filepath.Join(filepath.Dir(dir), manifestName)) { // there was no room for it before
+	if !exists(filepath.Join(filepath.Dir(dir), manifestName)) { // the disk was full when the chunk was created
 		if err := c.create(); err != nil {
 			return nil, err
 		}
@@ -188,7 +189,7 @@ func (c *chunk) read(ctx context.Context) (*Reader, error) {
 	return &Reader{r, s.opt.Pool.numbers}, nil
 }
 
-// touch notes the use of h in the pool, and closes what has to make room for it.
+// touch marks h as used in the pool, and closes the chunks that this evicts.
 func (c *chunk) touch(h *handle) {
 	now := c.set.opt.Now()
 	c.set.mu.Lock()
@@ -223,7 +224,7 @@ func (c *chunk) reopen(ctx context.Context) (h *handle, r index.IndexReader, err
 		return nil, nil, ErrClosed
 	case bad:
 		return nil, nil, damaged(dir, errors.New("quarantined"))
-	case h != nil: // by another, just now
+	case h != nil: // another goroutine has just opened it
 		r, err = h.reader()
 		if err != errHandleClosed {
 			return h, r, err
@@ -282,7 +283,7 @@ func (c *chunk) closeHandle() error {
 	return err
 }
 
-// apply commits batch together with st, and then st is the state. The caller holds the gate.
+// apply commits batch together with st, and makes st the state. The caller holds the gate.
 func (c *chunk) apply(ctx context.Context, h *handle, batch *index.Batch, st state, durable bool) error {
 	batch.SetInternal(checkpointKey, st.encode())
 	c.set.mu.Lock()
@@ -296,16 +297,16 @@ func (c *chunk) apply(ctx context.Context, h *handle, batch *index.Batch, st sta
 		return nil
 	}
 	if ctx.Err() == nil || !errors.Is(err, ctx.Err()) {
-		h.fail(err) // what the index holds is to be read from it again
+		h.fail(err) // the index's contents are unknown, and must be read again
 	} else {
 		c.set.mu.Lock()
-		c.state = st // applied, only not known to be on disk
+		c.state = st // applied, but not known to be on disk
 		c.set.mu.Unlock()
 	}
 	return fmt.Errorf("batch of chunk %s: %w", nameOf(c.base, c.n), err)
 }
 
-// flush makes durable what was applied.
+// flush makes the applied batches durable.
 func (c *chunk) flush(ctx context.Context, h *handle) error {
 	c.set.mu.Lock()
 	st := c.state
@@ -347,7 +348,7 @@ func (c *chunk) deleteIDs(ctx context.Context, h *handle, ids []string, also fun
 	}
 }
 
-// live lists those of ids that have a document.
+// live returns the ids that have a document.
 func (h *handle) live(ids []string) (live []string, err error) {
 	if len(ids) == 0 {
 		return nil, nil
@@ -382,7 +383,7 @@ func liveOf(r index.IndexReader, ids []string) (live []string, err error) {
 	return live, err
 }
 
-// idsBetween lists the ids in [from, end) that the index knows, deleted ones perhaps among them.
+// idsBetween lists the ids in [from, end) that the index knows, which may include deleted ones.
 func (h *handle) idsBetween(from, end int64) (ids []string, err error) {
 	if from >= end {
 		return nil, nil

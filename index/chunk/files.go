@@ -19,11 +19,11 @@ import (
 	"github.com/chronik-stream/chronik/internal/vfs"
 )
 
-// Directories beside the chunks of a row. Neither is part of it.
+// Prefixes of directories that are not part of the chunk list.
 const (
-	removedPrefix     = "del-" // being removed; the next Open goes on with it
+	removedPrefix     = "del-" // being removed; the next Open finishes that
 	quarantinedPrefix = "bad-" // corrupt; the newest one is kept for diagnosis
-	copiedPrefix      = "new-" // on its way here from another node; the next Open removes it
+	copiedPrefix      = "new-" // being copied from another node; the next Open removes it
 )
 
 var chunkName = regexp.MustCompile(`^(\d{20})-(\d{1,9})$`)
@@ -43,7 +43,7 @@ func parseName(name string) (base int64, n int, ok bool) {
 	return base, n, err == nil
 }
 
-// moveAside renames a chunk's directory to one outside the row, durably, and returns the new path.
+// moveAside durably renames a chunk's directory with one of these prefixes, and returns the new path.
 func moveAside(dir, prefix string) (string, error) {
 	parent, name := filepath.Split(dir)
 	aside := filepath.Join(parent, prefix+name)

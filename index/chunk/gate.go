@@ -2,7 +2,7 @@ package chunk
 
 import "context"
 
-// gate lets one in at a time, like a lock, for work that may be long: waiting ends with the context.
+// gate is a lock for long work. Waiting for it ends with the context.
 type gate chan struct{}
 
 func newGate() gate { return make(gate, 1) }

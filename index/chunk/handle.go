@@ -48,14 +48,14 @@ func isDamaged(err error) bool {
 	return errors.As(err, &d)
 }
 
-// errStuck is for calls of Bleve that did not come back in time. Its goroutine may be lost with them.
+// errStuck means that a call into Bleve did not return in time. Its goroutine may leak.
 var errStuck = errors.New("bleve does not answer")
 
 // errHandleClosed is returned to readers of a handle that was closed concurrently. They retry with the next handle.
 var errHandleClosed = errors.New("handle is closed")
 
-// handle is one opened index. Its readers are snapshots and outlive it: what they map stays mapped until they
-// are closed, whatever becomes of handle and files.
+// handle is one open index. Its readers are snapshots and can outlive it. Their mappings stay valid until they are
+// closed, even if the handle is closed or the files are deleted.
 type handle struct {
 	scorch   *scorch.Scorch
 	dir      string
@@ -63,7 +63,7 @@ type handle struct {
 
 	failed    sync.Once
 	failure   error
-	dead      chan struct{}        // closed with failure
+	dead      chan struct{}        // closed when the index fails
 	onFailure func(*handle, error) // called once, on a goroutine of scorch, so it must not wait for the handle
 
 	unpersisted atomic.Int64 // batches that have not reached the disk
@@ -72,7 +72,7 @@ type handle struct {
 	merges mergeDelay
 	writes writePause
 
-	mu     sync.Mutex // guards closed: a reader of a closed scorch would be a nil that is not nil
+	mu     sync.Mutex // guards closed, because a closed scorch returns a typed nil reader
 	closed bool
 }
 
@@ -170,8 +170,8 @@ func (h *handle) reader() (index.IndexReader, error) {
 	return h.scorch.Reader()
 }
 
-// close ends the goroutines of scorch, or gives them up after limit: one that panicked may leave another
-// waiting for it.
+// close stops scorch's goroutines, or abandons them after limit, because one that panicked may leave another waiting
+// forever.
 func (h *handle) close(limit time.Duration) error {
 	h.mu.Lock()
 	was := h.closed
@@ -187,8 +187,8 @@ func (h *handle) close(limit time.Duration) error {
 	return within(limit, nil, h.scorch.Close)
 }
 
-// apply runs one batch, which adds or deletes so many documents. If it is durable it has also reached the disk, with all
-// batches before.
+// apply runs one batch that adds or deletes the given number of documents. With durable, it also waits until this and
+// all earlier batches are on disk.
 func (h *handle) apply(ctx context.Context, batch *index.Batch, docs int64, durable bool, limit time.Duration) error {
 	select {
 	case <-h.dead:
@@ -211,7 +211,7 @@ func (h *handle) apply(ctx context.Context, batch *index.Batch, docs int64, dura
 	if err != nil || !durable {
 		return err
 	}
-	if err := ctx.Err(); err != nil { // or chance would decide, where the disk has been quick
+	if err := ctx.Err(); err != nil { // check first, or a fast disk would make the result random
 		return err
 	}
 	timer := time.NewTimer(limit)
@@ -233,7 +233,7 @@ func (h *handle) merge(ctx context.Context, limit time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	h.merges.endAfter(requestTime)
-	// A merge that is cancelled returns soon. A merger that died, or fails again and again, never does.
+	// A canceled merge returns soon. It never returns if the merger has died or keeps failing.
 	err := within(limit+closeLimit, h.dead, func() error {
 		plan := mergeplan.SingleSegmentMergePlanOptions
 		plan.SegmentsPerMergeTask = 100 // in one pass
@@ -247,8 +247,8 @@ func (h *handle) merge(ctx context.Context, limit time.Duration) error {
 	}
 }
 
-// within runs f, which no context reaches, and gives it up after limit, or when dead is closed. A panic of f
-// is an error.
+// within runs f, which takes no context, and abandons it after limit or when dead is closed. A panic in f becomes an
+// error.
 func within(limit time.Duration, dead <-chan struct{}, f func() error) error {
 	done := make(chan error, 1)
 	go func() { done <- guarded(f) }()
@@ -264,7 +264,7 @@ func within(limit time.Duration, dead <-chan struct{}, f func() error) error {
 	}
 }
 
-// guarded makes an error of a panic, and of a fault in memory that maps a file.
+// guarded turns a panic, or a fault in mapped memory, into an error.
 func guarded(f func() error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
@@ -283,8 +283,8 @@ type content struct {
 	memory   int      // segments in memory
 }
 
-// contentOf reads what r, a reader of scorch, holds, and checks that documents and state agree. decode is decodeState, or
-// comes to the same.
+// contentOf reads the contents of the scorch reader r, and checks that documents and state agree. decode is decodeState
+// or an equivalent.
 func contentOf(r index.IndexReader, decode func([]byte) (state, error)) (c content, err error) {
 	docs, err := r.DocCount()
 	if err != nil {

@@ -23,8 +23,8 @@ const (
 	openEnd = math.MaxInt64
 )
 
-// manifest is the content of chunk.json. While a chunk is being built only what identifies it is here: what
-// it holds stands in its index, beside the documents (state).
+// manifest is the content of chunk.json. While a chunk is being built, it has only the chunk's identity. The chunk's
+// progress (state) is stored in its index, with the documents.
 type manifest struct {
 	Format  int           `json:"format"`
 	TopicID string        `json:"topic_id"`
@@ -34,7 +34,7 @@ type manifest struct {
 	Config  schema.Config `json:"config"`
 	Bleve   string        `json:"bleve"`
 
-	// Segments is the version of the format of its segments (package inverted); 0: they are of Bleve's own, whose version is Zap.
+	// Segments is the segment format version of package inverted. 0 means Bleve's own format, whose version is in Zap.
 	Segments uint32 `json:"segments"`
 	Zap      uint32 `json:"zap,omitempty"`
 
@@ -52,7 +52,7 @@ type fileSum struct {
 	CRC32 uint32 `json:"crc32"` // IEEE, of the whole file
 }
 
-// envelope guards the manifest: a digit that flips is still JSON.
+// envelope adds a checksum to the manifest, because JSON with a flipped digit still parses.
 type envelope struct {
 	CRC32 uint32          `json:"crc32"` // IEEE, of Chunk as it is written
 	Chunk json.RawMessage `json:"chunk"`
@@ -103,7 +103,7 @@ func parseManifest(data []byte) (*manifest, error) {
 	return m, nil
 }
 
-// bleveVersion is the version of Bleve that this binary is built with, as far as it knows.
+// bleveVersion is the version of Bleve in this binary, if the build info has it.
 var bleveVersion = sync.OnceValue(func() string {
 	info, _ := debug.ReadBuildInfo()
 	if info != nil {

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// While the index works through a backlog, a chunk fills within seconds, and sealing it merges all its segments. What
-// Bleve merges before that is wasted: a sixth of the CPU of indexing. So each such batch delays Bleve's merges.
+// While the index works through a backlog, a chunk fills within seconds, and sealing it merges all its segments. Earlier
+// merges are wasted, and would take a sixth of the indexing CPU. So each such batch delays Bleve's merges.
 const (
 	backlogDelay = 5 * time.Second // below parkAfter, so that a chunk is merged before it is closed
 	// requestTime lets a request to merge everything reach Bleve before the delay ends. Bleve then serves it before it
@@ -14,7 +14,7 @@ const (
 	requestTime = 20 * time.Millisecond
 )
 
-// mergeDelay holds back the merger of one index. The zero value does not.
+// mergeDelay pauses the merger of one index. The zero value is no delay.
 type mergeDelay struct {
 	mu    sync.Mutex // guards the fields below
 	until time.Time

@@ -21,7 +21,7 @@ type Pool struct {
 	numbers  *inverted.Budget
 
 	mu               sync.Mutex // guards the fields below; taken last
-	sealed, unsealed list.List  // of *chunk, the one used last in front
+	sealed, unsealed list.List  // of *chunk, most recently used first
 	at               map[*chunk]poolEntry
 }
 
@@ -30,7 +30,7 @@ type poolEntry struct {
 	at *list.Element
 }
 
-// Limits bounds what the Sets of a Pool take together.
+// Limits bounds the resources of all Sets of a Pool.
 type Limits struct {
 	Sealed      int   // open sealed chunks; default DefaultMaxOpen
 	Unsealed    int   // other open chunks, usually one for each partition in use; default no limit
@@ -44,8 +44,8 @@ type Limits struct {
 // goroutine.
 const DefaultMaxOpen = 256
 
-// keptBytes is how much memory times and numbers take at most, so that searches need not read them from the index
-// each time. It has room for those of 16 million documents and one field.
+// keptBytes bounds the cache of timestamps and numbers, which saves searches from reading them from the index each time.
+// It holds one field of 16 million documents.
 const keptBytes = 64 << 20
 
 // NewPool makes a Pool that keeps maxOpen sealed chunks open, DefaultMaxOpen if that is 0.
@@ -56,7 +56,7 @@ func NewLimitedPool(limits Limits) *Pool {
 	limits.Sealed, limits.Unsealed = cmp.Or(limits.Sealed, DefaultMaxOpen), cmp.Or(limits.Unsealed, math.MaxInt)
 	return &Pool{
 		limits:   limits,
-		analysis: index.NewAnalysisQueue(1), // documents come analysed: it has next to nothing to do
+		analysis: index.NewAnalysisQueue(1), // documents arrive already analyzed, so one worker is enough
 		numbers:  inverted.NewBudget(min(cmp.Or(limits.NumberBytes, keptBytes), keptBytes)),
 		at:       map[*chunk]poolEntry{},
 	}
@@ -72,7 +72,7 @@ func (p *Pool) Open() int {
 	return p.sealed.Len()
 }
 
-// touch notes that c, which is open, was used, and returns the chunks that are to be closed for it.
+// touch marks the open chunk c as used, and returns the chunks to evict.
 func (p *Pool) touch(c *chunk, sealed bool) (evicted []*chunk) {
 	used, limit := &p.unsealed, p.limits.Unsealed
 	if sealed {

@@ -29,7 +29,7 @@ const (
 
 var errCorruptObject = errors.New("the object is corrupt; rebuild the topic's index")
 
-// head begins the object of a chunk, as JSON with gzip. It is all that a search needs to find its way in the segment.
+// head is the start of a chunk's object, as gzipped JSON. It has what a search needs to locate data in the segment.
 type head struct {
 	Manifest  json.RawMessage  `json:"manifest"`
 	Bytes     int              `json:"bytes"`      // of the segment; 0 without documents

@@ -44,15 +44,14 @@ type Options struct {
 	TopicID string // chunks of another topic of the same name are removed
 	Config  schema.Config
 	Pool    *Pool
-	Start   int64 // where a row without any chunk begins
+	Start   int64 // where an empty set begins
 	Logger  *slog.Logger
 	Now     func() time.Time
 	// Schemas detects chunks that are stale because their records would now be decoded differently. It may be nil.
 	Schemas schemaid.Registry
 
-	// A chunk ends at the border of a log segment once it has RollDocs documents or RollBytes of input, and
-	// at MaxDocs in any case. Smaller chunks make queries slower, larger ones cost more to build again.
-	// Default 64k, 64 MiB, 1M.
+	// A chunk ends at the end of a log segment once it has RollDocs documents or RollBytes of input, and at MaxDocs in
+	// any case. Smaller chunks make queries slower, and larger ones cost more to rebuild. Default 64k, 64 MiB, 1M.
 	RollDocs  int64
 	RollBytes int64
 	MaxDocs   int64
@@ -60,8 +59,8 @@ type Options struct {
 	// no limit.
 	MaxBytes int64
 
-	// RebuildShare is the part of a chunk's documents, in percent, above which those that compaction took
-	// make it worth building again. Default 30.
+	// RebuildShare is the percentage of a chunk's documents that compaction must remove before the chunk is rebuilt.
+	// Default 30.
 	RebuildShare int64
 	// TrimDocs is how many documents a truncation deletes one by one; for more, the chunk is built again.
 	// Default 50k.
@@ -71,11 +70,12 @@ type Options struct {
 	// again. Flush does not wait for it. Default 1 s.
 	PersistEvery time.Duration
 
-	// AtStep is called between the steps of what a crash may cut short. Tests look at the directory then, or stop there.
+	// AtStep is called between the steps of an operation that a crash could interrupt. Tests inspect the directory or
+	// stop there.
 	AtStep func(step string)
 
 	SealTimeout  time.Duration // of the merge before a seal; default 5 min
-	BatchTimeout time.Duration // after which Bleve is taken for dead; default 1 min
+	BatchTimeout time.Duration // after which Bleve is considered hung; default 1 min
 }
 
 func (o *Options) setDefaults() {
@@ -110,7 +110,7 @@ func setDefault[T ~int64](v *T, to T) {
 // called from any goroutine. Methods that write are serialized, except Seal and Scrub, which run concurrently with
 // them.
 type Set struct {
-	opt Options // Config behind mu
+	opt Options // its Config is guarded by mu
 
 	writer gate            // held while indexing or changing the list of chunks; acquired first
 	life   context.Context // ends with Close
@@ -120,7 +120,7 @@ type Set struct {
 	eraseAfter atomic.Int64 // see SetEraseAfter
 
 	mu      sync.Mutex // guards the fields below and those that chunk names; never held across I/O
-	row     []*chunk   // ascending; each begins where the one before ends
+	row     []*chunk   // ascending; each begins where the previous one ends
 	lastN   int        // the highest number of a chunk's directory
 	mapping *schema.Mapping
 	closed  bool
@@ -129,10 +129,10 @@ type Set struct {
 
 // Stats holds a Set's current state and its counters since it was opened.
 type Stats struct {
-	Chunks, Sealed, Open int   // now
-	Docs                 int64 // now
-	IndexBytes           int64 // of sealed chunks, now
-	MemoryBytes          int64 // of chunks being filled: what Bleve holds, most of it not yet on disk
+	Chunks, Sealed, Open int   // current
+	Docs                 int64 // current
+	IndexBytes           int64 // the current size of the sealed chunks
+	MemoryBytes          int64 // what Bleve holds for unsealed chunks, most of it not yet on disk
 
 	Indexed, Skipped   int64 // records; values left out of their documents
 	Poisoned           int64 // records left out because building their document panicked
@@ -141,10 +141,10 @@ type Stats struct {
 	BatchTime          time.Duration
 	Seals, SealErrors  int64
 	SealTime           time.Duration
-	Removed            int64            // chunks dropped with the log's start, by truncation or replaced
+	Removed            int64            // chunks dropped by retention, truncation or replacement
 	Quarantined        map[string]int64 // corrupt chunks, by how they were detected
 	AsyncErrors        int64            // indexes closed because a goroutine of Bleve failed
-	Abandoned          int64            // calls of Bleve that never came back, goroutines lost with them
+	Abandoned          int64            // calls into Bleve that never returned, each leaking a goroutine
 	Scrubbed, ScrubBad int64            // chunks
 }
 
@@ -162,7 +162,8 @@ func (s *Set) Checkpoint() Checkpoint {
 	return last
 }
 
-// Epochs is the history of what the index holds, ascending: to find out where a log has parted from it.
+// Epochs returns the leader epoch history of the indexed records, ascending. It shows where a log has diverged from the
+// index.
 func (s *Set) Epochs() (history []EpochStart) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -193,7 +194,7 @@ func (s *Set) Pending() []Range {
 	return slices.Concat(s.Missing(), again)
 }
 
-// Missing lists, newest first, the ranges below Next about which the index knows nothing.
+// Missing lists the unindexed ranges below Next, newest first.
 func (s *Set) Missing() []Range {
 	return s.ranges(func(c *chunk) bool { return c.end != openEnd && !c.completeLocked() && c.old == nil })
 }
@@ -242,7 +243,7 @@ func (s *Set) ranges(which func(c *chunk) bool) (list []Range) {
 	return list
 }
 
-// SetConfig changes the mapping for chunks to come. The chunk that is being written ends with the next batch or Seal.
+// SetConfig changes the mapping for future chunks. The chunk that is being written ends with the next batch or Seal.
 func (s *Set) SetConfig(config schema.Config) {
 	mapping := schema.NewMapping(config)
 	s.mu.Lock()
@@ -250,10 +251,11 @@ func (s *Set) SetConfig(config schema.Config) {
 	s.opt.Config, s.mapping = config, mapping
 }
 
-// maxListed bounds what Learned returns, give or take one chunk: a topic that uses ids as keys has others in each.
+// maxListed bounds the result of Learned, give or take one chunk. A topic that uses ids as JSON keys has different
+// fields in each chunk.
 const maxListed = 2000
 
-// Learned lists the fields that the newest chunks learned and mapping could, sorted by path.
+// Learned lists the fields that the newest chunks learned and that mapping would also learn, sorted by path.
 func (s *Set) Learned(mapping *schema.Mapping) (learned []schema.Field) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -292,7 +294,7 @@ func (s *Set) Stats() Stats {
 				st.IndexBytes += f.Bytes
 			}
 		} else if c.handle != nil && !c.completeLocked() {
-			// Bleve subtracts counters that go on while it reads them, so the sum may be a little below zero.
+			// Bleve subtracts counters that change while it reads them, so the result may be slightly negative.
 			st.MemoryBytes += max(0, int64(c.handle.scorch.MemoryUsed())) + c.retained
 		}
 	}
@@ -306,7 +308,7 @@ func (s *Set) count(change func(st *Stats)) {
 	change(&s.stats)
 }
 
-// abandon counts a call of Bleve that was given up.
+// abandon counts an abandoned call into Bleve.
 func (s *Set) abandon(err error) {
 	if errors.Is(err, errStuck) {
 		s.count(func(st *Stats) { st.Abandoned++ })
@@ -316,8 +318,8 @@ func (s *Set) abandon(err error) {
 	}
 }
 
-// begin takes the writer's gate. A truncation that failed halfway is finished then: no chunk goes beyond its end,
-// and the row ends open.
+// begin acquires the writer's gate, and finishes a truncation that failed halfway. Afterward no chunk extends beyond its
+// end, and the last chunk is open-ended.
 func (s *Set) begin(ctx context.Context) error {
 	if err := s.writer.enter(ctx); err != nil {
 		return err
@@ -354,7 +356,7 @@ func (s *Set) chunks(olds bool) (list []*chunk) {
 	return list
 }
 
-// Unwritten is how many documents and deletions a crash would take from the chunk that goes on at offset.
+// Unwritten returns how many documents and deletions a crash would lose in the chunk that continues at offset.
 func (s *Set) Unwritten(offset int64) int64 {
 	if h := s.handleAt(offset); h != nil {
 		return h.unwritten.Load()
@@ -369,7 +371,7 @@ func (s *Set) StartWrite(offset int64) {
 	}
 }
 
-// handleAt returns the open index of the chunk that goes on at offset, or nil.
+// handleAt returns the open index of the chunk that continues at offset, or nil.
 func (s *Set) handleAt(offset int64) *handle {
 	c := s.at(offset)
 	if c == nil {
@@ -380,7 +382,7 @@ func (s *Set) handleAt(offset int64) *handle {
 	return c.handle
 }
 
-// Flush makes durable all that is indexed.
+// Flush makes everything that is indexed durable.
 func (s *Set) Flush(ctx context.Context) error {
 	var errs error
 	for _, c := range s.chunks(false) {
@@ -407,7 +409,7 @@ func (s *Set) MakeRoom(ctx context.Context) error {
 	return errs
 }
 
-// write makes durable what was indexed in a chunk that is being built. The caller holds the gate.
+// write makes an unsealed chunk durable. The caller holds the gate.
 func (c *chunk) write(ctx context.Context) error {
 	c.set.mu.Lock()
 	h, building := c.handle, c.files == nil && !c.dropped
@@ -418,8 +420,7 @@ func (c *chunk) write(ctx context.Context) error {
 	return c.flush(ctx, h)
 }
 
-// Close closes all indexes, flushed if ctx allows, and waits for the goroutines of the Set. Readers of views
-// stay good.
+// Close closes all indexes, flushed if ctx allows, and waits for the goroutines of the Set. Readers of views stay valid.
 func (s *Set) Close(ctx context.Context) error {
 	err := s.Flush(ctx)
 	s.end() // stops a Seal, too

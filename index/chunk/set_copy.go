@@ -16,18 +16,18 @@ type Refusal string
 
 // The reasons to reject a chunk. In each case its records are indexed locally instead.
 const (
-	OtherTopic   Refusal = "topic"   // of the same name, perhaps
-	OtherMapping Refusal = "mapping" // its documents have another form, by config or by version
+	OtherTopic   Refusal = "topic"   // a different topic, perhaps with the same name
+	OtherMapping Refusal = "mapping" // its documents have another layout, because of the config or the release
 	OtherVersion Refusal = "version" // its files are of another version of Bleve
-	Incomplete   Refusal = "holes"   // it has no document for some offset that this log may have a record for
+	Incomplete   Refusal = "holes"   // it lacks documents for offsets that this log may have
 	Overlaps     Refusal = "overlap" // some of it is indexed here
-	Gone         Refusal = "gone"    // it was dropped, or written to, before all of it was here
-	Corrupt      Refusal = "corrupt" // bytes came that are not what was sealed
+	Gone         Refusal = "gone"    // it was dropped or modified during the copy
+	Corrupt      Refusal = "corrupt" // the received bytes do not match its checksums
 )
 
 func (r Refusal) Error() string { return "chunk of another replica refused: " + string(r) }
 
-// Offer is a sealed chunk of another replica over [Base, End), as that describes it.
+// Offer describes a sealed chunk of another replica over [Base, End).
 type Offer struct {
 	Base, End int64
 	Epoch     int32 // leader epoch of the record before End, or -1
@@ -36,7 +36,7 @@ type Offer struct {
 	manifest *manifest
 }
 
-// maxCopyBytes bounds what a copy puts on the disk. A segment of the log, which most chunks do not go beyond, has 2 GiB.
+// maxCopyBytes bounds the disk space of a copy. Most chunks cover at most one log segment, which has at most 2 GiB.
 const maxCopyBytes = 16 << 30
 
 // ParseOffer reads what Set.Offer wrote on another node.
@@ -59,7 +59,7 @@ func ParseOffer(data []byte) (*Offer, error) {
 	return o, nil
 }
 
-// known is where o begins to know all: retention may have taken what comes before.
+// known returns the offset from which o is complete. Retention may have removed earlier records.
 func (o *Offer) known() int64 { return max(o.Base, o.manifest.Sealed.State.Low) }
 
 // Accepts checks whether o could be copied now, and returns a Refusal if not. The owner must check that o was built
@@ -71,8 +71,8 @@ func (s *Set) Accepts(o *Offer) error {
 	return err
 }
 
-// roomLocked is the chunk that o is to replace, or to stand behind. Nothing that is indexed beyond o is given up for it,
-// and nothing is that would leave a hole:
+// roomLocked returns the chunk that o would replace or follow. A copy never discards records that are indexed beyond o,
+// and never leaves a gap:
 //
 //	being built [0, 5) of [0, …)     o is [0, 70)      replaced, and what follows begins at 70
 //	                                 o is [70, 150)    ends at 70, with [5, 70) Pending
@@ -132,7 +132,7 @@ func (s *Set) Copy(ctx context.Context, o *Offer, read func(context.Context, Pie
 	if err != nil {
 		return err
 	}
-	defer os.RemoveAll(dir) // by then it has another name, or is of no use
+	defer os.RemoveAll(dir) // by then it has been renamed, or is garbage
 	if err := o.fetch(ctx, filepath.Join(dir, indexName), read); err != nil {
 		return err
 	}
@@ -150,7 +150,7 @@ func (o *Offer) fetch(ctx context.Context, dir string, read func(context.Context
 			return err
 		}
 	}
-	if _, err := checkBolt(dir); err != nil { // it may be sound, and of a machine with other pages
+	if _, err := checkBolt(dir); err != nil { // it may be intact, but from a machine with another page size
 		return errors.Join(Corrupt, err)
 	}
 	return vfs.OS{}.SyncDir(dir)
@@ -186,14 +186,14 @@ func fetchFile(ctx context.Context, dir string, p Piece, read func(context.Conte
 	return f.Sync()
 }
 
-// takeIn gives the copy in dir its place in the row.
+// takeIn inserts the copy in dir into the chunk list.
 func (s *Set) takeIn(ctx context.Context, o *Offer, dir string) error {
 	if err := s.begin(ctx); err != nil {
 		return err
 	}
 	defer s.writer.leave()
 	s.mu.Lock()
-	c, err := s.roomLocked(o) // much may have happened since Copy began
+	c, err := s.roomLocked(o) // the set may have changed since Copy began
 	s.mu.Unlock()
 	if err != nil {
 		return err

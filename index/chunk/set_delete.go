@@ -9,8 +9,8 @@ import (
 	"github.com/chronik-stream/chronik/index/schema"
 )
 
-// TruncateTo forgets all from offset on, durably: the log was cut there, by an unclean election. After an
-// error, or a crash, call it again while Next is above the end of the log.
+// TruncateTo durably removes everything from offset on, after an unclean election has truncated the log there. After an
+// error or a crash, call it again while Next is above the end of the log.
 func (s *Set) TruncateTo(ctx context.Context, offset int64) error {
 	if err := s.begin(ctx); err != nil {
 		return err
@@ -35,8 +35,8 @@ func (s *Set) TruncateTo(ctx context.Context, offset int64) error {
 	}
 }
 
-// restart leaves nothing but an empty chunk at offset. A chunk leaves the row once it is off the disk: what was
-// truncated must not come back with the next start.
+// restart leaves only an empty chunk at offset. Each chunk is removed from the disk before it leaves the list, so that
+// truncated records cannot come back at the next start.
 func (s *Set) restart(offset int64) error {
 	fresh := s.newChunk(offset, openEnd)
 	if err := fresh.create(); err != nil {
@@ -140,7 +140,7 @@ func (s *Set) modify(ctx context.Context, c *chunk, end int64, write func(h *han
 	}
 	if isDamaged(err) {
 		c.quarantine("write", err)
-		return nil // what was to be deleted is gone
+		return nil // the documents to delete are gone
 	}
 	return err
 }
@@ -160,8 +160,8 @@ func (s *Set) trimAll(ctx context.Context) error {
 	return nil
 }
 
-// trim deletes what a chunk holds from its end on. If that is much it is built again. The caller holds the
-// gate.
+// trim deletes a chunk's documents from its end offset on. If there are many, it rebuilds the chunk instead. The caller
+// holds the gate.
 func (c *chunk) trim(ctx context.Context, h *handle) error {
 	s := c.set
 	s.mu.Lock()
@@ -218,7 +218,7 @@ func (s *Set) DeleteBefore(ctx context.Context, offset int64) error {
 	}
 }
 
-// deletePart deletes what c, the first chunk, holds below offset.
+// deletePart deletes the documents below offset from c, the first chunk.
 func (s *Set) deletePart(ctx context.Context, c *chunk, offset int64) error {
 	if c.base >= offset {
 		return nil
@@ -230,7 +230,7 @@ func (s *Set) deletePart(ctx context.Context, c *chunk, offset int64) error {
 	s.mu.Lock()
 	next, end, low := c.state.Next, c.end, c.state.Low
 	s.mu.Unlock()
-	if next <= offset { // it is a gap that has not been filled so far
+	if next <= offset { // it is a gap that has not been filled up to offset
 		fresh := s.newChunk(offset, end)
 		if err := fresh.create(); err != nil {
 			return errors.Join(err, removeAll(fresh))
@@ -251,8 +251,8 @@ func (s *Set) deletePart(ctx context.Context, c *chunk, offset int64) error {
 	})
 }
 
-// Retain forgets the records in r that are not among offsets, which rise: what compaction has left of that part of the
-// log.
+// Retain deletes the documents in r that are not among offsets, which lists in ascending order the records that
+// compaction has kept.
 func (s *Set) Retain(ctx context.Context, r Range, offsets []int64) error {
 	if err := s.begin(ctx); err != nil {
 		return err
@@ -273,7 +273,7 @@ func (s *Set) Retain(ctx context.Context, r Range, offsets []int64) error {
 func (s *Set) retainIn(ctx context.Context, c *chunk, within Range, offsets []int64) error {
 	r, err := c.read(ctx)
 	if isDamaged(err) {
-		return nil // it is quarantined, and built without them
+		return nil // it is quarantined, and will be rebuilt without them
 	}
 	if err != nil {
 		return err
@@ -287,7 +287,7 @@ func (s *Set) retainIn(ctx context.Context, c *chunk, within Range, offsets []in
 	if err == nil && len(ids) > 0 {
 		ids, err = liveOf(r, ids)
 	}
-	if closeErr := r.Close(); err != nil || len(ids) == 0 { // opening to write costs more than to look
+	if closeErr := r.Close(); err != nil || len(ids) == 0 { // opening for writing costs more than this check
 		return errors.Join(err, closeErr)
 	}
 	s.mu.Lock()

@@ -8,8 +8,8 @@ import (
 	"github.com/blevesearch/bleve/v2/index/scorch"
 )
 
-// maxPanics is after how many deaths of Bleve's goroutines over a chunk whose files are sound it is built
-// again all the same.
+// maxPanics is the number of panics in Bleve's goroutines after which a chunk is rebuilt, even if its files pass
+// verification.
 const maxPanics = 3
 
 // failedAsync is called by scorch when persisting, merging or introducing fails. Its loops retry without pausing, so
@@ -25,8 +25,8 @@ func (c *chunk) failedAsync(h *handle, cause error) {
 	s.tasks.Go(func() { c.heal(h, cause) })
 }
 
-// heal closes an index that failed and opens it again, at what had reached the disk, if its files are sound.
-// So a full disk costs a few batches, not the chunk.
+// heal closes a failed index and, if its files are intact, reopens it at its last durable state. So a full disk costs a
+// few batches, not the chunk.
 func (c *chunk) heal(h *handle, cause error) {
 	s := c.set
 	if c.gate.enter(s.life) != nil {
@@ -45,7 +45,7 @@ func (c *chunk) heal(h *handle, cause error) {
 		c.panics++
 	}
 	err := c.closeHandle()
-	if c.panics >= maxPanics || errors.Is(err, errStuck) { // if stuck its lock is still held
+	if c.panics >= maxPanics || errors.Is(err, errStuck) { // a stuck index still holds its file lock
 		c.quarantine("panic", cause)
 		return
 	}
@@ -117,8 +117,8 @@ func (s *Set) drop(c *chunk) error {
 	return s.discard(c)
 }
 
-// discard is drop for the holder of the gate. When it returns, Open will not find c. Views that have it may
-// still open and read it: the files go with the last of them.
+// discard is like drop, for a caller that holds the gate. Afterward Open will not find c. Views that have it can still
+// read it, and its files are deleted with the last of them.
 func (s *Set) discard(c *chunk) error {
 	err := c.closeHandle()
 	s.mu.Lock()
@@ -145,7 +145,7 @@ func (s *Set) discard(c *chunk) error {
 // removeUnusedLocked removes the files of a chunk that was dropped and has no references.
 func (s *Set) removeUnusedLocked(c *chunk) {
 	if !c.removed || c.refs > 0 || s.closed {
-		return // after Close it is the next Open that removes it
+		return // after Close, the next Open removes it
 	}
 	h, dir := c.handle, c.dir
 	c.handle = nil

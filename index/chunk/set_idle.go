@@ -38,8 +38,8 @@ func (s *Set) CloseIdle(now time.Time) (found bool) {
 	return len(idle) > 0
 }
 
-// closeIdle closes a chunk that is not in use. Its readers do not mind. One whose gate is taken is about to be used,
-// or closed. Without the gate the next to open it could find it locked.
+// closeIdle closes a chunk that is not in use. Its readers are unaffected. It skips a chunk whose gate is held, which is
+// about to be used or closed. It needs the gate, or the next open could find the index locked.
 func (c *chunk) closeIdle() {
 	if c.gate.tryEnter() {
 		defer c.gate.leave()

@@ -18,7 +18,7 @@ type Batch struct {
 
 	Epoch      int32 // leader epoch of all the records, or -1
 	LastStable int64
-	Border     bool // a segment of the log ends at To, so a chunk may
+	Border     bool // a log segment ends at To, so the chunk may end too
 	Backlog    bool // it is a large batch, and more of them follow at once
 
 	// Omitted covers records of [From, To) that the caller could not read within its memory budget. Searches that they
@@ -35,7 +35,7 @@ type Batch struct {
 type Indexed struct {
 	Docs     int
 	Skipped  schema.Skipped
-	Poisoned int // records that could not be made documents at all
+	Poisoned int // records for which no document could be built
 	TooLarge int // records that were omitted because they can never fit into Batch.Memory
 }
 
@@ -77,7 +77,7 @@ func (s *Set) Index(ctx context.Context, b Batch) (Indexed, error) {
 	return done, err
 }
 
-// at is the chunk that goes on at offset: only one can.
+// at returns the only chunk that continues at offset.
 func (s *Set) at(offset int64) *chunk {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -89,7 +89,7 @@ func (s *Set) at(offset int64) *chunk {
 	return nil
 }
 
-// index makes documents of the records and commits them. The caller holds the gate.
+// index builds documents from the records and commits them. The caller holds the gate.
 func (c *chunk) index(ctx context.Context, b Batch) (Indexed, error) {
 	h, err := c.writable(ctx)
 	if err != nil {
@@ -202,8 +202,8 @@ func (c *chunk) retiredLocked() bool {
 	return c.end == openEnd && !c.dropped && c.outdatedLocked()
 }
 
-// roll ends c where it is and puts a new chunk behind it. The caller holds the gate. If the process dies
-// between the two steps, Open takes the base of the new one for the end of c.
+// roll ends c at its current offset and adds a new chunk after it. The caller holds the gate. After a crash between the
+// two steps, Open uses the new chunk's base as the end of c.
 func (s *Set) roll(c *chunk) error {
 	s.mu.Lock()
 	at, end := c.state.Next, c.end
@@ -213,7 +213,7 @@ func (s *Set) roll(c *chunk) error {
 		return errors.Join(err, removeAll(next))
 	}
 	s.opt.AtStep("roll: next made")
-	if at == c.base { // nothing in it
+	if at == c.base { // the chunk is empty
 		s.replace(c, next)
 		return s.discard(c)
 	}
@@ -224,11 +224,11 @@ func (s *Set) roll(c *chunk) error {
 	return nil
 }
 
-// replace puts others in the place of c in the row, if it is there.
+// replace replaces c in the list with others, if c is there.
 func (s *Set) replace(c *chunk, others ...*chunk) (done bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	var row []*chunk // a new one: views and callers may walk the old
+	var row []*chunk // a new slice, because views and callers may be reading the old one
 	for _, r := range s.row {
 		if r == c {
 			row, done = append(row, others...), true

@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 )
 
-// PieceBytes is how much of a file Read gives at once.
+// PieceBytes is how much of a file Read returns at once.
 const PieceBytes = 1 << 20
 
 // Piece is up to PieceBytes of a sealed chunk's file, starting at At. The file is identified by its content as well as
@@ -34,8 +34,8 @@ func (s *Set) Offer(offset int64) ([]byte, error) {
 	return m.marshal()
 }
 
-// Read reads a piece. The chunk stays as long as that takes, as it does for a query. Between two pieces it may go, or be
-// written to: then there is nothing to read.
+// Read reads a piece, and holds a reference to the chunk meanwhile. If the chunk was dropped or modified since the last
+// piece, there is nothing to read.
 func (s *Set) Read(p Piece) ([]byte, error) {
 	s.mu.Lock()
 	c := s.holdLocked(p)

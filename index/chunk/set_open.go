@@ -58,7 +58,7 @@ func (s *Set) recover(ctx context.Context) error {
 	return nil
 }
 
-// scan reads the directory. start is where the row begins: at the first chunk, readable or not.
+// scan reads the directory. start is the base of the first chunk, even an unreadable one.
 func (s *Set) scan() (found []*chunk, start int64, err error) {
 	entries, err := os.ReadDir(s.opt.Dir)
 	if err != nil {
@@ -100,7 +100,7 @@ func (s *Set) scan() (found []*chunk, start int64, err error) {
 // load reads chunk.json. ours reports whether the directory held a chunk of this set, even an unreadable one.
 func (s *Set) load(dir string, base int64, n int) (c *chunk, ours bool, err error) {
 	if !exists(filepath.Join(dir, manifestName)) && !exists(filepath.Join(dir, indexName)) {
-		return nil, false, os.RemoveAll(dir) // creating it was cut short
+		return nil, false, os.RemoveAll(dir) // its creation was interrupted
 	}
 	m, err := readManifest(dir)
 	if err == nil && m.Base != base {
@@ -127,7 +127,7 @@ func (s *Set) load(dir string, base int64, n int) (c *chunk, ours bool, err erro
 	return c, true, nil
 }
 
-// putAway quarantines a directory that no chunk in memory stands for.
+// putAway quarantines a directory that has no chunk in memory.
 func (s *Set) putAway(dir, how string, cause error) error {
 	s.opt.Logger.Error("chunk of the index quarantined", "dir", dir, "how", how, "err", cause)
 	s.count(func(st *Stats) { st.Quarantined[how]++ })
@@ -135,8 +135,8 @@ func (s *Set) putAway(dir, how string, cause error) error {
 	return err
 }
 
-// pair leaves one chunk for each base: the newest sealed one, or the newest. One that was being built to
-// replace a sealed one is built on.
+// pair keeps one chunk for each base: the newest sealed one, or else the newest. A chunk that was being built to replace
+// a sealed one continues to be built.
 func (s *Set) pair(found []*chunk) (left []*chunk, err error) {
 	slices.SortFunc(found, func(a, b *chunk) int { return cmp.Or(cmp.Compare(a.base, b.base), cmp.Compare(a.n, b.n)) })
 	for _, c := range found {
@@ -148,7 +148,7 @@ func (s *Set) pair(found []*chunk) (left []*chunk, err error) {
 		before := left[last]
 		left[last] = c
 		switch {
-		case c.files != nil: // it replaced all before
+		case c.files != nil: // it replaced all earlier ones
 			err = errors.Join(err, removeAll(before, before.old))
 		case before.files != nil && before.end == c.end:
 			c.old = before
@@ -171,10 +171,10 @@ func removeAll(chunks ...*chunk) (err error) {
 	return err
 }
 
-// line makes a row of found, ascending by base: no gaps, no overlaps, and an open end.
+// line builds the chunk list from found, ascending by base, with no gaps, no overlaps, and an open end.
 func (s *Set) line(found []*chunk, start int64) error {
 	if len(found) > 1 && found[0].files != nil && found[1].files == nil && found[1].base < found[0].end {
-		// A copy that begins before the row did was about to replace its first chunk.
+		// A copy that begins before the first chunk was about to replace that chunk.
 		if err := removeAll(found[1]); err != nil {
 			return err
 		}
@@ -198,7 +198,7 @@ func (s *Set) line(found []*chunk, start int64) error {
 				return err
 			}
 		}
-		if i+1 < len(found) && c.files == nil && c.end > found[i+1].base { // a roll was cut short
+		if i+1 < len(found) && c.files == nil && c.end > found[i+1].base { // a roll was interrupted
 			end := found[i+1].base
 			if err := c.rewrite(func() { c.end = end }); err != nil {
 				return err
@@ -215,7 +215,7 @@ func (s *Set) line(found []*chunk, start int64) error {
 	return s.append(at, openEnd)
 }
 
-// append adds a new chunk to the end of the row.
+// append adds a new chunk to the end of the list.
 func (s *Set) append(base, end int64) error {
 	c := s.newChunk(base, end)
 	if err := c.create(); err != nil {
@@ -237,7 +237,7 @@ func (s *Set) newChunk(base, end int64) *chunk {
 	}
 }
 
-// recover opens an index that was being built, and takes away what a truncation that was cut short left.
+// recover opens an unsealed index, and finishes an interrupted truncation.
 func (c *chunk) recover(ctx context.Context) error {
 	if err := c.gate.enter(ctx); err != nil {
 		return err

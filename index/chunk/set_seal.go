@@ -116,7 +116,7 @@ func (c *chunk) seal(ctx context.Context, known map[string]fileSum) error {
 	c.set.mu.Lock()
 	next, end := c.state.Next, c.end
 	c.set.mu.Unlock()
-	if next != end { // it failed and went back, or a truncation has not been finished
+	if next != end { // the index rolled back after a failure, or a truncation is unfinished
 		return fmt.Errorf("it is at %d, and ends at %d", next, end)
 	}
 	for tries := 0; ; tries++ {
@@ -140,7 +140,7 @@ func (c *chunk) seal(ctx context.Context, known map[string]fileSum) error {
 			return err
 		}
 	}
-	if err := c.flush(ctx, h); err != nil { // Bleve may have merged just now by itself: then the list on disk is older
+	if err := c.flush(ctx, h); err != nil { // Bleve may have just merged on its own, which leaves an older segment list on disk
 		return err
 	}
 	c.set.opt.AtStep("seal: merged")

@@ -19,7 +19,7 @@ type Checkpoint struct {
 	LastStable int64 `json:"last_stable"` // the log's last stable offset when this was indexed
 }
 
-// EpochStart means that the records from From up to the next EpochStart belong to the leader epoch Epoch.
+// EpochStart records that the records from From up to the next EpochStart belong to the leader epoch Epoch.
 type EpochStart struct {
 	Epoch int32 `json:"epoch"`
 	From  int64 `json:"from"`
@@ -29,21 +29,21 @@ type EpochStart struct {
 // consistent after any crash.
 type state struct {
 	Checkpoint
-	Low          int64           `json:"low"`           // documents below it were deleted with the log's start
+	Low          int64           `json:"low"`           // documents below it were deleted by retention
 	MinTimestamp int64           `json:"min_timestamp"` // ms since 1970; above MaxTimestamp if no document has one
 	MaxTimestamp int64           `json:"max_timestamp"`
 	Untimed      bool            `json:"untimed,omitempty"`       // a document has no timestamp
 	EventTimes   schema.TimeSpan `json:"event_times,omitzero"`    // of @timestamp
 	Docs         int64           `json:"docs"`                    // exactly what the index counts
-	Deleted      int64           `json:"deleted"`                 // by compaction: a measure of what space is lost
+	Deleted      int64           `json:"deleted"`                 // documents deleted by compaction, as a measure of wasted space
 	DeletedSince int64           `json:"deleted_since,omitempty"` // when the first document was deleted, in ms
 	InputBytes   int64           `json:"input_bytes"`             // of keys, values and headers
 	Epochs       []EpochStart    `json:"epochs,omitempty"`        // below Next, ascending
 	Omitted      Range           `json:"omitted,omitzero"`        // covers the records that have no document
 	Learned      []schema.Field  `json:"learned,omitempty"`
-	Schemas      schemaid.Uses   `json:"schemas,omitzero"` // by which its records were decoded
+	Schemas      schemaid.Uses   `json:"schemas,omitzero"` // the schemas that its records were decoded with
 
-	// Fields counts all documents that ever were here: scores do not change with a delete.
+	// Fields counts all documents that were ever added, so that deletes do not change scores.
 	Fields map[string]schema.FieldCount `json:"fields,omitempty"`
 }
 
@@ -59,7 +59,7 @@ func (s state) clone() state {
 	return s
 }
 
-// advance notes that a batch was indexed.
+// advance records that a batch was indexed.
 func (s *state) advance(b *Batch) {
 	if n := len(s.Epochs); b.To > b.From && b.Epoch >= 0 && (n == 0 || s.Epochs[n-1].Epoch != b.Epoch) {
 		s.Epochs = append(s.Epochs, EpochStart{b.Epoch, b.From})
@@ -69,7 +69,7 @@ func (s *state) advance(b *Batch) {
 	s.Checkpoint = Checkpoint{Next: b.To, Epoch: b.Epoch, LastStable: b.LastStable}
 }
 
-// cut notes that nothing is left from end on.
+// cut records that everything from end on is deleted.
 func (s *state) cut(end int64) {
 	s.Next, s.Epoch = end, -1
 	s.Omitted = Range{}.Cover(Range{s.Omitted.From, min(s.Omitted.End, end)})
@@ -90,7 +90,7 @@ func (s *state) addTimestamp(ms int64) {
 	}
 }
 
-// encode guards the state by a CRC: Bleve keeps it in a file that has none.
+// encode adds a CRC to the state, because Bleve stores it in a file without checksums.
 func (s state) encode() []byte {
 	raw, err := json.Marshal(s)
 	if err != nil {

@@ -17,8 +17,8 @@ import (
 
 // Info describes a chunk without opening it.
 type Info struct {
-	Base, End  int64 // it knows all of [Base, End)
-	Sealed     bool  // End is as far as it goes: from now on it can only lose documents
+	Base, End  int64 // it covers all of [Base, End)
+	Sealed     bool  // End is final, and the chunk can only lose documents
 	Checkpoint Checkpoint
 	Docs       int64
 	InputBytes int64
@@ -30,17 +30,17 @@ type Info struct {
 	// Max if there are none. Untimed means that at least one document has no timestamp.
 	MinTimestamp, MaxTimestamp int64
 	Untimed                    bool
-	EventTimes                 schema.TimeSpan // the same of @timestamp; mostly unknown in a chunk of an earlier release
+	EventTimes                 schema.TimeSpan // the same range for @timestamp; usually unknown in a chunk of an earlier release
 
-	Fields  map[string]schema.FieldCount // of all documents that ever were here; not to be changed
-	Mapping *schema.Mapping              // what its documents look like, with learned fields
+	Fields  map[string]schema.FieldCount // counts all documents that were ever added; must not be modified
+	Mapping *schema.Mapping              // the layout of its documents, with learned fields
 }
 
-// View is a stable set of chunks. What it lists can be read until Release, whatever happens to the row; only
-// documents that are deleted meanwhile may be gone from a part that is opened after that.
+// View is a stable set of chunks, which stay readable until Release even if the set changes. A part that is opened later
+// may lack documents that were deleted in between.
 type View struct {
 	Parts   []*Part // newest first
-	Missing []Range // below Next, newest first, and within what was asked for
+	Missing []Range // unindexed ranges below Next within the requested range, newest first
 
 	set  *Set
 	once sync.Once
@@ -51,12 +51,12 @@ type Part struct {
 	Info
 
 	chunk  *chunk
-	reader index.IndexReader // of a chunk that is being built, as it was when the view was made
+	reader index.IndexReader // for an unsealed chunk: its snapshot from when the view was made
 
 	remote func(context.Context) *Reader // instead of chunk, for one from tiered storage
 }
 
-// Acquire gives a view of what touches the offsets in [from, end). Parts may hold more than that.
+// Acquire returns a view of the chunks that overlap [from, end). Parts may hold offsets outside that range.
 func (s *Set) Acquire(from, end int64) (*View, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -88,8 +88,8 @@ func (s *Set) Acquire(from, end int64) (*View, error) {
 	return v, nil
 }
 
-// partLocked describes c. If it is being built, that is by a reader of now: the next batch may come before the
-// part is opened.
+// partLocked describes c. For an unsealed chunk it takes a reader now, because the next batch may arrive before the part
+// is opened.
 func (c *chunk) partLocked() *Part {
 	p := &Part{chunk: c}
 	st := c.state
@@ -107,8 +107,8 @@ func (c *chunk) partLocked() *Part {
 	return p
 }
 
-// mappingLocked returns the mapping of c with learned fields. Views share it until the next garbage collection: it takes
-// long to make, and too much memory to keep for each chunk.
+// mappingLocked returns the mapping of c with learned fields. Views share it until the next garbage collection: it is
+// slow to build, and too large to keep for each chunk.
 func (c *chunk) mappingLocked(learned []schema.Field) *schema.Mapping {
 	m := c.viewed.Value()
 	if m == nil || !slices.Equal(m.Learned(), learned) {
@@ -132,7 +132,7 @@ func (p *Part) describe(st state, mapping *schema.Mapping, end int64, sealed boo
 	}
 }
 
-// decodeLocked is decodeState for views: there are many between two batches.
+// decodeLocked is a cached decodeState, because there are many views between two batches.
 func (c *chunk) decodeLocked(raw []byte) (state, error) {
 	if c.seen == nil || !bytes.Equal(raw, c.seen.raw) {
 		st, err := decodeState(raw)
@@ -144,7 +144,7 @@ func (c *chunk) decodeLocked(raw []byte) (state, error) {
 	return c.seen.state, nil
 }
 
-// decoded is a state and what it was read from. Views share it, so it is not changed.
+// decoded is a state and its encoded form. Views share it, so it is immutable.
 type decoded struct {
 	raw   []byte
 	state state
@@ -153,7 +153,7 @@ type decoded struct {
 // Reader reads a chunk as it was at one moment.
 type Reader struct {
 	index.IndexReader
-	Numbers *inverted.Budget // has room for numbers of its segments
+	Numbers *inverted.Budget // the budget for caching the numbers of its segments
 }
 
 // Open returns a reader, which the caller must close. Do not call Open after Release. It may have to open the chunk
@@ -164,7 +164,7 @@ func (p *Part) Open(ctx context.Context) (*Reader, error) {
 		return p.remote(ctx), nil
 	}
 	if p.reader != nil {
-		p.reader.(*scorch.IndexSnapshot).AddRef() // Close takes it back
+		p.reader.(*scorch.IndexSnapshot).AddRef() // Close releases it
 		return &Reader{p.reader, p.chunk.set.opt.Pool.numbers}, nil
 	}
 	r, err := p.chunk.read(ctx)
@@ -177,8 +177,8 @@ func (p *Part) Open(ctx context.Context) (*Reader, error) {
 	return r, nil
 }
 
-// reaches makes Info describe r, which may have batches that came after the view was made. It closes r again if it has
-// less than the part promises: the index failed, and went back to what was on disk.
+// reaches updates Info to describe r, which may include batches added after the view was made. If r has less than the
+// part promised, because the index failed and rolled back, it closes r.
 func (p *Part) reaches(r index.IndexReader) error {
 	found, err := contentOf(r, decodeState)
 	if err == nil && (found.none || found.state.Next < p.End) {
@@ -194,7 +194,7 @@ func (p *Part) reaches(r index.IndexReader) error {
 	return nil
 }
 
-// Release gives the chunks back. Readers that are still open stay good.
+// Release releases the chunks. Readers that are still open stay valid.
 func (v *View) Release() {
 	v.once.Do(func() {
 		for _, p := range v.Parts {

@@ -10,7 +10,8 @@ const enoughToWrite = 500
 const pausedWrites, promptWrites = 8, 3
 
 // writePause holds back Bleve's persister after each write, so that small batches share a file. Each file costs several
-// syncs and a merge. Bleve's own pause does not serve: the merger ends it, and a caller that waits for the disk cannot.
+// syncs and a merge. Bleve's own pause is unsuitable, because the merger can end it and a caller that waits for the disk
+// cannot.
 type writePause struct {
 	length time.Duration
 	ended  chan struct{} // holds a token if the current or the next pause is to end at once

@@ -5,38 +5,37 @@ import (
 	"time"
 )
 
-// Agg is one aggregation. The types here and in agg_more.go are all there are. Type is Elasticsearch's name for it, as
-// it stands in the request.
+// Agg is one aggregation. This file and agg_more.go define all its types. Type returns its Elasticsearch name.
 type Agg interface {
 	isAgg()
 	Type() string
 }
 
-// NamedAgg is an aggregation under the client's name for it, with those inside it, in the client's order.
-// Only bucket aggregations have any.
+// NamedAgg is an aggregation with its name and its sub-aggregations, in the request's order. Only bucket aggregations
+// have sub-aggregations.
 type NamedAgg struct {
 	Name string
 	Agg  Agg
 	Aggs []NamedAgg
-	Meta json.RawMessage // to be shown with the result as it came; nil: none
+	Meta json.RawMessage // returned unchanged with the result; nil if there is none
 }
 
 type (
-	// TermsAgg is a bucket per term, the Size first by Order.
+	// TermsAgg has a bucket for each term, and returns the first Size by Order.
 	TermsAgg struct {
 		Field             string
 		Size              int
-		ShardSize         int // terms asked of each part; 0: not given
+		ShardSize         int // terms requested from each part; 0 if not given
 		MinDocCount       int
-		Order             []BucketOrder // never empty; holds _key, so that it decides between any two
-		Missing           Value         // the term of records without the field; None: they are in no bucket
+		Order             []BucketOrder // never empty; includes _key, so the order is total
+		Missing           Value         // the term for records without the field; with None they are in no bucket
 		Format            string
 		ShowDocCountError bool        // show_term_doc_count_error
 		Include, Exclude  *TermFilter // nil: not given
 		MaxDocCount       int         // of rare_terms; 0 in a terms aggregation
 	}
 
-	// DateHistogramAgg is a bucket per interval of time: one of Calendar and Fixed is set.
+	// DateHistogramAgg has a bucket for each time interval. Exactly one of Calendar and Fixed is set.
 	DateHistogramAgg struct {
 		Field          string
 		Calendar       CalendarUnit
@@ -52,7 +51,7 @@ type (
 		Order          []BucketOrder // as in TermsAgg
 	}
 
-	// HistogramAgg is a bucket per interval of numbers.
+	// HistogramAgg has a bucket for each numeric interval.
 	HistogramAgg struct {
 		Field            string
 		Interval, Offset float64 // Interval > 0
@@ -65,7 +64,7 @@ type (
 		Order            []BucketOrder // as in TermsAgg
 	}
 
-	// RangeAgg is a bucket per range of numbers, [From, To).
+	// RangeAgg has a bucket for each numeric range [From, To).
 	RangeAgg struct {
 		Field   string
 		Ranges  []NumberRange // in the client's order
@@ -74,7 +73,7 @@ type (
 		Format  string
 	}
 
-	// DateRangeAgg is a bucket per range of time, [From, To).
+	// DateRangeAgg has a bucket for each time range [From, To).
 	DateRangeAgg struct {
 		Field    string
 		Ranges   []MillisRange // in the client's order
@@ -84,21 +83,21 @@ type (
 		Missing  Value
 	}
 
-	// FilterAgg is one bucket: the records that match.
+	// FilterAgg has one bucket with the matching records.
 	FilterAgg struct {
 		Query   Query
 		Missing bool // it was written as a missing aggregation
 	}
 
-	// FiltersAgg is a bucket per filter.
+	// FiltersAgg has a bucket for each filter.
 	FiltersAgg struct {
 		Filters  []NamedFilter // in the client's order
-		Keyed    bool          // false: the client gave a list without names, or asked for one
-		Other    bool          // one more bucket for what no filter matches
+		Keyed    bool          // false if the client gave a list without names, or requested a list
+		Other    bool          // adds a bucket for records that match no filter
 		OtherKey string
 	}
 
-	// MetricAgg is one figure over a field, or Stats: all of them.
+	// MetricAgg computes one metric over a field, or with Stats all of them.
 	MetricAgg struct {
 		Op      MetricOp
 		Field   string
@@ -110,7 +109,7 @@ type (
 	// CardinalityAgg estimates the number of different values.
 	CardinalityAgg struct {
 		Field              string
-		PrecisionThreshold int // up to here nearly exact; default 3,000, at most 40,000
+		PrecisionThreshold int // counts up to this are nearly exact; default 3,000, at most 40,000
 		Missing            Value
 	}
 
@@ -140,8 +139,8 @@ const (
 	ExtendedStats MetricOp = "extended_stats"
 )
 
-// ExtendedFigures are the figures that ExtendedStats has beside those of Stats, in the order of a response. Those
-// that start with std_upper or std_lower are its std_deviation_bounds.
+// ExtendedFigures are the values that ExtendedStats adds to Stats, in response order. Those that start with std_upper or
+// std_lower form its std_deviation_bounds.
 var ExtendedFigures = []string{
 	"sum_of_squares", "variance", "variance_population", "variance_sampling", "std_deviation", "std_deviation_population",
 	"std_deviation_sampling", "std_upper", "std_lower", "std_upper_population", "std_lower_population",
@@ -164,7 +163,7 @@ const (
 // BucketOrder orders buckets by _count, by _key, or by a metric inside them.
 type BucketOrder struct {
 	Path   []string // ["_count"], ["_key"], or the names of aggregations inside, outermost first
-	Metric string   // which figure of the last of them: min, avg, 95.0, …; empty: its only one
+	Metric string   // which value of the last aggregation: min, avg, 95.0, …; empty for its only one
 	Desc   bool
 }
 

@@ -8,8 +8,8 @@ import (
 
 // Aggregations that return records, page through buckets, or compute from other aggregations.
 type (
-	// TopHitsAgg is the first hits of a bucket. Of Search, only the page, the sort order and what hits show are set.
-	// For top_metrics, Search.DocvalueFields are the metrics.
+	// TopHitsAgg returns the first hits of a bucket. Only the page, the sort order and the display options of Search are
+	// set. For top_metrics, Search.DocvalueFields are the metrics.
 	TopHitsAgg struct {
 		Search  *Search
 		Metrics bool // it is top_metrics
@@ -35,14 +35,14 @@ type (
 	AutoDateHistogramAgg struct {
 		Field    string
 		Buckets  int
-		Minimum  string // the least unit: one of AutoUnits
+		Minimum  string // the smallest unit: one of AutoUnits
 		TimeZone *time.Location
 		Format   string
 		Missing  Value
 	}
 
 	// PipelineAgg computes from the results of other aggregations. One that IsParent adds a value to each bucket of the
-	// histogram that it is in. Any other summarizes the buckets of the aggregation Path[0] beside it.
+	// histogram that it is in. Any other summarizes the buckets of the aggregation Path[0] next to it.
 	PipelineAgg struct {
 		Op     PipelineOp
 		Path   []string // names of aggregations, outermost first; the last may be _count or _key

@@ -13,10 +13,10 @@ import (
 // DefaultDateFormat is used to parse and format dates if the client specifies no format.
 const DefaultDateFormat = "strict_date_optional_time||epoch_millis"
 
-// Dates reads the bounds of a range over a date field: the records wanted are those within [low, high], in
-// milliseconds since 1970. An open end is the least or greatest int64; low > high means none.
+// Dates parses the bounds of a range over a date field into [low, high], in Unix milliseconds. An open end is the
+// smallest or largest int64, and low > high matches nothing.
 //
-// As in Elasticsearch, GT and LTE mean the end of what a bound names: "lte 2026-01-01||/M" is the last
+// As in Elasticsearch, GT and LTE use the end of the period that a bound names: "lte 2026-01-01||/M" is the last
 // millisecond of January, and so is "lte 2026-01".
 func (r Range) Dates(now time.Time) (low, high int64, err error) {
 	low, high = math.MinInt64, math.MaxInt64
@@ -37,7 +37,8 @@ func (r Range) Dates(now time.Time) (low, high int64, err error) {
 	return low, high, err
 }
 
-// DateSpan reads all that a date names, as [low, high] in milliseconds since 1970: 2026-01-31 is that day.
+// DateSpan returns the whole period that a date names, as [low, high] in Unix milliseconds. 2026-01-31 is that whole
+// day.
 func DateSpan(v Value, now time.Time) (low, high int64, err error) {
 	low, err = ParseDate(v, "", "", false, now)
 	if err == nil {
@@ -46,9 +47,8 @@ func DateSpan(v Value, now time.Time) (low, high int64, err error) {
 	return low, high, err
 }
 
-// ParseDate reads a date or date math as milliseconds since 1970. The format is empty or one that the
-// parsers let into a tree, and so is the zone. up asks for the end instead of the beginning of what the date
-// names.
+// ParseDate parses a date or date math into Unix milliseconds. format and zone must be empty or have been validated by
+// the parser. With up, it returns the end of the named period instead of its start.
 func ParseDate(v Value, format, zone string, up bool, now time.Time) (int64, error) {
 	location, ok := Zone(zone)
 	if !ok {
@@ -64,7 +64,7 @@ func ParseDate(v Value, format, zone string, up bool, now time.Time) (int64, err
 	return t.UnixMilli(), nil
 }
 
-// Zone is the time zone by that name: empty for UTC, an offset like +01:00, or a name like Europe/Berlin.
+// Zone returns the time zone for a name: empty for UTC, an offset like +01:00, or a name like Europe/Berlin.
 func Zone(name string) (*time.Location, bool) {
 	switch {
 	case name == "" || strings.EqualFold(name, "utc") || strings.EqualFold(name, "z"):
@@ -139,7 +139,7 @@ func dateSteps(text, steps string, t time.Time, up bool) (time.Time, error) {
 func leadingNumber(s string) (n int, rest string, given bool) {
 	i := 0
 	for ; i < len(s) && s[i] >= '0' && s[i] <= '9'; i++ {
-		n = min(n*10+int(s[i]-'0'), math.MaxInt32) // far over every limit already
+		n = min(n*10+int(s[i]-'0'), math.MaxInt32) // already far above every limit
 	}
 	if i == 0 {
 		return 1, s, false
@@ -165,13 +165,13 @@ func addDate(t time.Time, unit byte, n int) time.Time {
 	return addSeconds(t, 3600*n)
 }
 
-// addSeconds reaches beyond the 292 years of a time.Duration.
+// addSeconds works beyond the 292 years of a time.Duration.
 func addSeconds(t time.Time, n int) time.Time {
 	return time.Unix(t.Unix()+int64(n), int64(t.Nanosecond())).In(t.Location())
 }
 
-// addMonths keeps the day where the month has it and else takes the month's last: January 31 plus one month
-// is February 28, where AddDate would go on to March 3.
+// addMonths keeps the day where the month has it and else takes the month's last: January 31 plus one month is February
+// 28, whereas AddDate would give March 3.
 func addMonths(t time.Time, n int) time.Time {
 	last := time.Date(t.Year(), t.Month()+time.Month(n)+1, 0, 0, 0, 0, 0, time.UTC)
 	return onDay(t, last.Year(), last.Month(), min(t.Day(), last.Day()))

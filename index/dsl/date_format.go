@@ -8,8 +8,8 @@ import (
 	"github.com/chronik-stream/chronik/index/internal/localtime"
 )
 
-// A date format is one or more of these, joined by ||. Dates are read by the first that fits and shown by
-// the first:
+// A date format is one or more of these, joined by ||. A date is parsed by the first one that fits, and formatted by the
+// first one:
 //
 //	strict_date_optional_time  2026, 2026-01, 2026-01-31, 2026-01-31T10:20:30.123Z; …_nanos is the same, as dates have ms here.
 //	                           A blank instead of the T is taken too
@@ -17,7 +17,8 @@ import (
 //	epoch_millis epoch_second  numbers, perhaps with a fraction
 //	yyyy-MM-dd HH:mm:ss        patterns of the letters in datePatternLetters
 type dateFormat interface {
-	// parse gives the beginning of what text names, or its end if up: 2026-01 is a month, 10:20 a minute.
+	// parse returns the start of the period that text names, or its end if up is set. 2026-01 is a month, and 10:20 a
+	// minute.
 	parse(text string, zone *time.Location, up bool) (time.Time, bool)
 	format(t time.Time) string
 }
@@ -63,7 +64,7 @@ func parseDateFormat(text string) ([]dateFormat, bool) {
 	return formats, true
 }
 
-// FormatDate shows a date, in milliseconds since 1970, by a format that the parsers let into a tree.
+// FormatDate formats Unix milliseconds with a format that the parser has validated.
 func FormatDate(millis int64, format string, zone *time.Location) string {
 	formats, ok := parseDateFormat(format)
 	if !ok {
@@ -110,7 +111,7 @@ func (p *parser) timeZone(o option) string {
 
 func (isoFormat) format(t time.Time) string { return t.Format(isoMillis) }
 
-// parse takes year-month-dayThour:minute:second.fraction and an offset, ending wherever a part does.
+// parse accepts year-month-dayThour:minute:second.fraction and an offset, and may stop after any part.
 func (f isoFormat) parse(text string, zone *time.Location, up bool) (time.Time, bool) {
 	c := dateCursor{rest: text, lax: f.lax}
 	d, finest := wholeDate, yearPart
@@ -152,7 +153,7 @@ func (c *dateCursor) clock(d *dateParts) (finest int) {
 // dateParts is a date that is being read.
 type dateParts struct{ year, month, day, hour, minute, second, nanos int }
 
-// wholeDate is a date of which nothing is known.
+// wholeDate holds the default for each part of a date.
 var wholeDate = dateParts{1970, 1, 1, 0, 0, 0, 0}
 
 // in returns the start of a date whose parts are known down to finest, or its end if up is set. It rejects dates that
@@ -192,7 +193,7 @@ func (d *dateParts) fill(finest int) {
 	}
 }
 
-// dateCursor reads the parts of a date; the first that does not fit fails it.
+// dateCursor reads the parts of a date, and fails at the first one that does not fit.
 type dateCursor struct {
 	rest   string
 	lax    bool
@@ -217,7 +218,7 @@ func (c *dateCursor) digits(most int) string {
 	return digits
 }
 
-// number has exactly that many digits, or up to so many if lax.
+// number reads exactly width digits, or up to width if lax.
 func (c *dateCursor) number(width int) int {
 	digits := c.digits(width)
 	n, err := strconv.Atoi(digits)

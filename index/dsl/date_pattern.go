@@ -5,13 +5,14 @@ import (
 	"time"
 )
 
-// datePatternLetters are what a pattern may be made of, beside other characters and 'quoted' single letters.
+// datePatternLetters are the supported pattern letters. A pattern may also contain other characters and 'quoted' single
+// letters.
 const datePatternLetters = "yyyy uuuu yy MM M dd d HH hh h mm ss SSS a EEE EEEE MMM MMMM XXX XX Z"
 
-// datePattern is a pattern of Java's letters as a layout of Go's.
+// datePattern is a Java date pattern, translated to a Go layout.
 type datePattern struct {
 	layout string
-	names  [6]bool // of year … second: in the pattern
+	names  [6]bool // which parts, from year to second, the pattern has
 	zoned  bool
 }
 
@@ -73,7 +74,7 @@ func parseDatePattern(pattern string) (datePattern, bool) {
 	return d, d.names[yearPart] || d.names[hourPart] || d.names[monthPart] || d.names[dayPart]
 }
 
-// leadingRun is the same letter over and over, or one other character.
+// leadingRun returns the leading run of one letter, or one other character.
 func leadingRun(s string) string {
 	n := 1
 	for isLetter(s[0]) && n < len(s) && s[n] == s[0] {

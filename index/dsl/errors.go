@@ -8,14 +8,14 @@ import (
 // The types of an Error, as Elasticsearch names them. All result in status 400.
 const (
 	ParsingException = "parsing_exception"          // a clause or option is unknown or malformed
-	IllegalArgument  = "illegal_argument_exception" // it is understood, and not allowed
-	TooManyClauses   = "too_many_clauses"           // a limit on the number of clauses is passed
+	IllegalArgument  = "illegal_argument_exception" // valid syntax, but not allowed
+	TooManyClauses   = "too_many_clauses"           // a limit on the number of clauses is exceeded
 )
 
 // Error explains why a request is rejected, in the client's terms.
 type Error struct {
 	Type, Reason string
-	Line, Col    int // where in the JSON, from 1; 0: nowhere
+	Line, Col    int // the position in the JSON, from 1; 0 if there is none
 }
 
 func (e *Error) Error() string {

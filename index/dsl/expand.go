@@ -4,9 +4,9 @@ import "strings"
 
 func isPattern(field string) bool { return strings.Contains(field, "*") }
 
-// ExpandFields replaces each leaf whose Field is a pattern by the same leaf over the fields that fields names
-// for it: a DisMax, or MatchNone where there are none. For AllFields that should be the fields to search by
-// default. The result has no patterns left; q itself stays as it is.
+// ExpandFields replaces each leaf whose Field is a pattern with a DisMax of the same leaf over the matching fields, or
+// with MatchNone if there are none. For AllFields, fields should return the default search fields. The result has no
+// patterns, and q is not modified.
 func ExpandFields(q Query, fields func(pattern string) []string) Query {
 	e := expander{fields: fields}
 	return e.query(q)
@@ -44,8 +44,7 @@ func (e expander) queries(queries []Query) []Query {
 	return expanded
 }
 
-// disMax puts the fields of a pattern beside the other queries: one more level would be scored without
-// TieBreaker.
+// disMax adds the fields of a pattern to the other queries, because a nested DisMax would be scored without TieBreaker.
 func (e expander) disMax(q DisMax) Query {
 	var flat []Query
 	for _, inner := range q.Queries {
@@ -74,7 +73,7 @@ func bestOf(queries []Query, tie float64) Query {
 	return DisMax{Queries: queries, TieBreaker: tie}
 }
 
-// leaf is q once per field that its pattern means, or q alone.
+// leaf returns one copy of q for each field that its pattern matches, or q alone.
 func (e expander) leaf(q Query) []Query {
 	leaf, is := withPattern(q)
 	if !is {

@@ -9,11 +9,11 @@ import (
 )
 
 const (
-	maxJSONDepth  = 200     // far above what the other limits allow, far below what hurts a stack
-	maxJSONValues = 200_000 // of one body: three bytes of "[],[],…" cost a hundred in memory
+	maxJSONDepth  = 200     // far above what the other limits allow, and safe for the stack
+	maxJSONValues = 200_000 // in one body; three bytes of "[],[],…" take a hundred in memory
 )
 
-// node is a JSON value that knows where it stands.
+// node is a JSON value with its position.
 type node struct {
 	at, end int  // byte offsets in the body, end being set for { and [ only
 	kind    byte // { [ " 0 (a number) t (true or false) n (null)

@@ -32,8 +32,8 @@ func (q Match) onField(name string) Leaf             { q.Field = name; return q 
 func (q MatchPhrase) onField(name string) Leaf       { q.Field = name; return q }
 func (q MatchPhrasePrefix) onField(name string) Leaf { q.Field = name; return q }
 
-// withPattern reports whether q is a leaf whose field is a pattern. Term and Terms take theirs as it is written,
-// as in Elasticsearch.
+// withPattern reports whether q is a leaf whose field is a pattern. Term and Terms take their field literally, as in
+// Elasticsearch.
 func withPattern(q Query) (leaf Leaf, is bool) {
 	switch q.(type) {
 	case Term, Terms:

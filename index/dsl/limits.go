@@ -2,7 +2,7 @@ package dsl
 
 import "time"
 
-// Limits bounds what a request may ask for. An error names the one that was passed by the setting's name.
+// Limits bounds a request. An error names the setting that was exceeded.
 type Limits struct {
 	MaxResultWindow int // search.max.result.window: from + size
 	MaxBoolDepth    int // search.max.bool.depth: clauses inside clauses
@@ -22,7 +22,7 @@ type Limits struct {
 	WaitTimeout, MaxWaitTimeout time.Duration // search.wait.timeout, search.max.wait.timeout
 }
 
-// DefaultLimits are the documented ones.
+// DefaultLimits returns the documented defaults.
 func DefaultLimits() Limits {
 	return Limits{
 		MaxResultWindow: 10_000,

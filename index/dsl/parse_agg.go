@@ -5,7 +5,8 @@ import (
 	"strings"
 )
 
-// aggKinds are the aggregations that a client may write. An init fills it, as filters lead to queries.
+// aggKinds lists the supported aggregations. An init function fills it, to avoid an initialization cycle through
+// filters.
 var aggKinds map[string]func(*parser, string, node) Agg
 
 func init() {
@@ -100,7 +101,7 @@ func (p *parser) namedAgg(named option, depth int) NamedAgg {
 	return agg
 }
 
-// raw is the JSON of an object as it stands in the body, which stays the caller's.
+// raw returns the JSON of an object as it appears in the body, which the caller owns.
 func (p *parser) raw(o option) []byte {
 	if o.kind != '{' {
 		p.bad(o, "must be an object, found [%s]", o.describe())
@@ -158,7 +159,7 @@ func (p *parser) needsField(kind string, n node, field string) {
 	}
 }
 
-const maxPrecisionThreshold = 40_000 // as in Elasticsearch, which takes more for the same
+const maxPrecisionThreshold = 40_000 // as in Elasticsearch, which treats larger values as this one
 
 func (p *parser) cardinality(kind string, n node) Agg {
 	a := CardinalityAgg{PrecisionThreshold: 3000}
@@ -167,7 +168,7 @@ func (p *parser) cardinality(kind string, n node) Agg {
 		case "precision_threshold":
 			a.PrecisionThreshold = min(p.integer(o, 0, 1<<40), maxPrecisionThreshold)
 		case "rehash":
-			p.boolean(o) // how, not what
+			p.boolean(o) // an execution hint that affects no result
 		case "execution_hint":
 			p.string(o)
 		default:

@@ -28,7 +28,7 @@ func (p *parser) termsAgg(kind string, n node) Agg {
 			a.ShowDocCountError = p.boolean(o)
 		case "shard_min_doc_count":
 			p.only(o, "0", "1")
-		case "execution_hint": // how, not what
+		case "execution_hint": // an execution hint that affects no result
 			p.oneOf(o, "map", "global_ordinals")
 		case "collect_mode":
 			p.oneOf(o, "depth_first", "breadth_first")
@@ -199,7 +199,7 @@ func (p *parser) millisBounds(given *option, format string, zone *time.Location)
 	return b
 }
 
-// millis reads the start of what a date names. Null is none. A number is milliseconds in any format.
+// millis returns the start of the period that a date names, or nil for null. A number is milliseconds in any format.
 func (p *parser) millis(o option, format string, zone *time.Location) *int64 {
 	if o.kind == 'n' {
 		return nil
@@ -421,7 +421,7 @@ func (p *parser) compression(digest option, compression float64) float64 {
 				p.fail(o.at, IllegalArgument, "[tdigest] compression must be between 10 and 1000, found [%s]", o.text)
 			}
 		case "execution_hint":
-			p.oneOf(o, "default", "high_accuracy") // how, not what
+			p.oneOf(o, "default", "high_accuracy") // an execution hint that affects no result
 		default:
 			p.unknown(o)
 		}

@@ -76,7 +76,7 @@ func (p *parser) fieldFormat(item option) FieldFormat {
 		switch {
 		case o.name == "field":
 			f.Field = p.string(o)
-		case o.name == "format" && o.text == "use_field_mapping": // what holds without one
+		case o.name == "format" && o.text == "use_field_mapping": // the default format
 		case o.name == "format":
 			f.Format = p.dateFormat(o)
 		case o.name == "include_unmapped" && item.name == "fields":
@@ -201,7 +201,7 @@ func (p *parser) offsetText(o option) []PartitionOffset {
 	return all
 }
 
-// offset appends one of them; seen has those before it, with no offset.
+// offset appends one partition offset. seen holds the earlier partitions, without their offsets.
 func (p *parser) offset(all []PartitionOffset, seen map[PartitionOffset]bool, o option, topic, partition, offset string) []PartitionOffset {
 	id, ok := ParseID(partition + "-" + offset)
 	if !ok {

@@ -56,7 +56,7 @@ func multiOptions(values url.Values, limits Limits) (Options, error) {
 	return u.s.Options, nil
 }
 
-// parsePair reads one search. Lines of an error count from its header.
+// parsePair reads one search. Line numbers in an error start at its header.
 func parsePair(header, body []byte, shared Options, limits Limits, now time.Time) (*Search, *Error) {
 	h := &parser{body: header, limits: limits, now: now}
 	for _, o := range h.read("header", header) {
@@ -80,7 +80,7 @@ func parsePair(header, body []byte, shared Options, limits Limits, now time.Time
 	return s, nil
 }
 
-// below moves an error that many lines down.
+// below shifts the line number of an error.
 func (e *Error) below(lines int) *Error {
 	if e.Line > 0 {
 		e.Line += lines

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// orders reads {"_count": "desc"}, or a list of such. Paths are in one piece until resolveOrder has seen the
-// aggregations inside.
+// orders parses {"_count": "desc"}, or a list of such objects. Paths stay unsplit until resolveOrder has seen the
+// sub-aggregations.
 func (p *parser) orders(o option) []BucketOrder {
 	var orders []BucketOrder
 	for _, item := range p.listOrOne(o) {
@@ -20,7 +20,7 @@ func (p *parser) orders(o option) []BucketOrder {
 	return orders
 }
 
-// total is orders, or standard where there are none, made to decide between any two buckets.
+// total returns orders, or standard if there are none, extended to a total order.
 func total(orders []BucketOrder, standard BucketOrder) []BucketOrder {
 	if len(orders) == 0 {
 		orders = []BucketOrder{standard}
@@ -49,8 +49,8 @@ func (n NamedAgg) Orders() []BucketOrder {
 	return nil
 }
 
-// resolveOrder follows a path like errors>latency.max or latency[95.0] to a figure: through single buckets, to
-// an aggregation that has it. A name may have points itself, so that the longest one that exists is meant.
+// resolveOrder resolves a path like errors>latency.max or latency[95.0] through single-bucket aggregations to a metric.
+// A name may itself contain dots, so the longest existing name wins.
 func (p *parser) resolveOrder(named option, order *BucketOrder, inside []NamedAgg) {
 	text := order.Path[0]
 	if text == "_count" || text == "_key" {

@@ -16,7 +16,7 @@ func (p *parser) pipeline(kind string, n node) Agg {
 		switch {
 		case o.name == "buckets_path":
 			if paths := p.listOrOne(o); len(paths) == 1 {
-				a.Path = []string{p.string(paths[0])} // in one piece until resolvePipelines has seen its neighbors
+				a.Path = []string{p.string(paths[0])} // unsplit until resolvePipelines has seen its siblings
 			}
 		case o.name == "format":
 			a.Format = p.valueFormat(o)
@@ -102,7 +102,7 @@ func isHistogram(a Agg) bool {
 	return false
 }
 
-// resolve splits the path, and returns why it leads to no figure, if it does not.
+// resolve splits the path. If it leads to no metric, it returns the reason.
 func (a *PipelineAgg) resolve(inside []NamedAgg) (why string) {
 	a.Path = strings.Split(a.Path[0], ">")
 	for i, step := range a.Path {

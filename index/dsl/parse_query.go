@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// ParseQuery reads one clause, as it stands under "query" in a search body: {"term": {"level": "warn"}}.
+// ParseQuery parses one clause, as it appears under "query" in a search body: {"term": {"level": "warn"}}.
 func ParseQuery(body []byte, limits Limits, now time.Time) (Query, error) {
 	n, err := readJSON(body)
 	if err != nil {
@@ -21,7 +21,8 @@ func ParseQuery(body []byte, limits Limits, now time.Time) (Query, error) {
 	return q, nil
 }
 
-// clauses are the queries that a client may write. An init fills it, as compound clauses lead back to it.
+// clauses lists the supported queries. An init function fills it, to avoid an initialization cycle through compound
+// clauses.
 var clauses map[string]func(*parser, string, node) Query
 
 func init() {
@@ -75,7 +76,7 @@ func (p *parser) query(n node) Query {
 	return parse(p, name, clause)
 }
 
-// leaf counts a clause that looks into the index.
+// leaf counts a clause that reads the index.
 func (p *parser) leaf(at int) {
 	p.leaves++
 	if p.leaves > p.limits.MaxClauses {
@@ -83,7 +84,7 @@ func (p *parser) leaf(at int) {
 	}
 }
 
-// enter goes one clause deeper; the caller leaves again.
+// enter increases the clause depth. The caller decreases it again.
 func (p *parser) enter(at int) bool {
 	p.depth++
 	if p.depth > p.limits.MaxBoolDepth {
@@ -94,7 +95,7 @@ func (p *parser) enter(at int) bool {
 
 func (p *parser) leave() { p.depth-- }
 
-// frame collects what every clause may have.
+// frame holds the options that every clause can have.
 type frame struct{ boost float64 }
 
 func newFrame() frame { return frame{boost: 1} }
@@ -130,8 +131,8 @@ func lenient(q Query, is bool) Query {
 	return Lenient{Query: q}
 }
 
-// fieldClause opens {"field": {options}}, where one option out of mains must be there, and its short form
-// {"field": scalar}, which means the first of them.
+// fieldClause parses {"field": {options}}, which must have one of the options mains. In the short form {"field":
+// scalar}, the scalar is the first of them.
 func (p *parser) fieldClause(clause string, n node, mains ...string) (field string, options []option) {
 	if n.kind == '{' && len(n.members) > 1 {
 		p.fail(n.members[1].at, ParsingException, "[%s] query doesn't support multiple fields, found [%s] and [%s]",
@@ -183,7 +184,7 @@ func (p *parser) fuzziness(o option) Fuzziness {
 	return p.allowed(f, o.at, "["+o.clause+"] "+o.name)
 }
 
-// allowed holds a fuzziness to its limit.
+// allowed checks a fuzziness against its limit.
 func (p *parser) allowed(f Fuzziness, at int, what string) Fuzziness {
 	edits := f.Distance
 	if f.Auto {

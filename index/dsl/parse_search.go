@@ -15,7 +15,7 @@ func (p *parser) newSearch() *Search {
 	return &Search{Now: p.now, Query: MatchAll{}, Size: 10, Timeout: p.limits.Timeout, WaitTimeout: p.limits.WaitTimeout}
 }
 
-// read is an object that may be missing altogether.
+// read parses an object that may be absent.
 func (p *parser) read(clause string, body []byte) []option {
 	if len(bytes.TrimSpace(body)) == 0 {
 		return nil
@@ -34,7 +34,7 @@ func (p *parser) searchBody(body []byte) *Search {
 		b.option(o)
 	}
 	if b.stored && !b.source {
-		b.s.Source.Disabled = true // stored_fields stands in for it
+		b.s.Source.Disabled = true // stored_fields replaces it
 	}
 	if b.s.Collapse != "" {
 		b.s.DocvalueFields = append(b.s.DocvalueFields, FieldFormat{Field: b.s.Collapse})
@@ -89,7 +89,7 @@ func (p *parser) checkSearchAfter(s *Search) {
 type bodyReader struct {
 	p              *parser
 	s              *Search
-	source, stored bool // _source, stored_fields are there
+	source, stored bool // the body has _source, stored_fields
 }
 
 func (b *bodyReader) option(o option) {
@@ -132,7 +132,7 @@ func (b *bodyReader) option(o option) {
 	}
 }
 
-// display reads what hits are to show, and leaves the rest to chronik.
+// display parses the options that control what hits show, and passes the others to chronik.
 func (b *bodyReader) display(o option) {
 	p, s := b.p, b.s
 	switch o.name {
@@ -187,7 +187,7 @@ func (p *parser) window(o option) int { return p.integer(o, 0, math.MaxInt32) }
 func (p *parser) trackTotalHits(o option) *int {
 	n := 0
 	switch o.text {
-	case "true", "2147483647": // the number is Elasticsearch's own for it
+	case "true", "2147483647": // Elasticsearch uses this number to mean true
 		n = TrackAll
 	case "false", "-1":
 	default:
@@ -222,7 +222,7 @@ func (p *parser) sorts(o option) []Sort {
 	return sorts
 }
 
-// sortBy is a field's own order: the best score first, everything else ascending.
+// sortBy returns a field's default order: descending for the score, and ascending otherwise.
 func sortBy(field string) Sort { return Sort{Field: field, Desc: field == "_score"} }
 
 func (p *parser) sort(key option) Sort {

@@ -7,7 +7,7 @@ import (
 
 // stringOptions holds the options of query_string and simple_query_string other than the query text.
 type stringOptions struct {
-	slop               int          // of phrases that give none
+	slop               int          // the default slop of phrases
 	fields             []fieldBoost // never empty
 	operator           Operator
 	kind               string  // of multiMatchType
@@ -73,7 +73,7 @@ func (p *parser) queryString(clause string, n node) Query {
 
 func (p *parser) simpleQueryString(clause string, n node) Query {
 	f, o, text := newFrame(), p.stringOptions(), (*option)(nil)
-	o.tie = 1 // the fields of a word add up
+	o.tie = 1 // the scores of a word's fields add up
 	for _, given := range p.options(clause, n) {
 		switch given.name {
 		case "query":
@@ -91,7 +91,7 @@ func (p *parser) simpleQueryString(clause string, n node) Query {
 	return f.around(p.parseSimpleQueryString(text.at, p.text(*text), o))
 }
 
-// stringOption reads what both clauses know.
+// stringOption parses the options that both clauses share.
 func (p *parser) stringOption(f *frame, o *stringOptions, given option) {
 	switch given.name {
 	case "fields":
@@ -112,7 +112,7 @@ func (p *parser) stringOption(f *frame, o *stringOptions, given option) {
 	case "analyze_wildcard":
 		p.boolean(given) // words with wildcards are folded either way, and never split
 	case "fuzzy_max_expansions":
-		p.only(given, "50") // Elasticsearch's default: the client asks for nothing special
+		p.only(given, "50") // only Elasticsearch's default is supported
 	case "fuzzy_transpositions":
 		p.only(given, "true")
 	case "auto_generate_synonyms_phrase_query":
@@ -122,7 +122,7 @@ func (p *parser) stringOption(f *frame, o *stringOptions, given option) {
 	}
 }
 
-// scope is where a part of a query string looks.
+// scope holds the fields that a part of a query string searches.
 type scope struct {
 	fields   []fieldBoost
 	explicit bool // the text names the field
@@ -131,7 +131,7 @@ type scope struct {
 // stringLeaves makes the leaves of both kinds of query string.
 type stringLeaves struct {
 	p  *parser
-	at int // where the text stands in the body
+	at int // the position of the text in the body
 	o  stringOptions
 }
 
@@ -196,7 +196,7 @@ func (l stringLeaves) finish(q Query) Query {
 	return q
 }
 
-// withMinimum asks for that many of the optional clauses, or words, at the top of q.
+// withMinimum requires that many of the optional clauses or words at the top of q.
 func withMinimum(q Query, minimum MinimumShouldMatch) Query {
 	switch q := q.(type) {
 	case Bool:

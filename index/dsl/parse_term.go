@@ -43,7 +43,7 @@ func (p *parser) term(clause string, n node) Query {
 	return f.around(unlessID(field, q.Value.Text, q))
 }
 
-// terms is {"field": [values]}, its options standing beside the field.
+// terms parses {"field": [values]}, whose options are siblings of the field.
 func (p *parser) terms(clause string, n node) Query {
 	f, q := newFrame(), Terms{}
 	p.leaf(n.at)
@@ -170,7 +170,7 @@ func (p *parser) prefix(clause string, n node) Query {
 	return f.around(q)
 }
 
-// wildcard knows its pattern by two names.
+// wildcard accepts its pattern under two names.
 func (p *parser) wildcard(clause string, n node) Query {
 	f, q := newFrame(), Wildcard{}
 	field, options := p.fieldClause(clause, n, "value", "wildcard")
@@ -233,7 +233,7 @@ func (p *parser) fuzzy(clause string, n node) Query {
 		case "prefix_length":
 			q.PrefixLength = p.prefixLength(o)
 		case "max_expansions":
-			p.only(o, "50") // Elasticsearch's default: the client asks for nothing special
+			p.only(o, "50") // only Elasticsearch's default is supported
 		case "transpositions":
 			p.only(o, "true")
 		case "rewrite":
@@ -279,7 +279,7 @@ func (p *parser) ids(clause string, n node) Query {
 	return f.around(idsOf(values))
 }
 
-// unlessID is q, a search for the text in the field, unless that is the field of ids.
+// unlessID returns q, a search for the text in the field, unless the field is _id.
 func unlessID(field, text string, q Query) Query {
 	if field == idField {
 		return idsOf([]Value{{Kind: String, Text: text}})
@@ -297,7 +297,7 @@ func idsOf(values []Value) Query {
 	return q
 }
 
-// ParseID reads a record's id, "partition-offset". One way of writing each is an id: not 00-1, not +1-1.
+// ParseID parses a record's id, "partition-offset". Only the canonical form is valid, so 00-1 and +1-1 are not ids.
 func ParseID(text string) (ID, bool) {
 	partitionText, offsetText, _ := strings.Cut(text, "-")
 	partition, err := strconv.ParseInt(partitionText, 10, 32)

@@ -46,7 +46,7 @@ func (p *parser) matchOption(t *textClause, o option) bool {
 	case "lenient":
 		t.lenient = p.boolean(o)
 	case "max_expansions":
-		p.only(o, "50") // Elasticsearch's default: the client asks for nothing special
+		p.only(o, "50") // only Elasticsearch's default is supported
 	case "fuzzy_transpositions":
 		p.only(o, "true")
 	case "fuzzy_rewrite":
@@ -161,7 +161,7 @@ func tieBreaker(kind string, given float64) float64 {
 	return 0
 }
 
-// on is the clause for one field.
+// on returns the clause for one field.
 func (t textClause) on(field, kind string) Query {
 	m := t.match
 	switch kind {
@@ -187,7 +187,7 @@ func allFields() []fieldBoost { return []fieldBoost{{field: AllFields, boost: 1}
 
 func isAll(fields []fieldBoost) bool { return len(fields) == 1 && fields[0].field == AllFields }
 
-// overFields is the best of one query per field.
+// overFields builds one query for each field, and scores by the best.
 func (p *parser) overFields(at int, fields []fieldBoost, tie float64, on func(field string) Query) Query {
 	queries := make([]Query, len(fields))
 	for i, f := range fields {

@@ -60,7 +60,7 @@ func asArray(n node) node {
 	return node{at: n.at, kind: '[', items: []node{n}}
 }
 
-// collapse reads the field of which hits are to have different values.
+// collapse parses the field by which hits are collapsed.
 func (p *parser) collapse(given option) (field string) {
 	for _, o := range p.options(given.name, given.node) {
 		switch o.name {
@@ -69,7 +69,7 @@ func (p *parser) collapse(given option) (field string) {
 		case "inner_hits":
 			p.unsupported(o, "use a terms aggregation with top_hits")
 		case "max_concurrent_group_searches":
-			p.integer(o, 1, 1<<30) // how, not what
+			p.integer(o, 1, 1<<30) // an execution hint that affects no result
 		default:
 			p.unknown(o)
 		}

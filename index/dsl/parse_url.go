@@ -48,7 +48,7 @@ func ParseCountRequest(values url.Values, body []byte, limits Limits, now time.T
 type urlReader struct {
 	bodyReader
 	q             *option
-	qOptions      []option // that only q has use for
+	qOptions      []option // the options that apply only to q
 	after, before *option
 	timeField     string // that they apply to; empty is the record's timestamp
 }
@@ -72,7 +72,7 @@ func (u *urlReader) read(values url.Values, option func(*urlReader, option)) {
 	u.query()
 	u.times()
 	if u.p.err != nil {
-		u.p.err.Line, u.p.err.Col = 0, 0 // the fault is in no line of the body
+		u.p.err.Line, u.p.err.Col = 0, 0 // the error is not in the body
 	}
 }
 
@@ -109,7 +109,7 @@ func (u *urlReader) searchOption(o option) {
 	}
 }
 
-// countOption reads what a count may have too.
+// countOption parses the parameters that a count also accepts.
 func (u *urlReader) countOption(o option) {
 	p, s := u.p, u.s
 	switch o.name {
@@ -136,7 +136,7 @@ func (u *urlReader) countOption(o option) {
 	}
 }
 
-// present reads ?name as ?name=true for the names that are flags.
+// present treats ?name as ?name=true for the names in flags.
 func present(o option, flags ...string) option {
 	if o.text == "" && slices.Contains(flags, o.name) {
 		o.text = "true"
@@ -267,7 +267,7 @@ func (p *parser) answerOption(to *Options, o option) bool {
 	case "pretty":
 		to.Pretty = p.boolean(o)
 	case "human":
-		p.boolean(o) // no response has values with a second, readable form
+		p.boolean(o) // no response has a separate human-readable form
 	case "error_trace":
 		p.only(o, "false")
 	case "format":
@@ -278,7 +278,7 @@ func (p *parser) answerOption(to *Options, o option) bool {
 	return true
 }
 
-// expandWildcards takes what includes all topics: they are all open, and none is hidden.
+// expandWildcards accepts the values that include all topics, because topics are always open and never hidden.
 func (p *parser) expandWildcards(o option) {
 	states := p.strings(o)
 	for _, state := range states {

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// parser carries what all clauses of one request share. Its first failure sticks: the rest of the parse
-// goes on with zero values, and its result is thrown away.
+// parser holds the state that all clauses of one request share. After its first error, parsing continues with zero
+// values, and the result is discarded.
 type parser struct {
 	reading string // see Search.Reading
 	body    []byte
@@ -20,7 +20,7 @@ type parser struct {
 	leaves, depth, aggs int
 }
 
-// option is a member of the object that a clause consists of.
+// option is a member of a clause's object.
 type option struct {
 	clause, name string
 	node
@@ -68,7 +68,7 @@ func (n node) describe() string {
 
 func (n node) scalar() bool { return n.kind == '"' || n.kind == '0' || n.kind == 't' }
 
-// options are the members of an object, and none of anything else, which fails.
+// options returns the members of an object. Any other value is an error.
 func (p *parser) options(clause string, n node) []option {
 	if n.kind != '{' {
 		p.fail(n.at, ParsingException, "[%s] must be an object, found [%s]", clause, n.describe())
@@ -101,7 +101,7 @@ func (p *parser) string(o option) string {
 	return o.text
 }
 
-// oneOf is a word out of a few, in any case.
+// oneOf accepts one of some words, in any case.
 func (p *parser) oneOf(o option, words ...string) string {
 	text := strings.ToLower(p.string(o))
 	for _, word := range words {
@@ -130,7 +130,7 @@ func (p *parser) number(o option) float64 {
 	return f
 }
 
-// integer is a whole number between low and high.
+// integer parses a whole number between low and high.
 func (p *parser) integer(o option, low, high int) int {
 	n, err := strconv.Atoi(o.text)
 	if (o.kind != '0' && o.kind != '"') || err != nil {
@@ -144,7 +144,7 @@ func (p *parser) integer(o option, low, high int) int {
 	return n
 }
 
-// strings is a list of strings, or one alone, or a list written with commas.
+// strings parses a list of strings, a single string, or a comma-separated string.
 func (p *parser) strings(o option) []string {
 	if o.kind == '"' {
 		return splitList(o.text)
@@ -156,7 +156,7 @@ func (p *parser) strings(o option) []string {
 	return list
 }
 
-// list is an array, each item under the option's name.
+// list parses an array, and gives each item the option's name.
 func (p *parser) list(o option) []option {
 	if o.kind != '[' {
 		p.bad(o, "must be an array, found [%s]", o.describe())
@@ -169,7 +169,7 @@ func (p *parser) list(o option) []option {
 	return items
 }
 
-// listOrOne is an array, or the one thing that would be in it.
+// listOrOne parses an array, or a single value in its place.
 func (p *parser) listOrOne(o option) []option {
 	if o.kind != '[' {
 		return []option{o}

@@ -19,26 +19,26 @@ type (
 	// MatchNone matches nothing.
 	MatchNone struct{}
 
-	// Term matches a value as it is indexed, not analysed. Term, Terms, Match and MatchPhrase on _id become IDs.
+	// Term matches a value as it is indexed, not analyzed. Term, Terms, Match and MatchPhrase on _id become IDs.
 	Term struct {
 		Field           string
 		Value           Value
-		CaseInsensitive bool // ASCII letters only, as Elasticsearch has it
+		CaseInsensitive bool // ASCII letters only, as in Elasticsearch
 	}
 
-	// Terms matches any of its values. At most Limits.MaxTerms, perhaps none; duplicates are possible.
+	// Terms matches any of its values. It has at most Limits.MaxTerms, and may have none or duplicates.
 	Terms struct {
 		Field  string
 		Values []Value
 	}
 
-	// Range matches between its bounds; an absent one has Kind None. At least one is there, and at most one of
-	// GT and GTE and one of LT and LTE. Where the field is a date, Dates reads the bounds.
+	// Range matches between its bounds. An absent bound has Kind None. There is at least one bound, at most one of GT
+	// and GTE, and at most one of LT and LTE. For a date field, use Dates to parse the bounds.
 	Range struct {
 		Field            string
 		GT, GTE, LT, LTE Value
 		Format           string // of the dates; empty: DefaultDateFormat
-		TimeZone         string // of dates without one; empty: UTC. Always one that Zone reads
+		TimeZone         string // for dates without a zone; empty means UTC. Zone always accepts it
 		Folded           bool   // see Prefix
 	}
 
@@ -47,8 +47,8 @@ type (
 		Field, Value    string
 		CaseInsensitive bool
 
-		// Folded asks that the text be folded (lower-cased) as the field's analyzer would: it comes from a
-		// query string, where Error* finds error. In the prefix clause itself text stays as written.
+		// Folded lower-cases the text as the field's analyzer would. It is set for query strings, where Error* finds
+		// error. A prefix clause keeps its text as written.
 		Folded bool
 	}
 
@@ -77,11 +77,11 @@ type (
 	// Exists matches records that have the field.
 	Exists struct{ Field string }
 
-	// IDs matches records by where they are. An id that no record can have is already left out.
+	// IDs matches records by partition and offset. Invalid ids have already been dropped.
 	IDs struct{ Values []ID }
 
-	// Match analyses Text and matches any (Or) or all (And) of its terms; MinimumShouldMatch, if there,
-	// counts the terms and applies to Or. On a field that is not text it is a Term.
+	// Match analyzes Text and matches any (Or) or all (And) of its terms. MinimumShouldMatch, if set, applies to Or. On
+	// a field that is not text, it is the same as Term.
 	Match struct {
 		Field, Text        string
 		Operator           Operator
@@ -94,13 +94,13 @@ type (
 		LastPrefix         bool      // the last term is a prefix: match_bool_prefix
 	}
 
-	// MatchPhrase matches the terms of Text side by side, in order.
+	// MatchPhrase matches the terms of Text at adjacent positions, in order.
 	MatchPhrase struct {
 		Field, Text, Analyzer string
 		ZeroTermsAll          bool
 
-		// LeftOut asks that a text without terms be left out of the clauses around it. It comes from a query string,
-		// where "the AND payment" is a search for payment. In clauses of their own ZeroTermsAll decides.
+		// LeftOut drops a text without terms from the enclosing clause. It is set for query strings, where "the AND
+		// payment" searches for payment. Other clauses use ZeroTermsAll.
 		LeftOut bool
 
 		Slop int // how many positions terms may be moved by; swapping two takes 2
@@ -137,8 +137,7 @@ type (
 		Boost float64
 	}
 
-	// Lenient makes a value below it that does not fit its field's type match nothing, instead of failing
-	// the search.
+	// Lenient makes a value that does not fit its field's type match nothing, instead of failing the search.
 	Lenient struct{ Query Query }
 )
 
@@ -148,7 +147,7 @@ type ID struct {
 	Offset    int64
 }
 
-// AllFields is the pattern that stands for the fields a query without a field looks into.
+// AllFields is the pattern for the default fields of a query that names none.
 const AllFields = "*"
 
 func (MatchAll) isQuery()          {}

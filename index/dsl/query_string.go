@@ -7,10 +7,10 @@ import (
 	"unicode/utf8"
 )
 
-// QueryStringOptions are what a query string leaves open.
+// QueryStringOptions holds the defaults for a query string.
 type QueryStringOptions struct {
-	Fields   []string // where words without a field are looked for, perhaps with ^boost; none: AllFields
-	Operator Operator // joins clauses that nothing joins
+	Fields   []string // the default fields, optionally with ^boost; empty means AllFields
+	Operator Operator // the operator between clauses that have none
 }
 
 // ParseQueryString reads Lucene's classic syntax:
@@ -18,8 +18,8 @@ type QueryStringOptions struct {
 //	error warn  "a phrase"  level:warn  level:(warn OR fatal)  +must -not  NOT a  a AND b  a && b  a || b  !a
 //	size:[1 TO 5}  size:>=10  host:web*  h?st  /regexp?/  eror~  eror~1  word^2.5  (a b)^2  _exists_:host  \*
 //
-// What has no blanks is one word where Lucene would see a part of the syntax: an address with a port, a URL, a time, std::vector
-// and a path, unless it could be a regular expression (typed).
+// Some text without spaces is one word here, although Lucene would parse it as syntax: an address with a port, a URL, a
+// time, std::vector, and a path that cannot be a regular expression. See typed.
 //
 // Like Lucene, it has no precedence among AND, OR and NOT: AND makes both of its neighbors required, NOT prohibits the
 // next clause, and OR changes nothing. So "a AND b OR c" requires a and b, and c only adds to the score; use
@@ -40,10 +40,10 @@ func ParseQueryString(text string, options QueryStringOptions, limits Limits) (Q
 	return q, nil
 }
 
-// queryStringSpecials start no word, and '+' and '-' apart are in none; the escape character excepted.
+// queryStringSpecials cannot start a word unless they are escaped. Only '+' and '-' can occur inside one.
 const queryStringSpecials = " \t\n\r+-!():^[]\"{}~*?/"
 
-// stringParser descends through one query string.
+// stringParser is a recursive descent parser for one query string.
 type stringParser struct {
 	stringLeaves
 	text string
@@ -69,7 +69,7 @@ func (p *parser) parseQueryString(at int, text string, o stringOptions) Query {
 	return s.finish(q)
 }
 
-// escapeQueryString takes every special character literally. AND, OR and NOT stay words of the syntax.
+// escapeQueryString escapes every special character. AND, OR and NOT remain operators.
 func escapeQueryString(text string) string {
 	var b strings.Builder
 	for _, r := range text {
@@ -127,7 +127,7 @@ func (s *stringParser) keyword(words ...string) bool {
 	return false
 }
 
-// conjunction and modifier are what stands before a clause.
+// conjunction and modifier are the operators before a clause.
 type (
 	conjunction uint8
 	modifier    uint8
@@ -202,8 +202,7 @@ func (s *stringParser) modifier() modifier {
 	return m
 }
 
-// clause is a group or a term, perhaps with a field. Words side by side are one clause where nothing
-// joins it to the one before (together).
+// clause parses a group or a term, optionally with a field. With together, adjacent words form one clause.
 func (s *stringParser) clause(in scope, together bool) Query {
 	if field, ok := s.field(in); ok {
 		if field == "_exists_" {
@@ -268,7 +267,7 @@ func (s *stringParser) exists() Query {
 	return Exists{Field: name}
 }
 
-// boosted reads ^2.5 behind q.
+// boosted parses a boost such as ^2.5 after q.
 func (s *stringParser) boosted(q Query) Query {
 	if !s.next('^') {
 		return q
@@ -281,7 +280,7 @@ func (s *stringParser) boosted(q Query) Query {
 	return boosted(q, boost)
 }
 
-// number consumes digits with perhaps a point, which no word may follow.
+// number consumes digits with an optional decimal point. No word may follow directly.
 func (s *stringParser) number() string {
 	rest := s.rest()
 	n := len(rest) - len(strings.TrimLeft(rest, "0123456789."))
@@ -298,7 +297,8 @@ type clauseList struct {
 	occurs  []modifier
 }
 
-// add may change how the clause before counts: AND requires it too, and OR frees it where AND is the default.
+// add appends a clause, and may change the previous one: AND makes it required, and OR makes it optional if AND is the
+// default.
 func (l *clauseList) add(c conjunction, m modifier, q Query, operator Operator) {
 	if last := len(l.occurs) - 1; last >= 0 && l.occurs[last] != prohibited {
 		switch {
@@ -351,7 +351,7 @@ func (l *clauseList) query() Query {
 	return b
 }
 
-// escaped reads what stands behind a backslash: one character, or u and four hex digits.
+// escaped parses what follows a backslash: one character, or u and four hex digits.
 func (s *stringParser) escaped() string {
 	rest := s.rest()
 	if rest == "" {

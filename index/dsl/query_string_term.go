@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// term is a phrase, a range, a regular expression or words, with what may stand behind each.
+// term parses a phrase, a range, a regular expression or words, with any suffix.
 func (s *stringParser) term(in scope, together bool) Query {
 	switch {
 	case typed(s.rest()) != "": // [::1]:80 is not a range
@@ -36,7 +36,7 @@ func (s *stringParser) term(in scope, together bool) Query {
 	return s.boosted(s.words(in, w.text))
 }
 
-// noTerm fails for what stands where a term should.
+// noTerm reports an error for input where a term was expected.
 func (s *stringParser) noTerm(in scope) {
 	switch {
 	case s.rest() == "":
@@ -50,7 +50,7 @@ func (s *stringParser) noTerm(in scope) {
 
 // word is a run of word characters, and of wildcards.
 type word struct {
-	raw     string // as it stands in the text; empty: there is none here
+	raw     string // as written; empty if there is no word here
 	text    string // without escapes
 	pattern string // with escapes for literal '*', '?' and '\' only
 	wild    bool
@@ -93,8 +93,8 @@ func (s *stringParser) word() word {
 	return w
 }
 
-// moreWords appends the plain words that follow, up to one that something is attached to: a field's colon, a
-// boost, a fuzziness, or an operator that needs it as a clause of its own.
+// moreWords appends the following plain words. It stops at a word that is followed by a colon, a boost or a fuzziness,
+// or that an operator needs as its own clause.
 func (s *stringParser) moreWords(text string, in scope) string {
 	var b strings.Builder
 	b.WriteString(text)
@@ -115,7 +115,7 @@ func (s *stringParser) moreWords(text string, in scope) string {
 	}
 }
 
-// attached looks for what binds the word before it. It moves nothing.
+// attached reports whether the next input binds to the previous word. It consumes nothing.
 func (s *stringParser) attached() bool {
 	before := s.pos
 	defer func() { s.pos = before }()
@@ -123,7 +123,7 @@ func (s *stringParser) attached() bool {
 	return s.rest() != "" && (strings.IndexByte(":^~", s.rest()[0]) >= 0 || s.keyword("AND", "OR", "&&", "||"))
 }
 
-// quoted reads up to the closing mark, which is consumed, and takes escapes away.
+// quoted consumes text through the closing mark, and unescapes it.
 func (s *stringParser) quoted(mark byte) string {
 	var b strings.Builder
 	for s.pos < len(s.text) {
@@ -223,7 +223,7 @@ func (s *stringParser) between(in scope, r Range) Query {
 	})
 }
 
-// bound is one side of a range: quoted, or up to a space or a bracket; '*' leaves it open.
+// bound parses one side of a range, either quoted or up to a space or bracket. '*' means unbounded.
 func (s *stringParser) bound() Value {
 	s.space()
 	if s.next('"') {

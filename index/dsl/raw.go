@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Form is which request a Raw is.
+// Form is the type of request in a Raw.
 type Form uint8
 
 const (
@@ -16,15 +16,15 @@ const (
 	MultiForm // one search of an _msearch: its two lines
 )
 
-// Raw is a request as it came. It, the Limits and now make the Search, so a peer that is sent it needs no other
-// encoding of the tree.
+// Raw is an unparsed request. Together with the Limits and now it determines the Search, so peers need no other encoding
+// of the tree.
 type Raw struct {
 	Form   Form
 	Values url.Values
 	Body   []byte
 }
 
-// Parse makes the Search.
+// Parse parses the request.
 func (r Raw) Parse(limits Limits, now time.Time) (*Search, error) {
 	switch r.Form {
 	case CountForm:
@@ -42,7 +42,7 @@ func (r Raw) Parse(limits Limits, now time.Time) (*Search, error) {
 	return ParseRequest(r.Values, r.Body, limits, now)
 }
 
-// What parsing takes: a node for each JSON value, copies of all text, and the clauses of a query string.
+// The memory of parsing: a node for each JSON value, copies of all text, and the clauses of a query string.
 const (
 	valueCost      = 400
 	byteCost       = 6

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Search is a whole request: what the body and the URL, or a pair of lines of _msearch, ask for.
+// Search is a parsed request, from a body and a URL or from a pair of _msearch lines.
 type Search struct {
 	Now     time.Time // what "now" means in every date of this request, on every node
 	Options Options
@@ -16,17 +16,17 @@ type Search struct {
 	PostFilter Query  // or nil: drops hits after the aggregations have seen them
 	Reading    string // how a query string that mixes AND and OR was read; else empty
 	MinScore   *float64
-	Collapse   string // a field: hits are the first one for each of its values. It is among DocvalueFields
+	Collapse   string // a field; only the first hit for each of its values is returned. It is among DocvalueFields
 	Aggs       []NamedAgg
 
 	From, Size  int
 	Sort        []Sort  // empty: best score first
 	SearchAfter []Value // one per Sort key (or the score alone without Sort), or none; None stands for null
-	AfterPlace  *Place  // the record that SearchAfter was taken from: of those with the same keys only later ones; nil: none
+	AfterPlace  *Place  // the record that SearchAfter came from, which breaks ties; may be nil
 	TrackScores bool    // score hits even where Sort does not need it
 
-	// TrackTotalHits is up to how many hits are counted exactly: 0 none, TrackAll all of them. Nil: the
-	// client leaves it to us.
+	// TrackTotalHits is the number up to which hits are counted exactly: 0 for none, and TrackAll for all. Nil selects
+	// the default.
 	TrackTotalHits *int
 
 	Source         Source
@@ -64,21 +64,21 @@ type Options struct {
 
 // Sort is one sort key.
 type Sort struct {
-	Field        string // or _score, _offset, _doc (= _offset), _timestamp, _key
+	Field        string // a field name, or _score, _offset, _doc (= _offset), _timestamp, _key
 	Desc         bool
-	Missing      Value  // where records without the field go. None: last
+	Missing      Value  // the value for records without the field; None sorts them last
 	MissingFirst bool   // missing=_first
-	UnmappedType string // where a topic lacks the field, do as if it had it with this type; empty: fail
+	UnmappedType string // the type to assume if a topic lacks the field; if empty, that is an error
 	Format       string // of dates in the hit's sort values
 }
 
-// Place is where a record is. Hits with equal sort keys are in the order of their places: by topic, partition and offset.
+// Place is a record's position. Hits with equal sort keys are ordered by it: by topic, partition and offset.
 type Place struct {
 	Topic string
 	ID
 }
 
-// String is the place as the last of a hit's sort values, behind those of the sort keys: topic:partition:offset.
+// String formats the place as topic:partition:offset, the last of a hit's sort values.
 func (p Place) String() string {
 	return fmt.Sprintf("%s:%d:%d", p.Topic, p.Partition, p.Offset)
 }
@@ -91,7 +91,7 @@ func parsePlace(v Value) (*Place, bool) {
 	return &Place{topic, id}, ok && topic != "" && v.Kind == String
 }
 
-// Source chooses what of the record's value is shown. Paths may hold '*'. The zero value shows all of it.
+// Source selects the parts of a record's value to return. Paths may contain '*'. The zero value returns everything.
 type Source struct {
 	Disabled           bool
 	Includes, Excludes []string
@@ -103,8 +103,7 @@ type FieldFormat struct {
 	IncludeUnmapped bool
 }
 
-// Highlight asks for marked fragments of one field, or of a pattern. The options that were given for all
-// fields are already merged in.
+// Highlight requests highlighted fragments of a field or a pattern. The options for all fields are already merged in.
 type Highlight struct {
 	Field             string
 	PreTags, PostTags []string // never empty
@@ -117,8 +116,7 @@ type Highlight struct {
 	Query             Query    // highlight_query, or nil: that of the search
 }
 
-// PartitionOffset is an offset in a partition. Topic is empty where the client names none: then it speaks
-// of the one topic that it searches.
+// PartitionOffset is an offset in a partition. An empty Topic means the only topic of the search.
 type PartitionOffset struct {
 	Topic     string
 	Partition int32

@@ -6,7 +6,7 @@ import (
 	"unicode/utf8"
 )
 
-// simpleFlags are the parts of the syntax that the client leaves switched on.
+// simpleFlags are the parts of the syntax that the client has enabled.
 type simpleFlags uint16
 
 const (
@@ -59,7 +59,7 @@ type simpleParser struct {
 	stringLeaves
 	text    string
 	pos     int
-	closing map[int]int // where each parenthesis that is closed is closed
+	closing map[int]int // the position of the matching parenthesis for each opening one
 }
 
 // simpleState is one level of parentheses.
@@ -93,7 +93,7 @@ func (p *parser) parseSimpleQueryString(at int, text string, o stringOptions) Qu
 
 func (s *simpleParser) has(flag simpleFlags) bool { return s.o.flags&flag != 0 }
 
-// findParentheses pairs them in one pass, escaped ones left out.
+// findParentheses pairs the unescaped parentheses in one pass.
 func (s *simpleParser) findParentheses() {
 	s.closing = map[int]int{}
 	var open []int
@@ -114,7 +114,7 @@ func (s *simpleParser) findParentheses() {
 	}
 }
 
-// level reads up to end. Nil: nothing was there.
+// level parses up to end. It returns nil if there is no clause.
 func (s *simpleParser) level(end int) Query {
 	state := &simpleState{end: end}
 	for s.pos < end && s.p.err == nil {
@@ -145,7 +145,7 @@ func (s *simpleParser) level(end int) Query {
 	return state.top
 }
 
-// operate takes the first operator between two clauses; the others are left out.
+// operate keeps the first operator between two clauses, and ignores the others.
 func (state *simpleState) operate(op operation) {
 	if state.current == noOperation && state.top != nil {
 		state.current = op
@@ -234,7 +234,7 @@ func (s *simpleParser) phraseToken(state *simpleState) {
 	s.pos++ // opens nothing
 }
 
-// slop reads ~2 behind a phrase.
+// slop parses a slop such as ~2 after a phrase.
 func (s *simpleParser) slop(end int) int {
 	if !s.has(flagNear) || s.pos >= end || s.text[s.pos] != '~' {
 		return 0
@@ -316,7 +316,7 @@ func (s *simpleParser) endsToken(end int) bool {
 	return i == end || s.finished(i)
 }
 
-// fuzzyToken bends too great a distance down to the limit: this syntax does not fail.
+// fuzzyToken clamps an excessive distance to the limit, because this syntax has no errors.
 func (s *simpleParser) fuzzyToken(in scope, text string, end int) Query {
 	n, given := s.edits(end)
 	if given && n == 0 {

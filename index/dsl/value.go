@@ -11,7 +11,7 @@ type Kind uint8
 
 const (
 	None    Kind = iota // there is no value
-	String              // JSON string, or any text of a query string or URL: may well be a number to its field
+	String              // a JSON string, or any text of a query string or URL; its field may read it as a number
 	Number              // Text is the JSON number as written
 	Boolean             // Text is true or false
 )
@@ -33,7 +33,7 @@ const (
 // Fuzziness is the edit distance allowed between a term and what it matches. The zero value is exact.
 type Fuzziness struct {
 	Auto      bool
-	Low, High int // Auto: shorter than Low characters exact, shorter than High one edit, else two
+	Low, High int // with Auto: terms shorter than Low allow no edit, those shorter than High one, and others two
 	Distance  int // not Auto
 }
 
@@ -54,13 +54,12 @@ func (f Fuzziness) Edits(term string) int {
 	return 2
 }
 
-// MinimumShouldMatch is how many of the optional clauses must match, in Elasticsearch's notation: 2, -1,
-// 75%, -25%, or conditions on the number of clauses like 2<-25% 9<-3. Empty: not given. The parsers let only
-// well-formed ones into a tree.
+// MinimumShouldMatch is how many of the optional clauses must match, in Elasticsearch's notation: 2, -1, 75%, -25%, or
+// conditions on the number of clauses like 2<-25% 9<-3. It is empty if not given, and the parsers validate it.
 type MinimumShouldMatch string
 
-// Count is the number for that many optional clauses, between 0 and clauses + 1: more clauses may be asked
-// for than there are, and then nothing matches.
+// Count returns the required number among that many optional clauses, between 0 and clauses + 1. If it exceeds clauses,
+// nothing matches.
 func (m MinimumShouldMatch) Count(clauses int) int {
 	n, _ := m.count(clauses)
 	return min(max(n, 0), clauses+1)
@@ -71,7 +70,7 @@ func (m MinimumShouldMatch) valid() bool {
 	return ok
 }
 
-// count checks the whole text, also the conditions after the one that decides.
+// count also validates the conditions after the one that applies.
 func (m MinimumShouldMatch) count(clauses int) (n int, ok bool) {
 	if !strings.Contains(string(m), "<") {
 		return countOf(strings.TrimSpace(string(m)), clauses)
@@ -99,7 +98,7 @@ func countOf(spec string, clauses int) (n int, ok bool) {
 		return 0, false
 	}
 	if percent {
-		n = clauses * n / 100 // toward zero, so that -25% of 3 lets none go
+		n = clauses * n / 100 // rounds toward zero, so -25% of 3 still requires all
 	}
 	if strings.HasPrefix(spec, "-") {
 		n += clauses

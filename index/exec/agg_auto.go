@@ -9,8 +9,8 @@ import (
 	"github.com/chronik-stream/chronik/index/dsl"
 )
 
-// An auto_date_histogram counts in the smallest unit that does not give too many buckets so far. Its state has the number
-// of that unit in state.unit. At the end, runs of buckets are joined.
+// An auto_date_histogram counts in the smallest unit that has not produced too many buckets so far. state.unit is the
+// index of that unit. At the end, runs of adjacent buckets are merged.
 
 // autoUnit is one of dsl.AutoUnits.
 type autoUnit struct {
@@ -31,7 +31,7 @@ func autoRounding(a dsl.AutoDateHistogramAgg, unit int) *rounding {
 	return newRounding(dsl.DateHistogramAgg{Calendar: autoUnits[unit].calendar, TimeZone: a.TimeZone})
 }
 
-// isTooFine reports whether so many buckets of a unit need a larger one.
+// isTooFine reports whether this many buckets of a unit require a larger unit.
 func isTooFine(a dsl.AutoDateHistogramAgg, unit, buckets int) bool {
 	return unit < len(autoUnits)-1 && buckets > a.Buckets*slices.Max(autoUnits[unit].runs)
 }
@@ -52,11 +52,11 @@ type autoCollector struct {
 	*bucketCollector
 	agg    dsl.AutoDateHistogramAgg
 	rounds []*rounding // by unit
-	unit   int         // of the state at hand
+	unit   int         // of the current state
 
-	// Of the document at hand.
+	// For the current document.
 	first   int64
-	several bool // it has another time than first
+	several bool // it has a time other than first
 }
 
 func newAutoCollector(b *bucketCollector, a dsl.AutoDateHistogramAgg, values fieldValues) collector {

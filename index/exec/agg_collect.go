@@ -10,13 +10,13 @@ import (
 	"github.com/chronik-stream/chronik/internal/limits/budget"
 )
 
-// collector brings documents into the states of one aggregation. Those of the same aggregation inside many buckets
-// share it. Documents come in the order of their numbers, each as often as it falls into buckets.
+// collector adds documents to the states of one aggregation. A sub-aggregation has one collector for all its parent's
+// buckets. Documents arrive in ascending order, once for each bucket that they fall into.
 type collector interface {
 	collect(doc uint64, s *state) error
 }
 
-// collectors opens those of plans.
+// collectors opens the collectors for plans.
 func (r *run) collectors(plans []aggPlan) ([]collector, error) {
 	all := make([]collector, len(plans))
 	for i := range plans {
@@ -83,7 +83,7 @@ func (r *run) collector(p *aggPlan) (collector, error) {
 	return r.faster(b, values)
 }
 
-// noCollector is that of an aggregation that does not look at documents.
+// noCollector is the collector of an aggregation that reads no documents.
 type noCollector struct{}
 
 func (noCollector) collect(uint64, *state) error      { return nil }
@@ -108,7 +108,7 @@ func (r *run) bucketKeys(p *aggPlan, values fieldValues) (keyer, error) {
 	return r.filterKeys(p.filters, false)
 }
 
-// fieldValues are the values of a document, or what stands for them where it has none.
+// fieldValues reads a document's values, or the missing value if it has none.
 type fieldValues struct {
 	column  *column // nil: no document has the field
 	repeats *column // of schema.Field.RepeatName; nil: no document has a value more than once
@@ -215,7 +215,7 @@ func (c *digestCollector) collect(doc uint64, s *state) error {
 	}
 	err := c.each(doc, func(term []byte, times int64) {
 		if v, ok := c.field.Number(term); ok {
-			for range times { // one heavy cluster would stand in the middle of them
+			for range times { // a single heavy cluster would place them all at its center
 				s.digest.add(v)
 			}
 		}
@@ -226,18 +226,18 @@ func (c *digestCollector) collect(doc uint64, s *state) error {
 	return s.grown(s.digest.bytes(), c.memory)
 }
 
-// keyer lists the keys of the buckets that a document falls into, perhaps one of them more than once.
+// keyer lists the bucket keys of a document, possibly with duplicates.
 type keyer interface {
 	keys(doc uint64, to *keyList) error
 }
 
-// keyList is keys, in memory that the next document uses again.
+// keyList holds keys in a buffer that is reused for each document.
 type keyList struct {
 	buf  []byte
 	keys [][]byte
 
 	memory  *budget.Meter
-	room    int   // keys that are counted
+	room    int   // the number of keys that memory is reserved for
 	counted int64 // bytes of buf that addBytes has counted
 }
 
@@ -324,7 +324,7 @@ func (c *bucketCollector) collect(doc uint64, s *state) error {
 	return nil
 }
 
-// add brings a document into a bucket.
+// add adds a document to a bucket.
 func (c *bucketCollector) add(doc uint64, b *bucket) error {
 	b.docs++
 	for i, inner := range c.inner {
@@ -365,7 +365,7 @@ func (c *bucketCollector) bucketOf(s *state, key []byte) (*bucket, error) {
 	return b, nil
 }
 
-// numberKeys are of a field whose values are numbers.
+// numberKeys computes the bucket keys for a numeric field.
 type numberKeys struct {
 	fieldValues
 	field schema.Field
@@ -382,7 +382,7 @@ func (k numberKeys) keys(doc uint64, to *keyList) error {
 	return err
 }
 
-// wholeOf is the value of a term as a whole number, exactly where the kind has such.
+// wholeOf returns the value of a term as an integer. It is exact for integer kinds.
 func wholeOf(kind schema.Kind, term []byte, v float64) int64 {
 	switch kind {
 	case schema.Long, schema.Date:
@@ -459,7 +459,7 @@ func dateRangeKeys(a dsl.DateRangeAgg) func(float64, int64, *keyList) {
 	}
 }
 
-// filterKeys are of filters, and of what none of them matches.
+// filterKeys computes the bucket keys for filters, including the bucket for other records.
 type filterKeys struct {
 	filters []cursor
 	other   bool

@@ -104,7 +104,7 @@ type compositeKeys struct {
 	left   int // combinations that the document may still have
 }
 
-// maxCombinations bounds the keys of one record: those of arrays multiply.
+// maxCombinations bounds the keys of one record, because arrays multiply them.
 const maxCombinations = 1 << 16
 
 func (k *compositeKeys) keys(doc uint64, to *keyList) error {

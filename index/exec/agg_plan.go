@@ -16,8 +16,8 @@ type aggPlan struct {
 	agg     dsl.Agg // of named
 	field   schema.Field
 	known   bool        // records can have the field
-	shown   schema.Kind // of its values, as far as that is known; else 0
-	missing []byte      // the term of records without it; nil: they have no value
+	shown   schema.Kind // the kind of its values if known, or 0
+	missing []byte      // the term for records without the field; nil if they have no value
 	filters []node      // of filter and filters
 	subs    []aggPlan
 
@@ -95,7 +95,7 @@ func (c *compiler) agg(n dsl.NamedAgg) (p aggPlan, err error) {
 	return p, c.checkTopOrders(n)
 }
 
-// inMillis reads a date in the format and the time zone of its aggregation. Any other value stays as it is.
+// inMillis reads a date in the format and the time zone of its aggregation. Other values are unchanged.
 func (c *compiler) inMillis(v dsl.Value, format string, zone *time.Location) dsl.Value {
 	ms, err := dsl.ParseDate(v, format, zone.String(), false, c.search.Now)
 	if v.Kind != dsl.String || err != nil {
@@ -116,7 +116,7 @@ func (c *compiler) aggFilters(filters []dsl.NamedFilter) ([]node, error) {
 	return nodes, nil
 }
 
-// Which kinds of fields an aggregation takes.
+// The kinds of fields that each aggregation accepts.
 func anyKind(schema.Kind) bool { return true }
 
 func dateKind(k schema.Kind) bool {
@@ -127,7 +127,7 @@ func numberKind(k schema.Kind) bool {
 	return dateKind(k) || k == schema.Double || k == schema.Boolean
 }
 
-// aggField finds the field of an aggregation. One that the topic does not have has no values.
+// aggField finds the field of an aggregation. A field that the topic lacks has no values.
 func (c *compiler) aggField(p *aggPlan, name, path string, missing dsl.Value, takes func(schema.Kind) bool) error {
 	p.field, p.known = c.mapping.Field(path)
 	if p.known && p.field.Kind == schema.Dynamic {

@@ -15,8 +15,8 @@ import (
 type state struct {
 	buckets map[string]*bucket
 	other   int64 // documents in the buckets that were dropped
-	missed  int64 // what the count of a bucket that was dropped may be at most
-	unsure  bool  // nothing is known about those
+	missed  int64 // an upper bound for the count of any dropped bucket
+	unsure  bool  // no bound is known for the dropped buckets
 	figures figures
 	sketch  *sketch
 	digest  *digest
@@ -26,12 +26,12 @@ type state struct {
 	unit    int    // of auto_date_histogram: see autoUnits
 	lastKey []byte // of composite: later keys were dropped; nil: none were
 
-	// Of date_histogram: the bucket that got the last document, and its times.
+	// For date_histogram: the bucket of the last document, and its time range.
 	recent     *bucket
 	start, end int64
 }
 
-// bucket is one of a state's. Its key is made of bytes that sort like what they stand for:
+// bucket is one bucket of a state. Its key is encoded so that byte order matches value order:
 //
 //	terms           the kind, and the term
 //	histogram       sortable bits of the float64 that the bucket begins with
@@ -40,7 +40,7 @@ type state struct {
 //	range, filters  a number of 2 bytes, as in the request
 type bucket struct {
 	docs   int64
-	missed int64 // how many more there may be, in parts that dropped this bucket
+	missed int64 // an upper bound for its documents in parts that dropped this bucket
 	subs   []*state
 	visit  uint64 // the bucketCollector.visit that listed it last
 	merged bool   // another bucket has taken over its counts
@@ -54,8 +54,8 @@ func newStates(plans []aggPlan) []*state {
 	return states
 }
 
-// shown is the kind of an aggregation's field, and of those inside: dates are shown as such, even where there are
-// none. The kind is 0 where no chunk knows the field.
+// shown holds the kind of an aggregation's field and of its sub-aggregations' fields, so that dates are formatted as
+// dates even in an empty result. The kind is 0 if no chunk knows the field.
 type shown struct {
 	kind   schema.Kind
 	zeros  []string // of terms with min_doc_count 0: see zeroSet
@@ -152,7 +152,8 @@ func validKey(agg dsl.Agg, key string) bool {
 
 func keyNumber(key string) int { return int(binary.BigEndian.Uint16([]byte(key))) }
 
-// liveBuckets is how many times MaxBuckets may be held at a time: terms are counted before the first ones are chosen.
+// liveBuckets is the multiple of MaxBuckets that may exist at once, because all terms are counted before the top ones
+// are chosen.
 const liveBuckets = 25
 
 func tooManyBuckets(limits Limits) error {
@@ -191,7 +192,7 @@ func countBuckets(states []*state) (n int) {
 	return n
 }
 
-// merge adds what o saw to s, and takes it over.
+// merge merges o into s. o must not be used afterward.
 func (s *state) merge(agg dsl.NamedAgg, o *state) {
 	s.figures.merge(o.figures)
 	if s.sketch != nil {
@@ -228,7 +229,7 @@ func (s *state) merge(agg dsl.NamedAgg, o *state) {
 	}
 }
 
-// add merges a bucket into the one with a key, and takes it over.
+// add merges a bucket into the one with the given key, and takes ownership of it.
 func (s *state) add(agg dsl.NamedAgg, key string, theirs *bucket) {
 	ours := s.buckets[key]
 	if ours == nil || ours.docs == 0 {
@@ -247,7 +248,7 @@ func (s *state) add(agg dsl.NamedAgg, key string, theirs *bucket) {
 type entry struct {
 	key    string
 	bucket *bucket
-	sortBy []float64 // by order, of those that are figures
+	sortBy []float64 // the metric for each order that sorts by one
 }
 
 // ordered lists the buckets in an order.
@@ -257,7 +258,7 @@ func (s *state) ordered(named dsl.NamedAgg, orders []dsl.BucketOrder) []entry {
 	return entries
 }
 
-// entries lists the buckets in no order, and returns how to compare them. No two of them are equal.
+// entries lists the buckets unsorted, and returns a comparison that orders them totally.
 func (s *state) entries(named dsl.NamedAgg, orders []dsl.BucketOrder) ([]entry, func(a, b entry) int) {
 	entries := make([]entry, 0, len(s.buckets))
 	figures := make([]float64, 0, len(s.buckets)*len(orders))
@@ -281,7 +282,7 @@ func (s *state) entries(named dsl.NamedAgg, orders []dsl.BucketOrder) ([]entry, 
 	}
 }
 
-// compareEntries compares by one order. Buckets without the figure come last.
+// compareEntries compares by one order. Buckets without the metric come last.
 func compareEntries(a, b *entry, i int, o *dsl.BucketOrder, byKey func(a, b string) int) int {
 	var c int
 	if o.Path[0] == "_key" {
@@ -334,7 +335,7 @@ func (b *bucket) figure(aggs []dsl.NamedAgg, o dsl.BucketOrder) float64 {
 	return math.NaN()
 }
 
-// figure is a figure of a metric.
+// figure returns one value of a metric aggregation.
 func (s *state) figure(agg dsl.Agg, metric string) float64 {
 	switch a := agg.(type) {
 	case dsl.MetricAgg:

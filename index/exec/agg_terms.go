@@ -22,7 +22,7 @@ func (f termFilter) takes(key []byte) bool {
 	return (f.include == nil || f.include(key)) && (f.exclude == nil || !f.exclude(key))
 }
 
-// keyMatcher returns a test whether given names a bucket key of f, or nil if given is nil.
+// keyMatcher returns a function that reports whether given matches a bucket key of f. It is nil if given is nil.
 func (c *compiler) keyMatcher(f schema.Field, given *dsl.TermFilter) (func(key []byte) bool, error) {
 	if given == nil {
 		return nil, nil
@@ -80,8 +80,8 @@ func quotesMissing(a dsl.TermsAgg) bool {
 	return scalar && a.Missing.Kind == dsl.String
 }
 
-// joinEqualTerms gives the buckets that stand for one value the key of its number or boolean: "20" becomes 20, and so
-// does the 20.0 that a node of an earlier release sends. If all keys are strings they stay strings, unless typed is set.
+// joinEqualTerms merges buckets that represent the same number or boolean: "20" becomes 20, and so does the 20.0 from a
+// node of an earlier release. If all keys are strings they stay strings, unless typed is set.
 func (s *state) joinEqualTerms(named dsl.NamedAgg, typed bool) {
 	onlyText := !typed
 	for key := range s.buckets {
@@ -264,11 +264,12 @@ func (o *opener) mayHaveTwins(f schema.Field) (bool, error) {
 	return false, nil
 }
 
-// zeroSet is the keys that can get an empty bucket: the first ones by key, as all empty buckets are alike otherwise.
+// zeroSet holds the keys that can get an empty bucket. Only the first keys matter, because empty buckets differ only in
+// their key.
 type zeroSet struct {
 	agg  dsl.TermsAgg
 	keys map[string]bool
-	last string // of the first ones, once there are enough; later keys are not needed
+	last string // the last needed key, once there are enough
 	key  []byte
 }
 
@@ -353,9 +354,9 @@ func (k termKeys) isQuotedTwin(term []byte, terms [][]byte) bool {
 	return found
 }
 
-// A chunk and a node pass on all their terms buckets as long as those take at most exactBytes, so counts are exact and
-// do not depend on where chunks end. Beyond that they drop the last ones, and the result has an error bound. It stays
-// well below the size of a message between nodes.
+// A chunk and a node return all their terms buckets as long as those take at most exactBytes, so counts are exact and do
+// not depend on where chunks end. Beyond that they drop the last ones, and the result has an error bound. It stays well
+// below the size of a message between nodes.
 const (
 	exactBytes = 3 << 20
 	exactTerms = exactBytes / bucketCost
@@ -392,8 +393,8 @@ func truncateAggs(aggs []dsl.NamedAgg, states []*state, keep int) {
 	}
 }
 
-// keptTerms is how many buckets to keep where there is room for keep: at least half more than are asked for, so that
-// those which are first in all chunks together are likely among them.
+// keptTerms returns how many buckets to keep if there is room for keep. It is at least 1.5 times the requested size, so
+// that the overall top terms are likely to be included.
 func keptTerms(a dsl.TermsAgg, keep int) int {
 	if a.ShardSize == 0 {
 		return max(keep, a.Size+a.Size/2+10)
@@ -427,9 +428,9 @@ type ordinalTerms struct {
 	known  []knownBucket // by ordinal
 }
 
-// knownBucket is where the last document with an ordinal went.
+// knownBucket caches the bucket for an ordinal.
 type knownBucket struct {
-	key     []byte // nil until one was met; empty if its documents take the usual path
+	key     []byte // nil until the ordinal is seen; empty if its documents take the usual path
 	state   *state
 	bucket  *bucket
 	ignored bool // the documents are in no bucket

@@ -81,7 +81,7 @@ func (r *run) topCollector(p *aggPlan, a dsl.TopHitsAgg) (collector, error) {
 	return c, err
 }
 
-// metricsOf returns the least number of a document in each field of top_metrics, or NaN, as 8 bytes each. Buckets can
+// metricsOf returns the smallest number of a document in each field of top_metrics, or NaN, as 8 bytes each. Buckets can
 // be ordered by those before any record is read.
 func (c *topCollector) metricsOf(doc uint64) (string, error) {
 	var all []byte
@@ -172,7 +172,7 @@ type collapser struct {
 	counted int // groups that the Meter knows of
 }
 
-// keep takes a hit whose key is at hand, if it is the first of its group so far.
+// keep keeps a hit with the current key if it is the best of its group so far.
 func (c *collapser) keep(r *run, doc uint64, h Hit) error {
 	c.group = c.group[:0]
 	if c.values != nil {
@@ -208,7 +208,7 @@ func (c *collapser) keep(r *run, doc uint64, h Hit) error {
 		for _, h := range first {
 			c.groups[h.Group] = h
 		}
-		r.last = slices.Clone(first[len(first)-1].Key) // so many groups sort before any later hit
+		r.last = slices.Clone(first[len(first)-1].Key) // enough groups sort before any later hit
 	}
 	if more := len(c.groups) - c.counted; more > 0 {
 		c.counted += more

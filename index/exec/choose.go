@@ -14,7 +14,7 @@ func (r *run) chooserOf(c cursor) chooser {
 	return able
 }
 
-// isConstant reports whether all documents of c have the same score. Then score does not depend on where c stands.
+// isConstant reports whether all documents of c have the same score. Then score does not depend on the position of c.
 func isConstant(c cursor) bool {
 	switch c := c.(type) {
 	case scored, *setCursor, *wholeCursor, *rangeCursor:
@@ -64,7 +64,7 @@ func (c constantChooser) choose(target uint64, least float64, left *leftOut) (ui
 
 // countByTerms counts the rest of a range in the dictionary, if that is faster than reading values.
 func (c constantChooser) countByTerms(values *rangeCursor, left *leftOut) (done bool, err error) {
-	const valuesPerTerm = 8 // that take as long to read
+	const valuesPerTerm = 8 // reading this many values takes as long as reading one term
 	seen, wanted := c.run.found.Total, max(left.exactly, 0)
 	if c.run.sure != nil || valuesPerTerm*min(values.docs.Terms, uint64(wanted)) > c.run.docs {
 		return false, nil
@@ -77,7 +77,7 @@ func (c constantChooser) countByTerms(values *rangeCursor, left *leftOut) (done 
 	return docs > 0, err
 }
 
-// shareEvery is after how many checked hits other chunks learn of them.
+// shareEvery is the number of checked hits after which the count is shared with other chunks.
 const shareEvery = 256
 
 // shareWith makes the hits of other chunks count toward limit, too. all may be nil.

@@ -22,14 +22,14 @@ type Info struct {
 	MinTimestamp, MaxTimestamp int64
 	Untimed                    bool
 
-	EventTimes schema.TimeSpan // the same of @timestamp
+	EventTimes schema.TimeSpan // the same range for @timestamp
 }
 
-// Chunk is a chunk that is open. All of it belongs to the same moment of the index.
+// Chunk is an open chunk. All its fields come from the same snapshot of the index.
 type Chunk struct {
 	Info
 	Reader  index.IndexReader
-	Fields  map[string]schema.FieldCount // of all records that it ever had
+	Fields  map[string]schema.FieldCount // counts all records that it ever had
 	Learned []schema.Field               // fields that the topic's mapping does not name (schema.Builder.Learned)
 
 	Earlier bool // schema.Mapping.Earlier
@@ -41,14 +41,15 @@ type Chunk struct {
 	// chunk.
 	LosesTies bool
 
-	// Mapping made its documents, and has Learned. If it is nil, the mapping of the plan did.
+	// Mapping is the mapping that built its documents, including Learned. Nil means the plan's mapping.
 	Mapping *schema.Mapping
 
 	Memory  *budget.Meter    // counts what a run allocates, its result included; nil means no limit
-	Numbers *inverted.Budget // has room for numbers of the chunk
+	Numbers *inverted.Budget // the budget for caching the chunk's numbers
 
-	// Record reads a record of the chunk, which is good until the next call; nil where it is gone. It is asked where the index alone
-	// cannot decide, mostly in the order of the log. Without it all that may match is found.
+	// Record reads a record of the chunk, which is valid until the next call. It returns nil if the record is gone. It
+	// is called, mostly in offset order, when the index alone cannot decide a match. If Record is nil, all possible
+	// matches are returned.
 	Record func(ctx context.Context, offset int64) (*schema.Record, error)
 }
 

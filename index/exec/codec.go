@@ -11,19 +11,19 @@ import (
 	"github.com/chronik-stream/chronik/internal/limits/budget"
 )
 
-// version is the first byte of what goes to a peer. A peer that writes another one is not understood.
+// version is the first byte of a message to a peer. Other versions are rejected.
 const version = 2
 
 var errEncoding = errors.New("bytes of a peer are no part of a search's result")
 
-// Append writes p, found for s, behind dst. Numbers are varints, lengths stand in front:
+// Append appends the encoding of p, the result of s, to dst. Numbers are varints, and lengths come first:
 //
 //	version size total flags maxScore
 //	hits:  count, then per hit topic (empty: as before) partition offset score key
 //	kinds: per aggregation of the search, in its order, that of its field, and those inside
 //	aggs:  per aggregation, its state (appendState)
 //
-// What a search needs that release 0.2 rejects is written only for such a search, so the version stays.
+// Fields for features that release 0.2 rejects are written only for searches that use them, so the version is unchanged.
 func (p *Partial) Append(dst []byte, s *dsl.Search) []byte {
 	dst = append(dst, version)
 	dst = binary.AppendUvarint(dst, uint64(p.size))
@@ -116,10 +116,10 @@ func (r *reader) hits(groups bool) []Hit {
 	return hits
 }
 
-// reader takes values off the front of bytes. Once it has failed all that it gives is zero.
+// reader decodes values from the front of a buffer. After an error it returns only zeros.
 type reader struct {
 	rest    []byte
-	buckets int // that may still be made
+	buckets int // how many more may be created
 	memory  *budget.Meter
 	failed  bool
 }
@@ -170,7 +170,7 @@ func (r *reader) float() float64 {
 	return 0
 }
 
-// count is a number of things that take at least size bytes each.
+// count reads the length of a list whose elements take at least size bytes each.
 func (r *reader) count(size int) int {
 	n := r.uvarint()
 	if n > uint64(len(r.rest)/size) {
@@ -182,7 +182,7 @@ func (r *reader) count(size int) int {
 
 func (r *reader) string() string { return string(r.take(r.count(1))) }
 
-// Append writes s behind dst, its fields and terms in order.
+// Append appends the encoding of s to dst, with its fields and terms sorted.
 func (s *Statistics) Append(dst []byte) []byte {
 	dst = append(dst, version)
 	dst = binary.AppendUvarint(dst, uint64(len(s.fields)))

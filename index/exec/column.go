@@ -11,7 +11,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/limits/budget"
 )
 
-// column reads the values of one field, document by document. All that need the field share it.
+// column reads the values of one field, document by document. All users of the field share it.
 type column struct {
 	field   schema.Field
 	memory  *budget.Meter
@@ -24,16 +24,16 @@ type column struct {
 	buf     []byte
 	values  [][]byte // each once
 	visit   index.DocValueVisitor
-	own     func(doc uint64) (term string, err error) // of what the index does not hold; nil: it does
-	record  *decider                                  // has the values where the index does not; nil: it always does
-	asked   bool                                      // values are those of the record, equal ones as often as they are there
-	dates   bool                                      // a record that was asked has a date
+	own     func(doc uint64) (term string, err error) // computes values that the index does not hold; nil if it holds them
+	record  *decider                                  // supplies values that the index lacks; nil if it has all
+	asked   bool                                      // values come from the record, and may have duplicates
+	dates   bool                                      // a record that was read has a date
 
 	// If the chunk does not index the field, the documents that can have it. Documents must then be read in order.
 	unindexed cursor
 }
 
-// column is that of f. It reads the records where the index lacks values.
+// column returns the column of f. It reads records where the index lacks values.
 func (o *opener) column(f schema.Field) (*column, error) {
 	if c := o.columns[f]; c != nil {
 		return c, nil
@@ -61,7 +61,7 @@ func (o *opener) column(f schema.Field) (*column, error) {
 
 // indexColumn returns a new column with what the index has of f.
 func (o *opener) indexColumn(f schema.Field) (*column, error) {
-	c := &column{field: f, memory: o.limits.Memory, buf: make([]byte, 0, 64)} // never nil: an empty value is one
+	c := &column{field: f, memory: o.limits.Memory, buf: make([]byte, 0, 64)} // never nil, because an empty value is a value
 	var err error
 	if _, own := ownFields[f.Path]; own {
 		c.own = func(doc uint64) (string, error) {
@@ -120,7 +120,7 @@ func (c *column) terms(doc uint64) ([][]byte, error) {
 	return c.ask(doc)
 }
 
-// ask takes the values from the record of a document.
+// ask reads the values from a document's record.
 func (c *column) ask(doc uint64) ([][]byte, error) {
 	c.buf, c.values, c.asked = c.buf[:0], c.values[:0], true
 	there, err := c.record.read(doc)

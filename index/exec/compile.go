@@ -25,7 +25,7 @@ type compiler struct {
 	literal bool
 }
 
-// query is the nodes of q, whose fields may still be patterns.
+// query compiles q, whose fields may still be patterns.
 func (c *compiler) query(q dsl.Query) (node, error) {
 	if q == nil {
 		return allNode{}, nil
@@ -119,7 +119,7 @@ func (c *compiler) boolean(q dsl.Bool) (node, error) {
 			return nil, err
 		}
 		given, left = given+len(*part.from), left+len(nodes)
-		*part.to, *part.from = nodes, (*part.from)[:len(nodes)] // of which Required needs no more than how many there are
+		*part.to, *part.from = nodes, (*part.from)[:len(nodes)] // Required needs only their number
 	}
 	if left == 0 && given > 0 {
 		return droppedNode{}, nil
@@ -142,8 +142,8 @@ func (c *compiler) lenient(q dsl.Lenient) (node, error) {
 	return n, err
 }
 
-// leniently pushes Lenient down to the leaves, so that of several fields only those do not match that cannot.
-// It is nil for a leaf.
+// leniently pushes Lenient down to the leaves, so that among several fields only the ill-fitting ones match nothing. It
+// returns nil for a leaf.
 func leniently(q dsl.Query) dsl.Query {
 	each := func(queries []dsl.Query) []dsl.Query {
 		all := make([]dsl.Query, len(queries))
@@ -184,7 +184,7 @@ func misfit(err error) error {
 	return &misfitError{known}
 }
 
-// exists also asks for the fields below an object.
+// exists also matches the fields below an object.
 func (c *compiler) exists(q dsl.Exists) node {
 	if _, own := ownFields[q.Field]; own {
 		return allNode{}
@@ -234,7 +234,8 @@ func (c *compiler) ids(q dsl.IDs) node {
 	return n
 }
 
-// leaf is a query on one field. One that the topic does not have matches nothing, as in Elasticsearch (Plan.Unknown names it).
+// leaf compiles a query on one field. A field that the topic lacks matches nothing, as in Elasticsearch, and
+// Plan.Unknown lists it.
 func (c *compiler) leaf(q dsl.Leaf) (node, error) {
 	path := q.FieldName()
 	if slices.Contains(notSearched, path) {
@@ -260,8 +261,8 @@ func (c *compiler) leaf(q dsl.Leaf) (node, error) {
 	return anyOf(n, host), nil
 }
 
-// hostAndPort is the other meaning of localhost:9092 or 12:30 in a query string, where no such field is known. Else it
-// is nil.
+// hostAndPort compiles localhost:9092 or 12:30 in a query string as text, if no such field is known. Otherwise it
+// returns nil.
 func (c *compiler) hostAndPort(path string, q dsl.Leaf) (node, error) {
 	_, own := ownFields[path]
 	_, known := c.mapping.mapping.Field(path)
@@ -282,7 +283,7 @@ func mayBeHost(name string) bool {
 	})
 }
 
-// on is a query on f.
+// on compiles a query on f.
 func (c *compiler) on(f schema.Field, q dsl.Query) (node, error) {
 	if err := c.limits.Memory.Add(leafBytes(f, q)); err != nil {
 		return nil, err
@@ -324,7 +325,7 @@ func (c *compiler) on(f schema.Field, q dsl.Query) (node, error) {
 // notKnown rejects a query type that is not handled here, so that it does not silently match nothing.
 func notKnown(q dsl.Query) error { return refusef(dsl.ParsingException, "query %T is not known", q) }
 
-// spelled is the terms of f that a pattern matches. Only terms that are text have a spelling to match.
+// spelled compiles a pattern on the terms of f. Patterns apply only to terms that are text.
 func spelled(f schema.Field, p pattern, err error) (node, error) {
 	if err == nil && !hasSpelling(f) {
 		err = misfit(refusef(dsl.IllegalArgument, "field [%s] of kind [%s] has no text for a pattern to match", f.Path, f.Kind))
@@ -349,7 +350,7 @@ func (c *compiler) term(f schema.Field, q dsl.Term) (node, error) {
 	return c.exact(f, q.Value.Text)
 }
 
-// exact is the documents that hold text in f. An address may be a network.
+// exact matches the documents that have text in f. For an address field, text may be a network.
 func (c *compiler) exact(f schema.Field, text string) (node, error) {
 	if f.Kind == schema.IP && strings.Contains(text, "/") {
 		if network, ok := schema.PrefixRange(text); ok {
@@ -372,7 +373,7 @@ func (c *compiler) exact(f schema.Field, text string) (node, error) {
 	return termNode{f, term}, nil
 }
 
-// date is the documents with a time that is part of what text names: a day is all of it.
+// date matches the documents with a time in the period that text names, such as a whole day.
 func (c *compiler) date(f schema.Field, text string) (node, error) {
 	low, high, err := dsl.DateSpan(dsl.Value{Kind: dsl.String, Text: text}, c.search.Now)
 	if ms, is := schema.ParseTime(text); err != nil && is { // as a logger writes it

@@ -12,11 +12,11 @@ import (
 	"github.com/chronik-stream/chronik/index/schema"
 )
 
-// A query on a Dynamic field asks each value as what it is: a number as a number, a date as a date, and a string by its
-// words or as a whole. The learned Kind of the field only decides whether a query is rejected because no value could
-// match it, and how a range with numeric bounds treats a field that has nothing but text.
+// A query on a Dynamic field compares each value by its own type: a number as a number, a date as a date, and a string
+// by its words or as a whole. The learned Kind of the field only decides whether a query is rejected because no value
+// could match it, and how a range with numeric bounds treats a field that has nothing but text.
 
-// dynamic is a leaf on a Dynamic field.
+// dynamic compiles a leaf on a Dynamic field.
 func (c *compiler) dynamic(f schema.Field, q dsl.Query) (node, error) {
 	d := dynamicCompiler{compiler: c, field: f, words: f.Words() && !c.mapping.mapping.IsKeyword(q.(dsl.Leaf).FieldName())}
 	if summary, known := c.mapping.mapping.Summary(f); known && !summary.Mixed {
@@ -34,7 +34,7 @@ type dynamicCompiler struct {
 	*compiler
 	field schema.Field
 	words bool        // strings are also found by their words
-	only  schema.Kind // of all values that are known; 0 if there are none, or several kinds
+	only  schema.Kind // the kind of all known values; 0 if there are none, or several kinds
 }
 
 func (d *dynamicCompiler) leaf(q dsl.Query) (node, error) {
@@ -76,7 +76,7 @@ func (d *dynamicCompiler) leaf(q dsl.Query) (node, error) {
 
 func (d *dynamicCompiler) onWords(q dsl.Query) (node, error) { return d.on(d.field.WordField(), q) }
 
-// anyOf is the documents of any of nodes, which score as the best one.
+// anyOf matches the documents of any of nodes, with the best score among them.
 func anyOf(nodes ...node) node {
 	var some []node
 	dropped := false
@@ -141,7 +141,7 @@ func mayBeDate(text string) bool {
 	return err != nil || n >= 1900 && n < 2200 || n >= 1e11 && n < 1e13
 }
 
-// equal is the documents with one of the values, or with one of them as a word.
+// equal matches the documents that have one of the values, whole or as a word.
 func (d *dynamicCompiler) equal(values ...dsl.Value) (node, error) {
 	var whole, words []string
 	var others []node
@@ -178,7 +178,7 @@ func (d *dynamicCompiler) network(text string) node {
 	return nil
 }
 
-// analyzed is a match or a phrase. If each is true, any of its words may name a number, as in status:(200 404).
+// analyzed compiles a match or a phrase. If each is true, any of its words may name a number, as in status:(200 404).
 func (d *dynamicCompiler) analyzed(q dsl.Query, text string, each bool) (node, error) {
 	if !d.words || d.isPunctuation(d.field, q) {
 		if m, is := q.(dsl.Match); is && m.LastPrefix {
@@ -202,7 +202,7 @@ func (d *dynamicCompiler) analyzed(q dsl.Query, text string, each bool) (node, e
 	return anyOf(nodes...), err
 }
 
-// near is a fuzzy query.
+// near compiles a fuzzy query.
 func (d *dynamicCompiler) near(q dsl.Query, text string, fuzziness dsl.Fuzziness, prefix int, folded bool) (node, error) {
 	edits := fuzziness.Edits(text)
 	if edits == 0 {

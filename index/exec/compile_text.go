@@ -51,7 +51,7 @@ func (c *compiler) match(f schema.Field, q dsl.Match) (node, error) {
 // unbroken groups the tokens of text that no space separates. Text typed without spaces is one unit, like
 // connection-timeout, user@example.com or a path.
 func unbroken(text string, tokens analysis.TokenStream) (words []analysis.TokenStream) {
-	end := 0 // of the token before
+	end := 0 // of the previous token
 	for _, t := range tokens {
 		if len(words) == 0 || t.Start > end && strings.ContainsFunc(text[end:t.Start], unicode.IsSpace) {
 			words = append(words, nil)
@@ -62,7 +62,7 @@ func unbroken(text string, tokens analysis.TokenStream) (words []analysis.TokenS
 	return words
 }
 
-// word is one thing that was typed: a term, or several side by side. Where edits are allowed they are in any order.
+// word compiles one unit of typed text: a term, or several adjacent ones. With fuzziness, they may be in any order.
 func (c *compiler) word(f schema.Field, q dsl.Match, parts analysis.TokenStream) (node, error) {
 	if len(parts) > 1 && q.Fuzziness == (dsl.Fuzziness{}) {
 		return phraseOf(f, parts), nil
@@ -81,7 +81,7 @@ func (c *compiler) word(f schema.Field, q dsl.Match, parts analysis.TokenStream)
 	return boolNode{must: all}, nil
 }
 
-// analyse makes terms of text, by the field's analyzer if none is named.
+// analyse splits text into terms, with the field's analyzer if none is named.
 func analyse(f schema.Field, analyzer, text string) (analysis.TokenStream, error) {
 	if analyzer == "" {
 		return f.Analyze([]byte(text)), nil
@@ -92,7 +92,7 @@ func analyse(f schema.Field, analyzer, text string) (analysis.TokenStream, error
 	return schema.Analyze(analyzer, []byte(text)), nil
 }
 
-// zeroTerms is a text of which analysis leaves nothing.
+// zeroTerms compiles a text that has no terms after analysis.
 func zeroTerms(all, leftOut bool) node {
 	switch {
 	case all:
@@ -103,7 +103,7 @@ func zeroTerms(all, leftOut bool) node {
 	return noneNode{}
 }
 
-// fuzzy is the terms near text, or the term itself where no edit is allowed.
+// fuzzy matches the terms near text, or only text itself if no edit is allowed.
 func (c *compiler) fuzzy(f schema.Field, text string, fuzziness dsl.Fuzziness, prefix int) (node, error) {
 	if !hasSpelling(f) {
 		return c.exact(f, text)
@@ -138,7 +138,7 @@ func (c *compiler) beginning(f schema.Field, q dsl.Prefix) (node, error) {
 	return spelled(f, p, err)
 }
 
-// phrase is the terms of text side by side; the last of them may be a prefix.
+// phrase matches the terms of text at adjacent positions. The last one may be a prefix.
 func (c *compiler) phrase(f schema.Field, q dsl.MatchPhrase, prefix bool) (node, error) {
 	if f.Kind != schema.Text {
 		if prefix {
@@ -165,7 +165,7 @@ func (c *compiler) phrase(f schema.Field, q dsl.MatchPhrase, prefix bool) (node,
 	return n, nil
 }
 
-// endingInPrefix is n with any term in place of its last one that starts with that.
+// endingInPrefix returns n with its last term treated as a prefix.
 func endingInPrefix(n phraseNode) node {
 	last := n.terms[len(n.terms)-1]
 	n.terms, n.last, n.at = n.terms[:len(n.terms)-1], prefixPattern(last.term), last.at
@@ -175,7 +175,7 @@ func endingInPrefix(n phraseNode) node {
 	return n
 }
 
-// phraseOf is tokens at the distances that they have.
+// phraseOf builds a phrase from tokens, keeping their distances.
 func phraseOf(f schema.Field, tokens analysis.TokenStream) phraseNode {
 	n := phraseNode{field: f}
 	for _, token := range tokens {

@@ -11,7 +11,7 @@ import (
 // texts with the two words apart. Otherwise the chunk is searched again, and each record is read as it is reached,
 // batch by batch.
 
-// room is how many hits are collected.
+// room returns how many candidates are collected.
 func (r *run) room() int {
 	if r.late {
 		return 2 * r.size

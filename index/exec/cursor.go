@@ -8,19 +8,18 @@ import (
 	index "github.com/blevesearch/bleve_index_api"
 )
 
-// end is behind all documents.
+// end is greater than every document number.
 const end = math.MaxUint64
 
-// cursor walks the documents of a query in the order of their numbers in the index.
+// cursor iterates over the documents of a query in ascending order.
 type cursor interface {
-	// seek stands on the first document at or behind target, and returns it, or end. It never goes back: a target
-	// in front of where the cursor stands leaves it there.
+	// seek moves to the first document at or after target, and returns it, or end. It never moves backward.
 	seek(target uint64) (uint64, error)
 
-	// score is that of the document which the cursor stands on.
+	// score returns the score of the current document.
 	score() float64
 
-	// cost is about how many documents there are.
+	// cost estimates the number of documents.
 	cost() uint64
 }
 
@@ -28,21 +27,21 @@ type cursor interface {
 type chooser interface {
 	cursor
 
-	// choose is seek for the next document that scores least or more, which never falls. It notes those on the way there.
-	// It may walk the whole chunk, which takes some milliseconds.
+	// choose is like seek, but skips documents that score below least, and counts them in left. least must never
+	// decrease. It may scan the whole chunk, which takes a few milliseconds.
 	choose(target uint64, least float64, left *leftOut) (uint64, error)
 }
 
-// leftOut is documents that match, and are not among the best.
+// leftOut counts the documents that match but are not among the best.
 type leftOut struct {
 	docs int64
-	best float64 // score; of no meaning without docs
+	best float64 // their best score; meaningless if docs is 0
 
 	exactly int64 // an exact count is not needed above this number
-	more    bool  // there may be others than docs
+	more    bool  // there may be more than docs
 
 	all           counter // Chunk.Counted, or nil
-	shared, limit int64   // how many of docs it has, and up to how many it must count
+	shared, limit int64   // how many of docs were added to all, and the count that all must reach
 }
 
 func (l *leftOut) add(score float64) {
@@ -52,7 +51,7 @@ func (l *leftOut) add(score float64) {
 	}
 }
 
-// addUnscored adds documents that score less than a hit that is known, so that their scores do not matter.
+// addUnscored adds documents that score below a known hit, so their scores do not matter.
 func (l *leftOut) addUnscored(docs uint64) {
 	if l.docs == 0 {
 		l.best = 0
@@ -79,7 +78,7 @@ func isEmpty(c cursor) bool {
 	return false
 }
 
-// place is where a cursor stands, once it has begun.
+// place is the current position of a cursor.
 type place struct {
 	doc   uint64
 	begun bool
@@ -92,7 +91,7 @@ func (p *place) stand(doc uint64) uint64 {
 	return doc
 }
 
-// postingsCursor walks what Bleve reads for a term, or for many terms joined.
+// postingsCursor iterates over Bleve's postings for a term, or for a union of terms.
 type postingsCursor struct {
 	place
 	reader index.TermFieldReader
@@ -155,7 +154,7 @@ func (c *everyCursor) seek(target uint64) (uint64, error) {
 // of the cursors that are not filters.
 type allOf struct {
 	scored []cursor
-	order  []cursor // also the filters, the rarest first
+	order  []cursor // includes the filters, rarest first
 }
 
 func newAllOf(scored, filters []cursor) cursor {
@@ -211,7 +210,7 @@ func (c *allOf) seek(target uint64) (uint64, error) {
 			agreed++
 			continue
 		}
-		if agreed > 1 { // the cursor that excludes most gets to be asked second
+		if agreed > 1 { // the cursor that excludes most moves to second place
 			c.order[agreed-1], c.order[agreed] = c.order[agreed], c.order[agreed-1]
 		}
 		target, agreed = doc, 0
@@ -219,8 +218,8 @@ func (c *allOf) seek(target uint64) (uint64, error) {
 	return target, nil
 }
 
-// someOf walks the documents that at least a number of its cursors have; that number is 1 or more. With best the
-// score is the best one's and a part of the others', as dis_max has it, else all of them.
+// someOf iterates over the documents that are in at least a given number of its cursors, which is 1 or more. With best,
+// the score is the best one plus a fraction of the others, as in dis_max. Otherwise it is their sum.
 type someOf struct {
 	place
 	cursors []cursor
@@ -305,7 +304,7 @@ func (c *someOf) seek(target uint64) (uint64, error) {
 	}
 }
 
-// perhaps walks the documents of must; those that should has too score more.
+// perhaps iterates over the documents of must. Those that also match should score higher.
 type perhaps struct {
 	must, should cursor
 	both         bool
@@ -330,7 +329,7 @@ func (c *perhaps) score() float64 {
 	return c.must.score()
 }
 
-// without walks the documents of cursor that not lacks.
+// without iterates over the documents of cursor that are not in not.
 type without struct {
 	cursor
 	not cursor
@@ -350,14 +349,14 @@ func (c *without) seek(target uint64) (uint64, error) {
 	}
 }
 
-// checked walks the documents of cursor that accept takes. It is asked once per document.
+// checked iterates over the documents of cursor that pass accept, which is called once per document.
 type checked struct {
 	place
 	cursor
 	accept func(doc uint64) (bool, error)
 
-	judge *phraseJudge // of accept, if it has one. It may be asked about any document
-	lead  *lead        // of choose; nil until then, and if there is none
+	judge *phraseJudge // the judge behind accept, if any; it can check any document
+	lead  *lead        // used by choose; nil before that, or if there is none
 }
 
 func newChecked(c cursor, accept func(doc uint64) (bool, error)) cursor {
@@ -384,7 +383,7 @@ func (c *checked) seek(target uint64) (uint64, error) {
 	}
 }
 
-// scored walks the documents of cursor with a score of its own.
+// scored iterates over the documents of cursor with a fixed score.
 type scored struct {
 	cursor
 	constant float64

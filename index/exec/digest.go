@@ -16,7 +16,7 @@ import (
 type digest struct {
 	compression float64
 	clusters    []cluster // sorted by mean, then those of merged digests
-	compacted   int       // how many are sorted and as few as they should be
+	compacted   int       // how many clusters are sorted and compacted
 	pending     []float64 // numbers that are not in clusters yet
 	min, max    float64
 }
@@ -96,7 +96,7 @@ func (d *digest) join() {
 		total += c.weight
 	}
 	joined := d.clusters[:1]
-	before := 0.0 // weight in front of the last of joined
+	before := 0.0 // the weight before the last of joined
 	sin, cos := math.Sincos(scaleStep / d.compression)
 	limit := total * stepFrom(0, sin, cos)
 	for _, c := range d.clusters[1:] {
@@ -125,8 +125,8 @@ func stepFrom(q, sin, cos float64) float64 {
 	return (x*cos + math.Sqrt(1-x*x)*sin + 1) / 2
 }
 
-// quantile estimates the number below which q of all lie, NaN if there are none: a line from the middle of one
-// cluster to that of the next, and to the least and the greatest number at the ends.
+// quantile estimates the q-quantile, or returns NaN for an empty digest. It interpolates between cluster centers, and
+// toward the minimum and maximum at the ends.
 func (d *digest) quantile(q float64) float64 {
 	d.compact()
 	switch len(d.clusters) {
@@ -140,7 +140,7 @@ func (d *digest) quantile(q float64) float64 {
 		total += c.weight
 	}
 	rank := q * total
-	at, value := 0.0, d.min // where the last middle was
+	at, value := 0.0, d.min // the previous cluster center
 	seen := 0.0
 	for _, c := range d.clusters {
 		middle := seen + c.weight/2
@@ -188,7 +188,7 @@ func (d *digest) rank(v float64) float64 {
 
 func between(a, b, part float64) float64 { return a + (b-a)*part }
 
-// percentOf is the percentile that an order names, like 95 or 95.0.
+// percentOf returns the percentile that an order names, like 95 or 95.0.
 func percentOf(a dsl.PercentilesAgg, metric string) float64 {
 	percent, err := strconv.ParseFloat(metric, 64)
 	if err != nil && len(a.Percents) > 0 {

@@ -58,7 +58,7 @@ func (o *opener) anyTerm(field string, terms []string) (cursor, error) {
 	return scored{newSomeOf(cursors, 1), 1}, nil
 }
 
-// joinPostings is one reader in place of many, or nil where the index cannot do that.
+// joinPostings merges many readers into one. It returns nil if the index cannot do that.
 func joinPostings(readers []index.TermFieldReader) (index.TermFieldReader, error) {
 	var joining index.OptimizableContext
 	for _, reader := range readers {
@@ -83,7 +83,7 @@ func joinPostings(readers []index.TermFieldReader) (index.TermFieldReader, error
 // errTooMany stops an expansion.
 var errTooMany = errors.New("too many terms")
 
-// expand lists the terms of dict that accept takes, up to MaxExpansions of them, and closes dict.
+// expand lists the terms of dict that pass accept, up to MaxExpansions, and closes dict.
 func (o *opener) expand(dict index.FieldDict, accept func(term string) bool) (terms []string, err error) {
 	defer dict.Close()
 	for seen := 1; ; seen++ {
@@ -111,7 +111,7 @@ func (o *opener) tooMany(err error, f schema.Field, what string) error {
 	return err
 }
 
-// matching are the terms of a pattern.
+// matching returns the terms that match a pattern.
 func (o *opener) matching(f schema.Field, p pattern) ([]string, error) {
 	dict, err := p.candidates(o.chunk.Reader, f.IndexName())
 	if err != nil {
@@ -159,7 +159,7 @@ func (o *opener) anyMatching(f schema.Field, p pattern) (cursor, error) {
 	return o.termsIn(f, schema.Interval{Lo: p.start(), End: p.start() + "\xff"}, accept)
 }
 
-// termsIn opens the documents with a term in an interval that accept takes; nil takes all. They score 1.
+// termsIn opens the documents with a term in an interval that passes accept, which may be nil. They score 1.
 func (o *opener) termsIn(f schema.Field, i schema.Interval, accept func(term []byte) bool) (cursor, error) {
 	if o.direct == nil {
 		c, err := o.listedTerms(f, i, accept)
@@ -198,7 +198,7 @@ func (o *opener) mark(s termSpan, c *setCursor) error {
 	return err
 }
 
-// listedTerms is termsIn for an index that only Bleve reads.
+// listedTerms is like termsIn, for an index that only Bleve can read.
 func (o *opener) listedTerms(f schema.Field, i schema.Interval, accept func(term []byte) bool) (cursor, error) {
 	var cursors []cursor
 	for _, s := range o.termSpans(f, i, accept) {
@@ -230,7 +230,7 @@ func (o *opener) listTerms(s termSpan) ([]string, error) {
 	})
 }
 
-// pattern opens the documents with a term that matches; they score as the best one of theirs.
+// pattern opens the documents with a matching term. Each scores as its best term.
 func (o *opener) pattern(n patternNode, scores bool) (cursor, error) {
 	if _, fuzzy := n.pattern.(fuzzyPattern); !fuzzy || !scores {
 		return o.anyMatching(n.field, n.pattern)
@@ -309,7 +309,7 @@ func (o *opener) cover(n rangeNode) (cursor, error) {
 	return scored{newSomeOf([]cursor{whole, inside}, 1), 1}, nil
 }
 
-// inside is the documents of c with a value in the interval of n.
+// inside filters c to the documents with a value in the interval of n.
 func (o *opener) inside(c cursor, n rangeNode) (cursor, error) {
 	values, err := o.indexColumn(n.field)
 	if err != nil {

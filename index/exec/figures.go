@@ -7,7 +7,7 @@ import (
 	"github.com/chronik-stream/chronik/index/schema"
 )
 
-// figures are what min, max, sum, avg, value_count, stats and extended_stats are made of.
+// figures is the state for min, max, sum, avg, value_count, stats and extended_stats.
 type figures struct {
 	count    int64
 	sum      total
@@ -75,7 +75,7 @@ func (f *figures) merge(o figures) {
 	}
 }
 
-// value is a figure by its name.
+// value returns a metric by its name.
 func (f figures) value(op dsl.MetricOp) float64 {
 	switch {
 	case op == dsl.ValueCount || op == "count":
@@ -92,7 +92,7 @@ func (f figures) value(op dsl.MetricOp) float64 {
 	return f.sum.value() / float64(f.count)
 }
 
-// extended is a figure of stats or extended_stats by its name.
+// extended returns a value of stats or extended_stats by its name.
 func (f figures) extended(name string, sigma float64) float64 {
 	n, sum, squares := float64(f.count), f.sum.value(), f.squares.value()
 	deviations := max(0, squares-sum*sum/n) // NaN without values
@@ -120,7 +120,7 @@ func (f figures) extended(name string, sigma float64) float64 {
 	return f.value(dsl.MetricOp(name))
 }
 
-// StatsResult is the figures of stats; all but Count and Sum may be none.
+// StatsResult is the result of stats. All values except Count and Sum may be absent.
 type StatsResult struct {
 	Count              int64
 	Min, Max, Avg, Sum Number

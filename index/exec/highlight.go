@@ -12,7 +12,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/limits/budget"
 )
 
-// maxHighlighted is how many bytes of a value are looked at.
+// maxHighlighted is how many bytes of a value are highlighted.
 const maxHighlighted = 1 << 20
 
 // marking is one field to highlight.
@@ -25,8 +25,8 @@ type marking struct {
 	memory *budget.Meter // counts the matches; set while it marks a record
 }
 
-// markings resolves the patterns of the highlights that a search asks for. Where several name a field the first
-// one counts.
+// markings resolves the patterns of the highlights that a search asks for. If several match a field, the first one
+// applies.
 func (p *Plan) markings() ([]marking, error) {
 	c := p.newCompiler(p.mapping, p.part, p.limits.Memory)
 	var all []marking
@@ -51,7 +51,7 @@ func (p *Plan) markings() ([]marking, error) {
 	return all, nil
 }
 
-// highlighted are the fields that a highlight names: '*' is all of them.
+// highlighted returns the fields that a highlight's pattern matches.
 func (p *Plan) highlighted(pattern string) (paths []string) {
 	switch {
 	case pattern == dsl.AllFields:
@@ -65,7 +65,7 @@ func (p *Plan) highlighted(pattern string) (paths []string) {
 	return []string{pattern}
 }
 
-// Highlighter marks in records what a search looked for. One goroutine uses it.
+// Highlighter marks the search terms in records. It is for one goroutine.
 type Highlighter struct {
 	markings []marking
 	record   recordReader
@@ -84,8 +84,8 @@ func (p *Plan) NewHighlighter() *Highlighter {
 	return &Highlighter{p.marks, newRecordReader(p.topic, p.mapping, fields, p.limits.Memory), p.limits.Memory}
 }
 
-// Highlight gives the fragments of a hit, by field. Fields without any are left out. The result is void if
-// Limits.Memory has an error afterwards.
+// Highlight returns the fragments of a hit, for each field that has any. The result is invalid if Limits.Memory has an
+// error afterward.
 func (h *Highlighter) Highlight(r *schema.Record) map[string][]string {
 	h.record.read(0, r)
 	all := map[string][]string{}
@@ -99,7 +99,7 @@ func (h *Highlighter) Highlight(r *schema.Record) map[string][]string {
 	return all
 }
 
-// span is bytes of a text: of a match, a word or a fragment.
+// span is a byte range of a text: a match, a word or a fragment.
 type span struct {
 	start, end int
 	term       string // of a match
@@ -151,7 +151,7 @@ func (m *marking) fragments(values []recordValue) []string {
 	return texts
 }
 
-// worth is how many different terms a fragment has, and then how many at all.
+// worth ranks a fragment by its number of distinct terms, and then by its number of matches.
 func (f *fragment) worth() int {
 	different := map[string]bool{}
 	for _, s := range f.matches {
@@ -160,7 +160,7 @@ func (f *fragment) worth() int {
 	return len(different)<<20 + len(f.matches)
 }
 
-// matches are the parts of a value that the query looked for, in order, none inside another.
+// matches returns the parts of a value that match the query, in order and without nesting.
 func (m *marking) matches(v recordValue) []span {
 	var all []span
 	cost := int64(spanCost + 2*(len(m.ask.PreTags[0])+len(m.ask.PostTags[0])))

@@ -11,7 +11,7 @@ import (
 // A chunk indexes a word that looks like an id in one field only, so a search for words also looks for ids in the
 // fields that schema.Mapping.IDSources lists. An id scores like a keyword, whichever of them has it.
 
-// isSharedID reports whether other fields than its own can have a term.
+// isSharedID reports whether a term of f may be indexed under other fields.
 func (o *opener) isSharedID(f schema.Field, term string) bool {
 	return f.Kind == schema.Text && schema.IsID([]byte(term)) && o.made.SharesIDs(f)
 }
@@ -55,7 +55,7 @@ func (o *opener) sharedID(n termNode, weigh *bm25) (cursor, error) {
 	return scored{newSomeOf(cursors, 1), weigh.score(1, 0)}, nil
 }
 
-// anyTermIn is anyTerm for a field of the mapping.
+// anyTermIn is like anyTerm, for a field of the mapping.
 func (o *opener) anyTermIn(f schema.Field, terms []string) (cursor, error) {
 	var own []string
 	var cursors []cursor
@@ -86,7 +86,7 @@ func (o *opener) anyTermIn(f schema.Field, terms []string) (cursor, error) {
 	return scored{newSomeOf(append(cursors, c), 1), 1}, nil
 }
 
-// termSpan is the terms of a field of the index that lie in an interval and that accept takes; nil takes all.
+// termSpan is the terms of an index field that lie in an interval and pass accept, which may be nil.
 type termSpan struct {
 	field string
 	schema.Interval
@@ -94,7 +94,8 @@ type termSpan struct {
 	prefix string // is not part of the word
 }
 
-// termSpans returns where the terms of f are that lie in an interval and that accept takes. The first is f's own.
+// termSpans returns the spans that hold the terms of f which lie in an interval and pass accept. The first span is f's
+// own.
 func (o *opener) termSpans(f schema.Field, i schema.Interval, accept func(term []byte) bool) []termSpan {
 	all := []termSpan{{field: f.IndexName(), Interval: i, accept: accept}}
 	for _, source := range o.made.IDSources(f) {

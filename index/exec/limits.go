@@ -9,9 +9,9 @@ import (
 
 // Limits bounds what one search may cost a chunk. An error names the limit by its setting's name.
 type Limits struct {
-	MaxExpansions int // search.max.expansions: terms that one prefix, wildcard, regexp, fuzzy or range stands for
+	MaxExpansions int // search.max.expansions: terms that one prefix, wildcard, regexp, fuzzy or range expands to
 	MaxLeaves     int // search.max.leaf.terms: terms read for all of a search, per chunk
-	MaxDictionary int // search.max.leading.wildcard.terms: a pattern without a fixed beginning looks at all of these
+	MaxDictionary int // search.max.leading.wildcard.terms: terms that a pattern without a fixed prefix may scan
 	MaxBuckets    int // search.max.buckets: per response
 
 	// Memory accounts for what a plan, a decoded Partial, a highlight or a result allocates; nil means no limit. A run
@@ -19,7 +19,7 @@ type Limits struct {
 	Memory *budget.Meter
 }
 
-// DefaultLimits are the documented ones.
+// DefaultLimits returns the documented defaults.
 func DefaultLimits() Limits {
 	return Limits{MaxExpansions: 1024, MaxLeaves: 8192, MaxDictionary: 1_000_000, MaxBuckets: 65_535}
 }

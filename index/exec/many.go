@@ -9,10 +9,10 @@ import (
 	"github.com/chronik-stream/chronik/index/inverted"
 )
 
-// A search that wants only aggregations passes its documents on a thousand at a time. A dashboard's panel covers millions
-// of them, and a call through each layer for each one would be most of its cost.
+// A search that wants only aggregations processes its documents in batches of a thousand. A dashboard's panel covers
+// millions of them, and a call through each layer for each one would be most of its cost.
 
-// manyDocs is room for the ascending documents that are passed on together.
+// manyDocs is a buffer for one batch of ascending documents.
 type manyDocs = [inverted.ManyDocs]uint32
 
 // manyCollector is a collector that is faster with many documents at once. It takes them in their order.
@@ -60,8 +60,8 @@ func documentsOf(c cursor) cursor {
 	return c
 }
 
-// fill puts the first documents of c from one on into docs, and returns how many. It is 0 after the last one. Once it
-// was called, c can only be filled from.
+// fill puts the next documents of c, starting at from, into docs and returns their number, which is 0 at the end. After
+// the first call, c can be read only with fill.
 func fill(c cursor, from uint64, docs *manyDocs) (n int, err error) {
 	switch c := c.(type) {
 	case *rangeCursor:
@@ -83,7 +83,8 @@ func fill(c cursor, from uint64, docs *manyDocs) (n int, err error) {
 	return n, err
 }
 
-// collectInto brings documents into the states of sibling aggregations. A nil collector has them already.
+// collectInto adds documents to the states of sibling aggregations. A nil collector is skipped, because it already has
+// them.
 func collectInto(collectors []collector, docs []uint32, states []*state) error {
 	if len(docs) > 1 && (len(collectors) == 1 || !slices.ContainsFunc(collectors, readsInOrder)) {
 		for i, c := range collectors {
@@ -198,7 +199,8 @@ func (c *digestCollector) collectMany(docs []uint32, s *state) error {
 	})
 }
 
-// each gives take the numbers that t has for documents, and c the other documents, all in their order. t may be nil.
+// each calls take with the numbers that t has for documents, and passes the other documents to c, all in order. t may be
+// nil.
 func (t *numberTable) each(c collector, docs []uint32, s *state, take func(numbers []float64) error) error {
 	if t == nil {
 		return collectEach([]collector{c}, docs, []*state{s})

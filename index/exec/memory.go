@@ -9,8 +9,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/limits/budget"
 )
 
-// What the parts of a search cost, in bytes. These are upper estimates that include the growth of maps and slices.
-// A test in package broker sends the worst requests, and compares the budget with the heap.
+// The memory of the parts of a search, in bytes. These are upper estimates that include the growth of maps and slices. A
+// test in package broker sends the worst requests, and compares the budget with the heap.
 const (
 	nodeCost        = 320 // a node of a plan, which holds a schema.Field, and its name in lookup
 	patternByteCost = 16
@@ -62,7 +62,7 @@ func (s *state) ownBytes() int64 {
 	return stateCost
 }
 
-// grown counts that the sketch or digest of s now holds bytes. One document adds at most the bound of either.
+// grown accounts for the sketch or digest of s growing to bytes. One document adds at most the size bound of either.
 func (s *state) grown(bytes int64, memory *budget.Meter) error {
 	if bytes <= s.counted {
 		return nil

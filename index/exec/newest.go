@@ -8,26 +8,27 @@ import (
 	"github.com/chronik-stream/chronik/index/schema"
 )
 
-// stretchGrowth is how many times longer the next stretch is, where one had too few hits.
+// stretchGrowth is the factor by which a stretch grows after it had too few hits.
 const stretchGrowth = 16
 
-// A stretch is opened by terms, each of which costs some 15 µs in an index of ten segments. It is worth that where it spares
-// reading the sort keys of so many documents: a timestamp has to be looked for in the dictionary.
+// A stretch is opened by terms, each of which costs about 15 µs in an index of ten segments. That pays off if it avoids
+// reading the sort keys of this many documents, each of which needs a dictionary lookup.
 const (
 	maxStretchTerms   = 64
 	offsetsPerTerm    = 64
 	timestampsPerTerm = 16
 )
 
-// stretch is a part of a chunk: all hits that it has sort before those that it has not.
+// stretch is a part of a chunk whose hits all sort before the hits outside it.
 type stretch struct {
 	inside cursor // nil: the whole chunk
 	enough bool   // no hit outside is wanted
 }
 
-// stretch is where to look first in a chunk in which so many documents match. A search that wants the first hits by time or
-// offset, and nothing else, need not see all. Where other chunks have filled the page, only what sorts before its last hit is
-// wanted. Else the stretch is so long that it has twice the hits of a page, if they are spread evenly, and wide times that.
+// stretch returns the part of a chunk to search first, given its number of matches. A search that wants only the first
+// hits by time or offset need not see all documents. If other chunks have filled the page, only documents that sort
+// before its last hit matter. Otherwise the stretch is sized to hold two pages of evenly spread hits, multiplied by
+// wide.
 //
 //	size=10, newest first, 64k records in an hour of which 2,000 match:   the last 36 s, 10 min, all
 func (r *run) stretch(matches uint64, wide int) (stretch, error) {
@@ -52,7 +53,7 @@ func (r *run) stretch(matches uint64, wide int) (stretch, error) {
 	all := length >= float64(last-first)
 	switch {
 	case all && !filled && (r.program.after == nil || !k.offset && r.chunk.Untimed):
-		return whole, nil // perhaps with records that are in no stretch of time
+		return whole, nil // it may have records without a timestamp
 	case first > last:
 		return stretch{emptyCursor{}, true}, nil
 	case !all && k.desc:
@@ -67,8 +68,8 @@ func (r *run) stretch(matches uint64, wide int) (stretch, error) {
 	return stretch{inside, all}, nil
 }
 
-// extent returns the range of timestamps or offsets that can contain hits; records without a timestamp sort after it. ok is
-// false where the search wants more than the first hits by these.
+// extent returns the range of timestamps or offsets that can contain hits; records without a timestamp sort after it. ok
+// is false unless the search wants only the first hits in such an order.
 func (r *run) extent() (first, last int64, ok bool) {
 	if r.size == 0 || len(r.program.aggs) > 0 || r.program.group != nil || !r.plan.counted(0) {
 		return 0, 0, false
@@ -83,7 +84,7 @@ func (r *run) extent() (first, last int64, ok bool) {
 	return first, last, timed && first <= last && k.missing == nil && !(k.missingFirst && r.chunk.Untimed)
 }
 
-// narrowed leaves out times of f that no match of n has. A record has one time in f.
+// narrowed shrinks a time range of f to what n can match. A record has one time in f.
 func narrowed(n node, f schema.Field, first, last int64) (int64, int64) {
 	switch n := n.(type) {
 	case rangeNode:
@@ -122,15 +123,15 @@ func (r *run) expected(c cursor) float64 {
 	return docs
 }
 
-// between opens the documents whose first sort key is from first to last, and perhaps some close to them. It is nil where that costs
-// more than to read the sort keys of all that match.
+// between opens the documents whose first sort key is in [first, last], and possibly some nearby. It returns nil if that
+// costs more than reading the sort keys of all matches.
 func (r *run) between(first, last int64, matches uint64) (cursor, error) {
 	k := &r.program.sorts[0]
 	if k.field.IsEventTime() {
 		return r.onField(fieldNode{k.field, rangeNode{k.field, k.field.DateRange(first, last)}}, false, maybe)
 	}
 	if !k.offset {
-		const reads = 4 * maxStretchTerms // which take as long as to open the terms
+		const reads = 4 * maxStretchTerms // this many reads take as long as opening the terms
 		_, all := r.program.query.(allNode)
 		if times, err := r.numbers(k.field, reads); err != nil || times != nil && (!all || r.direct.Whole()) { // deleted documents have numbers, too
 			return &betweenCursor{numbers: times, low: first, high: last}, err
@@ -143,7 +144,7 @@ func (r *run) between(first, last int64, matches uint64) (cursor, error) {
 	return r.opener.open(terms, false, maybe)
 }
 
-// stretchTerms is between by terms.
+// stretchTerms implements between with terms.
 func (k *sortKey) stretchTerms(first, last int64, matches uint64) node {
 	if !k.offset {
 		most := min(maxStretchTerms, matches/timestampsPerTerm)
@@ -163,7 +164,7 @@ func (k *sortKey) stretchTerms(first, last int64, matches uint64) node {
 	return anyTermNode{schema.Field{Path: schema.IDField}, terms}
 }
 
-// narrow leaves of the query what inside has.
+// narrow restricts the query to the documents of inside.
 func (r *run) narrow(inside cursor) {
 	if _, all := r.program.query.(allNode); all {
 		r.query = inside

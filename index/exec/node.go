@@ -16,7 +16,7 @@ type (
 	allNode  struct{}
 	noneNode struct{}
 
-	// droppedNode is a clause of which analysis leaves nothing. The clauses around it are as if it were not there.
+	// droppedNode is a clause that has no terms after analysis. The enclosing clause ignores it.
 	droppedNode struct{}
 
 	// termNode is one term, scored by BM25 where its field has statistics.
@@ -25,7 +25,7 @@ type (
 		term  string
 	}
 
-	// anyTermNode is any of several terms, which score 1.
+	// anyTermNode matches any of several terms, with score 1.
 	anyTermNode struct {
 		field schema.Field
 		terms []string
@@ -41,18 +41,18 @@ type (
 		interval schema.Interval
 	}
 
-	// existsNode is the documents that have any of the fields.
+	// existsNode matches the documents that have any of the fields.
 	existsNode struct{ fields []schema.Field }
 
 	idsNode struct{ offsets map[int32][]int64 } // by partition
 
-	// phraseNode is terms at fixed distances in one value of field, which is a Text.
+	// phraseNode matches terms at fixed distances in one value of field, which is a Text.
 	phraseNode struct {
 		field schema.Field
 		terms []phraseTerm
-		last  pattern // of a term behind them; nil: there is none
-		at    int     // its place
-		slop  int     // see dsl.MatchPhrase. With any, field has no Positions: the values decide
+		last  pattern // the pattern for one more term after them; may be nil
+		at    int     // the position of that term
+		slop  int     // see dsl.MatchPhrase. With a slop, field has no Positions, and the values are checked
 	}
 
 	// fieldNode is a query on one field that a chunk may not have indexed (schema.Coverage).
@@ -61,7 +61,7 @@ type (
 		node  node
 	}
 
-	// textNode is the documents with a value of a Dynamic field whose whole text matches.
+	// textNode matches the documents with a value of a Dynamic field whose whole text matches.
 	textNode struct {
 		field   schema.Field
 		pattern pattern
@@ -89,13 +89,13 @@ type (
 	}
 )
 
-// phraseTerm is a term and its place in the phrase.
+// phraseTerm is a term and its position in the phrase.
 type phraseTerm struct {
 	term string
 	at   int
 }
 
-// children are the nodes inside n, those of must_not left out where positive.
+// children returns the nodes inside n. With positive, it omits those of must_not.
 func children(n node, positive bool) []node {
 	switch n := n.(type) {
 	case boolNode:
@@ -129,7 +129,7 @@ func unsure(n node) bool {
 	found := false
 	visit(n, false, func(n node) {
 		phrase, is := n.(phraseNode)
-		_, hasValues := phrase.field.ValuesField() // which decide it
+		_, hasValues := phrase.field.ValuesField() // the values decide it
 		found = found || is && !hasValues && !phrase.field.Positions
 	})
 	return found
@@ -141,7 +141,7 @@ func (n textNode) takes(term []byte, text string) bool {
 	return !(n.noStrings && isString) && !(n.noNumbers && schema.IsNumber(term)) && n.pattern.score(text) > 0
 }
 
-// anyTermOf is the documents with any of the terms.
+// anyTermOf matches the documents with any of the terms.
 func anyTermOf(f schema.Field, terms []string) node {
 	slices.Sort(terms)
 	terms = slices.Compact(terms)

@@ -13,11 +13,11 @@ import (
 	"github.com/chronik-stream/chronik/index/schema"
 )
 
-// opener opens the cursors of one search in one chunk. What it opened is closed together.
+// opener opens the cursors of one search in one chunk. It closes them all together.
 type opener struct {
 	ctx    context.Context
 	chunk  *Chunk
-	direct *inverted.Snapshot // what Reader reads; nil: only Bleve can
+	direct *inverted.Snapshot // direct access to Reader's segments; nil if only Bleve can read them
 	limits Limits
 	stats  *Statistics
 	docs   uint64 // in the chunk
@@ -29,7 +29,7 @@ type opener struct {
 	closers []func() error
 	mapping *schema.Mapping // of the program
 	made    *schema.Mapping // of the chunk's documents
-	decide  *decider        // of every phrase that the index cannot decide; nil: see certainty
+	decide  *decider        // checks every phrase that the index cannot decide; if nil, see certainty
 
 	numbered bool
 	number   struct { // the offset read last
@@ -41,7 +41,7 @@ type opener struct {
 
 func (o *opener) close() {
 	for _, c := range o.closers {
-		_ = c() // readers of a snapshot have nothing to lose
+		_ = c() // closing a snapshot reader cannot lose data
 	}
 }
 
@@ -173,7 +173,7 @@ func (o *opener) countTerm(t fieldTerm) (uint64, error) {
 	return postings.Count(), o.ctx.Err()
 }
 
-// postings opens one term. Its frequencies are read for a scorer that has a use for them.
+// postings opens one term. It reads frequencies only if the scorer needs them.
 func (o *opener) postings(field, term string, weigh *bm25, positions bool) (*postingsCursor, error) {
 	if err := o.limits.Memory.Add(leafCost); err != nil {
 		return nil, err
@@ -217,7 +217,8 @@ func (o *opener) having(paths ...string) (cursor, error) {
 	return o.anyTerm(schema.FieldsField, sets)
 }
 
-// fieldSets are the terms of FieldsField with one of the fields. A document has one term with a certain field.
+// fieldSets returns the terms of FieldsField that include one of the fields. A document has one such term for a given
+// field.
 func (o *opener) fieldSets(paths ...string) (sets []string, err error) {
 	if o.sets == nil {
 		dict, err := o.chunk.Reader.FieldDict(schema.FieldsField)
@@ -286,7 +287,7 @@ func (o *opener) boolean(n boolNode, scores bool, how certainty) (cursor, error)
 	return o.not(c, n.mustNot, how)
 }
 
-// should is the optional clauses of n; where none has to match they are for the score alone.
+// should opens the optional clauses of n. If none has to match, they affect only the score.
 func (o *opener) should(n boolNode, scores bool, how certainty) (cursor, error) {
 	if n.atLeast == 0 && !scores {
 		return emptyCursor{}, nil
@@ -295,8 +296,8 @@ func (o *opener) should(n boolNode, scores bool, how certainty) (cursor, error) 
 	return newSomeOf(cursors, max(1, n.atLeast)), err
 }
 
-// not is c without the documents of nodes. Where c is to hold all that may match, only those go that surely do,
-// and the other way round.
+// not returns c without the documents of nodes. If c holds all possible matches, only certain matches of nodes are
+// removed, and vice versa.
 func (o *opener) not(c cursor, nodes []node, how certainty) (cursor, error) {
 	if len(nodes) == 0 {
 		return c, nil
@@ -308,8 +309,7 @@ func (o *opener) not(c cursor, nodes []node, how certainty) (cursor, error) {
 	return &without{cursor: c, not: newSomeOf(cursors, 1)}, nil
 }
 
-// offset is that of a document. The last one is remembered: it may be asked for by the bounds, the sort key and
-// the hit.
+// offset returns a document's offset. It caches the last one, which the bounds, the sort key and the hit may each need.
 func (o *opener) offset(doc uint64) (int64, error) {
 	if o.direct != nil {
 		return o.direct.ID(doc), nil

@@ -51,7 +51,7 @@ func (o *opener) overflowed() (cursor, error) {
 	return o.term(termNode{schema.Field{Path: schema.OverflowField}, schema.OverflowTerm}, false)
 }
 
-// checkPatterns fails if a field pattern of the search may stand for fields that the chunk cannot list.
+// checkPatterns fails if a field pattern of the search may match fields that the chunk cannot list.
 func (o *opener) checkPatterns(patterns []string) error {
 	at := slices.IndexFunc(patterns, func(p string) bool { return p != dsl.AllFields || !o.mapping.HasDefaultFields() })
 	if at < 0 || !o.made.Dynamic() {
@@ -65,8 +65,8 @@ func (o *opener) checkPatterns(patterns []string) error {
 		"are not indexed; name the fields, or raise [search.max.fields]", patterns[at], o.chunk.Topic)
 }
 
-// wordsImplied returns a query on value, which is ValueField, that every record matches that n matches. It is nil if
-// there is none. ValueField has the words of all strings and numbers.
+// wordsImplied returns a query on ValueField that matches every record that n matches, or nil if there is none.
+// ValueField has the words of all strings and numbers.
 func wordsImplied(n node, value schema.Field) node {
 	switch n := n.(type) {
 	case termNode:
@@ -117,7 +117,7 @@ func termImplies(f schema.Field, term string, value schema.Field) node {
 	return allWords(text, value)
 }
 
-// allWords is the documents with all words of text in f, or nil if it has none.
+// allWords matches the documents with all words of text in f. It returns nil if text has no words.
 func allWords(text string, f schema.Field) node {
 	var all []node
 	for _, token := range f.Analyze([]byte(text)) {
@@ -218,7 +218,7 @@ func (o *opener) longCandidates(n textNode) (cursor, error) {
 	return newAllOf([]cursor{long}, []cursor{narrow}), err
 }
 
-// maxJudged is how many different values are remembered: many fields have few.
+// maxJudged is how many distinct values have their result cached. Many fields have few.
 const maxJudged = 1024
 
 // phraseInValues opens the candidates that have a phrase in a value of f, which is Dynamic.

@@ -7,15 +7,15 @@ import (
 	"github.com/chronik-stream/chronik/index/schema"
 )
 
-// Names of what every record has beside its fields. The index has no terms of them: they are known from where a record is.
+// Names of the built-in fields of every record. They are not indexed, because they follow from a record's position.
 const (
 	offsetField    = "_offset"
 	partitionField = "_partition"
 	indexField     = "_index"
-	placeField     = "_shard_doc" // dsl.Place: no two records have the same
+	placeField     = "_shard_doc" // a dsl.Place, which is unique
 )
 
-// ownFields are what these are for queries, sorts and aggregations.
+// ownFields describes the built-in fields for queries, sorts and aggregations.
 var ownFields = map[string]schema.Field{
 	offsetField:    {Path: offsetField, Kind: schema.Long},
 	partitionField: {Path: partitionField, Kind: schema.Long},
@@ -27,7 +27,7 @@ var ownFields = map[string]schema.Field{
 // notSearched lists names that have another meaning in a search or its response.
 var notSearched = []string{scoreKey, docKey, "_source", "_headers", "_type"}
 
-// ownTerm is the term of an own field for the record at a place.
+// ownTerm returns the term of a built-in field for the record at a position.
 func ownTerm(path string, at dsl.Place) string {
 	switch path {
 	case offsetField:
@@ -42,7 +42,7 @@ func ownTerm(path string, at dsl.Place) string {
 	return at.String()
 }
 
-// ownNode is the documents whose term of an own field node matches, which is a leaf.
+// ownNode matches the documents whose built-in field matches the leaf node.
 type ownNode struct {
 	field schema.Field
 	node  node
@@ -93,7 +93,7 @@ func (o *opener) own(n ownNode) (cursor, error) {
 	}}, nil
 }
 
-// place is where the record at an offset of the chunk is.
+// place returns the position of the record at an offset of the chunk.
 func (o *opener) place(offset int64) dsl.Place {
 	return dsl.Place{Topic: o.chunk.Topic, ID: dsl.ID{Partition: o.chunk.Partition, Offset: offset}}
 }

@@ -29,7 +29,7 @@ func compareHits(a, b *Hit) int {
 // Partial is the result from some of a topic's chunks.
 type Partial struct {
 	Total    int64 // hits that were counted
-	AtLeast  bool  // there may be more, as not all was looked at
+	AtLeast  bool  // there may be more, because some documents were skipped
 	MaxScore float64
 	Hits     []Hit // the first ones, in order
 	size     int   // how many Hits are wanted
@@ -41,8 +41,8 @@ type Partial struct {
 // bound.
 func (p *Partial) Stop() { p.AtLeast = true }
 
-// Last is the sort key of the last hit, if there are as many as are wanted: no other that sorts behind it will be one of
-// them. Else it is nil.
+// Last returns the sort key of the last hit if the page is full, and otherwise nil. No hit that sorts after it can enter
+// the page.
 func (p *Partial) Last() []byte {
 	if p.size == 0 || len(p.Hits) < p.size {
 		return nil
@@ -91,8 +91,8 @@ func maxScore(a, b float64) float64 {
 	return max(a, b)
 }
 
-// Tracked is the total as the client is to see it: no more than it asked to have counted, and whether there may be
-// more. counted is false where it asked for none.
+// Tracked returns the total for the client, capped at track_total_hits, and whether there may be more. counted is false
+// if the client asked for no total.
 func (p *Partial) Tracked(s *dsl.Search) (total int64, atLeast, counted bool) {
 	limit := s.TrackTotalHits
 	switch {

@@ -11,22 +11,22 @@ import (
 	"github.com/chronik-stream/chronik/index/schema"
 )
 
-// pattern is the terms that have something in common.
+// pattern matches a set of terms.
 type pattern interface {
 	// score returns a term's score, or 0 if it does not match.
 	score(term string) float64
 
-	// candidates lists the terms of a dictionary that match, and perhaps others.
+	// candidates lists the matching terms of a dictionary, and possibly others.
 	candidates(r index.IndexReader, field string) (index.FieldDict, error)
 
 	// anchored reports whether matching terms have a fixed prefix, so that only part of a dictionary is scanned.
 	anchored() bool
 
-	// start returns that beginning.
+	// start returns that prefix.
 	start() string
 }
 
-// equalPattern is one term.
+// equalPattern matches one term.
 type equalPattern string
 
 func (p equalPattern) score(term string) float64 { return oneIf(term == string(p)) }
@@ -36,7 +36,7 @@ func (p equalPattern) candidates(r index.IndexReader, field string) (index.Field
 	return r.FieldDictPrefix(field, []byte(p))
 }
 
-// intervalPattern is the terms of an interval.
+// intervalPattern matches the terms of an interval.
 type intervalPattern schema.Interval
 
 func (p intervalPattern) score(term string) float64 {
@@ -67,10 +67,10 @@ func (p prefixPattern) candidates(r index.IndexReader, field string) (index.Fiel
 	return r.FieldDictPrefix(field, []byte(p))
 }
 
-// maxPattern is the bytes of a pattern. A term has at most 1 KiB.
+// maxPattern bounds a pattern, in bytes. A term has at most 1 KiB.
 const maxPattern = 2 << 10
 
-// maxFuzzy is the bytes of a fuzzy term.
+// maxFuzzy bounds a fuzzy term, in bytes.
 const maxFuzzy = 256
 
 func checkPattern(text string) error {
@@ -81,8 +81,8 @@ func checkPattern(text string) error {
 }
 
 // beginning lists the terms that begin with prefix. Bleve could run a whole expression over its dictionary, but the
-// automaton for that may take minutes to build (10,000 states of .*1.{20} and the like), which no deadline ends.
-// This one is small, and spares the counts that FieldDictPrefix looks up for each term.
+// automaton for that may take minutes to build (10,000 states of .*1.{20} and the like), and no deadline can interrupt
+// that. This automaton is small, and avoids the counts that FieldDictPrefix looks up for each term.
 func beginning(r index.IndexReader, field, prefix string) (index.FieldDict, error) {
 	by, ok := r.(index.IndexReaderRegexp)
 	if !ok {
@@ -91,14 +91,14 @@ func beginning(r index.IndexReader, field, prefix string) (index.FieldDict, erro
 	return by.FieldDictRegexp(field, "(?s:"+regexp.QuoteMeta(prefix)+".*)")
 }
 
-// expression is a regular expression that whole terms match. Go's take time linear in a term.
+// expression is a regular expression that must match a whole term. Go's regexp takes linear time.
 type expression struct {
 	re     *regexp.Regexp
-	prefix string // how all terms begin that match
+	prefix string // the prefix of all matching terms
 }
 
 func newExpression(text string) (pattern, error) {
-	alone, err := regexp.Compile(text) // a parenthesis too many must not close ours
+	alone, err := regexp.Compile(text) // compile it alone first, so that an extra parenthesis cannot close ours
 	if err == nil {
 		prefix, _ := alone.LiteralPrefix()
 		e := expression{prefix: prefix}
@@ -120,11 +120,11 @@ func (e expression) candidates(r index.IndexReader, field string) (index.FieldDi
 	return beginning(r, field, e.prefix)
 }
 
-// wildcard is characters, of which two stand for others.
+// wildcard is a pattern with * and ?.
 type wildcard struct {
 	runes  []rune
 	fold   bool   // ASCII letters match in any case
-	prefix string // how all terms begin that match
+	prefix string // the prefix of all matching terms
 }
 
 const (
@@ -152,7 +152,7 @@ func foldRune(c rune) rune {
 	return c
 }
 
-// newWildcard takes '*' for any text, '?' for one character, and what follows '\' as it is.
+// newWildcard parses a pattern: '*' is any text, '?' is one character, and '\' escapes the next character.
 func newWildcard(text string, fold bool) (pattern, error) {
 	var runes []rune
 	escaped := false
@@ -176,7 +176,7 @@ func newWildcard(text string, fold bool) (pattern, error) {
 	return newWildcardOf(runes, fold), checkPattern(text)
 }
 
-// newPrefix is the terms that begin with text, newFoldedTerm those that are it, in any case of ASCII letters.
+// newPrefix matches the terms that begin with text. With fold, ASCII letters match in any case.
 func newPrefix(text string, fold bool) (pattern, error) {
 	if fold {
 		return newWildcardOf(append([]rune(text), anyText), true), checkPattern(text)
@@ -196,8 +196,8 @@ func (w wildcard) candidates(r index.IndexReader, field string) (index.FieldDict
 	return beginning(r, field, w.prefix)
 }
 
-// score goes through term once. Where it fails it goes back to the last '*', which then takes one character more:
-// those before need not be tried again.
+// score matches term in one pass. On a mismatch it backtracks only to the last '*', which then consumes one more
+// character.
 func (w wildcard) score(term string) float64 {
 	at, in := 0, 0 // in runes, in term
 	star, from := -1, 0
@@ -228,7 +228,8 @@ func (w wildcard) same(wanted, c rune) bool {
 	return wanted == c || wanted == anyRune || w.fold && wanted >= 0 && foldRune(wanted) == foldRune(c)
 }
 
-// fuzzyPattern is the terms within some edits of text: a character more, less, other, or two swapped.
+// fuzzyPattern matches the terms within some edits of text. An edit inserts, deletes or replaces a character, or swaps
+// two.
 type fuzzyPattern struct {
 	text   string
 	prefix string
@@ -265,7 +266,7 @@ func (p fuzzyPattern) candidates(r index.IndexReader, field string) (index.Field
 	return r.FieldDictPrefix(field, []byte(p.prefix))
 }
 
-// editDistance counts edits, none of them inside another (optimal string alignment); more than limit is limit + 1.
+// editDistance returns the optimal string alignment distance, or limit + 1 if that exceeds limit.
 func editDistance(a, b []rune, limit int) int {
 	if len(a)-len(b) > limit || len(b)-len(a) > limit {
 		return limit + 1

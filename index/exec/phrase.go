@@ -8,8 +8,8 @@ import (
 	index "github.com/blevesearch/bleve_index_api"
 )
 
-// phrase opens the documents with a phrase. Where the field has no positions these are the documents with all of
-// its terms, for the records to decide.
+// phrase opens the documents with a phrase. If the field has no positions, it opens the documents with all its terms,
+// whose records must then be checked.
 func (o *opener) phrase(n phraseNode, scores bool, how certainty) (cursor, error) {
 	positions := n.field.Positions
 	values, hasValues := n.field.ValuesField()
@@ -85,7 +85,7 @@ func (o *opener) lastOf(n phraseNode, p *phraseCheck) (cursor, error) {
 	return newSomeOf(cursors, 1), nil
 }
 
-// phraseCheck looks at where terms stand in the document that all of their cursors stand on.
+// phraseCheck checks the term positions in the document that all its cursors are on.
 type phraseCheck struct {
 	phrase phraseNode
 	terms  []*postingsCursor
@@ -94,9 +94,9 @@ type phraseCheck struct {
 	starts, next []spot
 }
 
-// spot is a place in one value of the field.
+// spot is a position in one value of the field.
 type spot struct {
-	value string // which one: its array positions
+	value string // identifies the value by its array positions
 	at    uint64
 }
 
@@ -142,7 +142,7 @@ func (p *phraseCheck) narrow(first bool) bool {
 	return len(p.starts) > 0
 }
 
-// spotsOf adds where a phrase would begin if its term at a distance stood at each of the places.
+// spotsOf appends the phrase starts that are implied by the positions of its term at the given distance.
 func spotsOf(spots []spot, distance int, places []*index.TermFieldVector) []spot {
 	for _, v := range places {
 		if v.Pos < uint64(distance) {

@@ -23,7 +23,7 @@ func (c *checked) choose(target uint64, least float64, left *leftOut) (_ uint64,
 		if err != nil || target == end {
 			return c.stand(end), err
 		}
-		score := 0.0 // stands for any that is too low
+		score := 0.0 // represents any score that is too low
 		if c.lead == nil || !c.lead.standsOnLess() {
 			score = c.cursor.score()
 		}
@@ -48,12 +48,12 @@ func (c *checked) choose(target uint64, least float64, left *leftOut) (_ uint64,
 type lead struct {
 	*termCursor
 	of  *checked
-	all *allOf // the candidates of that
+	all *allOf // the phrase's candidates
 
-	seen, found int64 // documents that countAll got, and counted
+	seen, found int64 // documents that countAll received, and those that it counted
 
 	least   float64
-	longest uint32 // of the texts that can score least, if they have the lead once
+	longest uint32 // the longest text that can score least with one occurrence of the lead
 }
 
 // leadOf returns nil unless the candidates of c are scored by the words of one text field.
@@ -97,8 +97,8 @@ func (l *lead) aim(least float64) {
 
 func (l *lead) scoresLess(b inverted.Bound) bool { return b.Freq == 1 && b.Length > l.longest }
 
-// pass returns the first document from target on that needs a closer look. It counts those on the way that match, as far
-// as they are to be counted.
+// pass returns the first document at or after target that needs a closer look. It counts the matches that it skips, as
+// far as the total requires.
 func (l *lead) pass(target uint64, least float64, left *leftOut) (uint64, error) {
 	if least != l.least {
 		l.aim(least)
@@ -128,7 +128,7 @@ func (l *lead) pass(target uint64, least float64, left *leftOut) (uint64, error)
 	return l.stand(end), nil
 }
 
-// standsOnLess reports whether the document at hand scores too little, whatever its other words.
+// standsOnLess reports whether the current document scores too low, whatever its other words.
 func (l *lead) standsOnLess() bool {
 	if l.scoresLess(l.postings.Bound()) {
 		return true
@@ -137,7 +137,7 @@ func (l *lead) standsOnLess() bool {
 	return l.scoresLess(inverted.Bound{Freq: l.counts.Freqs[l.at], Length: l.counts.Lengths[l.at]})
 }
 
-// passBlock is pass within the block at hand.
+// passBlock is like pass, within the current block.
 func (l *lead) passBlock(left *leftOut) error {
 	if left.docs > left.exactly {
 		for ; l.at < l.n && l.standsOnLess(); l.at++ {

@@ -18,7 +18,7 @@ const (
 	notPlain
 )
 
-// verdicts has one for each ordinal, in two bits.
+// verdicts stores two bits for each ordinal.
 type verdicts []uint8
 
 func (all verdicts) of(ordinal uint64) verdict {
@@ -44,7 +44,7 @@ type phraseJudge struct {
 	asked, walks int // how often a verdict was needed, and how often the dictionary was read for one
 }
 
-// byOrdinal returns the candidates with the phrase. It leaves to check those that have no single ASCII string.
+// byOrdinal returns the candidates with the phrase. Documents without a single ASCII string are passed to check.
 func (p *plainPhrase) byOrdinal(candidates cursor, values *column, check func(doc uint64) (bool, error)) cursor {
 	if p.wanted == nil || values.direct == nil {
 		return &checked{cursor: candidates, accept: check}
@@ -81,7 +81,7 @@ func (j *phraseJudge) known(ordinal uint64) verdict {
 }
 
 const (
-	// ordinalsPerWalk is for how many ordinals a table is made in the time that one value takes.
+	// ordinalsPerWalk is how many table entries can be allocated in the time that checking one value takes.
 	ordinalsPerWalk = 16 << 10
 	// denseReads of adjacent values suggest that their neighbors will be needed, too: similar messages sort together.
 	denseReads = 4

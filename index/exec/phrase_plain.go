@@ -40,13 +40,13 @@ func (p *plainPhrase) occursIn(text []byte) (has, known bool) {
 	return known && bytes.Contains(p.words, p.wanted), known
 }
 
-// verbatimIn reports whether a text has the phrase as it is written. Blanks end words in any text.
+// verbatimIn reports whether a text has the phrase verbatim. A space ends a word in any text.
 func (p *plainPhrase) verbatimIn(text []byte) bool {
 	return bytes.HasPrefix(text, p.wanted[1:]) || bytes.HasSuffix(text, p.wanted[:len(p.wanted)-1]) ||
 		bytes.Contains(text, p.wanted)
 }
 
-// endIn returns the length of the start of a term that has the phrase as it is written and a blank after it, or 0.
+// endIn returns the length of the shortest prefix of a term that has the phrase verbatim and then a space, or 0.
 func (p *plainPhrase) endIn(term []byte) int {
 	text, _ := schema.StringOf(term)
 	if bytes.HasPrefix(text, p.wanted[1:]) {

@@ -137,7 +137,7 @@ func keyOf(b *Bucket) float64 {
 	return math.NaN()
 }
 
-// figure is one figure of a result, as dsl.BucketOrder names it.
+// figure returns one value of a result, as dsl.BucketOrder names it.
 func (r *AggResult) figure(metric string) float64 {
 	switch {
 	case r.Type == "filter" || r.Type == "missing":
@@ -155,7 +155,7 @@ func (r *AggResult) figure(metric string) float64 {
 	return r.Value.Value
 }
 
-// series computes a pipeline aggregation that has a value in each bucket. i is its place among their results.
+// series computes a pipeline aggregation that has a value in each bucket. i is its index among their results.
 func series(a dsl.PipelineAgg, i int, buckets []Bucket) {
 	values, known, sum := make([]float64, len(buckets)), make([]bool, len(buckets)), 0.0
 	for at := range buckets {
@@ -188,7 +188,7 @@ func series(a dsl.PipelineAgg, i int, buckets []Bucket) {
 	}
 }
 
-// summarize computes a pipeline aggregation over the buckets of the aggregation beside it.
+// summarize computes a pipeline aggregation over the buckets of its sibling aggregation.
 func summarize(r *AggResult, a dsl.PipelineAgg, buckets []Bucket) {
 	var all figures
 	var values []float64

@@ -17,18 +17,18 @@ type Plan struct {
 	topic   string
 	limits  Limits
 	part    bool     // see compiler
-	program *program // for chunks that look like the topic's others
+	program *program // for chunks that have the topic's mapping
 	marks   []marking
 }
 
 // program is the plan for one mapping.
 type program struct {
 	mapping *schema.Mapping
-	asked   *lookup // what it depends on
+	asked   *lookup // the fields that it depends on
 	query   node
 	post    node // nil: none
 	sorts   []sortKey
-	after   []byte // hits must sort behind it; nil: all do
+	after   []byte // hits must sort after it; may be nil
 	aggs    []aggPlan
 	group   *aggPlan // has the field of collapse; nil: none
 
@@ -37,8 +37,8 @@ type program struct {
 	unsure, all bool
 }
 
-// NewPlan checks a search against what the records of a topic look like. mapping should know the fields that the
-// topic's chunks learned. The error is a *dsl.Error.
+// NewPlan validates a search against a topic's mapping, which should include the fields that the topic's chunks have
+// learned. The error is a *dsl.Error.
 func NewPlan(search *dsl.Search, topic string, mapping *schema.Mapping, limits Limits) (*Plan, error) {
 	return newPlan(&Plan{search: search, mapping: mapping, topic: topic, limits: limits})
 }
@@ -109,8 +109,8 @@ func (p *Plan) newCompiler(mapping *schema.Mapping, part bool, memory *budget.Me
 	return c
 }
 
-// programFor is the program for a chunk, which may have learned fields that the plan does not know yet, or be of an
-// earlier release. made is the mapping of its documents.
+// programFor returns the program for a chunk, which may have learned new fields or come from an earlier release. made is
+// the mapping of its documents.
 func (p *Plan) programFor(c *Chunk, made *schema.Mapping) (*program, error) {
 	if made.Foreign() {
 		mapping := p.mapping
@@ -177,7 +177,7 @@ func (p *Plan) NeedsVerify() bool {
 	return unsure(p.program.query) || p.program.post != nil && unsure(p.program.post)
 }
 
-// window is how many hits a chunk gives.
+// window returns how many hits a chunk contributes.
 func (p *Plan) window() int {
 	if p.search.Size == 0 {
 		return 0
@@ -185,7 +185,7 @@ func (p *Plan) window() int {
 	return p.search.From + p.search.Size
 }
 
-// visible are the offsets of a chunk that a search sees.
+// visible returns the offsets of a chunk that the search can see.
 func (p *Plan) visible(c *Info) (from, to int64) {
 	from, to = max(c.Base, c.LogStart), c.End
 	for _, m := range p.search.MaxOffset {
@@ -266,8 +266,8 @@ func (p *Plan) counted(total int64) bool {
 	return limit == nil || *limit == 0 || *limit != dsl.TrackAll && total > int64(*limit)
 }
 
-// exactly is up to how many hits of a search by score are counted one by one: as many as in Elasticsearch where the client leaves it to
-// us.
+// exactly returns the number up to which a search by score counts its hits exactly. The default is the same as in
+// Elasticsearch.
 func (p *Plan) exactly() int64 {
 	if limit := p.search.TrackTotalHits; limit != nil {
 		return int64(*limit)
@@ -275,8 +275,7 @@ func (p *Plan) exactly() int64 {
 	return 10_000
 }
 
-// bestKey is the beginning of a sort key that no record of the chunk sorts before; ok is false where nothing is
-// known.
+// bestKey returns a sort key prefix that no record of the chunk sorts before. ok is false if there is no known bound.
 func (p *Plan) bestKey(c Info) (key []byte, ok bool) {
 	if len(p.program.sorts) == 0 {
 		return nil, false

@@ -14,9 +14,9 @@ type termCursor struct {
 	at, n    int   // in its block
 	weigh    *bm25 // nil: every document scores 1
 
-	counts  *inverted.Counts // of the block, if counted
+	counts  *inverted.Counts // for the current block, if they have been read
 	counted bool
-	scored  int // how many of the block were, one by one
+	scored  int // how many documents of the block were scored individually
 }
 
 func (c *termCursor) cost() uint64 { return c.postings.Count }
@@ -35,7 +35,7 @@ func (c *termCursor) score() float64 {
 	return c.weigh.score(c.postings.Freq(c.at), c.postings.Length(c.at))
 }
 
-// manyScored is after how many scores those of all documents of a block are worth preparing.
+// manyScored is the number of individual scores after which scoring the whole block pays off.
 const manyScored = 8
 
 // count reads what the scores of the block need.
@@ -102,7 +102,7 @@ func (c *termCursor) choose(target uint64, least float64, left *leftOut) (uint64
 	return c.stand(end), nil
 }
 
-// intersect returns those of some ascending documents that c has, in their memory. It moves c as seek does.
+// intersect filters ascending documents in place to those that c has. It advances c as seek does.
 func (c *termCursor) intersect(docs []uint32) ([]uint32, error) {
 	kept := 0
 	for i := 0; i < len(docs); {

@@ -11,8 +11,8 @@ import (
 
 // newRegexp reads Lucene's regular expressions, which match whole terms and have no anchors:
 //
-//	. [a-z] [^a-z] ( ) | ? * + {n,m}    as everywhere
-//	@ "text" \d \w \s \x                any text; text as it is; classes; x as it is
+//	. [a-z] [^a-z] ( ) | ? * + {n,m}    as usual
+//	@ "text" \d \w \s \x                any text; literal text; classes; a literal x
 //
 // The operators # ~ & <1-9> (empty, complement, intersection, numeric range) are not supported, and are rejected.
 func newRegexp(text string, fold bool, memory *budget.Meter) (pattern, error) {
@@ -49,12 +49,12 @@ func (t *regexpReader) fail(why string) {
 
 func (t *regexpReader) literal(text string) { t.out.WriteString(regexp.QuoteMeta(text)) }
 
-// step reads what stands in front.
+// step parses the next element.
 func (t *regexpReader) step() {
 	c := t.rest[0]
 	quantifier := strings.IndexByte("?*+{", c) >= 0
 	if quantifier && t.quantified {
-		t.fail("two quantifiers in a row") // to Go the second one would mean something else
+		t.fail("two quantifiers in a row") // Go would give the second one another meaning
 		return
 	}
 	t.quantified = quantifier
@@ -93,7 +93,7 @@ func (t *regexpReader) step() {
 	}
 }
 
-// escape reads \d and the like, or a character that stands for itself.
+// escape parses a class such as \d, or a literal character.
 func (t *regexpReader) escape() {
 	if len(t.rest) < 2 {
 		t.fail("nothing follows the last backslash")

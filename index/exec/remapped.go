@@ -10,14 +10,14 @@ import (
 	"github.com/chronik-stream/chronik/internal/limits/budget"
 )
 
-// lookup is a mapping that remembers what a plan asked it.
+// lookup is a mapping that records which fields a plan has used.
 type lookup struct {
 	mapping         *schema.Mapping
 	memory          *budget.Meter
 	names, patterns []string
 	expanded        map[string]bool // the paths that patterns other than * stand for
 	objects         []string        // the paths that Below was asked for
-	eventTime       *schema.Field   // what stands in for @timestamp in one chunk; nil: nothing does
+	eventTime       *schema.Field   // the substitute for @timestamp in one chunk; may be nil
 }
 
 // Field returns the field that a search of a name reads.
@@ -59,8 +59,8 @@ func (l *lookup) expand(pattern string) []string {
 	return paths
 }
 
-// Reads reports whether a chunk whose documents were made by an earlier mapping of the topic gives the same result as
-// one made by the plan's: nothing has changed for the fields of this search, or its records can be read for them.
+// Reads reports whether a chunk that was built with an earlier mapping gives the same result as one with the plan's
+// mapping. That holds if the fields of this search are unchanged, or can be read from the records.
 func (p *Plan) Reads(earlier *schema.Mapping) bool {
 	asked := p.program.asked
 	if earlier.Earlier() && p.program.newer() || earlier.Foreign() && p.program.needsCompounds() {
@@ -110,8 +110,8 @@ func (g *program) anyNode(test func(node) bool) (found bool) {
 	return found
 }
 
-// newer reports whether chunks of release 0.1 lack something that the search asks for: how often equal numbers are
-// there, and words of some scripts.
+// newer reports whether the search needs something that chunks of release 0.1 lack: the counts of repeated numbers, or
+// the words of some scripts.
 func (g *program) newer() bool {
 	notASCII := func(term string) bool {
 		return strings.ContainsFunc(term, func(r rune) bool { return r >= utf8.RuneSelf })
@@ -156,7 +156,7 @@ func counts(aggs []aggPlan) bool {
 	})
 }
 
-// spelledTerms are the terms of a leaf on a text.
+// spelledTerms returns the terms of a leaf on a text field.
 func spelledTerms(n node) (terms []string) {
 	switch n := n.(type) {
 	case termNode:

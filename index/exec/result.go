@@ -32,30 +32,30 @@ type AggResult struct {
 	Interval string   // of auto_date_histogram
 	AfterKey any      // of composite: the key of the page's last bucket, even if a pipeline has dropped it
 
-	// Of pipeline aggregations.
-	Absent     bool     // this bucket has no such value, as the first has no derivative
+	// For pipeline aggregations.
+	Absent     bool     // this bucket has no such value; for example, the first has no derivative
 	Normalized *Number  // of a derivative with a unit
 	Keys       []string // of the buckets that have the Value of min_bucket or max_bucket
 }
 
-// Number is a figure. NaN stands for none, which JSON shows as null.
+// Number is a metric value. NaN means none, which JSON shows as null.
 type Number struct {
 	Value float64
 	Text  string // as value_as_string; empty: not to be shown
 }
 
-// Percentile is the number below which Percent of all lie.
+// Percentile is the value below which Percent of all values lie.
 type Percentile struct {
 	Percent float64
 	Number
 }
 
-// Bucket is one of a bucket aggregation's.
+// Bucket is one bucket of an aggregation's result.
 type Bucket struct {
 	Key      any    // string, int64, float64 or []NamedValue; nil: the filter has no name
 	KeyText  string // as key_as_string, and the name where Keyed; empty: none
 	DocCount int64
-	ErrorMax int64 // of terms: how many more there may be
+	ErrorMax int64 // of terms: an upper bound for uncounted documents
 	ShowErr  bool
 	From, To *Number // of ranges
 	Aggs     []AggResult
@@ -75,7 +75,7 @@ func Aggregations(s *dsl.Search, limits Limits, p *Partial) ([]AggResult, error)
 	return results, f.err
 }
 
-// finisher makes results, as long as buckets are left.
+// finisher builds results within the limit on buckets.
 type finisher struct {
 	limits Limits
 	left   int
@@ -124,7 +124,7 @@ func (r *AggResult) textBytes() int {
 	return bytes
 }
 
-// part is an aggregation to be shown.
+// part is an aggregation whose result is being built.
 type part struct {
 	named dsl.NamedAgg
 	*state
@@ -196,7 +196,7 @@ func (f *finisher) metric(r *AggResult, p part, a dsl.MetricAgg) {
 	r.Stats = statsOf(s.figures, p.kind, a.Format, a.Op == dsl.ExtendedStats, a.Sigma)
 }
 
-// numberOf shows a figure of a field: of a date, as a date too.
+// numberOf formats a metric of a field. For a date field it adds the date as text.
 func numberOf(v float64, kind schema.Kind, format string) Number {
 	n := Number{Value: v}
 	if (isDate(kind) || format != "") && !math.IsNaN(v) && math.Abs(v) < 1<<53 {
@@ -207,7 +207,7 @@ func numberOf(v float64, kind schema.Kind, format string) Number {
 
 func isDate(k schema.Kind) bool { return k == schema.Date || k == schema.Timestamp }
 
-// bucket makes one bucket; b may be nil, which is one without documents.
+// bucket builds one bucket. A nil b is an empty bucket.
 func (f *finisher) bucket(p part, b *bucket) Bucket {
 	f.left--
 	if b == nil {
@@ -219,7 +219,8 @@ func (f *finisher) bucket(p part, b *bucket) Bucket {
 	return Bucket{DocCount: b.docs, Aggs: f.all(p.named.Aggs, b.subs, p.inside)}
 }
 
-// interval is bucket for histograms. As in Elasticsearch, a bucket that only fills a gap has no terms with a count of 0.
+// interval is like bucket, for histograms. As in Elasticsearch, a bucket that only fills a gap has no terms with a count
+// of 0.
 func (f *finisher) interval(p part, b *bucket) Bucket {
 	if (b == nil || b.docs == 0) && anyAgg(p.named.Aggs, wantsZeros) {
 		p.inside = withoutZeros(p.inside)
@@ -272,7 +273,7 @@ func (f *finisher) terms(r *AggResult, p part, a dsl.TermsAgg) {
 	}
 }
 
-// termOf is the term of a key: as Elasticsearch shows booleans, 0 or 1 beside their names.
+// termOf returns the term of a key. As in Elasticsearch, a boolean is 0 or 1 with its name as the text.
 func termOf(key, format string) (value any, text string) {
 	kind := schema.Kind(key[0])
 	switch v := (schema.Field{Kind: kind}).Value([]byte(key[1:])).(type) {

@@ -45,7 +45,7 @@ func (f *finisher) dateRanges(r *AggResult, p part, a dsl.DateRangeAgg) {
 	sortRanges(r.Buckets)
 }
 
-// sortRanges puts ranges in order of where they begin, and then end, as Elasticsearch shows them.
+// sortRanges sorts ranges by their start and then their end, as Elasticsearch does.
 func sortRanges(buckets []Bucket) {
 	bound := func(n *Number, none float64) float64 {
 		if n == nil {

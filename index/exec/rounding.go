@@ -15,14 +15,14 @@ type rounding struct {
 	offset int64 // ms
 	zone   *time.Location
 
-	start, end int64 // the bucket found last, [start, end), before offset
+	start, end int64 // the most recent bucket, [start, end), without the offset
 }
 
 func newRounding(a dsl.DateHistogramAgg) *rounding {
 	return &rounding{unit: a.Calendar, fixed: a.Fixed.Milliseconds(), offset: a.Offset.Milliseconds(), zone: a.TimeZone}
 }
 
-// down is the beginning of the bucket that ms falls into.
+// down returns the start of the bucket that contains ms.
 func (r *rounding) down(ms int64) int64 {
 	ms -= r.offset
 	if ms < r.start || ms >= r.end {
@@ -32,7 +32,7 @@ func (r *rounding) down(ms int64) int64 {
 	return r.start + r.offset
 }
 
-// next is the beginning of the bucket behind the one that begins at start.
+// next returns the start of the bucket after the one that begins at start.
 func (r *rounding) next(start int64) int64 { return r.after(start-r.offset) + r.offset }
 
 // even returns the interval in ms, or 0 if it consists of calendar days.
@@ -95,7 +95,7 @@ func (r *rounding) zoneOffset(ms int64) int64 {
 	return int64(seconds) * 1000
 }
 
-// after is the end of the bucket that begins at start: the first moment whose bucket is another one.
+// after returns the end of the bucket that begins at start, which is the start of the next bucket.
 func (r *rounding) after(start int64) int64 {
 	if interval := r.even(); interval > 0 {
 		return r.afterEven(start, interval)

@@ -13,7 +13,7 @@ import (
 	"github.com/chronik-stream/chronik/index/inverted"
 )
 
-// checkEvery is after how many hits a deadline is looked at.
+// checkEvery is the number of hits between deadline checks.
 const checkEvery = 1024
 
 // PanicError reports a panic while searching a chunk, caused by corruption or by a bug.
@@ -39,7 +39,7 @@ func (p *Plan) Run(ctx context.Context, c *Chunk, stats *Statistics, last []byte
 	return found, err
 }
 
-// run searches by Bleve alone where direct is nil.
+// run searches a chunk. If direct is nil, it uses only Bleve.
 func (p *Plan) run(ctx context.Context, c *Chunk, direct *inverted.Snapshot, stats *Statistics, last []byte) (found *Partial, err error) {
 	r, err := p.newRun(ctx, c, direct)
 	if err != nil {
@@ -127,7 +127,7 @@ func (p *Plan) Nothing() *Partial {
 	return &Partial{MaxScore: math.NaN(), size: p.window(), aggs: newStates(p.program.aggs), kinds: shownKinds(p.program.aggs)}
 }
 
-// Statistics counts in one chunk what scores depend on.
+// Statistics collects one chunk's statistics for scoring.
 func (p *Plan) Statistics(ctx context.Context, c *Chunk) (stats *Statistics, err error) {
 	defer recovered(&err)
 	direct, err := inverted.Of(c.Reader)
@@ -168,10 +168,10 @@ type run struct {
 	plan    *Plan
 	program *program
 	size    int
-	last    []byte  // hits that sort behind it are not wanted; nil: all are
-	floor   float64 // the score that it has if bestFirst
-	least   float64 // the score that a hit needs if bestFirst: it spares making the keys of most
-	limit   int64   // what the first key of a hit has to reach, if limited: see beyond
+	last    []byte  // hits that sort after it are not needed; may be nil
+	floor   float64 // the score in last, if bestFirst
+	least   float64 // the minimum score of a hit if bestFirst; this avoids building most keys
+	limit   int64   // the bound for the first key of a hit, if limited; see beyond
 	limited bool
 
 	query  cursor
@@ -182,16 +182,16 @@ type run struct {
 	states []*state
 	top    hitHeap
 	key    []byte
-	left   leftOut    // by the last call of next
-	score  float64    // of the document at hand
+	left   leftOut    // the documents that the last call of next skipped
+	score  float64    // of the current document
 	groups *collapser // has the hits instead of top; nil without collapse
 
-	bucketsLeft int // that may still be made
+	bucketsLeft int // how many more buckets may be created
 
-	sure   *decider // of hits, where the index alone cannot decide them and not all have to be; nil: they match
-	late   bool     // it is asked about the best alone, once all are collected; see confirm
-	wanted []node   // what it is asked about: the query and the post filter
-	passed bool     // it was not asked about all
+	sure   *decider // checks hits that the index cannot decide, if only the returned ones need it; may be nil
+	late   bool     // sure checks only the best hits, after all are collected; see confirm
+	wanted []node   // the nodes that sure checks: the query and the post filter
+	passed bool     // some hits were not checked
 }
 
 func (p *Plan) newRun(ctx context.Context, c *Chunk, direct *inverted.Snapshot) (*run, error) {
@@ -204,8 +204,8 @@ func (p *Plan) newRun(ctx context.Context, c *Chunk, direct *inverted.Snapshot) 
 	if err != nil {
 		return nil, err
 	}
-	if direct != nil && direct.Whole() && !program.mapping.HasPositions() { // so no cursor is Bleve's, with its own numbers
-		direct.SortByID() // then ties between hits, and times, come in order
+	if direct != nil && direct.Whole() && !program.mapping.HasPositions() { // no cursor comes from Bleve, which numbers documents differently
+		direct.SortByID() // documents are then in offset order, which breaks ties and roughly follows time
 	}
 	r := &run{plan: p, program: program, size: p.window(), bucketsLeft: liveBuckets * p.limits.MaxBuckets}
 	r.opener = opener{ctx: ctx, chunk: c, direct: direct, limits: p.limits, docs: docs, mapping: program.mapping, made: made}
@@ -260,7 +260,7 @@ func (r *run) open(inside cursor) (err error) {
 	return err
 }
 
-// visibleOnly is c without the documents that the search does not see.
+// visibleOnly returns c without the documents that the search cannot see.
 func (r *run) visibleOnly(c cursor) cursor {
 	if !r.bounded() {
 		return c
@@ -272,7 +272,7 @@ func (r *run) visibleOnly(c cursor) cursor {
 	})
 }
 
-// sortValues is where the values of a sort key come from. The zero value is for those that need none, and for fields that the
+// sortValues is the source of a sort key's values. The zero value is for keys that need none, and for fields that the
 // chunk does not know.
 type sortValues struct {
 	numbers *inverted.Numbers // nil: column has the values
@@ -331,7 +331,7 @@ func (r *run) collect() error {
 	}
 }
 
-// next is the next document that matches. Those that can only be counted, for others score more, are counted here.
+// next returns the next matching document. It only counts the documents whose scores are too low.
 func (r *run) next(query chooser, doc uint64) (uint64, error) {
 	if query == nil || math.IsInf(r.least, -1) || len(r.aggs) > 0 || r.post != nil || r.sure != nil && !r.late || r.plan.search.MinScore != nil {
 		return r.query.seek(doc)
@@ -362,12 +362,12 @@ func (r *run) enough() bool {
 	return r.size == 0 && len(r.aggs) == 0 && limit != nil && r.plan.counted(r.found.Total)
 }
 
-// hit takes one document that matches the query.
+// hit processes one document that matches the query.
 func (r *run) hit(doc uint64, score float64) error {
 	r.score = score
 	for i, agg := range r.aggs {
 		if agg == nil {
-			continue // it has all documents already
+			continue // it already has all documents
 		}
 		if err := agg.collect(doc, r.states[i]); err != nil {
 			return err
@@ -446,7 +446,7 @@ func (r *run) behind(doc uint64) (bool, error) {
 	return compareHits(&hit, &Hit{Topic: place.Topic, Partition: place.Partition, Offset: place.Offset}) > 0, err
 }
 
-// keep takes a hit among the first ones, in place of the last of them if there are enough.
+// keep adds a hit to the top hits, and evicts the last one if they are full.
 func (r *run) keep(doc uint64, score float64) error {
 	full := len(r.top) == r.room()
 	offset, err := r.offset(doc)

@@ -16,12 +16,12 @@ const (
 // bm25 scores one term as Elasticsearch does, which keeps the factor k1+1 that Lucene dropped.
 type bm25 struct {
 	weight  float64               // idf and k1+1
-	average float64               // length of the field, where it is there; 0: the field has no lengths
-	lengths [usualLengths]float64 // what those below add to a frequency
+	average float64               // the average length of the field in documents that have it; 0 if it has no lengths
+	lengths [usualLengths]float64 // the length normalization for each usual length
 	once    [usualLengths]float64 // the scores of a term that occurs once, by length
 }
 
-// usualLengths is below how many terms nearly all texts are.
+// usualLengths is the length, in terms, below which nearly all texts fall.
 const usualLengths = 128
 
 func (m *bm25) score(freq, length uint32) float64 {
@@ -45,7 +45,7 @@ func (m *bm25) most() float64 {
 
 func (m *bm25) lengthened(length uint32) float64 { return k1 * (1 - b + b*float64(length)/m.average) }
 
-// scoreNorm scores what Bleve read, which makes a norm of the length, in a float32.
+// scoreNorm scores a posting from Bleve, which encodes the length as a float32 norm.
 func (m *bm25) scoreNorm(freq uint64, norm float64) float64 {
 	if norm == 0 {
 		return m.score(uint32(freq), 0)
@@ -63,7 +63,7 @@ type Statistics struct {
 
 type fieldTerm struct{ field, term string }
 
-// NewStatistics is the statistics of nothing.
+// NewStatistics returns empty statistics.
 func NewStatistics() *Statistics {
 	return &Statistics{fields: map[string]schema.FieldCount{}, terms: map[fieldTerm]uint64{}}
 }
@@ -84,7 +84,7 @@ func (s *Statistics) Equal(other *Statistics) bool {
 	return maps.Equal(s.fields, other.fields) && maps.Equal(s.terms, other.terms)
 }
 
-// weigh is the scorer of a term.
+// weigh returns the scorer for a term.
 func (s *Statistics) weigh(f schema.Field, term string) *bm25 {
 	name := f.IndexName()
 	of := s.fields[name]
@@ -139,7 +139,7 @@ func weighedTerms(n node) []termNode {
 	return terms
 }
 
-// statistics counts for the terms of n in a chunk.
+// statistics collects the statistics for the terms of n in a chunk.
 func (o *opener) statistics(n node, fields map[string]schema.FieldCount) (*Statistics, error) {
 	s := NewStatistics()
 	for _, t := range weighedTerms(n) {

@@ -16,7 +16,7 @@ const (
 // merging.
 type sketch struct {
 	exactly   int
-	hashes    map[uint64]struct{} // nil once there were more than exactly
+	hashes    map[uint64]struct{} // nil once there were more than the threshold
 	registers []uint8
 }
 
@@ -33,7 +33,7 @@ func (s *sketch) add(hash uint64) {
 	}
 }
 
-// overflow goes over to registers.
+// overflow switches from exact hashes to registers.
 func (s *sketch) overflow() {
 	s.registers = make([]uint8, registers)
 	for hash := range s.hashes {
@@ -81,7 +81,7 @@ func (s *sketch) estimate() int64 {
 	return int64(math.Round(estimate))
 }
 
-// sorted are the hashes in order, so that equal sketches are the same bytes.
+// sorted returns the hashes in order, so that equal sketches have the same encoding.
 func (s *sketch) sorted() []uint64 {
 	all := make([]uint64, 0, len(s.hashes))
 	for hash := range s.hashes {

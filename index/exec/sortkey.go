@@ -18,15 +18,16 @@ const (
 	docKey   = "_doc"
 )
 
-// sortKey makes one part of a hit's key:
+// sortKey encodes one part of a hit's key:
 //
 //	1 missing first | 2 value | 3 missing last
 //	of a value, each byte inverted if descending:
 //	    's' text, 0x00 as 0x00 0xff, then 0x00 0x01; kind
 //	    'n' float64 whose bits sort, what it lacks of the whole number (2 bytes); kind
 //
-// Numbers of all kinds sort together, as topics may map a field as different ones. Numbers come before strings in both
-// directions: descending, a string begins with 'm'. Release 0.2 has 's' there, so peers exchange that (see retagged).
+// Numbers of all kinds sort together, because topics may map a field to different kinds. Numbers come before strings in
+// both directions: descending, a string begins with 'm'. Release 0.2 has 's' there, so peers exchange that (see
+// retagged).
 type sortKey struct {
 	field        schema.Field
 	known        bool // the mapping has the field
@@ -37,7 +38,7 @@ type sortKey struct {
 	missing      []byte // key part for records without the field; nil: according to missingFirst
 	format       string
 	literal      bool // a string sorts as text even if it is a number
-	eventTime    bool // it is @timestamp, even if another field stands in for that
+	eventTime    bool // it is @timestamp, even if another field substitutes for it
 	foreign      bool // search_after comes from a hit of another topic, whose field may be of another kind
 }
 
@@ -46,11 +47,11 @@ const (
 	present      = 2
 	missingLast  = 3
 
-	offsetKind = 0xf0 // beside the kinds of fields
+	offsetKind = 0xf0 // distinct from the kinds of fields
 	scoreKind  = 0xf1
 )
 
-// sorts are the keys of a sort order; by score if it names none.
+// sorts compiles a sort order. The default is by score.
 func (c *compiler) sorts(given []dsl.Sort) ([]sortKey, error) {
 	if len(given) == 0 {
 		given = []dsl.Sort{{Field: scoreKey, Desc: true}}
@@ -103,7 +104,7 @@ func (c *compiler) sort(s dsl.Sort) (sortKey, error) {
 	return k, nil
 }
 
-// compareKeys compares keys, or equally many of their parts.
+// compareKeys compares keys, or prefixes with the same number of parts.
 func compareKeys(a, b []byte) int { return bytes.Compare(a, b) }
 
 func (k *sortKey) appendMissing(dst []byte) []byte {
@@ -156,7 +157,7 @@ func (k *sortKey) appendNumber(dst []byte, v float64, rest int, kind byte) []byt
 	return k.finish(append(dst, kind), start)
 }
 
-// appendWhole keeps what a float64 loses.
+// appendWhole appends an integer without the precision loss of a float64.
 func (k *sortKey) appendWhole(dst []byte, v int64, kind byte) []byte {
 	near := float64(v)
 	if near == 1<<63 {
@@ -180,7 +181,7 @@ func (k *sortKey) appendText(dst []byte, text []byte, kind byte) []byte {
 	return k.finish(append(dst, 0, 1, kind), start)
 }
 
-// appendFirst is the part of a document with those terms: that of the one that sorts first.
+// appendFirst appends the key part for whichever of a document's terms sorts first.
 func (k *sortKey) appendFirst(dst []byte, terms [][]byte) []byte {
 	if len(terms) == 0 {
 		return k.appendMissing(dst)
@@ -198,7 +199,7 @@ func (k *sortKey) appendFirst(dst []byte, terms [][]byte) []byte {
 	return dst
 }
 
-// appendDynamic is appendTerm for a Dynamic field.
+// appendDynamic is like appendTerm, for a Dynamic field.
 func (k *sortKey) appendDynamic(dst []byte, term []byte) []byte {
 	value := k.field.SortValue
 	if k.literal {
@@ -229,7 +230,7 @@ func dynamicTerm(f schema.Field, v dsl.Value) []byte {
 	return []byte(term)
 }
 
-// appendTerm is the part of a document with that term.
+// appendTerm appends the key part for a term.
 func (k *sortKey) appendTerm(dst []byte, term []byte) []byte {
 	switch k.field.Kind {
 	case schema.Dynamic:
@@ -243,7 +244,7 @@ func (k *sortKey) appendTerm(dst []byte, term []byte) []byte {
 	return k.appendText(dst, term, k.kind())
 }
 
-// appendValue is the part of a record whose value the client wrote, for search_after and missing.
+// appendValue appends the key part for a value from the request, for search_after and missing.
 func (k *sortKey) appendValue(dst []byte, v dsl.Value, now time.Time) ([]byte, error) {
 	if !k.foreign || k.field.Kind == schema.Dynamic || k.score || k.offset || v.Kind == dsl.None {
 		return k.appendFitting(dst, v, now)
@@ -333,13 +334,13 @@ func (k *sortKey) number(key []byte) (v float64, ok bool) {
 	return fromSortableBits(binary.BigEndian.Uint64(part[2:])), part[1] == 'n'
 }
 
-// wholeNumber is number where that is exact, and cut to a whole one.
+// wholeNumber is like number, but returns an integer, and only if that is exact.
 func (k *sortKey) wholeNumber(key []byte) (v int64, ok bool) {
 	near, ok := k.number(key)
 	return int64(near), ok && math.Abs(near) < 1<<53
 }
 
-// sortableBits sorts like v.
+// sortableBits returns bits that sort in the same order as v.
 func sortableBits(v float64) uint64 {
 	u := math.Float64bits(v + 0)
 	if u>>63 != 0 {

@@ -13,8 +13,8 @@ import (
 
 var errKey = errors.New("a hit's sort key is damaged")
 
-// SortValues are what a hit was sorted by, as its sort array shows them: a string, int64, uint64, float64 or bool per sort
-// key, and nil where the record has none. As search_after they lead to the hits behind it.
+// SortValues returns a hit's sort array: a string, int64, uint64, float64 or bool for each sort key, or nil if the
+// record has no value. Passed as search_after, they select the hits after it.
 func SortValues(s *dsl.Search, h *Hit) ([]any, error) {
 	sorts := s.Sort
 	if len(sorts) == 0 {

@@ -6,30 +6,30 @@ import (
 	"slices"
 )
 
-// windowDocs is how many documents a union looks at together: their scores fit the first cache of a core.
+// windowDocs is how many documents a union processes together. Their scores fit into a core's L1 cache.
 const windowDocs = 2048
 
-// union walks the documents that any of several cursors have, whose scores add up. It takes one after the other, and a
-// stretch of documents at a time, so that none of them is compared with the others document by document.
+// union iterates over the documents of any of several cursors, and adds their scores. It processes a window of documents
+// at a time, one cursor after another, which avoids comparing the cursors for each document.
 type union struct {
 	place
-	members []member // the ones that add least to a score first
-	rest    int      // so many of them cannot make a document one of the best; see leave
-	most    float64  // that they add
+	members []member // sorted by their maximum score, lowest first
+	rest    int      // the first rest members cannot make a document a top hit by themselves; see leave
+	most    float64  // the maximum score that those add
 
-	first  uint64 // document of the window
-	width  uint64 // of the window, so far; a union that is sent about keeps it small
+	first  uint64 // the first document of the window
+	width  uint64 // of the window; it stays small for a union that is mostly seeked
 	found  [windowDocs / 64]uint64
 	scores [windowDocs]float64
 }
 
 type member struct {
 	cursor
-	term *termCursor // the same, if it is one: then blocks are taken as a whole
+	term *termCursor // the same cursor if it is a termCursor, which allows whole blocks
 	most float64
 }
 
-// membersOf is cursors that can be members, else nil.
+// membersOf converts cursors to members, or returns nil if any cannot be one.
 func membersOf(cursors []cursor) []member {
 	members := make([]member, len(cursors))
 	for i, c := range cursors {
@@ -82,8 +82,8 @@ func newUnion(members []member) *union {
 	return &union{members: members}
 }
 
-// leave finds out which members need not be walked, for a document with them alone scores below least: Turtle and Flood's MaxScore. In
-// "library for python" these are soon the first two.
+// leave determines which members need not be iterated, because a document that has only those scores below least (Turtle
+// and Flood's MaxScore). For "library for python", these soon are the first two words.
 func (u *union) leave(least float64) {
 	u.rest, u.most = 0, 0
 	for _, m := range u.members[:len(u.members)-1] {
@@ -96,7 +96,7 @@ func (u *union) leave(least float64) {
 	}
 }
 
-// complete adds what the members that were left add to the score of a document.
+// complete adds the scores of the skipped members to a document.
 func (u *union) complete(doc uint64) error {
 	for _, m := range u.members[:u.rest] {
 		at, err := m.seek(doc)
@@ -158,7 +158,7 @@ func (u *union) choose(target uint64, least float64, left *leftOut) (uint64, err
 	}
 }
 
-// promising is inside for the documents that can still score least. It counts the others.
+// promising is like inside, but returns only documents that can still score least. It counts the others.
 func (u *union) promising(target uint64, least float64, left *leftOut) uint64 {
 	at, most, passed := target-u.first, u.most, 0
 	for from := ^uint64(0) << (at % 64); at < u.width; at, from = at&^63+64, ^uint64(0) {
@@ -175,7 +175,7 @@ func (u *union) promising(target uint64, least float64, left *leftOut) uint64 {
 	return end
 }
 
-// inside is the first document of the window from target on, or end.
+// inside returns the first document of the window at or after target, or end.
 func (u *union) inside(target uint64) uint64 {
 	at := target - u.first
 	if at >= u.width {
@@ -193,7 +193,7 @@ func (u *union) inside(target uint64) uint64 {
 	}
 }
 
-// move has the window begin with the first document from target on, which it returns.
+// move starts the window at the first document at or after target, and returns that document.
 func (u *union) move(target uint64) (first uint64, err error) {
 	next := min(max(2*u.width, 64), windowDocs)
 	if target > u.first+u.width {
@@ -238,7 +238,7 @@ func (m *member) addTo(u *union) error {
 	}
 }
 
-// addTo adds the documents of c in the window of u, and leaves c behind them.
+// addTo adds the documents of c in the window of u, and advances c past them.
 func (c *termCursor) addTo(u *union) error {
 	for {
 		docs := c.postings.Docs[:c.n]
@@ -274,7 +274,7 @@ func (c *termCursor) addBlock(u *union, docs []uint32) int {
 		if at >= width {
 			return i
 		}
-		at %= windowDocs // spares the bounds checks
+		at %= windowDocs // avoids the bounds checks
 		u.found[at/64] |= 1 << (at % 64)
 		switch {
 		case weigh == nil:

@@ -14,8 +14,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/limits/budget"
 )
 
-// Verifier decides from records whether they match, where the index cannot (Plan.NeedsVerify). One goroutine uses
-// it.
+// Verifier checks records against a search where the index cannot decide (Plan.NeedsVerify). It is for one goroutine.
 type Verifier struct {
 	plan   *Plan
 	record recordReader
@@ -30,20 +29,20 @@ func (p *Plan) NewVerifier() *Verifier {
 	return &Verifier{p, newRecordReader(p.topic, p.mapping, fieldsOf(nodes), p.limits.Memory)}
 }
 
-// Matches reports whether the record of a partition matches the query and the post filter. The result is void if
-// Limits.Memory has an error afterwards.
+// Matches reports whether the record of a partition matches the query and the post filter. The result is invalid if
+// Limits.Memory has an error afterward.
 func (v *Verifier) Matches(partition int32, r *schema.Record) bool {
 	v.record.read(partition, r)
 	return v.record.matches(v.plan.program.query) && (v.plan.program.post == nil || v.record.matches(v.plan.program.post))
 }
 
-// decider asks the records of a chunk what the index cannot decide.
+// decider reads a chunk's records to check what the index cannot decide.
 type decider struct {
 	opener *opener
 	record recordReader
 	offset int64
-	known  bool // record has that at offset
-	there  bool // it is not gone
+	known  bool // record holds the record at offset
+	there  bool // the record still exists
 }
 
 // newDecider returns a decider for nodes and their descendants.
@@ -96,7 +95,7 @@ func (d *decider) readAt(offset int64) (there bool, err error) {
 	return d.there, d.opener.limits.Memory.Err()
 }
 
-// fieldsOf are the fields that nodes ask for.
+// fieldsOf returns the fields that nodes use.
 func fieldsOf(nodes []node) map[schema.Field]bool {
 	fields := map[schema.Field]bool{}
 	for _, n := range nodes {
@@ -141,7 +140,7 @@ type recordReader struct {
 	values    map[schema.Field][]recordValue // of the fields asked for so far
 }
 
-// recordValue is one value of a field: its words, if it has such, or else the one term that it is.
+// recordValue is one value of a field: its words if it is text, and otherwise its single term.
 type recordValue struct {
 	text   string
 	term   string
@@ -163,7 +162,7 @@ func (x *recordReader) of(f schema.Field) []recordValue {
 	if values, known := x.values[f]; known {
 		return values
 	}
-	if !x.fields[f] { // or the field of every record would seem to be empty
+	if !x.fields[f] { // otherwise the field would seem to be empty in every record
 		invariant.Check(false, "nodeFields does not name field %q of a query", f.Path)
 	}
 	var values []recordValue
@@ -234,7 +233,7 @@ func (n textNode) matchedBy(x *recordReader) bool {
 	return slices.ContainsFunc(x.of(n.field), n.matches)
 }
 
-// matches is takes for a value of a record. A number has the text that its term has, however it was written.
+// matches is like takes, for a value of a record. A number has the text of its term, however it was written.
 func (n textNode) matches(v recordValue) bool {
 	term := []byte(v.term)
 	_, isRange := n.pattern.(intervalPattern)
@@ -267,8 +266,8 @@ func (n boolNode) matchedBy(x *recordReader) bool {
 	return matched >= n.atLeast
 }
 
-// occurrences yields the tokens of each place where the phrase stands. They are not collected: a phrase of k equal
-// words stands at nearly all n places of a text of those words.
+// occurrences yields the tokens of each occurrence of the phrase. They are not collected, because a phrase of k equal
+// words occurs at nearly every position of a text of those words.
 func (n phraseNode) occurrences(tokens analysis.TokenStream) iter.Seq[[]*analysis.Token] {
 	if n.slop > 0 {
 		return n.sloppyOccurrences(tokens)
@@ -293,7 +292,7 @@ func (n phraseNode) occurrences(tokens analysis.TokenStream) iter.Seq[[]*analysi
 	}
 }
 
-// occurs reports whether the phrase stands anywhere.
+// occurs reports whether the phrase occurs at all.
 func (n phraseNode) occurs(tokens analysis.TokenStream) bool {
 	for range n.occurrences(tokens) {
 		return true
@@ -301,10 +300,10 @@ func (n phraseNode) occurs(tokens analysis.TokenStream) bool {
 	return false
 }
 
-// occursIn is occurs for a text.
+// occursIn is like occurs, for a text.
 func (n phraseNode) occursIn(text []byte) bool { return n.occurs(n.field.AnalyzeValue(text)) }
 
-// from is the tokens of the phrase that begins at a position, nil if it does not.
+// from returns the tokens of the phrase that begins at a position, or nil if none does.
 func (n phraseNode) from(start int, at map[int][]*analysis.Token) (phrase []*analysis.Token) {
 	take := func(position int, wanted func(term string) bool) bool {
 		i := slices.IndexFunc(at[position], func(t *analysis.Token) bool { return wanted(string(t.Term)) })
@@ -326,11 +325,11 @@ func (n phraseNode) from(start int, at map[int][]*analysis.Token) (phrase []*ana
 }
 
 // sloppyOccurrences is occurrences with slop. As in Lucene, each term implies where the phrase starts, and those starts
-// may differ by the slop. No token stands for two terms.
+// may differ by the slop. No token matches two terms.
 func (n phraseNode) sloppyOccurrences(tokens analysis.TokenStream) iter.Seq[[]*analysis.Token] {
 	type slot struct {
 		at     int
-		tokens []*analysis.Token // that fit, by position
+		tokens []*analysis.Token // the matching tokens, by position
 	}
 	fitting := func(fits func(term string) bool) []*analysis.Token {
 		var some []*analysis.Token // not a copy of tokens: a phrase can have thousands of terms

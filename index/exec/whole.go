@@ -10,10 +10,10 @@ import (
 	"github.com/chronik-stream/chronik/index/schema"
 )
 
-// Where all documents of a chunk match, most aggregations need not look at each: a dictionary knows how many have a term, and times
-// lie in the order of the log, so that long stretches fall into one bucket.
+// If all documents of a chunk match, most aggregations need not visit each one. The dictionary has each term's document
+// count, and times mostly follow the log order, so long runs of documents fall into one bucket.
 
-// wholeCollector is a collector that may know a shorter way to bring all documents of the chunk into s.
+// wholeCollector is a collector that may have a faster way to add all documents of the chunk to s.
 type wholeCollector interface {
 	collector
 	collectWhole(s *state) (done bool, err error)
@@ -34,7 +34,7 @@ func (r *run) whole(c cursor) bool {
 	return false
 }
 
-// collectWhole takes what it can of the aggregations, and leaves nil in their place.
+// collectWhole runs the aggregations that have a faster way, and sets their collectors to nil.
 func (r *run) collectWhole() error {
 	if r.plan.search.MinScore != nil {
 		return nil
@@ -55,7 +55,7 @@ func (r *run) collectWhole() error {
 	return nil
 }
 
-// faster is b, or what does the same for less.
+// faster returns b, or an equivalent collector that is cheaper.
 func (r *run) faster(b *bucketCollector, values fieldValues) (collector, error) {
 	if values.column == nil || values.column.direct == nil || values.column.unindexed != nil {
 		return b, nil
@@ -85,7 +85,7 @@ func (r *run) faster(b *bucketCollector, values fieldValues) (collector, error) 
 }
 
 // tableSize returns the length of a table with an entry for each ordinal of a column, and counts its memory. It is 0 if
-// few ordinals would be met twice, or if the table would take much of the memory that is left.
+// few ordinals would be seen twice, or if the table would take much of the memory that is left.
 func (r *run) tableSize(c *column, entryBytes int64) int {
 	if c.direct == nil || c.unindexed != nil {
 		return 0
@@ -97,10 +97,10 @@ func (r *run) tableSize(c *column, entryBytes int64) int {
 	return int(n)
 }
 
-// numberTable has the number of each ordinal of a column, once a document with it was met.
+// numberTable caches the number for each ordinal of a column.
 type numberTable struct {
 	column  *column
-	numbers []float64 // NaN: none of its block was met; Inf: its documents take the usual path
+	numbers []float64 // NaN: its block has not been read; Inf: its documents take the usual path
 	missing bool      // the aggregation has a value for documents without one
 
 	taken [ordinalsAtOnce]float64 // a buffer of each
@@ -156,7 +156,7 @@ type termCounter struct {
 
 func (c *termCounter) collect(doc uint64, s *state) error { return c.each.collect(doc, s) }
 
-// manyTerms is up to how many buckets are held beside those that are wanted, before the last of them are dropped.
+// manyTerms is how many extra buckets may accumulate before the last ones are dropped.
 const manyTerms = 1000
 
 // collectWhole takes the counts from the dictionary. It knows all terms unless the records have some of the values.
@@ -171,7 +171,7 @@ func (c *termCounter) collectWhole(s *state) (done bool, err error) {
 	var typed []byte
 	named, keep := dsl.NamedAgg{Agg: c.agg}, keptTerms(c.agg, exactTerms)
 	byCount := c.agg.Order[0].Path[0] == "_count" && c.agg.Order[0].Desc
-	ascending := len(c.agg.Order) > 1 && c.agg.Order[1].Path[0] == "_key" && !c.agg.Order[1].Desc // as the terms come
+	ascending := len(c.agg.Order) > 1 && c.agg.Order[1].Path[0] == "_key" && !c.agg.Order[1].Desc // in the order of the dictionary
 	seen, counted, least := 0, 0, int64(0)
 	if byCount && direct.Segments() == 1 {
 		keep, least, err = c.threshold()
@@ -193,7 +193,7 @@ func (c *termCounter) collectWhole(s *state) (done bool, err error) {
 				return nil
 			}
 		}
-		if int64(docs) < least { // others are enough, and come first
+		if int64(docs) < least { // enough other terms come before it
 			s.other, s.missed = s.other+int64(docs), max(s.missed, int64(docs))
 			return nil
 		}
@@ -210,7 +210,7 @@ func (c *termCounter) collectWhole(s *state) (done bool, err error) {
 		}
 		s.buckets[key] = &bucket{docs: int64(docs)}
 		switch {
-		case direct.Segments() > 1: // another may add to each of them
+		case direct.Segments() > 1: // another segment may add to any term
 			*c.left--
 			if *c.left < 0 {
 				return tooManyBuckets(c.limits)
@@ -220,8 +220,8 @@ func (c *termCounter) collectWhole(s *state) (done bool, err error) {
 			if byCount {
 				least = max(least, s.missed)
 			}
-			if byCount && ascending && field.Kind != schema.Dynamic { // whose terms are in another order than its keys
-				least = s.missed + 1 // the last one of those that are kept comes before others with its count
+			if byCount && ascending && field.Kind != schema.Dynamic { // a Dynamic field's terms are in a different order than its keys
+				least = s.missed + 1 // the last kept term comes before later ones with the same count
 			}
 		}
 		return nil
@@ -229,8 +229,8 @@ func (c *termCounter) collectWhole(s *state) (done bool, err error) {
 	return true, err
 }
 
-// threshold returns how many buckets the chunk will pass on, and a count below which a term cannot be among them.
-// Reading the dictionary twice costs less than making buckets that are dropped.
+// threshold returns how many buckets the chunk will return, and a count below which a term cannot be among them. Reading
+// the dictionary twice costs less than making buckets that are dropped.
 func (c *termCounter) threshold() (keep int, least int64, err error) {
 	var terms [256]int // by their count; the last has all greater ones
 	var typed []byte
@@ -265,7 +265,7 @@ func (c *termCounter) threshold() (keep int, least int64, err error) {
 	return keep, least, err
 }
 
-// dateCounter counts documents by times that are at hand. Most fall into the bucket of the one before.
+// dateCounter counts documents by their cached times. Most fall into the same bucket as the previous one.
 type dateCounter struct {
 	*bucketCollector
 	numbers *inverted.Numbers
@@ -290,7 +290,7 @@ func (c *dateCounter) collect(doc uint64, s *state) error {
 	return c.add(doc, s.recent)
 }
 
-// turn finds the bucket of another time. It is nil if there is to be none.
+// turn finds the bucket for a new time, or nil if the time has none.
 func (c *dateCounter) turn(ms int64, s *state) (err error) {
 	s.start = c.round.down(ms)
 	s.end, s.recent = c.round.end+c.round.offset, nil

@@ -5,8 +5,8 @@ import (
 	"github.com/chronik-stream/chronik/partition"
 )
 
-// align takes out of the index what its log does not hold: what lies above the point where their histories part, after
-// an unclean election or a loss of power, and where the log was emptied to go on later.
+// align removes the records from the index that its log no longer has. That is everything after the point where their
+// histories diverge, after an unclean election or a power loss, or everything if the log was reset.
 func (s *Shard) align(set *chunk.Set, l partition.History) error {
 	next := set.Next()
 	if start := l.StartOffset(); start > next {
@@ -21,8 +21,8 @@ func (s *Shard) align(set *chunk.Set, l partition.History) error {
 	return set.TruncateTo(s.life, to)
 }
 
-// agreed is the offset up to which an index and a log have the same records: two logs that have an epoch in common are
-// the same up to where the shorter one leaves it.
+// agreed returns the offset up to which an index and a log have the same records. Two logs that share an epoch are
+// identical up to the earlier end of that epoch.
 //
 //	index 3@0 4@50 5@70, next 100    log 3@0 4@50, end 60             4 ends at 60 there: 60
 //	                                 log 3@0 6@60, end 200            no 4 and no 5: 3 ends at 50 here, 50

@@ -2,9 +2,10 @@ package follow
 
 import "time"
 
-// Allowance holds tenants to how much work of a kind may be done for them. Its methods do not block, and may be called from any goroutine.
+// Allowance limits how much work of one kind is done for each tenant. Its methods do not block, and may be called from
+// any goroutine.
 type Allowance interface {
-	// Debt is how long a tenant has to wait until more is done for it; 0: not at all.
+	// Debt returns how long a tenant must wait before more of its work runs.
 	Debt(tenant string) time.Duration
 	// Spend counts work that was done.
 	Spend(tenant string, work time.Duration)

@@ -25,13 +25,13 @@ const (
 	// standInAfter is how long a replica leaves an upload to the replica that is responsible for it.
 	standInAfter   = 15 * time.Second
 	uploadRetry    = 5 * time.Second
-	chunksPerCache = 3 // by their input, of which the index is usually a quarter
+	chunksPerCache = 3 // measured by their input; the index is usually a quarter of that
 	// maxWaitingChunks bounds the disk space of an index that catches up from the store.
 	maxWaitingChunks = 4
 	maxLearned       = 2000
 )
 
-// archive is a catalog as this package reads it. It never changes.
+// archive is a parsed, immutable catalog.
 type archive struct {
 	name   string // of the catalog
 	chunks []StoredChunk
@@ -64,7 +64,7 @@ func parseCatalog(name string, c *tier.Catalog) (*archive, error) {
 	return a, json.Unmarshal(c.Fields, &a.fields)
 }
 
-// reach returns how far current chunks go from an offset on without a gap.
+// reach returns the end of the gapless run of current chunks that starts at from.
 func (a *archive) reach(from int64, current func(*chunk.Summary) bool) int64 {
 	for i := range a.chunks { // by Base
 		if c := &a.chunks[i].Summary; c.Base <= from && c.End > from && current(c) {
@@ -74,7 +74,7 @@ func (a *archive) reach(from int64, current func(*chunk.Summary) bool) int64 {
 	return from
 }
 
-// catalog returns the archive without the chunks that are expired or replaced, and with another unless that is nil.
+// catalog returns the archive without expired or replaced chunks, and with one more chunk unless that is nil.
 func (a *archive) catalog(
 	start int64, current func(*chunk.Summary) bool, add *StoredChunk, learned []schema.Field,
 ) (*tier.Catalog, error) {
@@ -88,7 +88,7 @@ func (a *archive) catalog(
 		if union := schema.Union(next.fields.Learned, learned); len(union) <= maxLearned {
 			next.fields.Learned = union
 		} else {
-			next.fields.Learned = learned // a topic that uses ids as keys has others in each chunk
+			next.fields.Learned = learned // a topic that uses ids as JSON keys has different fields in each chunk
 		}
 	}
 	c := new(tier.Catalog)
@@ -104,7 +104,7 @@ func (a *archive) catalog(
 	return c, err
 }
 
-// tiered returns what the store has of the partition. ok is false if that is nothing.
+// tiered returns the partition's tiered range. ok is false if it has none.
 func (s *Shard) tiered() (_ tier.Partition, ok bool) {
 	if t := s.keeper.opt.Tier; t != nil && t.HasRecords(s.id.Topic, s.id.Partition) {
 		return t.Partition(s.Partition().Replica.Log().Ident()), true
@@ -181,7 +181,7 @@ func (s *Shard) archiveNext(ctx context.Context) bool {
 	defer cancel()
 	defer context.AfterFunc(s.life, cancel)()
 	a, err := s.refresh(p)
-	if err != nil { // the download goes on, or has been reported
+	if err != nil { // the download is still running, or its error has been reported
 		return false
 	}
 	reach := a.reach(s.origin(set, a, p), set.Current())
@@ -211,12 +211,12 @@ func (s *Shard) meet(set *chunk.Set, reach int64) error {
 	return set.DropBefore(s.life, min(reach, p.Replica.Log().StartOffset()))
 }
 
-// upload commits the chunk that goes on at reach, or a catalog without expired chunks.
+// upload commits the chunk that continues at reach, or a catalog without expired chunks.
 func (s *Shard) upload(ctx context.Context, set *chunk.Set, a *archive, p tier.Partition, reach int64) (bool, error) {
 	head, export := p.Head(), set.Export(reach)
 	if export != nil && (export.End > head.End ||
 		export.Epoch != head.Epochs.At(export.End-1) && head.Epochs.At(export.End-1) >= 0) {
-		export = nil // its records are not final, or the log has lost them and align will find out
+		export = nil // its records are not final, or the log has lost them, which align will detect
 	}
 	expired := slices.ContainsFunc(a.chunks, func(c StoredChunk) bool { return c.End <= head.Start })
 	now := s.keeper.opt.Now()
@@ -263,7 +263,7 @@ func (s *Shard) addArchive(st *Status, set *chunk.Set) {
 	}
 	for _, c := range a.chunks {
 		if c.End > st.From && c.Base < set.Start() {
-			docs := min(c.Docs, c.End-st.From) // not the deleted ones; too many if markers are among the rest
+			docs := min(c.Docs, c.End-st.From) // excludes deleted records, but may count transaction markers
 			st.Chunks, st.Docs, st.IndexBytes = st.Chunks+1, st.Docs+docs, st.IndexBytes+c.object.Bytes
 			st.Degraded = st.Degraded || c.Omitted.From < c.Omitted.End
 		}

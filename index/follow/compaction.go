@@ -9,8 +9,8 @@ import (
 // purgeRecords is how many records of the log are compared with the index at once, in 8 bytes each.
 const purgeRecords = 1 << 20
 
-// purge takes out of the index what compaction has taken out of the log. It reads the log, and only if the cleaner has
-// worked since the last time, or may have before the start. A query meanwhile finds hits without a record.
+// purge removes the documents whose records compaction has removed. It reads the log only if the cleaner has run since
+// the last purge, or may have run before the start. Until then, a query can find hits without a record.
 func (s *Shard) purge(set *chunk.Set, l *log.Log) error {
 	if !s.needsPurge(l) {
 		return nil
@@ -27,13 +27,13 @@ func (s *Shard) purge(set *chunk.Set, l *log.Log) error {
 			return err
 		}
 		s.busy.Lock()
-		same := s.cuts == cuts // or else these offsets may stand for other records by now
+		same := s.cuts == cuts // otherwise these offsets may belong to other records by now
 		if same {
 			err = set.Retain(s.life, chunk.Range{From: at, End: end}, offsets)
 		}
 		s.busy.Unlock()
 		if err != nil || !same {
-			return err // the next round begins again
+			return err // the next round starts over
 		}
 		at = end
 	}
@@ -46,7 +46,7 @@ func (s *Shard) needsPurge(l *log.Log) bool {
 	return swaps != s.purged && (swaps > 0 || compacts)
 }
 
-// left lists the records that the log has from offset from on: up to end, and at most about purgeRecords.
+// left lists the offsets that the log has in [from, end), at most about purgeRecords of them.
 func (s *Shard) left(l *log.Log, from, end int64) (offsets []int64, to int64, err error) {
 	if !s.reads.enter() {
 		return nil, from, chunk.ErrClosed
@@ -74,7 +74,7 @@ func (s *Shard) left(l *log.Log, from, end int64) (offsets []int64, to int64, er
 				return nil, from, err
 			}
 			known := len(offsets)
-			err = unpack(b, memory, func(limits record.Limits) error { // what cannot be opened was never indexed
+			err = unpack(b, memory, func(limits record.Limits) error { // a batch that cannot be opened was never indexed
 				offsets = offsets[:known]
 				return b.Each(limits, func(r *record.Record) error {
 					offsets = append(offsets, r.Offset)

@@ -22,30 +22,30 @@ import (
 // have, whatever compaction removed from the other log. For logs that are currently compacted, it is not worth
 // searching for such a chunk.
 //
-// Whatever goes wrong leaves the index as it was, and the records are indexed after all:
+// Any failure leaves the index unchanged, and the records are then indexed locally:
 //
 //	the peer dies, hangs or is slow       the deadline of a piece, or of the chunk, ends the copy
-//	the peer drops or rebuilds the chunk  the next piece is refused: it names the file by its CRC
-//	bytes change on the way               the CRC of the file, which is in the offer, which has one too
-//	the disk is full                      what has come is removed, and the next try is a while off
-//	this log is cut back meanwhile        align cuts the index where the histories part, copied or not
+//	the peer drops or rebuilds the chunk  the next piece is rejected, because it names the file by its CRC
+//	bytes change on the way               the file's CRC in the offer detects that; the offer has a CRC too
+//	the disk is full                      the partial copy is removed, and the next attempt is delayed
+//	this log is truncated meanwhile       align truncates the index where the histories diverge
 //	this index is dropped, the node stops Set.Close ends the copy and waits for it
 
 const (
-	copyRate     = 32 << 20 // bytes per second that a node sends, and takes; less while producers wait
-	leastRate    = 1 << 20  // or the copy is given up, after copyGrace
+	copyRate     = 32 << 20 // bytes per second that a node sends and receives; less while producers wait
+	leastRate    = 1 << 20  // a slower copy is abandoned after copyGrace
 	copyGrace    = 10 * time.Second
 	offerWithin  = 2 * time.Second
 	pieceWithin  = 10 * time.Second
 	offerAgain   = 5  // upkeep rounds to wait after no peer had anything to copy
-	failureAgain = 60 // and after a copy that failed
+	failureAgain = 60 // upkeep rounds to wait after a failed copy
 )
 
-// Peer is the index of the same partition on another node. A Shard is one.
+// Peer is the index of the same partition on another node. Shard implements it.
 type Peer interface {
-	// Offer describes the sealed chunk that holds offset, for chunk.ParseOffer; nil: there is none.
+	// Offer describes the sealed chunk that holds offset, for chunk.ParseOffer. It returns nil if there is none.
 	Offer(ctx context.Context, offset int64) ([]byte, error)
-	// Read reads a piece of it; nothing: the chunk has gone since, or was written to.
+	// Read reads a piece of that chunk. It returns nothing if the chunk has since been dropped or modified.
 	Read(ctx context.Context, p chunk.Piece) ([]byte, error)
 }
 
@@ -120,7 +120,7 @@ func (s *Shard) lacks(set *chunk.Set, p Partition) (ranges []chunk.Range) {
 	return ranges
 }
 
-// sizeOf is how many bytes a log has in r, counted up to a little more than batchBytes.
+// sizeOf returns the bytes that a log has in r. It stops counting a little above batchBytes.
 func sizeOf(l *log.Log, r chunk.Range) int {
 	view, err := l.Read(r.From, r.End, 2*batchBytes, true)
 	if err != nil {
@@ -130,14 +130,14 @@ func sizeOf(l *log.Log, r chunk.Range) int {
 	return view.Size()
 }
 
-// find asks a peer for the first chunk that is worth copying for r, and has r indexed without it from then on.
+// find asks a peer for the first chunk in r that is worth copying, and excludes its range from indexing.
 func (s *Shard) find(ctx context.Context, set *chunk.Set, peer Peer, r chunk.Range) (*chunk.Offer, error) {
 	for at := r.From; at < r.End; {
 		o, err := s.ask(ctx, peer, at)
 		if err != nil || o == nil || o.End > r.End {
 			return nil, err
 		}
-		if o.End-max(o.Base, r.From) >= (o.End-o.Base)/10 { // to index as much takes longer than to copy all of it
+		if o.End-max(o.Base, r.From) >= (o.End-o.Base)/10 { // indexing that much takes longer than copying the whole chunk
 			err = s.reserve(set, o)
 			if !errors.Is(err, chunk.Overlaps) {
 				return o, err

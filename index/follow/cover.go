@@ -37,7 +37,7 @@ func (s *Shard) Cover(view *chunk.View) *Cover {
 		return nil
 	}
 	set := s.index()
-	a, err := s.refresh(p) // after the view was made, so it has whatever was dropped before
+	a, err := s.refresh(p) // after the view was made, so it includes every chunk that was dropped before
 	c := cover(view, a.chunks, set.Current(), chunk.Range{From: s.origin(set, a, p), End: set.Start()})
 	for i := range c.Stored {
 		c.Stored[i].StaleSchemas = set.StaleSchemas(&c.Stored[i].Summary)
@@ -58,8 +58,8 @@ func (s *Shard) Downloading() <-chan struct{} {
 	return nil
 }
 
-// cover chooses chunks from needed.From on. It prefers a sealed local chunk, then a current stored one,
-// then another stored one. What it finds no chunk for is missing, at least up to needed.End.
+// cover chooses chunks from needed.From on. It prefers a sealed local chunk, then a current stored one, then another
+// stored one. Offsets below needed.End without a chunk are missing.
 func cover(view *chunk.View, stored []StoredChunk, isCurrent func(*chunk.Summary) bool, needed chunk.Range) *Cover {
 	var sealed, current, outdated, growing candidates
 	for i, p := range slices.Backward(view.Parts) {
@@ -100,10 +100,10 @@ func choose(first bool, a, b *candidates) *candidates {
 	return b
 }
 
-// candidates are chunks in the order of their first offsets, which are asked about ascending offsets.
+// candidates holds chunks sorted by their first offset. It must be queried with ascending offsets.
 type candidates struct {
 	ahead []candidate
-	best  candidate // of those that have begun, the one that ends last
+	best  candidate // the chunk that ends last, among those that have begun
 }
 
 type candidate struct {
@@ -159,8 +159,8 @@ func (s *Shard) OpenStored(
 // manyOffsets of one partition are read in large ranges, and fewer block by block.
 const manyOffsets = 200
 
-// Prefetch has downloads bring the records at offsets into the cache, as far as they are tiered. Errors show when the
-// records are read.
+// Prefetch starts downloads of the tiered records at offsets into the cache. Errors are reported when the records are
+// read.
 func (s *Shard) Prefetch(ctx context.Context, downloads *errgroup.Group, offsets []int64) {
 	p, ok := s.tiered()
 	if !ok {
@@ -178,7 +178,7 @@ func (s *Shard) Prefetch(ctx context.Context, downloads *errgroup.Group, offsets
 	}
 }
 
-// batchAt asks for the one batch that has a committed record.
+// batchAt returns the query for the batch that holds a committed record.
 func batchAt(offset int64, single bool) tier.Query {
 	return tier.Query{
 		From: offset, Limit: offset + 1, AtLeastOne: true, Reader: log.Reader{Markers: true, Committed: true}, Single: single,

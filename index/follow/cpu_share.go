@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	leastShare   = 0.05 // of the machine's budget is always left, or the index would never catch up
+	leastShare   = 0.05 // the fraction of the configured share that always remains, so that the index can catch up
 	recoverShare = 0.05 // regained each second once requests no longer wait
 	gcLimit      = 0.25 // part of the CPU that the garbage collector may take before indexing yields
 
@@ -45,8 +45,8 @@ func (b *cpuShare) cores() float64 {
 	return b.factor * float64(b.settings().CPUPercent) / 100 * max(1, float64(cmp.Or(b.cpus, runtime.NumCPU()))/2)
 }
 
-// meter measures the CPU time that the work of one goroutine takes: as long as it lasts, but no more than what the
-// whole process has used. On a machine that others keep busy work lasts long, and indexing is not to be punished for it.
+// meter measures the CPU time of one goroutine's work as its elapsed time, capped by the CPU time of the whole process.
+// The cap avoids charging indexing for waiting on a busy machine.
 func (k *Keeper) meter() (used func() time.Duration) {
 	began, cpu := k.opt.Now(), cpuTime()
 	return func() time.Duration {
@@ -61,9 +61,9 @@ const (
 	maxByteCost  = time.Microsecond
 )
 
-// batchMeter is meter for f's next time slice, on a goroutine that is locked to its thread. In a busy process, meter
-// also counts other work, so one record could cause a pause of seconds. The result is therefore also bounded by this
-// thread's CPU time and the size of the batch.
+// batchMeter is like meter, for f's next time slice, on a goroutine that is locked to its thread. In a busy process,
+// meter also counts other work, so one record could cause a pause of seconds. The result is therefore also bounded by
+// this thread's CPU time and the size of the batch.
 func (k *Keeper) batchMeter(f *feed) (used func() time.Duration) {
 	whole, thread := k.meter(), threadTime()
 	return func() time.Duration {
@@ -84,8 +84,8 @@ func readClock(clock int32) time.Duration {
 	return time.Duration(t.Nano())
 }
 
-// adjust is called once a second: the share halves while the broker's requests wait or the garbage collector takes a large
-// part of the CPU, and comes back slowly. It reports whether it had to yield.
+// adjust is called once a second: the share halves while the broker's requests wait or the garbage collector takes a
+// large part of the CPU, and recovers slowly. It reports whether it had to yield.
 func (b *cpuShare) adjust(waited time.Duration, collecting float64) (yields bool) {
 	limit := b.settings().Yield
 	b.mu.Lock()
@@ -99,9 +99,9 @@ func (b *cpuShare) adjust(waited time.Duration, collecting float64) (yields bool
 }
 
 // collector watches the garbage collector.
-type collector struct{ gc, cpu float64 } // seconds, as they were at the last look
+type collector struct{ gc, cpu float64 } // CPU seconds at the last call
 
-// part is the part of the CPU that it has used since the last call, without what it did where nothing else ran.
+// part returns the collector's share of the CPU since the last call, excluding its work on idle cores.
 func (c *collector) part() float64 {
 	s := []runtimemetrics.Sample{
 		{Name: "/cpu/classes/gc/total:cpu-seconds"}, {Name: "/cpu/classes/gc/mark/idle:cpu-seconds"}, {Name: "/cpu/classes/total:cpu-seconds"},

@@ -15,10 +15,10 @@ import (
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
-// Cursor reads records from the log by their offsets. It keeps the batch of the last one open, as the next is mostly near. One goroutine
-// uses it.
+// Cursor reads records from the log by offset. It keeps the last batch open, because the next record is usually nearby.
+// It is for one goroutine.
 type Cursor struct {
-	// Aside, unless it is nil, is called to run each wait for tiered storage.
+	// Aside, if set, is called to run each wait for tiered storage.
 	Aside func(wait func())
 
 	downloads  int
@@ -32,7 +32,7 @@ type Cursor struct {
 	decoder    decoder
 }
 
-// batches holds what batches are read into, for the next reader.
+// batches pools the buffers that batches are read into.
 var batches = sync.Pool{New: func() any { return new([]byte) }}
 
 // maxKept is the largest buffer that is kept. With the default config a batch has up to 1 MiB.
@@ -43,7 +43,7 @@ func (s *Shard) Cursor() *Cursor {
 	return &Cursor{shard: s, memory: s.keeper.limits.Memory.Meter(s.Partition().Tenant)}
 }
 
-// Close ends the use of c, and of the last record.
+// Close releases c. The last record becomes invalid.
 func (c *Cursor) Close() {
 	c.leave()
 	if c.buffer != nil && cap(*c.buffer) <= maxKept {
@@ -63,7 +63,8 @@ func (c *Cursor) leave() {
 	c.memory.Rewind(0)
 }
 
-// Record is the record at offset, which is committed; nil if it is gone, by retention or compaction, or was aborted. It is good until the next call.
+// Record returns the committed record at offset, which is valid until the next call. It returns nil if retention or
+// compaction has removed the record, or if it was aborted.
 func (c *Cursor) Record(ctx context.Context, offset int64) (*schema.Record, error) {
 	if offset < c.from || offset >= c.next {
 		if err := c.open(ctx, offset); err != nil {
@@ -89,7 +90,7 @@ func (c *Cursor) Record(ctx context.Context, offset int64) (*schema.Record, erro
 	return &c.out, nil
 }
 
-// open opens the batch that has offset, or notes the gap that it is in.
+// open opens the batch that contains offset, or records the gap that offset is in.
 func (c *Cursor) open(ctx context.Context, offset int64) error {
 	c.leave()
 	if err := ctx.Err(); err != nil {
@@ -129,13 +130,13 @@ func (c *Cursor) local(offset int64) (log.View, error) {
 	}
 	defer c.shard.reads.leave()
 	l := c.shard.Partition().Replica.Log()
-	return l.ReadCommitted(offset, min(l.HighWatermark(), l.FirstUnstableOffset()), 0) // the first batch alone
+	return l.ReadCommitted(offset, min(l.HighWatermark(), l.FirstUnstableOffset()), 0) // only the first batch
 }
 
 // singleReads is how many blocks a cursor downloads one by one. After that it is likely to need many more.
 const singleReads = 4
 
-// tiered is local for a record that the log does not have.
+// tiered is like local, for a record that the local log no longer has.
 func (c *Cursor) tiered(ctx context.Context, offset int64) (view log.View, err error) {
 	p, ok := c.shard.tiered()
 	if !ok || offset >= c.shard.Partition().Replica.Log().StartOffset() {

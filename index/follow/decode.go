@@ -23,18 +23,18 @@ type decoder struct {
 	indexing  bool
 	uses      schemaid.Uses
 	refreshed bool
-	until     time.Time // all partitions wait while a time slice does
+	until     time.Time // the deadline for lookups, because all partitions wait while a time slice does
 }
 
 const (
 	lookupWait  = time.Second // per time slice, for all its schemas; then it is retried
 	refreshWait = 5 * time.Second
-	// maxMisses is how many missing ids of a partition are worth catching up for: binary data often begins like an id.
-	// An id that is missed wrongly makes its chunk stale, so this costs time and not results.
+	// maxMisses bounds the missing ids per partition that trigger a metadata catch-up, because binary data often looks
+	// like an id. An id that is wrongly treated as missing makes its chunk stale, which costs time but not correctness.
 	maxMisses = 64
 )
 
-// decode changes r, which is valid until the next call.
+// decode decodes r in place. The result is valid until the next call.
 func (d *decoder) decode(ctx context.Context, s *Shard, r *schema.Record, named schemaid.Headers) error {
 	if s.keeper.opt.Schemas == nil || !named.Names(r.Key, r.Value) {
 		return nil

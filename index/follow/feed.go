@@ -17,11 +17,11 @@ import (
 // feed moves records from a log to its index, reusing its buffers for every time slice.
 type feed struct {
 	maxDocs, maxBytes int   // of one batch of the index
-	end               int64 // of what waits to be indexed
+	end               int64 // the end of the records that wait to be indexed
 
-	raw     []byte         // batches as they lie in the log
-	aborted log.AbortedSet // among them
-	arena   []byte         // what records point to
+	raw     []byte         // batches as stored in the log
+	aborted log.AbortedSet // the aborted transactions in raw
+	arena   []byte         // the memory that records point into
 	headers []schema.Header
 	records []schema.Record
 
@@ -32,12 +32,12 @@ type feed struct {
 	omitted  chunk.Range   // see chunk.Batch
 	decoder  decoder
 	visible  int64
-	from, at int64 // the index has all below from, and with records all below at
-	epoch    int32 // of what records come from
+	from, at int64 // the index has everything below from, and the pending records extend that to at
+	epoch    int32 // the leader epoch of the pending records
 	borders  []int64
 	docs     int
 	bytes    int   // of the documents
-	early    bool  // nothing was indexed, since the last batch has to reach the disk first, or a download runs
+	early    bool  // nothing was indexed, because the last batch must reach the disk first or a download is running
 	newest   int64 // timestamp of the last batch of the log, in ms
 }
 
@@ -49,8 +49,8 @@ func (f *feed) size(r chunk.Range, crowded bool) {
 	}
 }
 
-// run indexes what the log holds from r.From on: whole batches of the log, each opened once, as many as one batch of the index has room
-// for, or one. Of what lies at or above r.End nothing is indexed, and nothing read at or above visible.
+// run indexes the log from r.From on. It takes whole log batches, as many as fit into one index batch and at least one.
+// It indexes nothing at or above r.End, and reads nothing at or above visible.
 func (f *feed) run(s *Shard, set *chunk.Set, p Partition, r chunk.Range, visible int64) error {
 	f.shard, f.set, f.visible = s, set, visible
 	f.from, f.at, f.epoch, f.docs, f.newest = r.From, r.From, set.Checkpoint().Epoch, 0, 0
@@ -93,8 +93,8 @@ func (f *feed) run(s *Shard, set *chunk.Set, p Partition, r chunk.Range, visible
 	return f.commit(f.at)
 }
 
-// read fills raw with the batches from the one that contains f.from on. If there are none, because compaction removed them,
-// next is where to go on. It does not wait for tiered storage.
+// read fills raw with the batches from the one that contains f.from on. If there are none, because compaction removed
+// them, next is where to continue. It does not wait for tiered storage.
 func (f *feed) read(l *log.Log) (next int64, err error) {
 	f.raw, f.borders = f.raw[:0], l.SegmentOffsets()
 	view, err := l.ReadCommitted(f.from, f.visible, f.maxBytes)
@@ -160,8 +160,8 @@ func (f *feed) isBorder(offset int64) bool {
 	return found
 }
 
-// take adds the records of one batch of the log. Markers and aborted records are not for readers. What cannot be opened is left out, and
-// makes searches incomplete: a producer may have sent anything.
+// take adds the records of one log batch, except markers and aborted records. A batch that cannot be opened is omitted
+// and makes searches incomplete, because a producer can send anything.
 func (f *feed) take(b record.Batch, end int64) error {
 	if b.LeaderEpoch() != f.epoch { // records that are indexed together have the same epoch
 		if err := f.commit(f.at); err != nil {
@@ -211,7 +211,7 @@ func (f *feed) takeRecords(b record.Batch, end int64) error {
 // headerBytes is the size of a schema.Header.
 const headerBytes = 48
 
-// add copies a record. One batch of the log may hold more than the index takes at once.
+// add copies a record. One log batch may be larger than one index batch.
 func (f *feed) add(r *record.Record) error {
 	var named schemaid.Headers
 	size := 0
@@ -225,7 +225,7 @@ func (f *feed) add(r *record.Record) error {
 		return err
 	}
 	size += len(text.Key) + len(text.Value)
-	if err != nil || int64(size) > f.memory.Most()/8 { // its document would take at least that many times more
+	if err != nil || int64(size) > f.memory.Most()/8 { // its document would be at least eight times as large
 		f.omitted = f.omitted.Cover(chunk.Range{From: r.Offset, End: r.Offset + 1})
 		f.shard.leaveOut("too_large", r.Offset, 1, errTooLarge)
 		return nil

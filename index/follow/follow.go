@@ -42,8 +42,8 @@ import (
 
 // Options configures a Keeper.
 type Options struct {
-	Dir        string          // DATA/index; every partition has a directory of its own there
-	Settings   func() Settings // the node's own, as they are now; nil means the defaults
+	Dir        string          // DATA/index, with a subdirectory for each partition
+	Settings   func() Settings // returns the node's current settings; nil means the defaults
 	Now        func() time.Time
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer
@@ -62,13 +62,12 @@ type Options struct {
 	Tier *tier.Node
 
 	upkeepEvery time.Duration             // default 1 s
-	copyFrom    int64                     // an index that lacks more records looks for copies; default batchDocs
+	copyFrom    int64                     // an index that lacks more records than this tries to copy chunks; default batchDocs
 	usage       func() (vfs.Usage, error) // of the disk; default that of Dir
 	tune        func(*chunk.Options)      // tests make chunks small
 }
 
-// Settings bounds what indexing may take of the node. They can change while it runs. A zero field means its
-// default.
+// Settings bounds the node resources that indexing may use. They can change at run time. A zero field means its default.
 type Settings struct {
 	CPUPercent  int           // search.cpu.percent: of one core per two cores; default 40
 	Yield       time.Duration // search.yield.ms: requests that wait longer than this halve the share; default 5 ms
@@ -95,7 +94,7 @@ type ID struct {
 	Partition int32
 }
 
-// Partition is a replica on this node whose topic can be searched, as the metadata want it.
+// Partition is a local replica of a searchable topic, with its settings from the metadata.
 type Partition struct {
 	ID
 	Tenant, Topic string
@@ -113,12 +112,12 @@ type Keeper struct {
 	cpu     *cpuShare
 	queue   *queue        // the schedule: all lagging shards alternate, regardless of their lag
 	jobs    chan struct{} // signals that todo has grown, or that a job ended
-	memory  atomic.Int64  // of all chunks that are being built
+	memory  atomic.Int64  // of all unsealed chunks
 	round   atomic.Int64  // counts the rounds of keepHouse
 	serials atomic.Int64  // the last Shard.serial
 	sending chan struct{} // held while sending a piece of a chunk to another node
 
-	leftOutAt time.Time // of takeTurns alone; see leaveOut
+	leftOutAt time.Time // used only by takeTurns; see leaveOut
 
 	mu     sync.Mutex // guards the fields below
 	shards map[ID]*Shard
@@ -126,7 +125,7 @@ type Keeper struct {
 	busy   map[ID]bool // being opened or closed
 }
 
-// New makes a Keeper, which works while Run runs.
+// New returns a Keeper. It indexes only while Run runs.
 func New(o Options) (*Keeper, error) {
 	if o.Now == nil {
 		o.Now = time.Now
@@ -204,7 +203,7 @@ func (k *Keeper) Keep(p Partition) {
 	}
 }
 
-// Drop ends what Keep began, and removes the index from the disk. It returns at once.
+// Drop undoes Keep and removes the index from the disk. It does not block.
 func (k *Keeper) Drop(id ID) {
 	if s := k.forget(id, true); s != nil {
 		s.end()
@@ -220,7 +219,7 @@ func (k *Keeper) Release(id ID) {
 	}
 }
 
-// forget takes a shard out of service, and has its index closed.
+// forget takes a shard out of service, and schedules closing its index.
 func (k *Keeper) forget(id ID, remove bool) *Shard {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -232,7 +231,7 @@ func (k *Keeper) forget(id ID, remove bool) *Shard {
 	return s
 }
 
-// Shard is the index of a partition that Keep was called for; nil if there is none, or it is not open yet.
+// Shard returns the index of a partition, or nil if there is none or it is not open yet.
 func (k *Keeper) Shard(id ID) *Shard {
 	k.mu.Lock()
 	s := k.shards[id]
@@ -246,7 +245,7 @@ func (k *Keeper) Shard(id ID) *Shard {
 // Tiers reports whether any partition may have records in tiered storage.
 func (k *Keeper) Tiers() bool { return k.opt.Tier.InUse() }
 
-// Shards lists all of them.
+// Shards lists all open indexes.
 func (k *Keeper) Shards() []*Shard {
 	return slices.DeleteFunc(k.all(), func(s *Shard) bool { return s.index() == nil })
 }

@@ -17,12 +17,12 @@ import (
 )
 
 const (
-	openers      = 8                // indexes that are opened or closed at a time; it is mostly waiting for the disk
-	reopenAfter  = 5 * time.Second  // after an error of the machine
+	openers      = 8                // indexes that are opened or closed concurrently; that work mostly waits for the disk
+	reopenAfter  = 5 * time.Second  // after a system error
 	closeTimeout = 10 * time.Second // for flushing one index, and for all of them when the node stops
 )
 
-// job opens or closes the index of one partition. Those of one partition are done in order.
+// job opens or closes the index of one partition. The jobs of one partition run in order.
 type job struct {
 	id     ID
 	open   *Shard
@@ -42,8 +42,8 @@ func (k *Keeper) signal() {
 	}
 }
 
-// host opens and closes indexes until ctx ends. Then all work on them ends, too. Those that it closes are flushed as long
-// as closing lasts.
+// host opens and closes indexes until ctx ends, which also ends all work on them. The indexes that it closes are flushed
+// until closing ends.
 func (k *Keeper) host(ctx, closing context.Context) {
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
@@ -106,7 +106,7 @@ func (k *Keeper) open(s *Shard) {
 	}
 }
 
-// reopen tries again what could not be opened, unless the partition was given up meanwhile.
+// reopen retries opening an index, unless the partition has been released.
 func (k *Keeper) reopen(s *Shard) {
 	s.mu.Lock()
 	due := !s.reopenAt.IsZero() && !k.opt.Now().Before(s.reopenAt)
@@ -142,7 +142,7 @@ func (k *Keeper) shut(ctx context.Context, j job) {
 	}
 }
 
-// close closes what Run leaves, flushed as long as ctx lasts.
+// close closes the indexes that remain after Run, and flushes them until ctx ends.
 func (k *Keeper) close(ctx context.Context) {
 	k.mu.Lock()
 	for id, s := range k.shards {
@@ -176,8 +176,8 @@ func (k *Keeper) done() bool {
 	return len(k.todo) == 0 && len(k.busy) == 0
 }
 
-// dir is where the index of a partition lives. It goes by the topic's id, so that a topic that is created again
-// need not wait until the index of the old one is gone.
+// dir returns the directory of a partition's index. It uses the topic id, so that a recreated topic need not wait until
+// the old index is deleted.
 func (k *Keeper) dir(id ID) string {
 	return filepath.Join(k.opt.Dir, id.Topic.String()+"-"+strconv.Itoa(int(id.Partition)))
 }
@@ -209,7 +209,7 @@ func (k *Keeper) Sweep() error {
 	return nil
 }
 
-// open opens the index, which begins where its topic wants if there is none yet.
+// open opens the index. A new one begins at the topic's search.start.
 func (s *Shard) open() error {
 	if s.life.Err() != nil {
 		return s.life.Err()

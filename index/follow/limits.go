@@ -15,14 +15,14 @@ import (
 // stays in memory between them gets fixed fractions of the process's memory.
 type limits struct {
 	chunk.Limits
-	unpersistedBytes int64 // the most that Settings.MemoryBytes can mean
+	unpersistedBytes int64 // the upper limit for Settings.MemoryBytes
 	chunkBytes       int64 // see chunk.Options.MaxBytes
 }
 
 const (
 	unpersistedPart = 16
 	numbersPart     = 32
-	// bytesPerOpenChunk of the process's memory allow one unsealed chunk to be open. It takes about a tenth of that.
+	// One unsealed chunk may be open for each bytesPerOpenChunk of the process's memory. It uses about a tenth of that.
 	bytesPerOpenChunk = 2 << 20
 	// maxChunkBytes of input end a chunk on any node. Sealing reads its whole index, which is the peak of memory use.
 	maxChunkBytes = 256 << 20
@@ -68,9 +68,9 @@ func atLimit(err error) bool {
 // firstUnpack is the decompressed size that is tried first. Most batches stay below it.
 const firstUnpack = 1 << 20
 
-// unpack calls open with growing limits until the batch fits, each counted in memory first: how large a compressed
-// batch is shows only by decompressing it. It returns record.ErrTooLarge if the batch can never be opened on this node.
-// open must be safe to repeat after that error.
+// unpack calls open with growing limits until the batch fits. It reserves each limit first, because the decompressed
+// size is unknown in advance. It returns record.ErrTooLarge if the batch can never be opened on this node. open must be
+// safe to repeat after that error.
 func unpack(b record.Batch, memory *budget.Meter, open func(record.Limits) error) error {
 	if memory == nil {
 		return open(record.Limits{})

@@ -10,7 +10,7 @@ import (
 	"github.com/chronik-stream/chronik/index/schema"
 )
 
-// metrics are those of indexing on this node.
+// metrics holds this node's indexing metrics.
 type metrics struct {
 	records     prometheus.Counter
 	skipped     *prometheus.CounterVec
@@ -80,7 +80,7 @@ func (m *metrics) indexed(done chunk.Indexed) {
 	}
 }
 
-// account adds to the metrics, and to the memory in use, what has changed in an index since the last call.
+// account adds an index's changes since the last call to the metrics and to the memory in use.
 func (s *Shard) account(set *chunk.Set) {
 	// Several goroutines call this. The lock orders their snapshots, because a counter panics on a negative difference.
 	s.mu.Lock()
@@ -111,7 +111,7 @@ var (
 	memory     = prometheus.NewDesc("chronik_search_memory_bytes", "Memory of chunks that are being built, most of it not yet on disk.", nil, nil)
 )
 
-// levels reads, when it is asked, how far the indexes are.
+// levels collects the indexing progress at each scrape.
 type levels struct{ keeper *Keeper }
 
 // Describe implements prometheus.Collector.

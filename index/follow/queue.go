@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	// saved is how much of an unused share is kept for later: a batch of 1,000 records at the default share. With none,
-	// a few records would wait although most of the share is unused. With more, producers would feel the burst.
+	// saved is how much unused share is kept for later, enough for a batch of 1,000 records at the default share. With
+	// none, a few records would wait although most of the share is unused. With more, producers would notice the burst.
 	saved = 250 * time.Millisecond
 	// overdraft bounds the burst when many tenants start at once: it is the CPU time that all may owe together, apart
 	// from the one that owes most.
@@ -41,8 +41,8 @@ func newQueue() *queue {
 	return &queue{Agenda: deadline.NewAgenda[*Shard](), byTenant: map[string]*account{}, isDue: map[*Shard]bool{}}
 }
 
-// Next takes out the shard to index now, with a share of that many cores. If there is none, it returns how long to
-// wait, which is negative for an empty queue.
+// Next removes and returns the shard to index now, given a share of that many cores. If there is none, it returns how
+// long to wait, which is negative for an empty queue.
 func (q *queue) Next(now time.Time, cores float64) (*Shard, time.Duration) {
 	q.repay(now, cores)
 	wait := q.admit(now)

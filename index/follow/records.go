@@ -9,8 +9,8 @@ import (
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
-// Records reads records by offset from the log and gives them to fn in ascending order. Those that are gone, by retention or
-// compaction, are left out. A record is valid until fn returns. It reads and opens each batch once.
+// Records reads records by offset and passes them to fn in ascending order. It skips those that retention or compaction
+// has removed. A record is valid until fn returns. Each batch is read and opened once.
 func (s *Shard) Records(ctx context.Context, offsets []int64, fn func(*schema.Record) error) error {
 	c := s.Cursor()
 	defer c.Close()
@@ -26,7 +26,7 @@ func (s *Shard) Records(ctx context.Context, offsets []int64, fn func(*schema.Re
 	return nil
 }
 
-// timeAt is the time of the first record from offset on, zero if there is none.
+// timeAt returns the time of the first record at or after offset, or zero if there is none.
 func (s *Shard) timeAt(offset int64) time.Time {
 	if !s.reads.enter() {
 		return time.Time{}

@@ -37,10 +37,10 @@ type Shard struct {
 	// busy is held while the index is changed, including during I/O. A partition under maintenance skips its time
 	// slice, so that the others do not wait for it.
 	busy    sync.Mutex
-	offered int64          // behind busy: the last border of a segment that was offered to the chunk
-	cuts    int            // behind busy: how often the index was truncated
-	missed  []schemaid.Ref // behind busy: ids that were missing although this node had caught up
-	purged  int64          // of the upkeep alone: log.Cleaned when the index was compared with the log; -1 if it never was
+	offered int64          // guarded by busy: the last segment boundary that was offered to the chunk
+	cuts    int            // guarded by busy: how often the index was truncated
+	missed  []schemaid.Ref // guarded by busy: ids that were missing although this node had caught up
+	purged  int64          // used only by upkeep: log.Cleaned when the index was last compared with the log, or -1
 	copyAt  time.Time      // used only by Keeper.Copy: other nodes are not asked before this time
 
 	mu        sync.Mutex // guards the fields below; never held across I/O
@@ -48,12 +48,12 @@ type Shard struct {
 	set       *chunk.Set    // nil until it is open
 	reopenAt  time.Time     // when to try again to open it; zero if nothing failed
 	moved     chan struct{} // closed when the index advances; nil if there are no waiters
-	behind    time.Time     // the oldest record that is not in the index is about of this time; zero if there is none
+	behind    time.Time     // the approximate time of the oldest unindexed record; zero if there is none
 	rest      time.Time     // no time slice before this
 	trouble   string        // the last indexing error, so that it is logged only once
 	turns     int
-	counted   chunk.Stats // what the metrics know of it
-	initial   int64       // the end of the records that were there when the index was opened empty
+	counted   chunk.Stats // the stats that the metrics already include
+	initial   int64       // the end of the log when the index was opened empty
 	copying   chunk.Range // being copied from another node, so it is not indexed; may be empty
 }
 
@@ -107,11 +107,11 @@ func (s *Shard) Partition() Partition {
 	return s.partition
 }
 
-// Status is how far a shard is, all of one moment.
+// Status is a consistent snapshot of a shard's progress.
 type Status struct {
 	From          int64         // the index begins here: search.start, or the log's start
 	IndexedTo     int64         // all lower offsets are indexed, except Missing
-	HighWatermark int64         // what could be: the last stable offset where that is lower
+	HighWatermark int64         // the end of the indexable records; the last stable offset if that is lower
 	Lag           time.Duration // the age of the oldest record that is not in the index yet; 0 if there is none
 	Active        bool
 	Missing       []chunk.Range // gaps being rebuilt, and the rest of the initial indexing; newest first
@@ -131,7 +131,7 @@ func (s *Shard) Status() Status {
 	s.mu.Lock()
 	initial := min(s.initial, offsets.LastStable)
 	s.mu.Unlock()
-	if next := set.Next(); next < initial { // however young they are, they are not about to be visible
+	if next := set.Next(); next < initial { // these records will not be visible soon, however recent they are
 		missing = slices.Insert(missing, 0, chunk.Range{From: next, End: initial})
 	}
 	st := Status{
@@ -143,7 +143,7 @@ func (s *Shard) Status() Status {
 	return st
 }
 
-// lag is how many committed records are not in the index, and the age of the oldest.
+// lag returns the number of committed records that are not indexed, and the age of the oldest.
 func (s *Shard) lag() (p Partition, records int64, age time.Duration) {
 	s.mu.Lock()
 	set, p, behind := s.set, s.partition, s.behind
@@ -172,11 +172,11 @@ func (s *Shard) Mapping() *schema.Mapping {
 	return mapping
 }
 
-// Acquire gives a view of the chunks that touch [from, end).
+// Acquire returns a view of the chunks that overlap [from, end).
 func (s *Shard) Acquire(from, end int64) (*chunk.View, error) { return s.index().Acquire(from, end) }
 
-// Wait returns when everything below offset is in the index, or with the error of ctx. An index that is given up
-// meanwhile is chunk.ErrClosed.
+// Wait returns when everything below offset is indexed, or with the error of ctx. It returns chunk.ErrClosed if the
+// index is released meanwhile.
 func (s *Shard) Wait(ctx context.Context, offset int64) error {
 	for {
 		s.mu.Lock()
@@ -228,7 +228,7 @@ func (s *Shard) Rebuild(ctx context.Context) error {
 	return err
 }
 
-// gate lets many in until it is closed, which waits until all have left.
+// gate admits any number of callers until it is closed. Closing waits until all have left.
 type gate struct {
 	mu     sync.Mutex
 	closed bool

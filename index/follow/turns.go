@@ -49,7 +49,7 @@ func (s *Shard) call() {
 	s.keeper.queue.Add(s, due)
 }
 
-// takeTurns indexes one batch after the other until ctx ends.
+// takeTurns indexes one batch at a time until ctx ends.
 func (k *Keeper) takeTurns(ctx context.Context) {
 	lowprio.Enter()
 	runtime.LockOSThread() // for batchMeter, even where the priority stays the same
@@ -75,7 +75,7 @@ func (k *Keeper) takeTurns(ctx context.Context) {
 	}
 }
 
-// await returns when wait is over, if it is not negative, or the queue has changed.
+// await returns when the queue changes, or after wait if that is not negative.
 func (k *Keeper) await(ctx context.Context, wait time.Duration) {
 	var over <-chan time.Time
 	if wait >= 0 {
@@ -129,10 +129,9 @@ func (s *Shard) turn(f *feed, used func() time.Duration, inDebt bool) {
 	}
 }
 
-// collecting is how long the next batch collects records, from the beginning of the last one on, which had docs records
-// and cost that much CPU. Two thirds of linger leave the rest of it for indexing, so that records are visible before it
-// ends. It is less where a quarter of the share pays for smaller batches, since each has a price of its own, and where a
-// batch would be full by then.
+// collecting returns how long the next batch collects records, counted from the start of the last batch, which had docs
+// records and the given CPU cost. The default is two thirds of linger, which leaves a third for indexing. It is shorter
+// if a quarter of the CPU share can pay the fixed cost of smaller batches, or if a batch would be full earlier.
 func collecting(linger time.Duration, docs int, cost time.Duration, cores float64) time.Duration {
 	pause := min(linger*2/3, time.Duration(float64(cost)/(cores/4)))
 	if docs > batchDocs {
@@ -165,14 +164,14 @@ func (s *Shard) advance(set *chunk.Set, p Partition, f *feed) (more bool, err er
 	}
 	if r.From >= r.End {
 		if set.Next() >= visible {
-			s.visible(f, true) // records of an open transaction woke us: their time of waiting is not the index's
+			s.visible(f, true) // records of an open transaction woke the shard, and their wait is not indexing lag
 		}
 		return false, nil
 	}
 	if err := s.makeRoom(set); err != nil {
 		return false, err
 	}
-	if err := s.checkDisk(0, 0); err != nil { // before the log is read in vain
+	if err := s.checkDisk(0, 0); err != nil { // check before reading the log
 		return false, err
 	}
 	f.early = outruns(set, p, r.From)
@@ -182,7 +181,7 @@ func (s *Shard) advance(set *chunk.Set, p Partition, f *feed) (more bool, err er
 	s.keeper.limitChunks(set, p)
 	f.size(r, s.keeper.queue.Due(s.keeper.opt.Now()))
 	if unwritten := set.Unwritten(r.From); unwritten > 0 && unwritten+min(r.End-r.From, int64(f.maxDocs)) > batchDocs {
-		f.early = true // a crash is not to take more than a batch
+		f.early = true // so that a crash loses at most one batch
 		set.StartWrite(r.From)
 		return true, nil
 	}
@@ -195,7 +194,7 @@ func (s *Shard) advance(set *chunk.Set, p Partition, f *feed) (more bool, err er
 	return set.Next() < visible || len(set.Pending()) > 0, nil
 }
 
-// gapsTurn lets every fourth batch of a partition that is behind fill a gap, or build a chunk again.
+// gapsTurn gives every fourth batch of a lagging partition to filling a gap or rebuilding a chunk.
 func (s *Shard) gapsTurn() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -203,7 +202,7 @@ func (s *Shard) gapsTurn() bool {
 	return s.turns%4 == 0
 }
 
-// visible notes that a batch can be searched.
+// visible records that a batch is searchable.
 func (s *Shard) visible(f *feed, all bool) {
 	now := s.keeper.opt.Now()
 	s.mu.Lock()
@@ -214,7 +213,8 @@ func (s *Shard) visible(f *feed, all bool) {
 	case all:
 		s.behind = time.Time{}
 	case f.newest > 0 && f.newest < now.UnixMilli():
-		// The next record is hardly older than the last one, nor than what woke us, whatever time its producer gave it.
+		// Assume that the next record is no older than the last one or than the wake-up, whatever timestamp its producer
+		// set.
 		if last := time.UnixMilli(f.newest); last.After(s.behind) {
 			s.behind = last
 		}
@@ -222,8 +222,8 @@ func (s *Shard) visible(f *feed, all bool) {
 	s.mu.Unlock()
 }
 
-// await has the replica call once its high watermark is above seen, which may be so already: records that came while a
-// batch was indexed are not in it.
+// await asks the replica to wake the shard once its high watermark exceeds seen. That may be true already, because
+// records can arrive while a batch is indexed.
 func (s *Shard) await(p Partition, seen int64) {
 	if !p.Active || !s.reads.enter() {
 		return
@@ -246,7 +246,7 @@ func (s *Shard) makeRoom(set *chunk.Set) error {
 	return err
 }
 
-// note logs an error once, until all is well again.
+// note logs an error once, until the shard recovers.
 func (s *Shard) note(err error) {
 	if s.life.Err() != nil || atLimit(err) {
 		return

@@ -13,8 +13,8 @@ const (
 	scrubEvery = 6 * time.Hour
 	scrubRate  = 16 << 20 // bytes per second; a CRC costs 1 % of a core at that rate
 
-	// upkeepPart of the budget is for upkeep. Most of it is sealing, which takes a fifth of what indexing took. It is
-	// apart from that of new records, so that they do not wait for the merge of a whole chunk.
+	// upkeepPart is the fraction of the CPU share for upkeep. Most of it is sealing, which takes a fifth of the indexing
+	// time. It is separate, so that new records do not wait for the merge of a whole chunk.
 	upkeepPart = 0.25
 )
 
@@ -32,7 +32,7 @@ func (k *Keeper) tick(ctx context.Context, do func()) {
 	}
 }
 
-// watch sees to what must not wait for upkeep, and does no I/O.
+// watch does the periodic checks that must not wait for upkeep. It does no I/O.
 func (k *Keeper) watch() {
 	if k.cpu.adjust(k.opt.Waiting(), k.cpu.collector.part()) {
 		k.metrics.yields.Inc()
@@ -58,10 +58,10 @@ func (s *Shard) lags(set *chunk.Set) bool {
 		p.Active && (set.Next() < p.Replica.Offsets().LastStable || len(set.Pending()) > 0)
 }
 
-// keepHouse does what takes long, for one partition after the other. Its work is paid for by a rest in which nothing is
-// sealed.
+// keepHouse does the slow maintenance, one partition at a time. It pays for its CPU time with a pause in which nothing
+// is sealed.
 func (k *Keeper) keepHouse(ctx context.Context) {
-	var rest time.Time // ends then
+	var rest time.Time // the end of the pause
 	var idle idleMemory
 	k.tick(ctx, func() {
 		closed, now := 0, k.opt.Now()
@@ -96,7 +96,7 @@ func (k *Keeper) keepHouse(ctx context.Context) {
 // idleMemory decides when to return the memory of closed indexes to the system. An idle process allocates too little
 // for the garbage collector to do that soon.
 type idleMemory struct {
-	closed  int // indexes, since freedAt
+	closed  int // indexes closed since freedAt
 	freedAt time.Time
 }
 
@@ -105,7 +105,8 @@ const (
 	freeEvery       = 10 * time.Second
 )
 
-// due notes that a round has closed some indexes, and reports whether to free memory now: after many, once that stops.
+// due records that a round has closed some indexes, and reports whether to free memory now. That is after many were
+// closed and the closing has stopped.
 func (m *idleMemory) due(now time.Time, closed int) bool {
 	m.closed += closed
 	if closed > 0 || m.closed < freeAfterClosed || now.Sub(m.freedAt) < freeEvery {

@@ -29,7 +29,7 @@ func (b *Batch) Release() { b.b.release() }
 // Begin starts the next document. Ids must ascend.
 func (b *Batch) Begin(id int64) { b.b.ids = append(b.b.ids, uint64(id)) }
 
-// Ref spares Batch.Column the lookup of a name that it has seen. It holds no memory of the Batch.
+// Ref caches the lookup of a name for Batch.Column. It keeps no memory of the Batch alive.
 type Ref struct {
 	batch  uint64
 	column int
@@ -73,7 +73,7 @@ func (b *Batch) Document() (index.Document, error) {
 	return &carrier{first, segment}, err
 }
 
-// carrier takes a finished segment through Bleve to Plugin.
+// carrier passes a finished segment through Bleve to Plugin.
 type carrier struct {
 	*document.Document
 	segment *inverted.Memory

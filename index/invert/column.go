@@ -27,7 +27,7 @@ type Column struct {
 	many    bool   // a document has several terms
 	repeats bool   // an entry has a frequency above 1
 
-	firstPlaces []uint32 // by entry: the first of its places, from 1; 0 if it has none. Empty without places
+	firstPlaces []uint32 // by entry: the first of its positions, from 1, or 0. Empty without positions
 }
 
 type term struct {
@@ -35,7 +35,7 @@ type term struct {
 	start, end uint32 // in text
 	hash       uint32
 	last       uint32 // of entries with this term
-	docs       uint32 // that have it
+	docs       uint32 // the documents that have it
 	twin       uint32 // see AddWithTwin: its number in the other Column, from 1, or noTwin; 0 until that is known
 }
 
@@ -53,7 +53,7 @@ type place struct {
 // Name returns the name of the field.
 func (c *Column) Name() string { return c.name }
 
-// Options returns what the index has of the field.
+// Options returns the field's indexing options.
 func (c *Column) Options() index.FieldIndexingOptions { return c.options }
 
 // Counts returns how many documents have the field, and how many terms they have together.
@@ -110,7 +110,7 @@ func (c *Column) add(id uint32) {
 	c.entries = append(c.entries, entry{term: id, freq: 1})
 }
 
-// AddString is Add.
+// AddString is like Add, for a string.
 func (c *Column) AddString(text string) { c.Add(bytesOf(text)) }
 
 // bytesOf returns the bytes of text without copying them. They must not be changed.
@@ -122,7 +122,7 @@ func (c *Column) addField(doc uint32, f Field) {
 	for _, text := range terms {
 		c.AddString(text)
 	}
-	for i, at := range slices.Backward(f.Places()) { // so that the first comes to stand at the head
+	for i, at := range slices.Backward(f.Places()) { // so that the first one ends up at the head
 		c.padFirstPlaces()
 		first := &c.firstPlaces[c.terms[c.intern(bytesOf(terms[i]))].last]
 		c.places = append(c.places, place{at, *first})
@@ -213,8 +213,8 @@ func (c *Column) endOf(i int) uint32 {
 	return uint32(len(c.entries))
 }
 
-// What the parts of a Column take until its segment is written: themselves with room to grow, their sorted copies, and
-// their bytes in the segment.
+// The memory of a Column's parts until its segment is written, including spare capacity, sorted copies, and their bytes
+// in the segment.
 const (
 	entryBytes    = 24
 	termBytes     = 112

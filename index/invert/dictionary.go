@@ -9,24 +9,24 @@ import (
 	"github.com/chronik-stream/chronik/index/inverted"
 )
 
-// dictionary is the terms of one field, while they and their lists are written.
+// dictionary holds the terms of one field while they and their posting lists are written.
 type dictionary struct {
 	file   *file
 	flags  inverted.Flags
-	start  int // of all lists
+	start  int // the start of all posting lists
 	out    []byte
 	blocks []byte
 	terms  int
 
-	last          []byte // term, as it is stored
+	last          []byte // the previous term, as it is stored
 	decoded       []byte
-	doc           int64 // the last one in the block that had a term alone
+	doc           int64 // the last document in the block that was the only one with its term
 	heads, bodies []byte
 	distances     [inverted.BlockDocs]uint32
 	lengths       []uint8 // by document, at most 255; of a field that is Bounded
 }
 
-// reset begins a field. lengths are those of its documents, if it has such.
+// reset starts a field. lengths holds its documents' lengths, if it has them.
 func (d *dictionary) reset(f *file, flags inverted.Flags, lengths []uint32) {
 	d.file, d.flags, d.start, d.terms = f, flags, f.at(), 0
 	d.out, d.blocks, d.last = d.out[:0], d.blocks[:0], d.last[:0]
@@ -41,13 +41,13 @@ const short = 15 // see package inverted
 // add writes the next term, and the documents that have it.
 func (d *dictionary) add(term []byte, l *list) {
 	if d.flags&inverted.HexTerms != 0 {
-		d.decoded, _ = hex.AppendDecode(d.decoded[:0], term) // isHex has looked
+		d.decoded, _ = hex.AppendDecode(d.decoded[:0], term) // isHex has checked it
 		term = d.decoded
 	}
 	d.addStored(term, l)
 }
 
-// addStored is add for a term as the dictionary stores it.
+// addStored is like add, for a term in its stored form.
 func (d *dictionary) addStored(term []byte, l *list) {
 	at := d.file.at() - d.start
 	if d.terms%inverted.BlockTerms == 0 {
@@ -77,7 +77,7 @@ func (d *dictionary) addStored(term []byte, l *list) {
 	d.out = binary.AppendUvarint(d.out, uint64(d.file.at()-d.start-at))
 }
 
-// addDifference writes how a term differs from the one before.
+// addDifference writes how a term differs from the previous one.
 func (d *dictionary) addDifference(term []byte) {
 	shared := sharedPrefix(d.last, term)
 	rest := term[shared:]
@@ -96,15 +96,15 @@ func (d *dictionary) addDifference(term []byte) {
 	d.out = append(d.out, rest...)
 }
 
-// addSpliced writes a long rest without the end that it shares with the rest of the term before, and hex digits in half
-// a byte each. Log messages differ in the middle, and ids are hex.
+// addSpliced writes a long suffix without the ending that it shares with the previous term, and packs hex digits into
+// half a byte each. Log messages differ in the middle, and ids are hex.
 func (d *dictionary) addSpliced(rest, before []byte) {
 	tail := sharedSuffix(rest, before)
-	if tail < 2 { // its length would take as much
+	if tail < 2 { // storing its length would save nothing
 		tail = 0
 	}
 	middle := rest[:len(rest)-tail]
-	odd := len(middle) % 2 // that byte stays as it is
+	odd := len(middle) % 2 // that byte is not packed
 	code := uint64(len(middle)) << 2
 	if tail > 0 {
 		code |= inverted.SplicedTail
@@ -205,7 +205,7 @@ func (d *dictionary) writeDocs(docs []uint32, before uint32, long bool) (width i
 	return inverted.BitmapWidth
 }
 
-// shortest returns the least length of some documents.
+// shortest returns the smallest length among some documents.
 func (d *dictionary) shortest(docs []uint32) uint8 {
 	least, lengths := uint32(math.MaxUint8), d.lengths
 	for _, doc := range docs {
@@ -214,7 +214,7 @@ func (d *dictionary) shortest(docs []uint32) uint8 {
 	return uint8(least)
 }
 
-// widthOf is how many bits the greatest of some numbers needs above the least.
+// widthOf returns the number of bits for the largest of numbers, relative to least.
 func widthOf(numbers []uint32, least uint32) int {
 	all := uint32(0)
 	for _, v := range numbers {
@@ -226,7 +226,7 @@ func widthOf(numbers []uint32, least uint32) int {
 // isHex reports whether a term consists of whole bytes as hex digits.
 func isHex(term []byte) bool {
 	for _, c := range term {
-		if !hexDigits[c] { // a table, because a comparison could not be predicted
+		if !hexDigits[c] { // a table, because a branch would be unpredictable
 			return false
 		}
 	}

@@ -8,26 +8,26 @@ import (
 	"github.com/chronik-stream/chronik/index/inverted"
 )
 
-// file is a segment while it is written.
+// file is a segment that is being written.
 type file struct {
-	out    []byte    // what to does not have yet
-	to     io.Writer // nil: out keeps all
-	done   int       // bytes that to has
-	sum    uint32    // CRC of them
+	out    []byte    // buffered bytes that are not yet written to to
+	to     io.Writer // if nil, out keeps everything
+	done   int       // bytes that were written to to
+	sum    uint32    // their CRC
 	fields []byte    // directory
 	count  int       // of fields
 	sizes  []byte    // of one field
 	err    error     // of the first write that failed
 }
 
-// flushBytes is how much a file keeps that has somewhere to write to.
+// flushBytes is the buffer size of a file that has a writer.
 const flushBytes = 256 << 10
 
 func (f *file) reset() { *f = file{out: f.out[:0], fields: f.fields[:0], sizes: f.sizes[:0]} }
 
 func (f *file) at() int { return f.done + len(f.out) }
 
-// flush writes what there is, if that is worth it.
+// flush writes the buffer if it has at least atLeast bytes.
 func (f *file) flush(atLeast int) error {
 	if f.to == nil || len(f.out) < atLeast {
 		return f.err
@@ -53,12 +53,12 @@ func (f *file) add(p []byte) {
 	}
 }
 
-// part notes how long something is that begins at start, and ends here.
+// part records the length of a section from start to the current position.
 func (f *file) part(start int) {
 	f.sizes = binary.AppendUvarint(f.sizes, uint64(f.at()-start))
 }
 
-// addField writes what follows the lists of a field, which begin at start, and notes where all of it is.
+// addField writes the sections after a field's posting lists, which begin at start, and records their positions.
 func (f *file) addField(name string, flags inverted.Flags, start int, d *dictionary, c *values) {
 	f.sizes = f.sizes[:0]
 	f.part(start)
@@ -89,7 +89,7 @@ func (f *file) addField(name string, flags inverted.Flags, start int, d *diction
 	f.fields = append(f.fields, f.sizes...)
 }
 
-// finish writes what ends a segment. ids are those of its documents, in ascending order.
+// finish writes the end of a segment. ids holds the ids of its documents, in ascending order.
 func (f *file) finish(ids []uint64) error {
 	first, docs := ids[0], len(ids)
 	for doc := range ids {
@@ -112,6 +112,6 @@ func (f *file) finish(ids []uint64) error {
 // values holds a field's data for each document.
 type values struct {
 	lengths []uint32
-	starts  []uint32 // and where the last end; only where a document has several
-	places  []uint32 // of terms, from 1
+	starts  []uint32 // each document's start, and the last one's end; only if a document has several values
+	places  []uint32 // term numbers, from 1
 }

@@ -16,8 +16,8 @@ import (
 type Field interface {
 	index.Field
 
-	// Terms lists the terms in the order of the text, each as often as it stands there. A field with doc values has its
-	// values here, of which only the first of equal ones counts.
+	// Terms lists the terms in text order, with repeats. For a field with doc values these are its values, and
+	// duplicates are ignored.
 	Terms() []string
 
 	// Places returns the position of each of Terms. It is nil unless the options include term vectors.
@@ -36,8 +36,8 @@ func Segment(docs []index.Document) (*inverted.Memory, error) {
 	return b.write()
 }
 
-// idle has the builder that was used last, with its memory. A sync.Pool alone would hold one for each P, some 30 MB each
-// after a backlog; here it only keeps that one alive until two collections have passed without a batch.
+// idle caches the most recently used builder and its memory. A sync.Pool alone would hold one for each P, at about 30 MB
+// each after a backlog. Here the pool only keeps that one builder alive until two collections pass without a batch.
 var idle struct {
 	mu    sync.Mutex // guards last
 	last  weak.Pointer[builder]
@@ -66,7 +66,7 @@ func keepBuilder(b *builder) {
 type builder struct {
 	ids     []uint64
 	byName  map[string]*Column
-	columns []*Column // those of byName, as they were met
+	columns []*Column // the columns of byName, in the order first seen
 	spare   []*Column // of earlier batches, the oldest first
 
 	file       file
@@ -120,8 +120,7 @@ func (b *builder) takeSpare(name string) *Column {
 	return c
 }
 
-// maxSpare is how many columns wait for another batch: their number is that of the fields, of which there may be
-// many once.
+// maxSpare bounds the columns that are kept for another batch, because one batch may have had very many fields.
 const maxSpare = 64
 
 // release forgets the documents.
@@ -130,7 +129,7 @@ func (b *builder) release() {
 		c.reset()
 	}
 	b.ids = b.ids[:0]
-	slices.Reverse(b.columns) // those that were met first are in most documents
+	slices.Reverse(b.columns) // the columns that were seen first are in most documents
 	b.spare = append(b.spare, b.columns...)
 	b.spare = slices.Delete(b.spare, 0, max(0, len(b.spare)-maxSpare))
 	clear(b.byName)

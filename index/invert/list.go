@@ -5,12 +5,12 @@ import (
 	"slices"
 )
 
-// list is the documents that have one term.
+// list is the posting list of one term.
 type list struct {
 	docs    []uint32
 	freqs   []uint32 // by document; not read unless repeats
 	repeats bool     // a document has the term more than once
-	places  []byte   // of all documents, each behind the length of its own; empty: the field has none
+	places  []byte   // each document's positions, prefixed by their length; empty if the field has none
 	ends    []int    // of each document's places
 }
 
@@ -40,14 +40,14 @@ func (l *list) addOnce(docs []uint32, shift uint32) {
 	}
 }
 
-// padFreqs gives the documents without a frequency that of 1.
+// padFreqs sets the missing frequencies to 1.
 func (l *list) padFreqs() {
 	for len(l.freqs) < len(l.docs) {
 		l.freqs = append(l.freqs, 1)
 	}
 }
 
-// addPlaces adds where the document that was added last has the term.
+// addPlaces adds the positions of the term in the last added document.
 func (l *list) addPlaces(places []byte) {
 	l.places = binary.AppendUvarint(l.places, uint64(len(places)))
 	l.places = append(l.places, places...)
@@ -57,13 +57,13 @@ func (l *list) addPlaces(places []byte) {
 // run is a part of a list whose documents ascend.
 type run struct{ start, end int }
 
-// mergeRuns makes l the documents of other in ascending order. It uses up runs. The segments of a merge interleave in
+// mergeRuns makes l the documents of other in ascending order. It consumes runs. The segments of a merge interleave in
 // long stretches, so it copies a stretch at a time.
 func (l *list) mergeRuns(other *list, runs []run) {
 	l.reset()
 	l.repeats = other.repeats
 	for len(runs) > 0 {
-		first, until := 0, ^uint32(0) // the run with the least document, and the least of the others
+		first, until := 0, ^uint32(0) // the run with the smallest document, and the smallest document of the others
 		for i := 1; i < len(runs); i++ {
 			doc, least := other.docs[runs[i].start], other.docs[runs[first].start]
 			until = min(until, max(doc, least))

@@ -17,11 +17,11 @@ import (
 // Gone is the new number of a document that was dropped.
 const Gone = math.MaxUint64
 
-// errNothing cannot happen: Bleve forgets segments of which nothing is left.
+// errNothing cannot happen, because Bleve drops segments that have no documents left.
 var errNothing = errors.New("all documents of the segments are dropped")
 
-// Merge writes segments as one, without the documents that drops has of each, if it has any, and returns the new numbers of all
-// documents, by segment. It ends with segment.ErrClosed soon after closed is.
+// Merge merges segments into one, without the documents in drops, and returns the new document numbers for each segment.
+// It returns segment.ErrClosed soon after closed is closed.
 func Merge(segments []*inverted.Segment, drops []*roaring.Bitmap, to io.Writer, closed <-chan struct{}) (numbers [][]uint64, size uint64, err error) {
 	m := &merger{closed: closed, file: file{to: to}}
 	numbers = make([][]uint64, len(segments))
@@ -64,7 +64,7 @@ type merger struct {
 	block      [inverted.BlockDocs]uint32
 	term       []byte
 	old        []uint32     // places of one document
-	heap       []*mergePart // those that have a next term, the least first
+	heap       []*mergePart // the parts that have a next term, smallest first
 }
 
 // origin is where a document comes from.
@@ -74,8 +74,8 @@ type origin struct{ part, doc uint32 }
 type mergePart struct {
 	*inverted.Segment
 	dropped *roaring.Bitmap
-	numbers []uint64 // new ones
-	next    uint32   // document; while they are numbered
+	numbers []uint64 // the new document numbers
+	next    uint32   // the next document to number
 	order   int
 	whole   bool // it lost no documents
 	compact bool // and its new numbers have no gaps
@@ -83,7 +83,7 @@ type mergePart struct {
 	field  *inverted.Field // nil: it has none of that name
 	terms  *inverted.Terms
 	head   uint64   // of terms.Term
-	places []uint32 // new term numbers, from 1; 0: no document has the term anymore
+	places []uint32 // new term numbers, from 1; 0 if no document has the term anymore
 }
 
 // skip skips dropped documents, and reports whether any documents are left.
@@ -97,7 +97,7 @@ func (p *mergePart) skip() bool {
 	return false
 }
 
-// number puts the documents in the order of their ids. Mostly those of one segment follow each other.
+// number sorts the documents by id. The documents of one segment are usually consecutive.
 func (m *merger) number() {
 	slices.SortStableFunc(m.parts, func(a, b *mergePart) int { return cmp.Compare(a.ID(0), b.ID(0)) })
 	for i, p := range m.parts {
@@ -220,7 +220,7 @@ func (m *merger) open(name string) (inverted.Flags, error) {
 	return flags, nil
 }
 
-// merge writes the least of the next terms, with the documents of all parts that have it.
+// merge writes the smallest next term, with its documents from all parts.
 func (m *merger) merge() error {
 	m.list.reset()
 	m.term = append(m.term[:0], m.heap[0].terms.Term...)
@@ -265,7 +265,7 @@ func (m *merger) merge() error {
 
 var errDisordered = errors.New("a segment is corrupt: the documents of a term are out of order")
 
-// documents adds those that have the term of p.
+// documents adds the documents that have the current term of p.
 func (m *merger) documents(p *mergePart) error {
 	if doc, ok := p.terms.Only(); ok && p.compact && doc < p.Docs() {
 		m.list.add(uint32(p.numbers[0])+doc, 1)

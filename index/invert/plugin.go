@@ -14,7 +14,7 @@ import (
 	"github.com/chronik-stream/chronik/index/inverted"
 )
 
-// Plugin has Bleve write this format. An index that was begun with another goes on with that.
+// Plugin makes Bleve write this format. An existing index keeps the format that it was created with.
 type Plugin struct{}
 
 var _ scorch.SegmentPlugin = Plugin{}
@@ -37,7 +37,7 @@ func (p Plugin) New(docs []index.Document) (segment.Segment, uint64, error) {
 	return p.NewUsing(docs, nil)
 }
 
-// NewUsing makes a segment of documents in the order of their offsets. Bleve hands them over in that of a Go map, which is none.
+// NewUsing builds a segment from documents, sorted by offset. Bleve passes them in random map order.
 func (Plugin) NewUsing(docs []index.Document, _ map[string]any) (segment.Segment, uint64, error) {
 	if len(docs) == 1 {
 		if c, is := docs[0].(*carrier); is {

@@ -14,7 +14,7 @@ import (
 
 const numberFlags = inverted.HexTerms | inverted.HasValues
 
-// addPrefixed notes a field that has the terms of source behind a prefix.
+// addPrefixed records a field whose terms are those of source with a prefix.
 func (f *file) addPrefixed(name, source string, prefix []byte) {
 	f.count++
 	f.fields = append(appendSized(f.fields, bytesOf(name)), byte(inverted.Prefixed))
@@ -45,7 +45,8 @@ func (b *builder) writePrefixed(c *Column) bool {
 	return true
 }
 
-// prefixTo returns what c has before each term of other, in the same documents. It is nil if they differ in more.
+// prefixTo returns the prefix that c has before each term of other, in the same documents. It is nil if they differ in
+// any other way.
 func (c *Column) prefixTo(other *Column) []byte {
 	if len(c.terms) != len(other.terms) || len(c.entries) != len(other.entries) || len(c.text) <= len(other.text) {
 		return nil
@@ -86,7 +87,7 @@ func (m *merger) keepPrefixed(name string) bool {
 		f := m.parts[from.part].Field(source)
 		return f != nil && len(f.Values(from.doc, m.old[:0])) > 0
 	}
-	if slices.ContainsFunc(m.from, hasValue) { // or the source is not written
+	if slices.ContainsFunc(m.from, hasValue) { // otherwise the source is not written
 		m.file.addPrefixed(name, source, prefix)
 	}
 	return true

@@ -65,7 +65,7 @@ func (c *Column) flags() (flags inverted.Flags) {
 	return flags | inverted.Spliced
 }
 
-// appendPlaces writes where one document has a term, of which first is the first, from 1.
+// appendPlaces writes the positions of a term in one document. first is the index of the first one, from 1.
 func (c *Column) appendPlaces(out []byte, first uint32) []byte {
 	for at := first; at != 0; at = c.places[at-1].next {
 		p := &c.places[at-1]
@@ -89,7 +89,7 @@ func (c *Column) collectLengths(v *values, flags inverted.Flags, docs int) {
 	}
 }
 
-// collect gathers the values of the documents. By now last is the place of a term.
+// collect gathers the values of the documents. By now last holds each term's number.
 func (c *Column) collect(v *values, flags inverted.Flags, docs int) {
 	v.starts, v.places = v.starts[:0], v.places[:0]
 	if flags&inverted.HasValues == 0 {

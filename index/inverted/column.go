@@ -23,10 +23,10 @@ type columnPart struct {
 	*Field
 	first, end uint64     // numbers of documents
 	before     uint64     // terms of the parts before
-	known      [][][]byte // the terms of each block, once they were needed
+	known      [][][]byte // the cached terms of each block
 }
 
-// Column is that of a field, in which no document may have a value.
+// Column returns the column of a field, which may have no values at all.
 func (s *Snapshot) Column(field string) *Column {
 	c := &Column{}
 	for _, part := range s.parts {
@@ -39,7 +39,7 @@ func (s *Snapshot) Column(field string) *Column {
 	return c
 }
 
-// Terms are the values of a document, in ascending order and each once, valid until the next call.
+// Terms returns the distinct values of a document in ascending order. They are valid until the next call.
 func (c *Column) Terms(doc uint64) ([][]byte, error) {
 	c.terms = c.terms[:0]
 	for i := range c.parts {
@@ -60,7 +60,7 @@ func (c *Column) Terms(doc uint64) ([][]byte, error) {
 	return c.terms, nil
 }
 
-// Ordinals returns a number that all results of Ordinal are below.
+// Ordinals returns an exclusive upper bound for the results of Ordinal.
 func (c *Column) Ordinals() uint64 { return c.ordinals + 1 }
 
 // Ordinal returns a number for the value of a document, or 0 if it has none. Documents with the same ordinal have the
@@ -116,8 +116,8 @@ func (c *Column) Walk(ordinal uint64, block bool, visit func(ordinal uint64, ter
 	return ErrFormat
 }
 
-// Prefetch reads a little of the dictionary for each of some ordinals, which are above 0. Their cache misses then overlap,
-// instead of holding up one Walk after the other.
+// Prefetch reads a little of the dictionary for each of some ordinals, which are above 0. Their cache misses then
+// overlap, instead of delaying each Walk in turn.
 func (c *Column) Prefetch(ordinals []uint32) {
 	const line, lines = 64, 4
 	sum := c.fetched
@@ -154,7 +154,7 @@ func (c *Column) Between(ordinal uint64, lo, hi []byte) (from, end uint64, err e
 // NoOrdinal marks a document for which Ordinal reports no single value.
 const NoOrdinal = math.MaxUint32
 
-// OrdinalsOf is Ordinal for ascending documents. Ordinals must be below NoOrdinal.
+// OrdinalsOf is like Ordinal, for ascending documents. Ordinals must be below NoOrdinal.
 func (c *Column) OrdinalsOf(docs, to []uint32) {
 	for len(docs) > 0 {
 		n := 1
@@ -191,7 +191,7 @@ func (c *Column) Bytes() int64 { return c.bytes + int64(sliceBytes*cap(c.terms)+
 
 const sliceBytes = 24
 
-// term is the one at a place of the dictionary.
+// term returns the term at a position of the dictionary.
 func (p *columnPart) term(place uint64, bytes *int64) ([]byte, error) {
 	if place >= p.Field.Terms {
 		return nil, ErrFormat
@@ -222,7 +222,7 @@ func (p *columnPart) read(block uint64) error {
 			return err
 		}
 		start := len(all)
-		all = append(all, t.Term...) // what was there stays good when all moves
+		all = append(all, t.Term...) // earlier terms stay valid if all is reallocated
 		terms = append(terms, all[start:len(all):len(all)])
 	}
 	p.known[block] = terms

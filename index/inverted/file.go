@@ -9,10 +9,10 @@ import (
 	segment "github.com/blevesearch/scorch_segment_api/v2"
 )
 
-// Memory is a segment that is not on disk yet, as Bleve wants it.
+// Memory is a segment that is not on disk yet. It implements Bleve's interface.
 type Memory struct{ view }
 
-// NewMemory reads data, which is all of the file that Persist writes.
+// NewMemory opens data, which is the whole file that Persist writes.
 func NewMemory(data []byte) (*Memory, error) {
 	s, err := Open(data)
 	return &Memory{view{Segment: s}}, err
@@ -49,7 +49,7 @@ type File struct {
 	refs   atomic.Int64
 }
 
-// OpenFile maps a file. There is one reference to it.
+// OpenFile maps a file and returns it with one reference.
 func OpenFile(path string) (*File, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -70,17 +70,16 @@ func OpenFile(path string) (*File, error) {
 	return file, nil
 }
 
-// Path is where the file lies.
+// Path returns the file's path.
 func (f *File) Path() string { return f.path }
 
-// Size is the heap that writing the segment would free, which is none: a file is mapped. Bleve adds these up to the memory
-// in use.
+// Size returns 0, because a mapped file uses no heap. Bleve sums these sizes as its memory use.
 func (f *File) Size() int { return 0 }
 
 // AddRef adds a reference.
 func (f *File) AddRef() { f.refs.Add(1) }
 
-// DecRef takes one back.
+// DecRef releases a reference.
 func (f *File) DecRef() error {
 	if f.refs.Add(-1) > 0 {
 		return nil
@@ -94,7 +93,7 @@ func (f *File) DecRef() error {
 // Close is DecRef.
 func (f *File) Close() error { return f.DecRef() }
 
-// Inside is the segment that Bleve knows as s; ok is false if it is of Bleve's own format.
+// Inside returns the segment behind Bleve's s. ok is false if s has Bleve's own format.
 func Inside(s segment.Segment) (inside *Segment, ok bool) {
 	switch s := s.(type) {
 	case *File:

@@ -5,8 +5,8 @@ import (
 	"math/bits"
 )
 
-// ID spells the number of a document, which is not negative, as Bleve's id: the bytes that it needs, the highest first, and in
-// front of them how many these are, so that ids sort like numbers.
+// ID encodes a non-negative document number as a Bleve id: a length byte, followed by the number's big-endian bytes. Ids
+// therefore sort like numbers.
 func ID(number int64) string {
 	var id [1 + 8]byte
 	binary.BigEndian.PutUint64(id[1:], uint64(number))

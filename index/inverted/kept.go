@@ -5,17 +5,16 @@ import (
 	"sync"
 )
 
-// Budget bounds how much memory the numbers of all segments take that searches have asked for. What was not used for longest makes
-// room for others.
+// Budget bounds the memory of the number columns that are cached for searches. It evicts the least recently used ones.
 type Budget struct {
 	size int64
 
 	mu   sync.Mutex // guards the fields below, and those of all keptFields
 	held int64
-	used *lru.List // of *keptField, the one used last in front
+	used *lru.List // of *keptField, most recently used first
 }
 
-// NewBudget allows so many bytes.
+// NewBudget returns a Budget of the given size.
 func NewBudget(bytes int64) *Budget { return &Budget{size: bytes, used: lru.New()} }
 
 // Held is how many bytes are in use.
@@ -25,13 +24,14 @@ func (b *Budget) Held() int64 {
 	return b.held
 }
 
-// keptField is the numbers of a field of a segment, which is on disk. They go with it; searches that are under way keep what they have.
+// keptField caches the numbers of one field of an on-disk segment. They are freed with the segment, but running searches
+// keep their references.
 type keptField struct {
 	budget *Budget
-	column *column      // nil: not here, so far
-	never  bool         // the field is not one of single numbers
-	gone   bool         // the segment is
-	read   uint64       // values that searches had to look for
+	column *column      // nil until it is cached
+	never  bool         // the field does not have single numeric values
+	gone   bool         // the segment is closed
+	read   uint64       // values that searches have looked up individually
 	place  *lru.Element // in Budget.used; nil without numbers
 }
 
@@ -46,7 +46,7 @@ func (f *keptField) free() {
 	f.drop()
 }
 
-// drop forgets the numbers, and what it cost to read them.
+// drop evicts the numbers and resets their lookup count.
 func (f *keptField) drop() {
 	if f.place != nil {
 		f.budget.held -= f.column.bytes()
@@ -56,7 +56,7 @@ func (f *keptField) drop() {
 }
 
 const (
-	// inARow is how many values are read in the time that one takes which is looked for.
+	// inARow is how many values can be read sequentially in the time of one lookup.
 	inARow = 16
 	// fewDocs is the number of documents up to which all values are always read at once.
 	fewDocs = 4000
@@ -65,14 +65,15 @@ const (
 // worth reports whether reading all values of a field costs no more than the given number of lookups.
 func worth(reads, docs uint64) bool { return inARow*reads >= docs || docs <= fewDocs }
 
-// Numbers gives those of a field, for a search that is about to read them of so many documents. It is nil where they are not worth
-// reading all, or are not one for each document: then Column has them. Those of a segment are read once searches have asked for as many as that
-// takes the time of, so no search ever pays more than twice what it would without.
+// Numbers returns the numbers of a field, for a search that is about to read the given number of them. It returns nil if
+// reading all of them does not pay off, or if documents have several values, and then the caller uses Column. A
+// segment's numbers are loaded once the lookups so far have cost as much as loading them, so searches never pay more
+// than twice the uncached cost.
 func (b *Budget) Numbers(s *Snapshot, field string, reads uint64, parse Parse) (*Numbers, error) {
 	return b.numbers(s, field, reads, parse.read)
 }
 
-// NumbersOfTerms is Numbers for terms of any form.
+// NumbersOfTerms is like Numbers, for terms of any form.
 func (b *Budget) NumbersOfTerms(s *Snapshot, field string, reads uint64, parse ParseTerm) (*Numbers, error) {
 	return b.numbers(s, field, reads, parse.read)
 }
@@ -92,7 +93,7 @@ func (b *Budget) numbers(s *Snapshot, field string, reads uint64, parse reader) 
 	return n, nil
 }
 
-// column gives the numbers of a field of one segment. They are kept if the segment is.
+// column returns the numbers of a field in one segment. They are cached if the segment is on disk.
 func (b *Budget) column(f *Field, reads uint64, kept bool, parse reader) (*column, error) {
 	if kept {
 		if c, due := b.ask(f.kept, reads, f.docs); !due {
@@ -124,7 +125,7 @@ func (b *Budget) ask(f *keptField, reads, docs uint64) (c *column, due bool) {
 	return nil, worth(f.read, docs)
 }
 
-// add keeps c, which is nil if the field has no such numbers. Another search may have been faster.
+// add caches c, which is nil if the field has no such numbers. Another search may have added it first.
 func (b *Budget) add(f *keptField, c *column) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

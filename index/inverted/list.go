@@ -6,10 +6,10 @@ import (
 	"math/bits"
 )
 
-// freqBits is how many bits the frequencies of a block may take, by the code for it.
+// freqBits maps a block's frequency code to its bits per frequency.
 var freqBits = [8]uint8{0, 1, 2, 3, 4, 6, 10, 32}
 
-// FreqBits is the least of them that have room for so many bits.
+// FreqBits returns the smallest width that has at least need bits, and its code.
 func FreqBits(need int) (code, width int) {
 	for freqBits[code] < uint8(need) {
 		code++
@@ -19,15 +19,15 @@ func FreqBits(need int) (code, width int) {
 
 // List walks the documents of one segment that have a term, in blocks.
 type List struct {
-	Docs uint64 // that follow
+	Docs uint64 // the number of remaining documents
 
 	field   *Field
 	repeats bool // a document may have the term several times
 	one     bool // there is only doc
 	doc     uint32
 	long    bool   // it has several blocks
-	before  int64  // the document before those that follow
-	heads   source // of the blocks that follow; if there is one, it lies behind that
+	before  int64  // the document before the remaining ones
+	heads   source // the heads of the remaining blocks; a single block directly follows its head
 	data    []byte // the blocks that follow
 
 	freqs    []byte // of the block that Next read
@@ -38,17 +38,17 @@ type List struct {
 
 // head describes the contents of a block.
 type head struct {
-	last     int64  // document; unknown if the list has one block
+	last     int64  // the last document; unknown if the list has one block
 	count    uint64 // of documents
 	docs     uint64 // bits of each distance
 	bitmap   bool   // instead of distances it has a bit for each document up to the last
 	freqs    uint64 // bits of each frequency
-	shortest uint32 // no document has fewer terms in the field
+	shortest uint32 // a lower bound for the documents' lengths in the field
 
 	docBytes, freqBytes, placeBytes uint64
 }
 
-// BitmapWidth stands in place of the bits of a distance if a block of a long list is a bitmap.
+// BitmapWidth replaces the bits per distance if a block of a long list is a bitmap.
 const BitmapWidth = 31
 
 // head reads the head of the next block.
@@ -81,12 +81,12 @@ func (l *List) head() (h head) {
 	return h
 }
 
-// pass moves behind the block of h, which ends with the document last.
+// pass skips the block of h, which ends with the document last.
 func (l *List) pass(h *head, last int64) {
 	l.data, l.before, l.Docs = l.data[h.docBytes+h.freqBytes+h.placeBytes:], last, l.Docs-h.count
 }
 
-// Next puts the documents that follow into to, as many as a block has. It is 0 behind the last one.
+// Next reads the next block's documents into to, and returns their number, which is 0 at the end.
 func (l *List) Next(to *[BlockDocs]uint32) (n int, err error) {
 	if l.Docs == 0 {
 		return 0, nil
@@ -121,7 +121,7 @@ func (l *List) Next(to *[BlockDocs]uint32) (n int, err error) {
 
 var noFreqs [behind]byte
 
-// unpack reads documents behind one, and returns the last.
+// unpack decodes the documents after doc, and returns the last one.
 func unpack(to []uint32, data []byte, width uint64, doc int64) int64 {
 	mask := uint64(1)<<width - 1
 	at := uint64(0)
@@ -133,7 +133,8 @@ func unpack(to []uint32, data []byte, width uint64, doc int64) int64 {
 	return doc
 }
 
-// unpackBitmap is unpack for a bitmap, which is followed by 8 other bytes. With too few bits it returns no document.
+// unpackBitmap is like unpack for a bitmap, which must be followed by 8 readable bytes. If it has too few bits, it
+// returns no document.
 func unpackBitmap(to []uint32, data []byte, before int64) int64 {
 	n := 0
 	for first := uint32(before + 1); len(data) > 8; first, data = first+64, data[8:] {
@@ -148,13 +149,13 @@ func unpackBitmap(to []uint32, data []byte, before int64) int64 {
 	return math.MaxInt64
 }
 
-// Freq is how often a document has the term, by its place in the block that Next read.
+// Freq returns a document's term frequency, by its index in the block that Next read.
 func (l *List) Freq(place int) uint32 { return uint32(bitsAt(l.freqs, uint64(place), l.width)) + 1 }
 
 // Repeats reports whether a document of the block that Next read may have the term more than once.
 func (l *List) Repeats() bool { return l.width > 0 }
 
-// readFreqs is Freq of all documents of the block.
+// readFreqs reads the frequencies of all documents of the block.
 func (l *List) readFreqs(to []uint32) {
 	if l.width == 0 {
 		for i := range to {
@@ -169,7 +170,7 @@ func (l *List) readFreqs(to []uint32) {
 	}
 }
 
-// Places is where the documents of the block that Next read have the term: one after the other, or nil behind the last.
+// Places returns the term's positions in the next document of the current block, or nil after the last one.
 func (l *List) Places() []byte { return l.places.take(l.places.number()) }
 
 // Skip leaves out blocks that end below target.
@@ -191,8 +192,8 @@ func (l *List) Skip(target uint32) error {
 
 // Bound describes the documents of a block without reading them. Both values are at least 1.
 type Bound struct {
-	Freq   uint32 // none has the term more often
-	Length uint32 // none has fewer terms in the field, if that is a text
+	Freq   uint32 // an upper bound for the term frequency
+	Length uint32 // a lower bound for the field length, if it is a text field
 }
 
 func boundOf(freqWidth uint64, shortest uint32) Bound {

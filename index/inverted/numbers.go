@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// Numbers is the values of a field by document, where each document has one at most. One goroutine uses it.
+// Numbers holds a field's values by document, with at most one for each. It is for one goroutine.
 type Numbers struct {
 	parts []numbersPart
 	at    int // the one read last
@@ -16,7 +16,7 @@ type numbersPart struct {
 	first, docs uint64
 }
 
-// part is the one with a document, nil if there is none.
+// part returns the part that has a document, or nil.
 func (n *Numbers) part(doc uint64) *numbersPart {
 	if n.at < len(n.parts) && doc-n.parts[n.at].first < n.parts[n.at].docs {
 		return &n.parts[n.at]
@@ -30,7 +30,7 @@ func (n *Numbers) part(doc uint64) *numbersPart {
 	return nil
 }
 
-// At is the number of a document; ok is false where it has none.
+// At returns a document's number. ok is false if it has none.
 func (n *Numbers) At(doc uint64) (v int64, ok bool) {
 	p := n.part(doc)
 	if p == nil {
@@ -39,8 +39,8 @@ func (n *Numbers) At(doc uint64) (v int64, ok bool) {
 	return p.at(doc - p.first)
 }
 
-// Between counts the documents from first on whose numbers are from low to below high, up to the first one that has another. Others of
-// that kind may follow in the next segment.
+// Between counts the consecutive documents, starting at first, whose numbers are in [low, high). The run may continue in
+// the next segment.
 func (n *Numbers) Between(first uint64, low, high int64) (count uint64) {
 	p := n.part(first)
 	if p == nil {
@@ -49,8 +49,7 @@ func (n *Numbers) Between(first uint64, low, high int64) (count uint64) {
 	return p.between(first-p.first, low, high)
 }
 
-// Leading counts the first of ascending documents whose numbers are from low to below high. It may count too few at the
-// end of a segment.
+// Leading counts the leading documents whose numbers are in [low, high). It may stop early at the end of a segment.
 func (n *Numbers) Leading(docs []uint32, low, high int64) (count int) {
 	p := n.part(uint64(docs[0]))
 	for p != nil && count < len(docs) {
@@ -70,7 +69,7 @@ func (n *Numbers) Leading(docs []uint32, low, high int64) (count int) {
 	return count
 }
 
-// Next is the first document from doc on whose number is from low to high.
+// Next returns the first document at or after doc whose number is in [low, high].
 func (n *Numbers) Next(doc uint64, low, high int64) (found uint64, ok bool) {
 	for i := range n.parts {
 		p := &n.parts[i]
@@ -100,11 +99,11 @@ func (n *Numbers) AtMost(low, high int64) (docs uint64) {
 type column struct {
 	least  int64
 	narrow []uint32 // each value's distance from the minimum; none: there is no value
-	wide   []int64  // the values themselves, where narrow has no room; noNumber: there is none
+	wide   []int64  // the full values, if they do not fit narrow; noNumber: there is no value
 	spans  []span   // of every spanDocs documents
 }
 
-// span is between which numbers those of some documents lie. Times rise with the log, so that few spans have those of a search.
+// span is the range of the numbers of some documents. Times rise with the log, so a search matches few spans.
 type span struct {
 	least, greatest int64
 	gaps            bool // a document has no number
@@ -155,7 +154,7 @@ func (c *column) between(first uint64, low, high int64) (count uint64) {
 	return count
 }
 
-// next is the first document from doc on whose number is from low to high.
+// next returns the first document at or after doc whose number is in [low, high].
 func (c *column) next(doc uint64, low, high int64) (found uint64, ok bool) {
 	docs := uint64(len(c.narrow) + len(c.wide))
 	for doc < docs {
@@ -193,7 +192,7 @@ func (c *column) bytes() int64 {
 	return int64(narrowBytes*len(c.narrow) + wideBytes*len(c.wide) + spanBytes*len(c.spans))
 }
 
-// Parse reads a number from the digits of a term: so many hex digits, up to 16, and what they stand for.
+// Parse converts a hex term to a number, given its digit count, up to 16, and their value.
 type Parse func(digits int, bits uint64) (v int64, ok bool)
 
 // ParseTerm reads a number from a term.
@@ -216,14 +215,14 @@ func (parse Parse) read(t *Terms) (int64, bool) {
 	return parse(2*len(t.written), bits)
 }
 
-// column reads all values. It is nil if a document has several, or one that read does not take.
+// column reads all values. It returns nil if a document has several, or one that read rejects.
 func (f *Field) column(read reader) (*column, error) {
 	if f.Flags&HasMany != 0 {
 		return nil, nil
 	}
 	f.needValues()
 	f.need(f.at.dictionary, f.at.lengths)
-	values := make([]int64, f.Terms+1) // by place; each is parsed once
+	values := make([]int64, f.Terms+1) // by term number, so that each is parsed once
 	values[0] = noNumber
 	least, greatest := int64(math.MaxInt64), int64(math.MinInt64)
 	terms := f.All()

@@ -5,11 +5,11 @@ import (
 	"math/bits"
 )
 
-// Packed is numbers that are found by their place. 512 of them share a least one, above which each takes the bits that the greatest
-// needs:
+// Packed is a bit-packed array. Each block of 512 numbers stores its minimum, and each number as a distance from it, in
+// as many bits as the largest distance needs:
 //
-//	for each 512   uint64 the least, uint64 where their bits begin << 8 | bits of each
-//	bits           the lowest first, and 8 bytes behind the last
+//	for each 512   uint64 the minimum, uint64 where their bits begin << 8 | bits of each
+//	bits           the lowest first, and 8 bytes of padding
 type Packed struct{ heads, bits []byte }
 
 const (
@@ -20,7 +20,7 @@ const (
 	maxPacked = 1 << 40
 )
 
-// readPacked checks where the numbers lie, so that At cannot leave data.
+// readPacked validates the block positions, so that At cannot read outside data.
 func readPacked(data []byte, count uint64) (p Packed, err error) {
 	blocks := (count + packedBlock - 1) / packedBlock
 	if count > maxPacked || packedHead*blocks > uint64(len(data)) {
@@ -45,7 +45,7 @@ func (p *Packed) At(place uint64) uint64 {
 	return binary.LittleEndian.Uint64(head) + bitsAt(p.bits[where>>8:], place%packedBlock, width)
 }
 
-// gather reads the numbers at ascending places, which are counted from first.
+// gather reads the numbers at ascending indexes, which are relative to first.
 func (p *Packed) gather(places []uint32, first uint32, to []uint32) {
 	for len(places) > 0 {
 		block := uint64(places[0]-first) / packedBlock
@@ -73,13 +73,13 @@ func gatherBlock(places []uint32, start uint32, to []uint32, data []byte, least 
 	return len(places)
 }
 
-// bitsAt is the number at a place among numbers of so many bits, which are up to 57, or 64.
+// bitsAt returns the number at an index among numbers of the given width, which is at most 57, or 64.
 func bitsAt(data []byte, place, width uint64) uint64 {
 	at := place * width
 	return binary.LittleEndian.Uint64(data[at/8:]) >> (at % 8) & (1<<width - 1)
 }
 
-// AppendPacked writes numbers as Packed has them.
+// AppendPacked writes numbers in the format of Packed.
 func AppendPacked[T uint32 | uint64](out []byte, numbers []T) []byte {
 	heads := len(out)
 	blocks := (len(numbers) + packedBlock - 1) / packedBlock
@@ -102,7 +102,7 @@ func AppendPacked[T uint32 | uint64](out []byte, numbers []T) []byte {
 	return append(out, make([]byte, behind)...)
 }
 
-// AppendBits writes so many bits of how far each number is above the least.
+// AppendBits writes each number's distance from least, in the given number of bits.
 func AppendBits[T uint32 | uint64](out []byte, numbers []T, least T, width int) []byte {
 	if width == 0 {
 		return out

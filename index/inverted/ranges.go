@@ -7,9 +7,9 @@ import (
 	"slices"
 )
 
-// Mark sets a bit in marks for each document with a term of a field from lo to below end, and returns about how many
-// those are. An empty end is unbounded. If accept is not nil, it chooses among the terms, and its error ends the walk.
-// The cost is that of the terms and their documents, so there is no limit on their number.
+// Mark sets a bit in marks for each document that has a term of a field in [lo, end), and returns their approximate
+// number. An empty end is unbounded. If accept is not nil, it filters the terms, and its error ends the walk. The cost
+// is linear in the terms and their documents, so their number is not limited.
 func (s *Snapshot) Mark(field string, lo, end []byte, accept func(term []byte) (bool, error), marks []uint64) (uint64, error) {
 	count := uint64(0)
 	for i := range s.parts {
@@ -177,7 +177,7 @@ func (r *Range) Fill(doc uint64, to *[ManyDocs]uint32) (n int) {
 // ManyDocs is how many documents are read at once where a search wants all of them.
 const ManyDocs = 2 * packedBlock
 
-// within puts the places from at to below end whose numbers are from low to high into to, each with first added. They
+// within writes the indexes in [at, end) whose numbers are in [low, high] to to, each with first added. The indexes must
 // lie in one block.
 func (p *Packed) within(at, end, low, high uint64, first uint32, to []uint32) (n int) {
 	head := p.heads[at/packedBlock*packedHead:][:packedHead]
@@ -191,7 +191,7 @@ func (p *Packed) within(at, end, low, high uint64, first uint32, to []uint32) (n
 		return len(to)
 	}
 	for mask, bit := uint64(1)<<width-1, at%packedBlock*width; at < end; at, bit = at+1, bit+width {
-		to[n] = first + uint32(at) // without a branch, which could not be predicted
+		to[n] = first + uint32(at) // branchless, because the branch would be unpredictable
 		_, above := bits.Sub64(high-low, least+binary.LittleEndian.Uint64(data[bit/8:])>>(bit%8)&mask-low, 0)
 		n += 1 - int(above)
 	}
@@ -208,7 +208,7 @@ func (r *Range) hasAny(p *rangePart, doc uint32) bool {
 	return false
 }
 
-// next returns the first place from at on whose number is from low to high, or count if there is none.
+// next returns the first index at or after at whose number is in [low, high], or count if there is none.
 func (p *Packed) next(at, count, low, high uint64) uint64 {
 	for at < count {
 		block := at / packedBlock

@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// Version is that of the format, as Bleve and a chunk's manifest name it.
+	// Version is the format version in Bleve and in a chunk's manifest.
 	Version = 1
 	// FooterVersion is the version in the footer of new segments. Release 0.2 wrote Version there. It cannot read
 	// Spliced dictionaries, Bounded lists, Prefixed fields or bitmaps, so it rejects a new segment and reindexes its
@@ -31,12 +31,12 @@ type Flags uint8
 
 const (
 	HexTerms   Flags = 1 << iota // all terms are hex digits, and an even number of them
-	HasLengths                   // of documents, in terms: it is a text
-	HasValues                    // by document
-	HasMany                      // values of one document, sometimes
-	HasPlaces                    // where terms stand in a document
-	Spliced                      // a long term can share its end with the one before, and have hex digits in half a byte each
-	Bounded                      // each block of a long list has the least length of its documents
+	HasLengths                   // it has each document's length in terms, because it is a text field
+	HasValues                    // it has values by document
+	HasMany                      // some document has several values
+	HasPlaces                    // it has term positions
+	Spliced                      // a long term can share its ending with the previous one, and pack hex digits into half a byte each
+	Bounded                      // each block of a long list has the minimum length of its documents
 	Prefixed                     // in the directory only: it is another field with a prefix before each term
 )
 
@@ -46,7 +46,7 @@ const (
 	SplicedHex
 )
 
-// Segment is one file of an index, or what will be one.
+// Segment is one file of an index, on disk or still in memory.
 type Segment struct {
 	data   []byte
 	docs   uint32
@@ -54,8 +54,8 @@ type Segment struct {
 	ids    Packed
 	tail   int      // where the ids begin, which the directory and the footer follow
 	fields []*Field // by name
-	plain  Field    // one that no document has
-	kept   bool     // it is on disk, and lives for some time: searches may keep what they read of it
+	plain  Field    // an empty field
+	kept   bool     // it is on disk and long-lived, so searches may cache what they read of it
 
 	loading *loading // nil unless it is one search's view of a Sparse
 }
@@ -64,10 +64,10 @@ type Segment struct {
 type Field struct {
 	Name  string
 	Flags Flags
-	Terms uint64 // how many
+	Terms uint64 // the number of terms
 
 	docs       uint64 // of the segment
-	lists      []byte // and what follows them, so that numbers can be read that end there
+	lists      []byte // includes the bytes after them, so that a read may pass their end
 	dictionary []byte
 	blocks     []byte
 	lengths    Packed
@@ -84,7 +84,7 @@ type Field struct {
 // sections are the positions in the segment where the parts of a field begin. Each ends where the next begins.
 type sections struct{ lists, dictionary, blocks, lengths, starts, values, end int }
 
-// Open reads what a segment has. data stays as it is while the segment is in use.
+// Open parses a segment. data must not change while the segment is in use.
 func Open(data []byte) (*Segment, error) {
 	s, err := openDirectory(data)
 	if err != nil {
@@ -211,7 +211,7 @@ func (f *Field) readValues(data []byte) (err error) {
 // Docs is how many documents the segment has, deleted ones included.
 func (s *Segment) Docs() uint32 { return s.docs }
 
-// Fields are those of the documents, by name.
+// Fields returns the segment's fields, sorted by name.
 func (s *Segment) Fields() []*Field { return s.fields }
 
 // Field finds a field. It is nil if the segment has none of that name.
@@ -226,10 +226,10 @@ func (s *Segment) Field(name string) *Field {
 	return s.fields[at]
 }
 
-// ID is that of a document.
+// ID returns a document's id.
 func (s *Segment) ID(doc uint32) int64 { return s.first + int64(doc) + int64(s.ids.At(uint64(doc))) }
 
-// Find is the document with an id, or the first one with a greater id, which is Docs if there is none.
+// Find returns the document with an id, or else the first one with a greater id, or else Docs.
 func (s *Segment) Find(id int64) (doc uint32, ok bool) {
 	if id < s.first || id > s.ID(s.docs-1) {
 		if id < s.first {
@@ -237,7 +237,7 @@ func (s *Segment) Find(id int64) (doc uint32, ok bool) {
 		}
 		return s.docs, false
 	}
-	last := min(uint64(id-s.first), uint64(s.docs-1)) // ids are as far apart as documents, or farther
+	last := min(uint64(id-s.first), uint64(s.docs-1)) // ids grow at least as fast as document numbers
 	doc = uint32(sort.Search(int(last), func(i int) bool { return s.ID(uint32(i)) >= id }))
 	return doc, s.ID(doc) == id
 }
@@ -245,7 +245,7 @@ func (s *Segment) Find(id int64) (doc uint32, ok bool) {
 // DictionaryBytes returns the size of the dictionary.
 func (f *Field) DictionaryBytes() int { return len(f.dictionary) }
 
-// Length is how many terms a document has in a text, 0 in any other field.
+// Length returns a document's length in terms for a text field, and 0 for other fields.
 func (f *Field) Length(doc uint32) uint32 {
 	if f.Flags&HasLengths == 0 {
 		return 0
@@ -254,7 +254,7 @@ func (f *Field) Length(doc uint32) uint32 {
 	return uint32(f.lengths.At(uint64(doc)))
 }
 
-// Values appends the places of the values of a document among the terms, from 1.
+// Values appends the term numbers of a document's values, which count from 1.
 func (f *Field) Values(doc uint32, to []uint32) []uint32 {
 	f.needValues()
 	switch {

@@ -10,7 +10,7 @@ import (
 	index "github.com/blevesearch/bleve_index_api"
 )
 
-// Snapshot is the segments of an index as they were at a moment. Their documents are numbered through, as Bleve does it.
+// Snapshot is the segments of an index at one moment. Documents are numbered consecutively across segments, as in Bleve.
 type Snapshot struct {
 	parts []part
 	docs  uint64
@@ -20,10 +20,10 @@ type Snapshot struct {
 type part struct {
 	*Segment
 	first   uint32          // number of its first document
-	deleted *roaring.Bitmap // of its own numbers; nil: none
+	deleted *roaring.Bitmap // by the segment's own numbers; may be nil
 }
 
-// NewSnapshot is one without segments.
+// NewSnapshot returns an empty Snapshot.
 func NewSnapshot() *Snapshot { return &Snapshot{whole: true} }
 
 // Of returns the snapshot that r reads. Segments in Bleve's own format cause ErrFormat, because only Bleve can read
@@ -49,7 +49,7 @@ func Of(r index.IndexReader) (*Snapshot, error) {
 	return s, nil
 }
 
-// Add puts a segment behind the others, of which some documents are deleted; nil: none.
+// Add appends a segment with its deleted documents, which may be nil.
 func (s *Snapshot) Add(segment *Segment, deleted *roaring.Bitmap) error {
 	if deleted != nil && deleted.IsEmpty() {
 		deleted = nil
@@ -66,13 +66,13 @@ func (s *Snapshot) Add(segment *Segment, deleted *roaring.Bitmap) error {
 // Whole reports whether no document is deleted, so that all numbers below Docs are documents.
 func (s *Snapshot) Whole() bool { return s.whole }
 
-// Segments is how many there are. A chunk that is sealed has one.
+// Segments returns the number of segments. A sealed chunk has one.
 func (s *Snapshot) Segments() int { return len(s.parts) }
 
 // Docs is how many documents there are, deleted ones included.
 func (s *Snapshot) Docs() uint64 { return s.docs }
 
-// ID is that of a document, which is below Docs.
+// ID returns the id of a document, which must be below Docs.
 func (s *Snapshot) ID(doc uint64) int64 {
 	at := len(s.parts) - 1
 	for uint64(s.parts[at].first) > doc {
@@ -132,9 +132,9 @@ type Postings struct {
 	Field   string
 	Repeats bool // a document may have the term several times
 
-	lists []partList // the block is of the first one
+	lists []partList // the current block belongs to the first one
 	slots [BlockDocs]uint8
-	thin  bool // some of the block are deleted: slots has where the others were in it
+	thin  bool // some documents of the block are deleted, and slots has the original indexes of the others
 }
 
 type partList struct {
@@ -174,7 +174,7 @@ func (s *Segment) find(field string, term []byte) (l List, ok bool, err error) {
 	return l, false, nil
 }
 
-// findID is the document with an id, if there is one.
+// findID returns a list with the document that has an id, if any.
 func (s *Segment) findID(term []byte) List {
 	l := List{field: &s.plain}
 	if id, ok := ParseID(term); ok {
@@ -185,7 +185,7 @@ func (s *Segment) findID(term []byte) List {
 	return l
 }
 
-// among is how many documents of l are deleted.
+// among counts the deleted documents of l.
 func (l List) among(deleted *roaring.Bitmap) (gone uint64, err error) {
 	var docs [BlockDocs]uint32
 	for {
@@ -201,7 +201,7 @@ func (l List) among(deleted *roaring.Bitmap) (gone uint64, err error) {
 	}
 }
 
-// Next puts documents that follow into Docs. It is 0 behind the last one.
+// Next reads the next documents into Docs and returns their number, which is 0 at the end.
 func (p *Postings) Next() (n int, err error) {
 	for len(p.lists) > 0 {
 		l := &p.lists[0]
@@ -254,7 +254,7 @@ func (p *Postings) Length(at int) uint32 {
 	return l.field.Length(p.Docs[at] - l.part.first)
 }
 
-// Counts is how often the documents of a block have the term, and how many terms their fields have: what scores need of all of them.
+// Counts holds the term frequencies and field lengths of a block's documents, which scoring needs.
 type Counts struct{ Freqs, Lengths [BlockDocs]uint32 }
 
 // ReadCounts reads the Counts of the n documents of the block.
@@ -275,7 +275,7 @@ func (p *Postings) ReadCounts(n int, to *Counts) {
 	l.field.lengths.gather(p.Docs[:n], l.part.first, to.Lengths[:n])
 }
 
-// Skip has Next leave out documents below target, though perhaps not all.
+// Skip lets Next skip documents below target, though possibly not all of them.
 func (p *Postings) Skip(target uint64) error {
 	for len(p.lists) > 0 && uint64(p.lists[0].part.first)+uint64(p.lists[0].part.docs) <= target {
 		p.lists = p.lists[1:]
@@ -286,7 +286,7 @@ func (p *Postings) Skip(target uint64) error {
 	return p.lists[0].Skip(uint32(target) - p.lists[0].part.first)
 }
 
-// Bound returns that of the block.
+// Bound returns the Bound of the current block.
 func (p *Postings) Bound() Bound { return boundOf(p.lists[0].width, p.lists[0].shortest) }
 
 // SkipWhile makes Next skip blocks for which unwanted is true, though perhaps not all of them, and returns how many
@@ -314,7 +314,7 @@ func (s *Snapshot) SortByID() {
 	}
 }
 
-// LeastID returns the least id of the documents from doc on. Merges can leave segments out of the order of their ids.
+// LeastID returns the smallest id of the documents from doc on. Merges can leave segments out of the order of their ids.
 func (s *Snapshot) LeastID(doc uint64) int64 {
 	least := int64(math.MaxInt64)
 	for i := range s.parts {

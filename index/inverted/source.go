@@ -37,7 +37,7 @@ func (s *source) number() uint64 {
 }
 
 // pair reads two numbers. If the first has one byte and the second at most four, it needs no branch that depends on the
-// length, which could not be predicted.
+// length, which would be unpredictable.
 func (s *source) pair() (first, second uint64) {
 	if len(s.data) >= 8 {
 		word := binary.LittleEndian.Uint64(s.data)

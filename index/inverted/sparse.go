@@ -18,7 +18,7 @@ type Outline struct {
 	Samples map[string][]Sample `json:"samples,omitempty"` // by field, ascending
 }
 
-// Sample is the start of a block of a dictionary. It spares a lookup the downloads of a binary search.
+// Sample is the start of a block of a dictionary. It saves a lookup the downloads of a binary search.
 type Sample struct {
 	Block uint32 `json:"block"`
 	At    uint32 `json:"at"` // in the dictionary
@@ -64,7 +64,7 @@ type Sparse struct {
 	samples map[string][]Sample
 }
 
-// OpenSparse opens a segment of which data has only the end, Outline.Tail, so far.
+// OpenSparse opens a segment of which data so far has only the end, Outline.Tail.
 func OpenSparse(data []byte, o *Outline) (*Sparse, error) {
 	segment, err := openDirectory(data)
 	if err != nil || len(data)-segment.tail != len(o.Tail) {
@@ -88,7 +88,7 @@ func (s *Sparse) Close() {
 	}
 }
 
-// Load makes the bytes [from, end) of a Sparse readable. It is called often, mostly for bytes that are there.
+// Load makes the bytes [from, end) of a Sparse readable. It is called often, mostly for bytes that are already loaded.
 type Load func(from, end int) error
 
 // LoadError is the value of the panic that ends a search whose Load has failed. Most reads cannot return an error, and
@@ -105,7 +105,7 @@ type loading struct {
 type sparseField struct {
 	*loading
 	around          []Sample
-	lengths, values bool // are loaded
+	lengths, values bool // whether these sections are loaded
 }
 
 func (l *loading) field(shared *Field) *Field {

@@ -8,7 +8,7 @@ import (
 	segment "github.com/blevesearch/scorch_segment_api/v2"
 )
 
-// sparseReader stands in for Bleve's reader, which would read all of a segment when it opens it, and parts of it on
+// sparseReader replaces Bleve's reader, which would read all of a segment when it opens it, and parts of it on
 // goroutines where a LoadError cannot be recovered.
 type sparseReader struct {
 	view    view // without a Segment if there are no documents
@@ -60,7 +60,7 @@ func (*sparseReader) DocIDReaderOnly([]string) (index.DocIDReader, error) {
 	return nil, errors.ErrUnsupported
 }
 
-// unowned is a part of a reader that holds nothing.
+// unowned is a part of a reader that has no resources to release.
 type unowned struct{ noBytes }
 
 func (unowned) Close() error { return nil }

@@ -10,33 +10,33 @@ import (
 
 // Terms walks the terms of a field in ascending order.
 type Terms struct {
-	Term  []byte // good until Next
-	Place uint64 // among all terms, from 0
-	Docs  uint64 // that have it, deleted ones included
+	Term  []byte // valid until Next
+	Place uint64 // its number among all terms, from 0
+	Docs  uint64 // the documents that have it, including deleted ones
 
 	field   *Field
 	quiet   bool   // Term is not needed
 	in      source // the rest of the block
-	left    uint64 // terms of the block that follow
-	written []byte // Term as the dictionary has it
-	text    []byte // Term, where that is another
+	left    uint64 // the remaining terms of the block
+	written []byte // Term in its stored form
+	text    []byte // the buffer for Term, if that differs from its stored form
 	room    [2][64]byte
 
 	repeats bool   // a document may have the term several times
-	several bool   // there is a list: of several documents, of one that has it several times, or of places
-	doc     int64  // the last one that had a term alone
-	list    uint64 // where the documents are
-	next    uint64 // where those of the next term are
+	several bool   // the term has a posting list, because it has several documents, a frequency above 1, or positions
+	doc     int64  // the last document that was the only one with its term
+	list    uint64 // the position of the term's posting list
+	next    uint64 // the position of the next term's posting list
 }
 
-// All walks all terms. Next stands on the first one.
+// All iterates over all terms. The first call of Next moves to the first one.
 func (f *Field) All() *Terms {
 	t := &Terms{field: f}
 	t.written, t.text, t.Place = t.room[0][:0], t.room[1][:0], 1<<64-1
 	return t
 }
 
-// Stored is All with the terms as the dictionary stores them: under HexTerms, the bytes that their digits encode.
+// Stored is like All, but yields terms in their stored form. Under HexTerms, that is the bytes that their digits encode.
 func (f *Field) Stored() *Terms {
 	t := f.All()
 	t.quiet = true
@@ -74,7 +74,7 @@ func (f *Field) From(term []byte) (t *Terms, ok bool, err error) {
 	}
 }
 
-// Next goes on to the next term, if there is one.
+// Next advances to the next term, if there is one.
 func (t *Terms) Next() (ok bool, err error) {
 	place := t.Place + 1
 	if place >= t.field.Terms {
@@ -103,7 +103,7 @@ func (t *Terms) Next() (ok bool, err error) {
 	return true, nil
 }
 
-// seekBlock returns the first term of a block as it is stored, without a prefix, and leaves t.in behind it.
+// seekBlock returns the first term of a block as it is stored, without a prefix, and advances t.in past it.
 func (t *Terms) seekBlock(block uint64) []byte {
 	if t.field.sparse != nil {
 		t.field.needBlock(block)
@@ -130,7 +130,7 @@ func (t *Terms) open(block uint64) {
 
 const short = 15 // lengths below it share a byte
 
-// read reads another one.
+// read reads the next term.
 func (t *Terms) read() {
 	lengths := t.in.byte()
 	shared, rest := uint64(lengths>>4), uint64(lengths&15)
@@ -150,7 +150,7 @@ func (t *Terms) read() {
 	}
 }
 
-// splice replaces the middle of the term before. Start and end must not overlap, or a term could double at each step.
+// splice replaces the middle of the previous term. Start and end must not overlap, or a term could double at each step.
 func (t *Terms) splice(shared uint64) {
 	code, tail := t.in.number(), uint64(0)
 	if code&SplicedTail != 0 {
@@ -168,7 +168,7 @@ func (t *Terms) splice(shared uint64) {
 	if t.in.bad {
 		return
 	}
-	if before, size := uint64(len(t.written)), shared+middle+tail; size != before { // else the end stays where it is
+	if before, size := uint64(len(t.written)), shared+middle+tail; size != before { // otherwise the ending stays in place
 		t.written = slices.Grow(t.written, int(max(size, before)-before))[:size]
 		copy(t.written[size-tail:], t.written[before-tail:before])
 	}
@@ -188,7 +188,7 @@ func (t *Terms) show() {
 // the segment has it.
 func (t *Terms) Only() (doc uint32, ok bool) { return uint32(t.doc), !t.several }
 
-// Documents are those that have the term.
+// Documents returns the term's posting list.
 func (t *Terms) Documents() List {
 	l := List{field: t.field, Docs: t.Docs, before: -1, repeats: t.repeats}
 	if !t.several {

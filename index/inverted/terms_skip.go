@@ -23,7 +23,7 @@ func (t *Terms) skip(n uint64) {
 }
 
 // skipShort does what pair and read do, for up to n terms whose lengths take a byte each, and returns how many it read.
-// It has no branch on whether a term is spliced, which could not be predicted.
+// It has no branch on whether a term is spliced, which would be unpredictable.
 func (t *Terms) skipShort(n uint64) (done uint64) {
 	const longest = 128 + 2*piece // the shared prefix, a middle and a tail
 	data, size := t.in.data, uint64(len(t.written))

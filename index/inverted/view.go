@@ -13,7 +13,7 @@ import (
 // IDField is Bleve's name for the document ID field.
 const IDField = "_id"
 
-// view is a segment as Bleve reads it: one document at a time, for what no Snapshot is needed for.
+// view is a segment as Bleve reads it, one document at a time. It serves the reads that do not use a Snapshot.
 type view struct {
 	noBytes
 	*Segment
@@ -137,7 +137,7 @@ func (d dictionary) AutomatonIterator(a segment.Automaton, from, end []byte) seg
 	}}
 }
 
-// entries lists the terms of a dictionary below end that an automaton accepts; nil: all are.
+// entries lists the terms of a dictionary that are below end and pass an automaton, which may be nil.
 type entries struct {
 	accept  segment.Automaton
 	end     []byte
@@ -172,7 +172,7 @@ func accepts(a segment.Automaton, term string) bool {
 	return a.IsMatch(state)
 }
 
-// idDictionary is the ids as if they were terms, of which each has one document.
+// idDictionary presents the ids as terms with one document each.
 type idDictionary struct{ *Segment }
 
 func (d idDictionary) Cardinality() int { return int(d.docs) }
@@ -224,7 +224,7 @@ func (p *postings) Iterator(_, _, places bool, _ segment.PostingsIterator) segme
 	return &postingsIterator{list: p.list, except: p.except, wantsPlaces: places}
 }
 
-// postingsIterator walks documents, and is the one it stands on.
+// postingsIterator iterates over documents, and also represents the current one.
 type postingsIterator struct {
 	noBytes
 	list        List
@@ -292,7 +292,7 @@ func (i *postingsIterator) Locations() []segment.Location {
 	return places
 }
 
-// location is where a term stands in a document.
+// location is the position of a term in a document.
 type location struct {
 	field           string
 	pos, start, end uint64

@@ -35,7 +35,7 @@ import (
 	"github.com/blevesearch/bleve/v2/registry"
 )
 
-// DefaultAnalyzer is ours: letters, digits and '_', lower-cased. See tokenize.
+// DefaultAnalyzer is Chronik's own analyzer. Its tokens are lower-cased runs of letters, digits and '_'. See tokenize.
 const DefaultAnalyzer = "chronik"
 
 var analyzerNames = []string{
@@ -53,10 +53,11 @@ func Analyzers() []string { return slices.Clone(analyzerNames) }
 // IsAnalyzer reports whether name is one of Analyzers.
 func IsAnalyzer(name string) bool { return slices.Contains(analyzerNames, name) }
 
-// analyzers keeps one of each, built when first asked for, Bleve's originals among them. All are safe for goroutines.
+// analyzers builds each analyzer on first use and caches it, including Bleve's originals. All are safe for concurrent
+// use.
 var analyzers = registry.NewCache()
 
-// ourPrefix is before the names of ours in Bleve's registry, whose own analyzers have the bare names.
+// ourPrefix distinguishes Chronik's analyzers from Bleve's own in Bleve's registry.
 const ourPrefix = "chronik/"
 
 func init() {
@@ -77,7 +78,7 @@ func init() {
 
 func analyzerNamed(name string) analysis.Analyzer { return fromRegistry(ourPrefix + name) }
 
-// fromRegistry finds an analyzer that is linked in; names come checked.
+// fromRegistry returns a linked-in analyzer. The name has been validated.
 func fromRegistry(name string) analysis.Analyzer {
 	analyzer, err := analyzers.AnalyzerNamed(name)
 	if err != nil {
@@ -98,7 +99,7 @@ func newAnalyzer(name string) analysis.Analyzer {
 	return widened(analyzer)
 }
 
-// widened is an analyzer of Bleve's that leaves out no script, and lower-cases as its language does.
+// widened adapts one of Bleve's analyzers so that it drops no script, and lower-cases by the rules of its language.
 func widened(original analysis.Analyzer) analysis.Analyzer {
 	steps, ok := original.(*analysis.DefaultAnalyzer)
 	if !ok {
@@ -118,16 +119,16 @@ func widened(original analysis.Analyzer) analysis.Analyzer {
 	return &wide
 }
 
-// Analyze makes the terms of text as documents have them, for a query, a highlighter or the check of a phrase.
-// It leaves text as it is. analyzer is one of Analyzers (IsAnalyzer), or it panics.
+// Analyze splits text into the terms that documents have, for a query, a highlighter or a phrase check. It does not
+// modify text. It panics unless analyzer is one of Analyzers.
 func Analyze(analyzer string, text []byte) analysis.TokenStream {
 	return bounded(analyzerNamed(analyzer).Analyze(slices.Clone(text)))
 }
 
-// Analyze makes the terms of text as the documents of f have them. f is a Text.
+// Analyze splits text into the terms that the documents of f have. f must be a Text.
 func (f Field) Analyze(text []byte) analysis.TokenStream { return Analyze(f.Analyzer, text) }
 
-// bounded cuts terms that are too long for the index, as KeyTerm does.
+// bounded truncates terms that are too long for the index, as KeyTerm does.
 func bounded(tokens analysis.TokenStream) analysis.TokenStream {
 	for _, t := range tokens {
 		if len(t.Term) > MaxKeyword {

@@ -6,7 +6,7 @@ import (
 	"github.com/blevesearch/bleve/v2/document"
 )
 
-// assemble makes the document of what was collected. All its fields share one array, and so do their terms:
+// assemble builds the document from the collected values. All its fields share one array, and so do their terms:
 //
 //	terms of n   prefixes of n   terms of level   …   those of FieldsField
 func (b *Builder) assemble(offset int64) *document.Document {
@@ -56,14 +56,14 @@ func (b *Builder) assemble(offset int64) *document.Document {
 
 // assembly is the memory of one document.
 type assembly struct {
-	data   []byte // what was collected, twice: texts may be overwritten when they are analysed,
-	text   string // and terms may not
+	data   []byte // a copy of the collected bytes for texts, which analysis may overwrite
+	text   string // another copy for terms, which must not change
 	fields []field
 	terms  []string
 	texts  [][]byte
 }
 
-// place puts v where its plan, which has count values, has room for the next.
+// place stores v in the next slot of its plan, which has count values.
 func (a *assembly) place(v value, p *plan, count int) {
 	at := p.start + p.placed
 	p.placed++

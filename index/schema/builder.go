@@ -17,8 +17,8 @@ import (
 // NoTimestamp is the Timestamp of a record that has none.
 const NoTimestamp = -1
 
-// maxValues is how many values of one field of one record are indexed: half of what a record of 1 MiB can hold, which takes
-// 100 MiB while it is indexed.
+// maxValues bounds the indexed values of one field in one record. It is half of what a 1 MiB record can hold, which
+// would take 100 MiB to index.
 const maxValues = 1 << 19
 
 // Record holds the parts of a record that are indexed.
@@ -35,14 +35,14 @@ type Record struct {
 // Header is one header of a record.
 type Header struct{ Name, Value []byte } // Value nil is null
 
-// Reason is why a value is not in its record's document.
+// Reason is the reason why a value is not in its record's document.
 type Reason uint8
 
 const (
 	WrongType     Reason = iota // it does not fit the kind of its field
 	TooLong                     // no longer used: earlier releases did not truncate keywords
 	TooManyValues               // of one field
-	TooManyFields               // search.max.fields are learned; searches read the value from the record
+	TooManyFields               // search.max.fields is reached; searches read the value from the record
 	BadName                     // of a header or a path; searches read the value from the record if they can name it
 	NotJSON                     // the whole value, under search.format=json
 	reasons
@@ -53,7 +53,7 @@ var reasonNames = [reasons]string{
 	TooManyFields: "too_many_fields", BadName: "bad_name", NotJSON: "not_json",
 }
 
-// String is r as a label of a metric.
+// String returns r as a metric label.
 func (r Reason) String() string { return reasonNames[r] }
 
 // Skipped counts, by Reason, the values of one record that are not in its document.
@@ -65,7 +65,7 @@ type Builder struct {
 	mapping   *Mapping
 	plans     []plan
 	byPath    map[string]int // the learned ones among plans
-	learned   []int          // the same, in the order met
+	learned   []int          // the same, in the order first seen
 	sorted    []Field        // what Learned returned last; nil after a change
 	dynamic   bool           // it learns JSON paths
 	keyFields bool           // see addKeyFields
@@ -79,15 +79,15 @@ type Builder struct {
 	ignored   int // plan of IgnoredField
 	long      int // how many strings above maxKept its plans keep
 
-	whole bool // nothing is cut: the values are to be shown, and not indexed
+	whole bool // nothing is truncated, because the values are for display and not for the index
 
 	memory *budget.Meter // accounts for collected data; collection stops after its error
 
-	// One record's state, used again for the next.
+	// The state for one record, reused for the next.
 	buf       []byte  // what values point into
-	values    []value // in the order met
+	values    []value // in the order seen
 	count     []int   // of values, by plan
-	touched   []int   // plans that have values, in the order met
+	touched   []int   // the plans that have values, in the order seen
 	skipped   Skipped
 	eventTime int64  // if event has a value
 	name      []byte // of a header's field
@@ -104,7 +104,7 @@ type plan struct {
 	name       string // Field.IndexName
 	rangeName  string
 	repeatName string // empty: equal values count once
-	set        string // of FieldsField: the field alone; empty if FieldsField leaves it out
+	set        string // its term in FieldsField; empty if FieldsField omits it
 	levels     []int
 	options    index.FieldIndexingOptions
 	analyzer   analysis.Analyzer
@@ -112,27 +112,27 @@ type plan struct {
 
 	column, rangeColumn, repeatColumn invert.Ref
 
-	// Of a learned field. The plan of its WordField follows that of a Dynamic one.
+	// For a learned field. The plan of a Dynamic field is followed by that of its WordField.
 	summary Field
 	long    map[uint32]struct{} // CRCs of the strings above maxKept that the index keeps
 
-	start, placed int  // of its values in the document at hand (assemble)
-	firstValue    int  // of the record at hand, if it has any
+	start, placed int  // for its values in the current document (assemble)
+	firstValue    int  // in the current record, if it has any
 	ignored       bool // the current document already records that a value was omitted
 }
 
-// value is buf[start:end] as a value of a plan. Prefixes of its term follow behind end.
+// value is buf[start:end] as a value of a plan. The prefixes of its term follow after end.
 type value struct {
 	plan, start, end   int
 	firstWord, endWord int      // of a plain text, once it is analyzed
 	leaf               leafKind // of a Dynamic field that an Extractor reads
 	kind               Kind     // of a learned path; see appendLeafTerm
-	inValue            bool     // it is the words of a learned path, and stands for those of ValueField, too
+	inValue            bool     // it holds the words of a learned path, which also belong to ValueField
 }
 
 const none = -1
 
-// NewBuilder makes a Builder that knows the fields of m, the learned ones among them.
+// NewBuilder makes a Builder that knows the fields of m, including the learned ones.
 func (m *Mapping) NewBuilder() *Builder {
 	foreign := m.foreign // a chunk that an earlier release began; searches read its other fields from the records
 	if m.earlier {
@@ -209,8 +209,8 @@ func (b *Builder) plan(f Field) int {
 	return len(b.plans) - 1
 }
 
-// Learned lists the fields that b learned or was made with, sorted by path. They belong to the chunk whose
-// documents b makes: it keeps them, for Mapping.With. The caller must not change the list.
+// Learned lists the fields that b learned or started with, sorted by path. The chunk that b builds stores them for
+// Mapping.With. The caller must not modify the list.
 func (b *Builder) Learned() []Field {
 	if b.sorted == nil {
 		for _, at := range b.learned {
@@ -233,7 +233,7 @@ func (b *Builder) Build(r *Record) (*document.Document, Skipped) {
 	return b.assemble(r.Offset), b.skipped
 }
 
-// collect reads r into values and what goes with them.
+// collect reads r into values and the related buffers.
 func (b *Builder) collect(r *Record) {
 	for _, at := range b.touched {
 		b.count[at] = 0
@@ -423,7 +423,7 @@ func (b *Builder) addDate(plan int, ms int64) {
 	b.addDigits(plan, uint64(ms)^signBit, wideDigits)
 }
 
-// addDigits adds u as a value, and its prefixes behind it.
+// addDigits adds u as a value, followed by its prefixes.
 func (b *Builder) addDigits(plan int, u uint64, digits int) {
 	start := len(b.buf)
 	b.buf = appendHex(b.buf, u, digits)

@@ -19,7 +19,7 @@ func (f Field) AnalyzeValue(text []byte) analysis.TokenStream {
 	return compoundAnalyzer{}.Analyze(text)
 }
 
-// compoundAnalyzer is DefaultAnalyzer with compounds. It leaves its input as it is.
+// compoundAnalyzer is DefaultAnalyzer with compounds. It does not modify its input.
 type compoundAnalyzer struct{}
 
 func (compoundAnalyzer) Analyze(text []byte) analysis.TokenStream {
@@ -84,12 +84,13 @@ func (l *wordList) add(text []byte) {
 	}
 }
 
-// addASCII is add for most texts of logs, without allocation. It returns false if text needs the general rules.
+// addASCII is a fast path of add for most log text, without allocation. It returns false if text needs the general
+// rules.
 func (l *wordList) addASCII(text []byte) bool {
 	base := len(l.buf)
 	l.buf = append(l.buf, text...)
 	lowered := l.buf[base:]
-	compound := -1 // where the one starts that is being read
+	compound := -1 // the start of the current compound
 	for i := 0; i < len(text); i++ {
 		if class[text[i]] == separator {
 			continue

@@ -40,7 +40,7 @@ const (
 )
 
 const (
-	maxMaxFields = 1000 // as Elasticsearch: past it an index is slow to open, and queries over * to plan
+	maxMaxFields = 1000 // as in Elasticsearch; with more, opening an index and planning queries over * become slow
 	minLinger    = 5 * time.Millisecond
 	maxLinger    = 10 * time.Second
 )
@@ -52,7 +52,7 @@ type Config struct {
 	Headers   bool
 	Key       bool
 	Dynamic   bool // every field of a JSON value is indexed, as set by '*' in search.fields
-	MaxFields int  // that Dynamic and Headers may add together, per chunk; searches read others from the records
+	MaxFields int  // the fields that Dynamic and Headers may add per chunk; searches read others from the records
 	Linger    time.Duration
 	Start     Start
 
@@ -74,8 +74,8 @@ func DefaultConfig() Config {
 	}
 }
 
-// ParseConfig reads the search configs among settings, which are named and written as Kafka's topic configs.
-// Missing ones have their defaults, others are not looked at. The error joins all mistakes.
+// ParseConfig parses the search configs among a topic's settings. Missing ones get their defaults, and other settings
+// are ignored. The error lists all mistakes.
 func ParseConfig(settings map[string]string) (Config, error) {
 	c := DefaultConfig()
 	p := parser{settings: settings}

@@ -21,13 +21,13 @@ var reservedPaths = []string{
 }
 
 // ParseFields reads search.fields: PATH:KIND, separated by commas; a text may have options, as in
-// msg:text(analyzer=en,positions=true). The fields come sorted by path. The error joins all mistakes.
+// msg:text(analyzer=en,positions=true). The fields are sorted by path. The error lists all mistakes.
 func ParseFields(raw string) ([]Field, error) {
 	fields, _, _, err := parseFields(raw)
 	return fields, err
 }
 
-// everyField stands in search.fields for all fields that it does not name.
+// everyField in search.fields selects all fields that are not named there.
 const everyField = "*"
 
 func parseFields(raw string) (fields []Field, rules []rule, every bool, err error) {
@@ -144,8 +144,8 @@ func checkPath(path string) error {
 	return nil
 }
 
-// splitOutside splits at each sep that is not within brackets. Blanks around parts do not count; an empty
-// raw has no parts.
+// splitOutside splits at each sep that is not within brackets. It trims spaces around the parts, and returns none for an
+// empty raw.
 func splitOutside(raw string, sep byte) []string {
 	if strings.TrimSpace(raw) == "" {
 		return nil

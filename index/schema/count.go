@@ -11,7 +11,7 @@ type FieldCount struct {
 	Terms int64 `json:"terms"` // in all of them together
 }
 
-// Count adds the fields of a document, whose terms are known (Analyze), to counts.
+// Count adds the fields of an analyzed document to counts.
 func Count(doc *document.Document, counts map[string]FieldCount) {
 	doc.VisitFields(func(f index.Field) {
 		if !isCounted(f.Options()) {

@@ -6,9 +6,9 @@ package schema
 //	latency_ms     800000000000012c                             300 ms
 //	latency_ms#r   e80000000000001  c800000000000  a8000000000  buckets of 256, 65,536 and 16.8M
 //
-// How many low digits each level drops, the finest first. The ratio of 256 between two levels bounds a cover
-// to 255 prefixes at each end of a level. The finest level decides how many documents a query must look at
-// one by one at the ends of its range.
+// These lists give the number of low digits that each level drops, finest first. The ratio of 256 between two levels
+// bounds a cover to 255 prefixes at each end of a level. The finest level decides how many documents a query must look
+// at one by one at the ends of its range.
 var (
 	longLevels   = []int{2, 4, 6}
 	dateLevels   = []int{3, 5, 7} // 4.1 s, 17.5 min, 3.1 days
@@ -59,7 +59,7 @@ type Cover struct {
 	Edges []string
 }
 
-// Cover covers i, which Range made, as coarsely as the levels allow. f is Ranged.
+// Cover covers i, a result of Range, with the coarsest possible prefixes. f must be Ranged.
 func (f Field) Cover(i Interval) Cover {
 	lo, hi, ok := f.bounds(i)
 	if !ok {
@@ -73,7 +73,7 @@ func (f Field) Cover(i Interval) Cover {
 		c.Edges = append(c.Edges, prefixTerm(first, digits-levels[0]))
 		first++
 	}
-	// From here on first may pass last by one or two: then no bucket is whole.
+	// From here on, first may exceed last by one or two, if no bucket is whole.
 	if hi%size != size-1 {
 		if edge := prefixTerm(last, digits-levels[0]); len(c.Edges) == 0 || c.Edges[0] != edge {
 			c.Edges = append(c.Edges, edge)
@@ -84,9 +84,9 @@ func (f Field) Cover(i Interval) Cover {
 	return c
 }
 
-// Around lists terms of RangeName, of the finest level on which they are no more than most. All documents with a term
-// of f from lo to hi have one of them, and those that have one lie closer to these than those that have none. It is nil
-// if even the coarsest level takes more.
+// Around lists at most most terms of RangeName, from the finest level that allows it. Every document with a term of f in
+// [lo, hi] has one of them, and documents that have one are closer to that range than those that do not. It returns nil
+// if even the coarsest level needs more terms.
 func (f Field) Around(lo, hi string, most int) (terms []string) {
 	digits := f.digits()
 	from, _ := parseHex([]byte(lo), digits)
@@ -130,7 +130,7 @@ func coverWhole(first, last int64, levels []int, digits int) (spans []Span) {
 	return spans
 }
 
-// bounds are the numbers of i's first and last possible term.
+// bounds returns the first and last possible term of i as numbers.
 func (f Field) bounds(i Interval) (lo, hi uint64, ok bool) {
 	if i.Empty() {
 		return 0, 0, false

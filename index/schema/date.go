@@ -5,12 +5,12 @@ import (
 	"time"
 )
 
-// parseDate reads what Elasticsearch's default format of dates allows, strict_date_optional_time or
-// epoch_millis: 2026, 2026-01, 2026-01-31, 2026-01-31T12:30:00.123Z and what lies between, or ms since 1970. A blank
-// instead of the T and a comma instead of the point are taken too, as loggers write them. Without a zone
-// it is UTC. Four digits are a year.
+// parseDate reads what Elasticsearch's default format of dates allows, strict_date_optional_time or epoch_millis: 2026,
+// 2026-01, 2026-01-31, 2026-01-31T12:30:00.123Z and what lies between, or ms since 1970. It also accepts a space instead
+// of the T and a comma instead of the decimal point, as loggers write them. Without a zone it is UTC. Four digits are a
+// year.
 func parseDate(text string) (ms int64, ok bool) {
-	iso := len(text) > len("2026") && text[4] == '-' // spares the allocation of strconv's error
+	iso := len(text) > len("2026") && text[4] == '-' // avoids allocating strconv's error
 	if !iso && (len(text) != len("2026") || text[0] < '0') {
 		if ms, err := strconv.ParseInt(text, 10, 64); err == nil {
 			return ms, true
@@ -40,7 +40,7 @@ func daysIn(year, month int) int {
 	return time.Date(year, time.Month(month)+1, 0, 0, 0, 0, 0, time.UTC).Day()
 }
 
-// dateReader reads the parts of a date off the front of text. Once bad it stays bad.
+// dateReader reads the parts of a date from the front of text. An error is sticky.
 type dateReader struct {
 	text string
 	bad  bool
@@ -88,7 +88,7 @@ func (d *dateReader) clock() (hour, minute, second, nanos int) {
 	return hour, minute, second, nanos
 }
 
-// fraction reads digits behind the point, as ns; those past the ninth do not count.
+// fraction reads the digits after the decimal point as nanoseconds, and ignores those after the ninth.
 func (d *dateReader) fraction() (nanos int) {
 	scale := int(time.Second)
 	n := 0

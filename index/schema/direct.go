@@ -54,7 +54,7 @@ func (b *Builder) analyze() (fields []*field) {
 				at, fields = len(fields), append(fields, &field{name: p.name, options: p.options, analyzer: p.analyzer})
 			}
 			fields[at].texts = append(fields[at].texts, b.buf[v.start:v.end:v.end])
-		case last != nil && string(b.buf[last.start:last.end]) == string(b.buf[v.start:v.end]): // of ValueField
+		case last != nil && string(b.buf[last.start:last.end]) == string(b.buf[v.start:v.end]): // the same text, for ValueField
 			v.firstWord, v.endWord = last.firstWord, last.endWord
 		default:
 			v.firstWord = len(b.words.words)

@@ -7,7 +7,7 @@
 //     never fails the record. Any other JSON path is a Dynamic field, whose terms do not depend on other records.
 //   - Values of a Dynamic field or a header that a chunk does not index are still in its records, and Mapping.Coverage
 //     reports that.
-//   - Terms of numbers, dates and addresses have a fixed width and sort like what they stand for. Where a
+//   - Terms of numbers, dates and addresses have a fixed width and sort in the order of their values. Where a
 //     field is Ranged, its RangeName holds the leading digits of each term as terms of their own (Cover).
 //   - Every term of a field with doc values is valid UTF-8: Bleve separates doc values by the byte 0xff.
 //   - The same record and the same Mapping give the same document, except for the encoding of FieldsField

@@ -34,12 +34,12 @@ func (f Field) options() index.FieldIndexingOptions {
 	return valueOptions
 }
 
-// field is one field of one document with all its values. Bleve's own TextField holds one, so that several
-// values would be as many fields, whose terms Bleve would then merge.
+// field is one field of one document, with all its values. Bleve's own TextField holds one value, so several would need
+// several fields, whose terms Bleve would then merge.
 type field struct {
 	name    string
 	options index.FieldIndexingOptions
-	terms   []string // the values or, once they are analysed, the words of the texts
+	terms   []string // the values or, after analysis, the words of the texts
 	places  []index.TokenLocation
 
 	analyzer analysis.Analyzer
@@ -63,8 +63,8 @@ func (f *field) EncodedFieldType() byte              { return 't' } // as of Ble
 func (f *field) NumPlainTextBytes() uint64           { return 0 }   // a statistic of Bleve's
 func (f *field) Size() int                           { return int(unsafe.Sizeof(*f)) }
 
-// Analyze makes the terms, once: a batch that failed may be tried again, and by then texts are overwritten.
-// Bleve calls it in a goroutine of its own choice.
+// Analyze builds the terms only once, because a failed batch may be retried after texts were overwritten. Bleve may call
+// it on any goroutine.
 func (f *field) Analyze() {
 	if f.texts == nil {
 		return
@@ -103,7 +103,7 @@ func (f *field) Analyze() {
 	f.texts, f.shared = nil, nil
 }
 
-// place is where a token of one of the texts stands.
+// place returns the position of a token in one of the texts.
 func (f *field) place(text int, token *analysis.Token) index.TokenLocation {
 	at := index.TokenLocation{Start: token.Start, End: token.End, Position: token.Position}
 	if len(f.texts) > 1 {
@@ -112,7 +112,7 @@ func (f *field) place(text int, token *analysis.Token) index.TokenLocation {
 	return at
 }
 
-// AnalyzedTokenFrequencies is for Bleve's own builder of segments, which makes the same of them as package invert of Terms.
+// AnalyzedTokenFrequencies serves Bleve's own segment builder, as Terms serves package invert.
 func (f *field) AnalyzedTokenFrequencies() index.TokenFrequencies {
 	freqs := make(index.TokenFrequencies, len(f.terms))
 	for i, term := range f.terms {

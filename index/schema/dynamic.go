@@ -130,10 +130,10 @@ func ScalarTerm(text string) (term string, ok bool) {
 	return string(n.appendTerm(nil)), ok
 }
 
-// NumberRanges returns the terms of a Dynamic field whose numbers lie between two bounds, of which nil is none: those
-// of JSON numbers, and those of strings. ok is false if a bound is not a number.
+// NumberRanges returns the term intervals of a Dynamic field for numbers between two bounds, one for JSON numbers and
+// one for strings. A nil bound is unbounded. ok is false if a bound is not a number.
 func NumberRanges(lo, hi *Bound) (numbers, quoted Interval, ok bool) {
-	const behind = "!" // sorts after the blank of a quoted number, and before any further digit
+	const behind = "!" // sorts after the space of a quoted number, and before any further digit
 	numbers = Interval{Lo: "0", End: "g"}
 	for _, b := range [...]struct {
 		bound *Bound
@@ -168,7 +168,7 @@ func TextRanges(prefix string) (terms []Interval, dates Interval) {
 	return terms, dates
 }
 
-// InRecord reports whether only the record has the value that a term of f stands for.
+// InRecord reports whether only the record has the value behind a term of f.
 func (f Field) InRecord(term []byte) bool {
 	return f.Kind == Dynamic && (string(term) == LongValue || f.View == keywordView && hasTag(term, dateTag))
 }
@@ -193,7 +193,7 @@ func (f Field) MayBeInRecord(text string) bool {
 // IsStrings reports whether an interval of TextRanges has strings, which also have words.
 func IsStrings(i Interval) bool { return i.Lo[0] == stringTag || i.Lo[0] == quotedTag }
 
-// IsNumber reports whether a term of a Dynamic field stands for a JSON number.
+// IsNumber reports whether a term of a Dynamic field is a JSON number.
 func IsNumber(term []byte) bool { return len(term) > 0 && term[0] <= 'f' }
 
 func hasTag(term []byte, tag byte) bool { return len(term) > 0 && term[0] == tag }
@@ -221,7 +221,7 @@ func StringOf(term []byte) (text []byte, ok bool) {
 	return text, ok
 }
 
-// dynamicNumber returns what a term counts as in arithmetic.
+// dynamicNumber returns a term's numeric value for arithmetic.
 func dynamicNumber(term []byte) (n number, ok bool) {
 	switch {
 	case hasTag(term, quotedTag):
@@ -244,7 +244,7 @@ func WholeOf(term []byte) (v int64, ok bool) {
 	return n.int64()
 }
 
-// dynamicValue is Field.Value of a Dynamic field.
+// dynamicValue implements Field.Value for a Dynamic field.
 func dynamicValue(term []byte) any {
 	if text, ok := StringOf(term); ok {
 		return string(text)
@@ -258,7 +258,7 @@ func dynamicValue(term []byte) any {
 	return string(term)
 }
 
-// SortValue is Value, except that a string that is a number is that number, unless f is PATH.keyword.
+// SortValue is like Value, but converts a numeric string to its number, unless f is PATH.keyword.
 func (f Field) SortValue(term []byte) any {
 	if f.Words() && hasTag(term, quotedTag) {
 		if n, ok := dynamicNumber(term); ok {
@@ -268,7 +268,7 @@ func (f Field) SortValue(term []byte) any {
 	return f.Value(term)
 }
 
-// AppendTyped appends a term of f as a mapped field would have it, behind one byte with that field's Kind. So equal
+// AppendTyped appends a term of f as a mapped field would have it, after one byte with that field's Kind. So equal
 // values give equal bytes, whether their field is mapped or Dynamic.
 func (f Field) AppendTyped(dst, term []byte) []byte {
 	switch f.Kind {

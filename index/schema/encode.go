@@ -34,8 +34,8 @@ func DoubleTerm(v float64) string { return hexTerm(doubleBits(v), wideDigits) }
 // DateTerm encodes a time in ms since 1970.
 func DateTerm(ms int64) string { return LongTerm(ms) }
 
-// TimestampTerm encodes a record's timestamp in ms since 1970. One that needs more than 12 hex digits is
-// taken for the nearest that does not, so that such records still sort last.
+// TimestampTerm encodes a record's timestamp in ms since 1970. A value beyond 12 hex digits is clamped, so that such
+// records still sort last.
 func TimestampTerm(ms int64) string { return hexTerm(timestampBits(ms), timestampDigits) }
 
 // OffsetTerm is the _id of the record at offset, which is not negative.
@@ -47,8 +47,8 @@ func IPTerm(a netip.Addr) string {
 	return hex.EncodeToString(b[:])
 }
 
-// KeyText is a key or header value as text. Bytes that are not UTF-8 become "0x" and their hex digits: a
-// serialised number is then shown, and found, as tools print it.
+// KeyText is a key or header value as text. Bytes that are not UTF-8 become "0x" and their hex digits: a serialized
+// number is then shown, and found, as tools print it.
 func KeyText(value []byte) string {
 	if utf8.Valid(value) {
 		return string(value)
@@ -102,7 +102,7 @@ func ParseDouble(term []byte) (v float64, ok bool) {
 	return math.Float64frombits(u), ok
 }
 
-// LongOf and TimestampOf are ParseLong and ParseTimestamp of so many digits, and what they stand for.
+// LongOf and TimestampOf are like ParseLong and ParseTimestamp, for a digit count and the digits' value.
 
 func LongOf(digits int, bits uint64) (v int64, ok bool) {
 	return int64(bits ^ signBit), digits == wideDigits
@@ -121,7 +121,7 @@ func ParseTimestamp(term []byte) (ms int64, ok bool) {
 
 func ParseOffset(term []byte) (offset int64, ok bool) { return inverted.ParseID(term) }
 
-// ParseIP gives an IPv4 address back as one.
+// ParseIP returns an IPv4 address in its IPv4 form.
 func ParseIP(term []byte) (a netip.Addr, ok bool) {
 	var b [ipDigits / 2]byte
 	if len(term) != ipDigits {

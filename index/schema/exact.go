@@ -11,7 +11,7 @@ import (
 // otherwise. 10 and 10.0 are the same number.
 type number struct {
 	floor float64
-	rest  uint16 // what an integer beyond 2^53 is above floor
+	rest  uint16 // the distance from floor, for an integer beyond 2^53
 }
 
 func wholeNumber(negative bool, magnitude uint64) number {
@@ -34,7 +34,7 @@ func int64Number(v int64) number {
 	return wholeNumber(false, uint64(v))
 }
 
-// parseNumber reads what parseDecimal reads, if a float64 can hold it.
+// parseNumber accepts what parseDecimal accepts, if it fits a float64.
 func parseNumber(text string) (n number, ok bool) {
 	if !decimalDigits(text) {
 		return n, false
@@ -50,7 +50,7 @@ func parseNumber(text string) (n number, ok bool) {
 	return n, ok
 }
 
-// parseBound is parseNumber for the bound of a range, which may lie beyond all numbers.
+// parseBound is like parseNumber, for a range bound, which may be out of range.
 func parseBound(text string) (n number, ok bool) {
 	n, ok = parseNumber(text)
 	if ok || !math.IsInf(n.floor, 0) {

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// Extractor reads fields back out of records: what a document would hold, from the record itself. It serves highlights,
-// docvalue_fields, the check of a phrase, and fields that a chunk does not index. One goroutine uses it.
+// Extractor reads field values from records, as a document would hold them. It serves highlights, docvalue_fields,
+// phrase checks, and fields that a chunk does not index. It is for one goroutine.
 type Extractor struct {
 	builder *Builder
 	named   map[string]Field
@@ -61,13 +61,13 @@ func (f Field) extracted() Field {
 	return f
 }
 
-// Whole has x give keywords, keys and headers as they are in the record, and not as terms, which are cut if they are long.
+// Whole makes x return keywords, keys and headers as they are in the record, and not as terms, which may be truncated.
 func (x *Extractor) Whole() *Extractor {
 	x.builder.whole = true
 	return x
 }
 
-// Read reads r. What Texts and Values give is of the record read last.
+// Read reads r. Texts and Values then return its values.
 func (x *Extractor) Read(r *Record) {
 	memory := x.builder.memory
 	memory.Sub(x.counted)
@@ -111,7 +111,7 @@ func (x *Extractor) Texts(path string) (texts []string) {
 	return texts
 }
 
-// Values gives the values of the field path as Field.Value does, in the order of the record. The dates of a Dynamic
+// Values returns the values of the field path as Field.Value does, in the order of the record. The dates of a Dynamic
 // field are DateValues.
 func (x *Extractor) Values(path string) (values []any) {
 	f, ok := x.named[path]
@@ -122,7 +122,7 @@ func (x *Extractor) Values(path string) (values []any) {
 	return values
 }
 
-// DocValues is Values as Elasticsearch's docvalue_fields has them: sorted, and each string once.
+// DocValues is like Values, but sorted and without duplicate strings, as Elasticsearch's docvalue_fields.
 func (x *Extractor) DocValues(path string) (values []any) {
 	f, ok := x.named[path]
 	if !ok || f.Kind == Text {
@@ -155,7 +155,7 @@ func (f Field) shown(text, term string) any {
 	switch {
 	case f.Kind != Dynamic:
 	case term[0] == stringTag:
-		return text // the term is cut if it is long
+		return text // a long term is truncated
 	case term[0] == dateTag:
 		return DateValue(v.(int64))
 	}

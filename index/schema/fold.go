@@ -39,7 +39,7 @@ func foldCase(term []byte, turkish bool) []byte {
 			folded = utf8.AppendRune(folded, 'ı')
 		case r == 'İ', r == 'I':
 			folded = append(folded, 'i')
-		case r == dotAbove && (before == 'i' || before == 'I' || before == 'İ'): // what Unicode makes of İ
+		case r == dotAbove && (before == 'i' || before == 'I' || before == 'İ'): // Unicode's decomposition of İ
 		default:
 			folded = utf8.AppendRune(folded, unicode.ToLower(r))
 		}

@@ -2,7 +2,7 @@ package schema
 
 // A string of a learned path is indexed three times: whole, as words of its path, and as words of ValueField. That is
 // cheap for common words, but an id is a new dictionary entry each time, and a trace id alone would be a third of the
-// index of a log line. So an id is indexed once, and a search for it looks in the places that Mapping.IDSources lists:
+// index of a log line. So an id is indexed once, and a search for it looks in the fields that Mapping.IDSources lists:
 //
 //	{"trace":"4bf92f3577b34da6"}      =trace has s4bf92f3577b34da6; #trace and _value have nothing
 //	{"msg":"from 10.20.30.40"}        #msg has from and 10.20.30.40; _value has from
@@ -12,7 +12,7 @@ package schema
 const minID = 8
 
 // IsID reports whether text is one word that looks like an id: it has at least minID bytes, and a digit among them. The
-// tokenizer leaves such a text as it is.
+// tokenizer does not change such a text.
 func IsID(text []byte) bool {
 	if len(text) < minID || len(text) > maxToken {
 		return false
@@ -28,7 +28,7 @@ func IsID(text []byte) bool {
 	return digits
 }
 
-// IDSource is a field of the index that has ids in place of another. Its term for an id is Prefix and the id.
+// IDSource is an index field that holds ids on behalf of another. Its term for an id is Prefix followed by the id.
 type IDSource struct{ Name, Prefix string }
 
 // IDSources returns the other fields in which a chunk made by m has the ids among the words of f. m has that chunk's

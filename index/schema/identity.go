@@ -20,7 +20,7 @@ func (f Field) Unquoted(term []byte) (scalar []byte, ok bool) {
 	return n.appendTerm(nil), true
 }
 
-// AppendIdentity is AppendTyped, except that 7 and "7" give the same bytes.
+// AppendIdentity is like AppendTyped, but 7 and "7" give the same bytes.
 func (f Field) AppendIdentity(dst, term []byte) []byte {
 	if scalar, ok := f.Unquoted(term); ok {
 		return Field{Kind: Dynamic}.AppendTyped(dst, scalar)
@@ -34,7 +34,7 @@ func (f Field) Repeats(term []byte) bool {
 	return isNumber && !(f.View == keywordView && hasTag(term, quotedTag))
 }
 
-// IsDate reports whether a term of a Dynamic field stands for a date.
+// IsDate reports whether a term of a Dynamic field is a date.
 func IsDate(term []byte) bool { return hasTag(term, dateTag) }
 
 // Twins returns pairs of intervals of a Dynamic field. A value can be in both of a pair, as 7 and as "7".

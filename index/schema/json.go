@@ -17,14 +17,13 @@ const (
 	booleanLeaf
 )
 
-// visitor is shown the leaves of a JSON value in their order. text is a string without quotes and escapes,
-// or a number, true or false as written; it is valid UTF-8, and only during the call.
+// visitor receives the leaves of a JSON value in order. text is an unescaped string, or a number, true or false as
+// written. It is valid UTF-8, and usable only during the call.
 type visitor interface {
 	leaf(n *node, path []byte, kind leafKind, text []byte)
 }
 
-// node is a position on the way from the root of a value to the mapped paths; nil leads to none. An array has no
-// position of its own, so its elements share the array's.
+// node is a node in the tree of mapped paths. nil leads to no mapped path. Array elements share the array's node.
 type node struct {
 	children map[string]*node
 	plans    []int // of the mapped paths that end here
@@ -47,7 +46,8 @@ func (n *node) add(path string, plan int) {
 	child.plans = append(child.plans, plan)
 }
 
-// child is where key leads. A dot within key is a dot of the path: {"user.id":1} is {"user":{"id":1}}.
+// child returns the node for key. A dot within key separates path elements, so {"user.id":1} is the same as
+// {"user":{"id":1}}.
 func (n *node) child(key []byte) *node {
 	for n != nil {
 		dot := bytes.IndexByte(key, '.')
@@ -60,17 +60,17 @@ func (n *node) child(key []byte) *node {
 	return nil
 }
 
-// scanner reads one JSON value, and shows its visitor the leaves that mapped paths lead to. If all is set, it shows the
-// other leaves too.
+// scanner reads one JSON value, and passes the leaves of mapped paths to its visitor. If all is set, it passes the other
+// leaves too.
 type scanner struct {
 	lex     jsonlex.Lexer
-	isUTF8  bool // the whole input is, so its strings need no check
+	isUTF8  bool // the whole input is valid UTF-8, so its strings need no check
 	visitor visitor
 	all     bool
 
 	keepPath bool // path is kept, at the price of a copy of each key
 	path     []byte
-	keys     int    // that path consists of
+	keys     int    // the number of keys in path
 	scratch  []byte // strings with escapes
 }
 
@@ -119,7 +119,7 @@ func (s *scanner) show(n *node, kind leafKind, text []byte) {
 	}
 }
 
-// decode returns the meaning of the string that was just read, as valid UTF-8. Most strings are not copied.
+// decode returns the content of the string that was just read, as valid UTF-8. Most strings are not copied.
 func (s *scanner) decode(text []byte) []byte {
 	if !s.isUTF8 && !utf8.Valid(text) {
 		s.scratch = appendValid(s.scratch[:0], text)

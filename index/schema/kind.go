@@ -10,14 +10,14 @@ type Kind uint8
 
 const (
 	Keyword   Kind = iota + 1 // the value as it is; see KeyTerm for long ones
-	Text                      // analysed
+	Text                      // analyzed
 	Long                      // a whole number of 64 bits
 	Double                    // a float64; never NaN
 	Date                      // ms since 1970 as a long
 	Boolean                   // the terms false and true
 	IP                        // an IPv6 address, or an IPv4 address as one
 	Timestamp                 // ms since 1970, the record's own: like Date, but narrower
-	Dynamic                   // any JSON value, indexed as what it is; see dynamic.go
+	Dynamic                   // any JSON value, indexed by its own type; see dynamic.go
 )
 
 var kindNames = [...]string{
@@ -42,13 +42,13 @@ func (k *Kind) UnmarshalText(text []byte) error {
 	return fmt.Errorf("unknown field type %q; valid types: %s", text, strings.Join(kindNames[Keyword:Timestamp], ", "))
 }
 
-// Names of the fields that documents have of themselves.
+// Names of the built-in fields of a document.
 const (
 	ValueField     = "_value"     // the text of the whole value
 	TimestampField = "_timestamp" // kind Timestamp; absent where the record has none
 	KeyField       = "_key"
 	HeaderPrefix   = "_header."
-	FieldsField    = "_fields"  // which fields this document has, to ask what exists: see HasField
+	FieldsField    = "_fields"  // the fields that this document has, for exists queries; see HasField
 	IDField        = "_id"      // OffsetTerm; Bleve stores it
 	IgnoredField   = "_ignored" // a Keyword: the fields with values that are not in the index, as Elasticsearch has it
 
@@ -62,7 +62,7 @@ type Field struct {
 	Path      string `json:"path"` // keys of the JSON value, joined by dots
 	Kind      Kind   `json:"kind"`
 	Analyzer  string `json:"analyzer,omitempty"`  // of a Text, and of a learned path
-	Positions bool   `json:"positions,omitempty"` // of a Text: its terms know where they stood, for phrases
+	Positions bool   `json:"positions,omitempty"` // for a Text: its terms have positions, for phrases
 	Mixed     bool   `json:"mixed,omitempty"`     // of a learned path: some values are not of its Kind
 	View      View   `json:"-"`
 }
@@ -96,7 +96,7 @@ func (f Field) learned() bool { return f.Analyzer != "" && f.Kind != Text }
 // Words reports whether queries on f search its words, too: it is Dynamic, and not PATH.keyword.
 func (f Field) Words() bool { return f.Kind == Dynamic && f.View == 0 }
 
-// LongValue stands for a value that the index does not have.
+// LongValue is the placeholder for a value that the index does not have.
 const LongValue = "…"
 
 // A Dynamic field keeps every string of up to maxKept bytes, as PATH.keyword does in Elasticsearch, so that a phrase in a
@@ -114,7 +114,7 @@ const (
 // DocValues reports whether the field can be sorted by and aggregated.
 func (f Field) DocValues() bool { return f.Kind != Text }
 
-// Fold is text in the case of f's terms, for the start of a word or a pattern, which cannot be analysed.
+// Fold converts text to the case of f's terms. It is for prefixes and patterns, which cannot be analyzed.
 func (f Field) Fold(text string) string {
 	switch {
 	case f.Kind != Text || f.Analyzer == keywordAnalyzer:

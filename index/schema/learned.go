@@ -20,7 +20,7 @@ func learnedField(path string, kind Kind) Field {
 // IsLearnedString reports whether f is a learned path whose values are mostly strings.
 func (f Field) IsLearnedString() bool { return f.learned() && f.Kind == Keyword }
 
-// kindRanks decides which Kind stands for values of several: a "-" among numbers does not make them text.
+// kindRanks decides which Kind represents values of several kinds, so that a "-" among numbers does not make them text.
 var kindRanks = [len(kindNames)]int{Boolean: 1, Keyword: 2, Date: 3, Long: 4, Double: 5}
 
 // join summarizes the values of two learned fields with one path.

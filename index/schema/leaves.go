@@ -81,7 +81,7 @@ func NumberWord(v float64) string { return strconv.FormatFloat(v, 'f', -1, 64) }
 // leaf's words to ValueField, too.
 func (b *Builder) addDynamic(path []byte, leaf leafKind, text []byte) (inValue bool) {
 	plan, known := none, false
-	if len(path) <= maxPath { // or many leaves under a long key take forever
+	if len(path) <= maxPath { // otherwise many leaves under a long key would be very slow
 		plan, known = b.byPath[string(path)]
 	}
 	if !known && !b.mayLearn(path) {
@@ -106,7 +106,7 @@ func (b *Builder) addDynamic(path []byte, leaf leafKind, text []byte) (inValue b
 		return false
 	}
 	if kind == Keyword && IsID(text) {
-		text = nil // the value stands for the word
+		text = nil // the whole value serves as the word
 	}
 	b.addText(plan+1, text)
 	if b.value == none || !b.plans[b.value].direct || b.memory.Err() != nil {
@@ -122,8 +122,8 @@ func (b *Builder) addDynamic(path []byte, leaf leafKind, text []byte) (inValue b
 // hasWords reports whether a leaf for which appendLeafTerm returned kind has words.
 func hasWords(kind Kind) bool { return kind == Keyword || kind == 0 }
 
-// addLeaf adds text to plan, or counts why not. Strings may hold numbers, dates and booleans, and keywords
-// and text may be written as any of these.
+// addLeaf adds text to plan, or counts the reason for skipping it. Strings may hold numbers, dates and booleans, and
+// keywords and text may be written as any of these.
 func (b *Builder) addLeaf(plan int, kind leafKind, text []byte) {
 	if plan == b.event {
 		if ms, ok := parseEventTime(kind, textOf(text)); ok && b.count[plan] == 0 {
@@ -132,7 +132,7 @@ func (b *Builder) addLeaf(plan int, kind leafKind, text []byte) {
 		return
 	}
 	switch b.plans[plan].Kind {
-	case Dynamic: // of an Extractor, which makes the term if it needs one
+	case Dynamic: // for an Extractor, which builds the term on demand
 		before := len(b.values)
 		b.addText(plan, text)
 		if len(b.values) > before {
@@ -174,8 +174,7 @@ func (b *Builder) addLeaf(plan int, kind leafKind, text []byte) {
 	b.ignore(plan, WrongType)
 }
 
-// parseDateLeaf takes a number for ms since 1970, also one of four digits and one with a fraction, which
-// does not count.
+// parseDateLeaf treats a number as Unix milliseconds, even one of four digits. It ignores a fraction.
 func parseDateLeaf(kind leafKind, text []byte) (ms int64, ok bool) {
 	if kind != numberLeaf {
 		if ms, ok := ParseTime(textOf(text)); ok {

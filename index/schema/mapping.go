@@ -10,9 +10,9 @@ import (
 // Mapping.String, so that chunks built with another layout are recognized.
 const layout = 7
 
-// Chunks of these layouts serve searches until they are built again.
+// Chunks of these layouts serve searches until they are rebuilt.
 const (
-	previousLayout = 6 // release 0.2: it has no compounds, and its learned paths are of no use
+	previousLayout = 6 // release 0.2: it has no compounds, and its learned paths are unusable
 	earlierLayout  = 5 // release 0.1: it also analyzed text differently (Mapping.Earlier)
 )
 
@@ -48,7 +48,7 @@ func NewMapping(config Config) *Mapping {
 	return build() // the name does not distinguish all configs
 }
 
-// With is m with the fields that a Builder learned (Builder.Learned) in place of those it had.
+// With returns m with its learned fields replaced by those of a Builder (Builder.Learned).
 func (m *Mapping) With(learned []Field) *Mapping {
 	if len(learned) == 0 && len(m.learned) == 0 {
 		return m
@@ -58,8 +58,8 @@ func (m *Mapping) With(learned []Field) *Mapping {
 	return other
 }
 
-// MadeMapping is the mapping that config made when String was made: another version of this package may lay out the same
-// fields in another way.
+// MadeMapping returns the mapping for config whose String was made. Another release may lay out the same fields
+// differently.
 func MadeMapping(config Config, made string) *Mapping {
 	shared := NewMapping(config)
 	if shared.name == made {
@@ -90,7 +90,7 @@ func (m *Mapping) Foreign() bool { return m.foreign }
 // Earlier reports whether release 0.1 made the documents of m.
 func (m *Mapping) Earlier() bool { return m.earlier }
 
-// AsEarlier is m for a search of documents that are Earlier: their texts were analysed in another way.
+// AsEarlier returns m for searching Earlier documents, whose texts were analyzed differently.
 func (m *Mapping) AsEarlier() *Mapping {
 	config := m.config
 	config.Fields = slices.Clone(config.Fields)
@@ -132,8 +132,8 @@ func (c Config) mapping(learned []Field) *Mapping {
 
 func (c Config) readsJSON() bool { return c.Format != FormatText && c.Format != FormatNone }
 
-// String names the documents that m makes, before anything is learned: two mappings with the same String
-// make the same documents of the same records.
+// String identifies the document layout of m, without learned fields. Two mappings with the same String build the same
+// documents from the same records.
 func (m *Mapping) String() string { return m.name }
 
 func (c Config) name() string {
@@ -159,11 +159,11 @@ func (m *Mapping) DiffersInFields(other *Mapping) bool {
 	return !m.foreign && (!other.foreign || other.earlier || other.previous) && rest(m.config) == rest(other.config)
 }
 
-// keywordSuffix is how Elasticsearch names the keyword beside a text.
+// keywordSuffix is Elasticsearch's suffix for the keyword sub-field of a text.
 const keywordSuffix = ".keyword"
 
-// Field is the field of that name, if it is known: mapped, learned, or one that every document has. level.keyword is
-// level, unless that is a Text. With search.headers every _header.NAME is a field, also one that was never seen.
+// Field returns the field of that name if it is mapped, learned or built in. level.keyword is the same as level, unless
+// that is a Text. With search.headers, every _header.NAME is a field, even one that was never seen.
 func (m *Mapping) Field(path string) (Field, bool) {
 	path = m.unaliased(path)
 	if f, ok := m.wordsOf(path); ok {
@@ -213,7 +213,7 @@ func (m *Mapping) Summary(f Field) (learned Field, ok bool) {
 	return learned, ok && learned.learned()
 }
 
-// ListsAll reports whether the records have no fields beside those of Fields, as far as they are indexed.
+// ListsAll reports whether Fields lists every field of the indexed records.
 func (m *Mapping) ListsAll() bool { return m.config.Dynamic && len(m.learned) < m.config.MaxFields }
 
 // Dynamic reports whether the index has fields that the config does not name.
@@ -229,7 +229,7 @@ func (m *Mapping) Fields() []Field {
 // Learned lists the fields that With added to m, excluding explicitly mapped ones, sorted by path.
 func (m *Mapping) Learned() []Field { return m.learned }
 
-// HasDefaultFields reports whether the pattern "*" stands for mapped fields only. See Expand.
+// HasDefaultFields reports whether the pattern "*" matches only mapped fields. See Expand.
 func (m *Mapping) HasDefaultFields() bool {
 	return slices.ContainsFunc(m.config.Fields, func(f Field) bool { return f.Kind == Text })
 }

@@ -23,8 +23,8 @@ const (
 // each partition that is being indexed.
 const maxIdleBytes = 64 << 10
 
-// BuildWithin is Build for records of any size. It adds to memory what the document will take until its segment is
-// written, before allocating it. If that fails, it returns the Meter's error and no document.
+// BuildWithin is like Build, for records of any size. Before allocating, it adds the memory that the document needs
+// until its segment is written. If that fails, it returns the Meter's error and no document.
 func (b *Builder) BuildWithin(r *Record, memory *budget.Meter) (*document.Document, Skipped, error) {
 	b.memory = memory
 	defer b.shed()
@@ -35,7 +35,7 @@ func (b *Builder) BuildWithin(r *Record, memory *budget.Meter) (*document.Docume
 	return b.assemble(r.Offset), b.skipped, nil
 }
 
-// shed drops what a large record left behind.
+// shed drops the buffers that a large record has grown.
 func (b *Builder) shed() {
 	b.memory = nil
 	if cap(b.buf)+cap(b.name)+cap(b.scanner.scratch)+cap(b.scanner.path)+48*cap(b.values)+
@@ -84,7 +84,7 @@ func TextCost[T string | []byte](analyzer string, text T) int64 {
 // spaces, and costs more than an ASCII word. One of two bytes is usually a letter in a longer word.
 func halfTokens[T string | []byte](text T) (halves int) {
 	inWord := uint8(0)
-	for i := range len(text) { // without branches, which could not be predicted
+	for i := range len(text) { // branchless, because the branches would be unpredictable
 		c := halvesOf[text[i]]
 		halves += int(c.always + c.first&^inWord)
 		inWord = c.first | inWord&c.keeps

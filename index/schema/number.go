@@ -6,18 +6,18 @@ import (
 	"strings"
 )
 
-// decimal is a number as text writes it, cut to its whole part, exactly.
+// decimal is the exact integer part of a written number.
 type decimal struct {
 	negative bool
 	whole    uint64
 	huge     bool // whole does not fit
-	fraction bool // there is more behind the point than zeros
+	fraction bool // the fraction is not zero
 }
 
-// parseDecimal reads a JSON number; a sign in front and leading zeros are allowed too.
+// parseDecimal parses a JSON number. It also allows a leading sign and leading zeros.
 func parseDecimal(text string) (d decimal, ok bool) { return parseScaled(text, 0) }
 
-// parseScaled is parseDecimal of the number times 10^scale.
+// parseScaled is like parseDecimal, for the number times 10^scale.
 func parseScaled(text string, scale int) (d decimal, ok bool) {
 	mantissa, exponent, ok := splitExponent(text)
 	if !ok {
@@ -28,7 +28,7 @@ func parseScaled(text string, scale int) (d decimal, ok bool) {
 		mantissa = mantissa[1:]
 	}
 	whole, fraction, _ := strings.Cut(mantissa, ".")
-	point := len(whole) + exponent + scale // how many digits stand before the point
+	point := len(whole) + exponent + scale // the number of digits before the decimal point
 	seen := 0
 	for _, part := range [2]string{whole, fraction} {
 		for i := range len(part) {
@@ -57,7 +57,7 @@ func (d *decimal) digit(c byte, beforePoint bool) {
 	}
 }
 
-// splitExponent cuts off the exponent. One that is larger than any number of this use is as good as ±2^20.
+// splitExponent splits off the exponent, and clamps it to ±2^20.
 func splitExponent(text string) (mantissa string, exponent int, ok bool) {
 	mantissa = text
 	if i := strings.IndexAny(text, "eE"); i >= 0 {
@@ -79,10 +79,10 @@ func isOverflow(err error) bool {
 	return numError != nil && numError.Err == strconv.ErrRange
 }
 
-// parseWhole reads a whole number of 64 bits: 1e3 and 5.0 are some, 1.5 is not.
+// parseWhole parses a 64-bit integer. 1e3 and 5.0 are integers, and 1.5 is not.
 func parseWhole(text string) (v int64, ok bool) {
 	if v, err := strconv.ParseInt(text, 10, 64); err == nil {
-		return v, true // nearly all
+		return v, true // the usual case
 	}
 	d, ok := parseDecimal(text)
 	if !ok || d.fraction {
@@ -92,13 +92,13 @@ func parseWhole(text string) (v int64, ok bool) {
 	return v, !clamped
 }
 
-// int64 is the whole part, or the nearest number that fits.
+// int64 returns the integer part, clamped to the range of an int64.
 func (d decimal) int64() (v int64, clamped bool) {
 	switch {
 	case d.negative && (d.huge || d.whole > signBit):
 		return math.MinInt64, true
 	case d.negative:
-		return -int64(d.whole), false // also of 1<<63
+		return -int64(d.whole), false // also correct for 1<<63
 	case d.huge || d.whole >= signBit:
 		return math.MaxInt64, true
 	}

@@ -14,20 +14,19 @@ import (
 // is a set of one: whatever a producer sends, its documents add few terms.
 const maxSets = 64
 
-// setEnd stands around each name of a set, and in no name.
+// setEnd delimits the names in a set, and occurs in no name.
 const setEnd = "\x00"
 
 // HasField reports whether documents with that term of FieldsField have the field path.
 func HasField(term, path string) bool { return strings.Contains(term, setEnd+path+setEnd) }
 
-// fieldSets knows the terms of FieldsField by the plans of a document, in the order met; "" where the names are too long to
-// be one.
+// fieldSets caches the FieldsField term for each sequence of plans. It is "" if the names are too long for one term.
 type fieldSets struct {
 	terms map[string]string
 	key   []byte
 }
 
-// appendFieldSets appends the terms of FieldsField of the document at hand. Times and Dynamic fields are left out: a
+// appendFieldSets appends the terms of FieldsField for the current document. Times and Dynamic fields are left out: a
 // range over all their values finds the documents that have them.
 func (b *Builder) appendFieldSets(terms []string) []string {
 	s := &b.sets

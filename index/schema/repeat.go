@@ -23,7 +23,7 @@ func (f Field) repeats() string {
 	return ""
 }
 
-// repeated are the terms of RepeatName for the terms of a document. They are few where terms are many and different.
+// repeated returns the terms of RepeatName for a document's terms. There are few if most terms are distinct.
 func (f Field) repeated(terms []string) (all []string) {
 	if len(terms) < 2 {
 		return nil
@@ -42,7 +42,7 @@ func (f Field) repeated(terms []string) (all []string) {
 	return all
 }
 
-// ParseRepeat reads a term of RepeatName: the term of a value, and how often it is there.
+// ParseRepeat parses a term of RepeatName into a value's term and its count.
 func ParseRepeat(term []byte) (value []byte, times int64, ok bool) {
 	if len(term) < repeatDigits {
 		return nil, 0, false

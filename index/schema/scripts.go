@@ -8,20 +8,21 @@ import (
 	segmenter "github.com/blevesearch/bleve/v2/analysis/tokenizer/unicode"
 )
 
-// everyScript makes tokens by Unicode's rules for words, and of what these rules leave to dictionaries, or do not count as words:
+// everyScript tokenizes by Unicode's word rules. It also handles text that these rules leave to dictionaries or do not
+// count as words:
 //
-//	สวัสดี      a token for each character with its marks: what is searched for is a phrase of them
+//	สวัสดี      a token for each character with its marks: a search matches them as a phrase
 //	🚀 👩‍💻      an emoji is a word
-//	𞤀𞤣𞤤𞤢𞤥     letters that are younger than the library's rules are words as all others
+//	𞤀𞤣𞤤𞤢𞤥     letters that are newer than the library's tables form words too
 //
-// Longer tokens than maxToken come in parts, as from tokenizer.
+// Tokens longer than maxToken are split, as in tokenizer.
 type everyScript struct{}
 
 var byUnicode = segmenter.NewUnicodeTokenizer()
 
 func (everyScript) Tokenize(input []byte) analysis.TokenStream {
 	found := byUnicode.Tokenize(input)
-	var all analysis.TokenStream // nil while found is all there is
+	var all analysis.TokenStream // nil while found has all tokens
 	at := 0
 	for i, t := range found {
 		more := missed(input, at, t.Start)
@@ -60,12 +61,12 @@ func cut(t *analysis.Token) (parts analysis.TokenStream) {
 	return parts
 }
 
-// unbroken are the scripts that are written without blanks between words, and have no rules without a dictionary.
+// unbroken lists the scripts that are written without spaces, and need a dictionary for word boundaries.
 var unbroken = []*unicode.RangeTable{
 	unicode.Thai, unicode.Lao, unicode.Khmer, unicode.Myanmar, unicode.Tai_Le, unicode.New_Tai_Lue, unicode.Tai_Tham, unicode.Tai_Viet, unicode.Ahom,
 }
 
-// emoji are the blocks of pictures, with arrows and clocks that phones show as such.
+// emoji lists the pictographic blocks, including arrows and clocks that phones show as emoji.
 var emoji = &unicode.RangeTable{
 	R16: []unicode.Range16{{0x203c, 0x2049, 0x0d}, {0x231a, 0x231b, 1}, {0x23e9, 0x23fa, 1}, {0x2600, 0x27bf, 1}, {0x2b05, 0x2b07, 1}, {0x2b1b, 0x2b1c, 1}, {0x2b50, 0x2b55, 5}},
 	R32: []unicode.Range32{{0x1f000, 0x1f3fa, 1}, {0x1f400, 0x1faff, 1}},
@@ -99,7 +100,7 @@ func extent(first rune, rest []byte) (n int) {
 	for joined := false; n < len(rest); {
 		r, size := utf8.DecodeRune(rest[n:])
 		switch {
-		case joined, unicode.IsMark(r), r == zeroWidthJoiner, 0x1f3fb <= r && r <= 0x1f3ff: // the last are colours of skin
+		case joined, unicode.IsMark(r), r == zeroWidthJoiner, 0x1f3fb <= r && r <= 0x1f3ff: // the last range is skin tones
 		case word && unicode.IsLetter(r):
 		case flag && isFlagHalf(r):
 			flag = false

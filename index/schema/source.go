@@ -11,16 +11,16 @@ import (
 	"github.com/chronik-stream/chronik/internal/jsonlex"
 )
 
-// Source is the _source of a record: a JSON object. A value that is one comes as it is. JSON of another type
-// (under search.format=json) and text become {"value": …}, null becomes {"value": null}, and bytes that are not
-// UTF-8 {"value_base64": …}: as text they would not be what was sent.
+// Source returns the _source of a record, which is a JSON object. A value that is an object is returned unchanged. Text,
+// and other JSON types under search.format=json, become {"value": …}. Null becomes {"value": null}. Bytes that are not
+// UTF-8 become {"value_base64": …}, because text would not preserve them.
 func (m *Mapping) Source(value []byte) []byte {
 	source, _ := m.WrappedSource(value)
 	return source
 }
 
-// WrappedSource is Source, and also returns what it has wrapped: tombstone, json, binary or text. That tells the text on
-// from the object {"value":"on"}, for which it is empty.
+// WrappedSource is like Source, and also returns what it has wrapped: tombstone, json, binary or text. It is empty for
+// an object, which distinguishes {"value":"on"} from the text on.
 func (m *Mapping) WrappedSource(value []byte) (source []byte, wrapped string) {
 	format := m.config.Format
 	switch {
@@ -55,10 +55,10 @@ func quoted(text string) []byte {
 // maxSourcePath bounds the work of matching: many short keys may lie below a long one.
 const maxSourcePath = 1024
 
-// FilterSource is source, a JSON object, with only the paths that a pattern of includes matches (all, if
-// there is none) and that none of excludes matches. A '*' in a pattern stands for any text, dots too; what
-// matches a path decides on all below it. Order and notation stay. Elements of arrays are where the array is.
-// A path of more than maxSourcePath bytes matches nothing. What Source cannot have made comes back as it is.
+// FilterSource filters the JSON object source to the paths that match includes (or all, if it is empty) and do not match
+// excludes. A '*' in a pattern matches any text, including dots, and a match applies to everything below the path. Order
+// and notation are preserved. Array elements have the array's path. A path longer than maxSourcePath bytes matches
+// nothing. Input that Source cannot have produced is returned unchanged.
 func FilterSource(source []byte, includes, excludes []string) []byte {
 	if len(includes) == 0 && len(excludes) == 0 || !isJSON(source) {
 		return source
@@ -71,7 +71,7 @@ func FilterSource(source []byte, includes, excludes []string) []byte {
 	return f.out
 }
 
-// sourceFilter copies what it keeps of a value from its scanner to out. The value is known to be JSON.
+// sourceFilter copies the kept parts of a valid JSON value from its scanner to out.
 type sourceFilter struct {
 	includes, excludes []string
 	scanner            scanner
@@ -93,8 +93,8 @@ func (f *sourceFilter) value(included bool) bool {
 	return included
 }
 
-// element is value for an element of an array. As in Elasticsearch, one that is left empty is dropped, unless the array
-// is kept as a whole.
+// element is like value, for an array element. As in Elasticsearch, an element that becomes empty is dropped, unless the
+// whole array is kept.
 func (f *sourceFilter) element(included bool) bool {
 	start := len(f.out)
 	if !f.value(included) {
@@ -146,8 +146,8 @@ func (f *sourceFilter) member(included bool) bool {
 	return f.value(included || matchesWithin(f.includes, s.path, outer))
 }
 
-// matchesWithin reports whether a pattern matches path, or an object that its last key, which starts at from, stands
-// for: {"user.id":1} is {"user":{"id":1}}.
+// matchesWithin reports whether a pattern matches path, or an object that the dots in its last key imply. That key
+// starts at from. {"user.id":1} is the same as {"user":{"id":1}}.
 func matchesWithin(patterns []string, path []byte, from int) bool {
 	for end := from + 1; end < min(len(path), maxSourcePath); end++ {
 		if path[end] == '.' && matchesAny(patterns, path[:end]) {

@@ -72,8 +72,8 @@ type Bound struct {
 	Exclusive bool
 }
 
-// Range is the terms of f between two bounds; nil is none. Long and Date take fractions for bounds, and
-// numbers that no record can hold. The error is a *ValueError.
+// Range returns the terms of f between two bounds, where nil is unbounded. Bounds for Long and Date may be fractions or
+// out of range. The error is a *ValueError.
 func (f Field) Range(lo, hi *Bound) (Interval, error) {
 	var i Interval
 	if lo != nil {
@@ -104,13 +104,13 @@ func (f Field) Range(lo, hi *Bound) (Interval, error) {
 // nothing is an interval without terms.
 var nothing = Interval{Lo: "0", End: "0"}
 
-// position is a place in the order of terms: in front of term, or past all of them.
+// position is a point in the order of terms: just before term, or after all terms.
 type position struct {
 	term string
 	past bool
 }
 
-// position is where text stands: in front of the terms that are equal to it or, with after, behind them.
+// position returns the point just before the terms that equal text or, with after, just after them.
 func (f Field) position(text string, after bool) (position, error) {
 	switch f.Kind {
 	case Long:
@@ -128,7 +128,7 @@ func (f Field) position(text string, after bool) (position, error) {
 	default:
 		term, _, err := f.Term(text)
 		if after {
-			term += "\x00" // nothing lies between
+			term += "\x00" // the next possible term
 		}
 		return position{term: term}, err
 	}
@@ -159,8 +159,8 @@ func (f Field) datePosition(ms int64, after bool) position {
 	return position{hexTerm(u, wideDigits), after && u == 0}
 }
 
-// DateRange is the terms of the dates of f from low to high, both included, in ms since 1970. The least and the greatest
-// int64 mean unbounded.
+// DateRange returns the terms of f for the dates in [low, high], in Unix milliseconds. The smallest and largest int64
+// mean unbounded.
 func (f Field) DateRange(low, high int64) Interval {
 	if f.Kind == Dynamic && low <= high {
 		return Interval{string(appendDateTerm(nil, low)), string(appendDateTerm(nil, high)) + "\x00"}
@@ -183,7 +183,7 @@ func oneIf(b bool) uint64 {
 	return 0
 }
 
-// Number is the value of a term as a number, ms since 1970 of a date; ok is false where the kind has none.
+// Number returns a term's numeric value, which is Unix milliseconds for a date. ok is false for other kinds.
 func (f Field) Number(term []byte) (v float64, ok bool) {
 	switch f.Kind {
 	case Dynamic:

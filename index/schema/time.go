@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// The forms of dates that loggers write beside ISO 8601. All take a fraction of a second. Zones are offsets, UTC or
-// GMT, because other abbreviations are ambiguous. A time without a zone is UTC.
+// The date layouts that loggers write besides ISO 8601. All accept fractional seconds. Zones are offsets, UTC or GMT,
+// because other abbreviations are ambiguous. A time without a zone is UTC.
 var (
 	dashedLayouts = []string{ // Go, Ruby, PostgreSQL
 		"2006-01-02 15:04:05 -0700 MST", "2006-01-02 15:04:05 -0700", "2006-01-02 15:04:05 -07:00", "2006-01-02 15:04:05 UTC",

@@ -21,7 +21,7 @@ type tokenizer struct {
 	earlier bool // as in earlierLayout: no points, and not all scripts
 }
 
-// Tokenize leaves input as it is; terms may point into it.
+// Tokenize does not modify input, but terms may point into it.
 func (t tokenizer) Tokenize(input []byte) analysis.TokenStream {
 	w := words{input: input, earlier: t.earlier}
 	for w.next() {
@@ -62,14 +62,14 @@ const (
 // words is the state of one Tokenize.
 type words struct {
 	input   []byte
-	lowered []byte // input in lower case, made when the first capital is met
+	lowered []byte // input in lower case, built at the first capital letter
 	tokens  analysis.TokenStream
 	slab    []analysis.Token
 	earlier bool
 
 	start, end int  // the piece that next found
-	ascii      bool // it has no other characters
-	capitals   bool // it has some, if it is ASCII
+	ascii      bool // the piece is all ASCII
+	capitals   bool // the piece has capital letters, if it is ASCII
 }
 
 // next finds the next piece between separators.
@@ -136,7 +136,7 @@ func (w *words) unicode() {
 	}
 }
 
-// addCut adds a word, in parts if it is too long; all of them stand for the whole word.
+// addCut adds a word, split into parts if it is too long. Each part represents the whole word.
 func (w *words) addCut(term []byte, start, end int, kind analysis.TokenType) {
 	for len(term) > maxToken {
 		cut := maxToken

@@ -1,7 +1,7 @@
 package schema
 
-// AppendWords appends the tokens that DefaultAnalyzer makes of a text, with a blank before the first and after each.
-// ok is false if the text needs more than the rules for ASCII.
+// AppendWords appends the tokens that DefaultAnalyzer makes of a text, with a space before the first and after each. ok
+// is false if the text needs more than the rules for ASCII.
 func AppendWords(dst, text []byte) (_ []byte, ok bool) {
 	dst = append(dst, ' ')
 	for w := (words{input: text}); w.next(); dst = append(dst, ' ') {

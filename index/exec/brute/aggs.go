@@ -21,7 +21,7 @@ var berlin = func() *time.Location {
 	return zone
 }()
 
-// Aggs draws some aggregations, with others inside down to a depth.
+// Aggs generates random aggregations, nested up to a depth.
 func (d Drawer) Aggs(depth int) (aggs []dsl.NamedAgg) {
 	for i := range d.N(1, 2) {
 		named := dsl.NamedAgg{Name: fmt.Sprint("a", i), Agg: d.agg()}
@@ -105,8 +105,8 @@ func (d Drawer) agg() dsl.Agg {
 	return dsl.PercentilesAgg{Field: number, Percents: []float64{0, 10, 50, 99, 100}, Compression: 200}
 }
 
-// Figure is a number with the digits that count. What a sum owes to the order of its terms is rounded away first: 3186.375
-// would become 3186.37 or 3186.38 by it.
+// Figure formats a number with its significant digits. It first rounds away the error that depends on summation order,
+// which could turn 3186.375 into either 3186.37 or 3186.38.
 func Figure(v float64) string {
 	if math.IsNaN(v) {
 		return "null"
@@ -171,7 +171,7 @@ func (m *Model) matching(records []*Record, q dsl.Query) (inside []*Record) {
 	return inside
 }
 
-// NumbersOf are the values of a field, sorted; a record without one has missing, unless that is nil.
+// NumbersOf returns the sorted values of a field. A record without one contributes missing, unless that is nil.
 func NumbersOf(records []*Record, field string, missing *float64) (values []float64) {
 	for _, r := range records {
 		found := slices.Clone(r.field(field).numbers)
@@ -184,7 +184,7 @@ func NumbersOf(records []*Record, field string, missing *float64) (values []floa
 	return values
 }
 
-// missingOf is the number that stands for none, or nil.
+// missingOf returns the number for the option missing, or nil.
 func missingOf(v dsl.Value) *float64 {
 	if v.Kind == dsl.None {
 		return nil
@@ -212,7 +212,7 @@ func metricOf(a dsl.MetricAgg, records []*Record) string {
 	return Figure(all[a.Op])
 }
 
-// percentile lies between the two values around rank p, each of which stands in the middle of its own place.
+// percentile interpolates between the two values around rank p, each of which is placed at the middle of its rank.
 func percentile(sorted []float64, p float64) float64 {
 	n := float64(len(sorted))
 	switch rank := p / 100 * n; {
@@ -346,7 +346,7 @@ func (m *Model) groups(agg dsl.Agg, records []*Record) (groups []group, other in
 	return groups, 0
 }
 
-// inBounds is the bucket of a range, which its bounds name if the search does not.
+// inBounds returns the bucket of a range. It is named after its bounds unless the search names it.
 func (m *Model) inBounds(records []*Record, field, name string, from, to *float64) group {
 	g := group{key: strconv.Quote(cmp.Or(name, m.bound(field, from)+"-"+m.bound(field, to)))}
 	for _, r := range records {
@@ -422,7 +422,7 @@ func bruteRound(a dsl.DateHistogramAgg, ms int64) int64 {
 	t := time.UnixMilli(ms - a.Offset.Milliseconds()).In(a.TimeZone)
 	start := time.Date(t.Year(), t.Month(), t.Day(), 0, 0, 0, 0, a.TimeZone)
 	switch {
-	case a.Fixed == 24*time.Hour: // no clock is set at the Stamps of this test
+	case a.Fixed == 24*time.Hour: // no clock change occurs within this test's Stamps
 	case a.Fixed > 0:
 		start = start.Add(t.Sub(start) / a.Fixed * a.Fixed)
 	case a.Calendar == dsl.Minute:

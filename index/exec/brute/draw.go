@@ -21,7 +21,7 @@ var (
 // Drawer generates random values, labeled with their purpose.
 type Drawer struct{ T *rapid.T }
 
-// Of draws one of options, N a number within [low, high], and Chance is true that often.
+// Of picks one of options, N a number within [low, high], and Chance returns true with the given probability.
 func (d Drawer) Of(options []string) string { return rapid.SampledFrom(options).Draw(d.T, "of") }
 func (d Drawer) N(low, high int) int        { return rapid.IntRange(low, high).Draw(d.T, "n") }
 func (d Drawer) Chance(percent int) bool    { return d.N(1, 100) <= percent }
@@ -46,7 +46,7 @@ func (d Drawer) text(most int) string {
 	return strings.Join(words, d.Of([]string{" ", ", ", "/"}))
 }
 
-// several draws up to two values, often one, sometimes none.
+// several generates up to two values: often one, and sometimes none.
 func several[T comparable](d Drawer, one func() T) (all []T) {
 	for range max(0, d.N(-1, 3)-1) {
 		all = append(all, one())
@@ -57,7 +57,7 @@ func several[T comparable](d Drawer, one func() T) (all []T) {
 	return all
 }
 
-// Record draws what stands at an offset.
+// Record generates the record at an offset.
 func (d Drawer) Record(partition int32, offset int64) *Record {
 	r := &Record{Partition: partition, Offset: offset, Timestamp: d.stamp()}
 	if d.Chance(5) {
@@ -79,7 +79,7 @@ func (d Drawer) Record(partition int32, offset int64) *Record {
 func Str(text string) dsl.Value     { return dsl.Value{Kind: dsl.String, Text: text} }
 func Num[T any](number T) dsl.Value { return dsl.Value{Kind: dsl.Number, Text: fmt.Sprint(number)} }
 
-// Query draws a tree. Without phrases it has none that the index cannot decide.
+// Query generates a query tree. Without phrases, the index can decide all of it.
 func (d Drawer) Query(depth int, phrases bool) dsl.Query {
 	if depth == 0 || d.Chance(45) {
 		return d.leaf(phrases)
@@ -201,7 +201,7 @@ func (d Drawer) rangeQuery() dsl.Query {
 	return q
 }
 
-// Sorts draws up to two sort keys.
+// Sorts generates up to two sort keys.
 func (d Drawer) Sorts() (sorts []dsl.Sort) {
 	for range d.N(0, 2) {
 		field := d.Of([]string{"_offset", "_timestamp", "_key", "level", "n", "d", "at", "ok"})
@@ -210,7 +210,7 @@ func (d Drawer) Sorts() (sorts []dsl.Sort) {
 	return sorts
 }
 
-// Search draws a search over records like those of Record.
+// Search generates a search over records like those of Record.
 func (d Drawer) Search() *dsl.Search {
 	aggs, scored := d.Chance(40), d.Chance(15)
 	s := &dsl.Search{Now: Now, Query: d.Query(3, !aggs && !scored), Size: d.N(0, 12), From: d.N(0, 2), Sort: d.Sorts(), TrackScores: d.Chance(60)}

@@ -17,14 +17,14 @@ import (
 // Model is the records of a topic.
 type Model struct {
 	Indexed []*Record       // without those deleted from the index
-	Deleted []*Record       // from the index; scores count them still
+	Deleted []*Record       // deleted from the index, but still counted by scores
 	Starts  map[int32]int64 // log start offsets by partition; lower offsets are not found
 
 	frequencies map[frequency]float64 // once counted
 	expressions map[string]*regexp.Regexp
 }
 
-// frequency is a sum over the first records of what they have of a field.
+// frequency identifies a statistic of a field over the first records.
 type frequency struct {
 	records     int
 	field, term string
@@ -156,7 +156,7 @@ func Glob(pattern, s string) bool {
 	return s != "" && pattern[0] == s[0] && Glob(pattern[1:], s[1:])
 }
 
-// nearest is 1/(1+edits) of the nearest of terms, 0 if none is within edits.
+// nearest returns 1/(1+edits) for the closest of terms, or 0 if none is within edits.
 func nearest(terms []string, text string, edits, prefix int) (best float64) {
 	prefix = min(prefix, len(text))
 	for _, term := range terms {
@@ -215,7 +215,7 @@ func (m *Model) term(q dsl.Term, r *Record) (bool, float64) {
 	return true, m.bm25(q.Field, text, r)
 }
 
-// count sums up what records have. It is done once.
+// count computes a statistic over records, and caches it.
 func (m *Model) count(of frequency, has func(*Record) float64, records ...[]*Record) float64 {
 	of.records = len(m.Indexed)
 	if n, counted := m.frequencies[of]; counted {
@@ -232,7 +232,7 @@ func (m *Model) count(of frequency, has func(*Record) float64, records ...[]*Rec
 	return n
 }
 
-// bm25 is the textbook's, times 2.2.
+// bm25 is the textbook formula, times 2.2.
 func (m *Model) bm25(field, term string, r *Record) float64 {
 	docs := m.count(frequency{field: field, what: ofField}, func(r *Record) float64 { return oneIf(r.has(field)) }, m.Indexed, m.Deleted)
 	have := m.count(frequency{field: field, term: term}, func(r *Record) float64 { return oneIf(slices.Contains(r.field(field).terms, term)) }, m.Indexed)
@@ -263,7 +263,7 @@ func (s span) bound(end bool) float64 {
 	return s.first
 }
 
-// days are dates as people write them: all that each of them names.
+// days maps written dates to the periods that they name.
 var days = map[string]span{
 	"1970":                {0, 365*86_400_000 - 1},
 	"2026-01":             {millis("2026-01-01T00:00:00Z"), millis("2026-02-01T00:00:00Z") - 1},

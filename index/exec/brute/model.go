@@ -45,7 +45,7 @@ func (m *Model) Hits(s *dsl.Search) (found []Hit, forAggs []*Record) {
 	return found, forAggs
 }
 
-// Compare compares hits by sort keys, and then by where they are.
+// Compare compares hits by sort keys, and then by position.
 func Compare(sorts []dsl.Sort, a, b Hit) int {
 	for _, s := range sorts {
 		if c := compareByOne(s, a, b); c != 0 {

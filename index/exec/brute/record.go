@@ -17,10 +17,10 @@ import (
 // Now is the moment of all searches in tests.
 var Now = time.Date(2026, 1, 15, 12, 0, 0, 0, time.UTC)
 
-// Fields are one of each kind.
+// Fields has one field of each kind.
 const Fields = "level:keyword,msg:text,said:text(positions=true),n:long,d:double,ok:boolean,at:date,ip:ip,_value:text"
 
-// Kinds are the fields of a topic by path, beside those that every record has.
+// Kinds are the fields of a topic by path, in addition to those that every record has.
 type Kinds map[string]schema.Kind
 
 // ownKinds are those of Fields.
@@ -68,7 +68,7 @@ type Doc struct {
 	IP    []string  `json:"ip,omitempty"`
 }
 
-// Schema is r as it is indexed.
+// Schema returns r in the form that is indexed.
 func (r *Record) Schema() schema.Record {
 	s := schema.Record{Offset: r.Offset, Timestamp: r.Timestamp, Value: r.value()}
 	if r.Key != "" {
@@ -90,9 +90,9 @@ func (r *Record) ID() string { return fmt.Sprintf("%d-%d", r.Partition, r.Offset
 
 // values are what a record has in one field.
 type values struct {
-	texts   [][]string // of a text: the words of each value
+	texts   [][]string // for a text field: the words of each value
 	terms   []string   // the words of all, or the values themselves
-	numbers []float64  // of a boolean 0 and 1, of a date ms since 1970
+	numbers []float64  // 0 or 1 for a boolean, and Unix milliseconds for a date
 }
 
 func (v *values) addText(text string) {

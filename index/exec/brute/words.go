@@ -45,8 +45,8 @@ func Words(text string) (words []string) {
 	return words
 }
 
-// compounds are the terms that a value has beside its words, such as example.org. They come from the analyzer: the
-// differential test compares those with OpenSearch's.
+// compounds are the terms that a value has in addition to its words, such as example.org. They come from the analyzer:
+// the differential test compares those with OpenSearch's.
 func compounds(text string) (terms []string) {
 	f := schema.Field{Kind: schema.Text, Analyzer: schema.DefaultAnalyzer}
 	for _, t := range f.AnalyzeValue([]byte(text))[len(f.Analyze([]byte(text))):] {
